@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
@@ -84,7 +85,7 @@ func (g *Gateway) copyObject(w *writer, q *request) error {
 		maps.DeleteFunc(h.Metadata, func(name, _ string) bool { return hidden(metadataHeader + name) })
 		o.Headers = h
 	}
-	small := obj.Size < copiedInStore
+	small := obj.Size < rules.MinRandomPartsSize
 	if !small && src.name != q.bucket { // otherwise Guard.Copy does it
 		if err := src.bucket.Guard.CarryMD5(q.Context(), obj, &o); err != nil {
 			return err
@@ -115,9 +116,6 @@ func (g *Gateway) copyObject(w *writer, q *request) error {
 		return xmlCopied{LastModified: time.Now().UTC().Format(timeFormat), ETag: s3text.Quote(res.ETag)}, nil
 	})
 }
-
-// copiedInStore is the size from which [guard.Guard.Copy] has the store copy the bytes.
-const copiedInStore = 6 << 20
 
 // A sourceReader reads the source of a copy. Its errors count as the gateway's own: they do not
 // concern the program's request body, and a server-side copy would not have had them.

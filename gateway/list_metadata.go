@@ -7,8 +7,10 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
+	"strings"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -37,7 +39,7 @@ func (d xmlDetails) visible() xmlDetails {
 const optionalAttributes = "X-Amz-Optional-Object-Attributes"
 
 // hiddenElements are s3fence's entries in UserMetadata.
-var hiddenElements = regexp.MustCompile(`(?i)<` + metadataHeader + `(` + guard.RecordKey + `|` + guard.RecentKey + `)>[^<]*</[^>]*>`)
+var hiddenElements = regexp.MustCompile(`(?i)<` + metadataHeader + `(` + strings.Join(rules.HiddenNames(), "|") + `)>[^<]*</[^>]*>`)
 
 type xmlDetailedList struct {
 	EncodingType, NextContinuationToken string

@@ -15,13 +15,14 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
 // hidden reports whether a header is s3fence's own metadata.
 func hidden(name string) bool {
 	key, ok := cutPrefixFold(name, metadataHeader)
-	return ok && (strings.EqualFold(key, guard.RecordKey) || strings.EqualFold(key, guard.RecentKey))
+	return ok && rules.Reserved(strings.ToLower(key)).Hidden
 }
 
 func cutPrefixFold(s, prefix string) (string, bool) {

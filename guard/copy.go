@@ -6,6 +6,8 @@ import (
 	"crypto/md5"
 	"encoding/base64"
 	"io"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // CopyOptions configure a Copy. The zero value of each field means its default.
@@ -71,7 +73,7 @@ func (g *Guard) copyObject(ctx context.Context, tok Token, key string, from Copy
 			return fail(err)
 		}
 	}
-	if o.KnownMD5 == "" && src.object.Size >= minRandomPartsSize && !staged {
+	if o.KnownMD5 == "" && src.object.Size >= rules.MinRandomPartsSize && !staged {
 		if err := src.guard(g).CarryMD5(ctx, src.object, &o.PutOptions); err != nil {
 			return fail(err)
 		}
@@ -82,7 +84,7 @@ func (g *Guard) copyObject(ctx context.Context, tok Token, key string, from Copy
 			return src.differs(ctx, c, key, obj, o.KnownMD5)
 		}
 	}
-	if from.Store == nil && src.object.Size >= minRandomPartsSize {
+	if from.Store == nil && src.object.Size >= rules.MinRandomPartsSize {
 		k.sender = &copySender{origin: &src}
 		return g.write(ctx, tok, key, k, Body{}, o.PutOptions)
 	}
@@ -95,11 +97,11 @@ func (g *Guard) copyObject(ctx context.Context, tok Token, key string, from Copy
 		return fail(err)
 	}
 	defer r.Close()
-	if src.object.Size >= minRandomPartsSize {
+	if src.object.Size >= rules.MinRandomPartsSize {
 		body := sized{Reader: &exactReader{r: r, size: src.object.Size}, size: src.object.Size}
 		return g.putStream(ctx, tok, key, k, body, o.PutOptions)
 	}
-	b, err := io.ReadAll(io.LimitReader(r, minRandomPartsSize))
+	b, err := io.ReadAll(io.LimitReader(r, rules.MinRandomPartsSize))
 	if err == nil && int64(len(b)) != src.object.Size {
 		err = io.ErrUnexpectedEOF
 	}

@@ -5,6 +5,8 @@ import (
 	"crypto/md5"
 	"encoding/base64"
 	"slices"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // A repeated copy or completion does not have its content at hand, and downloads nothing to compare it. So it
@@ -71,14 +73,14 @@ func (c *call) differsFromParts(ctx context.Context, obj Object, parts []Part, s
 		return true, nil
 	}
 	// A large object's MD5 is unverified metadata, which only the caller's own MD5 is compared with.
-	if len(parts) != 1 || size < 0 || size >= minRandomPartsSize || isKMS(obj.SSE) {
+	if len(parts) != 1 || size < 0 || size >= rules.MinRandomPartsSize || rules.IsKMS(obj.SSE) {
 		return c.hasOtherMD5(ctx, obj, knownMD5)
 	}
 	partMD5, err := c.md5Of(ctx, Object{ETag: parts[0].ETag, SSE: sse})
 	if err != nil {
 		return false, err
 	}
-	if sse == "" && isKMS(c.g.etagFacts().sse) { // md5Of has read the bucket's default
+	if sse == "" && rules.IsKMS(c.g.etagFacts().sse) { // md5Of has read the bucket's default
 		partMD5 = ""
 	}
 	return c.hasOtherMD5(ctx, obj, knownMD5, partMD5)

@@ -2,6 +2,8 @@ package guard
 
 import (
 	"time"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // A proposal is a write as the write rule sees it.
@@ -28,9 +30,9 @@ type proposal struct {
 	// accepted is set if the caller accepts a repeatable ETag.
 	accepted bool
 	// bounds is set if the store rejects expired requests.
-	bounds *timeBounds
+	bounds *rules.TimeBounds
 	// unprovenBounds is set if the store has not been tested for that.
-	unprovenBounds *timeBounds
+	unprovenBounds *rules.TimeBounds
 	// forms are the ETags that the bytes can get, the preferred one first. Without
 	// any, an ETag must be unique.
 	forms []string

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 func TestDecide(t *testing.T) {
@@ -246,12 +248,12 @@ func TestVerdicts(t *testing.T) {
 	limit := Limit{From: ago(5), For: 35 * time.Second}
 
 	// A proposal whose bytes get the ETag a, or b in the other form.
-	o := proposal{record: mine, repeatableETag: true, bounds: &standardBounds, forms: []string{"a", "b"}}
+	o := proposal{record: mine, repeatableETag: true, bounds: new(rules.StandardBounds()), forms: []string{"a", "b"}}
 	s := observation{exists: true, etag: "e", record: four.String(), date: date, firstSeenAt: ago(10), ledgerText: text(list(time.Time{}))}
 	offers := func(change func(*proposal)) proposal { o := o; change(&o); return o }
 	sees := func(change func(*observation)) observation { s := s; change(&s); return s }
 
-	unproven := proposal{record: mine, unprovenBounds: &standardBounds}
+	unproven := proposal{record: mine, unprovenBounds: new(rules.StandardBounds())}
 
 	for name, tt := range map[string]struct {
 		offer proposal

@@ -10,6 +10,8 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
+
+	"github.com/s3fence/s3fence/internal/base/pool"
 )
 
 // DownloadOptions configure a Download. The zero value of each field means its default.
@@ -55,7 +57,7 @@ func (g *Guard) Download(ctx context.Context, key string, to ReadWriterAt, opts 
 	if o.Concurrency <= 0 {
 		o.Concurrency = DefaultConcurrency
 	}
-	o.Concurrency = min(o.Concurrency, maxConcurrency)
+	o.Concurrency = min(o.Concurrency, pool.MaxConcurrency)
 	d := download{call: call{g: g}, key: key, to: to, o: o}
 	info := Info{Key: key, URL: g.store.URL(key)}
 	before := statOf(to)

@@ -5,6 +5,8 @@ import (
 	"crypto/md5"
 	"encoding/hex"
 	"strings"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // etagFacts holds what is known about a bucket's ETags.
@@ -47,11 +49,8 @@ func (e etagFacts) kind(f etagForm) ETagKind {
 // [PutOptions.AcceptRepeatableETag] applies even on a store with time limits.
 func IsFolderMarker(key string, size int64) bool { return size == 0 && strings.HasSuffix(key, "/") }
 
-// isKMS reports whether an encryption uses KMS.
-func isKMS(sse string) bool { return sse == "aws:kms" || sse == "aws:kms:dsse" }
-
 // kms reports whether objects with this encryption get an ETag that is not a content hash.
-func (e etagFacts) kms(sse string) bool { return isKMS(sse) && !e.kmsRepeats }
+func (e etagFacts) kms(sse string) bool { return rules.IsKMS(sse) && !e.kmsRepeats }
 
 // withDefaultSSE returns f with its effective encryption: the bucket's default if f names none.
 func (e etagFacts) withDefaultSSE(f etagForm) etagForm {

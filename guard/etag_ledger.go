@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 const (
@@ -26,13 +28,6 @@ const (
 	ageBits, hashBits = 8, 15
 	entryBits         = ageBits + hashBits
 )
-
-// requestLifetime (Q in the protocol) is how long after its observation a write can still be applied.
-func (t timeBounds) requestLifetime() time.Duration { return t.T + 2*t.B + t.S }
-
-// quarantine (H in the protocol) is how long an ETag must not recur after a time-limited write
-// replaced it. This is the defence against the ABA problem.
-func (t timeBounds) quarantine() time.Duration { return 2*t.T + 3*t.B + 2*t.S }
 
 // A ledger lists a key's recently replaced ETags, which may not be written again yet. The zero ledger
 // allows everything.
@@ -57,7 +52,7 @@ func hashETag(etag string) uint16 {
 
 // possible returns the earliest observation date (inclusive) at which a write may give the key
 // this ETag. Zero means any time.
-func (l ledger) possible(etag string, t timeBounds) (from time.Time) {
+func (l ledger) possible(etag string, t rules.TimeBounds) (from time.Time) {
 	last := l.base
 	hash := hashETag(etag)
 	for _, e := range l.entries {
@@ -68,14 +63,14 @@ func (l ledger) possible(etag string, t timeBounds) (from time.Time) {
 	if last.IsZero() {
 		return last
 	}
-	return last.Add(t.quarantine() + time.Second) // later than H, in the whole seconds of a Date
+	return last.Add(t.Quarantine() + time.Second) // later than H, in the whole seconds of a Date
 }
 
 // next returns the ledger for a write that observed the object at now and replaces it. l is the
 // object's ledger. etag is the replaced ETag, or "" if it can't recur.
-func (l ledger) next(etag string, now time.Time, t timeBounds) ledger {
+func (l ledger) next(etag string, now time.Time, t rules.TimeBounds) ledger {
 	var n ledger
-	old := func(d time.Time) bool { return now.After(d.Add(t.quarantine())) }
+	old := func(d time.Time) bool { return now.After(d.Add(t.Quarantine())) }
 	if !l.base.IsZero() && !old(l.base) {
 		n.base = l.base
 	}

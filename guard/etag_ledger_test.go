@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 func ledgerRecord(t testing.TB) Record {
@@ -17,7 +19,7 @@ func ledgerRecord(t testing.TB) Record {
 
 // One key rewritten with changing content every two seconds never fills its ledger.
 func TestLedgerOneWritePer2s(t *testing.T) {
-	std := standardBounds
+	std := rules.StandardBounds()
 	r := ledgerRecord(t)
 	var l ledger
 	longest, blocked, onePart := 0, 0, 0
@@ -65,7 +67,7 @@ func TestLedgerOneWritePer2s(t *testing.T) {
 // A parsed ledger forbids at least as much as the original, and about a second more.
 func TestLedgerText(t *testing.T) {
 	r := ledgerRecord(t)
-	std := standardBounds
+	std := rules.StandardBounds()
 	rapid.Check(t, func(t *rapid.T) {
 		now := time.Unix(rapid.Int64Range(1_700_000_000, 1_900_000_000).Draw(t, "now"), 0).UTC()
 		ago := func(label string, most int64) time.Time {
@@ -176,7 +178,7 @@ func TestLedgerLimits(t *testing.T) {
 }
 
 func TestLedgerDates(t *testing.T) {
-	if q, h := standardBounds.requestLifetime(), standardBounds.quarantine(); q != 285*time.Second || h != 450*time.Second {
+	if q, h := rules.StandardBounds().RequestLifetime(), rules.StandardBounds().Quarantine(); q != 285*time.Second || h != 450*time.Second {
 		t.Errorf("Q is %v and H %v, other than in docs/internals/protocol.md", q, h)
 	}
 	r := ledgerRecord(t)

@@ -156,7 +156,7 @@ func (h *holder) convertible(ctx context.Context, o ExclusiveOptions, owns []str
 	case obj.ETag == "" && unused:
 		f.WaitsFor = beforeRebuild // so that the first claim checks for overlaps, as for a fence at 0
 	default:
-		f.quietAfter(obj.Date.Add(h.bounds.requestLifetime()+h.g.lockWait()), "its shared writers")
+		f.quietAfter(obj.Date.Add(h.bounds.RequestLifetime()+h.g.lockWait()), "its shared writers")
 	}
 	return f, nil
 }
@@ -265,7 +265,7 @@ func (g *Guard) rebuildFence(ctx context.Context, tok Token, owns []string, dryR
 		f.applyClaim(tok.number, h.bounds)
 		f.former = nil // lost permits are unknown, so no release may shorten the wait
 		f.floor = nil
-		f.quietAfter(h.bounds.deadAfter(h.newLimit().end().Add(g.lockWait())), "")
+		f.quietAfter(h.bounds.DeadAfter(h.newLimit().end().Add(g.lockWait())), "")
 		f.WaitsFor = beforeRebuild
 		return true, nil
 	})

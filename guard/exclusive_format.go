@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // An ExclusiveScope is a snapshot of the fence of a scope that has one owner at a time. All times are
@@ -95,7 +97,7 @@ const floorHolder = "floor"
 
 // applyClaim makes number the owner. The new owner must wait until every permit is released, or its
 // requests can no longer be applied.
-func (s *ExclusiveScope) applyClaim(number int64, t timeBounds) {
+func (s *ExclusiveScope) applyClaim(number int64, t rules.TimeBounds) {
 	formerOwner := "token " + s.Issuer.Label(s.Number)
 
 	// The new floor covers what nobody can release: the old floor and the shared permit.
@@ -103,7 +105,7 @@ func (s *ExclusiveScope) applyClaim(number int64, t timeBounds) {
 	if s.SharedUntil.After(floor.Until) {
 		floor.Name = "the many processes of " + formerOwner
 		floor.Until = s.SharedUntil
-		s.quietAfter(t.deadAfter(floor.Until), floor.Name)
+		s.quietAfter(t.DeadAfter(floor.Until), floor.Name)
 	}
 
 	// The entries now belong to a previous owner, and Quiet covers each of them.
@@ -112,7 +114,7 @@ func (s *ExclusiveScope) applyClaim(number int64, t timeBounds) {
 			p.Name = " (" + p.Name + ")"
 		}
 		p.Name = formerOwner + p.Name
-		s.quietAfter(t.deadAfter(p.Until), p.Name)
+		s.quietAfter(t.DeadAfter(p.Until), p.Name)
 		s.former = append(s.former, p)
 	}
 	s.former = s.withoutDead(s.former, t)
@@ -133,7 +135,7 @@ func (s *ExclusiveScope) applyClaim(number int64, t timeBounds) {
 }
 
 // currentFloor returns the floor entry. If there is none, it returns one whose deadAfter is exactly Quiet.
-func (s *ExclusiveScope) currentFloor(t timeBounds) Permit {
+func (s *ExclusiveScope) currentFloor(t rules.TimeBounds) Permit {
 	if s.floor != nil {
 		return *s.floor
 	}
@@ -149,13 +151,13 @@ func (s *ExclusiveScope) clearQuiet() {
 }
 
 // withoutDead removes the entries whose requests can no longer be applied at s.Date.
-func (s *ExclusiveScope) withoutDead(permits []Permit, t timeBounds) []Permit {
-	return slices.DeleteFunc(permits, func(p Permit) bool { return s.Date.After(t.deadAfter(p.Until)) })
+func (s *ExclusiveScope) withoutDead(permits []Permit, t rules.TimeBounds) []Permit {
+	return slices.DeleteFunc(permits, func(p Permit) bool { return s.Date.After(t.DeadAfter(p.Until)) })
 }
 
 // lowerQuiet lowers Quiet to the latest deadAfter of the floor entry and the remaining entries of previous
 // owners. A reader may rely on that without a swap, since no previous owner can add an entry or extend one.
-func (s *ExclusiveScope) lowerQuiet(t timeBounds) {
+func (s *ExclusiveScope) lowerQuiet(t rules.TimeBounds) {
 	if s.floor == nil {
 		return
 	}
@@ -165,7 +167,7 @@ func (s *ExclusiveScope) lowerQuiet(t timeBounds) {
 			last = p
 		}
 	}
-	dead := t.deadAfter(last.Until)
+	dead := t.DeadAfter(last.Until)
 	if last.Until.IsZero() {
 		s.clearQuiet()
 	} else if dead.Before(s.Quiet) {
@@ -179,7 +181,7 @@ func (s *ExclusiveScope) lowerQuiet(t timeBounds) {
 
 // cutEntry applies a release: it shortens a holder's entry to until, or removes it if until is zero.
 // It never extends one. It reports whether s has changed.
-func (s *ExclusiveScope) cutEntry(holder string, until time.Time, t timeBounds) (changed bool) {
+func (s *ExclusiveScope) cutEntry(holder string, until time.Time, t rules.TimeBounds) (changed bool) {
 	for _, list := range []*[]Permit{&s.Permits, &s.former} {
 		own := permitOf(*list, holder)
 		if own < 0 || !until.Before((*list)[own].Until) {
@@ -198,7 +200,7 @@ func (s *ExclusiveScope) cutEntry(holder string, until time.Time, t timeBounds) 
 
 // dropDead removes the entries whose requests can no longer be applied. Only an owner that has finished
 // its wait may call it, because it always drops the floor entry and the entries of previous owners.
-func (s *ExclusiveScope) dropDead(t timeBounds) {
+func (s *ExclusiveScope) dropDead(t rules.TimeBounds) {
 	s.Permits = s.withoutDead(s.Permits, t)
 	s.former = nil
 	s.floor = nil
@@ -220,12 +222,12 @@ func (s *ExclusiveScope) entries() []Permit {
 
 // setEntries sorts the stored entries into their kinds. An entry whose deadAfter is not later than
 // Quiet belongs to a previous owner, because an owner takes its own permits only after Quiet.
-func (s *ExclusiveScope) setEntries(all []Permit, t timeBounds) {
+func (s *ExclusiveScope) setEntries(all []Permit, t rules.TimeBounds) {
 	for _, p := range all {
 		switch {
 		case p.Holder == floorHolder:
 			s.floor = &p
-		case t.deadAfter(p.Until).After(s.Quiet):
+		case t.DeadAfter(p.Until).After(s.Quiet):
 			s.Permits = append(s.Permits, p)
 		default:
 			s.former = append(s.former, p)
@@ -294,7 +296,7 @@ var errNewerFence = errors.New("was written by a newer version of s3fence")
 
 // parseExclusive reads the fence of scope. Its errors complete a sentence that begins with "the
 // fence". With an error, the fence is returned too if only its dates are wrong.
-func parseExclusive(scope string, obj Object, body []byte, t timeBounds) (*ExclusiveScope, error) {
+func parseExclusive(scope string, obj Object, body []byte, t rules.TimeBounds) (*ExclusiveScope, error) {
 	var j exclusiveJSON
 	err := json.Unmarshal(body, &j)
 	intact := obj.Metadata[exclusiveKey] == checkDigits(string(body))
@@ -316,7 +318,7 @@ func parseExclusive(scope string, obj Object, body []byte, t timeBounds) (*Exclu
 	if s.Issuer, err = ParseIssuerID(j.Issuer); err != nil {
 		return nil, fmt.Errorf("has a damaged issuer id: %w", err)
 	}
-	if obj.LastModified.After(t.deadAfter(j.Expires)) {
+	if obj.LastModified.After(t.DeadAfter(j.Expires)) {
 		return s, fmt.Errorf("was restored or copied: it was stored at %s, by a request that expired at %s", formatDate(obj.LastModified), formatDate(j.Expires))
 	}
 	next := s.clone() // as the next owner would find it

@@ -5,6 +5,8 @@ import (
 	"reflect"
 	"testing"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // describeWait says what a fence stores about the wait of its owner.
@@ -44,8 +46,8 @@ func TestWaitAfterAPermitIsWithdrawn(t *testing.T) {
 	} {
 		f := &tt.fence
 		f.Number, f.Date = 1, permitDate(0)
-		f.applyClaim(2, standardBounds)
-		if changed := f.cutEntry("a", tt.until, standardBounds); changed != tt.changed || describeWait(f) != tt.want {
+		f.applyClaim(2, rules.StandardBounds())
+		if changed := f.cutEntry("a", tt.until, rules.StandardBounds()); changed != tt.changed || describeWait(f) != tt.want {
 			t.Errorf("%s: changed is %t, and the fence has %s, want %s", tt.about, changed, describeWait(f), tt.want)
 		}
 	}
@@ -53,7 +55,7 @@ func TestWaitAfterAPermitIsWithdrawn(t *testing.T) {
 
 func TestReaderKeepsAWaitThatNobodyShortened(t *testing.T) {
 	f := &ExclusiveScope{Quiet: permitDate(165), WaitsFor: "token 1"}
-	f.setEntries([]Permit{{Holder: "a", Name: "pod", Until: permitDate(30)}, {Holder: floorHolder}}, standardBounds)
+	f.setEntries([]Permit{{Holder: "a", Name: "pod", Until: permitDate(30)}, {Holder: floorHolder}}, rules.StandardBounds())
 	if got := describeWait(f); got != `quiet 165 for "token 1", a 30, floor none` {
 		t.Error(got)
 	}
@@ -91,14 +93,14 @@ func TestCloneOfAFenceHasItsOwnPrefixes(t *testing.T) {
 
 func TestClaimKeepsOnlyWhatItsOwnerNeeds(t *testing.T) {
 	f := &ExclusiveScope{Number: 1, Date: permitDate(0), claimant: "a", floor: &Permit{Holder: floorHolder}}
-	f.applyClaim(2, standardBounds)
+	f.applyClaim(2, rules.StandardBounds())
 	if f.claimant != "" || len(f.entries()) > 0 {
 		t.Errorf("the claimant is %q, and the entries are %v", f.claimant, f.entries())
 	}
 
 	// A wait that no entry explains becomes the floor entry.
 	f = &ExclusiveScope{Number: 1, Date: permitDate(0), Quiet: permitDate(140), Permits: []Permit{{Holder: "a", Until: permitDate(30)}}}
-	f.applyClaim(2, standardBounds)
+	f.applyClaim(2, rules.StandardBounds())
 	if got := describeWait(f); got != `quiet 165 for "token 1", a 30, floor 5` {
 		t.Error(got)
 	}
@@ -106,7 +108,7 @@ func TestClaimKeepsOnlyWhatItsOwnerNeeds(t *testing.T) {
 
 func TestRenewalDropsDeadEntries(t *testing.T) {
 	f := &ExclusiveScope{Date: permitDate(136), Permits: []Permit{{Holder: "dead", Until: permitDate(0)}, {Holder: "a", Until: permitDate(1)}}}
-	f.dropDead(standardBounds)
+	f.dropDead(rules.StandardBounds())
 	if got := describeWait(f); got != `quiet none for "", a 1` {
 		t.Error(got)
 	}

@@ -5,7 +5,7 @@ package guard
 // Before a process signs a request that changes an object, it records in the scope fence when that request
 // expires. That record is its entry. The next owner claims the fence, and then waits until each entry is
 // released or its requests can no longer be applied. That is the case once the store's date is more than
-// B + S past the entry's expiry (timeBounds.deadAfter). B bounds the store's handling of one request, and S
+// B + S past the entry's expiry (rules.TimeBounds.deadAfter). B bounds the store's handling of one request, and S
 // the skew between its clocks. docs/internals/protocol.md has the argument, under "Exclusive scopes".
 //
 // Some requests can stay inside the store for longer than B. Their expiry is as short as any other,
@@ -60,13 +60,15 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // A permit is what one Guard knows about one exclusive scope.
 type permit struct {
 	// id names this holder's entry in the fence.
 	id        string
-	bounds    timeBounds
+	bounds    rules.TimeBounds
 	fenceLock gate
 
 	mu sync.Mutex
@@ -131,7 +133,7 @@ type attempt struct {
 	unanswered bool
 }
 
-// extra returns how much longer than [timeBounds] B the store may take to commit a.
+// extra returns how much longer than [rules.TimeBounds] B the store may take to commit a.
 func (a *attempt) extra() time.Duration {
 	if a.long {
 		return a.lockWait + longCommit
@@ -150,7 +152,7 @@ const (
 	alters // tags or the ACL
 )
 
-// longCommit is how much longer than [timeBounds] B the completion of many parts may take.
+// longCommit is how much longer than [rules.TimeBounds] B the completion of many parts may take.
 const longCommit = 15 * time.Minute
 
 // locked runs f while it holds mu.
@@ -212,7 +214,7 @@ func (p *permit) noteDate(date time.Time) {
 	p.date = date
 	p.dateAt = time.Now()
 	p.open = slices.DeleteFunc(p.open, func(a *attempt) bool {
-		return !a.inFlight && date.After(p.bounds.deadAfter(a.until))
+		return !a.inFlight && date.After(p.bounds.DeadAfter(a.until))
 	})
 }
 

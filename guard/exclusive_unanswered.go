@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // undoneBy reports whether a could undo this write if it were applied later. a is an attempt of an
@@ -27,7 +29,7 @@ func (w *write) undoneBy(ctx context.Context, a attempt) bool {
 	// The If-Match of a can succeed only if this write gives the object that ETag again. The new ETag
 	// is known in advance only for a small body in one PUT.
 	sum := md5.New()
-	if w.body.Size() >= minRandomPartsSize || !w.spec.comparesBytes || isMultipart(a.etag) {
+	if w.body.Size() >= rules.MinRandomPartsSize || !w.spec.comparesBytes || isMultipart(a.etag) {
 		return true
 	}
 	return hashBody(ctx, sum, w.body) != nil || sameETag(strings.ToLower(a.etag), hex.EncodeToString(sum.Sum(nil)))
@@ -68,7 +70,7 @@ func (h *holder) awaitUndoing(ctx context.Context, w *write) error {
 		if earlier = h.undoing(ctx, w); len(earlier) == 0 {
 			return nil
 		}
-		until := h.bounds.deadAfter(latestExpiry(earlier)).Add(time.Second)
+		until := h.bounds.DeadAfter(latestExpiry(earlier)).Add(time.Second)
 		return &Waiting{
 			Key: w.key, URL: w.res.URL, Until: until, For: until.Sub(date),
 			Why: "an earlier request for this key got no final response, and could undo this write",

@@ -107,7 +107,7 @@ func (w *exclusiveWrite) wait(ctx context.Context, _ verdict, seen observation) 
 const cancelGrace = 3 * time.Second
 
 // commit sends the request under the holder's permit. long allows the store more time than
-// [timeBounds] B.
+// [rules.TimeBounds] B.
 //
 // ctx does not cancel the request, because without a final response the next owner would have to wait
 // until the request can no longer be applied. So do may outlive the write, and must use nothing that
@@ -155,7 +155,7 @@ func (w *exclusiveWrite) commit(ctx context.Context, v verdict, long bool, do co
 
 // send sends an attempt and records its end.
 func (h *holder) send(ctx context.Context, a *attempt, c Condition, do committer) (PutResult, error) {
-	timeout := h.bounds.B / 2
+	timeout := h.bounds.SendTimeout()
 	if a.long {
 		timeout += longCommit
 	}
@@ -188,7 +188,7 @@ func (w *exclusiveWrite) failed(_ context.Context, _ observation, cause error) (
 		}
 		w.unansweredDeadAt = until
 		if !until.IsZero() {
-			w.unansweredDeadAt = w.holder.bounds.deadAfter(until)
+			w.unansweredDeadAt = w.holder.bounds.DeadAfter(until)
 		}
 	}
 	return false

@@ -1,9 +1,11 @@
 package guard
 
+import "github.com/s3fence/s3fence/internal/base/rules"
+
 // The rule's time bounds, for external tests.
 var (
-	H = standardBounds.quarantine()
-	Q = standardBounds.requestLifetime()
+	H = rules.StandardBounds().Quarantine()
+	Q = rules.StandardBounds().RequestLifetime()
 )
 
 // Exported returns what a user can see of r.

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"iter"
 	"sync"
+
+	"github.com/s3fence/s3fence/internal/base/pool"
 )
 
 // WalkOptions say what a Guard lists. The zero value of each field means its
@@ -49,7 +51,7 @@ func (g *Guard) Walk(ctx context.Context, prefix string, opts *WalkOptions) iter
 	if o.Concurrency <= 0 {
 		o.Concurrency = defaultWalkers
 	}
-	o.Concurrency = min(o.Concurrency, maxConcurrency)
+	o.Concurrency = min(o.Concurrency, pool.MaxConcurrency)
 	return func(yield func(Info, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
 		var wg sync.WaitGroup

@@ -8,13 +8,15 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // The states and steps of the model of exclusive scopes; see model_doc_test.go. T, B and S are one tick
 // each. The store's clocks read now or now+1. A claim, a release, the end of a wait and which
 // attempts can undo a write are decided by the guard's own code.
 
-var pmTerms = timeBounds{T: time.Second, B: time.Second, S: time.Second}
+var pmTerms = rules.TimeBounds{T: time.Second, B: time.Second, S: time.Second}
 
 // A pmTick is a time. Zero is none; the model begins at 1.
 type pmTick int8
@@ -33,7 +35,7 @@ func pmTickOf(t time.Time) pmTick {
 	return pmTick(t.Unix())
 }
 
-func (t pmTick) dead() pmTick { return pmTickOf(pmTerms.deadAfter(t.date())) }
+func (t pmTick) dead() pmTick { return pmTickOf(pmTerms.DeadAfter(t.date())) }
 
 // A pmFence is a fence as it is stored: a permit for each process, the shared one, and the floor. It
 // needs no version: a swap that is on its way is dropped when another is applied.

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // A timeUnit is the model's step. It equals the ledger's unit, so that rounding changes
@@ -18,7 +20,7 @@ import (
 const timeUnit = ledgerUnit * time.Second
 
 // timeTerms are one unit each.
-var timeTerms = timeBounds{T: timeUnit, B: timeUnit, S: timeUnit}
+var timeTerms = rules.TimeBounds{T: timeUnit, B: timeUnit, S: timeUnit}
 
 type timeBug int
 
@@ -80,7 +82,7 @@ type timeModel struct {
 	// room is the length that a ledger may have. twice lets each request arrive again and again.
 	room    int
 	twice   bool
-	terms   timeBounds // used by decide; the store follows timeTerms
+	terms   rules.TimeBounds // used by decide; the store follows timeTerms
 	bug     timeBug
 	horizon int8
 	objects []timeObject
@@ -298,7 +300,7 @@ func TestTimeModel(t *testing.T) {
 	}
 	std := timeTerms
 	units := func(d time.Duration) int8 { return int8(d / timeUnit) }
-	long := units(std.quarantine()+std.requestLifetime()) + 2
+	long := units(std.Quarantine()+std.RequestLifetime()) + 2
 	for _, tt := range []struct {
 		name    string
 		bodies  []string

@@ -18,6 +18,8 @@ import (
 	"strings"
 	"sync"
 	"unicode"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // Parts is a write whose parts are chosen and sent by another program, which uploads through a
@@ -369,7 +371,7 @@ func (g *Guard) ofOtherParts(ctx context.Context, key, etag string, parts []Part
 		return false
 	}
 	info, err := g.Stat(ctx, key)
-	return err != nil || !isKMS(info.SSE)
+	return err != nil || !rules.IsKMS(info.SSE)
 }
 
 // completeStaged assembles the parts at the staging key and copies the result to the object.
@@ -570,7 +572,7 @@ func (b *beginUploadSender) prepare(ctx context.Context, w *write, v verdict, _ 
 		// The ledger is also fixed now, before it is known what the completion replaces. It would have
 		// to forbid every ETag, which would make the next job wait. No write waits in a bucket that
 		// encrypts with KMS.
-		direct = v.ledger == nil || (usual == ETagUnique && (w.opts.SSE == "" || isKMS(w.opts.SSE)))
+		direct = v.ledger == nil || (usual == ETagUnique && (w.opts.SSE == "" || rules.IsKMS(w.opts.SSE)))
 	}
 	p := b.p
 	p.partsState = partsState{

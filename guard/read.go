@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"math"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // Stat returns the fence state of key. A tombstone has State Deleted in its record; an
@@ -189,7 +191,7 @@ func (c *call) get(ctx context.Context, key string, floor Floor, part ReadOption
 // fill sets the record and the kind of the ETag from the store's response.
 func (i *Info) fill() error {
 	i.ETagKind = guessETagKind(i.ETag)
-	if isKMS(i.SSE) {
+	if rules.IsKMS(i.SSE) {
 		i.ETagKind = ETagUnique
 	}
 	text := i.Metadata[RecordKey]

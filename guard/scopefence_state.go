@@ -66,7 +66,7 @@ func (h *holder) sharedWait(ctx context.Context) (*Waiting, error) {
 	case obj.Date.IsZero() || obj.LastModified.IsZero():
 		return nil, h.undated()
 	}
-	quiet := obj.LastModified.Truncate(time.Second).Add(DefaultFenceMaxAge + h.bounds.requestLifetime())
+	quiet := obj.LastModified.Truncate(time.Second).Add(DefaultFenceMaxAge + h.bounds.RequestLifetime())
 	return h.quietWait(&ExclusiveScope{Date: obj.Date, Quiet: quiet, WaitsFor: "its writers"}), nil
 }
 

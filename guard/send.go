@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // notSentYet marks err as occurring before the committing request. It adds what as a prefix,
@@ -68,7 +70,5 @@ const (
 	// MaxObject is the largest object that the Guard writes, in bytes. S3 itself takes larger ones.
 	MaxObject = 5 << 40
 	// minCuts is how many part sizes an upload with random parts chooses from, at least.
-	minCuts = 1 << 20
-	// minRandomPartsSize is the smallest body that can be cut in that many ways.
-	minRandomPartsSize = MinPart + minCuts
+	minCuts = rules.MinRandomPartsSize - MinPart
 )

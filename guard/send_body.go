@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 const (
@@ -35,12 +37,12 @@ func (u *bodySender) form(w *write, seen observation) etagForm {
 	if u.copied != nil {
 		return u.copied.form(w, seen)
 	}
-	large := u.stream != nil || w.body.Size() >= minRandomPartsSize
+	large := u.stream != nil || w.body.Size() >= rules.MinRandomPartsSize
 	return etagForm{sse: w.opts.SSE, randomParts: large && w.g.multipartDefect() == ""}
 }
 
 func (u *bodySender) candidateETags(ctx context.Context, w *write, _ observation) ([]string, error) {
-	if u.stream != nil || w.body.Size() >= minRandomPartsSize {
+	if u.stream != nil || w.body.Size() >= rules.MinRandomPartsSize {
 		return nil, nil // such a request could stay too long inside the store
 	}
 	sum := md5.New()
@@ -65,7 +67,7 @@ func (u *bodySender) sentForm(w *write) etagForm {
 func (u *bodySender) inParts(ctx context.Context, w *write, v verdict) (bool, error) {
 	size := w.body.Size()
 	switch {
-	case size < minRandomPartsSize:
+	case size < rules.MinRandomPartsSize:
 		return false, nil
 	case size > MaxSinglePart, size >= 2*w.opts.partSize() && w.g.multipartDefect() == "":
 		return true, w.multipartSafe()
@@ -109,7 +111,7 @@ func (u *bodySender) prepare(ctx context.Context, w *write, v verdict, seen obse
 			return ready, err
 		}
 	}
-	slow := v.permitted && w.body.Size() < minRandomPartsSize && w.g.sendLimiter.outlasts(w.body.Size()) && w.g.multipartDefect() == ""
+	slow := v.permitted && w.body.Size() < rules.MinRandomPartsSize && w.g.sendLimiter.outlasts(w.body.Size()) && w.g.multipartDefect() == ""
 	if (v.writes != "" && v.form == onePartForm) || (slow && !strings.HasSuffix(w.key, "/")) {
 		return ready, u.onePart(ctx, w, v)
 	}
@@ -282,7 +284,7 @@ func (u *bodySender) prepareStream(ctx context.Context, w *write, recheck func(c
 	}
 	s.spent = true
 	learnMD5 := w.hashStream(s)
-	first, err := s.upTo(ctx, max(w.opts.partSize(), minRandomPartsSize))
+	first, err := s.upTo(ctx, max(w.opts.partSize(), rules.MinRandomPartsSize))
 	if err != nil && err != io.EOF {
 		return ready, err
 	}

@@ -8,6 +8,8 @@ import (
 	"maps"
 	"slices"
 	"sync"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // withFenceRecord returns h with the fence record and the ledger, if any. Every object gets them here.
@@ -39,7 +41,7 @@ func (w *write) putOnce(ctx context.Context, v verdict, req PutRequest) (PutResu
 	if req.Headers.Metadata[extractKey] != "" {
 		return PutResult{}, invalid("with the metadata %s, a store may write other keys without s3fence: leave it out", extractKey)
 	}
-	if v.permitted && req.Body.Size() >= minRandomPartsSize {
+	if v.permitted && req.Body.Size() >= rules.MinRandomPartsSize {
 		return PutResult{}, invalid("a PUT of %d bytes could outlive its permit inside the store: send it in parts", req.Body.Size())
 	}
 	source := &watchedBody{r: req.Body.Reader(), size: req.Body.Size(), sha256: req.Body.SHA256(), breakOff: w.protocol.checkFencedOut}

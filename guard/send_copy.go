@@ -11,12 +11,13 @@ import (
 	"maps"
 	"strings"
 
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
 // A copySender builds the object from bytes already in the store: its own, or origin's.
 type copySender struct {
-	// origin is another object to copy, of at least minRandomPartsSize bytes; nil for the object's
+	// origin is another object to copy, of at least rules.MinRandomPartsSize bytes; nil for the object's
 	// own bytes.
 	origin  *copyOrigin
 	source  Object // the object being copied
@@ -48,7 +49,7 @@ func (a *copySender) form(w *write, seen observation) etagForm {
 		return etagForm{sse: w.opts.SSE, randomParts: true}
 	}
 	sse, _ := a.encryption(w, seen.object)
-	return etagForm{sse: sse, randomParts: seen.object.Size >= minRandomPartsSize}
+	return etagForm{sse: sse, randomParts: seen.object.Size >= rules.MinRandomPartsSize}
 }
 
 // from is the object to copy.
@@ -73,7 +74,7 @@ func (a *copySender) versionOf(seen observation) string {
 
 func (a *copySender) candidateETags(ctx context.Context, w *write, seen observation) ([]string, error) {
 	src := a.from(seen)
-	if src.Size >= minRandomPartsSize {
+	if src.Size >= rules.MinRandomPartsSize {
 		return nil, nil
 	}
 	if sum, err := hex.DecodeString(strings.Trim(src.ETag, `"`)); err == nil && len(sum) == md5.Size {
@@ -114,7 +115,7 @@ func (a *copySender) plan(ctx context.Context, w *write, seen observation) (req 
 	if req, err = a.keep(ctx, w, src); err != nil {
 		return req, false, err
 	}
-	if src.Size < minRandomPartsSize && !w.g.etagFacts().kms(req.SSE) && isMultipart(src.ETag) {
+	if src.Size < rules.MinRandomPartsSize && !w.g.etagFacts().kms(req.SSE) && isMultipart(src.ETag) {
 		// Another single-part upload would get the same ETag.
 		return req, true, nil
 	}
@@ -204,9 +205,7 @@ func (a *copySender) encryption(w *write, src Object) (sse, key string) {
 // userMetadata returns m without s3fence's entries.
 func userMetadata(m map[string]string) map[string]string {
 	m = maps.Clone(m)
-	delete(m, RecordKey)
-	delete(m, RecentKey)
-	delete(m, adoptedKey)
+	maps.DeleteFunc(m, func(name, _ string) bool { return rules.Reserved(name).DroppedByCopy })
 	return m
 }
 
@@ -260,7 +259,7 @@ func (a *copySender) read(ctx context.Context, w *write, src Object, req UploadR
 	if got.ETag != src.ETag {
 		return nil, fmt.Errorf("%w: the object changed while it was adopted", ErrPreconditionFailed)
 	}
-	b, err := io.ReadAll(io.LimitReader(r, minRandomPartsSize))
+	b, err := io.ReadAll(io.LimitReader(r, rules.MinRandomPartsSize))
 	if err == nil && int64(len(b)) != src.Size {
 		err = io.ErrUnexpectedEOF
 	}

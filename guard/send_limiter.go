@@ -5,6 +5,8 @@ import (
 	"math"
 	"sync"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // A sendLimiter queues the bodies of time-limited requests. Such a request is cancelled after a minute, so on a
@@ -38,8 +40,8 @@ const (
 	neverTooSlow = 64 << 10
 )
 
-func newSendLimiter(t timeBounds) *sendLimiter {
-	return &sendLimiter{timeout: t.B / 2, first: make(gate, 1), freed: make(chan struct{}, 1), least: 4 << 20}
+func newSendLimiter(t rules.TimeBounds) *sendLimiter {
+	return &sendLimiter{timeout: t.SendTimeout(), first: make(gate, 1), freed: make(chan struct{}, 1), least: 4 << 20}
 }
 
 // fade brings carried up to date. The caller holds mu.

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // A multipart is a multipart upload in progress.
@@ -260,7 +262,7 @@ func (m *multipart) close(ctx context.Context, w *write) {
 
 // randomPartSize draws the size of all parts but the last from at least minCuts values, which
 // makes the ETag unique: the ETag of an upload is a hash of its parts' hashes. The size is a
-// little under preferred, unless the body, of minRandomPartsSize bytes or more, would then have more
+// little under preferred, unless the body, of rules.MinRandomPartsSize bytes or more, would then have more
 // than most parts. The parts are equal because R2 accepts no others.
 func (w *write) randomPartSize(body, preferred, most int64) (int64, error) {
 	least := max(MinPart, (body+most-1)/most)
@@ -275,7 +277,7 @@ func (w *write) randomPartSize(body, preferred, most int64) (int64, error) {
 
 // cuts returns the sizes of the parts of a body: random, if it is large enough.
 func (w *write) cuts(v verdict, body, preferred int64) ([]int64, error) {
-	if body < minRandomPartsSize {
+	if body < rules.MinRandomPartsSize {
 		return []int64{body}, nil
 	}
 	size, err := w.randomPartSize(body, preferred, v.mostParts())

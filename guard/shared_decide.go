@@ -2,6 +2,8 @@ package guard
 
 import (
 	"time"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // decideShared is the write rule of a shared scope. To [decide] it adds lost records, the time
@@ -127,7 +129,7 @@ func decideInTime(o proposal, s observation, v verdict) verdict {
 }
 
 // timeLimit returns the limit for a request that replaces the observed object.
-func (s observation) timeLimit(t timeBounds) Limit {
+func (s observation) timeLimit(t rules.TimeBounds) Limit {
 	return Limit{From: s.date.Add(-limitLeadTime), For: limitLeadTime + t.T}
 }
 

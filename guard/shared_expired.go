@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
@@ -40,7 +41,7 @@ func (w *sharedWrite) observeExpired(ctx context.Context, seen *observation, kno
 	// The hidden version's content is not compared. It counts as this write's only if this call may
 	// have sent it.
 	seen.differs = w.unanswered == nil
-	w.seenAdopted = h.highestObject.Metadata[adoptedKey]
+	w.seenAdopted = h.highestObject.Metadata[rules.AdoptedKey]
 	return nil
 }
 
@@ -52,7 +53,7 @@ const lifecycleLag = 3 * 24 * time.Hour
 func (w *sharedWrite) markedBy(marker Version) time.Time {
 	date := marker.LastModified.Truncate(time.Second)
 	p := w.g.profile.known.Load()
-	onAWS := p != nil && p.Endpoint == "aws"
+	onAWS := p != nil && p.Endpoint == rules.AWSEndpoint
 	atMidnight := date.Equal(date.Truncate(24 * time.Hour))
 	if !date.IsZero() && (onAWS || atMidnight) {
 		return date.Add(lifecycleLag)

@@ -2,6 +2,8 @@ package guard
 
 import (
 	"context"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // An editError is the failure of an edit whose bytes a verdict needs.
@@ -70,12 +72,12 @@ func (w *sharedWrite) propose(ctx context.Context, seen observation) (proposal, 
 	}
 	o := unique
 	o.repeatableETag = true
-	if f.sse == "" && isKMS(w.g.etagFacts().sse) { // KMS was the default when last read
+	if f.sse == "" && rules.IsKMS(w.g.etagFacts().sse) { // KMS was the default when last read
 		if kind, err := w.etagKind(ctx, f); err != nil || kind != ETagRepeatable {
 			return unique, ifUnique, err
 		}
 	}
-	if o.bounds != nil && !w.opts.StrictETag && !isKMS(w.g.etagFacts().withDefaultSSE(f).sse) {
+	if o.bounds != nil && !w.opts.StrictETag && !rules.IsKMS(w.g.etagFacts().withDefaultSSE(f).sse) {
 		var err error
 		if o.forms, err = w.sender.candidateETags(ctx, w.write, seen); err != nil {
 			return unique, ifUnique, err

@@ -1,6 +1,10 @@
 package guard
 
-import "context"
+import (
+	"context"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
+)
 
 // A sharedWrite is the [protocol] of a shared scope, and of s3fence's own objects. Each key is
 // protected separately: its record is the high-water mark, and its ETag must not recur while an older
@@ -19,7 +23,7 @@ type sharedWrite struct {
 }
 
 // bounds returns the time bounds, or nil if the store's requests can't or need not be time-limited.
-func (w *sharedWrite) bounds() *timeBounds {
+func (w *sharedWrite) bounds() *rules.TimeBounds {
 	p := w.g.profile.known.Load()
 	if w.spec.reserved || p == nil || !p.TimeLimited || w.g.etagFacts().allUnique {
 		return nil
@@ -29,7 +33,7 @@ func (w *sharedWrite) bounds() *timeBounds {
 
 // unprovenBounds returns the bounds for a store whose support for time limits is unknown. It may
 // enforce them, and they do no harm if it ignores them.
-func (w *sharedWrite) unprovenBounds() *timeBounds {
+func (w *sharedWrite) unprovenBounds() *rules.TimeBounds {
 	p := w.g.profile.known.Load()
 	tested := p != nil && p.limitsTested()
 	if w.spec.reserved || tested || w.g.etagFacts().allUnique {

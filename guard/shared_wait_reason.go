@@ -87,14 +87,14 @@ func (w *sharedWrite) whyWait(v verdict, seen observation) string {
 		return unknown("its metadata " + RecentKey + " is damaged")
 	}
 	if n := len(l.entries); n > 0 && ledgerRoom(seen.object.Metadata)-len(seen.ledgerText) < fullLedger {
-		return fmt.Sprintf("the object was written more than %d times in %s minutes", n, minutes(t.quarantine()))
+		return fmt.Sprintf("the object was written more than %d times in %s minutes", n, minutes(t.Quarantine()))
 	}
 	return unknown("it was adopted, restored or written very often")
 }
 
 // nearWait says why more writes like the one that v has allowed would soon have to wait, or returns "".
 func (w *sharedWrite) nearWait(v verdict) string {
-	within := minutes(w.g.bounds.quarantine())
+	within := minutes(w.g.bounds.Quarantine())
 	if v.form == onePartForm {
 		return fmt.Sprintf("the object got identical content again, and one more such write within %s minutes may have to wait", within)
 	}

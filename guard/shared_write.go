@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // enter reads the scope fence while the object is observed, if the cached fence is too old.
@@ -70,7 +72,7 @@ func (w *sharedWrite) commit(ctx context.Context, v verdict, _ bool, do committe
 	if v.timeLimit.IsZero() {
 		return do(ctx, c)
 	}
-	timeout := w.g.bounds.B / 2
+	timeout := w.g.bounds.SendTimeout()
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	res, err := do(limited, c)
@@ -89,7 +91,7 @@ func (w *sharedWrite) failed(ctx context.Context, before observation, cause erro
 		return w.dropLimit(before, cause)
 	}
 	if t := w.bounds(); t != nil && !before.uniqueETag && !before.date.IsZero() && before.exists && before.etag != w.unansweredETag {
-		w.unansweredDeadAt = before.date.Add(t.requestLifetime())
+		w.unansweredDeadAt = before.date.Add(t.RequestLifetime())
 	} else {
 		w.unansweredDeadAt = time.Time{}
 		w.unansweredETag = before.etag
@@ -132,7 +134,7 @@ func (w *sharedWrite) succeeded(ctx context.Context, v verdict, seen observation
 		}
 		if w.stamped {
 			w.g.stamped.applied(w.key, now.Record)
-		} else if v.ledger != nil && v.writes != "" && !isKMS(answer.SSE) {
+		} else if v.ledger != nil && v.writes != "" && !rules.IsKMS(answer.SSE) {
 			w.res.NearWait = w.nearWait(v)
 		}
 	case w.spec.uniqueBytes:
@@ -155,7 +157,7 @@ func (w *sharedWrite) checkETag(ctx context.Context, v verdict, answer PutResult
 			if w.opts.AcceptRepeatableETag && !w.acceptsRepeatableETag() {
 				w.g.log.WarnContext(ctx, "no need to accept a repeatable ETag: the store rejects expired requests", "url", res.URL)
 			}
-		} else if !isKMS(answer.SSE) {
+		} else if !rules.IsKMS(answer.SSE) {
 			w.g.log.WarnContext(ctx, "the store returned an ETag that differs from the computed one", "url", res.URL, "etag", res.ETag, "worked_out", v.writes)
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // A configuredStore answers Settings with those of its bucket.
@@ -99,7 +101,7 @@ func TestSharedProposal(t *testing.T) {
 func TestSharedAcceptanceSparesTheParts(t *testing.T) {
 	for _, accepts := range []bool{false, true} {
 		w := sharedOn(&configuredStore{}, nil)
-		w.body, w.opts.AcceptRepeatableETag = ReaderAt(strings.NewReader(""), minRandomPartsSize), accepts
+		w.body, w.opts.AcceptRepeatableETag = ReaderAt(strings.NewReader(""), rules.MinRandomPartsSize), accepts
 		v, err := w.decide(t.Context(), w.heldBy(4))
 		inParts, partsErr := new(bodySender).inParts(t.Context(), w.write, v)
 		if err = errors.Join(err, partsErr); inParts == accepts || err != nil {
@@ -112,7 +114,7 @@ func TestSharedAcceptanceSparesTheParts(t *testing.T) {
 func TestSharedLargeWriteAssumes(t *testing.T) {
 	for _, limited := range []bool{false, true} {
 		w := sharedOn(&configuredStore{stubStore: stubStore{head: func(string) (Object, error) { return Object{}, ErrNotFound }}}, &Profile{TimeLimited: limited})
-		w.body = ReaderAt(strings.NewReader(""), minRandomPartsSize)
+		w.body = ReaderAt(strings.NewReader(""), rules.MinRandomPartsSize)
 		last := Remembered{Record: w.res.Record, ETag: "e"}
 		last.Record.Number--
 		w.remember(t.Context(), last)

@@ -5,12 +5,14 @@ import (
 	"context"
 	"crypto/md5"
 	"hash"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // find reports whether body contains the stamp, and if so returns the body's MD5. s may be nil. A body
 // that is large enough for random parts needs no stamp, and is not searched.
 func (s *Stamp) find(ctx context.Context, body Body) (sum [md5.Size]byte, found bool, err error) {
-	if s == nil || body.Size() >= minRandomPartsSize {
+	if s == nil || body.Size() >= rules.MinRandomPartsSize {
 		return sum, false, nil
 	}
 	s.mu.Lock()

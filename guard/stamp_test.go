@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 func TestStampText(t *testing.T) {
@@ -53,8 +55,8 @@ func TestStampFind(t *testing.T) {
 	}{
 		"alone":                    {&stamp, text, true},
 		"across two reads":         {&stamp, strings.Repeat(".", buffer-7) + text, true},
-		"in the largest body":      {&stamp, strings.Repeat(".", minRandomPartsSize-1-len(text)) + text, true},
-		"in a body that is salted": {&stamp, strings.Repeat(".", minRandomPartsSize-len(text)) + text, false},
+		"in the largest body":      {&stamp, strings.Repeat(".", rules.MinRandomPartsSize-1-len(text)) + text, true},
+		"in a body that is salted": {&stamp, strings.Repeat(".", rules.MinRandomPartsSize-len(text)) + text, false},
 		"cut short":                {&stamp, text[1:], false},
 		"another stamp":            {&stamp, new(Stamp).String(), false},
 		"never asked for":          {new(Stamp), text, false},

@@ -50,26 +50,6 @@ func (l Limit) valid() error {
 	return fmt.Errorf("%w: a limit of %s from %s: it needs a start time and whole seconds, at most a week", ErrRejected, l.For, l.From)
 }
 
-// timeBounds are the protocol's assumptions about time, in whole seconds. Their names are those of
-// docs/internals/protocol.md.
-type timeBounds struct {
-	// T is how long a permit lasts. In a shared scope it bounds the time from the store's date of
-	// an observation to the acceptance of a request based on it.
-	T time.Duration
-	// B bounds how long one request stays inside the store: from its acceptance to its commit, and
-	// from reading an object to the date of the response.
-	B time.Duration
-	// S bounds the clock skew between any two nodes of a store.
-	S time.Duration
-}
-
-// standardBounds are fixed by the protocol. All writers of a key must agree on them, so they
-// are not configurable.
-var standardBounds = timeBounds{T: 30 * time.Second, B: 120 * time.Second, S: 15 * time.Second}
-
-// deadAfter returns the date after which no request that expires at until can be committed.
-func (t timeBounds) deadAfter(until time.Time) time.Time { return until.Add(t.B + t.S) }
-
 // limitLeadTime is how long before the store's date a limit begins: the clocks of its nodes
 // do not agree to the second.
 const limitLeadTime = 5 * time.Second

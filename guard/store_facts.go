@@ -54,7 +54,7 @@ func (g *Guard) curesForRefusedCondition(key, etag string, missing bool) (cures 
 // its last byte. MinIO checks the write's expiry before that wait, and not again.
 const maxLockWait = 10 * time.Minute
 
-// lockWait returns how much longer than [timeBounds] B a write may stay inside the store. That is
+// lockWait returns how much longer than [rules.TimeBounds] B a write may stay inside the store. That is
 // [maxLockWait] unless the store is known not to keep writes waiting. It makes no request.
 //
 // The wait applies to every key, however small its object. Another process may put a large object

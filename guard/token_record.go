@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // A Fence is the full fencing number: the token's number, then the sequence of
@@ -57,11 +59,11 @@ type Record struct {
 // RecordKey is the user metadata key that holds the fence record; on the wire it is the header
 // x-amz-meta-fence-token. The record is a single header, because a proxy that drops one of several
 // would leave a half-fenced object.
-const RecordKey = "fence-token"
+const RecordKey = rules.RecordKey
 
-// RecentKey is the user metadata key of the ledger: the key's recent ETags that can recur. The rule is
-// in docs/internals/protocol.md.
-const RecentKey = "fence-recent"
+// RecentKey is the user metadata key of the ledger, x-amz-meta-fence-recent on the wire: the key's recent ETags
+// that can recur. The rule is in docs/internals/protocol.md.
+const RecentKey = rules.RecentKey
 
 // ParseRecord reads a fence record's text. Any text that is not exactly what String writes
 // is [ErrCorruptRecord].

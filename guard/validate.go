@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // Limits of S3 that are checked before anything is sent.
@@ -42,7 +44,7 @@ func CheckKey(key string) error {
 func checkHeaders(h Headers, record Record) error {
 	for _, k := range slices.Sorted(maps.Keys(h.Metadata)) {
 		switch {
-		case k == RecordKey, k == RecentKey:
+		case rules.Reserved(k).Refused:
 			return invalid("metadata %q is reserved for s3fence", k)
 		case k == "" || strings.ContainsFunc(k, func(r rune) bool { return !nameRune(r) }):
 			return invalid("metadata name %q: use only a-z 0-9 and %s", k, namePunctuation)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/testhelp/golden"
 )
 
@@ -75,7 +76,7 @@ func (v ledgerVector) made(t *testing.T) ledgerVector {
 	l := s.ledger(false)
 	possible := make(map[string]string)
 	for etag := range v.Possible {
-		if d := l.possible(etag, standardBounds); d.IsZero() {
+		if d := l.possible(etag, rules.StandardBounds()); d.IsZero() {
 			possible[etag] = "any time"
 		} else {
 			possible[etag] = d.Format(time.RFC3339)
@@ -86,7 +87,7 @@ func (v ledgerVector) made(t *testing.T) ledgerVector {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v.Next, _ = l.next(v.ETag, date(v.NextDate), standardBounds).text(r, maxLedger)
+	v.Next, _ = l.next(v.ETag, date(v.NextDate), rules.StandardBounds()).text(r, maxLedger)
 	return v
 }
 
@@ -146,7 +147,7 @@ func TestVectorsExclusive(t *testing.T) {
 	at := func(seconds int) time.Time { return date.Add(time.Duration(seconds) * time.Second) }
 	issuer := IssuerID{0x8c, 0x1d, 0x0f, 0x2a, 0xb6, 0x4e, 0x97, 0xd3}
 	stored := func(s *ExclusiveScope, nonce byte) fenceVector {
-		req := s.request(Limit{From: date, For: standardBounds.T}, WriteID{15: nonce})
+		req := s.request(Limit{From: date, For: rules.StandardBounds().T}, WriteID{15: nonce})
 		b, err := io.ReadAll(req.Body.Reader())
 		if err != nil {
 			t.Fatal(err)
@@ -191,11 +192,11 @@ func TestVectorsExclusive(t *testing.T) {
 		f := tt.fence
 		f.Scope, f.Issuer, f.Number, f.Owns = "nightly/report", issuer, 48, []string{"s3://bucket/reports/"}
 		v := claimVector{About: tt.about, Date: date, Fence: stored(&f, 7), From: date}
-		read, err := parseExclusive(f.Scope, Object{Date: date, Headers: Headers{Metadata: v.Fence.Metadata}}, []byte(v.Fence.Body), standardBounds)
+		read, err := parseExclusive(f.Scope, Object{Date: date, Headers: Headers{Metadata: v.Fence.Metadata}}, []byte(v.Fence.Body), rules.StandardBounds())
 		if err != nil {
 			t.Fatal(err)
 		}
-		read.applyClaim(49, standardBounds)
+		read.applyClaim(49, rules.StandardBounds())
 		if w := new(holder).quietWait(read); w != nil {
 			v.From = w.Until
 		}

@@ -1,11 +1,12 @@
 package guard
 
+import "github.com/s3fence/s3fence/internal/base/rules"
+
 // An adoption's write id ends in one of these marks. A caller's write id must stay as it is, so its
-// marked form goes into the metadata adoptedKey.
+// marked form goes into the metadata rules.AdoptedKey.
 const (
 	adoptedMark   = "adopted."
 	recoveredMark = "recover." // the key was written under this counter before
-	adoptedKey    = "fence-adopted"
 )
 
 func (id WriteID) marked(mark string) WriteID {
@@ -21,7 +22,7 @@ func (w *write) markAdoption(v verdict, metadata map[string]string) {
 	}
 	id := w.res.Record.WriteID.marked(mark)
 	if w.again {
-		metadata[adoptedKey] = id.String()
+		metadata[rules.AdoptedKey] = id.String()
 	} else {
 		w.res.Record.WriteID = id
 	}

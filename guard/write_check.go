@@ -1,5 +1,7 @@
 package guard
 
+import "github.com/s3fence/s3fence/internal/base/rules"
+
 // CheckPut reports what [Guard.Put] refuses without a request, as [ErrInvalid]: a key or
 // options that no token of scope can write. Call it before taking a token to avoid wasting
 // one. opts may be nil.
@@ -34,12 +36,10 @@ func (w *write) check() error {
 	if w.opts.Concurrency < 0 {
 		return invalid("%d parts can't be sent concurrently", w.opts.Concurrency)
 	}
-	switch w.opts.SSE {
-	case "", "AES256", "aws:kms", "aws:kms:dsse":
-	default:
+	if sse := w.opts.SSE; sse != "" && sse != "AES256" && !rules.IsKMS(sse) {
 		return invalid("encryption %q is not one of AES256, aws:kms, aws:kms:dsse", w.opts.SSE)
 	}
-	if w.opts.SSEKMSKeyID != "" && !isKMS(w.opts.SSE) {
+	if w.opts.SSEKMSKeyID != "" && !rules.IsKMS(w.opts.SSE) {
 		return invalid("a KMS key requires encryption aws:kms or aws:kms:dsse, not %q", w.opts.SSE)
 	}
 	if err := checkTags(w.opts.Tags); err != nil {

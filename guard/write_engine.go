@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/storefault"
 )
 
@@ -96,7 +97,7 @@ func (w *write) afterBytes(ctx context.Context, seen observation) (observation, 
 
 // limitedBytes returns the size of the body that v would have sent within a time limit, or 0.
 func (w *write) limitedBytes(v verdict) int64 {
-	if size := w.body.Size(); v.limited() && size < minRandomPartsSize && !w.opts.DryRun {
+	if size := w.body.Size(); v.limited() && size < rules.MinRandomPartsSize && !w.opts.DryRun {
 		return size
 	}
 	return 0

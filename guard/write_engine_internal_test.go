@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // A stepScript is the protocol and the sender of one write. It gives prepared answers, and lists the
@@ -190,7 +192,7 @@ func (failingSource) ReadAt([]byte, int64) (int, error) { return 0, io.ErrClosed
 // Without a request that is still open, no date can be promised for an unknown outcome, not even
 // that of an earlier attempt.
 func TestUnknownOutcomeWithoutAnOpenRequest(t *testing.T) {
-	w := &exclusiveWrite{write: begun(&answeringStore{}, nil), holder: &holder{permit: &permit{bounds: standardBounds}}}
+	w := &exclusiveWrite{write: begun(&answeringStore{}, nil), holder: &holder{permit: &permit{bounds: rules.StandardBounds()}}}
 	w.unansweredDeadAt = permitDate(165)
 	w.failed(t.Context(), observation{}, errDown)
 	if r := w.refusal(ErrOutcomeUnknown, nil, errDown); !r.SettledFrom.IsZero() {

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // observeWithHead observes the object with a HEAD. If the object has this write's record, it also compares the
@@ -39,6 +41,6 @@ func (w *write) observeWithHead(ctx context.Context) (seen observation, err erro
 
 // found returns the observation of an object that a HEAD has found.
 func (w *write) found(obj Object) observation {
-	w.seenAdopted = obj.Metadata[adoptedKey]
+	w.seenAdopted = obj.Metadata[rules.AdoptedKey]
 	return observation{exists: true, etag: obj.ETag, record: obj.Metadata[RecordKey], object: obj, date: obj.Date}
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // settle determines a write's final error. After a lost response, only the object can show what
@@ -63,7 +65,7 @@ func (w *write) done(ctx context.Context, v verdict, seen observation, answer Pu
 	}
 	if j.notUnique {
 		w.g.sawMD5.Store(true)
-		if isKMS(asked.sse) || isKMS(answered.sse) {
+		if rules.IsKMS(asked.sse) || rules.IsKMS(answered.sse) {
 			w.g.sawKMSMD5.Store(true)
 		}
 		w.g.log.WarnContext(ctx, "the store was believed to give unique ETags, but this one is "+repeated,

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // TestSettle: what a write may say once the answer to one of its requests was lost.
@@ -221,7 +223,7 @@ func TestEngineDeadAt(t *testing.T) {
 		unanswered []observation
 		want       time.Time
 	}{
-		"limited":              {[]observation{limited}, date.Add(standardBounds.requestLifetime())},
+		"limited":              {[]observation{limited}, date.Add(rules.StandardBounds().RequestLifetime())},
 		"a unique ETag":        {[]observation{unique}, time.Time{}},
 		"limited, then unique": {[]observation{limited, unique}, time.Time{}},
 		"unique, then absent":  {[]observation{unique, {date: date}}, time.Time{}},

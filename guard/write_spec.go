@@ -60,7 +60,7 @@ type write struct {
 	// unansweredDeadAt is the store's date from which no such request can be applied. It is zero if
 	// that is never certain.
 	unansweredDeadAt time.Time
-	// seenAdopted is the metadata adoptedKey of the last observation.
+	// seenAdopted is the metadata rules.AdoptedKey of the last observation.
 	seenAdopted string
 	// lastHeadAt is when the write's last HEAD returned. It is zero if the write has sent none.
 	lastHeadAt time.Time

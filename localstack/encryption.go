@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // An encryption is the encryption that a write requested. It is kept with the object's headers,
@@ -27,7 +28,7 @@ func newEncryption(sse, keyID string) (encryption, error) {
 	return e, nil
 }
 
-func (e encryption) kms() bool { return e.SSE == "aws:kms" || e.SSE == "aws:kms:dsse" }
+func (e encryption) kms() bool { return rules.IsKMS(e.SSE) }
 
 // hashed reports whether an ETag is the MD5 of the bytes.
 func (s *store) hashed(e encryption) bool { return s.l.opts.MD5ETags && !e.kms() }

@@ -10,6 +10,7 @@ import (
 	"github.com/aws/smithy-go"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // An annotationLister is a client that can also list annotations, which [S3API] does not require.
@@ -23,7 +24,7 @@ var opAnnotations = op{"list the annotations of", "s3:ListObjectAnnotations is n
 // adopting or moving it. It queries only AWS, because other stores would return the object's
 // content. A client without ListObjectAnnotations is [guard.ErrUnsupported] there.
 func (s *Store) Annotated(ctx context.Context, key, versionID string) (bool, error) {
-	if at, err := s.endpoint(ctx); err != nil || at != awsEndpoint || isDirectory(s.name) {
+	if at, err := s.endpoint(ctx); err != nil || at != rules.AWSEndpoint || isDirectory(s.name) {
 		return false, ctx.Err()
 	}
 	if s.annotations == nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // AWSProfile returns a [guard.ProfileSource] based on AWS's documentation, so that buckets on AWS
@@ -17,7 +18,7 @@ func AWSProfile(bucket string) guard.ProfileSource {
 	return func(context.Context) (guard.Profile, error) {
 		directory := isDirectory(bucket)
 		p := guard.Profile{
-			Endpoint: "aws", Bucket: bucket, Pass: true,
+			Endpoint: rules.AWSEndpoint, Bucket: bucket, Pass: true,
 			UniqueETags: directory, TimeLimited: !directory, LimitedWrites: !directory, ConditionalDelete: true, WritesPassReaders: true,
 			ETagKinds: map[string]guard.ETagKind{
 				"none": guard.ETagRepeatable, "AES256": guard.ETagRepeatable, "aws:kms": guard.ETagUnique,

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
@@ -121,7 +122,7 @@ func (b bucket) checkedProfile(s guard.Store, o guard.Options, endpoint func(con
 		switch {
 		case err != nil:
 			return guard.Profile{}, err
-		case at == awsEndpoint:
+		case at == rules.AWSEndpoint:
 			return AWSProfile(b.name)(ctx)
 		}
 		p, err := checker.Profile(ctx, guard.StoredProfile(rootStore, root, at, b.name))
@@ -145,12 +146,10 @@ func (s *Store) endpoint(ctx context.Context) (string, error) {
 			Detail: "the client's endpoint is unknown; use an *s3.Client or a wrapper that passes on the options of a call, or set Options.Profile",
 		}
 	case base == nil:
-		return awsEndpoint, nil
+		return rules.AWSEndpoint, nil
 	}
 	return EndpointName(*base)
 }
-
-const awsEndpoint = "aws"
 
 const awsRegion = `(eusc-)?[a-z]{2}(-gov|-iso[a-z]?)?-[a-z]+-[0-9]+`
 
@@ -173,7 +172,7 @@ func EndpointName(endpoint string) (string, error) {
 		return "", fmt.Errorf("%w: endpoint %q is not a URL such as http://127.0.0.1:9000", guard.ErrInvalid, endpoint)
 	}
 	if awsHost.MatchString(strings.ToLower(u.Hostname())) {
-		return awsEndpoint, nil
+		return rules.AWSEndpoint, nil
 	}
 	return strings.ToLower(u.Host), nil
 }

@@ -164,14 +164,14 @@ func (d *downloader) close() error {
 
 // foldsCase reports whether dir ignores the case of names.
 func foldsCase(dir *os.Root) (bool, error) {
-	name := newPart() // in upper case
+	name := fspath.TempName() // in upper case
 	return sameName(dir, name, strings.ToLower(name))
 }
 
 // normalizes reports whether dir ignores the Unicode normalization of names. If it can't store a name with
 // an accent, that makes no difference.
 func normalizes(dir *os.Root) bool {
-	name := newPart()
+	name := fspath.TempName()
 	same, _ := sameName(dir, name+composed, name+decomposed)
 	return same
 }

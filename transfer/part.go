@@ -1,7 +1,6 @@
 package transfer
 
 import (
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -27,7 +26,7 @@ func appear(dir *os.Root, name string, fill func(*os.File) (time.Time, error)) (
 	if fspath.Foreign(dir.Stat, name, old) {
 		old = nil
 	}
-	part := filepath.Join(filepath.Dir(name), newPart())
+	part := filepath.Join(filepath.Dir(name), fspath.TempName())
 	tmp, err := dir.OpenFile(part, os.O_CREATE|os.O_EXCL|os.O_RDWR, perm)
 	if err != nil {
 		return inDir("write next to", dir, name, err)
@@ -72,28 +71,22 @@ func replaceable(dir *os.Root, name string) (fs.FileInfo, error) {
 	return fi, nil
 }
 
-const partPrefix = ".s3fence-"
-
-// newPart returns a name for an incomplete file. It is unique, so that two downloads into one directory
-// don't collide.
-func newPart() string { return partPrefix + rand.Text() }
-
 var partText = regexp.MustCompile(`^[A-Z2-7]{26}(` + composed + `|` + decomposed + `)?$`)
 
-// isPart reports whether a base name came from newPart, possibly with the suffix that normalizes adds.
+// isPart reports whether a base name came from [fspath.TempName], possibly with the suffix that normalizes adds.
 func isPart(name string) bool {
-	text, ok := strings.CutPrefix(name, partPrefix)
+	text, ok := strings.CutPrefix(name, fspath.TempPrefix)
 	return ok && partText.MatchString(text)
 }
 
 // isPartIn is isPart for a file in fsys, which may list every name in lower case.
 func isPartIn(fsys fs.FS, name string) bool {
 	dir, base := path.Split(name)
-	text, ok := strings.CutPrefix(base, partPrefix)
+	text, ok := strings.CutPrefix(base, fspath.TempPrefix)
 	if !ok || isPart(base) {
 		return ok
 	}
-	original := partPrefix + strings.ToUpper(text)
+	original := fspath.TempPrefix + strings.ToUpper(text)
 	if !isPart(original) {
 		return false
 	}

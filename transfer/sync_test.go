@@ -16,6 +16,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/state"
+	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/testhelp/disk"
 )
 
@@ -258,7 +259,7 @@ func (u *unmounted) Open(name string) (fs.File, error) {
 func TestSyncUpKeepsWhatIsPresent(t *testing.T) {
 	disk.NeedSymlinks(t)
 	p := newPlace(t)
-	dir := tree(t, map[string]string{"a": "1", "own": "", newPart(): ""})
+	dir := tree(t, map[string]string{"a": "1", "own": "", fspath.TempName(): ""})
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		t.Fatal(err)

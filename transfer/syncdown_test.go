@@ -14,6 +14,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/state"
+	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/testhelp/disk"
 )
 
@@ -119,7 +120,7 @@ func TestSyncDownKeepsToItself(t *testing.T) {
 		p.put("s", "m/"+name, "new")
 	}
 	top := tree(t, map[string]string{"outside/x": "theirs", "dst/inner/x": "1", "dst/skip/y": "1", "dst/own": "1", "dst/gone": "1"})
-	dst, part := filepath.Join(top, "dst"), newPart()
+	dst, part := filepath.Join(top, "dst"), fspath.TempName()
 	write(t, filepath.Join(dst, part), "half")
 	for from, to := range map[string]string{"in": "inner", "out": "../outside", "f": "../outside/x", "dangling": "nowhere"} {
 		if err := os.Symlink(to, filepath.Join(dst, from)); err != nil {

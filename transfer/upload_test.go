@@ -27,6 +27,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/state"
+	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/testhelp/disk"
 	"github.com/s3fence/s3fence/s3store"
@@ -298,7 +299,7 @@ func TestUploadFailFast(t *testing.T) {
 
 // Unfinished downloads and files that the caller leaves out are never uploaded.
 func TestFilesLeavesOut(t *testing.T) {
-	src := tree(t, map[string]string{"a": "", newPart(): "half", ".s3fence-short": "", "sub/own": "", "own": ""})
+	src := tree(t, map[string]string{"a": "", fspath.TempName(): "half", ".s3fence-short": "", "sub/own": "", "own": ""})
 	var got []string
 	for e, err := range Dir(src).Files(t.Context(), Walk{Leave: []string{filepath.Join(src, "sub", "own")}}) {
 		if err != nil {
@@ -321,7 +322,7 @@ func TestEntriesSorted(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	write(t, filepath.Join(src, "b", newPart()), "")
+	write(t, filepath.Join(src, "b", fspath.TempName()), "")
 	for noFollow, want := range map[bool]int{false: 13, true: 14} {
 		var got []string
 		for e, err := range Dir(src).entries(t.Context(), Walk{NoFollow: noFollow, Rules: rules(t, "-z/*")}, sorted) {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/testhelp/disk"
 )
 
@@ -62,7 +63,7 @@ func TestVanishedFolderLeavesAnEmptySource(t *testing.T) {
 
 // A name like that of an unfinished download, but in lower case, is an ordinary file if the disk tells them apart.
 func TestPartInLowerCase(t *testing.T) {
-	part := newPart()
+	part := fspath.TempName()
 	lower := strings.ToLower(part)
 	dir := tree(t, map[string]string{part: "", lower: ""})
 	if got, want := isPartIn(dirFS(dir), lower), disk.SameName(t, "a", "A"); got != want {

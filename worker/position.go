@@ -15,10 +15,6 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// positionKey is the metadata key under which an output stores the position of the record that wrote
-// it.
-const positionKey = "fence-position"
-
 // A streamPosition says where a record is in its stream. Tokens can't say that, because they follow the
 // order of first delivery, and a consumer may be rewound to records that it has never seen.
 type streamPosition struct {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/advice"
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/storefault"
 )
@@ -50,7 +51,7 @@ func (w *Worker) putWithWaitHints(ctx context.Context, useStamp advice.Fix, o gu
 		r.Cures = slices.DeleteFunc(r.Cures, func(c guard.Cure) bool { return c.Kind != guard.CureProve })
 		r.Err = advice.Fix{Go: "test the bucket with the command doctor, and save the result"} // Python prints the whole command, from Cures
 	case r.Reason == guard.ErrRepeatableETag && !o.StrictETag:
-		if slices.Contains(r.Cures, guard.Cure{Kind: guard.CureUniqueETags}) || slices.Contains([]string{"aws:kms", "aws:kms:dsse"}, o.SSE) {
+		if slices.Contains(r.Cures, guard.Cure{Kind: guard.CureUniqueETags}) || rules.IsKMS(o.SSE) {
 			avoid = advice.Join(ifStampable, useStamp)
 		}
 		r.Err = advice.Join(whenToRetry(r), advice.Plain("to avoid this limit, "), avoid)

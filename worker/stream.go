@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // When a stream's consumer is rewound, earlier records get higher tokens than later ones. Two rules
@@ -50,7 +51,7 @@ type streamWrite struct {
 // storedWrite returns the write that produced an object. It is nil if the object has no position.
 func storedWrite(metadata map[string]string) *streamWrite {
 	r, err := guard.ParseRecord(metadata[guard.RecordKey])
-	p := parsePosition(metadata[positionKey], r.WriteID)
+	p := parsePosition(metadata[rules.PositionKey], r.WriteID)
 	if err != nil || p == nil {
 		return nil
 	}
@@ -114,9 +115,9 @@ func (j *Job) writeInOrder(ctx context.Context, key string, o guard.PutOptions, 
 // positionHook returns the hook that stores p with a write of the job to key.
 func (j *Job) positionHook(ctx context.Context, key string, p *streamPosition, allows func(map[string]string) bool) *guard.WriteHook {
 	warn := func() {
-		j.w.log.WarnContext(ctx, "the metadata leaves no room for "+positionKey+", so only tokens order the writes of this key: use less metadata", "url", j.w.g.Store().URL(key))
+		j.w.log.WarnContext(ctx, "the metadata leaves no room for "+rules.PositionKey+", so only tokens order the writes of this key: use less metadata", "url", j.w.g.Store().URL(key))
 	}
-	return &guard.WriteHook{Name: positionKey, Value: p.text(writeID(j.event, key)), NoRoom: warn, Allows: allows, Forgets: j.forgets(key)}
+	return &guard.WriteHook{Name: rules.PositionKey, Value: p.text(writeID(j.event, key)), NoRoom: warn, Allows: allows, Forgets: j.forgets(key)}
 }
 
 // keepPosition makes an update store the later of its own position and held, which may be nil. An

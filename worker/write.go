@@ -5,11 +5,11 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/advice"
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // A writeFunc performs one write of a job. The options have the job's sequence, write id, stamp and
@@ -57,9 +57,7 @@ func (j *Job) attempt(ctx context.Context, key string, o *guard.PutOptions, do w
 // handler has read them from.
 func userMetadata(metadata map[string]string) map[string]string {
 	metadata = maps.Clone(metadata)
-	maps.DeleteFunc(metadata, func(name, _ string) bool {
-		return slices.Contains([]string{guard.RecordKey, guard.RecentKey, positionKey}, strings.ToLower(name))
-	})
+	maps.DeleteFunc(metadata, func(name, _ string) bool { return rules.Reserved(strings.ToLower(name)).DroppedByWorker })
 	return metadata
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/own/site"
@@ -180,7 +181,7 @@ func runCopy(ctx context.Context, a *app, src, dst string, o copyFlags) error {
 
 // warnEncryption warns if a copy has lost the KMS key of its source.
 func warnEncryption(ctx context.Context, a *app, to *guard.Guard, key string, source guard.Info, o guard.CopyOptions) {
-	if o.SSE != "" || o.DryRun || !strings.HasPrefix(source.SSE, "aws:kms") {
+	if o.SSE != "" || o.DryRun || !rules.IsAnyKMS(source.SSE) {
 		return
 	}
 	if c, err := to.Stat(ctx, key); err == nil && (c.SSE != source.SSE || c.SSEKMSKeyID != source.SSEKMSKeyID) {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/pool"
 )
 
 // A Kind is the kind of a finding, as in JSON.
@@ -126,9 +127,6 @@ func (f Finding) String() string {
 	}
 	return s + ": " + f.Detail
 }
-
-// maxConcurrency bounds the queue of pending versions, which is allocated up front.
-const maxConcurrency = 4096
 
 // nullVersion is the version id in an unversioned bucket.
 const nullVersion = "null"
@@ -273,7 +271,7 @@ func newAuditor(store guard.Store, opts *Options, visit func(Finding) error) *au
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	o.Concurrency = min(o.Concurrency, maxConcurrency)
+	o.Concurrency = min(o.Concurrency, pool.MaxConcurrency)
 	return &auditor{
 		store: store, o: o, visit: visit, begun: time.Now(),
 		retries: guard.New(store, &guard.Options{MaxAttempts: o.MaxAttempts, Backoff: o.Backoff, Logger: o.Logger}),

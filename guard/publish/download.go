@@ -2,7 +2,6 @@ package publish
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -106,7 +105,7 @@ func (d *setDownload) open(dir string) (into string, err error) {
 	if d.root, err = os.OpenRoot(dir); err != nil {
 		return "", err
 	}
-	d.stage = ".s3fence-" + rand.Text()
+	d.stage = fspath.TempName()
 	if err := d.root.Mkdir(d.stage, 0o777); err != nil {
 		return "", errors.Join(err, d.root.Close())
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -153,7 +154,7 @@ func (p *probe) etagKind(sse string) func(context.Context) (finding, error) {
 		if sse != "" && last != sse {
 			return found(Warn, "%s: the encryption is ignored, the store says %q", kind, last), nil
 		}
-		kms := strings.HasPrefix(last, "aws:kms")
+		kms := rules.IsAnyKMS(last)
 		switch sse {
 		case "":
 			// Uniqueness that comes from the bucket's default encryption is lost if the

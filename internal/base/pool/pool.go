@@ -8,8 +8,9 @@ import (
 	"time"
 )
 
-// maxConcurrency caps any concurrency that a caller asks for. Programs pass math.MaxInt to mean "no limit".
-const maxConcurrency = 4096
+// MaxConcurrency caps any concurrency that a caller asks for, because queues of that length are allocated
+// up front. Programs pass math.MaxInt to mean "no limit".
+const MaxConcurrency = 4096
 
 // Run calls do for each item, up to n concurrently, and yields the results in order of completion; nth is the
 // item's index in the sequence, from 0. An item's slot is free again when the consumer has taken its result,

@@ -44,7 +44,7 @@ type window struct {
 
 // newWindow returns a window of n items, or an adaptive one if n is not positive.
 func newWindow(n int) *window {
-	n = min(n, maxConcurrency)
+	n = min(n, MaxConcurrency)
 	w := &window{adapts: n <= 0, limit: float64(n), most: max(n, Most), left: make(chan struct{}, 1)}
 	if w.adapts {
 		w.limit = Start

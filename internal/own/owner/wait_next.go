@@ -5,12 +5,9 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/issuer"
 )
-
-// afterPermit is how long a new owner waits after a permit has ended: B + S of docs/internals/protocol.md, and a
-// second because the store's dates have whole seconds. It is used only for messages.
-const afterPermit = (120 + 15 + 1) * time.Second
 
 // An Outlook is what the next owner of a scope faces if the current owner has crashed.
 type Outlook struct {
@@ -51,7 +48,8 @@ func permitsOver(f *guard.ExclusiveScope) time.Time {
 			last = p.Until
 		}
 	}
-	if end := last.Add(afterPermit); end.After(f.Date) {
+	// The store's dates have whole seconds, so the first date after that moment is a second later.
+	if end := rules.StandardBounds().DeadAfter(last).Add(time.Second); end.After(f.Date) {
 		return end
 	}
 	return time.Time{}

@@ -1,9 +1,9 @@
 package site
 
 import (
-	"slices"
 	"strings"
 
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -38,5 +38,5 @@ func WriteHeaders(text string, sse, key string) (o s3store.Options, err error) {
 }
 
 func validSSE(sse, key string) bool {
-	return slices.Contains([]string{"aws:kms", "aws:kms:dsse"}, sse) || (key == "" && (sse == "" || sse == "AES256"))
+	return rules.IsKMS(sse) || (key == "" && (sse == "" || sse == "AES256"))
 }

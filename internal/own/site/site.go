@@ -12,6 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/own/outage"
@@ -85,7 +86,7 @@ func New(s Site) Site {
 
 // The endpoints whose buckets need no store test.
 const (
-	AWS   = "aws"
+	AWS   = rules.AWSEndpoint
 	Local = "local"
 )
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/storefault"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -46,7 +47,7 @@ func (r *Result) replacing() string {
 		if b.documented != nil {
 			known.take(*b.documented)
 		}
-		kmsByDefault = strings.HasPrefix(b.encryption, "aws:kms") && known.ETagKinds["aws:kms"] != guard.ETagRepeatable
+		kmsByDefault = rules.IsAnyKMS(b.encryption) && known.ETagKinds["aws:kms"] != guard.ETagRepeatable
 	}
 	earlier := ""
 	if t := known.TimeLimitedProven; !t.IsZero() {

@@ -10,12 +10,12 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/storefault"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
@@ -70,7 +70,7 @@ func (s Store) Ensure(ctx context.Context, url string, how probe.Options, exclus
 	// An error counts as no profile, because the store test will hit the same error.
 	p, err := s.read(ctx, guard.GlanceProfile)
 	// With SSE-KMS no ETag repeats, so the replacement of small objects can't be tested.
-	kms := p.ETagKinds["none"] == guard.ETagUnique || (s.Options != nil && strings.HasPrefix(s.Options.SSE, "aws:kms"))
+	kms := p.ETagKinds["none"] == guard.ETagUnique || (s.Options != nil && rules.IsAnyKMS(s.Options.SSE))
 	late := p.LimitedWrites || len(p.LimitedWritesFailed) > 0
 	small := !how.TimeLimited || p.UniqueETags || p.TimeLimited || len(p.TimeLimitedFailed) > 0 || (kms && late)
 	if err == nil && p.Probe == probe.Version && small && (!exclusive || late) {

@@ -1,6 +1,10 @@
 package address
 
-import "context"
+import (
+	"context"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
+)
 
 // An Origin is embedded in a store, so that [OnAWS] can find its endpoint without an exported method.
 type Origin struct {
@@ -12,7 +16,7 @@ func NewOrigin(endpoint func(context.Context) (string, error)) *Origin { return 
 
 func (o *Origin) onAWS(ctx context.Context) bool {
 	name, err := o.endpoint(ctx)
-	return err == nil && name == "aws"
+	return err == nil && name == rules.AWSEndpoint
 }
 
 // OnAWS reports whether store is known to be a bucket on AWS.

@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
@@ -30,11 +31,12 @@ const (
 	// grace is the total time for which a program waits for a request. It counts from when the caller returns
 	// or the first wait begins.
 	grace = 3 * time.Second
-	// lifetime is how long a request may continue in the background. It is B/2 in docs/internals/protocol.md.
-	lifetime = time.Minute
 	// followUpTimeout limits an abort or a clean-up that was deferred until a multipart upload's completion ended.
 	followUpTimeout = 10 * time.Second
 )
+
+// lifetime is how long a request may continue in the background.
+var lifetime = rules.StandardBounds().SendTimeout()
 
 // A Write describes a request that changes an object.
 type Write struct {

@@ -15,10 +15,8 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
-
-// ownMetadata begins the names of s3fence's entries in the metadata of a program's objects.
-const ownMetadata = "fence-"
 
 // Protect returns the option for the call with the input in. It restores s3fence's metadata and the
 // condition, if middleware or a wrapper of the client removes them. Their other changes are kept.
@@ -78,7 +76,7 @@ func read(input any) (p protected) {
 func (p *protected) readMetadata(key string, metadata map[string]string) {
 	p.metadata = make(map[string]string)
 	for name, value := range metadata {
-		if strings.HasPrefix(name, ownMetadata) || guard.IsOwn(key) {
+		if strings.HasPrefix(name, rules.MetadataPrefix) || guard.IsOwn(key) {
 			p.metadata["x-amz-meta-"+name] = value
 		}
 	}

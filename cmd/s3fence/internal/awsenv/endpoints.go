@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/usage"
 )
 
@@ -51,7 +52,7 @@ func pointAt(env *Env, o Options) {
 
 	// A profile's region stays with the profile, unless the command can't read that. Some clients need a
 	// region to sign, and any will do. But on AWS a guess would redirect the command's other services.
-	onAWS := !o.Embedded && storeName(store) == "aws"
+	onAWS := !o.Embedded && storeName(store) == rules.AWSEndpoint
 	if o.Only || (region == "" && !onAWS) || (region != "" && env.Get(configVariable) == os.DevNull) {
 		region = cmp.Or(region, "us-east-1")
 		env.Set(region, "AWS_REGION", "AWS_DEFAULT_REGION")

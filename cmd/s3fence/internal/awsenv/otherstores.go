@@ -23,6 +23,7 @@ import (
 	"sync"
 
 	"github.com/s3fence/s3fence/gateway"
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -104,7 +105,7 @@ func storeName(endpoint string) string {
 		return endpoint // "aws" too
 	}
 	host := strings.TrimSuffix(strings.ToLower(u.Hostname()), ".")
-	if name, _ := s3store.EndpointName("//" + host); name == "aws" {
+	if name, _ := s3store.EndpointName("//" + host); name == rules.AWSEndpoint {
 		return name
 	}
 	if host == "127.0.0.1" || host == "::1" || host == "0.0.0.0" {

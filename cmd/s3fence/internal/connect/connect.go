@@ -25,13 +25,14 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/awsenv"
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/own/outage"
 	"github.com/s3fence/s3fence/internal/store/address"
 )
 
 // OwnEndpoint is the [Clients.Endpoint] that selects S3's own endpoint whatever the SDK's settings say.
-const OwnEndpoint = "aws"
+const OwnEndpoint = rules.AWSEndpoint
 
 // Clients has the settings that take precedence over the SDK's own. It is safe for concurrent use.
 type Clients struct {

@@ -1,7 +1,6 @@
 package report
 
 import (
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"math"
@@ -105,7 +104,7 @@ func NewPage(name, url string, maxKeys int) (*Page, error) {
 	if fspath.Foreign(os.Stat, name, old) {
 		old = nil
 	}
-	tmp, err := os.OpenFile(filepath.Join(filepath.Dir(name), ".s3fence-"+rand.Text()), os.O_CREATE|os.O_EXCL|os.O_WRONLY, perm)
+	tmp, err := os.OpenFile(filepath.Join(filepath.Dir(name), fspath.TempName()), os.O_CREATE|os.O_EXCL|os.O_WRONLY, perm)
 	if err != nil {
 		return nil, fmt.Errorf("write next to %s: %w", name, err)
 	}
