@@ -53,9 +53,11 @@ func (o proposal) mayRepeat() bool {
 }
 
 // needsObject reports whether the write has nothing to do where there is no object.
-func (o proposal) needsObject() bool {
-	leavesAbsent := o.intent == deleting && !o.evenAbsent
-	return o.intent == adopting || leavesAbsent
+func (o proposal) needsObject() bool { return o.intent == adopting || o.needsLiveObject() }
+
+// needsLiveObject reports whether the write has nothing to do where there is a tombstone or no object.
+func (o proposal) needsLiveObject() bool {
+	return o.intent == changing || (o.intent == deleting && !o.evenAbsent)
 }
 
 // An intent determines what a write expects at the key. All intents follow the same rule.
@@ -68,6 +70,8 @@ const (
 	deleting
 	// adopting expects an unfenced object, or one written under another counter.
 	adopting
+	// changing expects the same as deleting, but changes only the object's tags or its ACL.
+	changing
 )
 
 // An observation is the state of a key, usually from a HEAD request.
@@ -230,7 +234,7 @@ func decideFenced(o proposal, s observation, held Record) verdict {
 		return no(ErrStale)
 	case order == 0:
 		return no(ErrReplayed)
-	case o.intent == deleting && held.State == Deleted && !o.evenAbsent:
+	case o.needsLiveObject() && held.State == Deleted:
 		return verdict{action: missing, held: &held}
 	case o.createOnly && held.State == Live:
 		return no(ErrExists)

@@ -86,6 +86,11 @@ func TestDecide(t *testing.T) {
 		{"delete, unfenced", proposal{record: gone, intent: deleting}, observation{exists: true, etag: "e"}, refuse, ErrUnfenced},
 		{"put, the same write deleted it", proposal{record: mine}, at(gone), refuse, ErrReplayed},
 
+		{"change, nothing there", proposal{record: mine, intent: changing}, observation{}, missing, ""},
+		{"change, lower number", proposal{record: mine, intent: changing}, at(four), replace, ""},
+		{"change, higher number", proposal{record: mine, intent: changing}, at(six), refuse, ErrStale},
+		{"change, deleted already", proposal{record: mine, intent: changing}, at(dead(4)), missing, ""},
+
 		{"adopt, nothing there", proposal{record: mine, intent: adopting}, observation{}, missing, ""},
 		{"adopt, unfenced", proposal{record: mine, intent: adopting}, observation{exists: true, etag: "e"}, replace, ""},
 		{"adopt, unfenced, repeatable", proposal{record: mine, intent: adopting, repeatableETag: true}, observation{exists: true, etag: "e"}, replace, ""},

@@ -35,11 +35,13 @@ func (w *write) undoneBy(ctx context.Context, a attempt) bool {
 	return hashBody(ctx, sum, w.body) != nil || sameETag(strings.ToLower(a.etag), hex.EncodeToString(sum.Sum(nil)))
 }
 
+// effect returns what a request of this write does to the key. absent is set if the request requires that
+// there is no object.
 func (w *write) effect(absent bool) effect {
 	switch {
 	case w.spec.state == Deleted:
 		return removes
-	case w.spec.wants.intent == deleting:
+	case w.spec.wants.intent == changing:
 		return alters
 	case absent:
 		return creates
