@@ -54,6 +54,28 @@ type Refusal struct {
 	Err error
 
 	sentinel error // of package sentinel, if any
+	keepsType
+}
+
+// Programs assert that the error of a refused stream is a *Refusal, so package borrow must put its note
+// inside the refusal. The alias keeps the embedded field unexported.
+type keepsType = borrow.AnnotatedBy[refusalAnnotator]
+
+type refusalAnnotator struct{}
+
+// Annotate implements [borrow.Annotator].
+func (refusalAnnotator) Annotate(err, note error) error {
+	r, ok := err.(*Refusal) //nolint:errorlint // a wrapped refusal can be wrapped again
+	if !ok {
+		return nil
+	}
+	noted := *r
+	if noted.Detail != "" {
+		noted.Detail += "; "
+	}
+	noted.Detail += note.Error()
+	noted.sentinel = errors.Join(r.sentinel, note)
+	return &noted
 }
 
 // Error names the reason, the key, and both fencing numbers.

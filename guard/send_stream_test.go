@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"runtime"
 	"strings"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/internal/mems3"
+	"github.com/s3fence/s3fence/internal/base/borrow"
 	"github.com/s3fence/s3fence/internal/testhelp/noise"
 )
 
@@ -79,6 +81,35 @@ func TestPutStreamWaitsBrieflyForItsRead(t *testing.T) {
 			waited := time.Since(start) - timeout
 			if !errors.Is(err, context.DeadlineExceeded) || strings.Contains(err.Error(), "must not be reused") != c.wantForbidden || waited != c.wantWait {
 				t.Errorf("%s: waited %v: %v", name, waited, err)
+			}
+		})
+	}
+}
+
+// Whichever package has borrowed the stream, a refusal keeps its type, and any other error is wrapped.
+func TestNoteAboutAReadInProgress(t *testing.T) {
+	type embedding struct{ *guard.Refusal }
+	refusal := &guard.Refusal{Reason: guard.ErrStoreUnsafe, URL: "s3://mem/k", Detail: "why"}
+	for name, c := range map[string]struct {
+		err         error
+		wantRefusal bool
+	}{
+		"a refusal":           {refusal, true},
+		"a wrapped refusal":   {fmt.Errorf("put: %w", refusal), false},
+		"an embedded refusal": {embedding{refusal}, false},
+		"the reason alone":    {guard.ErrStoreUnsafe, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			pipe, w := io.Pipe()
+			defer w.Close()
+			borrowed := borrow.New(pipe, nil)
+			go borrowed.Read(make([]byte, 1))
+			synctest.Wait()
+			err := borrowed.Return(t.Context(), c.err)
+			_, isRefusal := err.(*guard.Refusal) //nolint:errorlint // as programs do
+			want := c.err.Error() + "; " + borrow.ErrStillReading.Error()
+			if isRefusal != c.wantRefusal || err.Error() != want || !errors.Is(err, guard.ErrStoreUnsafe) || !errors.Is(err, borrow.ErrStillReading) {
+				t.Errorf("%s: %T: %v", name, err, err)
 			}
 		})
 	}

@@ -27,9 +27,31 @@ var (
 	errReturned = errors.New("the call that read this stream has ended")
 )
 
-// AddNote returns err with note added. Package guard, which imports this one, extends it to keep the type of
-// a refusal. It may be set only during initialization.
-var AddNote = func(err, note error) error { return fmt.Errorf("%w; %w", err, note) }
+// An Annotator adds a note to an error without changing the error's type.
+type Annotator interface {
+	// Annotate returns a copy of err that includes note. It returns nil if err is not of its type.
+	Annotate(err, note error) error
+}
+
+// AnnotatedBy is embedded by an error type that [Reader.Return] must not wrap. Return then lets the zero
+// value of A add the note. The error type does not implement [Annotator] itself, because the method would
+// become part of its public API.
+type AnnotatedBy[A Annotator] struct{}
+
+func (AnnotatedBy[A]) annotator() Annotator {
+	var a A
+	return a
+}
+
+// addNote returns err with note added.
+func addNote(err, note error) error {
+	if e, ok := err.(interface{ annotator() Annotator }); ok { //nolint:errorlint // only the outermost type must be kept
+		if noted := e.annotator().Annotate(err, note); noted != nil {
+			return noted
+		}
+	}
+	return fmt.Errorf("%w; %w", err, note)
+}
 
 // Managed is embedded by readers of this module whose owner deals with a leftover Read, or never reads
 // them again. [Reader.Return] neither waits for such a Read nor reports it.
@@ -98,7 +120,7 @@ func (b *Reader) Return(ctx context.Context, err error) error {
 	if b.reads.await(until) || err == nil {
 		return err
 	}
-	return AddNote(err, ErrStillReading)
+	return addNote(err, ErrStillReading)
 }
 
 // Consumed reports whether the call has taken bytes from the stream, or may yet take some. Call it after Return.
