@@ -8,124 +8,129 @@ import (
 
 // decideShared is the write rule of a shared scope. To [decide] it adds lost records, the time
 // limit, the ledger and the scope fence.
-func decideShared(o proposal, s observation) verdict {
+func decideShared(proposed proposal, seen observation) verdict {
 	rule := decide
 	switch {
-	case s.expired != nil:
+	case seen.expired != nil:
 		rule = decideExpired
-	case s.lostRecord != nil:
+	case seen.lostRecord != nil:
 		rule = decideLost
 	}
-	v := decideInTime(o, s, rule(o, s))
-	if !v.wouldWrite() || s.scopeFence == nil {
-		return v
+	objectVerdict := decideInTime(proposed, seen, rule(proposed, seen))
+	if !objectVerdict.wouldWrite() || seen.scopeFence == nil {
+		return objectVerdict
 	}
 	// The scope fence refuses only writes that the object would accept. A write that was
 	// applied before the scope was claimed stays applied.
-	if reason := shutsOut(*s.scopeFence, o.record); reason != "" {
-		return verdict{action: refuse, reason: reason, held: v.held, scopeFence: s.scopeFence}
+	if reason := shutsOut(*seen.scopeFence, proposed.record); reason != "" {
+		return verdict{action: refuse, reason: reason, held: objectVerdict.held, scopeFence: seen.scopeFence}
 	}
-	return v
+	return objectVerdict
 }
 
 // decideLost is the rule for an object that was deleted, rolled back or overwritten without s3fence.
 // Only an adoption passes, and only with a number above the lost one.
-func decideLost(o proposal, s observation) verdict {
-	unfenced := s.exists && s.record == ""
-	if repairs := o.recover || unfenced; !repairs || !o.takesUnfenced() {
-		return verdict{action: refuse, reason: ErrFenceLost, held: s.lostRecord}
+func decideLost(proposed proposal, seen observation) verdict {
+	unfenced := seen.exists && seen.record == ""
+	if repairs := proposed.recover || unfenced; !repairs || !proposed.takesUnfenced() {
+		return verdict{action: refuse, reason: ErrFenceLost, held: seen.lostRecord}
 	}
 	// If there is no object, this write creates one.
-	o.repeatableETag = o.repeatableETag && s.exists
-	held := *s.lostRecord
-	if s.exists && o.adopts {
+	proposed.repeatableETag = proposed.repeatableETag && seen.exists
+	held := *seen.lostRecord
+	if seen.exists && proposed.adopts {
 		held.State = Live // the current object is live, even if the lost one was a tombstone
 	}
-	if v := decideFenced(o, s, held); v.action != replace {
-		return v
+	if fencedVerdict := decideFenced(proposed, seen, held); fencedVerdict.action != replace {
+		return fencedVerdict
 	}
-	if !s.exists {
-		return verdict{action: create, held: s.lostRecord}
+	if !seen.exists {
+		return verdict{action: create, held: seen.lostRecord}
 	}
-	return verdict{action: replace, etag: s.etag, held: s.lostRecord}
+	return verdict{action: replace, etag: seen.etag, held: seen.lostRecord}
 }
 
 // decideExpired is the rule for a write that adopts a key whose fence record is under a delete marker.
 // It may create the key if it could have replaced the hidden object.
-func decideExpired(o proposal, s observation) verdict {
-	o.createOnly = false // there is no live object
-	o.evenAbsent = true  // the tombstone opens the key to writes that do not adopt
-	v := decideFenced(o, s, *s.lostRecord)
-	if v.action != replace {
-		return v
+func decideExpired(proposed proposal, seen observation) verdict {
+	proposed.createOnly = false // there is no live object
+	proposed.evenAbsent = true  // the tombstone opens the key to writes that do not adopt
+	hiddenVerdict := decideFenced(proposed, seen, *seen.lostRecord)
+	if hiddenVerdict.action != replace {
+		return hiddenVerdict
 	}
-	return verdict{action: create, held: v.held, recreates: true}
+	return verdict{action: create, held: hiddenVerdict.held, recreates: true}
 }
 
 // decideInTime adds the time-dependent parts to a verdict: the time limit within which the store must
 // accept the request, the ETag form (one PUT or a one-part upload), and the key's new ledger.
-func decideInTime(o proposal, s observation, v verdict) verdict {
-	if o.bounds == nil {
+func decideInTime(proposed proposal, seen observation, decision verdict) verdict {
+	if proposed.bounds == nil {
 		// The store may pass its test while this write is delayed, and other writers then rely on time
 		// limits. So this write carries one already.
-		if o.unprovenBounds != nil && v.action == replace && !s.date.IsZero() && !s.uniqueETag {
-			v.optionalLimit = s.timeLimit(*o.unprovenBounds)
+		if proposed.unprovenBounds != nil && decision.action == replace && !seen.date.IsZero() && !seen.uniqueETag {
+			decision.optionalLimit = seen.timeLimit(*proposed.unprovenBounds)
 		}
-		return v
+		return decision
 	}
+	// First the cases that need no earlier ledger, or lack the store's date.
 	switch {
-	case v.action == create && s.lostRecord == nil:
-		v.ledger = &ledger{}
-		return v
-	case v.action == create && !v.recreates && !s.date.IsZero():
-		v.ledger = &ledger{base: s.date} // the key may have had any ETag
-		return v
-	case !v.followsObject():
-		return v
-	case s.date.IsZero() && !s.uniqueETag:
-		return verdict{action: refuse, reason: ErrStoreUnsafe, held: v.held}
-	case s.date.IsZero() && o.repeatableETag:
-		v.action = wait // the object was not observed
-		return v
-	case s.date.IsZero():
-		return v
+	case decision.action == create && seen.lostRecord == nil:
+		decision.ledger = &ledger{}
+		return decision
+	case decision.action == create && !decision.recreates && !seen.date.IsZero():
+		decision.ledger = &ledger{base: seen.date} // the key may have had any ETag
+		return decision
+	case !decision.followsObject():
+		return decision
+	case seen.date.IsZero() && !seen.uniqueETag:
+		return verdict{action: refuse, reason: ErrStoreUnsafe, held: decision.held}
+	case seen.date.IsZero() && proposed.repeatableETag:
+		decision.action = wait // the object was not observed
+		return decision
+	case seen.date.IsZero():
+		return decision
 	}
-	replaced := ""
-	if v.action == replace && !s.uniqueETag {
-		replaced = s.etag
-		v.timeLimit = s.timeLimit(*o.bounds)
+
+	// Set the time limit, and add the replaced ETag to the ledger.
+	replacedETag := ""
+	if decision.action == replace && !seen.uniqueETag {
+		replacedETag = seen.etag
+		decision.timeLimit = seen.timeLimit(*proposed.bounds)
 	}
-	after := s.ledger(o.adopts).next(replaced, s.date, *o.bounds)
-	v.ledger = &after
-	firstAdoption := o.intent == adopting && v.held == nil // it keeps the bytes, and gets another ETag
-	if !o.repeatableETag || firstAdoption {
-		return v
+	newLedger := seen.ledger(proposed.adopts).next(replacedETag, seen.date, *proposed.bounds)
+	decision.ledger = &newLedger
+	firstAdoption := proposed.intent == adopting && decision.held == nil // it keeps the bytes, and gets another ETag
+	if !proposed.repeatableETag || firstAdoption {
+		return decision
 	}
-	if o.newBytes {
-		if len(o.forms) > 0 {
-			v.writes = o.forms[0]
+	if proposed.newBytes {
+		if len(proposed.forms) > 0 {
+			decision.writes = proposed.forms[0]
 		}
-		return v
+		return decision
 	}
+
+	// Choose the first form whose ETag no earlier request can still match, or else wait for the earliest.
 	// The current ETag already counts as replaced, so identical content takes the other form.
-	relevant := after.since(o.bytesSince)
-	for i, etag := range o.forms {
-		from := relevant.possible(etag, *o.bounds)
-		if !s.date.Before(from) {
-			v.form = i
-			v.writes = etag
-			return v
+	relevant := newLedger.since(proposed.bytesSince)
+	for i, etag := range proposed.forms {
+		possibleFrom := relevant.possible(etag, *proposed.bounds)
+		if !seen.date.Before(possibleFrom) {
+			decision.form = i
+			decision.writes = etag
+			return decision
 		}
-		if v.until.IsZero() || from.Before(v.until) {
-			v.until = from
+		if decision.until.IsZero() || possibleFrom.Before(decision.until) {
+			decision.until = possibleFrom
 		}
 	}
-	if o.accepted {
-		v.until = time.Time{}
-		return v
+	if proposed.accepted {
+		decision.until = time.Time{}
+		return decision
 	}
-	v.action = wait
-	return v
+	decision.action = wait
+	return decision
 }
 
 // timeLimit returns the limit for a request that replaces the observed object.

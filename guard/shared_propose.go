@@ -11,17 +11,17 @@ type editError struct{ error }
 
 // decideWithScopeFence decides with a fresh read of the scope fence. See [Guard.Claim] for the limitations.
 func (w *sharedWrite) decideWithScopeFence(ctx context.Context, seen observation) (verdict, error) {
-	o, v, err := w.propose(ctx, seen)
+	proposed, objectVerdict, err := w.propose(ctx, seen)
 	if err != nil || w.spec.reserved {
-		return v, err
+		return objectVerdict, err
 	}
-	if !v.wouldWrite() {
-		return w.unlessLeft(ctx, v), nil
+	if !objectVerdict.wouldWrite() {
+		return w.unlessLeft(ctx, objectVerdict), nil
 	}
 	if seen.scopeFence, err = w.scopeFence(ctx); err != nil {
-		return v, err
+		return objectVerdict, err
 	}
-	return decideShared(o, seen), nil
+	return decideShared(proposed, seen), nil
 }
 
 // scopeFence returns the claim that covers the write: that of its scope, or of a parent that was left.
@@ -42,57 +42,65 @@ func (w *sharedWrite) scopeFence(ctx context.Context) (*Record, error) {
 
 // unlessLeft replaces a verdict of ErrFenceLost or ErrUnfenced with ErrStale if the scope was left.
 // Writes and deletes that bypass s3fence are normal then, and adopting the object would not help.
-func (w *sharedWrite) unlessLeft(ctx context.Context, v verdict) verdict {
-	if v.reason != ErrFenceLost && v.reason != ErrUnfenced {
-		return v
+func (w *sharedWrite) unlessLeft(ctx context.Context, objectVerdict verdict) verdict {
+	if objectVerdict.reason != ErrFenceLost && objectVerdict.reason != ErrUnfenced {
+		return objectVerdict
 	}
 	if claim, _ := w.scopeFence(ctx); IsLeft(claim) {
 		return verdict{action: refuse, reason: ErrStale, scopeFence: claim}
 	}
-	return v
+	return objectVerdict
 }
 
-// propose returns the input to the write rule and its verdict. Whether the ETag could recur matters
-// only if the key has had an object. The bucket's settings may say that it can't; they are read only
-// if the write would otherwise need a second form, wait, or be refused.
+// propose returns the input to the write rule and its verdict, without the scope fence. It decides up to
+// twice: first as if the new ETag were unique, and then, unless that is known, as if the ETag could recur.
+// Reading the bucket's settings may settle the question, but costs requests, so that is done as late as possible.
 func (w *sharedWrite) propose(ctx context.Context, seen observation) (proposal, verdict, error) {
-	unique := w.spec.wants
-	unique.record = w.res.Record
-	unique.accepted = w.acceptsRepeatableETag()
-	unique.bounds = w.bounds()
-	unique.unprovenBounds = w.unprovenBounds()
-	ifUnique := decideShared(unique, seen)
-	if !ifUnique.followsObject() {
-		return unique, ifUnique, nil
+	// Decide as if the new ETag were unique. Whether it is matters only if the key has had an object.
+	uniqueProposal := w.spec.wants
+	uniqueProposal.record = w.res.Record
+	uniqueProposal.accepted = w.acceptsRepeatableETag()
+	uniqueProposal.bounds = w.bounds()
+	uniqueProposal.unprovenBounds = w.unprovenBounds()
+	uniqueVerdict := decideShared(uniqueProposal, seen)
+	if !uniqueVerdict.followsObject() {
+		return uniqueProposal, uniqueVerdict, nil
 	}
-	f := w.sender.form(w.write, seen)
-	f.uniqueBytes = w.spec.uniqueBytes
-	if w.g.etagFacts().kind(f) != ETagRepeatable {
-		return unique, ifUnique, nil
+
+	// That verdict stands unless the ETag could recur, by what the Guard already knows.
+	form := w.sender.form(w.write, seen)
+	form.uniqueBytes = w.spec.uniqueBytes
+	if w.g.etagFacts().kind(form) != ETagRepeatable {
+		return uniqueProposal, uniqueVerdict, nil
 	}
-	o := unique
-	o.repeatableETag = true
-	if f.sse == "" && rules.IsKMS(w.g.etagFacts().sse) { // KMS was the default when last read
-		if kind, err := w.etagKind(ctx, f); err != nil || kind != ETagRepeatable {
-			return unique, ifUnique, err
+
+	// Decide as if the ETag could recur, with what may protect the write: a time limit, or a stamp.
+	repeatableProposal := uniqueProposal
+	repeatableProposal.repeatableETag = true
+	if form.sse == "" && rules.IsKMS(w.g.etagFacts().sse) { // KMS was the default when last read
+		if kind, err := w.etagKind(ctx, form); err != nil || kind != ETagRepeatable {
+			return uniqueProposal, uniqueVerdict, err
 		}
 	}
-	if o.bounds != nil && !w.opts.StrictETag && !rules.IsKMS(w.g.etagFacts().withDefaultSSE(f).sse) {
+	if repeatableProposal.bounds != nil && !w.opts.StrictETag && !rules.IsKMS(w.g.etagFacts().withDefaultSSE(form).sse) {
 		var err error
-		if o.forms, err = w.sender.candidateETags(ctx, w.write, seen); err != nil {
-			return unique, ifUnique, err
+		if repeatableProposal.forms, err = w.sender.candidateETags(ctx, w.write, seen); err != nil {
+			return uniqueProposal, uniqueVerdict, err
 		}
 	}
-	if err := w.addStamp(ctx, &o, seen); err != nil {
-		return unique, ifUnique, err
+	if err := w.addStamp(ctx, &repeatableProposal, seen); err != nil {
+		return uniqueProposal, uniqueVerdict, err
 	}
-	v := decideShared(o, seen)
-	if v.followsObject() && v.form == 0 {
-		return o, v, nil
+	repeatableVerdict := decideShared(repeatableProposal, seen)
+	if repeatableVerdict.followsObject() && repeatableVerdict.form == 0 {
+		return repeatableProposal, repeatableVerdict, nil
 	}
-	kind, err := w.etagKind(ctx, f)
+
+	// The write would need its second form, wait, or be refused. The bucket's settings may yet show that
+	// the ETag is unique.
+	kind, err := w.etagKind(ctx, form)
 	if err != nil || kind != ETagRepeatable {
-		return unique, ifUnique, err
+		return uniqueProposal, uniqueVerdict, err
 	}
-	return o, v, nil
+	return repeatableProposal, repeatableVerdict, nil
 }
