@@ -56,7 +56,7 @@ func (g *Guard) Adopt(ctx context.Context, tok Token, key string, opts *AdoptOpt
 func adoptSpec(o AdoptOptions) writeSpec {
 	return writeSpec{
 		op: OpAdopt, verb: "adopt", outcome: Adopted,
-		wants:  proposal{intent: adopting, from: o.From, recover: o.Recover},
+		wants:  proposal{intent: intentAdopt, from: o.From, recover: o.Recover},
 		sender: &copySender{},
 	}
 }

@@ -23,7 +23,7 @@ func (g *Guard) ChangeWith(ctx context.Context, tok Token, key string, send func
 	if !tok.IsZero() && tok.home == "" {
 		return invalid("scope %s is shared, so nothing fences a change of %s that stores no record", tok.scope, g.store.URL(key))
 	}
-	k := writeSpec{op: OpChange, verb: "change", wants: proposal{intent: changing}, unordered: true}
+	k := writeSpec{op: OpChange, verb: "change", wants: proposal{intent: intentChange}, unordered: true}
 	k.sender = &bodilessSender{func(ctx context.Context, _ *write, c Condition) (PutResult, error) {
 		return PutResult{}, send(ctx, c.Limit())
 	}}

@@ -44,7 +44,7 @@ type proposal struct {
 }
 
 // takesUnfenced reports whether an object without a fence record may be replaced.
-func (o proposal) takesUnfenced() bool { return o.intent == adopting || o.adopts }
+func (o proposal) takesUnfenced() bool { return o.intent == intentAdopt || o.adopts }
 
 // mayRepeat reports whether the ETag could recur with no known protection.
 func (o proposal) mayRepeat() bool {
@@ -53,25 +53,25 @@ func (o proposal) mayRepeat() bool {
 }
 
 // needsObject reports whether the write has nothing to do where there is no object.
-func (o proposal) needsObject() bool { return o.intent == adopting || o.needsLiveObject() }
+func (o proposal) needsObject() bool { return o.intent == intentAdopt || o.needsLiveObject() }
 
 // needsLiveObject reports whether the write has nothing to do where there is a tombstone or no object.
 func (o proposal) needsLiveObject() bool {
-	return o.intent == changing || (o.intent == deleting && !o.evenAbsent)
+	return o.intent == intentChange || (o.intent == intentDelete && !o.evenAbsent)
 }
 
 // An intent determines what a write expects at the key. All intents follow the same rule.
 type intent int
 
 const (
-	// putting expects no object, or an older fenced one.
-	putting intent = iota
-	// deleting expects an older, live, fenced object.
-	deleting
-	// adopting expects an unfenced object, or one written under another counter.
-	adopting
-	// changing expects the same as deleting, but changes only the object's tags or its ACL.
-	changing
+	// intentPut expects no object, or an older fenced one.
+	intentPut intent = iota
+	// intentDelete expects an older, live, fenced object.
+	intentDelete
+	// intentAdopt expects an unfenced object, or one written under another counter.
+	intentAdopt
+	// intentChange expects the same as intentDelete, but changes only the object's tags or its ACL.
+	intentChange
 )
 
 // An observation is the state of a key, usually from a HEAD request.
@@ -215,7 +215,7 @@ func decideFenced(o proposal, s observation, held Record) verdict {
 	order := o.record.Fence().Compare(held.Fence())
 	foreign := !held.sameCounter(o.record)
 	switch {
-	case s.orphan, foreign && o.intent == adopting && held.Issuer == o.from:
+	case s.orphan, foreign && o.intent == intentAdopt && held.Issuer == o.from:
 		order = +1 // two counters can't be compared, but the other counter's tokens no longer write here
 	case held.Scope != o.record.Scope:
 		return no(ErrScopeMismatch)
@@ -225,7 +225,7 @@ func decideFenced(o proposal, s observation, held Record) verdict {
 	switch {
 	case order == 0 && held.WriteID == o.record.WriteID && held.State == o.record.State && !s.differs:
 		return verdict{action: alreadyApplied, held: &held}
-	case o.intent == adopting && !foreign && s.lostRecord == nil:
+	case o.intent == intentAdopt && !foreign && s.lostRecord == nil:
 		return verdict{action: alreadyFenced, held: &held}
 	case o.unordered && held.Number == o.record.Number && o.createOnly && held.State == Live:
 		return no(ErrExists)

@@ -41,10 +41,10 @@ func TestDecide(t *testing.T) {
 		{"no record, adopts", proposal{record: mine, adopts: true}, observation{exists: true, etag: "e"}, replace, ""},
 		{"no record, adopts, create only", proposal{record: mine, adopts: true, createOnly: true}, observation{exists: true, etag: "e"}, refuse, ErrExists},
 		{"no record, adopts, repeatable", proposal{record: mine, adopts: true, repeatableETag: true}, observation{exists: true, etag: "e"}, refuse, ErrRepeatableETag},
-		{"no record, delete adopts", proposal{record: gone, intent: deleting, adopts: true}, observation{exists: true, etag: "e"}, replace, ""},
+		{"no record, delete adopts", proposal{record: gone, intent: intentDelete, adopts: true}, observation{exists: true, etag: "e"}, replace, ""},
 		{"no record over a higher number, adopts", proposal{record: mine, adopts: true}, setBack(observation{exists: true, etag: "e"}, &six), refuse, ErrStale},
 		{"no record over a lower number, adopts", proposal{record: mine, adopts: true}, setBack(observation{exists: true, etag: "e"}, &four), replace, ""},
-		{"delete adopts over a lost tombstone", proposal{record: gone, intent: deleting, adopts: true}, setBack(observation{exists: true, etag: "e"}, tomb(4)), replace, ""},
+		{"delete adopts over a lost tombstone", proposal{record: gone, intent: intentDelete, adopts: true}, setBack(observation{exists: true, etag: "e"}, tomb(4)), replace, ""},
 		{"create only adopts over a lost tombstone", proposal{record: mine, createOnly: true, adopts: true}, setBack(observation{exists: true, etag: "e"}, tomb(4)), refuse, ErrExists},
 		{"no record over a lower number", proposal{record: mine}, setBack(observation{exists: true, etag: "e"}, &four), refuse, ErrFenceLost},
 		{"set back, adopts", proposal{record: mine, adopts: true}, setBack(at(rec(1, 1, 1)), &four), refuse, ErrFenceLost},
@@ -74,54 +74,54 @@ func TestDecide(t *testing.T) {
 		{"tombstone, create only", proposal{record: mine, createOnly: true}, at(with(rec(4, 9, 1), func(r *Record) { r.State = Deleted })), replace, ""},
 		{"tombstone of a higher number", proposal{record: mine}, at(with(rec(6, 1, 1), func(r *Record) { r.State = Deleted })), refuse, ErrStale},
 
-		{"delete, nothing there", proposal{record: gone, intent: deleting}, observation{}, missing, ""},
-		{"delete even so", proposal{record: gone, intent: deleting, evenAbsent: true}, observation{}, create, ""},
-		{"delete, lower number", proposal{record: gone, intent: deleting}, at(rec(4, 1, 1)), replace, ""},
-		{"delete, higher number", proposal{record: gone, intent: deleting}, at(rec(6, 1, 1)), refuse, ErrStale},
-		{"delete, same write put it", proposal{record: gone, intent: deleting}, at(mine), refuse, ErrReplayed},
-		{"delete, applied", proposal{record: gone, intent: deleting}, at(gone), alreadyApplied, ""},
-		{"delete, deleted already", proposal{record: gone, intent: deleting}, at(dead(4)), missing, ""},
-		{"delete, deleted already, even so", proposal{record: gone, intent: deleting, evenAbsent: true}, at(dead(4)), replace, ""},
-		{"delete, deleted by a newer owner", proposal{record: gone, intent: deleting}, at(dead(6)), refuse, ErrStale},
-		{"delete, unfenced", proposal{record: gone, intent: deleting}, observation{exists: true, etag: "e"}, refuse, ErrUnfenced},
+		{"delete, nothing there", proposal{record: gone, intent: intentDelete}, observation{}, missing, ""},
+		{"delete even so", proposal{record: gone, intent: intentDelete, evenAbsent: true}, observation{}, create, ""},
+		{"delete, lower number", proposal{record: gone, intent: intentDelete}, at(rec(4, 1, 1)), replace, ""},
+		{"delete, higher number", proposal{record: gone, intent: intentDelete}, at(rec(6, 1, 1)), refuse, ErrStale},
+		{"delete, same write put it", proposal{record: gone, intent: intentDelete}, at(mine), refuse, ErrReplayed},
+		{"delete, applied", proposal{record: gone, intent: intentDelete}, at(gone), alreadyApplied, ""},
+		{"delete, deleted already", proposal{record: gone, intent: intentDelete}, at(dead(4)), missing, ""},
+		{"delete, deleted already, even so", proposal{record: gone, intent: intentDelete, evenAbsent: true}, at(dead(4)), replace, ""},
+		{"delete, deleted by a newer owner", proposal{record: gone, intent: intentDelete}, at(dead(6)), refuse, ErrStale},
+		{"delete, unfenced", proposal{record: gone, intent: intentDelete}, observation{exists: true, etag: "e"}, refuse, ErrUnfenced},
 		{"put, the same write deleted it", proposal{record: mine}, at(gone), refuse, ErrReplayed},
 
-		{"change, nothing there", proposal{record: mine, intent: changing}, observation{}, missing, ""},
-		{"change, lower number", proposal{record: mine, intent: changing}, at(four), replace, ""},
-		{"change, higher number", proposal{record: mine, intent: changing}, at(six), refuse, ErrStale},
-		{"change, deleted already", proposal{record: mine, intent: changing}, at(dead(4)), missing, ""},
+		{"change, nothing there", proposal{record: mine, intent: intentChange}, observation{}, missing, ""},
+		{"change, lower number", proposal{record: mine, intent: intentChange}, at(four), replace, ""},
+		{"change, higher number", proposal{record: mine, intent: intentChange}, at(six), refuse, ErrStale},
+		{"change, deleted already", proposal{record: mine, intent: intentChange}, at(dead(4)), missing, ""},
 
-		{"adopt, nothing there", proposal{record: mine, intent: adopting}, observation{}, missing, ""},
-		{"adopt, unfenced", proposal{record: mine, intent: adopting}, observation{exists: true, etag: "e"}, replace, ""},
-		{"adopt, unfenced, repeatable", proposal{record: mine, intent: adopting, repeatableETag: true}, observation{exists: true, etag: "e"}, replace, ""},
-		{"adopt, fenced", proposal{record: mine, intent: adopting}, at(rec(4, 1, 1)), alreadyFenced, ""},
-		{"adopt, fenced with a higher number", proposal{record: mine, intent: adopting}, at(rec(6, 1, 1)), alreadyFenced, ""},
-		{"adopt, applied", proposal{record: mine, intent: adopting}, at(mine), alreadyApplied, ""},
-		{"adopt, corrupt", proposal{record: mine, intent: adopting}, observation{exists: true, etag: "e", record: "48"}, refuse, ErrCorruptRecord},
-		{"adopt, other issuer", proposal{record: mine, intent: adopting}, at(foreign), refuse, ErrIssuerMismatch},
-		{"adopt, other issuer, named", proposal{record: mine, intent: adopting, from: other}, at(foreign), replace, ""},
-		{"adopt, other issuer, named, repeatable", proposal{record: mine, intent: adopting, from: other, repeatableETag: true}, at(foreign), refuse, ErrRepeatableETag},
-		{"adopt, other issuer than named", proposal{record: mine, intent: adopting, from: IssuerID{3}}, at(foreign), refuse, ErrIssuerMismatch},
-		{"adopt, own issuer named", proposal{record: mine, intent: adopting, from: id}, at(rec(4, 1, 1)), alreadyFenced, ""},
-		{"adopt, other scope of the issuer named", proposal{record: mine, intent: adopting, from: id}, at(with(six, func(r *Record) { r.Scope = "t" })), replace, ""},
-		{"recover with a lower number, own issuer named", proposal{record: mine, intent: adopting, recover: true, from: id}, observation{lostRecord: &six}, refuse, ErrStale},
+		{"adopt, nothing there", proposal{record: mine, intent: intentAdopt}, observation{}, missing, ""},
+		{"adopt, unfenced", proposal{record: mine, intent: intentAdopt}, observation{exists: true, etag: "e"}, replace, ""},
+		{"adopt, unfenced, repeatable", proposal{record: mine, intent: intentAdopt, repeatableETag: true}, observation{exists: true, etag: "e"}, replace, ""},
+		{"adopt, fenced", proposal{record: mine, intent: intentAdopt}, at(rec(4, 1, 1)), alreadyFenced, ""},
+		{"adopt, fenced with a higher number", proposal{record: mine, intent: intentAdopt}, at(rec(6, 1, 1)), alreadyFenced, ""},
+		{"adopt, applied", proposal{record: mine, intent: intentAdopt}, at(mine), alreadyApplied, ""},
+		{"adopt, corrupt", proposal{record: mine, intent: intentAdopt}, observation{exists: true, etag: "e", record: "48"}, refuse, ErrCorruptRecord},
+		{"adopt, other issuer", proposal{record: mine, intent: intentAdopt}, at(foreign), refuse, ErrIssuerMismatch},
+		{"adopt, other issuer, named", proposal{record: mine, intent: intentAdopt, from: other}, at(foreign), replace, ""},
+		{"adopt, other issuer, named, repeatable", proposal{record: mine, intent: intentAdopt, from: other, repeatableETag: true}, at(foreign), refuse, ErrRepeatableETag},
+		{"adopt, other issuer than named", proposal{record: mine, intent: intentAdopt, from: IssuerID{3}}, at(foreign), refuse, ErrIssuerMismatch},
+		{"adopt, own issuer named", proposal{record: mine, intent: intentAdopt, from: id}, at(rec(4, 1, 1)), alreadyFenced, ""},
+		{"adopt, other scope of the issuer named", proposal{record: mine, intent: intentAdopt, from: id}, at(with(six, func(r *Record) { r.Scope = "t" })), replace, ""},
+		{"recover with a lower number, own issuer named", proposal{record: mine, intent: intentAdopt, recover: true, from: id}, observation{lostRecord: &six}, refuse, ErrStale},
 		{"put, other issuer named", proposal{record: mine, from: other}, at(foreign), refuse, ErrIssuerMismatch},
-		{"adopt, lost", proposal{record: mine, intent: adopting}, observation{lostRecord: &four}, refuse, ErrFenceLost},
-		{"adopt, unfenced over a lower number", proposal{record: mine, intent: adopting}, setBack(observation{exists: true, etag: "e"}, &four), replace, ""},
-		{"adopt, unfenced over a higher number", proposal{record: mine, intent: adopting}, setBack(observation{exists: true, etag: "e"}, &six), refuse, ErrStale},
-		{"recover what is gone", proposal{record: mine, intent: adopting, recover: true}, observation{lostRecord: &four}, create, ""},
-		{"recover what is gone, repeatable", proposal{record: mine, intent: adopting, recover: true, repeatableETag: true}, observation{lostRecord: &four}, create, ""},
-		{"recover with a lower number", proposal{record: mine, intent: adopting, recover: true}, observation{lostRecord: &six}, refuse, ErrStale},
-		{"recover with the same number", proposal{record: mine, intent: adopting, recover: true}, observation{lostRecord: &five}, refuse, ErrReplayed},
-		{"recover what was set back", proposal{record: mine, intent: adopting, recover: true}, setBack(at(rec(1, 1, 1)), &four), replace, ""},
-		{"recover what was set back, repeatable", proposal{record: mine, intent: adopting, recover: true, repeatableETag: true}, setBack(at(rec(1, 1, 1)), &four), refuse, ErrRepeatableETag},
-		{"recover nothing lost", proposal{record: mine, intent: adopting, recover: true}, at(rec(4, 1, 1)), alreadyFenced, ""},
+		{"adopt, lost", proposal{record: mine, intent: intentAdopt}, observation{lostRecord: &four}, refuse, ErrFenceLost},
+		{"adopt, unfenced over a lower number", proposal{record: mine, intent: intentAdopt}, setBack(observation{exists: true, etag: "e"}, &four), replace, ""},
+		{"adopt, unfenced over a higher number", proposal{record: mine, intent: intentAdopt}, setBack(observation{exists: true, etag: "e"}, &six), refuse, ErrStale},
+		{"recover what is gone", proposal{record: mine, intent: intentAdopt, recover: true}, observation{lostRecord: &four}, create, ""},
+		{"recover what is gone, repeatable", proposal{record: mine, intent: intentAdopt, recover: true, repeatableETag: true}, observation{lostRecord: &four}, create, ""},
+		{"recover with a lower number", proposal{record: mine, intent: intentAdopt, recover: true}, observation{lostRecord: &six}, refuse, ErrStale},
+		{"recover with the same number", proposal{record: mine, intent: intentAdopt, recover: true}, observation{lostRecord: &five}, refuse, ErrReplayed},
+		{"recover what was set back", proposal{record: mine, intent: intentAdopt, recover: true}, setBack(at(rec(1, 1, 1)), &four), replace, ""},
+		{"recover what was set back, repeatable", proposal{record: mine, intent: intentAdopt, recover: true, repeatableETag: true}, setBack(at(rec(1, 1, 1)), &four), refuse, ErrRepeatableETag},
+		{"recover nothing lost", proposal{record: mine, intent: intentAdopt, recover: true}, at(rec(4, 1, 1)), alreadyFenced, ""},
 		{"put over what was set back", proposal{record: mine}, setBack(at(rec(1, 1, 1)), &four), refuse, ErrFenceLost},
 
 		{"claimed by a newer owner, nothing there", proposal{record: mine}, observation{scopeFence: &six}, refuse, ErrStale},
 		{"claimed by a newer owner, lower number there", proposal{record: mine}, claimed(at(rec(4, 1, 1)), &six), refuse, ErrStale},
-		{"claimed by a newer owner, delete", proposal{record: gone, intent: deleting}, claimed(at(rec(4, 1, 1)), &six), refuse, ErrStale},
-		{"claimed by a newer owner, adopt", proposal{record: mine, intent: adopting}, claimed(observation{exists: true, etag: "e"}, &six), refuse, ErrStale},
+		{"claimed by a newer owner, delete", proposal{record: gone, intent: intentDelete}, claimed(at(rec(4, 1, 1)), &six), refuse, ErrStale},
+		{"claimed by a newer owner, adopt", proposal{record: mine, intent: intentAdopt}, claimed(observation{exists: true, etag: "e"}, &six), refuse, ErrStale},
 		{"claimed by a newer owner, applied before", proposal{record: mine}, claimed(at(mine), &six), alreadyApplied, ""},
 		{"claimed by this owner", proposal{record: mine}, observation{scopeFence: &five}, create, ""},
 		{"claimed by an older owner", proposal{record: mine}, observation{scopeFence: &four}, create, ""},
@@ -155,7 +155,7 @@ func TestDecideKeepsThePromise(t *testing.T) {
 		}
 		held := gen("held")
 		o := proposal{
-			record: gen("offered"), intent: rapid.SampledFrom([]intent{putting, deleting, adopting}).Draw(t, "kind"),
+			record: gen("offered"), intent: rapid.SampledFrom([]intent{intentPut, intentDelete, intentAdopt}).Draw(t, "kind"),
 			createOnly: rapid.Bool().Draw(t, "create only"), adopts: rapid.Bool().Draw(t, "adopts"), repeatableETag: rapid.Bool().Draw(t, "repeatable"),
 			evenAbsent: rapid.Bool().Draw(t, "even absent"), recover: rapid.Bool().Draw(t, "recover"),
 			from: IssuerID{byte(rapid.IntRange(0, 2).Draw(t, "from"))},
@@ -175,21 +175,21 @@ func TestDecideKeepsThePromise(t *testing.T) {
 		}
 		above := func(r Record) bool {
 			return o.record.sameCounter(r) && o.record.Fence().Compare(r.Fence()) > 0 ||
-				o.intent == adopting && r.Issuer == o.from && !o.record.sameCounter(r)
+				o.intent == intentAdopt && r.Issuer == o.from && !o.record.sameCounter(r)
 		}
 		v := decideShared(o, s)
 		if v.action == create || v.action == replace {
 			if c := s.scopeFence; c != nil && (c.Issuer != o.record.Issuer || c.Number > o.record.Number) {
 				t.Fatalf("%+v passed the claim %+v", o, c)
 			}
-			rescue := (o.intent == adopting || o.adopts) && (o.recover || s.exists && s.record == "")
+			rescue := (o.intent == intentAdopt || o.adopts) && (o.recover || s.exists && s.record == "")
 			if s.lostRecord != nil && (!rescue || !above(*s.lostRecord)) {
 				t.Fatalf("%+v passed over what was lost, %+v", o, s.lostRecord)
 			}
 		}
 		switch v.action {
 		case create:
-			if s.exists || o.intent == adopting && s.lostRecord == nil {
+			if s.exists || o.intent == intentAdopt && s.lostRecord == nil {
 				t.Fatalf("created by %+v over %+v", o, s)
 			}
 		case replace:
@@ -198,7 +198,7 @@ func TestDecideKeepsThePromise(t *testing.T) {
 				t.Fatalf("replaced %+v under %q", s, v.etag)
 			case s.lostRecord != nil: // above
 			case s.record == "":
-				if o.intent != adopting && !o.adopts {
+				if o.intent != intentAdopt && !o.adopts {
 					t.Fatalf("replaced what is not fenced by %+v", o)
 				}
 			case s.record != held.String() || !above(held) || o.repeatableETag:
@@ -209,11 +209,11 @@ func TestDecideKeepsThePromise(t *testing.T) {
 				t.Fatalf("took %+v for %+v", held, o)
 			}
 		case missing:
-			if s.exists && (o.intent != deleting || held.State != Deleted) {
+			if s.exists && (o.intent != intentDelete || held.State != Deleted) {
 				t.Fatalf("%+v took %+v for nothing", o, s)
 			}
 		case alreadyFenced:
-			if o.intent != adopting || !s.exists || !held.sameCounter(o.record) {
+			if o.intent != intentAdopt || !s.exists || !held.sameCounter(o.record) {
 				t.Fatalf("%+v took %+v for fenced", o, held)
 			}
 		case refuse:
@@ -374,7 +374,7 @@ func TestVerdicts(t *testing.T) {
 			verdict{action: wait, etag: "e-2", held: &four, timeLimit: limit, until: in(441), ledger: list(ago(10), was("e-2", date))},
 		},
 		"adopted, while others may write": {
-			offers(func(o *proposal) { o.intent = adopting }), sees(func(s *observation) { s.ledgerText, s.record, s.object.LastModified = "", "", ago(1000) }),
+			offers(func(o *proposal) { o.intent = intentAdopt }), sees(func(s *observation) { s.ledgerText, s.record, s.object.LastModified = "", "", ago(1000) }),
 			verdict{action: replace, etag: "e", timeLimit: limit, ledger: list(ago(10), was("e", date))},
 		},
 		"replaced unfenced, while nobody else writes": {
@@ -390,11 +390,11 @@ func TestVerdicts(t *testing.T) {
 			verdict{action: alreadyApplied, held: &mine},
 		},
 		"fenced already": {
-			offers(func(o *proposal) { o.intent = adopting }), s,
+			offers(func(o *proposal) { o.intent = intentAdopt }), s,
 			verdict{action: alreadyFenced, held: &four},
 		},
 		"deleted already": {
-			offers(func(o *proposal) { o.intent = deleting }), sees(func(s *observation) { s.record = dead.String() }),
+			offers(func(o *proposal) { o.intent = intentDelete }), sees(func(s *observation) { s.record = dead.String() }),
 			verdict{action: missing, held: &dead},
 		},
 		"lost": {
@@ -418,15 +418,15 @@ func TestVerdicts(t *testing.T) {
 			verdict{action: create, ledger: list(time.Time{})},
 		},
 		"deleted without the guard": {
-			offers(func(o *proposal) { o.intent, o.recover = adopting, true }), observation{date: date, lostRecord: &four},
+			offers(func(o *proposal) { o.intent, o.recover = intentAdopt, true }), observation{date: date, lostRecord: &four},
 			verdict{action: create, held: &four, ledger: list(date)},
 		},
 		"deleted without the guard, and no date": {
-			offers(func(o *proposal) { o.intent, o.recover = adopting, true }), observation{lostRecord: &four},
+			offers(func(o *proposal) { o.intent, o.recover = intentAdopt, true }), observation{lostRecord: &four},
 			verdict{action: create, held: &four},
 		},
 		"set back without the guard": {
-			offers(func(o *proposal) { o.intent, o.recover = adopting, true }),
+			offers(func(o *proposal) { o.intent, o.recover = intentAdopt, true }),
 			sees(func(s *observation) {
 				s.record, s.ledgerText, s.lostRecord, s.object.LastModified = rec(1).String(), of(rec(1), list(time.Time{})), &four, ago(1000)
 			}),

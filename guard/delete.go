@@ -60,7 +60,7 @@ func (g *Guard) Delete(ctx context.Context, tok Token, key string, opts *DeleteO
 func deleteSpec(o DeleteOptions) writeSpec {
 	return writeSpec{
 		op: OpDelete, verb: "delete", outcome: Removed, state: Deleted,
-		wants:       proposal{intent: deleting, evenAbsent: o.Absent, adopts: o.Adopt},
+		wants:       proposal{intent: intentDelete, evenAbsent: o.Absent, adopts: o.Adopt},
 		bytes:       func(r Record) ([]byte, error) { return reservedBytes("s3fence_tombstone", r), nil },
 		uniqueBytes: true,
 	}

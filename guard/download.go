@@ -103,7 +103,7 @@ func (d *download) run(ctx context.Context, info *Info) error {
 		if !errors.Is(err, ErrPreconditionFailed) && !errors.Is(err, ErrNotFound) {
 			return err
 		}
-		if err != errAgain {
+		if err != errRestart {
 			// The object was replaced during the download, so the bytes may come from two writes.
 			if err := d.pause(ctx, err); err != nil {
 				return err
@@ -177,11 +177,11 @@ func (d *download) whole(ctx context.Context, info *Info, body io.ReadCloser) er
 	if err := d.pause(ctx, err); err != nil {
 		return err
 	}
-	return errAgain
+	return errRestart
 }
 
-// errAgain restarts a download.
-var errAgain = fmt.Errorf("%w: read again", ErrPreconditionFailed)
+// errRestart restarts a download.
+var errRestart = fmt.Errorf("%w: read again", ErrPreconditionFailed)
 
 // rest stores the first part and reads the others.
 func (d *download) rest(ctx context.Context, info Info, first io.ReadCloser) error {

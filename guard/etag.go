@@ -69,8 +69,8 @@ func (e etagFacts) looksUnique(o Object) bool {
 	return e.kms(o.SSE) || probablyRandomParts
 }
 
-// A judgement classifies the ETag that a write actually received.
-type judgement struct {
+// An etagClass describes the ETag that a write actually received.
+type etagClass struct {
 	kind ETagKind
 	// lasting: the next write may rely on this ETag. An ETag that can recur may belong to another
 	// write by then.
@@ -79,13 +79,13 @@ type judgement struct {
 	notUnique bool
 }
 
-// judge classifies the ETag that a write of body received. forms are the forms that the write
+// classOf classifies the ETag that a write of body received. forms are the forms that the write
 // is believed to have had; a form with a unique ETag takes precedence.
-func (e etagFacts) judge(ctx context.Context, etag string, body Body, forms ...etagForm) judgement {
+func (e etagFacts) classOf(ctx context.Context, etag string, body Body, forms ...etagForm) etagClass {
 	kind := ETagRepeatable
 	for _, f := range forms {
 		if f.uniqueBytes {
-			return judgement{kind: ETagUnique}
+			return etagClass{kind: ETagUnique}
 		}
 		if k := e.kind(f); k == ETagUnique || kind == ETagRepeatable {
 			kind = k
@@ -93,11 +93,11 @@ func (e etagFacts) judge(ctx context.Context, etag string, body Body, forms ...e
 	}
 	switch {
 	case kind == ETagRepeatable:
-		return judgement{kind: guessETagKind(etag)}
+		return etagClass{kind: guessETagKind(etag)}
 	case kind == ETagUnique && isMD5(ctx, etag, body):
-		return judgement{kind: ETagRepeatable, notUnique: true}
+		return etagClass{kind: ETagRepeatable, notUnique: true}
 	}
-	return judgement{kind: kind, lasting: true}
+	return etagClass{kind: kind, lasting: true}
 }
 
 // guessETagKind goes by the ETag's format. The guess is for display and decides nothing.

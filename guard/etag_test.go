@@ -35,20 +35,20 @@ func TestETagKinds(t *testing.T) {
 			if got := tt.e.kind(f); got != tt.want {
 				t.Errorf("%s, want %s", got, tt.want)
 			}
-			j := tt.e.judge(t.Context(), `"0123456789abcdef0123456789abcdef"`, Bytes([]byte("x")), f)
-			if j.kind != tt.want || j.lasting != tt.lasting || j.notUnique {
-				t.Errorf("judged %+v", j)
+			class := tt.e.classOf(t.Context(), `"0123456789abcdef0123456789abcdef"`, Bytes([]byte("x")), f)
+			if class.kind != tt.want || class.lasting != tt.lasting || class.notUnique {
+				t.Errorf("judged %+v", class)
 			}
-			j = tt.e.judge(t.Context(), md5OfX, Bytes([]byte("x")), f)
-			if notUnique := tt.want == ETagUnique && !tt.f.uniqueBytes; j.notUnique != notUnique || notUnique && (j.kind != ETagRepeatable || j.lasting) {
-				t.Errorf("the MD5 judged %+v", j)
+			class = tt.e.classOf(t.Context(), md5OfX, Bytes([]byte("x")), f)
+			if notUnique := tt.want == ETagUnique && !tt.f.uniqueBytes; class.notUnique != notUnique || notUnique && (class.kind != ETagRepeatable || class.lasting) {
+				t.Errorf("the MD5 judged %+v", class)
 			}
 		})
 	}
 	// The store may use a different encryption from the requested one.
 	for _, forms := range [][]etagForm{{{}, {sse: "aws:kms"}}, {{sse: "aws:kms"}, {}}, {{randomParts: true}, {randomParts: true, sse: "aws:kms"}}} {
-		if j := plain.judge(t.Context(), `"e-2"`, Bytes(nil), forms...); j.kind != ETagUnique || !j.lasting {
-			t.Errorf("%+v: %+v", forms, j)
+		if class := plain.classOf(t.Context(), `"e-2"`, Bytes(nil), forms...); class.kind != ETagUnique || !class.lasting {
+			t.Errorf("%+v: %+v", forms, class)
 		}
 	}
 }
@@ -97,8 +97,8 @@ func TestETagForms(t *testing.T) {
 		t.Error("ETags are compared with their quotes, or not at all")
 	}
 	// Bytes that carry the write id make an ETag unique, whatever the other forms say.
-	if j := plain.judge(t.Context(), md5OfX, Bytes([]byte("x")), etagForm{randomParts: true}, etagForm{uniqueBytes: true}); j != (judgement{kind: ETagUnique}) {
-		t.Errorf("own bytes: %+v", j)
+	if class := plain.classOf(t.Context(), md5OfX, Bytes([]byte("x")), etagForm{randomParts: true}, etagForm{uniqueBytes: true}); class != (etagClass{kind: ETagUnique}) {
+		t.Errorf("own bytes: %+v", class)
 	}
 }
 

@@ -103,6 +103,6 @@ const (
 // crowded reports whether the holder should use the shared permit for a, instead of an entry of its own.
 func (h *holder) crowded(f *ExclusiveScope, a *attempt, lostRaces int) bool {
 	noRoom := permitOf(f.Permits, h.id) < 0 && len(f.Permits) >= maxHolders
-	inUse := f.SharedUntil.After(f.Date.Add(a.extra()))
-	return noRoom || inUse || lostRaces >= crowdedAfter
+	sharedPermitActive := f.SharedUntil.After(f.Date.Add(a.extra()))
+	return noRoom || sharedPermitActive || lostRaces >= crowdedAfter
 }

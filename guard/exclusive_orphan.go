@@ -31,7 +31,7 @@ func (g *Guard) isOrphan(ctx context.Context, tok Token, key string, obj Object)
 		return false, nil
 	}
 	scope := otherScope{r.Scope, r.Issuer, tok}
-	cached := g.otherScopes.of(scope)
+	cached := g.otherScopes.entry(scope)
 	unlock, err := cached.inProgress.lock(ctx)
 	if err != nil {
 		return false, err

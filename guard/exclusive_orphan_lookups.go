@@ -26,8 +26,8 @@ type cachedLookup struct {
 	last       lookupResult
 }
 
-// of returns the entry for scope, and adds it if necessary.
-func (o *otherScopes) of(scope otherScope) *cachedLookup {
+// entry returns the entry for scope, and adds it if necessary.
+func (o *otherScopes) entry(scope otherScope) *cachedLookup {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.byScope[scope] == nil {

@@ -17,7 +17,7 @@ func TestLooksAtOtherScopesAreBounded(t *testing.T) {
 	g := New(storeOfNameOnly{}, nil)
 	tok := Token{issuer: IssuerID{1}, scope: "job", number: 1, home: g.Home()}
 	for i := range maxLookups - 1 {
-		g.otherScopes.of(otherScope{name: fmt.Sprint(i)})
+		g.otherScopes.entry(otherScope{name: fmt.Sprint(i)})
 	}
 	for i, want := range []int{maxLookups, 1} {
 		r := Record{Issuer: IssuerID{2}, Scope: fmt.Sprint(scopename.Reserved, "far/", i), Number: 1, Sequence: 1, State: Live}

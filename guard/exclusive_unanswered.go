@@ -41,7 +41,7 @@ func (w *write) effect(absent bool) effect {
 	switch {
 	case w.spec.state == Deleted:
 		return removes
-	case w.spec.wants.intent == changing:
+	case w.spec.wants.intent == intentChange:
 		return alters
 	case absent:
 		return creates

@@ -36,7 +36,7 @@ func (w *exclusiveWrite) enter(ctx context.Context) (leave func(), err error) {
 // unlessApplied returns the refusal of a token at the fence, unless the write repeats one that was
 // applied before the newer owner claimed the scope. A delete leaves no write id that could show this.
 func (w *exclusiveWrite) unlessApplied(ctx context.Context, refusal error) error {
-	if !w.again || w.res.Record.State == Deleted || ReasonOf(refusal) != ErrStale {
+	if !w.mayBeRetry || w.res.Record.State == Deleted || ReasonOf(refusal) != ErrStale {
 		return refusal
 	}
 	seen, err := w.observeWithHead(ctx)
@@ -65,7 +65,7 @@ func (w *exclusiveWrite) rule(seen observation) verdict {
 	o.record = w.res.Record
 	o.unordered = w.spec.unordered
 	o.adopts = true // an unfenced object is older than every token
-	if o.record.State == Deleted && (w.unanswered != nil || w.again) && !seen.exists {
+	if o.record.State == Deleted && (w.unanswered != nil || w.mayBeRetry) && !seen.exists {
 		return verdict{action: alreadyApplied} // a delete leaves no write id to look for
 	}
 	v := decide(o, seen)
@@ -200,7 +200,7 @@ func (w *exclusiveWrite) failed(_ context.Context, _ observation, cause error) (
 func (*exclusiveWrite) disproves(Reason) bool { return false }
 
 // succeeded remembers nothing, since a delete removes the key's number.
-func (*exclusiveWrite) succeeded(context.Context, verdict, observation, PutResult, judgement) {}
+func (*exclusiveWrite) succeeded(context.Context, verdict, observation, PutResult, etagClass) {}
 
 // checkNewer handles an object that holds a higher number than the write's. In an exclusive scope only the
 // fence makes a token stale, so checkNewer returns nil if the fence has a higher number too. Otherwise the
@@ -233,8 +233,8 @@ func (w *exclusiveWrite) checkNotBelow() error {
 	if r == nil || r.Offered.Number != w.tok.number || w.holder.last().Number > w.tok.number {
 		return nil
 	}
-	again := *r
-	return &again
+	repeated := *r
+	return &repeated
 }
 
 // nameInRefusal adds the write's record, key and URL to a refusal of the token. A refusal that is

@@ -441,12 +441,12 @@ func (p *Parts) assemble(ctx context.Context, parts []Part, o PutOptions, before
 			return nil, unsent(err)
 		}
 	}
-	again, err := (&call{g: p.g}).completeStaged(ctx, p.StoreUpload(), parts)
+	completedEarlier, err := (&call{g: p.g}).completeStaged(ctx, p.StoreUpload(), parts)
 	if err != nil {
 		return nil, p.naming("put together", unsent(err))
 	}
 	if !mayBeCopy {
-		if !again {
+		if !completedEarlier {
 			return nil, nil
 		}
 		if written, err := p.writtenAs(ctx, o.WriteID, parts, before); written != nil || err != nil {
@@ -461,7 +461,7 @@ func (p *Parts) assemble(ctx context.Context, parts []Part, o PutOptions, before
 		return nil, unsent(err)
 	case staged == nil: // it is deleted after the copy
 		return before, nil
-	case again && p.g.ofOtherParts(ctx, staged.Key, staged.ETag, parts):
+	case completedEarlier && p.g.ofOtherParts(ctx, staged.Key, staged.ETag, parts):
 		return nil, p.naming("complete", errOtherParts)
 	}
 	return nil, nil

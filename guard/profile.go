@@ -328,10 +328,10 @@ func (p Profile) defects() Profile {
 	return Profile{Limits: p.Limits, ETagKinds: kinds, KeysArePaths: p.KeysArePaths}
 }
 
-func storedProfile(store Store, root, endpoint, bucket string, again bool) ProfileSource {
+func storedProfile(store Store, root, endpoint, bucket string, retryMissing bool) ProfileSource {
 	return func(ctx context.Context) (Profile, error) {
 		p, err := readProfile(ctx, store, root, bucket)
-		if again {
+		if retryMissing {
 			err = retryNotFound(ctx, err, func() error {
 				p, err = readProfile(ctx, store, root, bucket)
 				return err

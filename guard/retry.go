@@ -28,8 +28,8 @@ const (
 	final errorClass = iota
 	// moved: the request had no effect, but the object changed; observe and decide again.
 	moved
-	// again: nothing changed; retry after a delay.
-	again
+	// retryable: nothing changed; retry after a delay.
+	retryable
 	// unknown: the store may or may not have done it.
 	unknown
 )
@@ -47,7 +47,7 @@ func classify(err error) errorClass {
 		errors.Is(err, ErrExpired):
 		return moved
 	case errors.Is(err, ErrConflict), errors.Is(err, ErrNotSent), errors.Is(err, ErrNotYetValid):
-		return again
+		return retryable
 	}
 	return unknown
 }
@@ -106,7 +106,7 @@ func (c *call) pause(ctx context.Context, cause error) error {
 func (c *call) outlasts(ctx context.Context, cause error) bool {
 	p := c.g.optional.patience
 	class := classify(cause)
-	outage := class == again || class == unknown || errors.Is(cause, ErrUnreachable)
+	outage := class == retryable || class == unknown || errors.Is(cause, ErrUnreachable)
 	return p != nil && outage && c.g.maxAttempts >= defaultAttempts && p.Outlasts(ctx, cause)
 }
 

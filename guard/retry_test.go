@@ -38,9 +38,9 @@ func TestClassify(t *testing.T) {
 		{ErrNotFound, moved, false},
 		{ErrNoUpload, moved, false},
 		{ErrExpired, moved, false},
-		{ErrConflict, again, false},
-		{ErrNotSent, again, false},
-		{ErrNotYetValid, again, false},
+		{ErrConflict, retryable, false},
+		{ErrNotSent, retryable, false},
+		{ErrNotYetValid, retryable, false},
 	} {
 		for _, err := range []error{tt.err, fmt.Errorf("put: %w", tt.err)} {
 			if got := classify(err); got != tt.want || isFinalAnswer(err) != tt.settled {

@@ -40,7 +40,7 @@ func newScopeFenceCache(maxAge time.Duration) *scopeFenceCache {
 	return &scopeFenceCache{maxAge: maxAge, m: make(map[string]*scopeFenceReading)}
 }
 
-func (f *scopeFenceCache) of(scope string) *scopeFenceReading {
+func (f *scopeFenceCache) entry(scope string) *scopeFenceReading {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	r := f.m[scope]
@@ -59,23 +59,23 @@ func (f *scopeFenceCache) of(scope string) *scopeFenceReading {
 
 // claimed reports whether the scope was claimed when it was last read.
 func (f *scopeFenceCache) claimed(scope string) bool {
-	r := f.of(scope)
+	r := f.entry(scope)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.claim != nil
 }
 
 // known returns the cached claim, if a write may rely on it.
-func (f *scopeFenceCache) known(scope string) (*Record, bool) { return f.of(scope).fresh(f.maxAge) }
+func (f *scopeFenceCache) known(scope string) (*Record, bool) { return f.entry(scope).fresh(f.maxAge) }
 
 // note records the result of a read or claim that started at begun.
 func (f *scopeFenceCache) note(scope string, begun time.Time, claim *Record) {
-	f.of(scope).note(begun, claim)
+	f.entry(scope).note(begun, claim)
 }
 
 // get returns the cached claim, or calls read if that is too old.
 func (f *scopeFenceCache) get(ctx context.Context, scope string, read func() (*Record, error)) (*Record, error) {
-	r := f.of(scope)
+	r := f.entry(scope)
 	if claim, ok := r.fresh(f.maxAge); ok {
 		return claim, nil
 	}

@@ -91,16 +91,16 @@ func (u *sendLimiter) outlasts(size int64) bool {
 	return u.tooSlow > 0 && size >= u.tooSlow
 }
 
-// A turn is one write's share of the send limiter.
-type turn struct {
+// A sendSlot is one write's share of the send limiter.
+type sendSlot struct {
 	*sendLimiter
 	size  int64
 	begun time.Time
 }
 
-// await returns when size bytes may be sent, immediately if it is the write's turn already. queued
+// acquire returns when size bytes may be sent, immediately if the write already holds the slot. queued
 // reports that this took a while.
-func (t *turn) await(ctx context.Context, size int64) (queued bool, err error) {
+func (t *sendSlot) acquire(ctx context.Context, size int64) (queued bool, err error) {
 	if t.size > 0 || size <= unqueued || ctx.Err() != nil {
 		return false, ctx.Err()
 	}
@@ -122,16 +122,16 @@ func (t *turn) await(ctx context.Context, size int64) (queued bool, err error) {
 	return t.begun.Sub(asked) > sendLimiterWindow/3, nil
 }
 
-// end ends a turn in which the body was sent.
-func (t *turn) end(arrived bool) {
+// finish releases the slot after an attempt to send the body, and tells the limiter how long that took.
+func (t *sendSlot) finish(arrived bool) {
 	if t.size > 0 {
 		t.learn(t.size, time.Since(t.begun), arrived)
 	}
-	t.leave()
+	t.release()
 }
 
-// leave ends the turn, if the write has it.
-func (t *turn) leave() {
+// release frees the slot, if the write holds it.
+func (t *sendSlot) release() {
 	if t.size == 0 {
 		return
 	}

@@ -62,7 +62,7 @@ func TestSendFailure(t *testing.T) {
 	}{
 		"taken":         {fixedHashSource("abc"), 1, nil, unknown, "<nil>"},
 		"refused early": {fixedHashSource("abc"), 1, ErrDenied, final, ErrDenied.Error()},
-		"cut":           {fixedHashSource("abc"), 2, errDown, again, ErrNotSent.Error() + " whole: down"},
+		"cut":           {fixedHashSource("abc"), 2, errDown, retryable, ErrNotSent.Error() + " whole: down"},
 		"sent whole":    {fixedHashSource("abc"), 3, errDown, unknown, "down"},
 		"body shrank":   {fixedHashSource("ab"), 3, errDown, final, "read the body: unexpected EOF: it became shorter while it was read"},
 	} {

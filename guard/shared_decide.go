@@ -100,7 +100,7 @@ func decideInTime(proposed proposal, seen observation, decision verdict) verdict
 	}
 	newLedger := seen.ledger(proposed.adopts).next(replacedETag, seen.date, *proposed.bounds)
 	decision.ledger = &newLedger
-	firstAdoption := proposed.intent == adopting && decision.held == nil // it keeps the bytes, and gets another ETag
+	firstAdoption := proposed.intent == intentAdopt && decision.held == nil // it keeps the bytes, and gets another ETag
 	if !proposed.repeatableETag || firstAdoption {
 		return decision
 	}

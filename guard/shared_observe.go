@@ -12,7 +12,7 @@ func (w *sharedWrite) assume(ctx context.Context) (observation, error) {
 		}
 	}
 	observesAnyway := w.bounds() != nil && w.sender.form(w.write, observation{}).randomParts
-	needsMetadata := w.spec.wants.intent == adopting || w.hookJudges()
+	needsMetadata := w.spec.wants.intent == intentAdopt || w.hookJudges()
 	last := w.g.recall(ctx, w.key)
 	if !needsMetadata && !w.opts.DryRun && !observesAnyway {
 		if last.ETag != "" && w.wouldReplace(ctx, last.observation()) {

@@ -118,18 +118,18 @@ func (*sharedWrite) disproves(reason Reason) bool {
 }
 
 // succeeded remembers the write, with its ETag if the next write may rely on that.
-func (w *sharedWrite) succeeded(ctx context.Context, v verdict, seen observation, answer PutResult, j judgement) {
+func (w *sharedWrite) succeeded(ctx context.Context, v verdict, seen observation, answer PutResult, class etagClass) {
 	now := Remembered{Record: w.res.Record}
 	switch {
 	case v.action != alreadyApplied:
 		w.checkDates(ctx, seen.date, answer.Date)
-		w.checkETag(ctx, v, answer, j)
+		w.checkETag(ctx, v, answer, class)
 		written := firstSeen{etag: answer.ETag, version: answer.VersionID, record: now.Record.String()}
 		w.g.ledgers.changed(w.key, written)
 		if v.ledger != nil && isMultipart(answer.ETag) {
 			w.g.ledgers.learn(w.key, written, *v.ledger)
 		}
-		if j.lasting {
+		if class.lasting {
 			now.ETag = answer.ETag
 		}
 		if w.stamped {
@@ -140,7 +140,7 @@ func (w *sharedWrite) succeeded(ctx context.Context, v verdict, seen observation
 	case w.spec.uniqueBytes:
 		return
 	case w.body.Size() == seen.object.Size: // a stream that was not read has no bytes to compare
-		if w.g.etagFacts().judge(ctx, seen.etag, w.body, etagForm{sse: seen.object.SSE}).lasting {
+		if w.g.etagFacts().classOf(ctx, seen.etag, w.body, etagForm{sse: seen.object.SSE}).lasting {
 			now.ETag = seen.etag
 		}
 	}
@@ -149,7 +149,7 @@ func (w *sharedWrite) succeeded(ctx context.Context, v verdict, seen observation
 
 // checkETag warns if the write got a different ETag from the one that the rule expected, or one that
 // can recur.
-func (w *sharedWrite) checkETag(ctx context.Context, v verdict, answer PutResult, j judgement) {
+func (w *sharedWrite) checkETag(ctx context.Context, v verdict, answer PutResult, class etagClass) {
 	res := w.res
 	if v.writes != "" {
 		if strings.EqualFold(res.ETag, v.writes) {
@@ -161,7 +161,7 @@ func (w *sharedWrite) checkETag(ctx context.Context, v verdict, answer PutResult
 			w.g.log.WarnContext(ctx, "the store returned an ETag that differs from the computed one", "url", res.URL, "etag", res.ETag, "worked_out", v.writes)
 		}
 	}
-	warned := j.notUnique
+	warned := class.notUnique
 	nothingToLose := IsFolderMarker(w.key, w.body.Size())
 	if w.acceptsRepeatableETag() && v.followsObject() && res.ETagKind == ETagRepeatable && !warned && !nothingToLose {
 		w.g.log.WarnContext(ctx, "the new ETag can recur; the caller accepted this risk", "url", res.URL, "etag", res.ETag)

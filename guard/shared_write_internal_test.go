@@ -197,7 +197,7 @@ func TestSharedRecoveryOverItsOwnTombstone(t *testing.T) {
 	w := sharedOn(&stubStore{}, nil)
 	seen, lost := w.heldBy(4), w.res.Record
 	lost.State, seen.lostRecord = Deleted, &lost
-	if v := decideShared(proposal{record: w.res.Record, intent: adopting, recover: true}, seen); v.reason != ErrReplayed {
+	if v := decideShared(proposal{record: w.res.Record, intent: intentAdopt, recover: true}, seen); v.reason != ErrReplayed {
 		t.Errorf("%+v", v)
 	}
 }

@@ -22,7 +22,7 @@ func (g *Guard) write(ctx context.Context, tok Token, key string, spec writeSpec
 func (g *Guard) newWrite(tok Token, key string, spec writeSpec, body Body, opts PutOptions) *write {
 	w := &write{
 		call: call{g: g}, spec: spec, sender: spec.sender, tok: tok, key: key, body: body, opts: opts,
-		again: !opts.WriteID.IsZero(), turn: turn{sendLimiter: g.sendLimiter},
+		mayBeRetry: !opts.WriteID.IsZero(), slot: sendSlot{sendLimiter: g.sendLimiter},
 		res: &Result{Key: key, URL: g.store.URL(key), Bytes: body.Size()},
 	}
 	if tok.home != "" && !spec.reserved {
@@ -63,7 +63,7 @@ func (w *write) begin() error {
 	if w.opts.Sequence == 0 {
 		w.opts.Sequence = 1
 	}
-	if !w.again {
+	if !w.mayBeRetry {
 		id, err := w.g.NewWriteID()
 		if err != nil {
 			return err

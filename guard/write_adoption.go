@@ -21,7 +21,7 @@ func (w *write) markAdoption(v verdict, metadata map[string]string) {
 		mark = recoveredMark
 	}
 	id := w.res.Record.WriteID.marked(mark)
-	if w.again {
+	if w.mayBeRetry {
 		metadata[rules.AdoptedKey] = id.String()
 	} else {
 		w.res.Record.WriteID = id

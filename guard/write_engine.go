@@ -27,7 +27,7 @@ func (w *write) run(ctx context.Context) error {
 		return err
 	}
 	defer w.sender.close(ctx, w)
-	defer w.turn.leave()
+	defer w.slot.release()
 	seen, err := w.protocol.assume(ctx)
 	for err == nil && w.res.Outcome == "" {
 		seen, err = w.step(ctx, seen)
@@ -46,7 +46,7 @@ func (w *write) step(ctx context.Context, seen observation) (observation, error)
 	case create, replace:
 		return w.attempt(ctx, v, seen)
 	case wait:
-		w.turn.leave()
+		w.slot.release()
 		return w.protocol.wait(ctx, v, seen)
 	case alreadyApplied, alreadyFenced:
 		w.nothingToDo(ctx, v, seen)
@@ -60,7 +60,7 @@ func (w *write) step(ctx context.Context, seen observation) (observation, error)
 
 // attempt tries to create or replace the object.
 func (w *write) attempt(ctx context.Context, v verdict, seen observation) (observation, error) {
-	queued, err := w.turn.await(ctx, w.limitedBytes(v))
+	queued, err := w.slot.acquire(ctx, w.limitedBytes(v))
 	if err != nil {
 		return seen, err
 	}
@@ -68,7 +68,7 @@ func (w *write) attempt(ctx context.Context, v verdict, seen observation) (obser
 		return w.protocol.observe(ctx)
 	}
 	next, answer, err := w.send(ctx, v, seen)
-	w.turn.end(err == nil && next == ready)
+	w.slot.finish(err == nil && next == ready)
 	switch {
 	case err != nil:
 		return w.afterFailure(ctx, seen, err)

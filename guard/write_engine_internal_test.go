@@ -14,7 +14,7 @@ import (
 )
 
 // A stepScript is the protocol and the sender of one write. It gives prepared answers, and lists the
-// engine's steps, with a star where the write holds its turn on the send limiter.
+// engine's steps, with a star where the write holds its slot in the send limiter.
 type stepScript struct {
 	protocol
 	sender
@@ -34,7 +34,7 @@ func scriptedWrite(s *stepScript) *write {
 }
 
 func (s *stepScript) did(step string) (observation, error) {
-	if s.w.turn.size > 0 {
+	if s.w.slot.size > 0 {
 		step += "*"
 	}
 	s.steps = append(s.steps, step)
@@ -50,7 +50,7 @@ func (s *stepScript) wait(context.Context, verdict, observation) (observation, e
 	return s.did("wait")
 }
 func (s *stepScript) failed(context.Context, observation, error) bool                       { return false }
-func (s *stepScript) succeeded(context.Context, verdict, observation, PutResult, judgement) {}
+func (s *stepScript) succeeded(context.Context, verdict, observation, PutResult, etagClass) {}
 func (s *stepScript) sentForm(*write) etagForm                                              { return etagForm{} }
 func (s *stepScript) close(context.Context, *write)                                         {}
 
@@ -74,7 +74,7 @@ func (s *stepScript) send(context.Context, *write, verdict, observation) (PutRes
 	return PutResult{}, err
 }
 
-// A write holds its turn on the send limiter only while it may send, and the limiter learns only from a
+// A write holds its slot in the send limiter only while it may send, and the limiter learns only from a
 // body that has arrived. After a long queue, a limit that counts from the observation needs a new one.
 func TestStepsAroundTheUplink(t *testing.T) {
 	permitted, observed := verdict{action: replace, permitted: true}, verdict{action: replace, timeLimit: Limit{For: time.Second}}
@@ -94,9 +94,9 @@ func TestStepsAroundTheUplink(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := scriptedWrite(&tt.script)
-			if other := (turn{sendLimiter: w.g.sendLimiter}); tt.queued {
-				_, _ = other.await(t.Context(), 5<<20)
-				time.AfterFunc(10*time.Second, other.leave)
+			if other := (sendSlot{sendLimiter: w.g.sendLimiter}); tt.queued {
+				_, _ = other.acquire(t.Context(), 5<<20)
+				time.AfterFunc(10*time.Second, other.release)
 			}
 			_ = w.run(t.Context())
 			if got := strings.Join(tt.script.steps, " "); got != tt.want || (w.g.sendLimiter.carried > 0) != tt.arrived {

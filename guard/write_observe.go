@@ -24,7 +24,7 @@ func (w *write) observeWithHead(ctx context.Context) (seen observation, err erro
 		return seen, w.refusal(ErrStoreUnsafe, nil, errors.New("HEAD responded without an ETag"))
 	}
 	seen = w.found(obj)
-	repeats := w.again && seen.record == w.res.Record.String()
+	repeats := w.mayBeRetry && seen.record == w.res.Record.String()
 	switch {
 	case repeats && w.spec.comparesBytes:
 		var replaced bool

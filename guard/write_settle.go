@@ -52,18 +52,18 @@ func (w *write) done(ctx context.Context, v verdict, seen observation, answer Pu
 	asked.uniqueBytes = w.spec.uniqueBytes
 	answered := asked
 	answered.sse = answer.SSE
-	j := known.judge(ctx, res.ETag, w.body, known.withDefaultSSE(asked), answered)
+	class := known.classOf(ctx, res.ETag, w.body, known.withDefaultSSE(asked), answered)
 	repeated := "the MD5 of the bytes"
 	unchanged := seen.etag != "" && sameETag(answer.ETag, seen.etag)
-	if unchanged && j.lasting && j.kind == ETagUnique {
-		j = judgement{kind: ETagRepeatable, notUnique: true}
+	if unchanged && class.lasting && class.kind == ETagUnique {
+		class = etagClass{kind: ETagRepeatable, notUnique: true}
 		repeated = "the one that it replaced"
 	}
-	res.ETagKind = j.kind
-	if w.spec.wants.intent == adopting && v.action == replace && answer.ETag == seen.etag {
+	res.ETagKind = class.kind
+	if w.spec.wants.intent == intentAdopt && v.action == replace && answer.ETag == seen.etag {
 		w.g.log.WarnContext(ctx, "the object was adopted, but its ETag did not change", "url", res.URL, "etag", res.ETag)
 	}
-	if j.notUnique {
+	if class.notUnique {
 		w.g.sawMD5.Store(true)
 		if rules.IsKMS(asked.sse) || rules.IsKMS(answered.sse) {
 			w.g.sawKMSMD5.Store(true)
@@ -71,7 +71,7 @@ func (w *write) done(ctx context.Context, v verdict, seen observation, answer Pu
 		w.g.log.WarnContext(ctx, "the store was believed to give unique ETags, but this one is "+repeated,
 			"url", res.URL, "etag", res.ETag, "sse_asked", w.opts.SSE, "sse_answered", answer.SSE)
 	}
-	w.protocol.succeeded(ctx, v, seen, answer, j)
+	w.protocol.succeeded(ctx, v, seen, answer, class)
 }
 
 // nothingToDo fills in the result of a write that was already applied.
@@ -83,7 +83,7 @@ func (w *write) nothingToDo(ctx context.Context, v verdict, seen observation) {
 		w.res.Previous = v.held
 		w.res.Bytes = seen.object.Size
 	} else if !w.opts.DryRun {
-		w.protocol.succeeded(ctx, v, seen, PutResult{}, judgement{})
+		w.protocol.succeeded(ctx, v, seen, PutResult{}, etagClass{})
 	}
 }
 

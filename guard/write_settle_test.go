@@ -59,7 +59,7 @@ func TestDone(t *testing.T) {
 	const md5x = "9dd4e461268c8034f5c8564e155c67a6"
 	four, limited := &Record{Scope: "s", Number: 4}, &Profile{TimeLimited: true}
 	accept := PutOptions{AcceptRepeatableETag: true}
-	adopt := writeSpec{wants: proposal{intent: adopting}}
+	adopt := writeSpec{wants: proposal{intent: intentAdopt}}
 	plain := PutResult{ETag: `"` + md5x + `"`}
 	const accepted = `msg="the new ETag can recur; the caller accepted this risk"`
 	const other = `msg="the store returned an ETag that differs from the computed one"`

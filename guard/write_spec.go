@@ -50,10 +50,10 @@ type write struct {
 	key      string
 	body     Body
 	opts     PutOptions
-	// again is set if the caller supplied the write id, so that this may repeat a write.
-	again bool
-	// turn is the write's share of the send limiter.
-	turn turn
+	// mayBeRetry is set if the caller supplied the write id, so that this may repeat a write.
+	mayBeRetry bool
+	// slot is the write's share of the send limiter.
+	slot sendSlot
 	// unanswered is the error of a request whose outcome is unknown. It stays set: such a request may
 	// still be applied later.
 	unanswered error
@@ -93,7 +93,7 @@ type protocol interface {
 	// never applied, and never will be.
 	disproves(reason Reason) bool
 	// succeeded notes a write that was applied: now, with this response, or earlier.
-	succeeded(ctx context.Context, v verdict, seen observation, answer PutResult, j judgement)
+	succeeded(ctx context.Context, v verdict, seen observation, answer PutResult, class etagClass)
 }
 
 // A committer sends the one request that changes the object.

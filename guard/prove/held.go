@@ -18,9 +18,9 @@ type held struct {
 	before func()
 	// lose drops the next response, once.
 	lose bool
-	// keep saves a copy of the next PUT, as a network might. again delivers the copy.
-	keep  bool
-	again func() error
+	// keep saves a copy of the next PUT, as a network might. deliverCopy sends it to the store.
+	keep        bool
+	deliverCopy func() error
 }
 
 var errLost = errors.New("the response was lost")
@@ -77,7 +77,7 @@ func (h *held) copied(ctx context.Context, key string, req guard.PutRequest) err
 	}
 	req.Body = guard.Bytes(b)
 	h.keep = false
-	h.again = func() error {
+	h.deliverCopy = func() error {
 		_, err := h.Store.Put(ctx, key, req)
 		return err
 	}
@@ -98,12 +98,12 @@ func (h *held) keepNext() (deliver func() error) {
 	h.keep = true
 	return func() error {
 		h.mu.Lock()
-		again := h.again
+		deliverCopy := h.deliverCopy
 		h.mu.Unlock()
-		if again == nil {
+		if deliverCopy == nil {
 			return errors.New("nothing was sent that could be delivered twice")
 		}
-		return again()
+		return deliverCopy()
 	}
 }
 

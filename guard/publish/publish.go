@@ -184,12 +184,12 @@ func (p *Publisher) PublishIn(ctx context.Context, s *guard.Session, dataset str
 // A publication holds the state of one publish.
 type publication struct {
 	*Publisher
-	tok      guard.Token
-	dataset  string
-	files    []File
-	o        Options
-	again    bool // possibly a retry: the caller supplied the write id
-	observed bool // the manifest's write reports to the Observer
+	tok        guard.Token
+	dataset    string
+	files      []File
+	o          Options
+	mayBeRetry bool // the caller supplied the write id
+	observed   bool // the manifest's write reports to the Observer
 
 	// set holds the files' manifest entries. Values that are unknown until a file is sent have
 	// placeholders.
@@ -198,8 +198,8 @@ type publication struct {
 }
 
 func (p *publication) run(ctx context.Context) (Published, error) {
-	p.again = !p.o.WriteID.IsZero()
-	if !p.again {
+	p.mayBeRetry = !p.o.WriteID.IsZero()
+	if !p.mayBeRetry {
 		var err error
 		if p.o.WriteID, err = p.g.NewWriteID(); err != nil {
 			return Published{}, err
@@ -256,7 +256,7 @@ func (p *publication) wrote(r *guard.Record) bool {
 // that of an overlapping publish of other files.
 func (p *publication) finish(ctx context.Context) (Published, error) {
 	set, err := p.commit(ctx, false)
-	if err != nil || set.Outcome != guard.AlreadyApplied || !p.again {
+	if err != nil || set.Outcome != guard.AlreadyApplied || !p.mayBeRetry {
 		return set, err
 	}
 	set.Files = nil
@@ -330,7 +330,7 @@ func (p *publication) put(ctx context.Context, i int) (res guard.Result, err err
 		return p.g.Put(ctx, p.tok, p.set[i].Key(p.dataset), body, &guard.PutOptions{
 			Headers: guard.Headers{ContentType: p.set[i].ContentType},
 			SSE:     p.o.SSE, SSEKMSKeyID: p.o.SSEKMSKeyID, Sequence: sequence, WriteID: p.o.WriteID,
-			CreateOnly: true, ExpectAbsent: !p.again, PartSize: p.o.PartSize, DryRun: p.o.DryRun, Stamp: p.o.Stamp,
+			CreateOnly: true, ExpectAbsent: !p.mayBeRetry, PartSize: p.o.PartSize, DryRun: p.o.DryRun, Stamp: p.o.Stamp,
 		})
 	}
 	res, err = put(p.o.Sequence)

@@ -61,12 +61,12 @@ func (r Run) options() string {
 // changed since. That is why [Step.Begin] waits for this entry: only a crash of the machine
 // can lose it, and then the changed file is refused as replayed, not written wrongly.
 type Journal struct {
-	f     *File
-	lock  *flock.Flock
-	run   storedRun
-	id    string
-	token guard.Token
-	again bool // the run was resumed
+	f       *File
+	lock    *flock.Flock
+	run     storedRun
+	id      string
+	token   guard.Token
+	resumed bool
 	// closed is guarded by f.mu. Once it is set, the file may hold another run's journal.
 	closed bool
 }
@@ -171,7 +171,7 @@ func (j *Journal) resume(run Run) error {
 	}
 	j.run = was
 	j.id = string(id)
-	j.again = true
+	j.resumed = true
 	return nil
 }
 
@@ -199,7 +199,7 @@ func (f *File) lockJournal() (*Journal, error) {
 func (j *Journal) Token() guard.Token { return j.token }
 
 // Resumed reports whether the journal continues an earlier run.
-func (j *Journal) Resumed() bool { return j.again }
+func (j *Journal) Resumed() bool { return j.resumed }
 
 // A fileRow is the journal entry for one file.
 type fileRow struct {
