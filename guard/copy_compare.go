@@ -14,8 +14,8 @@ import (
 
 // differs reports whether obj, the object at key, provably has other content than the origin, whose MD5 is
 // knownMD5 unless that is "". A checksum takes precedence, since the MD5 in an object's metadata may be outdated.
-func (s *copyOrigin) differs(ctx context.Context, c *call, key string, obj Object, knownMD5 string) (bool, error) {
-	if obj.Size >= 0 && s.object.Size >= 0 && obj.Size != s.object.Size {
+func (o *copyOrigin) differs(ctx context.Context, c *call, key string, obj Object, knownMD5 string) (bool, error) {
+	if obj.Size >= 0 && o.object.Size >= 0 && obj.Size != o.object.Size {
 		return true, nil
 	}
 	stored, err := c.checksumOf(ctx, key, "", obj)
@@ -23,7 +23,7 @@ func (s *copyOrigin) differs(ctx context.Context, c *call, key string, obj Objec
 		return false, err
 	}
 	if stored.Value != "" {
-		source, err := (&call{g: s.guard(c.g)}).checksumOf(ctx, s.Key, s.VersionID, s.object)
+		source, err := (&call{g: o.guard(c.g)}).checksumOf(ctx, o.Key, o.VersionID, o.object)
 		if err != nil {
 			return false, err
 		}

@@ -44,20 +44,20 @@ type proposal struct {
 }
 
 // takesUnfenced reports whether an object without a fence record may be replaced.
-func (o proposal) takesUnfenced() bool { return o.intent == intentAdopt || o.adopts }
+func (p proposal) takesUnfenced() bool { return p.intent == intentAdopt || p.adopts }
 
 // mayRepeat reports whether the ETag could recur with no known protection.
-func (o proposal) mayRepeat() bool {
-	timeLimited := o.bounds != nil && len(o.forms) > 0
-	return o.repeatableETag && !o.accepted && !o.newBytes && !timeLimited
+func (p proposal) mayRepeat() bool {
+	timeLimited := p.bounds != nil && len(p.forms) > 0
+	return p.repeatableETag && !p.accepted && !p.newBytes && !timeLimited
 }
 
 // needsObject reports whether the write has nothing to do where there is no object.
-func (o proposal) needsObject() bool { return o.intent == intentAdopt || o.needsLiveObject() }
+func (p proposal) needsObject() bool { return p.intent == intentAdopt || p.needsLiveObject() }
 
 // needsLiveObject reports whether the write has nothing to do where there is a tombstone or no object.
-func (o proposal) needsLiveObject() bool {
-	return o.intent == intentChange || (o.intent == intentDelete && !o.evenAbsent)
+func (p proposal) needsLiveObject() bool {
+	return p.intent == intentChange || (p.intent == intentDelete && !p.evenAbsent)
 }
 
 // An intent determines what a write expects at the key. All intents follow the same rule.
@@ -186,60 +186,60 @@ func shutsOut(scopeFence, writer Record) Reason {
 
 // decide is the write rule: it compares the proposal with the observed state of the key. No guarded
 // write is sent without its verdict.
-func decide(o proposal, s observation) verdict {
+func decide(proposed proposal, seen observation) verdict {
 	no := func(r Reason) verdict { return verdict{action: refuse, reason: r} }
 	switch {
-	case !s.exists && o.needsObject():
+	case !seen.exists && proposed.needsObject():
 		return verdict{action: missing}
-	case !s.exists:
+	case !seen.exists:
 		return verdict{action: create}
-	case s.record == "" && o.adopts && o.createOnly:
+	case seen.record == "" && proposed.adopts && proposed.createOnly:
 		return no(ErrExists)
-	case s.record == "" && o.adopts && o.mayRepeat():
+	case seen.record == "" && proposed.adopts && proposed.mayRepeat():
 		return no(ErrRepeatableETag)
-	case s.record == "" && o.takesUnfenced():
-		return verdict{action: replace, etag: s.etag}
-	case s.record == "":
+	case seen.record == "" && proposed.takesUnfenced():
+		return verdict{action: replace, etag: seen.etag}
+	case seen.record == "":
 		return no(ErrUnfenced)
 	}
-	held, err := ParseRecord(s.record)
+	held, err := ParseRecord(seen.record)
 	if err != nil {
 		return no(ErrCorruptRecord)
 	}
-	return decideFenced(o, s, held)
+	return decideFenced(proposed, seen, held)
 }
 
 // decideFenced compares the proposal with a record of the key.
-func decideFenced(o proposal, s observation, held Record) verdict {
+func decideFenced(proposed proposal, seen observation, held Record) verdict {
 	no := func(r Reason) verdict { return verdict{action: refuse, reason: r, held: &held} }
-	order := o.record.Fence().Compare(held.Fence())
-	foreign := !held.sameCounter(o.record)
+	order := proposed.record.Fence().Compare(held.Fence())
+	foreign := !held.sameCounter(proposed.record)
 	switch {
-	case s.orphan, foreign && o.intent == intentAdopt && held.Issuer == o.from:
+	case seen.orphan, foreign && proposed.intent == intentAdopt && held.Issuer == proposed.from:
 		order = +1 // two counters can't be compared, but the other counter's tokens no longer write here
-	case held.Scope != o.record.Scope:
+	case held.Scope != proposed.record.Scope:
 		return no(ErrScopeMismatch)
-	case held.Issuer != o.record.Issuer:
+	case held.Issuer != proposed.record.Issuer:
 		return no(ErrIssuerMismatch)
 	}
 	switch {
-	case order == 0 && held.WriteID == o.record.WriteID && held.State == o.record.State && !s.differs:
+	case order == 0 && held.WriteID == proposed.record.WriteID && held.State == proposed.record.State && !seen.differs:
 		return verdict{action: alreadyApplied, held: &held}
-	case o.intent == intentAdopt && !foreign && s.lostRecord == nil:
+	case proposed.intent == intentAdopt && !foreign && seen.lostRecord == nil:
 		return verdict{action: alreadyFenced, held: &held}
-	case o.unordered && held.Number == o.record.Number && o.createOnly && held.State == Live:
+	case proposed.unordered && held.Number == proposed.record.Number && proposed.createOnly && held.State == Live:
 		return no(ErrExists)
-	case o.unordered && held.Number == o.record.Number:
+	case proposed.unordered && held.Number == proposed.record.Number:
 	case order < 0:
 		return no(ErrStale)
 	case order == 0:
 		return no(ErrReplayed)
-	case o.needsLiveObject() && held.State == Deleted:
+	case proposed.needsLiveObject() && held.State == Deleted:
 		return verdict{action: missing, held: &held}
-	case o.createOnly && held.State == Live:
+	case proposed.createOnly && held.State == Live:
 		return no(ErrExists)
-	case o.mayRepeat():
+	case proposed.mayRepeat():
 		return no(ErrRepeatableETag)
 	}
-	return verdict{action: replace, etag: s.etag, held: &held}
+	return verdict{action: replace, etag: seen.etag, held: &held}
 }

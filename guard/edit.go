@@ -149,14 +149,14 @@ func (e *editSender) send(ctx context.Context, w *write, v verdict, _ observatio
 }
 
 // liveRecord returns the observed object's record, as [Editing.Replaces] describes it.
-func (s observation) liveRecord() (*Record, error) {
+func (obs observation) liveRecord() (*Record, error) {
 	switch {
-	case !s.exists:
+	case !obs.exists:
 		return nil, nil
-	case s.record == "":
+	case obs.record == "":
 		return &Record{State: Live}, nil
 	}
-	held, err := ParseRecord(s.record)
+	held, err := ParseRecord(obs.record)
 	if err != nil || held.State != Live {
 		return nil, err
 	}

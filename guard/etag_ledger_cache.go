@@ -14,8 +14,8 @@ type firstSeen struct {
 }
 
 // same reports whether both saw the same object.
-func (l firstSeen) same(o firstSeen) bool {
-	return sameETag(l.etag, o.etag) && l.version == o.version && l.record == o.record && l.modified.Equal(o.modified)
+func (f firstSeen) same(o firstSeen) bool {
+	return sameETag(f.etag, o.etag) && f.version == o.version && f.record == o.record && f.modified.Equal(o.modified)
 }
 
 // ledgerCache keeps the ledgers of objects that were uploaded in parts. Such an object's ledger is
@@ -36,40 +36,40 @@ type ledgerCacheEntry struct {
 }
 
 // learn stores the ledger of the object that o saw at key.
-func (u *ledgerCache) learn(key string, o firstSeen, l ledger) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if u.m == nil {
-		u.m = make(map[string]ledgerCacheEntry)
+func (c *ledgerCache) learn(key string, o firstSeen, l ledger) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.m == nil {
+		c.m = make(map[string]ledgerCacheEntry)
 	}
-	makeRoom(u.m, key)
-	u.m[key] = ledgerCacheEntry{o, l}
+	makeRoom(c.m, key)
+	c.m[key] = ledgerCacheEntry{o, l}
 }
 
 // changed forgets an object without a record, if key is now in another state. Should that object be
 // restored, its old date says nothing about what the key had in between.
-func (u *ledgerCache) changed(key string, now firstSeen) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if known := u.m[key].object; known.record == "" && !known.same(now) {
-		delete(u.m, key)
+func (c *ledgerCache) changed(key string, now firstSeen) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if known := c.m[key].object; known.record == "" && !known.same(now) {
+		delete(c.m, key)
 	}
 }
 
 // earliest returns the date when the Guard first saw the unfenced object that o identifies at key.
-func (u *ledgerCache) earliest(key string, o firstSeen) time.Time {
-	if l := u.ledger(key, o); l != nil && !l.base.IsZero() {
+func (c *ledgerCache) earliest(key string, o firstSeen) time.Time {
+	if l := c.ledger(key, o); l != nil && !l.base.IsZero() {
 		return l.base
 	}
-	u.learn(key, o, ledger{base: o.date})
+	c.learn(key, o, ledger{base: o.date})
 	return o.date
 }
 
 // ledger returns the ledger of the object that o saw at key, or nil if it is unknown.
-func (u *ledgerCache) ledger(key string, o firstSeen) *ledger {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if known, ok := u.m[key]; ok && known.object.same(o) {
+func (c *ledgerCache) ledger(key string, o firstSeen) *ledger {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if known, ok := c.m[key]; ok && known.object.same(o) {
 		return &known.ledger
 	}
 	return nil

@@ -61,14 +61,14 @@ func (w *exclusiveWrite) observe(ctx context.Context) (observation, error) {
 
 // rule is the write rule for this write.
 func (w *exclusiveWrite) rule(seen observation) verdict {
-	o := w.spec.wants
-	o.record = w.res.Record
-	o.unordered = w.spec.unordered
-	o.adopts = true // an unfenced object is older than every token
-	if o.record.State == Deleted && (w.unanswered != nil || w.mayBeRetry) && !seen.exists {
+	proposed := w.spec.wants
+	proposed.record = w.res.Record
+	proposed.unordered = w.spec.unordered
+	proposed.adopts = true // an unfenced object is older than every token
+	if proposed.record.State == Deleted && (w.unanswered != nil || w.mayBeRetry) && !seen.exists {
 		return verdict{action: alreadyApplied} // a delete leaves no write id to look for
 	}
-	v := decide(o, seen)
+	v := decide(proposed, seen)
 	v.permitted = true
 	return v
 }

@@ -40,53 +40,53 @@ func newScopeFenceCache(maxAge time.Duration) *scopeFenceCache {
 	return &scopeFenceCache{maxAge: maxAge, m: make(map[string]*scopeFenceReading)}
 }
 
-func (f *scopeFenceCache) entry(scope string) *scopeFenceReading {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	r := f.m[scope]
+func (c *scopeFenceCache) entry(scope string) *scopeFenceReading {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r := c.m[scope]
 	if r == nil {
-		if len(f.m) >= maxScopes {
-			for k := range f.m { // evict any entry; it will be read again
-				delete(f.m, k)
+		if len(c.m) >= maxScopes {
+			for k := range c.m { // evict any entry; it will be read again
+				delete(c.m, k)
 				break
 			}
 		}
 		r = &scopeFenceReading{busy: make(gate, 1)}
-		f.m[scope] = r
+		c.m[scope] = r
 	}
 	return r
 }
 
 // claimed reports whether the scope was claimed when it was last read.
-func (f *scopeFenceCache) claimed(scope string) bool {
-	r := f.entry(scope)
+func (c *scopeFenceCache) claimed(scope string) bool {
+	r := c.entry(scope)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.claim != nil
 }
 
 // known returns the cached claim, if a write may rely on it.
-func (f *scopeFenceCache) known(scope string) (*Record, bool) { return f.entry(scope).fresh(f.maxAge) }
+func (c *scopeFenceCache) known(scope string) (*Record, bool) { return c.entry(scope).fresh(c.maxAge) }
 
 // note records the result of a read or claim that started at begun.
-func (f *scopeFenceCache) note(scope string, begun time.Time, claim *Record) {
-	f.entry(scope).note(begun, claim)
+func (c *scopeFenceCache) note(scope string, begun time.Time, claim *Record) {
+	c.entry(scope).note(begun, claim)
 }
 
 // get returns the cached claim, or calls read if that is too old.
-func (f *scopeFenceCache) get(ctx context.Context, scope string, read func() (*Record, error)) (*Record, error) {
-	r := f.entry(scope)
-	if claim, ok := r.fresh(f.maxAge); ok {
+func (c *scopeFenceCache) get(ctx context.Context, scope string, read func() (*Record, error)) (*Record, error) {
+	r := c.entry(scope)
+	if claim, ok := r.fresh(c.maxAge); ok {
 		return claim, nil
 	}
-	if f.maxAge >= 0 { // otherwise no call can use another's read
+	if c.maxAge >= 0 { // otherwise no call can use another's read
 		unlock, err := r.busy.lock(ctx)
 		if err != nil {
 			return nil, err
 		}
 		defer unlock()
 	}
-	if claim, ok := r.fresh(f.maxAge); ok { // another call has just read it
+	if claim, ok := r.fresh(c.maxAge); ok { // another call has just read it
 		return claim, nil
 	}
 	begun := time.Now()

@@ -33,16 +33,16 @@ type bodySender struct {
 
 // form has random parts if the body is large enough, unless the store can't be trusted with parts. A
 // stream's size is unknown until it is read.
-func (u *bodySender) form(w *write, seen observation) etagForm {
-	if u.copied != nil {
-		return u.copied.form(w, seen)
+func (s *bodySender) form(w *write, seen observation) etagForm {
+	if s.copied != nil {
+		return s.copied.form(w, seen)
 	}
-	large := u.stream != nil || w.body.Size() >= rules.MinRandomPartsSize
+	large := s.stream != nil || w.body.Size() >= rules.MinRandomPartsSize
 	return etagForm{sse: w.opts.SSE, randomParts: large && w.g.multipartDefect() == ""}
 }
 
-func (u *bodySender) candidateETags(ctx context.Context, w *write, _ observation) ([]string, error) {
-	if u.stream != nil || w.body.Size() >= rules.MinRandomPartsSize {
+func (s *bodySender) candidateETags(ctx context.Context, w *write, _ observation) ([]string, error) {
+	if s.stream != nil || w.body.Size() >= rules.MinRandomPartsSize {
 		return nil, nil // such a request could stay too long inside the store
 	}
 	sum := md5.New()
@@ -56,15 +56,15 @@ func (u *bodySender) candidateETags(ctx context.Context, w *write, _ observation
 	return forms, nil
 }
 
-func (u *bodySender) sentForm(w *write) etagForm {
-	if u.copied != nil {
-		return u.copied.sentForm(w)
+func (s *bodySender) sentForm(w *write) etagForm {
+	if s.copied != nil {
+		return s.copied.sentForm(w)
 	}
-	return etagForm{sse: w.opts.SSE, randomParts: u.randomParts}
+	return etagForm{sse: w.opts.SSE, randomParts: s.randomParts}
 }
 
 // inParts reports whether the body is to be sent in parts.
-func (u *bodySender) inParts(ctx context.Context, w *write, v verdict) (bool, error) {
+func (s *bodySender) inParts(ctx context.Context, w *write, v verdict) (bool, error) {
 	size := w.body.Size()
 	switch {
 	case size < rules.MinRandomPartsSize:
@@ -81,30 +81,30 @@ func (u *bodySender) inParts(ctx context.Context, w *write, v verdict) (bool, er
 }
 
 // dryRun leaves a stream unread.
-func (u *bodySender) dryRun(ctx context.Context, w *write, v verdict, _ observation) error {
-	if u.stream != nil {
+func (s *bodySender) dryRun(ctx context.Context, w *write, v verdict, _ observation) error {
+	if s.stream != nil {
 		return nil
 	}
-	_, err := u.inParts(ctx, w, v)
+	_, err := s.inParts(ctx, w, v)
 	return err
 }
 
-func (u *bodySender) prepare(ctx context.Context, w *write, v verdict, seen observation, recheck func(context.Context) error) (prepared, error) {
+func (s *bodySender) prepare(ctx context.Context, w *write, v verdict, seen observation, recheck func(context.Context) error) (prepared, error) {
 	switch {
-	case u.copied != nil:
-		return u.copied.prepare(ctx, w, v, seen, recheck)
-	case u.up == nil:
-	case u.outdated(v, seen):
-		u.close(ctx, w)
+	case s.copied != nil:
+		return s.copied.prepare(ctx, w, v, seen, recheck)
+	case s.up == nil:
+	case s.outdated(v, seen):
+		s.close(ctx, w)
 	default:
 		return ready, nil
 	}
-	if err := u.choose(ctx, w, seen); err != nil {
+	if err := s.choose(ctx, w, seen); err != nil {
 		return ready, err
 	}
-	if u.stream != nil {
-		u.inPartsOf(v, seen, u.stream.size())
-		return u.prepareStream(ctx, w, recheck)
+	if s.stream != nil {
+		s.inPartsOf(v, seen, s.stream.size())
+		return s.prepareStream(ctx, w, recheck)
 	}
 	if w.opts.doubtsMD5() {
 		if err := w.learnMD5(ctx); err != nil {
@@ -113,9 +113,9 @@ func (u *bodySender) prepare(ctx context.Context, w *write, v verdict, seen obse
 	}
 	slow := v.permitted && w.body.Size() < rules.MinRandomPartsSize && w.g.sendLimiter.outlasts(w.body.Size()) && w.g.multipartDefect() == ""
 	if (v.writes != "" && v.form == onePartForm) || (slow && !strings.HasSuffix(w.key, "/")) {
-		return ready, u.onePart(ctx, w, v)
+		return ready, s.onePart(ctx, w, v)
 	}
-	inParts, err := u.inParts(ctx, w, v)
+	inParts, err := s.inParts(ctx, w, v)
 	if !inParts || err != nil {
 		return ready, err
 	}
@@ -123,10 +123,10 @@ func (u *bodySender) prepare(ctx context.Context, w *write, v verdict, seen obse
 	if err != nil {
 		return ready, err
 	}
-	u.inPartsOf(v, seen, w.body.Size())
+	s.inPartsOf(v, seen, w.body.Size())
 	next := 0
 	body := cutBody{body: w.body}
-	then, err := u.sendAll(ctx, w, recheck, func(context.Context) (Body, func(), error) {
+	then, err := s.sendAll(ctx, w, recheck, func(context.Context) (Body, func(), error) {
 		if next == len(cuts) {
 			return Body{}, nil, io.EOF
 		}
@@ -138,36 +138,36 @@ func (u *bodySender) prepare(ctx context.Context, w *write, v verdict, seen obse
 		return then, err
 	}
 	if err := body.checkSent(); err != nil {
-		u.close(ctx, w)
+		s.close(ctx, w)
 		return ready, err
 	}
 	return then, nil
 }
 
 // onePart sends the body as the one part of an upload.
-func (u *bodySender) onePart(ctx context.Context, w *write, v verdict) error {
-	u.aside = ""
-	u.inOne(v)
-	err := u.begin(ctx, w, w.uploadRequest())
+func (s *bodySender) onePart(ctx context.Context, w *write, v verdict) error {
+	s.aside = ""
+	s.inOne(v)
+	err := s.begin(ctx, w, w.uploadRequest())
 	if err == nil {
-		err = u.part(ctx, w, 1, "send", func(ctx context.Context, up Upload) (Part, error) { return w.sendPart(ctx, up, 1, w.body) })
+		err = s.part(ctx, w, 1, "send", func(ctx context.Context, up Upload) (Part, error) { return w.sendPart(ctx, up, 1, w.body) })
 	}
 	if err != nil {
-		u.close(ctx, w)
+		s.close(ctx, w)
 	}
 	return unsent(err)
 }
 
 // sendAll sends the parts that next returns, up to io.EOF. There are enough of them to take a while.
-func (u *bodySender) sendAll(ctx context.Context, w *write, recheck func(context.Context) error, next func(context.Context) (part Body, done func(), err error)) (prepared, error) {
+func (s *bodySender) sendAll(ctx context.Context, w *write, recheck func(context.Context) error, next func(context.Context) (part Body, done func(), err error)) (prepared, error) {
 	req := w.uploadRequest()
-	if u.aside != "" {
+	if s.aside != "" {
 		req = staged(req)
 	}
-	if err := u.begin(ctx, w, req); err != nil {
+	if err := s.begin(ctx, w, req); err != nil {
 		return ready, err
 	}
-	u.randomParts = true
+	s.randomParts = true
 	n := 0
 	rechecked := 0
 	var rechecking sync.Mutex
@@ -188,17 +188,17 @@ func (u *bodySender) sendAll(ctx context.Context, w *write, recheck func(context
 		n := n
 		return func(ctx context.Context) error {
 			defer done()
-			return u.part(ctx, w, n, "send", func(ctx context.Context, up Upload) (Part, error) { return w.sendPart(ctx, up, n, body) })
+			return s.part(ctx, w, n, "send", func(ctx context.Context, up Upload) (Part, error) { return w.sendPart(ctx, up, n, body) })
 		}, nil
 	})
-	if err == nil && u.aside != "" {
-		u.assembled = u.aside
-		u.copied, err = u.assemble(ctx, w)
+	if err == nil && s.aside != "" {
+		s.assembled = s.aside
+		s.copied, err = s.assemble(ctx, w)
 	}
 	if err == nil {
 		return observeAgain, nil
 	}
-	u.close(ctx, w)
+	s.close(ctx, w)
 	if r := refusalOf(err); r != nil {
 		return ready, r // from recheck
 	}
@@ -215,22 +215,22 @@ func (w *write) sendPart(ctx context.Context, up Upload, n int, body Body) (Part
 	return p, err
 }
 
-func (u *bodySender) send(ctx context.Context, w *write, v verdict, seen observation) (PutResult, error) {
-	if u.copied != nil {
-		return u.copied.send(ctx, w, v, seen)
+func (s *bodySender) send(ctx context.Context, w *write, v verdict, seen observation) (PutResult, error) {
+	if s.copied != nil {
+		return s.copied.send(ctx, w, v, seen)
 	}
-	if u.up == nil {
+	if s.up == nil {
 		return w.putOnce(ctx, v, w.putRequest())
 	}
-	res, err := u.complete(ctx, w, v)
-	if err == nil || !u.stuck() {
+	res, err := s.complete(ctx, w, v)
+	if err == nil || !s.stuck() {
 		return res, err
 	}
-	if u.stream != nil {
+	if s.stream != nil {
 		return res, &gaveUp{1, fmt.Errorf("%w: the object was written after the upload began, so the store will not complete it, and a stream can't be sent again; have it staged (PutOptions.Stage): %w", ErrConflict, err)}
 	}
 	w.g.log.WarnContext(ctx, "the object was written after the upload began, so the store will not complete it; the parts are sent again, to be copied inside the store", "url", w.res.URL)
-	u.close(ctx, w)
+	s.close(ctx, w)
 	return res, err
 }
 
@@ -239,10 +239,10 @@ func (u *bodySender) send(ctx context.Context, w *write, v verdict, seen observa
 const contested = time.Minute
 
 // choose decides whether the parts are staged.
-func (u *bodySender) choose(ctx context.Context, w *write, seen observation) error {
-	u.aside = ""
-	stage := w.opts.Stage || u.conflicts > 1 || (u.stream != nil && w.opts.doubtsMD5())
-	if u.stream != nil && !stage && seen.exists && !seen.date.IsZero() && seen.date.Sub(seen.object.LastModified) < contested {
+func (s *bodySender) choose(ctx context.Context, w *write, seen observation) error {
+	s.aside = ""
+	stage := w.opts.Stage || s.conflicts > 1 || (s.stream != nil && w.opts.doubtsMD5())
+	if s.stream != nil && !stage && seen.exists && !seen.date.IsZero() && seen.date.Sub(seen.object.LastModified) < contested {
 		if r, err := ParseRecord(seen.record); err == nil && r.Number != w.res.Record.Number {
 			complete, err := w.completesAfterChange(ctx)
 			if err != nil {
@@ -252,19 +252,19 @@ func (u *bodySender) choose(ctx context.Context, w *write, seen observation) err
 		}
 	}
 	if stage {
-		u.aside = w.newStagingKey()
+		s.aside = w.newStagingKey()
 	}
 	return nil
 }
 
 // close discards what did not become the object, and what was staged for it.
-func (u *bodySender) close(ctx context.Context, w *write) {
-	u.multipart.close(ctx, w)
-	if u.copied != nil {
-		u.copied.close(ctx, w)
+func (s *bodySender) close(ctx context.Context, w *write) {
+	s.multipart.close(ctx, w)
+	if s.copied != nil {
+		s.copied.close(ctx, w)
 	}
-	at := u.assembled
-	u.assembled = ""
+	at := s.assembled
+	s.assembled = ""
 	if at == "" {
 		return
 	}
@@ -277,14 +277,14 @@ func (u *bodySender) close(ctx context.Context, w *write) {
 
 // prepareStream reads the stream and sends it in parts. A short stream becomes the body
 // instead, and the write must be decided again.
-func (u *bodySender) prepareStream(ctx context.Context, w *write, recheck func(context.Context) error) (prepared, error) {
-	s := u.stream
-	if s.spent {
+func (s *bodySender) prepareStream(ctx context.Context, w *write, recheck func(context.Context) error) (prepared, error) {
+	src := s.stream
+	if src.spent {
 		return ready, fmt.Errorf("%w: %w", ErrRejected, errSpent)
 	}
-	s.spent = true
-	learnMD5 := w.hashStream(s)
-	first, err := s.upTo(ctx, max(w.opts.partSize(), rules.MinRandomPartsSize))
+	src.spent = true
+	learnMD5 := w.hashStream(src)
+	first, err := src.upTo(ctx, max(w.opts.partSize(), rules.MinRandomPartsSize))
 	if err != nil && err != io.EOF {
 		return ready, err
 	}
@@ -292,8 +292,8 @@ func (u *bodySender) prepareStream(ctx context.Context, w *write, recheck func(c
 		// It fits into one part: a body like any other. Whether that may replace the
 		// object depends on its size.
 		w.body = Bytes(first)
-		u.stream = nil
-		w.res.Bytes = s.read
+		s.stream = nil
+		w.res.Bytes = src.read
 		return decideAgain, nil
 	}
 	if err := w.multipartSafe(); err != nil {
@@ -310,12 +310,12 @@ func (u *bodySender) prepareStream(ctx context.Context, w *write, recheck func(c
 	var rest []byte // read and not sent
 	parts := 0
 	ended := false
-	next, err := u.sendAll(ctx, w, recheck, func(ctx context.Context) (Body, func(), error) {
+	next, err := s.sendAll(ctx, w, recheck, func(ctx context.Context) (Body, func(), error) {
 		if ended {
 			return Body{}, nil, io.EOF
 		}
 		if parts == MaxParts {
-			return Body{}, nil, fmt.Errorf("%w: the stream does not end within %d parts, of %d bytes in all", ErrRejected, MaxParts, s.read)
+			return Body{}, nil, fmt.Errorf("%w: the stream does not end within %d parts, of %d bytes in all", ErrRejected, MaxParts, src.read)
 		}
 		if parts == 0 {
 			rest = first[size:]
@@ -341,7 +341,7 @@ func (u *bodySender) prepareStream(ctx context.Context, w *write, recheck func(c
 		b = b[:size]
 		n := copy(b, rest)
 		rest = rest[n:]
-		m, err := s.fill(ctx, b[n:])
+		m, err := src.fill(ctx, b[n:])
 		if err != nil && err != io.EOF {
 			return Body{}, nil, err
 		}
@@ -349,13 +349,13 @@ func (u *bodySender) prepareStream(ctx context.Context, w *write, recheck func(c
 		if n+m == 0 {
 			return Body{}, nil, io.EOF
 		}
-		if s.read > MaxObject {
+		if src.read > MaxObject {
 			return Body{}, nil, fmt.Errorf("%w: the stream is longer than the %d bytes that s3fence writes to one object", ErrRejected, int64(MaxObject))
 		}
 		parts++
 		return Bytes(b[:n+m]), func() { back <- b }, nil
 	})
-	w.res.Bytes = s.read
+	w.res.Bytes = src.read
 	if err == nil {
 		learnMD5()
 	}

@@ -44,75 +44,75 @@ func (m *multipart) assemble(ctx context.Context, w *write) (*copySender, error)
 }
 
 // form has random parts if the copy is large enough.
-func (a *copySender) form(w *write, seen observation) etagForm {
-	if a.origin != nil {
+func (s *copySender) form(w *write, seen observation) etagForm {
+	if s.origin != nil {
 		return etagForm{sse: w.opts.SSE, randomParts: true}
 	}
-	sse, _ := a.encryption(w, seen.object)
+	sse, _ := s.encryption(w, seen.object)
 	return etagForm{sse: sse, randomParts: seen.object.Size >= rules.MinRandomPartsSize}
 }
 
 // from is the object to copy.
-func (a *copySender) from(seen observation) Object {
-	if a.origin != nil {
-		return a.origin.object
+func (s *copySender) from(seen observation) Object {
+	if s.origin != nil {
+		return s.origin.object
 	}
 	return seen.object
 }
 
 // versionOf returns the version by which requests name the object to copy. It is "" for the newest,
 // which its ETag pins: naming a version requires permissions that a role seldom has.
-func (a *copySender) versionOf(seen observation) string {
+func (s *copySender) versionOf(seen observation) string {
 	switch {
-	case a.origin != nil:
-		return a.origin.VersionID
+	case s.origin != nil:
+		return s.origin.VersionID
 	case seen.exists:
 		return ""
 	}
 	return seen.object.VersionID // it is under a delete marker
 }
 
-func (a *copySender) candidateETags(ctx context.Context, w *write, seen observation) ([]string, error) {
-	src := a.from(seen)
+func (s *copySender) candidateETags(ctx context.Context, w *write, seen observation) ([]string, error) {
+	src := s.from(seen)
 	if src.Size >= rules.MinRandomPartsSize {
 		return nil, nil
 	}
 	if sum, err := hex.DecodeString(strings.Trim(src.ETag, `"`)); err == nil && len(sum) == md5.Size {
 		return repeatableETags([md5.Size]byte(sum))[onePartForm:], nil
 	}
-	if err := a.take(ctx, w, seen); err != nil || a.rewritten == nil {
+	if err := s.take(ctx, w, seen); err != nil || s.rewritten == nil {
 		return nil, err
 	}
 	sum := md5.New()
-	if err := hashBody(ctx, sum, a.rewritten.Body); err != nil {
+	if err := hashBody(ctx, sum, s.rewritten.Body); err != nil {
 		return nil, err
 	}
 	return repeatableETags([md5.Size]byte(sum.Sum(nil)))[:onePartForm], nil
 }
 
-func (a *copySender) sentForm(*write) etagForm {
-	return etagForm{sse: a.request.SSE, randomParts: a.randomParts}
+func (s *copySender) sentForm(*write) etagForm {
+	return etagForm{sse: s.request.SSE, randomParts: s.randomParts}
 }
 
-func (a *copySender) dryRun(ctx context.Context, w *write, _ verdict, seen observation) error {
-	_, _, err := a.plan(ctx, w, seen)
+func (s *copySender) dryRun(ctx context.Context, w *write, _ verdict, seen observation) error {
+	_, _, err := s.plan(ctx, w, seen)
 	return err
 }
 
 // plan returns the upload request, and whether the bytes must go through this process.
-func (a *copySender) plan(ctx context.Context, w *write, seen observation) (req UploadRequest, rewrite bool, err error) {
-	src := a.from(seen)
-	a.version = a.versionOf(seen)
+func (s *copySender) plan(ctx context.Context, w *write, seen observation) (req UploadRequest, rewrite bool, err error) {
+	src := s.from(seen)
+	s.version = s.versionOf(seen)
 	w.res.Bytes = src.Size
 	if src.ETag == "" || src.Size < 0 {
 		return req, false, fmt.Errorf("%w: the store reports no ETag or size for the object to adopt", ErrRejected)
 	}
-	if a.origin != nil {
+	if s.origin != nil {
 		req = w.uploadRequest()
 		req.Checksum = ""
 		return req, false, w.multipartSafe()
 	}
-	if req, err = a.keep(ctx, w, src); err != nil {
+	if req, err = s.keep(ctx, w, src); err != nil {
 		return req, false, err
 	}
 	if src.Size < rules.MinRandomPartsSize && !w.g.etagFacts().kms(req.SSE) && isMultipart(src.ETag) {
@@ -124,78 +124,78 @@ func (a *copySender) plan(ctx context.Context, w *write, seen observation) (req 
 
 // take plans the copy, unless it is already planned, and reads any bytes that must go
 // through this process.
-func (a *copySender) take(ctx context.Context, w *write, seen observation) error {
-	src := a.from(seen)
-	sse, _ := a.encryption(w, src) // the write may have come to rely on the bucket's default
-	same := a.source.ETag == src.ETag && a.source.VersionID == src.VersionID && a.version == a.versionOf(seen)
-	unchanged := same && (a.origin != nil || a.request.SSE == sse)
-	if unchanged && (a.planned || a.rewritten != nil) {
+func (s *copySender) take(ctx context.Context, w *write, seen observation) error {
+	src := s.from(seen)
+	sse, _ := s.encryption(w, src) // the write may have come to rely on the bucket's default
+	same := s.source.ETag == src.ETag && s.source.VersionID == src.VersionID && s.version == s.versionOf(seen)
+	unchanged := same && (s.origin != nil || s.request.SSE == sse)
+	if unchanged && (s.planned || s.rewritten != nil) {
 		return nil
 	}
-	a.close(ctx, w)
-	a.source = src
-	a.planned = false
-	a.rewritten = nil
-	req, rewrite, err := a.plan(ctx, w, seen)
+	s.close(ctx, w)
+	s.source = src
+	s.planned = false
+	s.rewritten = nil
+	req, rewrite, err := s.plan(ctx, w, seen)
 	if err != nil {
 		return err
 	}
-	if a.origin == nil { // an adoption keeps the old ETag's MD5 as metadata
+	if s.origin == nil { // an adoption keeps the old ETag's MD5 as metadata
 		if w.opts.KnownMD5, err = w.md5Of(ctx, src); err != nil {
 			return err
 		}
 	}
 	if rewrite {
-		a.rewritten, err = a.read(ctx, w, src, req)
+		s.rewritten, err = s.read(ctx, w, src, req)
 	}
-	a.request = req
-	a.planned = err == nil
+	s.request = req
+	s.planned = err == nil
 	return err
 }
 
-func (a *copySender) prepare(ctx context.Context, w *write, v verdict, seen observation, _ func(context.Context) error) (prepared, error) {
-	if err := a.take(ctx, w, seen); err != nil {
+func (s *copySender) prepare(ctx context.Context, w *write, v verdict, seen observation, _ func(context.Context) error) (prepared, error) {
+	if err := s.take(ctx, w, seen); err != nil {
 		return ready, err
 	}
-	if a.origin == nil {
-		w.markAdoption(v, a.request.Headers.Metadata)
+	if s.origin == nil {
+		w.markAdoption(v, s.request.Headers.Metadata)
 	}
 	switch {
-	case a.rewritten != nil:
+	case s.rewritten != nil:
 		return ready, nil
-	case a.up == nil:
-	case a.outdated(v, seen):
-		a.close(ctx, w)
+	case s.up == nil:
+	case s.outdated(v, seen):
+		s.close(ctx, w)
 	default:
 		return ready, nil
 	}
-	if err := a.copy(ctx, w, v, seen); err != nil {
-		a.close(ctx, w)
-		if a.origin != nil && (errors.Is(err, ErrPreconditionFailed) || errors.Is(err, ErrNotFound)) {
-			err = &gaveUp{1, fmt.Errorf("%s changed while it was copied: %w", a.origin.url(w.g), err)}
+	if err := s.copy(ctx, w, v, seen); err != nil {
+		s.close(ctx, w)
+		if s.origin != nil && (errors.Is(err, ErrPreconditionFailed) || errors.Is(err, ErrNotFound)) {
+			err = &gaveUp{1, fmt.Errorf("%s changed while it was copied: %w", s.origin.url(w.g), err)}
 		}
 		return ready, unsent(err)
 	}
-	if len(a.parts) > 1 {
+	if len(s.parts) > 1 {
 		return observeAgain, nil
 	}
 	return ready, nil
 }
 
-func (a *copySender) send(ctx context.Context, w *write, v verdict, _ observation) (PutResult, error) {
-	if r := a.rewritten; r != nil {
+func (s *copySender) send(ctx context.Context, w *write, v verdict, _ observation) (PutResult, error) {
+	if r := s.rewritten; r != nil {
 		w.body = r.Body
 		return w.putOnce(ctx, v, *r)
 	}
-	res, err := a.complete(ctx, w, v)
-	if err != nil && a.stuck() {
-		a.close(ctx, w) // copy again, which is quick
+	res, err := s.complete(ctx, w, v)
+	if err != nil && s.stuck() {
+		s.close(ctx, w) // copy again, which is quick
 	}
 	return res, err
 }
 
 // encryption returns the requested encryption, or else the object's.
-func (a *copySender) encryption(w *write, src Object) (sse, key string) {
+func (s *copySender) encryption(w *write, src Object) (sse, key string) {
 	if w.opts.SSE != "" {
 		return w.opts.SSE, w.opts.SSEKMSKeyID
 	}
@@ -210,10 +210,10 @@ func userMetadata(m map[string]string) map[string]string {
 }
 
 // keep returns an upload request that preserves the object's attributes.
-func (a *copySender) keep(ctx context.Context, w *write, src Object) (UploadRequest, error) {
+func (s *copySender) keep(ctx context.Context, w *write, src Object) (UploadRequest, error) {
 	req := UploadRequest{Headers: src.Headers}
 	req.Headers.StorageClass = storageClassOf(src)
-	req.SSE, req.SSEKMSKeyID = a.encryption(w, src)
+	req.SSE, req.SSEKMSKeyID = s.encryption(w, src)
 	req.Headers.Metadata = make(map[string]string)
 	maps.Copy(req.Headers.Metadata, userMetadata(src.Metadata))
 	if r, err := ParseRecord(src.Metadata[RecordKey]); err == nil {
@@ -227,12 +227,12 @@ func (a *copySender) keep(ctx context.Context, w *write, src Object) (UploadRequ
 			return req, invalid("the object's %s can't be kept: %s; copy the object onto itself with a different value, then adopt it", f.name, why)
 		}
 	}
-	if err := w.unannotated(ctx, w.key, a.version); err != nil {
+	if err := w.unannotated(ctx, w.key, s.version); err != nil {
 		return req, err
 	}
 	for {
 		w.requests++
-		tags, err := w.g.store.Tags(ctx, w.key, a.version)
+		tags, err := w.g.store.Tags(ctx, w.key, s.version)
 		switch {
 		case err == nil:
 			req.Tags = tags
@@ -249,9 +249,9 @@ func (a *copySender) keep(ctx context.Context, w *write, src Object) (UploadRequ
 }
 
 // read downloads the bytes for a plain PUT, which gets a single-part ETag.
-func (a *copySender) read(ctx context.Context, w *write, src Object, req UploadRequest) (*PutRequest, error) {
+func (s *copySender) read(ctx context.Context, w *write, src Object, req UploadRequest) (*PutRequest, error) {
 	w.requests++
-	got, r, err := w.g.store.Get(ctx, w.key, ReadOptions{VersionID: a.version, ETag: src.ETag})
+	got, r, err := w.g.store.Get(ctx, w.key, ReadOptions{VersionID: s.version, ETag: src.ETag})
 	if err != nil {
 		return nil, notSentYet("read the object", err)
 	}
@@ -276,30 +276,30 @@ const copyPart = 128 << 20
 const copiesAtOnce = 8
 
 // copy has the store copy the object into the parts of an upload.
-func (a *copySender) copy(ctx context.Context, w *write, v verdict, seen observation) error {
-	src := a.source
+func (s *copySender) copy(ctx context.Context, w *write, v verdict, seen observation) error {
+	src := s.source
 	cuts, err := w.cuts(v, src.Size, copyPart)
 	if err != nil {
 		return err
 	}
 	if len(cuts) > 1 {
-		a.inPartsOf(v, seen, src.Size)
+		s.inPartsOf(v, seen, src.Size)
 	} else {
-		a.inOne(v)
+		s.inOne(v)
 	}
-	if err := a.begin(ctx, w, a.request); err != nil {
+	if err := s.begin(ctx, w, s.request); err != nil {
 		return err
 	}
 	if src.Size == 0 {
 		// Not every store can copy an empty object.
-		return a.part(ctx, w, 1, "send", func(ctx context.Context, up Upload) (Part, error) {
+		return s.part(ctx, w, 1, "send", func(ctx context.Context, up Upload) (Part, error) {
 			return w.g.store.UploadPart(ctx, up, 1, Bytes(nil))
 		})
 	}
-	a.randomParts = len(cuts) > 1
+	s.randomParts = len(cuts) > 1
 	key := w.key
-	if a.origin != nil {
-		key = a.origin.Key
+	if s.origin != nil {
+		key = s.origin.Key
 	}
 	var offset int64
 	next := 0
@@ -307,7 +307,7 @@ func (a *copySender) copy(ctx context.Context, w *write, v verdict, seen observa
 		if next == len(cuts) {
 			return nil, io.EOF
 		}
-		from := CopySource{Key: key, VersionID: a.version, ETag: src.ETag, Offset: offset, Size: cuts[next]}
+		from := CopySource{Key: key, VersionID: s.version, ETag: src.ETag, Offset: offset, Size: cuts[next]}
 		if len(cuts) == 1 {
 			from.Offset = 0
 			from.Size = 0
@@ -316,7 +316,7 @@ func (a *copySender) copy(ctx context.Context, w *write, v verdict, seen observa
 		next++
 		n := next
 		return func(ctx context.Context) error {
-			return a.part(ctx, w, n, "copy", func(ctx context.Context, up Upload) (Part, error) { return w.g.store.CopyPart(ctx, up, n, from) })
+			return s.part(ctx, w, n, "copy", func(ctx context.Context, up Upload) (Part, error) { return w.g.store.CopyPart(ctx, up, n, from) })
 		}, nil
 	})
 }
@@ -327,43 +327,43 @@ type copyOrigin struct {
 	object Object
 }
 
-func (s *copyOrigin) url(g *Guard) string {
-	if s.Store != nil {
-		return s.Store.URL(s.Key)
+func (o *copyOrigin) url(g *Guard) string {
+	if o.Store != nil {
+		return o.Store.URL(o.Key)
 	}
-	return g.store.URL(s.Key)
+	return g.store.URL(o.Key)
 }
 
 // guard returns a Guard that reads the origin's bucket.
-func (s *copyOrigin) guard(g *Guard) *Guard {
-	if s.Store == nil {
+func (o *copyOrigin) guard(g *Guard) *Guard {
+	if o.Store == nil {
 		return g
 	}
-	return New(s.Store, &Options{Logger: g.log, MaxAttempts: g.maxAttempts, Backoff: g.backoff})
+	return New(o.Store, &Options{Logger: g.log, MaxAttempts: g.maxAttempts, Backoff: g.backoff})
 }
 
 // observe observes the origin.
-func (s *copyOrigin) observe(ctx context.Context, g *Guard) error {
-	c := call{g: s.guard(g)}
-	obj, err := c.head(ctx, s.Key, HeadOptions{VersionID: s.VersionID})
+func (o *copyOrigin) observe(ctx context.Context, g *Guard) error {
+	c := call{g: o.guard(g)}
+	obj, err := c.head(ctx, o.Key, HeadOptions{VersionID: o.VersionID})
 	switch {
 	case err != nil:
 		return err
-	case s.ETag != "" && !sameETag(s.ETag, obj.ETag):
-		return fmt.Errorf("%w: its ETag is not %s", ErrPreconditionFailed, s.ETag)
+	case o.ETag != "" && !sameETag(o.ETag, obj.ETag):
+		return fmt.Errorf("%w: its ETag is not %s", ErrPreconditionFailed, o.ETag)
 	case obj.ETag == "" || obj.Size < 0:
 		return fmt.Errorf("%w: the store reports no ETag or size for the object to copy", ErrRejected)
 	}
 	if r, err := ParseRecord(obj.Metadata[RecordKey]); err == nil && r.State == Deleted {
 		return fmt.Errorf("%w: deleted with token %s (scope %s)", ErrNotFound, r.Label(), r.Scope)
 	}
-	s.object = obj
+	o.object = obj
 	return nil
 }
 
 // headers returns the origin's headers without s3fence's metadata.
-func (s *copyOrigin) headers() Headers {
-	h := s.object.Headers
+func (o *copyOrigin) headers() Headers {
+	h := o.object.Headers
 	h.Metadata = userMetadata(h.Metadata)
 	return h
 }
@@ -373,14 +373,14 @@ func (s *copyOrigin) headers() Headers {
 func storageClassOf(obj Object) string { return cmp.Or(obj.StorageClass, "STANDARD") }
 
 // tags returns the origin's tags, or none if the store does not support tags.
-func (s *copyOrigin) tags(ctx context.Context, g *Guard) (map[string]string, error) {
-	store := s.Store
+func (o *copyOrigin) tags(ctx context.Context, g *Guard) (map[string]string, error) {
+	store := o.Store
 	if store == nil {
 		store = g.store
 	}
 	c := call{g: g}
 	for {
-		tags, err := store.Tags(ctx, s.Key, s.VersionID)
+		tags, err := store.Tags(ctx, o.Key, o.VersionID)
 		if err == nil || errors.Is(err, ErrUnsupported) {
 			return tags, nil
 		}

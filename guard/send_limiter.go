@@ -45,50 +45,50 @@ func newSendLimiter(t rules.TimeBounds) *sendLimiter {
 }
 
 // fade brings carried up to date. The caller holds mu.
-func (u *sendLimiter) fade() {
-	u.carried *= math.Exp(-time.Since(u.at).Seconds() / sendLimiterWindow.Seconds())
-	u.at = time.Now()
+func (l *sendLimiter) fade() {
+	l.carried *= math.Exp(-time.Since(l.at).Seconds() / sendLimiterWindow.Seconds())
+	l.at = time.Now()
 }
 
 // admit counts a body as being sent, if there is room for it.
-func (u *sendLimiter) admit(size int64) bool {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	u.fade()
-	if u.sending > 0 && u.sending+size > max(u.least, int64(u.carried)) {
+func (l *sendLimiter) admit(size int64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.fade()
+	if l.sending > 0 && l.sending+size > max(l.least, int64(l.carried)) {
 		return false
 	}
-	u.sending += size
+	l.sending += size
 	return true
 }
 
 // learn notes how long it took to send a body, or to fail.
-func (u *sendLimiter) learn(size int64, took time.Duration, arrived bool) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	u.fade()
+func (l *sendLimiter) learn(size int64, took time.Duration, arrived bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.fade()
 	switch {
 	case arrived:
 		alone := float64(size) * sendLimiterWindow.Seconds() / max(took, time.Millisecond).Seconds()
-		u.carried = max(alone, u.carried+min(alone, float64(size)))
-		if size >= u.tooSlow && took < u.timeout/2 {
-			u.tooSlow = 0
+		l.carried = max(alone, l.carried+min(alone, float64(size)))
+		if size >= l.tooSlow && took < l.timeout/2 {
+			l.tooSlow = 0
 		}
-	case took >= u.timeout:
-		u.carried = 0
-		u.least = 0
+	case took >= l.timeout:
+		l.carried = 0
+		l.least = 0
 		if size >= neverTooSlow {
-			u.tooSlow = max(size/2, neverTooSlow)
+			l.tooSlow = max(size/2, neverTooSlow)
 		}
 	}
 }
 
 // outlasts reports whether a body would probably be cancelled before it has arrived. It can go as the
 // one part of an upload instead, which has no time limit.
-func (u *sendLimiter) outlasts(size int64) bool {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	return u.tooSlow > 0 && size >= u.tooSlow
+func (l *sendLimiter) outlasts(size int64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.tooSlow > 0 && size >= l.tooSlow
 }
 
 // A sendSlot is one write's share of the send limiter.
@@ -100,47 +100,47 @@ type sendSlot struct {
 
 // acquire returns when size bytes may be sent, immediately if the write already holds the slot. queued
 // reports that this took a while.
-func (t *sendSlot) acquire(ctx context.Context, size int64) (queued bool, err error) {
-	if t.size > 0 || size <= unqueued || ctx.Err() != nil {
+func (s *sendSlot) acquire(ctx context.Context, size int64) (queued bool, err error) {
+	if s.size > 0 || size <= unqueued || ctx.Err() != nil {
 		return false, ctx.Err()
 	}
 	asked := time.Now()
-	unlock, err := t.first.lock(ctx)
+	unlock, err := s.first.lock(ctx)
 	if err != nil {
 		return false, err
 	}
 	defer unlock()
-	for !t.admit(size) {
+	for !s.admit(size) {
 		select {
-		case <-t.freed:
+		case <-s.freed:
 		case <-ctx.Done():
 			return false, ctx.Err()
 		}
 	}
-	t.size = size
-	t.begun = time.Now()
-	return t.begun.Sub(asked) > sendLimiterWindow/3, nil
+	s.size = size
+	s.begun = time.Now()
+	return s.begun.Sub(asked) > sendLimiterWindow/3, nil
 }
 
 // finish releases the slot after an attempt to send the body, and tells the limiter how long that took.
-func (t *sendSlot) finish(arrived bool) {
-	if t.size > 0 {
-		t.learn(t.size, time.Since(t.begun), arrived)
+func (s *sendSlot) finish(arrived bool) {
+	if s.size > 0 {
+		s.learn(s.size, time.Since(s.begun), arrived)
 	}
-	t.release()
+	s.release()
 }
 
 // release frees the slot, if the write holds it.
-func (t *sendSlot) release() {
-	if t.size == 0 {
+func (s *sendSlot) release() {
+	if s.size == 0 {
 		return
 	}
-	t.mu.Lock()
-	t.sending -= t.size
-	t.size = 0
-	t.mu.Unlock()
+	s.mu.Lock()
+	s.sending -= s.size
+	s.size = 0
+	s.mu.Unlock()
 	select {
-	case t.freed <- struct{}{}:
+	case s.freed <- struct{}{}:
 	default:
 	}
 }

@@ -134,32 +134,32 @@ func decideInTime(proposed proposal, seen observation, decision verdict) verdict
 }
 
 // timeLimit returns the limit for a request that replaces the observed object.
-func (s observation) timeLimit(t rules.TimeBounds) Limit {
-	return Limit{From: s.date.Add(-limitLeadTime), For: limitLeadTime + t.T}
+func (obs observation) timeLimit(t rules.TimeBounds) Limit {
+	return Limit{From: obs.date.Add(-limitLeadTime), For: limitLeadTime + t.T}
 }
 
 // ledger returns the object's ledger. If that is missing, damaged, from another write or restored
 // without s3fence, the result says only that any ETag may have been replaced until the object or its
 // delete marker appeared. quiet means that no writer bypasses s3fence while the object is replaced, so
 // its date can be trusted.
-func (s observation) ledger(quiet bool) ledger {
-	if r, err := ParseRecord(s.record); err == nil && s.lostRecord == nil {
-		if s.cachedLedger != nil {
-			return *s.cachedLedger
+func (obs observation) ledger(quiet bool) ledger {
+	if r, err := ParseRecord(obs.record); err == nil && obs.lostRecord == nil {
+		if obs.cachedLedger != nil {
+			return *obs.cachedLedger
 		}
-		if l, err := parseLedger(s.ledgerText, r); err == nil {
-			return l.notAfter(s.firstSeenAt)
+		if l, err := parseLedger(obs.ledgerText, r); err == nil {
+			return l.notAfter(obs.firstSeenAt)
 		}
 	}
-	base := s.firstSeenAt
-	if e := s.expired; e != nil && !e.by.IsZero() && e.by.Before(base) {
+	base := obs.firstSeenAt
+	if e := obs.expired; e != nil && !e.by.IsZero() && e.by.Before(base) {
 		base = e.by
 	}
 	// An upload's LastModified may be its start time, and an object written without s3fence may have
 	// been replaced under the same ETag since.
-	undisturbed := s.record != "" || quiet
-	trusted := undisturbed && s.lostRecord == nil && !isMultipart(s.etag)
-	if m := s.object.LastModified; trusted && !m.IsZero() && m.Before(base) {
+	undisturbed := obs.record != "" || quiet
+	trusted := undisturbed && obs.lostRecord == nil && !isMultipart(obs.etag)
+	if m := obs.object.LastModified; trusted && !m.IsZero() && m.Before(base) {
 		base = m
 	}
 	return ledger{base: base}

@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// addStamp adds to o what a stamp in the body shows about the key's history. It must follow the
+// addStamp adds to proposed what a stamp in the body shows about the key's history. It must follow the
 // observation: bytes that are unsent now were unsent then, and the condition covers the time in between.
 //
 // Once another write has sent the bytes, anybody may have copied them to this key. They are still new to the
 // key if this process wrote the current object before that. Otherwise a copy can't be older than that write's
 // observation, so only the ledger from that date minus S counts. That includes the base, because a full
 // ledger may have dropped the copy's entry. Without such a date, the whole ledger counts.
-func (w *sharedWrite) addStamp(ctx context.Context, o *proposal, seen observation) error {
+func (w *sharedWrite) addStamp(ctx context.Context, proposed *proposal, seen observation) error {
 	sum, found, err := w.opts.Stamp.find(ctx, w.body)
 	if !found || w.opts.StrictETag { // a copy of the content can make its ETag recur
 		return err
@@ -23,9 +23,9 @@ func (w *sharedWrite) addStamp(ctx context.Context, o *proposal, seen observatio
 	case slices.ContainsFunc(repeatableETags(sum), func(etag string) bool { return sameETag(etag, seen.etag) }):
 		// The object has these bytes, wherever its writer got them.
 	case !sent, w.g.stamped.appliedBefore(w.key, seen.record, first.moment):
-		o.newBytes = true
+		proposed.newBytes = true
 	case first.by.guard == &w.g.stamped && !first.observed.IsZero(): // S holds only among the clocks of one store
-		o.bytesSince = first.observed.Add(-w.g.bounds.S)
+		proposed.bytesSince = first.observed.Add(-w.g.bounds.S)
 	}
 	return nil
 }

@@ -51,8 +51,8 @@ func (g *Guard) ChecksHashes(ctx context.Context) (bool, error) {
 type fixedHashSource string
 
 // ReadAt implements io.ReaderAt.
-func (c fixedHashSource) ReadAt(p []byte, off int64) (int, error) {
-	return strings.NewReader(string(c)).ReadAt(p, off)
+func (s fixedHashSource) ReadAt(p []byte, off int64) (int, error) {
+	return strings.NewReader(string(s)).ReadAt(p, off)
 }
 
 // SHA256 implements Hashed.

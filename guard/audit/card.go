@@ -266,13 +266,13 @@ func (c *card) draw(versions []Version) {
 }
 
 // Left is the left edge of the square that marks a version not drawn as a number.
-func (d cell) Left() int { return d.X - 7 }
+func (c cell) Left() int { return c.X - 7 }
 
 // Top is the square's top edge.
-func (d cell) Top() int { return d.Y - 7 }
+func (c cell) Top() int { return c.Y - 7 }
 
 // TextY is the baseline of the label, above its mark.
-func (d cell) TextY() int { return d.Y - 14 }
+func (c cell) TextY() int { return c.Y - 14 }
 
 // path is a line from one mark to the next that touches neither.
 func path(x1, y1, x2, y2 int) string {
@@ -294,18 +294,18 @@ var tags = map[Kind]string{
 }
 
 // what describes a version.
-func (d cell) what(v Version) string {
+func (c cell) what(v Version) string {
 	var s string
 	switch r := v.Record; {
-	case d.Kind == "tombstone":
+	case c.Kind == "tombstone":
 		s = fmt.Sprintf("deleted with token %s (scope %s)", r.Label(), r.Scope)
 	case r != nil:
 		s = fmt.Sprintf("token %s (scope %s)", r.Label(), r.Scope)
-	case d.Kind == "deleted":
+	case c.Kind == "deleted":
 		s = "delete marker"
-	case d.Kind == "corrupt":
+	case c.Kind == "corrupt":
 		s = "corrupt record"
-	case d.Kind == "unreadable":
+	case c.Kind == "unreadable":
 		s = "not shown by the store"
 	default:
 		s = "unfenced"

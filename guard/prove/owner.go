@@ -160,14 +160,14 @@ func refused(err error, reason guard.Reason) error {
 type overwriting struct{ guard.Store }
 
 // Put implements [guard.Store].
-func (s overwriting) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
-	switch o, err := s.Head(ctx, key, guard.HeadOptions{}); {
+func (o overwriting) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+	switch obj, err := o.Head(ctx, key, guard.HeadOptions{}); {
 	case err == nil:
-		req.Condition = guard.IfMatch(o.ETag)
+		req.Condition = guard.IfMatch(obj.ETag)
 	case errors.Is(err, guard.ErrNotFound):
 		req.Condition = guard.IfAbsent()
 	default:
 		return guard.PutResult{}, err
 	}
-	return s.Store.Put(ctx, key, req)
+	return o.Store.Put(ctx, key, req)
 }

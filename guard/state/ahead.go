@@ -27,33 +27,33 @@ type aheadRow struct {
 	sum          []byte
 }
 
-func (s *keyRange) covers(bucket int64, key string) bool {
-	return s.rows != nil && s.bucket == bucket && s.from <= key && key <= s.to
+func (k *keyRange) covers(bucket int64, key string) bool {
+	return k.rows != nil && k.bucket == bucket && k.from <= key && key <= k.to
 }
 
 // row returns the row of a key. known reports whether the range can tell if the row exists.
-func (s *keyRange) row(bucket int64, key string) (r aheadRow, there, known bool) {
-	if !s.covers(bucket, key) || time.Since(s.at) > aheadAge {
+func (k *keyRange) row(bucket int64, key string) (r aheadRow, there, known bool) {
+	if !k.covers(bucket, key) || time.Since(k.at) > aheadAge {
 		return r, false, false
 	}
-	s.hits++
-	r, there = s.rows[key]
+	k.hits++
+	r, there = k.rows[key]
 	return r, there, true
 }
 
 // learn records what will be in the file.
-func (s *keyRange) learn(p place, r memoryRow) {
-	if s.covers(p.bucket, p.key) {
-		s.rows[p.key] = aheadRow{r.record, r.ETag, r.sum[:]}
+func (k *keyRange) learn(p place, r memoryRow) {
+	if k.covers(p.bucket, p.key) {
+		k.rows[p.key] = aheadRow{r.record, r.ETag, r.sum[:]}
 	}
 }
 
 // next is how many keys to read next: more while they are used, fewer while they are not.
-func (s *keyRange) next() int {
-	if s.hits >= s.size/2 {
-		return min(max(2*s.size, minAhead), maxAhead)
+func (k *keyRange) next() int {
+	if k.hits >= k.size/2 {
+		return min(max(2*k.size, minAhead), maxAhead)
 	}
-	return max(s.size/2, minAhead)
+	return max(k.size/2, minAhead)
 }
 
 // readAhead reads the row of a key and some that come after it.

@@ -80,24 +80,24 @@ func New(r io.Reader, progress func(n int64)) *Reader {
 }
 
 // Read implements [io.Reader].
-func (b *Reader) Read(p []byte) (n int, err error) {
+func (r *Reader) Read(p []byte) (n int, err error) {
 	err = errReturned
-	b.reads.do(func() {
-		if b.err == nil {
-			n, b.err = b.r.Read(p)
-			b.delivered = b.delivered || n > 0
+	r.reads.do(func() {
+		if r.err == nil {
+			n, r.err = r.r.Read(p)
+			r.delivered = r.delivered || n > 0
 		}
-		err = b.err
+		err = r.err
 	})
-	if n > 0 && b.progress != nil {
-		b.callbacks.do(func() { b.progress(int64(n)) })
+	if n > 0 && r.progress != nil {
+		r.callbacks.do(func() { r.progress(int64(n)) })
 	}
 	return n, err
 }
 
 // Size returns the stream's length, or -1 if that is unknown.
-func (b *Reader) Size() int64 {
-	if sized, ok := b.r.(interface{ Size() int64 }); ok {
+func (r *Reader) Size() int64 {
+	if sized, ok := r.r.(interface{ Size() int64 }); ok {
 		return sized.Size()
 	}
 	return -1
@@ -106,25 +106,25 @@ func (b *Reader) Size() int64 {
 // Return gives the stream back: no Read and no callback starts afterwards. It waits briefly for those in
 // progress, and then returns the call's error err, with [ErrStillReading] added if a Read has not ended.
 // A call that has succeeded needs no retry, so a nil error stays nil.
-func (b *Reader) Return(ctx context.Context, err error) error {
+func (r *Reader) Return(ctx context.Context, err error) error {
 	until := time.Now().Add(waitFor(ctx))
-	b.reads.close()
-	b.callbacks.close()
-	b.callbacks.await(until)
-	if _, managed := b.r.(interface{ managed() }); managed {
+	r.reads.close()
+	r.callbacks.close()
+	r.callbacks.await(until)
+	if _, managed := r.r.(interface{ managed() }); managed {
 		return err
 	}
-	if b.pipe {
+	if r.pipe {
 		until = time.Now()
 	}
-	if b.reads.await(until) || err == nil {
+	if r.reads.await(until) || err == nil {
 		return err
 	}
 	return addNote(err, ErrStillReading)
 }
 
 // Consumed reports whether the call has taken bytes from the stream, or may yet take some. Call it after Return.
-func (b *Reader) Consumed() bool { return !b.reads.await(time.Now()) || b.delivered }
+func (r *Reader) Consumed() bool { return !r.reads.await(time.Now()) || r.delivered }
 
 // isPipe reports whether r is known to be a pipe, a socket or a terminal, which nobody can rewind.
 func isPipe(r io.Reader) bool {
