@@ -201,11 +201,12 @@ var cureWords = map[CureKind]string{
 	CureRecover:     "bring it back under a token",
 	CureTakeOver:    "take it over, if nobody writes it with tokens of its scope and issuer ({issuer}) any more",
 	CureAudit:       "find out what happened to it, and who changed it",
-	CureStripRecord: "first copy the object onto itself without the metadata " + RecordKey + " (where versions are kept, remove those that have it); only then can it be adopted",
-	CureOwnScope:    "if the object is yours, write it under its own scope, {scope}",
-	CureOwnCounter:  "use the issuer that token {fence} came from, whose id is {issuer}",
-	CureUndo:        "undo it: where versions are kept, remove that version or the delete marker; otherwise remove the object, which will be recreated",
-	CureReadAgain:   "read it again later",
+	CureStripRecord: "first copy the object onto itself without the metadata " + RecordKey +
+		" (where versions are kept, remove those that have it); only then can it be adopted",
+	CureOwnScope:   "if the object is yours, write it under its own scope, {scope}",
+	CureOwnCounter: "use the issuer that token {fence} came from, whose id is {issuer}",
+	CureUndo:       "undo it: where versions are kept, remove that version or the delete marker; otherwise remove the object, which will be recreated",
+	CureReadAgain:  "read it again later",
 
 	CureEncrypt:          "encrypt with SSE-KMS, or make that the bucket's default (" + storefault.KMSReaders + ")",
 	CureGiveKMS:          "configure KMS on the store, test it again, and encrypt with SSE-KMS (" + storefault.KMSReaders + ")",
@@ -219,23 +220,26 @@ var cureWords = map[CureKind]string{
 	CureOtherStore:       "write elsewhere, or repair the store or its proxy, and then test it again",
 	CureVouch:            "declare the store safe yourself",
 
-	CureReconcile:        "raise the counter of scope {scope} above every number that it issued; name each place that the scope writes to",
-	CureReconcileGone:    "if scope {scope} was in use, and its counter is nowhere else, recreate it above the highest token in use; name each place that the scope writes to",
-	CureReconcileNew:     "if the counter of scope {scope} was recreated and the old one is gone permanently, restore the old id and raise the counter above every number; name each place that the scope writes to",
-	CureReconcileID:      "if scope {scope} wrote anything, take its issuer id from its objects; name each place that the scope writes to",
-	CureReconcileDeleted: "first delete {url} with another S3 tool, then recreate the counter above the highest token in use; name each place that scope {scope} writes to",
-	CureRestoreCounter:   "restore the newest intact version of {url}, then raise the counter above every number that it issued",
-	CureRemoveMarker:     "remove the delete marker of {url}, which brings the counter back",
-	CureRemoveCounter:    "if scope {scope} never wrote anything, remove what is left of its counter, including delete markers, and create a new one",
-	CureOtherIssuer:      "if the counter is kept elsewhere, use that issuer",
-	CureMakeScope:        "if scope {scope} is new, create its counter",
-	CureMakeTable:        "create the table {table}",
-	CureOtherTable:       "name another table",
-	CureOneRegion:        "use a single-Region table",
-	CureOtherScope:       "use another scope, for new keys",
-	CureEndpoint:         "name DynamoDB's own endpoint; AWS_ENDPOINT_URL applies to every service",
-	CureCountInStore:     "keep the counter in the object store",
-	CureNewerVersion:     "use a newer version of s3fence",
+	CureReconcile: "raise the counter of scope {scope} above every number that it issued; name each place that the scope writes to",
+	CureReconcileGone: "if scope {scope} was in use, and its counter is nowhere else, recreate it above the highest token in use; " +
+		"name each place that the scope writes to",
+	CureReconcileNew: "if the counter of scope {scope} was recreated and the old one is gone permanently, " +
+		"restore the old id and raise the counter above every number; name each place that the scope writes to",
+	CureReconcileID: "if scope {scope} wrote anything, take its issuer id from its objects; name each place that the scope writes to",
+	CureReconcileDeleted: "first delete {url} with another S3 tool, then recreate the counter above the highest token in use; " +
+		"name each place that scope {scope} writes to",
+	CureRestoreCounter: "restore the newest intact version of {url}, then raise the counter above every number that it issued",
+	CureRemoveMarker:   "remove the delete marker of {url}, which brings the counter back",
+	CureRemoveCounter:  "if scope {scope} never wrote anything, remove what is left of its counter, including delete markers, and create a new one",
+	CureOtherIssuer:    "if the counter is kept elsewhere, use that issuer",
+	CureMakeScope:      "if scope {scope} is new, create its counter",
+	CureMakeTable:      "create the table {table}",
+	CureOtherTable:     "name another table",
+	CureOneRegion:      "use a single-Region table",
+	CureOtherScope:     "use another scope, for new keys",
+	CureEndpoint:       "name DynamoDB's own endpoint; AWS_ENDPOINT_URL applies to every service",
+	CureCountInStore:   "keep the counter in the object store",
+	CureNewerVersion:   "use a newer version of s3fence",
 
 	CureWait:       "wait for the lease",
 	CureWatch:      "check whether its owner is alive; a dead owner's lease is taken over once it has not changed for {ttl}",
@@ -281,8 +285,11 @@ func (c Cure) String() string {
 	if c.Advice != "" {
 		words = c.Advice + "; in any case, " + words
 	}
-	return strings.NewReplacer("{url}", c.URL, "{root}", c.Root, "{region}", c.Region, "{table}", c.Table, "{scope}", c.Scope, "{issuer}", c.Issuer.String(),
-		"{fence}", Record{Issuer: c.Issuer, Number: c.Fence.Number, Sequence: c.Fence.Sequence}.Label(), "{ttl}", c.TTL.String(), "{until}", formatDate(c.Until)).Replace(words)
+	return strings.NewReplacer(
+		"{url}", c.URL, "{root}", c.Root, "{region}", c.Region, "{table}", c.Table, "{scope}", c.Scope, "{issuer}", c.Issuer.String(),
+		"{fence}", Record{Issuer: c.Issuer, Number: c.Fence.Number, Sequence: c.Fence.Sequence}.Label(),
+		"{ttl}", c.TTL.String(), "{until}", formatDate(c.Until),
+	).Replace(words)
 }
 
 // Token returns the token that a [CureRunAgain] names.

@@ -243,7 +243,10 @@ func (g *Guard) rebuildFence(ctx context.Context, tok Token, owns []string, dryR
 			if swapped && f.Number == tok.number { // the response was lost
 				return false, nil
 			}
-			return false, &Refusal{Reason: ErrStale, Key: h.key, URL: h.url, Claim: f.Claim(), Offered: tok.record(), Cures: []Cure{{Kind: CureReconcile, Scope: tok.scope}}}
+			return false, &Refusal{
+				Reason: ErrStale, Key: h.key, URL: h.url, Claim: f.Claim(), Offered: tok.record(),
+				Cures: []Cure{{Kind: CureReconcile, Scope: tok.scope}},
+			}
 		}
 		if err := g.checkNewPrefixes(ctx, f, owns); err != nil && tok.number != leftNumber {
 			return false, err
@@ -293,7 +296,8 @@ func (g *Guard) mayOwn(ctx context.Context, home, scope string, urls []string, l
 		case strings.Contains("/"+prefix, "//") || strings.Contains("/"+prefix, "/./") || strings.Contains("/"+prefix, "/../"):
 			return nil, nil, invalid("%s has a part that is empty, . or .., so some stores take it for another prefix: leave that part out", url)
 		case !leaving && strings.HasPrefix(scope, scopename.Reserved) && (scope != scopename.Of(url) || home != strings.TrimSuffix(url, prefix)):
-			return nil, nil, invalid("scope %s is named after a URL, so it owns only that, with its fence at the top of the bucket: to own %s under %s, choose a name", scope, url, home)
+			return nil, nil, invalid("scope %s is named after a URL, so it owns only that, with its fence at the top of the bucket: "+
+				"to own %s under %s, choose a name", scope, url, home)
 		case prefix != "":
 			if err := CheckKey(prefix); err != nil {
 				return nil, nil, fmt.Errorf("%s: %w", url, err)

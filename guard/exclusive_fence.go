@@ -206,7 +206,10 @@ func (h *holder) updateWithBackoff(ctx context.Context, f *ExclusiveScope, read 
 		}
 		missing := errors.Is(err, ErrNotFound)
 		if (missing || errors.Is(err, ErrPreconditionFailed)) && streak.Answered(f.etag, missing) {
-			return nil, &Refusal{Reason: ErrStoreUnsafe, Key: h.key, URL: h.url, Detail: storefault.RefusesDetail, Err: err, Cures: h.at.curesForRefusedCondition(h.key, f.etag, missing)}
+			return nil, &Refusal{
+				Reason: ErrStoreUnsafe, Key: h.key, URL: h.url, Detail: storefault.RefusesDetail, Err: err,
+				Cures: h.at.curesForRefusedCondition(h.key, f.etag, missing),
+			}
 		}
 		if isLostRace(err) {
 			lostRaces++

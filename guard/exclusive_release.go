@@ -147,7 +147,8 @@ func (h *holder) warnOfUnanswered(ctx context.Context, date time.Time) {
 	})
 	dead := h.bounds.DeadAfter(until)
 	if warn && !date.After(dead) {
-		h.g.log.WarnContext(ctx, "a request got no final response; the next owner must wait until that request can no longer be applied", "scope", h.scope, "until", formatDate(dead))
+		h.g.log.WarnContext(ctx, "a request got no final response; the next owner must wait until that request can no longer be applied",
+			"scope", h.scope, "until", formatDate(dead))
 	}
 }
 

@@ -23,7 +23,8 @@ type exclusiveWrite struct {
 func (w *exclusiveWrite) enter(ctx context.Context) (leave func(), err error) {
 	background := new(sync.WaitGroup)
 	if w.opts.StrictETag {
-		return background.Wait, invalid("scope %s is exclusive, and relies on time limits instead of unique ETags: leave out the strict ETag rule, or use a shared scope", w.tok.scope)
+		return background.Wait, invalid("scope %s is exclusive, and relies on time limits instead of unique ETags: "+
+			"leave out the strict ETag rule, or use a shared scope", w.tok.scope)
 	}
 	w.opts.AcceptRepeatableETag = false
 	w.holder, _, w.res.Waiting, err = w.g.enterWith(ctx, w.tok, w.res.URL, enterOptions{dryRun: w.opts.DryRun, withPermit: true, background: background})
@@ -216,7 +217,8 @@ func (w *exclusiveWrite) checkNewer(ctx context.Context, held *Record) (err erro
 	}
 	r := &Refusal{
 		Reason: ErrFenceLost, Key: w.key, URL: w.res.URL, Offered: w.res.Record, Held: held,
-		Detail: "that is above the scope's fence, so no newer owner wrote it; if the object was copied from elsewhere, delete it with another tool; otherwise an older fence was restored, and must be rebuilt",
+		Detail: "that is above the scope's fence, so no newer owner wrote it; " +
+			"if the object was copied from elsewhere, delete it with another tool; otherwise an older fence was restored, and must be rebuilt",
 	}
 	// Don't suggest rebuilding a numbered scope above a copied object's number: the scope would then
 	// refuse all of its next owners.

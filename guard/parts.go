@@ -200,7 +200,8 @@ var partBuffers = sync.Pool{New: func() any { return new([DefaultPartSize]byte) 
 // error there. SendPart waits for a Read in progress, even if ctx has ended.
 func (p *Parts) SendPart(ctx context.Context, number int, r io.Reader, size int64) (Part, error) {
 	if number < 1 || number > MaxParts || size < 0 || size > MaxSinglePart {
-		return Part{}, fmt.Errorf("%s: %w", p.g.store.URL(p.key), invalid("part %d of %d bytes: parts are numbered from 1 to %d, and have up to %d bytes", number, size, MaxParts, int64(MaxSinglePart)))
+		return Part{}, fmt.Errorf("%s: %w", p.g.store.URL(p.key),
+			invalid("part %d of %d bytes: parts are numbered from 1 to %d, and have up to %d bytes", number, size, MaxParts, int64(MaxSinglePart)))
 	}
 	return p.whileOwner(ctx, func(ctx context.Context) (Part, error) { return p.send(ctx, number, r, size) })
 }

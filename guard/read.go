@@ -46,7 +46,8 @@ func (g *Guard) Get(ctx context.Context, key string, opts *GetOptions) (Info, io
 	c := &call{g: g}
 	info := Info{Key: key, URL: g.store.URL(key)}
 	if o.Offset < 0 {
-		return info, nil, naming("get", info.URL, invalid("the offset %d is negative: to read the end of an object, subtract from the size that Stat returns", o.Offset))
+		return info, nil, naming("get", info.URL,
+			invalid("the offset %d is negative: to read the end of an object, subtract from the size that Stat returns", o.Offset))
 	}
 	if o.Size < 0 || o.Size > math.MaxInt64-o.Offset {
 		o.Size = 0

@@ -75,7 +75,8 @@ func (s search) atTops(ctx context.Context, yield func(*ExclusiveScope, error) b
 		}
 		switch {
 		case errors.Is(err, ErrDenied), errors.Is(err, errOutOfReach):
-			s.g.log.Log(ctx, s.denied, "this role may not look for other scopes at the top of the bucket, so the prefix may have two owners; repeat init in a role that may",
+			s.g.log.Log(ctx, s.denied, "this role may not look for other scopes at the top of the bucket, so the prefix may have two owners; "+
+				"repeat init in a role that may",
 				"url", top+OwnPrefix, "error", err)
 		case err != nil && !errors.Is(err, ErrNoBucket):
 			yield(nil, err)
@@ -196,7 +197,10 @@ func (h *holder) checkOverlaps(ctx context.Context, owns []string, counts overla
 		case home != h.home():
 			detail += ", with its fence under " + home
 		}
-		return &Refusal{Reason: ErrScopeMismatch, URL: ours, Detail: detail + "; choose a prefix beside it or use that scope, and leave that scope only to replace it"}
+		return &Refusal{
+			Reason: ErrScopeMismatch, URL: ours,
+			Detail: detail + "; choose a prefix beside it or use that scope, and leave that scope only to replace it",
+		}
 	}
 	return nil
 }

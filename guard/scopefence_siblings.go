@@ -59,7 +59,8 @@ func (c *siblingCache) unrelated(scope string, urls []string) bool {
 // warn logs, at most once, that the overlap check for url is expensive.
 func (c *siblingCache) warn(ctx context.Context, log *slog.Logger, url string) {
 	if !c.warned.Swap(true) {
-		log.WarnContext(ctx, "this key is too deep for its scope's name, so its first use must read the fences of hundreds of sibling scopes; use keys with at most eight path segments, or one scope for the parent prefix",
+		log.WarnContext(ctx, "this key is too deep for its scope's name, so its first use must read the fences of hundreds of sibling scopes; "+
+			"use keys with at most eight path segments, or one scope for the parent prefix",
 			"url", url)
 	}
 }

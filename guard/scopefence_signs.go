@@ -92,7 +92,8 @@ func (h *holder) putSigns(ctx context.Context, owns []string) error {
 		}
 		switch {
 		case errors.Is(err, ErrDenied), errors.Is(err, errOutOfReach):
-			h.g.log.WarnContext(ctx, "this role may not leave a sign at the top of the bucket, so another scope can take a part of the prefix; repeat init in a role that may",
+			h.g.log.WarnContext(ctx, "this role may not leave a sign at the top of the bucket, so another scope can take a part of the prefix; "+
+				"repeat init in a role that may",
 				"prefix", s.Prefix, "url", scopename.Top(s.Prefix)+s.key(), "error", err)
 		case err != nil && !errors.Is(err, ErrNoBucket):
 			return fmt.Errorf("leave the sign of scope %s for %s: %w", h.scope, s.Prefix, err)

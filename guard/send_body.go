@@ -159,7 +159,10 @@ func (s *bodySender) onePart(ctx context.Context, w *write, v verdict) error {
 }
 
 // sendAll sends the parts that next returns, up to io.EOF. There are enough of them to take a while.
-func (s *bodySender) sendAll(ctx context.Context, w *write, recheck func(context.Context) error, next func(context.Context) (part Body, done func(), err error)) (prepared, error) {
+func (s *bodySender) sendAll(
+	ctx context.Context, w *write, recheck func(context.Context) error,
+	next func(context.Context) (part Body, done func(), err error),
+) (prepared, error) {
 	req := w.uploadRequest()
 	if s.aside != "" {
 		req = staged(req)
@@ -227,9 +230,11 @@ func (s *bodySender) send(ctx context.Context, w *write, v verdict, seen observa
 		return res, err
 	}
 	if s.stream != nil {
-		return res, &gaveUp{1, fmt.Errorf("%w: the object was written after the upload began, so the store will not complete it, and a stream can't be sent again; have it staged (PutOptions.Stage): %w", ErrConflict, err)}
+		return res, &gaveUp{1, fmt.Errorf("%w: the object was written after the upload began, so the store will not complete it, "+
+			"and a stream can't be sent again; have it staged (PutOptions.Stage): %w", ErrConflict, err)}
 	}
-	w.g.log.WarnContext(ctx, "the object was written after the upload began, so the store will not complete it; the parts are sent again, to be copied inside the store", "url", w.res.URL)
+	w.g.log.WarnContext(ctx, "the object was written after the upload began, so the store will not complete it; "+
+		"the parts are sent again, to be copied inside the store", "url", w.res.URL)
 	s.close(ctx, w)
 	return res, err
 }

@@ -220,7 +220,8 @@ func (s *copySender) keep(ctx context.Context, w *write, src Object) (UploadRequ
 		w.res.Record.State = r.State // a tombstone stays a tombstone
 	}
 	if size, left := metadataSize(req.Headers.Metadata, w.res.Record); size > MaxMetadata {
-		return req, invalid("the object's metadata takes %d bytes and the fence record leaves %d of %d: rewrite it with less metadata", size-(MaxMetadata-left), left, MaxMetadata)
+		return req, invalid("the object's metadata takes %d bytes and the fence record leaves %d of %d: rewrite it with less metadata",
+			size-(MaxMetadata-left), left, MaxMetadata)
 	}
 	for _, f := range fields(req.Headers) {
 		if why := f.whyUnsendable(); why != "" {

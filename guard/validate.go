@@ -56,7 +56,8 @@ func checkHeaders(h Headers, record Record) error {
 		}
 	}
 	if size, left := metadataSize(h.Metadata, record); size > MaxMetadata {
-		return invalid("metadata takes %d bytes with the fence record; S3 allows %d, which leaves %d for yours (each name counts with its %s prefix), but yours takes %d; time-limited replacement needs 54 bytes more",
+		return invalid("metadata takes %d bytes with the fence record; S3 allows %d, which leaves %d for yours (each name counts with its %s prefix), "+
+			"but yours takes %d; time-limited replacement needs 54 bytes more",
 			size, MaxMetadata, left, metadataPrefix, size-(MaxMetadata-left))
 	}
 	return nil

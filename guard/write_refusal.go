@@ -66,7 +66,10 @@ func (w *write) refusal(reason Reason, held *Record, err error) *Refusal {
 				"unless the store holds a request for longer than s3fence assumes, as it may when a disk hangs"
 		}
 		o := r.Offered
-		r.Cures = []Cure{{Kind: CureRunAgain, URL: w.res.URL, Issuer: o.Issuer, Scope: o.Scope, Fence: o.Fence(), WriteID: o.WriteID, ETag: w.opts.IfETag, Root: w.tok.home}}
+		r.Cures = []Cure{{
+			Kind: CureRunAgain, URL: w.res.URL, Issuer: o.Issuer, Scope: o.Scope, Fence: o.Fence(),
+			WriteID: o.WriteID, ETag: w.opts.IfETag, Root: w.tok.home,
+		}}
 	}
 	if !w.spec.reserved {
 		return r

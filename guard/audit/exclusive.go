@@ -86,7 +86,8 @@ func (a *auditor) wentBack(ctx context.Context, name string, s *scopeState) erro
 	}
 	return a.found(Finding{
 		Kind: AboveFence, Severity: Violation, Key: s.key, VersionID: s.highestVer, Record: &s.highest, Other: f.Claim(),
-		Detail: fmt.Sprintf("token %s has written, but the fence of exclusive scope %s is at %s: an older one was restored; reconciling the scope with its objects rebuilds it", s.highest.Label(), name, f.Issuer.Label(f.Number)),
+		Detail: fmt.Sprintf("token %s has written, but the fence of exclusive scope %s is at %s: an older one was restored; "+
+			"reconciling the scope with its objects rebuilds it", s.highest.Label(), name, f.Issuer.Label(f.Number)),
 	})
 }
 
@@ -98,7 +99,8 @@ func (a *auditor) stray(ctx context.Context, f *fenced) (reported bool, err erro
 	case r.State == guard.Deleted && a.wasLeft(ctx, r.Scope):
 		t = a.about(f.version, Tombstone, Warning, "scope %s was left, and other readers see this as data; repeat leaving for this prefix to remove it", r.Scope)
 	case f.exclusive && r.State == guard.Deleted:
-		t = a.about(f.version, Tombstone, Warning, "it is from before scope %s was converted, and other readers see it as data; repeat the conversion to remove it", r.Scope)
+		t = a.about(f.version, Tombstone, Warning,
+			"it is from before scope %s was converted, and other readers see it as data; repeat the conversion to remove it", r.Scope)
 	case f.exclusive:
 		return false, nil
 	default:
@@ -106,7 +108,8 @@ func (a *auditor) stray(ctx context.Context, f *fenced) (reported bool, err erro
 		if err != nil || owner == "" || owner == r.Scope {
 			return false, err
 		}
-		t = a.about(f.version, MixedScope, Warning, "it belongs to scope %s, so exclusive scope %s, which owns the key, can replace or delete it only if the other scope can't write that key", r.Scope, owner)
+		t = a.about(f.version, MixedScope, Warning, "it belongs to scope %s, so exclusive scope %s, which owns the key, "+
+			"can replace or delete it only if the other scope can't write that key", r.Scope, owner)
 	}
 	t.Record = &f.record
 	return true, a.found(t)

@@ -146,7 +146,8 @@ func (p *publication) check(scope string, number int64) error {
 		return err
 	}
 	if p.o.Adopt && p.o.Append {
-		return invalid("an append to dataset %q can't adopt, since it would drop the files of a lost manifest: leave out Adopt, or publish the whole set without Append", p.dataset)
+		return invalid("an append to dataset %q can't adopt, since it would drop the files of a lost manifest: "+
+			"leave out Adopt, or publish the whole set without Append", p.dataset)
 	}
 	if _, _, ok := DataKey(ManifestKey(p.dataset)); ok {
 		return invalid("dataset %q is inside the prefix of a published set, and would be removed with that set: choose another prefix", p.dataset)

@@ -107,7 +107,8 @@ func (m *Mirror) read(key string) error {
 	m.page = make(map[string]mirrorRow)
 	m.from = key
 	m.to = "\xff" // above every key, since they are UTF-8
-	rows, err := m.f.r.Query("SELECT key, size, mtime, etag, sum FROM mirror WHERE bucket = ? AND key >= ? ORDER BY key LIMIT ?", m.bucket, []byte(key), mirrorPage)
+	rows, err := m.f.r.Query("SELECT key, size, mtime, etag, sum FROM mirror WHERE bucket = ? AND key >= ? ORDER BY key LIMIT ?",
+		m.bucket, []byte(key), mirrorPage)
 	if err != nil {
 		return m.f.failed("read", err)
 	}

@@ -243,7 +243,8 @@ func isNew(ctx context.Context, db interface {
 	case app != application:
 		return false, errors.New("it is the database of another program: choose another name")
 	case version != format:
-		return false, fmt.Errorf("it has format %d, but this s3fence supports format %d: use a newer s3fence, or remove the file, which is only a cache", version, format)
+		return false, fmt.Errorf("it has format %d, but this s3fence supports format %d: "+
+			"use a newer s3fence, or remove the file, which is only a cache", version, format)
 	}
 	return false, nil
 }

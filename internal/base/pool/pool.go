@@ -19,7 +19,10 @@ const MaxConcurrency = 4096
 // more is called before each item. When it returns false or the consumer stops, Run starts no more items and
 // waits for those in progress. An error from items, or the end of ctx, is yielded with a zero result, and
 // ends the sequence in the same way.
-func Run[T, R any](ctx context.Context, n int, items iter.Seq2[T, error], more func() bool, do func(ctx context.Context, nth int, item T) R) iter.Seq2[R, error] {
+func Run[T, R any](
+	ctx context.Context, n int, items iter.Seq2[T, error], more func() bool,
+	do func(ctx context.Context, nth int, item T) R,
+) iter.Seq2[R, error] {
 	return RunSized(ctx, n, items, func(T) int64 { return 0 }, more, do)
 }
 
