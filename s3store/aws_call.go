@@ -27,6 +27,7 @@ import (
 type awsFlight struct {
 	flight
 	limit           guard.Limit
+	form            *payloadForm  // set if there is a limit
 	client          s3.HTTPClient // replaces the caller's HTTP client, if set
 	entered, handed bool
 	home            string       // the client's region
@@ -47,6 +48,14 @@ func (s *Store) flight(ctx context.Context) *awsFlight {
 	return f
 }
 
+// limitedFlight is flight for a request that may have a time limit.
+func (s *Store) limitedFlight(ctx context.Context, l guard.Limit, form *payloadForm) *awsFlight {
+	f := s.flight(ctx)
+	f.limit = l
+	f.form = form
+	return f
+}
+
 // notSent is reliable only if the client passed on our middleware. A client that wraps the
 // SDK's and drops the options hides what was sent.
 func (f *awsFlight) notSent(err error) bool {
@@ -64,7 +73,7 @@ func (f *awsFlight) options(o *s3.Options) {
 		o.HTTPClient = f.client
 	}
 	if !f.limit.IsZero() {
-		limitTo(f.limit, o)
+		limitTo(f.limit, f.form, o)
 	}
 	o.APIOptions = append(slices.Clip(o.APIOptions), func(stack *middleware.Stack) error {
 		f.entered = true
@@ -175,8 +184,7 @@ var errNoRegion = fmt.Errorf("%w: the client has no region: it takes one from s3
 func (s *Store) failLimited(ctx context.Context, o op, key string, cause error, f *awsFlight, features string) error {
 	_, err := s.fail(o, key, cause, f, features)
 	f.queryRefused = f.answer.refusesQuery(f.limit, func(l guard.Limit) answer {
-		head := s.flight(ctx)
-		head.limit = l
+		head := s.limitedFlight(ctx, l, f.form)
 		_, err := s.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &s.name, Key: &key, RequestPayer: s.payer()}, head.options)
 		if err == nil {
 			return answer{status: http.StatusOK}

@@ -146,7 +146,7 @@ func TestLimitReplacesOnlyVersion4(t *testing.T) {
 	o := s3.New(s3.Options{}).Options()
 	o.Credentials = aws.AnonymousCredentials{}
 	want := ids(o)
-	if limitTo(someLimit, &o); !slices.Equal(ids(o), want) || o.Credentials != (aws.AnonymousCredentials{}) {
+	if limitTo(someLimit, new(payloadForm), &o); !slices.Equal(ids(o), want) || o.Credentials != (aws.AnonymousCredentials{}) {
 		t.Errorf("schemes %v, want %v; credentials %T", ids(o), want, o.Credentials)
 	}
 }
@@ -189,6 +189,7 @@ func TestLimitClientKeepsItsQueryOutOfErrors(t *testing.T) {
 		}),
 		creds: aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) { return exampleKeys, nil }),
 		limit: someLimit,
+		form:  new(payloadForm),
 	}.Do(signedRequest(t, http.MethodPut))
 	if want := `Put "https://127.0.0.1:0/b/k": the cause`; err == nil || err.Error() != want {
 		t.Errorf("got %v, want %s", err, want)

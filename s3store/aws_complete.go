@@ -20,7 +20,7 @@ func (s *Store) CompleteUpload(ctx context.Context, up guard.Upload, req guard.C
 	return s.completing(ctx, up, req, s.completeUpload)
 }
 
-func (s *Store) completeUpload(ctx context.Context, up guard.Upload, req guard.CompleteRequest) (guard.PutResult, error) {
+func (s *Store) completeUpload(ctx context.Context, up guard.Upload, req guard.CompleteRequest, form *payloadForm) (guard.PutResult, error) {
 	if err := s.checkComplete(ctx, up, req); err != nil {
 		return guard.PutResult{}, err
 	}
@@ -64,8 +64,7 @@ func (s *Store) completeUpload(ctx context.Context, up guard.Upload, req guard.C
 	if err := s.checkLimits(ctx, opComplete, up.Key, req.Condition.Limit()); err != nil {
 		return guard.PutResult{}, err
 	}
-	f := s.flight(ctx)
-	f.limit = req.Condition.Limit()
+	f := s.limitedFlight(ctx, req.Condition.Limit(), form)
 	out, err := s.client.CompleteMultipartUpload(ctx, in, f.options, s3.WithAPIOptions(sdkerr.RestoreCompletionStatus), sdkcall.Protect(in))
 	s.checkSentLimit(ctx, "CompleteMultipartUpload", f, err)
 	if err == nil && aws.ToString(out.ETag) == "" {

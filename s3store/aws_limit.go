@@ -20,9 +20,9 @@ import (
 )
 
 // limitTo replaces the SDK's signature on the requests of one call with a time-limited one.
-func limitTo(l guard.Limit, o *s3.Options) {
+func limitTo(l guard.Limit, form *payloadForm, o *s3.Options) {
 	o.Credentials = pinned(o.Credentials)
-	o.HTTPClient = limitClient{o.HTTPClient, o.Credentials, l}
+	o.HTTPClient = limitClient{o.HTTPClient, o.Credentials, l, form}
 	o.AuthSchemes = slices.Clone(o.AuthSchemes)
 	for i, s := range o.AuthSchemes {
 		if isV4(s) {
@@ -38,6 +38,7 @@ type limitClient struct {
 	next  aws.HTTPClient
 	creds aws.CredentialsProvider
 	limit guard.Limit
+	form  *payloadForm
 }
 
 // Do implements aws.HTTPClient.
@@ -83,7 +84,7 @@ func (c limitClient) sign(r *http.Request) (*http.Request, error) {
 	if err != nil {
 		return nil, &unsignable{guard.ErrNotSent, unsignedBy(c.creds, err)}
 	}
-	return limited(signer(), r, creds, c.limit)
+	return limited(signer(), r, creds, c.limit, c.form)
 }
 
 // An announcer is the SDK's signer for requests that limitClient signs. It computes no

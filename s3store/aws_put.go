@@ -30,7 +30,7 @@ func (s *Store) Put(ctx context.Context, key string, req guard.PutRequest) (guar
 	return s.putting(ctx, key, req, s.putObject)
 }
 
-func (s *Store) putObject(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+func (s *Store) putObject(ctx context.Context, key string, req guard.PutRequest, form *payloadForm) (guard.PutResult, error) {
 	if err := s.checkPut(ctx, key, req); err != nil {
 		return guard.PutResult{}, err
 	}
@@ -68,8 +68,7 @@ func (s *Store) putObject(ctx context.Context, key string, req guard.PutRequest)
 	if err := s.checkLimits(ctx, opPut, key, req.Condition.Limit()); err != nil {
 		return guard.PutResult{}, err
 	}
-	f := s.flight(ctx)
-	f.limit = req.Condition.Limit()
+	f := s.limitedFlight(ctx, req.Condition.Limit(), form)
 	sum := &summed{body: req.Body, algorithm: &in.ChecksumAlgorithm}
 	out, err := s.client.PutObject(ctx, in, f.options, s.put.serve, expires(h.Expires), signFolded, func(o *s3.Options) {
 		if o.RequestChecksumCalculation == aws.RequestChecksumCalculationWhenRequired {

@@ -21,15 +21,14 @@ func (s *Store) DeleteWithin(ctx context.Context, key string, req guard.DeleteRe
 	return s.deleting(ctx, key, req, s.deleteWithin)
 }
 
-func (s *Store) deleteWithin(ctx context.Context, key string, req guard.DeleteRequest) (guard.PutResult, error) {
+func (s *Store) deleteWithin(ctx context.Context, key string, req guard.DeleteRequest, form *payloadForm) (guard.PutResult, error) {
 	if err := s.checkDelete(ctx, key, req); err != nil {
 		return guard.PutResult{}, err
 	}
 	if err := s.checkLimits(ctx, opDelete, key, req.Limit); err != nil {
 		return guard.PutResult{}, err
 	}
-	f := s.flight(ctx)
-	f.limit = req.Limit
+	f := s.limitedFlight(ctx, req.Limit, form)
 	in := &s3.DeleteObjectInput{Bucket: &s.name, Key: &key, IfMatch: optional(req.ETag), RequestPayer: s.payer()}
 	out, err := s.client.DeleteObject(ctx, in, f.options, sdkcall.Protect(in))
 	s.checkSentLimit(ctx, "DeleteObject", f, err)

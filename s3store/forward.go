@@ -86,10 +86,12 @@ func (f *Forwarder) Within(r *http.Request, l guard.Limit) (*http.Response, erro
 	if err != nil {
 		return nil, err
 	}
-	return presigning(r.Context(), f.bucket, func(ctx context.Context) (*http.Response, error) {
-		attempt := r.WithContext(ctx)
+	return presigning(f.bucket, func(form *payloadForm) (*http.Response, error) {
+		attempt := r.WithContext(r.Context()) // a shallow copy
 		attempt.Body = io.NopCloser(bytes.NewReader(body))
-		resp, err := sdkcall.Through(f.client, f.name, attempt, body, func(r *http.Request) (*http.Response, error) { return f.within(r, key, l) })
+		resp, err := sdkcall.Through(f.client, f.name, attempt, body, func(r *http.Request) (*http.Response, error) {
+			return f.within(r, key, l, form)
+		})
 		if resp != nil {
 			resp.Request = r // the signed request is as sensitive as the credentials
 		}
@@ -98,7 +100,7 @@ func (f *Forwarder) Within(r *http.Request, l guard.Limit) (*http.Response, erro
 }
 
 // within sends one request for [Forwarder.Within].
-func (f *Forwarder) within(r *http.Request, key string, l guard.Limit) (*http.Response, error) {
+func (f *Forwarder) within(r *http.Request, key string, l guard.Limit, form *payloadForm) (*http.Response, error) {
 	o := f.options(r.Context())
 	flight := &flight{host: f.host}
 	out, err := f.signed(r.WithContext(flight.watch(r.Context())), o)
@@ -106,7 +108,7 @@ func (f *Forwarder) within(r *http.Request, key string, l guard.Limit) (*http.Re
 		return nil, err
 	}
 	a := answer{limited: true, unsigned: unsignedBody(out, l), lost: flight.lost, owner: f.opts.ExpectedBucketOwner}
-	resp, err := sendSigned(limitClient{o.HTTPClient, o.Credentials, l}, out, o)
+	resp, err := sendSigned(limitClient{o.HTTPClient, o.Credentials, l, form}, out, o)
 	if err != nil {
 		return nil, f.fail(opChange, key, err, flight.notSent(err), a, "")
 	}

@@ -22,35 +22,39 @@ func (b bucket) Drain(ctx context.Context) { b.writes.Drain(ctx) }
 
 // putting performs a PUT by calling send.
 func (b bucket) putting(ctx context.Context, key string, req guard.PutRequest,
-	send func(context.Context, string, guard.PutRequest) (guard.PutResult, error),
+	send func(context.Context, string, guard.PutRequest, *payloadForm) (guard.PutResult, error),
 ) (guard.PutResult, error) {
 	w := b.write(opPut, key, req.Condition.Limit())
 	w.Body = req.Body
 	req.Headers.Metadata = maps.Clone(req.Headers.Metadata)
 	req.Tags = maps.Clone(req.Tags)
-	return b.send(ctx, w, func(ctx context.Context, body guard.Body) (guard.PutResult, error) {
+	return b.send(ctx, w, func(ctx context.Context, body guard.Body, form *payloadForm) (guard.PutResult, error) {
 		req.Body = body
-		payloadFormOf(ctx).object = &body
-		return learning(b, func() (guard.PutResult, error) { return send(ctx, key, req) })
+		form.object = &body
+		return learning(b, func() (guard.PutResult, error) { return send(ctx, key, req, form) })
 	})
 }
 
 // completing completes an upload by calling send.
 func (b bucket) completing(ctx context.Context, up guard.Upload, req guard.CompleteRequest,
-	send func(context.Context, guard.Upload, guard.CompleteRequest) (guard.PutResult, error),
+	send func(context.Context, guard.Upload, guard.CompleteRequest, *payloadForm) (guard.PutResult, error),
 ) (guard.PutResult, error) {
 	w := b.write(opComplete, up.Key, req.Condition.Limit())
 	w.Upload = up.ID
 	req.Parts = slices.Clone(req.Parts)
-	return b.send(ctx, w, func(ctx context.Context, _ guard.Body) (guard.PutResult, error) { return send(ctx, up, req) })
+	return b.send(ctx, w, func(ctx context.Context, _ guard.Body, form *payloadForm) (guard.PutResult, error) {
+		return send(ctx, up, req, form)
+	})
 }
 
 // deleting performs a time-limited DELETE by calling send.
 func (b bucket) deleting(ctx context.Context, key string, req guard.DeleteRequest,
-	send func(context.Context, string, guard.DeleteRequest) (guard.PutResult, error),
+	send func(context.Context, string, guard.DeleteRequest, *payloadForm) (guard.PutResult, error),
 ) (guard.PutResult, error) {
 	w := b.write(opDelete, key, req.Limit)
-	return b.send(ctx, w, func(ctx context.Context, _ guard.Body) (guard.PutResult, error) { return send(ctx, key, req) })
+	return b.send(ctx, w, func(ctx context.Context, _ guard.Body, form *payloadForm) (guard.PutResult, error) {
+		return send(ctx, key, req, form)
+	})
 }
 
 // removing performs a DELETE without a time limit by calling send.
@@ -64,11 +68,16 @@ func (b bucket) removing(ctx context.Context, o op, key string, send func(contex
 
 // send performs a write that may have a time limit. A request that was left to finish in the background has
 // returned no rejection, so it is not sent again.
-func (b bucket) send(ctx context.Context, w linger.Write, send func(context.Context, guard.Body) (guard.PutResult, error)) (guard.PutResult, error) {
-	if !w.Limited {
-		return b.writes.Send(ctx, w, send)
+func (b bucket) send(ctx context.Context, w linger.Write,
+	send func(context.Context, guard.Body, *payloadForm) (guard.PutResult, error),
+) (guard.PutResult, error) {
+	sendIn := func(form *payloadForm) (guard.PutResult, error) {
+		return b.writes.Send(ctx, w, func(ctx context.Context, body guard.Body) (guard.PutResult, error) { return send(ctx, body, form) })
 	}
-	return presigning(ctx, b, func(ctx context.Context) (guard.PutResult, error) { return b.writes.Send(ctx, w, send) })
+	if !w.Limited {
+		return sendIn(new(payloadForm))
+	}
+	return presigning(b, sendIn)
 }
 
 func (b bucket) write(o op, key string, l guard.Limit) linger.Write {

@@ -37,16 +37,16 @@ func (f *minioFlight) watch(ctx context.Context) context.Context {
 // ones before it sends anything, with an error that looks like a failure of the
 // request.
 func (s *MinIOStore) ready(ctx context.Context, o op, key string) (*minioFlight, error) {
-	return s.readyFor(ctx, o, key, guard.Limit{})
+	return s.readyFor(ctx, o, key, guard.Limit{}, nil)
 }
 
 // readyFor is ready for a write, which may have a time limit.
-func (s *MinIOStore) readyFor(ctx context.Context, o op, key string, l guard.Limit) (*minioFlight, error) {
+func (s *MinIOStore) readyFor(ctx context.Context, o op, key string, l guard.Limit, form *payloadForm) (*minioFlight, error) {
 	creds, err := s.credentials(ctx, o, key)
 	if err != nil {
 		return nil, err
 	}
-	p := &pass{bucket: s.bucket, limit: l, owner: s.opts.ExpectedBucketOwner, creds: aws.Credentials{
+	p := &pass{bucket: s.bucket, limit: l, form: form, owner: s.opts.ExpectedBucketOwner, creds: aws.Credentials{
 		AccessKeyID: creds.AccessKeyID, SecretAccessKey: creds.SecretAccessKey, SessionToken: creds.SessionToken,
 	}}
 	if err := s.checkTransport(ctx, o, key, p); err != nil {

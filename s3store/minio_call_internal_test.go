@@ -222,7 +222,7 @@ func TestLimitTransportRefuses(t *testing.T) {
 func TestLimitTransportChangesOnlyTheDelete(t *testing.T) {
 	for method, changed := range map[string]bool{http.MethodDelete: true, http.MethodGet: false} {
 		r := signedRequest(t, method)
-		sent, err := through(t.Context(), &pass{limit: someLimit, creds: exampleKeys, deleting: setHeaders{"If-Match": `"e"`}}, r)
+		sent, err := through(t.Context(), &pass{limit: someLimit, form: new(payloadForm), creds: exampleKeys, deleting: setHeaders{"If-Match": `"e"`}}, r)
 		if err != errCause || sent.URL.Query().Has("X-Amz-Expires") != changed || (sent.Header.Get("If-Match") != "") != changed {
 			t.Errorf("%s: %v: %v", method, err, sent)
 		}
@@ -239,7 +239,7 @@ func TestLimitTransportResetsOnlyWithALimit(t *testing.T) {
 	for limit, want := range map[guard.Limit]error{{}: errCause, someLimit: context.Canceled} {
 		r := signedRequest(t, http.MethodPut)
 		r.Body = io.NopCloser(strings.NewReader("body"))
-		if _, err := through(ctx, &pass{limit: limit, creds: exampleKeys}, r); err != want {
+		if _, err := through(ctx, &pass{limit: limit, form: new(payloadForm), creds: exampleKeys}, r); err != want {
 			t.Errorf("%v: %v, want %v", limit, err, want)
 		}
 	}

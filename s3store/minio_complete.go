@@ -20,12 +20,12 @@ func (s *MinIOStore) CompleteUpload(ctx context.Context, up guard.Upload, req gu
 	return s.completing(ctx, up, req, s.completeUpload)
 }
 
-func (s *MinIOStore) completeUpload(ctx context.Context, up guard.Upload, req guard.CompleteRequest) (guard.PutResult, error) {
+func (s *MinIOStore) completeUpload(ctx context.Context, up guard.Upload, req guard.CompleteRequest, form *payloadForm) (guard.PutResult, error) {
 	if err := s.checkComplete(ctx, up, req); err != nil {
 		return guard.PutResult{}, err
 	}
 	req.Checksum = wholeChecksum(up, req)
-	f, err := s.readyFor(ctx, opComplete, up.Key, req.Condition.Limit())
+	f, err := s.readyFor(ctx, opComplete, up.Key, req.Condition.Limit(), form)
 	if err != nil {
 		return guard.PutResult{}, err
 	}

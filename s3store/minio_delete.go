@@ -13,11 +13,11 @@ func (s *MinIOStore) DeleteWithin(ctx context.Context, key string, req guard.Del
 	return s.deleting(ctx, key, req, s.deleteWithin)
 }
 
-func (s *MinIOStore) deleteWithin(ctx context.Context, key string, req guard.DeleteRequest) (guard.PutResult, error) {
+func (s *MinIOStore) deleteWithin(ctx context.Context, key string, req guard.DeleteRequest, form *payloadForm) (guard.PutResult, error) {
 	if err := s.checkDelete(ctx, key, req); err != nil {
 		return guard.PutResult{}, err
 	}
-	f, err := s.readyFor(ctx, opDelete, key, req.Limit)
+	f, err := s.readyFor(ctx, opDelete, key, req.Limit, form)
 	if err != nil {
 		return guard.PutResult{}, err
 	}

@@ -82,7 +82,8 @@ func (t limitTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 type pass struct {
 	bucket bucket
 	limit  guard.Limit
-	owner  string // the expected bucket owner
+	form   *payloadForm // set if there is a limit
+	owner  string       // the expected bucket owner
 	creds  aws.Credentials
 	// deleting are the headers of a time-limited DELETE, for which minio-go has no options.
 	deleting setHeaders
@@ -136,7 +137,7 @@ func (p *pass) sign(r *http.Request) (*http.Request, error) {
 	}
 	// A GET is minio-go's lookup of the bucket's region, which needs no time limit.
 	if err == nil && !p.limit.IsZero() && r.Method != http.MethodGet {
-		r, err = limited(signer(), r, p.creds, p.limit)
+		r, err = limited(signer(), r, p.creds, p.limit, p.form)
 	}
 	if err != nil {
 		p.refused = err

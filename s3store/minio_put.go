@@ -148,14 +148,14 @@ func (s *MinIOStore) Put(ctx context.Context, key string, req guard.PutRequest) 
 	return s.putting(ctx, key, req, s.putObject)
 }
 
-func (s *MinIOStore) putObject(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+func (s *MinIOStore) putObject(ctx context.Context, key string, req guard.PutRequest, form *payloadForm) (guard.PutResult, error) {
 	if err := s.checkPut(ctx, key, req); err != nil {
 		return guard.PutResult{}, err
 	}
 	if err := s.checkExpires(opPut, key, req.Headers); err != nil {
 		return guard.PutResult{}, err
 	}
-	f, err := s.readyFor(ctx, opPut, key, req.Condition.Limit())
+	f, err := s.readyFor(ctx, opPut, key, req.Condition.Limit(), form)
 	if err != nil {
 		return guard.PutResult{}, err
 	}

@@ -96,12 +96,12 @@ func learning[T any](b bucket, send func() (T, error)) (T, error) {
 //
 // The rejected request may use up a rate limit. If the caller's retry began with the hash again, its second
 // request would always be throttled, so the retry begins with UNSIGNED-PAYLOAD.
-func presigning[T any](ctx context.Context, b bucket, send func(context.Context) (T, error)) (T, error) {
+func presigning[T any](b bucket, send func(*payloadForm) (T, error)) (T, error) {
 	form := &payloadForm{unsigned: b.has(needsUnsignedPayload) || b.testAndClear(mayNeedUnsignedPayload)}
-	v, err := send(form.in(ctx))
+	v, err := send(form)
 	if cause, ok := errors.AsType[*Cause](err); ok && cause.Code == "SignatureDoesNotMatch" && form.signedHash {
 		form = &payloadForm{unsigned: true}
-		v, err = send(form.in(ctx))
+		v, err = send(form)
 	}
 	switch {
 	case form.unsigned && authenticated(err):

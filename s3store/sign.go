@@ -2,7 +2,6 @@ package s3store
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -46,8 +45,7 @@ func refusedFor(what string, why error) *unsignable {
 	return &unsignable{guard.ErrUnsupported, fmt.Errorf("refused before it was sent: %s: %w", what, why)}
 }
 
-// A payloadForm tells [limited] how to protect the body of one request over plain HTTP. It passes through the
-// SDK in the request's context.
+// A payloadForm tells [limited] how to protect the body of one request over plain HTTP.
 type payloadForm struct {
 	// unsigned replaces the body's hash with UNSIGNED-PAYLOAD and a signed Content-MD5. A CRC would not be
 	// enough, because a client may turn it off, and some stores ignore it.
@@ -56,20 +54,6 @@ type payloadForm struct {
 	object *guard.Body
 	// signedHash is set when the request has been signed with the hash of its body.
 	signedHash bool
-}
-
-type payloadFormKey struct{}
-
-func (f *payloadForm) in(ctx context.Context) context.Context {
-	return context.WithValue(ctx, payloadFormKey{}, f)
-}
-
-// payloadFormOf returns the form in ctx, or else the default one.
-func payloadFormOf(ctx context.Context) *payloadForm {
-	if f, ok := ctx.Value(payloadFormKey{}).(*payloadForm); ok {
-		return f
-	}
-	return new(payloadForm)
 }
 
 // addMD5 gives r a Content-MD5, if it has a body and lacks that header.
@@ -104,7 +88,7 @@ func (f *payloadForm) addMD5(r *http.Request) error {
 //
 // Every header that S3 acts on is signed, and stays a header: stores may drop
 // metadata that arrives in the query.
-func limited(s *v4.Signer, r *http.Request, creds aws.Credentials, l guard.Limit) (*http.Request, error) {
+func limited(s *v4.Signer, r *http.Request, creds aws.Credentials, l guard.Limit, form *payloadForm) (*http.Request, error) {
 	key, region, err := scope(r.Header.Get("Authorization"))
 	if err != nil {
 		return nil, unlimited("%w", err)
@@ -124,7 +108,7 @@ func limited(s *v4.Signer, r *http.Request, creds aws.Credentials, l guard.Limit
 	for _, h := range []string{"Authorization", "X-Amz-Date", "X-Amz-Security-Token"} {
 		out.Header.Del(h)
 	}
-	switch form := payloadFormOf(r.Context()); {
+	switch {
 	case r.URL.Scheme == "https":
 		payload = unsignedPayload
 	case form.unsigned:
