@@ -38,7 +38,8 @@ func (s *Store) Annotated(ctx context.Context, key, versionID string) (bool, err
 	if err == nil {
 		return len(out.Annotations) > 0, nil
 	}
-	if _, err = s.fail(opAnnotations, key, err, f, ""); errors.As(err, new(*smithy.DeserializationError)) && f.answer.status/100 == 2 {
+	a, err := s.fail(opAnnotations, key, err, f, "")
+	if errors.As(err, new(*smithy.DeserializationError)) && a.status/100 == 2 {
 		err = errors.Join(guard.ErrUnsupported, err) // not every region has annotations
 	}
 	return false, err

@@ -36,8 +36,6 @@ type awsFlight struct {
 	sent            http.Header    // the request's headers, as the SDK signed them
 	response        *http.Response // nil if none has arrived
 	unsigned        bool           // see answer.unsigned
-	answer          answer         // the response to a request that failed
-	queryRefused    bool           // see answer.queryRefused
 }
 
 func (s *Store) flight(ctx context.Context) *awsFlight {
@@ -111,45 +109,56 @@ func (f *awsFlight) source() string {
 	return creds.Source
 }
 
-// fail classifies err and returns the headers of the response, if there was one.
-func (s *Store) fail(o op, key string, err error, f *awsFlight, features string) (http.Header, error) {
-	var (
-		resp    *smithyhttp.ResponseError
-		api     smithy.APIError
-		invalid smithy.InvalidParamsError
-		header  http.Header
-		a       = answer{limited: !f.limit.IsZero(), lost: f.lost, sent: signedAt(f.sent), owner: s.opts.ExpectedBucketOwner}
-	)
-	a.unsigned = f.unsigned
+// fail returns the response to a request that has failed with err, and the error for the caller. Call it once for
+// each request, because it also acts on the failure: see [Store.failWith].
+func (s *Store) fail(o op, key string, err error, f *awsFlight, features string) (answer, error) {
+	a := s.readAnswer(o, err, f)
+	return a, s.failWith(o, key, err, f, a, features)
+}
+
+// readAnswer returns what is known about the response to a request that has failed with err.
+func (s *Store) readAnswer(o op, err error, f *awsFlight) answer {
+	a := answer{limited: !f.limit.IsZero(), lost: f.lost, sent: signedAt(f.sent), unsigned: f.unsigned, owner: s.opts.ExpectedBucketOwner}
 	a.signedAgain = a.limited && signedAgain(f.response)
 	_, a.signed, _ = scope(f.sent.Get("Authorization"))
-	if errors.As(err, &invalid) {
-		return nil, s.reject(o, key, err)
-	}
-	if errors.As(err, &resp) && resp.Response != nil {
+	resp, ok := errors.AsType[*smithyhttp.ResponseError](err)
+	if ok && resp.Response != nil {
 		a.status = resp.HTTPStatusCode()
-		header = resp.Response.Header
+		a.header = resp.Response.Header
 	}
-	if errors.As(err, &api) {
+	if api, ok := errors.AsType[smithy.APIError](err); ok {
 		a.code = api.ErrorCode()
 		a.message = api.ErrorMessage()
 	}
 	// A HEAD response has no body to carry an error code. MinIO puts the code in this header.
-	if c := header.Get("x-minio-error-code"); c != "" {
-		a.code = c
+	if code := a.header.Get("x-minio-error-code"); code != "" {
+		a.code = code
 		a.hasCode = true
 	}
 	if a.status == http.StatusBadRequest && (a.code == "" || a.code == "BadRequest") && wantsTLS(resp.Response.Response) {
 		a.code = "BadRequest"
 		a.wantsTLS = true
 	}
-	a.queryRefused = f.queryRefused
-	a.region = cmp.Or(header.Get("x-amz-bucket-region"), submatch(expecting, a.message))
-	a.date = date(header)
+	a.region = cmp.Or(a.header.Get("x-amz-bucket-region"), submatch(expecting, a.message))
+	a.date = date(a.header)
+	a.infer(o)
+	if about(a) != nil {
+		a.source = f.source()
+	}
+	return a
+}
+
+// failWith returns the error for a request that has failed with err and the response a. It also acts on the
+// failure: it slows a throttled transfer down, drops credentials that were read from a half-written file, and
+// lets [bucket.fail] record a quirk or a failed host lookup.
+func (s *Store) failWith(o op, key string, err error, f *awsFlight, a answer, features string) error {
+	if errors.As(err, new(smithy.InvalidParamsError)) {
+		return s.reject(o, key, err)
+	}
 	if f.handed || !f.entered {
 		err = sdkerr.Brief(err)
 	}
-	if desc := header.Get("x-minio-error-desc"); desc != "" && !strings.Contains(a.message, strings.Trim(desc, `"`)) {
+	if desc := a.header.Get("x-minio-error-desc"); desc != "" && !strings.Contains(a.message, strings.Trim(desc, `"`)) {
 		err = fmt.Errorf("%s: %w", strings.Trim(desc, `"`), err)
 	}
 	if f.entered && !f.handed && f.ended() == nil {
@@ -160,13 +169,8 @@ func (s *Store) fail(o op, key string, err error, f *awsFlight, features string)
 			err = unsignedBy(f.credentials, err)
 		}
 	}
-	a.infer(o)
-	if about(a) != nil {
-		a.source = f.source()
-	}
-	f.answer = a
 	f.answered(o, a)
-	return header, s.bucket.fail(o, key, err, f.notSent(err), a, features)
+	return s.bucket.fail(o, key, err, f.notSent(err), a, features)
 }
 
 // wantsTLS reports whether a 400 looks like a TLS port's response to plain HTTP. Go servers
@@ -180,28 +184,27 @@ func wantsTLS(r *http.Response) bool {
 // reports an invalid region instead.
 var errNoRegion = fmt.Errorf("%w: the client has no region: it takes one from s3.Options, or from AWS_REGION or the profile through config.LoadDefaultConfig", guard.ErrInvalid)
 
-// failLimited is fail for a write that may have a time limit.
-func (s *Store) failLimited(ctx context.Context, o op, key string, cause error, f *awsFlight, features string) error {
-	_, err := s.fail(o, key, cause, f, features)
-	f.queryRefused = f.answer.refusesQuery(f.limit, func(l guard.Limit) answer {
+// failLimited is fail for a write that may have a time limit. After a denial, it may send HEADs to find out
+// whether the store refuses signatures in the query.
+func (s *Store) failLimited(ctx context.Context, o op, key string, err error, f *awsFlight, features string) (answer, error) {
+	a := s.readAnswer(o, err, f)
+	a.queryRefused = a.refusesQuery(f.limit, func(l guard.Limit) answer {
 		head := s.limitedFlight(ctx, l, f.form)
 		_, err := s.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &s.name, Key: &key, RequestPayer: s.payer()}, head.options)
 		if err == nil {
 			return answer{status: http.StatusOK}
 		}
-		_, _ = s.fail(opHead, key, err, head, "")
-		return head.answer
+		got, _ := s.fail(opHead, key, err, head, "")
+		return got
 	})
-	if f.queryRefused {
-		_, err = s.fail(o, key, cause, f, features)
-	}
-	return err
+	return a, s.failWith(o, key, err, f, a, features)
 }
 
 // failHead is failRead for Head. It gets the cause from the response to a GET.
 func (s *Store) failHead(ctx context.Context, key string, opts guard.HeadOptions, err error, f *awsFlight) (guard.Object, error) {
-	obj, err := s.failRead(opHead, key, err, f)
-	return obj, s.whyHead(f.answer, err, func() (answer, error) {
+	a, err := s.fail(opHead, key, err, f, "")
+	obj, err := deleteMarker(a.header, err)
+	return obj, s.whyHead(a, err, func() (answer, error) {
 		get := s.flight(ctx)
 		out, err := s.client.GetObject(ctx, &s3.GetObjectInput{
 			Bucket: &s.name, Key: &key, VersionId: optional(opts.VersionID), Range: aws.String(firstByte), RequestPayer: s.payer(),
@@ -209,8 +212,7 @@ func (s *Store) failHead(ctx context.Context, key string, opts guard.HeadOptions
 		if err == nil {
 			return answer{}, out.Body.Close()
 		}
-		_, err = s.fail(opHead, key, err, get, "")
-		return get.answer, err
+		return s.fail(opHead, key, err, get, "")
 	})
 }
 
@@ -251,10 +253,10 @@ func (s *Store) payer() types.RequestPayer {
 	return ""
 }
 
-// failRead is fail for Head and Get, with what the error says about the object.
+// failRead is fail for a read, with what the error says about the object.
 func (s *Store) failRead(o op, key string, err error, f *awsFlight) (guard.Object, error) {
-	header, err := s.fail(o, key, err, f, "")
-	return deleteMarker(header, err)
+	a, err := s.fail(o, key, err, f, "")
+	return deleteMarker(a.header, err)
 }
 
 // answerDate is the Date of the response that a result came from.

@@ -26,6 +26,11 @@ func sdkError(r http.Response, code, message string) error {
 }
 
 func awsFailure(f *awsFlight, err error) error {
+	_, err = awsAnswer(f, err)
+	return err
+}
+
+func awsAnswer(f *awsFlight, err error) (answer, error) {
 	s := &Store{bucket: newBucket("b", nil)}
 	return s.failLimited(context.Background(), opPut, "k", err, f, "")
 }
@@ -100,8 +105,8 @@ func TestSourceOfCredentials(t *testing.T) {
 			asked++
 			return aws.Credentials{Source: "a file"}, c.err
 		})}
-		if awsFailure(f, sdkError(http.Response{StatusCode: http.StatusForbidden}, c.code, "")); asked != c.asked || f.answer.source != c.want {
-			t.Errorf("%+v: asked %d times, for %q", c, asked, f.answer.source)
+		if a, _ := awsAnswer(f, sdkError(http.Response{StatusCode: http.StatusForbidden}, c.code, "")); asked != c.asked || a.source != c.want {
+			t.Errorf("%+v: asked %d times, for %q", c, asked, a.source)
 		}
 	}
 	if got := new(awsFlight).source(); got != "" {

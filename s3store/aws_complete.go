@@ -71,7 +71,8 @@ func (s *Store) completeUpload(ctx context.Context, up guard.Upload, req guard.C
 		err = errNoETag
 	}
 	if err != nil {
-		return guard.PutResult{}, s.failLimited(ctx, opComplete, up.Key, err, f, completeFeatures(req))
+		_, err = s.failLimited(ctx, opComplete, up.Key, err, f, completeFeatures(req))
+		return guard.PutResult{}, err
 	}
 	return guard.PutResult{ETag: *out.ETag, VersionID: aws.ToString(out.VersionId), Date: answerDate(out.ResultMetadata), SSE: string(out.ServerSideEncryption)}, nil
 }

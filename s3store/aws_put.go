@@ -83,7 +83,8 @@ func (s *Store) putObject(ctx context.Context, key string, req guard.PutRequest,
 		err = errNoETag
 	}
 	if err != nil {
-		return guard.PutResult{}, s.failLimited(ctx, opPut, key, err, f, features(req))
+		_, err = s.failLimited(ctx, opPut, key, err, f, features(req))
+		return guard.PutResult{}, err
 	}
 	return guard.PutResult{ETag: *out.ETag, VersionID: aws.ToString(out.VersionId), Date: answerDate(out.ResultMetadata), SSE: string(out.ServerSideEncryption)}, nil
 }

@@ -43,6 +43,8 @@ func CauseOf(err error) *Cause {
 type answer struct {
 	status        int
 	code, message string
+	// header is nil with minio-go, whose errors have none.
+	header http.Header
 	// hasCode reports whether the code came from the store, although there was no body.
 	hasCode bool
 	// limited reports whether the request had a time limit.

@@ -33,8 +33,8 @@ func (s *Store) deleteWithin(ctx context.Context, key string, req guard.DeleteRe
 	out, err := s.client.DeleteObject(ctx, in, f.options, sdkcall.Protect(in))
 	s.checkSentLimit(ctx, "DeleteObject", f, err)
 	if err != nil {
-		err = s.failLimited(ctx, opDelete, key, err, f, deleteFeatures(req))
-		return notDeleted(req, f.answer, err)
+		a, err := s.failLimited(ctx, opDelete, key, err, f, deleteFeatures(req))
+		return notDeleted(req, a, err)
 	}
 	return guard.PutResult{VersionID: aws.ToString(out.VersionId), Date: answerDate(out.ResultMetadata)}, nil
 }

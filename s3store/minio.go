@@ -148,7 +148,8 @@ func (s *MinIOStore) Get(ctx context.Context, key string, opts guard.ReadOptions
 		err = errors.Join(errNoETag, body.Close())
 	}
 	if err != nil {
-		return guard.Object{}, nil, s.fail(opGet, key, err, f, "")
+		_, err = s.fail(opGet, key, err, f, "")
+		return guard.Object{}, nil, err
 	}
 	obj := object(info, h)
 	length := obj.Size
@@ -196,7 +197,7 @@ func (s *MinIOStore) Settings(ctx context.Context) (guard.Settings, error) {
 	set.Requests++
 	v, err := s.client.GetBucketVersioning(f.watch(ctx), s.name)
 	if err != nil {
-		if err = s.fail(opVersioning, "", err, f, ""); !unknowable(err) {
+		if _, err = s.fail(opVersioning, "", err, f, ""); !unknowable(err) {
 			return set, err
 		}
 	} else {
@@ -209,7 +210,7 @@ func (s *MinIOStore) Settings(ctx context.Context) (guard.Settings, error) {
 	f = f.again()
 	e, err := s.client.GetBucketEncryption(f.watch(ctx), s.name)
 	if err != nil {
-		if err = s.fail(opEncryption, "", err, f, ""); !unknowable(err) {
+		if _, err = s.fail(opEncryption, "", err, f, ""); !unknowable(err) {
 			return set, err
 		}
 		return set, nil

@@ -25,7 +25,6 @@ import (
 type minioFlight struct {
 	flight
 	*pass
-	queryRefused bool // see answer.queryRefused
 }
 
 // watch returns a context for the request itself.
@@ -102,32 +101,53 @@ func (s *MinIOStore) credentials(ctx context.Context, o op, key string) (creds c
 	return creds, nil
 }
 
-func (s *MinIOStore) fail(o op, key string, err error, f *minioFlight, features string) error {
+// fail returns the response to a request that has failed with err, and the error for the caller. Call it once for
+// each request, because it also acts on the failure: see [MinIOStore.failWith].
+func (s *MinIOStore) fail(o op, key string, err error, f *minioFlight, features string) (answer, error) {
+	a := f.readAnswer(o, err)
+	return a, s.failWith(o, key, err, f, a, features)
+}
+
+// cause returns why the request has failed, given minio-go's error, and the store's response if there was one.
+func (f *minioFlight) cause(err error) (minio.ErrorResponse, error) {
 	if f.refused != nil {
 		err = f.refused
 	}
-	var resp minio.ErrorResponse
-	errors.As(err, &resp)
+	resp, _ := errors.AsType[minio.ErrorResponse](err)
 	if resp.StatusCode != 0 {
 		// minio-go's message may be only "Access Denied."
 		err = &answered{resp}
 	}
-	f.answer = answer{
+	return resp, err
+}
+
+// readAnswer returns what is known about the response to a request that has failed with err.
+func (f *minioFlight) readAnswer(o op, err error) answer {
+	resp, _ := f.cause(err)
+	a := answer{
 		// minio-go makes up its own code and message for a response without a body.
-		hasCode:      f.hasCode || (resp.Code != "AccessDenied" && !strings.HasPrefix(resp.Code, strconv.Itoa(resp.StatusCode))),
-		queryRefused: f.queryRefused, unsigned: f.unsigned, signedAgain: f.signedAgain,
+		hasCode:  f.hasCode || (resp.Code != "AccessDenied" && !strings.HasPrefix(resp.Code, strconv.Itoa(resp.StatusCode))),
+		unsigned: f.unsigned, signedAgain: f.signedAgain,
 		status: resp.StatusCode, code: resp.Code, message: resp.Message, limited: !f.limit.IsZero(), lost: f.lost,
 		region: cmp.Or(resp.Region, submatch(expecting, resp.Message)), signed: f.region, date: f.date, sent: f.sent, owner: f.owner,
 	}
-	f.answer.infer(o)
-	f.answered(o, f.answer)
-	return s.bucket.fail(o, key, err, f.notSent(err), f.answer, features)
+	a.infer(o)
+	return a
 }
 
-// failLimited is fail for a write that may have a time limit.
-func (s *MinIOStore) failLimited(ctx context.Context, o op, key string, cause error, f *minioFlight, features string) error {
-	err := s.fail(o, key, cause, f, features)
-	f.queryRefused = f.answer.refusesQuery(f.limit, func(l guard.Limit) answer {
+// failWith returns the error for a request that has failed with err and the response a. It also acts on the
+// failure: it slows a throttled transfer down, and lets [bucket.fail] record a quirk or a failed host lookup.
+func (s *MinIOStore) failWith(o op, key string, err error, f *minioFlight, a answer, features string) error {
+	_, err = f.cause(err)
+	f.answered(o, a)
+	return s.bucket.fail(o, key, err, f.notSent(err), a, features)
+}
+
+// failLimited is fail for a write that may have a time limit. After a denial, it may send HEADs to find out
+// whether the store refuses signatures in the query.
+func (s *MinIOStore) failLimited(ctx context.Context, o op, key string, err error, f *minioFlight, features string) (answer, error) {
+	a := f.readAnswer(o, err)
+	a.queryRefused = a.refusesQuery(f.limit, func(l guard.Limit) answer {
 		head := f.again()
 		head.limit = l
 		ctx, cancel := head.in(ctx)
@@ -136,19 +156,16 @@ func (s *MinIOStore) failLimited(ctx context.Context, o op, key string, cause er
 		if err == nil {
 			return answer{status: http.StatusOK}
 		}
-		_ = s.fail(opHead, key, err, head, "")
-		return head.answer
+		got, _ := s.fail(opHead, key, err, head, "")
+		return got
 	})
-	if f.queryRefused {
-		err = s.fail(o, key, cause, f, features)
-	}
-	return err
+	return a, s.failWith(o, key, err, f, a, features)
 }
 
 // failHead is fail for Head. It gets the cause from the response to a GET.
 func (s *MinIOStore) failHead(ctx context.Context, key string, opts guard.HeadOptions, err error, f *minioFlight) error {
-	err = s.fail(opHead, key, err, f, "")
-	return s.whyHead(f.answer, err, func() (answer, error) {
+	a, err := s.fail(opHead, key, err, f, "")
+	return s.whyHead(a, err, func() (answer, error) {
 		o := s.getOptions()
 		o.VersionID = opts.VersionID
 		o.Set("Range", firstByte)
@@ -157,8 +174,7 @@ func (s *MinIOStore) failHead(ctx context.Context, key string, opts guard.HeadOp
 		if err == nil {
 			return answer{}, body.Close()
 		}
-		err = s.fail(opHead, key, err, get, "")
-		return get.answer, err
+		return s.fail(opHead, key, err, get, "")
 	})
 }
 
@@ -193,7 +209,7 @@ func (s *MinIOStore) checkTransport(ctx context.Context, o op, key string, p *pa
 
 // failUnpaid is fail for a request to which minio-go can't add the requester-pays header.
 func (s *MinIOStore) failUnpaid(o op, key string, err error, f *minioFlight, features string) error {
-	err = s.fail(o, key, err, f, features)
+	_, err = s.fail(o, key, err, f, features)
 	if s.opts.RequestPayer && errors.Is(err, guard.ErrDenied) {
 		err = fmt.Errorf("%w (minio-go can't agree to pay for this request; use aws-sdk-go-v2 on a requester-pays bucket)", err)
 	}

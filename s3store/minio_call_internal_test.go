@@ -94,9 +94,9 @@ func TestMinIOLooksForTheRegionOnce(t *testing.T) {
 func TestMinIOKnowsWhoseCodeItIs(t *testing.T) {
 	for code, stores := range map[string]bool{"AccessDenied": false, "403 Forbidden": false, "InvalidAccessKeyId": true} {
 		f := &minioFlight{pass: &pass{}}
-		err := (&MinIOStore{bucket: newBucket("b", nil)}).fail(opHead, "k", minio.ErrorResponse{StatusCode: 403, Code: code}, f, "")
-		if resp, _ := errors.AsType[minio.ErrorResponse](err); f.answer.hasCode != stores || resp.Code != code {
-			t.Errorf("%s: from the store: %t; errors.As finds %q", code, f.answer.hasCode, resp.Code)
+		a, err := (&MinIOStore{bucket: newBucket("b", nil)}).fail(opHead, "k", minio.ErrorResponse{StatusCode: 403, Code: code}, f, "")
+		if resp, _ := errors.AsType[minio.ErrorResponse](err); a.hasCode != stores || resp.Code != code {
+			t.Errorf("%s: from the store: %t; errors.As finds %q", code, a.hasCode, resp.Code)
 		}
 	}
 }

@@ -66,7 +66,8 @@ func (s *MinIOStore) completeUpload(ctx context.Context, up guard.Upload, req gu
 		err = errNoETag
 	}
 	if err != nil {
-		return guard.PutResult{}, s.failLimited(ctx, opComplete, up.Key, err, f, completeFeatures(req))
+		_, err = s.failLimited(ctx, opComplete, up.Key, err, f, completeFeatures(req))
+		return guard.PutResult{}, err
 	}
 	return guard.PutResult{ETag: s3text.Quote(info.ETag), VersionID: info.VersionID, Date: f.date}, nil
 }

@@ -34,8 +34,8 @@ func (s *MinIOStore) deleteWithin(ctx context.Context, key string, req guard.Del
 		return s.client.RemoveObject(ctx, s.name, key, minio.RemoveObjectOptions{})
 	})
 	if err != nil {
-		err = s.failLimited(ctx, opDelete, key, err, f, deleteFeatures(req))
-		return notDeleted(req, f.answer, err)
+		a, err := s.failLimited(ctx, opDelete, key, err, f, deleteFeatures(req))
+		return notDeleted(req, a, err)
 	}
 	return guard.PutResult{VersionID: f.version, Date: f.date}, nil
 }

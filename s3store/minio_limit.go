@@ -105,7 +105,6 @@ type transportRecord struct {
 	unsigned    bool      // see answer.unsigned
 	signedAgain bool      // see answer.signedAgain
 	refused     error
-	answer      answer // the response to a request that failed
 }
 
 type passKey struct{}

@@ -157,7 +157,8 @@ func (s *MinIOStore) entries(ctx context.Context, o op, opts guard.ListOptions) 
 				if listCtx.Err() != nil && ctx.Err() == nil {
 					err = errNoMarker
 				}
-				yield(guard.Listed{}, s.fail(o, opts.Prefix, err, f, ""))
+				_, err = s.fail(o, opts.Prefix, err, f, "")
+				yield(guard.Listed{}, err)
 				return
 			}
 			if !yield(l, nil) {

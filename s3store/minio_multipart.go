@@ -44,7 +44,8 @@ func (s *MinIOStore) createUpload(ctx context.Context, key string, req guard.Upl
 		err = errNoUploadID
 	}
 	if err != nil {
-		return guard.Upload{}, s.fail(opCreate, key, err, f, uploadFeatures(req))
+		_, err = s.fail(opCreate, key, err, f, uploadFeatures(req))
+		return guard.Upload{}, err
 	}
 	return guard.Upload{Key: key, ID: id, Checksum: req.Checksum}, nil
 }
@@ -83,7 +84,8 @@ func (s *MinIOStore) uploadPart(ctx context.Context, up guard.Upload, number int
 		err = errNoETag
 	}
 	if err != nil {
-		return guard.Part{}, s.fail(opPart, up.Key, err, f, "multipart upload")
+		_, err = s.fail(opPart, up.Key, err, f, "multipart upload")
+		return guard.Part{}, err
 	}
 	return guard.Part{Number: number, ETag: s3text.Quote(p.ETag), Size: body.Size(), Checksum: sum}, nil
 }
@@ -124,7 +126,8 @@ func (s *MinIOStore) copyPart(ctx context.Context, up guard.Upload, number int, 
 		err = errNoETag
 	}
 	if err != nil {
-		return guard.Part{}, s.fail(opCopy, up.Key, err, f, "UploadPartCopy with x-amz-copy-source-if-match")
+		_, err = s.fail(opCopy, up.Key, err, f, "UploadPartCopy with x-amz-copy-source-if-match")
+		return guard.Part{}, err
 	}
 	value := map[string]string{
 		"CRC32": p.ChecksumCRC32, "CRC32C": p.ChecksumCRC32C, "CRC64NVME": p.ChecksumCRC64NVME,

@@ -176,7 +176,8 @@ func (s *MinIOStore) putObject(ctx context.Context, key string, req guard.PutReq
 		err = errNoETag
 	}
 	if err != nil {
-		return guard.PutResult{}, s.failLimited(ctx, opPut, key, err, f, features(req))
+		_, err = s.failLimited(ctx, opPut, key, err, f, features(req))
+		return guard.PutResult{}, err
 	}
 	return guard.PutResult{ETag: s3text.Quote(info.ETag), VersionID: info.VersionID, Date: f.date}, nil
 }
