@@ -20,6 +20,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/base/storefault"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
@@ -119,7 +120,7 @@ func (s *Store) fail(o op, key string, err error, f *awsFlight, features string)
 // readAnswer returns what is known about the response to a request that has failed with err.
 func (s *Store) readAnswer(o op, err error, f *awsFlight) answer {
 	a := answer{limited: !f.limit.IsZero(), lost: f.lost, sent: signedAt(f.sent), unsigned: f.unsigned, owner: s.opts.ExpectedBucketOwner}
-	a.signedAgain = a.limited && signedAgain(f.response)
+	a.signedAgain = a.limited && storefault.SignedAgain(f.response)
 	_, a.signed, _ = scope(f.sent.Get("Authorization"))
 	resp, ok := errors.AsType[*smithyhttp.ResponseError](err)
 	if ok && resp.Response != nil {

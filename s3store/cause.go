@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/storefault"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
@@ -134,11 +135,11 @@ var causes = []known{
 	},
 	{
 		codes: []string{"RequestTimeTooSkewed", "SignatureDoesNotMatch"}, when: func(a answer) bool { return a.signedAgain }, is: guard.ErrDenied,
-		what: signsAgain + ": " + signsAgainCure,
+		what: storefault.SignsAgainCause + ": " + storefault.SignsAgainFix,
 	},
 	{
 		codes: []string{"InvalidArgument", "InvalidRequest"}, when: answer.twoSignatures, is: guard.ErrRejected,
-		what: signsAgain + ": " + signsAgainCure,
+		what: storefault.SignsAgainCause + ": " + storefault.SignsAgainFix,
 	},
 	{
 		codes: []string{"SignatureDoesNotMatch"}, when: func(a answer) bool { return a.limited }, is: guard.ErrDenied,

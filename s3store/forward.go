@@ -21,6 +21,7 @@ import (
 	"github.com/aws/smithy-go/encoding/httpbinding"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/storefault"
 	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/internal/store/sdkcall"
 )
@@ -114,7 +115,7 @@ func (f *Forwarder) within(r *http.Request, key string, l guard.Limit, form *pay
 	}
 	defer resp.Body.Close()
 	f.warnIfSignedAgain(r.Context(), resp)
-	a.signedAgain = signedAgain(resp)
+	a.signedAgain = storefault.SignedAgain(resp)
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
 	if err != nil {
 		return nil, f.fail(opChange, key, err, false, a, "")

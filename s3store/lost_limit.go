@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"strings"
 
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
@@ -14,21 +13,10 @@ import (
 // This file detects that a program's client has sent a write without its time limit. That is known only
 // after the write, and such a program otherwise works, so it gets a warning and continues.
 
-const (
-	signsAgain     = "the client's transport signs requests again, and its signature can't carry s3fence's time limit"
-	signsAgainCure = "let the transport pass on unchanged any request whose query has X-Amz-Signature"
-)
-
-// signedAgain reports whether resp, which may be nil, responds to a request that had a signature in a header.
-// A time-limited request leaves this package without one.
-func signedAgain(resp *http.Response) bool {
-	return resp != nil && resp.Request != nil && strings.HasPrefix(resp.Request.Header.Get("Authorization"), "AWS")
-}
-
 // warnIfSignedAgain checks the response to a time-limited request.
 func (b bucket) warnIfSignedAgain(ctx context.Context, resp *http.Response) {
-	if signedAgain(resp) && resp.StatusCode/100 == 2 {
-		b.warnOfLostLimit(ctx, signsAgain, signsAgainCure)
+	if storefault.SignedAgain(resp) && resp.StatusCode/100 == 2 {
+		b.warnOfLostLimit(ctx, storefault.SignsAgainCause, storefault.SignsAgainFix)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/base/storefault"
 )
 
 // LimitTransport returns a transport that adds time limits and
@@ -66,7 +67,7 @@ func (t limitTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		resp, err = t.base.RoundTrip(out)
 	} else {
 		resp, err = sendOrReset(out, t.base.RoundTrip)
-		if p.signedAgain = r.Method != http.MethodGet && signedAgain(resp); p.signedAgain {
+		if p.signedAgain = r.Method != http.MethodGet && storefault.SignedAgain(resp); p.signedAgain {
 			p.bucket.warnIfSignedAgain(r.Context(), resp)
 		}
 	}

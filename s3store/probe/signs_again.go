@@ -3,7 +3,6 @@ package probe
 import (
 	"context"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -35,7 +34,7 @@ func (p *probe) signsAgain(ctx context.Context) bool {
 		limited := r.URL.Query().Has("X-Amz-Expires")
 		resp, err := next.Do(r)
 		if limited && err == nil && resp.Request != nil {
-			signed = strings.HasPrefix(resp.Request.Header.Get("Authorization"), "AWS")
+			signed = storefault.SignedAgain(resp)
 		}
 		return resp, err
 	})
