@@ -14,12 +14,6 @@ import (
 // exclusive reports whether the scope has one owner at a time, and so real deletes.
 func (s Scope) exclusive() bool { return s.Session != nil && s.Session.Token().Home() != "" }
 
-// A limitedForwarder signs a request so that the store rejects it after its time limit. Every
-// unsuccessful response comes with an error, as from a [guard.Store].
-type limitedForwarder interface {
-	Within(*http.Request, guard.Limit) (*http.Response, error)
-}
-
 // ofChanges are the only headers that are forwarded with a change. Any other header could make a
 // store treat the request as a write.
 var ofChanges = strings.Fields(`
@@ -59,8 +53,7 @@ func (g *Gateway) change(w *writer, q *request) error {
 	if outside != nil {
 		return outside
 	}
-	forwarder, ok := q.of.Forward.(limitedForwarder)
-	if !ok {
+	if q.of.limited == nil {
 		return fmt.Errorf("%s: %w", q.op.name, guard.ErrUnsupported)
 	}
 	body, err := g.document(q)
@@ -73,7 +66,7 @@ func (g *Gateway) change(w *writer, q *request) error {
 		return guard.Result{}, q.of.Guard.ChangeWith(ctx, a.tok, q.key, func(ctx context.Context, l guard.Limit) error {
 			r, err := q.forwarded(ctx, q.Method, body)
 			if err == nil {
-				answer, err = forwarder.Within(r, l) //nolint:bodyclose // its body is in memory
+				answer, err = q.of.limited.Within(r, l) //nolint:bodyclose // its body is in memory
 			}
 			return err
 		}, guard.ChangeOptions{Overtake: true})

@@ -159,7 +159,7 @@ func (q *request) directive(name string) (replace bool, err error) {
 
 // A source is the source object of a copy.
 type source struct {
-	bucket       Bucket
+	bucket       backend
 	name         string
 	key, version string
 	object       guard.Object

@@ -76,7 +76,7 @@ func putRequest(headers ...string) *request {
 // request returns a PutObject for the fixture's bucket.
 func (g *handlerFixture) request(headers ...string) *request {
 	q := putRequest(headers...)
-	q.of = g.o.Buckets["data"]
+	q.of = newBackend(g.o.Buckets["data"])
 	return q
 }
 

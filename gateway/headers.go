@@ -83,7 +83,7 @@ const ownerMaxAge = time.Minute
 
 // checkOwner asks the store whether a bucket belongs to the account that a header names. The
 // Guard's own requests can't carry the program's header.
-func (g *Gateway) checkOwner(q *request, header string, b Bucket, bucket, key string) error {
+func (g *Gateway) checkOwner(q *request, header string, b backend, bucket, key string) error {
 	account := q.Header.Get(header)
 	if account == "" {
 		return nil

@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"bytes"
-	"context"
 	"encoding/xml"
 	"io"
 	"maps"
@@ -20,16 +19,6 @@ type xmlBuckets struct {
 
 type xmlBucket struct{ Name, CreationDate string }
 
-// A bucketLister is a [Bucket.Forward] that can also pass on a ListBuckets.
-type bucketLister interface {
-	ListBuckets(*http.Request) (*http.Response, error)
-}
-
-// A bucketNamer is a store that names its buckets without speaking S3, as the embedded store does.
-type bucketNamer interface {
-	Buckets(context.Context) ([]string, error)
-}
-
 // listBuckets names all buckets that the program may read. A mirror of a whole account would delete its
 // copies of those that are left out.
 func (g *Gateway) listBuckets(w *writer, q *request) error {
@@ -37,23 +26,21 @@ func (g *Gateway) listBuckets(w *writer, q *request) error {
 	if g.o.OtherBucket == nil {
 		return answerBuckets(w, q, names)
 	}
-	switch forward := g.o.Buckets[names[0]].Forward.(type) {
-	case bucketLister:
-		if denied, err := passListBuckets(w, q, forward); !denied {
+	switch first := newBackend(g.o.Buckets[names[0]]); {
+	case first.lister != nil:
+		if denied, err := passListBuckets(w, q, first.lister); !denied {
 			return err
 		}
 		g.warnings.buckets.Do(func() {
 			g.log.WarnContext(q.Context(), "the store denies the list of buckets, so the program is shown only those that s3fence was given: "+
 				"if it needs all, allow s3:ListAllMyBuckets", "shown", strings.Join(names, ", "))
 		})
-	case storeTransport:
-		if store, ok := forward.s.(bucketNamer); ok {
-			more, err := store.Buckets(q.Context())
-			if err != nil {
-				return err
-			}
-			names = slices.Compact(slices.Sorted(slices.Values(append(names, more...))))
+	case first.namer != nil:
+		more, err := first.namer.Buckets(q.Context())
+		if err != nil {
+			return err
 		}
+		names = slices.Compact(slices.Sorted(slices.Values(append(names, more...))))
 	}
 	return answerBuckets(w, q, names)
 }

@@ -143,16 +143,11 @@ func (g *Gateway) completeUpload(w *writer, q *request) error {
 	})
 }
 
-// A locator is a [Bucket.Forward] that knows the URLs of its store.
-type locator interface {
-	Location(ctx context.Context, key string) (string, error)
-}
-
 // location returns the object's URL in the store, since programs keep it for longer than the
 // gateway runs. The embedded store has only s3:// URLs.
 func (q *request) location() string {
-	if store, ok := q.of.Forward.(locator); ok {
-		if url, err := store.Location(q.Context(), q.key); err == nil {
+	if q.of.locator != nil {
+		if url, err := q.of.locator.Location(q.Context(), q.key); err == nil {
 			return url
 		}
 	}

@@ -20,7 +20,7 @@ type request struct {
 	w           *writer
 	signed      *wire.Signed
 	bucket, key string
-	of          Bucket // the Bucket that the bucket field names
+	of          backend // the Bucket that the bucket field names
 	query       url.Values
 	op          *operation
 	// upload is the id of the upload that query names, once it is known not to be a newer owner's.

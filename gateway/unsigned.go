@@ -1,17 +1,11 @@
 package gateway
 
 import (
-	"net/http"
 	"net/netip"
 	"slices"
 
 	"github.com/s3fence/s3fence/guard"
 )
-
-// An anonymousForwarder is a [Bucket.Forward] that can also reach its bucket without credentials.
-type anonymousForwarder interface {
-	Anonymous() (http.RoundTripper, guard.Store)
-}
 
 // mayBeUnsigned reports whether a request without a signature may go on to the store: a read, from
 // this machine. The store may trust this machine's address, so other machines don't get to use it.
@@ -25,12 +19,13 @@ func (q *request) mayBeUnsigned() bool {
 // operations on uploads and for the list of buckets, which the gateway may serve from its own
 // memory.
 func (q *request) dropCredentials() bool {
-	forwarder, ok := q.of.Forward.(anonymousForwarder)
-	if !ok || slices.Contains(q.op.sub, "uploads") || slices.Contains(q.op.sub, "uploadId") {
+	if q.of.anonymous == nil || slices.Contains(q.op.sub, "uploads") || slices.Contains(q.op.sub, "uploadId") {
 		return false
 	}
-	forward, store := forwarder.Anonymous()
-	q.of.Forward = forward
-	q.of.Guard = guard.New(store, nil)
+	forward, store := q.of.anonymous.Anonymous()
+	b := q.of.Bucket
+	b.Forward = forward
+	b.Guard = guard.New(store, nil)
+	q.of = newBackend(b)
 	return true
 }

@@ -89,7 +89,7 @@ type xmlListedUpload struct {
 // leavesUploads reports whether a request about uploads is forwarded to the store. It is, unless
 // the request concerns a scope, whose uploads have other ids in the store, and often other keys.
 func (g *Gateway) leavesUploads(q *request, concerns func(Scope) bool) bool {
-	if _, embedded := q.of.Forward.(storeTransport); embedded {
+	if q.of.embedded {
 		return false
 	}
 	return !slices.ContainsFunc(g.o.Scopes, func(s Scope) bool { return s.Bucket == q.bucket && concerns(s) })
