@@ -13,7 +13,7 @@ import (
 // A Body is a request body, decoded and verified against its signature.
 type Body struct {
 	*wire.Body
-	q *request
+	req *request
 	// control sets the read deadline.
 	control *http.ResponseController
 	idle    time.Duration
@@ -25,38 +25,38 @@ var errSilent = refused(http.StatusBadRequest, "RequestTimeout", "the client sto
 const idle = time.Minute
 
 // body returns the body of a request.
-func (g *Gateway) body(q *request) (*Body, error) {
-	b, err := q.signed.Body(q.Request, wire.BodyOptions{})
+func (g *Gateway) body(req *request) (*Body, error) {
+	b, err := req.signed.Body(req.Request, wire.BodyOptions{})
 	if err != nil {
 		return nil, err
 	}
-	return g.watched(b, q), nil
+	return g.watched(b, req), nil
 }
 
 // watched wraps a body with an idle timeout.
-func (g *Gateway) watched(b *wire.Body, q *request) *Body {
+func (g *Gateway) watched(b *wire.Body, req *request) *Body {
 	d := idle
 	if g.testIdle > 0 {
 		d = g.testIdle
 	}
-	return &Body{b, q, http.NewResponseController(q.w), d}
+	return &Body{b, req, http.NewResponseController(req.w), d}
 }
 
 // Read implements io.Reader.
 func (b *Body) Read(p []byte) (int, error) {
-	if b.q.silent() {
+	if b.req.silent() {
 		return 0, errSilent
 	}
 	due := time.Now().Add(b.idle)
-	b.q.due.Store(&due)
+	b.req.due.Store(&due)
 	_ = b.control.SetReadDeadline(due)
 	n, err := b.Body.Read(p)
-	b.q.received.Add(int64(n))
+	b.req.received.Add(int64(n))
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return n, errSilent
 	}
-	b.q.due.Store(nil)
-	if err == io.EOF || b.q.received.Load() == b.Size() {
+	b.req.due.Store(nil)
+	if err == io.EOF || b.req.received.Load() == b.Size() {
 		// The deadline must not apply to the next request on the connection.
 		_ = b.control.SetReadDeadline(time.Time{})
 	}
@@ -65,14 +65,14 @@ func (b *Body) Read(p []byte) (int, error) {
 
 // silent reports whether the client stopped sending the body. The timeout also cancels the
 // request's context, so the Guard may give up before Read returns.
-func (q *request) silent() bool {
-	due := q.due.Load()
+func (req *request) silent() bool {
+	due := req.due.Load()
 	return due != nil && !time.Now().Before(*due)
 }
 
 // document reads a small body into memory.
-func (g *Gateway) document(q *request) ([]byte, error) {
-	body, err := g.body(q)
+func (g *Gateway) document(req *request) ([]byte, error) {
+	body, err := g.body(req)
 	if err != nil {
 		return nil, err
 	}

@@ -25,48 +25,48 @@ var ofChanges = strings.Fields(`
 
 // change forwards a request that changes a bucket, or an object without writing it. Such a
 // request stores no fence record, so only the permit of an exclusive scope can fence it.
-func (g *Gateway) change(w *writer, q *request) error {
-	s, outside := g.scope(q.bucket, q.key)
-	permitted := q.key != "" && slices.ContainsFunc(g.o.Scopes, Scope.exclusive) && (outside != nil || s.exclusive())
+func (g *Gateway) change(w *writer, req *request) error {
+	s, outside := g.scope(req.bucket, req.key)
+	permitted := req.key != "" && slices.ContainsFunc(g.o.Scopes, Scope.exclusive) && (outside != nil || s.exclusive())
 	switch {
-	case !g.o.AllowBucketChanges && q.op.name == "CreateBucket": // many programs start with CreateBucket, and expect this error
+	case !g.o.AllowBucketChanges && req.op.name == "CreateBucket": // many programs start with CreateBucket, and expect this error
 		return errBucketExists
-	case !g.o.AllowBucketChanges && (!permitted || !q.op.routine):
+	case !g.o.AllowBucketChanges && (!permitted || !req.op.routine):
 		return forbidden(
-			"%s changes the bucket, or an object without writing it, which no fencing token covers. %s", q.op.name, g.hint(guard.Cure{Kind: guard.CureAllowBucketChanges}))
-	case guard.IsOwn(q.key):
+			"%s changes the bucket, or an object without writing it, which no fencing token covers. %s", req.op.name, g.hint(guard.Cure{Kind: guard.CureAllowBucketChanges}))
+	case guard.IsOwn(req.key):
 		return forbidden("keys under %s are reserved for s3fence", guard.OwnPrefix)
-	case q.Header[copySource] != nil: // the program may mean a copy
-		return unsupported(q, "x-amz-copy-source")
+	case req.Header[copySource] != nil: // the program may mean a copy
+		return unsupported(req, "x-amz-copy-source")
 	}
-	if err := q.checkHeaders(ofChanges...); err != nil {
+	if err := req.checkHeaders(ofChanges...); err != nil {
 		return err
 	}
-	if err := q.of.Guard.CheckPath(q.Context(), q.key); err != nil {
+	if err := req.backend.Guard.CheckPath(req.Context(), req.key); err != nil {
 		return err
 	}
 	if !permitted {
 		defer g.calls.NoteChange()
-		return g.pass(w, q)
+		return g.passThrough(w, req)
 	}
-	q.note(func(e *Event) { e.Write = true })
+	req.note(func(e *Event) { e.Write = true })
 	if outside != nil {
 		return outside
 	}
-	if q.of.limited == nil {
-		return fmt.Errorf("%s: %w", q.op.name, guard.ErrUnsupported)
+	if req.backend.limited == nil {
+		return fmt.Errorf("%s: %w", req.op.name, guard.ErrUnsupported)
 	}
-	body, err := g.document(q)
+	body, err := g.document(req)
 	if err != nil {
 		return err
 	}
 	var answer *http.Response
-	_, err = g.write(q, write{key: q.key, do: func(ctx context.Context, a attempt) (guard.Result, error) {
+	_, err = g.write(req, write{key: req.key, do: func(ctx context.Context, a attempt) (guard.Result, error) {
 		defer g.calls.NoteChange()
-		return guard.Result{}, q.of.Guard.ChangeWith(ctx, a.tok, q.key, func(ctx context.Context, l guard.Limit) error {
-			r, err := q.forwarded(ctx, q.Method, body)
+		return guard.Result{}, req.backend.Guard.ChangeWith(ctx, a.tok, req.key, func(ctx context.Context, l guard.Limit) error {
+			r, err := req.forwarded(ctx, req.Method, body)
 			if err == nil {
-				answer, err = q.of.limited.Within(r, l) //nolint:bodyclose // its body is in memory
+				answer, err = req.backend.limited.Within(r, l) //nolint:bodyclose // its body is in memory
 			}
 			return err
 		}, guard.ChangeOptions{Overtake: true})

@@ -14,8 +14,8 @@ import (
 // to the Guard's.
 type precondition struct{ match, none string }
 
-func (q *request) precondition() precondition {
-	get := func(name string) string { return strings.TrimSpace(strings.Join(q.Header.Values(name), ",")) }
+func (req *request) precondition() precondition {
+	get := func(name string) string { return strings.TrimSpace(strings.Join(req.Header.Values(name), ",")) }
 	return precondition{get("If-Match"), get("If-None-Match")}
 }
 

@@ -32,33 +32,33 @@ type xmlCopied struct {
 // timeFormat is the time format in S3's XML documents.
 const timeFormat = "2006-01-02T15:04:05.000Z"
 
-func (g *Gateway) copyObject(w *writer, q *request) error {
-	src, err := g.source(q)
+func (g *Gateway) copyObject(w *writer, req *request) error {
+	src, err := g.source(req)
 	if err != nil {
 		return err
 	}
-	o, err := q.options(g)
+	o, err := req.options(g)
 	if err != nil {
 		return err
 	}
 	var c guard.CopyOptions
-	if c.ReplaceHeaders, err = q.directive("X-Amz-Metadata-Directive"); err != nil {
+	if c.ReplaceHeaders, err = req.directive("X-Amz-Metadata-Directive"); err != nil {
 		return err
 	}
-	if c.ReplaceTags, err = q.directive("X-Amz-Tagging-Directive"); err != nil {
+	if c.ReplaceTags, err = req.directive("X-Amz-Tagging-Directive"); err != nil {
 		return err
 	}
 	changed := c.ReplaceHeaders || c.ReplaceTags || o.StorageClass != "" || o.SSE != "" || o.WebsiteRedirect != ""
-	if !changed && src.name == q.bucket && src.key == q.key && src.version == "" {
+	if !changed && src.name == req.bucket && src.key == req.key && src.version == "" {
 		return refused(http.StatusBadRequest, "InvalidRequest", "the object would be copied to itself, and nothing would change")
 	}
 	// The bytes and the tags are requested together, since most copies are small.
 	var reads errgroup.Group
 	tagsDenied := false
 	if !c.ReplaceTags {
-		reads.Go(g.recovering(q.Context(), func() error {
-			err := src.read(q.Context(), func(from guard.Store) (err error) {
-				o.Tags, err = from.Tags(q.Context(), src.key, src.version)
+		reads.Go(g.recovering(req.Context(), func() error {
+			err := src.read(req.Context(), func(from guard.Store) (err error) {
+				o.Tags, err = from.Tags(req.Context(), src.key, src.version)
 				return err
 			})
 			tagsDenied = errors.Is(err, guard.ErrDenied) // S3's own copy of an object without tags needs no such permission
@@ -68,11 +68,11 @@ func (g *Gateway) copyObject(w *writer, q *request) error {
 			return err
 		}))
 	}
-	obj, r, err := src.get(q.Context(), guard.ReadOptions{VersionID: src.version})
+	obj, r, err := src.get(req.Context(), guard.ReadOptions{VersionID: src.version})
 	if err == nil {
 		defer r.Close()
 	}
-	if err := cmp.Or(src.found(q, obj, err), reads.Wait()); err != nil {
+	if err := cmp.Or(src.found(req, obj, err), reads.Wait()); err != nil {
 		return err
 	}
 	if !c.ReplaceHeaders {
@@ -86,22 +86,22 @@ func (g *Gateway) copyObject(w *writer, q *request) error {
 		o.Headers = h
 	}
 	small := obj.Size < rules.MinRandomPartsSize
-	if !small && src.name != q.bucket { // otherwise Guard.Copy does it
-		if err := src.bucket.Guard.CarryMD5(q.Context(), obj, &o); err != nil {
+	if !small && src.name != req.bucket { // otherwise Guard.Copy does it
+		if err := src.bucket.Guard.CarryMD5(req.Context(), obj, &o); err != nil {
 			return err
 		}
 	}
 	source := digest(obj.ETag, obj.VersionID, obj.Metadata[guard.RecordKey], o.Headers, o.Tags)
-	return w.slowly(g, q, func() (_ any, err error) {
+	return w.slowly(g, req, func() (_ any, err error) {
 		var res guard.Result
-		if src.name != q.bucket || small {
+		if src.name != req.bucket || small {
 			body := sourceReader{&exactReader{r: r, size: obj.Size}}
-			res, err = g.putContent(q, &content{Reader: body, size: obj.Size, needsMD5: small, digest: func() string { return source }}, o)
+			res, err = g.putContent(req, &content{Reader: body, size: obj.Size, needsMD5: small, digest: func() string { return source }}, o)
 		} else {
 			_ = r.Close()
-			res, err = g.write(q, write{key: q.key, precondition: q.precondition(), content: source, do: func(ctx context.Context, a attempt) (guard.Result, error) {
+			res, err = g.write(req, write{key: req.key, precondition: req.precondition(), content: source, do: func(ctx context.Context, a attempt) (guard.Result, error) {
 				from := guard.CopyFrom{Key: src.key, VersionID: src.version, ETag: obj.ETag}
-				return q.of.Guard.Copy(ctx, a.tok, q.key, from, &guard.CopyOptions{PutOptions: *a.of(o), ReplaceHeaders: true, ReplaceTags: true})
+				return req.backend.Guard.Copy(ctx, a.tok, req.key, from, &guard.CopyOptions{PutOptions: *a.putOptions(o), ReplaceHeaders: true, ReplaceTags: true})
 			}})
 		}
 		if err != nil {
@@ -109,7 +109,7 @@ func (g *Gateway) copyObject(w *writer, q *request) error {
 		}
 		if tagsDenied {
 			g.warnings.tags.Do(func() {
-				g.log.WarnContext(q.Context(), "copies get no tags, since those of their sources may not be read: that needs s3:GetObjectTagging", "first", res.URL)
+				g.log.WarnContext(req.Context(), "copies get no tags, since those of their sources may not be read: that needs s3:GetObjectTagging", "first", res.URL)
 			})
 		}
 		wrote(w.later, res, o.SSE)
@@ -147,8 +147,8 @@ func (e *exactReader) Read(p []byte) (int, error) {
 }
 
 // directive reports whether the copy's own headers replace those of the source.
-func (q *request) directive(name string) (replace bool, err error) {
-	switch q.Header.Get(name) {
+func (req *request) directive(name string) (replace bool, err error) {
+	switch req.Header.Get(name) {
 	case "", "COPY":
 		return false, nil
 	case "REPLACE":
@@ -215,8 +215,8 @@ func (s *source) resolvePlus(ctx context.Context, encoded string) error {
 }
 
 // source returns the source that x-amz-copy-source names, without its object.
-func (g *Gateway) source(q *request) (*source, error) {
-	text, query, _ := strings.Cut(q.Header.Get(copySource), "?")
+func (g *Gateway) source(req *request) (*source, error) {
+	text, query, _ := strings.Cut(req.Header.Get(copySource), "?")
 	path, err := url.PathUnescape(text)
 	if err != nil {
 		return nil, refused(http.StatusBadRequest, "InvalidArgument", "x-amz-copy-source can't be read")
@@ -227,7 +227,7 @@ func (g *Gateway) source(q *request) (*source, error) {
 		s.version = v.Get("versionId")
 	}
 	var ok bool
-	if s.bucket, ok, err = g.bucket(q.Context(), s.name); err != nil {
+	if s.bucket, ok, err = g.bucket(req.Context(), s.name); err != nil {
 		return nil, err
 	}
 	if !ok {
@@ -239,21 +239,21 @@ func (g *Gateway) source(q *request) (*source, error) {
 	if err := guard.CheckKey(s.key); err != nil {
 		return nil, err
 	}
-	if err := s.resolvePlus(q.Context(), text); err != nil {
+	if err := s.resolvePlus(req.Context(), text); err != nil {
 		return nil, err
 	}
-	if err := g.checkOwner(q, "X-Amz-Source-Expected-Bucket-Owner", s.bucket, s.name, s.key); err != nil {
+	if err := g.checkOwner(req, "X-Amz-Source-Expected-Bucket-Owner", s.bucket, s.name, s.key); err != nil {
 		return nil, err
 	}
 	if guard.IsOwn(s.key) {
 		return nil, refused(http.StatusNotFound, "NoSuchKey", "there is no object %q", s.key)
 	}
-	g.unalias(q.Header, copySource+"-", s.name, s.key)
+	g.unalias(req.Header, copySource+"-", s.name, s.key)
 	return &s, nil
 }
 
 // found takes the result of reading the source, and checks the request's conditions against it.
-func (s *source) found(q *request, o guard.Object, err error) error {
+func (s *source) found(req *request, o guard.Object, err error) error {
 	switch {
 	case err != nil:
 		return err
@@ -261,12 +261,12 @@ func (s *source) found(q *request, o guard.Object, err error) error {
 		return guard.ErrNotFound
 	case o.Size < 0:
 		return fmt.Errorf("%w: it reports no size for the object to copy", guard.ErrRejected)
-	case condition(q.Header, copySource+"-", o) != http.StatusOK:
+	case condition(req.Header, copySource+"-", o) != http.StatusOK:
 		return refused(http.StatusPreconditionFailed, "PreconditionFailed", "the source of the copy does not meet the request's condition")
 	}
 	s.object = o
 	if o.VersionID != "" {
-		q.w.Header().Set("x-amz-copy-source-version-id", o.VersionID)
+		req.w.Header().Set("x-amz-copy-source-version-id", o.VersionID)
 	}
 	return nil
 }

@@ -11,17 +11,17 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-func (g *Gateway) deleteObject(w *writer, q *request) error {
-	p := q.precondition()
+func (g *Gateway) deleteObject(w *writer, req *request) error {
+	p := req.precondition()
 	if p.none != "" {
-		return unsupported(q, "If-None-Match")
+		return unsupported(req, "If-None-Match")
 	}
-	if q.query.Has("versionId") {
-		if err := checkVersion(q.query.Get("versionId"), q.unversioned); err != nil {
+	if req.query.Has("versionId") {
+		if err := checkVersion(req.query.Get("versionId"), req.unversioned); err != nil {
 			return err
 		}
 	}
-	d, err := g.delete(q, q.key, p.match)
+	d, err := g.delete(req, req.key, p.match)
 	if err != nil {
 		return err
 	}
@@ -45,8 +45,8 @@ func checkVersion(id string, unversioned func() (bool, error)) error {
 }
 
 // unversioned reports whether the bucket is known never to have kept versions.
-func (q *request) unversioned() (bool, error) {
-	s, err := q.of.Guard.Store().Settings(q.Context())
+func (req *request) unversioned() (bool, error) {
+	s, err := req.backend.Guard.Store().Settings(req.Context())
 	return s.Versioning == guard.VersioningOff && err == nil, err
 }
 
@@ -57,13 +57,13 @@ type deletion struct {
 }
 
 // delete deletes the object at key. As in S3, deleting a missing object succeeds.
-func (g *Gateway) delete(q *request, key, etag string) (d deletion, err error) {
+func (g *Gateway) delete(req *request, key, etag string) (d deletion, err error) {
 	if guard.IsOwn(key) {
 		return d, forbidden("keys under %s are reserved for s3fence", guard.OwnPrefix)
 	}
-	gd := q.of.Guard
+	gd := req.backend.Guard
 	d.existed = true
-	_, err = g.write(q, write{key: key, precondition: precondition{match: etag}, do: func(ctx context.Context, a attempt) (guard.Result, error) {
+	_, err = g.write(req, write{key: key, precondition: precondition{match: etag}, do: func(ctx context.Context, a attempt) (guard.Result, error) {
 		res, missing, err := calls.Delete(ctx, gd, a.tok, key, guard.DeleteOptions{Sequence: a.sequence, WriteID: a.id, IfETag: a.match, Adopt: g.o.Adopt, Overtake: true})
 		d.existed = d.existed && !missing
 		if a.tok.Home() != "" { // otherwise the version is a tombstone's
@@ -71,11 +71,11 @@ func (g *Gateway) delete(q *request, key, etag string) (d deletion, err error) {
 		}
 		return res, err
 	}})
-	if _, covered := g.covering(q.bucket, key); (!covered || notOwned(err)) && etag == "" {
+	if _, covered := g.covering(req.bucket, key); (!covered || notOwned(err)) && etag == "" {
 		// s3fs and Hadoop delete the keys of parent prefixes along with their files, whether
 		// they exist or not.
-		if _, there := gd.Stat(q.Context(), key); calls.Gone(there) {
-			g.refusals.forget(q.bucket, key)
+		if _, there := gd.Stat(req.Context(), key); calls.Gone(there) {
+			g.refusals.forget(req.bucket, key)
 			return deletion{}, nil
 		}
 	}
@@ -130,8 +130,8 @@ type xmlDeleteError struct {
 	Code, Message string
 }
 
-func (g *Gateway) deleteObjects(w *writer, q *request) error {
-	b, err := g.document(q)
+func (g *Gateway) deleteObjects(w *writer, req *request) error {
+	b, err := g.document(req)
 	if err != nil {
 		return err
 	}
@@ -139,17 +139,17 @@ func (g *Gateway) deleteObjects(w *writer, q *request) error {
 	if err := xml.Unmarshal(b, &doc); err != nil || len(doc.Objects) == 0 || len(doc.Objects) > maxDeletes {
 		return refused(http.StatusBadRequest, "MalformedXML", "the document is not a list of 1 to %d keys to delete", maxDeletes)
 	}
-	q.keys = doc.keys()
+	req.keys = doc.keys()
 	for _, o := range doc.Objects {
 		if o.Size+o.LastModifiedTime != "" {
-			return unsupported(q, "the Size or LastModifiedTime of a key")
+			return unsupported(req, "the Size or LastModifiedTime of a key")
 		}
 	}
-	q.reported = true
-	return w.slowly(g, q, func() (any, error) {
+	req.reported = true
+	return w.slowly(g, req, func() (any, error) {
 		errs := make([]error, len(doc.Objects))
 		done := make([]deletion, len(doc.Objects))
-		unversioned := sync.OnceValues(q.unversioned)
+		unversioned := sync.OnceValues(req.unversioned)
 		deleteNth := func(i int64) (err error) {
 			o := doc.Objects[i]
 			if err := guard.CheckKey(o.Key); err != nil { // no object has that key, so no delete is lost
@@ -160,7 +160,7 @@ func (g *Gateway) deleteObjects(w *writer, q *request) error {
 					return err
 				}
 			}
-			done[i], err = g.delete(q, o.Key, o.ETag)
+			done[i], err = g.delete(req, o.Key, o.ETag)
 			return err
 		}
 		var next atomic.Int64
@@ -168,7 +168,7 @@ func (g *Gateway) deleteObjects(w *writer, q *request) error {
 		for range min(len(doc.Objects), max(fewestDeletes, deletesAtOnce/int(g.batches.Add(1)))) {
 			workers.Go(func() {
 				for i := next.Add(1) - 1; i < int64(len(doc.Objects)); i = next.Add(1) - 1 {
-					errs[i] = g.recovering(q.Context(), func() error { return deleteNth(i) })()
+					errs[i] = g.recovering(req.Context(), func() error { return deleteNth(i) })()
 				}
 			})
 		}
@@ -185,8 +185,8 @@ func (g *Gateway) deleteObjects(w *writer, q *request) error {
 				}
 				continue
 			}
-			e := g.explain(q, errs[i])
-			g.report(q, o.Key, e)
+			e := g.explain(req, errs[i])
+			g.report(req, o.Key, e)
 			out.Errors = append(out.Errors, xmlDeleteError{Key: o.Key, VersionID: o.VersionID, Code: e.code, Message: e.message})
 			// The error of a key that may have been deleted takes precedence: the request must not
 			// look refused.

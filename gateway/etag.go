@@ -20,9 +20,9 @@ func anyETag(list, etag string) bool {
 // demandsMD5 reports whether the client fails a PutObject whose ETag is not the MD5 of its body.
 // The SDKs for Java do, unless they have sent a checksum or asked for aws:kms. That is their test, so it
 // is narrower than [rules.IsKMS].
-func (q *request) demandsMD5() bool {
-	h := q.Header
-	return strings.Contains(q.UserAgent(), "aws-sdk-java/") && h.Get("X-Amz-Sdk-Checksum-Algorithm") == "" && h.Get("X-Amz-Server-Side-Encryption") != "aws:kms"
+func (req *request) demandsMD5() bool {
+	h := req.Header
+	return strings.Contains(req.UserAgent(), "aws-sdk-java/") && h.Get("X-Amz-Sdk-Checksum-Algorithm") == "" && h.Get("X-Amz-Server-Side-Encryption") != "aws:kms"
 }
 
 // An alias is the MD5 that a client received in place of an object's ETag: see demandsMD5.

@@ -16,8 +16,8 @@ import (
 // checkFolders makes a write fail loudly if it leaves objects that no listing shows. A program
 // that deletes the file a and writes a/b expects to find a/b, but MinIO lists nothing below the
 // tombstone. It takes one HEAD for each parent prefix that this Gateway has not written to yet.
-func (g *Gateway) checkFolders(ctx context.Context, q *request, wrote guard.Result) error {
-	bucket := q.bucket
+func (g *Gateway) checkFolders(ctx context.Context, req *request, wrote guard.Result) error {
+	bucket := req.bucket
 	key := wrote.Key
 	if wrote.Record.State == guard.Deleted {
 		if _, isFolder := g.folders.get(bucket + "/" + key); isFolder {
@@ -68,20 +68,20 @@ const emptyETag = `"d41d8cd98f00b204e9800998ecf8427e"`
 // marksParent reports whether a PUT outside the writable prefixes is an empty folder marker for
 // a parent of an exclusive scope's prefix. Arrow and Hadoop write one for each parent of their
 // output. The marker is not needed: a prefix is listed as soon as there is an object under it.
-func (g *Gateway) marksParent(q *request) bool {
-	if !strings.HasSuffix(q.key, "/") || q.Header.Get("If-Match") != "" || g.stopped.Err() != nil ||
-		(q.ContentLength != 0 && q.Header.Get("X-Amz-Decoded-Content-Length") != "0") {
+func (g *Gateway) marksParent(req *request) bool {
+	if !strings.HasSuffix(req.key, "/") || req.Header.Get("If-Match") != "" || g.stopped.Err() != nil ||
+		(req.ContentLength != 0 && req.Header.Get("X-Amz-Decoded-Content-Length") != "0") {
 		return false
 	}
-	s, covered := g.covering(q.bucket, q.key)
+	s, covered := g.covering(req.bucket, req.key)
 	if !covered {
 		return slices.ContainsFunc(g.o.Scopes, func(s Scope) bool {
-			return s.exclusive() && s.Bucket == q.bucket && strings.HasPrefix(s.Prefix, q.key)
+			return s.exclusive() && s.Bucket == req.bucket && strings.HasPrefix(s.Prefix, req.key)
 		})
 	}
 	// The Gateway's prefix may be wider than what the scope owns.
 	tok := s.Session.Token()
-	url := q.of.Guard.Store().URL(q.key)
-	fence, err := q.of.Guard.ExclusiveScope(q.Context(), tok.Home(), tok.Scope())
+	url := req.backend.Guard.Store().URL(req.key)
+	fence, err := req.backend.Guard.ExclusiveScope(req.Context(), tok.Home(), tok.Scope())
 	return err == nil && owned.Within(fence.Owns, url)
 }

@@ -66,18 +66,18 @@ func (g *handlerFixture) is(err, want error) {
 
 // putRequest returns a PutObject with these names and values of headers.
 func putRequest(headers ...string) *request {
-	q := &request{Request: httptest.NewRequest(http.MethodPut, "/", nil), bucket: "data", op: &operation{name: "PutObject"}}
+	req := &request{Request: httptest.NewRequest(http.MethodPut, "/", nil), bucket: "data", op: &operation{name: "PutObject"}}
 	for i := 0; i < len(headers); i += 2 {
-		q.Header.Set(headers[i], headers[i+1])
+		req.Header.Set(headers[i], headers[i+1])
 	}
-	return q
+	return req
 }
 
 // request returns a PutObject for the fixture's bucket.
 func (g *handlerFixture) request(headers ...string) *request {
-	q := putRequest(headers...)
-	q.of = newBackend(g.o.Buckets["data"])
-	return q
+	req := putRequest(headers...)
+	req.backend = newBackend(g.o.Buckets["data"])
+	return req
 }
 
 // beginUpload begins an upload, and returns its id.
@@ -158,27 +158,27 @@ func (s *cannedStore) Close() error { s.open--; return nil }
 // requestOf returns a request such as "GET /data/k", with these names and values of headers.
 func requestOf(line, body string, headers ...string) *request {
 	method, target, _ := strings.Cut(line, " ")
-	q := &request{Request: httptest.NewRequest(method, "http://localhost"+target, strings.NewReader(body)), op: &operation{}}
-	q.Header = putRequest(headers...).Header
-	return q
+	req := &request{Request: httptest.NewRequest(method, "http://localhost"+target, strings.NewReader(body)), op: &operation{}}
+	req.Header = putRequest(headers...).Header
+	return req
 }
 
 // sign signs a request with the Gateway's key.
-func (g *handlerFixture) sign(q *request) *http.Request {
-	q.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD")
-	if q.ContentLength > 0 {
-		q.Header.Set("Content-Length", fmt.Sprint(q.ContentLength))
+func (g *handlerFixture) sign(req *request) *http.Request {
+	req.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD")
+	if req.ContentLength > 0 {
+		req.Header.Set("Content-Length", fmt.Sprint(req.ContentLength))
 	}
 	key := aws.Credentials{AccessKeyID: g.o.Keys[0].Access, SecretAccessKey: g.o.Keys[0].Secret}
-	g.is(v4.NewSigner().SignHTTP(g.t.Context(), key, q.Request, "UNSIGNED-PAYLOAD", "s3", "us-east-1", time.Now(), func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true }), nil)
-	return q.Request
+	g.is(v4.NewSigner().SignHTTP(g.t.Context(), key, req.Request, "UNSIGNED-PAYLOAD", "s3", "us-east-1", time.Now(), func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true }), nil)
+	return req.Request
 }
 
 // expect serves a request, and compares its status and error code with want, such as "404 NoSuchKey".
 func (g *handlerFixture) expect(want, line, body string, headers ...string) *httptest.ResponseRecorder {
 	g.t.Helper()
-	q, w := requestOf(line, body, headers...), httptest.NewRecorder()
-	g.ServeHTTP(w, g.sign(q))
+	req, w := requestOf(line, body, headers...), httptest.NewRecorder()
+	g.ServeHTTP(w, g.sign(req))
 	if got := strings.TrimSpace(fmt.Sprint(w.Code, " ", g.event.Code)); got != want || g.event.Status != w.Code {
 		g.t.Errorf("%.80s %q: %s, want %s: %s", line, headers, got, want, w.Body)
 	}

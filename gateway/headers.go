@@ -16,22 +16,22 @@ var signing = []string{
 
 // hoist turns the query's x-amz-* parameters into headers, which is what they are to S3. The
 // signature must have been verified.
-func (q *request) hoist() error {
+func (req *request) hoist() error {
 	hoisted := make(http.Header)
-	for name, values := range q.query {
+	for name, values := range req.query {
 		switch name = http.CanonicalHeaderKey(name); {
 		case !strings.HasPrefix(strings.ToLower(name), "x-amz-"), slices.Contains(signing, name):
 		case name == "X-Amz-Checksum-Crc32" && values[0] == "AAAAAA==":
 			// The SDK for JavaScript puts the checksum of an empty body into every URL.
-		case hoisted[name] != nil, q.Header[name] != nil && !slices.Equal(q.Header[name], values):
+		case hoisted[name] != nil, req.Header[name] != nil && !slices.Equal(req.Header[name], values):
 			return refused(http.StatusBadRequest, "InvalidArgument", "%.80s is given twice, with different values", strings.ToLower(name))
 		default:
 			hoisted[name] = values
 		}
 	}
 	if len(hoisted) > 0 {
-		q.Request = q.Clone(q.Context())
-		maps.Copy(q.Header, hoisted)
+		req.Request = req.Clone(req.Context())
+		maps.Copy(req.Header, hoisted)
 	}
 	return nil
 }
@@ -53,14 +53,14 @@ var harmless = []string{
 }
 
 // checkHeaders refuses a header that would be dropped, so that no program assumes it took effect.
-func (q *request) checkHeaders(forwarded ...string) error {
-	for name, values := range q.Header {
+func (req *request) checkHeaders(forwarded ...string) error {
+	for name, values := range req.Header {
 		rest := strings.TrimPrefix(name, "X-Amz-")
 		switch {
 		case strings.Join(values, "") == "", slices.Contains(forwarded, name):
 			continue
 		case name == "X-Amz-Meta-Snowball-Auto-Extract", name == "X-Minio-Force-Delete": // MinIO would change other keys
-		case q.changes() && (name == "If-Modified-Since" || name == "If-Unmodified-Since"):
+		case req.changes() && (name == "If-Modified-Since" || name == "If-Unmodified-Since"):
 		case !strings.HasPrefix(strings.ToLower(name), "x-amz-"): // a parameter with an invalid name keeps its case
 			continue
 		case strings.HasPrefix(rest, "Meta-"), strings.HasPrefix(rest, "Checksum-"), slices.Contains(understood, rest), slices.Contains(harmless, rest):
@@ -68,14 +68,14 @@ func (q *request) checkHeaders(forwarded ...string) error {
 		case rest == "Object-Annotation-Directive" && values[0] == "EXCLUDE":
 			continue
 		}
-		return unsupported(q, strings.ToLower(name))
+		return unsupported(req, strings.ToLower(name))
 	}
 	return nil
 }
 
-func unsupported(q *request, option string) error {
+func unsupported(req *request, option string) error {
 	return declined(http.StatusNotImplemented, "NotImplemented",
-		"s3fence can't honour %.80s on %s: leave it out. Encryption and retention can be defaults of the bucket", option, q.op.name)
+		"s3fence can't honour %.80s on %s: leave it out. Encryption and retention can be defaults of the bucket", option, req.op.name)
 }
 
 // ownerMaxAge is how long the store's confirmation of a bucket's account is cached.
@@ -83,8 +83,8 @@ const ownerMaxAge = time.Minute
 
 // checkOwner asks the store whether a bucket belongs to the account that a header names. The
 // Guard's own requests can't carry the program's header.
-func (g *Gateway) checkOwner(q *request, header string, b backend, bucket, key string) error {
-	account := q.Header.Get(header)
+func (g *Gateway) checkOwner(req *request, header string, b backend, bucket, key string) error {
+	account := req.Header.Get(header)
 	if account == "" {
 		return nil
 	}
@@ -92,7 +92,7 @@ func (g *Gateway) checkOwner(q *request, header string, b backend, bucket, key s
 	if at, _ := g.accounts.get(bucket + " " + account); now.Sub(at).Abs() < ownerMaxAge {
 		return nil
 	}
-	r, err := http.NewRequestWithContext(q.Context(), http.MethodHead, "/", nil)
+	r, err := http.NewRequestWithContext(req.Context(), http.MethodHead, "/", nil)
 	if err != nil {
 		return err
 	}

@@ -6,9 +6,10 @@ import (
 	"errors"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/s3fence/s3fence/gateway/internal/calls"
 	"github.com/s3fence/s3fence/guard"
-	"golang.org/x/sync/errgroup"
 )
 
 // lateness returns [guard.ErrStale] or [guard.ErrLeaseLost] if err means that the writer is no
@@ -41,11 +42,11 @@ const abortTimeout = 10 * time.Second
 // abandonAfter aborts the uploads that can't succeed after a stale request: the request's own
 // upload, and all uploads of its scope if a newer owner has claimed it. A fenced-out program is
 // terminated or retries, but seldom aborts its uploads.
-func (g *Gateway) abandonAfter(q *request, e Event) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(q.Context()), abortTimeout)
+func (g *Gateway) abandonAfter(req *request, e Event) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(req.Context()), abortTimeout)
 	defer cancel()
-	if q.upload != "" {
-		g.abandon(ctx, e.Stale, begunUpload{bucket: q.bucket, key: q.key, id: q.upload})
+	if req.upload != "" {
+		g.abandon(ctx, e.Stale, begunUpload{bucket: req.bucket, key: req.key, id: req.upload})
 	}
 	if r := innermost(e.Stale); r != nil && r.Claim != nil {
 		g.abandon(ctx, e.Stale, g.uploadsOf(r.Claim.Scope)...)
@@ -55,7 +56,7 @@ func (g *Gateway) abandonAfter(q *request, e Event) {
 // uploadsOf returns the unfinished uploads that were begun here in a scope, or in any if it is "".
 func (g *Gateway) uploadsOf(scope string) (all []begunUpload) {
 	for bucket := range g.o.Buckets {
-		for _, u := range g.uploads.of(bucket, "") {
+		for _, u := range g.uploads.list(bucket, "") {
 			if s, _ := g.covering(bucket, u.key); scope == "" || s.Session.Token().Scope() == scope {
 				all = append(all, u)
 			}

@@ -59,16 +59,16 @@ type page struct {
 	encoding string
 }
 
-func (q *request) page() (page, error) {
-	p := page{prefix: q.query.Get("prefix"), delimiter: q.query.Get("delimiter"), max: maxPage, encode: func(s string) string { return s }}
-	if text := q.query.Get("max-keys"); text != "" {
+func (req *request) page() (page, error) {
+	p := page{prefix: req.query.Get("prefix"), delimiter: req.query.Get("delimiter"), max: maxPage, encode: func(s string) string { return s }}
+	if text := req.query.Get("max-keys"); text != "" {
 		n, err := strconv.ParseInt(text, 10, 32)
 		if err != nil || n < 0 {
 			return p, refused(http.StatusBadRequest, "InvalidArgument", "max-keys must be a non-negative integer")
 		}
 		p.max = min(int(n), maxPage)
 	}
-	switch e := q.query.Get("encoding-type"); e {
+	switch e := req.query.Get("encoding-type"); e {
 	case "":
 	case "url":
 		p.encoding = e
@@ -82,23 +82,23 @@ func (q *request) page() (page, error) {
 // urlEncode encodes a key as S3 does in listings: slashes stay.
 func urlEncode(s string) string { return strings.ReplaceAll(url.QueryEscape(s), "%2F", "/") }
 
-func (g *Gateway) listObjects(w *writer, q *request) error {
-	p, err := q.page()
+func (g *Gateway) listObjects(w *writer, req *request) error {
+	p, err := req.page()
 	if err != nil {
 		return err
 	}
-	v2 := q.query.Get("list-type") == "2"
+	v2 := req.query.Get("list-type") == "2"
 	doc := xmlList{
-		Name: q.bucket, Prefix: p.encode(p.prefix), Delimiter: p.encode(p.delimiter), MaxKeys: p.max, EncodingType: p.encoding,
+		Name: req.bucket, Prefix: p.encode(p.prefix), Delimiter: p.encode(p.delimiter), MaxKeys: p.max, EncodingType: p.encoding,
 	}
-	token := q.query.Get("continuation-token")
+	token := req.query.Get("continuation-token")
 	switch {
 	case !v2:
-		p.after = q.query.Get("marker")
+		p.after = req.query.Get("marker")
 		p.last = true
 		marker := p.encode(p.after)
 		doc.Marker = &marker
-	case q.query.Has("continuation-token"):
+	case req.query.Has("continuation-token"):
 		after, err := base64.RawURLEncoding.DecodeString(strings.TrimPrefix(token, tokenPrefix))
 		if err != nil || !strings.HasPrefix(token, tokenPrefix) || len(after) == 0 {
 			return refused(http.StatusBadRequest, "InvalidArgument", "the continuation token was not issued by s3fence")
@@ -107,22 +107,22 @@ func (g *Gateway) listObjects(w *writer, q *request) error {
 		p.last = true
 		doc.ContinuationToken = token
 	default:
-		p.after = q.query.Get("start-after")
+		p.after = req.query.Get("start-after")
 	}
 	if v2 {
-		doc.StartAfter = p.encode(q.query.Get("start-after"))
+		doc.StartAfter = p.encode(req.query.Get("start-after"))
 	}
 	if p.max == 0 { // programs use this to check that the bucket exists and that they may list it
-		if refused, err := passRefusedListing(w, q, p); refused {
+		if refused, err := passRefusedListing(w, req, p); refused {
 			return err
 		}
 	}
 	details := make(map[listedWrite]xmlDetails)
-	entries, more, err := g.list(q, p, details)
+	entries, more, err := g.list(req, p, details)
 	if err != nil {
 		return err
 	}
-	if err := q.addDetails(p, entries, details); err != nil {
+	if err := req.addDetails(p, entries, details); err != nil {
 		return err
 	}
 	for _, e := range entries {
@@ -134,7 +134,7 @@ func (g *Gateway) listObjects(w *writer, q *request) error {
 			Key: p.encode(e.Key), LastModified: e.LastModified.UTC().Format(timeFormat), ETag: s3text.Quote(e.ETag), Size: e.Size,
 			StorageClass: cmp.Or(e.StorageClass, "STANDARD"), xmlDetails: details[listedWrite{e.Key, s3text.Quote(e.ETag)}],
 		}
-		if q.wantsOwners() {
+		if req.wantsOwners() {
 			o.Owner = cmp.Or(o.Owner, &owner)
 		}
 		doc.Contents = append(doc.Contents, o)
@@ -157,8 +157,8 @@ func (g *Gateway) listObjects(w *writer, q *request) error {
 }
 
 // wantsOwners reports whether a listing names the owner of each object.
-func (q *request) wantsOwners() bool {
-	return q.query.Get("list-type") != "2" || q.query.Get("fetch-owner") == "true"
+func (req *request) wantsOwners() bool {
+	return req.query.Get("list-type") != "2" || req.query.Get("fetch-owner") == "true"
 }
 
 // tokenPrefix distinguishes our continuation tokens from the store's, which a program may have
@@ -167,19 +167,19 @@ const tokenPrefix = "s3fence1."
 
 // list returns the entries of one page, and whether more follow. A page is full unless it is
 // the last. It adds to details the other fields that the store returned for them.
-func (g *Gateway) list(q *request, p page, details map[listedWrite]xmlDetails) (page []guard.Info, more bool, err error) {
+func (g *Gateway) list(req *request, p page, details map[listedWrite]xmlDetails) (page []guard.Info, more bool, err error) {
 	if p.max == 0 {
 		return nil, false, nil
 	}
 	if p.last && p.delimiter != "" && strings.HasPrefix(p.after, p.prefix) && strings.HasSuffix(p.after[len(p.prefix):], p.delimiter) {
 		p.after += "\U0010FFFF" // all keys of that common prefix come before this
 	}
-	if s, covered := g.covering(q.bucket, p.prefix); !covered || s.exclusive() {
-		if page, more, ok := g.direct(q, p, details); ok {
+	if s, covered := g.covering(req.bucket, p.prefix); !covered || s.exclusive() {
+		if page, more, ok := g.direct(req, p, details); ok {
 			return page, more, nil
 		}
 	}
-	page, err = g.live(q.Context(), q, p.prefix, guard.WalkOptions{StartAfter: p.after, Delimiter: p.delimiter}, p.max+1)
+	page, err = g.live(req.Context(), req, p.prefix, guard.WalkOptions{StartAfter: p.after, Delimiter: p.delimiter}, p.max+1)
 	if len(page) > p.max {
 		page = page[:p.max]
 		more = true

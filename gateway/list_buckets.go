@@ -21,33 +21,33 @@ type xmlBucket struct{ Name, CreationDate string }
 
 // listBuckets names all buckets that the program may read. A mirror of a whole account would delete its
 // copies of those that are left out.
-func (g *Gateway) listBuckets(w *writer, q *request) error {
+func (g *Gateway) listBuckets(w *writer, req *request) error {
 	names := slices.Sorted(maps.Keys(g.o.Buckets))
 	if g.o.OtherBucket == nil {
-		return answerBuckets(w, q, names)
+		return answerBuckets(w, req, names)
 	}
 	switch first := newBackend(g.o.Buckets[names[0]]); {
 	case first.lister != nil:
-		if denied, err := passListBuckets(w, q, first.lister); !denied {
+		if denied, err := passListBuckets(w, req, first.lister); !denied {
 			return err
 		}
 		g.warnings.buckets.Do(func() {
-			g.log.WarnContext(q.Context(), "the store denies the list of buckets, so the program is shown only those that s3fence was given: "+
+			g.log.WarnContext(req.Context(), "the store denies the list of buckets, so the program is shown only those that s3fence was given: "+
 				"if it needs all, allow s3:ListAllMyBuckets", "shown", strings.Join(names, ", "))
 		})
 	case first.namer != nil:
-		more, err := first.namer.Buckets(q.Context())
+		more, err := first.namer.Buckets(req.Context())
 		if err != nil {
 			return err
 		}
 		names = slices.Compact(slices.Sorted(slices.Values(append(names, more...))))
 	}
-	return answerBuckets(w, q, names)
+	return answerBuckets(w, req, names)
 }
 
 // passListBuckets returns the store's response to the program, unless it is AccessDenied.
-func passListBuckets(w *writer, q *request, store bucketLister) (denied bool, err error) {
-	r, err := q.forwarded(q.Context(), http.MethodGet, nil)
+func passListBuckets(w *writer, req *request, store bucketLister) (denied bool, err error) {
+	r, err := req.forwarded(req.Context(), http.MethodGet, nil)
 	if err != nil {
 		return false, err
 	}
@@ -71,10 +71,10 @@ func passListBuckets(w *writer, q *request, store bucketLister) (denied bool, er
 }
 
 // answerBuckets responds with those of the sorted names that the request asks for.
-func answerBuckets(w *writer, q *request, names []string) error {
+func answerBuckets(w *writer, req *request, names []string) error {
 	doc := xmlBuckets{Owner: owner}
 	for _, name := range names {
-		if strings.HasPrefix(name, q.query.Get("prefix")) {
+		if strings.HasPrefix(name, req.query.Get("prefix")) {
 			doc.Buckets.Bucket = append(doc.Buckets.Bucket, xmlBucket{name, time.Unix(0, 0).UTC().Format(timeFormat)})
 		}
 	}

@@ -22,15 +22,15 @@ const maxListing = 64 << 20
 // it has nothing to hide, as is usual outside shared scopes. Otherwise, and after any failure, ok
 // is false. In either case it adds to details the other fields that the store returned for the
 // objects.
-func (g *Gateway) direct(q *request, p page, details map[listedWrite]xmlDetails) (entries []guard.Info, more, ok bool) {
+func (g *Gateway) direct(req *request, p page, details map[listedWrite]xmlDetails) (entries []guard.Info, more, ok bool) {
 	asked := min(p.max+1, maxPage) // MinIO may report a truncated listing after the last common prefix
-	query := q.storeQuery(p)
+	query := req.storeQuery(p)
 	query.Set("max-keys", strconv.Itoa(asked))
-	r, err := http.NewRequestWithContext(q.Context(), http.MethodGet, "/?"+query.Encode(), nil)
+	r, err := http.NewRequestWithContext(req.Context(), http.MethodGet, "/?"+query.Encode(), nil)
 	if err != nil {
 		return nil, false, false
 	}
-	resp, err := q.of.send(r)
+	resp, err := req.backend.send(r)
 	if err != nil {
 		return nil, false, false
 	}
@@ -63,20 +63,20 @@ func (g *Gateway) direct(q *request, p page, details map[listedWrite]xmlDetails)
 	if len(doc.CommonPrefixes) > 0 {
 		slices.SortFunc(entries, func(a, b guard.Info) int { return strings.Compare(a.Key, b.Key) })
 	}
-	hides := slices.ContainsFunc(entries, func(e guard.Info) bool { return guard.IsOwn(e.Key) || e.Key <= p.after || g.doubtful(q, e) })
+	hides := slices.ContainsFunc(entries, func(e guard.Info) bool { return guard.IsOwn(e.Key) || e.Key <= p.after || g.doubtful(req, e) })
 	return entries[:min(len(entries), p.max)], doc.IsTruncated || len(entries) > p.max, !hides && (len(entries) >= asked || !doc.IsTruncated)
 }
 
 // passRefusedListing asks the store for a page without entries, and returns its response to the
 // program if that is an error. It is not an error if the store does not support such a listing.
-func passRefusedListing(w *writer, q *request, p page) (refused bool, err error) {
-	query := q.storeQuery(p)
+func passRefusedListing(w *writer, req *request, p page) (refused bool, err error) {
+	query := req.storeQuery(p)
 	query.Set("max-keys", "0")
-	r, err := http.NewRequestWithContext(q.Context(), http.MethodGet, "/?"+query.Encode(), nil)
+	r, err := http.NewRequestWithContext(req.Context(), http.MethodGet, "/?"+query.Encode(), nil)
 	if err != nil {
 		return true, err
 	}
-	resp, err := q.of.send(r)
+	resp, err := req.backend.send(r)
 	if err != nil {
 		return !errors.Is(err, errors.ErrUnsupported), err
 	}
@@ -88,9 +88,9 @@ func passRefusedListing(w *writer, q *request, p page) (refused bool, err error)
 }
 
 // storeQuery returns the parameters that ask the store for a listing that starts at p.
-func (q *request) storeQuery(p page) url.Values {
+func (req *request) storeQuery(p page) url.Values {
 	query := url.Values{"list-type": {"2"}, "encoding-type": {"url"}}
-	if q.wantsOwners() {
+	if req.wantsOwners() {
 		query.Set("fetch-owner", "true")
 	}
 	for name, value := range map[string]string{"prefix": p.prefix, "delimiter": p.delimiter, "start-after": p.after} {

@@ -55,20 +55,20 @@ type listedWrite struct{ key, etag string }
 
 // addDetails lists the entries of a page once more, if the program has asked for their metadata or for optional
 // attributes. A store without that extension gives none, as it would to the program.
-func (q *request) addDetails(p page, entries []guard.Info, details map[listedWrite]xmlDetails) error {
-	metadata := q.query.Get("metadata") == "true"
-	if (!metadata && q.Header[optionalAttributes] == nil) || len(entries) == 0 {
+func (req *request) addDetails(p page, entries []guard.Info, details map[listedWrite]xmlDetails) error {
+	metadata := req.query.Get("metadata") == "true"
+	if (!metadata && req.Header[optionalAttributes] == nil) || len(entries) == 0 {
 		return nil
 	}
 	for _, e := range entries {
 		details[listedWrite{e.Key, s3text.Quote(e.ETag)}] = xmlDetails{}
 	}
-	query := q.storeQuery(p)
+	query := req.storeQuery(p)
 	if metadata {
 		query.Set("metadata", "true")
 	}
 	for reached := ""; reached < entries[len(entries)-1].Key; {
-		doc, err := q.detailedList(query)
+		doc, err := req.detailedList(query)
 		if err != nil {
 			return err
 		}
@@ -91,15 +91,15 @@ func (q *request) addDetails(p page, entries []guard.Info, details map[listedWri
 }
 
 // detailedList asks the store for one page. The page is empty if the store can't list in this way.
-func (q *request) detailedList(query url.Values) (doc xmlDetailedList, err error) {
-	r, err := http.NewRequestWithContext(q.Context(), http.MethodGet, "/?"+query.Encode(), nil)
+func (req *request) detailedList(query url.Values) (doc xmlDetailedList, err error) {
+	r, err := http.NewRequestWithContext(req.Context(), http.MethodGet, "/?"+query.Encode(), nil)
 	if err != nil {
 		return doc, err
 	}
-	if asked := q.Header[optionalAttributes]; asked != nil {
+	if asked := req.Header[optionalAttributes]; asked != nil {
 		r.Header[optionalAttributes] = asked
 	}
-	resp, err := q.of.send(r)
+	resp, err := req.backend.send(r)
 	if errors.Is(err, errors.ErrUnsupported) {
 		return doc, nil
 	}

@@ -21,8 +21,8 @@ const concurrentChecks = 16
 
 // live returns the entries under prefix that a program may see, in order: neither tombstones nor
 // common prefixes that hold only tombstones. It returns fewer than want only if there are no more.
-func (g *Gateway) live(ctx context.Context, q *request, prefix string, o guard.WalkOptions, want int) ([]guard.Info, error) {
-	if q.of.Guard == nil {
+func (g *Gateway) live(ctx context.Context, req *request, prefix string, o guard.WalkOptions, want int) ([]guard.Info, error) {
+	if req.backend.Guard == nil {
 		return nil, errNoGuard
 	}
 	var entries []guard.Info
@@ -32,7 +32,7 @@ func (g *Gateway) live(ctx context.Context, q *request, prefix string, o guard.W
 		checks, ctx := errgroup.WithContext(ctx)
 		for _, i := range doubtful {
 			checks.Go(g.recovering(ctx, func() (err error) {
-				entries[i], err = g.checkListed(ctx, q, entries[i])
+				entries[i], err = g.checkListed(ctx, req, entries[i])
 				return err
 			}))
 		}
@@ -44,11 +44,11 @@ func (g *Gateway) live(ctx context.Context, q *request, prefix string, o guard.W
 		return err
 	}
 	o.Listed = true
-	for info, err := range q.of.Guard.Walk(ctx, prefix, &o) {
+	for info, err := range req.backend.Guard.Walk(ctx, prefix, &o) {
 		if err != nil && guard.ReasonOf(err) != guard.ErrCorruptRecord {
 			return nil, err
 		}
-		if g.doubtful(q, info) {
+		if g.doubtful(req, info) {
 			doubtful = append(doubtful, len(entries))
 		}
 		entries = append(entries, info)
@@ -64,33 +64,33 @@ func (g *Gateway) live(ctx context.Context, q *request, prefix string, o guard.W
 }
 
 // doubtful reports whether an entry of a listing may stand for nothing but tombstones.
-func (g *Gateway) doubtful(q *request, listed guard.Info) bool {
+func (g *Gateway) doubtful(req *request, listed guard.Info) bool {
 	if listed.Prefix {
-		s, _ := g.covering(q.bucket, listed.Key)
+		s, _ := g.covering(req.bucket, listed.Key)
 		// A delimiter may also cut the name of s3fence's own prefix.
-		return (!q.of.ReadOnly && !s.exclusive()) || strings.HasPrefix(guard.OwnPrefix, path.Base(listed.Key)) //nolint:gocritic // the key is the shorter one
+		return (!req.backend.ReadOnly && !s.exclusive()) || strings.HasPrefix(guard.OwnPrefix, path.Base(listed.Key)) //nolint:gocritic // the key is the shorter one
 	}
 	// If the listing has metadata, Walk has left the tombstones out.
-	return listed.Metadata == nil && g.mayBeTombstone(q, listed.Key, listed.Size)
+	return listed.Metadata == nil && g.mayBeTombstone(req, listed.Key, listed.Size)
 }
 
 // mayBeTombstone reports whether an object of this size may be a tombstone. An exclusive scope
 // has none under its own prefixes, but the Gateway's prefix may be wider.
-func (g *Gateway) mayBeTombstone(q *request, key string, size int64) bool {
+func (g *Gateway) mayBeTombstone(req *request, key string, size int64) bool {
 	if !guard.MayBeTombstone(size) {
 		return false
 	}
-	s, _ := g.covering(q.bucket, key)
-	return !s.exclusive() || !g.fence(q, s).Covers(q.of.Guard.Store().URL(key))
+	s, _ := g.covering(req.bucket, key)
+	return !s.exclusive() || !g.fence(req, s).Covers(req.backend.Guard.Store().URL(key))
 }
 
 // fence returns the fence of an exclusive scope as it was first read, or else one that owns nothing.
-func (g *Gateway) fence(q *request, s Scope) *guard.ExclusiveScope {
+func (g *Gateway) fence(req *request, s Scope) *guard.ExclusiveScope {
 	tok := s.Session.Token()
 	f, known := g.fences.get(tok.String())
 	if !known {
 		var err error
-		if f, err = q.of.Guard.ExclusiveScope(q.Context(), tok.Home(), tok.Scope()); err != nil {
+		if f, err = req.backend.Guard.ExclusiveScope(req.Context(), tok.Home(), tok.Scope()); err != nil {
 			return new(guard.ExclusiveScope)
 		}
 		g.fences.put(tok.String(), f)
@@ -99,18 +99,18 @@ func (g *Gateway) fence(q *request, s Scope) *guard.ExclusiveScope {
 }
 
 // checkListed checks an entry of a listing. It returns the entry to show, or the zero Info for none.
-func (g *Gateway) checkListed(ctx context.Context, q *request, listed guard.Info) (guard.Info, error) {
+func (g *Gateway) checkListed(ctx context.Context, req *request, listed guard.Info) (guard.Info, error) {
 	if listed.Prefix {
-		below, err := g.live(ctx, q, listed.Key, guard.WalkOptions{}, 1)
+		below, err := g.live(ctx, req, listed.Key, guard.WalkOptions{}, 1)
 		if (len(below) > 0 && err == nil) || errors.Is(err, guard.ErrDenied) || errors.Is(err, guard.ErrRejected) { // MinIO lists no prefix "."
 			return listed, nil
 		}
 		return guard.Info{}, err
 	}
-	name := q.bucket + "\x00" + listed.Key + "\x00" + listed.ETag + "\x00" + listed.LastModified.UTC().Format(time.RFC3339Nano)
+	name := req.bucket + "\x00" + listed.Key + "\x00" + listed.ETag + "\x00" + listed.LastModified.UTC().Format(time.RFC3339Nano)
 	dead, known := g.tombs.get(name)
 	if !known {
-		now, err := q.of.Guard.Stat(ctx, listed.Key)
+		now, err := req.backend.Guard.Stat(ctx, listed.Key)
 		if calls.Gone(err) {
 			return guard.Info{}, nil
 		}

@@ -17,25 +17,25 @@ import (
 
 // parts opens the upload that the request names. Any gateway with the same token may have
 // begun it.
-func (g *Gateway) parts(q *request) (*guard.Parts, error) {
-	s, err := g.scope(q.bucket, q.key)
+func (g *Gateway) parts(req *request) (*guard.Parts, error) {
+	s, err := g.scope(req.bucket, req.key)
 	if err != nil {
 		return nil, err
 	}
-	id, _, _ := strings.Cut(q.query.Get("uploadId"), ".") // a signature may follow, which is not needed
-	p, err := q.of.Guard.OpenParts(q.key, id)
+	id, _, _ := strings.Cut(req.query.Get("uploadId"), ".") // a signature may follow, which is not needed
+	p, err := req.backend.Guard.OpenParts(req.key, id)
 	if err != nil { // the upload may have been begun directly in the store
 		return nil, declined(http.StatusNotFound, "NoSuchUpload", "%v", err)
 	}
 	// The program could have changed the id, so it must not allow more than this gateway does.
 	allowed := guard.PutOptions{Adopt: g.o.Adopt, AcceptRepeatableETag: g.o.AcceptRepeatableETag}
 	switch tok := s.Session.Token(); {
-	case q.changes() && p.Number() > tok.Number():
+	case req.changes() && p.Number() > tok.Number():
 		return nil, fmt.Errorf("%w %s: the upload was begun with %s. A newer owner has taken over: end this program", guard.ErrStale, tok.Label(), tok.Issuer().Label(p.Number()))
-	case q.op.write && !p.BegunWith(tok, &allowed): // a successor may only abort it
+	case req.op.write && !p.BegunWith(tok, &allowed): // a successor may only abort it
 		return nil, declined(http.StatusNotFound, "NoSuchUpload", "the upload was begun under another token, or through a gateway with other options")
 	}
-	q.upload = id
+	req.upload = id
 	return p, nil
 }
 
@@ -45,34 +45,34 @@ type xmlUpload struct {
 	UploadID    string `xml:"UploadId"`
 }
 
-func (g *Gateway) createUpload(w *writer, q *request) error {
-	o, err := q.options(g)
+func (g *Gateway) createUpload(w *writer, req *request) error {
+	o, err := req.options(g)
 	if err != nil {
 		return err
 	}
 	var id string
-	_, err = g.write(q, write{key: q.key, precondition: q.precondition(), do: func(ctx context.Context, a attempt) (guard.Result, error) {
+	_, err = g.write(req, write{key: req.key, precondition: req.precondition(), do: func(ctx context.Context, a attempt) (guard.Result, error) {
 		// An upload that goes straight to its key keeps the sequence that it began with. In a shared
 		// scope it would lose to any write or delete in between, which a staged one does not.
 		o.Stage = a.tok.Home() == ""
-		p, err := q.of.Guard.NewParts(ctx, a.tok, q.key, a.of(o))
+		p, err := req.backend.Guard.NewParts(ctx, a.tok, req.key, a.putOptions(o))
 		if err == nil {
 			id = p.ID()
-			g.uploads.add(begunUpload{q.bucket, q.key, id, time.Now()})
+			g.uploads.add(begunUpload{req.bucket, req.key, id, time.Now()})
 		}
 		return guard.Result{}, err
 	}})
 	if err != nil {
 		return err
 	}
-	if a := q.Header.Get("X-Amz-Checksum-Algorithm"); a != "" {
+	if a := req.Header.Get("X-Amz-Checksum-Algorithm"); a != "" {
 		w.Header().Set("x-amz-checksum-algorithm", a)
-		if t := q.Header.Get("X-Amz-Checksum-Type"); t != "" {
+		if t := req.Header.Get("X-Amz-Checksum-Type"); t != "" {
 			w.Header().Set("x-amz-checksum-type", t)
 		}
 	}
 	wrote(w.Header(), guard.Result{}, o.SSE)
-	w.xml(http.StatusOK, xmlUpload{Bucket: q.bucket, Key: q.key, UploadID: id}, false)
+	w.xml(http.StatusOK, xmlUpload{Bucket: req.bucket, Key: req.key, UploadID: id}, false)
 	return nil
 }
 
@@ -90,16 +90,16 @@ type xmlCompleted struct {
 	ETag                  string
 }
 
-func (g *Gateway) completeUpload(w *writer, q *request) error {
-	p, err := g.parts(q)
+func (g *Gateway) completeUpload(w *writer, req *request) error {
+	p, err := g.parts(req)
 	if err != nil {
 		return err
 	}
-	body, err := q.signed.Body(q.Request, wire.BodyOptions{OfObject: true})
+	body, err := req.signed.Body(req.Request, wire.BodyOptions{OfObject: true})
 	if err != nil {
 		return err
 	}
-	b, err := readDocument(g.watched(body, q))
+	b, err := readDocument(g.watched(body, req))
 	if err != nil {
 		return err
 	}
@@ -114,16 +114,16 @@ func (g *Gateway) completeUpload(w *writer, q *request) error {
 		}
 		parts[i] = guard.Part{Number: part.PartNumber, ETag: s3text.Unquote(part.ETag)}
 	}
-	if err := g.checkWhole(q, parts); err != nil {
+	if err := g.checkWhole(req, parts); err != nil {
 		return err
 	}
-	return w.slowly(g, q, func() (any, error) {
+	return w.slowly(g, req, func() (any, error) {
 		content := digest(p.ID(), parts)
-		res, err := g.write(q, write{key: q.key, precondition: q.precondition(), content: content, once: true, do: func(ctx context.Context, a attempt) (guard.Result, error) {
+		res, err := g.write(req, write{key: req.key, precondition: req.precondition(), content: content, once: true, do: func(ctx context.Context, a attempt) (guard.Result, error) {
 			// Derive the write id from the parts, so that any gateway can tell which parts a
 			// staged object consists of.
 			a.id = guard.WriteID([]byte(content))
-			res, err := p.Complete(ctx, parts, a.of(guard.PutOptions{}))
+			res, err := p.Complete(ctx, parts, a.putOptions(guard.PutOptions{}))
 			if late, ok := g.abandoned.get(digest(p.ID())); ok && errors.Is(err, guard.ErrNoUpload) {
 				err = late
 			}
@@ -133,35 +133,35 @@ func (g *Gateway) completeUpload(w *writer, q *request) error {
 			return nil, err
 		}
 		wrote(w.later, res, p.SSE)
-		g.uploads.remove(q.query.Get("uploadId"))
+		g.uploads.remove(req.query.Get("uploadId"))
 		for _, part := range parts {
-			g.received.forget(q.partName(part))
+			g.received.forget(req.partName(part))
 		}
 		return xmlCompleted{
-			Location: q.location(), Bucket: q.bucket, Key: q.key, ETag: s3text.Quote(res.ETag),
+			Location: req.location(), Bucket: req.bucket, Key: req.key, ETag: s3text.Quote(res.ETag),
 		}, nil
 	})
 }
 
 // location returns the object's URL in the store, since programs keep it for longer than the
 // gateway runs. The embedded store has only s3:// URLs.
-func (q *request) location() string {
-	if q.of.locator != nil {
-		if url, err := q.of.locator.Location(q.Context(), q.key); err == nil {
+func (req *request) location() string {
+	if req.backend.locator != nil {
+		if url, err := req.backend.locator.Location(req.Context(), req.key); err == nil {
 			return url
 		}
 	}
-	return q.of.Guard.Store().URL(q.key)
+	return req.backend.Guard.Store().URL(req.key)
 }
 
-func (g *Gateway) abortUpload(w *writer, q *request) error {
-	p, err := g.parts(q)
+func (g *Gateway) abortUpload(w *writer, req *request) error {
+	p, err := g.parts(req)
 	if err != nil {
 		return err
 	}
-	err = p.Abort(q.Context())
+	err = p.Abort(req.Context())
 	if err == nil || errors.Is(err, guard.ErrNoUpload) {
-		g.uploads.remove(q.query.Get("uploadId"))
+		g.uploads.remove(req.query.Get("uploadId"))
 	}
 	if err != nil {
 		return err
@@ -171,21 +171,21 @@ func (g *Gateway) abortUpload(w *writer, q *request) error {
 }
 
 // listParts queries the store, where the upload has a different id and possibly a different key.
-func (g *Gateway) listParts(w *writer, q *request) error {
-	if g.leavesUploads(q, func(s Scope) bool { return s.covers(q.key) }) {
-		return g.pass(w, q)
+func (g *Gateway) listParts(w *writer, req *request) error {
+	if g.leavesUploads(req, func(s Scope) bool { return s.covers(req.key) }) {
+		return g.passThrough(w, req)
 	}
-	p, err := g.parts(q)
+	p, err := g.parts(req)
 	if err != nil {
 		return err
 	}
-	id := q.query.Get("uploadId")
-	key := q.key
+	id := req.query.Get("uploadId")
+	key := req.key
 	up := p.StoreUpload()
-	q.query.Set("uploadId", up.ID)
-	q.key = up.Key
-	resp, err := g.forward(q, http.MethodGet, nil)
-	q.key = key
+	req.query.Set("uploadId", up.ID)
+	req.key = up.Key
+	resp, err := g.forward(req, http.MethodGet, nil)
+	req.key = key
 	if err != nil {
 		return err
 	}

@@ -38,12 +38,12 @@ func TestUploadIsContinuedOnlyUnderItsToken(t *testing.T) {
 		}
 		g.writeAs(1, &guard.SessionOptions{NoClaim: true})
 		try(late, late)
-		if g.uploads.of("data", "") == nil {
+		if g.uploads.list("data", "") == nil {
 			g.t.Error("the older owner has aborted it")
 		}
 		g.writeAs(3, &guard.SessionOptions{NoClaim: true})
 		try(unknown, "204")
-		if left := g.uploads.of("data", ""); left != nil {
+		if left := g.uploads.list("data", ""); left != nil {
 			g.t.Errorf("still listed: %v", left)
 		}
 		direct, _ := g.onePartUpload("own/k")
@@ -88,7 +88,7 @@ func TestBeginningOfAnUpload(t *testing.T) {
 		}
 		g.expect("400 InvalidTag", "POST /data/own/refused?uploads", "", "X-Amz-Tagging", "a=1&a=2")
 		g.expect("412 PreconditionFailed", "POST /data/own/old?uploads", "", "If-None-Match", "*")
-		if listed := g.uploads.of("data", ""); len(listed) != 4 {
+		if listed := g.uploads.list("data", ""); len(listed) != 4 {
 			g.t.Errorf("listed: %v", listed)
 		}
 	})
@@ -111,7 +111,7 @@ func TestCompletionOfAnUpload(t *testing.T) {
 			if want := (xmlCompleted{doc.XMLName, "s3://data/" + key, "data", key, `"` + strings.Trim(o.ETag, `"`) + `"`}); doc != want || o.Size != 4 || w.Header().Get(sse) != "AES256" {
 				g.t.Errorf("%+v with %v for %+v", doc, w.Header(), o)
 			}
-			if listed := g.uploads.of("data", ""); listed != nil || len(g.received.newer) > 0 {
+			if listed := g.uploads.list("data", ""); listed != nil || len(g.received.newer) > 0 {
 				g.t.Errorf("left behind: %v, %v", listed, g.received.newer)
 			}
 			// Any gateway recognises the repetition. This one does so even after another write.
@@ -165,7 +165,7 @@ func TestLateUploadIsAbortedAndStaysLate(t *testing.T) {
 		for range 2 {
 			g.expect("412 PreconditionFailed", "POST "+upload, list)
 		}
-		if listed := g.uploads.of("data", ""); listed != nil {
+		if listed := g.uploads.list("data", ""); listed != nil {
 			g.t.Errorf("still listed: %v", listed)
 		}
 	})
@@ -245,7 +245,7 @@ func TestUploadIsListedUntilItIsKnownToBeGone(t *testing.T) {
 		abort := func(failure error, want string) (listed bool) {
 			g.o.Buckets["data"] = Bucket{Guard: guard.New(failingAborter{store, failure}, nil)}
 			g.expect(want, "DELETE "+upload, "")
-			return g.uploads.of("data", "") != nil
+			return g.uploads.list("data", "") != nil
 		}
 		if !abort(guard.ErrDenied, "403 AccessDenied") {
 			g.t.Error("the upload is no longer listed after an abort that was denied")

@@ -57,8 +57,8 @@ func init() {
 		{name: "ListObjects", level: ofBucket, method: get, with: listing, serve: (*Gateway).listObjects, own: true, does: "without tombstones and s3fence's own objects"},
 		{name: "ListObjectsV2", level: ofBucket, method: get, sub: []string{"list-type=2"}, with: append([]string{"metadata", "unsorted"}, listing...), serve: (*Gateway).listObjects, own: true, does: "without tombstones and s3fence's own objects"},
 		{name: "ListObjectVersions", level: ofBucket, method: get, sub: []string{"versions"}, with: []string{"prefix", "delimiter", "encoding-type", "max-keys", "key-marker", "version-id-marker", "metadata"}, serve: (*Gateway).listVersions, does: "without tombstones and s3fence's own objects; pages may be shorter than asked for"},
-		{name: "HeadBucket", level: ofBucket, method: head, serve: (*Gateway).pass, does: "passed on"},
-		{name: "GetBucketLifecycleConfiguration", level: ofBucket, method: get, sub: []string{"lifecycle"}, with: []string{"withUpdatedAt"}, serve: (*Gateway).pass, does: "passed on"},
+		{name: "HeadBucket", level: ofBucket, method: head, serve: (*Gateway).passThrough, does: "passed on"},
+		{name: "GetBucketLifecycleConfiguration", level: ofBucket, method: get, sub: []string{"lifecycle"}, with: []string{"withUpdatedAt"}, serve: (*Gateway).passThrough, does: "passed on"},
 	}
 	for _, s := range []struct{ name, sub string }{
 		{"GetBucketLocation", "location"}, {"GetBucketVersioning", "versioning"}, {"GetBucketPolicy", "policy"},
@@ -69,7 +69,7 @@ func init() {
 		{"GetBucketRequestPayment", "requestPayment"}, {"GetBucketAccelerateConfiguration", "accelerate"},
 		{"GetBucketOwnershipControls", "ownershipControls"}, {"GetPublicAccessBlock", "publicAccessBlock"},
 	} {
-		operations = append(operations, operation{name: s.name, level: ofBucket, method: get, sub: []string{s.sub}, serve: (*Gateway).pass, does: "passed on"})
+		operations = append(operations, operation{name: s.name, level: ofBucket, method: get, sub: []string{s.sub}, serve: (*Gateway).passThrough, does: "passed on"})
 	}
 	const changes = "refused, 403, unless bucket changes are allowed"
 	change := func(name, method string, l level, sub ...string) {
@@ -116,6 +116,6 @@ func init() {
 	}
 }
 
-func refuseOperation(_ *Gateway, _ *writer, q *request) error {
-	return declined(http.StatusNotImplemented, "NotImplemented", "s3fence does not forward %s", q.op.name)
+func refuseOperation(_ *Gateway, _ *writer, req *request) error {
+	return declined(http.StatusNotImplemented, "NotImplemented", "s3fence does not forward %s", req.op.name)
 }

@@ -94,13 +94,13 @@ func TestUploadWithACopiedPartCanBeAborted(t *testing.T) {
 
 func TestHeadersOfAConnectionStayOnIt(t *testing.T) {
 	const hop = "Connection Keep-Alive Transfer-Encoding Trailer Upgrade "
-	q := requestOf("GET /data/k", "")
+	req := requestOf("GET /data/k", "")
 	for name := range strings.FieldsSeq(hop + `Te Proxy-Authorization Proxy-Connection Expect Host Accept-Encoding Content-Length
 		Authorization X-Amz-Date X-Amz-Security-Token X-Amz-Content-Sha256 X-Amz-Decoded-Content-Length X-Amz-Trailer
 		User-Agent Amz-Sdk-Invocation-Id Amz-Sdk-Request X-Amz-Sdk-Checksum-Algorithm`) {
-		q.Header.Set(name, "the program's")
+		req.Header.Set(name, "the program's")
 	}
-	if r, err := q.forwarded(t.Context(), http.MethodGet, nil); err != nil || len(r.Header) > 0 {
+	if r, err := req.forwarded(t.Context(), http.MethodGet, nil); err != nil || len(r.Header) > 0 {
 		t.Errorf("the store gets %+v, %v", r, err)
 	}
 	resp := &http.Response{StatusCode: http.StatusOK, ContentLength: -1, Header: make(http.Header)}

@@ -15,45 +15,45 @@ import (
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
-func (q *request) partNumber() (int, error) {
-	n, err := strconv.Atoi(q.query.Get("partNumber"))
+func (req *request) partNumber() (int, error) {
+	n, err := strconv.Atoi(req.query.Get("partNumber"))
 	if err != nil || n < 1 || n > guard.MaxParts {
 		return 0, refused(http.StatusBadRequest, "InvalidArgument", "the part number must be from 1 to %d", guard.MaxParts)
 	}
 	return n, nil
 }
 
-func (g *Gateway) uploadPart(w *writer, q *request) error {
-	n, err := q.partNumber()
+func (g *Gateway) uploadPart(w *writer, req *request) error {
+	n, err := req.partNumber()
 	if err != nil {
 		return err
 	}
-	p, err := g.parts(q)
+	p, err := g.parts(req)
 	if err != nil {
 		return err
 	}
-	body, err := g.body(q)
+	body, err := g.body(req)
 	if err != nil {
 		return err
 	}
 	if body.Size() > guard.MaxSinglePart {
 		return declined(http.StatusBadRequest, "EntityTooLarge", "the part is larger than %d bytes", int64(guard.MaxSinglePart))
 	}
-	ctx, end, err := g.begin(q.Context())
+	ctx, end, err := g.begin(req.Context())
 	if err != nil {
 		return err
 	}
 	defer end()
 	// send uploads the part, and puts the headers of the response into h.
 	send := func(h http.Header) error {
-		if body.SHA256() != nil && g.storeChecks(ctx, q.bucket) {
+		if body.SHA256() != nil && g.storeChecks(ctx, req.bucket) {
 			body.LeaveSHA256()
 		}
-		part, err := g.sendPart(ctx, q, p, n, body, body.Size())
+		part, err := g.sendPart(ctx, req, p, n, body, body.Size())
 		if err != nil {
 			return g.withStopError(ctx, err)
 		}
-		g.received.put(q.partName(part), received(body))
+		g.received.put(req.partName(part), received(body))
 		h.Set("ETag", s3text.Quote(part.ETag))
 		wrote(h, guard.Result{}, p.SSE)
 		for algorithm, sum := range body.Checksums() {
@@ -61,10 +61,10 @@ func (g *Gateway) uploadPart(w *writer, q *request) error {
 		}
 		return nil
 	}
-	if q.readsTrailers() {
+	if req.readsTrailers() {
 		// An early 200 is safe for a part: the upload can't be completed without the part's ETag,
 		// which is sent only once the store has the part.
-		return w.slowly(g, q, func() (any, error) { return xmlSentPart{}, send(w.later) })
+		return w.slowly(g, req, func() (any, error) { return xmlSentPart{}, send(w.later) })
 	}
 	h := make(http.Header)
 	stop := body.reassure(g.keepAliveInterval())
@@ -90,26 +90,26 @@ type xmlCopiedPart struct {
 	ETag         string
 }
 
-func (g *Gateway) uploadPartCopy(w *writer, q *request) error {
-	n, err := q.partNumber()
+func (g *Gateway) uploadPartCopy(w *writer, req *request) error {
+	n, err := req.partNumber()
 	if err != nil {
 		return err
 	}
-	p, err := g.parts(q)
+	p, err := g.parts(req)
 	if err != nil {
 		return err
 	}
-	src, err := g.source(q)
+	src, err := g.source(req)
 	if err != nil {
 		return err
 	}
-	obj, err := src.head(q.Context())
-	if err := src.found(q, obj, err); err != nil {
+	obj, err := src.head(req.Context())
+	if err := src.found(req, obj, err); err != nil {
 		return err
 	}
 	from := guard.CopySource{Key: src.key, VersionID: src.version, ETag: src.object.ETag}
 	size := src.object.Size
-	if text := q.Header.Get(copySource + "-Range"); text != "" {
+	if text := req.Header.Get(copySource + "-Range"); text != "" {
 		text, ok := strings.CutPrefix(text, "bytes=")
 		first, last, _ := strings.Cut(text, "-")
 		a, errA := strconv.ParseInt(first, 10, 64)
@@ -121,42 +121,42 @@ func (g *Gateway) uploadPartCopy(w *writer, q *request) error {
 		from.Size = b - a + 1
 		size = from.Size
 	}
-	ctx, end, err := g.begin(q.Context())
+	ctx, end, err := g.begin(req.Context())
 	if err != nil {
 		return err
 	}
-	return w.slowly(g, q, func() (any, error) {
+	return w.slowly(g, req, func() (any, error) {
 		defer end()
 		var part guard.Part
 		var err error
-		if src.name == q.bucket {
+		if src.name == req.bucket {
 			part, err = p.CopyPart(ctx, n, from)
 		} else {
-			part, err = g.partFrom(ctx, q, p, n, src, from, size)
+			part, err = g.partFrom(ctx, req, p, n, src, from, size)
 		}
 		if err != nil {
 			return nil, g.withStopError(ctx, err)
 		}
-		g.received.put(q.partName(part), receivedPart{size: size})
+		g.received.put(req.partName(part), receivedPart{size: size})
 		return xmlCopiedPart{LastModified: time.Now().UTC().Format(timeFormat), ETag: s3text.Quote(part.ETag)}, nil
 	})
 }
 
 // partFrom copies a part from another bucket.
-func (g *Gateway) partFrom(ctx context.Context, q *request, p *guard.Parts, n int, src *source, from guard.CopySource, size int64) (guard.Part, error) {
+func (g *Gateway) partFrom(ctx context.Context, req *request, p *guard.Parts, n int, src *source, from guard.CopySource, size int64) (guard.Part, error) {
 	_, r, err := src.get(ctx, guard.ReadOptions{VersionID: from.VersionID, ETag: from.ETag, Offset: from.Offset, Size: from.Size})
 	if err != nil {
 		return guard.Part{}, err
 	}
 	defer r.Close()
-	return g.sendPart(ctx, q, p, n, sourceReader{r}, size)
+	return g.sendPart(ctx, req, p, n, sourceReader{r}, size)
 }
 
 // sendPart sends a part. One that is too large for memory is passed on as it arrives, unless the
 // bucket has Object Lock and so needs its digest first.
-func (g *Gateway) sendPart(ctx context.Context, q *request, p *guard.Parts, n int, r io.Reader, size int64) (guard.Part, error) {
+func (g *Gateway) sendPart(ctx context.Context, req *request, p *guard.Parts, n int, r io.Reader, size int64) (guard.Part, error) {
 	memory := size
-	if _, streams := q.of.Guard.Store().(guard.PartStreamer); streams && size > wholeBody {
+	if _, streams := req.backend.Guard.Store().(guard.PartStreamer); streams && size > wholeBody {
 		memory = 0
 	} else if size > smallBody {
 		memory = max(size, wholeBody) // the Guard's buffers have that size

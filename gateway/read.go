@@ -42,11 +42,11 @@ var notForwarded = map[string]bool{
 }
 
 // forwarded returns the request for the store, which Bucket.Forward signs.
-func (q *request) forwarded(ctx context.Context, method string, body []byte) (*http.Request, error) {
+func (req *request) forwarded(ctx context.Context, method string, body []byte) (*http.Request, error) {
 	query := url.Values{}
-	for name, values := range q.query {
+	for name, values := range req.query {
 		switch {
-		case name != "uploadId" && name != "annotationName" && slices.Contains(q.op.sub, name):
+		case name != "uploadId" && name != "annotationName" && slices.Contains(req.op.sub, name):
 			query.Set(name, "") // for some values, MinIO would serve a plain GET, PUT or DELETE
 		case name != "x-id" && !strings.HasPrefix(strings.ToLower(name), "x-amz-"):
 			query[name] = values
@@ -56,10 +56,10 @@ func (q *request) forwarded(ctx context.Context, method string, body []byte) (*h
 	if err != nil {
 		return nil, err
 	}
-	r.URL.Path = "/" + q.key // set directly: URL parsing would treat a key with a leading slash as a host
+	r.URL.Path = "/" + req.key // set directly: URL parsing would treat a key with a leading slash as a host
 	r.URL.RawQuery = query.Encode()
-	for name, values := range q.Header {
-		if q.changes() && !slices.Contains(ofChanges, name) {
+	for name, values := range req.Header {
+		if req.changes() && !slices.Contains(ofChanges, name) {
 			continue
 		}
 		if (!notForwarded[name] && !strings.HasPrefix(name, "X-Amz-Checksum-")) || name == "X-Amz-Checksum-Mode" {
@@ -74,12 +74,12 @@ func (q *request) forwarded(ctx context.Context, method string, body []byte) (*h
 }
 
 // forward sends the request to the store.
-func (g *Gateway) forward(q *request, method string, body []byte) (*http.Response, error) {
-	r, err := q.forwarded(q.Context(), method, body)
+func (g *Gateway) forward(req *request, method string, body []byte) (*http.Response, error) {
+	r, err := req.forwarded(req.Context(), method, body)
 	if err != nil {
 		return nil, err
 	}
-	return q.of.send(r)
+	return req.backend.send(r)
 }
 
 func (b Bucket) send(r *http.Request) (*http.Response, error) {
@@ -99,11 +99,11 @@ func unanswered(r *http.Request, err error) error {
 }
 
 // read forwards an object read, hiding tombstones and s3fence's own data.
-func (g *Gateway) read(w *writer, q *request) error {
-	if guard.IsOwn(q.key) {
+func (g *Gateway) read(w *writer, req *request) error {
+	if guard.IsOwn(req.key) {
 		return refused(http.StatusNotFound, "NoSuchKey", "the key is reserved for s3fence")
 	}
-	resp, err := g.forward(q, q.Method, nil)
+	resp, err := g.forward(req, req.Method, nil)
 	if err != nil {
 		return err
 	}
@@ -113,32 +113,32 @@ func (g *Gateway) read(w *writer, q *request) error {
 	}
 	// These responses have no metadata, so a HEAD must check for a tombstone. A 304 for a
 	// specific ETag needs no check, since no program knows a tombstone's ETag.
-	revalidated := resp.StatusCode == http.StatusNotModified && strings.Trim(q.Header.Get("If-None-Match"), "* ") != ""
+	revalidated := resp.StatusCode == http.StatusNotModified && strings.Trim(req.Header.Get("If-None-Match"), "* ") != ""
 	if s := resp.StatusCode; (s == http.StatusNotModified && !revalidated) || s == http.StatusPreconditionFailed || s == http.StatusRequestedRangeNotSatisfiable {
-		if err := g.checkLive(q); err != nil {
+		if err := g.checkLive(req); err != nil {
 			return err
 		}
 	}
-	return w.answer(resp, q.Method == http.MethodHead)
+	return w.answer(resp, req.Method == http.MethodHead)
 }
 
 // readAside forwards a read whose response does not include the metadata.
-func (g *Gateway) readAside(w *writer, q *request) error {
-	if guard.IsOwn(q.key) {
+func (g *Gateway) readAside(w *writer, req *request) error {
+	if guard.IsOwn(req.key) {
 		return refused(http.StatusNotFound, "NoSuchKey", "the key is reserved for s3fence")
 	}
-	if err := g.checkLive(q); err != nil {
+	if err := g.checkLive(req); err != nil {
 		return err
 	}
-	return g.pass(w, q)
+	return g.passThrough(w, req)
 }
 
 // checkLive looks for a tombstone with a HEAD.
-func (g *Gateway) checkLive(q *request) error {
-	if q.of.Guard == nil {
+func (g *Gateway) checkLive(req *request) error {
+	if req.backend.Guard == nil {
 		return errNoGuard
 	}
-	obj, err := q.of.Guard.Store().Head(q.Context(), q.key, guard.HeadOptions{VersionID: q.query.Get("versionId")})
+	obj, err := req.backend.Guard.Store().Head(req.Context(), req.key, guard.HeadOptions{VersionID: req.query.Get("versionId")})
 	if err != nil {
 		return err
 	}
@@ -148,21 +148,21 @@ func (g *Gateway) checkLive(q *request) error {
 	return nil
 }
 
-// pass forwards a request, and returns the store's response.
-func (g *Gateway) pass(w *writer, q *request) error {
+// passThrough forwards a request, and returns the store's response.
+func (g *Gateway) passThrough(w *writer, req *request) error {
 	var body []byte
-	if q.Method == http.MethodPut || q.Method == http.MethodPost {
+	if req.Method == http.MethodPut || req.Method == http.MethodPost {
 		var err error
-		if body, err = g.document(q); err != nil {
+		if body, err = g.document(req); err != nil {
 			return err
 		}
 	}
-	resp, err := g.forward(q, q.Method, body)
+	resp, err := g.forward(req, req.Method, body)
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
-	return w.answer(resp, q.Method == http.MethodHead)
+	return w.answer(resp, req.Method == http.MethodHead)
 }
 
 // notReturned are response headers that concern only the connection to the store.

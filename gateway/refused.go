@@ -95,17 +95,17 @@ func (r *refusals) forgetChange(bucket, key, operation string) {
 }
 
 // report counts and logs the response for a key, if the store might have accepted the request.
-func (g *Gateway) report(q *request, key string, r *refusal) {
+func (g *Gateway) report(req *request, key string, r *refusal) {
 	if !r.guarded || (key != "" && guard.CheckKey(key) != nil) {
 		return
 	}
 	// A refused change of tags must not take the place of a refused write, or its success
 	// would clear both.
-	if (q.op != nil && q.op.write) || !g.refusals.has(q.bucket, key) {
-		g.refusals.add(RefusedWrite{Operation: q.name(), Bucket: q.bucket, Key: key, Code: r.code, Message: r.message})
+	if (req.op != nil && req.op.write) || !g.refusals.has(req.bucket, key) {
+		g.refusals.add(RefusedWrite{Operation: req.name(), Bucket: req.bucket, Key: key, Code: r.code, Message: r.message})
 	}
-	q.note(func(e *Event) { e.Refused++ })
-	g.warn(q, "refused", "request", q.w.id, "operation", q.name(), "bucket", q.bucket, "key", key, "code", r.code, "reason", r.message)
+	req.note(func(e *Event) { e.Refused++ })
+	g.warn(req, "refused", "request", req.w.id, "operation", req.name(), "bucket", req.bucket, "key", key, "code", r.code, "reason", r.message)
 }
 
 // After warningsAtOnce warnings about requests, one is logged per warningsInterval.
@@ -128,7 +128,7 @@ type warnings struct {
 }
 
 // warn logs a warning about a request, unless there have been too many.
-func (g *Gateway) warn(q *request, message string, args ...any) {
+func (g *Gateway) warn(req *request, message string, args ...any) {
 	w := &g.warnings
 	now := time.Now()
 	w.mu.Lock()
@@ -145,5 +145,5 @@ func (g *Gateway) warn(q *request, message string, args ...any) {
 	}
 	w.paid = w.paid.Add(warningsInterval)
 	w.dropped = 0
-	g.log.WarnContext(q.Context(), message, args...)
+	g.log.WarnContext(req.Context(), message, args...)
 }

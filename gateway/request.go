@@ -20,7 +20,7 @@ type request struct {
 	w           *writer
 	signed      *wire.Signed
 	bucket, key string
-	of          backend // the Bucket that the bucket field names
+	backend     backend // the Bucket that the bucket field names
 	query       url.Values
 	op          *operation
 	// upload is the id of the upload that query names, once it is known not to be a newer owner's.
@@ -40,14 +40,16 @@ type request struct {
 }
 
 // note records something for the request's Event.
-func (q *request) note(change func(*Event)) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	change(&q.event)
+func (req *request) note(change func(*Event)) {
+	req.mu.Lock()
+	defer req.mu.Unlock()
+	change(&req.event)
 }
 
 // changes reports whether the request would change anything.
-func (q *request) changes() bool { return q.Method != http.MethodGet && q.Method != http.MethodHead }
+func (req *request) changes() bool {
+	return req.Method != http.MethodGet && req.Method != http.MethodHead
+}
 
 // level is the kind of resource that a request addresses.
 type level int
@@ -58,34 +60,34 @@ const (
 	ofObject
 )
 
-func (q *request) level() level {
+func (req *request) level() level {
 	switch {
-	case q.key != "":
+	case req.key != "":
 		return ofObject
-	case q.bucket != "":
+	case req.bucket != "":
 		return ofBucket
 	}
 	return service
 }
 
 // parse extracts the bucket and key. The bucket is in the path, unless the host names one.
-func (q *request) parse(ofHost string) error {
+func (req *request) parse(ofHost string) error {
 	var err error
-	if q.query, err = url.ParseQuery(q.URL.RawQuery); err != nil {
+	if req.query, err = url.ParseQuery(req.URL.RawQuery); err != nil {
 		return refused(http.StatusBadRequest, "InvalidURI", "the query can't be read")
 	}
-	q.bucket = ofHost
-	q.key = strings.TrimPrefix(q.URL.Path, "/")
+	req.bucket = ofHost
+	req.key = strings.TrimPrefix(req.URL.Path, "/")
 	if ofHost == "" {
-		q.bucket, q.key, _ = strings.Cut(q.key, "/")
+		req.bucket, req.key, _ = strings.Cut(req.key, "/")
 	}
 	switch {
-	case q.key == "":
+	case req.key == "":
 		return nil
-	case q.bucket == "":
-		return refused(http.StatusBadRequest, "InvalidBucketName", "the path %q has no bucket", q.URL.Path)
+	case req.bucket == "":
+		return refused(http.StatusBadRequest, "InvalidBucketName", "the path %q has no bucket", req.URL.Path)
 	}
-	return guard.CheckKey(q.key)
+	return guard.CheckKey(req.key)
 }
 
 // An operation is a request that S3 has a name for.
@@ -113,10 +115,10 @@ type operation struct {
 
 // find returns the request's operation, or nil if none matches. If two match, the one that
 // requires a header wins.
-func (q *request) find() *operation {
+func (req *request) find() *operation {
 	var found *operation
 	for i := range operations {
-		if o := &operations[i]; o.level == q.level() && o.method == q.Method && q.matches(o) && (found == nil || o.header != "") {
+		if o := &operations[i]; o.level == req.level() && o.method == req.Method && req.matches(o) && (found == nil || o.header != "") {
 			found = o
 		}
 	}
@@ -124,19 +126,19 @@ func (q *request) find() *operation {
 }
 
 // matches reports whether the request has all that o requires, and no parameter that o lacks.
-func (q *request) matches(o *operation) bool {
+func (req *request) matches(o *operation) bool {
 	for _, s := range o.sub {
 		name, value, valued := strings.Cut(s, "=")
-		if !q.query.Has(name) || (valued && q.query.Get(name) != value) {
+		if !req.query.Has(name) || (valued && req.query.Get(name) != value) {
 			return false
 		}
 	}
-	for name := range q.query {
+	for name := range req.query {
 		if !o.takes(name) {
 			return false
 		}
 	}
-	return o.header == "" || q.Header[o.header] != nil
+	return o.header == "" || req.Header[o.header] != nil
 }
 
 // takes reports whether the operation accepts this parameter. All operations accept the
@@ -155,9 +157,9 @@ func (o *operation) takes(name string) bool {
 }
 
 // parameters names the query's parameters, without their values.
-func (q *request) parameters() string {
-	names := make([]string, 0, len(q.query))
-	for name := range q.query {
+func (req *request) parameters() string {
+	names := make([]string, 0, len(req.query))
+	for name := range req.query {
 		if len(name) > 40 {
 			name = name[:40] + "..."
 		}

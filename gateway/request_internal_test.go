@@ -32,9 +32,9 @@ func TestAddressOfARequest(t *testing.T) {
 		{target: "/data/a%00", bucket: "data", key: "a\x00", code: "400 InvalidArgument"},
 		{ofHost: "data", target: "/a%00", bucket: "data", key: "a\x00", code: "400 InvalidArgument"},
 	} {
-		q := requestOf("GET "+c.target, "")
-		if code := codeOf(q.parse(c.ofHost)); code != c.code || q.bucket != c.bucket || q.key != c.key {
-			t.Errorf("%q: %q, %q, %s", c, q.bucket, q.key, code)
+		req := requestOf("GET "+c.target, "")
+		if code := codeOf(req.parse(c.ofHost)); code != c.code || req.bucket != c.bucket || req.key != c.key {
+			t.Errorf("%q: %q, %q, %s", c, req.bucket, req.key, code)
 		}
 	}
 }
@@ -73,11 +73,11 @@ func TestWhichOperationARequestIs(t *testing.T) {
 		"PUT /b/k?annotation&annotationName=a": {},
 	} {
 		var got [2]string
-		for i, q := range []*request{requestOf(line, ""), requestOf(line, "", copySource, "b/source")} {
-			if err := q.parse(""); err != nil {
+		for i, req := range []*request{requestOf(line, ""), requestOf(line, "", copySource, "b/source")} {
+			if err := req.parse(""); err != nil {
 				t.Fatal(err)
 			}
-			if o := q.find(); o != nil {
+			if o := req.find(); o != nil {
 				got[i] = o.name
 			}
 		}
@@ -105,9 +105,9 @@ func TestUnknownRequestIsToldItsParameters(t *testing.T) {
 	for query, want := range map[string]string{
 		"": "none", "j&i&h&g&f&e&d&c&b=secret&a": "a, b, c, d, e, f, g, h, i, j", long: long, long + "x": long + "...",
 	} {
-		q := requestOf("GET /?"+query, "")
-		if err := q.parse(""); err != nil || q.parameters() != want {
-			t.Errorf("%s: %s, %v", query, q.parameters(), err)
+		req := requestOf("GET /?"+query, "")
+		if err := req.parse(""); err != nil || req.parameters() != want {
+			t.Errorf("%s: %s, %v", query, req.parameters(), err)
 		}
 	}
 }
@@ -160,14 +160,14 @@ func TestParametersBecomeHeaders(t *testing.T) {
 		"x-amz-acl=public-read":                               {code: twice},
 		"x-amz-meta-a=1&X-Amz-Meta-A=2":                       {code: twice},
 	} {
-		q := requestOf("PUT /b/k?"+query, "", "X-Amz-Acl", "private")
-		callers, want := q.Header, http.Header{"X-Amz-Acl": {"private"}}
+		req := requestOf("PUT /b/k?"+query, "", "X-Amz-Acl", "private")
+		callers, want := req.Header, http.Header{"X-Amz-Acl": {"private"}}
 		maps.Copy(want, c.added)
-		if err := q.parse(""); err != nil {
+		if err := req.parse(""); err != nil {
 			t.Fatal(err)
 		}
-		if code := codeOf(q.hoist()); code != c.code || !reflect.DeepEqual(q.Header, want) || len(callers) != 1 {
-			t.Errorf("%s: %v, %s; the caller's request has %v", query, q.Header, code, callers)
+		if code := codeOf(req.hoist()); code != c.code || !reflect.DeepEqual(req.Header, want) || len(callers) != 1 {
+			t.Errorf("%s: %v, %s; the caller's request has %v", query, req.Header, code, callers)
 		}
 	}
 }
@@ -185,8 +185,8 @@ func TestWhichHeadersAreRefused(t *testing.T) {
 		// Parameters whose names are not valid for a header keep their case.
 		{"PUT", "x-amz-meta-a b", "1"}: true, {"PUT", "X-AMZ-META-A B", "1"}: true,
 	} {
-		q := requestOf(c[0]+" /b/k", "", c[1], c[2])
-		if err := q.checkHeaders("X-Amz-Forwarded"); (codeOf(err) == "501 NotImplemented") != refused {
+		req := requestOf(c[0]+" /b/k", "", c[1], c[2])
+		if err := req.checkHeaders("X-Amz-Forwarded"); (codeOf(err) == "501 NotImplemented") != refused {
 			t.Errorf("%q: %v", c, err)
 		}
 	}

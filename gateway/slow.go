@@ -64,15 +64,15 @@ func (b *Body) reassure(keepAliveInterval time.Duration) (stop func()) {
 			return
 		}
 		timer.Reset(keepAliveInterval)
-		switch unread := b.Size() - b.q.received.Load(); {
+		switch unread := b.Size() - b.req.received.Load(); {
 		case unread > trickle.MaxBuffered:
 			// The client is still sending, so save the nine bytes for later.
-		case trickle.Send(b.q.Request):
+		case trickle.Send(b.req.Request):
 			waited++
-		case unread == 0 && b.q.ProtoAtLeast(1, 1):
+		case unread == 0 && b.req.ProtoAtLeast(1, 1):
 			// Some clients fail on this, so it is sent only to one that is certainly waiting.
 			if waited++; waited >= quietIntervals {
-				b.q.w.ResponseWriter.WriteHeader(http.StatusContinue)
+				b.req.w.ResponseWriter.WriteHeader(http.StatusContinue)
 				waited = 0
 			}
 		}
@@ -86,19 +86,19 @@ func (b *Body) reassure(keepAliveInterval time.Duration) (stop func()) {
 }
 
 // fromCppSDK reports whether the client is the AWS SDK for C++, as in pyarrow.
-func (q *request) fromCppSDK() bool { return strings.Contains(q.UserAgent(), "aws-sdk-cpp/") }
+func (req *request) fromCppSDK() bool { return strings.Contains(req.UserAgent(), "aws-sdk-cpp/") }
 
 // watchesSpeed reports whether the client is the AWS SDK for C++ on libcurl or WinHTTP, which both add this
 // Accept header. On libcurl, it gives up after three seconds in which less than one byte of a body per second
 // has moved, so only an early 200 keeps it waiting.
-func (q *request) watchesSpeed() bool { return q.fromCppSDK() && q.Header.Get("Accept") == "*/*" }
+func (req *request) watchesSpeed() bool { return req.fromCppSDK() && req.Header.Get("Accept") == "*/*" }
 
 // readsTrailers reports whether the client is the AWS SDK for C++ on libcurl, which passes trailers on as
 // headers. Only recent versions name their HTTP library, and the default on Windows is WinHTTP.
-func (q *request) readsTrailers() bool {
-	agent := strings.ToLower(q.UserAgent())
+func (req *request) readsTrailers() bool {
+	agent := strings.ToLower(req.UserAgent())
 	onWindows := strings.Contains(agent, "windows") || strings.Contains(agent, "http#winhttp")
-	return q.watchesSpeed() && (!onWindows || strings.Contains(agent, "http#curl"))
+	return req.watchesSpeed() && (!onWindows || strings.Contains(agent, "http#curl"))
 }
 
 // maxErrorEnd is how much of the body of a 200 the SDK for JavaScript 3.700 searches for the end of an error.
@@ -108,12 +108,12 @@ const maxErrorEnd = 3000
 // documents such errors for copies and completions, and the AWS SDKs handle them, except for older
 // versions of the SDK for C++. Only recent SDKs look for them in DeleteObjects: boto3 1.34 does not.
 // Other clients, such as s3cmd and minio-go, overlook some of them and report a success.
-func (q *request) findsErrorInBody() bool {
-	return q.Header.Get(invocation) != "" && !q.fromCppSDK() && q.op.name != "DeleteObjects"
+func (req *request) findsErrorInBody() bool {
+	return req.Header.Get(invocation) != "" && !req.fromCppSDK() && req.op.name != "DeleteObjects"
 }
 
 // slowly responds with the result of do. If do is slow, slowly sends an early 200, as S3 does.
-func (w *writer) slowly(g *Gateway, q *request, do func() (any, error)) error {
+func (w *writer) slowly(g *Gateway, req *request, do func() (any, error)) error {
 	type result struct {
 		doc any
 		err error
@@ -124,14 +124,14 @@ func (w *writer) slowly(g *Gateway, q *request, do func() (any, error)) error {
 		r := result{err: errPanic}
 		defer func() {
 			if p := recover(); p != nil {
-				g.logPanic(q.Context(), p, "request", w.id)
+				g.logPanic(req.Context(), p, "request", w.id)
 			}
 			done <- r
 		}()
 		r.doc, r.err = do()
 	}()
 	interval := g.keepAliveInterval()
-	if q.watchesSpeed() {
+	if req.watchesSpeed() {
 		interval /= speedChecksPerInterval
 	}
 	tick := time.NewTicker(interval)
@@ -139,8 +139,8 @@ func (w *writer) slowly(g *Gateway, q *request, do func() (any, error)) error {
 	for ticks := 1; ; ticks++ {
 		select {
 		case <-tick.C:
-			if ticks < quietIntervals && !q.watchesSpeed() {
-				trickle.Send(q.Request)
+			if ticks < quietIntervals && !req.watchesSpeed() {
+				trickle.Send(req.Request)
 			} else {
 				w.pad()
 			}
@@ -152,11 +152,11 @@ func (w *writer) slowly(g *Gateway, q *request, do func() (any, error)) error {
 				}
 				return r.err
 			}
-			w.drain(q) // in full duplex, net/http leaves that to the handler
+			w.drain(req) // in full duplex, net/http leaves that to the handler
 			if r.err != nil {
-				w.failInBody(q, g.explain(q, r.err))
+				w.failInBody(req, g.explain(req, r.err))
 			} else {
-				w.succeedInBody(q, r.doc)
+				w.succeedInBody(req, r.doc)
 			}
 			return nil
 		}
@@ -177,9 +177,9 @@ func (w *writer) pad() {
 }
 
 // succeedInBody ends an early 200 with its result.
-func (w *writer) succeedInBody(q *request, doc any) {
+func (w *writer) succeedInBody(req *request, doc any) {
 	_ = xml.NewEncoder(w).Encode(doc)
-	if q.readsTrailers() {
+	if req.readsTrailers() {
 		// A part's ETag reaches the client in this way.
 		for name, values := range w.later {
 			w.Header()[http.TrailerPrefix+name] = values
@@ -190,12 +190,12 @@ func (w *writer) succeedInBody(q *request, doc any) {
 // failInBody ends an early 200 with an error. A client that might overlook the error gets a broken
 // response instead, which it can't take for a success. If it retries, it normally gets the error's real
 // status, because a refusal is seldom slow twice.
-func (w *writer) failInBody(q *request, r *refusal) {
+func (w *writer) failInBody(req *request, r *refusal) {
 	w.status = r.status
 	w.code = r.code
 	w.refusal = r
-	doc, _ := xml.Marshal(w.errorDocument(q, r)) // it has only strings
-	w.broken = !q.findsErrorInBody() || w.sent+int64(len(doc)) > maxErrorEnd
+	doc, _ := xml.Marshal(w.errorDocument(req, r)) // it has only strings
+	w.broken = !req.findsErrorInBody() || w.sent+int64(len(doc)) > maxErrorEnd
 	if w.broken {
 		// A streaming parser stops at the closing tag, and would never notice the broken connection.
 		doc = bytes.TrimSuffix(doc, []byte("</Error>"))

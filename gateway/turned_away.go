@@ -24,7 +24,7 @@ import (
 // sent directly to the store.
 type ownFailure struct{ error }
 
-func (e ownFailure) Unwrap() error { return e.error }
+func (f ownFailure) Unwrap() error { return f.error }
 
 // ownCauses make a write fail only because it is guarded: the Guard's own condition or time limit
 // has not held, however often it tried, or this process can open no more connections.
@@ -42,36 +42,36 @@ func failedHere(err error) bool {
 // request would change an object. It reads no body and verifies no signature. It is for a handler
 // that refuses requests before they reach the Gateway.
 func (g *Gateway) Identify(r *http.Request) Event {
-	q := &request{Request: r}
-	if q.parse(g.bucketOfHost(r.Host)) != nil {
+	req := &request{Request: r}
+	if req.parse(g.bucketOfHost(r.Host)) != nil {
 		return Event{}
 	}
-	q.op = q.find()
-	e := Event{Bucket: q.bucket, Key: q.key, Write: q.changesObject()}
-	if q.op != nil {
-		e.Operation = q.op.name
+	req.op = req.find()
+	e := Event{Bucket: req.bucket, Key: req.key, Write: req.changesObject()}
+	if req.op != nil {
+		e.Operation = req.op.name
 	}
 	return e
 }
 
 // name returns the name of the request's operation, or else its method.
-func (q *request) name() string {
-	if q.op == nil {
-		return q.Method
+func (req *request) name() string {
+	if req.op == nil {
+		return req.Method
 	}
-	return q.op.name
+	return req.op.name
 }
 
 // changesObject reports whether the request would change an object's bytes or attributes. An unknown
 // request for an object may do so.
-func (q *request) changesObject() bool {
-	switch q.name() {
+func (req *request) changesObject() bool {
+	switch req.name() {
 	case "DeleteObjects", "PostObject":
 		return true
 	case "AbortMultipartUpload", "RestoreObject", "SelectObjectContent":
 		return false
 	}
-	return q.key != "" && slices.Contains([]string{http.MethodPut, http.MethodPost, http.MethodDelete}, q.Method)
+	return req.key != "" && slices.Contains([]string{http.MethodPut, http.MethodPost, http.MethodDelete}, req.Method)
 }
 
 // maxBucketName is the length of the longest name that any store allows.
@@ -79,30 +79,30 @@ const maxBucketName = 255
 
 // meantForS3 reports whether a program intended the request for its store. Whatever else reaches
 // the port, such as a port scan or a request for another service, must not fail the job.
-func (g *Gateway) meantForS3(q *request) bool {
-	if _, served := g.o.Buckets[q.bucket]; served {
+func (g *Gateway) meantForS3(req *request) bool {
+	if _, served := g.o.Buckets[req.bucket]; served {
 		return true
 	}
-	signature := cmp.Or(q.Header.Get("Authorization"), q.query.Get("X-Amz-Credential"))
-	version2 := strings.HasPrefix(signature, "AWS ") || q.query.Has("AWSAccessKeyId")
-	return len(q.bucket) <= maxBucketName && (version2 || strings.Contains(signature, "/s3/aws4_request"))
+	signature := cmp.Or(req.Header.Get("Authorization"), req.query.Get("X-Amz-Credential"))
+	version2 := strings.HasPrefix(signature, "AWS ") || req.query.Has("AWSAccessKeyId")
+	return len(req.bucket) <= maxBucketName && (version2 || strings.Contains(signature, "/s3/aws4_request"))
 }
 
 // readKeys finds the keys of a request that has them in its body, and was refused before the body
 // was read. Only a refusal that has a key can be cleared by a later write.
-func (q *request) readKeys() {
-	name := q.name()
-	if (name != "DeleteObjects" && name != "PostObject") || q.keys != nil || q.Body == nil {
+func (req *request) readKeys() {
+	name := req.name()
+	if (name != "DeleteObjects" && name != "PostObject") || req.keys != nil || req.Body == nil {
 		return
 	}
-	_ = http.NewResponseController(q.w).SetReadDeadline(time.Now().Add(drainTime))
-	body := io.LimitReader(q.Body, maxDocument)
+	_ = http.NewResponseController(req.w).SetReadDeadline(time.Now().Add(drainTime))
+	body := io.LimitReader(req.Body, maxDocument)
 	var doc xmlDelete
 	switch {
 	case name == "PostObject":
-		q.keys = keyOfForm(q.Header, body)
+		req.keys = keyOfForm(req.Header, body)
 	case xml.NewDecoder(body).Decode(&doc) == nil && len(doc.Objects) <= maxDeletes:
-		q.keys = doc.keys()
+		req.keys = doc.keys()
 	}
 }
 
@@ -128,24 +128,24 @@ func keyOfForm(h http.Header, body io.Reader) []string {
 }
 
 // turnedAway notes a request that has ended with the error r.
-func (g *Gateway) turnedAway(q *request, r *refusal) {
-	if !g.meantForS3(q) || q.reported {
+func (g *Gateway) turnedAway(req *request, r *refusal) {
+	if !g.meantForS3(req) || req.reported {
 		return
 	}
 	// A listing does not count, since nothing shows whether writes would have followed.
-	if r.guarded && strings.HasPrefix(q.name(), "ListObject") && q.key == "" {
-		g.warn(q, "a listing was refused, so a sync that needs it copies nothing",
-			"bucket", q.bucket, "prefix", q.query.Get("prefix"), "code", r.code, "reason", r.message)
+	if r.guarded && strings.HasPrefix(req.name(), "ListObject") && req.key == "" {
+		g.warn(req, "a listing was refused, so a sync that needs it copies nothing",
+			"bucket", req.bucket, "prefix", req.query.Get("prefix"), "code", r.code, "reason", r.message)
 	}
-	if !q.changesObject() {
+	if !req.changesObject() {
 		return
 	}
-	if len(q.keys) == 0 {
-		g.report(q, q.key, r)
+	if len(req.keys) == 0 {
+		g.report(req, req.key, r)
 	}
-	for _, key := range q.keys {
+	for _, key := range req.keys {
 		if key != "" {
-			g.report(q, key, r)
+			g.report(req, key, r)
 		}
 	}
 }
@@ -153,8 +153,8 @@ func (g *Gateway) turnedAway(q *request, r *refusal) {
 // createReadOnly handles CreateBucket for a read-only bucket. Many programs start with that
 // request. If the bucket exists, they continue and their writes are refused. If not, they never
 // send those writes, so this request is reported as refused instead.
-func (g *Gateway) createReadOnly(q *request) error {
-	resp, err := g.forward(q, http.MethodHead, nil)
+func (g *Gateway) createReadOnly(req *request) error {
+	resp, err := g.forward(req, http.MethodHead, nil)
 	if err != nil {
 		return err
 	}
@@ -165,7 +165,7 @@ func (g *Gateway) createReadOnly(q *request) error {
 	if resp.StatusCode != http.StatusNotFound {
 		return errBucketExists
 	}
-	err = g.unguarded(q.bucket, "")
-	g.report(q, "", g.explain(q, err))
+	err = g.unguarded(req.bucket, "")
+	g.report(req, "", g.explain(req, err))
 	return err
 }

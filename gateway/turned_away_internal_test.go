@@ -88,9 +88,9 @@ func TestWriteThatWasKeptWaitingCountsAsRefused(t *testing.T) {
 	withHandlerFixture(t, func(g *handlerFixture) {
 		ctx, cancel := context.WithTimeout(g.t.Context(), time.Second)
 		defer cancel()
-		q := g.request()
-		q.Request = q.WithContext(ctx)
-		_, err := g.write(q, write{key: "shared/k", do: func(ctx context.Context, a attempt) (guard.Result, error) {
+		req := g.request()
+		req.Request = req.WithContext(ctx)
+		_, err := g.write(req, write{key: "shared/k", do: func(ctx context.Context, a attempt) (guard.Result, error) {
 			if a.wait == nil {
 				return guard.Result{}, &guard.Refusal{Reason: guard.ErrRepeatableETag, PossibleFrom: time.Now().Add(10 * time.Second)}
 			}
@@ -115,8 +115,8 @@ func TestPanicAndUnopenedBucketCountAsRefused(t *testing.T) {
 			g.t.Errorf("refused: %v", writes)
 		}
 		w := &writer{ResponseWriter: httptest.NewRecorder()}
-		q := g.request()
-		q.Method = http.MethodPost
-		g.counts("a panic in a slow request", w.slowly(g.Gateway, q, func() (any, error) { panic("a bug") }), true)
+		req := g.request()
+		req.Method = http.MethodPost
+		g.counts("a panic in a slow request", w.slowly(g.Gateway, req, func() (any, error) { panic("a bug") }), true)
 	})
 }

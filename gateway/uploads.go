@@ -51,7 +51,7 @@ func (u *uploads) remove(id string) {
 	delete(u.begun, id)
 }
 
-func (u *uploads) of(bucket, prefix string) []begunUpload {
+func (u *uploads) list(bucket, prefix string) []begunUpload {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	var all []begunUpload
@@ -88,22 +88,22 @@ type xmlListedUpload struct {
 
 // leavesUploads reports whether a request about uploads is forwarded to the store. It is, unless
 // the request concerns a scope, whose uploads have other ids in the store, and often other keys.
-func (g *Gateway) leavesUploads(q *request, concerns func(Scope) bool) bool {
-	if q.of.embedded {
+func (g *Gateway) leavesUploads(req *request, concerns func(Scope) bool) bool {
+	if req.backend.embedded {
 		return false
 	}
-	return !slices.ContainsFunc(g.o.Scopes, func(s Scope) bool { return s.Bucket == q.bucket && concerns(s) })
+	return !slices.ContainsFunc(g.o.Scopes, func(s Scope) bool { return s.Bucket == req.bucket && concerns(s) })
 }
 
-func (g *Gateway) listUploads(w *writer, q *request) error {
-	if g.leavesUploads(q, func(s Scope) bool { return scopename.Overlap(s.Prefix, q.query.Get("prefix")) }) {
-		return g.pass(w, q)
+func (g *Gateway) listUploads(w *writer, req *request) error {
+	if g.leavesUploads(req, func(s Scope) bool { return scopename.Overlap(s.Prefix, req.query.Get("prefix")) }) {
+		return g.passThrough(w, req)
 	}
 	doc := xmlUploads{
-		Bucket: q.bucket, Prefix: q.query.Get("prefix"), KeyMarker: q.query.Get("key-marker"), UploadIDMarker: q.query.Get("upload-id-marker"),
-		MaxUploads: maxPage, Delimiter: q.query.Get("delimiter"),
+		Bucket: req.bucket, Prefix: req.query.Get("prefix"), KeyMarker: req.query.Get("key-marker"), UploadIDMarker: req.query.Get("upload-id-marker"),
+		MaxUploads: maxPage, Delimiter: req.query.Get("delimiter"),
 	}
-	if text := q.query.Get("max-uploads"); text != "" {
+	if text := req.query.Get("max-uploads"); text != "" {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 0 {
 			return refused(http.StatusBadRequest, "InvalidArgument", "max-uploads must be a non-negative integer")
@@ -112,7 +112,7 @@ func (g *Gateway) listUploads(w *writer, q *request) error {
 	}
 	passed := doc.UploadIDMarker == ""
 	var last begunUpload
-	for _, u := range g.uploads.of(q.bucket, doc.Prefix) {
+	for _, u := range g.uploads.list(req.bucket, doc.Prefix) {
 		if folder, _, ok := strings.Cut(u.key[len(doc.Prefix):], doc.Delimiter); ok && doc.Delimiter != "" {
 			u = begunUpload{key: doc.Prefix + folder + doc.Delimiter}
 		}

@@ -48,13 +48,13 @@ var keyFields = regexp.MustCompile(`<(Key|Prefix|Delimiter|KeyMarker|NextKeyMark
 // versionFields are the elements of a version that describe its bytes.
 var versionFields = regexp.MustCompile(`<(LastModified|ETag|Size)>[^<]*</\w+>`)
 
-func (g *Gateway) listVersions(w *writer, q *request) error {
-	p, err := q.page()
+func (g *Gateway) listVersions(w *writer, req *request) error {
+	p, err := req.page()
 	if err != nil {
 		return err
 	}
-	q.query.Set("encoding-type", "url") // XML can't carry every key
-	resp, err := g.forward(q, http.MethodGet, nil)
+	req.query.Set("encoding-type", "url") // XML can't carry every key
+	resp, err := g.forward(req, http.MethodGet, nil)
 	if err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func (g *Gateway) listVersions(w *writer, q *request) error {
 	if i := slices.IndexFunc(doc.Entries, func(e xmlEntry) bool { return e.XMLName.Local == "EncodingType" }); i >= 0 {
 		encoding = doc.Entries[i].Inner
 	}
-	checks, ctx := errgroup.WithContext(q.Context())
+	checks, ctx := errgroup.WithContext(req.Context())
 	checks.SetLimit(concurrentChecks)
 	for i := range doc.Entries {
 		e := &doc.Entries[i]
@@ -85,11 +85,11 @@ func (g *Gateway) listVersions(w *writer, q *request) error {
 		switch v.Key = decoded(encoding, v.Key+v.Prefix); {
 		case guard.IsOwn(v.Key), e.XMLName.Local == "EncodingType" && p.encoding == "":
 			*e = xmlEntry{}
-		case e.XMLName.Local == "Version" && g.mayBeTombstone(q, v.Key, v.Size):
-			if q.of.Guard == nil {
+		case e.XMLName.Local == "Version" && g.mayBeTombstone(req, v.Key, v.Size):
+			if req.backend.Guard == nil {
 				return errNoGuard
 			}
-			checks.Go(g.recovering(ctx, func() error { return e.clearIfTombstone(ctx, q.of.Guard.Store(), v) }))
+			checks.Go(g.recovering(ctx, func() error { return e.clearIfTombstone(ctx, req.backend.Guard.Store(), v) }))
 		}
 	}
 	if err := checks.Wait(); err != nil {

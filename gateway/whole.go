@@ -27,18 +27,18 @@ func received(b *Body) receivedPart {
 	return r
 }
 
-func (q *request) partName(p guard.Part) string {
-	return digest(q.query.Get("uploadId"), p.Number, s3text.Quote(p.ETag))
+func (req *request) partName(p guard.Part) string {
+	return digest(req.query.Get("uploadId"), p.Number, s3text.Quote(p.ETag))
 }
 
 // checkWhole compares the size and checksum that a completion declares for the whole object
 // with those of its parts. The store can't: it never sees the program's checksums.
-func (g *Gateway) checkWhole(q *request, parts []guard.Part) error {
+func (g *Gateway) checkWhole(req *request, parts []guard.Part) error {
 	all := make([]minio.ObjectPart, len(parts))
 	size := int64(0)
 	known := true
 	for i, p := range parts {
-		r, ok := g.received.get(q.partName(p))
+		r, ok := g.received.get(req.partName(p))
 		size += r.size
 		known = known && ok
 		sums := map[string]string{r.sum.Algorithm: r.sum.Value}
@@ -49,18 +49,18 @@ func (g *Gateway) checkWhole(q *request, parts []guard.Part) error {
 			ChecksumXXHash64: sums["XXHASH64"], ChecksumXXHash3: sums["XXHASH3"], ChecksumXXHash128: sums["XXHASH128"],
 		}
 	}
-	if text := q.Header.Get("X-Amz-Mp-Object-Size"); text != "" && known && text != strconv.FormatInt(size, 10) {
+	if text := req.Header.Get("X-Amz-Mp-Object-Size"); text != "" && known && text != strconv.FormatInt(size, 10) {
 		return refused(http.StatusBadRequest, "InvalidRequest", "the parts have %d bytes, which does not match x-amz-mp-object-size", size)
 	}
-	for name := range q.Header {
+	for name := range req.Header {
 		algorithm, ok := strings.CutPrefix(name, "X-Amz-Checksum-")
 		verified := slices.ContainsFunc(wire.Algorithms, func(t minio.ChecksumType) bool { return strings.EqualFold(t.Key(), name) })
 		if ok && !verified && algorithm != "Type" && algorithm != "Algorithm" {
-			return unsupported(q, strings.ToLower(name))
+			return unsupported(req, strings.ToLower(name))
 		}
 	}
 	for _, t := range wire.Algorithms {
-		claimed, _, _ := strings.Cut(q.Header.Get(t.Key()), "-") // the number of parts may follow
+		claimed, _, _ := strings.Cut(req.Header.Get(t.Key()), "-") // the number of parts may follow
 		if claimed == "" {
 			continue
 		}
@@ -69,7 +69,7 @@ func (g *Gateway) checkWhole(q *request, parts []guard.Part) error {
 		composite, errComposite := t.CompositeChecksum(all)
 		switch {
 		case !known || (errFull != nil && errComposite != nil):
-			g.warn(q, "the checksum of the whole object was not verified: this gateway did not see one for each part", "bucket", q.bucket, "key", q.key)
+			g.warn(req, "the checksum of the whole object was not verified: this gateway did not see one for each part", "bucket", req.bucket, "key", req.key)
 		case errFull == nil && full.Encoded() == claimed, errComposite == nil && composite.Encoded() == claimed:
 		default:
 			return refused(http.StatusBadRequest, "BadDigest", "the %s of the parts does not match the client's checksum for the object", t)

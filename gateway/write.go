@@ -65,8 +65,8 @@ type attempt struct {
 	precondition
 }
 
-// of returns o for this attempt.
-func (a attempt) of(o guard.PutOptions) *guard.PutOptions {
+// putOptions returns o for this attempt.
+func (a attempt) putOptions(o guard.PutOptions) *guard.PutOptions {
 	o.Sequence = a.sequence
 	o.WriteID = a.id
 	o.Wait = a.wait
@@ -79,15 +79,15 @@ func (a attempt) of(o guard.PutOptions) *guard.PutOptions {
 // write performs a guarded write for the request, unless an earlier request of the same call
 // has done so. As on S3, it must not wait for an earlier request that got no final response,
 // since the program's SDK would give up first. So w.do sets [guard.PutOptions.Overtake].
-func (g *Gateway) write(q *request, w write) (guard.Result, error) {
-	s, err := g.scope(q.bucket, w.key)
+func (g *Gateway) write(req *request, w write) (guard.Result, error) {
+	s, err := g.scope(req.bucket, w.key)
 	if err != nil {
 		return guard.Result{}, err
 	}
-	ctx := q.Context()
+	ctx := req.Context()
 	a := attempt{tok: s.Session.Token()}
-	res, err := g.calls.Write(ctx, q.of.Guard, &calls.Request{
-		Key: w.key, Name: q.callName(w), Number: q.number(), Content: w.content, Rest: w.rest,
+	res, err := g.calls.Write(ctx, req.backend.Guard, &calls.Request{
+		Key: w.key, Name: req.callName(w), Number: req.number(), Content: w.content, Rest: w.rest,
 		Once: w.once, Conditional: w.precondition != precondition{}, Exclusive: s.exclusive(),
 		InTurn: func(ctx context.Context, write func(context.Context, int64) error) error {
 			ctx, end, err := g.begin(ctx)
@@ -108,24 +108,24 @@ func (g *Gateway) write(q *request, w write) (guard.Result, error) {
 		Do: func(ctx context.Context, sequence int64, id guard.WriteID) (guard.Result, error) {
 			a.sequence = sequence
 			a.id = id
-			return g.try(ctx, q, w, &a)
+			return g.try(ctx, req, w, &a)
 		},
 	})
 	if err == nil && res.Outcome != "" {
-		g.refusals.forget(q.bucket, w.key)
-		g.aliases.forget(digest(q.bucket, w.key))
+		g.refusals.forget(req.bucket, w.key)
+		g.aliases.forget(digest(req.bucket, w.key))
 	}
 	switch {
 	case errors.Is(err, guard.ErrPreconditionFailed) && w.precondition == (precondition{}):
 		err = ownFailure{err} // as when the source of a copy is replaced between our requests
 	case err == nil && !s.exclusive():
-		err = g.checkFolders(ctx, q, res)
-	case s.exclusive() && q.Header.Get("If-Match") != "" && errors.Is(err, guard.ErrPreconditionFailed) && !calls.InDoubt(err):
-		if _, there := q.of.Guard.Stat(ctx, w.key); calls.Gone(there) {
+		err = g.checkFolders(ctx, req, res)
+	case s.exclusive() && req.Header.Get("If-Match") != "" && errors.Is(err, guard.ErrPreconditionFailed) && !calls.InDoubt(err):
+		if _, there := req.backend.Guard.Stat(ctx, w.key); calls.Gone(there) {
 			err = there // S3 distinguishes a missing object from an ETag mismatch
 		}
 	}
-	q.note(func(e *Event) {
+	req.note(func(e *Event) {
 		e.Tombstone = e.Tombstone || (res.Outcome == guard.Removed && !s.exclusive())
 		if err == nil {
 			e.Outcome = res.Outcome
@@ -136,8 +136,8 @@ func (g *Gateway) write(q *request, w write) (guard.Result, error) {
 
 // try performs the write under the program's condition. If a repeatable ETag requires a
 // wait shorter than MaxWait, it tries again and waits.
-func (g *Gateway) try(ctx context.Context, q *request, w write, a *attempt) (res guard.Result, err error) {
-	if a.precondition, err = w.resolve(ctx, q.of.Guard, w.key); err != nil {
+func (g *Gateway) try(ctx context.Context, req *request, w write, a *attempt) (res guard.Result, err error) {
+	if a.precondition, err = w.resolve(ctx, req.backend.Guard, w.key); err != nil {
 		return res, err
 	}
 	res, err = w.do(ctx, *a)
@@ -146,10 +146,10 @@ func (g *Gateway) try(ctx context.Context, q *request, w write, a *attempt) (res
 	case !w.direct() && (errors.Is(err, guard.ErrPreconditionFailed) || errors.Is(err, guard.ErrExists)):
 		err = calls.ErrContended // the object has changed, but may still meet the program's condition
 	case why != nil && why.Reason == guard.ErrRepeatableETag && !why.PossibleFrom.IsZero():
-		q.note(func(e *Event) { e.Waited = true })
+		req.note(func(e *Event) { e.Waited = true })
 		if a.wait == nil && remainingWait(why) < g.o.MaxWait {
 			a.wait = func(guard.Waiting) {}
-			if res, err = g.try(ctx, q, w, a); err != nil && ctx.Err() != nil {
+			if res, err = g.try(ctx, req, w, a); err != nil && ctx.Err() != nil {
 				err = ownFailure{err} // the store would not have kept the program waiting
 			}
 		}
@@ -171,28 +171,28 @@ func remainingWait(why *guard.Refusal) time.Duration {
 const invocation = "Amz-Sdk-Invocation-Id"
 
 // callName returns a digest that is equal for requests that may be retries of one call.
-func (q *request) callName(w write) string {
+func (req *request) callName(w write) string {
 	name := sha256.New()
-	fmt.Fprintf(name, "%s %q %q %q", q.op.name, q.bucket, w.key, q.query.Get("uploadId"))
+	fmt.Fprintf(name, "%s %q %q %q", req.op.name, req.bucket, w.key, req.query.Get("uploadId"))
 	if !w.once {
 		// Keep only the headers that stay the same from one attempt to the next.
-		same := maps.Clone(q.Header)
+		same := maps.Clone(req.Header)
 		maps.DeleteFunc(same, func(name string, _ []string) bool {
 			options := strings.HasPrefix(name, "X-Amz-") && name != "X-Amz-Date" && name != "X-Amz-Security-Token"
 			return !options && !strings.HasPrefix(name, "Content-") && name != "Cache-Control" && name != "Expires"
 		})
-		fmt.Fprintf(name, "%q %q", q.Header.Get(invocation), w.precondition)
+		fmt.Fprintf(name, "%q %q", req.Header.Get(invocation), w.precondition)
 		_ = same.Write(name) // a hash never fails
 	}
 	return string(name.Sum(nil)[:16])
 }
 
 // number returns the SDK's attempt number, or 0 if the request does not identify the call.
-func (q *request) number() int {
-	if q.Header.Get(invocation) == "" {
+func (req *request) number() int {
+	if req.Header.Get(invocation) == "" {
 		return 0
 	}
-	_, text, _ := strings.Cut(q.Header.Get("Amz-Sdk-Request"), "attempt=")
+	_, text, _ := strings.Cut(req.Header.Get("Amz-Sdk-Request"), "attempt=")
 	text, _, _ = strings.Cut(text, ";")
 	n, _ := strconv.Atoi(strings.TrimSpace(text))
 	return n

@@ -96,7 +96,7 @@ func TestAttemptCarriesItsCondition(t *testing.T) {
 	for p, want := range map[precondition]guard.PutOptions{{match: "e"}: {IfETag: "e"}, {none: "*"}: {CreateOnly: true}} {
 		want.Adopt, want.Sequence, want.WriteID = true, 3, guard.WriteID{1}
 		want.Overtake = true
-		if got := (attempt{sequence: 3, id: guard.WriteID{1}, precondition: p}).of(guard.PutOptions{Adopt: true}); !reflect.DeepEqual(got, &want) {
+		if got := (attempt{sequence: 3, id: guard.WriteID{1}, precondition: p}).putOptions(guard.PutOptions{Adopt: true}); !reflect.DeepEqual(got, &want) {
 			t.Errorf("%+v, want %+v", got, want)
 		}
 	}
@@ -115,7 +115,7 @@ func TestRetryOfAWrite(t *testing.T) {
 			if a.sequence == 0 {
 				return guard.Result{}, errors.New("the session gave it no sequence")
 			}
-			return g.o.Buckets["data"].Guard.Put(ctx, a.tok, "own/stored", guard.Bytes(nil), a.of(guard.PutOptions{}))
+			return g.o.Buckets["data"].Guard.Put(ctx, a.tok, "own/stored", guard.Bytes(nil), a.putOptions(guard.PutOptions{}))
 		}}
 		lost := func(key string) write { return with(ending(key, "", guard.ErrOutcomeUnknown), create) }
 		exists := func(key string) write { return with(ending(key, "", guard.ErrExists), create) }
@@ -165,12 +165,12 @@ func TestWhatAWriteLeaves(t *testing.T) {
 			"shared/removed": {guard.Removed, nil, left{event: Event{Outcome: guard.Removed, Tombstone: true}, folderWasLookedFor: true}},
 			"shared/failed":  {guard.Created, io.EOF, left{refused: true, alias: true}},
 		} {
-			key, q := folder+"/k", g.request()
+			key, req := folder+"/k", g.request()
 			g.refusals.add(RefusedWrite{Bucket: "data", Key: key})
 			g.aliases.put(digest("data", key), alias{})
-			_, err := g.write(q, ending(key, c.outcome, c.err))
+			_, err := g.write(req, ending(key, c.outcome, c.err))
 			g.is(err, c.err)
-			got := left{event: q.event, refused: g.refusals.index("data", key) >= 0}
+			got := left{event: req.event, refused: g.refusals.index("data", key) >= 0}
 			_, got.alias = g.aliases.get(digest("data", key))
 			if _, got.folderWasLookedFor = g.folders.get("data/" + folder); got != c.want {
 				g.t.Errorf("%s: %+v, want %+v", folder, got, c.want)
@@ -206,9 +206,9 @@ func TestFailedConditionIsAnsweredAsByS3(t *testing.T) {
 			{"own/old", "If-Match", "*", guard.ErrStale, guard.ErrStale},
 			{"own/old", "If-None-Match", "e", perhaps, perhaps},
 		} {
-			q, w := g.request(c.header, c.value, invocation, fmt.Sprint(c)), ending(c.key, "", c.err)
-			w.precondition = q.precondition()
-			if _, err := g.write(q, w); !errors.Is(err, c.want) {
+			req, w := g.request(c.header, c.value, invocation, fmt.Sprint(c)), ending(c.key, "", c.err)
+			w.precondition = req.precondition()
+			if _, err := g.write(req, w); !errors.Is(err, c.want) {
 				g.t.Errorf("%+v: %v", c, err)
 			}
 		}
@@ -229,14 +229,14 @@ func TestWriteWaitsOnlyBrieflyForItsETag(t *testing.T) {
 			"another reason": {guard.Refusal{Reason: guard.ErrLeaseHeld, PossibleFrom: soon}, "[false]", false},
 		} {
 			var mayWait []bool
-			q := g.request()
+			req := g.request()
 			c.refusal.Reason = cmp.Or(c.refusal.Reason, guard.ErrRepeatableETag)
-			_, err := g.write(q, write{key: "shared/k", do: func(_ context.Context, a attempt) (guard.Result, error) {
-				mayWait = append(mayWait, a.of(guard.PutOptions{}).Wait != nil)
+			_, err := g.write(req, write{key: "shared/k", do: func(_ context.Context, a attempt) (guard.Result, error) {
+				mayWait = append(mayWait, a.putOptions(guard.PutOptions{}).Wait != nil)
 				return guard.Result{}, &c.refusal
 			}})
-			if !errors.Is(err, &c.refusal) || fmt.Sprint(mayWait) != c.mayWait || q.event.Waited != c.putOff {
-				g.t.Errorf("%s: %v after %v, %+v", name, err, mayWait, q.event)
+			if !errors.Is(err, &c.refusal) || fmt.Sprint(mayWait) != c.mayWait || req.event.Waited != c.putOff {
+				g.t.Errorf("%s: %v after %v, %+v", name, err, mayWait, req.event)
 			}
 		}
 	})
@@ -255,9 +255,9 @@ func TestGatewayIsBlamedIfTheProgramGivesUpWaitingForAnETag(t *testing.T) {
 			"the store denies the write":     {false, guard.ErrDenied, false},
 		} {
 			ctx, cancel := context.WithCancel(g.t.Context())
-			q := g.request(invocation, name)
-			q.Request = q.WithContext(ctx)
-			_, err := g.write(q, write{key: "shared/k", do: func(_ context.Context, a attempt) (guard.Result, error) {
+			req := g.request(invocation, name)
+			req.Request = req.WithContext(ctx)
+			_, err := g.write(req, write{key: "shared/k", do: func(_ context.Context, a attempt) (guard.Result, error) {
 				if a.wait == nil {
 					return guard.Result{}, &guard.Refusal{Reason: guard.ErrRepeatableETag, PossibleFrom: time.Now()}
 				}
@@ -284,9 +284,9 @@ func TestGatewayIsNotBlamedIfTheProgramCancelsAWriteBeforeItsTurn(t *testing.T) 
 		synctest.Wait()
 		ctx, cancel := context.WithTimeout(g.t.Context(), time.Second)
 		defer cancel()
-		q := g.request(invocation, "second")
-		q.Request = q.WithContext(ctx)
-		_, err := g.write(q, ending("own/k", guard.Created, nil))
+		req := g.request(invocation, "second")
+		req.Request = req.WithContext(ctx)
+		_, err := g.write(req, ending("own/k", guard.Created, nil))
 		close(finish)
 		synctest.Wait()
 		if !errors.Is(err, context.DeadlineExceeded) || failedHere(err) {
@@ -308,14 +308,14 @@ func TestWhichRequestsLookAlike(t *testing.T) {
 		}
 	}
 	for what, change := range map[string]func(*request, *write){
-		"operation": func(q *request, _ *write) { q.op.name = "CopyObject" },
-		"bucket":    func(q *request, _ *write) { q.bucket = "other" },
-		"upload":    func(q *request, _ *write) { q.query = url.Values{"uploadId": {"u"}} },
+		"operation": func(req *request, _ *write) { req.op.name = "CopyObject" },
+		"bucket":    func(req *request, _ *write) { req.bucket = "other" },
+		"upload":    func(req *request, _ *write) { req.query = url.Values{"uploadId": {"u"}} },
 		"key":       func(_ *request, w *write) { w.key = "other" },
 		"condition": func(_ *request, w *write) { w.none = "*" },
 	} {
-		q, w := putRequest(), put
-		if change(q, &w); q.callName(w) == putRequest().callName(put) {
+		req, w := putRequest(), put
+		if change(req, &w); req.callName(w) == putRequest().callName(put) {
 			t.Errorf("another %s looks alike", what)
 		}
 	}

@@ -30,15 +30,15 @@ func (s *Store) Annotated(ctx context.Context, key, versionID string) (bool, err
 	if s.annotations == nil {
 		return false, fmt.Errorf("%w: the client has no ListObjectAnnotations", guard.ErrUnsupported)
 	}
-	f := s.flight(ctx)
+	c := s.newCall(ctx)
 	out, err := s.annotations.ListObjectAnnotations(ctx, &s3.ListObjectAnnotationsInput{
 		Bucket: &s.name, Key: &key, VersionId: optional(versionID), MaxAnnotationResults: aws.Int32(1),
 		RequestPayer: s.payer(), ExpectedBucketOwner: optional(s.opts.ExpectedBucketOwner),
-	}, f.options)
+	}, c.options)
 	if err == nil {
 		return len(out.Annotations) > 0, nil
 	}
-	a, err := s.fail(opAnnotations, key, err, f, "")
+	a, err := s.fail(opAnnotations, key, err, c, "")
 	if errors.As(err, new(*smithy.DeserializationError)) && a.status/100 == 2 {
 		err = errors.Join(guard.ErrUnsupported, err) // not every region has annotations
 	}

@@ -107,13 +107,13 @@ func (s *Store) Head(ctx context.Context, key string, opts guard.HeadOptions) (g
 	if opts.Checksum {
 		in.ChecksumMode = types.ChecksumModeEnabled
 	}
-	f := s.flight(ctx)
-	out, err := s.client.HeadObject(ctx, in, f.options, s.head.serve)
+	c := s.newCall(ctx)
+	out, err := s.client.HeadObject(ctx, in, c.options, s.head.serve)
 	if err != nil {
-		return s.failHead(ctx, key, opts, err, f)
+		return s.failHead(ctx, key, opts, err, c)
 	}
 	if aws.ToString(out.ETag) == "" {
-		return s.failRead(opHead, key, errNoETag, f)
+		return s.failRead(opHead, key, errNoETag, c)
 	}
 	obj := guard.Object{
 		ETag:         *out.ETag,
@@ -181,19 +181,19 @@ func (s *Store) Get(ctx context.Context, key string, opts guard.ReadOptions) (gu
 	} else {
 		in.Range = aws.String(rangeHeader(opts))
 	}
-	f := s.flight(ctx)
-	out, err := s.client.GetObject(ctx, in, f.options, func(o *s3.Options) {
+	c := s.newCall(ctx)
+	out, err := s.client.GetObject(ctx, in, c.options, func(o *s3.Options) {
 		if o.ResponseChecksumValidation == aws.ResponseChecksumValidationWhenRequired {
 			in.ChecksumMode = ""
 		}
 	})
 	if err != nil {
-		obj, err := s.failRead(opGet, key, err, f)
+		obj, err := s.failRead(opGet, key, err, c)
 		return obj, nil, err
 	}
 	if aws.ToString(out.ETag) == "" {
 		_ = out.Body.Close()
-		obj, err := s.failRead(opGet, key, errNoETag, f)
+		obj, err := s.failRead(opGet, key, errNoETag, c)
 		return obj, nil, err
 	}
 	obj := guard.Object{
@@ -222,12 +222,12 @@ func (s *Store) Tags(ctx context.Context, key, versionID string) (map[string]str
 	if err := s.checkKey(ctx, opTags, key); err != nil {
 		return nil, err
 	}
-	f := s.flight(ctx)
+	c := s.newCall(ctx)
 	out, err := s.client.GetObjectTagging(ctx, &s3.GetObjectTaggingInput{
 		Bucket: &s.name, Key: &key, VersionId: optional(versionID), RequestPayer: s.payer(),
-	}, f.options)
+	}, c.options)
 	if err != nil {
-		_, err = s.failRead(opTags, key, err, f)
+		_, err = s.failRead(opTags, key, err, c)
 		return nil, err
 	}
 	tags := make(map[string]string, len(out.TagSet))
@@ -247,10 +247,10 @@ func (s *Store) Settings(ctx context.Context) (guard.Settings, error) {
 		return set, err
 	}
 	set.Requests++
-	f := s.flight(ctx)
-	v, err := s.client.GetBucketVersioning(ctx, &s3.GetBucketVersioningInput{Bucket: &s.name}, f.options)
+	call := s.newCall(ctx)
+	v, err := s.client.GetBucketVersioning(ctx, &s3.GetBucketVersioningInput{Bucket: &s.name}, call.options)
 	if err != nil {
-		if _, err = s.fail(opVersioning, "", err, f, ""); !unknowable(err) {
+		if _, err = s.fail(opVersioning, "", err, call, ""); !unknowable(err) {
 			return set, err
 		}
 	} else {
@@ -260,10 +260,10 @@ func (s *Store) Settings(ctx context.Context) (guard.Settings, error) {
 		return set, nil
 	}
 	set.Requests++
-	f = s.flight(ctx)
-	e, err := s.client.GetBucketEncryption(ctx, &s3.GetBucketEncryptionInput{Bucket: &s.name}, f.options)
+	call = s.newCall(ctx)
+	e, err := s.client.GetBucketEncryption(ctx, &s3.GetBucketEncryptionInput{Bucket: &s.name}, call.options)
 	if err != nil {
-		if _, err = s.fail(opEncryption, "", err, f, ""); !unknowable(err) {
+		if _, err = s.fail(opEncryption, "", err, call, ""); !unknowable(err) {
 			return set, err
 		}
 		return set, nil

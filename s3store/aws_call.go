@@ -24,9 +24,9 @@ import (
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
-// An awsFlight tracks one request through the AWS SDK's middleware.
-type awsFlight struct {
-	flight
+// An awsCall tracks one request through the AWS SDK's middleware.
+type awsCall struct {
+	requestTracker
 	limit           guard.Limit
 	form            *payloadForm  // set if there is a limit
 	client          s3.HTTPClient // replaces the caller's HTTP client, if set
@@ -39,56 +39,56 @@ type awsFlight struct {
 	unsigned        bool           // see answer.unsigned
 }
 
-func (s *Store) flight(ctx context.Context) *awsFlight {
-	f := &awsFlight{flight: flight{host: s.host}, ended: ctx.Err}
+func (s *Store) newCall(ctx context.Context) *awsCall {
+	c := &awsCall{requestTracker: requestTracker{host: s.host}, ended: ctx.Err}
 	if pool.Runs(ctx) {
-		f.client = (*s.forMany)()
+		c.client = (*s.forMany)()
 	}
-	return f
+	return c
 }
 
-// limitedFlight is flight for a request that may have a time limit.
-func (s *Store) limitedFlight(ctx context.Context, l guard.Limit, form *payloadForm) *awsFlight {
-	f := s.flight(ctx)
-	f.limit = l
-	f.form = form
-	return f
+// newLimitedCall is newCall for a request that may have a time limit.
+func (s *Store) newLimitedCall(ctx context.Context, l guard.Limit, form *payloadForm) *awsCall {
+	c := s.newCall(ctx)
+	c.limit = l
+	c.form = form
+	return c
 }
 
 // notSent is reliable only if the client passed on our middleware. A client that wraps the
 // SDK's and drops the options hides what was sent.
-func (f *awsFlight) notSent(err error) bool {
-	return (f.entered && !f.handed) || f.flight.notSent(err)
+func (c *awsCall) notSent(err error) bool {
+	return (c.entered && !c.handed) || c.requestTracker.notSent(err)
 }
 
 // options limits a call to one attempt, and notices when the request leaves the SDK; by
 // then credentials, endpoint and signature are complete.
-func (f *awsFlight) options(o *s3.Options) {
+func (c *awsCall) options(o *s3.Options) {
 	o.Retryer = aws.NopRetryer{}
 	o.DisableLogOutputChecksumValidationSkipped = true
-	f.home = o.Region
-	f.credentials = o.Credentials
-	if f.client != nil {
-		o.HTTPClient = f.client
+	c.home = o.Region
+	c.credentials = o.Credentials
+	if c.client != nil {
+		o.HTTPClient = c.client
 	}
-	if !f.limit.IsZero() {
-		limitTo(f.limit, f.form, o)
+	if !c.limit.IsZero() {
+		limitTo(c.limit, c.form, o)
 	}
 	o.APIOptions = append(slices.Clip(o.APIOptions), func(stack *middleware.Stack) error {
-		f.entered = true
+		c.entered = true
 		skipEmptyBodies(stack)
 		return stack.Deserialize.Add(middleware.DeserializeMiddlewareFunc("s3fenceSending",
 			func(ctx context.Context, in middleware.DeserializeInput, next middleware.DeserializeHandler) (
 				middleware.DeserializeOutput, middleware.Metadata, error,
 			) {
-				f.handed = true
+				c.handed = true
 				if r, ok := in.Request.(*smithyhttp.Request); ok {
-					f.sent = r.Header
-					f.unsigned = unsignedBody(r.Request, f.limit)
+					c.sent = r.Header
+					c.unsigned = unsignedBody(r.Request, c.limit)
 				}
-				out, metadata, err := next.HandleDeserialize(f.watch(ctx), in)
+				out, metadata, err := next.HandleDeserialize(c.watch(ctx), in)
 				if r, ok := out.RawResponse.(*smithyhttp.Response); ok {
-					f.response = r.Response
+					c.response = r.Response
 				}
 				return out, metadata, err
 			}), middleware.After)
@@ -96,14 +96,14 @@ func (f *awsFlight) options(o *s3.Options) {
 }
 
 // source returns where the request's credentials came from, as the SDK names it.
-func (f *awsFlight) source() string {
-	if f.credentials == nil {
+func (c *awsCall) source() string {
+	if c.credentials == nil {
 		return ""
 	}
 	// The credentials are cached, unless they have just expired.
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	creds, err := f.credentials.Retrieve(ctx)
+	creds, err := c.credentials.Retrieve(ctx)
 	if err != nil {
 		return ""
 	}
@@ -112,16 +112,16 @@ func (f *awsFlight) source() string {
 
 // fail returns the response to a request that has failed with err, and the error for the caller. Call it once for
 // each request, because it also acts on the failure: see [Store.failWith].
-func (s *Store) fail(o op, key string, err error, f *awsFlight, features string) (answer, error) {
-	a := s.readAnswer(o, err, f)
-	return a, s.failWith(o, key, err, f, a, features)
+func (s *Store) fail(o op, key string, err error, c *awsCall, features string) (answer, error) {
+	a := s.readAnswer(o, err, c)
+	return a, s.failWith(o, key, err, c, a, features)
 }
 
 // readAnswer returns what is known about the response to a request that has failed with err.
-func (s *Store) readAnswer(o op, err error, f *awsFlight) answer {
-	a := answer{limited: !f.limit.IsZero(), lost: f.lost, sent: signedAt(f.sent), unsigned: f.unsigned, owner: s.opts.ExpectedBucketOwner}
-	a.signedAgain = a.limited && storefault.SignedAgain(f.response)
-	_, a.signed, _ = scope(f.sent.Get("Authorization"))
+func (s *Store) readAnswer(o op, err error, c *awsCall) answer {
+	a := answer{limited: !c.limit.IsZero(), lost: c.lost, sent: signedAt(c.sent), unsigned: c.unsigned, owner: s.opts.ExpectedBucketOwner}
+	a.signedAgain = a.limited && storefault.SignedAgain(c.response)
+	_, a.signed, _ = parseAuthorization(c.sent.Get("Authorization"))
 	resp, ok := errors.AsType[*smithyhttp.ResponseError](err)
 	if ok && resp.Response != nil {
 		a.status = resp.HTTPStatusCode()
@@ -144,7 +144,7 @@ func (s *Store) readAnswer(o op, err error, f *awsFlight) answer {
 	a.date = date(a.header)
 	a.infer(o)
 	if about(a) != nil {
-		a.source = f.source()
+		a.source = c.source()
 	}
 	return a
 }
@@ -152,26 +152,26 @@ func (s *Store) readAnswer(o op, err error, f *awsFlight) answer {
 // failWith returns the error for a request that has failed with err and the response a. It also acts on the
 // failure: it slows a throttled transfer down, drops credentials that were read from a half-written file, and
 // lets [bucket.fail] record a quirk or a failed host lookup.
-func (s *Store) failWith(o op, key string, err error, f *awsFlight, a answer, features string) error {
+func (s *Store) failWith(o op, key string, err error, c *awsCall, a answer, features string) error {
 	if errors.As(err, new(smithy.InvalidParamsError)) {
 		return s.reject(o, key, err)
 	}
-	if f.handed || !f.entered {
+	if c.handed || !c.entered {
 		err = sdkerr.Brief(err)
 	}
 	if desc := a.header.Get("x-minio-error-desc"); desc != "" && !strings.Contains(a.message, strings.Trim(desc, `"`)) {
 		err = fmt.Errorf("%s: %w", strings.Trim(desc, `"`), err)
 	}
-	if f.entered && !f.handed && f.ended() == nil {
+	if c.entered && !c.handed && c.ended() == nil {
 		// The SDK failed before sending, because of the region, credentials, endpoint or signature.
-		if f.home == "" {
+		if c.home == "" {
 			err = fmt.Errorf("%w: %w", errNoRegion, err)
 		} else {
-			err = unsignedBy(f.credentials, err)
+			err = unsignedBy(c.credentials, err)
 		}
 	}
-	f.answered(o, a)
-	return s.bucket.fail(o, key, err, f.notSent(err), a, features)
+	c.answered(o, a)
+	return s.bucket.fail(o, key, err, c.notSent(err), a, features)
 }
 
 // wantsTLS reports whether a 400 looks like a TLS port's response to plain HTTP. Go servers
@@ -187,10 +187,10 @@ var errNoRegion = fmt.Errorf("%w: the client has no region: it takes one from s3
 
 // failLimited is fail for a write that may have a time limit. After a denial, it may send HEADs to find out
 // whether the store refuses signatures in the query.
-func (s *Store) failLimited(ctx context.Context, o op, key string, err error, f *awsFlight, features string) (answer, error) {
-	a := s.readAnswer(o, err, f)
-	a.queryRefused = a.refusesQuery(f.limit, func(l guard.Limit) answer {
-		head := s.limitedFlight(ctx, l, f.form)
+func (s *Store) failLimited(ctx context.Context, o op, key string, err error, c *awsCall, features string) (answer, error) {
+	a := s.readAnswer(o, err, c)
+	a.queryRefused = a.refusesQuery(c.limit, func(l guard.Limit) answer {
+		head := s.newLimitedCall(ctx, l, c.form)
 		_, err := s.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &s.name, Key: &key, RequestPayer: s.payer()}, head.options)
 		if err == nil {
 			return answer{status: http.StatusOK}
@@ -198,15 +198,15 @@ func (s *Store) failLimited(ctx context.Context, o op, key string, err error, f 
 		got, _ := s.fail(opHead, key, err, head, "")
 		return got
 	})
-	return a, s.failWith(o, key, err, f, a, features)
+	return a, s.failWith(o, key, err, c, a, features)
 }
 
 // failHead is failRead for Head. It gets the cause from the response to a GET.
-func (s *Store) failHead(ctx context.Context, key string, opts guard.HeadOptions, err error, f *awsFlight) (guard.Object, error) {
-	a, err := s.fail(opHead, key, err, f, "")
+func (s *Store) failHead(ctx context.Context, key string, opts guard.HeadOptions, err error, c *awsCall) (guard.Object, error) {
+	a, err := s.fail(opHead, key, err, c, "")
 	obj, err := deleteMarker(a.header, err)
 	return obj, s.whyHead(a, err, func() (answer, error) {
-		get := s.flight(ctx)
+		get := s.newCall(ctx)
 		out, err := s.client.GetObject(ctx, &s3.GetObjectInput{
 			Bucket: &s.name, Key: &key, VersionId: optional(opts.VersionID), Range: aws.String(firstByte), RequestPayer: s.payer(),
 		}, get.options)
@@ -244,7 +244,7 @@ func (s *Store) checkLimits(ctx context.Context, o op, key string, l guard.Limit
 	case err != nil && ctx.Err() != nil:
 		return s.notSent(o, key, err)
 	}
-	return s.notSent(o, key, unlimited("the client does not pass on the options of a call; use an *s3.Client, or a wrapper that does"))
+	return s.notSent(o, key, cannotSignLimit("the client does not pass on the options of a call; use an *s3.Client, or a wrapper that does"))
 }
 
 func (s *Store) payer() types.RequestPayer {
@@ -255,8 +255,8 @@ func (s *Store) payer() types.RequestPayer {
 }
 
 // failRead is fail for a read, with what the error says about the object.
-func (s *Store) failRead(o op, key string, err error, f *awsFlight) (guard.Object, error) {
-	a, err := s.fail(o, key, err, f, "")
+func (s *Store) failRead(o op, key string, err error, c *awsCall) (guard.Object, error) {
+	a, err := s.fail(o, key, err, c, "")
 	return deleteMarker(a.header, err)
 }
 

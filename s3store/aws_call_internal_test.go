@@ -25,14 +25,14 @@ func sdkError(r http.Response, code, message string) error {
 	return &smithyhttp.ResponseError{Response: &smithyhttp.Response{Response: &r}, Err: &smithy.GenericAPIError{Code: code, Message: message}}
 }
 
-func awsFailure(f *awsFlight, err error) error {
-	_, err = awsAnswer(f, err)
+func awsFailure(c *awsCall, err error) error {
+	_, err = awsAnswer(c, err)
 	return err
 }
 
-func awsAnswer(f *awsFlight, err error) (answer, error) {
+func awsAnswer(c *awsCall, err error) (answer, error) {
 	s := &Store{bucket: newBucket("b", nil)}
-	return s.failLimited(context.Background(), opPut, "k", err, f, "")
+	return s.failLimited(context.Background(), opPut, "k", err, c, "")
 }
 
 func TestPortThatWantsTLS(t *testing.T) {
@@ -49,7 +49,7 @@ func TestPortThatWantsTLS(t *testing.T) {
 		{"a store's answer", http.Response{StatusCode: http.StatusBadRequest, Header: s3XML}, "BadRequest", false},
 		{"a store's code", http.Response{StatusCode: http.StatusBadRequest}, "InvalidArgument", false},
 	} {
-		if err := awsFailure(&awsFlight{}, sdkError(c.r, c.code, "")); strings.Contains(err.Error(), "may expect TLS") != c.want {
+		if err := awsFailure(&awsCall{}, sdkError(c.r, c.code, "")); strings.Contains(err.Error(), "may expect TLS") != c.want {
 			t.Errorf("%s: %v", c.name, err)
 		}
 	}
@@ -58,7 +58,7 @@ func TestPortThatWantsTLS(t *testing.T) {
 func TestMinIODescriptionIsGivenOnce(t *testing.T) {
 	for _, message := range []string{"", "The disk is full."} {
 		r := http.Response{StatusCode: http.StatusInsufficientStorage, Header: http.Header{"X-Minio-Error-Desc": {`"The disk is full."`}}}
-		if err := awsFailure(&awsFlight{}, sdkError(r, "Full", message)); strings.Count(err.Error(), "The disk is full.") != 1 {
+		if err := awsFailure(&awsCall{}, sdkError(r, "Full", message)); strings.Count(err.Error(), "The disk is full.") != 1 {
 			t.Error(err)
 		}
 	}
@@ -68,15 +68,15 @@ func TestFailureWithoutAnAnswer(t *testing.T) {
 	running, cancelled := func() error { return nil }, func() error { return context.Canceled }
 	for _, c := range []struct {
 		name string
-		f    *awsFlight
+		f    *awsCall
 		err  error
 		want []error
 	}{
-		{"invalid input", &awsFlight{entered: true, ended: running}, smithy.InvalidParamsError{}, []error{guard.ErrRejected}},
-		{"not signed", &awsFlight{entered: true, ended: running}, errCause, []error{guard.ErrNotSent, guard.ErrDenied}},
-		{"cancelled before it was signed", &awsFlight{entered: true, ended: cancelled}, errCause, []error{guard.ErrNotSent}},
-		{"behind a wrapper that drops options", &awsFlight{ended: running}, errCause, nil},
-		{"no response", &awsFlight{entered: true, handed: true}, &smithyhttp.ResponseError{Err: errCause}, nil},
+		{"invalid input", &awsCall{entered: true, ended: running}, smithy.InvalidParamsError{}, []error{guard.ErrRejected}},
+		{"not signed", &awsCall{entered: true, ended: running}, errCause, []error{guard.ErrNotSent, guard.ErrDenied}},
+		{"cancelled before it was signed", &awsCall{entered: true, ended: cancelled}, errCause, []error{guard.ErrNotSent}},
+		{"behind a wrapper that drops options", &awsCall{ended: running}, errCause, nil},
+		{"no response", &awsCall{entered: true, handed: true}, &smithyhttp.ResponseError{Err: errCause}, nil},
 	} {
 		c.f.home = "us-east-1"
 		err := awsFailure(c.f, c.err)
@@ -101,22 +101,22 @@ func TestSourceOfCredentials(t *testing.T) {
 		{"Other", nil, 0, ""},
 	} {
 		asked := 0
-		f := &awsFlight{credentials: aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) {
+		call := &awsCall{credentials: aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) {
 			asked++
 			return aws.Credentials{Source: "a file"}, c.err
 		})}
-		if a, _ := awsAnswer(f, sdkError(http.Response{StatusCode: http.StatusForbidden}, c.code, "")); asked != c.asked || a.source != c.want {
+		if a, _ := awsAnswer(call, sdkError(http.Response{StatusCode: http.StatusForbidden}, c.code, "")); asked != c.asked || a.source != c.want {
 			t.Errorf("%+v: asked %d times, for %q", c, asked, a.source)
 		}
 	}
-	if got := new(awsFlight).source(); got != "" {
+	if got := new(awsCall).source(); got != "" {
 		t.Errorf("without credentials: %q", got)
 	}
 }
 
 func TestThrottledWriteSlowsDownOnce(t *testing.T) {
 	slowed := 0
-	awsFailure(&awsFlight{flight: flight{slowDown: func() { slowed++ }}}, sdkError(http.Response{StatusCode: http.StatusServiceUnavailable}, "SlowDown", ""))
+	awsFailure(&awsCall{requestTracker: requestTracker{slowDown: func() { slowed++ }}}, sdkError(http.Response{StatusCode: http.StatusServiceUnavailable}, "SlowDown", ""))
 	if slowed != 1 {
 		t.Errorf("slowed down %d times", slowed)
 	}
@@ -127,7 +127,7 @@ func TestOnlyTransfersGetTheirOwnHTTPClient(t *testing.T) {
 	s := &Store{forMany: new(func() s3.HTTPClient { return many })}
 	used := func(ctx context.Context, _, _ int) s3.HTTPClient {
 		o := s3.Options{HTTPClient: callers}
-		s.flight(ctx).options(&o)
+		s.newCall(ctx).options(&o)
 		return o.HTTPClient
 	}
 	if used(t.Context(), 0, 0) != callers {
@@ -226,7 +226,7 @@ func TestHeadersAreSignedInAnyCase(t *testing.T) {
 }
 
 func TestScopeEndsAtTheComma(t *testing.T) {
-	key, region, err := scope("AWS4-HMAC-SHA256 Credential=a/b/20130524/eu/s3/aws4_request, Signature=c/d")
+	key, region, err := parseAuthorization("AWS4-HMAC-SHA256 Credential=a/b/20130524/eu/s3/aws4_request, Signature=c/d")
 	if key != "a/b" || region != "eu" || err != nil {
 		t.Errorf("%q, %q, %v", key, region, err)
 	}

@@ -17,7 +17,7 @@ import (
 // the condition, the parts or the upload id, it counts as that rejection. Any other such
 // response, or a truncated one, leaves the outcome unknown.
 func (s *Store) CompleteUpload(ctx context.Context, up guard.Upload, req guard.CompleteRequest) (guard.PutResult, error) {
-	return s.completing(ctx, up, req, s.completeUpload)
+	return s.sendComplete(ctx, up, req, s.completeUpload)
 }
 
 func (s *Store) completeUpload(ctx context.Context, up guard.Upload, req guard.CompleteRequest, form *payloadForm) (guard.PutResult, error) {
@@ -64,14 +64,14 @@ func (s *Store) completeUpload(ctx context.Context, up guard.Upload, req guard.C
 	if err := s.checkLimits(ctx, opComplete, up.Key, req.Condition.Limit()); err != nil {
 		return guard.PutResult{}, err
 	}
-	f := s.limitedFlight(ctx, req.Condition.Limit(), form)
-	out, err := s.client.CompleteMultipartUpload(ctx, in, f.options, s3.WithAPIOptions(sdkerr.RestoreCompletionStatus), sdkcall.Protect(in))
-	s.checkSentLimit(ctx, "CompleteMultipartUpload", f, err)
+	c := s.newLimitedCall(ctx, req.Condition.Limit(), form)
+	out, err := s.client.CompleteMultipartUpload(ctx, in, c.options, s3.WithAPIOptions(sdkerr.RestoreCompletionStatus), sdkcall.Protect(in))
+	s.checkSentLimit(ctx, "CompleteMultipartUpload", c, err)
 	if err == nil && aws.ToString(out.ETag) == "" {
 		err = errNoETag
 	}
 	if err != nil {
-		_, err = s.failLimited(ctx, opComplete, up.Key, err, f, completeFeatures(req))
+		_, err = s.failLimited(ctx, opComplete, up.Key, err, c, completeFeatures(req))
 		return guard.PutResult{}, err
 	}
 	return guard.PutResult{ETag: *out.ETag, VersionID: aws.ToString(out.VersionId), Date: answerDate(out.ResultMetadata), SSE: string(out.ServerSideEncryption)}, nil

@@ -43,27 +43,27 @@ func fixedEndpoint(client S3API) *endpoint {
 // serve is the per-call option that installs the cached endpoint.
 func (e *endpoint) serve(o *s3.Options) {
 	if e != nil && address.Settled(e.rules) {
-		o.EndpointResolverV2 = &callEndpoint{of: e}
+		o.EndpointResolverV2 = &callEndpoint{shared: e}
 	}
 }
 
 // A callEndpoint is one call's copy of the endpoint, since the SDK modifies it.
 type callEndpoint struct {
-	of  *endpoint
-	own *smithyendpoints.Endpoint
+	shared *endpoint
+	own    *smithyendpoints.Endpoint
 }
 
 // ResolveEndpoint implements s3.EndpointResolverV2.
 func (c *callEndpoint) ResolveEndpoint(ctx context.Context, p s3.EndpointParameters) (smithyendpoints.Endpoint, error) {
-	if c.of.known.Load() == nil {
-		e, err := c.of.rules.ResolveEndpoint(ctx, p)
+	if c.shared.known.Load() == nil {
+		e, err := c.shared.rules.ResolveEndpoint(ctx, p)
 		if err != nil {
 			return e, err
 		}
-		c.of.known.Store(&e)
+		c.shared.known.Store(&e)
 	}
 	if c.own == nil {
-		c.own = cloneEndpoint(c.of.known.Load())
+		c.own = cloneEndpoint(c.shared.known.Load())
 	}
 	return *c.own, nil
 }

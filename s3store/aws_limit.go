@@ -78,7 +78,7 @@ func peek(resp *http.Response) []byte {
 
 func (c limitClient) sign(r *http.Request) (*http.Request, error) {
 	if c.creds == nil {
-		return nil, unlimited("it is not signed; give the client credentials")
+		return nil, cannotSignLimit("it is not signed; give the client credentials")
 	}
 	creds, err := c.creds.Retrieve(r.Context())
 	if err != nil {

@@ -96,14 +96,14 @@ type pager func(ctx context.Context, options ...func(*s3.Options)) (page []guard
 // fetched again without metadata, and a store that rejects the request for metadata is
 // not asked again.
 func (s *Store) page(ctx context.Context, o op, prefix string, metadata *bool, next pager) ([]guard.Listed, bool, error) {
-	f := s.flight(ctx)
+	c := s.newCall(ctx)
 	tap := &pageTap{metadata: *metadata, known: map[versionName]map[string]string{}}
-	page, more, err := next(ctx, f.options, tap.options)
+	page, more, err := next(ctx, c.options, tap.options)
 	if err == nil {
 		tap.fill(page)
 		return page, more, nil
 	}
-	_, err = s.fail(o, prefix, err, f, "")
+	_, err = s.fail(o, prefix, err, c, "")
 	refused := errors.Is(err, guard.ErrRejected) || errors.Is(err, guard.ErrUnsupported)
 	if !tap.metadata || (!tap.broken && !refused) {
 		return nil, false, err
@@ -266,26 +266,26 @@ type metadataXML struct {
 // maxPage exceeds the size of 1,000 entries with maximum-length keys and metadata, all escaped.
 const maxPage = 64 << 20
 
-func (m *pageTap) options(o *s3.Options) {
+func (t *pageTap) options(o *s3.Options) {
 	o.APIOptions = append(slices.Clip(o.APIOptions), func(stack *middleware.Stack) error {
-		if err := stack.Build.Add(middleware.BuildMiddlewareFunc("s3fenceAskMetadata", m.ask), middleware.After); err != nil {
+		if err := stack.Build.Add(middleware.BuildMiddlewareFunc("s3fenceAskMetadata", t.ask), middleware.After); err != nil {
 			return err
 		}
-		if err := stack.Deserialize.Add(middleware.DeserializeMiddlewareFunc("s3fenceScanned", m.putBack), middleware.Before); err != nil {
+		if err := stack.Deserialize.Add(middleware.DeserializeMiddlewareFunc("s3fenceScanned", t.putBack), middleware.Before); err != nil {
 			return err
 		}
-		return stack.Deserialize.Add(middleware.DeserializeMiddlewareFunc("s3fenceReadMetadata", m.answer), middleware.After)
+		return stack.Deserialize.Add(middleware.DeserializeMiddlewareFunc("s3fenceReadMetadata", t.answer), middleware.After)
 	})
 }
 
-func (m *pageTap) ask(ctx context.Context, in middleware.BuildInput, next middleware.BuildHandler) (middleware.BuildOutput, middleware.Metadata, error) {
-	if req, ok := in.Request.(*smithyhttp.Request); ok && m.metadata {
+func (t *pageTap) ask(ctx context.Context, in middleware.BuildInput, next middleware.BuildHandler) (middleware.BuildOutput, middleware.Metadata, error) {
+	if req, ok := in.Request.(*smithyhttp.Request); ok && t.metadata {
 		req.URL.RawQuery = strings.TrimPrefix(req.URL.RawQuery+"&metadata=true", "&")
 	}
 	return next.HandleBuild(ctx, in)
 }
 
-func (m *pageTap) answer(ctx context.Context, in middleware.DeserializeInput, next middleware.DeserializeHandler) (
+func (t *pageTap) answer(ctx context.Context, in middleware.DeserializeInput, next middleware.DeserializeHandler) (
 	middleware.DeserializeOutput, middleware.Metadata, error,
 ) {
 	out, md, err := next.HandleDeserialize(ctx, in)
@@ -296,10 +296,10 @@ func (m *pageTap) answer(ctx context.Context, in middleware.DeserializeInput, ne
 	page, rerr := io.ReadAll(io.LimitReader(resp.Body, maxPage))
 	if rerr == nil && len(page) < maxPage {
 		if p, ok := scanPage(string(page)); ok {
-			m.scanned = p
+			t.scanned = p
 			page = []byte(p.rest)
-		} else if m.metadata {
-			m.read(page)
+		} else if t.metadata {
+			t.read(page)
 		}
 		if bytes.Contains(page, []byte("<DeleteMarker")) {
 			md.Set(versionOrderKey{}, readVersionOrder(page))
@@ -313,14 +313,14 @@ func (m *pageTap) answer(ctx context.Context, in middleware.DeserializeInput, ne
 }
 
 // putBack adds the objects that scanPage removed from the page to the SDK's result.
-func (m *pageTap) putBack(ctx context.Context, in middleware.DeserializeInput, next middleware.DeserializeHandler) (
+func (t *pageTap) putBack(ctx context.Context, in middleware.DeserializeInput, next middleware.DeserializeHandler) (
 	middleware.DeserializeOutput, middleware.Metadata, error,
 ) {
 	out, md, err := next.HandleDeserialize(ctx, in)
-	if list, ok := out.Result.(*s3.ListObjectsV2Output); ok && m.scanned.objects != nil {
-		list.Contents = m.scanned.objects
+	if list, ok := out.Result.(*s3.ListObjectsV2Output); ok && t.scanned.objects != nil {
+		list.Contents = t.scanned.objects
 		for i, o := range list.Contents {
-			m.known[versionName{key: decodeKey(list.EncodingType, o.Key)}] = m.scanned.metadata[i]
+			t.known[versionName{key: decodeKey(list.EncodingType, o.Key)}] = t.scanned.metadata[i]
 		}
 	}
 	return out, md, err
@@ -339,28 +339,28 @@ func (r rest) Read(p []byte) (int, error) {
 	return r.Reader.Read(p)
 }
 
-func (m *pageTap) read(page []byte) {
+func (t *pageTap) read(page []byte) {
 	var list struct {
 		EncodingType string
 		Contents     []listedXML
 		Version      []listedXML
 	}
 	if err := xml.Unmarshal(page, &list); err != nil {
-		m.broken = true
+		t.broken = true
 		return
 	}
 	for _, e := range slices.Concat(list.Contents, list.Version) {
 		if md, ok := e.metadata(); ok {
-			m.known[versionName{decodeKey(types.EncodingType(list.EncodingType), &e.Key), e.VersionID}] = md
+			t.known[versionName{decodeKey(types.EncodingType(list.EncodingType), &e.Key), e.VersionID}] = md
 		}
 	}
 }
 
 // fill adds the metadata in the response to the entries of a page.
-func (m *pageTap) fill(page []guard.Listed) {
+func (t *pageTap) fill(page []guard.Listed) {
 	for i, l := range page {
-		if m.metadata && !l.Prefix && !l.DeleteMarker {
-			page[i].Metadata = m.known[versionName{l.Key, l.ID}]
+		if t.metadata && !l.Prefix && !l.DeleteMarker {
+			page[i].Metadata = t.known[versionName{l.Key, l.ID}]
 		}
 	}
 }

@@ -32,7 +32,7 @@ var errNoUploadID = errors.New("the store responded without an upload id")
 // must have one or none may.
 func (s *Store) CreateUpload(ctx context.Context, key string, req guard.UploadRequest) (guard.Upload, error) {
 	s.opts.fill(&req.Headers, &req.SSE, &req.SSEKMSKeyID)
-	return learning(s.bucket, func() (guard.Upload, error) { return s.createUpload(ctx, key, req) })
+	return retryOnQuirk(s.bucket, func() (guard.Upload, error) { return s.createUpload(ctx, key, req) })
 }
 
 func (s *Store) createUpload(ctx context.Context, key string, req guard.UploadRequest) (guard.Upload, error) {
@@ -62,8 +62,8 @@ func (s *Store) createUpload(ctx context.Context, key string, req guard.UploadRe
 	if req.Checksum != "" {
 		in.ChecksumType = types.ChecksumTypeFullObject
 	}
-	f := s.flight(ctx)
-	out, err := s.client.CreateMultipartUpload(ctx, in, f.options, expires(h.Expires), signFolded, func(o *s3.Options) {
+	c := s.newCall(ctx)
+	out, err := s.client.CreateMultipartUpload(ctx, in, c.options, expires(h.Expires), signFolded, func(o *s3.Options) {
 		if o.RequestChecksumCalculation == aws.RequestChecksumCalculationWhenRequired {
 			req.Checksum = ""
 			in.ChecksumAlgorithm = ""
@@ -74,7 +74,7 @@ func (s *Store) createUpload(ctx context.Context, key string, req guard.UploadRe
 		err = errNoUploadID
 	}
 	if err != nil {
-		_, err = s.fail(opCreate, key, err, f, uploadFeatures(req))
+		_, err = s.fail(opCreate, key, err, c, uploadFeatures(req))
 		return guard.Upload{}, err
 	}
 	return guard.Upload{
@@ -91,7 +91,7 @@ func noDefaultChecksum(o *s3.Options) {
 
 // UploadPart sends one part, as specified by [guard.Store].
 func (s *Store) UploadPart(ctx context.Context, up guard.Upload, number int, body guard.Body) (guard.Part, error) {
-	return learning(s.bucket, func() (guard.Part, error) { return s.uploadPart(ctx, up, number, body) })
+	return retryOnQuirk(s.bucket, func() (guard.Part, error) { return s.uploadPart(ctx, up, number, body) })
 }
 
 func (s *Store) uploadPart(ctx context.Context, up guard.Upload, number int, body guard.Body) (guard.Part, error) {
@@ -107,9 +107,9 @@ func (s *Store) uploadPart(ctx context.Context, up guard.Upload, number int, bod
 		Body: bodyReader{body.Reader()}, ContentLength: aws.Int64(body.Size()), ContentMD5: optional(digest),
 		ChecksumAlgorithm: types.ChecksumAlgorithm(up.Checksum), RequestPayer: s.payer(),
 	}
-	f := s.flight(ctx)
+	c := s.newCall(ctx)
 	sum := &summed{body: body, algorithm: &in.ChecksumAlgorithm}
-	out, err := s.client.UploadPart(ctx, in, f.options, sum.first)
+	out, err := s.client.UploadPart(ctx, in, c.options, sum.first)
 	if sum.err != nil {
 		return guard.Part{}, s.notSent(opPart, up.Key, sum.err)
 	}
@@ -117,7 +117,7 @@ func (s *Store) uploadPart(ctx context.Context, up guard.Upload, number int, bod
 		err = errNoETag
 	}
 	if err != nil {
-		_, err = s.fail(opPart, up.Key, err, f, "multipart upload")
+		_, err = s.fail(opPart, up.Key, err, c, "multipart upload")
 		return guard.Part{}, err
 	}
 	// Use the checksum of what was sent, whatever the store returns.
@@ -142,7 +142,7 @@ func (s *Store) CopyPart(ctx context.Context, up guard.Upload, number int, src g
 	if err := s.checkCopy(ctx, up, number, src); err != nil {
 		return guard.Part{}, err
 	}
-	return s.copying(ctx, s, src, func(ifMatch string) (guard.Part, error) { return s.copyPart(ctx, up, number, src, ifMatch) })
+	return s.sendPartCopy(ctx, s, src, func(ifMatch string) (guard.Part, error) { return s.copyPart(ctx, up, number, src, ifMatch) })
 }
 
 func (s *Store) copyPart(ctx context.Context, up guard.Upload, number int, src guard.CopySource, ifMatch string) (guard.Part, error) {
@@ -153,13 +153,13 @@ func (s *Store) copyPart(ctx context.Context, up guard.Upload, number int, src g
 	if src.Size > 0 {
 		in.CopySourceRange = aws.String(fmt.Sprintf("bytes=%d-%d", src.Offset, src.Offset+src.Size-1))
 	}
-	f := s.flight(ctx)
-	out, err := s.client.UploadPartCopy(ctx, in, f.options, sdkcall.Protect(in))
+	c := s.newCall(ctx)
+	out, err := s.client.UploadPartCopy(ctx, in, c.options, sdkcall.Protect(in))
 	if err == nil && (out.CopyPartResult == nil || aws.ToString(out.CopyPartResult.ETag) == "") {
 		err = errNoETag
 	}
 	if err != nil {
-		_, err = s.fail(opCopy, up.Key, err, f, "UploadPartCopy with x-amz-copy-source-if-match")
+		_, err = s.fail(opCopy, up.Key, err, c, "UploadPartCopy with x-amz-copy-source-if-match")
 		return guard.Part{}, err
 	}
 	res := out.CopyPartResult
@@ -174,16 +174,16 @@ func (s *Store) AbortUpload(ctx context.Context, up guard.Upload) error {
 	if err := s.checkPart(ctx, opAbort, up, 1); err != nil {
 		return err
 	}
-	return s.aborting(ctx, up, s.abort)
+	return s.sendAbort(ctx, up, s.abort)
 }
 
 func (s *Store) abort(ctx context.Context, up guard.Upload) error {
-	f := s.flight(ctx)
+	c := s.newCall(ctx)
 	_, err := s.client.AbortMultipartUpload(ctx, &s3.AbortMultipartUploadInput{
 		Bucket: &s.name, Key: &up.Key, UploadId: &up.ID, RequestPayer: s.payer(),
-	}, f.options)
+	}, c.options)
 	if err != nil {
-		_, err = s.fail(opAbort, up.Key, err, f, "multipart upload")
+		_, err = s.fail(opAbort, up.Key, err, c, "multipart upload")
 	}
 	return err
 }
@@ -208,8 +208,8 @@ func (s *Store) uploads(ctx context.Context, prefix string) iter.Seq2[guard.Uplo
 			Bucket: &s.name, Prefix: optional(prefix), EncodingType: types.EncodingTypeUrl, RequestPayer: s.payer(),
 		}
 		for {
-			f := s.flight(ctx)
-			out, err := s.client.ListMultipartUploads(ctx, in, f.options)
+			c := s.newCall(ctx)
+			out, err := s.client.ListMultipartUploads(ctx, in, c.options)
 			if err == nil && aws.ToString(out.Bucket) == "" {
 				err = errNoListing
 			}
@@ -222,7 +222,7 @@ func (s *Store) uploads(ctx context.Context, prefix string) iter.Seq2[guard.Uplo
 				}
 			}
 			if err != nil {
-				_, err = s.fail(opUploads, prefix, err, f, "")
+				_, err = s.fail(opUploads, prefix, err, c, "")
 				yield(guard.Upload{}, err)
 				return
 			}
@@ -269,11 +269,11 @@ func (s *Store) StreamPart(ctx context.Context, up guard.Upload, number int, r i
 	} else if !isDirectory(s.name) { // a directory bucket's ETags are not MD5s
 		body.sum = md5.New()
 	}
-	f := s.flight(ctx)
+	c := s.newCall(ctx)
 	out, err := s.client.UploadPart(ctx, &s3.UploadPartInput{
 		Bucket: &s.name, Key: &up.Key, UploadId: &up.ID, PartNumber: aws.Int32(int32(number)),
 		Body: body, ContentLength: &size, RequestPayer: s.payer(),
-	}, f.options, noDefaultChecksum, payloadHash(func(context.Context, *smithyhttp.Request) (string, error) { return hash, nil }))
+	}, c.options, noDefaultChecksum, payloadHash(func(context.Context, *smithyhttp.Request) (string, error) { return hash, nil }))
 	if err == nil && aws.ToString(out.ETag) == "" {
 		err = errNoETag
 	}
@@ -281,7 +281,7 @@ func (s *Store) StreamPart(ctx context.Context, up guard.Upload, number int, r i
 		return guard.Part{}, errors.Join(guard.ErrRejected, bad)
 	}
 	if err != nil {
-		_, err = s.fail(opPart, up.Key, err, f, "multipart upload")
+		_, err = s.fail(opPart, up.Key, err, c, "multipart upload")
 		if errors.As(err, new(quirkError)) {
 			err = fmt.Errorf("%w: %v", guard.ErrConflict, err)
 		}

@@ -27,7 +27,7 @@ import (
 // RFC 2047 describes. It is sent to AWS in that form, as far as 2 KB allow.
 func (s *Store) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
 	s.opts.fill(&req.Headers, &req.SSE, &req.SSEKMSKeyID)
-	return s.putting(ctx, key, req, s.putObject)
+	return s.sendPut(ctx, key, req, s.putObject)
 }
 
 func (s *Store) putObject(ctx context.Context, key string, req guard.PutRequest, form *payloadForm) (guard.PutResult, error) {
@@ -68,14 +68,14 @@ func (s *Store) putObject(ctx context.Context, key string, req guard.PutRequest,
 	if err := s.checkLimits(ctx, opPut, key, req.Condition.Limit()); err != nil {
 		return guard.PutResult{}, err
 	}
-	f := s.limitedFlight(ctx, req.Condition.Limit(), form)
+	c := s.newLimitedCall(ctx, req.Condition.Limit(), form)
 	sum := &summed{body: req.Body, algorithm: &in.ChecksumAlgorithm}
-	out, err := s.client.PutObject(ctx, in, f.options, s.put.serve, expires(h.Expires), signFolded, func(o *s3.Options) {
+	out, err := s.client.PutObject(ctx, in, c.options, s.put.serve, expires(h.Expires), signFolded, func(o *s3.Options) {
 		if o.RequestChecksumCalculation == aws.RequestChecksumCalculationWhenRequired {
 			in.ChecksumAlgorithm = ""
 		}
 	}, sum.first, sdkcall.Protect(in))
-	s.checkSentLimit(ctx, "PutObject", f, err)
+	s.checkSentLimit(ctx, "PutObject", c, err)
 	if sum.err != nil {
 		return guard.PutResult{}, s.notSent(opPut, key, sum.err)
 	}
@@ -83,7 +83,7 @@ func (s *Store) putObject(ctx context.Context, key string, req guard.PutRequest,
 		err = errNoETag
 	}
 	if err != nil {
-		_, err = s.failLimited(ctx, opPut, key, err, f, features(req))
+		_, err = s.failLimited(ctx, opPut, key, err, c, features(req))
 		return guard.PutResult{}, err
 	}
 	return guard.PutResult{ETag: *out.ETag, VersionID: aws.ToString(out.VersionId), Date: answerDate(out.ResultMetadata), SSE: string(out.ServerSideEncryption)}, nil

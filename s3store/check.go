@@ -52,7 +52,7 @@ func (b bucket) checkCondition(o op, key string, c guard.Condition) error {
 		return b.reject(o, key, err)
 	}
 	if !c.Limit().IsZero() && (isDirectory(b.name) || strings.HasSuffix(b.name, ".mrap")) {
-		return b.notSent(o, key, unlimited("directory buckets and multi-region access points use their own signature schemes"))
+		return b.notSent(o, key, cannotSignLimit("directory buckets and multi-region access points use their own signature schemes"))
 	}
 	return b.checkETag(o, key, c.ETag())
 }

@@ -18,7 +18,7 @@ var (
 
 // DeleteWithin implements [guard.LimitedDeleter].
 func (s *Store) DeleteWithin(ctx context.Context, key string, req guard.DeleteRequest) (guard.PutResult, error) {
-	return s.deleting(ctx, key, req, s.deleteWithin)
+	return s.sendLimitedDelete(ctx, key, req, s.deleteWithin)
 }
 
 func (s *Store) deleteWithin(ctx context.Context, key string, req guard.DeleteRequest, form *payloadForm) (guard.PutResult, error) {
@@ -28,12 +28,12 @@ func (s *Store) deleteWithin(ctx context.Context, key string, req guard.DeleteRe
 	if err := s.checkLimits(ctx, opDelete, key, req.Limit); err != nil {
 		return guard.PutResult{}, err
 	}
-	f := s.limitedFlight(ctx, req.Limit, form)
+	c := s.newLimitedCall(ctx, req.Limit, form)
 	in := &s3.DeleteObjectInput{Bucket: &s.name, Key: &key, IfMatch: optional(req.ETag), RequestPayer: s.payer()}
-	out, err := s.client.DeleteObject(ctx, in, f.options, sdkcall.Protect(in))
-	s.checkSentLimit(ctx, "DeleteObject", f, err)
+	out, err := s.client.DeleteObject(ctx, in, c.options, sdkcall.Protect(in))
+	s.checkSentLimit(ctx, "DeleteObject", c, err)
 	if err != nil {
-		a, err := s.failLimited(ctx, opDelete, key, err, f, deleteFeatures(req))
+		a, err := s.failLimited(ctx, opDelete, key, err, c, deleteFeatures(req))
 		return notDeleted(req, a, err)
 	}
 	return guard.PutResult{VersionID: aws.ToString(out.VersionId), Date: answerDate(out.ResultMetadata)}, nil
@@ -75,7 +75,7 @@ func notDeleted(req guard.DeleteRequest, a answer, err error) (guard.PutResult, 
 
 // Delete removes an object, as specified by [guard.Store].
 func (s *Store) Delete(ctx context.Context, key string) error {
-	return s.removing(ctx, opDelete, key, func(ctx context.Context) error { return s.remove(ctx, opDelete, key, nil) })
+	return s.sendDelete(ctx, opDelete, key, func(ctx context.Context) error { return s.remove(ctx, opDelete, key, nil) })
 }
 
 // DeleteVersion implements [guard.VersionDeleter].
@@ -83,17 +83,17 @@ func (s *Store) DeleteVersion(ctx context.Context, key, versionID string) error 
 	if err := namesVersion(versionID); err != nil {
 		return err
 	}
-	return s.removing(ctx, opRemove, key, func(ctx context.Context) error { return s.remove(ctx, opRemove, key, &versionID) })
+	return s.sendDelete(ctx, opRemove, key, func(ctx context.Context) error { return s.remove(ctx, opRemove, key, &versionID) })
 }
 
 func (s *Store) remove(ctx context.Context, o op, key string, versionID *string) error {
 	if err := s.checkKey(ctx, o, key); err != nil {
 		return err
 	}
-	f := s.flight(ctx)
-	_, err := s.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &s.name, Key: &key, VersionId: versionID, RequestPayer: s.payer()}, f.options)
+	c := s.newCall(ctx)
+	_, err := s.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &s.name, Key: &key, VersionId: versionID, RequestPayer: s.payer()}, c.options)
 	if err != nil {
-		_, err = s.fail(o, key, err, f, "")
+		_, err = s.fail(o, key, err, c, "")
 	}
 	return unlessGone(err)
 }

@@ -87,7 +87,7 @@ func (f *Forwarder) Within(r *http.Request, l guard.Limit) (*http.Response, erro
 	if err != nil {
 		return nil, err
 	}
-	return presigning(f.bucket, func(form *payloadForm) (*http.Response, error) {
+	return withPayloadFallback(f.bucket, func(form *payloadForm) (*http.Response, error) {
 		attempt := r.WithContext(r.Context()) // a shallow copy
 		attempt.Body = io.NopCloser(bytes.NewReader(body))
 		resp, err := sdkcall.Through(f.client, f.name, attempt, body, func(r *http.Request) (*http.Response, error) {
@@ -103,15 +103,15 @@ func (f *Forwarder) Within(r *http.Request, l guard.Limit) (*http.Response, erro
 // within sends one request for [Forwarder.Within].
 func (f *Forwarder) within(r *http.Request, key string, l guard.Limit, form *payloadForm) (*http.Response, error) {
 	o := f.options(r.Context())
-	flight := &flight{host: f.host}
-	out, err := f.signed(r.WithContext(flight.watch(r.Context())), o)
+	tracker := &requestTracker{host: f.host}
+	out, err := f.signed(r.WithContext(tracker.watch(r.Context())), o)
 	if err != nil {
 		return nil, err
 	}
-	a := answer{limited: true, unsigned: unsignedBody(out, l), lost: flight.lost, owner: f.opts.ExpectedBucketOwner}
+	a := answer{limited: true, unsigned: unsignedBody(out, l), lost: tracker.lost, owner: f.opts.ExpectedBucketOwner}
 	resp, err := sendSigned(limitClient{o.HTTPClient, o.Credentials, l, form}, out, o)
 	if err != nil {
-		return nil, f.fail(opChange, key, err, flight.notSent(err), a, "")
+		return nil, f.fail(opChange, key, err, tracker.notSent(err), a, "")
 	}
 	defer resp.Body.Close()
 	f.warnIfSignedAgain(r.Context(), resp)

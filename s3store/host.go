@@ -20,8 +20,8 @@ type host struct{ lost atomic.Int64 }
 func (h *host) found() { h.lost.Store(0) }
 
 // judge adds [guard.ErrUnreachable] and advice to a connection error if retrying won't
-// help. again reports whether the previous host lookup failed too.
-func (h *host) judge(err error, again bool) error {
+// help. failedBefore reports whether the previous host lookup failed too.
+func (h *host) judge(err error, failedBefore bool) error {
 	var dns *net.DNSError
 	var c *Cause
 	switch {
@@ -29,7 +29,7 @@ func (h *host) judge(err error, again bool) error {
 		c = Untrusted(err)
 	case errors.As(err, &dns) && dns.IsNotFound:
 		h.lost.Add(1)
-		if !again {
+		if !failedBefore {
 			return err
 		}
 		c = &Cause{What: "there is no host " + dns.Name, Advice: []string{

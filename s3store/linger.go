@@ -20,8 +20,8 @@ var (
 // Drain implements [guard.Drainer].
 func (b bucket) Drain(ctx context.Context) { b.writes.Drain(ctx) }
 
-// putting performs a PUT by calling send.
-func (b bucket) putting(ctx context.Context, key string, req guard.PutRequest,
+// sendPut performs a PUT by calling send.
+func (b bucket) sendPut(ctx context.Context, key string, req guard.PutRequest,
 	send func(context.Context, string, guard.PutRequest, *payloadForm) (guard.PutResult, error),
 ) (guard.PutResult, error) {
 	w := b.write(opPut, key, req.Condition.Limit())
@@ -31,12 +31,12 @@ func (b bucket) putting(ctx context.Context, key string, req guard.PutRequest,
 	return b.send(ctx, w, func(ctx context.Context, body guard.Body, form *payloadForm) (guard.PutResult, error) {
 		req.Body = body
 		form.object = &body
-		return learning(b, func() (guard.PutResult, error) { return send(ctx, key, req, form) })
+		return retryOnQuirk(b, func() (guard.PutResult, error) { return send(ctx, key, req, form) })
 	})
 }
 
-// completing completes an upload by calling send.
-func (b bucket) completing(ctx context.Context, up guard.Upload, req guard.CompleteRequest,
+// sendComplete completes an upload by calling send.
+func (b bucket) sendComplete(ctx context.Context, up guard.Upload, req guard.CompleteRequest,
 	send func(context.Context, guard.Upload, guard.CompleteRequest, *payloadForm) (guard.PutResult, error),
 ) (guard.PutResult, error) {
 	w := b.write(opComplete, up.Key, req.Condition.Limit())
@@ -47,8 +47,8 @@ func (b bucket) completing(ctx context.Context, up guard.Upload, req guard.Compl
 	})
 }
 
-// deleting performs a time-limited DELETE by calling send.
-func (b bucket) deleting(ctx context.Context, key string, req guard.DeleteRequest,
+// sendLimitedDelete performs a time-limited DELETE by calling send.
+func (b bucket) sendLimitedDelete(ctx context.Context, key string, req guard.DeleteRequest,
 	send func(context.Context, string, guard.DeleteRequest, *payloadForm) (guard.PutResult, error),
 ) (guard.PutResult, error) {
 	w := b.write(opDelete, key, req.Limit)
@@ -57,8 +57,8 @@ func (b bucket) deleting(ctx context.Context, key string, req guard.DeleteReques
 	})
 }
 
-// removing performs a DELETE without a time limit by calling send.
-func (b bucket) removing(ctx context.Context, o op, key string, send func(context.Context) error) error {
+// sendDelete performs a DELETE without a time limit by calling send.
+func (b bucket) sendDelete(ctx context.Context, o op, key string, send func(context.Context) error) error {
 	w := b.write(o, key, guard.Limit{})
 	_, err := b.writes.Send(ctx, w, func(ctx context.Context, _ guard.Body) (guard.PutResult, error) {
 		return guard.PutResult{}, send(ctx)
@@ -77,15 +77,15 @@ func (b bucket) send(ctx context.Context, w linger.Write,
 	if !w.Limited {
 		return sendIn(new(payloadForm))
 	}
-	return presigning(b, sendIn)
+	return withPayloadFallback(b, sendIn)
 }
 
 func (b bucket) write(o op, key string, l guard.Limit) linger.Write {
 	return linger.Write{Name: o.verb + " " + b.URL(key), Limited: !l.IsZero()}
 }
 
-// aborting aborts an upload by calling send, but not while an abandoned request to
+// sendAbort aborts an upload by calling send, but not while an abandoned request to
 // complete that upload is still in flight.
-func (b bucket) aborting(ctx context.Context, up guard.Upload, send func(context.Context, guard.Upload) error) error {
+func (b bucket) sendAbort(ctx context.Context, up guard.Upload, send func(context.Context, guard.Upload) error) error {
 	return b.writes.Abort(ctx, opAbort.verb+" "+b.URL(up.Key), up.ID, func(ctx context.Context) error { return send(ctx, up) })
 }

@@ -27,7 +27,7 @@ func TestLeftWriteKeepsItsOwnRequest(t *testing.T) {
 
 		put := guard.PutRequest{Headers: guard.Headers{Metadata: map[string]string{"k": "old"}}, Tags: map[string]string{"k": "old"}}
 		ctx, sendPut := leaving()
-		_, err := b.putting(ctx, "key", put, func(ctx context.Context, _ string, req guard.PutRequest, _ *payloadForm) (guard.PutResult, error) {
+		_, err := b.sendPut(ctx, "key", put, func(ctx context.Context, _ string, req guard.PutRequest, _ *payloadForm) (guard.PutResult, error) {
 			sendPut(ctx)
 			if req.Headers.Metadata["k"] != "old" || req.Tags["k"] != "old" {
 				t.Errorf("the PUT has the metadata %v and the tags %v", req.Headers.Metadata, req.Tags)
@@ -40,7 +40,7 @@ func TestLeftWriteKeepsItsOwnRequest(t *testing.T) {
 
 		complete := guard.CompleteRequest{Parts: []guard.Part{{ETag: "old"}}}
 		ctx, sendCompletion := leaving()
-		_, _ = b.completing(ctx, guard.Upload{}, complete, func(ctx context.Context, _ guard.Upload, req guard.CompleteRequest, _ *payloadForm) (guard.PutResult, error) {
+		_, _ = b.sendComplete(ctx, guard.Upload{}, complete, func(ctx context.Context, _ guard.Upload, req guard.CompleteRequest, _ *payloadForm) (guard.PutResult, error) {
 			sendCompletion(ctx)
 			if req.Parts[0].ETag != "old" {
 				t.Errorf("the completion has the parts %v", req.Parts)

@@ -21,15 +21,15 @@ func (b bucket) warnIfSignedAgain(ctx context.Context, resp *http.Response) {
 }
 
 // checkSentLimit checks a call of the SDK's operation, which has returned err.
-func (s *Store) checkSentLimit(ctx context.Context, operation string, f *awsFlight, err error) {
-	if f.limit.IsZero() {
+func (s *Store) checkSentLimit(ctx context.Context, operation string, c *awsCall, err error) {
+	if c.limit.IsZero() {
 		return
 	}
 	// Any other error may come from a wrapper that has not called the SDK.
-	if sent := err == nil || errors.As(err, new(*smithyhttp.ResponseError)); sent && !f.entered {
+	if sent := err == nil || errors.As(err, new(*smithyhttp.ResponseError)); sent && !c.entered {
 		s.warnOfLostLimit(ctx, "the client's wrapper drops the options of "+operation, "pass on the options of every call")
 	}
-	s.warnIfSignedAgain(ctx, f.response)
+	s.warnIfSignedAgain(ctx, c.response)
 }
 
 // warnOfLostLimit warns once for each bucket.

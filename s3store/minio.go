@@ -87,28 +87,28 @@ func (s *MinIOStore) Head(ctx context.Context, key string, opts guard.HeadOption
 	if err := s.checkKey(ctx, opHead, key); err != nil {
 		return guard.Object{}, err
 	}
-	f, err := s.ready(ctx, opHead, key)
+	c, err := s.ready(ctx, opHead, key)
 	if err != nil {
 		return guard.Object{}, err
 	}
 	o := s.getOptions()
 	o.VersionID = opts.VersionID
 	o.Checksum = opts.Checksum
-	info, err := s.client.StatObject(f.watch(ctx), s.name, key, o)
+	info, err := s.client.StatObject(c.watch(ctx), s.name, key, o)
 	if err == nil && info.ETag == "" {
 		err = errNoETag
 	}
 	if err != nil {
 		// minio-go returns no headers for a missing object; its transport saw the date.
 		h := http.Header{}
-		if !f.date.IsZero() {
-			h.Set("Date", f.date.Format(http.TimeFormat))
+		if !c.date.IsZero() {
+			h.Set("Date", c.date.Format(http.TimeFormat))
 		}
 		if info.IsDeleteMarker {
 			h.Set("x-amz-delete-marker", "true")
 			h.Set("x-amz-version-id", info.VersionID)
 		}
-		return deleteMarker(h, s.failHead(ctx, key, opts, err, f))
+		return deleteMarker(h, s.failHead(ctx, key, opts, err, c))
 	}
 	obj := object(info, info.Headers)
 	if opts.Checksum {
@@ -125,7 +125,7 @@ func (s *MinIOStore) Get(ctx context.Context, key string, opts guard.ReadOptions
 	if err := s.checkRead(ctx, key, opts); err != nil {
 		return guard.Object{}, nil, err
 	}
-	f, err := s.ready(ctx, opGet, key)
+	c, err := s.ready(ctx, opGet, key)
 	if err != nil {
 		return guard.Object{}, nil, err
 	}
@@ -143,12 +143,12 @@ func (s *MinIOStore) Get(ctx context.Context, key string, opts guard.ReadOptions
 	}
 	// The client's transport may decompress gzip by default.
 	o.Set("Accept-Encoding", "identity")
-	body, info, h, err := s.core.GetObject(f.watch(ctx), s.name, key, o)
+	body, info, h, err := s.core.GetObject(c.watch(ctx), s.name, key, o)
 	if err == nil && info.ETag == "" {
 		err = errors.Join(errNoETag, body.Close())
 	}
 	if err != nil {
-		_, err = s.fail(opGet, key, err, f, "")
+		_, err = s.fail(opGet, key, err, c, "")
 		return guard.Object{}, nil, err
 	}
 	obj := object(info, h)
@@ -167,16 +167,16 @@ func (s *MinIOStore) Tags(ctx context.Context, key, versionID string) (map[strin
 	if err := s.checkKey(ctx, opTags, key); err != nil {
 		return nil, err
 	}
-	f, err := s.ready(ctx, opTags, key)
+	c, err := s.ready(ctx, opTags, key)
 	if err != nil {
 		return nil, err
 	}
-	t, err := s.client.GetObjectTagging(f.watch(ctx), s.name, key, minio.GetObjectTaggingOptions{VersionID: versionID})
+	t, err := s.client.GetObjectTagging(c.watch(ctx), s.name, key, minio.GetObjectTaggingOptions{VersionID: versionID})
 	if err != nil {
 		if invalid := tags.Error(nil); errors.As(err, &invalid) {
 			err = fmt.Errorf("minio-go can't read these tags, but aws-sdk-go-v2 can: %w", err)
 		}
-		return nil, s.failUnpaid(opTags, key, err, f, "")
+		return nil, s.failUnpaid(opTags, key, err, c, "")
 	}
 	return t.ToMap(), nil
 }
@@ -190,14 +190,14 @@ func (s *MinIOStore) Settings(ctx context.Context) (guard.Settings, error) {
 	if err := s.checkContext(ctx, opVersioning, ""); err != nil {
 		return set, err
 	}
-	f, err := s.ready(ctx, opVersioning, "")
+	c, err := s.ready(ctx, opVersioning, "")
 	if err != nil {
 		return set, err
 	}
 	set.Requests++
-	v, err := s.client.GetBucketVersioning(f.watch(ctx), s.name)
+	v, err := s.client.GetBucketVersioning(c.watch(ctx), s.name)
 	if err != nil {
-		if _, err = s.fail(opVersioning, "", err, f, ""); !unknowable(err) {
+		if _, err = s.fail(opVersioning, "", err, c, ""); !unknowable(err) {
 			return set, err
 		}
 	} else {
@@ -207,10 +207,10 @@ func (s *MinIOStore) Settings(ctx context.Context) (guard.Settings, error) {
 		return set, nil
 	}
 	set.Requests++
-	f = f.again()
-	e, err := s.client.GetBucketEncryption(f.watch(ctx), s.name)
+	c = c.followUp()
+	e, err := s.client.GetBucketEncryption(c.watch(ctx), s.name)
 	if err != nil {
-		if _, err = s.fail(opEncryption, "", err, f, ""); !unknowable(err) {
+		if _, err = s.fail(opEncryption, "", err, c, ""); !unknowable(err) {
 			return set, err
 		}
 		return set, nil

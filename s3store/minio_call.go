@@ -21,44 +21,44 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// A minioFlight tracks one request through minio-go. Its pass connects it to the transport.
-type minioFlight struct {
-	flight
-	*pass
+// A minioCall tracks one request through minio-go. Its transportState connects it to the transport.
+type minioCall struct {
+	requestTracker
+	*transportState
 }
 
 // watch returns a context for the request itself.
-func (f *minioFlight) watch(ctx context.Context) context.Context {
-	return context.WithValue(f.flight.watch(ctx), passKey{}, f.pass)
+func (c *minioCall) watch(ctx context.Context) context.Context {
+	return context.WithValue(c.requestTracker.watch(ctx), transportStateKey{}, c.transportState)
 }
 
 // ready checks names, credentials and the transport first. minio-go rejects invalid
 // ones before it sends anything, with an error that looks like a failure of the
 // request.
-func (s *MinIOStore) ready(ctx context.Context, o op, key string) (*minioFlight, error) {
+func (s *MinIOStore) ready(ctx context.Context, o op, key string) (*minioCall, error) {
 	return s.readyFor(ctx, o, key, guard.Limit{}, nil)
 }
 
 // readyFor is ready for a write, which may have a time limit.
-func (s *MinIOStore) readyFor(ctx context.Context, o op, key string, l guard.Limit, form *payloadForm) (*minioFlight, error) {
+func (s *MinIOStore) readyFor(ctx context.Context, o op, key string, l guard.Limit, form *payloadForm) (*minioCall, error) {
 	creds, err := s.credentials(ctx, o, key)
 	if err != nil {
 		return nil, err
 	}
-	p := &pass{bucket: s.bucket, limit: l, form: form, owner: s.opts.ExpectedBucketOwner, creds: aws.Credentials{
+	state := &transportState{bucket: s.bucket, limit: l, form: form, owner: s.opts.ExpectedBucketOwner, creds: aws.Credentials{
 		AccessKeyID: creds.AccessKeyID, SecretAccessKey: creds.SecretAccessKey, SessionToken: creds.SessionToken,
 	}}
-	if err := s.checkTransport(ctx, o, key, p); err != nil {
+	if err := s.checkTransport(ctx, o, key, state); err != nil {
 		return nil, err
 	}
-	return &minioFlight{flight: flight{host: s.host}, pass: p}, nil
+	return &minioCall{requestTracker: requestTracker{host: s.host}, transportState: state}, nil
 }
 
-// again returns a flight for another request of the same call.
-func (f *minioFlight) again() *minioFlight {
-	p := *f.pass
-	p.transportRecord = transportRecord{}
-	return &minioFlight{flight: flight{host: f.host}, pass: &p}
+// followUp returns a call for another request of the same operation.
+func (c *minioCall) followUp() *minioCall {
+	state := *c.transportState
+	state.transportRecord = transportRecord{}
+	return &minioCall{requestTracker: requestTracker{host: c.host}, transportState: &state}
 }
 
 // credentials returns the credentials that sign the request.
@@ -103,15 +103,15 @@ func (s *MinIOStore) credentials(ctx context.Context, o op, key string) (creds c
 
 // fail returns the response to a request that has failed with err, and the error for the caller. Call it once for
 // each request, because it also acts on the failure: see [MinIOStore.failWith].
-func (s *MinIOStore) fail(o op, key string, err error, f *minioFlight, features string) (answer, error) {
-	a := f.readAnswer(o, err)
-	return a, s.failWith(o, key, err, f, a, features)
+func (s *MinIOStore) fail(o op, key string, err error, c *minioCall, features string) (answer, error) {
+	a := c.readAnswer(o, err)
+	return a, s.failWith(o, key, err, c, a, features)
 }
 
 // cause returns why the request has failed, given minio-go's error, and the store's response if there was one.
-func (f *minioFlight) cause(err error) (minio.ErrorResponse, error) {
-	if f.refused != nil {
-		err = f.refused
+func (c *minioCall) cause(err error) (minio.ErrorResponse, error) {
+	if c.refused != nil {
+		err = c.refused
 	}
 	resp, _ := errors.AsType[minio.ErrorResponse](err)
 	if resp.StatusCode != 0 {
@@ -122,14 +122,14 @@ func (f *minioFlight) cause(err error) (minio.ErrorResponse, error) {
 }
 
 // readAnswer returns what is known about the response to a request that has failed with err.
-func (f *minioFlight) readAnswer(o op, err error) answer {
-	resp, _ := f.cause(err)
+func (c *minioCall) readAnswer(o op, err error) answer {
+	resp, _ := c.cause(err)
 	a := answer{
 		// minio-go makes up its own code and message for a response without a body.
-		hasCode:  f.hasCode || (resp.Code != "AccessDenied" && !strings.HasPrefix(resp.Code, strconv.Itoa(resp.StatusCode))),
-		unsigned: f.unsigned, signedAgain: f.signedAgain,
-		status: resp.StatusCode, code: resp.Code, message: resp.Message, limited: !f.limit.IsZero(), lost: f.lost,
-		region: cmp.Or(resp.Region, submatch(expecting, resp.Message)), signed: f.region, date: f.date, sent: f.sent, owner: f.owner,
+		hasCode:  c.hasCode || (resp.Code != "AccessDenied" && !strings.HasPrefix(resp.Code, strconv.Itoa(resp.StatusCode))),
+		unsigned: c.unsigned, signedAgain: c.signedAgain,
+		status: resp.StatusCode, code: resp.Code, message: resp.Message, limited: !c.limit.IsZero(), lost: c.lost,
+		region: cmp.Or(resp.Region, submatch(expecting, resp.Message)), signed: c.region, date: c.date, sent: c.sent, owner: c.owner,
 	}
 	a.infer(o)
 	return a
@@ -137,20 +137,20 @@ func (f *minioFlight) readAnswer(o op, err error) answer {
 
 // failWith returns the error for a request that has failed with err and the response a. It also acts on the
 // failure: it slows a throttled transfer down, and lets [bucket.fail] record a quirk or a failed host lookup.
-func (s *MinIOStore) failWith(o op, key string, err error, f *minioFlight, a answer, features string) error {
-	_, err = f.cause(err)
-	f.answered(o, a)
-	return s.bucket.fail(o, key, err, f.notSent(err), a, features)
+func (s *MinIOStore) failWith(o op, key string, err error, c *minioCall, a answer, features string) error {
+	_, err = c.cause(err)
+	c.answered(o, a)
+	return s.bucket.fail(o, key, err, c.notSent(err), a, features)
 }
 
 // failLimited is fail for a write that may have a time limit. After a denial, it may send HEADs to find out
 // whether the store refuses signatures in the query.
-func (s *MinIOStore) failLimited(ctx context.Context, o op, key string, err error, f *minioFlight, features string) (answer, error) {
-	a := f.readAnswer(o, err)
-	a.queryRefused = a.refusesQuery(f.limit, func(l guard.Limit) answer {
-		head := f.again()
+func (s *MinIOStore) failLimited(ctx context.Context, o op, key string, err error, c *minioCall, features string) (answer, error) {
+	a := c.readAnswer(o, err)
+	a.queryRefused = a.refusesQuery(c.limit, func(l guard.Limit) answer {
+		head := c.followUp()
 		head.limit = l
-		ctx, cancel := head.in(ctx)
+		ctx, cancel := head.withCancel(ctx)
 		defer cancel()
 		_, err := s.client.StatObject(head.watch(ctx), s.name, key, s.getOptions())
 		if err == nil {
@@ -159,17 +159,17 @@ func (s *MinIOStore) failLimited(ctx context.Context, o op, key string, err erro
 		got, _ := s.fail(opHead, key, err, head, "")
 		return got
 	})
-	return a, s.failWith(o, key, err, f, a, features)
+	return a, s.failWith(o, key, err, c, a, features)
 }
 
 // failHead is fail for Head. It gets the cause from the response to a GET.
-func (s *MinIOStore) failHead(ctx context.Context, key string, opts guard.HeadOptions, err error, f *minioFlight) error {
-	a, err := s.fail(opHead, key, err, f, "")
+func (s *MinIOStore) failHead(ctx context.Context, key string, opts guard.HeadOptions, err error, c *minioCall) error {
+	a, err := s.fail(opHead, key, err, c, "")
 	return s.whyHead(a, err, func() (answer, error) {
 		o := s.getOptions()
 		o.VersionID = opts.VersionID
 		o.Set("Range", firstByte)
-		get := f.again()
+		get := c.followUp()
 		body, _, _, err := s.core.GetObject(get.watch(ctx), s.name, key, o)
 		if err == nil {
 			return answer{}, body.Close()
@@ -178,12 +178,12 @@ func (s *MinIOStore) failHead(ctx context.Context, key string, opts guard.HeadOp
 	})
 }
 
-// checkTransport makes sure that the client has the transport that a pass needs.
-func (s *MinIOStore) checkTransport(ctx context.Context, o op, key string, p *pass) error {
+// checkTransport makes sure that the client has the transport that state needs.
+func (s *MinIOStore) checkTransport(ctx context.Context, o op, key string, state *transportState) error {
 	what := "it can't be signed with an expiry time"
 	switch {
-	case !p.limit.IsZero():
-	case p.owner != "":
+	case !state.limit.IsZero():
+	case state.owner != "":
 		what = "it can't carry the expected owner of the bucket"
 	default:
 		return nil
@@ -193,8 +193,8 @@ func (s *MinIOStore) checkTransport(ctx context.Context, o op, key string, p *pa
 	}
 	// A harmless request shows whether the transport is ours: ours doesn't send it, any
 	// other does.
-	ask := &pass{ask: true}
-	asking, cancel := ask.in(context.WithValue(ctx, passKey{}, ask))
+	ask := &transportState{ask: true}
+	asking, cancel := ask.withCancel(context.WithValue(ctx, transportStateKey{}, ask))
 	defer cancel()
 	_, err := s.client.BucketExists(asking, s.name)
 	switch {
@@ -208,8 +208,8 @@ func (s *MinIOStore) checkTransport(ctx context.Context, o op, key string, p *pa
 }
 
 // failUnpaid is fail for a request to which minio-go can't add the requester-pays header.
-func (s *MinIOStore) failUnpaid(o op, key string, err error, f *minioFlight, features string) error {
-	_, err = s.fail(o, key, err, f, features)
+func (s *MinIOStore) failUnpaid(o op, key string, err error, c *minioCall, features string) error {
+	_, err = s.fail(o, key, err, c, features)
 	if s.opts.RequestPayer && errors.Is(err, guard.ErrDenied) {
 		err = fmt.Errorf("%w (minio-go can't agree to pay for this request; use aws-sdk-go-v2 on a requester-pays bucket)", err)
 	}
@@ -245,31 +245,31 @@ var errRepeat = errors.New("minio-go got a response that it wanted to retry; " +
 // once limits a minio-go call to one request. minio-go silently repeats requests without
 // a body of ours, up to the client's MaxRetries; the second request fails here, unsent,
 // with errRepeat. A request that was definitely not sent may be repeated.
-func (s *MinIOStore) once(ctx context.Context, f *minioFlight, call func(context.Context) error) error {
+func (s *MinIOStore) once(ctx context.Context, c *minioCall, send func(context.Context) error) error {
 	// The location lookup must not count as the first request. minio-go caches the location.
-	if _, err := s.client.GetBucketLocation(f.watch(ctx), s.name); err != nil {
+	if _, err := s.client.GetBucketLocation(c.watch(ctx), s.name); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancelCause(f.watch(ctx))
+	ctx, cancel := context.WithCancelCause(c.watch(ctx))
 	defer cancel(nil)
-	var left, again atomic.Bool
-	err := call(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+	var left, repeated atomic.Bool
+	err := send(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		WroteHeaders: func() { left.Store(true) },
 		GetConn: func(string) {
 			if left.Load() {
-				again.Store(true)
+				repeated.Store(true)
 				cancel(errRepeat)
 			}
 		},
-		GotConn: func(c httptrace.GotConnInfo) {
+		GotConn: func(got httptrace.GotConnInfo) {
 			// Over HTTP/2, nothing is sent after the context ended. Over HTTP/1, an idle
 			// connection may still be used, and then serves only this request.
-			if again.Load() && !isHTTP2(c.Conn) {
-				_ = c.Conn.Close()
+			if repeated.Load() && !isHTTP2(got.Conn) {
+				_ = got.Conn.Close()
 			}
 		},
 	}))
-	if again.Load() {
+	if repeated.Load() {
 		return errRepeat
 	}
 	return err

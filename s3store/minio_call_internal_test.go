@@ -93,8 +93,8 @@ func TestMinIOLooksForTheRegionOnce(t *testing.T) {
 // minio-go makes up a code for a response without a body.
 func TestMinIOKnowsWhoseCodeItIs(t *testing.T) {
 	for code, stores := range map[string]bool{"AccessDenied": false, "403 Forbidden": false, "InvalidAccessKeyId": true} {
-		f := &minioFlight{pass: &pass{}}
-		a, err := (&MinIOStore{bucket: newBucket("b", nil)}).fail(opHead, "k", minio.ErrorResponse{StatusCode: 403, Code: code}, f, "")
+		c := &minioCall{transportState: &transportState{}}
+		a, err := (&MinIOStore{bucket: newBucket("b", nil)}).fail(opHead, "k", minio.ErrorResponse{StatusCode: 403, Code: code}, c, "")
 		if resp, _ := errors.AsType[minio.ErrorResponse](err); a.hasCode != stores || resp.Code != code {
 			t.Errorf("%s: from the store: %t; errors.As finds %q", code, a.hasCode, resp.Code)
 		}
@@ -103,17 +103,17 @@ func TestMinIOKnowsWhoseCodeItIs(t *testing.T) {
 
 func TestMinIOThrottledWriteSlowsDownOnce(t *testing.T) {
 	slowed := 0
-	f := &minioFlight{flight: flight{slowDown: func() { slowed++ }}, pass: &pass{}}
+	c := &minioCall{requestTracker: requestTracker{slowDown: func() { slowed++ }}, transportState: &transportState{}}
 	s := &MinIOStore{bucket: newBucket("b", nil)}
-	if s.failLimited(t.Context(), opPut, "k", minio.ErrorResponse{StatusCode: 503, Code: "SlowDown"}, f, ""); slowed != 1 {
+	if s.failLimited(t.Context(), opPut, "k", minio.ErrorResponse{StatusCode: 503, Code: "SlowDown"}, c, ""); slowed != 1 {
 		t.Errorf("slowed down %d times", slowed)
 	}
 }
 
 func TestMinIONextRequestBeginsWithoutARecord(t *testing.T) {
-	f := &minioFlight{pass: &pass{owner: "1", transportRecord: transportRecord{hasCode: true, refused: errCause}}}
-	if next := f.again(); next.owner != "1" || next.transportRecord != (transportRecord{}) {
-		t.Errorf("%+v", next.pass)
+	c := &minioCall{transportState: &transportState{owner: "1", transportRecord: transportRecord{hasCode: true, refused: errCause}}}
+	if next := c.followUp(); next.owner != "1" || next.transportRecord != (transportRecord{}) {
+		t.Errorf("%+v", next.transportState)
 	}
 }
 
@@ -134,7 +134,7 @@ func TestMinIORepeatLosesItsConnection(t *testing.T) {
 	for protocol, closes := range map[string]bool{"http/1.1": true, "h2": false} {
 		first, _ := net.Pipe()
 		second, _ := net.Pipe()
-		err := s.once(t.Context(), &minioFlight{flight: flight{host: s.host}, pass: &pass{}}, func(ctx context.Context) error {
+		err := s.once(t.Context(), &minioCall{requestTracker: requestTracker{host: s.host}, transportState: &transportState{}}, func(ctx context.Context) error {
 			trace := httptrace.ContextClientTrace(ctx)
 			for _, c := range []net.Conn{first, second} {
 				trace.GetConn("")
@@ -187,33 +187,33 @@ func TestLimitTransportClosesIdleConnections(t *testing.T) {
 	}
 }
 
-// through sends r with a pass, and returns what reached the base, which fails.
-func through(ctx context.Context, p *pass, r *http.Request) (sent *http.Request, err error) {
+// through sends r with a transportState, and returns what reached the base, which fails.
+func through(ctx context.Context, state *transportState, r *http.Request) (sent *http.Request, err error) {
 	_, err = LimitTransport(transportFunc(func(r *http.Request) (*http.Response, error) {
 		sent = r
 		return nil, errCause
-	})).RoundTrip(r.WithContext(context.WithValue(ctx, passKey{}, p)))
+	})).RoundTrip(r.WithContext(context.WithValue(ctx, transportStateKey{}, state)))
 	return sent, err
 }
 
 // A refusal ends the call's context too, since minio-go would try again.
 func TestLimitTransportRefuses(t *testing.T) {
-	for name, p := range map[string]*pass{
+	for name, state := range map[string]*transportState{
 		"a question":               {ask: true},
 		"a limit with another key": {limit: someLimit},
 		"an owner with another":    {limit: someLimit, owner: "1"},
 	} {
-		ctx, cancel := p.in(t.Context())
+		ctx, cancel := state.withCancel(t.Context())
 		r, body := signedRequest(t, http.MethodPut), &closeNoter{}
 		r.Body = body
-		sent, err := through(ctx, p, r)
-		if sent != nil || err == nil || ctx.Err() == nil || !body.closed || !p.ask && p.refused != err {
+		sent, err := through(ctx, state, r)
+		if sent != nil || err == nil || ctx.Err() == nil || !body.closed || !state.ask && state.refused != err {
 			t.Errorf("%s: sent %v, with %v; the context: %v; the body is closed: %t", name, sent, err, ctx.Err(), body.closed)
 		}
 		cancel()
 	}
 	// A read has no context to end.
-	if sent, err := through(t.Context(), &pass{owner: "1"}, signedRequest(t, http.MethodGet)); sent != nil || err == nil {
+	if sent, err := through(t.Context(), &transportState{owner: "1"}, signedRequest(t, http.MethodGet)); sent != nil || err == nil {
 		t.Errorf("a read: sent %v, with %v", sent, err)
 	}
 }
@@ -222,7 +222,7 @@ func TestLimitTransportRefuses(t *testing.T) {
 func TestLimitTransportChangesOnlyTheDelete(t *testing.T) {
 	for method, changed := range map[string]bool{http.MethodDelete: true, http.MethodGet: false} {
 		r := signedRequest(t, method)
-		sent, err := through(t.Context(), &pass{limit: someLimit, form: new(payloadForm), creds: exampleKeys, deleting: setHeaders{"If-Match": `"e"`}}, r)
+		sent, err := through(t.Context(), &transportState{limit: someLimit, form: new(payloadForm), creds: exampleKeys, deleteHeaders: setHeaders{"If-Match": `"e"`}}, r)
 		if err != errCause || sent.URL.Query().Has("X-Amz-Expires") != changed || (sent.Header.Get("If-Match") != "") != changed {
 			t.Errorf("%s: %v: %v", method, err, sent)
 		}
@@ -239,7 +239,7 @@ func TestLimitTransportResetsOnlyWithALimit(t *testing.T) {
 	for limit, want := range map[guard.Limit]error{{}: errCause, someLimit: context.Canceled} {
 		r := signedRequest(t, http.MethodPut)
 		r.Body = io.NopCloser(strings.NewReader("body"))
-		if _, err := through(ctx, &pass{limit: limit, form: new(payloadForm), creds: exampleKeys}, r); err != want {
+		if _, err := through(ctx, &transportState{limit: limit, form: new(payloadForm), creds: exampleKeys}, r); err != want {
 			t.Errorf("%v: %v, want %v", limit, err, want)
 		}
 	}
@@ -247,7 +247,7 @@ func TestLimitTransportResetsOnlyWithALimit(t *testing.T) {
 
 func TestPassEndsAtTheTransport(t *testing.T) {
 	head, _ := http.NewRequest(http.MethodHead, "http://store.invalid/bucket/k", nil)
-	sent, _ := through(t.Context(), &pass{deleting: setHeaders{"If-Match": "etag"}}, head)
+	sent, _ := through(t.Context(), &transportState{deleteHeaders: setHeaders{"If-Match": "etag"}}, head)
 	later, _ := http.NewRequestWithContext(sent.Context(), http.MethodDelete, "http://store.invalid/bucket/other", nil)
 	_, _ = LimitTransport(transportFunc(func(r *http.Request) (*http.Response, error) {
 		sent = r

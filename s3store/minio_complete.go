@@ -17,7 +17,7 @@ import (
 // response, or a truncated one, leaves the outcome unknown. The result's SSE stays empty:
 // minio-go does not return it.
 func (s *MinIOStore) CompleteUpload(ctx context.Context, up guard.Upload, req guard.CompleteRequest) (guard.PutResult, error) {
-	return s.completing(ctx, up, req, s.completeUpload)
+	return s.sendComplete(ctx, up, req, s.completeUpload)
 }
 
 func (s *MinIOStore) completeUpload(ctx context.Context, up guard.Upload, req guard.CompleteRequest, form *payloadForm) (guard.PutResult, error) {
@@ -25,7 +25,7 @@ func (s *MinIOStore) completeUpload(ctx context.Context, up guard.Upload, req gu
 		return guard.PutResult{}, err
 	}
 	req.Checksum = wholeChecksum(up, req)
-	f, err := s.readyFor(ctx, opComplete, up.Key, req.Condition.Limit(), form)
+	c, err := s.readyFor(ctx, opComplete, up.Key, req.Condition.Limit(), form)
 	if err != nil {
 		return guard.PutResult{}, err
 	}
@@ -56,8 +56,8 @@ func (s *MinIOStore) completeUpload(ctx context.Context, up guard.Upload, req gu
 	opts := minio.PutObjectOptions{ServerSideEncryption: h}
 	setCondition(&opts, req.Condition)
 	var info minio.UploadInfo
-	err = s.once(ctx, f, func(ctx context.Context) (err error) {
-		ctx, cancel := f.in(ctx)
+	err = s.once(ctx, c, func(ctx context.Context) (err error) {
+		ctx, cancel := c.withCancel(ctx)
 		defer cancel()
 		info, err = s.core.CompleteMultipartUpload(ctx, s.name, up.Key, up.ID, parts, opts)
 		return withCompletionStatus(err)
@@ -66,10 +66,10 @@ func (s *MinIOStore) completeUpload(ctx context.Context, up guard.Upload, req gu
 		err = errNoETag
 	}
 	if err != nil {
-		_, err = s.failLimited(ctx, opComplete, up.Key, err, f, completeFeatures(req))
+		_, err = s.failLimited(ctx, opComplete, up.Key, err, c, completeFeatures(req))
 		return guard.PutResult{}, err
 	}
-	return guard.PutResult{ETag: s3text.Quote(info.ETag), VersionID: info.VersionID, Date: f.date}, nil
+	return guard.PutResult{ETag: s3text.Quote(info.ETag), VersionID: info.VersionID, Date: c.date}, nil
 }
 
 // withCompletionStatus gives a rejection inside a 200 its usual status. minio-go reports it without one.

@@ -10,39 +10,39 @@ import (
 
 // DeleteWithin implements [guard.LimitedDeleter]. It needs [LimitTransport].
 func (s *MinIOStore) DeleteWithin(ctx context.Context, key string, req guard.DeleteRequest) (guard.PutResult, error) {
-	return s.deleting(ctx, key, req, s.deleteWithin)
+	return s.sendLimitedDelete(ctx, key, req, s.deleteWithin)
 }
 
 func (s *MinIOStore) deleteWithin(ctx context.Context, key string, req guard.DeleteRequest, form *payloadForm) (guard.PutResult, error) {
 	if err := s.checkDelete(ctx, key, req); err != nil {
 		return guard.PutResult{}, err
 	}
-	f, err := s.readyFor(ctx, opDelete, key, req.Limit, form)
+	c, err := s.readyFor(ctx, opDelete, key, req.Limit, form)
 	if err != nil {
 		return guard.PutResult{}, err
 	}
-	f.deleting = setHeaders{}
+	c.deleteHeaders = setHeaders{}
 	if req.ETag != "" {
-		f.deleting["If-Match"] = req.ETag
+		c.deleteHeaders["If-Match"] = req.ETag
 	}
 	if s.opts.RequestPayer {
-		f.deleting[requestPayer] = "requester"
+		c.deleteHeaders[requestPayer] = "requester"
 	}
-	err = s.once(ctx, f, func(ctx context.Context) error {
-		ctx, cancel := f.in(ctx)
+	err = s.once(ctx, c, func(ctx context.Context) error {
+		ctx, cancel := c.withCancel(ctx)
 		defer cancel()
 		return s.client.RemoveObject(ctx, s.name, key, minio.RemoveObjectOptions{})
 	})
 	if err != nil {
-		a, err := s.failLimited(ctx, opDelete, key, err, f, deleteFeatures(req))
+		a, err := s.failLimited(ctx, opDelete, key, err, c, deleteFeatures(req))
 		return notDeleted(req, a, err)
 	}
-	return guard.PutResult{VersionID: f.version, Date: f.date}, nil
+	return guard.PutResult{VersionID: c.version, Date: c.date}, nil
 }
 
 // Delete removes an object, as specified by [guard.Store].
 func (s *MinIOStore) Delete(ctx context.Context, key string) error {
-	return s.removing(ctx, opDelete, key, func(ctx context.Context) error { return s.remove(ctx, opDelete, key, "") })
+	return s.sendDelete(ctx, opDelete, key, func(ctx context.Context) error { return s.remove(ctx, opDelete, key, "") })
 }
 
 // DeleteVersion implements [guard.VersionDeleter].
@@ -50,22 +50,22 @@ func (s *MinIOStore) DeleteVersion(ctx context.Context, key, versionID string) e
 	if err := namesVersion(versionID); err != nil {
 		return err
 	}
-	return s.removing(ctx, opRemove, key, func(ctx context.Context) error { return s.remove(ctx, opRemove, key, versionID) })
+	return s.sendDelete(ctx, opRemove, key, func(ctx context.Context) error { return s.remove(ctx, opRemove, key, versionID) })
 }
 
 func (s *MinIOStore) remove(ctx context.Context, o op, key, versionID string) error {
 	if err := s.checkKey(ctx, o, key); err != nil {
 		return err
 	}
-	f, err := s.ready(ctx, o, key)
+	c, err := s.ready(ctx, o, key)
 	if err != nil {
 		return err
 	}
-	err = s.once(ctx, f, func(ctx context.Context) error {
+	err = s.once(ctx, c, func(ctx context.Context) error {
 		return s.client.RemoveObject(ctx, s.name, key, minio.RemoveObjectOptions{VersionID: versionID})
 	})
 	if err != nil {
-		err = s.failUnpaid(o, key, err, f, "")
+		err = s.failUnpaid(o, key, err, c, "")
 	}
 	return unlessGone(err)
 }

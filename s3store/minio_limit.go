@@ -48,11 +48,11 @@ func (t limitTransport) CloseIdleConnections() {
 
 // RoundTrip implements http.RoundTripper.
 func (t limitTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	p, _ := r.Context().Value(passKey{}).(*pass)
-	if p == nil {
+	state, _ := r.Context().Value(transportStateKey{}).(*transportState)
+	if state == nil {
 		return t.base.RoundTrip(r)
 	}
-	out, err := p.sign(r)
+	out, err := state.sign(r)
 	if err != nil {
 		if r.Body != nil {
 			_ = r.Body.Close()
@@ -60,34 +60,34 @@ func (t limitTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	// base is the caller's transport. If it sends requests of its own with this context,
-	// they must not inherit the pass.
-	out = out.WithContext(context.WithValue(out.Context(), passKey{}, nil))
+	// they must not inherit the state.
+	out = out.WithContext(context.WithValue(out.Context(), transportStateKey{}, nil))
 	var resp *http.Response
-	if p.limit.IsZero() {
+	if state.limit.IsZero() {
 		resp, err = t.base.RoundTrip(out)
 	} else {
 		resp, err = sendOrReset(out, t.base.RoundTrip)
-		if p.signedAgain = r.Method != http.MethodGet && storefault.SignedAgain(resp); p.signedAgain {
-			p.bucket.warnIfSignedAgain(r.Context(), resp)
+		if state.signedAgain = r.Method != http.MethodGet && storefault.SignedAgain(resp); state.signedAgain {
+			state.bucket.warnIfSignedAgain(r.Context(), resp)
 		}
 	}
 	if err == nil {
-		p.date = date(resp.Header)
-		p.version = resp.Header.Get("x-amz-version-id")
-		p.hasCode = resp.Header.Get("x-minio-error-code") != ""
+		state.date = date(resp.Header)
+		state.version = resp.Header.Get("x-amz-version-id")
+		state.hasCode = resp.Header.Get("x-minio-error-code") != ""
 	}
 	return resp, err
 }
 
-// A pass carries data between one minio-go call and the transport, through the context.
-type pass struct {
+// A transportState carries data between one minio-go call and the transport, through the context.
+type transportState struct {
 	bucket bucket
 	limit  guard.Limit
 	form   *payloadForm // set if there is a limit
 	owner  string       // the expected bucket owner
 	creds  aws.Credentials
-	// deleting are the headers of a time-limited DELETE, for which minio-go has no options.
-	deleting setHeaders
+	// deleteHeaders are the headers of a time-limited DELETE, for which minio-go has no options.
+	deleteHeaders setHeaders
 	// ask makes the transport report its presence and send nothing.
 	ask bool
 
@@ -108,41 +108,41 @@ type transportRecord struct {
 	refused     error
 }
 
-type passKey struct{}
+type transportStateKey struct{}
 
-// in returns a context for the call that ends when the transport refuses a request, since
+// withCancel returns a context for the call that ends when the transport refuses a request, since
 // minio-go would retry.
-func (p *pass) in(ctx context.Context) (context.Context, context.CancelFunc) {
-	ctx, p.cancel = context.WithCancel(ctx)
-	return ctx, p.cancel
+func (s *transportState) withCancel(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, s.cancel = context.WithCancel(ctx)
+	return ctx, s.cancel
 }
 
 // sign returns the request to send, with its time limit and the expected bucket owner.
-func (p *pass) sign(r *http.Request) (*http.Request, error) {
-	p.seen = true
-	if p.ask {
-		p.cancel()
+func (s *transportState) sign(r *http.Request) (*http.Request, error) {
+	s.seen = true
+	if s.ask {
+		s.cancel()
 		return nil, context.Canceled
 	}
-	_, p.region, _ = scope(r.Header.Get("Authorization"))
-	p.sent = signedAt(r.Header)
-	p.unsigned = unsignedBody(r, p.limit)
-	if r.Method == http.MethodDelete && len(p.deleting) > 0 {
+	_, s.region, _ = parseAuthorization(r.Header.Get("Authorization"))
+	s.sent = signedAt(r.Header)
+	s.unsigned = unsignedBody(r, s.limit)
+	if r.Method == http.MethodDelete && len(s.deleteHeaders) > 0 {
 		r = r.Clone(r.Context())
-		p.deleting.Marshal(r.Header)
+		s.deleteHeaders.Marshal(r.Header)
 	}
 	var err error
-	if p.owner != "" {
-		r, err = owned(r, p.creds, p.owner)
+	if s.owner != "" {
+		r, err = owned(r, s.creds, s.owner)
 	}
 	// A GET is minio-go's lookup of the bucket's region, which needs no time limit.
-	if err == nil && !p.limit.IsZero() && r.Method != http.MethodGet {
-		r, err = limited(signer(), r, p.creds, p.limit, p.form)
+	if err == nil && !s.limit.IsZero() && r.Method != http.MethodGet {
+		r, err = limited(signer(), r, s.creds, s.limit, s.form)
 	}
 	if err != nil {
-		p.refused = err
-		if p.cancel != nil {
-			p.cancel()
+		s.refused = err
+		if s.cancel != nil {
+			s.cancel()
 		}
 	}
 	return r, err

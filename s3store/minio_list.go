@@ -106,12 +106,12 @@ const (
 func (s *MinIOStore) entries(ctx context.Context, o op, opts guard.ListOptions) iter.Seq2[guard.Listed, error] {
 	return func(yield func(guard.Listed, error) bool) {
 		var pages atomic.Int32
-		f, err := s.ready(ctx, o, "")
+		c, err := s.ready(ctx, o, "")
 		if err != nil {
 			yield(guard.Listed{}, err)
 			return
 		}
-		listCtx, cancel := context.WithCancel(f.watch(ctx))
+		listCtx, cancel := context.WithCancel(c.watch(ctx))
 		defer cancel()
 		listCtx = httptrace.WithClientTrace(listCtx, &httptrace.ClientTrace{GetConn: func(string) {
 			if pages.Add(1) > maxEmptyPages {
@@ -157,7 +157,7 @@ func (s *MinIOStore) entries(ctx context.Context, o op, opts guard.ListOptions) 
 				if listCtx.Err() != nil && ctx.Err() == nil {
 					err = errNoMarker
 				}
-				_, err = s.fail(o, opts.Prefix, err, f, "")
+				_, err = s.fail(o, opts.Prefix, err, c, "")
 				yield(guard.Listed{}, err)
 				return
 			}
@@ -279,17 +279,17 @@ func (s *MinIOStore) uploads(ctx context.Context, prefix string) iter.Seq2[guard
 		key := ""
 		id := ""
 		for {
-			f, err := s.ready(ctx, opUploads, "")
+			c, err := s.ready(ctx, opUploads, "")
 			if err != nil {
 				yield(guard.Upload{}, err)
 				return
 			}
-			out, err := s.core.ListMultipartUploads(f.watch(ctx), s.name, prefix, key, id, "", 0)
+			out, err := s.core.ListMultipartUploads(c.watch(ctx), s.name, prefix, key, id, "", 0)
 			if err == nil && out.IsTruncated && out.NextKeyMarker == key && out.NextUploadIDMarker == id {
 				err = errNoMarker
 			}
 			if err != nil {
-				yield(guard.Upload{}, s.failUnpaid(opUploads, prefix, err, f, ""))
+				yield(guard.Upload{}, s.failUnpaid(opUploads, prefix, err, c, ""))
 				return
 			}
 			for _, u := range out.Uploads {

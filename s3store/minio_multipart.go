@@ -15,7 +15,7 @@ import (
 // checksum with that algorithm; without one, the parts have the SHA-256 of the signature.
 func (s *MinIOStore) CreateUpload(ctx context.Context, key string, req guard.UploadRequest) (guard.Upload, error) {
 	s.opts.fill(&req.Headers, &req.SSE, &req.SSEKMSKeyID)
-	return learning(s.bucket, func() (guard.Upload, error) { return s.createUpload(ctx, key, req) })
+	return retryOnQuirk(s.bucket, func() (guard.Upload, error) { return s.createUpload(ctx, key, req) })
 }
 
 func (s *MinIOStore) createUpload(ctx context.Context, key string, req guard.UploadRequest) (guard.Upload, error) {
@@ -26,7 +26,7 @@ func (s *MinIOStore) createUpload(ctx context.Context, key string, req guard.Upl
 	if err := s.checkExpires(opCreate, key, req.Headers); err != nil {
 		return guard.Upload{}, err
 	}
-	f, err := s.ready(ctx, opCreate, key)
+	c, err := s.ready(ctx, opCreate, key)
 	if err != nil {
 		return guard.Upload{}, err
 	}
@@ -36,7 +36,7 @@ func (s *MinIOStore) createUpload(ctx context.Context, key string, req guard.Upl
 		extra["x-amz-checksum-type"] = "FULL_OBJECT"
 	}
 	var id string
-	err = s.once(ctx, f, func(ctx context.Context) (err error) {
+	err = s.once(ctx, c, func(ctx context.Context) (err error) {
 		id, err = s.core.NewMultipartUpload(ctx, s.name, key, opts)
 		return err
 	})
@@ -44,7 +44,7 @@ func (s *MinIOStore) createUpload(ctx context.Context, key string, req guard.Upl
 		err = errNoUploadID
 	}
 	if err != nil {
-		_, err = s.fail(opCreate, key, err, f, uploadFeatures(req))
+		_, err = s.fail(opCreate, key, err, c, uploadFeatures(req))
 		return guard.Upload{}, err
 	}
 	return guard.Upload{Key: key, ID: id, Checksum: req.Checksum}, nil
@@ -52,14 +52,14 @@ func (s *MinIOStore) createUpload(ctx context.Context, key string, req guard.Upl
 
 // UploadPart sends one part, as specified by [guard.Store].
 func (s *MinIOStore) UploadPart(ctx context.Context, up guard.Upload, number int, body guard.Body) (guard.Part, error) {
-	return learning(s.bucket, func() (guard.Part, error) { return s.uploadPart(ctx, up, number, body) })
+	return retryOnQuirk(s.bucket, func() (guard.Part, error) { return s.uploadPart(ctx, up, number, body) })
 }
 
 func (s *MinIOStore) uploadPart(ctx context.Context, up guard.Upload, number int, body guard.Body) (guard.Part, error) {
 	if err := s.checkPart(ctx, opPart, up, number); err != nil {
 		return guard.Part{}, err
 	}
-	f, err := s.ready(ctx, opPart, up.Key)
+	c, err := s.ready(ctx, opPart, up.Key)
 	if err != nil {
 		return guard.Part{}, err
 	}
@@ -78,13 +78,13 @@ func (s *MinIOStore) uploadPart(ctx context.Context, up guard.Upload, number int
 	if s.opts.RequestPayer {
 		h.Set(requestPayer, "requester")
 	}
-	p, err := s.core.PutObjectPart(f.watch(ctx), s.name, up.Key, up.ID, number, unseekable(body), body.Size(),
+	p, err := s.core.PutObjectPart(c.watch(ctx), s.name, up.Key, up.ID, number, unseekable(body), body.Size(),
 		minio.PutObjectPartOptions{Md5Base64: digest, Sha256Hex: payload, CustomHeader: h, DisableContentSha256: true})
 	if err == nil && p.ETag == "" {
 		err = errNoETag
 	}
 	if err != nil {
-		_, err = s.fail(opPart, up.Key, err, f, "multipart upload")
+		_, err = s.fail(opPart, up.Key, err, c, "multipart upload")
 		return guard.Part{}, err
 	}
 	return guard.Part{Number: number, ETag: s3text.Quote(p.ETag), Size: body.Size(), Checksum: sum}, nil
@@ -98,11 +98,11 @@ func (s *MinIOStore) CopyPart(ctx context.Context, up guard.Upload, number int, 
 	if err := s.checkCopy(ctx, up, number, src); err != nil {
 		return guard.Part{}, err
 	}
-	return s.copying(ctx, s, src, func(ifMatch string) (guard.Part, error) { return s.copyPart(ctx, up, number, src, ifMatch) })
+	return s.sendPartCopy(ctx, s, src, func(ifMatch string) (guard.Part, error) { return s.copyPart(ctx, up, number, src, ifMatch) })
 }
 
 func (s *MinIOStore) copyPart(ctx context.Context, up guard.Upload, number int, src guard.CopySource, ifMatch string) (guard.Part, error) {
-	f, err := s.ready(ctx, opCopy, up.Key)
+	c, err := s.ready(ctx, opCopy, up.Key)
 	if err != nil {
 		return guard.Part{}, err
 	}
@@ -118,7 +118,7 @@ func (s *MinIOStore) copyPart(ctx context.Context, up guard.Upload, number int, 
 		size = -1 // no range
 	}
 	var p minio.CompletePart
-	err = s.once(ctx, f, func(ctx context.Context) (err error) {
+	err = s.once(ctx, c, func(ctx context.Context) (err error) {
 		p, err = s.core.CopyObjectPart(ctx, s.name, src.Key, s.name, up.Key, up.ID, number, src.Offset, size, h)
 		return err
 	})
@@ -126,7 +126,7 @@ func (s *MinIOStore) copyPart(ctx context.Context, up guard.Upload, number int, 
 		err = errNoETag
 	}
 	if err != nil {
-		_, err = s.fail(opCopy, up.Key, err, f, "UploadPartCopy with x-amz-copy-source-if-match")
+		_, err = s.fail(opCopy, up.Key, err, c, "UploadPartCopy with x-amz-copy-source-if-match")
 		return guard.Part{}, err
 	}
 	value := map[string]string{
@@ -140,19 +140,19 @@ func (s *MinIOStore) AbortUpload(ctx context.Context, up guard.Upload) error {
 	if err := s.checkPart(ctx, opAbort, up, 1); err != nil {
 		return err
 	}
-	return s.aborting(ctx, up, s.abort)
+	return s.sendAbort(ctx, up, s.abort)
 }
 
 func (s *MinIOStore) abort(ctx context.Context, up guard.Upload) error {
-	f, err := s.ready(ctx, opAbort, up.Key)
+	c, err := s.ready(ctx, opAbort, up.Key)
 	if err != nil {
 		return err
 	}
-	err = s.once(ctx, f, func(ctx context.Context) error {
+	err = s.once(ctx, c, func(ctx context.Context) error {
 		return s.core.AbortMultipartUpload(ctx, s.name, up.Key, up.ID)
 	})
 	if err != nil {
-		return s.failUnpaid(opAbort, up.Key, err, f, "multipart upload")
+		return s.failUnpaid(opAbort, up.Key, err, c, "multipart upload")
 	}
 	return nil
 }

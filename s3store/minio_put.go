@@ -145,7 +145,7 @@ func checksumHeader(algorithm string) string { return "x-amz-checksum-" + string
 // minio-go does not return it.
 func (s *MinIOStore) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
 	s.opts.fill(&req.Headers, &req.SSE, &req.SSEKMSKeyID)
-	return s.putting(ctx, key, req, s.putObject)
+	return s.sendPut(ctx, key, req, s.putObject)
 }
 
 func (s *MinIOStore) putObject(ctx context.Context, key string, req guard.PutRequest, form *payloadForm) (guard.PutResult, error) {
@@ -155,7 +155,7 @@ func (s *MinIOStore) putObject(ctx context.Context, key string, req guard.PutReq
 	if err := s.checkExpires(opPut, key, req.Headers); err != nil {
 		return guard.PutResult{}, err
 	}
-	f, err := s.readyFor(ctx, opPut, key, req.Condition.Limit(), form)
+	c, err := s.readyFor(ctx, opPut, key, req.Condition.Limit(), form)
 	if err != nil {
 		return guard.PutResult{}, err
 	}
@@ -169,15 +169,15 @@ func (s *MinIOStore) putObject(ctx context.Context, key string, req guard.PutReq
 	// minio-go looks here for a checksum before it adds one of its own.
 	opts.UserMetadata[checksumHeader(crc.Algorithm)] = crc.Value
 	setCondition(&opts, req.Condition)
-	putCtx, cancel := f.in(ctx)
+	putCtx, cancel := c.withCancel(ctx)
 	defer cancel()
-	info, err := s.core.PutObject(f.watch(putCtx), s.name, key, unseekable(req.Body), req.Body.Size(), "", payload, opts)
+	info, err := s.core.PutObject(c.watch(putCtx), s.name, key, unseekable(req.Body), req.Body.Size(), "", payload, opts)
 	if err == nil && info.ETag == "" {
 		err = errNoETag
 	}
 	if err != nil {
-		_, err = s.failLimited(ctx, opPut, key, err, f, features(req))
+		_, err = s.failLimited(ctx, opPut, key, err, c, features(req))
 		return guard.PutResult{}, err
 	}
-	return guard.PutResult{ETag: s3text.Quote(info.ETag), VersionID: info.VersionID, Date: f.date}, nil
+	return guard.PutResult{ETag: s3text.Quote(info.ETag), VersionID: info.VersionID, Date: c.date}, nil
 }

@@ -125,9 +125,9 @@ func (a answer) outOfTime() error {
 	return nil
 }
 
-// A flight tracks one outgoing request. It must be certain when it reports that nothing
-// was sent, so it relies only on what it observed.
-type flight struct {
+// A requestTracker follows one outgoing request. It must be certain when it reports that
+// nothing was sent, so it relies only on what it observed.
+type requestTracker struct {
 	host       *host
 	lost       bool // a host lookup had failed before the request began
 	asked, got atomic.Bool
@@ -135,32 +135,32 @@ type flight struct {
 }
 
 // watch returns a context for the request itself.
-func (f *flight) watch(ctx context.Context) context.Context {
-	f.slowDown = func() { pool.SlowDown(ctx) }
-	f.asked.Store(false)
-	f.got.Store(false)
-	f.lost = f.host.lost.Load() > 0
+func (t *requestTracker) watch(ctx context.Context) context.Context {
+	t.slowDown = func() { pool.SlowDown(ctx) }
+	t.asked.Store(false)
+	t.got.Store(false)
+	t.lost = t.host.lost.Load() > 0
 	return httptrace.WithClientTrace(linger.Watch(ctx), &httptrace.ClientTrace{
-		GetConn: func(string) { f.asked.Store(true) },
+		GetConn: func(string) { t.asked.Store(true) },
 		GotConn: func(c httptrace.GotConnInfo) {
 			resetOnClose(c.Conn)
-			f.got.Store(true)
-			f.host.found()
+			t.got.Store(true)
+			t.host.found()
 		},
 	})
 }
 
 // answered slows the transfer down if a failed request was throttled.
-func (f *flight) answered(o op, a answer) {
-	if a.throttled(o) && f.slowDown != nil {
-		f.slowDown()
+func (t *requestTracker) answered(o op, a answer) {
+	if a.throttled(o) && t.slowDown != nil {
+		t.slowDown()
 	}
 }
 
 // notSent reports whether err occurred before there was a connection. If the transport
 // does not report to the trace, only its error can tell.
-func (f *flight) notSent(err error) bool {
+func (t *requestTracker) notSent(err error) bool {
 	var dial *net.OpError
-	return (f.asked.Load() && !f.got.Load()) ||
-		(!f.got.Load() && errors.As(err, &dial) && dial.Op == "dial")
+	return (t.asked.Load() && !t.got.Load()) ||
+		(!t.got.Load() && errors.As(err, &dial) && dial.Op == "dial")
 }

@@ -64,7 +64,7 @@ func TestThrottledAnswers(t *testing.T) {
 		{opHead, 500, "", false, false, false},
 	} {
 		a, slowed := answer{status: c.status, code: c.code}, false
-		(&flight{slowDown: func() { slowed = true }}).answered(c.o, a)
+		(&requestTracker{slowDown: func() { slowed = true }}).answered(c.o, a)
 		err := newBucket("b", nil).fail(c.o, "k", errCause, false, a, "")
 		if errors.Is(err, guard.ErrThrottled) != c.throttled || slowed != c.throttled || errors.Is(err, guard.ErrNotSent) != c.notSent {
 			t.Errorf("%+v: %v, slowed down: %t", c, err, slowed)
@@ -76,7 +76,7 @@ func TestThrottledAnswers(t *testing.T) {
 }
 
 // The window of a transfer would otherwise grow with every item.
-func TestFlightSlowsItsTransfer(t *testing.T) {
+func TestRequestTrackerSlowsItsTransfer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var running atomic.Int64
 		items := func(yield func(int, error) bool) {
@@ -85,10 +85,10 @@ func TestFlightSlowsItsTransfer(t *testing.T) {
 		}
 		for atOnce := range pool.Run(t.Context(), 0, items, func() bool { return true }, func(ctx context.Context, _, _ int) int64 {
 			defer running.Add(-1)
-			atOnce, f := running.Add(1), &flight{host: new(host)}
-			f.watch(ctx)
+			atOnce, tr := running.Add(1), &requestTracker{host: new(host)}
+			tr.watch(ctx)
 			time.Sleep(time.Millisecond)
-			f.answered(opPut, answer{status: 429})
+			tr.answered(opPut, answer{status: 429})
 			return atOnce
 		}) {
 			if atOnce > pool.Start {
@@ -98,7 +98,7 @@ func TestFlightSlowsItsTransfer(t *testing.T) {
 	})
 }
 
-func TestFlightKnowsWhatWasNotSent(t *testing.T) {
+func TestRequestTrackerKnowsWhatWasNotSent(t *testing.T) {
 	dial, read := &net.OpError{Op: "dial"}, &net.OpError{Op: "read"}
 	for _, c := range []struct {
 		events  string
@@ -114,8 +114,8 @@ func TestFlightKnowsWhatWasNotSent(t *testing.T) {
 		{"ask next", errCause, false},    // only the next request counts
 		{"ask connect next ask", errCause, true},
 	} {
-		f := &flight{host: new(host)}
-		trace := httptrace.ContextClientTrace(f.watch(t.Context()))
+		tr := &requestTracker{host: new(host)}
+		trace := httptrace.ContextClientTrace(tr.watch(t.Context()))
 		for event := range strings.FieldsSeq(c.events) {
 			switch event {
 			case "ask":
@@ -123,10 +123,10 @@ func TestFlightKnowsWhatWasNotSent(t *testing.T) {
 			case "connect":
 				trace.GotConn(httptrace.GotConnInfo{})
 			case "next":
-				trace = httptrace.ContextClientTrace(f.watch(t.Context()))
+				trace = httptrace.ContextClientTrace(tr.watch(t.Context()))
 			}
 		}
-		if got := f.notSent(c.err); got != c.notSent {
+		if got := tr.notSent(c.err); got != c.notSent {
 			t.Errorf("%q, then %#v: %t", c.events, c.err, got)
 		}
 	}

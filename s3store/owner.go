@@ -133,7 +133,7 @@ func owned(r *http.Request, creds aws.Credentials, owner string) (*http.Request,
 		return out, nil // anonymous
 	}
 	const what = "it can't carry the expected owner of the bucket"
-	key, region, err := scope(authorization)
+	key, region, err := parseAuthorization(authorization)
 	if err != nil {
 		return nil, refusedFor(what, err)
 	}

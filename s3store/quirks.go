@@ -30,7 +30,7 @@ const (
 	// noSourceCondition: x-amz-copy-source-if-match is rejected, as on R2, or ignored.
 	noSourceCondition
 	// needsUnsignedPayload: every presigned request is verified as UNSIGNED-PAYLOAD, as on MiniStack.
-	// Unlike the others, it is learned by [presigning].
+	// Unlike the others, it is learned by [withPayloadFallback].
 	needsUnsignedPayload
 	// mayNeedUnsignedPayload: a trial of that form was throttled, so the next presigned request repeats it.
 	mayNeedUnsignedPayload
@@ -77,10 +77,10 @@ type quirkError struct {
 
 func (e quirkError) Unwrap() error { return e.error }
 
-// learning sends a request. If the store's rejection reveals a new quirk, it sends the
+// retryOnQuirk sends a request. If the store's rejection reveals a new quirk, it sends the
 // request again in the form that the quirk requires. The rejected request changed nothing,
 // so the outcome is that of the last request.
-func learning[T any](b bucket, send func() (T, error)) (T, error) {
+func retryOnQuirk[T any](b bucket, send func() (T, error)) (T, error) {
 	for {
 		known := quirk(b.quirks.Load())
 		v, err := send()
@@ -90,13 +90,13 @@ func learning[T any](b bucket, send func() (T, error)) (T, error) {
 	}
 }
 
-// presigning sends a request that has a time limit. If the store rejects a signature that covers the
+// withPayloadFallback sends a request that has a time limit. If the store rejects a signature that covers the
 // hash of the body, it sends the request once more as UNSIGNED-PAYLOAD. A wrong secret gets the same
 // rejection, so the quirk is learned only if the store accepts the second signature.
 //
 // The rejected request may use up a rate limit. If the caller's retry began with the hash again, its second
 // request would always be throttled, so the retry begins with UNSIGNED-PAYLOAD.
-func presigning[T any](b bucket, send func(*payloadForm) (T, error)) (T, error) {
+func withPayloadFallback[T any](b bucket, send func(*payloadForm) (T, error)) (T, error) {
 	form := &payloadForm{unsigned: b.has(needsUnsignedPayload) || b.testAndClear(mayNeedUnsignedPayload)}
 	v, err := send(form)
 	if cause, ok := errors.AsType[*Cause](err); ok && cause.Code == "SignatureDoesNotMatch" && form.signedHash {
@@ -145,11 +145,11 @@ func md5Of(body io.Reader) (string, error) {
 	return base64.StdEncoding.EncodeToString(sum.Sum(nil)), err
 }
 
-// copying copies a part on condition that its source has the given ETag. If the store can't check that, or
+// sendPartCopy copies a part on condition that its source has the given ETag. If the store can't check that, or
 // rejects the ETag that the source has, a HEAD checks the source after an unconditional copy. SeaweedFS
 // does that for some multipart objects, such as one with parts of 10 MiB.
-func (b bucket) copying(ctx context.Context, s guard.Store, src guard.CopySource, send func(ifMatch string) (guard.Part, error)) (guard.Part, error) {
-	return learning(b, func() (guard.Part, error) {
+func (b bucket) sendPartCopy(ctx context.Context, s guard.Store, src guard.CopySource, send func(ifMatch string) (guard.Part, error)) (guard.Part, error) {
+	return retryOnQuirk(b, func() (guard.Part, error) {
 		if b.has(noSourceCondition) {
 			part, _, err := b.copyThenCheck(ctx, s, src, send)
 			return part, err

@@ -33,7 +33,7 @@ func TestOnlyAQuirkRepeatsARequest(t *testing.T) {
 		{opComplete, 501, crc + " " + source, 0},
 	} {
 		b, sent := newBucket("b", nil), 0
-		_, err := learning(b, func() (int, error) {
+		_, err := retryOnQuirk(b, func() (int, error) {
 			sent++
 			return 0, b.fail(c.o, "k", errCause, false, answer{status: c.status, message: c.message}, "")
 		})
@@ -80,7 +80,7 @@ func TestCopyIsCheckedAfterwards(t *testing.T) {
 	} {
 		b, want := newBucket("b", nil), guard.Part{Number: 1, ETag: "p"}
 		b.learn(c.q)
-		got, err := b.copying(t.Context(), sourceStore{err: c.head}, guard.CopySource{Key: "k", VersionID: "v", ETag: "e"}, func(ifMatch string) (guard.Part, error) {
+		got, err := b.sendPartCopy(t.Context(), sourceStore{err: c.head}, guard.CopySource{Key: "k", VersionID: "v", ETag: "e"}, func(ifMatch string) (guard.Part, error) {
 			if ifMatch != c.condition {
 				t.Errorf("%+v: sent with the condition %q", c, ifMatch)
 			}

@@ -63,10 +63,10 @@ func TestResetFindsTheSocket(t *testing.T) {
 	}
 }
 
-func TestEveryFlightResetsOnClose(t *testing.T) {
+func TestEveryRequestResetsOnClose(t *testing.T) {
 	ours, theirs := sockets(t)
-	f := &flight{host: new(host)}
-	httptrace.ContextClientTrace(f.watch(t.Context())).GotConn(httptrace.GotConnInfo{Conn: ours})
+	tr := &requestTracker{host: new(host)}
+	httptrace.ContextClientTrace(tr.watch(t.Context())).GotConn(httptrace.GotConnInfo{Conn: ours})
 	ours.Close()
 	if _, err := theirs.Read(make([]byte, 1)); err == nil || err == io.EOF {
 		t.Errorf("the store read %v, not a reset", err)

@@ -37,7 +37,7 @@ func (u *unsignable) Error() string { return u.why.Error() }
 // Unwrap omits the sentinel, which bucket.fail adds.
 func (u *unsignable) Unwrap() error { return u.why }
 
-func unlimited(format string, args ...any) *unsignable {
+func cannotSignLimit(format string, args ...any) *unsignable {
 	return refusedFor("it can't be signed with an expiry time", fmt.Errorf(format, args...))
 }
 
@@ -89,9 +89,9 @@ func (f *payloadForm) addMD5(r *http.Request) error {
 // Every header that S3 acts on is signed, and stays a header: stores may drop
 // metadata that arrives in the query.
 func limited(s *v4.Signer, r *http.Request, creds aws.Credentials, l guard.Limit, form *payloadForm) (*http.Request, error) {
-	key, region, err := scope(r.Header.Get("Authorization"))
+	key, region, err := parseAuthorization(r.Header.Get("Authorization"))
 	if err != nil {
-		return nil, unlimited("%w", err)
+		return nil, cannotSignLimit("%w", err)
 	}
 	if key != creds.AccessKeyID {
 		return nil, otherKey()
@@ -99,9 +99,9 @@ func limited(s *v4.Signer, r *http.Request, creds aws.Credentials, l guard.Limit
 	payload := r.Header.Get(payloadHeader)
 	switch {
 	case payload == "":
-		return nil, unlimited("it has no hash of its body")
+		return nil, cannotSignLimit("it has no hash of its body")
 	case strings.HasPrefix(payload, "STREAMING-"):
-		return nil, unlimited("its body is sent as aws-chunked")
+		return nil, cannotSignLimit("its body is sent as aws-chunked")
 	}
 	out := r.WithContext(r.Context()) // a copy that shares the header and the URL
 	out.Header = maps.Clone(r.Header)
@@ -186,8 +186,8 @@ func signed(header string) bool {
 	return false
 }
 
-// scope reads the access key and the region from a signature in a header.
-func scope(authorization string) (key, region string, err error) {
+// parseAuthorization reads the access key and the region from a signature in a header.
+func parseAuthorization(authorization string) (key, region string, err error) {
 	method, rest, _ := strings.Cut(authorization, " ")
 	switch method {
 	case "AWS4-HMAC-SHA256":

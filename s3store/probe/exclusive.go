@@ -59,8 +59,8 @@ func (p *probe) limitCreate(ctx context.Context, clock string) (finding, error) 
 	return found(Pass, "refused"), nil
 }
 
-// deleting sends a DELETE with the time limit and the ETag of its condition.
-var deleting = limitedWay{"DELETE", func(ctx context.Context, s guard.Store, key string, _ *written) (func(guard.Condition) error, error) {
+// limitedDelete sends a DELETE with the time limit and the ETag of its condition.
+var limitedDelete = limitedWay{"DELETE", func(ctx context.Context, s guard.Store, key string, _ *written) (func(guard.Condition) error, error) {
 	return func(c guard.Condition) error {
 		_, err := s.(guard.LimitedDeleter).DeleteWithin(ctx, key, guard.DeleteRequest{Limit: c.Limit(), ETag: c.ETag()})
 		return err
@@ -70,7 +70,7 @@ var deleting = limitedWay{"DELETE", func(ctx context.Context, s guard.Store, key
 var errNoLimitedDeletes = fmt.Errorf("%w: the Store is not a LimitedDeleter", guard.ErrUnsupported)
 
 func (p *probe) limitDelete(ctx context.Context, key string) (finding, error) {
-	send, err := p.prepare(ctx, trial{way: deleting, s: p.Store, key: key, clock: key, ago: early}, nil)
+	send, err := p.prepare(ctx, trial{way: limitedDelete, s: p.Store, key: key, clock: key, ago: early}, nil)
 	if err != nil {
 		return finding{}, err
 	}
@@ -85,20 +85,20 @@ func (p *probe) limitDelete(ctx context.Context, key string) (finding, error) {
 	case err != nil && !answered(err):
 		return finding{}, err
 	case err != nil:
-		return unlimited("DELETE in time: returned %s", words(err)), nil
+		return noTimeLimits("DELETE in time: returned %s", words(err)), nil
 	}
 	diff, err := p.compare(ctx, key, written{})
 	if err != nil {
 		return finding{}, err
 	}
 	if diff != "" {
-		return unlimited("DELETE in time: accepted, but %s", diff), nil
+		return noTimeLimits("DELETE in time: accepted, but %s", diff), nil
 	}
 	key, w, err := p.create(ctx, "late")
 	if err != nil {
 		return finding{}, err
 	}
-	f, err := p.failsLate(ctx, trial{"", deleting, p.Store, key, w, guard.Condition{}, key, longAgo})
+	f, err := p.failsLate(ctx, trial{"", limitedDelete, p.Store, key, w, guard.Condition{}, key, longAgo})
 	switch {
 	case err != nil:
 		return f, err

@@ -91,7 +91,10 @@ func (r *Report) hold(properties ...string) (all bool, failed []string) {
 	return passed == len(properties), failed
 }
 
-func unlimited(format string, args ...any) finding { return limited(LimitTimeLimited, format, args...) }
+// noTimeLimits is the finding that the store's time limits can't be relied on.
+func noTimeLimits(format string, args ...any) finding {
+	return limited(LimitTimeLimited, format, args...)
+}
 
 func (p *probe) limitExpired(ctx context.Context) (finding, error) {
 	for _, way := range p.limitedWays() {
@@ -210,7 +213,7 @@ func (p *probe) limitETagForms(ctx context.Context) (finding, error) {
 		if !s3text.SameETag(twin, etag) {
 			return found(Info, "unique with the current bucket settings: no limit is needed"), nil
 		}
-		return unlimited("%s: %s, which repeats and is not %s", way.name, etag, want[way.name]), nil
+		return noTimeLimits("%s: %s, which repeats and is not %s", way.name, etag, want[way.name]), nil
 	}
 	return found(Pass, "as predicted"), nil
 }
@@ -227,9 +230,9 @@ func (p *probe) limitDate(ctx context.Context) (finding, error) {
 	case err != nil:
 		return finding{}, err
 	case now.IsZero():
-		return unlimited("%v", errNoDate), nil
+		return noTimeLimits("%v", errNoDate), nil
 	case p.undated:
-		return unlimited("no Date in the response to PUT"), nil
+		return noTimeLimits("no Date in the response to PUT"), nil
 	}
 	// Try a request that has just expired, and one that is still valid.
 	const margin = 5 * time.Second
@@ -244,8 +247,8 @@ func (p *probe) limitDate(ctx context.Context) (finding, error) {
 		return f, err
 	}
 	// The local clock is used only to check that the store's clock advances.
-	const pass = 2200 * time.Millisecond
-	if err := sleep(ctx, pass-time.Since(p.firstAt)); err != nil {
+	const interval = 2200 * time.Millisecond
+	if err := sleep(ctx, interval-time.Since(p.firstAt)); err != nil {
 		return finding{}, err
 	}
 	last, err := p.now(ctx, key)
@@ -256,11 +259,11 @@ func (p *probe) limitDate(ctx context.Context) (finding, error) {
 	real := time.Since(p.firstAt)
 	switch {
 	case last.IsZero():
-		return unlimited("%v", errNoDate), nil
+		return noTimeLimits("%v", errNoDate), nil
 	case went <= 0:
-		return unlimited("it does not advance: %s, and after %.1f s %s", clockTime(p.firstDate), real.Seconds(), clockTime(last)), nil
+		return noTimeLimits("it does not advance: %s, and after %.1f s %s", clockTime(p.firstDate), real.Seconds(), clockTime(last)), nil
 	case (went - real).Abs() > apart:
-		return unlimited("it advanced by %s in %.1f s", went, real.Seconds()), nil
+		return noTimeLimits("it advanced by %s in %.1f s", went, real.Seconds()), nil
 	}
 	return found(Pass, "it advances and controls expiry"), nil
 }

@@ -389,7 +389,7 @@ func (p *probe) test(ctx context.Context, prop property) (finding, error) {
 	case ctx.Err() != nil: // whatever the requests in flight returned
 		return f, ctx.Err()
 	case errors.Is(err, errDelayed) && slices.Contains(limitsInTime, prop.name): // in every repeat
-		return unlimited("%v", errDelayed), nil
+		return noTimeLimits("%v", errDelayed), nil
 	}
 	f = found(Skipped, "could not be tried: %v", err)
 	switch step, ok := errors.AsType[*stepError](err); {

@@ -293,13 +293,13 @@ func (p *probe) awaitSilent(ctx context.Context, r *silentRun) error {
 func (p *probe) silentEnd(ctx context.Context, r *silentRun) (finding, error) {
 	switch {
 	case r.err == nil:
-		return unlimited("half a body was accepted: 200"), nil
+		return noTimeLimits("half a body was accepted: 200"), nil
 	case r.took >= p.silence:
-		return unlimited("the store was still waiting after %d s", int(p.silence.Seconds())), nil
+		return noTimeLimits("the store was still waiting after %d s", int(p.silence.Seconds())), nil
 	}
 	diff, err := p.compare(ctx, r.key, r.first)
 	if diff != "" {
-		return unlimited("dropped after %.1f s, and yet %s", r.took.Seconds(), diff), nil
+		return noTimeLimits("dropped after %.1f s, and yet %s", r.took.Seconds(), diff), nil
 	}
 	return finding{}, err
 }

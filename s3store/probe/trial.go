@@ -188,7 +188,7 @@ func (p *probe) prepare(ctx context.Context, t trial, w *written) (func() error,
 // unprepared judges a trial that could not be prepared.
 func unprepared(err error) (finding, error) {
 	if errors.Is(err, errNoDate) {
-		return unlimited("%v", err), nil
+		return noTimeLimits("%v", err), nil
 	}
 	return finding{}, err
 }
@@ -213,19 +213,19 @@ func (p *probe) fails(ctx context.Context, t trial, as error) (finding, error) {
 	what := t.way.name + " " + t.what
 	switch {
 	case err == nil:
-		return unlimited("%s: accepted: 200", what), nil
+		return noTimeLimits("%s: accepted: 200", what), nil
 	case !answered(err):
 		return finding{}, err
 	case errors.Is(err, guard.ErrUnsupported):
-		return unlimited("%s: %v", what, err), nil
+		return noTimeLimits("%s: %v", what, err), nil
 	case as != nil && !errors.Is(err, as):
-		return unlimited("%s: refused with %s, which does not give that reason", what, words(err)), nil
+		return noTimeLimits("%s: refused with %s, which does not give that reason", what, words(err)), nil
 	}
 	diff, err := p.compare(ctx, t.key, t.w)
 	if err != nil || diff == "" {
 		return finding{}, err
 	}
-	return unlimited("%s: refused, and yet %s", what, diff), nil
+	return noTimeLimits("%s: refused, and yet %s", what, diff), nil
 }
 
 // holds sends a write that must be accepted, and returns it.
@@ -242,17 +242,17 @@ func (p *probe) holds(ctx context.Context, t trial) (written, finding, error) {
 	case err != nil && !answered(err):
 		return w, finding{}, err
 	case code == "SignatureDoesNotMatch":
-		return w, unlimited("%s: %s; the secret key is wrong, or a proxy changes such requests", what, words(err)), nil
+		return w, noTimeLimits("%s: %s; the secret key is wrong, or a proxy changes such requests", what, words(err)), nil
 	case errors.Is(err, guard.ErrDenied):
-		return w, unlimited("%s: %s; the store, or a policy (s3:authType, s3:signatureAge), refuses signatures in the query", what, words(err)), nil
+		return w, noTimeLimits("%s: %s; the store, or a policy (s3:authType, s3:signatureAge), refuses signatures in the query", what, words(err)), nil
 	case err != nil:
-		return w, unlimited("%s: returned %s", what, words(err)), nil
+		return w, noTimeLimits("%s: returned %s", what, words(err)), nil
 	}
 	diff, err := p.compare(ctx, t.key, w)
 	if err != nil || diff == "" {
 		return w, finding{}, err
 	}
-	return w, unlimited("%s: accepted, but %s", what, diff), nil
+	return w, noTimeLimits("%s: accepted, but %s", what, diff), nil
 }
 
 // name makes each write's bytes unique.

@@ -63,9 +63,9 @@ func canonicalQuery(query url.Values) string {
 // A signer computes the signatures of a request and its chunks. Each signature covers the
 // previous one.
 type signer struct {
-	key         []byte
-	date, scope string
-	previous    string
+	key                   []byte
+	date, credentialScope string
+	previous              string
 }
 
 func (s *Signed) signer() *signer {
@@ -75,7 +75,7 @@ func (s *Signed) signer() *signer {
 		key = mac(key, part)
 	}
 	return &signer{
-		key: key, date: s.date.Format(dateFormat), scope: strings.Join([]string{day, s.region, "s3", "aws4_request"}, "/"), previous: s.signature,
+		key: key, date: s.date.Format(dateFormat), credentialScope: strings.Join([]string{day, s.region, "s3", "aws4_request"}, "/"), previous: s.signature,
 	}
 }
 
@@ -87,20 +87,20 @@ func mac(key []byte, text string) []byte {
 
 var emptySum = hex.EncodeToString(sha256.New().Sum(nil))
 
-func (c *signer) request(canonical string) bool {
+func (s *signer) request(canonical string) bool {
 	sum := sha256.Sum256([]byte(canonical))
-	return c.is(c.previous, algorithm, c.date, c.scope, hex.EncodeToString(sum[:]))
+	return s.is(s.previous, algorithm, s.date, s.credentialScope, hex.EncodeToString(sum[:]))
 }
 
-func (c *signer) chunk(sum []byte, claimed string) bool {
-	return c.is(claimed, "AWS4-HMAC-SHA256-PAYLOAD", c.date, c.scope, c.previous, emptySum, hex.EncodeToString(sum))
+func (s *signer) chunk(sum []byte, claimed string) bool {
+	return s.is(claimed, "AWS4-HMAC-SHA256-PAYLOAD", s.date, s.credentialScope, s.previous, emptySum, hex.EncodeToString(sum))
 }
 
-func (c *signer) trailer(sum []byte, claimed string) bool {
-	return c.is(claimed, "AWS4-HMAC-SHA256-TRAILER", c.date, c.scope, c.previous, hex.EncodeToString(sum))
+func (s *signer) trailer(sum []byte, claimed string) bool {
+	return s.is(claimed, "AWS4-HMAC-SHA256-TRAILER", s.date, s.credentialScope, s.previous, hex.EncodeToString(sum))
 }
 
-func (c *signer) is(claimed string, lines ...string) bool {
-	c.previous = hex.EncodeToString(mac(c.key, strings.Join(lines, "\n")))
-	return hmac.Equal([]byte(c.previous), []byte(claimed))
+func (s *signer) is(claimed string, lines ...string) bool {
+	s.previous = hex.EncodeToString(mac(s.key, strings.Join(lines, "\n")))
+	return hmac.Equal([]byte(s.previous), []byte(claimed))
 }

@@ -34,14 +34,14 @@ const FirstRegion = "us-east-1"
 
 // Client returns a copy of base for one bucket. All calls must pass the same base, or an equivalent client. A
 // client with a custom resolver is returned unchanged.
-func (all *Regions) Client(base *s3.Client, bucket string) *s3.Client {
+func (rs *Regions) Client(base *s3.Client, bucket string) *s3.Client {
 	if !Standard(base.Options()) {
 		return base
 	}
 	if base.Options().Region == "" {
 		base = Clone(base, func(o *s3.Options) { o.Region = FirstRegion })
 	}
-	r := all.of(base, bucket)
+	r := rs.regionOf(base, bucket)
 	return Clone(base, func(o *s3.Options) {
 		o.EndpointResolverV2 = r
 		if !Settled(r) {
@@ -50,18 +50,18 @@ func (all *Regions) Client(base *s3.Client, bucket string) *s3.Client {
 	})
 }
 
-func (all *Regions) of(base *s3.Client, bucket string) *region {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	if r := all.buckets[bucket]; r != nil {
+func (rs *Regions) regionOf(base *s3.Client, bucket string) *region {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	if r := rs.buckets[bucket]; r != nil {
 		return r
 	}
-	if all.buckets == nil || len(all.buckets) == maxBuckets {
-		all.buckets = make(map[string]*region)
+	if rs.buckets == nil || len(rs.buckets) == maxBuckets {
+		rs.buckets = make(map[string]*region)
 	}
 	o := base.Options()
 	r := &region{base: base, bucket: bucket, configured: o.Region, rules: o.EndpointResolverV2}
-	all.buckets[bucket] = r
+	rs.buckets[bucket] = r
 	return r
 }
 

@@ -32,46 +32,46 @@ type Brief struct {
 }
 
 // Ends returns when the last retention period ends, by this machine's clock.
-func (r *Brief) Ends() time.Time {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.ends
+func (b *Brief) Ends() time.Time {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.ends
 }
 
 // Applied reports whether an object's retention, which may be nil, is no longer than was requested.
-func (r *Brief) Applied(got *types.ObjectLockRetention) bool {
-	return got != nil && got.RetainUntilDate != nil && !got.RetainUntilDate.After(r.Ends().Add(r.Ahead))
+func (b *Brief) Applied(got *types.ObjectLockRetention) bool {
+	return got != nil && got.RetainUntilDate != nil && !got.RetainUntilDate.After(b.Ends().Add(b.Ahead))
 }
 
 // until returns the retain-until date for the next object.
-func (r *Brief) until() *time.Time {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.ends = time.Now().Add(Seconds * time.Second)
-	return aws.Time(r.ends.Add(r.Ahead).UTC().Truncate(time.Second))
+func (b *Brief) until() *time.Time {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.ends = time.Now().Add(Seconds * time.Second)
+	return aws.Time(b.ends.Add(b.Ahead).UTC().Truncate(time.Second))
 }
 
 // Ask is a client option that makes writes request the retention.
-func (r *Brief) Ask(stack *middleware.Stack) error {
+func (b *Brief) Ask(stack *middleware.Stack) error {
 	return stack.Initialize.Add(middleware.InitializeMiddlewareFunc("s3fence:retention", func(
 		ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler,
 	) (middleware.InitializeOutput, middleware.Metadata, error) {
-		mode := types.ObjectLockMode(r.Mode)
+		mode := types.ObjectLockMode(b.Mode)
 		switch p := in.Parameters.(type) {
 		case *s3.PutObjectInput:
 			c := *p
 			c.ObjectLockMode = mode
-			c.ObjectLockRetainUntilDate = r.until()
+			c.ObjectLockRetainUntilDate = b.until()
 			in.Parameters = &c
 		case *s3.CreateMultipartUploadInput:
 			c := *p
 			c.ObjectLockMode = mode
-			c.ObjectLockRetainUntilDate = r.until()
+			c.ObjectLockRetainUntilDate = b.until()
 			in.Parameters = &c
 		case *s3.CopyObjectInput:
 			c := *p
 			c.ObjectLockMode = mode
-			c.ObjectLockRetainUntilDate = r.until()
+			c.ObjectLockRetainUntilDate = b.until()
 			in.Parameters = &c
 		}
 		return next.HandleInitialize(ctx, in)

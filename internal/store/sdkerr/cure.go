@@ -17,8 +17,8 @@ type errorWithCure struct {
 	suffix string
 }
 
-func (a *errorWithCure) Error() string { return a.err.Error() + a.suffix }
-func (a *errorWithCure) Unwrap() error { return a.err }
+func (e *errorWithCure) Error() string { return e.err.Error() + e.suffix }
+func (e *errorWithCure) Unwrap() error { return e.err }
 
 // fixesForGo are the endings of messages that only a Go program can follow.
 var fixesForGo = strings.NewReplacer(": "+sentinel.ErrSetWait.Error(), "", sentinel.SetAdopt, "", sentinel.CreateCounter, "")

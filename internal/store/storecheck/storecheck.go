@@ -35,7 +35,7 @@ type Checker struct {
 	log    *slog.Logger
 	warned sync.Once
 
-	turn  chan struct{} // locks the fields below
+	lock  chan struct{} // locks the fields below
 	at    time.Time     // of the last result, zero if there is none
 	fault *fault        // that result, unless the store was accepted
 }
@@ -45,7 +45,7 @@ func New(store guard.Store, root string, log *slog.Logger) *Checker {
 	return &Checker{
 		scratch: scratch{store: store, folder: guard.RootKey(root, Folder)},
 		log:     cmp.Or(log, slog.New(slog.DiscardHandler)),
-		turn:    make(chan struct{}, 1),
+		lock:    make(chan struct{}, 1),
 	}
 }
 
@@ -55,13 +55,13 @@ func New(store guard.Store, root string, log *slog.Logger) *Checker {
 // A check continues after ctx has ended, since a race test may take longer than any one caller waits.
 func (c *Checker) Profile(ctx context.Context, source guard.ProfileSource) (guard.Profile, error) {
 	select {
-	case c.turn <- struct{}{}:
+	case c.lock <- struct{}{}:
 	case <-ctx.Done():
 		return guard.Profile{}, ctx.Err()
 	}
-	endTurn := func() { <-c.turn }
+	unlock := func() { <-c.lock }
 	if time.Since(c.at).Abs() < maxAge {
-		defer endTurn()
+		defer unlock()
 		p, err := source(ctx)
 		return p, cmp.Or(err, c.refusal(p))
 	}
@@ -74,12 +74,12 @@ func (c *Checker) Profile(ctx context.Context, source guard.ProfileSource) (guar
 	if err != nil {
 		cancel()
 		ahead.Wait()
-		endTurn()
+		unlock()
 		return p, err
 	}
 	result := make(chan error, 1)
 	go func() {
-		defer endTurn()
+		defer unlock()
 		defer cancel()
 		ahead.Wait()
 		if checkErr == nil {
