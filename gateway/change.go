@@ -33,7 +33,8 @@ func (g *Gateway) change(w *writer, req *request) error {
 		return errBucketExists
 	case !g.o.AllowBucketChanges && (!permitted || !req.op.routine):
 		return forbidden(
-			"%s changes the bucket, or an object without writing it, which no fencing token covers. %s", req.op.name, g.hint(guard.Cure{Kind: guard.CureAllowBucketChanges}))
+			"%s changes the bucket, or an object without writing it, which no fencing token covers. %s",
+			req.op.name, g.hint(guard.Cure{Kind: guard.CureAllowBucketChanges}))
 	case guard.IsOwn(req.key):
 		return forbidden("keys under %s are reserved for s3fence", guard.OwnPrefix)
 	case req.Header[copySource] != nil: // the program may mean a copy

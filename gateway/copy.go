@@ -99,10 +99,13 @@ func (g *Gateway) copyObject(w *writer, req *request) error {
 			res, err = g.putContent(req, &content{Reader: body, size: obj.Size, needsMD5: small, digest: func() string { return source }}, o)
 		} else {
 			_ = r.Close()
-			res, err = g.write(req, write{key: req.key, precondition: req.precondition(), content: source, do: func(ctx context.Context, a attempt) (guard.Result, error) {
-				from := guard.CopyFrom{Key: src.key, VersionID: src.version, ETag: obj.ETag}
-				return req.backend.Guard.Copy(ctx, a.tok, req.key, from, &guard.CopyOptions{PutOptions: *a.putOptions(o), ReplaceHeaders: true, ReplaceTags: true})
-			}})
+			res, err = g.write(req, write{
+				key: req.key, precondition: req.precondition(), content: source,
+				do: func(ctx context.Context, a attempt) (guard.Result, error) {
+					from := guard.CopyFrom{Key: src.key, VersionID: src.version, ETag: obj.ETag}
+					return req.backend.Guard.Copy(ctx, a.tok, req.key, from, &guard.CopyOptions{PutOptions: *a.putOptions(o), ReplaceHeaders: true, ReplaceTags: true})
+				},
+			})
 		}
 		if err != nil {
 			return nil, err

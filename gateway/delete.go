@@ -64,7 +64,9 @@ func (g *Gateway) delete(req *request, key, etag string) (d deletion, err error)
 	gd := req.backend.Guard
 	d.existed = true
 	_, err = g.write(req, write{key: key, precondition: precondition{match: etag}, do: func(ctx context.Context, a attempt) (guard.Result, error) {
-		res, missing, err := calls.Delete(ctx, gd, a.tok, key, guard.DeleteOptions{Sequence: a.sequence, WriteID: a.id, IfETag: a.match, Adopt: g.o.Adopt, Overtake: true})
+		res, missing, err := calls.Delete(ctx, gd, a.tok, key, guard.DeleteOptions{
+			Sequence: a.sequence, WriteID: a.id, IfETag: a.match, Adopt: g.o.Adopt, Overtake: true,
+		})
 		d.existed = d.existed && !missing
 		if a.tok.Home() != "" { // otherwise the version is a tombstone's
 			d.marker = res.VersionID

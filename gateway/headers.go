@@ -107,7 +107,8 @@ func (g *Gateway) checkOwner(req *request, header string, b backend, bucket, key
 	case status >= http.StatusInternalServerError:
 		return refused(http.StatusServiceUnavailable, "ServiceUnavailable", "the store gave status %d when it was asked for the bucket's account", status)
 	case status != http.StatusOK && status != http.StatusNotFound:
-		return refused(http.StatusForbidden, "AccessDenied", "the store does not confirm that the bucket %s belongs to the account %.40s (status %d)", bucket, account, status)
+		return refused(http.StatusForbidden, "AccessDenied",
+			"the store does not confirm that the bucket %s belongs to the account %.40s (status %d)", bucket, account, status)
 	}
 	g.accounts.put(bucket+" "+account, now)
 	return nil

@@ -50,7 +50,9 @@ func (g *Gateway) bucketOfHost(host string) (bucket string) {
 	}
 	// No web page can make such a name resolve to another machine.
 	name, local := strings.CutSuffix(host, ".localhost")
-	if local && g.o.OtherBucket != nil && !slices.ContainsFunc(g.o.Hosts, func(h string) bool { return strings.HasSuffix("."+host, "."+hostName(h)) && hostName(h) != "localhost" }) {
+	if local && g.o.OtherBucket != nil && !slices.ContainsFunc(g.o.Hosts, func(h string) bool {
+		return strings.HasSuffix("."+host, "."+hostName(h)) && hostName(h) != "localhost"
+	}) {
 		return name
 	}
 	return bucket

@@ -31,7 +31,8 @@ func (g *Gateway) parts(req *request) (*guard.Parts, error) {
 	allowed := guard.PutOptions{Adopt: g.o.Adopt, AcceptRepeatableETag: g.o.AcceptRepeatableETag}
 	switch tok := s.Session.Token(); {
 	case req.changes() && p.Number() > tok.Number():
-		return nil, fmt.Errorf("%w %s: the upload was begun with %s. A newer owner has taken over: end this program", guard.ErrStale, tok.Label(), tok.Issuer().Label(p.Number()))
+		return nil, fmt.Errorf("%w %s: the upload was begun with %s. A newer owner has taken over: end this program",
+			guard.ErrStale, tok.Label(), tok.Issuer().Label(p.Number()))
 	case req.op.write && !p.BegunWith(tok, &allowed): // a successor may only abort it
 		return nil, declined(http.StatusNotFound, "NoSuchUpload", "the upload was begun under another token, or through a gateway with other options")
 	}
@@ -119,16 +120,19 @@ func (g *Gateway) completeUpload(w *writer, req *request) error {
 	}
 	return w.slowly(g, req, func() (any, error) {
 		content := digest(p.ID(), parts)
-		res, err := g.write(req, write{key: req.key, precondition: req.precondition(), content: content, once: true, do: func(ctx context.Context, a attempt) (guard.Result, error) {
-			// Derive the write id from the parts, so that any gateway can tell which parts a
-			// staged object consists of.
-			a.id = guard.WriteID([]byte(content))
-			res, err := p.Complete(ctx, parts, a.putOptions(guard.PutOptions{}))
-			if late, ok := g.abandoned.get(digest(p.ID())); ok && errors.Is(err, guard.ErrNoUpload) {
-				err = late
-			}
-			return res, err
-		}})
+		res, err := g.write(req, write{
+			key: req.key, precondition: req.precondition(), content: content, once: true,
+			do: func(ctx context.Context, a attempt) (guard.Result, error) {
+				// Derive the write id from the parts, so that any gateway can tell which parts a
+				// staged object consists of.
+				a.id = guard.WriteID([]byte(content))
+				res, err := p.Complete(ctx, parts, a.putOptions(guard.PutOptions{}))
+				if late, ok := g.abandoned.get(digest(p.ID())); ok && errors.Is(err, guard.ErrNoUpload) {
+					err = late
+				}
+				return res, err
+			},
+		})
 		if err != nil {
 			return nil, err
 		}

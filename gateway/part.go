@@ -115,7 +115,8 @@ func (g *Gateway) uploadPartCopy(w *writer, req *request) error {
 		a, errA := strconv.ParseInt(first, 10, 64)
 		b, errB := strconv.ParseInt(last, 10, 64)
 		if !ok || errA != nil || errB != nil || a < 0 || b < a || b >= src.object.Size {
-			return refused(http.StatusBadRequest, "InvalidArgument", "x-amz-copy-source-range is not of the form bytes=FIRST-LAST, or not within the source, which has %d bytes", src.object.Size)
+			return refused(http.StatusBadRequest, "InvalidArgument",
+				"x-amz-copy-source-range is not of the form bytes=FIRST-LAST, or not within the source, which has %d bytes", src.object.Size)
 		}
 		from.Offset = a
 		from.Size = b - a + 1

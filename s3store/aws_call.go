@@ -183,7 +183,8 @@ func wantsTLS(r *http.Response) bool {
 
 // errNoRegion is the error of a client without a region, which can't make requests. The SDK
 // reports an invalid region instead.
-var errNoRegion = fmt.Errorf("%w: the client has no region: it takes one from s3.Options, or from AWS_REGION or the profile through config.LoadDefaultConfig", guard.ErrInvalid)
+var errNoRegion = fmt.Errorf("%w: the client has no region: "+
+	"it takes one from s3.Options, or from AWS_REGION or the profile through config.LoadDefaultConfig", guard.ErrInvalid)
 
 // failLimited is fail for a write that may have a time limit. After a denial, it may send HEADs to find out
 // whether the store refuses signatures in the query.

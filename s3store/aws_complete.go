@@ -74,5 +74,7 @@ func (s *Store) completeUpload(ctx context.Context, up guard.Upload, req guard.C
 		_, err = s.failLimited(ctx, opComplete, up.Key, err, c, completeFeatures(req))
 		return guard.PutResult{}, err
 	}
-	return guard.PutResult{ETag: *out.ETag, VersionID: aws.ToString(out.VersionId), Date: answerDate(out.ResultMetadata), SSE: string(out.ServerSideEncryption)}, nil
+	return guard.PutResult{
+		ETag: *out.ETag, VersionID: aws.ToString(out.VersionId), Date: answerDate(out.ResultMetadata), SSE: string(out.ServerSideEncryption),
+	}, nil
 }

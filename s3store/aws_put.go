@@ -86,7 +86,9 @@ func (s *Store) putObject(ctx context.Context, key string, req guard.PutRequest,
 		_, err = s.failLimited(ctx, opPut, key, err, c, features(req))
 		return guard.PutResult{}, err
 	}
-	return guard.PutResult{ETag: *out.ETag, VersionID: aws.ToString(out.VersionId), Date: answerDate(out.ResultMetadata), SSE: string(out.ServerSideEncryption)}, nil
+	return guard.PutResult{
+		ETag: *out.ETag, VersionID: aws.ToString(out.VersionId), Date: answerDate(out.ResultMetadata), SSE: string(out.ServerSideEncryption),
+	}, nil
 }
 
 // inputMetadata returns the metadata for one call's input, as a map that middleware may change.

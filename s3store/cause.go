@@ -105,8 +105,12 @@ var causes = []known{
 		what: "s3://{bucket} does not exist", advice: []string{"check its name and the endpoint, or create the bucket first"},
 	},
 	{
-		codes: []string{"AuthorizationHeaderMalformed", "AuthorizationQueryParametersError", "PermanentRedirect", "MovedPermanently", "IllegalLocationConstraintException", "InvalidRegion", "BadRequest", "Forbidden", "AccessDenied", "301 Moved Permanently", "400 Bad Request"},
-		when:  answer.elsewhere, is: guard.ErrRejected,
+		codes: []string{
+			"AuthorizationHeaderMalformed", "AuthorizationQueryParametersError", "PermanentRedirect", "MovedPermanently",
+			"IllegalLocationConstraintException", "InvalidRegion", "BadRequest", "Forbidden", "AccessDenied",
+			"301 Moved Permanently", "400 Bad Request",
+		},
+		when: answer.elsewhere, is: guard.ErrRejected,
 		what: "the bucket is in region {region}{signed}",
 		cure: guard.CureBucketRegion,
 	},
@@ -143,7 +147,8 @@ var causes = []known{
 	},
 	{
 		codes: []string{"SignatureDoesNotMatch"}, when: func(a answer) bool { return a.limited }, is: guard.ErrDenied,
-		what: "the signature of a time-limited request, which is in its query, does not match: the secret key does not belong to the access key{source}, or the request was changed in transit",
+		what: "the signature of a time-limited request, which is in its query, does not match: " +
+			"the secret key does not belong to the access key{source}, or the request was changed in transit",
 		advice: []string{
 			"{check}",
 			"a proxy must leave Host, path, query and the headers x-amz-* and If-* as they are",
@@ -162,7 +167,11 @@ var causes = []known{
 		// The request was rejected before it was processed. The AWS SDK learns the clock
 		// offset from the response, so the next request may succeed.
 		is:   guard.ErrNotSent,
-		what: "the clock of this machine is wrong{skew}", advice: []string{"set the clock, and keep it in sync with NTP: timedatectl set-ntp true", "if it is right, check the clocks of the store and of any proxy"},
+		what: "the clock of this machine is wrong{skew}",
+		advice: []string{
+			"set the clock, and keep it in sync with NTP: timedatectl set-ntp true",
+			"if it is right, check the clocks of the store and of any proxy",
+		},
 	},
 	{
 		codes: []string{tooLarge}, is: guard.ErrRejected,
@@ -174,7 +183,8 @@ var causes = []known{
 		what: "s3://{bucket} is at its quota: raise that, or delete objects without s3fence",
 		advice: []string{
 			"even a job that only deletes must write its lease and its fence, so raise the quota until that job has run",
-			"or, while no job runs, delete objects with another S3 client, but none under " + guard.OwnPrefix + " and none of a shared scope; the store may take minutes to count that",
+			"or, while no job runs, delete objects with another S3 client, but none under " + guard.OwnPrefix +
+				" and none of a shared scope; the store may take minutes to count that",
 		},
 	},
 	{
@@ -207,7 +217,8 @@ var causes = []known{
 	},
 	{
 		codes: accessDenied, when: func(a answer) bool { return a.queryRefused }, is: guard.ErrDenied,
-		what: "a policy refuses signatures in the query, which time-limited requests use (s3:authType REST-QUERY-STRING, s3:signatureAge), or a proxy changes or drops the query{policy}",
+		what: "a policy refuses signatures in the query, which time-limited requests use (s3:authType REST-QUERY-STRING, s3:signatureAge), " +
+			"or a proxy changes or drops the query{policy}",
 		advice: []string{
 			"let the policy allow REST-QUERY-STRING for these writes, and an s3:signatureAge as long as the time limit",
 			"a proxy must leave the query as it is",
@@ -243,10 +254,13 @@ var causes = []known{
 	},
 	{
 		codes: []string{"NotSignedUp", "NotEntitled", "OptInRequired"}, is: guard.ErrDenied,
-		what: "the account has not signed up for the store", advice: []string{"sign up, or check which account the credentials belong to: aws sts get-caller-identity"},
+		what:   "the account has not signed up for the store",
+		advice: []string{"sign up, or check which account the credentials belong to: aws sts get-caller-identity"},
 	},
 	{
-		codes: []string{"InvalidRequest"}, when: func(a answer) bool { return strings.Contains(strings.ToLower(a.message), "server side encryption") }, is: guard.ErrRejected,
+		codes:  []string{"InvalidRequest"},
+		when:   func(a answer) bool { return strings.Contains(strings.ToLower(a.message), "server side encryption") },
+		is:     guard.ErrRejected,
 		what:   "the object is encrypted with a key that only its writer has (SSE-C)",
 		advice: []string{"write to another key in the bucket: an object under SSE-C can be neither read nor replaced without that key"},
 	},
@@ -313,7 +327,8 @@ func (c *Cause) conditions(o op, a answer) {
 		c.Cures = append(c.Cures, guard.Cure{Kind: guard.CureWriteHeaders})
 	}
 	if a.unsigned && a.silent() == "" { // such a policy would be an explicit deny
-		c.Advice = append(c.Advice, "over TLS, s3fence signs its writes with UNSIGNED-PAYLOAD: if a policy denies that (s3:x-amz-content-sha256), exempt this role from it")
+		c.Advice = append(c.Advice, "over TLS, s3fence signs its writes with UNSIGNED-PAYLOAD: "+
+			"if a policy denies that (s3:x-amz-content-sha256), exempt this role from it")
 	}
 }
 

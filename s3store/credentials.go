@@ -26,11 +26,17 @@ import (
 // sources lists the AWS SDK's credential sources by their SDK names, each with a readable
 // name and advice on renewing the credentials.
 var sources = []struct{ prefix, name, renew string }{
-	{"EnvConfigCredentials", "AWS_ACCESS_KEY_ID in the environment", "renew AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN in the environment, all three"},
+	{
+		"EnvConfigCredentials", "AWS_ACCESS_KEY_ID in the environment",
+		"renew AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN in the environment, all three",
+	},
 	{"SharedConfigCredentials: ", "a profile in %s", "renew the profile in %s"},
 	{"SSOProvider", "IAM Identity Center", "aws sso login, with the profile that is used here"},
 	{"LoginProvider", "aws login", "aws login, with the profile that is used here"},
-	{"AssumeRoleProvider", "a role assumed through STS", "renew the credentials that the role is assumed with; aws sts get-caller-identity shows whether they work"},
+	{
+		"AssumeRoleProvider", "a role assumed through STS",
+		"renew the credentials that the role is assumed with; aws sts get-caller-identity shows whether they work",
+	},
 	{"WebIdentityCredentials", "a role assumed with a web identity token", "renew the token in AWS_WEB_IDENTITY_TOKEN_FILE"},
 	{"EC2RoleProvider", "the instance's role", "check what the instance's metadata service returns"},
 	{"CredentialsEndpointProvider", "the container's credentials endpoint", "check what AWS_CONTAINER_CREDENTIALS_FULL_URI or _RELATIVE_URI returns"},
@@ -110,7 +116,10 @@ func credentialsCause(err error) *Cause {
 	} {
 		switch {
 		case s.is && notReached(err):
-			c := &Cause{What: "the source of the credentials, " + sourceName(s.source) + ", can't be reached", Advice: []string{"check the network and the source's address"}}
+			c := &Cause{
+				What:   "the source of the credentials, " + sourceName(s.source) + ", can't be reached",
+				Advice: []string{"check the network and the source's address"},
+			}
 			if service == "STS" {
 				c.Advice = append(c.Advice, "if the store has an STS of its own, name it in AWS_ENDPOINT_URL_STS")
 			}

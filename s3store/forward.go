@@ -153,7 +153,8 @@ func readBody(r *http.Request) ([]byte, error) {
 // signed returns r as a request to the store.
 func (f *Forwarder) signed(r *http.Request, o s3.Options) (*http.Request, error) {
 	if isDirectory(f.name) {
-		return nil, fmt.Errorf("%w: requests to the directory bucket %s need a session, so they can't be forwarded; use a general purpose bucket", guard.ErrUnsupported, f.name)
+		return nil, fmt.Errorf("%w: requests to the directory bucket %s need a session, so they can't be forwarded; use a general purpose bucket",
+			guard.ErrUnsupported, f.name)
 	}
 	ctx := r.Context()
 	body, err := readBody(r)
@@ -181,7 +182,8 @@ func (f *Forwarder) signed(r *http.Request, o s3.Options) (*http.Request, error)
 	out.Header.Set("Accept-Encoding", "identity")
 	if owner := f.opts.ExpectedBucketOwner; owner != "" {
 		if asked := out.Header.Get(expectedOwner); asked != "" && asked != owner {
-			return nil, fmt.Errorf("%w: %w: the request expects the bucket %s to belong to account %.40s, and s3fence to %s", guard.ErrNotSent, guard.ErrDenied, f.name, asked, owner)
+			return nil, fmt.Errorf("%w: %w: the request expects the bucket %s to belong to account %.40s, and s3fence to %s",
+				guard.ErrNotSent, guard.ErrDenied, f.name, asked, owner)
 		}
 		out.Header.Set(expectedOwner, owner)
 	}

@@ -58,7 +58,9 @@ func (c ownerClient) ListObjectVersions(ctx context.Context, in *s3.ListObjectVe
 }
 
 // CreateMultipartUpload implements S3API.
-func (c ownerClient) CreateMultipartUpload(ctx context.Context, in *s3.CreateMultipartUploadInput, opts ...func(*s3.Options)) (*s3.CreateMultipartUploadOutput, error) {
+func (c ownerClient) CreateMultipartUpload(
+	ctx context.Context, in *s3.CreateMultipartUploadInput, opts ...func(*s3.Options),
+) (*s3.CreateMultipartUploadOutput, error) {
 	in.ExpectedBucketOwner = c.owner
 	return c.client.CreateMultipartUpload(ctx, in, opts...)
 }
@@ -77,19 +79,25 @@ func (c ownerClient) UploadPartCopy(ctx context.Context, in *s3.UploadPartCopyIn
 }
 
 // CompleteMultipartUpload implements S3API.
-func (c ownerClient) CompleteMultipartUpload(ctx context.Context, in *s3.CompleteMultipartUploadInput, opts ...func(*s3.Options)) (*s3.CompleteMultipartUploadOutput, error) {
+func (c ownerClient) CompleteMultipartUpload(
+	ctx context.Context, in *s3.CompleteMultipartUploadInput, opts ...func(*s3.Options),
+) (*s3.CompleteMultipartUploadOutput, error) {
 	in.ExpectedBucketOwner = c.owner
 	return c.client.CompleteMultipartUpload(ctx, in, opts...)
 }
 
 // AbortMultipartUpload implements S3API.
-func (c ownerClient) AbortMultipartUpload(ctx context.Context, in *s3.AbortMultipartUploadInput, opts ...func(*s3.Options)) (*s3.AbortMultipartUploadOutput, error) {
+func (c ownerClient) AbortMultipartUpload(
+	ctx context.Context, in *s3.AbortMultipartUploadInput, opts ...func(*s3.Options),
+) (*s3.AbortMultipartUploadOutput, error) {
 	in.ExpectedBucketOwner = c.owner
 	return c.client.AbortMultipartUpload(ctx, in, opts...)
 }
 
 // ListMultipartUploads implements S3API.
-func (c ownerClient) ListMultipartUploads(ctx context.Context, in *s3.ListMultipartUploadsInput, opts ...func(*s3.Options)) (*s3.ListMultipartUploadsOutput, error) {
+func (c ownerClient) ListMultipartUploads(
+	ctx context.Context, in *s3.ListMultipartUploadsInput, opts ...func(*s3.Options),
+) (*s3.ListMultipartUploadsOutput, error) {
 	in.ExpectedBucketOwner = c.owner
 	return c.client.ListMultipartUploads(ctx, in, opts...)
 }
@@ -101,13 +109,17 @@ func (c ownerClient) DeleteObject(ctx context.Context, in *s3.DeleteObjectInput,
 }
 
 // GetBucketVersioning implements S3API.
-func (c ownerClient) GetBucketVersioning(ctx context.Context, in *s3.GetBucketVersioningInput, opts ...func(*s3.Options)) (*s3.GetBucketVersioningOutput, error) {
+func (c ownerClient) GetBucketVersioning(
+	ctx context.Context, in *s3.GetBucketVersioningInput, opts ...func(*s3.Options),
+) (*s3.GetBucketVersioningOutput, error) {
 	in.ExpectedBucketOwner = c.owner
 	return c.client.GetBucketVersioning(ctx, in, opts...)
 }
 
 // GetBucketEncryption implements S3API.
-func (c ownerClient) GetBucketEncryption(ctx context.Context, in *s3.GetBucketEncryptionInput, opts ...func(*s3.Options)) (*s3.GetBucketEncryptionOutput, error) {
+func (c ownerClient) GetBucketEncryption(
+	ctx context.Context, in *s3.GetBucketEncryptionInput, opts ...func(*s3.Options),
+) (*s3.GetBucketEncryptionOutput, error) {
 	in.ExpectedBucketOwner = c.owner
 	return c.client.GetBucketEncryption(ctx, in, opts...)
 }

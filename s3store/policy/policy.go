@@ -144,7 +144,8 @@ func Documents(c Config, roles ...Role) (docs []Document, notes []string, err er
 	}
 	if c.Dialect == MinIO {
 		notes = append(notes,
-			"MinIO has no policy conditions for If-Match and If-None-Match: nothing stops a writer that bypasses s3fence from writing unconditionally; only deletes and settings are denied",
+			"MinIO has no policy conditions for If-Match and If-None-Match: "+
+				"nothing stops a writer that bypasses s3fence from writing unconditionally; only deletes and settings are denied",
 			"attach each to a user or a group, not to the bucket: MinIO applies a bucket's policy only to requests without credentials")
 		for _, b := range c.buckets() {
 			notes = append(notes, c.hideOnMinIO(b.name))
@@ -155,10 +156,12 @@ func Documents(c Config, roles ...Role) (docs []Document, notes []string, err er
 	}
 	if slices.Contains(roles, Writer) && c.covers(c.IssuerBucket, c.counters()) {
 		notes = append(notes, fmt.Sprintf(
-			"%s holds the counters as well: a writer can roll back the counters of other scopes; guard a prefix, or keep the counters in another bucket, to prevent that", c.url()))
+			"%s holds the counters as well: a writer can roll back the counters of other scopes; "+
+				"guard a prefix, or keep the counters in another bucket, to prevent that", c.url()))
 	}
 	if len(c.Exclusive) > 0 {
-		notes = append(notes, "under the prefixes of exclusive scopes, no policy can tell a guarded delete from another: allow s3:DeleteObject there to their writers only")
+		notes = append(notes, "under the prefixes of exclusive scopes, no policy can tell a guarded delete from another: "+
+			"allow s3:DeleteObject there to their writers only")
 	}
 	var errs []error
 	for _, d := range docs {
@@ -270,7 +273,8 @@ func (d Document) checkSize() error {
 		what = "a managed policy"
 	}
 	if long > limit {
-		return fmt.Errorf("the %s policy has %d characters, but %s allows at most %d: name fewer scopes and ARNs, or the scopes' common prefix with an asterisk", d.Name, long, what, limit)
+		return fmt.Errorf("the %s policy has %d characters, but %s allows at most %d: "+
+			"name fewer scopes and ARNs, or the scopes' common prefix with an asterisk", d.Name, long, what, limit)
 	}
 	return nil
 }

@@ -268,7 +268,9 @@ func (c *Config) count() []statement {
 	written := append(c.ofScopes(c.Scopes, b, c.IssuerPrefix, "counters"), c.checked(b))
 	all := []statement{{sid: "Counters", effect: allow, actions: []string{"s3:GetObject", "s3:PutObject"}, resources: written}}
 	if in, root := c.profileRoot(b); in == b {
-		all = append(all, statement{sid: "Profile", effect: allow, actions: []string{"s3:GetObject"}, resources: []string{c.object(in, guard.RootKey(root, "profile.json"))}})
+		all = append(all, statement{
+			sid: "Profile", effect: allow, actions: []string{"s3:GetObject"}, resources: []string{c.object(in, guard.RootKey(root, "profile.json"))},
+		})
 	}
 	return append(all, statement{sid: "List", effect: allow, actions: []string{"s3:ListBucket"}, resources: []string{c.bucketARN(b)}, condition: c.listed(b)})
 }

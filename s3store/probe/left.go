@@ -193,7 +193,9 @@ func (s notedS3) DeleteObject(ctx context.Context, in *s3.DeleteObjectInput, opt
 }
 
 // CreateMultipartUpload implements S3API.
-func (s notedS3) CreateMultipartUpload(ctx context.Context, in *s3.CreateMultipartUploadInput, opts ...func(*s3.Options)) (*s3.CreateMultipartUploadOutput, error) {
+func (s notedS3) CreateMultipartUpload(
+	ctx context.Context, in *s3.CreateMultipartUploadInput, opts ...func(*s3.Options),
+) (*s3.CreateMultipartUploadOutput, error) {
 	out, err := persist(ctx, s.p, stages, func() (*s3.CreateMultipartUploadOutput, error) {
 		s.p.left.beginning(*in.Key)
 		out, err := s.S3API.CreateMultipartUpload(ctx, new(*in), opts...) // middleware may assign to its fields
@@ -208,7 +210,9 @@ func (s notedS3) CreateMultipartUpload(ctx context.Context, in *s3.CreateMultipa
 }
 
 // CompleteMultipartUpload implements S3API.
-func (s notedS3) CompleteMultipartUpload(ctx context.Context, in *s3.CompleteMultipartUploadInput, opts ...func(*s3.Options)) (*s3.CompleteMultipartUploadOutput, error) {
+func (s notedS3) CompleteMultipartUpload(
+	ctx context.Context, in *s3.CompleteMultipartUploadInput, opts ...func(*s3.Options),
+) (*s3.CompleteMultipartUploadOutput, error) {
 	out, err := write(ctx, s.p, *in.Key, func() (*s3.CompleteMultipartUploadOutput, error) {
 		return s.S3API.CompleteMultipartUpload(ctx, in, opts...)
 	})

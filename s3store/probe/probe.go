@@ -56,7 +56,9 @@ type S3API interface {
 	ListObjectVersions(context.Context, *s3.ListObjectVersionsInput, ...func(*s3.Options)) (*s3.ListObjectVersionsOutput, error)
 	GetBucketVersioning(context.Context, *s3.GetBucketVersioningInput, ...func(*s3.Options)) (*s3.GetBucketVersioningOutput, error)
 	GetBucketEncryption(context.Context, *s3.GetBucketEncryptionInput, ...func(*s3.Options)) (*s3.GetBucketEncryptionOutput, error)
-	GetBucketLifecycleConfiguration(context.Context, *s3.GetBucketLifecycleConfigurationInput, ...func(*s3.Options)) (*s3.GetBucketLifecycleConfigurationOutput, error)
+	GetBucketLifecycleConfiguration(
+		context.Context, *s3.GetBucketLifecycleConfigurationInput, ...func(*s3.Options),
+	) (*s3.GetBucketLifecycleConfigurationOutput, error)
 	GetBucketReplication(context.Context, *s3.GetBucketReplicationInput, ...func(*s3.Options)) (*s3.GetBucketReplicationOutput, error)
 	GetObjectLockConfiguration(context.Context, *s3.GetObjectLockConfigurationInput, ...func(*s3.Options)) (*s3.GetObjectLockConfigurationOutput, error)
 }
@@ -432,7 +434,8 @@ func (p *probe) reach(ctx context.Context) error {
 	ctx, _ = repeatOnly(ctx, rateLimited)
 	_, err := p.Store.Head(ctx, p.root+"absent", guard.HeadOptions{})
 	status, _ := statusOf(err)
-	if errors.Is(err, guard.ErrNoBucket) || (errors.Is(err, guard.ErrNotSent) && status == 0) || (errors.Is(err, guard.ErrRejected) && s3store.CauseOf(err) != nil) {
+	if errors.Is(err, guard.ErrNoBucket) || (errors.Is(err, guard.ErrNotSent) && status == 0) ||
+		(errors.Is(err, guard.ErrRejected) && s3store.CauseOf(err) != nil) {
 		return err
 	}
 	return nil

@@ -330,7 +330,8 @@ func (p *probe) dropped(ctx context.Context, r *silentRun) finding {
 		how = words(r.err)
 	} else if timeout, ok := errors.AsType[net.Error](r.err); ok && timeout.Timeout() {
 		how = "by the client's own timeout, so the store's is not known"
-		storefault.Logger(ctx).WarnContext(ctx, "the client's own timeout has ended the store test's stalled requests, so it is only assumed that the store drops them; "+
+		storefault.Logger(ctx).WarnContext(ctx, "the client's own timeout has ended the store test's stalled requests, "+
+			"so it is only assumed that the store drops them; "+
 			"if it does not, a paused writer can overwrite a newer owner's data: run s3fence doctor --save to test that", "url", p.Store.URL(""))
 	}
 	return found(Pass, "dropped after %.1f s: %s", r.took.Seconds(), how)

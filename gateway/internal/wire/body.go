@@ -160,7 +160,10 @@ func (b *Body) expectSum(algorithm, text, trailer string) error {
 	if i < 0 {
 		return bad("InvalidRequest", "s3fence can't verify the checksum %s: configure the client to use another, such as CRC32 or SHA256", algorithm)
 	}
-	c := check{Hash: Algorithms[i].Hasher(), algorithm: algorithm, trailer: trailer, failed: bad("BadDigest", "the %s of the body does not match the client's checksum", algorithm)}
+	c := check{
+		Hash: Algorithms[i].Hasher(), algorithm: algorithm, trailer: trailer,
+		failed: bad("BadDigest", "the %s of the body does not match the client's checksum", algorithm),
+	}
 	if trailer == "" {
 		var err error
 		if c.want, err = base64.StdEncoding.DecodeString(text); err != nil || len(c.want) != c.Size() {

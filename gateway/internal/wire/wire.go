@@ -303,7 +303,8 @@ func allSigned(r *http.Request, c claim) error {
 		if strings.HasPrefix(lower, "x-amz-") && !slices.Contains(c.signed, lower) {
 			return deny("AccessDenied", "the header %s is not signed", lower)
 		}
-		if n := len(r.Header.Values(name)); n > 1 && (lower == "content-md5" || lower == "content-length" || lower == "x-amz-content-sha256" || strings.HasPrefix(lower, "x-amz-checksum-")) {
+		if n := len(r.Header.Values(name)); n > 1 &&
+			(lower == "content-md5" || lower == "content-length" || lower == "x-amz-content-sha256" || strings.HasPrefix(lower, "x-amz-checksum-")) {
 			return bad("InvalidRequest", "the header %s appears %d times", lower, n)
 		}
 	}

@@ -19,7 +19,8 @@ const (
 )
 
 // Suspended is the warning for a bucket whose versioning is suspended.
-const Suspended = "versioning is suspended: if this store is Ceph, jobs fail at every object that was written while it was on, so use a bucket that never had versioning"
+const Suspended = "versioning is suspended: if this store is Ceph, jobs fail at every object that was written while it was on, " +
+	"so use a bucket that never had versioning"
 
 // Advice returns what to do about a store that has failed these properties of the store test, or "".
 func Advice(failed []string) string {

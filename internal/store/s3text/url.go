@@ -43,7 +43,8 @@ func parseARN(url, text string) (bucket, key string, err error) {
 	}
 	switch {
 	case a.Service == "s3-object-lambda":
-		return "", "", fmt.Errorf("%q is an Object Lambda access point, which can only be read and changes what it reads: name the bucket or access point behind it", url)
+		return "", "", fmt.Errorf("%q is an Object Lambda access point, which can only be read and changes what it reads: "+
+			"name the bucket or access point behind it", url)
 	case a.Service == "s3-outposts":
 		return "", "", fmt.Errorf("%q is on Outposts, where S3 has no conditional writes: a guarded write can't be made there", url)
 	case a.Service != "s3":
@@ -58,7 +59,8 @@ func parseARN(url, text string) (bucket, key string, err error) {
 	case name == "" || strings.Contains(name, ":"):
 		return "", "", fmt.Errorf("%q names no access point: its ARN is arn:aws:s3:REGION:ACCOUNT:accesspoint/NAME, followed by /KEY", url)
 	case a.Region == "":
-		return "", "", fmt.Errorf("%q is a multi-region access point: it leads to several buckets, which share no high-water mark; name one bucket or its access point", url)
+		return "", "", fmt.Errorf("%q is a multi-region access point: it leads to several buckets, which share no high-water mark; "+
+			"name one bucket or its access point", url)
 	}
 	a.Resource = "accesspoint" + resource[:1] + name
 	return a.String(), key, nil

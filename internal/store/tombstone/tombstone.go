@@ -28,7 +28,9 @@ const atOnce = 16
 func always() bool { return true }
 
 // Sweep calls remove for each of [Keys], and returns how often it reported a removal.
-func Sweep(ctx context.Context, g *guard.Guard, prefix string, ours func(guard.Record) bool, remove func(context.Context, string) (bool, error)) (removed int64, err error) {
+func Sweep(
+	ctx context.Context, g *guard.Guard, prefix string, ours func(guard.Record) bool, remove func(context.Context, string) (bool, error),
+) (removed int64, err error) {
 	type result struct {
 		removed bool
 		err     error

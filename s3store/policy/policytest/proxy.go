@@ -164,7 +164,9 @@ func Requests(r *http.Request) []Request {
 	all := []Request{one}
 	if one.Action == "s3:PutObject" {
 		one.Context["s3:ObjectCreationOperation"] = []string{creates}
-		for _, h := range [][2]string{{"x-amz-object-lock-mode", "s3:PutObjectRetention"}, {"x-amz-tagging", "s3:PutObjectTagging"}, {"x-amz-acl", "s3:PutObjectAcl"}} {
+		for _, h := range [][2]string{
+			{"x-amz-object-lock-mode", "s3:PutObjectRetention"}, {"x-amz-tagging", "s3:PutObjectTagging"}, {"x-amz-acl", "s3:PutObjectAcl"},
+		} {
 			if r.Header.Get(h[0]) != "" {
 				all = append(all, Request{Action: h[1], Resource: resource})
 			}
@@ -256,6 +258,7 @@ func refuse(w http.ResponseWriter, r *http.Request, action, sid string) {
 	w.Header().Set("Content-Type", "application/xml")
 	w.WriteHeader(http.StatusForbidden)
 	if r.Method != http.MethodHead {
-		fmt.Fprintf(w, "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<Error><Code>AccessDenied</Code><Message>User is not authorized to perform: %s with an explicit deny in a resource-based policy (%s)</Message></Error>", action, sid)
+		fmt.Fprintf(w, "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<Error><Code>AccessDenied</Code>"+
+			"<Message>User is not authorized to perform: %s with an explicit deny in a resource-based policy (%s)</Message></Error>", action, sid)
 	}
 }
