@@ -22,31 +22,83 @@ const (
 )
 
 // outcomeOf turns a refusal that is caused by the output of this event or a newer one into an outcome,
-// since every later delivery would get the same refusal.
+// since every later delivery would get the same refusal. Any other error gets a worker's advice.
 func (j *Job) outcomeOf(key string, o guard.PutOptions, res guard.Result, err error) (guard.Outcome, error) {
-	r, ok := ownRefusal(res, err)
-	switch {
-	case !ok || r.Claim != nil || r.Held == nil:
-	case j.lostRace(r) && o.IfETag != "", j.lostRace(r) && o.CreateOnly && r.Held.State == guard.Deleted:
-		failCondition(r, guard.ErrPreconditionFailed)
-	case j.lostRace(r) && o.CreateOnly && !j.isOwnWriteID(key, r.Held.WriteID):
-		failCondition(r, guard.ErrExists)
-	case r.Reason == guard.ErrStale && j.isOwnWriteID(key, r.Held.WriteID) && ownFence(r.Held).Sequence == r.Offered.Sequence:
-		return Kept, nil // another delivery made this write under another number
-	case r.Reason == guard.ErrStale && hidesOrder(r):
-		r.Cures = nil
-		r.Detail = "that number is an adoption's, and does not show whether a newer event has written: write the right output with a fresh token, and this event is superseded"
-	case r.Reason == guard.ErrStale && j.sequencer && mayBeRightPadded(*r.Held, r.Offered):
-		r.Cures = nil
-		r.Detail = "either a newer event wrote it, and this one can be dropped, or release 0.1.0 did, which gave short sequencers numbers that no later event reaches; only in that case, write to another key"
-	case r.Reason == guard.ErrStale:
-		return Superseded, nil
-	case r.Reason == guard.ErrReplayed && r.Key == key && j.isOwnWriteID(key, r.Held.WriteID):
-		return Kept, nil
-	case r.Reason == guard.ErrExists && j.createdBefore(key, r.Held.WriteID):
-		return Kept, nil
+	if r, ok := ownRefusal(res, err); ok && r.Claim == nil && r.Held != nil { // refused by the key's record, not by the scope fence
+		if outcome := j.outcomeOfRefusal(key, o, r); outcome != "" {
+			return outcome, nil
+		}
+		j.explainStale(key, o, r)
 	}
 	return res.Outcome, explain(key, err)
+}
+
+// outcomeOfRefusal returns [Kept] or [Superseded] if r shows that the write is not needed, and "" if r remains
+// an error.
+func (j *Job) outcomeOfRefusal(key string, o guard.PutOptions, r *guard.Refusal) guard.Outcome {
+	switch {
+	case r.Reason == guard.ErrStale:
+		return j.outcomeOfStale(key, o, r)
+	case r.Reason == guard.ErrReplayed && r.Key == key && j.isOwnWriteID(key, r.Held.WriteID):
+		return Kept
+	case r.Reason == guard.ErrExists && j.createdBefore(key, r.Held.WriteID):
+		return Kept
+	}
+	return ""
+}
+
+// outcomeOfStale is outcomeOfRefusal for [guard.ErrStale].
+func (j *Job) outcomeOfStale(key string, o guard.PutOptions, r *guard.Refusal) guard.Outcome {
+	switch {
+	case j.failedCondition(key, o, r) != nil:
+		return ""
+	case j.isOwnWriteID(key, r.Held.WriteID) && ownFence(r.Held).Sequence == r.Offered.Sequence:
+		return Kept // another delivery made this write under another number
+	case j.whyOrderUnknown(r) != "":
+		return ""
+	}
+	return Superseded
+}
+
+// explainStale adds to a stale refusal why it does not count as [Superseded]. It leaves other refusals unchanged.
+func (j *Job) explainStale(key string, o guard.PutOptions, r *guard.Refusal) {
+	if r.Reason != guard.ErrStale {
+		return
+	}
+	if failed := j.failedCondition(key, o, r); failed != nil {
+		failCondition(r, failed)
+		return
+	}
+	r.Detail = j.whyOrderUnknown(r)
+	r.Cures = nil
+}
+
+// failedCondition returns the error that the write's IfETag or CreateOnly would cause without s3fence, if the
+// write has lost a race. Otherwise it returns nil.
+func (j *Job) failedCondition(key string, o guard.PutOptions, r *guard.Refusal) error {
+	switch {
+	case !j.lostRace(r):
+		return nil
+	case o.IfETag != "", o.CreateOnly && r.Held.State == guard.Deleted:
+		return guard.ErrPreconditionFailed
+	case o.CreateOnly && !j.isOwnWriteID(key, r.Held.WriteID):
+		return guard.ErrExists
+	}
+	return nil
+}
+
+// whyOrderUnknown says why the higher number in the stale refusal r need not be that of a newer event, and what
+// to do. It returns "" if the number does show the order.
+func (j *Job) whyOrderUnknown(r *guard.Refusal) string {
+	switch {
+	case hidesOrder(r):
+		return "that number is an adoption's, and does not show whether a newer event has written: " +
+			"write the right output with a fresh token, and this event is superseded"
+	case j.sequencer && mayBeRightPadded(*r.Held, r.Offered):
+		return "either a newer event wrote it, and this one can be dropped, or release 0.1.0 did, " +
+			"which gave short sequencers numbers that no later event reaches; only in that case, write to another key"
+	}
+	return ""
 }
 
 // ownRefusal returns the refusal in err, if it is that of the write with the result res. The error of a body,
