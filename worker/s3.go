@@ -15,6 +15,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/advice"
+	"github.com/s3fence/s3fence/internal/base/placebits"
 	"github.com/s3fence/s3fence/issuer/position"
 )
 
@@ -183,15 +184,21 @@ func removesAllVersions(r events.S3EventRecord) bool {
 
 // storedSequencer is the inverse of [position.Position.Sequencer].
 func storedSequencer(r guard.Record) *big.Int {
-	n := big.NewInt(r.Number)
-	return n.Lsh(n, 9).Add(n, big.NewInt((r.Sequence-1)>>24))
+	high := new(big.Int).Lsh(big.NewInt(r.Number), placebits.SequencerLow)
+	low := big.NewInt((r.Sequence - 1) >> placebits.SequencerShift)
+	return high.Add(high, low)
 }
 
 // mayBeRightPadded reports whether held may belong to an older event than offered, despite its higher
 // number. An early release right-padded sequencers with zeros to 18 digits, which made them at least 16
 // times too high.
 func mayBeRightPadded(held, offered guard.Record) bool {
+	const (
+		paddedDigit = 1 << placebits.HexDigit // the factor by which each zero has multiplied held
+		minRatio    = paddedDigit / 2         // allows for a sequencer that has doubled since
+	)
 	unpadded := storedSequencer(held)
-	unpadded.Rsh(unpadded, unpadded.TrailingZeroBits()/4*4)
-	return held.Number/8 > offered.Number && unpadded.Cmp(storedSequencer(offered)) < 0
+	zeros := unpadded.TrailingZeroBits() / placebits.HexDigit
+	unpadded.Rsh(unpadded, zeros*placebits.HexDigit)
+	return held.Number/minRatio > offered.Number && unpadded.Cmp(storedSequencer(offered)) < 0
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/placebits"
 )
 
 // A Place is the position of an event in the order of its source: a token, and the sequence to
@@ -16,19 +17,10 @@ type Place struct {
 	Sequence int64
 }
 
-// The widths of a Place. Every place of one source is split at the same bit, so that
-// places compare like the numbers that they were made from.
-const (
-	// placeBits is the width of the lower part, which becomes the sequence. A sequence is at
-	// most 9,999,999,999, and 2^33 is the largest power of two below that.
-	placeBits = 33
-	// MaxPlaceBits is the width of the widest number that a [Place] holds: 63 bits
-	// of the token's number, and 33 of the sequence.
-	MaxPlaceBits = 63 + placeBits
-	// sequencerBits is the width of a sequencer of 18 digits, the usual length on AWS. Stored
-	// places have it in their upper bits.
-	sequencerBits = 18 * 4
-)
+// MaxPlaceBits is the width of the widest number that a [Place] holds: 63 bits of the token's number,
+// and 33 of the sequence. Every place of one source is split at the same bit, so that places compare
+// like the numbers that they were made from.
+const MaxPlaceBits = placebits.Number + placebits.Sequence
 
 // Sequencer returns the place of an S3 event notification from its sequencer, a hexadecimal
 // number. S3 orders the events of one object key by it, but not those of different keys. So
@@ -44,11 +36,11 @@ const (
 // error applies to an invalid scope and to a Position that names no source.
 func (p Position) Sequencer(scope, sequencer string) (Place, error) {
 	n, ok := new(big.Int).SetString(sequencer, 16)
-	if !ok || strings.ContainsAny(sequencer, "+-") || n.BitLen() > sequencerBits || n.BitLen() <= sequencerBits-63 {
+	if !ok || strings.ContainsAny(sequencer, "+-") || n.BitLen() > placebits.Sequencer || n.BitLen() <= placebits.SequencerLow {
 		return Place{}, fmt.Errorf("%w: sequencer %q of scope %q is not a hexadecimal number between 2^%d and 2^%d-1: take the tokens of this source from an issuer",
-			guard.ErrInvalid, sequencer, scope, sequencerBits-63, sequencerBits)
+			guard.ErrInvalid, sequencer, scope, placebits.SequencerLow, placebits.Sequencer)
 	}
-	return p.place(scope, "sequencer "+sequencer, n.Lsh(n, MaxPlaceBits-sequencerBits))
+	return p.place(scope, "sequencer "+sequencer, n.Lsh(n, placebits.SequencerShift))
 }
 
 // SequenceNumber returns the place of a message in an SQS FIFO queue from its sequence number,
@@ -77,10 +69,10 @@ func (p Position) place(scope, what string, n *big.Int) (Place, error) {
 	if err := p.check(); err != nil {
 		return Place{}, err
 	}
-	low := new(big.Int).And(n, big.NewInt(1<<placeBits-1))
-	high := new(big.Int).Rsh(n, placeBits)
+	low := new(big.Int).And(n, big.NewInt(1<<placebits.Sequence-1))
+	high := new(big.Int).Rsh(n, placebits.Sequence)
 	if high.Sign() <= 0 || !high.IsInt64() {
-		return Place{}, fmt.Errorf("%w: %s of scope %q is not between 2^%d and 2^%d-1", guard.ErrInvalid, what, scope, placeBits, MaxPlaceBits)
+		return Place{}, fmt.Errorf("%w: %s of scope %q is not between 2^%d and 2^%d-1", guard.ErrInvalid, what, scope, placebits.Sequence, MaxPlaceBits)
 	}
 	tok, err := guard.NewToken(p.Issuer, scope, high.Int64())
 	return Place{Token: tok, Sequence: low.Int64() + 1}, err
