@@ -200,7 +200,7 @@ func (s *Scope) unlessNumbered(ctx context.Context, near string, issuerErr error
 	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
 	defer cancel()
 	if g, state, err := s.nearbyFence(ctx, near); err == nil && state.Issuer.Numbered() {
-		_, err = g.Issue(ctx, issueFunc(func(context.Context) (guard.Token, error) { return guard.Token{}, issuerErr }), s.Name)
+		_, err = g.Issue(ctx, issued{err: issuerErr}, s.Name)
 		return err
 	}
 	return issuerErr

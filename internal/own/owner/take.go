@@ -127,12 +127,6 @@ func (o *Owner) claimNumber(ctx context.Context) (err error) {
 	return err
 }
 
-// issueFunc is the guard.Issuer of one scope.
-type issueFunc func(context.Context) (guard.Token, error)
-
-// Issue implements guard.Issuer.
-func (f issueFunc) Issue(ctx context.Context, _ string) (guard.Token, error) { return f(ctx) }
-
 // issue takes the counter's next number, and compares it with the fence.
 func (o *Owner) issue(ctx context.Context) (err error) {
 	s := o.scope
@@ -144,28 +138,42 @@ func (o *Owner) issue(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	var iss guard.Issuer = counter
-	if o.opts.Claim.DryRun {
-		iss = issueFunc(func(ctx context.Context) (guard.Token, error) { return s.next(ctx, counter) })
-	} else if err := s.NoteLease(ctx, counter); err != nil {
-		return err
-	}
-	if after, ok := iss.(guard.ClaimedIssuer); ok && inUse(fence) { // avoids a second read of the fence
-		tok, err := o.issueAfter(ctx, after, *fence.Claim())
-		if err != nil || (tok.Home() == s.Site.Home && tok.Issuer() == fence.Issuer && tok.Number() > fence.Number) {
-			o.Token = tok
-			o.Counter = counter
+	if !o.opts.Claim.DryRun {
+		if err := s.NoteLease(ctx, counter); err != nil {
 			return err
 		}
-		iss = issueFunc(func(context.Context) (guard.Token, error) { return tok, nil }) // let the Guard build the refusal
-	}
-	if o.Guard == nil {
-		o.Token, err = iss.Issue(ctx, s.Name)
-	} else {
-		o.Token, err = o.Guard.Issue(ctx, iss, s.Name)
 	}
 	o.Counter = counter
+	switch after, ok := counter.(guard.ClaimedIssuer); {
+	case o.opts.Claim.DryRun:
+		o.Token, err = o.issueFrom(ctx, issueFunc(func(ctx context.Context) (guard.Token, error) { return s.next(ctx, counter) }))
+	case ok && inUse(fence):
+		o.Token, err = o.issueAbove(ctx, after, fence)
+	default:
+		o.Token, err = o.issueFrom(ctx, counter)
+	}
 	return err
+}
+
+// issueFrom takes a token from iss. The Guard, if there is one, reads the fence and checks the token against it.
+func (o *Owner) issueFrom(ctx context.Context, iss guard.Issuer) (guard.Token, error) {
+	if o.Guard == nil {
+		return iss.Issue(ctx, o.scope.Name)
+	}
+	return o.Guard.Issue(ctx, iss, o.scope.Name)
+}
+
+// issueAbove takes a token, and compares it with fence, which saves the Guard's read of the fence. Only a token
+// that is not above fence goes to the Guard, which reads the fence again and decides whether to refuse it.
+func (o *Owner) issueAbove(ctx context.Context, iss guard.ClaimedIssuer, fence *guard.ExclusiveScope) (guard.Token, error) {
+	tok, err := o.issueAfter(ctx, iss, *fence.Claim())
+	if err != nil {
+		return tok, err
+	}
+	if tok.Home() == o.scope.Site.Home && tok.Issuer() == fence.Issuer && tok.Number() > fence.Number {
+		return tok, nil
+	}
+	return o.issueFrom(ctx, issued{token: tok})
 }
 
 // issueAfter takes a number. For a writer whose Guard has not kept the fence, it concurrently reads the fence that
