@@ -19,8 +19,14 @@ var (
 	// ErrExpiryUntested: the write needs time-limited replacement, and no store test has checked whether the
 	// store rejects expired requests.
 	ErrExpiryUntested = errors.New("request expiry is not tested")
+	// ErrKMSRepeatsETags: the write's ETag could recur, and the store test has found that SSE-KMS does not
+	// prevent that on this store.
+	ErrKMSRepeatsETags = errors.New("the store repeats ETags under SSE-KMS")
 	// ErrBrokenFence: an exclusive scope's fence is missing, damaged or restored, and only a rebuild repairs it.
 	ErrBrokenFence = errors.New("the exclusive scope's fence is broken")
+	// ErrChangedFence: a scope's fence was deleted, overwritten or edited without s3fence, and nothing shows that
+	// the scope is exclusive.
+	ErrChangedFence = errors.New("the scope's fence was changed without s3fence")
 	// ErrNotOwned: the key is outside the prefixes of the token's exclusive scope.
 	ErrNotOwned = errors.New("the scope does not own the key")
 	// ErrNoCounter: the issuer has no counter for the scope, and nothing shows that it ever had one.
