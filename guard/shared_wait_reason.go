@@ -137,6 +137,7 @@ func (w *sharedWrite) repeatable(held *Record) *Refusal {
 	kms := w.kmsCure()
 	if kms == CureUniqueETags {
 		r.Detail = "according to its profile, the store repeats ETags under SSE-KMS, too; " + r.Detail
+		r.sentinel = sentinel.ErrKMSRepeatsETags
 	}
 	r.Cures = []Cure{{Kind: kms}, {Kind: CureNewKey}}
 	switch {
