@@ -51,7 +51,7 @@ func (w *Worker) putWithWaitHints(ctx context.Context, useStamp advice.Fix, o gu
 		r.Cures = slices.DeleteFunc(r.Cures, func(c guard.Cure) bool { return c.Kind != guard.CureProve })
 		r.Err = advice.Fix{Go: "test the bucket with the command doctor, and save the result"} // Python prints the whole command, from Cures
 	case r.Reason == guard.ErrRepeatableETag && !o.StrictETag:
-		if slices.Contains(r.Cures, guard.Cure{Kind: guard.CureUniqueETags}) || rules.IsKMS(o.SSE) {
+		if errors.Is(r, sentinel.ErrKMSRepeatsETags) || rules.IsKMS(o.SSE) {
 			avoid = advice.Join(ifStampable, useStamp)
 		}
 		r.Err = advice.Join(whenToRetry(r), advice.Plain("to avoid this limit, "), avoid)

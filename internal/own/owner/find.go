@@ -7,11 +7,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/own/site"
@@ -170,9 +170,9 @@ func peekLease(ctx context.Context, leases issuer.LeaseStore, scope string) *iss
 // findNumbered reads the fence of a scope that has no counter to ask.
 func (s *Scope) findNumbered(ctx context.Context, near string) error {
 	g, state, err := s.nearbyFence(ctx, near)
-	isRepair := func(c guard.Cure) bool { return c.Kind == guard.CureRebuildFence || c.Kind == guard.CureUndo }
-	if r, ok := errors.AsType[*guard.Refusal](err); ok && slices.ContainsFunc(r.Cures, isRepair) {
-		r.Cures = nil // those fixes need a counter
+	damaged := errors.Is(err, sentinel.ErrBrokenFence) || errors.Is(err, sentinel.ErrChangedFence)
+	if r, ok := errors.AsType[*guard.Refusal](err); ok && damaged {
+		r.Cures = nil // its fixes need a counter
 		r.Detail += "; if the scope is shared, undo that or remove the fence; " + rebuildNumbered
 	}
 	switch {
