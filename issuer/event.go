@@ -245,7 +245,7 @@ func enableTTL(ctx context.Context, client DynamoDBAPI, table string) error {
 		})
 	}
 	if errorCode(err) == "ValidationException" { // a request whose response was lost may have enabled it
-		if out, again := c.DescribeTimeToLive(ctx, &dynamodb.DescribeTimeToLiveInput{TableName: &table}); again == nil && ttlIs(out.TimeToLiveDescription, attrExpires) {
+		if out, describeErr := c.DescribeTimeToLive(ctx, &dynamodb.DescribeTimeToLiveInput{TableName: &table}); describeErr == nil && ttlIs(out.TimeToLiveDescription, attrExpires) {
 			return nil
 		}
 	}

@@ -52,9 +52,9 @@ func jitter(n int) time.Duration {
 
 // s3Scope is what this process knows about a scope.
 type s3Scope struct {
-	turn chan struct{} // a lock whose wait can be cancelled
+	gate chan struct{} // a lock whose wait can be cancelled
 
-	// Protected by turn.
+	// Protected by gate.
 	known counter
 	last  counterReading // what this process wrote last, or Home read; If-Match verifies it
 	kept  string         // last's version at the previous call of tidy
@@ -93,7 +93,7 @@ func (s *S3) scopeState(scope string) *s3Scope {
 	defer s.mu.Unlock()
 	c := s.scopes[scope]
 	if c == nil {
-		c = &s3Scope{turn: make(chan struct{}, 1)}
+		c = &s3Scope{gate: make(chan struct{}, 1)}
 		s.scopes[scope] = c
 	}
 	return c
@@ -134,11 +134,11 @@ func (s *S3) take(ctx context.Context, scope string, claim guard.Record) (guard.
 		return i.token, i.err
 	case <-ctx.Done():
 		return guard.Token{}, ctx.Err()
-	case c.turn <- struct{}{}:
+	case c.gate <- struct{}{}:
 	}
-	defer func() { <-c.turn }()
+	defer func() { <-c.gate }()
 	select {
-	case i := <-me.done: // the previous holder of the turn took our number too
+	case i := <-me.done: // the previous holder of the lock took our number too
 		return i.token, i.err
 	default:
 	}

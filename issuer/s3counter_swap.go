@@ -30,14 +30,14 @@ func (c *s3Scope) lock(ctx context.Context) error {
 		return err
 	}
 	select {
-	case c.turn <- struct{}{}:
+	case c.gate <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-func (c *s3Scope) unlock() { <-c.turn }
+func (c *s3Scope) unlock() { <-c.gate }
 
 // ifTrusted wraps fn, so that it only changes a counter that can be trusted.
 func (s *S3) ifTrusted(scope string, c *s3Scope, fn func(*counterState) error) func(counterReading) (counterState, error) {
@@ -56,7 +56,7 @@ func (s *S3) ifTrusted(scope string, c *s3Scope, fn func(*counterState) error) f
 var errUnchanged = errors.New("unchanged")
 
 // swap applies change to the counter with one conditional write. If the response is lost,
-// it determines the write's outcome. The caller holds c's turn.
+// it determines the write's outcome. The caller holds c's lock.
 func (s *S3) swap(ctx context.Context, scope string, c *s3Scope, change func(counterReading) (counterState, error)) (counterState, error) {
 	at := c.last
 	c.last = counterReading{} // unknown until the end

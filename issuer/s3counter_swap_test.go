@@ -305,7 +305,7 @@ func TestS3TurnEnds(t *testing.T) {
 		}
 		soon, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, err := s.update(soon, "nightly", fail); !errors.Is(err, context.DeadlineExceeded) || len(c.turn) != 1 {
+		if _, err := s.update(soon, "nightly", fail); !errors.Is(err, context.DeadlineExceeded) || len(c.gate) != 1 {
 			t.Errorf("the turn of another: %v", err)
 		}
 		c.unlock()

@@ -152,13 +152,13 @@ func (j *Job) handleAgain(ctx context.Context, handle func(*Job) error) error {
 	if err != nil {
 		return fmt.Errorf("%v; but %w", *j.overtaken.Load(), err)
 	}
-	again := j.w.BeginWith(j.tok, j.event)
-	again.inStream = true
-	again.position = j.position
-	again.secondToken = second
-	again.failed = j.failed
-	err = handle(again)
-	if overtaken := again.overtaken.Load(); overtaken != nil && err == nil {
+	retry := j.w.BeginWith(j.tok, j.event)
+	retry.inStream = true
+	retry.position = j.position
+	retry.secondToken = second
+	retry.failed = j.failed
+	err = handle(retry)
+	if overtaken := retry.overtaken.Load(); overtaken != nil && err == nil {
 		return *overtaken
 	}
 	return err

@@ -105,7 +105,7 @@ func (h Harness) reconcileUnderIssuers(t *testing.T) {
 	scope := h.scope(t, first)
 	stop := make(chan struct{})
 	// Callers that never pause can keep a locking issuer from reconciling for seconds.
-	turns := make(chan struct{}, 64)
+	allowance := make(chan struct{}, 64)
 	taken := make([][]int64, 4)
 	var wg sync.WaitGroup
 	for i := range taken {
@@ -118,7 +118,7 @@ func (h Harness) reconcileUnderIssuers(t *testing.T) {
 				select {
 				case <-stop:
 					return
-				case <-turns:
+				case <-allowance:
 				}
 				tok, err := iss.Issue(t.Context(), scope)
 				if err != nil {
@@ -130,8 +130,8 @@ func (h Harness) reconcileUnderIssuers(t *testing.T) {
 		})
 	}
 	for least := int64(1000); least <= 10_000; least += 1000 {
-		for range cap(turns) - len(turns) {
-			turns <- struct{}{}
+		for range cap(allowance) - len(allowance) {
+			allowance <- struct{}{}
 		}
 		if got, err := r.Reconcile(t.Context(), scope, issuer.ReconcileOptions{AtLeast: least}); err != nil || got.After.Number < least {
 			t.Errorf("raise to %d: %+v, %v", least, got, err)

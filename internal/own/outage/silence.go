@@ -43,7 +43,7 @@ type Client struct {
 func (c Client) Do(r *http.Request) (*http.Response, error) {
 	ctx, cancel := context.WithCancelCause(r.Context())
 	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
-	judge := func(silence time.Duration) {
+	checkSilence := func(silence time.Duration) {
 		switch {
 		case silence >= MaxSilence, reads && c.RetryBudget.isHurried():
 			cancel(silentFor(silence))
@@ -51,7 +51,7 @@ func (c Client) Do(r *http.Request) (*http.Response, error) {
 			c.Log.WarnContext(ctx, "the server is silent: waiting for its response", "host", r.URL.Host)
 		}
 	}
-	headers := &stopwatch{judge: judge}
+	headers := &stopwatch{onTick: checkSilence}
 	defer headers.close()
 	if reads { // the wait for a connection counts too
 		headers.start()
@@ -62,7 +62,7 @@ func (c Client) Do(r *http.Request) (*http.Response, error) {
 		cancel(nil)
 		return resp, err
 	}
-	resp.Body = &timedBody{resp.Body, stopwatch{judge: judge}, cancel}
+	resp.Body = &timedBody{resp.Body, stopwatch{onTick: checkSilence}, cancel}
 	return resp, nil
 }
 
@@ -86,9 +86,9 @@ func (b *timedBody) Close() error {
 	return b.body.Close()
 }
 
-// A stopwatch calls judge at each tick while it runs, with the time since its last start.
+// A stopwatch calls onTick at each tick while it runs, with the time since its last start.
 type stopwatch struct {
-	judge func(elapsed time.Duration)
+	onTick func(elapsed time.Duration)
 
 	mu              sync.Mutex
 	timer           *time.Timer
@@ -116,7 +116,7 @@ func (s *stopwatch) ticked() {
 	if s.running {
 		s.elapsed += tick
 		s.timer.Reset(tick)
-		s.judge(s.elapsed)
+		s.onTick(s.elapsed)
 	}
 }
 

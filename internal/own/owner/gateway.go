@@ -63,7 +63,7 @@ const StopTimeout = 5 * time.Second
 // A Stopper stops a gateway. It is safe for concurrent use.
 type Stopper struct {
 	gateway *gateway.Gateway
-	turn    chan struct{} // a mutex would keep testing/synctest from advancing to the timeout
+	lock    chan struct{} // a mutex would keep testing/synctest from advancing to the timeout
 }
 
 // NewStopper returns the Stopper of g.
@@ -72,8 +72,8 @@ func NewStopper(g *gateway.Gateway) *Stopper { return &Stopper{g, make(chan stru
 // Stop calls [gateway.Gateway.Stop] with a timeout of [StopTimeout], even if ctx has ended. A second call
 // waits for the first, so that a program does not exit while its uploads are being aborted.
 func (s *Stopper) Stop(ctx context.Context, reason error) error {
-	s.turn <- struct{}{}
-	defer func() { <-s.turn }()
+	s.lock <- struct{}{}
+	defer func() { <-s.lock }()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), StopTimeout)
 	defer cancel()
 	return s.gateway.Stop(ctx, reason)

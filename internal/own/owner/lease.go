@@ -55,7 +55,7 @@ func (o *Owner) takeLease(ctx context.Context) error {
 	fence, err := s.Fence(ctx, o.Guard) // before the issuer looks for its profile under a wrong root
 	switch {
 	case err != nil:
-	case o.Guard == nil || inUse(fence): // the lease compares the counter with the fence
+	case o.Guard == nil || claimedByCounter(fence): // the lease compares the counter with the fence
 		_, err = o.acquire(ctx)
 	default:
 		_, err = o.Guard.Issue(ctx, issueFunc(o.acquire), s.Name)

@@ -147,7 +147,7 @@ func (o *Owner) issue(ctx context.Context) (err error) {
 	switch after, ok := counter.(guard.ClaimedIssuer); {
 	case o.opts.Claim.DryRun:
 		o.Token, err = o.issueFrom(ctx, issueFunc(func(ctx context.Context) (guard.Token, error) { return s.next(ctx, counter) }))
-	case ok && inUse(fence):
+	case ok && claimedByCounter(fence):
 		o.Token, err = o.issueAbove(ctx, after, fence)
 	default:
 		o.Token, err = o.issueFrom(ctx, counter)
@@ -213,8 +213,8 @@ func provable(r *guard.Refusal) bool {
 	return errors.Is(r, sentinel.ErrUnproven)
 }
 
-// inUse reports whether a counter's token has claimed the fence.
-func inUse(f *guard.ExclusiveScope) bool {
+// claimedByCounter reports whether a counter's token has claimed the fence.
+func claimedByCounter(f *guard.ExclusiveScope) bool {
 	return f != nil && f.Number > 0 && !f.Issuer.Numbered() && !guard.IsLeft(f.Claim())
 }
 

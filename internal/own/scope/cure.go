@@ -230,8 +230,8 @@ func (s *Scope) pastOverlap(err error, first ...Step) error {
 	}}
 }
 
-// again attaches a fix to err, which says that the URL's scope was left.
-func (s *Scope) again(err error) error {
+// withLeftCure attaches a fix to err, which says that the URL's scope was left.
+func (s *Scope) withLeftCure(err error) error {
 	if s.overlap != nil && !guard.IsLeft(s.overlap.Claim()) {
 		return s.pastOverlap(err)
 	}

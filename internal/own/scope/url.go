@@ -133,7 +133,7 @@ func Find(ctx context.Context, g *guard.Guard, url string) (s Scope, err error) 
 			return s, err
 		}
 	}
-	if s.broken != nil || (s.Fence != nil && inUse(s.Fence)) {
+	if s.broken != nil || (s.Fence != nil && active(s.Fence)) {
 		return s, nil //nolint:nilerr // a repair needs the scope, and Use reports the damage
 	}
 	return s, s.search(ctx, g)
@@ -151,7 +151,7 @@ func (s *Scope) read(ctx context.Context, g *guard.Guard, generation int) error 
 		s.broken = err
 	case err != nil || f == nil:
 		return err
-	case inUse(f) && slices.Contains(f.Owns, s.URL):
+	case active(f) && slices.Contains(f.Owns, s.URL):
 		s.Name = name
 		s.Fence = f
 	}
@@ -163,8 +163,8 @@ func (s *Scope) mayBeNamedAfterURL(g *guard.Guard) bool {
 	return s.Home == g.Store().URL("") && guard.CheckScope(s.Name) == nil
 }
 
-// inUse reports whether f has had an owner, and was not left.
-func inUse(f *guard.ExclusiveScope) bool { return f.Number > 0 && !guard.IsLeft(f.Claim()) }
+// active reports whether f has had an owner, and was not left.
+func active(f *guard.ExclusiveScope) bool { return f.Number > 0 && !guard.IsLeft(f.Claim()) }
 
 // search finds the scope among all that overlap its URL. It prefers a scope that has had an owner, then one
 // that has not, and then one that was left.
@@ -184,7 +184,7 @@ func (s *Scope) search(ctx context.Context, g *guard.Guard) error {
 		s.generation = max(s.generation, generation)
 		s.follows = s.follows || left
 		switch {
-		case exact && inUse(f):
+		case exact && active(f):
 			s.Name = f.Scope
 			s.Fence = f
 			s.overlap = nil
@@ -203,7 +203,7 @@ func (s *Scope) search(ctx context.Context, g *guard.Guard) error {
 		}
 		// Overlapping yields named scopes first. There may be very many URL scopes, and one leave -r ends
 		// them all, so stop at the first.
-		if inUse(f) && (f.Covers(s.URL) || strings.HasPrefix(f.Scope, scopename.Reserved)) {
+		if active(f) && (f.Covers(s.URL) || strings.HasPrefix(f.Scope, scopename.Reserved)) {
 			break
 		}
 	}
@@ -221,7 +221,7 @@ func (s *Scope) addOverlap(f *guard.ExclusiveScope) {
 	if !inside(f) || !slices.ContainsFunc(s.allOverlaps, inside) {
 		s.allOverlaps = append(s.allOverlaps, f)
 	}
-	if s.overlap == nil || !inUse(s.overlap) {
+	if s.overlap == nil || !active(s.overlap) {
 		s.overlap = f
 	}
 }
@@ -351,7 +351,7 @@ func (s *Scope) usable(err error) error {
 	case s.broken != nil:
 		return s.broken
 	case guard.IsLeft(s.Fence.Claim()):
-		return s.again(&guard.Refusal{Reason: guard.ErrIssuerRefuses, URL: s.URL, Claim: s.Fence.Claim(), Detail: "its scope was left, and takes no more writes"})
+		return s.withLeftCure(&guard.Refusal{Reason: guard.ErrIssuerRefuses, URL: s.URL, Claim: s.Fence.Claim(), Detail: "its scope was left, and takes no more writes"})
 	case s.overlap != nil:
 		return s.overlaps()
 	}

@@ -130,8 +130,8 @@ func asFile(text string) (name string, remove func(), err error) {
 		return "", nil, err
 	}
 	name = fmt.Sprintf("/dev/fd/%d", r.Fd())
-	if again, err := os.Open(name); err == nil {
-		again.Close()
+	if reopened, err := os.Open(name); err == nil {
+		reopened.Close()
 		go func() {
 			defer w.Close()
 			_, _ = w.WriteString(text) // it fails if the SDK has given up before it came to the file

@@ -226,14 +226,14 @@ func (r *Rotation) read() {
 func (r *Rotation) try(g *generation) <-chan struct{} {
 	if g.trying == nil {
 		g.trying = make(chan struct{})
-		go r.judge(g, g.provider, r.trial)
+		go r.runTrial(g, g.provider, r.trial)
 	}
 	return g.trying
 }
 
-// judge runs a trial. It has a context of its own, since it serves all requests that wait for it.
+// runTrial runs a trial. It has a context of its own, since it serves all requests that wait for it.
 // provider is nil unless the keys have passed before.
-func (r *Rotation) judge(g *generation, provider aws.CredentialsProvider, trial Trial) {
+func (r *Rotation) runTrial(g *generation, provider aws.CredentialsProvider, trial Trial) {
 	ctx, cancel := context.WithTimeout(context.Background(), trialTimeout)
 	defer cancel()
 	var err error

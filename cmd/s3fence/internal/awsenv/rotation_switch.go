@@ -147,14 +147,14 @@ func (c rotatingClient) Do(r *http.Request) (*http.Response, error) {
 		return resp, nil
 	}
 	_ = resp.Body.Close()
-	again, ok := c.signedAnew(r, signature[2], signature[3])
+	resigned, ok := c.signedAnew(r, signature[2], signature[3])
 	if !ok {
 		return nil, keysChanged{}
 	}
 	if c.keys.signing() != used { // the new keys may turn out to be unfit
-		return c.Do(again)
+		return c.Do(resigned)
 	}
-	return c.next.Do(again)
+	return c.next.Do(resigned)
 }
 
 // onlyReads notes the rejection of a request, and reports whether it shows that we have changed to keys
@@ -184,7 +184,7 @@ func (r *Rotation) hasID(ctx context.Context, access string) bool {
 
 // signedAnew returns a request to S3 with a signature of the present keys, if its body can be sent again.
 func (c rotatingClient) signedAnew(r *http.Request, region, service string) (_ *http.Request, ok bool) {
-	again := r.Clone(r.Context())
+	resigned := r.Clone(r.Context())
 	if r.Header.Get("Authorization") == "" || service != "s3" {
 		return nil, false
 	}
@@ -196,7 +196,7 @@ func (c rotatingClient) signedAnew(r *http.Request, region, service string) (_ *
 		if err != nil {
 			return nil, false
 		}
-		again.Body = body
+		resigned.Body = body
 	}
 	creds, err := c.keys.Retrieve(r.Context())
 	if err != nil {
@@ -207,12 +207,12 @@ func (c rotatingClient) signedAnew(r *http.Request, region, service string) (_ *
 	if err != nil {
 		return nil, false
 	}
-	again.Header.Del("X-Amz-Security-Token")
+	resigned.Header.Del("X-Amz-Security-Token")
 	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
-	err = sdkcall.WithoutAcceptEncoding(again, func() error {
-		return signer.SignHTTP(r.Context(), creds, again, r.Header.Get("X-Amz-Content-Sha256"), service, region, at)
+	err = sdkcall.WithoutAcceptEncoding(resigned, func() error {
+		return signer.SignHTTP(r.Context(), creds, resigned, r.Header.Get("X-Amz-Content-Sha256"), service, region, at)
 	})
-	return again, err == nil
+	return resigned, err == nil
 }
 
 // keysChanged is the error of a request that was rejected, and is worth retrying with the current keys.

@@ -15,7 +15,7 @@ func (h Command) tokenFromFile(c guard.Cure) []string {
 	if !h.Token.Flag {
 		return nil
 	}
-	return h.again([]string{"token"}, "--token", "@"+c.URL)
+	return h.rerun([]string{"token"}, "--token", "@"+c.URL)
 }
 
 // leaveShared returns a dry run, since the user has named only one prefix of the scope.
@@ -24,7 +24,7 @@ func (h Command) leaveShared(c guard.Cure) []string {
 	if !h.Root.Given {
 		add = append(add, "--root", "s3://"+h.bucket())
 	}
-	return h.again([]string{"yes", "dryrun", "quiet"}, add...)
+	return h.rerun([]string{"yes", "dryrun", "quiet"}, add...)
 }
 
 // maxListed is how many files a hint selects by name.

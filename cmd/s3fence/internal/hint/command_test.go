@@ -147,7 +147,7 @@ func TestAgain(t *testing.T) {
 		if err := c.ParseFlags(rest); err != nil {
 			t.Fatal(err)
 		}
-		if got := command("s", Command{Cobra: c, Args: tt.args}.again(tt.drop, "--add")); got != tt.want {
+		if got := command("s", Command{Cobra: c, Args: tt.args}.rerun(tt.drop, "--add")); got != tt.want {
 			t.Errorf("%q:\n%s, want\n%s", tt.args, got, tt.want)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 // arguments, but not the command line of serve.
 func (h Command) inPython() bool { return h.changed("attached") }
 
-// render returns words followed by a command, or by the result of [Command.again].
+// render returns words followed by a command, or by the result of [Command.rerun].
 func (h Command) render(words string, args []string) string {
 	if h.inPython() && (len(args) == 0 || strings.HasPrefix(args[0], "--")) {
 		arguments := pythonArguments(args)

@@ -58,5 +58,5 @@ func (h Command) repeated(flags []string) []string {
 	if slices.Contains(add, "--number") { // a numbered scope has no lease
 		drop = append(drop, "wait", "lease")
 	}
-	return h.again(drop, add...)
+	return h.rerun(drop, add...)
 }

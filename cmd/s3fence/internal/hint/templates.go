@@ -159,13 +159,13 @@ var templates = map[guard.CureKind]hintTemplate{
 		if h.Traits.Hosts == traits.Clients { // its programs are still running, and would get the new token
 			return nil
 		}
-		return h.again(nil)
+		return h.rerun(nil)
 	}},
 	guard.CureDropLease: {flags: advice},
 
 	guard.CureMakeExclusive: {flags: initExclusiveText},
 	guard.CureOwnPrefix:     {flags: initExclusiveText, command: Command.ownFolder},
-	guard.CureScopeRoot:     {command: func(h Command, c guard.Cure) []string { return h.again([]string{"root"}, "--root", c.Root) }},
+	guard.CureScopeRoot:     {command: func(h Command, c guard.Cure) []string { return h.rerun([]string{"root"}, "--root", c.Root) }},
 	guard.CureRebuildFence: {words: "rebuild the fence, adding --exclusive URL for each prefix if it no longer names them; its next owner then waits for up to 13 minutes", flags: "s3fence token reconcile --scope SCOPE", command: func(h Command, c guard.Cure) []string {
 		return h.other("token reconcile", "--scope", c.Scope)
 	}},
@@ -212,7 +212,7 @@ var templates = map[guard.CureKind]hintTemplate{
 		return h.with(nil, "--leave-probe")
 	}},
 	SaveAgain: {words: "another doctor may have saved a profile meanwhile: run it again", command: func(h Command, _ guard.Cure) []string {
-		return h.again(nil)
+		return h.rerun(nil)
 	}},
 	Save: {words: "not saved: run it with --save", command: func(h Command, _ guard.Cure) []string {
 		return h.with(nil, "--save")
@@ -228,7 +228,7 @@ var templates = map[guard.CureKind]hintTemplate{
 	NarrowScan: {words: "leave out what was written under another counter", flags: "a narrower --scan URL, or --root"},
 	Scan: {words: "scan every place that the scope writes to", flags: "--scan s3://BUCKET/PREFIX", command: func(h Command, _ guard.Cure) []string {
 		if b := h.bucket(); b != "" {
-			return h.again(nil, "--scan", "s3://"+b)
+			return h.rerun(nil, "--scan", "s3://"+b)
 		}
 		return nil
 	}},

@@ -49,15 +49,15 @@ func (h Command) underFreshToken(c guard.Cure) []string {
 		return nil // it would delete the newer owner's files
 	}
 	if h.writer() == byScope {
-		return h.again(nil)
+		return h.rerun(nil)
 	}
-	return h.again(aboutToken, "--scope", c.Scope)
+	return h.rerun(aboutToken, "--scope", c.Scope)
 }
 
 func (h Command) nextSequence(c guard.Cure) []string {
 	switch h.writer() {
 	case byRun, byScope:
-		return h.again([]string{"write-id"})
+		return h.rerun([]string{"write-id"})
 	}
 	next := max(c.Fence.Sequence, h.sequence()) + 1
 	if next > guard.MaxSequence {
@@ -76,7 +76,7 @@ func (h Command) sameWriteID(c guard.Cure) []string {
 // runAgain repeats the same write. A write that was one of many gets a separate command.
 func (h Command) runAgain(c guard.Cure) []string {
 	if h.flag("write-id") == nil && !h.many() {
-		return h.again(nil)
+		return h.rerun(nil)
 	}
 	tok, err := c.Token()
 	if err != nil {
@@ -89,7 +89,7 @@ func (h Command) runAgain(c guard.Cure) []string {
 	as = append(as, "--write-id", c.WriteID.String())
 	moved := h.moves() && c.URL == h.target() // only the deletion is left
 	if !h.many() && !moved {
-		return h.again(aboutToken, as...)
+		return h.rerun(aboutToken, as...)
 	}
 	name := h.path()[0]
 	switch {
@@ -116,7 +116,7 @@ func (h Command) retry(drop []string, add ...string) []string {
 		drop = append(drop, "sequence")
 		add = append(add, "--sequence", strconv.FormatInt(h.sequence()+1, 10))
 	}
-	return h.again(drop, add...)
+	return h.rerun(drop, add...)
 }
 
 // underOwnScope repeats the command under the scope of the object. A mirror deletes nothing
@@ -125,7 +125,7 @@ func (h Command) underOwnScope(c guard.Cure) []string {
 	if h.InRun {
 		return nil // a fresh token would bypass the lease
 	}
-	return h.again(slices.Concat(aboutToken, []string{"delete", "max-delete", "allow-empty-source"}), "--scope", c.Scope)
+	return h.rerun(slices.Concat(aboutToken, []string{"delete", "max-delete", "allow-empty-source"}), "--scope", c.Scope)
 }
 
 // adopt returns the command that adopts the object, or all objects that this command writes.

@@ -166,13 +166,13 @@ func (j *job) receive(ctx context.Context, a arrival) {
 	case j.suspended && asksToEnd(a.signal):
 		j.killSuspended(ctx)
 	default:
-		j.pass(a)
+		j.forward(a)
 		j.Log.DebugContext(ctx, "the command has had a signal", "signal", a.signal)
 	}
 }
 
-// pass passes a signal on. A suspended job gets it when it is resumed.
-func (j *job) pass(a arrival) {
+// forward passes a signal on. A suspended job gets it when it is resumed.
+func (j *job) forward(a arrival) {
 	j.process.signal(a, func() { j.dropCopies(a.signal) })
 }
 
@@ -219,13 +219,13 @@ func (j *job) commandEnded(ctx context.Context) {
 // stop ends the job for a reason of ours. The first cause counts.
 func (j *job) stop(ctx context.Context, cause error) {
 	j.follow(ctx) // a run that was paused learns of the lapse and the loss at the same time
-	again := j.cause != nil
+	alreadyStopping := j.cause != nil
 	j.cause = cmp.Or(j.cause, cause)
 	switch {
 	case j.state == killed:
 	case j.suspended:
 		j.killSuspended(ctx)
-	case !again:
+	case !alreadyStopping:
 		target := "the command"
 		if j.state == lingering {
 			target = "the command's background processes"

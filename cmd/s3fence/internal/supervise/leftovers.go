@@ -118,8 +118,8 @@ func (l *leftovers) ask(at time.Time) {
 	}
 }
 
-// judge reports whether the wait is over. If there is a cause, the job must be stopped and the run fails.
-func (l *leftovers) judge(s sighting) (over bool, cause error) {
+// isOver reports whether the wait is over. If there is a cause, the job must be stopped and the run fails.
+func (l *leftovers) isOver(s sighting) (over bool, cause error) {
 	writing := s.Busy || s.Progress != l.progress
 	l.progress = s.Progress
 	if writing {
@@ -192,7 +192,7 @@ func (j *job) linger(ctx context.Context) bool {
 	s.Writes = j.Writes()
 	s.loss = context.Cause(j.Owning)
 
-	over, cause := j.leftovers.judge(s)
+	over, cause := j.leftovers.isOver(s)
 	stalled := s.Uploading && !s.Busy && s.loss == nil && j.leftovers.idle(s.at)
 	worked := s.Succeeded || j.leftovers.synced
 	switch {

@@ -59,7 +59,7 @@ func TestWaitForLeftovers(t *testing.T) {
 			if second == tt.signalAt {
 				l.ask(s.at)
 			}
-			if over, cause := l.judge(s); over != (second == tt.end) || (over && !errors.Is(cause, tt.cause)) {
+			if over, cause := l.isOver(s); over != (second == tt.end) || (over && !errors.Is(cause, tt.cause)) {
 				t.Errorf("%s: after %d s it says %v, %v", name, second, over, cause)
 				break
 			}

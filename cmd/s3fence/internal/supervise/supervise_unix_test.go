@@ -37,12 +37,12 @@ func TestCopyOfASignal(t *testing.T) {
 	j := &job{process: p, signals: make(chan arrival, 3)}
 	j.signals <- arrival{syscall.SIGTERM, time.Now()}
 	j.signals <- arrival{syscall.SIGTERM, time.Now()}
-	j.pass(<-j.signals)
+	j.forward(<-j.signals)
 	if first, err := said.ReadString('\n'); first != "TERM\n" || len(j.signals) > 0 {
 		t.Errorf("it said %q, %v, and %d signals are still to be passed on", first, err, len(j.signals))
 	}
 	j.signals <- arrival{syscall.SIGUSR1, time.Now()}
-	j.pass(arrival{syscall.SIGTERM, time.Now()})
+	j.forward(arrival{syscall.SIGTERM, time.Now()})
 	if len(j.signals) != 1 {
 		t.Errorf("%d signals are still to be passed on, want USR1", len(j.signals))
 	}
