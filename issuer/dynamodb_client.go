@@ -72,21 +72,21 @@ func withIdleTimeoutExtras(client DynamoDBAPI) DynamoDBAPI {
 type idleTimeoutExtras struct{ fullClient }
 
 // Query implements fullClient.
-func (c idleTimeoutExtras) Query(ctx context.Context, in *dynamodb.QueryInput, opts ...func(*dynamodb.Options)) (*dynamodb.QueryOutput, error) {
-	return c.fullClient.Query(ctx, in, append(opts, endSilence)...)
+func (e idleTimeoutExtras) Query(ctx context.Context, in *dynamodb.QueryInput, opts ...func(*dynamodb.Options)) (*dynamodb.QueryOutput, error) {
+	return e.fullClient.Query(ctx, in, append(opts, endSilence)...)
 }
 
 // Scan implements fullClient.
-func (c idleTimeoutExtras) Scan(ctx context.Context, in *dynamodb.ScanInput, opts ...func(*dynamodb.Options)) (*dynamodb.ScanOutput, error) {
-	return c.fullClient.Scan(ctx, in, append(opts, endSilence)...)
+func (e idleTimeoutExtras) Scan(ctx context.Context, in *dynamodb.ScanInput, opts ...func(*dynamodb.Options)) (*dynamodb.ScanOutput, error) {
+	return e.fullClient.Scan(ctx, in, append(opts, endSilence)...)
 }
 
 // DescribeTimeToLive implements fullClient.
-func (c idleTimeoutExtras) DescribeTimeToLive(ctx context.Context, in *dynamodb.DescribeTimeToLiveInput, opts ...func(*dynamodb.Options)) (*dynamodb.DescribeTimeToLiveOutput, error) {
-	return c.fullClient.DescribeTimeToLive(ctx, in, append(opts, endSilence)...)
+func (e idleTimeoutExtras) DescribeTimeToLive(ctx context.Context, in *dynamodb.DescribeTimeToLiveInput, opts ...func(*dynamodb.Options)) (*dynamodb.DescribeTimeToLiveOutput, error) {
+	return e.fullClient.DescribeTimeToLive(ctx, in, append(opts, endSilence)...)
 }
 
 // UpdateTimeToLive implements fullClient.
-func (c idleTimeoutExtras) UpdateTimeToLive(ctx context.Context, in *dynamodb.UpdateTimeToLiveInput, opts ...func(*dynamodb.Options)) (*dynamodb.UpdateTimeToLiveOutput, error) {
-	return c.fullClient.UpdateTimeToLive(ctx, in, append(opts, endSilence)...)
+func (e idleTimeoutExtras) UpdateTimeToLive(ctx context.Context, in *dynamodb.UpdateTimeToLiveInput, opts ...func(*dynamodb.Options)) (*dynamodb.UpdateTimeToLiveOutput, error) {
+	return e.fullClient.UpdateTimeToLive(ctx, in, append(opts, endSilence)...)
 }

@@ -203,22 +203,22 @@ func (s *S3) healAndRaise(scope string) guard.Cure {
 	return cure
 }
 
-func (c *s3Scope) wait(w ...*waiter) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.waiting = append(c.waiting, w...)
+func (s *s3Scope) wait(w ...*waiter) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.waiting = append(s.waiting, w...)
 }
 
 // take returns all callers that are still waiting.
-func (c *s3Scope) take() (group []*waiter) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, w := range c.waiting {
+func (s *s3Scope) take() (group []*waiter) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, w := range s.waiting {
 		if w.ctx.Err() == nil {
 			group = append(group, w)
 		}
 	}
-	c.waiting = nil
+	s.waiting = nil
 	return group
 }
 

@@ -25,19 +25,19 @@ func (s *S3) update(ctx context.Context, scope string, fn func(*counterState) er
 	return s.swap(ctx, scope, c, s.ifTrusted(scope, c, fn))
 }
 
-func (c *s3Scope) lock(ctx context.Context) error {
+func (s *s3Scope) lock(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	select {
-	case c.gate <- struct{}{}:
+	case s.gate <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-func (c *s3Scope) unlock() { <-c.gate }
+func (s *s3Scope) unlock() { <-s.gate }
 
 // ifTrusted wraps fn, so that it only changes a counter that can be trusted.
 func (s *S3) ifTrusted(scope string, c *s3Scope, fn func(*counterState) error) func(counterReading) (counterState, error) {

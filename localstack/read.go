@@ -25,10 +25,10 @@ type row struct {
 	headers  string
 }
 
-func (w row) object(withChecksum bool) (guard.Object, error) {
-	o := guard.Object{ETag: w.etag, Size: w.size, LastModified: time.Unix(0, w.modified).UTC()}
+func (r row) object(withChecksum bool) (guard.Object, error) {
+	o := guard.Object{ETag: r.etag, Size: r.size, LastModified: time.Unix(0, r.modified).UTC()}
 	var h storedObject
-	if err := json.Unmarshal([]byte(w.headers), &h); err != nil {
+	if err := json.Unmarshal([]byte(r.headers), &h); err != nil {
 		return guard.Object{}, fmt.Errorf("stored headers: %w", err)
 	}
 	o.Headers = guard.Headers(h.storedHeaders)
@@ -36,7 +36,7 @@ func (w row) object(withChecksum bool) (guard.Object, error) {
 	o.SSEKMSKeyID = h.KMSKeyID
 	o.SSESimulated = h.SSE != ""
 	if withChecksum {
-		o.Checksum = checksum(w.crc32c)
+		o.Checksum = checksum(r.crc32c)
 		if h.Checksum != nil {
 			o.Checksum = guard.Checksum(*h.Checksum)
 		}

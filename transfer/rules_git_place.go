@@ -46,14 +46,14 @@ func pathDown(outer, inner string) string {
 
 // withoutWholeTree returns a file's text without the lines that cover the whole tree, such as dist or
 // dist/*. A user who names dist as the tree intends to mirror it, although git ignores it.
-func (at ignorePlace) withoutWholeTree(text string) string {
-	if at.folder != "" {
+func (p ignorePlace) withoutWholeTree(text string) string {
+	if p.folder != "" {
 		return text
 	}
 	var rest strings.Builder
 	for line := range strings.Lines(text) {
 		m := gitMatcher(line, "")
-		if !m.Match(at.top+"\x00") || !m.Match(at.top+"\x01\x01") { // two names that have nothing in common
+		if !m.Match(p.top+"\x00") || !m.Match(p.top+"\x01\x01") { // two names that have nothing in common
 			rest.WriteString(line)
 		}
 	}

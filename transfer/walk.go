@@ -140,11 +140,11 @@ type child struct {
 }
 
 // order is the sort key of the entries in one directory, which matches the order of all names in them.
-func (t child) order() string {
-	if t.folder {
-		return t.name + "/"
+func (c child) order() string {
+	if c.folder {
+		return c.name + "/"
 	}
-	return t.name
+	return c.name
 }
 
 // maxDepth ends a walk in a loop that can't be detected otherwise.

@@ -139,30 +139,30 @@ const lineEvery = 15 * time.Second
 
 // showStoreTest makes the store test of target show its progress. If there is no terminal for a progress
 // bar, the test of a remote store prints a line periodically.
-func (con *streams) showStoreTest(how *probe.Options, target string, remote bool) {
-	lines := remote && con.terminal == nil && !con.quiet && !con.json
+func (s *streams) showStoreTest(how *probe.Options, target string, remote bool) {
+	lines := remote && s.terminal == nil && !s.quiet && !s.json
 	quick := how.Quick
 	var said time.Time
 	var bar *console.Progress
 	how.Progress = func(done, total int, property string) {
 		if said.IsZero() {
-			bar = con.terminal.Progress("testing", int64(total), console.Checks)
+			bar = s.terminal.Progress("testing", int64(total), console.Checks)
 			said = time.Now()
 			if lines && !quick {
-				fmt.Fprintf(con.stderr, "s3fence: testing %s takes up to two minutes\n", console.Printable(target))
+				fmt.Fprintf(s.stderr, "s3fence: testing %s takes up to two minutes\n", console.Printable(target))
 			}
 		}
 		bar.Describe("testing " + property)
 		bar.At(int64(done))
 		if lines && property != "" && time.Since(said) > lineEvery {
-			fmt.Fprintf(con.stderr, "s3fence: testing %s: %d of %d done, now %s\n", console.Printable(target), done, total, property)
+			fmt.Fprintf(s.stderr, "s3fence: testing %s: %d of %d done, now %s\n", console.Printable(target), done, total, property)
 			said = time.Now()
 		}
 	}
 	how.Interrupted = func(where string) {
 		bar.End()
-		if !con.quiet {
-			fmt.Fprintf(con.stderr, "s3fence: interrupted: removing what was written under %s; a second interrupt leaves it there\n", where)
+		if !s.quiet {
+			fmt.Fprintf(s.stderr, "s3fence: interrupted: removing what was written under %s; a second interrupt leaves it there\n", where)
 		}
 	}
 }

@@ -193,9 +193,9 @@ func runCat(ctx context.Context, a *app, url string, part localio.Range, floor g
 	return localio.Copy(ctx, writerFunc(a.print), g, at.key, part, floor, func(info guard.Info) { a.warnUnfenced(ctx, info) })
 }
 
-func (con *streams) warnUnfenced(ctx context.Context, info guard.Info) {
+func (s *streams) warnUnfenced(ctx context.Context, info guard.Info) {
 	if info.Record == nil {
-		con.log.WarnContext(ctx, "the object is not fenced", "url", info.URL)
+		s.log.WarnContext(ctx, "the object is not fenced", "url", info.URL)
 	}
 }
 

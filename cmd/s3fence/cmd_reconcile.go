@@ -222,15 +222,15 @@ func retestStore(ctx context.Context, a *app, url string) error {
 }
 
 // options checks the URLs, and adds the root and the scope's own URL, if it has one.
-func (o reconcileFlags) options(a *app, own string) (opts admin.RepairOptions, err error) {
-	opts.Shared = o.shared
-	if opts.Owns, err = scope.Folders(o.owns); err != nil {
+func (f reconcileFlags) options(a *app, own string) (opts admin.RepairOptions, err error) {
+	opts.Shared = f.shared
+	if opts.Owns, err = scope.Folders(f.owns); err != nil {
 		return opts, err
 	}
 	if own != "" {
 		opts.Owns = append(opts.Owns, own)
 	}
-	for _, url := range o.scan {
+	for _, url := range f.scan {
 		at, err := parseLocation(url)
 		if err != nil {
 			return opts, fmt.Errorf("--scan: %w", err)

@@ -39,22 +39,22 @@ func (e *etagFlags) check(a *app, accept, strict *bool, wait *func(guard.Waiting
 }
 
 // waiting explains why a write takes minutes, and shows the remaining time on a terminal.
-func (con *streams) waiting(w guard.Waiting) {
-	if !con.quiet {
-		con.sayWaiting(w)
-		con.terminal.CountDown(w)
+func (s *streams) waiting(w guard.Waiting) {
+	if !s.quiet {
+		s.sayWaiting(w)
+		s.terminal.CountDown(w)
 	}
 }
 
-func (con *streams) sayWaiting(w guard.Waiting) {
+func (s *streams) sayWaiting(w guard.Waiting) {
 	verdict := "so nothing needs doing"
-	if left := time.Until(con.timeoutAt); 0 < left && left < w.For {
+	if left := time.Until(s.timeoutAt); 0 < left && left < w.For {
 		verdict = "but --timeout may stop this command first"
 	}
 	end := ""
 	if !w.Until.IsZero() {
 		end = "; this ends by itself at " + owner.TimeOfDay(w.Until) + ", " + verdict
 	}
-	fmt.Fprintf(con.stderr, "s3fence: %s: %s: waiting %s, until every older request has expired (--no-wait refuses instead)%s\n",
+	fmt.Fprintf(s.stderr, "s3fence: %s: %s: waiting %s, until every older request has expired (--no-wait refuses instead)%s\n",
 		console.Printable(w.URL), w.Why, w.For.Round(time.Second), end)
 }

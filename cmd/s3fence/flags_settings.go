@@ -246,12 +246,12 @@ func (set *settings) checkSettings(c *command) (err error) {
 }
 
 // warnOfCarriageReturns warns of URLs that end in white space, as in a script from Windows. Keys are never trimmed.
-func (con *streams) warnOfCarriageReturns(c *cobra.Command) {
+func (s *streams) warnOfCarriageReturns(c *cobra.Command) {
 	for _, arg := range c.Flags().Args() {
 		if strings.HasPrefix(arg, "s3://") && strings.HasSuffix(arg, "\r") {
-			con.log.WarnContext(c.Context(), "the URL ends in a carriage return, which is part of its key; if that is not meant, save the script with Unix line ends", "url", arg)
+			s.log.WarnContext(c.Context(), "the URL ends in a carriage return, which is part of its key; if that is not meant, save the script with Unix line ends", "url", arg)
 		} else if strings.HasPrefix(arg, "s3://") && arg != usage.Trim(arg) {
-			con.log.WarnContext(c.Context(), "the URL ends in white space, which is part of its key", "url", arg)
+			s.log.WarnContext(c.Context(), "the URL ends in white space, which is part of its key", "url", arg)
 		}
 	}
 }

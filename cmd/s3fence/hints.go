@@ -51,8 +51,8 @@ func (a *app) printHints(l *hint.List, sent bool) (hints []string) {
 	return hints
 }
 
-func (con *streams) printHint(line string) {
-	fmt.Fprintf(con.stderr, "s3fence: %s%s\n", hint.Prefix, console.Printable(console.OneLine(line)))
+func (s *streams) printHint(line string) {
+	fmt.Fprintf(s.stderr, "s3fence: %s%s\n", hint.Prefix, console.Printable(console.OneLine(line)))
 }
 
 // peekTimeout limits the time spent reading a counter or a fence for a hint.

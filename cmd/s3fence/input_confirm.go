@@ -16,12 +16,12 @@ import (
 const dryRunThenYes = "check with --dryrun, then run it with --yes"
 
 // confirm shows what would be done and asks for confirmation. otherwise says how to proceed without a terminal.
-func (con *streams) confirm(ctx context.Context, text, otherwise string) error {
-	in, ok := con.stdin.(*os.File)
+func (s *streams) confirm(ctx context.Context, text, otherwise string) error {
+	in, ok := s.stdin.(*os.File)
 	if !ok || !console.IsTerminal(in) {
 		return usage.Errorf("there is no terminal to ask on, so nothing was changed: %s", otherwise)
 	}
-	return ask(ctx, in, con.stderr, text)
+	return ask(ctx, in, s.stderr, text)
 }
 
 // ask shows text and returns nil after a yes. It stops waiting when ctx ends.

@@ -19,9 +19,9 @@ type stateFlags struct {
 	state, resume string
 }
 
-func (l *stateFlags) add(f *pflag.FlagSet) {
-	f.StringVar(&l.state, "state", "", "cache the objects' ETags in `FILE`; in a shared scope with unique ETags, the next run then needs only one request for each write")
-	f.StringVar(&l.resume, "resume", "", "with -r: resume the unfinished upload recorded in `FILE`, if there is one; can be the same file as --state")
+func (s *stateFlags) add(f *pflag.FlagSet) {
+	f.StringVar(&s.state, "state", "", "cache the objects' ETags in `FILE`; in a shared scope with unique ETags, the next run then needs only one request for each write")
+	f.StringVar(&s.resume, "resume", "", "with -r: resume the unfinished upload recorded in `FILE`, if there is one; can be the same file as --state")
 }
 
 // openState opens the files and returns the one with the journal, or nil. They are

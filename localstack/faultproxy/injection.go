@@ -111,9 +111,9 @@ type firedFault struct {
 }
 
 // takesEffect notifies callers that are waiting for the fault.
-func (m firedFault) takesEffect() {
-	if m.in != nil {
-		m.in.reach.Do(func() { close(m.in.reached) })
+func (f firedFault) takesEffect() {
+	if f.in != nil {
+		f.in.reach.Do(func() { close(f.in.reached) })
 	}
 }
 

@@ -60,19 +60,19 @@ type withMiddleware struct {
 }
 
 // RoundTrip implements http.RoundTripper.
-func (f withMiddleware) RoundTrip(r *http.Request) (*http.Response, error) {
+func (m withMiddleware) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Query().Has("list-type") {
 		return nil, errors.ErrUnsupported // the gateway then lists through the Guard
 	}
 	if !callOf(r).forwarded { // the gateway's own request, such as the check of a bucket's account
-		return sdkcall.Through(f.client, f.bucket, r, nil, f.Forwarder.RoundTrip)
+		return sdkcall.Through(m.client, m.bucket, r, nil, m.Forwarder.RoundTrip)
 	}
-	return f.Forwarder.RoundTrip(withProxyLogin(r))
+	return m.Forwarder.RoundTrip(withProxyLogin(r))
 }
 
 // ListBuckets passes on a ListBuckets for the gateway.
-func (f withMiddleware) ListBuckets(r *http.Request) (*http.Response, error) {
-	return f.Forwarder.ListBuckets(withProxyLogin(r))
+func (m withMiddleware) ListBuckets(r *http.Request) (*http.Response, error) {
+	return m.Forwarder.ListBuckets(withProxyLogin(r))
 }
 
 const proxyLogin = "Proxy-Authorization"

@@ -217,12 +217,12 @@ type pipes struct {
 	closing sync.Once
 }
 
-func (l *pipes) dial(context.Context, string, string) (net.Conn, error) {
+func (p *pipes) dial(context.Context, string, string) (net.Conn, error) {
 	client, server := net.Pipe()
 	select {
-	case l.conns <- server:
+	case p.conns <- server:
 		return client, nil
-	case <-l.closed:
+	case <-p.closed:
 		return nil, finalError{owner.ErrClosed}
 	}
 }
@@ -236,18 +236,18 @@ func (e finalError) Unwrap() error { return e.error }
 func (finalError) RetryableError() bool { return false }
 
 // Accept implements net.Listener.
-func (l *pipes) Accept() (net.Conn, error) {
+func (p *pipes) Accept() (net.Conn, error) {
 	select {
-	case c := <-l.conns:
+	case c := <-p.conns:
 		return c, nil
-	case <-l.closed:
+	case <-p.closed:
 		return nil, net.ErrClosed
 	}
 }
 
 // Close implements net.Listener.
-func (l *pipes) Close() error {
-	l.closing.Do(func() { close(l.closed) })
+func (p *pipes) Close() error {
+	p.closing.Do(func() { close(p.closed) })
 	return nil
 }
 

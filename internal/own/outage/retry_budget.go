@@ -34,35 +34,35 @@ var _ guard.Patience = (*RetryBudget)(nil)
 // NewRetryBudget returns a RetryBudget that logs a warning when it begins to wait.
 func NewRetryBudget(log *slog.Logger) *RetryBudget { return &RetryBudget{log: log} }
 
-// Until makes p wait for outages until the deadline. It is for a program whose settings may still be
+// Until makes b wait for outages until the deadline. It is for a program whose settings may still be
 // wrong, so a certificate that is not trusted does not count as an outage.
-func (p *RetryBudget) Until(deadline time.Time) { p.set(deadline, 0) }
+func (b *RetryBudget) Until(deadline time.Time) { b.set(deadline, 0) }
 
-// PerOutage makes p wait this long for each outage.
-func (p *RetryBudget) PerOutage(d time.Duration) { p.set(time.Time{}, d) }
+// PerOutage makes b wait this long for each outage.
+func (b *RetryBudget) PerOutage(d time.Duration) { b.set(time.Time{}, d) }
 
-func (p *RetryBudget) set(deadline time.Time, perOutage time.Duration) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.deadline = deadline
-	p.perOutage = perOutage
-	p.failedAt = time.Time{}
+func (b *RetryBudget) set(deadline time.Time, perOutage time.Duration) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.deadline = deadline
+	b.perOutage = perOutage
+	b.failedAt = time.Time{}
 }
 
-// Hurry makes p stop retrying permanently, because somebody is waiting for the program to end.
-func (p *RetryBudget) Hurry() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.hurried = true
+// Hurry makes b stop retrying permanently, because somebody is waiting for the program to end.
+func (b *RetryBudget) Hurry() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.hurried = true
 }
 
-func (p *RetryBudget) isHurried() bool {
-	if p == nil {
+func (b *RetryBudget) isHurried() bool {
+	if b == nil {
 		return false
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.hurried
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.hurried
 }
 
 // recovery is the time without a failure after which an outage is over. It is longer than any call takes to
@@ -70,26 +70,26 @@ func (p *RetryBudget) isHurried() bool {
 const recovery = 3*MaxSilence + time.Minute
 
 // Outlasts implements [guard.Patience].
-func (p *RetryBudget) Outlasts(ctx context.Context, cause error) bool {
-	if p == nil || ctx.Err() != nil || !MayPass(cause) {
+func (b *RetryBudget) Outlasts(ctx context.Context, cause error) bool {
+	if b == nil || ctx.Err() != nil || !MayPass(cause) {
 		return false
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.perOutage == 0 && s3store.Untrusted(cause) != nil {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.perOutage == 0 && s3store.Untrusted(cause) != nil {
 		return false
 	}
-	begins := time.Since(p.failedAt) > recovery
-	p.failedAt = time.Now()
-	if begins && p.perOutage > 0 {
-		p.deadline = time.Now().Add(p.perOutage)
+	begins := time.Since(b.failedAt) > recovery
+	b.failedAt = time.Now()
+	if begins && b.perOutage > 0 {
+		b.deadline = time.Now().Add(b.perOutage)
 	}
-	left := time.Until(p.deadline)
-	if left <= 0 || p.hurried {
+	left := time.Until(b.deadline)
+	if left <= 0 || b.hurried {
 		return false
 	}
 	if begins {
-		p.log.WarnContext(ctx, "requests keep failing: waiting for the outage to end", "limit", left.Round(time.Second), "error", sdkerr.Brief(cause))
+		b.log.WarnContext(ctx, "requests keep failing: waiting for the outage to end", "limit", left.Round(time.Second), "error", sdkerr.Brief(cause))
 	}
 	return true
 }
@@ -99,8 +99,8 @@ const pause = 2 * time.Second
 
 // Pause is [RetryBudget.Outlasts] for a loop that has no delays of its own: it also waits until the next
 // attempt is due.
-func (p *RetryBudget) Pause(ctx context.Context, cause error) bool {
-	if !p.Outlasts(ctx, cause) {
+func (b *RetryBudget) Pause(ctx context.Context, cause error) bool {
+	if !b.Outlasts(ctx, cause) {
 		return false
 	}
 	select {

@@ -95,9 +95,9 @@ func (o *Owner) checkOuter(ctx context.Context) error {
 func (o *Owner) Nested() bool { return o.scope.Token.IsZero() && len(o.scope.Outer) > 0 }
 
 // check reads the run's fence, and returns nil if the run owns its scope.
-func (run *Outer) check(ctx context.Context) error {
-	tok := run.Token
-	g, err := run.Site.RootGuard(ctx, "")
+func (o *Outer) check(ctx context.Context) error {
+	tok := o.Token
+	g, err := o.Site.RootGuard(ctx, "")
 	if g == nil { // without a root, a shared scope has no fence
 		return err
 	}

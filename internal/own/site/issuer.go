@@ -57,8 +57,8 @@ func (ignoringMarkers) Head(context.Context, string, guard.HeadOptions) (guard.O
 }
 
 // Outlasts implements [guard.Patience].
-func (s ignoringMarkers) Outlasts(ctx context.Context, cause error) bool {
-	p, ok := s.Store.(guard.Patience)
+func (m ignoringMarkers) Outlasts(ctx context.Context, cause error) bool {
+	p, ok := m.Store.(guard.Patience)
 	return ok && p.Outlasts(ctx, cause)
 }
 

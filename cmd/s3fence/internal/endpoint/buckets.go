@@ -27,18 +27,18 @@ func forwarder(b site.Bucket, name string) http.RoundTripper {
 }
 
 // Add adds a bucket to o, unless that has it.
-func (s Buckets) Add(ctx context.Context, o *gateway.Options, name string, readOnly bool) error {
+func (bs Buckets) Add(ctx context.Context, o *gateway.Options, name string, readOnly bool) error {
 	if _, ok := o.Buckets[name]; ok {
 		return nil
 	}
 	if strings.HasSuffix(name, "--x-s3") || strings.HasSuffix(name, "--xa-s3") {
 		return usage.Errorf("the gateway can't serve the directory bucket %s: use a general purpose bucket", name)
 	}
-	b, err := s.Open(ctx, name)
+	b, err := bs.Open(ctx, name)
 	if err != nil {
 		return err
 	}
-	g, err := s.Guard(ctx, name)
+	g, err := bs.Guard(ctx, name)
 	if err == nil {
 		o.Buckets[name] = gateway.Bucket{Guard: g, Forward: forwarder(b, name), ReadOnly: readOnly}
 	}
@@ -46,13 +46,13 @@ func (s Buckets) Add(ctx context.Context, o *gateway.Options, name string, readO
 }
 
 // AddReads adds the buckets of --read-bucket to o, which has those that are written.
-func (s Buckets) AddReads(ctx context.Context, o *gateway.Options, urls []string) error {
+func (bs Buckets) AddReads(ctx context.Context, o *gateway.Options, urls []string) error {
 	buckets, err := ParseReads(urls)
 	if err != nil {
 		return err
 	}
 	for _, bucket := range buckets {
-		if err := s.Add(ctx, o, bucket, true); err != nil {
+		if err := bs.Add(ctx, o, bucket, true); err != nil {
 			return err
 		}
 	}
@@ -78,7 +78,7 @@ func ParseReads(urls []string) (buckets []string, err error) {
 const maxOtherBuckets = 1024
 
 // Others returns gateway.Options.OtherBucket, for programs that may read every bucket.
-func (s Buckets) Others() func(context.Context, string) (gateway.Bucket, error) {
+func (bs Buckets) Others() func(context.Context, string) (gateway.Bucket, error) {
 	var mu sync.Mutex
 	open := make(map[string]gateway.Bucket)
 	return func(ctx context.Context, name string) (gateway.Bucket, error) {
@@ -88,7 +88,7 @@ func (s Buckets) Others() func(context.Context, string) (gateway.Bucket, error) 
 		if ok {
 			return b, nil
 		}
-		at, err := s.Open(ctx, name)
+		at, err := bs.Open(ctx, name)
 		if err != nil {
 			return b, err
 		}

@@ -11,28 +11,28 @@ import (
 )
 
 // tokenFromFile puts the missing @ before the value of --token. c.URL is the file's name.
-func (h Command) tokenFromFile(c guard.Cure) []string {
-	if !h.Token.Flag {
+func (cmd Command) tokenFromFile(c guard.Cure) []string {
+	if !cmd.Token.Flag {
 		return nil
 	}
-	return h.rerun([]string{"token"}, "--token", "@"+c.URL)
+	return cmd.rerun([]string{"token"}, "--token", "@"+c.URL)
 }
 
 // leaveShared returns a dry run, since the user has named only one prefix of the scope.
-func (h Command) leaveShared(c guard.Cure) []string {
+func (cmd Command) leaveShared(c guard.Cure) []string {
 	add := []string{"--dryrun", "--scope", c.Scope}
-	if !h.Root.Given {
-		add = append(add, "--root", "s3://"+h.bucket())
+	if !cmd.Root.Given {
+		add = append(add, "--root", "s3://"+cmd.bucket())
 	}
-	return h.rerun([]string{"yes", "dryrun", "quiet"}, add...)
+	return cmd.rerun([]string{"yes", "dryrun", "quiet"}, add...)
 }
 
 // maxListed is how many files a hint selects by name.
 const maxListed = 20
 
 // asFolderUpload returns the put -r for a put of several files, if they are in one directory.
-func (h Command) asFolderUpload(guard.Cure) []string {
-	args := h.Cobra.Flags().Args()
+func (cmd Command) asFolderUpload(guard.Cure) []string {
+	args := cmd.Cobra.Flags().Args()
 	files := args[:len(args)-1]
 	dir := filepath.Dir(files[0])
 	selection := []string{"-r"}
@@ -44,6 +44,6 @@ func (h Command) asFolderUpload(guard.Cure) []string {
 		}
 		selection = append(selection, "--include", name)
 	}
-	flags := slices.Concat(h.given("token", "scope", "number", "sequence"), h.shared(h.path()[0]))
-	return h.other(h.path()[0], slices.Concat(selection, flags, []string{dir, s3text.Folder(args[len(args)-1])})...)
+	flags := slices.Concat(cmd.given("token", "scope", "number", "sequence"), cmd.shared(cmd.path()[0]))
+	return cmd.other(cmd.path()[0], slices.Concat(selection, flags, []string{dir, s3text.Folder(args[len(args)-1])})...)
 }

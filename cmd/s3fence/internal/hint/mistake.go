@@ -17,7 +17,7 @@ import (
 )
 
 // isJob reports whether the command is a job or an upload, as opposed to an administrator's command.
-func (h Command) isJob() bool { return h.Traits.Scope == traits.TakesToken }
+func (cmd Command) isJob() bool { return cmd.Traits.Scope == traits.TakesToken }
 
 // ofWrongScope are the errors that a wrong --scope or --issuer can cause.
 var ofWrongScope = []error{
@@ -26,13 +26,13 @@ var ofWrongScope = []error{
 }
 
 // mistake returns the evidence that a wrong scope or issuer has caused err, or nil.
-func (h Command) mistake(err error) *scope.Mistake {
-	if !h.isJob() || h.downloads() || !slices.ContainsFunc(ofWrongScope, func(e error) bool { return errors.Is(err, e) }) {
+func (cmd Command) mistake(err error) *scope.Mistake {
+	if !cmd.isJob() || cmd.downloads() || !slices.ContainsFunc(ofWrongScope, func(e error) bool { return errors.Is(err, e) }) {
 		return nil
 	}
-	w := scope.Writer{Scope: h.ScopeName, Configured: h.Site, Site: h.Site}
-	url := cmp.Or(h.WrittenFile(), h.workFolder())
-	if s := h.scope(); s != nil {
+	w := scope.Writer{Scope: cmd.ScopeName, Configured: cmd.Site, Site: cmd.Site}
+	url := cmp.Or(cmd.WrittenFile(), cmd.workFolder())
+	if s := cmd.scope(); s != nil {
 		if s.URL != "" && scopename.Overlap(s.URL, url+"/") && scope.CureSteps(err, false) != nil {
 			return nil // the search for the URL's scope has already found the other scopes
 		}
@@ -41,24 +41,24 @@ func (h Command) mistake(err error) *scope.Mistake {
 	if url == "" || guard.CheckScope(w.Scope) != nil {
 		return nil
 	}
-	w.Numbered = h.changed("number")
-	h.compared.Do(func() { h.mistaken = w.Mistake(context.Background(), url) })
-	return h.mistaken
+	w.Numbered = cmd.changed("number")
+	cmd.compared.Do(func() { cmd.mistaken = w.Mistake(context.Background(), url) })
+	return cmd.mistaken
 }
 
 // Explain adds to the message of err which scope owns what the command writes, if that is not the command's scope.
 // If an object has the token of another counter, it adds which table was asked. If err invites a retry that the
 // command's --number would fail, it says so.
-func (h Command) Explain(err error) error {
-	if m := h.mistake(err); m != nil {
+func (cmd Command) Explain(err error) error {
+	if m := cmd.mistake(err); m != nil {
 		return fmt.Errorf("%w; %s", err, m.Fact)
 	}
-	if !h.Claimed.IsZero() && h.invitesRetry(err) {
-		return fmt.Errorf("%w; number %s is used up, so a retry needs a higher number, such as the next attempt", err, h.Claimed.Label())
+	if !cmd.Claimed.IsZero() && cmd.invitesRetry(err) {
+		return fmt.Errorf("%w; number %s is used up, so a retry needs a higher number, such as the next attempt", err, cmd.Claimed.Label())
 	}
 	r, ok := errors.AsType[*guard.Refusal](err)
-	if ok && r.Reason == guard.ErrIssuerMismatch && r.Held != nil && !guard.IsOwn(r.URL) && h.Found != nil && h.writer() == byScope {
-		if table := h.Found.Site.OpenedTable().String(); table != "" {
+	if ok && r.Reason == guard.ErrIssuerMismatch && r.Held != nil && !guard.IsOwn(r.URL) && cmd.Found != nil && cmd.writer() == byScope {
+		if table := cmd.Found.Site.OpenedTable().String(); table != "" {
 			return fmt.Errorf("%w; the token is from %s", err, table)
 		}
 	}
@@ -67,39 +67,39 @@ func (h Command) Explain(err error) error {
 
 // invitesRetry reports whether err says that the command may succeed later, and no hint repeats the command with
 // its token. Hints for Python never do.
-func (h Command) invitesRetry(err error) bool {
+func (cmd Command) invitesRetry(err error) bool {
 	tooEarly := errors.Is(err, guard.ErrLeaseHeld)
 	outOfTime := errors.Is(err, context.Canceled) || errors.Is(err, sentinel.ErrCutOff)
-	return errors.As(err, new(*guard.WaitError)) || (h.inPython() && (tooEarly || outOfTime))
+	return errors.As(err, new(*guard.WaitError)) || (cmd.inPython() && (tooEarly || outOfTime))
 }
 
 // workFolder returns the prefix that the command or its job writes under, or "" if that is unknown.
-func (h Command) workFolder() string {
-	if folder := h.Folder(); folder != "" {
+func (cmd Command) workFolder() string {
+	if folder := cmd.Folder(); folder != "" {
 		return folder
 	}
-	if url := h.scopeURL(); url != "" || !h.changed("guard-bucket") {
+	if url := cmd.scopeURL(); url != "" || !cmd.changed("guard-bucket") {
 		return url
 	}
-	return h.flag("guard-bucket").Value.(pflag.SliceValue).GetSlice()[0]
+	return cmd.flag("guard-bucket").Value.(pflag.SliceValue).GetSlice()[0]
 }
 
 // nearURL returns a URL in the bucket that has the command's scope, or "" if that is unknown.
-func (h Command) nearURL() string {
-	if s := h.scope(); s != nil {
-		return cmp.Or(h.workFolder(), s.Site.Home)
+func (cmd Command) nearURL() string {
+	if s := cmd.scope(); s != nil {
+		return cmp.Or(cmd.workFolder(), s.Site.Home)
 	}
-	return h.workFolder()
+	return cmd.workFolder()
 }
 
 // earlierWriter returns a shared scope that is in use where the command writes, or "".
-func (h Command) earlierWriter() string {
-	folder := h.folderOf(h.workFolder())
+func (cmd Command) earlierWriter() string {
+	folder := cmd.folderOf(cmd.workFolder())
 	if folder == "" {
 		return ""
 	}
-	name := h.sharedAt(folder)
-	if name == "" || guard.ParentScope(name) != "" || h.scopeAt(folder) != nil || h.wasLeft(name, folder) {
+	name := cmd.sharedAt(folder)
+	if name == "" || guard.ParentScope(name) != "" || cmd.scopeAt(folder) != nil || cmd.wasLeft(name, folder) {
 		return ""
 	}
 	return name
@@ -107,12 +107,12 @@ func (h Command) earlierWriter() string {
 
 // likelyScope returns the step that repeats a job in the scope of [Command.earlierWriter], if cures would
 // create another scope.
-func (h Command) likelyScope(cures []guard.Cure) []scope.Step {
-	if !h.isJob() || !slices.ContainsFunc(cures, func(c guard.Cure) bool { return creates(c.Kind) }) {
+func (cmd Command) likelyScope(cures []guard.Cure) []scope.Step {
+	if !cmd.isJob() || !slices.ContainsFunc(cures, func(c guard.Cure) bool { return creates(c.Kind) }) {
 		return nil
 	}
-	name := h.earlierWriter()
-	if own, _, _ := h.namedScope(); name == "" || name == own {
+	name := cmd.earlierWriter()
+	if own, _, _ := cmd.namedScope(); name == "" || name == own {
 		return nil
 	}
 	return []scope.Step{{Words: likelyWords(name), Args: []string{"--scope", name}}}
@@ -124,12 +124,12 @@ func likelyWords(name string) string {
 
 // checkRoot returns the advice that precedes a store test under a root that the user has set, or "". After that
 // test, a job with the wrong root could write without seeing its scope's fence.
-func (h Command) checkRoot(c guard.Cure) string {
-	if c.Kind != guard.CureProve || !h.Root.Given {
+func (cmd Command) checkRoot(c guard.Cure) string {
+	if c.Kind != guard.CureProve || !cmd.Root.Given {
 		return ""
 	}
 	setting := "S3FENCE_ROOT"
-	if h.Root.Flag {
+	if cmd.Root.Flag {
 		setting = "--root"
 	}
 	return "check " + setting + " first, because all writers of a scope must use the root that its init used"

@@ -13,15 +13,15 @@ import (
 
 // inPython reports whether the hints are for the caller of the Python package's guard, who can change its
 // arguments, but not the command line of serve.
-func (h Command) inPython() bool { return h.changed("attached") }
+func (cmd Command) inPython() bool { return cmd.changed("attached") }
 
 // render returns words followed by a command, or by the result of [Command.rerun].
-func (h Command) render(words string, args []string) string {
-	if h.inPython() && (len(args) == 0 || strings.HasPrefix(args[0], "--")) {
+func (cmd Command) render(words string, args []string) string {
+	if cmd.inPython() && (len(args) == 0 || strings.HasPrefix(args[0], "--")) {
 		arguments := pythonArguments(args)
 		if i := slices.Index(args, "--scope"); i >= 0 {
 			words += " (replace the first argument of guard)"
-			if h.OwnsFile && (strings.HasSuffix(args[i+1], "/") || !s3text.IsURL(args[i+1])) {
+			if cmd.OwnsFile && (strings.HasSuffix(args[i+1], "/") || !s3text.IsURL(args[i+1])) {
 				arguments += ", file=False"
 			}
 		}

@@ -8,55 +8,55 @@ import (
 )
 
 // stepLines returns the text of each step. A job's first command is never a permanent one.
-func (h Command) stepLines(steps []scope.Step) (lines []string) {
+func (cmd Command) stepLines(steps []scope.Step) (lines []string) {
 	steps = slices.Clone(steps)
 	for i, s := range steps {
-		if s.ChangesScope() && !h.mayChangeScope() {
+		if s.ChangesScope() && !cmd.mayChangeScope() {
 			steps[i].Args = nil
 		}
 	}
-	if h.isJob() {
-		steps = scope.SafeFirst(steps, h.nearURL())
+	if cmd.isJob() {
+		steps = scope.SafeFirst(steps, cmd.nearURL())
 	}
 	for _, s := range steps {
-		lines = append(lines, h.Step(s))
+		lines = append(lines, cmd.Step(s))
 	}
 	return lines
 }
 
 // mayChangeScope reports whether a hint may repeat the command in another scope. It must not repair or end that
 // scope, delete its objects, or give a fresh token to a job that already has one.
-func (h Command) mayChangeScope() bool {
-	return h.isJob() && !h.Traits.Deletes && !h.changed("delete") && !h.InRun && (!h.Token.Given || h.Scope.Flag)
+func (cmd Command) mayChangeScope() bool {
+	return cmd.isJob() && !cmd.Traits.Deletes && !cmd.changed("delete") && !cmd.InRun && (!cmd.Token.Given || cmd.Scope.Flag)
 }
 
 // Step returns the text of one recovery step. The step's command gets this command's common flags,
 // except --root if the step has its own.
-func (h Command) Step(s scope.Step) string {
+func (cmd Command) Step(s scope.Step) string {
 	switch {
 	case s.Args == nil:
 		return s.Words
 	case s.Repeats():
-		return h.render(s.Words, h.repeated(s.Args))
+		return cmd.render(s.Words, cmd.repeated(s.Args))
 	case slices.Contains(s.Args, "--root"):
-		h.Args = h.edited([]string{"root"})
+		cmd.Args = cmd.edited([]string{"root"})
 	}
 	path := max(1, slices.IndexFunc(s.Args, func(arg string) bool { return strings.HasPrefix(arg, "-") || scope.IsURL(arg) }))
-	return h.Offer(s.Words, strings.Join(s.Args[:path], " "), s.Args[path:]...)
+	return cmd.Offer(s.Words, strings.Join(s.Args[:path], " "), s.Args[path:]...)
 }
 
 // repeated returns the command with the flags of a step that [scope.Step.Repeats] it.
-func (h Command) repeated(flags []string) []string {
+func (cmd Command) repeated(flags []string) []string {
 	drop := []string{"take-over"} // the user has not chosen to displace the owner of another scope
 	var add []string
 	for pair := range slices.Chunk(flags, 2) {
 		drop = append(drop, strings.TrimPrefix(pair[0], "--"))
-		if pair[1] != "" || h.inPython() {
+		if pair[1] != "" || cmd.inPython() {
 			add = append(add, pair...)
 		}
 	}
 	if slices.Contains(add, "--number") { // a numbered scope has no lease
 		drop = append(drop, "wait", "lease")
 	}
-	return h.rerun(drop, add...)
+	return cmd.rerun(drop, add...)
 }

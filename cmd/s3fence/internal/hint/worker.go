@@ -13,23 +13,23 @@ import (
 
 // ForWorker returns the hints for an error of the Python package's Worker. Its user can change the function's
 // environment and run other commands, but has no flags, tokens or leases.
-func (h Command) ForWorker(err error) (hints []string) {
-	cures := h.curesOf(err)
+func (cmd Command) ForWorker(err error) (hints []string) {
+	cures := cmd.curesOf(err)
 	var ofStore []string
 	if c := s3store.CauseOf(err); c != nil && len(cures) == 0 {
 		cures = c.Cures
 		ofStore = c.Advice
 	}
 	if sdkerr.IsDenial(err) || sdkerr.IsTableDenial(err) {
-		policy := scope.Step{Words: sdkerr.DenialWords, Args: []string{"policy", "--role", "writer", "--scope", h.ScopeName, h.target()}}
+		policy := scope.Step{Words: sdkerr.DenialWords, Args: []string{"policy", "--role", "writer", "--scope", cmd.ScopeName, cmd.target()}}
 		for _, s := range scope.AfterDenial(err, policy) {
-			hints = append(hints, h.Step(s))
+			hints = append(hints, cmd.Step(s))
 		}
 	}
 	var creations, repairs []string
 	for _, c := range cures {
-		hints = withAdvice(hints, h.checkRoot(c))
-		switch line := h.workerHint(c); {
+		hints = withAdvice(hints, cmd.checkRoot(c))
+		switch line := cmd.workerHint(c); {
 		case creates(c.Kind):
 			creations = withAdvice(creations, line)
 		case permanent(c.Kind):
@@ -39,7 +39,7 @@ func (h Command) ForWorker(err error) (hints []string) {
 		}
 	}
 	if repairs != nil {
-		hints = append(hints, h.Step(scope.Check(h.target())))
+		hints = append(hints, cmd.Step(scope.Check(cmd.target())))
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		hints = append(hints, "if this recurs, raise the function's timeout")
@@ -60,7 +60,7 @@ var workerVariables = map[guard.CureKind]string{
 }
 
 // workerHint returns the text of a fix, or "" if a Worker cannot apply it.
-func (h Command) workerHint(c guard.Cure) string {
+func (cmd Command) workerHint(c guard.Cure) string {
 	switch c.Kind {
 	case guard.CureOtherIssuer:
 		return "if the scope exists, check the Worker's scope, and set S3FENCE_ISSUER to dynamodb://TABLE, with the name or the ARN of its table"
@@ -71,12 +71,12 @@ func (h Command) workerHint(c guard.Cure) string {
 	case guard.CureRunAgain:
 		return "let the event be retried: the write is recognised if it was applied"
 	case guard.CureMakeScope:
-		return command(c.String(), h.makeShared(c))
+		return command(c.String(), cmd.makeShared(c))
 	case guard.CureProve:
-		return command(c.String(), h.retestCommand(c))
+		return command(c.String(), cmd.retestCommand(c))
 	case ProveHere, guard.CureOtherStore, guard.CureAudit, guard.CureMakeTable,
 		guard.CureReconcile, guard.CureReconcileGone, guard.CureReconcileNew, guard.CureReconcileID, guard.CureReconcileDeleted:
-		line, _ := h.hint(c)
+		line, _ := cmd.hint(c)
 		return line
 	}
 	if t := templates[c.Kind]; workerVariables[c.Kind] != "" || (t.command == nil && t.flags == advice) {

@@ -47,33 +47,33 @@ func NewAudit(s audit.Summary) Audit {
 }
 
 // Text returns the human-readable summary.
-func (j Audit) Text(url string, failed bool) string {
+func (a Audit) Text(url string, failed bool) string {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', tabwriter.AlignRight)
 	for _, k := range audit.Kinds() {
-		if n := j.Findings[k]; n > 0 {
+		if n := a.Findings[k]; n > 0 {
 			fmt.Fprintf(w, "\t%d\t %s\n", n, k)
 		}
 	}
 	_ = w.Flush() // a strings.Builder never fails
 	versions := "newest versions only"
-	if j.All {
-		versions = Count(j.Versions, "version")
+	if a.All {
+		versions = Count(a.Versions, "version")
 	}
 	fmt.Fprintf(&b, "%s: %s, %s: %s, %s, %s (%.1f s, %.0f objects a second)",
-		console.Printable(url), Count(j.Objects, "object"), versions,
-		Count(j.Violations, "violation"), Count(j.Warnings, "warning"), Count(j.Infos, "note"), j.Seconds, j.Rate)
+		console.Printable(url), Count(a.Objects, "object"), versions,
+		Count(a.Violations, "violation"), Count(a.Warnings, "warning"), Count(a.Infos, "note"), a.Seconds, a.Rate)
 	if failed {
 		b.WriteString(": not finished, so this says nothing about the rest")
 	}
-	if j.Note != "" {
-		fmt.Fprintf(&b, "\n%s", console.Printable(j.Note))
+	if a.Note != "" {
+		fmt.Fprintf(&b, "\n%s", console.Printable(a.Note))
 	}
-	if j.Aborted > 0 {
-		fmt.Fprintf(&b, "\n%d of %s aborted", j.Aborted, Count(j.Uploads, "upload"))
+	if a.Aborted > 0 {
+		fmt.Fprintf(&b, "\n%d of %s aborted", a.Aborted, Count(a.Uploads, "upload"))
 	}
-	if j.HTML != "" {
-		fmt.Fprintf(&b, "\nthe timeline is in %s", console.Printable(j.HTML))
+	if a.HTML != "" {
+		fmt.Fprintf(&b, "\nthe timeline is in %s", console.Printable(a.HTML))
 	}
 	return b.String()
 }

@@ -49,11 +49,11 @@ type Init struct {
 }
 
 // Text returns the lines of all steps.
-func (j *Init) Text() string { return strings.Join(j.lines, "\n") }
+func (in *Init) Text() string { return strings.Join(in.lines, "\n") }
 
 // Add adds a line.
-func (j *Init) Add(format string, args ...any) {
-	j.lines = append(j.lines, fmt.Sprintf(format, args...))
+func (in *Init) Add(format string, args ...any) {
+	in.lines = append(in.lines, fmt.Sprintf(format, args...))
 }
 
 func createdOrExists(created bool) string {
@@ -64,98 +64,98 @@ func createdOrExists(created bool) string {
 }
 
 // AddIssuer adds the issuer at url, which is not a table.
-func (j *Init) AddIssuer(url string) {
-	j.Issuer = url
+func (in *Init) AddIssuer(url string) {
+	in.Issuer = url
 	if dir, ok := strings.CutPrefix(url, "local:"); ok {
-		j.Add("directory %s: ready", dir)
+		in.Add("directory %s: ready", dir)
 	} else {
-		j.Add("counters in %s", url)
+		in.Add("counters in %s", url)
 	}
 }
 
 // AddTable adds the issuer's table.
-func (j *Init) AddTable(t dynamo.Table, created bool) {
-	j.table = t
-	j.Issuer = t.URL()
-	j.CreatedTable = created
-	j.TableRegion = t.Region
-	j.Add("table %s: %s", t.Given, createdOrExists(created))
-	j.Add("it is in Region %s", console.Printable(t.Region))
+func (in *Init) AddTable(t dynamo.Table, created bool) {
+	in.table = t
+	in.Issuer = t.URL()
+	in.CreatedTable = created
+	in.TableRegion = t.Region
+	in.Add("table %s: %s", t.Given, createdOrExists(created))
+	in.Add("it is in Region %s", console.Printable(t.Region))
 }
 
 // NoteRegion notes that a bucket is in another Region than the table, and returns the note.
-func (j *Init) NoteRegion(bucket, region string) string {
-	arn := cmp.Or(j.table.ARN, "TABLE-ARN")
-	if j.table.ByARN() {
-		arn = j.table.Given
+func (in *Init) NoteRegion(bucket, region string) string {
+	arn := cmp.Or(in.table.ARN, "TABLE-ARN")
+	if in.table.ByARN() {
+		arn = in.table.Given
 	}
 	note := fmt.Sprintf("s3://%s is in Region %s, but the table is in %s; a job in another Region, such as a Lambda function that the bucket triggers, "+
-		"needs the table's ARN: S3FENCE_ISSUER=%s", bucket, region, j.TableRegion, s3text.ShellWord(dynamo.Scheme+arn))
-	j.Notes = append(j.Notes, note)
+		"needs the table's ARN: S3FENCE_ISSUER=%s", bucket, region, in.TableRegion, s3text.ShellWord(dynamo.Scheme+arn))
+	in.Notes = append(in.Notes, note)
 	return note
 }
 
 // AddStoreTest adds a result that has a verdict.
-func (j *Init) AddStoreTest(url string, r storeprofile.Result) {
-	j.URL = url
-	j.Verdict = r.Verdict
-	j.Limits = r.Limits
-	j.TimeLimits = r.TimeLimits
-	j.Saved = r.Saved
-	j.Proven = r.Earlier
-	j.Assumed = r.Assumed
+func (in *Init) AddStoreTest(url string, r storeprofile.Result) {
+	in.URL = url
+	in.Verdict = r.Verdict
+	in.Limits = r.Limits
+	in.TimeLimits = r.TimeLimits
+	in.Saved = r.Saved
+	in.Proven = r.Earlier
+	in.Assumed = r.Assumed
 	r.URL = console.Printable(url)
-	j.Add("store %s", r.Text())
+	in.Add("store %s", r.Text())
 }
 
 // DespiteStoreTest returns notes on what remains true although the store test of url did not pass.
-func (j *Init) DespiteStoreTest(url string, onAWS bool) (notes []string) {
-	made := j.IssuerID != ""
+func (in *Init) DespiteStoreTest(url string, onAWS bool) (notes []string) {
+	made := in.IssuerID != ""
 	switch {
-	case j.CreatedScope:
-		notes = append(notes, "scope "+name(j.Scope, j.Owns)+" was created before the store test, and remains")
+	case in.CreatedScope:
+		notes = append(notes, "scope "+name(in.Scope, in.Owns)+" was created before the store test, and remains")
 	case made:
-		notes = append(notes, "scope "+name(j.Scope, j.Owns)+" exists already, and stays")
+		notes = append(notes, "scope "+name(in.Scope, in.Owns)+" exists already, and stays")
 	}
 	if !onAWS {
 		return notes
 	}
 	note := "writers on AWS need no store test, and don't depend on this result"
-	if j.Scope != "" && !made {
+	if in.Scope != "" && !made {
 		note += "; to create the scope without it, leave out the argument " + console.Printable(url)
 	}
 	return append(notes, note)
 }
 
 // AddScope adds the scope, and says what kind it is. above is the number that it was given, if any.
-func (j *Init) AddScope(m scope.Made, above guard.Number) {
-	j.Scope = m.Name
-	j.IssuerID = m.Issuer.String()
-	j.CreatedScope = m.Created
-	j.Numbered = m.Issuer.Numbered()
-	j.Home = m.Home
-	j.Owns = m.Owns
-	j.Converted = m.Converted
-	j.Tombstones = m.Tombstones
-	j.Quiet = m.Quiet
+func (in *Init) AddScope(m scope.Made, above guard.Number) {
+	in.Scope = m.Name
+	in.IssuerID = m.Issuer.String()
+	in.CreatedScope = m.Created
+	in.Numbered = m.Issuer.Numbered()
+	in.Home = m.Home
+	in.Owns = m.Owns
+	in.Converted = m.Converted
+	in.Tombstones = m.Tombstones
+	in.Quiet = m.Quiet
 	state := createdOrExists(m.Created)
 	if m.Converted {
 		state = "converted"
 	}
-	if j.Numbered {
-		j.Add("scope %s: %s, with its fence under %s", name(m.Name, m.Owns), state, console.Printable(m.Root))
-		j.Add("it is numbered: it has no counter, and each owner gives its own --number")
+	if in.Numbered {
+		in.Add("scope %s: %s, with its fence under %s", name(m.Name, m.Owns), state, console.Printable(m.Root))
+		in.Add("it is numbered: it has no counter, and each owner gives its own --number")
 		if above != (guard.Number{}) {
-			j.lines[len(j.lines)-1] += ", above " + above.String()
+			in.lines[len(in.lines)-1] += ", above " + above.String()
 		}
 	} else {
-		j.Add("scope %s: %s, issuer id %s", name(m.Name, m.Owns), state, m.Issuer)
+		in.Add("scope %s: %s, issuer id %s", name(m.Name, m.Owns), state, m.Issuer)
 	}
 	if m.Home == "" {
-		j.Add("it is shared: many writers may work concurrently, and a delete leaves a tombstone; for a job that owns a prefix, see --exclusive")
+		in.Add("it is shared: many writers may work concurrently, and a delete leaves a tombstone; for a job that owns a prefix, see --exclusive")
 		return
 	}
-	j.Add("it is exclusive: it has one owner at a time, its deletes are real, and it writes only under its own prefixes")
+	in.Add("it is exclusive: it has one owner at a time, its deletes are real, and it writes only under its own prefixes")
 	owns := slices.Clone(m.Owns)
 	for i, url := range owns {
 		if _, prefix, _ := s3text.ParseURL(url); prefix == "" { // it may be the result of an unset variable
@@ -163,28 +163,28 @@ func (j *Init) AddScope(m scope.Made, above guard.Number) {
 		}
 	}
 	if len(owns) > 0 {
-		j.Add("it owns %s", console.Printable(strings.Join(owns, ", ")))
+		in.Add("it owns %s", console.Printable(strings.Join(owns, ", ")))
 	}
 	if m.Follows {
-		j.Add("it follows a scope that was left, whose tokens stay refused; every job that names %s becomes an owner again, even a forgotten one", console.Printable(m.Owns[0]))
+		in.Add("it follows a scope that was left, whose tokens stay refused; every job that names %s becomes an owner again, even a forgotten one", console.Printable(m.Owns[0]))
 	}
 	if m.Last != nil && above == (guard.Number{}) {
-		j.Add("it takes only numbers above %s, the last one of scope %s; for builds with lower numbers, leave it, and give the next init a lower --number",
+		in.Add("it takes only numbers above %s, the last one of scope %s; for builds with lower numbers, leave it, and give the next init a lower --number",
 			m.Last.Issuer.Label(m.Last.Number), name(m.Last.Scope, m.Owns))
 	}
 	if m.Tombstones > 0 {
-		j.Add("removed %s", Count(m.Tombstones, "tombstone"))
+		in.Add("removed %s", Count(m.Tombstones, "tombstone"))
 	}
 	if !m.Quiet.IsZero() {
-		j.Add("%s", nextOwnerWaits(m.Quiet))
+		in.Add("%s", nextOwnerWaits(m.Quiet))
 	}
 }
 
 // NoteVersions notes that a bucket keeps every replaced version of s3fence's own objects.
-func (j *Init) NoteVersions(bucket string, hasCounters bool) {
+func (in *Init) NoteVersions(bucket string, hasCounters bool) {
 	what := "each claim of a scope"
 	if hasCounters {
 		what = "each token, and each heartbeat of a lease whose holder may not delete versions,"
 	}
-	j.Notes = append(j.Notes, fmt.Sprintf("s3://%s keeps versions: %s leaves one; s3fence policy --lifecycle prints rules that remove the old ones", bucket, what))
+	in.Notes = append(in.Notes, fmt.Sprintf("s3://%s keeps versions: %s leaves one; s3fence policy --lifecycle prints rules that remove the old ones", bucket, what))
 }

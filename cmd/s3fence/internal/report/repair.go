@@ -95,22 +95,22 @@ func newCounter(c issuer.Counter) *counter {
 }
 
 // Found describes what was found.
-func (j *Repair) Found() string {
+func (rep *Repair) Found() string {
 	var b strings.Builder
-	of := "scope " + name(j.Scope, j.plan.Owns) + ", counter in " + j.IssuerURL
+	of := "scope " + name(rep.Scope, rep.plan.Owns) + ", counter in " + rep.IssuerURL
 	switch {
-	case j.Left:
-		return "scope " + name(j.Scope, j.plan.Owns) + " was left, and takes no more writes"
-	case j.Numbered:
-		return "scope " + name(j.Scope, j.plan.Owns) + " is numbered, and has no counter"
-	case j.Before == nil:
+	case rep.Left:
+		return "scope " + name(rep.Scope, rep.plan.Owns) + " was left, and takes no more writes"
+	case rep.Numbered:
+		return "scope " + name(rep.Scope, rep.plan.Owns) + " is numbered, and has no counter"
+	case rep.Before == nil:
 		fmt.Fprintf(&b, "%s: gone", of)
-	case j.Before.Issuer == "":
-		fmt.Fprintf(&b, "%s: at %d, its issuer id is damaged", of, j.Before.Token)
+	case rep.Before.Issuer == "":
+		fmt.Fprintf(&b, "%s: at %d, its issuer id is damaged", of, rep.Before.Token)
 	default:
-		fmt.Fprintf(&b, "%s: at %d (issuer %s)", of, j.Before.Token, j.Before.Issuer)
+		fmt.Fprintf(&b, "%s: at %d (issuer %s)", of, rep.Before.Token, rep.Before.Issuer)
 	}
-	if j.Moved {
+	if rep.Moved {
 		b.WriteString(", restored or copied from somewhere else")
 	}
 	list := func(all []peak, what string) {
@@ -121,49 +121,49 @@ func (j *Repair) Found() string {
 			}
 		}
 	}
-	list(j.ScopeFences, "scope fence")
-	list(j.Objects, "object")
-	if j.Rebuilt != nil {
-		b.WriteString("\n" + console.Printable(j.Rebuilt.Problem))
+	list(rep.ScopeFences, "scope fence")
+	list(rep.Objects, "object")
+	if rep.Rebuilt != nil {
+		b.WriteString("\n" + console.Printable(rep.Rebuilt.Problem))
 	}
-	if j.Corrupt > 0 {
-		fmt.Fprintf(&b, "\n%s with a corrupt record: not counted (see s3fence audit)", Count(j.Corrupt, "object"))
+	if rep.Corrupt > 0 {
+		fmt.Fprintf(&b, "\n%s with a corrupt record: not counted (see s3fence audit)", Count(rep.Corrupt, "object"))
 	}
 	return b.String()
 }
 
 // Warnings describes conditions that reconcile can't check and the user must know.
-func (j *Repair) Warnings() string {
-	r := j.plan
+func (rep *Repair) Warnings() string {
+	r := rep.plan
 	var b strings.Builder
 	warn := func(format string, args ...any) { fmt.Fprintf(&b, "s3fence: warning: "+format+"\n", args...) }
 	const gone = "must be permanently gone (its table or object deleted, or the scope's item removed): two live counters with one issuer id issue equal tokens"
 	switch {
 	case !r.Counter.Changed:
-	case j.Before == nil || j.Before.Issuer != j.After.Issuer:
-		warn("the counter in %s takes over the issuer id %s: any other counter with that id %s", j.IssuerURL, j.After.Issuer, gone)
-	case j.Moved:
-		warn("the counter in %s has the issuer id of its original, from which it was restored or copied and which %s", j.IssuerURL, gone)
+	case rep.Before == nil || rep.Before.Issuer != rep.After.Issuer:
+		warn("the counter in %s takes over the issuer id %s: any other counter with that id %s", rep.IssuerURL, rep.After.Issuer, gone)
+	case rep.Moved:
+		warn("the counter in %s has the issuer id of its original, from which it was restored or copied and which %s", rep.IssuerURL, gone)
 	}
 	if r.Assumes != "" {
-		warn("scope %s has neither a counter nor a fence; this assumes that %s", j.Scope, console.Printable(r.Assumes))
+		warn("scope %s has neither a counter nor a fence; this assumes that %s", rep.Scope, console.Printable(r.Assumes))
 	}
 	for _, url := range r.Empty {
 		warn("no key begins with --scan %s: if that is a mistake, the scope's objects may hold higher numbers", console.Printable(url))
 	}
-	if !r.Scanned && j.After != nil {
+	if !r.Scanned && rep.After != nil {
 		warn("only the scope's fence was read: objects may hold higher numbers, which would be issued again: give --scan URL for each place that the scope writes to")
 	}
 	return b.String()
 }
 
 // Did describes what was done, or would be done.
-func (j *Repair) Did(would bool) string {
+func (rep *Repair) Did(would bool) string {
 	switch {
-	case !j.plan.Needed() && j.After == nil:
+	case !rep.plan.Needed() && rep.After == nil:
 		return "nothing to do"
-	case !j.plan.Needed():
-		return fmt.Sprintf("nothing to do: the next token is %d", j.After.Token+1)
+	case !rep.plan.Needed():
+		return fmt.Sprintf("nothing to do: the next token is %d", rep.After.Token+1)
 	}
 	var steps []string
 	step := func(verb, past, format string, args ...any) {
@@ -172,33 +172,33 @@ func (j *Repair) Did(would bool) string {
 		}
 		steps = append(steps, verb+" "+fmt.Sprintf(format, args...))
 	}
-	if j.Before == nil {
-		step("recreate", "recreated", "the counter at %d with issuer id %s", j.After.Token, j.After.Issuer)
+	if rep.Before == nil {
+		step("recreate", "recreated", "the counter at %d with issuer id %s", rep.After.Token, rep.After.Issuer)
 	} else {
-		if j.Before.Token != j.After.Token {
-			step("raise", "raised", "the counter from %d to %d", j.Before.Token, j.After.Token)
+		if rep.Before.Token != rep.After.Token {
+			step("raise", "raised", "the counter from %d to %d", rep.Before.Token, rep.After.Token)
 		}
-		if j.Before.Issuer != j.After.Issuer {
-			step("restore", "restored", "the issuer id %s", j.After.Issuer)
+		if rep.Before.Issuer != rep.After.Issuer {
+			step("restore", "restored", "the issuer id %s", rep.After.Issuer)
 		}
-		if j.Moved {
+		if rep.Moved {
 			step("bind", "bound", "the counter to its current place")
 		}
 	}
-	if j.After.Home != "" && (j.Before == nil || j.Before.Home == "") {
-		step("make", "made", "it exclusive, with its fence under %s", console.Printable(j.After.Home))
+	if rep.After.Home != "" && (rep.Before == nil || rep.Before.Home == "") {
+		step("make", "made", "it exclusive, with its fence under %s", console.Printable(rep.After.Home))
 	}
-	next := j.After.Token + 1
-	if j.Rebuilt != nil {
-		step("rebuild", "rebuilt", "the fence with token %d, for %s", next, console.Printable(strings.Join(j.Rebuilt.Owns, " and ")))
+	next := rep.After.Token + 1
+	if rep.Rebuilt != nil {
+		step("rebuild", "rebuilt", "the fence with token %d, for %s", next, console.Printable(strings.Join(rep.Rebuilt.Owns, " and ")))
 		next++
 	}
 	text := fmt.Sprintf("%s; the next token is %d", strings.Join(steps, ", "), next)
 	switch {
 	case would:
 		return "would " + text
-	case j.Rebuilt != nil:
-		return text + "\n" + nextOwnerWaits(j.Rebuilt.Quiet)
+	case rep.Rebuilt != nil:
+		return text + "\n" + nextOwnerWaits(rep.Rebuilt.Quiet)
 	}
 	return text
 }

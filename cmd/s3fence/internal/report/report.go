@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dustin/go-humanize/english"
+
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
@@ -86,15 +87,15 @@ func NewExclusive(f *guard.ExclusiveScope) Exclusive {
 }
 
 // Rows calls row for each line of text.
-func (j Exclusive) Rows(row func(name, value string)) {
-	for _, url := range j.Owns {
+func (e Exclusive) Rows(row func(name, value string)) {
+	for _, url := range e.Owns {
 		row("owns", url)
 	}
-	for _, w := range j.Writers {
+	for _, w := range e.Writers {
 		row("permit", w)
 	}
-	if j.Quiet != nil {
-		row("waits for", j.WaitsFor+" until "+j.Quiet.Format(time.RFC3339))
+	if e.Quiet != nil {
+		row("waits for", e.WaitsFor+" until "+e.Quiet.Format(time.RFC3339))
 	}
 }
 

@@ -112,32 +112,32 @@ const lastOwners = 3
 
 // Text returns the scope's lines. Unless inFull is set, it leaves out older owners, and the key of a
 // URL's fence if nothing is wrong.
-func (j Scope) Text(inFull bool) string {
-	st := j.status
+func (s Scope) Text(inFull bool) string {
+	st := s.status
 	var b strings.Builder
 	row := func(name, value string) { fmt.Fprintf(&b, "\n  %-9s  %s", name, console.Printable(value)) }
-	b.WriteString(name(st.Scope, j.Owns) + ": " + j.kindText())
-	if c := j.Counter; c != nil {
-		row("counter", fmt.Sprintf("%d (issuer %s) in %s", c.Token, c.Issuer, j.IssuerURL))
+	b.WriteString(name(st.Scope, s.Owns) + ": " + s.kindText())
+	if c := s.Counter; c != nil {
+		row("counter", fmt.Sprintf("%d (issuer %s) in %s", c.Token, c.Issuer, s.IssuerURL))
 	}
 	switch {
-	case j.Claim != nil:
+	case s.Claim != nil:
 		row("claim", st.Fence.Claim.Label())
-	case st.Fence.URL != "" && !j.Left && len(j.Problems) == 0 && !j.Foreign:
+	case st.Fence.URL != "" && !s.Left && len(s.Problems) == 0 && !s.Foreign:
 		row("claim", "none")
 	}
 	_, ofURL := scopename.Bucket(st.Scope)
-	if j.Fence != "" && (inFull || !ofURL || len(j.Problems) > 0) {
-		row("fence", j.Fence)
+	if s.Fence != "" && (inFull || !ofURL || len(s.Problems) > 0) {
+		row("fence", s.Fence)
 	}
-	if j.Wait != nil {
-		j.Quiet = nil // the sentence takes the place of that row
+	if s.Wait != nil {
+		s.Quiet = nil // the sentence takes the place of that row
 	}
-	j.Rows(row)
+	s.Rows(row)
 	switch r := st.Lease; {
 	case !r.Free():
 		row("lease", Holder(r)+"; "+Heartbeat(r))
-	case j.Lease != nil:
+	case s.Lease != nil:
 		row("lease", "free")
 	}
 	for i, o := range st.Owners {
@@ -149,13 +149,13 @@ func (j Scope) Text(inFull bool) string {
 			row("owner", o.Issuer.Label(o.Number)+": "+o.String())
 		}
 	}
-	if j.Wait != nil {
-		row("wait", j.Wait.String())
+	if s.Wait != nil {
+		row("wait", s.Wait.String())
 	}
-	if j.Outlook != nil {
-		row("next", j.Outlook.String())
+	if s.Outlook != nil {
+		row("next", s.Outlook.String())
 	}
-	for _, p := range j.Problems {
+	for _, p := range s.Problems {
 		row("problem", p.Error)
 	}
 	return b.String()
@@ -190,18 +190,18 @@ func Heartbeat(r issuer.LeaseRecord) string {
 	return fmt.Sprintf("%s, ttl %v", text, r.TTL)
 }
 
-func (j Scope) kindText() string {
-	text := j.Kind
+func (s Scope) kindText() string {
+	text := s.Kind
 	if text == "" {
 		text = "of unknown kind"
 	}
-	if j.Numbered {
+	if s.Numbered {
 		text += ", numbered"
 	}
-	if j.Left {
+	if s.Left {
 		text += ", left"
 	}
-	if j.Foreign {
+	if s.Foreign {
 		text += ", elsewhere and not readable by this role"
 	}
 	return text

@@ -10,7 +10,7 @@ type Causes map[string]bool
 
 // Repeats notes the causes of errs, and reports whether all of them were noted before. A policy's denial is never
 // a repetition, because it depends on the key.
-func (seen Causes) Repeats(errs ...error) bool {
+func (cs Causes) Repeats(errs ...error) bool {
 	all := len(errs) > 0
 	for _, err := range errs {
 		c := s3store.CauseOf(err)
@@ -18,8 +18,8 @@ func (seen Causes) Repeats(errs ...error) bool {
 			all = false
 			continue
 		}
-		all = all && seen[c.What]
-		seen[c.What] = true
+		all = all && cs[c.What]
+		cs[c.What] = true
 	}
 	return all
 }

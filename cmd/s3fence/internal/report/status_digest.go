@@ -22,9 +22,9 @@ type Digest struct {
 
 type group struct{ left, ofURL bool }
 
-func (j Scope) group() group {
-	_, ofURL := scopename.Bucket(j.Scope)
-	return group{j.Left, ofURL}
+func (s Scope) group() group {
+	_, ofURL := scopename.Bucket(s.Scope)
+	return group{s.Left, ofURL}
 }
 
 // Hold reports whether it has taken the scope, which [Digest.Text] then covers.

@@ -100,29 +100,29 @@ func newGroupWatchdog(mark string) groupWatchdog {
 }
 
 // group returns the id of the watchdog's group, or zero if there is no watchdog.
-func (t *groupWatchdog) group() int {
-	if t.watchdog == nil {
+func (w *groupWatchdog) group() int {
+	if w.watchdog == nil {
 		return 0
 	}
-	return t.watchdog.cmd.Process.Pid
+	return w.watchdog.cmd.Process.Pid
 }
 
 // commandStarted adds the command's own group to the watchdog's targets.
-func (t *groupWatchdog) commandStarted(pid int) {
-	t.commandGroup = -pid
-	t.watchdog.tell(t.commandGroup, ownGroup)
-	t.canary.tell(pid)
+func (w *groupWatchdog) commandStarted(pid int) {
+	w.commandGroup = -pid
+	w.watchdog.tell(w.commandGroup, ownGroup)
+	w.canary.tell(pid)
 }
 
 // forgetEmptyGroup is for a command that has ended. Once its group is empty, another process may get the id.
-func (t *groupWatchdog) forgetEmptyGroup() {
-	if t.commandGroup != 0 && errors.Is(syscall.Kill(t.commandGroup, 0), syscall.ESRCH) {
-		t.commandGroup = 0
-		t.watchdog.tell(ownGroup)
+func (w *groupWatchdog) forgetEmptyGroup() {
+	if w.commandGroup != 0 && errors.Is(syscall.Kill(w.commandGroup, 0), syscall.ESRCH) {
+		w.commandGroup = 0
+		w.watchdog.tell(ownGroup)
 	}
 }
 
-func (t *groupWatchdog) close() {
-	t.watchdog.dismiss()
-	t.canary.dismiss()
+func (w *groupWatchdog) close() {
+	w.watchdog.dismiss()
+	w.canary.dismiss()
 }
