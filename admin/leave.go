@@ -97,7 +97,8 @@ func (l *leaving) unfinished(err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, guard.ErrDenied):
-		return fmt.Errorf("scope %s was left, but its tombstones may remain; repeat this in a role that may delete, and that the bucket's policy exempts: %w", l.scope, err)
+		return fmt.Errorf("scope %s was left, but its tombstones may remain; "+
+			"repeat this in a role that may delete, and that the bucket's policy exempts: %w", l.scope, err)
 	}
 	return fmt.Errorf("scope %s was left, but its tombstones may remain; repeat this to remove them: %w", l.scope, err)
 }

@@ -396,7 +396,8 @@ func (r *Repair) weigh(ctx context.Context, f *guard.ExclusiveScope, e *evidence
 		return nil
 	}
 	if written := e.objects[f.Issuer].Number; written > f.Number && r.Rebuild == "" {
-		r.Rebuild = fmt.Sprintf("the fence of exclusive scope %s went back: it is at %s, but %s has written", f.Scope, f.Issuer.Label(f.Number), f.Issuer.Label(written))
+		r.Rebuild = fmt.Sprintf("the fence of exclusive scope %s went back: it is at %s, but %s has written",
+			f.Scope, f.Issuer.Label(f.Number), f.Issuer.Label(written))
 	}
 	e.fences.add(f.Issuer, f.Number, f.URL)
 	return nil

@@ -173,7 +173,8 @@ func (s *survey) ofOtherBucket(scope string) error {
 	}
 	return &guard.Refusal{
 		Reason: guard.ErrScopeMismatch, URL: "scope " + name,
-		Detail: "it belongs to the bucket " + bucket + ", from which " + cmp.Or(s.of(scope).copy, "its fence or its counter") + " was copied, so nothing of it was changed; " +
+		Detail: "it belongs to the bucket " + bucket + ", from which " + cmp.Or(s.of(scope).copy, "its fence or its counter") +
+			" was copied, so nothing of it was changed; " +
 			"to guard the copies, give their prefix a scope with init; if that bucket is gone, also adopt them with --from-issuer",
 	}
 }

@@ -406,7 +406,8 @@ func lost(last *guard.Trace, all traces, root string) error {
 	}
 	detail := "it has neither a fence nor a counter here, but it was in use, as " + last.URL + " shows"
 	if !ofURL && all.owners == nil {
-		detail += "; if its fence is under another root, it may have lost its sign, so give that root; if that object is a copy, delete it, or adopt it with --from-issuer " + last.Issuer.String()
+		detail += "; if its fence is under another root, it may have lost its sign, so give that root; " +
+			"if that object is a copy, delete it, or adopt it with --from-issuer " + last.Issuer.String()
 	}
 	return &guard.Refusal{Reason: guard.ErrFenceLost, URL: "scope " + cure.Scope, Cures: cures, Detail: detail}
 }
@@ -470,7 +471,8 @@ func (in *inspection) checkExclusive(ctx context.Context, g *guard.Guard, f *gua
 	if t := in.traces[f.Scope].highest; t != nil && t.Issuer == f.Issuer && t.Number > f.Number && f.Covers(t.URL) {
 		r := &guard.Refusal{
 			Reason: guard.ErrFenceLost, URL: t.URL, Held: &t.Record,
-			Detail: "that is above the scope's fence; if the object was copied from elsewhere, delete it with another tool; otherwise an older fence was restored, and must be rebuilt",
+			Detail: "that is above the scope's fence; if the object was copied from elsewhere, delete it with another tool; " +
+				"otherwise an older fence was restored, and must be rebuilt",
 		}
 		if !f.Issuer.Numbered() || g.OwnerOf(ctx, "", t.Record) != nil { // as for a writer
 			r.Cures = []guard.Cure{{Kind: guard.CureRebuildFence, Scope: f.Scope, Root: g.Home(), Issuer: f.Issuer, Fence: t.Fence()}}
@@ -513,7 +515,8 @@ func (s Site) readCounter(ctx context.Context, st *ScopeStatus, used *guard.Reco
 	case plan.Moved:
 		st.note(s.refuse(st.Scope, "the counter was restored or copied from somewhere else, so it may have gone back", guard.CureReconcile))
 	case fence.Exclusive != nil && c.Home == "":
-		st.note(s.refuse(st.Scope, "its fence is exclusive, but its counter is not: the conversion was interrupted, or the counter is from before it", guard.CureReconcile))
+		st.note(s.refuse(st.Scope, "its fence is exclusive, but its counter is not: "+
+			"the conversion was interrupted, or the counter is from before it", guard.CureReconcile))
 	}
 	st.Lease, err = s.Issuer.Lease(ctx, st.Scope)
 	return false, err

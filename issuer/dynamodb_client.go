@@ -82,11 +82,15 @@ func (e idleTimeoutExtras) Scan(ctx context.Context, in *dynamodb.ScanInput, opt
 }
 
 // DescribeTimeToLive implements fullClient.
-func (e idleTimeoutExtras) DescribeTimeToLive(ctx context.Context, in *dynamodb.DescribeTimeToLiveInput, opts ...func(*dynamodb.Options)) (*dynamodb.DescribeTimeToLiveOutput, error) {
+func (e idleTimeoutExtras) DescribeTimeToLive(
+	ctx context.Context, in *dynamodb.DescribeTimeToLiveInput, opts ...func(*dynamodb.Options),
+) (*dynamodb.DescribeTimeToLiveOutput, error) {
 	return e.fullClient.DescribeTimeToLive(ctx, in, append(opts, endSilence)...)
 }
 
 // UpdateTimeToLive implements fullClient.
-func (e idleTimeoutExtras) UpdateTimeToLive(ctx context.Context, in *dynamodb.UpdateTimeToLiveInput, opts ...func(*dynamodb.Options)) (*dynamodb.UpdateTimeToLiveOutput, error) {
+func (e idleTimeoutExtras) UpdateTimeToLive(
+	ctx context.Context, in *dynamodb.UpdateTimeToLiveInput, opts ...func(*dynamodb.Options),
+) (*dynamodb.UpdateTimeToLiveOutput, error) {
 	return e.fullClient.UpdateTimeToLive(ctx, in, append(opts, endSilence)...)
 }

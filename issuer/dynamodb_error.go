@@ -162,7 +162,8 @@ func (d *DynamoDB) checkCounter(scope string, item map[string]types.AttributeVal
 		return missing
 	case table.replica && id != table.id:
 		return d.refuse(scope, nil, fmt.Sprintf(
-			"the counter is bound to table %s, and this one%s is %s, a replica of a global table: a counter issues numbers in one Region only. Use that Region's endpoint, or move the counter here as if it had been restored",
+			"the counter is bound to table %s, and this one%s is %s, a replica of a global table: a counter issues numbers in one Region only. "+
+				"Use that Region's endpoint, or move the counter here as if it had been restored",
 			orNone(id), d.where.InRegion(), table.id), guard.Cure{Kind: guard.CureEndpoint}, reconcileCure(scope))
 	case moved:
 		return d.refuse(scope, nil, fmt.Sprintf(

@@ -61,7 +61,8 @@ func (d *DynamoDB) normalizeItem(scope string, item map[string]types.AttributeVa
 func (d *DynamoDB) withHome(tok guard.Token, item map[string]types.AttributeValue) (guard.Token, error) {
 	homed, err := tok.Exclusive(text(item[attrHome]))
 	if err != nil {
-		return homed, d.refuse(tok.Scope(), nil, "the counter's home is damaged", guard.Cure{Kind: guard.CureReconcileDeleted, Scope: tok.Scope(), URL: "the scope's item in " + d.source()})
+		return homed, d.refuse(tok.Scope(), nil, "the counter's home is damaged",
+			guard.Cure{Kind: guard.CureReconcileDeleted, Scope: tok.Scope(), URL: "the scope's item in " + d.source()})
 	}
 	return homed, nil
 }

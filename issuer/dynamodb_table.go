@@ -113,7 +113,8 @@ func (d *DynamoDB) check(t *types.TableDescription) (tableIdentity, error) {
 		key[aws.ToString(k.AttributeName)] = k.KeyType
 	}
 	if !maps.Equal(key, map[string]types.KeyType{attrScope: types.KeyTypeHash, attrItem: types.KeyTypeRange}) {
-		return tableIdentity{}, d.refuse("", nil, fmt.Sprintf("its keys%s are not the partition key %s and the sort key %s, both of type S (string): it may be another program's table", d.where.InRegion(), attrScope, attrItem),
+		return tableIdentity{}, d.refuse("", nil, fmt.Sprintf("its keys%s are not the partition key %s and the sort key %s, both of type S (string): "+
+			"it may be another program's table", d.where.InRegion(), attrScope, attrItem),
 			guard.Cure{Kind: guard.CureOtherTable, Table: d.table})
 	}
 	var wrong []string
@@ -137,7 +138,8 @@ func (d *DynamoDB) checkAccount(arn string) error {
 	if !d.where.ByARN() || found.Account == d.where.Account {
 		return nil
 	}
-	return d.refuse("", nil, "the server's table of that name is not in account "+d.where.Account+": its ARN is "+orNone(arn), guard.Cure{Kind: guard.CureOtherIssuer})
+	return d.refuse("", nil, "the server's table of that name is not in account "+d.where.Account+": its ARN is "+orNone(arn),
+		guard.Cure{Kind: guard.CureOtherIssuer})
 }
 
 // withFreshIdentity runs do, which relies on the table's identity. The identity must be fresh afterwards

@@ -162,7 +162,9 @@ func (d *DynamoDB) highestEvents(ctx context.Context, scope string) (map[guard.I
 // eventsPage reads a page of a scope's items with a Query. If that is denied, as it is to
 // administrators under the policy of earlier releases, it reads one with a Scan. A client with neither
 // method finds no items.
-func (d *DynamoDB) eventsPage(ctx context.Context, scope string, from map[string]types.AttributeValue) (items []map[string]types.AttributeValue, next map[string]types.AttributeValue, err error) {
+func (d *DynamoDB) eventsPage(
+	ctx context.Context, scope string, from map[string]types.AttributeValue,
+) (items []map[string]types.AttributeValue, next map[string]types.AttributeValue, err error) {
 	names := map[string]string{"#scope": attrScope}
 	values := map[string]types.AttributeValue{":scope": str(scope)}
 	client := d.client.(counted).DynamoDBAPI
@@ -245,7 +247,8 @@ func enableTTL(ctx context.Context, client DynamoDBAPI, table string) error {
 		})
 	}
 	if errorCode(err) == "ValidationException" { // a request whose response was lost may have enabled it
-		if out, describeErr := c.DescribeTimeToLive(ctx, &dynamodb.DescribeTimeToLiveInput{TableName: &table}); describeErr == nil && ttlIs(out.TimeToLiveDescription, attrExpires) {
+		if out, describeErr := c.DescribeTimeToLive(ctx, &dynamodb.DescribeTimeToLiveInput{TableName: &table}); describeErr == nil &&
+			ttlIs(out.TimeToLiveDescription, attrExpires) {
 			return nil
 		}
 	}

@@ -74,7 +74,10 @@ func (r *LeaseRecord) UnmarshalJSON(b []byte) error {
 	if err := json.Unmarshal(b, &j); err != nil {
 		return err
 	}
-	*r = LeaseRecord{Owner: j.Owner, Token: j.Token, TTL: time.Duration(j.TTL) * time.Millisecond, Since: j.Since, Beat: j.Beat, Released: j.Released, Root: j.Root}
+	*r = LeaseRecord{
+		Owner: j.Owner, Token: j.Token, TTL: time.Duration(j.TTL) * time.Millisecond,
+		Since: j.Since, Beat: j.Beat, Released: j.Released, Root: j.Root,
+	}
 	var err error
 	if r.Version, err = guard.ParseWriteID(j.Version); err != nil {
 		return fmt.Errorf("version: %w", err)

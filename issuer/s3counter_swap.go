@@ -218,7 +218,8 @@ func (s *S3) checkIntact(scope string, at counterReading) error {
 	case at.err != nil:
 		return damaged(at.err, "the counter is damaged")
 	case st.Format != counterFormat && st.Format != exclusiveFormat:
-		return s.refuse(scope, nil, fmt.Sprintf("the counter has format %d, but this s3fence supports up to %d", st.Format, exclusiveFormat), guard.Cure{Kind: guard.CureNewerVersion})
+		return s.refuse(scope, nil, fmt.Sprintf("the counter has format %d, but this s3fence supports up to %d", st.Format, exclusiveFormat),
+			guard.Cure{Kind: guard.CureNewerVersion})
 	case st.Format == exclusiveFormat && st.home() == "":
 		return damaged(nil, "the counter of an exclusive scope has no valid home")
 	case st.Scope != scope:
@@ -250,7 +251,8 @@ func (s *S3) checkCounter(scope string, c *s3Scope, at counterReading) error {
 	url := s.store.URL(s.key(scope))
 	switch {
 	case st.URL != url:
-		return s.refuse(scope, nil, fmt.Sprintf("the counter was created at %s, and this is %s: it was restored or copied, so it may have gone back", st.URL, url), reconcileCure(scope))
+		return s.refuse(scope, nil, fmt.Sprintf("the counter was created at %s, and this is %s: it was restored or copied, so it may have gone back", st.URL, url),
+			reconcileCure(scope))
 	case c.known.issuer != guard.IssuerID{} && c.known.issuer != id:
 		return s.refuse(scope, nil, fmt.Sprintf("the counter was recreated: its issuer id changed from %s to %s", c.known.issuer, id), restoreIDCure(scope))
 	case st.Number < c.known.last:

@@ -199,7 +199,8 @@ func (b *bodyReader) Read(p []byte) (int, error) {
 	b.crc = crc32.Update(b.crc, castagnoli, p[:n])
 	switch {
 	case b.n > b.want.size || (err == io.EOF && b.n < b.want.size):
-		return n, fmt.Errorf("read %s: file %s does not have the %d bytes that were stored: it was damaged, write the object again", b.url, b.file.Name(), b.want.size)
+		return n, fmt.Errorf("read %s: file %s does not have the %d bytes that were stored: it was damaged, write the object again",
+			b.url, b.file.Name(), b.want.size)
 	case err == io.EOF && b.crc != b.want.crc32c:
 		return n, fmt.Errorf("read %s: file %s does not match its checksum: it was damaged, write the object again", b.url, b.file.Name())
 	case err != nil && err != io.EOF:

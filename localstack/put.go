@@ -67,7 +67,9 @@ func (s *store) put(ctx context.Context, key string, req guard.PutRequest) (res 
 
 // receive stores a body. Its ETag is its MD5, or random. If also is not nil, it gets a copy of
 // the bytes.
-func (s *store) receive(ctx context.Context, name string, body io.Reader, size int64, crypt encryption, also hash.Hash) (etag string, crc32c uint32, err error) {
+func (s *store) receive(
+	ctx context.Context, name string, body io.Reader, size int64, crypt encryption, also hash.Hash,
+) (etag string, crc32c uint32, err error) {
 	var to []io.Writer
 	if also != nil {
 		to = append(to, also)

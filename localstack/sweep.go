@@ -51,7 +51,8 @@ func (l *Local) sweep(ctx context.Context) error {
 				continue
 			}
 			var named bool
-			if err := tx.QueryRowContext(ctx, "SELECT EXISTS (SELECT 1 FROM objects WHERE blob = ?1) OR EXISTS (SELECT 1 FROM parts WHERE blob = ?1)", name).Scan(&named); err != nil {
+			if err := tx.QueryRowContext(ctx,
+				"SELECT EXISTS (SELECT 1 FROM objects WHERE blob = ?1) OR EXISTS (SELECT 1 FROM parts WHERE blob = ?1)", name).Scan(&named); err != nil {
 				return err
 			}
 			if named {

@@ -272,7 +272,9 @@ func DownloadFile(ctx context.Context, g *guard.Guard, key string, dir *os.Root,
 
 // downloadFile is DownloadFile. If timed, it also sets the file's time to the object's time,
 // if the store returns one.
-func downloadFile(ctx context.Context, g *guard.Guard, key string, dir *os.Root, name string, timed bool, opts *guard.DownloadOptions) (info guard.Info, err error) {
+func downloadFile(
+	ctx context.Context, g *guard.Guard, key string, dir *os.Root, name string, timed bool, opts *guard.DownloadOptions,
+) (info guard.Info, err error) {
 	err = appear(dir, name, func(tmp *os.File) (mtime time.Time, err error) {
 		if info, err = g.Download(ctx, key, tmp, opts); err != nil {
 			return mtime, err

@@ -302,7 +302,8 @@ func (c *linkChecks) throughLink(dir *os.Root, name string) error {
 		case err != nil:
 			return inDir("create the directory", dir, filepath.FromSlash(at), err)
 		case fi.Mode()&fs.ModeSymlink != 0:
-			return fmt.Errorf("%s is a symbolic link, and a mirror does not write through links: move it out of the way", filepath.Join(dir.Name(), filepath.FromSlash(at)))
+			return fmt.Errorf("%s is a symbolic link, and a mirror does not write through links: move it out of the way",
+				filepath.Join(dir.Name(), filepath.FromSlash(at)))
 		}
 	}
 	c.mu.Lock()

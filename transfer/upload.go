@@ -275,7 +275,10 @@ func (u *uploader) step(ctx context.Context, key string, f *File, write func(gua
 // applied reports whether the object is the latest write that an earlier start of the run began, and
 // has the file's content. The content is compared if the file has been touched since.
 func (u *uploader) applied(ctx context.Context, key string, f *File, step *state.Step, earlier int64) (res guard.Result, ok bool) {
-	mine := guard.Record{Issuer: u.tok.Issuer(), Scope: u.tok.Scope(), Number: u.tok.Number(), Sequence: earlier + step.Sequence, WriteID: step.WriteID, State: guard.Live}
+	mine := guard.Record{
+		Issuer: u.tok.Issuer(), Scope: u.tok.Scope(), Number: u.tok.Number(),
+		Sequence: earlier + step.Sequence, WriteID: step.WriteID, State: guard.Live,
+	}
 	var info guard.Info
 	var err error
 	switch {

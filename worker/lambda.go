@@ -29,7 +29,9 @@ import (
 // [guard.ErrStale]. Return that error instead of retrying the write: handle is immediately called again
 // for the same record, and that second call can write the key. Both calls share the record's maps and
 // slices, so handle must not change them.
-func (w *Worker) Kinesis(handle func(context.Context, *Job, events.KinesisEventRecord) error) func(context.Context, events.KinesisEvent) (events.KinesisEventResponse, error) {
+func (w *Worker) Kinesis(
+	handle func(context.Context, *Job, events.KinesisEventRecord) error,
+) func(context.Context, events.KinesisEvent) (events.KinesisEventResponse, error) {
 	return func(ctx context.Context, e events.KinesisEvent) (events.KinesisEventResponse, error) {
 		ctx, cancel := withReserve(ctx)
 		defer cancel()
@@ -53,7 +55,9 @@ func (w *Worker) Kinesis(handle func(context.Context, *Job, events.KinesisEventR
 
 // DynamoDB is like [Worker.Kinesis], but for a DynamoDB stream. Each record is an event, identified by
 // its stream and its event id.
-func (w *Worker) DynamoDB(handle func(context.Context, *Job, events.DynamoDBEventRecord) error) func(context.Context, events.DynamoDBEvent) (events.DynamoDBEventResponse, error) {
+func (w *Worker) DynamoDB(
+	handle func(context.Context, *Job, events.DynamoDBEventRecord) error,
+) func(context.Context, events.DynamoDBEvent) (events.DynamoDBEventResponse, error) {
 	return func(ctx context.Context, e events.DynamoDBEvent) (events.DynamoDBEventResponse, error) {
 		ctx, cancel := withReserve(ctx)
 		defer cancel()
@@ -78,7 +82,9 @@ func (w *Worker) DynamoDB(handle func(context.Context, *Job, events.DynamoDBEven
 //
 // Each record is an event, identified by its cluster, topic, partition, offset and timestamp. A
 // self-managed cluster has no stable name, so the record's key and value are used instead.
-func (w *Worker) Kafka(token func(events.KafkaRecord) (guard.Token, error), handle func(context.Context, *Job, events.KafkaRecord) error) func(context.Context, events.KafkaEvent) error {
+func (w *Worker) Kafka(
+	token func(events.KafkaRecord) (guard.Token, error), handle func(context.Context, *Job, events.KafkaRecord) error,
+) func(context.Context, events.KafkaEvent) error {
 	return func(ctx context.Context, e events.KafkaEvent) error {
 		ctx, cancel := withReserve(ctx)
 		defer cancel()

@@ -31,7 +31,9 @@ var (
 
 // putWithWaitHints calls put with o. If the write must wait, or later writes soon will, it adds hints on how
 // to avoid that.
-func (w *Worker) putWithWaitHints(ctx context.Context, useStamp advice.Fix, o guard.PutOptions, put func(*guard.PutOptions) (guard.Result, error)) (guard.Result, error) {
+func (w *Worker) putWithWaitHints(
+	ctx context.Context, useStamp advice.Fix, o guard.PutOptions, put func(*guard.PutOptions) (guard.Result, error),
+) (guard.Result, error) {
 	avoid := advice.Join(useKMS, ifStampable, useStamp)
 	if wait := o.Wait; wait != nil {
 		o.Wait = func(waiting guard.Waiting) {

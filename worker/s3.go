@@ -33,7 +33,8 @@ const minioSource = "minio:s3"
 func (w *Worker) S3(handle func(context.Context, *Job, events.S3EventRecord) error) func(context.Context, events.S3Event) error {
 	return func(ctx context.Context, e events.S3Event) error {
 		if e.Records == nil { // no error, since it may be S3's test event or a warm-up call
-			w.log.WarnContext(ctx, "the payload has no S3 records, and is ignored: use Worker.EventBridge for the events of a bus or a schedule, and Worker.Begin for a payload of your own; "+
+			w.log.WarnContext(ctx, "the payload has no S3 records, and is ignored: "+
+				"use Worker.EventBridge for the events of a bus or a schedule, and Worker.Begin for a payload of your own; "+
 				advice.ResendPayload)
 		}
 		ctx, cancel := withReserve(ctx)

@@ -115,7 +115,8 @@ func (j *Job) writeInOrder(ctx context.Context, key string, o guard.PutOptions, 
 // positionHook returns the hook that stores p with a write of the job to key.
 func (j *Job) positionHook(ctx context.Context, key string, p *streamPosition, allows func(map[string]string) bool) *guard.WriteHook {
 	warn := func() {
-		j.w.log.WarnContext(ctx, "the metadata leaves no room for "+rules.PositionKey+", so only tokens order the writes of this key: use less metadata", "url", j.w.g.Store().URL(key))
+		j.w.log.WarnContext(ctx, "the metadata leaves no room for "+rules.PositionKey+", so only tokens order the writes of this key: use less metadata",
+			"url", j.w.g.Store().URL(key))
 	}
 	return &guard.WriteHook{Name: rules.PositionKey, Value: p.text(writeID(j.event, key)), NoRoom: warn, Allows: allows, Forgets: j.forgets(key)}
 }

@@ -147,7 +147,8 @@ func (u *update) attempt(ctx context.Context) (raced bool, err error) {
 		return false, u.tooLarge()
 	}
 	exemptMarker(&o, u.key, int64(len(body)))
-	u.res, err = j.w.putWithWaitHints(ctx, advice.Fix{Go: "add the stamp that Update passes to your function"}, o, func(o *guard.PutOptions) (guard.Result, error) {
+	useStamp := advice.Fix{Go: "add the stamp that Update passes to your function"}
+	u.res, err = j.w.putWithWaitHints(ctx, useStamp, o, func(o *guard.PutOptions) (guard.Result, error) {
 		return j.w.g.Put(ctx, tok, u.key, guard.Bytes(body), o)
 	})
 	u.requests += u.res.Requests

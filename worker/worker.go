@@ -118,7 +118,8 @@ func (w *Worker) Begin(ctx context.Context, event string) (*Job, error) {
 
 func (w *Worker) eventToken(ctx context.Context, event string) (guard.Token, error) {
 	if w.iss == nil {
-		return guard.Token{}, fmt.Errorf("%w: event %s needs a token, and the worker has no issuer: pass one to New, or use Worker.SQSEach if the handler begins its own jobs", guard.ErrInvalid, event)
+		return guard.Token{}, fmt.Errorf("%w: event %s needs a token, and the worker has no issuer: "+
+			"pass one to New, or use Worker.SQSEach if the handler begins its own jobs", guard.ErrInvalid, event)
 	}
 	return w.g.IssueFor(ctx, w.iss, w.scope, event)
 }

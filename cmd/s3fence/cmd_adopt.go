@@ -115,7 +115,8 @@ func warnOfEvents(ctx context.Context, a *app, tok guard.Token) {
 	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
 	defer cancel()
 	if a.scope.HasEvents(ctx, tok) {
-		a.log.WarnContext(ctx, "a worker uses this scope, and its pending events will fail for an adopted key until you write the right output there with s3fence put; "+
+		a.log.WarnContext(ctx, "a worker uses this scope, and its pending events will fail for an adopted key "+
+			"until you write the right output there with s3fence put; "+
 			"with PutOptions.Adopt, the worker replaces plain objects by itself", "scope", tok.Scope())
 	}
 }

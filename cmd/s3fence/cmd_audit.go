@@ -108,7 +108,8 @@ it.`,
 	f := c.Flags()
 	f.StringVar(&o.startAfter, "start-after", "", "skip `KEY` and all keys before it")
 	f.StringVar(&o.from, "from", "", "read the object versions from the CSV file `FILE` (- for standard input) instead of listing them")
-	f.Var(&parsed[time.Time]{value: &o.since, kind: "string", parse: usage.ParseSince}, "since", "report objects that never had a fence record only as notes if they are older than `TIME`, such as 2026-12-01 or 2026-12-01T18:00:00Z")
+	f.Var(&parsed[time.Time]{value: &o.since, kind: "string", parse: usage.ParseSince}, "since",
+		"report objects that never had a fence record only as notes if they are older than `TIME`, such as 2026-12-01 or 2026-12-01T18:00:00Z")
 	f.StringVar(&o.html, "html", "", "write an HTML report with the timeline of each key to `FILE`")
 	f.IntVar(&o.maxKeys, "max-keys-in-html", audit.DefaultMaxKeys, "maximum number of keys in the HTML report; keys with violations come first")
 	f.BoolVar(&o.abort, "abort-uploads", false, "abort abandoned multipart uploads")

@@ -71,7 +71,8 @@ other than AWS, commands write only if the profile says that the store passed.`,
 }
 
 func leaveProbe(c *cobra.Command, how *probe.Options) {
-	c.Flags().BoolVar(&how.Leave, "leave-probe", false, "if the bucket has a default retention and a shorter one is not allowed, leave the test objects there until their retention ends")
+	c.Flags().BoolVar(&how.Leave, "leave-probe", false,
+		"if the bucket has a default retention and a shorter one is not allowed, leave the test objects there until their retention ends")
 }
 
 // checkJSON is one line of doctor's JSON.

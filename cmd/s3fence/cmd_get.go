@@ -118,7 +118,8 @@ object is refused or fails, get continues with the others.`,
 }
 
 func floorFlag(c *cobra.Command, floor *string) {
-	c.Flags().StringVar(floor, "min-token", "", "refuse an object that was written with a token older than `N`, which is a number, NUMBER.SEQUENCE, a token or @FILE")
+	c.Flags().StringVar(floor, "min-token", "",
+		"refuse an object that was written with a token older than `N`, which is a number, NUMBER.SEQUENCE, a token or @FILE")
 }
 
 // readFloor reads the text of --min-token.
@@ -221,7 +222,8 @@ func newGetJSON(url, file string, dry bool, info guard.Info, err error) (getJSON
 	j.Bytes = &info.Size
 	j.ETag = s3text.Unquote(info.ETag)
 	j.Version = info.VersionID
-	return j, fmt.Sprintf("%s %s to %s: %s, %s", batch.OutcomeText(fetched, dry), console.Printable(url), console.Printable(file), fenceText(info.Record), report.Count(info.Size, "byte"))
+	return j, fmt.Sprintf("%s %s to %s: %s, %s", batch.OutcomeText(fetched, dry), console.Printable(url), console.Printable(file),
+		fenceText(info.Record), report.Count(info.Size, "byte"))
 }
 
 func fenceText(r *guard.Record) string {

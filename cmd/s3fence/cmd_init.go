@@ -129,7 +129,10 @@ func runInit(ctx context.Context, a *app, urls []string, f initFlags) (err error
 			a.log.WarnContext(ctx, "this URL is used only for the store test; for the scope to own it, pass it with its own --exclusive", "url", u)
 		}
 	}
-	s := scope.Setup{Owns: f.owns, Stores: urls, Numbered: f.numbered, Number: a.issuing.number, FromZero: a.issuing.fromZero, Holder: owner.LeaseHolder(""), MayHaveIssuer: a.mayHaveIssuer}
+	s := scope.Setup{
+		Owns: f.owns, Stores: urls, Numbered: f.numbered, Number: a.issuing.number, FromZero: a.issuing.fromZero,
+		Holder: owner.LeaseHolder(""), MayHaveIssuer: a.mayHaveIssuer,
+	}
 	if s.Name = a.ownScope().value; s.Name != "" || len(f.owns) > 0 || a.bringsNumber("") || s.FromZero {
 		if _, err := a.scopeOrURL(); err != nil {
 			return err

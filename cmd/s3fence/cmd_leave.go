@@ -224,5 +224,6 @@ func needRoot(a *app, scope string, at location, d admin.Departure) error {
 	if a.given.root.value != "" || d.Fence.Issuer != (guard.IssuerID{}) {
 		return nil
 	}
-	return usage.Errorf("scope %s has no fence at the top of the bucket, so nothing was changed: give the --root that its writers use, or their tokens stay valid; if they use none, that is --root s3://%s", scope, at.bucket)
+	return usage.Errorf("scope %s has no fence at the top of the bucket, so nothing was changed: "+
+		"give the --root that its writers use, or their tokens stay valid; if they use none, that is --root s3://%s", scope, at.bucket)
 }

@@ -110,7 +110,8 @@ deletes and changes to settings.`,
 	f.StringVar(&p.format, "format", "json", "output format: json or terraform")
 	f.StringVar(&p.dialect, "for", string(policy.AWS), "the server to print policies for: aws or minio")
 	// This replaces the persistent flag, which names the one scope to take a token for.
-	f.StringArrayVar(&p.scopes, "scope", nil, "let writers get tokens for this `SCOPE`, a name or URL; SCOPE* matches all scopes that begin with SCOPE; may be repeated [S3FENCE_SCOPE]")
+	f.StringArrayVar(&p.scopes, "scope", nil,
+		"let writers get tokens for this `SCOPE`, a name or URL; SCOPE* matches all scopes that begin with SCOPE; may be repeated [S3FENCE_SCOPE]")
 	f.StringArrayVar(&p.exclusive, "exclusive", nil, "`URL` of a prefix that an exclusive scope owns, where writers may delete objects; may be repeated")
 	f.StringArrayVar(&p.admins, "admin-arn", nil, "`ARN` of a role or user who may delete and change settings; may be repeated")
 	f.StringArrayVar(&p.writers, "writer-arn", nil, "`ARN` of a writer in another account to allow in the bucket's policy; may be repeated")
@@ -155,7 +156,8 @@ func runPolicy(a *app, url string, p policyFlags) error {
 	j := policyJSON{Op: "policy", URL: url, Notes: notes}
 	if i := slices.IndexFunc(p.scopes, s3text.IsURL); i >= 0 && !a.quiet && !a.json {
 		url := s3text.ShellWord(p.scopes[i])
-		fmt.Fprintf(a.stderr, "s3fence: note: these policies don't cover a named scope, such as one that gets its tokens from DynamoDB; if init created one for this prefix, "+
+		fmt.Fprintf(a.stderr, "s3fence: note: these policies don't cover a named scope, "+
+			"such as one that gets its tokens from DynamoDB; if init created one for this prefix, "+
 			"replace --scope %s with --scope NAME --exclusive %s\n", url, url)
 	}
 	if p.format == "terraform" {
@@ -172,7 +174,8 @@ func runPolicy(a *app, url string, p policyFlags) error {
 			notes = append(notes, "these policies allow no deletes, which an exclusive scope needs: name its prefixes with --exclusive")
 		}
 		if i := slices.IndexFunc(p.exclusive, func(url string) bool { return s3text.MediaType(url) != "" }); i >= 0 {
-			notes = append(notes, "these policies take "+p.exclusive[i]+" for a prefix, and neither allow nor guard an upload to a file of that name: for a file's scope, name the prefix that contains it")
+			notes = append(notes, "these policies take "+p.exclusive[i]+" for a prefix, and neither allow nor guard an upload to a file of that name: "+
+				"for a file's scope, name the prefix that contains it")
 		}
 		for _, n := range notes {
 			fmt.Fprintf(a.stderr, "s3fence: note: %s\n", n)
@@ -252,7 +255,8 @@ func policyConfig(a *app, url string, p policyFlags) (c policy.Config, roles []p
 		case role == policy.Table && c.IssuerBucket != "":
 			return c, nil, usage.Errorf("--issuer s3://%s has no table: the policies of --role bucket,writer,admin cover its counters", c.IssuerBucket)
 		case role == policy.Bucket && c.Dialect == policy.MinIO:
-			return c, nil, usage.Errorf("MinIO applies a bucket's policy only to requests without credentials: give its users the policies of --role writer,reader,admin, whose notes have the statement for a public bucket")
+			return c, nil, usage.Errorf("MinIO applies a bucket's policy only to requests without credentials: " +
+				"give its users the policies of --role writer,reader,admin, whose notes have the statement for a public bucket")
 		default:
 			roles = append(roles, role)
 		}

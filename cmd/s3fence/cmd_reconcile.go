@@ -269,7 +269,8 @@ func numberedError(r *admin.Repair) error {
 	if top > 1 {
 		above += ", of which the highest found is " + id.Label(top)
 	}
-	return usage.Errorf("scope %s is numbered, and has no counter; to rebuild its fence: s3fence init --numbered --exclusive URL --number N, where N is above %s", r.Scope, above)
+	return usage.Errorf("scope %s is numbered, and has no counter; "+
+		"to rebuild its fence: s3fence init --numbered --exclusive URL --number N, where N is above %s", r.Scope, above)
 }
 
 // repairError adds the flags that help with err.
@@ -282,7 +283,8 @@ func repairError(err error) error {
 	case errors.Is(err, admin.ErrNotExclusive):
 		return usage.Errorf("%v: reconcile it with --scan instead of --exclusive, then run init --exclusive", err)
 	case errors.Is(err, admin.ErrUnknownKind):
-		return usage.Errorf("%v, since it has neither its counter nor a fence here: add --exclusive URL for each prefix that it owned, or --shared; if its fence is elsewhere, add that --root", err)
+		return usage.Errorf("%v, since it has neither its counter nor a fence here: "+
+			"add --exclusive URL for each prefix that it owned, or --shared; if its fence is elsewhere, add that --root", err)
 	case errors.Is(err, admin.ErrNoEvidence):
 		counter.Cures = []guard.Cure{{Kind: hint.Scan, Scope: counter.Scope}}
 	case refusal != nil && refusal.Reason == guard.ErrIssuerMismatch && refusal.Err != nil: // the scan found tokens from several counters

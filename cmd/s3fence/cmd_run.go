@@ -122,7 +122,8 @@ func runJob(ctx context.Context, a *app, args []string, f runFlags) error {
 	path, missing := supervise.LookPath(args[0])
 	own, err := newRunOwner(a)
 	if missing != nil && s3text.IsURL(args[0]) {
-		missing = sdkerr.Worded("the URL follows the --, so it is taken for the command; put it first: s3fence run "+s3text.ShellWord(args[0])+" -- CMD ARG...", missing)
+		missing = sdkerr.Worded("the URL follows the --, so it is taken for the command; "+
+			"put it first: s3fence run "+s3text.ShellWord(args[0])+" -- CMD ARG...", missing)
 	}
 	switch scopeless := errors.Is(err, usage.Err) && a.ownScope().value == "" && missing != nil; {
 	case scopeless && s3text.IsURL(args[0]):

@@ -110,7 +110,8 @@ period to finish.`,
 	}
 	fs := c.Flags()
 	f.addListen(fs, "127.0.0.1:9443")
-	fs.StringVar(&f.credentials, "credentials-file", "", "`FILE` with the credentials that programs sign with, in the format of ~/.aws/credentials; created if it does not exist")
+	fs.StringVar(&f.credentials, "credentials-file", "",
+		"`FILE` with the credentials that programs sign with, in the format of ~/.aws/credentials; created if it does not exist")
 	fs.StringVar(&f.sequences, "sequence-file", "", "`FILE` that stores the write sequence number of --token, so that it keeps increasing across restarts")
 	fs.BoolVar(&f.lease, "lease", false, "acquire and renew the lease of --scope")
 	fs.BoolVar(&f.attached, "attached", false, "with --json: print new credentials, and run until standard input closes")
@@ -125,7 +126,8 @@ period to finish.`,
 	fs.BoolVar(c.noWait, "no-wait", false, "in an exclusive scope: exit with code 17 instead of waiting for a previous owner's requests to expire")
 	fs.DurationVar(&f.timeout, "timeout", 0, "give up if serve is not ready after this long (default: no limit)")
 	fs.DurationVar(&f.grace, "grace", 30*time.Second, "time allowed for requests in flight to finish after SIGTERM")
-	fs.StringArrayVar(&f.also, "also", nil, "serve an additional scope, as `SCOPE=URL`: keys under URL are written with a token of SCOPE; a URL alone is its own scope; may be repeated")
+	fs.StringArrayVar(&f.also, "also", nil,
+		"serve an additional scope, as `SCOPE=URL`: keys under URL are written with a token of SCOPE; a URL alone is its own scope; may be repeated")
 	f.add(fs)
 	fs.Var(&f.deadline, "deadline", "with --attached: when the program asked for the scope and when it is killed, in Unix milliseconds")
 	_ = fs.MarkHidden("deadline") // only the Python package passes it

@@ -97,7 +97,8 @@ an interrupted sync, run it again.`,
 	f.BoolVar(&p.AllowEmptySource, "allow-empty-source", false, "mirror SRC even if it is empty")
 	f.BoolVar(&p.Checksum, "checksum", false, "compare the content of all files whose sizes match, ignoring timestamps and --state")
 	f.BoolVar(&p.SizeOnly, "size-only", false, "compare only the sizes")
-	f.StringVar(&p.state, "state", "", "record the uploads in `FILE`, so that the next run need not read unchanged files; in a shared scope with unique ETags, this also saves a request for each write")
+	f.StringVar(&p.state, "state", "", "record the uploads in `FILE`, so that the next run need not read unchanged files; "+
+		"in a shared scope with unique ETags, this also saves a request for each write")
 	walkFlags(f, &p.Walk)
 	f.IntVar(&p.concurrency, "concurrency", defaultConcurrency, "")
 	adaptiveConcurrency(f, "number of files to transfer concurrently")
@@ -298,7 +299,8 @@ func syncDown(ctx context.Context, a *app, src, dir string, p syncFlags) error {
 		if emptyPrefix {
 			err = hint.WithCure(fmt.Errorf("sync %s: %w", src, err), guard.Cure{Kind: hint.AllowEmptySource})
 		}
-		if (emptyPrefix || errors.Is(err, transfer.ErrEmptySource)) && strings.Contains(at.key, "*") { // a wildcard, as in s5cmd; --allow-empty-source would empty the directory
+		// For a wildcard, as in s5cmd, --allow-empty-source would empty the directory.
+		if (emptyPrefix || errors.Is(err, transfer.ErrEmptySource)) && strings.Contains(at.key, "*") {
 			err = hint.WithCure(err, guard.Cure{Kind: hint.NoWildcard})
 		}
 		e := sentDown(ctx, a, at.bucket, res, err, p.DryRun)

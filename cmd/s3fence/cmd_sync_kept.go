@@ -59,7 +59,8 @@ func (k *kept) say(a *app, tok guard.Token, folder string, dryRun bool) {
 	if errors.Is(k.first.Why, guard.ErrPreconditionFailed) {
 		why = "it changed after it was listed, so run this again"
 	}
-	fmt.Fprintf(a.stderr, "s3fence: --delete %s %s that the source does not have, such as %s: %s\n", verb, report.Count(k.n, "object"), console.Printable(k.first.URL), why)
+	fmt.Fprintf(a.stderr, "s3fence: --delete %s %s that the source does not have, such as %s: %s\n",
+		verb, report.Count(k.n, "object"), console.Printable(k.first.URL), why)
 	if dryRun {
 		return
 	}

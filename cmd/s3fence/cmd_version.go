@@ -35,7 +35,10 @@ type versionJSON struct {
 }
 
 func newVersion(info *debug.BuildInfo) versionJSON {
-	v := versionJSON{Op: "version", Outcome: "done", Version: cmp.Or(release, "v"+sourceVersion), Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+	v := versionJSON{
+		Op: "version", Outcome: "done", Version: cmp.Or(release, "v"+sourceVersion),
+		Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH,
+	}
 	if info == nil {
 		info = &debug.BuildInfo{}
 	}

@@ -128,7 +128,8 @@ func fixed(f *pflag.FlagSet, flag string, values ...string) {
 func completeValues(root *cobra.Command) {
 	eachFlag(root, func(c *cobra.Command, f *pflag.Flag) {
 		if values, ok := f.Annotations[fixedValues]; ok {
-			_ = c.RegisterFlagCompletionFunc(f.Name, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)) // it fails only for a flag that is already registered
+			// It fails only for a flag that is already registered.
+			_ = c.RegisterFlagCompletionFunc(f.Name, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
 		}
 	})
 }

@@ -18,7 +18,9 @@ type etagFlags struct {
 }
 
 func (e *etagFlags) add(c *command, accept *bool) {
-	c.Flags().BoolVar(accept, "accept-repeatable-etag", false, "only for a shared scope on a store that can't reject expired requests, and for its folder markers: replace objects anyway, at the risk that a paused older writer's If-Match succeeds when identical content is written again")
+	c.Flags().BoolVar(accept, "accept-repeatable-etag", false,
+		"only for a shared scope on a store that can't reject expired requests, and for its folder markers: "+
+			"replace objects anyway, at the risk that a paused older writer's If-Match succeeds when identical content is written again")
 	c.Flags().BoolVar(&e.strict, "strict-etag", false, "replace an object only if its new ETag can never repeat, instead of relying on request expiry")
 	e.waitFlags.add(c)
 }

@@ -140,18 +140,27 @@ func (set *settings) bind(f *pflag.FlagSet) {
 	text(&g.region, "region", "", "AWS region [AWS_REGION]")
 	text(&g.profile, "profile", "", "profile in the AWS configuration files [AWS_PROFILE]")
 	text(&g.caBundle, "ca-bundle", "S3FENCE_CA_BUNDLE", "`FILE` with the certificates to trust, instead of the system's [S3FENCE_CA_BUNDLE, AWS_CA_BUNDLE]")
-	text(&g.addressing, "addressing", "S3FENCE_ADDRESSING", "S3 addressing style: auto, path or virtual; auto uses path style if an endpoint is set [S3FENCE_ADDRESSING]")
-	text(&g.issuer, "issuer", "S3FENCE_ISSUER", "token issuer for named scopes: dynamodb://TABLE, with a name or an ARN, or s3://BUCKET/PREFIX (default dynamodb://s3fence) [S3FENCE_ISSUER]")
+	text(&g.addressing, "addressing", "S3FENCE_ADDRESSING",
+		"S3 addressing style: auto, path or virtual; auto uses path style if an endpoint is set [S3FENCE_ADDRESSING]")
+	text(&g.issuer, "issuer", "S3FENCE_ISSUER",
+		"token issuer for named scopes: dynamodb://TABLE, with a name or an ARN, or s3://BUCKET/PREFIX (default dynamodb://s3fence) [S3FENCE_ISSUER]")
 	text(&g.local, "local", "S3FENCE_LOCAL", "use an embedded store and token issuer in the directory `DIR`; needs no account or server [S3FENCE_LOCAL]")
-	text(&g.root, "root", "S3FENCE_ROOT", "location of .s3fence/, which holds scope fences and the store test's result, as s3://`BUCKET/PREFIX` (default: the top level of the bucket) [S3FENCE_ROOT]")
+	text(&g.root, "root", "S3FENCE_ROOT",
+		"location of .s3fence/, which holds scope fences and the store test's result, as s3://`BUCKET/PREFIX` (default: the top level of the bucket) [S3FENCE_ROOT]")
 	text(&g.payer, "request-payer", "", "set to requester to accept the charges for a Requester Pays bucket")
-	text(&g.bucketOwner, "expected-bucket-owner", "", "12-digit ID of the `ACCOUNT` that must own every bucket used; AWS rejects requests to other accounts' buckets, and stores without accounts ignore it")
-	text(&g.writeHeaders, "write-headers", "S3FENCE_WRITE_HEADERS", "headers that a policy requires on every write, as a `LIST` of sse=VALUE, sse-kms-key-id=KEY and acl=bucket-owner-full-control (default: follows --sse) [S3FENCE_WRITE_HEADERS]")
+	text(&g.bucketOwner, "expected-bucket-owner", "",
+		"12-digit ID of the `ACCOUNT` that must own every bucket used; AWS rejects requests to other accounts' buckets, and stores without accounts ignore it")
+	text(&g.writeHeaders, "write-headers", "S3FENCE_WRITE_HEADERS",
+		"headers that a policy requires on every write, "+
+			"as a `LIST` of sse=VALUE, sse-kms-key-id=KEY and acl=bucket-owner-full-control (default: follows --sse) [S3FENCE_WRITE_HEADERS]")
 	text(&g.token, "token", "S3FENCE_TOKEN", "fencing token, or @FILE to read it from a file [S3FENCE_TOKEN]")
-	text(&g.scope, "scope", "S3FENCE_SCOPE", "scope to get a new token for: the `URL` of a prefix or a file, or a name; inside a run of this scope, the run's token is used [S3FENCE_SCOPE]")
+	text(&g.scope, "scope", "S3FENCE_SCOPE",
+		"scope to get a new token for: the `URL` of a prefix or a file, or a name; inside a run of this scope, the run's token is used [S3FENCE_SCOPE]")
 	text(&g.number, "number", "", "claim a numbered --scope with `N[.A]`, such as a build number and attempt; it must be higher than the last number claimed")
-	text(&g.owner, "owner", "S3FENCE_OWNER", "`LABEL` to record when this command claims a scope, such as a CI job's URL; stat and refusals show it [S3FENCE_OWNER]")
-	g.noProof.add(f, "no-proof", "write to a store other than AWS without first running the store test; alias: --no-profile [S3FENCE_NO_PROOF, S3FENCE_NO_PROFILE]")
+	text(&g.owner, "owner", "S3FENCE_OWNER",
+		"`LABEL` to record when this command claims a scope, such as a CI job's URL; stat and refusals show it [S3FENCE_OWNER]")
+	g.noProof.add(f, "no-proof",
+		"write to a store other than AWS without first running the store test; alias: --no-profile [S3FENCE_NO_PROOF, S3FENCE_NO_PROFILE]")
 	g.noVerify.add(f, "no-verify-ssl", "do not verify TLS certificates, which lets anyone on the network path read and change all traffic [S3FENCE_NO_VERIFY_SSL]")
 	f.BoolVar(&g.noSign, "no-sign-request", false, "send unsigned requests, to read public objects without credentials")
 	f.DurationVar(&g.fenceMaxAge, "fence-max-age", guard.DefaultFenceMaxAge, "how long a writer may cache the scope fence; 0 reads it for every write")
@@ -249,7 +258,8 @@ func (set *settings) checkSettings(c *command) (err error) {
 func (s *streams) warnOfCarriageReturns(c *cobra.Command) {
 	for _, arg := range c.Flags().Args() {
 		if strings.HasPrefix(arg, "s3://") && strings.HasSuffix(arg, "\r") {
-			s.log.WarnContext(c.Context(), "the URL ends in a carriage return, which is part of its key; if that is not meant, save the script with Unix line ends", "url", arg)
+			s.log.WarnContext(c.Context(), "the URL ends in a carriage return, which is part of its key; "+
+				"if that is not meant, save the script with Unix line ends", "url", arg)
 		} else if strings.HasPrefix(arg, "s3://") && arg != usage.Trim(arg) {
 			s.log.WarnContext(c.Context(), "the URL ends in white space, which is part of its key", "url", arg)
 		}

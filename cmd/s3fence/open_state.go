@@ -20,7 +20,8 @@ type stateFlags struct {
 }
 
 func (s *stateFlags) add(f *pflag.FlagSet) {
-	f.StringVar(&s.state, "state", "", "cache the objects' ETags in `FILE`; in a shared scope with unique ETags, the next run then needs only one request for each write")
+	f.StringVar(&s.state, "state", "",
+		"cache the objects' ETags in `FILE`; in a shared scope with unique ETags, the next run then needs only one request for each write")
 	f.StringVar(&s.resume, "resume", "", "with -r: resume the unfinished upload recorded in `FILE`, if there is one; can be the same file as --state")
 }
 
@@ -123,7 +124,9 @@ func (set *settings) memoryEndpoint(endpoint string) (string, error) {
 // begin opens the journal of a run in file (--resume), and returns the token to write
 // with: the unfinished run's token, or the one that take returns. Without a file there is
 // no journal.
-func (a *app) begin(ctx context.Context, file *state.File, p putFlags, run state.Run, take func() (heldToken, error)) (who heldToken, j *state.Journal, err error) {
+func (a *app) begin(
+	ctx context.Context, file *state.File, p putFlags, run state.Run, take func() (heldToken, error),
+) (who heldToken, j *state.Journal, err error) {
 	if file == nil {
 		who, err = take()
 		return who, nil, err

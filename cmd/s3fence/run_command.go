@@ -72,7 +72,9 @@ func runCommand(ctx context.Context, a *app, own *runOwner, cmd *exec.Cmd, f run
 			a.log.WarnContext(ctx, strings.ReplaceAll(why, "-", " ")+": terminating "+target, "grace", f.grace) // the error follows at the end
 		},
 		Left: func(names string) {
-			console.WarnOfLoss(ctx, a.log, "processes of the command go on after the run, and lose its endpoint and its lease: let the command wait for them (setsid needs --wait), or give a longer --grace", "processes", names, "grace", f.grace)
+			console.WarnOfLoss(ctx, a.log, "processes of the command go on after the run, and lose its endpoint and its lease: "+
+				"let the command wait for them (setsid needs --wait), or give a longer --grace",
+				"processes", names, "grace", f.grace)
 		},
 	})
 	own.dir.Restore() // the command's last step may have cleaned the temporary directory

@@ -32,7 +32,8 @@ type guardFlags struct {
 }
 
 func (g *guardFlags) add(all *pflag.FlagSet) {
-	all.BoolVar(&g.on, "guard-s3", false, "send CMD's S3 requests through a local gateway that guards every write; if you pass --scope NAME instead of a URL and omit this flag, only the s3fence commands that CMD runs are guarded")
+	all.BoolVar(&g.on, "guard-s3", false, "send CMD's S3 requests through a local gateway that guards every write; "+
+		"if you pass --scope NAME instead of a URL and omit this flag, only the s3fence commands that CMD runs are guarded")
 	f := pflag.NewFlagSet("", pflag.ContinueOnError)
 	f.StringArrayVar(&g.buckets, "guard-bucket", nil, "location that CMD may write to, as s3://`BUCKET/PREFIX`; may be repeated")
 	f.BoolVar(&g.only, "only-s3", false, "replace CMD's credentials with ones that only the gateway accepts")

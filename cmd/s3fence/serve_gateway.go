@@ -24,7 +24,9 @@ func (f *gatewayFlags) add(fs *pflag.FlagSet) {
 	fs.BoolVar(&f.adopt, "adopt", false, "also allow writes to objects that have no token metadata or have expired; s3fence guards them from then on")
 	fs.BoolVar(&f.bucketChanges, "allow-bucket-changes", false, "forward changes to buckets, tags, ACLs and retention, although fencing tokens don't protect them")
 	fs.StringArrayVar(&f.reads, "read-bucket", nil, "another bucket that programs may read, s3://`BUCKET`; may be repeated")
-	fs.BoolVar(&f.repeatable, "accept-repeatable-etag", false, "only for a shared scope on a store that can't reject expired requests: replace objects even if identical content could let a paused older writer's If-Match succeed")
+	fs.BoolVar(&f.repeatable, "accept-repeatable-etag", false,
+		"only for a shared scope on a store that can't reject expired requests: "+
+			"replace objects even if identical content could let a paused older writer's If-Match succeed")
 	fs.DurationVar(&f.maxWait, "max-wait", gateway.DefaultMaxWait, "maximum time that a write waits if the object recently had identical content")
 }
 

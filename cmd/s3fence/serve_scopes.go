@@ -148,7 +148,8 @@ func openPlaces(ctx context.Context, a *app, owns []*sidecar.Ownership, f gatewa
 		}
 		if len(own.Places) == 0 {
 			return a.whyNoPrefix(ctx, own.Found,
-				usage.Errorf("which bucket? Give the s3://BUCKET/PREFIX that scope %s may write; only an exclusive scope that s3fence init has made with a counter needs none", own.Scope))
+				usage.Errorf("which bucket? Give the s3://BUCKET/PREFIX that scope %s may write; "+
+					"only an exclusive scope that s3fence init has made with a counter needs none", own.Scope))
 		}
 		for _, p := range own.Places {
 			if err := buckets.Add(ctx, o, p.Bucket, false); err != nil {

@@ -154,7 +154,9 @@ func runVerb(ctx context.Context, a *app, v verb, url string, m manyFlags) error
 // writeOne takes a token, unless the write could not be made with these options, and writes
 // one object with it. The write claims an exclusive scope by itself, but a stream may be slow to begin,
 // and the surrounding runs are checked between the claim and the write.
-func (a *app) writeOne(ctx context.Context, g *guard.Guard, at location, dryRun, stream bool, opts guard.PutOptions, write func(guard.Token) (guard.Result, error)) (heldToken, guard.Result, error) {
+func (a *app) writeOne(
+	ctx context.Context, g *guard.Guard, at location, dryRun, stream bool, opts guard.PutOptions, write func(guard.Token) (guard.Result, error),
+) (heldToken, guard.Result, error) {
 	o, err := a.takeFor(ctx, g, at, dryRun, func(scope string) error { return guard.CheckPut(scope, at.key, &opts) })
 	if err == nil && (stream || o.Nested()) && a.scope.Exclusive() {
 		err = o.Claim(ctx)

@@ -39,7 +39,8 @@ func (h Harness) reconcile(t *testing.T) {
 
 	for _, dry := range []bool{true, false} {
 		got := reconcile(t, r, scope, issuer.ReconcileOptions{AtLeast: 100, DryRun: dry})
-		if !got.Changed || got.Moved || got.Before == nil || *got.Before != (issuer.Counter{Issuer: id, Number: 1}) || got.After != (issuer.Counter{Issuer: id, Number: 100}) {
+		if !got.Changed || got.Moved || got.Before == nil ||
+			*got.Before != (issuer.Counter{Issuer: id, Number: 1}) || got.After != (issuer.Counter{Issuer: id, Number: 100}) {
 			t.Errorf("dry run %v, from 1 to 100: before %v, %+v", dry, got.Before, got)
 		}
 	}

@@ -111,7 +111,9 @@ type contexts struct{ byID sync.Map }
 // to the context that it derives, and those traces must not see the requests to the store.
 type callerKey struct{}
 
-func keepCaller(ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler) (middleware.InitializeOutput, middleware.Metadata, error) {
+func keepCaller(
+	ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler,
+) (middleware.InitializeOutput, middleware.Metadata, error) {
 	return next.HandleInitialize(context.WithValue(ctx, callerKey{}, ctx), in)
 }
 

@@ -65,7 +65,9 @@ func checkEndpoint(ctx context.Context, in middleware.FinalizeInput, next middle
 func writes(r *http.Request) bool { return r.Method != http.MethodGet && r.Method != http.MethodHead }
 
 // nameLateWrite adds the reason why ownership has ended, if it has, to the error of a write.
-func (c *calls) nameLateWrite(ctx context.Context, in middleware.BuildInput, next middleware.BuildHandler) (middleware.BuildOutput, middleware.Metadata, error) {
+func (c *calls) nameLateWrite(
+	ctx context.Context, in middleware.BuildInput, next middleware.BuildHandler,
+) (middleware.BuildOutput, middleware.Metadata, error) {
 	out, metadata, err := next.HandleBuild(ctx, in)
 	r, ok := in.Request.(*smithyhttp.Request)
 	if err == nil || !ok || !writes(r.Request) {

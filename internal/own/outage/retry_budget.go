@@ -113,7 +113,10 @@ func (b *RetryBudget) Pause(ctx context.Context, cause error) bool {
 // MayPass reports whether err may be caused by a temporary outage. That includes a host name that does not
 // resolve, such as the name of a stopped container.
 func MayPass(err error) bool {
-	answers := []error{guard.ErrDenied, guard.ErrNoBucket, guard.ErrRejected, guard.ErrUnsupported, guard.ErrInvalid, guard.ErrIssuerRefuses, sentinel.ErrOutOfOrder}
+	answers := []error{
+		guard.ErrDenied, guard.ErrNoBucket, guard.ErrRejected, guard.ErrUnsupported,
+		guard.ErrInvalid, guard.ErrIssuerRefuses, sentinel.ErrOutOfOrder,
+	}
 	if err == nil || errors.As(err, new(*guard.Refusal)) {
 		return false
 	}

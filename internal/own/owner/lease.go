@@ -131,7 +131,8 @@ func (s *Scope) NoteLease(ctx context.Context, leases issuer.LeaseStore) error {
 	switch {
 	case r == nil || r.Free():
 	case !s.Exclusive():
-		s.Site.Options.Logger.WarnContext(ctx, "the scope's lease is held, and this command takes a newer token, which can make the holder's writes stale", "scope", s.Name, "holder", r.String())
+		s.Site.Options.Logger.WarnContext(ctx, "the scope's lease is held, and this command takes a newer token, which can make the holder's writes stale",
+			"scope", s.Name, "holder", r.String())
 	case time.Until(r.Expiry()) <= 0: // expired: the issuer will end it immediately
 	case s.Site.Options.NoWait:
 		return &issuer.LeaseError{

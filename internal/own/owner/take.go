@@ -121,7 +121,8 @@ func (o *Owner) claimNumber(ctx context.Context) (err error) {
 	o.Token, o.Claimed, err = o.Guard.ClaimNumber(ctx, o.scope.Name, o.scope.Number, &o.opts.Claim)
 	if r, ok := errors.AsType[*guard.Refusal](err); ok && r.Reason == guard.ErrIssuerRefuses && r.Claim == nil {
 		cure := scope.BucketNameCure(ctx, o.scope.Site, o.Guard.Store().URL(""))
-		first := cmp.Or(cure, "check --scope and --root, and give no number if the scope has a counter; only if the scope is new, make it with s3fence init --numbered")
+		first := cmp.Or(cure, "check --scope and --root, and give no number if the scope has a counter; "+
+			"only if the scope is new, make it with s3fence init --numbered")
 		return scope.WithSteps(err, scope.Step{Words: first}, scope.Step{Words: "only " + rebuildNumbered})
 	}
 	return err
@@ -280,7 +281,8 @@ func (o *Owner) resume(ctx context.Context) error {
 // If the token is from another counter than the scope's, it names the table that issued the token.
 func (o *Owner) naming(err error) error {
 	r, ok := errors.AsType[*guard.Refusal](err)
-	if url := cmp.Or(o.opts.Writes, o.scope.URL); ok && url != "" && slices.Contains([]guard.Reason{guard.ErrStale, guard.ErrReplayed, guard.ErrMissingToken}, r.Reason) {
+	if url := cmp.Or(o.opts.Writes, o.scope.URL); ok && url != "" &&
+		slices.Contains([]guard.Reason{guard.ErrStale, guard.ErrReplayed, guard.ErrMissingToken}, r.Reason) {
 		r.URL = url
 	}
 	if ok && r.Reason == guard.ErrIssuerMismatch && o.scope.Token.IsZero() && !o.scope.Numbered() {

@@ -197,7 +197,8 @@ func (s *Scope) testStore(ctx context.Context) error {
 	store.Numbered = true
 	store.HoldsCounter = false
 	if errors.Is(r, sentinel.ErrOtherEndpoint) { // passing the test allows this endpoint for all of the bucket's scopes
-		at.Options.Logger.WarnContext(ctx, r.Detail+"; if this is a replica, stop now and write only at the first site, since each would have an owner of its own", "url", url)
+		at.Options.Logger.WarnContext(ctx, r.Detail+"; if this is a replica, stop now and write only at the first site, "+
+			"since each would have an owner of its own", "url", url)
 	}
 	announce(ctx, at, "first use of "+url+": testing once that this store rejects stale writes, which takes up to two minutes")
 	for { // restart the whole test: retrying a single request would change its result

@@ -46,7 +46,8 @@ func (w *leaseWait) endedBy(err error) error {
 	if w.holder == "" {
 		return fmt.Errorf("acquire the lease of scope %s: %w", w.scope.Name, err)
 	}
-	return fmt.Errorf("acquire the lease of scope %s: %w while %s held it; unless it is renewed, it expires in %v", w.scope.Name, err, w.holder, secondsUntil(w.expires))
+	return fmt.Errorf("acquire the lease of scope %s: %w while %s held it; unless it is renewed, it expires in %v",
+		w.scope.Name, err, w.holder, secondsUntil(w.expires))
 }
 
 // secondsUntil returns the time until t, rounded up to whole seconds.

@@ -165,10 +165,14 @@ func stepsPastOverlap(f *guard.ExclusiveScope, url, home string, made, numbered 
 	case theirs == url:
 	case numbered || f.Issuer.Numbered():
 		// Naming the outer URL would deploy one site over the other.
-		steps = append(steps, Step{Words: "a prefix and one inside it can't be deployed by two pipelines, because the outer one's sync --delete removes the inner one's files; " +
+		steps = append(steps, Step{Words: "a prefix and one inside it can't be deployed by two pipelines, " +
+			"because the outer one's sync --delete removes the inner one's files; " +
 			"give each a prefix beside the other's, or let one pipeline deploy both, with the outer URL as its scope"})
 	case strings.HasPrefix(url, theirs) && homeOf(f) == home:
-		steps = append(steps, Step{"to take turns with the jobs of " + theirs + ", name that URL as the scope, to own the whole prefix, and go on writing the same keys", []string{"--scope", theirs}})
+		steps = append(steps, Step{
+			"to take turns with the jobs of " + theirs + ", name that URL as the scope, to own the whole prefix, and go on writing the same keys",
+			[]string{"--scope", theirs},
+		})
 	}
 	switch {
 	case below && url == scopename.Top(url):
@@ -272,5 +276,8 @@ func PastLostSign(err error, f *guard.ExclusiveScope) error {
 	if !ok || !errors.Is(r, sentinel.ErrNoSign) {
 		return err
 	}
-	return WithSteps(err, Step{"put the sign back, which also shows whether another scope has come meanwhile", []string{"init", "--scope", r.URL, "--root", homeOf(f)}})
+	return WithSteps(err, Step{
+		"put the sign back, which also shows whether another scope has come meanwhile",
+		[]string{"init", "--scope", r.URL, "--root", homeOf(f)},
+	})
 }

@@ -61,7 +61,10 @@ func WarnOfUnusedIssuer(ctx context.Context, at site.Site, url string) {
 // WarnOfUnaskedIssuer is [WarnOfUnusedIssuer] for a repair that has found no scope for url.
 func WarnOfUnaskedIssuer(ctx context.Context, at site.Site, url string) {
 	warnOfUnusedIssuer(ctx, at, url,
-		Step{"if a named scope owned the prefix and has lost its fence, repair it by its NAME", []string{"token", "reconcile", "--scope", "NAME", "--exclusive", url}},
+		Step{
+			"if a named scope owned the prefix and has lost its fence, repair it by its NAME",
+			[]string{"token", "reconcile", "--scope", "NAME", "--exclusive", url},
+		},
 		Step{"or, if the prefix is new, choose a NAME for its scope", namedInit("NAME", url)})
 }
 
@@ -69,7 +72,8 @@ func warnOfUnusedIssuer(ctx context.Context, at site.Site, url string, steps ...
 	if at.IssuerIsImplicit || at.Embedded || strings.TrimSuffix(at.Counters, "/")+"/" == scopename.Top(url) {
 		return
 	}
-	warn(ctx, at, "the given issuer is ignored: if a scope is created from a URL, such as "+url+", its counter is in the bucket, and only a named scope can use DynamoDB", steps...)
+	warn(ctx, at, "the given issuer is ignored: if a scope is created from a URL, such as "+url+", its counter is in the bucket, "+
+		"and only a named scope can use DynamoDB", steps...)
 }
 
 // NotNew returns the fixes for the missing counter or table of a scope that has the fence in state. It leaves out

@@ -40,7 +40,10 @@ func SecondPrefix(ctx context.Context, at site.Site, f *guard.ExclusiveScope, ex
 	if exists {
 		steps = append(steps, Step{"end the scope of " + url + ", whose jobs are refused until the next step", []string{"leave", url}})
 	}
-	create := Step{"choose a NAME for one scope that owns both, and that the job's URL then stands for", []string{"init", "--scope", "NAME", "--exclusive", url, "--exclusive", folder}}
+	create := Step{
+		"choose a NAME for one scope that owns both, and that the job's URL then stands for",
+		[]string{"init", "--scope", "NAME", "--exclusive", url, "--exclusive", folder},
+	}
 	if f.Issuer.Numbered() {
 		create.Args = append(create.Args, "--numbered")
 	} else if at.IssuerIsImplicit { // the user has named no issuer, and so may have no table

@@ -22,14 +22,18 @@ func (s *Scope) pastOutput(ctx context.Context, g *guard.Guard, t *guard.Trace) 
 			folder = t.URL[:strings.LastIndex(t.URL, "/")+1]
 		}
 		if parent == "" { // without a fence, an exclusive scope looks like a worker's
-			steps = append(steps, Step{Words: "correct the URL or, if the job belongs in scope " + theirs + " and no worker uses it (run and serve would fence out its pending events), name that scope"}, Check(s.URL))
-			steps = append(steps, Step{Words: "if scope " + theirs + " is exclusive, it has lost its fence, so keep the scope and repair it with token reconcile --scope " + theirs + ", and --exclusive for each of its prefixes"})
+			steps = append(steps, Step{Words: "correct the URL or, if the job belongs in scope " + theirs +
+				" and no worker uses it (run and serve would fence out its pending events), name that scope"}, Check(s.URL))
+			steps = append(steps, Step{Words: "if scope " + theirs + " is exclusive, it has lost its fence, " +
+				"so keep the scope and repair it with token reconcile --scope " + theirs + ", and --exclusive for each of its prefixes"})
 			if !s.asked.file && !s.asked.numbered { // an alternative to the commands below, which are to be run in order
-				steps = append(steps, Step{Words: "if scope " + theirs + " is shared by mistake, stop its writers and convert it, by repeating its init with --exclusive " + s3text.ShellWord(folder) + " --root " + s3text.ShellWord(s.Home)})
+				steps = append(steps, Step{Words: "if scope " + theirs + " is shared by mistake, stop its writers and convert it, " +
+					"by repeating its init with --exclusive " + s3text.ShellWord(folder) + " --root " + s3text.ShellWord(s.Home)})
 			}
 		}
 		steps = append(steps, Step{
-			"only to take over from a worker, stop the worker and all else that writes in scope " + theirs + ", and end that scope permanently, with the --root and --issuer that they use",
+			"only to take over from a worker, stop the worker and all else that writes in scope " + theirs +
+				", and end that scope permanently, with the --root and --issuer that they use",
 			[]string{"leave", "--scope", theirs, "--root", s.Home, folder},
 		})
 		if ofFile && parent == "" { // leaving is enough

@@ -27,7 +27,8 @@ func File(url string) (string, error) {
 	case key == "" || strings.HasSuffix(key, "/"):
 		return "", invalid("%s names a prefix or a folder marker, not a file: give a file's URL, and skip the keys that end in a slash", url)
 	case len(key) >= guard.MaxKey:
-		return "", invalid("the key of %s has %d bytes, and a file with its own scope may have %d: shorten it, or own its parent prefix", url, len(key), guard.MaxKey-1)
+		return "", invalid("the key of %s has %d bytes, and a file with its own scope may have %d: shorten it, or own its parent prefix",
+			url, len(key), guard.MaxKey-1)
 	}
 	return url + "/", ownable(url + "/")
 }

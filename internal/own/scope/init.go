@@ -408,6 +408,7 @@ func (m *maker) sameRoot(ctx context.Context, g *guard.Guard) error {
 	if claim, err := g.Claimed(ctx, m.Name); err != nil || claim != nil {
 		return err
 	}
-	return usage.Errorf("scope %s is shared and in use, but has no fence under %s, so nothing was changed: give the --root that its writers use, or their tokens stay valid; if they use none, that is --root s3://%s",
+	return usage.Errorf("scope %s is shared and in use, but has no fence under %s, so nothing was changed: "+
+		"give the --root that its writers use, or their tokens stay valid; if they use none, that is --root s3://%s",
 		m.Name, g.Home(), bucketOf(m.Owns[0]))
 }

@@ -192,7 +192,10 @@ func (s *Scope) checkAbove(p past) error {
 			Reason: guard.ErrScopeMismatch, URL: s.URL,
 			Detail: "an earlier scope there has used number " + last + ", and " + s.asked.number.String() + " is not above that, so no scope was made",
 		},
-		Step{"if this pipeline restarts its numbering, and no build of the old one is queued, make a scope that takes every number", append(s.initArgs(true), "--number", "0", "--yes")})
+		Step{
+			"if this pipeline restarts its numbering, and no build of the old one is queued, make a scope that takes every number",
+			append(s.initArgs(true), "--number", "0", "--yes"),
+		})
 }
 
 // makeAt creates a numbered scope whose fence has a number from the start, so that an older build can't claim

@@ -88,7 +88,10 @@ func (m *maker) checkUncounted(ctx context.Context, g *guard.Guard) error {
 		m.at.Options.Logger.DebugContext(ctx, "found no counter", "scope", m.Name, "error", err)
 		return nil
 	}
-	return &guard.Refusal{Reason: guard.ErrIssuerMismatch, URL: m.IssuerName + dynamo.Of(iss).InRegion(), Detail: "scope " + m.Name + " has a counter there, so it can't be numbered: choose another name"}
+	return &guard.Refusal{
+		Reason: guard.ErrIssuerMismatch, URL: m.IssuerName + dynamo.Of(iss).InRegion(),
+		Detail: "scope " + m.Name + " has a counter there, so it can't be numbered: choose another name",
+	}
 }
 
 // makeNumbered writes the fence, at the given number if there is one. A fence that is lost, damaged or lower
@@ -240,7 +243,8 @@ func (m *maker) needsNumber(home string, top *guard.Trace) error {
 func (m *maker) highest(ctx context.Context, root *guard.Guard, urls []string, known *guard.Trace) (*guard.Trace, error) {
 	top := known
 	note := func(r guard.Record, url string) {
-		if r.Scope == m.Name && r.Issuer.Numbered() && !guard.IsLeft(&r) && (top == nil || !top.Issuer.Numbered() || r.Number > top.Number || guard.IsLeft(&top.Record)) {
+		if r.Scope == m.Name && r.Issuer.Numbered() && !guard.IsLeft(&r) &&
+			(top == nil || !top.Issuer.Numbered() || r.Number > top.Number || guard.IsLeft(&top.Record)) {
 			top = &guard.Trace{Record: r, URL: url}
 		}
 	}

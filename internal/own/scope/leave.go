@@ -188,7 +188,10 @@ func (l *leaving) checkIdle(ctx context.Context, m *member) error {
 	case err != nil:
 		return err
 	case !within(f, l.Folder):
-		return &guard.Refusal{Reason: guard.ErrScopeMismatch, URL: l.Folder, Detail: "scope " + f.Scope + " has just got a prefix outside it, so nothing was changed: repeat this"}
+		return &guard.Refusal{
+			Reason: guard.ErrScopeMismatch, URL: l.Folder,
+			Detail: "scope " + f.Scope + " has just got a prefix outside it, so nothing was changed: repeat this",
+		}
 	}
 	return CheckPermits(f)
 }
@@ -209,7 +212,10 @@ func (m *member) checkLease(ctx context.Context) error {
 	case err != nil:
 		return fmt.Errorf("look at the lease of scope %s: %w", f.Scope, err)
 	case !ofURL && id != f.Issuer:
-		return &issuer.Error{Source: "this issuer", Scope: f.Scope, Detail: "its fence is that of another counter, so its lease can't be seen", Cures: []guard.Cure{{Kind: guard.CureOtherIssuer}}}
+		return &issuer.Error{
+			Source: "this issuer", Scope: f.Scope, Detail: "its fence is that of another counter, so its lease can't be seen",
+			Cures: []guard.Cure{{Kind: guard.CureOtherIssuer}},
+		}
 	}
 	return m.lease.Check(ctx, leases, f.Scope)
 }

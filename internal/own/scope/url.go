@@ -351,7 +351,10 @@ func (s *Scope) usable(err error) error {
 	case s.broken != nil:
 		return s.broken
 	case guard.IsLeft(s.Fence.Claim()):
-		return s.withLeftCure(&guard.Refusal{Reason: guard.ErrIssuerRefuses, URL: s.URL, Claim: s.Fence.Claim(), Detail: "its scope was left, and takes no more writes"})
+		return s.withLeftCure(&guard.Refusal{
+			Reason: guard.ErrIssuerRefuses, URL: s.URL, Claim: s.Fence.Claim(),
+			Detail: "its scope was left, and takes no more writes",
+		})
 	case s.overlap != nil:
 		return s.overlaps()
 	}

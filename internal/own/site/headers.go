@@ -19,7 +19,8 @@ func WriteHeaders(text string, sse, key string) (o s3store.Options, err error) {
 		switch {
 		case usage.Trim(item) == "":
 		case to == nil || value == "" || *to != "":
-			return o, usage.Errorf("--write-headers or S3FENCE_WRITE_HEADERS has %q: give sse=VALUE, sse-kms-key-id=KEY and acl=VALUE, each at most once, with commas between them", item)
+			return o, usage.Errorf("--write-headers or S3FENCE_WRITE_HEADERS has %q: "+
+				"give sse=VALUE, sse-kms-key-id=KEY and acl=VALUE, each at most once, with commas between them", item)
 		default:
 			*to = value
 		}

@@ -33,7 +33,8 @@ func (s Site) WarnOfExpiry(ctx context.Context, url string) {
 	}
 	for _, rule := range out.Rules {
 		if expiresState(rule, root) {
-			s.Options.Logger.WarnContext(ctx, "a lifecycle rule expires s3fence's own objects, and a scope that has lost them stops until it is repaired; limit the rule to the prefixes of your data",
+			s.Options.Logger.WarnContext(ctx, "a lifecycle rule expires s3fence's own objects, "+
+				"and a scope that has lost them stops until it is repaired; limit the rule to the prefixes of your data",
 				"rule", aws.ToString(rule.ID), "url", "s3://"+bucket+"/"+guard.RootKey(root, ""))
 		}
 	}

@@ -23,6 +23,7 @@ func (s Site) WarnOfReplication(ctx context.Context, bucket string) {
 	}
 	enabled := func(r types.ReplicationRule) bool { return r.Status == types.ReplicationRuleStatusEnabled }
 	if slices.ContainsFunc(out.ReplicationConfiguration.Rules, enabled) {
-		s.Options.Logger.WarnContext(ctx, "replication is on: write on one side only, the other lags behind, and jobs at two sites can both own a scope", "url", "s3://"+bucket)
+		s.Options.Logger.WarnContext(ctx, "replication is on: write on one side only, the other lags behind, and jobs at two sites can both own a scope",
+			"url", "s3://"+bucket)
 	}
 }

@@ -35,8 +35,9 @@ const (
 	sharedLimits = "in a shared scope, the write of a small object waits for up to about 7.5 minutes, or fails in a worker, " +
 		"if it is the third write of identical content to its key and the first was replaced in the last 7.5 minutes, " +
 		"or if the key was replaced some 200 times in that time"
-	sharedCures = "to avoid that, put the job's stamp into a worker's output (never an image or a CSV file), or give uploads an exclusive scope with init --exclusive"
-	sharedKMS   = "or make KMS the bucket's default encryption; " + storefault.KMSReaders
+	sharedCures = "to avoid that, put the job's stamp into a worker's output (never an image or a CSV file), " +
+		"or give uploads an exclusive scope with init --exclusive"
+	sharedKMS = "or make KMS the bucket's default encryption; " + storefault.KMSReaders
 )
 
 // replacing describes how small objects are replaced in a bucket that passes, in one line or several.

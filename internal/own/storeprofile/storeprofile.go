@@ -214,7 +214,8 @@ func (s Store) save(ctx context.Context, p guard.Profile, r *Result) (err error)
 	}
 	r.overAssumed = before.Pass && before.Proven.IsZero()
 	if before.Pass && before.TimeLimited && !r.overAssumed && r.failure("") == nil && !r.TimeLimited {
-		s.log().WarnContext(ctx, "this result replaces one that proved time-limited replacement, which is now off at every endpoint; to test it again, run init without --quick at each")
+		s.log().WarnContext(ctx, "this result replaces one that proved time-limited replacement, which is now off at every endpoint; "+
+			"to test it again, run init without --quick at each")
 	}
 	was := p.Previous
 	if was == nil {

@@ -43,7 +43,10 @@ var steps = [][]string{
 	{"Presigned conditions, and ETags under KMS", "go", "test", "-count=1", "-v", "./s3store", "-run=^TestReliedOnAccount$"},
 	{"Conformance of the store", "go", "test", "-count=1", "-timeout=30m", "./s3store", "-run=^TestConformanceAccount$"},
 	{"Conformance of the issuer", "go", "test", "-count=1", "-timeout=30m", "-v", "./dev/realservers", "-run=^TestIssuerAccount$"},
-	{"Processes that fight over one lease", "go", "test", "-count=1", "-timeout=30m", "-v", "./dev/realservers/fight", "-run=^TestLeaseFightAccount$", "-lease.fight=20s"},
+	{
+		"Processes that fight over one lease",
+		"go", "test", "-count=1", "-timeout=30m", "-v", "./dev/realservers/fight", "-run=^TestLeaseFightAccount$", "-lease.fight=20s",
+	},
 }
 
 func main() {

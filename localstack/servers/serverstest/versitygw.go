@@ -24,7 +24,8 @@ func Versitygw(t testing.TB, backend ...string) *servers.Server {
 	addr := l.Addr().String()
 	_ = l.Close()
 	s := &servers.Server{URL: "http://" + addr, AccessKey: "user", SecretKey: "password", Region: "us-east-1"}
-	cmd := exec.CommandContext(t.Context(), path, append([]string{"--quiet", "--keep-alive", "--access", s.AccessKey, "--secret", s.SecretKey, "--port", addr}, backend...)...)
+	cmd := exec.CommandContext(t.Context(), path,
+		append([]string{"--quiet", "--keep-alive", "--access", s.AccessKey, "--secret", s.SecretKey, "--port", addr}, backend...)...)
 	cmd.Env = []string{} // it would read the user's AWS settings
 	cmd.Stderr = t.Output()
 	if err := cmd.Start(); err != nil {

@@ -71,10 +71,12 @@ func warnOfVariables(ctx context.Context, env *Env, o Options) {
 		}
 	}
 	if env.Get("AWS_S3_ENDPOINT") != "" {
-		o.Log.WarnContext(ctx, "AWS_S3_ENDPOINT is set, so GDAL and R's aws.s3 write there, bypassing s3fence, unless the command overrides it: see docs/reference/engines.md")
+		o.Log.WarnContext(ctx, "AWS_S3_ENDPOINT is set, so GDAL and R's aws.s3 write there, bypassing s3fence, "+
+			"unless the command overrides it: see docs/reference/engines.md")
 	}
 	if !o.Embedded && namesStore(env.Get("S3_ENDPOINT"), o.Store) {
-		o.Log.WarnContext(ctx, "S3_ENDPOINT names the store, so TensorBoard writes there, bypassing s3fence, unless the command sets it to $S3FENCE_ENDPOINT: see docs/reference/engines.md")
+		o.Log.WarnContext(ctx, "S3_ENDPOINT names the store, so TensorBoard writes there, bypassing s3fence, "+
+			"unless the command sets it to $S3FENCE_ENDPOINT: see docs/reference/engines.md")
 	}
 }
 

@@ -85,7 +85,8 @@ func (l loader) load(ctx context.Context) (aws.Config, error) {
 		}
 	}
 	defer respellVariables()()
-	return config.LoadDefaultConfig(ctx, append(slices.Clip(l.opts), config.WithSharedConfigFiles(files), config.WithSharedCredentialsFiles(credentialFiles), l.withKeys)...)
+	return config.LoadDefaultConfig(ctx, append(slices.Clip(l.opts),
+		config.WithSharedConfigFiles(files), config.WithSharedCredentialsFiles(credentialFiles), l.withKeys)...)
 }
 
 // withKeys makes the SDK assume the chain's first role with the chain's keys, whose secrets the SDK's copy lacks.

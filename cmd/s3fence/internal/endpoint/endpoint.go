@@ -155,7 +155,8 @@ func (e *Endpoint) Observe(event gateway.Event) {
 		e.stale.CompareAndSwap(nil, new(event.Stale))
 	}
 	if event.Superseded && e.ready.CompareAndSwap(true, false) && e.metrics != nil {
-		e.log.Warn("a newer owner has claimed the scope, and every write is refused from now on: stop the programs that write here", "key", "s3://"+event.Bucket+"/"+event.Key)
+		e.log.Warn("a newer owner has claimed the scope, and every write is refused from now on: stop the programs that write here",
+			"key", "s3://"+event.Bucket+"/"+event.Key)
 	}
 }
 

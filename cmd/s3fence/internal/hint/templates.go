@@ -87,10 +87,13 @@ var templates = map[guard.CureKind]hintTemplate{
 		return cmd.other("audit", c.URL)
 	}},
 	guard.CureStripRecord: {flags: advice},
-	guard.CureOwnScope:    {command: Command.underOwnScope, flags: "start s3fence run or serve with that --scope; if that scope was left, s3fence adopt --from-issuer takes its objects over"},
-	guard.CureOwnCounter:  {flags: "--issuer URL"},
-	guard.CureUndo:        {flags: advice},
-	guard.CureReadAgain:   {flags: advice},
+	guard.CureOwnScope: {
+		command: Command.underOwnScope,
+		flags:   "start s3fence run or serve with that --scope; if that scope was left, s3fence adopt --from-issuer takes its objects over",
+	},
+	guard.CureOwnCounter: {flags: "--issuer URL"},
+	guard.CureUndo:       {flags: advice},
+	guard.CureReadAgain:  {flags: advice},
 
 	guard.CureEncrypt: {flags: "the bucket's default applies here", command: func(cmd Command, _ guard.Cure) []string {
 		return cmd.retry([]string{"sse", "sse-kms-key-id"}, "--sse", "aws:kms")
@@ -125,7 +128,8 @@ var templates = map[guard.CureKind]hintTemplate{
 		}
 		return cmd.other("init", append(args, c.URL)...)
 	}},
-	ProveHere: {words: "if this is a replica, write only at the first site, since each would have an owner of its own; if it is the same store, test it under this name too, once",
+	ProveHere: {words: "if this is a replica, write only at the first site, since each would have an owner of its own; " +
+		"if it is the same store, test it under this name too, once",
 		flags: "s3fence doctor --save s3://BUCKET, then restart s3fence run or serve", command: Command.retestCommand},
 	guard.CureOtherStore: {flags: "s3fence doctor --save s3://BUCKET, then restart s3fence run or serve", command: Command.retestCommand},
 	guard.CureVouch:      {command: func(cmd Command, _ guard.Cure) []string { return cmd.with(nil, "--no-proof") }},
@@ -152,9 +156,12 @@ var templates = map[guard.CureKind]hintTemplate{
 	guard.CureWatch: {command: func(cmd Command, c guard.Cure) []string {
 		return cmd.other("lease show", "--scope", c.Scope, "--watch")
 	}},
-	guard.CureOwnerLives: {words: "its owner is alive, since the lease changed while we watched; only if it hangs, displace it", command: func(cmd Command, c guard.Cure) []string {
-		return cmd.other("lease break", "--scope", c.Scope)
-	}},
+	guard.CureOwnerLives: {
+		words: "its owner is alive, since the lease changed while we watched; only if it hangs, displace it",
+		command: func(cmd Command, c guard.Cure) []string {
+			return cmd.other("lease break", "--scope", c.Scope)
+		},
+	},
 	guard.CureNewLease: {command: func(cmd Command, _ guard.Cure) []string {
 		if cmd.Traits.Hosts == traits.Clients { // its programs are still running, and would get the new token
 			return nil
@@ -166,9 +173,13 @@ var templates = map[guard.CureKind]hintTemplate{
 	guard.CureMakeExclusive: {flags: initExclusiveText},
 	guard.CureOwnPrefix:     {flags: initExclusiveText, command: Command.ownFolder},
 	guard.CureScopeRoot:     {command: func(cmd Command, c guard.Cure) []string { return cmd.rerun([]string{"root"}, "--root", c.Root) }},
-	guard.CureRebuildFence: {words: "rebuild the fence, adding --exclusive URL for each prefix if it no longer names them; its next owner then waits for up to 13 minutes", flags: "s3fence token reconcile --scope SCOPE", command: func(cmd Command, c guard.Cure) []string {
-		return cmd.other("token reconcile", "--scope", c.Scope)
-	}},
+	guard.CureRebuildFence: {
+		words: "rebuild the fence, adding --exclusive URL for each prefix if it no longer names them; its next owner then waits for up to 13 minutes",
+		flags: "s3fence token reconcile --scope SCOPE",
+		command: func(cmd Command, c guard.Cure) []string {
+			return cmd.other("token reconcile", "--scope", c.Scope)
+		},
+	},
 	// Without the time, which the error names.
 	guard.CureWaitQuiet: {words: "wait until those requests have expired", command: func(cmd Command, _ guard.Cure) []string {
 		return cmd.retry([]string{"no-wait"})
@@ -184,8 +195,14 @@ var templates = map[guard.CureKind]hintTemplate{
 	guard.CureWriteHeaders: {flags: "--write-headers or S3FENCE_WRITE_HEADERS, with sse=AES256, sse=aws:kms,sse-kms-key-id=KEY or acl=bucket-owner-full-control"},
 	guard.CureCredentials:  {flags: "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, --profile NAME or AWS_PROFILE"},
 
-	guard.CureServe:              {flags: "give s3fence run a --guard-bucket s3://BUCKET/PREFIX for each place that it writes, or serve one more URL; to only read it, --read-bucket s3://BUCKET"},
-	guard.CureAdoptOnWrite:       {flags: "start s3fence run or serve with --adopt; that applies only to S3 clients, so s3fence put needs its own --adopt, and its other commands can write an expired key once such a client has deleted it under run --guard-s3 --adopt"},
+	guard.CureServe: {
+		flags: "give s3fence run a --guard-bucket s3://BUCKET/PREFIX for each place that it writes, or serve one more URL; " +
+			"to only read it, --read-bucket s3://BUCKET",
+	},
+	guard.CureAdoptOnWrite: {
+		flags: "start s3fence run or serve with --adopt; that applies only to S3 clients, so s3fence put needs its own --adopt, " +
+			"and its other commands can write an expired key once such a client has deleted it under run --guard-s3 --adopt",
+	},
 	guard.CureAllowBucketChanges: {flags: "start s3fence run or serve with --allow-bucket-changes"},
 
 	guard.CurePublish:      {flags: advice},
@@ -208,9 +225,12 @@ var templates = map[guard.CureKind]hintTemplate{
 		return cmd.retry([]string{"max-delete"}, "--max-delete", strconv.Itoa(cmd.deletions))
 	}},
 	ResumePublish: {words: "continue with the same token, sequence and write id; files that were sent are not sent again", command: Command.runAgain},
-	LeaveProbe: {words: "test it anyway, and leave about a hundred small versions there until their retention ends", command: func(cmd Command, _ guard.Cure) []string {
-		return cmd.with(nil, "--leave-probe")
-	}},
+	LeaveProbe: {
+		words: "test it anyway, and leave about a hundred small versions there until their retention ends",
+		command: func(cmd Command, _ guard.Cure) []string {
+			return cmd.with(nil, "--leave-probe")
+		},
+	},
 	SaveAgain: {words: "another doctor may have saved a profile meanwhile: run it again", command: func(cmd Command, _ guard.Cure) []string {
 		return cmd.rerun(nil)
 	}},
@@ -233,7 +253,8 @@ var templates = map[guard.CureKind]hintTemplate{
 		return nil
 	}},
 	Region: {words: "name the region of the bucket and the table", flags: "--region REGION, AWS_REGION, or region in the profile of ~/.aws/config"},
-	CounterBack: {words: "the counter has gone back: it is below that number, and a fresh token does not help. Raise it above every number that it issued; name each place that the scope writes to",
+	CounterBack: {words: "the counter has gone back: it is below that number, and a fresh token does not help. " +
+		"Raise it above every number that it issued; name each place that the scope writes to",
 		command: Command.reconcile, flags: reconcileFlagsText},
 	Stage:    {words: "send the stream again, staged", command: func(cmd Command, _ guard.Cure) []string { return cmd.with(nil, "--stage") }},
 	Upload:   {words: "to upload, use put", command: Command.asUpload},
@@ -249,19 +270,30 @@ var templates = map[guard.CureKind]hintTemplate{
 		flags: "start s3fence run without --only-s3"},
 	NameIssuer: {words: "check that DynamoDB is reachable; if init created the counter elsewhere, name that place",
 		flags: "--issuer URL, --dynamodb-endpoint-url URL or AWS_ENDPOINT_URL_DYNAMODB"},
-	WriterScope: {words: "name the scopes that the writer takes tokens from, such as the URL that it runs with", flags: "--scope SCOPE", command: func(cmd Command, _ guard.Cure) []string {
-		if _, prefix, _ := s3text.ParseURL(cmd.target()); prefix == "" {
-			return nil
-		}
-		return cmd.with(nil, "--scope", cmd.target())
-	}},
-	Admin:        {words: "name the administrator's role or user", flags: "--admin-arn ARN, as aws iam get-role or get-user prints it, with its path"},
-	TableARN:     {words: "to include it, name both", flags: "--region REGION --account ACCOUNT"},
-	StartAnew:    {words: "to start over, stop serve and every program that writes through it, and remove this directory", flags: "FILE.tokens"},
-	TokenFile:    {words: "that is a file; to read the token from it, put @ before its name", flags: "@FILE", command: Command.tokenFromFile},
-	SeveralFiles: {words: "to upload several files under one token, name their directory and select them", flags: "put -r --include GLOB DIR URL", command: Command.asFolderUpload},
-	LeaveShared:  {words: "that prefix was written in a shared scope; see what ending the whole scope would do, under the --root that its writers use", command: Command.leaveShared},
-	WhichBucket:  {words: "URL scopes need no table: name their bucket", flags: "s3fence status s3://BUCKET"},
+	WriterScope: {
+		words: "name the scopes that the writer takes tokens from, such as the URL that it runs with",
+		flags: "--scope SCOPE",
+		command: func(cmd Command, _ guard.Cure) []string {
+			if _, prefix, _ := s3text.ParseURL(cmd.target()); prefix == "" {
+				return nil
+			}
+			return cmd.with(nil, "--scope", cmd.target())
+		},
+	},
+	Admin:     {words: "name the administrator's role or user", flags: "--admin-arn ARN, as aws iam get-role or get-user prints it, with its path"},
+	TableARN:  {words: "to include it, name both", flags: "--region REGION --account ACCOUNT"},
+	StartAnew: {words: "to start over, stop serve and every program that writes through it, and remove this directory", flags: "FILE.tokens"},
+	TokenFile: {words: "that is a file; to read the token from it, put @ before its name", flags: "@FILE", command: Command.tokenFromFile},
+	SeveralFiles: {
+		words:   "to upload several files under one token, name their directory and select them",
+		flags:   "put -r --include GLOB DIR URL",
+		command: Command.asFolderUpload,
+	},
+	LeaveShared: {
+		words:   "that prefix was written in a shared scope; see what ending the whole scope would do, under the --root that its writers use",
+		command: Command.leaveShared,
+	},
+	WhichBucket: {words: "URL scopes need no table: name their bucket", flags: "s3fence status s3://BUCKET"},
 	Help: {words: "see the command's arguments and examples", command: func(cmd Command, _ guard.Cure) []string {
 		return append([]string{"help"}, cmd.path()...)
 	}},

@@ -166,7 +166,8 @@ func (in *Init) AddScope(m scope.Made, above guard.Number) {
 		in.Add("it owns %s", console.Printable(strings.Join(owns, ", ")))
 	}
 	if m.Follows {
-		in.Add("it follows a scope that was left, whose tokens stay refused; every job that names %s becomes an owner again, even a forgotten one", console.Printable(m.Owns[0]))
+		in.Add("it follows a scope that was left, whose tokens stay refused; every job that names %s becomes an owner again, even a forgotten one",
+			console.Printable(m.Owns[0]))
 	}
 	if m.Last != nil && above == (guard.Number{}) {
 		in.Add("it takes only numbers above %s, the last one of scope %s; for builds with lower numbers, leave it, and give the next init a lower --number",
@@ -186,5 +187,6 @@ func (in *Init) NoteVersions(bucket string, hasCounters bool) {
 	if hasCounters {
 		what = "each token, and each heartbeat of a lease whose holder may not delete versions,"
 	}
-	in.Notes = append(in.Notes, fmt.Sprintf("s3://%s keeps versions: %s leaves one; s3fence policy --lifecycle prints rules that remove the old ones", bucket, what))
+	in.Notes = append(in.Notes, fmt.Sprintf("s3://%s keeps versions: %s leaves one; "+
+		"s3fence policy --lifecycle prints rules that remove the old ones", bucket, what))
 }

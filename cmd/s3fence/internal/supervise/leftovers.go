@@ -28,7 +28,8 @@ type Writes struct {
 func (w Writes) unfinished() bool { return w.Busy || w.Uploading }
 
 // ErrCutOff means that the command has succeeded, but a process that it left could not finish its writes.
-var ErrCutOff = errors.New("a background process of the command was cut off before it had finished writing: let the command end it or wait for it, or allow it more time with --grace")
+var ErrCutOff = errors.New("a background process of the command was cut off before it had finished writing: " +
+	"let the command end it or wait for it, or allow it more time with --grace")
 
 // An overdueLeftover is [Options.Overdue] with a different message, for a command that has itself ended in time.
 type overdueLeftover struct {

@@ -74,7 +74,8 @@ func start(cmd *exec.Cmd, o Options) (*process, error) {
 	if err := cmd.Start(); err != nil {
 		p.close()
 		if _, serr := os.Stat(cmd.Path); serr == nil && errors.Is(err, syscall.ENOENT) {
-			err = fmt.Errorf("%w: the file exists, so its first line names an interpreter that does not exist; if it is a script from Windows, save it with Unix line ends", err)
+			err = fmt.Errorf("%w: the file exists, so its first line names an interpreter that does not exist; "+
+				"if it is a script from Windows, save it with Unix line ends", err)
 		}
 		return nil, err
 	}
