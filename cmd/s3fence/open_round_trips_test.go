@@ -98,7 +98,7 @@ func TestRoundTripsOfPutWithDynamoDB(t *testing.T) {
 		want int
 	}{
 		"by name":                    {[]string{"--scope=in-table"}, 7},
-		"by URL":                     {[]string{byURL}, 11},
+		"by URL":                     {[]string{byURL}, 12},
 		"by URL, with a known table": {[]string{byURL, "--issuer=dynamodb://s3fence"}, 10},
 	} {
 		inBubble(name, func(j tableJob) {

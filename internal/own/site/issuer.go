@@ -32,34 +32,14 @@ func (s Site) WithCounterAtHome(ctx context.Context, home, scope string, id guar
 	beside := s
 	beside.Counters = home
 	beside.IssuerIsImplicit = false
-	bucket, prefix, err := beside.CounterBucket()
+	iss, err := beside.Issuer(ctx)
 	if err != nil {
 		return s
 	}
-	b, err := s.Bucket(ctx, bucket)
-	if err != nil {
-		return s
-	}
-	iss := issuer.NewS3(ignoringMarkers{b.Store}, prefix)
 	if found, _, err := iss.Peek(ctx, scope); err != nil || (found != id && id != (guard.IssuerID{})) {
 		return s
 	}
 	return beside
-}
-
-// ignoringMarkers saves the HEAD with which an issuer tells a deleted counter from one that never existed. It is
-// only for a caller that treats both alike.
-type ignoringMarkers struct{ guard.Store }
-
-// Head repeats the result of the issuer's GET.
-func (ignoringMarkers) Head(context.Context, string, guard.HeadOptions) (guard.Object, error) {
-	return guard.Object{}, guard.ErrNotFound
-}
-
-// Outlasts implements [guard.Patience].
-func (m ignoringMarkers) Outlasts(ctx context.Context, cause error) bool {
-	p, ok := m.Store.(guard.Patience)
-	return ok && p.Outlasts(ctx, cause)
 }
 
 // Issuer opens the issuer for reading, once.
