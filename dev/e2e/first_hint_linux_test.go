@@ -166,7 +166,7 @@ func mistakes() []mistake {
 		name: "a job in a shared scope has no gateway", setUp: []string{"init --issuer " + teamTable + " --scope uploads"}, only: []string{"run"},
 		working: task{scope: "uploads", key: "PROD/in/k", root: "PROD/"},
 		wrong:   task{scope: "uploads", key: "PROD/in/k", root: "PROD/", noGateway: true}, warned: true,
-		want: `no s3fence command wrote.*--guard-s3.*--root`, ruledOut: `bypass`,
+		want: `no s3fence command wrote.*--guard-s3.*--adopt`, ruledOut: `bypass`,
 	}}
 }
 
@@ -259,9 +259,6 @@ func (o *office) followFirstHint(t *testing.T, audience string, m mistake) {
 	}
 	if m.warned {
 		said = "hint: " + submatch(t, `warning: (.*)`, said)
-		// In a shared scope, a write over the object that the mistake has just left would wait for minutes.
-		key := o.urls.Replace(m.wrong.key)
-		said = strings.ReplaceAll(said, key, key+"-next")
 	}
 	said = unusedIssuer.ReplaceAllString(said, "")
 	if m.ruledOut != "" {
