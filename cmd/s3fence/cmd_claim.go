@@ -148,7 +148,7 @@ func runClaim(ctx context.Context, a *app, bucket string, o *guard.ClaimOptions)
 	res := held.Claimed
 	err = a.interrupted(ctx, rootBucket, res.Key, &res, err)
 	if err == nil && !o.DryRun {
-		a.env.run.NoteClaim()
+		a.env.run.NoteAttempt()
 	}
 	j := writeJSON{Op: "claim", URL: res.URL, DryRun: o.DryRun}
 	j.fill(res, err)

@@ -51,6 +51,9 @@ func (a *app) noteError(err error) {
 // noteEnd tells the surrounding runs how the command has ended.
 func (a *app) noteEnd(err error) {
 	url := a.destination()
+	if url != "" {
+		a.env.run.NoteAttempt()
+	}
 	switch {
 	case err == nil && url != "":
 		a.env.run.NoteSuccess(commandName(a.cmd.Command), url)

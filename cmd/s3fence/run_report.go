@@ -78,7 +78,7 @@ func reportGuarded(ctx context.Context, a *app, own *runOwner, e *runEndpoint, f
 	notes := nested.Run(own.dir.Notes)
 	exclusive := own.token.Home() != ""
 	if e == nil {
-		if _, _, refused := notes.Refusals(); refused == 0 && !notes.Wrote() && !notes.Synced() && !notes.Claimed() {
+		if _, _, refused := notes.Refusals(); refused == 0 && !notes.Wrote() && !notes.Synced() && !notes.Attempted() {
 			a.log.WarnContext(ctx, nothingGuarded(a, own, succeeded))
 			if succeeded {
 				a.site.Notef("%s", outsideTheRun)

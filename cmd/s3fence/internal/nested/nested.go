@@ -24,11 +24,11 @@ type Run string
 
 // The names of the notes.
 const (
-	outer   = "outer" // has the directories of the surrounding runs
-	wrote   = "wrote"
-	synced  = "wrote-sync"
-	claimed = "claimed"
-	inner   = "inner" // another run has started inside this one
+	outer  = "outer" // has the directories of the surrounding runs
+	wrote  = "wrote"
+	synced = "wrote-sync"
+	tried  = "tried"
+	inner  = "inner" // another run has started inside this one
 	// lost is appended to the name from [late] for a write that found the scope's fence missing or behind an object.
 	lost = "-lost"
 	// changed is appended to that name for a write to a store that has changed since its store test.
@@ -64,7 +64,7 @@ func (r Run) Open(other Run, tok guard.Token) error {
 		os.WriteFile(r.file(outer), text, 0o600), rundir.Show(r.file(outer)),
 		os.Mkdir(r.file(refusalsFolder), 0o700), rundir.Share(r.file(refusalsFolder)),
 	}
-	for _, note := range []string{wrote, synced, claimed, late(tok), late(tok) + lost, late(tok) + changed} {
+	for _, note := range []string{wrote, synced, tried, late(tok), late(tok) + lost, late(tok) + changed} {
 		errs = append(errs, os.WriteFile(r.file(note), notYet, 0o600), rundir.Share(r.file(note)))
 	}
 	counters := []string{allRefusals, unnamed, notesMade, notesSettled, writesEnded, writesInterrupted}
@@ -150,11 +150,11 @@ func (r Run) NoteSync() { r.note(synced) }
 // Synced reports whether a command in the run has called [Run.NoteSync].
 func (r Run) Synced() bool { return r.noted(synced) }
 
-// NoteClaim tells the run that the command claim has succeeded.
-func (r Run) NoteClaim() { r.note(claimed) }
+// NoteAttempt tells the run of a claim, or of a command that writes, even if it had nothing to write.
+func (r Run) NoteAttempt() { r.note(tried) }
 
-// Claimed reports whether a command in the run has called [Run.NoteClaim].
-func (r Run) Claimed() bool { return r.noted(claimed) }
+// Attempted reports whether a command in the run has called [Run.NoteAttempt].
+func (r Run) Attempted() bool { return r.noted(tried) }
 
 // Late returns [guard.ErrStale] if a newer owner has made a command's write under tok fail,
 // [guard.ErrStoreUnsafe] if a change of the store has, and [guard.ErrFenceLost] if the fence of its
