@@ -84,6 +84,7 @@ func (in *invocation) batch(ctx context.Context, handler func(context.Context, e
 }
 
 func (in *invocation) message(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
+	in.budget.noteStart(m)
 	return in.budget.noteResult(m, in.runJob(ctx, job, reply{"record": json.Number(m.ReceiptHandle)}))
 }
 
@@ -101,6 +102,7 @@ func (in *invocation) notification(ctx context.Context, m events.SQSMessage) err
 	if err != nil {
 		return err
 	}
+	in.budget.noteStart(m)
 	var first error
 	var previous time.Duration // the handler's time for the previous record
 	for i := range records {
