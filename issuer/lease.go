@@ -73,8 +73,8 @@ type LeaseOptions struct {
 	// in time, OnLapse is called with true. Others may then take the lease, so the holder must stop
 	// working immediately. OnLapse is called with false when the lease is confirmed again. If another
 	// owner has taken over, or after [MaxLeaseLapse], the lease is lost instead. OnLapse must not
-	// block, but may call [Lease.Release], which does not wait for it to return. Default: a lease that
-	// lapses is lost.
+	// block. It may call [Lease.Release], which therefore waits at most a second for it to return.
+	// Default: a lease that lapses is lost.
 	OnLapse func(lapsed bool)
 	// Logger logs waits, and failed heartbeats as warnings. Default: none.
 	Logger *slog.Logger
@@ -126,8 +126,9 @@ type Lease struct {
 	released bool
 
 	// Owned by the heartbeats until they have ended.
-	rec  LeaseRecord
-	next LeaseRecord // what the next heartbeat writes, or tried to write
+	rec      LeaseRecord
+	next     LeaseRecord   // what the next heartbeat writes, or tried to write
+	reported chan struct{} // closed when the last call of OnLapse has returned; nil before the first
 }
 
 func (o *LeaseOptions) observe(ctx context.Context, op guard.Op, scope string, tok guard.Token) (context.Context, func(guard.Completion)) {
@@ -216,6 +217,7 @@ func (l *Lease) Release(ctx context.Context) error {
 	l.stop()
 	l.ended.Wait()
 	l.cancel(errReleased)
+	defer l.waitForOnLapse()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.released {

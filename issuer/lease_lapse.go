@@ -81,6 +81,7 @@ func (l *Lease) watchExpiry(ctx context.Context, history *heartbeats) {
 // call [Lease.Release], which waits for the caller of reportLapse.
 func (l *Lease) reportLapse(ctx context.Context, lapsed bool) {
 	returned := make(chan struct{})
+	l.reported = returned
 	go func() {
 		defer close(returned)
 		if ctx.Err() == nil {
@@ -90,6 +91,18 @@ func (l *Lease) reportLapse(ctx context.Context, lapsed bool) {
 	select {
 	case <-returned:
 	case <-ctx.Done():
+	}
+}
+
+// waitForOnLapse lets a call of OnLapse finish, so that the holder can then free what it uses. The wait has a
+// limit, because OnLapse may be the caller.
+func (l *Lease) waitForOnLapse() {
+	if l.reported == nil {
+		return
+	}
+	select {
+	case <-l.reported:
+	case <-time.After(time.Second):
 	}
 }
 
