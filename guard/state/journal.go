@@ -231,7 +231,8 @@ type Step struct {
 // value that changes with the content. Plan does not wait for the start entry to be saved, so that
 // files can be planned ahead.
 //
-// Plan returns an error if the entry is damaged, or can't be read or recorded. A closed journal records nothing.
+// Plan returns an error if the entry is damaged, or can't be read or recorded. A closed journal records
+// nothing once another run has begun in the file.
 func (j *Journal) Plan(key string, size int64, mtime time.Time) (*Step, error) {
 	s, inFile, err := j.plan(key, size, mtime)
 	if err == nil && !inFile {
@@ -298,7 +299,7 @@ func (j *Journal) noted(key string) (r fileRow, inFile bool, err error) {
 	return r, true, nil
 }
 
-var errJournalClosed = errors.New("the journal is closed")
+var errJournalClosed = errors.New("the journal is closed, and a later run has used the file")
 
 func (s *Step) note() (*batch, error) {
 	s.row.sum = s.j.sum(s.key, s.row)
@@ -309,9 +310,31 @@ func (s *Step) note() (*batch, error) {
 		}
 	})
 	if closed {
-		return nil, s.j.f.failed("write to", errJournalClosed)
+		return nil, s.noteLate()
 	}
 	return b, err
+}
+
+// noteLate writes the entry of a closed journal, unless the file has another run by now, or a later entry for the
+// key. The journal no longer holds the lock, so one transaction checks and writes.
+func (s *Step) noteLate() error {
+	f := s.j.f
+	if err := f.Flush(); err != nil {
+		return err
+	}
+	ctx := context.Background()
+	return f.failed("write to", f.write(ctx, func(tx *sql.Tx) error {
+		res, err := tx.ExecContext(ctx, `INSERT OR REPLACE INTO files SELECT ?1, ?2, ?3, ?4, ?5, ?6 FROM run
+			WHERE id = ?7 AND NOT EXISTS (SELECT 1 FROM files WHERE key = ?1 AND sequence > ?4)`,
+			[]byte(s.key), s.row.size, s.row.mtime, s.row.sequence, s.row.outcome, s.row.sum[:], []byte(s.j.id))
+		if err != nil {
+			return err
+		}
+		if n, err := res.RowsAffected(); err != nil || n > 0 {
+			return err
+		}
+		return errJournalClosed
+	}))
 }
 
 // Begin waits until the start entry is in the file. Call it before the first request, and send
@@ -327,8 +350,8 @@ func (s *Step) Begin() error {
 	return s.begun.err
 }
 
-// Done records the result of a successful write. It does not wait. If the journal is closed, the result
-// is dropped, and a resumed run finds that the write was already applied.
+// Done records the result of a successful write. It waits only if the journal is closed, and then
+// drops the result if another run has begun in the file.
 func (s *Step) Done(o guard.Outcome) error {
 	s.row.outcome = string(o)
 	if _, err := s.note(); !errors.Is(err, errJournalClosed) {
