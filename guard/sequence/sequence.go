@@ -7,6 +7,7 @@ package sequence
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -23,17 +24,21 @@ import (
 )
 
 // Create creates a private file with a count of 0. A file that exists keeps its count. Several
-// processes may call Create concurrently.
+// processes may call Create concurrently, if the file system has hard links.
 func Create(name string) error {
 	if _, err := os.Lstat(name); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	// The lock keeps others from reading the file while it is still empty.
-	lock := newLock(name)
-	if err := lock.Lock(); err != nil {
-		return err
+	// A link appears with its content, so nobody reads the file while it is still empty.
+	draft := name + "." + rand.Text()
+	defer os.Remove(draft)
+	if createInPlace(draft) == nil && os.Link(draft, name) == nil {
+		return nil
 	}
-	defer lock.Close()
+	return createInPlace(name) // it exists by now, or the file system has no hard links
+}
+
+func createInPlace(name string) error {
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
 		return nil
@@ -58,7 +63,7 @@ func InFile(name string) func(context.Context) (int64, error) {
 }
 
 func next(ctx context.Context, name string) (n int64, err error) {
-	lock := newLock(name)
+	lock := flock.New(name+".lock", flock.SetPermissions(0o600))
 	if _, err := lock.TryLockContext(ctx, 2*time.Millisecond); err != nil {
 		return 0, err
 	}
@@ -82,10 +87,6 @@ func next(ctx context.Context, name string) (n int64, err error) {
 	n++
 	_, err = f.WriteAt(text(n), 0)
 	return n, err
-}
-
-func newLock(name string) *flock.Flock {
-	return flock.New(name+".lock", flock.SetPermissions(0o600))
 }
 
 // text has a fixed width, so that it overwrites the previous one completely.
