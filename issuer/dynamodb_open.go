@@ -38,8 +38,8 @@ func OpenDynamoDB(ctx context.Context, client DynamoDBAPI, table string) (*Dynam
 
 // InitDynamoDB creates the table if it is absent, waits until it is active, and opens it.
 // created reports whether it created the table. An existing table needs no permission for CreateTable.
-// It is not changed, except that Time to Live is enabled on an empty one. InitDynamoDB does not wait
-// for an update of the table to finish.
+// It is not changed, except that Time to Live is enabled on an empty one. InitDynamoDB waits for an
+// update of the table only if the update blocks that change.
 //
 // A table that is given by its ARN is never created or changed.
 func InitDynamoDB(ctx context.Context, client DynamoDBAPI, table string) (d *DynamoDB, created bool, err error) {
@@ -62,12 +62,19 @@ func InitDynamoDB(ctx context.Context, client DynamoDBAPI, table string) (d *Dyn
 	// An empty table may be from an attempt that was interrupted, or whose response was lost. It may
 	// also be managed by somebody else, so a rejected change is not an error.
 	err = enableTTL(ctx, withIdleTimeoutExtras(client), table)
-	rejected := isRefusedRequest(err) || errors.As(err, new(*types.ResourceInUseException))
+	if isInUse(err) && found.TableStatus == types.TableStatusUpdating {
+		if _, waitErr := d.openWhenActive(ctx); waitErr == nil { // otherwise the table is still usable
+			err = enableTTL(ctx, withIdleTimeoutExtras(client), table)
+		}
+	}
+	rejected := isRefusedRequest(err) || isInUse(err)
 	if err != nil && (created || !rejected) {
 		return nil, created, err
 	}
 	return d, created, nil
 }
+
+func isInUse(err error) bool { return errors.As(err, new(*types.ResourceInUseException)) }
 
 // isUsable reports whether the table serves requests. t is nil for a table that was not found.
 func isUsable(t *types.TableDescription) bool {
@@ -133,7 +140,7 @@ func (d *DynamoDB) create(ctx context.Context) (bool, error) {
 		// Deleting the table would lose every high-water mark of the issuer.
 		DeletionProtectionEnabled: aws.Bool(true),
 	}, endSilence)
-	if err != nil && !errors.As(err, new(*types.ResourceInUseException)) {
+	if err != nil && !isInUse(err) {
 		return false, fmt.Errorf("create table %s: it does not exist%s: %w", d.table, d.where.InRegion(), err)
 	}
 	return err == nil, nil
