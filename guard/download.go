@@ -42,7 +42,8 @@ type ReadWriterAt interface {
 // Truncate(int64) error, which an *os.File has. In a destination that can't be truncated, only the first
 // Info.Size bytes are the object. After an error, an *os.File is emptied again, so that you can retry with it.
 // A wrapper may share its file with other data. So any other destination with a Stat method is truncated
-// only if its size is the highest offset that this call has written.
+// only if its size is the highest offset that this call has written, or if the download was appended to
+// its file and its Truncate adds the same offset as its WriteAt.
 //
 // Errors are those of [Guard.Get]. A checksum mismatch is an error without a [Reason].
 func (g *Guard) Download(ctx context.Context, key string, to ReadWriterAt, opts *DownloadOptions) (Info, error) {
@@ -61,6 +62,9 @@ func (g *Guard) Download(ctx context.Context, key string, to ReadWriterAt, opts 
 	d := download{call: call{g: g}, key: key, to: to, o: o}
 	info := Info{Key: key, URL: g.store.URL(key)}
 	before := statOf(to)
+	if before != nil {
+		d.start = before.Size()
+	}
 	err := d.run(ctx, &info)
 	if err != nil && before != nil && before.Size() == 0 {
 		_ = d.truncate(0) // the download's own error is the one to report
@@ -77,6 +81,7 @@ type download struct {
 	key   string
 	to    ReadWriterAt
 	o     DownloadOptions
+	start int64        // the destination's size before the download, if it has a Stat method
 	aside atomic.Int64 // requests for parts
 	sum   *partsCRC    // of the parts stored so far; nil unless the store's checksum is a CRC
 
@@ -122,8 +127,8 @@ func (d *download) wrote(end int64) {
 
 // truncate removes what earlier attempts have written beyond size, if the destination supports that.
 func (d *download) truncate(size int64) error {
-	to, ok := d.to.(interface{ Truncate(int64) error })
-	if !ok || d.end <= size || !d.mayTruncate() {
+	to, ok := d.to.(truncater)
+	if !ok || d.end <= size || !d.mayTruncate(to) {
 		return nil
 	}
 	if err := to.Truncate(size); err != nil && !errors.Is(err, errors.ErrUnsupported) {
@@ -134,7 +139,7 @@ func (d *download) truncate(size int64) error {
 
 // mayTruncate reports whether the destination, as far as it shows, is no device and holds no other data. A type
 // that embeds a file inherits Stat and Truncate, which ignore an offset that it adds in WriteAt.
-func (d *download) mayTruncate() bool {
+func (d *download) mayTruncate(to truncater) bool {
 	fi := statOf(d.to)
 	if fi != nil && fi.Mode()&fs.ModeDevice != 0 {
 		return false
@@ -143,10 +148,22 @@ func (d *download) mayTruncate() bool {
 	case *os.File:
 		return true
 	case statter:
-		return fi != nil && fi.Size() == d.end
+		return fi != nil && (fi.Size() == d.end || (fi.Size() == d.start+d.end && d.addsOffset(to, fi.Size())))
 	}
 	return true
 }
+
+// addsOffset reports whether to.Truncate adds the offset d.start. It truncates the file to its current size,
+// which changes nothing if the method is inherited, and otherwise extends the file by the offset.
+func (d *download) addsOffset(to truncater, fileSize int64) bool {
+	if to.Truncate(fileSize) != nil {
+		return false
+	}
+	fi := statOf(d.to)
+	return fi != nil && fi.Size() == d.start+fileSize
+}
+
+type truncater interface{ Truncate(int64) error }
 
 type statter interface{ Stat() (fs.FileInfo, error) }
 
