@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"strings"
 	"time"
 
@@ -127,10 +128,14 @@ func (c *counterCheck) ordered(ctx context.Context, key, folder string) (bool, e
 	if err != nil && !errors.Is(err, guard.ErrCorruptRecord) {
 		return false, err
 	}
-	r := info.Record
 	c.folder = folder
-	c.same = r == nil || (r.Scope == c.manifest.Scope && r.Issuer == c.manifest.Issuer)
+	c.same = sameCounter(info.Record, c.manifest)
 	return c.same, nil
+}
+
+// sameCounter reports whether a file has no record, or one from the manifest's counter.
+func sameCounter(file *guard.Record, manifest guard.Record) bool {
+	return file == nil || (file.Scope == manifest.Scope && file.Issuer == manifest.Issuer)
 }
 
 // owner returns the token that owns the object at url, if scope is an exclusive one under the
@@ -167,8 +172,31 @@ func (p *Publisher) discardAsOwner(ctx context.Context, f Garbage) (requests int
 	}
 }
 
+// checkGarbageHere returns an error unless f, which was found in another bucket, is absent from this one or
+// is garbage here too. A replica that lags behind may still use it.
+func (p *Publisher) checkGarbageHere(ctx context.Context, dataset string, f Garbage) (exists bool, requests int, err error) {
+	file, err := p.g.Stat(ctx, f.Key)
+	if errors.Is(err, guard.ErrNotFound) {
+		return false, file.Requests, nil
+	}
+	if err != nil {
+		return false, file.Requests, err
+	}
+	m, err := p.resolve(ctx, dataset, guard.Floor{})
+	requests = file.Requests + m.Requests
+	if err != nil && !errors.Is(err, guard.ErrNotFound) { // a deleted dataset has the record of its tombstone
+		return true, requests, naming("resolve", p.url(dataset), err)
+	}
+	older := m.Record != nil && f.Number < m.Record.Number && sameCounter(file.Record, *m.Record)
+	if !older || slices.ContainsFunc(m.Files, func(s SetFile) bool { return s.Key(dataset) == f.Key }) {
+		return true, requests, invalid("%s is garbage, but %s may be in use: discard a file with the Publisher that found it", f.URL, file.URL)
+	}
+	return true, requests, nil
+}
+
 // Discard removes a file that [Publisher.Garbage] has yielded, even one with Kept set, and
-// returns how many requests it took. A file whose URL is in another bucket is [guard.ErrInvalid].
+// returns how many requests it took. If the file's URL is in another bucket, Discard first reads this bucket's
+// manifest, and returns [guard.ErrInvalid] unless the file is garbage here too.
 //
 // Discard sends a plain delete, and needs no token. No tombstone is needed: the key contains the number
 // and the write id of its only publish, so no other publish writes it. If a stale owner writes it
@@ -179,14 +207,20 @@ func (p *Publisher) discardAsOwner(ctx context.Context, f Garbage) (requests int
 // In an exclusive scope under the Guard's root, Discard deletes under a permit with the current owner's
 // token, so it does not fence out that owner. Call [guard.Guard.Release] after the last file.
 func (p *Publisher) Discard(ctx context.Context, f Garbage) (requests int, err error) {
-	if number, _, ok := DataKey(f.Key); !ok || number != f.Number {
+	number, id, ok := DataKey(f.Key)
+	if !ok || number != f.Number {
 		return 0, invalid("%q is not garbage", f.Key)
 	}
-	if url := p.url(f.Key); f.URL != "" && f.URL != url {
-		return 0, invalid("%s is garbage, but %s may be in use: discard a file with the Publisher that found it", f.URL, url)
+	if f.URL != "" && f.URL != p.url(f.Key) {
+		dataset, _, _ := strings.Cut(f.Key, dataPrefix("")+setFolder(number, id))
+		var exists bool
+		if exists, requests, err = p.checkGarbageHere(ctx, dataset, f); err != nil || !exists {
+			return requests, err
+		}
 	}
 	if !f.owner.IsZero() {
-		return p.discardAsOwner(ctx, f)
+		n, err := p.discardAsOwner(ctx, f)
+		return requests + n, err
 	}
 	err = p.g.Retry(ctx, func(ctx context.Context) error {
 		requests++
