@@ -66,7 +66,7 @@ in put -r. If DIR has the same name as a subcommand, write it as a path, such as
 	f := c.Flags()
 	f.BoolVar(&p.Append, "append", false, "keep the files of the current set, and add to them")
 	globFlags(f, &p.Rules)
-	for _, name := range []string{"include", "exclude"} {
+	for _, name := range []string{"include", "exclude", "exclude-from"} {
 		f.Lookup(name).Usage = strings.TrimPrefix(f.Lookup(name).Usage, "with -r: ")
 	}
 	f.BoolVar(&p.NoFollow, "no-follow-symlinks", false, "skip symbolic links")

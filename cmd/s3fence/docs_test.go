@@ -378,6 +378,16 @@ func TestExamples(t *testing.T) {
 	}
 }
 
+func TestHelpMentionsRecursiveOnlyWhereItExists(t *testing.T) {
+	for _, c := range allCommands(newRoot()) {
+		c.Flags().VisitAll(func(f *pflag.Flag) {
+			if strings.Contains(f.Usage, "with -r") && c.Flags().ShorthandLookup("r") == nil {
+				t.Errorf("%s has no -r, but --%s says %q", c.CommandPath(), f.Name, f.Usage)
+			}
+		})
+	}
+}
+
 // Every flag mentioned in the docs exists, in s3fence or in the program that it is
 // attributed to.
 func TestFlagsInText(t *testing.T) {
