@@ -7,7 +7,11 @@
 //
 // # What to use
 //
-// If your handler reads current state from S3, a database or an API, use
+// To convert an uploaded object, use [Worker.S3] and [Job.Put]. Read the object's current content inside
+// the handler, and skip the event if its ETag differs, because a newer upload has its own event.
+// docs/workers.md has the complete function.
+//
+// If your handler reads other current state from S3, a database or an API, use
 // [github.com/s3fence/s3fence.OwnForInvocation] instead of this package, and read inside its callback. Do
 // the same to maintain a status or an index, to rewrite a prefix, or to delete objects that ordinary S3
 // clients read. ([Job.Fresh] is a cheaper alternative for handlers that read their input and write
@@ -22,7 +26,8 @@
 //   - To merge changes into one object, use [Job.Update].
 //   - To commit several files together, use [Job.Publish].
 //
-// In a bucket without SSE-KMS, include [Job.Stamp] in each small output.
+// In a bucket without SSE-KMS, include [Job.Stamp] in each small output that can be rewritten with
+// identical content, or very often.
 //
 // # The token of an event
 //
@@ -38,8 +43,9 @@
 // prevent both problems. The records of a stream keep their order at each key, even if the consumer is
 // rewound: see [Worker.Kinesis].
 //
-// The handlers stop work up to a second before the invocation's deadline. They report the remaining
-// events as failed, so that Lambda does not redeliver the completed ones.
+// The handlers stop work up to a second before the invocation's deadline. Those for SQS, Kinesis and
+// DynamoDB report the remaining events as failed, so that Lambda does not redeliver the completed ones.
+// The others return an error, so Lambda redelivers everything, including a whole Kafka batch.
 //
 // Never claim the scope (see [guard.Guard.Claim]). The events of a scope are handled concurrently, and the
 // newest would fence out all the others. For the same reason, an exclusive scope is refused.
