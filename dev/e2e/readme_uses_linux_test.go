@@ -26,7 +26,7 @@ func blockOf(t *testing.T, page, title, language string) string {
 	return submatch(t, "(?s)```"+language+"\n(.*?)```", section)
 }
 
-// dynamoProgram is what a reader adds to the README's Go examples and to the owner of go.md.
+// dynamoProgram is what a reader adds to the README's Go examples and to the converter of workers.md.
 const dynamoProgram = `package main
 
 import (
@@ -35,8 +35,11 @@ import (
 	"errors"
 	"io"
 	"log"
+	"net/http"
 	"os"
+	"os/signal"
 	"strings"
+	"syscall"
 
 	"github.com/aws/aws-lambda-go/events"
 	"github.com/aws/aws-lambda-go/lambda"
@@ -52,17 +55,30 @@ import (
 	"github.com/s3fence/s3fence/worker"
 )
 
-var ctx = context.Background()
-var cfg, _ = config.LoadDefaultConfig(ctx)
+var cfg, _ = config.LoadDefaultConfig(context.Background())
+
+// interrupter sends Ctrl-C's signal after a write of data.
+type interrupter struct{}
+
+func (interrupter) Do(r *http.Request) (*http.Response, error) {
+	response, err := http.DefaultClient.Do(r)
+	if r.Method == http.MethodPut && !strings.Contains(r.URL.Path, "/.s3fence/") {
+		log.Print("interrupting ", os.Args[1])
+		syscall.Kill(os.Getpid(), syscall.SIGINT)
+	}
+	return response, err
+}
 
 func convert(r io.Reader) ([]byte, error) {
 	text, err := io.ReadAll(r)
 	return bytes.ToUpper(text), err
 }
 
+%s
+
 func work() error {
 	%s
-	%s
+	lambda.Start(worker.New(s3store.New(client, "bucket", nil).Guard(nil), table, "convert", nil).S3(handler(client)))
 	return nil
 }
 
@@ -70,14 +86,8 @@ func report() error {
 	%s
 }
 
-func own() error {
+func byName() error {
 	%s
-	if err != nil {
-		return err
-	}
-	in := &s3.PutObjectInput{Bucket: new("bucket"), Key: new("totals/k"), Body: strings.NewReader("total")}
-	_, err = owner.Client().PutObject(owner.Context(), in)
-	return errors.Join(err, owner.Close())
 }
 
 func tokens() error {
@@ -86,7 +96,10 @@ func tokens() error {
 }
 
 func main() {
-	if err := map[string]func() error{"work": work, "report": report, "own": own, "tokens": tokens}[os.Args[1]](); err != nil {
+	if len(os.Args) > 2 {
+		cfg.HTTPClient = interrupter{}
+	}
+	if err := map[string]func() error{"work": work, "report": report, "by-name": byName, "tokens": tokens}[os.Args[1]](); err != nil {
 		log.Fatal(err)
 	}
 }
@@ -97,8 +110,9 @@ func dynamoSource(t *testing.T, bucket string) string {
 	t.Helper()
 	report := blockOf(t, "README.md", "Guard a Go program", "go")
 	tableAndClient, _, _ := strings.Cut(report, "owner, err :=")
-	source := fmt.Sprintf(dynamoProgram, tableAndClient, blockOf(t, "README.md", "Guard a Lambda function", "go"), report,
-		blockOf(t, "docs/go.md", "Keep the counter in DynamoDB", "go"), tableAndClient, blockOf(t, "README.md", "Use tokens directly", "go"))
+	handler := submatch(t, `(?ms)^(func handler\(.*?^})`, readDocs(t, "docs/workers.md"))
+	byName := strings.Replace(report, `"s3://bucket/reports/"`, `"reports"`, 1)
+	source := fmt.Sprintf(dynamoProgram, handler, tableAndClient, report, byName, tableAndClient, blockOf(t, "README.md", "Use tokens directly", "go"))
 	source = strings.ReplaceAll(source, "s3://bucket", "s3://"+bucket)
 	name := filepath.Join(t.TempDir(), "main.go")
 	if err := os.WriteFile(name, []byte(strings.ReplaceAll(source, `"bucket"`, `"`+bucket+`"`)), 0o600); err != nil {
@@ -150,9 +164,9 @@ func uploadEvent(bucket, key, content string, sequencer int) string {
 		"object":{"key":%q,"eTag":"%x","sequencer":"%016X"}}}]}`, bucket, key, md5.Sum([]byte(content)), sequencer)
 }
 
-// The README's examples, and the owner of go.md, work as printed in one new bucket without KMS, and all take their
-// tokens from DynamoDB. The function gets a duplicate, and the events of an earlier upload, of its own output and
-// of a deleted input.
+// The README's commands and Go examples, and the Go converter, work as printed in one new bucket without KMS, and all
+// take their tokens from DynamoDB. Ctrl-C does not delay the next owner. The function gets a duplicate, and the events
+// of an earlier upload, of its own output and of a deleted input. dev/handlers runs the README's Python converter.
 func TestUsesInOneBucket(t *testing.T) {
 	t.Parallel()
 	m := serverstest.SharedMinIONoKMS(t)
@@ -186,17 +200,20 @@ func TestUsesInOneBucket(t *testing.T) {
 		`"$PROGRAM" report`,
 		`"$PROGRAM" tokens; "$PROGRAM" tokens`,
 		"s3fence put --no-wait --scope reports report.csv s3://bucket/reports/after-release",
+		`for example in report tokens; do`,
+		`"$PROGRAM" $example interrupted || test $? = 1`,
+		"s3fence put --no-wait --scope reports report.csv s3://bucket/reports/after-signal",
+		"done",
 
 		blockOf(t, "README.md", "Guard a Lambda function", "sh"),
 		`AWS_LAMBDA_RUNTIME_API=$RUNTIME "$PROGRAM" work || true`,
 
-		blockOf(t, "docs/go.md", "Keep the counter in DynamoDB", "sh"),
-		`"$PROGRAM" own; "$PROGRAM" own`,
-		"s3fence put --scope totals report.csv s3://bucket/totals/k",
+		`"$PROGRAM" by-name`,
+		"s3fence stat s3://bucket/reports/total",
 	}, "\n")
 	followWithPath(t, os.Getenv("PATH"), strings.ReplaceAll(script, "s3://bucket", "s3://"+bucket), env,
 		`reports/date: token 1 \(scope reports\)`, `reports/report.csv: token 3 \(scope reports\)`,
-		`status code: 410`, `totals/k: token 3 \(scope totals\).*previously token 2`)
+		`interrupting report`, `interrupting tokens`, `status code: 410`, `(?m)^token +12\b`)
 
 	for key, want := range map[string]string{"reports/report.csv": "second\n", "reports/total": "42", "reports/count": "7", "out/day": "TUESDAY"} {
 		obj, err := client.GetObject(t.Context(), &s3.GetObjectInput{Bucket: &bucket, Key: &key})

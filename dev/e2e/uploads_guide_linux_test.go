@@ -99,13 +99,13 @@ func TestPolicyForTheScopeOfAFile(t *testing.T) {
 	allowed.run(t, 0, "deleted", "rm", "--scope", file, file)
 }
 
-// The program of go.md, with either client, writes one key in turns with the command.
+// A program that follows go.md, with either client, writes one key in turns with the command.
 func TestUploadPrograms(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	u := anUploader(t)
 	dir := t.TempDir()
-	withSDK := blockOf(t, "docs/go.md", "Upload in a shared scope", "go")
+	withSDK := readDocs(t, "dev/e2e/testdata/upload/main.go")
 	address := submatch(t, `minio server --address (\S+)`, readDocs(t, "docs/test-your-code.md"))
 	minioLines := strings.Replace(blockOf(t, "docs/go.md", "Upload with minio-go", "go"), address, strings.TrimPrefix(u.minio.URL, "http://"), 1)
 	withMinIO := strings.NewReplacer(
@@ -124,7 +124,7 @@ func TestUploadPrograms(t *testing.T) {
 		u = u.with(name, program)
 	}
 	followAs(t, u, []string{
-		blockOf(t, "docs/go.md", "Upload in a shared scope", "sh"),
+		submatch(t, "(?m)^(s3fence init --scope uploads .*)", readDocs(t, "docs/uploads.md")),
 		`for program in "$SDK" "$MINIO" "$SDK" "$MINIO"; do n=$((n+1)); echo $n >f; "$program" f in/k; test "$(aws s3 cp s3://bucket/in/k -)" = $n; done`,
 		"echo command >f; s3fence put --scope uploads f s3://bucket/in/k",
 		`head -c 20000000 /dev/urandom >large; "$MINIO" large in/large; aws s3 cp s3://bucket/in/large - | cmp - large`,

@@ -75,6 +75,8 @@ func sources(t *testing.T) map[string]string {
 			return example(t, m[1], m[2])
 		})
 	}
+	conversion := regexp.MustCompile(`(?s)var detail struct.*?w\.BeginS3\(ctx, record\)`).FindString(read(t, "worker/example_eventbridge_test.go"))
+	files["workers.go"] = strings.Replace(files["workers.go"], "// the conversion in ExampleWorker_BeginS3_eventBridge", conversion, 1)
 	for _, name := range []string{"owner.go", "owners.go"} {
 		files[name] = strings.ReplaceAll(files[name], "s3fence.OwnForInvocation(", "own(")
 	}

@@ -42,6 +42,9 @@ func pythonWithLayer(t *testing.T) []string {
 			"printed_outputs.py":   example(t, "docs/reference/events.md", "outputs.items()"),
 			"worker_convert.py":    read(t, "dev/handlers/testdata/worker_convert.py"),
 			"worker_benchmark.py":  read(t, "dev/handlers/testdata/worker_benchmark.py"),
+			"worker_readme.py": "import os, urllib.parse, boto3, s3fence\nconvert = bytes.upper\n" +
+				strings.NewReplacer(`"s3://bucket"`, `"s3://" + os.environ["BUCKET"]`, `"bucket", Key`, `os.environ["BUCKET"], Key`).
+					Replace(example(t, "README.md", "@worker.s3")),
 			"worker_messages.py": "import os\nname = os.environ['BUCKET']\nos.environ['S3FENCE_ISSUER'] = 'dynamodb://' + name\n" +
 				inAccount.Replace(example(t, "docs/workers.md", "@worker.sqs")),
 		} {
@@ -108,6 +111,24 @@ func TestGoAndPythonShareAScope(t *testing.T) {
 		a.wantSuccess(resume())
 		a.wantIn("out/"+name, "NEWER")
 	}
+}
+
+func TestREADMEConverter(t *testing.T) {
+	t.Parallel()
+	a := newAccount(t).setUpConvert()
+	f := a.instance("worker_readme.handler")
+	replaced := a.upload("in/a b", "first")
+	e := a.upload("in/a b", "second")
+	f.succeeds(e, e, replaced, a.created("out/a b", ""), a.upload("in/marker/", ""), a.created("in/deleted", ""))
+	a.wantIn("out/a b", "SECOND")
+	if writes := a.writesOf("out/a b") + a.writesOf("out/out/a b") + a.writesOf("out/marker/"); writes != 1 {
+		t.Errorf("one current upload has caused %d writes", writes)
+	}
+
+	resume := f.pausedAt(a.s3.Hold(putOf("out/b")), a.upload("in/b", "older"))
+	a.instance("worker_readme.handler").succeeds(a.upload("in/b", "newer"))
+	a.wantSuccess(resume())
+	a.wantIn("out/b", "NEWER")
 }
 
 // The commands in the hints work without the function's environment, and the same process then succeeds.

@@ -199,11 +199,11 @@ func TestClaimsInterrupted(t *testing.T) {
 	}
 }
 
-const page = "../../docs/internals/verification.md"
+const page = "testdata/scenarios.md"
 
-var update = flag.Bool("update", false, "write into docs/internals/verification.md what the code says")
+var update = flag.Bool("update", false, "write into the tables in testdata what the code says")
 
-// The page on verification lists the claims in the code, each with the command that tests it.
+// The table that the page on verification links to lists the claims in the code, each with its scenario.
 func TestClaimsDocumented(t *testing.T) {
 	var b strings.Builder
 	b.WriteString("| guarantee | scenario | what the scenario does |\n|---|---|---|\n")

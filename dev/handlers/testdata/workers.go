@@ -45,7 +45,7 @@ func startWorker(ctx context.Context, name string) {
 	case "eventbridge":
 		w := worker.New(g, nil, bucket, &worker.Options{Order: worker.OrderBySource})
 		lambda.Start(func(ctx context.Context, e events.EventBridgeEvent) error {
-			// docs/reference/events.md prints BeginS3
+			// the conversion in ExampleWorker_BeginS3_eventBridge
 			if err != nil {
 				return err
 			}
@@ -55,9 +55,11 @@ func startWorker(ctx context.Context, name string) {
 		handle := saveEvent[events.S3EventRecord]
 		// docs/reference/events.md prints OrderBySource
 	case "position":
-		const clusterID, topicID = "cluster", "topic"
-		handle := saveEvent[events.KafkaRecord]
-		// docs/reference/events.md prints NewPosition
+		orders := issuer.NewPosition("cluster", "orders", "topic")
+		token := func(r events.KafkaRecord) (guard.Token, error) {
+			return orders.Token(fmt.Sprint("orders/", r.Partition), r.Offset)
+		}
+		lambda.Start(worker.New(g, nil, "", nil).Kafka(token, saveEvent))
 	case "stream":
 		lambda.Start(w.Kafka(nil, saveEvent))
 	case "replay":
