@@ -19,13 +19,14 @@ import (
 )
 
 // Protect returns the option for the call with the input in. It restores s3fence's metadata and the
-// condition, if middleware or a wrapper of the client removes them. Their other changes are kept.
+// condition, if middleware or a wrapper of the client removes them. It also restores a changed metadata value,
+// unless the client's reads decode that. Their other changes are kept.
 //
 // A wrapper may use the option for calls of its own too, such as a write to a second bucket. So a call of
 // another operation, or to another bucket, has the condition that the wrapper gave it.
-func Protect(in any) func(*s3.Options) {
+func Protect(in any, d *Decoder) func(*s3.Options) {
 	ours := read(in)
-	return protecting(func(input any) protected {
+	return protecting(d, func(input any) protected {
 		p := read(input)
 		if reflect.TypeOf(input) != reflect.TypeOf(in) {
 			return p
@@ -40,12 +41,20 @@ func Protect(in any) func(*s3.Options) {
 
 // ProtectAny is [Protect] for any call. It sees the input only once the SDK has it, so it does not undo what
 // a wrapper has changed.
-func ProtectAny(o *s3.Options) { protecting(read)(o) }
+func ProtectAny(o *s3.Options) {
+	like := *o
+	head := func(ctx context.Context, in *s3.HeadObjectInput, opts ...func(*s3.Options)) (*s3.HeadObjectOutput, error) {
+		return s3.New(like).HeadObject(ctx, in, opts...)
+	}
+	protecting(&Decoder{Head: head}, read)(o)
+}
+
+const metadataHeader = "X-Amz-Meta-"
 
 // protected holds the headers on which the safety of one write depends.
 type protected struct {
-	bucket                              string
-	metadata                            map[string]string // by header
+	bucket, key                         string
+	metadata                            map[string]string
 	ifMatch, ifNoneMatch, sourceIfMatch string
 }
 
@@ -74,10 +83,11 @@ func read(input any) (p protected) {
 }
 
 func (p *protected) readMetadata(key string, metadata map[string]string) {
+	p.key = key
 	p.metadata = make(map[string]string)
 	for name, value := range metadata {
 		if strings.HasPrefix(name, rules.MetadataPrefix) || guard.IsOwn(key) {
-			p.metadata["x-amz-meta-"+name] = value
+			p.metadata[name] = value
 		}
 	}
 }
@@ -85,7 +95,7 @@ func (p *protected) readMetadata(key string, metadata map[string]string) {
 // protecting returns an option that passes a call's input to choose, before any middleware has seen it. It restores
 // the chosen headers twice: before the SDK signs them, and after all middleware has run, which is when a
 // time-limited request is signed.
-func protecting(choose func(input any) protected) func(*s3.Options) {
+func protecting(d *Decoder, choose func(input any) protected) func(*s3.Options) {
 	return s3.WithAPIOptions(func(stack *middleware.Stack) error {
 		p := new(protected)
 		first := middleware.InitializeMiddlewareFunc("s3fenceInput", func(
@@ -97,14 +107,14 @@ func protecting(choose func(input any) protected) func(*s3.Options) {
 		last := middleware.DeserializeMiddlewareFunc("s3fenceRestore", func(
 			ctx context.Context, in middleware.DeserializeInput, next middleware.DeserializeHandler,
 		) (middleware.DeserializeOutput, middleware.Metadata, error) {
-			p.restore(in.Request)
+			p.restore(ctx, in.Request, d)
 			return next.HandleDeserialize(ctx, in)
 		})
-		return errors.Join(stack.Initialize.Add(first, middleware.Before), p.beforeSigning(stack), stack.Deserialize.Add(last, middleware.After))
+		return errors.Join(stack.Initialize.Add(first, middleware.Before), p.beforeSigning(stack, d), stack.Deserialize.Add(last, middleware.After))
 	})
 }
 
-func (p *protected) beforeSigning(stack *middleware.Stack) error {
+func (p *protected) beforeSigning(stack *middleware.Stack, d *Decoder) error {
 	signing, ok := stack.Finalize.Get("Signing")
 	if !ok {
 		return nil
@@ -112,19 +122,23 @@ func (p *protected) beforeSigning(stack *middleware.Stack) error {
 	_, err := stack.Finalize.Swap("Signing", middleware.FinalizeMiddlewareFunc("Signing", func(
 		ctx context.Context, in middleware.FinalizeInput, next middleware.FinalizeHandler,
 	) (middleware.FinalizeOutput, middleware.Metadata, error) {
-		p.restore(in.Request)
+		p.restore(ctx, in.Request, d)
 		return signing.HandleFinalize(ctx, in, next)
 	}))
 	return err
 }
 
-func (p *protected) restore(request any) {
+func (p *protected) restore(ctx context.Context, request any, d *Decoder) {
 	r, ok := request.(*smithyhttp.Request)
 	if !ok {
 		return
 	}
 	h := r.Header
 	for name, value := range p.metadata {
+		name = metadataHeader + name
+		if now := h.Get(name); now != "" && now != value && d.decodes(ctx, p, h) {
+			continue
+		}
 		maps.DeleteFunc(h, func(other string, _ []string) bool { return strings.EqualFold(other, name) })
 		h.Set(name, value)
 	}
