@@ -23,7 +23,7 @@ import (
 // unless the client's reads decode that. Their other changes are kept.
 //
 // A wrapper may use the option for calls of its own too, such as a write to a second bucket. So a call of
-// another operation, or to another bucket, has the condition that the wrapper gave it.
+// another operation, or for another object, has the condition that the wrapper gave it.
 func Protect(in any, d *Decoder) func(*s3.Options) {
 	ours := read(in)
 	return protecting(d, func(input any) protected {
@@ -31,7 +31,7 @@ func Protect(in any, d *Decoder) func(*s3.Options) {
 		if reflect.TypeOf(input) != reflect.TypeOf(in) {
 			return p
 		}
-		if p.bucket == ours.bucket {
+		if p.bucket == ours.bucket && p.key == ours.key {
 			return ours
 		}
 		p.metadata = ours.metadata
@@ -61,32 +61,31 @@ type protected struct {
 func read(input any) (p protected) {
 	switch in := input.(type) {
 	case *s3.PutObjectInput:
-		p.bucket = aws.ToString(in.Bucket)
-		p.readMetadata(aws.ToString(in.Key), in.Metadata)
+		p.bucket, p.key = aws.ToString(in.Bucket), aws.ToString(in.Key)
+		p.readMetadata(in.Metadata)
 		p.ifMatch = aws.ToString(in.IfMatch)
 		p.ifNoneMatch = aws.ToString(in.IfNoneMatch)
 	case *s3.CreateMultipartUploadInput:
-		p.bucket = aws.ToString(in.Bucket)
-		p.readMetadata(aws.ToString(in.Key), in.Metadata)
+		p.bucket, p.key = aws.ToString(in.Bucket), aws.ToString(in.Key)
+		p.readMetadata(in.Metadata)
 	case *s3.UploadPartCopyInput:
-		p.bucket = aws.ToString(in.Bucket)
+		p.bucket, p.key = aws.ToString(in.Bucket), aws.ToString(in.Key)
 		p.sourceIfMatch = aws.ToString(in.CopySourceIfMatch)
 	case *s3.CompleteMultipartUploadInput:
-		p.bucket = aws.ToString(in.Bucket)
+		p.bucket, p.key = aws.ToString(in.Bucket), aws.ToString(in.Key)
 		p.ifMatch = aws.ToString(in.IfMatch)
 		p.ifNoneMatch = aws.ToString(in.IfNoneMatch)
 	case *s3.DeleteObjectInput:
-		p.bucket = aws.ToString(in.Bucket)
+		p.bucket, p.key = aws.ToString(in.Bucket), aws.ToString(in.Key)
 		p.ifMatch = aws.ToString(in.IfMatch)
 	}
 	return p
 }
 
-func (p *protected) readMetadata(key string, metadata map[string]string) {
-	p.key = key
+func (p *protected) readMetadata(metadata map[string]string) {
 	p.metadata = make(map[string]string)
 	for name, value := range metadata {
-		if strings.HasPrefix(name, rules.MetadataPrefix) || guard.IsOwn(key) {
+		if strings.HasPrefix(name, rules.MetadataPrefix) || guard.IsOwn(p.key) {
 			p.metadata[name] = value
 		}
 	}
