@@ -236,7 +236,6 @@ func TestMiddlewareAroundAChange(t *testing.T) {
 		want    error
 	}{
 		"refuses":     {0, errors.New("over the quota"), "", guard.ErrNotSent},
-		"skips":       {0, nil, "", guard.ErrNotSent},
 		"repeats":     {2, nil, "PUT", guard.ErrDenied},
 		"fails later": {1, errors.New("no audit log"), "PUT", guard.ErrDenied},
 	} {

@@ -2,7 +2,6 @@ package sdkcall
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/xml"
 	"errors"
@@ -20,10 +19,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-var (
-	errSkipped  = errors.New("the client's middleware returned without sending the request")
-	errRepeated = errors.New("s3fence sends this request only once")
-)
+var errRepeated = errors.New("s3fence sends this request only once")
 
 // ofTheSDK are the prefixes of the headers that describe the SDK's own request, which is not sent.
 var ofTheSDK = []string{"Content-", "X-Amz-Checksum-", "X-Amz-Sdk-", "Amz-Sdk-"}
@@ -31,8 +27,8 @@ var ofTheSDK = []string{"Content-", "X-Amz-Checksum-", "X-Amz-Sdk-", "Amz-Sdk-"}
 // Through calls send from inside the client's middleware, if r is a HEAD or changes an object's tags or ACL.
 // It passes any other request straight to send. The path of r is a key in bucket, and body is r's body.
 //
-// The middleware can add headers, and can refuse the request. It can't change the rest of the request or its
-// result, and can't repeat it. The body of send's response must be empty or in memory.
+// The middleware can add headers, refuse the request, or skip a change. It can't alter the rest of the request or
+// its result, and can't repeat it. The body of send's response must be empty or in memory.
 func Through(
 	client *s3.Client, bucket string, r *http.Request, body []byte, send func(*http.Request) (*http.Response, error),
 ) (resp *http.Response, err error) {
@@ -57,10 +53,15 @@ func Through(
 		o.ExpressCredentials = nil
 		o.HTTPClient = smithyhttp.ClientDoFunc(do)
 	})
-	if !sent {
-		return nil, fmt.Errorf("%w: %w", guard.ErrNotSent, cmp.Or(why, errSkipped))
+	switch {
+	case sent:
+		return resp, err
+	case why != nil:
+		return nil, fmt.Errorf("%w: %w", guard.ErrNotSent, why)
+	case r.Method == http.MethodHead: // the middleware has a cache, but s3fence needs the store's response
+		return send(r)
 	}
-	return resp, err
+	return &http.Response{StatusCode: http.StatusOK, Header: make(http.Header), Body: http.NoBody, Request: r}, nil
 }
 
 // A call is one of the SDK's operations, with its input.
@@ -77,6 +78,12 @@ func bind[In, Out any](operation func(context.Context, In, ...func(*s3.Options))
 func callFor(c *s3.Client, bucket string, r *http.Request, body []byte) call {
 	key := strings.TrimPrefix(r.URL.Path, "/")
 	query := r.URL.Query()
+	header := func(name string) *string {
+		if value := r.Header.Get(name); value != "" {
+			return &value
+		}
+		return nil
+	}
 	var version *string
 	if query.Has("versionId") {
 		version = new(query.Get("versionId"))
@@ -93,8 +100,12 @@ func callFor(c *s3.Client, bucket string, r *http.Request, body []byte) call {
 	case r.Method == http.MethodDelete && query.Has("tagging"):
 		return bind(c.DeleteObjectTagging, &s3.DeleteObjectTaggingInput{Bucket: &bucket, Key: &key, VersionId: version})
 	case r.Method == http.MethodPut && query.Has("acl"):
-		acl := types.ObjectCannedACL(r.Header.Get("X-Amz-Acl"))
-		return bind(c.PutObjectAcl, &s3.PutObjectAclInput{Bucket: &bucket, Key: &key, VersionId: version, ACL: acl})
+		return bind(c.PutObjectAcl, &s3.PutObjectAclInput{
+			Bucket: &bucket, Key: &key, VersionId: version,
+			ACL: types.ObjectCannedACL(r.Header.Get("X-Amz-Acl")), AccessControlPolicy: accessPolicy(body),
+			GrantFullControl: header("X-Amz-Grant-Full-Control"), GrantRead: header("X-Amz-Grant-Read"), GrantWrite: header("X-Amz-Grant-Write"),
+			GrantReadACP: header("X-Amz-Grant-Read-Acp"), GrantWriteACP: header("X-Amz-Grant-Write-Acp"),
+		})
 	}
 	return nil
 }
@@ -110,6 +121,32 @@ func tagging(body []byte) *types.Tagging {
 		tags[i] = types.Tag{Key: &t.Key, Value: &t.Value}
 	}
 	return &types.Tagging{TagSet: tags}
+}
+
+// accessPolicy returns the policy in the body of a PutObjectAcl, or nil.
+func accessPolicy(body []byte) *types.AccessControlPolicy {
+	var doc struct {
+		Owner  *types.Owner
+		Grants []struct {
+			Permission types.Permission
+			Grantee    struct {
+				Type                               types.Type `xml:"type,attr"`
+				ID, DisplayName, EmailAddress, URI *string
+			}
+		} `xml:"AccessControlList>Grant"`
+	}
+	if xml.Unmarshal(body, &doc) != nil {
+		return nil
+	}
+	policy := &types.AccessControlPolicy{Owner: doc.Owner}
+	for _, g := range doc.Grants {
+		to := g.Grantee
+		policy.Grants = append(policy.Grants, types.Grant{
+			Permission: g.Permission,
+			Grantee:    &types.Grantee{Type: to.Type, ID: to.ID, DisplayName: to.DisplayName, EmailAddress: to.EmailAddress, URI: to.URI},
+		})
+	}
+	return policy
 }
 
 // withHeadersOf returns a copy of r that also has the headers that middleware has added to built.
