@@ -3,6 +3,8 @@ package guard
 import (
 	"context"
 	"errors"
+
+	"github.com/s3fence/s3fence/internal/base/storefault"
 )
 
 // unannotated refuses an object that has annotations. S3 adds them to an object only after it was
@@ -10,7 +12,7 @@ import (
 func (c *call) unannotated(ctx context.Context, key, versionID string) error {
 	store := c.g.optional.annotator
 	for store != nil {
-		has, err := store.Annotated(ctx, key, versionID)
+		has, err := store.Annotated(storefault.WithLogger(ctx, c.g.options.Logger), key, versionID)
 		switch {
 		case has:
 			return invalid("%s has annotations, which would be lost: save and delete them first, and put them back afterwards", c.g.store.URL(key))

@@ -3,7 +3,6 @@ package s3store
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/rules"
+	"github.com/s3fence/s3fence/internal/base/storefault"
 )
 
 // An annotationLister is a client that can also list annotations, which [S3API] does not require.
@@ -22,13 +22,17 @@ var opAnnotations = op{"list the annotations of", "s3:ListObjectAnnotations is n
 
 // Annotated reports whether an object has annotations, so that a Guard does not drop them by
 // adopting or moving it. It queries only AWS, because other stores would return the object's
-// content. A client without ListObjectAnnotations is [guard.ErrUnsupported] there.
+// content. If the client has no ListObjectAnnotations, it reports false, and warns once.
 func (s *Store) Annotated(ctx context.Context, key, versionID string) (bool, error) {
 	if at, err := s.endpoint(ctx); err != nil || at != rules.AWSEndpoint || isDirectory(s.name) {
 		return false, ctx.Err()
 	}
 	if s.annotations == nil {
-		return false, fmt.Errorf("%w: the client has no ListObjectAnnotations", guard.ErrUnsupported)
+		if !s.testAndSet(hidesAnnotations) {
+			storefault.Logger(ctx).WarnContext(ctx,
+				"annotations are not kept, and whether the objects have any is unknown: that needs a client with ListObjectAnnotations", "bucket", s.URL(""))
+		}
+		return false, nil
 	}
 	c := s.newCall(ctx)
 	out, err := s.annotations.ListObjectAnnotations(ctx, &s3.ListObjectAnnotationsInput{

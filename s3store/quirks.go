@@ -36,6 +36,8 @@ const (
 	mayNeedUnsignedPayload
 	// losesLimits: the client has sent a write without its time limit, and the program has been warned.
 	losesLimits
+	// hidesAnnotations: the client can't list annotations, and the program has been warned.
+	hidesAnnotations
 )
 
 // limitCopySource appears in Profile.Limits if the store ignores x-amz-copy-source-if-match, as Ceph

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"strings"
 	"sync"
@@ -18,6 +19,7 @@ import (
 	miniocredentials "github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/storefault"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -231,15 +233,20 @@ func TestLockWaitOfAWrappedStoreWithARootElsewhere(t *testing.T) {
 
 // Without the method, it is unknown whether an object on AWS has annotations. Other stores have none.
 func TestClientWithoutListObjectAnnotations(t *testing.T) {
-	for host, want := range map[string]error{hostOfAWS: guard.ErrUnsupported, otherHost: nil} {
+	for host, want := range map[string]int{hostOfAWS: 1, otherHost: 0} {
 		client := s3.New(sdkClient("http://"+host).Options(), func(o *s3.Options) {
 			o.HTTPClient = smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
 				t.Errorf("a request was sent to %s", r.URL)
 				return nil, errors.ErrUnsupported
 			})
 		})
-		if _, err := s3store.New(struct{ s3store.S3API }{client}, "bucket", nil).Annotated(t.Context(), "k", ""); !errors.Is(err, want) {
-			t.Errorf("%s: %v, want %v", host, err, want)
+		var log strings.Builder
+		ctx := storefault.WithLogger(t.Context(), slog.New(slog.NewTextHandler(&log, nil)))
+		s := s3store.New(struct{ s3store.S3API }{client}, "bucket", nil)
+		for range 2 {
+			if _, err := s.Annotated(ctx, "k", ""); err != nil || strings.Count(log.String(), "ListObjectAnnotations") != want {
+				t.Errorf("%s: %v, logged %q", host, err, log.String())
+			}
 		}
 	}
 }

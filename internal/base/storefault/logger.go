@@ -8,8 +8,8 @@ import (
 
 type loggerKey struct{}
 
-// WithLogger returns the context for a time-limited request. A store has no logger of its own, so if it finds
-// that the request lost its limit, it warns through log, which may be nil.
+// WithLogger returns the context for a store's call. A store has no logger of its own, so it warns through log,
+// which may be nil, for example if a request has lost its time limit.
 func WithLogger(ctx context.Context, log *slog.Logger) context.Context {
 	return context.WithValue(ctx, loggerKey{}, log)
 }
