@@ -162,7 +162,7 @@ func (b bucket) sendPartCopy(ctx context.Context, s guard.Store, src guard.CopyS
 		}
 		before, err := b.checkSource(ctx, s, src)
 		switch {
-		case unknowable(err):
+		case unknowable(err), errors.Is(err, guard.ErrPreconditionFailed):
 			return guard.Part{}, rejection
 		case err != nil:
 			return guard.Part{}, err
