@@ -128,6 +128,11 @@ func (p *probe) etagKind(sse string) func(context.Context) (finding, error) {
 			req.SSE = sse
 			res, err := p.Store.Put(ctx, key, req)
 			switch a := judge(err); {
+			case sse != "" && inconclusive(err) && !p.repeats(err) && p.control(ctx, commits):
+				// Only this encryption is unavailable, as when the store's key service is down.
+				p.report.ETagKinds[name] = guard.ETagRepeatable
+				p.report.UniqueETags = p.report.UniqueETags && sse != "AES256"
+				return found(Warn, "assumed to be repeatable, since it could not be tried: %s", words(err)), nil
 			case inconclusive(err), a == failed && sse == "":
 				return finding{}, err
 			case a == none && (sse == "" || !denied(err)): // a policy may allow one encryption only

@@ -313,7 +313,7 @@ func TestLastingFaults(t *testing.T) {
 		limits  []string
 	}{
 		"503 to all racers but one": {replacesNotAtomic, where(allButOne("/replace-"), faults["503"]), []string{"replace-race"}, "", nil},
-		"503 to KMS":                {kmsRepeats, always("503", "PUT", "/kind-"), []string{kms}, "", nil},
+		"503 to KMS":                {kmsRepeats, always("503", "PUT", "/kind-"), []string{kms}, Pass, nil},
 		"500 to every write":        {kmsRepeats, always("500", "PUT"), []string{kms}, "", nil},
 		"409 before the paths":      {keysArePaths, always("409", "PUT", "/paths-"), []string{keysAsGiven}, "", nil},
 		"408 to presigned PUTs":     {presignedIgnores, always("408", "PUT", "X-Amz-Expires"), []string{limitExpired}, "", nil},
