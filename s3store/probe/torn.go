@@ -176,7 +176,8 @@ func (p *probe) hunt(ctx context.Context, read func(context.Context, string) (si
 	writes := 0
 	watched := 0 // the overwrites during which a read has ended
 	for hctx.Err() == nil && bad.verdict == "" && writeErr == nil && (watched < least || (watched < most && time.Now().Before(until))) {
-		if writes >= 5 && time.Now().After(atLatest) {
+		// The first read may outlast the budget.
+		if over := time.Since(atLatest); writes >= 5 && over > 0 && (sights.Load() > 0 || over > maxSilence) {
 			break
 		}
 		next := p.huntBody(writes + 1)
