@@ -16,7 +16,6 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/store/address"
-	"github.com/s3fence/s3fence/internal/store/sdkcall"
 )
 
 // S3API is the subset of *s3.Client that a [Store] uses.
@@ -48,8 +47,7 @@ type Store struct {
 	client S3API
 	// head and put are the endpoints of the two requests of a small write.
 	head, put   *endpoint
-	annotations annotationLister // nil if the client can't list annotations
-	decoder     *sdkcall.Decoder
+	annotations annotationLister      // nil if the client can't list annotations
 	limits      atomic.Bool           // the client is known to pass on per-call options
 	forMany     *func() s3.HTTPClient // see keepingConnections; a pointer keeps Store comparable
 }
@@ -69,9 +67,6 @@ func New(client S3API, bucket string, opts *Options) *Store {
 	s := &Store{bucket: newBucket(bucket, opts), client: client, head: fixedEndpoint(client), put: fixedEndpoint(client)}
 	s.origin = address.NewOrigin(s.endpoint)
 	s.annotations, _ = client.(annotationLister)
-	s.decoder = &sdkcall.Decoder{Head: func(ctx context.Context, in *s3.HeadObjectInput, opts ...func(*s3.Options)) (*s3.HeadObjectOutput, error) {
-		return s.client.HeadObject(ctx, in, opts...) // not a method value, since the client may be nil until it is used
-	}}
 	s.forMany = new(sync.OnceValue(func() s3.HTTPClient { return keepingConnections(client) }))
 	if owner := s.opts.ExpectedBucketOwner; owner != "" {
 		s.client = ownerClient{client, &owner}

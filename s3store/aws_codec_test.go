@@ -68,6 +68,47 @@ func (c codecClient) HeadObject(ctx context.Context, in *s3.HeadObjectInput, opt
 	return out, decodeValues(out.Metadata)
 }
 
+// encodingServer returns the options of a client whose server keeps one object's fence record.
+func encodingServer(t *testing.T) s3.Options {
+	var stored http.Header
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPut {
+			stored = http.Header{"X-Amz-Meta-Fence-Token": r.Header["X-Amz-Meta-Fence-Token"], "Etag": {`"e"`}}
+		}
+		maps.Copy(w.Header(), stored)
+	}))
+	t.Cleanup(server.Close)
+	return s3.Options{
+		Region: "us-east-1", BaseEndpoint: &server.URL, UsePathStyle: true,
+		Credentials: credentials.NewStaticCredentialsProvider("key", "secret", ""),
+	}
+}
+
+// A copyingClient replaces the record of the key "copy" with another object's, and encodes it like any value.
+type copyingClient struct{ codecClient }
+
+func (c copyingClient) PutObject(ctx context.Context, in *s3.PutObjectInput, opts ...func(*s3.Options)) (*s3.PutObjectOutput, error) {
+	if *in.Key == "copy" {
+		in.Metadata = map[string]string{guard.RecordKey: "r1:older"}
+	}
+	return c.codecClient.PutObject(ctx, in, opts...)
+}
+
+func TestClientThatEncodesMetadataStoresNoOtherRecord(t *testing.T) {
+	o := encodingServer(t)
+	s := s3store.New(copyingClient{codecClient{s3.New(o)}}, "bucket", nil)
+	for _, key := range []string{"k", "copy"} {
+		h := guard.Headers{Metadata: map[string]string{guard.RecordKey: "r1:newer"}}
+		if _, err := s.Put(t.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Headers: h}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	obj, err := s3store.New(s3.New(o), "bucket", nil).Head(t.Context(), "copy", guard.HeadOptions{})
+	if err != nil || obj.Metadata[guard.RecordKey] != "r1:newer" {
+		t.Errorf("the store has %v, %v", obj.Metadata, err)
+	}
+}
+
 // A client that encodes metadata reads back the record that it wrote, whether or not it decodes.
 func TestClientThatEncodesMetadata(t *testing.T) {
 	for name, client := range map[string]func(s3.Options) s3store.S3API{
@@ -76,18 +117,7 @@ func TestClientThatEncodesMetadata(t *testing.T) {
 		"without decoding": func(o s3.Options) s3store.S3API { return s3.New(o, codec(false)) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			var stored http.Header
-			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				if r.Method == http.MethodPut {
-					stored = http.Header{"X-Amz-Meta-Fence-Token": r.Header["X-Amz-Meta-Fence-Token"], "Etag": {`"e"`}}
-				}
-				maps.Copy(w.Header(), stored)
-			}))
-			defer server.Close()
-			s := s3store.New(client(s3.Options{
-				Region: "us-east-1", BaseEndpoint: &server.URL, UsePathStyle: true,
-				Credentials: credentials.NewStaticCredentialsProvider("key", "secret", ""),
-			}), "bucket", nil)
+			s := s3store.New(client(encodingServer(t)), "bucket", nil)
 			for record, limit := range map[string]guard.Limit{"r1:plain": {}, "r1:limited": longAgo} {
 				h := guard.Headers{Metadata: map[string]string{guard.RecordKey: record}}
 				if _, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent().Within(limit), Headers: h}); err != nil {

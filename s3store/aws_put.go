@@ -74,7 +74,7 @@ func (s *Store) putObject(ctx context.Context, key string, req guard.PutRequest,
 		if o.RequestChecksumCalculation == aws.RequestChecksumCalculationWhenRequired {
 			in.ChecksumAlgorithm = ""
 		}
-	}, sum.first, sdkcall.Protect(in, s.decoder))
+	}, sum.first, sdkcall.Protect(in, s.client))
 	s.checkSentLimit(ctx, "PutObject", c, err)
 	if sum.err != nil {
 		return guard.PutResult{}, s.notSent(opPut, key, sum.err)

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"reflect"
 	"strings"
+	"sync"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -24,9 +25,9 @@ import (
 //
 // A wrapper may use the option for calls of its own too, such as a write to a second bucket. So a call of
 // another operation, or for another object, has the condition that the wrapper gave it.
-func Protect(in any, d *Decoder) func(*s3.Options) {
+func Protect(in any, client s3.HeadObjectAPIClient) func(*s3.Options) {
 	ours := read(in)
-	return protecting(d, func(input any) protected {
+	return protecting(client, func(input any) protected {
 		p := read(input)
 		if reflect.TypeOf(input) != reflect.TypeOf(in) {
 			return p
@@ -41,13 +42,7 @@ func Protect(in any, d *Decoder) func(*s3.Options) {
 
 // ProtectAny is [Protect] for any call. It sees the input only once the SDK has it, so it does not undo what
 // a wrapper has changed.
-func ProtectAny(o *s3.Options) {
-	like := *o
-	head := func(ctx context.Context, in *s3.HeadObjectInput, opts ...func(*s3.Options)) (*s3.HeadObjectOutput, error) {
-		return s3.New(like).HeadObject(ctx, in, opts...)
-	}
-	protecting(&Decoder{Head: head}, read)(o)
-}
+func ProtectAny(o *s3.Options) { protecting(clientOf(*o), read)(o) }
 
 const metadataHeader = "X-Amz-Meta-"
 
@@ -94,7 +89,7 @@ func (p *protected) readMetadata(metadata map[string]string) {
 // protecting returns an option that passes a call's input to choose, before any middleware has seen it. It restores
 // the chosen headers twice: before the SDK signs them, and after all middleware has run, which is when a
 // time-limited request is signed.
-func protecting(d *Decoder, choose func(input any) protected) func(*s3.Options) {
+func protecting(client s3.HeadObjectAPIClient, choose func(input any) protected) func(*s3.Options) {
 	return s3.WithAPIOptions(func(stack *middleware.Stack) error {
 		p := new(protected)
 		first := middleware.InitializeMiddlewareFunc("s3fenceInput", func(
@@ -106,14 +101,14 @@ func protecting(d *Decoder, choose func(input any) protected) func(*s3.Options) 
 		last := middleware.DeserializeMiddlewareFunc("s3fenceRestore", func(
 			ctx context.Context, in middleware.DeserializeInput, next middleware.DeserializeHandler,
 		) (middleware.DeserializeOutput, middleware.Metadata, error) {
-			p.restore(ctx, in.Request, d)
+			p.restore(ctx, in.Request, client)
 			return next.HandleDeserialize(ctx, in)
 		})
-		return errors.Join(stack.Initialize.Add(first, middleware.Before), p.beforeSigning(stack, d), stack.Deserialize.Add(last, middleware.After))
+		return errors.Join(stack.Initialize.Add(first, middleware.Before), p.beforeSigning(stack, client), stack.Deserialize.Add(last, middleware.After))
 	})
 }
 
-func (p *protected) beforeSigning(stack *middleware.Stack, d *Decoder) error {
+func (p *protected) beforeSigning(stack *middleware.Stack, client s3.HeadObjectAPIClient) error {
 	signing, ok := stack.Finalize.Get("Signing")
 	if !ok {
 		return nil
@@ -121,21 +116,23 @@ func (p *protected) beforeSigning(stack *middleware.Stack, d *Decoder) error {
 	_, err := stack.Finalize.Swap("Signing", middleware.FinalizeMiddlewareFunc("Signing", func(
 		ctx context.Context, in middleware.FinalizeInput, next middleware.FinalizeHandler,
 	) (middleware.FinalizeOutput, middleware.Metadata, error) {
-		p.restore(ctx, in.Request, d)
+		p.restore(ctx, in.Request, client)
 		return signing.HandleFinalize(ctx, in, next)
 	}))
 	return err
 }
 
-func (p *protected) restore(ctx context.Context, request any, d *Decoder) {
+func (p *protected) restore(ctx context.Context, request any, client s3.HeadObjectAPIClient) {
 	r, ok := request.(*smithyhttp.Request)
 	if !ok {
 		return
 	}
 	h := r.Header
+	// A client that encodes values may also copy another object's, so each write is examined anew.
+	isEncoded := sync.OnceValue(func() bool { return p.readsBack(ctx, client, h) })
 	for name, value := range p.metadata {
 		name = metadataHeader + name
-		if now := h.Get(name); now != "" && now != value && d.decodes(ctx, p, h) {
+		if now := h.Get(name); now != "" && now != value && isEncoded() {
 			continue
 		}
 		maps.DeleteFunc(h, func(other string, _ []string) bool { return strings.EqualFold(other, name) })
