@@ -63,6 +63,11 @@ type keepsType = borrow.AnnotatedBy[refusalAnnotator]
 
 type refusalAnnotator struct{}
 
+var (
+	_ borrow.Annotated = (*Refusal)(nil)
+	_ borrow.Annotator = refusalAnnotator{}
+)
+
 // Annotate implements [borrow.Annotator].
 func (refusalAnnotator) Annotate(err, note error) error {
 	r, ok := err.(*Refusal) //nolint:errorlint // a wrapped refusal can be wrapped again

@@ -31,7 +31,7 @@ func Create(name string) error {
 	}
 	// A link appears with its content, so nobody reads the file while it is still empty.
 	draft := name + "." + rand.Text()
-	defer os.Remove(draft)
+	defer func() { _ = os.Remove(draft) }()
 	if createInPlace(draft) == nil && os.Link(draft, name) == nil {
 		return nil
 	}

@@ -43,9 +43,12 @@ func (AnnotatedBy[A]) annotator() Annotator {
 	return a
 }
 
+// Annotated is implemented by an error type that embeds [AnnotatedBy].
+type Annotated interface{ annotator() Annotator }
+
 // addNote returns err with note added.
 func addNote(err, note error) error {
-	if e, ok := err.(interface{ annotator() Annotator }); ok { //nolint:errorlint // only the outermost type must be kept
+	if e, ok := err.(Annotated); ok { //nolint:errorlint // only the outermost type must be kept
 		if noted := e.annotator().Annotate(err, note); noted != nil {
 			return noted
 		}
