@@ -134,7 +134,7 @@ func (s *ExclusiveScope) applyClaim(number int64, t rules.TimeBounds) {
 	s.claimant = ""
 }
 
-// currentFloor returns the floor entry. If there is none, it returns one whose deadAfter is exactly Quiet.
+// currentFloor returns the floor entry. If there is none, it returns one whose DeadAfter is exactly Quiet.
 func (s *ExclusiveScope) currentFloor(t rules.TimeBounds) Permit {
 	if s.floor != nil {
 		return *s.floor
@@ -155,7 +155,7 @@ func (s *ExclusiveScope) withoutDead(permits []Permit, t rules.TimeBounds) []Per
 	return slices.DeleteFunc(permits, func(p Permit) bool { return s.Date.After(t.DeadAfter(p.Until)) })
 }
 
-// lowerQuiet lowers Quiet to the latest deadAfter of the floor entry and the remaining entries of previous
+// lowerQuiet lowers Quiet to the latest DeadAfter of the floor entry and the remaining entries of previous
 // owners. A reader may rely on that without a swap, since no previous owner can add an entry or extend one.
 func (s *ExclusiveScope) lowerQuiet(t rules.TimeBounds) {
 	if s.floor == nil {
@@ -220,7 +220,7 @@ func (s *ExclusiveScope) entries() []Permit {
 	return all
 }
 
-// setEntries sorts the stored entries into their kinds. An entry whose deadAfter is not later than
+// setEntries sorts the stored entries into their kinds. An entry whose DeadAfter is not later than
 // Quiet belongs to a previous owner, because an owner takes its own permits only after Quiet.
 func (s *ExclusiveScope) setEntries(all []Permit, t rules.TimeBounds) {
 	for _, p := range all {

@@ -5,7 +5,7 @@ package guard
 // Before a process signs a request that changes an object, it records in the scope fence when that request
 // expires. That record is its entry. The next owner claims the fence, and then waits until each entry is
 // released or its requests can no longer be applied. That is the case once the store's date is more than
-// B + S past the entry's expiry (rules.TimeBounds.deadAfter). B bounds the store's handling of one request, and S
+// B + S past the entry's expiry (rules.TimeBounds.DeadAfter). B bounds the store's handling of one request, and S
 // the skew between its clocks. docs/internals/protocol.md has the argument, under "Exclusive scopes".
 //
 // Some requests can stay inside the store for longer than B. Their expiry is as short as any other,

@@ -367,12 +367,12 @@ func (t *pageTap) fill(page []guard.Listed) {
 
 // metadata returns the entry's user metadata, and whether the store reported it. For an
 // object without metadata, MinIO omits the UserMetadata element but still sends Internal.
-func (e listedXML) metadata() (md map[string]string, said bool) {
-	if e.Metadata == nil {
-		return map[string]string{}, e.Internal != nil
+func (l listedXML) metadata() (md map[string]string, said bool) {
+	if l.Metadata == nil {
+		return map[string]string{}, l.Internal != nil
 	}
-	md = make(map[string]string, len(e.Metadata.Items))
-	for _, item := range e.Metadata.Items {
+	md = make(map[string]string, len(l.Metadata.Items))
+	for _, item := range l.Metadata.Items {
 		if name, ok := userMetadata(item.XMLName.Local); ok {
 			md[name] = item.Value
 		}

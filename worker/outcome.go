@@ -60,7 +60,8 @@ func (j *Job) outcomeOfStale(key string, o guard.PutOptions, r *guard.Refusal) g
 	return Superseded
 }
 
-// explainStale adds to a stale refusal why it does not count as [Superseded]. It leaves other refusals unchanged.
+// explainStale is for a refusal that has no outcome. If the refusal is stale, it replaces its detail and its fixes
+// with the reason why it does not count as [Superseded].
 func (j *Job) explainStale(key string, o guard.PutOptions, r *guard.Refusal) {
 	if r.Reason != guard.ErrStale {
 		return

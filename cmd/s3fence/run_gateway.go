@@ -173,13 +173,13 @@ func openBuckets(ctx context.Context, a *app, own *runOwner, f guardFlags, o *ga
 type withoutLate struct{ slog.Handler }
 
 // Handle implements [slog.Handler].
-func (h withoutLate) Handle(ctx context.Context, r slog.Record) error {
+func (w withoutLate) Handle(ctx context.Context, r slog.Record) error {
 	for a := range r.Attrs {
 		if code := a.Value.String(); a.Key == "code" && (code == "PreconditionFailed" || code == "WriteRefused") {
 			return nil
 		}
 	}
-	return h.Handler.Handle(ctx, r)
+	return w.Handler.Handle(ctx, r)
 }
 
 // openEndpoint opens the gateway of a run, and points env at it. fenceOut gets the error of a stale write.

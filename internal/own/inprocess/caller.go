@@ -150,9 +150,9 @@ type withValues struct {
 }
 
 // Value implements context.Context.
-func (c withValues) Value(key any) any {
-	if v := c.Context.Value(key); v != nil {
+func (w withValues) Value(key any) any {
+	if v := w.Context.Value(key); v != nil {
 		return v
 	}
-	return c.more.Value(key)
+	return w.more.Value(key)
 }

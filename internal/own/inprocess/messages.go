@@ -19,8 +19,8 @@ func OnlyWarnings(log *slog.Logger) *slog.Logger { return slog.New(onlyWarnings{
 type onlyWarnings struct{ slog.Handler }
 
 // Enabled implements slog.Handler.
-func (h onlyWarnings) Enabled(ctx context.Context, level slog.Level) bool {
-	return level >= slog.LevelWarn && h.Handler.Enabled(ctx, level)
+func (o onlyWarnings) Enabled(ctx context.Context, level slog.Level) bool {
+	return level >= slog.LevelWarn && o.Handler.Enabled(ctx, level)
 }
 
 // Show returns err with URLs in its text instead of the internal names of their scopes. url is the scope as

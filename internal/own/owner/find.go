@@ -172,7 +172,7 @@ func (s *Scope) findNumbered(ctx context.Context, near string) error {
 	g, state, err := s.nearbyFence(ctx, near)
 	damaged := errors.Is(err, sentinel.ErrBrokenFence) || errors.Is(err, sentinel.ErrChangedFence)
 	if r, ok := errors.AsType[*guard.Refusal](err); ok && damaged {
-		r.Cures = nil // its fixes need a counter
+		r.Cures = nil // the refusal's fixes need a counter
 		r.Detail += "; if the scope is shared, undo that or remove the fence; " + rebuildNumbered
 	}
 	switch {

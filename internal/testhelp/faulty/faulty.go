@@ -22,7 +22,7 @@ func Proxy(t testing.TB, url string) *faultproxy.Proxy {
 
 // Unlimited returns a store that sends its PUTs without their time limit, so that the answer to a
 // late one does not depend on the machine's speed. The store s must be a [guard.LimitedDeleter].
-func Unlimited(s guard.Store) guard.Store { return unlimited{s.(deletingStore)} }
+func Unlimited(s guard.Store) guard.Store { return ignoringLimits{s.(deletingStore)} }
 
 // A deletingStore can hold an exclusive scope.
 type deletingStore interface {
@@ -30,10 +30,10 @@ type deletingStore interface {
 	guard.LimitedDeleter
 }
 
-type unlimited struct{ deletingStore }
+type ignoringLimits struct{ deletingStore }
 
 // Put drops the request's time limit.
-func (s unlimited) Put(ctx context.Context, key string, r guard.PutRequest) (guard.PutResult, error) {
+func (s ignoringLimits) Put(ctx context.Context, key string, r guard.PutRequest) (guard.PutResult, error) {
 	r.Condition = r.Condition.Within(guard.Limit{})
 	return s.deletingStore.Put(ctx, key, r)
 }

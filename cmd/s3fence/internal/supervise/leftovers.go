@@ -37,11 +37,11 @@ type overdueLeftover struct {
 	maxRuntime time.Duration
 }
 
-func (e overdueLeftover) Error() string {
-	return fmt.Sprintf("a background process of the command was still writing after --max-runtime %v: let the command end it, or allow more time", e.maxRuntime)
+func (l overdueLeftover) Error() string {
+	return fmt.Sprintf("a background process of the command was still writing after --max-runtime %v: let the command end it, or allow more time", l.maxRuntime)
 }
 
-func (e overdueLeftover) Unwrap() error { return e.overdue }
+func (l overdueLeftover) Unwrap() error { return l.overdue }
 
 // abandonedCure is for an open upload to which nothing is being written. We can't tell whether a process that
 // is left will go on with it.
