@@ -19,7 +19,7 @@ fuzz() (
 	exit $result
 )
 
-# long starts one of the long runs; docs/internals/verification.md has their results.
+# long starts one of the long runs; docs/internals/verification.md says what they cover.
 long() {
 	local name=$1 more=("${@:2}")
 	# The caller's arguments come last, so that they override these.
