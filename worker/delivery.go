@@ -28,8 +28,7 @@ type delivery struct {
 	position *streamPosition
 	// previous is the job of the batch's preceding record with the same event id, if there was one.
 	previous *Job
-	// offset is added to the sequences of the writes, so that they follow those of previous, or those of
-	// the upload that has expired.
+	// offset is added to the sequences of the writes, so that they follow those of previous.
 	offset int64
 	// overtaken is the error of a write that found an earlier record's output under a higher token.
 	overtaken atomic.Pointer[error]

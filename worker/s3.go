@@ -19,12 +19,7 @@ import (
 	"github.com/s3fence/s3fence/issuer/position"
 )
 
-const (
-	minioSource = "minio:s3"
-	awsExpiry   = "LifecycleExpiration:Delete"
-	// removedSuffix distinguishes the id of an expiry from that of the upload whose sequencer it repeats.
-	removedSuffix = " removed"
-)
+const minioSource = "minio:s3"
 
 // S3 returns a Lambda handler that runs handle for each bucket notification in turn. If one record
 // fails, Lambda redelivers all of them. The event is identified by [S3ID], and its token comes from
@@ -90,7 +85,7 @@ func (w *Worker) BeginS3(ctx context.Context, r events.S3EventRecord) (*Job, err
 	id := sequencerID(r)
 	if removesAllVersions(r) { // after the newest version, and before the next sequencer
 		place.Sequence++
-		id += removedSuffix
+		id += " removed"
 	}
 	j := w.BeginAt(place.Token, place.Sequence, id)
 	j.sequencer = true
@@ -150,30 +145,15 @@ func S3Scope(scope string, r events.S3EventRecord) string {
 //
 // The id consists of the bucket, key, version and sequencer. If there is no sequencer, as in a tagging
 // event, the request id is used instead. The id also includes the event's name and time if the event
-// has no sequencer of its own. Examples are a restore and, on MinIO, a change of tags or the expiry of
-// all versions.
-//
-// AWS's expiry of an unversioned object can repeat the sequencer of the upload. It has its own id, but
-// [Worker.Begin] gives it the upload's token and higher sequences. It therefore replaces the output of
-// that upload, and never that of a later event.
+// has no sequencer of its own. Examples are a restore, the expiry of an unversioned object on AWS and, on
+// MinIO, a change of tags or the expiry of all versions.
 func S3ID(r events.S3EventRecord) string {
 	o := r.S3.Object
-	if o.Sequencer != "" && r.EventName == awsExpiry && removesAllVersions(r) {
-		return sequencerID(r) + removedSuffix
-	}
 	if o.Sequencer != "" && hasOwnSequencer(r.EventName) && !removesAllVersions(r) {
 		return sequencerID(r)
 	}
 	return eventID("s3", cmp.Or(o.Sequencer, r.ResponseElements["x-amz-request-id"]), r.S3.Bucket.Name, o.Key, o.VersionID,
 		r.EventName, r.EventTime.UTC().Format(time.RFC3339Nano))
-}
-
-// uploadOf returns the id of the upload if event is the [S3ID] of its expiry, and otherwise event itself.
-func uploadOf(event string) string {
-	if strings.HasPrefix(event, `s3 "`) && strings.HasSuffix(event, ` ""`+removedSuffix) {
-		return strings.TrimSuffix(event, removedSuffix)
-	}
-	return event
 }
 
 // sequencerID returns the id of the change that a notification's sequencer stands for.
@@ -197,7 +177,7 @@ func hasOwnSequencer(name string) bool {
 // versions. Such an event repeats the sequencer and the id of the newest version, which may be a delete
 // marker.
 func removesAllVersions(r events.S3EventRecord) bool {
-	if r.EventName == awsExpiry { // it has a version id if other versions may remain
+	if r.EventName == "LifecycleExpiration:Delete" { // AWS's, which has a version id if other versions may remain
 		return r.S3.Object.VersionID == ""
 	}
 	return strings.Contains(r.EventName, "DeleteAllVersions") || strings.Contains(r.EventName, "DelMarkerExpiration") // MinIO's

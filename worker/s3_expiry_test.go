@@ -89,3 +89,11 @@ func TestUpgradeWithAnExpiryPending(t *testing.T) {
 		put(t, beginS3(t, w, change(uploaded, "2", "")), "out", "next", nil, guard.Replaced)
 	})
 }
+
+// An expiry has a token of its own. With its upload's token, any write in the days between would keep the output.
+func TestExpiryDeletesAnOutputThatWasWrittenAgain(t *testing.T) {
+	w, _, _ := open(t)
+	put(t, beginS3(t, w, change(uploaded, "1", "")), "out", "first", nil, guard.Created)
+	put(t, begin(t, w, "backfill"), "out", "corrected", nil, guard.Replaced)
+	deleteOutput(t, beginS3(t, w, change(expired, "1", "")), guard.Removed)
+}

@@ -106,19 +106,14 @@ var errNoID = fmt.Errorf("%w: the event has no id, so it is probably not from th
 //
 // The handlers of this package call Begin for you. Call it directly for other event sources.
 func (w *Worker) Begin(ctx context.Context, event string) (*Job, error) {
-	tokenOf := uploadOf(event)
-	tok, err := w.eventToken(ctx, tokenOf)
+	tok, err := w.eventToken(ctx, event)
 	switch {
 	case err != nil && event == "":
 		return nil, errNoID
 	case err != nil:
 		return nil, err
 	}
-	j := w.BeginWith(tok, event)
-	if tokenOf != event {
-		j.offset = sequencesPerUserRecord
-	}
-	return j, nil
+	return w.BeginWith(tok, event), nil
 }
 
 func (w *Worker) eventToken(ctx context.Context, event string) (guard.Token, error) {

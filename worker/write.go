@@ -87,8 +87,7 @@ func (j *Job) nextSequence(key string, sequence int64) (int64, error) {
 	case sequence == 0:
 		sequence = 1
 	}
-	// An expiry keeps a sequence that leaves no room for the offset. User records need theirs to stay in order.
-	if sequence > 0 && (j.previous != nil || sequence <= guard.MaxSequence-j.offset) {
+	if sequence > 0 {
 		sequence += j.offset
 	}
 	if last := j.lastSequence(key); sequence <= last {
