@@ -27,8 +27,8 @@ const (
 	outer  = "outer" // has the directories of the surrounding runs
 	wrote  = "wrote"
 	synced = "wrote-sync"
-	tried  = "tried"
-	inner  = "inner" // another run has started inside this one
+	tried  = "claimed" // the name that the commands of earlier builds write
+	inner  = "inner"   // another run has started inside this one
 	// lost is appended to the name from [late] for a write that found the scope's fence missing or behind an object.
 	lost = "-lost"
 	// changed is appended to that name for a write to a store that has changed since its store test.
