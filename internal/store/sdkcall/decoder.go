@@ -10,15 +10,25 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 )
 
-// readsBack reports whether client would read the metadata of p from an object that was written with the headers
-// sent. It passes a made-up response through the client, and sends no request.
-func (p *protected) readsBack(ctx context.Context, client s3.HeadObjectAPIClient, sent http.Header) bool {
-	stored := make(http.Header)
+// needsEncoding reports whether client can read the metadata of p only as it is in the headers sent. Other
+// clients can't read encoded values, so those are a last resort.
+func (p *protected) needsEncoding(ctx context.Context, client s3.HeadObjectAPIClient, sent http.Header) bool {
+	encoded := make(http.Header)
 	for name, values := range sent {
 		if name = http.CanonicalHeaderKey(name); strings.HasPrefix(name, metadataHeader) {
-			stored[name] = append(stored[name], values...)
+			encoded[name] = append(encoded[name], values...)
 		}
 	}
+	plain := encoded.Clone()
+	for name, value := range p.metadata {
+		plain.Set(metadataHeader+name, value)
+	}
+	return p.readsBack(ctx, client, encoded) && !p.readsBack(ctx, client, plain)
+}
+
+// readsBack reports whether client would read the metadata of p from an object with the headers stored.
+// It passes a made-up response through the client, and sends no request.
+func (p *protected) readsBack(ctx context.Context, client s3.HeadObjectAPIClient, stored http.Header) bool {
 	responded := false
 	out, err := client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: new(p.bucket), Key: new(p.key)}, func(o *s3.Options) {
 		o.Retryer = aws.NopRetryer{}

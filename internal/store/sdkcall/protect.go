@@ -21,7 +21,7 @@ import (
 
 // Protect returns the option for the call with the input in. It restores s3fence's metadata and the
 // condition, if middleware or a wrapper of the client removes them. It also restores a changed metadata value,
-// unless the client's reads decode that. Their other changes are kept.
+// unless the client can read only the changed one. Their other changes are kept.
 //
 // A wrapper may use the option for calls of its own too, such as a write to a second bucket. So a call of
 // another operation, or for another object, has the condition that the wrapper gave it.
@@ -129,7 +129,7 @@ func (p *protected) restore(ctx context.Context, request any, client s3.HeadObje
 	}
 	h := r.Header
 	// A client that encodes values may also copy another object's, so each write is examined anew.
-	isEncoded := sync.OnceValue(func() bool { return p.readsBack(ctx, client, h) })
+	isEncoded := sync.OnceValue(func() bool { return p.needsEncoding(ctx, client, h) })
 	for name, value := range p.metadata {
 		name = metadataHeader + name
 		if now := h.Get(name); now != "" && now != value && isEncoded() {
