@@ -2,8 +2,10 @@ package sdkcall
 
 import (
 	"context"
+	"encoding/base64"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -23,7 +25,38 @@ func (p *protected) needsEncoding(ctx context.Context, client s3.HeadObjectAPICl
 	for name, value := range p.metadata {
 		plain.Set(metadataHeader+name, value)
 	}
-	return p.readsBack(ctx, client, encoded) && !p.readsBack(ctx, client, plain)
+	return ask(ctx, p.isBase64(encoded), func(ctx context.Context) bool {
+		return p.readsBack(ctx, client, encoded) && !p.readsBack(ctx, client, plain)
+	})
+}
+
+// isBase64 reports whether h has the metadata of p in base64.
+func (p *protected) isBase64(h http.Header) bool {
+	standard := strings.NewReplacer("-", "+", "_", "/", "=", "")
+	for name, value := range p.metadata {
+		if standard.Replace(h.Get(metadataHeader+name)) != base64.RawStdEncoding.EncodeToString([]byte(value)) {
+			return false
+		}
+	}
+	return true
+}
+
+// maxAsk limits the wait for a call that sends no request.
+const maxAsk = time.Second
+
+// ask returns the answer to a question that calls the client during a write. If the client limits its concurrent
+// calls, the question may be waiting for that write, so after maxAsk the answer is fallback.
+func ask(ctx context.Context, fallback bool, question func(context.Context) bool) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	answer := make(chan bool, 1)
+	go func() { answer <- question(ctx) }()
+	select {
+	case a := <-answer:
+		return a
+	case <-time.After(maxAsk):
+		return fallback
+	}
 }
 
 // readsBack reports whether client would read the metadata of p from an object with the headers stored.

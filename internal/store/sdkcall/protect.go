@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"reflect"
 	"strings"
-	"sync"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -51,6 +50,9 @@ type protected struct {
 	bucket, key                         string
 	metadata                            map[string]string
 	ifMatch, ifNoneMatch, sourceIfMatch string
+
+	// encoded are the request's headers, if the client needs the changed metadata in them.
+	encoded http.Header
 }
 
 func read(input any) (p protected) {
@@ -129,10 +131,12 @@ func (p *protected) restore(ctx context.Context, request any, client s3.HeadObje
 	}
 	h := r.Header
 	// A client that encodes values may also copy another object's, so each write is examined anew.
-	isEncoded := sync.OnceValue(func() bool { return p.needsEncoding(ctx, client, h) })
+	if p.hasNewChange(h) && p.needsEncoding(ctx, client, h) {
+		p.encoded = h.Clone()
+	}
 	for name, value := range p.metadata {
 		name = metadataHeader + name
-		if now := h.Get(name); now != "" && now != value && isEncoded() {
+		if now := h.Get(name); now != "" && now == p.encoded.Get(name) {
 			continue
 		}
 		maps.DeleteFunc(h, func(other string, _ []string) bool { return strings.EqualFold(other, name) })
@@ -141,6 +145,17 @@ func (p *protected) restore(ctx context.Context, request any, client s3.HeadObje
 	restoreCondition(h, "If-Match", p.ifMatch)
 	restoreCondition(h, "If-None-Match", p.ifNoneMatch)
 	restoreCondition(h, "X-Amz-Copy-Source-If-Match", p.sourceIfMatch)
+}
+
+// hasNewChange reports whether h has a changed metadata value that this write has not accepted yet.
+func (p *protected) hasNewChange(h http.Header) bool {
+	for name, value := range p.metadata {
+		name = metadataHeader + name
+		if now := h.Get(name); now != "" && now != value && now != p.encoded.Get(name) {
+			return true
+		}
+	}
+	return false
 }
 
 // restoreCondition sets a condition unless the header names an ETag, which middleware may have rewritten into
