@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"reflect"
 	"strings"
+	"sync/atomic"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -23,15 +24,21 @@ import (
 // unless the client can read only the changed one. Their other changes are kept.
 //
 // A wrapper may use the option for calls of its own too, such as a write to a second bucket. So a call of
-// another operation, or for another object, has the condition that the wrapper gave it.
+// another operation, or for another object, has the condition that the wrapper gave it. The object is the same
+// if the wrapper's reads rename it in the same way.
 func Protect(in any, client s3.HeadObjectAPIClient) func(*s3.Options) {
 	ours := read(in)
-	return protecting(client, func(input any) protected {
+	var called atomic.Bool // for our object, under its own name
+	return protecting(client, func(ctx context.Context, input any) protected {
 		p := read(input)
 		if reflect.TypeOf(input) != reflect.TypeOf(in) {
 			return p
 		}
 		if p.bucket == ours.bucket && p.key == ours.key {
+			called.Store(true)
+			return ours
+		}
+		if !called.Load() && ours.hasCondition() && !p.hasCondition() && renames(ctx, client, ours, p) {
 			return ours
 		}
 		p.metadata = ours.metadata
@@ -41,7 +48,9 @@ func Protect(in any, client s3.HeadObjectAPIClient) func(*s3.Options) {
 
 // ProtectAny is [Protect] for any call. It sees the input only once the SDK has it, so it does not undo what
 // a wrapper has changed.
-func ProtectAny(o *s3.Options) { protecting(clientOf(*o), read)(o) }
+func ProtectAny(o *s3.Options) {
+	protecting(clientOf(*o), func(_ context.Context, input any) protected { return read(input) })(o)
+}
 
 const metadataHeader = "X-Amz-Meta-"
 
@@ -79,6 +88,10 @@ func read(input any) (p protected) {
 	return p
 }
 
+func (p *protected) hasCondition() bool {
+	return p.ifMatch != "" || p.ifNoneMatch != "" || p.sourceIfMatch != ""
+}
+
 func (p *protected) readMetadata(metadata map[string]string) {
 	p.metadata = make(map[string]string)
 	for name, value := range metadata {
@@ -91,13 +104,13 @@ func (p *protected) readMetadata(metadata map[string]string) {
 // protecting returns an option that passes a call's input to choose, before any middleware has seen it. It restores
 // the chosen headers twice: before the SDK signs them, and after all middleware has run, which is when a
 // time-limited request is signed.
-func protecting(client s3.HeadObjectAPIClient, choose func(input any) protected) func(*s3.Options) {
+func protecting(client s3.HeadObjectAPIClient, choose func(ctx context.Context, input any) protected) func(*s3.Options) {
 	return s3.WithAPIOptions(func(stack *middleware.Stack) error {
 		p := new(protected)
 		first := middleware.InitializeMiddlewareFunc("s3fenceInput", func(
 			ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler,
 		) (middleware.InitializeOutput, middleware.Metadata, error) {
-			*p = choose(in.Parameters)
+			*p = choose(ctx, in.Parameters)
 			return next.HandleInitialize(ctx, in)
 		})
 		last := middleware.DeserializeMiddlewareFunc("s3fenceRestore", func(
