@@ -27,7 +27,7 @@ var ofTheSDK = []string{"Content-", "X-Amz-Checksum-", "X-Amz-Sdk-", "Amz-Sdk-"}
 // Through calls send from inside the client's middleware, if r is a HEAD or changes an object's tags or ACL.
 // It passes any other request straight to send. The path of r is a key in bucket, and body is r's body.
 //
-// The middleware can add headers, refuse the request, or skip a change. It can't alter the rest of the request or
+// The middleware can add headers, and refuse or skip a change. It can't alter the rest of the request or
 // its result, and can't repeat it. The body of send's response must be empty or in memory.
 func Through(
 	client *s3.Client, bucket string, r *http.Request, body []byte, send func(*http.Request) (*http.Response, error),
@@ -56,10 +56,10 @@ func Through(
 	switch {
 	case sent:
 		return resp, err
+	case r.Method == http.MethodHead: // s3fence's own request, which a cache or a list of allowed calls must not stop
+		return send(r)
 	case why != nil:
 		return nil, fmt.Errorf("%w: %w", guard.ErrNotSent, why)
-	case r.Method == http.MethodHead: // the middleware has a cache, but s3fence needs the store's response
-		return send(r)
 	}
 	return &http.Response{StatusCode: http.StatusOK, Header: make(http.Header), Body: http.NoBody, Request: r}, nil
 }
