@@ -113,7 +113,7 @@ func TestPrices(t *testing.T) {
 		{"docs/workers.md", `(\d+) for a new file, then (\d+) \| \$(\d+), then \$(\d+)`, []float64{trips[0], trips[1], dollars[0], dollars[1]}},
 		{"docs/workers.md", `#write-what-the-message-says` + row, []float64{trips[2], dollars[2]}},
 		{"docs/workers.md", `#write-what-the-message-says` + row, []float64{messageTrips, messageDollars}},
-		{"docs/workers.md", `one more round trip, and costs \$(\d+), then \$(\d+)`, pricesOfABlock(t)},
+		{"docs/workers.md", `one more round trip, and costs \$(\d+) for a million new files and \$(\d+)`, pricesOfABlock(t)},
 		{"docs/workers.md", `#add-to-one-object` + row, []float64{trips[3], dollars[3]}},
 		{"docs/workers.md", `\$(\d+) per million new files[^$]*\$(\d+)`, dollars[:2]},
 	} {
