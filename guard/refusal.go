@@ -53,13 +53,13 @@ type Refusal struct {
 	// Err is the error behind the refusal, if any.
 	Err error
 
-	sentinel error // of package sentinel, if any
-	keepsType
+	sentinel  error // of package sentinel, if any
+	keepsType       //nolint:unused // package borrow calls its method
 }
 
 // Programs assert that the error of a refused stream is a *Refusal, so package borrow must put its note
 // inside the refusal. The alias keeps the embedded field unexported.
-type keepsType = borrow.AnnotatedBy[refusalAnnotator]
+type keepsType = borrow.AnnotatedBy[refusalAnnotator] //nolint:unused // embedded in Refusal
 
 type refusalAnnotator struct{}
 
