@@ -7,12 +7,12 @@ package sequence
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -21,6 +21,7 @@ import (
 	"github.com/gofrs/flock"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/fspath"
 )
 
 // Create creates a private file with a count of 0. A file that exists keeps its count. Several
@@ -30,7 +31,8 @@ func Create(name string) error {
 		return err
 	}
 	// A link appears with its content, so nobody reads the file while it is still empty.
-	draft := name + "." + rand.Text()
+	dir, _ := filepath.Split(name)
+	draft := dir + fspath.TempName()
 	defer func() { _ = os.Remove(draft) }()
 	if createInPlace(draft) == nil && os.Link(draft, name) == nil {
 		return nil
