@@ -2,6 +2,7 @@ package s3store_test
 
 import (
 	"context"
+	"encoding/hex"
 	"net/http"
 	"testing"
 	"testing/synctest"
@@ -29,12 +30,23 @@ func oneAtATime() func(*s3.Options) {
 	})
 }
 
+// A hexClient encodes every metadata value in a way that s3fence does not know.
+type hexClient struct{ *s3.Client }
+
+func (c hexClient) PutObject(ctx context.Context, in *s3.PutObjectInput, opts ...func(*s3.Options)) (*s3.PutObjectOutput, error) {
+	for name, value := range in.Metadata {
+		in.Metadata[name] = hex.EncodeToString([]byte(value))
+	}
+	return c.Client.PutObject(ctx, in, opts...)
+}
+
 func TestClientThatChangesMetadataAndLimitsItsCalls(t *testing.T) {
 	for name, c := range map[string]struct {
 		wrap func(*s3.Client) s3store.S3API
 		want string
 	}{
 		"base64":         {func(c *s3.Client) s3store.S3API { return codecClient{c} }, "cjE6bmV3ZXI="},
+		"hex":            {func(c *s3.Client) s3store.S3API { return hexClient{c} }, "72313a6e65776572"},
 		"another record": {func(c *s3.Client) s3store.S3API { return copyingClient{codecClient{c}} }, "r1:newer"},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"reflect"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -19,6 +20,20 @@ import (
 	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
+// A Protector protects the writes of one client, and remembers what it has learnt about that client. The zero
+// value is ready for use.
+type Protector struct {
+	decoder decoder
+	// passedOn has each kind of write whose condition the client has passed on.
+	passedOn sync.Map
+}
+
+// A writeKind is an operation with one kind of condition. A wrapper may know only some of them.
+type writeKind struct {
+	input   reflect.Type
+	ifMatch bool
+}
+
 // Protect returns the option for the call with the input in. It restores s3fence's metadata and the
 // condition, if middleware or a wrapper of the client removes them. It also restores a changed metadata value,
 // unless the client can read only the changed one. Their other changes are kept.
@@ -26,19 +41,25 @@ import (
 // A wrapper may use the option for calls of its own too, such as a write to a second bucket. So a call of
 // another operation, or for another object, has the condition that the wrapper gave it. The object is the same
 // if the wrapper's reads rename it in the same way.
-func Protect(in any, client s3.HeadObjectAPIClient) func(*s3.Options) {
+func (pr *Protector) Protect(in any, client s3.HeadObjectAPIClient) func(*s3.Options) {
 	ours := read(in)
+	kind := writeKind{reflect.TypeOf(in), ours.ifMatch != ""}
 	var called atomic.Bool // for our object, under its own name
-	return protecting(client, func(ctx context.Context, input any) protected {
+	return pr.protecting(client, func(ctx context.Context, input any) protected {
 		p := read(input)
-		if reflect.TypeOf(input) != reflect.TypeOf(in) {
+		if reflect.TypeOf(input) != kind.input {
 			return p
+		}
+		_, passesOn := pr.passedOn.Load(kind)
+		if !passesOn && ours.hasCondition() && p.condition == ours.condition {
+			pr.passedOn.Store(kind, nil)
 		}
 		if p.bucket == ours.bucket && p.key == ours.key {
 			called.Store(true)
 			return ours
 		}
-		if !called.Load() && ours.hasCondition() && !p.hasCondition() && renames(ctx, client, ours, p) {
+		mayBeDropped := !passesOn && !called.Load() && ours.hasCondition() && !p.hasCondition()
+		if mayBeDropped && renames(ctx, client, ours, p) {
 			return ours
 		}
 		p.metadata = ours.metadata
@@ -46,23 +67,27 @@ func Protect(in any, client s3.HeadObjectAPIClient) func(*s3.Options) {
 	})
 }
 
-// ProtectAny is [Protect] for any call. It sees the input only once the SDK has it, so it does not undo what
-// a wrapper has changed.
+// ProtectAny is [Protector.Protect] for any call. It sees the input only once the SDK has it, so it does not
+// undo what a wrapper has changed.
 func ProtectAny(o *s3.Options) {
-	protecting(clientOf(*o), func(_ context.Context, input any) protected { return read(input) })(o)
+	new(Protector).protecting(clientOf(*o), func(_ context.Context, input any) protected { return read(input) })(o)
 }
 
 const metadataHeader = "X-Amz-Meta-"
 
 // protected holds the headers on which the safety of one write depends.
 type protected struct {
-	bucket, key                         string
-	metadata                            map[string]string
-	ifMatch, ifNoneMatch, sourceIfMatch string
+	bucket, key string
+	metadata    map[string]string
+	condition
 
 	// encoded are the request's headers, if the client needs the changed metadata in them.
 	encoded http.Header
 }
+
+type condition struct{ ifMatch, ifNoneMatch, sourceIfMatch string }
+
+func (c condition) hasCondition() bool { return c != condition{} }
 
 func read(input any) (p protected) {
 	switch in := input.(type) {
@@ -88,10 +113,6 @@ func read(input any) (p protected) {
 	return p
 }
 
-func (p *protected) hasCondition() bool {
-	return p.ifMatch != "" || p.ifNoneMatch != "" || p.sourceIfMatch != ""
-}
-
 func (p *protected) readMetadata(metadata map[string]string) {
 	p.metadata = make(map[string]string)
 	for name, value := range metadata {
@@ -104,9 +125,12 @@ func (p *protected) readMetadata(metadata map[string]string) {
 // protecting returns an option that passes a call's input to choose, before any middleware has seen it. It restores
 // the chosen headers twice: before the SDK signs them, and after all middleware has run, which is when a
 // time-limited request is signed.
-func protecting(client s3.HeadObjectAPIClient, choose func(ctx context.Context, input any) protected) func(*s3.Options) {
+func (pr *Protector) protecting(client s3.HeadObjectAPIClient, choose func(ctx context.Context, input any) protected) func(*s3.Options) {
 	return s3.WithAPIOptions(func(stack *middleware.Stack) error {
 		p := new(protected)
+		restore := func(ctx context.Context, request any) {
+			p.restore(request, func(sent http.Header) bool { return pr.decoder.needsEncoding(ctx, client, *p, sent) })
+		}
 		first := middleware.InitializeMiddlewareFunc("s3fenceInput", func(
 			ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler,
 		) (middleware.InitializeOutput, middleware.Metadata, error) {
@@ -116,14 +140,14 @@ func protecting(client s3.HeadObjectAPIClient, choose func(ctx context.Context, 
 		last := middleware.DeserializeMiddlewareFunc("s3fenceRestore", func(
 			ctx context.Context, in middleware.DeserializeInput, next middleware.DeserializeHandler,
 		) (middleware.DeserializeOutput, middleware.Metadata, error) {
-			p.restore(ctx, in.Request, client)
+			restore(ctx, in.Request)
 			return next.HandleDeserialize(ctx, in)
 		})
-		return errors.Join(stack.Initialize.Add(first, middleware.Before), p.beforeSigning(stack, client), stack.Deserialize.Add(last, middleware.After))
+		return errors.Join(stack.Initialize.Add(first, middleware.Before), beforeSigning(stack, restore), stack.Deserialize.Add(last, middleware.After))
 	})
 }
 
-func (p *protected) beforeSigning(stack *middleware.Stack, client s3.HeadObjectAPIClient) error {
+func beforeSigning(stack *middleware.Stack, restore func(ctx context.Context, request any)) error {
 	signing, ok := stack.Finalize.Get("Signing")
 	if !ok {
 		return nil
@@ -131,20 +155,19 @@ func (p *protected) beforeSigning(stack *middleware.Stack, client s3.HeadObjectA
 	_, err := stack.Finalize.Swap("Signing", middleware.FinalizeMiddlewareFunc("Signing", func(
 		ctx context.Context, in middleware.FinalizeInput, next middleware.FinalizeHandler,
 	) (middleware.FinalizeOutput, middleware.Metadata, error) {
-		p.restore(ctx, in.Request, client)
+		restore(ctx, in.Request)
 		return signing.HandleFinalize(ctx, in, next)
 	}))
 	return err
 }
 
-func (p *protected) restore(ctx context.Context, request any, client s3.HeadObjectAPIClient) {
+func (p *protected) restore(request any, needsEncoding func(sent http.Header) bool) {
 	r, ok := request.(*smithyhttp.Request)
 	if !ok {
 		return
 	}
 	h := r.Header
-	// A client that encodes values may also copy another object's, so each write is examined anew.
-	if p.hasNewChange(h) && p.needsEncoding(ctx, client, h) {
+	if p.hasNewChange(h) && needsEncoding(h) {
 		p.encoded = h.Clone()
 	}
 	for name, value := range p.metadata {
