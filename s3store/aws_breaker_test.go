@@ -59,3 +59,25 @@ func TestClientThatEncodesMetadataSeesOneFailure(t *testing.T) {
 		t.Errorf("%d HEADs failed", c.failures)
 	}
 }
+
+// A cacheClient saves the result of each HEAD.
+type cacheClient struct {
+	*s3.Client
+	cached map[string]*s3.HeadObjectOutput
+}
+
+func (c cacheClient) HeadObject(ctx context.Context, in *s3.HeadObjectInput, opts ...func(*s3.Options)) (*s3.HeadObjectOutput, error) {
+	out, err := c.Client.HeadObject(ctx, in, opts...)
+	if err == nil {
+		c.cached[*in.Key] = out
+	}
+	return out, err
+}
+
+func TestClientThatEncodesMetadataCachesNoMadeUpObject(t *testing.T) {
+	c := cacheClient{s3.New(encodingServer(t), codec(true)), make(map[string]*s3.HeadObjectOutput)}
+	putSeveral(t, c)
+	if out := c.cached["k"]; out != nil && out.ETag == nil {
+		t.Error("the cache has an object without an ETag")
+	}
+}

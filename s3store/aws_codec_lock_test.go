@@ -30,12 +30,19 @@ func oneAtATime() func(*s3.Options) {
 	})
 }
 
-// A hexClient encodes every metadata value in a way that s3fence does not know.
-type hexClient struct{ *s3.Client }
+// A changingClient changes every metadata value of a PUT.
+type changingClient struct {
+	*s3.Client
+	change func(string) string
+}
 
-func (c hexClient) PutObject(ctx context.Context, in *s3.PutObjectInput, opts ...func(*s3.Options)) (*s3.PutObjectOutput, error) {
+func changing(change func(string) string) func(*s3.Client) s3store.S3API {
+	return func(c *s3.Client) s3store.S3API { return changingClient{c, change} }
+}
+
+func (c changingClient) PutObject(ctx context.Context, in *s3.PutObjectInput, opts ...func(*s3.Options)) (*s3.PutObjectOutput, error) {
 	for name, value := range in.Metadata {
-		in.Metadata[name] = hex.EncodeToString([]byte(value))
+		in.Metadata[name] = c.change(value)
 	}
 	return c.Client.PutObject(ctx, in, opts...)
 }
@@ -46,7 +53,9 @@ func TestClientThatChangesMetadataAndLimitsItsCalls(t *testing.T) {
 		want string
 	}{
 		"base64":         {func(c *s3.Client) s3store.S3API { return codecClient{c} }, "cjE6bmV3ZXI="},
-		"hex":            {func(c *s3.Client) s3store.S3API { return hexClient{c} }, "72313a6e65776572"},
+		"hex":            {changing(func(v string) string { return hex.EncodeToString([]byte(v)) }), "72313a6e65776572"},
+		"signed":         {changing(func(v string) string { return v + ".signature" }), "r1:newer.signature"},
+		"redacted":       {changing(func(string) string { return "***" }), "r1:newer"},
 		"another record": {func(c *s3.Client) s3store.S3API { return copyingClient{codecClient{c}} }, "r1:newer"},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -15,10 +15,13 @@ import (
 )
 
 // A tenantClient adds a prefix to each key, and copies only the fields that it knows, which exclude IfMatch.
-// It writes a backup first.
+// It writes a backup first. It leaves the writes of the key "common" unchanged.
 type tenantClient struct{ *s3.Client }
 
 func (c tenantClient) PutObject(ctx context.Context, in *s3.PutObjectInput, opts ...func(*s3.Options)) (*s3.PutObjectOutput, error) {
+	if *in.Key == "common" {
+		return c.Client.PutObject(ctx, in, opts...)
+	}
 	if _, err := c.Client.PutObject(ctx, &s3.PutObjectInput{Bucket: in.Bucket, Key: new("backup/" + *in.Key)}, opts...); err != nil {
 		return nil, err
 	}
@@ -34,7 +37,8 @@ func (c tenantClient) HeadObject(ctx context.Context, in *s3.HeadObjectInput, op
 func TestWrapperThatRenamesKeysKeepsTheCondition(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		condition := r.Header.Get("If-Match")
-		if (condition != "") != (r.Method == http.MethodPut && r.URL.Path == "/bucket/tenant/k") {
+		isTarget := r.Method == http.MethodPut && (r.URL.Path == "/bucket/tenant/k" || r.URL.Path == "/bucket/common")
+		if (condition != "") != isTarget {
 			t.Errorf("%s %s with If-Match %q", r.Method, r.URL.Path, condition)
 		}
 		w.Header().Set("ETag", `"newer"`)
@@ -50,8 +54,8 @@ func TestWrapperThatRenamesKeysKeepsTheCondition(t *testing.T) {
 	if _, err := s.Put(t.Context(), "new", guard.PutRequest{Condition: guard.IfAbsent()}); err != nil {
 		t.Error(err)
 	}
-	for range 2 {
-		if _, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfMatch(`"older"`)}); !errors.Is(err, guard.ErrPreconditionFailed) {
+	for _, key := range []string{"common", "k", "k"} {
+		if _, err := s.Put(t.Context(), key, guard.PutRequest{Condition: guard.IfMatch(`"older"`)}); !errors.Is(err, guard.ErrPreconditionFailed) {
 			t.Error(err)
 		}
 	}

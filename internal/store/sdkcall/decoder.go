@@ -2,6 +2,7 @@ package sdkcall
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/base64"
 	"net/http"
 	"net/url"
@@ -38,7 +39,8 @@ func (d *decoder) needsEncoding(ctx context.Context, client s3.HeadObjectAPIClie
 		return *strict
 	}
 	// A strict client could never read a restored value. Unescaping, however, leaves our values unchanged.
-	return !p.isURLEscaped(sent)
+	// A record that has become shorter was replaced, not encoded.
+	return !p.isURLEscaped(sent) && len(record) >= len(p.metadata[rules.RecordKey])
 }
 
 // learn sets d.strict, unless the client does not pass on the question.
@@ -48,14 +50,20 @@ func (d *decoder) learn(ctx context.Context, client s3.HeadObjectAPIClient, p pr
 	if d.strict.Load() != nil {
 		return
 	}
-	strict, asked := p.readsBack(ctx, client, encoded)
+	// A made-up key keeps the made-up response out of a cache's entry for the object.
+	key := func() string { return p.key + "." + rand.Text() }
+	strict, asked := p.readsBack(ctx, client, key(), encoded)
+	if !strict { // the encoding may depend on the key
+		key = func() string { return p.key }
+		strict, asked = p.readsBack(ctx, client, key(), encoded)
+	}
 	if strict {
 		plain := encoded.Clone()
 		for name, value := range p.metadata {
 			plain.Set(metadataHeader+name, value)
 		}
 		var lenient bool
-		lenient, asked = p.readsBack(ctx, client, plain)
+		lenient, asked = p.readsBack(ctx, client, key(), plain)
 		strict = !lenient
 	}
 	if asked {
@@ -70,7 +78,7 @@ func isOtherRecord(sent, ours string) bool {
 	decoded, _ := base64.RawStdEncoding.DecodeString(strings.NewReplacer("-", "+", "_", "/", "=", "").Replace(sent))
 	for _, record := range []string{sent, unescaped, string(decoded)} {
 		if strings.HasPrefix(record, "r1:") {
-			return record != ours
+			return !strings.HasPrefix(record, ours) // a client may append a signature
 		}
 	}
 	return false
@@ -98,8 +106,8 @@ func metadataOf(h http.Header) http.Header {
 
 // readsBack reports whether client would read the metadata of p from an object with the headers stored. It passes
 // a made-up response through the client, and sends no request. asked is false if the client did not take that response.
-func (p *protected) readsBack(ctx context.Context, client s3.HeadObjectAPIClient, stored http.Header) (reads, asked bool) {
-	out, err := client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: new(p.bucket), Key: new(p.key)}, func(o *s3.Options) {
+func (p *protected) readsBack(ctx context.Context, client s3.HeadObjectAPIClient, key string, stored http.Header) (reads, asked bool) {
+	out, err := client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: new(p.bucket), Key: &key}, func(o *s3.Options) {
 		o.Retryer = aws.NopRetryer{}
 		o.HTTPClient = smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
 			asked = true

@@ -24,7 +24,7 @@ import (
 // value is ready for use.
 type Protector struct {
 	decoder decoder
-	// passedOn has each kind of write whose condition the client has passed on.
+	// passedOn has each kind of write whose condition the client has passed on, although it called another object.
 	passedOn sync.Map
 }
 
@@ -44,17 +44,23 @@ type writeKind struct {
 func (pr *Protector) Protect(in any, client s3.HeadObjectAPIClient) func(*s3.Options) {
 	ours := read(in)
 	kind := writeKind{reflect.TypeOf(in), ours.ifMatch != ""}
-	var called atomic.Bool // for our object, under its own name
+	var called atomic.Bool    // for our object, under its own name
+	var elsewhere atomic.Bool // for another name
 	return pr.protecting(client, func(ctx context.Context, input any) protected {
 		p := read(input)
 		if reflect.TypeOf(input) != kind.input {
 			return p
 		}
+		sameName := p.bucket == ours.bucket && p.key == ours.key
+		if !sameName {
+			elsewhere.Store(true)
+		}
 		_, passesOn := pr.passedOn.Load(kind)
-		if !passesOn && ours.hasCondition() && p.condition == ours.condition {
+		// A write that a wrapper leaves unchanged says nothing about those that it renames.
+		if !passesOn && elsewhere.Load() && ours.hasCondition() && p.condition == ours.condition {
 			pr.passedOn.Store(kind, nil)
 		}
-		if p.bucket == ours.bucket && p.key == ours.key {
+		if sameName {
 			called.Store(true)
 			return ours
 		}
