@@ -16,7 +16,6 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/store/address"
-	"github.com/s3fence/s3fence/internal/store/sdkcall"
 )
 
 // S3API is the subset of *s3.Client that a [Store] uses.
@@ -51,7 +50,6 @@ type Store struct {
 	annotations annotationLister      // nil if the client can't list annotations
 	limits      atomic.Bool           // the client is known to pass on per-call options
 	forMany     *func() s3.HTTPClient // see keepingConnections; a pointer keeps Store comparable
-	protector   *sdkcall.Protector
 }
 
 // origin is an alias, so that the embedded field is unexported.
@@ -69,7 +67,6 @@ func New(client S3API, bucket string, opts *Options) *Store {
 	s := &Store{bucket: newBucket(bucket, opts), client: client, head: fixedEndpoint(client), put: fixedEndpoint(client)}
 	s.origin = address.NewOrigin(s.endpoint)
 	s.annotations, _ = client.(annotationLister)
-	s.protector = new(sdkcall.Protector)
 	s.forMany = new(sync.OnceValue(func() s3.HTTPClient { return keepingConnections(client) }))
 	if owner := s.opts.ExpectedBucketOwner; owner != "" {
 		s.client = ownerClient{client, &owner}

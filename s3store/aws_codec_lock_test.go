@@ -2,7 +2,6 @@ package s3store_test
 
 import (
 	"context"
-	"encoding/hex"
 	"net/http"
 	"testing"
 	"testing/synctest"
@@ -30,32 +29,12 @@ func oneAtATime() func(*s3.Options) {
 	})
 }
 
-// A changingClient changes every metadata value of a PUT.
-type changingClient struct {
-	*s3.Client
-	change func(string) string
-}
-
-func changing(change func(string) string) func(*s3.Client) s3store.S3API {
-	return func(c *s3.Client) s3store.S3API { return changingClient{c, change} }
-}
-
-func (c changingClient) PutObject(ctx context.Context, in *s3.PutObjectInput, opts ...func(*s3.Options)) (*s3.PutObjectOutput, error) {
-	for name, value := range in.Metadata {
-		in.Metadata[name] = c.change(value)
-	}
-	return c.Client.PutObject(ctx, in, opts...)
-}
-
 func TestClientThatChangesMetadataAndLimitsItsCalls(t *testing.T) {
 	for name, c := range map[string]struct {
 		wrap func(*s3.Client) s3store.S3API
 		want string
 	}{
 		"base64":         {func(c *s3.Client) s3store.S3API { return codecClient{c} }, "cjE6bmV3ZXI="},
-		"hex":            {changing(func(v string) string { return hex.EncodeToString([]byte(v)) }), "72313a6e65776572"},
-		"signed":         {changing(func(v string) string { return v + ".signature" }), "r1:newer.signature"},
-		"redacted":       {changing(func(string) string { return "***" }), "r1:newer"},
 		"another record": {func(c *s3.Client) s3store.S3API { return copyingClient{codecClient{c}} }, "r1:newer"},
 	} {
 		synctest.Test(t, func(t *testing.T) {

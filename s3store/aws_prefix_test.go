@@ -14,20 +14,14 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// A tenantClient adds a prefix to each key, and copies only the fields that it knows, which exclude IfMatch.
-// It writes a backup first. It leaves the writes of the key "common" unchanged.
+// A tenantClient adds a prefix to each key, and copies only the fields that it knows. It writes a backup first.
 type tenantClient struct{ *s3.Client }
 
 func (c tenantClient) PutObject(ctx context.Context, in *s3.PutObjectInput, opts ...func(*s3.Options)) (*s3.PutObjectOutput, error) {
-	if *in.Key == "common" {
-		return c.Client.PutObject(ctx, in, opts...)
-	}
 	if _, err := c.Client.PutObject(ctx, &s3.PutObjectInput{Bucket: in.Bucket, Key: new("backup/" + *in.Key)}, opts...); err != nil {
 		return nil, err
 	}
-	return c.Client.PutObject(ctx, &s3.PutObjectInput{
-		Bucket: in.Bucket, Key: new("tenant/" + *in.Key), Body: in.Body, Metadata: in.Metadata, IfNoneMatch: in.IfNoneMatch,
-	}, opts...)
+	return c.Client.PutObject(ctx, &s3.PutObjectInput{Bucket: in.Bucket, Key: new("tenant/" + *in.Key), Body: in.Body, Metadata: in.Metadata}, opts...)
 }
 
 func (c tenantClient) HeadObject(ctx context.Context, in *s3.HeadObjectInput, opts ...func(*s3.Options)) (*s3.HeadObjectOutput, error) {
@@ -37,8 +31,7 @@ func (c tenantClient) HeadObject(ctx context.Context, in *s3.HeadObjectInput, op
 func TestWrapperThatRenamesKeysKeepsTheCondition(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		condition := r.Header.Get("If-Match")
-		isTarget := r.Method == http.MethodPut && (r.URL.Path == "/bucket/tenant/k" || r.URL.Path == "/bucket/common")
-		if (condition != "") != isTarget {
+		if r.Method != http.MethodPut || (condition != "") != (r.URL.Path == "/bucket/tenant/k") {
 			t.Errorf("%s %s with If-Match %q", r.Method, r.URL.Path, condition)
 		}
 		w.Header().Set("ETag", `"newer"`)
@@ -51,12 +44,7 @@ func TestWrapperThatRenamesKeysKeepsTheCondition(t *testing.T) {
 		Region: "us-east-1", BaseEndpoint: &server.URL, UsePathStyle: true,
 		Credentials: credentials.NewStaticCredentialsProvider("key", "secret", ""),
 	})}, "bucket", nil)
-	if _, err := s.Put(t.Context(), "new", guard.PutRequest{Condition: guard.IfAbsent()}); err != nil {
+	if _, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfMatch(`"older"`)}); !errors.Is(err, guard.ErrPreconditionFailed) {
 		t.Error(err)
-	}
-	for _, key := range []string{"common", "k", "k"} {
-		if _, err := s.Put(t.Context(), key, guard.PutRequest{Condition: guard.IfMatch(`"older"`)}); !errors.Is(err, guard.ErrPreconditionFailed) {
-			t.Error(err)
-		}
 	}
 }

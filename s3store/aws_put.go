@@ -17,6 +17,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/store/sdkcall"
 )
 
 // Put writes an object, as specified by [guard.Store], in one PUT with a CRC that the
@@ -73,7 +74,7 @@ func (s *Store) putObject(ctx context.Context, key string, req guard.PutRequest,
 		if o.RequestChecksumCalculation == aws.RequestChecksumCalculationWhenRequired {
 			in.ChecksumAlgorithm = ""
 		}
-	}, sum.first, s.protector.Protect(in, s.client))
+	}, sum.first, sdkcall.Protect(in, s.client))
 	s.checkSentLimit(ctx, "PutObject", c, err)
 	if sum.err != nil {
 		return guard.PutResult{}, s.notSent(opPut, key, sum.err)

@@ -2,127 +2,83 @@ package sdkcall
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/base64"
 	"net/http"
-	"net/url"
 	"strings"
-	"sync"
-	"sync/atomic"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
-
-	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
-// A decoder finds out whether a client can read metadata only in the encoded form that it writes. It asks the
-// client only until it knows, because the question can fail, and a circuit breaker would count each failure.
-type decoder struct {
-	asking sync.Mutex
-	strict atomic.Pointer[bool] // nil until it is known
-}
-
-// needsEncoding reports whether the metadata of p must stay as it is in the headers sent. Other clients can't read
-// encoded values, so those are a last resort.
-func (d *decoder) needsEncoding(ctx context.Context, client s3.HeadObjectAPIClient, p protected, sent http.Header) bool {
-	record := sent.Get(metadataHeader + rules.RecordKey)
-	if isOtherRecord(record, p.metadata[rules.RecordKey]) {
-		return false
-	}
-	if d.strict.Load() == nil {
-		encoded := metadataOf(sent)
-		ask(ctx, func(ctx context.Context) { d.learn(ctx, client, p, encoded) })
-	}
-	if strict := d.strict.Load(); strict != nil {
-		return *strict
-	}
-	// A strict client could never read a restored value. Unescaping, however, leaves our values unchanged.
-	// A record that has become shorter was replaced, not encoded.
-	return !p.isURLEscaped(sent) && len(record) >= len(p.metadata[rules.RecordKey])
-}
-
-// learn sets d.strict, unless the client does not pass on the question.
-func (d *decoder) learn(ctx context.Context, client s3.HeadObjectAPIClient, p protected, encoded http.Header) {
-	d.asking.Lock()
-	defer d.asking.Unlock()
-	if d.strict.Load() != nil {
-		return
-	}
-	// A made-up key keeps the made-up response out of a cache's entry for the object.
-	key := func() string { return p.key + "." + rand.Text() }
-	strict, asked := p.readsBack(ctx, client, key(), encoded)
-	if !strict { // the encoding may depend on the key
-		key = func() string { return p.key }
-		strict, asked = p.readsBack(ctx, client, key(), encoded)
-	}
-	if strict {
-		plain := encoded.Clone()
-		for name, value := range p.metadata {
-			plain.Set(metadataHeader+name, value)
-		}
-		var lenient bool
-		lenient, asked = p.readsBack(ctx, client, key(), plain)
-		strict = !lenient
-	}
-	if asked {
-		d.strict.Store(&strict)
-	}
-}
-
-// isOtherRecord reports whether sent is a fence record other than ours, in plain or in a common encoding. A client
-// that encodes values may also copy another object's.
-func isOtherRecord(sent, ours string) bool {
-	unescaped, _ := url.QueryUnescape(sent)
-	decoded, _ := base64.RawStdEncoding.DecodeString(strings.NewReplacer("-", "+", "_", "/", "=", "").Replace(sent))
-	for _, record := range []string{sent, unescaped, string(decoded)} {
-		if strings.HasPrefix(record, "r1:") {
-			return !strings.HasPrefix(record, ours) // a client may append a signature
+// needsEncoding reports whether client can read the metadata of p only as it is in the headers sent. Other
+// clients can't read encoded values, so those are a last resort.
+func (p *protected) needsEncoding(ctx context.Context, client s3.HeadObjectAPIClient, sent http.Header) bool {
+	encoded := make(http.Header)
+	for name, values := range sent {
+		if name = http.CanonicalHeaderKey(name); strings.HasPrefix(name, metadataHeader) {
+			encoded[name] = append(encoded[name], values...)
 		}
 	}
-	return false
-}
-
-// isURLEscaped reports whether unescaping the metadata in h gives that of p.
-func (p *protected) isURLEscaped(h http.Header) bool {
+	plain := encoded.Clone()
 	for name, value := range p.metadata {
-		if unescaped, _ := url.QueryUnescape(h.Get(metadataHeader + name)); unescaped != value {
+		plain.Set(metadataHeader+name, value)
+	}
+	return ask(ctx, p.isBase64(encoded), func(ctx context.Context) bool {
+		return p.readsBack(ctx, client, encoded) && !p.readsBack(ctx, client, plain)
+	})
+}
+
+// isBase64 reports whether h has the metadata of p in base64.
+func (p *protected) isBase64(h http.Header) bool {
+	standard := strings.NewReplacer("-", "+", "_", "/", "=", "")
+	for name, value := range p.metadata {
+		if standard.Replace(h.Get(metadataHeader+name)) != base64.RawStdEncoding.EncodeToString([]byte(value)) {
 			return false
 		}
 	}
 	return true
 }
 
-func metadataOf(h http.Header) http.Header {
-	metadata := make(http.Header)
-	for name, values := range h {
-		if name = http.CanonicalHeaderKey(name); strings.HasPrefix(name, metadataHeader) {
-			metadata[name] = append(metadata[name], values...)
-		}
+// maxAsk limits the wait for a call that sends no request.
+const maxAsk = time.Second
+
+// ask returns the answer to a question that calls the client during a write. If the client limits its concurrent
+// calls, the question may be waiting for that write, so after maxAsk the answer is fallback.
+func ask(ctx context.Context, fallback bool, question func(context.Context) bool) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	answer := make(chan bool, 1)
+	go func() { answer <- question(ctx) }()
+	select {
+	case a := <-answer:
+		return a
+	case <-time.After(maxAsk):
+		return fallback
 	}
-	return metadata
 }
 
-// readsBack reports whether client would read the metadata of p from an object with the headers stored. It passes
-// a made-up response through the client, and sends no request. asked is false if the client did not take that response.
-func (p *protected) readsBack(ctx context.Context, client s3.HeadObjectAPIClient, key string, stored http.Header) (reads, asked bool) {
-	out, err := client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: new(p.bucket), Key: &key}, func(o *s3.Options) {
+// readsBack reports whether client would read the metadata of p from an object with the headers stored.
+// It passes a made-up response through the client, and sends no request.
+func (p *protected) readsBack(ctx context.Context, client s3.HeadObjectAPIClient, stored http.Header) bool {
+	responded := false
+	out, err := client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: new(p.bucket), Key: new(p.key)}, func(o *s3.Options) {
 		o.Retryer = aws.NopRetryer{}
 		o.HTTPClient = smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
-			asked = true
+			responded = true
 			return &http.Response{StatusCode: http.StatusOK, Header: stored, Body: http.NoBody, Request: r}, nil
 		})
 	})
-	if err != nil || !asked {
-		return false, asked
+	if err != nil || !responded {
+		return false
 	}
 	for name, value := range p.metadata {
 		if stored.Get(metadataHeader+name) != "" && out.Metadata[name] != value {
-			return false, true
+			return false
 		}
 	}
-	return true, true
+	return true
 }
 
 // A clientOf is the client with these options. Most calls never need it, so it is created on use.

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"reflect"
 	"strings"
-	"sync"
 	"sync/atomic"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -20,20 +19,6 @@ import (
 	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
-// A Protector protects the writes of one client, and remembers what it has learnt about that client. The zero
-// value is ready for use.
-type Protector struct {
-	decoder decoder
-	// passedOn has each kind of write whose condition the client has passed on, although it called another object.
-	passedOn sync.Map
-}
-
-// A writeKind is an operation with one kind of condition. A wrapper may know only some of them.
-type writeKind struct {
-	input   reflect.Type
-	ifMatch bool
-}
-
 // Protect returns the option for the call with the input in. It restores s3fence's metadata and the
 // condition, if middleware or a wrapper of the client removes them. It also restores a changed metadata value,
 // unless the client can read only the changed one. Their other changes are kept.
@@ -41,31 +26,19 @@ type writeKind struct {
 // A wrapper may use the option for calls of its own too, such as a write to a second bucket. So a call of
 // another operation, or for another object, has the condition that the wrapper gave it. The object is the same
 // if the wrapper's reads rename it in the same way.
-func (pr *Protector) Protect(in any, client s3.HeadObjectAPIClient) func(*s3.Options) {
+func Protect(in any, client s3.HeadObjectAPIClient) func(*s3.Options) {
 	ours := read(in)
-	kind := writeKind{reflect.TypeOf(in), ours.ifMatch != ""}
-	var called atomic.Bool    // for our object, under its own name
-	var elsewhere atomic.Bool // for another name
-	return pr.protecting(client, func(ctx context.Context, input any) protected {
+	var called atomic.Bool // for our object, under its own name
+	return protecting(client, func(ctx context.Context, input any) protected {
 		p := read(input)
-		if reflect.TypeOf(input) != kind.input {
+		if reflect.TypeOf(input) != reflect.TypeOf(in) {
 			return p
 		}
-		sameName := p.bucket == ours.bucket && p.key == ours.key
-		if !sameName {
-			elsewhere.Store(true)
-		}
-		_, passesOn := pr.passedOn.Load(kind)
-		// A write that a wrapper leaves unchanged says nothing about those that it renames.
-		if !passesOn && elsewhere.Load() && ours.hasCondition() && p.condition == ours.condition {
-			pr.passedOn.Store(kind, nil)
-		}
-		if sameName {
+		if p.bucket == ours.bucket && p.key == ours.key {
 			called.Store(true)
 			return ours
 		}
-		mayBeDropped := !passesOn && !called.Load() && ours.hasCondition() && !p.hasCondition()
-		if mayBeDropped && renames(ctx, client, ours, p) {
+		if !called.Load() && ours.hasCondition() && !p.hasCondition() && renames(ctx, client, ours, p) {
 			return ours
 		}
 		p.metadata = ours.metadata
@@ -73,27 +46,23 @@ func (pr *Protector) Protect(in any, client s3.HeadObjectAPIClient) func(*s3.Opt
 	})
 }
 
-// ProtectAny is [Protector.Protect] for any call. It sees the input only once the SDK has it, so it does not
-// undo what a wrapper has changed.
+// ProtectAny is [Protect] for any call. It sees the input only once the SDK has it, so it does not undo what
+// a wrapper has changed.
 func ProtectAny(o *s3.Options) {
-	new(Protector).protecting(clientOf(*o), func(_ context.Context, input any) protected { return read(input) })(o)
+	protecting(clientOf(*o), func(_ context.Context, input any) protected { return read(input) })(o)
 }
 
 const metadataHeader = "X-Amz-Meta-"
 
 // protected holds the headers on which the safety of one write depends.
 type protected struct {
-	bucket, key string
-	metadata    map[string]string
-	condition
+	bucket, key                         string
+	metadata                            map[string]string
+	ifMatch, ifNoneMatch, sourceIfMatch string
 
 	// encoded are the request's headers, if the client needs the changed metadata in them.
 	encoded http.Header
 }
-
-type condition struct{ ifMatch, ifNoneMatch, sourceIfMatch string }
-
-func (c condition) hasCondition() bool { return c != condition{} }
 
 func read(input any) (p protected) {
 	switch in := input.(type) {
@@ -119,6 +88,10 @@ func read(input any) (p protected) {
 	return p
 }
 
+func (p *protected) hasCondition() bool {
+	return p.ifMatch != "" || p.ifNoneMatch != "" || p.sourceIfMatch != ""
+}
+
 func (p *protected) readMetadata(metadata map[string]string) {
 	p.metadata = make(map[string]string)
 	for name, value := range metadata {
@@ -131,12 +104,9 @@ func (p *protected) readMetadata(metadata map[string]string) {
 // protecting returns an option that passes a call's input to choose, before any middleware has seen it. It restores
 // the chosen headers twice: before the SDK signs them, and after all middleware has run, which is when a
 // time-limited request is signed.
-func (pr *Protector) protecting(client s3.HeadObjectAPIClient, choose func(ctx context.Context, input any) protected) func(*s3.Options) {
+func protecting(client s3.HeadObjectAPIClient, choose func(ctx context.Context, input any) protected) func(*s3.Options) {
 	return s3.WithAPIOptions(func(stack *middleware.Stack) error {
 		p := new(protected)
-		restore := func(ctx context.Context, request any) {
-			p.restore(request, func(sent http.Header) bool { return pr.decoder.needsEncoding(ctx, client, *p, sent) })
-		}
 		first := middleware.InitializeMiddlewareFunc("s3fenceInput", func(
 			ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler,
 		) (middleware.InitializeOutput, middleware.Metadata, error) {
@@ -146,14 +116,14 @@ func (pr *Protector) protecting(client s3.HeadObjectAPIClient, choose func(ctx c
 		last := middleware.DeserializeMiddlewareFunc("s3fenceRestore", func(
 			ctx context.Context, in middleware.DeserializeInput, next middleware.DeserializeHandler,
 		) (middleware.DeserializeOutput, middleware.Metadata, error) {
-			restore(ctx, in.Request)
+			p.restore(ctx, in.Request, client)
 			return next.HandleDeserialize(ctx, in)
 		})
-		return errors.Join(stack.Initialize.Add(first, middleware.Before), beforeSigning(stack, restore), stack.Deserialize.Add(last, middleware.After))
+		return errors.Join(stack.Initialize.Add(first, middleware.Before), p.beforeSigning(stack, client), stack.Deserialize.Add(last, middleware.After))
 	})
 }
 
-func beforeSigning(stack *middleware.Stack, restore func(ctx context.Context, request any)) error {
+func (p *protected) beforeSigning(stack *middleware.Stack, client s3.HeadObjectAPIClient) error {
 	signing, ok := stack.Finalize.Get("Signing")
 	if !ok {
 		return nil
@@ -161,19 +131,20 @@ func beforeSigning(stack *middleware.Stack, restore func(ctx context.Context, re
 	_, err := stack.Finalize.Swap("Signing", middleware.FinalizeMiddlewareFunc("Signing", func(
 		ctx context.Context, in middleware.FinalizeInput, next middleware.FinalizeHandler,
 	) (middleware.FinalizeOutput, middleware.Metadata, error) {
-		restore(ctx, in.Request)
+		p.restore(ctx, in.Request, client)
 		return signing.HandleFinalize(ctx, in, next)
 	}))
 	return err
 }
 
-func (p *protected) restore(request any, needsEncoding func(sent http.Header) bool) {
+func (p *protected) restore(ctx context.Context, request any, client s3.HeadObjectAPIClient) {
 	r, ok := request.(*smithyhttp.Request)
 	if !ok {
 		return
 	}
 	h := r.Header
-	if p.hasNewChange(h) && needsEncoding(h) {
+	// A client that encodes values may also copy another object's, so each write is examined anew.
+	if p.hasNewChange(h) && p.needsEncoding(ctx, client, h) {
 		p.encoded = h.Clone()
 	}
 	for name, value := range p.metadata {

@@ -2,6 +2,7 @@ package sdkcall
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -9,23 +10,25 @@ import (
 	"github.com/aws/smithy-go/middleware"
 )
 
+var errOnlyTheKey = errors.New("s3fence does not send this request: it only checks which key the client reads")
+
 // renames reports whether client reads the object of to when it is asked for that of from, as a wrapper does that
-// adds a prefix to each key. It sends a real HEAD, because a made-up failure would look like an outage to the wrapper.
+// adds a prefix to each key. It ends the call before any middleware has seen it.
 func renames(ctx context.Context, client s3.HeadObjectAPIClient, from, to protected) bool {
-	var calls atomic.Int64
-	var same atomic.Bool
-	look := middleware.InitializeMiddlewareFunc("s3fenceKey", func(
-		ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler,
-	) (middleware.InitializeOutput, middleware.Metadata, error) {
-		// After an error, a wrapper may try a backup.
-		if head, ok := in.Parameters.(*s3.HeadObjectInput); ok && calls.Add(1) == 1 {
-			same.Store(aws.ToString(head.Bucket) == to.bucket && aws.ToString(head.Key) == to.key)
-		}
-		return next.HandleInitialize(ctx, in)
-	})
-	ask(ctx, func(ctx context.Context) {
+	return ask(ctx, false, func(ctx context.Context) bool {
+		var calls atomic.Int64
+		var same atomic.Bool
+		look := middleware.InitializeMiddlewareFunc("s3fenceKey", func(
+			_ context.Context, in middleware.InitializeInput, _ middleware.InitializeHandler,
+		) (middleware.InitializeOutput, middleware.Metadata, error) {
+			// After the error, a wrapper may try a backup.
+			if head, ok := in.Parameters.(*s3.HeadObjectInput); ok && calls.Add(1) == 1 {
+				same.Store(aws.ToString(head.Bucket) == to.bucket && aws.ToString(head.Key) == to.key)
+			}
+			return middleware.InitializeOutput{}, middleware.Metadata{}, errOnlyTheKey
+		})
 		_, _ = client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: new(from.bucket), Key: new(from.key)},
 			s3.WithAPIOptions(func(stack *middleware.Stack) error { return stack.Initialize.Add(look, middleware.Before) }))
+		return same.Load()
 	})
-	return same.Load()
 }
