@@ -16,6 +16,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/store/address"
+	"github.com/s3fence/s3fence/internal/store/sdkcall"
 )
 
 // S3API is the subset of *s3.Client that a [Store] uses.
@@ -44,7 +45,8 @@ var _ S3API = (*s3.Client)(nil)
 type Store struct {
 	bucket
 	*origin
-	client S3API
+	client    S3API
+	protector sdkcall.Protector
 	// head and put are the endpoints of the two requests of a small write.
 	head, put   *endpoint
 	annotations annotationLister      // nil if the client can't list annotations
@@ -65,6 +67,7 @@ var (
 // The client's retry settings are ignored: each call tells the SDK not to retry.
 func New(client S3API, bucket string, opts *Options) *Store {
 	s := &Store{bucket: newBucket(bucket, opts), client: client, head: fixedEndpoint(client), put: fixedEndpoint(client)}
+	s.protector.Payer = s.payer()
 	s.origin = address.NewOrigin(s.endpoint)
 	s.annotations, _ = client.(annotationLister)
 	s.forMany = new(sync.OnceValue(func() s3.HTTPClient { return keepingConnections(client) }))

@@ -32,7 +32,9 @@ var errNoUploadID = errors.New("the store responded without an upload id")
 // must have one or none may.
 func (s *Store) CreateUpload(ctx context.Context, key string, req guard.UploadRequest) (guard.Upload, error) {
 	s.opts.fill(&req.Headers, &req.SSE, &req.SSEKMSKeyID)
-	return retryOnQuirk(s.bucket, func() (guard.Upload, error) { return s.createUpload(ctx, key, req) })
+	return sdkcall.Retry(ctx, func() (guard.Upload, error) {
+		return retryOnQuirk(s.bucket, func() (guard.Upload, error) { return s.createUpload(ctx, key, req) })
+	})
 }
 
 func (s *Store) createUpload(ctx context.Context, key string, req guard.UploadRequest) (guard.Upload, error) {
@@ -69,7 +71,7 @@ func (s *Store) createUpload(ctx context.Context, key string, req guard.UploadRe
 			in.ChecksumAlgorithm = ""
 			in.ChecksumType = ""
 		}
-	}, sdkcall.Protect(in, s.client))
+	}, s.protector.Protect(ctx, in, s.client))
 	if err == nil && aws.ToString(out.UploadId) == "" {
 		err = errNoUploadID
 	}
@@ -154,7 +156,7 @@ func (s *Store) copyPart(ctx context.Context, up guard.Upload, number int, src g
 		in.CopySourceRange = aws.String(fmt.Sprintf("bytes=%d-%d", src.Offset, src.Offset+src.Size-1))
 	}
 	c := s.newCall(ctx)
-	out, err := s.client.UploadPartCopy(ctx, in, c.options, sdkcall.Protect(in, s.client))
+	out, err := s.client.UploadPartCopy(ctx, in, c.options, s.protector.Protect(ctx, in, s.client))
 	if err == nil && (out.CopyPartResult == nil || aws.ToString(out.CopyPartResult.ETag) == "") {
 		err = errNoETag
 	}

@@ -27,7 +27,7 @@ import (
 // RFC 2047 describes. It is sent to AWS in that form, as far as 2 KB allow.
 func (s *Store) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
 	s.opts.fill(&req.Headers, &req.SSE, &req.SSEKMSKeyID)
-	return s.sendPut(ctx, key, req, s.putObject)
+	return sdkcall.Retry(ctx, func() (guard.PutResult, error) { return s.sendPut(ctx, key, req, s.putObject) })
 }
 
 func (s *Store) putObject(ctx context.Context, key string, req guard.PutRequest, form *payloadForm) (guard.PutResult, error) {
@@ -74,7 +74,7 @@ func (s *Store) putObject(ctx context.Context, key string, req guard.PutRequest,
 		if o.RequestChecksumCalculation == aws.RequestChecksumCalculationWhenRequired {
 			in.ChecksumAlgorithm = ""
 		}
-	}, sum.first, sdkcall.Protect(in, s.client))
+	}, sum.first, s.protector.Protect(ctx, in, s.client))
 	s.checkSentLimit(ctx, "PutObject", c, err)
 	if sum.err != nil {
 		return guard.PutResult{}, s.notSent(opPut, key, sum.err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/store/sdkcall"
 )
 
 // left tracks what the run's writes may have left behind.
@@ -152,13 +154,22 @@ type notedS3 struct {
 	p *probe
 }
 
+// protected adds an option to opts, so that middleware can't remove a write's metadata or its condition.
+func (s notedS3) protected(opts []func(*s3.Options)) []func(*s3.Options) {
+	return append(slices.Clip(opts), s.p.protector.ProtectAny)
+}
+
 // PutObject implements S3API.
 func (s notedS3) PutObject(ctx context.Context, in *s3.PutObjectInput, opts ...func(*s3.Options)) (*s3.PutObjectOutput, error) {
 	out, err := write(ctx, s.p, *in.Key, func() (*s3.PutObjectOutput, error) {
-		if body, ok := in.Body.(*strings.Reader); ok {
-			_, _ = body.Seek(0, io.SeekStart) // it can't fail
-		}
-		return s.S3API.PutObject(ctx, in, opts...)
+		return sdkcall.Retry(ctx, func() (*s3.PutObjectOutput, error) {
+			if body, ok := in.Body.(*strings.Reader); ok {
+				_, _ = body.Seek(0, io.SeekStart) // it can't fail
+			}
+			attempt := *in // middleware may change it
+			attempt.Metadata = maps.Clone(in.Metadata)
+			return s.S3API.PutObject(ctx, &attempt, s.protected(opts)...)
+		})
 	})
 	var id *string
 	if err == nil {
@@ -184,7 +195,7 @@ func (s notedS3) DeleteObject(ctx context.Context, in *s3.DeleteObjectInput, opt
 	if err := s.p.left.settled(*in.Key); err != nil && in.VersionId == nil {
 		return nil, err
 	}
-	out, err := persist(ctx, s.p, commits, func() (*s3.DeleteObjectOutput, error) { return s.S3API.DeleteObject(ctx, in, opts...) })
+	out, err := persist(ctx, s.p, commits, func() (*s3.DeleteObjectOutput, error) { return s.S3API.DeleteObject(ctx, in, s.protected(opts)...) })
 	if err == nil && in.VersionId == nil {
 		s.p.left.wrote(*in.Key, aws.ToString(out.VersionId), err)
 	}
@@ -198,7 +209,11 @@ func (s notedS3) CreateMultipartUpload(
 ) (*s3.CreateMultipartUploadOutput, error) {
 	out, err := persist(ctx, s.p, stages, func() (*s3.CreateMultipartUploadOutput, error) {
 		s.p.left.beginning(*in.Key)
-		out, err := s.S3API.CreateMultipartUpload(ctx, new(*in), opts...) // middleware may assign to its fields
+		out, err := sdkcall.Retry(ctx, func() (*s3.CreateMultipartUploadOutput, error) {
+			attempt := *in // middleware may change it
+			attempt.Metadata = maps.Clone(in.Metadata)
+			return s.S3API.CreateMultipartUpload(ctx, &attempt, s.protected(opts)...)
+		})
 		id := ""
 		if err == nil {
 			id = aws.ToString(out.UploadId)
@@ -214,7 +229,7 @@ func (s notedS3) CompleteMultipartUpload(
 	ctx context.Context, in *s3.CompleteMultipartUploadInput, opts ...func(*s3.Options),
 ) (*s3.CompleteMultipartUploadOutput, error) {
 	out, err := write(ctx, s.p, *in.Key, func() (*s3.CompleteMultipartUploadOutput, error) {
-		return s.S3API.CompleteMultipartUpload(ctx, in, opts...)
+		return s.S3API.CompleteMultipartUpload(ctx, in, s.protected(opts)...)
 	})
 	var id *string
 	if err == nil {

@@ -3,18 +3,41 @@ package sdkcall
 import (
 	"context"
 	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"maps"
 	"net/http"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
+)
+
+// A decoder finds out whether a client can read metadata only in the encoded form that it writes.
+type decoder struct {
+	asking sync.Mutex
+	plain  atomic.Pointer[reading] // how the client has last read plain values; nil until it has
+	busy   atomic.Bool             // a question has waited in vain, so no later write waits for one
+}
+
+// A reading is what a client makes of stored metadata.
+type reading int
+
+const (
+	readsOurs reading = iota
+	readsOther
+	readFails
 )
 
 // needsEncoding reports whether client can read the metadata of p only as it is in the headers sent. Other
-// clients can't read encoded values, so those are a last resort.
-func (p *protected) needsEncoding(ctx context.Context, client s3.HeadObjectAPIClient, sent http.Header) bool {
+// clients can't read encoded values, so those are a last resort. Its only error is a *stoppedError.
+func (d *decoder) needsEncoding(ctx context.Context, client s3.HeadObjectAPIClient, p protected, sent http.Header) (bool, error) {
 	encoded := make(http.Header)
 	for name, values := range sent {
 		if name = http.CanonicalHeaderKey(name); strings.HasPrefix(name, metadataHeader) {
@@ -25,60 +48,99 @@ func (p *protected) needsEncoding(ctx context.Context, client s3.HeadObjectAPICl
 	for name, value := range p.metadata {
 		plain.Set(metadataHeader+name, value)
 	}
-	return ask(ctx, p.isBase64(encoded), func(ctx context.Context) bool {
-		return p.readsBack(ctx, client, encoded) && !p.readsBack(ctx, client, plain)
+	needs, err := d.askDuringWrite(ctx, func(ctx context.Context) (bool, error) {
+		if r, err := d.readPlain(ctx, client, p, plain); err != nil || r == readsOurs {
+			return false, err
+		}
+		r, err := p.readBack(ctx, client, encoded)
+		return r == readsOurs, err
 	})
+	if err == nil {
+		return needs, nil
+	}
+	if r := d.plain.Load(); r != nil {
+		return *r != readsOurs && !p.hasOtherRecord(encoded), nil
+	}
+	return false, &stoppedError{err, func(ctx context.Context) { _, _ = d.readPlain(ctx, client, p, plain) }}
 }
 
-// isBase64 reports whether h has the metadata of p in base64.
-func (p *protected) isBase64(h http.Header) bool {
-	standard := strings.NewReplacer("-", "+", "_", "/", "=", "")
-	for name, value := range p.metadata {
-		if standard.Replace(h.Get(metadataHeader+name)) != base64.RawStdEncoding.EncodeToString([]byte(value)) {
-			return false
+func (d *decoder) askDuringWrite(ctx context.Context, question func(context.Context) (bool, error)) (bool, error) {
+	if d.busy.Load() {
+		return false, errBusy
+	}
+	answer, err := ask(ctx, question)
+	if errors.Is(err, errBusy) {
+		d.busy.Store(true)
+	}
+	return answer, err
+}
+
+// readPlain returns how client reads the metadata of p if that is not encoded. It lets such a read fail only once,
+// because a circuit breaker would count each failure.
+func (d *decoder) readPlain(ctx context.Context, client s3.HeadObjectAPIClient, p protected, plain http.Header) (reading, error) {
+	d.asking.Lock()
+	defer d.asking.Unlock()
+	if r := d.plain.Load(); r != nil && *r == readFails {
+		return readFails, nil
+	}
+	r, err := p.readBack(ctx, client, plain)
+	if errors.Is(err, errIgnored) {
+		r = readsOurs // as most clients do
+	} else if err != nil {
+		return r, err
+	}
+	d.plain.Store(&r)
+	return r, nil
+}
+
+// hasOtherRecord reports whether h has a fence record other than that of p, in plain or in a common encoding.
+func (p *protected) hasOtherRecord(h http.Header) bool {
+	sent := h.Get(metadataHeader + rules.RecordKey)
+	fromHex, _ := hex.DecodeString(sent)
+	fromBase64, _ := base64.RawStdEncoding.DecodeString(strings.NewReplacer("-", "+", "_", "/", "=", "").Replace(sent))
+	for _, record := range []string{sent, string(fromHex), string(fromBase64)} {
+		if strings.HasPrefix(record, "r1:") {
+			return !strings.HasPrefix(record, p.metadata[rules.RecordKey]) // a client may append a signature
 		}
 	}
-	return true
+	return false
 }
 
-// maxAsk limits the wait for a call that sends no request.
-const maxAsk = time.Second
+var errIgnored = errors.New("the client ignores the options of a call")
 
-// ask returns the answer to a question that calls the client during a write. If the client limits its concurrent
-// calls, the question may be waiting for that write, so after maxAsk the answer is fallback.
-func ask(ctx context.Context, fallback bool, question func(context.Context) bool) bool {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	answer := make(chan bool, 1)
-	go func() { answer <- question(ctx) }()
-	select {
-	case a := <-answer:
-		return a
-	case <-time.After(maxAsk):
-		return fallback
+// readBack returns how client would read an object with the headers stored, compared with the metadata of p. It passes
+// a made-up response through the client, and sends no request. It fails if the client does not take that response.
+func (p *protected) readBack(ctx context.Context, client s3.HeadObjectAPIClient, stored http.Header) (reading, error) {
+	if err := ctx.Err(); err != nil {
+		return readFails, err
 	}
-}
-
-// readsBack reports whether client would read the metadata of p from an object with the headers stored.
-// It passes a made-up response through the client, and sends no request.
-func (p *protected) readsBack(ctx context.Context, client s3.HeadObjectAPIClient, stored http.Header) bool {
-	responded := false
+	var responded atomic.Bool
 	out, err := client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: new(p.bucket), Key: new(p.key)}, func(o *s3.Options) {
 		o.Retryer = aws.NopRetryer{}
 		o.HTTPClient = smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
-			responded = true
-			return &http.Response{StatusCode: http.StatusOK, Header: stored, Body: http.NoBody, Request: r}, nil
+			responded.Store(true)
+			// A client may rely on these fields. The empty ETag keeps a Store from taking a cached copy for an object.
+			h := http.Header{"Etag": {""}, "Content-Length": {"0"}, "Last-Modified": {time.Unix(0, 0).UTC().Format(http.TimeFormat)}}
+			maps.Copy(h, stored)
+			return &http.Response{StatusCode: http.StatusOK, Header: h, Body: http.NoBody, Request: r}, nil
 		})
 	})
-	if err != nil || !responded {
-		return false
+	switch {
+	case ctx.Err() != nil:
+		return readFails, ctx.Err()
+	case !responded.Load() && (err == nil || errors.As(err, new(*smithyhttp.ResponseError))):
+		return readFails, errIgnored
+	case !responded.Load():
+		return readFails, err
+	case err != nil:
+		return readFails, nil //nolint:nilerr // the client's failure is the answer
 	}
 	for name, value := range p.metadata {
 		if stored.Get(metadataHeader+name) != "" && out.Metadata[name] != value {
-			return false
+			return readsOther, nil
 		}
 	}
-	return true
+	return readsOurs, nil
 }
 
 // A clientOf is the client with these options. Most calls never need it, so it is created on use.

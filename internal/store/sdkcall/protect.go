@@ -12,6 +12,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/aws/smithy-go/middleware"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
@@ -19,44 +20,64 @@ import (
 	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
+// A Protector protects the writes of one client. Its zero value is ready for use.
+type Protector struct {
+	// Payer is the RequestPayer of the HEADs that the Protector sends.
+	Payer types.RequestPayer
+
+	decoder decoder
+	// writesOthers is set once a wrapper has turned a conditional write into an unconditional one of another object.
+	writesOthers atomic.Bool
+}
+
 // Protect returns the option for the call with the input in. It restores s3fence's metadata and the
 // condition, if middleware or a wrapper of the client removes them. It also restores a changed metadata value,
-// unless the client can read only the changed one. Their other changes are kept.
+// unless the client can read only the changed one. Their other changes are kept. Make a call that has metadata
+// through [Retry].
 //
 // A wrapper may use the option for calls of its own too, such as a write to a second bucket. So a call of
 // another operation, or for another object, has the condition that the wrapper gave it. The object is the same
 // if the wrapper's reads rename it in the same way.
-func Protect(in any, client s3.HeadObjectAPIClient) func(*s3.Options) {
+func (pr *Protector) Protect(ctx context.Context, in any, client s3.HeadObjectAPIClient) func(*s3.Options) {
 	ours := read(in)
+	renaming := &renaming{client: client, ours: ours.object, payer: pr.Payer}
+	if ours.hasCondition() && pr.writesOthers.Load() {
+		renaming.findBeforeWrite(ctx)
+	}
 	var called atomic.Bool // for our object, under its own name
-	return protecting(client, func(ctx context.Context, input any) protected {
+	w := &write{client: client, decoder: &pr.decoder}
+	return w.protect(func(ctx context.Context, input any) protected {
 		p := read(input)
 		if reflect.TypeOf(input) != reflect.TypeOf(in) {
 			return p
 		}
-		if p.bucket == ours.bucket && p.key == ours.key {
+		if p.object == ours.object {
 			called.Store(true)
 			return ours
 		}
-		if !called.Load() && ours.hasCondition() && !p.hasCondition() && renames(ctx, client, ours, p) {
-			return ours
+		if !called.Load() && ours.hasCondition() && !p.hasCondition() {
+			pr.writesOthers.Store(true)
+			if renaming.leadsTo(ctx, p.object) {
+				return ours
+			}
 		}
 		p.metadata = ours.metadata
 		return p
 	})
 }
 
-// ProtectAny is [Protect] for any call. It sees the input only once the SDK has it, so it does not undo what
-// a wrapper has changed.
-func ProtectAny(o *s3.Options) {
-	protecting(clientOf(*o), func(_ context.Context, input any) protected { return read(input) })(o)
+// ProtectAny is [Protector.Protect] for any call. It sees the input only once the SDK has it, so it does not
+// undo what a wrapper has changed.
+func (pr *Protector) ProtectAny(o *s3.Options) {
+	w := &write{client: clientOf(*o), decoder: &pr.decoder}
+	w.protect(func(_ context.Context, input any) protected { return read(input) })(o)
 }
 
 const metadataHeader = "X-Amz-Meta-"
 
 // protected holds the headers on which the safety of one write depends.
 type protected struct {
-	bucket, key                         string
+	object
 	metadata                            map[string]string
 	ifMatch, ifNoneMatch, sourceIfMatch string
 
@@ -101,10 +122,17 @@ func (p *protected) readMetadata(metadata map[string]string) {
 	}
 }
 
-// protecting returns an option that passes a call's input to choose, before any middleware has seen it. It restores
+// A write is one call of a client. A wrapper may turn it into several calls of the SDK.
+type write struct {
+	client  s3.HeadObjectAPIClient
+	decoder *decoder
+	sent    atomic.Bool // a request with a condition has been sent, so the write can't be repeated
+}
+
+// protect returns an option that passes a call's input to choose, before any middleware has seen it. It restores
 // the chosen headers twice: before the SDK signs them, and after all middleware has run, which is when a
 // time-limited request is signed.
-func protecting(client s3.HeadObjectAPIClient, choose func(ctx context.Context, input any) protected) func(*s3.Options) {
+func (w *write) protect(choose func(ctx context.Context, input any) protected) func(*s3.Options) {
 	return s3.WithAPIOptions(func(stack *middleware.Stack) error {
 		p := new(protected)
 		first := middleware.InitializeMiddlewareFunc("s3fenceInput", func(
@@ -116,14 +144,19 @@ func protecting(client s3.HeadObjectAPIClient, choose func(ctx context.Context, 
 		last := middleware.DeserializeMiddlewareFunc("s3fenceRestore", func(
 			ctx context.Context, in middleware.DeserializeInput, next middleware.DeserializeHandler,
 		) (middleware.DeserializeOutput, middleware.Metadata, error) {
-			p.restore(ctx, in.Request, client)
+			if err := w.restore(ctx, p, in.Request); err != nil {
+				return middleware.DeserializeOutput{}, middleware.Metadata{}, err
+			}
+			if p.hasCondition() {
+				w.sent.Store(true)
+			}
 			return next.HandleDeserialize(ctx, in)
 		})
-		return errors.Join(stack.Initialize.Add(first, middleware.Before), p.beforeSigning(stack, client), stack.Deserialize.Add(last, middleware.After))
+		return errors.Join(stack.Initialize.Add(first, middleware.Before), w.beforeSigning(stack, p), stack.Deserialize.Add(last, middleware.After))
 	})
 }
 
-func (p *protected) beforeSigning(stack *middleware.Stack, client s3.HeadObjectAPIClient) error {
+func (w *write) beforeSigning(stack *middleware.Stack, p *protected) error {
 	signing, ok := stack.Finalize.Get("Signing")
 	if !ok {
 		return nil
@@ -131,22 +164,34 @@ func (p *protected) beforeSigning(stack *middleware.Stack, client s3.HeadObjectA
 	_, err := stack.Finalize.Swap("Signing", middleware.FinalizeMiddlewareFunc("Signing", func(
 		ctx context.Context, in middleware.FinalizeInput, next middleware.FinalizeHandler,
 	) (middleware.FinalizeOutput, middleware.Metadata, error) {
-		p.restore(ctx, in.Request, client)
+		if err := w.restore(ctx, p, in.Request); err != nil {
+			return middleware.FinalizeOutput{}, middleware.Metadata{}, err
+		}
 		return signing.HandleFinalize(ctx, in, next)
 	}))
 	return err
 }
 
-func (p *protected) restore(ctx context.Context, request any, client s3.HeadObjectAPIClient) {
+func (w *write) restore(ctx context.Context, p *protected, request any) error {
 	r, ok := request.(*smithyhttp.Request)
 	if !ok {
-		return
+		return nil
 	}
-	h := r.Header
 	// A client that encodes values may also copy another object's, so each write is examined anew.
-	if p.hasNewChange(h) && p.needsEncoding(ctx, client, h) {
-		p.encoded = h.Clone()
+	if p.hasNewChange(r.Header) {
+		needs, err := w.decoder.needsEncoding(ctx, w.client, *p, r.Header)
+		if err != nil && !w.sent.Load() {
+			return err
+		}
+		if needs {
+			p.encoded = r.Header.Clone()
+		}
 	}
+	p.restore(r.Header)
+	return nil
+}
+
+func (p *protected) restore(h http.Header) {
 	for name, value := range p.metadata {
 		name = metadataHeader + name
 		if now := h.Get(name); now != "" && now == p.encoded.Get(name) {

@@ -2,33 +2,63 @@ package sdkcall
 
 import (
 	"context"
-	"errors"
 	"sync/atomic"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/aws/smithy-go/middleware"
 )
 
-var errOnlyTheKey = errors.New("s3fence does not send this request: it only checks which key the client reads")
+type object struct{ bucket, key string }
 
-// renames reports whether client reads the object of to when it is asked for that of from, as a wrapper does that
-// adds a prefix to each key. It ends the call before any middleware has seen it.
-func renames(ctx context.Context, client s3.HeadObjectAPIClient, from, to protected) bool {
-	return ask(ctx, false, func(ctx context.Context) bool {
-		var calls atomic.Int64
-		var same atomic.Bool
-		look := middleware.InitializeMiddlewareFunc("s3fenceKey", func(
-			_ context.Context, in middleware.InitializeInput, _ middleware.InitializeHandler,
-		) (middleware.InitializeOutput, middleware.Metadata, error) {
-			// After the error, a wrapper may try a backup.
-			if head, ok := in.Parameters.(*s3.HeadObjectInput); ok && calls.Add(1) == 1 {
-				same.Store(aws.ToString(head.Bucket) == to.bucket && aws.ToString(head.Key) == to.key)
-			}
-			return middleware.InitializeOutput{}, middleware.Metadata{}, errOnlyTheKey
+// A renaming finds out which object a client reads when it is asked for ours. That is another one if, for example,
+// a wrapper adds a prefix to each key. A renaming serves one write, because a wrapper may rename only some keys.
+type renaming struct {
+	client s3.HeadObjectAPIClient
+	ours   object
+	payer  types.RequestPayer
+	read   atomic.Pointer[object] // nil until it is known
+}
+
+// findBeforeWrite sends a HEAD, which the client treats like any other.
+func (r *renaming) findBeforeWrite(ctx context.Context) {
+	r.head(ctx, func() error { return nil })
+}
+
+// leadsTo reports whether the client reads o instead of our object. It is called during the write, when the result
+// of a HEAD would be out of date immediately. So if it needs a HEAD, it cancels that before any middleware has seen it.
+func (r *renaming) leadsTo(ctx context.Context, o object) bool {
+	if r.read.Load() == nil {
+		_, _ = ask(ctx, func(ctx context.Context) (bool, error) {
+			ctx, cancel := context.WithCancel(ctx)
+			defer cancel()
+			r.head(ctx, func() error {
+				cancel()
+				return ctx.Err()
+			})
+			return true, nil
 		})
-		_, _ = client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: new(from.bucket), Key: new(from.key)},
-			s3.WithAPIOptions(func(stack *middleware.Stack) error { return stack.Initialize.Add(look, middleware.Before) }))
-		return same.Load()
+	}
+	read := r.read.Load()
+	return read != nil && *read == o
+}
+
+// head calls HeadObject to set r.read. It then calls stop, whose error ends the call.
+func (r *renaming) head(ctx context.Context, stop func() error) {
+	look := middleware.InitializeMiddlewareFunc("s3fenceKey", func(
+		ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler,
+	) (middleware.InitializeOutput, middleware.Metadata, error) {
+		if head, ok := in.Parameters.(*s3.HeadObjectInput); ok {
+			// Only the first call counts, because after an error a wrapper may try a backup.
+			r.read.CompareAndSwap(nil, &object{aws.ToString(head.Bucket), aws.ToString(head.Key)})
+		}
+		if err := stop(); err != nil {
+			return middleware.InitializeOutput{}, middleware.Metadata{}, err
+		}
+		return next.HandleInitialize(ctx, in)
 	})
+	in := &s3.HeadObjectInput{Bucket: new(r.ours.bucket), Key: new(r.ours.key), RequestPayer: r.payer}
+	_, _ = r.client.HeadObject(ctx, in, func(o *s3.Options) { o.Retryer = aws.NopRetryer{} },
+		s3.WithAPIOptions(func(stack *middleware.Stack) error { return stack.Initialize.Add(look, middleware.Before) }))
 }

@@ -1,0 +1,82 @@
+package s3store_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/s3store"
+)
+
+// A breakerClient keeps the errors of its HEADs, which a circuit breaker would count.
+type breakerClient struct {
+	s3store.S3API
+	failures []error
+}
+
+func (c *breakerClient) HeadObject(ctx context.Context, in *s3.HeadObjectInput, opts ...func(*s3.Options)) (*s3.HeadObjectOutput, error) {
+	out, err := c.S3API.HeadObject(ctx, in, opts...)
+	if err != nil {
+		c.failures = append(c.failures, err)
+	}
+	return out, err
+}
+
+// A backupFirstClient writes an empty backup before each object.
+type backupFirstClient struct{ s3store.S3API }
+
+func (c backupFirstClient) PutObject(ctx context.Context, in *s3.PutObjectInput, opts ...func(*s3.Options)) (*s3.PutObjectOutput, error) {
+	if _, err := c.S3API.PutObject(ctx, &s3.PutObjectInput{Bucket: new("backup"), Key: in.Key}, opts...); err != nil {
+		return nil, err
+	}
+	return c.S3API.PutObject(ctx, in, opts...)
+}
+
+// putSeveral writes five fence records through one Store.
+func putSeveral(t *testing.T, client s3store.S3API) {
+	t.Helper()
+	s := s3store.New(client, "bucket", nil)
+	for range 5 {
+		h := guard.Headers{Metadata: map[string]string{guard.RecordKey: "r1:record"}}
+		if _, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Headers: h}); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestWrapperThatWritesABackupSeesOnlyOneCancellation(t *testing.T) {
+	c := &breakerClient{S3API: backupFirstClient{s3.New(encodingServer(t))}}
+	putSeveral(t, c)
+	if len(c.failures) != 1 || !errors.Is(c.failures[0], context.Canceled) {
+		t.Errorf("the HEADs failed with %v", c.failures)
+	}
+}
+
+func TestClientThatEncodesMetadataSeesOneFailure(t *testing.T) {
+	c := &breakerClient{S3API: s3.New(encodingServer(t), codec(true))}
+	putSeveral(t, c)
+	if len(c.failures) != 1 {
+		t.Errorf("the HEADs failed with %v", c.failures)
+	}
+}
+
+// A loggingClient uses the fields that the response to every HEAD has.
+type loggingClient struct {
+	s3store.S3API
+	t *testing.T
+}
+
+func (c loggingClient) HeadObject(ctx context.Context, in *s3.HeadObjectInput, opts ...func(*s3.Options)) (*s3.HeadObjectOutput, error) {
+	out, err := c.S3API.HeadObject(ctx, in, opts...)
+	if err == nil && (out.ETag == nil || out.ContentLength == nil || out.LastModified == nil) {
+		c.t.Errorf("a HEAD has the ETag %v, the size %v and the time %v", out.ETag, out.ContentLength, out.LastModified)
+	}
+	return out, err
+}
+
+func TestClientThatEncodesMetadataGetsTheUsualFields(t *testing.T) {
+	putSeveral(t, loggingClient{s3.New(encodingServer(t), codec(true)), t})
+}
