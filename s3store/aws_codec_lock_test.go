@@ -23,16 +23,13 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// oneAtATime returns middleware that allows one call at a time. Another call waits, or else fails.
-func oneAtATime(waits bool) func(*s3.Options) {
+// oneAtATime returns middleware that makes each call wait for the previous one.
+func oneAtATime() func(*s3.Options) {
 	busy := make(chan struct{}, 1)
 	return s3.WithAPIOptions(func(stack *middleware.Stack) error {
 		return stack.Initialize.Add(middleware.InitializeMiddlewareFunc("oneAtATime", func(
 			ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler,
 		) (middleware.InitializeOutput, middleware.Metadata, error) {
-			if !waits && len(busy) > 0 {
-				return middleware.InitializeOutput{}, middleware.Metadata{}, errors.New("too many calls")
-			}
 			busy <- struct{}{}
 			defer func() { <-busy }()
 			return next.HandleInitialize(ctx, in)
@@ -85,6 +82,13 @@ func recordingClient(sent *[]string, opts ...func(*s3.Options)) *s3.Client {
 	}, opts...)
 }
 
+func toHex(s string) string { return hex.EncodeToString([]byte(s)) }
+
+func fromHex(s string) (string, error) {
+	b, err := hex.DecodeString(s)
+	return string(b), err
+}
+
 func TestClientThatChangesMetadataAndLimitsItsCalls(t *testing.T) {
 	const record = "r1:newer"
 	toBase64 := func(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }
@@ -92,64 +96,97 @@ func TestClientThatChangesMetadataAndLimitsItsCalls(t *testing.T) {
 		b, err := base64.StdEncoding.DecodeString(s)
 		return string(b), err
 	}
-	toHex := func(s string) string { return hex.EncodeToString([]byte(s)) }
-	fromHex := func(s string) (string, error) {
-		b, err := hex.DecodeString(s)
-		return string(b), err
-	}
 	for name, c := range map[string]struct {
 		client valueClient
 		want   string
+		stops  int // the writes that fail inside the client, and are repeated
 	}{
-		"base64":                   {valueClient{encode: toBase64, decode: fromBase64}, toBase64(record)},
-		"hex":                      {valueClient{encode: toHex, decode: fromHex}, toHex(record)},
-		"hex without decoding":     {valueClient{encode: toHex}, record},
-		"escapes":                  {valueClient{encode: url.QueryEscape, decode: url.QueryUnescape}, record},
-		"appends":                  {valueClient{encode: func(s string) string { return s + ";env=prod" }}, record},
-		"another record in base64": {valueClient{encode: func(string) string { return toBase64("r1:older") }, decode: fromBase64}, record},
-		"another record in hex":    {valueClient{encode: func(string) string { return toHex("r1:older") }, decode: fromHex}, record},
+		"base64":                   {valueClient{encode: toBase64, decode: fromBase64}, toBase64(record), 0},
+		"escapes":                  {valueClient{encode: url.QueryEscape, decode: url.QueryUnescape}, record, 0},
+		"redacts":                  {valueClient{encode: func(string) string { return "***" }}, record, 0},
+		"hex":                      {valueClient{encode: toHex, decode: fromHex}, toHex(record), 2},
+		"hex without decoding":     {valueClient{encode: toHex}, record, 1},
+		"appends":                  {valueClient{encode: func(s string) string { return s + ";env=prod" }}, record, 1},
+		"another record in base64": {valueClient{encode: func(string) string { return toBase64("r1:older") }, decode: fromBase64}, record, 1},
+		"another record in hex":    {valueClient{encode: func(string) string { return toHex("r1:older") }, decode: fromHex}, record, 1},
 	} {
-		for _, waits := range []bool{true, false} {
-			synctest.Test(t, func(t *testing.T) {
-				var sent []string
-				c.client.Client = recordingClient(&sent, oneAtATime(waits))
-				h := guard.Headers{Metadata: map[string]string{guard.RecordKey: record}}
-				s := s3store.New(c.client, "bucket", nil)
-				begin := time.Now()
-				for range 2 {
-					if _, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Headers: h, Body: guard.Bytes([]byte("!"))}); err != nil {
-						t.Errorf("%s, waits %t: %v", name, waits, err)
-					}
+		synctest.Test(t, func(t *testing.T) {
+			var sent []string
+			c.client.Client = recordingClient(&sent, oneAtATime())
+			client := &flatteningClient{S3API: c.client}
+			h := guard.Headers{Metadata: map[string]string{guard.RecordKey: record}}
+			s := s3store.New(client, "bucket", nil)
+			begin := time.Now()
+			for range 2 {
+				if _, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Headers: h, Body: guard.Bytes([]byte("!"))}); err != nil {
+					t.Errorf("%s: %v", name, err)
 				}
-				if waited := time.Since(begin); waited > time.Second {
-					t.Errorf("%s, waits %t: two writes waited for %v", name, waits, waited)
-				}
-				_, err := s3store.New(c.client, "bucket", nil).CreateUpload(t.Context(), "k", guard.UploadRequest{Headers: h})
-				if err != nil || !slices.Equal(sent, []string{c.want + "!", c.want + "!", c.want}) {
-					t.Errorf("%s, waits %t: sent %q, %v", name, waits, sent, err)
-				}
-			})
-		}
+			}
+			if waited := time.Since(begin); waited > time.Second || client.cancelled != c.stops {
+				t.Errorf("%s: two writes waited for %v, and were cancelled %d times", name, waited, client.cancelled)
+			}
+			_, err := s3store.New(client, "bucket", nil).CreateUpload(t.Context(), "k", guard.UploadRequest{Headers: h})
+			if err != nil || !slices.Equal(sent, []string{c.want + "!", c.want + "!", c.want}) {
+				t.Errorf("%s: sent %q, %v", name, sent, err)
+			}
+		})
 	}
 }
 
-// An encodedBackupClient writes each object as it is, and then a backup with an escaped record.
+// A client that has encoded our record in one write may copy an older one in the next.
+func TestClientThatLimitsItsCallsStoresNoOtherRecord(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var sent []string
+		records := []string{"r1:newer", "r1:older"}
+		s := s3store.New(valueClient{recordingClient(&sent, oneAtATime()), func(string) string { return toHex(records[len(sent)]) }, fromHex}, "bucket", nil)
+		for range records {
+			h := guard.Headers{Metadata: map[string]string{guard.RecordKey: "r1:newer"}}
+			if _, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Headers: h}); err != nil {
+				t.Error(err)
+			}
+		}
+		if !slices.Equal(sent, []string{toHex("r1:newer"), "r1:newer"}) {
+			t.Errorf("sent %q", sent)
+		}
+	})
+}
+
+// A flatteningClient counts its cancelled PUTs, and keeps only the text of a PUT's error.
+type flatteningClient struct {
+	s3store.S3API
+	cancelled int
+}
+
+func (c *flatteningClient) PutObject(ctx context.Context, in *s3.PutObjectInput, opts ...func(*s3.Options)) (*s3.PutObjectOutput, error) {
+	out, err := c.S3API.PutObject(ctx, in, opts...)
+	if errors.Is(err, context.Canceled) {
+		c.cancelled++
+	}
+	if err != nil {
+		return nil, errors.New(err.Error())
+	}
+	return out, nil
+}
+
+// An encodedBackupClient writes each object as it is, and then a backup with an encoded record.
 type encodedBackupClient struct{ *s3.Client }
 
 func (c encodedBackupClient) PutObject(ctx context.Context, in *s3.PutObjectInput, opts ...func(*s3.Options)) (*s3.PutObjectOutput, error) {
 	out, err := c.Client.PutObject(ctx, in, opts...)
 	if err == nil {
-		escaped := map[string]string{guard.RecordKey: url.QueryEscape(in.Metadata[guard.RecordKey])}
-		_, err = c.Client.PutObject(ctx, &s3.PutObjectInput{Bucket: new("backup"), Key: in.Key, Metadata: escaped}, opts...)
+		encoded := map[string]string{guard.RecordKey: toHex(in.Metadata[guard.RecordKey])}
+		_, err = c.Client.PutObject(ctx, &s3.PutObjectInput{Bucket: new("backup"), Key: in.Key, Metadata: encoded}, opts...)
 	}
 	return out, err
 }
 
 func TestClientThatLimitsItsCallsSendsAConditionOnce(t *testing.T) {
-	var sent []string
-	s := s3store.New(encodedBackupClient{recordingClient(&sent, oneAtATime(false))}, "bucket", nil)
-	h := guard.Headers{Metadata: map[string]string{guard.RecordKey: "r1:record"}}
-	if _, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Headers: h}); err != nil || len(sent) != 2 {
-		t.Errorf("sent %q, %v", sent, err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		var sent []string
+		s := s3store.New(encodedBackupClient{recordingClient(&sent, oneAtATime())}, "bucket", nil)
+		h := guard.Headers{Metadata: map[string]string{guard.RecordKey: "r1:record"}}
+		if _, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Headers: h}); err != nil || len(sent) != 2 {
+			t.Errorf("sent %q, %v", sent, err)
+		}
+	})
 }

@@ -19,7 +19,6 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/store/s3text"
-	"github.com/s3fence/s3fence/internal/store/sdkcall"
 )
 
 var errNoUploadID = errors.New("the store responded without an upload id")
@@ -32,9 +31,7 @@ var errNoUploadID = errors.New("the store responded without an upload id")
 // must have one or none may.
 func (s *Store) CreateUpload(ctx context.Context, key string, req guard.UploadRequest) (guard.Upload, error) {
 	s.opts.fill(&req.Headers, &req.SSE, &req.SSEKMSKeyID)
-	return sdkcall.Retry(ctx, func() (guard.Upload, error) {
-		return retryOnQuirk(s.bucket, func() (guard.Upload, error) { return s.createUpload(ctx, key, req) })
-	})
+	return retryOnQuirk(s.bucket, func() (guard.Upload, error) { return s.createUpload(ctx, key, req) })
 }
 
 func (s *Store) createUpload(ctx context.Context, key string, req guard.UploadRequest) (guard.Upload, error) {
@@ -65,13 +62,17 @@ func (s *Store) createUpload(ctx context.Context, key string, req guard.UploadRe
 		in.ChecksumType = types.ChecksumTypeFullObject
 	}
 	c := s.newCall(ctx)
+	protected := s.protector.Protect(ctx, in, s.client)
 	out, err := s.client.CreateMultipartUpload(ctx, in, c.options, expires(h.Expires), signFolded, func(o *s3.Options) {
 		if o.RequestChecksumCalculation == aws.RequestChecksumCalculationWhenRequired {
 			req.Checksum = ""
 			in.ChecksumAlgorithm = ""
 			in.ChecksumType = ""
 		}
-	}, s.protector.Protect(ctx, in, s.client))
+	}, protected.Option)
+	if ctx, again := protected.Repeat(ctx, err); again {
+		return s.createUpload(ctx, key, req)
+	}
 	if err == nil && aws.ToString(out.UploadId) == "" {
 		err = errNoUploadID
 	}
@@ -156,7 +157,7 @@ func (s *Store) copyPart(ctx context.Context, up guard.Upload, number int, src g
 		in.CopySourceRange = aws.String(fmt.Sprintf("bytes=%d-%d", src.Offset, src.Offset+src.Size-1))
 	}
 	c := s.newCall(ctx)
-	out, err := s.client.UploadPartCopy(ctx, in, c.options, s.protector.Protect(ctx, in, s.client))
+	out, err := s.client.UploadPartCopy(ctx, in, c.options, s.protector.Protect(ctx, in, s.client).Option)
 	if err == nil && (out.CopyPartResult == nil || aws.ToString(out.CopyPartResult.ETag) == "") {
 		err = errNoETag
 	}

@@ -17,7 +17,6 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/store/sdkcall"
 )
 
 // Put writes an object, as specified by [guard.Store], in one PUT with a CRC that the
@@ -27,7 +26,7 @@ import (
 // RFC 2047 describes. It is sent to AWS in that form, as far as 2 KB allow.
 func (s *Store) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
 	s.opts.fill(&req.Headers, &req.SSE, &req.SSEKMSKeyID)
-	return sdkcall.Retry(ctx, func() (guard.PutResult, error) { return s.sendPut(ctx, key, req, s.putObject) })
+	return s.sendPut(ctx, key, req, s.putObject)
 }
 
 func (s *Store) putObject(ctx context.Context, key string, req guard.PutRequest, form *payloadForm) (guard.PutResult, error) {
@@ -70,11 +69,15 @@ func (s *Store) putObject(ctx context.Context, key string, req guard.PutRequest,
 	}
 	c := s.newLimitedCall(ctx, req.Condition.Limit(), form)
 	sum := &summed{body: req.Body, algorithm: &in.ChecksumAlgorithm}
+	protected := s.protector.Protect(ctx, in, s.client)
 	out, err := s.client.PutObject(ctx, in, c.options, s.put.serve, expires(h.Expires), signFolded, func(o *s3.Options) {
 		if o.RequestChecksumCalculation == aws.RequestChecksumCalculationWhenRequired {
 			in.ChecksumAlgorithm = ""
 		}
-	}, sum.first, s.protector.Protect(ctx, in, s.client))
+	}, sum.first, protected.Option)
+	if ctx, again := protected.Repeat(ctx, err); again {
+		return s.putObject(ctx, key, req, form)
+	}
 	s.checkSentLimit(ctx, "PutObject", c, err)
 	if sum.err != nil {
 		return guard.PutResult{}, s.notSent(opPut, key, sum.err)

@@ -10,7 +10,6 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -94,17 +93,15 @@ func TestMiddlewareThatAssignsMetadata(t *testing.T) {
 	}
 }
 
-// A client that encodes metadata, and can't be asked about that during a write, causes no limit.
-func TestMiddlewareThatEncodesMetadataAndLimitsItsCalls(t *testing.T) {
-	var busy sync.Mutex
-	encodes := s3.WithAPIOptions(func(stack *middleware.Stack) error {
+// hexOneAtATime adds middleware that keeps metadata in hex, and makes each call wait for the previous one.
+func hexOneAtATime(o *s3.Options) {
+	busy := make(chan struct{}, 1)
+	o.APIOptions = append(o.APIOptions, func(stack *middleware.Stack) error {
 		return stack.Initialize.Add(middleware.InitializeMiddlewareFunc("hex", func(
 			ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler,
 		) (middleware.InitializeOutput, middleware.Metadata, error) {
-			if !busy.TryLock() {
-				return middleware.InitializeOutput{}, middleware.Metadata{}, errors.New("too many calls")
-			}
-			defer busy.Unlock()
+			busy <- struct{}{}
+			defer func() { <-busy }()
 			sent := metadataField(in.Parameters)
 			for name, value := range sent {
 				sent[name] = hex.EncodeToString([]byte(value))
@@ -119,8 +116,12 @@ func TestMiddlewareThatEncodesMetadataAndLimitsItsCalls(t *testing.T) {
 			return out, metadata, err
 		}), middleware.After)
 	})
+}
+
+// A client that encodes metadata, and can't be asked about that during a write, causes no limit.
+func TestMiddlewareThatEncodesMetadataAndLimitsItsCalls(t *testing.T) {
 	for _, check := range []string{"multipart-metadata", "etag-quotes"} {
-		if got, _ := withClient(t, &simulated{}, encodes, check); got.err != nil || (got.Checks[0].Verdict != Pass && got.Checks[0].Verdict != Info) {
+		if got, _ := withClient(t, &simulated{}, hexOneAtATime, check); got.err != nil || (got.Checks[0].Verdict != Pass && got.Checks[0].Verdict != Info) {
 			t.Error(got)
 		}
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/store/sdkcall"
 )
 
 // left tracks what the run's writes may have left behind.
@@ -154,22 +153,30 @@ type notedS3 struct {
 	p *probe
 }
 
-// protected adds an option to opts, so that middleware can't remove a write's metadata or its condition.
-func (s notedS3) protected(opts []func(*s3.Options)) []func(*s3.Options) {
-	return append(slices.Clip(opts), s.p.protector.ProtectAny)
+// protected calls op so that middleware can't remove the write's metadata or its condition. Middleware may change
+// the input, so input must return a new one each time.
+func protected[In, Out any](
+	ctx context.Context, p *probe, op func(context.Context, In, ...func(*s3.Options)) (Out, error), input func() In, opts []func(*s3.Options),
+) (Out, error) {
+	w := p.protector.ProtectAny(ctx)
+	out, err := op(ctx, input(), append(slices.Clip(opts), w.Option)...)
+	if ctx, again := w.Repeat(ctx, err); again {
+		return protected(ctx, p, op, input, opts)
+	}
+	return out, err
 }
 
 // PutObject implements S3API.
 func (s notedS3) PutObject(ctx context.Context, in *s3.PutObjectInput, opts ...func(*s3.Options)) (*s3.PutObjectOutput, error) {
 	out, err := write(ctx, s.p, *in.Key, func() (*s3.PutObjectOutput, error) {
-		return sdkcall.Retry(ctx, func() (*s3.PutObjectOutput, error) {
+		return protected(ctx, s.p, s.S3API.PutObject, func() *s3.PutObjectInput {
 			if body, ok := in.Body.(*strings.Reader); ok {
 				_, _ = body.Seek(0, io.SeekStart) // it can't fail
 			}
-			attempt := *in // middleware may change it
+			attempt := *in
 			attempt.Metadata = maps.Clone(in.Metadata)
-			return s.S3API.PutObject(ctx, &attempt, s.protected(opts)...)
-		})
+			return &attempt
+		}, opts)
 	})
 	var id *string
 	if err == nil {
@@ -195,7 +202,9 @@ func (s notedS3) DeleteObject(ctx context.Context, in *s3.DeleteObjectInput, opt
 	if err := s.p.left.settled(*in.Key); err != nil && in.VersionId == nil {
 		return nil, err
 	}
-	out, err := persist(ctx, s.p, commits, func() (*s3.DeleteObjectOutput, error) { return s.S3API.DeleteObject(ctx, in, s.protected(opts)...) })
+	out, err := persist(ctx, s.p, commits, func() (*s3.DeleteObjectOutput, error) {
+		return protected(ctx, s.p, s.S3API.DeleteObject, func() *s3.DeleteObjectInput { return new(*in) }, opts)
+	})
 	if err == nil && in.VersionId == nil {
 		s.p.left.wrote(*in.Key, aws.ToString(out.VersionId), err)
 	}
@@ -209,11 +218,11 @@ func (s notedS3) CreateMultipartUpload(
 ) (*s3.CreateMultipartUploadOutput, error) {
 	out, err := persist(ctx, s.p, stages, func() (*s3.CreateMultipartUploadOutput, error) {
 		s.p.left.beginning(*in.Key)
-		out, err := sdkcall.Retry(ctx, func() (*s3.CreateMultipartUploadOutput, error) {
-			attempt := *in // middleware may change it
+		out, err := protected(ctx, s.p, s.S3API.CreateMultipartUpload, func() *s3.CreateMultipartUploadInput {
+			attempt := *in
 			attempt.Metadata = maps.Clone(in.Metadata)
-			return s.S3API.CreateMultipartUpload(ctx, &attempt, s.protected(opts)...)
-		})
+			return &attempt
+		}, opts)
 		id := ""
 		if err == nil {
 			id = aws.ToString(out.UploadId)
@@ -229,7 +238,7 @@ func (s notedS3) CompleteMultipartUpload(
 	ctx context.Context, in *s3.CompleteMultipartUploadInput, opts ...func(*s3.Options),
 ) (*s3.CompleteMultipartUploadOutput, error) {
 	out, err := write(ctx, s.p, *in.Key, func() (*s3.CompleteMultipartUploadOutput, error) {
-		return s.S3API.CompleteMultipartUpload(ctx, in, s.protected(opts)...)
+		return protected(ctx, s.p, s.S3API.CompleteMultipartUpload, func() *s3.CompleteMultipartUploadInput { return new(*in) }, opts)
 	})
 	var id *string
 	if err == nil {

@@ -3,7 +3,6 @@ package sdkcall
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"net/http"
 	"reflect"
@@ -13,8 +12,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-	"github.com/aws/smithy-go/middleware"
-	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/rules"
@@ -25,28 +22,26 @@ type Protector struct {
 	// Payer is the RequestPayer of the HEADs that the Protector sends.
 	Payer types.RequestPayer
 
-	decoder decoder
+	histories [changeKinds]history
 	// writesOthers is set once a wrapper has turned a conditional write into an unconditional one of another object.
 	writesOthers atomic.Bool
 }
 
-// Protect returns the option for the call with the input in. It restores s3fence's metadata and the
+// Protect returns the protection of the call with the input in. It restores s3fence's metadata and the
 // condition, if middleware or a wrapper of the client removes them. It also restores a changed metadata value,
-// unless the client can read only the changed one. Their other changes are kept. Make a call that has metadata
-// through [Retry].
+// unless the client can read only the changed one. Their other changes are kept.
 //
 // A wrapper may use the option for calls of its own too, such as a write to a second bucket. So a call of
 // another operation, or for another object, has the condition that the wrapper gave it. The object is the same
 // if the wrapper's reads rename it in the same way.
-func (pr *Protector) Protect(ctx context.Context, in any, client s3.HeadObjectAPIClient) func(*s3.Options) {
+func (pr *Protector) Protect(ctx context.Context, in any, client s3.HeadObjectAPIClient) *Write {
 	ours := read(in)
 	renaming := &renaming{client: client, ours: ours.object, payer: pr.Payer}
 	if ours.hasCondition() && pr.writesOthers.Load() {
 		renaming.findBeforeWrite(ctx)
 	}
 	var called atomic.Bool // for our object, under its own name
-	w := &write{client: client, decoder: &pr.decoder}
-	return w.protect(func(ctx context.Context, input any) protected {
+	return &Write{protector: pr, client: client, verdict: pr.verdictIn(ctx), choose: func(ctx context.Context, input any) protected {
 		p := read(input)
 		if reflect.TypeOf(input) != reflect.TypeOf(in) {
 			return p
@@ -62,15 +57,15 @@ func (pr *Protector) Protect(ctx context.Context, in any, client s3.HeadObjectAP
 			}
 		}
 		p.metadata = ours.metadata
+		p.isExtra = ours.hasCondition() && !p.hasCondition()
 		return p
-	})
+	}}
 }
 
 // ProtectAny is [Protector.Protect] for any call. It sees the input only once the SDK has it, so it does not
 // undo what a wrapper has changed.
-func (pr *Protector) ProtectAny(o *s3.Options) {
-	w := &write{client: clientOf(*o), decoder: &pr.decoder}
-	w.protect(func(_ context.Context, input any) protected { return read(input) })(o)
+func (pr *Protector) ProtectAny(ctx context.Context) *Write {
+	return &Write{protector: pr, verdict: pr.verdictIn(ctx), choose: func(_ context.Context, input any) protected { return read(input) }}
 }
 
 const metadataHeader = "X-Amz-Meta-"
@@ -81,6 +76,8 @@ type protected struct {
 	metadata                            map[string]string
 	ifMatch, ifNoneMatch, sourceIfMatch string
 
+	// isExtra is set for a wrapper's own write, such as a backup.
+	isExtra bool
 	// encoded are the request's headers, if the client needs the changed metadata in them.
 	encoded http.Header
 }
@@ -120,75 +117,6 @@ func (p *protected) readMetadata(metadata map[string]string) {
 			p.metadata[name] = value
 		}
 	}
-}
-
-// A write is one call of a client. A wrapper may turn it into several calls of the SDK.
-type write struct {
-	client  s3.HeadObjectAPIClient
-	decoder *decoder
-	sent    atomic.Bool // a request with a condition has been sent, so the write can't be repeated
-}
-
-// protect returns an option that passes a call's input to choose, before any middleware has seen it. It restores
-// the chosen headers twice: before the SDK signs them, and after all middleware has run, which is when a
-// time-limited request is signed.
-func (w *write) protect(choose func(ctx context.Context, input any) protected) func(*s3.Options) {
-	return s3.WithAPIOptions(func(stack *middleware.Stack) error {
-		p := new(protected)
-		first := middleware.InitializeMiddlewareFunc("s3fenceInput", func(
-			ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler,
-		) (middleware.InitializeOutput, middleware.Metadata, error) {
-			*p = choose(ctx, in.Parameters)
-			return next.HandleInitialize(ctx, in)
-		})
-		last := middleware.DeserializeMiddlewareFunc("s3fenceRestore", func(
-			ctx context.Context, in middleware.DeserializeInput, next middleware.DeserializeHandler,
-		) (middleware.DeserializeOutput, middleware.Metadata, error) {
-			if err := w.restore(ctx, p, in.Request); err != nil {
-				return middleware.DeserializeOutput{}, middleware.Metadata{}, err
-			}
-			if p.hasCondition() {
-				w.sent.Store(true)
-			}
-			return next.HandleDeserialize(ctx, in)
-		})
-		return errors.Join(stack.Initialize.Add(first, middleware.Before), w.beforeSigning(stack, p), stack.Deserialize.Add(last, middleware.After))
-	})
-}
-
-func (w *write) beforeSigning(stack *middleware.Stack, p *protected) error {
-	signing, ok := stack.Finalize.Get("Signing")
-	if !ok {
-		return nil
-	}
-	_, err := stack.Finalize.Swap("Signing", middleware.FinalizeMiddlewareFunc("Signing", func(
-		ctx context.Context, in middleware.FinalizeInput, next middleware.FinalizeHandler,
-	) (middleware.FinalizeOutput, middleware.Metadata, error) {
-		if err := w.restore(ctx, p, in.Request); err != nil {
-			return middleware.FinalizeOutput{}, middleware.Metadata{}, err
-		}
-		return signing.HandleFinalize(ctx, in, next)
-	}))
-	return err
-}
-
-func (w *write) restore(ctx context.Context, p *protected, request any) error {
-	r, ok := request.(*smithyhttp.Request)
-	if !ok {
-		return nil
-	}
-	// A client that encodes values may also copy another object's, so each write is examined anew.
-	if p.hasNewChange(r.Header) {
-		needs, err := w.decoder.needsEncoding(ctx, w.client, *p, r.Header)
-		if err != nil && !w.sent.Load() {
-			return err
-		}
-		if needs {
-			p.encoded = r.Header.Clone()
-		}
-	}
-	p.restore(r.Header)
-	return nil
 }
 
 func (p *protected) restore(h http.Header) {

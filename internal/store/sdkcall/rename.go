@@ -30,14 +30,14 @@ func (r *renaming) findBeforeWrite(ctx context.Context) {
 // of a HEAD would be out of date immediately. So if it needs a HEAD, it cancels that before any middleware has seen it.
 func (r *renaming) leadsTo(ctx context.Context, o object) bool {
 	if r.read.Load() == nil {
-		_, _ = ask(ctx, func(ctx context.Context) (bool, error) {
+		_, _ = ask(ctx, func(ctx context.Context) bool {
 			ctx, cancel := context.WithCancel(ctx)
 			defer cancel()
 			r.head(ctx, func() error {
 				cancel()
 				return ctx.Err()
 			})
-			return true, nil
+			return true
 		})
 	}
 	read := r.read.Load()
