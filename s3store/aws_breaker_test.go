@@ -3,8 +3,11 @@ package s3store_test
 import (
 	"context"
 	"errors"
+	"slices"
+	"strings"
 	"testing"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/guard"
@@ -47,10 +50,10 @@ func putSeveral(t *testing.T, client s3store.S3API) {
 	}
 }
 
-func TestWrapperThatWritesABackupSeesOnlyOneCancellation(t *testing.T) {
+func TestWrapperThatWritesABackupSeesOnlyCancellations(t *testing.T) {
 	c := &breakerClient{S3API: backupFirstClient{s3.New(encodingServer(t))}}
 	putSeveral(t, c)
-	if len(c.failures) != 1 || !errors.Is(c.failures[0], context.Canceled) {
+	if slices.ContainsFunc(c.failures, func(err error) bool { return !errors.Is(err, context.Canceled) }) {
 		t.Errorf("the HEADs failed with %v", c.failures)
 	}
 }
@@ -71,7 +74,7 @@ type loggingClient struct {
 
 func (c loggingClient) HeadObject(ctx context.Context, in *s3.HeadObjectInput, opts ...func(*s3.Options)) (*s3.HeadObjectOutput, error) {
 	out, err := c.S3API.HeadObject(ctx, in, opts...)
-	if err == nil && (out.ETag == nil || out.ContentLength == nil || out.LastModified == nil) {
+	if err == nil && (!strings.HasPrefix(aws.ToString(out.ETag), `"`) || out.ContentLength == nil || out.LastModified == nil) {
 		c.t.Errorf("a HEAD has the ETag %v, the size %v and the time %v", out.ETag, out.ContentLength, out.LastModified)
 	}
 	return out, err
@@ -79,4 +82,25 @@ func (c loggingClient) HeadObject(ctx context.Context, in *s3.HeadObjectInput, o
 
 func TestClientThatEncodesMetadataGetsTheUsualFields(t *testing.T) {
 	putSeveral(t, loggingClient{s3.New(encodingServer(t), codec(true)), t})
+}
+
+// A cachingClient returns the result of its first HEAD for ever.
+type cachingClient struct {
+	s3store.S3API
+	cached *s3.HeadObjectOutput
+}
+
+func (c *cachingClient) HeadObject(ctx context.Context, in *s3.HeadObjectInput, opts ...func(*s3.Options)) (out *s3.HeadObjectOutput, err error) {
+	if c.cached == nil {
+		c.cached, err = c.S3API.HeadObject(ctx, in, opts...)
+	}
+	return c.cached, err
+}
+
+func TestClientThatCachesAMadeUpResponseFindsNoObject(t *testing.T) {
+	c := &cachingClient{S3API: s3.New(encodingServer(t), codec(true))}
+	putSeveral(t, c)
+	if obj, err := s3store.New(c, "bucket", nil).Head(t.Context(), "k", guard.HeadOptions{}); err == nil {
+		t.Errorf("found %+v", obj)
+	}
 }

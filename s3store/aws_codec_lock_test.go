@@ -10,9 +10,9 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -116,14 +116,13 @@ func TestClientThatChangesMetadataAndLimitsItsCalls(t *testing.T) {
 			client := &flatteningClient{S3API: c.client}
 			h := guard.Headers{Metadata: map[string]string{guard.RecordKey: record}}
 			s := s3store.New(client, "bucket", nil)
-			begin := time.Now()
 			for range 2 {
 				if _, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Headers: h, Body: guard.Bytes([]byte("!"))}); err != nil {
 					t.Errorf("%s: %v", name, err)
 				}
 			}
-			if waited := time.Since(begin); waited > time.Second || client.cancelled != c.stops {
-				t.Errorf("%s: two writes waited for %v, and were cancelled %d times", name, waited, client.cancelled)
+			if client.cancelled != c.stops {
+				t.Errorf("%s: two writes were cancelled %d times", name, client.cancelled)
 			}
 			_, err := s3store.New(client, "bucket", nil).CreateUpload(t.Context(), "k", guard.UploadRequest{Headers: h})
 			if err != nil || !slices.Equal(sent, []string{c.want + "!", c.want + "!", c.want}) {
@@ -168,25 +167,60 @@ func (c *flatteningClient) PutObject(ctx context.Context, in *s3.PutObjectInput,
 	return out, nil
 }
 
-// An encodedBackupClient writes each object as it is, and then a backup with an encoded record.
+// A slowClient delays one of its HEADs for longer than a write waits.
+type slowClient struct {
+	s3store.S3API
+	slow  int64
+	heads atomic.Int64
+}
+
+func (c *slowClient) HeadObject(ctx context.Context, in *s3.HeadObjectInput, opts ...func(*s3.Options)) (*s3.HeadObjectOutput, error) {
+	if c.heads.Add(1) == c.slow {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	return c.S3API.HeadObject(ctx, in, opts...)
+}
+
+func TestClientThatWasSlowOnceIsAskedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var sent []string
+		putSeveral(t, &slowClient{S3API: recordingClient(&sent, codec(false)), slow: 1})
+		if sent[1] != "r1:record" {
+			t.Errorf("sent %q", sent)
+		}
+	})
+}
+
+func TestClientThatHasAnsweredIsWaitedForOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var sent []string
+		c := &slowClient{S3API: codecClient{recordingClient(&sent)}, slow: 3}
+		putSeveral(t, c)
+		if len(slices.Compact(sent)) != 1 || c.heads.Load() != 3 {
+			t.Errorf("sent %q after %d HEADs", sent, c.heads.Load())
+		}
+	})
+}
+
+// An encodedBackupClient writes each object as it is, and then a backup with the same condition and an encoded record.
 type encodedBackupClient struct{ *s3.Client }
 
 func (c encodedBackupClient) PutObject(ctx context.Context, in *s3.PutObjectInput, opts ...func(*s3.Options)) (*s3.PutObjectOutput, error) {
 	out, err := c.Client.PutObject(ctx, in, opts...)
 	if err == nil {
 		encoded := map[string]string{guard.RecordKey: toHex(in.Metadata[guard.RecordKey])}
-		_, err = c.Client.PutObject(ctx, &s3.PutObjectInput{Bucket: new("backup"), Key: in.Key, Metadata: encoded}, opts...)
+		_, err = c.Client.PutObject(ctx, &s3.PutObjectInput{Bucket: new("backup"), Key: in.Key, Metadata: encoded, IfNoneMatch: in.IfNoneMatch}, opts...)
 	}
 	return out, err
 }
 
-func TestClientThatLimitsItsCallsSendsAConditionOnce(t *testing.T) {
+func TestClientThatLimitsItsCallsSendsEachWriteOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var sent []string
-		s := s3store.New(encodedBackupClient{recordingClient(&sent, oneAtATime())}, "bucket", nil)
-		h := guard.Headers{Metadata: map[string]string{guard.RecordKey: "r1:record"}}
-		if _, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Headers: h}); err != nil || len(sent) != 2 {
-			t.Errorf("sent %q, %v", sent, err)
+		putSeveral(t, encodedBackupClient{recordingClient(&sent, oneAtATime())})
+		if len(sent) != 10 {
+			t.Errorf("five writes and their backups were sent as %q", sent)
 		}
 	})
 }

@@ -105,3 +105,28 @@ func TestWrapperThatRenamesSomeKeysKeepsEachCondition(t *testing.T) {
 		}
 	})
 }
+
+// A migratingClient moves each key to v2/ as it writes it, and drops the condition.
+type migratingClient struct {
+	*s3.Client
+	moved map[string]string
+}
+
+func (c migratingClient) PutObject(ctx context.Context, in *s3.PutObjectInput, opts ...func(*s3.Options)) (*s3.PutObjectOutput, error) {
+	c.moved[*in.Key] = "v2/"
+	return c.Client.PutObject(ctx, &s3.PutObjectInput{Bucket: in.Bucket, Key: new("v2/" + *in.Key)}, opts...)
+}
+
+func (c migratingClient) HeadObject(ctx context.Context, in *s3.HeadObjectInput, opts ...func(*s3.Options)) (*s3.HeadObjectOutput, error) {
+	return c.Client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: in.Bucket, Key: new(c.moved[*in.Key] + *in.Key)}, opts...)
+}
+
+func TestWrapperThatRenamesAKeyAsItWritesKeepsTheCondition(t *testing.T) {
+	client, last := compliant()
+	s := s3store.New(migratingClient{client, make(map[string]string)}, "bucket", nil)
+	for _, key := range []string{"a", "b"} {
+		if _, err := s.Put(t.Context(), key, guard.PutRequest{Condition: guard.IfAbsent()}); err != nil || last().Header.Get("If-None-Match") != "*" {
+			t.Errorf("%s: sent %v, %v", key, last().Header, err)
+		}
+	}
+}

@@ -29,7 +29,7 @@ const (
 type history struct {
 	asked  atomic.Bool // the client has answered
 	needed atomic.Bool // it has read changed values, and has failed to read ours
-	busy   atomic.Bool // a question has waited in vain, so no later write waits for one
+	busy   atomic.Bool // a question has waited in vain
 }
 
 // A change is what a client has done to the metadata of one write.
@@ -85,18 +85,21 @@ const (
 	sendChanged
 )
 
-// duringWrite returns the verdict on c while its write is in progress.
+// duringWrite returns the verdict on c while its write is in progress. It does not wait for a busy client
+// that has answered before.
 func (c *change) duringWrite(ctx context.Context) verdict {
-	if !c.history.busy.Load() {
+	h := c.history
+	timedOut := false
+	if !h.busy.Load() || !h.asked.Load() {
 		v, ok := ask(ctx, c.question)
 		if v != unknown {
 			return v
 		}
-		c.history.busy.CompareAndSwap(false, !ok)
+		timedOut = !ok
+		h.busy.CompareAndSwap(false, timedOut)
 	}
-	needed := c.history.needed.Load()
 	// Until a busy client has answered, it probably decodes what looks encoded.
-	mayBeNeeded := needed || (c.history.busy.Load() && !c.history.asked.Load() && c.kind != otherChange)
+	mayBeNeeded := h.needed.Load() || (timedOut && !h.asked.Load() && c.kind != otherChange)
 	switch {
 	case !mayBeNeeded:
 		return sendOurs
@@ -128,6 +131,9 @@ func (c *change) question(ctx context.Context) verdict {
 	return sendOurs
 }
 
+// MadeUpETag is the ETag of a made-up response, which a client may cache. No object has it.
+const MadeUpETag = `"5f3e0c9a7b1d48e6a2c4f08d9b6e1a73"`
+
 // readsBack reports whether the client would read our metadata from an object with the headers stored. It passes a
 // made-up response through the client, and sends no request. answered is false if the client did not take that response.
 func (c *change) readsBack(ctx context.Context, stored http.Header) (reads, answered bool) {
@@ -136,8 +142,8 @@ func (c *change) readsBack(ctx context.Context, stored http.Header) (reads, answ
 		o.Retryer = aws.NopRetryer{}
 		o.HTTPClient = smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
 			responded.Store(true)
-			// A client may rely on these fields. The empty ETag keeps a Store from taking a cached copy for an object.
-			h := http.Header{"Etag": {""}, "Content-Length": {"1"}, "Last-Modified": {time.Now().UTC().Format(http.TimeFormat)}}
+			// A client may rely on these fields.
+			h := http.Header{"Etag": {MadeUpETag}, "Content-Length": {"1"}, "Last-Modified": {time.Now().UTC().Format(http.TimeFormat)}}
 			maps.Copy(h, stored)
 			return &http.Response{StatusCode: http.StatusOK, Header: h, Body: http.NoBody, Request: r}, nil
 		})

@@ -23,8 +23,8 @@ type Protector struct {
 	Payer types.RequestPayer
 
 	histories [changeKinds]history
-	// writesOthers is set once a wrapper has turned a conditional write into an unconditional one of another object.
-	writesOthers atomic.Bool
+	// busy is set once a renaming has waited in vain during a write.
+	busy atomic.Bool
 }
 
 // Protect returns the protection of the call with the input in. It restores s3fence's metadata and the
@@ -36,8 +36,8 @@ type Protector struct {
 // if the wrapper's reads rename it in the same way.
 func (pr *Protector) Protect(ctx context.Context, in any, client s3.HeadObjectAPIClient) *Write {
 	ours := read(in)
-	renaming := &renaming{client: client, ours: ours.object, payer: pr.Payer}
-	if ours.hasCondition() && pr.writesOthers.Load() {
+	renaming := &renaming{client: client, ours: ours.object, payer: pr.Payer, busy: &pr.busy}
+	if ours.hasCondition() && pr.busy.Load() {
 		renaming.findBeforeWrite(ctx)
 	}
 	var called atomic.Bool // for our object, under its own name
@@ -50,14 +50,12 @@ func (pr *Protector) Protect(ctx context.Context, in any, client s3.HeadObjectAP
 			called.Store(true)
 			return ours
 		}
-		if !called.Load() && ours.hasCondition() && !p.hasCondition() {
-			pr.writesOthers.Store(true)
-			if renaming.leadsTo(ctx, p.object) {
-				return ours
-			}
+		dropped := ours.hasCondition() && !p.hasCondition()
+		if dropped && !called.Load() && renaming.leadsTo(ctx, p.object) {
+			return ours
 		}
 		p.metadata = ours.metadata
-		p.isExtra = ours.hasCondition() && !p.hasCondition()
+		p.isExtra = dropped
 		return p
 	}}
 }

@@ -18,40 +18,44 @@ type renaming struct {
 	client s3.HeadObjectAPIClient
 	ours   object
 	payer  types.RequestPayer
-	read   atomic.Pointer[object] // nil until it is known
+	busy   *atomic.Bool // the Protector's
+	before *object      // the result of findBeforeWrite, if any
 }
 
-// findBeforeWrite sends a HEAD, which the client treats like any other.
+// findBeforeWrite sends a HEAD, which the client treats like any other. It is for a client that can't be asked during
+// the write. Others are asked then, because a wrapper may choose the name as it writes.
 func (r *renaming) findBeforeWrite(ctx context.Context) {
-	r.head(ctx, func() error { return nil })
+	r.before = r.head(ctx, func() error { return nil })
 }
 
-// leadsTo reports whether the client reads o instead of our object. It is called during the write, when the result
-// of a HEAD would be out of date immediately. So if it needs a HEAD, it cancels that before any middleware has seen it.
+// leadsTo reports, during the write, whether the client reads o instead of our object. It cancels its HEAD before
+// any middleware has seen it. Circuit breakers don't count a cancellation, and it leaves nothing in a cache.
 func (r *renaming) leadsTo(ctx context.Context, o object) bool {
-	if r.read.Load() == nil {
-		_, _ = ask(ctx, func(ctx context.Context) bool {
+	read := r.before
+	if read == nil {
+		var ok bool
+		read, ok = ask(ctx, func(ctx context.Context) *object {
 			ctx, cancel := context.WithCancel(ctx)
 			defer cancel()
-			r.head(ctx, func() error {
+			return r.head(ctx, func() error {
 				cancel()
 				return ctx.Err()
 			})
-			return true
 		})
+		r.busy.CompareAndSwap(false, !ok)
 	}
-	read := r.read.Load()
 	return read != nil && *read == o
 }
 
-// head calls HeadObject to set r.read. It then calls stop, whose error ends the call.
-func (r *renaming) head(ctx context.Context, stop func() error) {
+// head calls HeadObject, and returns the object that the SDK was asked for, if any. An error from stop ends the call there.
+func (r *renaming) head(ctx context.Context, stop func() error) *object {
+	var read atomic.Pointer[object]
 	look := middleware.InitializeMiddlewareFunc("s3fenceKey", func(
 		ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler,
 	) (middleware.InitializeOutput, middleware.Metadata, error) {
 		if head, ok := in.Parameters.(*s3.HeadObjectInput); ok {
 			// Only the first call counts, because after an error a wrapper may try a backup.
-			r.read.CompareAndSwap(nil, &object{aws.ToString(head.Bucket), aws.ToString(head.Key)})
+			read.CompareAndSwap(nil, &object{aws.ToString(head.Bucket), aws.ToString(head.Key)})
 		}
 		if err := stop(); err != nil {
 			return middleware.InitializeOutput{}, middleware.Metadata{}, err
@@ -61,4 +65,5 @@ func (r *renaming) head(ctx context.Context, stop func() error) {
 	in := &s3.HeadObjectInput{Bucket: new(r.ours.bucket), Key: new(r.ours.key), RequestPayer: r.payer}
 	_, _ = r.client.HeadObject(ctx, in, func(o *s3.Options) { o.Retryer = aws.NopRetryer{} },
 		s3.WithAPIOptions(func(stack *middleware.Stack) error { return stack.Initialize.Add(look, middleware.Before) }))
+	return read.Load()
 }

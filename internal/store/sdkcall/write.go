@@ -17,7 +17,8 @@ type Write struct {
 	client    s3.HeadObjectAPIClient // nil for the SDK's client that makes the call
 	// choose gets the input of each call of the SDK, before any middleware has seen it.
 	choose    func(ctx context.Context, input any) protected
-	verdict   verdict // known if the call repeats a stopped one
+	verdict   verdict     // known if the call repeats a stopped one
+	sent      atomic.Bool // a request with a condition has been sent, so the call can't be repeated
 	stoppedBy atomic.Pointer[change]
 }
 
@@ -46,6 +47,7 @@ func (w *Write) Option(o *s3.Options) {
 			if err := restore(ctx, in.Request); err != nil {
 				return middleware.DeserializeOutput{}, middleware.Metadata{}, err
 			}
+			w.sent.CompareAndSwap(false, p.hasCondition())
 			return next.HandleDeserialize(ctx, in)
 		})
 		return errors.Join(stack.Initialize.Add(first, middleware.Before), beforeSigning(stack, restore), stack.Deserialize.Add(last, middleware.After))
@@ -89,7 +91,7 @@ func (w *Write) restore(ctx context.Context, client s3.HeadObjectAPIClient, p *p
 		if v == unknown {
 			v = c.duringWrite(ctx)
 		}
-		if v == unknown && !p.isExtra {
+		if v == unknown && !p.isExtra && !w.sent.Load() {
 			w.stoppedBy.Store(c)
 			return errStopped
 		}
