@@ -3,11 +3,12 @@ package s3store_test
 import (
 	"context"
 	"errors"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/guard"
@@ -66,22 +67,26 @@ func TestClientThatEncodesMetadataSeesOneFailure(t *testing.T) {
 	}
 }
 
-// A loggingClient uses the fields that the response to every HEAD has.
-type loggingClient struct {
+// A checkingClient relies on the fields that the response to every HEAD has. Its objects are empty.
+type checkingClient struct {
 	s3store.S3API
 	t *testing.T
 }
 
-func (c loggingClient) HeadObject(ctx context.Context, in *s3.HeadObjectInput, opts ...func(*s3.Options)) (*s3.HeadObjectOutput, error) {
+func (c checkingClient) HeadObject(ctx context.Context, in *s3.HeadObjectInput, opts ...func(*s3.Options)) (*s3.HeadObjectOutput, error) {
 	out, err := c.S3API.HeadObject(ctx, in, opts...)
-	if err == nil && (!strings.HasPrefix(aws.ToString(out.ETag), `"`) || out.ContentLength == nil || out.LastModified == nil) {
-		c.t.Errorf("a HEAD has the ETag %v, the size %v and the time %v", out.ETag, out.ContentLength, out.LastModified)
+	if err != nil {
+		return nil, err
 	}
-	return out, err
+	// The ETag of a multipart upload is the only one that need not be the content's MD5.
+	if !regexp.MustCompile(`^"[0-9a-f]{32}-\d+"$`).MatchString(*out.ETag) || *out.ContentLength != 0 || time.Since(*out.LastModified) > time.Hour {
+		c.t.Errorf("a HEAD has the ETag %s, the size %d and the time %v", *out.ETag, *out.ContentLength, *out.LastModified)
+	}
+	return out, nil
 }
 
 func TestClientThatEncodesMetadataGetsTheUsualFields(t *testing.T) {
-	putSeveral(t, loggingClient{s3.New(encodingServer(t), codec(true)), t})
+	putSeveral(t, checkingClient{s3.New(encodingServer(t), codec(true)), t})
 }
 
 // A cachingClient returns the result of its first HEAD for ever.
@@ -97,10 +102,10 @@ func (c *cachingClient) HeadObject(ctx context.Context, in *s3.HeadObjectInput, 
 	return c.cached, err
 }
 
-func TestClientThatCachesAMadeUpResponseFindsNoObject(t *testing.T) {
+func TestClientThatCachesAMadeUpResponseFailsToRead(t *testing.T) {
 	c := &cachingClient{S3API: s3.New(encodingServer(t), codec(true))}
 	putSeveral(t, c)
-	if obj, err := s3store.New(c, "bucket", nil).Head(t.Context(), "k", guard.HeadOptions{}); err == nil {
-		t.Errorf("found %+v", obj)
+	if obj, err := s3store.New(c, "bucket", nil).Head(t.Context(), "k", guard.HeadOptions{}); err == nil || !strings.Contains(err.Error(), "ETag") {
+		t.Errorf("found %+v, %v", obj, err)
 	}
 }

@@ -203,24 +203,34 @@ func TestClientThatHasAnsweredIsWaitedForOnce(t *testing.T) {
 	})
 }
 
-// An encodedBackupClient writes each object as it is, and then a backup with the same condition and an encoded record.
-type encodedBackupClient struct{ *s3.Client }
+// An encodedBackupClient writes each object as it is, and a backup with the same condition and an encoded record.
+// It ignores the backup's errors.
+type encodedBackupClient struct {
+	*s3.Client
+	backupFirst bool
+}
 
 func (c encodedBackupClient) PutObject(ctx context.Context, in *s3.PutObjectInput, opts ...func(*s3.Options)) (*s3.PutObjectOutput, error) {
-	out, err := c.Client.PutObject(ctx, in, opts...)
-	if err == nil {
+	backUp := func() {
 		encoded := map[string]string{guard.RecordKey: toHex(in.Metadata[guard.RecordKey])}
-		_, err = c.Client.PutObject(ctx, &s3.PutObjectInput{Bucket: new("backup"), Key: in.Key, Metadata: encoded, IfNoneMatch: in.IfNoneMatch}, opts...)
+		_, _ = c.Client.PutObject(ctx, &s3.PutObjectInput{Bucket: new("backup"), Key: in.Key, Metadata: encoded, IfNoneMatch: in.IfNoneMatch}, opts...)
 	}
-	return out, err
+	if c.backupFirst {
+		backUp()
+	} else {
+		defer backUp()
+	}
+	return c.Client.PutObject(ctx, in, opts...)
 }
 
 func TestClientThatLimitsItsCallsSendsEachWriteOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var sent []string
-		putSeveral(t, encodedBackupClient{recordingClient(&sent, oneAtATime())})
-		if len(sent) != 10 {
-			t.Errorf("five writes and their backups were sent as %q", sent)
-		}
-	})
+	for _, backupFirst := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			var sent []string
+			putSeveral(t, encodedBackupClient{recordingClient(&sent, oneAtATime()), backupFirst})
+			if len(sent) != 10 {
+				t.Errorf("backup first %t: five writes and their backups were sent as %q", backupFirst, sent)
+			}
+		})
+	}
 }

@@ -122,11 +122,17 @@ func (c migratingClient) HeadObject(ctx context.Context, in *s3.HeadObjectInput,
 }
 
 func TestWrapperThatRenamesAKeyAsItWritesKeepsTheCondition(t *testing.T) {
-	client, last := compliant()
-	s := s3store.New(migratingClient{client, make(map[string]string)}, "bucket", nil)
-	for _, key := range []string{"a", "b"} {
-		if _, err := s.Put(t.Context(), key, guard.PutRequest{Condition: guard.IfAbsent()}); err != nil || last().Header.Get("If-None-Match") != "*" {
-			t.Errorf("%s: sent %v, %v", key, last().Header, err)
-		}
+	for _, slow := range []int64{0, 1} {
+		synctest.Test(t, func(t *testing.T) {
+			client, last := compliant()
+			s := s3store.New(&slowClient{S3API: migratingClient{client, make(map[string]string)}, slow: slow}, "bucket", nil)
+			for i, key := range []string{"a", "b", "c"} {
+				_, err := s.Put(t.Context(), key, guard.PutRequest{Condition: guard.IfAbsent()})
+				// The write whose HEAD times out can't tell a renamed key from a backup.
+				if err != nil || (int64(i) >= slow && last().Header.Get("If-None-Match") != "*") {
+					t.Errorf("%s after %d slow HEADs: sent %v, %v", key, slow, last().Header, err)
+				}
+			}
+		})
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -39,11 +40,12 @@ type change struct {
 	client         s3.HeadObjectAPIClient
 	ours           protected
 	changed, plain http.Header // all the write's metadata, with the client's values and with ours
+	size           int64       // of the request's body, which a client may compare with its own metadata
 }
 
-func (pr *Protector) changeIn(sent http.Header, ours protected, client s3.HeadObjectAPIClient) *change {
-	c := &change{client: client, ours: ours, changed: make(http.Header)}
-	for name, values := range sent {
+func (pr *Protector) changeIn(r *smithyhttp.Request, ours protected, client s3.HeadObjectAPIClient) *change {
+	c := &change{client: client, ours: ours, changed: make(http.Header), size: max(r.ContentLength, 0)}
+	for name, values := range r.Header {
 		if name = http.CanonicalHeaderKey(name); strings.HasPrefix(name, metadataHeader) {
 			c.changed[name] = append(c.changed[name], values...)
 		}
@@ -98,8 +100,9 @@ func (c *change) duringWrite(ctx context.Context) verdict {
 		timedOut = !ok
 		h.busy.CompareAndSwap(false, timedOut)
 	}
-	// Until a busy client has answered, it probably decodes what looks encoded.
-	mayBeNeeded := h.needed.Load() || (timedOut && !h.asked.Load() && c.kind != otherChange)
+	// Until a busy client has answered, it probably decodes what looks encoded. A question sets needed before asked,
+	// so they are read in the other order.
+	mayBeNeeded := (timedOut && !h.asked.Load() && c.kind != otherChange) || h.needed.Load()
 	switch {
 	case !mayBeNeeded:
 		return sendOurs
@@ -132,7 +135,8 @@ func (c *change) question(ctx context.Context) verdict {
 }
 
 // MadeUpETag is the ETag of a made-up response, which a client may cache. No object has it.
-const MadeUpETag = `"5f3e0c9a7b1d48e6a2c4f08d9b6e1a73"`
+// It has the form of a multipart upload's, so that no client takes it for the MD5 of the content.
+const MadeUpETag = `"5f3e0c9a7b1d48e6a2c4f08d9b6e1a73-1"`
 
 // readsBack reports whether the client would read our metadata from an object with the headers stored. It passes a
 // made-up response through the client, and sends no request. answered is false if the client did not take that response.
@@ -143,7 +147,9 @@ func (c *change) readsBack(ctx context.Context, stored http.Header) (reads, answ
 		o.HTTPClient = smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
 			responded.Store(true)
 			// A client may rely on these fields.
-			h := http.Header{"Etag": {MadeUpETag}, "Content-Length": {"1"}, "Last-Modified": {time.Now().UTC().Format(http.TimeFormat)}}
+			h := http.Header{
+				"Etag": {MadeUpETag}, "Content-Length": {strconv.FormatInt(c.size, 10)}, "Last-Modified": {time.Now().UTC().Format(http.TimeFormat)},
+			}
 			maps.Copy(h, stored)
 			return &http.Response{StatusCode: http.StatusOK, Header: h, Body: http.NoBody, Request: r}, nil
 		})

@@ -29,10 +29,10 @@ func (r *renaming) findBeforeWrite(ctx context.Context) {
 }
 
 // leadsTo reports, during the write, whether the client reads o instead of our object. It cancels its HEAD before
-// any middleware has seen it. Circuit breakers don't count a cancellation, and it leaves nothing in a cache.
+// any middleware has seen it. A cancellation is no fault of the store, and it leaves nothing in a cache.
 func (r *renaming) leadsTo(ctx context.Context, o object) bool {
 	read := r.before
-	if read == nil {
+	if read == nil || (*read != o && read.bucket == o.bucket) { // the wrapper may have moved the object since
 		var ok bool
 		read, ok = ask(ctx, func(ctx context.Context) *object {
 			ctx, cancel := context.WithCancel(ctx)

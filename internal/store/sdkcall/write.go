@@ -18,11 +18,11 @@ type Write struct {
 	// choose gets the input of each call of the SDK, before any middleware has seen it.
 	choose    func(ctx context.Context, input any) protected
 	verdict   verdict     // known if the call repeats a stopped one
-	sent      atomic.Bool // a request with a condition has been sent, so the call can't be repeated
+	sent      atomic.Bool // a request with a condition has been sent, so no later one is stopped
 	stoppedBy atomic.Pointer[change]
 }
 
-// errStopped is a cancellation, because circuit breakers don't count those.
+// errStopped is a cancellation, which a circuit breaker has no reason to count.
 var errStopped = fmt.Errorf("the client changes s3fence's metadata, so the write needs a HeadObject first: %w", context.Canceled)
 
 // Option is the option for the call. It restores the chosen headers twice: before the SDK signs them, and after all
@@ -85,8 +85,11 @@ func (w *Write) restore(ctx context.Context, client s3.HeadObjectAPIClient, p *p
 	if !ok {
 		return nil
 	}
+	if w.stoppedBy.Load() != nil && !w.sent.Load() {
+		return errStopped // the whole call will be repeated
+	}
 	if p.hasNewChange(r.Header) {
-		c := w.protector.changeIn(r.Header, *p, client)
+		c := w.protector.changeIn(r, *p, client)
 		v := w.verdict
 		if v == unknown {
 			v = c.duringWrite(ctx)
