@@ -115,7 +115,7 @@ func (s *Store) Head(ctx context.Context, key string, opts guard.HeadOptions) (g
 	if err != nil {
 		return s.failHead(ctx, key, opts, err, c)
 	}
-	if etag := aws.ToString(out.ETag); etag == "" || etag == sdkcall.MadeUpETag {
+	if aws.ToString(out.ETag) == "" {
 		return s.failRead(opHead, key, errNoETag, c)
 	}
 	obj := guard.Object{

@@ -3,11 +3,9 @@ package s3store_test
 import (
 	"context"
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
@@ -67,7 +65,7 @@ func TestClientThatEncodesMetadataSeesOneFailure(t *testing.T) {
 	}
 }
 
-// A checkingClient relies on the fields that the response to every HEAD has. Its objects are empty.
+// A checkingClient would check the ETag and the size that a HEAD returns.
 type checkingClient struct {
 	s3store.S3API
 	t *testing.T
@@ -75,17 +73,13 @@ type checkingClient struct {
 
 func (c checkingClient) HeadObject(ctx context.Context, in *s3.HeadObjectInput, opts ...func(*s3.Options)) (*s3.HeadObjectOutput, error) {
 	out, err := c.S3API.HeadObject(ctx, in, opts...)
-	if err != nil {
-		return nil, err
+	if err == nil && (out.ETag != nil || out.ContentLength != nil) {
+		c.t.Errorf("a HEAD has the ETag %v and the size %v", out.ETag, out.ContentLength)
 	}
-	// The ETag of a multipart upload is the only one that need not be the content's MD5.
-	if !regexp.MustCompile(`^"[0-9a-f]{32}-\d+"$`).MatchString(*out.ETag) || *out.ContentLength != 0 || time.Since(*out.LastModified) > time.Hour {
-		c.t.Errorf("a HEAD has the ETag %s, the size %d and the time %v", *out.ETag, *out.ContentLength, *out.LastModified)
-	}
-	return out, nil
+	return out, err
 }
 
-func TestClientThatEncodesMetadataGetsTheUsualFields(t *testing.T) {
+func TestClientThatEncodesMetadataGetsNoMadeUpETagOrSize(t *testing.T) {
 	putSeveral(t, checkingClient{s3.New(encodingServer(t), codec(true)), t})
 }
 

@@ -234,3 +234,23 @@ func TestClientThatLimitsItsCallsSendsEachWriteOnce(t *testing.T) {
 		})
 	}
 }
+
+// A tidyClient deletes a marker after each PUT, whatever its result.
+type tidyClient struct {
+	s3store.S3API
+	t *testing.T
+}
+
+func (c tidyClient) PutObject(ctx context.Context, in *s3.PutObjectInput, opts ...func(*s3.Options)) (*s3.PutObjectOutput, error) {
+	out, err := c.S3API.PutObject(ctx, in, opts...)
+	if _, err := c.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: in.Bucket, Key: new("marker")}, opts...); err != nil {
+		c.t.Error(err)
+	}
+	return out, err
+}
+
+func TestClientThatLimitsItsCallsCleansUpAfterAStoppedWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		putSeveral(t, tidyClient{valueClient{recordingClient(new([]string), oneAtATime()), toHex, fromHex}, t})
+	})
+}

@@ -3,13 +3,10 @@ package sdkcall
 import (
 	"context"
 	"encoding/base64"
-	"maps"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -40,12 +37,11 @@ type change struct {
 	client         s3.HeadObjectAPIClient
 	ours           protected
 	changed, plain http.Header // all the write's metadata, with the client's values and with ours
-	size           int64       // of the request's body, which a client may compare with its own metadata
 }
 
-func (pr *Protector) changeIn(r *smithyhttp.Request, ours protected, client s3.HeadObjectAPIClient) *change {
-	c := &change{client: client, ours: ours, changed: make(http.Header), size: max(r.ContentLength, 0)}
-	for name, values := range r.Header {
+func (pr *Protector) changeIn(sent http.Header, ours protected, client s3.HeadObjectAPIClient) *change {
+	c := &change{client: client, ours: ours, changed: make(http.Header)}
+	for name, values := range sent {
 		if name = http.CanonicalHeaderKey(name); strings.HasPrefix(name, metadataHeader) {
 			c.changed[name] = append(c.changed[name], values...)
 		}
@@ -134,10 +130,6 @@ func (c *change) question(ctx context.Context) verdict {
 	return sendOurs
 }
 
-// MadeUpETag is the ETag of a made-up response, which a client may cache. No object has it.
-// It has the form of a multipart upload's, so that no client takes it for the MD5 of the content.
-const MadeUpETag = `"5f3e0c9a7b1d48e6a2c4f08d9b6e1a73-1"`
-
 // readsBack reports whether the client would read our metadata from an object with the headers stored. It passes a
 // made-up response through the client, and sends no request. answered is false if the client did not take that response.
 func (c *change) readsBack(ctx context.Context, stored http.Header) (reads, answered bool) {
@@ -146,12 +138,8 @@ func (c *change) readsBack(ctx context.Context, stored http.Header) (reads, answ
 		o.Retryer = aws.NopRetryer{}
 		o.HTTPClient = smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
 			responded.Store(true)
-			// A client may rely on these fields.
-			h := http.Header{
-				"Etag": {MadeUpETag}, "Content-Length": {strconv.FormatInt(c.size, 10)}, "Last-Modified": {time.Now().UTC().Format(http.TimeFormat)},
-			}
-			maps.Copy(h, stored)
-			return &http.Response{StatusCode: http.StatusOK, Header: h, Body: http.NoBody, Request: r}, nil
+			// It has no ETag or size, because a client may check or act on any that is made up.
+			return &http.Response{StatusCode: http.StatusOK, Header: stored, Body: http.NoBody, Request: r}, nil
 		})
 	})
 	if !responded.Load() || ctx.Err() != nil {

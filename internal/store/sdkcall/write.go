@@ -85,11 +85,11 @@ func (w *Write) restore(ctx context.Context, client s3.HeadObjectAPIClient, p *p
 	if !ok {
 		return nil
 	}
-	if w.stoppedBy.Load() != nil && !w.sent.Load() {
-		return errStopped // the whole call will be repeated
+	if p.hasCondition() && w.stoppedBy.Load() != nil && !w.sent.Load() {
+		return errStopped // the call will be repeated, and a condition holds only once
 	}
 	if p.hasNewChange(r.Header) {
-		c := w.protector.changeIn(r, *p, client)
+		c := w.protector.changeIn(r.Header, *p, client)
 		v := w.verdict
 		if v == unknown {
 			v = c.duringWrite(ctx)
