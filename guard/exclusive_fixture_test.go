@@ -684,7 +684,10 @@ func (e *exclusiveFixture) begunParts(g *guard.Guard, key string, n int) (*guard
 
 // answersOnce makes the store give these answers to the next requests of kind op for key.
 func (e *exclusiveFixture) answersOnce(op, key string, answers ...error) {
+	var mu sync.Mutex // the parts of an upload are sent concurrently
 	e.store.Before = func(o, k string) (err error) {
+		mu.Lock()
+		defer mu.Unlock()
 		if o == op && k == key && len(answers) > 0 {
 			err, answers = answers[0], answers[1:]
 		}
