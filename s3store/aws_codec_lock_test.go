@@ -4,15 +4,15 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/hex"
-	"errors"
-	"io"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -49,13 +49,6 @@ func (c valueClient) PutObject(ctx context.Context, in *s3.PutObjectInput, opts 
 	return c.Client.PutObject(ctx, in, opts...)
 }
 
-func (c valueClient) CreateMultipartUpload(
-	ctx context.Context, in *s3.CreateMultipartUploadInput, opts ...func(*s3.Options),
-) (*s3.CreateMultipartUploadOutput, error) {
-	in.Metadata[guard.RecordKey] = c.encode(in.Metadata[guard.RecordKey])
-	return c.Client.CreateMultipartUpload(ctx, in, opts...)
-}
-
 func (c valueClient) HeadObject(ctx context.Context, in *s3.HeadObjectInput, opts ...func(*s3.Options)) (*s3.HeadObjectOutput, error) {
 	out, err := c.Client.HeadObject(ctx, in, opts...)
 	if err == nil && c.decode != nil {
@@ -64,20 +57,13 @@ func (c valueClient) HeadObject(ctx context.Context, in *s3.HeadObjectInput, opt
 	return out, err
 }
 
-// recordingClient returns a client whose writes succeed, and add their record and body to sent.
+// recordingClient returns a client whose writes succeed, and add their record to sent.
 func recordingClient(sent *[]string, opts ...func(*s3.Options)) *s3.Client {
 	return s3.New(s3.Options{
 		Region: "us-east-1", BaseEndpoint: new("http://127.0.0.1"), Credentials: credentials.NewStaticCredentialsProvider("key", "secret", ""),
 		HTTPClient: smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
-			var body []byte
-			if r.Body != nil {
-				body, _ = io.ReadAll(r.Body)
-			}
-			*sent = append(*sent, r.Header.Get("X-Amz-Meta-"+guard.RecordKey)+string(body))
-			return &http.Response{
-				StatusCode: http.StatusOK, Header: http.Header{"Etag": {`"e"`}}, Request: r,
-				Body: io.NopCloser(strings.NewReader("<Result><UploadId>u</UploadId></Result>")),
-			}, nil
+			*sent = append(*sent, r.Header.Get("X-Amz-Meta-"+guard.RecordKey))
+			return &http.Response{StatusCode: http.StatusOK, Header: http.Header{"Etag": {`"e"`}}, Body: http.NoBody, Request: r}, nil
 		}),
 	}, opts...)
 }
@@ -89,6 +75,14 @@ func fromHex(s string) (string, error) {
 	return string(b), err
 }
 
+// fromHexIfEncoded is the fix that the warning gives.
+func fromHexIfEncoded(s string) (string, error) {
+	if decoded, err := fromHex(s); err == nil {
+		return decoded, nil
+	}
+	return s, nil
+}
+
 func TestClientThatChangesMetadataAndLimitsItsCalls(t *testing.T) {
 	const record = "r1:newer"
 	toBase64 := func(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }
@@ -97,74 +91,95 @@ func TestClientThatChangesMetadataAndLimitsItsCalls(t *testing.T) {
 		return string(b), err
 	}
 	for name, c := range map[string]struct {
-		client valueClient
-		want   string
-		stops  int // the writes that fail inside the client, and are repeated
+		client   valueClient
+		want     string
+		warnings int
 	}{
 		"base64":                   {valueClient{encode: toBase64, decode: fromBase64}, toBase64(record), 0},
-		"escapes":                  {valueClient{encode: url.QueryEscape, decode: url.QueryUnescape}, record, 0},
-		"redacts":                  {valueClient{encode: func(string) string { return "***" }}, record, 0},
-		"hex":                      {valueClient{encode: toHex, decode: fromHex}, toHex(record), 2},
-		"hex without decoding":     {valueClient{encode: toHex}, record, 1},
+		"escapes":                  {valueClient{encode: url.QueryEscape, decode: url.QueryUnescape}, record, 1},
+		"hex":                      {valueClient{encode: toHex, decode: fromHex}, record, 1},
 		"appends":                  {valueClient{encode: func(s string) string { return s + ";env=prod" }}, record, 1},
 		"another record in base64": {valueClient{encode: func(string) string { return toBase64("r1:older") }, decode: fromBase64}, record, 1},
-		"another record in hex":    {valueClient{encode: func(string) string { return toHex("r1:older") }, decode: fromHex}, record, 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var sent []string
 			c.client.Client = recordingClient(&sent, oneAtATime())
-			client := &flatteningClient{S3API: c.client}
-			h := guard.Headers{Metadata: map[string]string{guard.RecordKey: record}}
-			s := s3store.New(client, "bucket", nil)
+			ctx, log := warnings(t)
+			s := s3store.New(c.client, "bucket", nil)
 			for range 2 {
-				if _, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Headers: h, Body: guard.Bytes([]byte("!"))}); err != nil {
+				h := guard.Headers{Metadata: map[string]string{guard.RecordKey: record}}
+				if _, err := s.Put(ctx, "k", guard.PutRequest{Condition: guard.IfAbsent(), Headers: h}); err != nil {
 					t.Errorf("%s: %v", name, err)
 				}
 			}
-			if client.cancelled != c.stops {
-				t.Errorf("%s: two writes were cancelled %d times", name, client.cancelled)
-			}
-			_, err := s3store.New(client, "bucket", nil).CreateUpload(t.Context(), "k", guard.UploadRequest{Headers: h})
-			if err != nil || !slices.Equal(sent, []string{c.want + "!", c.want + "!", c.want}) {
-				t.Errorf("%s: sent %q, %v", name, sent, err)
+			if !slices.Equal(sent, []string{c.want, c.want}) || strings.Count(log.String(), "WARN") != c.warnings {
+				t.Errorf("%s: sent %q, and logged %q", name, sent, log)
 			}
 		})
 	}
 }
 
-// A client that has encoded our record in one write may copy an older one in the next.
-func TestClientThatLimitsItsCallsStoresNoOtherRecord(t *testing.T) {
+// A client that follows the warning's fix reads old and new records, and its concurrent writes don't wait.
+func TestClientThatLeavesOurMetadataAloneGetsNoWarning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var sent []string
-		records := []string{"r1:newer", "r1:older"}
-		s := s3store.New(valueClient{recordingClient(&sent, oneAtATime()), func(string) string { return toHex(records[len(sent)]) }, fromHex}, "bucket", nil)
-		for range records {
-			h := guard.Headers{Metadata: map[string]string{guard.RecordKey: "r1:newer"}}
-			if _, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Headers: h}); err != nil {
-				t.Error(err)
-			}
+		client := valueClient{recordingClient(&sent, oneAtATime()), func(s string) string { return s }, fromHexIfEncoded}
+		ctx, log := warnings(t)
+		s, begin := s3store.New(client, "bucket", nil), time.Now()
+		var writers sync.WaitGroup
+		for range 2 {
+			writers.Go(func() {
+				h := guard.Headers{Metadata: map[string]string{guard.RecordKey: "r1:record"}}
+				if _, err := s.Put(ctx, "k", guard.PutRequest{Condition: guard.IfAbsent(), Headers: h}); err != nil {
+					t.Error(err)
+				}
+			})
 		}
-		if !slices.Equal(sent, []string{toHex("r1:newer"), "r1:newer"}) {
-			t.Errorf("sent %q", sent)
+		writers.Wait()
+		if !slices.Equal(sent, []string{"r1:record", "r1:record"}) || log.Len() > 0 || time.Since(begin) > 0 {
+			t.Errorf("sent %q after %v, and logged %q", sent, time.Since(begin), log)
+		}
+		for _, stored := range []string{"r1:record", toHex("r1:record")} {
+			client.Client = s3.New(client.Options(), func(o *s3.Options) {
+				o.HTTPClient = smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
+					h := http.Header{"Etag": {`"e"`}}
+					h.Set("X-Amz-Meta-"+guard.RecordKey, stored)
+					return &http.Response{StatusCode: http.StatusOK, Header: h, Body: http.NoBody, Request: r}, nil
+				})
+			})
+			obj, err := s3store.New(client, "bucket", nil).Head(ctx, "k", guard.HeadOptions{})
+			if err != nil || obj.Metadata[guard.RecordKey] != "r1:record" {
+				t.Errorf("read %s as %v, %v", stored, obj.Metadata, err)
+			}
 		}
 	})
 }
 
-// A flatteningClient counts its cancelled PUTs, and keeps only the text of a PUT's error.
-type flatteningClient struct {
+// A failoverClient writes to a backup if a PUT fails.
+type failoverClient struct {
 	s3store.S3API
-	cancelled int
+	failovers int
 }
 
-func (c *flatteningClient) PutObject(ctx context.Context, in *s3.PutObjectInput, opts ...func(*s3.Options)) (*s3.PutObjectOutput, error) {
+func (c *failoverClient) PutObject(ctx context.Context, in *s3.PutObjectInput, opts ...func(*s3.Options)) (*s3.PutObjectOutput, error) {
 	out, err := c.S3API.PutObject(ctx, in, opts...)
-	if errors.Is(err, context.Canceled) {
-		c.cancelled++
-	}
 	if err != nil {
-		return nil, errors.New(err.Error())
+		c.failovers++
+		return c.S3API.PutObject(ctx, &s3.PutObjectInput{Bucket: new("backup"), Key: in.Key, Metadata: in.Metadata}, opts...)
 	}
 	return out, nil
+}
+
+// A wrapper may act on any error, so s3fence must not fail a write in order to ask the client first.
+func TestClientThatLimitsItsCallsSeesNoFailedWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var sent []string
+		c := &failoverClient{S3API: valueClient{recordingClient(&sent, oneAtATime()), toHex, fromHexIfEncoded}}
+		putSeveral(t, c)
+		if c.failovers > 0 || len(sent) != 5 {
+			t.Errorf("five writes failed over %d times, and sent %q", c.failovers, sent)
+		}
+	})
 }
 
 // A slowClient delays one of its HEADs for longer than a write waits.
@@ -189,68 +204,5 @@ func TestClientThatWasSlowOnceIsAskedAgain(t *testing.T) {
 		if sent[1] != "r1:record" {
 			t.Errorf("sent %q", sent)
 		}
-	})
-}
-
-func TestClientThatHasAnsweredIsWaitedForOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var sent []string
-		c := &slowClient{S3API: codecClient{recordingClient(&sent)}, slow: 3}
-		putSeveral(t, c)
-		if len(slices.Compact(sent)) != 1 || c.heads.Load() != 3 {
-			t.Errorf("sent %q after %d HEADs", sent, c.heads.Load())
-		}
-	})
-}
-
-// An encodedBackupClient writes each object as it is, and a backup with the same condition and an encoded record.
-// It ignores the backup's errors.
-type encodedBackupClient struct {
-	*s3.Client
-	backupFirst bool
-}
-
-func (c encodedBackupClient) PutObject(ctx context.Context, in *s3.PutObjectInput, opts ...func(*s3.Options)) (*s3.PutObjectOutput, error) {
-	backUp := func() {
-		encoded := map[string]string{guard.RecordKey: toHex(in.Metadata[guard.RecordKey])}
-		_, _ = c.Client.PutObject(ctx, &s3.PutObjectInput{Bucket: new("backup"), Key: in.Key, Metadata: encoded, IfNoneMatch: in.IfNoneMatch}, opts...)
-	}
-	if c.backupFirst {
-		backUp()
-	} else {
-		defer backUp()
-	}
-	return c.Client.PutObject(ctx, in, opts...)
-}
-
-func TestClientThatLimitsItsCallsSendsEachWriteOnce(t *testing.T) {
-	for _, backupFirst := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			var sent []string
-			putSeveral(t, encodedBackupClient{recordingClient(&sent, oneAtATime()), backupFirst})
-			if len(sent) != 10 {
-				t.Errorf("backup first %t: five writes and their backups were sent as %q", backupFirst, sent)
-			}
-		})
-	}
-}
-
-// A tidyClient deletes a marker after each PUT, whatever its result.
-type tidyClient struct {
-	s3store.S3API
-	t *testing.T
-}
-
-func (c tidyClient) PutObject(ctx context.Context, in *s3.PutObjectInput, opts ...func(*s3.Options)) (*s3.PutObjectOutput, error) {
-	out, err := c.S3API.PutObject(ctx, in, opts...)
-	if _, err := c.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: in.Bucket, Key: new("marker")}, opts...); err != nil {
-		c.t.Error(err)
-	}
-	return out, err
-}
-
-func TestClientThatLimitsItsCallsCleansUpAfterAStoppedWrite(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		putSeveral(t, tidyClient{valueClient{recordingClient(new([]string), oneAtATime()), toHex, fromHex}, t})
 	})
 }

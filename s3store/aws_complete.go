@@ -64,7 +64,7 @@ func (s *Store) completeUpload(ctx context.Context, up guard.Upload, req guard.C
 		return guard.PutResult{}, err
 	}
 	c := s.newLimitedCall(ctx, req.Condition.Limit(), form)
-	out, err := s.client.CompleteMultipartUpload(ctx, in, c.options, s3.WithAPIOptions(sdkerr.RestoreCompletionStatus), s.protector.Protect(ctx, in, s.client).Option)
+	out, err := s.client.CompleteMultipartUpload(ctx, in, c.options, s3.WithAPIOptions(sdkerr.RestoreCompletionStatus), s.protector.Protect(in, s.client))
 	s.checkSentLimit(ctx, "CompleteMultipartUpload", c, err)
 	if err == nil && aws.ToString(out.ETag) == "" {
 		err = errNoETag

@@ -62,17 +62,13 @@ func (s *Store) createUpload(ctx context.Context, key string, req guard.UploadRe
 		in.ChecksumType = types.ChecksumTypeFullObject
 	}
 	c := s.newCall(ctx)
-	protected := s.protector.Protect(ctx, in, s.client)
 	out, err := s.client.CreateMultipartUpload(ctx, in, c.options, expires(h.Expires), signFolded, func(o *s3.Options) {
 		if o.RequestChecksumCalculation == aws.RequestChecksumCalculationWhenRequired {
 			req.Checksum = ""
 			in.ChecksumAlgorithm = ""
 			in.ChecksumType = ""
 		}
-	}, protected.Option)
-	if ctx, again := protected.Repeat(ctx, err); again {
-		return s.createUpload(ctx, key, req)
-	}
+	}, s.protector.Protect(in, s.client))
 	if err == nil && aws.ToString(out.UploadId) == "" {
 		err = errNoUploadID
 	}
@@ -157,7 +153,7 @@ func (s *Store) copyPart(ctx context.Context, up guard.Upload, number int, src g
 		in.CopySourceRange = aws.String(fmt.Sprintf("bytes=%d-%d", src.Offset, src.Offset+src.Size-1))
 	}
 	c := s.newCall(ctx)
-	out, err := s.client.UploadPartCopy(ctx, in, c.options, s.protector.Protect(ctx, in, s.client).Option)
+	out, err := s.client.UploadPartCopy(ctx, in, c.options, s.protector.Protect(in, s.client))
 	if err == nil && (out.CopyPartResult == nil || aws.ToString(out.CopyPartResult.ETag) == "") {
 		err = errNoETag
 	}

@@ -5,14 +5,11 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
-	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
-	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/s3store"
@@ -53,72 +50,19 @@ func TestWrapperThatRenamesKeysKeepsTheCondition(t *testing.T) {
 	}
 }
 
-// A movingClient keeps only the keys under data/ elsewhere, and drops their conditions. It makes one call at a time.
-type movingClient struct {
-	*s3.Client
-	busy chan struct{}
-}
-
-func (c movingClient) PutObject(ctx context.Context, in *s3.PutObjectInput, opts ...func(*s3.Options)) (*s3.PutObjectOutput, error) {
-	c.busy <- struct{}{}
-	defer func() { <-c.busy }()
-	if strings.HasPrefix(*in.Key, "data/") {
-		in = &s3.PutObjectInput{Bucket: in.Bucket, Key: new("v2/" + *in.Key), Body: in.Body, Metadata: in.Metadata}
-	}
-	return backupFirstClient{c.Client}.PutObject(ctx, in, opts...)
-}
-
-func (c movingClient) HeadObject(ctx context.Context, in *s3.HeadObjectInput, opts ...func(*s3.Options)) (*s3.HeadObjectOutput, error) {
-	c.busy <- struct{}{}
-	defer func() { <-c.busy }()
-	if strings.HasPrefix(*in.Key, "data/") {
-		in = &s3.HeadObjectInput{Bucket: in.Bucket, Key: new("v2/" + *in.Key)}
-	}
-	return c.Client.HeadObject(ctx, in, opts...)
-}
-
-// What a wrapper does with one key says nothing about the next.
-func TestWrapperThatRenamesSomeKeysKeepsEachCondition(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		client := s3.New(s3.Options{
-			Region: "us-east-1", BaseEndpoint: new("http://127.0.0.1"), UsePathStyle: true,
-			Credentials: credentials.NewStaticCredentialsProvider("key", "secret", ""),
-			HTTPClient: smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
-				if r.Method == http.MethodPut && (r.Header.Get("If-Match") == "") != strings.HasPrefix(r.URL.Path, "/backup/") {
-					t.Errorf("PUT %s with If-Match %q", r.URL.Path, r.Header.Get("If-Match"))
-				}
-				if r.Header.Get("X-Amz-Request-Payer") == "" && r.URL.Path == "/bucket/b" {
-					t.Errorf("%s %s does not pay", r.Method, r.URL.Path)
-				}
-				return &http.Response{StatusCode: http.StatusOK, Header: http.Header{"Etag": {`"e"`}}, Body: http.NoBody, Request: r}, nil
-			}),
-		})
-		s := s3store.New(movingClient{client, make(chan struct{}, 1)}, "bucket", &s3store.Options{RequestPayer: true})
-		begin := time.Now()
-		for _, key := range []string{"a", "data/a", "b", "data/b"} {
-			if _, err := s.Put(t.Context(), key, guard.PutRequest{Condition: guard.IfMatch(`"e"`)}); err != nil {
-				t.Error(err)
-			}
-		}
-		if waited := time.Since(begin); waited > time.Second {
-			t.Errorf("four writes waited for %v", waited)
-		}
-	})
-}
-
-// A migratingClient moves each key to v2/ as it writes it, and drops the condition.
+// A migratingClient moves each key to another bucket as it writes it, and drops the condition.
 type migratingClient struct {
 	*s3.Client
 	moved map[string]string
 }
 
 func (c migratingClient) PutObject(ctx context.Context, in *s3.PutObjectInput, opts ...func(*s3.Options)) (*s3.PutObjectOutput, error) {
-	c.moved[*in.Key] = "v2/"
-	return c.Client.PutObject(ctx, &s3.PutObjectInput{Bucket: in.Bucket, Key: new("v2/" + *in.Key)}, opts...)
+	c.moved[*in.Key] = "-v2"
+	return c.Client.PutObject(ctx, &s3.PutObjectInput{Bucket: new(*in.Bucket + "-v2"), Key: in.Key}, opts...)
 }
 
 func (c migratingClient) HeadObject(ctx context.Context, in *s3.HeadObjectInput, opts ...func(*s3.Options)) (*s3.HeadObjectOutput, error) {
-	return c.Client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: in.Bucket, Key: new(c.moved[*in.Key] + *in.Key)}, opts...)
+	return c.Client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: new(*in.Bucket + c.moved[*in.Key]), Key: in.Key}, opts...)
 }
 
 func TestWrapperThatRenamesAKeyAsItWritesKeepsTheCondition(t *testing.T) {

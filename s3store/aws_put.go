@@ -69,15 +69,11 @@ func (s *Store) putObject(ctx context.Context, key string, req guard.PutRequest,
 	}
 	c := s.newLimitedCall(ctx, req.Condition.Limit(), form)
 	sum := &summed{body: req.Body, algorithm: &in.ChecksumAlgorithm}
-	protected := s.protector.Protect(ctx, in, s.client)
 	out, err := s.client.PutObject(ctx, in, c.options, s.put.serve, expires(h.Expires), signFolded, func(o *s3.Options) {
 		if o.RequestChecksumCalculation == aws.RequestChecksumCalculationWhenRequired {
 			in.ChecksumAlgorithm = ""
 		}
-	}, sum.first, protected.Option)
-	if ctx, again := protected.Repeat(ctx, err); again {
-		return s.putObject(ctx, key, req, form)
-	}
+	}, sum.first, s.protector.Protect(in, s.client))
 	s.checkSentLimit(ctx, "PutObject", c, err)
 	if sum.err != nil {
 		return guard.PutResult{}, s.notSent(opPut, key, sum.err)

@@ -29,7 +29,7 @@ func (s *Store) deleteWithin(ctx context.Context, key string, req guard.DeleteRe
 	}
 	c := s.newLimitedCall(ctx, req.Limit, form)
 	in := &s3.DeleteObjectInput{Bucket: &s.name, Key: &key, IfMatch: optional(req.ETag), RequestPayer: s.payer()}
-	out, err := s.client.DeleteObject(ctx, in, c.options, s.protector.Protect(ctx, in, s.client).Option)
+	out, err := s.client.DeleteObject(ctx, in, c.options, s.protector.Protect(in, s.client))
 	s.checkSentLimit(ctx, "DeleteObject", c, err)
 	if err != nil {
 		a, err := s.failLimited(ctx, opDelete, key, err, c, deleteFeatures(req))

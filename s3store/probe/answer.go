@@ -13,6 +13,7 @@ import (
 	"github.com/aws/smithy-go"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/store/sdkcall"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
@@ -172,9 +173,11 @@ func step(name string, err error) error {
 	return &stepError{name, err}
 }
 
-// once makes an SDK call like those of a guard.Store: it has one attempt.
+// once makes an SDK call like those of a guard.Store: it has one attempt, and middleware can't remove its
+// metadata or its condition.
 func once(o *s3.Options) {
 	o.Retryer = aws.NopRetryer{}
+	sdkcall.ProtectAny(o)
 }
 
 // plain is once without the SDK's own checksums: an upload names its algorithm at every

@@ -3,11 +3,8 @@ package probe
 import (
 	"cmp"
 	"context"
-	"encoding/hex"
-	"errors"
 	"log/slog"
 	"net/http"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -91,48 +88,6 @@ func TestMiddlewareThatAssignsMetadata(t *testing.T) {
 			}
 		})
 	}
-}
-
-// hexOneAtATime adds middleware that keeps metadata in hex, and makes each call wait for the previous one.
-func hexOneAtATime(o *s3.Options) {
-	busy := make(chan struct{}, 1)
-	o.APIOptions = append(o.APIOptions, func(stack *middleware.Stack) error {
-		return stack.Initialize.Add(middleware.InitializeMiddlewareFunc("hex", func(
-			ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler,
-		) (middleware.InitializeOutput, middleware.Metadata, error) {
-			busy <- struct{}{}
-			defer func() { <-busy }()
-			sent := metadataField(in.Parameters)
-			for name, value := range sent {
-				sent[name] = hex.EncodeToString([]byte(value))
-			}
-			out, metadata, err := next.HandleInitialize(ctx, in)
-			read := metadataField(out.Result)
-			for name, value := range read {
-				decoded, bad := hex.DecodeString(value)
-				read[name] = string(decoded)
-				err = errors.Join(err, bad)
-			}
-			return out, metadata, err
-		}), middleware.After)
-	})
-}
-
-// A client that encodes metadata, and can't be asked about that during a write, causes no limit.
-func TestMiddlewareThatEncodesMetadataAndLimitsItsCalls(t *testing.T) {
-	for _, check := range []string{"multipart-metadata", "etag-quotes"} {
-		if got, _ := withClient(t, &simulated{}, hexOneAtATime, check); got.err != nil || (got.Checks[0].Verdict != Pass && got.Checks[0].Verdict != Info) {
-			t.Error(got)
-		}
-	}
-}
-
-// metadataField returns the metadata of an input or output of the SDK, if it has any.
-func metadataField(v any) map[string]string {
-	if s := reflect.Indirect(reflect.ValueOf(v)); s.IsValid() && s.FieldByName("Metadata").IsValid() {
-		return s.FieldByName("Metadata").Interface().(map[string]string)
-	}
-	return nil
 }
 
 // A timeout that the store test can't turn off gets a warning, and does not stop the first use of a safe store.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -153,30 +152,13 @@ type notedS3 struct {
 	p *probe
 }
 
-// protected calls op so that middleware can't remove the write's metadata or its condition. Middleware may change
-// the input, so input must return a new one each time.
-func protected[In, Out any](
-	ctx context.Context, p *probe, op func(context.Context, In, ...func(*s3.Options)) (Out, error), input func() In, opts []func(*s3.Options),
-) (Out, error) {
-	w := p.protector.ProtectAny(ctx)
-	out, err := op(ctx, input(), append(slices.Clip(opts), w.Option)...)
-	if ctx, again := w.Repeat(ctx, err); again {
-		return protected(ctx, p, op, input, opts)
-	}
-	return out, err
-}
-
 // PutObject implements S3API.
 func (s notedS3) PutObject(ctx context.Context, in *s3.PutObjectInput, opts ...func(*s3.Options)) (*s3.PutObjectOutput, error) {
 	out, err := write(ctx, s.p, *in.Key, func() (*s3.PutObjectOutput, error) {
-		return protected(ctx, s.p, s.S3API.PutObject, func() *s3.PutObjectInput {
-			if body, ok := in.Body.(*strings.Reader); ok {
-				_, _ = body.Seek(0, io.SeekStart) // it can't fail
-			}
-			attempt := *in
-			attempt.Metadata = maps.Clone(in.Metadata)
-			return &attempt
-		}, opts)
+		if body, ok := in.Body.(*strings.Reader); ok {
+			_, _ = body.Seek(0, io.SeekStart) // it can't fail
+		}
+		return s.S3API.PutObject(ctx, in, opts...)
 	})
 	var id *string
 	if err == nil {
@@ -202,9 +184,7 @@ func (s notedS3) DeleteObject(ctx context.Context, in *s3.DeleteObjectInput, opt
 	if err := s.p.left.settled(*in.Key); err != nil && in.VersionId == nil {
 		return nil, err
 	}
-	out, err := persist(ctx, s.p, commits, func() (*s3.DeleteObjectOutput, error) {
-		return protected(ctx, s.p, s.S3API.DeleteObject, func() *s3.DeleteObjectInput { return new(*in) }, opts)
-	})
+	out, err := persist(ctx, s.p, commits, func() (*s3.DeleteObjectOutput, error) { return s.S3API.DeleteObject(ctx, in, opts...) })
 	if err == nil && in.VersionId == nil {
 		s.p.left.wrote(*in.Key, aws.ToString(out.VersionId), err)
 	}
@@ -218,11 +198,7 @@ func (s notedS3) CreateMultipartUpload(
 ) (*s3.CreateMultipartUploadOutput, error) {
 	out, err := persist(ctx, s.p, stages, func() (*s3.CreateMultipartUploadOutput, error) {
 		s.p.left.beginning(*in.Key)
-		out, err := protected(ctx, s.p, s.S3API.CreateMultipartUpload, func() *s3.CreateMultipartUploadInput {
-			attempt := *in
-			attempt.Metadata = maps.Clone(in.Metadata)
-			return &attempt
-		}, opts)
+		out, err := s.S3API.CreateMultipartUpload(ctx, new(*in), opts...) // middleware may assign to its fields
 		id := ""
 		if err == nil {
 			id = aws.ToString(out.UploadId)
@@ -238,7 +214,7 @@ func (s notedS3) CompleteMultipartUpload(
 	ctx context.Context, in *s3.CompleteMultipartUploadInput, opts ...func(*s3.Options),
 ) (*s3.CompleteMultipartUploadOutput, error) {
 	out, err := write(ctx, s.p, *in.Key, func() (*s3.CompleteMultipartUploadOutput, error) {
-		return protected(ctx, s.p, s.S3API.CompleteMultipartUpload, func() *s3.CompleteMultipartUploadInput { return new(*in) }, opts)
+		return s.S3API.CompleteMultipartUpload(ctx, in, opts...)
 	})
 	var id *string
 	if err == nil {

@@ -36,7 +36,6 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/store/retention"
-	"github.com/s3fence/s3fence/internal/store/sdkcall"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -272,8 +271,6 @@ type probe struct {
 	root   string
 	report Report
 
-	// protector protects the writes that go through the SDK instead of the Store.
-	protector sdkcall.Protector
 	// versioning is the status that the bucket reports: "", Enabled, Suspended; or unknown.
 	versioning string
 	// first is the trial write made when a setting can't be read.

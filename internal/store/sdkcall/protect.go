@@ -3,6 +3,7 @@ package sdkcall
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"net/http"
 	"reflect"
@@ -11,7 +12,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/aws/smithy-go/middleware"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/rules"
@@ -19,63 +21,55 @@ import (
 
 // A Protector protects the writes of one client. Its zero value is ready for use.
 type Protector struct {
-	// Payer is the RequestPayer of the HEADs that the Protector sends.
-	Payer types.RequestPayer
+	// OnTimeout, if not nil, is called when a write restores a changed metadata value, although the client
+	// has not shown in time that it can read the original.
+	OnTimeout func(context.Context)
 
-	histories [changeKinds]history
-	// busy is set once a renaming has waited in vain during a write.
-	busy atomic.Bool
+	rejectsPlain atomic.Bool // the client has read changed metadata values, and has failed to read ours
 }
 
-// Protect returns the protection of the call with the input in. It restores s3fence's metadata and the
+// Protect returns the option for the call with the input in. It restores s3fence's metadata and the
 // condition, if middleware or a wrapper of the client removes them. It also restores a changed metadata value,
 // unless the client can read only the changed one. Their other changes are kept.
 //
 // A wrapper may use the option for calls of its own too, such as a write to a second bucket. So a call of
 // another operation, or for another object, has the condition that the wrapper gave it. The object is the same
 // if the wrapper's reads rename it in the same way.
-func (pr *Protector) Protect(ctx context.Context, in any, client s3.HeadObjectAPIClient) *Write {
+func (pr *Protector) Protect(in any, client s3.HeadObjectAPIClient) func(*s3.Options) {
 	ours := read(in)
-	renaming := &renaming{client: client, ours: ours.object, payer: pr.Payer, busy: &pr.busy}
-	if ours.hasCondition() && pr.busy.Load() {
-		renaming.findBeforeWrite(ctx)
-	}
 	var called atomic.Bool // for our object, under its own name
-	return &Write{protector: pr, client: client, verdict: pr.verdictIn(ctx), choose: func(ctx context.Context, input any) protected {
+	return pr.protecting(client, func(ctx context.Context, input any) protected {
 		p := read(input)
 		if reflect.TypeOf(input) != reflect.TypeOf(in) {
 			return p
 		}
-		if p.object == ours.object {
+		if p.bucket == ours.bucket && p.key == ours.key {
 			called.Store(true)
 			return ours
 		}
-		dropped := ours.hasCondition() && !p.hasCondition()
-		if dropped && !called.Load() && renaming.leadsTo(ctx, p.object) {
+		if !called.Load() && ours.hasCondition() && !p.hasCondition() && renames(ctx, client, ours, p) {
 			return ours
 		}
 		p.metadata = ours.metadata
-		p.isExtra = dropped
 		return p
-	}}
+	})
 }
 
 // ProtectAny is [Protector.Protect] for any call. It sees the input only once the SDK has it, so it does not
 // undo what a wrapper has changed.
-func (pr *Protector) ProtectAny(ctx context.Context) *Write {
-	return &Write{protector: pr, verdict: pr.verdictIn(ctx), choose: func(_ context.Context, input any) protected { return read(input) }}
+func ProtectAny(o *s3.Options) {
+	new(Protector).protecting(clientOf(*o), func(_ context.Context, input any) protected { return read(input) })(o)
 }
 
 const metadataHeader = "X-Amz-Meta-"
 
 // protected holds the headers on which the safety of one write depends.
 type protected struct {
-	object
+	bucket, key                         string
 	metadata                            map[string]string
 	ifMatch, ifNoneMatch, sourceIfMatch string
 
-	// isExtra is set for a wrapper's own write, such as a backup.
-	isExtra bool
+	protector *Protector
 	// encoded are the request's headers, if the client needs the changed metadata in them.
 	encoded http.Header
 }
@@ -117,7 +111,53 @@ func (p *protected) readMetadata(metadata map[string]string) {
 	}
 }
 
-func (p *protected) restore(h http.Header) {
+// protecting returns an option that passes a call's input to choose, before any middleware has seen it. It restores
+// the chosen headers twice: before the SDK signs them, and after all middleware has run, which is when a
+// time-limited request is signed.
+func (pr *Protector) protecting(client s3.HeadObjectAPIClient, choose func(ctx context.Context, input any) protected) func(*s3.Options) {
+	return s3.WithAPIOptions(func(stack *middleware.Stack) error {
+		p := new(protected)
+		first := middleware.InitializeMiddlewareFunc("s3fenceInput", func(
+			ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler,
+		) (middleware.InitializeOutput, middleware.Metadata, error) {
+			*p = choose(ctx, in.Parameters)
+			p.protector = pr
+			return next.HandleInitialize(ctx, in)
+		})
+		last := middleware.DeserializeMiddlewareFunc("s3fenceRestore", func(
+			ctx context.Context, in middleware.DeserializeInput, next middleware.DeserializeHandler,
+		) (middleware.DeserializeOutput, middleware.Metadata, error) {
+			p.restore(ctx, in.Request, client)
+			return next.HandleDeserialize(ctx, in)
+		})
+		return errors.Join(stack.Initialize.Add(first, middleware.Before), p.beforeSigning(stack, client), stack.Deserialize.Add(last, middleware.After))
+	})
+}
+
+func (p *protected) beforeSigning(stack *middleware.Stack, client s3.HeadObjectAPIClient) error {
+	signing, ok := stack.Finalize.Get("Signing")
+	if !ok {
+		return nil
+	}
+	_, err := stack.Finalize.Swap("Signing", middleware.FinalizeMiddlewareFunc("Signing", func(
+		ctx context.Context, in middleware.FinalizeInput, next middleware.FinalizeHandler,
+	) (middleware.FinalizeOutput, middleware.Metadata, error) {
+		p.restore(ctx, in.Request, client)
+		return signing.HandleFinalize(ctx, in, next)
+	}))
+	return err
+}
+
+func (p *protected) restore(ctx context.Context, request any, client s3.HeadObjectAPIClient) {
+	r, ok := request.(*smithyhttp.Request)
+	if !ok {
+		return
+	}
+	h := r.Header
+	// A client that encodes values may also copy another object's, so each write is examined anew.
+	if p.hasNewChange(h) && p.needsEncoding(ctx, client, h) {
+		p.encoded = h.Clone()
+	}
 	for name, value := range p.metadata {
 		name = metadataHeader + name
 		if now := h.Get(name); now != "" && now == p.encoded.Get(name) {
