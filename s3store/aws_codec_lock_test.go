@@ -206,3 +206,29 @@ func TestClientThatWasSlowOnceIsAskedAgain(t *testing.T) {
 		}
 	})
 }
+
+// decodeHeadersAndStall returns middleware that decodes the record in a HEAD's response in place, and then stalls.
+func decodeHeadersAndStall() func(*s3.Options) {
+	return s3.WithAPIOptions(func(stack *middleware.Stack) error {
+		return stack.Deserialize.Add(middleware.DeserializeMiddlewareFunc("decode", func(
+			ctx context.Context, in middleware.DeserializeInput, next middleware.DeserializeHandler,
+		) (middleware.DeserializeOutput, middleware.Metadata, error) {
+			out, metadata, err := next.HandleDeserialize(ctx, in)
+			if r, ok := out.RawResponse.(*smithyhttp.Response); ok && r.Request.Method == http.MethodHead {
+				r.Header.Set("X-Amz-Meta-"+guard.RecordKey, "r1:record")
+				<-ctx.Done()
+			}
+			return out, metadata, err
+		}), middleware.After)
+	})
+}
+
+func TestClientThatDecodesHeadersInPlaceKeepsItsEncoding(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var sent []string
+		putSeveral(t, recordingClient(&sent, codec(false), decodeHeadersAndStall()))
+		if want := base64.StdEncoding.EncodeToString([]byte("r1:record")); sent[0] != want {
+			t.Errorf("sent %q", sent)
+		}
+	})
+}

@@ -91,7 +91,8 @@ func (p *protected) readsBack(ctx context.Context, client s3.HeadObjectAPIClient
 		o.Retryer = aws.NopRetryer{}
 		o.HTTPClient = smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
 			responded = true
-			return &http.Response{StatusCode: http.StatusOK, Header: stored, Body: http.NoBody, Request: r}, nil
+			// The client may decode the headers in place.
+			return &http.Response{StatusCode: http.StatusOK, Header: stored.Clone(), Body: http.NoBody, Request: r}, nil
 		})
 	})
 	if err != nil || !responded {
