@@ -67,7 +67,6 @@ var (
 // The client's retry settings are ignored: each call tells the SDK not to retry.
 func New(client S3API, bucket string, opts *Options) *Store {
 	s := &Store{bucket: newBucket(bucket, opts), client: client, head: fixedEndpoint(client), put: fixedEndpoint(client)}
-	s.protector.OnTimeout = s.warnOfChangedMetadata
 	s.origin = address.NewOrigin(s.endpoint)
 	s.annotations, _ = client.(annotationLister)
 	s.forMany = new(sync.OnceValue(func() s3.HTTPClient { return keepingConnections(client) }))

@@ -57,14 +57,6 @@ func TestWrapperThatWritesABackupSeesOnlyCancellations(t *testing.T) {
 	}
 }
 
-func TestClientThatEncodesMetadataSeesOneFailure(t *testing.T) {
-	c := &breakerClient{S3API: s3.New(encodingServer(t), codec(true))}
-	putSeveral(t, c)
-	if len(c.failures) != 1 {
-		t.Errorf("the HEADs failed with %v", c.failures)
-	}
-}
-
 // A checkingClient would check the ETag and the size that a HEAD returns.
 type checkingClient struct {
 	s3store.S3API

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/hex"
+	"log/slog"
 	"net/http"
 	"net/url"
 	"slices"
@@ -20,13 +21,17 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/storefault"
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// oneAtATime returns middleware that makes each call wait for the previous one.
-func oneAtATime() func(*s3.Options) {
+// oneAtATime returns middleware that makes each call wait for the previous one, unless its operation is exempt.
+func oneAtATime(exempt ...string) func(*s3.Options) {
 	busy := make(chan struct{}, 1)
 	return s3.WithAPIOptions(func(stack *middleware.Stack) error {
+		if slices.Contains(exempt, stack.ID()) {
+			return nil
+		}
 		return stack.Initialize.Add(middleware.InitializeMiddlewareFunc("oneAtATime", func(
 			ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler,
 		) (middleware.InitializeOutput, middleware.Metadata, error) {
@@ -75,7 +80,6 @@ func fromHex(s string) (string, error) {
 	return string(b), err
 }
 
-// fromHexIfEncoded is the fix that the warning gives.
 func fromHexIfEncoded(s string) (string, error) {
 	if decoded, err := fromHex(s); err == nil {
 		return decoded, nil
@@ -91,15 +95,14 @@ func TestClientThatChangesMetadataAndLimitsItsCalls(t *testing.T) {
 		return string(b), err
 	}
 	for name, c := range map[string]struct {
-		client   valueClient
-		want     string
-		warnings int
+		client valueClient
+		want   string
 	}{
-		"base64":                   {valueClient{encode: toBase64, decode: fromBase64}, toBase64(record), 0},
-		"escapes":                  {valueClient{encode: url.QueryEscape, decode: url.QueryUnescape}, record, 1},
-		"hex":                      {valueClient{encode: toHex, decode: fromHex}, record, 1},
-		"appends":                  {valueClient{encode: func(s string) string { return s + ";env=prod" }}, record, 1},
-		"another record in base64": {valueClient{encode: func(string) string { return toBase64("r1:older") }, decode: fromBase64}, record, 1},
+		"base64":                   {valueClient{encode: toBase64, decode: fromBase64}, toBase64(record)},
+		"escapes":                  {valueClient{encode: url.QueryEscape, decode: url.QueryUnescape}, record},
+		"hex":                      {valueClient{encode: toHex, decode: fromHex}, record},
+		"appends":                  {valueClient{encode: func(s string) string { return s + ";env=prod" }}, record},
+		"another record in base64": {valueClient{encode: func(string) string { return toBase64("r1:older") }, decode: fromBase64}, record},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var sent []string
@@ -112,20 +115,20 @@ func TestClientThatChangesMetadataAndLimitsItsCalls(t *testing.T) {
 					t.Errorf("%s: %v", name, err)
 				}
 			}
-			if !slices.Equal(sent, []string{c.want, c.want}) || strings.Count(log.String(), "WARN") != c.warnings {
+			if !slices.Equal(sent, []string{c.want, c.want}) || strings.Count(log.String(), "WARN") != 1 {
 				t.Errorf("%s: sent %q, and logged %q", name, sent, log)
 			}
 		})
 	}
 }
 
-// A client that follows the warning's fix reads old and new records, and its concurrent writes don't wait.
-func TestClientThatLeavesOurMetadataAloneGetsNoWarning(t *testing.T) {
+// With the warning's fix, concurrent writes don't wait, and keep the encoding that the client needs.
+func TestClientThatExemptsHeadsFromItsLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var sent []string
-		client := valueClient{recordingClient(&sent, oneAtATime()), func(s string) string { return s }, fromHexIfEncoded}
 		ctx, log := warnings(t)
-		s, begin := s3store.New(client, "bucket", nil), time.Now()
+		s := s3store.New(valueClient{recordingClient(&sent, oneAtATime("HeadObject")), toHex, fromHex}, "bucket", nil)
+		begin := time.Now()
 		var writers sync.WaitGroup
 		for range 2 {
 			writers.Go(func() {
@@ -136,23 +139,49 @@ func TestClientThatLeavesOurMetadataAloneGetsNoWarning(t *testing.T) {
 			})
 		}
 		writers.Wait()
-		if !slices.Equal(sent, []string{"r1:record", "r1:record"}) || log.Len() > 0 || time.Since(begin) > 0 {
+		if want := toHex("r1:record"); !slices.Equal(sent, []string{want, want}) || log.Len() > 0 || time.Since(begin) > 0 {
 			t.Errorf("sent %q after %v, and logged %q", sent, time.Since(begin), log)
 		}
-		for _, stored := range []string{"r1:record", toHex("r1:record")} {
-			client.Client = s3.New(client.Options(), func(o *s3.Options) {
-				o.HTTPClient = smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
-					h := http.Header{"Etag": {`"e"`}}
-					h.Set("X-Amz-Meta-"+guard.RecordKey, stored)
-					return &http.Response{StatusCode: http.StatusOK, Header: h, Body: http.NoBody, Request: r}, nil
-				})
-			})
-			obj, err := s3store.New(client, "bucket", nil).Head(ctx, "k", guard.HeadOptions{})
-			if err != nil || obj.Metadata[guard.RecordKey] != "r1:record" {
-				t.Errorf("read %s as %v, %v", stored, obj.Metadata, err)
-			}
+	})
+}
+
+// A clientLog writes each line to S3.
+type clientLog struct {
+	ctx    context.Context
+	client *s3.Client
+}
+
+func (l clientLog) Write(line []byte) (int, error) {
+	_, err := l.client.PutObject(l.ctx, &s3.PutObjectInput{Bucket: new("logs"), Key: new("line")})
+	return len(line), err
+}
+
+func TestClientThatLimitsItsCallsCanStoreTheWarning(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var sent []string
+		client := recordingClient(&sent, oneAtATime())
+		ctx := storefault.WithLogger(t.Context(), slog.New(slog.NewTextHandler(clientLog{t.Context(), client}, nil)))
+		h := guard.Headers{Metadata: map[string]string{guard.RecordKey: "r1:record"}}
+		_, err := s3store.New(valueClient{client, toHex, fromHexIfEncoded}, "bucket", nil).Put(ctx, "k", guard.PutRequest{Condition: guard.IfAbsent(), Headers: h})
+		if err != nil || len(sent) != 2 {
+			t.Errorf("a write and a warning took %d requests: %v", len(sent), err)
 		}
 	})
+}
+
+// A client that misreads the plain values of one write may read those of the next, which plain readers need.
+func TestClientThatNeededAnEncodingOnceIsAskedAgain(t *testing.T) {
+	var sent []string
+	decode := func(s string) (string, error) {
+		if len(sent) == 0 {
+			return fromHex(s)
+		}
+		return fromHexIfEncoded(s)
+	}
+	putSeveral(t, valueClient{recordingClient(&sent), toHex, decode})
+	if sent[0] != toHex("r1:record") || sent[1] != "r1:record" {
+		t.Errorf("sent %q", sent)
+	}
 }
 
 // A failoverClient writes to a backup if a PUT fails.

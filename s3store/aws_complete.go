@@ -66,6 +66,7 @@ func (s *Store) completeUpload(ctx context.Context, up guard.Upload, req guard.C
 	c := s.newLimitedCall(ctx, req.Condition.Limit(), form)
 	out, err := s.client.CompleteMultipartUpload(ctx, in, c.options, s3.WithAPIOptions(sdkerr.RestoreCompletionStatus), s.protector.Protect(in, s.client))
 	s.checkSentLimit(ctx, "CompleteMultipartUpload", c, err)
+	s.warnOfSlowHead(ctx)
 	if err == nil && aws.ToString(out.ETag) == "" {
 		err = errNoETag
 	}

@@ -75,6 +75,7 @@ func (s *Store) putObject(ctx context.Context, key string, req guard.PutRequest,
 		}
 	}, sum.first, s.protector.Protect(in, s.client))
 	s.checkSentLimit(ctx, "PutObject", c, err)
+	s.warnOfSlowHead(ctx)
 	if sum.err != nil {
 		return guard.PutResult{}, s.notSent(opPut, key, sum.err)
 	}

@@ -38,8 +38,8 @@ const (
 	losesLimits
 	// hidesAnnotations: the client can't list annotations, and the program has been warned.
 	hidesAnnotations
-	// changesMetadata: the client changes s3fence's metadata and was too busy for a HEAD, and the program has been warned.
-	changesMetadata
+	// delaysHeads: a write has given up waiting for the client's HeadObject, and the program has been warned.
+	delaysHeads
 )
 
 // limitCopySource appears in Profile.Limits if the store ignores x-amz-copy-source-if-match, as Ceph

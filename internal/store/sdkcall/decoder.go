@@ -25,33 +25,9 @@ func (p *protected) needsEncoding(ctx context.Context, client s3.HeadObjectAPICl
 	for name, value := range p.metadata {
 		plain.Set(metadataHeader+name, value)
 	}
-	needed, answered := ask(ctx, func(ctx context.Context) bool {
-		reads, _ := p.readsBack(ctx, client, encoded)
-		return reads && p.rejects(ctx, client, plain)
+	return p.protector.ask(ctx, p.isBase64(encoded), func(ctx context.Context) bool {
+		return p.readsBack(ctx, client, encoded) && !p.readsBack(ctx, client, plain)
 	})
-	if answered {
-		return needed
-	}
-	if p.isBase64(encoded) {
-		return true
-	}
-	if p.protector.OnTimeout != nil {
-		p.protector.OnTimeout(ctx)
-	}
-	return false
-}
-
-// rejects reports whether client fails to read the metadata of p from the headers plain. Once it has failed, it is not
-// asked again, because a circuit breaker would count each failure.
-func (p *protected) rejects(ctx context.Context, client s3.HeadObjectAPIClient, plain http.Header) bool {
-	if p.protector.rejectsPlain.Load() {
-		return true
-	}
-	reads, responded := p.readsBack(ctx, client, plain)
-	if !reads && responded && ctx.Err() == nil {
-		p.protector.rejectsPlain.Store(true)
-	}
-	return !reads
 }
 
 // isBase64 reports whether h has the metadata of p in base64.
@@ -69,41 +45,41 @@ func (p *protected) isBase64(h http.Header) bool {
 const maxAsk = time.Second
 
 // ask returns the answer to a question that calls the client during a write. If the client limits its concurrent
-// calls, the question may be waiting for that write, so ask gives up after maxAsk.
-func ask(ctx context.Context, question func(context.Context) bool) (yes, answered bool) {
+// calls, the question may be waiting for that write, so after maxAsk the answer is fallback.
+func (pr *Protector) ask(ctx context.Context, fallback bool, question func(context.Context) bool) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	answer := make(chan bool, 1)
 	go func() { answer <- question(ctx) }()
 	select {
 	case a := <-answer:
-		return a, true
+		return a
 	case <-time.After(maxAsk):
-		return false, false
+		pr.timedOut.Store(true)
+		return fallback
 	}
 }
 
 // readsBack reports whether client would read the metadata of p from an object with the headers stored.
-// It passes a made-up response through the client, and sends no request. responded is false if the client
-// did not take that response.
-func (p *protected) readsBack(ctx context.Context, client s3.HeadObjectAPIClient, stored http.Header) (reads, responded bool) {
+// It passes a made-up response through the client, and sends no request.
+func (p *protected) readsBack(ctx context.Context, client s3.HeadObjectAPIClient, stored http.Header) bool {
+	responded := false
 	out, err := client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: new(p.bucket), Key: new(p.key)}, func(o *s3.Options) {
 		o.Retryer = aws.NopRetryer{}
 		o.HTTPClient = smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
 			responded = true
-			// The client may decode the headers in place.
-			return &http.Response{StatusCode: http.StatusOK, Header: stored.Clone(), Body: http.NoBody, Request: r}, nil
+			return &http.Response{StatusCode: http.StatusOK, Header: stored, Body: http.NoBody, Request: r}, nil
 		})
 	})
 	if err != nil || !responded {
-		return false, responded
+		return false
 	}
 	for name, value := range p.metadata {
 		if stored.Get(metadataHeader+name) != "" && out.Metadata[name] != value {
-			return false, true
+			return false
 		}
 	}
-	return true, true
+	return true
 }
 
 // A clientOf is the client with these options. Most calls never need it, so it is created on use.

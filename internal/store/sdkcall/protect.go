@@ -21,12 +21,11 @@ import (
 
 // A Protector protects the writes of one client. Its zero value is ready for use.
 type Protector struct {
-	// OnTimeout, if not nil, is called when a write restores a changed metadata value, although the client
-	// has not shown in time that it can read the original.
-	OnTimeout func(context.Context)
-
-	rejectsPlain atomic.Bool // the client has read changed metadata values, and has failed to read ours
+	timedOut atomic.Bool
 }
+
+// TimedOut reports whether a write has ever given up waiting for the client's HeadObject.
+func (pr *Protector) TimedOut() bool { return pr.timedOut.Load() }
 
 // Protect returns the option for the call with the input in. It restores s3fence's metadata and the
 // condition, if middleware or a wrapper of the client removes them. It also restores a changed metadata value,
@@ -47,7 +46,7 @@ func (pr *Protector) Protect(in any, client s3.HeadObjectAPIClient) func(*s3.Opt
 			called.Store(true)
 			return ours
 		}
-		if !called.Load() && ours.hasCondition() && !p.hasCondition() && renames(ctx, client, ours, p) {
+		if !called.Load() && ours.hasCondition() && !p.hasCondition() && pr.renames(ctx, client, ours, p) {
 			return ours
 		}
 		p.metadata = ours.metadata

@@ -2,6 +2,7 @@ package sdkcall
 
 import (
 	"context"
+	"fmt"
 	"sync/atomic"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -9,13 +10,13 @@ import (
 	"github.com/aws/smithy-go/middleware"
 )
 
+// errOnlyTheKey is a cancellation, which a circuit breaker has no reason to count.
+var errOnlyTheKey = fmt.Errorf("s3fence does not send this request: it only checks which key the client reads: %w", context.Canceled)
+
 // renames reports whether client reads the object of to when it is asked for that of from, as a wrapper does that
-// adds a prefix to each key. It cancels the call before any middleware has seen it. A cancellation is no fault of
-// the store, so a circuit breaker has no reason to count it.
-func renames(ctx context.Context, client s3.HeadObjectAPIClient, from, to protected) bool {
-	yes, _ := ask(ctx, func(ctx context.Context) bool {
-		ctx, cancel := context.WithCancel(ctx)
-		defer cancel()
+// adds a prefix to each key. It ends the call before any middleware has seen it.
+func (pr *Protector) renames(ctx context.Context, client s3.HeadObjectAPIClient, from, to protected) bool {
+	return pr.ask(ctx, false, func(ctx context.Context) bool {
 		var calls atomic.Int64
 		var same atomic.Bool
 		look := middleware.InitializeMiddlewareFunc("s3fenceKey", func(
@@ -25,12 +26,10 @@ func renames(ctx context.Context, client s3.HeadObjectAPIClient, from, to protec
 			if head, ok := in.Parameters.(*s3.HeadObjectInput); ok && calls.Add(1) == 1 {
 				same.Store(aws.ToString(head.Bucket) == to.bucket && aws.ToString(head.Key) == to.key)
 			}
-			cancel()
-			return middleware.InitializeOutput{}, middleware.Metadata{}, ctx.Err()
+			return middleware.InitializeOutput{}, middleware.Metadata{}, errOnlyTheKey
 		})
 		_, _ = client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: new(from.bucket), Key: new(from.key)},
 			s3.WithAPIOptions(func(stack *middleware.Stack) error { return stack.Initialize.Add(look, middleware.Before) }))
 		return same.Load()
 	})
-	return yes
 }
