@@ -95,3 +95,21 @@ func TestClientThatCachesAMadeUpResponseFailsToRead(t *testing.T) {
 		t.Errorf("found %+v, %v", obj, err)
 	}
 }
+
+// A persistentClient repeats a canceled HEAD while its context lasts, as a client does that merges concurrent HEADs.
+type persistentClient struct {
+	s3store.S3API
+	t *testing.T
+}
+
+func (c persistentClient) HeadObject(ctx context.Context, in *s3.HeadObjectInput, opts ...func(*s3.Options)) (*s3.HeadObjectOutput, error) {
+	out, err := c.S3API.HeadObject(ctx, in, opts...)
+	if errors.Is(err, context.Canceled) && ctx.Err() == nil {
+		c.t.Error("a HEAD was canceled, but its context was not, so the client would repeat it")
+	}
+	return out, err
+}
+
+func TestWrapperThatWritesABackupRepeatsNoHead(t *testing.T) {
+	putSeveral(t, persistentClient{backupFirstClient{s3.New(encodingServer(t))}, t})
+}

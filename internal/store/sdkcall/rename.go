@@ -17,6 +17,8 @@ var errOnlyTheKey = fmt.Errorf("s3fence does not send this request: it only chec
 // adds a prefix to each key. It ends the call before any middleware has seen it.
 func (pr *Protector) renames(ctx context.Context, client s3.HeadObjectAPIClient, from, to protected) bool {
 	return pr.ask(ctx, false, func(ctx context.Context) bool {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
 		var calls atomic.Int64
 		var same atomic.Bool
 		look := middleware.InitializeMiddlewareFunc("s3fenceKey", func(
@@ -25,6 +27,7 @@ func (pr *Protector) renames(ctx context.Context, client s3.HeadObjectAPIClient,
 			// After the error, a wrapper may try a backup.
 			if head, ok := in.Parameters.(*s3.HeadObjectInput); ok && calls.Add(1) == 1 {
 				same.Store(aws.ToString(head.Bucket) == to.bucket && aws.ToString(head.Key) == to.key)
+				cancel() // a wrapper may repeat a canceled call for as long as its own context lasts
 			}
 			return middleware.InitializeOutput{}, middleware.Metadata{}, errOnlyTheKey
 		})
