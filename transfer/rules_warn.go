@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/loud"
 )
 
 // WithWarnings returns rules that log a warning, once each, about likely mistakes: a pattern that
@@ -80,9 +80,7 @@ func (r Rule) warnOfDeeper(name string) {
 
 // warnAlways logs a warning about a line of the rule's file, whatever the logger's level.
 func (r Rule) warnAlways(warning, name, pattern string) {
-	record := slog.NewRecord(time.Now(), slog.LevelWarn, warning, 0)
-	record.Add("name", name, "pattern", pattern, "file", r.file)
-	_ = r.log.Handler().Handle(context.Background(), record) // a Logger ignores this error too
+	loud.Logger(r.log).Warn(warning, "name", name, "pattern", pattern, "file", r.file)
 }
 
 // idle returns the rules that have had no effect so far. Excluding everything only sets the default.
