@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/loud"
 	"github.com/s3fence/s3fence/internal/store/owned"
 )
 
@@ -22,7 +23,9 @@ func (m *maker) warnOfAddedPrefixes(ctx context.Context, made Made) {
 		leave = append(leave, "--root", made.Home)
 		kind = []string{"--numbered"}
 	}
-	warn(ctx, m.configured, "scope "+made.Name+" also owns "+strings.Join(others, " and ")+
+	at := m.configured
+	at.Options.Logger = loud.Logger(at.Options.Logger) // a set-up script is likely to pass -q
+	warn(ctx, at, "scope "+made.Name+" also owns "+strings.Join(others, " and ")+
 		"; it has one owner at a time, so the jobs of these prefixes block and fence out each other",
 		Step{Words: "if one job writes under all of them, nothing needs doing"},
 		Step{Words: "only if they are separate environments, such as staging and production, stop their jobs and end the scope", Args: append(leave, others[0])},
