@@ -89,6 +89,7 @@ deletes and changes to settings.`,
 
   # 4. expire the noncurrent versions of scope fences and counters
   s3fence policy s3://bucket/reports/ --lifecycle > lifecycle.json
+  # the next command ERASES the bucket's existing rules, so first add them to lifecycle.json
   aws s3api put-bucket-lifecycle-configuration --bucket bucket --lifecycle-configuration file://lifecycle.json
 
   # 5. print the policy for a job in a named exclusive scope

@@ -50,8 +50,37 @@ func TestRemovingTheTable(t *testing.T) {
 	script := strings.Join([]string{
 		"s3fence init --scope events",
 		"aws dynamodb delete-table --table-name s3fence && exit 1",
-		blockOf(t, "docs/reference/operations.md", "Removing s3fence's state", "sh"),
+		submatch(t, "(?s)```sh\n(aws dynamodb update-table.*?)```", readDocs(t, "docs/reference/operations.md")),
 		`test "$(aws dynamodb list-tables --query 'length(TableNames)')" = 0`,
 	}, "\n")
 	follow(t, script, env)
+}
+
+// After one bucket's clean-up, status works again in another bucket on the same table, whose scope keeps its counter.
+func TestRemovingOneBucketsState(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	other := aUser(t)
+	u := anUploader(t).asAdmin().with("OTHER", other.url)
+	deleteCounter := blockOf(t, "docs/reference/operations.md", "Removing s3fence's state", "sh")
+	followAs(t, u, []string{
+		"echo rows >f",
+		"s3fence init --scope reports --exclusive s3://bucket/reports/",
+		"s3fence init --scope sales --exclusive ${OTHER}sales/",
+		"old=$(s3fence token issue --scope reports)",
+		"s3fence put --scope reports f s3://bucket/reports/f",
+		"s3fence put --scope sales f ${OTHER}sales/f",
+
+		"s3fence leave --yes s3://bucket/reports/",
+		"s3fence status s3://bucket",
+		"aws s3 rm --recursive s3://bucket/.s3fence/",
+		"s3fence status $OTHER && exit 1 || test $? = 1",
+		deleteCounter,
+		"s3fence status $OTHER",
+		deleteCounter, // it can be repeated
+
+		"s3fence put --scope sales f ${OTHER}sales/f",
+		"s3fence put --token $old f s3://bucket/reports/late && exit 1",
+		`test "$(aws s3 cp s3://bucket/reports/f -)" = rows`,
+	}, `sales/f: token 2 \(scope sales\)`)
 }
