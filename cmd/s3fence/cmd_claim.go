@@ -49,15 +49,15 @@ bucket in URL. The rest of URL is ignored. All writers of a scope must use the s
 A writer may cache the fence for --fence-max-age.
 
 With --show, claim prints the current owner of --scope and changes nothing.`,
-		Example: `  # 1. claim the scope with a new token, and export the token for later commands
-  export S3FENCE_TOKEN=$(s3fence claim --json --scope s3://bucket/reports/ | jq -r .token_text)
+		Example: `  # 1. claim the scope with a new token, which fences out every running job
+  s3fence claim --scope s3://bucket/reports/
 
   # 2. show the current owner
   s3fence claim --show --scope s3://bucket/reports/
 
   # 3. claim a shared scope with a token that was issued earlier
-  TOKEN=$(s3fence token issue --scope nightly/logs)
-  s3fence claim --token "$TOKEN" --root s3://bucket/team`,
+  TOKEN=$(s3fence token issue --scope nightly/logs) &&
+    s3fence claim --token "$TOKEN" --root s3://bucket/team`,
 		Args:              atMostOneURL,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	})

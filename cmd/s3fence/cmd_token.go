@@ -38,8 +38,10 @@ func newTokenCommand(a *app) *command {
 		Long: `A fencing token belongs to one scope, and has a higher number than every token issued for
 that scope before it. Get the token before the work begins, so that s3fence can refuse the
 writes of jobs that started earlier.`,
-		Example: `  # 1. use one token for a whole job
-  export S3FENCE_TOKEN=$(s3fence token issue --scope s3://bucket/reports/)`,
+		Example: `  # 1. take a token, do the work, and then upload with that token
+  TOKEN=$(s3fence token issue --scope s3://bucket/reports/) &&
+    python report.py &&
+    s3fence put --token "$TOKEN" report.csv s3://bucket/reports/today.csv`,
 		Args: onlySubcommands,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	})

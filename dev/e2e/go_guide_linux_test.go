@@ -12,12 +12,11 @@ import (
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 )
 
-// panickingCaller gives the first example of go.md a body that panics.
+// panickingCaller gives the first example of go.md a function that panics.
 const panickingCaller = `package main
 
 import (
 	"context"
-	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -26,8 +25,8 @@ import (
 func main() {
 	cfg, _ := config.LoadDefaultConfig(context.Background())
 	client := s3.NewFromConfig(cfg)
-	println("written:", Write(context.Background(), client, strings.NewReader("rows")) == nil)
-	Write(context.Background(), client, (*strings.Reader)(nil))
+	println("written:", Write(context.Background(), client, func(context.Context) ([]byte, error) { return []byte("rows"), nil }) == nil)
+	Write(context.Background(), client, func(context.Context) ([]byte, error) { panic("no input") })
 }`
 
 func TestGoExampleAfterAPanic(t *testing.T) {

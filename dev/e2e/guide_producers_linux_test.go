@@ -33,7 +33,16 @@ func eachWritingRecipe(t *testing.T, test func(*testing.T, writingRecipe)) {
 		},
 		"uploads": {
 			line:     blockOf(t, "docs/uploads.md", "Take the token before the work", "sh"),
-			producer: "export.sh", url: "s3://bucket/in/totals.csv",
+			producer: "export.sh", url: "s3://bucket/reports/report.csv",
+		},
+		"uploads with a token": {
+			line: `printf '#!/bin/sh\n./export.sh >$1/report.csv\n' >build.$$; chmod +x build.$$; mv build.$$ build.sh; ` +
+				submatch(t, "(?s)```sh\n(TOKEN=.*?)```", readDocs(t, "docs/uploads.md")),
+			producer: "export.sh", url: "s3://bucket/reports/report.csv",
+		},
+		"uploads in a shared scope": {
+			line:     strings.Replace(blockOf(t, "docs/uploads.md", "Take the token before the work", "sh"), "s3://bucket/reports/ ", "uploads ", 1),
+			producer: "export.sh", url: "s3://bucket/reports/report.csv",
 		},
 		"getting started": {
 			line:     submatch(t, `(?s)(cat >report.sh .*? -- ./report.sh)`, readDocs(t, "docs/getting-started.md")),

@@ -195,6 +195,7 @@ func TestUsesInOneBucket(t *testing.T) {
 		blockOf(t, "README.md", "Set up DynamoDB", "sh"),
 		`printf '#!/bin/sh\ndate | s3fence put - s3://bucket/reports/date\n' >python; chmod +x python; PATH=$PWD:$PATH`,
 		blockOf(t, "README.md", "Guard a job", "sh"),
+		`printf '#!/bin/sh\ncat report.csv\n' >export.sh; chmod +x export.sh`,
 		"echo first >report.csv", put,
 		"echo second >report.csv", put,
 		`"$PROGRAM" report`,

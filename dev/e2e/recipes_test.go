@@ -5,7 +5,6 @@ package e2e
 import (
 	"bufio"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -211,6 +210,10 @@ func TestRecipesWithRun(t *testing.T) {
 			}
 			return args
 		}, 17},
+		"kubernetes": {func(t *testing.T) []string {
+			job := cronJobPod(t, "## Kubernetes").Spec.Containers[0]
+			return slices.Concat(job.Command, job.Args)
+		}, 17},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -235,8 +238,10 @@ func TestRecipesWithRun(t *testing.T) {
 // A recipe that waits for the lease outlasts a holder that has MinIO's full wait. Lambda has no time for that.
 func TestRecipesWaitLongEnough(t *testing.T) {
 	t.Parallel()
-	for heading, language := range map[string]string{"systemd": "ini", "Kubernetes": "yaml", "Airflow": "python", "AWS Batch and ECS": "dockerfile", "Terraform": "sh"} {
-		text := submatch(t, `wait\W+(\w+)`, recipe(t, "## "+heading, language))
+	for heading, language := range map[string]string{
+		"## systemd": "ini", "## Kubernetes": "yaml", "### A sidecar": "yaml", "## Airflow": "python", "## AWS Batch and ECS": "dockerfile", "## Terraform": "sh",
+	} {
+		text := submatch(t, `wait\W+(\w+)`, recipe(t, heading, language))
 		if language == "python" {
 			text += "s"
 		}
@@ -257,8 +262,56 @@ type podSpec struct {
 		Args          []string
 	} `yaml:"initContainers"`
 	Containers []struct {
-		Command []string
-		Env     []struct{ Name, Value string }
+		Name          string
+		Command, Args []string
+		Env           []struct{ Name, Value string }
+	}
+}
+
+// A podTemplate is the pod of a CronJob, and the time limit of its Job.
+type podTemplate struct {
+	Metadata struct{ Annotations map[string]string }
+	Spec     podSpec
+	deadline int
+}
+
+// cronJobPod parses the manifest under a heading of the recipes.
+func cronJobPod(t *testing.T, heading string) podTemplate {
+	t.Helper()
+	var cronJob struct {
+		Spec struct {
+			JobTemplate struct {
+				Spec struct {
+					Deadline int `yaml:"activeDeadlineSeconds"`
+					Template podTemplate
+				}
+			} `yaml:"jobTemplate"`
+		}
+	}
+	if err := yaml.Unmarshal([]byte(recipe(t, heading, "yaml")), &cronJob); err != nil {
+		t.Fatal(err)
+	}
+	job := cronJob.Spec.JobTemplate.Spec
+	job.Template.deadline = job.Deadline
+	return job.Template
+}
+
+// Each recipe for a container ends a hung job, which would otherwise keep the lease.
+func TestContainerRecipesLimitTheJob(t *testing.T) {
+	t.Parallel()
+	section := submatch(t, `(?s)\n## AWS Batch and ECS\n(.*?)\n## `, readDocs(t, "docs/recipes/README.md"))
+	commands := regexp.MustCompile(`(?m)^(ENTRYPOINT|exec) .*`).FindAllString(section, -1)
+	commands = append(commands, strings.Join(cronJobPod(t, "## Kubernetes").Spec.Containers[0].Command, " "))
+	if len(commands) < 4 {
+		t.Errorf("found only %q", commands)
+	}
+	for _, command := range commands {
+		if !strings.Contains(command, "--max-runtime") {
+			t.Errorf("no time limit: %s", command)
+		}
+	}
+	if cronJobPod(t, "### A sidecar").deadline == 0 {
+		t.Error("the sidecar's Job has no deadline")
 	}
 }
 
@@ -298,17 +351,8 @@ func TestRecipeKubernetes(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	installed.OnPath(t, "curl")
-	var cronJob struct {
-		Spec struct {
-			JobTemplate struct {
-				Spec struct{ Template struct{ Spec podSpec } }
-			} `yaml:"jobTemplate"`
-		}
-	}
-	if err := yaml.Unmarshal([]byte(recipe(t, "## Kubernetes", "yaml")), &cronJob); err != nil {
-		t.Fatal(err)
-	}
-	spec := cronJob.Spec.JobTemplate.Spec.Template.Spec
+	template := cronJobPod(t, "### A sidecar")
+	spec := template.Spec
 	if user := submatch(t, `\nUSER (\d+)`, readDocs(t, "Dockerfile")); spec.SecurityContext.RunAsUser != user || spec.RestartPolicy != "Never" || spec.Sidecars[0].RestartPolicy != "Always" {
 		t.Fatalf("the story assumes the image's user %s, and that only the sidecar is restarted: %+v", user, spec)
 	}
@@ -318,7 +362,10 @@ func TestRecipeKubernetes(t *testing.T) {
 		w.WriteHeader(http.StatusForbidden)
 	}))
 	defer sts.Close()
-	eks := []string{"AWS_ROLE_ARN=arn:aws:iam::123456789012:role/nightly", "AWS_WEB_IDENTITY_TOKEN_FILE=" + s.input, "AWS_ENDPOINT_URL_STS=" + sts.URL, "AWS_ENDPOINT_URL=" + sts.URL}
+	eks := []string{"AWS_ENDPOINT_URL_STS=" + sts.URL, "AWS_ENDPOINT_URL=" + sts.URL}
+	if template.Metadata.Annotations["eks.amazonaws.com/skip-containers"] != spec.Containers[0].Name {
+		eks = append(eks, "AWS_ROLE_ARN=arn:aws:iam::123456789012:role/nightly", "AWS_WEB_IDENTITY_TOKEN_FILE="+s.input)
+	}
 	newPod := func(freezes bool) *pod {
 		p := &pod{machine: s.machine(freezes), spec: spec, address: "127.0.0.1:0"}
 		p.startSidecar()
@@ -349,135 +396,6 @@ func TestRecipeKubernetes(t *testing.T) {
 	s.wantTuesday()
 	completes() // the Job replaces the failed pod
 	s.wantTuesday()
-}
-
-// A terraformProject is a story whose machines run OpenTofu.
-type terraformProject struct {
-	*story
-	backend string // main.tf without resources
-}
-
-func newTerraformProject(t *testing.T) terraformProject {
-	t.Helper()
-	return terraformProject{newStory(t), recipe(t, "## Terraform", "hcl")}
-}
-
-// apply starts a script on m, in a project whose only resource is named after day.
-func (p terraformProject) apply(m machine, script, day string) *running {
-	p.t.Helper()
-	p.write(filepath.Join(m.dir, "tofu"), fmt.Sprintf("#!/bin/sh\nexec '%s' \"$@\" -no-color -input=false\n", installed.Client(p.t, "tofu")))
-	p.write(filepath.Join(m.dir, "main.tf"), p.backend+fmt.Sprintf(`
-resource "terraform_data" %q {
-  provisioner "local-exec" { command = "touch begun; [ ! -p pause ] || read go <pause" }
-}`, day))
-	return m.startWith([]string{"CHECKPOINT_DISABLE=1", "HOME=" + m.dir}, "sh", "-c", script)
-}
-
-// wantTuesday checks the state at key.
-func (p terraformProject) wantTuesday(key string) {
-	p.t.Helper()
-	if state := s3fenceSays(p.t, p.env, "cat", "s3://bucket/"+key); !strings.Contains(state, "tuesday") || strings.Contains(state, "monday") {
-		p.t.Errorf("%s", state)
-	}
-}
-
-// An apply freezes in a provisioner, and saves its state after a later apply.
-func TestRecipeTerraform(t *testing.T) {
-	tier.Second(t)
-	t.Parallel()
-	for heading, key := range map[string]string{"## Terraform": "state/terraform.tfstate", "### Workspaces": "env:/staging/state/terraform.tfstate"} {
-		t.Run(strings.Trim(heading, "# "), func(t *testing.T) {
-			t.Parallel()
-			p, script := newTerraformProject(t), recipe(t, heading, "sh")
-			zombie := p.machine(true)
-			first := p.apply(zombie, script, "monday")
-			serverstest.Until(t, "the first apply is under way", func() bool {
-				_, err := os.Stat(filepath.Join(zombie.dir, "begun"))
-				return err == nil
-			})
-			zombie.signal(syscall.SIGSTOP)
-			p.apply(p.machine(false), script, "tuesday").end(0)
-			zombie.signal(syscall.SIGCONT)
-			first.end(17)
-			first.wantHarmless()
-			p.wantTuesday(key)
-		})
-	}
-}
-
-// A project with a workspace moves its states under one scope.
-func TestRecipeTerraformWorkspacePrefix(t *testing.T) {
-	tier.Second(t)
-	t.Parallel()
-	p, script := newTerraformProject(t), recipe(t, "## Terraform", "sh")
-	m := p.machine(false)
-	p.apply(m, recipe(t, "### Workspaces", "sh"), "tuesday").end(0)
-	if err := os.Remove(filepath.Join(m.dir, "begun")); err != nil {
-		t.Fatal(err)
-	}
-
-	page := readDocs(t, "docs/recipes/README.md")
-	p.backend = strings.Replace(p.backend, "use_path_style", submatch(t, "`(workspace_key_prefix = .*?)`", page)+"\nuse_path_style", 1)
-	migrate := submatch(t, "`(tofu init -migrate-state)`", page) + " -force-copy" // which answers its question
-	p.apply(m, "export TF_WORKSPACE=staging\n"+strings.Replace(script, "tofu init", migrate, 1), "tuesday").end(0)
-	p.wantTuesday("state/workspaces/staging/state/terraform.tfstate")
-	if _, err := os.Stat(filepath.Join(m.dir, "begun")); err == nil {
-		t.Error("the resource was created again, so its state was not found")
-	}
-}
-
-var withProvider = flag.Bool("terraform.aws", false, "also run the Terraform recipe with the real AWS provider")
-
-// providerProject has a resource in S3. Its override keeps the provider from calling STS.
-var providerProject = map[string]string{
-	"site.tf": `terraform {
-  required_providers {
-    aws = { source = "REGISTRY/hashicorp/aws" }
-  }
-}
-resource "aws_s3_object" "page" {
-  bucket  = "bucket"
-  key     = "site/index.html"
-  content = "page"
-}`,
-	"override.tf": `provider "aws" {
-  skip_credentials_validation = true
-  skip_requesting_account_id  = true
-  s3_use_path_style           = true
-}`,
-}
-
-// The AWS provider is refused by the gateway, unless it has the recipe's endpoint.
-func TestRecipeTerraformProvider(t *testing.T) {
-	if !*withProvider {
-		t.Skip("the provider is large; ./test engines runs this test")
-	}
-	t.Parallel()
-	u := aUser(t).asAdmin()
-	plugins := installed.Client(t, "terraform-provider-aws")
-	registries, err := os.ReadDir(plugins)
-	if err != nil {
-		t.Fatal(err)
-	}
-	local := strings.NewReplacer("REGISTRY", registries[0].Name(), `"bucket"`, strconv.Quote(u.bucket), "s3://bucket/", u.url,
-		"https://s3.eu-west-1.amazonaws.com", u.minio.URL, "eu-west-1", u.minio.Region)
-	p := newTerraformProject(t)
-	p.backend = local.Replace(p.backend)
-	p.env = append(u.environ(), "TF_CLI_ARGS_init=-plugin-dir="+plugins)
-	m, script := p.machine(false), local.Replace(recipe(t, "## Terraform", "sh"))
-	for name, text := range providerProject {
-		p.write(filepath.Join(m.dir, name), local.Replace(text))
-	}
-
-	p.write(filepath.Join(m.dir, "provider.tf"), `provider "aws" {}`)
-	refused := p.apply(m, script, "monday")
-	if refused.end(1); !strings.Contains(refused.stderr(), "StatusCode: 403") {
-		t.Errorf("without the endpoint, the provider did not get 403:\n%s", refused.stderr())
-	}
-	p.write(filepath.Join(m.dir, "provider.tf"), local.Replace(recipe(t, "### The AWS provider", "hcl")))
-	p.apply(m, script, "tuesday").end(0)
-	u.run(t, 0, "^page", "cat", u.url+"site/index.html")
-	u.run(t, 0, "aws_s3_object", "cat", u.url+"state/terraform.tfstate")
 }
 
 // systemd stops a job that needs its helper process to save a checkpoint.

@@ -35,19 +35,20 @@ func TestUploadsGuide(t *testing.T) {
 	for _, m := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(readDocs(t, "docs/uploads.md"), -1) {
 		blocks = append(blocks, m[1])
 	}
-	if len(blocks) != 7 {
+	if len(blocks) != 8 {
 		t.Fatalf("the page has %d blocks of commands", len(blocks))
 	}
-	folder, turns, file, leave, shared, adopt, early := blocks[0], blocks[1], blocks[2], blocks[3], blocks[4], blocks[5], blocks[6]
+	early, token, folder, turns, file, leave, shared, adopt := blocks[0], blocks[1], blocks[2], blocks[3], blocks[4], blocks[5], blocks[6], blocks[7]
 	followAs(t, anUploader(t).asAdmin(), []string{
 		`mkdir out; printf '#!/bin/sh\necho $DAY\n' >export.sh; chmod +x export.sh`,
+		`printf '#!/bin/sh\necho $DAY >$1/built.csv\n' >build.sh; chmod +x build.sh`,
 		"echo before >out/old.csv",
 		"aws s3 cp out/old.csv s3://bucket/up/a.csv",
 		"aws s3 cp out/old.csv s3://bucket/in/old.csv",
 		"for DAY in monday tuesday; do export DAY; ./export.sh | tee report.csv a.csv b.csv",
-		folder, turns, file, shared, adopt, early,
+		early, token, folder, turns, file, shared, adopt,
 		"done",
-		`for key in reports/report.csv up/a.csv in/a.csv in/totals.csv; do test "$(aws s3 cp s3://bucket/$key -)" = tuesday; done`,
+		`for key in reports/report.csv up/a.csv in/a.csv reports/built.csv; do test "$(aws s3 cp s3://bucket/$key -)" = tuesday; done`,
 		`test "$(aws s3 ls --recursive s3://bucket/.s3fence/ | grep -c /up/b.csv/)" = 3`,
 
 		// Equal bytes wait in the shared scope, and not in a file's.

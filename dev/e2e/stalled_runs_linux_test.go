@@ -1,0 +1,260 @@
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
+	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+)
+
+// A wayToWrite is a script that a guide or a recipe shows. It takes its data from the program "work".
+type wayToWrite struct {
+	setUp, script string
+	key           string // of the result
+	lease         string // the scope whose lease the script holds, if any
+	// unprotected is what the page says if the older run wins.
+	page, unprotected string
+}
+
+// stalledWork has the programs that the manual leaves to its reader. "work" prints $DAY, which stands for the
+// input when the work begins. If $STALL is set, it first waits for the file "go", and outlives TERM meanwhile.
+const stalledWork = `
+program() { printf '#!/bin/sh\n%s\n' "$2" >"$1"; chmod +x "$1"; }
+program work 'if [ -n "$STALL" ]; then trap "" TERM; touch begun; until [ -e go ]; do sleep 0.05; done; fi; echo $DAY'
+program export.sh 'exec work'
+program pg_dump 'exec work'
+program build.sh 'work >"$1/report.csv"'
+program job 'trap "" TERM; text=$(work); ` + clientVariable + `=1 exec "$CLIENT" deaf put s3://bucket/reports/report.csv "$text"'
+program python 'exec job'
+program kubectl 'echo leader $BUILD'
+program aws 'for last; do :; done; echo "$last" | sed "s/.*value=//; s/}]//" >token.$BUILD'
+export PATH="$PWD:$PATH" IDENTITY=leader
+`
+
+// stalledPrograms calls the Go samples. Its argument selects one.
+const stalledPrograms = `package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"log"
+	"os"
+	"os/exec"
+	"os/signal"
+	"strings"
+	"syscall"
+
+	"github.com/aws/aws-lambda-go/events"
+	"github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"github.com/s3fence/s3fence"
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/issuer"
+	"github.com/s3fence/s3fence/s3store"
+	"github.com/s3fence/s3fence/worker"
+)
+
+var cfg, _ = config.LoadDefaultConfig(context.Background())
+
+func work() []byte {
+	out, _ := exec.Command("work").Output()
+	return out
+}
+
+func convert(r io.Reader) ([]byte, error) {
+	work()
+	return io.ReadAll(r)
+}
+
+%[1]s
+
+%[2]s
+
+func main() {
+	if err := sample(os.Args[1]); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func sample(name string) error {
+	%[3]s
+	switch name {
+	case "own":
+		return Write(ctx, client, func(context.Context) ([]byte, error) { return work(), nil })
+	case "invocation":
+		return process(ctx, client, "bucket", "day")
+	case "worker":
+		var record events.S3EventRecord
+		record.EventSource, record.EventName, record.S3.Bucket.Name = "aws:s3", "ObjectCreated:Put", "bucket"
+		record.S3.Object = events.S3Object{Key: "in/day", URLDecodedKey: "in/day", Sequencer: "0" + os.Getenv("BUILD")}
+		w := worker.New(s3store.New(client, "bucket", nil).Guard(nil), table, "convert", nil)
+		return w.S3(handler(client))(ctx, events.S3Event{Records: []events.S3EventRecord{record}})
+	}
+	%[4]s
+}
+`
+
+// buildStalledPrograms builds those samples for the bucket in $BUCKET.
+func buildStalledPrograms(t *testing.T) string {
+	t.Helper()
+	tableAndClient, _, _ := strings.Cut(blockOf(t, "README.md", "Guard a Go program", "go"), "owner, err :=")
+	source := fmt.Sprintf(stalledPrograms,
+		submatch(t, `(?ms)^(func Write\(.*?^})`, readDocs(t, "docs/go.md")),
+		submatch(t, `(?ms)^(func handler\(.*?^})`, readDocs(t, "docs/workers.md"))+"\n"+
+			submatch(t, `(?ms)^(func process\(.*?^func rewrite\(.*?^})`, readDocs(t, "docs/recipes/lambda.md")),
+		tableAndClient,
+		strings.Replace(blockOf(t, "README.md", "Use tokens directly", "go"), `[]byte("7")`, "work()", 1))
+	return buildFromSources(t, strings.NewReplacer(`"s3://bucket`, `"s3://"+os.Getenv("BUCKET")+"`, `"bucket"`, `os.Getenv("BUCKET")`).Replace(source))
+}
+
+// inPython returns the command that runs a Python program, in which work() returns the output of "work".
+func inPython(program string) string {
+	return `"$PYTHON" -B - <<'END'
+import os, subprocess, types, urllib.parse
+import boto3, s3fence
+def work(): return subprocess.check_output("work")
+` + strings.ReplaceAll(program, `"bucket"`, `os.environ["BUCKET"]`) + "\nEND"
+}
+
+func waysToWrite(t *testing.T) map[string]wayToWrite {
+	const (
+		uploads         = "docs/uploads.md"
+		reports, report = "s3://bucket/reports/", "reports/report.csv"
+		upload          = `echo $DAY | ` + clientVariable + `=1 "$CLIENT" upload s3://bucket/in/day` + "\n"
+	)
+	line := func(page, pattern string) string { return submatch(t, "(?m)^("+pattern+".*)$", readDocs(t, page)) }
+	fromCommand := blockOf(t, uploads, "Take the token before the work", "sh")
+	_, submission, entryPoint := arrayRecipes(t)
+	container := cronJobPod(t, "## Kubernetes").Spec.Containers[0]
+	var ecs []string
+	if err := json.Unmarshal([]byte(submatch(t, `ENTRYPOINT (.*)`, recipe(t, "## AWS Batch and ECS", "dockerfile"))), &ecs); err != nil {
+		t.Fatal(err)
+	}
+	return map[string]wayToWrite{
+		"put --from-command": {script: blockOf(t, "README.md", "Guard an upload", "sh"), key: report},
+		"put --from-command in a file's scope": {
+			script: strings.Replace(fromCommand, reports+" ", reports+"report.csv ", 1), key: report,
+		},
+		"put --from-command in a shared scope": {
+			setUp: line(uploads, "s3fence init --scope uploads"), script: strings.Replace(fromCommand, reports+" ", "uploads ", 1), key: report,
+		},
+		"put --token": {script: submatch(t, "(?s)```sh\n(TOKEN=.*?)```", readDocs(t, uploads)), key: report},
+		"plain put": {
+			script: "mkdir out; work >report.csv; cp report.csv out\n" + blockOf(t, uploads, "Upload finished files", "sh"), key: report,
+			page: uploads, unprotected: "a script that stalls before its upload is not protected",
+		},
+		"plain put with an exported token": {
+			script: "S3FENCE_TOKEN=$(s3fence token issue --scope " + reports + "); export S3FENCE_TOKEN; work >report.csv\n" +
+				line(uploads, `s3fence put --scope \S+ report.csv`), key: report,
+			page: uploads, unprotected: "The same happens if you export `S3FENCE_TOKEN`",
+		},
+		"uploaders that take turns": {
+			script: "mkdir out; work >out/report.csv\n" + line(uploads, "s3fence run"), key: report,
+			page: uploads, unprotected: "A machine that stalls before this command is not protected",
+		},
+
+		"run":                    {script: blockOf(t, "README.md", "Guard a job", "sh"), key: report, lease: reports},
+		"run with put inside":    {script: line("docs/run.md", "s3fence run .*pg_dump"), key: "dumps/shop.gz", lease: "s3://bucket/dumps/"},
+		"an image's entry point": {script: strings.Join(ecs, " ") + " job", key: report, lease: reports},
+		"a Kubernetes command": {
+			script: strings.Join(append(container.Command, container.Args...), " "), key: report, lease: reports,
+		},
+		"a sidecar": {
+			script: "s3fence " + strings.ReplaceAll(strings.Join(cronJobPod(t, "### A sidecar").Spec.Sidecars[0].Args, " "), "/shared/", "") +
+				` --listen 127.0.0.1:0 >served &
+				until grep -q ^serving served; do kill -0 $!; sleep 0.05; done
+				trap 'kill $!; wait $!' EXIT
+				unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY
+				AWS_ENDPOINT_URL_S3=$(grep -o -m 1 'http://[0-9.:]*[0-9]' served) AWS_SHARED_CREDENTIALS_FILE=credentials job`,
+			key: report, lease: reports,
+		},
+		"an array job with one token": {script: submission + "TOKEN=$(cat token.$BUILD); set -- job\n" + entryPoint, key: report},
+		"a Kubernetes Lease":          {script: recipe(t, "## A Kubernetes Lease", "sh"), key: report},
+		"a deploy": {
+			script: "mkdir dist; work >dist/index.html\n" +
+				strings.NewReplacer("--number 1", "--number $BUILD", "s3://www/", "s3://bucket/www/").Replace(line("docs/pipelines.md", "s3fence sync")),
+			key: "www/index.html",
+		},
+
+		"Own": {script: `"$SAMPLES" own`, key: "reports/today.csv", lease: reports},
+		"a token in Go": {
+			setUp: blockOf(t, "README.md", "Set up DynamoDB", "sh"), script: `"$SAMPLES" token`, key: "reports/count",
+		},
+		"a Go worker": {
+			setUp: blockOf(t, "README.md", "Guard a Lambda function", "sh"), script: upload + `"$SAMPLES" worker`, key: "out/day",
+		},
+		"a function that owns its output": {script: upload + `"$SAMPLES" invocation`, key: "out/day", lease: "s3://bucket/out/day"},
+		"a Python block": {
+			script: inPython(line("docs/python.md", "with s3fence.guard") + "\n" +
+				strings.Replace(line("docs/python.md", ` +owner\.client`), `b""`, "work()", 1)),
+			key: "reports/_SUCCESS", lease: reports,
+		},
+		"a Python worker": {
+			setUp: blockOf(t, "README.md", "Guard a Lambda function", "sh"),
+			script: upload + inPython("def convert(data):\n    work()\n    return data\n"+blockOf(t, "README.md", "Guard a Lambda function", "python")+`
+s3_part = dict(bucket={"name": "bucket"}, object={"key": "in/day", "sequencer": "0" + os.environ["BUILD"]})
+event = {"Records": [{"eventSource": "aws:s3", "eventName": "ObjectCreated:Put", "s3": s3_part}]}
+handler(event, types.SimpleNamespace(get_remaining_time_in_millis=lambda: 900_000))`),
+			key: "out/day",
+		},
+	}
+}
+
+// For each way to write, an older run stalls before its write, and loses its lease if it has one. A newer run
+// finishes, and the older run resumes. The newer data remains, unless the page says that the case is not protected.
+// TestRecipeTerraform does the same with a real apply.
+func TestStalledRuns(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	python := installed.Client(t, "pytest") // which has boto3
+	packageDir, err := filepath.Abs("../../python/src")
+	if err != nil {
+		t.Fatal(err)
+	}
+	tables := serverstest.Dynalite(t, nil).URL
+	samples := buildStalledPrograms(t)
+	aUser(t).with("AWS_ENDPOINT_URL_DYNAMODB", tables).run(t, 0, "", "init", "--scope", "convert")
+	for name, way := range waysToWrite(t) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			u := aUser(t).asAdmin()
+			want := "tuesday"
+			if way.unprotected != "" {
+				want = "monday"
+				if !strings.Contains(strings.Join(strings.Fields(readDocs(t, way.page)), " "), way.unprotected) {
+					t.Errorf("%s does not say %q", way.page, way.unprotected)
+				}
+			}
+			loseLease := ""
+			if way.lease != "" {
+				loseLease = "s3fence lease break --yes " + way.lease
+			}
+			script := strings.Join([]string{
+				way.setUp,
+				`mkdir old new`,
+				`(cd old; STALL=1 DAY=monday BUILD=1 sh -exc "$SCRIPT") & old=$!`,
+				`until [ -e old/begun ]; do kill -0 $old; sleep 0.05; done`,
+				loseLease,
+				`(cd new; DAY=tuesday BUILD=2 sh -exc "$SCRIPT")`,
+				`touch old/go; wait $old || true`,
+				clientVariable + `=1 "$CLIENT" get s3://bucket/` + way.key + ` >got`,
+				`test "$(gzip -dcf got)" = ` + want,
+			}, "\n")
+			inBucket := strings.NewReplacer("s3://bucket", "s3://"+u.bucket).Replace
+			u = u.with("AWS_ENDPOINT_URL_DYNAMODB", tables, "BUCKET", u.bucket, "SCRIPT", inBucket(stalledWork+way.script),
+				"CLIENT", testClient(t), "SAMPLES", samples, "PYTHON", python, "PYTHONPATH", packageDir)
+			followWithPath(t, os.Getenv("PATH"), inBucket(script), u.environ())
+		})
+	}
+}
