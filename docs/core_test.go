@@ -82,7 +82,7 @@ var exceptions = []exception{
 	{"gateway/list_direct.go", "send", "a listing"},
 	{"gateway/list_metadata.go", "send", "a listing"},
 	{"gateway/local.go", "object tags fail", "answers reads from a Store"},
-	{"internal/store/sdkcall/", "", "adds headers to the requests of the core, and sends none of its own"},
+	{"internal/store/sdkcall/through.go", "PutObjectTagging DeleteObjectTagging PutObjectAcl", "collects the middleware's headers for a request that the core sends"},
 	{"internal/own/inprocess/caller.go", "RoundTrip ListBuckets Through", "passes on what the gateway forwards, except for listings"},
 	{"internal/own/inprocess/calls.go", "RoundTrip", "hands the requests of Owner.Client to its gateway, through pipes in memory"},
 	{"cmd/s3fence/internal/awsenv/relay.go", "SetURL Do", "passes on what is signed for services other than S3"},
