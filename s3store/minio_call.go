@@ -27,9 +27,14 @@ type minioCall struct {
 	*transportState
 }
 
-// watch returns a context for the request itself.
+// watch returns a context for the request itself. Our transport restores the hooks for requests to the
+// store, so they don't see a renewal even if the provider has an HTTP client of its own.
 func (c *minioCall) watch(ctx context.Context) context.Context {
-	return context.WithValue(c.requestTracker.watch(ctx), transportStateKey{}, c.transportState)
+	ctx = c.requestTracker.watch(ctx)
+	if c.ours {
+		ctx = untraced{ctx}
+	}
+	return context.WithValue(ctx, transportStateKey{}, c.transportState)
 }
 
 // ready checks names, credentials and the transport first. minio-go rejects invalid
@@ -51,6 +56,7 @@ func (s *MinIOStore) readyFor(ctx context.Context, o op, key string, l guard.Lim
 	if err := s.checkTransport(ctx, o, key, state); err != nil {
 		return nil, err
 	}
+	state.ours = s.ours.Load()
 	return &minioCall{requestTracker: requestTracker{host: s.host}, transportState: state}, nil
 }
 
@@ -193,7 +199,7 @@ func (s *MinIOStore) checkTransport(ctx context.Context, o op, key string, state
 	}
 	// A harmless request shows whether the transport is ours: ours doesn't send it, any
 	// other does.
-	ask := &transportState{ask: true}
+	ask := &transportState{bucket: s.bucket, ask: true}
 	asking, cancel := ask.withCancel(context.WithValue(ctx, transportStateKey{}, ask))
 	defer cancel()
 	_, err := s.client.BucketExists(asking, s.name)
@@ -250,10 +256,10 @@ func (s *MinIOStore) once(ctx context.Context, c *minioCall, send func(context.C
 	if _, err := s.client.GetBucketLocation(c.watch(ctx), s.name); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancelCause(c.watch(ctx))
+	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var left, repeated atomic.Bool
-	err := send(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+	err := send(c.watch(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		WroteHeaders: func() { left.Store(true) },
 		GetConn: func(string) {
 			if left.Load() {
@@ -268,8 +274,9 @@ func (s *MinIOStore) once(ctx context.Context, c *minioCall, send func(context.C
 				_ = got.Conn.Close()
 			}
 		},
-	}))
-	if repeated.Load() {
+	})))
+	if repeated.Load() || (left.Load() && c.refused != nil) {
+		c.refused = nil // it concerns only the repeat, and must not make the first request count as unsent
 		return errRepeat
 	}
 	return err

@@ -3,10 +3,13 @@ package s3store
 import (
 	"context"
 	"net/http"
+	"net/http/httptrace"
+	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/pool"
@@ -52,6 +55,12 @@ func (t limitTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if state == nil {
 		return t.base.RoundTrip(r)
 	}
+	// base is the caller's transport. If it sends requests of its own with this context,
+	// they must not inherit the state.
+	ctx := context.WithValue(r.Context(), transportStateKey{}, nil)
+	if isRenewal(r, state.bucket.name) {
+		return t.base.RoundTrip(r.WithContext(untraced{ctx}))
+	}
 	out, err := state.sign(r)
 	if err != nil {
 		if r.Body != nil {
@@ -59,9 +68,7 @@ func (t limitTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		return nil, err
 	}
-	// base is the caller's transport. If it sends requests of its own with this context,
-	// they must not inherit the state.
-	out = out.WithContext(context.WithValue(out.Context(), transportStateKey{}, nil))
+	out = out.WithContext(retraced(ctx))
 	var resp *http.Response
 	if state.limit.IsZero() {
 		resp, err = t.base.RoundTrip(out)
@@ -85,6 +92,7 @@ type transportState struct {
 	limit  guard.Limit
 	form   *payloadForm // set if there is a limit
 	owner  string       // the expected bucket owner
+	ours   bool         // the client is known to use LimitTransport
 	creds  aws.Credentials
 	// deleteHeaders are the headers of a time-limited DELETE, for which minio-go has no options.
 	deleteHeaders setHeaders
@@ -146,4 +154,44 @@ func (s *transportState) sign(r *http.Request) (*http.Request, error) {
 		}
 	}
 	return r, err
+}
+
+// isRenewal reports whether r is a request for credentials, which minio-go sends with the context of the call that
+// needs them. It must be false for every request to bucket. The host can't decide that, since MinIO also serves STS.
+func isRenewal(r *http.Request, bucket string) bool {
+	switch r.Method {
+	case http.MethodPost: // STS. Every POST to the store has ?uploads or ?uploadId, and none has an Action.
+		return r.URL.RawQuery == "" || r.URL.Query().Has("Action")
+	case http.MethodPut: // the session token of an instance's metadata service
+		return r.Header.Get(credentials.TokenRequestTTLHeader) != ""
+	case http.MethodGet: // a metadata service, IAM Identity Center, or a container's endpoint with its plain token
+		namesBucket := strings.HasPrefix(r.URL.Host, bucket+".") || strings.HasPrefix(r.URL.Path, "/"+bucket+"/")
+		return !namesBucket && !strings.HasPrefix(r.Header.Get("Authorization"), "AWS")
+	}
+	return false
+}
+
+// An untraced context hides its httptrace hooks, which would count a renewal as an attempt.
+type untraced struct{ context.Context }
+
+type hiddenTraceKey struct{}
+
+// Value implements context.Context.
+func (u untraced) Value(key any) any {
+	if key == (hiddenTraceKey{}) {
+		return httptrace.ContextClientTrace(u.Context)
+	}
+	v := u.Context.Value(key)
+	if _, ok := v.(*httptrace.ClientTrace); ok {
+		return nil
+	}
+	return v
+}
+
+// retraced returns ctx with the hooks that an [untraced] parent hides.
+func retraced(ctx context.Context) context.Context {
+	if hidden, _ := ctx.Value(hiddenTraceKey{}).(*httptrace.ClientTrace); hidden != nil {
+		return httptrace.WithClientTrace(ctx, new(*hidden)) // it modifies its argument
+	}
+	return ctx
 }
