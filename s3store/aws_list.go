@@ -274,7 +274,8 @@ func (t *pageTap) options(o *s3.Options) {
 		if err := stack.Deserialize.Add(middleware.DeserializeMiddlewareFunc("s3fenceScanned", t.putBack), middleware.Before); err != nil {
 			return err
 		}
-		return stack.Deserialize.Add(middleware.DeserializeMiddlewareFunc("s3fenceReadMetadata", t.answer), middleware.After)
+		// Only the SDK's parser may see the shortened page. Its logger, for one, checks the length.
+		return stack.Deserialize.Insert(middleware.DeserializeMiddlewareFunc("s3fenceReadMetadata", t.answer), "OperationDeserializer", middleware.After)
 	})
 }
 

@@ -14,11 +14,15 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/smithy-go/auth"
 	"github.com/aws/smithy-go/encoding/httpbinding"
+	smithyendpoints "github.com/aws/smithy-go/endpoints"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/storefault"
@@ -30,10 +34,11 @@ import (
 // region and the credentials of a client. It implements [http.RoundTripper]: the path of
 // a request's URL is the key, and the host is ignored. RoundTrip sends each request once, and
 // returns the response unchanged, whatever its status. The body of a request is held in
-// memory.
+// memory. As an exception, a request without a body is repeated if the store rejects it for clock skew.
 type Forwarder struct {
 	bucket
 	client *s3.Client
+	skew   atomic.Int64 // how far the store's clock is ahead, as a time.Duration
 }
 
 // NewForwarder returns a Forwarder to bucket. opts may be nil.
@@ -48,7 +53,40 @@ func (f *Forwarder) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return sendSigned(f.client.Options().HTTPClient, out, o)
+	return f.send(out, o)
+}
+
+// send sends a request that was signed with the options o, and corrects clock skew. It keeps a correction
+// only if the store accepts it, since the Date of a response may come from a proxy.
+func (f *Forwarder) send(r *http.Request, o s3.Options) (*http.Response, error) {
+	client := f.client.Options()
+	resp, err := sendSigned(client.HTTPClient, r.Clone(r.Context()), o) // a transport may change its copy
+	if err != nil || client.DisableClockSkewCorrection || r.ContentLength != 0 || !tooSkewed(r, resp) {
+		return resp, err
+	}
+	_ = resp.Body.Close()
+	now := date(resp.Header)
+	skew := time.Until(now)
+	_, o.Region, _ = parseAuthorization(r.Header.Get("Authorization"))
+	if err := signAt(r.Context(), o, r, r.Header.Get(payloadHeader), now); err != nil {
+		return nil, err
+	}
+	resp, err = sendSigned(client.HTTPClient, r, o)
+	if err == nil && resp.StatusCode != http.StatusForbidden {
+		f.skew.Store(int64(skew))
+	}
+	return resp, err
+}
+
+// tooSkewed reports whether the store has rejected r for its signing time. The response to a HEAD has no error code.
+func tooSkewed(r *http.Request, resp *http.Response) bool {
+	const threshold = 4 * time.Minute // the SDK's
+	sent := signedAt(r.Header)
+	now := date(resp.Header)
+	if resp.StatusCode != http.StatusForbidden || sent.IsZero() || now.IsZero() || now.Sub(sent).Abs() < threshold {
+		return false
+	}
+	return r.Method == http.MethodHead || bytes.Contains(peek(resp), []byte("RequestTimeTooSkewed"))
 }
 
 // options returns the client's options for one request.
@@ -165,7 +203,7 @@ func (f *Forwarder) signed(r *http.Request, o s3.Options) (*http.Request, error)
 	if err != nil {
 		return nil, err
 	}
-	u, err := endpointURL(ctx, o, &f.name, strings.TrimPrefix(r.URL.Path, "/"), r.URL.RawQuery)
+	u, at, err := endpointURL(ctx, o, &f.name, strings.TrimPrefix(r.URL.Path, "/"), r.URL.RawQuery)
 	if err != nil {
 		return nil, err
 	}
@@ -191,7 +229,7 @@ func (f *Forwarder) signed(r *http.Request, o s3.Options) (*http.Request, error)
 		out.Header.Set("X-Amz-Request-Payer", "requester")
 	}
 	sum := sha256.Sum256(body)
-	if err := f.sign(ctx, o, out, hex.EncodeToString(sum[:])); err != nil {
+	if err := f.sign(ctx, o, at, out, hex.EncodeToString(sum[:])); err != nil {
 		return nil, err
 	}
 	return out, nil
@@ -215,29 +253,49 @@ func withoutOlderResolver(o s3.Options) (s3.Options, error) {
 	return s3.Options{
 		BaseEndpoint: &at.URL, EndpointResolverV2: s3.NewDefaultEndpointResolverV2(), UsePathStyle: o.UsePathStyle || at.HostnameImmutable,
 		Region: cmp.Or(at.SigningRegion, o.Region), Credentials: o.Credentials,
+		EndpointOptions: s3.EndpointResolverOptions{DisableHTTPS: o.EndpointOptions.DisableHTTPS && !at.HostnameImmutable},
 	}, nil
 }
 
 // endpointURL is where the client would send a request for key. bucket is nil for a
 // request that addresses no bucket.
-func endpointURL(ctx context.Context, o s3.Options, bucket *string, key, query string) (*url.URL, error) {
+func endpointURL(ctx context.Context, o s3.Options, bucket *string, key, query string) (*url.URL, smithyendpoints.Endpoint, error) {
+	if o.UseDualstack { //nolint:staticcheck // deprecated, and still in use
+		o.EndpointOptions.UseDualStackEndpoint = cmp.Or(o.EndpointOptions.UseDualStackEndpoint, aws.DualStackEndpointStateEnabled)
+	}
 	at, err := o.EndpointResolverV2.ResolveEndpoint(ctx, s3.EndpointParameters{
-		Bucket: bucket, Region: &o.Region, Endpoint: o.BaseEndpoint, ForcePathStyle: &o.UsePathStyle,
+		Bucket: bucket, Key: optional(key), Region: &o.Region, Endpoint: o.BaseEndpoint, ForcePathStyle: &o.UsePathStyle,
 		UseFIPS:      aws.Bool(o.EndpointOptions.UseFIPSEndpoint == aws.FIPSEndpointStateEnabled),
 		UseDualStack: aws.Bool(o.EndpointOptions.UseDualStackEndpoint == aws.DualStackEndpointStateEnabled),
 		Accelerate:   &o.UseAccelerate, UseArnRegion: &o.UseARNRegion,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", guard.ErrNotSent, err)
+		return nil, at, fmt.Errorf("%w: %w", guard.ErrNotSent, err)
 	}
 	u := at.URI
-	u.Path = strings.TrimSuffix(u.Path, "/") + "/" + key
+	if o.EndpointOptions.DisableHTTPS {
+		u.Scheme = "http"
+	}
+	u.Path = strings.TrimSuffix("/"+strings.TrimPrefix(u.Path, "/"), "/") + "/" + key // url.JoinPath may omit the first slash
 	u.RawPath = httpbinding.EscapePath(u.Path, false)
 	u.RawQuery = query
-	return &u, nil
+	return &u, at, nil
 }
 
-func (f *Forwarder) sign(ctx context.Context, o s3.Options, r *http.Request, payload string) error {
+// sign adds the endpoint's headers to r, and signs r for the endpoint's region.
+func (f *Forwarder) sign(ctx context.Context, o s3.Options, at smithyendpoints.Endpoint, r *http.Request, payload string) error {
+	for name := range at.Headers {
+		r.Header.Set(name, at.Headers.Get(name))
+	}
+	schemes, _ := auth.GetAuthOptions(&at.Properties)
+	for _, s := range schemes {
+		region, _ := smithyhttp.GetSigV4SigningRegion(&s.SignerProperties)
+		o.Region = cmp.Or(region, o.Region)
+	}
+	return signAt(ctx, o, r, payload, time.Now().Add(time.Duration(f.skew.Load())))
+}
+
+func signAt(ctx context.Context, o s3.Options, r *http.Request, payload string, now time.Time) error {
 	if o.Credentials == nil { // s3.New turns anonymous credentials into none
 		return nil
 	}
@@ -247,7 +305,7 @@ func (f *Forwarder) sign(ctx context.Context, o s3.Options, r *http.Request, pay
 	}
 	r.Header.Set("X-Amz-Content-Sha256", payload)
 	sign := toSign(r)
-	if err := signer().SignHTTP(ctx, creds, sign, payload, "s3", o.Region, time.Now()); err != nil {
+	if err := signer().SignHTTP(ctx, creds, sign, payload, "s3", o.Region, now); err != nil {
 		return fmt.Errorf("%w: %w", guard.ErrNotSent, err)
 	}
 	// The signer adds headers, and normalises the host and the query.

@@ -18,7 +18,7 @@ func (f *Forwarder) ListBuckets(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	o.UseAccelerate = false // the accelerate endpoint serves only requests for a bucket
-	u, err := endpointURL(ctx, o, nil, "", r.URL.RawQuery)
+	u, at, err := endpointURL(ctx, o, nil, "", r.URL.RawQuery)
 	if err != nil {
 		return nil, err
 	}
@@ -33,8 +33,8 @@ func (f *Forwarder) ListBuckets(r *http.Request) (*http.Response, error) {
 	}
 	out.Header.Set("Accept-Encoding", "identity")
 	empty := sha256.Sum256(nil)
-	if err := f.sign(ctx, o, out, hex.EncodeToString(empty[:])); err != nil {
+	if err := f.sign(ctx, o, at, out, hex.EncodeToString(empty[:])); err != nil {
 		return nil, err
 	}
-	return sendSigned(f.client.Options().HTTPClient, out, o)
+	return f.send(out, o)
 }

@@ -12,7 +12,7 @@ func (f *Forwarder) Location(ctx context.Context, key string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	u, err := endpointURL(ctx, o, &f.name, key, "")
+	u, _, err := endpointURL(ctx, o, &f.name, key, "")
 	if err != nil {
 		return "", err
 	}

@@ -303,3 +303,41 @@ func TestForwardsByTheOlderResolver(t *testing.T) {
 		}
 	}
 }
+
+// A forwarded read is signed again for the store's clock, and later reads are signed for it at once.
+func TestForwarderCorrectsClockSkew(t *testing.T) {
+	skewed := reply{status: http.StatusForbidden, code: "RequestTimeTooSkewed"}
+	mute := reply{status: http.StatusForbidden}
+	for name, c := range map[string]struct {
+		method, body string
+		replies      []reply
+		disabled     bool
+		// clocks has, for each request of two calls, s if it is signed for the store's clock and l for the local one.
+		clocks string
+	}{
+		"get":                       {method: "GET", replies: []reply{skewed, stored}, clocks: "lss"},
+		"head":                      {method: "HEAD", replies: []reply{mute, stored}, clocks: "lss"},
+		"a missing key":             {method: "GET", replies: []reply{skewed, noKey}, clocks: "lss"},
+		"turned off":                {method: "GET", replies: []reply{skewed}, disabled: true, clocks: "ll"},
+		"a body":                    {method: "PUT", body: "tags", replies: []reply{skewed}, clocks: "ll"},
+		"a denial":                  {method: "GET", replies: []reply{denial}, clocks: "ll"},
+		"only a proxy's Date wrong": {method: "HEAD", replies: []reply{mute, mute, stored}, clocks: "lsl"},
+	} {
+		store := script(c.replies...)
+		f := forwarder(store, "bucket", nil, func(o *s3.Options) { o.DisableClockSkewCorrection = c.disabled })
+		for range 2 {
+			resp, err := f.RoundTrip(httptest.NewRequestWithContext(t.Context(), c.method, "/k", strings.NewReader(c.body)))
+			if err != nil {
+				t.Fatal(err)
+			}
+			resp.Body.Close()
+		}
+		clocks := ""
+		for _, r := range store.requests {
+			clocks += map[bool]string{true: "s", false: "l"}[strings.HasPrefix(r.Header.Get("X-Amz-Date"), scriptedDate.Format("20060102"))]
+		}
+		if clocks != c.clocks || store.open != 0 {
+			t.Errorf("%s: signed for the clocks %s, want %s; %d bodies are open", name, clocks, c.clocks, store.open)
+		}
+	}
+}

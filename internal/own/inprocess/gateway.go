@@ -90,11 +90,20 @@ func Open(ctx context.Context, like *s3.Client, s *owner.Scope, held *owner.Owne
 	gw := &Gateway{held: held, scope: scope}
 	c := &calls{gateway: gw, buckets: make(map[string]url.URL)}
 	key := gateway.NewKey()
+	var others sync.Map // the Guards of other buckets, whose clients remember the store's clock
+	var opened atomic.Int64
 	o := gateway.Options{
 		Keys: []gateway.Key{key}, Buckets: make(map[string]gateway.Bucket), Logger: OnlyWarnings(s.Site.Options.Logger),
 		OtherBucket: func(ctx context.Context, name string) (gateway.Bucket, error) {
 			b, err := s.Site.Bucket(ctx, name)
-			return served(b, name, guard.New(b.Store, nil)), err
+			if err != nil {
+				return gateway.Bucket{}, err
+			}
+			g, known := others.LoadOrStore(name, guard.New(b.Store, nil))
+			if !known && opened.Add(1)%1024 == 0 { // this bounds the memory
+				others.Clear()
+			}
+			return served(b, name, g.(*guard.Guard)), nil
 		},
 		Observe: func(e gateway.Event) {
 			if why := s.Loss(e); why != nil {
