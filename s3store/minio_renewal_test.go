@@ -35,6 +35,16 @@ type expiring struct {
 
 func (e expiring) IsExpired() bool { return e.expired() }
 
+// localKeys is a provider that needs no request, like one that reads a file.
+type localKeys struct {
+	miniocreds.Static
+	key func() string
+}
+
+func (l *localKeys) RetrieveWithCredContext(*miniocreds.CredContext) (miniocreds.Value, error) {
+	return miniocreds.Value{AccessKeyID: l.key(), SecretAccessKey: secret, SignerType: miniocreds.SignatureV4}, nil
+}
+
 func always() bool { return true }
 
 // toMock returns a transport that sends every request to the mock, whatever its host.
@@ -263,12 +273,14 @@ func TestMinIORenewalIsNoAttempt(t *testing.T) {
 func TestMinIORenewalAfterAnAttemptLeavesTheOutcomeUnknown(t *testing.T) {
 	noBackoff(t)
 	var attempts atomic.Int64
-	mock := credentialsMock(t, func() string { return fmt.Sprint("KEY", attempts.Load()) }, func(w http.ResponseWriter, r *http.Request) {
+	key := func() string { return fmt.Sprint("KEY", attempts.Load()) }
+	mock := credentialsMock(t, key, func(w http.ResponseWriter, r *http.Request) {
 		attempts.Add(1)
 		xmlError(w, r, http.StatusInternalServerError, "InternalError", "")
 	})
 	providers := renewingProviders(t, mock)
-	for _, name := range []string{"AssumeRole", "certificate", "ECS"} {
+	providers["a file"] = &localKeys{key: key}
+	for _, name := range []string{"a file", "AssumeRole", "certificate", "ECS"} {
 		o := minio.Options{Creds: miniocreds.New(expiring{providers[name], always}), Transport: s3store.LimitTransport(toMock(mock)), MaxRetries: 3}
 		s := s3store.NewMinIO(minioAt(t, mock.URL, o), "bucket", nil)
 		for kind, write := range writesTo {

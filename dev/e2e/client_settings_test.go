@@ -164,6 +164,7 @@ var settings = map[string][]setting{
 }
 
 func TestEveryClientOptionHasARow(t *testing.T) {
+	t.Parallel()
 	page := readDocs(t, "docs/reference/client-settings.md")
 	fields := 0
 	for field := range reflect.TypeFor[s3.Options]().Fields() {
