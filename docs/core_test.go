@@ -78,7 +78,7 @@ var exceptions = []exception{
 	{"cmd/s3fence/internal/demo/demo.go", "Put Delete", "scratch keys in a random folder"},
 
 	{"gateway/list_buckets.go", "ListBuckets", "a listing"},
-	{"s3store/forward_buckets.go", "sendSigned", "a GET of the list of buckets"},
+	{"s3store/forward_buckets.go", "send", "a GET of the list of buckets"},
 	{"gateway/list_direct.go", "send", "a listing"},
 	{"gateway/list_metadata.go", "send", "a listing"},
 	{"gateway/local.go", "object tags fail", "answers reads from a Store"},
