@@ -38,6 +38,10 @@ func newPublishCommand(a *app) *command {
 files in DIR. Readers see either the previous set or the complete new one, never a mix. An
 owner with an older token is refused, no matter at which step it was paused.
 
+With only --scope, publish takes its token when the upload begins, so the set that is
+published last wins, however old its files are. To prevent that, generate the files and
+call publish inside "s3fence run".
+
 Publish first uploads the files to DATASET/data/NUMBER-WRITEID/NAME, where nothing refers
 to them yet. It then commits them by replacing DATASET/manifest.json in one guarded write.
 If an upload fails, publish stops and commits nothing. If you retry with the same token

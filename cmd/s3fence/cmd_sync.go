@@ -49,8 +49,9 @@ the comparison, so that unchanged files are not read again. See docs/reference/s
 the number of requests.
 
 For a deploy, just pass the build number as --number. DST is then the scope, and older
-builds are refused. If you have no build numbers, pass DST as --scope instead, or call
-sync inside "s3fence run".
+builds are refused. If you have no build numbers, generate the files and call sync inside
+"s3fence run". With only --scope DST, sync takes its token when the upload begins, so the
+sync that starts last wins, however old its files are.
 
 With --delete, sync deletes anything in DST that is not in SRC. In a shared scope, each
 delete leaves a tombstone (see "s3fence help rm"); in an exclusive scope or a directory,

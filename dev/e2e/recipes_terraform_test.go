@@ -132,7 +132,7 @@ func TestRecipeTerraformWithAnOlderCheckout(t *testing.T) {
 	older := p.machine(false)
 	p.push(older, "monday")
 	p.apply(p.machine(false), script, "tuesday").end(0)
-	late := p.start(older, script)
+	late := p.start(older, "git push -q origin HEAD:refs/tags/main\n"+script) // a tag can have the branch's name
 	if late.end(1); !strings.Contains(late.stderr(), "not the head of main") {
 		t.Error(late.stderr())
 	}
