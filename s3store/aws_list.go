@@ -274,8 +274,12 @@ func (t *pageTap) options(o *s3.Options) {
 		if err := stack.Deserialize.Add(middleware.DeserializeMiddlewareFunc("s3fenceScanned", t.putBack), middleware.Before); err != nil {
 			return err
 		}
+		answer := middleware.DeserializeMiddlewareFunc("s3fenceReadMetadata", t.answer)
+		if _, ok := stack.Deserialize.Get("OperationDeserializer"); !ok { // a fake has replaced the parser
+			return stack.Deserialize.Add(answer, middleware.After)
+		}
 		// Only the SDK's parser may see the shortened page. Its logger, for one, checks the length.
-		return stack.Deserialize.Insert(middleware.DeserializeMiddlewareFunc("s3fenceReadMetadata", t.answer), "OperationDeserializer", middleware.After)
+		return stack.Deserialize.Insert(answer, "OperationDeserializer", middleware.After)
 	})
 }
 

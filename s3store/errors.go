@@ -26,9 +26,7 @@ func (b bucket) notSent(o op, key string, err error) error {
 // request needs from the store, for the message about a missing feature.
 func (b bucket) fail(o op, key string, err error, notSent bool, a answer, features string) error {
 	at := o.verb + " " + b.URL(key)
-	if a.limited {
-		err = unquotedError{err}
-	}
+	err = unquotedError{err}
 	if u, ok := errors.AsType[*unsignable](err); ok {
 		return fmt.Errorf("%s: %w: %w", at, u.is, u)
 	}

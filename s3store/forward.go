@@ -72,7 +72,7 @@ func (f *Forwarder) send(r *http.Request, o s3.Options) (*http.Response, error) 
 		return nil, err
 	}
 	resp, err = sendSigned(client.HTTPClient, r, o)
-	if err == nil && resp.StatusCode != http.StatusForbidden {
+	if err == nil && resp.StatusCode < 500 && resp.StatusCode != http.StatusForbidden && resp.StatusCode != http.StatusTooManyRequests {
 		f.skew.Store(int64(skew))
 	}
 	return resp, err

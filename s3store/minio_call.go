@@ -275,7 +275,8 @@ func (s *MinIOStore) once(ctx context.Context, c *minioCall, send func(context.C
 			}
 		},
 	})))
-	if repeated.Load() || (left.Load() && c.refused != nil) {
+	mayHaveLeft := left.Load() || (c.handed && !c.asked.Load()) // some transports call no hooks
+	if repeated.Load() || (mayHaveLeft && c.refused != nil) {
 		c.refused = nil // it concerns only the repeat, and must not make the first request count as unsent
 		return errRepeat
 	}

@@ -69,6 +69,7 @@ func (t limitTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	out = out.WithContext(retraced(ctx))
+	state.handed = state.handed || r.Method != http.MethodGet
 	var resp *http.Response
 	if state.limit.IsZero() {
 		resp, err = t.base.RoundTrip(out)
@@ -106,6 +107,7 @@ type transportState struct {
 // A transportRecord holds what the transport records.
 type transportRecord struct {
 	seen        bool
+	handed      bool      // base has been given a request other than a GET
 	region      string    // the region that the last request was signed for
 	sent        time.Time // when it was signed, by this machine's clock
 	date        time.Time // the Date of the last response

@@ -426,3 +426,16 @@ func TestMinIOOwnerSurvivesRenewals(t *testing.T) {
 		})
 	}
 }
+
+// minio-go puts a custom token into the URL of its request to STS, and so into the error.
+func TestFailedRenewalHidesItsToken(t *testing.T) {
+	provider := &miniocreds.CustomTokenIdentity{STSEndpoint: "http://127.0.0.1:1", Token: "hidden", RoleArn: "r"}
+	client, err := minio.New("127.0.0.1:1", &minio.Options{Creds: miniocreds.New(provider), Region: "us-east-1", MaxRetries: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = s3store.NewMinIO(client, "bucket", nil).Head(t.Context(), "k", guard.HeadOptions{})
+	if !errors.Is(err, guard.ErrNotSent) || !strings.Contains(err.Error(), "&Token=") || strings.Contains(err.Error(), "hidden") {
+		t.Error(err)
+	}
+}

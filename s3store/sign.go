@@ -222,10 +222,10 @@ func withoutQueries(err error) error {
 	return err
 }
 
-// An unquotedError redacts a signed query that a store or a proxy has quoted in its response.
+// An unquotedError redacts a signed query that a store or a proxy has quoted in its response, and the token of a request to STS.
 type unquotedError struct{ error }
 
-var signedParameter = regexp.MustCompile(`(?i)(X-Amz-(?:Credential|Signature|Security-Token)=)[^&\s"<]*`)
+var signedParameter = regexp.MustCompile(`(?i)(X-Amz-(?:Credential|Signature|Security-Token)=|&Token=)[^&\s"<]*`)
 
 func (e unquotedError) Error() string {
 	return signedParameter.ReplaceAllString(e.error.Error(), "${1}xxxxx")
