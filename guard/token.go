@@ -37,7 +37,8 @@ func NewIssuerID(rand io.Reader) (IssuerID, error) {
 // ParseIssuerID reads the 16 lower-case hex digits that String writes.
 func ParseIssuerID(s string) (IssuerID, error) {
 	var id IssuerID
-	return id, parseHex(id[:], s)
+	err := parseHex(id[:], s)
+	return id, err
 }
 
 // String returns 16 lower-case hex digits.
@@ -57,7 +58,8 @@ func NewWriteID(rand io.Reader) (WriteID, error) {
 // ParseWriteID reads the 32 lower-case hex digits that String writes.
 func ParseWriteID(s string) (WriteID, error) {
 	var id WriteID
-	return id, parseHex(id[:], s)
+	err := parseHex(id[:], s)
+	return id, err
 }
 
 // String returns 32 lower-case hex digits.

@@ -45,7 +45,8 @@ func (p *probe) put(ctx context.Context, key string, c guard.Condition, w *writt
 func (p *probe) create(ctx context.Context, name string) (string, written, error) {
 	key := p.key(name)
 	w := p.content("%s-first", name)
-	return key, w, step("create an object", p.put(ctx, key, guard.IfAbsent(), &w))
+	err := p.put(ctx, key, guard.IfAbsent(), &w)
+	return key, w, step("create an object", err)
 }
 
 // read gets a whole object. It truncates a body that is too long to be one of the probe's

@@ -229,7 +229,8 @@ func fromHeader(text string, h http.Header) (c claim, err error) {
 	if dates := h.Values(dateHeader); len(dates) != 1 {
 		return c, deny("AccessDenied", "the header x-amz-date must appear exactly once")
 	}
-	return c, c.complete(h.Get(dateHeader))
+	err = c.complete(h.Get(dateHeader))
+	return c, err
 }
 
 // fromQuery reads the parameters of a presigned URL.
@@ -253,7 +254,8 @@ func fromQuery(q url.Values) (c claim, err error) {
 	c.expires = time.Duration(seconds) * time.Second
 	c.signed = strings.Split(q.Get("X-Amz-SignedHeaders"), ";")
 	c.signature = q.Get("X-Amz-Signature")
-	return c, c.complete(q.Get(dateHeader))
+	err = c.complete(q.Get(dateHeader))
+	return c, err
 }
 
 func (c *claim) credential(text string) error {

@@ -117,7 +117,8 @@ func Find(ctx context.Context, g *guard.Guard, url string) (s Scope, err error) 
 	s.Name = scopename.Of(s.URL)
 	s.Home = g.Home()
 	if !s.mayBeNamedAfterURL(g) {
-		return s, s.search(ctx, g)
+		err = s.search(ctx, g)
+		return s, err
 	}
 	if err := s.read(ctx, g, 1); err != nil || s.Fence != nil {
 		return s, err
@@ -136,7 +137,8 @@ func Find(ctx context.Context, g *guard.Guard, url string) (s Scope, err error) 
 	if s.broken != nil || (s.Fence != nil && active(s.Fence)) {
 		return s, nil //nolint:nilerr // a repair needs the scope, and Use reports the damage
 	}
-	return s, s.search(ctx, g)
+	err = s.search(ctx, g)
+	return s, err
 }
 
 // read reads the fence of a generation, and switches s to that generation if it is in use or damaged.

@@ -149,7 +149,8 @@ func (s Store) RunStoreTest(ctx context.Context, url string, how probe.Options, 
 		}
 	}
 	if save {
-		return r, s.save(ctx, found, &r)
+		err = s.save(ctx, found, &r)
+		return r, err
 	}
 	return r, r.failure("")
 }
