@@ -97,8 +97,8 @@ func TestOneRequestPerToken(t *testing.T) {
 	if len(f.updates) != 3 {
 		t.Errorf("%d updates for 3 tokens", len(f.updates))
 	}
-	if c := *f.updates[0].ConditionExpression; strings.Contains(c, "#issuer AND") {
-		t.Errorf("first condition: %s", c)
+	if c := *f.updates[0].ConditionExpression; strings.Contains(c, ":issuer") || strings.Contains(c, ":last") {
+		t.Errorf("no number is known yet, but the first condition names one: %s", c)
 	}
 	if c := *f.updates[1].ConditionExpression; !strings.HasSuffix(c, "AND #issuer = :issuer AND #number >= :last") {
 		t.Errorf("once a number is known the condition names it: %s", c)
