@@ -34,8 +34,9 @@ func (p *probe) setting(err error, absent string) (finding, error) {
 func (p *probe) bucketVersioning(ctx context.Context) (finding, error) {
 	out, err := call(ctx, p, reads, p.S3.GetBucketVersioning, &s3.GetBucketVersioningInput{Bucket: &p.Bucket})
 	if err != nil {
-		f, err := p.setting(err, "off")
-		if f.verdict != Skipped || err != nil {
+		// S3 never returns 404 for this setting, so that does not show that versioning is off.
+		f, err := p.setting(err, "the store has no such setting")
+		if err != nil {
 			return f, err
 		}
 		return p.versionsByAnswer(ctx, f)
@@ -300,7 +301,7 @@ func (p *probe) overMarker(ctx context.Context) (finding, error) {
 			}
 		}
 		late := p.content("marker-late")
-		f, err := wantRefused(p.put(ctx, key, guard.IfMatch(w.etag), &late))
+		f, err := wantRefused(p.confirm404(ctx, func() error { return p.put(ctx, key, guard.IfMatch(w.etag), &late) }))
 		if f.verdict != Pass {
 			f.got = "If-Match over a delete marker: " + f.got
 			return f, err

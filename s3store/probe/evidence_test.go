@@ -50,26 +50,42 @@ func applied(f fault) fault {
 	}
 }
 
+// delays returns a fault that keeps a request from the store for d.
+func delays(d time.Duration) fault {
+	return func(r *http.Request, serve handler) (*http.Response, error) {
+		time.Sleep(d)
+		return serve(r)
+	}
+}
+
+// delaysResponse returns a fault that holds the store's response back for d.
+func delaysResponse(d time.Duration) fault {
+	return func(r *http.Request, serve handler) (*http.Response, error) {
+		defer time.Sleep(d)
+		return serve(r)
+	}
+}
+
+func namesUpload(r *http.Request) bool { return r.URL.Query().Has("uploadId") }
+
 const stall = 26 * time.Second
 
 var faults = map[string]fault{
-	"503":            fails(http.StatusServiceUnavailable, "SlowDown"),
-	"500":            fails(http.StatusInternalServerError, "InternalError"),
-	"408":            fails(http.StatusRequestTimeout, ""),
-	"409":            fails(http.StatusConflict, "OperationAborted"),
-	"429":            fails(http.StatusTooManyRequests, "TooManyRequests"),
-	"RequestTimeout": fails(http.StatusBadRequest, "RequestTimeout"),
-	"reset":          fails(0, ""),
-	"applied, 503":   applied(fails(http.StatusServiceUnavailable, "SlowDown")),
-	"applied, reset": applied(fails(0, "")),
-	"stalled request": func(r *http.Request, serve handler) (*http.Response, error) {
-		time.Sleep(stall)
-		return serve(r)
-	},
-	"stalled response": func(r *http.Request, serve handler) (*http.Response, error) {
-		defer time.Sleep(stall)
-		return serve(r)
-	},
+	"503":              fails(http.StatusServiceUnavailable, "SlowDown"),
+	"500":              fails(http.StatusInternalServerError, "InternalError"),
+	"408":              fails(http.StatusRequestTimeout, ""),
+	"409":              fails(http.StatusConflict, "OperationAborted"),
+	"429":              fails(http.StatusTooManyRequests, "TooManyRequests"),
+	"RequestTimeout":   fails(http.StatusBadRequest, "RequestTimeout"),
+	"reset":            fails(0, ""),
+	"applied, 503":     applied(fails(http.StatusServiceUnavailable, "SlowDown")),
+	"applied, reset":   applied(fails(0, "")),
+	"404":              fails(http.StatusNotFound, "NoSuchKey"),
+	"NoSuchUpload":     where(namesUpload, fails(http.StatusNotFound, "NoSuchUpload")),
+	"paused request":   delays(time.Second),
+	"paused response":  delaysResponse(time.Second),
+	"stalled request":  delays(stall),
+	"stalled response": delaysResponse(stall),
 }
 
 // where injects f into the requests that match.
@@ -138,26 +154,30 @@ var defects = map[defect]struct {
 	check     string
 	accounted func(guard.Profile) bool
 }{
-	waitsForever:          {limitSilent, lacksTimeLimits(limitSilent)},
-	presignedIgnores:      {limitSigned, lacksTimeLimits(limitSigned)},
-	presignedUnverified:   {limitExpired, lacksTimeLimits(limitExpired)},
-	lateAccepted:          {limitDate, lacksTimeLimits(limitDate)},
-	lateCreates:           {limitCreate, hasLimit(LimitExclusive)},
-	lateDeletes:           {limitDelete, hasLimit(LimitExclusive)},
-	createsNotAtomic:      {"create-race", never},
-	replacesNotAtomic:     {"replace-race", never},
-	decidesBeforeBody:     {"overlapped-uploads", never},
-	ifMatchCreates:        {"if-match-missing-refused", never},
-	staleReads:            {"read-after-write", never},
-	tornHeads:             {"head-not-torn", never},
-	keysArePaths:          {keysAsGiven, func(p guard.Profile) bool { return p.KeysArePaths }},
-	completionCreates:     {"multipart-if-none-match", hasLimit(LimitMultipartIfNoneMatch)},
-	completionReplaces:    {"multipart-if-match", hasLimit(LimitMultipartIfMatch)},
-	completionNotAtomic:   {"multipart-put-race", hasLimit(LimitMultipartRace)},
-	completionLosesRecord: {"multipart-metadata", hasLimit(LimitMultipartMetadata)},
-	copySourceIgnored:     {LimitCopySource, hasLimit(LimitCopySource)},
-	kmsRepeats:            {"etag-kind-aws-kms", func(p guard.Profile) bool { return p.ETagKinds["aws:kms"] == guard.ETagRepeatable }},
-	deleteIgnores:         {"conditional-delete", func(p guard.Profile) bool { return !p.ConditionalDelete }},
+	waitsForever:               {limitSilent, lacksTimeLimits(limitSilent)},
+	presignedIgnores:           {limitSigned, lacksTimeLimits(limitSigned)},
+	presignedUnverified:        {limitExpired, lacksTimeLimits(limitExpired)},
+	lateAccepted:               {limitDate, lacksTimeLimits(limitDate)},
+	lateCreates:                {limitCreate, hasLimit(LimitExclusive)},
+	lateDeletes:                {limitDelete, hasLimit(LimitExclusive)},
+	createsNotAtomic:           {"create-race", never},
+	replacesNotAtomic:          {"replace-race", never},
+	decidesBeforeBody:          {"overlapped-uploads", never},
+	ifMatchCreates:             {"if-match-missing-refused", never},
+	staleReads:                 {"read-after-write", never},
+	tornHeads:                  {"head-not-torn", never},
+	keysArePaths:               {keysAsGiven, func(p guard.Profile) bool { return p.KeysArePaths }},
+	completionCreates:          {"multipart-if-none-match", hasLimit(LimitMultipartIfNoneMatch)},
+	completionIfMatchCreates:   {"multipart-if-match", hasLimit(LimitMultipartIfMatch)},
+	completionIgnoresETag:      {"multipart-if-match", hasLimit(LimitMultipartIfMatch)},
+	presignedCompletionIgnores: {limitSigned, lacksTimeLimits(limitSigned)},
+	refusedCreates:             {limitCreate, hasLimit(LimitExclusive)},
+	completionReplaces:         {"multipart-if-match", hasLimit(LimitMultipartIfMatch)},
+	completionNotAtomic:        {"multipart-put-race", hasLimit(LimitMultipartRace)},
+	completionLosesRecord:      {"multipart-metadata", hasLimit(LimitMultipartMetadata)},
+	copySourceIgnored:          {LimitCopySource, hasLimit(LimitCopySource)},
+	kmsRepeats:                 {"etag-kind-aws-kms", func(p guard.Profile) bool { return p.ETagKinds["aws:kms"] == guard.ETagRepeatable }},
+	deleteIgnores:              {"conditional-delete", func(p guard.Profile) bool { return !p.ConditionalDelete }},
 }
 
 func never(guard.Profile) bool { return false }
@@ -223,10 +243,6 @@ func TestFaultAtEveryRequest(t *testing.T) {
 			t.Parallel()
 			clean := simulate(t, d, nil, check)
 			for kind, f := range faults {
-				// The store test takes a 409 for the loss of a race, as AWS means it.
-				if kind == "409" && d == decidesBeforeBody {
-					continue
-				}
 				for n := int64(1); n <= clean.requests; n++ {
 					if got := simulate(t, d, where(matching(n, n, ""), f), check); wrong(d, clean, got) {
 						t.Errorf("%s at request %d: %v", kind, n, got)

@@ -59,17 +59,27 @@ func (p *probe) limitCreate(ctx context.Context, clock string) (finding, error) 
 	return found(Pass, "refused"), nil
 }
 
-// limitedDelete sends a DELETE with the time limit and the ETag of its condition.
-var limitedDelete = limitedWay{"DELETE", func(ctx context.Context, s guard.Store, key string, _ *written) (func(guard.Condition) error, error) {
+var errNotDeleted = errors.New("a delete has left its object in place")
+
+// beginDelete prepares a DELETE with the time limit and the ETag of its condition.
+func (p *probe) beginDelete(ctx context.Context, s guard.Store, key string, _ *written) (func(guard.Condition) error, error) {
 	return func(c guard.Condition) error {
 		_, err := s.(guard.LimitedDeleter).DeleteWithin(ctx, key, guard.DeleteRequest{Limit: c.Limit(), ETag: c.ETag()})
-		return err
+		if err != nil || !p.mayRepeat {
+			return err
+		}
+		// A Store treats a 404 as a successful delete.
+		if _, err := p.Store.Head(ctx, key, guard.HeadOptions{}); err == nil {
+			return errNotDeleted
+		}
+		return nil
 	}, nil
-}}
+}
 
 var errNoLimitedDeletes = fmt.Errorf("%w: the Store is not a LimitedDeleter", guard.ErrUnsupported)
 
 func (p *probe) limitDelete(ctx context.Context, key string) (finding, error) {
+	limitedDelete := limitedWay{"DELETE", p.beginDelete}
 	send, err := p.prepare(ctx, trial{way: limitedDelete, s: p.Store, key: key, clock: key, ago: early}, nil)
 	if err != nil {
 		return finding{}, err

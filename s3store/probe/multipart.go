@@ -53,8 +53,14 @@ func (p *probe) begin(ctx context.Context, key, tag string, big bool) (*session,
 	return s, nil
 }
 
-// complete completes s under a condition.
+// complete completes s under a condition that gives the store no reason to return 404.
 func (p *probe) complete(ctx context.Context, s *session, c guard.Condition) (string, error) {
+	etag, err := p.sendCompletion(ctx, s, c)
+	return etag, p.doubt404(err)
+}
+
+// sendCompletion completes s under a condition.
+func (p *probe) sendCompletion(ctx context.Context, s *session, c guard.Condition) (string, error) {
 	in := &s3.CompleteMultipartUploadInput{
 		Bucket: &p.Bucket, Key: &s.key, UploadId: &s.id,
 		MultipartUpload: &types.CompletedMultipartUpload{Parts: s.parts},
@@ -127,32 +133,18 @@ func (p *probe) multipartIfMatch(ctx context.Context) (finding, error) {
 	if err := p.put(ctx, key, guard.IfMatch(old.etag), &w); err != nil {
 		return finding{}, step("replace it with its own ETag", err)
 	}
-	missing := p.key("missing")
-	for _, c := range []struct{ what, key, etag string }{
-		{"an older ETag", key, old.etag}, {"a missing key", missing, w.etag},
-	} {
-		s, err := p.begin(ctx, c.key, "multipart-late", false)
-		if err != nil {
-			return p.noMultipart(LimitMultipartIfMatch, err)
-		}
-		_, err = p.complete(ctx, s, guard.IfMatch(c.etag))
-		if c.key == key {
-			f, err := p.refusedComplete(ctx, c.what, LimitMultipartIfMatch, err, key, w)
-			if f.verdict != Pass || err != nil {
-				return f, err
-			}
-			continue
-		}
-		switch judge(err) {
-		case took:
-			return limited(LimitMultipartIfMatch, "If-Match on a missing key creates it"), nil
-		case unsupported, rejected:
-			return limited(LimitMultipartIfMatch, "%s: returned %s", c.what, words(err)), nil
-		case none, failed:
-			return finding{}, err
-		}
+	s, err := p.begin(ctx, key, "multipart-late", false)
+	if err != nil {
+		return p.noMultipart(LimitMultipartIfMatch, err)
 	}
-	s, err := p.begin(ctx, key, "multipart-right", false)
+	_, err = p.complete(ctx, s, guard.IfMatch(old.etag))
+	if f, err := p.refusedComplete(ctx, "an older ETag", LimitMultipartIfMatch, err, key, w); f.verdict != Pass || err != nil {
+		return f, err
+	}
+	if f, err := p.completeMissing(ctx, w.etag); f.verdict != "" || err != nil {
+		return f, err
+	}
+	s, err = p.begin(ctx, key, "multipart-right", false)
 	if err != nil {
 		return p.noMultipart(LimitMultipartIfMatch, err)
 	}
@@ -164,6 +156,34 @@ func (p *probe) multipartIfMatch(ctx context.Context) (finding, error) {
 	default:
 		return limited(LimitMultipartIfMatch, "the right ETag: returned %s", words(err)), nil
 	}
+}
+
+// completeMissing completes an upload with If-Match on a missing key. A finding without a verdict means
+// that the store has rejected it.
+func (p *probe) completeMissing(ctx context.Context, etag string) (finding, error) {
+	var unprepared error
+	err := p.confirm404(ctx, func() error {
+		// A rejected completion may end its upload, so each try has its own.
+		s, err := p.begin(ctx, p.key("missing"), "multipart-late", false)
+		if err != nil {
+			unprepared = err
+			return nil
+		}
+		_, err = p.sendCompletion(ctx, s, guard.IfMatch(etag))
+		return err
+	})
+	if unprepared != nil {
+		return p.noMultipart(LimitMultipartIfMatch, unprepared)
+	}
+	switch judge(err) {
+	case took:
+		return limited(LimitMultipartIfMatch, "If-Match on a missing key creates it"), nil
+	case unsupported, rejected:
+		return limited(LimitMultipartIfMatch, "a missing key: returned %s", words(err)), nil
+	case none, failed:
+		return finding{}, err
+	}
+	return finding{}, nil
 }
 
 // multipartParts completes an upload of three parts, first with a condition that fails
@@ -208,6 +228,7 @@ func (p *probe) copySource(ctx context.Context) (finding, error) {
 		return p.noMultipart(LimitCopySource, step("begin a multipart upload", err))
 	}
 	_, err = p.Store.CopyPart(ctx, up, 1, guard.CopySource{Key: source, ETag: neverETag(w.etag)})
+	err = p.doubt404(err)
 	switch a := judge(err); {
 	case a == took:
 		return limited(LimitCopySource, "ignored: 200; the source is observed after each part instead"), nil
@@ -217,7 +238,7 @@ func (p *probe) copySource(ctx context.Context) (finding, error) {
 		return found(Skipped, "not allowed to copy: %s", words(err)), nil
 	case ctx.Err() != nil, errors.Is(err, errFalse404), p.repeats(err):
 		return finding{}, err
-	case a == none, a == failed: // assuming the limitation is safe, and lets the run reach a verdict
+	case a == none, a == failed, errors.Is(err, errLasting404): // assuming the limitation is safe, and lets the run reach a verdict
 		return limited(LimitCopySource, "no usable response (%s); the source is observed after each part instead", words(err)), nil
 	}
 	return found(Warn, "returned %s: large objects can't be adopted or copied inside the store", words(err)), nil
@@ -257,7 +278,7 @@ func (p *probe) multipartAfterRefusal(ctx context.Context) (finding, error) {
 	case none, failed:
 		return finding{}, err
 	}
-	switch _, err := p.complete(ctx, s, guard.IfMatch(w.etag)); judge(err) {
+	switch _, err := p.sendCompletion(ctx, s, guard.IfMatch(w.etag)); judge(err) {
 	case took:
 		return found(Pass, "completed after a refusal"), nil
 	case none, failed:
@@ -300,7 +321,7 @@ func (p *probe) multipartTwice(ctx context.Context) (finding, error) {
 	}
 	var said [2]string
 	for i := range said {
-		_, err := p.complete(ctx, s, guard.IfAbsent())
+		_, err := p.sendCompletion(ctx, s, guard.IfAbsent())
 		if judge(err) == none || inconclusive(err) {
 			return finding{}, err
 		}
@@ -332,7 +353,7 @@ func (p *probe) multipartPutRace(ctx context.Context) (finding, error) {
 		entries := race(ctx, 2, func(ctx context.Context, i int) (e entry) {
 			if i == 0 {
 				e.w = s.w
-				e.w.etag, e.err = p.complete(ctx, s, cond)
+				e.w.etag, e.err = p.sendCompletion(ctx, s, cond)
 				return e
 			}
 			e.w = p.content("put-race-%02d", r)

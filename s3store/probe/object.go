@@ -63,16 +63,18 @@ func (p *probe) read(ctx context.Context, key string) (guard.Object, []byte, err
 // compare says how the object at key differs from w, through HEAD and GET; ""
 // if it does not. The zero w is no object.
 func (p *probe) compare(ctx context.Context, key string, w written) (string, error) {
-	head, err := p.Store.Head(ctx, key, guard.HeadOptions{})
-	switch gone := errors.Is(err, guard.ErrNotFound); {
-	case gone && w.tag == "":
-		return "", nil
-	case gone:
-		return "it is gone", nil
-	case err != nil:
-		return "", err
-	case w.tag == "":
+	if w.tag == "" {
+		if absent, err := p.absent(ctx, key); absent || err != nil {
+			return "", err
+		}
 		return "the object is there", nil
+	}
+	head, err := p.Store.Head(ctx, key, guard.HeadOptions{})
+	if errors.Is(err, guard.ErrNotFound) {
+		return "it is gone", nil
+	}
+	if err != nil {
+		return "", err
 	}
 	if diff := w.differs("HEAD", head); diff != "" {
 		return diff, nil

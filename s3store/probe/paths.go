@@ -16,6 +16,14 @@ func (p *probe) keysAsGiven(ctx context.Context) (finding, error) {
 	if err != nil {
 		return finding{}, err
 	}
+	if f, err := p.readSpellings(ctx, key, w); f.verdict != Pass || err != nil {
+		return f, err
+	}
+	return p.readSpellings(ctx, key, w) // the 404s must recur
+}
+
+// readSpellings looks for w, the object at key, under the other spellings of that key.
+func (p *probe) readSpellings(ctx context.Context, key string, w written) (finding, error) {
 	name := strings.TrimPrefix(key, p.root)
 	spellings := []struct{ key, shows string }{
 		{p.root + "folder/../" + name, "it reads a/../b as b"},

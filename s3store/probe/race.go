@@ -201,9 +201,18 @@ func (p *probe) replaceRace(ctx context.Context) (finding, error) {
 	return c.finding(err)
 }
 
-// overlappedUploads starts a slow upload and, while its body is in flight, sends a fast
-// one with the same condition. The winner shows when the store decides.
+// overlappedUploads needs a single winner twice. If either upload is paused, the two reach the store one
+// after the other. That looks like a store which keeps the fast one waiting, or rejects the slow one at its end.
 func (p *probe) overlappedUploads(ctx context.Context) (finding, error) {
+	if f, err := p.overlap(ctx); f.verdict != Pass || err != nil {
+		return f, err
+	}
+	return p.overlap(ctx)
+}
+
+// overlap starts a slow upload and, while its body is in flight, sends a fast
+// one with the same condition. The winner shows when the store decides.
+func (p *probe) overlap(ctx context.Context) (finding, error) {
 	key, base, err := p.create(ctx, "overlap")
 	if err != nil {
 		return finding{}, err
@@ -243,8 +252,8 @@ func (p *probe) overlappedUploads(ctx context.Context) (finding, error) {
 	if !ended {
 		slowEnd = <-end
 	}
-	slowErr := slowEnd.err
-	fastErr := fastEnd.err
+	slowErr := p.doubt404(slowEnd.err)
+	fastErr := p.doubt404(fastEnd.err)
 	for _, err := range []error{slowErr, fastErr} {
 		switch judge(err) {
 		case took, refused, conflict:

@@ -60,17 +60,19 @@ func (p *probe) isMinIO(ctx context.Context) (bool, error) {
 	if p.client == nil {
 		return false, nil
 	}
-	_, err := p.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &p.Bucket, Key: new(p.root + "absent")}, once)
-	answer, ok := errors.AsType[*smithyhttp.ResponseError](err)
-	switch {
-	case !ok:
-		return false, err
-	case answer.Response.Header.Get("x-minio-error-code") != "":
-		return true, nil
-	case answer.HTTPStatusCode() == http.StatusNotFound, answer.HTTPStatusCode() == http.StatusForbidden:
+	minio := false
+	err := p.confirm404(ctx, func() error { // a proxy's own 404 does not have MinIO's header
+		_, err := p.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &p.Bucket, Key: new(p.root + "absent")}, once)
+		if answer, ok := errors.AsType[*smithyhttp.ResponseError](err); ok && answer.Response.Header.Get("x-minio-error-code") != "" {
+			minio = true
+			return nil
+		}
+		return err
+	})
+	if status, _ := statusOf(err); status == http.StatusNotFound || status == http.StatusForbidden {
 		return false, nil
 	}
-	return false, err
+	return minio, err
 }
 
 // overtakeDownload replaces an object while its download is stalled. A store that locks the key

@@ -51,6 +51,10 @@ func (s *downloadStore) Put(_ context.Context, _ string, req guard.PutRequest) (
 	return guard.PutResult{ETag: `"e"`}, nil
 }
 
+func (s *downloadStore) Head(context.Context, string, guard.HeadOptions) (guard.Object, error) {
+	return guard.Object{}, nil
+}
+
 func (s *downloadStore) Get(context.Context, string, guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
 	r, w := io.Pipe()
 	s.download = r

@@ -33,7 +33,7 @@ func (p *probe) createExisting(ctx context.Context) (finding, error) {
 	}
 	other := p.content("existing-late")
 	err = p.put(ctx, key, guard.IfAbsent(), &other)
-	f, perr := wantRefused(err)
+	f, perr := wantRefused(p.doubt404(err))
 	if f.verdict == Pass {
 		perr = p.refusal(ctx, "If-None-Match:* over an object", key, w)
 	}
@@ -56,7 +56,7 @@ func (p *probe) wrongETag(ctx context.Context) (finding, error) {
 	} {
 		late := p.content("wrong-etag-late")
 		err := p.put(ctx, key, guard.IfMatch(e.etag), &late)
-		if f, err = wantRefused(err); err != nil {
+		if f, err = wantRefused(p.doubt404(err)); err != nil {
 			return f, err
 		}
 		f.got = e.name + ": " + f.got
@@ -109,7 +109,7 @@ func (p *probe) ifMatchMissing(ctx context.Context) (finding, error) {
 	var f finding
 	for _, k := range keys {
 		late := p.content("missing-late")
-		err := p.put(ctx, k.key, guard.IfMatch(w.etag), &late)
+		err := p.confirm404(ctx, func() error { return p.put(ctx, k.key, guard.IfMatch(w.etag), &late) })
 		if f, err = wantRefused(err); err != nil {
 			return f, err
 		}
@@ -117,10 +117,7 @@ func (p *probe) ifMatchMissing(ctx context.Context) (finding, error) {
 		if f.verdict != Pass {
 			return f, nil
 		}
-		p.refusals++
-		if _, err := p.Store.Head(ctx, k.key, guard.HeadOptions{}); err == nil {
-			p.changed = append(p.changed, "If-Match with "+k.name+": it is there now")
-		} else if !errors.Is(err, guard.ErrNotFound) {
+		if err := p.refusal(ctx, "If-Match with "+k.name, k.key, written{}); err != nil {
 			return f, err
 		}
 	}
@@ -191,7 +188,10 @@ func (p *probe) conditionalDelete(ctx context.Context) (finding, error) {
 	}
 	wrong := neverETag(w.etag)
 	_, err = p.S3.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &p.Bucket, Key: &key, IfMatch: &wrong}, once)
+	err = p.doubt404(err)
 	switch {
+	case errors.Is(err, errLasting404):
+		return found(Info, "a wrong If-Match returns %s", words(err)), nil
 	case denied(err):
 		return found(Skipped, "not allowed to delete: %s", words(err)), nil
 	case judge(err) == none, inconclusive(err):

@@ -35,17 +35,19 @@ const silentSize = 576 << 10
 const smallSilentSize = 256 << 10
 
 // A store drops a stalled body after a fixed period, but a fault can end the request at any time. So the
-// check needs two requests that begin at different times and end after similar periods.
+// check needs two requests that begin at different times and end after similar periods. If the
+// first two don't, a fault has occurred, and one more could end a further request after the same period by
+// chance. So the check then needs three such requests.
 const (
 	// staggers is the ratio of maxSilence to the time between the first two requests, which is 5 seconds.
 	staggers = 22
 	// maxSilentRuns is how many requests the check sends at most.
-	maxSilentRuns = 6
+	maxSilentRuns = 7
 	// shortestSilence is how much longer than two plain writes a request must last to have been timed out.
 	shortestSilence = 200 * time.Millisecond
 )
 
-var errUnlikePeriods = errors.New("no two stalled requests were dropped after similar periods")
+var errUnlikePeriods = errors.New("too few stalled requests were dropped after similar periods")
 
 // A silentRun is a request whose body stops halfway, while other checks continue.
 type silentRun struct {
@@ -236,7 +238,7 @@ func (p *probe) stopSilent() {
 	}
 }
 
-// limitSilent waits for the end of the silent requests, and sends more until two agree.
+// limitSilent waits for the end of the silent requests, and sends more until enough of them agree.
 func (p *probe) limitSilent(ctx context.Context) (finding, error) {
 	switch {
 	case p.notSilent != "":
@@ -257,7 +259,7 @@ func (p *probe) limitSilent(ctx context.Context) (finding, error) {
 		if f, err := p.silentEnd(ctx, r); f.verdict != "" || err != nil {
 			return f, err
 		}
-		if slices.ContainsFunc(p.silent[:i], r.agrees) {
+		if n := p.agreeing(r, p.silent[:i]); n >= 2 || (i == 1 && n == 1) {
 			return p.dropped(ctx, r), nil
 		}
 	}
@@ -313,13 +315,25 @@ func (r *silentRun) wasDropped() bool {
 	return r.took >= r.least || inconclusive(r.err) || (judge(r.err) == rejected && !denied(r.err))
 }
 
-// agrees reports whether both requests have timed out after similar periods. An event that ends
-// both makes their periods differ as much as their starts.
-func (r *silentRun) agrees(other *silentRun) bool {
+// agreeing returns how many of the earlier requests agree with r.
+func (p *probe) agreeing(r *silentRun, earlier []*silentRun) int {
+	n := 0
+	for _, other := range earlier {
+		if r.agrees(other, p.silence/staggers) {
+			n++
+		}
+	}
+	return n
+}
+
+// agrees reports whether both requests have timed out after periods that differ by less than half of stagger.
+// An event that ends both makes their periods differ as much as their starts, which may be even closer.
+func (r *silentRun) agrees(other *silentRun, stagger time.Duration) bool {
 	if !r.wasDropped() || !other.wasDropped() || r.took < r.least || other.took < other.least {
 		return false
 	}
-	return (r.took - other.took).Abs() < r.began.Load().Sub(*other.began.Load()).Abs()/2
+	starts := r.began.Load().Sub(*other.began.Load()).Abs()
+	return (r.took - other.took).Abs() < min(starts, stagger)/2
 }
 
 // dropped returns the finding for stalled requests that end like r. If a wrapper or middleware of the client has

@@ -51,6 +51,12 @@ const (
 	copySourceIgnored     defect = "a copied part ignores its source's ETag"
 	kmsRepeats            defect = "KMS ETags repeat"
 	deleteIgnores         defect = "a delete ignores If-Match"
+
+	// A single request shows each of these.
+	completionIfMatchCreates   defect = "a completion with If-Match creates a missing object"
+	completionIgnoresETag      defect = "a completion with If-Match replaces any object"
+	presignedCompletionIgnores defect = "a presigned completion ignores If-None-Match"
+	refusedCreates             defect = "an expired PUT is rejected, but creates its object"
 )
 
 // A simulated store is the HTTP client of an unversioned S3 bucket in memory, for the fake clock.
@@ -193,6 +199,9 @@ func (s *simulated) unmetLocked(r *http.Request, key string) int {
 	match := strings.Trim(r.Header.Get("If-Match"), `"`)
 	completes := r.Method == http.MethodPost
 	switch {
+	case s.defect == presignedCompletionIgnores && completes && match == "" && r.URL.Query().Has("X-Amz-Expires"):
+	case s.defect == completionIfMatchCreates && completes && old == nil:
+	case s.defect == completionIgnoresETag && completes && old != nil && match != "":
 	case r.Header.Get("If-None-Match") != "" && old != nil && (!completes || s.defect != completionCreates):
 		return http.StatusPreconditionFailed
 	case match == "", completes && s.defect == completionReplaces, r.Method == http.MethodDelete && s.defect == deleteIgnores:
@@ -212,6 +221,11 @@ func (s *simulated) serve(r *http.Request) (*http.Response, error) {
 		key = path.Clean(key)
 	}
 	if code := s.unauthorized(r); code != "" {
+		if s.defect == refusedCreates && r.Method == http.MethodPut && r.Header.Get("If-None-Match") != "" {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			s.store(key, nil, r.Header, `"refused"`)
+		}
 		return reject(r, http.StatusForbidden, code)
 	}
 	unmet := s.unmet(r, key)
