@@ -141,10 +141,10 @@ func (s *Store) CopyPart(ctx context.Context, up guard.Upload, number int, src g
 	if err := s.checkCopy(ctx, up, number, src); err != nil {
 		return guard.Part{}, err
 	}
-	return s.sendPartCopy(ctx, s, src, func(ifMatch string) (guard.Part, error) { return s.copyPart(ctx, up, number, src, ifMatch) })
+	return s.sendPartCopy(ctx, s, src, func(ifMatch string) (guard.Part, string, error) { return s.copyPart(ctx, up, number, src, ifMatch) })
 }
 
-func (s *Store) copyPart(ctx context.Context, up guard.Upload, number int, src guard.CopySource, ifMatch string) (guard.Part, error) {
+func (s *Store) copyPart(ctx context.Context, up guard.Upload, number int, src guard.CopySource, ifMatch string) (guard.Part, string, error) {
 	in := &s3.UploadPartCopyInput{
 		Bucket: &s.name, Key: &up.Key, UploadId: &up.ID, PartNumber: aws.Int32(int32(number)),
 		CopySource: aws.String(s3text.CopySource(s.name, src.Key, src.VersionID)), CopySourceIfMatch: optional(ifMatch), RequestPayer: s.payer(),
@@ -159,13 +159,13 @@ func (s *Store) copyPart(ctx context.Context, up guard.Upload, number int, src g
 	}
 	if err != nil {
 		_, err = s.fail(opCopy, up.Key, err, c, "UploadPartCopy with x-amz-copy-source-if-match")
-		return guard.Part{}, err
+		return guard.Part{}, "", err
 	}
 	res := out.CopyPartResult
 	value := aws.ToString(map[string]*string{
 		"CRC32": res.ChecksumCRC32, "CRC32C": res.ChecksumCRC32C, "CRC64NVME": res.ChecksumCRC64NVME,
 	}[up.Checksum])
-	return guard.Part{Number: number, ETag: *res.ETag, Size: src.Size, Checksum: partChecksum(up, value)}, nil
+	return guard.Part{Number: number, ETag: *res.ETag, Size: src.Size, Checksum: partChecksum(up, value)}, aws.ToString(out.CopySourceVersionId), nil
 }
 
 // AbortUpload discards an upload, as specified by [guard.Store].

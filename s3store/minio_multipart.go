@@ -98,13 +98,13 @@ func (s *MinIOStore) CopyPart(ctx context.Context, up guard.Upload, number int, 
 	if err := s.checkCopy(ctx, up, number, src); err != nil {
 		return guard.Part{}, err
 	}
-	return s.sendPartCopy(ctx, s, src, func(ifMatch string) (guard.Part, error) { return s.copyPart(ctx, up, number, src, ifMatch) })
+	return s.sendPartCopy(ctx, s, src, func(ifMatch string) (guard.Part, string, error) { return s.copyPart(ctx, up, number, src, ifMatch) })
 }
 
-func (s *MinIOStore) copyPart(ctx context.Context, up guard.Upload, number int, src guard.CopySource, ifMatch string) (guard.Part, error) {
+func (s *MinIOStore) copyPart(ctx context.Context, up guard.Upload, number int, src guard.CopySource, ifMatch string) (guard.Part, string, error) {
 	c, err := s.ready(ctx, opCopy, up.Key)
 	if err != nil {
-		return guard.Part{}, err
+		return guard.Part{}, "", err
 	}
 	h := map[string]string{"x-amz-copy-source": s3text.CopySource(s.name, src.Key, src.VersionID)} // minio-go's own header omits the version
 	if ifMatch != "" {
@@ -127,12 +127,12 @@ func (s *MinIOStore) copyPart(ctx context.Context, up guard.Upload, number int, 
 	}
 	if err != nil {
 		_, err = s.fail(opCopy, up.Key, err, c, "UploadPartCopy with x-amz-copy-source-if-match")
-		return guard.Part{}, err
+		return guard.Part{}, "", err
 	}
 	value := map[string]string{
 		"CRC32": p.ChecksumCRC32, "CRC32C": p.ChecksumCRC32C, "CRC64NVME": p.ChecksumCRC64NVME,
 	}[up.Checksum]
-	return guard.Part{Number: number, ETag: s3text.Quote(p.ETag), Size: src.Size, Checksum: partChecksum(up, value)}, nil
+	return guard.Part{Number: number, ETag: s3text.Quote(p.ETag), Size: src.Size, Checksum: partChecksum(up, value)}, "", nil
 }
 
 // AbortUpload discards an upload, as specified by [guard.Store].

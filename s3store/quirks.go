@@ -1,6 +1,7 @@
 package s3store
 
 import (
+	"cmp"
 	"context"
 	"crypto/md5"
 	"encoding/base64"
@@ -149,16 +150,19 @@ func md5Of(body io.Reader) (string, error) {
 	return base64.StdEncoding.EncodeToString(sum.Sum(nil)), err
 }
 
+// A partCopier sends one UploadPartCopy. It also returns the version that was copied, if the store names it.
+type partCopier func(ifMatch string) (part guard.Part, version string, err error)
+
 // sendPartCopy copies a part on condition that its source has the given ETag. If the store can't check that, or
 // rejects the ETag that the source has, a HEAD checks the source after an unconditional copy. SeaweedFS
 // does that for some multipart objects, such as one with parts of 10 MiB.
-func (b bucket) sendPartCopy(ctx context.Context, s guard.Store, src guard.CopySource, send func(ifMatch string) (guard.Part, error)) (guard.Part, error) {
+func (b bucket) sendPartCopy(ctx context.Context, s guard.Store, src guard.CopySource, send partCopier) (guard.Part, error) {
 	return retryOnQuirk(b, func() (guard.Part, error) {
 		if b.has(noSourceCondition) {
 			part, _, err := b.copyThenCheck(ctx, s, src, send)
 			return part, err
 		}
-		part, rejection := send(src.ETag)
+		part, _, rejection := send(src.ETag)
 		if !errors.Is(rejection, guard.ErrPreconditionFailed) || address.OnAWS(ctx, s) {
 			return part, rejection
 		}
@@ -179,18 +183,30 @@ func (b bucket) sendPartCopy(ctx context.Context, s guard.Store, src guard.CopyS
 }
 
 // copyThenCheck copies a part without a condition, and returns what the source is afterwards.
-func (b bucket) copyThenCheck(
-	ctx context.Context, s guard.Store, src guard.CopySource, send func(ifMatch string) (guard.Part, error),
-) (guard.Part, guard.Object, error) {
-	part, err := send("")
+func (b bucket) copyThenCheck(ctx context.Context, s guard.Store, src guard.CopySource, send partCopier) (guard.Part, guard.Object, error) {
+	part, copied, err := send("")
 	if err != nil {
 		return guard.Part{}, guard.Object{}, err
 	}
 	now, err := b.checkSource(ctx, s, src)
+	if err == nil && copied != "" && copied != cmp.Or(now.VersionID, "null") {
+		err = b.checkCopiedVersion(ctx, s, src, copied)
+	}
 	if err != nil {
 		return guard.Part{}, guard.Object{}, err
 	}
 	return part, now, nil
+}
+
+// checkCopiedVersion observes a version that was copied, but is no longer the newest. Another writer may have added it
+// and deleted it again, or may have written identical content since.
+func (b bucket) checkCopiedVersion(ctx context.Context, s guard.Store, src guard.CopySource, version string) error {
+	src.VersionID = version
+	_, err := b.checkSource(ctx, s, src)
+	if unknowable(err) {
+		return fmt.Errorf("copy a part of %s: %w: the store has copied another version, %s", b.URL(src.Key), guard.ErrPreconditionFailed, version)
+	}
+	return err
 }
 
 // checkSource observes the source of a copy, which must have its ETag.

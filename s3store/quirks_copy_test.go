@@ -100,3 +100,54 @@ func TestAWSIsBelievedAboutACopysSource(t *testing.T) {
 		t.Errorf("%v after %d requests", err, requests)
 	}
 }
+
+// Another writer adds a version of the source just before a part is copied without a condition. A HEAD afterwards
+// does not show that, if the version has been deleted again.
+func TestCopyOfAnotherVersion(t *testing.T) {
+	for name, c := range map[string]struct {
+		newest, copied string
+		// etag is that of the copied version, and status the response to its HEAD.
+		etag   string
+		status int
+		want   error
+	}{
+		"the same version":               {newest: "v1", copied: "v1"},
+		"the store names no version":     {newest: "v1"},
+		"the null version":               {copied: "null"},
+		"a deleted version":              {newest: "v1", copied: "v2", status: 404, want: guard.ErrPreconditionFailed},
+		"a deleted version over null":    {copied: "v2", status: 404, want: guard.ErrPreconditionFailed},
+		"a version that may not be read": {newest: "v1", copied: "v2", status: 403, want: guard.ErrPreconditionFailed},
+		"a version with other content":   {newest: "v3", copied: "v2", etag: `"other"`, want: guard.ErrPreconditionFailed},
+		"identical content":              {newest: "v3", copied: "v2", etag: `"e"`},
+		"its HEAD is throttled":          {newest: "v1", copied: "v2", status: 503, want: guard.ErrThrottled},
+	} {
+		for rejection, code := range map[int]string{http.StatusPreconditionFailed: "PreconditionFailed", http.StatusNotImplemented: "NotImplemented"} {
+			for _, sdk := range sdks[:1] {
+				t.Run(name+"/"+code+"/"+sdk.name, func(t *testing.T) {
+					t.Parallel() // minio-go pauses after a failure
+					server := serve(t, func(w http.ResponseWriter, r *http.Request) {
+						h := w.Header()
+						h.Set("Last-Modified", "Fri, 24 May 2013 09:00:00 GMT")
+						switch {
+						case r.URL.Query().Get("versionId") == "v2":
+							h.Set("ETag", c.etag)
+							w.WriteHeader(max(c.status, http.StatusOK))
+						case r.Method == http.MethodHead:
+							h.Set("ETag", `"e"`)
+							h.Set("X-Amz-Version-Id", c.newest)
+						case r.Header.Get("X-Amz-Copy-Source-If-Match") != "":
+							xmlError(w, r, rejection, code, "Header 'x-amz-copy-source-if-match'")
+						default:
+							h.Set("X-Amz-Copy-Source-Version-Id", c.copied)
+							io.WriteString(w, `<CopyPartResult><ETag>"p"</ETag></CopyPartResult>`)
+						}
+					})
+					part, err := sdk.open(client{url: server.URL}, t).CopyPart(t.Context(), upload, 1, guard.CopySource{Key: "from", ETag: `"e"`})
+					if !errors.Is(err, c.want) || (part.ETag != "") != (err == nil) {
+						t.Errorf("%+v, %v", part, err)
+					}
+				})
+			}
+		}
+	}
+}

@@ -80,11 +80,11 @@ func TestCopyIsCheckedAfterwards(t *testing.T) {
 	} {
 		b, want := newBucket("b", nil), guard.Part{Number: 1, ETag: "p"}
 		b.learn(c.q)
-		got, err := b.sendPartCopy(t.Context(), sourceStore{err: c.head}, guard.CopySource{Key: "k", VersionID: "v", ETag: "e"}, func(ifMatch string) (guard.Part, error) {
+		got, err := b.sendPartCopy(t.Context(), sourceStore{err: c.head}, guard.CopySource{Key: "k", VersionID: "v", ETag: "e"}, func(ifMatch string) (guard.Part, string, error) {
 			if ifMatch != c.condition {
 				t.Errorf("%+v: sent with the condition %q", c, ifMatch)
 			}
-			return want, c.part
+			return want, "", c.part
 		})
 		if !errors.Is(err, c.err) || err == nil && got != want {
 			t.Errorf("%+v: %+v, %v", c, got, err)
