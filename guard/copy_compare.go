@@ -58,11 +58,11 @@ func (c *call) hasOtherMD5(ctx context.Context, obj Object, md5s ...string) (boo
 	return isReliableMD5(stored) && !slices.Contains(md5s, stored), err
 }
 
-// isReliableMD5 reports whether text is an MD5 in base64 that does not have the form of a random UUID, as one
-// in 64 does. MinIO with --no-compat uses such UUIDs as ETags, which pass for MD5s without the store's profile.
+// isReliableMD5 reports whether text is an MD5 in base64 that does not have the form of a random UUID. Earlier
+// releases have stored such ETags as MD5s: see [isRandomUUID].
 func isReliableMD5(text string) bool {
 	sum, err := base64.StdEncoding.DecodeString(text)
-	return err == nil && len(sum) == md5.Size && (sum[6]>>4 != 4 || sum[8]>>6 != 2)
+	return err == nil && len(sum) == md5.Size && !isRandomUUID(sum)
 }
 
 // differsFromParts reports whether obj provably does not consist of the parts, which were uploaded with

@@ -29,7 +29,7 @@ func (c *call) md5Of(ctx context.Context, o Object) (string, error) {
 		if _, err := c.g.bucketSettings(ctx, c); err != nil {
 			return "", unsent(err)
 		}
-		if !c.g.etagFacts().allUnique {
+		if !c.g.etagFacts().allUnique && (!isRandomUUID(sum) || c.g.etagsRepeat()) {
 			return base64.StdEncoding.EncodeToString(sum), nil
 		}
 	}
@@ -37,6 +37,16 @@ func (c *call) md5Of(ctx context.Context, o Object) (string, error) {
 		return text, nil
 	}
 	return "", nil
+}
+
+// isRandomUUID reports whether sum has the form of a random UUID, as one MD5 in 64 does. MinIO with
+// --no-compat uses such UUIDs as ETags, so only the store's profile can show that sum is an MD5.
+func isRandomUUID(sum []byte) bool { return sum[6]>>4 == 4 && sum[8]>>6 == 2 }
+
+// etagsRepeat reports whether the profile is known, and says that identical unencrypted content gets the same ETag.
+func (g *Guard) etagsRepeat() bool {
+	p := g.profile.known.Load()
+	return p != nil && p.ETagKinds["none"] == ETagRepeatable
 }
 
 // isDirectoryBucket reports whether AWS gives the store's objects random ETags that look like MD5s. Only its

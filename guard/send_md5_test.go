@@ -1,12 +1,15 @@
 package guard_test
 
 import (
+	"context"
 	"crypto/md5"
 	"encoding/base64"
+	"io"
 	"strings"
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/guard/internal/mems3"
 )
 
 func encodedMD5(text string) string {
@@ -75,4 +78,68 @@ func TestKnownMD5SurvivesStaging(t *testing.T) {
 		}
 		e.hasMD5("out/k", encodedMD5("x"))
 	})
+}
+
+// MinIO with --no-compat uses random UUIDs as ETags. One MD5 in 64 has their form too, so only a profile can tell.
+func TestOnlyAnMD5IsCarriedOver(t *testing.T) {
+	const uuid, other = `"e96a3644cc464ea0950a47238be916ca"`, `"e96a3644cc460ea0950a47238be916ca"`
+	repeatable := &guard.Profile{Pass: true, ETagKinds: map[string]guard.ETagKind{"none": guard.ETagRepeatable}}
+	unique := &guard.Profile{Pass: true, UniqueETags: true, ETagKinds: map[string]guard.ETagKind{"none": guard.ETagUnique}}
+	for name, tt := range map[string]struct {
+		profile     *guard.Profile
+		otherBucket bool
+		etag, want  string
+	}{
+		"unique ETags":                 {unique, false, uuid, ""},
+		"unique ETags of another form": {unique, false, other, ""},
+		"repeatable ETags":             {repeatable, false, uuid, "6Wo2RMxGTqCVCkcji+kWyg=="},
+		"tested only with encryption":  {&guard.Profile{Pass: true}, false, uuid, ""},
+		"no profile":                   {nil, false, uuid, ""},
+		"no profile, and no UUID":      {nil, false, other, "6Wo2RMxGDqCVCkcji+kWyg=="},
+		"another bucket":               {repeatable, true, uuid, ""},
+		"another bucket, and no UUID":  {repeatable, true, other, "6Wo2RMxGDqCVCkcji+kWyg=="},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := mems3.New()
+			m.Overwrite("source", strings.Repeat("x", 8<<20+1), nil)
+			store := renamedETag{m, m.Newest("source").ETag, tt.etag}
+			options := &guard.Options{RootStore: mems3.New()}
+			if tt.profile != nil {
+				options.Profile = func(context.Context) (guard.Profile, error) { return *tt.profile, nil }
+			}
+			from := guard.CopyFrom{Key: "source"}
+			if tt.otherBucket {
+				from.Store = store
+			}
+			inParts := &guard.CopyOptions{PutOptions: guard.PutOptions{PartSize: 8 << 20}}
+			if _, err := guard.New(store, options).Copy(t.Context(), token(t, 1), "k", from, inParts); err != nil {
+				t.Fatal(err)
+			}
+			if got := m.Newest("k").Metadata[guard.MD5Key]; got != tt.want {
+				t.Errorf("the copy has the MD5 %q, want %q", got, tt.want)
+			}
+		})
+	}
+}
+
+// A renamedETag store shows one ETag as another.
+type renamedETag struct {
+	*mems3.Store
+	stored, shown string
+}
+
+func (s renamedETag) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
+	obj, err := s.Store.Head(ctx, key, o)
+	obj.ETag = strings.Replace(obj.ETag, s.stored, s.shown, 1)
+	return obj, err
+}
+
+func (s renamedETag) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+	o.ETag = strings.Replace(o.ETag, s.shown, s.stored, 1)
+	return s.Store.Get(ctx, key, o)
+}
+
+func (s renamedETag) CopyPart(ctx context.Context, up guard.Upload, number int, src guard.CopySource) (guard.Part, error) {
+	src.ETag = strings.Replace(src.ETag, s.shown, s.stored, 1)
+	return s.Store.CopyPart(ctx, up, number, src)
 }
