@@ -167,7 +167,7 @@ func (p *probe) completeMissing(ctx context.Context, etag string) (finding, erro
 		s, err := p.begin(ctx, p.key("missing"), "multipart-late", false)
 		if err != nil {
 			unprepared = err
-			return nil
+			return err
 		}
 		_, err = p.sendCompletion(ctx, s, guard.IfMatch(etag))
 		return err
