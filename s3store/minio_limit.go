@@ -82,6 +82,7 @@ func (t limitTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err == nil {
 		state.date = date(resp.Header)
 		state.version = resp.Header.Get("x-amz-version-id")
+		state.copied = resp.Header.Get("x-amz-copy-source-version-id")
 		state.hasCode = resp.Header.Get("x-minio-error-code") != ""
 	}
 	return resp, err
@@ -112,6 +113,7 @@ type transportRecord struct {
 	sent        time.Time // when it was signed, by this machine's clock
 	date        time.Time // the Date of the last response
 	version     string    // the version id in that response
+	copied      string    // the version id of a copy's source in that response
 	hasCode     bool      // that response has the store's error code in a header
 	unsigned    bool      // see answer.unsigned
 	signedAgain bool      // see answer.signedAgain

@@ -132,7 +132,7 @@ func (s *MinIOStore) copyPart(ctx context.Context, up guard.Upload, number int, 
 	value := map[string]string{
 		"CRC32": p.ChecksumCRC32, "CRC32C": p.ChecksumCRC32C, "CRC64NVME": p.ChecksumCRC64NVME,
 	}[up.Checksum]
-	return guard.Part{Number: number, ETag: s3text.Quote(p.ETag), Size: src.Size, Checksum: partChecksum(up, value)}, "", nil
+	return guard.Part{Number: number, ETag: s3text.Quote(p.ETag), Size: src.Size, Checksum: partChecksum(up, value)}, c.copied, nil
 }
 
 // AbortUpload discards an upload, as specified by [guard.Store].

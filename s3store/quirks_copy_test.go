@@ -122,7 +122,7 @@ func TestCopyOfAnotherVersion(t *testing.T) {
 		"its HEAD is throttled":          {newest: "v1", copied: "v2", status: 503, want: guard.ErrThrottled},
 	} {
 		for rejection, code := range map[int]string{http.StatusPreconditionFailed: "PreconditionFailed", http.StatusNotImplemented: "NotImplemented"} {
-			for _, sdk := range sdks[:1] {
+			for _, sdk := range sdks {
 				t.Run(name+"/"+code+"/"+sdk.name, func(t *testing.T) {
 					t.Parallel() // minio-go pauses after a failure
 					server := serve(t, func(w http.ResponseWriter, r *http.Request) {
