@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 )
 
@@ -46,4 +47,21 @@ func TestAirflowRecipeInAnOutage(t *testing.T) {
 	if _, got := n.get("reports/result"); string(got) != "report" {
 		t.Errorf("the result is %q", got)
 	}
+}
+
+// backupRecipe returns the only block of code in docs/recipes/backups.md that contains text.
+func (s *site) backupRecipe(text string) string {
+	s.Helper()
+	page, err := os.ReadFile("../../docs/recipes/backups.md")
+	s.check(err)
+	var found []string
+	for _, block := range regexp.MustCompile("(?s)```\\w+\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
+		if strings.Contains(block[1], text) {
+			found = append(found, block[1])
+		}
+	}
+	if len(found) != 1 {
+		s.Fatalf("%d blocks of the recipe contain %q", len(found), text)
+	}
+	return found[0]
 }

@@ -71,6 +71,8 @@ type site struct {
 	s3  *s3.Client
 	dir string
 	env []string
+	// user, unless nil, runs the site's processes.
+	user *syscall.Credential
 }
 
 // newSite returns a site that has the named clients of package servers.
@@ -159,6 +161,12 @@ func (s *site) setUp(name, where string) string {
 	return filepath.Dir(where)
 }
 
+// variable returns the value that siteAt gave to an environment variable.
+func (s *site) variable(name string) string {
+	i := slices.IndexFunc(s.env, func(entry string) bool { return strings.HasPrefix(entry, name+"=") })
+	return s.env[i][len(name)+1:]
+}
+
 // heavy leaves a test to ./test engines.
 func heavy(t *testing.T) {
 	if !*all {
@@ -193,6 +201,7 @@ func (s *site) start(line string, env ...string) *process {
 	ctx, cancel := context.WithTimeout(s.Context(), 30*time.Minute)
 	p := &process{exec.CommandContext(ctx, "sh", "-c", "exec "+line), s, line, log.Name(), make(chan struct{}), false}
 	p.Dir, p.Env, p.Stdout, p.Stderr = s.dir, slices.Concat(s.env, env), log, log
+	p.SysProcAttr = &syscall.SysProcAttr{Credential: s.user}
 	p.Cancel = func() error {
 		p.Process.Signal(syscall.SIGCONT)
 		return p.Process.Signal(syscall.SIGTERM) // run passes it on
@@ -254,6 +263,23 @@ func (p *process) exits(code int) string {
 		p.site.Fatalf("%s: %v, want exit status %d\n%s", p.line, p.ProcessState, code, p.output())
 	}
 	return p.output()
+}
+
+// fails waits for the process to exit with any code but 0, and returns what it printed.
+func (p *process) fails() string {
+	p.site.Helper()
+	<-p.done
+	p.checked = true
+	if p.ProcessState.Success() {
+		p.site.Fatalf("%s has succeeded\n%s", p.line, p.output())
+	}
+	return p.output()
+}
+
+// stop sends the process a signal, and waits for it to end.
+func (p *process) stop(signal os.Signal) {
+	p.Process.Signal(signal)
+	<-p.done
 }
 
 // run runs a shell command that must succeed, and returns what it printed.

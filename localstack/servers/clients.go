@@ -78,6 +78,13 @@ var clients = []client{
 		"dask==2026.11.0", "distributed==2026.11.0", "polars==2.2.0", "deltalake==1.7.0")}},
 	{name: "restic", byName: true, ways: []way{fromCondaForge("restic", "restic=0.18.1")}},
 	{name: "storage", byName: true, ways: []way{fromPyPI("storage", "opendal==0.47.12", "tensorstore==0.1.86")}},
+	{name: "object-store", byName: true, ways: []way{fromPyPI("object-store", "obstore==0.12.1", "pylance==14.0.2")}},
+	{name: "old-rclone", byName: true, ways: []way{fromCondaForge("rclone", "rclone=1.63.1")}},
+	{name: "litestream", byName: true, ways: []way{fromCondaForge("litestream", "litestream=0.5.10", "sqlite")}},
+	{name: "postgres", byName: true, ways: []way{fromDebian("postgres", "bookworm", "postgresql-15", "pgbackrest")}},
+	// PyPI has no wheel of psycopg2.
+	{name: "barman", byName: true, ways: []way{withPyPI(fromCondaForge("python", "python=3.13", "pip", "psycopg2=2.9"),
+		"barman==3.20.1", "boto3==1.43.117")}},
 	{name: "airflow", byName: true, ways: []way{fromPyPI("airflow", "apache-airflow==3.3.2", "boto3==1.43.117")}},
 	{name: "spark", byName: true, ways: []way{fromCondaForge("python", "python=3.13", "pyspark=4.1.2", "openjdk=21.0.10")}},
 	// The Hadoop that this Spark comes with, the libraries that it was built for, and Spark's
@@ -97,7 +104,9 @@ var clients = []client{
 // its extension for S3, dataframes adds dask, polars and delta-rs, spark has PySpark and Java,
 // pytest has the tools and libraries for the Python package, airflow has Airflow and boto3,
 // aws1 has version 1 of the AWS CLI,
-// awslambdaric has Lambda's runtime client, Powertools and boto3, and storage has OpenDAL and TensorStore.
+// awslambdaric has Lambda's runtime client, Powertools and boto3, storage has OpenDAL and TensorStore,
+// object-store has obstore and Lance, and barman has Barman. litestream comes with SQLite's shell, and
+// postgres is a folder of unpacked packages with PostgreSQL and pgBackRest.
 // The servers of ./test stores are installed in the same way:
 // seaweedfs, minio, old-minio, and ceph, which is a folder of unpacked packages.
 func ClientNames() []string {
@@ -108,9 +117,8 @@ func ClientNames() []string {
 	return names
 }
 
-// InstallClients finds or installs the named clients. If none is named, it takes all but s5cmd,
-// dataframes, restic, storage, airflow, spark, s3a, goreleaser, actionlint, the provider and the servers. It tries
-// them all; the error holds each failure.
+// InstallClients finds or installs the named clients. If none is named, it takes those that
+// ./test all needs. It tries them all; the error holds each failure.
 func InstallClients(ctx context.Context, progress io.Writer, names ...string) error {
 	if len(names) == 0 {
 		for _, c := range clients {
@@ -247,6 +255,20 @@ func fromPyPI(name string, packages ...string) way {
 				return fmt.Errorf("installing it requires python3 with its venv module: %w", err)
 			}
 			return pipInstall(ctx, progress, tmp, name, packages)
+		},
+	}
+}
+
+// withPyPI adds packages to the Python that w installs. Run them as modules, for the reason at [fromPyPI].
+func withPyPI(w way, packages ...string) way {
+	pinned := sha256.Sum256([]byte(strings.Join(packages, " ")))
+	return way{
+		folder: fmt.Sprintf("%s-pypi-%x", w.folder, pinned[:4]), path: w.path,
+		install: func(ctx context.Context, progress io.Writer, tmp, dir string) error {
+			if err := w.install(ctx, progress, tmp, dir); err != nil {
+				return err
+			}
+			return pipInstall(ctx, progress, tmp, filepath.Base(w.path), packages)
 		},
 	}
 }

@@ -1,0 +1,5 @@
+dbs:
+  - path: app.db
+    replica:
+      url: ${OUT}/app
+      endpoint: ${S3FENCE_ENDPOINT}
