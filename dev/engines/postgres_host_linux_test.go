@@ -258,11 +258,11 @@ func (h *host) archives(segment string) {
 
 func (h *host) backUp() *process { return h.shell(h.db.tool.backup(h)) }
 
-// findsNoGateway checks that a backup fails because it can't connect. The variables shorten the tools' retries.
+// findsNoGateway checks that a backup fails for lack of the gateway or its keys. The variables shorten the tools' retries.
 func (h *host) findsNoGateway() {
 	h.Helper()
 	said := h.shell(h.db.tool.backup(h), "AWS_MAX_ATTEMPTS=1", "PGBACKREST_IO_TIMEOUT=1").fails()
-	if !regexp.MustCompile(`(Could not|Can't|unable to) connect`).MatchString(said) {
+	if !regexp.MustCompile(`(Could not|Can't|unable to) connect|Unable to locate credentials`).MatchString(said) {
 		h.Fatalf("the backup has failed for another reason:\n%s", said)
 	}
 }
