@@ -157,7 +157,7 @@ func testGuardedFailover(d *database) {
 	a.backUp().exits(0) // pgBackRest rewrites objects from before the restart
 
 	d.Log("a promotion stalls, another one finishes, and the first resumes")
-	stalled := slow.start(`become-primary sh -c 'echo stalled; until [ -e go ]; do sleep 0.1; done; pg_ctl promote'`)
+	stalled := slow.start(`become-primary sh -c 'echo stalled; until [ -e go ]; do sleep 0.1; [ -d "$HOME" ] || exit; done; pg_ctl promote'`)
 	stalled.says("(stalled)")
 	failOver(b)
 	before := d.objects(d.prefix)
