@@ -68,7 +68,10 @@ sign requests with the same credentials as serve, or with those in --credentials
 which they find through AWS_SHARED_CREDENTIALS_FILE. If that file doesn't exist, serve
 creates it, readable only by the current user.
 
-A credentials file is tied to one token, which is saved in the directory FILE.tokens.
+A credentials file is tied to one token, which is saved in the directory FILE.tokens once
+serve is ready. If serve is stopped before then, its next start takes a new token, so start
+your programs only when serve is ready, or pass --token.
+
 After a restart, serve continues with that token, and refuses every write if a newer owner
 has claimed the scope in the meantime. To start over with a new token, stop the programs
 and remove that directory.
