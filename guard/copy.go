@@ -74,8 +74,6 @@ func (g *Guard) copyObject(ctx context.Context, tok Token, key string, from Copy
 		}
 	}
 	if o.KnownMD5 == "" && src.object.Size >= rules.MinRandomPartsSize && !staged {
-		// The profile shows whether an ETag is an MD5. If it is unusable, the write reports that.
-		_ = g.requireProven(ctx, &call{g: g})
 		if err := src.guard(g).CarryMD5(ctx, src.object, &o.PutOptions); err != nil {
 			return fail(err)
 		}

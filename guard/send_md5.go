@@ -17,7 +17,11 @@ func (g *Guard) CarryMD5(ctx context.Context, src Object, o *PutOptions) error {
 	if err != nil || sum == "" {
 		return err
 	}
-	if fromETag := sum != src.Metadata[MD5Key]; fromETag || sum == o.Metadata[MD5Key] {
+	fromETag := sum != src.Metadata[MD5Key]
+	if fromETag {
+		o.etagAsMD5 = sum
+	}
+	if fromETag || sum == o.Metadata[MD5Key] {
 		o.KnownMD5 = sum
 	}
 	return nil
@@ -29,7 +33,7 @@ func (c *call) md5Of(ctx context.Context, o Object) (string, error) {
 		if _, err := c.g.bucketSettings(ctx, c); err != nil {
 			return "", unsent(err)
 		}
-		if !c.g.etagFacts().allUnique && (!isRandomUUID(sum) || c.g.etagsRepeat()) {
+		if !c.g.etagFacts().allUnique {
 			return base64.StdEncoding.EncodeToString(sum), nil
 		}
 	}
@@ -40,13 +44,16 @@ func (c *call) md5Of(ctx context.Context, o Object) (string, error) {
 }
 
 // isRandomUUID reports whether sum has the form of a random UUID, as one MD5 in 64 does. MinIO with
-// --no-compat uses such UUIDs as ETags, so only the store's profile can show that sum is an MD5.
+// --no-compat uses such UUIDs as ETags, unless an upload has a Content-MD5.
 func isRandomUUID(sum []byte) bool { return sum[6]>>4 == 4 && sum[8]>>6 == 2 }
 
-// etagsRepeat reports whether the profile is known, and says that identical unencrypted content gets the same ETag.
-func (g *Guard) etagsRepeat() bool {
-	p := g.profile.known.Load()
-	return p != nil && p.ETagKinds["none"] == ETagRepeatable
+// dropRandomETag forgets a KnownMD5 that is probably a random ETag. Only a write is sure to have read the profile,
+// which also stands for the source's bucket, since that is usually on the same store.
+func (w *write) dropRandomETag() {
+	p := w.g.profile.known.Load()
+	if p != nil && p.ETagKinds["none"] == ETagUnique && w.opts.KnownMD5 == w.opts.etagAsMD5 && !isReliableMD5(w.opts.KnownMD5) {
+		w.opts.KnownMD5 = ""
+	}
 }
 
 // isDirectoryBucket reports whether AWS gives the store's objects random ETags that look like MD5s. Only its
@@ -80,6 +87,7 @@ func (w *write) hashStream(s *stream) (learn func()) {
 // placeMD5 sets the entry MD5Key in the final metadata of an object. The entry is the known MD5, or
 // else the given one. It takes only the room that everything else has left.
 func (w *write) placeMD5(metadata map[string]string, inParts bool) {
+	w.dropRandomETag()
 	sum, has := metadata[MD5Key]
 	if has && !isEncodedMD5(sum) {
 		return // the program uses the name for something else

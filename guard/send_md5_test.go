@@ -90,14 +90,12 @@ func TestOnlyAnMD5IsCarriedOver(t *testing.T) {
 		otherBucket bool
 		etag, want  string
 	}{
-		"unique ETags":                 {unique, false, uuid, ""},
-		"unique ETags of another form": {unique, false, other, ""},
-		"repeatable ETags":             {repeatable, false, uuid, "6Wo2RMxGTqCVCkcji+kWyg=="},
-		"tested only with encryption":  {&guard.Profile{Pass: true}, false, uuid, ""},
-		"no profile":                   {nil, false, uuid, ""},
-		"no profile, and no UUID":      {nil, false, other, "6Wo2RMxGDqCVCkcji+kWyg=="},
-		"another bucket":               {repeatable, true, uuid, ""},
-		"another bucket, and no UUID":  {repeatable, true, other, "6Wo2RMxGDqCVCkcji+kWyg=="},
+		"unique ETags":                     {unique, false, uuid, ""},
+		"unique ETags, in another bucket":  {unique, true, uuid, ""},
+		"sent with Content-MD5":            {unique, false, other, "6Wo2RMxGDqCVCkcji+kWyg=="},
+		"repeatable ETags":                 {repeatable, false, uuid, "6Wo2RMxGTqCVCkcji+kWyg=="},
+		"repeatable ETags, another bucket": {repeatable, true, uuid, "6Wo2RMxGTqCVCkcji+kWyg=="},
+		"no profile":                       {nil, false, uuid, "6Wo2RMxGTqCVCkcji+kWyg=="},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := mems3.New()
