@@ -175,3 +175,17 @@ func TestPauseDuringOverlappedUploads(t *testing.T) {
 		t.Errorf("with a lock: %v", got)
 	}
 }
+
+// A store may drop each stalled request after another period.
+func TestStoreWhoseTimeoutVaries(t *testing.T) {
+	period := idleTimeout
+	varies := func(r *http.Request, _ handler) (*http.Response, error) {
+		period += 3 * time.Second
+		_, _ = receive(r, period)
+		return nil, errReset
+	}
+	got := simulate(t, safe, where(matching(1, forever, "PUT", "/silent-", "X-Amz-Expires"), varies), limitSilent)
+	if got.err != nil || got.Checks[0].Verdict != Pass {
+		t.Error(got)
+	}
+}

@@ -263,9 +263,9 @@ func (p *probe) limitSilent(ctx context.Context) (finding, error) {
 			return p.dropped(ctx, r), nil
 		}
 	}
-	// A timeout that is too short to be told from a fault counts if every request has met it.
+	// A timeout that varies, or is too short to be told from a fault, counts if every request has met it.
 	last := p.silent[maxSilentRuns-1]
-	if !slices.ContainsFunc(p.silent, func(r *silentRun) bool { return !r.wasDropped() || r.took >= r.least || throttled(r.err) }) {
+	if !slices.ContainsFunc(p.silent, func(r *silentRun) bool { return !r.wasDropped() || throttled(r.err) }) {
 		return p.dropped(ctx, last), nil
 	}
 	return finding{}, fmt.Errorf("%w; the last ended with: %s", errUnlikePeriods, words(last.err))
