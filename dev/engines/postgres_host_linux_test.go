@@ -99,6 +99,7 @@ func (d *database) newHost(name string) *host {
 	h.env = slices.Concat(d.env, []string{
 		"AWS_ACCESS_KEY_ID=", "AWS_SECRET_ACCESS_KEY=", "PATH=" + path + ":/usr/bin:/bin", "HOME=" + dir, "TMPDIR=" + dir, "PYTHONPATH=",
 		"PGDATA=" + dir + "/data", "PGHOST=" + dir, "PGUSER=postgres", "PGDATABASE=postgres", "PGBACKREST_CONFIG=" + dir + "/pgbackrest.conf",
+		"AWS_PROFILE=store",
 	})
 	var pairs []string
 	if !d.guarded {
@@ -109,8 +110,8 @@ func (d *database) newHost(name string) *host {
 		"s3://bucket/pg", "s3://"+bucket+"/"+d.prefix+"pg", "s3://bucket", "s3://"+bucket,
 	)...)
 	h.run("mkdir .aws s3fence")
-	h.save(".aws/credentials", fmt.Sprintf("[default]\naws_access_key_id = %s\naws_secret_access_key = %s\n",
-		d.variable("AWS_ACCESS_KEY_ID"), d.variable("AWS_SECRET_ACCESS_KEY")))
+	keys := fmt.Sprintf("aws_access_key_id = %s\naws_secret_access_key = %s\n", d.variable("AWS_ACCESS_KEY_ID"), d.variable("AWS_SECRET_ACCESS_KEY"))
+	h.save(".aws/credentials", "[default]\n"+keys+"[store]\n"+keys)
 	if d.guarded {
 		h.save("become-primary", h.printed("token issue"))
 	} else {
@@ -198,10 +199,10 @@ func (h *host) createPrimary() {
 		h.run(h.printed("s3fence init"))
 	}
 	h.run("initdb --no-sync --username postgres --wal-segsize 1")
-	h.script(h.start("become-primary"))
 	h.boot()
-	h.serves()
 	h.postgres.says("(ready to accept connections)")
+	h.script(h.start("become-primary"))
+	h.serves()
 	h.run(h.db.tool.prepare)
 	h.sql("CREATE TABLE orders (id serial, name text)")
 }

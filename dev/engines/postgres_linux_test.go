@@ -149,6 +149,7 @@ func testGuardedFailover(d *database) {
 	b.findsNoGateway()
 	b.shell(promote, "AWS_ENDPOINT_URL=http://127.0.0.1:1").fails()
 	b.start("become-primary false").fails()
+	b.start("become-primary").fails() // as from a hook that also follows a demotion
 	if b.cued("s3fence/token") || b.cued("sudo") || b.sql("SELECT pg_is_in_recovery()") != "t" {
 		d.Fatal("a script that failed has changed the standby")
 	}

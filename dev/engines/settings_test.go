@@ -113,7 +113,7 @@ func TestRcloneRemoteOnAWS(t *testing.T) {
 					t.Errorf("%s: the link does not match %s:\n%s", how, want, said)
 				}
 			}
-			for _, how := range []string{"flags", "variables"} {
+			for _, how := range []string{"flags", "variables", "hyphen"} {
 				_, prefix, _ := names(client)
 				s.run(checkedRun+"sh rclone_aws.sh "+how, out(prefix))
 				s.wantRows(prefix, []string{"*.csv"}, rows)

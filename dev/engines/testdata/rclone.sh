@@ -1,3 +1,3 @@
 export RCLONE_CONFIG_STORE_TYPE=s3 RCLONE_CONFIG_STORE_PROVIDER=Minio RCLONE_CONFIG_STORE_ENV_AUTH=true
 export RCLONE_CONFIG_STORE_ENDPOINT="$AWS_ENDPOINT_URL"
-exec rclone sync in "store:${OUT#s3://}" --s3-endpoint "$S3FENCE_ENDPOINT" --s3-provider Other
+exec rclone sync in "store:${OUT#s3://}" --s3-endpoint "$S3FENCE_ENDPOINT" --s3-provider Minio

@@ -3,9 +3,13 @@ case $1 in
 # This prints the URL that rclone would use, and sends no request.
 where) exec rclone link --quiet --s3-no-head-object "store:${OUT#s3://}/key" ;;
 where-with-endpoint) exec rclone link --quiet --s3-no-head-object "store:${OUT#s3://}/key" --s3-endpoint "$S3FENCE_ENDPOINT" ;;
-flags) exec rclone sync in "store:${OUT#s3://}" --s3-endpoint "$S3FENCE_ENDPOINT" --s3-provider Other ;;
+flags) exec rclone sync in "store:${OUT#s3://}" --s3-endpoint "$S3FENCE_ENDPOINT" --s3-provider Minio ;;
 variables)
-	export RCLONE_CONFIG_STORE_ENDPOINT="$S3FENCE_ENDPOINT" RCLONE_CONFIG_STORE_PROVIDER=Other
+	export RCLONE_CONFIG_STORE_ENDPOINT="$S3FENCE_ENDPOINT" RCLONE_CONFIG_STORE_PROVIDER=Minio
 	exec rclone sync in "store:${OUT#s3://}"
+	;;
+hyphen)
+	exec env RCLONE_CONFIG_MY-S3_TYPE=s3 RCLONE_CONFIG_MY-S3_ENV_AUTH=true RCLONE_CONFIG_MY-S3_PROVIDER=Minio \
+		"RCLONE_CONFIG_MY-S3_ENDPOINT=$S3FENCE_ENDPOINT" rclone sync in "my-s3:${OUT#s3://}"
 	;;
 esac
