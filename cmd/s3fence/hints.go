@@ -17,7 +17,7 @@ func (a *app) invocation(file string) hint.Command {
 		Cobra: a.cmd.Command, Traits: a.cmd.traits, TraitsOf: a.traitsOf, Args: a.args, File: file, URLs: a.urls,
 		Token: a.ownToken().forHint(), Scope: a.ownScope().forHint(), Root: a.given.root.forHint(), RootBucket: bucket,
 		ScopeName: a.ownScope().value, OwnsFile: a.cmd.host.file, IssuerGiven: a.given.issuer.value != "",
-		Claimed: a.issuing.claimed, InRun: a.sequenceFile() != "", OnlyS3: a.env.onlyS3,
+		Claimed: a.issuing.claimed, InRun: a.sequenceFile() != "", OnlyS3: a.env.onlyS3, JobStarted: a.phases.jobStarted.Load(),
 		OtherStore: a.given.endpoint.value+a.env.storeEndpoint+a.env.s3Endpoint != "",
 		Found:      a.scope, Resolved: a.resolved, Lookups: &a.lookups,
 	}

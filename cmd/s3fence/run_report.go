@@ -132,7 +132,7 @@ func nothingGuarded(a *app, own *runOwner, succeeded bool) string {
 		"without --guard-s3, S3 clients do not write under the run's token"
 	switch {
 	case !succeeded: // the job may have been fenced out, and a command would give it a new token
-	case own.token.Home() == "": // no command is offered, because the job's arguments may be secret
+	case own.token.Home() == "":
 		return text + "; to guard them, add that flag, and --adopt for the objects that they wrote before"
 	case a.scope.URL == "" && len(own.owns) > 0:
 		return a.invocation("").RunByURL(text+"; to guard them, give the scope's prefix instead of its name", own.owns[0], own.token.Home())

@@ -432,7 +432,7 @@ func TestRunByNameGuardsNothing(t *testing.T) {
 	a.user = a.with(clientVariable, "1", "AWS_ENDPOINT_URL_S3", a.front.URL)
 	for name, url := range map[string]string{"reports": url, "team": a.url + "team/"} {
 		said := a.run(t, 0, "nothing was guarded.*: s3fence run "+url, "run", "--no-proof", "--scope", name, "--ttl", "1h", "--", testClient(t), "put", url+"k", "x")
-		a.pasteAll(t, regexp.MustCompile(`.*outside the run.*`).ReplaceAllString(said, ""), 1)
+		a.paste(t, submatch(t, `: (s3fence run .* -- )CMD\n`, said)+testClient(t)+" put "+url+"k x")
 		a.run(t, 0, `"scope":"`+name+`"`, "stat", "--json", url+"k")
 	}
 }

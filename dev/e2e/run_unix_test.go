@@ -349,9 +349,13 @@ func TestRunLosesLease(t *testing.T) {
 			if s := r.stderr(); !strings.Contains(s, "s3fence: lease lost: scope s, token 1: it was not renewed in time") {
 				t.Errorf("it said:\n%s", s)
 			}
+			if s := r.stderr(); strings.Contains(s, "sh -c") {
+				t.Errorf("it has logged the job's arguments:\n%s", s)
+			}
 			wantReleased(t, dir)
 			if name == "begins again" {
-				if exit, stdout, _ := runHint(t, "new-lease", r.stderr(), "", "S3FENCE_LOCAL="+dir); exit != 0 || stdout != "again\n" {
+				said := strings.Replace(r.stderr(), " -- CMD\n", ` -- sh -c "$JOB"`+"\n", 1)
+				if exit, stdout, _ := runHint(t, "new-lease", said, "", "S3FENCE_LOCAL="+dir, "JOB="+tt.script); exit != 0 || stdout != "again\n" {
 					t.Errorf("exit code %d, %q", exit, stdout)
 				}
 			}
