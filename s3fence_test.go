@@ -374,12 +374,12 @@ func TestRefusedFileWritesNothing(t *testing.T) {
 		{"s3://bucket/marked", guard.ErrInvalid, "is a prefix"},
 		{"s3://bucket/full", guard.ErrInvalid, "full/sub/a.jpg"},
 		{"s3://bucket/new//a.jpg", guard.ErrInvalid, "empty"},
-		{"s3://bucket/new/..", guard.ErrInvalid, "leave that part out"},
+		{"s3://bucket/new/..", guard.ErrInvalid, "remove that segment"},
 		{"s3://bucket/.s3fence", guard.ErrInvalid, "reserved"},
 		{"s3://bucket/\xff", guard.ErrInvalid, "UTF-8"},
 		{"s3://bucket/" + strings.Repeat("k", guard.MaxKey), guard.ErrInvalid, "may have 1023"},
-		{reports + "a*.jpg", guard.ErrScopeMismatch, "to take turns with the jobs of " + reports},
-		{reports + "a.jpg", guard.ErrScopeMismatch, "the whole prefix, and go on writing the same keys"},
+		{reports + "a*.jpg", guard.ErrScopeMismatch, "to take turns with the jobs of scope " + reports},
+		{reports + "a.jpg", guard.ErrScopeMismatch, "to take turns with the jobs of scope "},
 		{"s3://bucket/out/a/b", guard.ErrScopeMismatch, "overlaps"},
 		{"s3://bucket/out", guard.ErrScopeMismatch, "overlaps"},
 	} {
@@ -450,7 +450,7 @@ func TestFirstUseSaysThatTheIssuerIsNotUsed(t *testing.T) {
 			}
 			o.Number.Run *= 2
 		}
-		if got := strings.Count(logged.String(), "its counter is in the bucket"); got != tt.want {
+		if got := strings.Count(logged.String(), "keeps its counter in the bucket"); got != tt.want {
 			t.Errorf("%s: said it %d times, want %d:\n%s", name, got, tt.want, &logged)
 		}
 	}

@@ -198,7 +198,7 @@ func (l *leaving) checkFolder(ctx context.Context) error {
 			return err
 		}
 	}
-	refusal.Detail = "no object there was written in scope " + l.scope + ", so nothing was changed: name a prefix that the scope writes to"
+	refusal.Detail = "no object there was written in scope " + l.scope + ", so nothing was changed: pass a prefix that the scope writes to"
 	return refusal
 }
 

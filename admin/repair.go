@@ -264,7 +264,7 @@ func (s *survey) keepKind(ctx context.Context, r *Repair, root *guard.Guard, kno
 	case tombstone, ledger && !e.hadFence:
 		r.Assumes = "it is still shared, as it was when " + e.newest.URL + " was written"
 	case !e.hadFence && hasFenceFrom(ctx, root, e.newest.LastModified):
-		r.Assumes = "it is shared, since " + root.Home() + " has kept other fences; if its own is under another root, give that"
+		r.Assumes = "it is shared, since " + root.Home() + " has kept other fences; if its own is under another root, pass that root"
 	default:
 		return ErrUnknownKind
 	}
@@ -361,7 +361,7 @@ func (s *survey) readFences(ctx context.Context, r *Repair, roots []*guard.Guard
 	}
 	switch e.missing = len(e.fences) == 0; {
 	case bare == nil:
-		return nil, fmt.Errorf("%w: scope %s has its fence under another root, as %s shows: give that root", guard.ErrScopeMismatch, r.Scope, signpost)
+		return nil, fmt.Errorf("%w: scope %s has its fence under another root, as %s shows: pass that root", guard.ErrScopeMismatch, r.Scope, signpost)
 	case len(s.Owns) == 0 && signpost != "" && e.missing:
 		return nil, fmt.Errorf("scope %s is exclusive, as %s shows, but has no fence under %s, so %w", r.Scope, signpost, bare.Home(), ErrNoPrefixes)
 	case len(s.Owns) == 0:

@@ -382,7 +382,7 @@ func (in *inspection) inspect(ctx context.Context, scope string, expected bool) 
 			st.note(lost(last, t, root))
 		}
 	case len(st.Problems) == 0 && st.Counter != nil && t.highest != nil && behind(st.Counter.Issuer, st.Counter.Number, &t.highest.Record):
-		detail := fmt.Sprintf("the counter went back: it is at %d, but %s holds %s", st.Counter.Number, t.highest.URL, t.highest.Label())
+		detail := fmt.Sprintf("the counter was rolled back: it is at %d, but %s holds %s", st.Counter.Number, t.highest.URL, t.highest.Label())
 		st.note(s.refuse(scope, detail, guard.CureReconcile))
 	case last == nil && st.Counter != nil && st.Counter.Number == 0:
 		st.unfinished(ofURL)
@@ -406,7 +406,7 @@ func lost(last *guard.Trace, all traces, root string) error {
 	}
 	detail := "it has neither a fence nor a counter here, but it was in use, as " + last.URL + " shows"
 	if !ofURL && all.owners == nil {
-		detail += "; if its fence is under another root, it may have lost its sign, so give that root; " +
+		detail += "; if its fence is under another root, it may have lost its sign, so pass that root; " +
 			"if that object is a copy, delete it, or adopt it with --from-issuer " + last.Issuer.String()
 	}
 	return &guard.Refusal{Reason: guard.ErrFenceLost, URL: "scope " + cure.Scope, Cures: cures, Detail: detail}
@@ -425,7 +425,7 @@ func (st *ScopeStatus) unfinished(ofURL bool) {
 		st.Problems[i] = &guard.Refusal{
 			Reason: guard.ErrFenceLost, URL: st.Fence.URL, Cures: []guard.Cure{{Kind: guard.CureMakeExclusive, Scope: st.Scope}},
 			Detail: "scope " + st.Scope + " has no fence, and its counter has issued no number, as after an init that did not finish; " +
-				"if another scope has got its prefix, give it another, and if it is not needed, leave it then",
+				"if another scope now owns its prefix, finish the init with another prefix",
 		}
 	}
 }
@@ -513,7 +513,7 @@ func (s Site) readCounter(ctx context.Context, st *ScopeStatus, used *guard.Reco
 	case behind(c.Issuer, c.Number, used):
 		st.note(issuer.Behind(s.IssuerName, c.Number, *used))
 	case plan.Moved:
-		st.note(s.refuse(st.Scope, "the counter was restored or copied from somewhere else, so it may have gone back", guard.CureReconcile))
+		st.note(s.refuse(st.Scope, "the counter was restored or copied from somewhere else, so it may have been rolled back", guard.CureReconcile))
 	case fence.Exclusive != nil && c.Home == "":
 		st.note(s.refuse(st.Scope, "its fence is exclusive, but its counter is not: "+
 			"the conversion was interrupted, or the counter is from before it", guard.CureReconcile))

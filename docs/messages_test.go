@@ -74,3 +74,21 @@ func TestQuotedMessagesExist(t *testing.T) {
 		}
 	}
 }
+
+// A hint that links to the page is of use only while its heading exists.
+func TestHintsLinkToHeadings(t *testing.T) {
+	page, err := os.ReadFile("troubleshooting.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	anchors := strings.NewReplacer("`", "", ",", "", "'", "", " ", "-").Replace(string(page))
+	links := regexp.MustCompile(`troubleshooting\.md#([a-z0-9-]+)`).FindAllStringSubmatch(strings.Join(productTexts(t), "\n"), -1)
+	if len(links) == 0 {
+		t.Error("no hint links to the page")
+	}
+	for _, m := range links {
+		if !strings.Contains(anchors, "\n###-"+m[1]+"\n") {
+			t.Errorf("there is no heading for #%s", m[1])
+		}
+	}
+}

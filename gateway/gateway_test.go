@@ -402,7 +402,7 @@ func TestBucketsForReading(t *testing.T) {
 		_, batch := reader.deleteAll("in/k")
 		_, change := o.DeleteBucketPolicy(t.Context(), &s3.DeleteBucketPolicyInput{Bucket: &name})
 		for _, err := range []error{reader.writes("in/k"), reader.writes("-in/k"), reader.inOnePart("in/k", "x"), batch, change} {
-			refused(t, err, "AccessDenied", "add it to what the gateway guards")
+			refused(t, err, "AccessDenied", "let the gateway guard this location")
 		}
 		reader.holds("in/k", name)
 	}

@@ -189,82 +189,79 @@ const (
 
 // cureWords holds the text of every kind of fix. Braces mark a field of the Cure.
 var cureWords = map[CureKind]string{
-	CureStop:        "a newer owner has written: stop",
-	CureFreshToken:  "if your data is still current, start over under a fresh token",
-	CureWritten:     "a later write under this token has already been applied; its concurrent writes to one key are unordered",
-	CureSequence:    "to write again under one token, number the writes with the sequence",
-	CureSameWriteID: "if this repeats the stored write, give it that write's id",
-	CureRunAgain:    "run it again with the same token, sequence and write id: it is recognised if it was applied",
-	CureGiveToken:   "give the token that you hold",
-	CureTakeToken:   "take a fresh token from an issuer",
-	CureAdopt:       "adopt it, keeping its content and headers",
-	CureRecover:     "bring it back under a token",
-	CureTakeOver:    "take it over, if nobody writes it with tokens of its scope and issuer ({issuer}) any more",
-	CureAudit:       "find out what happened to it, and who changed it",
-	CureStripRecord: "first copy the object onto itself without the metadata " + RecordKey +
-		" (where versions are kept, remove those that have it); only then can it be adopted",
-	CureOwnScope:   "if the object is yours, write it under its own scope, {scope}",
-	CureOwnCounter: "use the issuer that token {fence} came from, whose id is {issuer}",
-	CureUndo:       "undo it: where versions are kept, remove that version or the delete marker; otherwise remove the object, which will be recreated",
-	CureReadAgain:  "read it again later",
+	CureStop:        "a newer owner has written, so do not retry with the same data",
+	CureFreshToken:  "to do the work again, start over with a new token",
+	CureWritten:     "a later write with this token was already applied, so a retry is not needed",
+	CureSequence:    "write the key again with a higher sequence number",
+	CureSameWriteID: "retry the stored write with its write id",
+	CureRunAgain:    "repeat the write with the same token, sequence and write id, which is safe even if it was applied",
+	CureGiveToken:   "pass the token that you already have",
+	CureTakeToken:   "take a new token from an issuer",
+	CureAdopt:       "adopt the object, which keeps its content and headers",
+	CureRecover:     "recover the object with a token",
+	CureTakeOver:    "move the object to your scope permanently, if nothing writes it with tokens of issuer {issuer} any more",
+	CureAudit:       "find out what changed the object",
+	CureStripRecord: "before you adopt the object, copy it onto itself without the metadata " + RecordKey +
+		", and delete any older versions that have that metadata",
+	CureOwnScope:   "write the object in its own scope, {scope}",
+	CureOwnCounter: "use the issuer of token {fence} (id {issuer})",
+	CureUndo:       "undo the change: delete the new version or delete marker, or in an unversioned bucket, delete the object",
+	CureReadAgain:  "read the object again later",
 
-	CureEncrypt:          "encrypt with SSE-KMS, or make that the bucket's default (" + storefault.KMSReaders + ")",
+	CureEncrypt:          "encrypt with SSE-KMS (" + storefault.KMSReaders + ")",
 	CureGiveKMS:          "configure KMS on the store, test it again, and encrypt with SSE-KMS (" + storefault.KMSReaders + ")",
-	CureUniqueETags:      "use a store, or a version of it, whose ETags are unique, and test it",
+	CureUniqueETags:      "use a store whose ETags are unique",
 	CureNewKey:           "write to a key that does not exist yet",
 	CureAcceptRepeatable: "accept the repeatable ETag for this write",
-	CureNotStrict:        "replace it in a time-limited request, which the store rejects once it has expired",
-	CureWriteLater:       "let the write wait until {until}, or put a new Stamp into its bytes",
-	CureOnePart:          "send it in one part: a file of less than 5 GiB, not a stream",
-	CureProve:            "test the store, once",
-	CureOtherStore:       "write elsewhere, or repair the store or its proxy, and then test it again",
-	CureVouch:            "declare the store safe yourself",
+	CureNotStrict:        "replace the object with a time-limited request instead of requiring a unique ETag",
+	CureWriteLater:       "let the write wait until {until}, or add a new Stamp to its content",
+	CureOnePart:          "upload a file of less than 5 GiB instead of a stream, so that it can be sent in one part",
+	CureProve:            "test the store once",
+	CureOtherStore:       "use another store, or repair this store or its proxy and test it again",
+	CureVouch:            "skip the store test at your own risk",
 
-	CureReconcile: "raise the counter of scope {scope} above every number that it issued; name each place that the scope writes to",
-	CureReconcileGone: "if scope {scope} was in use, and its counter is nowhere else, recreate it above the highest token in use; " +
-		"name each place that the scope writes to",
-	CureReconcileNew: "if the counter of scope {scope} was recreated and the old one is gone permanently, " +
-		"restore the old id and raise the counter above every number; name each place that the scope writes to",
-	CureReconcileID: "if scope {scope} wrote anything, take its issuer id from its objects; name each place that the scope writes to",
-	CureReconcileDeleted: "first delete {url} with another S3 tool, then recreate the counter above the highest token in use; " +
-		"name each place that scope {scope} writes to",
-	CureRestoreCounter: "restore the newest intact version of {url}, then raise the counter above every number that it issued",
-	CureRemoveMarker:   "remove the delete marker of {url}, which brings the counter back",
-	CureRemoveCounter:  "if scope {scope} never wrote anything, remove what is left of its counter, including delete markers, and create a new one",
-	CureOtherIssuer:    "if the counter is kept elsewhere, use that issuer",
-	CureMakeScope:      "if scope {scope} is new, create its counter",
-	CureMakeTable:      "create the table {table}",
-	CureOtherTable:     "name another table",
-	CureOneRegion:      "use a single-Region table",
-	CureOtherScope:     "use another scope, for new keys",
-	CureEndpoint:       "name DynamoDB's own endpoint; AWS_ENDPOINT_URL applies to every service",
-	CureCountInStore:   "keep the counter in the object store",
-	CureNewerVersion:   "use a newer version of s3fence",
+	CureReconcile:        "raise the counter of scope {scope} above every number that it has issued",
+	CureReconcileGone:    "if no issuer has the counter of scope {scope} any more, rebuild it from the scope's objects",
+	CureReconcileNew:     "if the original counter of scope {scope} is gone for good, restore its id and number from the scope's objects",
+	CureReconcileID:      "restore the issuer id of scope {scope} from the scope's objects",
+	CureReconcileDeleted: "delete {url} with another S3 tool, and then rebuild the counter from the objects of scope {scope}",
+	CureRestoreCounter:   "restore the newest intact version of {url}, and then raise the counter above every number that it has issued",
+	CureRemoveMarker:     "to restore the counter, remove the delete marker of {url}",
+	CureRemoveCounter:    "if scope {scope} has never written anything, delete its counter and any delete markers, and create a new counter",
+	CureOtherIssuer:      "if the counter is in another table or Region, use that issuer",
+	CureMakeScope:        "if scope {scope} is new, create its counter",
+	CureMakeTable:        "if no Region has the table {table}, create it",
+	CureOtherTable:       "use another table",
+	CureOneRegion:        "use a single-Region table",
+	CureOtherScope:       "write new keys in another scope",
+	CureEndpoint:         "set the endpoint of DynamoDB separately from that of S3",
+	CureCountInStore:     "keep the counter in the object store",
+	CureNewerVersion:     "use a newer version of s3fence",
 
 	CureWait:       "wait for the lease",
-	CureWatch:      "check whether its owner is alive; a dead owner's lease is taken over once it has not changed for {ttl}",
-	CureOwnerLives: "its owner is alive: the lease changed while we watched; a dead owner's lease is taken over once it has not changed for {ttl}",
-	CureNewLease:   "start over with a new lease and its token",
-	CureDropLease:  "when nobody holds it, remove the fields whose names start with lease from the counter of scope {scope}",
+	CureWatch:      "check whether the owner is alive (a dead owner's lease expires after {ttl})",
+	CureOwnerLives: "the owner is still renewing the lease, so break the lease only if the owner hangs",
+	CureNewLease:   "start over with a new lease and token",
+	CureDropLease:  "when no job holds the lease, remove the fields whose names start with \"lease\" from the counter of scope {scope}",
 
-	CureMakeExclusive: "make scope {scope} exclusive; repeating that finishes an interrupted attempt",
-	CureOwnPrefix:     "write under a prefix that scope {scope} owns; only if it should own this prefix too, permanently, add it",
-	CureScopeRoot:     "use the scope's own root, {root}",
-	CureRebuildFence:  "rebuild the fence of scope {scope}; its next owner then waits for up to 13 minutes",
+	CureMakeExclusive: "finish making scope {scope} exclusive",
+	CureOwnPrefix:     "write under a prefix that scope {scope} owns",
+	CureScopeRoot:     "use the scope's own root ({root})",
+	CureRebuildFence:  "rebuild the fence of scope {scope} (its next owner then waits up to 13 minutes)",
 	CureWaitQuiet:     "wait until {until}",
 
-	CureBucketRegion: "use the bucket's region, {region}",
+	CureBucketRegion: "use the bucket's Region ({region})",
 	CureVirtualHost:  "use virtual-hosted addressing",
-	CureTrust:        "if your own authority signed the certificate, trust that authority",
-	CureCredentials:  "set an access key or choose a profile",
-	CureWriteHeaders: "if a policy demands an encryption or an ACL of every write, name it",
+	CureTrust:        "trust a private certificate authority",
+	CureCredentials:  "provide AWS credentials",
+	CureWriteHeaders: "send an encryption or ACL header that a bucket policy requires",
 
-	CureServe:              "add it to what the gateway guards",
-	CureAdoptOnWrite:       "let the gateway adopt unfenced or expired objects",
+	CureServe:              "let the gateway guard this location",
+	CureAdoptOnWrite:       "let the gateway overwrite objects that have no token",
 	CureAllowBucketChanges: "let the gateway forward such changes",
 
-	CurePublish:      "publish the set again; or restore an older version of the manifest and write it with a higher token",
-	CureFreshWriteID: "publish with a fresh write id, and a sequence of its own",
+	CurePublish:      "publish the set again",
+	CureFreshWriteID: "publish with a new write id and sequence number",
 }
 
 // CureKinds returns all kinds, sorted.
@@ -277,10 +274,7 @@ func (c Cure) String() string {
 		return string(c.Kind)
 	}
 	if c.Kind == CureStop && c.Fence != (Fence{}) {
-		words = "a newer owner has claimed the scope with {fence}: stop"
-	}
-	if c.Kind == CureMakeTable && c.Scope != "" {
-		words = "only if the table of scope {scope} was deleted, create the table {table}"
+		words = "a newer owner has claimed the scope with {fence}, so do not retry with the same data"
 	}
 	if c.Advice != "" {
 		words = c.Advice + "; in any case, " + words

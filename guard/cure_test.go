@@ -48,7 +48,7 @@ func TestCureWords(t *testing.T) {
 			t.Errorf("%s: %s", k, words)
 		}
 	}
-	if got := (guard.Cure{Kind: guard.CureOwnScope, Scope: "nightly"}).String(); got != "if the object is yours, write it under its own scope, nightly" {
+	if got := (guard.Cure{Kind: guard.CureOwnScope, Scope: "nightly"}).String(); got != "write the object in its own scope, nightly" {
 		t.Error(got)
 	}
 }

@@ -2,6 +2,7 @@ package guard_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -469,7 +470,7 @@ func TestOwnerMeetsAWorkersOutput(t *testing.T) {
 		h.meets("events", otherID, 5, guard.ErrScopeMismatch)
 		_, err := h.g.Put(h.Context(), h.tok, "out/replaced", guard.Bytes(nil), nil)
 		h.is(err, guard.ErrScopeMismatch)
-		if !strings.Contains(fmt.Sprint(err), "stop the worker and leave scope events") {
+		if r, ok := errors.AsType[*guard.Refusal](err); !ok || len(r.Cures) != 1 || r.Cures[0].Kind != guard.CureTakeOver {
 			h.Errorf("it names no cure: %v", err)
 		}
 	})

@@ -87,7 +87,6 @@ func (w *exclusiveWrite) decide(ctx context.Context, seen observation) (verdict,
 		return v, r
 	case v.reason == ErrScopeMismatch:
 		r := w.refused(v)
-		r.Detail = reclaimKey(*v.held)
 		r.Cures = []Cure{w.takeOver(*v.held)} // more writes in the other scope would block more of the owner's keys
 		return v, r
 	case changes && !w.opts.DryRun && len(w.holder.undoing(ctx, w.write)) > 0:

@@ -75,7 +75,7 @@ func TestIssueExplainsItsRefusal(t *testing.T) {
 		}
 		reconcile := guard.Cure{Kind: guard.CureReconcile, Scope: "job"}
 		e.refusedWhole(issue(e.token(5), "job"), guard.Refusal{
-			Reason: guard.ErrIssuerRefuses, Key: jobFenceKey, URL: url, Claim: claim, Detail: "gone back", Cures: []guard.Cure{reconcile},
+			Reason: guard.ErrIssuerRefuses, Key: jobFenceKey, URL: url, Claim: claim, Detail: "rolled back", Cures: []guard.Cure{reconcile},
 			Offered: guard.Record{Issuer: jobIssuerID, Scope: "job", Number: 5, Sequence: 1},
 		})
 		e.refusedWhole(issue(e.scopeToken(jobIssuerID, "job", 8, ""), "job"), guard.Refusal{ // a conversion that did not finish

@@ -89,7 +89,7 @@ func (g *Guard) ClaimNumber(ctx context.Context, scope string, n Number, opts *C
 		res.Outcome = ""
 		return Token{}, res, &Refusal{
 			Reason: ErrReplayed, Key: res.Key, URL: res.URL, Offered: res.Record, Held: &claim,
-			Detail: "a number is used once: a retry needs a higher attempt, and a second process needs the first one's token",
+			Detail: "each number can be claimed only once, so retry with a higher attempt, as in BUILD.2 after BUILD.1",
 		}
 	case err == nil, errors.Is(err, ErrLeaseHeld), errors.As(err, new(*WaitError)):
 		return tok, res, err
@@ -124,7 +124,7 @@ func (g *Guard) refuseNumbered(scope string, claim *Record) error {
 	}
 	return &Refusal{
 		Reason: ErrMissingToken, Key: key, URL: g.rootGuard.store.URL(key),
-		Detail: "scope " + scope + " is numbered: it has no counter, and each owner must give its own number",
+		Detail: "scope " + scope + " is numbered: it has no counter, and each owner must pass its own number",
 	}
 }
 

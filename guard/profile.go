@@ -338,7 +338,7 @@ func storedProfile(store Store, root, endpoint, bucket string, retryMissing bool
 			})
 		}
 		if errors.Is(err, ErrNotFound) {
-			err = unproven(bucket, "nobody has tested whether it honours conditional writes: there is no "+store.URL(RootKey(root, profileName)))
+			err = unproven(bucket, "this store has not been tested: there is no "+store.URL(RootKey(root, profileName)))
 		}
 		if err == nil {
 			err = p.Check(endpoint, bucket)

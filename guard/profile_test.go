@@ -76,7 +76,7 @@ func TestProfileGate(t *testing.T) {
 		p    func(*guard.Profile)
 		says string
 	}{
-		"missing":          {nil, "nobody has tested"},
+		"missing":          {nil, "has not been tested"},
 		"passes":           {func(*guard.Profile) {}, ""},
 		"fails":            {func(p *guard.Profile) { p.Pass, p.Failed = false, []string{"head-not-torn"} }, "head-not-torn"},
 		"another bucket":   {func(p *guard.Profile) { p.Bucket = "other" }, "for the bucket other"},

@@ -227,7 +227,7 @@ func Explain(err error) (word string, refused bool) {
 	return Unexplained, false
 }
 
-const wasLeft = "was left, and takes no more writes; to guard its keys again, make a new scope"
+const wasLeft = "was left, and takes no more writes; to guard its keys again, create a new scope"
 
 // CheckLeft returns a refusal with [ErrIssuerRefuses] if claim shows that its scope was left, so that
 // no token may be issued.

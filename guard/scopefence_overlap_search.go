@@ -199,7 +199,7 @@ func (h *holder) checkOverlaps(ctx context.Context, owns []string, counts overla
 		}
 		return &Refusal{
 			Reason: ErrScopeMismatch, URL: ours,
-			Detail: detail + "; choose a prefix beside it or use that scope, and leave that scope only to replace it",
+			Detail: detail + "; use that scope, or choose another prefix",
 		}
 	}
 	return nil

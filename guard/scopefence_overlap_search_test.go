@@ -64,7 +64,7 @@ func TestRefusalForARivalSaysWhere(t *testing.T) {
 	const ours = memHome + "out/a/"
 	withTwoBuckets(t, "under the same root", func(n *twoBucketFixture) {
 		n.plantScope("rival", 0, "out/")
-		n.refusedWhole(n.makeNear(n.ctx, "out/a/"), guard.Refusal{Reason: guard.ErrScopeMismatch, URL: ours, Detail: "scope rival owns; choose"})
+		n.refusedWhole(n.makeNear(n.ctx, "out/a/"), guard.Refusal{Reason: guard.ErrScopeMismatch, URL: ours, Detail: "scope rival owns; use that scope"})
 	})
 	withTwoBuckets(t, "behind a sign", func(n *twoBucketFixture) {
 		n.is(n.makeJob(n.ctx), nil)

@@ -293,7 +293,7 @@ func TestReplayedAfterAClaim(t *testing.T) {
 	if _, err := g.Claimed(t.Context(), testScope); err != nil {
 		t.Fatal(err)
 	}
-	if cures := replay(); len(cures) != 2 || cures[0].String() != "a newer owner has claimed the scope with 6: stop" || cures[1] != (guard.Cure{Kind: guard.CureFreshToken, Scope: testScope}) {
+	if cures := replay(); len(cures) != 2 || cures[0].String() != "a newer owner has claimed the scope with 6, so do not retry with the same data" || cures[1] != (guard.Cure{Kind: guard.CureFreshToken, Scope: testScope}) {
 		t.Errorf("%s", cures)
 	}
 	// The owner of the claim may well write again.

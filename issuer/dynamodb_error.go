@@ -167,7 +167,7 @@ func (d *DynamoDB) checkCounter(scope string, item map[string]types.AttributeVal
 			orNone(id), d.where.InRegion(), table.id), guard.Cure{Kind: guard.CureEndpoint}, reconcileCure(scope))
 	case moved:
 		return d.refuse(scope, nil, fmt.Sprintf(
-			"the counter was created in table %s (created %s), and this one%s is %s (created %s): the table was restored or copied, so the counter may have gone back",
+			"the counter was created in table %s (created %s), and this one%s is %s (created %s): the table was restored or copied, so the counter may have been rolled back",
 			orNone(id), orNone(created), d.where.InRegion(), orNone(table.id), table.created), reconcileCure(scope))
 	case before != (counter{}) && is != before.issuer.String():
 		return d.refuse(scope, nil, fmt.Sprintf("the counter was recreated: its issuer id changed from %s to %s", before.issuer, orNone(is)),

@@ -93,7 +93,7 @@ func (d *DynamoDB) noTable(err error) error {
 	if d.where.ByARN() {
 		return d.refuse("", err, detail+" (check the ARN; init creates a table only from its name)", other)
 	}
-	return d.refuse("", err, detail+" (check its name and region; a new table needs init, once)", other, makeTableCure(d.table))
+	return d.refuse("", err, detail+" (check its name and Region, or create it with init)", other, makeTableCure(d.table))
 }
 
 // check returns the table's identity, and refuses a table that can't hold counters.

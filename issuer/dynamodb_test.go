@@ -165,12 +165,12 @@ func TestCounterChangesUnderUs(t *testing.T) {
 	}
 	f.item["number"] = num("3")
 	_, err := d.Issue(t.Context(), "nightly")
-	wantRefused(t, err, "went back: it is at 3, but had issued 48")
+	wantRefused(t, err, "rolled back: it is at 3, but had issued 48")
 	f.item["number"] = num("48")
 	claim := guard.Record{Issuer: guard.IssuerID{0x8c, 0x1d, 0x0f, 0x2a, 0xb6, 0x4e, 0x97, 0xd3}, Scope: "nightly", Number: 50, Sequence: 1}
 	for range 3 { // however often it is asked
 		_, err = open(t, f).IssueAfter(t.Context(), claim)
-		wantRefused(t, err, "went back: it is at 48, but 50 was issued and claimed before")
+		wantRefused(t, err, "rolled back: it is at 48, but 50 was issued and claimed before")
 	}
 	claim.Number = 48
 	if tok, err := d.IssueAfter(t.Context(), claim); err != nil || tok.Number() != 49 {

@@ -145,7 +145,7 @@ func (o ReconcileOptions) cures(scope string, before *Counter, remains bool) []g
 }
 
 func wentBack(n, last int64) string {
-	return fmt.Sprintf("the counter went back: it is at %d, but had issued %d", n, last)
+	return fmt.Sprintf("the counter was rolled back: it is at %d, but had issued %d", n, last)
 }
 
 // Behind returns the refusal for a counter that is at number, below a claim. If the scope was left
@@ -156,7 +156,7 @@ func Behind(source string, number int64, claim guard.Record) *Error {
 	}
 	return &Error{
 		Source: source, Scope: claim.Scope, Cures: []guard.Cure{reconcileCure(claim.Scope)},
-		Detail: fmt.Sprintf("the counter went back: it is at %d, but %s was issued and claimed before", number, claim.Fence()),
+		Detail: fmt.Sprintf("the counter was rolled back: it is at %d, but %s was issued and claimed before", number, claim.Fence()),
 	}
 }
 

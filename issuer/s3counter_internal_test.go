@@ -126,7 +126,7 @@ func TestS3Refusals(t *testing.T) {
 	}{
 		"gone":                {func(f *fakeStore) { f.body = nil }, "its counter is gone: it had issued 7", false},
 		"deleted":             {func(f *fakeStore) { f.body, f.marker = nil, true }, "", true},
-		"went back":           {edit(`"number":7`, `"number":3`), "went back: it is at 3, but had issued 7", false},
+		"went back":           {edit(`"number":7`, `"number":3`), "rolled back: it is at 3, but had issued 7", false},
 		"recreated":           {edit(`"issuer":"`, `"issuer":"00000000deadbeef","was":"`), "recreated", false},
 		"copied":              {edit(`s3://fake/team`, `s3://other/team`), "it was restored or copied", true},
 		"another scope's":     {edit(`"scope":"nightly"`, `"scope":"daily"`), "it is the counter of scope daily", true},
@@ -367,7 +367,7 @@ func TestS3RefusalsInFull(t *testing.T) {
 		"no issuer": {change: edit(`00000000deadbeef`, ``),
 			fresh: refusal{"the counter's issuer id is damaged: want 16 lower-case hex digits, got 0 characters", restore}},
 		"copied": {change: edit(`/fake/`, `/other/`), fresh: refusal{"the counter was created at s3://other/team/.s3fence/counters/nightly.json, and this is " + url +
-			": it was restored or copied, so it may have gone back", cure(guard.CureReconcile)}},
+			": it was restored or copied, so it may have been rolled back", cure(guard.CureReconcile)}},
 		"recreated": {change: edit(`dead`, `beef`),
 			known: refusal{"the counter was recreated: its issuer id changed from 00000000deadbeef to 00000000beefbeef", cure(guard.CureReconcileNew)}},
 		// The number that this process took itself, not only the one that it read.

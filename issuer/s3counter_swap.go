@@ -251,7 +251,7 @@ func (s *S3) checkCounter(scope string, c *s3Scope, at counterReading) error {
 	url := s.store.URL(s.key(scope))
 	switch {
 	case st.URL != url:
-		return s.refuse(scope, nil, fmt.Sprintf("the counter was created at %s, and this is %s: it was restored or copied, so it may have gone back", st.URL, url),
+		return s.refuse(scope, nil, fmt.Sprintf("the counter was created at %s, and this is %s: it was restored or copied, so it may have been rolled back", st.URL, url),
 			reconcileCure(scope))
 	case c.known.issuer != guard.IssuerID{} && c.known.issuer != id:
 		return s.refuse(scope, nil, fmt.Sprintf("the counter was recreated: its issuer id changed from %s to %s", c.known.issuer, id), restoreIDCure(scope))

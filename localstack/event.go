@@ -98,7 +98,7 @@ func recordedToken(ctx context.Context, tx *sql.Conn, scope, event string, c iss
 		return unusable(err)
 	}
 	if c.Number < token.Number() && c.Issuer == token.Issuer() {
-		return unusable(fmt.Errorf("the counter went back: it is at %d, but had issued %d", c.Number, token.Number()), guard.Cure{Kind: guard.CureReconcile})
+		return unusable(fmt.Errorf("the counter was rolled back: it is at %d, but had issued %d", c.Number, token.Number()), guard.Cure{Kind: guard.CureReconcile})
 	}
 	if err := issuer.CheckEventToken(token, scope, c.Issuer); err != nil {
 		return unusable(err, guard.Cure{Kind: guard.CureReconcileNew})

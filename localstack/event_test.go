@@ -60,14 +60,14 @@ func TestEventTampered(t *testing.T) {
 		query string
 		cure  guard.CureKind // "" for none
 	}{
-		"token cut":         {"UPDATE events SET token = substr(token, 1, 40)", ""},
-		"another's token":   {"UPDATE events SET token = '" + foreign.String() + "'", guard.CureReconcileNew},
-		"counter gone":      {"DELETE FROM scopes", guard.CureReconcileGone},
-		"counter recreated": {"UPDATE scopes SET issuer = '0102030405060708'", guard.CureReconcileNew},
-		"counter went back": {"UPDATE scopes SET number = 1", guard.CureReconcile},
-		"counter at zero":   {"UPDATE scopes SET number = 0", guard.CureReconcile},
-		"number damaged":    {"UPDATE scopes SET number = -1", guard.CureOtherScope},
-		"issuer id damaged": {"UPDATE scopes SET issuer = 'someone'", guard.CureReconcileID},
+		"token cut":               {"UPDATE events SET token = substr(token, 1, 40)", ""},
+		"another's token":         {"UPDATE events SET token = '" + foreign.String() + "'", guard.CureReconcileNew},
+		"counter gone":            {"DELETE FROM scopes", guard.CureReconcileGone},
+		"counter recreated":       {"UPDATE scopes SET issuer = '0102030405060708'", guard.CureReconcileNew},
+		"counter was rolled back": {"UPDATE scopes SET number = 1", guard.CureReconcile},
+		"counter at zero":         {"UPDATE scopes SET number = 0", guard.CureReconcile},
+		"number damaged":          {"UPDATE scopes SET number = -1", guard.CureOtherScope},
+		"issuer id damaged":       {"UPDATE scopes SET issuer = 'someone'", guard.CureReconcileID},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := open(t, t.TempDir(), nil)

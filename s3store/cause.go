@@ -170,7 +170,7 @@ var causes = []known{
 		what: "the clock of this machine is wrong{skew}",
 		advice: []string{
 			"set the clock, and keep it in sync with NTP: timedatectl set-ntp true",
-			"if it is right, check the clocks of the store and of any proxy",
+			"if this clock is right, check the clocks of the store and of any proxy",
 		},
 	},
 	{
@@ -180,11 +180,11 @@ var causes = []known{
 	},
 	{
 		codes: sdkerr.QuotaCodes, is: guard.ErrRejected, // Ceph sends its code with 403
-		what: "s3://{bucket} is at its quota: raise that, or delete objects without s3fence",
+		what: "s3://{bucket} is at its quota: raise the quota, or delete objects without s3fence",
 		advice: []string{
 			"even a job that only deletes must write its lease and its fence, so raise the quota until that job has run",
-			"or, while no job runs, delete objects with another S3 client, but none under " + guard.OwnPrefix +
-				" and none of a shared scope; the store may take minutes to count that",
+			"to free space instead, stop the jobs and delete objects with another S3 client, except those under " + guard.OwnPrefix +
+				" or in a shared scope (the quota may take minutes to update)",
 		},
 	},
 	{

@@ -50,10 +50,10 @@ func TestHeadNamesItsCause(t *testing.T) {
 		{name: "explicit deny", status: 403, get: 403, code: "AccessDenied", message: notGot, want: guard.ErrDenied, says: "s3:GetObject is denied explicitly by a service control policy", cure: "explicit deny", asked: 2},
 		{name: "KMS", status: 403, get: 403, code: "AccessDenied", message: noDecrypt, want: guard.ErrDenied, says: "kms:Decrypt is not allowed on the encryption key arn:aws:kms:eu-west-1:123456789012:key/0000-11", cure: "allow kms:Decrypt", asked: 2},
 		{name: "SSE-C", status: 400, get: 400, code: "InvalidRequest", message: "The object was stored using a form of Server Side Encryption. The correct parameters must be provided to retrieve the object.", want: guard.ErrRejected, says: "SSE-C", cure: "another key", asked: 2},
-		{name: "region 301", status: 301, header: map[string]string{"x-amz-bucket-region": "eu-west-3"}, want: guard.ErrRejected, says: "in region eu-west-3, and the request was signed for us-east-1", cure: "region, eu-west-3", asked: 1},
-		{name: "region 400", status: 400, header: map[string]string{"x-amz-bucket-region": "eu-west-3"}, want: guard.ErrRejected, says: "in region eu-west-3", cure: "region, eu-west-3", asked: 1},
-		{name: "region 403", status: 403, header: map[string]string{"x-amz-bucket-region": "eu-west-3"}, want: guard.ErrRejected, says: "in region eu-west-3", cure: "region, eu-west-3", asked: 1},
-		{name: "region in the body", status: 400, get: 400, code: "AuthorizationHeaderMalformed", message: "The authorization header is malformed; the region 'us-east-1' is wrong; expecting 'eu-west-3'", want: guard.ErrRejected, says: "in region eu-west-3", cure: "region, eu-west-3", asked: 2},
+		{name: "region 301", status: 301, header: map[string]string{"x-amz-bucket-region": "eu-west-3"}, want: guard.ErrRejected, says: "in region eu-west-3, and the request was signed for us-east-1", cure: "Region (eu-west-3)", asked: 1},
+		{name: "region 400", status: 400, header: map[string]string{"x-amz-bucket-region": "eu-west-3"}, want: guard.ErrRejected, says: "in region eu-west-3", cure: "Region (eu-west-3)", asked: 1},
+		{name: "region 403", status: 403, header: map[string]string{"x-amz-bucket-region": "eu-west-3"}, want: guard.ErrRejected, says: "in region eu-west-3", cure: "Region (eu-west-3)", asked: 1},
+		{name: "region in the body", status: 400, get: 400, code: "AuthorizationHeaderMalformed", message: "The authorization header is malformed; the region 'us-east-1' is wrong; expecting 'eu-west-3'", want: guard.ErrRejected, says: "in region eu-west-3", cure: "Region (eu-west-3)", asked: 2},
 		{name: "right region", status: 403, header: map[string]string{"x-amz-bucket-region": "us-east-1"}, get: 403, code: "InvalidAccessKeyId", want: guard.ErrDenied, says: "does not know the access key", cure: "check", asked: 2},
 
 		// If the two answers disagree, the answer to HEAD wins.
@@ -116,7 +116,7 @@ func TestCauses(t *testing.T) {
 		{403, "AccessDenied", strings.Replace(notGot, "a service control policy", "a VPC endpoint policy", 1), guard.ErrDenied, "by a VPC endpoint policy", "explicit deny"},
 		{403, "AccessDenied", strings.ReplaceAll(notListed, "s3:ListBucket", "s3:PutObject"), guard.ErrDenied, "s3:PutObject is not allowed (no identity-based policy allows)", "allow s3:PutObject"},
 		{403, "AccessDenied", "Access Denied because object protected by object lock.", guard.ErrDenied, "Object Lock", "retention"},
-		{403, "AccessDenied", "Access Denied", guard.ErrDenied, "s3:PutObject is not allowed, or s3:GetObject", "if a policy demands"},
+		{403, "AccessDenied", "Access Denied", guard.ErrDenied, "s3:PutObject is not allowed, or s3:GetObject", "that a bucket policy requires"},
 		{403, "InvalidAccessKeyId", "x", guard.ErrDenied, "does not know the access key", "check"},
 		{403, "RequestTimeTooSkewed", "x", guard.ErrNotSent, "the clock of this machine is wrong", "NTP"},
 		{400, "ThrottlingException", "Rate exceeded", guard.ErrNotSent, "", ""},

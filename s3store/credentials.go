@@ -121,7 +121,7 @@ func credentialsCause(err error) *Cause {
 				Advice: []string{"check the network and the source's address"},
 			}
 			if service == "STS" {
-				c.Advice = append(c.Advice, "if the store has an STS of its own, name it in AWS_ENDPOINT_URL_STS")
+				c.Advice = append(c.Advice, "if the store has an STS of its own, set AWS_ENDPOINT_URL_STS")
 			}
 			return c
 		case s.is:

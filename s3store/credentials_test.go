@@ -289,7 +289,7 @@ func TestNoSource(t *testing.T) {
 		t.Errorf("%d waits: %v", waits, err)
 	}
 	contains(t, err, "no credentials were found")
-	cures(t, err, "choose a profile")
+	cures(t, err, "provide AWS credentials")
 }
 
 // TestMinIOSource is TestSourcePasses and TestSourceIsFinal for minio-go's own sources.

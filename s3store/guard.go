@@ -49,9 +49,9 @@ func withStoreTestCure(err error) error {
 	explained := *r
 	switch {
 	case errors.Is(r, sentinel.ErrOtherEndpoint):
-		explained.Detail += "; give the client the profile's endpoint, or if this is the same store and no replica, test it under this name too, once"
+		explained.Detail += "; use the profile's endpoint, or test the store under this name too if it is not a replica"
 	case errors.Is(r, sentinel.ErrUnproven):
-		explained.Detail += "; test the store once, by running init with the bucket's URL and this program's root"
+		explained.Detail += "; to test the store, run init with the bucket's URL and this program's root"
 	default:
 		return err
 	}

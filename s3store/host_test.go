@@ -51,7 +51,7 @@ func TestUnreachable(t *testing.T) {
 		waits      int
 		says, cure string
 	}{
-		{"certificate", client{url: stranger.URL, transport: &http.Transport{}}, 0, "no trusted connection", "trust that authority"},
+		{"certificate", client{url: stranger.URL, transport: &http.Transport{}}, 0, "no trusted connection", "trust a private certificate authority"},
 		{"name in the certificate", client{url: strings.Replace(stranger.URL, "127.0.0.1", "localhost", 1), transport: trusting(stranger)}, 0, "no trusted connection", "name in the certificate"},
 		{"refused TLS", client{url: strict.URL, transport: trusting(strict)}, 0, "no trusted connection", "https or http"},
 		{"no TLS", client{url: strings.Replace(plain.URL, "http:", "https:", 1), transport: &http.Transport{}}, 0, "no trusted connection", "https or http"},

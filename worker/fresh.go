@@ -80,7 +80,7 @@ func (j *Job) notFromCounter() error {
 func counterWentBack(tok guard.Token, holder string, number int64) error {
 	return &guard.Refusal{
 		Reason: guard.ErrIssuerRefuses, URL: "scope " + tok.Scope(),
-		Detail: fmt.Sprintf("it issued %d, but %s already had %d: its counter has gone back; stop the consumers, and reconcile the scope",
+		Detail: fmt.Sprintf("it issued %d, but %s already had %d: its counter was rolled back; stop the consumers, and reconcile the scope",
 			tok.Number(), holder, number),
 		Cures: []guard.Cure{{Kind: guard.CureReconcile, Scope: tok.Scope()}},
 	}

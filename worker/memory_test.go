@@ -131,7 +131,7 @@ func TestServersNewEventAfterALateCreate(t *testing.T) {
 			check(t, b.Delete(t.Context(), key))
 		}}), b.issuer, "scope", quiet)
 		put(t, begin(t, paused, kind+" late"), key, "late", nil, guard.Created)
-		failsWith(t, putError(t, begin(t, warm, kind+" between"), key, nil), guard.ErrFenceLost, "restart it")
+		failsWith(t, putError(t, begin(t, warm, kind+" between"), key, nil), guard.ErrFenceLost, "restart this process")
 		writesDataset(t, b.Store, begin(t, warm, kind+" new"), kind)
 	}
 }

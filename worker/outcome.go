@@ -133,7 +133,7 @@ func explain(key string, err error) error {
 		r.Err = advice.Fix{Go: "set Adopt in PutOptions, DeleteOptions or publish.Options", Python: "pass adopt=True"}
 		r.Cures = nil // recovering the key would restore the deleted content
 	case r.Reason == guard.ErrFenceLost && r.Held != nil:
-		const restart = "only this process remembers that number, so restart it if the event should write the key"
+		const restart = "if the event should write the key, restart this process, because only it remembers that number"
 		r.Err = advice.Fix{Go: restart + "; delete outputs only through s3fence, as job.Delete does", Python: restart}
 	case r.Reason == guard.ErrScopeMismatch && r.Held != nil:
 		r.Err = advice.Fix{
@@ -170,10 +170,10 @@ func otherScope(held, offered string) string {
 		return "one token is from the counter and the other from an event's source or version, as after a change of Options.Order or to BeginWith: " +
 			"go back to the previous order, or write to other keys"
 	case heldParent != "" && heldParent == offeredParent:
-		return "the events of another object key, message group or entity have written it: give each of those keys of its own"
+		return "the events of another object key, message group or entity have written it: let each of them write to separate keys"
 	}
 	return "the worker's scope has changed, or another program writes this key: " +
-		"if it has changed, give worker.New the previous one, and otherwise write to other keys"
+		"if it has changed, pass the previous scope to worker.New, and otherwise write to other keys"
 }
 
 // warnOfLoss warns, once per worker, about outcomes which indicate that the handler should use Fresh or

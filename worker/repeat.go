@@ -51,7 +51,7 @@ func (w *Worker) putWithWaitHints(
 	case errors.Is(r, sentinel.ErrExpiryUntested):
 		r.Detail += ", so the worker cannot replace a small object until it is restarted after a full store test"
 		r.Cures = slices.DeleteFunc(r.Cures, func(c guard.Cure) bool { return c.Kind != guard.CureProve })
-		r.Err = advice.Fix{Go: "test the bucket with the command doctor, and save the result"} // Python prints the whole command, from Cures
+		r.Err = advice.Fix{Go: "test the bucket with the doctor command, and save the result"} // Python prints the whole command, from Cures
 	case r.Reason == guard.ErrRepeatableETag && !o.StrictETag:
 		if errors.Is(r, sentinel.ErrKMSRepeatsETags) || rules.IsKMS(o.SSE) {
 			avoid = advice.Join(ifStampable, useStamp)

@@ -17,7 +17,7 @@ func TestReplacementWithoutTimeLimits(t *testing.T) {
 		profile       guard.Profile
 		want, wantNot string
 	}{
-		{guard.Profile{Pass: true}, "store test: test the bucket with the command doctor", "KMS"},
+		{guard.Profile{Pass: true}, "store test: test the bucket with the doctor command", "KMS"},
 		{guard.Profile{Pass: true, TimeLimitedFailed: []string{"expiry"}}, "job.Stamp()", "doctor"},
 	} {
 		l, err := localstack.Open(t.TempDir(), &localstack.Options{MD5ETags: true})

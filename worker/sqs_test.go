@@ -51,7 +51,7 @@ func TestScopeMismatchNamesItsCause(t *testing.T) {
 	put(t, ofGroup("1"), "by source", "1", nil, guard.Created)
 	failsWith(t, putError(t, ofGroup("1"), "by counter", nil), guard.ErrScopeMismatch, "go back to the previous order")
 	failsWith(t, putError(t, begin(t, w, "A"), "by source", nil), guard.ErrScopeMismatch, "go back to the previous order")
-	failsWith(t, putError(t, ofGroup("2"), "by source", nil), guard.ErrScopeMismatch, "keys of its own")
+	failsWith(t, putError(t, ofGroup("2"), "by source", nil), guard.ErrScopeMismatch, "separate keys")
 	renamed, err := issuer.NewPosition("shop", "purchases", "").Token(worker.GroupScope("scope", "1"), 2)
 	check(t, err)
 	failsWith(t, putError(t, w.BeginWith(renamed, "1@2"), "by source", nil), guard.ErrIssuerMismatch, "NewPosition")
@@ -65,7 +65,7 @@ func TestOutputDeletedWithoutTheGuard(t *testing.T) {
 	begin(t, w, "A")
 	put(t, begin(t, w, "B"), "out", "B", nil, guard.Created)
 	check(t, g.Store().Delete(t.Context(), "out"))
-	failsWith(t, putError(t, begin(t, w, "A"), "out", nil), guard.ErrFenceLost, "restart it")
+	failsWith(t, putError(t, begin(t, w, "A"), "out", nil), guard.ErrFenceLost, "restart this process")
 	restarted := worker.New(guard.New(g.Store(), nil), l, "scope", quiet)
 	put(t, begin(t, restarted, "A"), "out", "A", nil, guard.Created)
 }

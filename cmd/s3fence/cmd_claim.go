@@ -115,7 +115,7 @@ func claimBucket(a *app, urls []string) (string, error) {
 	}
 	bucket, _, err := a.site.RootOf("")
 	if err == nil && bucket == "" {
-		err = usage.Errorf("which bucket? give a URL, --root or S3FENCE_ROOT")
+		err = usage.Errorf("which bucket? pass a URL or --root, or set S3FENCE_ROOT")
 	}
 	return bucket, err
 }

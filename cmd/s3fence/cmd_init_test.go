@@ -161,7 +161,7 @@ func TestInitWarnsOfAnAddedPrefix(t *testing.T) {
 				warned := func(prefixes string) string {
 					said := l.exits(0, "init --scope job"+kind+strings.ReplaceAll(" "+prefixes, " ", " --exclusive s3://data/"))
 					_, warning, _ := strings.Cut(said, "scope job also owns ")
-					others, _, _ := strings.Cut(warning, ";")
+					others, _, _ := strings.Cut(warning, ", so the jobs")
 					return others
 				}
 				first := warned("prod/a/ prod/b/")

@@ -111,7 +111,7 @@ func breakHeld(ctx context.Context, a *app, held issuer.LeaseRecord, yes bool) (
 		return b, 0, err
 	}
 	if opts.Guard == nil {
-		a.log.WarnContext(ctx, "the holder names no root, so it is not fenced out and can write until it notices; give --root", "scope", held.Token.Scope())
+		a.log.WarnContext(ctx, "the holder names no root, so it is not fenced out and can write until it notices; pass --root", "scope", held.Token.Scope())
 	}
 	if err := a.confirmBreak(ctx, held, yes); err != nil {
 		return b, 0, err
@@ -140,7 +140,7 @@ func (a *app) confirmBreak(ctx context.Context, held issuer.LeaseRecord, yes boo
 	}
 	if owner.Expired(held) {
 		who += "; the next run takes it without a break"
-		return a.confirm(ctx, who+".\n", who+"; give --yes to break it anyway")
+		return a.confirm(ctx, who+".\n", who+"; pass --yes to break it anyway")
 	}
-	return a.confirm(ctx, who+"\nBreaking its lease stops its command.\n", who+"; give --yes to break its lease")
+	return a.confirm(ctx, who+"\nBreaking its lease stops its command.\n", who+"; pass --yes to break its lease")
 }

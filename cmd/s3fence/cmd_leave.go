@@ -167,7 +167,7 @@ func runLeave(ctx context.Context, a *app, url string, o leaveFlags, j *leaveJSO
 	j.Scope = s.name
 	switch {
 	case name == "" && errors.Is(err, guard.ErrNotFound):
-		err = usage.Errorf("which scope? none owns exactly %s: give --scope or S3FENCE_SCOPE", url)
+		err = usage.Errorf("which scope? none owns exactly %s: pass --scope or set S3FENCE_SCOPE", url)
 		if shared := scope.SharedAt(ctx, a.configured, at.folder().url); shared != "" {
 			err = hint.WithCure(err, guard.Cure{Kind: hint.LeaveShared, Scope: shared})
 		}
@@ -196,8 +196,7 @@ func runLeave(ctx context.Context, a *app, url string, o leaveFlags, j *leaveJSO
 			err = s.noIssuer
 		}
 		if guard.ReasonOf(err) == guard.ErrScopeMismatch && d.Counter && d.Fence.Exclusive == nil {
-			err = scope.WithSteps(err, scope.Step{Words: "a shared scope that has written nothing blocks no prefix, so it need not be ended"},
-				scope.Convert(j.Scope, d.Folder, a.given.root.value))
+			err = scope.WithSteps(err, scope.Step{Words: "a shared scope that has written nothing blocks no prefix, so you don't need to end it"}, scope.SeeConversion)
 		}
 		return "", err
 	}
@@ -225,5 +224,5 @@ func needRoot(a *app, scope string, at location, d admin.Departure) error {
 		return nil
 	}
 	return usage.Errorf("scope %s has no fence at the top of the bucket, so nothing was changed: "+
-		"give the --root that its writers use, or their tokens stay valid; if they use none, that is --root s3://%s", scope, at.bucket)
+		"pass the --root that its writers use, or their tokens stay valid; if they use none, that is --root s3://%s", scope, at.bucket)
 }

@@ -171,7 +171,7 @@ func runPolicy(a *app, url string, p policyFlags) error {
 	}
 	if !a.quiet && !a.json {
 		if len(p.exclusive) == 0 {
-			notes = append(notes, "these policies allow no deletes, which an exclusive scope needs: name its prefixes with --exclusive")
+			notes = append(notes, "these policies allow no deletes, which an exclusive scope needs: pass its prefixes with --exclusive")
 		}
 		if i := slices.IndexFunc(p.exclusive, func(url string) bool { return s3text.MediaType(url) != "" }); i >= 0 {
 			notes = append(notes, "these policies take "+p.exclusive[i]+" for a prefix, and neither allow nor guard an upload to a file of that name: "+

@@ -242,7 +242,7 @@ func (f reconcileFlags) options(a *app, own string) (opts admin.RepairOptions, e
 	case bucket != "":
 		opts.Roots = []string{"s3://" + bucket + "/"}
 	case err == nil && len(opts.Scan)+len(opts.Owns) == 0:
-		err = usage.Errorf("where is the scope's fence? give --scan URL, --root or S3FENCE_ROOT")
+		err = usage.Errorf("where is the scope's fence? pass --scan URL or --root, or set S3FENCE_ROOT")
 	}
 	return opts, err
 }
@@ -279,7 +279,7 @@ func repairError(err error) error {
 	refusal, _ := errors.AsType[*guard.Refusal](err)
 	switch {
 	case errors.Is(err, admin.ErrNoPrefixes):
-		return usage.Errorf("%v: name each with --exclusive URL, as for init", err)
+		return usage.Errorf("%v: pass --exclusive URL for each, as for init", err)
 	case errors.Is(err, admin.ErrNotExclusive):
 		return usage.Errorf("%v: reconcile it with --scan instead of --exclusive, then run init --exclusive", err)
 	case errors.Is(err, admin.ErrUnknownKind):

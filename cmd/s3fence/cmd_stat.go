@@ -87,6 +87,9 @@ func runStat(ctx context.Context, a *app, url string) error {
 	}
 	if err != nil {
 		j.failure = newFailure(err)
+		if errors.Is(err, guard.ErrUnfenced) {
+			err = fmt.Errorf("%w; the object exists and has %s, but it was written without s3fence", err, report.Count(info.Size, "byte"))
+		}
 		return a.sayEnd(j, "", err)
 	}
 	by := findOwner(ctx, a, g, at.bucket, *info.Record)

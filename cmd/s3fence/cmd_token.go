@@ -113,7 +113,7 @@ func tokenIssue(ctx context.Context, a *app) error {
 	case a.scope.URL != "":
 		err = o.Claim(ctx)
 	case a.scope.Exclusive(): // a scheduler may get tokens in advance, which must not fence out the running owner
-		a.site.Notef("%s", a.invocation("").Offer("hint: older tokens still write; before you read, claim the scope", "claim", "--token", o.Token.String()))
+		a.site.Notef("%s", a.invocation("").Offer("hint: older tokens can still write; to fence them out before you read", "claim", "--token", o.Token.String()))
 	}
 	if err != nil {
 		return err
@@ -124,7 +124,7 @@ func tokenIssue(ctx context.Context, a *app) error {
 func (set *settings) needScope() (string, error) {
 	scope := set.ownScope().value
 	if scope == "" {
-		return "", usage.Errorf("which scope? give --scope or S3FENCE_SCOPE")
+		return "", usage.Errorf("which scope? pass --scope or set S3FENCE_SCOPE")
 	}
 	return scope, guard.CheckScope(scope)
 }

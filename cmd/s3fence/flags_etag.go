@@ -55,8 +55,8 @@ func (s *streams) sayWaiting(w guard.Waiting) {
 	}
 	end := ""
 	if !w.Until.IsZero() {
-		end = "; this ends by itself at " + owner.TimeOfDay(w.Until) + ", " + verdict
+		end = "; this ends by itself at " + owner.TimeOfDay(w.Until) + " at the latest, " + verdict
 	}
-	fmt.Fprintf(s.stderr, "s3fence: %s: %s: waiting %s, until every older request has expired (--no-wait refuses instead)%s\n",
+	fmt.Fprintf(s.stderr, "s3fence: %s: %s: waiting up to %s, until every older request has expired (--no-wait refuses instead)%s\n",
 		console.Printable(w.URL), w.Why, w.For.Round(time.Second), end)
 }

@@ -248,7 +248,7 @@ func (set *settings) checkSettings(c *command) (err error) {
 		case strings.ContainsFunc(s.value, console.Unprintable) || !utf8.ValidString(s.value):
 			return usage.Errorf("the %s %+q has an invisible character: type it again", s.flag, s.value)
 		case !s.fromFlag && strings.Contains(s.value, " #"):
-			return usage.Errorf("the %s %q ends in a comment: move that to a line of its own, or give --%[1]s", s.flag, s.value)
+			return usage.Errorf("the %s %q ends in a comment: move that to a line of its own, or pass --%[1]s", s.flag, s.value)
 		}
 	}
 	return nil

@@ -62,6 +62,39 @@ func (l *scopeSimulation) obey(said string) {
 	}
 }
 
+var overlapped = regexp.MustCompile(`it overlaps (\S+),`)
+
+// procedure returns the commands with which the manual gives url a scope, if said links to one of its sections.
+func procedure(said, url string, numbered bool) []string {
+	create := "init --scope " + url
+	if numbered {
+		create += " --numbered"
+	}
+	switch theirs := overlapped.FindStringSubmatch(said); {
+	case strings.Contains(said, "#it-overlaps") && theirs != nil && strings.HasPrefix(url, theirs[1]):
+		return []string{"leave --yes " + theirs[1], create}
+	case strings.Contains(said, "#it-overlaps"):
+		return []string{"leave --yes -r " + url, create}
+	case strings.Contains(said, "#takes-its-numbers-from-a-counter"):
+		return []string{"leave --yes " + url, create}
+	case strings.Contains(said, "#its-scope-was-left"), strings.Contains(said, "#was-written-in-scope"):
+		return []string{create}
+	}
+	return nil
+}
+
+// replace gives url a scope with the procedure that said links to, or else with its hints.
+func (l *scopeSimulation) replace(said, url string, numbered bool) {
+	l.Helper()
+	lines := procedure(said, url, numbered)
+	if lines == nil {
+		l.obey(said)
+	}
+	for _, line := range lines {
+		l.exits(0, line)
+	}
+}
+
 // try runs a command line that may fail.
 func (l *scopeSimulation) try(m mishap, line string) (code int, said string) {
 	code, stdout, stderr := (&process{sim: l, mishap: m}).run(strings.Fields(line)...)
@@ -200,7 +233,7 @@ func TestRacingInitsLeaveAWayOn(t *testing.T) {
 			if inner != 0 && status == 0 {
 				l.Errorf("both scopes are blocked, and status finds nothing wrong")
 			}
-			l.obey(said)
+			l.replace(said, siteURL, true)
 			l.exits(0, deploy(siteURL, 10))
 		}
 	})
@@ -213,7 +246,7 @@ func TestRacingInitsLeaveAWayOn(t *testing.T) {
 				code, said = l.try(mishap{}, jobs[first])
 			}
 			if code != 0 {
-				l.obey(said)
+				l.replace(said, siteURL, first == numbered)
 				l.exits(0, jobs[first])
 			}
 			l.exits(0, "status s3://data", "nothing is wrong")
@@ -291,8 +324,8 @@ func TestSiteAtTheTopOfABucket(t *testing.T) {
 	for _, urls := range [][2]string{{"s3://data/", "s3://data/docs/"}, {"s3://data/docs/", "s3://data/"}} {
 		inHistory(t, "first "+urls[0], func(l *scopeSimulation) {
 			l.exits(0, deploy(urls[0], 1))
-			said := l.exits(14, deploy(urls[1], 2), "can't be deployed by two pipelines", "a prefix beside the other's")
-			if strings.Contains(said, "that URL") {
+			said := l.exits(14, deploy(urls[1], 2), "use a prefix that does not overlap", "sync --delete")
+			if strings.Contains(said, "that URL") || hintedCommand.MatchString(said) {
 				l.Error(said)
 			}
 		})
@@ -322,7 +355,7 @@ func TestSecondPrefixThatHasAScope(t *testing.T) {
 				}
 				l.exits(0, job(1, siteURL+"index"))
 				said := l.exits(14, job(2, log))
-				if strings.Contains(said, "s3fence leave") || !strings.Contains(said, "hint: correct the URL") {
+				if strings.Contains(said, "s3fence leave") || !regexp.MustCompile(`hint: (correct the key|if you meant|if this is build)`).MatchString(said) {
 					l.Error(said)
 				}
 				if name != "two below" { // no scope owns the key itself
@@ -336,7 +369,13 @@ func TestSecondPrefixThatHasAScope(t *testing.T) {
 				} else {
 					l.exits(0, "leave --yes -r s3://more/logs/")
 				}
-				l.obey(l.exits(14, job(2, log)))
+				l.exits(14, job(2, log), "#owns-only")
+				l.exits(0, "leave --yes "+siteURL)
+				merge := "init --scope both --exclusive " + siteURL + " --exclusive s3://more/logs/site/"
+				if number != "" {
+					merge += " --numbered"
+				}
+				l.exits(0, merge)
 				if number != "" {
 					l.exits(10, job(3, log))
 				}
@@ -347,7 +386,7 @@ func TestSecondPrefixThatHasAScope(t *testing.T) {
 }
 
 // orFile begins the hint that offers a file its own scope. A user follows that one or those before it.
-const orFile = "s3fence: hint: or give this file"
+const orFile = "s3fence: hint: to give only this file"
 
 // beforeFile returns what a command has said before that hint.
 func beforeFile(said string) string {
@@ -370,7 +409,7 @@ func TestFirstPutIsToldItsScope(t *testing.T) {
 	} {
 		inHistory(t, name, func(l *scopeSimulation) {
 			l.exits(0, deploy(siteURL, 1))
-			l.obey(beforeFile(l.exits(12, line, "--scope s3://data/reports/ ", "one owner at a time")))
+			l.obey(beforeFile(l.exits(12, line, "--scope s3://data/reports/ ", "fences out the others")))
 			l.exits(0, "cat s3://data/reports/k", "bytes")
 		})
 		if name == "a folder" {
@@ -387,7 +426,7 @@ func TestFirstPutIsToldItsScope(t *testing.T) {
 		l.obey(l.exits(12, "publish "+dir+" s3://data/reports", "--scope s3://data/reports/ "))
 	})
 	inHistory(t, "a whole bucket is not offered", func(l *scopeSimulation) {
-		if said := l.exits(12, "put - s3://data/k", "init --scope s3://data/ "); hintedCommand.MatchString(beforeFile(said)) {
+		if said := l.exits(12, "put - s3://data/k"); hintedCommand.MatchString(beforeFile(said)) {
 			l.Error(said)
 		}
 		l.exits(0, "init --scope s3://data/")
@@ -413,7 +452,7 @@ func TestWriteInAScopeIsToldThatScope(t *testing.T) {
 				"sync " + filepath.ToSlash(dir) + " " + folder,
 				"rm -r " + folder,
 			} {
-				l.obey(l.exits(12, line, "--scope "+scope+" ", "fence out the earlier ones"))
+				l.obey(l.exits(12, line, "--scope "+scope+" ", "fence out the current owner"))
 			}
 		})
 	}
@@ -491,7 +530,7 @@ func TestNoSecondOwner(t *testing.T) {
 	inHistory(t, "under another root", func(l *scopeSimulation) {
 		const rooted = " --root s3://more/meta"
 		l.exits(0, useInside)
-		if said := l.exits(overlaps, useInside+rooted, "leave out the root"); strings.Contains(said, "s3fence init") {
+		if said := l.exits(overlaps, useInside+rooted, "--root s3://more/"); strings.Contains(said, "s3fence init") {
 			l.Errorf("it advises a second scope: %s", said)
 		}
 		l.exits(overlaps, "init --scope job --exclusive s3://more/out/day/"+rooted)
@@ -502,9 +541,8 @@ func TestNoSecondOwner(t *testing.T) {
 	})
 	inHistory(t, "the advice for a scope that was a mistake", func(l *scopeSimulation) {
 		l.exits(0, twoBuckets)
-		_, cure, _ := strings.Cut(l.exits(overlaps, useInside), "no longer guarded: s3fence ")
-		cure, _, _ = strings.Cut(cure, "\n")
-		l.exits(0, cure+" --yes")
+		l.exits(overlaps, useInside, "it may be a mistake")
+		l.exits(0, "leave --yes --scope job s3://more/out/")
 		l.exits(0, useInside)
 	})
 	inHistory(t, "the advice for a scope in use", func(l *scopeSimulation) {
@@ -656,8 +694,9 @@ func TestFirstUseBelowAnInheritedNumber(t *testing.T) {
 	})
 	inHistory(t, "the way past a live scope names the cure too", func(l *scopeSimulation) {
 		l.exits(0, deploy(siteURL, 812))
-		said := l.exits(14, deploy(docsURL, 1), "add --number 0")
-		l.obey(strings.Replace(said, "s3fence init", "s3fence init --number 0 --yes", 1))
+		l.exits(14, deploy(docsURL, 1), "#it-overlaps")
+		l.exits(0, "leave --yes "+siteURL)
+		l.exits(0, "init --numbered --number 0 --yes --scope "+docsURL)
 		l.exits(0, deploy(docsURL, 1))
 	})
 }
@@ -707,7 +746,8 @@ func TestStatusReportsALostSign(t *testing.T) {
 			l.exits(1, "status s3://data", "sign")
 			l.exits(0, deploy(docsURL, 1))
 			said := l.exits(1, "status"+root, "sign")
-			l.obey(l.exits(14, hintedCommand.FindStringSubmatch(said)[2], docsURL))
+			l.exits(14, hintedCommand.FindStringSubmatch(said)[2], docsURL)
+			l.exits(0, "leave --yes "+docsURL)
 			l.exits(0, "leave --yes --scope job "+siteURL+root)
 			l.wipe("data", "prefixes/")
 			l.exits(0, "status"+root)
@@ -734,8 +774,8 @@ func TestNoCommandForAFolderThatNoScopeCanOwn(t *testing.T) {
 				}
 			}
 		}
-		l.exits(14, "put --scope "+siteURL+" - s3://data//site/k", "hint: ", "begins with a slash")
-		l.exits(14, "put --scope job - s3://data/a//b", "hint: ", "a part that is empty")
+		l.exits(14, "put --scope "+siteURL+" - s3://data//site/k", "hint: ", "an extra slash")
+		l.exits(14, "put --scope job - s3://data/a//b", "hint: ", "a path segment that is empty")
 	})
 }
 
@@ -746,7 +786,12 @@ func TestWayOutEndsEveryRival(t *testing.T) {
 			l.exits(0, "claim --scope "+name)
 		}
 		l.exits(0, "claim --scope "+docsURL)
-		l.obey(l.exits(14, "claim --scope "+siteURL))
+		l.exits(14, "claim --scope "+siteURL, "#it-overlaps")
+		l.exits(0, "leave --yes -r "+siteURL)
+		for _, name := range []string{"a", "b"} {
+			l.exits(14, "claim --scope "+siteURL, "exclusive scope "+name+" owns")
+			l.exits(0, "leave --yes --scope "+name+" "+siteURL+name)
+		}
 		l.exits(0, "claim --scope "+siteURL)
 	})
 }
@@ -760,7 +805,7 @@ func TestForgottenNumber(t *testing.T) {
 			first := hintedCommand.FindStringSubmatch(said)
 			l.exits(0, strings.Replace(first[2], "--number N", "--number 10", 1))
 			l.exits(0, deploy(siteURL, 11))
-			l.obey(said)
+			l.replace(said, siteURL, false)
 			l.exits(0, line)
 		})
 	}
@@ -773,8 +818,8 @@ func TestConversionHint(t *testing.T) {
 		_, err := l.local.Store("data").Put(l.Context(), "in/old", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("x"))})
 		l.must(err)
 		const put = "put --scope uploads - s3://data/in/old"
-		hints := hintedCommand.FindAllStringSubmatch(l.exits(13, put, "just adopted waits", "then waits 5 minutes"), -1)
-		l.exits(0, hints[len(hints)-1][2]+" --yes", "converted")
+		l.exits(13, put, "can wait 7.5 minutes")
+		l.exits(0, "init --yes --scope uploads --exclusive s3://data/in/ --root s3://data/", "converted")
 		l.exits(0, put, "replaced")
 		l.exits(0, "put --no-wait --scope s3://data/in/ - s3://data/in/new", "(scope uploads)")
 	})
@@ -787,7 +832,7 @@ func TestAdoptionHintNamesEveryWait(t *testing.T) {
 		_, err := l.local.Store("data").Put(l.Context(), "in/old", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("x"))})
 		l.must(err)
 		const put = "put --scope uploads - s3://data/in/old"
-		l.exits(0, hintedCommand.FindAllStringSubmatch(l.exits(13, put, "so does each later write that repeats recent content"), -1)[1][2], "adopted")
+		l.obey(l.exits(13, "rm --scope uploads s3://data/in/old", "so do later writes of identical content"))
 		for range 4 {
 			l.exits(0, put, "replaced")
 		}
@@ -827,7 +872,7 @@ func TestSuccessorOfANamedScopeWithItsCounterInTheBucket(t *testing.T) {
 		l.counters = "s3://data"
 		l.exits(0, "init --scope job --exclusive "+siteURL)
 		l.exits(0, "claim --scope job")
-		l.obey(l.exits(14, "claim --scope "+docsURL, "init --scope "+docsURL))
+		l.replace(l.exits(14, "claim --scope "+docsURL), docsURL, false)
 		l.exits(0, "claim --scope "+docsURL)
 	})
 }

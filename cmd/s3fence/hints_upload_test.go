@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -53,7 +54,7 @@ func TestPutIsOfferedAdopt(t *testing.T) {
 				if ownToken {
 					writer = "--token " + l.exits(0, "token issue -q --scope uploads")
 				}
-				said := l.exits(13, "put --no-wait "+writer+" "+args, "s3fence adopt ")
+				said := l.exits(13, "put --no-wait "+writer+" "+args, "can wait 7.5 minutes")
 				if !strings.Contains(firstHint(said), "s3fence put --adopt ") || strings.Count(said, "--adopt") != 1 {
 					l.Fatal(said)
 				}
@@ -117,7 +118,7 @@ func TestUploadWithoutATokenIsToldScopeFirst(t *testing.T) {
 	inHistory(t, "put and sync", func(l *scopeSimulation) {
 		for _, line := range []string{"put - s3://data/in/k", "put -r " + dir + " s3://data/in/", "sync " + dir + " s3://data/in/"} {
 			said := l.exits(12, line)
-			if !strings.Contains(firstHint(said), "--scope") || !strings.HasSuffix(said, "S3FENCE_TOKEN\n") {
+			if !strings.Contains(said, " --scope s3://data/in/ ") || !hintedCommand.MatchString(firstHint(said)) || !strings.HasSuffix(said, "--token\n") {
 				l.Error(said)
 			}
 		}
@@ -127,7 +128,7 @@ func TestUploadWithoutATokenIsToldScopeFirst(t *testing.T) {
 func TestOnlyScopeOfAFileIsNoAlternative(t *testing.T) {
 	inHistory(t, "the file has a scope", func(l *scopeSimulation) {
 		l.exits(0, "put --scope s3://data/in/k - s3://data/in/k")
-		l.exits(12, "put - s3://data/in/k", "hint: this write is in scope s3://data/in/k/")
+		l.exits(12, "put - s3://data/in/k", "hint: to fence out the current owner of scope s3://data/in/k/")
 	})
 }
 
@@ -144,8 +145,8 @@ func TestCopyOfALocalFileIsToldItsScope(t *testing.T) {
 				if tt.setUp != "" {
 					l.exits(0, tt.setUp)
 				}
-				said := l.exits(2, command+tt.args, "to upload, use put; ", "--scope "+tt.scope+" ")
-				if first := firstHint(said); !strings.Contains(first, "--scope") || !strings.Contains(strings.TrimPrefix(first, "s3fence"), " fence") {
+				said := l.exits(2, command+tt.args, "put uploads local files; ", "--scope "+tt.scope+" ")
+				if first := firstHint(said); !strings.Contains(first, "--scope") || !regexp.MustCompile(` fence|only this file`).MatchString(first) {
 					l.Errorf("the first hint does not say what the scope does: %s", said)
 				}
 				l.obey(said)

@@ -47,7 +47,7 @@ func ask(ctx context.Context, in io.Reader, out io.Writer, text string) error {
 	case answer == "y" || answer == "yes":
 		return nil
 	case r.err != nil:
-		return usage.Errorf("there was no answer, so nothing was changed: give --yes to do it without asking")
+		return usage.Errorf("there was no answer, so nothing was changed: pass --yes to do it without asking")
 	}
 	return errors.New("not confirmed, so nothing was changed")
 }

@@ -138,17 +138,24 @@ func (l *prefixSimulation) work() {
 		if ok {
 			return
 		}
-		l.followAll(stderr, 3)
+		l.followAll(j, stderr, 3)
 	}
 	l.Errorf("the hints have not led to a working scope for %s", j.url)
 }
 
-// followAll runs the hinted commands in their order. If one fails, it follows that one's hints instead.
-func (l *prefixSimulation) followAll(stderr string, depth int) {
+// followAll runs the hinted commands in their order, and then those of the manual for j. If one fails, it follows
+// that one's hints instead.
+func (l *prefixSimulation) followAll(j *job, stderr string, depth int) {
 	time.Sleep(5 * time.Minute) // the permits of killed jobs expire
+	var lines []string
 	for _, m := range hintedCommand.FindAllStringSubmatch(stderr, -1) {
-		args := strings.Fields(strings.ReplaceAll(m[2], "'", ""))
-		if depth == 0 || slices.Contains([]string{"help", "status", "sync"}, args[0]) || strings.Contains(m[1], "is new") {
+		if !strings.Contains(m[1], "is new") {
+			lines = append(lines, strings.ReplaceAll(m[2], "'", ""))
+		}
+	}
+	for _, line := range append(lines, procedure(stderr, j.url, j.numbered)...) {
+		args := strings.Fields(line)
+		if depth == 0 || slices.Contains([]string{"help", "status", "sync"}, args[0]) {
 			continue
 		}
 		if i := slices.Index(args, "N"); i >= 0 {
@@ -158,7 +165,7 @@ func (l *prefixSimulation) followAll(stderr string, depth int) {
 			args = append(args, "--yes")
 		}
 		if code, stderr := l.command(mishap{}, args...); code != 0 && args[0] != "adopt" { // which meets other issuers' objects too
-			l.followAll(stderr, depth-1)
+			l.followAll(j, stderr, depth-1)
 			return
 		}
 	}

@@ -91,7 +91,7 @@ func TestOwnerGetsAKeyBack(t *testing.T) {
 			l.exits(0, "init --scope uploads s3://data")
 			l.exits(0, intrusion+" --scope uploads "+siteURL+"index")
 			sync := "sync --scope " + siteURL + " " + files + " " + siteURL
-			said := l.exits(14, sync, "to get the key back")
+			said := l.exits(14, sync, "to move the object to your scope")
 			l.omits(said, "--scope uploads")
 			l.obey(said)
 			l.exits(0, sync)
@@ -104,11 +104,10 @@ func TestOwnerGetsAKeyBack(t *testing.T) {
 func TestForgottenExclusive(t *testing.T) {
 	const upload = "put --scope " + siteURL + " - " + siteURL + "index"
 	convert := func(l *scopeSimulation, said string) {
-		command := regexp.MustCompile(`convert .* (--exclusive .*)`).FindStringSubmatch(said)
-		if command == nil {
+		if !strings.Contains(said, "docs/troubleshooting.md#") {
 			l.Fatalf("no conversion is offered:\n%s", said)
 		}
-		l.exits(0, "init --yes --scope job "+command[1])
+		l.exits(0, "init --yes --scope job --exclusive "+siteURL+" --root s3://data/")
 		l.exits(0, upload, "(scope job)")
 	}
 	inHistory(t, "leave", func(l *scopeSimulation) {

@@ -23,7 +23,7 @@ func (a *app) whyNoPrefix(ctx context.Context, s *owner.Scope, shared error) err
 	}
 	switch {
 	case err == nil:
-		return scope.WithSteps(shared, scope.Convert(s.Name, "", a.given.root.value))
+		return scope.WithSteps(shared, scope.SeeConversion)
 	case s.Site.Embedded: // it creates a missing counter
 		return shared
 	case !errors.Is(err, sentinel.ErrNoCounter):
@@ -35,7 +35,7 @@ func (a *app) whyNoPrefix(ctx context.Context, s *owner.Scope, shared error) err
 		m := scope.NeedsNumber(s.Name, cmp.Or(s.Site.Root, "s3://"+near))
 		return scope.WithSteps(fmt.Errorf("%w; %s", err, m.Fact), m.Fix)
 	case s.Site.Root == "": // its fence may be in any bucket
-		return fmt.Errorf("%w; if the scope is numbered, create no counter, but give the scope's URL and the build's number", err)
+		return fmt.Errorf("%w; if the scope is numbered, pass its URL and --number instead", err)
 	}
 	return err
 }

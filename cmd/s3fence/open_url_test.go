@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"log/slog"
-	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -61,7 +60,14 @@ func (l *scopeSimulation) work(bySource bool, keys ...string) {
 	}
 }
 
-var commandInError = regexp.MustCompile(`: s3fence ([^;]+)`)
+// replaceWorker does what the manual says for a URL under which scope events has written.
+func (l *scopeSimulation) replaceWorker(url, key string) {
+	l.exits(0, "leave --yes --scope events --root s3://data/ "+url[:strings.LastIndex(url, "/")+1])
+	l.exits(0, "init --scope "+url)
+	if code, said := l.try(mishap{}, "put --scope "+url+" - s3://data/"+key); code != 0 {
+		l.obey(said)
+	}
+}
 
 func TestOwnerMeetsOutputOfAWorker(t *testing.T) {
 	for url, key := range map[string]string{"s3://data/out/": "out/a.csv", "s3://data/out/a.csv": "out/a.csv", "s3://data/a.csv": "a.csv"} {
@@ -69,19 +75,17 @@ func TestOwnerMeetsOutputOfAWorker(t *testing.T) {
 			inHistory(t, kind+" command "+url, func(l *scopeSimulation) {
 				l.work(bySource, key)
 				put := "put --scope " + url + " - s3://data/" + key
-				l.obey(l.exits(14, put, "stop the worker", "leave --scope events "))
+				l.exits(14, put, "#was-written-in-scope")
+				l.replaceWorker(url, key)
 				l.exits(0, put)
 			})
 			inHistory(t, kind+" Go "+url, func(l *scopeSimulation) {
 				l.work(bySource, key)
 				err := l.ownAndPut(url, key)
-				if !errors.Is(err, guard.ErrScopeMismatch) || !strings.Contains(err.Error(), "stop the worker") {
+				if !errors.Is(err, guard.ErrScopeMismatch) || !strings.Contains(err.Error(), "#was-written-in-scope") {
 					l.Fatal(err)
 				}
-				l.Log(err)
-				for _, m := range commandInError.FindAllStringSubmatch(err.Error(), -1) {
-					l.exits(0, strings.Replace(m[1], "leave ", "leave --yes ", 1))
-				}
+				l.replaceWorker(url, key)
 				l.must(l.ownAndPut(url, key))
 				l.exits(0, "status s3://data")
 			})
@@ -96,7 +100,7 @@ func TestOwnerMeetsOutputOfAWorker(t *testing.T) {
 	inHistory(t, "in a scope that was there first", func(l *scopeSimulation) {
 		l.must(l.ownAndPut("s3://data/out/", "out/first"))
 		l.work(false, "out/a.csv")
-		const cure = "stop the worker and leave scope events"
+		const cure = "the object to your scope permanently"
 		l.exits(14, "put --scope s3://data/out/ - s3://data/out/a.csv", cure)
 		if err := l.ownAndPut("s3://data/out/", "out/a.csv"); err == nil || !strings.Contains(err.Error(), cure) {
 			l.Fatal(err)

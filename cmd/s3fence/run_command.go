@@ -74,7 +74,7 @@ func runCommand(ctx context.Context, a *app, own *runOwner, cmd *exec.Cmd, f run
 		},
 		Left: func(names string) {
 			console.WarnOfLoss(ctx, a.log, "processes of the command go on after the run, and lose its endpoint and its lease: "+
-				"let the command wait for them (setsid needs --wait), or give a longer --grace",
+				"let the command wait for them (setsid needs --wait), or pass a longer --grace",
 				"processes", names, "grace", f.grace)
 		},
 	})

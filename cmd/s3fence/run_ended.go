@@ -39,5 +39,5 @@ func (a *app) hintEndedRun(err error) {
 	if names == owner.RunVariables && errors.As(err, new(owner.ReplacedError)) {
 		return // its message names them
 	}
-	a.printHint("this command has the variables of a run that seems to have ended; if it is not part of that job (for example, inside tmux): unset " + names)
+	a.printHint("this command has the variables of a run that seems to have ended; if it is not part of that job (for example, inside tmux), run: unset " + names)
 }

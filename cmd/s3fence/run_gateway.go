@@ -70,7 +70,7 @@ func (g *guardFlags) check(ofURL bool) (err error) {
 		_, err = endpoint.ParseReads(g.reads)
 	}
 	if err == nil && strings.HasPrefix(g.listen.At, "unix:") {
-		err = usage.Errorf("--listen %s: S3 clients can't find a Unix socket in their environment; give HOST:PORT", g.listen.At)
+		err = usage.Errorf("--listen %s: S3 clients can't find a Unix socket in their environment; pass HOST:PORT", g.listen.At)
 	}
 	if err == nil {
 		err = g.listen.Load()
@@ -133,9 +133,9 @@ func (o *runOwner) hint(f guardFlags, c guard.Cure) string {
 	case c.Kind != guard.CureServe:
 		return hint.ForClient(c)
 	case o.owns != nil:
-		return hint.Outside(o.owns, o.owner.SecondPrefix(o.owns, c.URL))
+		return hint.Outside(o.owns, o.owner.PastOutside(o.owns, c.URL))
 	}
-	return hint.ForClient(c) + "; name what it guards now too: --guard-bucket " + strings.Join(o.guardedURLs(f), " --guard-bucket ")
+	return hint.ForClient(c) + "; also pass --guard-bucket " + strings.Join(o.guardedURLs(f), " --guard-bucket ")
 }
 
 // openBuckets gives o the buckets and the scopes. Their writes have the run's token and sequence.

@@ -93,9 +93,9 @@ func becomeOwner(ctx context.Context, a *app, o *runOwner, f runFlags) (err erro
 			o.session, err = o.owner.Session(ctx, o.guard, rundir.Sequence(o.sequence))
 		}
 	} else if o.owner.Fresh {
-		fix := "give --root"
+		fix := "pass --root"
 		if !f.guard.on { // a claim does not stop a client that has no token
-			fix = "give --guard-s3 if the job writes with an S3 client, and --root to claim the scope"
+			fix = "pass --guard-s3 if the job writes with an S3 client, and --root to claim the scope"
 		}
 		a.log.WarnContext(ctx, "the scope is not claimed: an older owner can still write keys that this one does not write; "+fix, "scope", o.scope)
 	}
@@ -130,7 +130,7 @@ func planOwner(ctx context.Context, a *app, o *runOwner, f runFlags) (opts owner
 		return opts, err
 	}
 	return opts, a.whyNoPrefix(ctx, a.scope,
-		usage.Errorf("scope %s is not exclusive, so --guard-s3 needs --guard-bucket s3://BUCKET/PREFIX, or --root s3://BUCKET: what may the command write?", o.scope))
+		usage.Errorf("scope %s is not exclusive, so --guard-s3 needs to know where the command may write: pass --guard-bucket s3://BUCKET/PREFIX or --root s3://BUCKET", o.scope))
 }
 
 // planHold says how the run holds the scope that it has found. After a takeover, the command gets the

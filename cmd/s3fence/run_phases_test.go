@@ -21,7 +21,7 @@ func TestWaitUnderQuiet(t *testing.T) {
 			close(over)
 			time.Sleep(time.Hour)
 			synctest.Wait()
-			if strings.Count(out.String(), "waiting 13m0s") != lines {
+			if strings.Count(out.String(), "waiting up to 13m0s") != lines {
 				t.Errorf("a wait of %v printed %q", lasts, &out)
 			}
 		})

@@ -80,7 +80,7 @@ func reportGuarded(ctx context.Context, a *app, own *runOwner, e *runEndpoint, f
 	if e == nil {
 		if _, _, refused := notes.Refusals(); refused == 0 && !notes.Wrote() && !notes.Synced() && !notes.Attempted() {
 			a.log.WarnContext(ctx, nothingGuarded(a, own, succeeded))
-			if succeeded {
+			if succeeded && exclusive {
 				a.site.Notef("%s", outsideTheRun)
 			}
 		}
@@ -105,7 +105,7 @@ func reportGuarded(ctx context.Context, a *app, own *runOwner, e *runEndpoint, f
 		found.warnOfBypass(ctx, a, f)
 	}
 	// An object that bypassed s3fence during the run points to the endpoint, so the note about pipes would mislead.
-	mayBeOutside := found.noAttempt && succeeded && !notes.Synced() && found.bypassed == nil
+	mayBeOutside := found.noAttempt && succeeded && exclusive && !notes.Synced() && found.bypassed == nil
 	if err := found.verdict(f); err != nil && succeeded {
 		if mayBeOutside && errors.Is(err, found.idle) {
 			return scope.WithSteps(err, scope.Step{Words: outsideTheRun})
@@ -133,9 +133,9 @@ func nothingGuarded(a *app, own *runOwner, succeeded bool) string {
 	switch {
 	case !succeeded: // the job may have been fenced out, and a command would give it a new token
 	case own.token.Home() == "":
-		return text + "; to guard them, add that flag, and --adopt for the objects that they wrote before"
+		return text + "; to guard them, pass --guard-s3, and --adopt for the objects that they wrote before"
 	case a.scope.URL == "" && len(own.owns) > 0:
-		return a.invocation("").RunByURL(text+"; to guard them, give the scope's prefix instead of its name", own.owns[0], own.token.Home())
+		return a.invocation("").RunByURL(text+"; to guard them", own.owns[0], own.token.Home())
 	}
 	return text
 }
@@ -146,7 +146,7 @@ func hintAtOutside(a *app, own *runOwner, e *runEndpoint) {
 	for _, w := range writes {
 		url := refusalOf(w).URL
 		if err := owned.Check(own.scope, own.token.Home(), own.owns, url); err != nil && w.Key != "" {
-			a.hint(scope.WithSteps(err, own.owner.SecondPrefix(own.owns, url)...))
+			a.hint(scope.WithSteps(err, own.owner.PastOutside(own.owns, url)...))
 			return
 		}
 	}
@@ -243,5 +243,4 @@ const whichEndpoint = "did the command use another endpoint or another S3 client
 
 // outsideTheRun is printed after a command that has succeeded without any write. No check can find the
 // writes of such commands, because they may come after the run has ended.
-const outsideTheRun = "commands after | or && are outside the run; to guard them, give run the whole line as bash -o pipefail -c 'LINE'; " +
-	"to store the line's output: s3fence run PREFIX_URL -- s3fence put --from-command FILE_URL -- bash -o pipefail -c 'LINE'"
+const outsideTheRun = "commands after | or && are outside the run; to guard them, pass the whole line to run as bash -o pipefail -c 'LINE'"

@@ -30,7 +30,7 @@ func openSequence(ctx context.Context, a *app) (int64, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		err = fmt.Errorf("%w: the run has ended, or the file was removed", err)
 	}
-	return 0, fmt.Errorf("take the run's next sequence from %s: %w: start a new run, or give --sequence", name, err)
+	return 0, fmt.Errorf("take the run's next sequence from %s: %w: start a new run, or pass --sequence", name, err)
 }
 
 // beginWriting makes the run with this token wait for the whole command, which may read its input for a

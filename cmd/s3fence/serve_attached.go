@@ -53,7 +53,7 @@ var errSignalled = fmt.Errorf("a signal ended the endpoint while its program was
 func attach(ctx context.Context, a *app, f serveFlags, main *sidecar.Ownership) (context.Context, error) {
 	switch scope := a.ownScope(); {
 	case !a.json:
-		return nil, usage.Errorf("--attached prints credentials for a program to read: give --json")
+		return nil, usage.Errorf("--attached prints credentials for a program to read: pass --json")
 	case f.credentials != "":
 		return nil, usage.Errorf("--attached makes its own credentials: leave out --credentials-file")
 	case scope.fromFlag && scope.value != main.Scope:
@@ -77,7 +77,7 @@ func (a *app) attachedStartError(err error) error {
 	switch {
 	case err == nil || !a.cmd.host.attached:
 	case errors.As(err, new(scope.FileError)):
-		return fmt.Errorf("%w; to own only this file in Python, give file=True", err)
+		return fmt.Errorf("%w; to own only this file in Python, pass file=True", err)
 	case cutOff != nil && !errors.Is(err, sentinel.ErrCutOff):
 		return fmt.Errorf("take ownership: %s; %w", sdkerr.Brief(err).Error(), cutOff)
 	case expired && errors.Is(err, context.Canceled):

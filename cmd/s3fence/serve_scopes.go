@@ -58,7 +58,7 @@ func mainOwnership(a *app, f serveFlags) (*sidecar.Ownership, error) {
 		// The run holds the lease.
 		return &sidecar.Ownership{Scope: scope, Token: a.joined.token, Given: true, Next: sequence.InFile(a.sequenceFile())}, nil
 	case given && f.lease:
-		return nil, usage.Errorf("--lease takes a token of its own: give --scope without --token")
+		return nil, usage.Errorf("--lease takes a token of its own: pass --scope without --token")
 	case given:
 		tok, err := a.readGiven(text)
 		o := &sidecar.Ownership{Scope: tok.Scope(), Token: tok, Given: true}
@@ -148,8 +148,7 @@ func openPlaces(ctx context.Context, a *app, owns []*sidecar.Ownership, f gatewa
 		}
 		if len(own.Places) == 0 {
 			return a.whyNoPrefix(ctx, own.Found,
-				usage.Errorf("which bucket? Give the s3://BUCKET/PREFIX that scope %s may write; "+
-					"only an exclusive scope that s3fence init has made with a counter needs none", own.Scope))
+				usage.Errorf("which bucket? Pass the s3://BUCKET/PREFIX that scope %s may write", own.Scope))
 		}
 		for _, p := range own.Places {
 			if err := buckets.Add(ctx, o, p.Bucket, false); err != nil {
@@ -164,7 +163,7 @@ func openPlaces(ctx context.Context, a *app, owns []*sidecar.Ownership, f gatewa
 // exclusive scope's prefixes.
 func serveHint(o *sidecar.Ownership, c guard.Cure) string {
 	if c.Kind == guard.CureServe && o.Owns != nil && !owned.Covers(o.Owns, c.URL) {
-		return hint.Outside(o.Owns, o.Owner.SecondPrefix(o.Owns, c.URL))
+		return hint.Outside(o.Owns, o.Owner.PastOutside(o.Owns, c.URL))
 	}
 	return hint.ForClient(c)
 }

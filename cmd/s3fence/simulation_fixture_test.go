@@ -204,7 +204,7 @@ func (l *scopeSimulation) newOwner(m mishap) (code int, stderr string) {
 	p := &process{sim: l, mishap: m, owner: l.tried}
 	code, stdout, stderr := p.run(append(l.as(p.owner, 1), "put", "--json", "-", latest)...)
 	// Without a claim, a shared scope's counter that went back shows only at an object.
-	if wentBack := !l.exclusive && strings.Contains(stderr, "the counter has gone back"); code == exitCode(guard.ErrStale) && !wentBack {
+	if wentBack := !l.exclusive && strings.Contains(stderr, "the counter was rolled back"); code == exitCode(guard.ErrStale) && !wentBack {
 		l.Errorf("the newest owner was told that it is stale")
 	}
 	if code != 0 {
@@ -409,7 +409,7 @@ func (l *scopeSimulation) follow(failed []string, stderr string, depth int) {
 		next = append(failed, "--shared")
 	case says("--exclusive URL") && failed != nil && failed[0] == "token" && !l.numbered:
 		next = append(failed, l.exclusiveFlags()...)
-	case says("the scope's init --numbered"), says("is numbered, and has no counter"):
+	case says("init --numbered with a --number"), says("is numbered, and has no counter"):
 		next = l.initLine()
 	default:
 		for _, m := range hintedCommand.FindAllStringSubmatch(stderr, -1) {

@@ -180,9 +180,9 @@ func TestFirstContact(t *testing.T) {
 		commands  []string
 		firstHint string
 	}{
-		{elsewhere.URL, "", both, "set an access key"},
-		{elsewhere.URL, "key", store, "use the bucket's region, eu-west-3"},
-		{secure.URL, "key", both, "if your own authority signed"},
+		{elsewhere.URL, "", both, "to provide AWS credentials"},
+		{elsewhere.URL, "key", store, "to use the bucket's Region (eu-west-3)"},
+		{secure.URL, "key", both, "to trust a private certificate authority"},
 		{strings.Replace(secure.URL, "127.0.0.1", "localhost", 1), "key", both, "check the endpoint"},
 		{strings.Replace(secure.URL, "https", "http", 1), "key", store, "start the endpoint with https://"},
 	} {

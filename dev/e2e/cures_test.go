@@ -37,7 +37,7 @@ var wordings = sync.OnceValue(func() map[string][]wording {
 func hintsOf(stderr, kind string) (found []string) {
 	before, after := wordings()["(before)"][0].pattern, wordings()["(after)"][0].pattern
 	for _, w := range wordings()[kind] {
-		re := regexp.MustCompile(`(?m)(?:^s3fence: hint|\. Hint): (?:` + before + ` ?)?` + w.pattern + `(?:` + after + `)?(?:: (.*))?$`)
+		re := regexp.MustCompile(`(?m)(?:^s3fence: hint|\. Hint): (?:` + before + ` ?)?` + w.pattern + `(?:` + after + `)?(?:, (?:run: )?(.*))?$`)
 		for _, m := range re.FindAllStringSubmatch(stderr, -1) {
 			found = append(found, m[1])
 		}

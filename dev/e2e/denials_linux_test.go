@@ -96,7 +96,7 @@ func TestDenialsInACompany(t *testing.T) {
 	// The gateway does not know all flags of a named scope's policy, so the reader supplies them.
 	inNamedScope := func(t *testing.T, a account) error {
 		if err := ownNamed(t, a); err != nil {
-			return errors.New(strings.NewReplacer("run s3fence", "s3fence", "with the flags of its init", "--scope reports --exclusive URL").Replace(err.Error()))
+			return errors.New(strings.NewReplacer("with the flags of the scope's init", "--scope reports --exclusive URL").Replace(err.Error()))
 		}
 		return nil
 	}

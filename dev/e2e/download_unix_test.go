@@ -92,7 +92,7 @@ func TestWriteBehindADownload(t *testing.T) {
 	put.Release()
 
 	newer := deploy(3, size)
-	waiting := regexp.MustCompile(`requests of token 2 .*: waiting (\w+),`)
+	waiting := regexp.MustCompile(`requests of token 2 .*: waiting up to (\w+),`)
 	serverstest.Until(t, "build 3 says how long it waits", func() bool { return waiting.MatchString(newer.stderr()) })
 	if d, err := time.ParseDuration(waiting.FindStringSubmatch(newer.stderr())[1]); err != nil || d <= 165*time.Second || d > 766*time.Second {
 		t.Errorf("it waits %v, %v", d, err)

@@ -164,6 +164,14 @@ func (a account) inPython(t *testing.T, url, says string) string {
 	return string(out)
 }
 
+// moveToTable replaces the scope of url with a named one, as the section of the manual says to which said links.
+func (a account) moveToTable(t *testing.T, said, section, url, name string) {
+	t.Helper()
+	submatch(t, "("+section+")", said)
+	a.paste(t, "s3fence leave "+url)
+	a.paste(t, "s3fence init --scope "+name+" --exclusive "+url)
+}
+
 // inTable checks that an upload succeeds, in a scope whose counter is in the default table.
 func (a account) inTable(t *testing.T, url, name string) {
 	t.Helper()
@@ -296,13 +304,13 @@ func TestFenceWithTheWrongTable(t *testing.T) {
 	wrong := a
 	wrong.user = a.with("S3FENCE_ISSUER", "dynamodb://other")
 	commands := append(writersOf(t, url), upload("reports", url+"k"), []string{"lease", "show", url})
-	said := wrong.run(t, 18, "(?s)does not exist.*kept elsewhere.*only if the table of scope reports was deleted, create the table", commands[1]...)
+	said := wrong.run(t, 18, "(?s)does not exist.*another table or Region.*if no Region has the table other", commands[1]...)
 	lacks(t, said, asNew+"|reconcile")
-	wrong.paste(t, submatch(t, `create the table other: (.*)`, said))
+	wrong.paste(t, submatch(t, `the table other, run: (.*)`, said))
 	for _, args := range commands {
-		lacks(t, wrong.run(t, 18, "(?s)kept elsewhere.*reconcile", args...), asNew)
+		lacks(t, wrong.run(t, 18, "(?s)another table or Region.*reconcile", args...), asNew)
 	}
-	lacks(t, wrong.inPython(t, url, "(?s)kept elsewhere.*reconcile"), asNew)
+	lacks(t, wrong.inPython(t, url, "(?s)another table or Region.*reconcile"), asNew)
 	for _, scope := range []string{url, "reports"} {
 		err := a.own(t, scope, &s3fence.Options{Issuer: a.table(t, "other"), Root: a.url})
 		lacks(t, offered(t, err, 1)[0], "init")
@@ -339,7 +347,7 @@ func TestNamesakeInTheWrongTable(t *testing.T) {
 	a.user = a.with("S3FENCE_NO_PROOF", "1")
 	a.run(t, 0, "", "init", "--issuer", "dynamodb://staging", "--scope", "reports", "--exclusive", staging)
 
-	lacks(t, a.run(t, 14, "hint: .*kept elsewhere.*S3FENCE_ISSUER", upload(staging, staging+"k")...), "--root")
+	lacks(t, a.run(t, 14, "hint: .*another table or Region.*--issuer", upload(staging, staging+"k")...), "--root")
 	if err := a.own(t, staging, &s3fence.Options{Issuer: a.table(t, "s3fence")}); err == nil || !strings.Contains(err.Error(), "set Options.Issuer") {
 		t.Errorf("Own: %v", err)
 	}
@@ -357,7 +365,7 @@ func TestIssuerWithAURLScope(t *testing.T) {
 		lacks(t, a.run(t, 0, "", "init", "--scope", url), ignored)
 		a.run(t, 0, "", upload(url, url+"k")...)
 		said := a.run(t, 0, ignored, append(strings.Fields(command), "--issuer", "dynamodb://s3fence", "--scope", url)...)
-		a.pasteAll(t, strings.ReplaceAll(said, "NAME", name), 2)
+		a.moveToTable(t, said, "#the-given-issuer-is-ignored", url, name)
 		a.inTable(t, url, name)
 		lacks(t, a.run(t, 0, "", append(strings.Fields(command), "--issuer", "dynamodb://s3fence", "--scope", url)...), ignored)
 	}
@@ -375,15 +383,12 @@ func TestReconcileTheURLOfALostNamedScope(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	a.run(t, 14, `\A.*\n.*name that scope\n.*s3fence status .*\n.*hint: .* token reconcile --scope reports`, upload(url, url+"k")...)
+	a.run(t, 14, `was written in scope reports(?s:.*)#was-written-in-scope`, upload(url, url+"k")...)
 	fixes := func(url string) []string {
-		return offered(t, a.run(t, 1, "issuer is ignored", "token", "reconcile", "--yes", "--issuer", "dynamodb://s3fence", "--scope", url), 2)
+		return offered(t, a.run(t, 1, "issuer is ignored", "token", "reconcile", "--yes", "--issuer", "dynamodb://s3fence", "--scope", url), 1)
 	}
 	a.paste(t, strings.Replace(fixes(url)[0], "NAME", "reports", 1))
 	a.run(t, 0, `(?s)^reports: exclusive.*nothing`, "status", url) // its next owner waits for minutes
-
-	a.paste(t, fixes(a.url + "new/")[1])
-	a.inTable(t, a.url+"new/", "NAME")
 }
 
 func TestSetUpRepeatedForStaging(t *testing.T) {
@@ -418,7 +423,10 @@ func TestSetUpRepeatedForStaging(t *testing.T) {
 	a.run(t, 0, "scope reports", upload(staging, staging+"k", "--root", "s3://p"+id)...)
 	a.assume(t, anyRequest)
 
-	a.pasteAll(t, said, 3)
+	submatch(t, "(#also-owns)", said)
+	a.paste(t, "s3fence leave --scope reports "+url)
+	a.paste(t, "s3fence init --scope NAME --exclusive "+url)
+	a.paste(t, "s3fence init --scope OTHER-NAME --exclusive "+staging)
 	a.inTable(t, url, "NAME")
 	a.paste(t, submatch(t, `: (s3fence adopt .*)`, a.run(t, 14, "", upload(staging, staging+"k")...)))
 	a.inTable(t, staging, "OTHER-NAME")
@@ -446,16 +454,16 @@ func TestSharedScopeOffersAnExclusiveOne(t *testing.T) {
 	if _, err := serverstest.S3Client(a.minio).PutObject(t.Context(), &s3.PutObjectInput{Bucket: &a.bucket, Key: new("old/k"), Body: strings.NewReader("x")}); err != nil {
 		t.Fatal(err)
 	}
-	said := a.run(t, 13, "just adopted waits about 7.5 minutes", upload("uploads", url+"k")...)
-	a.paste(t, offered(t, said, 3)[2])
+	a.run(t, 13, "can wait 7.5 minutes", upload("uploads", url+"k")...)
+	a.paste(t, "s3fence init --scope NAME --exclusive "+url)
 	a.inTable(t, url, "NAME")
 
 	// TestConversionHint in cmd/s3fence goes on after the first owner's wait.
 	again := upload("uploads", a.url+"in/k")
 	a.run(t, 0, "", again...)
 	a.run(t, 0, "", again...)
-	convert := offered(t, a.run(t, 15, "then waits 5 minutes", again...), 2)[1]
-	if said := a.paste(t, convert+" --yes"); !strings.Contains(said, "scope uploads: converted") {
+	a.run(t, 15, "#is-not-exclusive", again...)
+	if said := a.paste(t, "s3fence init --yes --scope uploads --exclusive "+a.url+"in/ --root "+a.url); !strings.Contains(said, "scope uploads: converted") {
 		t.Error(said)
 	}
 }
@@ -466,22 +474,23 @@ func TestURLInsideANamedScope(t *testing.T) {
 	a, url := withReports(t)
 	inside := url + "daily/"
 	a.run(t, 0, "", upload(url, inside+"k")...)
-	fixes := `(?s)hint: to take turns with the jobs of ` + url + `.*leave.*init --scope NAME --exclusive ` + inside
+	fixes := `(?s)hint: to take turns with the jobs of scope ` + url + `.*#it-overlaps`
 	for _, args := range append(writersOf(t, inside), []string{"init", "--scope", inside}) {
 		a.run(t, 14, fixes, args...)
 	}
 	a.inPython(t, inside, fixes)
-	if err := a.own(t, inside, &s3fence.Options{Issuer: a.table(t, "s3fence")}); !strings.Contains(offered(t, err, 2)[1], "--scope NAME --exclusive "+inside) {
+	if err := a.own(t, inside, &s3fence.Options{Issuer: a.table(t, "s3fence")}); !strings.Contains(fmt.Sprint(err), "#it-overlaps") {
 		t.Error(err)
 	}
-	steps := offered(t, a.run(t, 14, "", upload(inside, inside+"k")...), 3)
+	steps := offered(t, a.run(t, 14, "", upload(inside, inside+"k")...), 1)
 	if said := a.paste(t, steps[0]); !strings.Contains(said, "(scope reports)") {
 		t.Error(said)
 	}
-	a.paste(t, steps[1])
-	a.run(t, 18, "init --scope NAME --exclusive "+url+"\n", upload(url, url+"k")...)
-	a.run(t, 14, regexp.QuoteMeta(steps[2])+"\n", upload(inside, inside+"k")...)
-	a.paste(t, steps[2])
+	a.paste(t, "s3fence leave "+url)
+	// No hint offers a scope whose counter would be in the bucket.
+	offered(t, a.run(t, 18, "#its-scope-was-left", upload(url, url+"k")...), 0)
+	offered(t, a.run(t, 14, "#was-written-in-scope", upload(inside, inside+"k")...), 0)
+	a.paste(t, "s3fence init --scope NAME --exclusive "+inside)
 	a.inTable(t, inside, "NAME")
 }
 
@@ -519,7 +528,7 @@ func TestIssuerAtTheFirstUse(t *testing.T) {
 	put := upload(url, url+"k", "--json", "--issuer", "dynamodb://s3fence")
 	said := a.run(t, 0, ignored, put...)
 	lacks(t, a.run(t, 0, "", put...), ignored)
-	a.pasteAll(t, said, 2)
+	a.moveToTable(t, said, "#the-given-issuer-is-ignored", url, "NAME")
 	a.inTable(t, url, "NAME")
 
 	python := a
@@ -534,7 +543,7 @@ func TestIssuerAtTheFirstUse(t *testing.T) {
 	if err := a.own(t, url, o); err != nil {
 		t.Fatal(err)
 	}
-	a.pasteAll(t, strings.NewReplacer(`"`, "", "NAME", "go").Replace(log.String()), 2)
+	a.moveToTable(t, log.String(), "#the-given-issuer-is-ignored", url, "go")
 	if err := a.own(t, url, o); err != nil {
 		t.Error(err)
 	}
@@ -547,7 +556,7 @@ func TestDeniedWriteInANamedScope(t *testing.T) {
 	a, url := withReports(t)
 	o := &s3fence.Options{Issuer: a.table(t, "s3fence")}
 	a.assume(t, strings.Replace(a.usualRole([]string{".s3fence/"}), "[", `[{"Effect": "Allow", "Action": ["dynamodb:*"], "Resource": ["*"]},`, 1))
-	if err := a.own(t, url, o); !strings.Contains(fmt.Sprint(err), "the policy of scope reports: run s3fence policy --role writer with the flags of its init") {
+	if err := a.own(t, url, o); !strings.Contains(fmt.Sprint(err), "in scope reports, run: s3fence policy --role writer with the flags of the scope's init") {
 		t.Fatal(err)
 	}
 	a.assume(t, a.paste(t, "s3fence policy --role writer --scope reports --exclusive "+url))

@@ -33,7 +33,7 @@ func TestFileScopesBackfill(t *testing.T) {
 	a := p.url + "out/a"
 	p.handle(0, "created", a)
 	p.handle(0, "created", p.url+"out/sub/empty")
-	p.run(t, 14, `^[^\n]*overlaps.*\n.*hint: .*for a backfill.*\n.*s3fence status .*\n.*s3fence leave -r `, "put", "-r", "--scope", p.url+"out/", dir, p.url+"out/")
+	p.run(t, 14, `^[^\n]*overlaps.*\n.*\n.*hint: .*backfill.*#it-overlaps`, "put", "-r", "--scope", p.url+"out/", dir, p.url+"out/")
 
 	p.refusesEmpty(args...)
 	p.refuses("No such file", dir+"/typo", p.bucket, "out")

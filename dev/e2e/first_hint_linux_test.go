@@ -74,12 +74,12 @@ func mistakes() []mistake {
 	}, {
 		name: "a mistyped name, in a job", setUp: []string{initReports}, working: byName, only: []string{"run", "Go", "Python"},
 		wrong: task{scope: "reprots", key: reports.key},
-		want:  `(?s)dynamodb://fences.* in Region us-east-1.*reports: exclusive`,
+		want:  `(?s)dynamodb://fences.* in Region us-east-1.*(reports: exclusive|correct the name)`, ruledOut: `reconcile`,
 	}, {
 		name: "a mistyped name of a shared scope", setUp: []string{"init --issuer " + teamTable + " --scope uploads"}, only: []string{"put"},
 		working: task{scope: "uploads", key: "PROD/in/k"},
 		wrong:   task{scope: "uplaods", key: "PROD/in/k"}, //nolint:misspell // the mistake
-		want:    `written in scope uploads`,
+		want:    `if you meant scope uploads`,
 	}, {
 		name: "a mistyped name of a numbered scope", setUp: []string{"init --numbered --scope site --exclusive PROD/site/"}, working: site, only: []string{"put"},
 		wrong: task{scope: "stie", key: site.key, numbered: true},
@@ -91,16 +91,16 @@ func mistakes() []mistake {
 	}, {
 		name: "a mistyped key", setUp: []string{initReports}, working: reports,
 		wrong: task{scope: reports.scope, key: "PROD/reprots/k"},
-		want:  `owns only PROD/reports/`,
+		want:  `(?s)owns only PROD/reports/.*correct the key`, ruledOut: anyChange,
 	}, {
 		name: "a mistyped key in the scope of a URL", working: nightly, only: []string{"put", "run"},
 		wrong: task{scope: nightly.scope, key: "PROD/nigthly/k"}, //nolint:misspell // the mistake
-		want:  `owns only PROD/nightly/`, ruledOut: `(?s)s3fence leave.*s3fence leave`,
+		want:  `(?s)owns only PROD/nightly/.*correct the key`, ruledOut: anyChange,
 	}, {
 		name: "the table is in another Region", setUp: []string{initReports}, working: reports,
 		wrong: task{scope: reports.scope, key: reports.key, region: "eu-west-1"},
 		right: task{scope: reports.scope, key: reports.key, region: "eu-west-1", issuer: teamTableARN},
-		want:  `(?s)dynamodb://fences.* in Region eu-west-1.*(TABLE-ARN|check its name and region)`, ruledOut: `reconcile|--exclusive`,
+		want:  `(?s)dynamodb://fences.* in Region eu-west-1.*(name or ARN|check its name and Region)`, ruledOut: `reconcile|--exclusive`,
 	}, {
 		name: "staging omits the issuer",
 		setUp: []string{
@@ -110,7 +110,7 @@ func mistakes() []mistake {
 		working: task{scope: "reports", key: reports.key, issuer: defaultTable},
 		wrong:   task{scope: "reports", key: "STAGE/reports/k", issuer: defaultTable},
 		right:   task{scope: "reports", key: "STAGE/reports/k"},
-		want:    `(?s)also named reports.* dynamodb://s3fence in Region us-east-1.*use the issuer`, ruledOut: anyChange,
+		want:    `(?s)also named reports.* dynamodb://s3fence in Region us-east-1.*use the table`, ruledOut: anyChange,
 	}, {
 		name: "the counter is in the bucket", setUp: []string{"init --issuer PROD/ --scope reports --exclusive PROD/reports/"}, only: []string{"put", "run", "Python"},
 		working: task{scope: reports.scope, key: reports.key, issuer: "PROD/"},
@@ -119,29 +119,29 @@ func mistakes() []mistake {
 	}, {
 		name: "no number", working: site,
 		wrong: task{scope: site.scope, key: site.key},
-		want:  `its build's number as N.*(--number N|number=N|Options.Number)`,
+		want:  `as build N.*(--number N|number=N|Options.Number)`,
 	}, {
 		name: "a number for a counter", setUp: []string{initReports}, working: reports,
 		wrong: task{scope: reports.scope, key: reports.key, numbered: true},
-		want:  `give no number`,
+		want:  `to take a token from the counter`,
 	}, {
 		name: "a URL inside a scope", setUp: []string{initReports}, working: reports,
 		wrong: task{scope: "PROD/reports/daily/", key: "PROD/reports/daily/k", issuer: teamTableARN},
 		right: task{scope: reports.scope, key: "PROD/reports/daily/k", issuer: teamTableARN},
-		want:  `jobs of PROD/reports/, name that URL`,
+		want:  `take turns with the jobs of scope PROD/reports/`,
 	}, {
 		name: "a URL around a scope", working: task{scope: "PROD/a/b/", key: "PROD/a/b/k"},
 		wrong: task{scope: "PROD/a/", key: "PROD/a/b/k"},
-		want:  `(?s)overlaps PROD/a/b/.*name that scope's URL`,
+		want:  `(?s)overlaps PROD/a/b/.*use that URL as its scope`,
 	}, {
 		name: "an unset variable in the URL", working: nightly,
 		wrong: task{scope: "STAGE/", key: "STAGE/k"},
-		want:  `name a prefix`,
+		want:  `add a prefix`,
 	}, {
 		name: "the URL of a scope that was left", working: reports,
 		setUp: []string{initReports, "init --issuer " + teamTable + " --scope old --exclusive PROD/old/", "leave --issuer " + teamTable + " --scope old PROD/old/"},
 		wrong: task{scope: "PROD/old/", key: "PROD/old/k"},
-		want:  `(?s)was left.*reports: exclusive`,
+		want:  `(?s)was left.*#its-scope-was-left`, ruledOut: anyChange,
 	}, {
 		name: "a shared scope has written the owner's key", working: reports,
 		setUp: []string{
@@ -149,11 +149,11 @@ func mistakes() []mistake {
 			"put --issuer " + teamTable + " --scope uploads --from-command PROD/reports/taken -- echo x",
 		},
 		wrong: task{scope: reports.scope, key: "PROD/reports/taken", sameKey: true},
-		want:  `to get the key back`, ruledOut: `its own scope|--scope uploads`, repair: `s3fence adopt .*`,
+		want:  `the object holds 1 from scope uploads`, ruledOut: `its own scope|--scope uploads`, repair: `s3fence adopt .*`,
 	}, {
 		name: "init without --exclusive", setUp: []string{"init --issuer " + teamTable + " --scope reports"}, working: nightly, only: []string{"run", "Go", "Python"},
 		wrong: byName,
-		want:  `reports: shared`, repair: `s3fence init .*--exclusive.*`,
+		want:  `#is-not-exclusive|there is no exclusive scope reports`,
 	}, {
 		name: "the name of a numbered scope, and no number", setUp: []string{"init --numbered --scope site --exclusive PROD/site/"}, working: site, only: []string{"run", "Python"},
 		wrong: task{scope: "site", key: site.key},
@@ -175,7 +175,7 @@ var (
 	hintLine      = regexp.MustCompile(`(?m)^(?:s3fence: )?hint: .*`)
 	guardArgument = regexp.MustCompile(`: ((?:scope|number|options)=.*)$`)
 	// unusedIssuer is the warning at the first use of a URL, which is not refused.
-	unusedIssuer = regexp.MustCompile(`(?m)^.*the given issuer is ignored.*\n.*\n.*\n`)
+	unusedIssuer = regexp.MustCompile(`(?m)^.*the given issuer is ignored.*\n.*\n`)
 )
 
 // A user makes each mistake, and follows the first hint. The task must then succeed, and the scope that already
@@ -212,8 +212,7 @@ func TestFirstHint(t *testing.T) {
 func (o *office) repair(t *testing.T, m mistake) {
 	audience := cmp.Or(cmp.Or(m.only...), "put")
 	said, _ := o.attempt(t, audience, m.wrong, "")
-	placeholders := strings.NewReplacer("s3://BUCKET/PREFIX/", o.url+"reports/", "s3://BUCKET/", o.url)
-	o.paste(t, placeholders.Replace(submatch(t, "("+m.repair+")", said)))
+	o.paste(t, submatch(t, "("+m.repair+")", said))
 	o.succeed(t, audience, m.wrong, "")
 	o.succeed(t, "put", m.working, "")
 }
@@ -249,7 +248,7 @@ func TestObjectOfAnotherTable(t *testing.T) {
 	o.run(t, 0, "", "init", "--scope", "uploads")
 	o.run(t, 0, "", "init", "--scope", "uploads", "--issuer", teamTable)
 	o.run(t, 0, "created", upload("uploads", o.url+"k", "--issuer", teamTable)...)
-	o.run(t, 14, `the token is from dynamodb://s3fence in Region us-east-1\n.*hint: use the issuer`, upload("uploads", o.url+"k")...)
+	o.run(t, 14, `the token is from dynamodb://s3fence in Region us-east-1\n.*hint: to use the issuer`, upload("uploads", o.url+"k")...)
 }
 
 func (o *office) followFirstHint(t *testing.T, audience string, m mistake) {
@@ -264,7 +263,10 @@ func (o *office) followFirstHint(t *testing.T, audience string, m mistake) {
 	if m.ruledOut != "" {
 		lacks(t, said, m.ruledOut)
 	}
-	commands := anyCommand.FindAllStringSubmatch(said, -1)
+	if n := len(hintLine.FindAllString(said, -1)); n > 3 {
+		t.Errorf("there are %d hints", n)
+	}
+	commands := anyCommand.FindAllStringSubmatch(strings.Join(hintLine.FindAllString(said, -1), "\n"), -1)
 	for _, c := range commands[min(1, len(commands)):] { // the first may correct the issuer
 		if table := cmp.Or(m.wrong.issuer, teamTable); !strings.Contains(c[1], table) && !strings.Contains(c[1], "--numbered") {
 			t.Errorf("%s lacks --issuer %s", c[1], table)

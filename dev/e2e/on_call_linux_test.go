@@ -164,7 +164,7 @@ func TestOnCallWhenNobodyWillStart(t *testing.T) {
 	}{
 		{0, []string{"status", "s3://demo"}, "every new owner waits"},
 		{0, []string{"lease", "show", onCallURL}, "every new owner waits"},
-		{17, []string{"run", onCallURL, "--wait", "-1s", "--", "true"}, "check whether its owner is alive"},
+		{17, []string{"run", onCallURL, "--wait", "-1s", "--", "true"}, "check whether the owner is alive"},
 		{2, []string{"lease", "break", onCallURL}, "--yes"},
 	} {
 		if said := says(t, env, tt.exit, tt.args...); !strings.Contains(said, tt.want) || strings.Contains(said, "needs doing") {

@@ -236,7 +236,7 @@ func TestStatusWithoutPermissionToList(t *testing.T) {
 	} {
 		code, stdout, stderr := runIn(t, with(env), "status")
 		if code != 1 || strings.Count(stdout, "job: shared\n") != 1 || !strings.Contains(stdout, "claim      1\n") || !strings.Contains(stdout, "there may be more scopes") ||
-			!strings.Contains(stderr, "scopes may be missing: "+what) || !strings.Contains(stderr, "with --scope, status lists nothing") {
+			!strings.Contains(stderr, "scopes may be missing: "+what) || !strings.Contains(stderr, "without those permissions, pass --scope") {
 			t.Errorf("may not %s: exit code %d\n%s%s", what, code, stdout, stderr)
 		}
 		if code, stdout, stderr := runIn(t, with(env), "status", "--scope", "job"); code != 0 || !strings.Contains(stdout, "nothing is wrong") {

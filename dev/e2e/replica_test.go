@@ -59,7 +59,7 @@ func TestSecondSiteIsToldOfReplicas(t *testing.T) {
 	first.run(t, 0, "", "run", first.url+"job/", "--", "true")
 
 	second := replicated(t, first, "Enabled")
-	second.run(t, 15, `hint: if this is a replica, write only at the first site.*same store.*doctor --save`, "run", first.url+"job/", "--", "true")
+	second.run(t, 15, `hint: if this is the same store.*never write to a replica.*doctor --save`, "run", first.url+"job/", "--", "true")
 
 	// A first use needs no hint, since it proves the store by itself.
 	fresh := second.begin(t, "run", first.url+"new/", "--", "true")

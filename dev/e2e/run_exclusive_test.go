@@ -109,7 +109,7 @@ func TestRunsBackToBack(t *testing.T) {
 	r.send(syscall.SIGTERM)
 	r.end(143)
 	r = s.run(`$JOB put ${OUT}side x`, "--no-wait")
-	if r.end(1); !strings.Contains(r.stderr(), "scope nightly owns") {
+	if r.end(1); !strings.Contains(r.stderr(), "hint: correct the key") {
 		t.Errorf("outside of its prefix it said %q", r.stderr())
 	}
 	s.wantObjects("out/_SUCCESS:0 out/joined:1 out/k:3")
@@ -144,7 +144,7 @@ func TestRunAfterKilledOwner(t *testing.T) {
 	}
 	notStarted(s.run("echo begun", "--no-wait"), 17, who)
 	notStarted(s.run("echo begun", "--timeout", "1s"), 130, "--timeout has expired")
-	waiting := regexp.MustCompile(who + `.*: waiting (\w+),`)
+	waiting := regexp.MustCompile(who + `.*: waiting up to (\w+),`)
 	next := s.run(`$JOB put $OUT/part newer`)
 	serverstest.Until(t, "it says for whom it waits", func() bool { return waiting.MatchString(next.stderr()) })
 	if d, err := time.ParseDuration(waiting.FindStringSubmatch(next.stderr())[1]); err != nil || d > 766*time.Second {

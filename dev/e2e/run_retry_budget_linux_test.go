@@ -151,7 +151,7 @@ func TestRunAtQuota(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	s := newNightlyScope(t, "run-quota")
-	const cause = "s3://run-quota is at its quota: raise that, or delete objects without s3fence"
+	const cause = "s3://run-quota is at its quota: raise the quota, or delete objects without s3fence"
 	quota := func(size string) {
 		runMC(t, serverstest.SharedMinIO(t), "quota", "set", "minio/run-quota", "--size", size)
 	}

@@ -69,7 +69,7 @@ func TestServeExclusivePlaces(t *testing.T) {
 
 	s = newSidecar(t, env, "--no-wait", "--scope", "s", "s3://demo/a/x/", "s3://second/c/", "--also", "shared=s3://demo/d/")
 	s.does("2\n", "put", "s3://demo/a/x/k", "1", "put", "s3://demo/d/k", "1", "get", "s3://second/b/k")
-	s.refuses("one more URL", "put", "s3://demo/a/k", "x")
+	s.refuses("pass that URL to s3fence serve", "put", "s3://demo/a/k", "x")
 	s.refuses("AccessDenied", "put", "s3://second/c/k", "x")
 	s.stop(syscall.SIGTERM, 0)
 	s3fenceSays(t, env, "claim", "--show", "--scope", "shared", "s3://demo") // not under the other's home
@@ -175,7 +175,7 @@ func TestServeSuggestsExclusive(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	s := newSidecar(t, embedded(t), "--scope", "s", "s3://demo")
-	warnings := func() int { return strings.Count(s.logged(), "an exclusive scope has") }
+	warnings := func() int { return strings.Count(s.logged(), "#is-not-exclusive") }
 	s.does("", "put", "s3://demo/a", "1", "put", "s3://demo/b", "1")
 	before := warnings()
 	s.does("", "rm", "s3://demo/a", "rm", "s3://demo/b")

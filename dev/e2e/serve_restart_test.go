@@ -224,7 +224,7 @@ func TestServeWarnsOfRestarts(t *testing.T) {
 	if err := os.WriteFile(credentials+".tokens", nil, 0o600); err != nil { // so no folder can be made
 		t.Fatal(err)
 	}
-	for want, flags := range map[string][]string{"give --credentials-file": nil, "can write to": {"--credentials-file", credentials}} {
+	for want, flags := range map[string][]string{"pass --credentials-file": nil, "can write to": {"--credentials-file", credentials}} {
 		r, _ := serving(t, env, append(flags, "--scope", "s", "s3://unbound")...)
 		(&sidecar{running: r}).stop(syscall.SIGTERM, 0)
 		if log := r.logged(); !strings.Contains(log, "if serve is restarted") || !strings.Contains(log, want) {

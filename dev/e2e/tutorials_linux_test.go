@@ -345,7 +345,7 @@ func TestCommandsWithAnAssumedProfile(t *testing.T) {
 		s3fence init --json $BUCKET
 		echo data | s3fence put --scope $BUCKET/reports/ - $BUCKET/reports/k
 		s3fence status $BUCKET
-		$(sed -n 's/^to test it: //p' out) --quick >out
+		$(sed -n 's/^to test it, run: //p' out) --quick >out
 		tail -n 1 out
 		s3fence cat $BUCKET/.s3fence/profile.json | grep -E 'limited|previous' && exit 1
 		s3fence init --quick $BUCKET`

@@ -137,7 +137,7 @@ func TestUploadPrograms(t *testing.T) {
 }
 
 // An upload under a name that nobody has made is offered a shared scope, with or without a table. The
-// exclusive kind comes second.
+// upload of a directory is offered an exclusive one.
 func TestInitHintsForAnUpload(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
@@ -147,10 +147,9 @@ func TestInitHintsForAnUpload(t *testing.T) {
 		script = append(script, put+"a 2>said && exit 1", "cure 'if scope .* is new'",
 			"older=$(s3fence token issue --scope "+name+")", put+"a", "s3fence put --token $older f s3://bucket/"+name+"/b")
 	}
-	script = append(script,
-		"s3fence put --scope one f s3://bucket/one/a 2>said && exit 1", "cure 'or, if it is new, make it exclusive'", "s3fence put --scope one f s3://bucket/one/a",
-		"mkdir d; cp f d; s3fence put -r --scope many d s3://bucket/many 2>said && exit 1", "cure 'or, if it is new, make it shared'", "s3fence put -r --scope many d s3://bucket/many")
-	followAs(t, anUploader(t), script, `scope one: created.*\nit is exclusive`, `scope many: created.*\nit is shared`)
+	script = append(script, "mkdir d; cp f d; s3fence put -r --scope many d s3://bucket/many 2>said && exit 1",
+		"cure 'if scope .* is new'", "s3fence put -r --scope many d s3://bucket/many")
+	followAs(t, anUploader(t), script, `scope with-table: created.*\nit is shared`, `scope many: created.*\nit is exclusive`)
 }
 
 // init goes by the encryption that the bucket has now.

@@ -101,11 +101,11 @@ func TestCuresOfAnExpiredBucket(t *testing.T) {
 	repair := commandsIn(t, vouching.run(t, 13, "not new", put(day)...), 2)[1]
 	vouching.run(t, 0, "rebuilt the fence", append(repair, "--yes")...)
 	vouching.run(t, 17, "too early", put(day)...)
-	end := commandsIn(t, vouching.run(t, 13, "lost its fence", put(u.url+"all/part/")...), 3)[1]
+	end := commandsIn(t, vouching.run(t, 13, "lost its fence", put(u.url+"all/part/")...), 2)[1]
 	vouching.run(t, 17, "repeat this to finish", append(end, "--yes", "--no-wait")...)
 
 	// The store has no profile. Status offers a command that needs no table, and a job proves it by itself.
-	prove := commandsIn(t, u.with("AWS_ENDPOINT_URL_DYNAMODB", u.minio.URL).run(t, 1, "nobody has tested", "status", u.url+"days/"), 2)[0]
+	prove := commandsIn(t, u.with("AWS_ENDPOINT_URL_DYNAMODB", u.minio.URL).run(t, 1, "has not been tested", "status", u.url+"days/"), 2)[0]
 	vouching.run(t, 0, "created", put(u.url+"fresh/")...)
 	u.run(t, 0, "(?s)replaced.*testing once", put(u.url+"fresh/")...)
 	u.run(t, 0, "", prove...)

@@ -74,29 +74,29 @@ func TestCuresOnMinIO(t *testing.T) {
 		put := []string{"put", "--scope", url, "-", url + "k"}
 		u.run(t, 0, "created", put...)
 		u.run(t, 0, "refused, until init", "leave", "--yes", url)
-		u.run(t, 0, "becomes an owner again", commandsIn(t, u.run(t, 18, "was left", "run", url, "--", "true"), 2)[1]...)
+		u.run(t, 18, "#its-scope-was-left", "run", url, "--", "true")
+		u.run(t, 0, "becomes an owner again", "init", "--scope", url)
 		u.run(t, 0, "replaced", put...)
 		u.run(t, 0, "", "run", url, "--", "true")
 	})
 	t.Run("whole bucket", func(t *testing.T) {
 		u := newcomer(t)
 		run := []string{"run", u.url, "--", "true"}
-		u.run(t, 0, "it is exclusive", commandsIn(t, u.run(t, 2, "(?s)whole bucket.*: s3fence init --scope "+u.url+"\n", run...), 2)[1]...)
+		u.run(t, 0, "it is exclusive", commandsIn(t, u.run(t, 2, "(?s)whole bucket.*: s3fence init --scope "+u.url+"\n", run...), 1)[0]...)
 		u.run(t, 0, "", run...)
 	})
 	t.Run("empty part", func(t *testing.T) {
 		u := newcomer(t)
 		for _, prefix := range []string{"reports//x/", "/"} {
-			u.run(t, 2, "leave that part out", "run", u.url+prefix, "--", "true")
+			u.run(t, 2, "variable is not set: remove that", "run", u.url+prefix, "--", "true")
 		}
 	})
 	t.Run("outside", func(t *testing.T) {
 		u := newcomer(t)
 		job := []string{"run", u.url + "reports/", "--", "sh", "-c", `"$@"; true`, "sh", "env", clientVariable + "=1", testClient(t), "put", u.url + "other/k", "x"}
-		said := u.run(t, 22, "one scope that owns both", job...)
-		cures := commandsIn(t, said, 3)
-		u.run(t, 0, "was left", append(cures[1], "--yes")...)
-		u.run(t, 0, "it is exclusive", cures[2]...)
+		u.run(t, 22, "#owns-only", job...)
+		u.run(t, 0, "was left", "leave", "--yes", u.url+"reports/")
+		u.run(t, 0, "it is exclusive", "init", "--scope", "both", "--exclusive", u.url+"reports/", "--exclusive", u.url+"other/", "--issuer", "s3://"+u.bucket)
 		u.run(t, 0, "1 write through the gateway", job...)
 	})
 	t.Run("status", func(t *testing.T) {

@@ -276,7 +276,7 @@ func TestDenialsNameThePolicy(t *testing.T) {
 	t.Parallel()
 	a := anAccount(t, "us-east-1")
 	scope := a.url + "out/"
-	const named = `(?m)this prints.*: (s3fence policy --scope \S+ --role writer)`
+	const named = `(?m)the role needs.*: (s3fence policy --scope \S+ --role writer)`
 	job := []string{"run", scope, "--", "env", clientVariable + "=1", testClient(t), "put", scope + "k", "x"}
 	dir := folderOf(t, map[string][]byte{"a": {1}, "b": {2}})
 	commands := [][]string{job, {"sync", "--scope", scope, dir, scope}, {"run", scope, "--", "s3fence", "put", "-", scope + "k"}}
@@ -311,7 +311,7 @@ func TestDenialsNameThePolicy(t *testing.T) {
 	a.run(t, 0, "", append([]string{"init"}, flags...)...)
 	a.assume(t, policy)
 	said = a.run(t, 1, "", job...)
-	_, policy, _ = runIn(t, a.env, strings.Fields(submatch(t, `this prints.*: s3fence (policy --scope both .*)`, said))...)
+	_, policy, _ = runIn(t, a.env, strings.Fields(submatch(t, `the role needs.*: s3fence (policy --scope both .*)`, said))...)
 	a.assume(t, policy)
 	a.run(t, 0, "", job...)
 }

@@ -98,7 +98,7 @@ func TestWorkerAtASecondHostName(t *testing.T) {
 	if !errors.Is(err, guard.ErrStoreUnsafe) {
 		t.Fatalf("got %v, want %v", err, guard.ErrStoreUnsafe)
 	}
-	submatch(t, `(give the client the profile's endpoint.*no replica, test it under this name)`, err.Error())
+	submatch(t, `(use the profile's endpoint.*test the store under this name too if it is not a replica)`, err.Error())
 	if err := deliver(m); err != nil {
 		t.Errorf("at the profile's endpoint: %v", err)
 	}
@@ -130,9 +130,9 @@ func TestWorkerIsToldWhatToSetUp(t *testing.T) {
 		return err
 	}
 	for _, step := range []struct{ words, cure string }{
-		{"a new table needs init", "init"},
+		{"create it with init", "init"},
 		{"a new one needs init", "init --scope reports"},
-		{"running init with the bucket's URL", "init --quick s3://" + name},
+		{"run init with the bucket's URL", "init --quick s3://" + name},
 	} {
 		if err := deliver(); err == nil || !strings.Contains(err.Error(), step.words) {
 			t.Fatalf("got %v, want %q", err, step.words)

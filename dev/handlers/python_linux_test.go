@@ -142,9 +142,10 @@ func TestPythonHints(t *testing.T) {
 	}
 	f := a.instance(pythonConvert, "S3FENCE_ISSUER=dynamodb://tokens", "OPTIONS=")
 	e := a.upload("in/a", "one")
-	paste(f.raises(e, "S3FENCE_ISSUER"), `s3fence init .*`) // creates only the table
+	f.raises(e, "S3FENCE_ISSUER")
+	a.shell("s3fence init --issuer dynamodb://tokens") // creates only the table
 	noCounter := f.raises(e)
-	if !regexp.MustCompile(`\A.*\n.*S3FENCE_ISSUER.*\n.*s3fence status.*\n.*s3fence init.*\n.*s3fence token reconcile`).MatchString(noCounter) {
+	if !regexp.MustCompile(`\A.*\n.*s3fence status.*\n.*S3FENCE_ISSUER.*\n.*s3fence init.*\n.*s3fence token reconcile`).MatchString(noCounter) {
 		t.Error("the hints must begin with the safest, and end with the repair")
 	}
 	paste(noCounter, `s3fence init .*`)

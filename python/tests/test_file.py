@@ -1,6 +1,5 @@
 """file=True owns one file, in the scope of `put --scope FILE`."""
 
-import re
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from threading import Barrier
@@ -45,7 +44,7 @@ def test_takes_turns_with_put(bucket: str) -> None:
 
 def test_second_file_needs_its_own_scope(bucket: str) -> None:
     with s3fence.guard(f"s3://{bucket}/out/a", file=True) as first:
-        with pytest.raises(ClientError, match="own each file separately") as refused:
+        with pytest.raises(ClientError, match="give each file its own scope") as refused:
             first.client().put_object(Bucket=bucket, Key="out/b", Body=b"b")
         assert "s3fence leave" not in str(refused.value)
         first.client().put_object(Bucket=bucket, Key="out/a", Body=b"a")
@@ -72,9 +71,7 @@ def test_output_of_a_worker_names_the_cure() -> None:
     command("put", "--scope", "events", __file__, url)
     with pytest.raises(s3fence.Error) as refused, s3fence.guard(url, file=True):
         pytest.fail("the block has begun")
-    cure = re.search(r"stop the worker.*: s3fence (leave .*)", str(refused.value))
-    assert cure
-    command(*cure[1].split(), "--dryrun")  # leaving takes minutes, so a Go test does that on a fake clock
+    assert "troubleshooting.md#was-written-in-scope" in str(refused.value)
 
 
 def test_longest_key() -> None:

@@ -34,7 +34,7 @@ def test_entered_twice() -> None:
 
 @pytest.mark.parametrize("scope", ["bucket/reports/", "/bucket/reports/", "s3:/bucket/reports/"])
 def test_url_without_scheme(scope: str) -> None:
-    with pytest.raises(s3fence.Error, match=f"for a prefix, give '{URL}'"), s3fence.guard(scope):
+    with pytest.raises(s3fence.Error, match=f"for a prefix, pass '{URL}'"), s3fence.guard(scope):
         pytest.fail("the block has begun")
 
 
@@ -71,7 +71,7 @@ def test_take_over_without_a_lease(other: dict[str, Any]) -> None:
 def test_hints_name_the_arguments_of_guard() -> None:
     with s3fence.guard(URL), pytest.raises(s3fence.LeaseHeld) as held, s3fence.guard(URL, wait=-1):
         pytest.fail("the block has begun")
-    assert str(held.value).splitlines()[1] == "hint: wait for the lease: wait=3600"
+    assert str(held.value).splitlines()[1] == "hint: to wait for the lease, call guard with: wait=3600"
 
 
 def test_hints_do_not_depend_on_the_log(fake_serve: Any) -> None:  # noqa: ANN401

@@ -197,7 +197,7 @@ def test_credentials_stay_private(site: Site, caplog: pytest.LogCaptureFixture) 
         ("s", [], {"token": "nonsense"}, s3fence.Error, "malformed"),
         ("s", [], {"token": ""}, s3fence.Error, "token"),
         ("s", [], {"options": ["--nonsense"]}, s3fence.Error, "unknown flag"),
-        ("s", [], {"options": "--adopt"}, TypeError, "give a list"),
+        ("s", [], {"options": "--adopt"}, TypeError, "pass a list"),
         ("s", [], {"number": 41.10}, TypeError, "float"),
         ("s", [], {"number": True}, TypeError, "number must be"),
         (None, [], {}, TypeError, "scope must be"),

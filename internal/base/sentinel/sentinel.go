@@ -83,8 +83,7 @@ const (
 	// SetAdopt follows the refusal to replace an unfenced object.
 	SetAdopt = "; to replace it anyway, set the option Adopt, or adopt the object first"
 	// CreateCounter follows the refusal for a missing counter.
-	CreateCounter = "; check the scope's name and the issuer; only if the scope is new, create its counter once with CreateScope, " +
-		"and if its counter is lost, rebuild that with Reconcile"
+	CreateCounter = "; check the scope's name and the issuer; if the scope is new, call CreateScope once; if its counter is lost, call Reconcile"
 )
 
 // An AbortPutOff is part of the error of an abort that was deferred because the upload's completion has no

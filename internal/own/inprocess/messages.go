@@ -1,7 +1,6 @@
 package inprocess
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"strings"
@@ -37,6 +36,5 @@ func Show(err error, url string) error {
 
 // outside returns the hint for a write to url, which is under none of the prefixes in owns.
 func outside(held *owner.Owner, owns []string, url string) string {
-	fix := cmp.Or(scope.Correction(held.SecondPrefix(owns, url)), "correct the key")
-	return "this Owner owns only " + strings.Join(owns, ", ") + "; " + fix + ", or write it through a second Owner"
+	return "this Owner owns only " + strings.Join(owns, ", ") + "; " + scope.Correction(held.PastOutside(owns, url)).InGo() + ", or write the object through a second Owner"
 }

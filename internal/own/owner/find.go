@@ -179,7 +179,7 @@ func (s *Scope) findNumbered(ctx context.Context, near string) error {
 	case err != nil:
 		return err
 	case g == nil:
-		return usage.Errorf("where is the fence of scope %s? With --number there is no counter to ask: give --root s3://BUCKET or S3FENCE_ROOT", s.Name)
+		return usage.Errorf("where is the fence of scope %s? With --number, pass --root s3://BUCKET or set S3FENCE_ROOT", s.Name)
 	case state.Exclusive != nil:
 		s.Site.Home = g.Home()
 		s.seen.fence = state.Exclusive

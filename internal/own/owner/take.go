@@ -60,7 +60,8 @@ func (o *Owner) take(ctx context.Context) (err error) {
 	if o.opts.Writes != "" {
 		if err := s.Owned(ctx, o.Guard, o.opts.Writes); err != nil {
 			if errors.Is(err, guard.ErrScopeMismatch) {
-				err = scope.WithSteps(err, o.secondPrefix(ctx, s.seen.fence, o.opts.Writes)...)
+				owns, _ := s.Owns(ctx, o.Guard) // Owned has just read them
+				err = scope.WithSteps(err, o.pastOutside(ctx, owns, o.opts.Writes)...)
 			}
 			return OutsideError{err}
 		}
@@ -120,10 +121,12 @@ func (s *Scope) Owned(ctx context.Context, g *guard.Guard, url string) error {
 func (o *Owner) claimNumber(ctx context.Context) (err error) {
 	o.Token, o.Claimed, err = o.Guard.ClaimNumber(ctx, o.scope.Name, o.scope.Number, &o.opts.Claim)
 	if r, ok := errors.AsType[*guard.Refusal](err); ok && r.Reason == guard.ErrIssuerRefuses && r.Claim == nil {
-		cure := scope.BucketNameCure(ctx, o.scope.Site, o.Guard.Store().URL(""))
-		first := cmp.Or(cure, "check --scope and --root, and give no number if the scope has a counter; "+
-			"only if the scope is new, make it with s3fence init --numbered")
-		return scope.WithSteps(err, scope.Step{Words: first}, scope.Step{Words: "only " + rebuildNumbered})
+		if cure := scope.BucketNameCure(ctx, o.scope.Site, o.Guard.Store().URL("")); cure != "" {
+			return scope.WithSteps(err, scope.Step{Words: cure})
+		}
+		return scope.WithSteps(err,
+			scope.Step{Words: "check --scope and --root, and leave out the number if the scope has a counter"},
+			scope.Step{Words: "to create the scope, or to rebuild its fence, run s3fence init --numbered with a --number above every one used so far"})
 	}
 	return err
 }

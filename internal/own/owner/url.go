@@ -171,10 +171,11 @@ func (s *Scope) notFolder() error {
 	given := strings.TrimSuffix(s.URL, "/")
 	above := given[:strings.LastIndex(given, "/")+1]
 	if above == "s3://"+s.prefix.bucket+"/" { // a whole bucket would be refused too
-		above = "a prefix to hold it"
+		above = "a prefix"
 	}
-	return fmt.Errorf("%w: %s looks like a file, and a scope owns a prefix (a file gets its own at its first upload, or from s3fence init --scope %s): "+
-		"name %s, or if it is a prefix, add the slash: %s", guard.ErrInvalid, given, s3text.ShellWord(given), above, s.URL)
+	return scope.WithSteps(fmt.Errorf("%w: %s looks like a file, but a scope owns a prefix", guard.ErrInvalid, given),
+		scope.Step{Words: "use " + above + " as the scope, or add a slash if " + s.URL + " is a prefix"},
+		scope.Step{Words: "to give only this file a scope", Args: []string{"init", "--scope", given}})
 }
 
 // testStore runs the store test on the scope's bucket, unless the bucket is known to fail it. It returns

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/own/scope"
 )
@@ -84,31 +85,37 @@ func (s *Scope) readCounter(ctx context.Context) {
 	}
 }
 
-// SecondPrefix returns the fixes for a write to the URL outside, which is under none of the prefixes in owns.
-// It returns nil for a named scope that only needs another prefix, and for a nil Owner.
-func (o *Owner) SecondPrefix(owns []string, outside string) []scope.Step {
+// PastOutside returns the fix for a write to the URL outside, which is under none of the prefixes in owns. It
+// returns nil if it knows of no particular mistake, and for a nil Owner.
+func (o *Owner) PastOutside(owns []string, outside string) []scope.Step {
 	if o == nil {
 		return nil
 	}
-	return o.secondPrefix(o.ctx, &guard.ExclusiveScope{Issuer: o.Token.Issuer(), Owns: owns}, outside)
+	return o.pastOutside(o.ctx, owns, outside)
 }
 
-// A stepsCache caches the last result of [Owner.SecondPrefix]. Computing it costs requests, and a job may try
+// A stepsCache caches the last result of [Owner.PastOutside]. Computing it costs requests, and a job may try
 // many writes under one prefix.
 type stepsCache struct {
 	parent string // the parent prefix of the refused write
 	steps  []scope.Step
 }
 
-// secondPrefix is [Owner.SecondPrefix] for the scope with the fence f, which is nil before its first use.
-func (o *Owner) secondPrefix(ctx context.Context, f *guard.ExclusiveScope, outside string) []scope.Step {
+// pastOutside is [Owner.PastOutside] with a context.
+func (o *Owner) pastOutside(ctx context.Context, owns []string, outside string) []scope.Step {
+	for _, url := range owns { // a client with virtual-hosted addressing sends only the key, whose first segment looks like a bucket
+		top := scopename.Top(url)
+		if whole := top + strings.TrimPrefix(outside, "s3://"); url != top && scopename.Top(outside) != top && strings.HasPrefix(whole, url) {
+			return []scope.Step{{Words: "the bucket's name is missing from the URL, which should be " + whole + " (an S3 client must use path-style addressing)"}}
+		}
+	}
 	if steps := scope.PastUnownable(outside); steps != nil {
 		return steps
 	}
 	parent := outside[:strings.LastIndex(outside, "/")+1]
 	cached := o.stepsCache.Load()
 	if cached == nil || cached.parent != parent {
-		cached = &stepsCache{parent, o.scope.stepsToWrite(ctx, f, outside)}
+		cached = &stepsCache{parent, o.scope.stepsToWrite(ctx, outside)}
 		o.stepsCache.Store(cached)
 	}
 	return cached.steps
@@ -119,31 +126,22 @@ func (s *Scope) Writer() scope.Writer {
 	return scope.Writer{Scope: s.Name, ByURL: s.URL != "", Numbered: s.Numbered(), Configured: s.prefix.configured, Site: s.Site}
 }
 
-// stepsToWrite computes the result of [Owner.secondPrefix].
-func (s *Scope) stepsToWrite(ctx context.Context, f *guard.ExclusiveScope, outside string) []scope.Step {
-	if cure := scope.BucketNameCure(ctx, s.Site, outside); cure != "" {
+// stepsToWrite computes the result of [Owner.pastOutside].
+func (s *Scope) stepsToWrite(ctx context.Context, outside string) []scope.Step {
+	cure := scope.BucketNameCure(ctx, s.Site, outside)
+	if cure == "" && s.prefix.missing {
+		cure = scope.BucketNameCure(ctx, s.Site, s.URL)
+	}
+	if cure != "" {
 		return []scope.Step{{Words: cure}}
 	}
 	if s.prefix.file {
-		return []scope.Step{{Words: "this is the scope of one file: correct the key, or own each file separately"}}
+		return []scope.Step{{Words: "this scope owns only one file, so correct the key, or give each file its own scope"}}
 	}
 	if m := s.Writer().Mistake(ctx, outside[:strings.LastIndex(outside, "/")+1]); m != nil {
 		return []scope.Step{{Words: m.Fact + "; " + m.Fix.Words, Args: m.Fix.Args}}
 	}
-	if _, ofURL := scope.Bucket(s.Name); !ofURL {
-		return nil
-	}
-	exists := f != nil && !guard.IsLeft(f.Claim())
-	if !exists {
-		if cure := scope.BucketNameCure(ctx, s.Site, s.URL); cure != "" {
-			return []scope.Step{{Words: cure}}
-		}
-		f = &guard.ExclusiveScope{Owns: []string{s.URL}}
-		if s.Numbered() {
-			f.Issuer = guard.NumberedIssuer()
-		}
-	}
-	return scope.SecondPrefix(ctx, s.prefix.configured, f, exists, scope.SecondFolder(f.Owns[0], outside))
+	return nil
 }
 
 // NoLease returns err, an error from the counter that would hold the scope's lease. If the scope is numbered,
@@ -157,6 +155,6 @@ func (s *Scope) NoLease(ctx context.Context, err error) error {
 	}
 	return &guard.Refusal{
 		Reason: guard.ErrIssuerRefuses, URL: "scope " + s.Name,
-		Detail: "it is numbered, so it has no lease: a command with a higher --number displaces its owner, and status shows who that is",
+		Detail: "it is numbered, so it has no lease; to fence out its owner, run a command with a higher --number",
 	}
 }

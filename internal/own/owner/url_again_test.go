@@ -24,9 +24,10 @@ func (w *ownerFixture) cureHas(err, want error, words string) {
 
 func TestWayOutOfAWriteOutsideAURL(t *testing.T) {
 	outside := owner.Options{Writes: top + "logs/today"}
-	withOwnerFixture(t, "a second prefix", func(w *ownerFixture) {
+	withOwnerFixture(t, "the scope of the other prefix", func(w *ownerFixture) {
+		w.own(top + "logs/")
 		_, err := w.take(w.find(reports), outside)
-		w.cureHas(err, guard.ErrScopeMismatch, "--exclusive "+reports+" --exclusive "+top+"logs/")
+		w.cureHas(err, guard.ErrScopeMismatch, "if you meant scope "+top+"logs/")
 	})
 	withOwnerFixture(t, "none, if the fence was lost", func(w *ownerFixture) {
 		name := w.own(reports).Scope()
@@ -39,7 +40,7 @@ func TestWayOutOfAWriteOutsideAURL(t *testing.T) {
 }
 
 func TestWayOutOfTheOtherKindOfScope(t *testing.T) {
-	for words, runs := range map[string][2]int64{"to use numbers here": {0, 7}, "--number N": {7, 0}} {
+	for words, runs := range map[string][2]int64{"leave out --number": {0, 7}, "set --number to N": {7, 0}} {
 		withOwnerFixture(t, words, func(w *ownerFixture) {
 			w.number.Run = runs[0]
 			w.own(reports)
@@ -76,14 +77,13 @@ func TestWayOutOfAnOverlap(t *testing.T) {
 		})
 		w.number.Run = 7
 		_, err := w.take(w.find("job"), inside)
-		w.cureHas(err, guard.ErrScopeMismatch, "can't be deployed by two pipelines")
 		w.cureHas(err, guard.ErrScopeMismatch, "s3fence leave --scope rival "+top)
 	})
 	withOwnerFixture(t, "with a counter", func(w *ownerFixture) {
 		w.withOverlap(w.exclusive)
 		w.counter.instead = overlap
 		_, err := w.take(w.find("job"), inside)
-		w.cureHas(err, guard.ErrScopeMismatch, "to take turns with the jobs of "+top)
+		w.cureHas(err, guard.ErrScopeMismatch, "to take turns with the jobs of scope "+top)
 	})
 	withOwnerFixture(t, "none for a shared scope", func(w *ownerFixture) {
 		w.counter.instead = overlap

@@ -13,11 +13,25 @@ import (
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
-// A scope can't be resized, or switch between a counter and supplied numbers. Every refusal that results from
-// this has the same fix: leave the old scope, and create a new one.
+// When a job or an upload is refused, its command is more likely to be wrong than the bucket. So the first fix
+// corrects the command, and the procedures that end, convert or recreate a scope are left to the manual.
+
+// The steps that refer to the manual.
+var (
+	SeeConversion = Step{Words: "to use an exclusive scope instead, see docs/troubleshooting.md#is-not-exclusive"}
+
+	seeOverlap      = Step{Words: "to merge, split or backfill scopes, see docs/troubleshooting.md#it-overlaps"}
+	seeLeft         = Step{Words: "to guard this prefix again, see docs/troubleshooting.md#its-scope-was-left-and-takes-no-more-writes"}
+	seeOtherKind    = Step{Words: "to switch the scope between a counter and build numbers, see docs/troubleshooting.md#takes-its-numbers-from-a-counter"}
+	seeEarlierScope = Step{Words: "to move the objects to a new scope, or to repair their scope, see docs/troubleshooting.md#was-written-in-scope"}
+	seeEnvironments = Step{Words: "if these are separate environments, such as staging and production, see docs/troubleshooting.md#also-owns"}
+	seeIssuer       = Step{Words: "to keep the counter at that issuer, see docs/troubleshooting.md#the-given-issuer-is-ignored"}
+)
 
 // A Step is one step of the fix for a refusal.
 type Step struct {
+	// Words are a whole sentence if the step is only advice. Otherwise they introduce the command with its purpose
+	// or its condition, as in "to list the scopes" or "if the scope is new".
 	Words string
 	// Args are the arguments of an s3fence command, or only flags (see [Step.Repeats]). They are nil if the
 	// step is only advice.
@@ -28,33 +42,39 @@ type Step struct {
 // a value, and an empty value removes the flag.
 func (s Step) Repeats() bool { return s.Args != nil && strings.HasPrefix(s.Args[0], "--") }
 
-// ChangesScope reports whether the step repeats the command in another scope. Its words say which scope, so they
-// suffice for a program that has no flags.
+// ChangesScope reports whether the step repeats the command in another scope. Its words say which scope.
 func (s Step) ChangesScope() bool { return s.Args != nil && s.Args[0] == "--scope" }
 
 // String returns the words, and the command as a shell reads it.
-func (s Step) String() string {
-	if s.Args == nil || s.ChangesScope() {
-		return s.Words
-	}
-	text := s.Words + ":"
-	if !s.Repeats() {
-		text += " s3fence"
-	}
-	for _, arg := range s.Args {
-		text += " " + s3text.ShellWord(arg)
-	}
-	return text
+func (s Step) String() string { return s.text(func(flag string) string { return flag }) }
+
+// InGo is [Step.String] for a Go program, which has options instead of flags.
+func (s Step) InGo() string {
+	return s.text(func(flag string) string { return "Options." + strings.ToUpper(flag[2:3]) + flag[3:] })
 }
 
-// addSteps appends those steps that are new.
-func addSteps(steps []Step, more ...Step) []Step {
-	for _, step := range more {
-		if !slices.ContainsFunc(steps, func(s Step) bool { return s.String() == step.String() }) {
-			steps = append(steps, step)
+func (s Step) text(setting func(flag string) string) string {
+	var parts []string
+	switch {
+	case s.Args == nil:
+		return s.Words
+	case !s.Repeats():
+		for _, arg := range s.Args {
+			parts = append(parts, s3text.ShellWord(arg))
+		}
+		return s.Words + ", run: s3fence " + strings.Join(parts, " ")
+	}
+	for pair := range slices.Chunk(s.Args, 2) {
+		switch {
+		case pair[0] == "--scope":
+			parts = append(parts, "use that scope")
+		case pair[1] == "":
+			parts = append(parts, "leave out "+setting(pair[0]))
+		default:
+			parts = append(parts, "set "+setting(pair[0])+" to "+pair[1])
 		}
 	}
-	return steps
+	return s.Words + ", " + strings.Join(parts, " and ")
 }
 
 // An obstacle is a refusal that has a fix. The steps are computed later, because they depend on whether the
@@ -79,38 +99,19 @@ func WithSteps(err error, steps ...Step) error {
 	return obstacle{err, func(bool) []Step { return steps }}
 }
 
-// needsName reports whether a new scope for the URL must be a named one: because its root is not the bucket's top
-// level, or to keep the issuer of the scope that it replaces.
-func (s *Scope) needsName(numbered bool) bool {
-	return s.Home != scopename.Top(s.URL) || (!numbered && s.atIssuer != nil && s.atIssuer())
+// initArgs returns the command that creates a scope for the URL, at the top level of its bucket.
+func (s *Scope) initArgs(numbered bool) []string { return initWith(numbered, "--scope", s.URL) }
+
+// namedInit returns the command that creates a named scope for the URL.
+func (s *Scope) namedInit(numbered bool) []string {
+	return initWith(numbered, "--scope", "NAME", "--exclusive", s.URL)
 }
 
-// initArgs returns the command that creates a scope for the URL.
-func (s *Scope) initArgs(numbered bool) []string {
-	args := []string{"init"}
+func initWith(numbered bool, flags ...string) []string {
 	if numbered {
-		args = append(args, "--numbered")
+		return append([]string{"init", "--numbered"}, flags...)
 	}
-	if s.needsName(numbered) {
-		return append(args, "--scope", "NAME", "--exclusive", s.URL)
-	}
-	return append(args, "--scope", s.URL)
-}
-
-// successor returns the step that creates a scope for a URL that had one before.
-func (s *Scope) successor(words string, numbered bool) Step {
-	if s.needsName(numbered) {
-		words += "; choose a NAME that no scope has had"
-	}
-	if numbered {
-		words += "; it refuses the numbers of earlier scopes there, so for a pipeline that restarts its numbering, add --number 0"
-	}
-	return Step{words, s.initArgs(numbered)}
-}
-
-// anew returns the step that creates the new scope after the old one was left.
-func (s *Scope) anew(numbered bool) Step {
-	return s.successor("then make the new scope, which rewrites no object", numbered)
+	return append([]string{"init"}, flags...)
 }
 
 // leaveArgs returns the command that ends f, which owns the prefix theirs, for a user whose root is home.
@@ -143,46 +144,33 @@ func within(f *guard.ExclusiveScope, url string) bool {
 	return !slices.ContainsFunc(f.Owns, func(theirs string) bool { return !strings.HasPrefix(theirs, url) })
 }
 
-// stepsPastOverlap returns the steps that keep the scope f from blocking a new scope for url. home is the user's
-// root. made means that the new scope already has a fence, so the steps must not end it.
-func stepsPastOverlap(f *guard.ExclusiveScope, url, home string, made, numbered bool) (steps []Step) {
+// stepsPastOverlap returns the fixes for a scope for url that the scope f overlaps. home is the user's root.
+// made means that the scope for url already has a fence, so that one of the two scopes must end.
+func stepsPastOverlap(f *guard.ExclusiveScope, url, home string, made, numbered bool) []Step {
 	theirs := touching(f, url)
-	end := Step{Args: leaveArgs(f, theirs, home)}
-	below := theirs != url && within(f, url) && !made
-	if below {
-		end.Args = []string{"leave", "-r", url}
-		// A one-off job must not end the scopes that event handlers still use.
-		keep := "for a backfill, keep the scopes under " + url + ": replay the events, or write each file or prefix separately in its own scope"
-		if !numbered { // it would deploy one site over the other
-			keep = "if the job writes in only one scope, name that scope's URL; " + keep
-		}
-		steps = append(steps, Step{Words: keep})
+	if guard.IsLeft(f.Claim()) {
+		return []Step{{"to wait until the requests of that scope have expired", leaveArgs(f, theirs, home)}}
 	}
-	switch {
-	case guard.IsLeft(f.Claim()):
-		end.Words = "wait until the requests of its owners have expired"
-		return []Step{end}
-	case theirs == url:
-	case numbered || f.Issuer.Numbered():
-		// Naming the outer URL would deploy one site over the other.
-		steps = append(steps, Step{Words: "a prefix and one inside it can't be deployed by two pipelines, " +
-			"because the outer one's sync --delete removes the inner one's files; " +
-			"give each a prefix beside the other's, or let one pipeline deploy both, with the outer URL as its scope"})
-	case strings.HasPrefix(url, theirs) && homeOf(f) == home:
-		steps = append(steps, Step{
-			"to take turns with the jobs of " + theirs + ", name that URL as the scope, to own the whole prefix, and go on writing the same keys",
-			[]string{"--scope", theirs},
-		})
+	const takeTurns = "to take turns with the jobs of scope "
+	first := Step{takeTurns + theirs, []string{"--scope", theirs}}
+	second := seeOverlap
+	switch _, ofURL := Bucket(f.Scope); {
+	case theirs != url && (numbered || f.Issuer.Numbered()): // with the outer URL, one site would be deployed over the other
+		first = Step{Words: "use a prefix that does not overlap " + theirs + ", because sync --delete on the outer prefix would remove the files of the inner one"}
+	case theirs != url && url == scopename.Top(url):
+		first = Step{Words: "add a prefix to the URL, which names a whole bucket (is a variable not set?)"}
+	case !strings.HasPrefix(url, theirs):
+		first = Step{Words: "if the job writes only under " + theirs + ", use that URL as its scope"}
+	case homeOf(f) != home && ofURL:
+		first.Args = append(first.Args, "--root", homeOf(f))
+	case homeOf(f) != home:
+		first = Step{takeTurns + f.Scope, []string{"--scope", f.Scope, "--root", homeOf(f)}}
+		second = seeEnvironments
 	}
-	switch {
-	case below && url == scopename.Top(url):
-		end.Words = "only if the whole bucket is meant, end every scope in it; their jobs are refused until they name " + url + " as their scope"
-	case below:
-		end.Words = "only to own all of " + url + " from now on, permanently end every scope in it; their jobs are refused until they name " + url + " as their scope"
-	default:
-		end.Words = "only to own " + url + " instead, end " + title(f) + "; its jobs are refused from then on, and the rest of what it owns is no longer guarded"
+	if made {
+		second = Step{"to permanently end " + title(f) + " (its jobs are then refused)", leaveArgs(f, theirs, home)}
 	}
-	return append(steps, end)
+	return []Step{first, second}
 }
 
 // WithOverlapCure attaches a fix to err, if err refuses the scope own because another scope overlaps it. Only the
@@ -200,15 +188,7 @@ func WithOverlapCure(ctx context.Context, at site.Site, err error, own *guard.Ex
 			if unread != nil || f.Scope == own.Scope || !inTheWay(f) {
 				continue
 			}
-			// Suggest leaving a URL scope, which may have been created by accident, or one of two scopes that
-			// block each other, for which there is no other fix.
-			if _, ofURL := Bucket(f.Scope); ofURL || made {
-				steps := stepsPastOverlap(f, url, g.Home(), made, numbered)
-				if steps[0].permanent() && !made && !guard.IsLeft(f.Claim()) {
-					steps = slices.Insert(steps, 0, Step{Words: "correct the URL or, if it is right, keep " + title(f) + ", which already guards the jobs that name its URL"})
-				}
-				return WithSteps(err, append(steps, Step{Words: "then repeat this command"})...)
-			}
+			return WithSteps(err, stepsPastOverlap(f, url, g.Home(), made, numbered)...)
 		}
 	}
 	return err
@@ -219,18 +199,17 @@ func inTheWay(f *guard.ExclusiveScope) bool {
 	return !guard.IsLeft(f.Claim()) || !f.Date.After(f.Quiet)
 }
 
-// pastOverlap attaches a fix to err, a refusal caused by s.overlap. The fix begins with the steps in first.
-func (s *Scope) pastOverlap(err error, first ...Step) error {
+// pastOverlap attaches a fix to err, a refusal caused by s.overlap.
+func (s *Scope) pastOverlap(err error) error {
 	return obstacle{err, func(numbered bool) []Step {
-		steps := pastUnownable(ownable(s.URL))
-		if steps != nil {
+		if steps := pastUnownable(ownable(s.URL)); steps != nil {
 			return steps
 		}
-		steps = slices.Clone(first)
-		for _, f := range append(slices.Clip(s.allOverlaps), s.overlap) {
-			steps = addSteps(steps, stepsPastOverlap(f, s.URL, s.Home, false, numbered)...)
+		made := s.Fence != nil && !guard.IsLeft(s.Fence.Claim())
+		if made && active(s.overlap) {
+			return []Step{{"to permanently end the scope of " + s.URL + ", which has had no owner", []string{"leave", s.URL}}, seeOverlap}
 		}
-		return append(steps, s.anew(numbered))
+		return stepsPastOverlap(s.overlap, s.URL, s.Home, made, numbered)
 	}}
 }
 
@@ -239,9 +218,7 @@ func (s *Scope) withLeftCure(err error) error {
 	if s.overlap != nil && !guard.IsLeft(s.overlap.Claim()) {
 		return s.pastOverlap(err)
 	}
-	return obstacle{err, func(numbered bool) []Step {
-		return []Step{s.successor("only to guard it again, make a new scope; every job that names this URL can then write again", numbered)}
-	}}
+	return WithSteps(err, seeLeft)
 }
 
 // OtherKind attaches a fix to err, if err refuses a job that supplies a number to a scope with a counter, or
@@ -251,23 +228,15 @@ func OtherKind(err error, url string, f *guard.ExclusiveScope, numbered bool) er
 	if url == "" || f == nil || f.Issuer.Numbered() == numbered || guard.ReasonOf(err) == "" {
 		return err
 	}
-	s := Scope{URL: url, Home: homeOf(f)}
-	end := leaveArgs(f, url, s.Home)
 	if numbered {
-		return WithSteps(err,
-			Step{"to take turns with the jobs of " + url + ", name that URL as the scope, and give no number", []string{"--scope", url, "--number", ""}},
-			Step{"or, only to use numbers here permanently, end " + title(f) + "; jobs without a number are refused from then on", end},
-			s.anew(true))
+		return WithSteps(err, Step{"to take a token from the counter of scope " + url, []string{"--scope", url, "--number", ""}}, seeOtherKind)
 	}
-	return WithSteps(err,
-		Step{"give this job its build's number as N; the scope is at " + f.Issuer.Label(f.Number), []string{"--number", "N"}},
-		Step{"or, only to do without numbers permanently, end " + title(f) + "; jobs with a number are refused from then on", end},
-		s.anew(false))
+	return WithSteps(err, Step{"to write as build N (the last build was " + f.Issuer.Label(f.Number) + ")", []string{"--number", "N"}}, seeOtherKind)
 }
 
 // EndLost is the step that ends the scope of url, although its fence is lost or damaged.
 func EndLost(url string) Step {
-	return Step{"if the jobs of " + url + " have ended, end its scope, and every other one under that prefix", []string{"leave", "-r", url}}
+	return Step{"to permanently end every scope under " + url + ", if their jobs have stopped", []string{"leave", "-r", url}}
 }
 
 // PastLostSign attaches a fix to err, if err says that the scope with the fence f lacks a sign.
@@ -277,7 +246,7 @@ func PastLostSign(err error, f *guard.ExclusiveScope) error {
 		return err
 	}
 	return WithSteps(err, Step{
-		"put the sign back, which also shows whether another scope has come meanwhile",
+		"to restore the sign, and check that no other scope has taken the prefix",
 		[]string{"init", "--scope", r.URL, "--root", homeOf(f)},
 	})
 }

@@ -31,8 +31,8 @@ func peekOtherName(ctx context.Context, at site.Site, url string) (name, fences 
 }
 
 func useOtherName(name, fences string) string {
-	return "this bucket has scopes under the name " + name + "; use that name for the bucket, or its objects could have two owners; " +
-		"only if the bucket is a copy, delete " + fences
+	return "this bucket has scopes under the name " + name + "; use that name, or its objects could have two owners " +
+		"(if the bucket is an independent copy, delete " + fences + ")"
 }
 
 // BucketNameCure returns the fix that must replace any offer to own url, if its bucket is known to have

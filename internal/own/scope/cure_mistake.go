@@ -10,9 +10,6 @@ import (
 	"github.com/s3fence/s3fence/issuer"
 )
 
-// When a job or an upload is refused, its command is more likely to be wrong than the bucket. So the first fix
-// corrects the command, or only reads.
-
 // permanent reports whether the step creates, ends or repairs a scope, or moves objects to another scope.
 func (s Step) permanent() bool {
 	return s.Args != nil && slices.Contains([]string{"init", "leave", "token", "adopt"}, s.Args[0])
@@ -20,28 +17,31 @@ func (s Step) permanent() bool {
 
 // Check returns the step that lists the scopes in the bucket of url or, if url is empty, at the issuer.
 func Check(url string) Step {
-	step := Step{"before you change a scope, check for a mistyped name, URL or issuer; this lists the scopes that exist", []string{"status"}}
+	step := Step{"to list the existing scopes", []string{"status"}}
 	if bucket := bucketOf(url); bucket != "" {
 		step.Args = append(step.Args, "s3://"+bucket)
 	}
 	return step
 }
 
-// SafeFirst inserts [Check] before the first command of steps, if that command is permanent.
+// SafeFirst inserts [Check] before steps, if they begin with a permanent command.
 func SafeFirst(steps []Step, url string) []Step {
-	i := slices.IndexFunc(steps, func(s Step) bool { return s.Args != nil })
-	if i < 0 || !steps[i].permanent() {
+	if len(steps) == 0 || !steps[0].permanent() {
 		return steps
 	}
-	return slices.Insert(slices.Clone(steps), i, Check(url))
+	return append([]Step{Check(url)}, steps...)
 }
 
-// Correction returns the words of the first step, or "" if that step is permanent.
-func Correction(steps []Step) string {
-	if len(steps) == 0 || steps[0].permanent() {
-		return ""
+// CorrectKey is the first fix for a write outside an exclusive scope.
+const CorrectKey = "correct the key, so that it is under the scope's prefix"
+
+// Correction returns the first of the steps for a write outside an exclusive scope, for a message that has just
+// listed the scope's prefixes.
+func Correction(steps []Step) Step {
+	if len(steps) == 0 {
+		return Step{Words: "correct the key"}
 	}
-	return steps[0].Words
+	return steps[0]
 }
 
 // A Writer is a job or an upload that was refused.
@@ -85,18 +85,28 @@ func (w Writer) Mistake(ctx context.Context, url string) *Mistake {
 	beside := issuerBeside(ctx, g, f)
 	switch {
 	case beside != "" && beside != strings.TrimSuffix(w.Site.Counters, "/"):
-		return &Mistake{url + " belongs to a scope " + f.Scope + " whose counter is in " + beside, Step{"use that issuer", []string{"--issuer", beside}}}
+		return &Mistake{url + " belongs to a scope " + f.Scope + " whose counter is in " + beside, Step{"to use that issuer", []string{"--issuer", beside}}}
 	case w.Site.Home == "" || w.Site.Home == homeOf(f):
 		return nil
 	}
 	fact := url + " belongs to another scope that is also named " + f.Scope
 	if f.Issuer.Numbered() {
-		return &Mistake{fact, Step{"correct the URL, or use the root of that scope, " + homeOf(f), []string{"--root", homeOf(f)}}}
+		return &Mistake{fact, Step{"if you meant that scope", []string{"--root", homeOf(f)}}}
 	}
 	if table := w.Site.OpenedTable().String(); table != "" {
 		fact += ", and not to the one in " + table
 	}
-	return &Mistake{fact, Step{"correct the URL, or use the issuer that the init of that scope used", []string{"--issuer", "dynamodb://TABLE"}}}
+	return &Mistake{fact, Step{"to use the table that has the counter of that scope", []string{"--issuer", "dynamodb://TABLE"}}}
+}
+
+// NeedsNumber describes a writer that has looked for the counter of a numbered scope, whose fence is under root.
+func NeedsNumber(name, root string) *Mistake {
+	return &Mistake{"scope " + name + " is numbered, and needs no counter", Step{AsPipeline(name), []string{"--number", "N", "--root", root}}}
+}
+
+// AsPipeline introduces a command with --number N. The number of another pipeline could fence out the scope's own.
+func AsPipeline(name string) string {
+	return "if this is build N of the pipeline that deploys scope " + name
 }
 
 // belongsTo says that the scope f owns url, without repeating that URL.
@@ -116,7 +126,7 @@ func (w Writer) inScope(ctx context.Context, g *guard.Guard, f *guard.ExclusiveS
 	if _, ofURL := Bucket(f.Scope); ofURL || w.ByURL || f.Issuer.Numbered() {
 		given = theirs
 	}
-	step := Step{"correct the URL or, if it is right, name " + given + " as the scope and become its next owner", []string{"--scope", given}}
+	step := Step{"if you meant scope " + given + " (this fences out its current owner)", []string{"--scope", given}}
 	if homeOf(f) != g.Home() {
 		step.Args = append(step.Args, "--root", homeOf(f))
 	}
@@ -125,10 +135,9 @@ func (w Writer) inScope(ctx context.Context, g *guard.Guard, f *guard.ExclusiveS
 	}
 	switch {
 	case f.Issuer.Numbered(): // another pipeline's number could fence that pipeline out
-		step.Words += "; do that only in the pipeline that deploys it, with the build's number as N"
+		step.Words = AsPipeline(given)
 		step.Args = append(step.Args, "--number", "N")
 	case w.Numbered:
-		step.Words += ", without a number"
 		step.Args = append(step.Args, "--number", "")
 	}
 	return step

@@ -12,13 +12,6 @@ import (
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
-// Only a named scope keeps its counter at an issuer such as DynamoDB. The fixes in this file keep it there.
-
-// namedInit returns the command that creates a named exclusive scope. name is a placeholder.
-func namedInit(name string, owns ...string) []string {
-	return append([]string{"init", "--scope", name}, exclusiveFlags(owns)...)
-}
-
 func exclusiveFlags(owns []string) (flags []string) {
 	for _, url := range owns {
 		flags = append(flags, "--exclusive", url)
@@ -26,20 +19,10 @@ func exclusiveFlags(owns []string) (flags []string) {
 	return flags
 }
 
-// countsAtIssuer reports false if the counter of a named scope is known to be next to its fence f. Only hints call
-// it, which may be after ctx has ended.
-func countsAtIssuer(ctx context.Context, g *guard.Guard, f *guard.ExclusiveScope) bool {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), peekTimeout)
-	defer cancel()
-	return issuerBeside(ctx, g, f) == ""
-}
-
-// warn logs a warning, and then each step of its fix.
-func warn(ctx context.Context, at site.Site, text string, steps ...Step) {
+// warn logs a warning, and then its fix.
+func warn(ctx context.Context, at site.Site, text string, fix Step) {
 	at.Options.Logger.WarnContext(ctx, text)
-	for _, s := range steps {
-		at.Options.Logger.WarnContext(ctx, Offer(at, s))
-	}
+	at.Options.Logger.WarnContext(ctx, Offer(at, fix))
 }
 
 // Offer returns the text of a step, with the flags that [site.Site.Offer] adds.
@@ -53,27 +36,20 @@ func Offer(at site.Site, s Step) string {
 // WarnOfUnusedIssuer warns a user who has specified an issuer that the scope which is named after url keeps its
 // counter elsewhere. at is the site as the user has configured it.
 func WarnOfUnusedIssuer(ctx context.Context, at site.Site, url string) {
-	warnOfUnusedIssuer(ctx, at, url,
-		Step{"to use that issuer, stop the scope's jobs and end it", []string{"leave", url}},
-		Step{"then choose a NAME for a scope that owns the prefix; its jobs keep their URL", namedInit("NAME", url)})
+	warnOfUnusedIssuer(ctx, at, url, seeIssuer)
 }
 
 // WarnOfUnaskedIssuer is [WarnOfUnusedIssuer] for a repair that has found no scope for url.
 func WarnOfUnaskedIssuer(ctx context.Context, at site.Site, url string) {
 	warnOfUnusedIssuer(ctx, at, url,
-		Step{
-			"if a named scope owned the prefix and has lost its fence, repair it by its NAME",
-			[]string{"token", "reconcile", "--scope", "NAME", "--exclusive", url},
-		},
-		Step{"or, if the prefix is new, choose a NAME for its scope", namedInit("NAME", url)})
+		Step{"if a scope NAME owned the prefix and has lost its fence", []string{"token", "reconcile", "--scope", "NAME", "--exclusive", url}})
 }
 
-func warnOfUnusedIssuer(ctx context.Context, at site.Site, url string, steps ...Step) {
+func warnOfUnusedIssuer(ctx context.Context, at site.Site, url string, fix Step) {
 	if at.IssuerIsImplicit || at.Embedded || strings.TrimSuffix(at.Counters, "/")+"/" == scopename.Top(url) {
 		return
 	}
-	warn(ctx, at, "the given issuer is ignored: if a scope is created from a URL, such as "+url+", its counter is in the bucket, "+
-		"and only a named scope can use DynamoDB", steps...)
+	warn(ctx, at, "the given issuer is ignored: the scope of "+url+" keeps its counter in the bucket, because it was created from a URL", fix)
 }
 
 // NotNew returns the fixes for the missing counter or table of a scope that has the fence in state. It leaves out
@@ -141,7 +117,9 @@ func PolicySteps(ctx context.Context, configured, at site.Site, name, folder, ro
 		if home := homeOf(f); home != top {
 			args = append(args, "--root", home)
 		}
-		steps = addSteps(steps, step(sdkerr.DenialWords, args...))
+		if s := step(sdkerr.DenialWords, args...); !slices.ContainsFunc(steps, func(t Step) bool { return slices.Equal(t.Args, s.Args) }) {
+			steps = append(steps, s)
+		}
 	}
 	return steps
 }

@@ -18,14 +18,14 @@ import (
 // comes from data, so unlike [Folder] it takes every character literally.
 func File(url string) (string, error) {
 	if !IsURL(url) {
-		return "", invalid("%q is not the URL of a file, and a named scope owns prefixes: give s3://BUCKET/KEY", url)
+		return "", invalid("%q is not the URL of a file, and a named scope owns prefixes: pass s3://BUCKET/KEY", url)
 	}
 	_, key, err := s3text.ParseURL(url)
 	switch {
 	case err != nil:
 		return "", invalid("%w", err)
 	case key == "" || strings.HasSuffix(key, "/"):
-		return "", invalid("%s names a prefix or a folder marker, not a file: give a file's URL, and skip the keys that end in a slash", url)
+		return "", invalid("%s names a prefix or a folder marker, not a file: pass a file's URL, and skip the keys that end in a slash", url)
 	case len(key) >= guard.MaxKey:
 		return "", invalid("the key of %s has %d bytes, and a file with its own scope may have %d: shorten it, or own its parent prefix",
 			url, len(key), guard.MaxKey-1)
@@ -79,7 +79,7 @@ func (s *Scope) checkNothingBelow(ctx context.Context, g *guard.Guard) error {
 		if err != nil {
 			return err
 		}
-		return invalid("%s is a prefix, as %s shows: name one file, or own %s as a prefix", strings.TrimSuffix(s.URL, "/"), info.URL, s.URL)
+		return invalid("%s is a prefix, as %s shows: pass the URL of one file, or own %s as a prefix", strings.TrimSuffix(s.URL, "/"), info.URL, s.URL)
 	}
 	return nil
 }

@@ -87,7 +87,7 @@ func TestURLOfAnObjectLeadsToTheScopeOfThatFile(t *testing.T) {
 			true:  "init --numbered --scope s3://data/up/a.csv",
 		} {
 			steps := scope.CureSteps(w.firstUse("s3://data/up/a.csv", numbered), numbered)
-			if len(steps) != 1 || strings.Join(steps[0].Args, " ") != want {
+			if len(steps) != 2 || strings.Join(steps[1].Args, " ") != want {
 				w.Errorf("got %q, want %s", steps, want)
 			}
 		}

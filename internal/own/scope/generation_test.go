@@ -167,7 +167,7 @@ func TestTracesOfALaterGeneration(t *testing.T) {
 		_, err := scope.Use(w.Context(), w.failingFirst("GET", guard.ErrDenied), reports, dryRun)
 		w.is(err, guard.ErrDenied)
 		w.plant(planted{"a", "owned", day})
-		w.says(withCure(w.firstUse(reports, false)), guard.ErrIssuerRefuses, "s3fence leave --scope a "+day+";")
+		w.says(withCure(w.firstUse(reports, false)), guard.ErrIssuerRefuses, "only under "+day)
 	})
 }
 

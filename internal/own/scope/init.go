@@ -182,7 +182,7 @@ func (m *maker) resolve(ctx context.Context) error {
 func (s *Scope) succeed(ctx context.Context, g *guard.Guard) error {
 	switch {
 	case !s.mayBeNamedAfterURL(g):
-		return usage.Errorf("a scope is named after a URL only at the top of a bucket; leave out the root, or %s", s.byName())
+		return usage.Errorf("a scope can't be named after %s under this root; leave out the root, or pass --scope NAME --exclusive %[1]s", s.URL)
 	case s.broken != nil:
 		return nil //nolint:nilerr // creating the scope reports it, with its fix
 	case s.overlap != nil:
@@ -409,6 +409,6 @@ func (m *maker) sameRoot(ctx context.Context, g *guard.Guard) error {
 		return err
 	}
 	return usage.Errorf("scope %s is shared and in use, but has no fence under %s, so nothing was changed: "+
-		"give the --root that its writers use, or their tokens stay valid; if they use none, that is --root s3://%s",
+		"pass the --root that its writers use, or their tokens stay valid; if they use none, that is --root s3://%s",
 		m.Name, g.Home(), bucketOf(m.Owns[0]))
 }

@@ -193,7 +193,7 @@ func (s *Scope) checkAbove(p past) error {
 			Detail: "an earlier scope there has used number " + last + ", and " + s.asked.number.String() + " is not above that, so no scope was made",
 		},
 		Step{
-			"if this pipeline restarts its numbering, and no build of the old one is queued, make a scope that takes every number",
+			"to restart the numbering, if no build of the old pipeline is queued",
 			append(s.initArgs(true), "--number", "0", "--yes"),
 		})
 }

@@ -18,7 +18,7 @@ func (m *maker) numbered(ctx context.Context) error {
 	case err != nil:
 		return err
 	case g == nil:
-		return usage.Errorf("a numbered scope is kept in a bucket: give its URL, --exclusive URL or --root")
+		return usage.Errorf("a numbered scope is kept in a bucket: pass its URL, --exclusive URL or --root")
 	case m.Name != "":
 		err = m.checkUncounted(ctx, g) // before the store test, which takes a minute
 	}
@@ -220,7 +220,7 @@ func (m *maker) rebuild(ctx context.Context, g *guard.Guard, owns []string, top 
 	}
 	if r, ok := errors.AsType[*guard.Refusal](err); ok && r.Reason == guard.ErrStale {
 		r.Cures = nil
-		r.Detail = "give a higher --number"
+		r.Detail = "pass a higher --number"
 	}
 	return err
 }
@@ -233,7 +233,7 @@ func (m *maker) needsNumber(home string, top *guard.Trace) error {
 		detail += ": the highest is " + top.Issuer.Label(top.Number) + ", in " + top.URL
 	}
 	if home == "" {
-		detail += "; if it was exclusive, give --exclusive again"
+		detail += "; if it was exclusive, pass --exclusive again"
 	}
 	return &guard.Refusal{Reason: guard.ErrFenceLost, URL: "scope " + m.Name, Detail: detail, Cures: []guard.Cure{cure}}
 }

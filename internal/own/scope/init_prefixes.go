@@ -16,21 +16,8 @@ func (m *maker) warnOfAddedPrefixes(ctx context.Context, made Made) {
 	if m.found.URL != "" || len(others) == 0 || !addsPrefix(m.earlier, m.Owns) {
 		return
 	}
-	leave := []string{"leave", "--scope", made.Name}
-	var kind []string
-	if made.Issuer.Numbered() {
-		leave = append(leave, "--root", made.Home)
-		kind = []string{"--numbered"}
-	}
 	warn(ctx, m.configured, "scope "+made.Name+" also owns "+strings.Join(others, " and ")+
-		"; it has one owner at a time, so the jobs of these prefixes block and fence out each other",
-		Step{Words: "if one job writes under all of them, nothing needs doing"},
-		Step{Words: "only if they are separate environments, such as staging and production, stop their jobs and end the scope", Args: append(leave, others[0])},
-		Step{Words: "then choose a new NAME for one environment", Args: append(namedInit("NAME", others...), kind...)},
-		Step{
-			Words: "and another name for the other, where a write over an object of the old scope prints how to adopt it",
-			Args:  append(namedInit("OTHER-NAME", m.Owns...), kind...),
-		})
+		", so the jobs of these prefixes will block and fence out each other", seeEnvironments)
 }
 
 // addsPrefix reports whether one of the URLs is new to the scope with the fence f, which may be nil.

@@ -146,11 +146,11 @@ func (l *leaving) find(ctx context.Context) error {
 // nothing returns the error for a prefix without members. home is the user's root.
 func (l *leaving) nothing(home string) error {
 	if len(l.Staying) == 0 {
-		return fmt.Errorf("%w: no exclusive scope owns a part of %s; to leave a shared scope, name it with --scope instead of -r", guard.ErrNotFound, l.Folder)
+		return fmt.Errorf("%w: no exclusive scope owns a part of %s; to leave a shared scope, pass --scope instead of -r", guard.ErrNotFound, l.Folder)
 	}
 	f := l.Staying[0]
 	refusal := &guard.Refusal{Reason: guard.ErrScopeMismatch, URL: l.Folder, Detail: "no scope lies wholly inside it, so nothing was changed"}
-	return WithSteps(refusal, Step{"end all of " + title(f), leaveArgs(f, touching(f, l.Folder), home)})
+	return WithSteps(refusal, Step{"to permanently end all of " + title(f), leaveArgs(f, touching(f, l.Folder), home)})
 }
 
 // root opens the root at home, once.

@@ -26,9 +26,9 @@ func ownable(url string) error {
 	case guard.IsOwn(prefix):
 		return invalid("%s is under %s, which is reserved for s3fence: choose another prefix", url, guard.OwnPrefix)
 	case strings.HasPrefix(prefix, "/"):
-		return invalid("%s has a part that is empty, as from a variable that is not set, or a key that begins with a slash: leave that part out", url)
+		return invalid("%s has an extra slash after the bucket, perhaps because a variable is not set: remove that slash", url)
 	case path.Clean("/"+prefix)+"/" != "/"+prefix:
-		return invalid("%s has a part that is empty, . or .., as from a variable that is not set: leave that part out", url)
+		return invalid("%s has a path segment that is empty, . or .., perhaps because a variable is not set: remove that segment", url)
 	default:
 		return guard.CheckKey(prefix)
 	}

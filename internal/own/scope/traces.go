@@ -17,15 +17,16 @@ func (s *Scope) checkURL(g *guard.Guard) error {
 	top := g.Store().URL("")
 	switch {
 	case s.Home != top:
-		return invalid("no scope under %s owns %s, and a first use creates one only at the top of the bucket; leave out the root, or %s", s.Home, s.URL, s.byName())
+		return WithSteps(invalid("no scope under the root %s owns %s", s.Home, s.URL),
+			Step{Words: "leave out the root, so that the first use can create a scope"}, Step{"to create a scope NAME under this root", s.namedInit(s.asked.numbered)})
 	case !s.mayBeNamedAfterURL(g):
-		return invalid("a scope can't be named after the bucket of %s; %s", s.URL, s.byName())
+		return WithSteps(invalid("a scope can't be named after the bucket of %s", s.URL), Step{"to create a scope NAME instead", s.namedInit(s.asked.numbered)})
 	case s.URL == top && !s.asked.numbered:
 		r := &guard.Refusal{
 			Reason: guard.ErrInvalid, URL: s.URL, Cures: []guard.Cure{{Kind: guard.CureMakeExclusive, URL: s.URL}},
-			Detail: "it is a whole bucket, as from a variable that is not set; name a prefix",
+			Detail: "it is a whole bucket, perhaps because a variable is not set",
 		}
-		return WithSteps(r, Step{"if the whole bucket is meant, make its scope once", s.initArgs(false)})
+		return WithSteps(r, Step{Words: "add a prefix to the URL"}, Step{"to make the whole bucket one scope", s.initArgs(false)})
 	}
 	if _, err := Folder(s.URL); err != nil && !s.asked.file {
 		return err
@@ -103,7 +104,19 @@ func (s *Scope) checkTraces(ctx context.Context, g *guard.Guard) error {
 	}
 	return WithSteps(
 		&guard.Refusal{Reason: guard.ErrScopeMismatch, URL: s.URL, Detail: other.URL + " was written in scope " + whose + ", " + notNew},
-		s.pastOutput(ctx, g, other)...)
+		s.pastEarlierScope(ctx, g, other)...)
+}
+
+// pastEarlierScope returns the fixes for a first use of a URL, although another scope has written the object of t.
+func (s *Scope) pastEarlierScope(ctx context.Context, g *guard.Guard, t *guard.Trace) []Step {
+	if _, ofURL := Bucket(t.Scope); ofURL || t.Issuer.Numbered() { // there is no counter in a table to keep
+		return []Step{{"if that scope has ended, or the object is a copy", s.initArgs(s.asked.numbered)}}
+	}
+	if guard.ParentScope(t.Scope) != "" || wasLeft(ctx, g, t.Scope) {
+		return []Step{seeEarlierScope}
+	}
+	// The hint has no command, because run and serve would fence out the pending events of a worker.
+	return []Step{{Words: "if this job belongs in scope " + t.Scope + ", use that scope (but never share a scope with an event worker)"}, seeEarlierScope}
 }
 
 // wasLeft reports whether a scope is known to have been left.
@@ -116,16 +129,16 @@ func wasLeft(ctx context.Context, g *guard.Guard, name string) bool {
 func (s *Scope) lostOverlap(t *guard.Trace) error {
 	r := &guard.Refusal{
 		Reason: guard.ErrFenceLost, URL: s.URL,
-		Detail: "scope " + t.Scope + " may own a part of it, and has lost its fence, as " + t.URL + " shows; repair that scope",
+		Detail: "scope " + t.Scope + " may own a part of it, and has lost its fence, as " + t.URL + " shows",
 	}
 	if scopename.Inside(t.Scope, s.URL) {
-		return WithSteps(r, EndLost(s.URL), s.anew(s.asked.numbered))
+		return WithSteps(r, EndLost(s.URL))
 	}
 	if url, ok := scopename.URL(t.Scope, s.URL); ok {
-		return WithSteps(r, EndLost(url), s.anew(s.asked.numbered))
+		return WithSteps(r, EndLost(url))
 	}
 	if !strings.HasSuffix(t.URL, guard.ScopeFenceKey("", t.Scope)) { // a trace at the fence's key is a delete marker
-		r.Detail += ", or if it has ended, delete that object"
+		r.Detail += "; repair that scope, or if it has ended, delete that object"
 	}
 	return r
 }
@@ -148,7 +161,7 @@ func (s *Scope) checkLostOverlaps(ctx context.Context, g *guard.Guard) error {
 func (s *Scope) lost(r guard.Record, evidence string) error {
 	if guard.IsLeft(&r) {
 		r := &guard.Refusal{Reason: guard.ErrFenceLost, URL: s.URL, Detail: "its scope has no fence, but it was left, as " + evidence}
-		return WithSteps(r, EndLost(s.URL), s.anew(s.asked.numbered))
+		return WithSteps(r, EndLost(s.URL))
 	}
 	if r.Issuer == (guard.IssuerID{}) && s.asked.numbered { // nothing shows what kind it was
 		r.Issuer = guard.NumberedIssuer()
@@ -218,6 +231,6 @@ func (s *Scope) checkFolder(ctx context.Context, g *guard.Guard) error {
 	file := *s
 	file.URL = info.URL
 	return WithSteps(
-		FileError{invalid("%s is an object, and has no scope of its own: make one, or name the prefix that holds it", info.URL)},
-		Step{"if only this file is meant, make its scope once", file.initArgs(s.asked.numbered)})
+		FileError{invalid("%s is an object, and has no scope of its own", info.URL)},
+		Step{Words: "use the prefix that contains the object as the scope"}, Step{"to give only this file a scope", file.initArgs(s.asked.numbered)})
 }

@@ -57,7 +57,7 @@ func TestTracesOfOtherScopes(t *testing.T) {
 	w.refuses(w.firstUse(reports, false), mismatch, day+"out was written in scope "+day+",", "s3fence init --scope "+reports)
 	w.lose("reports/")
 	w.written("reports/out", "nightly", 1)
-	w.refuses(w.firstUse(reports, true), mismatch, "written in scope nightly,", "s3fence init --numbered --scope "+reports)
+	w.refuses(w.firstUse(reports, true), mismatch, "written in scope nightly,", "#was-written-in-scope")
 	list := w.ownerList("weekly") // its owner may still be writing, which matters more
 	w.refuses(w.firstUse(reports, false), guard.Refusal{Reason: guard.ErrFenceLost, URL: reports}, "scope weekly may own", list)
 }
@@ -67,10 +67,10 @@ func TestWayPastALostRival(t *testing.T) {
 	for other, ended := range map[string]string{day: reports, "s3://data/": "s3://data/"} {
 		withScopeFixture(t, other, func(w *scopeFixture) {
 			list := w.ownerList(scopename.Of(other))
-			for numbered, anew := range initOf {
+			for numbered := range initOf {
 				err := w.firstUse(reports, numbered)
 				w.refuses(err, lost, list)
-				w.cureIs(err, "leave -r "+ended, anew)
+				w.cureIs(err, "leave -r "+ended)
 			}
 		})
 	}
@@ -96,10 +96,10 @@ func TestWayPastALostRival(t *testing.T) {
 func TestLostScopeThatWasLeftIsNotRebuilt(t *testing.T) {
 	w := newScopeFixture(t)
 	w.written("reports/a", scopename.Of(reports), math.MaxInt64)
-	for numbered, anew := range initOf {
+	for numbered := range initOf {
 		err := w.firstUse(reports, numbered)
 		w.refuses(err, guard.Refusal{Reason: guard.ErrFenceLost, URL: reports}, "it was left, as "+reports+"a shows")
-		w.cureIs(err, "leave -r "+reports, anew)
+		w.cureIs(err, "leave -r "+reports)
 	}
 }
 
@@ -170,7 +170,7 @@ func TestDryRunChecksTheURL(t *testing.T) {
 	w.is(w.firstUse(top, true), nil)
 	w.says(w.firstUse(top+".s3fence/x", false), guard.ErrInvalid, "reserved")
 	for _, prefix := range []string{"/", "a//b", "a/./b", "a/../b"} {
-		w.says(w.firstUse(top+prefix, false), guard.ErrInvalid, "a part that is empty")
+		w.says(w.firstUse(top+prefix, false), guard.ErrInvalid, "variable is not set: remove that")
 	}
 	w.ownerList(scopename.Of(top)) // the likely mistake is reported before a lost fence
 	w.says(w.firstUse(top, false), guard.ErrInvalid, "whole bucket")

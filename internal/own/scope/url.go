@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"unicode"
 
 	"github.com/s3fence/s3fence/guard"
@@ -37,7 +36,7 @@ func Folder(url string) (string, error) {
 	_, prefix, _ := s3text.ParseURL(url) // withSlash reports the error
 	switch {
 	case strings.Contains(prefix, "*"):
-		return "", invalid("%q: a prefix has no wildcards; name the prefix", url)
+		return "", invalid("%q: a prefix has no wildcards, so leave them out", url)
 	case strings.ContainsFunc(prefix, unicode.IsControl): // such as a carriage return from a Windows file
 		return "", invalid("%+q has an invisible character: type it again", url)
 	}
@@ -90,12 +89,9 @@ type request struct {
 
 // A survey is what [Find] and [Scope.FindLost] have learned while searching for the scope.
 type survey struct {
-	overlap     *guard.ExclusiveScope   // another scope that overlaps this one, which has had no owner
-	allOverlaps []*guard.ExclusiveScope // the overlapping scopes that the user would have to leave
-	broken      error                   // why the scope's fence can't be used, if it is damaged
-	follows     bool                    // a scope that was left has owned a part of the URL
-	// atIssuer, unless nil, is [countsAtIssuer] for an overlapping named scope, which may have been left.
-	atIssuer func() bool
+	overlap *guard.ExclusiveScope // another scope that overlaps this one, which has had no owner
+	broken  error                 // why the scope's fence can't be used, if it is damaged
+	follows bool                  // a scope that was left has owned a part of the URL
 	// generation is the URL's newest generation that has a fence, or 0. FindLost may raise it to a generation
 	// whose fence is gone; trace then holds the evidence.
 	generation int
@@ -192,11 +188,8 @@ func (s *Scope) search(ctx context.Context, g *guard.Guard) error {
 		case exact && (s.Fence == nil || (guard.IsLeft(s.Fence.Claim()) && (!left || newest))):
 			s.Name = f.Scope
 			s.Fence = f
-		case !left:
-			s.addOverlap(f)
-		}
-		if _, ofURL := Bucket(f.Scope); !ofURL && !f.Issuer.Numbered() {
-			s.atIssuer = sync.OnceValue(func() bool { return countsAtIssuer(ctx, g, f) })
+		case !left && (s.overlap == nil || !active(s.overlap)): // a refusal names a scope that is in use, if there is one
+			s.overlap = f
 		}
 		if left && !f.Date.After(f.Quiet) && s.overlap == nil {
 			s.overlap = f
@@ -213,49 +206,30 @@ func (s *Scope) search(ctx context.Context, g *guard.Guard) error {
 	return nil
 }
 
-// addOverlap records the overlapping scope f. A refusal will name f, unless an overlapping scope that is in use
-// was already found.
-func (s *Scope) addOverlap(f *guard.ExclusiveScope) {
-	// One leave -r ends all scopes inside the URL, so record only one of them.
-	inside := func(f *guard.ExclusiveScope) bool { return within(f, s.URL) }
-	if !inside(f) || !slices.ContainsFunc(s.allOverlaps, inside) {
-		s.allOverlaps = append(s.allOverlaps, f)
-	}
-	if s.overlap == nil || !active(s.overlap) {
-		s.overlap = f
-	}
-}
-
 // overlaps returns the refusal for a URL that overlaps s.overlap.
 func (s *Scope) overlaps() error {
 	theirs := touching(s.overlap, s.URL)
-	_, ofURL := Bucket(s.overlap.Scope)
-	detail := "it overlaps " + theirs + ", which is a scope of its own"
-	if !ofURL {
+	var detail string
+	switch _, ofURL := Bucket(s.overlap.Scope); {
+	case theirs == s.URL && ofURL:
+		detail = "it is a scope of its own"
+	case theirs == s.URL:
+		detail = "it belongs to scope " + s.overlap.Scope
+	case ofURL:
+		detail = "it overlaps " + theirs + ", which is a scope of its own"
+	default:
 		detail = "it overlaps " + theirs + ", which exclusive scope " + s.overlap.Scope + " owns"
 	}
-	home := homeOf(s.overlap)
-	switch {
-	case home == s.Home:
-	case ofURL:
-		detail += ", with its fence at the top of the bucket, so its jobs leave out the root"
-	default:
-		detail += ", with its fence under " + home + ", so its jobs give --scope " + s3text.ShellWord(s.overlap.Scope) + " --root " + s3text.ShellWord(home)
+	if home := homeOf(s.overlap); home != s.Home {
+		detail += ", with its state under " + home
 	}
-	var keepOther []Step
 	switch {
 	case guard.IsLeft(s.overlap.Claim()):
-		detail += " and was just left"
+		detail += "; that scope has just ended"
 	case s.overlap.Number == 0:
-		detail += "; it has had no owner, so it may be a mistake"
-	case s.Fence != nil && !guard.IsLeft(s.Fence.Claim()):
-		keepOther = []Step{{"to keep that one, end this scope, which has had no owner", []string{"leave", s.URL}}}
+		detail += "; that scope has had no owner, so it may be a mistake"
 	}
-	refusal := &guard.Refusal{Reason: guard.ErrScopeMismatch, URL: s.URL, Detail: detail}
-	if theirs == s.URL && home != s.Home && s.overlap.Number > 0 && !guard.IsLeft(s.overlap.Claim()) { // only the root is wrong
-		return WithSteps(refusal, keepOther...)
-	}
-	return s.pastOverlap(refusal, keepOther...)
+	return s.pastOverlap(&guard.Refusal{Reason: guard.ErrScopeMismatch, URL: s.URL, Detail: detail})
 }
 
 // homeOf returns the root that has the fence f.
@@ -359,15 +333,6 @@ func (s *Scope) usable(err error) error {
 		return s.overlaps()
 	}
 	return nil
-}
-
-// byName returns the hint for a URL whose first use can't create a scope.
-func (s *Scope) byName() string {
-	args := []string{"init", "--scope", "NAME", "--exclusive", s.URL}
-	if s.asked.numbered {
-		args = slices.Insert(args, 1, "--numbered")
-	}
-	return Step{"create a named scope", args}.String()
 }
 
 func (s *Scope) create(ctx context.Context, g *guard.Guard) (err error) {

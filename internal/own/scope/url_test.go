@@ -43,9 +43,9 @@ func TestBadURLsCreateNothing(t *testing.T) {
 	for url, words := range map[string]string{
 		"s3://data":            "whole bucket",
 		"s3://data/":           "whole bucket",
-		"s3://data//":          "a part that is empty",
-		"s3://data/a//b":       "a part that is empty",
-		"s3://data/a/../b":     "a part that is empty",
+		"s3://data//":          "variable is not set: remove that",
+		"s3://data/a//b":       "variable is not set: remove that",
+		"s3://data/a/../b":     "variable is not set: remove that",
 		"s3://data/logs/*":     "no wildcards",
 		"s3://data/logs\r":     "invisible",
 		"s3://data/.s3fence/x": "reserved",
@@ -57,7 +57,7 @@ func TestBadURLsCreateNothing(t *testing.T) {
 		w.says(err, guard.ErrInvalid, words)
 	}
 	_, err := scope.Use(t.Context(), guard.New(w.local.Store("data"), &guard.Options{Root: "team"}), reports, scope.UseOptions{})
-	w.says(err, guard.ErrInvalid, "s3fence init --scope NAME --exclusive "+reports)
+	w.says(withCure(err), guard.ErrInvalid, "s3fence init --scope NAME --exclusive "+reports)
 	if keys := w.keys(""); len(keys) != 1 {
 		t.Errorf("the bucket has %q", keys)
 	}
@@ -75,7 +75,7 @@ func TestEmptyPartReachesNoStore(t *testing.T) {
 	})
 	for _, url := range []string{"s3://data//", "s3://data//a", "s3://data/a//b"} {
 		_, err := scope.Use(t.Context(), g, url, scope.UseOptions{})
-		w.says(err, guard.ErrInvalid, "a part that is empty")
+		w.says(err, guard.ErrInvalid, "variable is not set: remove that")
 	}
 }
 
@@ -271,7 +271,7 @@ func TestOverlappingFirstUsesNeverBothWrite(t *testing.T) {
 		}), reports, scope.UseOptions{})
 		w.is(err, guard.ErrScopeMismatch)
 		_, _, err = w.own(w.process(nil), reports, 0)
-		w.says(withCure(err), guard.ErrScopeMismatch, "s3fence leave -r "+reports)
+		w.says(withCure(err), guard.ErrScopeMismatch, "s3fence leave "+day)
 
 		// A caller that has the name, and so looks for nothing, is refused at its claim.
 		g := w.process(nil)
@@ -384,14 +384,14 @@ func TestURLFindsItsOneScope(t *testing.T) {
 		"unclaimed after left":        {scopes: []planted{{"", "left", reports}, {"b", "unclaimed", reports}}, finds: "b"},
 		"unclaimed before left":       {scopes: []planted{{"a", "unclaimed", reports}, {"b", "left", reports}}, finds: "a"},
 		"none, and one left":          {scopes: []planted{{"a", "left", day}}, finds: scopename.Of(reports)},
-		"two unclaimed":               {[]planted{{"a", "unclaimed", reports}, {"b", "unclaimed", reports}}, "a", reports + ", which exclusive scope b owns; it has had no owner"},
-		"unclaimed, with a rival":     {[]planted{{"a", "unclaimed", reports}, {"b", "owned", day}}, "a", "which has had no owner: s3fence leave " + reports},
-		"inside a scope":              {[]planted{{"a", "owned", "s3://data/"}}, "", "overlaps s3://data/, which exclusive scope a owns; to take turns with the jobs of s3://data/, name that URL"},
-		"around a URL's scope":        {[]planted{{"", "owned", day}}, "", "overlaps " + day + ", which is a scope of its own; " + backfill + "; only to own all of " + reports},
+		"two unclaimed":               {[]planted{{"a", "unclaimed", reports}, {"b", "unclaimed", reports}}, "a", "it belongs to scope b; that scope has had no owner"},
+		"unclaimed, with a rival":     {[]planted{{"a", "unclaimed", reports}, {"b", "owned", day}}, "a", "which has had no owner, run: s3fence leave " + reports},
+		"inside a scope":              {[]planted{{"a", "owned", "s3://data/"}}, "", "overlaps s3://data/, which exclusive scope a owns; to take turns with the jobs of scope s3://data/, use that scope"},
+		"around a URL's scope":        {[]planted{{"", "owned", day}}, "", "overlaps " + day + ", which is a scope of its own; if the job writes only under " + day},
 		"around two scopes":           {[]planted{{"a", "owned", day}, {"b", "unclaimed", odd}}, "", "overlaps " + day},
-		"around an unclaimed one":     {[]planted{{"a", "unclaimed", odd}}, "", `s3fence leave --scope a 's3://data/reports/it'\''s new/'`},
+		"around an unclaimed one":     {[]planted{{"a", "unclaimed", odd}}, "", "it may be a mistake"},
 		"one just left after a rival": {[]planted{{"a", "unclaimed", day}, {"b", "just left", odd}}, "", "overlaps " + day},
-		"around one just left":        {[]planted{{"a", "just left", day}}, "", "was just left; wait until"},
+		"around one just left":        {[]planted{{"a", "just left", day}}, "", "has just ended; to wait until"},
 	} {
 		withScopeFixture(t, name, func(w *scopeFixture) {
 			for _, p := range c.scopes {
@@ -418,13 +418,13 @@ func TestWayPastARivalInUse(t *testing.T) {
 	withScopeFixture(t, "unclaimed", func(w *scopeFixture) {
 		w.plant(planted{"", "unclaimed", reports})
 		w.plant(planted{"", "owned", day})
-		w.cureIs(w.firstUse(reports, false), "leave "+reports, onlyAdvice, "leave -r "+reports, initOf[false])
+		w.cureIs(w.firstUse(reports, false), "leave "+reports, onlyAdvice)
 	})
 	withScopeFixture(t, "left", func(w *scopeFixture) {
 		w.plant(planted{"", "left", reports})
 		w.plant(planted{"", "owned", day})
 		_, err := w.initAt(w.site(nil), reports, false)
-		w.cureIs(err, onlyAdvice, "leave -r "+reports, initOf[false])
+		w.cureIs(err, onlyAdvice, onlyAdvice)
 	})
 }
 
@@ -446,7 +446,7 @@ func TestLeftScopeIsFoundAndRefused(t *testing.T) {
 	if s.Name != "a" || s.Fence == nil {
 		t.Fatalf("%+v, %v", s, err)
 	}
-	w.refuses(err, guard.Refusal{Reason: guard.ErrIssuerRefuses, URL: reports, Claim: s.Fence.Claim()}, "was left", "s3fence init --scope NAME --exclusive "+reports)
+	w.refuses(err, guard.Refusal{Reason: guard.ErrIssuerRefuses, URL: reports, Claim: s.Fence.Claim()}, "was left", "#its-scope-was-left")
 }
 
 // The scope of a broken fence is found, so that it can be repaired. It gives no token.
@@ -503,7 +503,7 @@ func TestScopeOfAURLIsNotUsedUnderARoot(t *testing.T) {
 				w.Errorf("found %+v", s.Fence)
 			}
 			if want != nil {
-				w.says(err, want, "with its fence at the top of the bucket, so its jobs leave out the root")
+				w.cureIs(err, "--scope "+reports+" --root s3://data/", onlyAdvice)
 			}
 		})
 	}
@@ -512,14 +512,15 @@ func TestScopeOfAURLIsNotUsedUnderARoot(t *testing.T) {
 // If only the root is wrong, nobody is told to end the scope.
 func TestOverlapWithAScopeUnderAnotherRoot(t *testing.T) {
 	for name, c := range map[string]struct {
-		url           string
-		number        int64
-		left, hasCure bool
+		url    string
+		number int64
+		left   bool
+		cures  []string
 	}{
-		"owned":     {url: reports, number: 1},
-		"a part":    {url: day, number: 1, hasCure: true},
-		"unclaimed": {url: reports, hasCure: true},
-		"just left": {url: reports, number: 1, left: true, hasCure: true},
+		"owned":     {url: reports, number: 1, cures: []string{"--scope a --root s3://data/team/", onlyAdvice}},
+		"a part":    {url: day, number: 1, cures: []string{onlyAdvice, onlyAdvice}},
+		"unclaimed": {url: reports, cures: []string{"--scope a --root s3://data/team/", onlyAdvice}},
+		"just left": {url: reports, number: 1, left: true, cures: []string{"leave --scope a --root s3://data/team/ " + reports}},
 	} {
 		withScopeFixture(t, name, func(w *scopeFixture) {
 			g := w.underRoot("team")
@@ -530,8 +531,8 @@ func TestOverlapWithAScopeUnderAnotherRoot(t *testing.T) {
 				w.is(err, guard.ErrLeaseHeld)
 			}
 			_, err = scope.Find(w.Context(), w.process(nil), reports)
-			w.says(err, guard.ErrScopeMismatch, "with its fence under s3://data/team/, so its jobs give --scope a --root s3://data/team/")
-			w.equal(scope.CureSteps(err, false) != nil, c.hasCure)
+			w.says(err, guard.ErrScopeMismatch, "with its state under s3://data/team/")
+			w.cureIs(err, c.cures...)
 		})
 	}
 }
@@ -542,7 +543,7 @@ func TestInitDoesNotAskToEndAScopeThatWasLeft(t *testing.T) {
 	w.plant(planted{"a", "owned", day})
 	_, err := w.initAt(w.site(nil), reports, false)
 	w.says(err, guard.ErrScopeMismatch, "overlaps "+day)
-	if strings.Contains(err.Error(), "end this scope") {
+	if strings.Contains(withCure(err).Error(), "s3fence leave") {
 		t.Error(err)
 	}
 }
@@ -574,10 +575,10 @@ func TestURLThatCannotNameAScope(t *testing.T) {
 	w := newScopeFixture(t)
 	_, err := scope.Use(t.Context(), guard.New(renamed{&watched{Store: w.local.Store("data")}, "a+b"}, nil), "s3://a+b/reports", scope.UseOptions{Numbered: true})
 	w.says(err, guard.ErrInvalid, "can't be named after the bucket")
-	w.says(err, guard.ErrInvalid, "s3fence init --numbered --scope NAME --exclusive s3://a+b/reports/")
+	w.says(withCure(err), guard.ErrInvalid, "s3fence init --numbered --scope NAME --exclusive s3://a+b/reports/")
 	underRoot := guard.New(w.denying("GET").Store(), &guard.Options{Root: "team"})
 	_, err = scope.Use(t.Context(), underRoot, reports, dryRun)
-	w.says(err, guard.ErrInvalid, "leave out the root")
+	w.says(withCure(err), guard.ErrInvalid, "leave out the root")
 }
 
 func TestFirstUseReportsWhoCreatedTheScope(t *testing.T) {

@@ -13,10 +13,10 @@ import (
 )
 
 // DenialWords lead to the command that prints the role's policy.
-const DenialWords = "give the role the policy that this prints (on MinIO, add --for minio)"
+const DenialWords = "to print the policy that the role needs (on MinIO, add --for minio)"
 
 // EitherKindWords replace [DenialWords] if the command has --exclusive, although the scope may be shared.
-const EitherKindWords = "give the role the policy that this prints (for a shared scope, leave out the word --exclusive)"
+const EitherKindWords = "to print the policy that the role needs (for a shared scope, leave out the word --exclusive)"
 
 // ExplicitDenyCure is the fix for a request that a policy denies explicitly.
 const ExplicitDenyCure = "change that policy: an explicit deny overrides every allow"
@@ -37,7 +37,7 @@ func ForKey(err error) (words string, flags []string) {
 	if !keyDenial.MatchString(said) {
 		return "", nil
 	}
-	return ", with one --kms-key for each KMS key that it uses", []string{"--kms-key", cmp.Or(keyARN.FindString(said), "KEY_ARN")}
+	return ", with a --kms-key for each KMS key", []string{"--kms-key", cmp.Or(keyARN.FindString(said), "KEY_ARN")}
 }
 
 // message returns the message in a server's response, or "".
@@ -54,7 +54,7 @@ func policyCure(err error, words, command string) string {
 		return ExplicitDenyCure
 	}
 	more, flags := ForKey(err)
-	return words + more + ": " + strings.Join(append([]string{command}, flags...), " ")
+	return words + more + ", run: " + strings.Join(append([]string{command}, flags...), " ")
 }
 
 // IsTableDenial reports whether err says that DynamoDB knows the credentials, and does not allow the request.
@@ -88,7 +88,7 @@ func NamedDenialCure(err error, scope string) string {
 	if IsExplicitDeny(err) {
 		return ExplicitDenyCure
 	}
-	return policyCure(err, "the role needs the policy of scope "+scope, "run s3fence policy --role writer") + " with the flags of its init"
+	return policyCure(err, "to print the policy that the role needs in scope "+scope, "s3fence policy --role writer") + " with the flags of the scope's init"
 }
 
 // PolicyPrefix returns the URL whose policy the owner of a file needs: that of its parent prefix. A policy

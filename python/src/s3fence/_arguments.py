@@ -43,11 +43,11 @@ def flags_for(
     deadline: object,
 ) -> list[str]:
     if isinstance(number, float):
-        raise TypeError(f'number={number} is a float, in which 41.1 equals 41.10: give an int, or a str such as "41.1"')
+        raise TypeError(f'number={number} is a float, in which 41.1 equals 41.10: pass an int, or a str such as "41.1"')
     if isinstance(number, numbers.Integral) and not isinstance(number, bool):
         number = str(number)
     if isinstance(options, str):
-        raise TypeError(f"options is a str: give a list, such as {options.split()}")
+        raise TypeError(f"options is a str: pass a list, such as {options.split()}")
     if not isinstance(options, Iterable):
         raise _wrong_type("options", options, "a list of str")
     if lease not in (True, False):

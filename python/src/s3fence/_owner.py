@@ -219,7 +219,7 @@ def _with_url_hint(error: Error, args: list[str]) -> Error:
         return error
     url = re.sub(r"^(s3:)?/*", "s3://", scope, count=1)
     return Error(
-        f"{error}\nhint: {scope!r} was taken for the name of a scope; for a prefix, give {url!r}", error.reason
+        f"{error}\nhint: {scope!r} was taken for the name of a scope; for a prefix, pass {url!r}", error.reason
     )
 
 

@@ -23,7 +23,7 @@ from s3fence._errors import Error, error_for
 log = logging.getLogger("s3fence")
 
 # The final error and its hints are raised, so they are not also logged as warnings.
-_WARNING = re.compile(r"^time=\S+ level=(WARN|ERROR) |^s3fence: .*: waiting \d")
+_WARNING = re.compile(r"^time=\S+ level=(WARN|ERROR) |^s3fence: .*: waiting up to \d")
 
 # A block stops waiting for its start or its release this many seconds before its deadline, so that the
 # handler can still report its result.

@@ -88,7 +88,7 @@ func (e *Endpoint) ListenWhenFree(ctx context.Context, at Address, limit time.Du
 			return err
 		}
 		if time.Now().After(end) {
-			return fmt.Errorf("%w: end the program that has it, or give another --listen", err)
+			return fmt.Errorf("%w: end the program that has it, or pass another --listen", err)
 		}
 		if first {
 			e.log.WarnContext(ctx, "the address of --listen is in use", "waiting", limit)

@@ -36,7 +36,7 @@ func Keys(ctx context.Context, file string, own aws.CredentialsProvider) (keys [
 		}
 	}
 	if len(keys) == 0 {
-		return nil, usage.Errorf("serve has no credentials that programs could sign with: give --credentials-file")
+		return nil, usage.Errorf("serve has no credentials that programs could sign with: pass --credentials-file")
 	}
 	return keys, nil
 }

@@ -42,7 +42,7 @@ func (a *Address) Load() (err error) {
 		return err
 	case !unix && host != "localhost" && !net.ParseIP(host).IsLoopback():
 		return usage.Errorf("--listen %s is not a loopback address: other machines could read the traffic; "+
-			"give --tls-cert and --tls-key, or listen on 127.0.0.1", a.At)
+			"pass --tls-cert and --tls-key, or listen on 127.0.0.1", a.At)
 	}
 	return nil
 }

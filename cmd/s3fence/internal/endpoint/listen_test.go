@@ -15,7 +15,7 @@ func TestListenRecognisesBusyPort(t *testing.T) {
 	}
 	defer other.Close()
 	err = New(slog.New(slog.DiscardHandler), false).ListenWhenFree(t.Context(), Address{At: other.Addr().String()}, time.Nanosecond)
-	if err == nil || !strings.Contains(err.Error(), "give another --listen") {
+	if err == nil || !strings.Contains(err.Error(), "pass another --listen") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -37,18 +37,15 @@ func TestHintList(t *testing.T) {
 	add(afterwards, thenCompare)
 	add(guard.CureAdopt, adoptAll)
 	add(guard.CureRebuildFence, renumber)
-	add(guard.CureMakeTable, guard.Cure{Kind: guard.CureMakeTable, Table: anything}.String()) // for a new scope
-	for kind, r := range templates {
-		if r.words != "" {
-			add(kind, r.words)
-			continue
-		}
+	add(guard.CureAdopt, overwrite)
+	add(guard.CureAdoptOnWrite, adoptInGateway)
+	for kind := range templates {
 		c := guard.Cure{Kind: kind, URL: anything, Root: anything, Scope: anything, Table: anything, Region: anything, TTL: time.Nanosecond}
-		plain := c.String()
+		plain := wordsOf(c)
 		add(kind, plain)
 		c.Fence = guard.Fence{Number: 1234567, Sequence: 1}
-		if strings.ReplaceAll(c.String(), "1234567", "0") != plain {
-			add(kind, c.String())
+		if strings.ReplaceAll(wordsOf(c), "1234567", "0") != plain {
+			add(kind, wordsOf(c))
 		}
 	}
 	slices.Sort(lines)
@@ -98,7 +95,7 @@ func TestEveryHintIsRun(t *testing.T) {
 		if r.command != nil && !run["command "+string(kind)] {
 			t.Errorf("no test runs the hint %s", kind)
 		}
-		if r.command == nil && !run["advice "+string(kind)] {
+		if r.command == nil && !r.omitted && !run["advice "+string(kind)] {
 			t.Errorf("no test follows the advice %s", kind)
 		}
 		if r.words == "" && !slices.Contains(guard.CureKinds(), kind) {
@@ -122,23 +119,23 @@ func TestAgain(t *testing.T) {
 		drop []string
 		want string
 	}{
-		{[]string{"put", "--scope", "s", "a file", "s3://b/k"}, aboutToken, `s: s3fence put --add 'a file' s3://b/k`},
-		{[]string{"--json", "put", "--scope=s", "-r", "--", "-x", "s3://b/k"}, aboutToken, `s: s3fence --json put --add -r -- -x s3://b/k`},
-		{[]string{"put", "--content-type", "--scope", "--token=t", "x", "s3://b/\u202ek\n'"}, aboutToken, `s: s3fence put --add --content-type --scope x $'s3://b/\342\200\256k\n\''`},
-		{[]string{"token", "issue", "--local", "d", "--scope", "s"}, nil, `s: s3fence token issue --add --local d --scope s`},
-		{[]string{"run", "--scope", "s", "cmd", "--scope", "x"}, aboutToken, `s: s3fence run --add cmd --scope x`},
-		{[]string{"run", "--scope", "s", "--", "cmd", "--scope", "x"}, aboutToken, `s: s3fence run --add -- cmd --scope x`},
-		{[]string{"sync", "--dry-run", "d", "s3://b"}, []string{"dryrun"}, `s: s3fence sync --add d s3://b`},
+		{[]string{"put", "--scope", "s", "a file", "s3://b/k"}, aboutToken, `s, run: s3fence put --add 'a file' s3://b/k`},
+		{[]string{"--json", "put", "--scope=s", "-r", "--", "-x", "s3://b/k"}, aboutToken, `s, run: s3fence --json put --add -r -- -x s3://b/k`},
+		{[]string{"put", "--content-type", "--scope", "--token=t", "x", "s3://b/\u202ek\n'"}, aboutToken, `s, run: s3fence put --add --content-type --scope x $'s3://b/\342\200\256k\n\''`},
+		{[]string{"token", "issue", "--local", "d", "--scope", "s"}, nil, `s, run: s3fence token issue --add --local d --scope s`},
+		{[]string{"run", "--scope", "s", "cmd", "--scope", "x"}, aboutToken, `s, run: s3fence run --add cmd --scope x`},
+		{[]string{"run", "--scope", "s", "--", "cmd", "--scope", "x"}, aboutToken, `s, run: s3fence run --add -- cmd --scope x`},
+		{[]string{"sync", "--dry-run", "d", "s3://b"}, []string{"dryrun"}, `s, run: s3fence sync --add d s3://b`},
 		{[]string{"put", "--from-command", "s3://b/k", "--", "pg_dump", "postgres://u:secret@h/db"}, nil,
-			`s: s3fence put --add --from-command s3://b/k -- pg_dump postgres://u:xxxxx@h/db`},
+			`s, run: s3fence put --add --from-command s3://b/k -- pg_dump postgres://u:xxxxx@h/db`},
 		{[]string{"put", "--endpoint-url=http://u:secret@h:9000", "--from-command", "s3://b/k", "--", "sh", "-c", "dump postgres://u:sec@ret@h/db?x=a:b@c http://h:1/a@b"}, nil,
-			`s: s3fence put --add --endpoint-url=http://u:xxxxx@h:9000 --from-command s3://b/k -- sh -c 'dump postgres://u:xxxxx@h/db?x=a:b@c http://h:1/a@b'`},
-		{[]string{"-q", "put", "x", "s3://b/k"}, []string{"quiet"}, `s: s3fence put --add x s3://b/k`},
-		{[]string{"put", "-qr", "x", "s3://b/k"}, []string{"quiet"}, `s: s3fence put --add -r x s3://b/k`},
-		{[]string{"put", "-rq=true", "x", "s3://b/k"}, []string{"quiet"}, `s: s3fence put --add -r x s3://b/k`},
-		{[]string{"put", "-qr=false", "x", "s3://b/k"}, nil, `s: s3fence put --add -q -r=false x s3://b/k`},
-		{[]string{"run", "-q", "cmd", "-qr"}, []string{"quiet"}, `s: s3fence run --add cmd -qr`},
-		{[]string{"put", "x", "s3://b/a!b"}, nil, `s: s3fence put --add x 's3://b/a!b'`},
+			`s, run: s3fence put --add --endpoint-url=http://u:xxxxx@h:9000 --from-command s3://b/k -- sh -c 'dump postgres://u:xxxxx@h/db?x=a:b@c http://h:1/a@b'`},
+		{[]string{"-q", "put", "x", "s3://b/k"}, []string{"quiet"}, `s, run: s3fence put --add x s3://b/k`},
+		{[]string{"put", "-qr", "x", "s3://b/k"}, []string{"quiet"}, `s, run: s3fence put --add -r x s3://b/k`},
+		{[]string{"put", "-rq=true", "x", "s3://b/k"}, []string{"quiet"}, `s, run: s3fence put --add -r x s3://b/k`},
+		{[]string{"put", "-qr=false", "x", "s3://b/k"}, nil, `s, run: s3fence put --add -q -r=false x s3://b/k`},
+		{[]string{"run", "-q", "cmd", "-qr"}, []string{"quiet"}, `s, run: s3fence run --add cmd -qr`},
+		{[]string{"put", "x", "s3://b/a!b"}, nil, `s, run: s3fence put --add x 's3://b/a!b'`},
 	} {
 		c, rest, err := commands().Find(tt.args)
 		if err != nil {

@@ -22,7 +22,7 @@ func TestHintsSurvivePasting(t *testing.T) {
 		if strings.ContainsFunc(line, func(r rune) bool { return !strconv.IsPrint(r) }) {
 			t.Errorf("the console would escape a part of %q", line)
 		}
-		script += strings.TrimPrefix(line, ": ") + "\n"
+		script += strings.TrimPrefix(line, ", run: ") + "\n"
 	}
 	bash := exec.CommandContext(t.Context(), "bash", "--norc")
 	// In this locale no bash expands \u, just as bash 3.2 does not in any.

@@ -115,25 +115,30 @@ func (cmd Command) likelyScope(cures []guard.Cure) []scope.Step {
 	if own, _, _ := cmd.namedScope(); name == "" || name == own {
 		return nil
 	}
-	return []scope.Step{{Words: likelyWords(name), Args: []string{"--scope", name}}}
+	return []scope.Step{asEarlierWriter(name)}
 }
 
-func likelyWords(name string) string {
-	return "objects under that prefix were written in scope " + name + "; if you meant that scope, name it"
+func asEarlierWriter(name string) scope.Step {
+	return scope.Step{Words: "if you meant scope " + name + ", which has written under this prefix", Args: []string{"--scope", name}}
 }
 
-// checkRoot returns the advice that precedes a store test under a root that the user has set, or "". After that
-// test, a job with the wrong root could write without seeing its scope's fence.
-func (cmd Command) checkRoot(c guard.Cure) string {
-	if c.Kind != guard.CureProve || !cmd.Root.Given {
+// firstAdvice returns the correction that precedes the hint for c, or "". A job with the wrong root could write
+// without seeing its scope's fence, once the store has been tested under that root.
+func (cmd Command) firstAdvice(c guard.Cure) string {
+	switch {
+	case c.Kind == guard.CureOwnPrefix && cmd.moves():
+		return "the scope must own both keys of a move; to copy from outside the scope, use cp"
+	case c.Kind == guard.CureOwnPrefix:
+		return scope.CorrectKey
+	case c.Kind != guard.CureProve || !cmd.Root.Given:
 		return ""
+	case cmd.Root.Flag:
+		return "check --root first" + sameRoot
 	}
-	setting := "S3FENCE_ROOT"
-	if cmd.Root.Flag {
-		setting = "--root"
-	}
-	return "check " + setting + " first, because all writers of a scope must use the root that its init used"
+	return "check S3FENCE_ROOT first" + sameRoot
 }
+
+const sameRoot = ", because all writers of a scope must use the root with which it was created"
 
 // creates reports whether a fix belongs to the first use of a named scope.
 func creates(kind guard.CureKind) bool {
@@ -144,7 +149,7 @@ func creates(kind guard.CureKind) bool {
 func permanent(kind guard.CureKind) bool {
 	switch kind {
 	case guard.CureReconcile, guard.CureReconcileGone, guard.CureReconcileNew, guard.CureReconcileID, guard.CureReconcileDeleted, CounterBack,
-		guard.CureRemoveCounter, guard.CureRebuildFence, guard.CureMakeExclusive, guard.CureOwnPrefix, guard.CureTakeOver:
+		guard.CureRemoveCounter, guard.CureRebuildFence, guard.CureMakeExclusive, guard.CureTakeOver:
 		return true
 	}
 	return false

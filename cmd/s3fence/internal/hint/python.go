@@ -18,14 +18,14 @@ func (cmd Command) inPython() bool { return cmd.changed("attached") }
 // render returns words followed by a command, or by the result of [Command.rerun].
 func (cmd Command) render(words string, args []string) string {
 	if cmd.inPython() && (len(args) == 0 || strings.HasPrefix(args[0], "--")) {
-		arguments := pythonArguments(args)
-		if i := slices.Index(args, "--scope"); i >= 0 {
-			words += " (replace the first argument of guard)"
-			if cmd.OwnsFile && (strings.HasSuffix(args[i+1], "/") || !s3text.IsURL(args[i+1])) {
-				arguments += ", file=False"
-			}
+		if len(args) == 0 {
+			return words + ", call guard again"
 		}
-		return withFlags(words, arguments)
+		arguments := pythonArguments(args)
+		if i := slices.Index(args, "--scope"); i >= 0 && cmd.OwnsFile && (strings.HasSuffix(args[i+1], "/") || !s3text.IsURL(args[i+1])) {
+			arguments += ", file=False"
+		}
+		return words + ", call guard with: " + arguments
 	}
 	return command(words, args)
 }

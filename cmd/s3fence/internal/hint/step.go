@@ -7,12 +7,12 @@ import (
 	"github.com/s3fence/s3fence/internal/own/scope"
 )
 
-// stepLines returns the text of each step. A job's first command is never a permanent one.
+// stepLines returns the text of each step. A job's first hint is never a permanent command.
 func (cmd Command) stepLines(steps []scope.Step) (lines []string) {
 	steps = slices.Clone(steps)
 	for i, s := range steps {
 		if s.ChangesScope() && !cmd.mayChangeScope() {
-			steps[i].Args = nil
+			steps[i] = scope.Step{Words: s.String()}
 		}
 	}
 	if cmd.isJob() {

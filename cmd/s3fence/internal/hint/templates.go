@@ -48,54 +48,69 @@ const (
 	Help             guard.CureKind = "help"
 )
 
-// A hintTemplate is the command-line form of a fix. Its words default to the fix's text.
+// A hintTemplate is the command-line form of a fix.
 type hintTemplate struct {
+	// words introduce the command or the flags with a purpose or a condition. By default, the purpose is the fix's
+	// text. Braces mark a field of the fix.
 	words string
 	// command returns the arguments after the program name, or nil if no command applies.
 	// In that case words are printed followed by flags; if flags is empty, nothing is
 	// printed.
 	command func(cmd Command, c guard.Cure) []string
-	// flags names the settings whose values only the user knows. A template without a command
+	// flags ends the sentence with the settings whose values only the user knows. A template without a command
 	// is advice.
 	flags string
 	// then is a second command to run after the first.
 	then func(cmd Command) (words string, args []string)
+	// omitted means that the fix is never printed.
+	omitted bool
 }
 
-const advice = "" // marks a template without a command
+const advice = "" // marks a template whose hint is the fix's text alone
+
+// wordsOf returns the words with which the hint for c begins.
+func wordsOf(c guard.Cure) string {
+	t := templates[c.Kind]
+	switch {
+	case t.words != "":
+		return strings.NewReplacer("{scope}", c.Scope, "{url}", c.URL, "{table}", c.Table).Replace(t.words)
+	case t.command == nil && t.flags == advice:
+		return c.String()
+	}
+	return "to " + c.String()
+}
 
 // templates is the table of all hints. TestEveryHintIsRun requires a test that runs each.
 var templates = map[guard.CureKind]hintTemplate{
 	guard.CureStop:        {flags: advice},
-	guard.CureFreshToken:  {command: Command.underFreshToken},
+	guard.CureFreshToken:  {omitted: true}, // the same command with a new token would overwrite the newer data
 	guard.CureWritten:     {flags: advice},
-	guard.CureSequence:    {command: Command.nextSequence},
-	guard.CureSameWriteID: {command: Command.sameWriteID},
-	guard.CureRunAgain:    {command: Command.runAgain},
-	guard.CureGiveToken:   {words: "if one was issued earlier, give the token that you hold", flags: "--token TOKEN, --token @FILE or S3FENCE_TOKEN"},
-	guard.CureTakeToken:   {words: "take a fresh token for this command", flags: "--scope URL, with the prefix that the job owns, or --scope NAME"},
-	guard.CureAdopt: {flags: "s3fence adopt --scope SCOPE URL", then: Command.afterAdoption, command: func(cmd Command, c guard.Cure) []string {
-		return cmd.adopt(c)
-	}},
+	guard.CureSequence:    {words: "to write the key again with the same token", command: Command.nextSequence},
+	guard.CureSameWriteID: {words: "if this is a retry of the stored write", command: Command.sameWriteID},
+	guard.CureRunAgain:    {words: "to repeat the write, which is safe even if it was applied", command: Command.runAgain},
+	guard.CureGiveToken:   {words: "if you already have a token", flags: "pass it with --token"},
+	guard.CureTakeToken:   {words: "to take a new token", flags: "pass --scope with the URL of the job's prefix, or with a scope's name"},
+	guard.CureAdopt: {
+		words: "to adopt the object, which keeps its content", flags: "s3fence adopt --scope SCOPE URL", then: Command.afterAdoption,
+		command: func(cmd Command, c guard.Cure) []string { return cmd.adopt(c) },
+	},
 	guard.CureRecover: {flags: "s3fence adopt --recover --scope SCOPE URL", then: Command.afterAdoption, command: func(cmd Command, c guard.Cure) []string {
 		return cmd.adopt(c, "--recover")
 	}},
-	guard.CureTakeOver: {then: Command.afterAdoption, command: func(cmd Command, c guard.Cure) []string {
-		return cmd.adopt(c, "--from-issuer", c.Issuer.String())
-	}},
+	guard.CureTakeOver: {
+		words: "to move the object to your scope permanently, if its old scope will never write it again", then: Command.afterAdoption,
+		command: func(cmd Command, c guard.Cure) []string { return cmd.adopt(c, "--from-issuer", c.Issuer.String()) },
+	},
 	guard.CureAudit: {flags: "s3fence audit URL", command: func(cmd Command, c guard.Cure) []string {
 		return cmd.other("audit", c.URL)
 	}},
 	guard.CureStripRecord: {flags: advice},
-	guard.CureOwnScope: {
-		command: Command.underOwnScope,
-		flags:   "start s3fence run or serve with that --scope; if that scope was left, s3fence adopt --from-issuer takes its objects over",
-	},
-	guard.CureOwnCounter: {flags: "--issuer URL"},
-	guard.CureUndo:       {flags: advice},
-	guard.CureReadAgain:  {flags: advice},
+	guard.CureOwnScope:    {words: "to write the object in its own scope ({scope})", command: Command.underOwnScope, flags: "start s3fence run or serve with that --scope"},
+	guard.CureOwnCounter:  {flags: "pass it with --issuer"},
+	guard.CureUndo:        {flags: advice},
+	guard.CureReadAgain:   {flags: advice},
 
-	guard.CureEncrypt: {flags: "the bucket's default applies here", command: func(cmd Command, _ guard.Cure) []string {
+	guard.CureEncrypt: {flags: "make it the bucket's default encryption", command: func(cmd Command, _ guard.Cure) []string {
 		return cmd.retry([]string{"sse", "sse-kms-key-id"}, "--sse", "aws:kms")
 	}},
 	guard.CureGiveKMS:     {flags: advice},
@@ -109,11 +124,11 @@ var templates = map[guard.CureKind]hintTemplate{
 	}},
 	guard.CureNotStrict: {command: func(cmd Command, _ guard.Cure) []string { return cmd.retry([]string{"strict-etag"}) }},
 	// Without the time, so that many objects share one hint.
-	guard.CureWriteLater: {words: "let the write wait", command: func(cmd Command, _ guard.Cure) []string {
+	guard.CureWriteLater: {words: "to let the write wait", command: func(cmd Command, _ guard.Cure) []string {
 		return cmd.retry([]string{"no-wait"})
 	}},
 	guard.CureOnePart: {flags: advice},
-	guard.CureProve: {flags: "s3fence init s3://BUCKET, then restart s3fence run or serve", command: func(cmd Command, c guard.Cure) []string {
+	guard.CureProve: {flags: "s3fence init s3://BUCKET", command: func(cmd Command, c guard.Cure) []string {
 		// These commands may be about a scope that was left, which its init would replace. If the user has
 		// named no issuer, none may exist.
 		if cmd.Traits.Scope == traits.Inspects && !cmd.Scope.Variable {
@@ -128,40 +143,39 @@ var templates = map[guard.CureKind]hintTemplate{
 		}
 		return cmd.other("init", append(args, c.URL)...)
 	}},
-	ProveHere: {words: "if this is a replica, write only at the first site, since each would have an owner of its own; " +
-		"if it is the same store, test it under this name too, once",
-		flags: "s3fence doctor --save s3://BUCKET, then restart s3fence run or serve", command: Command.retestCommand},
-	guard.CureOtherStore: {flags: "s3fence doctor --save s3://BUCKET, then restart s3fence run or serve", command: Command.retestCommand},
+	ProveHere: {
+		words: "if this is the same store under another name (never write to a replica, which would have a second owner)",
+		flags: retestText, command: Command.retestCommand,
+	},
+	guard.CureOtherStore: {words: "to test the store again after you have repaired it or its proxy", flags: retestText, command: Command.retestCommand},
 	guard.CureVouch:      {command: func(cmd Command, _ guard.Cure) []string { return cmd.with(nil, "--no-proof") }},
 
-	guard.CureReconcile:        {command: Command.reconcile, flags: reconcileFlagsText},
-	guard.CureReconcileGone:    {command: Command.reconcile, flags: reconcileFlagsText},
-	guard.CureReconcileNew:     {command: Command.reconcile, flags: reconcileFlagsText},
-	guard.CureReconcileID:      {command: Command.reconcile, flags: reconcileFlagsText},
-	guard.CureReconcileDeleted: {command: Command.reconcile, flags: reconcileFlagsText},
+	guard.CureReconcile:        reconciling("to raise the counter above every token in use"),
+	guard.CureReconcileGone:    reconciling("to rebuild the counter, if no issuer has it any more"),
+	guard.CureReconcileNew:     reconciling("to restore the original counter, if it is gone for good"),
+	guard.CureReconcileID:      reconciling("to restore the counter's issuer id from the objects"),
+	guard.CureReconcileDeleted: reconciling("to rebuild the counter after you have deleted {url} with another S3 tool"),
+	CounterBack:                reconciling("the counter was rolled back, so a new token won't help; to repair it"),
 	guard.CureRestoreCounter:   {flags: advice},
 	guard.CureRemoveMarker:     {flags: advice},
 	guard.CureRemoveCounter:    {flags: advice},
-	guard.CureMakeScope:        {flags: initExclusiveText, command: Command.makeScope},
-	guard.CureMakeTable:        {command: Command.makeTable, flags: "s3fence init, without S3FENCE_SCOPE"},
-	guard.CureOtherIssuer:      {flags: "--issuer URL or S3FENCE_ISSUER; for a table in another Region, the URL is dynamodb://TABLE-ARN"},
-	guard.CureOtherTable:       {flags: "--issuer dynamodb://TABLE"},
+	guard.CureMakeScope:        {words: "if scope {scope} is new", flags: initExclusiveText, command: Command.makeScope},
+	guard.CureMakeTable:        {words: "if no Region has the table {table}", command: Command.makeTable, flags: "unset S3FENCE_SCOPE and run s3fence init"},
+	guard.CureOtherIssuer:      {words: "if the counter is in another table or Region", flags: "pass the table's name or ARN as --issuer dynamodb://TABLE"},
+	guard.CureOtherTable:       {flags: "pass --issuer dynamodb://TABLE"},
 	guard.CureOneRegion:        {flags: advice},
-	guard.CureOtherScope:       {flags: "--scope SCOPE"},
-	guard.CureEndpoint:         {flags: "--dynamodb-endpoint-url URL or AWS_ENDPOINT_URL_DYNAMODB"},
-	guard.CureCountInStore:     {words: "if the scope has its counter in a bucket, name the issuer that its jobs use", flags: "--issuer s3://BUCKET/PREFIX"},
+	guard.CureOtherScope:       {flags: "pass its name with --scope"},
+	guard.CureEndpoint:         {words: "if DynamoDB has its own endpoint", flags: "pass --dynamodb-endpoint-url or set AWS_ENDPOINT_URL_DYNAMODB"},
+	guard.CureCountInStore:     {words: "if the scope keeps its counter in a bucket", flags: "pass --issuer s3://BUCKET/PREFIX"},
 	guard.CureNewerVersion:     {flags: advice},
 
 	guard.CureWait: {command: func(cmd Command, _ guard.Cure) []string { return cmd.with([]string{"wait"}, "--wait", "1h") }},
 	guard.CureWatch: {command: func(cmd Command, c guard.Cure) []string {
 		return cmd.other("lease show", "--scope", c.Scope, "--watch")
 	}},
-	guard.CureOwnerLives: {
-		words: "its owner is alive, since the lease changed while we watched; only if it hangs, displace it",
-		command: func(cmd Command, c guard.Cure) []string {
-			return cmd.other("lease break", "--scope", c.Scope)
-		},
-	},
+	guard.CureOwnerLives: {words: "the owner is still renewing the lease; to stop it if it hangs", command: func(cmd Command, c guard.Cure) []string {
+		return cmd.other("lease break", "--scope", c.Scope)
+	}},
 	guard.CureNewLease: {command: func(cmd Command, _ guard.Cure) []string {
 		if cmd.Traits.Hosts == traits.Clients { // its programs are still running, and would get the new token
 			return nil
@@ -171,17 +185,14 @@ var templates = map[guard.CureKind]hintTemplate{
 	guard.CureDropLease: {flags: advice},
 
 	guard.CureMakeExclusive: {flags: initExclusiveText},
-	guard.CureOwnPrefix:     {flags: initExclusiveText, command: Command.ownFolder},
+	guard.CureOwnPrefix:     {words: "if the job must write under several prefixes", flags: "see docs/troubleshooting.md#owns-only"},
 	guard.CureScopeRoot:     {command: func(cmd Command, c guard.Cure) []string { return cmd.rerun([]string{"root"}, "--root", c.Root) }},
 	guard.CureRebuildFence: {
-		words: "rebuild the fence, adding --exclusive URL for each prefix if it no longer names them; its next owner then waits for up to 13 minutes",
-		flags: "s3fence token reconcile --scope SCOPE",
-		command: func(cmd Command, c guard.Cure) []string {
-			return cmd.other("token reconcile", "--scope", c.Scope)
-		},
+		words: "to rebuild the fence" + afterRebuild, flags: "s3fence token reconcile --scope SCOPE",
+		command: func(cmd Command, c guard.Cure) []string { return cmd.other("token reconcile", "--scope", c.Scope) },
 	},
 	// Without the time, which the error names.
-	guard.CureWaitQuiet: {words: "wait until those requests have expired", command: func(cmd Command, _ guard.Cure) []string {
+	guard.CureWaitQuiet: {words: "to wait until those requests have expired", command: func(cmd Command, _ guard.Cure) []string {
 		return cmd.retry([]string{"no-wait"})
 	}},
 
@@ -191,88 +202,83 @@ var templates = map[guard.CureKind]hintTemplate{
 	guard.CureVirtualHost: {command: func(cmd Command, _ guard.Cure) []string {
 		return cmd.with([]string{"addressing"}, "--addressing", "virtual")
 	}},
-	guard.CureTrust:        {flags: "--ca-bundle FILE or AWS_CA_BUNDLE"},
-	guard.CureWriteHeaders: {flags: "--write-headers or S3FENCE_WRITE_HEADERS, with sse=AES256, sse=aws:kms,sse-kms-key-id=KEY or acl=bucket-owner-full-control"},
-	guard.CureCredentials:  {flags: "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, --profile NAME or AWS_PROFILE"},
+	guard.CureTrust: {flags: "pass --ca-bundle FILE or set AWS_CA_BUNDLE"},
+	guard.CureWriteHeaders: {
+		words: "if a bucket policy requires an encryption or ACL header",
+		flags: "pass --write-headers with sse=AES256, sse=aws:kms,sse-kms-key-id=KEY or acl=bucket-owner-full-control",
+	},
+	guard.CureCredentials: {flags: "pass --profile NAME, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"},
 
 	guard.CureServe: {
-		flags: "give s3fence run a --guard-bucket s3://BUCKET/PREFIX for each place that it writes, or serve one more URL; " +
-			"to only read it, --read-bucket s3://BUCKET",
+		words: "to write there",
+		flags: "pass that URL to s3fence serve, or to run with --guard-bucket (--read-bucket allows only reads)",
 	},
 	guard.CureAdoptOnWrite: {
-		flags: "start s3fence run or serve with --adopt; that applies only to S3 clients, so s3fence put needs its own --adopt, " +
-			"and its other commands can write an expired key once such a client has deleted it under run --guard-s3 --adopt",
+		words: "to write a key whose object has expired",
+		flags: "use put --adopt, or first delete the key with an S3 client under run --guard-s3 --adopt",
 	},
 	guard.CureAllowBucketChanges: {flags: "start s3fence run or serve with --allow-bucket-changes"},
 
 	guard.CurePublish:      {flags: advice},
 	guard.CureFreshWriteID: {command: Command.nextSequence},
 
-	AllowEmpty: {words: "if the object should be empty, replace it with 0 bytes", command: func(cmd Command, _ guard.Cure) []string {
+	AllowEmpty: {words: "if the object should be empty", command: func(cmd Command, _ guard.Cure) []string {
 		return cmd.with(nil, "--allow-empty")
 	}},
-	AllowEmptySource: {words: "if the source should be empty, mirror it", command: func(cmd Command, _ guard.Cure) []string {
+	AllowEmptySource: {words: "if the source should be empty (this deletes everything at the destination)", command: func(cmd Command, _ guard.Cure) []string {
 		return cmd.with(nil, "--allow-empty-source")
 	}},
-	NoWildcard: {words: "a URL has no wildcards: name the prefix, and select files with a pattern", flags: "--include GLOB"},
-	Compare: {words: "when nothing writes to the files, sync once by content", command: func(cmd Command, _ guard.Cure) []string {
+	NoWildcard: {words: "a URL has no wildcards; to select files", flags: "pass their prefix and --include GLOB"},
+	Compare: {words: "to compare the files by content, once nothing writes to them", command: func(cmd Command, _ guard.Cure) []string {
 		return cmd.retry([]string{"checksum", "size-only"}, "--checksum")
 	}},
-	ShowDeletions: {words: "see what would be deleted", command: func(cmd Command, _ guard.Cure) []string {
+	ShowDeletions: {words: "to see what would be deleted", command: func(cmd Command, _ guard.Cure) []string {
 		return cmd.retry([]string{"max-delete", "dryrun", "quiet"}, "--dryrun")
 	}},
-	MoreDeletions: {words: "if all of these may be deleted, allow it", command: func(cmd Command, _ guard.Cure) []string {
+	MoreDeletions: {words: "to delete them all", command: func(cmd Command, _ guard.Cure) []string {
 		return cmd.retry([]string{"max-delete"}, "--max-delete", strconv.Itoa(cmd.deletions))
 	}},
-	ResumePublish: {words: "continue with the same token, sequence and write id; files that were sent are not sent again", command: Command.runAgain},
+	ResumePublish: {words: "to continue without uploading the finished files again", command: Command.runAgain},
 	LeaveProbe: {
-		words: "test it anyway, and leave about a hundred small versions there until their retention ends",
-		command: func(cmd Command, _ guard.Cure) []string {
-			return cmd.with(nil, "--leave-probe")
-		},
+		words:   "to test the store anyway, which leaves about 100 small versions until their retention ends",
+		command: func(cmd Command, _ guard.Cure) []string { return cmd.with(nil, "--leave-probe") },
 	},
-	SaveAgain: {words: "another doctor may have saved a profile meanwhile: run it again", command: func(cmd Command, _ guard.Cure) []string {
+	SaveAgain: {words: "another doctor command may have saved its result first; to try again", command: func(cmd Command, _ guard.Cure) []string {
 		return cmd.rerun(nil)
 	}},
-	Save: {words: "not saved: run it with --save", command: func(cmd Command, _ guard.Cure) []string {
+	Save: {words: "the result was not saved; to save it", command: func(cmd Command, _ guard.Cure) []string {
 		return cmd.with(nil, "--save")
 	}},
-	CountInBucket: {words: "if there is no DynamoDB here, keep the counter in a bucket; later commands need this issuer too, as --issuer or S3FENCE_ISSUER",
-		flags: "--issuer s3://BUCKET", command: func(cmd Command, _ guard.Cure) []string {
+	CountInBucket: {words: "to keep the counter in a bucket instead of DynamoDB (later commands need the same --issuer)",
+		flags: "pass --issuer s3://BUCKET", command: func(cmd Command, _ guard.Cure) []string {
 			bucket, _, err := s3text.ParseURL(cmd.target())
 			if err != nil {
 				return nil
 			}
 			return cmd.with([]string{"issuer"}, "--issuer", "s3://"+bucket)
 		}},
-	NarrowScan: {words: "leave out what was written under another counter", flags: "a narrower --scan URL, or --root"},
-	Scan: {words: "scan every place that the scope writes to", flags: "--scan s3://BUCKET/PREFIX", command: func(cmd Command, _ guard.Cure) []string {
+	NarrowScan: {words: "to skip the objects that have tokens of another counter", flags: "pass a narrower --scan URL or --root"},
+	Scan: {words: "to scan the scope's objects" + eachScan, flags: "pass --scan s3://BUCKET/PREFIX", command: func(cmd Command, _ guard.Cure) []string {
 		if b := cmd.bucket(); b != "" {
 			return cmd.rerun(nil, "--scan", "s3://"+b)
 		}
 		return nil
 	}},
-	Region: {words: "name the region of the bucket and the table", flags: "--region REGION, AWS_REGION, or region in the profile of ~/.aws/config"},
-	CounterBack: {words: "the counter has gone back: it is below that number, and a fresh token does not help. " +
-		"Raise it above every number that it issued; name each place that the scope writes to",
-		command: Command.reconcile, flags: reconcileFlagsText},
-	Stage:    {words: "send the stream again, staged", command: func(cmd Command, _ guard.Cure) []string { return cmd.with(nil, "--stage") }},
-	Upload:   {words: "to upload, use put", command: Command.asUpload},
-	Download: {words: "to download, use get", flags: "s3fence get URL FILE", command: Command.asDownload},
-	SkipLinks: {words: "remove the link, or skip all symbolic links", command: func(cmd Command, _ guard.Cure) []string {
+	Region:   {words: "to choose the Region of the bucket and the table", flags: "pass --region or set AWS_REGION"},
+	Stage:    {words: "to send the stream again through a staging key", command: func(cmd Command, _ guard.Cure) []string { return cmd.with(nil, "--stage") }},
+	Upload:   {words: "to upload a local file", command: Command.asUpload},
+	Download: {words: "to download", flags: "s3fence get URL FILE", command: Command.asDownload},
+	SkipLinks: {words: "to skip all symbolic links", command: func(cmd Command, _ guard.Cure) []string {
 		if !cmd.many() { // a published set would lose the files behind the other links
 			return nil
 		}
 		// A run can't be resumed with another selection of files.
 		return cmd.retry([]string{"follow-symlinks", "no-follow-symlinks", "resume"}, "--no-follow-symlinks")
 	}},
-	RealCredentials: {words: "s3fence talks to the store directly, but this run's credentials work only at its endpoint",
-		flags: "start s3fence run without --only-s3"},
-	NameIssuer: {words: "check that DynamoDB is reachable; if init created the counter elsewhere, name that place",
-		flags: "--issuer URL, --dynamodb-endpoint-url URL or AWS_ENDPOINT_URL_DYNAMODB"},
+	RealCredentials: {words: "to let s3fence commands in the job reach the store", flags: "start s3fence run without --only-s3"},
+	NameIssuer:      {words: "check that DynamoDB is reachable; if the counter is elsewhere", flags: "pass --issuer or set AWS_ENDPOINT_URL_DYNAMODB"},
 	WriterScope: {
-		words: "name the scopes that the writer takes tokens from, such as the URL that it runs with",
-		flags: "--scope SCOPE",
+		words: "to choose the scope that the writer uses", flags: "pass its URL or name with --scope",
 		command: func(cmd Command, _ guard.Cure) []string {
 			if _, prefix, _ := s3text.ParseURL(cmd.target()); prefix == "" {
 				return nil
@@ -280,31 +286,35 @@ var templates = map[guard.CureKind]hintTemplate{
 			return cmd.with(nil, "--scope", cmd.target())
 		},
 	},
-	Admin:     {words: "name the administrator's role or user", flags: "--admin-arn ARN, as aws iam get-role or get-user prints it, with its path"},
-	TableARN:  {words: "to include it, name both", flags: "--region REGION --account ACCOUNT"},
-	StartAnew: {words: "to start over, stop serve and every program that writes through it, and remove this directory", flags: "FILE.tokens"},
-	TokenFile: {words: "that is a file; to read the token from it, put @ before its name", flags: "@FILE", command: Command.tokenFromFile},
-	SeveralFiles: {
-		words:   "to upload several files under one token, name their directory and select them",
-		flags:   "put -r --include GLOB DIR URL",
-		command: Command.asFolderUpload,
-	},
+	Admin:        {words: "to choose the administrator", flags: "pass --admin-arn with the full ARN that aws iam get-role or get-user prints"},
+	TableARN:     {words: "to include the table's ARN", flags: "pass --region REGION --account ACCOUNT"},
+	StartAnew:    {words: "to start over", flags: "stop serve and every program that writes through it, and remove the directory FILE.tokens"},
+	TokenFile:    {words: "to read the token from that file", flags: "put @ before its name", command: Command.tokenFromFile},
+	SeveralFiles: {words: "to upload several files", flags: "use put -r --include GLOB DIR URL", command: Command.asFolderUpload},
 	LeaveShared: {
-		words:   "that prefix was written in a shared scope; see what ending the whole scope would do, under the --root that its writers use",
+		words:   "a shared scope has written there; to preview ending that whole scope (use the --root of its writers)",
 		command: Command.leaveShared,
 	},
-	WhichBucket: {words: "URL scopes need no table: name their bucket", flags: "s3fence status s3://BUCKET"},
-	Help: {words: "see the command's arguments and examples", command: func(cmd Command, _ guard.Cure) []string {
+	WhichBucket: {words: "if your scopes are URLs, which need no table", flags: "s3fence status s3://BUCKET"},
+	Help: {words: "to see the arguments and examples", command: func(cmd Command, _ guard.Cure) []string {
 		return append([]string{"help"}, cmd.path()...)
 	}},
+}
+
+// reconciling returns the template of a fix that repairs a counter.
+func reconciling(words string) hintTemplate {
+	return hintTemplate{words: words + eachScan, command: Command.reconcile, flags: "s3fence token reconcile --scope SCOPE --scan s3://BUCKET/PREFIX"}
 }
 
 // Kinds returns the kinds of fix that have a hint.
 func Kinds() []guard.CureKind { return slices.Sorted(maps.Keys(templates)) }
 
 const (
-	reconcileFlagsText = "s3fence token reconcile --scope SCOPE --scan s3://BUCKET/PREFIX"
-	initExclusiveText  = "s3fence init --scope SCOPE --exclusive s3://BUCKET/PREFIX"
+	eachScan          = " (add a --scan for every other place that the scope writes to)"
+	afterRebuild      = " (the next owner then waits up to 13 minutes)"
+	adoptInGateway    = "to overwrite such objects"
+	retestText        = "s3fence doctor --save s3://BUCKET"
+	initExclusiveText = "s3fence init --scope SCOPE --exclusive s3://BUCKET/PREFIX"
 )
 
 // aboutToken lists the flags that select the token and identify the write under it.
@@ -316,25 +326,29 @@ var WalkFlags = []string{"include", "exclude", "exclude-from", "follow-symlinks"
 // ForClient formats a fix for a gateway's client. It is never a command: the client must not see the
 // arguments of this process.
 func ForClient(c guard.Cure) string {
-	if c.Kind == guard.CureOwnPrefix {
-		return correctKey
+	flags := strings.Replace(templates[c.Kind].flags, "--scope SCOPE", "--scope "+cmp.Or(c.Scope, "SCOPE"), 1)
+	switch {
+	case c.Kind == guard.CureOwnPrefix:
+		return scope.CorrectKey
+	case c.Kind == guard.CureTakeOver:
+		flags = "s3fence adopt --scope " + c.Scope + " --from-issuer " + c.Issuer.String() + " " + s3text.ShellWord(c.URL)
+	case c.Kind == guard.CureAdoptOnWrite:
+		return adoptInGateway + ", start s3fence run or serve with --adopt; " + waitOnAdoption
+	case c.Kind == guard.CureProve, c.Kind == guard.CureOtherStore:
+		flags += ", and then restart s3fence run or serve"
+	case flags == "":
+		return c.String()
 	}
-	if c.Kind == guard.CureTakeOver {
-		return withFlags(c.String(), "see --from-issuer in s3fence help adopt")
+	if c.Advice != "" {
+		return c.Advice + "; " + withFlags(wordsOf(c), flags)
 	}
-	text := withFlags(c.String(), strings.Replace(templates[c.Kind].flags, "--scope SCOPE", "--scope "+cmp.Or(c.Scope, "SCOPE"), 1))
-	if c.Kind == guard.CureAdoptOnWrite {
-		text += "; " + waitAfterAdoption + "; " + anyExclusive
-	}
-	return text
+	return withFlags(wordsOf(c), flags)
 }
-
-const correctKey = "correct the key or the scope; only a named scope can own several prefixes (see s3fence help init)"
 
 // Outside tells a gateway's client what its exclusive scope owns. It uses only the correction from steps, since
 // their commands need the arguments of this process.
 func Outside(owns []string, steps []scope.Step) string {
-	return "it owns only " + strings.Join(owns, ", ") + "; " + cmp.Or(scope.Correction(steps), correctKey)
+	return "it owns only " + strings.Join(owns, ", ") + "; " + scope.Correction(steps).String()
 }
 
 // retestCommand returns the command that tests the store again, and saves its profile where this command

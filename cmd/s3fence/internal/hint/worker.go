@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 	"github.com/s3fence/s3fence/s3store"
@@ -28,7 +29,7 @@ func (cmd Command) ForWorker(err error) (hints []string) {
 	}
 	var creations, repairs []string
 	for _, c := range cures {
-		hints = withAdvice(hints, cmd.checkRoot(c))
+		hints = withAdvice(hints, cmd.firstAdvice(c))
 		switch line := cmd.workerHint(c); {
 		case creates(c.Kind):
 			creations = withAdvice(creations, line)
@@ -38,8 +39,8 @@ func (cmd Command) ForWorker(err error) (hints []string) {
 			hints = withAdvice(hints, line)
 		}
 	}
-	if repairs != nil {
-		hints = append(hints, cmd.Step(scope.Check(cmd.target())))
+	if repairs != nil || errors.Is(err, sentinel.ErrNoCounter) {
+		hints = slices.Insert(hints, 0, cmd.Step(scope.Check(cmd.target())))
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		hints = append(hints, "if this recurs, raise the function's timeout")
@@ -56,31 +57,34 @@ var workerVariables = map[guard.CureKind]string{
 	guard.CureVirtualHost:  "S3FENCE_ADDRESSING=virtual",
 	guard.CureTrust:        "AWS_CA_BUNDLE",
 	guard.CureCredentials:  "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE",
-	guard.CureWriteHeaders: "S3FENCE_WRITE_HEADERS, such as sse=aws:kms",
+	guard.CureWriteHeaders: "S3FENCE_WRITE_HEADERS, for example to sse=aws:kms",
 }
 
 // workerHint returns the text of a fix, or "" if a Worker cannot apply it.
 func (cmd Command) workerHint(c guard.Cure) string {
 	switch c.Kind {
 	case guard.CureOtherIssuer:
-		return "if the scope exists, check the Worker's scope, and set S3FENCE_ISSUER to dynamodb://TABLE, with the name or the ARN of its table"
+		return withFlags(wordsOf(c), "set S3FENCE_ISSUER to dynamodb://TABLE, with the table's name or ARN")
 	case NameIssuer:
 		return "check that DynamoDB is reachable; outside AWS, set AWS_ENDPOINT_URL_DYNAMODB"
 	case Region:
 		return "set AWS_REGION"
 	case guard.CureRunAgain:
-		return "let the event be retried: the write is recognised if it was applied"
+		return "let the event be retried, which is safe even if the write was applied"
 	case guard.CureMakeScope:
-		return command(c.String(), cmd.makeShared(c))
+		return command(wordsOf(c), cmd.makeShared(c))
 	case guard.CureProve:
-		return command(c.String(), cmd.retestCommand(c))
+		return command(wordsOf(c), cmd.retestCommand(c))
 	case ProveHere, guard.CureOtherStore, guard.CureAudit, guard.CureMakeTable,
 		guard.CureReconcile, guard.CureReconcileGone, guard.CureReconcileNew, guard.CureReconcileID, guard.CureReconcileDeleted:
 		line, _ := cmd.hint(c)
 		return line
 	}
-	if t := templates[c.Kind]; workerVariables[c.Kind] != "" || (t.command == nil && t.flags == advice) {
-		return withFlags(c.String(), workerVariables[c.Kind])
+	if variable := workerVariables[c.Kind]; variable != "" {
+		return withFlags(wordsOf(c), "set "+variable)
+	}
+	if t := templates[c.Kind]; t.command == nil && t.flags == advice && !t.omitted {
+		return c.String()
 	}
 	return ""
 }

@@ -44,16 +44,6 @@ func (cmd Command) sequence() int64 {
 	return 1
 }
 
-func (cmd Command) underFreshToken(c guard.Cure) []string {
-	if cmd.changed("delete") || cmd.Traits.Deletes {
-		return nil // it would delete the newer owner's files
-	}
-	if cmd.writer() == byScope {
-		return cmd.rerun(nil)
-	}
-	return cmd.rerun(aboutToken, "--scope", c.Scope)
-}
-
 func (cmd Command) nextSequence(c guard.Cure) []string {
 	switch cmd.writer() {
 	case byRun, byScope:
@@ -164,10 +154,10 @@ func (cmd Command) putWithAdopt(err error, cures []guard.Cure) string {
 // keep. A zero id stands for unfenced objects.
 func (cmd Command) Kept(issuers []guard.IssuerID) (lines []string) {
 	for _, id := range issuers {
-		words := "to delete them, first adopt all unfenced objects there, if nobody else needs them"
+		words := "to adopt all unfenced objects there, so that they can be deleted"
 		var flags []string
 		if id != (guard.IssuerID{}) {
-			words = "to delete them, first take over the objects of issuer " + id.String() + " there, if nobody writes with its tokens any more"
+			words = "to move the objects of issuer " + id.String() + " to your scope permanently, if their old scope will never write them again"
 			flags = []string{"--from-issuer", id.String()}
 		} else if len(issuers) > 1 {
 			continue // each of the others adopts those too
@@ -177,7 +167,7 @@ func (cmd Command) Kept(issuers []guard.IssuerID) (lines []string) {
 	}
 	if lines != nil {
 		args := cmd.retry(nil)
-		lines = append(lines, command(cmd.withNeeds("then sync again", guard.Cure{}, args), args))
+		lines = append(lines, command(cmd.withNeeds("then, to delete them", guard.Cure{}, args), args))
 	}
 	return lines
 }
@@ -210,14 +200,22 @@ func (cmd Command) afterAdoption() (words string, args []string) {
 	return "", nil
 }
 
-// asUpload returns the put for a cp or mv from a local path.
+// asUpload returns the put for a cp or mv from a local path, or for a put whose arguments are swapped.
 func (cmd Command) asUpload(guard.Cure) []string {
+	if args := cmd.Cobra.Flags().Args(); s3text.IsURL(args[0]) {
+		swapped := cmd.path()
+		for _, arg := range cmd.arguments() {
+			if arg.flag != "" {
+				swapped = append(swapped, arg.texts...)
+			}
+		}
+		return append(swapped, args[1], args[0])
+	}
 	flags := cmd.given(aboutToken...)
 	if cmd.fromDirectory() {
 		flags = append([]string{"-r"}, cmd.given("token", "scope", "number", "sequence")...)
 	}
-	_, owner := cmd.uploadOwner()
-	return cmd.other("put", slices.Concat(owner, flags, cmd.shared("put"), cmd.Cobra.Flags().Args())...)
+	return cmd.other("put", slices.Concat(cmd.uploadOwner().Args, flags, cmd.shared("put"), cmd.Cobra.Flags().Args())...)
 }
 
 // fromDirectory reports whether the command's first argument is a local directory.

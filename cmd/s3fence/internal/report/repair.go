@@ -152,7 +152,7 @@ func (rep *Repair) Warnings() string {
 		warn("no key begins with --scan %s: if that is a mistake, the scope's objects may hold higher numbers", console.Printable(url))
 	}
 	if !r.Scanned && rep.After != nil {
-		warn("only the scope's fence was read: objects may hold higher numbers, which would be issued again: give --scan URL for each place that the scope writes to")
+		warn("only the scope's fence was read: objects may hold higher numbers, which would be issued again: pass --scan URL for each place that the scope writes to")
 	}
 	return b.String()
 }

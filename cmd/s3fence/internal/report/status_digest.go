@@ -69,7 +69,7 @@ func (d *Digest) Text() string {
 		sums = append(sums, Count(left, "left scope"))
 	}
 	if len(sums) > 0 {
-		b.WriteString(strings.Join(sums, " and ") + " are not listed; to see them, give --json or --scope, or a narrower URL if they own prefixes or files\n")
+		b.WriteString(strings.Join(sums, " and ") + " are not listed; to see them, pass --json or --scope, or a narrower URL if they own prefixes or files\n")
 	}
 	return b.String()
 }

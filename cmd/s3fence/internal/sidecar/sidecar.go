@@ -81,7 +81,7 @@ func (o *Ownership) Bind(ctx context.Context, credentials string, key gateway.Ke
 		}
 	}
 	if credentials == "" {
-		warn("give --credentials-file")
+		warn("pass --credentials-file")
 		return nil
 	}
 	b, err := endpoint.Bind(credentials, key, o.Scope)
