@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/loud"
 	"github.com/s3fence/s3fence/internal/store/owned"
 )
 
@@ -16,7 +17,9 @@ func (m *maker) warnOfAddedPrefixes(ctx context.Context, made Made) {
 	if m.found.URL != "" || len(others) == 0 || !addsPrefix(m.earlier, m.Owns) {
 		return
 	}
-	warn(ctx, m.configured, "scope "+made.Name+" also owns "+strings.Join(others, " and ")+
+	at := m.configured
+	at.Options.Logger = loud.Logger(at.Options.Logger) // a set-up script is likely to pass -q
+	warn(ctx, at, "scope "+made.Name+" also owns "+strings.Join(others, " and ")+
 		", so the jobs of these prefixes will block and fence out each other", seeEnvironments)
 }
 
