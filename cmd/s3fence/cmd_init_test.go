@@ -182,7 +182,7 @@ func TestInitWarnsOfAnAddedPrefix(t *testing.T) {
 	})
 }
 
-// Each command of the warning is killed at one of its requests, or a second run of it starts there.
+// Each command of the section that the warning links to is killed at one of its requests, or a second run of it starts there.
 func TestSeparatingTwoPrefixesIsRepeatable(t *testing.T) {
 	tier.Second(t)
 	for kind, number := range map[string]string{"": "", " --numbered": " --number "} {
@@ -197,11 +197,14 @@ func TestSeparatingTwoPrefixesIsRepeatable(t *testing.T) {
 						l.exits(0, line, "scope "+wantScope)
 					}
 					l.exits(0, "init --scope job --exclusive s3://data/prod/"+kind)
-					said := l.exits(0, "init --scope job --exclusive s3://data/staging/"+kind)
+					l.exits(0, "init --scope job --exclusive s3://data/staging/"+kind, "#also-owns")
 					upload("s3://data/prod/", "1", "job")
 					upload("s3://data/staging/", "2", "job")
-					for _, step := range regexp.MustCompile(`: s3fence (.*)`).FindAllStringSubmatch(said, -1) {
-						line := step[1] + " --yes"
+					for _, line := range []string{
+						"leave --yes --scope job --root s3://data/ s3://data/prod/",
+						"init --yes --scope NAME --exclusive s3://data/prod/" + kind,
+						"init --yes --scope OTHER-NAME --exclusive s3://data/staging/" + kind,
+					} {
 						m := mishap{kind: fault, at: request}
 						if fault == "second run" {
 							m = mishap{pauses: request, meanwhile: func() { l.try(mishap{}, line) }}
