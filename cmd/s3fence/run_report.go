@@ -243,4 +243,5 @@ const whichEndpoint = "did the command use another endpoint or another S3 client
 
 // outsideTheRun is printed after a command that has succeeded without any write. No check can find the
 // writes of such commands, because they may come after the run has ended.
-const outsideTheRun = "commands after | or && are outside the run; to guard them, pass the whole line to run as bash -o pipefail -c 'LINE'"
+const outsideTheRun = "commands after | or && are outside the run; to guard them, pass the whole line to run as bash -o pipefail -c 'LINE'; " +
+	"to store the line's output only if it succeeds, run: s3fence run PREFIX_URL -- s3fence put --from-command FILE_URL -- bash -o pipefail -c 'LINE'"

@@ -291,6 +291,7 @@ func (o *office) followFirstHint(t *testing.T, audience string, m mistake) {
 	o.build++
 	first = regexp.MustCompile(`(number[ =])N\b`).ReplaceAllString(first, fmt.Sprint("${1}", o.build))
 	first = strings.ReplaceAll(first, "dynamodb://TABLE", teamTable)
+	first = strings.Replace(first, " -- CMD", " -- env "+clientVariable+"=1 "+testClient(t)+" put "+o.urls.Replace(m.wrong.key)+" x", 1)
 	command := anyCommand.FindStringSubmatch(first)
 	arguments := guardArgument.FindStringSubmatch(first)
 	switch {

@@ -148,7 +148,7 @@ func TestServeRestarts(t *testing.T) {
 			}
 
 			followAdvice(t, "start-anew", old.logged())
-			if err := os.RemoveAll(hintsOf(old.logged(), "start-anew")[0]); err != nil {
+			if err := os.RemoveAll(submatch(t, `hint: .* remove the directory (.*)`, old.logged())); err != nil {
 				t.Fatal(err)
 			}
 			old.restart()

@@ -112,7 +112,7 @@ func TestFirstUseOnMinIO(t *testing.T) {
 	t.Run("a name", func(t *testing.T) {
 		t.Parallel()
 		beside := u.with("S3FENCE_ISSUER", u.url)
-		said := beside.run(t, 18, "it has no counter", "put", "--scope", "named", "-", u.url+"named/k")
+		said := beside.run(t, 18, "it has no counter", "put", "-r", "--scope", "named", "testdata/consumer", u.url+"named/")
 		hint := regexp.MustCompile(`is new.*: s3fence (init --scope named --exclusive \S+/named/)\n`).FindStringSubmatch(said)
 		if hint == nil {
 			t.Fatal("no hint at an exclusive scope")

@@ -225,7 +225,7 @@ var templates = map[guard.CureKind]hintTemplate{
 	AllowEmpty: {words: "if the object should be empty", command: func(cmd Command, _ guard.Cure) []string {
 		return cmd.with(nil, "--allow-empty")
 	}},
-	AllowEmptySource: {words: "if the source should be empty (this deletes everything at the destination)", command: func(cmd Command, _ guard.Cure) []string {
+	AllowEmptySource: {words: "if the source should be empty (with --delete, this empties the destination)", command: func(cmd Command, _ guard.Cure) []string {
 		return cmd.with(nil, "--allow-empty-source")
 	}},
 	NoWildcard: {words: "a URL has no wildcards; to select files", flags: "pass their prefix and --include GLOB"},
