@@ -57,6 +57,7 @@ func runCommand(ctx context.Context, a *app, own *runOwner, cmd *exec.Cmd, f run
 	}
 	overdue := fmt.Errorf("%s ran for longer than --max-runtime %v: %w", cmd.Args[0], f.maxRuntime, context.DeadlineExceeded)
 	cmd.Env = env
+	a.phases.jobStarted.Store(true)
 	code, err = supervise.Run(ctx, cmd, supervise.Options{
 		Mark: runVariable + "=" + own.dir.Notes, Grace: f.grace, SingleChild: f.singleChild,
 		MaxRuntime: f.maxRuntime, Overdue: &exitError{overdue, exitOverdue},
@@ -73,7 +74,7 @@ func runCommand(ctx context.Context, a *app, own *runOwner, cmd *exec.Cmd, f run
 		},
 		Left: func(names string) {
 			console.WarnOfLoss(ctx, a.log, "processes of the command go on after the run, and lose its endpoint and its lease: "+
-				"let the command wait for them (setsid needs --wait), or give a longer --grace",
+				"let the command wait for them (setsid needs --wait), or pass a longer --grace",
 				"processes", names, "grace", f.grace)
 		},
 	})
