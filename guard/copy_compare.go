@@ -2,8 +2,6 @@ package guard
 
 import (
 	"context"
-	"crypto/md5"
-	"encoding/base64"
 	"slices"
 
 	"github.com/s3fence/s3fence/internal/base/rules"
@@ -56,13 +54,6 @@ func (c *call) hasOtherMD5(ctx context.Context, obj Object, md5s ...string) (boo
 	}
 	stored, err := c.md5Of(ctx, obj)
 	return isReliableMD5(stored) && !slices.Contains(md5s, stored), err
-}
-
-// isReliableMD5 reports whether text is an MD5 in base64 that does not have the form of a random UUID. Earlier
-// releases have stored such ETags as MD5s: see [isRandomUUID].
-func isReliableMD5(text string) bool {
-	sum, err := base64.StdEncoding.DecodeString(text)
-	return err == nil && len(sum) == md5.Size && !isRandomUUID(sum)
 }
 
 // differsFromParts reports whether obj provably does not consist of the parts, which were uploaded with

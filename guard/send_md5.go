@@ -43,9 +43,12 @@ func (c *call) md5Of(ctx context.Context, o Object) (string, error) {
 	return "", nil
 }
 
-// isRandomUUID reports whether sum has the form of a random UUID, as one MD5 in 64 does. MinIO with
-// --no-compat uses such UUIDs as ETags, unless an upload has a Content-MD5.
-func isRandomUUID(sum []byte) bool { return sum[6]>>4 == 4 && sum[8]>>6 == 2 }
+// isReliableMD5 reports whether text is an MD5 in base64 that does not have the form of a random UUID, as one
+// in 64 does. MinIO with --no-compat uses such UUIDs as ETags, which pass for MD5s without the store's profile.
+func isReliableMD5(text string) bool {
+	sum, err := base64.StdEncoding.DecodeString(text)
+	return err == nil && len(sum) == md5.Size && (sum[6]>>4 != 4 || sum[8]>>6 != 2)
+}
 
 // dropRandomETag forgets a KnownMD5 that is probably a random ETag. Only a write is sure to have read the profile,
 // which also stands for the source's bucket, since that is usually on the same store.
