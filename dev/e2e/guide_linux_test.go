@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -29,9 +30,30 @@ func TestWholeBucketAndStopping(t *testing.T) {
 
 		"export DAY=wednesday",
 		"s3fence run s3://bucket/ -- ./job.sh && exit 1",
-		blockOf(t, page, "Own a whole bucket", "sh"),
+		blockOf(t, "docs/reference/run.md", "The URL", "sh"),
 		"s3fence run s3://bucket/other/ -- true && exit 1",
 		`test "$(s3fence cat s3://bucket/reports/k)" = wednesday`,
 	}, "\n")
 	follow(t, strings.ReplaceAll(script, "s3://bucket/", u.url), env, `(?s)it is a whole bucket.*1 write through the gateway, 0 refused`)
+}
+
+// The guide's first run prints what the guide shows, with no more than the printed policy.
+func TestFirstRunOfTheGuide(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	const page = "docs/run.md"
+	a := aTableAccount(t)
+	a.assume(t, a.paste(t, strings.ReplaceAll(blockOf(t, page, "Grant the role", "sh"), "s3://bucket/", a.url)))
+	script := []string{`printf '#!/bin/sh\n` + clientVariable + `=1 exec "$CLIENT" put s3://bucket/reports/today.csv 42\n' >python; chmod +x python; PATH=$PWD:$PATH`}
+	var prints []string
+	for _, title := range []string{"Run the job", "Verify that it is guarded"} {
+		for line := range strings.Lines(blockOf(t, page, title, "console")) {
+			if command, ok := strings.CutPrefix(line, "$ "); ok {
+				script = append(script, command)
+			} else if line != "...\n" {
+				prints = append(prints, "(?m)^"+regexp.QuoteMeta(strings.ReplaceAll(line, "s3://bucket/", a.url)))
+			}
+		}
+	}
+	followAs(t, a.with("CLIENT", testClient(t)), script, prints...)
 }
