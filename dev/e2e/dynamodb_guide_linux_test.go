@@ -9,16 +9,16 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
-// dynamoDBGuide returns the blocks of commands in the section "Tokens from DynamoDB".
+// dynamoDBGuide returns the blocks of commands in the section "Tokens from DynamoDB", and the reference's for moving there.
 func dynamoDBGuide(t *testing.T) (setUp, jobs, policy, move string) {
 	t.Helper()
 	_, section, _ := strings.Cut(readDocs(t, "docs/stores.md"), "\n## Tokens from DynamoDB\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1)
-	if len(blocks) != 4 {
+	if len(blocks) != 3 {
 		t.Fatalf("the section has %d blocks of commands", len(blocks))
 	}
-	return blocks[0][1], blocks[1][1], blocks[2][1], blocks[3][1]
+	return blocks[0][1], blocks[2][1], blocks[1][1], blockOf(t, "docs/reference/issuers.md", "DynamoDB", "sh")
 }
 
 // guideFiles creates the files that the guide's jobs need.
