@@ -26,7 +26,10 @@ func TestManualPrintsTheseHandlers(t *testing.T) {
 		check(t, err)
 		return strings.Join(strings.Fields(string(b)), " ")
 	}
-	manual := text("../docs/workers.md") + text("../docs/reference/events.md")
+	var manual string
+	for _, page := range []string{"workers/fifo.md", "workers/versions.md", "workers/update.md", "reference/events.md"} {
+		manual += text("../docs/" + page)
+	}
 	source, err := os.ReadFile("manual_test.go")
 	check(t, err)
 	bodies := regexp.MustCompile(`(?ms)^func [a-z][^\n]*\{$(.*?)^\}`).FindAllSubmatch(source, -1)

@@ -21,7 +21,8 @@ import (
 )
 
 const (
-	lambdaPage = "docs/recipes/lambda.md"
+	lambdaPage   = "docs/workers/own-output.md"
+	variantsPage = "docs/workers/own-output-variants.md"
 	// lambdaDay is a folder's name that a notification must encode.
 	lambdaDay = "day=1 May"
 	// rewritten is the result of a folder recipe that has succeeded.
@@ -65,7 +66,7 @@ func TestLambdaFileWithTheRole(t *testing.T) {
 	t.Parallel()
 	r := folderRecipe{lambdaAccount: aLambdaAccount(t)}
 	r.assumeRecipesRole(t)
-	f := r.instance(t, buildFromSources(t, blockOf(t, lambdaPage, "Go", "go"), copyingConvert))
+	f := r.instance(t, buildFromSources(t, blockOf(t, lambdaPage, "In Go", "go"), copyingConvert))
 	first := r.addInput(t, "a.json", "a")
 	wantResult(t, f.Invoke(first, processTimeout), rewritten)
 	wantResult(t, f.Invoke(r.addInput(t, "b.json", "b"), processTimeout), rewritten)
@@ -83,15 +84,15 @@ func TestLambdaConsumeWithTheRole(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	r := folderRecipe{lambdaAccount: aLambdaAccount(t)}
-	source, _, _ := strings.Cut(blockOf(t, lambdaPage, "Go", "go"), "func process(")
-	source = strings.Replace(source, "process(", "consume(", 1) + blockOf(t, lambdaPage, "Deleting the input", "go")
+	source, _, _ := strings.Cut(blockOf(t, lambdaPage, "In Go", "go"), "func process(")
+	source = strings.Replace(source, "process(", "consume(", 1) + blockOf(t, variantsPage, "Deleting the input", "go")
 	f := r.instance(t, buildFromSources(t, source, copyingConvert))
 	event := r.addInput(t, "a.json", "a")
 	r.assumeRecipesRole(t)
 	wantResult(t, f.Invoke(event, processTimeout), "error .*not authorized to perform: s3:DeleteObject.*")
 	r.wantRows(t, "in/", "a")
 
-	r.assumeRecipesRole(t, submatch(t, "role also needs\\s+`(s3:\\w+)`", readDocs(t, lambdaPage)))
+	r.assumeRecipesRole(t, submatch(t, "role also needs\\s+`(s3:\\w+)`", readDocs(t, variantsPage)))
 	wantResult(t, f.Invoke(event, processTimeout), rewritten)
 	if left := keysUnder(t, s3store.New(r.direct, r.bucket, nil), "in/"); len(left) > 0 {
 		t.Errorf("the inputs %q are left", left)
@@ -100,15 +101,15 @@ func TestLambdaConsumeWithTheRole(t *testing.T) {
 	r.wantRows(t, "out/", "a")
 }
 
-// forAFolder changes a function that owns a file as lambdaPage says.
+// forAFolder changes a function that owns a file as variantsPage says.
 func forAFolder(t *testing.T, source string) string {
 	t.Helper()
-	pattern := submatch(t, "pattern to\\s+`(.*?)`", readDocs(t, lambdaPage))
+	pattern := submatch(t, "pattern to\\s+`(.*?)`", readDocs(t, variantsPage))
 	return strings.NewReplacer("File: true", "", "file=True,", "", "(?s)^in/(.*[^/])$", pattern).Replace(source)
 }
 
 func goFolderRecipe(t *testing.T) []string {
-	source := forAFolder(t, blockOf(t, lambdaPage, "Go", "go"))
+	source := forAFolder(t, blockOf(t, lambdaPage, "In Go", "go"))
 	source = strings.Replace(source, "func rewrite(", "var convert func(any) ([]byte, error)\n\nfunc _(", 1) // the job has its own
 	return []string{buildFromSources(t, source, readDocs(t, "dev/e2e/testdata/lambda/job.go"))}
 }
@@ -116,7 +117,7 @@ func goFolderRecipe(t *testing.T) []string {
 // pythonFolderRecipe runs under the runtime client that Lambda itself uses.
 func pythonFolderRecipe(t *testing.T) []string {
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "function.py"), []byte(forAFolder(t, blockOf(t, lambdaPage, "Python", "python"))), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "function.py"), []byte(forAFolder(t, blockOf(t, lambdaPage, "In Python", "python"))), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	return []string{"env", "PYTHONDONTWRITEBYTECODE=1", "PYTHONPATH=../../python/src:testdata/lambda:" + dir,

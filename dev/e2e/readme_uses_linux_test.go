@@ -26,7 +26,7 @@ func blockOf(t *testing.T, page, title, language string) string {
 	return submatch(t, "(?s)```"+language+"\n(.*?)```", section)
 }
 
-// dynamoProgram is what a reader adds to the README's Go examples and to the converter of workers.md.
+// dynamoProgram is what a reader adds to the README's Go examples and to the manual's converter.
 const dynamoProgram = `package main
 
 import (
@@ -110,7 +110,7 @@ func dynamoSource(t *testing.T, bucket string) string {
 	t.Helper()
 	report := blockOf(t, "README.md", "Guard a Go program", "go")
 	tableAndClient, _, _ := strings.Cut(report, "owner, err :=")
-	handler := submatch(t, `(?ms)^(func handler\(.*?^})`, readDocs(t, "docs/workers.md"))
+	handler := submatch(t, `(?ms)^(func handler\(.*?^})`, readDocs(t, "docs/workers/convert.md"))
 	byName := strings.Replace(report, `"s3://bucket/reports/"`, `"reports"`, 1)
 	source := fmt.Sprintf(dynamoProgram, handler, tableAndClient, report, byName, tableAndClient, blockOf(t, "README.md", "Use tokens directly", "go"))
 	source = strings.ReplaceAll(source, "s3://bucket", "s3://"+bucket)

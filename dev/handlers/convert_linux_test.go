@@ -43,7 +43,7 @@ func (a *account) setUpConvert() *account {
 	a.t.Helper()
 	a.dynalite = serverstest.Dynalite(a.t, nil)
 	a.tables = faulty.Proxy(a.t, a.dynalite.URL)
-	a.shell(example(a.t, "docs/workers.md", "init --scope convert"))
+	a.shell(example(a.t, convertPage, "init --scope convert"))
 	a.s3.ClearRequests()
 	a.tables.ClearRequests()
 	return a
@@ -103,11 +103,16 @@ func (a *account) writesOf(key string) (n int) {
 // wantAllowed checks that the guide's role for "convert" allows every request that functions have sent.
 func (a *account) wantAllowed() {
 	a.t.Helper()
+	a.wantAllowedBy(
+		a.shell(example(a.t, convertPage, "--role writer --scope convert")),
+		strings.ReplaceAll(example(a.t, convertPage, `"s3:GetObject"`), ":::bucket", ":::"+a.bucket))
+}
+
+// wantAllowedBy is wantAllowed for a role with these policies.
+func (a *account) wantAllowedBy(policies ...string) {
+	a.t.Helper()
 	var role []*policytest.Policy
-	for _, text := range []string{
-		a.shell(example(a.t, "docs/workers.md", "--role writer --scope convert")),
-		strings.ReplaceAll(example(a.t, "docs/workers.md", `"s3:GetObject"`), ":::bucket", ":::"+a.bucket),
-	} {
+	for _, text := range policies {
 		p, err := policytest.Parse([]byte(text))
 		check(a.t, err)
 		role = append(role, p)

@@ -15,6 +15,14 @@ import (
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
+// The pages whose examples several tests use.
+const (
+	convertPage  = "docs/workers/convert.md"
+	fifoPage     = "docs/workers/fifo.md"
+	ownPage      = "docs/workers/own-output.md"
+	versionsPage = "docs/workers/versions.md"
+)
+
 // scratch holds the functions and the command.
 var scratch string
 
@@ -59,13 +67,16 @@ func example(t *testing.T, page, words string) string {
 // sources returns the files of the functions, by their names.
 func sources(t *testing.T) map[string]string {
 	files := map[string]string{
-		"owner.go":   strings.Replace(example(t, "docs/recipes/lambda.md", "func main("), "func main(", "func ownerMain(", 1),
-		"worker.go":  strings.Replace(example(t, "docs/workers.md", "w.SQS("), "func main(", "func workerMain(", 1),
+		"owner.go":   strings.Replace(example(t, ownPage, "func main("), "func main(", "func ownerMain(", 1),
+		"worker.go":  strings.Replace(example(t, fifoPage, "w.SQS("), "func main(", "func workerMain(", 1),
+		"version.go": strings.Replace(example(t, versionsPage, "SQSEach"), "func main(", "func versionMain(", 1),
 		"convert.go": convertSource(t),
-		"parquet.py": example(t, "docs/recipes/lambda.md", "s3fence.guard("),
+		"parquet.py": example(t, ownPage, "from job import"),
 		"block.py": fmt.Sprintf("import os, s3fence\nfrom job import convert\nexec(%q.replace('bucket', os.environ['BUCKET']))",
-			example(t, "docs/workers.md", "s3fence.guard(")),
+			example(t, ownPage, "s3fence.guard(")),
+		"printed_job.py": example(t, ownPage, "def rewrite("),
 	}
+	files["printed_owner.py"] = strings.Replace(files["parquet.py"], "from job import", "from printed_job import", 1)
 	// Heartbeats would make the price depend on the machine's speed.
 	files["priced.py"] = strings.Replace(files["block.py"], "file=True", "file=True, options=['--ttl=1h']", 1)
 	place := regexp.MustCompile(`// (\S+\.md) prints (.*)`)
@@ -81,7 +92,7 @@ func sources(t *testing.T) map[string]string {
 		files[name] = strings.ReplaceAll(files[name], "s3fence.OwnForInvocation(", "own(")
 	}
 	names := regexp.MustCompile(`"(reports|messages|s3fence)"`) // of buckets, scopes and tables
-	for _, name := range []string{"worker.go", "workers.go"} {
+	for _, name := range []string{"worker.go", "version.go", "workers.go"} {
 		files[name] = names.ReplaceAllString(files[name], "bucket")
 	}
 	return files
@@ -90,7 +101,7 @@ func sources(t *testing.T) map[string]string {
 // convertSource returns the guide's function that converts uploads. It adds the handler of the twin, which
 // differs only in sending a plain PUT.
 func convertSource(t *testing.T) string {
-	program := strings.NewReplacer("func main(", "func convertMain(", "convert(", "upper(", "lambda.Start(w.S3(handler(client)))", "startVariant(w, client)\nlambda.Start(w.S3(handler(client)))").Replace(example(t, "docs/workers.md", "w.S3("))
+	program := strings.NewReplacer("func main(", "func convertMain(", "convert(", "upper(", "lambda.Start(", "startVariant(w, client, handleS3)\nlambda.Start(").Replace(example(t, convertPage, "w.S3("))
 	twin := regexp.MustCompile(`(?ms)^func handler\(.*?^}`).FindString(program)
 	twin = regexp.MustCompile(`_, err = job\.Put\(.*`).ReplaceAllString(twin, `err = put(ctx, client, "out/"+name, string(data))`)
 	return program + strings.Replace(twin, "func handler(", "func twinHandler(", 1)

@@ -109,13 +109,14 @@ func TestPrices(t *testing.T) {
 		counted       []float64
 	}{
 		{"docs/workers.md", `unique name` + row, []float64{1, prices["PUT"]}},
-		{"docs/workers.md", `#convert-an-uploaded-object` + row, []float64{convertTrips, convertDollars}},
+		{"docs/workers.md", `workers/convert.md` + row, []float64{convertTrips, convertDollars}},
 		{"docs/workers.md", `(\d+) for a new file, then (\d+) \| \$(\d+), then \$(\d+)`, []float64{trips[0], trips[1], dollars[0], dollars[1]}},
-		{"docs/workers.md", `#write-what-the-message-says` + row, []float64{trips[2], dollars[2]}},
-		{"docs/workers.md", `#write-what-the-message-says` + row, []float64{messageTrips, messageDollars}},
-		{"docs/workers.md", `one more round trip, and costs \$(\d+) for a million new files and \$(\d+)`, pricesOfABlock(t)},
-		{"docs/workers.md", `#add-to-one-object` + row, []float64{trips[3], dollars[3]}},
-		{"docs/workers.md", `\$(\d+) per million new files[^$]*\$(\d+)`, dollars[:2]},
+		{"docs/workers.md", `workers/fifo.md` + row, []float64{trips[2], dollars[2]}},
+		{"docs/workers.md", `workers/fifo.md` + row, []float64{messageTrips, messageDollars}},
+		{ownPage, `one more round\s+trip, and costs \$(\d+) for a million new files and \$(\d+)`, pricesOfABlock(t)},
+		{"docs/workers.md", `workers/versions.md` + row, priceOfAVersion(t)},
+		{"docs/workers.md", `workers/update.md` + row, []float64{trips[3], dollars[3]}},
+		{ownPage, `\$(\d+) per million new files[^$]*\$(\d+)`, dollars[:2]},
 	} {
 		printed := regexp.MustCompile(tt.pattern).FindStringSubmatch(read(t, tt.page))
 		if printed == nil {
@@ -153,6 +154,24 @@ func pricesOfABlock(t *testing.T) (dollars []float64) {
 	}
 	t.Logf("a Python block: $%.2f for a million times", dollars)
 	return dollars
+}
+
+// priceOfAVersion returns the round trips and the price of a message about an order that the process has not seen.
+func priceOfAVersion(t *testing.T) []float64 {
+	a := newAccount(t)
+	f := a.instance("version")
+	f.succeeds(strings.Replace(order(1), `\"7\"`, `\"cold\"`, 1))
+	a.s3.ClearRequests()
+	f.succeeds(order(1))
+	var trips, dollars float64
+	for _, q := range a.s3.Requests() {
+		t.Log(q.Method, q.Key)
+		if q.Key == "orders/7" || strings.Contains(q.Key, "/group-") {
+			trips++
+			dollars += prices[kindOf(q)]
+		}
+	}
+	return []float64{trips, dollars}
 }
 
 func priceOfConvert(t *testing.T, convert string) (trips, dollars float64) {

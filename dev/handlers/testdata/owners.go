@@ -31,7 +31,7 @@ var owners = map[string]any{
 	},
 }
 
-// docs/recipes/lambda.md prints func consume
+// docs/workers/own-output-variants.md prints func consume
 
 // convert makes a thumbnail.
 func convert(r io.Reader) ([]byte, error) {

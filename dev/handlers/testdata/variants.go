@@ -14,11 +14,12 @@ import (
 	"github.com/s3fence/s3fence/worker"
 )
 
-// startVariant runs the variant of the converter that VARIANT names. It returns if there is none.
-func startVariant(w *worker.Worker, client *s3.Client) {
+// startVariant runs the variant of the converter that VARIANT names. It returns for "queue", which
+// the guide prints.
+func startVariant(w *worker.Worker, client *s3.Client, handleS3 func(context.Context, events.S3Event) error) {
 	switch os.Getenv("VARIANT") {
-	case "queue":
-		// docs/reference/events.md prints handleS3
+	case "", "direct":
+		lambda.Start(handleS3)
 	case "bus":
 		lambda.Start(w.EventBridge(func(ctx context.Context, job *worker.Job, e events.EventBridgeEvent) error {
 			var record events.S3EventRecord

@@ -44,9 +44,7 @@ if "UNGUARDED" in os.environ:
     plain_worker = SimpleNamespace(s3=plain_handler, s3_via_sqs=plain_handler, eventbridge=plain_handler)
     sys.modules["s3fence"] = SimpleNamespace(Worker=lambda url, scope: plain_worker)
 source = printed("bus" if variant == "bus" else "convert").replace("adopt=True", os.environ.get("OPTIONS", "adopt=True"))
-if variant == "queue":
-    source = source.replace("@worker.s3", "@worker.s3_via_sqs")
 exec(source, function)  # noqa: S102
-handler = function["handler"]
+handler = function["queue_handler" if variant == "queue" else "handler"]
 if variant == "outputs":
     handler = function["worker"].s3(write_outputs)

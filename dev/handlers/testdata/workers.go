@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"log"
 
@@ -29,11 +28,10 @@ func startWorker(ctx context.Context, name string) {
 	case "put":
 		workerMain()
 	case "version":
-		w := worker.New(g, nil, bucket, nil)
-		// docs/workers.md prints SQSEach
+		versionMain()
 	case "update":
 		lambda.Start(w.SQS(func(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
-			// docs/workers.md prints job.Update
+			// docs/workers/update.md prints job.Update
 		}))
 	case "sequence":
 		lambda.Start(w.SQS(func(ctx context.Context, job *worker.Job, m events.SQSMessage) error {

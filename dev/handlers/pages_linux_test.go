@@ -1,0 +1,137 @@
+package handlers
+
+import (
+	"fmt"
+	"net"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
+	"github.com/s3fence/s3fence/internal/testhelp/lambdaapi"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
+	"github.com/s3fence/s3fence/localstack/servers"
+	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+)
+
+// listItem returns the example of the converter's page that has these words, without the indentation of its list.
+func listItem(t *testing.T, words string) string {
+	return regexp.MustCompile(`(?m)^   `).ReplaceAllString(example(t, convertPage, words), "")
+}
+
+// The converter's page is enough to run it on a new MinIO. MinIO repeats a notification whose conversion has failed.
+func TestConvertOnMinIOWithAWebhook(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	build(t)
+	minio := serverstest.MinIO(t, &servers.MinIOOptions{NoKMS: true})
+	a := &account{t: t, bucket: "bucket", direct: serverstest.S3Client(minio)}
+	_, err := a.direct.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &a.bucket})
+	check(t, err)
+
+	dir := t.TempDir()
+	alias := url.URL{Scheme: "http", User: url.UserPassword(minio.AccessKey, minio.SecretKey), Host: strings.TrimPrefix(minio.URL, "http://")}
+	env := []string{
+		"PATH=" + scratch + ":" + filepath.Dir(installed.Client(t, "mc")) + ":" + os.Getenv("PATH"), "HOME=" + dir,
+		"AWS_EC2_METADATA_DISABLED=true", "MC_HOST_minio=" + alias.String(), "MC_UPDATE=off",
+	}
+	setUp := strings.NewReplacer(
+		"http://127.0.0.1:9000", minio.URL, "http://127.0.0.1:8000", serverstest.Dynalite(t, nil).URL,
+		"ID=minioadmin", "ID="+minio.AccessKey, "KEY=minioadmin", "KEY="+minio.SecretKey,
+	).Replace(listItem(t, "export BUCKET"))
+	exports, initialize, _ := strings.Cut(setUp, "s3fence init")
+	shell := func(script string, args ...string) *exec.Cmd {
+		cmd := exec.CommandContext(t.Context(), "sh", append([]string{"-ec", exports + script, "sh"}, args...)...)
+		cmd.Dir = dir
+		cmd.Env = env
+		cmd.Stderr = t.Output()
+		return cmd
+	}
+	run := func(script string) string {
+		out, err := shell(script).Output()
+		if err != nil {
+			t.Fatalf("%s: %v\n%s", script, err, out)
+		}
+		return string(out)
+	}
+	run("s3fence init" + initialize)
+
+	// The webhook listens on a free port, which it reports.
+	webhook := strings.NewReplacer("HTTPServer((", "server = HTTPServer((", "8080), Webhook).", "0), Webhook)\nprint(server.server_port, flush=True)\nserver.").
+		Replace(listItem(t, "class Webhook"))
+	check(t, os.WriteFile(filepath.Join(dir, "webhook.py"), []byte(webhook), 0o600))
+	check(t, os.WriteFile(filepath.Join(dir, "function.py"), []byte(example(t, convertPage, "s3fence.Worker(")), 0o600))
+	logName := filepath.Join(dir, "webhook.log")
+	server := shell(`exec "$@" webhook.py 2>webhook.log`, pythonWithLayer(t)...)
+	stdout, err := server.StdoutPipe()
+	check(t, err)
+	check(t, server.Start())
+	logged := func() string {
+		text, _ := os.ReadFile(logName) // an empty log fails the test later
+		return string(text)
+	}
+	t.Cleanup(func() { t.Log(server.Wait(), logged()) })
+	var port string
+	_, err = fmt.Fscanln(stdout, &port)
+	check(t, err)
+
+	run(strings.NewReplacer("127.0.0.1:8080", net.JoinHostPort("127.0.0.1", port), "/var/tmp", dir).Replace(listItem(t, "mc event add")))
+	converted := func(name, want string) {
+		serverstest.Until(t, "the output "+want, func() bool { return a.files("out/" + name)["out/"+name] == want })
+	}
+	a.put("in/hello.txt", "hello")
+	converted("hello.txt", "HELLO")
+	if got := run(example(t, convertPage, "s3fence cat")); got != "HELLO" {
+		t.Errorf("the page's test prints %q", got)
+	}
+	a.put("in/hello.txt", "again")
+	converted("hello.txt", "AGAIN")
+
+	a.put("in/bad", "\xff")
+	failures := func() int { return strings.Count(logged(), "UnicodeDecodeError") }
+	serverstest.Until(t, "a retry", func() bool { return failures() >= 2 })
+	a.put("in/later name", "later")
+	before := failures()
+	serverstest.Until(t, "two more retries", func() bool { return failures() >= before+2 })
+	if len(a.files("out/later")) > 0 {
+		t.Error("the page says that MinIO holds back later notifications")
+	}
+	a.remove("in/bad")
+	converted("later name", "LATER")
+}
+
+// The Python function that owns its output passes its page's test with the page's own job.
+func TestOwnerWithThePrintedJob(t *testing.T) {
+	t.Parallel()
+	a := newAccount(t)
+	f := a.instances(2, "printed_owner.handler")
+	e := a.upload("in/hello.txt", "hello")
+	f[0].failsAt(a.s3, putOf("out/hello.txt"), e)
+	atOnce(f, func(int) string { return e })
+	a.wantOutput("an upload", map[string]string{"out/hello.txt": "HELLO"})
+	a.remove("in/hello.txt")
+	f[0].succeeds(e)
+	a.wantOutput("a delete", map[string]string{})
+}
+
+// The function for versioned messages passes its page's test with the page's role, and without a table.
+func TestVersionsPage(t *testing.T) {
+	t.Parallel()
+	a := newAccount(t)
+	f := a.instance("version")
+	for n, body := range strings.Split(strings.TrimSpace(example(t, versionsPage, `"shipped"`)), "\n") {
+		f.succeeds(lambdaapi.Message(fmt.Sprint(n), body))
+	}
+	a.wantIn("orders/17", "shipped")
+	policy := regexp.MustCompile("s3fence policy [^`]*").FindString(read(t, versionsPage))
+	a.wantAllowedBy(a.shell(strings.ReplaceAll(policy, "reports", a.bucket)))
+	if sent := a.tables.Requests(); len(sent) > 0 {
+		t.Errorf("it has sent %d requests to DynamoDB", len(sent))
+	}
+}
