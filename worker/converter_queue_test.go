@@ -31,11 +31,11 @@ type converterQueue struct {
 	options             guard.PutOptions
 	uploads             int
 	// waiting is in the order in which the messages become visible.
-	waiting, deadLetters []queuedMessage
+	waiting, deadLetters []pendingNotification
 	lastError            error
 }
 
-type queuedMessage struct {
+type pendingNotification struct {
 	body      string
 	receives  int
 	visibleAt time.Time
@@ -115,14 +115,14 @@ func (q *converterQueue) upload(texts ...string) {
 	for _, text := range texts {
 		time.Sleep(time.Second)
 		q.uploads++
-		q.receive(queuedMessage{body: fmt.Sprintf(
+		q.receive(pendingNotification{body: fmt.Sprintf(
 			`{"Records": [{"s3": {"bucket": {"name": "bucket"}, "object": {"key": "in", "eTag": %q, "sequencer": "%04X"}}}]}`,
 			strings.Trim(q.putPlain("in", text), `"`), q.uploads)})
 	}
 }
 
 // receive delivers a message in a batch of one, and keeps it if it fails.
-func (q *converterQueue) receive(m queuedMessage) {
+func (q *converterQueue) receive(m pendingNotification) {
 	m.receives++
 	m.visibleAt = time.Now().Add(q.visibility)
 	switch {
@@ -181,7 +181,7 @@ func (q *converterQueue) drain() {
 // redrive moves the dead letters back to the queue, and drains it.
 func (q *converterQueue) redrive() {
 	for _, m := range q.deadLetters {
-		q.waiting = append(q.waiting, queuedMessage{body: m.body})
+		q.waiting = append(q.waiting, pendingNotification{body: m.body})
 	}
 	q.deadLetters = nil
 	q.drain()

@@ -70,6 +70,7 @@ func sources(t *testing.T) map[string]string {
 		"owner.go":   strings.Replace(example(t, ownPage, "func main("), "func main(", "func ownerMain(", 1),
 		"worker.go":  strings.Replace(example(t, fifoPage, "w.SQS("), "func main(", "func workerMain(", 1),
 		"version.go": strings.Replace(example(t, versionsPage, "SQSEach"), "func main(", "func versionMain(", 1),
+		"update.go":  updateSource(t),
 		"convert.go": convertSource(t),
 		"parquet.py": example(t, ownPage, "from job import"),
 		"block.py": fmt.Sprintf("import os, s3fence\nfrom job import convert\nexec(%q.replace('bucket', os.environ['BUCKET']))",
@@ -92,7 +93,7 @@ func sources(t *testing.T) map[string]string {
 		files[name] = strings.ReplaceAll(files[name], "s3fence.OwnForInvocation(", "own(")
 	}
 	names := regexp.MustCompile(`"(reports|messages|s3fence)"`) // of buckets, scopes and tables
-	for _, name := range []string{"worker.go", "version.go", "workers.go"} {
+	for _, name := range []string{"worker.go", "version.go", "update.go", "workers.go"} {
 		files[name] = names.ReplaceAllString(files[name], "bucket")
 	}
 	return files
@@ -105,6 +106,14 @@ func convertSource(t *testing.T) string {
 	twin := regexp.MustCompile(`(?ms)^func handler\(.*?^}`).FindString(program)
 	twin = regexp.MustCompile(`_, err = job\.Put\(.*`).ReplaceAllString(twin, `err = put(ctx, client, "out/"+name, string(data))`)
 	return program + strings.Replace(twin, "func handler(", "func twinHandler(", 1)
+}
+
+// updateSource returns the program for FIFO messages, with the changes that the page on updates lists.
+func updateSource(t *testing.T) string {
+	program := example(t, fifoPage, "w.SQS(")
+	body := regexp.MustCompile(`(?s)w\.SQS\(.*?\n(.*)\t}\)\)`).FindStringSubmatch(program)[1]
+	return strings.NewReplacer(body, example(t, "docs/workers/update.md", "job.Update"), "func main(", "func updateMain(",
+		`"errors"`, `"encoding/json"`, `"github.com/s3fence/s3fence/guard"`, "").Replace(program)
 }
 
 var building sync.Once

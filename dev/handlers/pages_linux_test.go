@@ -81,7 +81,9 @@ func TestConvertOnMinIOWithAWebhook(t *testing.T) {
 	_, err = fmt.Fscanln(stdout, &port)
 	check(t, err)
 
-	run(strings.NewReplacer("127.0.0.1:8080", net.JoinHostPort("127.0.0.1", port), "/var/tmp", dir).Replace(listItem(t, "mc event add")))
+	run(strings.NewReplacer("127.0.0.1:8080", net.JoinHostPort("127.0.0.1", port), "/var/tmp", dir).Replace(listItem(t, "mc admin config")))
+	check(t, minio.Restart(t.Context()))
+	run(listItem(t, "mc event add"))
 	converted := func(name, want string) {
 		serverstest.Until(t, "the output "+want, func() bool { return a.files("out/" + name)["out/"+name] == want })
 	}

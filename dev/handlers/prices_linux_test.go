@@ -165,12 +165,12 @@ func priceOfAVersion(t *testing.T) []float64 {
 	f.succeeds(order(1))
 	var trips, dollars float64
 	for _, q := range a.s3.Requests() {
-		t.Log(q.Method, q.Key)
 		if q.Key == "orders/7" || strings.Contains(q.Key, "/group-") {
 			trips++
 			dollars += prices[kindOf(q)]
 		}
 	}
+	t.Logf("a versioned message: %v round trips, $%.2f for a million times", trips, dollars)
 	return []float64{trips, dollars}
 }
 

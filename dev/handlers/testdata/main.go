@@ -32,6 +32,8 @@ func main() {
 		lambda.Start(convertUnguarded)
 	case name == "convert":
 		convertMain()
+	case name == "version":
+		versionMain()
 	case owners[name] != nil:
 		lambda.Start(owners[name])
 	default:

@@ -27,12 +27,8 @@ func startWorker(ctx context.Context, name string) {
 	switch name {
 	case "put":
 		workerMain()
-	case "version":
-		versionMain()
 	case "update":
-		lambda.Start(w.SQS(func(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
-			// docs/workers/update.md prints job.Update
-		}))
+		updateMain()
 	case "sequence":
 		lambda.Start(w.SQS(func(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
 			key := "latest/today.txt"
