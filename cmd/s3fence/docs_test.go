@@ -281,7 +281,7 @@ func examplesIn(t *testing.T, where, script string) []example {
 func manualPages(t *testing.T) []string {
 	t.Helper()
 	var all []string
-	for _, folder := range []string{"docs", "docs/reference", "docs/internals"} {
+	for _, folder := range []string{"docs", "docs/workers", "docs/reference", "docs/internals"} {
 		pages, err := filepath.Glob("../../" + folder + "/*.md")
 		if err != nil || len(pages) == 0 {
 			t.Fatalf("%s has no pages: %v", folder, err)
@@ -410,7 +410,7 @@ func TestFlagsInText(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		text := regexp.MustCompile("(?ms)^```.*?^```").ReplaceAllString(string(b), "")
+		text := regexp.MustCompile("(?ms)^ *```.*?^ *```").ReplaceAllString(string(b), "")
 		for _, code := range regexp.MustCompile("`[^`]+`").FindAllString(text, -1) {
 			for _, f := range regexp.MustCompile(`(?:^|[\s`+"`"+`(])(--[a-z][a-z0-9-]+)`).FindAllStringSubmatch(code, -1) {
 				if found[f[1]] = true; !known[f[1]] && others[f[1]] == "" {
