@@ -204,6 +204,27 @@ func (q *converterQueue) want(output string, deadLetters int) {
 	})
 }
 
+// The errors that the page on waits quotes, in its order.
+const (
+	retryLater = iota
+	waitInside
+)
+
+// wantQuotedError checks that the last error matches this one of the page's quotations, and no other.
+func (q *converterQueue) wantQuotedError(want int) {
+	q.Helper()
+	page, err := os.ReadFile("../docs/workers/waits.md")
+	check(q.T, err)
+	quotations := regexp.MustCompile("```text\n(.*)").FindAllStringSubmatch(string(page), -1)
+	variable := regexp.MustCompile(` ?… ?|\d{4}-\S+Z`)
+	for _, n := range []int{retryLater, waitInside} {
+		pattern := variable.ReplaceAllString(regexp.QuoteMeta(quotations[n][1]), ".*")
+		if regexp.MustCompile(pattern).MatchString(q.lastError.Error()) != (n == want) {
+			q.Errorf("the page sends a reader to the wrong fix for: %v", q.lastError)
+		}
+	}
+}
+
 // The recommended queue outlasts these waits, and Lambda's own retries do not.
 func TestConvertersQueueOutlastsWaits(t *testing.T) {
 	var many []string
@@ -226,6 +247,7 @@ func TestConvertersQueueOutlastsWaits(t *testing.T) {
 			}
 			q.upload(tt.uploads...)
 			failsWith(q.T, q.lastError, guard.ErrRepeatableETag, "a retry will succeed")
+			q.wantQuotedError(retryLater)
 		}
 		withConverterQueue(t, name, func(q *converterQueue) {
 			begin(q)
@@ -275,6 +297,7 @@ func TestConvertersQueueDoesNotOutlastWaits(t *testing.T) {
 		q.redrive()
 		q.want("old", 1)
 		failsWith(q.T, q.lastError, guard.ErrRepeatableETag, "a retry after a cold start begins the wait again")
+		q.wantQuotedError(waitInside)
 		q.letWritesWait()
 		q.redrive()
 		q.want("new", 0)
@@ -283,6 +306,7 @@ func TestConvertersQueueDoesNotOutlastWaits(t *testing.T) {
 		q.upload("small", large, "small again")
 		q.drain()
 		q.want(large, 1)
+		q.wantQuotedError(waitInside)
 		q.letWritesWait()
 		q.redrive()
 		q.want("small again", 0)
@@ -296,4 +320,34 @@ func TestConvertersQueueDoesNotOutlastWaits(t *testing.T) {
 		q.redrive()
 		q.want("small again", 0)
 	})
+}
+
+// The timeout of the manual's example is enough for a whole batch of the slowest messages, and a second less is not.
+func TestTimeoutOfTheManualsBatch(t *testing.T) {
+	const page = "docs/reference/events.md"
+	slowest := time.Duration(numberIn(t, page, `takes under (\d+) seconds`))*time.Second - time.Millisecond
+	batch := events.SQSEvent{Records: make([]events.SQSMessage, numberIn(t, page, `batch size of (\d+) needs`))}
+	for n := range batch.Records {
+		batch.Records[n].MessageId = fmt.Sprint(n)
+	}
+	enough := time.Duration(numberIn(t, page, `of \d+ needs a timeout of (\d+)`)) * time.Second
+	handler := worker.New(nil, nil, "", quiet).SQSEach(func(ctx context.Context, _ events.SQSMessage) error {
+		select {
+		case <-time.After(slowest):
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	})
+	for _, timeout := range []time.Duration{enough, enough - time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			defer cancel()
+			response, err := handler(ctx, batch)
+			check(t, err)
+			if failed := response.BatchItemFailures; (len(failed) == 0) != (timeout == enough) {
+				t.Errorf("with a timeout of %v, the failures are %v", timeout, failed)
+			}
+		})
+	}
 }

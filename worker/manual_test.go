@@ -64,7 +64,7 @@ func byVersion(w *worker.Worker) func(context.Context, events.SQSEvent) (events.
 		if json.Unmarshal([]byte(m.Body), &order) != nil || order.ID == "" || order.Version == nil {
 			return errors.New("the message is not an order with an id and a version")
 		}
-		token, err := versions.Token(worker.GroupScope("reports", order.ID), *order.Version)
+		token, err := versions.Token(worker.GroupScope("order-states", order.ID), *order.Version)
 		if err != nil {
 			return err
 		}

@@ -103,13 +103,14 @@ func (a *account) writesOf(key string) (n int) {
 // wantAllowed checks that the guide's role for "convert" allows every request that functions have sent.
 func (a *account) wantAllowed() {
 	a.t.Helper()
-	a.wantAllowedBy(
+	a.wantAllowedBy("convert",
 		a.shell(example(a.t, convertPage, "--role writer --scope convert")),
 		strings.ReplaceAll(example(a.t, convertPage, `"s3:GetObject"`), ":::bucket", ":::"+a.bucket))
 }
 
 // wantAllowedBy is wantAllowed for a role with these policies.
-func (a *account) wantAllowedBy(policies ...string) {
+// Requests to DynamoDB count as requests for scope.
+func (a *account) wantAllowedBy(scope string, policies ...string) {
 	a.t.Helper()
 	var role []*policytest.Policy
 	for _, text := range policies {
@@ -137,7 +138,7 @@ func (a *account) wantAllowedBy(policies ...string) {
 	for _, q := range a.tables.Requests() {
 		sent = append(sent, policytest.Request{
 			Action: "dynamodb:" + q.Op, Resource: "arn:aws:dynamodb:us-east-1:111122223333:table/s3fence",
-			Context: map[string][]string{"dynamodb:LeadingKeys": {"convert"}},
+			Context: map[string][]string{"dynamodb:LeadingKeys": {scope}},
 		})
 	}
 	if len(sent) == 0 {

@@ -3,6 +3,7 @@ package handlers
 import (
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,6 +21,8 @@ const (
 	convertPage  = "docs/workers/convert.md"
 	fifoPage     = "docs/workers/fifo.md"
 	ownPage      = "docs/workers/own-output.md"
+	updatePage   = "docs/workers/update.md"
+	variantsPage = "docs/workers/own-output-variants.md"
 	versionsPage = "docs/workers/versions.md"
 )
 
@@ -70,7 +73,7 @@ func sources(t *testing.T) map[string]string {
 		"owner.go":   strings.Replace(example(t, ownPage, "func main("), "func main(", "func ownerMain(", 1),
 		"worker.go":  strings.Replace(example(t, fifoPage, "w.SQS("), "func main(", "func workerMain(", 1),
 		"version.go": strings.Replace(example(t, versionsPage, "SQSEach"), "func main(", "func versionMain(", 1),
-		"update.go":  updateSource(t),
+		"update.go":  strings.Replace(example(t, updatePage, "job.Update"), "func main(", "func updateMain(", 1),
 		"convert.go": convertSource(t),
 		"parquet.py": example(t, ownPage, "from job import"),
 		"block.py": fmt.Sprintf("import os, s3fence\nfrom job import convert\nexec(%q.replace('bucket', os.environ['BUCKET']))",
@@ -78,6 +81,7 @@ func sources(t *testing.T) map[string]string {
 		"printed_job.py": example(t, ownPage, "def rewrite("),
 	}
 	files["printed_owner.py"] = strings.Replace(files["parquet.py"], "from job import", "from printed_job import", 1)
+	maps.Copy(files, pythonVariants(t, files["printed_owner.py"]))
 	// Heartbeats would make the price depend on the machine's speed.
 	files["priced.py"] = strings.Replace(files["block.py"], "file=True", "file=True, options=['--ttl=1h']", 1)
 	place := regexp.MustCompile(`// (\S+\.md) prints (.*)`)
@@ -92,7 +96,7 @@ func sources(t *testing.T) map[string]string {
 	for _, name := range []string{"owner.go", "owners.go"} {
 		files[name] = strings.ReplaceAll(files[name], "s3fence.OwnForInvocation(", "own(")
 	}
-	names := regexp.MustCompile(`"(reports|messages|s3fence)"`) // of buckets, scopes and tables
+	names := regexp.MustCompile(`"(reports|messages|updates|s3fence)"`) // of buckets, scopes and tables
 	for _, name := range []string{"worker.go", "version.go", "update.go", "workers.go"} {
 		files[name] = names.ReplaceAllString(files[name], "bucket")
 	}
@@ -106,14 +110,6 @@ func convertSource(t *testing.T) string {
 	twin := regexp.MustCompile(`(?ms)^func handler\(.*?^}`).FindString(program)
 	twin = regexp.MustCompile(`_, err = job\.Put\(.*`).ReplaceAllString(twin, `err = put(ctx, client, "out/"+name, string(data))`)
 	return program + strings.Replace(twin, "func handler(", "func twinHandler(", 1)
-}
-
-// updateSource returns the program for FIFO messages, with the changes that the page on updates lists.
-func updateSource(t *testing.T) string {
-	program := example(t, fifoPage, "w.SQS(")
-	body := regexp.MustCompile(`(?s)w\.SQS\(.*?\n(.*)\t}\)\)`).FindStringSubmatch(program)[1]
-	return strings.NewReplacer(body, example(t, "docs/workers/update.md", "job.Update"), "func main(", "func updateMain(",
-		`"errors"`, `"encoding/json"`, `"github.com/s3fence/s3fence/guard"`, "").Replace(program)
 }
 
 var building sync.Once

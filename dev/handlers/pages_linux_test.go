@@ -132,8 +132,26 @@ func TestVersionsPage(t *testing.T) {
 	}
 	a.wantIn("orders/17", "shipped")
 	policy := regexp.MustCompile("s3fence policy [^`]*").FindString(read(t, versionsPage))
-	a.wantAllowedBy(a.shell(strings.ReplaceAll(policy, "reports", a.bucket)))
+	a.wantAllowedBy("order-states", a.shell(strings.ReplaceAll(policy, "reports", a.bucket)))
 	if sent := a.tables.Requests(); len(sent) > 0 {
 		t.Errorf("it has sent %d requests to DynamoDB", len(sent))
 	}
+}
+
+// The function that updates one object passes its page's test with the page's commands.
+func TestUpdatePage(t *testing.T) {
+	t.Parallel()
+	a := newAccount(t)
+	command := func(words string) string {
+		return strings.NewReplacer("reports", a.bucket, "updates", a.bucket).Replace(example(t, updatePage, words))
+	}
+	a.shell("S3FENCE_ISSUER=dynamodb://" + a.bucket + " " + command("s3fence init"))
+	a.s3.ClearRequests()
+	a.tables.ClearRequests()
+	f := a.instance("update")
+	for n, body := range []string{"a", "b", "a"} {
+		f.succeeds(lambdaapi.Message(fmt.Sprint(n), body))
+	}
+	a.wantIn("seen.json", `"Seen":{"a":true,"b":true}`)
+	a.wantAllowedBy(a.bucket, a.shell(command("s3fence policy")))
 }

@@ -110,7 +110,7 @@ func TestPrices(t *testing.T) {
 	}{
 		{"docs/workers.md", `unique name` + row, []float64{1, prices["PUT"]}},
 		{"docs/workers.md", `workers/convert.md` + row, []float64{convertTrips, convertDollars}},
-		{"docs/workers.md", `(\d+) for a new file, then (\d+) \| \$(\d+), then \$(\d+)`, []float64{trips[0], trips[1], dollars[0], dollars[1]}},
+		{"docs/workers.md", `(\d+) for a file's first event, (\d+) .* \| \$(\d+) for first events, \$(\d+)`, []float64{trips[0], trips[1], dollars[0], dollars[1]}},
 		{"docs/workers.md", `workers/fifo.md` + row, []float64{trips[2], dollars[2]}},
 		{"docs/workers.md", `workers/fifo.md` + row, []float64{messageTrips, messageDollars}},
 		{ownPage, `one more round\s+trip, and costs \$(\d+) for a million new files and \$(\d+)`, pricesOfABlock(t)},
