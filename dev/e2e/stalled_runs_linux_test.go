@@ -43,7 +43,9 @@ const stalledPrograms = `package main
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"log"
 	"os"
@@ -77,12 +79,28 @@ func convert(r io.Reader) ([]byte, error) {
 	return io.ReadAll(r)
 }
 
+func afterWork(stamp string) string {
+	work()
+	return stamp
+}
+
+// deliver stands in for lambda.Start.
+func deliver(handler func(context.Context, events.SQSEvent) (events.SQSEventResponse, error)) {
+	build := os.Getenv("BUILD")
+	m := events.SQSMessage{MessageId: build, Body: os.Args[2], Attributes: map[string]string{"SequenceNumber": build, "MessageGroupId": "day"}}
+	if r, err := handler(context.Background(), events.SQSEvent{Records: []events.SQSMessage{m}}); err != nil || len(r.BatchItemFailures) > 0 {
+		log.Fatal(r, err)
+	}
+}
+
 %[1]s
 
 %[2]s
 
 func main() {
-	if err := sample(os.Args[1]); err != nil {
+	if page := map[string]func(){"fifo": fifo, "versions": versions, "update": update}[os.Args[1]]; page != nil {
+		page()
+	} else if err := sample(os.Args[1]); err != nil {
 		log.Fatal(err)
 	}
 }
@@ -109,10 +127,16 @@ func sample(name string) error {
 func buildStalledPrograms(t *testing.T) string {
 	t.Helper()
 	tableAndClient, _, _ := strings.Cut(blockOf(t, "README.md", "Guard a Go program", "go"), "owner, err :=")
-	source := fmt.Sprintf(stalledPrograms,
-		submatch(t, `(?ms)^(func Write\(.*?^})`, readDocs(t, "docs/go.md")),
-		submatch(t, `(?ms)^(func handler\(.*?^})`, readDocs(t, "docs/workers.md"))+"\n"+
-			submatch(t, `(?ms)^(func process\(.*?^func rewrite\(.*?^})`, readDocs(t, "docs/recipes/lambda.md")),
+	functions := submatch(t, `(?ms)^(func Write\(.*?^})`, readDocs(t, "docs/go.md"))
+	for _, page := range []string{"fifo", "versions", "update"} {
+		functions += "\n" + strings.NewReplacer(
+			"func main(", "func "+page+"(", `"reports"`, `"bucket"`, "lambda.Start(", "deliver(",
+			"job.Stamp()", "afterWork(job.Stamp())", "= stamp", "= afterWork(stamp)",
+		).Replace(submatch(t, `(?ms)^(func main\(.*?^})`, readDocs(t, "docs/workers/"+page+".md")))
+	}
+	source := fmt.Sprintf(stalledPrograms, functions,
+		submatch(t, `(?ms)^(func handler\(.*?^})`, readDocs(t, "docs/workers/convert.md"))+"\n"+
+			submatch(t, `(?ms)^(func process\(.*?^func rewrite\(.*?^})`, readDocs(t, "docs/workers/own-output.md")),
 		tableAndClient,
 		strings.Replace(blockOf(t, "README.md", "Use tokens directly", "go"), `[]byte("7")`, "work()", 1))
 	return buildFromSources(t, strings.NewReplacer(`"s3://bucket`, `"s3://"+os.Getenv("BUCKET")+"`, `"bucket"`, `os.Getenv("BUCKET")`).Replace(source))
@@ -194,6 +218,11 @@ func waysToWrite(t *testing.T) map[string]wayToWrite {
 		"a Go worker": {
 			setUp: blockOf(t, "README.md", "Guard a Lambda function", "sh"), script: upload + `"$SAMPLES" worker`, key: "out/day",
 		},
+		"FIFO messages": {setUp: "s3fence init --scope messages s3://bucket", script: `"$SAMPLES" fifo $DAY`, key: "latest/day.txt"},
+		"versioned messages": {
+			script: `"$SAMPLES" versions '{"ID": "17", "State": "'$DAY'", "Version": '$BUILD'}'`, key: "orders/17",
+		},
+		"updates of one object":           {setUp: "s3fence init --scope updates s3://bucket", script: `"$SAMPLES" update $DAY`, key: "seen.json"},
 		"a function that owns its output": {script: upload + `"$SAMPLES" invocation`, key: "out/day", lease: "s3://bucket/out/day"},
 		"a Python block": {
 			script: inPython(line("docs/python.md", "with s3fence.guard") + "\n" +
@@ -249,7 +278,7 @@ func TestStalledRuns(t *testing.T) {
 				`(cd new; DAY=tuesday BUILD=2 sh -exc "$SCRIPT")`,
 				`touch old/go; wait $old || true`,
 				clientVariable + `=1 "$CLIENT" get s3://bucket/` + way.key + ` >got`,
-				`test "$(gzip -dcf got)" = ` + want,
+				"gzip -dcf got | grep " + want,
 			}, "\n")
 			inBucket := strings.NewReplacer("s3://bucket", "s3://"+u.bucket).Replace
 			u = u.with("AWS_ENDPOINT_URL_DYNAMODB", tables, "BUCKET", u.bucket, "SCRIPT", inBucket(stalledWork+way.script),
