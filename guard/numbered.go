@@ -89,7 +89,7 @@ func (g *Guard) ClaimNumber(ctx context.Context, scope string, n Number, opts *C
 		res.Outcome = ""
 		return Token{}, res, &Refusal{
 			Reason: ErrReplayed, Key: res.Key, URL: res.URL, Offered: res.Record, Held: &claim,
-			Detail: "each number can be claimed only once, so retry with a higher attempt, as in BUILD.2 after BUILD.1",
+			Detail: "each number can be claimed only once, so retry with a higher attempt, which follows a dot: 7.2 is the second attempt of build 7",
 		}
 	case err == nil, errors.Is(err, ErrLeaseHeld), errors.As(err, new(*WaitError)):
 		return tok, res, err

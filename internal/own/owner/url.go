@@ -174,7 +174,7 @@ func (s *Scope) notFolder() error {
 		above = "a prefix"
 	}
 	return scope.WithSteps(fmt.Errorf("%w: %s looks like a file, but a scope owns a prefix", guard.ErrInvalid, given),
-		scope.Step{Words: "use " + above + " as the scope, or add a slash if " + s.URL + " is a prefix"},
+		scope.Step{Words: "use " + above + " as the scope, or end the URL with a slash if it is a prefix"},
 		scope.Step{Words: "to give only this file a scope", Args: []string{"init", "--scope", given}})
 }
 
