@@ -87,7 +87,13 @@ func (g *Gateway) copyObject(w *writer, req *request) error {
 	}
 	small := obj.Size < rules.MinRandomPartsSize
 	if !small && src.name != req.bucket { // otherwise Guard.Copy does it
-		if err := src.bucket.Guard.CarryMD5(req.Context(), obj, &o); err != nil {
+		err := src.bucket.Guard.CarryMD5(req.Context(), obj, &o)
+		// The source's Guard may have no profile, but its bucket is usually on the same store as the destination.
+		if o.KnownMD5 != "" && o.KnownMD5 != obj.Metadata[guard.MD5Key] && rules.LooksRandom(obj.ETag) {
+			o.KnownMD5 = ""
+			err = req.backend.Guard.CarryMD5(req.Context(), obj, &o)
+		}
+		if err != nil {
 			return err
 		}
 	}

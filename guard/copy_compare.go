@@ -2,6 +2,8 @@ package guard
 
 import (
 	"context"
+	"crypto/md5"
+	"encoding/base64"
 	"slices"
 
 	"github.com/s3fence/s3fence/internal/base/rules"
@@ -54,6 +56,13 @@ func (c *call) hasOtherMD5(ctx context.Context, obj Object, md5s ...string) (boo
 	}
 	stored, err := c.md5Of(ctx, obj)
 	return isReliableMD5(stored) && !slices.Contains(md5s, stored), err
+}
+
+// isReliableMD5 reports whether text is an MD5 in base64 that does not have the form of a random UUID, as one
+// in 64 does. MinIO with --no-compat uses such UUIDs as ETags, which pass for MD5s without the store's profile.
+func isReliableMD5(text string) bool {
+	sum, err := base64.StdEncoding.DecodeString(text)
+	return err == nil && len(sum) == md5.Size && (sum[6]>>4 != 4 || sum[8]>>6 != 2)
 }
 
 // differsFromParts reports whether obj provably does not consist of the parts, which were uploaded with

@@ -7,21 +7,19 @@ import (
 	"encoding/hex"
 	"io"
 	"strings"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // CarryMD5 sets o.KnownMD5 for a copy of src, an object in the Guard's bucket. It uses the source's
 // ETag if that is certainly an MD5, and otherwise the metadata [MD5Key], if o keeps that entry.
-// CarryMD5 may read the bucket's settings.
+// CarryMD5 may read the bucket's settings and the store's profile.
 func (g *Guard) CarryMD5(ctx context.Context, src Object, o *PutOptions) error {
 	sum, err := (&call{g: g}).md5Of(ctx, src)
 	if err != nil || sum == "" {
 		return err
 	}
-	fromETag := sum != src.Metadata[MD5Key]
-	if fromETag {
-		o.etagAsMD5 = sum
-	}
-	if fromETag || sum == o.Metadata[MD5Key] {
+	if fromETag := sum != src.Metadata[MD5Key]; fromETag || sum == o.Metadata[MD5Key] {
 		o.KnownMD5 = sum
 	}
 	return nil
@@ -33,7 +31,7 @@ func (c *call) md5Of(ctx context.Context, o Object) (string, error) {
 		if _, err := c.g.bucketSettings(ctx, c); err != nil {
 			return "", unsent(err)
 		}
-		if !c.g.etagFacts().allUnique {
+		if !c.g.etagFacts().allUnique && !c.isRandom(ctx, o.ETag) {
 			return base64.StdEncoding.EncodeToString(sum), nil
 		}
 	}
@@ -43,20 +41,14 @@ func (c *call) md5Of(ctx context.Context, o Object) (string, error) {
 	return "", nil
 }
 
-// isReliableMD5 reports whether text is an MD5 in base64 that does not have the form of a random UUID, as one
-// in 64 does. MinIO with --no-compat uses such UUIDs as ETags, which pass for MD5s without the store's profile.
-func isReliableMD5(text string) bool {
-	sum, err := base64.StdEncoding.DecodeString(text)
-	return err == nil && len(sum) == md5.Size && (sum[6]>>4 != 4 || sum[8]>>6 != 2)
-}
-
-// dropRandomETag forgets a KnownMD5 that is probably a random ETag. Only a write is sure to have read the profile,
-// which also stands for the source's bucket, since that is usually on the same store.
-func (w *write) dropRandomETag() {
-	p := w.g.profile.known.Load()
-	if p != nil && p.ETagKinds["none"] == ETagUnique && w.opts.KnownMD5 == w.opts.etagAsMD5 && !isReliableMD5(w.opts.KnownMD5) {
-		w.opts.KnownMD5 = ""
+// isRandom reports whether an ETag that has the form of an MD5 is a random UUID, according to the store's profile.
+func (c *call) isRandom(ctx context.Context, etag string) bool {
+	if !rules.LooksRandom(etag) {
+		return false
 	}
+	_ = c.g.requireProven(ctx, c) // the write reports a profile that is unusable
+	p := c.g.profile.known.Load()
+	return p != nil && p.ETagKinds["none"] == ETagUnique
 }
 
 // isDirectoryBucket reports whether AWS gives the store's objects random ETags that look like MD5s. Only its
@@ -90,7 +82,6 @@ func (w *write) hashStream(s *stream) (learn func()) {
 // placeMD5 sets the entry MD5Key in the final metadata of an object. The entry is the known MD5, or
 // else the given one. It takes only the room that everything else has left.
 func (w *write) placeMD5(metadata map[string]string, inParts bool) {
-	w.dropRandomETag()
 	sum, has := metadata[MD5Key]
 	if has && !isEncodedMD5(sum) {
 		return // the program uses the name for something else

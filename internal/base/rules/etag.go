@@ -1,6 +1,9 @@
 package rules
 
-import "strings"
+import (
+	"regexp"
+	"strings"
+)
 
 // MinRandomPartsSize is the smallest body whose ETag can be made unique by random part boundaries: S3's
 // smallest part, and 1 MiB of sizes to choose from. From this size on, a copy is also made inside the store.
@@ -12,3 +15,9 @@ func IsKMS(sse string) bool { return sse == "aws:kms" || sse == "aws:kms:dsse" }
 
 // IsAnyKMS is [IsKMS], but also accepts other modes of SSE-KMS that a store may report.
 func IsAnyKMS(sse string) bool { return strings.HasPrefix(sse, "aws:kms") }
+
+var uuid = regexp.MustCompile(`^"?[0-9a-f]{12}4[0-9a-f]{3}[89ab][0-9a-f]{15}"?$`)
+
+// LooksRandom reports whether an ETag has the form of a random UUID, as one MD5 in 64 does. MinIO with --no-compat
+// uses such ETags, unless an upload has a Content-MD5. Only the store's profile shows which of the two an ETag is.
+func LooksRandom(etag string) bool { return uuid.MatchString(etag) }
