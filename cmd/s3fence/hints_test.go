@@ -355,7 +355,7 @@ func TestSecondPrefixThatHasAScope(t *testing.T) {
 				}
 				l.exits(0, job(1, siteURL+"index"))
 				said := l.exits(14, job(2, log))
-				if strings.Contains(said, "s3fence leave") || !regexp.MustCompile(`hint: (correct the key|if you meant|if this is build)`).MatchString(said) {
+				if strings.Contains(said, "s3fence leave") || !regexp.MustCompile(`hint: (correct the key|check the URL; if you meant|if this is build)`).MatchString(said) {
 					l.Error(said)
 				}
 				if name != "two below" { // no scope owns the key itself

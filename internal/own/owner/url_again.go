@@ -106,7 +106,7 @@ func (o *Owner) pastOutside(ctx context.Context, owns []string, outside string) 
 	for _, url := range owns { // a client with virtual-hosted addressing sends only the key, whose first segment looks like a bucket
 		top := scopename.Top(url)
 		if whole := top + strings.TrimPrefix(outside, "s3://"); url != top && scopename.Top(outside) != top && strings.HasPrefix(whole, url) {
-			return []scope.Step{{Words: "the bucket's name is missing from the URL, which should be " + whole + " (an S3 client must use path-style addressing)"}}
+			return []scope.Step{{Words: "if the bucket's name is missing, the URL should be " + whole + " (an S3 client must use path-style addressing)"}}
 		}
 	}
 	if steps := scope.PastUnownable(outside); steps != nil {

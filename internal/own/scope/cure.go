@@ -46,14 +46,15 @@ func (s Step) Repeats() bool { return s.Args != nil && strings.HasPrefix(s.Args[
 func (s Step) ChangesScope() bool { return s.Args != nil && s.Args[0] == "--scope" }
 
 // String returns the words, and the command as a shell reads it.
-func (s Step) String() string { return s.text(func(flag string) string { return flag }) }
+func (s Step) String() string { return s.text(func(flag string) string { return flag }, "") }
 
 // InGo is [Step.String] for a Go program, which has options instead of flags.
 func (s Step) InGo() string {
-	return s.text(func(flag string) string { return "Options." + strings.ToUpper(flag[2:3]) + flag[3:] })
+	return s.text(func(flag string) string { return "Options." + strings.ToUpper(flag[2:3]) + flag[3:] }, "the issuer for ")
 }
 
-func (s Step) text(setting func(flag string) string) string {
+// text words the step with an audience's name for each setting. issuer precedes the URL of an issuer.
+func (s Step) text(setting func(flag string) string, issuer string) string {
 	var parts []string
 	switch {
 	case s.Args == nil:
@@ -70,6 +71,8 @@ func (s Step) text(setting func(flag string) string) string {
 			parts = append(parts, "use that scope")
 		case pair[1] == "":
 			parts = append(parts, "leave out "+setting(pair[0]))
+		case pair[0] == "--issuer":
+			parts = append(parts, "set "+setting(pair[0])+" to "+issuer+pair[1])
 		default:
 			parts = append(parts, "set "+setting(pair[0])+" to "+pair[1])
 		}

@@ -53,6 +53,9 @@ type Writer struct {
 	Configured, Site site.Site
 }
 
+// ifYouMeant introduces a write in another scope, which can destroy that scope's data if the URL is the mistake.
+const ifYouMeant = "check the URL; if you meant "
+
 // A Mistake is evidence that a writer has named the wrong scope or issuer. It rules out every fix but its own.
 type Mistake struct {
 	Fact string
@@ -91,12 +94,12 @@ func (w Writer) Mistake(ctx context.Context, url string) *Mistake {
 	}
 	fact := url + " belongs to another scope that is also named " + f.Scope
 	if f.Issuer.Numbered() {
-		return &Mistake{fact, Step{"if you meant that scope", []string{"--root", homeOf(f)}}}
+		return &Mistake{fact, Step{ifYouMeant + "that scope", []string{"--root", homeOf(f)}}}
 	}
 	if table := w.Site.OpenedTable().String(); table != "" {
 		fact += ", and not to the one in " + table
 	}
-	return &Mistake{fact, Step{"to use the table that has the counter of that scope", []string{"--issuer", "dynamodb://TABLE"}}}
+	return &Mistake{fact, Step{ifYouMeant + "that scope (this fences out its current owner)", []string{"--issuer", "dynamodb://TABLE"}}}
 }
 
 // NeedsNumber describes a writer that has looked for the counter of a numbered scope, whose fence is under root.
@@ -126,7 +129,7 @@ func (w Writer) inScope(ctx context.Context, g *guard.Guard, f *guard.ExclusiveS
 	if _, ofURL := Bucket(f.Scope); ofURL || w.ByURL || f.Issuer.Numbered() {
 		given = theirs
 	}
-	step := Step{"if you meant scope " + given + " (this fences out its current owner)", []string{"--scope", given}}
+	step := Step{ifYouMeant + "scope " + given + " (this fences out its current owner)", []string{"--scope", given}}
 	if homeOf(f) != g.Home() {
 		step.Args = append(step.Args, "--root", homeOf(f))
 	}
