@@ -110,7 +110,7 @@ func mistakes() []mistake {
 		working: task{scope: "reports", key: reports.key, issuer: defaultTable},
 		wrong:   task{scope: "reports", key: "STAGE/reports/k", issuer: defaultTable},
 		right:   task{scope: "reports", key: "STAGE/reports/k"},
-		want:    `(?s)also named reports.* dynamodb://s3fence in Region us-east-1.*use the table`, ruledOut: anyChange,
+		want:    `(?s)also named reports.* dynamodb://s3fence in Region us-east-1.*check the URL; if you meant that scope`, ruledOut: anyChange,
 	}, {
 		name: "the counter is in the bucket", setUp: []string{"init --issuer PROD/ --scope reports --exclusive PROD/reports/"}, only: []string{"put", "run", "Python"},
 		working: task{scope: reports.scope, key: reports.key, issuer: "PROD/"},
