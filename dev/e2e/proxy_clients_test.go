@@ -203,15 +203,7 @@ func TestOwnWithWorkaroundsForProxies(t *testing.T) {
 			if err := everyCall(ctx, client, u.bucket, "plain/"); err != nil {
 				t.Fatalf("without s3fence: %v", err)
 			}
-			for _, turn := range []string{"first", "second"} {
-				owner, err := s3fence.Own(ctx, client, u.url+"out/", &s3fence.Options{TTL: time.Hour, Logger: slog.New(slog.DiscardHandler)})
-				if err == nil {
-					err = errors.Join(everyCall(ctx, owner.Client(), u.bucket, "out/"), owner.Close())
-				}
-				if err != nil {
-					t.Fatalf("the %s owner: %v", turn, err)
-				}
-			}
+			ownTwice(ctx, t, client, u)
 			stored, err := u.client().HeadObject(ctx, &s3.HeadObjectInput{Bucket: &u.bucket, Key: new("out/k")})
 			if err != nil {
 				t.Fatal(err)
@@ -332,5 +324,19 @@ func TestOwnWithATransportThatSignsAgain(t *testing.T) {
 				t.Errorf("after the error's fix: %v", err)
 			}
 		})
+	}
+}
+
+// ownTwice makes every kind of call as two successive owners of one prefix.
+func ownTwice(ctx context.Context, t *testing.T, client *s3.Client, u user) {
+	t.Helper()
+	for _, turn := range []string{"first", "second"} {
+		owner, err := s3fence.Own(ctx, client, u.url+"out/", &s3fence.Options{TTL: time.Hour, Logger: slog.New(slog.DiscardHandler)})
+		if err == nil {
+			err = errors.Join(everyCall(ctx, owner.Client(), u.bucket, "out/"), owner.Close())
+		}
+		if err != nil {
+			t.Fatalf("the %s owner: %v", turn, err)
+		}
 	}
 }

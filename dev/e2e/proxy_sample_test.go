@@ -3,17 +3,13 @@
 package e2e
 
 import (
-	"errors"
-	"log/slog"
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/smithy-go/middleware"
 
-	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
@@ -41,13 +37,5 @@ func TestSampleThatHidesAcceptEncoding(t *testing.T) {
 	if err := everyCall(ctx, client, u.bucket, "plain/"); err != nil {
 		t.Errorf("without s3fence: %v", err)
 	}
-	for _, turn := range []string{"first", "second"} {
-		owner, err := s3fence.Own(ctx, client, u.url+"out/", &s3fence.Options{TTL: time.Hour, Logger: slog.New(slog.DiscardHandler)})
-		if err == nil {
-			err = errors.Join(everyCall(ctx, owner.Client(), u.bucket, "out/"), owner.Close())
-		}
-		if err != nil {
-			t.Fatalf("the %s owner: %v", turn, err)
-		}
-	}
+	ownTwice(ctx, t, client, u)
 }
