@@ -103,6 +103,34 @@ func TestUniqueETagIsNoMD5(t *testing.T) {
 	}
 }
 
+// The destination's profile shows whether an ETag is random. The profile of a read-only bucket is never requested.
+func TestRandomETagInAnotherBucketIsNoMD5(t *testing.T) {
+	l, err := localstack.Open(t.TempDir(), &localstack.Options{MD5ETags: true})
+	must(t, err)
+	defer l.Close()
+	body := strings.Repeat("A", 8<<20) + "93" // its MD5 has the form of a UUID, and the gateway does not hash so large a body
+	source := &gatewayFixture{store: l.Store("source")}
+	source.plain(t, "k", body)
+	from := guard.New(source.store, &guard.Options{Profile: func(context.Context) (guard.Profile, error) {
+		t.Error("the source's profile was requested, which may write to its bucket")
+		return guard.Profile{Pass: true}, nil
+	}})
+	for kind, want := range map[guard.ETagKind]string{guard.ETagUnique: "", guard.ETagRepeatable: md5Of(body)} {
+		store := l.Store(string(kind))
+		w := &gatewayFixture{store: store, bucket: string(kind), forward: gateway.FromStore(store), issuer: openLocal(t)}
+		w.profile = func(context.Context) (guard.Profile, error) {
+			return guard.Profile{Pass: true, TimeLimited: true, UniqueETags: kind == guard.ETagUnique}, nil
+		}
+		o := w.owner(t, func(o *gateway.Options) {
+			unused := guard.New(store, &guard.Options{Profile: w.profile}) // it has not read the profile yet
+			o.Buckets[w.bucket] = gateway.Bucket{Guard: unused, Forward: w.forward}
+			o.Buckets["source"] = gateway.Bucket{Guard: from, Forward: gateway.FromStore(source.store), ReadOnly: true}
+		})
+		must(t, o.copyWith("source/k", "copy", nil))
+		w.hasMD5(t, "copy", want)
+	}
+}
+
 // A program reads an object, changes its bytes, and writes them with the metadata that it has read.
 func TestMD5CarriedOverToNewBytes(t *testing.T) {
 	m := serverstest.SharedMinIO(t)

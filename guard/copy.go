@@ -77,9 +77,12 @@ func (g *Guard) copyObject(ctx context.Context, tok Token, key string, from Copy
 		if err := src.guard(g).CarryMD5(ctx, src.object, &o.PutOptions); err != nil {
 			return fail(err)
 		}
-		// Another bucket's Guard has no profile, but that bucket is usually on the same store.
-		if o.KnownMD5 != "" && o.KnownMD5 != src.object.Metadata[MD5Key] && (&call{g: g}).isRandom(ctx, src.object.ETag) {
-			o.KnownMD5 = ""
+		// Only the destination's profile is available, but the source is usually on the same store.
+		if o.KnownMD5 != "" && o.KnownMD5 != src.object.Metadata[MD5Key] && rules.LooksRandom(src.object.ETag) {
+			_ = g.CheckStore(ctx, false) // reads the profile; the write reports one that is unusable
+			if g.isRandom(src.object.ETag) {
+				o.KnownMD5 = ""
+			}
 		}
 	}
 	k := putSpec(o.PutOptions)

@@ -13,7 +13,7 @@ import (
 
 // CarryMD5 sets o.KnownMD5 for a copy of src, an object in the Guard's bucket. It uses the source's
 // ETag if that is certainly an MD5, and otherwise the metadata [MD5Key], if o keeps that entry.
-// CarryMD5 may read the bucket's settings and the store's profile.
+// CarryMD5 may read the bucket's settings.
 func (g *Guard) CarryMD5(ctx context.Context, src Object, o *PutOptions) error {
 	sum, err := (&call{g: g}).md5Of(ctx, src)
 	if err != nil || sum == "" {
@@ -31,7 +31,7 @@ func (c *call) md5Of(ctx context.Context, o Object) (string, error) {
 		if _, err := c.g.bucketSettings(ctx, c); err != nil {
 			return "", unsent(err)
 		}
-		if !c.g.etagFacts().allUnique && !c.isRandom(ctx, o.ETag) {
+		if !c.g.etagFacts().allUnique && !c.g.isRandom(o.ETag) {
 			return base64.StdEncoding.EncodeToString(sum), nil
 		}
 	}
@@ -42,13 +42,10 @@ func (c *call) md5Of(ctx context.Context, o Object) (string, error) {
 }
 
 // isRandom reports whether an ETag that has the form of an MD5 is a random UUID, according to the store's profile.
-func (c *call) isRandom(ctx context.Context, etag string) bool {
-	if !rules.LooksRandom(etag) {
-		return false
-	}
-	_ = c.g.requireProven(ctx, c) // the write reports a profile that is unusable
-	p := c.g.profile.known.Load()
-	return p != nil && p.ETagKinds["none"] == ETagUnique
+// It does not request the profile: that may write to the bucket, and a copy must only read its source.
+func (g *Guard) isRandom(etag string) bool {
+	p := g.profile.known.Load()
+	return p != nil && p.UniqueETags && rules.LooksRandom(etag)
 }
 
 // isDirectoryBucket reports whether AWS gives the store's objects random ETags that look like MD5s. Only its

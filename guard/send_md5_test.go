@@ -85,6 +85,7 @@ func TestOnlyAnMD5IsCarriedOver(t *testing.T) {
 	const uuid, other = `"e96a3644cc464ea0950a47238be916ca"`, `"e96a3644cc460ea0950a47238be916ca"`
 	repeatable := &guard.Profile{Pass: true, ETagKinds: map[string]guard.ETagKind{"none": guard.ETagRepeatable}}
 	unique := &guard.Profile{Pass: true, UniqueETags: true, ETagKinds: map[string]guard.ETagKind{"none": guard.ETagUnique}}
+	defaultKMS := &guard.Profile{Pass: true, ETagKinds: map[string]guard.ETagKind{"none": guard.ETagUnique, "AES256": guard.ETagRepeatable}}
 	for name, tt := range map[string]struct {
 		profile     *guard.Profile
 		otherBucket bool
@@ -95,6 +96,8 @@ func TestOnlyAnMD5IsCarriedOver(t *testing.T) {
 		"sent with Content-MD5":            {unique, false, other, "6Wo2RMxGDqCVCkcji+kWyg=="},
 		"repeatable ETags":                 {repeatable, false, uuid, "6Wo2RMxGTqCVCkcji+kWyg=="},
 		"repeatable ETags, another bucket": {repeatable, true, uuid, "6Wo2RMxGTqCVCkcji+kWyg=="},
+		"default SSE-KMS":                  {defaultKMS, false, uuid, "6Wo2RMxGTqCVCkcji+kWyg=="},
+		"default SSE-KMS, another bucket":  {defaultKMS, true, uuid, "6Wo2RMxGTqCVCkcji+kWyg=="},
 		"no profile":                       {nil, false, uuid, "6Wo2RMxGTqCVCkcji+kWyg=="},
 	} {
 		t.Run(name, func(t *testing.T) {
