@@ -418,6 +418,25 @@ func TestThrottledReadAfterWrite(t *testing.T) {
 	})
 }
 
+// A large race can outlast SeaweedFS's idle timeout, although the small ones were quick.
+func TestRacesStaySmallOnSeaweedFS(t *testing.T) {
+	for server, want := range map[string]string{"SeaweedFS 30GB 4.18": "rounds of 4 writers", "MinIO": "rounds of 4 to 16 writers"} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &simulated{defect: safe, fault: func(r *http.Request, serve handler) (*http.Response, error) {
+				res, err := serve(r)
+				if err == nil {
+					res.Header.Set("Server", server)
+				}
+				return res, err
+			}}
+			p := newProbe(s.target(), nil)
+			if f, err := p.createRace(t.Context()); err != nil || f.verdict != Pass || !strings.HasSuffix(f.got, want) {
+				t.Errorf("%s: %+v, %v", server, f, err)
+			}
+		})
+	}
+}
+
 // A write that was rejected but applied fails the store, even if the run ends before refused-unchanged.
 func TestChangeBeforeTheRunEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -2,7 +2,12 @@ package probe
 
 import (
 	"context"
+	"errors"
+	"strings"
 	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
 )
 
 // budget is how long a check may go on starting new rounds.
@@ -50,15 +55,26 @@ func (p *probe) play(ctx context.Context, rounds int, round func(n int) (stop bo
 // and 20 (3 in a quick run) at full size.
 func (p *probe) raceRounds() int { return 2 + size(p, 20, 3) }
 
-// writers returns how many writers race next in c. SeaweedFS serves about one writer per second,
-// and drops those that outlast its idle timeout. So the number starts small, and doubles until a
-// round is slow. Rounds may be quick by chance, so even the largest must fit into that timeout.
+// writers returns how many writers race next in c. Some stores serve the writers of a key seconds apart,
+// so the number starts small, and doubles until a round is slow.
 func (p *probe) writers(c *contest) int {
 	const few, many = 4, 16
 	if p.slowRaces {
 		return few
 	}
 	return min(few<<min(len(c.writers), 2), many)
+}
+
+// isSeaweedFS reports whether the store says that it is SeaweedFS, whose races must stay small even if
+// they are quick by chance. It serves the losers up to nine seconds apart. If one waits for longer than the
+// idle timeout, every later GET on its connection gets an empty 200, which would end the run.
+func (p *probe) isSeaweedFS(ctx context.Context) bool {
+	if p.client == nil {
+		return false
+	}
+	_, err := p.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &p.Bucket, Key: new(p.root + "absent")}, once)
+	missing, ok := errors.AsType[*smithyhttp.ResponseError](err)
+	return ok && strings.HasPrefix(missing.Response.Header.Get("Server"), "SeaweedFS")
 }
 
 // contend runs one round of c.

@@ -286,7 +286,7 @@ type probe struct {
 	// untried is why the store can't pass, although it may have failed nothing. The run goes on, since
 	// it may still show a failure.
 	untried error
-	// slowRaces reports whether racing writers have had to wait for each other.
+	// slowRaces reports whether the store keeps racing writers waiting for each other.
 	slowRaces bool
 	// lateRaces is how many races in a row have had only late losers.
 	lateRaces int

@@ -169,6 +169,7 @@ func (c *contest) finding(err error) (finding, error) {
 }
 
 func (p *probe) createRace(ctx context.Context) (finding, error) {
+	p.slowRaces = p.slowRaces || p.isSeaweedFS(ctx)
 	var c contest
 	_, err := p.play(ctx, p.raceRounds(), func(r int) (bool, error) {
 		key := p.key("create")
