@@ -115,7 +115,7 @@ func mistakes() []mistake {
 		name: "the counter is in the bucket", setUp: []string{"init --issuer PROD/ --scope reports --exclusive PROD/reports/"}, only: []string{"put", "run", "Python"},
 		working: task{scope: reports.scope, key: reports.key, issuer: "PROD/"},
 		wrong:   reports,
-		want:    `whose counter is in s3://`, ruledOut: anyChange,
+		want:    `(?s)whose counter is in s3://.*check the URL; if you meant that scope`, ruledOut: anyChange,
 	}, {
 		name: "no number", working: site,
 		wrong: task{scope: site.scope, key: site.key},

@@ -56,6 +56,9 @@ type Writer struct {
 // ifYouMeant introduces a write in another scope, which can destroy that scope's data if the URL is the mistake.
 const ifYouMeant = "check the URL; if you meant "
 
+// ifYouMeantThat is ifYouMeant for a scope that has the same name as the writer's.
+const ifYouMeantThat = ifYouMeant + "that scope (this fences out its current owner)"
+
 // A Mistake is evidence that a writer has named the wrong scope or issuer. It rules out every fix but its own.
 type Mistake struct {
 	Fact string
@@ -88,18 +91,18 @@ func (w Writer) Mistake(ctx context.Context, url string) *Mistake {
 	beside := issuerBeside(ctx, g, f)
 	switch {
 	case beside != "" && beside != strings.TrimSuffix(w.Site.Counters, "/"):
-		return &Mistake{url + " belongs to a scope " + f.Scope + " whose counter is in " + beside, Step{"to use that issuer", []string{"--issuer", beside}}}
+		return &Mistake{url + " belongs to a scope " + f.Scope + " whose counter is in " + beside, Step{ifYouMeantThat, []string{"--issuer", beside}}}
 	case w.Site.Home == "" || w.Site.Home == homeOf(f):
 		return nil
 	}
 	fact := url + " belongs to another scope that is also named " + f.Scope
 	if f.Issuer.Numbered() {
-		return &Mistake{fact, Step{ifYouMeant + "that scope", []string{"--root", homeOf(f)}}}
+		return &Mistake{fact, Step{"check the URL; " + AsPipeline(touching(f, folder)), []string{"--root", homeOf(f), "--number", "N"}}}
 	}
 	if table := w.Site.OpenedTable().String(); table != "" {
 		fact += ", and not to the one in " + table
 	}
-	return &Mistake{fact, Step{ifYouMeant + "that scope (this fences out its current owner)", []string{"--issuer", "dynamodb://TABLE"}}}
+	return &Mistake{fact, Step{ifYouMeantThat, []string{"--issuer", "dynamodb://TABLE"}}}
 }
 
 // NeedsNumber describes a writer that has looked for the counter of a numbered scope, whose fence is under root.
