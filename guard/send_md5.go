@@ -12,8 +12,9 @@ import (
 )
 
 // CarryMD5 sets o.KnownMD5 for a copy of src, an object in the Guard's bucket. It uses the source's
-// ETag if that is certainly an MD5, and otherwise the metadata [MD5Key], if o keeps that entry.
-// CarryMD5 may read the bucket's settings.
+// ETag if that is an MD5, and otherwise the metadata [MD5Key], if o keeps that entry.
+// CarryMD5 may read the bucket's settings, but not the store's profile. If the store's ETags may be
+// random, as on MinIO with --no-compat, call [Guard.CheckStore] first.
 func (g *Guard) CarryMD5(ctx context.Context, src Object, o *PutOptions) error {
 	sum, err := (&call{g: g}).md5Of(ctx, src)
 	if err != nil || sum == "" {
@@ -45,7 +46,8 @@ func (c *call) md5Of(ctx context.Context, o Object) (string, error) {
 // It does not request the profile: that may write to the bucket, and a copy must only read its source.
 func (g *Guard) isRandom(etag string) bool {
 	p := g.profile.known.Load()
-	return p != nil && p.UniqueETags && rules.LooksRandom(etag)
+	// UniqueETags is false if the store test wrote only encrypted objects. SSE-S3 itself does not make ETags unique.
+	return p != nil && (p.UniqueETags || p.ETagKinds["AES256"] == ETagUnique) && rules.LooksRandom(etag)
 }
 
 // isDirectoryBucket reports whether AWS gives the store's objects random ETags that look like MD5s. Only its

@@ -86,6 +86,8 @@ func TestOnlyAnMD5IsCarriedOver(t *testing.T) {
 	repeatable := &guard.Profile{Pass: true, ETagKinds: map[string]guard.ETagKind{"none": guard.ETagRepeatable}}
 	unique := &guard.Profile{Pass: true, UniqueETags: true, ETagKinds: map[string]guard.ETagKind{"none": guard.ETagUnique}}
 	defaultKMS := &guard.Profile{Pass: true, ETagKinds: map[string]guard.ETagKind{"none": guard.ETagUnique, "AES256": guard.ETagRepeatable}}
+	uniqueUnderKMS := &guard.Profile{Pass: true, ETagKinds: map[string]guard.ETagKind{"none": guard.ETagUnique, "AES256": guard.ETagUnique}}
+	uniqueUnderSSE := &guard.Profile{Pass: true, ETagKinds: map[string]guard.ETagKind{"AES256": guard.ETagUnique}}
 	for name, tt := range map[string]struct {
 		profile     *guard.Profile
 		otherBucket bool
@@ -98,6 +100,8 @@ func TestOnlyAnMD5IsCarriedOver(t *testing.T) {
 		"repeatable ETags, another bucket": {repeatable, true, uuid, "6Wo2RMxGTqCVCkcji+kWyg=="},
 		"default SSE-KMS":                  {defaultKMS, false, uuid, "6Wo2RMxGTqCVCkcji+kWyg=="},
 		"default SSE-KMS, another bucket":  {defaultKMS, true, uuid, "6Wo2RMxGTqCVCkcji+kWyg=="},
+		"unique ETags, default SSE-KMS":    {uniqueUnderKMS, false, uuid, ""},
+		"unique ETags, tested with SSE":    {uniqueUnderSSE, true, uuid, ""},
 		"no profile":                       {nil, false, uuid, "6Wo2RMxGTqCVCkcji+kWyg=="},
 	} {
 		t.Run(name, func(t *testing.T) {
