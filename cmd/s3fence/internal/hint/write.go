@@ -231,7 +231,7 @@ func (cmd Command) asDownload(guard.Cure) []string {
 	}
 	args := cmd.Cobra.Flags().Args()
 	flags := cmd.shared("get")
-	if _, key, _ := s3text.ParseURL(args[0]); cmd.many() || key == s3text.Folder(key) {
+	if _, key, _ := s3text.ParseURL(args[0]); key == s3text.Folder(key) {
 		flags = append(flags, "-r")
 	}
 	return cmd.other("get", append(flags, args...)...)
