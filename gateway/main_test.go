@@ -4,6 +4,7 @@ import (
 	"os"
 	"testing"
 
+	_ "github.com/s3fence/s3fence/internal/testhelp/keepalive"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 

@@ -18,6 +18,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/storetest"
+	_ "github.com/s3fence/s3fence/internal/testhelp/keepalive"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers"

@@ -14,6 +14,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/batch"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/guard"
+	_ "github.com/s3fence/s3fence/internal/testhelp/keepalive"
 )
 
 // The exit code of several objects: 16, then 10, then the first.

@@ -30,6 +30,7 @@ import (
 	"testing"
 	"time"
 
+	_ "github.com/s3fence/s3fence/internal/testhelp/keepalive"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
+	_ "github.com/s3fence/s3fence/internal/testhelp/keepalive"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 

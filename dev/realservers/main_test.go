@@ -15,6 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/guard"
+	_ "github.com/s3fence/s3fence/internal/testhelp/keepalive"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"

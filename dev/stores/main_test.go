@@ -13,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	_ "github.com/s3fence/s3fence/internal/testhelp/keepalive"
 )
 
 var enabled = flag.Bool("stores", false, "install and start the stores")

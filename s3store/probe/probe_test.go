@@ -20,6 +20,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/guard"
+	_ "github.com/s3fence/s3fence/internal/testhelp/keepalive"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
