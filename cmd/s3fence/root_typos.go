@@ -23,6 +23,18 @@ func onlySubcommands(c *cobra.Command, args []string) error {
 	return fmt.Errorf("%w%s", cobra.NoArgs(c, []string{name}), didYouMean(c, args[0]))
 }
 
+// notAJob refuses an argument that is not meant as an S3 URL. The error omits what may be secret, because the
+// user may have passed a job, as for run.
+func notAJob(args []string) error {
+	for _, arg := range args {
+		if !isLocation(arg) {
+			_, _, err := parseURL(supervise.Name(arg))
+			return err
+		}
+	}
+	return nil
+}
+
 // withoutJob returns a flag error that reveals nothing of a job whose arguments were parsed as flags, because
 // no -- precedes them.
 func withoutJob(c *cobra.Command, err error) error {
