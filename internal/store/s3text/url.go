@@ -1,7 +1,9 @@
 package s3text
 
 import (
+	"errors"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -11,9 +13,23 @@ import (
 // IsURL reports whether s begins like an S3 URL.
 func IsURL(s string) bool { return strings.HasPrefix(s, "s3://") }
 
+var withCredentials = regexp.MustCompile(`^[^/]*://[^/]*:[^/]*@`)
+
+// CheckNoCredentials refuses a URL of the form s3://KEY:SECRET@BUCKET, which some other tools accept. The error does
+// not show the URL. A slash in the secret defeats the check, because Ceph has buckets named TENANT:BUCKET.
+func CheckNoCredentials(s string) error {
+	if withCredentials.MatchString(s) {
+		return errors.New("a URL contains credentials: write s3://BUCKET/KEY, and put the credentials in the environment or an AWS profile")
+	}
+	return nil
+}
+
 // ParseURL splits s3://BUCKET/KEY. The bucket may be the ARN of an access point.
 // Nothing is decoded or cleaned.
 func ParseURL(s string) (bucket, key string, err error) {
+	if err := CheckNoCredentials(s); err != nil {
+		return "", "", err
+	}
 	rest, ok := strings.CutPrefix(s, "s3://")
 	if !ok {
 		return "", "", fmt.Errorf("%q is not s3://BUCKET/KEY", s)
