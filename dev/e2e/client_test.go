@@ -21,8 +21,9 @@ import (
 // reads all settings from its environment.
 const clientVariable = "S3FENCE_TEST_CLIENT"
 
-// client runs PUT URL TEXT, UPLOAD URL, GET URL, RM URL, UNTAG URL, LS URL, SLEEP or FETCH HTTP-URL, and
-// prints the result. After DEAF it ignores TERM, which a Go program does not inherit from its shell.
+// client runs PUT URL TEXT, UPLOAD URL, BEGIN URL TEXT, COMPLETE URL ID ETAG, GET URL, RM URL, UNTAG URL, LS URL,
+// SLEEP or FETCH HTTP-URL, and prints the result. After DEAF it ignores TERM, which a Go program does not
+// inherit from its shell.
 func client(args []string) int {
 	ctx := context.Background()
 	if len(args) == 2 && args[0] == "fetch" {
@@ -58,6 +59,12 @@ func client(args []string) int {
 			args = args[1:]
 		case "upload":
 			err = uploadInput(ctx, c, bucket, key)
+		case "begin":
+			err = beginUpload(ctx, c, bucket, key, args[2])
+			args = args[1:]
+		case "complete":
+			err = completeUpload(ctx, c, bucket, key, args[2], args[3])
+			args = args[2:]
 		case "get":
 			var out *s3.GetObjectOutput
 			if out, err = c.GetObject(ctx, &s3.GetObjectInput{Bucket: &bucket, Key: &key}); err == nil {
@@ -101,8 +108,28 @@ func uploadInput(ctx context.Context, c *s3.Client, bucket, key string) error {
 	if err != nil {
 		return err
 	}
-	parts := &types.CompletedMultipartUpload{Parts: []types.CompletedPart{{ETag: part.ETag, PartNumber: first}}}
-	_, err = c.CompleteMultipartUpload(ctx, &s3.CompleteMultipartUploadInput{Bucket: &bucket, Key: &key, UploadId: upload.UploadId, MultipartUpload: parts})
+	return completeUpload(ctx, c, bucket, key, *upload.UploadId, *part.ETag)
+}
+
+// beginUpload begins a multipart upload, sends text as its only part, and prints the upload's id and the
+// part's ETag.
+func beginUpload(ctx context.Context, c *s3.Client, bucket, key, text string) error {
+	upload, err := c.CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{Bucket: &bucket, Key: &key, Metadata: map[string]string{"who": "me"}})
+	if err != nil {
+		return err
+	}
+	part, err := c.UploadPart(ctx, &s3.UploadPartInput{Bucket: &bucket, Key: &key, UploadId: upload.UploadId, PartNumber: aws.Int32(1), Body: strings.NewReader(text)})
+	if err != nil {
+		return err
+	}
+	fmt.Println(*upload.UploadId, *part.ETag)
+	return nil
+}
+
+// completeUpload completes a multipart upload that has one part.
+func completeUpload(ctx context.Context, c *s3.Client, bucket, key, id, etag string) error {
+	parts := &types.CompletedMultipartUpload{Parts: []types.CompletedPart{{ETag: &etag, PartNumber: aws.Int32(1)}}}
+	_, err := c.CompleteMultipartUpload(ctx, &s3.CompleteMultipartUploadInput{Bucket: &bucket, Key: &key, UploadId: &id, MultipartUpload: parts})
 	return err
 }
 

@@ -24,7 +24,7 @@ import (
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
-var makeSample = flag.String("formats.make", "", "write the samples of this `NAME` with the build of the commit of that name, or else with this one")
+var makeSample = flag.String("formats.make", "", "write the samples of this `NAME` with the build of the commit that begins the name, or else with this one")
 
 // samples are what earlier builds have stored, each with the script that made it and the one that
 // opens it. They never change: a release with a new format adds its own.
@@ -38,6 +38,13 @@ var samples = []struct{ name, scripts string }{
 	{"positions", "positions"}, // p1, in a worker's output and in its tombstone
 	{"a105c3a", "signs"},       // signs, the names of a URL's later scopes, writes_pass_readers
 	{"paths", "paths"},         // keys_are_paths
+
+	{"f1893f36-shared", "shared"},       // ledgers, tombstones, manifests, profiles, state files and journals
+	{"f1893f36-exclusive", "exclusive"}, // fences with permits, and a credentials file's tokens
+	{"f1893f36-numbered", "numbered"},   // numbered and left fences
+	{"f1893f36-signs", "signs"},         // signs, and the names of a URL's later scopes
+	{"f1893f36-files", "files"},         // file scopes, the state file of sync, and upload ids
+	{"f1893f36-events", "events"},       // event records and ids, with the workers' outputs
 }
 
 // TestFormats opens what earlier builds have stored, and goes on writing.
@@ -54,7 +61,7 @@ func TestFormats(t *testing.T) {
 				}
 				// Journals and state files hold absolute paths.
 				env := map[string]string{"S3FENCE_LOCAL": "/proc/self/cwd/store"}
-				at := sampleServers{t: t, name: "formats-" + name}
+				at := sampleServers{t: t, name: "formats-" + name, source: "../.."}
 				if issuer != "embedded" {
 					at.s3, at.dynamo = serverstest.SharedMinIO(t), serverstest.SharedDynalite(t)
 					env = serverEnv(at.s3, at.dynamo)
@@ -65,14 +72,17 @@ func TestFormats(t *testing.T) {
 				env["B"], env["ARCHIVE"] = "s3://"+at.name, archive
 				script := "open"
 				if *makeSample == s.name {
-					if script = "make"; regexp.MustCompile(`^[0-9a-f]{7}$`).MatchString(s.name) {
-						env["PATH"] = installed.Release(t, s.name) + ":" + os.Getenv("PATH")
+					script = "make"
+					if commit := regexp.MustCompile(`^[0-9a-f]{7,}`).FindString(s.name); commit != "" {
+						at.source = installed.Release(t, commit)
+						env["PATH"] = at.source + ":" + os.Getenv("PATH")
 					}
 				}
 				p := scriptParams(env)
 				p.Files = []string{"testdata/formats/" + s.scripts + "_" + script + ".txtar"}
 				p.Cmds["dump"], p.Cmds["restore"] = at.dump, at.restore
 				p.Cmds["consume"] = at.consume
+				p.Cmds["deliver"] = at.deliver
 				p.Cmds["buffered"] = at.buffered
 				p.Cmds["resolving"] = at.resolving
 				p.Cmds["passes-readers"] = at.passesReaders
@@ -87,6 +97,7 @@ func TestFormats(t *testing.T) {
 type sampleServers struct {
 	t          *testing.T
 	name       string
+	source     string // the module that workers are built from
 	s3, dynamo *servers.Server
 }
 

@@ -67,3 +67,18 @@ func (at sampleServers) consume(ts *testscript.TestScript, _ bool, args []string
 	}}})
 	ts.Check(err)
 }
+
+// deliver FILE runs testdata/consumer. Each line of FILE is a delivery, " => " and the response that it must get.
+func (at sampleServers) deliver(ts *testscript.TestScript, _ bool, args []string) {
+	var env []string
+	for name, value := range serverEnv(at.s3, at.dynamo) {
+		env = append(env, name+"="+value)
+	}
+	send := startConsumer(at.t, at.source, at.name, env)
+	for line := range strings.Lines(ts.ReadFile(args[0])) {
+		delivery, want, _ := strings.Cut(strings.TrimSpace(line), " => ")
+		if got := send(delivery); got != want {
+			ts.Fatalf("%s: got %q, want %q", delivery, got, want)
+		}
+	}
+}

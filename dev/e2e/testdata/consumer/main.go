@@ -1,5 +1,5 @@
-// Consumer is a worker that TestWorkersOfTwoReleases builds from this source and from the last
-// release's. Its argument names the bucket, the table and the scope. Each line of its input is a delivery,
+// Consumer is a worker that TestWorkersOfTwoReleases and TestFormats build from this source and
+// from a release's. Its argument names the bucket, the table and the scope. Each line of its input is a delivery,
 //
 //	SOURCE NUMBER ACTION KEY
 //
@@ -41,6 +41,7 @@ func main() {
 	g := s3store.New(client, name, nil).Guard(nil)
 	byIssuer := worker.New(g, iss, name, nil)
 	bySource := worker.New(g, iss, name, &worker.Options{Order: worker.OrderBySource})
+	replay := worker.New(g, iss, name, &worker.Options{Replay: "again"})
 
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		var d delivery
@@ -48,8 +49,11 @@ func main() {
 			log.Fatal(err)
 		}
 		w := byIssuer
-		if d.source == "fifo" || d.source == "sequencer" {
+		switch d.source {
+		case "fifo", "sequencer":
 			w = bySource
+		case "replay":
+			w = replay
 		}
 		if err := d.deliver(ctx, w); err != nil {
 			log.Print(err)
@@ -70,16 +74,21 @@ func (d *delivery) deliver(ctx context.Context, w *worker.Worker) (err error) {
 	sequence := fmt.Sprint(1e18 + d.number)
 	sent := time.Unix(1_780_000_000+d.number, 0)
 	switch d.source {
-	case "sqs", "fifo":
+	case "sqs", "fifo", "replay":
 		m := events.SQSMessage{MessageId: id, EventSourceARN: "arn:queue"}
 		if d.source == "fifo" {
 			m.EventSourceARN += ".fifo"
 			m.Attributes = map[string]string{"MessageGroupId": d.key, "SequenceNumber": sequence}
 		}
 		_, err = w.SQS(handler[events.SQSMessage](d))(ctx, events.SQSEvent{Records: []events.SQSMessage{m}})
-	case "s3", "sequencer":
+	case "s3", "sequencer", "expiry", "restore":
 		r := events.S3EventRecord{EventSource: "aws:s3", EventName: "ObjectCreated:Put", EventTime: sent}
-		if d.action == "delete" {
+		switch {
+		case d.source == "expiry":
+			r.EventName = "LifecycleExpiration:Delete"
+		case d.source == "restore":
+			r.EventName = "ObjectRestore:Completed"
+		case d.action == "delete":
 			r.EventName = "ObjectRemoved:Delete"
 		}
 		r.S3.Bucket.Name = "inputs"
