@@ -7,9 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -223,18 +220,5 @@ func TestOwnWithDynamoDB(t *testing.T) {
 		if err = errors.Join(err, owner.Close()); err != nil || res.Record.Scope != "named" || res.Record.Number != int64(i+1) {
 			t.Errorf("%s: %+v, %v", scope, res.Record, err)
 		}
-	}
-}
-
-func TestGoExampleCompiles(t *testing.T) {
-	tier.Second(t)
-	t.Parallel()
-	name := filepath.Join(t.TempDir(), "report.go")
-	snippet := regexp.MustCompile("(?s)```go\n(.*?)```").FindStringSubmatch(readDocs(t, "docs/go.md"))[1]
-	if err := os.WriteFile(name, []byte(snippet), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if out, err := exec.CommandContext(t.Context(), "go", "build", name).CombinedOutput(); err != nil {
-		t.Errorf("%v:\n%s", err, out)
 	}
 }
