@@ -3,11 +3,15 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/spf13/pflag"
 )
+
+// flagInHelp matches a flag's line.
+var flagInHelp = regexp.MustCompile(`(?m)^ {2,6}(-\w, )?--[\w-]+( \S+)?  +.*$`)
 
 // outputOf returns the standard output of a command that needs no store.
 func outputOf(t *testing.T, args ...string) string {

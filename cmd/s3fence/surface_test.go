@@ -15,7 +15,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
 )
 
-// Exported names and kinds of cure can never be withdrawn, so adding one takes a second step.
+// Users have to learn each exported name and kind of cure, so adding one takes a second step.
 func TestSurface(t *testing.T) {
 	const name = "../../.ci/surface.txt"
 	have := exportedNames(t)

@@ -52,7 +52,6 @@ with s3fence.guard(os.environ["S3FENCE_SCOPE"], os.environ["OUT"], number=1) as 
 		{name: "is writing: run", goal: "under 3 s", former: run, leased: true},
 		{name: "is writing: serve", goal: "under 3 s", former: serve},
 		{name: "is writing: Python", goal: "under 3 s", former: python},
-		{name: "is writing: sync of release 0.3.0", goal: "under 25 s", former: "released-" + mirror},
 		{name: "was stopped: sync", goal: "no wait", former: mirror, signals: term[:1]},
 		{name: "was stopped: run, TERM twice", goal: "no wait", former: run, leased: true, signals: term},
 		{name: "was killed 10 s after its last write", goal: "no wait", former: serve, idle: 10 * time.Second, signals: kill},

@@ -8,18 +8,13 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
 
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-
-	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
-	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
 // A changingStore is a proven bucket behind a front that can answer PUTs by itself. ./test stores
@@ -189,32 +184,4 @@ func TestWhoChecksNoStore(t *testing.T) {
 	c.put(t, 0, "replaced", "--no-proof")
 	c.put(t, 0, "", "--dryrun")
 	c.run(t, 0, "", "sync", "--dryrun", "--scope", c.url+"out/", filepath.Dir(c.file), c.url+"out/")
-}
-
-func TestVersioningOnMinIOUnderTheStrictRoleOfARelease(t *testing.T) {
-	tier.Second(t)
-	t.Parallel()
-	c := aChangingStore(t)
-	policy, err := exec.CommandContext(t.Context(), filepath.Join(installed.Release(t, "a105c3a"), "s3fence"),
-		"policy", "--scope", c.url+"out/", "--role", "writer", "--for", "minio").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	addUser(t, c.minio, c.bucket, policy)
-	c.user = c.with("AWS_ACCESS_KEY_ID", c.bucket, "AWS_SECRET_ACCESS_KEY", c.minio.SecretKey, "AWS_SESSION_TOKEN", "")
-	serverstest.KeepVersions(t, c.minio, c.bucket)
-	storedAfterAPut := func() int {
-		if out := c.put(t, 0, "replaced"); strings.Contains(out, "check") {
-			t.Error("the role is warned")
-		}
-		all, err := serverstest.S3Client(c.minio).ListObjectVersions(t.Context(), &s3.ListObjectVersionsInput{Bucket: &c.bucket, Prefix: new(checkFolder[1:])})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return len(all.Versions) + len(all.DeleteMarkers)
-	}
-	tested := storedAfterAPut()
-	if later := storedAfterAPut(); tested <= 9 || later != tested {
-		t.Errorf("%d versions after the test, and then %d", tested, later)
-	}
 }

@@ -56,11 +56,11 @@ func putUntilFenceWrite(t *testing.T, u user, program, scope, url string, n int6
 	}
 }
 
-// A file's first use races that of its parent prefix, and one of the two runs release 0.9.0. They write
+// A file's first use races that of its parent prefix, and one of the two runs the last release. They write
 // different keys, so that only the overlap checks can stop them.
-func TestFileRacesItsParentInAnOlderRelease(t *testing.T) {
+func TestFileRacesItsParentInTheLastRelease(t *testing.T) {
 	t.Parallel()
-	old := filepath.Join(installed.Release(t, "67211188"), "s3fence")
+	old := filepath.Join(installed.Release(t), "s3fence")
 	current, err := racedExe()
 	if err != nil {
 		t.Fatal(err)

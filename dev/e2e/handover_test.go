@@ -9,7 +9,6 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -18,7 +17,6 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -149,44 +147,4 @@ func TestHandOverWithAHeldRequest(t *testing.T) {
 		t.Errorf("the store answered %d", s.proxy.Requests()[i].Upstream)
 	}
 	s.is(4)
-}
-
-// Release 0.3.0, which knows no hand-over, and this one share a scope.
-func TestHandOverWithAnOldRelease(t *testing.T) {
-	tier.Second(t)
-	t.Parallel()
-	old := filepath.Join(installed.Release(t, "7b2c1da"), "s3fence")
-	s := newBusySite(t, "handover-release")
-	start := func(program string, n int, flags ...string) *exec.Cmd {
-		cmd := exec.CommandContext(t.Context(), program, s.deployment(n, flags...)...)
-		cmd.Env, cmd.Stderr = environment(t, s.env...), t.Output()
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
-		return cmd
-	}
-	exits := func(want int, program string, n int) {
-		t.Helper()
-		cmd := start(program, n, "--no-wait")
-		if _ = cmd.Wait(); cmd.ProcessState.ExitCode() != want {
-			t.Fatalf("build %d exited with %d, want %d", n, cmd.ProcessState.ExitCode(), want)
-		}
-	}
-	// overlaps lets the next build claim while this one has a request in flight.
-	overlaps := func(former, newer string, n int) {
-		t.Helper()
-		held := s.proxy.Hold(faultproxy.Rule{Method: http.MethodPut, Key: fmt.Sprint("site/asset-", n)})
-		cmd := start(former, n)
-		reached(t, held)
-		exits(17, newer, n+1)
-		held.Release()
-		_ = cmd.Wait() // it is refused, or was done
-	}
-	overlaps(old, exe(), 1)
-	exits(0, exe(), 3) // the old release has withdrawn its entry
-	overlaps(exe(), exe(), 4)
-	exits(0, old, 6) // it understands what a hand-over leaves
-	s.is(6)
-	overlaps(exe(), old, 7)
-	exits(17, exe(), 9) // its claim has left nothing to withdraw
 }

@@ -16,7 +16,7 @@ import (
 // that waits for the lease, and must allow for the warnings, and for a KILL in place of a TERM.
 const briefTTL = "2s"
 
-// liveTTL takes the place of briefTTL in all other cases, such as serve or an older release: a
+// liveTTL takes the place of briefTTL in all other cases, such as serve: a
 // test can't move another process's clock. The scripts use the same time. A machine must stall for
 // 10 s to lose this lease, which is longer than the command's fixed limits of 5 s allow anyway.
 // Any other lease should last an hour; see expireLease.

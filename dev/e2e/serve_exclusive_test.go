@@ -4,19 +4,15 @@ package e2e
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
-	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -182,62 +178,4 @@ func TestServeSuggestsExclusive(t *testing.T) {
 	if s.stop(syscall.SIGTERM, 0); before != 0 || warnings() != 1 {
 		t.Errorf("%s", s.logged())
 	}
-}
-
-// The last build without exclusive scopes takes no permits, so it must not write in one: neither
-// in a new scope, nor in one that it used before the conversion.
-func TestOldBuildCannotWrite(t *testing.T) {
-	tier.Second(t)
-	t.Parallel()
-	old := filepath.Join(installed.Release(t, "fc5c639"), "s3fence")
-	onEachIssuer(t, "old-build", func(t *testing.T, env []string, bucket string) {
-		oldSays := func(args ...string) (int, string) {
-			cmd := exec.CommandContext(t.Context(), old, args...)
-			cmd.Env, cmd.Dir = environment(t, env...), t.TempDir()
-			out, err := cmd.CombinedOutput()
-			if err != nil && !errors.As(err, new(*exec.ExitError)) {
-				t.Fatal(err)
-			}
-			return cmd.ProcessState.ExitCode(), strings.TrimSpace(string(out))
-		}
-		const folder, file = "testdata/formats", "testdata/release.sh"
-		dir, _ := filepath.Abs(folder)
-		src, _ := filepath.Abs(file)
-		s3fenceSays(t, env, "init", "--scope", "converted")
-		_, before := oldSays("token", "issue", "--scope", "converted")
-		if code, out := oldSays("put", "--token", before, src, bucket+"/converted/k"); code != 0 {
-			t.Fatalf("it can't write in a shared scope either: %s", out)
-		}
-		s3fenceSays(t, env, "init", "--scope", "converted", "--yes", "--root", bucket, "--exclusive", bucket+"/converted/")
-		s3fenceSays(t, env, "init", "--scope", "new", "--exclusive", bucket+"/new/")
-		s3fenceSays(t, env, "put", "--scope", "new", src, bucket+"/new/k")
-		listed := s3fenceSays(t, env, "ls", "-r", "--all", bucket)
-
-		for scope, with := range map[string][]string{
-			"new":       {"--scope=new", "--token=" + s3fenceSays(t, env, "token", "issue", "--scope", "new")},
-			"converted": {"--scope=converted", "--token=" + before},
-		} {
-			at := bucket + "/" + scope
-			for _, token := range with {
-				for _, args := range [][]string{
-					{"put", src, at + "/absent"},
-					{"put", "--sequence=9", "--accept-repeatable-etag", src, at + "/k"},
-					{"rm", "--sequence=9", at + "/k"},
-					{"sync", dir, at + "/mirror"},
-					{"publish", dir, at + "/set"},
-					{"claim", bucket},
-				} {
-					if code, out := oldSays(slices.Concat(args[:1], []string{token}, args[1:])...); code < 10 || code > 18 {
-						t.Errorf("%s %s: exit code %d: %s", args, token, code, out)
-					}
-				}
-			}
-			if code, out := oldSays("run", with[0], "true"); code != 18 {
-				t.Errorf("run %s: exit code %d: %s", with[0], code, out)
-			}
-		}
-		if now := s3fenceSays(t, env, "ls", "-r", "--all", bucket); now != listed {
-			t.Errorf("the bucket was\n%s\nand is\n%s", listed, now)
-		}
-	})
 }

@@ -20,11 +20,11 @@ import (
 
 var printedToken = regexp.MustCompile(`x1:\S+`)
 
-// Release 0.4.0 takes a later generation for a scope with a name that owns the URL.
-func TestOwnedAgainBesideAnOlderRelease(t *testing.T) {
+// The last release and this build take turns in the successive scopes of one URL.
+func TestOwnedAgainBesideTheLastRelease(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	program := filepath.Join(installed.Release(t, "5f8c526"), "s3fence")
+	program := filepath.Join(installed.Release(t), "s3fence")
 	u := aNewUser(t).asAdmin().with("S3FENCE_NO_PROOF", "1")
 	old := func(want int, args ...string) string {
 		t.Helper()

@@ -239,7 +239,7 @@ func (b bucket) testBackslashPrefix(t *testing.T) {
 	}
 }
 
-// testProfileOfRelease has release 0.6.0 use the profile, and then save one without the finding.
+// testProfileOfRelease opens a profile that release 0.6.0 has saved, which lacks the finding.
 func (b bucket) testProfileOfRelease(t *testing.T) {
 	dir, err := exec.CommandContext(t.Context(), "../../.ci/release", "ac9daf6").Output()
 	check(t, err)
@@ -249,7 +249,7 @@ func (b bucket) testProfileOfRelease(t *testing.T) {
 		t.Helper()
 		by.run(t, code, "put", "--scope", b.url(scope), "doc.go", b.url(scope+key))
 	}
-	put(old, 0, "exclusive/", "by-release")
+	put(b, 0, "exclusive/", "first")
 
 	old.run(t, 0, "doctor", "--quick", "--save", b.url(""))
 	put(b, 0, "exclusive/", "../outside/key")
