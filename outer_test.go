@@ -1,10 +1,8 @@
 package s3fence_test
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"log/slog"
 	"net/url"
 	"strings"
 	"testing"
@@ -76,18 +74,14 @@ func TestOwnOfTheSameURLInAnotherStore(t *testing.T) {
 	})
 }
 
-// A program without a logger of its own still learns that its run can't be checked.
-func TestOwnWarnsOfAnUnreadableRun(t *testing.T) {
-	var logged bytes.Buffer
-	defer slog.SetDefault(slog.Default())
-	slog.SetDefault(slog.New(slog.NewTextHandler(&logged, nil)))
+func TestOwnFailsWithoutTheFenceOfItsRun(t *testing.T) {
 	job := own(t, s3fence.Options{Embedded: open(t), Number: guard.Number{Run: 1}, TTL: 24 * time.Hour})
 	t.Setenv("S3FENCE_RUNS", url.Values{job.Session().Token().String(): {""}}.Encode())
-	o, err := s3fence.Own(t.Context(), nil, "s3://bucket/step/", &s3fence.Options{Embedded: open(t)})
-	if err == nil {
-		err = errors.Join(o.Close(), job.Close())
+	_, err := s3fence.Own(t.Context(), nil, "s3://bucket/step/", &s3fence.Options{Embedded: open(t)})
+	if err == nil || !strings.Contains(err.Error(), "can't be read, so that run may have been replaced") {
+		t.Errorf("got %v", err)
 	}
-	if err != nil || !strings.Contains(logged.String(), "the fence of a surrounding run can't be read") {
-		t.Errorf("%v, and it logged %q", err, &logged)
+	if err := job.Close(); err != nil {
+		t.Error(err)
 	}
 }

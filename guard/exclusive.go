@@ -40,8 +40,8 @@ const maxOwned = 100
 //
 // A prefix that overlaps another exclusive scope is refused with [ErrScopeMismatch]: see
 // [Guard.Overlapping]. So that scopes under other roots can find this one, MakeExclusive writes a
-// sign, a small object that points to the fence, under .s3fence/ in each prefix's bucket. It logs a
-// warning if it may not read or write there, or can't open that bucket (Options.OpenBucket).
+// sign, a small object that points to the fence, under .s3fence/ in each prefix's bucket. It fails
+// if it may not read or write there, or can't open that bucket (Options.OpenBucket).
 //
 // If the store's profile does not show that it rejects expired creates and deletes, the error is
 // [ErrStoreUnsafe]. If the store treats keys as paths, a new prefix with a backslash is refused with
@@ -79,9 +79,7 @@ func (g *Guard) MakeExclusive(ctx context.Context, scope string, o ExclusiveOpti
 				return false, err
 			}
 			// Write the signs before the fence, so that a scope never exists without them.
-			check := h.checkAlone
 			if !o.DryRun {
-				check = h.confirmAlone
 				if err := h.putSigns(ctx, slices.Concat(f.Owns, owns)); err != nil {
 					return false, err
 				}
@@ -89,7 +87,7 @@ func (g *Guard) MakeExclusive(ctx context.Context, scope string, o ExclusiveOpti
 			// An earlier call may have added a prefix before it found the overlap with a claimed
 			// scope. ErrDenied is ignored, because a writer needs no permission to read other fences.
 			if len(contested) == 0 && len(more) < len(owns) {
-				if err := check(ctx, owns, claimedOverlap); err != nil && !errors.Is(err, ErrDenied) {
+				if err := h.recheckAlone(ctx, owns, claimedOverlap); err != nil && !errors.Is(err, ErrDenied) {
 					return false, err
 				}
 			}
@@ -105,7 +103,7 @@ func (g *Guard) MakeExclusive(ctx context.Context, scope string, o ExclusiveOpti
 	case o.DryRun:
 		return made, nil
 	}
-	if err := h.confirmAlone(ctx, contested, anyOverlap); err != nil { // an overlapping scope was created meanwhile
+	if err := h.checkAlone(ctx, contested, anyOverlap); err != nil { // an overlapping scope was created meanwhile
 		return nil, errors.Join(err, h.disown(ctx, f, added))
 	}
 	return f.clone(), nil
@@ -289,7 +287,7 @@ func (g *Guard) rebuildFence(ctx context.Context, tok Token, owns []string, dryR
 		return true, nil
 	})
 	if err == nil && swapped { // an overlapping scope may have been claimed meanwhile
-		err = h.confirmAlone(ctx, contested(f), claimedOverlap)
+		err = h.checkAlone(ctx, contested(f), claimedOverlap)
 	}
 	if err != nil {
 		return nil, err

@@ -41,7 +41,7 @@ func (h *heir) other(g *guard.Guard, scope string, id guard.IssuerID, url string
 	h.Helper()
 	tok := h.scopeToken(id, scope, 5, g.Home())
 	h.blindly(g.Home(), func() {
-		_, err := g.MakeExclusive(h.ctx, scope, guard.ExclusiveOptions{Issuer: id, Owns: []string{url}})
+		_, err := g.WithBuckets(noOtherBucket).MakeExclusive(h.ctx, scope, guard.ExclusiveOptions{Issuer: id, Owns: []string{url}})
 		h.is(err, nil)
 		_, err = g.Claim(h.ctx, tok, nil)
 		h.is(err, nil)

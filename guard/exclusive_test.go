@@ -517,7 +517,7 @@ func TestMakeExclusiveRefusesBadInput(t *testing.T) {
 		"a URL's scope under any root": {"team", scopeOfFolder("out/"), []string{"s3://mem/out"}, guard.ErrInvalid},
 	} {
 		withoutScopes(t, name, func(e *exclusiveFixture) {
-			_, err := e.guard(&guard.Options{Root: c.root}).MakeExclusive(e.Context(), c.scope, guard.ExclusiveOptions{Issuer: jobIssuerID, Owns: c.owns})
+			_, err := e.guard(&guard.Options{Root: c.root, OpenBucket: noOtherBucket}).MakeExclusive(e.Context(), c.scope, guard.ExclusiveOptions{Issuer: jobIssuerID, Owns: c.owns})
 			e.is(err, c.want)
 			e.deeplyEqual(e.store.Puts > 0, c.want == nil)
 		})

@@ -53,13 +53,14 @@ func (n *twoBucketFixture) guard(o *guard.Options) *guard.Guard {
 	return n.exclusiveFixture.guard(o).WithBuckets(n.open)
 }
 
-// blindly runs f in a role that may neither sign nor look for scopes outside the root at home.
+// blindly runs f without signs, and without a view of the scopes outside the root at home. Releases
+// before 0.5.0 created scopes that way.
 func (n *twoBucketFixture) blindly(home string, f func()) {
 	deny := func(top string) func(op, key string) error {
 		return func(_, key string) error {
 			foreign := top != home && n.far.Store != n.store
 			if strings.HasPrefix(key, allSigns) || (foreign && strings.HasPrefix(key, allFences)) {
-				return guard.ErrDenied
+				return guard.ErrNoBucket
 			}
 			return nil
 		}
@@ -70,6 +71,9 @@ func (n *twoBucketFixture) blindly(home string, f func()) {
 	n.far.SwapBefore(far)
 	n.store.SwapBefore(near)
 }
+
+// noOtherBucket is the OpenBucket of a store that has only the Guard's own buckets.
+func noOtherBucket(context.Context, string) (guard.Store, error) { return nil, guard.ErrNoBucket }
 
 // job returns a new process's Guard for the bucket far.
 func (n *twoBucketFixture) job() *guard.Guard {

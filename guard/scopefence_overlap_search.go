@@ -3,8 +3,8 @@ package guard
 import (
 	"context"
 	"errors"
+	"fmt"
 	"iter"
-	"log/slog"
 	"slices"
 	"strings"
 
@@ -19,7 +19,7 @@ import (
 // is lost or can't be read, the error is [ErrFenceLost] or [ErrScopeMismatch]. Scopes that are named
 // after other URLs cost no request.
 func (g *Guard) Overlapping(ctx context.Context, url string) iter.Seq2[*ExclusiveScope, error] {
-	return search{g: g, home: g.Home(), urls: []string{url}, denied: slog.LevelDebug}.all(ctx)
+	return search{g: g, home: g.Home(), urls: []string{url}}.all(ctx)
 }
 
 // An overlapFilter says which overlapping scopes count.
@@ -44,8 +44,8 @@ type search struct {
 	home, self string
 	urls       []string
 	counts     overlapFilter
-	// denied is the level at which to log a place outside the root that can't be read.
-	denied slog.Level
+	// complete makes it an error if a place outside the root can't be read. Otherwise that place is skipped.
+	complete bool
 }
 
 // all yields the scopes under the searcher's root, and then those at the top level of each prefix's
@@ -73,11 +73,13 @@ func (s search) atTops(ctx context.Context, yield func(*ExclusiveScope, error) b
 				return
 			}
 		}
+		denied := errors.Is(err, ErrDenied) || errors.Is(err, errOutOfReach)
 		switch {
-		case errors.Is(err, ErrDenied), errors.Is(err, errOutOfReach):
-			s.g.safetyLog().Log(ctx, s.denied, "this role may not look for other scopes at the top of the bucket, so the prefix may have two owners; "+
-				"repeat init in a role that may",
-				"url", top+OwnPrefix, "error", err)
+		case denied && s.complete:
+			yield(nil, fmt.Errorf("look under %s for other scopes that own the prefix, which needs a role that may list and read there: %w", top+OwnPrefix, err))
+			return
+		case denied:
+			s.g.log.DebugContext(ctx, "this role may not look for other scopes at the top of the bucket", "url", top+OwnPrefix, "error", err)
 		case err != nil && !errors.Is(err, ErrNoBucket):
 			yield(nil, err)
 			return
@@ -163,22 +165,22 @@ func (s search) follow(ctx context.Context, to signpost) (*ExclusiveScope, error
 	return f, nil
 }
 
-// checkAlone refuses prefixes that overlap another scope's.
+// checkAlone refuses prefixes that overlap another scope's, or for which that can't be ruled out.
 func (h *holder) checkAlone(ctx context.Context, owns []string, counts overlapFilter) error {
-	return h.checkOverlaps(ctx, owns, counts, slog.LevelDebug)
+	return h.checkOverlaps(ctx, owns, counts, true)
 }
 
-// confirmAlone is [holder.checkAlone] for the check after the signs were written. It warns if the
-// check is incomplete.
-func (h *holder) confirmAlone(ctx context.Context, owns []string, counts overlapFilter) error {
-	return h.checkOverlaps(ctx, owns, counts, slog.LevelWarn)
+// recheckAlone is [holder.checkAlone] for prefixes that have passed it before. A writer's role needs no access
+// outside the root, so it skips the places there that it can't read.
+func (h *holder) recheckAlone(ctx context.Context, owns []string, counts overlapFilter) error {
+	return h.checkOverlaps(ctx, owns, counts, false)
 }
 
-func (h *holder) checkOverlaps(ctx context.Context, owns []string, counts overlapFilter, denied slog.Level) error {
+func (h *holder) checkOverlaps(ctx context.Context, owns []string, counts overlapFilter, complete bool) error {
 	if len(owns) == 0 {
 		return nil
 	}
-	for other, err := range (search{h.g, h.home(), h.scope, owns, counts, denied}).all(ctx) {
+	for other, err := range (search{h.g, h.home(), h.scope, owns, counts, complete}).all(ctx) {
 		if err != nil {
 			return err
 		}

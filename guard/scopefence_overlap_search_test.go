@@ -2,18 +2,11 @@ package guard_test
 
 import (
 	"fmt"
-	"log/slog"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
 )
-
-// debugging returns a new process's Guard for mem, which logs everything.
-func (n *twoBucketFixture) debugging() *guard.Guard {
-	return n.guard(&guard.Options{Logger: slog.New(slog.NewTextHandler(&n.log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
-}
 
 func TestOverlappingScopesOfOtherRoots(t *testing.T) {
 	withTwoBuckets(t, "come last, unless the caller stops or an error comes first", func(n *twoBucketFixture) {
@@ -76,40 +69,24 @@ func TestRefusalForARivalSaysWhere(t *testing.T) {
 	})
 }
 
-// Only the search after the signs were left warns, so that init says it once.
-func TestIncompleteSearchIsLogged(t *testing.T) {
-	levels := func(n *twoBucketFixture) (levels []string) {
-		for line := range strings.Lines(n.log.String()) {
-			if strings.Contains(line, "may not look") {
-				levels = append(levels, strings.TrimPrefix(strings.Fields(line)[1], "level="))
-			}
-		}
-		n.log.Reset()
-		return levels
-	}
+// A lookup skips what it may not read, but a rebuild could give a prefix a second owner.
+func TestIncompleteSearch(t *testing.T) {
 	withTwoBuckets(t, "the signs can't be listed", func(n *twoBucketFixture) {
-		g := n.debugging()
-		n.denyUnder("list", allSigns)
-		n.deeplyEqual(n.scopesOverlapping(g, memHome+"out/"), []string(nil))
-		n.deeplyEqual(levels(n), []string{"DEBUG"})
+		g := n.guard(nil)
 		_, err := g.MakeExclusive(n.ctx, "job", owningFolders("out/"))
 		n.is(err, nil)
-		n.deeplyEqual(levels(n), []string{"DEBUG", "WARN"})
+		n.denyUnder("list", allSigns)
+		n.deeplyEqual(n.scopesOverlapping(g, memHome+"other/"), []string(nil))
 		n.is(n.claimScope("job", 1), nil)
-		_, err = g.MakeExclusive(n.ctx, "job", owningFolders("out/"))
-		n.is(err, nil)
-		n.deeplyEqual(levels(n), []string{"WARN"})
-		err = g.CheckRebuild(n.ctx, n.token(5), nil)
-		n.is(err, nil)
-		n.deeplyEqual(levels(n), []string{"DEBUG"})
+		n.says(g.CheckRebuild(n.ctx, n.token(5), nil), guard.ErrDenied, "for other scopes")
 	})
 	withTwoBuckets(t, "a rebuild may not read the fence behind a sign", func(n *twoBucketFixture) {
 		n.is(n.makeJob(n.ctx), nil)
 		n.failFar(guard.ErrDenied)
-		g := n.debugging()
-		_, err := g.RebuildFence(n.ctx, n.scopeToken(jobIssuerID, "near", 5, memHome), owningFolders("out/").Owns)
-		n.is(err, nil)
-		n.deeplyEqual(levels(n), []string{"DEBUG", "WARN"})
+		_, err := n.guard(nil).RebuildFence(n.ctx, n.scopeToken(jobIssuerID, "near", 5, memHome), owningFolders("out/").Owns)
+		n.says(err, guard.ErrDenied, "for other scopes")
+		_, err = n.store.Head(n.ctx, guard.ScopeFenceKey("", "near"), guard.HeadOptions{})
+		n.is(err, guard.ErrNotFound)
 	})
 }
 

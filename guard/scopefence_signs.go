@@ -39,7 +39,7 @@ func (s signpost) key() string {
 
 // errOutOfReach is the error for a bucket that is neither the Guard's nor its root's, without
 // Options.OpenBucket.
-var errOutOfReach = errors.New("this Guard can't open its bucket")
+var errOutOfReach = errors.New("this Guard can't open its bucket; set Options.OpenBucket")
 
 // under returns a Guard for s3fence's own objects under the root at url.
 func (g *Guard) under(ctx context.Context, url string) (_ *Guard, err error) {
@@ -85,20 +85,15 @@ func (h *holder) lacksSign(ctx context.Context, owns []string) bool {
 	})
 }
 
-// putSigns writes the signs for these prefixes. If it has no access, it logs a warning.
+// putSigns writes the signs for these prefixes. Without its sign, a prefix could get a second owner.
 func (h *holder) putSigns(ctx context.Context, owns []string) error {
 	for _, s := range h.signs(owns) {
 		top, err := h.g.under(ctx, scopename.Top(s.Prefix))
 		if err == nil {
 			err = top.putSign(ctx, s)
 		}
-		switch {
-		case errors.Is(err, ErrDenied), errors.Is(err, errOutOfReach):
-			h.g.safetyLog().WarnContext(ctx, "this role may not leave a sign at the top of the bucket, so another scope can take a part of the prefix; "+
-				"repeat init in a role that may",
-				"prefix", s.Prefix, "url", scopename.Top(s.Prefix)+s.key(), "error", err)
-		case err != nil && !errors.Is(err, ErrNoBucket):
-			return fmt.Errorf("leave the sign of scope %s for %s: %w", h.scope, s.Prefix, err)
+		if err != nil && !errors.Is(err, ErrNoBucket) {
+			return fmt.Errorf("write the sign %s, which keeps other scopes out of %s: %w", scopename.Top(s.Prefix)+s.key(), s.Prefix, err)
 		}
 	}
 	return nil

@@ -142,31 +142,40 @@ func TestLostScopeIsNotRebuiltUnderAnotherRoot(t *testing.T) {
 	})
 }
 
-func TestDeniedLookOrSignWarns(t *testing.T) {
-	const noSearch, noSign = "may not look", "may not leave a sign"
+func TestNoScopeWithoutItsSearchAndItsSign(t *testing.T) {
+	const noSearch, noSign = "for other scopes that own the prefix", "write the sign s3://mem/.s3fence/prefixes/"
+	hasNoFence := func(n *twoBucketFixture) {
+		_, err := n.far.Head(n.ctx, jobFenceKey, guard.HeadOptions{})
+		n.is(err, guard.ErrNotFound)
+	}
 	withTwoBuckets(t, "the sign", func(n *twoBucketFixture) {
 		n.denyUnder("put", allSigns)
-		n.is(n.makeJob(n.ctx), nil)
-		n.warned(noSign)
+		n.says(n.makeJob(n.ctx), guard.ErrDenied, noSign)
+		hasNoFence(n)
 		n.store.Overwrite(farSign, farSignBody, nil)
 		n.is(n.makeJob(n.ctx), nil)
 		n.warned()
 	})
 	for _, folder := range []string{allFences, allSigns} {
-		withTwoBuckets(t, "the look at "+folder, func(n *twoBucketFixture) {
+		withTwoBuckets(t, "the search of "+folder, func(n *twoBucketFixture) {
 			n.denyUnder("list", folder)
+			n.says(n.makeJob(n.ctx), guard.ErrDenied, noSearch)
+			hasNoFence(n)
+		})
+		withTwoBuckets(t, "an existing scope's search of "+folder, func(n *twoBucketFixture) {
 			n.is(n.makeJob(n.ctx), nil)
-			n.warned(noSearch)
+			n.denyUnder("list", folder)
 			n.is(n.claimJob(), nil)
-			n.warned()
 			n.is(n.makeJob(n.ctx), nil)
-			n.warned(noSearch)
+			n.warned()
 		})
 	}
 	withTwoBuckets(t, "a bucket that the Guard can't open", func(n *twoBucketFixture) {
 		n.open = nil
-		n.is(n.makeJob(n.ctx), nil)
-		n.warned(noSearch, noSign)
+		if err := n.makeJob(n.ctx); err == nil || !strings.Contains(err.Error(), "set Options.OpenBucket") {
+			n.Errorf("got %v", err)
+		}
+		hasNoFence(n)
 	})
 	for _, op := range []string{"list", "put"} {
 		withTwoBuckets(t, "no answer to a "+op, func(n *twoBucketFixture) {

@@ -74,7 +74,7 @@ func TestTracesInObjects(t *testing.T) {
 	})
 	withoutScopes(t, "are sought only in the Guard's bucket", func(e *exclusiveFixture) {
 		e.deeplyEqual(e.tracesUnder("s3://other/out/"), []string{"invalid"})
-		_, err := e.guard(nil).MakeExclusive(e.Context(), "job", guard.ExclusiveOptions{Issuer: jobIssuerID, Owns: []string{"s3://other/out/"}})
+		_, err := e.guard(&guard.Options{OpenBucket: noOtherBucket}).MakeExclusive(e.Context(), "job", guard.ExclusiveOptions{Issuer: jobIssuerID, Owns: []string{"s3://other/out/"}})
 		e.is(err, nil)
 	})
 }

@@ -26,22 +26,7 @@ func defaultLog(t *testing.T) *bytes.Buffer {
 }
 
 func TestSafetyWarningsNeedNoLogger(t *testing.T) {
-	denyTop := func(t *testing.T, o guard.Options) {
-		m := mems3.New()
-		m.Before = func(_, key string) error {
-			if strings.HasPrefix(key, guard.OwnPrefix) {
-				return guard.ErrDenied
-			}
-			return nil
-		}
-		o.Root = "team/"
-		if _, err := guard.New(m, &o).MakeExclusive(t.Context(), "job", owningFolders("team/out/")); err != nil {
-			t.Fatal(err)
-		}
-	}
 	for warning, provoke := range map[string]func(*testing.T, guard.Options){
-		"the prefix may have two owners": denyTop,
-		"may not leave a sign":           denyTop,
 		"believed to give unique ETags": func(t *testing.T, o guard.Options) {
 			m := mems3.New()
 			m.MD5UnderKMS = true

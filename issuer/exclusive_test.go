@@ -258,8 +258,9 @@ func TestConversionStopsOldTokensInEveryBucket(t *testing.T) {
 		if err == nil {
 			_, err = initExclusive(ctx, l, l, o)
 		}
-		later := func(context.Context, string) (*guard.Guard, error) {
-			return guard.New(l.Store("three-bucket"), &guard.Options{RootStore: l.Store("one-bucket")}), nil
+		later := func(_ context.Context, url string) (*guard.Guard, error) {
+			bucket, _, _ := strings.Cut(strings.TrimPrefix(url, "s3://"), "/")
+			return guard.New(l.Store(bucket), &guard.Options{RootStore: l.Store("one-bucket")}), nil
 		}
 		if err == nil {
 			_, err = initExclusive(ctx, l, l, issuer.ExclusiveOptions{Owns: []string{"s3://three-bucket/out"}, Guard: later})

@@ -65,7 +65,8 @@ func withStoreTestCure(err error) error {
 // [guard.Options].
 //
 // A store is refused too if it has stopped honouring conditions since it was tested. To detect
-// that, the source writes a few tiny objects under .s3fence/staging/check/.
+// that, the source writes a few tiny objects under .s3fence/staging/check/. It returns
+// [guard.ErrDenied] if the role may not write them.
 func (s *Store) Profile(rootStore guard.Store, root string) guard.ProfileSource {
 	return s.ProfileFor(guard.Options{RootStore: rootStore, Root: root})
 }
@@ -75,9 +76,9 @@ func (s *MinIOStore) Profile(rootStore guard.Store, root string) guard.ProfileSo
 	return s.ProfileFor(guard.Options{RootStore: rootStore, Root: root})
 }
 
-// ProfileFor is [Store.Profile] for the root of o. It logs a warning if it can't check whether the store
-// has changed, as when the role may not write the objects for that check. Without o.Logger, the warning goes
-// where the Guard's own warnings about safety go. A Profile in o takes precedence.
+// ProfileFor is [Store.Profile] for the root of o. It logs a warning if a rate limit keeps it from checking
+// whether the store has changed. Without o.Logger, the warning goes where the Guard's own warnings about
+// safety go. A Profile in o takes precedence.
 func (s *Store) ProfileFor(o guard.Options) guard.ProfileSource { return s.profile(s, o, s.endpoint) }
 
 // ProfileFor is [Store.ProfileFor] for a minio-go client.

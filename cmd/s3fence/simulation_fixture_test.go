@@ -50,8 +50,6 @@ type scopeSimulation struct {
 	backup                 map[[2]string]saved
 
 	overlapping *overlapping // nil between the steps
-	// unsigned: a command was denied a sign, or the sign was removed.
-	unsigned bool
 	// renewed: init was not allowed to read the objects, and has warned that they may refuse the new counter.
 	renewed bool
 
@@ -493,7 +491,6 @@ func (p *process) run(args ...string) (code int, stdout, stderr string) {
 		code = killed
 	}
 	p.mu.Unlock()
-	l.unsigned = l.unsigned || strings.Contains(errs.String(), "may not leave a sign")
 	l.renewed = l.renewed || strings.Contains(errs.String(), "so the scope counts as new")
 	l.Logf("s3fence %s %+v: exit %d\n%s", strings.Join(args, " "), p.mishap, code, &errs)
 	return code, out.String(), errs.String()
@@ -701,11 +698,7 @@ func (l *scopeSimulation) intrude() {
 		for _, key := range l.own("more", "prefixes/") {
 			l.must(l.local.Remove(l.Context(), key[0], key[1]))
 		}
-		l.unsigned = true
-	}
-	if l.unsigned {
 		l.admin(mishap{}, l.initLine()...)
-		l.unsigned = false
 	}
 	l.newOverlapping()
 	l.startOverlapping(l.somehow())

@@ -172,9 +172,7 @@ func TestWhoChecksNoStore(t *testing.T) {
 	t.Parallel()
 	c := aChangingStore(t)
 	c.refuse(checkFolder, http.StatusForbidden)
-	if out := c.put(t, 0, "replaced"); strings.Count(out, "can't check whether the store has changed") != 1 {
-		t.Error("a role that may not check is not warned once")
-	}
+	c.put(t, 1, "needs a role that may read, write and delete under s3://.*"+checkFolder)
 	c.answer(func(r *http.Request) int {
 		if strings.Contains(r.URL.Path, checkFolder) {
 			t.Errorf("a PUT of %s", r.URL.Path)

@@ -53,7 +53,7 @@ func TestRunNamesBypassedObjects(t *testing.T) {
 	run(u, 0, "^"+named+u.url+"out\n"+hidden, "$AROUND put $OUT y", "-q")
 }
 
-// A step reads the fence of its run at the run's endpoint, and warns if it may not.
+// A step reads the fence of its run at the run's endpoint, and fails if it may not.
 func TestStepReadsTheFenceOfItsRun(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
@@ -66,5 +66,5 @@ func TestStepReadsTheFenceOfItsRun(t *testing.T) {
 
 	// The same run, as if it had used the proxy too.
 	variables = strings.Replace(variables, url.QueryEscape(url.QueryEscape(u.minio.URL)), url.QueryEscape(url.QueryEscape(noFirst.env["AWS_ENDPOINT_URL"])), 1)
-	noFirst.with("S3FENCE_RUNS", variables).run(t, 0, "warning: the fence of a surrounding run can't be read", step...)
+	noFirst.with("S3FENCE_RUNS", variables).run(t, 1, "whether the surrounding run still owns scope .*denied", step...)
 }

@@ -23,10 +23,8 @@ type Outer struct {
 	// Site has the fence of the token's scope.
 	Site site.Site
 	// Foreign means that the program's settings may not be those of the run, so Site may not lead to
-	// the fence. Only a newer owner is an error then.
+	// the fence.
 	Foreign bool
-
-	unreadable bool // the fence can't be read, and a warning was logged
 }
 
 // RunsVariable is the environment variable that lists the runs that surround a program. Its value is a URL
@@ -54,7 +52,7 @@ type ReplacedError struct {
 func (e ReplacedError) Unwrap() error { return e.error }
 
 // CheckOuter reads the fences of the surrounding runs, and refuses if one of them has lost its
-// scope. A fence that the program may not read causes a warning.
+// scope, or if its fence can't be read.
 func (s *Scope) CheckOuter(ctx context.Context) error { return s.checkOuter(ctx, guard.Token{}) }
 
 // checkOuter is [Scope.CheckOuter] for a program that has taken the token own.
@@ -62,18 +60,16 @@ func (s *Scope) checkOuter(ctx context.Context, own guard.Token) error {
 	for _, run := range s.Outer {
 		// Skip the program's own scope, where it would find its own claim. Compare the issuer too, because
 		// another store may have a scope with the same name.
-		sameScope := run.Token.Scope() == own.Scope() && run.Token.Issuer() == own.Issuer()
-		if run.unreadable || sameScope {
+		if run.Token.Scope() == own.Scope() && run.Token.Issuer() == own.Issuer() {
 			continue
 		}
 		switch err := run.check(ctx); {
 		case err == nil:
 		case ctx.Err() != nil, errors.Is(err, guard.ErrStale):
 			return err
-		case run.Foreign, errors.Is(err, guard.ErrDenied):
-			run.unreadable = true
-			s.Site.Options.Logger.WarnContext(ctx, "the fence of a surrounding run can't be read, so this command goes on even if that run was replaced",
-				"scope", run.Token.Scope(), "error", err)
+		case run.Foreign: // the error may be about another store, so its reason and its fixes don't apply
+			return fmt.Errorf("the fence of the surrounding run of scope %s can't be read, so that run may have been replaced; "+
+				"if this program is not a step of that run, unset %s: %v", run.Token.Scope(), RunVariables, err)
 		default:
 			return fmt.Errorf("find out whether the surrounding run still owns scope %s: %w", run.Token.Scope(), err)
 		}

@@ -1,12 +1,10 @@
 package owner_test
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"math/rand/v2"
 	"strings"
 	"sync"
@@ -81,26 +79,24 @@ func TestStepThatCannotReadTheFence(t *testing.T) {
 	for name, tt := range map[string]struct {
 		cause, want error
 		foreign     bool
-		warnings    int
 	}{
-		"denied":            {cause: guard.ErrDenied, warnings: 1},
+		"denied":            {cause: guard.ErrDenied, want: guard.ErrDenied},
 		"a failure":         {cause: guard.ErrRejected, want: guard.ErrRejected},
 		"lost":              {cause: guard.ErrNotFound, want: guard.ErrFenceLost},
-		"in another store?": {cause: guard.ErrNotFound, foreign: true, warnings: 1},
+		"in another store?": {cause: guard.ErrNotFound, foreign: true},
 	} {
 		withOwnerFixture(t, name, func(w *ownerFixture) {
-			run := w.own(job)
-			var log bytes.Buffer
-			w.configure = func(s *site.Site) { s.Options.Logger = slog.New(slog.NewTextHandler(&log, nil)) }
-			s := w.inside(run, step, func() error { return tt.cause })
+			s := w.inside(w.own(job), step, func() error { return tt.cause })
 			s.Outer[0].Foreign = tt.foreign
-			o, err := w.take(s, owner.Options{})
-			if err == nil {
-				err = o.Claim(w.Context())
+			_, err := w.take(s, owner.Options{})
+			if err == nil || !strings.Contains(err.Error(), "surrounding run") {
+				w.Fatalf("got %v", err)
 			}
-			w.is(err, tt.want)
-			if strings.Count(log.String(), "surrounding run") != tt.warnings {
-				w.Errorf("the log is %q", &log)
+			if tt.foreign && guard.ReasonOf(err) != "" {
+				w.Errorf("%v blames a store that may be the wrong one", err)
+			}
+			if !tt.foreign {
+				w.is(err, tt.want)
 			}
 		})
 	}

@@ -314,7 +314,8 @@ func (w *scopeFixture) plant(p planted) {
 		o.Number = 1
 	}
 	apart := w.local.Store(fmt.Sprint("apart-", crc32.ChecksumIEEE([]byte(p.name))))
-	g := guard.New(renamed{&watched{Store: apart}, "data"}, &guard.Options{NoWait: true})
+	noOtherBucket := func(context.Context, string) (guard.Store, error) { return nil, guard.ErrNoBucket }
+	g := guard.New(renamed{&watched{Store: apart}, "data"}, &guard.Options{NoWait: true, OpenBucket: noOtherBucket})
 	_, err := g.MakeExclusive(w.Context(), p.name, o)
 	w.is(err, nil)
 	if strings.HasSuffix(p.state, "left") {

@@ -29,6 +29,9 @@ const Folder = "staging/check/"
 // maxAge is how long a result is cached for all callers. A Guard asks once a minute.
 const maxAge = 30 * time.Second
 
+// purpose begins the error of a check without a result.
+const purpose = "check whether the store has changed since it was tested"
+
 // A Checker checks one bucket. It is safe for concurrent use.
 type Checker struct {
 	scratch
@@ -133,9 +136,9 @@ func (c *Checker) conclude(ctx context.Context, p guard.Profile, err error) erro
 	case err == nil, shown != nil:
 		c.fault = shown
 	case forbidden(err):
-		c.warnUnchecked(ctx, "that needs read and write access under this prefix", err)
+		return fmt.Errorf("%s, which needs a role that may read, write and delete under %s: %w", purpose, c.store.URL(c.folder), err)
 	case errors.Is(err, errNoRace):
-		c.warnUnchecked(ctx, "its rate limit must let several writes through concurrently", err)
+		c.warnOfRateLimit(ctx, err)
 	case c.at.IsZero():
 		return cutShort(err)
 	default: // a running job keeps using the last result
@@ -145,14 +148,15 @@ func (c *Checker) conclude(ctx context.Context, p guard.Profile, err error) erro
 	return c.refusal(p)
 }
 
-// warnUnchecked warns once that the store can't be checked, even if the Checker has no logger.
-func (c *Checker) warnUnchecked(ctx context.Context, why string, err error) {
+// warnOfRateLimit warns once that throttling prevents a race test, even if the Checker has no logger.
+func (c *Checker) warnOfRateLimit(ctx context.Context, err error) {
 	log := storefault.Logger(ctx)
 	if c.hasLog {
 		log = c.log
 	}
 	c.warned.Do(func() {
-		log.WarnContext(ctx, "can't check whether the store has changed since it was tested: "+why, "prefix", c.store.URL(c.folder), "error", err)
+		log.WarnContext(ctx, "can't check whether the store has changed since it was tested: its rate limit must let several writes through concurrently",
+			"prefix", c.store.URL(c.folder), "error", err)
 	})
 }
 
@@ -175,9 +179,8 @@ func (c *Checker) refusal(p guard.Profile) error {
 // cutShort returns the error of a check without a result. Callers must not mistake it for a missing object or
 // a deadline of their own.
 func cutShort(err error) error {
-	const doing = "check whether the store has changed since it was tested"
 	if errors.Is(err, guard.ErrNotFound) || errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("%s: %v", doing, err)
+		return fmt.Errorf("%s: %v", purpose, err)
 	}
-	return fmt.Errorf("%s: %w", doing, err)
+	return fmt.Errorf("%s: %w", purpose, err)
 }

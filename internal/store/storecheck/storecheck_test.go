@@ -231,22 +231,35 @@ func TestPassesOnABadNetwork(t *testing.T) {
 	})
 }
 
-func TestRoleThatMayNotTestIsWarnedOnce(t *testing.T) {
+func TestRoleThatMayNotCheckWritesNothing(t *testing.T) {
 	inBubble(t, "denied", func(t *testing.T, s *store) {
-		s.fail = func(context.Context, string) error { return guard.ErrDenied }
-		p := s.start()
-		p.accepts(t)
-		time.Sleep(time.Hour)
-		p.accepts(t)
-		if log := p.log.String(); strings.Count(log, "WARN") != 1 || !strings.Contains(log, "s3://b/team/.s3fence/staging/check/") {
-			t.Error(log)
+		deny := func(context.Context, string) error { return guard.ErrDenied }
+		c := storecheck.New(s, "team", nil)
+		check := func() error {
+			_, err := c.Profile(t.Context(), func(context.Context) (guard.Profile, error) { return guard.Profile{Pass: true}, nil })
+			return err
+		}
+		for range 2 { // the first check, and a running job's
+			s.fail = deny
+			for range 2 {
+				if err := check(); !errors.Is(err, guard.ErrDenied) || !strings.Contains(err.Error(), "s3://b/team/.s3fence/staging/check/") {
+					t.Errorf("got %v", err)
+				}
+			}
+			s.fail = nil
+			if err := check(); err != nil {
+				t.Error(err)
+			}
+			time.Sleep(time.Hour)
 		}
 	})
 }
 
 func TestCheckerWithoutALoggerWarnsThroughItsGuard(t *testing.T) {
-	inBubble(t, "denied", func(t *testing.T, s *store) {
-		s.fail = func(context.Context, string) error { return guard.ErrDenied }
+	inBubble(t, "throttled", func(t *testing.T, s *store) {
+		s.start().accepts(t)
+		changes["versioning on Ceph"].apply(s)
+		s.limitRate(1, 100, errTooMany)
 		c := storecheck.New(s, "team", nil)
 		p := new(process)
 		p.g = guard.New(s, &guard.Options{
