@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"cmp"
 	"strings"
 	"sync"
 	"time"
@@ -11,7 +12,7 @@ import (
 type Owner struct {
 	Issuer IssuerID
 	Number int64
-	// User and Host name the claimant's account and machine.
+	// User and Host name the claimant's account and machine. A numbered scope does not record them.
 	User, Host string
 	// Label is any text that identifies the work, such as a CI job's URL.
 	Label string
@@ -27,14 +28,14 @@ const maxOwnerName = 255
 
 // String returns user@host, the start and the label, as far as they are known.
 func (o Owner) String() string {
-	s := strings.Trim(o.User+"@"+o.Host, "@")
+	s := cmp.Or(strings.Trim(o.User+"@"+o.Host, "@"), "an owner")
 	if !o.Start.IsZero() {
 		s += " since " + o.Start.UTC().Format(time.RFC3339)
 	}
 	if o.Label != "" {
 		s += " (" + o.Label + ")"
 	}
-	return strings.TrimSpace(s)
+	return s
 }
 
 // bounded cuts o's texts to their limits.

@@ -200,6 +200,12 @@ func (g *Guard) addOwner(ctx context.Context, key string, tok Token, who Owner, 
 		at++
 	}
 	owners := slices.Insert(list.Owners, at, me)
+	if tok.issuer.Numbered() { // such a scope usually deploys a website, whose bucket anyone can read
+		for i := range owners {
+			owners[i].User = ""
+			owners[i].Host = ""
+		}
+	}
 	body, err := json.Marshal(ownersJSON{ownersFormat, tok.scope, owners[:min(len(owners), maxOwners)]})
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrRejected, err)

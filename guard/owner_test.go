@@ -203,3 +203,22 @@ func TestWatchClaimNamesAnOwnerThatIsRecordedLate(t *testing.T) {
 		}
 	})
 }
+
+func TestNumberedScopeRecordsOnlyTheLabel(t *testing.T) {
+	withoutScopes(t, "beside an entry with a name", func(e *exclusiveFixture) {
+		g := e.as("ann")
+		_, err := g.MakeNumbered(e.Context(), "job", memHome+"out/")
+		e.is(err, nil)
+		named := `{"s3fence_claims":1,"scope":"job","owners":[{"issuer":"` + guard.NumberedIssuer().String() + `","token":1,"user":"bob","host":"web1"}]}`
+		e.store.Overwrite(jobOwnersKey, named, nil)
+		_, _, err = g.ClaimNumber(e.Context(), "job", guard.Number{Run: 7}, nil)
+		e.is(err, nil)
+		if list := e.store.Body(jobOwnersKey); strings.Contains(list, `"user"`) || strings.Contains(list, `"host"`) {
+			e.Errorf("the list is %s", list)
+		}
+		if owners := e.owners("job"); len(owners) != 2 || owners[0].Label != "job of ann" {
+			e.Errorf("the owners are %v", owners)
+		}
+		e.is(g.Release(e.Context()), nil)
+	})
+}
