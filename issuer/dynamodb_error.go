@@ -146,7 +146,7 @@ func (d *DynamoDB) whyConditionFails(scope string, item map[string]types.Attribu
 	if err := d.checkCounter(scope, item, before); err != nil {
 		return err
 	}
-	switch n, err := strconv.ParseInt(text(item[attrNumber]), 10, 64); {
+	switch n, err := strconv.ParseInt(digits(item[attrNumber]), 10, 64); {
 	case err != nil:
 		return d.refuse(scope, err, "the counter is not a number from 0 to 2^63-1", otherScopeCure(scope))
 	case n < before.last:
@@ -160,7 +160,7 @@ func (d *DynamoDB) whyConditionFails(scope string, item map[string]types.Attribu
 // checkCounter refuses a counter item that can't be trusted.
 func (d *DynamoDB) checkCounter(scope string, item map[string]types.AttributeValue, before counter) error {
 	id := text(item[attrTableID])
-	created := text(item[attrTableCreated])
+	created := digits(item[attrTableCreated])
 	is := text(item[attrIssuer])
 	table, _ := d.identity()
 	moved := len(item) > 0 && (id != table.id || created != table.created)

@@ -35,12 +35,12 @@ func (f exclusiveTable) UpdateItem(_ context.Context, in *dynamodb.UpdateItemInp
 	f.updates = append(f.updates, in)
 	names := in.ExpressionAttributeNames
 	needsFree := strings.Contains(*in.ConditionExpression, "(attribute_not_exists(#version) OR #released = :one)")
-	leased := f.item[names["#version"]] != nil && text(f.item[names["#released"]]) != "1"
+	leased := f.item[names["#version"]] != nil && digits(f.item[names["#released"]]) != "1"
 	if f.item[names["#issuer"]] == nil || needsFree && leased {
 		return nil, &types.ConditionalCheckFailedException{Item: f.item}
 	}
 	if number := names["#number"]; number != "" {
-		f.item[number] = num(plusOne(text(f.item[number])))
+		f.item[number] = num(plusOne(digits(f.item[number])))
 	}
 	return &dynamodb.UpdateItemOutput{Attributes: f.item}, nil
 }
@@ -105,4 +105,14 @@ func TestDynamoDBReplicaOfItsOwnCounter(t *testing.T) {
 	if err := d.checkCounter("nightly", f.item, counter{}); err != nil {
 		t.Error(err)
 	}
+}
+
+// DynamoDB's conditions fail for such a value, so a process that accepted it would retry for ever.
+func TestCounterThatIsStoredAsAString(t *testing.T) {
+	f := newFakeTable()
+	f.item["number"] = str("47")
+	d := open(t, f)
+	_, _, err := d.Peek(t.Context(), "nightly")
+	wantRefused(t, err, "the counter is not a number")
+	wantRefused(t, d.whyConditionFails("nightly", f.item, counter{}, guard.Record{}), "the counter is not a number")
 }

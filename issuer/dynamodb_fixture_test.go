@@ -55,11 +55,11 @@ func (f *fakeTable) UpdateItem(_ context.Context, in *dynamodb.UpdateItemInput, 
 	f.updates = append(f.updates, in)
 	v := in.ExpressionAttributeValues
 	below := func(name string) bool { // the condition is present and fails
-		least, _ := strconv.ParseInt(text(v[name]), 10, 64)
-		n, err := strconv.ParseInt(text(f.item["number"]), 10, 64)
+		least, _ := strconv.ParseInt(digits(v[name]), 10, 64)
+		n, err := strconv.ParseInt(digits(f.item["number"]), 10, 64)
 		return v[name] != nil && err == nil && n < least
 	}
-	ok := f.item != nil && !below(":last") && (!below(":claim") || text(v[":claimed"]) != text(f.item["issuer"])) && text(v[":tid"]) == text(f.item["table_id"]) && text(v[":created"]) == text(f.item["table_created"]) &&
+	ok := f.item != nil && !below(":last") && (!below(":claim") || text(v[":claimed"]) != text(f.item["issuer"])) && text(v[":tid"]) == text(f.item["table_id"]) && digits(v[":created"]) == digits(f.item["table_created"]) &&
 		(v[":issuer"] == nil || text(v[":issuer"]) == text(f.item["issuer"]))
 	if !ok {
 		err := &types.ConditionalCheckFailedException{Message: aws.String("The conditional request failed")}
@@ -68,7 +68,7 @@ func (f *fakeTable) UpdateItem(_ context.Context, in *dynamodb.UpdateItemInput, 
 		}
 		return nil, err
 	}
-	f.item["number"] = num(plusOne(text(f.item["number"])))
+	f.item["number"] = num(plusOne(digits(f.item["number"])))
 	return &dynamodb.UpdateItemOutput{Attributes: f.item}, nil
 }
 

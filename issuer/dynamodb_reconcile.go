@@ -98,7 +98,7 @@ const maxFailures = 10
 func (d *DynamoDB) plan(scope string, item map[string]types.AttributeValue, o ReconcileOptions) (Reconciled, error) {
 	var before *Counter
 	if len(item) > 0 {
-		n, err := strconv.ParseInt(text(item[attrNumber]), 10, 64)
+		n, err := strconv.ParseInt(digits(item[attrNumber]), 10, 64)
 		if err != nil || n < 0 {
 			return Reconciled{}, d.refuse(scope, err, "the counter is not a number from 0 to 2^63-1", otherScopeCure(scope))
 		}
@@ -108,7 +108,7 @@ func (d *DynamoDB) plan(scope string, item map[string]types.AttributeValue, o Re
 		}
 	}
 	table, _ := d.identity()
-	moved := before != nil && (text(item[attrTableID]) != table.id || text(item[attrTableCreated]) != table.created)
+	moved := before != nil && (text(item[attrTableID]) != table.id || digits(item[attrTableCreated]) != table.created)
 	r, err := o.plan(before, moved, d.knownCounter(scope))
 	if err != nil {
 		return r, d.refuse(scope, nil, err.Error(), o.cures(scope, before, before != nil)...)

@@ -364,7 +364,7 @@ func TestDynamoDBAnswers(t *testing.T) {
 		a    answers
 	}{
 		{"issue", issue, answers{updated: counting}},
-		{"issue, a number that is none", issue, answers{updated: with(counting, item{"number": str("x")})}},
+		{"issue, a number that is none", issue, answers{updated: with(counting, item{"number": num("x")})}},
 		{"issue, a number of 0", issue, answers{updated: with(counting, item{"number": num("0")})}},
 		{"issue, a number that was issued", issue, answers{updated: with(counting, item{"number": num("48")})}},
 		{"issue, no id", issue, answers{updated: with(counting, item{"issuer": nil})}},
@@ -399,7 +399,7 @@ func TestDynamoDBAnswers(t *testing.T) {
 		{"lease, no counter", readLease, answers{}},
 		{"lease, no answer", readLease, answers{readErr: broken}},
 		{"lease, no id", readLease, answers{item: with(leased, item{"issuer": str("x")})}},
-		{"lease, a number that is none", readLease, answers{item: with(leased, item{"lease_number": str("x")})}},
+		{"lease, a number that is none", readLease, answers{item: with(leased, item{"lease_number": num("x")})}},
 		{"lease, no version", readLease, answers{item: with(leased, item{"lease_version": str("x")})}},
 		{"lease, no time to live", readLease, answers{item: with(leased, item{"lease_ttl": str("x")})}},
 		{"lease, since never", readLease, answers{item: with(leased, item{"lease_since": str("x")})}},
@@ -532,7 +532,7 @@ func value(v types.AttributeValue) string {
 	if s, ok := v.(*types.AttributeValueMemberS); ok {
 		return fmt.Sprintf("%q", s.Value)
 	}
-	return text(v)
+	return digits(v)
 }
 
 // expand puts names and values where an expression refers to them, long references first.

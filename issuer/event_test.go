@@ -101,7 +101,7 @@ func TestEventRetention(t *testing.T) {
 				t.Fatal(err)
 			}
 			to := time.Now().Add(keep).Unix()
-			got, err := strconv.ParseInt(text(f.events[itemOfA]["expires"]), 10, 64)
+			got, err := strconv.ParseInt(digits(f.events[itemOfA]["expires"]), 10, 64)
 			if err != nil || got < from || got > to {
 				t.Errorf("kept for %v: expires at %d, %v; want %d to %d", keep, got, err, from, to)
 			}

@@ -143,16 +143,16 @@ func (d *DynamoDB) lease(scope string, item map[string]types.AttributeValue) (Le
 	if item[attrLeaseVersion] == nil {
 		return LeaseRecord{}, nil
 	}
-	r := LeaseRecord{Owner: text(item[attrLeaseOwner]), Released: text(item[attrLeaseReleased]) == "1", Root: text(item[attrLeaseRoot])}
+	r := LeaseRecord{Owner: text(item[attrLeaseOwner]), Released: digits(item[attrLeaseReleased]) == "1", Root: text(item[attrLeaseRoot])}
 	id, err := guard.ParseIssuerID(text(item[attrIssuer]))
 	if err != nil {
 		return LeaseRecord{}, d.refuse(scope, err, "the counter's issuer id is damaged", takeIDCure(scope))
 	}
-	n, numberErr := strconv.ParseInt(text(item[attrLeaseNumber]), 10, 64)
+	n, numberErr := strconv.ParseInt(digits(item[attrLeaseNumber]), 10, 64)
 	r.Token, err = guard.NewToken(id, scope, n)
 	var versionErr, sinceErr, heartbeatErr error
 	r.Version, versionErr = guard.ParseWriteID(text(item[attrLeaseVersion]))
-	ttl, ttlErr := strconv.ParseInt(text(item[attrLeaseTTL]), 10, 32)
+	ttl, ttlErr := strconv.ParseInt(digits(item[attrLeaseTTL]), 10, 32)
 	r.TTL = time.Duration(ttl) * time.Millisecond
 	r.Since, sinceErr = time.Parse(time.RFC3339Nano, text(item[attrLeaseSince]))
 	r.Beat, heartbeatErr = time.Parse(time.RFC3339Nano, text(item[attrLeaseHeartbeat]))
