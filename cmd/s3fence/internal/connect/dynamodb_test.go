@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/internal/base/sentinel"
@@ -51,6 +52,32 @@ func TestASilentDynamoDBIsOutlasted(t *testing.T) {
 			}
 			if _, err := issuer.OpenDynamoDB(t.Context(), client, "fences"); !errors.Is(err, tt.want) {
 				t.Errorf("silent for %v, with a patience of %v: %v", tt.silence, tt.retryBudget, err)
+			}
+		})
+	}
+}
+
+func TestThrottlingIsOutlasted(t *testing.T) {
+	for throttling, succeeds := range map[time.Duration]bool{100 * time.Second: true, time.Hour: false} {
+		synctest.Test(t, func(t *testing.T) {
+			end := time.Now().Add(throttling)
+			c := &Clients{Log: slog.New(slog.DiscardHandler), cfg: &aws.Config{
+				Region: "us-east-1", BaseEndpoint: new("http://127.0.0.1:1"), Credentials: aws.AnonymousCredentials{},
+				HTTPClient: smithyhttp.ClientDoFunc(func(*http.Request) (*http.Response, error) {
+					if time.Now().Before(end) {
+						const body = `{"__type":"com.amazonaws.dynamodb.v20120810#ProvisionedThroughputExceededException"}`
+						return &http.Response{StatusCode: http.StatusBadRequest, Body: io.NopCloser(strings.NewReader(body))}, nil
+					}
+					return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(`{"Table": {}}`))}, nil
+				}),
+			}}
+			client, err := c.DynamoDB(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			_, err = client.DescribeTable(t.Context(), &dynamodb.DescribeTableInput{TableName: new("fences")})
+			if (err == nil) != succeeds || (err != nil && !strings.Contains(err.Error(), "ProvisionedThroughputExceeded")) {
+				t.Errorf("throttled for %v: %v", throttling, err)
 			}
 		})
 	}
