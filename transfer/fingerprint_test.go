@@ -75,7 +75,7 @@ func TestFixedTimesHideNoChange(t *testing.T) {
 			for _, step := range [][3]string{{"1.js", "created", "created"}, {"2.js", "replaced", "replaced"}, {"2.js", "unchanged", "already-applied"}} {
 				src := build(step[0])
 				with(func(o SyncOptions) summary {
-					return collect(SyncUp(t.Context(), p.g, issue(t, p.l, "s"), src, "m", &SyncUpOptions{SyncOptions: o}))
+					return collect(SyncUp(t.Context(), p.g, p.owner(), src, "m", &SyncUpOptions{SyncOptions: o}))
 				}).want(t, nil, "index.html "+step[1])
 				_, j, _, err := Begin(t.Context(), BeginOptions{File: file, Run: state.Run{Op: "up"}, Token: tok,
 					Take: func(context.Context) (guard.Token, error) { return tok, nil }})

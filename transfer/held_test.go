@@ -24,6 +24,7 @@ func TestHeldFilesComeLast(t *testing.T) {
 			return Upload(ctx, g, tok, src, "in", &o)
 		},
 		"sync": func(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, o UploadOptions) iter.Seq2[Result, error] {
+			_, _ = g.Claim(ctx, tok, nil) // SyncUp fails without it
 			return SyncUp(ctx, g, tok, src, "in", &SyncUpOptions{UploadOptions: o})
 		},
 	} {

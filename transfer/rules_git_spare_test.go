@@ -69,7 +69,7 @@ func TestSparedObjectShowsANewerOwner(t *testing.T) {
 	t.Parallel()
 	p := newPlace(t)
 	p.put("s", "m/page", "1")
-	older := issue(t, p.l, "s")
+	older := p.owner()
 	p.put("s", "m/new.js", "1")
 	root := tree(t, map[string]string{"dist/a": "1"})
 	o := deleteUp()

@@ -26,12 +26,10 @@ func TestSyncUpAfterLateOwner(t *testing.T) {
 			sync := func(tok guard.Token, text string) summary {
 				return collect(SyncUp(t.Context(), p.g, tok, Dir(tree(t, map[string]string{"a": text})), "m", nil))
 			}
-			sync(first, "total=100").want(t, nil, "a created")
-			sync(second, "total=250").want(t, nil, "a replaced")
+			sync(claim(t, p.g, first), "total=100").want(t, nil, "a created")
+			sync(claim(t, p.g, second), "total=250").want(t, nil, "a replaced")
 			sync(second, "total=250").want(t, nil, "a unchanged") // and not a replay
-			if late := sync(first, "total=100"); late.count("stale") != 1 {
-				t.Errorf("the older owner: %q", late.lines)
-			}
+			sync(first, "total=100").want(t, guard.ErrStale)
 			if got := p.live("m/")["a"]; got != "total=250" {
 				t.Errorf("the object has %s", got)
 			}
@@ -65,8 +63,8 @@ func TestSyncUpForgetsGuesses(t *testing.T) {
 	mirror := func(o SyncOptions) summary { return p.mirror(dir, SyncUpOptions{SyncOptions: o}) }
 	with(mirror).want(t, nil, "a replaced")
 	p.heads.Store(0)
-	if with(mirror).want(t, nil, "a unchanged"); p.heads.Load() != 0 {
-		t.Errorf("%d requests for a remembered file", p.heads.Load())
+	if with(mirror).want(t, nil, "a unchanged"); p.heads.Load() != 2 {
+		t.Errorf("%d requests for a remembered file, want only two reads of the fence", p.heads.Load())
 	}
 }
 
@@ -86,10 +84,10 @@ func TestSyncUpEqualBytes(t *testing.T) {
 		counted := &plain{Store: g.Store()}
 		for range 3 {
 			time.Sleep(time.Second)
-			collect(SyncUp(t.Context(), guard.New(counted, nil), issue(t, l, "s"), Dir(dir), "m", nil)).want(t, nil, "a unchanged", "b unchanged")
+			collect(SyncUp(t.Context(), guard.New(counted, nil), claim(t, guard.New(l.Store("bucket"), nil), issue(t, l, "s")), Dir(dir), "m", nil)).want(t, nil, "a unchanged", "b unchanged")
 		}
-		if n := counted.heads.Load() + counted.gets.Load(); n != 0 {
-			t.Errorf("%d requests besides the listings", n)
+		if n := counted.heads.Load() + counted.gets.Load(); n != 3*2 {
+			t.Errorf("%d requests besides the listings, want only two reads of the fence in each run", n)
 		}
 		if err := l.Close(); err != nil {
 			t.Error(err)

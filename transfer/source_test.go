@@ -16,7 +16,7 @@ import (
 func TestNoSource(t *testing.T) {
 	p := newPlace(t)
 	for _, src := range []Source{Dir(""), FS(nil), {}} {
-		collect(SyncUp(t.Context(), p.g, issue(t, p.l, "s"), src, "m", deleteUp())).want(t, guard.ErrInvalid)
+		collect(SyncUp(t.Context(), p.g, p.owner(), src, "m", deleteUp())).want(t, guard.ErrInvalid)
 		collect(Upload(t.Context(), p.g, issue(t, p.l, "s"), src, "m", nil)).want(t, guard.ErrInvalid)
 	}
 }

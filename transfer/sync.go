@@ -19,8 +19,8 @@ const (
 	// Unchanged means that the destination already has the file, so nothing was sent.
 	Unchanged guard.Outcome = "unchanged"
 	// Kept means that a file or object is missing from the source, but was not deleted. [Result.Why]
-	// gives the reason: [guard.ErrUnfenced], [guard.ErrScopeMismatch], or [guard.ErrPreconditionFailed]
-	// if it changed after it was listed.
+	// gives the reason: [guard.ErrPreconditionFailed] if it changed after it was listed, or else
+	// [guard.ErrUnfenced] or [guard.ErrScopeMismatch], with which the mirror then fails.
 	Kept guard.Outcome = "kept"
 )
 

@@ -98,13 +98,15 @@ func TestSyncUpDeletesOnlyItsOwn(t *testing.T) {
 			t.Fatal(err)
 		}
 		dir := tree(t, map[string]string{"a": "1", "b": "1"})
-		tok := issue(t, p.l, "s")
-		old := tok
-		tok = issue(t, p.l, "s")
+		tok := p.owner()
 		var up summary
-		for r, err := range SyncUp(t.Context(), p.g, tok, Dir(dir), "m", &SyncUpOptions{SyncOptions: SyncOptions{Delete: true}}) {
+		for r, err := range SyncUp(t.Context(), p.g, tok, Dir(dir), "m", &SyncUpOptions{UploadOptions{Put: guard.PutOptions{Sequence: 2}}, SyncOptions{Delete: true}}) {
+			if r.Key == "" {
+				up.err = err
+				continue
+			}
 			if r.Name == "b" { // the listing may have ended; no tombstone is written yet
-				if _, err := guard.New(p.Store, nil).Put(t.Context(), old, "m/rewritten", guard.Bytes([]byte("1")), nil); err != nil {
+				if _, err := guard.New(p.Store, nil).Put(t.Context(), tok, "m/rewritten", guard.Bytes([]byte("1")), nil); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -118,7 +120,7 @@ func TestSyncUpDeletesOnlyItsOwn(t *testing.T) {
 		if slices.Contains(up.lines, "rewritten deleted <nil>") {
 			kept = "rewritten deleted <nil>"
 		}
-		up.want(t, nil, "a created <nil>", "b created <nil>", "gone deleted <nil>", kept,
+		up.want(t, guard.ErrScopeMismatch, "a created <nil>", "b created <nil>", "gone deleted <nil>", kept,
 			"others kept scope mismatch", "unfenced kept object is not fenced")
 		live := p.live("")
 		for _, key := range []string{"mirror", "m", "m/others", "m/unfenced", "m/folder/"} {
@@ -134,15 +136,17 @@ func TestSyncUpKeepsWhatCameLater(t *testing.T) {
 	p := newPlace(t)
 	p.put("s", "m/rewritten", "1")
 	dir := tree(t, map[string]string{"a": "1"})
-	old := issue(t, p.l, "s")
+	tok := p.owner()
 	p.afterList = func() {
 		for _, key := range []string{"m/rewritten", "m/new"} {
-			if _, err := guard.New(p.Store, nil).Put(t.Context(), old, key, guard.Bytes([]byte("1")), nil); err != nil {
+			if _, err := guard.New(p.Store, nil).Put(t.Context(), tok, key, guard.Bytes([]byte("1")), nil); err != nil {
 				t.Error(err)
 			}
 		}
 	}
-	up := p.mirror(dir, SyncUpOptions{SyncOptions: SyncOptions{Delete: true}})
+	o := deleteUp()
+	o.Put.Sequence = 2
+	up := collect(SyncUp(t.Context(), p.g, tok, Dir(dir), "m", o))
 	up.want(t, nil, "a created", "rewritten kept")
 	if i := slices.IndexFunc(up.results, func(r Result) bool { return r.Name == "rewritten" }); i < 0 || up.results[i].Why != guard.ErrPreconditionFailed {
 		t.Errorf("%+v", up.results)
@@ -185,7 +189,7 @@ func TestSyncUpRefuses(t *testing.T) {
 		p := full(t)
 		dir := tree(t, map[string]string{"a": "1"})
 		src := Source{&unmounted{dirFS: dirFS(dir), then: dirFS(t.TempDir())}, dir}
-		up := collect(SyncUp(t.Context(), p.g, issue(t, p.l, "s"), src, "m", &SyncUpOptions{SyncOptions: SyncOptions{Delete: true}}))
+		up := collect(SyncUp(t.Context(), p.g, p.owner(), src, "m", &SyncUpOptions{SyncOptions: SyncOptions{Delete: true}}))
 		up.want(t, ErrEmptySource)
 		if got := p.live("m/"); len(got) != 5 {
 			t.Error(got)
@@ -209,7 +213,7 @@ func TestSyncUpRefuses(t *testing.T) {
 		p := full(t)
 		dir := tree(t, map[string]string{"a": "1", "dir/x": "1", "new": "1"})
 		src := Source{denying{dirFS(dir), []string{"dir"}}, dir}
-		up := collect(SyncUp(t.Context(), p.g, issue(t, p.l, "s"), src, "m", &SyncUpOptions{SyncOptions: SyncOptions{Delete: true}}))
+		up := collect(SyncUp(t.Context(), p.g, p.owner(), src, "m", &SyncUpOptions{SyncOptions: SyncOptions{Delete: true}}))
 		if up.count("deleted") != 0 || !errors.Is(up.err, ErrNotDeleted) || up.count("new created") != 1 || up.count("permission denied") != 1 {
 			t.Errorf("%v, %v", up.lines, up.err)
 		}
@@ -326,10 +330,11 @@ func TestSyncUpRequests(t *testing.T) {
 	dir := tree(t, files)
 	p.mirror(dir, SyncUpOptions{})
 	p.heads.Store(0)
-	if up := p.mirror(dir, SyncUpOptions{SyncOptions: SyncOptions{Delete: true}}); up.count("unchanged") != 300 || p.heads.Load() != 0 {
+	if up := p.mirror(dir, SyncUpOptions{SyncOptions: SyncOptions{Delete: true}}); up.count("unchanged") != 300 || p.heads.Load() != 2 { // of the fence
 		t.Errorf("%d unchanged, %d looks", up.count("unchanged"), p.heads.Load())
 	}
 	p.gets.Store(0)
+	p.heads.Store(0)
 	dst := t.TempDir()
 	if down := p.down(dst, SyncDownOptions{}); down.count("fetched") != 300 || p.gets.Load() != 300 {
 		t.Errorf("%d fetched, %d requests", down.count("fetched"), p.gets.Load())

@@ -34,11 +34,17 @@ type SyncUpOptions struct {
 // file is uploaded. If that upload would be refused, SyncUp downloads the object to compare it instead.
 // A file that changes while it is read is not written ([ErrChanged]); see also [ErrOutdated].
 //
+// If Put sets CacheControl or a header whose name begins with Content, a file is also uploaded if its
+// object has another value there. No other option of Put is compared.
+//
+// In a shared scope, tok must hold the scope's claim ([guard.Guard.Claim]), because an unchanged object
+// keeps its old number. Otherwise SyncUp writes nothing, and yields [ErrNotClaimed] or [guard.ErrStale].
+//
 // Only objects of tok's scope are deleted. Objects that have no fence record or belong to another scope
-// are [Kept]. So are objects that were written after they were listed, because the tombstone is
-// conditional on the listed ETag. Folder markers are never deleted. With Delete, if SyncUp sees that a
-// newer owner of the scope has written under prefix, it yields [guard.ErrStale] and starts no more
-// deletions.
+// are [Kept]. Unless there was another error, the sequence then ends with [guard.ErrUnfenced] or
+// [guard.ErrScopeMismatch]. An object that was written after it was listed is Kept without an error, like
+// any write after the mirror. Folder markers are never deleted. With Delete, if SyncUp sees that a newer
+// owner of the scope has written under prefix, it yields [guard.ErrStale] and starts no more deletions.
 //
 // Anything that exists in the source but is not uploaded counts as present, so its object is not
 // deleted. This covers unreadable files, files that vanish during the run, links that are not followed
@@ -56,10 +62,11 @@ type SyncUpOptions struct {
 // meanwhile. With DryRun, the outcomes are those of a real run.
 //
 // SyncUp takes one request per thousand listed objects, plus those for the writes, and one for each
-// compared file whose MD5 is not the ETag. If the store's listing has no metadata (as in most stores),
-// or the scope is exclusive, Delete takes one more for each object without a file. New prefixes are
-// listed once more at the end. Memory holds the names of all entries of each directory that is being
-// read, and about fifty bytes for each object to delete and each file under a new prefix.
+// compared file whose MD5 is not the ETag or whose headers are compared. If the store's listing has no
+// metadata (as in most stores), or the scope is exclusive, Delete takes one more for each object without
+// a file. New prefixes are listed once more at the end. Memory holds the names of all entries of each
+// directory that is being read, and about fifty bytes for each object to delete and each file under a
+// new prefix.
 func SyncUp(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, prefix string, opts *SyncUpOptions) iter.Seq2[Result, error] {
 	var o SyncUpOptions
 	if opts != nil {
@@ -78,6 +85,9 @@ func SyncUp(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, pr
 		if err == nil {
 			err = s.enter(ctx)
 		}
+		if err == nil && s.exclusive == nil {
+			err = s.checkClaim(ctx)
+		}
 		if err == nil {
 			var objects *guard.Guard // a rule that matches only objects protects them from Delete
 			if o.Delete {
@@ -90,7 +100,17 @@ func SyncUp(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, pr
 			return
 		}
 		defer s.count(ctx)()
-		s.run(ctx, yield)
+		var stayed keptObjects
+		over := false // the caller has left the loop, or already has an error
+		s.run(ctx, func(r Result, err error) bool {
+			stayed.add(r)
+			more := yield(r, err)
+			over = over || !more || err != nil
+			return more
+		})
+		if err := stayed.err(); err != nil && !over {
+			yield(Result{}, err)
+		}
 	}
 }
 
@@ -184,8 +204,8 @@ func (s *syncUp) run(ctx context.Context, yield func(Result, error) bool) {
 		yield(Result{}, err)
 		return
 	}
-	if !wrote && !failed && s.exclusive != nil { // so no write has checked whether there is a newer owner
-		if err := s.stillOwns(ctx); err != nil {
+	if !wrote && !failed { // so no write has checked whether there is a newer owner
+		if err := s.checkClaim(ctx); err != nil {
 			yield(Result{}, err)
 			return
 		}
@@ -201,15 +221,6 @@ func (s *syncUp) run(ctx context.Context, yield func(Result, error) bool) {
 	}
 }
 
-// stillOwns reads the fence of an exclusive scope, and returns the refusal that a write would get.
-func (s *syncUp) stillOwns(ctx context.Context) error {
-	_, err := s.g.ExclusiveScope(ctx, s.tok.Home(), s.tok.Scope())
-	if err == nil {
-		_, err = s.g.Claim(ctx, s.tok, &guard.ClaimOptions{DryRun: true})
-	}
-	return err
-}
-
 // planned is the result of a task.
 type planned struct {
 	done
@@ -220,8 +231,8 @@ type planned struct {
 
 func (s *syncUp) one(ctx context.Context, nth int, t task) planned {
 	switch t.do {
-	case comparing:
-		same, err := s.compare(ctx, t)
+	case comparing, skipping:
+		same, err := s.matches(ctx, t)
 		switch {
 		case err != nil:
 			s.ended(err)
@@ -229,8 +240,6 @@ func (s *syncUp) one(ctx context.Context, nth int, t task) planned {
 		case same:
 			return planned{done: s.unchanged(nth, t)}
 		}
-	case skipping:
-		return planned{done: s.unchanged(nth, t)}
 	case deleting:
 		return s.planDeletion(ctx, nth, t)
 	}
@@ -254,27 +263,38 @@ func (s *syncUp) unchanged(nth int, t task) done {
 	return done{Result: Result{Name: t.Name, File: t.Path, Key: t.object.Key, URL: t.object.URL, Outcome: Unchanged, Bytes: t.Size, Nth: nth}}
 }
 
+// matches reports whether an object of the file's size has its content, and the given headers.
+func (s *syncUp) matches(ctx context.Context, t task) (same bool, err error) {
+	info := t.object
+	if t.do == comparing {
+		if info, same, err = s.compare(ctx, t); err != nil || !same {
+			return false, err
+		}
+	}
+	return s.hasHeaders(ctx, info)
+}
+
 // compare reports whether an object of the file's size has identical content, or, with SizeOnly,
-// whether it is not a tombstone.
-func (s *syncUp) compare(ctx context.Context, t task) (same bool, err error) {
+// whether it is not a tombstone. info is the latest that it has learned about the object.
+func (s *syncUp) compare(ctx context.Context, t task) (info guard.Info, same bool, err error) {
 	if s.SizeOnly {
 		info, err := s.g.Stat(ctx, t.object.Key)
 		s.saw(info)
 		if errors.Is(err, guard.ErrNotFound) || guard.ReasonOf(err) == guard.ErrCorruptRecord {
-			return false, nil // the write reports it
+			return info, false, nil // the write reports it
 		}
-		return err == nil && !tombstone.Is(info.Record) && info.Size == t.Size, err
+		return info, err == nil && !tombstone.Is(info.Record) && info.Size == t.Size, err
 	}
 	f, err := s.src.open(t.Name)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return false, nil // the upload reports it
+		return info, false, nil // the upload reports it
 	case err != nil:
-		return false, unreadableError{err}
+		return info, false, unreadableError{err}
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	if f.at == nil || f.size != t.object.Size {
-		return false, nil
+		return info, false, nil
 	}
 	body := guard.ReaderAt(watched{f}, f.size)
 	info, same, known, err := sameBytes(ctx, s.g, t.object, body)
@@ -284,16 +304,16 @@ func (s *syncUp) compare(ctx context.Context, t task) (same bool, err error) {
 	}
 	switch {
 	case f.failed.Load():
-		return false, f.unreadable(err)
+		return info, false, f.unreadable(err)
 	case errors.Is(err, guard.ErrNotFound) || guard.ReasonOf(err) == guard.ErrCorruptRecord:
-		return false, nil
+		return info, false, nil
 	case err != nil:
-		return false, err
+		return info, false, err
 	}
 	if same {
 		s.remember(t.object.Key, f.size, f.fingerprint, info.ETag)
 	}
-	return same, nil
+	return info, same, nil
 }
 
 // owns reports whether the object is in the token's exclusive scope, where an unfenced object counts as

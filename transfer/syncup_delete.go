@@ -62,9 +62,32 @@ func (s *syncUp) deleteGone(ctx context.Context, failed bool, yield func(Result,
 	return ctx.Err() == nil
 }
 
-// saw notes an object or a tombstone that a newer owner of the scope wrote. That owner left
-// the old number on the objects that it found unchanged, so their own records would not
-// protect them from this mirror.
+// keptObjects counts the objects that a mirror may not delete.
+type keptObjects struct {
+	n     int
+	first Result
+}
+
+func (k *keptObjects) add(r Result) {
+	if guard.ReasonOf(r.Why) == "" {
+		return
+	}
+	if k.n == 0 || r.Key < k.first.Key {
+		k.first = r
+	}
+	k.n++
+}
+
+// err returns the error of a mirror that has left these objects in its destination, or nil if there are none.
+func (k *keptObjects) err() error {
+	if k.n == 0 {
+		return nil
+	}
+	return fmt.Errorf("%w: %s is not in the source, but this token may not delete it; objects kept: %d", k.first.Why, k.first.URL, k.n)
+}
+
+// saw notes an object or a tombstone that a newer owner of the scope wrote. That owner may rely on objects
+// that it has not written, and their own records would not protect them from this mirror.
 func (s *syncUp) saw(info guard.Info) {
 	if r := info.Record; r != nil && r.Issuer == s.tok.Issuer() && r.Scope == s.tok.Scope() && r.Number > s.tok.Number() {
 		s.newer.CompareAndSwap(nil, &listedObject{key: info.Key})

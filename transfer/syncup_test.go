@@ -20,8 +20,7 @@ import (
 	"github.com/s3fence/s3fence/issuer"
 )
 
-// A newer owner's mirror leaves the old number on unchanged objects. The older mirror must
-// not delete them once it has seen any of the newer owner's writes.
+// A mirror deletes nothing once it has seen a write of a newer owner, even if that has not claimed the scope.
 func TestOvertakenSyncUpDeletesNothing(t *testing.T) {
 	for _, tt := range []struct {
 		name, key        string
@@ -38,7 +37,7 @@ func TestOvertakenSyncUpDeletesNothing(t *testing.T) {
 			}
 			dir := tree(t, map[string]string{"a": "1"})
 			p.put("s", "m/wanted", "1")
-			old := issue(t, p.l, "s")
+			old := p.owner()
 			p.put("s", tt.key, "1")
 			if tt.tombstone {
 				if _, err := p.g.Delete(t.Context(), issue(t, p.l, "s"), tt.key, nil); err != nil {
@@ -60,7 +59,7 @@ func TestSyncUpStopsDeletingWhenOvertaken(t *testing.T) {
 		p.put("s", "m/"+string(name), "1")
 	}
 	var last error
-	for r, err := range SyncUp(t.Context(), p.g, issue(t, p.l, "s"), Dir(tree(t, map[string]string{"a": "1"})), "m", deleteUp()) {
+	for r, err := range SyncUp(t.Context(), p.g, p.owner(), Dir(tree(t, map[string]string{"a": "1"})), "m", deleteUp()) {
 		if last = err; r.Name == "b" {
 			p.put("s", "m/f", "2")
 		}
@@ -81,7 +80,7 @@ func TestSecondLoop(t *testing.T) {
 	}
 	o := deleteUp()
 	o.MaxDelete = NoDeletions
-	up := SyncUp(t.Context(), p.g, issue(t, p.l, "s"), Dir(dir), "m", o)
+	up := SyncUp(t.Context(), p.g, p.owner(), Dir(dir), "m", o)
 	collect(up).want(t, ErrTooManyDeletions, "a unchanged")
 	if err := os.Rename(aside, file); err != nil {
 		t.Fatal(err)
@@ -102,7 +101,7 @@ func TestSyncUpWithoutTimes(t *testing.T) {
 	p := newPlace(t)
 	for _, step := range [][2]string{{"1.0", "created"}, {"1.0", "unchanged"}, {"2.0", "replaced"}} {
 		src := FS(fstest.MapFS{"v": {Data: []byte(step[0])}})
-		collect(SyncUp(t.Context(), p.g, issue(t, p.l, "s"), src, "m", nil)).want(t, nil, "v "+step[1])
+		collect(SyncUp(t.Context(), p.g, p.owner(), src, "m", nil)).want(t, nil, "v "+step[1])
 	}
 }
 
@@ -112,7 +111,7 @@ func TestSyncUpOfReplacedSource(t *testing.T) {
 	p.put("s", "m/b", "1")
 	dir := tree(t, map[string]string{"c": "1"})
 	var last error
-	for r, err := range SyncUp(t.Context(), p.g, issue(t, p.l, "s"), Dir(dir), "m", deleteUp()) {
+	for r, err := range SyncUp(t.Context(), p.g, p.owner(), Dir(dir), "m", deleteUp()) {
 		if last = err; r.Name == "c" {
 			if err := errors.Join(os.Rename(dir, filepath.Join(t.TempDir(), "moved")), os.Mkdir(dir, 0o700)); err != nil {
 				t.Fatal(err)
@@ -155,7 +154,7 @@ func TestSyncUpProgress(t *testing.T) {
 // An overtaken mirror fails even if it has nothing to delete.
 func TestOvertakenSyncUpFails(t *testing.T) {
 	p := newPlace(t)
-	old := issue(t, p.l, "s")
+	old := p.owner()
 	p.put("s", "m/a", "2")
 	up := collect(SyncUp(t.Context(), guard.New(p.Store, nil), old, Dir(tree(t, map[string]string{"a": "1"})), "m", deleteUp()))
 	if up.count("stale token") != 1 {
@@ -227,7 +226,7 @@ func TestStreamsAreRemembered(t *testing.T) {
 		{archive("2", time.Minute), "a replaced", "a replaced"},
 	} {
 		with(func(o SyncOptions) summary {
-			return collect(SyncUp(t.Context(), p.g, issue(t, p.l, "s"), step.src, "m", &SyncUpOptions{SyncOptions: o}))
+			return collect(SyncUp(t.Context(), p.g, p.owner(), step.src, "m", &SyncUpOptions{SyncOptions: o}))
 		}).want(t, nil, step.sync)
 		_, j, _, err := Begin(t.Context(), BeginOptions{File: file, Run: state.Run{Op: "up", Source: "zip", Target: "r"}, Token: resumed,
 			Take: func(context.Context) (guard.Token, error) { return resumed, nil }})

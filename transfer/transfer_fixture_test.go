@@ -45,6 +45,21 @@ func issue(t *testing.T, l *localstack.Local, scope string) guard.Token {
 	return tok
 }
 
+// claim claims the shared scope of tok, as SyncUp requires.
+func claim(t *testing.T, g *guard.Guard, tok guard.Token) guard.Token {
+	t.Helper()
+	if _, err := g.Claim(t.Context(), tok, nil); err != nil {
+		t.Fatal(err)
+	}
+	return tok
+}
+
+// owner returns a new token of the shared scope s, which has claimed it.
+func (p *place) owner() guard.Token {
+	p.t.Helper()
+	return claim(p.t, guard.New(p.Store, nil), issue(p.t, p.l, "s"))
+}
+
 // tree creates a folder with files of the given texts, an hour old.
 func tree(t *testing.T, files map[string]string) string {
 	t.Helper()
@@ -208,7 +223,7 @@ func newPlace(t *testing.T) *place {
 // mirror is SyncUp of a folder with a fresh token.
 func (p *place) mirror(dir string, o SyncUpOptions) summary {
 	p.t.Helper()
-	return collect(SyncUp(p.t.Context(), p.g, issue(p.t, p.l, "s"), Dir(dir), "m", &o))
+	return collect(SyncUp(p.t.Context(), p.g, p.owner(), Dir(dir), "m", &o))
 }
 
 func (p *place) down(dir string, o SyncDownOptions) summary {

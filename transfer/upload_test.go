@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"iter"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -424,12 +423,7 @@ func TestDeposedUploadStops(t *testing.T) {
 		t.Fatal(err)
 	}
 	o := UploadOptions{Concurrency: 1}
-	for _, run := range []iter.Seq2[Result, error]{
-		Upload(t.Context(), p.g, old, Dir(dir), "m", &o),
-		SyncUp(t.Context(), p.g, old, Dir(dir), "m", &SyncUpOptions{UploadOptions: o}),
-	} {
-		if up := collect(run); len(up.lines) != 1 || up.count("stale token") != 1 {
-			t.Errorf("%q, %v", up.lines, up.err)
-		}
+	if up := collect(Upload(t.Context(), p.g, old, Dir(dir), "m", &o)); len(up.lines) != 1 || up.count("stale token") != 1 {
+		t.Errorf("%q, %v", up.lines, up.err)
 	}
 }

@@ -46,7 +46,7 @@ func TestVanishedFolder(t *testing.T) {
 			for _, dryRun := range []bool{true, false} {
 				o := deleteUp()
 				o.Put.DryRun = dryRun
-				collect(SyncUp(t.Context(), p.g, issue(t, p.l, "s"), FS(fsys), "m", o)).
+				collect(SyncUp(t.Context(), p.g, p.owner(), FS(fsys), "m", o)).
 					want(t, nil, "b.txt created", "b vanished", "c created", "gone deleted")
 			}
 		})
@@ -58,7 +58,7 @@ func TestVanishedFolderLeavesAnEmptySource(t *testing.T) {
 	p := newPlace(t)
 	p.put("s", "m/a", "1")
 	src := FS(vanishing{dirFS(tree(t, map[string]string{"b/c": "1"})), "b"})
-	collect(SyncUp(t.Context(), p.g, issue(t, p.l, "s"), src, "m", deleteUp())).want(t, ErrEmptySource, "b vanished")
+	collect(SyncUp(t.Context(), p.g, p.owner(), src, "m", deleteUp())).want(t, ErrEmptySource, "b vanished")
 }
 
 // A name like that of an unfinished download, but in lower case, is an ordinary file if the disk tells them apart.

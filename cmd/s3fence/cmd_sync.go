@@ -40,7 +40,7 @@ func newSyncCommand(a *app) *command {
 		Short: "Mirror a directory to a prefix using one token, or a prefix to a directory",
 		Long: `Sync makes DST match SRC. One of them must be a local directory, and the other
 s3://BUCKET/PREFIX. Sync transfers each file that is missing or different in DST. All
-uploads use one fencing token.
+uploads use one fencing token, which comes from --number, --scope or --token.
 
 If a file and its object have the same size, sync compares their content. Timestamps are
 not enough, because an older owner's delayed upload has a newer timestamp. A download also
@@ -48,10 +48,18 @@ replaces a file whose timestamp differs from its object's. --state caches the re
 the comparison, so that unchanged files are not read again. See docs/reference/sync.md for
 the number of requests.
 
+If you pass --cache-control or a --content-* flag, sync also uploads each file whose object
+has another value for that header. Other headers, metadata and tags are not compared.
+
 For a deploy, just pass the build number as --number. DST is then the scope, and older
-builds are refused. If you have no build numbers, generate the files and call sync inside
-"s3fence run". With only --scope DST, sync takes its token when the upload begins, so the
-sync that starts last wins, however old its files are.
+builds are refused. A whole bucket that has objects first needs "s3fence init --numbered".
+If you have no build numbers, generate the files and call sync inside "s3fence run". With
+only --scope DST, sync takes its token when the upload begins, so the sync that starts last
+wins, however old its files are.
+
+An unchanged object keeps its old token number. In a shared scope, an older token could
+therefore overwrite it, so sync refuses to upload there unless its token has claimed the
+scope. Use put -r, or make DST the scope.
 
 With --delete, sync deletes anything in DST that is not in SRC. In a shared scope, each
 delete leaves a tombstone (see "s3fence help rm"); in an exclusive scope or a directory,
@@ -59,12 +67,12 @@ it leaves nothing. Deletes start only after all transfers have succeeded. Nothin
 deleted if a file can't be read, or if there would be more than --max-delete deletes. An
 empty SRC may be an unmounted disk, so it is refused unless you pass --allow-empty-source.
 
---delete never touches excluded files or anything outside DST. In a directory, it keeps
-anything that is not a regular file or that changed during the sync. In a bucket, it keeps
-objects that belong to another scope, objects that were written after they were listed
-and, in a shared scope, objects without token metadata. Sync reports such objects even
-with --quiet. However, an exclusive scope does delete another scope's objects if that
-scope was ended with leave or owns different prefixes, as is the case for copied objects.
+--delete never touches excluded files, anything outside DST, or anything that was written
+after sync had listed it. In a directory, it deletes only regular files. In a bucket, it
+can't delete the objects of another scope or, in a shared scope, objects without token
+metadata. Sync then does the rest of its work and exits with code 14 or 13. However, an
+exclusive scope does delete another scope's objects if that scope was ended with leave or
+owns different prefixes, as is the case for copied objects.
 
 --include and --exclude work as in put -r. Uploads follow symbolic links, but downloads
 never write through one. If a file can't be read, sync continues with the others and lists
@@ -212,7 +220,9 @@ func syncUp(ctx context.Context, a *app, dir, dst string, p syncFlags) error {
 	if err != nil {
 		return err
 	}
-	who, err := a.owner(ctx, g, at.folder(), p.DryRun, func(scope string) error {
+	// A new token of a shared scope has not claimed it. A dry run finds any other error, and uses up no number.
+	unclaimed := a.scope != nil && a.scope.Token.IsZero() && !a.scope.Exclusive() && !a.scope.Numbered()
+	who, err := a.owner(ctx, g, at.folder(), p.DryRun || unclaimed, func(scope string) error {
 		o := &transfer.SyncUpOptions{UploadOptions: transfer.UploadOptions{Walk: p.Walk, Put: p.PutOptions}, SyncOptions: p.SyncOptions}
 		if err := o.Check(ctx, scope, transfer.Dir(dir), at.key); err != nil {
 			return err
@@ -225,6 +235,9 @@ func syncUp(ctx context.Context, a *app, dir, dst string, p syncFlags) error {
 	if err != nil && !errors.As(err, new(callError)) {
 		return err
 	}
+	if err == nil && unclaimed {
+		err = transfer.ErrNotClaimed
+	}
 	bar := a.terminal.Progress("sending", console.Unknown, console.Bytes)
 	t := syncTally(a, dst, bar, p)
 	t.Outcomes = []string{string(guard.Created), string(guard.Replaced), string(transfer.Unchanged), string(guard.Removed),
@@ -232,6 +245,8 @@ func syncUp(ctx context.Context, a *app, dir, dst string, p syncFlags) error {
 	result := func(res transfer.Result, err error) batch.Result {
 		return sentUp(a, at.bucket, res, err, p.DryRun)
 	}
+	var stayed kept
+	defer func() { a.hintSync(t.Worst(), &stayed, who.tok, at.folder().url) }() // after the summary
 	if t.unsendable(ctx, err, p.failFast, result) || !t.begin(who, err) {
 		return t.end()
 	}
@@ -242,8 +257,6 @@ func syncUp(ctx context.Context, a *app, dir, dst string, p syncFlags) error {
 	up.Total = nil // how much has changed is unknown
 	shared := who.tok.Home() == "" && !p.DryRun
 	o := &transfer.SyncUpOptions{UploadOptions: *up, SyncOptions: p.SyncOptions}
-	var stayed kept
-	defer stayed.say(a, who.tok, at.folder().url, p.DryRun) // after the summary
 	for res, err := range transfer.SyncUp(ctx, g, who.tok, transfer.Dir(dir), at.key, o) {
 		stayed.add(res)
 		if shared && res.Outcome == guard.Removed {

@@ -17,7 +17,7 @@ func TestDryRunCreatesNoStateFile(t *testing.T) {
 	for _, line := range []string{
 		"put --dryrun --state up.db --scope s out/a s3://demo/in/a",
 		"put -r --dryrun --state up.db --resume up.journal --scope s out s3://demo/in",
-		"sync --dryrun --state up.db --scope s out s3://demo/in",
+		"sync --dryrun --state up.db --scope s3://demo/site/ out s3://demo/site",
 		"sync --dryrun --state up.db s3://demo/in copy",
 	} {
 		runLocal(t, 0, line, nil)
@@ -25,7 +25,7 @@ func TestDryRunCreatesNoStateFile(t *testing.T) {
 			t.Fatalf("s3fence %s has created %q", line, made)
 		}
 	}
-	runLocal(t, 1, "sync --dryrun --state missing/up.db --scope s out s3://demo/in", nil) // as the real run would
+	runLocal(t, 1, "sync --dryrun --state missing/up.db --scope s3://demo/site/ out s3://demo/site", nil) // as the real run would
 }
 
 func TestResumeReadsTokenOnce(t *testing.T) {

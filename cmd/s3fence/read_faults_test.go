@@ -230,11 +230,12 @@ func ordinaryCommands() []string {
 		"claim " + exclusiveOut,
 		"lease show s3://data/out/",
 		"leave --yes s3://data/out/",
+		"sync --delete files s3://data/out/sub/ " + exclusiveOut,
 		"adopt " + sharedLogs + " s3://data/logs/plain",
 	}
 	for scope, prefix := range map[string]string{exclusiveOut: "s3://data/out/", sharedLogs: "s3://data/logs/"} {
 		for _, line := range []string{
-			"put - @a", "put -r files @", "sync --delete files @sub/", "cp @a @b", "cp s3://other/k @c", "mv @a @c", "rm @a", "rm -r @sub/",
+			"put - @a", "put -r files @", "cp @a @b", "cp s3://other/k @c", "mv @a @c", "rm @a", "rm -r @sub/",
 		} {
 			lines = append(lines, strings.ReplaceAll(line, "@", prefix)+" "+scope)
 		}

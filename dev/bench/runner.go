@@ -288,7 +288,7 @@ func (r *runner) once(
 	if change != nil {
 		change(&u)
 	}
-	if err := r.newToken(&u); err != nil {
+	if err := r.newTokenFor(ctx, w, &u); err != nil {
 		return nil, err
 	}
 	syscall.Sync() // don't charge this run for the previous one's pending writes

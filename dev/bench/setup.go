@@ -64,7 +64,7 @@ func (r *runner) fill(ctx context.Context, w *workload, c contestant, u upload, 
 		endpoint = r.server.URL
 	}
 	if !r.populated[u.key] {
-		if err := r.newToken(&u); err != nil {
+		if err := r.newTokenFor(ctx, w, &u); err != nil {
 			return err
 		}
 		if _, err := r.process(ctx, c.argv(u), endpoint, nil, false, nil); err != nil {
@@ -73,7 +73,7 @@ func (r *runner) fill(ctx context.Context, w *workload, c contestant, u upload, 
 		r.populated[u.key] = true
 	}
 	if w.mode == "synced" { // send the changes made for the previous run
-		if err := r.newToken(&u); err != nil {
+		if err := r.newTokenFor(ctx, w, &u); err != nil {
 			return err
 		}
 		_, err := r.process(ctx, c.argv(u), endpoint, nil, false, nil)
@@ -103,6 +103,18 @@ func (r *runner) newToken(u *upload) error {
 		}
 	}
 	u.token = tok.String()
+	return err
+}
+
+// newTokenFor is newToken for a workload. If that may run sync, the token also claims the shared scope.
+func (r *runner) newTokenFor(ctx context.Context, w *workload, u *upload) error {
+	if err := r.newToken(u); err != nil || (!w.isMirror() && w.mode != "list") || u.exclusive {
+		return err
+	}
+	tok, err := guard.ParseToken(u.token)
+	if err == nil {
+		_, err = guard.New(s3store.New(r.client, u.bucket, nil), nil).Claim(ctx, tok, nil)
+	}
 	return err
 }
 

@@ -135,7 +135,7 @@ func TestKillSync(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return tok.String()
+		return claimedToken(t, m, bucket, tok)
 	}
 	must := func(args ...string) { succeeds(t, m, args...) }
 	killed := func(args []string, requests int) {
@@ -149,7 +149,7 @@ func TestKillSync(t *testing.T) {
 		sync := func(n int64, from, to string) []string {
 			args := []string{"sync", "-q", "--delete", "--sse", "aws:kms", "--concurrency", "4", from, to}
 			if n > 0 {
-				return append(args, "--token", token(n))
+				return append(args, "--token", token(3*int64(round)+n))
 			}
 			return append(args[:3:3], args[5:]...) // nothing is encrypted locally
 		}

@@ -48,6 +48,13 @@ func TestSettleUnknownOutcome(t *testing.T) {
 		}
 	}
 	fence := guard.ScopeFenceKey("", "nightly/report")
+	unclaim := func(t *testing.T) {
+		t.Helper()
+		b := bucket
+		if _, err := client.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &b, Key: &fence}); err != nil {
+			t.Fatal(err)
+		}
+	}
 	for _, tt := range []struct {
 		name  string
 		args  func(at string) []string // at is the URL of a prefix of its own
@@ -84,13 +91,14 @@ func TestSettleUnknownOutcome(t *testing.T) {
 				key := prefix + tt.key
 				if tt.key == fence {
 					key = fence
-					b := bucket
-					if _, err := client.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &b, Key: &key}); err != nil {
-						t.Fatal(err)
-					}
+					unclaim(t)
 				}
 				if tt.begin != nil {
 					tt.begin(t, key)
+				}
+				if strings.HasPrefix(tt.name, "sync") {
+					claimedToken(t, m, bucket, nthToken(t, 48))
+					defer unclaim(t)
 				}
 				method, nth := http.MethodPut, 1
 				if strings.HasPrefix(tt.name, "adopt") { // it copies in parts: Create, then Complete
@@ -214,7 +222,9 @@ func TestSettleUnderTakenToken(t *testing.T) {
 			return []string{"publish", "--scope", "s", dir, strings.TrimSuffix(url, "/")}
 		}, "already published"},
 		{"mv", "old", func(url string) []string { return []string{"mv", "--scope", "s", url + "old", url + "new"} }, "already applied"},
-		{"sync", "old", func(url string) []string { return []string{"sync", "--delete", "--scope", "s", dir, url} }, "already applied"},
+		{"sync", "old", func(url string) []string {
+			return []string{"run", "--scope", "s", "--root", "s3://" + bucket, "--", exe(), "sync", "--delete", dir, url}
+		}, "already applied"},
 		{"run", "k", func(url string) []string { return []string{"run", "--scope", "s", "--", exe(), "put", file, url + "k"} }, "already applied"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

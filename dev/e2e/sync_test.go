@@ -16,6 +16,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
+	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -56,7 +57,7 @@ func TestSyncOnMinIO(t *testing.T) {
 	sync := func(want string, args ...string) {
 		t.Helper()
 		n++
-		args = append([]string{"sync", "--json", "--sse", "aws:kms", "--token", nthToken(t, n).String()}, args...)
+		args = append([]string{"sync", "--json", "--sse", "aws:kms", "--token", claimedToken(t, m, bucket, nthToken(t, n))}, args...)
 		exit, stdout, _ := run(append(args, src, "s3://"+bucket+"/site")...)
 		if exit != 0 || !strings.Contains(stdout, `"counts":`+want) {
 			t.Errorf("%v: exit code %d, want %s: %s", args, exit, want, stdout[max(0, len(stdout)-400):])
@@ -90,7 +91,7 @@ func TestSyncOnMinIO(t *testing.T) {
 	// A deleted file becomes a folder, which MinIO does not list. Another key sorts between them.
 	write("d1/f001.txt", 1)
 	write("d1/f001/part", 1)
-	exit, _, stderr := run("sync", "--token", nthToken(t, n+1).String(), src, "s3://"+bucket+"/site")
+	exit, _, stderr := run("sync", "--token", claimedToken(t, m, bucket, nthToken(t, n+1)), src, "s3://"+bucket+"/site")
 	if exit != 1 || !strings.Contains(stderr, "no listing shows the prefix s3://sync/site/d1/f001/,") {
 		t.Errorf("exit code %d: %s", exit, stderr)
 	}
@@ -125,7 +126,7 @@ func TestSyncListingFails(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(src, "1"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if exit, stdout, _ := run("sync", "--json", "--delete", "--token", nthToken(t, 2).String(), src, "s3://"+bucket+"/m"); exit != 1 || strings.Contains(stdout, `"deleted"`) {
+	if exit, stdout, _ := run("sync", "--json", "--delete", "--token", claimedToken(t, m, bucket, nthToken(t, 2)), src, "s3://"+bucket+"/m"); exit != 1 || strings.Contains(stdout, `"deleted"`) {
 		t.Errorf("up: exit code %d: %s", exit, stdout)
 	}
 	if exit, stdout, _ := run("sync", "--json", "--delete", "s3://"+bucket+"/m", src); exit != 1 || strings.Contains(stdout, `"deleted"`) {
@@ -163,7 +164,7 @@ func TestSyncOutdated(t *testing.T) {
 	}
 	write("old", 2*time.Hour)
 	var said strings.Builder
-	cmd := program(t, serverstest.At(m, p.URL()), "sync", "--sse", "aws:kms", "--token", tokenOf48, filepath.Dir(file), "s3://"+bucket+"/m")
+	cmd := program(t, serverstest.At(m, p.URL()), "sync", "--sse", "aws:kms", "--token", claimedToken(t, m, bucket, nthToken(t, 48)), filepath.Dir(file), "s3://"+bucket+"/m")
 	cmd.Stderr = &said
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -177,4 +178,14 @@ func TestSyncOutdated(t *testing.T) {
 	if exit, out, _ := runHint(t, "compare", said.String(), "", cmd.Env...); exit != 0 || !strings.HasPrefix(out, "replaced ") {
 		t.Errorf("exit code %d: %s", exit, out)
 	}
+}
+
+// claimedToken claims a shared scope in a bucket, as a sync requires, and returns the token's text.
+func claimedToken(t *testing.T, m *servers.Server, bucket string, tok guard.Token) string {
+	t.Helper()
+	g := guard.New(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
+	if _, err := g.Claim(t.Context(), tok, nil); err != nil && !errors.Is(err, guard.ErrReplayed) {
+		t.Fatal(err)
+	}
+	return tok.String()
 }

@@ -172,6 +172,9 @@ var byteCalls = map[string]func(*byteAttempt) ([]byte, error){
 		return a.transferred(transfer.Upload(a.ctx, a.g, a.tok, transfer.FS(archive{a}), "", o))
 	},
 	"SyncUp": func(a *byteAttempt) ([]byte, error) {
+		if _, err := a.g.Claim(a.t.Context(), a.tok, nil); err != nil {
+			return nil, err
+		}
 		o := new(transfer.SyncUpOptions)
 		o.Put = a.opts
 		o.Progress = a.progress

@@ -2,20 +2,15 @@ package main
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/transfer"
 )
 
-// kept counts the objects that a sync --delete could not delete.
+// kept describes the objects that a sync --delete could not delete.
 type kept struct {
-	n       int64
-	first   transfer.Result
-	outside bool
+	outside bool // one is outside the prefixes of the exclusive scope
 	// issuers lists the issuers of the first objects that could be deleted once adopted. The zero id
 	// stands for unfenced objects.
 	issuers []guard.IssuerID
@@ -27,10 +22,6 @@ const maxKeptIssuers = 5
 func (k *kept) add(res transfer.Result) {
 	if res.Outcome != transfer.Kept {
 		return
-	}
-	k.n++
-	if k.n == 1 {
-		k.first = res
 	}
 	var id guard.IssuerID
 	switch {
@@ -46,24 +37,18 @@ func (k *kept) add(res transfer.Result) {
 	}
 }
 
-// say reports the kept objects, even under -q: the exit code is 0, and the objects are still there for readers.
-func (k *kept) say(a *app, tok guard.Token, folder string, dryRun bool) {
-	if k.n == 0 {
+// hintSync prints the hints for an upward sync with tok that has ended with err.
+func (a *app) hintSync(err error, k *kept, tok guard.Token, folder string) {
+	if errors.Is(err, transfer.ErrNotClaimed) {
+		for _, line := range a.invocation("").NotClaimed() {
+			a.printHint(line)
+		}
+	}
+	failed := errors.Is(err, guard.ErrUnfenced) || errors.Is(err, guard.ErrScopeMismatch)
+	if !failed || (k.issuers == nil && !k.outside) {
 		return
 	}
-	verb := "kept"
-	if dryRun {
-		verb = "would keep"
-	}
-	why := k.first.Why.Error()
-	if errors.Is(k.first.Why, guard.ErrPreconditionFailed) {
-		why = "it changed after it was listed, so run this again"
-	}
-	fmt.Fprintf(a.stderr, "s3fence: --delete %s %s that the source does not have, such as %s: %s\n",
-		verb, report.Count(k.n, "object"), console.Printable(k.first.URL), why)
-	if dryRun {
-		return
-	}
+	a.printHint("if the kept objects should stay, pass their names to --exclude")
 	for _, line := range a.invocation("").Kept(k.issuers) {
 		a.printHint(line)
 	}
