@@ -58,10 +58,13 @@ func TestBadURLsCreateNothing(t *testing.T) {
 	}
 	_, err := scope.Use(t.Context(), guard.New(w.local.Store("data"), &guard.Options{Root: "team"}), reports, scope.UseOptions{})
 	w.says(withCure(err), guard.ErrInvalid, "s3fence init --scope NAME --exclusive "+reports)
+	_, err = scope.Use(t.Context(), w.process(nil), "s3://data/", scope.UseOptions{Numbered: true})
+	w.says(withCure(err), guard.ErrInvalid, "it has objects and is a whole bucket")
 	if keys := w.keys(""); len(keys) != 1 {
 		t.Errorf("the bucket has %q", keys)
 	}
-	w.mustOwn("s3://data/", 100) // a site is a whole bucket
+	w.lose("report.csv")
+	w.mustOwn("s3://data/", 100) // a new site has an empty bucket
 }
 
 // MinIO refuses to list a prefix with an empty part, which would hide the cure.
@@ -127,6 +130,9 @@ func TestTracesRefuseAFirstUse(t *testing.T) {
 		"a descendant's object": {reports + "day/", []string{".s3fence/"}, guard.ErrScopeMismatch, "written in scope " + reports + "day/"},
 	} {
 		withScopeFixture(t, name, func(w *scopeFixture) {
+			if tt.was == "s3://data/" { // its first use needs an empty bucket
+				w.mustOwn(tt.was, 6)
+			}
 			for i := range 70 { // more than are read
 				w.plain(fmt.Sprint("reports/existing", i))
 			}
