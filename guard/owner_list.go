@@ -29,6 +29,19 @@ type ownersJSON struct {
 	Format int         `json:"s3fence_claims"`
 	Scope  string      `json:"scope"`
 	Owners []ownerJSON `json:"owners"`
+	// Since is the first owner's Start, once the list has dropped that owner.
+	Since time.Time `json:"since,omitzero"`
+}
+
+// firstStart returns the earliest start that the list has recorded, or zero.
+func (l ownersJSON) firstStart() time.Time {
+	first := l.Since
+	for _, o := range l.Owners {
+		if !o.Start.IsZero() && (first.IsZero() || o.Start.Before(first)) {
+			first = o.Start
+		}
+	}
+	return first
 }
 
 type ownerJSON struct {
@@ -199,6 +212,9 @@ func (g *Guard) addOwner(ctx context.Context, key string, tok Token, who Owner, 
 	for at < len(list.Owners) && list.Owners[at].Issuer == me.Issuer && list.Owners[at].Token > me.Token {
 		at++
 	}
+	if len(list.Owners) >= maxOwners {
+		list.Since = list.firstStart()
+	}
 	owners := slices.Insert(list.Owners, at, me)
 	if tok.issuer.Numbered() { // such a scope usually deploys a website, whose bucket anyone can read
 		for i := range owners {
@@ -206,7 +222,7 @@ func (g *Guard) addOwner(ctx context.Context, key string, tok Token, who Owner, 
 			owners[i].Host = ""
 		}
 	}
-	body, err := json.Marshal(ownersJSON{ownersFormat, tok.scope, owners[:min(len(owners), maxOwners)]})
+	body, err := json.Marshal(ownersJSON{ownersFormat, tok.scope, owners[:min(len(owners), maxOwners)], list.Since})
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrRejected, err)
 	}

@@ -78,9 +78,10 @@ The queries are in examples/audit.
 Violations and warnings are printed as they are found, one per line. --all also prints
 informational notes, such as tombstones. An interrupted audit prints how to continue.
 
-If the bucket was in use before you introduced s3fence, pass --since. An object that never
-had a fence record is then a note if it was written before that time, and a violation
-otherwise.
+An object without a fence record is a violation, unless it is in an exclusive scope and
+older than that scope's first owner. If the bucket was in use before you introduced
+s3fence, you can also pass --since. An object that never had a fence record is then a note
+if it was written before that time, and a violation otherwise.
 
 S3 does not tell audit which program started a multipart upload. Every upload under URL
 that is older than --older-than therefore counts as abandoned, and --abort-uploads aborts
@@ -169,7 +170,7 @@ func runAudit(ctx context.Context, a *app, url string, o auditFlags) (err error)
 	defer bar.End()
 	opts := &audit.Options{
 		Prefix: prefix, From: from, Since: o.since, StartAfter: o.startAfter, NewestOnly: o.newest, Concurrency: o.concurrency,
-		Counter: scopes.Counter, Exclusive: scopes.Exclusive, Fence: g.Claimed, ExclusiveScopes: g.ExclusiveScopes,
+		Counter: scopes.Counter, Exclusive: scopes.Exclusive, Fence: g.Claimed, ExclusiveScopes: g.ExclusiveScopes, OwnedSince: g.OwnedSince,
 		OlderThan: o.olderThan, AbortUploads: o.abort, Logger: a.log,
 		Progress: func(n, _ int64) { bar.At(n) },
 	}

@@ -159,12 +159,15 @@ type Options struct {
 	// writes of one token may come in any order. Default: all scopes count as shared.
 	Exclusive func(ctx context.Context, scope string) (*guard.ExclusiveScope, error)
 	// ExclusiveScopes lists the exclusive scopes. It is called when the audit finds the first object that
-	// was never fenced. Under the prefixes of these scopes such an object is a warning, since it needs no
-	// adoption. Default: none.
+	// was never fenced. Under the prefixes of these scopes such an object is only a warning if it is older
+	// than the scope's first owner, since it needs no adoption. Default: none.
 	ExclusiveScopes func(context.Context) ([]*guard.ExclusiveScope, error)
+	// OwnedSince returns when such a scope had its first owner, as [guard.Guard.OwnedSince] does. Set it if
+	// the scopes keep their state in another bucket. Default: it is read from the audited bucket.
+	OwnedSince func(context.Context, *guard.ExclusiveScope) (time.Time, error)
 	// Since is when all writers began to use s3fence. An object that was never fenced is info if it was
-	// last modified before that time, and otherwise a violation, even in an exclusive scope. Default: its
-	// age does not matter.
+	// last modified before that time, and otherwise a violation, even in an exclusive scope. Default: see
+	// ExclusiveScopes.
 	Since time.Time
 	// OlderThan is how old an upload must be to count as abandoned, by this machine's clock
 	// and the store's. Default: [DefaultOlderThan]. Negative: every upload counts.
@@ -178,7 +181,7 @@ type Options struct {
 	// Progress is called after each key with the number of objects and versions so far.
 	Progress func(objects, versions int64)
 	// Logger gets the requests that failed, at debug level. Whatever its level, it also gets one warning
-	// if From names versions that the store does not have. Default: none.
+	// if the store has only some of the versions that From names. Default: none.
 	Logger *slog.Logger
 	// MaxAttempts limits consecutive transient failures of a request. Default: 10, and 60 if the
 	// store is throttling.
@@ -232,11 +235,11 @@ func (s Summary) Rate() float64 {
 // Run stops after too many consecutive store errors, when the context is done, or when visit
 // returns an error. The Summary then shows how far it got. An object that is deleted during
 // the audit is skipped. An object that is written during the audit is seen in either its old
-// or its new state.
+// or its new state. If Options.From is an inventory and none of its objects is found, the
+// error is [guard.ErrNotFound].
 func Run(ctx context.Context, store guard.Store, opts *Options, visit func(Finding) error) (Summary, error) {
 	a := newAuditor(store, opts, visit)
 	err := a.run(ctx)
-	a.warnOfMissing(ctx)
 	a.sum.Elapsed = time.Since(a.begun)
 	a.sum.Complete = err == nil
 	return a.sum, err
@@ -281,11 +284,14 @@ func newAuditor(store guard.Store, opts *Options, visit func(Finding) error) *au
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	o.Concurrency = min(o.Concurrency, pool.MaxConcurrency)
+	retries := guard.New(store, &guard.Options{MaxAttempts: o.MaxAttempts, Backoff: o.Backoff, Logger: o.Logger})
+	if o.OwnedSince == nil {
+		o.OwnedSince = retries.OwnedSince
+	}
 	return &auditor{
-		store: store, o: o, visit: visit, begun: time.Now(),
-		retries: guard.New(store, &guard.Options{MaxAttempts: o.MaxAttempts, Backoff: o.Backoff, Logger: o.Logger}),
-		sum:     Summary{LastKey: o.StartAfter, Findings: make(map[Kind]int64)},
-		scopes:  make(map[string]*scopeState), badFences: make(boundedSet), restored: make(boundedSet),
+		store: store, o: o, visit: visit, begun: time.Now(), retries: retries,
+		sum:    Summary{LastKey: o.StartAfter, Findings: make(map[Kind]int64)},
+		scopes: make(map[string]*scopeState), badFences: make(boundedSet), restored: make(boundedSet),
 	}
 }
 
@@ -294,6 +300,9 @@ func (a *auditor) run(ctx context.Context) error {
 		return err
 	}
 	if err := a.walk(ctx); err != nil {
+		return err
+	}
+	if err := a.checkRows(ctx); err != nil {
 		return err
 	}
 	if err := a.fences(ctx); err != nil {

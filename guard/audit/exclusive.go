@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"strings"
+	"time"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
@@ -58,15 +59,43 @@ func (a *auditor) copiedIn(ctx context.Context, r guard.Record) (bool, error) {
 	return len(owners) > 0, err
 }
 
-// ownerOf returns the exclusive scope that owns the current key, "" if none is known to.
-func (a *auditor) ownerOf(ctx context.Context) (string, error) {
+// dateUnfenced revises the finding t, about a current object that has no fence record and was written at the given
+// time, if an exclusive scope owns the key. It stays a violation unless the object precedes the scope's first owner.
+func (a *auditor) dateUnfenced(ctx context.Context, t *Finding, written time.Time) error {
+	f, err := a.ownerOf(ctx)
+	if f == nil {
+		return err
+	}
+	s := a.scope(f.Scope)
+	if !s.askedSince {
+		s.askedSince = true
+		if s.ownedSince, err = a.o.OwnedSince(ctx, f); err != nil { // the finding is only more severe
+			a.o.Logger.DebugContext(ctx, "the scope's first owner is unknown", "error", err)
+		}
+	}
+	known := !s.ownedSince.IsZero() && !written.IsZero()
+	switch {
+	case f.Claim() == nil || (known && !written.After(s.ownedSince)):
+		t.Severity = Warning
+		t.Detail = "it carries no fence record, and is older than the first recorded owner of exclusive scope " + f.Scope
+	case known:
+		t.Detail = "it was written without s3fence at " + written.UTC().Format(time.RFC3339) + ", after exclusive scope " + f.Scope + " had its first owner"
+	default:
+		t.Detail = "it carries no fence record, and nothing shows that it is older than exclusive scope " + f.Scope +
+			"; if it is, tell the audit since when s3fence is in use"
+	}
+	return ctx.Err()
+}
+
+// ownerOf returns the fence of the exclusive scope that owns the current key, nil if none is known to.
+func (a *auditor) ownerOf(ctx context.Context) (*guard.ExclusiveScope, error) {
 	owners, err := a.ownersOf(ctx)
 	for _, f := range owners {
 		if !guard.IsLeft(f.Claim()) {
-			return f.Scope, nil
+			return f, nil
 		}
 	}
-	return "", err
+	return nil, err
 }
 
 // ownersOf returns the exclusive scopes whose prefixes contain the current key, including those that were left.
@@ -127,11 +156,11 @@ func (a *auditor) stray(ctx context.Context, f *fenced) (reported bool, err erro
 		return false, nil
 	default:
 		owner, err := a.ownerOf(ctx)
-		if err != nil || owner == "" || owner == r.Scope {
+		if err != nil || owner == nil || owner.Scope == r.Scope {
 			return false, err
 		}
 		t = a.about(f.version, MixedScope, Warning, "it belongs to scope %s, so exclusive scope %s, which owns the key, "+
-			"can replace or delete it only if the other scope can't write that key", r.Scope, owner)
+			"can replace or delete it only if the other scope can't write that key", r.Scope, owner.Scope)
 	}
 	t.Record = &f.record
 	return true, a.found(t)

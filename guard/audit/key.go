@@ -304,13 +304,8 @@ func (a *auditor) closeRuns(ctx context.Context, under *fenced) error {
 			t.Detail = "it carries no fence record, and is from before s3fence was in use: " + u.at.UTC().Format(time.RFC3339)
 		}
 	case u.newest:
-		owner, err := a.ownerOf(ctx)
-		if err != nil {
+		if err := a.dateUnfenced(ctx, &t, u.at); err != nil {
 			return err
-		}
-		if owner != "" {
-			t.Severity = Warning
-			t.Detail = "it carries no fence record: it is older than exclusive scope " + owner + ", or was written without s3fence"
 		}
 	case under != nil:
 		t.Severity = Warning

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
@@ -27,6 +28,9 @@ type scopeState struct {
 	broken    bool                  // the scope is exclusive, and its bad fence has been reported
 
 	askedLeft, left bool
+
+	askedSince bool
+	ownedSince time.Time // zero if it is unknown
 
 	highest    guard.Record // of all versions seen
 	key        string

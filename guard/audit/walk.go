@@ -94,12 +94,25 @@ func (a *auditor) take(ctx context.Context, e entry) error {
 	return a.version(ctx, e)
 }
 
-// warnOfMissing reports the rows of a Table that could not be checked.
-func (a *auditor) warnOfMissing(ctx context.Context) {
-	if a.o.From != nil && a.missing > 0 {
+// checkRows fails if no object of a Table was found, and warns if only some were. A table with fence records may
+// be a query's selection of suspects, which need not have a row under the prefix.
+func (a *auditor) checkRows(ctx context.Context) error {
+	t := a.o.From
+	if t == nil {
+		return nil
+	}
+	allMissing := a.missing > 0 && a.missing == a.sum.Heads
+	allElsewhere := t.last != "" && !t.has("fence_token") && a.sum.LastKey == ""
+	if allMissing || allElsewhere {
+		a.sum.LastKey = a.o.StartAfter // no key was checked
+		return fmt.Errorf("%w: no row of %s names an object under %s; check the bucket and the prefix, and decode any URL-encoded keys",
+			guard.ErrNotFound, t.name, a.store.URL(a.o.Prefix))
+	}
+	if a.missing > 0 {
 		loud.Logger(a.o.Logger).WarnContext(ctx, "rows of the table were not checked, because the store has no such key or version; "+
 			"if the keys are URL-encoded, decode them", "count", a.missing, "first", a.firstMissing)
 	}
+	return nil
 }
 
 // endKey finishes the current key.
