@@ -55,7 +55,7 @@ type DownloadOptions struct {
 func Download(ctx context.Context, g *guard.Guard, key, dir string, opts *DownloadOptions) iter.Seq2[Result, error] {
 	return func(yield func(Result, error) bool) {
 		d := newDownloader(g, key, dir, opts)
-		if err := (Walk{Rules: d.o.Rules}).survey(ctx, Source{}, nil, g, d.names.prefix); err != nil {
+		if err := d.checkRules(ctx); err != nil {
 			yield(Result{}, err)
 			return
 		}

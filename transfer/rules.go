@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"path"
@@ -11,8 +12,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/gobwas/glob"
-
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/usage"
@@ -21,21 +20,32 @@ import (
 // Rules select files of a tree by their slash-separated paths relative to its root. The last rule that
 // matches a name decides. A name that no rule matches is included, unless the first rule is an Include.
 // The zero Rules include everything.
+//
+// A transfer refuses a near miss with [guard.ErrInvalid], before it writes or deletes anything. That is a file or an
+// object which the transfer would treat differently if a pattern had its other likely meaning:
+//
+//   - An Exclude without a slash, except at its end, would match at a deeper level, as .env does api/.env. Write
+//     **/.env for any depth, or /.env for the top level only.
+//   - An Exclude that begins with */, or an Include with **/, would match if that stood for no directory.
+//   - A pattern matches nothing, but would without the bucket, the prefix or the local directory that it begins with.
+//   - A line of a .gitignore matches a name that git does not ignore; see [Rules.FromFile].
+//
+// A name that a later rule matches is no near miss. If a pattern can have one, the check takes an extra walk of the local
+// directory and, for a download or a mirror that deletes, an extra listing.
 type Rules []Rule
 
 // A Rule includes or excludes names. The zero Rule excludes nothing.
 type Rule struct {
-	given   string // the pattern as it was given
-	text    string
-	pattern *glob.Pattern
-	wide    *glob.Pattern // the pattern in which **/ also matches no directory
-	include bool
-	folders bool // matching a directory matches everything in it
-	bare    bool // it has no slash, except at its end
-	seen    *seen
-	log     *slog.Logger // set by Rules.WithWarnings
-	file    string       // set by Rules.FromFile
-	git     *ignoreFile  // in place of a pattern, for a whole .gitignore
+	given    string // the pattern as it was given
+	text     string // with a * after a final slash
+	choices  []choice
+	include  bool
+	seen     *seen
+	checked  bool         // for the current transfer
+	log      *slog.Logger // set by Rules.WithWarnings
+	asFolder []choice     // set by Rules.WithWarnings: the choices of an Include, if they covered directories
+	file     string       // set by Rules.FromFile
+	git      *ignoreFile  // in place of a pattern, for a whole .gitignore
 }
 
 // Include returns a Rule that includes the names that match pattern, and [Exclude] one that excludes
@@ -46,7 +56,10 @@ type Rule struct {
 // A pattern that matches a directory covers everything in it, and one that ends in a slash matches only
 // directories. An Include whose last part has a wildcard, such as *.csv, matches only files.
 //
-// A malformed pattern is an error. So is a character class that combines a range with anything else:
+// A leading slash stands for the root of the tree. If no other slash follows, except at the end, the
+// pattern matches only top-level names: /*.log does not match app/a.log.
+//
+// An empty or malformed pattern is an error. So is a character class that combines a range with anything else:
 // write {[a-z],[0-9]} instead of [a-z0-9]. A URL, a pattern in quotes, and a pattern with unescaped
 // white space at either end are also errors, because they would almost never match. On Windows, so is a
 // backslash before *, ? or a character that needs no escape: separate directories with slashes.
@@ -73,26 +86,22 @@ func newRule(pattern string, include bool) (Rule, error) {
 	if err := canMatch(pattern); err != nil {
 		return Rule{}, err
 	}
-	bare := !strings.Contains(strings.TrimSuffix(pattern, "/"), "/")
-	if strings.HasSuffix(pattern, "/") { // as in rsync; no file name ends in a slash
-		pattern += "*"
+	return compileRule(pattern, include)
+}
+
+func compileRule(pattern string, include bool) (Rule, error) {
+	text := pattern
+	if strings.HasSuffix(text, "/") {
+		text += "*"
 	}
-	p, err := glob.Compile(pattern)
-	var wide *glob.Pattern
-	if err == nil {
-		wide, err = glob.Compile(widen(pattern, true, true))
-	}
+	choices, err := compile(pattern, include, !include || !strings.ContainsAny(path.Base(text), "*?"))
 	if err != nil {
 		if strings.Contains(pattern, "[") {
 			err = fmt.Errorf("%w; a class has one range or a list of characters: write {[a-z],[0-9]} for [a-z0-9]", err)
 		}
 		return Rule{}, fmt.Errorf("not a pattern: %w", err)
 	}
-	if !include { // only an exclusion, which protects files, may match more than it does in aws-cli
-		p = wide
-	}
-	folders := !include || !strings.ContainsAny(path.Base(pattern), "*?")
-	return Rule{text: pattern, pattern: p, wide: wide, include: include, folders: folders, bare: bare, seen: new(seen)}, nil
+	return Rule{given: pattern, text: text, choices: choices, include: include, seen: new(seen)}, nil
 }
 
 var inQuotes = regexp.MustCompile(`^["'‘“].*["'’”]$`)
@@ -101,6 +110,10 @@ var inQuotes = regexp.MustCompile(`^["'‘“].*["'’”]$`)
 func canMatch(pattern string) error {
 	trimmed := usage.Trim(pattern)
 	switch _, after, _ := strings.Cut(pattern, trimmed); {
+	case pattern == "":
+		return errors.New("the pattern is empty: check the variable that it comes from")
+	case pattern == "/":
+		return errors.New("the pattern / names no file: check the variable that follows the slash, or write * for every file")
 	case strings.Contains(pattern, "://"):
 		return fmt.Errorf("the pattern %q is a URL, and matches no file: give the name below the source, such as logs/*", pattern)
 	case inQuotes.MatchString(pattern):
@@ -117,7 +130,8 @@ var noName = regexp.MustCompile(`^/|//|(^|/)\.\.?(/|$)`)
 // rsync such patterns protect files, which here would be sent or deleted.
 func (r Rules) checkLocal() error {
 	for _, rule := range r {
-		if noName.MatchString(rule.text) || filepath.IsAbs(rule.text) || (runtime.GOOS == "windows" && notOnWindows.MatchString(rule.text)) {
+		text := strings.TrimPrefix(rule.text, "/")
+		if noName.MatchString(text) || filepath.IsAbs(text) || (runtime.GOOS == "windows" && notOnWindows.MatchString(text)) {
 			return fmt.Errorf("%w: the pattern %q matches no file: give the name below the source, such as logs/*", guard.ErrInvalid, rule.text)
 		}
 	}
@@ -131,10 +145,12 @@ func endsInQuote(pattern string) bool {
 
 // String returns the rule as aws-cli and s3fence write it on a command line.
 func (r Rule) String() string {
-	if r.git != nil {
+	switch {
+	case r.git != nil:
 		return r.git.String()
-	}
-	if r.include {
+	case r.text == "":
+		return ""
+	case r.include:
 		return "--include " + r.text
 	}
 	return "--exclude " + r.text
@@ -142,68 +158,62 @@ func (r Rule) String() string {
 
 // String returns the rules as [Rule.String] does.
 func (r Rules) String() string {
-	all := make([]string, len(r))
-	for i, rule := range r {
-		all[i] = rule.String()
+	var all []string
+	for _, rule := range r {
+		if text := rule.String(); text != "" {
+			all = append(all, text)
+		}
 	}
 	return strings.Join(all, " ")
 }
 
-// Take reports whether the named file is included.
+// Take reports whether the named file is included. It does not look for near misses.
 func (r Rules) Take(name string) bool {
-	take := r.byDefault()
-	decided := false
-	later := r
-	for i, rule := range slices.Backward(r) {
-		if rule.seen == nil || (decided && rule.seen.heeded.Load()) {
-			continue
-		}
-		matches, wider := rule.match(name)
-		if !matches {
-			continue
-		}
-		if !decided && wider != nil && !strings.HasSuffix("/"+name, "/") && r.takeAsGit(name) {
-			rule.warnOfWider(wider, name)
-		}
-		if !decided {
-			take = rule.include
-			decided = true
-			later = r[i+1:]
-		}
-		rule.seen.note(take == rule.include)
-	}
-	if take {
-		later.warnOfDepth(name)
-	} else {
-		later.warnOfNearMiss(name)
-	}
+	take, _ := r.decide(name)
 	return take
 }
 
-// match reports whether the rule applies to the named file. For wider, see [ignoreFile.excludes].
-func (r Rule) match(name string) (matches bool, wider *Rule) {
-	if r.git != nil {
-		return r.git.excludes(name)
+// decide is Take, and also returns the index of the deciding rule, or -1.
+func (r Rules) decide(name string) (take bool, by int) {
+	take = r.byDefault()
+	by = -1
+	for i, rule := range slices.Backward(r) {
+		if rule.seen == nil || (by >= 0 && rule.seen.heeded.Load()) || !rule.match(name) {
+			continue
+		}
+		if by < 0 {
+			take = rule.include
+			by = i
+		}
+		rule.seen.note(take == rule.include)
 	}
-	return r.pattern != nil && r.covers(name), nil
+	if !take {
+		r[by+1:].warnOfFolder(name)
+	}
+	return take, by
 }
 
-// covers reports whether the rule matches name, or one of its parent directories if r.folders is set.
-func (r Rule) covers(name string) bool {
-	for !r.pattern.Match(name) {
-		i := strings.LastIndexByte(name, '/')
-		if i < 0 || !r.folders {
-			return false
-		}
-		name = name[:i]
+// match reports whether the rule applies to the named file.
+func (r Rule) match(name string) bool {
+	if r.git == nil {
+		return r.covers(name)
 	}
-	return true
+	if r.git.ignores(name) {
+		return true
+	}
+	line, _ := r.git.widerLine(name)
+	return line != ""
+}
+
+// covers reports whether the rule has a pattern that matches name, or that covers one of its directories.
+func (r Rule) covers(name string) bool {
+	return slices.ContainsFunc(r.choices, func(c choice) bool { return c.match(name) })
 }
 
 // Unmatched returns the rules that have matched no name and no directory so far. After a transfer they
 // are probably mistakes.
 func (r Rules) Unmatched() Rules {
-	return slices.DeleteFunc(slices.Clone(r), func(rule Rule) bool { return rule.pattern == nil || rule.seen.matched.Load() })
+	return slices.DeleteFunc(slices.Clone(r), func(rule Rule) bool { return rule.choices == nil || rule.seen.matched.Load() })
 }
 
 func (r Rules) byDefault() bool { return len(r) == 0 || !r[0].include }
@@ -211,15 +221,11 @@ func (r Rules) byDefault() bool { return len(r) == 0 || !r[0].include }
 // Enter reports whether any file in the named directory may be included. If not, the directory need not
 // be read.
 func (r Rules) Enter(folder string) bool {
-	for i, rule := range slices.Backward(r) {
+	for _, rule := range slices.Backward(r) {
 		if rule.include && rule.mayMatchBelow(folder+"/") {
 			return true
 		}
-		excluded, wider := rule.excludesAllIn(folder)
-		if wider != nil && r[:i].Enter(folder) {
-			rule.warnOfWider(wider, folder+"/")
-		}
-		if excluded {
+		if rule.excludesAllIn(folder) {
 			rule.seen.note(true)
 			return false
 		}
@@ -227,17 +233,12 @@ func (r Rules) Enter(folder string) bool {
 	return r.byDefault()
 }
 
-// excludesAllIn reports whether the rule certainly excludes everything in folder. For wider, see
-// [ignoreFile.excludes].
-func (r Rule) excludesAllIn(folder string) (excluded bool, wider *Rule) {
+// excludesAllIn reports whether the rule certainly excludes everything in folder.
+func (r Rule) excludesAllIn(folder string) bool {
 	if r.git != nil {
-		return r.git.excludesAllIn(folder)
+		return r.git.ignoresAllIn(folder)
 	}
-	return r.pattern != nil && !r.include && r.coversAllIn(folder), nil
-}
-
-func (r Rule) coversAllIn(folder string) bool {
-	return r.covers(folder) || r.matchesAllBelow(folder+"/")
+	return !r.include && (r.covers(folder) || r.matchesAllBelow(folder+"/"))
 }
 
 // matchesAllBelow reports whether the rule certainly matches all names that begin with
@@ -245,23 +246,26 @@ func (r Rule) coversAllIn(folder string) bool {
 // everything after it.
 func (r Rule) matchesAllBelow(folder string) bool {
 	before, star := strings.CutSuffix(r.text, "*")
-	return star && !endsInQuote(before) && r.pattern.Match(folder)
+	return star && !endsInQuote(before) && r.covers(folder)
 }
 
 // mayMatchBelow reports whether the rule may match a name that begins with folder,
 // judging by its text up to the first special character.
 func (r Rule) mayMatchBelow(folder string) bool {
 	plain := r.plain()
-	if plain == r.text {
+	if plainStart(r.text) == r.text {
 		plain += "/"
 	}
 	return scopename.Overlap(plain, folder)
 }
 
-// plain returns the pattern up to its first special character.
-func (r Rule) plain() string {
-	if i := strings.IndexAny(r.text, `*?[{\`); i >= 0 {
-		return r.text[:i]
+// plain returns the text that every name which the rule matches begins with.
+func (r Rule) plain() string { return plainStart(strings.TrimPrefix(r.text, "/")) }
+
+// plainStart returns a pattern up to its first special character.
+func plainStart(pattern string) string {
+	if i := strings.IndexAny(pattern, `*?[{\`); i >= 0 {
+		return pattern[:i]
 	}
-	return r.text
+	return pattern
 }

@@ -6,21 +6,23 @@ import (
 	"github.com/s3fence/s3fence/internal/base/fspath"
 )
 
-// FromFile returns a copy of the rules, marked as read from the named file. That file may have been
-// written for a tool that applies a pattern such as .env in every directory. With [Rules.WithWarnings],
-// the warning about a name in a deeper directory is therefore logged regardless of the logger's level.
+// FromFile returns a copy of the rules, marked as read from the named file. A file without patterns gives one Rule
+// that excludes nothing, so that an Include after it is not the first rule.
 //
-// If the file is named .gitignore, its exclusions are merged into one Rule, which also excludes what
-// git would ignore if the file were at the root of the tree. A line that begins with ! negates only
-// lines of that file. Git accepts every line, so keep the Rule that [Exclude] returns even if it also
-// returns an error. Names that git treats differently are logged regardless of the logger's level, and
-// lines that match nothing are not reported.
+// If the file is named .gitignore, its exclusions are merged into one Rule. In a transfer, that Rule excludes every
+// .git, and what git ignores by that file and by the .gitignore files below its directory. A file that is neither
+// in the local directory, above it nor below it counts as being in it, as it does for an [FS]. A line that ignores the
+// whole local directory, such as dist or dist/*, has no effect, and git's settings are not read. The transfer holds
+// the name of each directory that it visits. Git accepts every line, so keep the Rule that [Exclude] returns even if
+// it also returns an error.
 //
-// If the .gitignore is in a parent or a subdirectory of a mirror's local directory,
-// [SyncOptions.Delete] also keeps the names that git ignores relative to that location, unless a later
-// rule includes them. A line that covers the whole mirrored directory has no such effect.
+// A name that git does not ignore is a near miss if a line matches it from the root of the tree, by git's rules or as
+// a pattern of Exclude: data/*.json matches data/menu/en.json only as a pattern.
 func (r Rules) FromFile(name string) Rules {
 	r = slices.Clone(r)
+	if len(r) == 0 {
+		r = Rules{{}}
+	}
 	for i := range r {
 		r[i].file = name
 	}

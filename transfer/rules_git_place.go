@@ -2,8 +2,9 @@ package transfer
 
 import (
 	"path/filepath"
-	"slices"
 	"strings"
+
+	"github.com/git-pkgs/gitignore"
 
 	"github.com/s3fence/s3fence/internal/base/fspath"
 )
@@ -15,24 +16,26 @@ type ignorePlace struct {
 	folder string // the directory of a file inside the tree, with its slash
 }
 
-// placesOf returns the locations of a file that is in a parent or a subdirectory of the local directory
-// dir. Symbolic links may give it several. The location without links, which git uses, comes first.
-func placesOf(file, dir string) (places []ignorePlace) {
-	if dir == "" {
-		return nil
-	}
-	for _, top := range slices.Backward(absolute([]string{fspath.Resolve(dir)})) {
-		for _, home := range slices.Backward(absolute([]string{homeOf(file)})) {
-			at := ignorePlace{top: pathDown(home, top), folder: pathDown(top, home)}
-			if at != (ignorePlace{}) && !slices.Contains(places, at) {
-				places = append(places, at)
+// placesOf returns the locations of a file relative to the local directory dir, each with the higher of the two
+// directories. Symbolic links may give it several. A file that is neither in dir, above it nor below it counts as being in dir.
+func placesOf(file, dir string) map[ignorePlace]string {
+	places := map[ignorePlace]string{}
+	homes := absolute([]string{filepath.Dir(fspath.Resolve(file)), filepath.Dir(fspath.Real(file))})
+	for _, top := range absolute([]string{dir}) {
+		for _, home := range homes {
+			switch at := (ignorePlace{top: pathDown(home, top), folder: pathDown(top, home)}); {
+			case at.top != "":
+				places[at] = home
+			case at.folder != "" || home == top:
+				places[at] = dir
 			}
 		}
 	}
+	if len(places) == 0 {
+		places[ignorePlace{}] = dir
+	}
 	return places
 }
-
-func homeOf(file string) string { return filepath.Dir(fspath.Resolve(file)) }
 
 // pathDown returns the path from the directory outer to a directory inside it, with a slash after each
 // part, or else "".
@@ -44,23 +47,16 @@ func pathDown(outer, inner string) string {
 	return filepath.ToSlash(down) + "/"
 }
 
-// withoutWholeTree returns a file's text without the lines that cover the whole tree, such as dist or
-// dist/*. A user who names dist as the tree intends to mirror it, although git ignores it.
-func (p ignorePlace) withoutWholeTree(text string) string {
-	if p.folder != "" {
-		return text
-	}
-	var rest strings.Builder
-	for line := range strings.Lines(text) {
-		m := gitMatcher(line, "")
-		if !m.Match(p.top+"\x00") || !m.Match(p.top+"\x01\x01") { // two names that have nothing in common
-			rest.WriteString(line)
-		}
-	}
-	return rest.String()
+// ignoresAllIn reports whether a line, such as dist/*, ignores every name in the directory top.
+func ignoresAllIn(top, line string) bool {
+	m := gitMatcher(line)
+	lookInside(m, top)
+	return m.Match(top+"\x00") && m.Match(top+"\x01\x01") // two names that have nothing in common
 }
 
-// askFor reports whether one of the rules includes name.
-func (r Rules) askFor(name string) bool {
-	return slices.ContainsFunc(r, func(rule Rule) bool { return rule.include && rule.covers(name) })
+// lookInside lets m judge the names in the directory top, even if m ignores that directory or one above it.
+func lookInside(m *gitignore.Matcher, top string) {
+	for depth := range strings.Count(top, "/") {
+		m.AddPatterns([]byte("!/"+strings.Repeat("*/", depth+1)), "")
+	}
 }

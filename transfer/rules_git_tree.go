@@ -1,124 +1,165 @@
 package transfer
 
 import (
+	"cmp"
+	"fmt"
+	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/git-pkgs/gitignore"
 )
 
-// A gitTree determines what git ignores in a tree, by the .gitignore files of the rules, those inside
-// the tree, and those in between. It holds only the files along the path to one name, so query names
-// roughly in order.
+// A gitTree determines what git ignores in a tree, by one .gitignore at one location and those below it. It reads
+// each file once, so a download that replaces or deletes one does not change the result. It is safe for concurrent use.
 //
 // Its directory names are relative to root, and end in a slash.
 type gitTree struct {
-	root  string // the local directory of the highest file, or "" for an FS
-	top   string // the directory of the tree
-	given []gitText
-	way   []gitFolder // from root to the latest name
+	ignorePlace
+	root Source // the higher of the file's directory and the tree, or zero if there are no other files
+
+	mu      sync.Mutex
+	folders map[string]*gitFolder
+	err     error // of the first file that could not be read
 }
 
-// A gitText is a .gitignore in its directory.
-type gitText struct{ folder, file, text string }
-
-// A gitFolder is a directory with the files that apply in it.
+// A gitFolder is the files that apply in a directory, from the highest down.
 type gitFolder struct {
-	name  string
-	texts []gitText
+	files []gitFile
 	git   *gitignore.Matcher
 }
 
-func newGitTree(rules Rules, dir string) *gitTree {
-	t := &gitTree{root: dir}
-	var places []ignorePlace
-	for _, rule := range rules {
-		if rule.git == nil {
-			continue
-		}
-		at := append(placesOf(rule.file, dir), ignorePlace{})[0]
-		if len(at.top) > len(t.top) {
-			t.root = homeOf(rule.file)
-			t.top = at.top
-		}
-		places = append(places, at)
-		t.given = append(t.given, gitText{file: rule.file, text: rule.git.text})
-	}
-	for i, at := range places {
-		t.given[i].folder = strings.TrimSuffix(t.top, at.top) + at.folder
-	}
-	t.way = []gitFolder{t.read("", gitFolder{git: gitMatcher("", "")})}
-	return t
+// ignoredFolder is a directory that git does not enter.
+var ignoredFolder = new(gitFolder).with("", "*", "")
+
+// A gitFile is a .gitignore.
+type gitFile struct {
+	folder, text  string
+	lastException int // the number of the last line that begins with !, or 0
 }
 
-// match returns the line that decides on a name of the tree. A directory's name ends in a slash.
-func (t *gitTree) match(name string) gitignore.MatchResult {
-	return t.folderOf(name).git.MatchDetail(t.top + name)
+// newGitTree returns the tree for the given file, which has the given text.
+func newGitTree(text string, at ignorePlace, root Source) *gitTree {
+	// A user who names dist as the tree intends to transfer it, although git ignores dist/*. But a * is also meant
+	// for the tree: the lines after it list what to transfer.
+	text = withoutLines(text, func(line string) bool { return ignoresAllIn(at.top, line) && !ignoresAllIn("", line) })
+	return &gitTree{ignorePlace: at, root: root, folders: map[string]*gitFolder{at.folder: new(gitFolder).with(at.folder, text, at.top)}}
 }
 
-// hasExceptions reports whether a line that begins with ! may apply to a name of the tree.
-func (t *gitTree) hasExceptions(name string) bool {
-	return slices.ContainsFunc(t.folderOf(name).texts, func(f gitText) bool { return strings.Contains(f.text, "!") })
+func withoutLines(text string, drop func(line string) bool) string {
+	return strings.Join(slices.DeleteFunc(strings.Split(text, "\n"), drop), "\n")
 }
 
-// folderOf moves to the directory that holds a name of the tree.
-func (t *gitTree) folderOf(name string) gitFolder {
-	name = t.top + strings.TrimSuffix(name, "/")
-	t.way = slices.DeleteFunc(t.way, func(f gitFolder) bool { return !strings.HasPrefix(name, f.name) })
-	for {
-		last := t.way[len(t.way)-1]
-		next, _, isFolder := strings.Cut(name[len(last.name):], "/")
-		if !isFolder {
-			return last
-		}
-		t.way = append(t.way, t.read(last.name+next+"/", last))
-	}
-}
-
-// read adds the files of a directory to those of its parent.
-func (t *gitTree) read(folder string, parent gitFolder) gitFolder {
-	own := t.onDisk(folder)
-	for _, f := range t.given {
-		if f.folder == folder {
-			own = append(own, f)
+// with returns the files of f, and then that of a directory. top is the directory of the tree.
+func (f *gitFolder) with(folder, text, top string) *gitFolder {
+	file := gitFile{folder: folder, text: text}
+	for i, line := range strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n") {
+		if strings.HasPrefix(line, "!") {
+			file.lastException = i + 1
 		}
 	}
-	if len(own) == 0 {
-		return gitFolder{name: folder, texts: parent.texts, git: parent.git}
+	in := &gitFolder{files: append(slices.Clip(f.files), file), git: gitMatcher("")}
+	for _, file := range in.files {
+		in.git.AddPatternsWithSource([]byte(file.text), strings.TrimSuffix(file.folder, "/"), file.folder)
 	}
-	in := gitFolder{name: folder, texts: slices.Concat(parent.texts, own), git: gitMatcher("", "")}
-	for _, f := range in.texts {
-		in.git.AddPatternsWithSource([]byte(f.text), strings.TrimSuffix(f.folder, "/"), f.file)
-	}
-	for depth := range strings.Count(t.top, "/") { // look inside the tree, even if git ignores its directory
-		in.git.AddPatterns([]byte("!/"+strings.Repeat("*/", depth+1)), "")
-	}
+	lookInside(in.git, top)
 	return in
 }
 
-// maxIgnoreBytes limits the size of a file that is read only for warnings.
-const maxIgnoreBytes = 1 << 20
+// ignores reports whether git ignores a name of the tree. A directory's name ends in a slash.
+func (t *gitTree) ignores(name string) bool {
+	f := t.folderOf(name)
+	return f != nil && f.git.Match(t.top+name)
+}
 
-// onDisk returns the .gitignore of a directory, if it has a readable one. Like git, it follows no link
-// to the file.
-func (t *gitTree) onDisk(folder string) []gitText {
-	name := filepath.FromSlash(folder + ".gitignore")
-	if t.root == "" || !filepath.IsLocal(name) { // a key may lead out of the tree
+// ignoresAllIn reports whether git certainly ignores everything that a directory of the tree may hold.
+func (t *gitTree) ignoresAllIn(folder string) bool {
+	name := folder + "/" + anyName
+	f := t.folderOf(name)
+	if f == nil || f == ignoredFolder {
+		return f == ignoredFolder
+	}
+	line := f.git.MatchDetail(t.top + name)
+	if !line.Ignored || !onlyStars(path.Base(line.Pattern)) {
+		return false
+	}
+	return !slices.ContainsFunc(f.files, func(file gitFile) bool { // an exception after that line
+		return (file.folder == line.Source && file.lastException > line.Line) || (len(file.folder) > len(line.Source) && file.lastException > 0)
+	})
+}
+
+// folderOf returns the directory that holds a name of the tree, or nil if the given file does not apply there.
+func (t *gitTree) folderOf(name string) *gitFolder {
+	folder := parentOf(t.top + name)
+	if !strings.HasPrefix(folder, t.folder) {
 		return nil
 	}
-	file := filepath.Join(t.root, name)
-	if info, err := os.Lstat(file); err != nil || !info.Mode().IsRegular() || info.Size() > maxIgnoreBytes {
-		return nil
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.enter(folder)
+}
+
+// parentOf returns the directory of a name, with its slash, or "".
+func parentOf(name string) string {
+	folder, _ := path.Split(strings.TrimSuffix(name, "/"))
+	return folder
+}
+
+// enter returns the files that apply in a directory.
+func (t *gitTree) enter(folder string) *gitFolder {
+	if f, ok := t.folders[folder]; ok {
+		return f
 	}
-	b, err := os.ReadFile(file)
-	if err != nil {
-		return nil
+	f := t.enter(parentOf(folder))
+	if f == ignoredFolder || f.git.Match(folder) {
+		return ignoredFolder
 	}
-	text := string(b)
+	if t.root.fsys == nil {
+		return f
+	}
+	text, err := t.read(folder + ".gitignore")
 	if top, above := strings.CutPrefix(t.top, folder); above {
-		text = ignorePlace{top: top}.withoutWholeTree(text)
+		text = withoutLines(text, func(line string) bool { return ignoresAllIn(top, line) })
 	}
-	return []gitText{{folder: folder, file: file, text: text}}
+	switch {
+	case err != nil:
+		t.err = cmp.Or(t.err, fmt.Errorf("find out what git ignores: %w", err))
+		f = ignoredFolder
+	case text != "":
+		f = f.with(folder, text, t.top)
+	}
+	t.folders[folder] = f
+	return f
+}
+
+// read returns the text of a .gitignore, or "" if there is none. Like git, it follows no link to the file. A
+// directory that can't be searched has no file that could be sent or deleted.
+func (t *gitTree) read(name string) (string, error) {
+	if !filepath.IsLocal(name) || !t.isRegular(name) { // a key may lead out of the tree
+		return "", nil
+	}
+	b, err := fs.ReadFile(t.root.fsys, name)
+	return string(b), err
+}
+
+func (t *gitTree) isRegular(name string) bool {
+	var info fs.FileInfo
+	var err error
+	if t.root.dir != "" {
+		info, err = os.Lstat(t.root.path(name))
+	} else {
+		info, err = fs.Lstat(t.root.fsys, name)
+	}
+	return err == nil && info.Mode().IsRegular()
+}
+
+// failure returns the error of the first file that could not be read. Everything beside such a file counts as ignored.
+func (t *gitTree) failure() error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.err
 }

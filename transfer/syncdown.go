@@ -65,8 +65,6 @@ func SyncDown(ctx context.Context, g *guard.Guard, prefix, dir string, opts *Syn
 		s := &syncDown{downloader: newDownloader(g, prefix, dir, &o.DownloadOptions), SyncOptions: o.SyncOptions, real: fspath.Real(dir), leave: absolute(o.Leave)}
 		s.mirror = true
 		s.fetched = s.note
-		s.spared = o.Rules.sparedIn(dir)
-		s.git = o.Rules.checkAgainstGit(dir)
 		err := s.check(ctx)
 		if err == nil {
 			err = s.openIfExists()
@@ -90,18 +88,16 @@ type syncDown struct {
 	SyncOptions
 	real       string // the directory's path, without links
 	leave      []string
-	spared     *spareList
-	git        *gitCheck // checks the files that have an object, and then those to delete
-	excluded   []alias   // of the keys that are left out; only the merge appends to it
-	covered    []string  // the keys, in order, of listed tombstones that have the name of a directory
-	sawObjects bool      // the listing has shown more than a folder marker
-	taken      int       // number of objects included
+	excluded   []alias  // of the keys that are left out; only the merge appends to it
+	covered    []string // the keys, in order, of listed tombstones that have the name of a directory
+	sawObjects bool     // the listing has shown more than a folder marker
+	taken      int      // number of objects included
 	nth        int
 }
 
 // check validates the options.
 func (s *syncDown) check(ctx context.Context) error {
-	if err := s.validate(s.o.Rules); err != nil || s.AllowEmptySource {
+	if err := s.checkRules(ctx); err != nil || s.AllowEmptySource {
 		return err
 	}
 	nothing := "there is nothing"
@@ -156,10 +152,6 @@ func (s *syncDown) openIfExists() error {
 }
 
 func (s *syncDown) run(ctx context.Context, yield func(Result, error) bool) error {
-	local, walk := s.local()
-	if err := walk.survey(ctx, local, nil, s.g, s.names.prefix); err != nil {
-		return err
-	}
 	probed := s.dir != nil && !s.o.DryRun && s.probe() == nil // an up-to-date mirror may be read-only
 	if !probed && s.looksFolded(ctx) {
 		s.names.folded = map[string]string{}
@@ -178,11 +170,7 @@ func (s *syncDown) run(ctx context.Context, yield func(Result, error) bool) erro
 		}
 		failed = failed || d.err != nil
 		if d.gone {
-			switch e := d.local; {
-			case e.info == nil || !s.Delete:
-			case s.spared.has(e.Name):
-				s.spared.warn(e.Name)
-			default:
+			if e := d.local; e.info != nil && s.Delete {
 				extras = append(extras, extra{Entry: e, nth: d.Nth, wasThere: wasThere(e)})
 			}
 			continue

@@ -52,9 +52,6 @@ func (s *syncDown) deleteExtras(ctx context.Context, extras []extra, failed bool
 	case s.taken == 0 && !s.AllowEmptySource && len(gone) > 0: // it became empty meanwhile
 		return s.empty("there is nothing")
 	}
-	for _, e := range gone { // before any .gitignore is deleted
-		s.git.warnIfIgnored(e.Name)
-	}
 	for i, e := range gone {
 		if err := ctx.Err(); err != nil {
 			return err

@@ -125,9 +125,7 @@ func (m *downMerge) planObject(ctx context.Context, info guard.Info, corrupt boo
 			return err
 		}
 	}
-	if p.local.info != nil {
-		m.git.warnIfIgnored(p.local.Name)
-	} else if !p.folder && p.err == nil {
+	if p.local.info == nil && !p.folder && p.err == nil {
 		p.alias = m.aliasOf(p.name)
 	}
 	p.do = m.decide(&p)
@@ -203,16 +201,7 @@ func (s *syncDown) files(ctx context.Context) iter.Seq2[Entry, error] {
 	if s.dir == nil {
 		return func(func(Entry, error) bool) {}
 	}
-	local, walk := s.local()
-	return local.entries(ctx, walk, sorted)
-}
-
-// local returns the directory, or the zero Source if there is none yet, and how to walk it.
-func (s *syncDown) local() (local Source, w Walk) {
-	if s.dir != nil {
-		local = Source{rootFS{s.dir}, s.dst}
-	}
-	return local, Walk{Rules: s.o.Rules, NoFollow: true, Leave: s.leave}
+	return Source{rootFS{s.dir}, s.dst}.entries(ctx, Walk{Rules: s.o.Rules, NoFollow: true, Leave: s.leave}, sorted)
 }
 
 // snapshot walks the directory before the listing starts, and returns a function that reports whether a

@@ -76,24 +76,18 @@ func SyncUp(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, pr
 		s := &syncUp{uploader: newUploader(g, tok, src, prefix, &o.UploadOptions), SyncOptions: o.SyncOptions, present: map[string]struct{}{}}
 		s.afterWrite = s.written
 		s.strict = true
-		s.spared = o.Rules.sparedIn(src.dir)
-		s.git = o.Rules.checkAgainstGit(src.dir)
 		err := o.Check(ctx, tok.Scope(), src, prefix)
 		if err == nil && tok.IsZero() { // even if nothing has changed
 			err = guard.ErrMissingToken
 		}
 		if err == nil {
-			err = s.enter(ctx)
+			err = s.checkRules(ctx, o.Delete)
 		}
 		if err == nil && s.exclusive == nil {
 			err = s.checkClaim(ctx)
 		}
 		if err == nil {
-			var objects *guard.Guard // a rule that matches only objects protects them from Delete
-			if o.Delete {
-				objects = g
-			}
-			err = o.survey(ctx, src, s.git, objects, s.prefix)
+			err = s.enter(ctx)
 		}
 		if err != nil {
 			yield(Result{}, err)
@@ -120,8 +114,6 @@ type syncUp struct {
 	SyncOptions
 	// present are names that exist but are not sent, and neither is anything below them.
 	present map[string]struct{}
-	spared  *spareList
-	git     *gitCheck
 	gone    candidates
 	taken   int // number of files included
 	nth     int

@@ -46,9 +46,6 @@ func (s *syncUp) deleteGone(ctx context.Context, failed bool, yield func(Result,
 		yield(Result{}, err)
 		return false
 	}
-	for l := range s.gone.all {
-		s.git.warnIfIgnored(strings.TrimPrefix(l.key, s.prefix))
-	}
 	remove := func(ctx context.Context, nth int, l listedObject) done { return s.remove(ctx, s.nth+nth, l, o) }
 	items := pool.Items(s.gone.all)
 	for d, err := range pool.Run(ctx, s.o.Concurrency, items, s.more, remove) {
@@ -98,19 +95,13 @@ func (s *syncUp) saw(info guard.Info) {
 func (s *syncUp) planDeletion(ctx context.Context, nth int, t task) planned {
 	info := t.object
 	p := planned{done: done{Result: Result{Name: t.Name, Key: info.Key, URL: info.URL, Nth: nth}}}
-	spared := s.spared.has(t.Name)
-	// In a shared scope, even a spared object may show a newer owner.
-	if info.Metadata == nil && (!spared || s.exclusive == nil || mayBeTombstone(info)) {
+	if info.Metadata == nil {
 		info, p.err = s.g.Stat(ctx, info.Key)
 		s.saw(info)
 	}
 	corrupt := guard.ReasonOf(p.err) == guard.ErrCorruptRecord
 	switch {
 	case errors.Is(p.err, guard.ErrNotFound):
-		p.err = nil
-		p.nothing = true
-	case spared && !tombstone.Is(info.Record) && (p.err == nil || corrupt):
-		s.spared.warn(t.Name)
 		p.err = nil
 		p.nothing = true
 	case corrupt:

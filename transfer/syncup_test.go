@@ -135,7 +135,11 @@ func TestSyncUpKeepsWhatIsBehindBrokenLink(t *testing.T) {
 	}
 	o := deleteUp()
 	o.Rules = rules(t, "+*.csv")
-	p.mirror(dir, *o).want(t, nil, "k.csv created")
+	if up := p.mirror(dir, *o); up.count(ErrBadLink.Error()) != 1 || up.count("k.csv created") != 1 || up.count(" deleted") != 0 {
+		t.Errorf("%q, %v", up.lines, up.err)
+	}
+	o.Rules = rules(t, "+*.csv -/disk")
+	p.mirror(dir, *o).want(t, nil, "k.csv unchanged")
 }
 
 // Unchanged files count towards the total.

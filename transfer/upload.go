@@ -70,6 +70,9 @@ func Upload(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, pr
 		u := newUploader(g, tok, src, prefix, opts)
 		err := cmp.Or(u.o.Check(tok.Scope(), prefix), src.check())
 		if err == nil {
+			err = u.checkRules(ctx, false)
+		}
+		if err == nil {
 			err = u.enter(ctx)
 		}
 		if err != nil {

@@ -61,19 +61,21 @@ const (
 
 // Files yields the files of the source that w selects, in no particular order. It never yields
 // unfinished downloads, of this or another process. The error of a file or a directory is in its Entry;
-// an error from the root or the context ends the sequence. A file or a directory that was removed
-// during the walk has the Size -1.
+// an error from the root, the context or [Walk.CheckRules] ends the sequence. A file or a directory
+// that was removed during the walk has the Size -1.
 func (s Source) Files(ctx context.Context, w Walk) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
-		if err := w.survey(ctx, s, w.Rules.checkAgainstGit(s.dir), nil, ""); err != nil {
+		checked := w
+		var err error
+		if checked.Rules, err = w.CheckRules(ctx, s, "", nil); err != nil {
 			yield(Entry{}, err)
 			return
 		}
-		s.files(ctx, w)(yield)
+		s.files(ctx, checked)(yield)
 	}
 }
 
-// files is Files without a survey.
+// files is Files without the check for near misses.
 func (s Source) files(ctx context.Context, w Walk) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		for e, err := range s.entries(ctx, w, entriesAtOnce) {
@@ -98,12 +100,23 @@ const sorted = -1
 // then the entries of a directory and its parents are held while they are visited, a few hundred bytes
 // each.
 func (s Source) entries(ctx context.Context, w Walk, atOnce int) iter.Seq2[Entry, error] {
+	return s.selected(ctx, w, w.Rules.in(s), atOnce)
+}
+
+// A selector chooses the files and directories of a walk, as [Rules] do.
+type selector interface {
+	Take(name string) bool
+	Enter(folder string) bool
+}
+
+// selected is entries, with a selector in place of w.Rules.
+func (s Source) selected(ctx context.Context, w Walk, selects selector, atOnce int) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		if err := cmp.Or(w.Rules.checkLocal(), s.check()); err != nil {
 			yield(Entry{}, err)
 			return
 		}
-		t := walk{Source: s, Walk: w, ctx: ctx, atOnce: atOnce, yield: yield}
+		t := walk{Source: s, Walk: w, selects: selects, ctx: ctx, atOnce: atOnce, yield: yield}
 		t.Leave = absolute(w.Leave)
 		for _, p := range t.Leave {
 			if info, err := os.Stat(p); err == nil {
@@ -120,11 +133,12 @@ func (s Source) entries(ctx context.Context, w Walk, atOnce int) iter.Seq2[Entry
 type walk struct {
 	Source
 	Walk
-	ctx    context.Context
-	atOnce int
-	leave  []fs.FileInfo // of those in Leave that exist
-	yield  func(Entry, error) bool
-	over   bool
+	selects selector
+	ctx     context.Context
+	atOnce  int
+	leave   []fs.FileInfo // of those in Leave that exist
+	yield   func(Entry, error) bool
+	over    bool
 }
 
 // A child is an entry of a directory.
@@ -219,8 +233,8 @@ func (w *walk) examine(e fs.DirEntry, in string) (t child, ok bool) {
 	if in != "" {
 		t.name = in + "/" + t.name
 	}
-	takes := !t.folder && w.Rules.Take(t.name)
-	enters := (t.folder || t.mode&fs.ModeSymlink != 0) && w.Rules.Enter(t.name)
+	takes := !t.folder && w.selects.Take(t.name)
+	enters := (t.folder || t.mode&fs.ModeSymlink != 0) && w.selects.Enter(t.name)
 	if !takes && !enters {
 		return t, false
 	}
@@ -241,14 +255,11 @@ func (w *walk) examine(e fs.DirEntry, in string) (t child, ok bool) {
 	case err == nil:
 		t.info = info
 		t.mode = info.Mode()
-	case !takes: // it may stand for a directory of included files, which a mirror must not delete
-		t.skipped = true
-		return t, true
-	default:
-		err = fmt.Errorf("%w %s: %w", ErrBadLink, w.path(t.name), cmp.Or(errors.Unwrap(err), err)) // without a PathError's path
+		return t, takes
 	}
-	t.err = err
-	return t, takes
+	// Even if its own name is not included, the link may stand for a directory of included files.
+	t.err = fmt.Errorf("%w %s: %w", ErrBadLink, w.path(t.name), cmp.Or(errors.Unwrap(err), err)) // without a PathError's path
+	return t, true
 }
 
 // file yields a file.
@@ -303,10 +314,10 @@ func within(paths []string, path string) bool {
 	return slices.ContainsFunc(paths, func(p string) bool { return strings.HasPrefix(path+slash, p+slash) })
 }
 
-// absolute prepares paths for within: each as it was given, and without links.
+// absolute prepares paths for within: each with its links, and without.
 func absolute(paths []string) (all []string) {
 	for _, p := range paths {
-		if abs, err := filepath.Abs(p); err == nil {
+		if abs, err := fspath.Abs(p); err == nil {
 			all = append(all, abs, fspath.Real(p))
 		}
 	}

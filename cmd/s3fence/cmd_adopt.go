@@ -88,6 +88,12 @@ because sync --delete can delete any object that has been adopted.`,
 		if err := a.fromRun(c, &o.Sequence); err != nil {
 			return err
 		}
+		if source != "" {
+			var err error
+			if walk.Rules, err = walk.CheckRules(c.Context(), transfer.Dir(source), args[0], nil); err != nil {
+				return err
+			}
+		}
 		var checked sync.Once
 		return runVerb(c.Context(), a, verb{
 			op: "adopt", doing: "adopting", dryRun: o.DryRun, opts: guard.PutOptions{SSE: o.SSE, SSEKMSKeyID: o.SSEKMSKeyID},

@@ -124,6 +124,9 @@ func runPublish(ctx context.Context, a *app, dir, url string, p publishFlags) er
 	if p.Walk, err = a.walk(ctx, dir, p.Walk, stateFlags{}, "s3fence put uploads one file"); err != nil {
 		return err
 	}
+	if p.Rules, err = p.CheckRules(ctx, transfer.Dir(dir), at.url, nil); err != nil {
+		return err
+	}
 	source, err := localio.ReadSet(ctx, dir, p.Walk)
 	if err != nil {
 		return err

@@ -56,9 +56,12 @@ func putMany(ctx context.Context, a *app, dir, dst string, p putFlags) error {
 		return err
 	}
 	who, j, err := a.begin(ctx, journal, p, run, func() (heldToken, error) {
-		taken, err := a.takeFor(ctx, g, at, p.DryRun, func(scope string) error {
+		taken, err := a.takeFor(ctx, g, at, p.DryRun, func(scope string) (err error) {
 			o := &transfer.UploadOptions{Walk: p.Walk, Put: p.PutOptions}
 			if err := o.Check(scope, at.key); err != nil {
+				return err
+			}
+			if p.Rules, err = p.CheckRules(ctx, transfer.Dir(dir), at.url, nil); err != nil {
 				return err
 			}
 			return anySendable(ctx, dir, p.Walk, at.key)

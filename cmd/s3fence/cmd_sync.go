@@ -222,7 +222,14 @@ func syncUp(ctx context.Context, a *app, dir, dst string, p syncFlags) error {
 	}
 	// A new token of a shared scope has not claimed it. A dry run finds any other error, and uses up no number.
 	unclaimed := a.scope != nil && a.scope.Token.IsZero() && !a.scope.Exclusive() && !a.scope.Numbered()
-	who, err := a.owner(ctx, g, at.folder(), p.DryRun || unclaimed, func(scope string) error {
+	who, err := a.owner(ctx, g, at.folder(), p.DryRun || unclaimed, func(scope string) (err error) {
+		var deleting *guard.Guard
+		if p.Delete {
+			deleting = g
+		}
+		if p.Rules, err = p.CheckRules(ctx, transfer.Dir(dir), at.folder().url, deleting); err != nil {
+			return err
+		}
 		o := &transfer.SyncUpOptions{UploadOptions: transfer.UploadOptions{Walk: p.Walk, Put: p.PutOptions}, SyncOptions: p.SyncOptions}
 		if err := o.Check(ctx, scope, transfer.Dir(dir), at.key); err != nil {
 			return err

@@ -2,7 +2,6 @@ package main
 
 import (
 	"log/slog"
-	"strings"
 
 	"github.com/spf13/pflag"
 
@@ -27,11 +26,8 @@ func globFlags(f *pflag.FlagSet, rules *transfer.Rules) {
 	}
 	f.Var(&parsed[transfer.Rules]{value: rules, kind: "file", parse: func(name string) (transfer.Rules, error) {
 		more, err := readExcludes(usage.Trim(name))
-		if err == nil && len(more) == 0 {
-			err = f.SetAnnotation("exclude-from", "empty", append(emptyExcludeFiles(f), name))
-		}
 		return append(*rules, more...), err
-	}}, "exclude-from", "with -r: read --exclude patterns from `FILE`, one per line, ignoring # comments; a file named .gitignore also excludes what git ignores")
+	}}, "exclude-from", "with -r: read --exclude patterns from `FILE`, one per line, ignoring # comments; a file named .gitignore excludes .git and what git ignores")
 }
 
 // readExcludes reads the file of --exclude-from.
@@ -44,12 +40,7 @@ func readExcludes(name string) (transfer.Rules, error) {
 	return localio.ReadExcludes(f, name)
 }
 
-// emptyExcludeFiles returns the files of --exclude-from that have no pattern.
-func emptyExcludeFiles(f *pflag.FlagSet) []string {
-	return f.Lookup("exclude-from").Annotations["empty"]
-}
-
-// warnOfGlobs makes the command's patterns report their likely mistakes. log is nil if the command failed to start.
+// warnOfGlobs makes the command's patterns report if they have no effect. log is nil if the command failed to start.
 func warnOfGlobs(f *pflag.FlagSet, log *slog.Logger) {
 	flag := f.Lookup("exclude")
 	if flag == nil || log == nil {
@@ -60,11 +51,4 @@ func warnOfGlobs(f *pflag.FlagSet, log *slog.Logger) {
 		return
 	}
 	*rules.value = rules.value.WithWarnings(log)
-	effect := "so it excludes nothing"
-	if strings.HasPrefix(rules.value.String(), "--include ") {
-		effect = "and the first pattern is an --include, so every name that no --include matches is excluded"
-	}
-	for _, name := range emptyExcludeFiles(f) {
-		log.Warn("the file of --exclude-from has no pattern, "+effect, "file", name)
-	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/state"
+	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/transfer"
@@ -34,7 +35,7 @@ func (a *app) openState(l stateFlags, dryRun bool) (*state.File, error) {
 		if err := notURL(path); err != nil {
 			return nil, err
 		}
-		if _, err := os.Stat(path); dryRun && errors.Is(err, fs.ErrNotExist) && isDir(filepath.Dir(path)) {
+		if _, err := os.Stat(path); dryRun && errors.Is(err, fs.ErrNotExist) && isDir(filepath.Dir(fspath.Resolve(path))) {
 			return nil, nil
 		}
 		f, err := state.Open(path)
@@ -57,7 +58,7 @@ func (a *app) openState(l stateFlags, dryRun bool) (*state.File, error) {
 		return nil
 	}
 	var err error
-	same := l.resume != "" && samePath(l.resume, l.state)
+	same := l.resume != "" && l.state != "" && samePath(l.resume, l.state)
 	if l.state != "" {
 		if same {
 			memory = journal
@@ -89,7 +90,7 @@ func (set *settings) ownPaths(l stateFlags) (all []string, err error) {
 		if name == "" {
 			continue
 		}
-		abs, err := filepath.Abs(name)
+		abs, err := fspath.Abs(name)
 		if err != nil {
 			return nil, err
 		}
@@ -100,7 +101,7 @@ func (set *settings) ownPaths(l stateFlags) (all []string, err error) {
 	return all, nil
 }
 
-func samePath(a, b string) bool { return filepath.Clean(a) == filepath.Clean(b) }
+func samePath(a, b string) bool { return fspath.Real(a) == fspath.Real(b) }
 
 // memoryOf returns what earlier runs know about bucket; nil without --state.
 func (a *app) memoryOf(endpoint, bucket string) (guard.Memory, error) {

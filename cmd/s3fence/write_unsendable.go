@@ -23,7 +23,6 @@ func (e unsendableError) Unwrap() error { return e.error }
 // previous owner for nothing.
 func anySendable(ctx context.Context, dir string, w transfer.Walk, prefix string) error {
 	quiet := w // the next walk warns
-	quiet.Rules = w.Rules.WithWarnings(nil)
 	quiet.LeftOut = nil
 	var first error
 	for _, err := range localio.Rehearse(ctx, dir, quiet, prefix) {

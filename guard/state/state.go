@@ -29,6 +29,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/s3fence/s3fence/internal/base/fspath"
+
 	"modernc.org/sqlite"
 )
 
@@ -135,7 +137,7 @@ func (f *File) open(ctx context.Context) error {
 	if f.path == "" {
 		return errors.New("no file given")
 	}
-	path, err := filepath.Abs(f.path)
+	path, err := fspath.Abs(f.path)
 	if err != nil {
 		return err
 	}

@@ -20,7 +20,7 @@ var foreign = []struct {
 	line *regexp.Regexp
 	cure string
 }{
-	{regexp.MustCompile(`^(!|\+\s|(--)?include[\s=])`), "every line excludes, so give this exception as an --include after the file"},
+	{regexp.MustCompile(`^(!|\+\s|(--)?include[\s=])`), "every line excludes, and only a file named .gitignore can have exceptions"},
 	{regexp.MustCompile(`^([-PH]\s|(--)?(exclude|protect)[\s=]|(syntax|glob|re):)`), "a line is only a pattern, so remove what comes before that"},
 	{regexp.MustCompile(`^["'‘“]`), "a line is a pattern without quotes"},
 	{regexp.MustCompile(`\s#`), "a comment needs a line of its own"},
@@ -34,6 +34,8 @@ func ReadExcludes(r io.Reader, name string) (rules transfer.Rules, err error) {
 		return nil, fmt.Errorf("read the patterns: %w", err)
 	case len(b) > maxBytes:
 		return nil, fmt.Errorf("%s is larger than 1 MiB: is it a list of patterns?", name)
+	case usage.Trim(string(b)) == "":
+		return nil, fmt.Errorf("%s is empty: check what writes it, or add a # comment if it is meant to have no patterns", name)
 	}
 	ofGit := fspath.IsGitignore(name)
 	lines := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(b))

@@ -6,15 +6,16 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/transfer"
 )
@@ -83,45 +84,52 @@ func askGit(t *testing.T, repository, command, input string) map[string]bool {
 	return names
 }
 
-// A .gitignore excludes what git ignores, and what it would exclude under another name. It warns of exactly
-// those names that it excludes and git does not.
+// walk returns the names that rules select in src, or else reports that they are refused.
+func walk(t *testing.T, src transfer.Source, rules transfer.Rules) (sent map[string]bool, refused bool) {
+	t.Helper()
+	sent = map[string]bool{}
+	for file, err := range src.Files(t.Context(), transfer.Walk{Rules: rules}) {
+		if errors.Is(err, guard.ErrInvalid) && len(sent) == 0 {
+			return nil, true
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		sent[file.Name] = true
+	}
+	return sent, false
+}
+
+// A .gitignore excludes what git ignores. It is refused exactly if its lines match more than that.
 func TestGitignoreAgreesWithGit(t *testing.T) {
 	ignored := ignoredByGit(t)
 	for seed := range *gitSeeds {
 		lines, tree := randomGitignore(seed)
-		text := strings.Join(lines, "\n") + "\n"
-		read := func() (transfer.Rules, *strings.Builder) {
-			rules, err := ReadExcludes(strings.NewReader(text), ".gitignore")
-			if err != nil {
-				t.Fatalf("seed %d: %v", seed, err)
-			}
-			log := new(strings.Builder)
-			return rules.WithWarnings(slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelError}))), log
-		}
-		rules, walkLog := read()
-		sent := map[string]bool{}
-		for file, err := range transfer.FS(tree).Files(t.Context(), transfer.Walk{Rules: rules}) {
-			if err != nil {
-				t.Fatalf("seed %d: %v", seed, err)
-			}
-			sent[file.Name] = true
+		text := strings.Join(lines, "\n") + "\n# end\n"
+		rules, err := ReadExcludes(strings.NewReader(text), ".gitignore")
+		if err != nil {
+			t.Fatalf("seed %d: %v", seed, err)
 		}
 		plain, err := ReadExcludes(strings.NewReader(text), "patterns")
 		if err == nil && plain.String() != rules.String() {
 			t.Errorf("seed %d: a journal of %s is not continued by %s", seed, plain, rules)
 		}
+		sent, refused := walk(t, transfer.FS(tree), rules)
+		anchored := slices.ContainsFunc(lines, func(line string) bool { return strings.HasPrefix(strings.TrimSpace(line), "/") })
+		wider := false
 		for name := range tree {
-			rules, log := read()
 			byGit := ignored[fmt.Sprintf("%d/%s", seed, name)]
-			wider := !sent[name] && !byGit
+			take := rules.Take(name)
+			wider = wider || (!take && !byGit)
 			switch {
-			case rules.Take(name) != sent[name]:
+			case !refused && take != sent[name]:
 				t.Errorf("seed %d: %q treats the file %q and its object differently", seed, lines, name)
-			case sent[name] && (byGit || !plain.Take(name)):
+			case take && (byGit || (!anchored && !plain.Take(name))):
 				t.Errorf("seed %d: %q sends %q; git ignores it: %v", seed, lines, name, byGit)
-			case wider != (log.Len() > 0), wider && walkLog.Len() == 0:
-				t.Errorf("seed %d: %q excludes %q beyond git: %v, but warns %q, and in a walk %q", seed, lines, name, wider, log, walkLog)
 			}
+		}
+		if refused != wider {
+			t.Errorf("seed %d: %q is refused: %t", seed, lines, refused)
 		}
 	}
 }
@@ -142,8 +150,8 @@ func TestGitignoreTakesBack(t *testing.T) {
 	}
 }
 
-// In a tree with several files named .gitignore, a walk warns of each direction in which it differs from git.
-func TestNestedGitignoresWarn(t *testing.T) {
+// In a tree with several files named .gitignore, a walk selects exactly what git would add, or is refused.
+func TestNestedGitignoresAgreeWithGit(t *testing.T) {
 	t.Parallel()
 	installed.OnPath(t, "git")
 	repository := t.TempDir()
@@ -157,7 +165,7 @@ func TestNestedGitignoresWarn(t *testing.T) {
 		}
 		for i, home := range homes {
 			lines, _ := randomGitignore(uint64(seed*len(homes) + i))
-			trees[seed][home+".gitignore"] = strings.Join(lines, "\n") + "\n"
+			trees[seed][home+".gitignore"] = strings.Join(lines, "\n") + "\n# end\n"
 		}
 		for name, text := range trees[seed] {
 			path := filepath.Join(repository, fmt.Sprint(seed), name)
@@ -167,6 +175,7 @@ func TestNestedGitignoresWarn(t *testing.T) {
 		}
 	}
 	added := askGit(t, repository, "ls-files -z --others --exclude-standard", "")
+	accepted := 0
 	for seed, tree := range trees {
 		dir := filepath.Join(repository, fmt.Sprint(seed))
 		var rules transfer.Rules
@@ -177,32 +186,23 @@ func TestNestedGitignoresWarn(t *testing.T) {
 			}
 			rules = append(rules, more...)
 		}
-		var log strings.Builder
-		rules = rules.WithWarnings(slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelError})))
-		sent := map[string]bool{}
-		for file, err := range transfer.Dir(dir).Files(t.Context(), transfer.Walk{Rules: rules}) {
-			if err != nil {
-				t.Fatal(err)
-			}
-			sent[file.Name] = true
-		}
-		var more, fewer []string
+		sent, refused := walk(t, transfer.Dir(dir), rules)
+		wider := false
 		for name := range tree {
-			switch byGit := added[fmt.Sprintf("%d/%s", seed, name)]; {
-			case sent[name] && !byGit:
-				more = append(more, name)
-			case !sent[name] && byGit:
-				fewer = append(fewer, name)
+			byGit := added[fmt.Sprintf("%d/%s", seed, name)]
+			wider = wider || (byGit && !rules.Take(name))
+			if !refused && sent[name] != byGit {
+				t.Errorf("seed %d: it sends %q: %t", seed, name, sent[name])
 			}
 		}
-		if len(rules) == 0 { // a file without a pattern has a warning of its own
-			continue
+		if refused != wider {
+			t.Errorf("seed %d: it is refused: %t", seed, refused)
 		}
-		if strings.Contains(log.String(), "is not excluded") != (len(more) > 0) {
-			t.Errorf("seed %d: it sends %q beyond git, and warns %q", seed, more, &log)
+		if !refused {
+			accepted++
 		}
-		if len(fewer) > 0 && !strings.Contains(log.String(), "does not ignore") {
-			t.Errorf("seed %d: it excludes %q beyond git, and warns %q", seed, fewer, &log)
-		}
+	}
+	if accepted < len(trees)/4 {
+		t.Errorf("only %d trees were compared", accepted)
 	}
 }
