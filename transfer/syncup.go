@@ -83,11 +83,11 @@ func SyncUp(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, pr
 		if err == nil {
 			err = s.checkRules(ctx, o.Delete)
 		}
-		if err == nil && s.exclusive == nil {
-			err = s.checkClaim(ctx)
-		}
 		if err == nil {
 			err = s.enter(ctx)
+		}
+		if err == nil && s.exclusive == nil {
+			err = s.checkClaim(ctx)
 		}
 		if err != nil {
 			yield(Result{}, err)
