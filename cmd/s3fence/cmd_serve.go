@@ -68,9 +68,10 @@ sign requests with the same credentials as serve, or with those in --credentials
 which they find through AWS_SHARED_CREDENTIALS_FILE. If that file doesn't exist, serve
 creates it, readable only by the current user.
 
-A credentials file is tied to one token, which is saved in the directory FILE.tokens once
-serve has claimed the scope. If serve is stopped before then, its next start takes a new
-token, so start your programs only when serve is ready, or pass --token.
+Serve needs --credentials-file, --token or --attached, so that a restart can't give old
+programs a new token. A credentials file is tied to one token, which is saved in the
+directory FILE.tokens once serve has claimed the scope. If serve is stopped before then,
+its next start takes a new token, so start your programs only when serve is ready.
 
 After a restart, serve continues with that token, and refuses every write if a newer owner
 has claimed the scope in the meantime. To start over with a new token, stop the programs
@@ -277,6 +278,9 @@ func newServer(ctx context.Context, a *app, urls []string, f serveFlags) (_ *ser
 	if err := openPlaces(ctx, a, s.owns, f.gatewayFlags, &s.options); err != nil {
 		return nil, err
 	}
+	if err := s.checkRestart(); err != nil {
+		return nil, err
+	}
 	if err := s.planTakeOver(ctx); err != nil {
 		return nil, err
 	}
@@ -288,6 +292,18 @@ func newServer(ctx context.Context, a *app, urls []string, f serveFlags) (_ *ser
 	}
 	s.options.Keys, err = serveKeys(ctx, a, f)
 	return s, err
+}
+
+// checkRestart refuses a serve that would give its programs another token after a restart. The credentials of an
+// attached serve don't outlive it.
+func (s *server) checkRestart() error {
+	for _, own := range s.owns {
+		if !own.Given && !s.flags.attached && s.flags.credentials == "" {
+			return usage.Errorf("after a restart, serve would take a new token of scope %s, and old programs could overwrite a newer owner's work: "+
+				"pass --credentials-file FILE, beside which serve saves its token", own.Scope)
+		}
+	}
+	return nil
 }
 
 // planTakeOver makes serve displace the lease's holder, if it was asked to and has no run to join.
@@ -321,10 +337,10 @@ func startServer(ctx context.Context, a *app, s *server) (err error) {
 		}
 	}
 	for _, own := range s.owns {
-		if s.flags.attached { // the credentials of an attached serve don't outlive it
+		if s.flags.credentials == "" {
 			break
 		}
-		if err := own.Bind(ctx, s.flags.credentials, s.options.Keys[0], a.log); err != nil {
+		if err := own.Bind(s.flags.credentials, s.options.Keys[0]); err != nil {
 			return err
 		}
 	}

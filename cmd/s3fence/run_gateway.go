@@ -77,6 +77,10 @@ func (g *guardFlags) check(ofURL bool) (err error) {
 	if err == nil {
 		err = g.listen.Load()
 	}
+	if err == nil && g.listen.FixedPort() && !g.dependent.Changed("only-s3") {
+		err = usage.Errorf("--listen %s has a fixed port, where a process of an earlier run could write with this run's token: "+
+			"pass --only-s3, or --only-s3=false if the job needs its own credentials and no process outlives its run", g.listen.At)
+	}
 	return err
 }
 
@@ -255,9 +259,6 @@ func openEndpoint(ctx context.Context, a *app, own *runOwner, env *awsenv.Env, f
 	if err != nil {
 		e.Close(ctx, 0)
 		return nil, err
-	}
-	if view.SharesKeys() && !strings.HasSuffix(f.listen.At, ":0") {
-		a.log.WarnContext(ctx, "with a fixed port, a process that an earlier run has left can write under this run's token; --only-s3 prevents that")
 	}
 	holding := e.holdingWrites(own, view.Before(e.gateway))
 	e.Open(e.gateway, a.countingWrites(ctx, e.Endpoint, own.token, holding), nil) // a held write is in progress

@@ -38,7 +38,7 @@ type takeover struct {
 func takeovers() []takeover {
 	const (
 		mirror = `s3fence sync -q --concurrency 1 --number 1 tree $OUT`
-		serve  = `s3fence serve --listen 127.0.0.1:0 --number 1 $OUT`
+		serve  = `s3fence serve --listen 127.0.0.1:0 --credentials-file $S3FENCE_SCOPE.keys --number 1 $OUT`
 		run    = `s3fence run --guard-s3 --only-s3 -- sh -c 'echo serving $AWS_ENDPOINT_URL_S3 $AWS_ACCESS_KEY_ID $AWS_SECRET_ACCESS_KEY; exec sleep 600'`
 		python = `python3 -uc 'import os, s3fence, sys
 with s3fence.guard(os.environ["S3FENCE_SCOPE"], os.environ["OUT"], number=1) as owner:

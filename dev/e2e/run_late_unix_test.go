@@ -189,7 +189,7 @@ func TestRunListens(t *testing.T) {
 	}
 	defer taken.Close()
 	for _, night := range []string{"monday", "tuesday"} {
-		r := begin(t, nil, env, "run", "--guard-s3", "--listen", taken.Addr().String(), "--tls-cert", cert, "--tls-key", key, "--grace", "5m", "--",
+		r := begin(t, nil, env, "run", "--guard-s3", "--listen", taken.Addr().String(), "--only-s3", "--tls-cert", cert, "--tls-key", key, "--grace", "5m", "--",
 			"sh", "-ec", `echo at $S3FENCE_ENDPOINT; AWS_CA_BUNDLE=$0 $JOB put s3://demo/out/k $1`, cert, night)
 		if night == "monday" {
 			serverstest.Until(t, "it waits for the port", func() bool { return strings.Contains(r.stderr(), "is in use") })

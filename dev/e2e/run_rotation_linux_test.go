@@ -223,7 +223,7 @@ func TestAStandbyAndServeFollowRotatedKeys(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	a := aKeyAgent(t)
-	serve := a.begin(t, "serve", "--json", "--lease", "--ttl", "1h", "--listen", "127.0.0.1:0", a.url+"out/")
+	serve := a.begin(t, "serve", "--json", "--lease", "--ttl", "1h", "--listen", "127.0.0.1:0", "--credentials-file", t.TempDir()+"/keys", a.url+"out/")
 	endpoint := submatch(t, `(http://127[0-9.:]+)`, serve.line(""))
 	standby := a.start(t, a.url+"out/", "--wait", "1h")
 	standby.says("waiting")

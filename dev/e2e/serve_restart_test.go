@@ -209,30 +209,6 @@ func TestServeBinding(t *testing.T) {
 	fails(env, 1, "is damaged", s.args...)
 }
 
-// Without a place for its token, serve warns.
-func TestServeWarnsOfRestarts(t *testing.T) {
-	tier.Second(t)
-	t.Parallel()
-	m, d := serverstest.SharedMinIO(t), serverstest.SharedDynalite(t)
-	makeBuckets(t, m, "unbound")
-	env := []string{"S3FENCE_NO_PROFILE=1", "S3FENCE_ISSUER=s3://unbound"}
-	for k, v := range serverEnv(m, d) {
-		env = append(env, k+"="+v)
-	}
-	s3fenceSays(t, env, "init", "--scope", "s")
-	credentials := filepath.Join(t.TempDir(), "credentials")
-	if err := os.WriteFile(credentials+".tokens", nil, 0o600); err != nil { // so no folder can be made
-		t.Fatal(err)
-	}
-	for want, flags := range map[string][]string{"pass --credentials-file": nil, "can write to": {"--credentials-file", credentials}} {
-		r, _ := serving(t, env, append(flags, "--scope", "s", "s3://unbound")...)
-		(&sidecar{running: r}).stop(syscall.SIGTERM, 0)
-		if log := r.logged(); !strings.Contains(log, "if serve is restarted") || !strings.Contains(log, want) {
-			t.Errorf("want %q in %s", want, log)
-		}
-	}
-}
-
 // Owners meet in each bucket that they share, whatever their order and with or without --lease.
 func TestServeSeveralBuckets(t *testing.T) {
 	tier.Second(t)

@@ -59,9 +59,6 @@ func Point(ctx context.Context, env *Env, o Options) (_ *View, err error) {
 	return v, err
 }
 
-// SharesKeys reports whether the gateway accepts credentials that other commands may have too.
-func (v *View) SharesKeys() bool { return v.lender != nil }
-
 // LookupKey is gateway.Options.LookupKey, for the credentials that the command was lent.
 func (v *View) LookupKey(ctx context.Context, access string) (gateway.Key, bool) {
 	if v.lender == nil {

@@ -47,6 +47,13 @@ func (a *Address) Load() (err error) {
 	return nil
 }
 
+// FixedPort reports whether the address has a port other than 0, for which the system chooses a free one.
+func (a Address) FixedPort() bool {
+	_, name, _ := net.SplitHostPort(a.At) // Load has checked it
+	port, _ := net.LookupPort("tcp", name)
+	return port != 0
+}
+
 // Hosts is gateway.Options.Hosts.
 func (a Address) Hosts() []string {
 	if host, _, _ := net.SplitHostPort(a.At); host != "" {

@@ -5,7 +5,7 @@ package sidecar
 import (
 	"context"
 	"errors"
-	"log/slog"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -72,22 +72,16 @@ func (o *Ownership) KeepOwned(ctx context.Context) error {
 	return err
 }
 
-// Bind reads the binding of a credentials file, which has key, and warns if a restart would take a fresh token.
-func (o *Ownership) Bind(ctx context.Context, credentials string, key gateway.Key, log *slog.Logger) error {
-	warn := func(cure string, attrs ...any) {
-		if !o.Given {
-			log.WarnContext(ctx, "if serve is restarted, it takes a fresh token, and the programs that are still running can overwrite a newer owner's work: "+cure,
-				append([]any{"scope", o.Scope}, attrs...)...)
-		}
-	}
-	if credentials == "" {
-		warn("pass --credentials-file")
-		return nil
-	}
+// Bind reads the binding of a credentials file, which has key. A restart must not take a fresh token, because the
+// programs that are still running could then overwrite a newer owner's work. So only a given token needs no binding.
+func (o *Ownership) Bind(credentials string, key gateway.Key) error {
 	b, err := endpoint.Bind(credentials, key, o.Scope)
-	if err != nil {
-		warn("keep --credentials-file in a directory that serve can write to", "error", err)
+	switch {
+	case err != nil && o.Given:
 		return nil
+	case err != nil:
+		return fmt.Errorf("serve can't save its token, which it needs after a restart: %w; "+
+			"keep --credentials-file in a directory that serve can write to", err)
 	}
 	o.Binding = b
 	if !o.Given { // any number of gateways may share a given token
