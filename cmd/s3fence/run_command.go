@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"strings"
 
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/nested"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/supervise"
 	"github.com/s3fence/s3fence/guard"
@@ -70,11 +69,6 @@ func runCommand(ctx context.Context, a *app, own *runOwner, cmd *exec.Cmd, f run
 			why, _ := guard.Explain(cause)
 			a.log.WarnContext(ctx, strings.ReplaceAll(why, "-", " ")+": terminating "+target, "grace", f.grace) // the error follows at the end
 		},
-		Left: func(names string) {
-			console.WarnOfLoss(ctx, a.log, "processes of the command go on after the run, and lose its endpoint and its lease: "+
-				"let the command wait for them (setsid needs --wait), or pass a longer --grace",
-				"processes", names, "grace", f.grace)
-		},
 	})
 	own.dir.Restore() // the command's last step may have cleaned the temporary directory
 	before := writesOf(own, e)
@@ -119,14 +113,11 @@ func writesOf(own *runOwner, e *runEndpoint) (w supervise.Writes) {
 	w.Uploading = notes.Sees(own.token, nested.Uploading)
 	w.Connected = notes.Sees(own.token, nested.Connected)
 	w.Busy, w.Progress, w.Failed = notes.Writes(own.token)
-	w.Succeeded = notes.Wrote()
-	w.Synced = notes.Synced()
 	if e == nil {
 		return w
 	}
 	activity := e.Activity()
 	counts := e.Counts()
-	w.Succeeded = w.Succeeded || counts.Writes > 0
 	w.Busy = w.Busy || activity.Busy()
 	w.Progress += activity.Begun + activity.Ended
 	w.Failed += counts.Failed + counts.Refused

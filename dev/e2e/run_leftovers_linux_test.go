@@ -274,32 +274,39 @@ func TestForgottenWriter(t *testing.T) {
 	})
 }
 
-// The daemon of a run that has written nothing may be the job itself, whose writes would be lost in silence.
-func TestDaemonOfARunWithoutWrites(t *testing.T) {
-	tier.Second(t)
+// A process that is idle for the grace period would lose its later writes. Only a daemon is meant to go on.
+func TestIdleLeftovers(t *testing.T) {
 	t.Parallel()
-	const daemon = `mkfifo $TMPDIR/begun; setsid sh -c 'echo >$TMPDIR/begun; exec sleep 600' >/dev/null & read begun <$TMPDIR/begun`
+	const (
+		begun   = `mkfifo $TMPDIR/begun; `
+		sleeps  = `sh -c "echo >$TMPDIR/begun; exec sleep 600" >/dev/null`
+		leaves  = sleeps + ` & read begun <$TMPDIR/begun`
+		stopped = "was stopped after it had written nothing for --grace 10ms"
+	)
 	for name, tt := range map[string]struct {
-		gateway  string
-		script   string
-		reported bool
+		command   []string
+		exit      int
+		survivors string
 	}{
-		"setsid as the command":   {"true", `exec setsid sleep 600 >/dev/null`, true},
-		"no gateway":              {"false", daemon, true},
-		"only a refused write":    {"true", `$JOB put s3://demo/elsewhere/k rows; ` + daemon, true},
-		"a write of the job":      {"true", `$JOB put s3://demo/out/k rows; ` + daemon, false},
-		"a write of s3fence put":  {"false", `echo rows | s3fence put - s3://demo/out/k; ` + daemon, false},
-		"a write of a nested run": {"true", `s3fence run --guard-s3 -- $JOB put s3://demo/out/k rows; ` + daemon, false},
-		"no process":              {"true", `true`, false},
+		"a background process":      {[]string{"sh", "-c", begun + leaves}, 1, ""},
+		"after a write":             {[]string{"sh", "-c", `$JOB put s3://demo/out/k rows; ` + begun + leaves}, 1, ""},
+		"of a failed command":       {[]string{"sh", "-c", begun + leaves + "; exit 3"}, 3, ""},
+		"in a session, as by su":    {[]string{"sh", "-c", begun + `setsid --fork --wait sh -c '` + leaves + `'`}, 1, ""},
+		"the job under setsid":      {[]string{"setsid", "sleep", "600"}, 1, ""},
+		"setsid waits":              {[]string{"setsid", "--wait", "true"}, 0, ""},
+		"the command ends it":       {[]string{"sh", "-c", begun + leaves + "; kill $!; wait"}, 0, ""},
+		"a daemon":                  {[]string{"sh", "-c", begun + "setsid " + leaves}, 0, "sleep"},
+		"a daemon that forks twice": {[]string{"sh", "-c", begun + `setsid --fork --wait sh -c '` + leaves + `' 2>/dev/null`}, 0, "sleep"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := begin(t, nil, exclusiveEnv(t), "run", "-q", "--guard-s3="+tt.gateway, "--ttl", "1h", "--grace", "10ms", "--", "sh", "-c", tt.script)
+			r := begin(t, nil, exclusiveEnv(t), append([]string{"run", "-q", "--guard-s3", "--ttl", "1h", "--grace", "10ms", "--"}, tt.command...)...)
 			defer sweep(r.Cmd)
-			r.end(0)
-			if leftBehind.MatchString(r.stderr()) != tt.reported {
-				t.Errorf("it said:\n%s", r.stderr())
+			wantEnded(t, r.Process.Pid)
+			if _ = r.Wait(); r.ProcessState.ExitCode() != tt.exit || strings.Contains(r.stderr(), stopped) != (tt.exit == 1) {
+				t.Fatalf("%v, and it said:\n%s", r.ProcessState, r.stderr())
 			}
+			wantSurvivors(t, r.Cmd, tt.survivors)
 		})
 	}
 }

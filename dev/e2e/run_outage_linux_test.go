@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -80,20 +81,21 @@ func TestRunOutlastsAnOutage(t *testing.T) {
 	s.wantObjects("out/after:2 out/before:1")
 }
 
-func TestQuietRunWarnsOfUnbufferedPython(t *testing.T) {
+// Unbuffered Python would drop the rest of the write in which it was suspended, and still succeed.
+func TestSuspensionCutsAWriteOfPython(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	s := newNightlyScope(t, "run-unbuffered")
-	r := s.run(`PYTHONUNBUFFERED=1 sh -c 'echo job $$; read go'; $JOB put $OUT/after x`, "-q", "--ttl", briefTTL)
+	r := s.run(`exec 3<&0; `+installed.Boto3(t)+` -uc 'print("x" * 1000000)' |
+		{ head -c 1 >/dev/null; echo job $$; read go <&3; $JOB put $OUT/size $(wc -c); }`, "-q", "--ttl", briefTTL)
 	pid := number(t, r.line("job"))
 	end := s.outage()
 	wantStopped(t, pid)
 	fmt.Fprintln(r.in)
 	end()
-	r.end(0)
-	if !strings.Contains(r.stderr(), "suspended with PYTHONUNBUFFERED set") {
-		t.Errorf("no warning in:\n%s", r.stderr())
-	}
+	r.end(1)
+	r.says("was suspended in the middle of a write")
+	s.wantObjects("")
 }
 
 // A job whose run was paused for longer than its lease goes on, if nobody has taken over.

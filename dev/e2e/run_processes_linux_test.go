@@ -207,7 +207,7 @@ func TestUploadOutlivesItsScript(t *testing.T) {
 		r.line("alone")
 		return r, env
 	}
-	const left = "processes of the command go on after the run"
+	const left = "a background process of the command was"
 	t.Run("in time", func(t *testing.T) {
 		t.Parallel()
 		r, env := start(t, "--grace", "10m")
@@ -220,16 +220,16 @@ func TestUploadOutlivesItsScript(t *testing.T) {
 			t.Errorf("the object is %q, and it said:\n%s", got, r.stderr())
 		}
 	})
-	goesOn := func(r *running) {
+	isStopped := func(r *running) {
+		if said := r.end(1); said != "" {
+			r.t.Errorf("the upload said %q", said)
+		}
 		r.says(left)
-		fmt.Fprintln(r.in)
-		r.line("done")
-		r.end(0)
 	}
 	t.Run("too late", func(t *testing.T) {
 		t.Parallel()
 		r, _ := start(t, "--grace", "100ms", "-q")
-		goesOn(r)
+		isStopped(r)
 	})
 	t.Run("the wait is ended", func(t *testing.T) {
 		t.Parallel()
@@ -238,7 +238,7 @@ func TestUploadOutlivesItsScript(t *testing.T) {
 		r.send(syscall.SIGTERM)
 		r.says("repeat the signal")
 		r.send(syscall.SIGTERM)
-		goesOn(r)
+		isStopped(r)
 	})
 }
 

@@ -47,8 +47,8 @@ func wantSurvivors(t *testing.T, cmd *exec.Cmd, want string) {
 // checkInterrupted is all that a quiet run may add to the output, if it gets a signal.
 var checkInterrupted = regexp.MustCompile(`s3fence: the check for writes that bypassed s3fence is incomplete: .*canceled\n`)
 
-// leftBehind is the report of processes that go on after the run. An outcome has "reported" in its place.
-var leftBehind = regexp.MustCompile(`s3fence: .*processes of the command go on after the run.*`)
+// leftBehind is the error for processes that the command has left. An outcome has "stopped" in its place.
+var leftBehind = regexp.MustCompile(`s3fence: a background process of the command was stopped.*`)
 
 // An outcome is what the caller of a job sees.
 type outcome struct {
@@ -153,7 +153,7 @@ func (s shape) check(t *testing.T, program string, want outcome) {
 	}
 	said, _ := os.ReadFile(filepath.Join(cmd.Dir, "said"))
 	said = checkInterrupted.ReplaceAll(said, nil)
-	said = leftBehind.ReplaceAll(said, []byte("reported"))
+	said = leftBehind.ReplaceAll(said, []byte("stopped"))
 	if strings.TrimSpace(string(said)) != want.said {
 		t.Errorf("it said %q, want %q", said, want.said)
 	}
@@ -167,12 +167,11 @@ func TestJobsOfAwkwardShapes(t *testing.T) {
 		deaf     = `sh -c 'trap "" TERM; sleep 600 & echo >ready; wait'`
 		leftover = `sh -c "echo >ready; exec sleep 600" & read x <ready`
 		daemon   = `setsid ` + leftover
-		// A run that has written nothing reports its daemons too.
-		write = `[ -z "$RUN" ] || echo rows | ${RUN%% *} put -q - s3://demo/out/k; `
+		write    = `[ -z "$RUN" ] || echo rows | ${RUN%% *} put -q - s3://demo/out/k; `
 		// su makes a session for any user but root. It needs root here, and keeps the environment with -m.
 		su = `su -m -s /bin/sh nobody -c `
 
-		isReported = "the process loses the gateway, so run reports it"
+		isStopped = "the process would lose its writes with the gateway, so run stops it"
 	)
 	for name, s := range map[string]shape{
 		"timeout":                   {script: `TIMEOUT 600 $RUN sh -c 'sleep 600 & echo >ready; wait' & expire`, plain: outcome{exit: 124, said: "unlocked"}},
@@ -201,31 +200,30 @@ func TestJobsOfAwkwardShapes(t *testing.T) {
 			plain:  outcome{survivors: "sleep sleep"},
 		},
 		"daemon below su": {
-			needs:   su + "true",
-			script:  `$RUN ` + su + `'` + daemon + `'`,
-			plain:   outcome{survivors: "sleep"},
-			guarded: &difference{outcome{said: "reported", survivors: "sleep"}, "the run has written nothing, so the daemon may be the job"},
+			needs:  su + "true",
+			script: `$RUN ` + su + `'` + daemon + `'`,
+			plain:  outcome{survivors: "sleep"},
 		},
 		"leftover": {
 			script:  `$RUN sh -c '` + leftover + `'`,
 			plain:   outcome{survivors: "sleep"},
-			guarded: &difference{outcome{said: "reported", survivors: "sleep"}, isReported},
+			guarded: &difference{outcome{exit: 1, said: "stopped"}, isStopped},
 		},
 		"leftover below su": {
 			needs:   su + "true",
 			script:  `$RUN ` + su + `'` + leftover + `'`,
 			plain:   outcome{survivors: "sleep"},
-			guarded: &difference{outcome{said: "reported", survivors: "sleep"}, isReported},
+			guarded: &difference{outcome{exit: 1, said: "stopped"}, isStopped},
 		},
 		"leftover of a step with a session": {
 			script:  `$RUN setsid --fork --wait sh -c '` + write + leftover + `'`,
 			plain:   outcome{survivors: "sleep"},
-			guarded: &difference{outcome{said: "reported", survivors: "sleep"}, isReported},
+			guarded: &difference{outcome{exit: 1, said: "stopped"}, isStopped},
 		},
 		"leftover of a script whose step is killed": {
 			script:  `$RUN sh -c '` + leftover + `; exec 2>/dev/null; sh -c "kill -KILL \$\$"; exit'`,
 			plain:   outcome{exit: 137, survivors: "sleep"},
-			guarded: &difference{outcome{exit: 137, said: "reported", survivors: "sleep"}, isReported},
+			guarded: &difference{outcome{exit: 137}, isStopped},
 		},
 		"leftover of a script that exits with 143": {
 			script:  `$RUN sh -c '` + leftover + `; exit 143'`,

@@ -144,15 +144,24 @@ func (j *job) follow(ctx context.Context) (changed <-chan struct{}) {
 		}
 	case j.Owning.Err() != nil: // a write may have found a newer owner
 	case j.suspended:
-		j.warnIfUnbuffered(ctx)
-		j.process.resume()
-		j.suspended = false
-		j.resumed = time.Now()
-		j.Log.WarnContext(ctx, "the lease is confirmed: the command goes on", "suspended_since", j.since)
+		j.resume(ctx)
 	case time.Since(j.resumed) < wakeFor:
 		j.process.wakeParents()
 	}
 	return changed
+}
+
+// resume ends a suspension, or kills a job that would go on with incomplete output.
+func (j *job) resume(ctx context.Context) {
+	if err := j.process.lostOutput(); err != nil {
+		j.cause = cmp.Or(j.cause, err)
+		j.kill()
+		return
+	}
+	j.process.resume()
+	j.suspended = false
+	j.resumed = time.Now()
+	j.Log.WarnContext(ctx, "the lease is confirmed: the command goes on", "suspended_since", j.since)
 }
 
 // receive acts on a signal that we have got.

@@ -12,10 +12,6 @@ import (
 type Writes struct {
 	// Progress increases whenever a write begins or ends. Failed increases when one ends without success.
 	Progress, Failed int64
-	// Succeeded reports whether any write has succeeded. Until one has, a daemon may be the job itself, as under setsid.
-	Succeeded bool
-	// Synced reports whether a guarded sync has begun, which may have nothing to write.
-	Synced bool
 	// Busy reports whether a write is in progress.
 	Busy bool
 	// Uploading reports whether a multipart upload is open. Its writer may be preparing the next part,
@@ -30,6 +26,17 @@ func (w Writes) unfinished() bool { return w.Busy || w.Uploading }
 // ErrCutOff means that the command has succeeded, but a process that it left could not finish its writes.
 var ErrCutOff = errors.New("a background process of the command was cut off before it had finished writing: " +
 	"let the command end it or wait for it, or allow it more time with --grace")
+
+// An idleLeftover is [ErrCutOff] for a process that has not written during the grace period. It may have
+// been about to, as an upload that still reads its input is.
+type idleLeftover struct{ grace time.Duration }
+
+func (l idleLeftover) Error() string {
+	return fmt.Sprintf("a background process of the command was stopped after it had written nothing for --grace %v: "+
+		"let the command wait for it or end it (setsid needs --wait), or allow it more time with --grace", l.grace)
+}
+
+func (idleLeftover) Unwrap() error { return ErrCutOff }
 
 // An overdueLeftover is [Options.Overdue] with a different message, for a command that has itself ended in time.
 type overdueLeftover struct {
@@ -51,14 +58,13 @@ const abandonedCure = "if the job has abandoned it, let the job abort it or end 
 const maxExtension = 10 * time.Minute
 
 // leftovers is the wait for the processes that a command has left, such as an upload that reads its
-// output, or a daemon. The wait ends when they have not written for a whole grace period. They may be
-// meant to go on, so they are stopped only if they are at work when they must not be.
+// output, or a daemon. The wait ends when they have not written for a whole grace period. Daemons are
+// meant to go on, so they are stopped only if they are at work when they must not be. Any other process
+// would lose its later writes, so it is stopped, and the run fails.
 type leftovers struct {
 	grace  time.Duration
 	since  time.Time // when the command ended
 	failed bool      // with an exit code other than 0
-	// synced reports whether a sync began before the command ended. A later one may be a step of a job under setsid.
-	synced bool
 
 	// A write after limit stops the job, with the cause late.
 	limit time.Time
@@ -76,12 +82,8 @@ type leftovers struct {
 
 // remains says what kinds of processes a command has left.
 type remains struct {
-	// alive reports whether any process is left, and attached whether one of them is still in the
-	// command's session. A daemon detaches itself by leaving that session.
+	// alive reports whether any process is left, and attached whether one of them is not a daemon.
 	alive, attached bool
-	// leaderless reports whether one is in another session, whose leader has ended. Such a process need not
-	// be a daemon: su -c creates a session for a whole script.
-	leaderless bool
 }
 
 // A sighting is what one check of the leftovers has found.
@@ -94,8 +96,7 @@ type sighting struct {
 }
 
 func newLeftovers(o Options, started, ended time.Time) leftovers {
-	w := o.Writes()
-	l := leftovers{grace: o.Grace, since: ended, awake: ended, progress: w.Progress, synced: w.Synced}
+	l := leftovers{grace: o.Grace, since: ended, awake: ended, progress: o.Writes().Progress}
 	if o.MaxRuntime > 0 {
 		l.limitTo(started.Add(o.MaxRuntime), overdueLeftover{o.Overdue, o.MaxRuntime})
 	} else {
@@ -145,16 +146,18 @@ func (l *leftovers) isOver(s sighting) (over bool, cause error) {
 		return true, cause
 	case l.asked > 1, s.suspended && (late || l.asked > 0 || s.loss != nil):
 		// We can't wait to see whether they have finished.
-		if haveWritten || uploading || (s.suspended && s.attached) {
+		if haveWritten || uploading || s.attached {
 			return true, cause
 		}
 		return true, nil
 	case s.loss != nil && !haveWritten:
 		return true, nil
-	case writing, uploading, s.suspended:
+	case writing, uploading, s.suspended, !l.idle(s.at):
 		return false, nil
+	case s.attached:
+		return true, idleLeftover{l.grace}
 	}
-	return l.idle(s.at), nil
+	return true, nil
 }
 
 // idle reports whether the leftovers have run for a whole grace period without a write.
@@ -195,7 +198,6 @@ func (j *job) linger(ctx context.Context) bool {
 
 	over, cause := j.leftovers.isOver(s)
 	stalled := s.Uploading && !s.Busy && s.loss == nil && j.leftovers.idle(s.at)
-	worked := s.Succeeded || j.leftovers.synced
 	switch {
 	case !over:
 		j.explainWait(ctx, stalled)
@@ -210,9 +212,6 @@ func (j *job) linger(ctx context.Context) bool {
 		return false
 	case s.alive && j.suspended:
 		j.killSuspended(ctx)
-	case s.attached, s.leaderless, s.alive && (s.Uploading || !worked):
-		// A daemon such as ssh-agent is not worth a report, unless it may be the job itself.
-		j.Left(j.process.names())
 	}
 	return over
 }

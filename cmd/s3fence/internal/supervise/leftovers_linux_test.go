@@ -2,7 +2,6 @@ package supervise
 
 import (
 	"io"
-	"log/slog"
 	"syscall"
 	"testing"
 	"time"
@@ -31,28 +30,4 @@ func TestHangUpSparesAnotherSession(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantLine(t, said, "finished")
-}
-
-// A daemon that syncs after the command has ended may be the job itself, whose later writes would be lost.
-func TestOnlyTheCommandsSyncExcusesADaemon(t *testing.T) {
-	for _, early := range []bool{true, false} {
-		cmd, mark, said := scripted(t, `setsid sh -c 'echo ready; sleep 600; true' &`)
-		p := started(t, cmd, mark)
-		wantLine(t, said, "ready")
-		<-p.ended
-
-		writes := Writes{Synced: early}
-		reported := false
-		j := &job{process: p, exited: true, Options: Options{
-			Owning: t.Context(),
-			Log:    slog.New(slog.DiscardHandler),
-			Writes: func() Writes { return writes },
-			Left:   func(string) { reported = true },
-		}}
-		j.beginLingering(t.Context())
-		writes.Synced = true
-		if over := j.linger(t.Context()); !over || reported == early {
-			t.Errorf("synced before the command ended: %v, over: %v, reported: %v", early, over, reported)
-		}
-	}
 }

@@ -27,6 +27,8 @@ func TestWaitForLeftovers(t *testing.T) {
 	}{
 		"idle":                           {end: 10},
 		"idle beyond max-runtime":        {maxRuntime: time.Second, end: 10},
+		"idle, attached":                 {attached: true, end: 10, cause: ErrCutOff},
+		"idle after writes, attached":    {attached: true, writesUntil: 100, end: 110, cause: ErrCutOff},
 		"writes for a while":             {writesUntil: 100, end: 110},
 		"writes for ever":                {writesUntil: 9999, end: 605, cause: ErrCutOff},
 		"writes up to the limit":         {writesUntil: 600, end: 610},

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 )
 
 // list returns the processes that are not older than ours, by their ids.
@@ -76,4 +78,44 @@ func programOf(pid int) string {
 func nameOf(pid int) string {
 	name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
 	return strings.TrimSpace(string(name))
+}
+
+// argumentsOf returns a process's command line.
+func argumentsOf(pid int) []string {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
+	return strings.Split(string(text), "\x00")
+}
+
+// pipeBuf is the size up to which a write to a pipe is atomic.
+const pipeBuf = 4096
+
+// mayBeInsideWrite reports whether SIGSTOP may have cut short a process's write to its standard output. No signal
+// interrupts a write to a regular file.
+func mayBeInsideWrite(pid int) bool {
+	if output, err := os.Stat(fmt.Sprintf("/proc/%d/fd/1", pid)); err != nil || output.Mode().IsRegular() {
+		return false
+	}
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*", pid)) // the pattern is valid
+	for _, thread := range threads {
+		var call int
+		var fd, buffer, size uint64
+		text, known := systemCallOf(thread)
+		_, _ = fmt.Sscan(text, &call, &fd, &buffer, &size) // outside of a call, the number is -1
+		if !known || (call == syscall.SYS_WRITE && fd == 1 && size > pipeBuf) {
+			return true
+		}
+	}
+	return false
+}
+
+// systemCallOf returns the number and the arguments of the system call in which a thread has stopped, given its
+// directory. It waits for a thread that has had no processor since the signal.
+func systemCallOf(thread string) (text string, known bool) {
+	for end := time.Now().Add(5 * time.Second); time.Now().Before(end); time.Sleep(time.Millisecond) {
+		b, err := os.ReadFile(thread + "/syscall")
+		if !bytes.HasPrefix(b, []byte("running")) {
+			return string(b), err == nil
+		}
+	}
+	return "", false
 }

@@ -66,3 +66,12 @@ func nameOf(pid int) string {
 	program := programOf(pid)
 	return program[strings.LastIndexByte(program, '/')+1:]
 }
+
+// argumentsOf returns the words of a process's command line.
+func argumentsOf(pid int) []string {
+	out, _ := ps("-ww", "-o", "command=", "-p", strconv.Itoa(pid))
+	return strings.Fields(out)
+}
+
+// mayBeInsideWrite is true, because this system does not show where a process has stopped.
+func mayBeInsideWrite(int) bool { return true }

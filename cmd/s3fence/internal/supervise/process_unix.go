@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"syscall"
 	"time"
@@ -37,6 +38,8 @@ type process struct {
 	command *os.Process
 	ended   <-chan int // its exit code, once
 	single  bool       // signals are for the command alone
+	// forksAway is set if the command is a setsid that leaves the whole job in a new session, and does not wait for it.
+	forksAway bool
 
 	// inside is in the command's group. outside is in a group of its own, so it sees only the signals
 	// that are sent to every process, as by systemd.
@@ -62,6 +65,7 @@ func start(cmd *exec.Cmd, o Options) (*process, error) {
 		p.leader = p.groupWatchdog.group()
 	}
 	commandLeads := !p.shared && p.leader == 0
+	p.forksAway = commandLeads && filepath.Base(cmd.Path) == "setsid" && !slices.Contains(cmd.Args, "--wait") && !slices.Contains(cmd.Args, "-w")
 	group := syscall.SysProcAttr{Setpgid: !p.shared, Pgid: p.leader}
 	cmd.SysProcAttr = &group
 	viaShell(cmd)
@@ -301,18 +305,35 @@ func (p *process) left() remains {
 	if !m.alive { // one list misses a process whose parent starts it and ends while the list is made
 		m = p.members()
 	}
-	r := remains{alive: m.alive}
-	for _, pid := range m.each {
-		session, err := unix.Getsid(pid)
-		switch {
-		case err != nil: // it has ended
-		case session == p.pid || inOurSession(pid):
-			r.attached = true
-		case !slices.Contains(m.each, session):
-			r.leaderless = true
+	attached := slices.ContainsFunc(m.each, func(pid int) bool { return p.isAttached(pid, m) })
+	return remains{alive: m.alive, attached: attached}
+}
+
+// isAttached reports whether a member is not a daemon, which detaches itself by leaving the command's session.
+func (p *process) isAttached(pid int, m members) bool {
+	session, err := unix.Getsid(pid)
+	switch {
+	case err != nil: // it has ended
+		return false
+	case session == p.pid || inOurSession(pid) || p.forksAway:
+		return true
+	}
+	// su -c creates a session for a whole script, whose background processes outlive the session's leader. So does
+	// a daemon that forks twice, but that closes the output that it has inherited.
+	return !slices.Contains(m.each, session) && sharesOutput(pid)
+}
+
+// sharesOutput reports whether a process still has our standard output or error. Only Linux can tell.
+func sharesOutput(pid int) bool {
+	null, _ := os.Stat(os.DevNull) // nil is the same as no file
+	for fd, file := range map[int]*os.File{1: os.Stdout, 2: os.Stderr} {
+		ours, _ := file.Stat()
+		its, _ := os.Stat(fmt.Sprintf("/proc/%d/fd/%d", pid, fd))
+		if os.SameFile(ours, its) && !os.SameFile(ours, null) {
+			return true
 		}
 	}
-	return r
+	return false
 }
 
 func (p *process) close() {

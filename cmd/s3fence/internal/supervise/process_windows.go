@@ -75,7 +75,7 @@ func (p *process) suspend() {}
 
 func (p *process) resume() {}
 
-func (p *process) settingsOf(string) []string { return nil }
+func (p *process) lostOutput() error { return nil }
 
 func (p *process) wakeParents() {}
 

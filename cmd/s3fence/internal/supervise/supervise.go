@@ -29,10 +29,7 @@ type Options struct {
 	Lapse *Lapse
 	// Writes returns the state of the job's writes.
 	Writes func() Writes
-	// Left is called with the names of the processes that go on after Run. Once the job has written or synced, it is not
-	// called if they are idle and their sessions have living leaders among them, as that of ssh-agent has.
-	Left func(names string)
-	Log  *slog.Logger
+	Log    *slog.Logger
 }
 
 // A StartError means that the command could not be started.

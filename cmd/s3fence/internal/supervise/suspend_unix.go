@@ -3,9 +3,7 @@
 package supervise
 
 import (
-	"os"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 )
@@ -89,20 +87,4 @@ func (p *process) resume() {
 	ours := slices.DeleteFunc(p.members().childrenFirst(), func(pid int) bool { return slices.Contains(s.theirs, pid) })
 	send(ours, syscall.SIGCONT)
 	s.watchdog.dismiss()
-}
-
-// settingsOf returns an environment variable of each process, as NAME=VALUE or "". The processes can
-// differ, because a script can set the variable for a single step.
-func (p *process) settingsOf(name string) (settings []string) {
-	all, err := list()
-	if err != nil {
-		return []string{name + "=" + os.Getenv(name)} // which the command has inherited
-	}
-	for _, pid := range p.members().each {
-		if member, ok := all[pid]; ok {
-			setting, _, _ := strings.Cut(member.variable(name), " ") // ps appends the rest of its line
-			settings = append(settings, setting)
-		}
-	}
-	return settings
 }

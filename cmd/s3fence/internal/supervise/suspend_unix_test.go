@@ -84,7 +84,6 @@ func TestParentsDoNotSeeASuspension(t *testing.T) {
 
 // A wrapper that stops itself after each suspension is woken, and each suspension has its own lines in the log.
 func TestWrapperStopsItself(t *testing.T) {
-	t.Setenv("PYTHONUNBUFFERED", "") // it would add a line
 	cmd, mark, said := scripted(t, `
 		sleep 600 &
 		for round in 1 2; do
@@ -170,25 +169,5 @@ func TestNestedSuspensionOutlastsOurs(t *testing.T) {
 	p.resume()
 	if held := p.members().stoppedByNested; !slices.Equal(held, []int{nested}) || !runs(p.pid) {
 		t.Errorf("the processes %v are held, want %d", held, nested)
-	}
-}
-
-func TestResumingWarnsOfUnbufferedPython(t *testing.T) {
-	t.Setenv("PYTHONUNBUFFERED", "")
-	for value, want := range map[string]bool{"1": true, "yes": true, "0": false, "": false} {
-		t.Run("value "+value, func(t *testing.T) {
-			cmd, mark, said := scripted(t, "PYTHONUNBUFFERED="+value+" sh -c 'echo ready; sleep 600; true' | cat")
-			var log strings.Builder
-			quiet := slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelError}))
-			j := &job{process: started(t, cmd, mark), Options: Options{Lapse: new(Lapse), Owning: t.Context(), Log: quiet}}
-			wantLine(t, said, "ready")
-			for _, lapsed := range []bool{true, false} {
-				j.Lapse.Set(lapsed)
-				j.follow(t.Context())
-			}
-			if strings.Contains(log.String(), "PYTHONUNBUFFERED") != want {
-				t.Errorf("the log is %q", &log)
-			}
-		})
 	}
 }
