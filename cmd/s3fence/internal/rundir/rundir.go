@@ -19,6 +19,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gofrs/flock"
+
 	"github.com/s3fence/s3fence/guard/sequence"
 )
 
@@ -30,7 +32,8 @@ type Dir struct {
 	top string
 
 	mu     sync.Mutex
-	kept   []*entry // directories before their contents
+	lock   *flock.Flock // shows that the run is alive
+	kept   []*entry     // directories before their contents
 	closed bool
 }
 
@@ -42,20 +45,22 @@ type entry struct {
 	content *os.File
 }
 
-// Create creates a directory among the system's temporary files.
+// Create creates a directory among the system's temporary files. It removes the credentials that killed runs have left there.
 func Create() (*Dir, error) {
 	tmp, err := filepath.Abs(os.TempDir()) // the command may change directory
 	if err != nil {
 		return nil, err
 	}
-	top, err := os.MkdirTemp(tmp, "s3fence-run-")
+	sweep(tmp)
+	top, err := os.MkdirTemp(tmp, topPrefix)
 	if err != nil {
 		return nil, err
 	}
-	d := &Dir{top: top, Notes: filepath.Join(top, rand.Text()), Credentials: filepath.Join(top, rand.Text())}
-	err = errors.Join(os.Mkdir(d.Notes, 0o700), os.Mkdir(d.Credentials, 0o700), Share(d.Notes), letEnter(d.Credentials), letEnter(top))
+	d := &Dir{top: top, Notes: filepath.Join(top, rand.Text()), Credentials: filepath.Join(top, credentialsPrefix+rand.Text())}
+	err = errors.Join(d.hold(), os.Mkdir(d.Notes, 0o700), os.Mkdir(d.Credentials, 0o700), Share(d.Notes), letEnter(d.Credentials), letEnter(top))
 	if err != nil {
-		return nil, errors.Join(err, os.RemoveAll(top))
+		d.Remove()
+		return nil, err
 	}
 	return d, nil
 }
@@ -168,7 +173,11 @@ func (d *Dir) restore() error {
 		return err
 	}
 	for _, e := range gone {
-		if err := e.restore(d.top); err != nil {
+		err := e.restore(d.top)
+		if err == nil && e.name == d.lock.Path() {
+			err = d.hold()
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -210,6 +219,7 @@ func (d *Dir) Remove() {
 		}
 	}
 	d.kept = nil
+	_ = d.lock.Close() // Windows removes no open file
 	if isOurFolder(d.top) {
 		_ = os.RemoveAll(d.top) // it is temporary
 	}

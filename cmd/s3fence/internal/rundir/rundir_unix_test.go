@@ -72,3 +72,15 @@ func TestOthersCanNotList(t *testing.T) {
 		}
 	}
 }
+
+// A run that is alive keeps its credentials, also after its directory was restored.
+func TestSweepSparesALivingRun(t *testing.T) {
+	d, _ := kept(t)
+	d.mu.Lock() // so that nothing else restores them
+	defer d.mu.Unlock()
+	for range 2 {
+		sweep(filepath.Dir(d.top))
+		_, err := os.Stat(d.Credentials)
+		must(t, errors.Join(err, os.RemoveAll(d.top), d.restore()))
+	}
+}
