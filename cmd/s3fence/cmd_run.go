@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -35,9 +34,9 @@ type runJSON struct {
 }
 
 type runFlags struct {
-	ttl, grace, maxRuntime time.Duration
-	takeOver, singleChild  bool
-	guard                  guardFlags
+	ttl, grace            time.Duration
+	takeOver, singleChild bool
+	guard                 guardFlags
 	hostFlags
 }
 
@@ -92,10 +91,6 @@ docs/reference/run.md.`,
 			return err
 		}
 		supervise.KeepIgnored()
-		if os.Getpid() == 1 {
-			code, err := supervise.Reap(os.Args[1:])
-			return cmp.Or(err, exited(os.Args[0], code))
-		}
 		return runJob(c.Context(), a, c.Flags().Args(), r) // without a URL
 	}
 	c.everydayFlags("check-bypass", "grace", "max-runtime", "single-child", "take-over", "ttl", "wait")

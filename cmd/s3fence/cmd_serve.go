@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"strings"
 	"sync"
 	"time"
@@ -425,20 +424,4 @@ func serveUntilDone(ctx context.Context, a *app, s *server) (err error) {
 	}
 	s.Close(ctx, min(f.grace, f.deadline.remaining()))
 	return err
-}
-
-// accessLog logs each request as JSON or text, unless -q is given. An attached serve shares
-// the log of its program, so it does that only with -v.
-func accessLog(a *app, f serveFlags) *slog.Logger {
-	switch {
-	case a.quiet:
-		return slog.New(slog.DiscardHandler)
-	case f.attached:
-		return a.log
-	}
-	opts := &slog.HandlerOptions{Level: slog.LevelInfo}
-	if a.logFmt == "json" {
-		return slog.New(slog.NewJSONHandler(a.stderr, opts))
-	}
-	return slog.New(slog.NewTextHandler(a.stderr, opts))
 }

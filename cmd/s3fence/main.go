@@ -4,9 +4,11 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"os"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/supervise"
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/internal/store/linger"
 )
 
@@ -16,6 +18,9 @@ const exitInterrupted = 128 + 2
 func main() { os.Exit(run()) }
 
 func run() int {
+	if os.Getpid() == 1 && startsJob(os.Args[1:]) {
+		return reap()
+	}
 	ctx, stop := supervise.Interruptible(context.Background())
 	defer stop()
 	a := &app{streams: streams{stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr}, settings: settings{getenv: os.Getenv}}
@@ -23,6 +28,23 @@ func run() int {
 	linger.Exit()
 	if code == exitInterrupted && ctx.Err() != nil {
 		supervise.DieInterrupted()
+	}
+	return code
+}
+
+// startsJob reports whether args select a command that runs a job.
+func startsJob(args []string) bool {
+	a := new(app)
+	c, _, _ := newRootCommand(a).Find(args) // after an error, the nearest command
+	return a.traitsOf(c).Hosts == traits.Child
+}
+
+// reap is all that a container's first process does for such a command. A second process does the rest.
+func reap() int {
+	code, err := supervise.Reap(os.Args[1:])
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "s3fence:", err)
+		return exitCode(err)
 	}
 	return code
 }

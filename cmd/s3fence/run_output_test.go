@@ -17,6 +17,7 @@ func TestFlushOutputAfterASuccess(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			r, w := io.Pipe()
 			a := &app{streams: streams{queues: []*console.Queue{console.NewQueue(w), console.NewQueue(io.Discard)}}}
+			a.cmd = &command{host: &hostFlags{maxRuntime: time.Second}}
 			a.phases.overdueAt = time.Now().Add(time.Second)
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
@@ -38,6 +39,25 @@ func TestFlushOutputAfterASuccess(t *testing.T) {
 			w.Close() // as the exit does
 			if n := <-got; code != want || (code == 0) != (n == 2) {
 				t.Errorf("%s: exit code %d, and %d bytes were read", name, code, n)
+			}
+		})
+	}
+}
+
+// Whatever has ended a run, and even if its job never started, an unread log does not keep it beyond --max-runtime.
+func TestFlushOutputEndsAtMaxRuntime(t *testing.T) {
+	for _, code := range []int{0, 3, 10, 17} {
+		synctest.Test(t, func(t *testing.T) {
+			r, w := io.Pipe()
+			defer r.Close()
+			a := &app{streams: streams{queues: []*console.Queue{console.NewQueue(io.Discard), console.NewQueue(w)}}}
+			a.cmd = &command{host: &hostFlags{maxRuntime: time.Minute}}
+			if code != 17 {
+				a.phases.overdueAt = time.Now().Add(time.Minute)
+			}
+			fmt.Fprintln(a.queues[1], "message")
+			if got := a.flushOutput(t.Context(), code); got != code { // a wait without end is a deadlock of the bubble
+				t.Errorf("exit code %d, want %d", got, code)
 			}
 		})
 	}

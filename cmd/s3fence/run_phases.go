@@ -24,9 +24,10 @@ type phases struct {
 	detached chan struct{}
 }
 
-// hostFlags are the flags of run and serve that limit the first phase.
+// hostFlags are the flags of run and serve that limit their phases.
 type hostFlags struct {
 	wait, timeout  time.Duration
+	maxRuntime     time.Duration
 	attached, file bool
 	deadline       deadlineFlag
 }

@@ -79,7 +79,7 @@ var interruptions = []interruption{
 	{"exclusive", "counter", 1, runsTrue}, // takes the lease
 	{"exclusive", "counter", 2, runsTrue}, // releases it
 	{"exclusive", "counter", 2, runsLong}, // a heartbeat
-	{"exclusive", "counter", 1, "serve --listen 127.0.0.1:0"},
+	{"exclusive", "counter", 1, "serve --listen 127.0.0.1:0 --credentials-file $KEYS"},
 	{"exclusive", "fence", 1, putsSmall}, // the claim, with a permit
 	{"exclusive", "fence", 2, putsSmall}, // releases the permit
 	{"exclusive", "owners", 1, putsSmall},
@@ -121,7 +121,7 @@ func TestNoHangUpOnAWrite(t *testing.T) {
 		}
 		start := func(command string, more ...string) *running {
 			command = strings.NewReplacer("$OUT", "s3://"+bucket+"/out", "$BUCKET", bucket, "$JOB", "env "+clientVariable+"=1 "+testClient(t),
-				"small", filepath.Join(files, "small"), "large", filepath.Join(files, "large")).Replace(command)
+				"$KEYS", filepath.Join(files, "keys"), "small", filepath.Join(files, "small"), "large", filepath.Join(files, "large")).Replace(command)
 			return begin(t, nil, slices.Concat(env, more), strings.Fields(command)...)
 		}
 		// Without the profile there is no check, which is thus left to the command that is interrupted.

@@ -101,6 +101,13 @@ func TestOutageOutsideTheJob(t *testing.T) {
 			end := cutOff(s.proxy, listings)
 			s.run(`$JOB put $OUT/k x`, "--check-bypass").outlasts(end)
 		},
+		"end-after-a-reload": func(_ *testing.T, s *nightlyScope) {
+			end := cutOff(s.proxy, listings)
+			r := s.run(`trap "exit 0" HUP; echo ready; while :; do sleep 0.1; done 2>/dev/null`, "--check-bypass")
+			r.line("ready")
+			r.send(syscall.SIGHUP)
+			r.outlasts(end)
+		},
 		"end-and-term": func(_ *testing.T, s *nightlyScope) {
 			cutOff(s.proxy, listings)
 			r := s.run("true", "--check-bypass")

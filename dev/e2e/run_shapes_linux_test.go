@@ -235,6 +235,11 @@ func TestJobsOfAwkwardShapes(t *testing.T) {
 			script: firstProcess + `$RUN sh -c '` + write + daemon + `; exit 6'`,
 			plain:  outcome{exit: 6},
 		},
+		"first process with --json": {
+			needs:  firstProcess + "true",
+			script: firstProcess + `${RUN:+${RUN% --} --json --} sh -c 'exit 3' | tail -n +2; exit ${PIPESTATUS[0]}`,
+			plain:  outcome{exit: 3},
+		},
 		"first process gets TERM": {
 			needs:  firstProcess + "true",
 			script: firstProcess + `$RUN sh -c 'trap "echo saved; exit 7" TERM; kill -TERM 1; while :; do sleep 0.05; done 2>/dev/null'`,

@@ -13,15 +13,25 @@ import (
 // written, which keeps them in order with those of other writers. Otherwise they are written later, in the background.
 // It is safe for concurrent use.
 type Queue struct {
+	// Notice returns the line that takes the place of dropped writes. It may be replaced before the first write.
+	Notice func(dropped int) []byte
+
 	w io.Writer
 
 	mu      sync.Mutex
-	pending [][]byte      // written one by one, since a pipe may mix a long write with another process's
+	pending []message     // written one by one, since a pipe may mix a long write with another process's
 	size    int           // of pending, in bytes
 	dropped int           // how many writes were dropped after those in pending
+	kept    int           // how many messages of [Queue.Lossless] are still to be written
+	written int           // how many messages were written
 	drained chan struct{} // closed when all bytes are written; nil if there are none
 	stalled bool          // a Write has given up waiting for drained
 	err     error         // of the last write to w
+}
+
+type message struct {
+	text []byte
+	keep bool // it is never dropped
 }
 
 const (
@@ -29,16 +39,32 @@ const (
 	stallTime = time.Second
 	// maxPending is how many bytes may wait for a stalled reader before further writes are dropped.
 	maxPending = 4 << 20
+	// goneTime is how long a reader may read nothing before [Queue.FlushLossless] gives it up.
+	goneTime = 5 * time.Second
 )
 
 // NewQueue returns a Queue that writes to w.
-func NewQueue(w io.Writer) *Queue { return &Queue{w: w} }
+func NewQueue(w io.Writer) *Queue {
+	return &Queue{w: w, Notice: func(dropped int) []byte {
+		return fmt.Appendf(nil, "s3fence: warning: %d messages were dropped, because this log was not being read\n", dropped)
+	}}
+}
 
 // Write implements [io.Writer]. It reports no error for bytes that are written later, or dropped.
-func (q *Queue) Write(p []byte) (int, error) {
-	drained, stalled := q.add(p)
+func (q *Queue) Write(p []byte) (int, error) { return q.write(message{text: p}) }
+
+// Lossless returns a writer like q whose writes are never dropped. They stay in order with those to q.
+func (q *Queue) Lossless() io.Writer { return lossless{q} }
+
+type lossless struct{ q *Queue }
+
+// Write implements [io.Writer].
+func (l lossless) Write(p []byte) (int, error) { return l.q.write(message{text: p, keep: true}) }
+
+func (q *Queue) write(m message) (int, error) {
+	drained, stalled := q.add(m)
 	if stalled {
-		return len(p), nil
+		return len(m.text), nil
 	}
 	timer := time.NewTimer(stallTime)
 	defer timer.Stop()
@@ -53,15 +79,19 @@ func (q *Queue) Write(p []byte) (int, error) {
 	} else if q.err != nil {
 		return 0, q.err
 	}
-	return len(p), nil
+	return len(m.text), nil
 }
 
-func (q *Queue) add(p []byte) (drained chan struct{}, stalled bool) {
+func (q *Queue) add(m message) (drained chan struct{}, stalled bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.size < maxPending {
-		q.pending = append(q.pending, bytes.Clone(p))
-		q.size += len(p)
+	if m.keep {
+		q.kept++
+		q.addNotice() // m may be a result, which must be the last line
+	}
+	if m.keep || q.size < maxPending {
+		q.pending = append(q.pending, message{bytes.Clone(m.text), m.keep})
+		q.size += len(m.text)
 	} else {
 		q.dropped++
 	}
@@ -72,25 +102,33 @@ func (q *Queue) add(p []byte) (drained chan struct{}, stalled bool) {
 	return q.drained, q.stalled
 }
 
+// addNotice reports the dropped writes, if there are any. The caller holds mu.
+func (q *Queue) addNotice() {
+	if q.dropped > 0 {
+		q.pending = append(q.pending, message{text: q.Notice(q.dropped)})
+		q.dropped = 0
+	}
+}
+
 // drain writes until nothing is pending.
 func (q *Queue) drain() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for len(q.pending) > 0 {
+		q.addNotice()
 		batch := q.pending
-		if q.dropped > 0 {
-			batch = append(batch, fmt.Appendf(nil, "s3fence: warning: %d messages were dropped, because this log was not being read\n", q.dropped))
-		}
 		q.pending = nil
 		q.size = 0
-		q.dropped = 0
-		q.mu.Unlock()
-		var err error
-		for _, p := range batch {
-			_, err = q.w.Write(p)
+		for _, m := range batch {
+			q.mu.Unlock()
+			_, err := q.w.Write(m.text)
+			q.mu.Lock()
+			q.err = err
+			q.written++
+			if m.keep {
+				q.kept--
+			}
 		}
-		q.mu.Lock()
-		q.err = err
 	}
 	close(q.drained)
 	q.drained = nil
@@ -117,4 +155,27 @@ func (q *Queue) Flush(ctx context.Context) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.err == nil
+}
+
+// FlushLossless is [Queue.Flush], but gives up a reader that has stopped once it has all messages of [Queue.Lossless].
+func (q *Queue) FlushLossless(ctx context.Context) bool {
+	for before := -1; ctx.Err() == nil; {
+		q.mu.Lock()
+		drained := q.drained
+		gone := q.kept == 0 && q.written == before
+		before = q.written
+		q.mu.Unlock()
+		if gone && drained != nil {
+			return true
+		}
+		if drained == nil {
+			break
+		}
+		select {
+		case <-drained:
+		case <-ctx.Done():
+		case <-time.After(goneTime):
+		}
+	}
+	return q.Flush(ctx)
 }

@@ -57,3 +57,55 @@ func TestQueueWithAStalledReader(t *testing.T) {
 		}
 	})
 }
+
+// A full queue keeps the lossless writes in their place, and counts the others before them.
+func TestLosslessWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, w := io.Pipe()
+		q := NewQueue(w)
+		q.Notice = func(dropped int) []byte { return fmt.Appendf(nil, "%d dropped\n", dropped) }
+		full := strings.Repeat("x", maxPending)
+		fmt.Fprintln(q, "first")
+		fmt.Fprint(q, full)
+		fmt.Fprintln(q, "request")
+		fmt.Fprintln(q.Lossless(), "warning")
+		fmt.Fprintln(q, "request")
+		fmt.Fprintln(q, "request")
+		fmt.Fprintln(q.Lossless(), "result")
+		go func() {
+			q.FlushLossless(t.Context())
+			w.Close()
+		}()
+		time.Sleep(time.Hour)
+		got, _ := io.ReadAll(r)
+		if got := strings.Replace(string(got), full, "", 1); got != "first\n1 dropped\nwarning\n2 dropped\nresult\n" {
+			t.Errorf("the reader got %q", got)
+		}
+	})
+}
+
+// The final wait lasts for as long as the reader makes progress.
+func TestFlushLosslessWaitsForASlowReader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, w := io.Pipe()
+		defer r.Close()
+		q := NewQueue(w)
+		for range 10 {
+			fmt.Fprint(q, "x")
+		}
+		read := make(chan error, 1)
+		go func() {
+			var err error
+			for range 9 {
+				time.Sleep(goneTime - time.Millisecond)
+				_, err = r.Read(make([]byte, 1))
+			}
+			read <- err
+		}()
+		q.FlushLossless(t.Context()) // nobody reads the last message
+		w.Close()
+		if err := <-read; err != nil {
+			t.Error(err)
+		}
+	})
+}

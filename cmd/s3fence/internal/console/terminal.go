@@ -30,15 +30,24 @@ func Watch(stdout, stderr *io.Writer) *Terminal {
 
 // IsTerminal reports whether w is a terminal.
 func IsTerminal(w io.Writer) bool {
+	fi := fileOf(w)
+	return fi != nil && fi.Mode()&os.ModeCharDevice != 0
+}
+
+// SameFile reports whether two streams have one reader, as after 2>&1.
+func SameFile(a, b io.Writer) bool { return os.SameFile(fileOf(a), fileOf(b)) }
+
+// fileOf returns the file that w writes to, or nil.
+func fileOf(w io.Writer) os.FileInfo {
 	if s, ok := w.(screen); ok {
 		w = s.w
 	}
 	f, ok := w.(*os.File)
 	if !ok {
-		return false
+		return nil
 	}
-	fi, err := f.Stat()
-	return err == nil && fi.Mode()&os.ModeCharDevice != 0
+	fi, _ := f.Stat() // it is nil after an error
+	return fi
 }
 
 // Progress starts to show progress.

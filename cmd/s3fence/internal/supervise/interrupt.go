@@ -17,18 +17,25 @@ const echo = time.Second
 // gotInterrupt is set before INT ends a context of [Interruptible].
 var gotInterrupt atomic.Bool
 
+// supervising is set during [Run]. A HUP is then the job's, which may take it as a request to reload.
+var supervising atomic.Bool
+
 // Interruptible returns a context that ends when the process is asked to stop. The request may
 // arrive any number of times, since a process that is killed makes the next owner wait. Only a
 // second Ctrl-C kills.
 func Interruptible(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	interrupts := make(chan os.Signal, 1)
-	others := make(chan os.Signal, 1)
+	others := make(chan os.Signal, maxWaiting)
 	signal.Notify(interrupts, os.Interrupt)
 	signal.Notify(others, unlessIgnored(syscall.SIGTERM, syscall.SIGHUP)...)
 	go func() {
-		<-others
-		cancel()
+		for s := range others {
+			if s != syscall.SIGHUP || !supervising.Load() {
+				cancel()
+				return
+			}
+		}
 	}()
 	interrupted := func() {
 		gotInterrupt.Store(true)

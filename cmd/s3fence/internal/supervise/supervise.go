@@ -50,6 +50,8 @@ func Run(ctx context.Context, cmd *exec.Cmd, o Options) (int, error) {
 	if o.Owning.Err() != nil {
 		return 0, context.Cause(o.Owning)
 	}
+	supervising.Store(true)
+	defer supervising.Store(false)
 	p, err := start(cmd, o)
 	if err != nil {
 		return 0, StartError{err}
