@@ -133,6 +133,9 @@ func runJob(ctx context.Context, a *app, args []string, f runFlags) error {
 	if missing != nil {
 		return notRun(missing)
 	}
+	if err := checkJobSettings(a, f.guard); err != nil {
+		return err
+	}
 	cmd := exec.Command(path, args[1:]...)
 	cmd.Args[0] = args[0]
 	cmd.Stdin = os.Stdin

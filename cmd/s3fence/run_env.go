@@ -15,6 +15,18 @@ import (
 // runVariable holds the innermost run's directory for notes, and so also marks that run's processes.
 const runVariable = "S3FENCE_RUN"
 
+// checkJobSettings refuses the AWS settings that would mean something else to the command than they do without run.
+func checkJobSettings(a *app, f guardFlags) error {
+	if f.only { // the command gets none of them
+		return nil
+	}
+	job := awsenv.Job{Gateway: f.on, Lends: !a.site.Embedded && !a.given.noSign}
+	if a.given.profile.fromFlag {
+		job.Profile = a.given.profile.value
+	}
+	return job.Check(awsenv.Environ())
+}
+
 // childEnv is the environment of the command: our own, and our flags as variables.
 func childEnv(ctx context.Context, a *app, o *runOwner) (awsenv.Env, error) {
 	place, err := o.place(ctx, a)
@@ -29,7 +41,7 @@ func childEnv(ctx context.Context, a *app, o *runOwner) (awsenv.Env, error) {
 	env.Set(a.surroundingRuns().With(owner.Run{Token: o.token, Sequence: o.sequence, Place: &place}).String(), owner.RunsVariable)
 	g := &a.given
 	for s, names := range map[*setting][]string{
-		&g.issuer: {"S3FENCE_ISSUER"}, &g.root: {"S3FENCE_ROOT"}, &g.profile: {"AWS_PROFILE"},
+		&g.issuer: {"S3FENCE_ISSUER"}, &g.root: {"S3FENCE_ROOT"},
 		&g.endpoint: {"AWS_ENDPOINT_URL_S3"}, &g.tableEndpoint: {"AWS_ENDPOINT_URL_DYNAMODB"},
 		&g.owner: {"S3FENCE_OWNER"}, &g.addressing: {"S3FENCE_ADDRESSING"}, &g.writeHeaders: {"S3FENCE_WRITE_HEADERS"},
 		&g.payer:  {"S3FENCE_REQUEST_PAYER"},
@@ -38,6 +50,9 @@ func childEnv(ctx context.Context, a *app, o *runOwner) (awsenv.Env, error) {
 		if s.fromFlag {
 			env.Set(s.value, names...)
 		}
+	}
+	if g.profile.fromFlag {
+		env.ChooseProfile(g.profile.value)
 	}
 	if o.formerRoot != nil {
 		env.Set(*o.formerRoot, "S3FENCE_ROOT")
@@ -79,7 +94,6 @@ func pointAt(ctx context.Context, a *app, env *awsenv.Env, o awsenv.Options) (*a
 	o.Store = connect.OwnEndpoint
 	o.Embedded = a.local != nil
 	o.Log = a.log
-	o.ProfileFlag = a.given.profile.fromFlag
 	if !o.Embedded {
 		c, err := a.clients.S3(ctx)
 		if err != nil {
@@ -102,8 +116,5 @@ func pointAt(ctx context.Context, a *app, env *awsenv.Env, o awsenv.Options) (*a
 func warnWithoutGateway(ctx context.Context, a *app, env awsenv.Env) {
 	if a.given.endpoint.fromFlag {
 		awsenv.WarnOfOtherStores(ctx, env, a.log)
-	}
-	if a.given.profile.fromFlag {
-		awsenv.WarnOfOverriddenProfile(ctx, env, a.log)
 	}
 }

@@ -80,7 +80,7 @@ func identities(t *testing.T, u user) (fill, named func(string) string) {
 }
 
 // A boto3 job has the same identity, Region and endpoint for another service under run, and under a
-// nested run, as without it. Where it does not, even a quiet run warns, and a further row follows that warning.
+// nested run, as without it. Where it would not, run refuses before it takes a token, and a further row follows the hint.
 func TestJobKeepsItsSettings(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
@@ -105,7 +105,7 @@ func TestJobKeepsItsSettings(t *testing.T) {
 	for name, tt := range map[string]struct {
 		config, credentials, env, flag string
 		want                           string // without run
-		warning, instead               string // under run, if that differs
+		refusal                        string // if run would change that
 	}{
 		"exported keys":       {config: base, env: "$EXPORTED", want: "keys" + aws},
 		"keys":                {config: base, credentials: "[default]\n$KEYS", want: "keys" + aws},
@@ -118,21 +118,29 @@ func TestJobKeepsItsSettings(t *testing.T) {
 		"two defaults":        {config: base + "[profile default]\nregion = eu-west-3\n" + process, want: "process" + aws},
 		"role from keys":      {config: roleB + "source_profile = b\n", credentials: "[b]\n$KEYS", env: "AWS_PROFILE=b", want: "b" + aws},
 		"role from task":      {config: roleB + "credential_source = EcsContainer\n", env: task + "AWS_PROFILE=b", want: "b" + aws},
-		"role in a pod":       {config: podRoleB, env: pod + "AWS_PROFILE=b", want: "b" + aws, warning: "pass --profile b", instead: "pod" + aws},
+		"role in a pod":       {config: podRoleB, env: pod + "AWS_PROFILE=b", want: "b" + aws, refusal: "pass --profile b"},
 		"role in a pod, flag": {config: podRoleB, env: pod + "AWS_PROFILE=b", flag: "--profile=b", want: "b" + aws},
 		"keys in a pod":       {config: base + "$KEYS", env: pod, want: "pod" + aws},
+		"web identity":        {config: podRoleB + "region = eu-west-3\n", env: "AWS_PROFILE=pod", want: "pod" + aws},
+		"web identity, split": {config: podRoleB + "region = eu-west-3\n", env: "AWS_PROFILE=pod AWS_ROLE_ARN=$ROLE/b", want: "b" + aws, refusal: "pass --profile pod"},
+		"web identity, flag":  {config: podRoleB + "region = eu-west-3\n", env: "AWS_PROFILE=pod AWS_ROLE_ARN=$ROLE/pod AWS_ROLE_SESSION_NAME=name", flag: "--profile=pod", want: "pod" + aws},
+		"web identity and keys": {
+			config: podRoleB + "region = eu-west-3\n$KEYS", env: "AWS_PROFILE=pod", want: "pod" + aws,
+			refusal: "remove either the keys or web_identity_token_file",
+		},
+		"exported keys above two sources": {config: base + process + "$KEYS", env: "$EXPORTED", want: "keys" + aws},
 		"sso and keys": {
 			config: base + sso, credentials: "[default]\n$KEYS", want: "sso" + aws,
-			warning: "remove either the keys or the SSO settings", instead: "sso" + aws + " InvalidAccessKeyId",
+			refusal: "remove either the keys or the SSO settings",
 		},
 		"process and keys": {
 			config: base + process + "$KEYS", want: "process" + aws,
-			warning: "remove either the keys or credential_process", instead: "process" + aws + " InvalidAccessKeyId",
+			refusal: "remove either the keys or credential_process",
 		},
 		"process below keys": {config: base + process, credentials: "[default]\n$KEYS", want: "keys" + aws},
 		"two profile variables": {
 			config: base + process + podRoleB, env: "AWS_PROFILE=default AWS_DEFAULT_PROFILE=b", want: "b" + aws,
-			warning: "pass --profile b", instead: "process" + aws,
+			refusal: "pass --profile b",
 		},
 		"two profile variables, flag": {config: base + process + podRoleB, env: "AWS_PROFILE=default AWS_DEFAULT_PROFILE=b", flag: "--profile=b", want: "b" + aws},
 
@@ -144,14 +152,14 @@ func TestJobKeepsItsSettings(t *testing.T) {
 		"not ignored":         {config: base + ignore + emulator, env: task + "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS=false", want: "task eu-west-3 emulator"},
 		"ignored beside keys": {
 			config: base + ignore, credentials: "[default]\n$KEYS" + emulator, want: "keys" + aws,
-			warning: "remove that setting", instead: "keys eu-west-3 emulator",
+			refusal: "remove that setting",
 		},
 		"ignored, and nothing to hide": {
-			config: base + ignore + emulator, env: task, want: "task" + aws, warning: "remove that setting", instead: "task eu-west-3 emulator",
+			config: base + ignore + emulator, env: task, want: "task" + aws, refusal: "remove that setting",
 		},
 		"ignored variable": {
 			config: base + process + ignore, env: "AWS_ENDPOINT_URL_SQS=$STUB/variable", want: "process" + aws,
-			warning: "remove that setting", instead: "process eu-west-3 variable",
+			refusal: "remove that setting",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -179,13 +187,19 @@ func TestJobKeepsItsSettings(t *testing.T) {
 			}
 			run := []string{"run", "-q", "--fail-on-refused=false", "--endpoint-url", u.minio.URL, cmp.Or(tt.flag, "-q"), u.url + prefix + "outer/", "--"}
 			nested := []string{exe(), "run", "-q", "--fail-on-refused=false", u.url + prefix + "inner/", "--"}
+			if tt.refusal != "" {
+				r := begin(t, nil, env, slices.Concat(run, job("outer/"))...)
+				if said := r.end(2); said != "" {
+					t.Errorf("the job has run: %s", named(said))
+				}
+				saysAll(t, r.stderr(), tt.refusal)
+				u.run(t, 0, `"token":1,`, "run", "--json", u.url+prefix+"outer/", "--", "true")
+				return
+			}
 			for how, args := range map[string][]string{"run": slices.Concat(run, job("outer/")), "nested": slices.Concat(run, nested, job("inner/"))} {
 				r := begin(t, nil, env, args...)
-				if got, want := named(r.end(0)), cmp.Or(tt.instead, tt.want); got != want {
-					t.Errorf("%s: %s; want %s", how, got, want)
-				}
-				if said := r.stderr(); !strings.Contains(said, tt.warning) || (tt.warning == "" && said != "") {
-					t.Errorf("%s said %q; want %q", how, said, tt.warning)
+				if got := named(r.end(0)); got != tt.want || r.stderr() != "" {
+					t.Errorf("%s: %s; want %s; it said %q", how, got, tt.want, r.stderr())
 				}
 			}
 		})

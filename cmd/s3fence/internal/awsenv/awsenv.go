@@ -23,8 +23,6 @@ type Options struct {
 	Embedded bool
 	// Config is our own AWS configuration. Without credentials in it, the command signs with Key.
 	Config aws.Config
-	// ProfileFlag is set if a flag has chosen our profile.
-	ProfileFlag bool
 	// Only hides all credentials but Key.
 	Only bool
 	// Dir is a private directory that lasts as long as the command.

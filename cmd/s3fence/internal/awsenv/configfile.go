@@ -40,12 +40,13 @@ const (
 	configVariable      = "AWS_CONFIG_FILE"
 	credentialsVariable = "AWS_SHARED_CREDENTIALS_FILE"
 
-	accessKey   = "aws_access_key_id"
-	secretKey   = "aws_secret_access_key"
-	tokenKey    = "aws_session_token"
-	processKey  = "credential_process"
-	sourceKey   = "source_profile"
-	durationKey = "duration_seconds"
+	accessKey    = "aws_access_key_id"
+	secretKey    = "aws_secret_access_key"
+	tokenKey     = "aws_session_token"
+	processKey   = "credential_process"
+	sourceKey    = "source_profile"
+	durationKey  = "duration_seconds"
+	tokenFileKey = "web_identity_token_file"
 
 	// inherited is the section whose settings boto3 gives to all others of its file.
 	inherited = "DEFAULT"

@@ -19,21 +19,25 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/config"
-	"github.com/aws/aws-sdk-go-v2/credentials/processcreds"
+	"github.com/aws/smithy-go/logging"
+	"github.com/aws/smithy-go/middleware"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/rundir"
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
-// secretVariables are where SDKs find credentials, besides profiles.
-var secretVariables = []string{
+// identityVariables override the credentials of a profile.
+var identityVariables = []string{
 	"AWS_ACCESS_KEY_ID", "AWS_ACCESS_KEY", "AWS_SECRET_ACCESS_KEY", "AWS_SECRET_KEY", "AWS_SESSION_TOKEN", "AWS_SECURITY_TOKEN",
 	"AWS_CREDENTIAL_EXPIRATION", "AWS_ROLE_ARN", "AWS_WEB_IDENTITY_TOKEN_FILE",
+}
+
+// secretVariables are where SDKs find credentials, besides profiles.
+var secretVariables = append([]string{
 	"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_CREDENTIALS_FULL_URI", "AWS_CONTAINER_AUTHORIZATION_TOKEN",
 	"AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE",
-}
+}, identityVariables...)
 
 // giveCredentials ensures that the command signs with credentials that the gateway knows: o.Key, or
 // ours. It returns nil unless it lends ours.
@@ -59,18 +63,12 @@ func giveCredentials(ctx context.Context, env *Env, o Options) (*lender, error) 
 	if creds.Source == config.CredentialsSourceName {
 		return l, nil // the command finds them in its environment
 	}
-	warnOfOtherIdentity(ctx, *env, creds, o)
 	env.Unset(secretVariables...)
-	if env.Get("AWS_PROFILE") != "" {
-		env.Unset("AWS_DEFAULT_PROFILE") // which boto3 would prefer
-	}
 	if strings.HasPrefix(creds.Source, fileSource) {
 		return l, nil // the command finds them in its profile
 	}
-	for _, source := range o.Config.ConfigSources {
-		if profile, ok := source.(config.SharedConfig); ok && creds.Source == processcreds.ProviderName {
-			l.early = processcreds.NewProvider(profile.CredentialProcess)
-		}
+	if p, ok := l.source.(cachedProcess); ok {
+		l.early = p.uncached
 	}
 	// Any other source would give the command keys of its own.
 	file := filepath.Join(o.Dir, "authorization")
@@ -115,9 +113,25 @@ type lender struct {
 	renewed time.Time
 }
 
+// Logger returns a logger for the SDK, whose messages are at debug level. The exception is a failed renewal of
+// credentials: the SDK then returns the previous ones, even if they have expired, so only that message has the cause.
+func Logger(ctx context.Context, log *slog.Logger) logging.Logger {
+	return logging.LoggerFunc(func(class logging.Classification, format string, v ...any) {
+		for _, arg := range v {
+			if err, ok := arg.(error); ok && strings.HasPrefix(format, "Credential refresh failed") {
+				log.WarnContext(ctx, notRenewed, "error", err)
+				return
+			}
+		}
+		log.DebugContext(ctx, fmt.Sprintf(format, v...), "sdk", string(class))
+	})
+}
+
+const notRenewed = "the credentials could not be renewed"
+
 // current returns the newest credentials.
 func (l *lender) current(ctx context.Context) (aws.Credentials, error) {
-	creds, err := l.source.Retrieve(ctx)
+	creds, err := l.source.Retrieve(middleware.SetLogger(ctx, Logger(ctx, l.log)))
 	l.mu.Lock()
 	if n := len(l.lent); n > 0 && l.early != nil && !l.lent[n-1].Expired() && (err != nil || l.lent[n-1].Expires.After(creds.Expires)) {
 		creds = l.lent[n-1]
@@ -129,7 +143,7 @@ func (l *lender) current(ctx context.Context) (aws.Credentials, error) {
 	}
 	l.mu.Unlock()
 	if err != nil {
-		return creds, sdkerr.WithoutKeys(err)
+		return creds, err
 	}
 	if due {
 		if newer, err := l.early.Retrieve(context.WithoutCancel(ctx)); err == nil { // clients wait only for a moment
@@ -171,8 +185,11 @@ func (l *lender) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	c, err := l.current(r.Context())
+	if err == nil && c.Expired() { // the SDK has kept them, and has logged why
+		err = fmt.Errorf("they expired at %s", c.Expires.UTC().Format(time.RFC3339))
+	}
 	if err != nil {
-		l.log.WarnContext(r.Context(), "the credentials could not be renewed", "error", err)
+		l.log.WarnContext(r.Context(), notRenewed, "error", err)
 		http.Error(w, "s3fence could not renew its credentials; its log has the reason", http.StatusServiceUnavailable)
 		return
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
@@ -67,7 +68,7 @@ func TestLenderKeepsOurCredentials(t *testing.T) {
 	}))
 	defer agent.Close()
 	ours := aws.NewCredentialsCache(endpointcreds.New(agent.URL))
-	l := &lender{source: ours}
+	l := &lender{source: ours, log: slog.New(slog.DiscardHandler)}
 	if _, err := l.current(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -77,6 +78,29 @@ func TestLenderKeepsOurCredentials(t *testing.T) {
 	}
 	if _, err := ours.Retrieve(t.Context()); err != nil {
 		t.Errorf("our clients: %v", err)
+	}
+}
+
+// The SDK keeps expired credentials if it can't renew them. The command does not get those, and the log has the cause.
+func TestLenderReportsAFailedRenewal(t *testing.T) {
+	var asked atomic.Bool
+	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if asked.Swap(true) {
+			http.Error(w, "the role is gone", http.StatusBadRequest)
+			return
+		}
+		fmt.Fprint(w, `{"AccessKeyId":"key","SecretAccessKey":"s","Token":"t","Expiration":"2001-01-01T00:00:00Z"}`)
+	}))
+	defer agent.Close()
+	var log strings.Builder
+	l := &lender{source: aws.NewCredentialsCache(endpointcreds.New(agent.URL)), log: slog.New(slog.NewTextHandler(&log, nil))}
+	if _, err := l.current(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	w := httptest.NewRecorder()
+	l.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/credentials", nil))
+	if w.Code != http.StatusServiceUnavailable || !strings.Contains(log.String(), "the role is gone") {
+		t.Errorf("status %d, and the log has %s", w.Code, &log)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/credentials"
+	"github.com/aws/aws-sdk-go-v2/credentials/processcreds"
 	"github.com/aws/aws-sdk-go-v2/credentials/stscreds"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 )
@@ -51,15 +52,19 @@ func Load(ctx context.Context, opts ...func(*config.LoadOptions) error) (aws.Con
 	}
 	if n := len(l.chain); n > 0 && l.chain[n-1].keys.HasKeys() {
 		cfg.Credentials, err = newRotation(ctx, l)
+	} else if p, ok := l.process(cfg.Credentials); ok {
+		cfg.Credentials = cachedProcess{aws.NewCredentialsCache(p), p}
 	}
 	return cfg, err
 }
 
 // hasCredentials reports whether the SDK takes its credentials from the variables.
-func (e Env) hasCredentials() bool {
+func (e Env) hasCredentials() bool { return e.hasKeys() || e.webIdentity().tokenFile != "" }
+
+func (e Env) hasKeys() bool {
 	access := cmp.Or(e.Get("AWS_ACCESS_KEY_ID"), e.Get("AWS_ACCESS_KEY"))
 	secret := cmp.Or(e.Get("AWS_SECRET_ACCESS_KEY"), e.Get("AWS_SECRET_KEY"))
-	return (access != "" && secret != "") || e.Get("AWS_WEB_IDENTITY_TOKEN_FILE") != ""
+	return access != "" && secret != ""
 }
 
 // A loader has the settings as they were at the start.
@@ -89,7 +94,16 @@ func (l loader) load(ctx context.Context) (aws.Config, error) {
 		config.WithSharedConfigFiles(files), config.WithSharedCredentialsFiles(credentialFiles), l.withKeys)...)
 }
 
-// withKeys makes the SDK assume the chain's first role with the chain's keys, whose secrets the SDK's copy lacks.
+// process returns our replacement for the SDK's provider, if that runs a credential_process.
+func (l loader) process(sdk aws.CredentialsProvider) (process, bool) {
+	if len(l.chain) == 0 || !aws.IsCredentialsProvider(sdk, (*processcreds.Provider)(nil)) {
+		return process{}, false
+	}
+	return process{l.chain[len(l.chain)-1].settings[processKey]}, true
+}
+
+// withKeys makes the SDK assume the chain's first role with the chain's keys, whose secrets the SDK's copy lacks,
+// or with the chain's [process].
 func (l loader) withKeys(all *config.LoadOptions) error {
 	given := all.AssumeRoleCredentialOptions
 	all.AssumeRoleCredentialOptions = func(role *stscreds.AssumeRoleOptions) {
@@ -98,6 +112,9 @@ func (l loader) withKeys(all *config.LoadOptions) error {
 			keys := l.chain[len(l.chain)-1].keys
 			if _, static := o.Credentials.(credentials.StaticCredentialsProvider); static && keys.HasKeys() {
 				o.Credentials = credentials.StaticCredentialsProvider{Value: keys}
+				role.Client = sts.New(o)
+			} else if p, ok := l.process(o.Credentials); ok {
+				o.Credentials = p
 				role.Client = sts.New(o)
 			}
 		}

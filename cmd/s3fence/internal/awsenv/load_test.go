@@ -67,6 +67,8 @@ var boto3Setups = map[string]setup{
 	"; in single quotes":    {config: "[default]\ncredential_process = sh -c 'cd HOME ; sh \"my keys\"'\n" + somePlace},
 	"# in double quotes":    {config: "[default]\ncredential_process = env \"NOTE=a #1\t; b\" sh 'HOME/my keys'\n" + somePlace},
 	"; in a script":         {config: "[default]\ncredential_process = sh -c 'cd / ; cd HOME\n  ; a comment\n  true ; sh \"my keys\"'\n" + somePlace},
+	"no shell":              {config: "[default]\ncredential_process = sh -c 'test \"$0\" = a\\$b\\&c && sh \"HOME/my keys\"' a$b&c\n" + somePlace},
+	"a zone without colon":  {config: "[default]\ncredential_process = sh -c 'sh \"HOME/my keys\" | sed \"s/}/,$0}/\"' '\"Expiration\":\"2099-01-01T00:00:00+0000\"'\n" + somePlace},
 	"a program on lines":    {config: "[default]\ncredential_process = sh\n  'HOME/my keys' --role=x\n" + somePlace},
 }
 
@@ -243,7 +245,7 @@ func TestHiddenProfileStaysASource(t *testing.T) {
 }
 
 func TestErrorsLeaveOutWhatAProcessPrints(t *testing.T) {
-	setup{config: "[default]\ncredential_process = echo welcome && sh 'HOME/my keys'\n" + somePlace}.apply(t)
+	setup{config: "[default]\ncredential_process = sh -c 'echo welcome && sh \"HOME/my keys\"'\n" + somePlace}.apply(t)
 	cfg, err := Load(t.Context(), noNetwork)
 	if err != nil {
 		t.Fatal(err)
@@ -316,6 +318,17 @@ func TestInheritedSettingsKeepTheirMeaning(t *testing.T) {
 	} {
 		if got := parseConfigFile(configVariable, before).withoutCredentials("default", "default-s3fence"); !strings.Contains(got, want) {
 			t.Errorf("got\n%s\nwant in it\n%s", got, want)
+		}
+	}
+}
+
+// The hint for a command that was written for a shell works.
+func TestProcessThatNeedsAShell(t *testing.T) {
+	for command, want := range map[string]string{`~/my\ keys`: "write it as sh -c 'COMMAND'", `sh -c '~/my\ keys'`: meaning} {
+		setup{config: "[default]\ncredential_process = " + command + "\n" + somePlace}.apply(t)
+		cfg, err := Load(t.Context(), noNetwork)
+		if got := meaningOf(t, cfg, err); !strings.HasSuffix(got, want) {
+			t.Errorf("%s: %s", command, got)
 		}
 	}
 }

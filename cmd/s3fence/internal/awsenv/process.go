@@ -13,7 +13,6 @@ import (
 var (
 	commentLine     = regexp.MustCompile(`\n[#;].*`)
 	quotedOrComment = regexp.MustCompile(`(` + quoted + `)|` + comment.String())
-	commentStart    = regexp.MustCompile(`(\s)([#;])`)
 	shellComment    = regexp.MustCompile(`\s#[^\n'"]*$`)
 )
 
@@ -33,21 +32,12 @@ func commandOf(text string) string {
 }
 
 // continued adds a line to a command. Only within quotes does the line break mean something, as in a script
-// for sh -c. The SDK can't be given a further line that looks like a setting.
+// for sh -c.
 func continued(command, line string) string {
 	command, escaped := strings.CutSuffix(command, `\`)
 	inQuotes := strings.ContainsAny(quotedPart.ReplaceAllString(command, ""), `'"`)
-	if inQuotes && !escaped && !strings.ContainsAny(line, "=:") {
+	if inQuotes && !escaped {
 		return command + "\n " + line
 	}
 	return shellComment.ReplaceAllString(command, "") + " " + line // the comment would swallow the line
-}
-
-// sdkCommand keeps the SDK from finding a comment within a command's quotes. It closes and reopens the quotes
-// between a space and a # or a semicolon, which changes nothing for the shell.
-func sdkCommand(command string) string {
-	return quotedPart.ReplaceAllStringFunc(command, func(part string) string {
-		quote := part[:1]
-		return commentStart.ReplaceAllString(part, "${1}"+quote+quote+"${2}")
-	})
 }

@@ -12,11 +12,7 @@ import (
 func hideProfileCredentials(env *Env, dir string) error {
 	p := readProfiles(*env)
 	profile := env.profile()
-	hides := func(s section) bool { // boto3 may read a [default] that [profile default] replaces for us
-		return (s.is("profile", profile) || s.is("profile", inherited)) &&
-			slices.ContainsFunc(s.lines, func(line configLine) bool { return credentialKey.MatchString(line.key) })
-	}
-	if !slices.ContainsFunc(slices.Concat(p.config.sections, p.credentials.sections), hides) {
+	if !p.namesCredentials(profile) {
 		return nil
 	}
 	alias := p.unusedName(profile)
@@ -30,6 +26,15 @@ func hideProfileCredentials(env *Env, dir string) error {
 		}
 	}
 	return nil
+}
+
+// namesCredentials reports whether a profile says where its credentials come from.
+func (p profiles) namesCredentials(profile string) bool {
+	// boto3 may read a [default] that [profile default] replaces for us.
+	return slices.ContainsFunc(slices.Concat(p.config.sections, p.credentials.sections), func(s section) bool {
+		return (s.is("profile", profile) || s.is("profile", inherited)) &&
+			slices.ContainsFunc(s.lines, func(line configLine) bool { return credentialKey.MatchString(line.key) })
+	})
 }
 
 // credentialKey matches the keys of a profile that say where its credentials come from.

@@ -62,21 +62,35 @@ func relayOthers(env *Env, o Options) (http.Handler, error) {
 			env.Set(all, name)
 		}
 	}
+	client, ok := o.Config.HTTPClient.(*awshttp.BuildableClient) // it knows which certificates to trust
+	if !ok {
+		client = awshttp.NewBuildableClient()
+	}
+	transport := client.GetTransport()
+	transport.ResponseHeaderTimeout = 0 // the job's client decides how long to wait
 	relay := &httputil.ReverseProxy{
+		Transport: transport,
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(target)
-			r.Out.Host = r.In.Host // the host is signed
 			r.Out.RequestURI = ""
+			// A signature covers the gateway's host. But a proxy would take that for the destination.
+			if r.In.Header.Get("Authorization") != "" && !routedByHost(transport, r.Out) {
+				r.Out.Host = r.In.Host
+			}
 		},
 		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {
 			o.Log.WarnContext(r.Context(), "a request for AWS_ENDPOINT_URL failed", "error", err)
 			w.WriteHeader(http.StatusBadGateway)
 		},
 	}
-	if client, ok := o.Config.HTTPClient.(*awshttp.BuildableClient); ok { // it knows which certificates to trust
-		transport := client.GetTransport()
-		transport.ResponseHeaderTimeout = 0 // the job's client decides how long to wait
-		relay.Transport = transport
-	}
 	return relay, nil
+}
+
+// routedByHost reports whether t sends a request to a proxy without a tunnel.
+func routedByHost(t *http.Transport, r *http.Request) bool {
+	if t.Proxy == nil || r.URL.Scheme != "http" {
+		return false
+	}
+	proxy, _ := t.Proxy(r) // after an error, the request fails
+	return proxy != nil
 }

@@ -1,9 +1,11 @@
 package awsenv
 
 import (
+	"fmt"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -72,4 +74,33 @@ func TestRelayWaitsForSlowServices(t *testing.T) {
 			t.Errorf("status %d", w.Code)
 		}
 	})
+}
+
+// Only a signed request keeps the gateway's host, and only if no proxy would send it back to the gateway.
+func TestHostOfARelayedRequest(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.Host) }))
+	defer server.Close()
+	address, _ := url.Parse(server.URL)
+	const gateway = "127.0.0.1:1"
+	for _, tt := range []struct {
+		target, authorization string
+		proxy                 *url.URL
+		want                  string
+	}{
+		{server.URL, "signed", nil, gateway},
+		{server.URL, "", nil, address.Host},
+		{"http://emulator.localhost:1", "signed", address, "emulator.localhost:1"},
+	} {
+		client := awshttp.NewBuildableClient().WithTransportOptions(func(t *http.Transport) { t.Proxy = http.ProxyURL(tt.proxy) })
+		relay, err := relayOthers(&Env{"AWS_ENDPOINT_URL=" + tt.target}, Options{Config: aws.Config{HTTPClient: client}, Log: slog.New(slog.DiscardHandler)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		w := httptest.NewRecorder()
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+gateway+"/", nil)
+		r.Header.Set("Authorization", tt.authorization)
+		if relay.ServeHTTP(w, r); w.Body.String() != tt.want {
+			t.Errorf("%+v: the host is %q", tt, w.Body)
+		}
+	}
 }

@@ -95,11 +95,11 @@ func (p profiles) chain(name string) (chain []link) {
 
 // dropUnused removes the sources of credentials that boto3 ignores, and for which the SDK would reject the profile.
 func (set settings) dropUnused() {
-	if set["role_arn"] == "" || set["web_identity_token_file"] != "" {
+	if set["role_arn"] == "" || set[tokenFileKey] != "" {
 		delete(set, sourceKey)
 		delete(set, "credential_source")
 	}
-	if cmp.Or(set[sourceKey], set["credential_source"], set["web_identity_token_file"]) != "" {
+	if cmp.Or(set[sourceKey], set["credential_source"], set[tokenFileKey]) != "" {
 		delete(set, processKey)
 	}
 	if set["sso_account_id"] == "" && set["sso_role_name"] == "" {
@@ -136,7 +136,7 @@ func (p profiles) forSDK(env Env, chain []link) string {
 	return out.String()
 }
 
-// write writes a section. The SDK removes one pair of quotes from the first line of each value.
+// write writes a section. The SDK removes one pair of quotes from each value.
 func (set settings) write(out *strings.Builder, env Env, kind, name string) {
 	fmt.Fprintf(out, "[%s %s]\n", kind, sdkName(name))
 	for _, key := range slices.Sorted(maps.Keys(set)) {
@@ -146,8 +146,7 @@ func (set settings) write(out *strings.Builder, env Env, kind, name string) {
 		case isEndpoint && kind == "services":
 			fmt.Fprintf(out, "%s =\n  endpoint_url = '%s'\n", service, value)
 		default:
-			first, more, _ := strings.Cut(value, "\n")
-			fmt.Fprintf(out, "%s = '%s'\n%s\n", key, first, more)
+			fmt.Fprintf(out, "%s = '%s'\n", key, value)
 		}
 	}
 }
@@ -167,7 +166,7 @@ func sdkValue(env Env, key, value string) string {
 	case "ca_bundle", "login_cache_directory":
 		return env.Expand(value)
 	case processKey:
-		return sdkCommand(value)
+		return "withheld" // the SDK never runs it
 	case "account_id_endpoint_mode":
 		return strings.ToLower(value)
 	case "retry_mode":

@@ -21,7 +21,6 @@ import (
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/smithy-go/logging"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/awsenv"
@@ -76,9 +75,7 @@ func (c *Clients) Config(ctx context.Context) (aws.Config, error) {
 	}
 	opts := []func(*config.LoadOptions) error{
 		config.WithRegion(c.Region), config.WithSharedConfigProfile(c.Profile),
-		config.WithLogger(logging.LoggerFunc(func(class logging.Classification, format string, v ...any) {
-			c.Log.DebugContext(ctx, fmt.Sprintf(format, v...), "sdk", string(class))
-		})),
+		config.WithLogger(awsenv.Logger(ctx, c.Log)),
 		// A server that never responds must not block a command forever. Package guard finds out whether the request was applied.
 		config.WithHTTPClient(awshttp.NewBuildableClient().WithTransportOptions(tune, c.trust)),
 	}
