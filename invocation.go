@@ -13,6 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/redact"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/own/inprocess"
 	"github.com/s3fence/s3fence/internal/own/owner"
@@ -121,7 +122,7 @@ func (inv invocation) start(client *s3.Client, url string, opts *Options) (*Owne
 				_ = o.Close() // an error means only that the next owner has to wait
 			}
 		}()
-		return nil, fmt.Errorf("own %s: a request to take ownership got no response in time", url)
+		return nil, fmt.Errorf("own %s: a request to take ownership got no response in time", redact.URL(url))
 	}
 	if panicked != nil { // Lambda's runtime recovers only in its own goroutine
 		panic(panicked)
@@ -212,7 +213,7 @@ func stoppedError(url string, why, err error) error {
 	case why == nil:
 		return err
 	case err == nil: // the work may have ignored a refusal, or left a loop early
-		return fmt.Errorf("own %s: %w", url, why)
+		return fmt.Errorf("own %s: %w", redact.URL(url), why)
 	}
 	text := err.Error()
 	if !strings.Contains(text, why.Error()) {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/s3fence/s3fence/internal/base/redact"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 )
 
@@ -316,8 +317,8 @@ func (g *Guard) mayOwn(ctx context.Context, home, scope string, urls []string, l
 		_, rest, ok := strings.Cut(url, "://")
 		bucket, prefix, _ := strings.Cut(rest, "/")
 		switch {
-		case !ok || bucket == "":
-			return nil, nil, invalid("%q is not the URL of a prefix, such as s3://bucket/reports/", url)
+		case !ok || bucket == "" || redact.URL(url) != url:
+			return nil, nil, invalid("%q is not the URL of a prefix, such as s3://bucket/reports/", redact.URL(url))
 		case IsOwn(prefix):
 			return nil, nil, invalid("%s is under %s, which is reserved for s3fence: choose another prefix", url, OwnPrefix)
 		case strings.Contains("/"+prefix, "//") || strings.Contains("/"+prefix, "/./") || strings.Contains("/"+prefix, "/../"):

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/s3fence/s3fence/internal/base/redact"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
@@ -114,7 +115,7 @@ func (g *Guard) records(url string) finder[*Trace] {
 	return func(ctx context.Context, yield func(*Trace, error) bool) {
 		prefix, ok := strings.CutPrefix(url, g.store.URL(""))
 		if !ok {
-			yield(nil, invalid("%s is not in %s", url, g.store.URL("")))
+			yield(nil, invalid("%s is not in %s", redact.URL(url), g.store.URL("")))
 			return
 		}
 		var unread []Info

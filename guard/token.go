@@ -11,6 +11,8 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"github.com/s3fence/s3fence/internal/base/redact"
 )
 
 // Widths of the text forms. Fixed, so that texts of one scope sort by number.
@@ -86,7 +88,7 @@ func CheckScope(s string) error {
 		c := s[i]
 		ok := ('A' <= c && c <= 'Z') || ('a' <= c && c <= 'z') || ('0' <= c && c <= '9') || strings.IndexByte("._/-", c) >= 0
 		if !ok {
-			return invalid("scope %q: character %q at byte %d is not one of A-Z a-z 0-9 . _ / -", s, c, i)
+			return invalid("scope %q: character %q at byte %d is not one of A-Z a-z 0-9 . _ / -", redact.URL(s), c, i)
 		}
 	}
 	return nil
@@ -175,7 +177,7 @@ func (t Token) Exclusive(home string) (Token, error) {
 		return t, nil
 	}
 	if !isHome(home) {
-		return Token{}, invalid("the home of a scope is a URL that ends in a slash, such as s3://bucket/, not %q", home)
+		return Token{}, invalid("the home of a scope is a URL that ends in a slash, such as s3://bucket/, not %q", redact.URL(home))
 	}
 	t.home = home
 	return t, nil

@@ -12,6 +12,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/dynamo"
+	"github.com/s3fence/s3fence/internal/base/redact"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/store/s3text"
@@ -323,7 +324,7 @@ func (o ExclusiveOptions) places(ctx context.Context, g *guard.Guard) (places []
 			guards = append(guards, other)
 		}
 		if !find(url) {
-			return nil, fmt.Errorf("%w: %q is not a prefix in %s: ExclusiveOptions.Guard must open other buckets", guard.ErrInvalid, url, g.Store().URL(""))
+			return nil, fmt.Errorf("%w: %q is not a prefix in %s: ExclusiveOptions.Guard must open other buckets", guard.ErrInvalid, redact.URL(url), g.Store().URL(""))
 		}
 	}
 	return places, nil

@@ -168,6 +168,9 @@ var awsHost = regexp.MustCompile(`^(.+\.)?(` +
 // "aws" for the hosts of S3 itself, which need no profile, and otherwise the host with its
 // port.
 func EndpointName(endpoint string) (string, error) {
+	if err := address.CheckEndpoint(endpoint); err != nil {
+		return "", fmt.Errorf("%w: %w", guard.ErrInvalid, err)
+	}
 	u, err := url.Parse(endpoint)
 	if err != nil || u.Host == "" {
 		return "", fmt.Errorf("%w: endpoint %q is not a URL such as http://127.0.0.1:9000", guard.ErrInvalid, endpoint)

@@ -102,12 +102,6 @@ period to finish.`,
 
   # 4. try it locally, without a server or an account
   s3fence serve --local ./demo --credentials-file ./demo-credentials s3://demo/nightly/`,
-		Args: func(c *cobra.Command, args []string) error {
-			if f.attached || c.ArgsLenAtDash() < 0 { // the Python package passes its caller's URLs after a --
-				return nil
-			}
-			return notAJob(args[c.ArgsLenAtDash():])
-		},
 		RunE: func(c *cobra.Command, args []string) error { return runServe(c.Context(), a, args, f) },
 	})
 	c.host = &f.hostFlags

@@ -225,6 +225,9 @@ func (set *settings) checkSettings(c *command) (err error) {
 		if v, ok := strings.CutPrefix(s.value, "--"); ok && s.fromFlag && c.Flags().Lookup(v) != nil {
 			return usage.Errorf("--%s has no value before --%s: is its variable set?", s.flag, v)
 		}
+		if err := checkNoSecret(s.flag, s.value); err != nil {
+			return fmt.Errorf("the %s %w", s.flag, err)
+		}
 		if s.fromFlag && s.value == "" && s != &g.token && s != &g.number {
 			return usage.Errorf("--%s is empty", s.flag)
 		}

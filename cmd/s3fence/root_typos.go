@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -27,13 +28,20 @@ func onlySubcommands(c *cobra.Command, args []string) error {
 // user may have passed a job, as for run.
 func notAJob(args []string) error {
 	for _, arg := range args {
-		if !isLocation(arg) {
-			_, _, err := parseURL(supervise.Name(arg))
-			return err
+		if isLocation(arg) {
+			continue
 		}
+		if !unexpanded.MatchString(arg) {
+			arg = supervise.Name(arg)
+		}
+		_, _, err := parseURL(arg)
+		return err
 	}
 	return nil
 }
+
+// unexpanded matches a variable that a shell or Kubernetes has not replaced with its value.
+var unexpanded = regexp.MustCompile(`^\$[({]?\w+[)}]?$`)
 
 // withoutJob returns a flag error that reveals nothing of a job whose arguments were parsed as flags, because
 // no -- precedes them.

@@ -9,6 +9,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/connect"
+	"github.com/s3fence/s3fence/internal/base/redact"
 	"github.com/s3fence/s3fence/internal/own/owner"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/localstack"
@@ -39,7 +40,7 @@ func (a *app) storeAddress(ctx context.Context) (at owner.StoreAddress, err erro
 	if err != nil {
 		return at, err
 	}
-	at.Endpoint = cmp.Or(aws.ToString(client.Options().BaseEndpoint), connect.OwnEndpoint)
+	at.Endpoint = cmp.Or(redact.URL(aws.ToString(client.Options().BaseEndpoint)), connect.OwnEndpoint)
 	at.Region = client.Options().Region
 	return at, nil
 }

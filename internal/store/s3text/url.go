@@ -3,32 +3,26 @@ package s3text
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws/arn"
+
+	"github.com/s3fence/s3fence/internal/base/redact"
 )
 
 // IsURL reports whether s begins like an S3 URL.
 func IsURL(s string) bool { return strings.HasPrefix(s, "s3://") }
 
-var withCredentials = regexp.MustCompile(`^[^/]*://[^/]*:[^/]*@`)
-
-// CheckNoCredentials refuses a URL of the form s3://KEY:SECRET@BUCKET, which some other tools accept. The error does
-// not show the URL. A slash in the secret defeats the check, because Ceph has buckets named TENANT:BUCKET.
-func CheckNoCredentials(s string) error {
-	if withCredentials.MatchString(s) {
-		return errors.New("a URL contains credentials: write s3://BUCKET/KEY, and put the credentials in the environment or an AWS profile")
-	}
-	return nil
-}
+// ErrCredentials refuses a URL such as s3://KEY:SECRET@BUCKET, which some other tools accept.
+var ErrCredentials = errors.New("a URL contains credentials or a query, not shown here: " +
+	"remove that part, and put credentials in the environment or an AWS profile")
 
 // ParseURL splits s3://BUCKET/KEY. The bucket may be the ARN of an access point.
 // Nothing is decoded or cleaned.
 func ParseURL(s string) (bucket, key string, err error) {
-	if err := CheckNoCredentials(s); err != nil {
-		return "", "", err
+	if shown := redact.URL(s); shown != s {
+		return "", "", fmt.Errorf("%s: %w", shown, ErrCredentials)
 	}
 	rest, ok := strings.CutPrefix(s, "s3://")
 	if !ok {

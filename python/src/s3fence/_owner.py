@@ -217,6 +217,8 @@ def _with_url_hint(error: Error, args: list[str]) -> Error:
     scope = args[0].removeprefix("--scope=")
     if type(error) is not Error or "/" not in scope or "://" in scope or args[-1] != "--" or "--file" in args:
         return error
+    if re.search(r":.*[@?]", scope):  # it may have credentials
+        return error
     url = re.sub(r"^(s3:)?/*", "s3://", scope, count=1)
     return Error(
         f"{error}\nhint: {scope!r} was taken for the name of a scope; for a prefix, pass {url!r}", error.reason

@@ -23,6 +23,7 @@ import (
 	"sync"
 
 	"github.com/s3fence/s3fence/gateway"
+	"github.com/s3fence/s3fence/internal/base/redact"
 	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/s3store"
@@ -118,14 +119,11 @@ func storeName(endpoint string) string {
 	return net.JoinHostPort(host, port) + strings.TrimRight(u.Path, "/")
 }
 
-// password matches what may precede the host in a URL.
-var password = regexp.MustCompile(`[^/]*@`)
-
 // refusalOf returns the message for a program that uses another store's AWS profile.
 func refusalOf(profile, endpoint string) string {
 	return fmt.Sprintf("the AWS profile %q names another store than the one that this s3fence run guards, and the run's endpoint outranks the profile's: "+
 		"to reach that store, give the command --endpoint-url %s, or the client that endpoint; if it is the same store, spell its endpoint as the run does",
-		profile, password.ReplaceAllString(endpoint, ""))
+		profile, redact.URL(endpoint))
 }
 
 // An OtherStoreError is the error of [CheckProfile].

@@ -114,7 +114,7 @@ func TestMarkOtherStoresWithoutFiles(t *testing.T) {
 }
 
 func TestRefusalHasNoPassword(t *testing.T) {
-	if got := refusalOf("b", "https://user:secret@other/"); !strings.Contains(got, "--endpoint-url https://other/") {
+	if got := refusalOf("b", "https://user:sec/ret@other/"); !strings.Contains(got, "--endpoint-url https://other/") {
 		t.Error(got)
 	}
 }

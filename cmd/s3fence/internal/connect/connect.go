@@ -21,6 +21,7 @@ import (
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/smithy-go/logging"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/awsenv"
@@ -96,6 +97,9 @@ func (c *Clients) Config(ctx context.Context) (aws.Config, error) {
 		opts = append(opts, config.WithCredentialsProvider(aws.AnonymousCredentials{}))
 	}
 	cfg, err := loadAWS(ctx, opts...)
+	if err == nil { // this endpoint defaults to that of all services
+		err = address.CheckEndpoint(aws.ToString(sts.NewFromConfig(cfg).Options().BaseEndpoint))
+	}
 	if err == nil {
 		c.cfg = &cfg
 	}
@@ -144,7 +148,7 @@ func (c *Clients) S3(ctx context.Context) (*s3.Client, error) {
 			o.APIOptions = append(o.APIOptions, smithyhttp.SetHeaderValue("X-Amz-Expected-Bucket-Owner", c.ExpectedOwner))
 		}
 	})
-	return client, checkRegion(client.Options().Region, client.Options().BaseEndpoint)
+	return client, checkAddress(client.Options().Region, client.Options().BaseEndpoint)
 }
 
 // Bucket returns a client for one bucket, in whatever region that is.
@@ -168,6 +172,11 @@ func regionOr(region string, endpoint *string) string {
 var ErrRegion = errors.New("no AWS region")
 
 var regionName = regexp.MustCompile(`^[a-zA-Z0-9-]+$`)
+
+// checkAddress refuses the settings with which a client can't send a request.
+func checkAddress(region string, endpoint *string) error {
+	return cmp.Or(address.CheckEndpoint(aws.ToString(endpoint)), checkRegion(region, endpoint))
+}
 
 // checkRegion refuses a region that can't be part of a host name. The SDKs would say
 // "Invalid region" or "not a valid host label", even for a missing region, without saying

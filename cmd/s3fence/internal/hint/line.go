@@ -1,6 +1,7 @@
 package hint
 
 import (
+	"iter"
 	"slices"
 	"strconv"
 	"strings"
@@ -59,6 +60,20 @@ func split(c *cobra.Command, t traits.Command, args []string) line {
 		args = args[n:]
 	}
 	return l
+}
+
+// OwnArguments yields the arguments that are not a part of the command's job, each with the name of the flag that it
+// belongs to, if any. The command line need not be parsed.
+func (cmd Command) OwnArguments() iter.Seq2[string, string] {
+	return func(yield func(flag, text string) bool) {
+		for _, arg := range cmd.line().arguments {
+			for _, text := range arg.texts {
+				if !yield(arg.flag, text) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // longFlag returns the flag with which args begin.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/redact"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/own/scope"
@@ -152,7 +153,7 @@ func (cmd Command) checkEndpoint(err error) string {
 	if endpoint == "" {
 		return ""
 	}
-	return "check the endpoint " + redacted(endpoint) + ", which comes from " + setting
+	return "check the endpoint " + redact.URL(endpoint) + ", which comes from " + setting
 }
 
 // creates reports whether a fix belongs to the first use of a named scope.

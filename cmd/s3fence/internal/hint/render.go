@@ -1,11 +1,11 @@
 package hint
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
+	"github.com/s3fence/s3fence/internal/base/redact"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
@@ -83,13 +83,7 @@ func pasteable(words string, args []string) string {
 	b := strings.Builder{}
 	b.WriteString(words + ", run: s3fence")
 	for _, arg := range args {
-		b.WriteString(" " + s3text.ShellWord(redacted(arg)))
+		b.WriteString(" " + s3text.ShellWord(redact.Argument(arg)))
 	}
 	return b.String()
 }
-
-// password matches a URL's password anywhere in an argument.
-var password = regexp.MustCompile(`(://[^/?#\s:@]*:)[^/?#\s]*@`)
-
-// redacted masks passwords in URLs, because hints end up in logs.
-func redacted(arg string) string { return password.ReplaceAllString(arg, "${1}xxxxx@") }
