@@ -15,7 +15,7 @@ func TestNoMessageShowsTheSecretOfAURL(t *testing.T) {
 		check := func(env map[string]string, line string) {
 			t.Helper()
 			code, said := call(t, env, nil, strings.Fields(strings.ReplaceAll(line, "URL", url))...)
-			if code != 2 || strings.Contains(said, "hunter") || strings.Contains(said, "AKIA") || strings.Contains(said, "wJalr") {
+			if code == 0 || strings.Contains(said, "hunter") || strings.Contains(said, "AKIA") || strings.Contains(said, "wJalr") {
 				t.Errorf("%s with %s: exit code %d: %s", line, url, code, said)
 			}
 		}

@@ -15,7 +15,6 @@ import (
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/own/owner"
-	"github.com/s3fence/s3fence/internal/store/owned"
 )
 
 // claimShowJSON is what claim --show prints.
@@ -40,14 +39,14 @@ claimed token. Writers check the fence, so writes with a lower number are refuse
 then on, even for keys that the new owner never wrote. Workers that write concurrently in
 a shared scope must not claim it, because the newest would fence out the others.
 
-An exclusive scope, such as --scope s3://BUCKET/PREFIX/, needs no URL argument. In such a
+To select an exclusive scope, pass the URL of its prefix, --scope or --token. In such a
 scope, claim returns only when no request from a previous owner can still be applied. It
 returns immediately if that owner exited cleanly, in about a second if that owner is still
 running, and otherwise within 3 minutes (13 on MinIO).
 
 The fence of a shared scope is stored under --root, which defaults to the top level of the
-bucket in URL. The rest of URL is ignored. All writers of a scope must use the same root.
-A writer may cache the fence for --fence-max-age.
+bucket in URL. All writers of a scope must use the same root. A writer may cache the fence
+for --fence-max-age.
 
 With --show, claim prints the current owner of --scope and changes nothing.`,
 		Example: `  # 1. claim the scope with a new token, which fences out every running job
@@ -67,14 +66,24 @@ With --show, claim prints the current owner of --scope and changes nothing.`,
 	c.writeIDFlag(&o.WriteID)
 	c.dryRunFlag(&o.DryRun)
 	wait.add(c)
-	c.checkFirst = func([]string) error {
-		if show && a.ownScope().value != "" { // a missing scope has its own error
+	c.checkFirst = func(args []string) error {
+		if show && (a.ownScope().value != "" || len(args) > 0) { // a missing scope has its own error
 			return a.needLocalStore()
 		}
 		return a.needStoreOfToken()
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if err := claimHome(c.Context(), a, show, args); err != nil {
+		if show {
+			if err := a.checkTokenFlag(c.Context()); err != nil {
+				return err
+			}
+		}
+		for _, url := range args {
+			if err := applyClaimURL(c.Context(), a, show, url); err != nil {
+				return err
+			}
+		}
+		if err := claimHome(c.Context(), a, show, len(args) > 0); err != nil {
 			return err
 		}
 		bucket, err := claimBucket(a, args)
@@ -90,7 +99,7 @@ With --show, claim prints the current owner of --scope and changes nothing.`,
 }
 
 // claimHome finds the root of an exclusive scope.
-func claimHome(ctx context.Context, a *app, show bool, urls []string) error {
+func claimHome(ctx context.Context, a *app, show, hasURL bool) error {
 	if !show {
 		return a.findScope(ctx, "")
 	}
@@ -98,7 +107,7 @@ func claimHome(ctx context.Context, a *app, show bool, urls []string) error {
 		return err
 	}
 	// A reader may have no issuer, so ask it only if nothing else says where to look.
-	if a.resolvedName == "" && (a.given.root.value != "" || len(urls) > 0) {
+	if a.resolvedName == "" && (a.given.root.value != "" || hasURL) {
 		return nil
 	}
 	_, err := needExisting(ctx, a)
@@ -118,16 +127,6 @@ func claimBucket(a *app, urls []string) (string, error) {
 	return bucket, err
 }
 
-// warnOfOtherURL warns if the URL argument names a prefix outside owns, the prefixes of the scope. owns is nil
-// for a shared scope.
-func warnOfOtherURL(ctx context.Context, a *app, scope string, owns []string) {
-	at, err := parseLocation(a.cmd.Flags().Arg(0))
-	if err != nil || at.key == "" || owned.Covers(owns, at.folder().url) {
-		return
-	}
-	a.warnOfNoEffect(ctx, "the prefix of "+at.url, "--scope, --token or their variables select scope "+scope)
-}
-
 func runClaim(ctx context.Context, a *app, bucket string, o *guard.ClaimOptions) error {
 	g, err := a.openGuard(ctx, bucket)
 	if err != nil {
@@ -139,11 +138,6 @@ func runClaim(ctx context.Context, a *app, bucket string, o *guard.ClaimOptions)
 	}
 	if err := a.needToken(); err != nil {
 		return err
-	}
-	if a.cmd.Flags().NArg() > 0 {
-		if owns, err := a.scope.Owns(ctx, g); err == nil { // the claim reports an error
-			warnOfOtherURL(ctx, a, a.scope.Name, owns)
-		}
 	}
 	if tok := a.scope.Token; !tok.IsZero() && tok == a.joined.token && o.WriteID.IsZero() { // reuse the write id, so that claiming again is not a replay
 		if r, err := g.Claimed(ctx, tok.Scope()); err == nil && r != nil && r.Number == tok.Number() {
@@ -210,9 +204,7 @@ func showClaim(ctx context.Context, a *app, bucket string) error {
 	case f != nil:
 		r = f.Claim()
 		j.Exclusive = report.NewExclusive(f)
-		warnOfOtherURL(ctx, a, scope, f.Owns)
 	case err == nil:
-		warnOfOtherURL(ctx, a, scope, nil)
 		r, err = g.Claimed(ctx, scope)
 	}
 	if err == nil && r == nil {

@@ -74,9 +74,6 @@ func newCopyCommand(a *app, move bool, help *cobra.Command) *command {
 		if err := a.fromRun(c, &o.Sequence); err != nil {
 			return err
 		}
-		if f.Changed("version-id") && o.version == "" {
-			a.warnOfNoEffect(c.Context(), "--version-id", "it is empty, so the current version is copied")
-		}
 		return runCopy(c.Context(), a, args[0], args[1], o)
 	}
 	c.everydayFlags("dryrun", "if-absent", "sse", "storage-class")

@@ -253,7 +253,7 @@ func newServer(ctx context.Context, a *app, urls []string, f serveFlags) (_ *ser
 		}
 	}
 	if scope := a.ownScope(); scope.fromFlag && scope.value != s.owns[0].Scope {
-		a.warnOfNoEffect(ctx, "--scope "+a.given.scope.value, "--token is of scope "+s.owns[0].Scope)
+		return nil, usage.Errorf("--token is of scope %s, but --scope is %s", s.owns[0].Scope, a.given.scope.value)
 	}
 	if err := s.flags.listen.Load(); err != nil {
 		return nil, err

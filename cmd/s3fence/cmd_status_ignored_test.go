@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestStatusWarnsOfAnIgnoredURL(t *testing.T) {
+func TestStatusPrefersItsURLToTheVariable(t *testing.T) {
 	inHistory(t, "with S3FENCE_SCOPE", func(l *scopeSimulation) {
 		run := func(scope, line string) string {
 			var out strings.Builder
@@ -25,7 +25,7 @@ func TestStatusWarnsOfAnIgnoredURL(t *testing.T) {
 		run("shared", "init")
 		for _, tt := range []struct {
 			scope, url string
-			warns      bool
+			unrelated  bool
 		}{
 			{"s3://data/a/", "s3://data/named/", true},
 			{"s3://data/a/", "s3://data/ab", true},
@@ -43,13 +43,14 @@ func TestStatusWarnsOfAnIgnoredURL(t *testing.T) {
 			{"shared", "s3://data", false},
 			{"", "s3://data/a/", false},
 		} {
-			said := run(tt.scope, "status -q "+tt.url)
-			if strings.Contains(said, tt.url+" has no effect, because S3FENCE_SCOPE") != tt.warns {
-				l.Errorf("%+v:\n%s", tt, said)
+			want := run("", "status -q "+tt.url)
+			if !tt.unrelated && tt.scope != "" {
+				want = run("", "status -q --scope "+tt.scope+" "+tt.url)
+			}
+			if said := run(tt.scope, "status -q "+tt.url); said != want {
+				l.Errorf("%+v:\n%s\nwant:\n%s", tt, said, want)
 			}
 		}
-		if said := run("", "status --scope s3://data/a/ s3://data/named/"); !strings.Contains(said, "has no effect, because --scope") {
-			l.Error(said)
-		}
+		l.exits(2, "status --scope s3://data/a/ s3://data/named/", "is not in scope s3://data/a/")
 	})
 }

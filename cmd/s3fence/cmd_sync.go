@@ -122,7 +122,7 @@ an interrupted sync, run it again.`,
 	uploadOnly = append(uploadOnly, "follow-symlinks")
 	f.VisitAll(func(f *pflag.Flag) { f.Usage = strings.TrimPrefix(f.Usage, "with -r: ") })
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if err := p.addPairs(a.log, metadata, tags); err != nil {
+		if err := p.addPairs(metadata, tags); err != nil {
 			return err
 		}
 		if err := p.check(f); err != nil {

@@ -45,7 +45,7 @@ writes of jobs that started earlier.`,
 		Args: onlySubcommands,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	})
-	c.add("", a.declare(traits.Command{Scope: traits.TakesToken}, &cobra.Command{
+	c.add("", a.declare(traits.Command{Scope: traits.TakesToken, IssuesToken: true}, &cobra.Command{
 		Use:   "issue",
 		Short: "Issue a new token for --scope and print it",
 		Long: `Issue prints a token with the next number from the counter of --scope. If the scope is a

@@ -37,6 +37,7 @@ type settings struct {
 	impliedURL   string          // the argument that stands for --scope
 	resolvedName string          // of a scope that was given as a URL
 	joined       joinedRun
+	usesExported bool // S3FENCE_TOKEN has a token of the command's scope
 }
 
 // globalFlags are the flags of all commands, except those of [streams].
@@ -73,10 +74,12 @@ type setting struct {
 	fromFlag bool
 	variable string // the variable's value, even if the flag overrides it
 	typed    string // value, before it was trimmed
+	replaced bool   // the flag was given with different values
 }
 
 // Set implements pflag.Value.
 func (s *setting) Set(text string) error {
+	s.replaced = s.replaced || (s.fromFlag && s.value != usage.Trim(text))
 	s.typed = text
 	s.value = usage.Trim(text)
 	s.fromFlag = true
@@ -155,7 +158,7 @@ func (set *settings) bind(f *pflag.FlagSet) {
 			"as a `LIST` of sse=VALUE, sse-kms-key-id=KEY and acl=bucket-owner-full-control (default: follows --sse) [S3FENCE_WRITE_HEADERS]")
 	text(&g.token, "token", "S3FENCE_TOKEN", "fencing token, or @FILE to read it from a file [S3FENCE_TOKEN]")
 	text(&g.scope, "scope", "S3FENCE_SCOPE",
-		"scope to get a new token for: the `URL` of a prefix or a file, or a name; inside a run of this scope, the run's token is used [S3FENCE_SCOPE]")
+		"scope to get a new token for, unless S3FENCE_TOKEN or an enclosing run has one: the `URL` of a prefix or a file, or a name [S3FENCE_SCOPE]")
 	text(&g.number, "number", "", "claim a numbered --scope with `N[.A]`, such as a build number and attempt; it must be higher than the last number claimed")
 	text(&g.owner, "owner", "S3FENCE_OWNER",
 		"`LABEL` to record when this command claims a scope, such as a CI job's URL; stat and refusals show it [S3FENCE_OWNER]")
@@ -228,9 +231,9 @@ func (set *settings) checkSettings(c *command) (err error) {
 		if err := checkNoSecret(s.flag, s.value); err != nil {
 			return fmt.Errorf("the %s %w", s.flag, err)
 		}
-		if s.fromFlag && s.value == "" && s != &g.token && s != &g.number {
-			return usage.Errorf("--%s is empty", s.flag)
-		}
+	}
+	if err := cmp.Or(checkNoneEmpty(c.Flags()), g.checkNoneReplaced()); err != nil {
+		return err
 	}
 	set.headers, err = site.WriteHeaders(g.writeHeaders.value, *c.sse, *c.sseKey)
 	switch {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/localio"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/usage"
@@ -121,11 +122,18 @@ func (a *app) needStoreOfToken() error {
 }
 
 // readGiven calls readToken only once, because the file may be a pipe.
-func (a *app) readGiven(text string) (guard.Token, error) {
+func (a *app) readGiven(text string) (guard.Token, error) { return a.tokenReader(text)() }
+
+// awaitGiven is [app.readGiven] for --token. It stops waiting for a pipe when ctx ends.
+func (a *app) awaitGiven(ctx context.Context) (guard.Token, error) {
+	return localio.Await(ctx, a.tokenReader(a.given.token.value))
+}
+
+func (a *app) tokenReader(text string) func() (guard.Token, error) {
 	if a.issuing.given == nil {
 		a.issuing.given = sync.OnceValues(func() (guard.Token, error) { return readToken(text) })
 	}
-	return a.issuing.given()
+	return a.issuing.given
 }
 
 // readToken parses the text of a token, or of the file after an @.

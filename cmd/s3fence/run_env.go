@@ -79,8 +79,7 @@ func childEnv(ctx context.Context, a *app, o *runOwner) (awsenv.Env, error) {
 		}
 		env.Set(bundle, "S3FENCE_CA_BUNDLE")
 	}
-	// Empty if a flag of ours overrides our variable. Absolute, since the command may
-	// change directory.
+	// Absolute, since the command may change directory.
 	dir, err := a.localDir()
 	if err == nil && dir != "" {
 		dir, err = filepath.Abs(dir)

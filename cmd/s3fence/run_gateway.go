@@ -227,10 +227,6 @@ func openEndpoint(ctx context.Context, a *app, own *runOwner, env *awsenv.Env, f
 	if err := openBuckets(ctx, a, own, f, &o); err != nil {
 		return nil, err
 	}
-	if f.narrows(own.owns) {
-		a.warnOfNoEffect(ctx, "--guard-bucket "+strings.Join(f.buckets, " --guard-bucket "),
-			"the job of an exclusive scope may write to all of "+strings.Join(own.owns, " and "))
-	}
 	if own.guard == nil { // without a root, only the gateway knows a bucket in which to try new keys
 		a.followKeys(ctx, a.scope.Landmark(o.Buckets[o.Scopes[0].Bucket].Guard, own.token))
 	}

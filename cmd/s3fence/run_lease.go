@@ -78,6 +78,9 @@ func becomeOwner(ctx context.Context, a *app, o *runOwner, f runFlags) (err erro
 	if o.guard, err = a.scope.RootGuard(ctx); err != nil {
 		return err
 	}
+	if err := f.guard.checkNotNarrowing(ctx, a.scope, o.guard); err != nil {
+		return err
+	}
 	if opts.Lease != nil && supervise.CanSuspend {
 		opts.Lease.OnLapse = o.lapse.Set
 	}

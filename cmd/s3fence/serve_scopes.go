@@ -87,10 +87,13 @@ func mainOwnership(a *app, f serveFlags) (*sidecar.Ownership, error) {
 	return o, guard.CheckScope(scope)
 }
 
-// scopeOwnership returns the ownership of a scope. Inside a run of that scope it is the run's.
+// scopeOwnership returns the ownership of a scope. It has the token of a run of that scope, or else the exported one.
 func scopeOwnership(a *app, scope string) *sidecar.Ownership {
 	if run := a.env.runs.Of(scope); !run.Token.IsZero() {
 		return &sidecar.Ownership{Scope: scope, Token: run.Token, Given: true, Next: sequence.InFile(run.Sequence)}
+	}
+	if tok, _ := a.exportedToken(); tok.Scope() == scope && !a.bringsNumber(scope) { // an invalid token has no scope
+		return &sidecar.Ownership{Scope: scope, Token: tok, Given: true}
 	}
 	return &sidecar.Ownership{Scope: scope}
 }

@@ -472,9 +472,13 @@ type process struct {
 func (p *process) run(args ...string) (code int, stdout, stderr string) {
 	l := p.sim
 	var out, errs strings.Builder
+	env := map[string]string{"S3FENCE_LOCAL": l.dir}
+	if slices.Contains(args, "--issuer") { // that flag conflicts with the variable, and the store is open already
+		clear(env)
+	}
 	a := &app{
 		streams:  streams{stdin: strings.NewReader("bytes"), stdout: &out, stderr: &errs},
-		settings: settings{getenv: func(name string) string { return map[string]string{"S3FENCE_LOCAL": l.dir}[name] }},
+		settings: settings{getenv: func(name string) string { return env[name] }},
 		local:    l.local,
 	}
 	a.adapt = func(s *site.Site) {

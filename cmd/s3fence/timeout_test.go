@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -49,6 +50,46 @@ func TestTimeoutOnASilentStore(t *testing.T) {
 				begun := time.Now()
 				code := a.main(t.Context(), strings.Fields(line+" --timeout 2s"))
 				if took := time.Since(begun); code != exitInterrupted || took != 2*time.Second || !strings.Contains(said.String(), "--timeout has expired") {
+					t.Errorf("exit code %d after %v: %s", code, took, &said)
+				}
+			})
+		})
+	}
+}
+
+// The release of the scope does not wait for a frozen store much beyond --timeout.
+func TestTimeoutOnAStoreThatFreezesDuringAWrite(t *testing.T) {
+	for _, line := range []string{"put - s3://data/out/k", "put -r internal/localio s3://data/out/", "sync internal/localio s3://data/out/"} {
+		t.Run(line, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				defer time.Sleep(time.Hour) // a bubble must end empty
+				env := map[string]string{"S3FENCE_LOCAL": t.TempDir(), "S3FENCE_SCOPE": "s3://data/out/"}
+				if code, said := call(t, env, nil, "claim"); code != 0 {
+					t.Fatal(said)
+				}
+				var frozen atomic.Bool
+				freezing := func(method, key string) time.Duration {
+					if method == "PUT" && strings.HasPrefix(key, "out/") {
+						frozen.Store(true)
+					}
+					if frozen.Load() {
+						return 30 * time.Minute
+					}
+					return 0
+				}
+				var said locked.Buffer
+				a := &app{streams: streams{stdin: strings.NewReader("x"), stdout: &said, stderr: &said}}
+				a.getenv = func(name string) string { return env[name] }
+				a.adapt = func(s *site.Site) {
+					s.Bucket = func(ctx context.Context, name string) (site.Bucket, error) {
+						b, err := a.openStore(ctx, name)
+						b.Store = distantStore{b.Store, b.Store.(guard.LimitedDeleter), freezing}
+						return b, err
+					}
+				}
+				begun := time.Now()
+				code := a.main(t.Context(), strings.Fields(line+" --timeout 2s"))
+				if took := time.Since(begun); code == 0 || took > 27*time.Second || !frozen.Load() {
 					t.Errorf("exit code %d after %v: %s", code, took, &said)
 				}
 			})

@@ -185,7 +185,6 @@ func waysToWrite(t *testing.T) map[string]wayToWrite {
 		"plain put with an exported token": {
 			script: "S3FENCE_TOKEN=$(s3fence token issue --scope " + reports + "); export S3FENCE_TOKEN; work >report.csv\n" +
 				line(uploads, `s3fence put --scope \S+ report.csv`), key: report,
-			page: uploads, unprotected: "if you export a token and also pass `--scope`, your script is not protected", losesUpdates: plainPut,
 		},
 		"uploaders that take turns": {
 			script: "mkdir out; work >out/report.csv\n" + line(uploads, "s3fence run"), key: report,

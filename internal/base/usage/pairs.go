@@ -9,8 +9,7 @@ import (
 )
 
 // Pairs are the values of a flag that is given once per pair as KEY=VALUE, or once
-// as JSON: {"KEY":"VALUE",...}. The first = ends the key. A comma is part of the
-// value: values such as query=a=1,b=2 are common.
+// as JSON: {"KEY":"VALUE",...}. The first = ends the key. A comma is part of the value.
 type Pairs map[string]string
 
 // Set implements pflag.Value.

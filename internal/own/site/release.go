@@ -17,11 +17,14 @@ const (
 )
 
 // Release waits for the requests of all Guards, and releases their permits. It retries while the store does
-// not respond. All calls share one time budget for retries, until one succeeds.
+// not respond. All calls share one time budget for retries, until one succeeds. As in [guard.Guard.Release], only
+// a deadline of ctx that had not passed at the call ends it early.
 func (s Site) Release(ctx context.Context) error {
 	if s.opened == nil {
 		return nil
 	}
+	deadline, _ := ctx.Deadline()
+	limited := time.Now().Before(deadline)
 	for {
 		err := s.releaseOnce(ctx)
 		failing := s.noteRelease(err)
@@ -29,7 +32,8 @@ func (s Site) Release(ctx context.Context) error {
 			return nil
 		}
 		late := failing >= repeatReleaseFor
-		if !outage.MayPass(err) || (late && !s.RetryBudget.Outlasts(ctx, err)) {
+		expires := limited && time.Until(deadline) <= releasePause
+		if expires || !outage.MayPass(err) || (late && !s.RetryBudget.Outlasts(ctx, err)) {
 			return fmt.Errorf("the next owner has to wait: %w", err)
 		}
 		s.Options.Logger.WarnContext(ctx, "the permit is not released yet; still trying, so that the next owner need not wait")

@@ -14,6 +14,8 @@ type Command struct {
 	Shape       Shape
 	Hosts       Hosts
 	Scope       Scope
+	// IssuesToken is set if the command's result is a new token, so that it ignores an exported one.
+	IssuesToken bool
 	// NeedsExistingStore keeps a mistyped --local from creating a store.
 	NeedsExistingStore bool
 }

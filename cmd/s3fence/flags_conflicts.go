@@ -1,0 +1,99 @@
+package main
+
+// This file refuses the arguments that would be ignored, or would select something that the user did not mean.
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
+	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/own/scope"
+	"github.com/s3fence/s3fence/internal/store/s3text"
+)
+
+// mayBeEmpty lists the flags for which an empty value selects nothing else: it is no header, or the start of a
+// listing. An empty --number is a missing token, and has that error.
+var mayBeEmpty = []string{
+	"cache-control", "content-disposition", "content-encoding", "content-language", "content-type", "website-redirect", "start-after", "number",
+}
+
+// checkNoneEmpty refuses a text flag with an empty value, which is what an unset variable leaves. All other flags
+// refuse what they can't parse.
+func checkNoneEmpty(flags *pflag.FlagSet) (err error) {
+	flags.Visit(func(f *pflag.Flag) {
+		empty := f.Value.Type() == "string" && f.Value.String() == ""
+		if list, ok := f.Value.(pflag.SliceValue); ok {
+			empty = len(list.GetSlice()) == 0 || slices.Contains(list.GetSlice(), "")
+		}
+		if empty && !slices.Contains(mayBeEmpty, f.Name) {
+			err = usage.Errorf("--%s is empty: pass a value, or leave out the flag", f.Name)
+		}
+	})
+	return err
+}
+
+// checkNoneReplaced refuses two values for a flag that selects the store, the scope or the token.
+func (g *globalFlags) checkNoneReplaced() error {
+	for _, s := range []setting{g.endpoint, g.tableEndpoint, g.local, g.issuer, g.root, g.scope, g.token, g.number} {
+		if s.replaced {
+			return usage.Errorf("--%s is given twice, with different values: leave one out", s.flag)
+		}
+	}
+	return nil
+}
+
+// checkDestination refuses a destination that ends in a carriage return, as the lines of a script from Windows do. An
+// existing object with such a key can still be read and deleted.
+func (a *app) checkDestination() error {
+	t := a.cmd.traits
+	args := a.operands()
+	recursive, _ := a.cmd.Flags().GetBool("recursive") // a missing flag is false
+	absent, _ := a.cmd.Flags().GetBool("absent")
+	var dst string
+	switch {
+	case t.Writes, t.Deletes && (recursive || absent):
+		dst = t.Destination(args)
+	case len(args) == 2 && t.Hosts == 0: // a download
+		dst = args[1]
+	}
+	if strings.HasSuffix(dst, "\r") {
+		return usage.Errorf("the destination %q ends in a carriage return: save the script with Unix line ends", dst)
+	}
+	return nil
+}
+
+// preferURLToVariable forgets a URL in S3FENCE_SCOPE if the command's one argument selects another scope.
+func (a *app) preferURLToVariable() {
+	t := a.cmd.traits
+	args := a.operands()
+	given := &a.given.scope
+	selects := t.Scope == traits.Inspects || (t.Scope == traits.TakesToken && t.Destination == nil)
+	if !selects || len(args) != 1 || given.fromFlag || !scope.IsURL(given.value) {
+		return
+	}
+	typed := s3text.Folder(args[0])
+	exported := s3text.Folder(given.value)
+	// claim and serve also take the URL of the scope's bucket.
+	if !strings.HasPrefix(typed, exported) && (t.Scope == traits.Inspects || !strings.HasPrefix(exported, typed)) {
+		given.value = ""
+	}
+}
+
+// checkTokenFlag is for a command that takes its scope from --scope or its variable, even if it has --token.
+func (a *app) checkTokenFlag(ctx context.Context) error {
+	name := a.ownScope().value
+	if !a.given.token.fromFlag || name == "" {
+		return nil
+	}
+	tok, err := a.awaitGiven(ctx)
+	if err == nil && tok.Scope() != name && scopename.Generation(tok.Scope(), s3text.Folder(name)) == 0 {
+		err = usage.Errorf("--token is of scope %s, but this command's scope is %s: leave out --token, and pass the scope that you mean",
+			tok.Scope(), scopename.Title(name, a.urls...))
+	}
+	return err
+}
