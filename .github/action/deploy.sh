@@ -95,8 +95,8 @@ for arg in "${args[@]}"; do
 done
 
 bucket=${destination#s3://}
-root=() # it comes before args, so that a --root there wins
-[ -z "$scope" ] || root=(--root="${S3FENCE_ROOT:-s3://${bucket%%/*}}")
+root=()
+[[ -z $scope || " ${store[*]}" == *' --root'* ]] || root=(--root="${S3FENCE_ROOT:-s3://${bucket%%/*}}")
 owner=(--scope="${scope:-$destination}" --number="$number")
 if [ -z "$script" ]; then
 	words=(sync "${args[@]}" "${owner[@]}" -- "$source" "$destination")
