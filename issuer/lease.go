@@ -167,15 +167,15 @@ func (l *Lease) watchEvery(ctx context.Context, interval time.Duration) {
 		l.lose(lost)
 		return
 	}
-	if guard.IsLeft(r.Claim) {
-		l.lose(l.lossError(LeaseRecord{}, "the scope was left, and takes no more writes", nil))
-		return
+	lost := l.lossError(LeaseRecord{}, "the scope was left, and takes no more writes", nil)
+	lost.replaced = true
+	if !guard.IsLeft(r.Claim) {
+		lost.Detail = "the scope is claimed with " + r.Claim.Label()
+		if r.Owner != nil {
+			lost.Detail += " by " + r.Owner.String()
+		}
+		lost.Cures = []guard.Cure{{Kind: guard.CureStop, Issuer: r.Claim.Issuer, Fence: r.Claim.Fence()}}
 	}
-	lost := l.lossError(LeaseRecord{}, "the scope is claimed with "+r.Claim.Label(), nil)
-	if r.Owner != nil {
-		lost.Detail += " by " + r.Owner.String()
-	}
-	lost.Cures = []guard.Cure{{Kind: guard.CureStop, Issuer: r.Claim.Issuer, Fence: r.Claim.Fence()}}
 	l.lose(lost)
 }
 
@@ -191,19 +191,24 @@ func (l *Lease) lose(lost *LeaseError) {
 
 func (l *Lease) lossError(standing LeaseRecord, detail string, err error) *LeaseError {
 	cure := guard.Cure{Kind: guard.CureNewLease, Scope: l.scope}
+	replaced := false
 	switch {
 	case detail != "":
 	case standing.Version.IsZero():
 		detail = "its record is gone: the counter was recreated"
 	case standing.Token == l.token && standing.Released:
 		detail = "it was not renewed in time, and another process ended it"
+		replaced = true // a process does that in order to take a token
 	case standing.Token == l.token:
 		detail = "its record was changed by another program"
 	default:
 		detail = "taken over by " + standing.String()
 		cure = guard.Cure{Kind: guard.CureStop, Fence: guard.Fence{Number: standing.Token.Number(), Sequence: 1}}
+		replaced = true
 	}
-	return &LeaseError{Reason: ErrLeaseLost, Scope: l.scope, Token: l.token, Holder: standing, Detail: detail, Err: err, Cures: []guard.Cure{cure}}
+	return &LeaseError{
+		Reason: ErrLeaseLost, Scope: l.scope, Token: l.token, Holder: standing, Detail: detail, Err: err, Cures: []guard.Cure{cure}, replaced: replaced,
+	}
 }
 
 var errReleased = errors.New("lease released")

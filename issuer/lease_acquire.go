@@ -151,7 +151,7 @@ func (a *acquisition) try(ctx context.Context) (LeaseRecord, time.Time, error) {
 		switch {
 		case !resume.IsZero() && !last.IsZero() && (last.Issuer() != resume.Issuer() || last.Number() > resume.Number()):
 			return LeaseRecord{}, time.Time{}, &LeaseError{
-				Reason: ErrLeaseLost, Scope: a.scope, Token: resume, Holder: a.seen, Detail: "taken over by " + a.seen.String(),
+				Reason: ErrLeaseLost, Scope: a.scope, Token: resume, Holder: a.seen, Detail: "taken over by " + a.seen.String(), replaced: true,
 			}
 		case ours && !a.seen.Released && time.Since(tried) < a.opts.TTL/3:
 			return a.seen, tried, nil

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
 // A LeaseStore keeps a scope's lease beside its counter. [DynamoDB] implements it. The suite
@@ -119,6 +120,8 @@ type LeaseError struct {
 	Cures  []guard.Cure
 	// Err is the underlying error, if any.
 	Err error
+
+	replaced bool // the lease was lost to another owner
 }
 
 // Error names the scope, the holder and both tokens.
@@ -138,8 +141,12 @@ func (e *LeaseError) Error() string {
 
 // Unwrap returns the reason and the underlying error.
 func (e *LeaseError) Unwrap() []error {
-	if e.Err == nil {
-		return []error{e.Reason}
+	errs := []error{e.Reason}
+	if e.Err != nil {
+		errs = append(errs, e.Err)
 	}
-	return []error{e.Reason, e.Err}
+	if e.replaced {
+		errs = append(errs, sentinel.ErrReplaced)
+	}
+	return errs
 }

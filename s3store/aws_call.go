@@ -142,6 +142,7 @@ func (s *Store) readAnswer(o op, err error, c *awsCall) answer {
 	}
 	a.region = cmp.Or(a.header.Get("x-amz-bucket-region"), submatch(expecting, a.message))
 	a.date = date(a.header)
+	a.server = a.header.Get("Server")
 	a.infer(o)
 	if about(a) != nil {
 		a.source = c.source()

@@ -46,6 +46,8 @@ type answer struct {
 	code, message string
 	// header is nil with minio-go, whose errors have none.
 	header http.Header
+	// server is the value of the Server header.
+	server string
 	// hasCode reports whether the code came from the store, although there was no body.
 	hasCode bool
 	// limited reports whether the request had a time limit.

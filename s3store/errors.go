@@ -16,6 +16,13 @@ import (
 // invalidKeyCodes are the error codes for a key that the store can't have.
 var invalidKeyCodes = []string{"XMinioInvalidObjectName", "XMinioInvalidResourceName", "KeyTooLongError"}
 
+// gatewayServer is the Server header of an s3fence gateway. A gateway hides s3fence's state, so its 404 for a fence
+// does not mean that the fence is missing.
+const gatewayServer = "s3fence"
+
+const behindGateway = "the endpoint is an s3fence gateway, but a program that uses s3fence itself needs the store's endpoint; " +
+	"if s3fence run starts this program, pass --guard-s3=false to run"
+
 // notSent is fail for a request that did not leave this machine.
 func (b bucket) notSent(o op, key string, err error) error {
 	return b.fail(o, key, err, true, answer{}, "")
@@ -32,6 +39,9 @@ func (b bucket) fail(o op, key string, err error, notSent bool, a answer, featur
 	}
 	if notSent {
 		return fmt.Errorf("%s: %w: %w", at, guard.ErrNotSent, b.host.judge(err, a.lookupFailed))
+	}
+	if a.server == gatewayServer && guard.IsOwn(key) {
+		return fmt.Errorf("%s: %w: %s", at, guard.ErrRejected, behindGateway)
 	}
 	if q := a.quirk(o); q != 0 {
 		b.learn(q)

@@ -10,6 +10,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
+	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/own/owner"
 	"github.com/s3fence/s3fence/issuer"
 )
@@ -35,8 +36,8 @@ heartbeat and stops its command. If another owner has acquired the lease in the 
 break changes nothing and exits with code 17.
 
 The lease records the root (the location of .s3fence/) under which the holder claimed the
-scope. If the holder of a shared scope runs without --root, pass --root s3://BUCKET with
-the bucket that it writes to.
+scope. If the holder of a shared scope runs without --root, break refuses until you pass
+--root s3://BUCKET with the bucket that the holder writes to.
 
 In an exclusive scope, break waits until no request from the holder can still be applied.
 That takes about a second if the holder is alive, and otherwise 3 minutes (13 on MinIO).
@@ -77,7 +78,7 @@ func leaseBreak(ctx context.Context, a *app, yes bool) error {
 	j := leaseBreakJSON{leaseJSON: newLeaseJSON("lease-break", held)}
 	var broken issuer.BrokenLease
 	if !held.Free() {
-		if broken, j.Claimed, err = breakHeld(ctx, a, held, yes); err != nil {
+		if broken, err = breakHeld(ctx, a, held, yes); err != nil {
 			return err
 		}
 	}
@@ -86,41 +87,37 @@ func leaseBreak(ctx context.Context, a *app, yes bool) error {
 		return a.say(j, "the lease of scope "+scope+" is free already")
 	}
 	j.Outcome = "broken"
+	j.Claimed = broken.Token.Number()
 	j.Possible = report.When(broken.Quiet)
 	text := fmt.Sprintf("broke the lease of scope %s, which was held by %s", scope, console.Printable(held.String()))
-	if j.Claimed > 0 {
-		text += fmt.Sprintf("\nthe scope is claimed with token %d", j.Claimed)
-	}
+	text += fmt.Sprintf("\nthe scope is claimed with token %d", j.Claimed)
 	if j.Possible != nil {
 		text += "\nrequests of the holder may arrive until " + j.Possible.Format(time.RFC3339) + "; the next owner waits for that"
 	}
 	return a.say(j, text)
 }
 
-// breakHeld asks for confirmation, unless yes is set, and breaks the lease. claimed is 0 if no root is known.
-func breakHeld(ctx context.Context, a *app, held issuer.LeaseRecord, yes bool) (b issuer.BrokenLease, claimed int64, err error) {
+// breakHeld asks for confirmation, unless yes is set, and breaks the lease.
+func breakHeld(ctx context.Context, a *app, held issuer.LeaseRecord, yes bool) (b issuer.BrokenLease, err error) {
 	opts := issuer.LeaseOptions{Owner: owner.LeaseHolder(" (lease break)"), Logger: a.log}
 	if opts.Guard, err = a.scope.RootGuard(ctx); err != nil {
-		return b, 0, err
+		return b, err
+	}
+	if opts.Guard == nil {
+		return b, usage.Errorf("nothing was changed: the holder of scope %s runs without --root, so break can't find the fence that would stop its writes; "+
+			"pass --root s3://BUCKET with the bucket that it writes to", held.Token.Scope())
 	}
 	leases, err := a.scope.Site.ProvenIssuer(ctx)
 	if err != nil {
-		return b, 0, err
-	}
-	if opts.Guard == nil {
-		a.log.WarnContext(ctx, "the holder names no root, so it is not fenced out and can write until it notices; pass --root", "scope", held.Token.Scope())
+		return b, err
 	}
 	if err := a.confirmBreak(ctx, held, yes); err != nil {
-		return b, 0, err
+		return b, err
 	}
 	if err := a.scope.CheckOuter(ctx); err != nil {
-		return b, 0, err
+		return b, err
 	}
-	b, err = issuer.BreakLease(ctx, leases, held.Token, opts)
-	if opts.Guard != nil {
-		claimed = b.Token.Number()
-	}
-	return b, claimed, err
+	return issuer.BreakLease(ctx, leases, held.Token, opts)
 }
 
 // confirmBreak asks for confirmation, unless yes is set. It points out a holder that only appears to

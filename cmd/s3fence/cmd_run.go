@@ -28,7 +28,7 @@ type runJSON struct {
 	Token  int64  `json:"token,omitempty"`
 	Number string `json:"number,omitempty"`
 	Exit   *int   `json:"exit,omitempty"` // CMD's
-	// Guarded is set with --guard-s3.
+	// Guarded is nil with --guard-s3=false.
 	Guarded *guardedJSON `json:"guarded,omitempty"`
 	findingsJSON
 }
@@ -53,12 +53,12 @@ to CMD's writes and refuses stale ones. CMD finds the gateway through AWS_ENDPOI
 or S3FENCE_ENDPOINT. A client that uses another endpoint bypasses s3fence.
 
 If a named scope owns the prefix, such as one with tokens from DynamoDB, the URL selects
-that scope. A URL implies --guard-s3 and --fail-on-refused. With --token or --number, run
-does not acquire a lease. --owner labels this run in status and in refusals.
+that scope. With --token or --number, run does not acquire a lease. --owner labels this
+run in status and in refusals.
 
-Run normally exits with CMD's exit code. It exits with 17 if another owner holds the
-lease, and with 10 if a write was refused as stale. See docs/run.md and
-docs/reference/run.md.`,
+Run normally exits with CMD's exit code. It exits with 17 if CMD did not start because
+another owner holds the lease, with 10 if a newer owner replaced CMD, and with 1 if an
+outage ended CMD. See docs/run.md and docs/reference/run.md.`,
 		Example: `  # 1. run a program in any language, one instance at a time
   s3fence run s3://bucket/nightly/ -- python nightly.py
 
@@ -87,7 +87,7 @@ docs/reference/run.md.`,
 	f.BoolVar(c.noWait, "no-wait", false, "exit with code 17 instead of waiting for a previous owner's requests to expire")
 	r.guard.add(f)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		if err := r.guard.check(a.resolvedName != ""); err != nil {
+		if err := r.guard.check(); err != nil {
 			return err
 		}
 		supervise.KeepIgnored()

@@ -78,8 +78,8 @@ and remove that directory.
 
 With --lease, serve acquires and renews the scope's lease (an expiring lock), as run does.
 If it loses the lease, it aborts the writes in flight, refuses later ones, and exits with
-code 17. With --token, serve writes with an existing owner's token, for example on each
-machine of a cluster.
+code 10 after a takeover, or 1 after an outage. With --token, serve writes with an existing
+owner's token, for example on each machine of a cluster.
 
 --attached is for a program that starts serve as a child process, as the Python package
 does. The first line of JSON output contains the token and new credentials. Serve then

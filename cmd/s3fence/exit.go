@@ -17,8 +17,7 @@ import (
 	"github.com/s3fence/s3fence/transfer"
 )
 
-// exitCodes is the table of all exit codes. The first match wins. Scripts depend on it:
-// entries are added, never changed.
+// exitCodes is the table of all exit codes. The first match wins. Scripts depend on it.
 var exitCodes = []struct {
 	err    error
 	exit   int
@@ -37,7 +36,8 @@ var exitCodes = []struct {
 	{guard.ErrStoreUnsafe, 15, ""},
 	{guard.ErrRepeatableETag, 15, ""},
 	{guard.ErrLeaseHeld, 17, ""},
-	{guard.ErrLeaseLost, 17, ""},
+	{sentinel.ErrReplaced, 10, string(guard.ErrLeaseLost)},
+	{guard.ErrLeaseLost, 1, ""},
 	{guard.ErrIssuerRefuses, 18, ""},
 	{guard.ErrExists, 19, ""},
 	{guard.ErrInvalid, 2, ""},
@@ -56,21 +56,21 @@ var exitCodes = []struct {
 const exitCodesHelp = `Exit codes:
 
       0  success
-      1  failure, such as a network error, an I/O error or a missing object
+      1  failure, such as a network error, an outage or a missing object
       2  usage error
-     10  stale: a newer owner has written
+     10  stale: a newer owner has written or taken over
      11  replayed: another write has already used this number
      12  token missing or malformed
      13  the object has no fence record (token metadata), or its record is damaged or lost
      14  token belongs to another scope or issuer
      15  the store is not safe, or the new object would get an ETag that can repeat
      16  outcome unknown: the request was sent, and no response arrived
-     17  another owner holds the lease, or the lease was lost
+     17  the work did not start, because of another owner
      18  the issuer refuses to issue a token
      19  the object exists, and --if-absent was given
      20  some source files could not be read; the others were uploaded, but sync deleted nothing
      21  the command bypassed s3fence, and --require-guarded or --check-bypass was given
-     22  s3fence refused some of the command's writes, and run was given a URL or --fail-on-refused
+     22  s3fence refused some of the command's writes, although the command succeeded
     124  the command ran for longer than --max-runtime
     130  interrupted
     141  broken pipe: the reader closed the output

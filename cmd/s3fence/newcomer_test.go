@@ -45,8 +45,8 @@ func TestPlainMessages(t *testing.T) {
 	inHistory(t, "the help of run", func(l *scopeSimulation) {
 		intro, flags, _ := strings.Cut(l.exits(0, "run --help", "DynamoDB"), "Usage:")
 		l.omits(intro, "--scope NAME")
-		if !regexp.MustCompile(`--guard-s3 [^-]*--scope\s+NAME`).MatchString(flags) {
-			l.Errorf("--guard-s3 does not explain the name:\n%s", flags)
+		if !regexp.MustCompile(`--guard-s3=false\s+for\s+a\s+Go`).MatchString(flags) {
+			l.Errorf("--guard-s3 does not say who turns it off:\n%s", flags)
 		}
 	})
 	inHistory(t, "a mistyped scope", func(l *scopeSimulation) {

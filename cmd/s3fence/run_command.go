@@ -12,6 +12,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/nested"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/supervise"
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/own/owner"
 )
 
@@ -146,10 +147,13 @@ func notRun(err error) error {
 	return &exitError{fmt.Errorf("run: %w", err), code}
 }
 
-// notStarted describes an interruption that kept the command from starting.
+// notStarted describes an error that kept the command from starting.
 func notStarted(cmd *exec.Cmd, err error) error {
-	if errors.Is(err, context.Canceled) {
+	switch {
+	case errors.Is(err, context.Canceled):
 		return fmt.Errorf("interrupted before the command %q started: %w", cmd.Args[0], err)
+	case errors.Is(err, sentinel.ErrReplaced): // no work was cut short, and another owner has the lease
+		return &exitError{err, exitCode(guard.ErrLeaseHeld)}
 	}
 	return err
 }

@@ -29,38 +29,31 @@ type guardFlags struct {
 	buckets                        []string
 	gatewayFlags
 
-	all       *pflag.FlagSet // all flags of run
-	dependent *pflag.FlagSet // the flags that require --guard-s3
+	dependent *pflag.FlagSet // the flags that need the gateway
 }
 
 func (g *guardFlags) add(all *pflag.FlagSet) {
-	all.BoolVar(&g.on, "guard-s3", false, "send CMD's S3 requests through a local gateway that guards every write; "+
-		"if you pass --scope NAME instead of a URL and omit this flag, only the s3fence commands that CMD runs are guarded")
+	all.BoolVar(&g.on, "guard-s3", true, "send CMD's S3 requests through a local gateway that guards every write; "+
+		"pass --guard-s3=false for a Go program that uses s3fence as a library")
 	f := pflag.NewFlagSet("", pflag.ContinueOnError)
 	f.StringArrayVar(&g.buckets, "guard-bucket", nil, "location that CMD may write to, as s3://`BUCKET/PREFIX`; may be repeated")
 	f.BoolVar(&g.only, "only-s3", false, "replace CMD's credentials with ones that only the gateway accepts")
 	f.BoolVar(&g.require, "require-guarded", false, "exit with code 21 if CMD succeeds without making a guarded write")
 	f.BoolVar(&g.checking, "check-bypass", false, "after CMD finishes, exit with code 21 if any object was written without s3fence")
-	f.BoolVar(&g.failRefused, "fail-on-refused", false, "exit with code 22 if CMD succeeds although a write was refused")
+	f.BoolVar(&g.failRefused, "fail-on-refused", true, "exit with code 22 if CMD succeeds although a write was refused")
 	g.gatewayFlags.add(f)
 	g.addListen(f, "127.0.0.1:0")
 	f.Lookup("listen").Usage = "`HOST:PORT` for the gateway to listen on; addresses other than loopback require TLS"
 	all.AddFlagSet(f)
-	g.all = all
 	g.dependent = f
 }
 
-// check refuses flags that mean nothing without --guard-s3, and bad URLs. A URL scope implies
-// --guard-s3 and --fail-on-refused.
-func (g *guardFlags) check(ofURL bool) (err error) {
-	if ofURL && g.all.Changed("guard-s3") && !g.on {
-		return usage.Errorf("a run of a URL always guards its command: leave out --guard-s3=false")
-	}
-	g.on = g.on || ofURL
-	g.failRefused = g.failRefused || (ofURL && !g.all.Changed("fail-on-refused"))
+// check refuses flags that mean nothing without the gateway, and bad URLs.
+func (g *guardFlags) check() (err error) {
 	g.dependent.VisitAll(func(f *pflag.Flag) {
-		if f.Changed && !g.on {
-			err = usage.Errorf("--%s requires --guard-s3, or the URL of the scope's prefix instead of --scope", f.Name)
+		turnedOff := f.Value.Type() == "bool" && f.Value.String() == "false"
+		if f.Changed && !turnedOff && !g.on {
+			err = usage.Errorf("--%s needs the gateway: leave out --guard-s3=false", f.Name)
 		}
 	})
 	for _, url := range g.buckets { // before a number is taken

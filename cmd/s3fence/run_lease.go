@@ -96,11 +96,7 @@ func becomeOwner(ctx context.Context, a *app, o *runOwner, f runFlags) (err erro
 			o.session, err = o.owner.Session(ctx, o.guard, rundir.Sequence(o.sequence))
 		}
 	} else if o.owner.Fresh {
-		fix := "pass --root"
-		if !f.guard.on { // a claim does not stop a client that has no token
-			fix = "pass --guard-s3 if the job writes with an S3 client, and --root to claim the scope"
-		}
-		a.log.WarnContext(ctx, "the scope is not claimed: an older owner can still write keys that this one does not write; "+fix, "scope", o.scope)
+		a.log.WarnContext(ctx, "the scope is not claimed: an older owner can still write keys that this one does not write; pass --root", "scope", o.scope)
 	}
 	return cmp.Or(err, ctx.Err())
 }
@@ -132,8 +128,8 @@ func planOwner(ctx context.Context, a *app, o *runOwner, f runFlags) (opts owner
 	if err != nil || o.bucket != "" || !f.guard.on || len(f.guard.buckets) > 0 {
 		return opts, err
 	}
-	return opts, a.whyNoPrefix(ctx, a.scope,
-		usage.Errorf("scope %s is not exclusive, so --guard-s3 needs to know where the command may write: pass --guard-bucket s3://BUCKET/PREFIX or --root s3://BUCKET", o.scope))
+	return opts, a.whyNoPrefix(ctx, a.scope, usage.Errorf("scope %s is not exclusive, so run needs to know where the command may write: "+
+		"pass --root s3://BUCKET or --guard-bucket s3://BUCKET/PREFIX, or --guard-s3=false if the command writes only with s3fence", o.scope))
 }
 
 // planHold says how the run holds the scope that it has found. After a takeover, the command gets the

@@ -71,21 +71,15 @@ type findings struct {
 
 // reportGuarded reports at the end of a run what went through the gateway, and what did not. It
 // returns an error if a flag turns a finding into the exit code, which happens only if the command
-// succeeded. stopped is why the run has stopped the command, if it has. e is nil without --guard-s3.
+// succeeded. stopped is why the run has stopped the command, if it has. e is nil with --guard-s3=false.
 func reportGuarded(ctx context.Context, a *app, own *runOwner, e *runEndpoint, f guardFlags, code int, stopped error, j *runJSON) error {
 	succeeded := stopped == nil && code == 0
 	a.phases.end(succeeded && ctx.Err() == nil) // whoever has sent a signal is waiting too
-	notes := nested.Run(own.dir.Notes)
-	exclusive := own.token.Home() != ""
 	if e == nil {
-		if _, _, refused := notes.Refusals(); refused == 0 && !notes.Wrote() && !notes.Synced() && !notes.Attempted() {
-			a.log.WarnContext(ctx, nothingGuarded(a, own, succeeded))
-			if succeeded && exclusive {
-				a.site.Notef("%s", outsideTheRun)
-			}
-		}
 		return nil
 	}
+	notes := nested.Run(own.dir.Notes)
+	exclusive := own.token.Home() != ""
 	found := findWrites(a, own, e, j)
 	found.sayWrites(a, stopped)
 	if exclusive && found.refused > 0 && stopped == nil {
@@ -104,8 +98,9 @@ func reportGuarded(ctx context.Context, a *app, own *runOwner, e *runEndpoint, f
 	if !f.checking || !succeeded { // the check does not decide the exit code
 		found.warnOfBypass(ctx, a, f)
 	}
+	usedCommands := notes.Synced() || notes.Attempted() // they may have had nothing to write
 	// An object that bypassed s3fence during the run points to the endpoint, so the note about pipes would mislead.
-	mayBeOutside := found.noAttempt && succeeded && exclusive && !notes.Synced() && found.bypassed == nil
+	mayBeOutside := found.noAttempt && succeeded && exclusive && !usedCommands && found.bypassed == nil
 	if err := found.verdict(f); err != nil && succeeded {
 		if mayBeOutside && errors.Is(err, found.idle) {
 			return scope.WithSteps(err, scope.Step{Words: outsideTheRun})
@@ -116,28 +111,13 @@ func reportGuarded(ctx context.Context, a *app, own *runOwner, e *runEndpoint, f
 	answered := e.bypass != nil && found.incomplete == nil && j.Guarded.Failed == 0
 	// A job that was terminated may not have reached its first write.
 	terminated := stopped != nil || ctx.Err() != nil || code == 128+int(syscall.SIGTERM)
-	if found.idle != nil && (succeeded || exclusive) && !terminated && !notes.Synced() && !answered {
+	if found.idle != nil && (succeeded || exclusive) && !terminated && !usedCommands && !answered {
 		a.log.WarnContext(ctx, found.idle.Error())
 	}
 	if mayBeOutside {
 		a.site.Notef("%s", outsideTheRun)
 	}
 	return nil
-}
-
-// nothingGuarded returns the warning for a run without a gateway, in which no s3fence command has written. The
-// run can't see the writes that a Go program makes with its token.
-func nothingGuarded(a *app, own *runOwner, succeeded bool) string {
-	const text = "no s3fence command wrote, so unless the job itself used S3FENCE_TOKEN, nothing was guarded: " +
-		"without --guard-s3, S3 clients do not write under the run's token"
-	switch {
-	case !succeeded: // the job may have been fenced out, and a command would give it a new token
-	case own.token.Home() == "":
-		return text + "; to guard them, pass --guard-s3, and --adopt for the objects that they wrote before"
-	case a.scope.URL == "" && len(own.owns) > 0:
-		return a.invocation("").RunByURL(text+"; to guard them", own.owns[0], own.token.Home())
-	}
-	return text
 }
 
 // hintAtOutside prints the fixes for the first write that the gateway has refused because it is outside the scope.

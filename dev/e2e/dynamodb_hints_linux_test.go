@@ -432,15 +432,14 @@ func TestSetUpRepeatedForStaging(t *testing.T) {
 	a.inTable(t, staging, "OTHER-NAME")
 }
 
-func TestRunByNameGuardsNothing(t *testing.T) {
+func TestRunByNameGuardsTheJob(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	a, url := withReports(t)
 	a.run(t, 0, "", "init", "--scope", "team", "--root", a.url+"state/", "--exclusive", a.url+"team/", "--no-proof")
 	a.user = a.with(clientVariable, "1", "AWS_ENDPOINT_URL_S3", a.front.URL)
 	for name, url := range map[string]string{"reports": url, "team": a.url + "team/"} {
-		said := a.run(t, 0, "nothing was guarded.*: s3fence run "+url, "run", "--no-proof", "--scope", name, "--ttl", "1h", "--", testClient(t), "put", url+"k", "x")
-		a.paste(t, submatch(t, `: (s3fence run .* -- )CMD\n`, said)+testClient(t)+" put "+url+"k x")
+		a.run(t, 0, "1 write through the gateway", "run", "--no-proof", "--scope", name, "--ttl", "1h", "--", testClient(t), "put", url+"k", "x")
 		a.run(t, 0, `"scope":"`+name+`"`, "stat", "--json", url+"k")
 	}
 }

@@ -32,7 +32,6 @@ type task struct {
 	numbered   bool
 	sameKey    bool // by default, each attempt appends a number to the key
 	root       string
-	noGateway  bool // run lacks --guard-s3
 }
 
 const (
@@ -55,7 +54,6 @@ type mistake struct {
 	// ruledOut is in no hint.
 	ruledOut string
 	only     []string // the audiences that can make the mistake; by default, put, run, Go and Python
-	warned   bool     // the task succeeds, and its first warning takes the place of the hints
 	// repair matches a later command, after which the wrong task succeeds.
 	repair string
 }
@@ -162,11 +160,6 @@ func mistakes() []mistake {
 		name: "neither a token nor a scope", working: nightly, only: []string{"put", "sync", "cp"},
 		wrong: task{key: nightly.key},
 		want:  `hint: .*--scope`,
-	}, {
-		name: "a job in a shared scope has no gateway", setUp: []string{"init --issuer " + teamTable + " --scope uploads"}, only: []string{"run"},
-		working: task{scope: "uploads", key: "PROD/in/k", root: "PROD/"},
-		wrong:   task{scope: "uploads", key: "PROD/in/k", root: "PROD/", noGateway: true}, warned: true,
-		want: `no s3fence command wrote.*--guard-s3.*--adopt`, ruledOut: `bypass`,
 	}}
 }
 
@@ -254,11 +247,8 @@ func TestObjectOfAnotherTable(t *testing.T) {
 
 func (o *office) followFirstHint(t *testing.T, audience string, m mistake) {
 	said, ok := o.attempt(t, audience, m.wrong, "")
-	if ok != m.warned {
-		t.Fatalf("the task has succeeded: %v", ok)
-	}
-	if m.warned {
-		said = "hint: " + submatch(t, `warning: (.*)`, said)
+	if ok {
+		t.Fatal("the task has succeeded")
 	}
 	said = unusedIssuer.ReplaceAllString(said, "")
 	if m.ruledOut != "" {
@@ -367,9 +357,6 @@ func (o *office) attempt(t *testing.T, audience string, k task, arguments string
 		args = []string{"testdata/consumer", k.key}
 	case "run":
 		args = slices.Concat([]string{"--"}, withSecrets, []string{clientVariable + "=1", testClient(t), "put", k.key, "x"})
-		if !k.noGateway {
-			flags = append(flags, "--guard-s3")
-		}
 	default:
 		audience, args = riskyCommand(t, audience, k.key)
 	}

@@ -49,7 +49,7 @@ func TestHungJob(t *testing.T) {
 				}
 				s3fenceSays(t, env, cure...)
 
-				if said := job.end(17); said != "late write 10\n" || !strings.Contains(job.stderr(), "(operator)") {
+				if said := job.end(10); said != "late write 10\n" || !strings.Contains(job.stderr(), "(operator)") {
 					t.Errorf("%s: the job said %q and\n%s", scope, said, job.stderr())
 				}
 				if said := s3fenceSays(t, env, "stat", "--root", root, key); !strings.Contains(said, "(monday)") {
@@ -86,7 +86,7 @@ func TestIdleServeIsDisplaced(t *testing.T) {
 	for _, cure := range [][]string{{"lease", "break", "--yes"}, {"claim", "s3://demo"}} {
 		s := newSidecar(t, env, "--lease", "--ttl", liveTTL, "s3://demo")
 		s3fenceSays(t, env, cure...)
-		s.end(17)
+		s.end(10)
 		if said := s3fenceSays(t, env, "lease", "show"); !strings.Contains(said, "is free") {
 			t.Errorf("after %v: %s", cure, said)
 		}

@@ -37,6 +37,6 @@ func TestLeaseBreakAsks(t *testing.T) {
 	answer("y", 17)
 	asks("2")
 	answer("y", 0)
-	first.end(17)
-	second.end(17)
+	first.end(10)
+	second.end(10)
 }

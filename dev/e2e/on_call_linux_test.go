@@ -184,7 +184,7 @@ func TestWaitingRunSaysWhenTheJobStarts(t *testing.T) {
 	frozen.send(syscall.SIGCONT)
 	next.line("begun")
 	next.end(0)
-	frozen.end(17)
+	frozen.end(10)
 	if !regexp.MustCompile(`the wait is over, and the job starts at \d\d:\d\d:\d\d UTC`).MatchString(next.stderr()) {
 		t.Errorf("it said:\n%s", next.stderr())
 	}

@@ -117,7 +117,7 @@ func TestRecipeTerraform(t *testing.T) {
 			p.start(other, strings.Replace(script, "sh apply.sh", "tofu force-unlock -force "+lock, 1)).end(0)
 			p.start(other, script).end(0)
 			zombie.signal(syscall.SIGCONT)
-			first.end(17)
+			first.end(10)
 			first.wantHarmless()
 			p.wantTuesday(key)
 		})

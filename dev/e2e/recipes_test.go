@@ -199,21 +199,21 @@ func TestRecipesWithRun(t *testing.T) {
 		"cron": {func(t *testing.T) []string {
 			entry := submatch(t, `(?m)^(?:\S+ +){5}(.*)`, recipe(t, "## cron", "cron"))
 			return []string{"sh", "-c", strings.Replace(entry, " -q ", " ", 1)} // the story reads the warnings
-		}, 17},
+		}, 10},
 		"systemd": {func(t *testing.T) []string {
 			return strings.Fields(submatch(t, `ExecStart=/usr/local/bin/(.*)`, recipe(t, "## systemd", "ini")))
-		}, 17},
+		}, 10},
 		"ecs": {func(t *testing.T) (args []string) {
 			file := recipe(t, "## AWS Batch and ECS", "dockerfile")
 			if err := json.Unmarshal([]byte(submatch(t, `ENTRYPOINT (.*)\]`, file)+","+submatch(t, `CMD \[(.*)`, file)), &args); err != nil {
 				t.Fatal(err)
 			}
 			return args
-		}, 17},
+		}, 10},
 		"kubernetes": {func(t *testing.T) []string {
 			job := cronJobPod(t, "## Kubernetes").Spec.Containers[0]
 			return slices.Concat(job.Command, job.Args)
-		}, 17},
+		}, 10},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -404,14 +404,14 @@ func TestRecipeKubernetes(t *testing.T) {
 	s.write(s.input, "tuesday")
 	completes()
 	frozen.signal(syscall.SIGCONT)
-	frozen.sidecar.end(17)
+	frozen.sidecar.end(10)
 	frozen.startSidecar()
 	frozen.resume()
 	if job.end(1); !strings.Contains(job.stderr(), "PreconditionFailed") {
 		t.Errorf("the old job's write was not refused:\n%s", job.stderr())
 	}
 	frozen.signal(syscall.SIGTERM)
-	frozen.sidecar.end(17)
+	frozen.sidecar.end(10)
 	s.wantTuesday()
 	completes() // the Job replaces the failed pod
 	s.wantTuesday()

@@ -128,26 +128,21 @@ func TestOverdueJobSaves(t *testing.T) {
 	}
 }
 
-// A run in an exclusive scope says so if it guarded nothing, however its command ended.
-func TestRunWarnsOfNothingGuarded(t *testing.T) {
+// A run does not warn if its writes were guarded, or if it was told to start no gateway.
+func TestRunDoesNotWarnOfGuardedWrites(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	env := exclusiveEnv(t)
-	for _, tt := range []struct {
-		flag, script string
-		exit         int
-		says         string
-	}{
-		{"--grace=1s", "true", 0, "nothing was guarded: without --guard-s3"},
-		{"--grace=1s", "exit 3", 3, "nothing was guarded: without --guard-s3"},
-		{"--guard-s3", "exit 3", 3, "wrote nothing through the gateway"},
-		{"--grace=1s", "echo x | s3fence put - s3://demo/out/k", 0, ""},
-		{"--grace=1s", "echo x | s3fence run -- s3fence put - s3://demo/out/k", 0, ""},
-		{"--grace=1s", "s3fence run --guard-s3 -- $JOB put s3://demo/out/k x", 0, ""},
+	for _, tt := range []struct{ flag, script string }{
+		{"--guard-s3=false", "true"},
+		{"--guard-s3=false", "s3fence run -- $JOB put s3://demo/out/k x"},
+		{"--guard-s3", "echo x | s3fence put - s3://demo/out/k"},
+		{"--guard-s3", "echo x | s3fence run -- s3fence put - s3://demo/out/k"},
+		{"--guard-s3", "s3fence run -- $JOB put s3://demo/out/k x"},
 	} {
 		r := begin(t, nil, env, "run", tt.flag, "--", "sh", "-c", tt.script)
-		r.end(tt.exit)
-		if said := r.stderr(); !strings.Contains(said, tt.says) || strings.Contains(said, "warning") != (tt.says != "") {
+		r.end(0)
+		if said := r.stderr(); strings.Contains(said, "warning") {
 			t.Errorf("%s %s: it said %q", tt.flag, tt.script, said)
 		}
 	}
@@ -230,7 +225,7 @@ func TestBusyOwnerGivesWay(t *testing.T) {
 	takeOver()
 	r.line("refused")
 	r.in.Close()
-	if code, _ := r.endsWith(); code != 10 && code != 17 { // a write, or the heartbeat, notices first
+	if code, _ := r.endsWith(); code != 10 {
 		t.Errorf("exit code %d: %s", code, r.stderr())
 	}
 

@@ -134,8 +134,8 @@ func TestTakeOverFromLeftovers(t *testing.T) {
 		survivors     string
 	}{
 		"an idle daemon":        {"setsid " + sleeper, liveTTL, 0, "sleep"},
-		"an attached process":   {sleeper, liveTTL, 17, ""},
-		"a daemon that uploads": {"setsid " + uploader, liveTTL, 17, ""},
+		"an attached process":   {sleeper, liveTTL, 10, ""},
+		"a daemon that uploads": {"setsid " + uploader, liveTTL, 10, ""},
 		"a daemon's late write": {`setsid sh -c 'echo >&4; read go; $JOB put s3://demo/out/k late; exec sleep 600'`, "1h", 10, ""},
 	} {
 		t.Run(name, func(t *testing.T) {

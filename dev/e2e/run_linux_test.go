@@ -36,7 +36,7 @@ func TestRunAsFirstProcess(t *testing.T) {
 	dir := t.TempDir()
 	env := []string{"S3FENCE_LOCAL=" + dir}
 	run := func(script string) *running {
-		return begin(t, ns, env, "run", "--scope", "s", "--", "sh", "-c", script)
+		return begin(t, ns, env, "run", "--guard-s3=false", "--scope", "s", "--", "sh", "-c", script)
 	}
 	// kill -0 finds a process until it is reaped.
 	r := run(`
@@ -183,7 +183,7 @@ func TestRunJobControl(t *testing.T) {
 	const ctrlC, ctrlZ = "\x03", "\x1a"
 	// start runs the script in the background, and returns run's process.
 	start := func(s *shell, script string) int {
-		s.enter("s3fence run -q --ttl 1h --scope s -- sh -c '" + script + "' & echo job $!")
+		s.enter("s3fence run --guard-s3=false -q --ttl 1h --scope s -- sh -c '" + script + "' & echo job $!")
 		return s.number("job")
 	}
 	t.Run("stopped in the background", func(t *testing.T) {
@@ -235,7 +235,7 @@ func TestRunJobControl(t *testing.T) {
 		s := openShell(t, "S3FENCE_LOCAL="+dir)
 		// It starts no process: a shell does not stop if its child has stopped between fork
 		// and exec.
-		s.enter("s3fence run -q --ttl 1h --scope s -- sh -c 'echo run $PPID; read x < " + end + "'")
+		s.enter("s3fence run --guard-s3=false -q --ttl 1h --scope s -- sh -c 'echo run $PPID; read x < " + end + "'")
 		run := s.number("run")
 		s.send(ctrlZ)
 		wantStopped(t, run)

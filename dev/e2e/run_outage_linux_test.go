@@ -169,7 +169,7 @@ func TestSuspendedRunHoldsWrites(t *testing.T) {
 			begin(t, nil, direct, "run", "--wait", "10m", "--", "true").end(0)
 			cut.Remove()
 			container.end(1)
-			if said := r.end(17); said != "" {
+			if said := r.end(10); said != "" {
 				t.Errorf("the job woke up, and said %q", said)
 			}
 			s.wantObjects("")
@@ -261,7 +261,7 @@ func TestSuspendedJobIsOverdue(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	dir := t.TempDir()
-	r := begin(t, nil, []string{"S3FENCE_LOCAL=" + dir}, "run", "--scope", "s", "--ttl", "1s", "--max-runtime", "4s", "--grace", "10m", "--",
+	r := begin(t, nil, []string{"S3FENCE_LOCAL=" + dir}, "run", "--guard-s3=false", "--scope", "s", "--ttl", "1s", "--max-runtime", "4s", "--grace", "10m", "--",
 		"sh", "-c", "touch $S3FENCE_LOCAL/begun; exec sleep 600")
 	overdue := func() bool {
 		return strings.Contains(r.stderr(), "killing the suspended command") || strings.Contains(r.stderr(), "terminating the command")

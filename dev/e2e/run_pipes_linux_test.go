@@ -22,8 +22,6 @@ func TestRestOfTheLineIsOutside(t *testing.T) {
 		"a list":                 {`s3fence run --guard-s3 -- true && echo rows`, true},
 		"a dump that fails":      {`s3fence run --guard-s3 -- false | cat`, false},
 		"a crash":                {`! s3fence run --guard-s3 -- bash -o pipefail -c 'kill -KILL $$'`, false},
-		"a crash and no gateway": {`! s3fence run -- bash -o pipefail -c 'false | cat'`, false},
-		"no gateway":             {`s3fence run -- echo rows | cat`, true},
 		"a quiet run":            {`s3fence run --guard-s3 -q -- echo rows | cat`, false},
 		"the whole line":         {`s3fence run --guard-s3 --require-guarded -- bash -o pipefail -c 'echo rows | cat | ` + upload + `'`, false},
 		"a write of s3fence put": {`s3fence run --guard-s3 -- bash -o pipefail -c 'echo rows | s3fence put - s3://demo/out/dump'`, false},

@@ -100,7 +100,7 @@ func TestTermForEveryProcess(t *testing.T) {
 	t.Run("without a terminal", func(t *testing.T) {
 		t.Parallel()
 		dir := t.TempDir()
-		r := begin(t, nil, []string{"S3FENCE_LOCAL=" + dir, "NAMER=" + signalNamer}, "run", "--scope", "s", "--ttl", "1h", "--grace", "10m", "--", "sh", "-c", script)
+		r := begin(t, nil, []string{"S3FENCE_LOCAL=" + dir, "NAMER=" + signalNamer}, "run", "--guard-s3=false", "--scope", "s", "--ttl", "1h", "--grace", "10m", "--", "sh", "-c", script)
 		r.line("job ready")
 		story(t, dir, r.Process.Pid, func(want string) { r.line(want) })
 		r.end(0)
@@ -125,7 +125,7 @@ func TestTermBehindOtherSignals(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	dir := t.TempDir()
-	r := begin(t, nil, []string{"S3FENCE_LOCAL=" + dir}, "run", "--scope", "s", "--ttl", "1h", "--single-child", "--",
+	r := begin(t, nil, []string{"S3FENCE_LOCAL=" + dir}, "run", "--guard-s3=false", "--scope", "s", "--ttl", "1h", "--single-child", "--",
 		"sh", "-c", `trap : HUP INT QUIT USR2; `+signalNamer, "job")
 	r.line("job ready")
 	run := r.Process.Pid
@@ -159,7 +159,7 @@ func TestSingleChild(t *testing.T) {
 	start := func(t *testing.T) (r *running, dir string, main int) {
 		dir = t.TempDir()
 		r = begin(t, nil, []string{"S3FENCE_LOCAL=" + dir, "NAMER=" + signalNamer},
-			"run", "--scope", "s", "--ttl", liveTTL, "--grace", "10m", "--single-child", "--", "sh", "-c", script)
+			"run", "--guard-s3=false", "--scope", "s", "--ttl", liveTTL, "--grace", "10m", "--single-child", "--", "sh", "-c", script)
 		for range 2 {
 			if words := strings.Fields(r.line("")); words[0] == "main" {
 				main = number(t, words[2])
@@ -191,7 +191,7 @@ func TestSingleChild(t *testing.T) {
 		r.line("main TERM")
 		kill(t, main, syscall.SIGKILL)
 		r.line("worker TERM")
-		finish(r, dir, 17)
+		finish(r, dir, 10)
 	})
 }
 

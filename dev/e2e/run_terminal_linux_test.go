@@ -118,6 +118,6 @@ func TestRunFindsItsProcesses(t *testing.T) {
 		s, dir := scripted(t, `s3fence run --ttl `+briefTTL+` --grace 100ms -- sh -c '(sleep 600 &); (setsid sleep 600 &); timeout 600 sleep 600 & trap "" TERM; env -i sleep 600 & echo ready; wait' | cat; echo codes ${PIPESTATUS[*]}`)
 		s.waitFor("ready")
 		endLocalLease(t, dir, "s")
-		s.waitFor("codes 17 0")
+		s.waitFor("codes 10 0")
 	})
 }

@@ -28,7 +28,7 @@ func TestRunPassesOnItsConnection(t *testing.T) {
 	for flag, want := range map[string]string{
 		"--ca-bundle=" + roots: "reached", "--no-verify-ssl": "reached", "--addressing=path": "certificate", "--addressing=wrong": `"wrong" is not one of`,
 	} {
-		said := s3fenceSays(t, env, "run", "-q", "--scope", "s", flag, "--", "sh", "-c", "S3FENCE_LOCAL= s3fence cat --endpoint-url $0 s3://bucket/k 2>&1; true", s.URL)
+		said := s3fenceSays(t, env, "run", "--guard-s3=false", "-q", "--scope", "s", flag, "--", "sh", "-c", "S3FENCE_LOCAL= s3fence cat --endpoint-url $0 s3://bucket/k 2>&1; true", s.URL)
 		if !strings.Contains(said, want) {
 			t.Errorf("%s: %s", flag, said)
 		}

@@ -137,7 +137,7 @@ func sweep(cmd *exec.Cmd) {
 func TestSweep(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	r := begin(t, nil, embedded(t), "run", "--scope", "s", "--", "sh", "-c", `trap '' TERM HUP; (env -i sleep 600 &); echo ready; kill -STOP $$`)
+	r := begin(t, nil, embedded(t), "run", "--guard-s3=false", "--scope", "s", "--", "sh", "-c", `trap '' TERM HUP; (env -i sleep 600 &); echo ready; kill -STOP $$`)
 	r.line("ready")
 	sweep(r.Cmd)
 	if _, err := io.ReadAll(r.out); err != nil { // it ends when all of them have
@@ -286,7 +286,7 @@ func TestRunStopped(t *testing.T) {
 	one.line("put 10")
 	one.line("put 10")
 	one.send(syscall.SIGCONT)
-	one.end(17)
+	one.end(10)
 	if s := one.stderr(); !strings.Contains(s, "stale token 1.2 for s3://demo/k: ") || !strings.Contains(s, "s3fence: lease lost: scope s, token 1: ") {
 		t.Errorf("it said:\n%s", s)
 	}
@@ -339,11 +339,11 @@ func TestRunLosesLease(t *testing.T) {
 			if strings.Contains(name, "does not") { // only KILL ends these
 				grace = liveTTL
 			}
-			r := begin(t, nil, []string{"S3FENCE_LOCAL=" + dir}, "run", "--scope", "s", "--ttl", liveTTL, "--grace", grace, "--", "sh", "-c", tt.script)
+			r := begin(t, nil, []string{"S3FENCE_LOCAL=" + dir}, "run", "--guard-s3=false", "--scope", "s", "--ttl", liveTTL, "--grace", grace, "--", "sh", "-c", tt.script)
 			r.line("ready")
 			endLocalLease(t, dir, "s")
 			r.line("TERM")
-			if rest := r.end(17); rest != tt.last {
+			if rest := r.end(10); rest != tt.last {
 				t.Errorf("it said %q, want %q", rest, tt.last)
 			}
 			if s := r.stderr(); !strings.Contains(s, "s3fence: lease lost: scope s, token 1: it was not renewed in time") {
@@ -372,7 +372,7 @@ func TestRunSignals(t *testing.T) {
 	env := []string{"S3FENCE_LOCAL=" + dir}
 	t.Run("caught", func(t *testing.T) {
 		script := `for s in INT TERM HUP USR1 USR2 WINCH; do trap "echo $s" $s; done; trap 'exit 42' QUIT; echo ready; while :; do sleep 0.05; done`
-		r := begin(t, nil, env, "run", "--scope", "s", "--", "sh", "-c", script)
+		r := begin(t, nil, env, "run", "--guard-s3=false", "--scope", "s", "--", "sh", "-c", script)
 		r.line("ready")
 		for _, s := range []struct {
 			signal syscall.Signal
@@ -395,7 +395,7 @@ func TestRunSignals(t *testing.T) {
 	})
 	for _, s := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGQUIT} {
 		t.Run(s.String(), func(t *testing.T) {
-			r := begin(t, nil, env, "run", "--scope", "s", "--", "sh", "-c", "ulimit -c 0; echo ready; exec sleep 600")
+			r := begin(t, nil, env, "run", "--guard-s3=false", "--scope", "s", "--", "sh", "-c", "ulimit -c 0; echo ready; exec sleep 600")
 			r.line("ready")
 			r.send(s)
 			r.end(128 + int(s))
@@ -404,7 +404,7 @@ func TestRunSignals(t *testing.T) {
 	}
 	for _, s := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT} {
 		t.Run(s.String()+" to one that is stopped", func(t *testing.T) {
-			r := begin(t, nil, env, "run", "--scope", "s", "--", "sh", "-c", "ulimit -c 0; echo ready $$; kill -STOP $$; exit 5")
+			r := begin(t, nil, env, "run", "--guard-s3=false", "--scope", "s", "--", "sh", "-c", "ulimit -c 0; echo ready $$; kill -STOP $$; exit 5")
 			wantStopped(t, number(t, r.line("ready")))
 			r.send(s)
 			r.end(128 + int(s))
@@ -412,9 +412,9 @@ func TestRunSignals(t *testing.T) {
 		})
 	}
 	t.Run("in vain", func(t *testing.T) { // while it waits for the lease
-		one := begin(t, nil, env, "run", "--scope", "s", "--", "sh", "-c", "echo ready; read go")
+		one := begin(t, nil, env, "run", "--guard-s3=false", "--scope", "s", "--", "sh", "-c", "echo ready; read go")
 		one.line("ready")
-		two := begin(t, nil, env, "run", "--scope", "s", "--wait", "10m", "-v", "--", "echo", "not run")
+		two := begin(t, nil, env, "run", "--guard-s3=false", "--scope", "s", "--wait", "10m", "-v", "--", "echo", "not run")
 		serverstest.Until(t, "it waits", func() bool { return strings.Contains(two.stderr(), "lease is held") })
 		two.send(syscall.SIGTERM)
 		if out := two.end(130); out != "" {
@@ -436,7 +436,7 @@ func TestRunNohup(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), processTimeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "nohup", exe(), "run", "-q", "--scope", "s", "--", "sh", "-c", "kill -HUP $PPID $$; sleep 0.2; echo survived")
+	cmd := exec.CommandContext(ctx, "nohup", exe(), "run", "--guard-s3=false", "-q", "--scope", "s", "--", "sh", "-c", "kill -HUP $PPID $$; sleep 0.2; echo survived")
 	cmd.Env = environment(t, "S3FENCE_LOCAL="+t.TempDir())
 	if out, err := cmd.CombinedOutput(); err != nil || string(out) != "survived\n" {
 		t.Errorf("%v: %s", err, out)
@@ -492,10 +492,10 @@ func TestRunKilled(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	env := []string{"S3FENCE_LOCAL=" + dir}
-	one := begin(t, nil, env, "run", "--scope", "s", "--ttl", "1h", "--", "sh", "-c", "echo ready; read go")
+	one := begin(t, nil, env, "run", "--guard-s3=false", "--scope", "s", "--ttl", "1h", "--", "sh", "-c", "echo ready; read go")
 	one.line("ready")
 	one.send(syscall.SIGKILL)
-	two := begin(t, nil, env, "run", "--scope", "s", "--wait", "-1s", "--", "true")
+	two := begin(t, nil, env, "run", "--guard-s3=false", "--scope", "s", "--wait", "-1s", "--", "true")
 	two.end(17)
 	if s := two.stderr(); !strings.Contains(s, leaseOf(t, dir, "s").Owner) || !strings.Contains(s, "with token 1 since ") {
 		t.Errorf("it does not say who holds it:\n%s", s)
@@ -505,7 +505,7 @@ func TestRunKilled(t *testing.T) {
 	}
 	one.end(-1)
 	expireLocalLease(t, dir, "s")
-	three := begin(t, nil, env, "run", "--scope", "s", "--", "sh", "-c", "echo $S3FENCE_TOKEN")
+	three := begin(t, nil, env, "run", "--guard-s3=false", "--scope", "s", "--", "sh", "-c", "echo $S3FENCE_TOKEN")
 	if got := three.line("f1:"); !strings.Contains(got, ":s:00000000000000000002:") {
 		t.Errorf("token f1:%s", got)
 	}
@@ -534,7 +534,7 @@ func TestRunRenewalFails(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer p.Close()
-			r := begin(t, nil, dynamoEnv(serverstest.At(d, p.URL())), "run", "--issuer", table, "--scope", "s", "--ttl", briefTTL, "--grace", "10m", "--", "sh", "-c",
+			r := begin(t, nil, dynamoEnv(serverstest.At(d, p.URL())), "run", "--guard-s3=false", "--issuer", table, "--scope", "s", "--ttl", briefTTL, "--grace", "10m", "--", "sh", "-c",
 				`trap 'echo TERM; exit' TERM; echo ready $S3FENCE_ISSUER; echo job $$; read go`)
 			if got := r.line("ready"); got != table {
 				t.Errorf("the command's issuer is %q", got)
@@ -542,10 +542,10 @@ func TestRunRenewalFails(t *testing.T) {
 			job := number(t, r.line("job"))
 			cut := p.Add(faultproxy.Rule{Op: "UpdateItem", Times: faultproxy.Forever, Fault: faultproxy.Fault{Kind: kind}})
 			wantStopped(t, job)
-			begin(t, nil, dynamoEnv(d), "run", "--issuer", table, "--scope", "s", "--wait", "10m", "--", "true").end(0)
+			begin(t, nil, dynamoEnv(d), "run", "--guard-s3=false", "--issuer", table, "--scope", "s", "--wait", "10m", "--", "true").end(0)
 			wantStopped(t, job)
 			cut.Remove()
-			if said := r.end(17); said != "" {
+			if said := r.end(10); said != "" {
 				t.Errorf("the job woke up, and said %q", said)
 			}
 			if s := r.stderr(); !strings.Contains(s, "s3fence: lease lost: scope s, token 1: taken over by ") {

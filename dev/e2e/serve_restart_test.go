@@ -109,7 +109,7 @@ func TestServeRestarts(t *testing.T) {
 		for scope, tt := range map[string]struct {
 			flags     []string
 			fencedOut int
-		}{"plain": {nil, 10}, "leased": {[]string{"--lease", "--ttl", "1h"}, 17}} {
+		}{"plain": {nil, 10}, "leased": {[]string{"--lease", "--ttl", "1h"}, 10}} {
 			s3fenceSays(t, env, "init", "--scope", scope)
 			args := append(tt.flags, "--accept-repeatable-etag", "--scope", scope, bucket) // the store is not proven
 			key := bucket + "/" + scope
@@ -165,10 +165,10 @@ func TestServeRestartsAfterLease(t *testing.T) {
 	env := embedded(t)
 	s := newSidecar(t, env, "--scope", "s", "--lease", "s3://demo")
 	s.stop(syscall.SIGTERM, 0)
-	s3fenceSays(t, env, "run", "--scope", "s", "true")
+	s3fenceSays(t, env, "run", "--guard-s3=false", "--scope", "s", "true")
 	s.restart()
 	s.refuses("taken over by", "put", "s3://demo/k", "late")
-	s.stop(syscall.SIGTERM, 17)
+	s.stop(syscall.SIGTERM, 10)
 }
 
 // Credentials get no other token from a flag, a damaged file or another store. New credentials

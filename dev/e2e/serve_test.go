@@ -186,7 +186,7 @@ func TestServeLeaseLost(t *testing.T) {
 	if out, err := throughServe(t, url, credentials, "put", "s3://demo/k", "late"); err == nil {
 		t.Errorf("a late write: %s", out)
 	}
-	if code, _ := old.endsWith(); code != 17 {
+	if code, _ := old.endsWith(); code != 10 {
 		t.Errorf("exit %d\n%s", code, old.logged())
 	}
 	if out, err := throughServe(t, url2, credentials+"2", "get", "s3://demo/k"); err != nil || out != "newer\n" {

@@ -225,7 +225,9 @@ func TestSettleUnderTakenToken(t *testing.T) {
 		{"sync", "old", func(url string) []string {
 			return []string{"run", "--scope", "s", "--root", "s3://" + bucket, "--", exe(), "sync", "--delete", dir, url}
 		}, "already applied"},
-		{"run", "k", func(url string) []string { return []string{"run", "--scope", "s", "--", exe(), "put", file, url + "k"} }, "already applied"},
+		{"run", "k", func(url string) []string {
+			return []string{"run", "--scope", "s", "--guard-s3=false", "--", exe(), "put", file, url + "k"}
+		}, "already applied"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			p, err := faultproxy.New(m.URL)

@@ -162,7 +162,7 @@ func TestOutputClosed(t *testing.T) {
 		}
 	}
 	// Child processes must not inherit any of this.
-	cmd := s3fence("run", "--scope", "r", "--", "sh", "-c", "kill -PIPE $$; echo it goes on")
+	cmd := s3fence("run", "--guard-s3=false", "--scope", "r", "--", "sh", "-c", "kill -PIPE $$; echo it goes on")
 	if out, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != 128+int(syscall.SIGPIPE) || strings.Contains(string(out), "goes on") {
 		t.Errorf("%v: %s", cmd.ProcessState, out)
 	}

@@ -183,7 +183,7 @@ func TestRunLosesFence(t *testing.T) {
 	u := aUser(t)
 	u = u.with("S3FENCE_ISSUER", u.url)
 	u.run(t, 0, "", "init", "--scope", "s", "--exclusive", u.url+"out/")
-	r := u.begin(t, "run", "--scope", "s", "--ttl", liveTTL, "--", "sh", "-c", "echo ready; sleep 600")
+	r := u.begin(t, "run", "--guard-s3=false", "--scope", "s", "--ttl", liveTTL, "--", "sh", "-c", "echo ready; sleep 600")
 	r.line("ready")
 	if _, err := serverstest.S3Client(u.minio).DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &u.bucket, Key: new(".s3fence/scopes/s.json")}); err != nil {
 		t.Fatal(err)

@@ -102,7 +102,7 @@ func TestCluster(t *testing.T) {
 			refusal := regexp.MustCompile(`refused.*stale token`)
 			driver.until("a worker is refused", func() bool { return refusal.MatchString(first.output() + second.output()) })
 			s.check(driver.Process.Signal(syscall.SIGCONT))
-			driver.exits(17)
+			driver.exits(10)
 			for _, gateway := range []*process{first, second} {
 				gateway.Process.Signal(syscall.SIGTERM)
 				<-gateway.done

@@ -101,7 +101,7 @@ func (b bucket) handOver(t *testing.T, jobs int, events map[int]func()) {
 		newer := b.through((n+1)%2).takeOver(t, folder)
 		t.Logf("job %d took over in %s", n+1, time.Since(begin).Round(time.Millisecond))
 		found := b.contents(t, folder)
-		older.exits(t, 10, 17)
+		older.exits(t, 10)
 		older.writers.Wait()
 		if later := b.contents(t, folder); !maps.Equal(later, found) {
 			t.Fatalf("job %d found %v, which job %d changed to %v", n+1, found, n, later)

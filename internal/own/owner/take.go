@@ -15,6 +15,7 @@ import (
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/store/owned"
 	"github.com/s3fence/s3fence/internal/store/s3text"
+	"github.com/s3fence/s3fence/internal/store/sdkerr"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -263,9 +264,9 @@ func (o *Owner) resume(ctx context.Context) error {
 	case claim == nil || claim.Issuer != tok.Issuer() || claim.Number < tok.Number():
 		return ResumeError("the scope was not claimed with it in " + strings.TrimSuffix(o.Guard.Store().URL(""), "/"))
 	case claim.Number > tok.Number():
-		reason := guard.ErrStale
+		var reason error = guard.ErrStale
 		if o.opts.Lease != nil {
-			reason = guard.ErrLeaseLost
+			reason = sdkerr.Worded(guard.ErrLeaseLost.Error(), errors.Join(guard.ErrLeaseLost, sentinel.ErrReplaced))
 		}
 		if guard.IsLeft(claim) {
 			return FencedOutError{fmt.Errorf("%w: the scope was left, and takes no more writes", reason)}
