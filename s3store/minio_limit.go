@@ -81,6 +81,7 @@ func (t limitTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	if err == nil {
 		state.date = date(resp.Header)
+		state.server = resp.Header.Get("Server")
 		state.version = resp.Header.Get("x-amz-version-id")
 		state.copied = resp.Header.Get("x-amz-copy-source-version-id")
 		state.hasCode = resp.Header.Get("x-minio-error-code") != ""
@@ -114,6 +115,7 @@ type transportRecord struct {
 	date         time.Time // the Date of the last response
 	version      string    // the version id in that response
 	copied       string    // the version id of a copy's source in that response
+	server       string    // its Server header
 	hasCode      bool      // that response has the store's error code in a header
 	unsignedBody bool      // see answer.unsignedBody
 	signedAgain  bool      // see answer.signedAgain

@@ -34,7 +34,7 @@ func TestGoJobBehindTheGateway(t *testing.T) {
 				BaseEndpoint: &endpoint, UsePathStyle: true, Region: "us-east-1", Credentials: credentials.NewStaticCredentialsProvider(id, secret, ""),
 			}), "demo", nil)
 			client, err := minio.New(strings.TrimPrefix(endpoint, "http://"), &minio.Options{
-				Creds: miniocredentials.NewStaticV4(id, secret, ""), Region: "us-east-1", MaxRetries: 1,
+				Creds: miniocredentials.NewStaticV4(id, secret, ""), Region: "us-east-1", MaxRetries: 1, Transport: s3store.LimitTransport(nil),
 			})
 			if err != nil {
 				t.Fatal(err)

@@ -57,7 +57,7 @@ func TestRunRelaysUnsignedCalls(t *testing.T) {
 	t.Parallel()
 	services := listenWith(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTeapot) }))
 	r := begin(t, nil, []string{"S3FENCE_LOCAL=" + t.TempDir(), "AWS_ENDPOINT_URL=" + services, "AWS_EC2_METADATA_DISABLED=true"},
-		"run", "--scope", "s", "--root", "s3://demo", "--guard-s3", "--", "sh", "-ec", `echo all $AWS_ENDPOINT_URL; cat`)
+		"run", "--scope", "s", "--root", "s3://demo", "--fail-on-refused=false", "--", "sh", "-ec", `echo all $AWS_ENDPOINT_URL; cat`)
 	url := r.line("all")
 	earlier := s3.New(s3.Options{
 		BaseEndpoint: &url, UsePathStyle: true, Region: "us-east-1", Credentials: credentials.NewStaticCredentialsProvider("earlier", "secret", ""),

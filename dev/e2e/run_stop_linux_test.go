@@ -28,7 +28,7 @@ func TestRunStopsStrays(t *testing.T) {
 	t.Parallel()
 	t.Run("max-runtime", func(t *testing.T) {
 		t.Parallel()
-		overdueWhenReady(t, append(embedded(t), "S3FENCE_SCOPE=s"), 2, "--grace", "100ms", "--", "sh", "-c", deafStrays)
+		overdueWhenReady(t, append(embedded(t), "S3FENCE_SCOPE=s"), 2, "--guard-s3=false", "--grace", "100ms", "--", "sh", "-c", deafStrays)
 	})
 	for name, exit := range map[string]int{"lease": 10, "TERM": 143, "INT": 130} {
 		t.Run(name, func(t *testing.T) {
@@ -44,7 +44,7 @@ func TestRunStopsStrays(t *testing.T) {
 				}
 				switch name {
 				case "lease":
-					s3fenceSays(t, env, "lease", "break", "--yes")
+					s3fenceSays(t, env, "lease", "break", "--yes", "--root", "s3://demo")
 				case "TERM":
 					r.send(syscall.SIGTERM)
 				case "INT":
@@ -81,7 +81,7 @@ func TestIgnoredInterrupt(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	const job = "kill -INT $PPID $$; sleep 0.2; echo survived"
-	for _, args := range [][]string{{"run", "--"}, {"put", "--from-command", "s3://demo/k", "--"}} {
+	for _, args := range [][]string{{"run", "--guard-s3=false", "--"}, {"put", "--from-command", "s3://demo/k", "--"}} {
 		r := begin(t, nil, append(embedded(t), "S3FENCE_SCOPE=s"), slices.Concat(
 			[]string{"run", "--guard-s3=false", "--scope", "outer", "--", "sh", "-c", `trap '' INT; exec s3fence "$@"`, "sh"}, args, []string{"sh", "-c", job + " >&2; echo data"})...)
 		if r.end(0); !strings.Contains(r.stderr(), "survived") {
