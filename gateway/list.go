@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/store/miniolist"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -51,9 +52,8 @@ type xmlPrefix struct{ Prefix string }
 // page holds the parameters of a list request.
 type page struct {
 	prefix, delimiter, after string
-	// last reports whether after is the last entry of the previous page, which may be a common
-	// prefix.
-	last     bool
+	// scans has the scan that the previous page's marker names, and those that this page starts.
+	scans    *miniolist.Scans
 	max      int
 	encode   func(string) string
 	encoding string
@@ -61,6 +61,7 @@ type page struct {
 
 func (req *request) page() (page, error) {
 	p := page{prefix: req.query.Get("prefix"), delimiter: req.query.Get("delimiter"), max: maxPage, encode: func(s string) string { return s }}
+	p.scans = new(miniolist.Scans)
 	if text := req.query.Get("max-keys"); text != "" {
 		n, err := strconv.ParseInt(text, 10, 32)
 		if err != nil || n < 0 {
@@ -79,6 +80,24 @@ func (req *request) page() (page, error) {
 	return p, nil
 }
 
+// startAt starts p after a key, which may have one of MinIO's tags.
+func (p *page) startAt(marker string) {
+	m := miniolist.Parse(marker)
+	p.after = m.Key
+	p.scans.Note(m.Key, m.Tag)
+}
+
+// continueFrom is [page.startAt] for the last entry of the previous page, which may be a common prefix.
+func (p *page) continueFrom(marker string) {
+	p.startAt(marker)
+	if p.delimiter != "" && strings.HasPrefix(p.after, p.prefix) && strings.HasSuffix(p.after[len(p.prefix):], p.delimiter) {
+		p.after += "\U0010FFFF" // all keys of that common prefix come before this
+	}
+}
+
+// markerAfter returns the marker for the page that follows the entry last.
+func (p *page) markerAfter(last string) string { return last + p.scans.Tag(last) }
+
 // urlEncode encodes a key as S3 does in listings: slashes stay.
 func urlEncode(s string) string { return strings.ReplaceAll(url.QueryEscape(s), "%2F", "/") }
 
@@ -94,20 +113,17 @@ func (g *Gateway) listObjects(w *writer, req *request) error {
 	token := req.query.Get("continuation-token")
 	switch {
 	case !v2:
-		p.after = req.query.Get("marker")
-		p.last = true
-		marker := p.encode(p.after)
-		doc.Marker = &marker
+		p.continueFrom(req.query.Get("marker"))
+		doc.Marker = new(p.encode(req.query.Get("marker")))
 	case req.query.Has("continuation-token"):
 		after, err := base64.RawURLEncoding.DecodeString(strings.TrimPrefix(token, tokenPrefix))
 		if err != nil || !strings.HasPrefix(token, tokenPrefix) || len(after) == 0 {
 			return s3Error(http.StatusBadRequest, "InvalidArgument", "the continuation token was not issued by s3fence")
 		}
-		p.after = string(after)
-		p.last = true
+		p.continueFrom(string(after))
 		doc.ContinuationToken = token
 	default:
-		p.after = req.query.Get("start-after")
+		p.startAt(req.query.Get("start-after"))
 	}
 	if v2 {
 		doc.StartAfter = p.encode(req.query.Get("start-after"))
@@ -122,7 +138,7 @@ func (g *Gateway) listObjects(w *writer, req *request) error {
 	if err != nil {
 		return err
 	}
-	if err := req.addDetails(p, entries, details); err != nil {
+	if err := g.addDetails(req, p, entries, details); err != nil {
 		return err
 	}
 	for _, e := range entries {
@@ -145,11 +161,11 @@ func (g *Gateway) listObjects(w *writer, req *request) error {
 	}
 	doc.IsTruncated = more
 	if more {
-		last := entries[len(entries)-1].Key
+		next := p.markerAfter(entries[len(entries)-1].Key)
 		if v2 {
-			doc.NextContinuationToken = tokenPrefix + base64.RawURLEncoding.EncodeToString([]byte(last))
+			doc.NextContinuationToken = tokenPrefix + base64.RawURLEncoding.EncodeToString([]byte(next))
 		} else {
-			doc.NextMarker = p.encode(last)
+			doc.NextMarker = p.encode(next)
 		}
 	}
 	w.xml(http.StatusOK, doc, false)
@@ -171,15 +187,12 @@ func (g *Gateway) list(req *request, p page, details map[listedWrite]xmlDetails)
 	if p.max == 0 {
 		return nil, false, nil
 	}
-	if p.last && p.delimiter != "" && strings.HasPrefix(p.after, p.prefix) && strings.HasSuffix(p.after[len(p.prefix):], p.delimiter) {
-		p.after += "\U0010FFFF" // all keys of that common prefix come before this
-	}
 	if s, covered := g.covering(req.bucket, p.prefix); !covered || s.exclusive() {
 		if page, more, ok := g.direct(req, p, details); ok {
 			return page, more, nil
 		}
 	}
-	page, err = g.live(req.Context(), req, p.prefix, guard.WalkOptions{StartAfter: p.after, Delimiter: p.delimiter}, p.max+1)
+	page, err = g.live(miniolist.WithScans(req.Context(), p.scans), req, p.prefix, guard.WalkOptions{StartAfter: p.after, Delimiter: p.delimiter}, p.max+1)
 	if len(page) > p.max {
 		page = page[:p.max]
 		more = true

@@ -3,7 +3,6 @@ package gateway
 import (
 	"encoding/xml"
 	"errors"
-	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -30,11 +29,10 @@ func (g *Gateway) direct(req *request, p page, details map[listedWrite]xmlDetail
 	if err != nil {
 		return nil, false, false
 	}
-	resp, err := req.backend.send(r)
+	got, err := g.pageAfter(req, r, p, "start-after")
 	if err != nil {
 		return nil, false, false
 	}
-	defer resp.Body.Close()
 	var doc struct {
 		XMLName      xml.Name `xml:"ListBucketResult"`
 		EncodingType string
@@ -47,7 +45,7 @@ func (g *Gateway) direct(req *request, p page, details map[listedWrite]xmlDetail
 		}
 		CommonPrefixes []xmlPrefix
 	}
-	if b, err := io.ReadAll(io.LimitReader(resp.Body, maxListing)); err != nil || resp.StatusCode != http.StatusOK || xml.Unmarshal(b, &doc) != nil {
+	if got.StatusCode != http.StatusOK || xml.Unmarshal(got.document, &doc) != nil {
 		return nil, false, false
 	}
 	entries = make([]guard.Info, 0, len(doc.Contents)+len(doc.CommonPrefixes))
@@ -92,13 +90,13 @@ func (req *request) emptyPageQuery(p page) string {
 	return query.Encode()
 }
 
-// storeQuery returns the parameters that ask the store for a listing that starts at p.
+// storeQuery returns the parameters that ask the store for the listing that p belongs to.
 func (req *request) storeQuery(p page) url.Values {
 	query := url.Values{"list-type": {"2"}, "encoding-type": {"url"}}
 	if req.wantsOwners() {
 		query.Set("fetch-owner", "true")
 	}
-	for name, value := range map[string]string{"prefix": p.prefix, "delimiter": p.delimiter, "start-after": p.after} {
+	for name, value := range map[string]string{"prefix": p.prefix, "delimiter": p.delimiter} {
 		if value != "" {
 			query.Set(name, value)
 		}

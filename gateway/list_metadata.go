@@ -3,9 +3,7 @@ package gateway
 import (
 	"encoding/xml"
 	"errors"
-	"io"
 	"net/http"
-	"net/url"
 	"regexp"
 	"strings"
 
@@ -42,8 +40,9 @@ const optionalAttributes = "X-Amz-Optional-Object-Attributes"
 var hiddenElements = regexp.MustCompile(`(?i)<` + metadataHeader + `(` + strings.Join(rules.HiddenNames(), "|") + `)>[^<]*</[^>]*>`)
 
 type xmlDetailedList struct {
-	EncodingType, NextContinuationToken string
-	Contents                            []struct {
+	EncodingType string
+	IsTruncated  bool
+	Contents     []struct {
 		Key, ETag string
 		xmlDetails
 	}
@@ -55,7 +54,7 @@ type listedWrite struct{ key, etag string }
 
 // addDetails lists the entries of a page once more, if the program has asked for their metadata or for optional
 // attributes. A store without that extension gives none, as it would to the program.
-func (req *request) addDetails(p page, entries []guard.Info, details map[listedWrite]xmlDetails) error {
+func (g *Gateway) addDetails(req *request, p page, entries []guard.Info, details map[listedWrite]xmlDetails) error {
 	metadata := req.query.Get("metadata") == "true"
 	if (!metadata && req.Header[optionalAttributes] == nil) || len(entries) == 0 {
 		return nil
@@ -67,11 +66,19 @@ func (req *request) addDetails(p page, entries []guard.Info, details map[listedW
 	if metadata {
 		query.Set("metadata", "true")
 	}
-	for reached := ""; reached < entries[len(entries)-1].Key; {
-		doc, err := req.detailedList(query)
+	r, err := http.NewRequestWithContext(req.Context(), http.MethodGet, "/?"+query.Encode(), nil)
+	if err != nil {
+		return err
+	}
+	if asked := req.Header[optionalAttributes]; asked != nil {
+		r.Header[optionalAttributes] = asked
+	}
+	for p.after < entries[len(entries)-1].Key {
+		doc, err := g.detailedList(req, r, p)
 		if err != nil {
 			return err
 		}
+		reached := ""
 		for _, c := range doc.Contents {
 			reached = decoded(doc.EncodingType, c.Key)
 			id := listedWrite{reached, s3text.Quote(c.ETag)}
@@ -82,35 +89,27 @@ func (req *request) addDetails(p page, entries []guard.Info, details map[listedW
 		for _, c := range doc.CommonPrefixes {
 			reached = max(reached, decoded(doc.EncodingType, c.Prefix))
 		}
-		if doc.NextContinuationToken == "" {
+		if !doc.IsTruncated || reached <= p.after {
 			break
 		}
-		query.Set("continuation-token", doc.NextContinuationToken)
+		p.continueFrom(reached)
 	}
 	return nil
 }
 
 // detailedList asks the store for one page. The page is empty if the store can't list in this way.
-func (req *request) detailedList(query url.Values) (doc xmlDetailedList, err error) {
-	r, err := http.NewRequestWithContext(req.Context(), http.MethodGet, "/?"+query.Encode(), nil)
-	if err != nil {
-		return doc, err
-	}
-	if asked := req.Header[optionalAttributes]; asked != nil {
-		r.Header[optionalAttributes] = asked
-	}
-	resp, err := req.backend.send(r)
+func (g *Gateway) detailedList(req *request, r *http.Request, p page) (doc xmlDetailedList, err error) {
+	resp, err := g.pageAfter(req, r, p, "start-after")
 	if errors.Is(err, errors.ErrUnsupported) {
 		return doc, nil
 	}
 	if err != nil {
 		return doc, err
 	}
-	defer resp.Body.Close()
 	switch resp.StatusCode {
 	case http.StatusNotImplemented:
 	case http.StatusOK:
-		err = xml.NewDecoder(io.LimitReader(resp.Body, maxListing)).Decode(&doc)
+		err = xml.Unmarshal(resp.document, &doc)
 	default:
 		err = s3Error(http.StatusServiceUnavailable, "ServiceUnavailable", "the store gave status %d for a listing with details", resp.StatusCode)
 	}

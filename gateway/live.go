@@ -13,6 +13,7 @@ import (
 	"github.com/s3fence/s3fence/gateway/internal/calls"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/firstpage"
+	"github.com/s3fence/s3fence/internal/store/miniolist"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
@@ -107,7 +108,8 @@ func (g *Gateway) fence(req *request, s Scope) *guard.ExclusiveScope {
 func (g *Gateway) checkListed(ctx context.Context, req *request, listed guard.Info) (guard.Info, error) {
 	if listed.Prefix {
 		// Walk lists ahead by its concurrency, and would otherwise request the next page.
-		below, err := g.live(firstpage.WithLimit(ctx, fewKeys), req, listed.Key, guard.WalkOptions{Concurrency: 1}, 1)
+		ctx := miniolist.WithScans(firstpage.WithLimit(ctx, fewKeys), nil) // it is another listing
+		below, err := g.live(ctx, req, listed.Key, guard.WalkOptions{Concurrency: 1}, 1)
 		if (len(below) > 0 && err == nil) || unreadable(err) { // MinIO lists no prefix "."
 			return listed, nil
 		}

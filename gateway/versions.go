@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"html"
-	"io"
 	"net/http"
 	"regexp"
 	"slices"
@@ -54,20 +53,21 @@ func (g *Gateway) listVersions(w *writer, req *request) error {
 		return err
 	}
 	req.query.Set("encoding-type", "url") // XML can't carry every key
-	resp, err := g.forward(req, http.MethodGet, nil)
+	r, err := req.forwarded(req.Context(), http.MethodGet, nil)
 	if err != nil {
 		return err
 	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return w.answer(resp, false)
-	}
-	b, err := io.ReadAll(io.LimitReader(resp.Body, maxListing))
+	marker := req.query.Get("key-marker")
+	p.startAt(marker)
+	got, err := g.pageAfter(req, r, p, "key-marker")
 	if err != nil {
 		return err
+	}
+	if got.StatusCode != http.StatusOK {
+		return w.answer(got.Response, false)
 	}
 	var doc xmlVersions
-	if err := xml.Unmarshal(b, &doc); err != nil {
+	if err := xml.Unmarshal(got.document, &doc); err != nil {
 		return s3Error(http.StatusBadGateway, "InternalError", "the store's list of versions can't be read")
 	}
 	encoding := ""
@@ -85,6 +85,8 @@ func (g *Gateway) listVersions(w *writer, req *request) error {
 		switch v.Key = decoded(encoding, v.Key+v.Prefix); {
 		case guard.IsOwn(v.Key), e.XMLName.Local == "EncodingType" && p.encoding == "":
 			*e = xmlEntry{}
+		case e.XMLName.Local == "KeyMarker" && encoding == "url": // the store may have been sent another tag
+			e.Inner = urlEncode(marker)
 		case e.XMLName.Local == "Version" && g.mayBeTombstone(req, v.Key, v.Size):
 			if req.backend.Guard == nil {
 				return errNoGuard

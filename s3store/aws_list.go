@@ -19,6 +19,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/firstpage"
+	"github.com/s3fence/s3fence/internal/store/miniolist"
 )
 
 // List yields what the store lists, as specified by [guard.Store]. A bucket that never
@@ -44,9 +45,9 @@ func (s *Store) list(ctx context.Context, opts guard.ListOptions) iter.Seq2[guar
 		if !ok {
 			return
 		}
-		next := s.objectPages(opts, firstpage.Limit(ctx))
+		next := s.objectPages(ctx, opts)
 		if opts.Versions {
-			next = s.versionPages(opts)
+			next = s.versionPages(ctx, opts)
 		}
 		metadata := opts.Metadata
 		last := ""
@@ -57,7 +58,7 @@ func (s *Store) list(ctx context.Context, opts guard.ListOptions) iter.Seq2[guar
 				return
 			}
 			for _, l := range page {
-				if !l.Prefix && opts.StartAfter != "" && l.Key <= opts.StartAfter {
+				if opts.StartAfter != "" && l.Key <= opts.StartAfter {
 					continue
 				}
 				err := s.checkContext(ctx, o, opts.Prefix)
@@ -120,11 +121,17 @@ var errNoListing = errors.New("the response is not a listing of a bucket: is the
 
 var errNoMarker = errors.New("the store says that there are more entries, but not where they start")
 
-// objectPages asks for full pages, except that the first has at most firstLimit entries, unless that is nil.
-func (s *Store) objectPages(opts guard.ListOptions, firstLimit *int32) pager {
+// objectPages asks for full pages, except that [firstpage.Limit] applies to the first.
+func (s *Store) objectPages(ctx context.Context, opts guard.ListOptions) pager {
+	firstLimit := firstpage.Limit(ctx)
+	l := miniolist.Listing{Prefix: opts.Prefix, PageSize: listPage}
+	if firstLimit != nil {
+		l.PageSize = int(*firstLimit)
+	}
+	at := l.Start(ctx, opts.StartAfter)
 	// Keys are url-encoded, since XML can't represent some characters.
 	in := &s3.ListObjectsV2Input{
-		Bucket: &s.name, Prefix: optional(opts.Prefix), StartAfter: optional(opts.StartAfter), MaxKeys: firstLimit,
+		Bucket: &s.name, Prefix: optional(opts.Prefix), StartAfter: optional(at.String()), MaxKeys: firstLimit,
 		Delimiter: optional(opts.Delimiter), EncodingType: types.EncodingTypeUrl, RequestPayer: s.payer(),
 	}
 	return func(ctx context.Context, options ...func(*s3.Options)) ([]guard.Listed, bool, error) {
@@ -139,6 +146,15 @@ func (s *Store) objectPages(opts guard.ListOptions, firstLimit *int32) pager {
 		if next := aws.ToString(out.NextContinuationToken); more && (next == "" || next == aws.ToString(in.ContinuationToken)) {
 			return nil, false, errNoMarker
 		}
+		next := miniolist.ParseToken(aws.ToString(out.NextContinuationToken))
+		if l.MustRepeat(at, next) {
+			at.Tag = miniolist.NewScan
+			in.ContinuationToken = new(at.Token())
+			return nil, true, nil
+		}
+		miniolist.ScansOf(ctx).Note(at.Key, next.Tag)
+		at = next
+		l.PageSize = listPage
 		in.ContinuationToken = out.NextContinuationToken
 		in.MaxKeys = nil
 		return objectsOf(out), more, nil
@@ -161,9 +177,10 @@ func objectsOf(out *s3.ListObjectsV2Output) []guard.Listed {
 	return merge(inKeyOrder(objects), inKeyOrder(prefixes), func(o, p guard.Listed) bool { return o.Key < p.Key })
 }
 
-func (s *Store) versionPages(opts guard.ListOptions) pager {
+func (s *Store) versionPages(ctx context.Context, opts guard.ListOptions) pager {
+	l := miniolist.Listing{Prefix: opts.Prefix, PageSize: listPage}
 	in := &s3.ListObjectVersionsInput{
-		Bucket: &s.name, Prefix: optional(opts.Prefix), KeyMarker: optional(opts.StartAfter),
+		Bucket: &s.name, Prefix: optional(opts.Prefix), KeyMarker: optional(l.Start(ctx, opts.StartAfter).String()),
 		EncodingType: types.EncodingTypeUrl, RequestPayer: s.payer(),
 	}
 	return func(ctx context.Context, options ...func(*s3.Options)) ([]guard.Listed, bool, error) {
@@ -178,6 +195,10 @@ func (s *Store) versionPages(opts guard.ListOptions) pager {
 		next := decodeKey(out.EncodingType, out.NextKeyMarker)
 		if more && next == aws.ToString(in.KeyMarker) && aws.ToString(out.NextVersionIdMarker) == aws.ToString(in.VersionIdMarker) {
 			return nil, false, errNoMarker
+		}
+		if at := miniolist.Parse(aws.ToString(in.KeyMarker)); l.MustRepeat(at, miniolist.Parse(next)) {
+			in.KeyMarker = new(at.Key + miniolist.NewScan)
+			return nil, true, nil
 		}
 		in.KeyMarker = &next
 		in.VersionIdMarker = out.NextVersionIdMarker

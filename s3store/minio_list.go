@@ -12,6 +12,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/store/miniolist"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -45,10 +46,16 @@ func (s *MinIOStore) list(ctx context.Context, opts guard.ListOptions) iter.Seq2
 			}
 			opts.StartAfter = ""
 		}
+		// minio-go's tokens are hidden, so a scan that MinIO has forgotten would go unnoticed.
+		ctx := miniolist.WithScans(ctx, nil)
 		// The last key, its versions that were yielded, and the previous key.
 		last := ""
 		seen := map[string]bool{}
 		before := opts.StartAfter
+		// For the same reason, the end of a listing of several pages is confirmed by another listing from there.
+		pages := miniolist.Listing{Prefix: opts.Prefix, PageSize: listPage}
+		unconfirmed := 0
+		cuttable := false
 		list := func(opts guard.ListOptions, resumed bool) error {
 			for l, err := range s.entries(ctx, o, opts) {
 				known := l.Key == last && seen[l.ID]
@@ -70,20 +77,27 @@ func (s *MinIOStore) list(ctx context.Context, opts guard.ListOptions) iter.Seq2
 					last = l.Key
 				}
 				seen[l.ID] = true
+				unconfirmed++
+				cuttable = cuttable || pages.NeedsTag(l.Key)
 				if !yield(l, nil) {
+					cuttable = false
 					return nil
 				}
 			}
 			return nil
 		}
-		err = list(opts, false)
-		if opts.Metadata && unlistable(err) {
-			opts.Metadata = false
+		for resumed := false; ; resumed = true {
+			unconfirmed = 0
+			switch err := list(opts, resumed); {
+			case opts.Metadata && unlistable(err):
+				opts.Metadata = false
+			case err != nil:
+				yield(guard.Listed{}, err)
+				return
+			case !cuttable, unconfirmed < listPage, isDirectory(s.name):
+				return
+			}
 			opts.StartAfter = before
-			err = list(opts, true)
-		}
-		if err != nil {
-			yield(guard.Listed{}, err)
 		}
 	}
 }
@@ -118,8 +132,9 @@ func (s *MinIOStore) entries(ctx context.Context, o op, opts guard.ListOptions) 
 				cancel()
 			}
 		}})
+		start := miniolist.Listing{Prefix: opts.Prefix, PageSize: listPage}.Start(ctx, opts.StartAfter)
 		lo := minio.ListObjectsOptions{
-			Prefix: opts.Prefix, StartAfter: opts.StartAfter, Recursive: opts.Delimiter != "/",
+			Prefix: opts.Prefix, StartAfter: start.String(), Recursive: opts.Delimiter != "/",
 			WithVersions: opts.Versions, WithMetadata: opts.Metadata, FetchOwner: new(false),
 		}
 		if s.opts.RequestPayer {
@@ -133,7 +148,7 @@ func (s *MinIOStore) entries(ctx context.Context, o op, opts guard.ListOptions) 
 					return
 				}
 				l := listed(v, opts)
-				if !l.Prefix && opts.StartAfter != "" && l.Key <= opts.StartAfter {
+				if opts.StartAfter != "" && l.Key <= opts.StartAfter {
 					continue
 				}
 				if !yield(l, nil) {
