@@ -12,6 +12,7 @@ import (
 	"crypto/subtle"
 	"fmt"
 	"net/http"
+	"net/mail"
 	"net/url"
 	"slices"
 	"strconv"
@@ -223,11 +224,24 @@ func fromHeader(text string, h http.Header) (c claim, err error) {
 			return c, malformed
 		}
 	}
-	if dates := h.Values(dateHeader); len(dates) != 1 {
+	dates := h.Values(dateHeader)
+	if dates == nil {
+		dates = h.Values("Date")
+	}
+	if len(dates) != 1 {
 		return c, deny("AccessDenied", "the header x-amz-date must appear exactly once")
 	}
-	err = c.complete(h.Get(dateHeader))
+	err = c.complete(inDateFormat(dates[0]))
 	return c, err
+}
+
+// inDateFormat converts an HTTP date to the form that is signed. It returns any other text unchanged.
+func inDateFormat(text string) string {
+	t, err := mail.ParseDate(text) // unlike http.ParseTime, it accepts a numeric zone, as botocore sends
+	if err != nil {
+		return text
+	}
+	return t.UTC().Format(dateFormat)
 }
 
 // fromQuery reads the parameters of a presigned URL.
@@ -299,7 +313,8 @@ func allSigned(r *http.Request, c claim) error {
 	}
 	for name := range r.Header {
 		lower := strings.ToLower(name)
-		if strings.HasPrefix(lower, "x-amz-") && !slices.Contains(c.signed, lower) {
+		// The payload's hash is a line of the canonical request in any case.
+		if strings.HasPrefix(lower, "x-amz-") && name != contentHeader && !slices.Contains(c.signed, lower) {
 			return deny("AccessDenied", "the header %s is not signed", lower)
 		}
 		if n := len(r.Header.Values(name)); n > 1 &&
