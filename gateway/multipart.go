@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/xml"
 	"errors"
 	"fmt"
@@ -120,16 +121,18 @@ func (g *Gateway) listedParts(req *request) ([]guard.Part, error) {
 // completionID returns the write id of a staged upload's completion. It is derived from the parts, so that
 // any gateway can tell which parts the object consists of.
 func completionID(p *guard.Parts, parts []guard.Part) guard.WriteID {
-	return guard.WriteID([]byte(digest(p.ID(), parts)))
+	// The id is stored, so the digest's input must not change with the fields of guard.Part.
+	text := make([]string, len(parts))
+	for i, part := range parts {
+		text[i] = fmt.Sprintf(`guard.Part{Number:%d, ETag:%q, Size:0, Checksum:guard.Checksum{Algorithm:"", Value:""}}`, part.Number, part.ETag)
+	}
+	sum := sha256.Sum256(fmt.Appendf(nil, "[]interface {}{%q, []guard.Part{%s}}", p.ID(), strings.Join(text, ", ")))
+	return guard.WriteID(sum[:len(guard.WriteID{})])
 }
 
 // wasCompleted reports whether the object's fence record shows that the request's upload has made it.
 // After a restart, Flink repeats the completions of its last checkpoint.
-func (g *Gateway) wasCompleted(req *request, p *guard.Parts) bool {
-	parts, err := g.listedParts(req)
-	if err != nil {
-		return false
-	}
+func (req *request) wasCompleted(p *guard.Parts, parts []guard.Part) bool {
 	info, err := req.backend.Guard.Stat(req.Context(), req.key)
 	if err != nil || info.Record == nil {
 		return false
@@ -140,8 +143,10 @@ func (g *Gateway) wasCompleted(req *request, p *guard.Parts) bool {
 
 func (g *Gateway) completeUpload(w *writer, req *request) error {
 	p, err := g.parts(req)
-	if errors.Is(err, errOtherToken) && g.wasCompleted(req, p) {
-		return needlessRequest{err}
+	if errors.Is(err, errOtherToken) {
+		if parts, unread := g.listedParts(req); unread == nil && req.wasCompleted(p, parts) {
+			return needlessRequest{err}
+		}
 	}
 	if err != nil {
 		return err
@@ -150,14 +155,18 @@ func (g *Gateway) completeUpload(w *writer, req *request) error {
 	if err != nil {
 		return err
 	}
-	if err := g.checkWhole(req, parts); err != nil {
-		return err
+	unverified := g.checkWhole(req, parts)
+	if unverified != nil && !errors.Is(unverified, errUnverifiable) {
+		return unverified
 	}
 	return w.slowly(g, req, func() (any, error) {
 		id := completionID(p, parts)
 		res, err := g.write(req, write{
 			key: req.key, precondition: req.precondition(), content: string(id[:]), once: true,
 			do: func(ctx context.Context, a attempt) (guard.Result, error) {
+				if unverified != nil && !req.wasCompleted(p, parts) { // a repeated completion writes nothing
+					return guard.Result{}, unverified
+				}
 				a.id = id
 				res, err := p.Complete(ctx, parts, a.putOptions(guard.PutOptions{}))
 				if late, ok := g.abandoned.get(digest(p.ID())); ok && errors.Is(err, guard.ErrNoUpload) {

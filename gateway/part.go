@@ -49,13 +49,14 @@ func (g *Gateway) uploadPart(w *writer, req *request) error {
 		if body.SHA256() != nil && g.storeChecks(ctx, req.bucket) {
 			body.LeaveSHA256()
 		}
+		body.ComputeCRCs()
 		part, err := g.sendPart(ctx, req, p, n, body, body.Size())
 		if err != nil {
 			return g.withStopError(ctx, err)
 		}
-		g.received.put(req.partName(part), received(body))
+		g.received.put(req.partName(part), receivedPart{body.Size(), body.AllChecksums()})
 		h.Set("ETag", s3text.Quote(part.ETag))
-		wrote(h, guard.Result{}, p.SSE)
+		wrote(h, guard.Result{SSE: part.SSE}, p.SSE)
 		for algorithm, sum := range body.Checksums() {
 			h.Set("x-amz-checksum-"+strings.ToLower(algorithm), sum)
 		}

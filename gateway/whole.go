@@ -13,26 +13,23 @@ import (
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
-// A receivedPart has the size and the verified checksum of a part. S3 allows one checksum per part.
+// A receivedPart has the size of a part, and its verified checksums by algorithm.
 type receivedPart struct {
 	size int64
-	sum  guard.Checksum
-}
-
-func received(b *Body) receivedPart {
-	r := receivedPart{size: b.Size()}
-	for algorithm, value := range b.Checksums() {
-		r.sum = guard.Checksum{Algorithm: algorithm, Value: value}
-	}
-	return r
+	sums map[string]string
 }
 
 func (req *request) partName(p guard.Part) string {
 	return digest(req.query.Get("uploadId"), p.Number, s3text.Quote(p.ETag))
 }
 
+var errUnverifiable = declined(http.StatusNotImplemented, "NotImplemented",
+	"s3fence can't verify the checksum or size of the whole object: upload every part through this gateway with a checksum of the same algorithm, "+
+		"or complete the upload without x-amz-checksum-* and x-amz-mp-object-size")
+
 // checkWhole compares the size and checksum that a completion declares for the whole object
-// with those of its parts. The store can't: it never sees the program's checksums.
+// with those of its parts. The store can't: it never sees the program's checksums. The error is
+// errUnverifiable if this Gateway lacks the size or the checksum of a part.
 func (g *Gateway) checkWhole(req *request, parts []guard.Part) error {
 	all := make([]minio.ObjectPart, len(parts))
 	size := int64(0)
@@ -41,7 +38,7 @@ func (g *Gateway) checkWhole(req *request, parts []guard.Part) error {
 		r, ok := g.received.get(req.partName(p))
 		size += r.size
 		known = known && ok
-		sums := map[string]string{r.sum.Algorithm: r.sum.Value}
+		sums := r.sums
 		all[i] = minio.ObjectPart{
 			PartNumber: p.Number, Size: r.size, ChecksumCRC32: sums["CRC32"], ChecksumCRC32C: sums["CRC32C"],
 			ChecksumCRC64NVME: sums["CRC64NVME"], ChecksumSHA1: sums["SHA1"], ChecksumSHA256: sums["SHA256"],
@@ -49,8 +46,13 @@ func (g *Gateway) checkWhole(req *request, parts []guard.Part) error {
 			ChecksumXXHash64: sums["XXHASH64"], ChecksumXXHash3: sums["XXHASH3"], ChecksumXXHash128: sums["XXHASH128"],
 		}
 	}
-	if text := req.Header.Get("X-Amz-Mp-Object-Size"); text != "" && known && text != strconv.FormatInt(size, 10) {
-		return s3Error(http.StatusBadRequest, "InvalidRequest", "the parts have %d bytes, which does not match x-amz-mp-object-size", size)
+	if text := req.Header.Get("X-Amz-Mp-Object-Size"); text != "" {
+		if !known {
+			return errUnverifiable
+		}
+		if text != strconv.FormatInt(size, 10) {
+			return s3Error(http.StatusBadRequest, "InvalidRequest", "the parts have %d bytes, which does not match x-amz-mp-object-size", size)
+		}
 	}
 	for name := range req.Header {
 		algorithm, ok := strings.CutPrefix(name, "X-Amz-Checksum-")
@@ -69,7 +71,7 @@ func (g *Gateway) checkWhole(req *request, parts []guard.Part) error {
 		composite, errComposite := t.CompositeChecksum(all)
 		switch {
 		case !known || (errFull != nil && errComposite != nil):
-			g.warn(req, "the checksum of the whole object was not verified: this gateway did not see one for each part", "bucket", req.bucket, "key", req.key)
+			return errUnverifiable
 		case errFull == nil && full.Encoded() == claimed, errComposite == nil && composite.Encoded() == claimed:
 		default:
 			return s3Error(http.StatusBadRequest, "BadDigest", "the %s of the parts does not match the client's checksum for the object", t)

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
@@ -46,4 +47,48 @@ func TestWholeChecksum(t *testing.T) {
 			t.Errorf("%s: %v", tt.sum, err)
 		}
 	}
+}
+
+func TestUnverifiableWholeChecksumIsRefused(t *testing.T) {
+	t.Parallel()
+	const crc32OfB = "cb7v+Q=="
+	w := localFixture(t)
+	o := w.owner(t)
+	other := w.join(t, o)
+	up := o.begin("k")
+	part, err := o.UploadPart(t.Context(), &s3.UploadPartInput{
+		Bucket: o.bucket, Key: &up.key, UploadId: &up.id, PartNumber: new(int32(1)), Body: strings.NewReader("b"), ChecksumAlgorithm: types.ChecksumAlgorithmCrc32,
+	})
+	must(t, err)
+	complete := func(through *owner, in s3.CompleteMultipartUploadInput) error {
+		in.Bucket = o.bucket
+		in.Key = &up.key
+		in.UploadId = &up.id
+		in.MultipartUpload = &types.CompletedMultipartUpload{Parts: []types.CompletedPart{{ETag: part.ETag, PartNumber: new(int32(1))}}}
+		return ok(through.CompleteMultipartUpload(t.Context(), &in))
+	}
+	whole := s3.CompleteMultipartUploadInput{ChecksumCRC32: new(crc32OfB)}
+	refused(t, complete(other, whole), "NotImplemented", "can't verify")
+	refused(t, complete(other, s3.CompleteMultipartUploadInput{MpuObjectSize: new(int64(1))}), "NotImplemented", "can't verify")
+	refused(t, complete(o, s3.CompleteMultipartUploadInput{ChecksumCRC32C: new("AAAAAA==")}), "NotImplemented", "can't verify")
+	o.lacks(t, "k")
+	for _, through := range []*owner{o, o, other} { // a repeated completion needs no parts
+		must(t, complete(through, whole))
+	}
+	o.holds("k", "b")
+}
+
+func TestWholeChecksumOfPartsWithoutChecksums(t *testing.T) {
+	t.Parallel()
+	o := localFixture(t).owner(t)
+	o.Client = s3.New(o.Options(), func(o *s3.Options) { o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired })
+	up := o.begin("k")
+	parts := []types.CompletedPart{up.part(1, strings.Repeat("a", guard.MinPart)), up.part(2, "b")}
+	complete := func(sum string) error {
+		return ok(o.CompleteMultipartUpload(t.Context(), &s3.CompleteMultipartUploadInput{
+			Bucket: o.bucket, Key: &up.key, UploadId: &up.id, MultipartUpload: &types.CompletedMultipartUpload{Parts: parts}, ChecksumCRC32: &sum,
+		}))
+	}
+	refused(t, complete("AAAAAA=="), "BadDigest", "")
+	must(t, complete("rBxv8Q=="))
 }

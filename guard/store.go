@@ -289,6 +289,8 @@ type Part struct {
 	Size   int64
 	// Checksum of the part, where there is one.
 	Checksum Checksum
+	// SSE is the encryption that the response to the part's upload reports, if any.
+	SSE string
 }
 
 // A CopySource is the source of CopyPart, in the same bucket.

@@ -124,7 +124,7 @@ func (s *Store) uploadPart(ctx context.Context, up guard.Upload, number int, bod
 	if sums, ok := s3.GetComputedInputChecksumsMetadata(out.ResultMetadata); ok && sum.checksum.Value == "" {
 		sum.checksum = partChecksum(up, sums.ComputedChecksums[up.Checksum])
 	}
-	return guard.Part{Number: number, ETag: *out.ETag, Size: body.Size(), Checksum: sum.checksum}, nil
+	return guard.Part{Number: number, ETag: *out.ETag, Size: body.Size(), Checksum: sum.checksum, SSE: string(out.ServerSideEncryption)}, nil
 }
 
 func partChecksum(up guard.Upload, value string) guard.Checksum {
@@ -284,7 +284,7 @@ func (s *Store) StreamPart(ctx context.Context, up guard.Upload, number int, r i
 	if got := strings.Trim(*out.ETag, `"`); body.sum != nil && out.SSEKMSKeyId == nil && len(got) == 2*md5.Size && got != hex.EncodeToString(body.sum.Sum(nil)) {
 		return guard.Part{}, fmt.Errorf("part %d of %s: %w: %w", number, s.URL(up.Key), guard.ErrConflict, sentinel.NotMD5Error{ETag: *out.ETag})
 	}
-	return guard.Part{Number: number, ETag: *out.ETag, Size: size}, nil
+	return guard.Part{Number: number, ETag: *out.ETag, Size: size, SSE: string(out.ServerSideEncryption)}, nil
 }
 
 // A sentBody hashes the bytes that are sent and records any read error.

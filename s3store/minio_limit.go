@@ -84,6 +84,7 @@ func (t limitTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		state.server = resp.Header.Get("Server")
 		state.version = resp.Header.Get("x-amz-version-id")
 		state.copied = resp.Header.Get("x-amz-copy-source-version-id")
+		state.sse = resp.Header.Get("x-amz-server-side-encryption")
 		state.hasCode = resp.Header.Get("x-minio-error-code") != ""
 	}
 	return resp, err
@@ -116,6 +117,7 @@ type transportRecord struct {
 	version      string    // the version id in that response
 	copied       string    // the version id of a copy's source in that response
 	server       string    // its Server header
+	sse          string    // the encryption that it reports
 	hasCode      bool      // that response has the store's error code in a header
 	unsignedBody bool      // see answer.unsignedBody
 	signedAgain  bool      // see answer.signedAgain

@@ -87,7 +87,7 @@ func (s *MinIOStore) uploadPart(ctx context.Context, up guard.Upload, number int
 		_, err = s.fail(opPart, up.Key, err, c, "multipart upload")
 		return guard.Part{}, err
 	}
-	return guard.Part{Number: number, ETag: s3text.Quote(p.ETag), Size: body.Size(), Checksum: sum}, nil
+	return guard.Part{Number: number, ETag: s3text.Quote(p.ETag), Size: body.Size(), Checksum: sum, SSE: c.sse}, nil
 }
 
 // CopyPart copies a part from another object, as specified by [guard.Store]. A missing

@@ -38,6 +38,8 @@ type Body struct {
 	checks []check
 	sums   map[string]string
 	sha256 []byte
+	// computed are the checksums that ComputeCRCs has asked for, by algorithm.
+	computed map[string]hash.Hash
 	// finish runs the checks that depend on data after the payload.
 	finish func() error
 	end    error
@@ -68,6 +70,29 @@ func (b *Body) LeaveSHA256() {
 // Checksums returns the client's checksums in base64, by algorithm. The map is complete once
 // the whole body has been read.
 func (b *Body) Checksums() map[string]string { return b.sums }
+
+// ComputeCRCs computes every CRC of a body for which the client sends no checksum. The client may still send the
+// CRC of an object that the body is a part of. Call it before the first Read.
+func (b *Body) ComputeCRCs() {
+	if slices.ContainsFunc(b.checks, func(c check) bool { return c.algorithm != "" }) {
+		return
+	}
+	b.computed = make(map[string]hash.Hash)
+	for _, a := range Algorithms {
+		if a.CanMergeCRC() {
+			b.computed[a.String()] = a.Hasher()
+		}
+	}
+}
+
+// AllChecksums is [Body.Checksums] with the results of [Body.ComputeCRCs].
+func (b *Body) AllChecksums() map[string]string {
+	sums := maps.Clone(b.sums)
+	for algorithm, h := range b.computed {
+		sums[algorithm] = base64.StdEncoding.EncodeToString(h.Sum(nil))
+	}
+	return sums
+}
 
 // BodyOptions configure a Body.
 type BodyOptions struct {
@@ -188,6 +213,9 @@ func (b *Body) Read(p []byte) (int, error) {
 	b.read += int64(n)
 	for _, c := range b.checks {
 		c.Write(p[:n])
+	}
+	for _, h := range b.computed {
+		h.Write(p[:n])
 	}
 	switch {
 	case b.read == b.size:
