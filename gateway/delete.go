@@ -65,10 +65,34 @@ func (g *Gateway) delete(req *request, key, etag string) (d deletion, err error)
 	if guard.IsOwn(key) {
 		return d, forbidden("keys under %s are reserved for s3fence", guard.OwnPrefix)
 	}
-	gd := req.backend.Guard
+	_, covered := g.covering(req.bucket, key)
+	if covered {
+		if d, err = g.deleteCovered(req, key, etag); !notOwned(err) {
+			return d, err
+		}
+	}
+	if etag == "" {
+		// s3fs and Hadoop delete the keys of parent prefixes along with their files, whether
+		// they exist or not. The key may be missing only because its write was refused.
+		if _, there := req.backend.Guard.Stat(req.Context(), key); calls.Gone(there) {
+			g.refusals.forgetIf(req.bucket, key, isDelete)
+			return deletion{}, nil
+		}
+	}
+	if !covered {
+		err = g.unguarded(req.bucket, key) // only now, since its hint can cost requests
+	}
+	if g.isParentMarker(req, key, func(Scope) bool { return true }) {
+		return d, needlessRequest{err}
+	}
+	return d, err
+}
+
+// deleteCovered deletes a key that one of the Gateway's scopes covers.
+func (g *Gateway) deleteCovered(req *request, key, etag string) (d deletion, err error) {
 	d.existed = true
 	_, err = g.write(req, write{key: key, precondition: precondition{match: etag}, do: func(ctx context.Context, a attempt) (guard.Result, error) {
-		res, missing, err := calls.Delete(ctx, gd, a.tok, key, guard.DeleteOptions{
+		res, missing, err := calls.Delete(ctx, req.backend.Guard, a.tok, key, guard.DeleteOptions{
 			Sequence: a.sequence, WriteID: a.id, IfETag: a.match, Adopt: g.o.Adopt, Overtake: true,
 		})
 		d.existed = d.existed && !missing
@@ -77,20 +101,6 @@ func (g *Gateway) delete(req *request, key, etag string) (d deletion, err error)
 		}
 		return res, err
 	}})
-	if _, covered := g.covering(req.bucket, key); covered && !notOwned(err) {
-		return d, err
-	}
-	if etag == "" {
-		// s3fs and Hadoop delete the keys of parent prefixes along with their files, whether
-		// they exist or not. The key may be missing only because its write was refused.
-		if _, there := gd.Stat(req.Context(), key); calls.Gone(there) {
-			g.refusals.forgetIf(req.bucket, key, isDelete)
-			return deletion{}, nil
-		}
-	}
-	if g.isParentMarker(req, key, func(Scope) bool { return true }) {
-		return d, needlessRequest{err}
-	}
 	return d, err
 }
 
