@@ -15,7 +15,9 @@ import (
 type precondition struct{ match, none string }
 
 func (req *request) precondition() precondition {
-	get := func(name string) string { return strings.TrimSpace(strings.Join(req.Header.Values(name), ",")) }
+	get := func(name string) string {
+		return strings.ReplaceAll(strings.TrimSpace(strings.Join(req.Header.Values(name), ",")), quotedAny, "*")
+	}
 	return precondition{get("If-Match"), get("If-None-Match")}
 }
 

@@ -48,10 +48,6 @@ func (g *Gateway) copyObject(w *writer, req *request) error {
 	if c.ReplaceTags, err = req.directive("X-Amz-Tagging-Directive"); err != nil {
 		return err
 	}
-	changed := c.ReplaceHeaders || c.ReplaceTags || o.StorageClass != "" || o.SSE != "" || o.WebsiteRedirect != ""
-	if !changed && src.name == req.bucket && src.key == req.key && src.version == "" {
-		return s3Error(http.StatusBadRequest, "InvalidRequest", "the object would be copied to itself, and nothing would change")
-	}
 	// The bytes and the tags are requested together, since most copies are small.
 	var reads errgroup.Group
 	tagsDenied := false
@@ -72,8 +68,23 @@ func (g *Gateway) copyObject(w *writer, req *request) error {
 	if err == nil {
 		defer r.Close()
 	}
-	if err := cmp.Or(src.found(req, obj, err), reads.Wait()); err != nil {
+	tagsErr := reads.Wait()
+	toItself := err == nil && src.name == req.bucket && src.key == req.key && src.version == ""
+	if toItself && g.isOwnResult(req, obj) {
+		wrote(w.Header(), guard.Result{VersionID: obj.VersionID, SSE: obj.SSE}, o.SSE)
+		w.xml(http.StatusOK, xmlCopied{LastModified: obj.LastModified.UTC().Format(timeFormat), ETag: s3text.Quote(obj.ETag)}, false)
+		return nil
+	}
+	if err := cmp.Or(src.found(req, obj, err), tagsErr); err != nil {
 		return err
+	}
+	if toItself && !c.ReplaceHeaders && !c.ReplaceTags && !req.copyChanges(obj, o) {
+		return s3Error(http.StatusBadRequest, "InvalidRequest", "the object would be copied to itself, and nothing would change")
+	}
+	if tagsDenied {
+		if err := g.checkUntagged(req, src); err != nil {
+			return err
+		}
 	}
 	if !c.ReplaceHeaders {
 		// As on S3, a copy does not inherit its storage class, its redirect or its ACL.
@@ -116,11 +127,6 @@ func (g *Gateway) copyObject(w *writer, req *request) error {
 		}
 		if err != nil {
 			return nil, err
-		}
-		if tagsDenied {
-			g.warnings.tags.Do(func() {
-				g.log.WarnContext(req.Context(), "copies get no tags, since those of their sources may not be read: that needs s3:GetObjectTagging", "first", res.URL)
-			})
 		}
 		wrote(w.later, res, o.SSE)
 		return xmlCopied{LastModified: time.Now().UTC().Format(timeFormat), ETag: s3text.Quote(res.ETag)}, nil
@@ -173,6 +179,8 @@ type source struct {
 	name         string
 	key, version string
 	object       guard.Object
+	// conditions are the request's headers, without aliases.
+	conditions http.Header
 }
 
 // read sends a request for the source, with the Guard's retry policy. A copy is one request for
@@ -258,7 +266,8 @@ func (g *Gateway) source(req *request) (*source, error) {
 	if guard.IsOwn(s.key) {
 		return nil, s3Error(http.StatusNotFound, "NoSuchKey", "there is no object %q", s.key)
 	}
-	g.unalias(req.Header, copySource+"-", s.name, s.key)
+	s.conditions = req.Header.Clone()
+	g.unalias(s.conditions, copySource+"-", s.name, s.key)
 	return &s, nil
 }
 
@@ -271,7 +280,7 @@ func (s *source) found(req *request, o guard.Object, err error) error {
 		return guard.ErrNotFound
 	case o.Size < 0:
 		return fmt.Errorf("%w: it reports no size for the object to copy", guard.ErrRejected)
-	case condition(req.Header, copySource+"-", o) != http.StatusOK:
+	case condition(s.conditions, copySource+"-", o) != http.StatusOK:
 		return s3Error(http.StatusPreconditionFailed, "PreconditionFailed", "the source of the copy does not meet the request's condition")
 	}
 	s.object = o

@@ -101,14 +101,24 @@ func (g *Gateway) checkOwner(req *request, header string, b backend, bucket, key
 	switch {
 	case err != nil:
 		return err
-	case status >= http.StatusInternalServerError:
-		return s3Error(http.StatusServiceUnavailable, "ServiceUnavailable", "the store gave status %d when it was asked for the bucket's account", status)
-	case status != http.StatusOK && status != http.StatusNotFound:
-		return s3Error(http.StatusForbidden, "AccessDenied",
+	case status == http.StatusOK, status == http.StatusNotFound:
+		g.accounts.put(bucket+" "+account, now)
+		return nil
+	case isTransient(status):
+		err = s3Error(http.StatusServiceUnavailable, "ServiceUnavailable", "the store gave status %d when it was asked for the bucket's account", status)
+	default:
+		err = s3Error(http.StatusForbidden, "AccessDenied",
 			"the store does not confirm that the bucket %s belongs to the account %.40s (status %d)", bucket, account, status)
 	}
-	g.accounts.put(bucket+" "+account, now)
-	return nil
+	if status != http.StatusForbidden && req.changes() { // the store might have accepted the change itself
+		return ownFailure{err}
+	}
+	return err
+}
+
+// isTransient reports whether a request that got this status may succeed if it is repeated.
+func isTransient(status int) bool {
+	return status >= http.StatusInternalServerError || status == http.StatusTooManyRequests || status == http.StatusRequestTimeout
 }
 
 // askOwner sends a read that expects the bucket to belong to account, and returns its status.

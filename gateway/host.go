@@ -20,7 +20,7 @@ func (g *Gateway) CheckOrigin(r *http.Request) error {
 	if r.TLS != nil {
 		return nil
 	}
-	for _, own := range append([]string{"127.0.0.1", "::1", "localhost"}, g.o.Hosts...) {
+	for _, own := range g.ownHosts() {
 		own = strings.ToLower(own)
 		bucket, below := strings.CutSuffix(host, "."+own)
 		if host == own || (below && bucket != "" && bucket == g.bucketOfHost(host)) {
@@ -28,6 +28,27 @@ func (g *Gateway) CheckOrigin(r *http.Request) error {
 		}
 	}
 	return forbidden("s3fence does not serve the host %.255q", r.Host)
+}
+
+// checkAddressing refuses a request that is valid both as virtual-hosted and as path-style, unless the host is a
+// subdomain of one of the Gateway's known names. A service is often named after its bucket.
+func (g *Gateway) checkAddressing(req *request) error {
+	host := hostName(req.Host)
+	first, _, _ := strings.Cut(req.key, "/")
+	if _, isBucket := g.o.Buckets[first]; !isBucket || g.bucketOfHost(host) == "" {
+		return nil
+	}
+	parent := strings.TrimPrefix(host, req.bucket+".")
+	if slices.ContainsFunc(g.ownHosts(), func(own string) bool { return hostName(own) == parent }) {
+		return nil
+	}
+	return declined(http.StatusBadRequest, "InvalidRequest", "the host %.255q and the path both begin with a bucket's name, so the key is ambiguous: "+
+		"use path-style addressing with a host name that does not begin with %q", host, req.bucket+".")
+}
+
+// ownHosts returns the names that the Gateway is known to have.
+func (g *Gateway) ownHosts() []string {
+	return append([]string{"127.0.0.1", "::1", "localhost"}, g.o.Hosts...)
 }
 
 // hostName returns a request's host in lower case, without its port.

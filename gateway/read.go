@@ -104,15 +104,23 @@ func (g *Gateway) read(w *writer, req *request) error {
 	if tombstone.IsText(resp.Header.Get(metadataHeader + guard.RecordKey)) {
 		return s3Error(http.StatusNotFound, "NoSuchKey", "the object was deleted")
 	}
-	// These responses have no metadata, so a HEAD must check for a tombstone. A 304 for a
-	// specific ETag needs no check, since no program knows a tombstone's ETag.
-	revalidated := resp.StatusCode == http.StatusNotModified && strings.Trim(req.Header.Get("If-None-Match"), "* ") != ""
-	if s := resp.StatusCode; (s == http.StatusNotModified && !revalidated) || s == http.StatusPreconditionFailed || s == http.StatusRequestedRangeNotSatisfiable {
+	// These responses have no metadata, so a HEAD must check for a tombstone.
+	if s := resp.StatusCode; (s == http.StatusNotModified && !req.revalidated(resp)) || s == http.StatusPreconditionFailed || s == http.StatusRequestedRangeNotSatisfiable {
 		if err := g.checkLive(req); err != nil {
 			return err
 		}
 	}
 	return w.answer(resp, req.Method == http.MethodHead)
+}
+
+// revalidated reports whether a 304 confirms an ETag that the request names. No program knows a tombstone's ETag.
+func (req *request) revalidated(resp *http.Response) bool {
+	known := req.Header.Get("If-None-Match")
+	if known == "" || strings.Contains(known, "*") {
+		return false
+	}
+	// MinIO also returns 304 if only the time matches.
+	return req.Header.Get("If-Modified-Since") == "" || anyETag(known, resp.Header.Get("ETag"))
 }
 
 // readAside forwards a read whose response does not include the metadata.

@@ -162,7 +162,7 @@ type warnings struct {
 	paid    time.Time
 	dropped int
 
-	// tags is for the warning that copies get no tags.
+	// tags is for the warning that the role may not read tags.
 	tags sync.Once
 	// buckets is for the warning that the list of buckets is not the store's.
 	buckets sync.Once

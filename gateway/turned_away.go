@@ -170,7 +170,7 @@ func (g *Gateway) createReadOnly(req *request) error {
 		return err
 	}
 	_ = resp.Body.Close()
-	if resp.StatusCode >= http.StatusInternalServerError {
+	if isTransient(resp.StatusCode) {
 		return s3Error(http.StatusServiceUnavailable, "ServiceUnavailable", "the store gave status %d when it was asked whether the bucket exists", resp.StatusCode)
 	}
 	if resp.StatusCode != http.StatusNotFound {

@@ -86,8 +86,11 @@ func (g *Gateway) write(req *request, w write) (guard.Result, error) {
 	}
 	ctx := req.Context()
 	a := attempt{tok: s.Session.Token()}
+	name := req.callName(w)
+	w.match = g.realETag(w.match, req.bucket, w.key)
+	w.none = g.realETag(w.none, req.bucket, w.key)
 	res, err := g.calls.Write(ctx, req.backend.Guard, &calls.Request{
-		Key: w.key, Name: req.callName(w), Number: req.number(), Content: w.content, Rest: w.rest,
+		Key: w.key, Name: name, Number: req.number(), Content: w.content, Rest: w.rest,
 		Once: w.once, Conditional: w.precondition != precondition{}, Exclusive: s.exclusive(),
 		InTurn: func(ctx context.Context, write func(context.Context, int64) error) error {
 			ctx, end, err := g.begin(ctx)

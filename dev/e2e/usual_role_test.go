@@ -158,7 +158,7 @@ func TestTheUsualRole(t *testing.T) {
 func (a account) runsAJob(t *testing.T) {
 	python := installed.Boto3(t)
 	said := a.run(t, 0, "0 refused, [0-9]+ reads", "run", a.url+"out/", "--check-bypass", "--", python, "-c", usualJob, a.bucket)
-	if strings.Count(said, "copies get no tags") != 1 || strings.Count(said, "stays stored a second time") != 1 {
+	if strings.Count(said, "stays stored a second time") != 1 {
 		t.Errorf("the warnings:\n%s", said)
 	}
 	a.run(t, 0, "gets no tags", "run", a.url+"out/", "--", "s3fence", "cp", a.url+"out/copy", a.url+"out/second")
@@ -187,7 +187,7 @@ func (a account) owns(t *testing.T) {
 	if err := errors.Join(uploaded, copied, owner.Close()); err != nil {
 		t.Error(err)
 	}
-	if said := log.String(); !strings.Contains(said, "copies get no tags") || strings.Contains(said, "msg=request") {
+	if said := log.String(); strings.Contains(said, "msg=request") {
 		t.Errorf("the log:\n%s", said)
 	}
 }

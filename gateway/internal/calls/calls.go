@@ -96,6 +96,19 @@ func (t *Table) find(name string) *call {
 	return c
 }
 
+// Repeats reports whether the request with this name and attempt number is a retry of the write with this id, and
+// no tags or ACLs have changed since. If so, it counts the request as an attempt of that call.
+func (t *Table) Repeats(name string, number int, id guard.WriteID) bool {
+	c := t.find(name)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.unidentified || number <= c.number || !c.mayHaveLanded() || c.id != id || c.changes != t.changes.Load() {
+		return false
+	}
+	c.number = number
+	return true
+}
+
 // admit adds a request to the call. The request counts as a retry only if it has a higher
 // attempt number and identical content. For r.Once, only the content matters.
 func (c *call) admit(r *Request) error {

@@ -1,0 +1,31 @@
+package gateway
+
+import (
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/store/address"
+	"github.com/s3fence/s3fence/internal/store/s3text"
+)
+
+// copyChanges reports whether the options o justify a copy of obj onto itself. A program that moves an object
+// onto itself deletes it after the copy, so the gateway must accept no such copy that the store would reject.
+func (req *request) copyChanges(obj guard.Object, o guard.PutOptions) bool {
+	if address.OnAWS(req.Context(), req.backend.Guard.Store()) { // it does not compare the values
+		return o.SSE != "" || o.StorageClass != "" || o.WebsiteRedirect != ""
+	}
+	otherClass := o.StorageClass != "" && s3text.UnlessStandard(o.StorageClass) != s3text.UnlessStandard(obj.StorageClass)
+	otherRedirect := o.WebsiteRedirect != "" && o.WebsiteRedirect != obj.WebsiteRedirect
+	return o.SSE != "" || otherClass || otherRedirect
+}
+
+// isOwnResult reports whether an earlier attempt of the request wrote obj. The retry of a copy onto itself finds
+// that object as its source, where it may not meet the conditions that the original met.
+func (g *Gateway) isOwnResult(req *request, obj guard.Object) bool {
+	record, err := guard.ParseRecord(obj.Metadata[guard.RecordKey])
+	name := req.callName(write{key: req.key, precondition: req.precondition()})
+	if err != nil || !g.calls.Repeats(name, req.number(), record.WriteID) {
+		return false
+	}
+	g.refusals.forget(req.bucket, req.key)
+	req.note(func(e *Event) { e.Outcome = guard.AlreadyApplied })
+	return true
+}
