@@ -185,3 +185,19 @@ func commands() *cobra.Command {
 	root.AddCommand(put, run, sync, token)
 	return root
 }
+
+// Two values of one flag would be a usage error.
+func TestAnotherCommandReplacesACommonFlag(t *testing.T) {
+	t.Parallel()
+	root := &cobra.Command{Use: "s3fence"}
+	root.PersistentFlags().String("issuer", "", "")
+	root.PersistentFlags().String("region", "", "")
+	args := []string{"--issuer", "dynamodb://t", "--region", "r"}
+	if err := root.ParseFlags(args); err != nil {
+		t.Fatal(err)
+	}
+	got := Command{Cobra: root, Args: args}.other("policy", "--issuer", "s3://b")
+	if want := "policy --region r --issuer s3://b"; strings.Join(got, " ") != want {
+		t.Errorf("got %q, want %s", got, want)
+	}
+}

@@ -35,15 +35,13 @@ func (cmd Command) mayChangeScope() bool {
 }
 
 // Step returns the text of one recovery step. The step's command gets this command's common flags,
-// except --root if the step has its own.
+// except those that the step has itself.
 func (cmd Command) Step(s scope.Step) string {
 	switch {
 	case s.Args == nil:
 		return s.Words
 	case s.Repeats():
 		return cmd.render(s.Words, cmd.repeated(s.Args))
-	case slices.Contains(s.Args, "--root"):
-		cmd.Args = cmd.line().edited([]string{"root"})
 	}
 	path := max(1, slices.IndexFunc(s.Args, func(arg string) bool { return strings.HasPrefix(arg, "-") || scope.IsURL(arg) }))
 	return cmd.Offer(s.Words, strings.Join(s.Args[:path], " "), s.Args[path:]...)
