@@ -5,9 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"iter"
 	"os"
-	"path"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -39,9 +39,9 @@ type DownloadOptions struct {
 // Each file appears only when it is complete, and its checksum is verified if the store keeps one.
 // Download yields the result of each object, in order of completion.
 //
-// Nothing is written outside dir: it is an error if a key can't be the name of a file below dir, if its
-// directory leads out of dir through a symbolic link, or if another object has the same file name. A
-// folder marker (a key that ends in a slash) becomes a directory.
+// Nothing is written outside dir, or under a second name: it is an error if a key can't be the name of a
+// file below dir, if its path there leads through a symbolic link, or if another object has the same file
+// name. A folder marker (a key that ends in a slash) becomes a directory, unless the rules exclude it.
 //
 // An error with a Result concerns that object and does not stop the others. It comes from
 // [guard.Guard.Download] or from writing the file. An object that was deleted after it was listed has
@@ -84,10 +84,7 @@ type downloader struct {
 	names names
 	over  atomic.Bool
 
-	// mirror is set if files get the modification times of their objects, and no directory may be a
-	// symbolic link.
-	mirror  bool
-	links   linkChecks
+	mirror  bool                     // files get the modification times of their objects
 	fetched func(object, guard.Info) // called after each download, if set
 }
 
@@ -110,15 +107,19 @@ func (d *downloader) objects(ctx context.Context, key string) iter.Seq2[object, 
 	return func(yield func(object, error) bool) {
 		none := true
 		for l, err := range sizedKeys(ctx, d.g, key, guard.WalkOptions{Concurrency: cmp.Or(d.o.Concurrency, walkers)}, false) {
-			none = false
-			if err == nil && d.dir == nil && !d.o.DryRun {
+			switch {
+			case err != nil || d.dir != nil:
+			case !d.o.DryRun:
 				err = d.open()
+			case none:
+				err = d.openIfExists()
 			}
+			none = false
 			if err != nil {
 				yield(object{}, err)
 				return
 			}
-			if name, _ := d.names.below(l.key); !d.o.Rules.Take(name) {
+			if !d.takes(l.key) {
 				continue
 			}
 			o := d.names.object(l.key)
@@ -131,6 +132,16 @@ func (d *downloader) objects(ctx context.Context, key string) iter.Seq2[object, 
 			yield(object{}, fmt.Errorf("%w: there is nothing under it", guard.ErrNotFound))
 		}
 	}
+}
+
+// takes reports whether the rules include a key. They see a folder marker with its slash, like a name in its
+// directory.
+func (d *downloader) takes(key string) bool {
+	name, folder := d.names.below(key)
+	if folder {
+		name += "/"
+	}
+	return d.o.Rules.Take(name)
 }
 
 // open creates the directory if necessary, and probes it.
@@ -146,6 +157,23 @@ func (d *downloader) open() error {
 		return fmt.Errorf("write to %s: %w", d.dst, err)
 	}
 	return nil
+}
+
+// openIfExists opens the directory if it exists. Otherwise the first download creates it.
+func (d *downloader) openIfExists() error {
+	fi, err := os.Stat(d.dst)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err == nil && !fi.IsDir():
+		return fmt.Errorf("%w: %s is not a directory", guard.ErrInvalid, d.dst)
+	case err == nil:
+		d.dir, err = os.OpenRoot(d.dst)
+	}
+	if err != nil && !strings.Contains(err.Error(), d.dst) {
+		err = fmt.Errorf("write to %s: %w", d.dst, err)
+	}
+	return err
 }
 
 // probe finds out whether the directory ignores case and Unicode normalization. It creates a file for that.
@@ -227,8 +255,8 @@ func (d *downloader) fetch(ctx context.Context, o object) (guard.Info, error) {
 		}
 		return info, err
 	}
-	if !o.folder && d.dir != nil { // a mirror's dry run
-		if err := d.links.throughLink(d.dir, path.Dir(o.name)); err != nil {
+	if !o.folder && d.dir != nil { // a dry run
+		if err := fspath.CheckNoLink(d.dir, filepath.Dir(o.local)); err != nil {
 			return guard.Info{}, err
 		}
 		if _, err := replaceable(d.dir, o.local); err != nil {
@@ -251,10 +279,8 @@ func (d *downloader) fetch(ctx context.Context, o object) (guard.Info, error) {
 }
 
 func (d *downloader) makeDir(name string) error {
-	if d.mirror {
-		if err := d.links.throughLink(d.dir, filepath.ToSlash(name)); err != nil {
-			return err
-		}
+	if err := fspath.CheckNoLink(d.dir, name); err != nil {
+		return err
 	}
 	if err := d.dir.MkdirAll(name, 0o777); err != nil {
 		return inDir("create the directory", d.dir, name, err)

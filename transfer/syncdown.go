@@ -4,13 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"iter"
-	"os"
-	"path"
-	"path/filepath"
-	"strings"
-	"sync"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/fspath"
@@ -134,23 +128,6 @@ func (s *syncDown) empty(nothing string) error {
 	return fmt.Errorf("%w: %s under %q, and everything in %s would be deleted", ErrEmptySource, nothing, s.names.prefix, s.dst)
 }
 
-// openIfExists opens the directory if it exists. Otherwise the first download creates it.
-func (s *syncDown) openIfExists() error {
-	fi, err := os.Stat(s.dst)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return nil
-	case err == nil && !fi.IsDir():
-		return fmt.Errorf("%w: %s is not a directory", guard.ErrInvalid, s.dst)
-	case err == nil:
-		s.dir, err = os.OpenRoot(s.dst)
-	}
-	if err != nil && !strings.Contains(err.Error(), s.dst) {
-		err = fmt.Errorf("write to %s: %w", s.dst, err)
-	}
-	return err
-}
-
 func (s *syncDown) run(ctx context.Context, yield func(Result, error) bool) error {
 	probed := s.dir != nil && !s.o.DryRun && s.probe() == nil // an up-to-date mirror may be read-only
 	if !probed && s.looksFolded(ctx) {
@@ -271,36 +248,4 @@ func (s *syncDown) note(o object, info guard.Info) {
 	if fi, err := s.dir.Lstat(o.local); err == nil {
 		s.remember(o.key, fi.Size(), downloadFingerprint(withInodeAt(s.dir.FS(), o.name, fi)), info.ETag)
 	}
-}
-
-// linkChecks remembers directories that are not reached through a link.
-type linkChecks struct {
-	mu   sync.Mutex
-	last string
-}
-
-// throughLink returns an error if the directory name, with slashes, or one of its parents is a symbolic
-// link: a file written through it would have two names.
-func (c *linkChecks) throughLink(dir *os.Root, name string) error {
-	c.mu.Lock()
-	known := c.last == name
-	c.mu.Unlock()
-	if known {
-		return nil
-	}
-	for at := name; at != "."; at = path.Dir(at) {
-		fi, err := dir.Lstat(filepath.FromSlash(at))
-		switch {
-		case errors.Is(err, fs.ErrNotExist):
-		case err != nil:
-			return inDir("create the directory", dir, filepath.FromSlash(at), err)
-		case fi.Mode()&fs.ModeSymlink != 0:
-			return fmt.Errorf("%s is a symbolic link, and a mirror does not write through links: move it out of the way",
-				filepath.Join(dir.Name(), filepath.FromSlash(at)))
-		}
-	}
-	c.mu.Lock()
-	c.last = name
-	c.mu.Unlock()
-	return nil
 }

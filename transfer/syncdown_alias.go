@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
@@ -47,7 +48,7 @@ func (s *syncDown) noteExcluded(info guard.Info) {
 		return
 	}
 	name, _ := s.names.below(info.Key)
-	if a := s.aliasOf(name); a != nil && a.before != nil && s.links.throughLink(s.dir, path.Dir(name)) == nil {
+	if a := s.aliasOf(name); a != nil && a.before != nil && fspath.CheckNoLink(s.dir, filepath.Dir(filepath.FromSlash(name))) == nil {
 		s.excluded = append(s.excluded, *a)
 	}
 }

@@ -17,14 +17,15 @@ func TestSyncDownOfExcludedMarkers(t *testing.T) {
 	for _, name := range []string{"a.csv", "logs/", "uploads/", "uploads/2026/", "uploads/2026/x"} {
 		p.put("s", "m/"+name, "")
 	}
-	for _, patterns := range []string{"-uploads -logs/*", "-uploads/*", "-uploads/", "+*.csv"} {
+	for _, patterns := range []string{"-uploads -logs", "-uploads/* -logs/*", "-uploads/ -logs/", "+*.csv"} {
 		dir := t.TempDir()
 		if err := os.Symlink(t.TempDir(), filepath.Join(dir, "uploads")); err != nil {
 			t.Fatal(err)
 		}
 		o := SyncDownOptions{SyncOptions: SyncOptions{Delete: true}}
 		o.Rules = rules(t, patterns)
-		p.down(dir, o).want(t, nil, "a.csv fetched", "logs fetched")
+		p.down(dir, o).want(t, nil, "a.csv fetched")
+		collect(Download(t.Context(), p.g, "m", dir, &o.DownloadOptions)).want(t, nil, "a.csv fetched")
 		if down := p.down(dir, SyncDownOptions{}); down.count("uploads") != 3 || down.count(": ") != 3 {
 			t.Errorf("without patterns: %q", down.lines)
 		}

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
@@ -98,14 +99,10 @@ func (m *downMerge) noteCovered(info guard.Info) {
 
 // leavesOut reports whether an object is not part of the mirror.
 func (s *syncDown) leavesOut(info guard.Info) bool {
-	name, folder := s.names.below(info.Key)
-	if tombstone.Is(info.Record) || (!folder && !s.o.Rules.Take(name)) {
+	if tombstone.Is(info.Record) || !s.takes(info.Key) {
 		return true
 	}
-	// An excluded folder marker still becomes a directory, unless a link is in its way.
-	if folder && s.dir != nil && s.links.throughLink(s.dir, name) != nil && !s.o.Rules.Take(name+"/") {
-		return true
-	}
+	name, _ := s.names.below(info.Key)
 	return filepath.IsLocal(name) && within(s.leave, filepath.Join(s.real, name))
 }
 
@@ -124,6 +121,9 @@ func (m *downMerge) planObject(ctx context.Context, info guard.Info, corrupt boo
 		if p.local, err = m.takeFile(name); err != nil {
 			return err
 		}
+		if p.err == nil && slices.ContainsFunc(strings.Split(name, "/"), isPart) {
+			p.local = m.unwalked(p.object)
+		}
 	}
 	if p.local.info == nil && !p.folder && p.err == nil {
 		p.alias = m.aliasOf(p.name)
@@ -133,6 +133,18 @@ func (m *downMerge) planObject(ctx context.Context, info guard.Info, corrupt boo
 		p.do = sending
 	}
 	return m.emit(p)
+}
+
+// unwalked returns the file of an object whose name the walk takes for an unfinished download, or the zero Entry.
+func (s *syncDown) unwalked(o object) Entry {
+	if s.dir == nil || fspath.CheckNoLink(s.dir, filepath.Dir(o.local)) != nil {
+		return Entry{}
+	}
+	fi, err := s.dir.Lstat(o.local)
+	if err != nil || !fi.Mode().IsRegular() {
+		return Entry{}
+	}
+	return Entry{Name: o.name, Path: filepath.Join(s.dst, o.local), Size: fi.Size(), Time: fi.ModTime(), info: fi}
 }
 
 // takeFile advances past name, and returns its file, or the zero Entry.

@@ -76,8 +76,8 @@ kept. --include and --exclude match the part of the key after URL/, and work as 
 If there is nothing under URL/, get fails with "not found".
 
 Get never writes outside DST. A download fails if its key contains .. or //, if its path
-conflicts with another object's file, or if a symbolic link leads out of DST. If one
-object is refused or fails, get continues with the others.`,
+conflicts with another object's file, or if that path leads through a symbolic link in DST.
+If one object is refused or fails, get continues with the others.`,
 		Example: `  # 1. download to a file, or into a directory under the object's name
   s3fence get s3://bucket/reports/today.csv today.csv
   mkdir -p downloads && s3fence get s3://bucket/reports/today.csv downloads/
