@@ -35,9 +35,10 @@ type ReadWriterAt interface {
 }
 
 // Download reads key into to, which must be empty. Large objects are read in several parts
-// concurrently, all pinned to one write by its ETag. An object that is replaced meanwhile is read
-// again from the start. The bytes are verified with the store's full-object checksum, if it keeps one
-// and the client is not configured to skip it. After an error, the content of to is not the object.
+// concurrently, all pinned to one write by its ETag. A response that is cut off continues where it
+// stopped, and an object that is replaced meanwhile is read again from the start. The bytes are verified
+// with the store's full-object checksum, if it keeps one and the client is not configured to skip it.
+// After an error, the content of to is not the object.
 //
 // If a shorter object has replaced the key, Download removes the rest of the previous one with the method
 // Truncate(int64) error, which an *os.File has. In a destination that can't be truncated, only the first
@@ -178,9 +179,9 @@ func statOf(to ReadWriterAt) fs.FileInfo {
 	return nil
 }
 
-// whole stores a body that comes in one response.
+// whole stores an object that is not divided into parts.
 func (d *download) whole(ctx context.Context, info *Info, body io.ReadCloser) error {
-	n, err := d.store(0, info.Size, body, nil)
+	n, err := d.store(0, info.Size, d.g.resuming(ctx, *info, ReadOptions{}, body), nil)
 	switch {
 	case err == nil:
 		if info.Size < 0 { // the response had no length
@@ -222,7 +223,7 @@ func (d *download) rest(parent context.Context, info Info, first io.ReadCloser) 
 		})
 	}
 	part(func() error {
-		if err := d.storePart(0, d.o.PartSize, first); err == nil || classify(err) == final || ctx.Err() != nil {
+		if err := d.storePart(ctx, info, 0, first); err == nil || classify(err) == final || ctx.Err() != nil {
 			return err
 		}
 		return d.part(ctx, info, 0)
@@ -244,7 +245,7 @@ func (d *download) part(ctx context.Context, info Info, at int64) error {
 		d.aside.Add(1)
 		body, err := d.g.getRange(ctx, info, "", at, d.o.PartSize)
 		if err == nil {
-			err = d.storePart(at, min(info.Size-at, d.o.PartSize), body)
+			err = d.storePart(ctx, info, at, body)
 		}
 		if err == nil || classify(err) == moved {
 			return err
@@ -255,8 +256,10 @@ func (d *download) part(ctx context.Context, info Info, at int64) error {
 	}
 }
 
-// storePart stores one of several parts, and adds it to the CRC if it is complete.
-func (d *download) storePart(at, size int64, body io.ReadCloser) error {
+// storePart stores one of several parts, whose first response is body, and adds it to the CRC if it is complete.
+func (d *download) storePart(ctx context.Context, info Info, at int64, body io.ReadCloser) error {
+	size := min(info.Size-at, d.o.PartSize)
+	body = d.g.resuming(ctx, info, ReadOptions{Offset: at, Size: size}, body)
 	if d.sum == nil {
 		_, err := d.store(at, size, body, nil)
 		return err
