@@ -149,6 +149,9 @@ func runCopy(ctx context.Context, a *app, src, dst string, o copyFlags) error {
 	}
 	who, err := a.owner(ctx, to, at, o.DryRun, func(scope string) error {
 		err := guard.CheckPut(scope, at.key, &o.PutOptions)
+		if err == nil {
+			err = a.checkDestination(ctx, to, at)
+		}
 		switch _, given := a.givenToken(); {
 		case err != nil:
 			return err

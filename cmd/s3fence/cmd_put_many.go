@@ -64,7 +64,10 @@ func putMany(ctx context.Context, a *app, dir, dst string, p putFlags) error {
 			if p.Rules, err = p.CheckRules(ctx, transfer.Dir(dir), at.url, nil); err != nil {
 				return err
 			}
-			return anySendable(ctx, dir, p.Walk, at.key)
+			if err := anySendable(ctx, dir, p.Walk, at.key); err != nil {
+				return err
+			}
+			return a.checkTreeHidesNothing(ctx, g, dir, p.Walk, at)
 		})
 		if err == nil {
 			err = taken.ClaimUnlessOwner(ctx)

@@ -4,10 +4,10 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/endpoint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/guard"
@@ -39,7 +39,9 @@ covers dir and dir/x, but not dir2. A URL that ends in a slash covers only the o
 under it, and a bucket URL covers the whole bucket. s3fence's own objects under .s3fence/
 are never deleted. All deletes use one token and one --sequence, and run in no particular
 order. If one is refused or fails, rm continues with the others. --dryrun shows what would
-be deleted.`,
+be deleted.
+
+URL is not a pattern. If it contains * or ? and names no object, -r and --absent refuse it.`,
 		Example: `  # 1. delete one object
   s3fence rm --scope s3://bucket/reports/ s3://bucket/reports/today.csv
 
@@ -83,6 +85,15 @@ be deleted.`,
 		var removal hidden.Removal
 		return runVerb(c.Context(), a, verb{
 			op: "rm", doing: "deleting", dryRun: o.DryRun, opts: guard.PutOptions{SSE: o.SSE, SSEKMSKeyID: o.SSEKMSKeyID},
+			check: func(ctx context.Context, g *guard.Guard, at location) error {
+				if !m.recursive && !o.Absent { // a missing object is an error anyway
+					return nil
+				}
+				if err := checkNoPattern(ctx, g, at); err != nil || m.recursive || at.isFolder() {
+					return err
+				}
+				return a.checkHidesNothing(ctx, g, at) // a tombstone or a delete marker hides a prefix too
+			},
 			write: func(ctx context.Context, g *guard.Guard, tok guard.Token, key string) (guard.Result, error) {
 				return g.Delete(ctx, tok, key, &o)
 			},
@@ -90,10 +101,8 @@ be deleted.`,
 				removal = hidden.Removal{Guard: g, Prefix: s3text.Folder(key)}
 				return removal.Keys(transfer.Keys(ctx, g, key, guard.WalkOptions{Concurrency: m.concurrency}, false))
 			},
-			after: func(ctx context.Context, bucket string) {
-				if a.storeMayHide(ctx, bucket) {
-					warnOfRemains(ctx, a, &removal, o.DryRun)
-				}
+			after: func(ctx context.Context, at location) error {
+				return checkNothingRemains(ctx, a, &removal, at, o.DryRun)
 			},
 			outcomes: []string{string(guard.Removed), alreadyDeleted}, gone: alreadyDeleted,
 		}, args[0], m)
@@ -102,20 +111,37 @@ be deleted.`,
 	return c
 }
 
-// warnOfRemains warns if a recursive delete may have missed hidden objects.
-func warnOfRemains(ctx context.Context, a *app, r *hidden.Removal, dryRun bool) {
-	prefix := r.Guard.Store().URL(r.Prefix)
+// checkNoPattern refuses a URL with a wildcard, unless the store has a key with that very name.
+func checkNoPattern(ctx context.Context, g *guard.Guard, at location) error {
+	if !strings.ContainsAny(at.key, "*?") {
+		return nil
+	}
+	for _, err := range transfer.Keys(ctx, g, at.key, guard.WalkOptions{Listed: true, Tombstones: true}, false) {
+		return err
+	}
+	return usage.Errorf("%s names no object, and rm does not expand wildcards: pass the URL of an object, or that of a prefix with -r", at.url)
+}
+
+// checkNothingRemains fails if a recursive delete has missed hidden objects, or could not list its prefix.
+func checkNothingRemains(ctx context.Context, a *app, r *hidden.Removal, at location, dryRun bool) error {
+	if !a.storeMayHide(ctx, at.bucket) {
+		return nil
+	}
+	prefix := at.folder().url
 	if !dryRun && a.scope.Exclusive() { // a shared scope's tombstones reveal nothing
-		if url := r.Revealed(ctx); url != "" {
-			console.WarnOfLoss(ctx, a.log, fmt.Sprintf("objects remain under %s, such as %s: they are new, or a deleted object hid them, as it does on MinIO; "+
-				"to see them, repeat this command with --dryrun", prefix, url))
-			return
+		switch url, err := r.Revealed(ctx); {
+		case err != nil:
+			return fmt.Errorf("check that nothing remains under %s: %w", prefix, err)
+		case url != "":
+			return fmt.Errorf("objects remain under %s, such as %s: they are new, or a deleted object hid them, as it does on MinIO; "+
+				"to see them, repeat this command with --dryrun", prefix, url)
 		}
 	}
-	if r.StillHidden(ctx) {
-		a.log.WarnContext(ctx, fmt.Sprintf("nothing is listed under %s, but the same key without the slash may hide objects there, as it does on MinIO; %s",
-			prefix, endpoint.HiddenPrefixHelp))
+	if at.isFolder() && r.StillHidden(ctx) { // without the slash, the key is what the user has asked to delete
+		return fmt.Errorf("nothing is listed under %s, but the same key without the slash may hide objects there, as it does on MinIO; %s",
+			prefix, endpoint.HiddenPrefixHelp)
 	}
+	return nil
 }
 
 // alreadyDeleted is the outcome of an object that was deleted after it was listed.

@@ -121,7 +121,9 @@ type verb struct {
 	doing  string // for the progress
 	dryRun bool
 	opts   guard.PutOptions // encryption
-	write  func(ctx context.Context, g *guard.Guard, tok guard.Token, key string) (guard.Result, error)
+	// check, unless nil, may refuse the URL before a token is taken.
+	check func(ctx context.Context, g *guard.Guard, at location) error
+	write func(ctx context.Context, g *guard.Guard, tok guard.Token, key string) (guard.Result, error)
 
 	// With -r: keys yields the objects under a key, outcomes are the ones to count, and
 	// gone is the outcome of an object that no longer exists.
@@ -131,8 +133,17 @@ type verb struct {
 	// needsKeys is set if keys yields ErrNotFound when there are no objects.
 	needsKeys bool
 	recovers  bool // keys yields deleted objects
-	// after, unless nil, is called if the writes of all keys have succeeded.
-	after func(ctx context.Context, bucket string)
+	// after, unless nil, is called if the writes of all keys have succeeded. Its error fails the command.
+	after func(ctx context.Context, at location) error
+}
+
+// refuses returns the errors that the verb would have at this location with any token of scope. key is one
+// that it would write.
+func (v verb) refuses(ctx context.Context, g *guard.Guard, scope string, at location, key string) error {
+	if err := guard.CheckPut(scope, key, &v.opts); err != nil || v.check == nil {
+		return err
+	}
+	return v.check(ctx, g, at)
 }
 
 func runVerb(ctx context.Context, a *app, v verb, url string, m manyFlags) error {
@@ -147,17 +158,18 @@ func runVerb(ctx context.Context, a *app, v verb, url string, m manyFlags) error
 	if err != nil {
 		return err
 	}
-	o, res, err := a.writeOne(ctx, g, at, v.dryRun, false, v.opts, func(tok guard.Token) (guard.Result, error) { return v.write(ctx, g, tok, at.key) })
+	check := func(scope string) error { return v.refuses(ctx, g, scope, at, at.key) }
+	o, res, err := a.writeOne(ctx, g, at, v.dryRun, false, check, func(tok guard.Token) (guard.Result, error) { return v.write(ctx, g, tok, at.key) })
 	return a.sayWrite(writeJSON{Op: v.op, URL: url, DryRun: v.dryRun}, o, res, err)
 }
 
-// writeOne takes a token, unless the write could not be made with these options, and writes
+// writeOne takes a token, unless check refuses the write, and writes
 // one object with it. The write claims an exclusive scope by itself, but a stream may be slow to begin,
 // and the surrounding runs are checked between the claim and the write.
 func (a *app) writeOne(
-	ctx context.Context, g *guard.Guard, at location, dryRun, stream bool, opts guard.PutOptions, write func(guard.Token) (guard.Result, error),
+	ctx context.Context, g *guard.Guard, at location, dryRun, stream bool, check func(scope string) error, write func(guard.Token) (guard.Result, error),
 ) (heldToken, guard.Result, error) {
-	o, err := a.takeFor(ctx, g, at, dryRun, func(scope string) error { return guard.CheckPut(scope, at.key, &opts) })
+	o, err := a.takeFor(ctx, g, at, dryRun, check)
 	if err == nil && (stream || o.Nested()) && a.scope.Exclusive() {
 		err = o.Claim(ctx)
 	}
@@ -243,7 +255,7 @@ func writeMany(ctx context.Context, a *app, v verb, url string, m manyFlags) err
 		return usage.Errorf("in an exclusive scope, --recover can't tell the owner's deletes from others: leave out -r, and name each object")
 	}
 	o, err := a.owner(ctx, g, at.folder(), v.dryRun, func(scope string) error {
-		if err := guard.CheckPut(scope, "x", &v.opts); err != nil || !v.needsKeys { // the keys are not known yet
+		if err := v.refuses(ctx, g, scope, at, "x"); err != nil || !v.needsKeys { // the keys are not known yet
 			return err
 		}
 		for _, err := range v.keys(ctx, g, at.key) { // a mistyped prefix or pattern must not use up a number
@@ -273,7 +285,9 @@ func writeMany(ctx context.Context, a *app, v verb, url string, m manyFlags) err
 		return v.result(res, err)
 	})
 	if v.after != nil && t.Worst() == nil {
-		v.after(ctx, at.bucket)
+		if err := v.after(ctx, at); err != nil {
+			t.Fail(0, err)
+		}
 	}
 	return t.end()
 }

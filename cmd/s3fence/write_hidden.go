@@ -2,15 +2,17 @@ package main
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/endpoint"
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/localio"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/own/site"
+	"github.com/s3fence/s3fence/internal/store/hidden"
+	"github.com/s3fence/s3fence/transfer"
 )
 
 // meantAsPrefix reports whether the user may have meant url, a prefix of the scope, to have objects under it. The scope
@@ -44,19 +46,40 @@ func (a *app) storeMayHide(ctx context.Context, bucket string) bool {
 	return err != nil || (b.Endpoint != site.AWS && b.Endpoint != site.Local)
 }
 
-// warnOfHiddenPrefix warns if a new object may hide a prefix of the command's scope.
-func (a *app) warnOfHiddenPrefix(ctx context.Context, g *guard.Guard, object string, dryRun bool) {
-	prefix := object + "/"
-	if !a.mayBeHidden(ctx, a.scope.Name, prefix) {
-		return
+// checkHidesNothing refuses a new object that would hide a prefix: one that has objects, or that the user has
+// given as the scope.
+func (a *app) checkHidesNothing(ctx context.Context, g *guard.Guard, at location) error {
+	if !a.storeMayHide(ctx, at.bucket) {
+		return nil
 	}
-	owns, _ := a.scope.Owns(ctx, g) // an error must not fail the finished upload
-	switch {
-	case !slices.Contains(owns, prefix):
-	case dryRun || a.mayBeFile(a.scope.Name, prefix):
-		a.log.WarnContext(ctx, fmt.Sprintf("if %s is meant as a prefix and not as a file, end the destination with a slash; %s", object, endpoint.HiddenPrefixHelp))
-	default:
-		console.WarnOfLoss(ctx, a.log, fmt.Sprintf("on MinIO, the object %s hides everything under %s from listings. "+
-			"To upload into the prefix, end the destination with a slash; to remove the object, %s", object, prefix, endpoint.HiddenPrefixHelp))
+	check := hidden.CheckWrite
+	if prefix := g.Store().URL(at.key + "/"); a.meantAsPrefix(a.scope.Name, prefix) && !a.mayBeFile(a.scope.Name, prefix) {
+		if owns, _ := a.scope.Owns(ctx, g); slices.Contains(owns, prefix) { // taking the token reports an error
+			check = hidden.CheckNew
+		}
 	}
+	return check(ctx, g, at.key)
+}
+
+// checkDestination is [app.checkHidesNothing] for a command that also accepts a prefix as its destination.
+func (a *app) checkDestination(ctx context.Context, g *guard.Guard, at location) error {
+	err := a.checkHidesNothing(ctx, g, at)
+	if errors.Is(err, hidden.ErrHides) {
+		err = scope.WithSteps(err, scope.Step{Words: "to write into that prefix, add a slash: " + at.folder().url + " or " + at.folder().url + "NAME"})
+	}
+	return err
+}
+
+// checkTreeHidesNothing refuses a directory if the object of one of its files would hide a prefix.
+func (a *app) checkTreeHidesNothing(ctx context.Context, g *guard.Guard, dir string, w transfer.Walk, at location) error {
+	if !a.storeMayHide(ctx, at.bucket) {
+		return nil
+	}
+	return hidden.CheckWrites(ctx, g, func(yield func(string) bool) {
+		for res, err := range localio.Rehearse(ctx, dir, withoutWarnings(w), at.key) {
+			if err == nil && !yield(res.Key) { // the upload reports errors
+				return
+			}
+		}
+	})
 }

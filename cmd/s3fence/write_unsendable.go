@@ -22,10 +22,8 @@ func (e unsendableError) Unwrap() error { return e.error }
 // anySendable returns an [unsendableError] or nil. Call it before the claim, which would stop the
 // previous owner for nothing.
 func anySendable(ctx context.Context, dir string, w transfer.Walk, prefix string) error {
-	quiet := w // the next walk warns
-	quiet.LeftOut = nil
 	var first error
-	for _, err := range localio.Rehearse(ctx, dir, quiet, prefix) {
+	for _, err := range localio.Rehearse(ctx, dir, withoutWarnings(w), prefix) {
 		if err == nil {
 			return nil
 		}
@@ -35,6 +33,12 @@ func anySendable(ctx context.Context, dir string, w transfer.Walk, prefix string
 		return nil
 	}
 	return unsendableError{first, localio.Rehearse(ctx, dir, w, prefix)}
+}
+
+// withoutWarnings returns w for a walk that precedes the upload's own, which warns.
+func withoutWarnings(w transfer.Walk) transfer.Walk {
+	w.LeftOut = nil
+	return w
 }
 
 // unsendable counts each file of an [unsendableError] as its upload would, and reports whether any has failed.

@@ -18,19 +18,19 @@ func TestHiddenPrefix(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	const (
-		warning    = "hides everything under"
+		refusal    = "would hide everything under"
 		incomplete = "is incomplete: the listing of"
-		caution    = "is meant as a prefix"
 		unlisted   = "nothing is listed under"
 		remain     = "objects remain under"
 		mistake    = "put --scope $OUT/ --from-command $OUT -- echo x"
+		asFile     = "put --scope $OUT --from-command $OUT -- echo x"
 		checked    = "run $OUT/ --check-bypass"
 		bypass     = "$DIRECT put $OUT/data x"
 	)
 	type step struct {
 		command, job string
 		wantCode     int
-		want         string // none of the other warnings may appear
+		want         string // none of the other messages may appear
 	}
 	for name, tt := range map[string]struct {
 		versioned bool
@@ -39,7 +39,8 @@ func TestHiddenPrefix(t *testing.T) {
 		"a missing slash": {steps: []step{
 			{checked, "true", 0, ""},
 			{"put --scope $OUT/ --from-command $OUT/a -- echo x", "", 0, ""},
-			{mistake, "", 0, warning},
+			{mistake, "", 2, refusal},
+			{"run $OUT/", "$JOB put $OUT x", 0, ""},
 			{mistake, "", 0, ""},
 			{checked, bypass, 1, incomplete},
 			{"run $OUT/ -q", bypass, 0, incomplete},
@@ -48,7 +49,7 @@ func TestHiddenPrefix(t *testing.T) {
 			{checked, bypass, 21, ""},
 		}},
 		"the job writes the key": {steps: []step{
-			{checked, "echo x | s3fence put - $OUT", 0, warning},
+			{checked, "echo x | s3fence put - $OUT", 2, refusal},
 			{checked, "$JOB put $OUT x; $JOB put $OUT x", 0, ""},
 			{checked, "$JOB put $OUT x; $JOB put $OUT/a x", 1, incomplete},
 			{checked, "$JOB put $OUT x; echo x | s3fence put - $OUT/sub/a", 1, incomplete},
@@ -56,22 +57,22 @@ func TestHiddenPrefix(t *testing.T) {
 		"a mirror keeps the files of hidden objects": {steps: []step{
 			{"put --scope $OUT/ --from-command $OUT/a -- echo x", "", 0, ""},
 			{"sync $OUT/ $DIR", "", 0, ""},
-			{"-q " + mistake, "", 0, warning},
+			{"run $OUT/", "$JOB put $OUT x", 0, ""},
 			{"sync --delete --allow-empty-source $OUT/ $DIR", "", 1, "stays, because its object may exist"},
 		}},
 		"a folder marker": {steps: []step{
 			{checked, "$JOB put $OUT/ ''", 0, ""},
-			{mistake, "", 0, warning},
+			{asFile, "", 0, ""},
 			{checked, bypass, 1, incomplete},
 		}},
 		"a file scope": {steps: []step{
-			{"put --scope $OUT --from-command $OUT -- echo x", "", 0, ""},
+			{asFile, "", 0, ""},
 			{"run $OUT --check-bypass", "true", 0, ""},
 			{"run $OUT --check-bypass", "s3fence rm $OUT; echo x | s3fence put - $OUT", 0, ""},
 		}},
 		"a named scope": {steps: []step{
 			{"init --scope job --exclusive $OUT --exclusive $OUT2", "", 0, ""},
-			{"put --scope job --from-command $OUT -- echo x", "", 0, caution},
+			{"put --scope job --from-command $OUT -- echo x", "", 0, ""},
 			{"run --scope job --guard-s3 --check-bypass", "true", 0, "may hide"},
 			{"run $OUT --check-bypass", "true", 0, "may hide"},
 			{"run --scope job --guard-s3 --check-bypass", "$JOB put $OUT/a x; " + bypass, 1, incomplete},
@@ -87,20 +88,20 @@ func TestHiddenPrefix(t *testing.T) {
 			{checked, "$DIRECT put $OUT.json x", 21, ""},
 		}},
 		"a dry run": {steps: []step{
-			{"put --scope $OUT/ --dryrun main_test.go $OUT", "", 0, caution},
+			{"put --scope $OUT/ --dryrun main_test.go $OUT", "", 2, refusal},
 		}},
 		"rm of an object that hides others": {steps: []step{
 			{"run $OUT/", "$DIRECT put $OUT/d/x x put $OUT/d x", 0, ""},
 			{"rm -r --dryrun --scope $OUT/ $OUT/", "", 0, "would be deleted 1,"},
-			{"rm -r -q --scope $OUT/ $OUT/", "", 0, remain},
+			{"rm -r -q --scope $OUT/ $OUT/", "", 1, remain},
 			{"rm -r --scope $OUT/ $OUT/", "", 0, "deleted .*/d/x"},
 			{"rm -r --scope $OUT/ $OUT/", "", 0, "deleted 0,"},
 		}},
 		"rm of a hidden prefix": {steps: []step{
 			{"run $OUT", "$DIRECT put $OUT/x x put $OUT x", 0, ""},
-			{"rm -r --dryrun --scope $OUT/ $OUT/", "", 0, unlisted},
-			{"rm -r --scope $OUT/ $OUT/", "", 0, unlisted},
-			{"rm -r --scope $OUT/ $OUT", "", 0, remain},
+			{"rm -r --dryrun --scope $OUT/ $OUT/", "", 1, unlisted},
+			{"rm -r --scope $OUT/ $OUT/", "", 1, unlisted},
+			{"rm -r --scope $OUT/ $OUT", "", 1, remain},
 			{"rm -r --scope $OUT/ $OUT", "", 0, "deleted .*/x"},
 		}},
 		"a mirror of a deeper hidden prefix": {versioned: true, steps: []step{
@@ -118,7 +119,7 @@ func TestHiddenPrefix(t *testing.T) {
 			{"run --scope job --guard-s3 --guard-bucket $OUT/ --check-bypass", bypass, 1, incomplete},
 		}},
 		"a delete marker": {versioned: true, steps: []step{
-			{mistake, "", 0, warning},
+			{asFile, "", 0, ""},
 			{checked, "s3fence rm $OUT", 0, ""},
 			{checked, "$JOB put $OUT x; $JOB rm $OUT", 0, ""},
 			{checked, bypass, 1, incomplete},
@@ -126,7 +127,7 @@ func TestHiddenPrefix(t *testing.T) {
 		"a mirror under a delete marker": {versioned: true, steps: []step{
 			{"put --scope $OUT/ --from-command $OUT/data -- echo x", "", 0, ""},
 			{"sync $OUT/ $DIR", "", 0, ""},
-			{mistake, "", 0, warning},
+			{"run $OUT/", "$JOB put $OUT x", 0, ""},
 			{"rm --scope $OUT/ $OUT", "", 0, ""},
 			{"sync --delete --allow-empty-source $OUT/ $DIR", "", 1, "stays, because its object may exist"},
 		}},
@@ -155,7 +156,7 @@ func TestHiddenPrefix(t *testing.T) {
 					args = append(args, "--", "sh", "-ec", s.job)
 				}
 				said := u.run(t, s.wantCode, s.want, args...)
-				for _, text := range []string{warning, incomplete, caution, unlisted, remain} {
+				for _, text := range []string{refusal, incomplete, unlisted, remain} {
 					if text != s.want && strings.Contains(said, text) {
 						t.Errorf("%q says %q", args, text)
 					}

@@ -26,18 +26,19 @@ func IsAbsent(err error) bool {
 // Lists reports whether the store is known to list an object or a tombstone under prefix. The prefix's folder
 // marker does not count, because that is never hidden.
 func Lists(ctx context.Context, g *guard.Guard, prefix string) bool {
-	return first(ctx, g, prefix, &guard.WalkOptions{Listed: true, Tombstones: true, NoMetadata: true}) != ""
+	url, _ := first(ctx, g, prefix, &guard.WalkOptions{Listed: true, Tombstones: true, NoMetadata: true})
+	return url != ""
 }
 
-// first returns the URL of the first object under prefix, or "" if it finds none.
-func first(ctx context.Context, g *guard.Guard, prefix string, o *guard.WalkOptions) string {
+// first returns the URL of the first object under prefix, or "" if there is none.
+func first(ctx context.Context, g *guard.Guard, prefix string, o *guard.WalkOptions) (string, error) {
 	for info, err := range g.Walk(ctx, prefix, o) {
 		if err != nil && guard.ReasonOf(err) != guard.ErrCorruptRecord {
-			break
+			return "", err
 		}
 		if info.Key != prefix {
-			return info.URL
+			return info.URL, nil
 		}
 	}
-	return ""
+	return "", nil
 }

@@ -54,9 +54,9 @@ func (r *Removal) Keys(keys iter.Seq2[string, error]) iter.Seq2[string, error] {
 }
 
 // Revealed returns the URL of an object that remains after all keys were deleted, or "".
-func (r *Removal) Revealed(ctx context.Context) string {
+func (r *Removal) Revealed(ctx context.Context) (string, error) {
 	if !r.listed {
-		return ""
+		return "", nil
 	}
 	return first(ctx, r.Guard, r.Prefix, nil)
 }
