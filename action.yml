@@ -30,7 +30,7 @@ inputs:
 
 outputs:
   deployed:
-    description: Whether this run deployed (true or false). It is false after a dry run, or if a newer run has superseded this one.
+    description: Whether this run deployed (true or false). It is false after a dry run, or if a later run of this repository has superseded this one.
     value: ${{ steps.sync.outputs.deployed }}
 
 runs:
@@ -75,5 +75,6 @@ runs:
         INPUT_NUMBER: ${{ inputs.number }}
         INPUT_OFFSET: ${{ inputs.offset }}
         INPUT_TRIGGER: ${{ github.event.workflow_run.run_number }}
+        INPUT_TRIGGER_ID: ${{ github.event.workflow_run.id }}
       # In the step's own shell, since the runner signals no other process.
       run: . "$GITHUB_ACTION_PATH/.github/action/deploy.sh"

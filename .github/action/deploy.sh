@@ -107,7 +107,16 @@ else
 	command -v s3fence >/dev/null || PATH=${INPUT_PROGRAM%/*}:$PATH
 fi
 runs=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/actions/runs/
-export S3FENCE_OWNER=${S3FENCE_OWNER:-$runs$GITHUB_RUN_ID}
+export S3FENCE_OWNER=$runs$GITHUB_RUN_ID${INPUT_TRIGGER_ID:+ after $runs$INPUT_TRIGGER_ID}${S3FENCE_OWNER:+ $S3FENCE_OWNER}
+
+# is_later CLAIM succeeds if a later run of this repository made the claim. Run IDs increase across all
+# workflows, even if their numbers restart. A run that another one triggered takes its place from that one.
+is_later() {
+	local ids='^([0-9]+)( after [^ ]*/([0-9]+))?'
+	[[ $1 == *"$runs"* && ${1#*"$runs"} =~ $ids ]] || return 1
+	local theirs=${BASH_REMATCH[3]:-${BASH_REMATCH[1]}} ours=${INPUT_TRIGGER_ID:-$GITHUB_RUN_ID}
+	((10#$theirs > ours || (10#$theirs == ours && 10#${BASH_REMATCH[1]} > GITHUB_RUN_ID)))
+}
 
 # A shell runs no trap while it waits for a command in the foreground. One in the background ignores INT.
 # On TERM, s3fence stops and releases its permit, so that the next deploy need not wait.
@@ -136,13 +145,18 @@ case $code in
 0) echo "deployed=$deployed" >>"$GITHUB_OUTPUT" ;;
 10)
 	echo deployed=false >>"$GITHUB_OUTPUT"
-	echo "::notice title=Superseded::A run with a higher number owns the destination, so this one stopped. If the workflow's numbering has restarted, raise the input offset."
-	claim=$("$INPUT_PROGRAM" claim --show --json "${root[@]}" "${store[@]}" "${owner[@]}" 2>/dev/null) || true
-	if [[ $claim != *"$runs"* ]]; then
+	for pause in 0 1 2; do # an owner records its label just after its claim
+		sleep "$pause"
+		claim=$("$INPUT_PROGRAM" claim --show --json "${root[@]}" "${store[@]}" --scope="${scope:-$destination}") || true
+		[[ $claim != *'"owner":'* ]] || break
+	done
+	if ! is_later "$claim"; then
 		has='could not be read,' held='"number":"([0-9.]+)"'
 		[[ ! $claim =~ $held ]] || has="has number ${BASH_REMATCH[1]},"
-		echo "::warning title=Superseded by another owner::The destination's owner $has and is not known as a run of this repository. No run deploys until its number is higher. If that is a mistake, such as a manual test deploy, raise the input offset above the owner's number."
+		echo "::error title=Not deployed::The destination's owner $has and is not known as a later run of this repository. No run deploys until its number is higher. If the workflow's numbering has restarted, or a manual deploy used too high a number, raise the input offset above the owner's number."
+		exit 10
 	fi
+	echo "::notice title=Superseded::A later run owns the destination, so this one stopped."
 	;;
 *) exit "$code" ;;
 esac

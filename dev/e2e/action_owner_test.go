@@ -4,7 +4,6 @@ package e2e
 
 import (
 	"regexp"
-	"strings"
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -31,7 +30,7 @@ func TestExamplesUseTheLowestNumber(t *testing.T) {
 	r.deploys(true, 1, workflowRun{run: 1})
 }
 
-func TestActionWarnsOfAnotherOwner(t *testing.T) {
+func TestActionFailsUnlessALaterRunOwns(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	const script = `s3fence sync "$SOURCE" "$DESTINATION"`
@@ -51,17 +50,18 @@ func TestActionWarnsOfAnotherOwner(t *testing.T) {
 			t.Parallel()
 			r := newRunner(t)
 			r.shell(0, tt.init)
-			superseded := func(number, label string, warns bool) {
-				t.Helper()
+			w := workflowRun{run: 1, id: 9050, with: tt.with}
+			own := func(number, label string) {
 				r.shell(0, "echo a >a; s3fence put "+tt.flags+" --number "+number+" a s3://www/site/"+number, "S3FENCE_OWNER="+label)
-				log := r.deploys(false, 1, workflowRun{run: 1, with: tt.with})
-				if strings.Contains(log, "\n::warning ") != warns || (warns && !strings.Contains(log, "has number "+number+",")) {
-					t.Errorf("superseded by %q:\n%s", label, log)
-				}
 			}
-			superseded("100.1", "", true)
-			superseded("101.1", "https://github.example/team/site/actions/runs/9101", false)
-			superseded("102.1", "https://github.example/team/site2/actions/runs/9102", true)
+			own("100.1", "by hand")
+			r.isBlocked("100.1", w)
+			own("101.1", "https://github.example/team/site/actions/runs/10000")
+			r.deploys(false, 1, w)
+			own("102.1", "https://github.example/team/site2/actions/runs/9102")
+			r.isBlocked("102.1", w)
+			own("103.1", "https://github.example/team/site/actions/runs/9049")
+			r.isBlocked("103.1", w)
 		})
 	}
 }
@@ -76,4 +76,14 @@ func TestActionFailsBelowAnInheritedNumber(t *testing.T) {
 	log, _ := r.action(14, workflowRun{run: 1})
 	r.shell(0, submatch(t, "hint: .*: (s3fence init .*)", log))
 	r.deploys(true, 1, workflowRun{run: 1})
+}
+
+func TestActionKeepsTheUsersLabel(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	r := newRunner(t)
+	r.env = append(r.env, "S3FENCE_OWNER=team blue")
+	r.deploys(true, 2, workflowRun{run: 2})
+	r.deploys(false, 1, workflowRun{run: 1})
+	r.shell(0, "s3fence claim --show --scope s3://www/ | grep 'runs/9002 team blue'")
 }

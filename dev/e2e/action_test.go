@@ -30,6 +30,7 @@ type actionStep struct {
 type workflowRun struct {
 	recipe                string // its heading, by default that of the first workflow
 	run, attempt, trigger int
+	id, triggerID         int               // by default, these increase with run and trigger
 	with                  map[string]string // replaces inputs
 	cache                 string            // the folder that stands in for GitHub's cache
 	// deploy, if set, runs the last step.
@@ -53,7 +54,11 @@ func (r runner) action(want int, w workflowRun) (log, deployed string) {
 	readDocs(t, ".github/action/find.sh") // so that a cached result depends on them
 	readDocs(t, ".github/action/deploy.sh")
 
-	values := map[string]string{"github.event.workflow_run.run_number": strings.TrimPrefix(fmt.Sprint(w.trigger), "0")}
+	values := map[string]string{"github.event.workflow_run.run_number": "", "github.event.workflow_run.id": ""}
+	if w.trigger != 0 {
+		values["github.event.workflow_run.run_number"] = fmt.Sprint(w.trigger)
+		values["github.event.workflow_run.id"] = fmt.Sprint(cmp.Or(w.triggerID, 8000+w.trigger))
+	}
 	value := func(name string) string {
 		v, ok := values[name]
 		if !ok && !strings.HasPrefix(name, "steps.") { // an output that was not set is empty
@@ -81,7 +86,7 @@ func (r runner) action(want int, w workflowRun) (log, deployed string) {
 	}
 	job := []string{
 		"GITHUB_ACTION_PATH=" + checkout, "RUNNER_TEMP=" + t.TempDir(), "RUNNER_OS=Linux", "RUNNER_ARCH=X64",
-		"GITHUB_SERVER_URL=https://github.example", "GITHUB_REPOSITORY=team/site", fmt.Sprint("GITHUB_RUN_ID=", 9000+w.run),
+		"GITHUB_SERVER_URL=https://github.example", "GITHUB_REPOSITORY=team/site", fmt.Sprint("GITHUB_RUN_ID=", cmp.Or(w.id, 9000+w.run)),
 		fmt.Sprint("GITHUB_RUN_NUMBER=", w.run), fmt.Sprint("GITHUB_RUN_ATTEMPT=", max(w.attempt, 1)),
 	}
 	for _, s := range action.Runs.Steps {
@@ -137,6 +142,15 @@ func (r runner) deploys(want bool, build int, w workflowRun) (log string) {
 	return log
 }
 
+// isBlocked checks that a run fails, and names the number of the destination's owner.
+func (r runner) isBlocked(number string, w workflowRun) {
+	r.t.Helper()
+	r.build(w.run)
+	if log, deployed := r.action(10, w); deployed != "false" || !regexp.MustCompile(`(?m)^::error .*has number `+number+`,.* offset `).MatchString(log) {
+		r.t.Errorf("deployed is %q:\n%s", deployed, log)
+	}
+}
+
 func TestGitHubRecipe(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
@@ -153,8 +167,8 @@ func TestGitHubRecipe(t *testing.T) {
 	r.shell(0, "mv dist old-dist\n"+pipelineRecipe(t, "Rolling back by hand"))
 	r.serves(41)
 
-	r.deploys(false, 101, workflowRun{run: 1}) // the numbering has restarted
-	r.deploys(true, 101, workflowRun{run: 1, attempt: 2, with: map[string]string{"offset": "01000"}})
+	r.isBlocked("100.1", workflowRun{run: 1, id: 9101}) // the numbering has restarted
+	r.deploys(true, 101, workflowRun{run: 1, id: 9101, attempt: 2, with: map[string]string{"offset": "01000"}})
 	r.shell(0, submatch(t, "`(s3fence claim --show.*?)`", readDocs(t, "docs/reference/deploys.md"))+" | grep 'token 1001.2 '")
 }
 
@@ -240,6 +254,10 @@ func TestActionAfterAnotherWorkflow(t *testing.T) {
 	r.deploys(false, 41, workflowRun{trigger: 41, run: 8})
 	r.deploys(true, 42, workflowRun{trigger: 42, run: 7, attempt: 2}) // the deploy is repeated
 	r.deploys(true, 42, workflowRun{trigger: 42, run: 9})             // the build is
+	r.deploys(false, 42, workflowRun{trigger: 42, run: 7, attempt: 3})
+
+	r.isBlocked("42.9001", workflowRun{trigger: 1, triggerID: 8100, run: 10}) // the build was renamed
+	r.deploys(true, 43, workflowRun{trigger: 1, triggerID: 8100, run: 10, attempt: 2, with: map[string]string{"offset": "100"}})
 }
 
 func TestActionRunsTwoPasses(t *testing.T) {
@@ -271,7 +289,7 @@ func TestActionRunsAScript(t *testing.T) {
 	r.deploys(true, 1, workflowRun{run: 1, with: script("true\r\ns3fence sync --delete \"$SOURCE\" \"$DESTINATION\"\r\n")})
 	r.action(10, workflowRun{run: 2, with: script("exit 10")})
 	r.action(1, workflowRun{run: 3, with: script("false | cat\ntrue")})
-	r.deploys(false, 4, workflowRun{run: 4, with: script(`env -i PATH="$PATH" S3FENCE_LOCAL="$S3FENCE_LOCAL" s3fence claim --scope s3://www/ --number 5; s3fence sync dist s3://www/`)})
+	r.deploys(false, 4, workflowRun{run: 4, with: script(`env -i PATH="$PATH" S3FENCE_LOCAL="$S3FENCE_LOCAL" s3fence claim --scope s3://www/ --number 5 --owner "${S3FENCE_OWNER%4}5"; s3fence sync dist s3://www/`)})
 	r.serves(1)
 
 	r.shell(0, "s3fence init --scope docs --numbered --exclusive s3://docs/")
