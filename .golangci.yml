@@ -41,7 +41,6 @@ linters:
           list-mode: lax
           files: ["**/guard/*.go", "!$test"]
           allow:
-            - github.com/s3fence/s3fence/guard/internal/crccheck
             - github.com/s3fence/s3fence/internal/base/
           deny:
             - {pkg: github.com/aws, desc: guard imports no SDK}

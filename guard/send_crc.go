@@ -3,14 +3,14 @@ package guard
 import (
 	"io"
 
-	"github.com/s3fence/s3fence/guard/internal/crccheck"
+	"github.com/s3fence/s3fence/internal/base/crccheck"
 )
 
 // A cutBody is a body that is being cut into the parts of an upload.
 type cutBody struct {
 	body   Body
 	offset int64
-	// parts and their ends are kept if the body has an expected CRC.
+	// parts and their ends are kept if the body checks its CRC.
 	parts []*crccheck.Reader
 	ends  []int64
 }
@@ -29,7 +29,7 @@ func (c *cutBody) next(size int64) Body {
 	return ReaderAt(part, size)
 }
 
-// checkSent returns an error if the body has an expected CRC, and the parts were sent with another.
+// checkSent returns an error if the body checks its CRC, and rejects that of the parts that were sent.
 func (c *cutBody) checkSent() error {
 	whole, ok := c.body.r.(*crccheck.Reader)
 	if !ok {

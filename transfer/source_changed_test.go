@@ -33,12 +33,16 @@ func TestUploadOfChangingFile(t *testing.T) {
 	old := strings.Repeat("1", size)
 	for name, tt := range map[string]struct {
 		change func(path string) error
-		says   string
+		err    error
 		want   string
 	}{
-		"rewritten": {func(path string) error { return writeAt(path, strings.Repeat("2", size), 0) }, "nothing was written", "good"},
-		"truncated": {func(path string) error { return os.Truncate(path, size/2) }, "nothing was written", "good"},
-		"appended":  {func(path string) error { return writeAt(path, "more", size) }, "was written, and may be a mix", old},
+		"rewritten":            {func(path string) error { return writeAt(path, strings.Repeat("2", size), 0) }, ErrChanged, "good"},
+		"truncated":            {func(path string) error { return os.Truncate(path, size/2) }, ErrChanged, "good"},
+		"rewritten and longer": {func(path string) error { return writeAt(path, strings.Repeat("2", size+1), 0) }, ErrChanged, "good"},
+		"edited and appended": {
+			func(path string) error { return errors.Join(writeAt(path, "more", size), writeAt(path, "2", 5000)) }, ErrChanged, "good",
+		},
+		"appended": {func(path string) error { return writeAt(path, "more", size) }, nil, old},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := newPlace(t)
@@ -53,8 +57,8 @@ func TestUploadOfChangingFile(t *testing.T) {
 				})
 			}}
 			for _, err := range Upload(t.Context(), p.g, issue(t, p.l, "s"), Dir(dir), "m", o) {
-				if !errors.Is(err, ErrChanged) || !strings.Contains(err.Error(), tt.says) {
-					t.Errorf("got %v, want %q", err, tt.says)
+				if !errors.Is(err, tt.err) {
+					t.Errorf("got %v, want %v", err, tt.err)
 				}
 			}
 			if got := p.live("m/")["a"]; got != tt.want {
@@ -62,6 +66,31 @@ func TestUploadOfChangingFile(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The upload would send a consistent, but truncated, copy of the new content.
+func TestPutOfFileRewrittenAfterOpen(t *testing.T) {
+	p := newPlace(t)
+	path := filepath.Join(tree(t, map[string]string{"a": "short"}), "a")
+	f, err := OpenFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	write(t, path, "other and longer")
+	if _, err := f.Put(t.Context(), p.g, issue(t, p.l, "s"), "m/a", nil, guard.PutOptions{}); !errors.Is(err, ErrChanged) || len(p.live("m/")) != 0 {
+		t.Errorf("%v, %q", err, p.live("m/"))
+	}
+}
+
+func TestSyncUpOfGrowingFile(t *testing.T) {
+	p := newPlace(t)
+	dir := tree(t, map[string]string{"a": "1"})
+	var once sync.Once
+	p.mirror(dir, SyncUpOptions{UploadOptions: UploadOptions{Progress: func(int64) {
+		once.Do(func() { write(t, filepath.Join(dir, "a"), "12") })
+	}}}).want(t, nil, "a created")
+	p.mirror(dir, SyncUpOptions{}).want(t, nil, "a replaced")
 }
 
 // scriptedStat is a file whose Stat reports the given states in turn, and then the last one.
@@ -91,7 +120,7 @@ func TestPutDuringAnAppend(t *testing.T) {
 		t.Fatal(err)
 	}
 	res, err := f.Put(t.Context(), p.g, issue(t, p.l, "s"), "m/log", nil, guard.PutOptions{})
-	if !errors.Is(err, ErrChanged) || res.Outcome != guard.Created || p.live("m/")["log"] != "1" {
+	if err != nil || res.Outcome != guard.Created || p.live("m/")["log"] != "1" {
 		t.Errorf("%q, %v", res.Outcome, err)
 	}
 }

@@ -32,7 +32,7 @@ type SyncUpOptions struct {
 // neither has changed since. Without Mirror, SyncUp reads every file that has the same size as its
 // object, and compares it with the ETag or the store's checksum. If neither identifies the content, the
 // file is uploaded. If that upload would be refused, SyncUp downloads the object to compare it instead.
-// A file that changes while it is read is not written ([ErrChanged]); see also [ErrOutdated].
+// A file that changes while it is read is handled as in [File.Put]; see also [ErrOutdated].
 //
 // If Put sets CacheControl or a header whose name begins with Content, a file is also uploaded if its
 // object has another value there. No other option of Put is compared.
@@ -75,7 +75,6 @@ func SyncUp(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, pr
 	return func(yield func(Result, error) bool) {
 		s := &syncUp{uploader: newUploader(g, tok, src, prefix, &o.UploadOptions), SyncOptions: o.SyncOptions, present: map[string]struct{}{}}
 		s.afterWrite = s.written
-		s.strict = true
 		err := o.Check(ctx, tok.Scope(), src, prefix)
 		if err == nil && tok.IsZero() { // even if nothing has changed
 			err = guard.ErrMissingToken

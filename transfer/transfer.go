@@ -38,8 +38,7 @@ var (
 	// ErrBadLink means that a symbolic link is broken or leads to a directory that contains it. The error
 	// also matches ErrUnreadable. [Walk.NoFollow] skips all links.
 	ErrBadLink = errors.New("can't follow the symbolic link")
-	// ErrChanged means that a file or the source's directory changed while it was read. See [File.Put] for
-	// whether the file was written.
+	// ErrChanged means that a file or the source's directory changed while it was read. See [File.Put].
 	ErrChanged = errors.New("changed while it was read")
 )
 

@@ -51,8 +51,8 @@ type UploadOptions struct {
 // An error with a Result concerns that file and does not stop the others. It comes from
 // [guard.Guard.Put], or is [ErrUnreadable] or [ErrChanged]. A file or directory that was removed before
 // it could be read has the outcome [Vanished], which is not an error. An error with the zero Result
-// ends the sequence. It comes from [UploadOptions.Check], the root of the tree or the context, or is
-// [ErrChanged] if something has vanished and the directory src was moved or replaced. No more
+// ends the sequence. It comes from [UploadOptions.Check], the root of the tree or the context. If the directory
+// src is moved or replaced, Upload stops with [ErrChanged], and writes no file of the new directory. No more
 // files are started once a write has been refused because of a newer owner's claim, or the Journal
 // can't be written any more ([state.ErrGivenUp]).
 //
@@ -80,10 +80,10 @@ func Upload(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, pr
 			return
 		}
 		defer u.count(ctx)()
-		watch := fspath.WatchDir(src.dir)
-		defer watch.Stop()
+		u.watch = fspath.WatchDir(src.dir)
+		defer u.watch.Stop()
 		var end error
-		for d, err := range pool.RunSized(ctx, u.o.Concurrency, src.Files(ctx, u.o.Walk), Entry.size, u.more, u.upload) {
+		for d, err := range pool.RunSized(ctx, u.o.Concurrency, u.files(ctx), Entry.size, u.more, u.upload) {
 			switch {
 			case err != nil:
 				end = err
@@ -91,13 +91,7 @@ func Upload(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, pr
 				return
 			}
 		}
-		if !u.writeHeld(ctx, yield) {
-			return
-		}
-		if end == nil && u.vanished.Load() {
-			end = src.checkSame(watch)
-		}
-		if end != nil {
+		if u.writeHeld(ctx, yield) && end != nil {
 			yield(Result{}, end)
 		}
 	}
@@ -131,14 +125,13 @@ type uploader struct {
 	exclusive *guard.ExclusiveScope
 	// created is set if the latest write created its key, so that the next key may be new too. A
 	// new key then takes one request, and an existing one two; a wrong guess takes one more.
-	created  atomic.Bool
-	over     atomic.Bool // no more files
-	vanished atomic.Bool // a file or directory has vanished
+	created atomic.Bool
+	over    atomic.Bool // no more files
+	// watch is that of the source's directory. It is zero in a mirror, which has its own.
+	watch fspath.Watch
 	// afterWrite is set by a mirror. It is called after each file that was written, with the write's error, and
 	// returns the error to report for the file.
 	afterWrite func(f *File, res guard.Result, err error) error
-	// strict is [File.strict] for every file. A mirror sets it.
-	strict bool
 
 	// wait is Put.Wait until all files were tried without waiting; held are those that
 	// must wait.
@@ -160,6 +153,20 @@ func newUploader(g *guard.Guard, tok guard.Token, src Source, prefix string, opt
 }
 
 func (u *uploader) more() bool { return !u.over.Load() }
+
+// files walks the source, and fails at the end if the walk may have continued in another directory.
+func (u *uploader) files(ctx context.Context) iter.Seq2[Entry, error] {
+	return func(yield func(Entry, error) bool) {
+		for e, err := range u.src.Files(ctx, u.o.Walk) {
+			if !yield(e, err) || err != nil {
+				return
+			}
+		}
+		if err := u.src.checkSame(u.watch); err != nil {
+			yield(Entry{}, err)
+		}
+	}
+}
 
 // upload uploads one file, or sets it aside as a [heldFile].
 func (u *uploader) upload(ctx context.Context, nth int, e Entry) done {
@@ -187,9 +194,6 @@ func (u *uploader) uploadFile(ctx context.Context, nth int, e Entry, known int64
 			d.err = nil
 		}
 	}
-	if d.Outcome == Vanished {
-		u.vanished.Store(true)
-	}
 	u.ended(d.err)
 	return d
 }
@@ -198,7 +202,8 @@ func (u *uploader) uploadFile(ctx context.Context, nth int, e Entry, known int64
 func (u *uploader) ended(err error) {
 	r, refused := errors.AsType[*guard.Refusal](err)
 	fenceLost := refused && r.Reason == guard.ErrFenceLost && u.tok.Home() != "" // this affects every key
-	if fencedOut := refused && r.Claim != nil; fencedOut || fenceLost || (err != nil && u.o.FailFast) || errors.Is(err, state.ErrGivenUp) {
+	fencedOut := refused && r.Claim != nil
+	if fencedOut || fenceLost || (err != nil && u.o.FailFast) || errors.Is(err, state.ErrGivenUp) || errors.Is(err, fspath.ErrReplaced) {
 		u.over.Store(true)
 	}
 }
@@ -214,11 +219,12 @@ func (u *uploader) put(ctx context.Context, r *Result, listed expectation, progr
 	}
 	f, err := u.src.open(r.Name)
 	if err != nil {
-		return unreadableError{err}
+		return cmp.Or(u.src.checkSame(u.watch), error(unreadableError{err}))
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	// A mirror's next run would mistake a mix of old and new bytes for an unchanged file.
-	f.strict.Store(u.strict)
+	if err := u.src.checkSame(u.watch); err != nil { // after opening, so that f is from this directory
+		return err
+	}
 	res, err := u.step(ctx, r.Key, f, func(o guard.PutOptions) (guard.Result, error) {
 		put := func(expectAbsent bool) (guard.Result, error) {
 			o.ExpectAbsent = expectAbsent

@@ -18,7 +18,6 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/base/fspath"
-	"github.com/s3fence/s3fence/internal/base/loud"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/transfer"
@@ -46,10 +45,11 @@ call publish inside "s3fence run".
 
 Publish first uploads the files to DATASET/data/NUMBER-WRITEID/NAME, where nothing refers
 to them yet. It then commits them by replacing DATASET/manifest.json in one guarded write.
-Publish commits nothing if an upload fails, or if DIR is moved or replaced meanwhile. If
-you retry with the same token and --write-id, it skips the files that were already
-uploaded. With --append, the new set also keeps the previous set's files, except those
-replaced by a file of the same name. A file's name is its path relative to DIR.
+Publish commits nothing if an upload fails, if a file changes before it is stored, or if
+DIR is moved or replaced meanwhile. If you retry with the same token and --write-id, it
+skips the files that were already uploaded. With --append, the new set also keeps the
+previous set's files, except those replaced by a file of the same name. A file's name is
+its path relative to DIR.
 
 A set can have at most 100,000 files, and its manifest must be smaller than 32 MiB.
 Publish includes hidden files and follows symbolic links. --include and --exclude work as
@@ -57,7 +57,7 @@ in put -r. If DIR has the same name as a subcommand, write it as a path, such as
 		Example: `  # 1. replace yesterday's set with tonight's
   s3fence publish --scope s3://bucket/reports/ out s3://bucket/reports
 
-  # 2. list the set, and download it to a new directory, which has no earlier set's files
+  # 2. list the set, and download it to a new directory
   s3fence publish resolve s3://bucket/reports
   s3fence publish get s3://bucket/reports reports-$(date +%s)
 
@@ -180,9 +180,6 @@ func runPublish(ctx context.Context, a *app, dir, url string, p publishFlags) er
 		err = fmt.Errorf("interrupted, nothing was committed to %s: %w", url, ctx.Err())
 	default:
 		err = a.interrupted(ctx, at.bucket, publish.ManifestKey(at.key), &set.Result, err)
-	}
-	if changed := source.Changed(); err == nil && len(changed) > 0 {
-		loud.Logger(a.log).WarnContext(ctx, "files changed after the directory was read, so the set may mix old and new files", "files", len(changed), "first", changed[0])
 	}
 	return sayPublished(a, t, set, err, url, p)
 }

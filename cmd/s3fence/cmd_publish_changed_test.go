@@ -78,17 +78,18 @@ func TestPublishOfReplacedDirectory(t *testing.T) {
 	}
 }
 
-func TestPublishWarnsOfChangedFile(t *testing.T) {
+func TestPublishOfChangedFile(t *testing.T) {
 	for name, change := range map[string]func() error{
 		"rewritten": func() error { return os.WriteFile("v1/sub/c", []byte("2"), 0o600) },
 		"replaced":  func() error { return errors.Join(os.Rename("v1/sub", "old"), os.Rename("v2/sub", "v1/sub")) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			twoBuilds(t)
-			said := runLocal(t, 0, "publish --concurrency 1 --scope s current s3://demo/ds", change)
-			if !strings.Contains(said, "the set may mix old and new files") || !strings.Contains(said, "files=1 first=current/sub/c") {
+			said := runLocal(t, 1, "publish --concurrency 1 --scope s current s3://demo/ds", change)
+			if !strings.Contains(said, "nothing was committed") || !strings.Contains(said, "at current/sub/c") {
 				t.Error(said)
 			}
+			runLocal(t, 1, "publish resolve s3://demo/ds", nil)
 		})
 	}
 }
@@ -96,9 +97,10 @@ func TestPublishWarnsOfChangedFile(t *testing.T) {
 func TestPutOfReplacedDirectory(t *testing.T) {
 	const put = "put -r --concurrency 1 --scope s current s3://demo/in"
 	twoBuilds(t)
-	if said := runLocal(t, 0, put, switchBuild); !strings.Contains(said, "the objects may mix old and new files") {
+	if said := runLocal(t, 1, put, switchBuild); !strings.Contains(said, "current changed while it was read") {
 		t.Error(said)
 	}
+	runLocal(t, 1, "stat s3://demo/in/b", nil)
 	said := runLocal(t, 1, put, func() error { return os.Rename("v2", "moved") })
 	if !strings.Contains(said, "the upload may be incomplete") {
 		t.Error(said)

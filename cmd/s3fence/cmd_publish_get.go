@@ -130,8 +130,8 @@ against the checksum that it was published with. Nothing is written outside DIR.
 
 If DIR does not exist, it appears with all of the files or not at all. If DIR exists,
 nothing in it changes until all files have been downloaded. They are then moved into place
-one at a time, so run get again if the machine crashes during that step. Other files in
-DIR are kept.`,
+one at a time, so run get again if the machine crashes during that step. Get refuses a DIR
+that has a file or a symbolic link that is not in the set, such as a file of an earlier set.`,
 		Example: `  # 1. download each day's set to a separate directory
   s3fence publish get s3://bucket/reports reports-$(date +%F)
 

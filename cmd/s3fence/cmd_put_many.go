@@ -15,7 +15,6 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/state"
 	"github.com/s3fence/s3fence/internal/base/fspath"
-	"github.com/s3fence/s3fence/internal/base/loud"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/transfer"
 )
@@ -89,15 +88,10 @@ func putMany(ctx context.Context, a *app, dir, dst string, p putFlags) error {
 	if t.unsendable(ctx, err, p.failFast, result) || !t.begin(who, err) {
 		return t.end()
 	}
-	watch := fspath.WatchDir(dir)
-	defer watch.Stop()
 	for res, err := range transfer.Upload(ctx, g, who.tok, transfer.Dir(dir), at.key, uploadOptions(p, j, bar)) {
 		if !t.Transferred(ctx, res, err, result(res, err)) {
 			break
 		}
-	}
-	if t.Worst() == nil && watch.Check() != nil {
-		loud.Logger(a.log).WarnContext(ctx, "the directory was moved or replaced during the upload, so the objects may mix old and new files", "directory", dir)
 	}
 	if err := a.endJournal(ctx, j, t, p.resume); err != nil {
 		t.Fail(math.MaxInt, err)

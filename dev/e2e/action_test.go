@@ -167,7 +167,7 @@ func TestGitHubRecipe(t *testing.T) {
 	r.shell(0, "mv dist old-dist\n"+pipelineRecipe(t, "Rolling back by hand"))
 	r.serves(41)
 
-	r.isBlocked("100.1", workflowRun{run: 1, id: 9101}) // the numbering has restarted
+	r.isBlocked("100.2", workflowRun{run: 1, id: 9101}) // the numbering has restarted
 	r.deploys(true, 101, workflowRun{run: 1, id: 9101, attempt: 2, with: map[string]string{"offset": "01000"}})
 	r.shell(0, submatch(t, "`(s3fence claim --show.*?)`", readDocs(t, "docs/reference/deploys.md"))+" | grep 'token 1001.2 '")
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/testhelp/disk"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -46,7 +47,7 @@ func appendTo(name string) error {
 	return err
 }
 
-// A file that changes while it is sent is written only if it has grown. The error names the change as its cause.
+// A file that changes while it is sent is written only if it was appended to. The error names the change as its cause.
 func TestPutChanging(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
@@ -59,8 +60,13 @@ func TestPutChanging(t *testing.T) {
 		json   string
 		says   string
 	}{
-		{"appended to", 10, appendTo, `"outcome":"created","reason":"failed","error":`, "changed while it was read: s3://" + bucket + "/appended to was written, and may be a mix"},
-		{"in parts", 17 << 20, appendTo, `"outcome":"created","reason":"failed","error":`, "may be a mix"},
+		{"appended to", 10, appendTo, `"outcome":"created","token":`, ""},
+		{"in parts", 17 << 20, appendTo, `"outcome":"created","token":`, ""},
+		{"edited", 33 << 20, func(file string) error {
+			longer := make([]byte, 34<<20)
+			longer[1<<20] = 1 // in the part that was sent
+			return os.WriteFile(file, longer, 0o600)
+		}, `"outcome":"failed",`, "nothing was written"},
 		{"shorter", 33 << 20, func(file string) error { return os.Truncate(file, 12<<20) }, `"outcome":"failed",`, "nothing was written"},
 		{"rewritten", 33 << 20, func(file string) error { return os.WriteFile(file, make([]byte, 33<<20), 0o600) }, `"outcome":"failed",`, "nothing was written"},
 	} {
@@ -71,7 +77,8 @@ func TestPutChanging(t *testing.T) {
 			}
 			exit, stdout, stderr := whileSent(t, 1, func() error { return tt.change(file) },
 				"put", "--json", "--concurrency", "1", "--token", tokenOf48, file, "s3://"+bucket+"/"+tt.name)
-			if exit != 1 || !strings.Contains(stdout, tt.json) || !strings.Contains(stderr, file+" changed while it was read") || !strings.Contains(stderr, tt.says) {
+			changed := strings.Contains(stderr, file+" changed while it was read; "+tt.says)
+			if fails := tt.says != ""; (exit == 1) != fails || changed != fails || !strings.Contains(stdout, tt.json) {
 				t.Errorf("exit code %d, %s, said %q, want %s, %s", exit, stdout, stderr, tt.json, tt.says)
 			}
 			if strings.Contains(stderr, "rejected") {
@@ -81,7 +88,7 @@ func TestPutChanging(t *testing.T) {
 	}
 }
 
-// --resume does not count a file as done if it changed while it was sent.
+// --resume does not count a file as done if it grew while it was sent.
 func TestResumeChanging(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
@@ -93,10 +100,18 @@ func TestResumeChanging(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	broken := filepath.Join(src, "broken") // keeps the run from finishing
+	disk.NeedSymlinks(t)
+	if err := os.Symlink("nowhere", broken); err != nil {
+		t.Fatal(err)
+	}
 	args := []string{"put", "-r", "--json", "--concurrency", "1", "--accept-repeatable-etag", "--token", tokenOf48, "--resume", state, src, "s3://" + bucket}
 	exit, stdout, _ := whileSent(t, 2, func() error { return appendTo(filepath.Join(src, "1")) }, args...)
-	if exit != 1 || !strings.Contains(stdout, `"outcome":"failed","reason":"failed"`) || !strings.Contains(stdout, `"counts":{"created":3}`) {
+	if exit != 20 || !strings.Contains(stdout, `"counts":{"created":3,"failed":1}`) {
 		t.Errorf("exit code %d, %s", exit, stdout)
+	}
+	if err := os.Remove(broken); err != nil {
+		t.Fatal(err)
 	}
 	m := serverstest.SharedMinIO(t)
 	exit, stdout, _ = minioApp(t, m.URL, serverEnv(m, m))(args...)

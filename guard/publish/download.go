@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/fspath"
@@ -29,9 +30,11 @@ type DownloadOptions struct {
 // All files are first downloaded next to their destination, and verified with the manifest's checksums.
 // Then, if dir does not exist, it appears with all files or not at all. If it exists, the files are
 // moved into place one by one. A mix of old and new files remains only if the process ends or the file
-// system fails during this step, and the next download repairs it. Other files in dir stay. A file gets
-// the owner, group and mode of the one that it replaces, as far as this process is permitted to set
-// them.
+// system fails during this step, and the next download of that set repairs it. A file gets the owner, group
+// and mode of the one that it replaces, as far as this process is permitted to set them.
+//
+// If dir has a file or a symbolic link that is not in the set, the result would be a mix. Download then
+// changes nothing, and its error matches [fs.ErrExist].
 //
 // Errors are those of [guard.Guard.Get] and of the file system. ErrNotFound means that the
 // set's files were removed after it was resolved.
@@ -56,6 +59,11 @@ func (p *Publisher) Download(ctx context.Context, m Manifest, dir string, opts *
 			err = errors.Join(err, rerr)
 		}
 	}()
+	if into == "" {
+		if err := d.checkNoOtherFiles(); err != nil {
+			return fmt.Errorf("write to %s: %w", dir, err)
+		}
+	}
 	if err := d.fetch(ctx, into); err != nil {
 		return err
 	}
@@ -111,6 +119,30 @@ func (d *setDownload) open(dir string) (into string, err error) {
 	}
 	return into, nil
 }
+
+// checkNoOtherFiles refuses a destination with files that readers would take for part of the set. That includes a
+// link to a directory, through which two files of the set could end up in one place.
+func (d *setDownload) checkNoOtherFiles() error {
+	inSet := make(map[string]bool, len(d.m.Files))
+	for _, f := range d.m.Files {
+		inSet[f.Name] = true
+	}
+	return fs.WalkDir(d.root.FS(), ".", func(name string, e fs.DirEntry, err error) error {
+		switch {
+		case err != nil && name == "lost+found": // at the root of a volume, and only for root to read
+			return nil
+		case err != nil:
+			return err
+		case e.IsDir() && isTemporary(e): // a download's staging directory
+			return fs.SkipDir
+		case e.IsDir(), inSet[name], isTemporary(e):
+			return nil
+		}
+		return fmt.Errorf("%q is not in the set (%w): download to a new directory, or remove the files that are not in the set", name, fs.ErrExist)
+	})
+}
+
+func isTemporary(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), fspath.TempPrefix) }
 
 func (d *setDownload) fetch(ctx context.Context, into string) error {
 	return each(ctx, d.o.Concurrency, len(d.names), func(ctx context.Context, i int) error {

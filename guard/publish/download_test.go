@@ -74,18 +74,22 @@ func TestDownloadSet(t *testing.T) {
 		t.Errorf("%d bytes were reported, want %d", n.Load(), want)
 	}
 
-	// Into an existing folder: other files stay, links are replaced.
+	// Into an existing folder: other files are refused, links are replaced.
 	mustPublish(t, g, 2, bodies{"a": "2", "new/h": "h"}, nil)
 	set = wantSet(t, m, bodies{"a": "2", "new/h": "h"})
+	if err := publish.New(g).Download(t.Context(), set, dir, nil); !errors.Is(err, os.ErrExist) {
+		t.Errorf("over the previous set: %v", err)
+	}
+	wantFolder(t, dir, bodies{"a": "1", "d/e/f": large, "d/g": ""})
 	outside := filepath.Join(base, "outside")
-	if err := errors.Join(os.WriteFile(outside, []byte("theirs"), 0o600), os.Remove(filepath.Join(dir, "a")),
+	if err := errors.Join(os.WriteFile(outside, []byte("theirs"), 0o600), os.Remove(filepath.Join(dir, "a")), os.RemoveAll(filepath.Join(dir, "d")),
 		os.Symlink(outside, filepath.Join(dir, "a"))); err != nil {
 		t.Fatal(err)
 	}
 	if err := publish.New(g).Download(t.Context(), set, dir, nil); err != nil {
 		t.Fatal(err)
 	}
-	wantFolder(t, dir, bodies{"a": "2", "d/e/f": large, "d/g": "", "new/h": "h"})
+	wantFolder(t, dir, bodies{"a": "2", "new/h": "h"})
 	if b, err := os.ReadFile(outside); string(b) != "theirs" {
 		t.Errorf("outside the folder: %q, %v", b, err)
 	}
@@ -106,7 +110,7 @@ func TestDownloadSet(t *testing.T) {
 		if err := tt.spoil(); err != nil {
 			t.Fatal(err)
 		}
-		for dir, want := range map[string]bodies{dir: {"a": "2", "d/e/f": large, "d/g": "", "new/h": "h"}, fresh: nil} {
+		for dir, want := range map[string]bodies{dir: {"a": "2", "new/h": "h"}, fresh: nil} {
 			err := publish.New(g).Download(t.Context(), set, dir, nil)
 			if err == nil || tt.want != nil && !errors.Is(err, tt.want) || !strings.Contains(err.Error(), `"new/h"`) {
 				t.Errorf("%s: %v, want %v", tt.name, err, tt.want)
@@ -115,7 +119,7 @@ func TestDownloadSet(t *testing.T) {
 		}
 	}
 	noStage(t, base, "new", "outside")
-	noStage(t, filepath.Join(base, "new", "ds"), "a", "d", "new")
+	noStage(t, filepath.Join(base, "new", "ds"), "a", "new")
 }
 
 // Names in a manifest are untrusted: none leads outside the folder, and anything in the way is
@@ -174,10 +178,10 @@ func TestFailedDownloadLeavesNoFolder(t *testing.T) {
 	m := mems3.New()
 	g := newGuard(m)
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "mine"), []byte("kept"), 0o600); err != nil {
+	if err := os.Mkdir(filepath.Join(dir, "mine"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	blocked := bodies{"a/b/c": "1", "mine/x": "2"}
+	blocked := bodies{"a/b/c": "1", "mine": "2"}
 	mustPublish(t, g, 1, blocked, nil)
 	if err := publish.New(g).Download(t.Context(), wantSet(t, m, blocked), dir, nil); err == nil {
 		t.Fatal("no error")
@@ -187,5 +191,5 @@ func TestFailedDownloadLeavesNoFolder(t *testing.T) {
 	if err := publish.New(g).Download(t.Context(), wantSet(t, m, later), dir, nil); err != nil {
 		t.Fatal(err)
 	}
-	wantFolder(t, dir, bodies{"a": "3", "mine": "kept"})
+	wantFolder(t, dir, later)
 }

@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/guard/internal/crccheck"
+	"github.com/s3fence/s3fence/internal/base/crccheck"
 	"github.com/s3fence/s3fence/internal/base/pool"
 )
 
@@ -337,7 +337,13 @@ func (p *publication) put(ctx context.Context, i int) (res guard.Result, err err
 			err = errors.Join(err, derr)
 		}
 	}()
-	body = guard.ReaderAt(crccheck.New(body.Reader(), body.SHA256(), p.set[i].Checksum.Value, errChanged), body.Size())
+	unchanged := func(crc string) error {
+		if crc != p.set[i].Checksum.Value {
+			return errChanged
+		}
+		return nil
+	}
+	body = guard.ReaderAt(crccheck.New(body.Reader(), body.SHA256(), unchanged), body.Size())
 	put := func(sequence int64) (guard.Result, error) {
 		return p.g.Put(ctx, p.tok, p.set[i].Key(p.dataset), body, &guard.PutOptions{
 			Headers: guard.Headers{ContentType: p.set[i].ContentType},

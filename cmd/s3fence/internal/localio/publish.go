@@ -32,8 +32,7 @@ type Set struct {
 type SetFile struct {
 	Name, Path string
 
-	walked  fs.FileInfo // nil if it was gone by then
-	changed bool        // between the walk and Open
+	walked fs.FileInfo // nil if it was gone by then
 }
 
 // ReadSet walks a directory. The caller must close the Set.
@@ -74,8 +73,8 @@ func (s *Set) walk(ctx context.Context, dir string, w transfer.Walk) error {
 // Close releases the directory.
 func (s *Set) Close() { s.dir.Stop() }
 
-// Open opens the i-th file, and may be called concurrently for different files. done fails if the file has
-// changed since, or the directory is no longer the same. progress, if not nil, counts the bytes that are sent.
+// Open opens the i-th file, and may be called concurrently for different files. Open and done fail if the file has
+// changed since the walk, or the directory is no longer the same. progress, if not nil, counts the bytes that are sent.
 func (s *Set) Open(i int, progress func(n int64)) (body guard.Body, done func() error, err error) {
 	file := &s.Files[i]
 	f, err := transfer.OpenFile(file.Path)
@@ -89,17 +88,24 @@ func (s *Set) Open(i int, progress func(n int64)) (body guard.Body, done func() 
 	if r == nil {
 		return body, nil, errors.Join(usage.Errorf("%s is not a regular file: publish needs the size before it reads a file", file.Path), f.Close())
 	}
-	file.changed = !file.isAsWalked()
+	if !file.isAsWalked() {
+		return body, nil, errors.Join(whenIdle(fmt.Errorf("the directory %w, at %s", transfer.ErrChanged, file.Path)), f.Close())
+	}
 	if progress != nil {
 		r = &summedFirst{r: r, then: transfer.Counted(r, f.Size(), progress), size: f.Size()}
 	}
 	return guard.ReaderAt(r, f.Size()), func() error {
 		err := f.Unchanged()
 		if errors.Is(err, transfer.ErrChanged) {
-			err = fmt.Errorf("%w: publish when nothing is writing to the directory", err)
+			err = whenIdle(err)
 		}
 		return errors.Join(cmp.Or(s.checkDir(), err), f.Close())
 	}, nil
+}
+
+// whenIdle adds the fix to the error of a file that has changed.
+func whenIdle(err error) error {
+	return fmt.Errorf("%w: publish when nothing is writing to the directory", err)
 }
 
 func (s *Set) checkDir() error {
@@ -113,16 +119,6 @@ func (s *Set) checkDir() error {
 func (f *SetFile) isAsWalked() bool {
 	is, err := os.Stat(f.Path)
 	return err == nil && os.SameFile(is, f.walked) && is.Size() == f.walked.Size() && is.ModTime().Equal(f.walked.ModTime())
-}
-
-// Changed returns the paths of the files that changed after the walk, and before they were opened.
-func (s *Set) Changed() (paths []string) {
-	for _, f := range s.Files {
-		if f.changed {
-			paths = append(paths, f.Path)
-		}
-	}
-	return paths
 }
 
 // summedFirst is read once for its checksum, and then sent.

@@ -1,7 +1,7 @@
-// Package crccheck verifies that a body is uploaded with the CRC-32C that was computed for it earlier.
+// Package crccheck checks the CRC-32C of the bytes that an upload has sent, before the upload is committed.
 //
-// Package publish wraps each file in a [Reader]. A request reads a body from start to end, perhaps more
-// than once, so the Reader can check every such pass by itself. A multipart upload reads ranges concurrently,
+// Packages publish and transfer wrap each file in a [Reader]. A request reads a body from start to end, perhaps
+// more than once, so the Reader can check every such pass by itself. A multipart upload reads ranges concurrently,
 // so package guard reads each through [Reader.Part], and checks their combined CRC before it commits.
 package crccheck
 
@@ -20,21 +20,21 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // A Reader computes the CRC of the latest sequential pass over a body. It is safe for concurrent use.
 type Reader struct {
-	r        *io.SectionReader
-	sha256   []byte
-	want     string // in base64; "" for a part
-	mismatch error
+	r      *io.SectionReader
+	sha256 []byte
+	check  func(crc string) error // nil for a part
 
 	mu     sync.Mutex
 	sum    hash.Hash32
 	summed int64 // how many bytes sum covers
-	failed bool
+	err    error
 }
 
-// New returns a Reader of r, whose CRC must be want, in base64. The read that ends a pass with another CRC
-// delivers nothing and returns mismatch, as do all later reads. sha256 is r's hash, or nil.
-func New(r *io.SectionReader, sha256 []byte, want string, mismatch error) *Reader {
-	return &Reader{r: r, sha256: sha256, want: want, mismatch: mismatch, sum: crc32.New(castagnoli)}
+// New returns a Reader of r that calls check with the CRC of each complete pass, in base64, one call at a time. If
+// check fails, the read that ends the pass delivers nothing and returns that error, as do all later reads.
+// sha256 is r's hash, or nil.
+func New(r *io.SectionReader, sha256 []byte, check func(crc string) error) *Reader {
+	return &Reader{r: r, sha256: sha256, check: check, sum: crc32.New(castagnoli)}
 }
 
 // SHA256 implements guard.Hashed.
@@ -53,26 +53,25 @@ func (r *Reader) ReadAt(p []byte, off int64) (int, error) {
 		r.sum.Write(p[:n])
 		r.summed += int64(n)
 	}
-	if r.summed == r.r.Size() && r.want != "" && !r.failed {
-		r.failed = r.Check(base64.StdEncoding.EncodeToString(r.sum.Sum(nil))) != nil
+	if r.summed == r.r.Size() && r.check != nil && r.err == nil {
+		r.err = r.check(base64.StdEncoding.EncodeToString(r.sum.Sum(nil)))
 	}
-	if r.failed {
-		return 0, r.mismatch
+	if r.err != nil {
+		return 0, r.err
 	}
 	return n, err
 }
 
-// Check returns the Reader's mismatch error unless crc, in base64, is the expected one.
+// Check checks the combined CRC of the parts, in base64.
 func (r *Reader) Check(crc string) error {
-	if crc != r.want {
-		return r.mismatch
-	}
-	return nil
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.check(crc)
 }
 
 // Part returns a Reader of size bytes from offset on, which checks nothing by itself.
 func (r *Reader) Part(offset, size int64) *Reader {
-	return New(io.NewSectionReader(r.r, offset, size), nil, "", nil)
+	return New(io.NewSectionReader(r.r, offset, size), nil, nil)
 }
 
 // Sum returns the CRC of the latest pass. If the bytes were not read in order, it reads those that the CRC
