@@ -15,8 +15,17 @@ type CopyOptions struct {
 	// PutOptions are as for [Guard.Put]. Headers and Tags apply only if they replace the source's.
 	PutOptions
 	// ReplaceHeaders gives the copy the options' Headers, including the metadata. ReplaceTags
-	// does the same for Tags. Default: keep the source's.
+	// does the same for Tags. Default: keep the source's. Within a bucket, a copy that keeps the headers also
+	// keeps the source's KMS key, unless SSE is set.
 	ReplaceHeaders, ReplaceTags bool
+}
+
+// keepKMSKey gives the copy the KMS key of src, unless o names an encryption.
+func (o *CopyOptions) keepKMSKey(src Object) {
+	if o.SSE == "" && rules.IsKMS(src.SSE) {
+		o.SSE = src.SSE
+		o.SSEKMSKeyID = src.SSEKMSKeyID
+	}
 }
 
 // Copy writes the bytes of another object to key, as [Guard.Put] does: with the fence record of tok, under
@@ -80,6 +89,9 @@ func (g *Guard) copyFrom(ctx context.Context, tok Token, key string, src copyOri
 		o.Headers = src.headers()
 		o.StorageClass = class
 		o.ACL = acl
+		if src.Store == nil && !staged { // the KMS key may not be usable in another bucket
+			o.keepKMSKey(src.object)
+		}
 	}
 	if !o.ReplaceTags {
 		if o.Tags, err = src.tags(ctx, g); err != nil {

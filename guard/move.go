@@ -6,8 +6,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"io"
-
-	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // MoveOptions configure a Move. The zero value of each field means its default.
@@ -50,9 +48,8 @@ func (g *Guard) Move(ctx context.Context, tok Token, key, source string, opts *M
 	origin := CopyFrom{Key: source, ETag: info.ETag}
 	if from != g { // the KMS key may not be usable in another bucket
 		origin.Store = from.store
-	} else if o.SSE == "" && rules.IsKMS(info.SSE) {
-		o.SSE = info.SSE
-		o.SSEKMSKeyID = info.SSEKMSKeyID
+	} else {
+		o.keepKMSKey(info.Object)
 	}
 	if copied, err = g.copyObject(ctx, tok, key, origin, o.CopyOptions, false); err != nil {
 		return copied, deleted, err

@@ -165,6 +165,9 @@ func (g *gaveUp) Error() string {
 
 func (g *gaveUp) Unwrap() error { return g.err }
 
+// Is leaves out the errors of [noRetry].
+func (g *gaveUp) Is(target error) bool { return target == sentinel.ErrGaveUp && g.attempts > 1 }
+
 // canceled adds the store's last error to the context's error, unless it is the same error.
 func canceled(err, cause error) error {
 	if errors.Is(cause, err) {

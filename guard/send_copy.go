@@ -411,7 +411,11 @@ func (o *copyOrigin) tags(ctx context.Context, g *Guard) (map[string]string, err
 		if classify(err) == moved {
 			return nil, err
 		}
-		if errors.Is(err, ErrDenied) {
+		switch {
+		case !errors.Is(err, ErrDenied):
+		case o.object.TagCount > 0:
+			err = fmt.Errorf("the source has tags, and a copy needs s3:GetObjectTagging to keep them: %w", err)
+		default:
 			err = fmt.Errorf("%w: %w", sentinel.ErrTagsDenied, err)
 		}
 		if err := c.pause(ctx, err); err != nil {

@@ -180,6 +180,8 @@ type Object struct {
 	SSE, SSEKMSKeyID string
 	// SSESimulated: the store reports encryption but stores the bytes unencrypted.
 	SSESimulated bool
+	// TagCount is the number of tags, if the store reports it. AWS does so only to a caller that may read them.
+	TagCount int
 	// Checksum of the whole object, if known: from Head if requested, and from Get of the
 	// whole object.
 	Checksum Checksum

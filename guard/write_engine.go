@@ -25,7 +25,7 @@ func (w *write) run(ctx context.Context) error {
 	leave, err := w.protocol.enter(ctx)
 	defer leave()
 	if err != nil || w.res.Outcome != "" {
-		return err
+		return w.confirm(ctx, err)
 	}
 	defer w.sender.close(ctx, w)
 	defer w.slot.release()
@@ -33,7 +33,19 @@ func (w *write) run(ctx context.Context) error {
 	for err == nil && w.res.Outcome == "" {
 		seen, err = w.step(ctx, seen)
 	}
-	return w.settle(err)
+	return w.settle(w.confirm(ctx, err))
+}
+
+// confirm returns the error of a write that has ended with err, after the spec's check of a repeated write.
+func (w *write) confirm(ctx context.Context, err error) error {
+	if err != nil || w.res.Outcome != AlreadyApplied || w.spec.confirmRepeat == nil {
+		return err
+	}
+	if err = w.spec.confirmRepeat(ctx, w); err != nil {
+		w.res.Outcome = ""
+		w.res.ETag = ""
+	}
+	return err
 }
 
 // step decides on one observation and acts on the verdict. Unless that ends the write, it returns

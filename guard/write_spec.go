@@ -32,6 +32,8 @@ type writeSpec struct {
 	comparesBytes bool
 	// provenOther, if set, takes the place of that comparison. It reports whether obj is known to have other bytes.
 	provenOther func(ctx context.Context, c *call, obj Object) (bool, error)
+	// confirmRepeat, if set, is called when the write has ended as already applied. Its error replaces that outcome.
+	confirmRepeat func(context.Context, *write) error
 	// reserved: one of s3fence's own objects. No scope fence covers it, and it can't be adopted. Only
 	// claimant's store needs a passing profile.
 	reserved bool

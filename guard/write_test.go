@@ -97,14 +97,28 @@ func TestRefusalSaysThatItMetAnAdoption(t *testing.T) {
 	}
 }
 
-// A repeated stream is recognised by its write id alone.
-func TestRepeatedStreamIsNotCompared(t *testing.T) {
-	m := mems3.New()
-	for _, want := range []guard.Outcome{guard.Created, guard.AlreadyApplied} {
-		res, err := newGuard(m).PutStream(t.Context(), token(t, 1), "k", strings.NewReader("x"), &guard.PutOptions{WriteID: testWriteID})
-		if err != nil || res.Outcome != want {
-			t.Errorf("got %q, %v, want %q", res.Outcome, err, want)
-		}
+func TestRepeatedStreamIsCompared(t *testing.T) {
+	for name, tt := range map[string]struct {
+		size         int
+		expectAbsent bool // so the stream is sent before the object is observed
+	}{"small": {1, false}, "consumed": {1, true}, "in parts": {20 << 20, false}} {
+		t.Run(name, func(t *testing.T) {
+			m := mems3.New()
+			body := strings.Repeat("x", tt.size)
+			put := func(text string) (guard.Result, error) {
+				return newGuard(m).PutStream(t.Context(), token(t, 1), "k", strings.NewReader(text), &guard.PutOptions{WriteID: testWriteID, ExpectAbsent: tt.expectAbsent})
+			}
+			for _, want := range []guard.Outcome{guard.Created, guard.AlreadyApplied} {
+				if res, err := put(body); err != nil || res.Outcome != want || res.Bytes != int64(tt.size) {
+					t.Errorf("got %+v, %v, want %q", res, err, want)
+				}
+			}
+			for _, other := range []string{body[1:] + "y", body + "x", ""} {
+				if res, err := put(other); !errors.Is(err, guard.ErrReplayed) || res.Outcome != "" {
+					t.Errorf("%d other bytes: got %q, %v", len(other), res.Outcome, err)
+				}
+			}
+		})
 	}
 }
 

@@ -125,6 +125,7 @@ func (s *Store) Head(ctx context.Context, key string, opts guard.HeadOptions) (g
 		Date:         answerDate(out.ResultMetadata),
 		SSE:          string(out.ServerSideEncryption),
 		SSEKMSKeyID:  aws.ToString(out.SSEKMSKeyId),
+		TagCount:     int(aws.ToInt32(out.TagCount)),
 		Headers: headers(out.ContentType, out.ContentEncoding, out.ContentDisposition, out.ContentLanguage,
 			out.CacheControl, out.ExpiresString, out.WebsiteRedirectLocation, out.StorageClass, out.Metadata),
 	}
@@ -206,6 +207,7 @@ func (s *Store) Get(ctx context.Context, key string, opts guard.ReadOptions) (gu
 		Date:         answerDate(out.ResultMetadata),
 		SSE:          string(out.ServerSideEncryption),
 		SSEKMSKeyID:  aws.ToString(out.SSEKMSKeyId),
+		TagCount:     int(aws.ToInt32(out.TagCount)),
 		Headers: headers(out.ContentType, out.ContentEncoding, out.ContentDisposition, out.ContentLanguage,
 			out.CacheControl, out.ExpiresString, out.WebsiteRedirectLocation, out.StorageClass, out.Metadata),
 	}

@@ -58,6 +58,7 @@ func object(info minio.ObjectInfo, h http.Header) guard.Object {
 		Date:         date(h),
 		SSE:          h.Get("x-amz-server-side-encryption"),
 		SSEKMSKeyID:  h.Get("x-amz-server-side-encryption-aws-kms-key-id"),
+		TagCount:     info.UserTagCount,
 		Headers: guard.Headers{
 			ContentType:        h.Get("Content-Type"),
 			ContentEncoding:    h.Get("Content-Encoding"),

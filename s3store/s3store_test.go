@@ -413,11 +413,11 @@ func TestHeadAndGetOnTheWire(t *testing.T) {
 				"x-amz-server-side-encryption-aws-kms-key-id": "key-1",
 				"x-amz-meta-fence-token":                      "r1", "x-amz-meta-empty": "", "x-amz-version-id": "v1",
 				"x-amz-server-side-encryption": "aws:kms", "x-amz-checksum-crc32c": "4waSgw==", "x-amz-checksum-type": "FULL_OBJECT",
-				"Date": "Wed, 02 Dec 2026 10:30:00 GMT",
+				"Date": "Wed, 02 Dec 2026 10:30:00 GMT", "x-amz-tagging-count": "2",
 			}))
 			want := guard.Object{
 				ETag: `"e"`, Size: 9, VersionID: "v1", LastModified: time.Date(2026, 12, 2, 10, 0, 0, 0, time.UTC),
-				Date: time.Date(2026, 12, 2, 10, 30, 0, 0, time.UTC), SSE: "aws:kms", SSEKMSKeyID: "key-1",
+				Date: time.Date(2026, 12, 2, 10, 30, 0, 0, time.UTC), SSE: "aws:kms", SSEKMSKeyID: "key-1", TagCount: 2,
 				Headers: guard.Headers{
 					ContentType: "text/plain", ContentEncoding: "gzip", ContentDisposition: "inline", ContentLanguage: "en",
 					CacheControl: "no-store", Expires: "Wed, 02 Dec 2026 11:00:00 GMT", WebsiteRedirect: "/there",

@@ -53,7 +53,7 @@ func TestSecondPutOfAStream(t *testing.T) {
 			t.Fatal(err)
 		}
 		// Only the second of these reads the stream.
-		for _, o := range []guard.PutOptions{{DryRun: true}, {WriteID: guard.WriteID{1}}, {WriteID: guard.WriteID{1}}} {
+		for _, o := range []guard.PutOptions{{DryRun: true}, {WriteID: guard.WriteID{1}}, {DryRun: true, WriteID: guard.WriteID{1}}} {
 			if _, err := f.Put(t.Context(), g, tok, "first", nil, o); err != nil {
 				t.Fatal(err)
 			}

@@ -54,7 +54,8 @@ type UploadOptions struct {
 // ends the sequence. It comes from [UploadOptions.Check], the root of the tree or the context. If the directory
 // src is moved or replaced, Upload stops with [ErrChanged], and writes no file of the new directory. No more
 // files are started once a write has been refused because of a newer owner's claim, or the Journal
-// can't be written any more ([state.ErrGivenUp]).
+// can't be written any more ([state.ErrGivenUp]). If eight files in a row use up their attempts, the store
+// counts as unavailable, and an error ends the sequence.
 //
 // If Put.Wait is set, files that must wait ([guard.Waiting]) are written after all others, at the cost
 // of one more HEAD request each. Wait is called only then.
@@ -112,6 +113,11 @@ type done struct {
 	Result
 	err  error
 	held bool // it is written later, and has no result yet
+}
+
+// StoreResult implements [pool.StoreResult]. An unchanged file does not count, since it may take no request.
+func (d done) StoreResult() (bool, error) {
+	return d.Write.Outcome != "" || d.Outcome == Fetched, d.err
 }
 
 // An uploader uploads the files of one tree.

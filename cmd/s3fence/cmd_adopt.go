@@ -2,6 +2,8 @@ package main
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"iter"
 	"slices"
 	"strings"
@@ -44,7 +46,8 @@ another counter. Use it only when nothing writes those objects with that counter
 With -r, adopt processes the object at URL and all objects under URL/, as rm -r does. With
 --recover, this includes deleted objects. With --source DIR, it adopts only the objects
 that "put -r DIR URL" would write. Prefer --source if other programs also write under URL,
-because sync --delete can delete any object that has been adopted.`,
+because sync --delete can delete any object that has been adopted. If part of DIR can't be
+read, adopt handles the rest and exits with code 20.`,
 		Example: `  # 1. adopt one object into a shared scope
   s3fence adopt --scope nightly/logs s3://bucket/logs/today.log
 
@@ -103,7 +106,7 @@ because sync --delete can delete any object that has been adopted.`,
 			},
 			keys: func(ctx context.Context, g *guard.Guard, key string) iter.Seq2[string, error] {
 				if source != "" {
-					return atLeastOne("adopt --source", source, sourceKeys(ctx, a, source, walk, key))
+					return atLeastOne("adopt --source", source, sourceKeys(ctx, source, walk, key))
 				}
 				// Tombstones of another counter and reverted ones are adopted too.
 				w := guard.WalkOptions{Concurrency: m.concurrency, Tombstones: o.Recover || o.From != guard.IssuerID{}}
@@ -127,16 +130,21 @@ func warnOfEvents(ctx context.Context, a *app, tok guard.Token) {
 	}
 }
 
-// sourceKeys yields the keys that an upload of dir to prefix would write.
-func sourceKeys(ctx context.Context, a *app, dir string, w transfer.Walk, prefix string) iter.Seq2[string, error] {
+// sourceKeys yields the keys that an upload of dir to prefix would write. If part of dir can't be read, it ends
+// with [transfer.ErrUnreadable] after the other keys.
+func sourceKeys(ctx context.Context, dir string, w transfer.Walk, prefix string) iter.Seq2[string, error] {
 	prefix = s3text.Folder(prefix)
 	return func(yield func(string, error) bool) {
+		var unreadable []error
 		for e, err := range transfer.Dir(dir).Files(ctx, w) {
 			if e.Err != nil {
-				a.log.WarnContext(ctx, "skipped, since it can't be uploaded", "error", e.Err)
-			} else if !yield(prefix+e.Name, err) {
+				unreadable = append(unreadable, e.Err)
+			} else if !yield(prefix+e.Name, err) || err != nil {
 				return
 			}
+		}
+		if len(unreadable) > 0 {
+			yield("", fmt.Errorf("%w, so some objects may not have been adopted: %w", transfer.ErrUnreadable, errors.Join(unreadable...)))
 		}
 	}
 }

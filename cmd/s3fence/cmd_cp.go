@@ -36,8 +36,11 @@ or names only a bucket, the name of SRC is appended.
 
 Within one bucket, objects of 6 MiB or more are copied with a server-side multipart copy.
 Cp copies one version of SRC or fails; it never mixes two versions. Any annotations that
-SRC has on AWS are not copied. If you lack permission to read the tags of SRC, cp prints a
-warning and creates the copy without tags.`,
+SRC has on AWS are not copied. Within a bucket, DST keeps the KMS key of SRC unless you
+pass --sse. In another bucket, it gets that bucket's default encryption.
+
+Without permission to read tags, cp refuses a source that the store reports to have some.
+Otherwise it creates the copy without tags, and prints a warning.`,
 		Example: `  # 1. copy an object; the source can also be in another bucket
   s3fence cp --scope s3://bucket/reports/ s3://bucket/reports/today.csv s3://bucket/reports/yesterday.csv
 
@@ -169,20 +172,20 @@ func runCopy(ctx context.Context, a *app, src, dst string, o copyFlags) error {
 		return runMove(ctx, a, j, who, movedObject{from, source}, movedObject{to, at}, info, o.CopyOptions)
 	default:
 		res, err = to.Copy(ctx, who.tok, at.key, version, &o.CopyOptions)
-		if errors.Is(err, sentinel.ErrTagsDenied) { // unlike a move, a copy leaves the tags on the source
+		if errors.Is(err, sentinel.ErrTagsDenied) { // unlike a move, a copy leaves any tags on the source
 			a.log.WarnContext(ctx, "the copy gets no tags, because reading the source's tags needs the s3:GetObjectTagging permission", "url", at.url)
 			o.ReplaceTags = true
 			res, err = to.Copy(ctx, who.tok, at.key, version, &o.CopyOptions)
 		}
 		err = a.interrupted(ctx, at.bucket, at.key, &res, err)
 	}
-	if err == nil && o.version == "" {
+	if err == nil && o.version == "" && from != to {
 		warnEncryption(ctx, a, to, at.key, info, o.CopyOptions)
 	}
 	return a.sayWrite(j, who, res, err)
 }
 
-// warnEncryption warns if a copy has lost the KMS key of its source.
+// warnEncryption warns if a copy in another bucket has another encryption than its source.
 func warnEncryption(ctx context.Context, a *app, to *guard.Guard, key string, source guard.Info, o guard.CopyOptions) {
 	if o.SSE != "" || o.DryRun || !rules.IsAnyKMS(source.SSE) {
 		return

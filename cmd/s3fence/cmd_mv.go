@@ -20,8 +20,7 @@ only if it has not changed since it was copied. In a shared scope, it is replace
 tombstone (see "s3fence help rm").
 
 If the token is not allowed to delete SRC, nothing is copied. If the delete fails after
-the copy, both objects remain and mv reports the error. Within a bucket, DST keeps the KMS
-key of SRC unless you pass --sse.`,
+the copy, both objects remain and mv reports the error.`,
 		Example: `  # 1. rename an object
   s3fence mv --scope s3://bucket/reports/ s3://bucket/reports/today.csv s3://bucket/reports/2026-12-10.csv`,
 	})

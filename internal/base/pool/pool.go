@@ -2,6 +2,7 @@
 package pool
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"sync"
@@ -18,7 +19,7 @@ const MaxConcurrency = 4096
 //
 // more is called before each item. When it returns false or the consumer stops, Run starts no more items and
 // waits for those in progress. An error from items, or the end of ctx, is yielded with a zero result, and
-// ends the sequence in the same way.
+// ends the sequence in the same way. So is an outage of the store, if R is a [StoreResult].
 func Run[T, R any](
 	ctx context.Context, n int, items iter.Seq2[T, error], more func() bool,
 	do func(ctx context.Context, nth int, item T) R,
@@ -81,6 +82,7 @@ type run[T, R any] struct {
 	left    chan struct{} // closed when the consumer has stopped
 	more    func() bool
 	do      func(context.Context, int, T) R
+	breaker breaker
 	wg      sync.WaitGroup
 }
 
@@ -99,7 +101,7 @@ func (r *run[T, R]) feed(ctx context.Context, items iter.Seq2[T, error]) {
 			if atOnce = r.window.enter(weight, r.left); atOnce == 0 {
 				return
 			}
-			err = ctx.Err()
+			err = cmp.Or(ctx.Err(), r.breaker.err())
 		}
 		if err != nil {
 			r.results <- result[R]{err: err}
@@ -119,6 +121,7 @@ func (r *run[T, R]) feed(ctx context.Context, items iter.Seq2[T, error]) {
 				for j := range r.jobs {
 					begun := time.Now()
 					value := r.do(ctx, j.nth, j.item)
+					r.breaker.note(value)
 					r.results <- result[R]{value: value, weight: j.weight, took: time.Since(begun)}
 				}
 			})

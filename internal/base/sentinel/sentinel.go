@@ -49,7 +49,8 @@ var ErrOutOfOrder = errors.New("the store lists keys out of order")
 // ErrInvalidKey is part of a store's error if the store rejects the key itself, so that no object can have it.
 var ErrInvalidKey = errors.New("the store does not accept the key")
 
-// ErrTagsDenied means that nothing was copied, because the tags of the source may not be read.
+// ErrTagsDenied means that nothing was copied, because the tags of the source may not be read. The source is
+// not known to have any.
 var ErrTagsDenied = errors.New("the source's tags would be lost")
 
 // ErrUnderMarker is part of a "fence lost" refusal that the option Adopt avoids: the key's fence record is

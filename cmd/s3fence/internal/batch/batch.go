@@ -31,6 +31,9 @@ type Result struct {
 	File    string // the file to upload
 }
 
+// StoreResult implements [pool.StoreResult].
+func (r Result) StoreResult() (bool, error) { return r.Err == nil, r.Err }
+
 // An Output shows what a Tally counts. Its methods are called one at a time.
 type Output interface {
 	// Show prints a result, except for its error. If that fails, it is not called again.
@@ -73,7 +76,7 @@ type Tally struct {
 const maxUnreadable = 1000
 
 // Run calls do for all items concurrently. An item that is refused or fails does not stop the others,
-// unless failFast is set. An error from items ends it.
+// unless failFast is set. An error from items ends it, and so does an outage of the store.
 func Run[T any](ctx context.Context, t *Tally, concurrency int, failFast bool, items iter.Seq2[T, error], do func(context.Context, T) Result) {
 	type numbered struct {
 		Result
