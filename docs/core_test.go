@@ -79,7 +79,6 @@ var exceptions = []exception{
 
 	{"gateway/list_buckets.go", "ListBuckets", "a listing"},
 	{"s3store/forward_buckets.go", "send", "a GET of the list of buckets"},
-	{"gateway/copy_tags.go", "send", "a HEAD"},
 	{"gateway/list_direct.go", "send", "a listing"},
 	{"gateway/list_resume.go", "send", "a listing"},
 	{"gateway/local.go", "object tryObject tags fail", "answers reads from a Store"},
