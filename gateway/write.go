@@ -132,6 +132,7 @@ func (g *Gateway) write(req *request, w write) (guard.Result, error) {
 		e.Tombstone = e.Tombstone || (res.Outcome == guard.Removed && !s.exclusive())
 		if err == nil {
 			e.Outcome = res.Outcome
+			e.ETag = res.ETag
 		}
 	})
 	return res, err

@@ -58,7 +58,8 @@ run in status and in refusals.
 
 Run normally exits with CMD's exit code. It exits with 17 if CMD did not start because
 another owner holds the lease, with 10 if a newer owner replaced CMD, and with 1 if an
-outage ended CMD. See docs/run.md and docs/reference/run.md.`,
+outage ended CMD. If CMD succeeds, run exits with 21 if it finds an object that bypassed
+s3fence, and with 22 if a write was refused. See docs/run.md and docs/reference/run.md.`,
 		Example: `  # 1. run a program in any language, one instance at a time
   s3fence run s3://bucket/nightly/ -- python nightly.py
 

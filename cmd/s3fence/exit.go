@@ -69,7 +69,7 @@ const exitCodesHelp = `Exit codes:
      18  the issuer refuses to issue a token
      19  the object exists, and --if-absent was given
      20  some source files could not be read; the others were uploaded, but sync deleted nothing
-     21  the command bypassed s3fence, and --require-guarded or --check-bypass was given
+     21  the command bypassed s3fence, or made no guarded write despite --require-guarded
      22  s3fence refused some of the command's writes, although the command succeeded
     124  the command ran for longer than --max-runtime
     130  interrupted

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/endpoint"
@@ -19,26 +20,31 @@ type bypassJSON struct {
 	Incomplete string `json:"bypass_check_incomplete,omitempty"`
 }
 
-// beginBypassCheck begins the complete check if that was asked for, and otherwise the quick one if
-// the scope was given as a URL. It returns nil if there is no check.
-func beginBypassCheck(ctx context.Context, a *app, o gateway.Options, complete bool) (check *endpoint.BypassCheck, err error) {
-	switch {
-	case complete:
-		check, err = endpoint.NewBypassCheck(ctx, o)
-	case a.resolvedName != "":
-		check = endpoint.NewQuickBypassCheck(ctx, o)
+// beginBypassCheck begins the check. complete is the value of --check-bypass. Without that flag only exclusive
+// scopes are checked, since other programs may write beside a shared one. The result is nil if there is no check.
+func beginBypassCheck(ctx context.Context, a *app, o gateway.Options, complete bool) (*endpoint.BypassCheck, error) {
+	if !complete {
+		o.Scopes = slices.DeleteFunc(slices.Clone(o.Scopes), func(s gateway.Scope) bool { return s.Session.Token().Home() == "" })
 	}
-	if check != nil {
-		check.SuspectHidden(a.log, func(scope, url string) bool { return a.mayBeHidden(ctx, scope, url) }, a.mayBeFile)
+	turnedOff := !complete && a.cmd.Flags().Changed("check-bypass")
+	if turnedOff || len(o.Scopes) == 0 {
+		return nil, nil
 	}
-	return check, err
+	_, joins := a.givenToken()
+	joins = joins || slices.ContainsFunc(o.Scopes, func(s gateway.Scope) bool { return a.inRunOf(s.Session.Token().Scope()) })
+	check, err := endpoint.NewBypassCheck(ctx, o, endpoint.BypassOptions{Complete: complete, Claimed: !joins})
+	if err != nil {
+		return nil, err
+	}
+	check.SuspectHidden(a.log, func(scope, url string) bool { return a.mayBeHidden(ctx, scope, url) }, a.mayBeFile)
+	return check, nil
 }
 
 // endBypassCheck looks for objects that were written without s3fence. Its error says why the check is
-// incomplete. A job that was stopped may have bypassed s3fence too, but its quick check gets a time
+// incomplete. A job that was stopped may have bypassed s3fence too, but its default check gets a shorter time
 // limit, because someone is waiting for the run to end.
 func endBypassCheck(ctx context.Context, check *endpoint.BypassCheck, stopped bool) (j bypassJSON, err error) {
-	if check.Quick() && (stopped || ctx.Err() != nil) {
+	if !check.Complete && (stopped || ctx.Err() != nil) {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), owner.StopTimeout)
 		defer cancel()
@@ -68,7 +74,7 @@ func sayBypassed(a *app, j bypassJSON) {
 	}
 }
 
-// err returns the error of --check-bypass, nil if nothing was found.
+// err returns the error for the objects that were found, or nil.
 func (j bypassJSON) err() error {
 	if j.Bypassed == 0 {
 		return nil

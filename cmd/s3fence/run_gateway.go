@@ -39,7 +39,8 @@ func (g *guardFlags) add(all *pflag.FlagSet) {
 	f.StringArrayVar(&g.buckets, "guard-bucket", nil, "location that CMD may write to, as s3://`BUCKET/PREFIX`; may be repeated")
 	f.BoolVar(&g.only, "only-s3", false, "replace CMD's credentials with ones that only the gateway accepts")
 	f.BoolVar(&g.require, "require-guarded", false, "exit with code 21 if CMD succeeds without making a guarded write")
-	f.BoolVar(&g.checking, "check-bypass", false, "after CMD finishes, exit with code 21 if any object was written without s3fence")
+	f.BoolVar(&g.checking, "check-bypass", false, "make the check for writes that bypassed s3fence complete: "+
+		"cover CMD's first second and shared scopes, and lift the time limit; =false turns the check off")
 	f.BoolVar(&g.failRefused, "fail-on-refused", true, "exit with code 22 if CMD succeeds although a write was refused")
 	g.gatewayFlags.add(f)
 	g.addListen(f, "127.0.0.1:0")
@@ -82,7 +83,7 @@ type runEndpoint struct {
 	*endpoint.Endpoint
 	gateway *gateway.Gateway
 	view    *awsenv.View
-	bypass  *endpoint.BypassCheck // set for a URL scope, and with --check-bypass
+	bypass  *endpoint.BypassCheck // nil if there is no check
 	stopped chan struct{}         // closed once a run that was fenced out refuses all writes
 }
 

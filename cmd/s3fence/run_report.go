@@ -51,7 +51,7 @@ type refusedWriteJSON struct {
 }
 
 const (
-	exitUnguarded = 21 // of --require-guarded and --check-bypass
+	exitUnguarded = 21 // of a bypass, and of --require-guarded
 	exitRefused   = 22 // of --fail-on-refused
 
 	maxFindings   = 1000
@@ -70,7 +70,7 @@ type findings struct {
 }
 
 // reportGuarded reports at the end of a run what went through the gateway, and what did not. It
-// returns an error if a flag turns a finding into the exit code, which happens only if the command
+// returns an error if a finding decides the exit code, which happens only if the command
 // succeeded. stopped is why the run has stopped the command, if it has. e is nil with --guard-s3=false.
 func reportGuarded(ctx context.Context, a *app, own *runOwner, e *runEndpoint, f guardFlags, code int, stopped error, j *runJSON) error {
 	succeeded := stopped == nil && code == 0
@@ -95,8 +95,12 @@ func reportGuarded(ctx context.Context, a *app, own *runOwner, e *runEndpoint, f
 		found.bypassed = j.err()
 		sayBypassed(a, j.bypassJSON)
 	}
-	if !f.checking || !succeeded { // the check does not decide the exit code
-		found.warnOfBypass(ctx, a, f)
+	// What does not decide the exit code is a warning.
+	if found.bypassed != nil && !succeeded {
+		a.log.WarnContext(ctx, found.bypassed.Error())
+	}
+	if found.incomplete != nil && (!f.checking || !succeeded) {
+		a.log.WarnContext(ctx, found.incomplete.Error())
 	}
 	usedCommands := notes.Synced() || notes.Attempted() // they may have had nothing to write
 	// An object that bypassed s3fence during the run points to the endpoint, so the note about pipes would mislead.
@@ -168,10 +172,10 @@ func findWrites(a *app, own *runOwner, e *runEndpoint, j *runJSON) (found findin
 	return found
 }
 
-// verdict returns the error that the flags require for the findings, for a command that has succeeded.
+// verdict returns the error for the findings, for a command that has succeeded.
 func (found findings) verdict(f guardFlags) error {
 	switch {
-	case found.bypassed != nil && f.checking:
+	case found.bypassed != nil:
 		return found.bypassed
 	case found.refused > 0 && f.failRefused:
 		return refusedWritesError(found.refused, found.refusals)
@@ -194,19 +198,6 @@ func (found findings) sayWrites(a *app, stopped error) {
 	}
 	if found.refused > shownFindings {
 		a.site.Notef("and %d more; --json lists up to %d", found.refused-shownFindings, maxFindings)
-	}
-}
-
-func (found findings) warnOfBypass(ctx context.Context, a *app, f guardFlags) {
-	if found.bypassed != nil {
-		text := found.bypassed.Error()
-		if !f.checking {
-			text += ". With --check-bypass, run checks every object and fails on such a write"
-		}
-		a.log.WarnContext(ctx, text)
-	}
-	if found.incomplete != nil {
-		a.log.WarnContext(ctx, found.incomplete.Error())
 	}
 }
 

@@ -405,7 +405,7 @@ func TestServeDeadlineLimitsTheBypassCheck(t *testing.T) {
 			t.Errorf("%s: %s", b.last.Reason, b.last.Error)
 		}
 	})
-	for _, flag := range []string{"--check-bypass=true", "--check-bypass=false"} {
+	for _, flag := range []string{"--check-bypass", "--quiet=false"} {
 		withBlockSite(t, flag, func(t *testing.T, s blockSite) {
 			l, hang := hanging("HEAD")
 			b := s.enter(l, killedIn(3*time.Second), flag)

@@ -91,14 +91,14 @@ func TestHiddenPrefix(t *testing.T) {
 			{"put --scope $OUT/ --dryrun main_test.go $OUT", "", 2, refusal},
 		}},
 		"rm of an object that hides others": {steps: []step{
-			{"run $OUT/", "$DIRECT put $OUT/d/x x put $OUT/d x", 0, ""},
+			{"run $OUT/ --check-bypass=false", "$DIRECT put $OUT/d/x x put $OUT/d x", 0, ""},
 			{"rm -r --dryrun --scope $OUT/ $OUT/", "", 0, "would be deleted 1,"},
 			{"rm -r -q --scope $OUT/ $OUT/", "", 1, remain},
 			{"rm -r --scope $OUT/ $OUT/", "", 0, "deleted .*/d/x"},
 			{"rm -r --scope $OUT/ $OUT/", "", 0, "deleted 0,"},
 		}},
 		"rm of a hidden prefix": {steps: []step{
-			{"run $OUT", "$DIRECT put $OUT/x x put $OUT x", 0, ""},
+			{"run $OUT --check-bypass=false", "$DIRECT put $OUT/x x put $OUT x", 0, ""},
 			{"rm -r --dryrun --scope $OUT/ $OUT/", "", 1, unlisted},
 			{"rm -r --scope $OUT/ $OUT/", "", 1, unlisted},
 			{"rm -r --scope $OUT/ $OUT", "", 1, remain},
@@ -107,7 +107,7 @@ func TestHiddenPrefix(t *testing.T) {
 		"a mirror of a deeper hidden prefix": {versioned: true, steps: []step{
 			{"run $OUT/", "$JOB put $OUT/data x put $OUT/d/e/x x", 0, ""},
 			{"sync $OUT/ $DIR", "", 0, ""},
-			{"run $OUT/", "$DIRECT put $OUT/d x rm $OUT/d", 0, ""},
+			{"run $OUT/ --check-bypass=false", "$DIRECT put $OUT/d x rm $OUT/d", 0, ""},
 			{"sync --delete $OUT/ $DIR", "", 1, "x stays, because its object may exist"},
 			{"rm --scope $OUT/ $OUT/d/e/x", "", 0, ""},
 			{"sync --delete $OUT/ $DIR", "", 0, "deleted 1,"},

@@ -196,7 +196,7 @@ func TestOverdueLeaseShowsItsAge(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	env := []string{"S3FENCE_LOCAL=" + dir, "S3FENCE_SCOPE=s"}
-	killed := begin(t, nil, env, "run", "--ttl", "1h", "--", "sh", "-c", "echo begun; "+whileRunLives)
+	killed := begin(t, nil, env, "run", "--guard-s3=false", "--ttl", "1h", "--", "sh", "-c", "echo begun; "+whileRunLives)
 	killed.line("begun")
 	killed.send(syscall.SIGKILL)
 	killed.end(-1)

@@ -11,7 +11,7 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
-// Under a URL, run names what its job has written around the guard, and nothing else.
+// A run names what its job has written without s3fence, and nothing else.
 func TestRunNamesBypassedObjects(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
@@ -26,14 +26,29 @@ func TestRunNamesBypassedObjects(t *testing.T) {
 
 	// An object from just before the first use, and then one that another scope's job has written.
 	u.run(t, 0, "^$", "run", "-q", u.url+"other/", "--", "sh", "-c", "$AROUND put $OUT/before x")
-	run(u, 0, "^"+named+u.url+"out/data\n$", "$JOB put $OUT/_SUCCESS x; echo x | s3fence put -q - $OUT/own; $AROUND put $OUT/data x", "-q", "--require-guarded")
+	run(u, 21, "^"+named+u.url+"out/data\ns3fence: 1 object written", "$JOB put $OUT/_SUCCESS x; echo x | s3fence put -q - $OUT/own; $AROUND put $OUT/data x", "-q", "--require-guarded")
 	run(u, 0, "^s3fence: 0 writes through the gateway, 0 refused, 0 reads\ns3fence: commands after .* are outside the run.*\n$", "true")
-	if said := run(u, 0, "another endpoint", "$AROUND put $OUT/direct x"); strings.Contains(said, "outside the run") {
+	if said := run(u, 21, "another endpoint", "$AROUND put $OUT/direct x"); strings.Contains(said, "outside the run") {
 		t.Errorf("the cause is the endpoint, but it says:\n%s", said)
 	}
 	run(u, 21, "another endpoint.*\n.*outside the run", "true", "--require-guarded")
-	run(u, 3, named+u.url+"out/failed\n.*warning: 1 object written without s3fence.*With --check-bypass", "$AROUND put $OUT/failed x; exit 3")
-	run(u, 0, `"outcome":"done".*"bypassed":1,"bypassed_urls":\["`+u.url+`out/data"\]}`, "$AROUND put $OUT/data y", "--json")
+	run(u, 3, named+u.url+"out/failed\n.*warning: 1 object written without s3fence", "$AROUND put $OUT/failed x; exit 3")
+	run(u, 21, `"reason":"failed".*"bypassed":1,"bypassed_urls":\["`+u.url+`out/data"\]}`, "$AROUND put $OUT/data y", "--json")
+	run(u, 0, "^$", "$AROUND put $OUT/marker/ ''", "-q")
+	run(u, 0, "^$", "$AROUND put $OUT/unchecked x", "-q", "--check-bypass=false")
+
+	// A run that joins an owner does not answer for the earlier objects of that owner.
+	token := strings.TrimSpace(run(u, 0, "", "echo $S3FENCE_TOKEN; $AROUND put $OUT/earlier x", "-q", "--check-bypass=false"))
+	run(u, 0, "^$", "true", "-q", "--token", token)
+
+	// An exclusive scope is checked under its name too, and a shared one only on request.
+	byName := u.with("S3FENCE_ISSUER", "s3://"+u.bucket)
+	byName.run(t, 0, "", "init", "--scope", "own", "--exclusive", u.url+"own/")
+	byName.run(t, 21, named, "run", "--scope", "own", "--", "sh", "-c", "$AROUND put "+u.url+"own/k x")
+	byName.run(t, 0, "", "init", "--scope", "shared")
+	shared := []string{"--scope", "shared", "--guard-bucket", u.url + "in/", "--", "sh", "-c", "$AROUND put " + u.url + "in/k x"}
+	byName.run(t, 0, "^$", append([]string{"run", "-q"}, shared...)...)
+	byName.run(t, 21, named, append([]string{"run", "--check-bypass"}, shared...)...)
 
 	blind := u.behind(t, func(r *http.Request) bool { return r.URL.Query().Has("list-type") })
 	run(blind, 0, "warning: the check for writes that bypassed s3fence is incomplete: .*denied", "true")
@@ -50,7 +65,7 @@ func TestRunNamesBypassedObjects(t *testing.T) {
 	run(u, 21, named+u.url+"out\n", "$AROUND put $OUT x", "-q", "--check-bypass")
 	const hidden = "s3fence: the check .* is incomplete: the listing of .*\n$"
 	run(u, 0, "^"+hidden, "true", "-q")
-	run(u, 0, "^"+named+u.url+"out\n"+hidden, "$AROUND put $OUT y", "-q")
+	run(u, 21, "^"+named+u.url+"out\ns3fence: the check .* is incomplete", "$AROUND put $OUT y", "-q")
 }
 
 // A step reads the fence of its run at the run's endpoint, and fails if it may not.

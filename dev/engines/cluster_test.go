@@ -39,8 +39,8 @@ var clusters = []cluster{
 // The recipe.
 const (
 	initialize = `s3fence init --scope "$SCOPE" --exclusive "$OUT/"`
-	drive      = `s3fence run --scope "$SCOPE" --guard-s3 --check-bypass -- `
-	join       = `s3fence run --token "$TOKEN" --guard-s3 -- `
+	drive      = `s3fence run --scope "$SCOPE" --check-bypass -- `
+	join       = `s3fence run --token "$TOKEN" --check-bypass=false -- `
 	serve      = `s3fence serve --token "$TOKEN"`
 )
 
@@ -115,7 +115,7 @@ func TestCluster(t *testing.T) {
 	}
 }
 
-// Only the driver's --check-bypass reports a worker that writes directly to the store.
+// The driver reports a worker that writes directly to the store.
 func TestWorkerWithoutAGateway(t *testing.T) {
 	heavy(t)
 	s := newSite(t)
@@ -125,9 +125,6 @@ func TestWorkerWithoutAGateway(t *testing.T) {
 	s.run(initialize)
 	const worker = `env S3FENCE_ENDPOINT="$AWS_ENDPOINT_URL" S3FENCE_ACCESS_KEY_ID="$AWS_ACCESS_KEY_ID" ` +
 		`S3FENCE_SECRET_ACCESS_KEY="$AWS_SECRET_ACCESS_KEY" duckdb -bail -f job.sql`
-	if said := s.run(strings.Replace(drive, "--check-bypass", "", 1) + worker); strings.Contains(said, "written without s3fence") {
-		t.Errorf("the recipe does not need the flag:\n%s", said)
-	}
 	s.start(drive + worker).exits(21)
 }
 

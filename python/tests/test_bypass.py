@@ -29,9 +29,12 @@ if MINIO:  # the embedded store has no client but s3fence
             owner.client().put_object(Bucket=bucket, Key="reports/_SUCCESS", Body=b"")
         assert not caplog.messages
 
-        with s3fence.guard(url):
+        with pytest.raises(s3fence.Error, match=f"written without s3fence: '{url}data';"), s3fence.guard(url):
             own.put_object(Bucket=bucket, Key="reports/data", Body=b"")
-        assert f"written without s3fence: '{url}data';" in caplog.text
+
+        with s3fence.guard(url, check_bypass=False):
+            own.put_object(Bucket=bucket, Key="reports/unchecked", Body=b"")
+        assert not caplog.messages
 
         with (
             pytest.raises(s3fence.Error, match=f"written without s3fence: '{url}more';"),

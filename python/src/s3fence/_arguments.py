@@ -52,7 +52,7 @@ def flags_for(
         raise _wrong_type("options", options, "a list of str")
     if lease not in (True, False):
         raise _wrong_type("lease", lease, "True or False")
-    if check_bypass not in (True, False):
+    if check_bypass not in (True, False, None):
         raise _wrong_type("check_bypass", check_bypass, "True or False")
     if take_over not in (True, False):
         raise _wrong_type("take_over", take_over, "True or False")
@@ -81,8 +81,8 @@ def flags_for(
         raise ValueError("take_over takes the lease, so it doesn't go with number, token or lease=False")
     if deadline is not None:
         flags.append(f"--deadline={time.time() * 1000:.0f},{_unix_time(deadline) * 1000:.0f}")
-    if check_bypass:
-        flags.append("--check-bypass")
+    if check_bypass is not None:
+        flags.append("--check-bypass" if check_bypass else "--check-bypass=false")
     options = [_text("an entry of options", option) for option in options]
     return [*flags, "--log-format=text", *options, "--", *(_text("a URL after scope", url) for url in urls)]
 

@@ -166,7 +166,7 @@ def guard(
     lease: bool = True,
     wait: float | timedelta = DEFAULT_WAIT,
     options: Sequence[str] = (),
-    check_bypass: bool = False,
+    check_bypass: bool | None = None,
     take_over: bool = False,
     file: bool = False,
     deadline: _LambdaContext | datetime | None = None,
@@ -189,7 +189,8 @@ def guard(
         wait: How long to wait if another owner holds the lease, in seconds or as a timedelta.
             With `deadline`, the default is half of the time until the block is cut off.
         options: Additional flags for `s3fence serve`, such as ["--ttl=10s"].
-        check_bypass: Whether to check all objects when the block ends, and fail if any was written without s3fence.
+        check_bypass: By default, a block that owns an exclusive scope ends with a time-limited check for objects
+            that were written without s3fence. True makes the check complete, in any scope. False turns it off.
         take_over: Whether to seize the lease immediately, for example because its holder hangs.
         file: Whether `scope` names one object, new or existing. Its key is taken literally, and can't end in a slash.
         deadline: When the program will be killed: Lambda's context, or a timezone-aware datetime. A third of the
@@ -203,7 +204,7 @@ def guard(
     Raises:
         LeaseHeld: On entering the block, if another owner holds the lease.
         Stale: On entering, if a newer owner exists. On leaving, if a write was stale or the lease was lost.
-        Error: If s3fence refuses or fails for another reason, the gateway exits early, or `check_bypass` finds
+        Error: If s3fence refuses or fails for another reason, the gateway exits early, or the block finds
             an object that was written without s3fence.
     """
     flags = flags_for(

@@ -229,7 +229,7 @@ class Serve:
         return self._begun and self._result.get("reason") == "interrupted"
 
     def report_bypass(self, *, may_fail: bool) -> Error | None:
-        """Warn about writes that bypassed s3fence, or return them as an error if check_bypass and may_fail are set."""
+        """Return the writes that bypassed s3fence as an error if may_fail is set, and otherwise warn about them."""
         found = []
         if count := self._result.get("bypassed", 0):
             urls = self._result["bypassed_urls"][:_SHOWN]
@@ -237,7 +237,7 @@ class Serve:
             found.append(f"written without s3fence: {names}; only the clients of the block's owner are guarded")
         if why := self._result.get("bypass_check_incomplete"):
             found.append(f"the check for writes that bypassed s3fence is incomplete: {why}")
-        if found and may_fail and "--check-bypass" in self._args:
+        if found and may_fail and (count or "--check-bypass" in self._args):
             return Error("\n".join(found))
         for line in found:
             log.warning("%s", line)

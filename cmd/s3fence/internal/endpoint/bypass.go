@@ -20,43 +20,46 @@ import (
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
-// A BypassCheck finds the objects that were written bypassing a gateway: those under its prefixes that
-// the store dates after the start, and that have no fence record or have kept that of a previous owner.
+// A BypassCheck finds the objects that were written bypassing a gateway: those under its prefixes that the
+// store certainly dates after the start, and that have no fence record or have kept that of a previous owner.
 type BypassCheck struct {
+	BypassOptions
 	prefixes []*guardedPrefix
-	// quick means that the check has the limits below.
-	quick bool
-	// start is when a quick check began.
-	start time.Time
-	// starting reads the start times of a quick check, and cancel ends that.
+	start    time.Time
+	// starting reads the stores' clocks, and cancel ends that.
 	starting sync.WaitGroup
 	cancel   context.CancelFunc
-	// listed and read count the objects so far.
-	listed, read int
+	changes  changes
+	// listed counts the objects so far, and last is the URL of the latest.
+	listed int
+	last   string
 	// run has the notes of the job's s3fence commands.
 	run nested.Run
 	log *slog.Logger
 }
 
-// The limits of a quick check, for all its prefixes together. docs/reference/run.md states them.
-const (
-	maxListed = 10_000
-	maxRead   = 1000
-	maxTime   = 30 * time.Second
-)
+// BypassOptions are the options of [NewBypassCheck].
+type BypassOptions struct {
+	// Complete delays the start, so that the check covers the job's first second, and lifts the time limit.
+	Complete bool
+	// Claimed means that this process has claimed the scopes with new tokens, so that a claim is part of the run.
+	Claimed bool
+}
+
+// maxTime limits a check that is not complete. docs/reference/run.md states it.
+const maxTime = 30 * time.Second
+
+var errTimeLimit = fmt.Errorf("its time limit is %v, which --check-bypass lifts", maxTime)
 
 type guardedPrefix struct {
 	guard  *guard.Guard
 	prefix string
 	token  guard.Token
-	since  time.Time // by the store's clock
-	err    error     // why since is not known
+	// since is the earliest time, by the store's clock, that is certainly part of the run.
+	since time.Time
 	// begunBy is a time by which the check had certainly begun, and so the wait for previous owners was over.
 	begunBy time.Time
-	// retagged is set once the job has changed an object's tags or ACL. On older Ceph, that renews the object's time.
-	retagged atomic.Bool
-	// fractions is set if the store's listings are known to have fractions of a second.
-	fractions bool
+	err     error // why these times are not known
 	// mayBeHidden is set by [BypassCheck.SuspectHidden]. listed means that the listing has shown more than a folder marker.
 	mayBeHidden, listed bool
 	// mayBeFile means that the prefix comes from a fence, which adds a slash to a file's URL too.
@@ -75,17 +78,18 @@ func prefixesOf(o gateway.Options) (prefixes []*guardedPrefix) {
 	return prefixes
 }
 
-// NewBypassCheck begins a complete check. It reads the clocks of the stores that a gateway writes to.
-// They show whole seconds, so it waits for the next one: what is dated earlier was there before.
-func NewBypassCheck(ctx context.Context, o gateway.Options) (*BypassCheck, error) {
-	c := &BypassCheck{prefixes: prefixesOf(o)}
-	for _, p := range c.prefixes {
-		date, err := p.clock(ctx)
-		if err != nil {
-			return nil, fmt.Errorf("check for writes that bypassed s3fence: %w", err)
-		}
-		p.since = date.Add(time.Second)
-		p.begunBy = p.since
+// NewBypassCheck begins the check of the scopes of a gateway, by reading the clocks of their stores. It does that in
+// the background, unless the check is complete. The clocks show whole seconds, so a complete check also waits for
+// the next second.
+func NewBypassCheck(ctx context.Context, o gateway.Options, opts BypassOptions) (*BypassCheck, error) {
+	c := &BypassCheck{BypassOptions: opts, prefixes: prefixesOf(o), start: time.Now()}
+	if !c.Complete {
+		ctx, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
+		c.starting.Go(func() { _ = c.begin(ctx, o) }) // Find tries again
+		return c, nil
+	}
+	if err := c.begin(ctx, o); err != nil {
+		return nil, fmt.Errorf("check for writes that bypassed s3fence: %w", err)
 	}
 	select {
 	case <-time.After(time.Second):
@@ -95,55 +99,50 @@ func NewBypassCheck(ctx context.Context, o gateway.Options) (*BypassCheck, error
 	}
 }
 
-// NewQuickBypassCheck begins a check whose cost is limited. It returns immediately, and reads the
-// clocks in the background.
-func NewQuickBypassCheck(ctx context.Context, o gateway.Options) *BypassCheck {
-	c := &BypassCheck{prefixes: prefixesOf(o), quick: true}
-	ctx, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
-	c.start = time.Now()
-	c.starting.Go(func() {
-		for _, p := range c.prefixes {
-			claimed := fenceTime(ctx, o, p.token) // first, since the job's writes may change the fence
-			date := p.estimateStart(ctx, c.start)
-			// The estimate can be a second before the start, and the owner's claim is usually closer to it.
-			if claimed.After(p.since) && claimed.Before(date.Add(time.Second)) {
-				p.since = claimed
-			}
-			p.fractions = claimed.Nanosecond() != 0
+// maxClaimAge is how long before the start a claim may be, to count as the start. An older one was followed by a wait.
+const maxClaimAge = 2 * time.Second
+
+// begin finds the start of the run for each prefix.
+func (c *BypassCheck) begin(ctx context.Context, o gateway.Options) error {
+	for _, p := range c.prefixes {
+		var claimed time.Time
+		if c.Claimed {
+			claimed = fenceTime(ctx, o, p.token) // first, since the job's writes may change the fence
 		}
-	})
-	return c
+		date := p.readClock(ctx, c.start)
+		if p.err != nil {
+			return p.err
+		}
+		// The store dates the claim as it dates the objects, which may be more precise than its clock.
+		if claimed.After(date.Add(-time.Since(c.start)-maxClaimAge)) && !claimed.After(date.Add(time.Second)) {
+			p.since = claimed.Add(time.Nanosecond)
+		}
+	}
+	return nil
 }
 
-// estimateStart sets the earliest and the latest time that the store's clock may have shown at start. It returns
-// the store's time.
-func (p *guardedPrefix) estimateStart(ctx context.Context, start time.Time) (date time.Time) {
-	asked := time.Since(start)
-	date, p.err = p.clock(ctx)
-	p.since = date.Add(-time.Since(start))
-	p.begunBy = date.Add(time.Second - asked)
-	return date
-}
-
-// clock returns the store's time, rounded down to a second.
-func (p *guardedPrefix) clock(ctx context.Context) (date time.Time, err error) {
+// readClock sets the times of p to the latest that the store's clock may have shown at start. It returns the
+// store's time, rounded down to a second.
+func (p *guardedPrefix) readClock(ctx context.Context, start time.Time) (date time.Time) {
 	key := p.prefix + "s3fence-clock"
 	key = key[:min(len(key), guard.MaxKey)] // the prefix of a file may leave no room
-	err = p.guard.Retry(ctx, func(ctx context.Context) error {
+	var asked time.Duration
+	p.err = p.guard.Retry(ctx, func(ctx context.Context) error {
+		asked = time.Since(start)
 		obj, err := p.guard.Store().Head(ctx, key, guard.HeadOptions{})
-		date = obj.Date
+		date = cmp.Or(obj.Date, time.Now()).Truncate(time.Second)
 		if errors.Is(err, guard.ErrNotFound) {
 			return nil
 		}
 		return err
 	})
-	if err != nil {
-		return date, fmt.Errorf("read the store's clock: %w", err)
+	if p.err != nil {
+		p.err = fmt.Errorf("read the store's clock: %w", p.err)
+		return date
 	}
-	if date.IsZero() {
-		date = time.Now()
-	}
-	return date.Truncate(time.Second), nil
+	p.begunBy = date.Add(time.Second - asked)
+	p.since = p.begunBy
+	return date
 }
 
 // fenceTime returns when the fence of an exclusive scope was last changed, or zero if that is not known.
@@ -169,15 +168,12 @@ func listedTime(ctx context.Context, g *guard.Guard, key string) time.Time {
 	return time.Time{}
 }
 
-// Quick reports whether the check is that of [NewQuickBypassCheck].
-func (c *BypassCheck) Quick() bool { return c.quick }
-
 // Find counts the objects that were written bypassing the gateway, and names up to limit. An error
 // says why there may be more.
 func (c *BypassCheck) Find(ctx context.Context, limit int) (n int64, urls []string, err error) {
-	if c.quick {
+	if !c.Complete {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, maxTime)
+		ctx, cancel = context.WithTimeoutCause(ctx, maxTime, errTimeLimit)
 		defer cancel()
 		context.AfterFunc(ctx, c.cancel)
 		c.starting.Wait()
@@ -192,15 +188,15 @@ func (c *BypassCheck) Find(ctx context.Context, limit int) (n int64, urls []stri
 		}
 	}
 	for _, p := range c.prefixes {
-		if p.err != nil { // an outage at the job's start may be over
-			p.estimateStart(ctx, c.start)
+		if p.since.IsZero() { // an outage at the job's start may be over
+			p.readClock(ctx, c.start)
 		}
 		if p.err != nil {
 			err = cmp.Or(err, p.err)
 			continue
 		}
 		var namesake errgroup.Group
-		namesake.Go(func() error { return p.findFolderName(ctx, found) })
+		namesake.Go(func() error { return c.findFolderName(ctx, p, found) })
 		inFolder := c.find(ctx, p, found)
 		err = cmp.Or(err, inFolder, namesake.Wait())
 		if err == nil {
@@ -210,32 +206,33 @@ func (c *BypassCheck) Find(ctx context.Context, limit int) (n int64, urls []stri
 			break
 		}
 	}
+	if err != nil && errors.Is(context.Cause(ctx), errTimeLimit) {
+		err = errTimeLimit
+	}
+	if err != nil && ctx.Err() != nil && c.listed > 0 {
+		err = fmt.Errorf("it stopped at object number %d, %s: %w", c.listed, c.last, err)
+	}
 	slices.Sort(urls)
 	return n, urls, err
 }
 
-// isNew reports whether an object with this time may have been written since the start.
-func (p *guardedPrefix) isNew(modified time.Time) bool {
-	if modified.Nanosecond() == 0 && !p.fractions { // it may have been rounded down
-		return !modified.Before(p.since.Truncate(time.Second))
+// bypassed reports whether the object at key, with this record, which may be nil, and this time was written without
+// s3fence since the start. In an exclusive scope, no previous owner can write after the start. An object with such an
+// owner's record was therefore rewritten by a client that keeps metadata, as s3fs-fuse does.
+func (c *BypassCheck) bypassed(p *guardedPrefix, key string, r *guard.Record, modified time.Time) bool {
+	if modified.Before(p.since) || c.changes.retagged(p.guard.Store().URL(key)) {
+		return false
 	}
-	return !modified.Before(p.since)
-}
-
-// bypassed reports whether an object with this record, which may be nil, and this time was written without s3fence
-// since the start. In an exclusive scope, no previous owner can write after the start. An object with such an owner's
-// record was therefore rewritten by a client that keeps metadata, as s3fs-fuse does.
-func (p *guardedPrefix) bypassed(r *guard.Record, modified time.Time) bool {
 	if r == nil {
-		return p.isNew(modified)
+		return true
 	}
 	ofPreviousOwner := p.token.Home() != "" && r.Issuer == p.token.Issuer() && r.Scope == p.token.Scope() && r.Number < p.token.Number()
-	return ofPreviousOwner && !modified.Before(p.begunBy) && !p.retagged.Load()
+	return ofPreviousOwner && !modified.Before(p.begunBy)
 }
 
 // findFolderName checks the key that equals the prefix without its slash, such as "out" for "out/". An
 // exclusive scope owns that key too.
-func (p *guardedPrefix) findFolderName(ctx context.Context, found func(url string)) error {
+func (c *BypassCheck) findFolderName(ctx context.Context, p *guardedPrefix, found func(url string)) error {
 	key, isFolder := strings.CutSuffix(p.prefix, "/")
 	if !isFolder || p.token.Home() == "" {
 		return nil
@@ -245,14 +242,10 @@ func (p *guardedPrefix) findFolderName(ctx context.Context, found func(url strin
 		return nil
 	}
 	latest := info.LastModified.Truncate(time.Second).Add(time.Second - 1) // the time in a HEAD response is rounded down
-	if !exists || !p.bypassed(info.Record, latest) {
+	if !exists || !c.bypassed(p, key, info.Record, latest) {
 		return err
 	}
-	unlisted := latest
-	if info.Record != nil { // it must be certainly new
-		unlisted = info.LastModified
-	}
-	if p.bypassed(info.Record, cmp.Or(listedTime(ctx, p.guard, key), unlisted)) {
+	if c.bypassed(p, key, info.Record, cmp.Or(listedTime(ctx, p.guard, key), info.LastModified)) {
 		found(info.URL)
 	}
 	return err
@@ -278,21 +271,14 @@ func (c *BypassCheck) find(ctx context.Context, p *guardedPrefix, found func(url
 		}
 		c.listed++
 		p.listed = p.listed || info.Key != p.prefix
-		if c.quick && c.listed > maxListed {
-			stopped = fmt.Errorf("it lists only the first %d objects", maxListed)
-			break
-		}
-		if err != nil || !p.bypassed(info.Record, info.LastModified) {
+		c.last = info.URL
+		isMarker := strings.HasSuffix(info.Key, "/") && info.Size == 0 // it has no data, and some stores keep no metadata for it
+		if err != nil || isMarker || !c.bypassed(p, info.Key, info.Record, info.LastModified) || c.changes.wrote(info.URL, info.ETag) {
 			continue
-		}
-		c.read++
-		if c.quick && c.read > maxRead {
-			stopped = fmt.Errorf("it reads only the first %d new objects", maxRead)
-			break
 		}
 		heads.Go(func() error { // few listings have the records
 			head, exists, err := p.stat(hctx, info.Key)
-			if exists && p.bypassed(head.Record, info.LastModified) {
+			if exists && c.bypassed(p, info.Key, head.Record, info.LastModified) {
 				found(info.URL)
 			}
 			return err

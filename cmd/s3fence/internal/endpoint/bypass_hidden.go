@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"strings"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/nested"
@@ -45,15 +44,8 @@ func (c *BypassCheck) Follow(e *Endpoint, run nested.Run) (err error) {
 
 func (p *guardedPrefix) url() string { return p.guard.Store().URL(p.prefix) }
 
-// retagging are the operations that change an object and keep its fence record.
-var retagging = []string{"PutObjectTagging", "DeleteObjectTagging", "PutObjectAcl", "PutObjectLegalHold", "PutObjectRetention"}
-
 func (c *BypassCheck) observe(e gateway.Event) {
-	if slices.Contains(retagging, e.Operation) {
-		for _, p := range c.prefixes {
-			p.retagged.Store(true)
-		}
-	}
+	c.changes.observe(e)
 	if e.Outcome == "" {
 		return
 	}

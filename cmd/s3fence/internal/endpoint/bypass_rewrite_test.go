@@ -48,23 +48,23 @@ func (s *oneObjectStore) List(_ context.Context, o guard.ListOptions) iter.Seq2[
 // The job has token 5. The check begins in the middle of a second.
 func TestBypassCheckFindsARewriteWithOldMetadata(t *testing.T) {
 	for name, tt := range map[string]struct {
-		number        int64
-		after         time.Duration // since the check began
-		quick, shared bool
-		otherScope    bool
-		event         gateway.Event
-		found         int64
+		number          int64
+		after           time.Duration // since the check began
+		limited, shared bool
+		otherScope      bool
+		event           gateway.Event
+		found           int64
 	}{
-		"an older token":             {number: 4, after: time.Second, found: 1},
-		"in a quick check":           {number: 4, after: time.Second, quick: true, found: 1},
-		"just before the job":        {number: 4, after: -time.Millisecond},
-		"just before a quick check":  {number: 4, after: -time.Millisecond, quick: true},
-		"the job's token":            {number: 5, after: time.Second},
-		"a newer owner":              {number: 6, after: time.Second},
-		"a shared scope":             {number: 4, after: time.Second, shared: true},
-		"another scope":              {number: 4, after: time.Second, otherScope: true},
-		"the job has changed tags":   {number: 4, after: time.Second, event: gateway.Event{Operation: "PutObjectTagging", Write: true}},
-		"the job has only read tags": {number: 4, after: time.Second, event: gateway.Event{Operation: "GetObjectTagging"}, found: 1},
+		"an older token":                {number: 4, after: time.Second, found: 1},
+		"in the default check":          {number: 4, after: time.Second, limited: true, found: 1},
+		"just before the job":           {number: 4, after: -time.Millisecond},
+		"just before the default check": {number: 4, after: -time.Millisecond, limited: true},
+		"the job's token":               {number: 5, after: time.Second},
+		"a newer owner":                 {number: 6, after: time.Second},
+		"a shared scope":                {number: 4, after: time.Second, shared: true},
+		"another scope":                 {number: 4, after: time.Second, otherScope: true},
+		"the job has changed tags":      {number: 4, after: time.Second, event: gateway.Event{Operation: "PutObjectTagging", Write: true}},
+		"the job has only read tags":    {number: 4, after: time.Second, event: gateway.Event{Operation: "GetObjectTagging"}, found: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, store := range []*oneObjectStore{{key: "out/k"}, {key: "out/k", listsMetadata: true}, {key: "out"}} {
@@ -76,11 +76,8 @@ func TestBypassCheckFindsARewriteWithOldMetadata(t *testing.T) {
 						store.record.Scope = "other"
 					}
 					o := jobOptions(t, store)
-					var check *BypassCheck
-					var err error
-					if tt.quick {
-						check = NewQuickBypassCheck(t.Context(), o)
-					} else if check, err = NewBypassCheck(t.Context(), o); err != nil {
+					check, err := NewBypassCheck(t.Context(), o, BypassOptions{Complete: !tt.limited})
+					if err != nil {
 						t.Fatal(err)
 					}
 					time.Sleep(time.Minute)

@@ -20,8 +20,10 @@ type crowdedStore struct {
 	guard.Store
 	objects  int
 	modified time.Time
-	delay    time.Duration
-	heads    atomic.Int64
+	suffix   string // of each key
+	// delay is the time for reading the clock, and perPage that for 1,000 entries of the listing.
+	delay, perPage time.Duration
+	heads          atomic.Int64
 }
 
 func storeTime() time.Time { return time.Now().Add(-time.Hour) }
@@ -41,62 +43,58 @@ func (s *crowdedStore) Head(ctx context.Context, key string, _ guard.HeadOptions
 	}
 }
 
-func (s *crowdedStore) List(_ context.Context, o guard.ListOptions) iter.Seq2[guard.Listed, error] {
+func (s *crowdedStore) List(ctx context.Context, o guard.ListOptions) iter.Seq2[guard.Listed, error] {
 	return func(yield func(guard.Listed, error) bool) {
 		for i := range s.objects {
-			if !yield(guard.Listed{Key: fmt.Sprintf("%s%05d", o.Prefix, i), Version: guard.Version{LastModified: s.modified}}, nil) {
+			if i%1000 == 999 {
+				time.Sleep(s.perPage)
+			}
+			l := guard.Listed{Key: fmt.Sprintf("%s%05d%s", o.Prefix, i, s.suffix), Version: guard.Version{ETag: `"listed"`, LastModified: s.modified}}
+			if !yield(l, ctx.Err()) {
 				return
 			}
 		}
 	}
 }
 
-func TestBypassCheckLimits(t *testing.T) {
+func TestBypassCheck(t *testing.T) {
 	for name, tt := range map[string]struct {
-		objects    int
-		age, delay time.Duration
-		complete   bool
-		found      int64
-		incomplete string
+		objects               int
+		after, delay, perPage time.Duration // after is the objects' time since the start
+		suffix                string
+		gatewayETag           string // of a write of the first object
+		complete              bool
+		found                 int64
+		incomplete            string
 	}{
-		"old objects":           {objects: maxListed, age: 2 * time.Second},
-		"too many old objects":  {objects: maxListed + 1, age: time.Minute, incomplete: "lists only"},
-		"new objects":           {objects: maxRead, found: maxRead},
-		"too many new objects":  {objects: maxRead + 1, found: maxRead, incomplete: "reads only"},
-		"a slow clock":          {objects: 1, delay: 10 * time.Second, found: 1},
-		"a clock that hangs":    {objects: 1, delay: time.Hour, incomplete: "clock"},
-		"a complete check":      {objects: maxListed + 1, complete: true, found: maxListed + 1},
-		"complete, old objects": {objects: 1, age: time.Second, complete: true},
+		"many old objects":       {objects: 20_000, after: -time.Minute},
+		"just before the run":    {objects: 1, after: -time.Millisecond},
+		"many new objects":       {objects: 2000, after: time.Second, found: 2000},
+		"a folder marker":        {objects: 1, after: time.Second, suffix: "/"},
+		"the gateway's write":    {objects: 2, after: time.Second, gatewayETag: "listed", found: 1},
+		"overwritten afterwards": {objects: 2, after: time.Second, gatewayETag: "other", found: 2},
+		"a slow listing":         {objects: 5000, after: -time.Minute, perPage: 20 * time.Second, incomplete: "number 1999, s3://b/out/01998: its time limit"},
+		"a slow clock":           {objects: 1, after: 11 * time.Second, delay: 10 * time.Second, found: 1},
+		"a clock that hangs":     {objects: 1, delay: time.Hour, incomplete: "its time limit"},
+		"complete, and slow":     {objects: 5000, after: time.Second, perPage: 20 * time.Second, complete: true, found: 5000},
+		"complete, before":       {objects: 1, after: -time.Millisecond, complete: true},
+		"complete, a marker":     {objects: 1, after: time.Second, suffix: "/", complete: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				store := &crowdedStore{objects: tt.objects, delay: tt.delay}
-				g := guard.New(store, nil)
-				tok, err := guard.NewToken(guard.IssuerID{1}, "job", 1)
-				if err != nil {
-					t.Fatal(err)
-				}
-				session, err := g.ResumeSession(t.Context(), tok, &guard.SessionOptions{NoClaim: true})
-				if err != nil {
-					t.Fatal(err)
-				}
-				o := gateway.Options{Buckets: map[string]gateway.Bucket{"b": {Guard: g}}, Scopes: []gateway.Scope{{Bucket: "b", Prefix: "out/", Session: session}}}
+				time.Sleep(time.Second / 2)
+				store := &crowdedStore{objects: tt.objects, delay: tt.delay, perPage: tt.perPage, suffix: tt.suffix, modified: storeTime().Add(tt.after)}
 				start := time.Now()
-				var check *BypassCheck
-				if tt.complete {
-					check, err = NewBypassCheck(t.Context(), o)
-				} else {
-					check = NewQuickBypassCheck(t.Context(), o)
-				}
+				check, err := NewBypassCheck(t.Context(), jobOptions(t, store), BypassOptions{Complete: tt.complete})
 				if err != nil || time.Now().After(start) != tt.complete {
 					t.Fatalf("the start took %v: %v", time.Since(start), err)
 				}
-				store.modified = storeTime().Add(-tt.age)
+				check.observe(gateway.Event{Bucket: "b", Key: "out/00000", ETag: tt.gatewayETag})
 				found, urls, err := check.Find(t.Context(), 3)
 				if found != tt.found || len(urls) != min(3, int(found)) || store.heads.Load() != found {
 					t.Errorf("found %d objects with %d HEADs, and named %v", found, store.heads.Load(), urls)
 				}
-				if (err == nil) != (tt.incomplete == "") || !strings.Contains(fmt.Sprint(err), tt.incomplete) || time.Since(start) > maxTime {
+				if (err == nil) != (tt.incomplete == "") || !strings.Contains(fmt.Sprint(err), tt.incomplete) {
 					t.Errorf("after %v: %v", time.Since(start), err)
 				}
 			})
