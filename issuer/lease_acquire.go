@@ -24,8 +24,8 @@ import (
 // lease must be released.
 //
 // If another owner holds the lease, the error is [ErrLeaseHeld], in a [*LeaseError], once
-// [LeaseOptions].Wait is over and the lease was renewed or released since we first read it, so
-// its owner was alive. An invalid option is [guard.ErrInvalid], a counter that can't be trusted is
+// [LeaseOptions].Wait is over and the lease was renewed or released by its owner since we first
+// read it, so that owner was alive. An invalid option is [guard.ErrInvalid], a counter that can't be trusted is
 // [guard.ErrIssuerRefuses], and a scope's fence that can't be trusted is a [*guard.Refusal].
 // Other errors come from ctx, the store or opts.Claimed. Errors from the last two are retried
 // while there is time to wait. After an error no lease is held; if a lost request may have
@@ -156,7 +156,7 @@ func (a *acquisition) try(ctx context.Context) (LeaseRecord, time.Time, error) {
 		case ours && !a.seen.Released && time.Since(tried) < a.opts.TTL/3:
 			return a.seen, tried, nil
 		case ours, mayDisplace:
-		case a.seen.Released && a.ownerSeenAlive && a.overdue: // its owner was alive, and has done the work
+		case a.seen.Released && !a.seen.Abandoned && a.ownerSeenAlive && a.overdue: // its owner was alive, and has done the work
 			return LeaseRecord{}, time.Time{}, nil
 		case a.seen.Free(), time.Since(a.unchangedSince) >= a.seen.TTL:
 		default:

@@ -22,7 +22,8 @@ const (
 	attrLeaseTTL       = "lease_ttl"   // in milliseconds
 	attrLeaseSince     = "lease_since" // RFC 3339, by the owner's clock
 	attrLeaseHeartbeat = "lease_beat"
-	attrLeaseReleased  = "lease_released" // 1 or 0
+	attrLeaseReleased  = "lease_released"  // 1 or 0
+	attrLeaseAbandoned = "lease_abandoned" // the version of the last lease that was abandoned
 	attrLeaseRoot      = "lease_root"
 )
 
@@ -94,6 +95,10 @@ func (d *DynamoDB) swapLease(ctx context.Context, scope string, over guard.Write
 		set += ":taken"
 		values[":taken"] = num(strconv.FormatInt(next.Token.Number(), 10))
 	}
+	if next.Abandoned { // it names the version, so no later write has to remove it
+		set += ", #abandoned = :version"
+		names["#abandoned"] = attrLeaseAbandoned
+	}
 	if next.Root == "" {
 		set += " REMOVE #root"
 	} else {
@@ -144,6 +149,7 @@ func (d *DynamoDB) lease(scope string, item map[string]types.AttributeValue) (Le
 		return LeaseRecord{}, nil
 	}
 	r := LeaseRecord{Owner: text(item[attrLeaseOwner]), Released: digits(item[attrLeaseReleased]) == "1", Root: text(item[attrLeaseRoot])}
+	r.Abandoned = r.Released && text(item[attrLeaseAbandoned]) == text(item[attrLeaseVersion])
 	id, err := guard.ParseIssuerID(text(item[attrIssuer]))
 	if err != nil {
 		return LeaseRecord{}, d.refuse(scope, err, "the counter's issuer id is damaged", takeIDCure(scope))

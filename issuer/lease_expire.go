@@ -41,6 +41,7 @@ func ExpireLease(ctx context.Context, store LeaseStore, scope string) error {
 func expire(ctx context.Context, store LeaseStore, scope string, t *trail) (err error) {
 	next := t.seen
 	next.Released = true
+	next.Abandoned = true
 	if next.Version, err = guard.NewWriteID(rand.Reader); err != nil {
 		return err
 	}

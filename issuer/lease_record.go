@@ -45,27 +45,31 @@ type LeaseRecord struct {
 	Since time.Time
 	// Beat is the time of the last heartbeat.
 	Beat time.Time
-	// Released reports whether the owner released the lease.
+	// Released reports whether the lease was released.
 	Released bool
+	// Abandoned is set with Released if another process released the lease, because its owner had stopped
+	// renewing it. The owner's work may then be unfinished.
+	Abandoned bool
 	// Root is the URL of the root where the owner claims the scope, "" if it did not say.
 	Root string
 }
 
 // leaseJSON is the JSON of a LeaseRecord.
 type leaseJSON struct {
-	Owner    string      `json:"owner"`
-	Token    guard.Token `json:"token"`
-	Version  string      `json:"version"` // 32 hex digits
-	TTL      int32       `json:"ttl_ms"`
-	Since    time.Time   `json:"since"`
-	Beat     time.Time   `json:"last_heartbeat"`
-	Released bool        `json:"released,omitempty"`
-	Root     string      `json:"root,omitempty"`
+	Owner     string      `json:"owner"`
+	Token     guard.Token `json:"token"`
+	Version   string      `json:"version"` // 32 hex digits
+	TTL       int32       `json:"ttl_ms"`
+	Since     time.Time   `json:"since"`
+	Beat      time.Time   `json:"last_heartbeat"`
+	Released  bool        `json:"released,omitempty"`
+	Abandoned bool        `json:"abandoned,omitempty"`
+	Root      string      `json:"root,omitempty"`
 }
 
 // MarshalJSON implements json.Marshaler.
 func (r LeaseRecord) MarshalJSON() ([]byte, error) {
-	return json.Marshal(leaseJSON{r.Owner, r.Token, r.Version.String(), int32(r.TTL.Milliseconds()), r.Since.UTC(), r.Beat.UTC(), r.Released, r.Root})
+	return json.Marshal(leaseJSON{r.Owner, r.Token, r.Version.String(), int32(r.TTL.Milliseconds()), r.Since.UTC(), r.Beat.UTC(), r.Released, r.Abandoned, r.Root})
 }
 
 // UnmarshalJSON implements json.Unmarshaler. A lease without a token, a version
@@ -77,7 +81,7 @@ func (r *LeaseRecord) UnmarshalJSON(b []byte) error {
 	}
 	*r = LeaseRecord{
 		Owner: j.Owner, Token: j.Token, TTL: time.Duration(j.TTL) * time.Millisecond,
-		Since: j.Since, Beat: j.Beat, Released: j.Released, Root: j.Root,
+		Since: j.Since, Beat: j.Beat, Released: j.Released, Abandoned: j.Abandoned, Root: j.Root,
 	}
 	var err error
 	if r.Version, err = guard.ParseWriteID(j.Version); err != nil {

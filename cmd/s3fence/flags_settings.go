@@ -57,6 +57,7 @@ type environment struct {
 	run              nested.Run // the innermost run, which forwards each note to the runs around it
 	runs, blocks     owner.Runs
 	sequence         string
+	bucketOwners     string
 	storeEndpoint    string // run sets it, because s3Endpoint points to its gateway
 	s3Endpoint       string
 	region, caBundle string
@@ -121,7 +122,7 @@ func (set *settings) bind(f *pflag.FlagSet) {
 	get := func(name string) string { return usage.Trim(raw(name)) }
 	key := get("S3FENCE_ACCESS_KEY_ID")
 	set.env = environment{
-		run: nested.Run(get(runVariable)), sequence: get("S3FENCE_SEQUENCE"),
+		run: nested.Run(get(runVariable)), sequence: get("S3FENCE_SEQUENCE"), bucketOwners: get(bucketOwnersVariable),
 		runs: owner.ParseRuns(get(owner.RunsVariable)), blocks: owner.ParseRuns(get(blocksVariable)),
 		storeEndpoint: get("S3FENCE_STORE_ENDPOINT"), s3Endpoint: get("AWS_ENDPOINT_URL_S3"), caBundle: get("AWS_CA_BUNDLE"),
 		region: cmp.Or(get("AWS_REGION"), get("AWS_DEFAULT_REGION")), awsFiles: make(map[string]string), logFormat: get("S3FENCE_LOG"),

@@ -196,13 +196,14 @@ func (w withoutLate) Handle(ctx context.Context, r slog.Record) error {
 func openEndpoint(ctx context.Context, a *app, own *runOwner, env *awsenv.Env, flags runFlags, fenceOut func(error)) (_ *runEndpoint, err error) {
 	f := flags.guard
 	e := &runEndpoint{Endpoint: endpoint.New(a.log, false), stopped: make(chan struct{})}
+	store := a.notedStore()
 	o := f.options(a.log, func(event gateway.Event) {
 		e.Observe(event)
 		if event.Outcome != "" && event.Code == "" {
-			nested.Run(own.dir.Notes).Forgive("s3://" + event.Bucket + "/" + event.Key)
+			nested.Run(own.dir.Notes).Forgive(store, "s3://"+event.Bucket+"/"+event.Key)
 		}
 		if event.Refused > 0 {
-			nested.Run(own.dir.Notes).AwaitFallback(event.Operation, "s3://"+event.Bucket+"/"+event.Key)
+			nested.Run(own.dir.Notes).AwaitFallback(store, event.Operation, "s3://"+event.Bucket+"/"+event.Key)
 		}
 		switch loss := a.scope.Loss(event); {
 		case loss != nil:

@@ -25,6 +25,15 @@ func (a *app) destination() string {
 	return ""
 }
 
+// notedStore identifies the command's store in the notes of a run. It is empty if the settings select none.
+func (a *app) notedStore() nested.Store {
+	if a.clients == nil {
+		return ""
+	}
+	at, _ := a.storeAddress(a.cmd.Context()) // whatever opens the store reports the error
+	return nested.Store(at.Local + strings.TrimRight(at.Endpoint, "/"))
+}
+
 // noteError tells the surrounding runs of an error that the command reports, if their gateways would
 // have counted it as a refusal. The failure of the command's own precondition does not count.
 func (a *app) noteError(err error) {
@@ -34,7 +43,7 @@ func (a *app) noteError(err error) {
 	}
 	url := a.destination()
 	counts := refused(err) || errors.As(err, new(awsenv.OtherStoreError))
-	if url == "" || !counts || errors.Is(err, guard.ErrExists) {
+	if run == "" || url == "" || !counts || errors.Is(err, guard.ErrExists) {
 		return
 	}
 	f := newFailure(err)
@@ -45,7 +54,7 @@ func (a *app) noteError(err error) {
 	if ok && a.cmd.traits.Shape != traits.Dataset && s3text.IsURL(r.URL) && !strings.HasSuffix(r.URL, "/") && !guard.IsOwn(r.URL) {
 		note.URL = r.URL
 	}
-	run.NoteRefusal(note)
+	run.NoteRefusal(a.notedStore(), note)
 }
 
 // noteEnd tells the surrounding runs how the command has ended.
@@ -55,8 +64,9 @@ func (a *app) noteEnd(err error) {
 		a.env.run.NoteAttempt()
 	}
 	switch {
+	case a.env.run == "":
 	case err == nil && url != "":
-		a.env.run.NoteSuccess(commandName(a.cmd.Command), url)
+		a.env.run.NoteSuccess(a.notedStore(), commandName(a.cmd.Command), url)
 	case err != nil && !errors.As(err, new(reportedError)): // that was noted when it was reported
 		a.noteError(err)
 	}
@@ -65,7 +75,7 @@ func (a *app) noteEnd(err error) {
 // passOnRefusals tells the surrounding runs of the writes that the command's gateway has refused.
 func (a *app) passOnRefusals(writes []gateway.RefusedWrite) {
 	for _, w := range writes {
-		a.env.run.NoteRefusal(refusalOf(w))
+		a.env.run.NoteRefusal(a.notedStore(), refusalOf(w))
 	}
 }
 

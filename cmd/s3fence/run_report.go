@@ -151,7 +151,8 @@ func findWrites(a *app, own *runOwner, e *runEndpoint, j *runJSON) (found findin
 		found.summary = "scope " + own.scope + ": " + found.summary
 	}
 	writes, more := e.view.Refused(e.gateway)
-	writes = slices.DeleteFunc(writes, func(w gateway.RefusedWrite) bool { return notes.FellBack(w.Operation, refusalOf(w).URL) })
+	store := a.notedStore()
+	writes = slices.DeleteFunc(writes, func(w gateway.RefusedWrite) bool { return notes.FellBack(store, w.Operation, refusalOf(w).URL) })
 	a.passOnRefusals(writes)
 	for _, w := range writes {
 		found.refusals = append(found.refusals, refusalOf(w))

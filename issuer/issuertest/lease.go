@@ -206,6 +206,10 @@ func (h Harness) leaseFields(t *testing.T) {
 		func(r *issuer.LeaseRecord) { r.Owner = `ü "quoted" <&> 漢字` },
 		func(r *issuer.LeaseRecord) { r.TTL = issuer.MinLeaseTTL },
 		func(r *issuer.LeaseRecord) { r.TTL = issuer.MaxLeaseTTL },
+		func(r *issuer.LeaseRecord) {
+			r.Released = true
+			r.Abandoned = true
+		},
 		func(r *issuer.LeaseRecord) { r.Released = true },
 	} {
 		want := lease(over+1, tok)

@@ -4,8 +4,6 @@ package nested
 // does not see that command. So the run leaves a file with the refused operation, which the command marks.
 
 import (
-	"crypto/sha256"
-	"fmt"
 	"os"
 	"strings"
 
@@ -15,13 +13,13 @@ import (
 // fallbacks counts those files.
 const fallbacks = "fallbacks"
 
-func (r Run) fallbackFile(url string) string {
-	return r.file(fmt.Sprintf("fallback-%.16x", sha256.Sum256([]byte(url))))
+func (r Run) fallbackFile(store Store, url string) string {
+	return r.file("fallback-" + store.nameFor(url))
 }
 
 // AwaitFallback notes that the gateway has refused an operation at url.
-func (r Run) AwaitFallback(operation, url string) {
-	name := r.fallbackFile(url)
+func (r Run) AwaitFallback(store Store, operation, url string) {
+	name := r.fallbackFile(store, url)
 	if !exists(name) {
 		if r.counted(fallbacks) >= MaxRefusals {
 			return
@@ -34,8 +32,8 @@ func (r Run) AwaitFallback(operation, url string) {
 }
 
 // noteFallback notes that a command has written or deleted url.
-func (r Run) noteFallback(url string) {
-	f, err := os.OpenFile(r.fallbackFile(url), os.O_WRONLY|os.O_APPEND, 0)
+func (r Run) noteFallback(store Store, url string) {
+	f, err := os.OpenFile(r.fallbackFile(store, url), os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
 		return // nothing was refused there
 	}
@@ -44,7 +42,7 @@ func (r Run) noteFallback(url string) {
 }
 
 // FellBack reports whether a command has written url since the gateway refused the operation there.
-func (r Run) FellBack(operation, url string) bool {
-	text, err := os.ReadFile(r.fallbackFile(url))
+func (r Run) FellBack(store Store, operation, url string) bool {
+	text, err := os.ReadFile(r.fallbackFile(store, url))
 	return err == nil && strings.HasPrefix(string(text), operation+".")
 }

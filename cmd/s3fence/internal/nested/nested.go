@@ -95,17 +95,19 @@ func (r Run) note(name string) {
 	}
 }
 
-// Observer returns the observer for the guards of a command in the run, nil outside of one.
-func (r Run) Observer() guard.Observer {
+// Observer returns the observer for the guards of a command in the run, nil outside of one. store returns
+// the command's store.
+func (r Run) Observer(store func() Store) guard.Observer {
 	if r == "" {
 		return nil
 	}
-	return observer{r, r.withOuter(), sync.OnceFunc(func() { r.note(wrote) })}
+	return observer{r, r.withOuter(), sync.OnceValue(store), sync.OnceFunc(func() { r.note(wrote) })}
 }
 
 type observer struct {
 	run   Run
 	all   []Run
+	store func() Store
 	wrote func()
 }
 
@@ -122,10 +124,10 @@ func (o observer) Begin(ctx context.Context, op guard.Operation) (context.Contex
 		case c.Err == nil && writes:
 			o.wrote()
 			for _, run := range o.all {
-				run.Forgive(op.URL)
+				run.Forgive(o.store(), op.URL)
 				run.noteWriteAt(op.URL)
 				if op.Op == guard.OpPut || op.Op == guard.OpDelete {
-					run.noteFallback(op.URL)
+					run.noteFallback(o.store(), op.URL)
 				}
 			}
 		case errors.Is(c.Err, guard.ErrStale) && c.Held != nil && c.Held.Number > op.Token.Number():

@@ -12,7 +12,7 @@ import (
 
 // A Refusal is a write that s3fence refused.
 //
-// Its note is a file that is named after the URL, and a later write to that URL removes it. The counters
+// Its note is a file that is named after the store and the URL, and a later write there removes it. The counters
 // are files that grow by one byte at a time, so that any number of commands can increment them
 // concurrently.
 type Refusal struct {
@@ -35,16 +35,24 @@ const (
 	notesSettled = "refusals-settled"
 )
 
-func (r Run) refusalFile(url string) string {
-	return filepath.Join(r.file(refusalsFolder), fmt.Sprintf("%.16x", sha256.Sum256([]byte(url))))
+// A Store identifies a store, since a mirror can have the same URLs as the run's own store.
+type Store string
+
+// nameFor returns the part of a file's name that stands for url in this store.
+func (s Store) nameFor(url string) string {
+	return fmt.Sprintf("%.16x", sha256.Sum256([]byte(string(s)+"\x00"+url)))
+}
+
+func (r Run) refusalFile(store Store, url string) string {
+	return filepath.Join(r.file(refusalsFolder), store.nameFor(url))
 }
 
 // NoteRefusal tells the runs of a refused write.
-func (r Run) NoteRefusal(refusal Refusal) {
+func (r Run) NoteRefusal(store Store, refusal Refusal) {
 	text, _ := json.Marshal(refusal) // it has only strings
 	for _, run := range r.withOuter() {
 		run.count(allRefusals)
-		name := run.refusalFile(refusal.URL)
+		name := run.refusalFile(store, refusal.URL)
 		_ = os.Mkdir(filepath.Dir(name), 0o700) // it may exist, and the run may have ended
 		room := exists(name) || run.hasRoom()
 		if !room || run.writeNote(name, text) != nil {
@@ -84,9 +92,9 @@ func (r Run) hasRoom() bool {
 
 // NoteSuccess tells the runs that a command has succeeded, which makes up for an earlier call with
 // the same destination that was refused as a whole.
-func (r Run) NoteSuccess(operation, url string) {
+func (r Run) NoteSuccess(store Store, operation, url string) {
 	for _, run := range r.withOuter() {
-		name := run.refusalFile(url)
+		name := run.refusalFile(store, url)
 		if refusal, err := readRefusal(name); err == nil && refusal.Operation == operation {
 			run.settle(name)
 		}
@@ -94,7 +102,7 @@ func (r Run) NoteSuccess(operation, url string) {
 }
 
 // Forgive removes this run's note of a refusal at url, which has been written since.
-func (r Run) Forgive(url string) { r.settle(r.refusalFile(url)) }
+func (r Run) Forgive(store Store, url string) { r.settle(r.refusalFile(store, url)) }
 
 // Refusals returns the latest refusal at each URL that has not been written since, sorted by URL.
 // more counts those that have no note, and total all that there were.
