@@ -47,9 +47,9 @@ func (g *globalFlags) checkNoneReplaced() error {
 	return nil
 }
 
-// checkDestination refuses a destination that ends in a carriage return, as the lines of a script from Windows do. An
+// refuseCarriageReturn refuses a destination that ends in a carriage return, as the lines of a script from Windows do. An
 // existing object with such a key can still be read and deleted.
-func (a *app) checkDestination() error {
+func (a *app) refuseCarriageReturn() error {
 	t := a.cmd.traits
 	args := a.operands()
 	recursive, _ := a.cmd.Flags().GetBool("recursive") // a missing flag is false
