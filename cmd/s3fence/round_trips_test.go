@@ -54,6 +54,8 @@ func (p *roundProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	what := r.Method + " object"
 	if own := ownFolder.FindStringSubmatch(r.URL.Path); own != nil {
 		what = r.Method + " " + own[1]
+	} else if r.URL.Query().Has("prefix") {
+		what = "GET listing"
 	}
 	select {
 	case <-p.join(what):
@@ -82,7 +84,8 @@ func (p *roundProxy) join(what string) <-chan struct{} {
 	return complete
 }
 
-func TestPutTakesSixRoundTrips(t *testing.T) { putRoundTrips(t, false) }
+// On AWS, put needs no listing, and so takes six.
+func TestPutTakesSevenRoundTrips(t *testing.T) { putRoundTrips(t, false) }
 
 func TestCheckOfTheStoreTakesOneMore(t *testing.T) { putRoundTrips(t, true) }
 
@@ -127,7 +130,7 @@ func putRoundTrips(t *testing.T, checked bool) {
 		command(t, "created", put...)
 
 		p := &roundProxy{store: httputil.NewSingleHostReverseProxy(store), complete: make(chan struct{}), want: [][]string{
-			{"GET counters", "GET counters", "GET profile", "GET scopes"}, {"PUT counters"}, {"GET claims", "PUT scopes"},
+			{"GET counters", "GET counters", "GET profile", "GET scopes"}, {"GET listing"}, {"PUT counters"}, {"GET claims", "PUT scopes"},
 			{"HEAD object", "PUT claims"}, {"PUT object"}, {"PUT scopes"},
 		}}
 		if checked {
