@@ -110,7 +110,8 @@ func (l *leaving) find(ctx context.Context, url string) (err error) {
 	if err := guard.CheckScope(l.scope); err != nil {
 		return err
 	}
-	if l.Site, err = l.of(ctx, l.scope, url); err != nil {
+	// A role that uses the table may be denied the counters in the bucket. Leaving creates no counter.
+	if l.Site, err = l.of(ctx, l.scope, url, ""); unlessDenied(err) != nil {
 		return err
 	}
 	l.Departure.IssuerName = l.Site.IssuerName

@@ -21,11 +21,15 @@ import (
 // RepairOptions say where to look for the token numbers that are in use.
 type RepairOptions struct {
 	// Scan lists the URLs of the prefixes whose objects are read. Include every prefix that the scope
-	// writes to, because a number that was never claimed is recorded only in the objects. The prefixes of
-	// an exclusive scope are always read.
+	// writes to, because a number that was never claimed is recorded only in the objects. A shared scope
+	// needs at least one ([ErrNoEvidence]). The prefixes of an exclusive scope are always read.
 	Scan []string
 	// Roots lists URLs in additional buckets whose fences are read, besides those of Scan and Owns.
 	Roots []string
+	// FixedRoot says that [Site.Guard] has the root that the scope's writers are known to use, so that a
+	// fence under any other root is a copy or another scope's. Without it, a scope whose counter does not
+	// record a root is refused if it has several candidate fences ([guard.ErrScopeMismatch]).
+	FixedRoot bool
 	// Owns lists the prefixes of an exclusive scope whose fence no longer records them. If the counter is
 	// also lost, setting Owns declares that the scope was exclusive, and setting Shared declares that it
 	// was shared.
@@ -37,7 +41,7 @@ type RepairOptions struct {
 
 // Errors that indicate that a repair needs different options.
 var (
-	// ErrNoEvidence means that neither a fence nor a scan shows which numbers are in use.
+	// ErrNoEvidence means that no scan shows which numbers are in use.
 	ErrNoEvidence = errors.New("it is unknown which numbers it issued")
 	// ErrNoPrefixes means that the fence must be rebuilt, which needs RepairOptions.Owns.
 	ErrNoPrefixes = errors.New("nothing says which prefixes the scope owns")
@@ -60,12 +64,12 @@ type Repair struct {
 	Counter        issuer.Reconciled
 	Numbered, Left bool
 	// Fences and Objects are the highest numbers found, by issuer id. Only those with the id of
-	// Counter.After affect the repair.
+	// Counter.After affect the repair. A list of owners takes the place of a fence that is lost or lower.
 	Fences, Objects []Peak
 	// Scanned reports whether objects were read. Corrupt counts those whose fence record does not parse.
 	Scanned bool
 	Corrupt int64
-	// Empty are the prefixes of RepairOptions.Scan that have no object, perhaps by mistake.
+	// Empty are the prefixes of RepairOptions.Scan that have no object. For a shared scope that is an error.
 	Empty []string
 	// Rebuild says why the fence of an exclusive scope must be rebuilt, or is "" if the fence is intact.
 	// The rebuilt fence gets the prefixes in Owns, and Apply sets Quiet to the time at which the next
@@ -74,6 +78,9 @@ type Repair struct {
 	Rebuild string
 	Owns    []string
 	Quiet   time.Time
+	// Raise has the fences of a shared scope that were rolled back, each with the last claim in its list
+	// of owners. Apply raises them to those claims.
+	Raise []Peak
 	// Assumes states what the plan assumes if neither counter nor fence shows whether the scope is
 	// exclusive or shared.
 	Assumes string
@@ -86,20 +93,22 @@ type Repair struct {
 	site    Site
 	options issuer.ReconcileOptions
 	home    *guard.Guard // the Guard for an exclusive scope's root
-	written int64        // the highest number in the scope's objects
+	written int64        // the highest number in the scope's objects and its list of owners
+	// lowered has the Guard for the root of each fence in Raise.
+	lowered []*guard.Guard
 	// index is shared by the plans of [Site.PlanRepairs]. It is nil for a single plan.
 	index *fenceindex.Index
 }
 
 // Needed reports whether the plan changes anything.
 func (r *Repair) Needed() bool {
-	return r.Err == nil && !r.Numbered && (r.Counter.Changed || r.Rebuild != "")
+	return r.Err == nil && !r.Numbered && (r.Counter.Changed || r.Rebuild != "" || len(r.Raise) > 0)
 }
 
 // PlanRepair determines the issuer id and the number to which the counter of scope must be restored.
 // The id comes from the scope's fence or, if there is no fence, from its objects. The number is the
-// highest one found with that id. PlanRepair also determines whether the fence of an exclusive scope
-// must be rebuilt. It changes nothing.
+// highest one with that id in the fence, the list of owners and the objects. PlanRepair also determines
+// whether the fence must be rebuilt or raised. It changes nothing.
 //
 // It returns [guard.ErrIssuerMismatch] if the fences or objects belong to several counters, and
 // [guard.ErrIssuerRefuses] if the counter cannot be repaired. After an error, the Repair holds what was
@@ -119,10 +128,18 @@ func (s Site) planRepair(ctx context.Context, r *Repair, o RepairOptions) error 
 		return err
 	}
 	r.Empty = found.empty
-	if r.Needed() && !r.Scanned && r.options.Issuer == (guard.IssuerID{}) {
-		return s.noEvidence(r.Scope, "the scope was never claimed")
+	if len(r.Empty) > 0 && r.isShared() {
+		return emptyScan(r.Empty[0])
 	}
 	return nil
+}
+
+// isShared reports whether r is the plan for a shared scope that has a counter and was not left.
+func (r *Repair) isShared() bool { return r.home == nil && !r.Numbered && !r.Left }
+
+// emptyScan refuses a prefix to scan that has no object. If it was mistyped, numbers in use would be issued again.
+func emptyScan(url string) error {
+	return fmt.Errorf("scan %s: %w: no key begins with this prefix, so nothing was changed: correct it, or scan the whole bucket", url, guard.ErrNotFound)
 }
 
 func (s Site) noEvidence(scope, why string) error {
@@ -132,67 +149,44 @@ func (s Site) noEvidence(scope, why string) error {
 // plan reads the scope's fences and the objects under scan, and fills in r. It switches s to the
 // scope's issuer.
 func (s *survey) plan(ctx context.Context, r *Repair, scan []string) (err error) {
-	urls := slices.Concat(s.Roots, s.Owns, s.Scan)
-	if s.Site, err = s.of(ctx, r.Scope, cmp.Or(urls...)); err != nil {
-		return err
-	}
-	r.IssuerName = s.IssuerName
-	home, err := s.home(ctx, r.Scope)
-	if err != nil {
-		return err
-	}
 	e := s.evidenceFor(r.Scope)
-	homed := home != ""
-	if bucket, ofURL := scopename.Bucket(r.Scope); ofURL {
-		home = "s3://" + bucket + "/"
-	}
-	if home = cmp.Or(home, e.home); home != "" {
-		urls = []string{home}
-	}
-	roots, err := s.roots(ctx, urls, home)
+	at, err := s.locate(ctx, r, scan)
 	if err != nil {
 		return err
+	}
+	roots := at.roots
+	home := at.home
+	own := at.counter
+	if at.scanned {
+		scan = nil
 	}
 	fence, err := s.readFences(ctx, r, roots, home)
 	if r.Left = e.left; err != nil || r.Left {
 		return err
 	}
+	if fence != nil && !at.homed && !s.FixedRoot {
+		if err := s.checkOriginal(ctx, fence, r.home.Home()); err != nil {
+			return err
+		}
+	}
 	if r.home != nil {
 		home = r.home.Home()
+		roots = []*guard.Guard{r.home}
 		scan = slices.Concat(scan, s.unscanned(r.Owns))
 	}
 	if err := s.scan(ctx, scan, home, r.Scope); err != nil {
 		return err
 	}
-	r.Scanned = len(s.Scan)+len(scan) > 0
+	r.Scanned = r.Scanned || len(s.Scan)+len(scan) > 0
 	r.Corrupt = s.corrupt
-	r.Left = e.left
-	if r.Left {
-		return nil
-	}
-	if home == "" && e.missing && e.home != "" { // the scan found the scope's fence
-		e.objects = peaks{}
-		s.corrupt = 0
-		s.empty = nil
-		return s.plan(ctx, r, s.Scan)
-	}
-	var own issuer.Counter
-	var counted bool
-	if s.Issuer != nil {
-		// Given an id to restore, Reconcile returns a plan instead of an error for a counter that is
-		// missing or has a damaged id.
-		read, err := s.Issuer.Reconcile(ctx, r.Scope, issuer.ReconcileOptions{Issuer: guard.IssuerID{1}, DryRun: true})
-		if err != nil && !errors.Is(err, guard.ErrIssuerRefuses) {
-			return err
-		}
-		if counted = read.Before != nil; counted {
-			own = *read.Before
-		}
+	lists, err := readLists(ctx, roots, r.Scope)
+	if err != nil {
+		return err
 	}
 	if fence != nil {
-		err = r.weigh(ctx, fence, e, own.Issuer, homed)
+		err = r.weigh(ctx, fence, e, lists[0], own.Issuer, at.homed)
 	} else {
-		err = s.weighOwners(ctx, r, roots, own.Issuer)
+		e.weighOwners(lists, own.Issuer, r.home != nil)
 	}
 	if err != nil {
 		return err
@@ -206,6 +200,9 @@ func (s *survey) plan(ctx context.Context, r *Repair, scan []string) (err error)
 			Reason: guard.ErrIssuerMismatch, URL: "scope " + r.Scope + " of " + s.IssuerName + s.inRegion(), Err: err,
 			Cures: []guard.Cure{{Kind: guard.CureOtherScope, Scope: r.Scope}},
 		}
+	case e.missing && e.endedElsewhere(cmp.Or(id, own.Issuer)):
+		r.Left = true
+		return nil
 	case id.Numbered():
 		r.Numbered = true
 		if e.missing && r.Rebuild == "" && r.Scope != guard.ProfileScope {
@@ -214,21 +211,31 @@ func (s *survey) plan(ctx context.Context, r *Repair, scan []string) (err error)
 		return nil
 	case s.Issuer == nil:
 		return s.refuse(r.Scope, "there is no issuer to keep its counter", guard.CureOtherIssuer)
+	case !r.Scanned:
+		return s.noEvidence(r.Scope, "a shared scope's numbers may be recorded only in its objects")
 	case ofURL && id == guard.IssuerID{} && own.Number == 0 && e.missing:
 		if id, err = r.expired(ctx, own.Issuer); err != nil {
 			return err
 		}
-	case !ofURL && !homed && fence == nil:
+	case !ofURL && !at.homed && fence == nil:
 		// A counter that is behind may predate a conversion to an exclusive scope, if a fence was lost
 		// since.
-		knows := counted && cmp.Or(own.Issuer, id) == id && (!e.hadFence || own.Number >= e.highest(id))
+		knows := at.counted && cmp.Or(own.Issuer, id) == id && (!e.hadFence || own.Number >= e.highest(id))
 		if err := s.keepKind(ctx, r, roots[0], knows || id == guard.IssuerID{}); err != nil {
 			return fmt.Errorf("scope %s: %w", r.Scope, err)
 		}
 	}
 	r.written = e.objects[id].Number
+	for _, l := range lists {
+		r.written = max(r.written, l.highest(cmp.Or(id, own.Issuer)))
+	}
+	if r.home == nil {
+		if err := r.planRaises(ctx, lists, id); err != nil {
+			return err
+		}
+	}
 	r.site = s.Site
-	r.options = issuer.ReconcileOptions{AtLeast: e.highest(id), Issuer: id, Home: home, DryRun: true}
+	r.options = issuer.ReconcileOptions{AtLeast: max(e.highest(id), r.written), Issuer: id, Home: home, DryRun: true}
 	r.Counter, err = s.Issuer.Reconcile(ctx, r.Scope, r.options)
 	return err
 }
@@ -288,27 +295,6 @@ func hasFenceFrom(ctx context.Context, g *guard.Guard, t time.Time) bool {
 		}
 	}
 	return false
-}
-
-// weighOwners adds the last owner of a scope whose fence is lost to the evidence, because that owner's
-// number may not appear in any object.
-func (s *survey) weighOwners(ctx context.Context, r *Repair, roots []*guard.Guard, counter guard.IssuerID) error {
-	e := s.evidenceFor(r.Scope)
-	if len(e.fences) > 0 {
-		return nil
-	}
-	for _, g := range roots {
-		owners, _ := g.Owners(ctx, "", r.Scope) // no write depends on the list
-		if len(owners) == 0 || guard.IsLeft(&guard.Record{Number: owners[0].Number}) {
-			continue
-		}
-		e.hadFence = true
-		if last := owners[0]; last.Issuer == counter || e.objects.has(last.Issuer) || (len(e.objects) == 0 && r.home != nil && counter == (guard.IssuerID{})) {
-			e.fences.add(last.Issuer, last.Number, g.Home()+guard.ScopeKey("", "claims", r.Scope))
-			break
-		}
-	}
-	return ctx.Err()
 }
 
 // readFences notes the scope's shared fences in its evidence. If the scope is exclusive, it notes
@@ -412,10 +398,11 @@ func needsRebuild(err error) string {
 	return ""
 }
 
-// weigh adds an exclusive fence to the evidence, unless the objects show that it is wrong. counter is
-// the id of the scope's counter, and homed reports whether the counter is exclusive.
-func (r *Repair) weigh(ctx context.Context, f *guard.ExclusiveScope, e *evidence, counter guard.IssuerID, homed bool) (err error) {
-	if r.Rebuild == "" && e.objects[f.Issuer].Number > f.Number { // an owner may have begun during the scan
+// weigh adds an exclusive fence to the evidence, unless the objects show that it is wrong. list is its list of
+// owners, counter is the id of the scope's counter, and homed reports whether the counter is exclusive.
+func (r *Repair) weigh(ctx context.Context, f *guard.ExclusiveScope, e *evidence, list ownerList, counter guard.IssuerID, homed bool) (err error) {
+	claimed := list.highest(f.Issuer)
+	if r.Rebuild == "" && max(e.objects[f.Issuer].Number, claimed) > f.Number { // an owner may have begun during the scan
 		if f, err = r.home.ExclusiveScope(ctx, r.home.Home(), r.Scope); err != nil {
 			return err
 		}
@@ -428,7 +415,16 @@ func (r *Repair) weigh(ctx context.Context, f *guard.ExclusiveScope, e *evidence
 		r.Rebuild = fmt.Sprintf("the fence of exclusive scope %s went back: it is at %s, but %s has written",
 			f.Scope, f.Issuer.Label(f.Number), f.Issuer.Label(written))
 	}
-	e.fences.add(f.Issuer, f.Number, f.URL)
+	if err := list.checkNotLeft(f.Issuer, f.URL); err != nil {
+		return err
+	}
+	if claimed <= f.Number {
+		e.fences.add(f.Issuer, f.Number, f.URL)
+		return nil
+	}
+	r.Rebuild = cmp.Or(r.Rebuild, fmt.Sprintf("the fence of exclusive scope %s went back: it is at %s, but %s has claimed it",
+		f.Scope, f.Issuer.Label(f.Number), f.Issuer.Label(claimed)))
+	e.fences.add(f.Issuer, claimed, list.url())
 	return nil
 }
 
@@ -453,7 +449,7 @@ func (r *Repair) Apply(ctx context.Context) error {
 	}
 	r.Counter = done
 	if r.Rebuild == "" {
-		return nil
+		return r.raise(ctx)
 	}
 	// Somebody else may have rebuilt the fence since the repair was planned, and a job may be running.
 	if f, err := r.home.ExclusiveScope(ctx, r.home.Home(), r.Scope); err == nil && f.Issuer == done.After.Issuer && f.Number >= r.written {

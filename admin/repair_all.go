@@ -48,7 +48,7 @@ func (s Site) PlanRepairs(ctx context.Context, o RepairOptions) (repairs []*Repa
 		return nil, err
 	}
 	if len(found.empty) > 0 {
-		return nil, fmt.Errorf("scan %s: %w: no key begins with this prefix, so nothing was changed: correct it or leave it out", found.empty[0], guard.ErrNotFound)
+		return nil, emptyScan(found.empty[0])
 	}
 	for scope, err := range s.counters(ctx, roots...) {
 		unlisted = cmp.Or(unlisted, err)
@@ -91,7 +91,6 @@ func (s Site) PlanRepairs(ctx context.Context, o RepairOptions) (repairs []*Repa
 	}
 	if found.scopes[guard.ProfileScope] != nil {
 		r := found.planOneOfAll(ctx, guard.ProfileScope)
-		r.Scanned = true
 		repairs = append(repairs, r)
 		slices.SortFunc(repairs, func(a, b *Repair) int { return strings.Compare(a.Scope, b.Scope) })
 	}
@@ -136,7 +135,7 @@ func lostOverlap(scope, url string) error {
 }
 
 func (s *survey) planOneOfAll(ctx context.Context, scope string) *Repair {
-	r := &Repair{Scope: scope}
+	r := &Repair{Scope: scope, Scanned: scope == guard.ProfileScope} // the profiles are always read
 	defer func(all Site) { s.Site = all }(s.Site)
 	named := slices.Concat(s.Roots, s.Scan, []string{s.IssuerName})
 	if !slices.ContainsFunc(named, func(url string) bool { return !copied(scope, url) }) {

@@ -44,9 +44,12 @@ func (p peaks) sorted() []Peak {
 // evidence is what the buckets show of one scope.
 type evidence struct {
 	fences, objects peaks
-	// left is set if a fence shows that the scope was left, and home if a scan found an exclusive fence.
+	// left is set if a fence under the scope's root shows that it was left.
 	left bool
-	home string
+	// homes has the issuer id of each exclusive fence that a scan found, by root. ended has the ids of the shared
+	// fences that it found of a scope that was left. Each may be a copy, or of another scope with this name.
+	homes map[string]guard.IssuerID
+	ended []guard.IssuerID
 	// missing is set if the scope has no fence, and hadFence if its list of owners shows that it had one.
 	missing, hadFence bool
 	// copy is the URL of an object that was copied from a URL scope in another bucket.
@@ -79,6 +82,11 @@ func (e *evidence) issuer(own guard.IssuerID) (guard.IssuerID, error) {
 	return id, nil
 }
 
+// endedElsewhere reports whether a scan has found that the scope with this id was left. A zero id matches any.
+func (e *evidence) endedElsewhere(id guard.IssuerID) bool {
+	return slices.Contains(e.ended, id) || (id == guard.IssuerID{} && len(e.ended) > 0)
+}
+
 // highest returns the highest number of an issuer id, 0 for none.
 func (e *evidence) highest(id guard.IssuerID) int64 {
 	return max(e.fences[id].Number, e.objects[id].Number)
@@ -95,7 +103,7 @@ type survey struct {
 
 func (s *survey) evidenceFor(scope string) *evidence {
 	if s.scopes[scope] == nil {
-		s.scopes[scope] = &evidence{fences: peaks{}, objects: peaks{}}
+		s.scopes[scope] = &evidence{fences: peaks{}, objects: peaks{}, homes: make(map[string]guard.IssuerID)}
 	}
 	return s.scopes[scope]
 }
@@ -175,9 +183,9 @@ func (e *evidence) note(info guard.Info) {
 	root, isFence := strings.CutSuffix(info.URL, guard.ScopeFenceKey("", r.Scope))
 	switch exclusive := guard.IsExclusiveFence(info.Metadata); {
 	case isFence && exclusive:
-		e.home = root
+		e.homes[root] = r.Issuer
 	case isFence && guard.IsLeft(r):
-		e.left = true
+		e.ended = append(e.ended, r.Issuer)
 	case !exclusive && string(r.Issuer[:]) != scopename.Signpost:
 		e.objects.add(r.Issuer, r.Number, info.URL)
 		if !guard.IsOwn(info.Key) && (e.newest.Record == nil || r.Number > e.newest.Record.Number) {

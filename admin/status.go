@@ -14,6 +14,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/fenceindex"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -143,7 +144,7 @@ func (in *inspection) begin(ctx context.Context) (err error) {
 	// ignored: the role need not have access to the data, and other errors recur when the fences are
 	// read.
 	for t, err := range in.root.Traces(ctx, in.folder) {
-		if err != nil || t == nil || guard.ParentScope(t.Scope) != "" || isCopy(t) {
+		if err != nil || t == nil || guard.ParentScope(t.Scope) != "" || scope.IsCopy(t) {
 			continue
 		}
 		in.newest.note(t.Scope)
@@ -358,11 +359,14 @@ func (in *inspection) inspect(ctx context.Context, scope string, expected bool) 
 	s := in.Site
 	if root != "" && (ofURL || s.DefaultIssuer) {
 		h, err := in.at(ctx, root)
+		if err == nil {
+			s, err = s.beside(ctx, scope, in.reader(h), root)
+			err = unlessDenied(err) // a role that uses the table needs no access to the counters in the bucket
+		}
 		st.note(err)
 		if err != nil {
 			return st, false
 		}
-		s = s.beside(ctx, scope, h.store, root)
 	}
 	home, unreadable := s.home(ctx, scope)
 	// The fence is read first: a counter that is read later can't be below it, unless the counter was
@@ -463,11 +467,7 @@ func (in *inspection) readFence(ctx context.Context, st *ScopeStatus, home, url 
 		st.note(h.unproven)
 		st.note(in.checkExclusive(ctx, g, st.Fence.Exclusive))
 	}
-	if st.Fence.Claim != nil {
-		st.Owners, err = g.Owners(ctx, "", st.Scope)
-		st.note(err)
-	}
-	return st.Fence.Claim
+	return in.readOwners(ctx, st, h, home)
 }
 
 // checkExclusive returns the error that the next owner would get, given an intact fence.

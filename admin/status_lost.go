@@ -34,15 +34,6 @@ func (in *inspection) excuseIfLeft(ctx context.Context, st *ScopeStatus, url str
 	}
 }
 
-// isCopy reports whether t is an object outside the prefix that its scope is named after.
-func isCopy(t *guard.Trace) bool {
-	if _, ofURL := scopename.Bucket(t.Scope); !ofURL || guard.IsOwn(t.URL) {
-		return false
-	}
-	url, known := scopename.URL(t.Scope, t.URL)
-	return !known || !strings.HasPrefix(t.URL+"/", url)
-}
-
 // noteCopies marks the named scopes whose object is in a prefix of f, which may be nil.
 func (in *inspection) noteCopies(f *guard.ExclusiveScope) {
 	if f == nil || guard.IsLeft(f.Claim()) {

@@ -31,16 +31,28 @@ func (in *inspection) checkSign(ctx context.Context, prefix, home, scope string)
 	if err != nil || store.URL("") != top {
 		return err
 	}
-	key := guard.RootKey("", scopename.SignFolder+scopename.Sign(prefix, home, scope))
-	// A role that may list only the signs is denied a HEAD of one that is missing.
-	for _, err := range guard.New(store, nil).Walk(ctx, key, &guard.WalkOptions{Own: true, Listed: true, NoMetadata: true}) {
-		if errors.Is(err, guard.ErrDenied) || errors.Is(err, guard.ErrNoBucket) { // a role may be confined to its root
-			return nil
-		}
+	signed, err := hasSign(ctx, store, prefix, home, scope)
+	if signed || errors.Is(err, guard.ErrDenied) || errors.Is(err, guard.ErrNoBucket) { // a role may be confined to its root
+		return nil
+	}
+	if err != nil {
 		return err
 	}
 	return &guard.Refusal{
-		Reason: guard.ErrScopeMismatch, URL: prefix, Key: key, Err: sentinel.ErrNoSign,
+		Reason: guard.ErrScopeMismatch, URL: prefix, Key: signKey(prefix, home, scope), Err: sentinel.ErrNoSign,
 		Detail: "it can get a second owner until the init of scope " + scope + " is repeated",
 	}
+}
+
+func signKey(prefix, home, scope string) string {
+	return guard.RootKey("", scopename.SignFolder+scopename.Sign(prefix, home, scope))
+}
+
+// hasSign reports whether store, the bucket of prefix, has the sign that points to the scope's fence under home.
+func hasSign(ctx context.Context, store guard.Store, prefix, home, scope string) (bool, error) {
+	// A role that may list only the signs is denied a HEAD of one that is missing.
+	for _, err := range guard.New(store, nil).Walk(ctx, signKey(prefix, home, scope), &guard.WalkOptions{Own: true, Listed: true, NoMetadata: true}) {
+		return err == nil, err
+	}
+	return false, nil
 }

@@ -22,6 +22,9 @@ type ExclusiveOptions struct {
 	// Owns are the URLs of the prefixes that the scope's tokens may write. A slash is added
 	// where it is missing.
 	Owns []string
+	// AfterLostFence says that a scope which has lost its fence may have owned one of the new prefixes.
+	// That fence may have held permits, so the next owner goes through the request-expiry wait.
+	AfterLostFence bool
 	// DryRun runs the checks without writing.
 	DryRun bool
 }
@@ -93,6 +96,9 @@ func (g *Guard) MakeExclusive(ctx context.Context, scope string, o ExclusiveOpti
 				}
 			}
 			fresh, err := f.own(owns)
+			if len(fresh) > 0 && o.AfterLostFence {
+				h.awaitLostPermits(f)
+			}
 			made = f
 			contested = append(contested, more...)
 			added = append(added, fresh...)
@@ -108,6 +114,17 @@ func (g *Guard) MakeExclusive(ctx context.Context, scope string, o ExclusiveOpti
 		return nil, errors.Join(err, h.disown(ctx, f, added))
 	}
 	return f.clone(), nil
+}
+
+// awaitLostPermits makes the next owner of f wait until every permit of a lost fence has expired.
+func (h *holder) awaitLostPermits(f *ExclusiveScope) {
+	who := "a scope that has lost its fence"
+	if f.WaitsFor == beforeRebuild { // the next claim needs this mark
+		who = beforeRebuild
+	}
+	f.former = nil // lost permits are unknown, so no release may shorten the wait
+	f.floor = nil
+	f.quietAfter(h.bounds.DeadAfter(h.newLimit().end().Add(h.g.lockWait())), who)
 }
 
 // unsampled returns the prefixes among urls that f gains, without those that [Guard.checkNew] has sampled.
@@ -281,9 +298,7 @@ func (g *Guard) rebuildFence(ctx context.Context, tok Token, owns []string, dryR
 		f.Issuer = tok.issuer
 		swapped = true
 		f.applyClaim(tok.number, h.bounds)
-		f.former = nil // lost permits are unknown, so no release may shorten the wait
-		f.floor = nil
-		f.quietAfter(h.bounds.DeadAfter(h.newLimit().end().Add(g.lockWait())), "")
+		h.awaitLostPermits(f)
 		f.WaitsFor = beforeRebuild
 		return true, nil
 	})

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
 const (
@@ -53,8 +55,6 @@ type ownerJSON struct {
 	Start  time.Time `json:"start,omitzero"`
 }
 
-var errDamagedOwners = errors.New("it is damaged; the next claim replaces it")
-
 // ownersKey returns the key of a scope's list of owners, beside its fence.
 func (g *Guard) ownersKey(home, scope string) (string, error) {
 	root := g.options.Root
@@ -85,7 +85,7 @@ func (g *Guard) readOwners(ctx context.Context, key string) (list ownersJSON, ob
 	case list.Format > ownersFormat:
 		return ownersJSON{}, obj, fmt.Errorf("%w: %s %w", ErrUnsupported, g.rootGuard.store.URL(key), errNewerFence)
 	case err != nil || list.Format != ownersFormat:
-		return ownersJSON{}, obj, fmt.Errorf("%w: %s: %w", ErrRejected, g.rootGuard.store.URL(key), errDamagedOwners)
+		return ownersJSON{}, obj, fmt.Errorf("%w: %s: %w", ErrRejected, g.rootGuard.store.URL(key), sentinel.ErrDamagedOwners)
 	}
 	// A scope that has had an owner since it was left is in use again, as after a repair by an earlier release.
 	if o := list.Owners; len(o) > 1 && o[0].Token == leftNumber && o[1].Start.After(o[0].Start) && !o[0].Start.IsZero() {
@@ -196,7 +196,7 @@ func (g *Guard) keepLastNumber(ctx context.Context, home string, f *ExclusiveSco
 // addOwner makes one attempt to add the owner of tok, by compare-and-swap.
 func (g *Guard) addOwner(ctx context.Context, key string, tok Token, who Owner, read ownersReader) error {
 	list, obj, err := read(ctx, key)
-	if err != nil && !errors.Is(err, errDamagedOwners) {
+	if err != nil && !errors.Is(err, sentinel.ErrDamagedOwners) {
 		return err
 	}
 	if obj.Date.IsZero() { // the error response to a GET may have no Date

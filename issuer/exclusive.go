@@ -46,6 +46,8 @@ var (
 type ExclusiveOptions struct {
 	// Owns are the URLs of the prefixes that the scope may write, such as s3://bucket/reports/.
 	Owns []string
+	// AfterLostFence is as in [guard.ExclusiveOptions].
+	AfterLostFence bool
 	// Confirm is called before a shared scope that has issued tokens is converted. It returns nil
 	// if all writers of the scope have been stopped permanently: their creates have no time
 	// limit, so nothing can fence them out. They must also have used the Guard's root, or their
@@ -119,7 +121,8 @@ func InitExclusive(ctx context.Context, g *guard.Guard, iss ExclusiveIssuer, sco
 	}
 	// Write the fence first. The counter issues shared tokens until it has a home, and the
 	// fence makes writers refuse those.
-	if r.Fence, err = o.guardWithBuckets(g).MakeExclusive(ctx, scope, guard.ExclusiveOptions{Issuer: c.Issuer, Number: c.Number, Owns: o.Owns}); err != nil {
+	wanted := guard.ExclusiveOptions{Issuer: c.Issuer, Number: c.Number, Owns: o.Owns, AfterLostFence: o.AfterLostFence}
+	if r.Fence, err = o.guardWithBuckets(g).MakeExclusive(ctx, scope, wanted); err != nil {
 		return r, err
 	}
 	if c.Home == "" {

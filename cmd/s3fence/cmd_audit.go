@@ -171,7 +171,7 @@ func runAudit(ctx context.Context, a *app, url string, o auditFlags) (err error)
 	opts := &audit.Options{
 		Prefix: prefix, From: from, Since: o.since, StartAfter: o.startAfter, NewestOnly: o.newest, Concurrency: o.concurrency,
 		Counter: scopes.Counter, Exclusive: scopes.Exclusive, Fence: g.Claimed, ExclusiveScopes: g.ExclusiveScopes, OwnedSince: g.OwnedSince,
-		OlderThan: o.olderThan, AbortUploads: o.abort, Logger: a.log,
+		Owners: scopes.Owners, OlderThan: o.olderThan, AbortUploads: o.abort, Logger: a.log,
 		Progress: func(n, _ int64) { bar.At(n) },
 	}
 	if page != nil {

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
@@ -50,19 +52,21 @@ func TestNoHintOffersInitUnderASecondName(t *testing.T) {
 	}
 }
 
-func TestInitWarnsOfASecondName(t *testing.T) {
+func TestInitRefusesASecondName(t *testing.T) {
 	for name, line := range map[string]string{
 		"a URL":    "init --scope s3://BUCKET/BUCKET/",
 		"numbered": "init --numbered --scope s3://BUCKET/BUCKET/",
-		"named":    "init --scope BUCKET --exclusive s3://BUCKET/BUCKET/ --exclusive s3://BUCKET/BUCKET-2/",
+		"named":    "init --scope BUCKET --exclusive s3://more/BUCKET/ --exclusive s3://BUCKET/BUCKET/",
 	} {
 		inHistory(t, name, func(l *scopeSimulation) {
 			l.aliasData()
-			for want, bucket := range []string{"data", "alias"} {
-				if said := l.exits(0, strings.ReplaceAll(line, "BUCKET", bucket)); strings.Count(said, useFirstName) != want {
-					l.Errorf("want %d warnings for bucket %s:\n%s", want, bucket, said)
-				}
+			state := func() string { return fmt.Sprint(l.own("data", ""), l.own("more", ""), l.own("table", "")) }
+			before := state()
+			l.exits(14, strings.ReplaceAll(line, "BUCKET", "alias"), useFirstName)
+			if after := state(); after != before {
+				l.Errorf("the refused init has changed %s to %s", before, after)
 			}
+			l.exits(0, strings.ReplaceAll(line, "BUCKET", "data"))
 		})
 	}
 }
@@ -79,8 +83,15 @@ func (l *scopeSimulation) returnToFirstName(prefix string, numbered bool, step f
 	}
 	job := func(url string, build int) string { return "put - " + url + "report" + in(url, build) }
 	build := 5
-	l.aliasData()
+	// Neither name sees the other's scope when its own is created, as in a race.
+	l.aliases = map[string]string{"alias": "data"}
 	l.exits(0, "init"+in(second, 1))
+	key := guard.ScopeFenceKey("", scopename.Of(second))
+	fence := l.backUp("data", key)
+	l.wipe("data", "scopes/")
+	l.aliasData()
+	l.around("data", key, fence)
+	l.exits(0, "init"+in(second, 1), "already exists")
 	old := regexp.MustCompile(`x1:\S+`).FindString(l.exits(0, job(second, build)))
 	l.exits(14, job("s3://data/new/", 1), "under the name alias")
 
@@ -144,10 +155,10 @@ func TestReturningFromASecondNameIsRepeatable(t *testing.T) {
 	}
 }
 
-func TestInitWarnsOfAnAddedPrefix(t *testing.T) {
+func TestAddingAPrefixMustListTheOthers(t *testing.T) {
 	for name, tt := range map[string]struct {
 		prefixes string
-		want     string // the prefixes in the warning
+		want     string // the prefixes in the refusal
 	}{
 		"another":                   {"staging/", "s3://data/prod/a/ and s3://data/prod/b/"},
 		"another, and some":         {"prod/a/ staging/", "s3://data/prod/b/"},
@@ -158,31 +169,29 @@ func TestInitWarnsOfAnAddedPrefix(t *testing.T) {
 	} {
 		for _, kind := range []string{"", " --numbered"} {
 			inHistory(t, name+kind, func(l *scopeSimulation) {
-				warned := func(prefixes string) string {
-					said := l.exits(0, "init --scope job"+kind+strings.ReplaceAll(" "+prefixes, " ", " --exclusive s3://data/"))
-					_, warning, _ := strings.Cut(said, "scope job also owns ")
-					others, _, _ := strings.Cut(warning, ", so the jobs")
-					return others
+				line := func(prefixes string) string {
+					return "init --scope job" + kind + strings.ReplaceAll(" "+prefixes, " ", " --exclusive s3://data/")
 				}
-				first := warned("prod/a/ prod/b/")
-				got := warned(tt.prefixes)
-				if repeated := warned(tt.prefixes); first != "" || got != tt.want || repeated != "" {
-					l.Errorf("warns of %q, %q and %q; want only the second, with %q", first, got, repeated, tt.want)
+				l.exits(0, line("prod/a/ prod/b/"))
+				var more string
+				if tt.want != "" {
+					said := l.exits(14, line(tt.prefixes), "scope job already owns "+tt.want+",")
+					l.omits(l.exits(0, "status s3://data"), "staging")
+					more = regexp.MustCompile(`repeat the command with( .*) at its end`).FindStringSubmatch(said)[1]
 				}
+				l.exits(0, line(tt.prefixes)+more)
+				l.exits(0, line(tt.prefixes), "already exists")
 			})
 		}
 	}
 	inHistory(t, "under another root", func(l *scopeSimulation) {
-		const add = "init --scope job --exclusive s3://data/staging/"
 		l.exits(0, "init --scope job --exclusive s3://data/prod/ --root s3://data/team")
-		l.exits(0, add, "also owns s3://data/prod/")
-		if said := l.exits(0, add); strings.Contains(said, "also owns") {
-			l.Error(said)
-		}
+		l.exits(14, "init --scope job --exclusive s3://more/staging/", "already owns s3://data/prod/")
+		l.exits(0, "init --scope job-staging --exclusive s3://more/staging/")
 	})
 }
 
-// Each command of the section that the warning links to is killed at one of its requests, or a second run of it starts there.
+// Each command of the manual's procedure is killed at one of its requests, or a second run of it starts there.
 func TestSeparatingTwoPrefixesIsRepeatable(t *testing.T) {
 	tier.Second(t)
 	for kind, number := range map[string]string{"": "", " --numbered": " --number "} {
@@ -196,8 +205,7 @@ func TestSeparatingTwoPrefixesIsRepeatable(t *testing.T) {
 						}
 						l.exits(0, line, "scope "+wantScope)
 					}
-					l.exits(0, "init --scope job --exclusive s3://data/prod/"+kind)
-					l.exits(0, "init --scope job --exclusive s3://data/staging/"+kind, "#also-owns")
+					l.exits(0, "init --scope job --exclusive s3://data/prod/ --exclusive s3://data/staging/"+kind)
 					upload("s3://data/prod/", "1", "job")
 					upload("s3://data/staging/", "2", "job")
 					for _, line := range []string{

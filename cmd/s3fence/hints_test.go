@@ -110,14 +110,6 @@ func (l *scopeSimulation) try(m mishap, line string) (code int, said string) {
 func TestNumberedScopeFollows(t *testing.T) {
 	const named = "init --numbered --scope www --exclusive " + siteURL
 	for name, create := range map[string]string{"a name": named, "a URL": "init --numbered --scope " + siteURL} {
-		afterANamedOne := func(l *scopeSimulation) {
-			if create == named { // a new name restarts the numbering, as in release 0.4.0
-				l.exits(0, create, "repeat this command with --number 9")
-				l.exits(0, create+" --number 9")
-			} else {
-				l.exits(0, create)
-			}
-		}
 		inHistory(t, name+" starts at the last number", func(l *scopeSimulation) {
 			l.leftAt9(siteURL)
 			l.exits(0, create, "only numbers above 9,")
@@ -152,7 +144,7 @@ func TestNumberedScopeFollows(t *testing.T) {
 			l.exits(0, "init --numbered --scope old s3://data")
 			l.exits(0, "put --scope old --number 9 - "+siteURL+"index")
 			l.exits(0, "leave --yes --scope old --root s3://data "+siteURL)
-			afterANamedOne(l)
+			l.exits(0, create)
 			l.exits(10, deploy(siteURL, 8))
 		})
 		inHistory(t, name+" follows a scope under another root", func(l *scopeSimulation) {
@@ -162,7 +154,7 @@ func TestNumberedScopeFollows(t *testing.T) {
 			l.exits(0, "claim --number 9"+old)
 			l.exits(0, "leave --yes"+old+siteURL)
 			l.exits(0, "leave -r --yes "+siteURL)
-			afterANamedOne(l)
+			l.exits(0, create)
 			l.exits(10, deploy(siteURL, 8))
 			l.exits(0, deploy(siteURL, 10))
 			l.exits(0, "status s3://data")
@@ -563,9 +555,9 @@ func TestNoSecondOwner(t *testing.T) {
 		l.exits(0, useInside)
 		l.exits(0, "init --scope job --exclusive s3://data/out")
 		l.exits(0, "put --scope job - s3://data/out/a")
-		l.exits(overlaps, "init --scope job --exclusive s3://more/out")
+		l.exits(overlaps, "init --scope job --exclusive s3://data/out --exclusive s3://more/out")
 		l.exits(overlaps, "put --scope job - s3://more/out/a", "owns only")
-		l.exits(0, "init --scope job --exclusive s3://more/logs")
+		l.exits(0, "init --scope job --exclusive s3://data/out --exclusive s3://more/logs")
 		l.exits(overlaps, "put --scope s3://more/logs/day/ - s3://more/logs/day/a")
 	})
 	inHistory(t, "a scope of an older release", func(l *scopeSimulation) {

@@ -52,7 +52,7 @@ func TestInitOverALostScope(t *testing.T) {
 				"--scope other --exclusive s3://data/out/ --numbered",
 				"--scope other --exclusive s3://data/out/ --root s3://data/state",
 				"--scope other --exclusive s3://more/out/ --exclusive s3://data/out/ --numbered",
-				"--scope beside --exclusive s3://data/out/",
+				"--scope beside --exclusive s3://data/beside/ --exclusive s3://data/out/",
 			} {
 				l.exits(13, "init "+flags, "s3://data/out/day/a", "scope job", "--exclusive URL")
 			}
@@ -62,14 +62,6 @@ func TestInitOverALostScope(t *testing.T) {
 			l.exits(0, "put --scope s3://data/out/ - s3://data/out/day/a")
 		})
 	}
-	inHistory(t, "another prefix gets a warning", func(l *scopeSimulation) {
-		l.startJob()
-		l.damage("job", "deleted")
-		for _, line := range []string{"init --scope s3://data/a/", "init --scope b --exclusive s3://data/b/"} {
-			l.exits(0, line, "scope job has lost its fence", repairJob)
-			l.omits(l.exits(0, line), "lost")
-		}
-	})
 	inHistory(t, "a scope that was left blocks nothing", func(l *scopeSimulation) {
 		l.startJob()
 		l.exits(0, "leave --yes --scope job s3://data/out/")
@@ -82,7 +74,7 @@ func TestInitOverALostScope(t *testing.T) {
 		l.damage("job", "deleted")
 		l.exits(13, "init --scope s3://data/out/", "delete s3://data/.s3fence/claims/job.json")
 		l.wipe("data", "claims/")
-		l.exits(0, "init -q --scope s3://data/out/", "written in scope job, which has no fence here", "status --scope job s3://data/")
+		l.exits(0, "init --scope s3://data/out/", "scope job has no fence")
 		l.omits(l.exits(0, "init --scope s3://data/out/"), "warning")
 	})
 	inHistory(t, "a URL scope is lost", func(l *scopeSimulation) {
@@ -109,6 +101,75 @@ func TestInitOverALostScope(t *testing.T) {
 		l.exits(0, "status --scope s3://data/out/", "scope job has lost its fence")
 		l.exits(13, "init --scope s3://data/out/", repairJob)
 	})
+}
+
+// The owner of the scope "job" may still hold a permit for s3://data/out/, but has lost its fence.
+func TestNewScopeOverALostFenceWaits(t *testing.T) {
+	for loss, lose := range map[string]func(l *scopeSimulation){
+		"only its owners remain": func(l *scopeSimulation) {
+			l.exits(0, "rm --scope job s3://data/out/day/a")
+			l.damage("job", "deleted")
+		},
+		"only its objects remain": func(l *scopeSimulation) {
+			l.wipe("data", "claims/job")
+			l.damage("job", "deleted")
+		},
+	} {
+		for name, tt := range map[string]struct{ init, put string }{
+			"URL":          {"--scope s3://data/out/day/", "--scope s3://data/out/day/"},
+			"numbered":     {"--scope s3://data/out/ --numbered", "--scope s3://data/out/ --number 9"},
+			"at a number":  {"--scope s3://data/out/ --numbered --number 5", "--scope s3://data/out/ --number 9"},
+			"named":        {"--scope new --exclusive s3://data/out/", "--scope new"},
+			"another root": {"--scope new --exclusive s3://data/out/ --root s3://more", "--scope new"},
+			"added":        {"--scope beside --exclusive s3://data/beside/ --exclusive s3://data/out/", "--scope beside"},
+		} {
+			inHistory(t, loss+", "+name, func(l *scopeSimulation) {
+				l.exits(0, "init --scope beside --exclusive s3://data/beside/")
+				l.exits(0, "put --scope beside - s3://data/beside/a")
+				l.startJob()
+				lose(l)
+				l.omits(l.exits(0, "init -q "+tt.init), "warning")
+				put := "put --no-wait - s3://data/out/day/b " + tt.put
+				l.exits(17, put, "may still be in flight")
+				time.Sleep(15 * time.Minute)
+				l.exits(0, "init "+tt.init, "already exists")
+				l.exits(0, strings.Replace(put, "--number 9", "--number 10", 1))
+			})
+		}
+	}
+	inHistory(t, "a URL scope after a wipe", func(l *scopeSimulation) {
+		l.exits(0, "put --scope s3://data/out/ - s3://data/out/day/a")
+		l.wipe("data", "")
+		l.exits(0, "init --scope s3://data/out/day/", "scope s3://data/out/ has no fence")
+		l.exits(17, "put --no-wait --scope s3://data/out/day/ - s3://data/out/day/b")
+	})
+}
+
+func TestNewScopeOverAKnownScopeDoesNotWait(t *testing.T) {
+	for name, before := range map[string]func(l *scopeSimulation){
+		"a shared scope": func(l *scopeSimulation) {
+			l.exits(0, "init --scope job")
+			l.exits(0, "put --scope job - s3://data/out/a")
+		},
+		"a scope that was left under another root": func(l *scopeSimulation) {
+			l.exits(0, "init --scope job --exclusive s3://data/out/ --root s3://more")
+			l.exits(0, "put --scope job - s3://data/out/a")
+			l.exits(0, "leave --yes --scope job s3://data/out/")
+		},
+		"copies from another bucket": func(l *scopeSimulation) {
+			l.exits(0, "init --scope job --exclusive s3://more/out/")
+			l.exits(0, "put --scope job - s3://more/out/a")
+			l.exits(0, "put --scope s3://more/url/ - s3://more/url/a")
+			l.around("data", "out/a", l.backUp("more", "out/a"))
+			l.around("data", "out/c", l.backUp("more", "url/a"))
+		},
+	} {
+		inHistory(t, name, func(l *scopeSimulation) {
+			before(l)
+			l.exits(0, "init --scope s3://data/out/")
+			l.exits(0, "put --no-wait --scope s3://data/out/ - s3://data/out/b")
+		})
+	}
 }
 
 func TestScopeThatWasLeftIsNotRevived(t *testing.T) {

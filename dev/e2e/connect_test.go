@@ -241,11 +241,17 @@ func TestTwoNamesOfAStore(t *testing.T) {
 		t.Fatal(err)
 	}
 	names := []string{m.URL, strings.Replace(m.URL, "127.0.0.1", "localhost", 1)}
-	for _, url := range names {
-		if code, _, stderr := runIn(t, env, "init", "--quick", "--scope", "s", "--issuer", "s3://"+bucket+"/team", "--endpoint-url", url, "s3://"+bucket); code != 0 {
+	at := func(url string, want int, args ...string) {
+		t.Helper()
+		args = append(args, "--quick", "--issuer", "s3://"+bucket+"/team", "--endpoint-url", url, "s3://"+bucket)
+		if code, _, stderr := runIn(t, env, args...); code != want {
 			t.Fatalf("%s: exit code %d: %s", url, code, stderr)
 		}
 	}
+	at(names[0], 0, "init", "--scope", "s")
+	at(names[1], 15, "init", "--scope", "s") // it may be a replica
+	at(names[1], 0, "doctor", "--save")
+	at(names[1], 0, "init", "--scope", "s")
 	for _, url := range names {
 		if code, _, stderr := runIn(t, env, "put", "--if-absent", "--scope", "s", "--issuer", "s3://"+bucket+"/team", "--endpoint-url", url, "-", "s3://"+bucket+"/"+strings.TrimPrefix(url, "http://")); code != 0 {
 			t.Errorf("%s: exit code %d: %s", url, code, stderr)

@@ -404,10 +404,10 @@ func TestSetUpRepeatedForStaging(t *testing.T) {
 		lacks(t, a.run(t, 0, "", "init", "--scope", "reports", "--exclusive", url), "warning")
 	}
 	a.inTable(t, url, "reports")
-	said := a.run(t, 0, "warning: scope reports also owns "+url, "init", "--scope", "reports", "--exclusive", staging)
+	a.run(t, 14, "scope reports already owns "+url, "init", "--scope", "reports", "--exclusive", staging)
 	lacks(t, a.run(t, 0, "", "init", "--scope", "reports", "--exclusive", url, "--exclusive", staging), "warning")
 
-	// Until then, a role needs a policy for each bucket.
+	// A role needs a policy for each bucket.
 	a.assume(t, strings.Replace(anyRequest, `"*"`, `"s3:*"`, 1))
 	var all struct{ Statement []json.RawMessage }
 	for _, line := range offered(t, a.run(t, 1, "", upload(url, url+"k")...), 2) {
@@ -423,7 +423,6 @@ func TestSetUpRepeatedForStaging(t *testing.T) {
 	a.run(t, 0, "scope reports", upload(staging, staging+"k", "--root", "s3://p"+id)...)
 	a.assume(t, anyRequest)
 
-	submatch(t, "(#also-owns)", said)
 	a.paste(t, "s3fence leave --scope reports "+url)
 	a.paste(t, "s3fence init --scope NAME --exclusive "+url)
 	a.paste(t, "s3fence init --scope OTHER-NAME --exclusive "+staging)

@@ -59,6 +59,7 @@ func TestOperateScripts(t *testing.T) {
 			}
 			p.Dir = "testdata/operate"
 			p.Cmds["age"], p.Cmds["plain"], p.Cmds["docs"] = o.age, o.plain, o.docs
+			p.Cmds["fence"] = func(ts *testscript.TestScript, _ bool, args []string) { setFence(ts, o.minio, args) }
 			testscript.Run(t, p)
 		})
 	}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
-	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
 // replicated returns the user at an endpoint of its store that reports a replication rule with this status.
@@ -61,10 +60,17 @@ func TestSecondSiteIsToldOfReplicas(t *testing.T) {
 	second := replicated(t, first, "Enabled")
 	second.run(t, 15, `hint: if this is the same store.*never write to a replica.*doctor --save`, "run", first.url+"job/", "--", "true")
 
-	// A first use needs no hint, since it proves the store by itself.
-	fresh := second.begin(t, "run", first.url+"new/", "--", "true")
-	serverstest.Until(t, "the proof begins", func() bool { return strings.Contains(fresh.stderr(), "testing once") })
-	if said := fresh.stderr(); !strings.Contains(said, "if this is a replica, stop now") {
-		t.Error(said)
+	// No set-up may test the store there, since that would allow the endpoint for every scope.
+	for _, args := range [][]string{
+		{"run", first.url + "new/", "--", "true"},
+		{"run", first.url + "new/", "--number", "1", "--", "true"},
+		{"init", "--scope", first.url + "new/"},
+		{"init", "--numbered", "--quick", first.url},
+		{"token", "reconcile", "--yes", "--scope", first.url + "job/"},
+	} {
+		second.run(t, 15, `hint: if this is the same store.*never write to a replica.*doctor --save`, args...)
+	}
+	if said := first.run(t, 1, "", "status", "--scope", first.url+"new/"); !strings.Contains(said, "not found") {
+		t.Errorf("a scope may have been created:\n%s", said)
 	}
 }

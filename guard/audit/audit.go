@@ -158,6 +158,9 @@ type Options struct {
 	// [guard.Guard.ExclusiveScope] does. Under its prefixes a delete marker is not a violation, and the
 	// writes of one token may come in any order. Default: all scopes count as shared.
 	Exclusive func(ctx context.Context, scope string) (*guard.ExclusiveScope, error)
+	// Owners returns a scope's list of owners, as [guard.Guard.Owners] does. A fence or a counter that is
+	// below a number in that list was rolled back. Default: the lists are not checked.
+	Owners func(ctx context.Context, home, scope string) ([]guard.Owner, error)
 	// ExclusiveScopes lists the exclusive scopes. It is called when the audit finds the first object that
 	// was never fenced. Under the prefixes of these scopes such an object is only a warning if it is older
 	// than the scope's first owner, since it needs no adoption. Default: none.

@@ -175,7 +175,7 @@ func (a *auditor) fences(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	return a.ownerLists(ctx)
 }
 
 // fenceFaults are the findings for the refusals of a bad fence.

@@ -1,5 +1,10 @@
 package sentinel
 
+import "errors"
+
+// ErrDamagedOwners is part of the error for a list of owners that was read, but does not parse.
+var ErrDamagedOwners = errors.New("it is damaged; the next claim replaces it")
+
 // A MisdatedFence is the [ErrBrokenFence] of a fence of which only the dates are wrong, as after a restore. F is
 // *guard.ExclusiveScope, which this package can't import.
 type MisdatedFence[F any] struct{ Fence F }

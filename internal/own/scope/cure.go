@@ -24,7 +24,7 @@ var (
 	seeLeft         = Step{Words: "to guard this prefix again, see docs/troubleshooting.md#its-scope-was-left-and-takes-no-more-writes"}
 	seeOtherKind    = Step{Words: "to switch the scope between a counter and build numbers, see docs/troubleshooting.md#takes-its-numbers-from-a-counter"}
 	seeEarlierScope = Step{Words: "to move the objects to a new scope, or to repair their scope, see docs/troubleshooting.md#was-written-in-scope"}
-	seeEnvironments = Step{Words: "if these are separate environments, such as staging and production, see docs/troubleshooting.md#also-owns"}
+	seeEnvironments = Step{Words: "if these are separate environments, such as staging and production, see docs/troubleshooting.md#already-owns"}
 	seeIssuer       = Step{Words: "to keep the counter at that issuer, see docs/troubleshooting.md#the-given-issuer-is-ignored"}
 )
 

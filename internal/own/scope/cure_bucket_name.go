@@ -2,7 +2,7 @@ package scope
 
 import (
 	"context"
-	"slices"
+	"errors"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
@@ -12,7 +12,7 @@ import (
 // A bucket can have a second name, such as an access point's alias. The overlap checks compare URLs, so scopes
 // under different names could own the same objects.
 
-// peekOtherName is [otherName] for a hint or a warning about the bucket of url. It ignores errors. A site
+// peekOtherName is [otherName] for a hint about the bucket of url. It ignores errors. A site
 // looks up each bucket only once, because a job may have many refused writes.
 func peekOtherName(ctx context.Context, at site.Site, url string) (name, fences string) {
 	top := scopename.Top(url)
@@ -45,19 +45,31 @@ func BucketNameCure(ctx context.Context, at site.Site, url string) string {
 	return scopename.Top(url) + ": " + useOtherName(name, fences)
 }
 
-// warnOfOtherNames warns of each bucket of the new scope that has scopes under another name. Init does not
-// refuse such a bucket, because teams may use separate access points for separate prefixes.
-func (m *maker) warnOfOtherNames(ctx context.Context) {
-	var seen []string
-	for _, url := range m.Owns {
-		top := scopename.Top(url)
-		if slices.Contains(seen, top) {
+// checkBucketName refuses the prefix at url, if g's bucket has scopes under another name.
+func checkBucketName(ctx context.Context, g *guard.Guard, url string) error {
+	name, fences, err := otherName(ctx, g)
+	if name == "" {
+		return err
+	}
+	return &guard.Refusal{Reason: guard.ErrScopeMismatch, URL: url, Detail: useOtherName(name, fences)}
+}
+
+// checkBucketNames refuses the prefixes at urls if one of their buckets has scopes under another name.
+func (m *maker) checkBucketNames(ctx context.Context, urls []string) error {
+	checked := make(map[string]bool)
+	for _, url := range urls {
+		if checked[bucketOf(url)] {
 			continue
 		}
-		seen = append(seen, top)
-		if name, _ := peekOtherName(ctx, m.at, top); name != "" {
-			m.at.Options.Logger.WarnContext(ctx, "this bucket has scopes under the name "+name+", and s3fence cannot detect an overlap with them: "+
-				"objects that are covered under both names have two owners; see docs/reference/exclusive.md#a-bucket-with-two-names", "url", top)
+		checked[bucketOf(url)] = true
+		store, err := m.at.Store(ctx, url)
+		if err != nil {
+			return err
+		}
+		err = checkBucketName(ctx, guard.New(store, &guard.Options{Logger: m.at.Options.Logger}), url)
+		if err != nil && !errors.Is(err, guard.ErrDenied) { // a role may be confined to its root
+			return err
 		}
 	}
+	return nil
 }

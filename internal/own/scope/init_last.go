@@ -16,9 +16,7 @@ import (
 )
 
 // A numbered scope starts at the highest number of the numbered scopes that previously owned its prefixes.
-// Otherwise an older build that is still queued could overwrite newer output. The exception is a named scope
-// that follows another named scope: old builds use the old name, and users of released versions rely on a new
-// name to restart with lower numbers.
+// Otherwise an older build that is still queued could overwrite newer output.
 
 // An opener is a [guard.Options.OpenBucket].
 type opener = func(ctx context.Context, url string) (guard.Store, error)
@@ -29,20 +27,6 @@ type past struct {
 	left bool
 	// last has the highest number of the numbered scopes, nil if there is none.
 	last *guard.Trace
-	// renamed has the highest number of previous named scopes, which last excludes: a new named scope need
-	// not start above it.
-	renamed *guard.Trace
-}
-
-// note records a number that another scope has used under the prefixes of the scope called name.
-func (p *past) note(name string, t *guard.Trace) {
-	_, newOfURL := Bucket(name)
-	_, oldOfURL := Bucket(t.Scope)
-	if newOfURL || oldOfURL {
-		p.last = higher(p.last, t)
-	} else {
-		p.renamed = higher(p.renamed, t)
-	}
 }
 
 // higher returns the trace with the higher number. Both may be nil.
@@ -70,7 +54,7 @@ func (p *past) add(ctx context.Context, g *guard.Guard, open opener, name, url s
 		mu.Lock()
 		defer mu.Unlock()
 		if names[r.Scope] && r.Issuer.Numbered() && !guard.IsLeft(&r) {
-			p.note(name, &guard.Trace{Record: r, URL: url})
+			p.last = higher(p.last, &guard.Trace{Record: r, URL: url})
 		}
 	}
 	err = each(ctx, slices.Collect(maps.Keys(former)), func(ctx context.Context, s formerScope) error {
@@ -151,7 +135,7 @@ func (p *past) formerNumbered(ctx context.Context, g *guard.Guard, name, url str
 				former[formerScope{f.Scope, homeOf(f)}] = true
 			}
 		case f.Issuer.Numbered() && f.Number > 0 && f.Scope != name: // this scope blocks the new one, unless it is being left right now
-			p.note(name, &guard.Trace{Record: *f.Claim(), URL: f.URL})
+			p.last = higher(p.last, &guard.Trace{Record: *f.Claim(), URL: f.URL})
 		}
 	}
 	// A shared scope lists no prefixes, so it can be found only through its objects.
@@ -198,13 +182,14 @@ func (s *Scope) checkAbove(p past) error {
 		})
 }
 
-// makeAt creates a numbered scope whose fence has a number from the start, so that an older build can't claim
-// it first. number is encoded as in a fence record, and may be 0.
-func makeAt(ctx context.Context, g *guard.Guard, name string, owns []string, number int64) (created bool, err error) {
-	if number == 0 {
-		return g.MakeNumbered(ctx, name, owns...)
+// makeNumbered creates a numbered scope, or adds prefixes to it. The fence has o's number and wait from the start,
+// so that an older build can't claim it first.
+func makeNumbered(ctx context.Context, g *guard.Guard, name string, o guard.ExclusiveOptions) (created bool, err error) {
+	if o.Number == 0 && !o.AfterLostFence {
+		return g.MakeNumbered(ctx, name, o.Owns...)
 	}
-	_, err = g.MakeExclusive(ctx, name, guard.ExclusiveOptions{Issuer: guard.NumberedIssuer(), Number: number, Owns: owns})
+	o.Issuer = guard.NumberedIssuer()
+	_, err = g.MakeExclusive(ctx, name, o)
 	return err == nil, err
 }
 

@@ -23,7 +23,7 @@ func (m *maker) numbered(ctx context.Context) error {
 	case g == nil:
 		return usage.Errorf("a numbered scope is kept in a bucket: pass its URL, --exclusive URL or --root")
 	case m.Name != "":
-		err = m.checkUncounted(ctx, g) // before the store test, which takes a minute
+		err = m.checkNumbered(ctx, g) // before the store test, which takes a minute
 	}
 	if len(m.Owns) > 0 {
 		m.at.Home = g.Home()
@@ -51,10 +51,6 @@ func (m *maker) numbered(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if old := m.past.renamed; old != nil && !m.FromZero && (s.Claim == nil || s.Claim.Number < old.Number) {
-		m.at.Options.Logger.WarnContext(ctx, "a numbered scope was left here, and a queued build of it can write in the new one if it names only the URL; "+
-			"to refuse those, repeat this command with --number "+old.Issuer.Label(old.Number), "left", old.Scope)
-	}
 	if s.Exclusive != nil {
 		made.Home = g.Home()
 		made.Owns = s.Exclusive.Owns
@@ -66,13 +62,23 @@ func (m *maker) numbered(ctx context.Context) error {
 	return nil
 }
 
+// checkNumbered refuses a scope that has a counter or whose new fence would expire, and prefixes that it must not gain.
+func (m *maker) checkNumbered(ctx context.Context, g *guard.Guard) error {
+	s, _ := g.ScopeState(ctx, "", m.Name) // creating the scope reports a damaged fence
+	if !s.Issuer.Numbered() {
+		if err := m.checkUncounted(ctx, g, s); err != nil {
+			return err
+		}
+		if err := m.at.CheckExpiry(ctx, g.Home(), m.Name); err != nil {
+			return err
+		}
+	}
+	return m.checkNewPrefixes(ctx)
+}
+
 // checkUncounted refuses a scope that has a counter. A shared scope may have no fence, so this also asks the
 // issuer, if there seems to be one. If the issuer does not respond, the scope is assumed to have no counter.
-func (m *maker) checkUncounted(ctx context.Context, g *guard.Guard) error {
-	s, _ := g.ScopeState(ctx, "", m.Name) // creating the scope reports a damaged fence
-	if s.Issuer.Numbered() {
-		return nil
-	}
+func (m *maker) checkUncounted(ctx context.Context, g *guard.Guard, s guard.ScopeState) error {
 	if s.Issuer != (guard.IssuerID{}) {
 		_, err := g.MakeNumbered(ctx, m.Name) // called only for its refusal
 		return err
@@ -152,7 +158,14 @@ func (m *maker) makeNumbered(ctx context.Context, g *guard.Guard) (created bool,
 	if intact || len(owns) == 0 {
 		start = 0
 	}
-	if created, err = makeAt(ctx, g, m.Name, m.Owns, start); err != nil || !atNumber {
+	if shared := intact && state.Exclusive == nil; !shared { // a shared scope is refused any prefix
+		if err := m.findLostScope(ctx); err != nil {
+			return false, err
+		}
+	}
+	created, err = makeNumbered(ctx, g, m.Name, guard.ExclusiveOptions{Owns: m.Owns, Number: start, AfterLostFence: m.lost != ""})
+	created = created && !intact
+	if err != nil || !atNumber {
 		return created, err
 	}
 	return created, m.raise(ctx, g)
@@ -214,7 +227,16 @@ func (m *maker) start(ctx context.Context, g *guard.Guard, state guard.ScopeStat
 	if _, err := g.MakeExclusive(ctx, m.Name, guard.ExclusiveOptions{Issuer: guard.NumberedIssuer(), Owns: m.Owns, DryRun: true}); err != nil {
 		return 0, err
 	}
-	return number, m.ConfirmLower(ctx, m.past.last)
+	return number, m.confirmLower(ctx)
+}
+
+// confirmLower returns nil if the scope may accept numbers below the last one that was used under its prefixes. A new
+// name together with a number is a deliberate restart, so it needs no confirmation.
+func (m *maker) confirmLower(ctx context.Context) error {
+	if _, oldOfURL := Bucket(m.past.last.Scope); m.hasNumber() && !m.ofURL && !oldOfURL {
+		return nil
+	}
+	return m.ConfirmLower(ctx, m.past.last)
 }
 
 // rebuild replaces the fence, if the given number is above top, which may be nil.
@@ -235,7 +257,7 @@ func (m *maker) rebuild(ctx context.Context, g *guard.Guard, owns []string, top 
 		return m.needsNumber(home, higher(top, m.past.last))
 	}
 	if err == nil && tok.Number() < m.past.number() {
-		err = m.ConfirmLower(ctx, m.past.last)
+		err = m.confirmLower(ctx)
 	}
 	if err == nil && home == "" {
 		_, err = g.Claim(ctx, tok, nil)
@@ -272,7 +294,10 @@ func (m *maker) highest(ctx context.Context, root *guard.Guard, urls []string, k
 			top = &guard.Trace{Record: r, URL: url}
 		}
 	}
-	owners, _ := root.Owners(ctx, "", m.Name) // no write depends on the list
+	owners, err := ReadOwners(ctx, root, "", m.Name)
+	if err != nil {
+		return nil, err
+	}
 	for _, o := range owners {
 		note(guard.Record{Issuer: o.Issuer, Scope: m.Name, Number: o.Number}, root.Home()+guard.ScopeKey("", "claims", m.Name))
 	}

@@ -2,26 +2,76 @@ package scope
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/base/loud"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/store/owned"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
-// warnOfAddedPrefixes warns if Init has added a prefix to a named scope without being given all of the scope's other
-// prefixes. That happens when one set-up script runs for two environments.
-func (m *maker) warnOfAddedPrefixes(ctx context.Context, made Made) {
-	others := slices.DeleteFunc(slices.Clone(made.Owns), func(url string) bool { return owned.Covers(m.Owns, url) })
-	if m.found.URL != "" || len(others) == 0 || !addsPrefix(m.earlier, m.Owns) {
-		return
+// checkNewPrefixes refuses the prefixes that the scope must not gain. It runs before the store test, which writes.
+func (m *maker) checkNewPrefixes(ctx context.Context) error {
+	gained, err := m.newPrefixes(ctx)
+	if err != nil {
+		return err
 	}
-	at := m.configured
-	at.Options.Logger = loud.Logger(at.Options.Logger) // a set-up script is likely to pass -q
-	warn(ctx, at, "scope "+made.Name+" also owns "+strings.Join(others, " and ")+
-		", so the jobs of these prefixes will block and fence out each other", seeEnvironments)
+	return m.checkBucketNames(ctx, gained)
+}
+
+// newPrefixes returns the given prefixes that the scope does not own yet. If there are any, it refuses a call that
+// omits one of the scope's other prefixes, as a set-up script does that runs for staging and for production.
+func (m *maker) newPrefixes(ctx context.Context) ([]string, error) {
+	if len(m.Owns) == 0 {
+		return nil, nil
+	}
+	has, err := m.ownedPrefixes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	gained := notCovered(m.Owns, has)
+	omitted := notCovered(has, m.Owns)
+	if len(gained) == 0 || len(omitted) == 0 {
+		return gained, nil
+	}
+	var flags []string
+	for _, word := range exclusiveFlags(omitted) {
+		flags = append(flags, s3text.ShellWord(word))
+	}
+	return nil, WithSteps(
+		&guard.Refusal{
+			Reason: guard.ErrScopeMismatch, URL: gained[0],
+			Detail: "scope " + m.Name + " already owns " + strings.Join(omitted, " and ") + ", which this command does not list",
+		},
+		Step{Words: "if this is another job or environment, give it its own name with --scope"},
+		Step{Words: "to add the prefix to that scope permanently, repeat the command with " + strings.Join(flags, " ") + " at its end"})
+}
+
+// ownedPrefixes returns the prefixes that the scope's fence lists, if it has one.
+func (m *maker) ownedPrefixes(ctx context.Context) ([]string, error) {
+	g, err := m.rootGuard(ctx)
+	if err != nil {
+		return nil, err
+	}
+	state, err := g.ScopeState(ctx, "", m.Name)
+	if restored, ok := errors.AsType[sentinel.MisdatedFence[*guard.ExclusiveScope]](err); ok {
+		return restored.Fence.Owns, nil
+	}
+	switch {
+	case state.Exclusive != nil:
+		return state.Exclusive.Owns, nil
+	case err != nil && guard.ReasonOf(err) == "": // creating the scope reports a damaged fence
+		return nil, fmt.Errorf("find out whether scope %s is new: %w", m.Name, err)
+	}
+	return nil, nil
+}
+
+// notCovered returns the URLs that are under none of the prefixes.
+func notCovered(urls, prefixes []string) []string {
+	return slices.DeleteFunc(slices.Clone(urls), func(url string) bool { return owned.Covers(prefixes, url) })
 }
 
 // warnOfUnownedPrefix warns if a shared scope was given the URL of a prefix, which only selects a store to test.
@@ -39,9 +89,4 @@ func (m *maker) warnOfUnownedPrefix(ctx context.Context, made Made) {
 		fix = Step{"if one job at a time writes there", initWith(false, "--scope", made.Name, "--exclusive", url)}
 	}
 	warn(ctx, m.configured, "scope "+made.Name+` is shared and owns no prefix, so "s3fence run `+s3text.ShellWord(url)+`" won't use it or its token issuer`, fix)
-}
-
-// addsPrefix reports whether one of the URLs is new to the scope with the fence f, which may be nil.
-func addsPrefix(f *guard.ExclusiveScope, urls []string) bool {
-	return slices.ContainsFunc(urls, func(url string) bool { return f == nil || !f.Covers(url) })
 }

@@ -8,8 +8,6 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/dynamo"
-	"github.com/s3fence/s3fence/internal/base/loud"
-	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -23,32 +21,27 @@ func (m *maker) shared(ctx context.Context, iss issuer.ExclusiveIssuer) error {
 		return err
 	}
 	m.Made(Made{Name: m.Name, Issuer: id, Home: m.at.Home, Created: created})
-	m.warnOfOtherCounter(ctx, id)
 	return nil
 }
 
-// warnOfOtherCounter warns if the scope's fence refuses the tokens of the counter with this id. Init does not fail,
-// since a script may go on to reconcile the counter.
-func (m *maker) warnOfOtherCounter(ctx context.Context, id guard.IssuerID) {
-	if fenced := m.before.Issuer; fenced == (guard.IssuerID{}) || fenced == id {
-		return
-	}
-	at := m.configured
-	at.Options.Logger = loud.Logger(at.Options.Logger)
-	warn(ctx, at, "scope "+m.Name+" is not new, and every write will be refused: "+m.before.URL+" belongs to another counter, so pass its --issuer",
-		Step{"if that counter is gone for good", []string{"token", "reconcile", "--scope", m.Name, "--scan", scopename.Top(m.before.URL)}})
-}
-
-// checkKind refuses to recreate as shared a scope that was, or may have been, exclusive. It also refuses an
-// exclusive scope that has no fence. The caller does not need read access to the store.
+// checkKind refuses a scope that was in use, unless the issuer has its counter. It also refuses an exclusive scope
+// that has no fence. The caller does not need read access to the store.
 func (m *maker) checkKind(ctx context.Context, iss issuer.ExclusiveIssuer) error {
 	if m.at.Home != "" {
 		return m.checkFence(ctx)
 	}
-	if len(m.given) == 0 {
+	if len(m.given) == 0 && m.at.Root == "" {
 		return nil
 	}
-	if _, _, err := iss.Peek(ctx, m.Name); !errors.Is(err, guard.ErrIssuerRefuses) {
+	where := cmp.Or(dynamo.Of(iss).String(), "this issuer")
+	switch id, _, err := iss.Peek(ctx, m.Name); {
+	case err == nil:
+		return m.checkIssuerID(ctx, id, where)
+	case !errors.Is(err, guard.ErrIssuerRefuses):
+		return err
+	}
+	plan, err := iss.Reconcile(ctx, m.Name, issuer.ReconcileOptions{Issuer: guard.IssuerID{1}, Create: true, DryRun: true})
+	if err != nil || plan.Before != nil { // creating the scope reports a damaged counter
 		return err
 	}
 	evidence, err := m.evidenceOfUse(ctx)
@@ -64,8 +57,22 @@ func (m *maker) checkKind(ctx context.Context, iss issuer.ExclusiveIssuer) error
 	}
 	return &guard.Refusal{
 		Reason: guard.ErrIssuerRefuses, URL: "scope " + m.Name,
-		Detail: "it has no counter at " + cmp.Or(dynamo.Of(iss).String(), "this issuer") + ", but it is not new, as " + evidence + " shows",
+		Detail: "it has no counter at " + where + ", but it is not new, as " + evidence + " shows",
 		Cures:  []guard.Cure{{Kind: guard.CureOtherIssuer}, {Kind: guard.CureReconcileGone, Scope: m.Name}},
+	}
+}
+
+// checkIssuerID refuses a scope whose fence refuses the tokens of its counter, which has this id and is at where.
+// Nothing is created, so a store that can't be read is no reason to fail.
+func (m *maker) checkIssuerID(ctx context.Context, id guard.IssuerID, where string) error {
+	fence := m.existingFence(ctx)
+	if fence.Issuer == (guard.IssuerID{}) || fence.Issuer == id {
+		return nil
+	}
+	return &guard.Refusal{
+		Reason: guard.ErrIssuerMismatch, URL: "scope " + m.Name,
+		Detail: fence.URL + " belongs to another counter than the one at " + where,
+		Cures:  []guard.Cure{{Kind: guard.CureOtherIssuer}, {Kind: guard.CureReconcileNew, Scope: m.Name, Issuer: fence.Issuer}},
 	}
 }
 
@@ -85,23 +92,24 @@ func (m *maker) checkFence(ctx context.Context) error {
 	return nil
 }
 
-// evidenceOfUse returns the URL of the scope's exclusive fence, or else of a trace. It is empty if there
-// is neither, or if a fence shows that the scope was shared.
+// evidenceOfUse returns the URL of the scope's fence, or else of a trace. It is empty if there is neither.
 func (m *maker) evidenceOfUse(ctx context.Context) (string, error) {
-	g, err := m.at.RootGuard(ctx, bucketOf(m.given[0]))
+	g, err := m.rootGuard(ctx)
 	if g == nil {
 		return "", err
 	}
 	state, err := g.ScopeState(ctx, "", m.Name)
 	switch {
-	case state.Exclusive != nil:
+	case state.Issuer != guard.IssuerID{}:
 		return state.URL, nil
-	case state.Claim != nil:
-		return "", nil
 	case err != nil && guard.ReasonOf(err) == "" && !errors.Is(err, guard.ErrDenied):
 		return "", err
 	}
-	t, err := m.traced(ctx, m.given)
+	places := m.given
+	if len(places) == 0 {
+		places = []string{g.Home()}
+	}
+	t, err := m.traced(ctx, places)
 	if t == nil {
 		return "", err
 	}

@@ -114,7 +114,6 @@ func (w *scopeFixture) succession(ended, next scopeKind, lost ...string) {
 	case next.url == "": // a shared scope takes the object of another only by adopt
 		older = guard.ErrScopeMismatch
 		newer = guard.ErrScopeMismatch
-	case ended.named && next.named: // a new name is the way to count anew
 	case ended.numbered && next.numbered:
 		older = guard.ErrStale
 	}

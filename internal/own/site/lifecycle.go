@@ -2,6 +2,9 @@ package site
 
 import (
 	"context"
+	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -16,17 +19,7 @@ import (
 // root at url. It says nothing if the rules can't be read.
 func (s Site) WarnOfExpiry(ctx context.Context, url string) {
 	bucket, root, _ := s3text.ParseURL(url) // Bucket refuses an empty name
-	b, err := s.Bucket(ctx, bucket)
-	if err != nil || b.Client == nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, settingTimeout)
-	defer cancel()
-	out, err := b.Client.GetBucketLifecycleConfiguration(ctx, &s3.GetBucketLifecycleConfigurationInput{Bucket: &bucket}, retryBriefly)
-	if err != nil {
-		return
-	}
-	for _, rule := range out.Rules {
+	for _, rule := range s.lifecycleRules(ctx, bucket) {
 		if expiresState(rule, root) {
 			s.Options.Logger.WarnContext(ctx, "a lifecycle rule expires s3fence's own objects, "+
 				"and a scope that has lost them stops until it is repaired; limit the rule to the prefixes of your data",
@@ -35,14 +28,55 @@ func (s Site) WarnOfExpiry(ctx context.Context, url string) {
 	}
 }
 
+// CheckExpiry refuses a new numbered scope if a lifecycle rule expires its fence or its list of owners under the
+// root at url. Once both are gone, the scope may start over and accept an old build. The permission to read the
+// rules is optional, so rules that can't be read refuse nothing.
+func (s Site) CheckExpiry(ctx context.Context, url, scope string) error {
+	bucket, root, _ := s3text.ParseURL(url) // Bucket refuses an empty name
+	for _, rule := range s.lifecycleRules(ctx, bucket) {
+		prefix, expires := expiredPrefix(rule)
+		if expires && (strings.HasPrefix(guard.ScopeFenceKey(root, scope), prefix) || strings.HasPrefix(guard.ScopeKey(root, "claims", scope), prefix)) {
+			return &guard.Refusal{
+				Reason: guard.ErrStoreUnsafe, URL: "s3://" + bucket + "/" + guard.RootKey(root, ""),
+				Detail: fmt.Sprintf("the lifecycle rule %q expires the objects there, so a numbered scope would forget its last number "+
+					"and accept an old build; limit the rule to the prefixes of your data", aws.ToString(rule.ID)),
+			}
+		}
+	}
+	return nil
+}
+
+// lifecycleRules returns the rules of a bucket, or nil if they can't be read.
+func (s Site) lifecycleRules(ctx context.Context, bucket string) []types.LifecycleRule {
+	b, err := s.Bucket(ctx, bucket)
+	if err != nil || b.Client == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, settingTimeout)
+	defer cancel()
+	out, err := b.Client.GetBucketLifecycleConfiguration(ctx, &s3.GetBucketLifecycleConfigurationInput{Bucket: &bucket}, retryBriefly)
+	if err != nil {
+		return nil
+	}
+	return out.Rules
+}
+
 // smallState is more bytes than a usual fence or counter has.
 const smallState = 1024
 
 // expiresState reports whether rule deletes the current version of an object that scopes under root need.
 func expiresState(rule types.LifecycleRule, root string) bool {
+	prefix, expires := expiredPrefix(rule)
+	return expires && slices.ContainsFunc([]string{"scopes/", "counters/", "claims/", "profile.json"}, func(name string) bool {
+		return scopename.Overlap(guard.RootKey(root, name), prefix)
+	})
+}
+
+// expiredPrefix returns the prefix under which rule deletes the current versions of small objects without tags.
+func expiredPrefix(rule types.LifecycleRule) (prefix string, expires bool) {
 	e := rule.Expiration
 	if rule.Status != types.ExpirationStatusEnabled || e == nil || (aws.ToInt32(e.Days) == 0 && e.Date == nil) {
-		return false
+		return "", false
 	}
 	filter := types.LifecycleRuleAndOperator{Prefix: rule.Prefix} //nolint:staticcheck // deprecated, and still in use in old rules
 	switch f := rule.Filter; {
@@ -55,15 +89,5 @@ func expiresState(rule types.LifecycleRule, root string) bool {
 		filter.Prefix = aws.String(aws.ToString(f.Prefix) + aws.ToString(filter.Prefix)) // only one of them is set
 		filter.ObjectSizeGreaterThan = f.ObjectSizeGreaterThan
 	}
-	if len(filter.Tags) > 0 || aws.ToInt64(filter.ObjectSizeGreaterThan) >= smallState {
-		return false
-	}
-	prefix := aws.ToString(filter.Prefix)
-	for _, name := range []string{"scopes/", "counters/", "claims/", "profile.json"} {
-		own := guard.RootKey(root, name)
-		if scopename.Overlap(own, prefix) {
-			return true
-		}
-	}
-	return false
+	return aws.ToString(filter.Prefix), len(filter.Tags) == 0 && aws.ToInt64(filter.ObjectSizeGreaterThan) < smallState
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 )
 
-// settingTimeout limits the read of a bucket setting that is used only for a warning.
+// settingTimeout limits the read of a bucket setting that a role need not be allowed to read.
 const settingTimeout = 5 * time.Second
 
 // retryBriefly is the option for such a read. One transient error must not drop the warning, and a store that

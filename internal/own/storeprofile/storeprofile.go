@@ -16,6 +16,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/rules"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/storefault"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
@@ -64,11 +65,17 @@ type Issuer interface {
 // Ensure tests the store and saves its profile, unless the saved profile already has the required results.
 // url is what will be guarded. how.Quick leaves out the time limits, which exclusive scopes need. If the
 // Result has a Verdict, it is valid even together with an error.
+//
+// Ensure refuses an endpoint that the saved profile does not list. It may be that of a replica, which would pass
+// the test and then give every scope a second owner. Only [Store.RunStoreTest] adds an endpoint.
 func (s Store) Ensure(ctx context.Context, url string, how probe.Options, exclusive bool) (Result, error) {
 	how.TimeLimited = !how.Quick
 	how.Quick = true
 	// An error counts as no profile, because the store test will hit the same error.
 	p, err := s.read(ctx, guard.GlanceProfile)
+	if errors.Is(err, sentinel.ErrOtherEndpoint) && s.Client != nil && s.Endpoint != rules.AWSEndpoint { // AWS needs no profile
+		return Result{}, err
+	}
 	// With SSE-KMS no ETag repeats, so the replacement of small objects can't be tested.
 	kms := p.ETagKinds["none"] == guard.ETagUnique || (s.Options != nil && rules.IsAnyKMS(s.Options.SSE))
 	limitedWritesTested := p.LimitedWrites || len(p.LimitedWritesFailed) > 0
@@ -95,10 +102,12 @@ func (s Store) Ensure(ctx context.Context, url string, how probe.Options, exclus
 	if len(r.Failed) > 0 || guard.ReasonOf(err) != guard.ErrIssuerMismatch {
 		return r, err
 	}
-	// Another issuer saved the existing profile. It is good enough if it agrees on ETags.
+	// Another issuer saved the existing profile. It is good enough if it agrees on ETags, and allows the scope to write.
 	switch p, perr := s.read(ctx, guard.StoredProfile); {
 	case perr != nil && guard.ReasonOf(perr) != guard.ErrStoreUnsafe:
 		return Result{}, errors.Join(perr, err)
+	case exclusive && r.LimitedWrites && !p.LimitedWrites:
+		err = fmt.Errorf("the saved profile allows no exclusive scope, so run doctor --save with the issuer that saved it: %w", err)
 	case perr == nil && p.UniqueETags == r.UniqueETags && maps.Equal(p.ETagKinds, r.ETagKinds):
 		r.keptOthers = true
 		err = nil
@@ -216,7 +225,7 @@ func (s Store) save(ctx context.Context, p guard.Profile, r *Result) (err error)
 	r.overAssumed = before.Pass && before.Proven.IsZero()
 	if before.Pass && before.TimeLimited && !r.overAssumed && r.failure("") == nil && !r.TimeLimited {
 		s.log().WarnContext(ctx, "this result replaces one that proved time-limited replacement, which is now off at every endpoint; "+
-			"to test it again, run init without --quick at each")
+			"to test it again, run doctor --save without --quick at each")
 	}
 	was := p.Previous
 	if was == nil {

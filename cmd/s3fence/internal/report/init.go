@@ -176,6 +176,9 @@ func (in *Init) AddScope(m scope.Made, above guard.Number) {
 	if m.Tombstones > 0 {
 		in.Add("removed %s", Count(m.Tombstones, "tombstone"))
 	}
+	if m.Lost != "" {
+		in.Add("scope %s has no fence here, and may have owned a part of these prefixes", name(m.Lost, nil))
+	}
 	if !m.Quiet.IsZero() {
 		in.Add("%s", nextOwnerWaits(m.Quiet))
 	}

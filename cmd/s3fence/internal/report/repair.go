@@ -26,6 +26,8 @@ type Repair struct {
 	Corrupt     int64  `json:"corrupt_records,omitempty"`
 	// Rebuilt is set if the fence of an exclusive scope is rebuilt.
 	Rebuilt *rebuilt `json:"rebuilt_fence,omitempty"`
+	// Raised has the fences of a shared scope that are raised to their last claims.
+	Raised []peak `json:"raised_fences,omitempty"`
 	// A scope that is numbered or was left has no counter to repair.
 	Numbered bool `json:"numbered,omitempty"`
 	Left     bool `json:"left,omitempty"`
@@ -80,6 +82,7 @@ func NewRepair(r *admin.Repair, dryRun bool) Repair {
 	}
 	j.ScopeFences = list(r.Fences)
 	j.Objects = list(r.Objects)
+	j.Raised = list(r.Raise)
 	if r.Rebuild != "" {
 		j.Rebuilt = &rebuilt{r.Rebuild, r.Owns, r.Quiet}
 	}
@@ -148,12 +151,6 @@ func (rep *Repair) Warnings() string {
 	if r.Assumes != "" {
 		warn("scope %s has neither a counter nor a fence; this assumes that %s", rep.Scope, console.Printable(r.Assumes))
 	}
-	for _, url := range r.Empty {
-		warn("no key begins with --scan %s: if that is a mistake, the scope's objects may hold higher numbers", console.Printable(url))
-	}
-	if !r.Scanned && rep.After != nil {
-		warn("only the scope's fence was read: objects may hold higher numbers, which would be issued again: pass --scan URL for each place that the scope writes to")
-	}
 	return b.String()
 }
 
@@ -187,6 +184,9 @@ func (rep *Repair) Did(would bool) string {
 	}
 	if rep.After.Home != "" && (rep.Before == nil || rep.Before.Home == "") {
 		step("make", "made", "it exclusive, with its fence under %s", console.Printable(rep.After.Home))
+	}
+	for _, f := range rep.Raised {
+		step("raise", "raised", "the fence %s to token %d", console.Printable(f.URL), f.Token)
 	}
 	next := rep.After.Token + 1
 	if rep.Rebuilt != nil {

@@ -1,0 +1,74 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/own/scope"
+)
+
+// readOwners reads the list of owners under h, and compares it with the fence that st has. An owner that only
+// deleted, or found nothing to do, has left its number nowhere else. readOwners returns the highest number that the
+// two show, nil if there is none.
+func (in *inspection) readOwners(ctx context.Context, st *ScopeStatus, h home, scopeHome string) *guard.Record {
+	g := in.reader(h)
+	claim := st.Fence.Claim
+	var owners []guard.Owner
+	var err error
+	if claim != nil {
+		owners, err = g.Owners(ctx, "", st.Scope)
+		st.Owners = owners
+	} else { // the list is only evidence, which a role need not be allowed to read
+		owners, err = scope.ReadOwners(ctx, g, "", st.Scope)
+		err = unlessDenied(err)
+	}
+	st.note(err)
+	if len(owners) == 0 {
+		return claim
+	}
+	last := lastOwner(owners, cmp.Or(st.Fence.Issuer, owners[0].Issuer), st.Scope)
+	if last == nil || (claim != nil && claim.Number >= last.Number) {
+		return claim
+	}
+	if st.Fence.Issuer == (guard.IssuerID{}) || len(st.Problems) > 0 {
+		return last
+	}
+	// That owner may have claimed the scope since the fence was read.
+	now, err := in.reader(h).ScopeState(ctx, scopeHome, st.Scope)
+	st.note(err)
+	if err == nil && (now.Claim == nil || now.Claim.Number < last.Number) {
+		st.note(restoredFence(now, last, g.Home()))
+	}
+	return last
+}
+
+// lastOwner returns the highest claim with this issuer id in the list of owners of a scope, or nil.
+func lastOwner(owners []guard.Owner, id guard.IssuerID, name string) (last *guard.Record) {
+	for _, o := range owners {
+		if o.Issuer == id && (last == nil || o.Number > last.Number) {
+			last = &guard.Record{Issuer: id, Scope: name, Number: o.Number, Sequence: 1, State: guard.Live}
+		}
+	}
+	return last
+}
+
+// restoredFence returns the problem of a fence under root that is below last, a claim in its list of owners.
+func restoredFence(fence guard.ScopeState, last *guard.Record, root string) error {
+	const restored = ", so an older fence was restored, and admits stale tokens"
+	r := &guard.Refusal{
+		Reason: guard.ErrFenceLost, URL: fence.URL,
+		Detail: "its list of owners shows that token " + last.Issuer.Label(last.Number) + " has claimed the scope" + restored,
+	}
+	switch {
+	case guard.IsLeft(last):
+		r.Detail = "its list of owners shows that the scope was left" + restored + "; leave the scope again"
+	case fence.Exclusive != nil:
+		r.Cures = []guard.Cure{{Kind: guard.CureRebuildFence, Scope: last.Scope, Root: root, Issuer: last.Issuer, Fence: last.Fence()}}
+	case last.Issuer.Numbered():
+		r.Detail += "; repeat the scope's init with that number"
+	default:
+		r.Cures = []guard.Cure{{Kind: guard.CureReconcile, Scope: last.Scope}}
+	}
+	return r
+}

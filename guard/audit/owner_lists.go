@@ -1,0 +1,95 @@
+package audit
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/s3fence/s3fence/guard"
+)
+
+// ownerLists compares the fence and the counter of each scope with its list of owners. An owner that only deleted,
+// or found nothing to do, has left its number in no object.
+func (a *auditor) ownerLists(ctx context.Context) error {
+	if a.o.Owners == nil {
+		return nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(a.scopes)) {
+		if s := a.scopes[name]; s.broken || a.restored[name] || guard.ParentScope(name) != "" {
+			continue
+		}
+		if err := a.ownerList(ctx, name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ownerList reports a fence or a counter that is below the last owner of a scope. Either is read again after the
+// list, because an owner may have begun in between.
+func (a *auditor) ownerList(ctx context.Context, name string) error {
+	s := a.scopes[name]
+	var home string
+	if s.exclusive != nil {
+		home = strings.TrimSuffix(s.exclusive.URL, guard.ScopeFenceKey("", name))
+	}
+	owners, err := a.o.Owners(ctx, home, name)
+	if err != nil || len(owners) == 0 {
+		return err
+	}
+	last := guard.Record{Issuer: owners[0].Issuer, Scope: name, Sequence: 1, State: guard.Live}
+	for _, o := range owners {
+		if o.Issuer == last.Issuer {
+			last.Number = max(last.Number, o.Number)
+		}
+	}
+	below, err := a.fenceBelow(ctx, last)
+	if err != nil {
+		return err
+	}
+	t := Finding{Severity: Violation, Key: guard.ScopeKey("", "claims", name), Record: &last}
+	if home != "" {
+		t.URL = home + t.Key
+	}
+	switch {
+	case below && a.restored.add(name):
+		t.Kind = AboveFence
+		t.Detail = fmt.Sprintf("token %s has claimed scope %s, but its fence is lower: an older one was restored; status shows the repair", last.Label(), name)
+	case a.counterBelow(ctx, last):
+		t.Kind = AboveCounter
+		t.Detail = fmt.Sprintf("token %s has claimed scope %s, but its counter is lower: it was rolled back; status shows the repair", last.Label(), name)
+	default:
+		return nil
+	}
+	return a.found(t)
+}
+
+// fenceBelow reports whether the scope of claim has a fence with claim's issuer id and a lower number.
+func (a *auditor) fenceBelow(ctx context.Context, claim guard.Record) (bool, error) {
+	s := a.scopes[claim.Scope]
+	if s.exclusive == nil {
+		fence, err := a.o.Fence(ctx, claim.Scope)
+		if guard.ReasonOf(err) != "" { // a bad fence has its own finding
+			return false, nil
+		}
+		return fence != nil && fence.Issuer == claim.Issuer && fence.Number < claim.Number, err
+	}
+	if s.exclusive.Issuer != claim.Issuer || s.exclusive.Number >= claim.Number {
+		return false, nil
+	}
+	s.asked = false
+	f, err := a.exclusive(ctx, claim.Scope)
+	return f != nil && f.Number < claim.Number, err
+}
+
+// counterBelow reports whether the counter that issued claim is below it, unless an object has already shown that.
+func (a *auditor) counterBelow(ctx context.Context, claim guard.Record) bool {
+	s := a.scopes[claim.Scope]
+	if !s.read || s.issuer != claim.Issuer || guard.IsLeft(&claim) || s.number >= claim.Number || s.highest.Number > s.number {
+		return false
+	}
+	id, number, err := a.o.Counter(ctx, claim.Scope)
+	return err == nil && id == claim.Issuer && number < claim.Number
+}
