@@ -17,9 +17,10 @@ import (
 )
 
 // mayBeEmpty lists the flags for which an empty value selects nothing else: it is no header, or the start of a
-// listing. An empty --number is a missing token, and has that error.
+// listing. An empty --token or --number is a missing token, and has that error.
 var mayBeEmpty = []string{
-	"cache-control", "content-disposition", "content-encoding", "content-language", "content-type", "website-redirect", "start-after", "number",
+	"cache-control", "content-disposition", "content-encoding", "content-language", "content-type", "website-redirect", "start-after",
+	"token", "number",
 }
 
 // checkNoneEmpty refuses a text flag with an empty value, which is what an unset variable leaves. All other flags

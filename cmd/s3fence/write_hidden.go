@@ -9,6 +9,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/localio"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/store/hidden"
@@ -22,7 +23,8 @@ func (a *app) meantAsPrefix(scope, url string) bool {
 		return !a.cmd.host.file
 	}
 	if scope == a.resolvedName {
-		return !a.cmd.host.file && strings.HasSuffix(a.given.scope.value, "/")
+		name, slash := strings.CutSuffix(a.given.scope.value, "/")
+		return !a.cmd.host.file && slash && name == usage.Trim(name) // after white space, the slash only prevents trimming
 	}
 	return a.env.run.Watches(url) // the URL was given to a surrounding run, if at all
 }

@@ -52,7 +52,7 @@ func TestFileScopesBackfill(t *testing.T) {
 	p.run(t, 0, "", "audit", p.url+"out/")
 
 	fresh := t.TempDir()
-	if err := os.CopyFS(fresh, fstest.MapFS{"new.csv": {}, "new (2)": {}}); err != nil {
+	if err := os.CopyFS(fresh, fstest.MapFS{"new.csv": {}, "new (2)": {}, "résumé": {}}); err != nil {
 		t.Fatal(err)
 	}
 	if code, said := p.execute(fresh, p.bucket, "out"); code != 0 || strings.Contains(said, "hides") {

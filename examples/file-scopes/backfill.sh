@@ -8,9 +8,9 @@ directory=${1:?missing directory} bucket=${2:?missing bucket} prefix=${3:?missin
 export URL="s3://$bucket/${prefix%/}"
 
 cd -- "$directory"
-# s3fence trims white space from --scope, so a slash follows a name that may end in some.
+# s3fence trims white space from --scope, so a slash follows a name that ends in some.
 # If an upload fails, xargs uploads the other files, and then exits with an error.
 find -L . -type f -print0 |
   LC_ALL=C xargs -0 -r -n 1 -P 8 sh -c '
-    case $1 in *[[:graph:]]) slash= ;; *) slash=/ ;; esac
+    case $1 in *[[:space:]]) slash=/ ;; *) slash= ;; esac
     s3fence put --scope "$URL/${1#./}$slash" "$1" "$URL/${1#./}"' sh
