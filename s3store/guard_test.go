@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"strings"
 	"testing"
@@ -31,6 +32,21 @@ func profileOf(t *testing.T, endpoint string, pass bool) string {
 	return string(text)
 }
 
+func ofStoreCheck(r *http.Request) bool {
+	return strings.Contains(r.URL.Path, "/.s3fence/staging/check/")
+}
+
+// passStoreCheck responds as a versioned store that has passed the check before.
+func passStoreCheck(w http.ResponseWriter, r *http.Request) {
+	if r.Method != http.MethodHead {
+		xmlError(w, r, http.StatusPreconditionFailed, "PreconditionFailed", "")
+		return
+	}
+	w.Header().Set("X-Amz-Version-Id", "1")
+	w.Header().Set("X-Amz-Meta-Tested", "versioned")
+	objectAnswer("", nil)(w, r)
+}
+
 // A store other than AWS is written to only if its saved store test passed.
 func TestGuardGoesByTheProof(t *testing.T) {
 	for _, sdk := range sdks {
@@ -39,8 +55,8 @@ func TestGuardGoesByTheProof(t *testing.T) {
 				t.Parallel()
 				server := serve(t, func(w http.ResponseWriter, r *http.Request) {
 					switch {
-					case strings.HasPrefix(r.URL.Path, "/bucket/team/.s3fence/staging/check/"):
-						xmlError(w, r, http.StatusForbidden, "AccessDenied", "")
+					case ofStoreCheck(r):
+						passStoreCheck(w, r)
 					case r.Method == http.MethodPut:
 						w.Header().Set("ETag", `"e"`)
 					case r.URL.Path != "/bucket/team/.s3fence/profile.json" || saved == "none":
@@ -57,7 +73,7 @@ func TestGuardGoesByTheProof(t *testing.T) {
 				_, err := s.Guard(&guard.Options{Root: "team"}).Put(t.Context(), testToken(t), "k", guard.Bytes(nil), nil)
 				wrote := false
 				for _, r := range server.requests() {
-					wrote = wrote || r.Method == http.MethodPut
+					wrote = wrote || (r.Method == http.MethodPut && r.URL.Path == "/bucket/k")
 				}
 				if ok := saved == "passed"; wrote != ok || ok && err != nil || !ok && !errors.Is(err, guard.ErrStoreUnsafe) {
 					t.Errorf("wrote: %t: %v", wrote, err)
@@ -97,8 +113,10 @@ func TestProfileKnowsTheEndpoint(t *testing.T) {
 	} {
 		c.Region = "eu-west-1"
 		c.HTTPClient = smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
-			if c.want != "aws" && strings.Contains(r.URL.Path, "/.s3fence/staging/check/") {
-				return &http.Response{StatusCode: http.StatusForbidden, Body: http.NoBody, Request: r}, nil
+			if c.want != "aws" && ofStoreCheck(r) {
+				w := httptest.NewRecorder()
+				passStoreCheck(w, r)
+				return w.Result(), nil
 			}
 			t.Errorf("%s: sent %s", name, r.URL)
 			return nil, errors.ErrUnsupported

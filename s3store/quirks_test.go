@@ -140,8 +140,8 @@ func TestThrottling(t *testing.T) {
 // A store whose profile says that it ignores the condition on a copy's source is checked by us.
 func TestIgnoredSourceCondition(t *testing.T) {
 	server := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		if strings.Contains(r.URL.Path, "/.s3fence/staging/check/") {
-			xmlError(w, r, http.StatusForbidden, "AccessDenied", "")
+		if ofStoreCheck(r) {
+			passStoreCheck(w, r)
 			return
 		}
 		switch r.Method {

@@ -892,6 +892,7 @@ func TestLibraryNamesNoCommand(t *testing.T) {
 		"guard/send_staging.go":       "a warning has no cures, and is for whoever runs the bucket",
 		"guard/send_multipart.go":     "the same",
 		"s3store/probe/silent.go":     "the same",
+		"s3store/errors.go":           "only the flag of run helps a program that run has put behind its gateway",
 		"localstack/servers":          "other programs' flags",
 		"s3store/policy/principal.go": "the flags of the AWS CLI",
 	}

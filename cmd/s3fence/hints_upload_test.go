@@ -74,13 +74,17 @@ func TestAdoptIsNotOffered(t *testing.T) {
 		for _, line := range []string{
 			"rm s3://data/in/k",
 			"cp s3://data/in/source s3://data/in/k",
-			"sync " + dir + " s3://data/in/",
 			"put " + dir + "/k s3://data/up/sub/k",
 			"put -r " + dir + " s3://data/up/",
 		} {
 			if said := l.exits(13, line+" --scope uploads"); strings.Contains(said, "--adopt") {
 				l.Error(said)
 			}
+		}
+		token := l.exits(0, "token issue -q --scope uploads")
+		l.exits(0, "claim --root s3://data --token "+token)
+		if said := l.exits(13, "sync "+dir+" s3://data/in/ --token "+token); strings.Contains(said, "--adopt") {
+			l.Error(said)
 		}
 	})
 	inHistory(t, "for an object of another scope", func(l *scopeSimulation) {

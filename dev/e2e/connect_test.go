@@ -42,11 +42,14 @@ func TestConnectionFlags(t *testing.T) {
 		mu.Lock()
 		last = r.Header
 		mu.Unlock()
-		if r.Method == http.MethodPut {
+		switch {
+		case r.Method == http.MethodPut:
 			w.Header().Set("ETag", `"1"`)
-			return
+		case r.URL.Query().Has("list-type"):
+			_, _ = io.WriteString(w, "<ListBucketResult/>")
+		default:
+			w.WriteHeader(http.StatusNotFound)
 		}
-		w.WriteHeader(http.StatusNotFound)
 	}))
 	defer s.Close()
 	bundle := filepath.Join(t.TempDir(), "ca.pem")
