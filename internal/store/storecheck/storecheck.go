@@ -135,10 +135,12 @@ func (c *Checker) conclude(ctx context.Context, p guard.Profile, err error) erro
 	switch {
 	case err == nil, shown != nil:
 		c.fault = shown
-	case forbidden(err):
+	case errors.Is(err, guard.ErrDenied):
 		return fmt.Errorf("%s, which needs a role that may read, write and delete under %s: %w", purpose, c.store.URL(c.folder), err)
+	case forbidden(err): // the writer's own uploads fail too, but its deletes can free a full bucket
+		c.warnUnchecked(ctx, "the store rejects new objects", err)
 	case errors.Is(err, errNoRace):
-		c.warnOfRateLimit(ctx, err)
+		c.warnUnchecked(ctx, "its rate limit must let several writes through concurrently", err)
 	case c.at.IsZero():
 		return cutShort(err)
 	default: // a running job keeps using the last result
@@ -148,15 +150,14 @@ func (c *Checker) conclude(ctx context.Context, p guard.Profile, err error) erro
 	return c.refusal(p)
 }
 
-// warnOfRateLimit warns once that throttling prevents a race test, even if the Checker has no logger.
-func (c *Checker) warnOfRateLimit(ctx context.Context, err error) {
+// warnUnchecked warns once that the store can't be checked, even if the Checker has no logger.
+func (c *Checker) warnUnchecked(ctx context.Context, why string, err error) {
 	log := storefault.Logger(ctx)
 	if c.hasLog {
 		log = c.log
 	}
 	c.warned.Do(func() {
-		log.WarnContext(ctx, "can't check whether the store has changed since it was tested: its rate limit must let several writes through concurrently",
-			"prefix", c.store.URL(c.folder), "error", err)
+		log.WarnContext(ctx, "can't check whether the store has changed since it was tested: "+why, "prefix", c.store.URL(c.folder), "error", err)
 	})
 }
 

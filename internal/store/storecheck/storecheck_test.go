@@ -231,6 +231,20 @@ func TestPassesOnABadNetwork(t *testing.T) {
 	})
 }
 
+// A job must be able to delete objects from a bucket that has reached its quota.
+func TestFullBucketIsWarnedOnce(t *testing.T) {
+	inBubble(t, "full", func(t *testing.T, s *store) {
+		s.fail = func(context.Context, string) error { return guard.ErrRejected }
+		p := s.start()
+		p.accepts(t)
+		time.Sleep(time.Hour)
+		p.accepts(t)
+		if log := p.log.String(); strings.Count(log, "WARN") != 1 {
+			t.Error(log)
+		}
+	})
+}
+
 func TestRoleThatMayNotCheckWritesNothing(t *testing.T) {
 	inBubble(t, "denied", func(t *testing.T, s *store) {
 		deny := func(context.Context, string) error { return guard.ErrDenied }
