@@ -2,7 +2,6 @@ package worker_test
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -138,7 +137,7 @@ func (q *converterQueue) receive(m pendingNotification) {
 func (q *converterQueue) invoke(body string) (succeeded bool) {
 	q.inNewProcess(func(l *localstack.Local, store guard.Store) {
 		w := worker.New(guard.New(store, &guard.Options{Profile: s3store.AWSProfile("bucket")}), l, "convert", quiet)
-		handleS3 := w.S3(func(ctx context.Context, job *worker.Job, r events.S3EventRecord) error {
+		handler := w.S3ViaSQS(func(ctx context.Context, job *worker.Job, r events.S3EventRecord) error {
 			etag, data := q.get(store, "in")
 			if !strings.Contains(etag, r.S3.Object.ETag) {
 				return nil
@@ -148,13 +147,8 @@ func (q *converterQueue) invoke(body string) (succeeded bool) {
 		})
 		ctx, cancel := context.WithTimeout(q.Context(), q.timeout)
 		defer cancel()
-		response, err := w.SQSEach(func(ctx context.Context, m events.SQSMessage) error {
-			var e events.S3Event
-			check(q.T, json.Unmarshal([]byte(m.Body), &e))
-			return handleS3(ctx, e)
-		})(ctx, events.SQSEvent{Records: []events.SQSMessage{{MessageId: "id", Body: body}}})
-		check(q.T, err)
-		succeeded = len(response.BatchItemFailures) == 0
+		_, err := handler(ctx, events.SQSEvent{Records: []events.SQSMessage{{MessageId: "id", Body: body}}})
+		succeeded = err == nil
 	})
 	return succeeded
 }
@@ -344,9 +338,8 @@ func TestTimeoutOfTheManualsBatch(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), timeout)
 			defer cancel()
 			response, err := handler(ctx, batch)
-			check(t, err)
-			if failed := response.BatchItemFailures; (len(failed) == 0) != (timeout == enough) {
-				t.Errorf("with a timeout of %v, the failures are %v", timeout, failed)
+			if (err == nil) != (timeout == enough) {
+				t.Errorf("with a timeout of %v, the failures are %v: %v", timeout, response.BatchItemFailures, err)
 			}
 		})
 	}

@@ -37,8 +37,8 @@ type delivery struct {
 	// keptKey is set once a write with the event's token has the outcome Kept, and changedKey once such a
 	// write is applied.
 	keptKey, changedKey atomic.Bool
-	// failed is nil if the caller has begun the job itself.
-	failed *failedWrites
+	// watch is nil unless the job is known to belong to a handler of this package.
+	watch *writeWatch
 
 	mu   sync.Mutex
 	keys map[string]keyUse

@@ -36,13 +36,14 @@ func ExampleWorker_Begin() {
 	// monday superseded <nil>
 }
 
-// The handler reports the messages that SQS must deliver again.
+// If the trigger has ReportBatchItemFailures, the handler can list the messages that SQS must deliver again.
 func ExampleWorker_SQS_failures() {
 	local, remove := embedded()
 	defer remove()
 	ctx := context.Background()
 	g := guard.New(local.Store("bucket"), nil)
-	handler := worker.New(g, local, "reports", nil).SQS(func(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
+	w := worker.New(g, local, "reports", &worker.Options{ReportBatchItemFailures: true})
+	handler := w.SQS(func(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
 		_, err := job.Put(ctx, m.Body, guard.Bytes([]byte("a report")), nil)
 		return err
 	})

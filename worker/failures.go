@@ -4,69 +4,125 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
+	"fmt"
 	"slices"
 	"sync"
-
-	"github.com/aws/aws-lambda-go/events"
+	"sync/atomic"
 
 	"github.com/s3fence/s3fence/guard"
 )
 
-// failedWrites has the keys whose last write failed during one call of a handler.
-type failedWrites struct {
-	mu    sync.Mutex
-	byURL map[string]error
-}
-
-// failedWritesKey is the context key for the *failedWrites of a handler that begins its own jobs.
-type failedWritesKey struct{}
-
-// failedWritesOf returns nil outside such a handler.
-func failedWritesOf(ctx context.Context) *failedWrites {
-	failed, _ := ctx.Value(failedWritesKey{}).(*failedWrites)
-	return failed
-}
-
-// watchingWrites applies [Worker.warnIfIgnored] to the handler of a message.
-func (w *Worker) watchingWrites(handle func(context.Context, events.SQSMessage) error) func(context.Context, events.SQSMessage) error {
-	return func(ctx context.Context, m events.SQSMessage) error {
-		return w.warnIfIgnored(ctx, sqsID(m), func(failed *failedWrites) error {
-			return handle(context.WithValue(ctx, failedWritesKey{}, failed), m)
-		})
+// Accept lets the event succeed although the write that returned err has failed. Its output is then missing or
+// out of date, and the event is not redelivered. err may wrap or join the errors of several writes. Accept ignores
+// any other error, and nil.
+//
+// Otherwise a failed write fails its event even if the handler returns nil, unless the write's own IfETag or
+// CreateOnly was the cause, or the handler has written the key since. A failed [Job.Update] always counts,
+// because a later update of the key may make a different change.
+func (j *Job) Accept(err error) {
+	switch err := err.(type) { //nolint:errorlint // errors.As would find only the first write
+	case *failedWrite:
+		err.accepted.Store(true)
+	case interface{ Unwrap() error }:
+		j.Accept(err.Unwrap())
+	case interface{ Unwrap() []error }:
+		for _, joined := range err.Unwrap() {
+			j.Accept(joined)
+		}
 	}
 }
 
-// warnIfIgnored calls a handler. If the handler succeeds although a write has failed, the event is not
-// redelivered, so the log is the only trace of the missing output.
-func (w *Worker) warnIfIgnored(ctx context.Context, event string, handle func(*failedWrites) error) error {
-	failed := &failedWrites{byURL: make(map[string]error)}
-	if err := handle(failed); err != nil {
+// A failedWrite is the error of a write that fails its event, unless the handler accepts it.
+type failedWrite struct {
+	error
+	url      string
+	isUpdate bool
+	accepted atomic.Bool
+}
+
+func (f *failedWrite) Unwrap() error { return f.error }
+
+// A writeWatch follows the writes of the handler of one event.
+type writeWatch struct {
+	mu         sync.Mutex
+	inProgress int
+	failed     []*failedWrite
+}
+
+// writeWatchKey is the context key of the handler's *writeWatch, for the jobs that the handler begins itself.
+type writeWatchKey struct{}
+
+// writeWatchOf returns nil outside a handler.
+func writeWatchOf(ctx context.Context) *writeWatch {
+	watch, _ := ctx.Value(writeWatchKey{}).(*writeWatch)
+	return watch
+}
+
+// watchWrites calls a handler, and returns an error if it has failed or left a write undone.
+func watchWrites(ctx context.Context, handle func(context.Context) error) error {
+	watch := new(writeWatch)
+	if err := handle(context.WithValue(ctx, writeWatchKey{}, watch)); err != nil {
 		return err
 	}
-	failed.mu.Lock()
-	defer failed.mu.Unlock()
-	for _, url := range slices.Sorted(maps.Keys(failed.byURL)) {
-		w.log.WarnContext(ctx, "the handler succeeded although its last write of a key failed, so the event will not be retried",
-			"url", url, "event", event, "error", failed.byURL[url])
+	watch.mu.Lock()
+	defer watch.mu.Unlock()
+	for _, f := range watch.failed {
+		if !f.accepted.Load() {
+			return fmt.Errorf("the handler ignored a failed write of %s, and did not accept it: %w", f.url, f.error)
+		}
+	}
+	if watch.inProgress > 0 {
+		return fmt.Errorf("%w: the handler returned while a write was in progress: wait for all writes in the handler", guard.ErrInvalid)
 	}
 	return nil
 }
 
-// noteResult records whether the latest write of key has failed. o are the handler's options.
-func (j *Job) noteResult(ctx context.Context, key string, o guard.PutOptions, err error) {
-	failed := cmp.Or(j.failed, failedWritesOf(ctx))
-	if failed == nil || o.DryRun {
+// A watchedWrite is one call of a job's write method. Its watch is nil outside a handler, and for a dry run.
+type watchedWrite struct {
+	watch    *writeWatch
+	url      string
+	opts     guard.PutOptions
+	isUpdate bool
+}
+
+// startWrite notes that a write of key is in progress. o are the handler's options.
+func (j *Job) startWrite(ctx context.Context, key string, o guard.PutOptions) *watchedWrite {
+	watch := cmp.Or(j.watch, writeWatchOf(ctx))
+	if watch == nil || o.DryRun {
+		return &watchedWrite{}
+	}
+	watch.mu.Lock()
+	defer watch.mu.Unlock()
+	watch.inProgress++
+	return &watchedWrite{watch: watch, url: j.w.g.Store().URL(key), opts: o}
+}
+
+// end records the write's result, and returns the error for the handler.
+func (w *watchedWrite) end(err error) error {
+	if w.watch == nil || isFailedCondition(w.opts, err) {
+		w.abandon()
+		return err
+	}
+	w.watch.mu.Lock()
+	defer w.watch.mu.Unlock()
+	w.watch.inProgress--
+	if err == nil {
+		w.watch.failed = slices.DeleteFunc(w.watch.failed, func(f *failedWrite) bool { return f.url == w.url && !f.isUpdate })
+		return nil
+	}
+	f := &failedWrite{error: err, url: w.url, isUpdate: w.isUpdate}
+	w.watch.failed = append(w.watch.failed, f)
+	return f
+}
+
+// abandon ends a write that was not made by the handler's own decision.
+func (w *watchedWrite) abandon() {
+	if w.watch == nil {
 		return
 	}
-	url := j.w.g.Store().URL(key)
-	failed.mu.Lock()
-	defer failed.mu.Unlock()
-	if err == nil || isFailedCondition(o, err) {
-		delete(failed.byURL, url)
-	} else {
-		failed.byURL[url] = err
-	}
+	w.watch.mu.Lock()
+	defer w.watch.mu.Unlock()
+	w.watch.inProgress--
 }
 
 // isFailedCondition reports whether err only says that a condition of the handler's own did not hold.

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"strings"
+	"sync"
 	"testing"
 	"testing/iotest"
 
@@ -56,7 +58,7 @@ func TestAnotherCallsRefusalIsNoOutcome(t *testing.T) {
 	}
 }
 
-func TestIgnoredFailureIsLogged(t *testing.T) {
+func TestIgnoredFailureFailsTheEvent(t *testing.T) {
 	broken := errors.New("broken disk")
 	bad := guard.ReaderAt(failingAt{broken}, 1)
 	good := guard.Bytes([]byte("x"))
@@ -71,44 +73,79 @@ func TestIgnoredFailureIsLogged(t *testing.T) {
 		"Publish":   {want: "append", handle: func(ctx context.Context, j *worker.Job) { j.Publish(ctx, "out", nil, &publish.Options{Append: true}) }},
 		"Update":    {want: "condition", handle: func(ctx context.Context, j *worker.Job) { j.Update(ctx, "out", nil, &guard.PutOptions{IfETag: "e"}) }},
 		"a retry": {handle: func(ctx context.Context, j *worker.Job) {
-			j.Put(ctx, "retried", bad, nil)
-			j.Put(ctx, "retried", good, nil)
+			j.Put(ctx, "retried/"+j.Stamp(), bad, nil)
+			j.Put(ctx, "retried/"+j.Stamp(), good, nil)
 		}},
 		"CreateOnly": {handle: func(ctx context.Context, j *worker.Job) { j.Put(ctx, "old", good, &guard.PutOptions{CreateOnly: true}) }},
-		"IfETag":     {handle: func(ctx context.Context, j *worker.Job) { j.Put(ctx, "old", good, &guard.PutOptions{IfETag: "e"}) }},
+		"IfETag": {handle: func(ctx context.Context, j *worker.Job) {
+			fresh(t, j).Put(ctx, "old", good, &guard.PutOptions{IfETag: "e"})
+		}},
+		"another key": {want: "broken disk", handle: func(ctx context.Context, j *worker.Job) {
+			j.Put(ctx, "out", bad, nil)
+			j.Put(ctx, "other", good, nil)
+		}},
+		"then a failed condition": {want: "broken disk", handle: func(ctx context.Context, j *worker.Job) {
+			j.Put(ctx, "old", bad, nil)
+			j.Put(ctx, "old", good, &guard.PutOptions{CreateOnly: true})
+		}},
+		"then another update": {want: "condition", handle: func(ctx context.Context, j *worker.Job) {
+			j.Update(ctx, "set", nil, &guard.PutOptions{CreateOnly: true})
+			update(t, j, "set", "another change", nil)
+		}},
+		"accepted": {handle: func(ctx context.Context, j *worker.Job) {
+			_, first := j.Put(ctx, "out", bad, nil)
+			_, second := fresh(t, j).Put(ctx, "other", bad, nil)
+			j.Accept(fmt.Errorf("optional outputs: %w", errors.Join(first, second)))
+			j.Accept(nil)
+		}},
+		"only one is accepted": {want: "bucket/out", handle: func(ctx context.Context, j *worker.Job) {
+			j.Put(ctx, "out", bad, nil)
+			_, err := j.Put(ctx, "other", bad, nil)
+			j.Accept(err)
+			j.Accept(broken)
+		}},
+		"a dry run": {handle: func(ctx context.Context, j *worker.Job) {
+			j.Put(ctx, "out", bad, &guard.PutOptions{DryRun: true, Sequence: -1})
+		}},
 		"a declined update": {handle: func(ctx context.Context, j *worker.Job) {
 			j.Update(ctx, "out", func([]byte, string) ([]byte, error) { return nil, broken }, nil)
 		}},
 	}
-	w, warnings := withoutKMS(t)
-	put(t, begin(t, w, "first"), "old", "old", nil, guard.Created)
 	for name, c := range cases {
-		warnings.Reset()
-		check(t, w.EventBridge(func(_ context.Context, j *worker.Job, _ events.EventBridgeEvent) error {
-			c.handle(t.Context(), j)
-			return nil
-		})(t.Context(), events.EventBridgeEvent{ID: "A"}))
-		batch := events.SQSEvent{Records: []events.SQSMessage{{MessageId: "B"}}}
-		failed := reportedAsFailed(t, w.SQS(func(_ context.Context, j *worker.Job, _ events.SQSMessage) error {
-			c.handle(t.Context(), j)
-			return nil
-		}), batch)
-		failed += reportedAsFailed(t, w.SQSEach(func(ctx context.Context, _ events.SQSMessage) error {
-			c.handle(ctx, begin(t, w, `sqs "B"`))
-			return nil
-		}), batch)
-		logged := 0
-		for line := range strings.Lines(warnings.String()) {
-			if strings.Contains(line, "last write") && strings.Contains(line, c.want) {
-				logged++
+		w, _, _ := open(t)
+		put(t, begin(t, w, "first"), "old", "old", nil, guard.Created)
+		for job, handle := range map[string]func(context.Context, *worker.Job){
+			"its job": func(_ context.Context, j *worker.Job) { c.handle(t.Context(), j) },
+			"Begin's job": func(ctx context.Context, j *worker.Job) {
+				own, err := w.Begin(ctx, j.Event())
+				check(t, err)
+				c.handle(t.Context(), own)
+			},
+			"BeginWith's job": func(ctx context.Context, j *worker.Job) { c.handle(ctx, w.BeginWith(j.Token(), j.Event())) },
+		} {
+			for source, handler := range lambdaHandlers(w, func(ctx context.Context, j *worker.Job, _ string) error {
+				handle(ctx, j)
+				return nil
+			}) {
+				_, err := handler.Invoke(t.Context(), []byte(payloads[source]))
+				if (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
+					t.Errorf("%s, in %s with %s: %v", name, source, job, err)
+				}
 			}
 		}
-		want := 3
-		if c.want == "" {
-			want = 0
-		}
-		if failed != "" || logged != want || strings.Count(warnings.String(), "/out") < want {
-			t.Errorf("%s: the messages %q failed, with the warnings:\n%s", name, failed, warnings)
-		}
 	}
+}
+
+func TestWriteInProgressFailsTheEvent(t *testing.T) {
+	w, _, _ := open(t)
+	body, producer := io.Pipe()
+	var writing sync.WaitGroup
+	err := w.EventBridge(func(ctx context.Context, j *worker.Job, _ events.EventBridgeEvent) error {
+		writing.Go(func() { j.PutStream(ctx, "out", body, nil) })
+		_, err := producer.Write([]byte("the write has begun"))
+		return err
+	})(t.Context(), events.EventBridgeEvent{ID: "A"})
+	producer.Close()
+	writing.Wait()
+	failsWith(t, err, guard.ErrInvalid, "wait for all writes")
 }

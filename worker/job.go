@@ -10,7 +10,8 @@ import (
 )
 
 // A Job writes the output of one delivery of an event. It is safe for concurrent use, except for
-// concurrent writes to one key.
+// concurrent writes to one key. A handler must wait for its writes, and a write that fails also fails
+// the event: see [Job.Accept].
 type Job struct {
 	*delivery
 	tok   guard.Token
@@ -83,8 +84,7 @@ func (j *Job) Publish(ctx context.Context, dataset string, files []publish.File,
 	asked := guard.PutOptions{Sequence: o.Sequence, WriteID: o.WriteID, Hook: o.Hook, DryRun: o.DryRun, Stamp: o.Stamp}
 	if o.Append {
 		err = fmt.Errorf("%w: an event can't append to dataset %q, since it may arrive after a newer one: publish the whole set", guard.ErrInvalid, dataset)
-		j.noteResult(ctx, publish.ManifestKey(dataset), asked, err)
-		return set, err
+		return set, j.startWrite(ctx, publish.ManifestKey(dataset), asked).end(err)
 	}
 	set.Result, err = j.write(ctx, publish.ManifestKey(dataset), asked, func(tok guard.Token, filled guard.PutOptions) (guard.Result, error) {
 		o.Sequence = filled.Sequence

@@ -13,11 +13,9 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// Kinesis returns a Lambda handler that runs handle for each stream record in turn. It reports
-// the first failed record, which is redelivered with all records after it.
-//
-// The event source mapping must have ReportBatchItemFailures among its function
-// response types: without it, Lambda continues after the failed records.
+// Kinesis returns a Lambda handler that runs handle for each stream record in turn. It stops at
+// the first failed record, and returns an error, so that Lambda redelivers the batch. With
+// [Options.ReportBatchItemFailures], Lambda redelivers only that record and those after it.
 //
 // Each record is an event, identified by its stream, shard and sequence number. Records of one batch
 // that share these values, because Lambda has unpacked an aggregated record, share a token too. Each of
@@ -31,22 +29,22 @@ import (
 // slices, so handle must not change them.
 func (w *Worker) Kinesis(
 	handle func(context.Context, *Job, events.KinesisEventRecord) error,
-) func(context.Context, events.KinesisEvent) (events.KinesisEventResponse, error) {
+) BatchHandler[events.KinesisEvent, events.KinesisEventResponse] {
 	return func(ctx context.Context, e events.KinesisEvent) (events.KinesisEventResponse, error) {
 		ctx, cancel := withReserve(ctx)
 		defer cancel()
 		lastJobs := make(map[string]*Job)
-		for _, r := range e.Records {
+		for i, r := range e.Records {
 			id := w.replayID(kinesisID(r))
 			previous := lastJobs[id]
-			err := w.runWithIssuedToken(ctx, id, kinesisPosition(r), func(j *Job) error {
+			err := w.runWithIssuedToken(ctx, id, kinesisPosition(r), func(ctx context.Context, j *Job) error {
 				j.follow(previous)
 				lastJobs[id] = j
 				return handle(ctx, j, r)
 			})
 			if err != nil {
 				failed := []events.KinesisBatchItemFailure{{ItemIdentifier: r.Kinesis.SequenceNumber}}
-				return events.KinesisEventResponse{BatchItemFailures: failed}, nil
+				return events.KinesisEventResponse{BatchItemFailures: failed}, w.batchError(len(e.Records)-i, len(e.Records), err)
 			}
 		}
 		return events.KinesisEventResponse{}, nil
@@ -57,16 +55,19 @@ func (w *Worker) Kinesis(
 // its stream and its event id.
 func (w *Worker) DynamoDB(
 	handle func(context.Context, *Job, events.DynamoDBEventRecord) error,
-) func(context.Context, events.DynamoDBEvent) (events.DynamoDBEventResponse, error) {
+) BatchHandler[events.DynamoDBEvent, events.DynamoDBEventResponse] {
 	return func(ctx context.Context, e events.DynamoDBEvent) (events.DynamoDBEventResponse, error) {
 		ctx, cancel := withReserve(ctx)
 		defer cancel()
-		for _, r := range e.Records {
-			if w.runWithIssuedToken(ctx, w.replayID(dynamoDBID(r)), dynamoDBPosition(r), func(j *Job) error { return handle(ctx, j, r) }) == nil {
+		for i, r := range e.Records {
+			err := w.runWithIssuedToken(ctx, w.replayID(dynamoDBID(r)), dynamoDBPosition(r), func(ctx context.Context, j *Job) error {
+				return handle(ctx, j, r)
+			})
+			if err == nil {
 				continue
 			}
 			failed := []events.DynamoDBBatchItemFailure{{ItemIdentifier: r.Change.SequenceNumber}}
-			return events.DynamoDBEventResponse{BatchItemFailures: failed}, nil
+			return events.DynamoDBEventResponse{BatchItemFailures: failed}, w.batchError(len(e.Records)-i, len(e.Records), err)
 		}
 		return events.DynamoDBEventResponse{}, nil
 	}
@@ -84,7 +85,7 @@ func (w *Worker) DynamoDB(
 // self-managed cluster has no stable name, so the record's key and value are used instead.
 func (w *Worker) Kafka(
 	token func(events.KafkaRecord) (guard.Token, error), handle func(context.Context, *Job, events.KafkaRecord) error,
-) func(context.Context, events.KafkaEvent) error {
+) Handler[events.KafkaEvent] {
 	return func(ctx context.Context, e events.KafkaEvent) error {
 		ctx, cancel := withReserve(ctx)
 		defer cancel()
@@ -109,7 +110,7 @@ func (w *Worker) Kafka(
 					j.formerEvent = kafkaID(e.BootstrapServers, r)
 					return j, err
 				}
-				if err := w.run(ctx, id, begin, func(j *Job) error { return handle(ctx, j, r) }); err != nil {
+				if err := w.run(ctx, id, begin, func(ctx context.Context, j *Job) error { return handle(ctx, j, r) }); err != nil {
 					errs = append(errs, fmt.Errorf("record %d of %s: %w", r.Offset, partition, err))
 					break
 				}
@@ -121,18 +122,18 @@ func (w *Worker) Kafka(
 
 // EventBridge returns a Lambda handler for events from a bus or a schedule. Each event is identified by its id.
 //
-// Do not give the rule or schedule a constant input, which replaces the event. With an input such as
-// {"id": "daily"}, every later event counts as a redelivery of the first, and leaves its output unchanged.
-func (w *Worker) EventBridge(handle func(context.Context, *Job, events.EventBridgeEvent) error) func(context.Context, events.EventBridgeEvent) error {
+// Do not give the rule or schedule a constant input, which replaces the event. [Handler.Invoke] refuses a
+// payload that lacks an id, a source, a detail-type or a time.
+func (w *Worker) EventBridge(handle func(context.Context, *Job, events.EventBridgeEvent) error) Handler[events.EventBridgeEvent] {
 	return func(ctx context.Context, e events.EventBridgeEvent) error {
 		ctx, cancel := withReserve(ctx)
 		defer cancel()
-		return w.runWithIssuedToken(ctx, eventBridgeID(e), nil, func(j *Job) error { return handle(ctx, j, e) })
+		return w.runWithIssuedToken(ctx, eventBridgeID(e), nil, func(ctx context.Context, j *Job) error { return handle(ctx, j, e) })
 	}
 }
 
 // runWithIssuedToken calls run with a token from the issuer. p is nil unless the event is a record of a stream.
-func (w *Worker) runWithIssuedToken(ctx context.Context, event string, p *streamPosition, handle func(*Job) error) error {
+func (w *Worker) runWithIssuedToken(ctx context.Context, event string, p *streamPosition, handle func(context.Context, *Job) error) error {
 	return w.run(ctx, event, func() (*Job, error) { return w.beginRecord(ctx, event, p) }, handle)
 }
 

@@ -72,8 +72,8 @@ func TestSQSPartialBatch(t *testing.T) {
 			h := w.SQS(func(ctx context.Context, j *worker.Job, m events.SQSMessage) error { return r.handle(ctx, j, m.Body) })
 			deliver := func(texts ...string) (failed []string) {
 				resp, err := h(t.Context(), sqsBatch(tt.arn, texts...))
-				if err != nil {
-					t.Fatal(err)
+				if (err != nil) != (len(resp.BatchItemFailures) > 0) {
+					t.Fatalf("reported %v, %v", resp.BatchItemFailures, err)
 				}
 				for _, f := range resp.BatchItemFailures {
 					failed = append(failed, f.ItemIdentifier)
@@ -129,8 +129,8 @@ func TestSQSOutcomesAreDone(t *testing.T) {
 	}
 }
 
-// A message that gets no token is redelivered. The reason is logged, since Lambda does not
-// receive it.
+// A message that gets no token is redelivered. The reason is logged, since Lambda receives
+// only the first of a batch.
 func TestSQSFailuresAreLogged(t *testing.T) {
 	var log bytes.Buffer
 	_, g, _ := open(t)
@@ -142,7 +142,7 @@ func TestSQSFailuresAreLogged(t *testing.T) {
 		return nil
 	})
 	resp, err := h(t.Context(), sqsBatch("", "1"))
-	if err != nil || len(resp.BatchItemFailures) != 1 || resp.BatchItemFailures[0].ItemIdentifier != "id-1" {
+	if !errors.Is(err, down) || len(resp.BatchItemFailures) != 1 || resp.BatchItemFailures[0].ItemIdentifier != "id-1" {
 		t.Errorf("reported %v, %v", resp.BatchItemFailures, err)
 	}
 	for _, want := range []string{"level=ERROR", "id-1", down.Error()} {
@@ -171,7 +171,7 @@ func TestKinesisStopsAtTheFirst(t *testing.T) {
 		return r.handle(ctx, j, string(e.Kinesis.Data))
 	})
 	resp, err := h(t.Context(), kinesisBatch("1", "2", "3"))
-	if err != nil || len(resp.BatchItemFailures) != 1 || resp.BatchItemFailures[0].ItemIdentifier != "495902" || !slices.Equal(r.began, []string{"1", "2"}) {
+	if !errors.Is(err, errHandler) || len(resp.BatchItemFailures) != 1 || resp.BatchItemFailures[0].ItemIdentifier != "495902" || !slices.Equal(r.began, []string{"1", "2"}) {
 		t.Errorf("began %q, reported %v, %v", r.began, resp.BatchItemFailures, err)
 	}
 	clear(r.fail)
@@ -566,7 +566,7 @@ func TestLambdaRuntime(t *testing.T) {
 		{"A", "key ", done, "of A"},
 		{"B", "key of B", done, "of B"},
 		{"A", "key of A", done, "of B"},
-		{"C", "fail", `response {"batchItemFailures":[{"itemIdentifier":"C"}]}`, "of B"},
+		{"C", "fail", `error {"errorMessage":"1 of 1 records failed, so the whole batch fails; the first error: no work: fail","errorType":"wrapError"}`, "of B"},
 		{"C", "key of C", done, "of C"},
 	} {
 		if got := instances[0].Invoke(lambdaapi.Message(step.id, step.body), time.Minute); got != step.answer {
@@ -653,7 +653,7 @@ func TestDynamoDBStream(t *testing.T) {
 		return r.handle(ctx, j, rec.EventID)
 	})
 	resp, err := h(t.Context(), streamBatch("a", "b", "c"))
-	if err != nil || !slices.Equal(resp.BatchItemFailures, []events.DynamoDBBatchItemFailure{{ItemIdentifier: "seq-b"}}) || len(r.began) != 2 {
+	if !errors.Is(err, errHandler) || !slices.Equal(resp.BatchItemFailures, []events.DynamoDBBatchItemFailure{{ItemIdentifier: "seq-b"}}) || len(r.began) != 2 {
 		t.Errorf("%v after %q, %v", resp, r.began, err)
 	}
 	r.fail, r.outcomes = nil, nil

@@ -6,8 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/aws/aws-lambda-go/events"
-
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/worker"
@@ -111,15 +109,4 @@ func TestOvertakenWriteSaysToReturnItsError(t *testing.T) {
 		failsWith(c.T, first, guard.ErrStale, "the handler must return this error")
 		c.holds("out", "2")
 	})
-}
-
-// An on-failure record has none of an event's fields, so Lambda's runtime decodes it as an empty event.
-func TestResentOnFailureRecord(t *testing.T) {
-	w, warnings := withoutKMS(t)
-	check(t, w.S3(func(context.Context, *worker.Job, events.S3EventRecord) error { return errHandler })(t.Context(), events.S3Event{}))
-	if !strings.Contains(warnings.String(), "only its requestPayload") {
-		t.Errorf("no fix in %q", warnings)
-	}
-	err := w.EventBridge(func(context.Context, *worker.Job, events.EventBridgeEvent) error { return errHandler })(t.Context(), events.EventBridgeEvent{})
-	failsWith(t, err, guard.ErrInvalid, "only its requestPayload")
 }

@@ -312,6 +312,7 @@ func (q *fifoQueue) empty() bool {
 // fifoEndsRight drains a queue with two groups, and reports whether each group's key holds its last message.
 func fifoEndsRight(t *testing.T, seed uint64, guarded bool) bool {
 	b := newMemoryBucket()
+	reportsItems := seed%2 == 0 // the setting of both the trigger and the worker
 	q := fifoQueue{hiddenUntil: make(map[string]time.Time)}
 	for _, event := range historyEvents {
 		for _, group := range []string{"east", "west"} {
@@ -325,7 +326,7 @@ func fifoEndsRight(t *testing.T, seed uint64, guarded bool) bool {
 		if in.fault == diesBeforeTheMessage {
 			return
 		}
-		w := worker.New(ordinaryGuard(b), b, "scope", quiet)
+		w := worker.New(ordinaryGuard(b), b, "scope", &worker.Options{Logger: quiet.Logger, ReportBatchItemFailures: reportsItems})
 		handler := w.SQSEach(plainReport)
 		if guarded {
 			handler = w.SQS(writeReport)
@@ -333,9 +334,12 @@ func fifoEndsRight(t *testing.T, seed uint64, guarded bool) bool {
 		response, err := handler(in.ctx, events.SQSEvent{Records: batch})
 		if in.fault == kindsOfFaults && (err != nil || len(response.BatchItemFailures) > 0) {
 			t.Errorf("seed %d: a batch has failed without a fault: %v, %v", seed, response, err)
-			response.BatchItemFailures = nil // or the history might never end
+			q.acknowledge(batch, events.SQSEventResponse{}) // or the history might never end
 		}
-		if in.ctx.Err() == nil {
+		if !reportsItems {
+			response = events.SQSEventResponse{} // such a trigger ignores it
+		}
+		if err == nil && in.ctx.Err() == nil {
 			q.acknowledge(batch, response)
 		}
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/aws/aws-lambda-go/events"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/base/advice"
 	"github.com/s3fence/s3fence/internal/base/placebits"
+	"github.com/s3fence/s3fence/internal/base/trigger"
 	"github.com/s3fence/s3fence/issuer/position"
 )
 
@@ -23,34 +23,47 @@ const minioSource = "minio:s3"
 
 // S3 returns a Lambda handler that runs handle for each bucket notification in turn. If one record
 // fails, Lambda redelivers all of them. The event is identified by [S3ID], and its token comes from
-// [Worker.BeginS3]. Notifications about s3fence's own objects are skipped. An SQS or SNS record fails
-// with [guard.ErrInvalid]. A payload without records is logged and ignored.
+// [Worker.BeginS3]. Notifications about s3fence's own objects are skipped.
 //
 // The record that handle gets has either the ETag that a GET of the upload returns, or none. MinIO reports an
 // encrypted ETag for a form upload to an encrypted bucket, and this method clears it.
 //
-// For notifications that arrive through a queue, call the returned handler from [Worker.SQSEach].
-func (w *Worker) S3(handle func(context.Context, *Job, events.S3EventRecord) error) func(context.Context, events.S3Event) error {
+// For notifications that arrive through a queue, use [Worker.S3ViaSQS].
+func (w *Worker) S3(handle func(context.Context, *Job, events.S3EventRecord) error) Handler[events.S3Event] {
 	return func(ctx context.Context, e events.S3Event) error {
-		if e.Records == nil { // no error, since it may be S3's test event or a warm-up call
-			w.log.WarnContext(ctx, "the payload has no S3 records, and is ignored: "+
-				"use Worker.EventBridge for the events of a bus or a schedule, and Worker.Begin for a payload of your own; "+
-				advice.ResendPayload)
-		}
 		ctx, cancel := withReserve(ctx)
 		defer cancel()
-		var errs []error
-		for _, r := range e.Records {
-			if S3Own(r) {
-				continue
-			}
-			if hasSealedETag(r) {
-				r.S3.Object.ETag = ""
-			}
-			errs = append(errs, w.run(ctx, S3ID(r), func() (*Job, error) { return w.BeginS3(ctx, r) }, func(j *Job) error { return handle(ctx, j, r) }))
-		}
-		return errors.Join(errs...)
+		return w.handleS3(ctx, e, handle)
 	}
+}
+
+// S3ViaSQS is like [Worker.S3], for notifications that arrive in an SQS queue, directly or through SNS. It treats
+// the batch as [Worker.SQS] does. A message fails if one of its records fails, or if it is not a notification.
+// The token belongs to the notification, even if S3 sends it in two messages.
+func (w *Worker) S3ViaSQS(handle func(context.Context, *Job, events.S3EventRecord) error) BatchHandler[events.SQSEvent, events.SQSEventResponse] {
+	return w.SQSEach(func(ctx context.Context, m events.SQSMessage) error {
+		var e events.S3Event
+		if err := trigger.DecodeNotification(m.Body, &e); err != nil {
+			return fmt.Errorf("%w: %w", guard.ErrInvalid, err)
+		}
+		return w.handleS3(ctx, e, handle)
+	})
+}
+
+// handleS3 tries every record of a notification.
+func (w *Worker) handleS3(ctx context.Context, e events.S3Event, handle func(context.Context, *Job, events.S3EventRecord) error) error {
+	var errs []error
+	for _, r := range e.Records {
+		if S3Own(r) {
+			continue
+		}
+		if hasSealedETag(r) {
+			r.S3.Object.ETag = ""
+		}
+		begin := func() (*Job, error) { return w.BeginS3(ctx, r) }
+		errs = append(errs, w.run(ctx, S3ID(r), begin, func(ctx context.Context, j *Job) error { return handle(ctx, j, r) }))
+	}
+	return errors.Join(errs...)
 }
 
 // hasSealedETag reports whether r has the encrypted form in which MinIO stores an ETag. No read returns that form.
@@ -88,6 +101,7 @@ func (w *Worker) BeginS3(ctx context.Context, r events.S3EventRecord) (*Job, err
 		id += " removed"
 	}
 	j := w.BeginAt(place.Token, place.Sequence, id)
+	j.watch = writeWatchOf(ctx)
 	j.sequencer = true
 	j.fromCeph = r.EventSource == cephSource
 	return j, nil
@@ -113,7 +127,7 @@ func (w *Worker) beginS3ByIssuer(ctx context.Context, r events.S3EventRecord) (*
 func foreignRecord(source string) error {
 	switch source {
 	case "aws:sqs":
-		return notS3("it is a message of a queue: use Worker.SQSEach, decode each body as an events.S3Event, and pass that to the handler from Worker.S3")
+		return notS3("it is a message of a queue: use Worker.S3ViaSQS")
 	case "aws:sns":
 		return notS3("it is a message of a topic: take an events.SNSEvent, decode each message as an events.S3Event, and pass that to the handler from Worker.S3")
 	}

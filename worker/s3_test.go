@@ -148,7 +148,7 @@ func TestUpgradeWithCephsEventsPending(t *testing.T) {
 func TestS3RefusesOtherPayloads(t *testing.T) {
 	withCounter, g, _ := open(t)
 	for payload, cure := range map[string]string{
-		`{"Records":[{"eventSource":"aws:sqs","messageId":"1","body":"{}"}]}`: "Worker.SQSEach",
+		`{"Records":[{"eventSource":"aws:sqs","messageId":"1","body":"{}"}]}`: "Worker.S3ViaSQS",
 		`{"Records":[{"EventSource":"aws:sns","Sns":{"Message":"{}"}}]}`:      "events.SNSEvent",
 		`{"Records":[{"eventSource":"aws:dynamodb","eventName":"INSERT"}]}`:   `"aws:dynamodb"`,
 	} {
@@ -160,14 +160,6 @@ func TestS3RefusesOtherPayloads(t *testing.T) {
 				t.Errorf("%s: %v", payload, err)
 			}
 		}
-	}
-}
-
-func TestS3WarnsOfAPayloadWithoutRecords(t *testing.T) {
-	w, warnings := withoutKMS(t)
-	check(t, w.S3(func(context.Context, *worker.Job, events.S3EventRecord) error { return errHandler })(t.Context(), events.S3Event{}))
-	if !strings.Contains(warnings.String(), "Worker.EventBridge") {
-		t.Errorf("no cure in %q", warnings)
 	}
 }
 

@@ -1,34 +1,34 @@
 package worker
 
 import (
+	"cmp"
 	"context"
+	"slices"
 
 	"github.com/aws/aws-lambda-go/events"
 
 	"github.com/s3fence/s3fence/issuer/position"
 )
 
-// SQS returns a Lambda handler that runs handle for each queue message in turn. It reports the failed
-// messages, so that only these are redelivered. In a FIFO queue, it also skips and reports the later
-// messages of a failed message's group. The other groups are still handled.
+// SQS returns a Lambda handler that runs handle for each queue message in turn. If a message fails,
+// the handler returns an error at the end, so that Lambda redelivers the batch. With
+// [Options.ReportBatchItemFailures], Lambda redelivers only the failed messages. In a FIFO queue, the later
+// messages of a failed message's group are skipped, and fail too. The other groups are still handled.
 //
 // In a standard queue, every message but the last gets half of the remaining time. A FIFO message gets
 // all of it, so if one runs out of time, the later messages of every group fail too. With
 // [Options.Concurrency], these rules apply to each part of the batch separately.
 //
-// The event source mapping must have ReportBatchItemFailures among its function
-// response types: without it, Lambda deletes the failed messages.
-//
 // Each message is an event, identified by its message id. A message therefore counts as a new event if
 // the producer sends it again, or if it is redriven from a dead-letter queue. With [OrderBySource], the
 // token of a FIFO message is derived from its sequence number.
-func (w *Worker) SQS(handle func(context.Context, *Job, events.SQSMessage) error) func(context.Context, events.SQSEvent) (events.SQSEventResponse, error) {
+func (w *Worker) SQS(handle func(context.Context, *Job, events.SQSMessage) error) BatchHandler[events.SQSEvent, events.SQSEventResponse] {
 	return w.SQSEach(func(ctx context.Context, m events.SQSMessage) error {
 		job, err := w.beginSQS(ctx, m)
 		if err != nil {
 			return err
 		}
-		job.failed = failedWritesOf(ctx)
+		job.watch = writeWatchOf(ctx)
 		return handle(ctx, job, m)
 	})
 }
@@ -36,22 +36,24 @@ func (w *Worker) SQS(handle func(context.Context, *Job, events.SQSMessage) error
 // SQSEach is like [Worker.SQS], but for a handler that begins its own jobs. It takes no token, so the
 // worker needs an issuer only if those jobs do.
 //
-// Pass the S3 notifications inside a message to a handler from [Worker.S3]. For a message that carries the
-// version of its entity, derive the token from that version, and call [Worker.BeginWith]. An older
-// version then never replaces a newer one, even if it is redriven from a dead-letter queue.
-func (w *Worker) SQSEach(handle func(context.Context, events.SQSMessage) error) func(context.Context, events.SQSEvent) (events.SQSEventResponse, error) {
+// For a message that carries the version of its entity, derive the token from that version, and call
+// [Worker.BeginWith]. An older version then never replaces a newer one, even if it is redriven from a
+// dead-letter queue.
+func (w *Worker) SQSEach(handle func(context.Context, events.SQSMessage) error) BatchHandler[events.SQSEvent, events.SQSEventResponse] {
 	return func(ctx context.Context, e events.SQSEvent) (events.SQSEventResponse, error) {
 		ctx, cancel := withReserve(ctx)
 		defer cancel()
-		b := sqsBatch{w: w, messages: e.Records, handle: w.watchingWrites(handle), done: make([]bool, len(e.Records))}
+		b := sqsBatch{w: w, messages: e.Records, handle: handle, errs: slices.Repeat([]error{errNotHandled}, len(e.Records))}
 		b.run(ctx)
 		var resp events.SQSEventResponse
+		var first error
 		for i, m := range e.Records {
-			if !b.done[i] {
+			if b.errs[i] != nil {
+				first = cmp.Or(first, b.errs[i])
 				resp.BatchItemFailures = append(resp.BatchItemFailures, events.SQSBatchItemFailure{ItemIdentifier: m.MessageId})
 			}
 		}
-		return resp, nil
+		return resp, w.batchError(len(resp.BatchItemFailures), len(e.Records), first)
 	}
 }
 

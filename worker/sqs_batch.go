@@ -19,9 +19,11 @@ type sqsBatch struct {
 	w        *Worker
 	messages []events.SQSMessage
 	handle   func(context.Context, events.SQSMessage) error
-	// done is set for each message whose handler has succeeded.
-	done []bool
+	// errs has the result of each message.
+	errs []error
 }
+
+var errNotHandled = errors.New("the message was not handled to the end")
 
 // run handles the parts of the batch concurrently. It re-raises a handler's panic in the calling
 // goroutine, because Lambda's runtime recovers only in its own goroutine.
@@ -89,14 +91,17 @@ func (b *sqsBatch) handlePart(ctx context.Context, part []int) {
 		if heldBack[groupOf(m)] {
 			continue
 		}
+		handle := func(ctx context.Context) error {
+			return watchWrites(ctx, func(ctx context.Context) error { return b.handle(ctx, m) })
+		}
 		err := b.w.try(ctx, sqsID(m), func() error {
 			if isFIFO(m) {
-				return b.handle(ctx, m)
+				return handle(ctx)
 			}
-			return pace(ctx, nth == len(part)-1, func(ctx context.Context) error { return b.handle(ctx, m) })
+			return pace(ctx, nth == len(part)-1, handle)
 		})
 		heldBack[groupOf(m)] = err != nil && isFIFO(m)
-		b.done[i] = err == nil
+		b.errs[i] = err
 	}
 }
 

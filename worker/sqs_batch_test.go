@@ -38,7 +38,9 @@ func reportedAsFailed(t *testing.T, handler func(context.Context, events.SQSEven
 	ctx, cancel := context.WithTimeout(t.Context(), time.Hour+time.Second)
 	defer cancel()
 	answer, err := handler(ctx, e)
-	check(t, err)
+	if (err != nil) != (len(answer.BatchItemFailures) > 0) {
+		t.Fatalf("reported %v, %v", answer.BatchItemFailures, err)
+	}
 	var ids []string
 	for _, f := range answer.BatchItemFailures {
 		ids = append(ids, f.ItemIdentifier)

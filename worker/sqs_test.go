@@ -82,7 +82,7 @@ func TestMessageThatHasUsedItsHalfSaysSo(t *testing.T) {
 			<-ctx.Done()
 			return ctx.Err()
 		})(ctx, events.SQSEvent{Records: []events.SQSMessage{{MessageId: "broken"}, {MessageId: "slow"}, {MessageId: "last"}}})
-		check(t, err)
+		failsWith(t, err, errHandler, "3 of 3 records failed")
 		var explained []bool
 		for line := range strings.Lines(log.String()) {
 			explained = append(explained, strings.Contains(line, "half of the time") && strings.Contains(line, "raise the function's timeout"))

@@ -148,7 +148,7 @@ func (d *delivery) markOvertaken(url string) error {
 
 // handleAgain handles an overtaken record once more. The fresh token is taken before the handler runs,
 // like any other: what the first call has read may be older than the output that it would replace.
-func (j *Job) handleAgain(ctx context.Context, handle func(*Job) error) error {
+func (j *Job) handleAgain(ctx context.Context, handle func(context.Context, *Job) error) error {
 	second, err := j.newToken(ctx, "write the right output with a fresh token, and this event is superseded")
 	if err != nil {
 		return fmt.Errorf("%v; but %w", *j.overtaken.Load(), err)
@@ -157,8 +157,8 @@ func (j *Job) handleAgain(ctx context.Context, handle func(*Job) error) error {
 	retry.inStream = true
 	retry.position = j.position
 	retry.secondToken = second
-	retry.failed = j.failed
-	err = handle(retry)
+	retry.watch = j.watch
+	err = handle(ctx, retry)
 	if overtaken := retry.overtaken.Load(); overtaken != nil && err == nil {
 		return *overtaken
 	}

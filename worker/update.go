@@ -41,13 +41,15 @@ const (
 // [guard.ErrIssuerRefuses] if the counter is behind the object's token.
 func (j *Job) Update(ctx context.Context, key string, change func(old []byte, stamp string) ([]byte, error), opts *guard.PutOptions) (guard.Result, error) {
 	u := update{job: j, key: key, change: change, opts: orZero(opts), res: guard.Result{Key: key, URL: j.w.g.Store().URL(key)}}
+	watched := j.startWrite(ctx, key, guard.PutOptions{DryRun: u.opts.DryRun})
+	watched.isUpdate = true
 	err := u.run(ctx)
 	u.res.Requests = u.requests
-	if !u.declined {
-		err = j.w.hintIfURL(ctx, key, err)
-		j.noteResult(ctx, key, u.opts, err)
+	if u.declined {
+		watched.abandon()
+		return u.res, err
 	}
-	return u.res, err
+	return u.res, watched.end(j.w.hintIfURL(ctx, key, err))
 }
 
 // An update is one call of [Job.Update].

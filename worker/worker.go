@@ -14,10 +14,14 @@ import (
 
 // Options configure a Worker. The zero value of each field means its default.
 type Options struct {
-	// Logger logs the error of each failed event, since some handlers report only ids to
-	// Lambda. It warns if a handler returns nil although its last write of a key failed, unless the
-	// write's own IfETag or CreateOnly was the cause. At info level it also logs each write with the
-	// outcome Superseded or Kept. Default: slog.Default().
+	// ReportBatchItemFailures says that the function's trigger has the setting of that name. The handlers
+	// for SQS, Kinesis and DynamoDB then return only the list of failed records, so that Lambda does not
+	// redeliver the others. They still return an error if every record has failed. Never set it for a
+	// trigger without the setting, because Lambda would discard the failed records.
+	// Default: a handler returns an error if any record has failed, and Lambda redelivers the whole batch.
+	ReportBatchItemFailures bool
+	// Logger logs the error of each failed event, since a batch's error names only the first. At info
+	// level it also logs each write with the outcome Superseded or Kept. Default: slog.Default().
 	Logger *slog.Logger
 	// Order selects how events are ordered. Default: [OrderByIssuer].
 	Order Order
@@ -26,7 +30,7 @@ type Options struct {
 	// new tokens and replace their earlier output. Stop the old consumers first, and keep the name until
 	// the next replay. Default: none.
 	Replay string
-	// Concurrency is the number of parts into which [Worker.SQS] and [Worker.SQSEach] split each batch.
+	// Concurrency is the number of parts into which the handlers for SQS split each batch.
 	// The parts are handled concurrently, as if by separate processes, so above 1 the handler must be
 	// safe for concurrent use. If the handler panics, the panic is re-raised in the caller after the
 	// other parts have finished.
@@ -76,6 +80,8 @@ type Worker struct {
 	order       Order
 	replay      string
 	concurrency int
+	// reportsItems is [Options.ReportBatchItemFailures].
+	reportsItems bool
 	// The worker gives each of these warnings once.
 	warnedOfWait, warnedOfIfETag, warnedOfMix, warnedOfMinIO, warnedOfURL atomic.Bool
 }
@@ -89,6 +95,7 @@ func New(g *guard.Guard, iss guard.EventIssuer, scope string, opts *Options) *Wo
 		w.order = opts.Order
 		w.replay = opts.Replay
 		w.concurrency = opts.Concurrency
+		w.reportsItems = opts.ReportBatchItemFailures
 	}
 	if w.log == nil {
 		w.log = slog.Default()
@@ -113,7 +120,9 @@ func (w *Worker) Begin(ctx context.Context, event string) (*Job, error) {
 	case err != nil:
 		return nil, err
 	}
-	return w.BeginWith(tok, event), nil
+	j := w.BeginWith(tok, event)
+	j.watch = writeWatchOf(ctx)
+	return j, nil
 }
 
 func (w *Worker) eventToken(ctx context.Context, event string) (guard.Token, error) {
@@ -156,15 +165,15 @@ func withReserve(ctx context.Context) (context.Context, context.CancelFunc) {
 }
 
 // run begins the job of one event and handles it, unless the time is up.
-func (w *Worker) run(ctx context.Context, event string, begin func() (*Job, error), handle func(*Job) error) error {
+func (w *Worker) run(ctx context.Context, event string, begin func() (*Job, error), handle func(context.Context, *Job) error) error {
 	return w.try(ctx, event, func() error {
 		job, err := begin()
 		if err != nil {
 			return err
 		}
-		return w.warnIfIgnored(ctx, event, func(failed *failedWrites) error {
-			job.failed = failed
-			err := handle(job)
+		return watchWrites(ctx, func(ctx context.Context) error {
+			job.watch = writeWatchOf(ctx)
+			err := handle(ctx, job)
 			if job.overtaken.Load() != nil {
 				return job.handleAgain(ctx, handle)
 			}

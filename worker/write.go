@@ -18,13 +18,12 @@ type writeFunc func(guard.Token, guard.PutOptions) (guard.Result, error)
 
 // write performs a write with the job's token, and records it. o are the handler's options.
 func (j *Job) write(ctx context.Context, key string, o guard.PutOptions, do writeFunc) (guard.Result, error) {
+	watched := j.startWrite(ctx, key, o)
 	res, err := j.attempt(ctx, key, &o, do)
 	if err == nil {
 		j.recordOutcome(ctx, key, o, res)
 	}
-	err = j.w.hintIfURL(ctx, key, err)
-	j.noteResult(ctx, key, o, err)
-	return res, err
+	return res, watched.end(j.w.hintIfURL(ctx, key, err))
 }
 
 // attempt validates a write, fills in its options, performs it, and converts a refusal to an outcome

@@ -34,7 +34,8 @@ func main() {
 	}
 	client := s3.NewFromConfig(cfg, func(o *s3.Options) { o.UsePathStyle = o.BaseEndpoint != nil })
 	g := s3store.New(client, os.Getenv("BUCKET"), nil).Guard(nil)
-	lambda.Start(worker.New(g, table, "reports", nil).SQS(handle))
+	opts := &worker.Options{ReportBatchItemFailures: true} // the trigger in template.yaml has this setting
+	lambda.Start(worker.New(g, table, "reports", opts).SQS(handle))
 }
 
 func handle(ctx context.Context, job *worker.Job, m events.SQSMessage) error {

@@ -4,7 +4,7 @@
 // reply, which log records may precede. The protocol is private, since a wheel holds both of its ends.
 //
 //	SOURCE  begins an invocation, whose event is the body. The reply is its first job, or its result.
-//	put     writes for the current job. The reply is the outcome.
+//	put     writes for the current job. The reply has the outcome or the error, and the put's index in its job.
 //	end     ends the current job. The reply is the next job, or the invocation's result.
 //
 // SOURCE is the name of one of the Worker's decorators.
@@ -17,6 +17,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"runtime/debug"
 	"sync"
 
@@ -36,6 +37,7 @@ type request struct {
 
 	Error    string // end: the handler's exception
 	Budgeted bool   // end: the handler has asked how much time it has
+	Accepted []int  // end: the indexes of the failed puts that the handler has accepted
 
 	body []byte
 }
@@ -123,12 +125,12 @@ func (s *Session) next(job string) (_ request, ok bool) {
 			if r.Op != "put" || r.Job == job {
 				return r, true
 			}
-			s.respond(nil, unsentError{usage.Errorf("the job ended when its handler returned: wait for its writes in the handler")})
+			s.respond(reply{}, unsentError{usage.Errorf("the job ended when its handler returned: wait for its writes in the handler")})
 		}
 	}
 }
 
-// respond replies with err, or else with result. Once the session has ended, it sends nothing, because the program
+// respond replies with result, to which it adds err. Once the session has ended, it sends nothing, because the program
 // would mistake the result of the abandoned invocation for the reply to its next request.
 func (s *Session) respond(result reply, err error) {
 	select {
@@ -138,7 +140,7 @@ func (s *Session) respond(result reply, err error) {
 	}
 	if err != nil {
 		reason, message := s.describe(err)
-		result = reply{"reason": reason, "error": message, "unsent": errors.As(err, new(unsentError))}
+		maps.Copy(result, reply{"reason": reason, "error": message, "unsent": errors.As(err, new(unsentError))})
 	}
 	s.send(result)
 }

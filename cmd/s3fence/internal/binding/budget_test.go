@@ -68,9 +68,9 @@ type program struct {
 }
 
 type programReply struct {
-	Log, Stamp, Error string
-	Record, Millis    int
-	Response          events.SQSEventResponse
+	Log, Stamp, Error   string
+	Record, Millis, Put int
+	Response            events.SQSEventResponse
 }
 
 func startProgram(t *testing.T) program {
@@ -80,7 +80,7 @@ func startProgram(t *testing.T) program {
 	out, replies := io.Pipe()
 	s := New(replies, func(err error) (string, string) { return "failed", err.Error() })
 	iss := &slowIssuer{EventIssuer: local}
-	w := worker.New(guard.New(slowStore{local.Store("bucket")}, nil), iss, "scope", &worker.Options{Logger: s.Logger()})
+	w := worker.New(guard.New(slowStore{local.Store("bucket")}, nil), iss, "scope", &worker.Options{Logger: s.Logger(), ReportBatchItemFailures: true})
 	ended := make(chan error)
 	go func() { ended <- s.Serve(context.WithoutCancel(t.Context()), w, requests) }()
 	t.Cleanup(func() {

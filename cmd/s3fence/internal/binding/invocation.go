@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"strconv"
@@ -11,8 +12,9 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
-	"github.com/s3fence/s3fence/internal/base/advice"
 	"github.com/s3fence/s3fence/internal/base/pacing"
+	"github.com/s3fence/s3fence/internal/base/trigger"
+	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/worker"
 )
 
@@ -48,16 +50,24 @@ func (s *Session) invoke(ctx context.Context, w *worker.Worker, r request) (resp
 }
 
 func (in *invocation) s3(ctx context.Context) error {
-	records, err := parsePayload(in.event).s3Records()
-	if err != nil {
-		return badEvent("the event is not an S3 notification", err, cmp.Or(fixFor(in.event), otherTriggers))
+	var e events.S3Event
+	if err := trigger.S3.Decode(in.event, &e); err != nil {
+		return badEvent(err)
 	}
-	for i := range records {
-		records[i].S3.ConfigurationID = strconv.Itoa(i) // the worker does not use this field
+	for i := range e.Records {
+		e.Records[i].S3.ConfigurationID = strconv.Itoa(i) // the worker does not use this field
 	}
 	return firstError(in.w.S3(func(ctx context.Context, job *worker.Job, r events.S3EventRecord) error {
 		return in.runJob(ctx, job, reply{"record": json.Number(r.S3.ConfigurationID), "etag": r.S3.Object.ETag})
-	})(ctx, events.S3Event{Records: records}))
+	})(ctx, e))
+}
+
+// badEvent puts the error for an event that could not be decoded into Python's terms.
+func badEvent(err error) error {
+	if m, ok := errors.AsType[*trigger.Mismatch](err); ok {
+		return usage.Errorf("%s; %s", m.Problem, m.Fix.Python)
+	}
+	return err
 }
 
 // firstError returns the first of the errors of a notification's records. The worker has logged all of them.
@@ -68,15 +78,15 @@ func firstError(err error) error {
 	return err
 }
 
-func (in *invocation) batch(ctx context.Context, handler func(context.Context, events.SQSEvent) (events.SQSEventResponse, error)) (any, error) {
-	messages, err := parsePayload(in.event).sqsMessages()
-	if err != nil {
-		return nil, badEvent("the event is not a batch of SQS messages", err, cmp.Or(fixFor(in.event), otherTriggers))
+func (in *invocation) batch(ctx context.Context, handler worker.BatchHandler[events.SQSEvent, events.SQSEventResponse]) (any, error) {
+	var e events.SQSEvent
+	if err := trigger.SQS.Decode(in.event, &e); err != nil {
+		return nil, badEvent(err)
 	}
-	for i := range messages {
-		messages[i].ReceiptHandle = strconv.Itoa(i) // the worker does not use this field
+	for i := range e.Records {
+		e.Records[i].ReceiptHandle = strconv.Itoa(i) // the worker does not use this field
 	}
-	response, err := handler(pacing.With(ctx, in.budget.pace), events.SQSEvent{Records: messages})
+	response, err := handler(pacing.With(ctx, in.budget.pace), e)
 	if response.BatchItemFailures == nil {
 		response.BatchItemFailures = []events.SQSBatchItemFailure{}
 	}
@@ -90,30 +100,23 @@ func (in *invocation) message(ctx context.Context, job *worker.Job, m events.SQS
 
 // notification tries every record of the S3 notification in a message, and returns the first error.
 func (in *invocation) notification(ctx context.Context, m events.SQSMessage) error {
-	body, records, err := notificationIn(m)
-	if err != nil {
-		fix := "send other messages to another queue, and handle them with @worker.sqs"
-		if body.isOnFailureRecord() {
-			fix = advice.ResendPayload
-		}
-		return badEvent("the message is not an S3 notification", err, fix)
-	}
-	texts, err := recordsOf[json.RawMessage](body)
-	if err != nil {
-		return err
+	var e events.S3Event
+	var texts struct{ Records []json.RawMessage }
+	if err := cmp.Or(trigger.DecodeNotification(m.Body, &e), trigger.DecodeNotification(m.Body, &texts)); err != nil {
+		return badEvent(err)
 	}
 	in.budget.noteStart(m)
 	var first error
 	var previous time.Duration // the handler's time for the previous record
-	for i := range records {
+	for i := range e.Records {
 		if previous > timeLeft(cmp.Or(in.budget.batch, ctx)) {
 			return cmp.Or(first, fmt.Errorf("too little time is left for record %d of the message: raise the function's timeout", i+1))
 		}
 		before := in.budget.current
 		ctx, cancel := in.budget.step(ctx, 0) // the handler may have used up the previous record's step
 		err := in.w.S3(func(_ context.Context, job *worker.Job, r events.S3EventRecord) error {
-			return in.runJob(ctx, job, reply{"record": json.Number(m.ReceiptHandle), "text": string(texts[i]), "etag": r.S3.Object.ETag})
-		})(reservedContext{ctx}, events.S3Event{Records: records[i : i+1]})
+			return in.runJob(ctx, job, reply{"record": json.Number(m.ReceiptHandle), "text": string(texts.Records[i]), "etag": r.S3.Object.ETag})
+		})(reservedContext{ctx}, events.S3Event{Records: e.Records[i : i+1]})
 		cancel()
 		previous = in.budget.current - before
 		if first == nil {
@@ -124,9 +127,9 @@ func (in *invocation) notification(ctx context.Context, m events.SQSMessage) err
 }
 
 func (in *invocation) eventBridge(ctx context.Context) error {
-	e, err := parsePayload(in.event).eventBridgeEvent()
-	if err != nil {
-		return badEvent("the event is not an EventBridge event", err, cmp.Or(fixFor(in.event), constantInput))
+	var e events.EventBridgeEvent
+	if err := trigger.EventBridge.Decode(in.event, &e); err != nil {
+		return badEvent(err)
 	}
 	return in.w.EventBridge(func(ctx context.Context, job *worker.Job, _ events.EventBridgeEvent) error {
 		return in.runJob(ctx, job, reply{})

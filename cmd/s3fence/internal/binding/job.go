@@ -1,16 +1,16 @@
 package binding
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/trigger"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/worker"
 )
@@ -20,7 +20,7 @@ func (in *invocation) runJob(ctx context.Context, job *worker.Job, record reply)
 	record["millis"] = timeLeft(ctx).Milliseconds()
 	record["stamp"] = job.Stamp()
 	in.respond(record, nil)
-	earlierPuts := 0
+	var results []error // of the puts so far
 	for {
 		resumed := time.Now()
 		r, ok := in.next(job.Stamp())
@@ -33,17 +33,22 @@ func (in *invocation) runJob(ctx context.Context, job *worker.Job, record reply)
 			return errEnded
 		case r.Op == "put":
 			var res guard.Result
-			err := in.budget.limitPut(ctx, earlierPuts, func(ctx context.Context) (err error) {
+			err := in.budget.limitPut(ctx, len(results), func(ctx context.Context) (err error) {
 				res, err = in.put(ctx, job, r)
 				return err
 			})
-			earlierPuts++
-			in.respond(reply{"outcome": res.Outcome}, err)
+			in.respond(reply{"outcome": res.Outcome, "put": len(results)}, err)
+			results = append(results, err)
 		case r.Op != "end":
 			return fmt.Errorf("unexpected request %q", r.Op)
 		case r.Error != "":
 			return errors.New(r.Error)
 		default:
+			for put, err := range results {
+				if slices.Contains(r.Accepted, put) {
+					job.Accept(err)
+				}
+			}
 			return nil
 		}
 	}
@@ -65,14 +70,14 @@ type putArguments struct {
 	StorageClass       string            `json:"storage_class"`
 }
 
-// An unsentError is the error of a put that never reached the worker, which therefore cannot warn of it.
+// An unsentError is the error of a put that never reached the worker, so the program must fail the event itself.
 type unsentError struct{ error }
 
 func (e unsentError) Unwrap() error { return e.error }
 
 func (s *Session) put(ctx context.Context, job *worker.Job, r request) (guard.Result, error) {
 	var args putArguments
-	if err := decode(r.Put, &args); err != nil {
+	if err := trigger.Unmarshal(r.Put, &args); err != nil {
 		return guard.Result{}, unsentError{usage.Errorf("%w: see help(s3fence.Job.put)", err)}
 	}
 	o := &guard.PutOptions{Adopt: args.Adopt, Tags: args.Tags, Headers: guard.Headers{
@@ -120,13 +125,4 @@ func openFile(path string) (f *os.File, size int64, err error) {
 		return nil, 0, usage.Errorf("%s is longer than its reported size: close it first, or pass the content as bytes", path)
 	}
 	return f, info.Size(), nil
-}
-
-// decode is [json.Unmarshal], with an error that names no Go type.
-func decode(data []byte, v any) error {
-	err := json.Unmarshal(data, v)
-	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return fmt.Errorf("%s has a value of the wrong type (%s)", cmp.Or(wrong.Field, "it"), wrong.Value)
-	}
-	return err
 }
