@@ -2,6 +2,8 @@ package guard
 
 import (
 	"context"
+	"crypto/md5"
+	"encoding/hex"
 	"fmt"
 	"strings"
 	"time"
@@ -95,7 +97,7 @@ func (w *sharedWrite) whyWait(v verdict, seen observation) string {
 // nearWait says why more writes like the one that v has allowed would soon have to wait, or returns "".
 func (w *sharedWrite) nearWait(v verdict) string {
 	within := minutes(w.g.bounds.Quarantine())
-	if v.candidate == onePartForm {
+	if v.candidate == onePartForm && repeatsContent(v.writes, w.firstSeen.etag) {
 		return fmt.Sprintf("the object got identical content again, and one more such write within %s minutes may have to wait", within)
 	}
 	size, _ := metadataSize(w.opts.Metadata, w.res.Record)
@@ -105,6 +107,13 @@ func (w *sharedWrite) nearWait(v verdict) string {
 		return fmt.Sprintf("the object was replaced %d times within %s minutes, and after about %d times a write must wait", n, within, max(fit, 0))
 	}
 	return ""
+}
+
+// repeatsContent reports whether the single-part upload with the ETag onePart has the content of the plain PUT with
+// the ETag replaced. The ledger can't show that, because different ETags may share its short hashes.
+func repeatsContent(onePart, replaced string) bool {
+	sum, err := hex.DecodeString(strings.Trim(replaced, `"`))
+	return err == nil && len(sum) == md5.Size && repeatableETags([md5.Size]byte(sum))[onePartForm] == onePart
 }
 
 // ledgerDate is the length of the date that a ledger has only if it has entries.

@@ -3,6 +3,7 @@ package worker_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -10,6 +11,20 @@ import (
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/worker"
 )
+
+// The ETag of "52" shares its hash in the ledger with an earlier one, so it is written as a single-part upload.
+func TestDifferentContentGetsNoWarning(t *testing.T) {
+	w, warnings := withoutKMS(t)
+	var res guard.Result
+	for n := range 53 {
+		var err error
+		res, err = begin(t, w, fmt.Sprint(n)).Put(t.Context(), "counter", guard.Bytes(fmt.Append(nil, n)), nil)
+		check(t, err)
+	}
+	if !strings.Contains(res.ETag, "-1") || warnings.Len() > 0 {
+		t.Errorf("the last ETag is %s, and the warnings are %q", res.ETag, warnings)
+	}
+}
 
 // The store test is the fix only if it has not checked request expiry yet.
 func TestReplacementWithoutTimeLimits(t *testing.T) {
