@@ -1,6 +1,10 @@
 package guard
 
-import "sync"
+import (
+	"sync"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
+)
 
 // A Memory caches the last write to each key of one bucket: the ETag, so that writing the key again
 // takes one request, and the number, so that the Guard detects an object that was deleted or reverted
@@ -25,6 +29,9 @@ type Remembered struct {
 	// ETag is the ETag that the next write may use as its condition, as the store returned it. It is
 	// empty if another write could get the same ETag.
 	ETag string
+	// position is the object's metadata entry of that name, if knowsPosition is set. A Memory may drop both.
+	position      string
+	knowsPosition bool
 }
 
 // OlderThan reports whether r describes an older write than o. It is false for writes under
@@ -36,7 +43,11 @@ func (r Remembered) known() bool { return r.Record.Number > 0 }
 
 // observation returns the starting point for a write that relies on the ETag.
 func (r Remembered) observation() observation {
-	return observation{exists: true, etag: r.ETag, record: r.Record.String(), uniqueETag: true}
+	seen := observation{exists: true, etag: r.ETag, record: r.Record.String(), uniqueETag: true}
+	if r.knowsPosition {
+		seen.object.Metadata = map[string]string{RecordKey: seen.record, rules.PositionKey: r.position}
+	}
+	return seen
 }
 
 // processMemory is the Memory of one Guard, for its lifetime.

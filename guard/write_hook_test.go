@@ -46,13 +46,13 @@ func TestHookInvalid(t *testing.T) {
 	reserved.Name = guard.RecordKey
 	_, inParts := g.NewParts(t.Context(), shared, "k", &guard.PutOptions{Hook: keeps("value")})
 	for want, err := range map[string]error{
-		"is exclusive":   put(exclusive, keeps("value")),
-		"Allows":         put(shared, &guard.WriteHook{Name: "entry"}),
-		"no function":    put(shared, &guard.WriteHook{}),
-		"set it":         put(shared, &guard.WriteHook{Name: "entry", Forgets: forgetting(true).Forgets}),
-		"is reserved":    put(shared, reserved),
-		"metadata takes": put(shared, keeps(strings.Repeat("x", guard.MaxMetadata))),
-		"in parts":       inParts,
+		"is exclusive":      put(exclusive, keeps("value")),
+		"Allows":            put(shared, &guard.WriteHook{Name: "entry"}),
+		"no function":       put(shared, &guard.WriteHook{}),
+		"set it":            put(shared, &guard.WriteHook{Name: "entry", Forgets: forgetting(true).Forgets}),
+		"is reserved":       put(shared, reserved),
+		"no room for entry": put(shared, keeps(strings.Repeat("x", guard.MaxMetadata))),
+		"in parts":          inParts,
 	} {
 		if !errors.Is(err, guard.ErrInvalid) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", want, err)
@@ -63,20 +63,18 @@ func TestHookInvalid(t *testing.T) {
 func TestHookAddsMetadata(t *testing.T) {
 	m := mems3.New()
 	ctx := t.Context()
-	leftOut := 0
 	hook := keeps("value")
-	hook.NoRoom = func() { leftOut++ }
 	if _, err := newGuard(m).Delete(ctx, token(t, 1), "k", &guard.DeleteOptions{Absent: true, Hook: hook}); err != nil || m.Newest("k").Metadata["entry"] != "value" {
 		t.Errorf("a tombstone: %v, %v", m.Newest("k").Metadata, err)
 	}
 	// The smallest ledger takes 54 bytes with its name.
 	room := guard.MaxMetadata - 54 - len("x-amz-meta-fence-token"+m.Newest("k").Metadata[guard.RecordKey]+"x-amz-meta-entryvalue"+"x-amz-meta-a")
-	for extra, want := range []string{"value", ""} {
+	for extra, want := range []error{nil, guard.ErrInvalid} {
 		o := *kms
 		o.Hook = hook
 		o.Metadata = map[string]string{"a": strings.Repeat("x", room+extra)}
 		_, err := newGuard(m).Put(ctx, token(t, int64(2+extra)), "k", guard.Bytes(nil), &o)
-		if got := m.Newest("k").Metadata; err != nil || got["entry"] != want || got["a"] != o.Metadata["a"] || len(o.Metadata) != 1 || leftOut != extra {
+		if got := m.Newest("k").Metadata; !errors.Is(err, want) || got["entry"] != "value" || len(got["a"]) != room || len(o.Metadata) != 1 {
 			t.Errorf("%d bytes too many: the entry is %q, %v", extra, got["entry"], err)
 		}
 	}

@@ -24,12 +24,16 @@ type delivery struct {
 	fromCeph bool
 	// inStream is set for a record of a stream, wherever its token is from.
 	inStream bool
-	// position is set for a record of a stream whose token is from the issuer.
+	// unordered is set if the token is from the issuer, and the source may deliver events in any order.
+	unordered bool
+	// position is set for a record of a stream, or a change of an S3 object, whose token is from the issuer.
 	position *streamPosition
 	// previous is the job of the batch's preceding record with the same event id, if there was one.
 	previous *Job
 	// offset is added to the sequences of the writes, so that they follow those of previous.
 	offset int64
+	// repeatable is set if the worker can call the handler again for the event.
+	repeatable bool
 	// overtaken is the error of a write that found an earlier record's output under a higher token.
 	overtaken atomic.Pointer[error]
 	// secondToken is the token for such writes, once the record is handled again.

@@ -2,12 +2,13 @@
 // It prevents a delayed or repeated delivery from overwriting newer output.
 //
 // Create one [Worker] per process with [New]. Its methods [Worker.SQS], [Worker.Kinesis],
-// [Worker.DynamoDB], [Worker.Kafka], [Worker.S3] and [Worker.EventBridge] return Lambda handlers, which
-// call your function with a [Job] for each event. For any other source, call [Worker.Begin].
+// [Worker.DynamoDB], [Worker.Kafka], [Worker.S3], [Worker.S3ViaSQS] and [Worker.EventBridge] return Lambda
+// handlers, which call your function with a [Job] for each event. An event fails if your function returns
+// an error or ignores a failed write. For any other source, call [Worker.Begin].
 //
 // # What to use
 //
-// To convert an uploaded object, use [Worker.S3] and [Job.Put]. Read the object's current content inside
+// To convert an uploaded object, use [Worker.S3ViaSQS] and [Job.Put]. Read the object's current content inside
 // the handler, and skip the event if its ETag differs, because a newer upload has its own event.
 // docs/workers/convert.md has the complete function.
 //
@@ -41,12 +42,10 @@
 // unprocessed messages get higher tokens on redelivery and can overwrite newer output, except within a
 // FIFO message group. A message that is redriven from a dead-letter queue can do so in any queue. Versions
 // prevent both problems. The records of a stream keep their order at each key, even if the consumer is
-// rewound: see [Worker.Kinesis].
+// rewound: see [Worker.Kinesis]. So do the notifications about one object on AWS: see [Worker.S3].
 //
-// The handlers stop work up to a second before the invocation's deadline. Those for SQS, Kinesis and
-// DynamoDB report the remaining events as failed, so that Lambda does not redeliver the completed ones.
-// The others return an error, so Lambda redelivers everything, including a whole Kafka batch.
+// The handlers stop work up to a second before the invocation's deadline, and the remaining events fail.
+// Lambda then redelivers the whole batch, unless [Options.ReportBatchItemFailures] applies.
 //
-// Never claim the scope (see [guard.Guard.Claim]). The events of a scope are handled concurrently, and the
-// newest would fence out all the others. For the same reason, an exclusive scope is refused.
+// The events of a scope are handled concurrently, so an exclusive scope is refused.
 package worker

@@ -44,6 +44,9 @@ func (f *failedWrite) Unwrap() error { return f.error }
 
 // A writeWatch follows the writes of the handler of one event.
 type writeWatch struct {
+	// fifo is set if the event is a message of a FIFO queue.
+	fifo bool
+
 	mu         sync.Mutex
 	inProgress int
 	failed     []*failedWrite
@@ -59,8 +62,8 @@ func writeWatchOf(ctx context.Context) *writeWatch {
 }
 
 // watchWrites calls a handler, and returns an error if it has failed or left a write undone.
-func watchWrites(ctx context.Context, handle func(context.Context) error) error {
-	watch := new(writeWatch)
+func watchWrites(ctx context.Context, fifo bool, handle func(context.Context) error) error {
+	watch := &writeWatch{fifo: fifo}
 	if err := handle(context.WithValue(ctx, writeWatchKey{}, watch)); err != nil {
 		return err
 	}

@@ -18,7 +18,8 @@ import (
 // [guard.ErrInvalid].
 //
 // Every delivery rewrites the output, so small outputs need SSE-KMS or the fresh job's own [Job.Stamp].
-// Stream records keep their order, as described for [Worker.Kinesis].
+// Stream records keep their order, as described for [Worker.Kinesis]. The order of S3 notifications is
+// ignored, because the input that a fresh job reads may be newer than any of them.
 //
 // A write with CreateOnly has the outcome [Kept] if the same event wrote the existing object.
 // Otherwise, a write with CreateOnly or IfETag that finds a higher token is not [Superseded]. It fails

@@ -157,7 +157,7 @@ func TestFreshKeepsAnAggregatesOrder(t *testing.T) {
 
 func TestWarningsNameFreshAndUpdate(t *testing.T) {
 	w, warnings := withoutKMS(t)
-	old := begin(t, w, "old")
+	old := w.BeginWith(begin(t, w, "old").Token(), "old")
 	for _, key := range []string{"a", "b"} {
 		put(t, begin(t, w, "new"), key, "1", nil, guard.Created)
 		put(t, begin(t, w, "new"), key, "2", nil, worker.Kept)

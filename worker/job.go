@@ -36,7 +36,10 @@ func (j *Job) Event() string { return j.event }
 //
 // A redelivery does not replace what the event first wrote, and a superseded write is dropped even if
 // it has IfETag or CreateOnly. If the output depends on more than the event, use [Job.Fresh] or
-// [Job.Update].
+// [Job.Update]. IfETag therefore needs a fresh job, or a source that orders its events: a FIFO queue, a
+// stream, or [Worker.BeginWith]. Otherwise Put returns [guard.ErrInvalid]. It also does so if the key
+// begins with s3://, or if the metadata leaves no room for the event's position, which needs up to
+// about 150 bytes.
 //
 // By default, a job can write each key once. To write a key several times, for example a status, number
 // the writes with opts.Sequence, in the same way in every delivery. Put returns [guard.ErrInvalid] if

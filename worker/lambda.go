@@ -37,7 +37,7 @@ func (w *Worker) Kinesis(
 		for i, r := range e.Records {
 			id := w.replayID(kinesisID(r))
 			previous := lastJobs[id]
-			err := w.runWithIssuedToken(ctx, id, kinesisPosition(r), func(ctx context.Context, j *Job) error {
+			err := w.runRecord(ctx, id, kinesisPosition(r), func(ctx context.Context, j *Job) error {
 				j.follow(previous)
 				lastJobs[id] = j
 				return handle(ctx, j, r)
@@ -60,7 +60,7 @@ func (w *Worker) DynamoDB(
 		ctx, cancel := withReserve(ctx)
 		defer cancel()
 		for i, r := range e.Records {
-			err := w.runWithIssuedToken(ctx, w.replayID(dynamoDBID(r)), dynamoDBPosition(r), func(ctx context.Context, j *Job) error {
+			err := w.runRecord(ctx, w.replayID(dynamoDBID(r)), dynamoDBPosition(r), func(ctx context.Context, j *Job) error {
 				return handle(ctx, j, r)
 			})
 			if err == nil {
@@ -121,6 +121,7 @@ func (w *Worker) Kafka(
 }
 
 // EventBridge returns a Lambda handler for events from a bus or a schedule. Each event is identified by its id.
+// The events "Object Created" and "Object Deleted" keep their order as the notifications of [Worker.S3] do.
 //
 // Do not give the rule or schedule a constant input, which replaces the event. [Handler.Invoke] refuses a
 // payload that lacks an id, a source, a detail-type or a time.
@@ -128,12 +129,19 @@ func (w *Worker) EventBridge(handle func(context.Context, *Job, events.EventBrid
 	return func(ctx context.Context, e events.EventBridgeEvent) error {
 		ctx, cancel := withReserve(ctx)
 		defer cancel()
-		return w.runWithIssuedToken(ctx, eventBridgeID(e), nil, func(ctx context.Context, j *Job) error { return handle(ctx, j, e) })
+		begin := func() (*Job, error) {
+			j, err := w.Begin(ctx, eventBridgeID(e))
+			if err == nil {
+				j.position = eventBridgePosition(e)
+			}
+			return j, err
+		}
+		return w.run(ctx, eventBridgeID(e), begin, func(ctx context.Context, j *Job) error { return handle(ctx, j, e) })
 	}
 }
 
-// runWithIssuedToken calls run with a token from the issuer. p is nil unless the event is a record of a stream.
-func (w *Worker) runWithIssuedToken(ctx context.Context, event string, p *streamPosition, handle func(context.Context, *Job) error) error {
+// runRecord calls run for a record of a stream, with a token from the issuer. p may be nil.
+func (w *Worker) runRecord(ctx context.Context, event string, p *streamPosition, handle func(context.Context, *Job) error) error {
 	return w.run(ctx, event, func() (*Job, error) { return w.beginRecord(ctx, event, p) }, handle)
 }
 

@@ -6,8 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/aws/aws-lambda-go/events"
+
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/worker"
 )
 
@@ -31,64 +32,71 @@ var jobWrites = map[string]func(context.Context, *worker.Job, string) (guard.Res
 	},
 }
 
-const removeBucket = "remove s3://BUCKET/"
-
-func TestURLAsAKeyGetsOneWarning(t *testing.T) {
+func TestURLAsAKeyIsRefused(t *testing.T) {
 	for name, write := range jobWrites {
-		w, warnings := withoutKMS(t)
-		for _, tt := range []struct {
-			key      string
-			warnings int
-		}{{"from/s3://bucket/a", 0}, {"s3://bucket/a", 1}, {"s3://bucket/b", 1}} {
-			_, err := write(t.Context(), begin(t, w, "event"), tt.key)
-			if err != nil || strings.Count(warnings.String(), removeBucket) != tt.warnings {
-				t.Errorf("%s of %s: %v, with the warnings %q", name, tt.key, err, warnings)
+		w, g, _ := open(t)
+		for _, key := range []string{"s3://bucket/a", "S3://bucket/a"} {
+			_, err := write(t.Context(), begin(t, w, "event"), key)
+			failsWith(t, err, guard.ErrInvalid, "remove s3://BUCKET/")
+			if _, err := g.Stat(t.Context(), key); !errors.Is(err, guard.ErrNotFound) {
+				t.Errorf("%s has written %s: %v", name, key, err)
+			}
+		}
+		_, err := write(t.Context(), begin(t, w, "event"), "from/s3://bucket/a")
+		check(t, err)
+	}
+}
+
+func TestUpdateThatReturnsNilIsRefused(t *testing.T) {
+	w, g, _ := open(t)
+	returning := func(key string, body []byte) error {
+		_, err := begin(t, w, "second").Update(t.Context(), key, func([]byte, string) ([]byte, error) { return body, nil }, nil)
+		return err
+	}
+	update(t, begin(t, w, "first"), "k", " and more", nil)
+	failsWith(t, returning("k", nil), guard.ErrInvalid, "[]byte{} to empty it")
+	failsWith(t, returning("missing", nil), guard.ErrInvalid, "[]byte{} to empty it")
+	if got := read(t, g, "k"); got != "nil and more" {
+		t.Errorf("the object holds %q", got)
+	}
+	check(t, returning("k", []byte{}))
+	if got := read(t, g, "k"); got != "" {
+		t.Errorf("the emptied object holds %q", got)
+	}
+}
+
+func TestIfETagNeedsAnOrderedSource(t *testing.T) {
+	w, _, _ := open(t)
+	writes := func(ctx context.Context, j *worker.Job) []error {
+		_, put := j.Put(ctx, "missing", guard.Bytes(nil), &guard.PutOptions{IfETag: "e"})
+		_, stream := j.PutStream(ctx, "missing", strings.NewReader("text"), &guard.PutOptions{IfETag: "e"})
+		_, deleted := j.Delete(ctx, "missing", &guard.DeleteOptions{IfETag: "e"})
+		return []error{put, stream, deleted}
+	}
+	want := func(ctx context.Context, source string, j *worker.Job, allowed bool) {
+		for _, err := range writes(ctx, j) {
+			if refused := errors.Is(err, guard.ErrInvalid) && strings.Contains(err.Error(), "job.Update"); refused == allowed {
+				t.Errorf("%s: %v", source, err)
 			}
 		}
 	}
-}
-
-func TestURLAsAKeyOnMinIO(t *testing.T) {
-	serverstest.Require(t, "minio")
-	bucket, stores := onMinIO(t)
-	_, _, l := open(t)
-	for sdk, store := range stores {
-		w := worker.New(ordinaryGuard(store), l, "scope", quiet)
-		for name, write := range jobWrites {
-			key := sdk + "/" + name
-			t.Run(key, func(t *testing.T) {
-				j := begin(t, w, key)
-				_, err := write(t.Context(), j, "s3://"+bucket+"/"+key)
-				failsWith(t, err, guard.ErrRejected, removeBucket)
-				_, err = write(t.Context(), j, key)
-				check(t, err)
-			})
-		}
-	}
-}
-
-func TestUpdateWarnsIfNilEmptiesAnObject(t *testing.T) {
-	for _, tt := range []struct {
-		name, old string
-		body      []byte
-		dryRun    bool
-		warns     bool
-	}{
-		{name: "nil", old: "content", warns: true},
-		{name: "an empty slice", old: "content", body: []byte{}},
-		{name: "a missing object"},
-		{name: "a dry run", old: "content", dryRun: true},
+	for source, allowed := range map[string]bool{
+		"S3": false, "S3ViaSQS": false, "SQS": false, "EventBridge": false, "Kinesis": true, "DynamoDB": true, "Kafka": true,
 	} {
-		w, warnings := withoutKMS(t)
-		if tt.old != "" {
-			update(t, begin(t, w, "first"), "k", tt.old, nil)
-		}
-		change := func([]byte, string) ([]byte, error) { return tt.body, nil }
-		_, err := begin(t, w, "second").Update(t.Context(), "k", change, &guard.PutOptions{DryRun: tt.dryRun})
-		if err != nil || strings.Contains(warnings.String(), "returned nil") != tt.warns {
-			t.Errorf("%s: %v, with the warnings %q", tt.name, err, warnings)
-		}
+		_, err := lambdaHandlers(w, func(ctx context.Context, j *worker.Job, _ string) error {
+			want(ctx, source, j, allowed)
+			return errHandler
+		})[source].Invoke(t.Context(), []byte(payloads[source]))
+		failsWith(t, err, errHandler, "")
 	}
+	reportedAsFailed(t, w.SQS(func(ctx context.Context, j *worker.Job, _ events.SQSMessage) error {
+		want(ctx, "FIFO", j, true)
+		return nil
+	}), batchOf("q.fifo", "a1"))
+	j := begin(t, w, "A")
+	want(t.Context(), "Begin", j, false)
+	want(t.Context(), "Fresh", fresh(t, j), true)
+	want(t.Context(), "BeginWith", w.BeginWith(j.Token(), "A"), true)
 }
 
 func TestOvertakenWriteSaysToReturnItsError(t *testing.T) {

@@ -3,8 +3,6 @@ package worker
 import (
 	"context"
 	"errors"
-	"fmt"
-	"strings"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/advice"
@@ -142,20 +140,6 @@ func explain(key string, err error) error {
 		}
 	case r.Reason == guard.ErrIssuerMismatch && r.Claim == nil && guard.ParentScope(r.Offered.Scope) != "":
 		r.Detail = "the queue or the names in NewPosition have changed: go back to the previous ones, or write to other keys"
-	}
-	return err
-}
-
-// hintIfURL points out a URL in the place of a key. Such a key is valid in S3, so a write that succeeds gets only a
-// warning. err is the write's error, and is returned with the fix if the store has rejected the write.
-func (w *Worker) hintIfURL(ctx context.Context, key string, err error) error {
-	fix := advice.Plain("a job writes only to its worker's bucket, and takes a key instead of a URL, so remove s3://BUCKET/")
-	switch {
-	case !strings.HasPrefix(key, "s3://"):
-	case errors.Is(err, guard.ErrRejected):
-		return fmt.Errorf("%w; the key begins with s3://: %w", err, fix)
-	case err == nil && w.warnedOfURL.CompareAndSwap(false, true):
-		w.log.WarnContext(ctx, "the key begins with s3://, which counts as part of the object's name", "url", w.g.Store().URL(key), "hint", fix)
 	}
 	return err
 }

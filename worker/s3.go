@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math/big"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -19,11 +18,21 @@ import (
 	"github.com/s3fence/s3fence/issuer/position"
 )
 
-const minioSource = "minio:s3"
+const (
+	minioSource = "minio:s3"
+	// awsExpiry is the name of the event for an object or a version that a lifecycle rule has deleted.
+	awsExpiry = "LifecycleExpiration:Delete"
+)
 
 // S3 returns a Lambda handler that runs handle for each bucket notification in turn. If one record
 // fails, Lambda redelivers all of them. The event is identified by [S3ID], and its token comes from
 // [Worker.BeginS3]. Notifications about s3fence's own objects are skipped.
+//
+// On AWS, each output stores the sequencer and the time of its notification, so a late creation or removal
+// does not replace the output of a later one for the same source key. As in [Worker.Kinesis], a write can
+// therefore return [guard.ErrStale], and handle is then called again for the same record. Only tokens
+// order the writes of fresh jobs, other events, a creation without an ETag (a backfill), and the
+// notifications of other stores.
 //
 // The record that handle gets has either the ETag that a GET of the upload returns, or none. MinIO reports an
 // encrypted ETag for a form upload to an encrypted bucket, and this method clears it.
@@ -76,6 +85,10 @@ func hasSealedETag(r events.S3EventRecord) bool {
 // calls [Worker.Begin] with [S3ID], unless the order is [OrderBySource] and the notification has a
 // sequencer. In that case the token is derived from the sequencer. A restore event repeats the
 // sequencer of the object's upload, so it then counts as a redelivery of that upload's event.
+//
+// Prefer [Worker.S3] and [Worker.S3ViaSQS], because BeginS3 can't call your handler again. A late
+// notification still leaves the output of a later one unchanged. But if the later one got its token
+// first and writes last, its write is [Superseded].
 func (w *Worker) BeginS3(ctx context.Context, r events.S3EventRecord) (*Job, error) {
 	if r.S3.Bucket.Name == "" && S3ID(r) == "" {
 		return nil, foreignRecord(r.EventSource)
@@ -116,8 +129,11 @@ func (w *Worker) beginS3ByIssuer(ctx context.Context, r events.S3EventRecord) (*
 		why = "and no request id, so it can't be distinguished from other events: if"
 	case w.order == OrderBySource && w.iss == nil:
 		why = "to order it by, and the worker has no issuer: pass one to New, or if"
+	case err != nil:
+		return nil, err
 	default:
-		return j, err
+		j.position = s3Position(r)
+		return j, nil
 	}
 	return nil, fmt.Errorf("%w: the notification about %q has no sequencer %s you made the event yourself, "+
 		"set s3.object.sequencer to \"1000\", and to a higher hex number for each later event", guard.ErrInvalid, r.S3.Object.Key, why)
@@ -140,13 +156,7 @@ func notS3(why string) error {
 
 // S3Own reports whether a notification is about one of s3fence's own objects ([guard.IsOwn]).
 // A handler that reads notifications from a queue or a topic must skip these.
-func S3Own(r events.S3EventRecord) bool {
-	key, err := url.QueryUnescape(r.S3.Object.Key)
-	if err != nil {
-		key = r.S3.Object.Key
-	}
-	return guard.IsOwn(key)
-}
+func S3Own(r events.S3EventRecord) bool { return guard.IsOwn(decodedKey(r)) }
 
 // S3Scope returns the scope of an S3 notification under [OrderBySource]: scope/s3-HASH, with a
 // hash of the bucket's name and the object's key as they appear in the notification.
@@ -191,7 +201,7 @@ func hasOwnSequencer(name string) bool {
 // versions. Such an event repeats the sequencer and the id of the newest version, which may be a delete
 // marker.
 func removesAllVersions(r events.S3EventRecord) bool {
-	if r.EventName == "LifecycleExpiration:Delete" { // AWS's, which has a version id if other versions may remain
+	if r.EventName == awsExpiry { // it has a version id if other versions may remain
 		return r.S3.Object.VersionID == ""
 	}
 	return strings.Contains(r.EventName, "DeleteAllVersions") || strings.Contains(r.EventName, "DelMarkerExpiration") // MinIO's

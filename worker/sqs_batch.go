@@ -71,7 +71,9 @@ func (b *sqsBatch) divide(n int) (parts [][]int) {
 	return parts
 }
 
-func isFIFO(m events.SQSMessage) bool { return strings.HasSuffix(m.EventSourceARN, ".fifo") }
+func isFIFO(m events.SQSMessage) bool {
+	return strings.HasSuffix(m.EventSourceARN, ".fifo") || m.Attributes["SequenceNumber"] != ""
+}
 
 // groupOf returns a name that a message shares with those that must stay in order with it.
 func groupOf(m events.SQSMessage) string {
@@ -92,7 +94,7 @@ func (b *sqsBatch) handlePart(ctx context.Context, part []int) {
 			continue
 		}
 		handle := func(ctx context.Context) error {
-			return watchWrites(ctx, func(ctx context.Context) error { return b.handle(ctx, m) })
+			return watchWrites(ctx, isFIFO(m), func(ctx context.Context) error { return b.handle(ctx, m) })
 		}
 		err := b.w.try(ctx, sqsID(m), func() error {
 			if isFIFO(m) {

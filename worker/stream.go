@@ -21,6 +21,8 @@ import (
 //
 // The first rule drops a write, so it needs certainty: a record that follows in another lane may have
 // been handled first. The second only repeats a write, as a consumer without s3fence would.
+//
+// The same rules order the notifications about one S3 object, which can arrive in any order. See [s3Position].
 
 // replayID returns the id that a record has under [Options.Replay]. A missing id stays missing.
 func (w *Worker) replayID(event string) string {
@@ -36,6 +38,7 @@ func (w *Worker) beginRecord(ctx context.Context, event string, p *streamPositio
 	if err != nil {
 		return nil, err
 	}
+	j.unordered = false
 	j.inStream = p != nil
 	j.position = p
 	return j, nil
@@ -69,16 +72,20 @@ func (w streamWrite) follows(held *streamWrite) bool {
 	return w.likelyAfter(held.streamPosition)
 }
 
+// hasPosition reports whether the job's writes have a position. A fresh job writes the state that it reads, which
+// may be newer than that of any notification. In a stream, that state derives from the records themselves.
+func (j *Job) hasPosition(fresh bool) bool { return j.position != nil && (j.inStream || !fresh) }
+
 // writeInOrder performs a write under the two rules at the top of this file, if the job has a position.
-func (j *Job) writeInOrder(ctx context.Context, key string, o guard.PutOptions, do writeFunc) (guard.Result, error) {
-	if j.position == nil {
+func (j *Job) writeInOrder(key string, o guard.PutOptions, do writeFunc) (guard.Result, error) {
+	if !j.hasPosition(j.isFresh()) {
 		return do(j.tok, o)
 	}
 	own := streamWrite{j.position, o.Sequence}
 	var last atomic.Pointer[streamWrite]
 	try := func(tok guard.Token, replaces func(held *streamWrite) bool) (res guard.Result, overtaken bool, err error) {
 		last.Store(nil)
-		o.Hook = j.positionHook(ctx, key, j.position, func(metadata map[string]string) bool {
+		o.Hook = j.positionHook(key, j.position, func(metadata map[string]string) bool {
 			held := storedWrite(metadata)
 			last.Store(held)
 			return replaces(held)
@@ -106,27 +113,23 @@ func (j *Job) writeInOrder(ctx context.Context, key string, o guard.PutOptions, 
 		held := last.Load()
 		overtaken = overtaken && (own.sameLane(held.streamPosition) || own.sameRecord(held.streamPosition))
 	}
-	if !overtaken {
+	if !overtaken || !j.repeatable {
 		return res, err
 	}
 	return res, j.markOvertaken(res.URL)
 }
 
 // positionHook returns the hook that stores p with a write of the job to key.
-func (j *Job) positionHook(ctx context.Context, key string, p *streamPosition, allows func(map[string]string) bool) *guard.WriteHook {
-	warn := func() {
-		j.w.log.WarnContext(ctx, "the metadata leaves no room for "+rules.PositionKey+", so only tokens order the writes of this key: use less metadata",
-			"url", j.w.g.Store().URL(key))
-	}
-	return &guard.WriteHook{Name: rules.PositionKey, Value: p.text(writeID(j.event, key)), NoRoom: warn, Allows: allows, Forgets: j.forgets(key)}
+func (j *Job) positionHook(key string, p *streamPosition, allows func(map[string]string) bool) *guard.WriteHook {
+	return &guard.WriteHook{Name: rules.PositionKey, Value: p.text(writeID(j.event, key)), Allows: allows, Forgets: j.forgets(key)}
 }
 
 // keepPosition makes an update store the later of its own position and held, which may be nil. An
 // update is never refused because of a position, but the key must continue to refuse the puts and
 // deletes of earlier records.
-func (j *Job) keepPosition(ctx context.Context, key string, held *streamWrite, o *guard.PutOptions) {
+func (j *Job) keepPosition(key string, held *streamWrite, o *guard.PutOptions) {
 	last := held
-	if j.position != nil {
+	if j.hasPosition(true) {
 		own := &streamWrite{j.position, j.offset + 1}
 		if held == nil || !held.follows(own) {
 			last = own
@@ -134,13 +137,13 @@ func (j *Job) keepPosition(ctx context.Context, key string, held *streamWrite, o
 	}
 	if last != nil {
 		o.Sequence = last.nth
-		o.Hook = j.positionHook(ctx, key, last.streamPosition, func(map[string]string) bool { return true })
+		o.Hook = j.positionHook(key, last.streamPosition, func(map[string]string) bool { return true })
 	}
 }
 
 // markOvertaken notes that the record was overtaken at url, and returns the error of that write.
 func (d *delivery) markOvertaken(url string) error {
-	err := fmt.Errorf("%w for %s: an earlier record of the stream has written it with a higher token, so repeating the write can't succeed: "+
+	err := fmt.Errorf("%w for %s: an earlier event has written it with a higher token, so repeating the write can't succeed: "+
 		"the handler must return this error, and is then called again for the record", guard.ErrStale, url)
 	d.overtaken.Store(&err)
 	return err
@@ -154,7 +157,9 @@ func (j *Job) handleAgain(ctx context.Context, handle func(context.Context, *Job
 		return fmt.Errorf("%v; but %w", *j.overtaken.Load(), err)
 	}
 	retry := j.w.BeginWith(j.tok, j.event)
-	retry.inStream = true
+	retry.inStream = j.inStream
+	retry.unordered = j.unordered
+	retry.repeatable = true
 	retry.position = j.position
 	retry.secondToken = second
 	retry.watch = j.watch

@@ -3,7 +3,6 @@ package worker_test
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"maps"
 	"slices"
 	"strconv"
@@ -284,22 +283,23 @@ func TestPositionCopiedOrDamaged(t *testing.T) {
 	}, "kinesis")
 }
 
-// Metadata that fitted before there were positions still does.
+// Without its position, an earlier record could replace the output.
 func TestNoRoomForAPosition(t *testing.T) {
+	o := guard.PutOptions{Headers: guard.Headers{Metadata: map[string]string{"a": strings.Repeat("x", 1850)}}}
 	consumers(t, func(c *consumer) {
-		o := guard.PutOptions{Headers: guard.Headers{Metadata: map[string]string{"a": strings.Repeat("x", 1850)}}}
-		h := func(ctx context.Context, j *worker.Job, name string) error {
-			return c.note(j.Put(ctx, "out", guard.Bytes([]byte(name)), &o))
+		c.deliver(c.put, numbered(1)...)
+		for _, write := range contentWrites {
+			if c.try(numbered(2)[0], func(ctx context.Context, j *worker.Job, name string) error {
+				_, err := write(ctx, j, "out", name, &o)
+				failsWith(c.T, err, guard.ErrInvalid, "no room for fence-position")
+				return nil
+			}) {
+				c.Error("the record was acknowledged")
+			}
 		}
-		c.deliver(h, numbered(1, 2)...)
-		c.holds("out", "2", guard.Created, guard.Replaced)
-
-		var logged strings.Builder
-		w := worker.New(c.g, c, "scope", &worker.Options{Logger: slog.New(slog.NewTextHandler(&logged, nil))})
-		if !c.source(c.Context(), w, numbered(3)[0], h) || !strings.Contains(logged.String(), "no room for fence-position") {
-			c.Errorf("the worker logged %q", &logged)
-		}
-	}, "kinesis")
+		c.holds("out", "1")
+		put(c.T, begin(c.T, c.worker(), "without a position"), "out", "2", &o, guard.Replaced)
+	})
 }
 
 // Producers that choose the shard by an explicit hash key give all records one partition key.

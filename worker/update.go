@@ -27,8 +27,8 @@ const (
 //
 // old is nil if the object is missing or is a tombstone. stamp is new for each attempt: include it in
 // the content instead of [Job.Stamp], unless the bucket uses SSE-KMS. The result is written even if it
-// equals old, and a nil result empties the object. If change returns an error, Update stops and returns
-// that error unchanged.
+// equals old. A nil result is refused with [guard.ErrInvalid], so return []byte{} to empty the object. If
+// change returns an error, Update stops and returns that error unchanged.
 //
 // The change must be idempotent and commutative, because it can be applied twice, and after a newer
 // change. Adding to a set or a map is safe; incrementing a total is not. If entries can change, store a
@@ -49,7 +49,7 @@ func (j *Job) Update(ctx context.Context, key string, change func(old []byte, st
 		watched.abandon()
 		return u.res, err
 	}
-	return u.res, watched.end(j.w.hintIfURL(ctx, key, err))
+	return u.res, watched.end(err)
 }
 
 // An update is one call of [Job.Update].
@@ -133,7 +133,7 @@ func (u *update) attempt(ctx context.Context) (raced bool, err error) {
 	o.WriteID = writeID(j.event, u.key)
 	o.Stamp = new(guard.Stamp)
 	o.Hook = &guard.WriteHook{Forgets: j.forgets(u.key)}
-	j.keepPosition(ctx, u.key, u.stored, &o)
+	j.keepPosition(u.key, u.stored, &o)
 	if old == nil {
 		o.CreateOnly = true
 	} else {
@@ -144,6 +144,10 @@ func (u *update) attempt(ctx context.Context) (raced bool, err error) {
 	if err != nil {
 		u.declined = true
 		return false, err
+	}
+	if body == nil {
+		return false, fmt.Errorf("%w: the function that updates %s returned nil: return the new content, an error to leave the object unchanged, "+
+			"or []byte{} to empty it", guard.ErrInvalid, u.res.URL)
 	}
 	if len(body) > maxUpdate {
 		return false, u.tooLarge()
@@ -159,10 +163,6 @@ func (u *update) attempt(ctx context.Context) (raced bool, err error) {
 	}
 	if err == nil && !o.DryRun {
 		j.noteWrite(u.key, tok, 0)
-		if body == nil && len(old) > 0 {
-			j.w.log.WarnContext(ctx, "the function of an update returned nil, which has emptied the object", "url", u.res.URL, "event", j.event,
-				"hint", "to keep the content, return old with the new stamp, or return an error; to empty the object without this warning, return []byte{}")
-		}
 	}
 	return isRace(err), explain(u.key, err)
 }

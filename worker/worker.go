@@ -47,7 +47,8 @@ type Order int
 
 const (
 	// OrderByIssuer numbers events in the order in which their handlers first begin. If the source first
-	// delivers an older event after a newer one, the older event overwrites the newer output.
+	// delivers an older event after a newer one, the older event overwrites the newer output, unless
+	// both are in one lane of a stream ([Worker.Kinesis]) or about one key on AWS ([Worker.S3]).
 	OrderByIssuer Order = iota
 	// OrderBySource takes the number from the event itself if its source orders events:
 	// the sequencer of an S3 notification, and the sequence number of a message of an SQS
@@ -83,7 +84,7 @@ type Worker struct {
 	// reportsItems is [Options.ReportBatchItemFailures].
 	reportsItems bool
 	// The worker gives each of these warnings once.
-	warnedOfWait, warnedOfIfETag, warnedOfMix, warnedOfMinIO, warnedOfURL atomic.Bool
+	warnedOfWait, warnedOfIfETag, warnedOfMix, warnedOfMinIO atomic.Bool
 }
 
 // New returns a Worker that writes through g with tokens of scope from iss. iss
@@ -122,6 +123,7 @@ func (w *Worker) Begin(ctx context.Context, event string) (*Job, error) {
 	}
 	j := w.BeginWith(tok, event)
 	j.watch = writeWatchOf(ctx)
+	j.unordered = j.watch == nil || !j.watch.fifo
 	return j, nil
 }
 
@@ -171,8 +173,9 @@ func (w *Worker) run(ctx context.Context, event string, begin func() (*Job, erro
 		if err != nil {
 			return err
 		}
-		return watchWrites(ctx, func(ctx context.Context) error {
+		return watchWrites(ctx, false, func(ctx context.Context) error {
 			job.watch = writeWatchOf(ctx)
+			job.repeatable = true
 			err := handle(ctx, job)
 			if job.overtaken.Load() != nil {
 				return job.handleAgain(ctx, handle)

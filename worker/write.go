@@ -23,7 +23,7 @@ func (j *Job) write(ctx context.Context, key string, o guard.PutOptions, do writ
 	if err == nil {
 		j.recordOutcome(ctx, key, o, res)
 	}
-	return res, watched.end(j.w.hintIfURL(ctx, key, err))
+	return res, watched.end(err)
 }
 
 // attempt validates a write, fills in its options, performs it, and converts a refusal to an outcome
@@ -32,6 +32,10 @@ func (j *Job) attempt(ctx context.Context, key string, o *guard.PutOptions, do w
 	res.Key = key
 	if err := j.checkWrite(key, *o); err != nil {
 		return res, err
+	}
+	if o.IfETag != "" && j.unordered && !j.isFresh() {
+		return res, fmt.Errorf("%w: the write of %q has IfETag, but its change would be lost if an event with a higher token wrote first: "+
+			"use job.Update to read, modify and write an object", guard.ErrInvalid, key)
 	}
 	if o.Sequence, err = j.nextSequence(key, o.Sequence); err != nil {
 		return res, err
@@ -47,7 +51,7 @@ func (j *Job) attempt(ctx context.Context, key string, o *guard.PutOptions, do w
 	o.WriteID = writeID(j.event, key)
 	o.Stamp = &j.stamp
 	o.Hook = &guard.WriteHook{Forgets: j.forgets(key)}
-	res, err = j.writeInOrder(ctx, key, *o, j.respectingOldCephPlaces(ctx, key, do))
+	res, err = j.writeInOrder(key, *o, j.respectingOldCephPlaces(ctx, key, do))
 	res.Outcome, err = j.outcomeOf(key, *o, res, err)
 	return res, err
 }
@@ -60,12 +64,15 @@ func userMetadata(metadata map[string]string) map[string]string {
 	return metadata
 }
 
-// checkWrite refuses an exclusive scope, and the options that the worker sets itself.
+// checkWrite refuses an exclusive scope, a URL, and the options that the worker sets itself.
 func (j *Job) checkWrite(key string, o guard.PutOptions) error {
 	switch {
 	case j.tok.Home() != "":
 		return fmt.Errorf("%w: scope %s is exclusive, so it has one owner at a time, but events are handled concurrently: use a shared scope for them",
 			guard.ErrInvalid, j.tok.Scope())
+	case strings.HasPrefix(strings.ToLower(key), "s3://"):
+		return fmt.Errorf("%w: the key %q is a URL: %w", guard.ErrInvalid, key,
+			advice.Plain("a job writes only to its worker's bucket, and takes a key instead of a URL, so remove s3://BUCKET/"))
 	case o.Stamp != nil:
 		return fmt.Errorf("%w: the stamp of %q is the job's own: do not set it, and put Job.Stamp into the bytes", guard.ErrInvalid, key)
 	case !o.WriteID.IsZero():

@@ -10,7 +10,7 @@ const (
 	RecordKey   = "fence-token"    // the fence record
 	RecentKey   = "fence-recent"   // the ledger of recent ETags
 	AdoptedKey  = "fence-adopted"  // marks an adoption whose write id the caller chose
-	PositionKey = "fence-position" // the position of the stream record that wrote a worker's output
+	PositionKey = "fence-position" // the position of the event that wrote a worker's output
 
 	// MetadataPrefix begins each of those names.
 	MetadataPrefix = "fence-"

@@ -1,0 +1,68 @@
+package worker
+
+import (
+	"encoding/json"
+	"math/big"
+	"net/url"
+	"strings"
+
+	"github.com/aws/aws-lambda-go/events"
+)
+
+// awsSource is the only source whose sequencers give a position. MinIO takes a sequencer before it locks the key,
+// and Ceph takes it from the clock of any gateway, so theirs can be inverted.
+const awsSource = "aws:s3"
+
+// s3Position treats the creations and removals of one key as a stream with one lane. It returns nil for any other
+// event, and for a backfill: a handmade creation without an ETag, whose sequencer is arbitrary.
+func s3Position(r events.S3EventRecord) *streamPosition {
+	o := r.S3.Object
+	isRemoval := strings.Contains(r.EventName, "ObjectRemoved") || strings.Contains(r.EventName, "Expiration")
+	number, ok := new(big.Int).SetString(o.Sequencer, 16)
+	if !ok || r.EventSource != awsSource || !hasOwnSequencer(r.EventName) || (!isRemoval && o.ETag == "") {
+		return nil
+	}
+	number.Lsh(number, 1)
+	if removesAllVersions(r) { // after the newest version, and before the next sequencer
+		number.SetBit(number, 0, 1)
+	}
+	p := newPosition("s3://"+r.S3.Bucket.Name+"/"+decodedKey(r), "0", "", r.EventTime, number.String())
+	if p != nil {
+		p.oneLane = true
+	}
+	return p
+}
+
+// decodedKey does not use URLDecodedKey, which is empty unless the record was decoded from JSON.
+func decodedKey(r events.S3EventRecord) string {
+	key, err := url.QueryUnescape(r.S3.Object.Key)
+	if err != nil {
+		return r.S3.Object.Key
+	}
+	return key
+}
+
+// eventBridgePosition is s3Position for the events that S3 sends to EventBridge. It returns nil for all others.
+func eventBridgePosition(e events.EventBridgeEvent) *streamPosition {
+	var detail struct {
+		Bucket struct{ Name string }
+		Object struct {
+			Key, ETag, Sequencer string
+			Version              string `json:"version-id"`
+		}
+		Reason   string
+		Deletion string `json:"deletion-type"`
+	}
+	name := map[string]string{"Object Created": "ObjectCreated", "Object Deleted": "ObjectRemoved"}[e.DetailType]
+	if e.Source != "aws.s3" || name == "" || json.Unmarshal(e.Detail, &detail) != nil {
+		return nil
+	}
+	if detail.Reason == "Lifecycle Expiration" && detail.Deletion == "Permanently Deleted" {
+		name = awsExpiry
+	}
+	o := detail.Object
+	r := events.S3EventRecord{EventSource: awsSource, EventName: name, EventTime: e.Time}
+	r.S3.Bucket.Name = detail.Bucket.Name
+	r.S3.Object = events.S3Object{Key: url.QueryEscape(o.Key), ETag: o.ETag, Sequencer: o.Sequencer, VersionID: o.Version}
+	return s3Position(r)
+}
