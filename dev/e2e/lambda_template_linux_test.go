@@ -148,7 +148,7 @@ func TestLambdaDeployed(t *testing.T) {
 	newer := lambdaapi.FIFOMessage(group, 5, "newer")
 	if *outwait {
 		held := a.proxy.Hold(faultproxy.Rule{Method: http.MethodPut, Key: "reports/" + group + ".json"})
-		wantResult(t, one.Invoke(older, 15*time.Second), `response .*"itemIdentifier":"4".*`)
+		wantResult(t, one.Invoke(older, 15*time.Second), `error .*1 of 1 records failed.*`)
 		reached(t, held)
 		wantResult(t, other.Invoke(newer, processTimeout), lambdaapi.Done)
 		letArrive(t, a.proxy, held)
@@ -171,6 +171,6 @@ func TestLambdaDeployed(t *testing.T) {
 	}
 
 	wantResult(t, one.Invoke(lambdaapi.FIFOMessage("other", 6, "separate"), processTimeout), lambdaapi.Done)
-	wantResult(t, one.Invoke(lambdaapi.Message("7", "standard"), processTimeout), `response .*"itemIdentifier":"7".*`)
+	wantResult(t, one.Invoke(lambdaapi.Message("7", "standard"), processTimeout), `error .*requires a FIFO queue.*`)
 	a.wantRows(t, "reports/", "newer separate")
 }

@@ -107,7 +107,7 @@ func sources(t *testing.T) map[string]string {
 // convertSource returns the guide's function that converts uploads. It adds the handler of the twin, which
 // differs only in sending a plain PUT.
 func convertSource(t *testing.T) string {
-	program := strings.NewReplacer("func main(", "func convertMain(", "convert(", "upper(", "lambda.Start(", "startVariant(w, client, handleS3)\nlambda.Start(").Replace(example(t, convertPage, "w.S3("))
+	program := strings.NewReplacer("func main(", "func convertMain(", "convert(", "upper(", "lambda.Start(", "startVariant(w, client)\nlambda.Start(").Replace(example(t, convertPage, "w.S3ViaSQS("))
 	twin := regexp.MustCompile(`(?ms)^func handler\(.*?^}`).FindString(program)
 	twin = regexp.MustCompile(`_, err = job\.Put\(.*`).ReplaceAllString(twin, `err = put(ctx, client, "out/"+name, string(data))`)
 	return program + strings.Replace(twin, "func handler(", "func twinHandler(", 1)

@@ -16,10 +16,10 @@ import (
 
 // startVariant runs the variant of the converter that VARIANT names. It returns for "queue", which
 // the guide prints.
-func startVariant(w *worker.Worker, client *s3.Client, handleS3 func(context.Context, events.S3Event) error) {
+func startVariant(w *worker.Worker, client *s3.Client) {
 	switch os.Getenv("VARIANT") {
 	case "", "direct":
-		lambda.Start(handleS3)
+		lambda.Start(w.S3(handler(client)))
 	case "bus":
 		lambda.Start(w.EventBridge(func(ctx context.Context, job *worker.Job, e events.EventBridgeEvent) error {
 			var record events.S3EventRecord
