@@ -45,6 +45,8 @@ var samples = []struct{ name, scripts string }{
 	{"f1893f36-signs", "signs"},         // signs, and the names of a URL's later scopes
 	{"f1893f36-files", "files"},         // file scopes, the state file of sync, and upload ids
 	{"f1893f36-events", "events"},       // event records and ids, with the workers' outputs
+
+	{"notifications", "notifications"}, // p1 for an upload, a removal and an expiry
 }
 
 // TestFormats opens what earlier builds have stored, and goes on writing.

@@ -6,9 +6,11 @@ import (
 	"bufio"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,6 +19,8 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
+	"github.com/s3fence/s3fence/localstack/faultproxy"
+	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
@@ -59,18 +63,12 @@ func startConsumer(t *testing.T, source, name string, env []string) func(line st
 	}
 }
 
-// During an upgrade or a rollback, the workers of two releases share the events and the keys. Here they
-// take turns in a bucket without KMS, so each meets the other's event records, fence records, ledgers,
-// tombstones and positions.
-func TestWorkersOfTwoReleases(t *testing.T) {
-	tier.Second(t)
-	t.Parallel()
-	const bucket = "two-releases"
+// startTwoReleases sets up a bucket with the last release, and starts that release's consumer and this source's.
+func startTwoReleases(t *testing.T, bucket string, m, dynamo *servers.Server) []func(string) string {
 	release := installed.Release(t)
-	m := serverstest.SharedMinIONoKMS(t)
 	makeBuckets(t, m, bucket)
 	env := []string{"S3FENCE_ISSUER=dynamodb://" + bucket, "AWS_EC2_METADATA_DISABLED=true"}
-	for k, v := range serverEnv(m, serverstest.SharedDynalite(t)) {
+	for k, v := range serverEnv(m, dynamo) {
 		env = append(env, k+"="+v)
 	}
 	setUp := exec.CommandContext(t.Context(), filepath.Join(release, "s3fence"), "init", "--scope", bucket, "s3://"+bucket)
@@ -79,8 +77,19 @@ func TestWorkersOfTwoReleases(t *testing.T) {
 		t.Fatalf("init: %v\n%s", err, out)
 	}
 	watchSources()
+	return []func(string) string{startConsumer(t, release, bucket, env), startConsumer(t, "../..", bucket, env)}
+}
+
+// During an upgrade or a rollback, the workers of two releases share the events and the keys. Here they
+// take turns in a bucket without KMS, so each meets the other's event records, fence records, ledgers,
+// tombstones and positions.
+func TestWorkersOfTwoReleases(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	const bucket = "two-releases"
+	m := serverstest.SharedMinIONoKMS(t)
 	names := []string{"the last release", "this source"}
-	consumers := []func(string) string{startConsumer(t, release, bucket, env), startConsumer(t, "../..", bucket, env)}
+	consumers := startTwoReleases(t, bucket, m, serverstest.SharedDynalite(t))
 
 	client := serverstest.S3Client(m)
 	read := func(key string) string {
@@ -98,7 +107,7 @@ func TestWorkersOfTwoReleases(t *testing.T) {
 
 	const tombstone = `{"s3fence_tombstone":1`
 	type turn struct{ event, answer, bodyStart string }
-	for source, ordered := range map[string]bool{"sqs": false, "s3": false, "kinesis": true, "fifo": true, "sequencer": true} {
+	for source, ordered := range map[string]bool{"sqs": false, "s3": false, "upload": false, "kinesis": true, "fifo": true, "sequencer": true} {
 		late := turn{"1 put", "replaced", "event 1."} // an early event whose first delivery comes last
 		if ordered {
 			late = turn{"1 put", "superseded", "event 9."}
@@ -127,6 +136,66 @@ func TestWorkersOfTwoReleases(t *testing.T) {
 				answer := consumers[who](line)
 				if body := read(key); answer != want.answer || !strings.HasPrefix(body, want.bodyStart) {
 					t.Errorf("turn %d, %q: %s answered %q and left %q, want %q and %q", n, line, names[who], answer, body, want.answer, want.bodyStart)
+				}
+			}
+		}
+	}
+
+	// The output of a notification has a position again as soon as this source has written it.
+	for n, tt := range []struct {
+		who           int
+		event, answer string
+	}{{1, "2 put", "created"}, {0, "3 put", "replaced"}, {1, "5 put", "replaced"}, {1, "4 delete", "superseded"}, {0, "6 put", "replaced"}} {
+		if answer := consumers[tt.who]("upload " + tt.event + " ordered"); answer != tt.answer {
+			t.Errorf("turn %d, %q: %s answered %q, want %q", n, tt.event, names[tt.who], answer, tt.answer)
+		}
+	}
+}
+
+// A process repeats some reads on a timer, so the test compares the cheapest of several events. It counts every
+// request of that event, to S3 and to DynamoDB.
+func TestRequestsOfTwoReleases(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	var proxies []*faultproxy.Proxy
+	proxied := func(s *servers.Server) *servers.Server {
+		p, err := faultproxy.New(s.URL)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = p.Close() })
+		proxies = append(proxies, p)
+		return serverstest.At(s, p.URL())
+	}
+	consumers := startTwoReleases(t, "two-releases-counted", proxied(serverstest.SharedMinIO(t)), proxied(serverstest.SharedDynalite(t)))
+	count := func(who int, line string) (requests int) {
+		for _, p := range proxies {
+			p.ClearRequests()
+		}
+		if answer := consumers[who](line); !slices.Contains([]string{"created", "replaced", "deleted"}, answer) {
+			t.Fatalf("%q: %s", line, answer)
+		}
+		for _, p := range proxies {
+			requests += len(p.Requests())
+		}
+		return requests
+	}
+	for _, source := range []string{"upload", "sqs", "fifo", "kinesis"} {
+		for _, action := range []string{"put", "adopt", "kms", "delete"} {
+			for _, keys := range []string{"one", "new"} {
+				fewest := []int{math.MaxInt, math.MaxInt}
+				for who := range consumers {
+					key := fmt.Sprint(source, "-", action, "-", keys, who)
+					for n := range 6 {
+						if keys == "new" {
+							key += "x"
+						}
+						fewest[who] = min(fewest[who], count(who, fmt.Sprintf("%s %d %s %s", source, n+1, action, key)))
+					}
+				}
+				t.Logf("%s, %s, %s key: %v requests", source, action, keys, fewest)
+				if fewest[1] > fewest[0] {
+					t.Errorf("%s, %s, %s key: an event takes %d requests, and %d with the last release", source, action, keys, fewest[1], fewest[0])
 				}
 			}
 		}

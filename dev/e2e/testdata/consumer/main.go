@@ -81,7 +81,7 @@ func (d *delivery) deliver(ctx context.Context, w *worker.Worker) (err error) {
 			m.Attributes = map[string]string{"MessageGroupId": d.key, "SequenceNumber": sequence}
 		}
 		_, err = w.SQS(handler[events.SQSMessage](d))(ctx, events.SQSEvent{Records: []events.SQSMessage{m}})
-	case "s3", "sequencer", "expiry", "restore":
+	case "s3", "upload", "sequencer", "expiry", "restore":
 		r := events.S3EventRecord{EventSource: "aws:s3", EventName: "ObjectCreated:Put", EventTime: sent}
 		switch {
 		case d.source == "expiry":
@@ -93,6 +93,9 @@ func (d *delivery) deliver(ctx context.Context, w *worker.Worker) (err error) {
 		}
 		r.S3.Bucket.Name = "inputs"
 		r.S3.Object = events.S3Object{Key: d.key, URLDecodedKey: d.key, Sequencer: fmt.Sprintf("006A18C430%08X", d.number)}
+		if d.source == "upload" && d.action != "delete" { // the others count as backfills
+			r.S3.Object.ETag = id
+		}
 		err = w.S3(handler[events.S3EventRecord](d))(ctx, events.S3Event{Records: []events.S3EventRecord{r}})
 	case "kinesis":
 		r := events.KinesisEventRecord{EventID: "shardId-000000000007:" + sequence, EventSourceArn: "arn:stream/" + d.key}
@@ -116,6 +119,7 @@ func handler[Event any](d *delivery) func(context.Context, *worker.Job, Event) e
 
 func (d *delivery) act(ctx context.Context, job *worker.Job) (guard.Result, error) {
 	body := fmt.Sprintf("event %d.", d.number)
+	var opts guard.PutOptions
 	switch d.action {
 	case "delete":
 		return job.Delete(ctx, d.key, nil)
@@ -123,6 +127,10 @@ func (d *delivery) act(ctx context.Context, job *worker.Job) (guard.Result, erro
 		body += job.Stamp()
 	case "same":
 		body = "same bytes"
+	case "adopt":
+		opts.Adopt = true
+	case "kms":
+		opts.SSE = "aws:kms"
 	}
-	return job.Put(ctx, d.key, guard.Bytes([]byte(body)), nil)
+	return job.Put(ctx, d.key, guard.Bytes([]byte(body)), &opts)
 }
