@@ -23,9 +23,9 @@ def test_closing_a_generator_raises_its_stale(site: Site) -> None:
 
 
 def test_closing_a_generator_releases_its_scope(site: Site) -> None:
-    @s3fence.guard(site.scope)
     def rows() -> Generator[int, None, None]:
-        yield 1
+        with site.guard():
+            yield 1
 
     generator = rows()
     next(generator)

@@ -1,10 +1,9 @@
 """The endpoint lives exactly as long as its block, whatever happens to either process."""
 
-import asyncio
 import os
 import signal
 import subprocess
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -203,33 +202,6 @@ def test_term_ends_the_endpoint(site: Site, then_write: bool) -> None:
             owner.client().put_object(**site.at("k"), Body=b"")
     assert died.value.reason == "endpoint-died"
     assert "grace period of 10ms has expired; to allow more time, raise --grace" in str(died.value)
-    assert site.is_free()
-
-
-def test_decorator(site: Site) -> None:
-    """The scope is owned while the body runs, also if that is after the call."""
-    owning = s3fence.guard(site.scope)
-
-    @owning
-    def plain() -> bool:
-        return site.is_free()
-
-    @owning
-    async def coroutine() -> bool:
-        await asyncio.sleep(0)
-        return site.is_free()
-
-    @owning
-    def generator() -> Iterator[bool]:
-        yield site.is_free()
-
-    @owning
-    async def stream() -> AsyncIterator[bool]:
-        yield site.is_free()
-
-    assert [plain(), plain(), asyncio.run(coroutine()), *generator()] == [False] * 4
-    with pytest.raises(TypeError, match="open the block inside"):
-        stream()
     assert site.is_free()
 
 

@@ -22,6 +22,15 @@ def test_not_entered() -> None:
         block.client()
 
 
+def test_decorator() -> None:
+    block: Any = s3fence.guard(URL)
+    with pytest.raises(TypeError, match=r"not a decorator.* `with s3fence.guard\(...\) as owner:`"):
+
+        @block
+        def job() -> None:
+            pytest.fail("its writes would not be guarded")
+
+
 def test_entered_twice() -> None:
     block = s3fence.guard(URL)
     with block as owner:

@@ -1,14 +1,12 @@
 from __future__ import annotations
 
 import contextlib
-import functools
-import inspect
 import os
 import re
-from collections.abc import Callable, Generator, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from datetime import datetime, timedelta
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Protocol, cast
 
 from s3fence._arguments import DEFAULT_WAIT, flags_for
 from s3fence._errors import Error, Stale
@@ -101,22 +99,24 @@ def _config() -> dict[str, Any]:
     }
 
 
-_F = TypeVar("_F", bound=Callable[..., Any])
-
-
 class _Block(contextlib.AbstractContextManager[Owner]):
-    """The context manager that `guard` returns. As a decorator, it opens a block for each call."""
+    """The context manager that `guard` returns."""
 
     def __init__(self, args: list[str]) -> None:
-        self._args = args
         self._once = _owning(args)
         self._entered = False
 
-    if not TYPE_CHECKING:  # hidden from type checkers, so that they still report unknown attributes
+    if not TYPE_CHECKING:  # hidden from type checkers, so that they still report these mistakes
 
         def __getattr__(self, name: str) -> object:
             raise AttributeError(
                 f"a guard has no {name!r}, but its owner may: write `with s3fence.guard(...) as owner:`"
+            )
+
+        def __call__(self, *args: object, **kwargs: object) -> object:
+            raise TypeError(
+                "guard is not a decorator, because only the writes through its owner are guarded: "
+                "write `with s3fence.guard(...) as owner:` inside the function, and use owner.client()"
             )
 
     def __enter__(self) -> Owner:
@@ -129,27 +129,6 @@ class _Block(contextlib.AbstractContextManager[Owner]):
         self, kind: type[BaseException] | None, raised: BaseException | None, trace: TracebackType | None
     ) -> bool | None:
         return self._once.__exit__(kind, raised, trace)
-
-    def __call__(self, function: _F) -> _F:
-        # The body of a coroutine or a generator runs only after the call has returned.
-        def generator(*args: object, **kwargs: object) -> Generator[object, object, object]:
-            with _owning(self._args):
-                return (yield from function(*args, **kwargs))
-
-        async def coroutine(*args: object, **kwargs: object) -> object:
-            with _owning(self._args):
-                return await function(*args, **kwargs)
-
-        def plain(*args: object, **kwargs: object) -> object:
-            with _owning(self._args):
-                result = function(*args, **kwargs)
-            if inspect.isawaitable(result) or inspect.isasyncgen(result) or inspect.isgenerator(result):
-                raise TypeError(f"{result!r} would run after the block has ended: open the block inside its body")
-            return result
-
-        if inspect.iscoroutinefunction(function):
-            return cast(_F, functools.wraps(function)(coroutine))
-        return cast(_F, functools.wraps(function)(generator if inspect.isgeneratorfunction(function) else plain))
 
 
 class _LambdaContext(Protocol):
