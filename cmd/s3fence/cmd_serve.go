@@ -35,12 +35,15 @@ type serveJSON struct {
 	Owns     []string     `json:"owns,omitempty"`
 	Guarded  *guardedJSON `json:"guarded,omitempty"`
 	*attachedJSON
-	bypassJSON
+	// RefusedKeys also counts the keys that RefusedWrites has no room for.
+	RefusedKeys int `json:"refused_keys,omitempty"`
+	findingsJSON
 }
 
 type serveFlags struct {
 	credentials, sequences    string
 	lease, checking, takeOver bool
+	failRefused               bool
 	ttl, grace                time.Duration
 	also                      []string
 	hostFlags
@@ -120,6 +123,7 @@ period to finish.`,
 	fs.BoolVar(&f.attached, "attached", false, "with --json: print new credentials, and run until standard input closes")
 	fs.BoolVar(&f.checking, "check-bypass", false, "with --attached: check every object, without limits, for writes that bypassed s3fence")
 	_ = fs.MarkHidden("check-bypass") // it is only how the Python package passes check_bypass on
+	fs.BoolVar(&f.failRefused, "fail-on-refused", true, "with --attached: list the refused writes at the end, so that the program fails")
 	fs.BoolVar(&f.file, "file", false, "with --attached: --scope is the URL of one file, followed by a slash")
 	_ = fs.MarkHidden("file") // it is only how the Python package passes file on
 	fs.BoolVar(&f.takeOver, "take-over", false, "with --attached and --lease: take the lease from its current holder")
@@ -208,8 +212,14 @@ func runServe(ctx context.Context, a *app, urls []string, f serveFlags) error {
 		// The program reports what was found, and decides whether to fail.
 		j.bypassJSON = f.deadline.endBypassCheck(ctx, s.bypass, err != nil)
 	}
-	refusals, _ := s.gateway.Refused()
+	refusals, more := s.gateway.Refused()
 	a.passOnRefusals(refusals)
+	if f.attached && f.failRefused { // as with a bypass, the program decides, since only it knows whether it has failed anyway
+		j.RefusedKeys = len(refusals) + more
+		for _, w := range refusals {
+			j.RefusedWrites = append(j.RefusedWrites, refusedWriteJSON(refusalOf(w)))
+		}
+	}
 	j.Guarded = guardedOf(s.Endpoint)
 	j.attachedJSON = nil
 	j.failure = failure{Outcome: "done"}

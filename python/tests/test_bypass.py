@@ -110,6 +110,6 @@ def test_a_mirror_inside_a_replaced_block(tmp_path: Path) -> None:
 
 def test_a_refusal_fails_the_run() -> None:
     source = """import contextlib, s3fence
-with s3fence.guard("s3://bucket/job/") as owner, contextlib.suppress(Exception):
+with contextlib.suppress(Exception), s3fence.guard("s3://bucket/job/") as owner:
     owner.client().put_object(Bucket="bucket", Key="elsewhere", Body=b"")"""
     assert subprocess.call([find_binary(), "run", "s3://bucket/job/", "--", sys.executable, "-c", source]) == 22

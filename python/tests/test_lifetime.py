@@ -65,7 +65,7 @@ def test_unread_download(site: Site, tmp_path: Path) -> None:
 
 def test_long_log(site: Site, caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level("INFO", "s3fence")
-    with site.guard(options=["-v"]) as owner:
+    with site.guard(options=["-v", "--fail-on-refused=false"]) as owner:
         client = owner.client(Config(read_timeout=120))
         for _ in range(120):
             with pytest.raises(client.exceptions.ClientError):

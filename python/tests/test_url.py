@@ -28,7 +28,7 @@ def test_takeover_refuses_the_late_write(bucket: str) -> None:
     if "S3FENCE_LOCAL" not in os.environ:  # a reader without s3fence
         assert boto3.Session().client("s3").get_object(**at)["Body"].read() == b"newer"
 
-    with s3fence.guard(url.rstrip("/"), wait=-1) as owner:  # the next night
+    with s3fence.guard(url.rstrip("/"), wait=-1, options=["--fail-on-refused=false"]) as owner:  # the next night
         assert owner.number == "3"
         with pytest.raises(ClientError, match="AccessDenied"):
             owner.client().put_object(Bucket=bucket, Key="reports2/k", Body=b"")

@@ -85,11 +85,33 @@ def test_other_errors_stay_as_they_are(site: Site) -> None:
         client.put_object(**site.at("k"), Body=b"first")
         with pytest.raises(ClientError, match="PreconditionFailed"):
             client.put_object(**site.at("k"), Body=b"second", IfNoneMatch="*")
-        with pytest.raises(ClientError, match="AccessDenied"):
-            client.put_object(Bucket=site.bucket, Key="outside", Body=b"")
+    with pytest.raises(ClientError, match="AccessDenied"), site.guard() as owner:
+        owner.client().put_object(Bucket=site.bucket, Key="outside", Body=b"")
     with pytest.raises(KeyError), site.guard():
         raise KeyError
     assert site.is_free()
+
+
+@pytest.mark.parametrize("then_exit", [False, True])
+def test_refusal_in_a_thread_pool(site: Site, then_exit: bool) -> None:
+    named = "refused writes .* 's3://bucket/outside'; the first error: .*outside"
+    with pytest.raises(s3fence.Error, match=named) as left, site.guard() as owner:
+        with ThreadPoolExecutor() as pool:
+            pool.submit(owner.client().put_object, Bucket=site.bucket, Key="outside", Body=b"")
+        if then_exit:
+            sys.exit(0)
+    assert not isinstance(left.value, s3fence.Stale)
+    assert site.is_free()
+
+
+def test_handled_refusals(site: Site) -> None:
+    with site.guard(options=["--fail-on-refused=false"]) as owner, pytest.raises(ClientError, match="AccessDenied"):
+        owner.client().put_object(Bucket=site.bucket, Key="outside", Body=b"")
+    with Site(exclusive=False).guard() as owner:  # a later write of the key makes up for a refusal
+        at = {"Bucket": site.bucket, "Key": f"{owner.scope}/k"}
+        with pytest.raises(ClientError, match="NotImplemented"):
+            owner.client().put_object(**at, Body=b"", ACL="public-read")
+        owner.client().put_object(**at, Body=b"")
 
 
 def test_blocks_side_by_side(any_site: Site) -> None:
@@ -171,7 +193,7 @@ def test_arguments(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
 def test_input_in_another_bucket(site: Site, tmp_path: Path) -> None:
     (tmp_path / "f").write_text("rows")
     command("put", "--scope", "other", str(tmp_path / "f"), "s3://input/day/a.csv")
-    with site.guard() as owner:
+    with pytest.raises(s3fence.Error, match="refused .*input/day/b.csv"), site.guard() as owner:
         files = s3fs.S3FileSystem(**owner.storage_options)
         assert files.glob("input/day/*.csv") == ["input/day/a.csv"]
         assert files.cat("input/day/a.csv") == b"rows"

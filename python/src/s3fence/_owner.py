@@ -183,8 +183,9 @@ def guard(
     Raises:
         LeaseHeld: On entering the block, if another owner holds the lease.
         Stale: On entering, if a newer owner exists. On leaving, if a write was stale or the lease was lost.
-        Error: If s3fence refuses or fails for another reason, the gateway exits early, or the block finds
-            an object that was written without s3fence.
+        Error: If s3fence refuses or fails for another reason, or the gateway exits early. On leaving, also if
+            an object was written without s3fence, or if a write was refused and its key was not written later.
+            If your code handles refused writes, pass options=["--fail-on-refused=false"].
     """
     flags = flags_for(
         scope, urls, number, token, local, label, lease, wait, options, check_bypass, take_over, file, deadline
@@ -225,12 +226,12 @@ def _owning(args: list[str]) -> Iterator[Owner]:
         if error and error.reason == "out-of-time":
             explained = False  # a nested block's Stale would suggest that another owner does the work
         symptom = isinstance(raised, Exception) and not explained
-        bypass = serve.report_bypass(may_fail=succeeded and not error)
-        error = error or bypass
+        found = serve.report_findings(may_fail=succeeded and not error)
+        error = error or found
         if error and (succeeded or symptom):
             raise error from raised
         raise
     error = serve.close()
-    bypass = serve.report_bypass(may_fail=not error)
-    if error := error or bypass:
+    found = serve.report_findings(may_fail=not error)
+    if error := error or found:
         raise error if ready else _with_url_hint(error, args)

@@ -33,7 +33,7 @@ _EXIT_TIME = 0.1  # the shortest wait, in which serve can exit if the release is
 _ABORT_TIME = 10.0  # how long serve's clean-up may delay an exception that interrupted a wait
 _SIGNAL_INTERVAL = 0.25
 
-_SHOWN = 10  # how many objects written without s3fence a message lists
+_SHOWN = 10  # how many objects a message lists
 
 # serve ends when its standard input closes, so a forked child must not keep that open.
 _inputs: set[IO[bytes]] = set()
@@ -228,17 +228,19 @@ class Serve:
     def _outlasted_grace(self) -> bool:
         return self._begun and self._result.get("reason") == "interrupted"
 
-    def report_bypass(self, *, may_fail: bool) -> Error | None:
-        """Return the writes that bypassed s3fence as an error if may_fail is set, and otherwise warn about them."""
+    def report_findings(self, *, may_fail: bool) -> Error | None:
+        """Return the writes that bypassed s3fence or were refused as an error if may_fail is set, or else warn."""
         found = []
-        if count := self._result.get("bypassed", 0):
-            urls = self._result["bypassed_urls"][:_SHOWN]
-            names = ", ".join(map(repr, urls)) + (f" and {count - len(urls)} more" if count > len(urls) else "")
+        if bypassed := self._result.get("bypassed", 0):
+            names = _some(self._result["bypassed_urls"], bypassed)
             found.append(f"written without s3fence: {names}; only the clients of the block's owner are guarded")
         if why := self._result.get("bypass_check_incomplete"):
             found.append(f"the check for writes that bypassed s3fence is incomplete: {why}")
-        if found and may_fail and (count or "--check-bypass" in self._args):
-            return Error("\n".join(found))
+        refused = self._result.get("refused_keys", 0)
+        if may_fail and refused:  # serve has logged each refusal
+            found.append(_describe_refusals(self._result.get("refused_writes", []), refused))
+        if may_fail and (bypassed or refused or (why and "--check-bypass" in self._args)):
+            return self.error("failed", "\n".join(found))
         for line in found:
             log.warning("%s", line)
         return None
@@ -256,6 +258,18 @@ class Serve:
         how = f"was killed by signal {-code}" if code < 0 else f"exited with {code}"
         message = f"the endpoint (s3fence serve, pid {self._process.pid}) {how} before the block ended. {writes}"
         return Error("\n".join([message, *self._log_tail.copy()]), "endpoint-died")
+
+
+def _some(urls: list[str], count: int) -> str:
+    shown = urls[:_SHOWN]
+    return ", ".join(map(repr, shown)) + (f" and {count - len(shown)} more" if count > len(shown) else "")
+
+
+def _describe_refusals(writes: list[dict[str, str]], count: int) -> str:
+    text = "s3fence refused writes of the block, but their errors were caught or never read, as in a thread pool"
+    if not writes:
+        return text
+    return f"{text}: {_some([write['url'] for write in writes], count)}; the first error: {writes[0]['error']}"
 
 
 def _wait(event: threading.Event, seconds: float) -> bool:
