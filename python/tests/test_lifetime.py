@@ -87,6 +87,32 @@ def test_interpreter_exits(site: Site, program: Program) -> None:
     assert site.is_free()
 
 
+LATE = """
+import contextlib, subprocess
+from s3fence._serve import find_binary
+subprocess.check_call([find_binary(), "run", "-q", "--scope", sys.argv[1], "--take-over", "true"])
+with contextlib.suppress(s3fence.Stale):
+    owner.client().put_object(Bucket="bucket", Key=sys.argv[1] + "/k", Body=b"late")
+"""
+
+
+def test_exit_handler_gets_stale(site: Site, program: Program) -> None:
+    source = """
+import atexit
+@atexit.register
+def leave():
+    try:
+        block.__exit__(None, None, None)
+    except s3fence.Stale:
+        print("stale")
+"""
+    assert program(source + ENTER + LATE, site.scope).communicate()[0] == "stale\n"
+
+
+def test_open_block_logs_its_error_at_exit(site: Site, program: Program) -> None:
+    assert "still open at exit has failed" in program(ENTER + LATE, site.scope).communicate()[1]
+
+
 def test_killed_with_a_forked_child(site: Site, program: Program) -> None:
     source = """
 owner.client().put_object(Bucket="bucket", Key=sys.argv[1] + "/k", Body=b"")

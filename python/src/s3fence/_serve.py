@@ -67,7 +67,7 @@ class Serve:
 
     def __init__(self, args: Sequence[str]) -> None:
         self._args, self._parent = args, os.getpid()
-        self._spawned = self._begun = self._closed = False
+        self._spawned = self._begun = self._closed = self._finished = False
         self._released = mmap.mmap(-1, 1)  # is 1 once the block has ended as the owner; forked children share it
         self._log_tail: collections.deque[str] = collections.deque(maxlen=5)
         self._block = ""  # tells the serve of an inner block where to check that this one still owns its scope
@@ -79,6 +79,7 @@ class Serve:
         self._failure: Exception | None = None  # why serve could not be started
         self._ready: dict[str, Any] | None = None
         self._result: dict[str, Any] = {}
+        self._error: Error | None = None  # what close returns, once it has finished
         # These are set in this order, even if serve fails or dies.
         self._started, self._reported, self._exited = threading.Event(), threading.Event(), threading.Event()
 
@@ -150,7 +151,7 @@ class Serve:
 
     def start(self) -> dict[str, Any] | None:
         """Start serve, wait until it owns the scope and return its "ready" message, or None if it has failed."""
-        atexit.register(self.close)  # a container may end with the interpreter, before serve has released the scope
+        atexit.register(self._close_at_exit)
         env = {**os.environ, "S3FENCE_BLOCKS": "&".join(serve._block for serve in self._outer)}
         threading.Thread(target=self._run, args=[env], name="s3fence serve", daemon=True).start()
         limit = self._time_left()
@@ -184,7 +185,7 @@ class Serve:
             if self._spawned:
                 self._stdin.close()
                 _inputs.discard(self._stdin)
-        atexit.unregister(self.close)
+        atexit.unregister(self._close_at_exit)
         self._outer = ()  # otherwise a chain of overlapping blocks would keep all earlier ones in memory
 
     def abort(self) -> None:
@@ -201,10 +202,22 @@ class Serve:
             if self._exited.wait(min(end - time.monotonic(), _SIGNAL_INTERVAL)) or time.monotonic() >= end:
                 return
 
+    def _close_at_exit(self) -> None:
+        """End a block that is still open, because a container may end with the interpreter.
+
+        An exit handler of the program may still leave the block, and then gets the error too.
+        """
+        if error := self.close() or self.report_findings(may_fail=True):
+            log.error("the block that was still open at exit has failed: %s", error)
+
     def close(self) -> Error | None:
-        """End serve, wait until it has released the scope, and return its error."""
-        if self._closed or os.getpid() != self._parent:
-            return None
+        """End serve, wait until it has released the scope, and return its error. A second call returns the same."""
+        if os.getpid() == self._parent and not self._finished:
+            self._error = self._finish()
+            self._finished = True
+        return self._error
+
+    def _finish(self) -> Error | None:
         try:
             self._detach()
             self._reported.wait()
