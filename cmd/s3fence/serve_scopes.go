@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/rundir"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/sidecar"
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/guard"
@@ -56,7 +57,7 @@ func mainOwnership(a *app, f serveFlags) (*sidecar.Ownership, error) {
 	switch {
 	case !a.joined.token.IsZero() && f.sequences == "":
 		// The run holds the lease.
-		return &sidecar.Ownership{Scope: scope, Token: a.joined.token, Given: true, Next: sequence.InFile(a.sequenceFile())}, nil
+		return &sidecar.Ownership{Scope: scope, Token: a.joined.token, Given: true, Next: rundir.Sequence(a.sequenceFile())}, nil
 	case given && f.lease:
 		return nil, usage.Errorf("--lease takes a token of its own: pass --scope without --token")
 	case given:
@@ -90,7 +91,7 @@ func mainOwnership(a *app, f serveFlags) (*sidecar.Ownership, error) {
 // scopeOwnership returns the ownership of a scope. It has the token of a run of that scope, or else the exported one.
 func scopeOwnership(a *app, scope string) *sidecar.Ownership {
 	if run := a.env.runs.Of(scope); !run.Token.IsZero() {
-		return &sidecar.Ownership{Scope: scope, Token: run.Token, Given: true, Next: sequence.InFile(run.Sequence)}
+		return &sidecar.Ownership{Scope: scope, Token: run.Token, Given: true, Next: rundir.Sequence(run.Sequence)}
 	}
 	if tok, _ := a.exportedToken(); tok.Scope() == scope && !a.bringsNumber(scope) { // an invalid token has no scope
 		return &sidecar.Ownership{Scope: scope, Token: tok, Given: true}

@@ -3,6 +3,7 @@
 import os
 import subprocess
 import sys
+from pathlib import Path
 
 import boto3
 import pytest
@@ -51,6 +52,20 @@ def test_inside_a_run(bucket: str) -> None:
     source = "import s3fence, sys\nwith s3fence.guard(sys.argv[1]) as owner: print(owner.number)"
     url = f"s3://{bucket}/reports/"
     assert command("run", url, "--", sys.executable, "-c", source, url) == "1\n"
+
+
+def test_inside_a_run_whose_files_are_cleaned(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    source = """import botocore.config, os, s3fence, shutil
+with s3fence.guard("s3://bucket/reports/") as owner:
+    client = owner.client(botocore.config.Config(retries={"total_max_attempts": 1}))
+    client.put_object(Bucket="bucket", Key="reports/k", Body=b"before")
+    for entry in list(os.scandir(os.environ["TMPDIR"])):
+        shutil.rmtree(entry)
+    client.put_object(Bucket="bucket", Key="reports/k", Body=b"after")"""
+    (tmp_path / "tmp").mkdir()
+    monkeypatch.setenv("TMPDIR", str(tmp_path / "tmp"))
+    command("run", "s3://bucket/reports/", "--", sys.executable, "-c", source)
+    assert command("cat", "s3://bucket/reports/k") == "after"
 
 
 @pytest.mark.parametrize("url", ["s3://bucket/", "s3://", "s3://bucket/reports/*", "s3a://bucket/reports/"])
