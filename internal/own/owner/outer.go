@@ -93,8 +93,12 @@ func (o *Owner) Nested() bool { return o.scope.Token.IsZero() && len(o.scope.Out
 // check reads the run's fence, and returns nil if the run owns its scope.
 func (o *Outer) check(ctx context.Context) error {
 	tok := o.Token
-	g, err := o.Site.RootGuard(ctx, "")
-	if g == nil { // without a root, a shared scope has no fence
+	bucket, _, err := o.Site.RootOf("")
+	if err != nil || bucket == "" { // without a root, a shared scope has no fence
+		return err
+	}
+	g, err := o.Site.ReadingGuard(ctx, bucket) // the site would keep any other Guard, and a worker checks for each event
+	if err != nil {
 		return err
 	}
 	state, err := g.ScopeState(ctx, tok.Home(), tok.Scope())

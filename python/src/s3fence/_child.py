@@ -19,7 +19,7 @@ from typing import IO, Any, NamedTuple, cast
 
 from s3fence._binary import check_version, find_binary
 from s3fence._errors import Error
-from s3fence._serve import _inputs, _inputs_lock, _read, log
+from s3fence._serve import _inputs, _inputs_lock, _read, child_environment, log
 
 Reply = dict[str, Any]
 
@@ -39,13 +39,15 @@ class Child:
 
     def __init__(self, args: list[str]) -> None:
         self._parent = os.getpid()
-        self._settings = _settings()
-        self._process = _Process(args, self)
+        env = child_environment()
+        self._settings = _settings(env)
+        self._process = _Process(args, env, self)
         _thread.start_new_thread(self._process.run, ())
 
     def is_reusable(self) -> bool:
         """Report whether the process may be alive, belongs to this one, and has its credentials and settings."""
-        return not self._process.has_ended() and self._parent == os.getpid() and self._settings == _settings()
+        ours = not self._process.has_ended() and self._parent == os.getpid()
+        return ours and self._settings == _settings(child_environment())
 
     def ask(self, request: dict[str, Any], deadline: float, body: bytes | memoryview = b"") -> Reply:
         """Send a request, and return its reply. An exception or the deadline kills the process, and its write."""
@@ -75,8 +77,8 @@ class Child:
             self._process.kill()
 
 
-def _settings() -> dict[str, str | None]:
-    settings = {name: os.environ.get(name) for name in os.environ if name.startswith(("AWS_", "S3FENCE_"))}
+def _settings(env: dict[str, str]) -> dict[str, str]:
+    settings = {name: value for name, value in env.items() if name.startswith(("AWS_", "S3FENCE_"))}
     if store := settings.get("S3FENCE_LOCAL"):
         settings["S3FENCE_LOCAL"] = os.path.abspath(store)  # a test may have changed the working directory
     return settings
@@ -85,8 +87,9 @@ def _settings() -> dict[str, str | None]:
 class _Process:
     """The process and its thread. Other threads call only `submit`, `kill` and `has_ended`."""
 
-    def __init__(self, args: list[str], handle: Child) -> None:
+    def __init__(self, args: list[str], env: dict[str, str], handle: Child) -> None:
         self._args = args
+        self._env = env
         self._requests: queue.SimpleQueue[object] = queue.SimpleQueue()  # anything but a request ends the process
         self._handle = weakref.ref(handle, self._requests.put)  # unlike __del__, this cannot be interrupted
         self._pid = 0  # unless the process can be signalled
@@ -124,7 +127,7 @@ class _Process:
         """Start the process, serve requests until it ends, reap it, and return why it has ended."""
         with _inputs_lock:
             binary = find_binary()
-            process = _spawn(binary, self._args)
+            process = _spawn(binary, self._args, self._env)
             stdin = cast(IO[bytes], process.stdin)
             _inputs.add(stdin)
         self._pid = process.pid
@@ -155,10 +158,11 @@ class _Process:
             self._current = request = None  # frees the body
 
 
-def _spawn(binary: str, args: list[str]) -> "subprocess.Popen[bytes]":
+def _spawn(binary: str, args: list[str], env: dict[str, str]) -> "subprocess.Popen[bytes]":
     try:
         return subprocess.Popen(
             [binary, "python-worker", "--json", *args],
+            env=env,
             bufsize=0,  # a forked process would flush its copy of a buffer
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,

@@ -56,6 +56,15 @@ if sys.platform != "win32":
 _entered: contextvars.ContextVar[tuple["Serve", ...]] = contextvars.ContextVar("s3fence blocks", default=())
 
 
+def _surrounding() -> tuple["Serve", ...]:
+    return tuple(serve for serve in _entered.get() if serve._surrounds())
+
+
+def child_environment() -> dict[str, str]:
+    """Return the environment of a command that must take no token once a block around the caller has been replaced."""
+    return {**os.environ.copy(), "S3FENCE_BLOCKS": "&".join(serve._block for serve in _surrounding())}
+
+
 class Serve:
     """An `s3fence serve` process. Only the process that started it can watch it or end it.
 
@@ -71,7 +80,7 @@ class Serve:
         self._released = mmap.mmap(-1, 1)  # is 1 once the block has ended as the owner; forked children share it
         self._log_tail: collections.deque[str] = collections.deque(maxlen=5)
         self._block = ""  # tells the serve of an inner block where to check that this one still owns its scope
-        self._outer = tuple(serve for serve in _entered.get() if serve._surrounds())
+        self._outer = _surrounding()
         # A nested block with a deadline is cut off no later than its enclosing blocks.
         own = deadline_flags(args)
         self._inherited = [flag for serve in self._outer for flag in deadline_flags(serve._args)] if own else []
@@ -152,8 +161,7 @@ class Serve:
     def start(self) -> dict[str, Any] | None:
         """Start serve, wait until it owns the scope and return its "ready" message, or None if it has failed."""
         atexit.register(self._close_at_exit)
-        env = {**os.environ, "S3FENCE_BLOCKS": "&".join(serve._block for serve in self._outer)}
-        threading.Thread(target=self._run, args=[env], name="s3fence serve", daemon=True).start()
+        threading.Thread(target=self._run, args=[child_environment()], name="s3fence serve", daemon=True).start()
         limit = self._time_left()
         if not _wait(self._started, limit):  # serve reports a failed start only after its clean-up
             raise Error(
