@@ -76,6 +76,12 @@ def worker() -> s3fence.Worker:
 
 
 @pytest.fixture
+def listing_worker() -> s3fence.Worker:
+    """A worker whose trigger reads the list of failed messages."""
+    return s3fence.Worker("s3://bucket", scope="convert", report_batch_item_failures=True)
+
+
+@pytest.fixture
 def site() -> Site:
     """An exclusive scope on the embedded store."""
     return Site(exclusive=True)

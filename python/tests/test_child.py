@@ -245,7 +245,8 @@ def test_failed_handler_frees_its_data_without_the_collector():
     worker = new_worker()
     gc.disable()
     try:
-        worker.sqs(fails)(batch("a"), None)
+        with contextlib.suppress(s3fence.Error):
+            worker.sqs(fails)(batch("a"), None)
         with contextlib.suppress(ValueError):
             worker.s3(fails)(uploads("a", "b"), None)
         assert [reference() is None for reference in references] == [True] * 3

@@ -30,28 +30,29 @@ def test_notification_has_one_token_by_every_route(worker):
     assert seen == [(event["Records"][0], outcome) for outcome in ("created", "kept", "kept")]
 
 
-def test_other_messages_fail_alone(worker, caplog):
+def test_other_messages_fail_alone(listing_worker, caplog):
     handle = mock.Mock()
     others = ["", "text", None, {}, [], {"Records": None}, {"Records": [None]}, batch("a"), scheduled(), uploads("%")]
     for other in others:
         caplog.clear()
         event = queued(other, S3_TEST, through_sns(other), through_sns(S3_TEST), uploads("a"))
-        assert failed(worker.s3_via_sqs(handle)(event, None)) == ["0", "2"]
+        assert failed(listing_worker.s3_via_sqs(handle)(event, None)) == ["0", "2"]
         assert ("quote_plus" if other == uploads("%") else "not an S3 notification") in caplog.text
     assert handle.call_count == len(others)
 
 
-@pytest.mark.parametrize(("queue", "keys", "want"), [("q", "bad a b", ["0"]), ("q.fifo", "bad a", ["0", "1"])])
-def test_every_record_of_a_message_is_tried(worker, caplog, queue, keys, want):
+@pytest.mark.parametrize(("queue", "keys", "want"), [("q", "z bad a b", ["1"]), ("q.fifo", "z bad a", ["1", "2"])])
+def test_every_record_of_a_message_is_tried(listing_worker, caplog, queue, keys, want):
     seen = []
 
-    @worker.s3_via_sqs
+    @listing_worker.s3_via_sqs
     def handler(job, record):
         seen.append(record["s3"]["object"]["key"])
         if seen[-1] == "bad":
             raise ValueError("a bad record")
 
-    assert failed(handler(queued(uploads("bad", ".s3fence/own", "a"), uploads("b"), queue=queue), None)) == want
+    event = queued(uploads("z"), uploads("bad", ".s3fence/own", "a"), uploads("b"), queue=queue)
+    assert failed(handler(event, None)) == want
     assert seen == keys.split()
     assert "ValueError: a bad record" in caplog.text
 
@@ -102,8 +103,8 @@ def test_resent_on_failure_record(worker, source):
     handle.assert_called_once()
 
 
-def test_on_failure_record_in_a_queue(worker, caplog):
-    assert failed(worker.s3_via_sqs(print)(queued(on_failure(uploads("a")), uploads("a")), None)) == ["0"]
+def test_on_failure_record_in_a_queue(listing_worker, caplog):
+    assert failed(listing_worker.s3_via_sqs(print)(queued(on_failure(uploads("a")), uploads("a")), None)) == ["0"]
     assert "only its requestPayload" in caplog.text
 
 
@@ -119,12 +120,12 @@ def test_expiry_is_no_redelivery_of_its_upload(worker):
 
 
 @pytest.mark.parametrize("used", EVENTS)
-def test_error_names_the_right_decorator(worker, caplog, used):
+def test_error_names_the_right_decorator(worker, used):
     handler = getattr(worker, used)(lambda job, record: None)
     for right, event in [*EVENTS.items(), ("s3_via_sqs", queued(through_sns(uploads("a"))))]:
         if (used, right) == ("s3_via_sqs", "sqs"):
-            assert failed(handler(event, None)) == ["a"]
-            assert "with @worker.sqs" in caplog.text
+            with pytest.raises(s3fence.Error, match="with @worker.sqs"):
+                handler(event, None)
         elif used == right or (used, right) == ("sqs", "s3_via_sqs"):
             assert handler(event, None) in (None, {"batchItemFailures": []})
         else:
@@ -161,7 +162,7 @@ def test_contexts(worker):
 
 
 @pytest.mark.parametrize("source", ["sqs", "s3_via_sqs"])
-def test_returned_failures_fail_the_message(worker, caplog, source):
+def test_returned_failures_fail_the_message(listing_worker, caplog, source):
     failures = {"batchItemFailures": [{"itemIdentifier": "0"}]}
     results = [
         {"batchItemFailures": []},
@@ -171,10 +172,10 @@ def test_returned_failures_fail_the_message(worker, caplog, source):
         False,
         mock.Mock(),
     ]
-    handler = getattr(worker, source)(mock.Mock(side_effect=results))
+    handler = getattr(listing_worker, source)(mock.Mock(side_effect=results))
     assert failed(handler(queued(*[uploads("a")] * len(results)), None)) == ["1"]
     assert "returned batchItemFailures" in caplog.text
-    assert worker.s3(lambda job, _: failures)(uploads("a"), None) is None
+    assert listing_worker.s3(lambda job, _: failures)(uploads("a"), None) is None
 
 
 def test_message_knows_its_share_of_the_time(worker):

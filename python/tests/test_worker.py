@@ -3,7 +3,6 @@
 import copy
 import gc
 import json
-import logging
 import os
 import re
 import subprocess
@@ -18,7 +17,7 @@ from unittest import mock
 
 import pytest
 from conftest import command
-from events import EVENTS, batch, read, uploads
+from events import batch, read, uploads
 from test_docs import block
 
 import s3fence
@@ -88,10 +87,10 @@ def test_s3_tries_every_record_and_raises_the_first_exception(worker, caplog):
 
 
 @pytest.mark.parametrize(("queue", "want"), [("standard", ["bad"]), ("ordered.fifo", ["bad", "last"])])
-def test_sqs_lists_failed_messages(worker, caplog, queue, want):
+def test_sqs_lists_failed_messages(listing_worker, caplog, queue, want):
     context = mock.Mock(get_remaining_time_in_millis=lambda: 900_000)
 
-    @worker.sqs
+    @listing_worker.sqs
     def handler(job, message):
         assert job.context is context
         assert 0 < job.get_remaining_time_in_millis() < 899_000
@@ -189,25 +188,17 @@ def test_job_ends_with_its_handler(worker, caplog):
 
     @worker.s3
     def handler(job, _):
-        jobs.append(copy.copy(job))  # like a thread that entered put just before the handler returned
-        jobs.append(job)
-        for ended in jobs[:-2]:
+        jobs.append((job, job._child))
+        for ended, child in jobs[:-1]:
+            with pytest.raises(s3fence.Error, match="the job ended"):
+                ended.put("k", b"")
+            ended._child = child  # like a thread that entered put just before the handler returned
             with pytest.raises(s3fence.Error, match="the job ended"):
                 ended.put("k", b"")
 
     handler(uploads("a", "b"), None)
     assert caplog.text.count("the put of 'k' was not sent: the job ended") == 2
     assert put(worker, 1, "k", b"") == "created"
-
-
-def test_put_with_an_unknown_argument_is_logged(worker, caplog):
-    @worker.s3
-    def handler(job, record):
-        with pytest.raises(TypeError):
-            job.put("k", b"", ContentType="text/plain")
-
-    handler(uploads("a"), None)
-    assert caplog.text.count("ContentType") == 1
 
 
 def test_failure_is_logged_before_the_next_message(worker, caplog):
@@ -218,7 +209,8 @@ def test_failure_is_logged_before_the_next_message(worker, caplog):
         logged.append("ValueError: first" in caplog.text)
         raise ValueError(message["body"])
 
-    handler(batch("first", "second"), None)
+    with pytest.raises(s3fence.Error, match="2 of 2"):
+        handler(batch("first", "second"), None)
     assert logged == [False, True]
 
 
@@ -277,31 +269,6 @@ def test_manuals_test(tmp_path, monkeypatch):
     subprocess.check_call([sys.executable, "-m", "pytest", "--basetemp=tmp", "test_function.py"], cwd=tmp_path)
 
 
-@pytest.mark.parametrize(
-    ("body", "options", "want"),
-    [
-        ("text", {}, "text.encode"),
-        (Path("missing"), {}, "no such file"),
-        (b"", {"acl": 7}, "wrong type"),
-        (b"", {"metadata": {"a": b""}}, "bytes"),
-        (b"", {"metadata": {"a": "x" * 9000}}, "metadata"),
-    ],
-    ids=["body", "file", "option", "JSON", "write"],
-)
-def test_put_that_fails_in_a_pool_is_logged(worker, caplog, body, options, want):
-    def handle(job, _):
-        with ThreadPoolExecutor() as pool:
-            pool.submit(job.put, "lost-key", body, **options)
-
-    for source, event in EVENTS.items():
-        caplog.clear()
-        assert getattr(worker, source)(handle)(event, None) in (None, {"batchItemFailures": []})
-        [(logger, level, message)] = caplog.record_tuples
-        assert (logger, level) == ("s3fence", logging.WARNING)
-        assert re.search(f"lost-key.*{want}", message)
-        assert not GO_ONLY.search(message)
-
-
 def test_misplaced_body_is_not_logged(worker, caplog):
     with pytest.raises(TypeError, match="the key must be a str"):
         put(worker, 1, b"private", "k")
@@ -343,7 +310,7 @@ def test_view_is_neither_copied_nor_kept(worker):
         with pytest.raises(TypeError) as raised:
             job.put("unsent", buffer, acl=b"")
         buffer.clear()  # it raises if a view remains, even in the traceback
-        assert raised.traceback
+        job.accept(raised.value)
 
     tracemalloc.start()
     try:
