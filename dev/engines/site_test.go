@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	_ "github.com/s3fence/s3fence/internal/testhelp/keepalive"
@@ -35,6 +36,8 @@ var all = flag.Bool("engines.all", false, "run every engine")
 var onLocalStack = flag.Bool("engines.localstack", false, "keep the objects and the counters in LocalStack")
 
 var storeURL = flag.String("engines.store", "", "keep the objects and the counters in the store at this URL, with the keys of the environment")
+
+var versioning = flag.Bool("engines.versioning", false, "enable versioning in the buckets, which a MinIO with several drives needs")
 
 // bin is the folder of the built command.
 var bin string
@@ -97,6 +100,12 @@ func newSite(t *testing.T, clients ...string) *site {
 		for _, name := range buckets {
 			_, err := s.s3.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &name})
 			s.check(err)
+			if *versioning {
+				_, err = s.s3.PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{
+					Bucket: &name, VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled},
+				})
+				s.check(err)
+			}
 		}
 	})
 	return s

@@ -64,7 +64,7 @@ func each(t *testing.T, name string, n int, do func(t *testing.T, i int)) {
 
 // provenBy returns a new bucket that this build of s3fence has proven, and goes on using.
 func (s *store) provenBy(t *testing.T, program string) bucket {
-	b := s.newBucket(t)
+	b := s.newSupportedBucket(t)
 	b.program = program
 	b.run(t, 0, "run", b.url("first/"), "--", "true")
 	return b

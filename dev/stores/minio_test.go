@@ -32,11 +32,8 @@ func TestMinIO(t *testing.T) {
 			})
 			b.testBuilds(t)
 		})
-		t.Run("proven/versioning", func(t *testing.T) {
-			b.survivesVersioning(t)
-			b.setVersioning(t, types.BucketVersioningStatusEnabled)
-			b.handOver(t, 2, nil)
-		})
+		t.Run("proven/versioning", b.survivesVersioning)
+		t.Run("no-versioning", func(t *testing.T) { m.newBucket(t).refusesJobs(t, "enable the bucket's versioning") })
 	}}.run(t)
 }
 
@@ -105,6 +102,7 @@ type minio struct {
 // startMinIO starts the named build with one pool, on one node or on four.
 func startMinIO(t *testing.T, name string, nodes int) *minio {
 	m := &minio{store: newStore(t), program: install(t, name)}
+	m.needsVersioning = true
 	m.env = append(m.env, "MINIO_ROOT_USER="+accessKey, "MINIO_ROOT_PASSWORD="+m.secret,
 		"MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_CALLHOME_ENABLE=off", "_MINIO_SCANNER=off",
 		"MINIO_CI_CD=1") // allows folders of one disk as drives

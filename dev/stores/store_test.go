@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/internal/testhelp/daemon"
 	"github.com/s3fence/s3fence/localstack/servers"
@@ -33,6 +34,8 @@ type store struct {
 	daemons map[string]*daemon.Process
 	ports   []daemon.Port
 
+	// needsVersioning reports whether a bucket passes the store test only with versioning.
+	needsVersioning bool
 	// prepare, if set, gets each new bucket.
 	prepare func(*testing.T, bucket)
 }
@@ -155,6 +158,15 @@ func (s *store) newBucket(t *testing.T) bucket {
 	check(t, err)
 	if s.prepare != nil {
 		s.prepare(t, b)
+	}
+	return b
+}
+
+// newSupportedBucket returns a new bucket that can pass the store test.
+func (s *store) newSupportedBucket(t *testing.T) bucket {
+	b := s.newBucket(t)
+	if s.needsVersioning {
+		b.setVersioning(t, types.BucketVersioningStatusEnabled)
 	}
 	return b
 }

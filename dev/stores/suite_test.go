@@ -48,7 +48,7 @@ type suite struct {
 
 // run runs the suite, and reports the store's verdict.
 func (s suite) run(t *testing.T) {
-	b := s.newBucket(t)
+	b := s.newSupportedBucket(t)
 	wait := "not measured"
 	defer func() { s.report(t, "pass", wait) }()
 	together(t, map[string]func(*testing.T){
@@ -141,6 +141,9 @@ func (s suite) testIssuer(t *testing.T) {
 func (s suite) testNights(t *testing.T) {
 	on := s.apart(t)
 	cmd := exec.CommandContext(t.Context(), engines, "-test.v", "-test.run", "^TestNights$/^(boto3|rclone)$", "-engines.all", "-engines.store", on.urls[0])
+	if s.needsVersioning {
+		cmd.Args = append(cmd.Args, "-engines.versioning")
+	}
 	cmd.Dir = "../engines"
 	cmd.Env = append(os.Environ(), "S3FENCE_TIER=all", "S3FENCE_SERVERS=all", "AWS_ACCESS_KEY_ID="+accessKey, "AWS_SECRET_ACCESS_KEY="+on.secret)
 	out, err := cmd.CombinedOutput()

@@ -20,6 +20,8 @@ func (p *probe) bucketProperties() []property {
 			wanted: "known", s3: true, check: p.bucketObjectLock},
 		{name: "bucket-versioning", why: "a delete leaves a marker over the fence record, or removes it",
 			wanted: "known", s3: true, check: p.bucketVersioning},
+		{name: "versioned-drives", why: "without versioning, a MinIO with several drives can lose an object whose writer disconnects",
+			wanted: "versioning, or one drive", s3: true, check: p.versionedDrives},
 		{name: "bucket-lifecycle", why: "an expired object loses its high-water mark",
 			wanted: "no rule that expires guarded objects", s3: true, check: p.bucketLifecycle},
 		{name: "bucket-replication", why: "a replica that is also written to has a second high-water mark",
