@@ -38,9 +38,13 @@ func (b *Brief) Ends() time.Time {
 	return b.ends
 }
 
-// Applied reports whether an object's retention, which may be nil, is no longer than was requested.
+// Applied reports whether an object's retention, which may be nil, is no longer than was requested. An event
+// hold keeps the object until somebody releases it, whatever its date.
 func (b *Brief) Applied(got *types.ObjectLockRetention) bool {
-	return got != nil && got.RetainUntilDate != nil && !got.RetainUntilDate.After(b.Ends().Add(b.Ahead))
+	if got == nil || got.RetainUntilDate == nil || got.EventHold == types.ObjectLockEventHoldOn {
+		return false
+	}
+	return !got.RetainUntilDate.After(b.Ends().Add(b.Ahead))
 }
 
 // until returns the retain-until date for the next object.
@@ -104,9 +108,21 @@ func Default(ctx context.Context, c *s3.Client, bucket string) (d *types.Default
 
 // Period is a default retention in words.
 func Period(d types.DefaultRetention) string {
-	n := aws.ToInt32(d.Days)
+	fixed := duration(d.Days, d.Years)
+	if d.DefaultEventHold == nil {
+		return fixed
+	}
+	held := duration(d.DefaultEventHold.Days, d.DefaultEventHold.Years) + " after the release of an event hold"
+	if aws.ToInt32(d.Days) == 0 && aws.ToInt32(d.Years) == 0 {
+		return held
+	}
+	return fixed + ", and for " + held
+}
+
+func duration(days, years *int32) string {
+	n := aws.ToInt32(days)
 	unit := "day"
-	if y := aws.ToInt32(d.Years); y > 0 {
+	if y := aws.ToInt32(years); y > 0 {
 		n = y
 		unit = "year"
 	}
