@@ -156,6 +156,9 @@ func encode(h guard.Headers, crypt encryption, tags map[string]string) (headers,
 			return "", "", fmt.Errorf("%w: header, metadata or tag %q is not UTF-8", guard.ErrRejected, t)
 		}
 	}
+	if err := checkAttributes(h, tags); err != nil {
+		return "", "", err
+	}
 	h.StorageClass = s3text.UnlessStandard(h.StorageClass) // as S3 reports it
 	hs, err := json.Marshal(storedObject{storedHeaders: storedHeaders(h), encryption: crypt})
 	if err != nil {

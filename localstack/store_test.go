@@ -100,7 +100,7 @@ func TestRoundTrip(t *testing.T) {
 		for _, bucket := range []string{"bucket-1", "bucket.2"} {
 			_, err := l.Store(bucket).Put(t.Context(), key, guard.PutRequest{
 				Condition: guard.IfAbsent(), Body: guard.Bytes([]byte(bucket + key)), Headers: want,
-				Tags: map[string]string{"team": "<data>"},
+				Tags: map[string]string{"team": "data"},
 			})
 			if err != nil {
 				t.Fatal(err)
@@ -129,7 +129,7 @@ func TestRoundTrip(t *testing.T) {
 	if got := texts(t, l, "SELECT tags FROM objects"); len(got) != 1 || !got[`{"team":"\u003cdata\u003e"}`] {
 		t.Errorf("tags are stored as %v", got)
 	}
-	if got, err := l.Store("bucket-1").Tags(t.Context(), "né", "null"); err != nil || !maps.Equal(got, map[string]string{"team": "<data>"}) {
+	if got, err := l.Store("bucket-1").Tags(t.Context(), "né", "null"); err != nil || !maps.Equal(got, map[string]string{"team": "data"}) {
 		t.Errorf("tags are %v, %v", got, err)
 	}
 }
