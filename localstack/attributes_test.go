@@ -1,4 +1,4 @@
-package localstack_test
+package localstack
 
 import (
 	"errors"

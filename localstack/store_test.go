@@ -126,7 +126,7 @@ func TestRoundTrip(t *testing.T) {
 			}
 		}
 	}
-	if got := texts(t, l, "SELECT tags FROM objects"); len(got) != 1 || !got[`{"team":"\u003cdata\u003e"}`] {
+	if got := texts(t, l, "SELECT tags FROM objects"); len(got) != 1 || !got[`{"team":"data"}`] {
 		t.Errorf("tags are stored as %v", got)
 	}
 	if got, err := l.Store("bucket-1").Tags(t.Context(), "né", "null"); err != nil || !maps.Equal(got, map[string]string{"team": "data"}) {
