@@ -30,6 +30,27 @@ def test_notification_has_one_token_by_every_route(worker):
     assert seen == [(event["Records"][0], outcome) for outcome in ("created", "kept", "kept")]
 
 
+@pytest.mark.parametrize("source", ["s3", "s3_via_sqs"])
+def test_notifications_out_of_order(worker, caplog, source):
+    def deliver(sequencer, handle):
+        event = uploads("a", sequencer=sequencer)
+        getattr(worker, source)(handle)(event if source == "s3" else queued(event), None)
+
+    def write(job, record):
+        job.put("k", record["s3"]["object"]["sequencer"][-1].encode())
+
+    deliver(2, write)
+    deliver(1, write)
+    assert read("k") == "2"
+
+    deliver(4, lambda job, record: None)  # it gets its token before the earlier upload does
+    deliver(3, write)
+    overtaken = mock.Mock(side_effect=write)
+    deliver(4, overtaken)
+    assert (read("k"), overtaken.call_count) == ("4", 2)
+    assert not [record for record in caplog.records if record.levelname == "ERROR"]
+
+
 def test_other_messages_fail_alone(listing_worker, caplog):
     handle = mock.Mock()
     others = ["", "text", None, {}, [], {"Records": None}, {"Records": [None]}, batch("a"), scheduled(), uploads("%")]

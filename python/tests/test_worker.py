@@ -61,7 +61,7 @@ def test_bodies_and_headers(worker, tmp_path, monkeypatch):
     with s3fence.guard("reader", "s3://bucket/") as owner:
         head = owner.client().head_object(Bucket="bucket", Key="png")
     assert [head["ContentType"], head["ContentEncoding"], head["CacheControl"]] == list(headers.values())
-    assert head["Metadata"] == {"author": "ada"}
+    assert head["Metadata"] == {"author": "ada", "fence-position": mock.ANY}
 
 
 def test_s3_tries_every_record_and_raises_the_first_exception(worker, caplog):
@@ -136,6 +136,8 @@ async def coroutine(job):
     [
         (lambda job: job.put("k", "text"), "text.encode"),
         (lambda job: job.put("", b""), "the key is empty"),
+        (lambda job: job.put("s3://bucket/k", b""), "remove s3://BUCKET/"),
+        (lambda job: job.put("k", b"", metadata={"a": "x" * 1850}), "position"),
         (lambda job: job.put("\udc80", b""), "surrogates not allowed"),
         (lambda job: job.put("k", Path("missing")), "missing: no such file"),
         (lambda job: job.put("k", Path(os.devnull)), "not a regular file"),
@@ -174,12 +176,6 @@ def test_warning_of_two_deliveries(worker, caplog):
     put(worker, 1, "a", b"first")
     worker.s3(lambda job, _: [job.put(key, b"second") for key in "ab"])(uploads("in"), None)
     assert "from two deliveries" in caplog.text
-    assert not GO_ONLY.search(caplog.text)
-
-
-def test_url_as_a_key_gets_a_warning(worker, caplog):
-    assert put(worker, 1, "s3://bucket/k", b"") == "created"
-    assert "remove s3://BUCKET/" in caplog.text
     assert not GO_ONLY.search(caplog.text)
 
 
