@@ -32,7 +32,7 @@ func Advice(failed []string) string {
 	case slices.Contains(failed, "if-match-missing-refused"):
 		return "an old MinIO does this: upgrade it to release 2025-09-07 or later"
 	case slices.Contains(failed, "versioned-drives"):
-		return "a MinIO with several drives can lose objects without versioning: enable the bucket's versioning, and repeat the store test"
+		return "a MinIO with several drives can lose objects without versioning: enable the bucket's versioning"
 	case slices.Contains(failed, "limit-silent-body"):
 		return "have the store or its proxy drop an idle request sooner; start SeaweedFS with -s3.idleTimeout=50"
 	}
