@@ -43,7 +43,7 @@ def test_takes_turns_with_put(bucket: str) -> None:
 
 
 def test_second_file_needs_its_own_scope(bucket: str) -> None:
-    with s3fence.guard(f"s3://{bucket}/out/a", file=True) as first:
+    with s3fence.guard(f"s3://{bucket}/out/a", file=True, options=["--fail-on-refused=false"]) as first:
         with pytest.raises(ClientError, match="give each file its own scope") as refused:
             first.client().put_object(Bucket=bucket, Key="out/b", Body=b"b")
         assert "s3fence leave" not in str(refused.value)
