@@ -35,6 +35,11 @@ func (w *write) undoneBy(ctx context.Context, a attempt) bool {
 	return hashBody(ctx, sum, w.body) != nil || sameETag(strings.ToLower(a.etag), hex.EncodeToString(sum.Sum(nil)))
 }
 
+// resetBy reports whether this write changes the tags or the ACL of an object that a can still replace.
+func (w *write) resetBy(a attempt, seen observation) bool {
+	return w.effect(false) == alters && a.effect == replaces && sameETag(a.etag, seen.etag)
+}
+
 // effect returns what a request of this write does to the key. absent is set if the request requires that
 // there is no object.
 func (w *write) effect(absent bool) effect {
@@ -51,16 +56,16 @@ func (w *write) effect(absent bool) effect {
 
 // undoing returns the attempts that w must wait for: those of the holder's earlier writes that got no
 // final response and could undo w. A write with [PutOptions.Overtake] waits for none.
-func (h *holder) undoing(ctx context.Context, w *write) []attempt {
+func (h *holder) undoing(ctx context.Context, w *write, seen observation) []attempt {
 	if w.opts.Overtake {
 		return nil
 	}
 	earlier := h.openAttempts(func(a attempt) bool { return a.unanswered && a.url == w.res.URL && a.write != w.res.Record })
-	return slices.DeleteFunc(earlier, func(a attempt) bool { return !w.undoneBy(ctx, a) })
+	return slices.DeleteFunc(earlier, func(a attempt) bool { return !w.undoneBy(ctx, a) && !w.resetBy(a, seen) })
 }
 
 // awaitUndoing waits until each attempt that could undo w has a final response or can no longer be applied.
-func (h *holder) awaitUndoing(ctx context.Context, w *write) error {
+func (h *holder) awaitUndoing(ctx context.Context, w *write, seen observation) error {
 	var earlier []attempt
 	pace := func() time.Duration {
 		if slices.ContainsFunc(earlier, isInFlight) { // a response may yet arrive
@@ -69,7 +74,7 @@ func (h *holder) awaitUndoing(ctx context.Context, w *write) error {
 		return pollInterval
 	}
 	left := func(date time.Time) *Waiting {
-		if earlier = h.undoing(ctx, w); len(earlier) == 0 {
+		if earlier = h.undoing(ctx, w, seen); len(earlier) == 0 {
 			return nil
 		}
 		until := h.bounds.DeadAfter(latestExpiry(earlier)).Add(time.Second)

@@ -215,3 +215,28 @@ func TestCompletionOvertakesOnlyIfAsked(t *testing.T) {
 		e.holds("out/k", "x")
 	})
 }
+
+// A delete that finds no object sends no request, but a lost create would still undo it.
+func TestDeleteOfNothingWaitsForALostCreate(t *testing.T) {
+	for _, o := range []guard.DeleteOptions{{Absent: true}, {WriteID: testWriteID}, {WriteID: testWriteID, Absent: true}} {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
+			slow := &delayer{Store: e.store, key: "out/k"}
+			s := e.session(guard.New(slow, &guard.Options{MaxAttempts: 1}), 1)
+			e.is(e.put(s, "out/k", "x"), guard.ErrOutcomeUnknown)
+			e.is(errorOf(s.Delete(e.Context(), "out/k", &o)), nil)
+			e.is(slow.held[0](), guard.ErrExpired)
+		})
+	}
+}
+
+// A lost replacement would reset the tags, but only while the object has the ETag that it names.
+func TestChangeWaitsForALostReplacement(t *testing.T) {
+	for text, want := range map[string]error{"old": guard.ErrLeaseHeld, "new": nil} {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
+			e.overwrite("out/k", "old", nil)
+			g := guard.New(&delayer{Store: e.store, key: "out/k"}, &guard.Options{NoWait: true})
+			e.is(e.put(e.session(g, 1), "out/k", text), nil) // its first request is still in flight
+			e.is(g.Change(e.Context(), e.token(1), "out/k", func(context.Context, guard.Limit) error { return nil }), want)
+		})
+	}
+}

@@ -68,7 +68,7 @@ func (w *exclusiveWrite) rule(seen observation) verdict {
 	proposed.record = w.res.Record
 	proposed.unordered = w.spec.unordered
 	proposed.adopts = true // an unfenced object is older than every token
-	if proposed.record.State == Deleted && (w.unanswered != nil || w.mayBeRetry) && !seen.exists {
+	if w.spec.state == Deleted && (w.unanswered != nil || w.mayBeRetry) && !seen.exists {
 		return verdict{action: alreadyApplied} // a delete leaves no write id to look for
 	}
 	v := decide(proposed, seen)
@@ -84,7 +84,8 @@ func (w *exclusiveWrite) decide(ctx context.Context, seen observation) (verdict,
 			return v, err
 		}
 	}
-	changes := v.action == create || v.action == replace || v.action == missing
+	// A delete that finds no object sends nothing, but an earlier create could still undo it.
+	undoable := v.action == create || v.action == replace || v.action == missing || !seen.exists
 	switch {
 	case v.reason == ErrStale && v.held.Number > w.tok.number:
 		return v, w.checkNewer(ctx, v.held)
@@ -96,14 +97,14 @@ func (w *exclusiveWrite) decide(ctx context.Context, seen observation) (verdict,
 		r := w.refused(v)
 		r.Cures = []Cure{w.takeOver(*v.held)} // more writes in the other scope would block more of the owner's keys
 		return v, r
-	case changes && !w.opts.DryRun && len(w.holder.undoing(ctx, w.write)) > 0:
+	case undoable && !w.opts.DryRun && len(w.holder.undoing(ctx, w.write, seen)) > 0:
 		v.action = wait
 	}
 	return v, nil
 }
 
 func (w *exclusiveWrite) wait(ctx context.Context, _ verdict, seen observation) (observation, error) {
-	if err := w.holder.awaitUndoing(ctx, w.write); err != nil {
+	if err := w.holder.awaitUndoing(ctx, w.write, seen); err != nil {
 		return seen, w.nameInRefusal(err)
 	}
 	return w.observe(ctx)
