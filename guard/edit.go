@@ -129,6 +129,7 @@ func (e *editSender) dryRun(ctx context.Context, w *write, _ verdict, seen obser
 	if err != nil {
 		return err
 	}
+	w.slot.release() // edit may be slow, or make a write that needs the slot
 	editing := &Editing{Record: w.res.Record, Replaces: replaces, w: w, etag: seen.etag}
 	b, err := e.edit(ctx, editing)
 	if err != nil && !editing.openFailed.Load() && refusalOf(err) == nil {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/internal/mems3"
@@ -218,6 +219,60 @@ func TestEditsOwnErrorIsRetriedUnlessInvalid(t *testing.T) {
 					t.Errorf("%s key: %v after %d calls and %d PUTs, want %d calls", key, err, calls, m.Puts, want)
 				}
 			})
+		}
+	}
+}
+
+func TestEditIsNotSentAfterItsContextHasEnded(t *testing.T) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
+		g := e.guard(nil)
+		e.is(e.put(e.session(g, 1), "out/k", "whole"), nil)
+		ctx, cancel := context.WithCancel(e.Context())
+		_, err := g.Edit(ctx, e.token(1), "out/k", func(context.Context, *guard.Editing) ([]byte, error) {
+			cancel()
+			return []byte("cut"), nil
+		}, &guard.EditOptions{PutOptions: guard.PutOptions{Sequence: 2}})
+		e.is(err, context.Canceled)
+		e.deeplyEqual(guard.ReasonOf(err), guard.Reason(""))
+		e.holds("out/k", "whole")
+	})
+}
+
+// The second call of the callback follows an attempt with a body, which needed a send slot.
+func TestEditCallbackMayWrite(t *testing.T) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
+		g := e.guard(nil)
+		big := []byte(strings.Repeat("x", 3*mib))
+		ctx, cancel := context.WithTimeout(e.Context(), time.Minute)
+		defer cancel()
+		calls := 0
+		_, err := g.Edit(ctx, e.token(1), "out/k", func(ctx context.Context, _ *guard.Editing) ([]byte, error) {
+			calls++
+			if calls == 1 {
+				return big, errorOf(e.putAs(g, 1, "out/k", guard.PutOptions{}))
+			}
+			return big, errorOf(g.Put(ctx, e.token(1), "out/backup", guard.Bytes(big), nil))
+		}, &guard.EditOptions{PutOptions: guard.PutOptions{Sequence: 2}})
+		e.is(err, nil)
+		e.deeplyEqual(calls, 2)
+	})
+}
+
+func TestEditWithAStampNeedsNoTimeLimits(t *testing.T) {
+	for _, withStamp := range []bool{true, false} {
+		m := mems3.New()
+		g := newGuard(m)
+		mustPut(t, g, 1, "k", "old", nil)
+		text, o := stamped()
+		if !withStamp {
+			text = "new"
+		}
+		edit := func(context.Context, *guard.Editing) ([]byte, error) { return []byte(text), nil }
+		_, err := g.Edit(t.Context(), token(t, 2), "k", edit, &guard.EditOptions{PutOptions: *o})
+		if !withStamp {
+			wantRefusal(t, err, guard.ErrRepeatableETag)
+		} else if err != nil || m.Body("k") != text {
+			t.Errorf("got %q, %v", m.Body("k"), err)
 		}
 	}
 }

@@ -82,10 +82,14 @@ func (w *sharedWrite) propose(ctx context.Context, seen observation) (proposal, 
 			return uniqueProposal, uniqueVerdict, err
 		}
 	}
-	if repeatableProposal.bounds != nil && !w.opts.StrictETag && !rules.IsKMS(w.g.etagFacts().withDefaultSSE(form).sse) {
-		var err error
-		if repeatableProposal.candidateETags, err = w.sender.candidateETags(ctx, w.write, seen); err != nil {
+	timeLimited := repeatableProposal.bounds != nil && !rules.IsKMS(w.g.etagFacts().withDefaultSSE(form).sse)
+	if !w.opts.StrictETag && (timeLimited || w.opts.Stamp != nil) { // an Edit computes its bytes here, so that addStamp has them
+		etags, err := w.sender.candidateETags(ctx, w.write, seen)
+		if err != nil {
 			return uniqueProposal, uniqueVerdict, err
+		}
+		if timeLimited {
+			repeatableProposal.candidateETags = etags
 		}
 	}
 	if err := w.addStamp(ctx, &repeatableProposal, seen); err != nil {

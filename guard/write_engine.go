@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -126,9 +127,13 @@ func (w *write) send(ctx context.Context, v verdict, seen observation) (next pre
 	if w.opts.DryRun {
 		return ready, answer, w.sender.dryRun(ctx, w, v, seen)
 	}
-	if next, err = w.sender.prepare(ctx, w, v, seen, w.recheck); err == nil && next == ready {
-		answer, err = w.sender.send(ctx, w, v, seen)
+	if next, err = w.sender.prepare(ctx, w, v, seen, w.recheck); err != nil || next != ready {
+		return next, answer, err
 	}
+	if err := ctx.Err(); err != nil { // in an exclusive scope, ctx can't cancel the request once it has begun
+		return next, answer, cmp.Or(w.protocol.checkFencedOut(), unsent(err))
+	}
+	answer, err = w.sender.send(ctx, w, v, seen)
 	return next, answer, err
 }
 
