@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -190,14 +191,22 @@ func (h *holder) convertible(ctx context.Context, o ExclusiveOptions, owns []str
 	return f, nil
 }
 
+var errOnlyHeadFinds = errors.New("HEAD finds it, but GET does not; check for a proxy that caches responses")
+
 // current fetches the fence's object, or only the date if there is none.
 func (h *holder) current(ctx context.Context) (Object, []byte, error) {
+	c := call{g: h.at}
 	obj, body, err := h.get(ctx)
-	if errors.Is(err, ErrNotFound) {
-		c := call{g: h.at}
-		if obj, err = c.head(ctx, h.key, HeadOptions{}); err == nil { // it has just appeared
-			return h.current(ctx)
+	for first := true; errors.Is(err, ErrNotFound); first = false {
+		if obj, err = c.head(ctx, h.key, HeadOptions{}); err != nil {
+			break
 		}
+		if !first { // it may have just appeared, but only once
+			if err := c.pause(ctx, errOnlyHeadFinds); err != nil {
+				return obj, nil, fmt.Errorf("read the fence of scope %s: %w", h.scope, err)
+			}
+		}
+		obj, body, err = h.get(ctx)
 	}
 	switch {
 	case err != nil && !errors.Is(err, ErrNotFound):
@@ -216,8 +225,8 @@ func (h *holder) current(ctx context.Context) (Object, []byte, error) {
 //
 // owns are the scope's prefixes, as in [ExclusiveOptions]. They are added to those of a fence
 // that can still be read, and required otherwise ([ErrInvalid]). If such a fence has a number
-// that is not below tok's, the error is [ErrStale]. Otherwise, if [Guard.Owners] shows that the scope
-// was left, it is [ErrIssuerRefuses].
+// that is not below tok's, the error is [ErrStale]. Otherwise, if the fence or [Guard.Owners] shows that
+// the scope was left, it is [ErrIssuerRefuses].
 //
 // A prefix that overlaps another claimed scope is refused with [ErrScopeMismatch]. If the overlap is
 // found only after the fence is written, the fence stays, and refuses its owners until one of the two
@@ -252,6 +261,9 @@ func (g *Guard) rebuildFence(ctx context.Context, tok Token, owns []string, dryR
 		case errors.Is(err, errNewerFence):
 			return h.accept(nil, obj, body)
 		case f == nil:
+			if err := CheckLeft(sharedClaim(obj, body)); err != nil && tok.number != leftNumber {
+				return nil, err
+			}
 			f = &ExclusiveScope{Scope: h.scope, Date: obj.Date, etag: obj.ETag}
 		case err != nil: // the fence's dates can't be trusted
 			f.Quiet = time.Time{}
@@ -279,7 +291,7 @@ func (g *Guard) rebuildFence(ctx context.Context, tok Token, owns []string, dryR
 			}
 		}
 		if tok.number != leftNumber {
-			if err := cmp.Or(g.checkNeverLeft(ctx, tok), g.checkNewPrefixes(ctx, f, owns)); err != nil {
+			if err := cmp.Or(CheckLeft(f.Claim()), g.checkNeverLeft(ctx, tok), g.checkNewPrefixes(ctx, f, owns)); err != nil {
 				return false, err
 			}
 		}
@@ -309,6 +321,16 @@ func (g *Guard) rebuildFence(ctx context.Context, tok Token, owns []string, dryR
 		return nil, err
 	}
 	return f.clone(), nil
+}
+
+// sharedClaim returns the record of a shared scope's intact fence, or nil for any other object. The metadata alone
+// would not do, because that of an exclusive fence has the number of a scope that was left.
+func sharedClaim(obj Object, body []byte) *Record {
+	r, err := ParseRecord(obj.Metadata[RecordKey])
+	if err != nil || !bytes.Equal(body, reservedBytes("s3fence_scope", r)) {
+		return nil
+	}
+	return &r
 }
 
 // checkNeverLeft refuses tok if its scope's list of owners shows that the scope was left. A rebuild needs no

@@ -250,7 +250,7 @@ func TestNumberedScopeThatFollows(t *testing.T) {
 		})
 		e.is(e.claimScope("rival", 1), nil)
 	})
-	withoutScopes(t, "leaving notes the last number, if it may", func(e *exclusiveFixture) {
+	withoutScopes(t, "leaving notes the last number", func(e *exclusiveFixture) {
 		startAt9(e)
 		e.store.Before = func(op, key string) error {
 			if op == "put" && strings.Contains(key, "claims/") {
@@ -268,11 +268,12 @@ func TestNumberedScopeThatFollows(t *testing.T) {
 		owners := e.owners("site")
 		e.deeplyEqual(fmt.Sprint(len(owners), " ", owners[0].Issuer.Label(owners[0].Number)), "1 9")
 	})
-	withoutScopes(t, "a role that may not note it can still leave", func(e *exclusiveFixture) {
+	withoutScopes(t, "a role that may not note it can't leave", func(e *exclusiveFixture) {
 		startAt9(e)
 		e.denyUnder("put", ".s3fence/claims/")
 		_, err := e.guard(nil).Leave(e.Context(), memHome, "site", guard.NumberedIssuer())
-		e.is(err, nil)
+		e.is(err, guard.ErrDenied)
+		e.is(e.claimBuild(e.Context(), e.guard(nil), "site", 10), nil)
 	})
 }
 

@@ -21,7 +21,8 @@ import (
 // send one request that has no time limit, such as a create. Errors are those of Claim.
 //
 // With Options.Owner, the scope's list of owners records the claim. That keeps a repair from reviving
-// the scope if its fence is lost.
+// the scope if its fence is lost. The last number of a numbered scope is always added to that list first,
+// and if that fails, the scope is not left.
 func (g *Guard) Leave(ctx context.Context, home, scope string, id IssuerID) (*LeftScope, error) {
 	last, err := NewToken(id, scope, leftNumber)
 	if err != nil {
@@ -35,7 +36,7 @@ func (g *Guard) Leave(ctx context.Context, home, scope string, id IssuerID) (*Le
 	if s.Exclusive != nil {
 		last.home = home
 	}
-	if err := g.keepLastNumber(ctx, home, s.Exclusive); err != nil {
+	if err := g.keepLastNumber(ctx, home, s.Claim); err != nil {
 		return nil, err
 	}
 	res, err := g.Claim(ctx, last, nil)

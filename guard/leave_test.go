@@ -259,3 +259,28 @@ func TestLeftScopeReportsWhatItRemoved(t *testing.T) {
 		e.holds("key", "absent")
 	})
 }
+
+// No list of owners shows that these scopes were left.
+func TestRebuildDoesNotReviveALeftScope(t *testing.T) {
+	for _, scope := range []string{"job", "many"} {
+		withExclusiveFixture(t, func(e *exclusiveFixture) {
+			e.leave(scope)
+			tok := e.scopeToken(guard.IssuerID{2}, scope, 1, memHome)
+			owns := []string{memHome + "other/"}
+			e.is(e.guard(nil).CheckRebuild(e.Context(), tok, owns), guard.ErrIssuerRefuses)
+			e.is(errorOf(e.guard(nil).RebuildFence(e.Context(), tok, owns)), guard.ErrIssuerRefuses)
+		})
+	}
+}
+
+func TestLeavingASharedScopeNotesItsLastNumber(t *testing.T) {
+	withoutScopes(t, "numbered", func(e *exclusiveFixture) {
+		g := e.guard(nil)
+		e.is(errorOf(g.MakeNumbered(e.Context(), "site")), nil)
+		e.is(e.claimBuild(e.Context(), g, "site", 9), nil)
+		e.is(errorOf(g.Leave(e.Context(), "", "site", guard.NumberedIssuer())), nil)
+		if owners := e.owners("site"); len(owners) != 1 || owners[0].Issuer.Label(owners[0].Number) != "9" {
+			e.Errorf("got %v", owners)
+		}
+	})
+}

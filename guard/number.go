@@ -16,6 +16,10 @@ func NumberedIssuer() IssuerID { return IssuerID([]byte("numbered")) }
 // Numbered reports whether id is [NumberedIssuer].
 func (id IssuerID) Numbered() bool { return id == NumberedIssuer() }
 
+// unclaimed is the number in the fence of a new shared scope that is numbered. A record can't
+// hold 0, and this is below every [Number].
+const unclaimed = 1
+
 // A Number is supplied by the owner of a numbered scope. It is the number of a build, a release or a
 // leader's term, and of the attempt at it. Numbers are ordered by Run, then by Attempt.
 type Number struct {

@@ -6,10 +6,6 @@ import (
 	"fmt"
 )
 
-// unclaimed is the number in the fence of a new shared scope that is numbered. A record can't
-// hold 0, and this is below every [Number].
-const unclaimed = 1
-
 // MakeNumbered writes the fence of a numbered scope under the Guard's root, and reports whether the
 // scope is new. The fence is all of the scope's state: it has no counter and no lease. With owns,
 // which are as in [ExclusiveOptions], the scope is exclusive. Repeating the call changes nothing,
@@ -84,7 +80,7 @@ func (g *Guard) ClaimNumber(ctx context.Context, scope string, n Number, opts *C
 		res, err = g.Claim(ctx, tok, opts)
 	}
 	switch {
-	case errors.Is(err, ErrReplayed), err == nil && s.Exclusive != nil && res.Outcome == AlreadyApplied:
+	case errors.Is(err, ErrReplayed), errors.As(err, new(joinError)), err == nil && s.Exclusive != nil && res.Outcome == AlreadyApplied:
 		claim := tok.record()
 		next := Number{Run: n.Run, Attempt: max(n.Attempt, 1) + 1} // a number without an attempt is the first
 		res.Outcome = ""

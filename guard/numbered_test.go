@@ -322,3 +322,38 @@ func TestProfileTokenIsTheNextNumber(t *testing.T) {
 		e.is(err, guard.ErrDenied)
 	})
 }
+
+// An onBegin is an Observer that is called before each operation.
+type onBegin func()
+
+func (f onBegin) Begin(ctx context.Context, _ guard.Operation) (context.Context, func(guard.Completion)) {
+	f()
+	return ctx, func(guard.Completion) {}
+}
+
+// Both calls read the fence before either claims, and neither may wait for the previous owner.
+func TestOverlappingClaimsOfOneNumber(t *testing.T) {
+	withoutScopes(t, "exclusive", func(e *exclusiveFixture) {
+		previous := e.guard(nil)
+		e.is(errorOf(previous.MakeNumbered(e.Context(), "site", memHome+"out/")), nil)
+		tok, _, err := previous.ClaimNumber(e.Context(), "site", guard.Number{Run: 1}, nil)
+		e.is(err, nil)
+		e.is(errorOf(previous.Put(e.Context(), tok, "out/k", guard.Bytes(nil), nil)), nil)
+		defer previous.Release(e.Context())
+
+		var g *guard.Guard
+		begun := false
+		g = e.guard(&guard.Options{NoWait: true, Observer: onBegin(func() {
+			if begun {
+				return
+			}
+			begun = true
+			first, _, err := g.ClaimNumber(e.Context(), "site", guard.Number{Run: 2}, nil)
+			e.is(err, guard.ErrLeaseHeld)
+			e.deeplyEqual(first.IsZero(), false)
+		})})
+		second, _, err := g.ClaimNumber(e.Context(), "site", guard.Number{Run: 2}, nil)
+		e.is(err, guard.ErrReplayed)
+		e.deeplyEqual(second.IsZero(), true)
+	})
+}

@@ -172,23 +172,22 @@ func (g *Guard) recordOwner(ctx context.Context, tok Token, read ownersReader) {
 }
 
 // keepLastNumber makes sure that the list has the last number of a numbered scope that is about to be
-// left. Leaving overwrites that number in the fence, and a successor scope must start from it. If
-// access is denied, it only logs a warning, because a role needs no permission for that list.
-func (g *Guard) keepLastNumber(ctx context.Context, home string, f *ExclusiveScope) error {
-	if f == nil || !f.Issuer.Numbered() || f.Number == 0 || f.Number == leftNumber {
+// left. Leaving overwrites that number in the fence, and a successor scope must start from it. The
+// objects need not have it, since the last owner may only have deleted. claim is the fence's record, or nil.
+func (g *Guard) keepLastNumber(ctx context.Context, home string, claim *Record) error {
+	if claim == nil || !claim.Issuer.Numbered() || claim.Number <= unclaimed || IsLeft(claim) {
 		return nil
 	}
-	key, err := g.ownersKey(home, f.Scope)
+	key, err := g.ownersKey(home, claim.Scope)
 	if err == nil {
-		last := Token{issuer: f.Issuer, scope: f.Scope, number: f.Number}
+		last := Token{issuer: claim.Issuer, scope: claim.Scope, number: claim.Number}
 		err = g.Retry(ctx, func(ctx context.Context) error {
 			return g.addOwner(ctx, key, last, Owner{Label: "noted when the scope was left"}, g.readOwners)
 		})
 	}
 	if errors.Is(err, ErrDenied) {
-		g.safetyLog().WarnContext(ctx, "the last number may not be recorded; give it to the init of a scope that follows",
-			"scope", f.Scope, "number", f.Issuer.Label(f.Number), "error", err)
-		return nil
+		return fmt.Errorf("scope %s was not left: its last number, %s, must be recorded first, or an older build could write in a scope that follows; "+
+			"use a role that may read and write %s: %w", claim.Scope, claim.Label(), g.rootGuard.store.URL(key), err)
 	}
 	return err
 }
