@@ -3,6 +3,7 @@ package guard_test
 import (
 	"context"
 	"errors"
+	"io"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -266,4 +267,47 @@ func TestObjectHidden(t *testing.T) {
 			t.Errorf("token %d: the object holds %q; hidden %d more times", c.number, got, n)
 		}
 	}
+}
+
+// A compressing store is behind a proxy that weakens the ETag of a GET, and hides checksums.
+type compressing struct {
+	*mems3.Store
+	gets int
+}
+
+func (s *compressing) Head(ctx context.Context, key string, _ guard.HeadOptions) (guard.Object, error) {
+	return s.Store.Head(ctx, key, guard.HeadOptions{})
+}
+
+func (s *compressing) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+	s.gets++
+	if s.gets > 100 {
+		return guard.Object{}, nil, guard.ErrRejected
+	}
+	obj, r, err := s.Store.Get(ctx, key, o)
+	obj.ETag = "W/" + obj.ETag
+	return obj, r, err
+}
+
+func TestRepeatEndsIfGetAndHeadDisagree(t *testing.T) {
+	g := newGuard(&compressing{Store: mems3.New()})
+	o := &guard.PutOptions{WriteID: testWriteID, SSE: "aws:kms"}
+	mustPut(t, g, 1, "k", "x", o)
+	wantRefusal(t, tryPut(t, g, 1, "k", "x", o), guard.ErrStoreUnsafe)
+}
+
+func TestRebuildEndsIfOnlyHeadFindsTheFence(t *testing.T) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
+		gets := 0
+		e.store.Before = func(op, key string) error {
+			if op != "get" || key != jobFenceKey || gets > 100 {
+				return nil
+			}
+			gets++
+			return guard.ErrNotFound
+		}
+		if _, err := e.guard(nil).RebuildFence(e.Context(), e.token(1), nil); err == nil || !strings.Contains(err.Error(), "GET does not") {
+			t.Errorf("got %v after %d GETs", err, gets)
+		}
+	})
 }
