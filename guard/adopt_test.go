@@ -443,3 +443,37 @@ func TestAdoptDryRun(t *testing.T) {
 		}
 	}
 }
+
+// The adoption begins on a tombstone, which a client without s3fence overwrites.
+func TestAdoptionFollowsTheObjectsState(t *testing.T) {
+	for _, sameContent := range []bool{false, true} {
+		m := mems3.New()
+		retired := recordOf(t, "x1")
+		tok, err := guard.NewToken(retired.Issuer, retired.Scope, 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := limitedGuard(m).Delete(t.Context(), tok, "k", &guard.DeleteOptions{Absent: true}); err != nil {
+			t.Fatal(err)
+		}
+		text := "live"
+		lost := error(nil)
+		if sameContent { // the ETag stays, so only a failure makes the adoption observe again
+			text = m.Body("k")
+			lost = guard.ErrNotSent
+		}
+		m.Before = func(op, _ string) error {
+			if op != "complete" {
+				return nil
+			}
+			m.Before = nil
+			m.Overwrite("k", text, nil)
+			return lost
+		}
+		g := limitedGuard(m)
+		mustAdopt(t, g, 1, "k", &guard.AdoptOptions{From: retired.Issuer})
+		if _, _, err := g.Get(t.Context(), "k", nil); err != nil || m.Body("k") != text {
+			t.Errorf("got %q, %v; want %q", m.Body("k"), err, text)
+		}
+	}
+}

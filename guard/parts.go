@@ -558,7 +558,7 @@ func (b *beginUploadSender) sentFactors(w *write) etagFactors {
 	return b.plannedFactors(w, observation{})
 }
 
-func (b *beginUploadSender) prepare(ctx context.Context, w *write, v verdict, _ observation, _ func(context.Context) error) (prepared, error) {
+func (b *beginUploadSender) prepare(ctx context.Context, w *write, v verdict, seen observation, _ func(context.Context) error) (prepared, error) {
 	if err := w.multipartSafe(); err != nil {
 		return ready, err
 	}
@@ -572,10 +572,15 @@ func (b *beginUploadSender) prepare(ctx context.Context, w *write, v verdict, _ 
 		if err != nil {
 			return ready, err
 		}
-		// The ledger is also fixed now, before it is known what the completion replaces. It would have
-		// to forbid every ETag, which would make the next job wait. No write waits in a bucket that
-		// encrypts with KMS.
-		direct = v.ledger == nil || (usual == ETagUnique && (w.opts.SSE == "" || rules.IsKMS(w.opts.SSE)))
+		switch {
+		case v.ledger != nil:
+			// The ledger is also fixed now, before it is known what the completion replaces. It would have
+			// to forbid every ETag, which would make the next job wait. No write waits in a bucket that
+			// encrypts with KMS.
+			direct = usual == ETagUnique && (w.opts.SSE == "" || rules.IsKMS(w.opts.SSE))
+		case v.followsObject() && !v.accepted: // without time limits, only the copy's random parts may replace the object
+			direct = w.g.etagFacts().kind(etagFactors{sse: w.opts.SSE}) != ETagRepeatable
+		}
 	}
 	p := b.p
 	p.partsState = partsState{
@@ -584,7 +589,7 @@ func (b *beginUploadSender) prepare(ctx context.Context, w *write, v verdict, _ 
 	}
 	req := w.uploadRequest()
 	req.Checksum = ""
-	if !direct || w.opts.Stage {
+	if !direct || w.opts.Stage || w.opts.inheritsMD5(seen.object) { // only the copy can correct the metadata
 		b.aside = w.newStagingKey()
 		// An object in a cold storage class can't be copied, or is billed for months.
 		p.partsState.Staged = b.aside

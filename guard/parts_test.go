@@ -715,3 +715,25 @@ func TestParts(t *testing.T) {
 		}
 	}
 }
+
+// Without time limits, the program's own parts can't replace an object where their ETag could recur.
+func TestPartsReplaceWithoutTimeLimits(t *testing.T) {
+	for name, c := range map[string]struct {
+		options guard.PutOptions
+		staged  bool
+	}{
+		"repeatable": {staged: true},
+		"accepted":   {options: guard.PutOptions{AcceptRepeatableETag: true}},
+		"encrypted":  {options: *kms},
+	} {
+		withoutScopes(t, name, func(e *exclusiveFixture) {
+			e.store.Bucket.CompletesAfterChange = true
+			g := newGuard(e.store)
+			mustPut(e.T, g, 1, "out/k", "old", nil)
+			u := e.programUploadAs(g, token(e.T, 2), &c.options)
+			u.sent = []guard.Part{u.send(1, strings.Repeat("x", 6*mib))}
+			u.completes(nil, nil)
+			e.deeplyEqual(u.Staged(), c.staged)
+		})
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/md5"
+	"encoding/base64"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -128,7 +129,7 @@ func (s *copySender) take(ctx context.Context, w *write, seen observation) error
 	src := s.from(seen)
 	sse, _ := s.encryption(w, src) // the write may have come to rely on the bucket's default
 	same := s.source.ETag == src.ETag && s.source.VersionID == src.VersionID && s.version == s.versionOf(seen)
-	unchanged := same && (s.origin != nil || s.request.SSE == sse)
+	unchanged := same && maps.Equal(s.source.Metadata, src.Metadata) && (s.origin != nil || s.request.SSE == sse)
 	if unchanged && (s.planned || s.rewritten != nil) {
 		return nil
 	}
@@ -144,6 +145,8 @@ func (s *copySender) take(ctx context.Context, w *write, seen observation) error
 		if w.opts.KnownMD5, err = w.md5Of(ctx, src); err != nil {
 			return err
 		}
+	} else if err := s.origin.checkInheritedMD5(ctx, w, seen, &req); err != nil {
+		return err
 	}
 	if rewrite {
 		s.rewritten, err = s.read(ctx, w, src, req)
@@ -216,6 +219,7 @@ func (s *copySender) keep(ctx context.Context, w *write, src Object) (UploadRequ
 	req.SSE, req.SSEKMSKeyID = s.encryption(w, src)
 	req.Headers.Metadata = make(map[string]string)
 	maps.Copy(req.Headers.Metadata, userMetadata(src.Metadata))
+	w.res.Record.State = Live // an earlier attempt may have found a tombstone
 	if r, err := ParseRecord(src.Metadata[RecordKey]); err == nil {
 		w.res.Record.State = r.State // a tombstone stays a tombstone
 	}
@@ -383,6 +387,31 @@ func (o *copyOrigin) open(ctx context.Context, g *Guard) (io.ReadCloser, error) 
 			return nil, err
 		}
 	}
+}
+
+// checkInheritedMD5 removes or corrects the entry MD5Key in req, the upload of a copy, if the program has carried
+// it over from the object that the copy replaces. The source is downloaded only if it has that object's size.
+func (o *copyOrigin) checkInheritedMD5(ctx context.Context, w *write, seen observation, req *UploadRequest) error {
+	if !w.opts.inheritsMD5(seen.object) {
+		return nil
+	}
+	if o.object.Size != seen.object.Size {
+		req.Headers.Metadata = maps.Clone(req.Headers.Metadata)
+		delete(req.Headers.Metadata, MD5Key)
+		return nil
+	}
+	w.requests++
+	r, err := o.open(ctx, w.g)
+	sum := md5.New()
+	if err == nil {
+		defer r.Close()
+		_, err = io.Copy(sum, r)
+	}
+	if err != nil { // open has already retried
+		return noRetry(notSentYet("read the source to check its "+MD5Key, err))
+	}
+	w.opts.KnownMD5 = base64.StdEncoding.EncodeToString(sum.Sum(nil))
+	return nil
 }
 
 // headers returns the origin's headers without s3fence's metadata.

@@ -148,3 +148,44 @@ func (s renamedETag) CopyPart(ctx context.Context, up guard.Upload, number int, 
 	src.ETag = strings.Replace(src.ETag, s.shown, s.stored, 1)
 	return s.Store.CopyPart(ctx, up, number, src)
 }
+
+// A program reads an object, and writes it again with the metadata that it has read.
+func TestMD5OfTheReplacedObjectIsChecked(t *testing.T) {
+	old := strings.Repeat("a", 6*mib)
+	other := strings.Repeat("b", 6*mib)
+	carried := guard.PutOptions{Headers: guard.Headers{Metadata: map[string]string{guard.MD5Key: encodedMD5(old)}}}
+	for way, write := range map[string]func(*exclusiveFixture, *guard.Guard, guard.Token, string){
+		"parts": func(e *exclusiveFixture, g *guard.Guard, tok guard.Token, text string) {
+			u := e.programUploadAs(g, tok, &carried)
+			u.sent = []guard.Part{u.send(1, text)}
+			u.completes(nil, nil)
+		},
+		"copy": func(e *exclusiveFixture, g *guard.Guard, tok guard.Token, text string) {
+			e.is(errorOf(g.Put(e.Context(), tok, "out/source", guard.Bytes([]byte(text)), kms)), nil) // its ETag is no MD5
+			o := &guard.CopyOptions{PutOptions: carried, ReplaceHeaders: true}
+			e.is(errorOf(g.Copy(e.Context(), tok, "out/k", guard.CopyFrom{Key: "out/source"}, o)), nil)
+		},
+	} {
+		for name, c := range map[string]struct{ text, want string }{
+			"identical": {old, encodedMD5(old)},
+			"same size": {other, encodedMD5(other)},
+			"appended":  {old + "b", ""},
+		} {
+			for kind, tokenOf := range map[string]func(*exclusiveFixture, int64) guard.Token{
+				"exclusive": (*exclusiveFixture).token, "shared": (*exclusiveFixture).sharedToken,
+			} {
+				t.Run(way+","+name+","+kind, func(t *testing.T) {
+					withExclusiveFixture(t, func(e *exclusiveFixture) {
+						e.store.Bucket.CompletesAfterChange = true
+						g := e.guard(nil)
+						encrypted := carried
+						encrypted.SSE = "aws:kms" // a shared scope then remembers the ETag
+						e.is(errorOf(g.Put(e.Context(), tokenOf(e, 1), "out/k", guard.Bytes([]byte(old)), &encrypted)), nil)
+						write(e, g, tokenOf(e, 2), c.text)
+						e.hasMD5("out/k", c.want)
+					})
+				})
+			}
+		}
+	}
+}

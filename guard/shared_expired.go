@@ -38,9 +38,6 @@ func (w *sharedWrite) observeExpired(ctx context.Context, seen *observation, kno
 	seen.object = h.highestObject
 	// The listing may show a later marker than the HEAD did, so only a date from after the listing will do.
 	seen.date = h.highestObject.Date
-	// The hidden version's content is not compared. It counts as this write's only if this call may
-	// have sent it.
-	seen.differs = w.unanswered == nil
 	w.seenAdopted = h.highestObject.Metadata[rules.AdoptedKey]
 	return nil
 }

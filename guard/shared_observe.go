@@ -12,7 +12,7 @@ func (w *sharedWrite) assume(ctx context.Context) (observation, error) {
 		}
 	}
 	observesAnyway := w.bounds() != nil && w.sender.plannedFactors(w.write, observation{}).randomParts
-	needsMetadata := w.spec.wants.intent == intentAdopt || w.hookJudges()
+	needsMetadata := w.spec.wants.intent == intentAdopt || w.hookJudges() || w.opts.doubtsMD5()
 	last := w.g.recall(ctx, w.key)
 	if !needsMetadata && !w.opts.DryRun && !observesAnyway {
 		if last.ETag != "" && w.wouldReplace(ctx, last.observation()) {
@@ -98,6 +98,11 @@ func (w *sharedWrite) addPast(ctx context.Context, seen observation, before Reme
 		seen.lostRecord = h.highest
 	case before.known() || wants.recover:
 		seen.lostRecord, err = w.rolledBackFrom(ctx, seen, before.Record)
+	}
+	if seen.lostRecord != nil {
+		// The content of the lost write is not compared. It counts as this write's only if this call may
+		// have sent it.
+		seen.differs = w.unanswered == nil
 	}
 	return seen, err
 }

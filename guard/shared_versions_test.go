@@ -184,3 +184,14 @@ func TestVersionsOfOneKey(t *testing.T) {
 		t.Errorf("a listing that fails: %s", got)
 	}
 }
+
+// The version with the write id is no longer the object, and its content is not compared.
+func TestReusedWriteIDAfterAPlainOverwrite(t *testing.T) {
+	m := mems3.New()
+	m.Bucket.Versioning = guard.VersioningOn
+	o := &guard.PutOptions{WriteID: testWriteID, Adopt: true}
+	mustPut(t, limitedGuard(m), 5, "k", "first", o)
+	m.Overwrite("k", "plain", nil)
+	wantRefusal(t, tryPut(t, limitedGuard(m), 5, "k", "other", o), guard.ErrReplayed)
+	wantRefusal(t, errorOf(limitedGuard(m).Adopt(t.Context(), token(t, 5), "k", &guard.AdoptOptions{WriteID: testWriteID})), guard.ErrReplayed)
+}
