@@ -165,6 +165,9 @@ func (s search) follow(ctx context.Context, to signpost) (*ExclusiveScope, error
 	return f, nil
 }
 
+// gaveBack reports whether the scope was left and its wait is over, so that it no longer owns its prefixes.
+func (s *ExclusiveScope) gaveBack() bool { return IsLeft(s.Claim()) && s.Date.After(s.Quiet) }
+
 // checkAlone refuses prefixes that overlap another scope's, or for which that can't be ruled out.
 func (h *holder) checkAlone(ctx context.Context, owns []string, counts overlapFilter) error {
 	return h.checkOverlaps(ctx, owns, counts, true)
@@ -184,8 +187,7 @@ func (h *holder) checkOverlaps(ctx context.Context, owns []string, counts overla
 		if err != nil {
 			return err
 		}
-		gaveBack := IsLeft(other.Claim()) && other.Date.After(other.Quiet)
-		if gaveBack || (other.Number == 0 && counts == claimedOverlap) {
+		if other.gaveBack() || (other.Number == 0 && counts == claimedOverlap) {
 			continue
 		}
 		ours, theirs := overlap(owns, other.Owns)

@@ -26,6 +26,9 @@ func (w *sharedWrite) decide(ctx context.Context, seen observation) (verdict, er
 	}
 	v = w.askHook(v, seen)
 	v.accepted = w.acceptsRepeatableETag()
+	if err == nil && v.wouldWrite() {
+		err = w.checkUnowned(ctx, seen)
+	}
 	switch {
 	case err != nil:
 	case v.reason == ErrRepeatableETag:
@@ -113,8 +116,9 @@ func (w *sharedWrite) dropLimit(before observation, cause error) bool {
 }
 
 // disproves reports whether reason describes a state that could not have followed this write.
+// ErrRepeatableETag does not: it may refuse a retry while the object is unchanged.
 func (*sharedWrite) disproves(reason Reason) bool {
-	return reason == ErrReplayed || reason == ErrExists || reason == ErrRepeatableETag
+	return reason == ErrReplayed || reason == ErrExists
 }
 
 // succeeded remembers the write, with its ETag if the next write may rely on that.

@@ -272,11 +272,11 @@ func TestDefaultEncryptionChanges(t *testing.T) {
 func TestDefaultEncryptionChangesDuringUpload(t *testing.T) {
 	m := mems3.New()
 	m.Bucket.CompletesAfterChange = true
-	mustPut(t, newGuard(m), 1, "k", "ok", nil)
-	up, err := newGuard(m).NewParts(t.Context(), token(t, 2), "k", nil)
+	up, err := newGuard(m).NewParts(t.Context(), token(t, 2), "k", nil) // the key is new, so the parts are not staged
 	if err != nil {
 		t.Fatal(err)
 	}
+	mustPut(t, newGuard(m), 1, "k", "ok", nil)
 	part, err := up.SendPart(t.Context(), 1, strings.NewReader("ok"), 2)
 	if err != nil {
 		t.Fatal(err)
@@ -329,4 +329,24 @@ func (silent) CompleteUpload(ctx context.Context, _ guard.Upload, _ guard.Comple
 func (silent) AbortUpload(ctx context.Context, _ guard.Upload) error {
 	<-ctx.Done()
 	return ctx.Err()
+}
+
+// Another write sends the stamped content before the retry, which is refused while the first request is in flight.
+func TestRepeatableETagAfterALostResponse(t *testing.T) {
+	m := mems3.New()
+	mustPut(t, newGuard(m), 1, "a", "old", nil)
+	slow := &delayer{Store: m, key: "a"}
+	g := newGuard(slow)
+	text, o := stamped()
+	m.Before = func(op, _ string) error {
+		if op == "head" && len(slow.held) > 0 {
+			m.Before = nil
+			mustPut(t, g, 2, "b", text, o)
+		}
+		return nil
+	}
+	wantRefusal(t, tryPut(t, g, 2, "a", text, o), guard.ErrOutcomeUnknown)
+	if err := slow.held[0](); err != nil {
+		t.Errorf("the first request could not be applied: %v", err)
+	}
 }

@@ -24,7 +24,7 @@ func TestSettle(t *testing.T) {
 		{&Refusal{Reason: ErrStale, Claim: held}, false, false, " (after a lost response: down)"},
 		{&Refusal{Reason: ErrReplayed, Held: held}, true, false, ""},
 		{&Refusal{Reason: ErrExists}, true, false, ""},
-		{&Refusal{Reason: ErrRepeatableETag}, true, false, ""},
+		{&Refusal{Reason: ErrRepeatableETag}, false, false, " (after a lost response: down)"},
 		{&Refusal{Reason: ErrUnfenced}, false, false, " (after a lost response: down)"},
 		{ErrDenied, false, false, " (after a lost response: down)"},
 		{&gaveUp{3, errDown}, false, false, ""}, // it names the lost answer itself
