@@ -26,13 +26,19 @@ type BrokenLease struct {
 //
 // If another token holds the lease by now, the error is [ErrLeaseHeld], and nothing changes.
 // If the claim fails, the lease is released all the same, and the result has the token. Other
-// errors are those of [Acquire]. The options Wait, Resume and TakeOver are ignored.
+// errors are those of [guard.CheckNoEvents] and [Acquire].
+// The options Wait, Resume and TakeOver are ignored.
 func BreakLease(ctx context.Context, store LeaseStore, holder guard.Token, opts LeaseOptions) (b BrokenLease, err error) {
 	if holder.IsZero() {
 		return b, fmt.Errorf("%w: breaking a lease needs its holder's token", guard.ErrInvalid)
 	}
 	if r, err := store.Lease(ctx, holder.Scope()); err != nil || r.Free() {
 		return b, err
+	}
+	if opts.Guard != nil && holder.Home() == "" {
+		if err := guard.CheckNoEvents(ctx, store, holder.Scope()); err != nil {
+			return b, err
+		}
 	}
 	opts.Wait = -1
 	opts.Resume = guard.Token{}

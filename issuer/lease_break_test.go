@@ -203,3 +203,19 @@ func ExampleBreakLease() {
 	// <nil>
 	// stale token 1 for s3://bucket/late: scope nightly is claimed with 2
 }
+
+// The break's claim would fence out the event.
+func TestBreakLeaseInAWorkersScope(t *testing.T) {
+	withHungJob(t, func(j *hungJob) {
+		if j.leases != issuer.ExclusiveIssuer(j.local) || j.lease.Token().Home() != "" {
+			return // such a scope has no events
+		}
+		_, err := j.local.IssueFor(j.Context(), "job", "event")
+		j.is(err, nil)
+		_, err = issuer.BreakLease(j.Context(), j.leases, j.lease.Token(), issuer.LeaseOptions{Guard: j.newGuard("bob")})
+		j.is(err, guard.ErrScopeMismatch)
+		if j.record().Token != j.lease.Token() {
+			j.Error("the lease has changed hands")
+		}
+	})
+}

@@ -7,7 +7,6 @@ import (
 	"iter"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -30,7 +29,8 @@ func newAdoptCommand(a *app) *command {
 		Long: `Adopt adds a fence record (the metadata that holds a fencing token) to an object that was
 written without s3fence, so that a shared scope can replace it. In an exclusive scope,
 such as one given as a URL, objects don't need to be adopted. Adopt skips an object that
-already has a token from the same counter.
+already has a token from the same counter. It refuses a scope that a worker uses, because
+the worker's pending events would fail; let the worker's own writes adopt instead.
 
 The content, content headers, metadata, tags and storage class stay the same. The ETag and
 the modification time change. If the old ETag was the object's MD5, it is saved as the
@@ -97,11 +97,10 @@ read, adopt handles the rest and exits with code 20.`,
 				return err
 			}
 		}
-		var checked sync.Once
 		return runVerb(c.Context(), a, verb{
 			op: "adopt", doing: "adopting", dryRun: o.DryRun, opts: guard.PutOptions{SSE: o.SSE, SSEKMSKeyID: o.SSEKMSKeyID},
+			check: func(ctx context.Context, _ *guard.Guard, _ location) error { return a.scope.CheckNoEvents(ctx) },
 			write: func(ctx context.Context, g *guard.Guard, tok guard.Token, key string) (guard.Result, error) {
-				checked.Do(func() { warnOfEvents(ctx, a, tok) })
 				return g.Adopt(ctx, tok, key, &o)
 			},
 			keys: func(ctx context.Context, g *guard.Guard, key string) iter.Seq2[string, error] {
@@ -117,17 +116,6 @@ read, adopt handles the rest and exits with code 20.`,
 	}
 	c.everydayFlags("dryrun", "exclude", "include", "recursive")
 	return c
-}
-
-// warnOfEvents warns if a worker uses the scope, since an adoption puts a new number on old content.
-func warnOfEvents(ctx context.Context, a *app, tok guard.Token) {
-	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
-	defer cancel()
-	if a.scope.HasEvents(ctx, tok) {
-		a.log.WarnContext(ctx, "a worker uses this scope, and its pending events will fail for an adopted key "+
-			"until you write the right output there with s3fence put; "+
-			"with PutOptions.Adopt, the worker replaces plain objects by itself", "scope", tok.Scope())
-	}
 }
 
 // sourceKeys yields the keys that an upload of dir to prefix would write. If part of dir can't be read, it ends

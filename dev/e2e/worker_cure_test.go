@@ -65,7 +65,13 @@ func TestWorkerCureAfterAnAdoption(t *testing.T) {
 		}
 	}
 	deliver("", guard.ErrUnfenced)
-	shell("s3fence adopt --scope reports s3://reports/today.txt")
+	tok, err := l.Issue(t.Context(), "reports")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := guard.New(store, nil).Adopt(t.Context(), tok, "today.txt", nil); err != nil {
+		t.Fatal(err)
+	}
 	deliver("", guard.ErrStale)
 	shell("echo right >today.txt\n" + workerCure(t, "put"))
 	deliver(worker.Superseded, nil)

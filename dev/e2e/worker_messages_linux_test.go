@@ -36,7 +36,7 @@ func workersSite(t *testing.T, name string) (env []string, table *issuer.DynamoD
 	return env, table
 }
 
-func TestAdoptWarnsInAWorkersScope(t *testing.T) {
+func TestAdoptAndClaimAreRefusedInAWorkersScope(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	const bucket = "adopt-events"
@@ -46,12 +46,15 @@ func TestAdoptWarnsInAWorkersScope(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		adopt := func(warnings int, flags ...string) {
+		ends := func(code int, args ...string) {
 			t.Helper()
-			said := says(t, env, 0, slices.Concat([]string{"adopt", "-r", "--accept-repeatable-etag", "s3://" + bucket}, flags)...)
-			if strings.Count(said, "PutOptions.Adopt") != warnings {
-				t.Errorf("%v: want %d warnings in:\n%s", flags, warnings, said)
+			if said := says(t, env, code, args...); code != 0 && !strings.Contains(said, "a worker uses it") {
+				t.Errorf("%v:\n%s", args, said)
 			}
+		}
+		adopt := func(code int, flags ...string) {
+			t.Helper()
+			ends(code, slices.Concat([]string{"adopt", "-r", "--accept-repeatable-etag", "s3://" + bucket}, flags)...)
 		}
 		adopt(0, "--dryrun", "--scope", "reports")
 		if _, err := iss.IssueFor(t.Context(), "reports", "event"); err != nil {
@@ -59,9 +62,13 @@ func TestAdoptWarnsInAWorkersScope(t *testing.T) {
 		}
 		says(t, env, 0, "init", "--scope", "other")
 		adopt(0, "--dryrun", "--scope", "other")
-		adopt(1, "--dryrun", "--scope", "reports")
-		adopt(1, "--dryrun", "--token", strings.TrimSpace(says(t, env, 0, "token", "issue", "-q", "--scope", "reports")))
-		adopt(1, "--scope", "reports")
+		adopt(14, "--dryrun", "--scope", "reports")
+		adopt(14, "--dryrun", "--token", strings.TrimSpace(says(t, env, 0, "token", "issue", "-q", "--scope", "reports")))
+		adopt(14, "--scope", "reports")
+		ends(14, "adopt", "--scope", "reports", "s3://"+bucket+"/a")
+		ends(14, "claim", "--scope", "reports", "s3://"+bucket)
+		ends(14, "run", "--scope", "reports", "--root", "s3://"+bucket, "--", "true")
+		ends(14, "serve", "--scope", "reports", "--listen", "127.0.0.1:0", "--credentials-file", t.TempDir()+"/credentials", "s3://"+bucket)
 	}
 	t.Run("embedded", func(t *testing.T) {
 		dir := t.TempDir()

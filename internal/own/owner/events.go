@@ -6,23 +6,33 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// An eventRecorder stores the tokens of a worker's events.
-type eventRecorder interface {
-	HasEvents(ctx context.Context, scope string) (bool, error)
-}
-
-// HasEvents reports whether the scope, of which tok is a token, is known to have issued tokens for a worker's
-// events. The result is used only for a warning, so errors count as false.
-func (s *Scope) HasEvents(ctx context.Context, tok guard.Token) bool {
+// CheckNoEvents is [guard.CheckNoEvents] for the scope. Only a shared scope with a counter can have events.
+func (s *Scope) CheckNoEvents(ctx context.Context) error {
+	exclusive := s.Exclusive() || s.Token.Home() != ""
+	numbered := s.Numbered() || s.Token.Issuer().Numbered()
 	mayLackIssuer := !s.Token.IsZero() && s.Site.IssuerIsImplicit // a supplied token needs no issuer
-	if tok.Home() != "" || tok.Issuer().Numbered() || mayLackIssuer {
-		return false
+	if exclusive || numbered || mayLackIssuer {
+		return nil
 	}
 	iss, err := s.Site.Issuer(ctx)
-	recorder, ok := iss.(eventRecorder)
-	if err != nil || !ok {
-		return false
+	if err != nil {
+		return err
 	}
-	has, err := recorder.HasEvents(ctx, s.Name)
-	return err == nil && has
+	return guard.CheckNoEvents(ctx, iss, s.Name)
+}
+
+// checkClaim refuses a claim through g that would fence out a worker's events. A token that has already
+// claimed the scope, or is stale, fences out nothing more.
+func (o *Owner) checkClaim(ctx context.Context, g *guard.Guard) error {
+	if o.Token.Home() != "" {
+		return nil
+	}
+	refusal := o.scope.CheckNoEvents(ctx)
+	if refusal == nil {
+		return nil
+	}
+	if claim, _ := g.Claimed(ctx, o.Token.Scope()); claim != nil && claim.Number >= o.Token.Number() {
+		return nil
+	}
+	return refusal
 }

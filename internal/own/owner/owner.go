@@ -46,6 +46,9 @@ func (o *Owner) Claim(ctx context.Context) error {
 		return nil
 	}
 	return o.claiming(ctx, func(ctx context.Context) (err error) {
+		if err := o.checkClaim(ctx, o.Guard); err != nil {
+			return err
+		}
 		o.Claimed, err = o.Guard.Claim(ctx, o.Token, &o.opts.Claim)
 		return err
 	})
@@ -67,6 +70,9 @@ func (o *Owner) ClaimUnlessOwner(ctx context.Context) error {
 // writes through g. next, unless nil, returns the sequence number of each write.
 func (o *Owner) Session(ctx context.Context, g *guard.Guard, next func(context.Context) (int64, error)) (s *guard.Session, err error) {
 	err = o.claiming(ctx, func(ctx context.Context) (err error) {
+		if err := o.checkClaim(ctx, g); err != nil {
+			return err
+		}
 		opts := guard.SessionOptions{Next: next}
 		// A lease's fresh token can't have claimed the scope, unless its counter was rolled back.
 		mayHave := !o.Fresh || o.lease == nil || g != o.Guard
