@@ -27,9 +27,9 @@ type ClaimOptions struct {
 // the others. Their writes are ordered by the objects' fence records alone.
 //
 // An exclusive scope has no such limitation. There Claim returns only when no request of a previous
-// owner can be applied any more (see Options.Waiting), so call it before reading or listing. A
-// previous owner that is still running hands over in about a second. A claim with the current owner's
-// number joins that owner, with the outcome [AlreadyApplied].
+// owner can be applied any more (see Options.Waiting). [Guard.Issue] makes that claim itself. With a token
+// from anywhere else, call Claim before reading or listing. A previous owner that is still running hands over in
+// about a second. A claim with the current owner's number joins that owner, with the outcome [AlreadyApplied].
 func (g *Guard) Claim(ctx context.Context, tok Token, opts *ClaimOptions) (Result, error) {
 	var o ClaimOptions
 	if opts != nil {

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+
+	"github.com/s3fence/s3fence/internal/base/claimlater"
 )
 
 // SessionOptions configure a Session. The zero value of each field means its default.
@@ -43,7 +45,7 @@ type Session struct {
 // [ErrIssuerRefuses]. If a newer owner claims first, it is [ErrStale]. Other errors are those of the
 // issuer and of [Guard.Claim].
 func (g *Guard) OpenSession(ctx context.Context, iss Issuer, scope string, opts *SessionOptions) (*Session, error) {
-	tok, err := g.Issue(ctx, iss, scope)
+	tok, err := g.Issue(claimlater.With(ctx), iss, scope) // ResumeSession checks opts first
 	if err != nil {
 		return nil, err
 	}

@@ -48,19 +48,18 @@ writes of jobs that started earlier.`,
 	c.add("", a.declare(traits.Command{Scope: traits.TakesToken, IssuesToken: true}, &cobra.Command{
 		Use:   "issue",
 		Short: "Issue a new token for --scope and print it",
-		Long: `Issue prints a token with the next number from the counter of --scope. If the scope is a
-URL, issue also claims it, and prints the token once the previous owner can no longer
-write. In a numbered scope, issue claims the scope with --number; a named numbered scope
-also needs --root.
+		Long: `Issue prints a token with the next number from the counter of --scope. If the scope is
+exclusive, as every URL is, issue also claims it, and prints the token once the previous
+owner can no longer write. In a numbered scope, issue claims the scope with --number; a
+named numbered scope also needs --root.
 
 An exclusive scope's counter records the scope's root, and issues no token while the lease
 is held. Inside "s3fence run", asking for the run's own scope returns the run's token
 instead of a new one.
 
-Older tokens can still write until the new token has claimed the scope. In a named scope,
-therefore, run "s3fence claim" with the token before you read any data. With --root or
-S3FENCE_ROOT, issue compares the new number with the highest token claimed under that
-root, and fails if the counter was rolled back.`,
+In a shared scope, a token from the counter fences out nobody. With --root or S3FENCE_ROOT,
+issue compares the new number with the highest token claimed under that root, and fails if
+the counter was rolled back.`,
 		Example: `  # 1. keep the token in a variable; in a shared file, an older run could read a newer run's token
   TOKEN=$(s3fence token issue --scope s3://bucket/reports/)
 
@@ -110,12 +109,8 @@ func tokenIssue(ctx context.Context, a *app) error {
 		return err
 	}
 	o, err := a.take(ctx, a.scope, g, owner.Options{})
-	switch {
-	case err != nil, a.scope.Numbered():
-	case a.scope.URL != "":
+	if err == nil && a.scope.Exclusive() {
 		err = o.Claim(ctx)
-	case a.scope.Exclusive(): // a scheduler may get tokens in advance, which must not fence out the running owner
-		a.site.Notef("%s", a.invocation("").Offer("hint: older tokens can still write; to fence them out before you read", "claim", "--token", o.Token.String()))
 	}
 	if err != nil {
 		return err

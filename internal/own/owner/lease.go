@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/claimlater"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/issuer"
@@ -59,7 +60,7 @@ func (o *Owner) takeLease(ctx context.Context) error {
 	case o.Guard == nil || claimedByCounter(fence): // the lease compares the counter with the fence
 		_, err = o.acquire(ctx)
 	default:
-		_, err = o.Guard.Issue(ctx, issueFunc(o.acquire), s.Name)
+		_, err = o.Guard.Issue(claimlater.With(ctx), issueFunc(o.acquire), s.Name)
 	}
 	return err
 }

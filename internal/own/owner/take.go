@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/claimlater"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/store/owned"
@@ -165,7 +166,7 @@ func (o *Owner) issueFrom(ctx context.Context, iss guard.Issuer) (guard.Token, e
 	if o.Guard == nil {
 		return iss.Issue(ctx, o.scope.Name)
 	}
-	return o.Guard.Issue(ctx, iss, o.scope.Name)
+	return o.Guard.Issue(claimlater.With(ctx), iss, o.scope.Name)
 }
 
 // issueAbove takes a token, and compares it with fence, which saves the Guard's read of the fence. Only a token
