@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/base/lostscope"
 )
 
 // DownloadOptions configure a Download. The zero value of each field means its default.
@@ -189,7 +190,7 @@ func (d *download) whole(ctx context.Context, info *Info, body io.ReadCloser) er
 		}
 		return nil
 	case ctx.Err() != nil:
-		return err
+		return lostscope.Explain(ctx, err)
 	case classify(err) == final:
 		return err
 	}

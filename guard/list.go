@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/base/lostscope"
 )
 
 // WalkOptions say what a Guard lists. The zero value of each field means its
@@ -73,7 +74,7 @@ func (g *Guard) Walk(ctx context.Context, prefix string, opts *WalkOptions) iter
 			}
 		}
 		if err := ctx.Err(); err != nil {
-			yield(Info{}, fmt.Errorf("list %s: %w", g.store.URL(prefix), err))
+			yield(Info{}, fmt.Errorf("list %s: %w", g.store.URL(prefix), lostscope.Explain(ctx, err)))
 		}
 	}
 }

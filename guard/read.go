@@ -9,6 +9,7 @@ import (
 	"math"
 
 	"github.com/s3fence/s3fence/internal/base/minattempt"
+	"github.com/s3fence/s3fence/internal/base/lostscope"
 	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
@@ -188,7 +189,7 @@ func (c *call) get(ctx context.Context, key string, floor Floor, part ReadOption
 	}
 	for {
 		if err := ctx.Err(); err != nil {
-			return nil, err
+			return nil, lostscope.Explain(ctx, err)
 		}
 		c.requests++
 		obj, body, err := c.g.store.Get(ctx, key, part)

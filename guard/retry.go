@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/base/lostscope"
 )
 
 // ErrThrottled is part of a [Store]'s error if the store asks for fewer requests. It does not say
@@ -81,7 +82,7 @@ type call struct {
 // cause itself if it is permanent or has occurred too often, or the context's error.
 func (c *call) pause(ctx context.Context, cause error) error {
 	if err := ctx.Err(); err != nil {
-		return canceled(err, cause)
+		return lostscope.Explain(ctx, canceled(err, cause))
 	}
 	if classify(cause) == final && !c.outlasts(ctx, cause) {
 		return cause
@@ -97,7 +98,7 @@ func (c *call) pause(ctx context.Context, cause error) error {
 		c.g.log.WarnContext(ctx, "the store is throttling requests; still trying", "error", cause)
 	}
 	if err := sleep(ctx, c.g.options.Backoff(*n)); err != nil {
-		return canceled(err, cause)
+		return lostscope.Explain(ctx, canceled(err, cause))
 	}
 	return nil
 }
@@ -176,20 +177,20 @@ func canceled(err, cause error) error {
 	return fmt.Errorf("%w (before that: %w)", err, cause)
 }
 
-// endOf returns ctx.Err(), with the cause if that is a lost lease. Any other cause may be the error of another call,
-// as under errgroup.
+// endOf returns ctx.Err(), with the cause if that is a lost lease or the loss of an Owner's scope. Any other cause may be
+// the error of another call, as under errgroup.
 func endOf(ctx context.Context) error {
 	if cause := context.Cause(ctx); errors.Is(cause, ErrLeaseLost) {
 		return fmt.Errorf("%w: %w", ctx.Err(), cause)
 	}
-	return ctx.Err()
+	return lostscope.Explain(ctx, ctx.Err())
 }
 
 // head observes an object and retries transient errors. A missing object is ErrNotFound.
 func (c *call) head(ctx context.Context, key string, opts HeadOptions) (Object, error) {
 	for {
 		if err := ctx.Err(); err != nil {
-			return Object{}, err
+			return Object{}, lostscope.Explain(ctx, err)
 		}
 		c.requests++
 		obj, err := c.g.store.Head(ctx, key, opts)

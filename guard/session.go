@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/s3fence/s3fence/internal/base/claimlater"
+	"github.com/s3fence/s3fence/internal/base/lostscope"
 )
 
 // SessionOptions configure a Session. The zero value of each field means its default.
@@ -140,7 +141,7 @@ func (s *Session) next(ctx context.Context, key string, sequence *int64, do func
 	}
 	unlock, err := s.lock(ctx, key)
 	if err != nil {
-		return err
+		return lostscope.Explain(ctx, err)
 	}
 	defer unlock()
 	if *sequence, err = s.take(ctx); err != nil {
@@ -148,7 +149,7 @@ func (s *Session) next(ctx context.Context, key string, sequence *int64, do func
 	}
 	err = do()
 	s.noteLoss(err)
-	return err
+	return lostscope.Explain(ctx, err)
 }
 
 // A lossObserver is an [Observer] that also learns when a newer owner has caused the refusal of a session's

@@ -14,6 +14,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/lostscope"
 )
 
 // The checksums that a store may keep, cheapest first.
@@ -145,7 +146,7 @@ type contextBody struct {
 func (b contextBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	if err != nil && err != io.EOF && b.ctx.Err() != nil && !errors.Is(err, guard.ErrLeaseLost) {
-		err = b.ctx.Err()
+		err = lostscope.Explain(b.ctx, b.ctx.Err())
 	}
 	return n, err
 }

@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/lostscope"
 	"github.com/s3fence/s3fence/internal/base/crccheck"
 	"github.com/s3fence/s3fence/internal/base/pool"
 )
@@ -298,7 +299,7 @@ func (p *publication) send(ctx context.Context) error {
 	if cause := context.Cause(ctx); errors.Is(err, ctx.Err()) && p.isLoss(cause) {
 		err = fmt.Errorf("%w: %w", err, cause)
 	}
-	return fmt.Errorf("nothing was committed: %w", err)
+	return fmt.Errorf("nothing was committed: %w", lostscope.Explain(ctx, err))
 }
 
 // isLoss reports whether the cause of a cancellation says that the publisher no longer owns the scope.

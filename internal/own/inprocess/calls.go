@@ -18,6 +18,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/lostscope"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
@@ -64,14 +65,15 @@ func checkEndpoint(ctx context.Context, in middleware.FinalizeInput, next middle
 
 func writes(r *http.Request) bool { return r.Method != http.MethodGet && r.Method != http.MethodHead }
 
-// nameLateWrite adds the reason why ownership has ended, if it has, to the error of a write.
+// nameLateWrite adds the reason why ownership has ended, if it has, to the error of a write. A read
+// gets it only if that has cancelled the read.
 func (c *calls) nameLateWrite(
 	ctx context.Context, in middleware.BuildInput, next middleware.BuildHandler,
 ) (middleware.BuildOutput, middleware.Metadata, error) {
 	out, metadata, err := next.HandleBuild(ctx, in)
 	r, ok := in.Request.(*smithyhttp.Request)
 	if err == nil || !ok || !writes(r.Request) {
-		return out, metadata, err
+		return out, metadata, lostscope.Explain(ctx, err)
 	}
 	late := lateError{error: err, why: c.gateway.Late()}
 	answer, answered := errors.AsType[smithy.APIError](err)

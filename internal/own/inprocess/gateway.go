@@ -54,7 +54,7 @@ func (gw *Gateway) Late() error {
 	// The cause of a cut-off can be that an outer owner was closed.
 	cause := context.Cause(gw.held.Context())
 	if errors.Is(cause, sentinel.ErrCutOff) || (cause != nil && !errors.Is(cause, owner.ErrClosed)) {
-		return Show(cause, gw.scope)
+		return Cause(cause, gw.scope)
 	}
 	if gw.closed.Load() {
 		return errClosed

@@ -2,10 +2,28 @@ package inprocess
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/store/sdkerr"
+	"github.com/s3fence/s3fence/internal/own/owner"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/base/lostscope"
 )
+
+// Cause returns why an owner's context has ended, in the form in which its calls report that. url is the scope as
+// it was passed to Own. An owner whose lease was taken over is stale too, whichever it has noticed first.
+func Cause(why error, url string) error {
+	why = Show(why, url)
+	switch {
+	case errors.Is(why, owner.ErrClosed), errors.Is(why, sentinel.ErrCutOff):
+		return why
+	case errors.Is(why, sentinel.ErrReplaced):
+		why = sdkerr.Worded(why.Error(), errors.Join(why, guard.ErrStale))
+	}
+	return lostscope.Mark(why)
+}
 
 // A Loss observes an owner's Guards, and keeps the first refusal that a newer owner has caused in one of
 // their sessions.
