@@ -18,6 +18,8 @@ type Hold struct {
 	// Wait is how long to wait for a lease that is held. TakeOver seizes the lease instead.
 	Wait     time.Duration
 	TakeOver bool
+	// TakeReleased is as in [Lease].
+	TakeReleased bool
 }
 
 // Plan returns the options of [Scope.Take] for a program that holds the scope: it takes the lease, or watches
@@ -34,7 +36,7 @@ func (s *Scope) Plan(ctx context.Context, h Hold) (opts Options, err error) {
 	case s.Numbered():
 		opts.Watch = ttl / 3
 	default:
-		opts.Lease = &Lease{TTL: ttl, Wait: h.Wait}
+		opts.Lease = &Lease{TTL: ttl, Wait: h.Wait, TakeReleased: h.TakeReleased}
 		if h.TakeOver {
 			opts.Lease.TakeOver, err = s.toDisplace(ctx)
 		}

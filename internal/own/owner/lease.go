@@ -19,11 +19,14 @@ import (
 	"github.com/s3fence/s3fence/issuer"
 )
 
-// A Lease says how to take the lease. The fields are those of [issuer.LeaseOptions].
+// A Lease says how to take the lease. Most fields are those of [issuer.LeaseOptions].
 type Lease struct {
 	TTL, Wait time.Duration
 	TakeOver  guard.Token
 	OnLapse   func(lapsed bool)
+	// TakeReleased also takes a lease that its holder has released after the Wait. By default that is
+	// ErrLeaseHeld, so that a job which starts on two hosts runs once.
+	TakeReleased bool
 }
 
 // Me returns the user and the host of this process.
@@ -85,6 +88,10 @@ func (o *Owner) acquire(ctx context.Context) (guard.Token, error) {
 	wait := leaseWait{scope: s, timeout: l.Wait}
 	opts.Waiting = func(held issuer.LeaseRecord) { wait.note(ctx, held) }
 	o.lease, err = issuer.Acquire(o.ctx, leases, s.Name, opts)
+	for l.TakeReleased && wasReleased(err) {
+		opts.Wait = -1
+		o.lease, err = issuer.Acquire(o.ctx, leases, s.Name, opts)
+	}
 	if err == nil {
 		o.Token = o.lease.Token()
 		o.ctx = o.lease.Context()
@@ -93,6 +100,12 @@ func (o *Owner) acquire(ctx context.Context) (guard.Token, error) {
 		err = wait.endedBy(ctx.Err())
 	}
 	return o.Token, err
+}
+
+// wasReleased reports whether err refuses a lease whose holder has released it.
+func wasReleased(err error) bool {
+	held, ok := errors.AsType[*issuer.LeaseError](err)
+	return ok && held.Reason == issuer.ErrLeaseHeld && held.Holder.Released
 }
 
 // releaseLease releases the lease. It waits for an outage only until the lease has expired by itself.
