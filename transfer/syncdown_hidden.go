@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/lostscope"
 	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/store/hidden"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
@@ -93,5 +94,5 @@ func forEach[T any](ctx context.Context, concurrency int, items iter.Seq[T], do 
 			return err
 		}
 	}
-	return ctx.Err()
+	return lostscope.Explain(ctx, ctx.Err())
 }

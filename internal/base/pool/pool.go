@@ -7,6 +7,8 @@ import (
 	"iter"
 	"sync"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/base/lostscope"
 )
 
 // MaxConcurrency caps any concurrency that a caller asks for, because queues of that length are allocated
@@ -101,7 +103,7 @@ func (r *run[T, R]) feed(ctx context.Context, items iter.Seq2[T, error]) {
 			if atOnce = r.window.enter(weight, r.left); atOnce == 0 {
 				return
 			}
-			err = cmp.Or(ctx.Err(), r.breaker.err())
+			err = cmp.Or(lostscope.Explain(ctx, ctx.Err()), r.breaker.err())
 		}
 		if err != nil {
 			r.results <- result[R]{err: err}
