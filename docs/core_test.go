@@ -65,7 +65,6 @@ func TestCoreExists(t *testing.T) {
 type exception struct{ where, names, why string }
 
 var exceptions = []exception{
-	{"s3store/owner.go", "PutObject CompleteMultipartUpload DeleteObject", "adds the bucket's account to the requests of the core, and makes none itself"},
 	{"guard/owner_list.go", "Put", "the list of owners under .s3fence/, which no token protects"},
 	{"guard/publish/garbage.go", "Delete", "a file that no manifest can name any more, at a key that nobody writes twice"},
 	{"issuer/lease_s3.go", "DeleteVersion", "replaced versions of a counter, under .s3fence/"},

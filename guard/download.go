@@ -12,8 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/base/lostscope"
+	"github.com/s3fence/s3fence/internal/base/pool"
 )
 
 // DownloadOptions configure a Download. The zero value of each field means its default.

@@ -7,8 +7,8 @@ import (
 	"iter"
 	"sync"
 
-	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/base/lostscope"
+	"github.com/s3fence/s3fence/internal/base/pool"
 )
 
 // WalkOptions say what a Guard lists. The zero value of each field means its

@@ -8,8 +8,8 @@ import (
 	"io"
 	"math"
 
-	"github.com/s3fence/s3fence/internal/base/minattempt"
 	"github.com/s3fence/s3fence/internal/base/lostscope"
+	"github.com/s3fence/s3fence/internal/base/minattempt"
 	"github.com/s3fence/s3fence/internal/base/rules"
 )
 

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/lostscope"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
 // ErrThrottled is part of a [Store]'s error if the store asks for fewer requests. It does not say

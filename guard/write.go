@@ -3,8 +3,8 @@ package guard
 import (
 	"context"
 
-	"github.com/s3fence/s3fence/internal/base/storefault"
 	"github.com/s3fence/s3fence/internal/base/lostscope"
+	"github.com/s3fence/s3fence/internal/base/storefault"
 )
 
 // write performs the write that spec describes: every guarded write goes through here.

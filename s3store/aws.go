@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"strings"
 	"sync"
-	"sync/atomic"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -16,42 +15,17 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/store/address"
-	"github.com/s3fence/s3fence/internal/store/sdkcall"
 )
-
-// S3API is the subset of *s3.Client that a [Store] uses.
-type S3API interface {
-	HeadObject(context.Context, *s3.HeadObjectInput, ...func(*s3.Options)) (*s3.HeadObjectOutput, error)
-	GetObject(context.Context, *s3.GetObjectInput, ...func(*s3.Options)) (*s3.GetObjectOutput, error)
-	PutObject(context.Context, *s3.PutObjectInput, ...func(*s3.Options)) (*s3.PutObjectOutput, error)
-	GetObjectTagging(context.Context, *s3.GetObjectTaggingInput, ...func(*s3.Options)) (*s3.GetObjectTaggingOutput, error)
-	ListObjectsV2(context.Context, *s3.ListObjectsV2Input, ...func(*s3.Options)) (*s3.ListObjectsV2Output, error)
-	ListObjectVersions(context.Context, *s3.ListObjectVersionsInput, ...func(*s3.Options)) (*s3.ListObjectVersionsOutput, error)
-	CreateMultipartUpload(context.Context, *s3.CreateMultipartUploadInput, ...func(*s3.Options)) (*s3.CreateMultipartUploadOutput, error)
-	UploadPart(context.Context, *s3.UploadPartInput, ...func(*s3.Options)) (*s3.UploadPartOutput, error)
-	UploadPartCopy(context.Context, *s3.UploadPartCopyInput, ...func(*s3.Options)) (*s3.UploadPartCopyOutput, error)
-	CompleteMultipartUpload(context.Context, *s3.CompleteMultipartUploadInput, ...func(*s3.Options)) (*s3.CompleteMultipartUploadOutput, error)
-	AbortMultipartUpload(context.Context, *s3.AbortMultipartUploadInput, ...func(*s3.Options)) (*s3.AbortMultipartUploadOutput, error)
-	ListMultipartUploads(context.Context, *s3.ListMultipartUploadsInput, ...func(*s3.Options)) (*s3.ListMultipartUploadsOutput, error)
-	DeleteObject(context.Context, *s3.DeleteObjectInput, ...func(*s3.Options)) (*s3.DeleteObjectOutput, error)
-	GetBucketVersioning(context.Context, *s3.GetBucketVersioningInput, ...func(*s3.Options)) (*s3.GetBucketVersioningOutput, error)
-	GetBucketEncryption(context.Context, *s3.GetBucketEncryptionInput, ...func(*s3.Options)) (*s3.GetBucketEncryptionOutput, error)
-}
-
-var _ S3API = (*s3.Client)(nil)
 
 // A Store is a bucket accessed through an aws-sdk-go-v2 client. It implements
 // [guard.Store] and is safe for concurrent use.
 type Store struct {
 	bucket
 	*origin
-	client    S3API
-	protector sdkcall.Protector
+	client *s3.Client
 	// head and put are the endpoints of the two requests of a small write.
-	head, put   *endpoint
-	annotations annotationLister      // nil if the client can't list annotations
-	limits      atomic.Bool           // the client is known to pass on per-call options
-	forMany     *func() s3.HTTPClient // see keepingConnections; a pointer keeps Store comparable
+	head, put *endpoint
+	forMany   *func() s3.HTTPClient // see keepingConnections; a pointer keeps Store comparable
 }
 
 // origin is an alias, so that the embedded field is unexported.
@@ -64,15 +38,12 @@ var (
 
 // New returns a store for bucket that uses the caller's client. It sends nothing. opts may be nil.
 //
-// The client's retry settings are ignored: each call tells the SDK not to retry.
-func New(client S3API, bucket string, opts *Options) *Store {
+// The client's retry settings are ignored: each call tells the SDK not to retry. To add headers, logs or
+// traces, give the client middleware.
+func New(client *s3.Client, bucket string, opts *Options) *Store {
 	s := &Store{bucket: newBucket(bucket, opts), client: client, head: fixedEndpoint(client), put: fixedEndpoint(client)}
 	s.origin = address.NewOrigin(s.endpoint)
-	s.annotations, _ = client.(annotationLister)
 	s.forMany = new(sync.OnceValue(func() s3.HTTPClient { return keepingConnections(client) }))
-	if owner := s.opts.ExpectedBucketOwner; owner != "" {
-		s.client = ownerClient{client, &owner}
-	}
 	return s
 }
 

@@ -21,26 +21,29 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/base/storefault"
+	"github.com/s3fence/s3fence/internal/store/sdkcall"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
 // An awsCall tracks one request through the AWS SDK's middleware.
 type awsCall struct {
 	requestTracker
-	limit           guard.Limit
-	form            *payloadForm  // set if there is a limit
-	client          s3.HTTPClient // replaces the caller's HTTP client, if set
-	entered, handed bool
-	home            string       // the client's region
-	ended           func() error // whether the caller's context is done
-	credentials     aws.CredentialsProvider
-	sent            http.Header    // the request's headers, as the SDK signed them
-	response        *http.Response // nil if none has arrived
-	unsignedBody    bool           // see answer.unsignedBody
+	limit        guard.Limit
+	form         *payloadForm  // set if there is a limit
+	client       s3.HTTPClient // replaces the caller's HTTP client, if set
+	signatures   *signatureWatch
+	owner        string // the expected bucket owner
+	handed       bool
+	home         string       // the client's region
+	ended        func() error // whether the caller's context is done
+	credentials  aws.CredentialsProvider
+	sent         http.Header    // the request's headers, as the SDK signed them
+	response     *http.Response // nil if none has arrived
+	unsignedBody bool           // see answer.unsignedBody
 }
 
 func (s *Store) newCall(ctx context.Context) *awsCall {
-	c := &awsCall{requestTracker: requestTracker{host: s.host}, ended: ctx.Err}
+	c := &awsCall{requestTracker: requestTracker{host: s.host}, signatures: s.signatures, owner: s.opts.ExpectedBucketOwner, ended: ctx.Err}
 	if pool.Runs(ctx) {
 		c.client = (*s.forMany)()
 	}
@@ -55,10 +58,9 @@ func (s *Store) newLimitedCall(ctx context.Context, l guard.Limit, form *payload
 	return c
 }
 
-// notSent is reliable only if the client passed on our middleware. A client that wraps the
-// SDK's and drops the options hides what was sent.
+// notSent reports whether the request has certainly not left this machine.
 func (c *awsCall) notSent(err error) bool {
-	return (c.entered && !c.handed) || c.requestTracker.notSent(err)
+	return !c.handed || c.requestTracker.notSent(err)
 }
 
 // options limits a call to one attempt, and notices when the request leaves the SDK; by
@@ -71,11 +73,14 @@ func (c *awsCall) options(o *s3.Options) {
 	if c.client != nil {
 		o.HTTPClient = c.client
 	}
+	o.HTTPClient = c.signatures.client(o.HTTPClient)
 	if !c.limit.IsZero() {
 		limitTo(c.limit, c.form, o)
 	}
+	if c.owner != "" {
+		expectOwner(c.owner, o)
+	}
 	o.APIOptions = append(slices.Clip(o.APIOptions), func(stack *middleware.Stack) error {
-		c.entered = true
 		skipEmptyBodies(stack)
 		return stack.Deserialize.Add(middleware.DeserializeMiddlewareFunc("s3fenceSending",
 			func(ctx context.Context, in middleware.DeserializeInput, next middleware.DeserializeHandler) (
@@ -154,16 +159,16 @@ func (s *Store) readAnswer(o op, err error, c *awsCall) answer {
 // failure: it slows a throttled transfer down, drops credentials that were read from a half-written file, and
 // lets [bucket.fail] record a quirk or a failed host lookup.
 func (s *Store) failWith(o op, key string, err error, c *awsCall, a answer, features string) error {
-	if errors.As(err, new(smithy.InvalidParamsError)) {
+	if errors.As(err, new(smithy.InvalidParamsError)) || errors.Is(err, sdkcall.ErrChanged) {
 		return s.reject(o, key, err)
 	}
-	if c.handed || !c.entered {
+	if c.handed {
 		err = sdkerr.Brief(err)
 	}
 	if desc := a.header.Get("x-minio-error-desc"); desc != "" && !strings.Contains(a.message, strings.Trim(desc, `"`)) {
 		err = fmt.Errorf("%s: %w", strings.Trim(desc, `"`), err)
 	}
-	if c.entered && !c.handed && c.ended() == nil {
+	if !c.handed && c.ended() == nil {
 		// The SDK failed before sending, because of the region, credentials, endpoint or signature.
 		if c.home == "" {
 			err = fmt.Errorf("%w: %w", errNoRegion, err)
@@ -219,34 +224,13 @@ func (s *Store) failHead(ctx context.Context, key string, opts guard.HeadOptions
 	})
 }
 
-// checkLimits makes sure that the client passes on per-call options; otherwise a write
-// would be sent without a time limit. A client that wraps the SDK's may drop them. With
-// the SDK's own client, this sends nothing.
+// checkLimits refuses a write whose time limit l the client's transport would spoil.
 func (s *Store) checkLimits(ctx context.Context, o op, key string, l guard.Limit) error {
-	if l.IsZero() || s.limits.Load() {
-		return nil
-	}
-	asked := false
-	ask := middleware.InitializeMiddlewareFunc("s3fenceAsking",
-		func(context.Context, middleware.InitializeInput, middleware.InitializeHandler) (
-			middleware.InitializeOutput, middleware.Metadata, error,
-		) {
-			asked = true
-			return middleware.InitializeOutput{Result: &s3.HeadObjectOutput{}}, middleware.Metadata{}, nil
-		})
-	_, err := s.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &s.name, Key: &key}, func(o *s3.Options) {
-		o.APIOptions = append(slices.Clip(o.APIOptions), func(stack *middleware.Stack) error {
-			return stack.Initialize.Add(ask, middleware.Before)
-		})
+	return s.checkSignature(o, key, l, func() error {
+		head := s.newLimitedCall(ctx, l, new(payloadForm))
+		_, err := s.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &s.name, Key: &key, RequestPayer: s.payer()}, head.options)
+		return sdkerr.Brief(err)
 	})
-	switch {
-	case asked:
-		s.limits.Store(true)
-		return nil
-	case err != nil && ctx.Err() != nil:
-		return s.notSent(o, key, err)
-	}
-	return s.notSent(o, key, cannotSignLimit("the client does not pass on the options of a call; use an *s3.Client, or a wrapper that does"))
 }
 
 func (s *Store) payer() types.RequestPayer {

@@ -8,6 +8,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/store/sdkcall"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
@@ -64,9 +65,7 @@ func (s *Store) completeUpload(ctx context.Context, up guard.Upload, req guard.C
 		return guard.PutResult{}, err
 	}
 	c := s.newLimitedCall(ctx, req.Condition.Limit(), form)
-	out, err := s.client.CompleteMultipartUpload(ctx, in, c.options, s3.WithAPIOptions(sdkerr.RestoreCompletionStatus), s.protector.Protect(in, s.client))
-	s.checkSentLimit(ctx, "CompleteMultipartUpload", c, err)
-	s.warnOfSlowHead(ctx)
+	out, err := s.client.CompleteMultipartUpload(ctx, in, c.options, s3.WithAPIOptions(sdkerr.RestoreCompletionStatus), sdkcall.Protect)
 	if err == nil && aws.ToString(out.ETag) == "" {
 		err = errNoETag
 	}

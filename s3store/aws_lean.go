@@ -26,11 +26,10 @@ type endpoint struct {
 	known atomic.Pointer[smithyendpoints.Endpoint]
 }
 
-// fixedEndpoint returns nil if the endpoint can change. A wrapper or a custom resolver
+// fixedEndpoint returns nil if the endpoint can change. A custom resolver
 // may choose the endpoint by key, or rotate between several.
-func fixedEndpoint(client S3API) *endpoint {
-	c, ok := client.(*s3.Client)
-	if !ok || c == nil {
+func fixedEndpoint(c *s3.Client) *endpoint {
+	if c == nil {
 		return nil
 	}
 	o := c.Options()
@@ -86,9 +85,8 @@ func cloneEndpoint(e *smithyendpoints.Endpoint) *smithyendpoints.Endpoint {
 // keepingConnections returns a copy of the SDK's default HTTP client that keeps an idle connection
 // for each file that is transferred concurrently. The original keeps only ten. It returns nil if
 // the caller has chosen another client or another limit.
-func keepingConnections(client S3API) s3.HTTPClient {
-	c, ok := client.(*s3.Client)
-	if !ok || c == nil {
+func keepingConnections(c *s3.Client) s3.HTTPClient {
+	if c == nil {
 		return nil
 	}
 	b, ok := c.Options().HTTPClient.(*awshttp.BuildableClient)

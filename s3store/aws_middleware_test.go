@@ -132,15 +132,11 @@ func TestMiddlewareCannotRemoveTheGuard(t *testing.T) {
 	for name, own := range map[string]options{
 		"assigns metadata": {onInput("Metadata", func(f reflect.Value) { f.Set(reflect.ValueOf(map[string]string{"team": "a"})) })},
 		"mutates metadata": {onInput("Metadata", func(f reflect.Value) {
-			m := f.Interface().(map[string]string)
-			clear(m)
-			m["Fence-Token"] = "of the previous object"
+			clear(f.Interface().(map[string]string))
 		})},
 		"clears conditions": {
 			onInput("IfMatch", reflect.Value.SetZero), onInput("IfNoneMatch", reflect.Value.SetZero), onInput("CopySourceIfMatch", reflect.Value.SetZero),
 		},
-		"matches any ETag":      {smithyhttp.SetHeaderValue("If-Match", "*")},
-		"adds a second value":   {onHeader(false, func(h http.Header) { h["x-amz-meta-fence-token"] = []string{"other"} })},
 		"strips before signing": {onHeader(false, strip)},
 		"strips after signing":  {onHeader(true, strip)},
 		"strips last": {lastStep(func(r *smithyhttp.Request) error {
@@ -163,18 +159,51 @@ func TestMiddlewareCannotRemoveTheGuard(t *testing.T) {
 	}
 }
 
-// A teamClient is a wrapper that assigns the metadata of a PUT, and the ETag in its condition.
-type teamClient struct{ *s3.Client }
-
-func (c teamClient) PutObject(ctx context.Context, in *s3.PutObjectInput, opts ...func(*s3.Options)) (*s3.PutObjectOutput, error) {
-	in.Metadata = map[string]string{"team": "a"}
-	in.IfMatch = new(strings.Trim(*in.IfMatch, `"`)) // as old versions of Ceph need it
-	return c.Client.PutObject(ctx, in, opts...)
+func TestMiddlewareCannotChangeTheGuard(t *testing.T) {
+	h := guard.Headers{Metadata: map[string]string{guard.RecordKey: "record"}}
+	other := func(f reflect.Value) { f.Set(reflect.ValueOf(new(`"other"`))) }
+	put := func(s *s3store.Store) error {
+		_, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfMatch(`"e1"`).Within(longAgo), Headers: h})
+		return err
+	}
+	encode := onInput("Metadata", func(f reflect.Value) { f.Interface().(map[string]string)[guard.RecordKey] = "cmVjb3Jk" })
+	for name, c := range map[string]struct {
+		own   func(*middleware.Stack) error
+		write func(*s3store.Store) error
+	}{
+		"an encoded record":    {encode, put},
+		"a second record":      {onHeader(false, func(h http.Header) { h["x-amz-meta-fence-token"] = []string{"other"} }), put},
+		"any ETag":             {smithyhttp.SetHeaderValue("If-Match", "*"), put},
+		"an ETag, once signed": {onHeader(true, func(h http.Header) { h.Set("If-Match", `"other"`) }), put},
+		"an upload's record": {encode, func(s *s3store.Store) error {
+			_, err := s.CreateUpload(t.Context(), "k", guard.UploadRequest{Headers: h})
+			return err
+		}},
+		"a completion's ETag": {onInput("IfMatch", other), func(s *s3store.Store) error { return complete(t.Context(), s) }},
+		"a source's ETag": {onInput("CopySourceIfMatch", other), func(s *s3store.Store) error {
+			_, err := s.CopyPart(t.Context(), upload, 1, guard.CopySource{Key: "from", ETag: `"e1"`})
+			return err
+		}},
+		"a delete's ETag": {onInput("IfMatch", other), func(s *s3store.Store) error {
+			_, err := s.DeleteWithin(t.Context(), "k", guard.DeleteRequest{Limit: longAgo, ETag: `"e1"`})
+			return err
+		}},
+	} {
+		store := script(stored)
+		err := c.write(s3store.New(scriptedClient(store, c.own), "bucket", nil))
+		only(t, name, err, guard.ErrRejected)
+		if contains(t, err, "middleware has changed"); len(store.requests) > 0 {
+			t.Errorf("%s: sent %s", name, store.methods())
+		}
+	}
 }
 
 func TestOtherChangesOfAWriteAreKept(t *testing.T) {
-	c, last := compliant()
-	_, err := s3store.New(teamClient{c}, "bucket", nil).Put(t.Context(), "k", guard.PutRequest{
+	c, last := compliant(
+		onInput("Metadata", func(f reflect.Value) { f.Set(reflect.ValueOf(map[string]string{"team": "a"})) }),
+		onInput("IfMatch", func(f reflect.Value) { f.Set(reflect.ValueOf(new("e1"))) }), // as old versions of Ceph need it
+	)
+	_, err := s3store.New(c, "bucket", nil).Put(t.Context(), "k", guard.PutRequest{
 		Condition: guard.IfMatch(`"e1"`), Headers: guard.Headers{Metadata: map[string]string{guard.RecordKey: "record", "private": "x"}},
 	})
 	if err != nil {

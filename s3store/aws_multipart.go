@@ -20,6 +20,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/store/s3text"
+	"github.com/s3fence/s3fence/internal/store/sdkcall"
 )
 
 var errNoUploadID = errors.New("the store responded without an upload id")
@@ -69,7 +70,7 @@ func (s *Store) createUpload(ctx context.Context, key string, req guard.UploadRe
 			in.ChecksumAlgorithm = ""
 			in.ChecksumType = ""
 		}
-	}, s.protector.Protect(in, s.client))
+	}, sdkcall.Protect)
 	if err == nil && aws.ToString(out.UploadId) == "" {
 		err = errNoUploadID
 	}
@@ -154,7 +155,7 @@ func (s *Store) copyPart(ctx context.Context, up guard.Upload, number int, src g
 		in.CopySourceRange = aws.String(fmt.Sprintf("bytes=%d-%d", src.Offset, src.Offset+src.Size-1))
 	}
 	c := s.newCall(ctx)
-	out, err := s.client.UploadPartCopy(ctx, in, c.options, s.protector.Protect(in, s.client))
+	out, err := s.client.UploadPartCopy(ctx, in, c.options, sdkcall.Protect)
 	if err == nil && (out.CopyPartResult == nil || aws.ToString(out.CopyPartResult.ETag) == "") {
 		err = errNoETag
 	}

@@ -17,6 +17,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/store/sdkcall"
 )
 
 // Put writes an object, as specified by [guard.Store], in one PUT with a CRC that the
@@ -73,9 +74,7 @@ func (s *Store) putObject(ctx context.Context, key string, req guard.PutRequest,
 		if o.RequestChecksumCalculation == aws.RequestChecksumCalculationWhenRequired {
 			in.ChecksumAlgorithm = ""
 		}
-	}, sum.first, s.protector.Protect(in, s.client))
-	s.checkSentLimit(ctx, "PutObject", c, err)
-	s.warnOfSlowHead(ctx)
+	}, sum.first, sdkcall.Protect)
 	if sum.err != nil {
 		return guard.PutResult{}, s.notSent(opPut, key, sum.err)
 	}
@@ -104,8 +103,7 @@ func (s *Store) inputMetadata(ctx context.Context, h guard.Headers) map[string]s
 // above 16 MiB.
 type summed struct {
 	body guard.Body
-	// algorithm points to the input's algorithm, "" for no checksum. The SDK computes the
-	// checksum only if a wrapper drops per-call options.
+	// algorithm points to the input's algorithm, "" for no checksum.
 	algorithm *types.ChecksumAlgorithm
 
 	checksum guard.Checksum

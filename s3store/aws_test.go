@@ -59,31 +59,23 @@ func TestRangeOfOneVersion(t *testing.T) {
 	}
 }
 
-// A bucketClient is a user's mock that knows the bucket's settings.
-type bucketClient struct {
-	s3store.S3API
-	encryption *types.ServerSideEncryptionConfiguration
-}
-
-func (bucketClient) GetBucketVersioning(context.Context, *s3.GetBucketVersioningInput, ...func(*s3.Options)) (*s3.GetBucketVersioningOutput, error) {
-	return &s3.GetBucketVersioningOutput{}, nil
-}
-
-func (c bucketClient) GetBucketEncryption(context.Context, *s3.GetBucketEncryptionInput, ...func(*s3.Options)) (*s3.GetBucketEncryptionOutput, error) {
-	return &s3.GetBucketEncryptionOutput{ServerSideEncryptionConfiguration: c.encryption}, nil
-}
-
 // The default encryption is that of the first rule that has one.
 func TestDefaultEncryptionAmongRules(t *testing.T) {
-	rule := func(sse types.ServerSideEncryption, key string) types.ServerSideEncryptionRule {
-		return types.ServerSideEncryptionRule{ApplyServerSideEncryptionByDefault: &types.ServerSideEncryptionByDefault{SSEAlgorithm: sse, KMSMasterKeyID: &key}}
+	rule := func(sse, key string) string {
+		return "<Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>" + sse + "</SSEAlgorithm><KMSMasterKeyID>" + key +
+			"</KMSMasterKeyID></ApplyServerSideEncryptionByDefault></Rule>"
 	}
-	for want, c := range map[[2]string]*types.ServerSideEncryptionConfiguration{
-		{}:                      nil,
-		{"AES256", ""}:          {Rules: []types.ServerSideEncryptionRule{{}, rule("AES256", ""), rule("aws:kms", "team-key")}},
-		{"aws:kms", "team-key"}: {Rules: []types.ServerSideEncryptionRule{rule("aws:kms", " team-key\n")}},
+	for want, rules := range map[[2]string]string{
+		{}:                      "",
+		{"AES256", ""}:          "<Rule></Rule>" + rule("AES256", "") + rule("aws:kms", "team-key"),
+		{"aws:kms", "team-key"}: rule("aws:kms", " team-key\n"),
 	} {
-		if got, err := s3store.New(bucketClient{encryption: c}, "bucket", nil).Settings(t.Context()); err != nil || [2]string{got.DefaultSSE, got.DefaultKMSKeyID} != want {
+		store := serve(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Query().Has("encryption") && rules != "" {
+				io.WriteString(w, "<ServerSideEncryptionConfiguration>"+rules+"</ServerSideEncryptionConfiguration>")
+			}
+		})
+		if got, err := (client{url: store.URL}).aws(t).Settings(t.Context()); err != nil || [2]string{got.DefaultSSE, got.DefaultKMSKeyID} != want {
 			t.Errorf("%+v, %v, want %q", got, err, want)
 		}
 	}
@@ -92,7 +84,7 @@ func TestDefaultEncryptionAmongRules(t *testing.T) {
 func TestSettingsAfterTheContextEnded(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if got, err := s3store.New(bucketClient{}, "bucket", nil).Settings(ctx); !errors.Is(err, context.Canceled) || got.Requests != 0 {
+	if got, err := s3store.New(scriptedClient(script(stored)), "bucket", nil).Settings(ctx); !errors.Is(err, context.Canceled) || got.Requests != 0 {
 		t.Errorf("%+v, %v", got, err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/store/sdkcall"
 )
 
 var (
@@ -29,8 +30,7 @@ func (s *Store) deleteWithin(ctx context.Context, key string, req guard.DeleteRe
 	}
 	c := s.newLimitedCall(ctx, req.Limit, form)
 	in := &s3.DeleteObjectInput{Bucket: &s.name, Key: &key, IfMatch: optional(req.ETag), RequestPayer: s.payer()}
-	out, err := s.client.DeleteObject(ctx, in, c.options, s.protector.Protect(in, s.client))
-	s.checkSentLimit(ctx, "DeleteObject", c, err)
+	out, err := s.client.DeleteObject(ctx, in, c.options, sdkcall.Protect)
 	if err != nil {
 		a, err := s.failLimited(ctx, opDelete, key, err, c, deleteFeatures(req))
 		return notDeleted(req, a, err)

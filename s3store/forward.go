@@ -61,7 +61,7 @@ func (f *Forwarder) RoundTrip(r *http.Request) (*http.Response, error) {
 // only if the store accepts it, since the Date of a response may come from a proxy.
 func (f *Forwarder) send(r *http.Request, o s3.Options) (*http.Response, error) {
 	client := f.client.Options()
-	resp, err := sendSigned(client.HTTPClient, r.Clone(r.Context()), o) // a transport may change its copy
+	resp, err := sendSigned(f.signatures.client(client.HTTPClient), r.Clone(r.Context()), o) // a transport may change its copy
 	if err != nil || client.DisableClockSkewCorrection || r.ContentLength != 0 || !tooSkewed(r, resp) {
 		return resp, err
 	}
@@ -72,7 +72,7 @@ func (f *Forwarder) send(r *http.Request, o s3.Options) (*http.Response, error) 
 	if err := signAt(r.Context(), o, r, r.Header.Get(payloadHeader), now); err != nil {
 		return nil, err
 	}
-	resp, err = sendSigned(client.HTTPClient, r, o)
+	resp, err = sendSigned(f.signatures.client(client.HTTPClient), r, o)
 	if err == nil && resp.StatusCode < 500 && resp.StatusCode != http.StatusForbidden && resp.StatusCode != http.StatusTooManyRequests {
 		f.skew.Store(int64(skew))
 	}
@@ -122,6 +122,9 @@ func (f *Forwarder) Within(r *http.Request, l guard.Limit) (*http.Response, erro
 	if err := f.checkLimit(opChange, key, l); err != nil {
 		return nil, err
 	}
+	if err := f.checkSignature(opChange, key, l, func() error { return f.head(r, l) }); err != nil {
+		return nil, err
+	}
 	body, err := readBody(r)
 	if err != nil {
 		return nil, err
@@ -139,6 +142,21 @@ func (f *Forwarder) Within(r *http.Request, l guard.Limit) (*http.Response, erro
 	})
 }
 
+// head sends a HEAD with the time limit l for the object of change.
+func (f *Forwarder) head(change *http.Request, l guard.Limit) error {
+	r := (&http.Request{Method: http.MethodHead, URL: &url.URL{Path: change.URL.Path}}).WithContext(change.Context())
+	o := f.options(r.Context())
+	out, err := f.toStore(r, o)
+	if err != nil {
+		return err
+	}
+	resp, err := sendSigned(limitClient{f.signatures.client(o.HTTPClient), o.Credentials, l, new(payloadForm)}, out, o)
+	if err != nil {
+		return err
+	}
+	return resp.Body.Close()
+}
+
 // within sends one request for [Forwarder.Within].
 func (f *Forwarder) within(r *http.Request, key string, l guard.Limit, form *payloadForm) (*http.Response, error) {
 	o := f.options(r.Context())
@@ -148,12 +166,11 @@ func (f *Forwarder) within(r *http.Request, key string, l guard.Limit, form *pay
 		return nil, err
 	}
 	a := answer{limited: true, unsignedBody: unsignedBody(out, l), lookupFailed: tracker.lookupFailed, owner: f.opts.ExpectedBucketOwner}
-	resp, err := sendSigned(limitClient{o.HTTPClient, o.Credentials, l, form}, out, o)
+	resp, err := sendSigned(limitClient{f.signatures.client(o.HTTPClient), o.Credentials, l, form}, out, o)
 	if err != nil {
 		return nil, f.fail(opChange, key, err, tracker.notSent(err), a, "")
 	}
 	defer resp.Body.Close()
-	f.warnIfSignedAgain(r.Context(), resp)
 	a.signedAgain = storefault.SignedAgain(resp)
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
 	if err != nil {

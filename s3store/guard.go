@@ -144,7 +144,7 @@ func (s *Store) endpoint(ctx context.Context) (string, error) {
 	case err != nil:
 		return "", &guard.Refusal{
 			Reason: guard.ErrStoreUnsafe, URL: "s3://" + s.name, Err: err,
-			Detail: "the client's endpoint is unknown; use an *s3.Client or a wrapper that passes on the options of a call, or set Options.Profile",
+			Detail: "the client's endpoint is unknown; check its resolver and its middleware, or set Options.Profile",
 		}
 	case base == nil:
 		return rules.AWSEndpoint, nil

@@ -57,7 +57,24 @@ func (s *MinIOStore) readyFor(ctx context.Context, o op, key string, l guard.Lim
 		return nil, err
 	}
 	state.ours = s.ours.Load()
-	return &minioCall{requestTracker: requestTracker{host: s.host}, transportState: state}, nil
+	c := &minioCall{requestTracker: requestTracker{host: s.host}, transportState: state}
+	err = s.checkSignature(o, key, l, func() error {
+		head := c.followUp()
+		head.form = new(payloadForm)
+		return s.stat(ctx, key, head)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// stat sends a HEAD that may have a time limit, and returns minio-go's error.
+func (s *MinIOStore) stat(ctx context.Context, key string, c *minioCall) error {
+	ctx, cancel := c.withCancel(ctx)
+	defer cancel()
+	_, err := s.client.StatObject(c.watch(ctx), s.name, key, s.getOptions())
+	return cmp.Or(c.refused, err)
 }
 
 // followUp returns a call for another request of the same operation.
@@ -156,9 +173,7 @@ func (s *MinIOStore) failLimited(ctx context.Context, o op, key string, err erro
 	a.queryRefused = a.refusesQuery(c.limit, func(l guard.Limit) answer {
 		head := c.followUp()
 		head.limit = l
-		ctx, cancel := head.withCancel(ctx)
-		defer cancel()
-		_, err := s.client.StatObject(head.watch(ctx), s.name, key, s.getOptions())
+		err := s.stat(ctx, key, head)
 		if err == nil {
 			return answer{status: http.StatusOK}
 		}

@@ -70,15 +70,7 @@ func (t limitTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	out = out.WithContext(retraced(ctx))
 	state.handed = state.handed || r.Method != http.MethodGet
-	var resp *http.Response
-	if state.limit.IsZero() {
-		resp, err = t.base.RoundTrip(out)
-	} else {
-		resp, err = sendOrReset(out, t.base.RoundTrip)
-		if state.signedAgain = r.Method != http.MethodGet && storefault.SignedAgain(resp); state.signedAgain {
-			state.bucket.warnIfSignedAgain(r.Context(), resp)
-		}
-	}
+	resp, err := state.send(out, t.base.RoundTrip)
 	if err == nil {
 		state.date = date(resp.Header)
 		state.server = resp.Header.Get("Server")
@@ -162,6 +154,17 @@ func (s *transportState) sign(r *http.Request) (*http.Request, error) {
 		}
 	}
 	return r, err
+}
+
+// send passes a signed request to transport.
+func (s *transportState) send(r *http.Request, transport func(*http.Request) (*http.Response, error)) (*http.Response, error) {
+	watched := func(r *http.Request) (*http.Response, error) { return s.bucket.signatures.send(r, transport) }
+	if s.limit.IsZero() {
+		return watched(r)
+	}
+	resp, err := sendOrReset(r, watched)
+	s.signedAgain = r.Method != http.MethodGet && storefault.SignedAgain(resp)
+	return resp, err
 }
 
 // isRenewal reports whether r is a request for credentials, which minio-go sends with the context of the call that

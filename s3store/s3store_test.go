@@ -391,17 +391,6 @@ func TestUnknown(t *testing.T) {
 	}
 }
 
-// dropper wraps the SDK's client and drops the options of a call.
-type dropper struct{ *s3.Client }
-
-func (d dropper) PutObject(context.Context, *s3.PutObjectInput, ...func(*s3.Options)) (*s3.PutObjectOutput, error) {
-	return nil, errors.New("who knows")
-}
-
-func TestClientThatDropsOptions(t *testing.T) {
-	only(t, "put", create(t.Context(), s3store.New(dropper{}, "bucket", nil)), nil)
-}
-
 func TestHeadAndGetOnTheWire(t *testing.T) {
 	for _, sdk := range sdks {
 		t.Run(sdk.name, func(t *testing.T) {

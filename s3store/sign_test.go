@@ -253,7 +253,6 @@ func TestLimitRefused(t *testing.T) {
 		"aws several": {func() guard.Store {
 			return client{url: r.URL, bucket: "arn:aws:s3::123456789012:accesspoint/m.mrap"}.aws(t)
 		}, "multi-region"},
-		"aws dropped":        {func() guard.Store { return s3store.New(deaf{r.URL}.client(), "bucket", nil) }, "options of a call"},
 		"minio-go anonymous": {func() guard.Store { return client{url: r.URL, anonymous: true}.minio(t) }, "not signed"},
 		"minio-go version 2": {func() guard.Store { return client{url: r.URL, v2: true}.minio(t) }, "Version 4"},
 		"minio-go directory": {func() guard.Store { return client{url: r.URL, bucket: "b--use1-az4--x-s3"}.minio(t) }, "directory buckets"},
@@ -271,32 +270,6 @@ func TestLimitRefused(t *testing.T) {
 			}
 		})
 	}
-}
-
-// deaf wraps the SDK's client and drops the options of a call.
-type deaf struct{ url string }
-
-func (d deaf) client() s3store.S3API {
-	return deafClient{s3.New(s3.Options{
-		Region: "us-east-1", BaseEndpoint: &d.url, UsePathStyle: true,
-		Credentials: credentials.NewStaticCredentialsProvider("AKIATEST", secret, ""),
-	})}
-}
-
-type deafClient struct{ *s3.Client }
-
-func (d deafClient) HeadObject(ctx context.Context, in *s3.HeadObjectInput, _ ...func(*s3.Options)) (*s3.HeadObjectOutput, error) {
-	return d.Client.HeadObject(ctx, in)
-}
-
-func (d deafClient) PutObject(ctx context.Context, in *s3.PutObjectInput, _ ...func(*s3.Options)) (*s3.PutObjectOutput, error) {
-	return d.Client.PutObject(ctx, in)
-}
-
-func (d deafClient) CompleteMultipartUpload(
-	ctx context.Context, in *s3.CompleteMultipartUploadInput, _ ...func(*s3.Options),
-) (*s3.CompleteMultipartUploadOutput, error) {
-	return d.Client.CompleteMultipartUpload(ctx, in)
 }
 
 // TestLimitInvalid: a limit that no signature can express is not sent.

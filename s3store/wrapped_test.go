@@ -230,23 +230,3 @@ func TestLockWaitOfAWrappedStoreWithARootElsewhere(t *testing.T) {
 		}
 	}
 }
-
-// Without the method, it is unknown whether an object on AWS has annotations. Other stores have none.
-func TestClientWithoutListObjectAnnotations(t *testing.T) {
-	for host, want := range map[string]int{hostOfAWS: 1, otherHost: 0} {
-		client := s3.New(sdkClient("http://"+host).Options(), func(o *s3.Options) {
-			o.HTTPClient = smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
-				t.Errorf("a request was sent to %s", r.URL)
-				return nil, errors.ErrUnsupported
-			})
-		})
-		var log strings.Builder
-		ctx := storefault.WithLogger(t.Context(), slog.New(slog.NewTextHandler(&log, nil)))
-		s := s3store.New(struct{ s3store.S3API }{client}, "bucket", nil)
-		for range 2 {
-			if _, err := s.Annotated(ctx, "k", ""); err != nil || strings.Count(log.String(), "ListObjectAnnotations") != want {
-				t.Errorf("%s: %v, logged %q", host, err, log.String())
-			}
-		}
-	}
-}

@@ -24,7 +24,6 @@ import (
 
 	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/testhelp/locked"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -215,41 +214,20 @@ func TestOwnWithWorkaroundsForProxies(t *testing.T) {
 	}
 }
 
-// A carelessClient drops the options of a PUT.
-type carelessClient struct{ *s3.Client }
-
-func (c carelessClient) PutObject(ctx context.Context, in *s3.PutObjectInput, _ ...func(*s3.Options)) (*s3.PutObjectOutput, error) {
-	return c.Client.PutObject(ctx, in)
-}
-
-// In a shared scope, a wrapper's lost time limit is one warning, and middleware can't let an older token win.
-func TestSharedScopeWithAWrapperOrMiddleware(t *testing.T) {
+// In a shared scope, middleware can't let an older token win.
+func TestSharedScopeWithMiddleware(t *testing.T) {
 	t.Parallel()
 	m := serverstest.SharedMinIONoKMS(t)
-	plain := serverstest.S3Client(m)
-	for name, c := range map[string]struct {
-		client   s3store.S3API
-		warnings int
-	}{
-		"wrapper":    {carelessClient{plain}, 1},
-		"middleware": {s3.New(plain.Options(), s3.WithAPIOptions(assignMetadata)), 0},
-	} {
-		t.Run(name, func(t *testing.T) {
-			bucket := serverstest.Name(t)
-			makeBuckets(t, m, bucket)
-			var log locked.Buffer
-			g := guard.New(s3store.New(c.client, bucket, nil), &guard.Options{Profile: s3store.AWSProfile(bucket), Logger: slog.New(slog.NewTextHandler(&log, nil))})
-			for _, number := range []int64{2, 3, 4, 1} {
-				tok, _ := guard.NewToken(guard.IssuerID{1}, "s", number)
-				_, err := g.Put(t.Context(), tok, "k", guard.Bytes([]byte{byte(number)}), nil)
-				if (number == 1) != errors.Is(err, guard.ErrStale) || (number > 1 && err != nil) {
-					t.Errorf("token %d: %v", number, err)
-				}
-			}
-			if strings.Count(log.String(), "without its time limit") != c.warnings {
-				t.Errorf("logged %q", log.String())
-			}
-		})
+	client := s3.New(serverstest.S3Client(m).Options(), s3.WithAPIOptions(assignMetadata))
+	bucket := serverstest.Name(t)
+	makeBuckets(t, m, bucket)
+	g := guard.New(s3store.New(client, bucket, nil), &guard.Options{Profile: s3store.AWSProfile(bucket)})
+	for _, number := range []int64{2, 3, 4, 1} {
+		tok, _ := guard.NewToken(guard.IssuerID{1}, "s", number)
+		_, err := g.Put(t.Context(), tok, "k", guard.Bytes([]byte{byte(number)}), nil)
+		if (number == 1) != errors.Is(err, guard.ErrStale) || (number > 1 && err != nil) {
+			t.Errorf("token %d: %v", number, err)
+		}
 	}
 }
 
@@ -297,10 +275,9 @@ func TestOwnWithATransportThatSignsAgain(t *testing.T) {
 	const cause = "transport signs requests again"
 	for name, c := range map[string]struct {
 		date func(*http.Request) time.Time
-		want error
 	}{
-		"with the request's date": {want: guard.ErrDenied, date: dateOf},
-		"with the time of day":    {want: guard.ErrRejected, date: func(*http.Request) time.Time { return time.Now() }},
+		"with the request's date": {date: dateOf},
+		"with the time of day":    {date: func(*http.Request) time.Time { return time.Now() }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -312,7 +289,7 @@ func TestOwnWithATransportThatSignsAgain(t *testing.T) {
 			}
 			opts := &s3fence.Options{TTL: time.Hour, Logger: slog.New(slog.DiscardHandler)}
 			_, err := s3fence.Own(ctx, client, u.url+"out/", opts)
-			if !errors.Is(err, c.want) || !strings.Contains(err.Error(), cause) || strings.Contains(err.Error(), "gave up") {
+			if !errors.Is(err, guard.ErrUnsupported) || !strings.Contains(err.Error(), cause) || strings.Contains(err.Error(), "gave up") {
 				t.Fatal(err)
 			}
 			corrected := s3.New(serverstest.S3Client(serverstest.At(u.minio, endpoint)).Options(), signAgain(c.date, true))

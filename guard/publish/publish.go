@@ -15,8 +15,8 @@ import (
 	"sync/atomic"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/base/lostscope"
 	"github.com/s3fence/s3fence/internal/base/crccheck"
+	"github.com/s3fence/s3fence/internal/base/lostscope"
 	"github.com/s3fence/s3fence/internal/base/pool"
 )
 

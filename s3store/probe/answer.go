@@ -178,7 +178,7 @@ func step(name string, err error) error {
 // metadata or its condition.
 func once(o *s3.Options) {
 	o.Retryer = aws.NopRetryer{}
-	sdkcall.ProtectAny(o)
+	sdkcall.Protect(o)
 }
 
 // plain is once without the SDK's own checksums: an upload names its algorithm at every

@@ -14,6 +14,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/s3store"
+	"github.com/s3fence/s3fence/s3store/probe"
 )
 
 type wrapped struct{ guard.Store }
@@ -36,7 +37,7 @@ func stores[S guard.Store](ctx context.Context, g *guard.Guard, s S, r remover) 
 	_, _, _, _ = g.Put, g.Delete, s.Head, s.UploadPart
 }
 
-func clients(c *s3.Client, api s3store.S3API, m minio.Core, r remover) {
+func clients(c *s3.Client, api probe.S3API, m minio.Core, r remover) {
 	_ = c.CopyObject                            // finds CopyObject
 	_ = c.RenameObject                          // finds RenameObject
 	_ = api.PutObject                           // finds PutObject

@@ -9,7 +9,7 @@ const signsAgain = "the client's transport signs requests again, and its signatu
 
 // The texts about a transport that adds its own signature to time-limited requests.
 const (
-	// SignsAgainCause is for the error or the warning of a write.
+	// SignsAgainCause is for the error of a write.
 	SignsAgainCause = signsAgain + "s3fence's time limit"
 	// SignsAgainFix follows that cause.
 	SignsAgainFix = "let the transport pass on unchanged any request whose query has X-Amz-Signature"

@@ -6,10 +6,10 @@ import (
 	"sync/atomic"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/store/sdkerr"
-	"github.com/s3fence/s3fence/internal/own/owner"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/lostscope"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/own/owner"
+	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
 // Cause returns why an owner's context has ended, in the form in which its calls report that. url is the scope as

@@ -17,11 +17,6 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 )
 
-// A Client is an *s3.Client, or a wrapper that passes on the options of a call.
-type Client interface {
-	HeadObject(context.Context, *s3.HeadObjectInput, ...func(*s3.Options)) (*s3.HeadObjectOutput, error)
-}
-
 // Standard reports whether the SDK's own rules choose the endpoint, so that BaseEndpoint alone determines it.
 func Standard(o s3.Options) bool {
 	return o.EndpointResolver == nil && StandardRules(o.EndpointResolverV2) //nolint:staticcheck // deprecated, and still in use
@@ -35,7 +30,7 @@ func StandardRules(resolver s3.EndpointResolverV2) bool {
 
 // Endpoint returns what BaseEndpoint would be if the client had no resolver: a URL with the host of
 // the bucket's store, or nil for the SDK's default.
-func Endpoint(ctx context.Context, c Client, bucket string) (*string, error) {
+func Endpoint(ctx context.Context, c *s3.Client, bucket string) (*string, error) {
 	o, to, err := ask(ctx, c, bucket)
 	switch {
 	case Standard(o):
@@ -49,13 +44,13 @@ func Endpoint(ctx context.Context, c Client, bucket string) (*string, error) {
 }
 
 // Bucket returns the URL that a key is appended to, to address an object of the bucket.
-func Bucket(ctx context.Context, c Client, bucket string) (url.URL, error) {
+func Bucket(ctx context.Context, c *s3.Client, bucket string) (url.URL, error) {
 	_, to, err := ask(ctx, c, bucket)
 	return to, err
 }
 
 // ask returns the options of a call, and the URL of its request without the key.
-func ask(ctx context.Context, c Client, bucket string) (options s3.Options, to url.URL, err error) {
+func ask(ctx context.Context, c *s3.Client, bucket string) (options s3.Options, to url.URL, err error) {
 	const key = "k"
 	_, err = c.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &bucket, Key: new(key)}, func(o *s3.Options) {
 		options = *o
@@ -71,7 +66,7 @@ func ask(ctx context.Context, c Client, bucket string) (options s3.Options, to u
 	case to.Host != "":
 		return options, to, nil
 	case err == nil:
-		err = fmt.Errorf("the client of bucket %s ignores the options of a call", bucket)
+		err = fmt.Errorf("the client of bucket %s has built no request", bucket)
 	}
 	return options, to, err
 }

@@ -2,13 +2,12 @@
 package sdkcall
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"maps"
+	"fmt"
 	"net/http"
-	"reflect"
 	"strings"
-	"sync/atomic"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -19,121 +18,72 @@ import (
 	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
-// A Protector protects the writes of one client. Its zero value is ready for use.
-type Protector struct {
-	timedOut atomic.Bool
-}
-
-// TimedOut reports whether a write has ever given up waiting for the client's HeadObject.
-func (pr *Protector) TimedOut() bool { return pr.timedOut.Load() }
-
-// Protect returns the option for the call with the input in. It restores s3fence's metadata and the
-// condition, if middleware or a wrapper of the client removes them. It also restores a changed metadata value,
-// unless the client can read only the changed one. Their other changes are kept.
-//
-// A wrapper may use the option for calls of its own too, such as a write to a second bucket. So a call of
-// another operation, or for another object, has the condition that the wrapper gave it. The object is the same
-// if the wrapper's reads rename it in the same way.
-func (pr *Protector) Protect(in any, client s3.HeadObjectAPIClient) func(*s3.Options) {
-	ours := read(in)
-	var called atomic.Bool // for our object, under its own name
-	return pr.protecting(client, func(ctx context.Context, input any) protected {
-		p := read(input)
-		if reflect.TypeOf(input) != reflect.TypeOf(in) {
-			return p
-		}
-		if p.bucket == ours.bucket && p.key == ours.key {
-			called.Store(true)
-			return ours
-		}
-		if !called.Load() && ours.hasCondition() && !p.hasCondition() && pr.renames(ctx, client, ours, p) {
-			return ours
-		}
-		p.metadata = ours.metadata
-		return p
-	})
-}
-
-// ProtectAny is [Protector.Protect] for any call. It sees the input only once the SDK has it, so it does not
-// undo what a wrapper has changed.
-func ProtectAny(o *s3.Options) {
-	new(Protector).protecting(clientOf(*o), func(_ context.Context, input any) protected { return read(input) })(o)
-}
+// ErrChanged is part of the error of a write that [Protect] has refused. Nothing was sent.
+var ErrChanged = errors.New("the client's middleware has changed a header that protects the write")
 
 const metadataHeader = "X-Amz-Meta-"
 
 // protected holds the headers on which the safety of one write depends.
 type protected struct {
-	bucket, key                         string
 	metadata                            map[string]string
 	ifMatch, ifNoneMatch, sourceIfMatch string
-
-	protector *Protector
-	// encoded are the request's headers, if the client needs the changed metadata in them.
-	encoded http.Header
 }
 
 func read(input any) (p protected) {
 	switch in := input.(type) {
 	case *s3.PutObjectInput:
-		p.bucket, p.key = aws.ToString(in.Bucket), aws.ToString(in.Key)
-		p.readMetadata(in.Metadata)
+		p.readMetadata(aws.ToString(in.Key), in.Metadata)
 		p.ifMatch = aws.ToString(in.IfMatch)
 		p.ifNoneMatch = aws.ToString(in.IfNoneMatch)
 	case *s3.CreateMultipartUploadInput:
-		p.bucket, p.key = aws.ToString(in.Bucket), aws.ToString(in.Key)
-		p.readMetadata(in.Metadata)
+		p.readMetadata(aws.ToString(in.Key), in.Metadata)
 	case *s3.UploadPartCopyInput:
-		p.bucket, p.key = aws.ToString(in.Bucket), aws.ToString(in.Key)
 		p.sourceIfMatch = aws.ToString(in.CopySourceIfMatch)
 	case *s3.CompleteMultipartUploadInput:
-		p.bucket, p.key = aws.ToString(in.Bucket), aws.ToString(in.Key)
 		p.ifMatch = aws.ToString(in.IfMatch)
 		p.ifNoneMatch = aws.ToString(in.IfNoneMatch)
 	case *s3.DeleteObjectInput:
-		p.bucket, p.key = aws.ToString(in.Bucket), aws.ToString(in.Key)
 		p.ifMatch = aws.ToString(in.IfMatch)
 	}
 	return p
 }
 
-func (p *protected) hasCondition() bool {
-	return p.ifMatch != "" || p.ifNoneMatch != "" || p.sourceIfMatch != ""
-}
-
-func (p *protected) readMetadata(metadata map[string]string) {
+func (p *protected) readMetadata(key string, metadata map[string]string) {
 	p.metadata = make(map[string]string)
 	for name, value := range metadata {
-		if strings.HasPrefix(name, rules.MetadataPrefix) || guard.IsOwn(p.key) {
+		if strings.HasPrefix(name, rules.MetadataPrefix) || guard.IsOwn(key) {
 			p.metadata[name] = value
 		}
 	}
 }
 
-// protecting returns an option that passes a call's input to choose, before any middleware has seen it. It restores
-// the chosen headers twice: before the SDK signs them, and after all middleware has run, which is when a
-// time-limited request is signed.
-func (pr *Protector) protecting(client s3.HeadObjectAPIClient, choose func(ctx context.Context, input any) protected) func(*s3.Options) {
-	return s3.WithAPIOptions(func(stack *middleware.Stack) error {
+// Protect is the option for a write. It puts back s3fence's metadata and the condition if middleware removes them,
+// and fails with [ErrChanged] if middleware gives them another value. Middleware's other changes are kept.
+//
+// It reads the call's input before any middleware has seen it. It checks the headers twice: before the SDK signs
+// them, and after all middleware has run, which is when a time-limited request is signed.
+func Protect(o *s3.Options) {
+	s3.WithAPIOptions(func(stack *middleware.Stack) error {
 		p := new(protected)
 		first := middleware.InitializeMiddlewareFunc("s3fenceInput", func(
 			ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler,
 		) (middleware.InitializeOutput, middleware.Metadata, error) {
-			*p = choose(ctx, in.Parameters)
-			p.protector = pr
+			*p = read(in.Parameters)
 			return next.HandleInitialize(ctx, in)
 		})
 		last := middleware.DeserializeMiddlewareFunc("s3fenceRestore", func(
 			ctx context.Context, in middleware.DeserializeInput, next middleware.DeserializeHandler,
 		) (middleware.DeserializeOutput, middleware.Metadata, error) {
-			p.restore(ctx, in.Request, client)
+			if err := p.restore(in.Request); err != nil {
+				return middleware.DeserializeOutput{}, middleware.Metadata{}, err
+			}
 			return next.HandleDeserialize(ctx, in)
 		})
-		return errors.Join(stack.Initialize.Add(first, middleware.Before), p.beforeSigning(stack, client), stack.Deserialize.Add(last, middleware.After))
-	})
+		return errors.Join(stack.Initialize.Add(first, middleware.Before), p.beforeSigning(stack), stack.Deserialize.Add(last, middleware.After))
+	})(o)
 }
 
-func (p *protected) beforeSigning(stack *middleware.Stack, client s3.HeadObjectAPIClient) error {
+func (p *protected) beforeSigning(stack *middleware.Stack) error {
 	signing, ok := stack.Finalize.Get("Signing")
 	if !ok {
 		return nil
@@ -141,50 +91,59 @@ func (p *protected) beforeSigning(stack *middleware.Stack, client s3.HeadObjectA
 	_, err := stack.Finalize.Swap("Signing", middleware.FinalizeMiddlewareFunc("Signing", func(
 		ctx context.Context, in middleware.FinalizeInput, next middleware.FinalizeHandler,
 	) (middleware.FinalizeOutput, middleware.Metadata, error) {
-		p.restore(ctx, in.Request, client)
+		if err := p.restore(in.Request); err != nil {
+			return middleware.FinalizeOutput{}, middleware.Metadata{}, err
+		}
 		return signing.HandleFinalize(ctx, in, next)
 	}))
 	return err
 }
 
-func (p *protected) restore(ctx context.Context, request any, client s3.HeadObjectAPIClient) {
+func (p *protected) restore(request any) error {
 	r, ok := request.(*smithyhttp.Request)
 	if !ok {
-		return
-	}
-	h := r.Header
-	// A client that encodes values may also copy another object's, so each write is examined anew.
-	if p.hasNewChange(h) && p.needsEncoding(ctx, client, h) {
-		p.encoded = h.Clone()
+		return nil
 	}
 	for name, value := range p.metadata {
-		name = metadataHeader + name
-		if now := h.Get(name); now != "" && now == p.encoded.Get(name) {
+		if err := restoreHeader(r.Header, metadataHeader+name, value, folded); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(
+		restoreHeader(r.Header, "If-Match", p.ifMatch, unquoted),
+		restoreHeader(r.Header, "If-None-Match", p.ifNoneMatch, unquoted),
+		restoreHeader(r.Header, "X-Amz-Copy-Source-If-Match", p.sourceIfMatch, unquoted),
+	)
+}
+
+// restoreHeader leaves h with one header name, unless value is empty. It accepts any spelling of value that has
+// the same normal form.
+func restoreHeader(h http.Header, name, value string, normal func(string) string) error {
+	if value == "" {
+		return nil
+	}
+	for spelling, values := range h {
+		if !strings.EqualFold(spelling, name) {
 			continue
 		}
-		maps.DeleteFunc(h, func(other string, _ []string) bool { return strings.EqualFold(other, name) })
-		h.Set(name, value)
-	}
-	restoreCondition(h, "If-Match", p.ifMatch)
-	restoreCondition(h, "If-None-Match", p.ifNoneMatch)
-	restoreCondition(h, "X-Amz-Copy-Source-If-Match", p.sourceIfMatch)
-}
-
-// hasNewChange reports whether h has a changed metadata value that this write has not accepted yet.
-func (p *protected) hasNewChange(h http.Header) bool {
-	for name, value := range p.metadata {
-		name = metadataHeader + name
-		if now := h.Get(name); now != "" && now != value && now != p.encoded.Get(name) {
-			return true
+		for _, now := range values {
+			switch {
+			case now == "":
+			case normal(now) == normal(value):
+				value = now
+			default:
+				return fmt.Errorf("%w, %s: let it pass that header unchanged, or give s3fence a client without that middleware",
+					ErrChanged, strings.ToLower(name))
+			}
 		}
+		delete(h, spelling)
 	}
-	return false
+	h.Set(name, value)
+	return nil
 }
 
-// restoreCondition sets a condition unless the header names an ETag, which middleware may have rewritten into
-// the form that its store accepts.
-func restoreCondition(h http.Header, name, value string) {
-	if now := h.Get(name); value != "" && (now == "" || now == "*") {
-		h.Set(name, value)
-	}
-}
+// folded is a metadata value as it is signed.
+func folded(value string) string { return strings.Join(strings.Fields(value), " ") }
+
+// unquoted is an ETag without its quotes, which middleware removes for old versions of Ceph.
+func unquoted(etag string) string { return strings.Trim(etag, `"`) }
