@@ -23,6 +23,7 @@ import (
 	"github.com/s3fence/s3fence/internal/base/storefault"
 	"github.com/s3fence/s3fence/internal/store/sdkcall"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
+	"github.com/s3fence/s3fence/internal/store/silence"
 )
 
 // An awsCall tracks one request through the AWS SDK's middleware.
@@ -77,6 +78,7 @@ func (c *awsCall) options(o *s3.Options) {
 	if !c.limit.IsZero() {
 		limitTo(c.limit, c.form, o)
 	}
+	silence.Option(o)
 	if c.owner != "" {
 		expectOwner(c.owner, o)
 	}

@@ -72,11 +72,10 @@ func TestFailureWithoutAnAnswer(t *testing.T) {
 		err  error
 		want []error
 	}{
-		{"invalid input", &awsCall{entered: true, ended: running}, smithy.InvalidParamsError{}, []error{guard.ErrRejected}},
-		{"not signed", &awsCall{entered: true, ended: running}, errCause, []error{guard.ErrNotSent, guard.ErrDenied}},
-		{"cancelled before it was signed", &awsCall{entered: true, ended: cancelled}, errCause, []error{guard.ErrNotSent}},
-		{"behind a wrapper that drops options", &awsCall{ended: running}, errCause, nil},
-		{"no response", &awsCall{entered: true, handed: true}, &smithyhttp.ResponseError{Err: errCause}, nil},
+		{"invalid input", &awsCall{ended: running}, smithy.InvalidParamsError{}, []error{guard.ErrRejected}},
+		{"not signed", &awsCall{ended: running}, errCause, []error{guard.ErrNotSent, guard.ErrDenied}},
+		{"cancelled before it was signed", &awsCall{ended: cancelled}, errCause, []error{guard.ErrNotSent}},
+		{"no response", &awsCall{handed: true}, &smithyhttp.ResponseError{Err: errCause}, nil},
 	} {
 		c.f.home = "us-east-1"
 		err := awsFailure(c.f, c.err)

@@ -29,6 +29,7 @@ import (
 	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/internal/store/sdkcall"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
+	"github.com/s3fence/s3fence/internal/store/silence"
 )
 
 // A Forwarder sends requests created elsewhere to one bucket, with the endpoint, the
@@ -99,7 +100,7 @@ func (f *Forwarder) options(ctx context.Context) s3.Options {
 
 // sendSigned sends a request that was signed with the options o.
 func sendSigned(client aws.HTTPClient, r *http.Request, o s3.Options) (*http.Response, error) {
-	resp, err := client.Do(r)
+	resp, err := silence.Limit{}.Send(r, client.Do)
 	if err == nil {
 		invalidateIfExpired(o.Credentials, resp)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/base/storefault"
+	"github.com/s3fence/s3fence/internal/store/silence"
 )
 
 // LimitTransport returns a transport that adds time limits and
@@ -25,7 +26,8 @@ import (
 // Requests whose [guard.Condition] has a time limit are signed in the query. A
 // [MinIOStore] whose client has another transport returns [guard.ErrUnsupported] for
 // these requests, and for all requests if it has an ExpectedBucketOwner. It also
-// returns no Date for a write or a missing object.
+// returns no Date for a write or a missing object, and relies on that transport's
+// timeouts if the store stops responding.
 //
 // The query string of a time-limited request is as sensitive as its credentials until
 // it expires. If base logs or traces requests, it must omit the query string.
@@ -160,9 +162,9 @@ func (s *transportState) sign(r *http.Request) (*http.Request, error) {
 func (s *transportState) send(r *http.Request, transport func(*http.Request) (*http.Response, error)) (*http.Response, error) {
 	watched := func(r *http.Request) (*http.Response, error) { return s.bucket.signatures.send(r, transport) }
 	if s.limit.IsZero() {
-		return watched(r)
+		return silence.Limit{}.Send(r, watched)
 	}
-	resp, err := sendOrReset(r, watched)
+	resp, err := silence.Limit{}.Send(r, func(r *http.Request) (*http.Response, error) { return sendOrReset(r, watched) })
 	s.signedAgain = r.Method != http.MethodGet && storefault.SignedAgain(resp)
 	return resp, err
 }

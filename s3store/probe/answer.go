@@ -15,6 +15,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/store/sdkcall"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
+	"github.com/s3fence/s3fence/internal/store/silence"
 )
 
 // An answer is the kind of response that a store gave to a write.
@@ -174,11 +175,12 @@ func step(name string, err error) error {
 	return &stepError{name, err}
 }
 
-// once makes an SDK call like those of a guard.Store: it has one attempt, and middleware can't remove its
-// metadata or its condition.
+// once makes an SDK call like those of a guard.Store: it has one attempt, which ends if the store is silent,
+// and middleware can't remove its metadata or its condition.
 func once(o *s3.Options) {
 	o.Retryer = aws.NopRetryer{}
 	sdkcall.Protect(o)
+	silence.Option(o)
 }
 
 // plain is once without the SDK's own checksums: an upload names its algorithm at every

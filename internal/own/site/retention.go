@@ -15,6 +15,7 @@ import (
 	"github.com/s3fence/s3fence/internal/store/retention"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
+	"github.com/s3fence/s3fence/internal/store/silence"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -93,7 +94,7 @@ func tryRetention(ctx context.Context, b Bucket, bucket, prefix string, brief *r
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), settingTimeout)
 	defer cancel()
-	out, err := b.Client.GetObjectRetention(ctx, &s3.GetObjectRetentionInput{Bucket: &bucket, Key: &key})
+	out, err := b.Client.GetObjectRetention(ctx, &s3.GetObjectRetentionInput{Bucket: &bucket, Key: &key}, silence.Option)
 	_ = store.Delete(ctx, key) // the command's own cleanup reports a role that can't delete
 	if err == nil && !brief.Applied(out.Retention) {
 		return errors.New("the store does not apply a shorter retention")

@@ -16,6 +16,8 @@ import (
 	smithyendpoints "github.com/aws/smithy-go/endpoints"
 	"github.com/aws/smithy-go/middleware"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
+
+	"github.com/s3fence/s3fence/internal/store/silence"
 )
 
 // Regions creates clients that find their bucket's region, as the AWS CLI does. That costs no request if the
@@ -153,7 +155,7 @@ func (r *region) ask(ctx context.Context) {
 	if r.found.Load() != nil {
 		return
 	}
-	out, err := r.base.HeadBucket(ctx, &s3.HeadBucketInput{Bucket: &r.bucket}, func(o *s3.Options) { o.Retryer = aws.NopRetryer{} })
+	out, err := r.base.HeadBucket(ctx, &s3.HeadBucketInput{Bucket: &r.bucket}, silence.Option, func(o *s3.Options) { o.Retryer = aws.NopRetryer{} })
 	var metadata middleware.Metadata
 	if err == nil {
 		metadata = out.ResultMetadata
