@@ -32,6 +32,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers"
@@ -226,7 +227,7 @@ func (w *gatewayFixture) unserved(t testing.TB, change ...func(*gateway.Options)
 	o := &owner{t: t, key: gateway.NewKey(), bucket: &w.bucket, token: w.token}
 	options := w.guard
 	options.Profile = w.profile
-	o.guard = guard.New(w.store, &options)
+	o.guard = vouched.Guard(w.store, &options)
 	var err error
 	switch {
 	case !o.token.IsZero():
@@ -737,7 +738,7 @@ func (w *gatewayFixture) exclusive(t testing.TB, prefix string) *gatewayFixture 
 func readsAllOf(store *s3.Client) func(*gateway.Options) {
 	return func(o *gateway.Options) {
 		o.OtherBucket = func(_ context.Context, name string) (gateway.Bucket, error) {
-			return gateway.Bucket{Guard: guard.New(s3store.New(store, name, nil), nil), Forward: s3store.NewForwarder(store, name, nil)}, nil
+			return gateway.Bucket{Guard: vouched.Guard(s3store.New(store, name, nil), nil), Forward: s3store.NewForwarder(store, name, nil)}, nil
 		}
 	}
 }

@@ -101,8 +101,8 @@
 // A Guard can't detect these in advance: writers and deletes that bypass s3fence, a bucket that is
 // restored or copied and then written on both sides, and a store that ignores conditions.
 //
-// A Guard from package s3store writes only to AWS, or to a store that has passed the store test, whose saved
-// result is a [Profile]. A Guard from [New] writes to any store, unless it is given [Options.Profile].
+// A Guard over a Store from package s3store writes only to AWS, or to a store that has passed the store test,
+// whose saved result is a [Profile]. [Options.Profile] replaces that check.
 //
 // # The ETag rule of shared scopes
 //

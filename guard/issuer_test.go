@@ -49,7 +49,7 @@ func TestIssueChecksTheCounterAgainstTheFence(t *testing.T) {
 		"an unreadable fence":            {func(e *exclusiveFixture) { e.denyUnder("head", "") }, "", guard.ErrDenied},
 		"above a fence elsewhere":        {elsewhere(4), team, nil},
 		"at a fence elsewhere":           {elsewhere(5), team, guard.ErrIssuerRefuses},
-		"overtaken there since":          {elsewhere(6), team, nil},
+		"overtaken there since":          {elsewhere(6), team, guard.ErrStale},
 		"left there":                     {elsewhere(1<<63 - 1), team, guard.ErrIssuerRefuses},
 		"a namesake here is no evidence": {exclusive(4), team, guard.ErrFenceLost},
 	} {
@@ -63,6 +63,31 @@ func TestIssueChecksTheCounterAgainstTheFence(t *testing.T) {
 			e.deeplyEqual(tok, issued)
 		})
 	}
+}
+
+// What the new owner reads after Issue stays current, so its Put can't lose the previous owner's update.
+func TestIssueClaimsAnExclusiveScope(t *testing.T) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
+		old := e.session(e.guard(nil), 1)
+		e.is(e.put(old, "out/count", "1"), nil)
+		g := e.guard(nil)
+		tok, err := g.Issue(e.Context(), stuckCounter{e.token(2)}, "job")
+		e.is(err, nil)
+		e.is(e.put(old, "out/count", "2"), guard.ErrStale)
+		e.claimEnds(g, 2, false, guard.AlreadyApplied)
+		_, err = g.Put(e.Context(), tok, "out/count", guard.Bytes([]byte("3")), nil)
+		e.is(err, nil)
+		e.is(g.Release(e.Context()), nil)
+	})
+}
+
+func TestIssueGivesNoTokenBeforeTheWaitIsOver(t *testing.T) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
+		e.crash(1, "crashed")
+		tok, err := e.guard(&guard.Options{NoWait: true}).Issue(e.Context(), stuckCounter{e.token(2)}, "job")
+		e.is(err, guard.ErrLeaseHeld)
+		e.deeplyEqual(tok, guard.Token{})
+	})
 }
 
 func TestIssueExplainsItsRefusal(t *testing.T) {

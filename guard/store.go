@@ -18,6 +18,7 @@ import (
 // A wrapper, such as one for metrics, should embed the concrete store, such as *s3store.Store. If it embeds
 // only this interface, it must forward these methods itself:
 //
+//   - ProfileFor, of s3store.Store: otherwise the Guard does not check that the store has passed the store test.
 //   - [LimitedDeleter]: otherwise exclusive scopes are refused with [ErrStoreUnsafe].
 //   - [VersionDeleter]: otherwise a versioned bucket keeps each staged upload a second time, which is logged
 //     as a warning. It also keeps a version for each heartbeat of a lease in S3.
@@ -29,10 +30,9 @@ import (
 //
 // Each method must pass on its context, or one derived from it, and must keep errors visible to [errors.Is].
 // Through the context, a store from package s3store tells the Guard that its server may be MinIO. Without that,
-// and without Options.Profile, the next owner's wait after a crash is ten minutes too short.
+// and without a profile, the next owner's wait after a crash is ten minutes too short.
 //
-// [New] does not check that the store has passed the store test. To keep that check, set Options.Profile as
-// in the example of s3store.Store.ProfileFor. The Guard method of an embedded store bypasses the wrapper.
+// Pass a wrapper to [New]. The Guard method of an embedded store bypasses the wrapper.
 type Store interface {
 	// Head observes an object: its ETag and metadata, both from the same write. A missing
 	// object is ErrNotFound; the returned Object still has DeleteMarker set if the newest

@@ -49,7 +49,7 @@ func TestPortThatWantsTLS(t *testing.T) {
 		{"a store's answer", http.Response{StatusCode: http.StatusBadRequest, Header: s3XML}, "BadRequest", false},
 		{"a store's code", http.Response{StatusCode: http.StatusBadRequest}, "InvalidArgument", false},
 	} {
-		if err := awsFailure(&awsCall{}, sdkError(c.r, c.code, "")); strings.Contains(err.Error(), "may expect TLS") != c.want {
+		if err := awsFailure(&awsCall{handed: true}, sdkError(c.r, c.code, "")); strings.Contains(err.Error(), "may expect TLS") != c.want {
 			t.Errorf("%s: %v", c.name, err)
 		}
 	}
@@ -58,7 +58,7 @@ func TestPortThatWantsTLS(t *testing.T) {
 func TestMinIODescriptionIsGivenOnce(t *testing.T) {
 	for _, message := range []string{"", "The disk is full."} {
 		r := http.Response{StatusCode: http.StatusInsufficientStorage, Header: http.Header{"X-Minio-Error-Desc": {`"The disk is full."`}}}
-		if err := awsFailure(&awsCall{}, sdkError(r, "Full", message)); strings.Count(err.Error(), "The disk is full.") != 1 {
+		if err := awsFailure(&awsCall{handed: true}, sdkError(r, "Full", message)); strings.Count(err.Error(), "The disk is full.") != 1 {
 			t.Error(err)
 		}
 	}
@@ -100,7 +100,7 @@ func TestSourceOfCredentials(t *testing.T) {
 		{"Other", nil, 0, ""},
 	} {
 		asked := 0
-		call := &awsCall{credentials: aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) {
+		call := &awsCall{handed: true, credentials: aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) {
 			asked++
 			return aws.Credentials{Source: "a file"}, c.err
 		})}
@@ -115,7 +115,7 @@ func TestSourceOfCredentials(t *testing.T) {
 
 func TestThrottledWriteSlowsDownOnce(t *testing.T) {
 	slowed := 0
-	awsFailure(&awsCall{requestTracker: requestTracker{slowDown: func() { slowed++ }}}, sdkError(http.Response{StatusCode: http.StatusServiceUnavailable}, "SlowDown", ""))
+	awsFailure(&awsCall{handed: true, requestTracker: requestTracker{slowDown: func() { slowed++ }}}, sdkError(http.Response{StatusCode: http.StatusServiceUnavailable}, "SlowDown", ""))
 	if slowed != 1 {
 		t.Errorf("slowed down %d times", slowed)
 	}

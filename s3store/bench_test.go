@@ -17,6 +17,7 @@ import (
 	miniocreds "github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -98,7 +99,7 @@ func BenchmarkSmallPut(b *testing.B) {
 			})
 			return err
 		})
-		s, err := guard.New(store, nil).ResumeSession(b.Context(), tok, &guard.SessionOptions{NoClaim: true})
+		s, err := vouched.Guard(store, nil).ResumeSession(b.Context(), tok, &guard.SessionOptions{NoClaim: true})
 		if err != nil {
 			b.Fatal(err)
 		}

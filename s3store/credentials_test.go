@@ -22,6 +22,7 @@ import (
 	miniocreds "github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -155,7 +156,7 @@ func (src source) store(t *testing.T, url string) guard.Store {
 
 // quick returns a guard that retries immediately.
 func quick(s guard.Store, attempts int) *guard.Guard {
-	return guard.New(s, &guard.Options{MaxAttempts: attempts, Backoff: func(int) time.Duration { return time.Millisecond }})
+	return vouched.Guard(s, &guard.Options{MaxAttempts: attempts, Backoff: func(int) time.Duration { return time.Millisecond }})
 }
 
 // accepting accepts every write, and has no object.
@@ -203,7 +204,7 @@ func TestSourcePasses(t *testing.T) {
 					}
 				}
 				// The source recovers during the write.
-				g := guard.New(s, &guard.Options{MaxAttempts: 3, Backoff: func(int) time.Duration {
+				g := vouched.Guard(s, &guard.Options{MaxAttempts: 3, Backoff: func(int) time.Duration {
 					down.Store(false)
 					return time.Millisecond
 				}})
@@ -223,7 +224,7 @@ func TestSourceFileIsRewritten(t *testing.T) {
 		file := ssoFile(t, sso.set(t, server.URL))
 		write(t, file, half)
 		store := accepting(t)
-		g := guard.New(sso.store(t, store.URL), &guard.Options{MaxAttempts: 3, Backoff: func(int) time.Duration {
+		g := vouched.Guard(sso.store(t, store.URL), &guard.Options{MaxAttempts: 3, Backoff: func(int) time.Duration {
 			write(t, file, ssoToken)
 			return time.Millisecond
 		}})
@@ -316,7 +317,7 @@ func TestMinIOSource(t *testing.T) {
 				t.Fatal(err)
 			}
 			var waits atomic.Int32
-			g := guard.New(s3store.NewMinIO(m, "bucket", nil), &guard.Options{MaxAttempts: 3, Backoff: func(int) time.Duration {
+			g := vouched.Guard(s3store.NewMinIO(m, "bucket", nil), &guard.Options{MaxAttempts: 3, Backoff: func(int) time.Duration {
 				waits.Add(1)
 				down.Store(false)
 				return time.Millisecond

@@ -53,8 +53,7 @@ func exampleToken() guard.Token {
 	return tok
 }
 
-// Store.Guard writes to AWS, and to any other store once s3fence init has proven it. A guard from
-// guard.New takes the caller's word.
+// A Guard writes to AWS, and to any other store once s3fence init has tested it.
 func ExampleStore_Guard() {
 	server := emptyBucket()
 	defer server.Close()
@@ -64,7 +63,8 @@ func ExampleStore_Guard() {
 	_, err := store.Guard(nil).Put(ctx, exampleToken(), "report.csv", report, nil)
 	fmt.Println("refused as unproven:", errors.Is(err, guard.ErrStoreUnsafe))
 
-	if _, err := guard.New(store, nil).Put(ctx, exampleToken(), "report.csv", report, nil); err != nil {
+	likeAWS := &guard.Options{Profile: s3store.AWSProfile("bucket")} // only for a mock
+	if _, err := store.Guard(likeAWS).Put(ctx, exampleToken(), "report.csv", report, nil); err != nil {
 		log.Fatal(err)
 	}
 	// Output:
@@ -83,16 +83,12 @@ func (s *countingStore) Put(ctx context.Context, key string, req guard.PutReques
 	return s.Store.Put(ctx, key, req)
 }
 
-// A Guard over a wrapper needs guard.New, which checks the result of the store test only if it is given
-// a profile source.
+// guard.New finds the result of the store test through the ProfileFor method, which the wrapper has kept.
 func ExampleStore_ProfileFor() {
 	server := emptyBucket()
 	defer server.Close()
 	store := &countingStore{Store: s3store.New(sdkClient(server.URL), "bucket", nil)}
-
-	var opts guard.Options // set Root and Logger before calling ProfileFor
-	opts.Profile = store.ProfileFor(opts)
-	g := guard.New(store, &opts)
+	g := guard.New(store, nil)
 
 	_, err := g.Put(context.Background(), exampleToken(), "report.csv", guard.Bytes([]byte("all is well")), nil)
 	fmt.Println("refused as untested:", errors.Is(err, guard.ErrStoreUnsafe))
@@ -112,7 +108,7 @@ func ExampleNewMinIO() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	g := guard.New(s3store.NewMinIO(client, "bucket", nil), nil) // on a proven store: NewMinIO(...).Guard(nil)
+	g := s3store.NewMinIO(client, "bucket", nil).Guard(&guard.Options{Profile: s3store.AWSProfile("bucket")}) // on a tested store: Guard(nil)
 	if _, err := g.Put(context.Background(), exampleToken(), "report.csv", guard.Bytes([]byte("all is well")), nil); err != nil {
 		log.Fatal(err)
 	}

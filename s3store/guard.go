@@ -3,7 +3,6 @@ package s3store
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/url"
 	"regexp"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/rules"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 	"github.com/s3fence/s3fence/internal/store/storecheck"
@@ -27,35 +25,12 @@ func (s *Store) Guard(opts *guard.Options) *guard.Guard { return guarded(s, s.Pr
 func (s *MinIOStore) Guard(opts *guard.Options) *guard.Guard { return guarded(s, s.ProfileFor, opts) }
 
 func guarded(s guard.Store, profile func(guard.Options) guard.ProfileSource, opts *guard.Options) *guard.Guard {
-	var o guard.Options
-	if opts != nil {
-		o = *opts
+	if opts == nil || opts.Profile == nil {
+		return guard.New(s, opts)
 	}
-	source := profile(o)
-	o.Profile = func(ctx context.Context) (guard.Profile, error) {
-		p, err := source(ctx)
-		return p, withStoreTestCure(err)
-	}
+	o := *opts
+	o.Profile = profile(o) // the store learns its quirks from it
 	return guard.New(s, &o)
-}
-
-// withStoreTestCure adds the fix to the message if err says that the store has not been tested, since a
-// program such as a worker logs only the message.
-func withStoreTestCure(err error) error {
-	r, ok := errors.AsType[*guard.Refusal](err)
-	if !ok {
-		return err
-	}
-	explained := *r
-	switch {
-	case errors.Is(r, sentinel.ErrOtherEndpoint):
-		explained.Detail += "; use the profile's endpoint, or test the store under this name too if it is not a replica"
-	case errors.Is(r, sentinel.ErrUnproven):
-		explained.Detail += "; to test the store, run init with the bucket's URL and this program's root"
-	default:
-		return err
-	}
-	return &explained
 }
 
 // Profile returns the source of the bucket's profile, which describes how the store at the
@@ -76,7 +51,7 @@ func (s *MinIOStore) Profile(rootStore guard.Store, root string) guard.ProfileSo
 	return s.ProfileFor(guard.Options{RootStore: rootStore, Root: root})
 }
 
-// ProfileFor is [Store.Profile] for the root of o. It logs a warning if a rate limit keeps it from checking
+// ProfileFor is [Store.Profile] for the root of o, and is what [guard.New] uses by default. It logs a warning if a rate limit keeps it from checking
 // whether the store has changed. Without o.Logger, the warning goes where the Guard's own warnings about
 // safety go. A Profile in o takes precedence.
 func (s *Store) ProfileFor(o guard.Options) guard.ProfileSource { return s.profile(s, o, s.endpoint) }

@@ -14,11 +14,12 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 )
 
 // tried makes a request as often as a guard does, and counts the waits.
 func tried(ctx context.Context, s guard.Store) (waits int, err error) {
-	g := guard.New(s, &guard.Options{Backoff: func(int) time.Duration { waits++; return 0 }})
+	g := vouched.Guard(s, &guard.Options{Backoff: func(int) time.Duration { waits++; return 0 }})
 	err = g.Retry(ctx, func(ctx context.Context) error { return create(ctx, s) })
 	return waits, err
 }

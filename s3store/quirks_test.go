@@ -18,6 +18,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
 	"github.com/s3fence/s3fence/internal/testhelp/noise"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -112,7 +113,7 @@ func TestObjectLockNeedsMD5(t *testing.T) {
 // A write outlasts throttling that goes on for more attempts than other failures get.
 func TestThrottling(t *testing.T) {
 	withEachSDK(t, func(t *testing.T, p *faultproxy.Proxy, s guard.Store) {
-		g := guard.New(s, &guard.Options{Backoff: func(int) time.Duration { return 0 }})
+		g := vouched.Guard(s, &guard.Options{Backoff: func(int) time.Duration { return 0 }})
 		for _, c := range []struct {
 			key, rule string
 			kms       int

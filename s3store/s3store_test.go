@@ -24,6 +24,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -809,7 +810,7 @@ func TestAnnotatedObjectsStay(t *testing.T) {
 		"not allowed": {403, "", false},
 	} {
 		var writes int
-		g := guard.New(onAWS("bucket", func(w http.ResponseWriter, r *http.Request) {
+		g := vouched.Guard(onAWS("bucket", func(w http.ResponseWriter, r *http.Request) {
 			switch q := r.URL.Query(); {
 			case r.Method == http.MethodPut || r.Method == http.MethodPost:
 				writes++

@@ -25,6 +25,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/testhelp/noise"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -162,7 +163,7 @@ func TestChecksumKept(t *testing.T) {
 		for name, body := range bodies() {
 			t.Run(sdk+"/"+name, func(t *testing.T) {
 				f.flip(func(*http.Request) bool { return false })
-				g, key := guard.New(store, &guard.Options{MaxAttempts: 2}), sdk+name
+				g, key := vouched.Guard(store, &guard.Options{MaxAttempts: 2}), sdk+name
 				if _, err := g.Put(t.Context(), tok, key, guard.Bytes(body), nil); err != nil {
 					t.Fatal(err)
 				}
@@ -211,7 +212,7 @@ func TestDamagedOnTheWay(t *testing.T) {
 	for sdk, store := range f.open(t, s, bucket) {
 		for name, body := range bodies() {
 			t.Run(sdk+"/"+name, func(t *testing.T) {
-				g, key := guard.New(store, nil), sdk+name
+				g, key := vouched.Guard(store, nil), sdk+name
 				f.flip(func(r *http.Request) bool {
 					return r.Method == http.MethodPut && (name == "small" || r.URL.Query().Get("partNumber") == "2")
 				})

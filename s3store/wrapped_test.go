@@ -2,10 +2,8 @@ package s3store_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net/http"
 	"strings"
 	"sync"
@@ -14,13 +12,12 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
-	smithyhttp "github.com/aws/smithy-go/transport/http"
 	"github.com/minio/minio-go/v7"
 	miniocredentials "github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/base/storefault"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -174,10 +171,9 @@ func TestLockWaitOfAWrappedStore(t *testing.T) {
 		wrap func(exclusiveStore) guard.Store
 		want time.Duration
 	}{
-		"embedded":     {otherHost, embed, 10 * time.Minute},
-		"overridden":   {otherHost, func(s exclusiveStore) guard.Store { return embedding{copying{s}} }, 10 * time.Minute},
-		"on AWS":       {hostOfAWS, embed, 0},
-		"bare, on AWS": {hostOfAWS, func(s exclusiveStore) guard.Store { return s }, 10 * time.Minute},
+		"embedded":   {otherHost, embed, 10 * time.Minute},
+		"overridden": {otherHost, func(s exclusiveStore) guard.Store { return embedding{copying{s}} }, 10 * time.Minute},
+		"on AWS":     {hostOfAWS, embed, 0},
 	} {
 		for _, sdk := range []string{"aws", "minio"} {
 			for operation, recorded := range recordedLockWaits {
@@ -186,7 +182,7 @@ func TestLockWaitOfAWrappedStore(t *testing.T) {
 					for i, wrap := range []func(exclusiveStore) guard.Store{c.wrap, func(s exclusiveStore) guard.Store { return s }} {
 						synctest.Test(t, func(t *testing.T) {
 							store, b := openPlainBucket(t, sdk, c.host, "bucket")
-							got := recorded(t, func() *guard.Guard { return guard.New(wrap(store), nil) })
+							got := recorded(t, func() *guard.Guard { return vouched.Guard(wrap(store), nil) })
 							if i == 0 && got != c.want {
 								t.Errorf("the lock wait is %v, want %v", got, c.want)
 							}

@@ -29,6 +29,7 @@ import (
 	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/testhelp/disk"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -403,7 +404,7 @@ func TestUploadReusesConnections(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			url, connections := burstServer(t)
-			up := collect(Upload(t.Context(), guard.New(open(url), nil), issue(t, local(t), "s"), FS(files), "m", nil))
+			up := collect(Upload(t.Context(), vouched.Guard(open(url), nil), issue(t, local(t), "s"), FS(files), "m", nil))
 			if up.count(" created") != len(files) {
 				t.Fatalf("%v, %.1000q", up.err, strings.Join(slices.DeleteFunc(up.lines, func(l string) bool { return strings.HasSuffix(l, " created") }), "; "))
 			}

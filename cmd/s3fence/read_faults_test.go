@@ -32,6 +32,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/testhelp/locked"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/s3store"
 	"github.com/s3fence/s3fence/s3store/probe"
 )
@@ -173,7 +174,7 @@ func (s *flakyS3) result(t *testing.T, line string, stderr io.Writer) string {
 func busyStore(t *testing.T) *memoryS3 {
 	t.Helper()
 	s := &flakyS3{memoryS3: new(memoryS3).clone(), count: map[string]int{}}
-	g := guard.New(s3store.New(s.client(), "data", nil), nil)
+	g := vouched.Guard(s3store.New(s.client(), "data", nil), nil)
 	tok, _, err := g.ProfileToken(t.Context(), "")
 	if err == nil {
 		_, err = g.SaveProfile(t.Context(), tok, "", guard.Profile{

@@ -113,7 +113,7 @@ func (r *runner) newTokenFor(ctx context.Context, w *workload, u *upload) error 
 	}
 	tok, err := guard.ParseToken(u.token)
 	if err == nil {
-		_, err = guard.New(s3store.New(r.client, u.bucket, nil), nil).Claim(ctx, tok, nil)
+		_, err = setupGuard(r.client, u.bucket).Claim(ctx, tok, nil)
 	}
 	return err
 }
@@ -146,9 +146,14 @@ func (r *runner) saveProfile(ctx context.Context, endpoint string) error {
 	return err
 }
 
+// setupGuard returns a Guard for the preparations, which don't depend on a saved profile.
+func setupGuard(client *s3.Client, bucket string) *guard.Guard {
+	return guard.New(s3store.New(client, bucket, nil), &guard.Options{Profile: s3store.AWSProfile(bucket)})
+}
+
 // makeExclusive makes the scope that owns the whole bucket. Each run claims it anew.
 func (r *runner) makeExclusive(ctx context.Context) error {
-	g := guard.New(s3store.New(r.client, r.base.bucket, nil), nil)
+	g := setupGuard(r.client, r.base.bucket)
 	r.home = g.Home()
 	_, err := g.MakeExclusive(ctx, exclusiveScope, guard.ExclusiveOptions{Issuer: r.issuer, Owns: []string{r.home}})
 	return err

@@ -79,7 +79,7 @@ func (r *runner) prepareSingle(ctx context.Context, table *issuer.DynamoDB) erro
 	}
 	store := s3store.New(r.client, r.base.bucket, nil)
 	owns := []string{store.URL(exclusiveInTable + "/")}
-	if _, err := issuer.InitExclusive(ctx, guard.New(store, nil), table, exclusiveInTable, issuer.ExclusiveOptions{Owns: owns}); err != nil {
+	if _, err := issuer.InitExclusive(ctx, setupGuard(r.client, r.base.bucket), table, exclusiveInTable, issuer.ExclusiveOptions{Owns: owns}); err != nil {
 		return err
 	}
 	return makeTree(filepath.Join(r.dir, "single"), 1, 4<<10, 1)

@@ -29,6 +29,7 @@ import (
 	"github.com/s3fence/s3fence/guard/audit"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -102,7 +103,7 @@ func fillForAudit(t *testing.T, m *servers.Server, tokens []guard.Token, n int) 
 	}
 	close(keys)
 	wg.Wait()
-	g := guard.New(a.store, nil)
+	g := vouched.Guard(a.store, nil)
 	last := tokens[len(tokens)-3:]
 	for _, tok := range []guard.Token{last[0], last[2]} {
 		if _, err := g.Put(ctx, tok, a.key, guard.Bytes([]byte("owner "+tok.String())), &guard.PutOptions{SSE: "aws:kms"}); err != nil {

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -71,7 +72,7 @@ func BenchmarkExclusive(tb *testing.B) {
 // serveExclusive starts s3fence serve for an exclusive scope that owns the bucket.
 func (b *bench) serveExclusive() *servers.Server {
 	saveProfileOn(b, b.store, benchBucket, 2, guard.Profile{Pass: true, TimeLimited: true, CompletesAfterChange: true, LimitedWrites: true})
-	g, tok := guard.New(s3store.New(serverstest.S3Client(b.store), benchBucket, nil), nil), nthToken(b, 1)
+	g, tok := vouched.Guard(s3store.New(serverstest.S3Client(b.store), benchBucket, nil), nil), nthToken(b, 1)
 	_, err := g.MakeExclusive(b.Context(), tok.Scope(), guard.ExclusiveOptions{Issuer: tok.Issuer(), Owns: []string{"s3://" + benchBucket}})
 	if err == nil {
 		tok, err = tok.Exclusive(g.Home())

@@ -15,6 +15,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -107,7 +108,7 @@ func TestGetReplacedMeanwhile(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "get-replaced"
 	makeBuckets(t, m, bucket)
-	g := guard.New(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
+	g := vouched.Guard(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
 	for _, many := range []bool{false, true} {
 		t.Run(fmt.Sprint(many), func(t *testing.T) {
 			key := fmt.Sprintf("%t/k", many)
@@ -160,7 +161,7 @@ func TestGetInterrupted(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "get-interrupted"
 	makeBuckets(t, m, bucket)
-	g := guard.New(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
+	g := vouched.Guard(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
 	tok, err := guard.ParseToken(tokenOf48)
 	if err != nil {
 		t.Fatal(err)
@@ -213,7 +214,7 @@ func TestCatCutShort(t *testing.T) {
 	makeBuckets(t, m, bucket)
 	body := make([]byte, 3<<20)
 	_, _ = rand.NewChaCha8([32]byte{3}).Read(body)
-	g := guard.New(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
+	g := vouched.Guard(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
 	if _, err := g.Put(t.Context(), nthToken(t, 1), "k", guard.Bytes(body), nil); err != nil {
 		t.Fatal(err)
 	}

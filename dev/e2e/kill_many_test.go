@@ -16,6 +16,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -37,7 +38,7 @@ func TestKillMany(t *testing.T) {
 		t.Fatal(err)
 	}
 	store := s3store.New(client, bucket, nil)
-	g := guard.New(store, nil)
+	g := vouched.Guard(store, nil)
 
 	rng := rand.New(rand.NewPCG(*killSeed, 1))
 	random := rand.NewChaCha8([32]byte{2})

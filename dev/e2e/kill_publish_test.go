@@ -18,6 +18,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers"
@@ -124,7 +125,7 @@ func TestKillPublish(t *testing.T) {
 }
 
 func killPublish(t *testing.T, k publishKiller) {
-	g := guard.New(k.store, nil)
+	g := vouched.Guard(k.store, nil)
 	rng := rand.New(rand.NewPCG(*killSeed, 2))
 	random := rand.NewChaCha8([32]byte{3})
 	files, old, newest := map[string][]byte{}, map[string][]byte{"d0/f00": []byte("old"), "gone": nil}, map[string][]byte{"d0/f00": []byte("newest")}

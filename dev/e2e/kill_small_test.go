@@ -12,6 +12,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -62,7 +63,7 @@ func TestKillOneObject(t *testing.T) {
 	const bucket = "kill-one"
 	makeBuckets(t, m, bucket)
 	store := s3store.New(serverstest.S3Client(m), bucket, nil)
-	g := guard.New(store, nil)
+	g := vouched.Guard(store, nil)
 	rng := rand.New(rand.NewPCG(*killSeed, 3))
 	file := filepath.Join(folderOf(t, map[string][]byte{"file": []byte("new")}), "file")
 	write := func(key string, o fencedBody) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -107,7 +108,7 @@ func TestKillSync(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "kill-sync"
 	makeBuckets(t, m, bucket)
-	g := guard.New(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
+	g := vouched.Guard(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
 	rng := rand.New(rand.NewPCG(*killSeed, 2))
 	before, after := trees()
 	objects := func(prefix string) tree {

@@ -27,6 +27,7 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/noise"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -152,7 +153,7 @@ func TestKill(t *testing.T) {
 	const bucket, size, token = "kill", 64 << 20, "f1:8c1d0f2ab64e97d3:nightly/report:00000000000000000048:422d5fde"
 	makeBuckets(t, m, bucket)
 	store := s3store.New(serverstest.S3Client(m), bucket, nil)
-	g := guard.New(store, nil)
+	g := vouched.Guard(store, nil)
 	tok, err := guard.ParseToken(token)
 	if err != nil {
 		t.Fatal(err)

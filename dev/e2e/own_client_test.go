@@ -18,6 +18,7 @@ import (
 	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
 	"github.com/s3fence/s3fence/s3store/probe"
@@ -72,7 +73,7 @@ func TestOwnKeepsCallersClient(t *testing.T) {
 			}), middleware.After)
 		})
 	})
-	g := guard.New(s3store.New(client, bucket, nil), nil)
+	g := vouched.Guard(s3store.New(client, bucket, nil), nil)
 	tok, _, err := g.ProfileToken(t.Context(), "")
 	if err == nil {
 		_, err = g.SaveProfile(t.Context(), tok, "", guard.Profile{

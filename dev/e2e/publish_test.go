@@ -13,8 +13,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -29,7 +29,7 @@ func TestInterruptPublish(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "interrupt-publish"
 	makeBuckets(t, m, bucket)
-	g := guard.New(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
+	g := vouched.Guard(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
 	old := map[string][]byte{"a": []byte("old")}
 	files := map[string][]byte{"a": []byte("new"), "b": []byte("b"), "c/d": nil}
 	dir := folderOf(t, files)
@@ -116,7 +116,7 @@ func TestPublishFileChanges(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "publish-changes"
 	makeBuckets(t, m, bucket)
-	g := guard.New(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
+	g := vouched.Guard(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
 	old := map[string][]byte{"a": []byte("old")}
 	for _, tt := range []struct {
 		name   string
@@ -194,7 +194,7 @@ func TestPublishGCDenied(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "publish-denied"
 	makeBuckets(t, m, bucket)
-	g := guard.New(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
+	g := vouched.Guard(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
 	docs, _, err := policy.Documents(policy.Config{
 		Bucket: bucket, Table: "s3fence", Scopes: []string{"nightly/report"}, Admins: []string{"arn:aws:iam::111122223333:role/admin"}, Dialect: policy.MinIO,
 	}, policy.Writer)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -290,7 +291,7 @@ func TestInterruptMany(t *testing.T) {
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	makeBuckets(t, m, "interrupt-many")
-	g := guard.New(s3store.New(serverstest.S3Client(m), "interrupt-many", nil), nil)
+	g := vouched.Guard(s3store.New(serverstest.S3Client(m), "interrupt-many", nil), nil)
 	id, err := guard.ParseIssuerID("8c1d0f2ab64e97d3")
 	if err != nil {
 		t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -27,7 +28,7 @@ func TestSettleUnknownOutcome(t *testing.T) {
 	const bucket = "settle"
 	makeBuckets(t, m, bucket)
 	client := serverstest.S3Client(m)
-	g := guard.New(s3store.New(client, bucket, nil), nil)
+	g := vouched.Guard(s3store.New(client, bucket, nil), nil)
 	file := filepath.Join(t.TempDir(), "it's a file")
 	if err := os.WriteFile(file, []byte("bytes"), 0o600); err != nil {
 		t.Fatal(err)
@@ -206,7 +207,7 @@ func TestSettleUnderTakenToken(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "settle-taken"
 	makeBuckets(t, m, bucket)
-	g := guard.New(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
+	g := vouched.Guard(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
 	dir := folderOf(t, map[string][]byte{"a": []byte("1")})
 	file := filepath.Join(dir, "a")
 	for _, tt := range []struct {

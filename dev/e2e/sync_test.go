@@ -15,6 +15,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -109,7 +110,7 @@ func TestSyncListingFails(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "sync-listing-fails"
 	makeBuckets(t, m, bucket)
-	g := guard.New(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
+	g := vouched.Guard(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
 	for i := range 3 {
 		if _, err := g.Put(t.Context(), nthToken(t, 1), fmt.Sprintf("m/%d", i), guard.Bytes(nil), nil); err != nil {
 			t.Fatal(err)
@@ -183,7 +184,7 @@ func TestSyncOutdated(t *testing.T) {
 // claimedToken claims a shared scope in a bucket, as a sync requires, and returns the token's text.
 func claimedToken(t *testing.T, m *servers.Server, bucket string, tok guard.Token) string {
 	t.Helper()
-	g := guard.New(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
+	g := vouched.Guard(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
 	if _, err := g.Claim(t.Context(), tok, nil); err != nil && !errors.Is(err, guard.ErrReplayed) {
 		t.Fatal(err)
 	}

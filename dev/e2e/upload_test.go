@@ -12,6 +12,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -75,7 +76,7 @@ func TestRequestChecksums(t *testing.T) {
 					if out, err := cmd.CombinedOutput(); err != nil {
 						t.Fatalf("%v: %s", err, out)
 					}
-					g := guard.New(store, nil)
+					g := vouched.Guard(store, nil)
 					_, r, err := g.Get(t.Context(), key, nil)
 					if err != nil {
 						t.Fatal(err)

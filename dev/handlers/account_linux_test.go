@@ -24,6 +24,7 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/lambdaapi"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers"
@@ -114,7 +115,7 @@ func (a *account) displace(key string) {
 	leases := issuer.NewS3(store, "")
 	held, err := leases.Lease(a.t.Context(), scopename.Of("s3://"+a.bucket+"/"+key+"/"))
 	check(a.t, err)
-	_, err = issuer.BreakLease(a.t.Context(), leases, held.Token, issuer.LeaseOptions{Owner: "test", Guard: guard.New(store, nil)})
+	_, err = issuer.BreakLease(a.t.Context(), leases, held.Token, issuer.LeaseOptions{Owner: "test", Guard: vouched.Guard(store, nil)})
 	check(a.t, err)
 }
 

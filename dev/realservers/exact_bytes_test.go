@@ -12,6 +12,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
@@ -38,7 +39,7 @@ func TestPublishOfAnEditedFile(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	for sdk, open := range sdks {
 		store, tok := open(t, m, newBucket(t, m)), take(t, local(t), "edited", 1)[0]
-		p := publish.New(guard.New(store, &guard.Options{Backoff: func(int) time.Duration {
+		p := publish.New(vouched.Guard(store, &guard.Options{Backoff: func(int) time.Duration {
 			t.Errorf("%s: a request was retried", sdk)
 			return 0
 		}}))
@@ -69,7 +70,7 @@ func TestRepeatedCopiesAndParts(t *testing.T) {
 		for _, sse := range []string{"", "AES256", "aws:kms"} {
 			t.Run(sdk+","+sse, func(t *testing.T) {
 				ctx, tok := t.Context(), take(t, local(t), "repeats", 1)[0]
-				g := guard.New(open(t, m, newBucket(t, m)), nil)
+				g := vouched.Guard(open(t, m, newBucket(t, m)), nil)
 				o := guard.PutOptions{WriteID: guard.WriteID{1}, SSE: sse}
 				must := func(_ any, err error) {
 					t.Helper()

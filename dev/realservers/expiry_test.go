@@ -24,6 +24,7 @@ import (
 	"github.com/s3fence/s3fence/guard/audit"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -171,7 +172,7 @@ func TestCredentialsExpire(t *testing.T) {
 					}
 					bucket := newBucket(t, m)
 					var logged bytes.Buffer
-					g := guard.New(open(t, s, bucket), &guard.Options{Backoff: shortBackoff.Backoff, Logger: slog.New(slog.NewTextHandler(&logged, nil))})
+					g := vouched.Guard(open(t, s, bucket), &guard.Options{Backoff: shortBackoff.Backoff, Logger: slog.New(slog.NewTextHandler(&logged, nil))})
 					tok := take(t, local(t), "expire", 1)[0]
 					o := &guard.PutOptions{PartSize: guard.MinPart, Concurrency: 3}
 					body := newPattern(27).body(testsize.Pick[int64](22<<20, 40<<20))

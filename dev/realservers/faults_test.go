@@ -14,6 +14,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/storetest"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -98,7 +99,7 @@ func TestFaults(t *testing.T) {
 					t.Parallel()
 					m := serverstest.SharedMinIO(t)
 					bucket := newBucket(t, m)
-					direct := guard.New(sdks["aws"](t, m, bucket), nil)
+					direct := vouched.Guard(sdks["aws"](t, m, bucket), nil)
 					toks := take(t, local(t), "faults", 2)
 					want, before := guard.Created, "(absent)"
 					if there {
@@ -108,7 +109,7 @@ func TestFaults(t *testing.T) {
 						want, before = guard.Replaced, "old"
 					}
 					through, proxy := behind(t, m, tt.faults)
-					res, err := guard.New(open(t, through, bucket), shortBackoff).Put(t.Context(), toks[1], "k", guard.Bytes([]byte("new")), kms)
+					res, err := vouched.Guard(open(t, through, bucket), shortBackoff).Put(t.Context(), toks[1], "k", guard.Bytes([]byte("new")), kms)
 					switch {
 					case tt.outcome == "" && (err == nil || tt.err != nil && !errors.Is(err, tt.err)):
 						t.Errorf("got %+v, %v; want %v", res, err, tt.err)
@@ -160,7 +161,7 @@ func TestConditionsOnTheWire(t *testing.T) {
 			toks := take(t, local(t), "wire", 2)
 			var etag string
 			for i, tok := range toks {
-				res, err := guard.New(open(t, through, bucket), nil).Put(t.Context(), tok, "k", guard.Bytes([]byte("x")), kms)
+				res, err := vouched.Guard(open(t, through, bucket), nil).Put(t.Context(), tok, "k", guard.Bytes([]byte("x")), kms)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -196,7 +197,7 @@ func TestStrippedMetadata(t *testing.T) {
 			bucket := newBucket(t, m)
 			through, _ := behind(t, m, "PUT key=k strip-headers=x-amz-meta-*\nPUT key=k drop-answer")
 			toks := take(t, local(t), "strip", 1)
-			_, err := guard.New(open(t, through, bucket), shortBackoff).Put(t.Context(), toks[0], "k", guard.Bytes([]byte("x")), nil)
+			_, err := vouched.Guard(open(t, through, bucket), shortBackoff).Put(t.Context(), toks[0], "k", guard.Bytes([]byte("x")), nil)
 			if guard.ReasonOf(err) != guard.ErrOutcomeUnknown || !errors.Is(err, guard.ErrUnfenced) {
 				t.Errorf("got %v", err)
 			}
@@ -210,7 +211,7 @@ func TestLateArrival(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	bucket := newBucket(t, m)
 	toks := take(t, local(t), "late", 3)
-	direct := guard.New(sdks["aws"](t, m, bucket), nil)
+	direct := vouched.Guard(sdks["aws"](t, m, bucket), nil)
 	if _, err := direct.Put(t.Context(), toks[0], "k", guard.Bytes([]byte("first")), kms); err != nil {
 		t.Fatal(err)
 	}
@@ -218,7 +219,7 @@ func TestLateArrival(t *testing.T) {
 	held := proxy.Hold(faultproxy.Rule{Method: http.MethodPut, Key: "k", Fault: faultproxy.Fault{Kind: faultproxy.Hold}})
 	end := make(chan error, 1)
 	go func() {
-		_, err := guard.New(sdks["aws"](t, through, bucket), nil).Put(t.Context(), toks[1], "k", guard.Bytes([]byte("late")), kms)
+		_, err := vouched.Guard(sdks["aws"](t, through, bucket), nil).Put(t.Context(), toks[1], "k", guard.Bytes([]byte("late")), kms)
 		end <- err
 	}()
 	<-held.Reached()
@@ -243,7 +244,7 @@ func TestDeletedBetweenLookAndPut(t *testing.T) {
 			bucket := newBucket(t, m)
 			toks := take(t, local(t), "deleted", 2)
 			store := open(t, m, bucket)
-			if _, err := guard.New(store, nil).Put(t.Context(), toks[0], "k", guard.Bytes([]byte("old")), kms); err != nil {
+			if _, err := vouched.Guard(store, nil).Put(t.Context(), toks[0], "k", guard.Bytes([]byte("old")), kms); err != nil {
 				t.Fatal(err)
 			}
 			paused := storetest.Pause(store)
@@ -253,7 +254,7 @@ func TestDeletedBetweenLookAndPut(t *testing.T) {
 			}
 			ended := make(chan end, 1)
 			go func() {
-				res, err := guard.New(paused, nil).Put(t.Context(), toks[1], "k", guard.Bytes([]byte("new")), kms)
+				res, err := vouched.Guard(paused, nil).Put(t.Context(), toks[1], "k", guard.Bytes([]byte("new")), kms)
 				ended <- end{res, err}
 			}()
 			<-paused.Reached()
@@ -292,7 +293,7 @@ func TestFirstConnectionRefused(t *testing.T) {
 				}
 				return 0
 			}, RootStore: sdks["aws"](t, m, bucket)}
-			g := guard.New(open(t, serverstest.At(m, "http://"+address), bucket), opts)
+			g := vouched.Guard(open(t, serverstest.At(m, "http://"+address), bucket), opts)
 			res, err := g.Put(t.Context(), take(t, local(t), "refused", 1)[0], "k", guard.Bytes([]byte("x")), nil)
 			if err != nil || res.Outcome != guard.Created || waits != 2 {
 				t.Errorf("%+v, %v after %d waits", res, err, waits)

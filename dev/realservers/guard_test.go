@@ -11,6 +11,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/storetest"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/issuer/issuertest"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -44,11 +45,11 @@ func TestPausedWriter(t *testing.T) {
 			paused := storetest.Pause(store)
 			end := make(chan error, 1)
 			go func() {
-				_, err := guard.New(paused, nil).Put(t.Context(), toks[0], "report.csv", guard.Bytes([]byte("old")), kms)
+				_, err := vouched.Guard(paused, nil).Put(t.Context(), toks[0], "report.csv", guard.Bytes([]byte("old")), kms)
 				end <- err
 			}()
 			<-paused.Reached()
-			g := guard.New(store, nil)
+			g := vouched.Guard(store, nil)
 			if res, err := g.Put(t.Context(), toks[1], "report.csv", guard.Bytes([]byte("new")), kms); err != nil || res.Outcome != guard.Created {
 				t.Fatalf("%+v, %v", res, err)
 			}
@@ -86,20 +87,20 @@ func TestMinIOWithoutKMS(t *testing.T) {
 		t.Run(sdk, func(t *testing.T) {
 			store := open(t, m, newBucket(t, m))
 			toks := take(t, local(t), "nokms", 2)
-			if res, err := guard.New(store, nil).Put(t.Context(), toks[0], "k", guard.Bytes([]byte("one")), nil); err != nil || res.Outcome != guard.Created {
+			if res, err := vouched.Guard(store, nil).Put(t.Context(), toks[0], "k", guard.Bytes([]byte("one")), nil); err != nil || res.Outcome != guard.Created {
 				t.Fatalf("%+v, %v", res, err)
 			}
-			_, err := guard.New(store, nil).Put(t.Context(), toks[1], "k", guard.Bytes([]byte("two")), nil)
+			_, err := vouched.Guard(store, nil).Put(t.Context(), toks[1], "k", guard.Bytes([]byte("two")), nil)
 			var r *guard.Refusal
 			if !errors.As(err, &r) || r.Reason != guard.ErrRepeatableETag || len(r.Cures) < 3 {
 				t.Errorf("replace: %v", err)
 			}
-			_, err = guard.New(store, nil).Put(t.Context(), toks[1], "k", guard.Bytes([]byte("two")), kms)
+			_, err = vouched.Guard(store, nil).Put(t.Context(), toks[1], "k", guard.Bytes([]byte("two")), kms)
 			if err == nil || errors.Is(err, guard.ErrOutcomeUnknown) {
 				t.Errorf("replace under KMS: %v", err)
 			}
 			t.Logf("KMS asked for where there is none: %v", err)
-			if got := read(t, guard.New(store, nil), "k"); string(got) != "one" {
+			if got := read(t, vouched.Guard(store, nil), "k"); string(got) != "one" {
 				t.Errorf("the object holds %q", got)
 			}
 		})
@@ -116,7 +117,7 @@ func TestBoto3ReadsIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	toks := take(t, local(t), "boto3", 1)
-	g := guard.New(sdks["aws"](t, m, bucket), nil)
+	g := vouched.Guard(sdks["aws"](t, m, bucket), nil)
 	res, err := g.Put(t.Context(), toks[0], "päth/to +%2F.bin", guard.Bytes(body), &guard.PutOptions{
 		SSE:     "aws:kms",
 		Headers: guard.Headers{ContentType: "application/x-test", Metadata: map[string]string{"who": "me"}},

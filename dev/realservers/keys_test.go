@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
@@ -48,7 +49,7 @@ func TestKeys(t *testing.T) {
 			for form, size := range map[string]int{"one part": 5, "parts": 6<<20 + 5} {
 				t.Run(name+"/"+what+"/"+form, func(t *testing.T) {
 					t.Parallel()
-					g := guard.New(open(t), nil)
+					g := vouched.Guard(open(t), nil)
 					toks := take(t, local(t), "keys", 2)
 					var want bytes.Buffer
 					if _, err := want.ReadFrom(newPattern(24).body(int64(size)).Reader()); err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -46,7 +47,7 @@ func TestLimitedHeldPut(t *testing.T) {
 				v := credentials.Value{AccessKeyID: m.AccessKey, SecretAccessKey: m.SecretKey}
 				toks := take(t, local(t), "limited", 4)
 				put := func(url string, n int, body string) (guard.Result, error) {
-					g := guard.New(open(t, url, m.Region, bucket, v), limitedOptions())
+					g := vouched.Guard(open(t, url, m.Region, bucket, v), limitedOptions())
 					return g.Put(t.Context(), toks[n], "k", guard.Bytes([]byte(body)), nil)
 				}
 				first, err := put(m.URL, 0, "A")
@@ -111,13 +112,13 @@ func TestLimitedQueryDropped(t *testing.T) {
 			bucket := newBucket(t, m)
 			v := credentials.Value{AccessKeyID: m.AccessKey, SecretAccessKey: m.SecretKey}
 			toks := take(t, local(t), "limited", 2)
-			direct := guard.New(open(t, m.URL, m.Region, bucket, v), limitedOptions())
+			direct := vouched.Guard(open(t, m.URL, m.Region, bucket, v), limitedOptions())
 			if _, err := direct.Put(t.Context(), toks[0], "k", guard.Bytes([]byte("first")), nil); err != nil {
 				t.Fatal(err)
 			}
 			o := limitedOptions()
 			o.Backoff = shortBackoff.Backoff
-			_, err := guard.New(open(t, proxy.URL, m.Region, bucket, v), o).Put(t.Context(), toks[1], "k", guard.Bytes([]byte("second")), nil)
+			_, err := vouched.Guard(open(t, proxy.URL, m.Region, bucket, v), o).Put(t.Context(), toks[1], "k", guard.Bytes([]byte("second")), nil)
 			if !errors.Is(err, guard.ErrDenied) || !strings.Contains(err.Error(), "a proxy changes or drops the query") {
 				t.Error(err)
 			}

@@ -14,6 +14,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/lincheck"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -99,7 +100,7 @@ func linRun(t *testing.T, m *servers.Server, bucket string, seed uint64, w *linc
 		if i%2 == 1 {
 			sdk = "minio-go"
 		}
-		w.Writers = append(w.Writers, guard.New(sdks[sdk](t, through, bucket), opts))
+		w.Writers = append(w.Writers, vouched.Guard(sdks[sdk](t, through, bucket), opts))
 	}
 
 	h = &lincheck.History{}

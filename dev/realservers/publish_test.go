@@ -19,6 +19,7 @@ import (
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
@@ -38,7 +39,7 @@ func toPublish(files bodies) []publish.File {
 
 func mustPublish(t *testing.T, s guard.Store, tok guard.Token, files bodies, opts *publish.Options) publish.Published {
 	t.Helper()
-	set, err := publish.New(guard.New(s, nil)).Publish(t.Context(), tok, "ds", toPublish(files), opts)
+	set, err := publish.New(vouched.Guard(s, nil)).Publish(t.Context(), tok, "ds", toPublish(files), opts)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +49,7 @@ func mustPublish(t *testing.T, s guard.Store, tok guard.Token, files bodies, opt
 // wantSet downloads the set, which must consist of these files, intact.
 func wantSet(t *testing.T, s guard.Store, want bodies) publish.Manifest {
 	t.Helper()
-	g := guard.New(s, nil)
+	g := vouched.Guard(s, nil)
 	m, err := publish.New(g).Resolve(t.Context(), "ds", nil)
 	if err != nil {
 		t.Fatal(err)
@@ -147,7 +148,7 @@ func TestPublishLostAnswer(t *testing.T) {
 					bucket := newBucket(t, m)
 					store := open(t, m, bucket)
 					toks := take(t, local(t), "publish", 3)
-					older := guard.New(store, nil)
+					older := vouched.Guard(store, nil)
 					old, err := publish.New(older).Publish(t.Context(), toks[0], "ds", toPublish(bodies{"a": "1", "gone": "1"}), nil)
 					if err != nil {
 						t.Fatal(err)
@@ -167,20 +168,20 @@ func TestPublishLostAnswer(t *testing.T) {
 						}()
 					}
 					files := bodies{"a": "2", "d/b": "2"}
-					writer := guard.New(faulty.Unlimited(open(t, through, bucket)), shortBackoff)
+					writer := vouched.Guard(faulty.Unlimited(open(t, through, bucket)), shortBackoff)
 					set, err := publish.New(writer).Publish(ctx, toks[1], "ds", toPublish(files), nil)
 					if !errors.Is(err, tt.err) || err == nil && set.Outcome != guard.AlreadyApplied {
 						t.Fatalf("told %q, %v; want %v", set.Outcome, err, tt.err)
 					}
 
-					newer := guard.New(store, nil)
+					newer := vouched.Guard(store, nil)
 					if claimed {
 						if _, err := newer.Claim(t.Context(), toks[2], nil); err != nil {
 							t.Fatal(err)
 						}
 					}
 					var removed, want []string
-					for _, g := range []*guard.Guard{older, guard.New(store, nil), newer} {
+					for _, g := range []*guard.Guard{older, vouched.Guard(store, nil), newer} {
 						removed = append(removed, mustCollect(t, g)...)
 					}
 					if tt.landed {
@@ -201,7 +202,7 @@ func TestPublishLostAnswer(t *testing.T) {
 
 					// A second run sends at most the manifest.
 					through, wire := behind(t, m, "")
-					again, err := publish.New(guard.New(open(t, through, bucket), nil)).Publish(t.Context(), toks[1], "ds", toPublish(files),
+					again, err := publish.New(vouched.Guard(open(t, through, bucket), nil)).Publish(t.Context(), toks[1], "ds", toPublish(files),
 						&publish.Options{WriteID: set.Record.WriteID})
 					puts, wantPuts := 0, 0
 					for _, r := range wire.Requests() {
@@ -275,12 +276,12 @@ func TestPublishPausedOwner(t *testing.T) {
 			held := proxy.Hold(faultproxy.Rule{Method: http.MethodPut, Key: manifest})
 			end := make(chan error, 1)
 			go func() {
-				_, err := publish.New(guard.New(open(t, through, bucket), nil)).Publish(t.Context(), toks[1], "ds", toPublish(bodies{"a": "2", "b": "2"}), nil)
+				_, err := publish.New(vouched.Guard(open(t, through, bucket), nil)).Publish(t.Context(), toks[1], "ds", toPublish(bodies{"a": "2", "b": "2"}), nil)
 				end <- err
 			}()
 			<-held.Reached()
 			set := mustPublish(t, store, toks[2], bodies{"a": "3", "c": "3"}, nil)
-			if removed := mustCollect(t, guard.New(store, nil)); len(removed) != 3 {
+			if removed := mustCollect(t, vouched.Guard(store, nil)); len(removed) != 3 {
 				t.Errorf("removed %q, want the one file of the first and the two of the held one", removed)
 			}
 			held.Release()
@@ -327,7 +328,7 @@ func TestPublishAppends(t *testing.T) {
 				var writers, cleaner sync.WaitGroup
 				for process, s := range []guard.Store{open(t, lossy, bucket), open(t, m, bucket)} {
 					writers.Go(func() {
-						g := guard.New(s, shortBackoff)
+						g := vouched.Guard(s, shortBackoff)
 						for n := 0; n < each; {
 							tok, seq, err := next()
 							if err != nil {
@@ -356,7 +357,7 @@ func TestPublishAppends(t *testing.T) {
 				}
 				done := make(chan struct{})
 				cleaner.Go(func() {
-					g := guard.New(open(t, m, bucket), nil)
+					g := vouched.Guard(open(t, m, bucket), nil)
 					for {
 						if _, err := collect(t.Context(), g); err != nil {
 							t.Error(err)
@@ -372,7 +373,7 @@ func TestPublishAppends(t *testing.T) {
 				writers.Wait()
 				close(done)
 				cleaner.Wait()
-				mustCollect(t, guard.New(store, nil))
+				mustCollect(t, vouched.Guard(store, nil))
 
 				set := wantSet(t, store, want)
 				if *set.Record != last {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -40,7 +41,7 @@ func TestFenceLostAndRecovered(t *testing.T) {
 			store := open(t, m, bucket)
 			toks := take(t, local(t), "lost", 6)
 			put := func(i int, body string) error {
-				_, err := guard.New(store, nil).Put(t.Context(), toks[i], "k", guard.Bytes([]byte(body)), kms)
+				_, err := vouched.Guard(store, nil).Put(t.Context(), toks[i], "k", guard.Bytes([]byte(body)), kms)
 				return err
 			}
 			if err := errors.Join(put(0, "one"), put(1, "two")); err != nil {
@@ -55,7 +56,7 @@ func TestFenceLostAndRecovered(t *testing.T) {
 				}
 			}
 			back := &guard.AdoptOptions{Recover: true}
-			g := guard.New(store, nil)
+			g := vouched.Guard(store, nil)
 			if _, err := g.Adopt(t.Context(), toks[1], "k", back); guard.ReasonOf(err) != guard.ErrReplayed {
 				t.Errorf("with the number that was there: %v", err)
 			}
@@ -81,7 +82,7 @@ func TestFenceLostAndRecovered(t *testing.T) {
 func TestCounterSetBack(t *testing.T) {
 	m, d := serverstest.SharedMinIO(t), serverstest.SharedDynalite(t)
 	table, client := newTable(t, d), serverstest.DynamoDBClient(d)
-	g := guard.New(sdks["aws"](t, m, newBucket(t, m)), nil)
+	g := vouched.Guard(sdks["aws"](t, m, newBucket(t, m)), nil)
 	iss := openIssuer(t, d, table)
 	if _, _, err := iss.CreateScope(t.Context(), "back"); err != nil {
 		t.Fatal(err)
@@ -140,15 +141,15 @@ func TestScopeFence(t *testing.T) {
 			store, iss := open(t, m, newBucket(t, m)), local(t)
 			root := &guard.Options{Root: "team/fences"}
 			scope := "nightly/" + sdk
-			older, err := guard.New(store, root).OpenSession(t.Context(), iss, scope, nil)
+			older, err := vouched.Guard(store, root).OpenSession(t.Context(), iss, scope, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, err := guard.New(store, root).OpenSession(t.Context(), iss, scope, nil); err != nil {
+			if _, err := vouched.Guard(store, root).OpenSession(t.Context(), iss, scope, nil); err != nil {
 				t.Fatal(err)
 			}
 			// A process of its own, which has read nothing yet.
-			late, err := guard.New(store, root).ResumeSession(t.Context(), older.Token(), &guard.SessionOptions{NoClaim: true})
+			late, err := vouched.Guard(store, root).ResumeSession(t.Context(), older.Token(), &guard.SessionOptions{NoClaim: true})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -186,7 +187,7 @@ func TestObjectLock(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			g := guard.New(open(t, m, bucket), nil)
+			g := vouched.Guard(open(t, m, bucket), nil)
 			toks := take(t, local(t), "lock", 6)
 			for i, body := range []string{"one", "two"} {
 				if _, err := g.Put(t.Context(), toks[i], "k", guard.Bytes([]byte(body)), kms); err != nil {
@@ -242,7 +243,7 @@ func TestRequesterPays(t *testing.T) {
 		t.Run(sdk, func(t *testing.T) {
 			bucket := newBucket(t, m)
 			through, proxy := behind(t, m, "")
-			g := guard.New(open(through, bucket), nil)
+			g := vouched.Guard(open(through, bucket), nil)
 			toks := take(t, local(t), "payer", 9)
 			if _, err := serverstest.S3Client(m).PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: aws.String("theirs"), Body: strings.NewReader("x")}); err != nil {
 				t.Fatal(err)
@@ -334,7 +335,7 @@ func TestAdoptSizes(t *testing.T) {
 					t.Fatal(err)
 				}
 				sumBefore := contentSum(t, store, key)
-				g := guard.New(store, nil)
+				g := vouched.Guard(store, nil)
 				tok := take(t, local(t), "adopt", 1)[0]
 				if _, err := g.Put(t.Context(), tok, key, guard.Bytes(nil), kms); guard.ReasonOf(err) != guard.ErrUnfenced {
 					t.Errorf("before: %v", err)
@@ -386,7 +387,7 @@ func TestAdoptEncrypted(t *testing.T) {
 			if err != nil || before.SSE != "aws:kms" || before.SSEKMSKeyID == "" {
 				t.Fatalf("%+v, %v", before, err)
 			}
-			g := guard.New(store, nil)
+			g := vouched.Guard(store, nil)
 			if _, err := g.Adopt(t.Context(), take(t, local(t), "kms", 1)[0], "k", nil); err != nil {
 				t.Fatal(err)
 			}
@@ -421,7 +422,7 @@ func contentSum(t *testing.T, s guard.Store, key string) string {
 func TestRecordDroppedByACopy(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	bucket, client := newBucket(t, m), serverstest.S3Client(m)
-	g := guard.New(sdks["aws"](t, m, bucket), nil)
+	g := vouched.Guard(sdks["aws"](t, m, bucket), nil)
 	toks := take(t, local(t), "copy", 3)
 	if _, err := g.Put(t.Context(), toks[0], "a", guard.Bytes([]byte("bytes")), nil); err != nil {
 		t.Fatal(err)
@@ -479,12 +480,12 @@ func TestUploadFaults(t *testing.T) {
 				through, _ := behind(t, m, tt.faults)
 				b := bytes.Repeat([]byte("0123456789abcdef"), 17<<16)
 				tok := take(t, local(t), "faults", 1)[0]
-				res, err := guard.New(open(t, through, bucket), shortBackoff).Put(t.Context(), tok, "k", guard.Bytes(b), nil)
+				res, err := vouched.Guard(open(t, through, bucket), shortBackoff).Put(t.Context(), tok, "k", guard.Bytes(b), nil)
 				if !tt.want(res, err) {
 					t.Errorf("%+v, %v", res, err)
 				}
 				direct := open(t, m, bucket)
-				if err == nil && !bytes.Equal(read(t, guard.New(direct, nil), "k"), b) {
+				if err == nil && !bytes.Equal(read(t, vouched.Guard(direct, nil), "k"), b) {
 					t.Error("it holds something else")
 				}
 				for up, err := range direct.Uploads(t.Context(), "") {

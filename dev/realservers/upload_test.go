@@ -20,6 +20,7 @@ import (
 	"github.com/s3fence/s3fence/guard/audit"
 	"github.com/s3fence/s3fence/internal/testhelp/noise"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -128,7 +129,7 @@ func uploadRace(t *testing.T, m *servers.Server, seed uint64, writers int, size 
 		later := time.Duration(rng.IntN(200*writers)) * time.Millisecond / 2
 		wg.Go(func() {
 			time.Sleep(later) // real time, since the servers and faults are real
-			g := guard.New(sdks[sdk](t, through, bucket), shortBackoff)
+			g := vouched.Guard(sdks[sdk](t, through, bucket), shortBackoff)
 			res, err := g.Put(t.Context(), tok, key, newPattern(seed<<32|uint64(i)).body(size), &guard.PutOptions{PartSize: guard.MinPart, Concurrency: 4})
 			ends[i] = end{res, err}
 		})

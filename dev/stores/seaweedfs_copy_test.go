@@ -14,6 +14,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/testhelp/noise"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -57,7 +58,7 @@ func TestSeaweedFSPartCopy(t *testing.T) {
 	for sdk, store := range map[string]guard.Store{
 		"aws": s3store.New(b.s3, b.name, nil), "minio-go": s3store.NewMinIO(serverstest.MinIOClient(t, s.node(0)), b.name, nil),
 	} {
-		g := guard.New(store, nil)
+		g := vouched.Guard(store, nil)
 		source := sdk + "/source"
 		b.putInParts(t, source, content)
 		t.Run(sdk+"/copy", func(t *testing.T) {
@@ -95,7 +96,7 @@ func TestSeaweedFSPartCopy(t *testing.T) {
 					return next.Do(r)
 				})
 			}), b.name, nil)
-			_, err := guard.New(store, nil).Copy(t.Context(), tok, "refused", guard.CopyFrom{Key: "changing", ETag: etag}, nil)
+			_, err := vouched.Guard(store, nil).Copy(t.Context(), tok, "refused", guard.CopyFrom{Key: "changing", ETag: etag}, nil)
 			_, absent := store.Head(t.Context(), "refused", guard.HeadOptions{})
 			if !replaced || !errors.Is(err, guard.ErrPreconditionFailed) || !errors.Is(absent, guard.ErrNotFound) {
 				t.Errorf("replaced: %t; the copy: %v; its destination: %v", replaced, err, absent)

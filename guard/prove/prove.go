@@ -46,7 +46,7 @@ var ErrBroken = errors.New("the claim does not hold")
 // Target is the store to test the claims on.
 type Target struct {
 	Store guard.Store
-	// Profile is as in [guard.Options].
+	// Profile is the store's profile, as in [guard.Options]. Default: none, so that an untested store can be tried.
 	Profile guard.ProfileSource
 	// Prefix is where the test objects are written. Run uses a random prefix below it, and deletes the
 	// objects at the end. In a versioned bucket, their versions remain.

@@ -23,6 +23,7 @@ import (
 	"github.com/s3fence/s3fence/guard/prove"
 	"github.com/s3fence/s3fence/internal/testhelp/golden"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -404,7 +405,7 @@ var large = strings.Repeat("w", tooLarge)
 func (s *matrixCell) key() string { return s.folder + "object" }
 
 func (s *matrixCell) guard(store guard.Store) *guard.Guard {
-	return guard.New(store, &guard.Options{
+	return vouched.Guard(store, &guard.Options{
 		Profile: s.profile, Root: s.folder, FenceMaxAge: guard.EveryWrite, Backoff: func(int) time.Duration { return 0 },
 	})
 }

@@ -39,7 +39,10 @@ func (h Harness) replaceable() (*guard.PutOptions, bool) {
 	return &guard.PutOptions{SSE: h.SSE}, h.SSE != "" || h.UniqueETags
 }
 
-func guarded(s guard.Store) *guard.Guard { return guard.New(s, nil) }
+// guarded returns a Guard that needs no saved profile, since the suite is what tests the store.
+func guarded(s guard.Store) *guard.Guard {
+	return guard.New(s, &guard.Options{Profile: func(context.Context) (guard.Profile, error) { return guard.Profile{Pass: true}, nil }})
+}
 
 func content(t *testing.T, s guard.Store, key string) string {
 	t.Helper()

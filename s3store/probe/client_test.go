@@ -44,8 +44,7 @@ func TestTransportThatSignsAgain(t *testing.T) {
 	}
 	limited := func(r *http.Request) bool { return r.URL.Query().Has("X-Amz-Expires") }
 	for name, tt := range map[string]struct {
-		store  fault
-		proven bool
+		store fault
 	}{
 		"the store rejects two signatures": {store: where(limited, fails(http.StatusBadRequest, "InvalidArgument"))},
 		"the store uses the header": {store: func(r *http.Request, serve handler) (*http.Response, error) {
@@ -55,14 +54,14 @@ func TestTransportThatSignsAgain(t *testing.T) {
 			r.URL.RawQuery = q.Encode()
 			return serve(r)
 		}},
-		"the store uses the query": {proven: true},
+		"the store uses the query": {},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, _ := withClient(t, &simulated{fault: tt.store}, signsAgain,
 				limitExpired, limitSigned, limitETagForm, limitCreate, limitDelete, limitDate, limitSilent)
 			blamed := slices.Concat(got.Limits, got.TimeLimitedFailed, got.LimitedWritesFailed)
-			if got.Verdict != Pass || len(blamed) > 0 || got.TimeLimited != tt.proven || got.LimitedWrites != tt.proven ||
-				strings.Contains(got.String(), "transport signs requests again") == tt.proven {
+			if got.Verdict != Pass || len(blamed) > 0 || got.TimeLimited || got.LimitedWrites ||
+				!strings.Contains(got.String(), "transport signs requests again") {
 				t.Error(got)
 			}
 		})

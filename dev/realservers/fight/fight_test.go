@@ -26,6 +26,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers"
@@ -195,7 +196,7 @@ func makeScope(t *testing.T, a *fighterConfig) {
 	}
 	counter, _, err := iss.CreateScope(t.Context(), scope)
 	if err == nil && !a.Exclusive.IsZero() {
-		g := guard.New(a.hurried(), a.options())
+		g := vouched.Guard(a.hurried(), a.options())
 		_, err = g.MakeExclusive(t.Context(), scope, guard.ExclusiveOptions{Issuer: counter, Owns: []string{g.Home()}})
 	}
 	if err != nil {

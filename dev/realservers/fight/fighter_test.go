@@ -16,6 +16,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/storetest"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack/servers"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -228,7 +229,7 @@ func fight(text string) error {
 		return err
 	}
 	rng := rand.New(rand.NewPCG(a.Seed, 0))
-	g := guard.New(stumbler{store, rand.New(rand.NewPCG(a.Seed, 1)), log, new(sync.Mutex)}, a.options())
+	g := vouched.Guard(stumbler{store, rand.New(rand.NewPCG(a.Seed, 1)), log, new(sync.Mutex)}, a.options())
 	for {
 		o := issuer.LeaseOptions{Owner: a.Name, TTL: ttl, Wait: time.Hour, Claimed: g.Claimed, TakeOver: a.seize(ctx, leases, rng)}
 		lease, err := issuer.Acquire(ctx, leases, scope, o)

@@ -17,6 +17,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/internal/mems3"
 	"github.com/s3fence/s3fence/internal/testhelp/golden"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -79,7 +80,7 @@ func compete(t testing.TB, writers int, length time.Duration, open func(writer i
 	for i := range writers {
 		jitter := rand.New(rand.NewPCG(1, uint64(i)))
 		r := &requests{Store: open(i)}
-		g := guard.New(r, &guard.Options{Backoff: func(n int) time.Duration { // the default, with a seed
+		g := vouched.Guard(r, &guard.Options{Backoff: func(n int) time.Duration { // the default, with a seed
 			return time.Duration(jitter.Int64N(int64(min(50*time.Millisecond<<min(n-1, 10), 5*time.Second))))
 		}})
 		wg.Go(func() {

@@ -19,6 +19,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/own/outage"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -27,7 +28,7 @@ func guardOver(client aws.HTTPClient, p *outage.RetryBudget) *guard.Guard {
 		Region: "us-east-1", BaseEndpoint: new(bubble.URL), UsePathStyle: true, HTTPClient: client,
 		Credentials: credentials.NewStaticCredentialsProvider("key", "secret", ""),
 	})
-	return guard.New(s3store.New(c, "bucket", &s3store.Options{Patience: p}), &guard.Options{Backoff: func(int) time.Duration { return time.Second }})
+	return vouched.Guard(s3store.New(c, "bucket", &s3store.Options{Patience: p}), &guard.Options{Backoff: func(int) time.Duration { return time.Second }})
 }
 
 func TestPatience(t *testing.T) {

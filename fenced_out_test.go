@@ -1,0 +1,118 @@
+package s3fence_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/fstest"
+	"testing/synctest"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/credentials"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"github.com/s3fence/s3fence"
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/testhelp/bubble"
+	"github.com/s3fence/s3fence/transfer"
+)
+
+// everyCall returns the errors of the calls that a program can make with o and ctx. g is another Guard of the bucket.
+func everyCall(ctx context.Context, o *s3fence.Owner, g *guard.Guard) map[string]error {
+	const key = "reports/a"
+	bucket := new("bucket")
+	s := o.Session()
+	errs := make(map[string]error)
+	_, errs["Put"] = s.Put(ctx, key, guard.Bytes([]byte("x")), nil)
+	_, errs["Put in parts"] = s.Put(ctx, key, guard.Bytes(make([]byte, 20<<20)), nil)
+	_, errs["Delete"] = s.Delete(ctx, key, nil)
+	_, errs["Adopt"] = s.Adopt(ctx, key, nil)
+	_, errs["a Guard's Put"] = g.Put(ctx, s.Token(), key, guard.Bytes(nil), nil)
+	_, errs["Stat"] = g.Stat(ctx, key)
+	_, _, errs["Get"] = g.Get(ctx, key, nil)
+	for _, errs["Walk"] = range g.Walk(ctx, "reports/", nil) {
+	}
+	for _, errs["Upload"] = range transfer.Upload(ctx, g, s.Token(), transfer.FS(fstest.MapFS{"b": {}}), "reports/", nil) {
+	}
+	_, errs["PutObject"] = o.Client().PutObject(ctx, &s3.PutObjectInput{Bucket: bucket, Key: new(key), Body: bytes.NewReader(nil)})
+	_, errs["GetObject"] = o.Client().GetObject(ctx, &s3.GetObjectInput{Bucket: bucket, Key: new(key)})
+	_, errs["ListObjectsV2"] = o.Client().ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: bucket})
+	return errs
+}
+
+func TestCallsOfAFencedOutOwnerAreStale(t *testing.T) {
+	for name, owners := range map[string][2]s3fence.Options{
+		"a takeover":      {{}, {TakeOver: true}},
+		"a higher number": {{Number: guard.Number{Run: 1}}, {Number: guard.Number{Run: 2}}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l := open(t)
+			owners[0].Embedded = l
+			owners[1].Embedded = l
+			old := own(t, owners[0])
+			own(t, owners[1])
+			<-old.Context().Done()
+			derived, cancel := context.WithCancel(old.Context())
+			defer cancel()
+			for call, err := range everyCall(derived, old, guard.New(l.Store("bucket"), nil)) {
+				if !errors.Is(err, s3fence.ErrStale) {
+					t.Errorf("after %s, %s: %v", name, call, err)
+				}
+			}
+		})
+	}
+}
+
+// Under errgroup, the cause of a context is the error of another call, which says nothing about this owner.
+func TestCallsIgnoreAnotherCause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := open(t)
+		o := own(t, s3fence.Options{Embedded: l})
+		ctx, cancel := context.WithCancelCause(o.Context())
+		cancel(s3fence.ErrStale)
+		for call, err := range everyCall(ctx, o, guard.New(l.Store("bucket"), nil)) {
+			if errors.Is(err, s3fence.ErrStale) || !errors.Is(err, context.Canceled) {
+				t.Errorf("%s: %v", call, err)
+			}
+		}
+	})
+}
+
+func TestOwnTakesALeaseThatIsReleasedWhileItWatches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		opts := &s3fence.Options{Embedded: open(t), File: true}
+		first, err := s3fence.Own(t.Context(), nil, reports+"a", opts)
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.AfterFunc(time.Second, func() { _ = first.Close() })
+		second, err := s3fence.Own(t.Context(), nil, reports+"a", opts)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := second.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestOwnGivesUpOnASilentStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dial := bubble.Serve(t, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-t.Context().Done() }))
+		client := s3.New(s3.Options{
+			Region: "us-east-1", BaseEndpoint: new("http://minio.test"), UsePathStyle: true,
+			Credentials: credentials.NewStaticCredentialsProvider("key", "secret", ""),
+			HTTPClient:  &http.Client{Transport: &http.Transport{DialContext: dial}},
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+		defer cancel()
+		_, err := s3fence.Own(ctx, client, reports, nil)
+		if !errors.Is(err, sentinel.ErrSilent) || ctx.Err() != nil || !strings.Contains(err.Error(), "silent for 2m") {
+			t.Error(err)
+		}
+	})
+}
