@@ -87,6 +87,7 @@ var exceptions = []exception{
 	{"cmd/s3fence/internal/awsenv/relay.go", "SetURL", "passes on requests for services other than S3"},
 	{"cmd/s3fence/internal/awsenv/rotation_switch.go", "Do", "passes on the requests of an SDK's client, and repeats only a refused one that has no time limit"},
 	{"internal/own/outage/silence.go", "Do", "passes on the requests of an SDK's client unchanged, and times them"},
+	{"internal/store/silence/silence.go", "Do", "the same, for the library"},
 	{"cmd/s3fence/internal/connect/dynamodb.go", "Do", "DynamoDB's client"},
 	{"issuer/dynamodb_silence.go", "Do", "DynamoDB's client"},
 	{"cmd/s3fence/internal/endpoint/listen.go", "DialTimeout", "asks whether a Unix socket is in use, and sends nothing"},

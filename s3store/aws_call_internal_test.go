@@ -122,18 +122,22 @@ func TestThrottledWriteSlowsDownOnce(t *testing.T) {
 }
 
 func TestOnlyTransfersGetTheirOwnHTTPClient(t *testing.T) {
-	callers, many := &http.Client{}, &http.Client{}
-	s := &Store{forMany: new(func() s3.HTTPClient { return many })}
-	used := func(ctx context.Context, _, _ int) s3.HTTPClient {
-		o := s3.Options{HTTPClient: callers}
-		s.newCall(ctx).options(&o)
-		return o.HTTPClient
+	named := func(name string) s3.HTTPClient {
+		return smithyhttp.ClientDoFunc(func(*http.Request) (*http.Response, error) { return nil, errors.New(name) })
 	}
-	if used(t.Context(), 0, 0) != callers {
+	s := &Store{forMany: new(func() s3.HTTPClient { return named("many") })}
+	used := func(ctx context.Context, _, _ int) string {
+		o := s3.Options{HTTPClient: named("the caller's")}
+		s.newCall(ctx).options(&o)
+		r, _ := http.NewRequestWithContext(ctx, http.MethodGet, "/", nil)
+		_, err := o.HTTPClient.Do(r)
+		return err.Error()
+	}
+	if used(t.Context(), 0, 0) != "the caller's" {
 		t.Error("a single request does not use the caller's client")
 	}
 	for got := range pool.Run(t.Context(), 1, func(yield func(int, error) bool) { yield(0, nil) }, func() bool { return true }, used) {
-		if got != many {
+		if got != "many" {
 			t.Error("a transfer uses the caller's client")
 		}
 	}

@@ -32,31 +32,17 @@ func profileOf(t *testing.T, endpoint string, pass bool) string {
 	return string(text)
 }
 
-func ofStoreCheck(r *http.Request) bool {
-	return strings.Contains(r.URL.Path, "/.s3fence/staging/check/")
-}
-
-// passStoreCheck responds as a versioned store that has passed the check before.
-func passStoreCheck(w http.ResponseWriter, r *http.Request) {
-	if r.Method != http.MethodHead {
-		xmlError(w, r, http.StatusPreconditionFailed, "PreconditionFailed", "")
-		return
-	}
-	w.Header().Set("X-Amz-Version-Id", "1")
-	w.Header().Set("X-Amz-Meta-Tested", "versioned")
-	objectAnswer("", nil)(w, r)
-}
-
 // A store other than AWS is written to only if its saved store test passed.
 func TestGuardGoesByTheProof(t *testing.T) {
 	for _, sdk := range sdks {
 		for _, saved := range []string{"passed", "failed", "elsewhere", "none"} {
 			t.Run(sdk.name+"/"+saved, func(t *testing.T) {
 				t.Parallel()
+				var checked soundStore
 				server := serve(t, func(w http.ResponseWriter, r *http.Request) {
 					switch {
-					case ofStoreCheck(r):
-						passStoreCheck(w, r)
+					case strings.HasPrefix(r.URL.Path, "/bucket/team/.s3fence/staging/check/"):
+						checked.ServeHTTP(w, r)
 					case r.Method == http.MethodPut:
 						w.Header().Set("ETag", `"e"`)
 					case r.URL.Path != "/bucket/team/.s3fence/profile.json" || saved == "none":
@@ -73,7 +59,7 @@ func TestGuardGoesByTheProof(t *testing.T) {
 				_, err := s.Guard(&guard.Options{Root: "team"}).Put(t.Context(), testToken(t), "k", guard.Bytes(nil), nil)
 				wrote := false
 				for _, r := range server.requests() {
-					wrote = wrote || (r.Method == http.MethodPut && r.URL.Path == "/bucket/k")
+					wrote = wrote || r.Method == http.MethodPut
 				}
 				if ok := saved == "passed"; wrote != ok || ok && err != nil || !ok && !errors.Is(err, guard.ErrStoreUnsafe) {
 					t.Errorf("wrote: %t: %v", wrote, err)
@@ -112,10 +98,11 @@ func TestProfileKnowsTheEndpoint(t *testing.T) {
 		"older resolver":    {s3.Options{EndpointResolver: s3.EndpointResolverFromURL("http://store.invalid:9000")}, "store.invalid:9000"}, //nolint:staticcheck // still in use
 	} {
 		c.Region = "eu-west-1"
+		var checked soundStore
 		c.HTTPClient = smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
-			if c.want != "aws" && ofStoreCheck(r) {
+			if c.want != "aws" && isCheck(r) {
 				w := httptest.NewRecorder()
-				passStoreCheck(w, r)
+				checked.ServeHTTP(w, r)
 				return w.Result(), nil
 			}
 			t.Errorf("%s: sent %s", name, r.URL)

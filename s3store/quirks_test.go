@@ -140,9 +140,10 @@ func TestThrottling(t *testing.T) {
 
 // A store whose profile says that it ignores the condition on a copy's source is checked by us.
 func TestIgnoredSourceCondition(t *testing.T) {
+	var checked soundStore
 	server := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		if ofStoreCheck(r) {
-			passStoreCheck(w, r)
+		if isCheck(r) {
+			checked.ServeHTTP(w, r)
 			return
 		}
 		switch r.Method {

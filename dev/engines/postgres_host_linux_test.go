@@ -285,7 +285,7 @@ func (h *host) promote() {
 	h.sql("CHECKPOINT") // pgBackRest fails until the new timeline has one
 }
 
-// stall starts become-primary, which takes its token, and runs the command once the file go exists.
+// stall starts become-primary, which notes the current owner, and runs the command once the file go exists.
 func (h *host) stall(command string) *process {
 	h.Helper()
 	p := h.start(`become-primary sh -c 'until [ -e go ]; do sleep 1; [ -d "$HOME" ] || exit; done; ` + command + `'`)

@@ -191,7 +191,9 @@ func testGuardedFailover(d *database) {
 	before := d.objects(d.prefix)
 	slow.cue("go")
 	slow.script(stalled).fails()
-	slow.staysDown()
+	if slow.cued("s3fence/token") {
+		d.Fatal("the stalled promotion has taken a token")
+	}
 	slow.powerOff()
 
 	d.Log("the previous primary is refused, before and after its reboot")
@@ -282,9 +284,14 @@ func TestPostgresAfterACrash(t *testing.T) {
 	b.postgres.until("it has caught up", func() bool { return b.rows() == "first second" })
 	a.powerOff()
 
-	b.script(b.shell(b.printed("pg_ctl promote"))).exits(0)
-	b.gateway.says("(waiting)")
-	b.archives(b.insert("third"))
+	promotion := b.shell(b.printed("pg_ctl promote"))
+	promotion.until("the server is promoted", func() bool { return b.sql("SELECT pg_is_in_recovery()") == "f" })
+	segment = b.insert("third")
+	if b.cued("s3fence/token") {
+		t.Error("the new primary has not waited")
+	}
+	b.script(promotion).exits(0)
+	b.archives(segment)
 	if got := d.restored("restored"); got != "first second third" {
 		t.Errorf("the restore has %q", got)
 	}
