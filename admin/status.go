@@ -109,9 +109,13 @@ type home struct {
 	unproven error // why the store is not accepted for exclusive scopes
 }
 
-// reader returns a Guard for one scope, since a Guard remembers every fence that it has read.
+// reader returns a Guard for one scope, since a Guard remembers every fence that it has read. Its
+// dry runs accept any store, because h.unproven has the verdict of the writers' own Guard.
 func (in *inspection) reader(h home) *guard.Guard {
-	return guard.New(h.store, &guard.Options{Root: h.prefix, OpenBucket: in.bucket})
+	accept := func(context.Context) (guard.Profile, error) {
+		return guard.Profile{Pass: true, LimitedWrites: true}, nil
+	}
+	return guard.New(h.store, &guard.Options{Root: h.prefix, OpenBucket: in.bucket, Profile: accept})
 }
 
 // bucket opens the bucket whose URL is top, and caches it.
