@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/claimlater"
 )
 
 // Acquire takes the lease of scope and, in the same step, the scope's next number. The lease of
@@ -18,6 +19,8 @@ import (
 // [S3], so does the age of the counter's object according to the store's timestamps, less 16
 // seconds for clock error. A damaged counter that alternates between two versions counts as
 // unchanged.
+//
+// With [LeaseOptions].Guard, Acquire also claims an exclusive scope, as [guard.Guard.Issue] does.
 //
 // ctx limits the acquisition and is the parent of [Lease.Context]. The heartbeats continue
 // after it is cancelled, since work that is shutting down still owns the scope: every
@@ -49,6 +52,14 @@ func Acquire(ctx context.Context, store LeaseStore, scope string, opts LeaseOpti
 	l.ended.Go(func() { l.keepRenewing(heartbeatCtx, since) })
 	if opts.Guard != nil {
 		l.ended.Go(func() { l.watch(heartbeatCtx) })
+	}
+	if opts.Guard != nil && l.token.Home() != "" && !claimlater.In(ctx) {
+		if _, err := opts.Guard.Claim(l.ctx, l.token, nil); err != nil {
+			if lost := context.Cause(l.ctx); errors.Is(lost, ErrLeaseLost) {
+				err = lost
+			}
+			return nil, errors.Join(err, l.Release(ctx))
+		}
 	}
 	return l, nil
 }

@@ -1,4 +1,4 @@
-// Package claimlater lets s3fence's own packages take a token with guard.Guard.Issue, but without its claim. They
+// Package claimlater lets s3fence's own packages call guard.Guard.Issue or issuer.Acquire without their claim. They
 // claim later, before they read, or not at all if the token is only for a dry run. Programs have no such option,
 // because a read before the claim can lose an update.
 package claimlater
@@ -7,7 +7,7 @@ import "context"
 
 type key struct{}
 
-// With returns the context for an Issue that does not claim.
+// With returns the context for a call that does not claim.
 func With(ctx context.Context) context.Context { return context.WithValue(ctx, key{}, true) }
 
 // In reports whether ctx comes from [With].

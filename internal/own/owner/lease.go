@@ -87,10 +87,10 @@ func (o *Owner) acquire(ctx context.Context) (guard.Token, error) {
 	stop := context.AfterFunc(ctx, func() { o.end(context.Cause(ctx)) })
 	wait := leaseWait{scope: s, timeout: l.Wait}
 	opts.Waiting = func(held issuer.LeaseRecord) { wait.note(ctx, held) }
-	o.lease, err = issuer.Acquire(o.ctx, leases, s.Name, opts)
+	o.lease, err = issuer.Acquire(claimlater.With(o.ctx), leases, s.Name, opts)
 	for l.TakeReleased && wasReleased(err) {
 		opts.Wait = -1
-		o.lease, err = issuer.Acquire(o.ctx, leases, s.Name, opts)
+		o.lease, err = issuer.Acquire(claimlater.With(o.ctx), leases, s.Name, opts)
 	}
 	if err == nil {
 		o.Token = o.lease.Token()
