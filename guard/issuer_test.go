@@ -120,12 +120,13 @@ func TestIssueExplainsItsRefusal(t *testing.T) {
 // Repeated requests must not advance a counter that has gone back until it passes the claim.
 func TestIssueGivesTheClaimToACounterThatChecksIt(t *testing.T) {
 	withExclusiveFixture(t, func(e *exclusiveFixture) {
-		counter := &checkingCounter{stuckCounter: stuckCounter{e.token(8)}}
+		counter := &checkingCounter{stuckCounter: stuckCounter{e.token(7)}}
 		_, unclaimed := e.guard(nil).Issue(e.Context(), counter, "job")
-		e.is(e.claimScope("job", 7), nil)
+		claim := e.fence().Claim()
+		counter.tok = e.token(8)
 		_, claimed := e.guard(nil).Issue(e.Context(), counter, "job")
 		e.is(errors.Join(unclaimed, claimed), nil)
-		e.deeplyEqual(&counter.claim, e.fence().Claim())
+		e.deeplyEqual(&counter.claim, claim)
 	})
 }
 

@@ -18,7 +18,7 @@ import (
 // A wrapper, such as one for metrics, should embed the concrete store, such as *s3store.Store. If it embeds
 // only this interface, it must forward these methods itself:
 //
-//   - ProfileFor, of s3store.Store: otherwise the Guard does not check that the store has passed the store test.
+//   - Profile, of s3store.Store: otherwise the Guard does not check that the store has passed the store test.
 //   - [LimitedDeleter]: otherwise exclusive scopes are refused with [ErrStoreUnsafe].
 //   - [VersionDeleter]: otherwise a versioned bucket keeps each staged upload a second time, which is logged
 //     as a warning. It also keeps a version for each heartbeat of a lease in S3.

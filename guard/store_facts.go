@@ -2,13 +2,11 @@ package guard
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/s3fence/s3fence/internal/base/keylock"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/storefault"
 )
 
@@ -41,28 +39,6 @@ func (g *Guard) requireProven(ctx context.Context, c *call) error {
 		return p, err
 	})
 	return err
-}
-
-// withStoreTestCure returns source, with the fix in the message of a refusal that says that the store has not been
-// tested. A program such as a worker logs only the message.
-func withStoreTestCure(source ProfileSource) ProfileSource {
-	return func(ctx context.Context) (Profile, error) {
-		p, err := source(ctx)
-		r, ok := errors.AsType[*Refusal](err)
-		if !ok {
-			return p, err
-		}
-		explained := *r
-		switch {
-		case errors.Is(r, sentinel.ErrOtherEndpoint):
-			explained.Detail += "; use the profile's endpoint, or test the store under this name too if it is not a replica"
-		case errors.Is(r, sentinel.ErrUnproven):
-			explained.Detail += "; to test the store, run init with the bucket's URL and this program's root"
-		default:
-			return p, err
-		}
-		return p, &explained
-	}
 }
 
 // curesForRefusedCondition returns the fixes for a store that keeps rejecting a condition that holds

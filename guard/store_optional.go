@@ -42,5 +42,5 @@ type annotator interface {
 
 // A provable is a Store whose server may be any S3 implementation, and which therefore has a profile.
 type provable interface {
-	ProfileFor(Options) ProfileSource
+	Profile(rootStore Store, root string) ProfileSource
 }

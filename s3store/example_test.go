@@ -83,8 +83,8 @@ func (s *countingStore) Put(ctx context.Context, key string, req guard.PutReques
 	return s.Store.Put(ctx, key, req)
 }
 
-// guard.New finds the result of the store test through the ProfileFor method, which the wrapper has kept.
-func ExampleStore_ProfileFor() {
+// guard.New finds the result of the store test through the Profile method, which the wrapper has kept.
+func ExampleStore_Profile() {
 	server := emptyBucket()
 	defer server.Close()
 	store := &countingStore{Store: s3store.New(sdkClient(server.URL), "bucket", nil)}

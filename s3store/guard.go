@@ -3,6 +3,7 @@ package s3store
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/url"
 	"regexp"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/rules"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 	"github.com/s3fence/s3fence/internal/store/storecheck"
@@ -25,33 +27,60 @@ func (s *Store) Guard(opts *guard.Options) *guard.Guard { return guarded(s, s.Pr
 func (s *MinIOStore) Guard(opts *guard.Options) *guard.Guard { return guarded(s, s.ProfileFor, opts) }
 
 func guarded(s guard.Store, profile func(guard.Options) guard.ProfileSource, opts *guard.Options) *guard.Guard {
-	if opts == nil || opts.Profile == nil {
-		return guard.New(s, opts)
+	var o guard.Options
+	if opts != nil {
+		o = *opts
 	}
-	o := *opts
-	o.Profile = profile(o) // the store learns its quirks from it
+	o.Profile = explained(profile(o))
 	return guard.New(s, &o)
+}
+
+// explained returns source, with [withStoreTestCure] applied to its errors.
+func explained(source guard.ProfileSource) guard.ProfileSource {
+	return func(ctx context.Context) (guard.Profile, error) {
+		p, err := source(ctx)
+		return p, withStoreTestCure(err)
+	}
+}
+
+// withStoreTestCure adds the fix to the message if err says that the store has not been tested, since a
+// program such as a worker logs only the message.
+func withStoreTestCure(err error) error {
+	r, ok := errors.AsType[*guard.Refusal](err)
+	if !ok {
+		return err
+	}
+	cured := *r
+	switch {
+	case errors.Is(r, sentinel.ErrOtherEndpoint):
+		cured.Detail += "; use the profile's endpoint, or test the store under this name too if it is not a replica"
+	case errors.Is(r, sentinel.ErrUnproven):
+		cured.Detail += "; to test the store, run init with the bucket's URL and this program's root"
+	default:
+		return err
+	}
+	return &cured
 }
 
 // Profile returns the source of the bucket's profile, which describes how the store at the
 // client's endpoint behaves. AWS needs no store test. Any other store needs the test result
 // that s3fence init or s3fence doctor --save has saved, and is refused with
 // [guard.ErrStoreUnsafe] if there is none or the test failed. rootStore and root are as in
-// [guard.Options].
+// [guard.Options]. [guard.New] uses this source by default.
 //
 // A store is refused too if it has stopped honouring conditions since it was tested. To detect
 // that, the source writes a few tiny objects under .s3fence/staging/check/. It returns
 // [guard.ErrDenied] if the role may not write them.
 func (s *Store) Profile(rootStore guard.Store, root string) guard.ProfileSource {
-	return s.ProfileFor(guard.Options{RootStore: rootStore, Root: root})
+	return explained(s.ProfileFor(guard.Options{RootStore: rootStore, Root: root}))
 }
 
 // Profile is [Store.Profile] for a minio-go client.
 func (s *MinIOStore) Profile(rootStore guard.Store, root string) guard.ProfileSource {
-	return s.ProfileFor(guard.Options{RootStore: rootStore, Root: root})
+	return explained(s.ProfileFor(guard.Options{RootStore: rootStore, Root: root}))
 }
 
-// ProfileFor is [Store.Profile] for the root of o, and is what [guard.New] uses by default. It logs a warning if a rate limit keeps it from checking
+// ProfileFor is [Store.Profile] for the root of o. It logs a warning if a rate limit keeps it from checking
 // whether the store has changed. Without o.Logger, the warning goes where the Guard's own warnings about
 // safety go. A Profile in o takes precedence.
 func (s *Store) ProfileFor(o guard.Options) guard.ProfileSource { return s.profile(s, o, s.endpoint) }

@@ -47,7 +47,7 @@ func clients(c *s3.Client, api probe.S3API, m minio.Core, r remover) {
 	_ = m.Client.FPutObject                     // finds FPutObject
 	_ = m.Presign                               // finds Presign
 	_ = r.RemoveObject                          // finds RemoveObject
-	_, _, _ = c.GetObject, api.HeadObject, m.StatObject
+	_, _, _ = c.GetObject, api.ListObjectVersions, m.StatObject
 }
 
 func raw(c aws.HTTPClient, f *s3store.Forwarder, r *http.Request) {

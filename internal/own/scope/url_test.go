@@ -281,7 +281,7 @@ func TestOverlappingFirstUsesNeverBothWrite(t *testing.T) {
 
 		// A caller that has the name, and so looks for nothing, is refused at its claim.
 		g := w.process(nil)
-		tok, err := g.Issue(w.Context(), scope.Counter(g.Store()), scopename.Of(inner))
+		tok, err := scope.Counter(g.Store()).Issue(w.Context(), scopename.Of(inner))
 		w.is(err, nil)
 		_, err = g.Claim(w.Context(), tok, nil)
 		w.is(err, guard.ErrScopeMismatch)

@@ -19,7 +19,7 @@ func Guard(store guard.Store, opts *guard.Options) *guard.Guard {
 		o = *opts
 	}
 	_, hasOwn := store.(interface {
-		ProfileFor(guard.Options) guard.ProfileSource
+		Profile(guard.Store, string) guard.ProfileSource
 	})
 	if hasOwn && o.Profile == nil {
 		o.Profile = Profile
