@@ -12,17 +12,17 @@ func (w *sharedWrite) assume(ctx context.Context) (observation, error) {
 		}
 	}
 	observesAnyway := w.bounds() != nil && w.sender.plannedFactors(w.write, observation{}).randomParts
-	needsMetadata := w.spec.wants.intent == intentAdopt || w.hookJudges() || w.opts.doubtsMD5()
+	needsMetadata := w.spec.wants.intent == intentAdopt || w.opts.doubtsMD5()
 	last := w.g.recall(ctx, w.key)
 	if !needsMetadata && !w.opts.DryRun && !observesAnyway {
-		if last.ETag != "" && w.wouldReplace(ctx, last.observation()) {
+		if last.ETag != "" && w.hookCanJudge(last) && w.wouldReplace(ctx, last.observation()) {
 			return last.observation(), nil
 		}
 	}
 	if w.res.Record.olderThan(last.Record) { // a create would pass if that newer write has been deleted
 		return w.observe(ctx)
 	}
-	if w.opts.ExpectAbsent && !w.hookJudges() && w.opts.IfETag == "" && !w.opts.DryRun { // these need the real object
+	if w.opts.ExpectAbsent && w.opts.IfETag == "" && !w.opts.DryRun && w.hookAllows(nil) { // these need the real object
 		// A second write of stamped bytes needs a date from before the first.
 		if _, stamped, _ := w.opts.Stamp.find(ctx, w.body); stamped {
 			return w.observe(ctx)
@@ -41,7 +41,7 @@ func (w *sharedWrite) assume(ctx context.Context) (observation, error) {
 // observation may be used for nothing else.
 func (w *sharedWrite) wouldReplace(ctx context.Context, s observation) bool {
 	_, v, err := w.propose(ctx, s)
-	return err == nil && v.action == replace
+	return err == nil && v.action == replace && w.hookAllows(s.object.Metadata)
 }
 
 // callersReading returns the HEAD result in [PutOptions.Read], if it is recent, and of the object that the

@@ -148,7 +148,7 @@ func (w *sharedWrite) succeeded(ctx context.Context, v verdict, seen observation
 			now.ETag = seen.etag
 		}
 	}
-	w.remember(ctx, now)
+	w.remember(ctx, w.withPosition(now, v, seen))
 }
 
 // checkETag warns if the write got a different ETag from the one that the rule expected, or one that
