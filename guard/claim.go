@@ -24,7 +24,8 @@ type ClaimOptions struct {
 // can never overwrite a key that the new owner has written.
 //
 // Workers that share a scope concurrently must not claim it, because the newest would fence out all
-// the others. Their writes are ordered by the objects' fence records alone.
+// the others. Their writes are ordered by the objects' fence records alone. If the token is from this Guard's
+// Issue, Claim calls [CheckNoEvents].
 //
 // An exclusive scope has no such limitation. There Claim returns only when no request of a previous
 // owner can be applied any more (see Options.Waiting). [Guard.Issue] makes that claim itself. With a token
@@ -37,6 +38,9 @@ func (g *Guard) Claim(ctx context.Context, tok Token, opts *ClaimOptions) (Resul
 	}
 	if tok.home != "" {
 		return g.claimExclusive(ctx, tok, o.DryRun)
+	}
+	if err := g.checkClaim(ctx, tok); err != nil {
+		return Result{Record: tok.record()}, err
 	}
 	begun := time.Now()
 	res, err := g.rootGuard.write(ctx, tok, ScopeFenceKey(g.options.Root, tok.scope), claimSpec(g, tok.scope), Body{},

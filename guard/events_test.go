@@ -33,3 +33,22 @@ func TestCheckNoEvents(t *testing.T) {
 		}
 	}
 }
+
+// A busyTable issues one token, and has events.
+type busyTable struct {
+	eventTable
+	tok guard.Token
+}
+
+func (b busyTable) Issue(context.Context, string) (guard.Token, error) { return b.tok, nil }
+
+func TestClaimInAScopeWithEvents(t *testing.T) {
+	withExclusiveFixture(t, func(e *exclusiveFixture) {
+		g := e.guard(nil)
+		iss := busyTable{eventTable{has: true}, e.sharedToken(2)}
+		e.is(errorOf(g.OpenSession(e.Context(), iss, "many", nil)), guard.ErrScopeMismatch)
+		e.is(errorOf(g.OpenSession(e.Context(), iss, "many", &guard.SessionOptions{NoClaim: true})), nil)
+		e.is(errorOf(g.Claim(e.Context(), iss.tok, nil)), guard.ErrScopeMismatch)
+		e.is(errorOf(g.Leave(e.Context(), "", "many", jobIssuerID)), nil)
+	})
+}
