@@ -60,8 +60,9 @@ func (a *auditor) copiedIn(ctx context.Context, r guard.Record) (bool, error) {
 }
 
 // dateUnfenced revises the finding t, about a current object that has no fence record and was written at the given
-// time, if an exclusive scope owns the key. It stays a violation unless the object precedes the scope's first owner.
-func (a *auditor) dateUnfenced(ctx context.Context, t *Finding, written time.Time) error {
+// time, if an exclusive scope owns the key. It stays a violation unless the object precedes the scope's first owner,
+// or is a folder marker, which has no data.
+func (a *auditor) dateUnfenced(ctx context.Context, t *Finding, written time.Time, isMarker bool) error {
 	f, err := a.ownerOf(ctx)
 	if f == nil {
 		return err
@@ -75,6 +76,9 @@ func (a *auditor) dateUnfenced(ctx context.Context, t *Finding, written time.Tim
 	}
 	known := !s.ownedSince.IsZero() && !written.IsZero()
 	switch {
+	case isMarker:
+		t.Severity = Warning
+		t.Detail = "it is a folder marker that was written without s3fence"
 	case f.Claim() == nil || (known && !written.After(s.ownedSince)):
 		t.Severity = Warning
 		t.Detail = "it carries no fence record, and is older than the first recorded owner of exclusive scope " + f.Scope

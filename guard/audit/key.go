@@ -52,12 +52,14 @@ type run struct {
 	first  string // the first version seen: the newest of the run
 	last   string
 	at     time.Time // when the first was written, if that is known
+	size   int64     // of the first
 }
 
 func (r *run) add(v guard.Version, newest bool) {
 	if r.n == 0 {
 		r.first = v.ID
 		r.at = v.LastModified
+		r.size = v.Size
 	}
 	r.n++
 	r.last = v.ID
@@ -304,7 +306,7 @@ func (a *auditor) closeRuns(ctx context.Context, under *fenced) error {
 			t.Detail = "it carries no fence record, and is from before s3fence was in use: " + u.at.UTC().Format(time.RFC3339)
 		}
 	case u.newest:
-		if err := a.dateUnfenced(ctx, &t, u.at); err != nil {
+		if err := a.dateUnfenced(ctx, &t, u.at, u.size == 0 && strings.HasSuffix(k.key, "/")); err != nil {
 			return err
 		}
 	case under != nil:
