@@ -46,7 +46,7 @@ func TestConnectionFlags(t *testing.T) {
 		case r.Method == http.MethodPut:
 			w.Header().Set("ETag", `"1"`)
 		case r.URL.Query().Has("list-type"):
-			_, _ = io.WriteString(w, "<ListBucketResult/>")
+			_, _ = io.WriteString(w, "<ListBucketResult><Name>bucket</Name></ListBucketResult>")
 		default:
 			w.WriteHeader(http.StatusNotFound)
 		}

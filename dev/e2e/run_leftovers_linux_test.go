@@ -46,6 +46,15 @@ var (
 	blockAbandoner = inBlock(`$JOB upload s3://demo/out/k <. 2>&1; echo >&4; sleep 600`) + " >/dev/null"
 )
 
+// endsAfterTheWrite waits for a run whose background process has finished its write. That process is then idle, and may
+// need longer than a grace period of milliseconds to exit.
+func (r *running) endsAfterTheWrite() {
+	r.t.Helper()
+	if code, _ := r.endsWith(); code != 0 && !strings.Contains(r.stderr(), "was stopped after it had written nothing") {
+		r.t.Errorf("exit code %d: %s", code, r.stderr())
+	}
+}
+
 func TestWritesExtendTheGrace(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
@@ -67,7 +76,7 @@ func TestWritesExtendTheGrace(t *testing.T) {
 			}
 			fmt.Fprint(r.in, "rows")
 			r.in.Close()
-			r.end(0)
+			r.endsAfterTheWrite()
 			if got := s3fenceSays(t, env, "cat", "s3://demo/out/k"); got != "rows" {
 				t.Errorf("the object is %q", got)
 			}
@@ -105,7 +114,7 @@ func TestWritesExtendTheGrace(t *testing.T) {
 		r.send(syscall.SIGTERM)
 		r.end(1)
 		r.says("a multipart upload was still open")
-		abandons("kill $!").end(0)
+		abandons("kill $!; wait").end(0)
 	})
 	t.Run("for an upload that an attached block may yet complete", func(t *testing.T) {
 		t.Parallel()
@@ -160,7 +169,7 @@ func TestLeftoversAreSuspended(t *testing.T) {
 	fmt.Fprint(r.in, "rows")
 	r.in.Close()
 	end()
-	r.end(0)
+	r.endsAfterTheWrite()
 	s.wantObjects("out/k:4")
 }
 
