@@ -129,7 +129,8 @@ func planOwner(ctx context.Context, a *app, o *runOwner, f runFlags) (opts owner
 		return opts, err
 	}
 	return opts, a.whyNoPrefix(ctx, a.scope, usage.Errorf("scope %s is not exclusive, so run needs to know where the command may write: "+
-		"pass --root s3://BUCKET or --guard-bucket s3://BUCKET/PREFIX, or --guard-s3=false if the command writes only with s3fence", o.scope))
+		"pass --guard-bucket s3://BUCKET/PREFIX, or --guard-s3=false if the command writes only with s3fence; "+
+		"--root s3://BUCKET also fences out the scope's other writers", o.scope))
 }
 
 // planHold says how the run holds the scope that it has found. After a takeover, the command gets the

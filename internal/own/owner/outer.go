@@ -69,6 +69,7 @@ func (s *Scope) checkOuter(ctx context.Context, own guard.Token) error {
 			return err
 		case run.Foreign: // the error may be about another store, so its reason and its fixes don't apply
 			return fmt.Errorf("the fence of the surrounding run of scope %s can't be read, so that run may have been replaced; "+
+				"keep the run's credentials for its steps, and select another store with a profile; "+
 				"if this program is not a step of that run, unset %s: %v", run.Token.Scope(), RunVariables, err)
 		default:
 			return fmt.Errorf("find out whether the surrounding run still owns scope %s: %w", run.Token.Scope(), err)
