@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/claimlater"
 )
 
 // A BrokenLease is what [BreakLease] did.
@@ -43,7 +44,7 @@ func BreakLease(ctx context.Context, store LeaseStore, holder guard.Token, opts 
 	opts.Wait = -1
 	opts.Resume = guard.Token{}
 	opts.TakeOver = holder
-	lease, err := Acquire(ctx, store, holder.Scope(), opts)
+	lease, err := Acquire(claimlater.With(ctx), store, holder.Scope(), opts)
 	if err != nil {
 		return b, err
 	}

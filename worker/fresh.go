@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/claimlater"
 )
 
 // Fresh returns a job for the same event with a new token. Call it immediately before you read the
@@ -50,7 +51,7 @@ func (j *Job) newToken(ctx context.Context, ifClaimed string) (guard.Token, erro
 	if w.iss == nil || own.Scope() != w.scope || own.Home() != "" {
 		return guard.Token{}, j.notFromCounter()
 	}
-	tok, err := w.g.Issue(ctx, w.iss, w.scope)
+	tok, err := w.g.Issue(claimlater.With(ctx), w.iss, w.scope) // the scope may have become exclusive
 	switch {
 	case err != nil:
 		return guard.Token{}, err

@@ -28,6 +28,7 @@ import (
 	"github.com/s3fence/s3fence/admin"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack/faultproxy"
 	"github.com/s3fence/s3fence/localstack/servers"
@@ -256,7 +257,7 @@ func TestServers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		g = guard.New(s3store.New(serverstest.S3Client(objects), bucket, nil), nil)
+		g = vouched.Guard(s3store.New(serverstest.S3Client(objects), bucket, nil), nil)
 		var mu sync.Mutex
 		var outcomes []guard.Outcome
 		h := worker.New(g, iss, "scope", quiet).SQS(func(ctx context.Context, j *worker.Job, m events.SQSMessage) error {
@@ -433,7 +434,7 @@ func TestServersExpiredOutputIsUpdated(t *testing.T) {
 	check(t, err)
 	ahead, err := guard.NewToken(id, "scope", n+20)
 	check(t, err)
-	_, err = guard.New(b.Store, nil).Delete(ctx, ahead, "key", &guard.DeleteOptions{Adopt: true, Absent: true})
+	_, err = vouched.Guard(b.Store, nil).Delete(ctx, ahead, "key", &guard.DeleteOptions{Adopt: true, Absent: true})
 	check(t, err)
 	check(t, b.Delete(ctx, "key"))
 	if err := update(); !errors.Is(err, guard.ErrIssuerRefuses) {
@@ -482,13 +483,13 @@ func TestServersDefaultEncryptionEnds(t *testing.T) {
 			if s, err := stores[sdk].Settings(t.Context()); err != nil || !strings.HasSuffix(s.DefaultKMSKeyID, "s3fence-key") {
 				t.Errorf("%+v, %v", s, err)
 			}
-			g := guard.New(stores[sdk], nil)
+			g := vouched.Guard(stores[sdk], nil)
 			warm := worker.New(g, iss, "scope", quiet)
 			put(t, begin(t, warm, "1"), "key", "", nil, guard.Created)
 			put(t, begin(t, warm, "2"), "key", "ok", nil, guard.Replaced)
 			check(t, serverstest.MinIOClient(t, serverstest.SharedMinIO(t)).RemoveBucketEncryption(t.Context(), bucket))
 			put(t, begin(t, warm, "3"), "key", "ok", nil, guard.Replaced)
-			slow := worker.New(guard.New(&delayed{stores[sdk], func() {
+			slow := worker.New(vouched.Guard(&delayed{stores[sdk], func() {
 				put(t, begin(t, warm, "5"), "key", "ok", nil, guard.Replaced)
 			}}, nil), iss, "scope", quiet)
 			put(t, begin(t, slow, "4"), "key", "late", &guard.PutOptions{SSE: "aws:kms"}, worker.Superseded)
@@ -525,7 +526,7 @@ func TestServersTableRestored(t *testing.T) {
 	serverstest.Require(t, "minio", "dynalite")
 	_, stores := onMinIO(t)
 	operator, client, table := onDynalite(t)
-	g := guard.New(stores["aws"], nil)
+	g := vouched.Guard(stores["aws"], nil)
 	start := func() *worker.Worker {
 		iss, err := issuer.OpenDynamoDB(t.Context(), client, table)
 		check(t, err)
@@ -614,7 +615,7 @@ func TestServersOtherOutputWithoutChecksums(t *testing.T) {
 	client := s3.New(serverstest.S3Client(serverstest.SharedMinIO(t)).Options(), func(o *s3.Options) {
 		o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
 	})
-	w := worker.New(guard.New(s3store.New(client, bucket, nil), nil), l, "scope", quiet)
+	w := worker.New(vouched.Guard(s3store.New(client, bucket, nil), nil), l, "scope", quiet)
 	put(t, begin(t, w, "A"), "key", "good", nil, guard.Created)
 	put(t, begin(t, w, "A"), "key", "bad!", nil, worker.Kept)
 	put(t, begin(t, w, "A"), "key", "good", nil, guard.AlreadyApplied)

@@ -11,6 +11,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -44,7 +45,7 @@ func (at sampleServers) consume(ts *testscript.TestScript, _ bool, args []string
 	n, err := strconv.ParseInt(args[0], 10, 64)
 	ts.Check(err)
 	created := events.SecondsEpochTime{Time: time.Unix(1_780_000_000+n, 0)}
-	w := worker.New(guard.New(store, nil), oneToken{tok}, tok.Scope(), nil)
+	w := worker.New(vouched.Guard(store, nil), oneToken{tok}, tok.Scope(), nil)
 	report := func(res guard.Result, err error) error {
 		fmt.Fprintln(ts.Stdout(), res.Key, res.Outcome, err)
 		return err
