@@ -160,16 +160,27 @@ func newUploader(g *guard.Guard, tok guard.Token, src Source, prefix string, opt
 
 func (u *uploader) more() bool { return !u.over.Load() }
 
-// files walks the source, and fails at the end if the walk may have continued in another directory.
+// files walks the source, and fails at the end if the walk may have continued in another directory. It stays one
+// entry ahead, so that this check precedes the last file's result, after which the caller may move the directory.
 func (u *uploader) files(ctx context.Context) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
+		var previous *Entry
+		var end error
 		for e, err := range u.src.Files(ctx, u.o.Walk) {
-			if !yield(e, err) || err != nil {
+			if end = err; end != nil {
+				break
+			}
+			if previous != nil && !yield(*previous, nil) {
 				return
 			}
+			previous = &e
 		}
-		if err := u.src.checkSame(u.watch); err != nil {
-			yield(Entry{}, err)
+		end = cmp.Or(end, u.src.checkSame(u.watch))
+		if previous != nil && !yield(*previous, nil) {
+			return
+		}
+		if end != nil {
+			yield(Entry{}, end)
 		}
 	}
 }
