@@ -80,6 +80,13 @@ func watchWrites(ctx context.Context, fifo bool, handle func(context.Context) er
 	return nil
 }
 
+// forgetFailures prepares for a second call of the handler, which stands alone, as a redelivery would.
+func (w *writeWatch) forgetFailures() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.failed = nil
+}
+
 // A watchedWrite is one call of a job's write method. Its watch is nil outside a handler, and for a dry run.
 type watchedWrite struct {
 	watch    *writeWatch

@@ -149,3 +149,20 @@ func TestWriteInProgressFailsTheEvent(t *testing.T) {
 	writing.Wait()
 	failsWith(t, err, guard.ErrInvalid, "wait for all writes")
 }
+
+// Only the second call of an overtaken record's handler decides the result, even if that call writes nothing.
+func TestOvertakenCallIsForgotten(t *testing.T) {
+	create := func(ctx context.Context, j *worker.Job, name string) error {
+		_, err := j.Put(ctx, "out", guard.Bytes([]byte(name)), &guard.PutOptions{CreateOnly: true})
+		if errors.Is(err, guard.ErrExists) {
+			return nil
+		}
+		return err
+	}
+	consumers(t, func(c *consumer) {
+		records := numbered(1, 2)
+		c.try(records[1], func(context.Context, *worker.Job, string) error { return errors.New("it only takes its token") })
+		c.deliver(create, records...)
+		c.holds("out", "1")
+	})
+}

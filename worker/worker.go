@@ -178,6 +178,7 @@ func (w *Worker) run(ctx context.Context, event string, begin func() (*Job, erro
 			job.repeatable = true
 			err := handle(ctx, job)
 			if job.overtaken.Load() != nil {
+				job.watch.forgetFailures()
 				return job.handleAgain(ctx, handle)
 			}
 			return err
