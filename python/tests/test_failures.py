@@ -122,6 +122,26 @@ def test_put_that_outlasts_its_handler(worker):
             returned.set()
 
 
+def test_put_that_is_still_queued(worker):
+    returned = threading.Event()
+    with ThreadPoolExecutor(1) as pool:
+        pool.submit(returned.wait)
+        try:
+            with pytest.raises(s3fence.Error, match="had not begun when the handler returned"):
+                worker.s3(lambda job, _: pool.submit(job.put, "k", b"late"))(uploads("a"), None)
+        finally:
+            returned.set()
+
+
+def test_put_that_is_never_needed(worker):
+    @worker.s3
+    def handler(job, _):
+        cycle = [job.put]
+        cycle.append(cycle)
+
+    handler(uploads("a"), None)
+
+
 def test_put_for_a_process_pool(worker):
     @worker.s3
     def handler(job, _):

@@ -4,6 +4,8 @@ The child process follows the puts that reach it. Only the program knows of the 
 """
 
 import contextlib
+import gc
+import weakref
 from collections.abc import Iterator
 from dataclasses import dataclass
 
@@ -23,6 +25,12 @@ class _Failure:
     accepted: bool = False
 
 
+class Ticket:
+    """Lives as long as the program can still call one result of `job.put`."""
+
+    called = False
+
+
 class Puts:
     """The puts of one job. It has no lock, which an exception from a signal handler could leave locked."""
 
@@ -30,13 +38,23 @@ class Puts:
         self.ended = False
         self._running: set[object] = set()
         self._failures: list[_Failure] = []
+        self._tickets: list[weakref.ref[Ticket]] = []
+
+    def expect(self) -> Ticket:
+        ticket = Ticket()
+        self._tickets.append(weakref.ref(ticket))
+        return ticket
+
+    def _has_queued(self) -> bool:
+        return any((ticket := ref()) and not ticket.called for ref in self._tickets)
 
     @contextlib.contextmanager
-    def follow(self, key: object) -> Iterator[None]:
+    def follow(self, ticket: Ticket, key: object) -> Iterator[None]:
         """Follow one put. An exception that `note` has not marked means that the child process has not seen it."""
         name = key[:_LONGEST_KEY] if isinstance(key, str) else None  # a body in the key's place stays out of the log
-        ticket = object()
-        self._running.add(ticket)
+        call = object()
+        self._running.add(call)
+        ticket.called = True
         try:
             yield
         except Exception as e:
@@ -51,7 +69,7 @@ class Puts:
                 if failure.index is None and failure.key == name:
                     failure.accepted = True
         finally:
-            self._running.discard(ticket)
+            self._running.discard(call)
 
     def note(self, error: Exception, key: str | None, text: str, index: int | None = None) -> None:
         """Remember a failure, and mark its exception for `accept`."""
@@ -61,6 +79,10 @@ class Puts:
     def end(self) -> str | None:
         """Note that the handler has returned. Return why the event must fail, unless the child process knows that."""
         self.ended = True
+        if self._has_queued():
+            gc.collect()  # garbage can't call it
+            if self._has_queued():
+                return "a put had not begun when the handler returned: wait for the job's writes in the handler"
         if self._running:
             return "a put was still running when the handler returned: wait for the job's writes in the handler"
         for failure in self._failures:
