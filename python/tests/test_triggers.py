@@ -89,6 +89,12 @@ def test_eventbridge(worker):
         worker.eventbridge(lambda job, event: 1 / 0)(scheduled(), None)
 
 
+def test_eventbridge_reads_only_the_fields_that_it_needs(worker):
+    event = {**scheduled(), "account": 123456789012, "version": 0, "resources": "one"}
+    worker.eventbridge(lambda job, _: job.put("k", b"handled"))(event, None)
+    assert read("k") == "handled"
+
+
 def test_eventbridge_refuses_constant_inputs(worker):
     handle = mock.Mock()
     inputs = [None, {}, "", "daily", {"id": "daily"}, {"Records": []}, ["daily"]]

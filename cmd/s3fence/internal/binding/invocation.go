@@ -127,10 +127,16 @@ func (in *invocation) notification(ctx context.Context, m events.SQSMessage) err
 }
 
 func (in *invocation) eventBridge(ctx context.Context) error {
-	var e events.EventBridgeEvent
-	if err := trigger.EventBridge.Decode(in.event, &e); err != nil {
+	var used struct { // only the program reads the other fields, so they may have any type
+		ID, Source string
+		DetailType string `json:"detail-type"`
+		Time       time.Time
+		Detail     json.RawMessage
+	}
+	if err := trigger.EventBridge.Decode(in.event, &used); err != nil {
 		return badEvent(err)
 	}
+	e := events.EventBridgeEvent{ID: used.ID, Source: used.Source, DetailType: used.DetailType, Time: used.Time, Detail: used.Detail}
 	return in.w.EventBridge(func(ctx context.Context, job *worker.Job, _ events.EventBridgeEvent) error {
 		return in.runJob(ctx, job, reply{})
 	})(ctx, e)
