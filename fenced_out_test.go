@@ -63,6 +63,9 @@ func TestCallsOfAFencedOutOwnerAreStale(t *testing.T) {
 					t.Errorf("after %s, %s: %v", name, call, err)
 				}
 			}
+			if err := old.Close(); !errors.Is(err, s3fence.ErrStale) {
+				t.Errorf("after %s, Close: %v", name, err)
+			}
 		})
 	}
 }

@@ -13,16 +13,22 @@ import (
 )
 
 // Cause returns why an owner's context has ended, in the form in which its calls report that. url is the scope as
-// it was passed to Own. An owner whose lease was taken over is stale too, whichever it has noticed first.
+// it was passed to Own.
 func Cause(why error, url string) error {
 	why = Show(why, url)
-	switch {
-	case errors.Is(why, owner.ErrClosed), errors.Is(why, sentinel.ErrCutOff):
+	if errors.Is(why, owner.ErrClosed) || errors.Is(why, sentinel.ErrCutOff) {
 		return why
-	case errors.Is(why, sentinel.ErrReplaced):
-		why = sdkerr.Worded(why.Error(), errors.Join(why, guard.ErrStale))
 	}
-	return lostscope.Mark(why)
+	return lostscope.Mark(StaleIfReplaced(why))
+}
+
+// StaleIfReplaced lets the error of a lease that was taken over match [guard.ErrStale] too, since an owner may
+// notice either loss first.
+func StaleIfReplaced(err error) error {
+	if errors.Is(err, sentinel.ErrReplaced) {
+		return sdkerr.Worded(err.Error(), errors.Join(err, guard.ErrStale))
+	}
+	return err
 }
 
 // A Loss observes an owner's Guards, and keeps the first refusal that a newer owner has caused in one of
