@@ -8,6 +8,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/worker"
 )
@@ -31,7 +32,7 @@ func TestServersExistingObjects(t *testing.T) {
 		t.Run(sdk, func(t *testing.T) {
 			_, stores := onMinIO(t)
 			iss, _, _ := onDynalite(t)
-			g := guard.New(stores[sdk], nil)
+			g := vouched.Guard(stores[sdk], nil)
 			firstDay{t, g, iss, worker.New(g, iss, "scope", quiet)}.run()
 		})
 	}
@@ -140,7 +141,7 @@ func TestAdopterWrites(t *testing.T) {
 				}
 			})
 			if late {
-				w = worker.New(guard.New(&delayed{g.Store(), write}, nil), l, "scope", quiet)
+				w = worker.New(vouched.Guard(&delayed{g.Store(), write}, nil), l, "scope", quiet)
 			}
 			_, err = begin(t, w, "A").Put(t.Context(), "key", guard.Bytes([]byte("older")), kms)
 			write()
@@ -206,7 +207,7 @@ func TestServersAdoptionOverLostOutput(t *testing.T) {
 	bucket, stores := onMinIO(t)
 	check(t, serverstest.MinIOClient(t, serverstest.SharedMinIO(t)).EnableVersioning(t.Context(), bucket))
 	_, _, l := open(t)
-	g := guard.New(stores["aws"], nil)
+	g := vouched.Guard(stores["aws"], nil)
 	d := firstDay{t, g, l, worker.New(g, l, "scope", quiet)}
 	d.job("A")
 	for key, o := range map[string]guard.AdoptOptions{"deleted": {Recover: true}, "with an id": {Recover: true, WriteID: guard.WriteID{1}}, "overwritten": {}} {

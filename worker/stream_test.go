@@ -13,6 +13,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/localstack/servers/serverstest"
@@ -29,7 +30,7 @@ func TestServersRewind(t *testing.T) {
 			t.Run(sdk+" "+name, func(t *testing.T) {
 				_, stores := onMinIO(t)
 				iss, _, _ := onDynalite(t)
-				history(&consumer{T: t, g: guard.New(stores[sdk], nil), iss: iss, source: viaKinesis})
+				history(&consumer{T: t, g: vouched.Guard(stores[sdk], nil), iss: iss, source: viaKinesis})
 			})
 		}
 	}
@@ -151,7 +152,7 @@ func TestRewindRaces(t *testing.T) {
 	consumers(t, func(c *consumer) {
 		c.try(numbered(4)[0], func(context.Context, *worker.Job, string) error { return errHandler })
 		slow := *c
-		slow.g = guard.New(&delayed{c.g.Store(), func() { c.deliver(c.put, numbered(4)...) }}, nil)
+		slow.g = vouched.Guard(&delayed{c.g.Store(), func() { c.deliver(c.put, numbered(4)...) }}, nil)
 		slow.deliver(slow.put, numbered(1)...)
 		slow.holds("out", "4", superseded)
 	}, "kinesis")
@@ -401,7 +402,7 @@ func TestServersReplay(t *testing.T) {
 	serverstest.Require(t, "minio", "dynalite")
 	_, stores := onMinIO(t)
 	iss, _, _ := onDynalite(t)
-	c := &consumer{T: t, g: guard.New(stores["aws"], nil), iss: iss, source: viaKinesis}
+	c := &consumer{T: t, g: vouched.Guard(stores["aws"], nil), iss: iss, source: viaKinesis}
 	c.replayAfterAFix()
 	for _, c.replay = range []string{"", "fixed "} {
 		c.deliverBatch(c.version(c.replay), unpacked(3, "a", "b"))

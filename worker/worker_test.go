@@ -192,9 +192,10 @@ func TestClaimedScope(t *testing.T) {
 	put(t, begin(t, w, "Z"), "older", "of Z", nil, guard.Created)
 	j := begin(t, w, "A")
 	put(t, begin(t, w, "B"), "theirs", "of B", nil, guard.Created)
-	if _, err := g.OpenSession(t.Context(), l, "scope", nil); err != nil {
-		t.Fatal(err)
-	}
+	tok, err := l.Issue(t.Context(), "scope") // the Guard refuses the claim if it knows the issuer
+	check(t, err)
+	_, err = g.Claim(t.Context(), tok, nil)
+	check(t, err)
 	for _, key := range []string{"new", "older"} {
 		if res, err := j.Put(t.Context(), key, guard.Bytes([]byte("x")), nil); !errors.Is(err, guard.ErrStale) {
 			t.Errorf("%s: %q, %v", key, res.Outcome, err)
