@@ -71,8 +71,8 @@ func (a *auditor) fenceBelow(ctx context.Context, claim guard.Record) (bool, err
 	s := a.scopes[claim.Scope]
 	if s.exclusive == nil {
 		fence, err := a.o.Fence(ctx, claim.Scope)
-		if guard.ReasonOf(err) != "" { // a bad fence has its own finding
-			return false, nil
+		if guard.ReasonOf(err) != "" {
+			return false, nil //nolint:nilerr // a bad fence has its own finding
 		}
 		return fence != nil && fence.Issuer == claim.Issuer && fence.Number < claim.Number, err
 	}
