@@ -21,6 +21,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/own/site"
+	"github.com/s3fence/s3fence/internal/testhelp/locked"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
@@ -471,7 +472,7 @@ type process struct {
 // run runs a command, and returns its exit code and its output.
 func (p *process) run(args ...string) (code int, stdout, stderr string) {
 	l := p.sim
-	var out, errs strings.Builder
+	var out, errs locked.Buffer // a goroutine announces a long wait
 	env := map[string]string{"S3FENCE_LOCAL": l.dir}
 	if slices.Contains(args, "--issuer") { // that flag conflicts with the variable, and the store is open already
 		clear(env)
