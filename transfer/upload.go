@@ -15,6 +15,7 @@ import (
 	"github.com/s3fence/s3fence/guard/state"
 	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/base/preclaim"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -73,7 +74,7 @@ func Upload(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, pr
 		if err == nil {
 			err = u.checkRules(ctx, false)
 		}
-		if err == nil {
+		if err == nil && !preclaim.IsDone(ctx) {
 			err = u.enter(ctx)
 		}
 		if err != nil {

@@ -54,6 +54,7 @@ func putMany(ctx context.Context, a *app, dir, dst string, p putFlags) error {
 	if err != nil {
 		return err
 	}
+	uploading := ctx
 	who, j, err := a.begin(ctx, journal, p, run, func() (heldToken, error) {
 		taken, err := a.takeFor(ctx, g, at, p.DryRun, func(scope string) (err error) {
 			o := &transfer.UploadOptions{Walk: p.Walk, Put: p.PutOptions}
@@ -69,7 +70,7 @@ func putMany(ctx context.Context, a *app, dir, dst string, p putFlags) error {
 			return a.checkTreeHidesNothing(ctx, g, dir, p.Walk, at)
 		})
 		if err == nil {
-			err = taken.ClaimUnlessOwner(ctx)
+			uploading, err = taken.ClaimForUpload(ctx)
 		}
 		return heldToken{taken.Token, taken.Fresh}, err
 	})
@@ -88,7 +89,7 @@ func putMany(ctx context.Context, a *app, dir, dst string, p putFlags) error {
 	if t.unsendable(ctx, err, p.failFast, result) || !t.begin(who, err) {
 		return t.end()
 	}
-	for res, err := range transfer.Upload(ctx, g, who.tok, transfer.Dir(dir), at.key, uploadOptions(p, j, bar)) {
+	for res, err := range transfer.Upload(uploading, g, who.tok, transfer.Dir(dir), at.key, uploadOptions(p, j, bar)) {
 		if !t.Transferred(ctx, res, err, result(res, err)) {
 			break
 		}

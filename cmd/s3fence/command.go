@@ -19,6 +19,8 @@ type command struct {
 	// checkFirst refuses a call before anything opens the store, which would create a store for a mistyped
 	// --local. It may be nil.
 	checkFirst func(args []string) error
+	// object returns the one object that the call writes, if the arguments name a valid one. It may be nil.
+	object func(args []string) (at location, ok bool)
 
 	// These point to the values of the command's own flags, or to zeros if it lacks the flag.
 	dryRun, noWait *bool

@@ -104,6 +104,7 @@ func (a *app) findScope(ctx context.Context, writes string) error {
 			return a.follow(owner.Of(a.configured, tok), nil)
 		}
 	case guard.CheckScope(scope) == nil:
+		a.checkEarly(ctx)
 		return a.follow(a.find(ctx, scope, writes))
 	}
 	return nil

@@ -84,8 +84,7 @@ func (p *roundProxy) join(what string) <-chan struct{} {
 	return complete
 }
 
-// On AWS, put needs no listing, and so takes six.
-func TestPutTakesSevenRoundTrips(t *testing.T) { putRoundTrips(t, false) }
+func TestPutTakesSixRoundTrips(t *testing.T) { putRoundTrips(t, false) }
 
 func TestCheckOfTheStoreTakesOneMore(t *testing.T) { putRoundTrips(t, true) }
 
@@ -130,7 +129,7 @@ func putRoundTrips(t *testing.T, checked bool) {
 		command(t, "created", put...)
 
 		p := &roundProxy{store: httputil.NewSingleHostReverseProxy(store), complete: make(chan struct{}), want: [][]string{
-			{"GET counters", "GET counters", "GET profile", "GET scopes"}, {"GET listing"}, {"PUT counters"}, {"GET claims", "PUT scopes"},
+			{"GET counters", "GET counters", "GET listing", "GET profile", "GET scopes"}, {"PUT counters"}, {"GET claims", "PUT scopes"},
 			{"HEAD object", "PUT claims"}, {"PUT object"}, {"PUT scopes"},
 		}}
 		if checked {

@@ -54,13 +54,12 @@ func (a *app) checkHidesNothing(ctx context.Context, g *guard.Guard, at location
 	if !a.storeMayHide(ctx, at.bucket) {
 		return nil
 	}
-	check := hidden.CheckWrite
 	if prefix := g.Store().URL(at.key + "/"); a.meantAsPrefix(a.scope.Name, prefix) && !a.mayBeFile(a.scope.Name, prefix) {
 		if owns, _ := a.scope.Owns(ctx, g); slices.Contains(owns, prefix) { // taking the token reports an error
-			check = hidden.CheckNew
+			return hidden.CheckNew(ctx, g, at.key)
 		}
 	}
-	return check(ctx, g, at.key)
+	return a.scope.PrefetchDuring(ctx, g, at.bucket, func() error { return a.checkWrite(ctx, g, at) })
 }
 
 // checkDestination is [app.checkHidesNothing] for a command that also accepts a prefix as its destination.
@@ -77,11 +76,12 @@ func (a *app) checkTreeHidesNothing(ctx context.Context, g *guard.Guard, dir str
 	if !a.storeMayHide(ctx, at.bucket) {
 		return nil
 	}
-	return hidden.CheckWrites(ctx, g, func(yield func(string) bool) {
+	keys := func(yield func(string) bool) {
 		for res, err := range localio.Rehearse(ctx, dir, withoutWarnings(w), at.key) {
 			if err == nil && !yield(res.Key) { // the upload reports errors
 				return
 			}
 		}
-	})
+	}
+	return a.scope.PrefetchDuring(ctx, g, at.bucket, func() error { return hidden.CheckWrites(ctx, g, keys) })
 }

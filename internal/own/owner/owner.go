@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/preclaim"
 	"github.com/s3fence/s3fence/internal/store/owned"
 	"github.com/s3fence/s3fence/issuer"
 )
@@ -54,16 +55,20 @@ func (o *Owner) Claim(ctx context.Context) error {
 	})
 }
 
-// ClaimUnlessOwner is [Owner.Claim] in an exclusive scope, for a caller whose next step reads the fence again
-// and claims by itself, as a transfer does. It saves a read if [Scope.Take] saw the token as the owner.
-func (o *Owner) ClaimUnlessOwner(ctx context.Context) error {
+// ClaimForUpload is [Owner.Claim] in an exclusive scope, for a caller whose next step is a transfer.Upload to
+// [Options.Writes]. It returns the context for that upload, which is derived from ctx. If [Scope.Take] saw the token
+// as the owner, there is no claim, and the upload reads the fence again instead.
+func (o *Owner) ClaimForUpload(ctx context.Context) (context.Context, error) {
 	if o.Token.Home() == "" {
-		return nil
+		return ctx, nil
 	}
 	if owned.Claimed(o.scope.seen.fence, o.scope.Token) {
-		return o.Guard.CheckStore(ctx, true)
+		return ctx, o.Guard.CheckStore(ctx, true)
 	}
-	return o.Claim(ctx)
+	if err := o.Claim(preclaim.WithPermit(ctx)); err != nil {
+		return ctx, err
+	}
+	return preclaim.Done(ctx), nil
 }
 
 // Session claims the scope through g, unless this token has already claimed it, and returns the session for
