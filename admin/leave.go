@@ -114,8 +114,8 @@ func (l *leaving) find(ctx context.Context, url string) (err error) {
 	if l.Site, err = l.of(ctx, l.scope, url, ""); unlessDenied(err) != nil {
 		return err
 	}
+	l.home, err = l.follow(ctx, l.scope)
 	l.Departure.IssuerName = l.Site.IssuerName
-	l.home, err = l.Site.home(ctx, l.scope)
 	unreadable := err // a numbered scope needs no issuer
 	l.Folder = strings.TrimSuffix(url, "/") + "/"
 	if l.g, l.prefix, err = l.open(ctx, l.Folder, l.home); err != nil {

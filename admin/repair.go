@@ -15,6 +15,7 @@ import (
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/own/scope"
+	"github.com/s3fence/s3fence/internal/store/pointer"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -86,6 +87,8 @@ type Repair struct {
 	Assumes string
 	// IssuerName says where the scope's counter is stored.
 	IssuerName string
+	// InTable is set for a URL scope whose counter is in a table, and Repoint if its pointer must be written.
+	InTable, Repoint bool
 	// Err is set by [Site.PlanRepairs] for a scope that it can't plan.
 	Err error
 
@@ -94,6 +97,9 @@ type Repair struct {
 	options issuer.ReconcileOptions
 	home    *guard.Guard // the Guard for an exclusive scope's root
 	written int64        // the highest number in the scope's objects and its list of owners
+	// table is the ARN that the scope's pointer must have, and pointer is the current one, if any.
+	table   string
+	pointer *pointer.Pointer
 	// lowered has the Guard for the root of each fence in Raise.
 	lowered []*guard.Guard
 	// index is shared by the plans of [Site.PlanRepairs]. It is nil for a single plan.
@@ -102,7 +108,7 @@ type Repair struct {
 
 // Needed reports whether the plan changes anything.
 func (r *Repair) Needed() bool {
-	return r.Err == nil && !r.Numbered && (r.Counter.Changed || r.Rebuild != "" || len(r.Raise) > 0)
+	return r.Err == nil && !r.Numbered && (r.Counter.Changed || r.Repoint || r.Rebuild != "" || len(r.Raise) > 0)
 }
 
 // PlanRepair determines the issuer id and the number to which the counter of scope must be restored.
@@ -213,6 +219,7 @@ func (s *survey) plan(ctx context.Context, r *Repair, scan []string) (err error)
 		return s.refuse(r.Scope, "there is no issuer to keep its counter", guard.CureOtherIssuer)
 	case !r.Scanned:
 		return s.noEvidence(r.Scope, "a shared scope's numbers may be recorded only in its objects")
+	case at.pointer != nil && !at.counted: // its item is lost or restored, so the scope may have been used
 	case ofURL && id == guard.IssuerID{} && own.Number == 0 && e.missing:
 		if id, err = r.expired(ctx, own.Issuer); err != nil {
 			return err
@@ -236,6 +243,9 @@ func (s *survey) plan(ctx context.Context, r *Repair, scan []string) (err error)
 	}
 	r.site = s.Site
 	r.options = issuer.ReconcileOptions{AtLeast: max(e.highest(id), r.written), Issuer: id, Home: home, DryRun: true}
+	if _, ofURL := scopename.Bucket(r.Scope); at.pointer != nil || (ofURL && s.URLs != nil && !at.counted && pointer.IsID(id)) {
+		return s.planInTable(ctx, r, at.pointer)
+	}
 	r.Counter, err = s.Issuer.Reconcile(ctx, r.Scope, r.options)
 	return err
 }
@@ -448,6 +458,9 @@ func (r *Repair) Apply(ctx context.Context) error {
 		return err
 	}
 	r.Counter = done
+	if err := r.repoint(ctx); err != nil {
+		return err
+	}
 	if r.Rebuild == "" {
 		return r.raise(ctx)
 	}
@@ -471,6 +484,11 @@ func (r *Repair) Apply(ctx context.Context) error {
 // if the scope's real fence is under another root, the repair would otherwise create a second counter
 // with the same issuer id.
 func (r *Repair) rehearse(ctx context.Context) error {
+	if r.InTable { // the bucket may be a copy that has lost its pointer
+		if _, err := r.site.URLs.For(r.Scope).InBucket().ProvenIssuer(ctx); err != nil {
+			return err
+		}
+	}
 	if r.Rebuild == "" {
 		return nil
 	}

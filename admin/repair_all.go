@@ -30,7 +30,7 @@ func (s Site) PlanRepairs(ctx context.Context, o RepairOptions) (repairs []*Repa
 	if len(o.Owns) > 0 {
 		return nil, fmt.Errorf("%w: RepairOptions.Owns is for one scope", guard.ErrInvalid)
 	}
-	found := survey{Site: s, RepairOptions: o, scopes: make(map[string]*evidence)}
+	found := survey{Site: s, RepairOptions: o, all: true, scopes: make(map[string]*evidence)}
 	urls := slices.Concat(o.Roots, o.Scan)
 	roots, err := found.roots(ctx, urls, "")
 	if err != nil {

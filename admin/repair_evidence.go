@@ -96,6 +96,7 @@ func (e *evidence) highest(id guard.IssuerID) int64 {
 type survey struct {
 	Site
 	RepairOptions
+	all              bool // all scopes are repaired
 	scopes           map[string]*evidence
 	objects, corrupt int64
 	empty            []string // the prefixes of RepairOptions.Scan without an object

@@ -10,6 +10,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/store/pointer"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -24,6 +25,8 @@ type location struct {
 	// counter is valid if counted is set, and homed reports whether it records home.
 	counter        issuer.Counter
 	counted, homed bool
+	// pointer, unless nil, names the table that has the counter. counted is then set only if that item is intact.
+	pointer *pointer.Pointer
 	// scanned reports whether finding the fence took the scan.
 	scanned bool
 }
@@ -72,11 +75,14 @@ func (s *survey) findCounter(ctx context.Context, r *Repair, at *location, urls 
 		}
 	}
 	r.IssuerName = s.IssuerName
-	recorded, err := s.home(ctx, r.Scope)
+	recorded, p, err := s.home(ctx, r.Scope)
 	if err != nil || s.Issuer == nil {
 		return err
 	}
 	at.homed = recorded != ""
+	if p != nil {
+		return s.findPointed(ctx, r.Scope, at, p)
+	}
 	if _, ofURL := scopename.Bucket(r.Scope); !ofURL {
 		at.home = cmp.Or(recorded, at.home)
 	}

@@ -35,6 +35,8 @@ type ScopeStatus struct {
 	Scope string
 	// Counter is nil if there is none, or if it can't be read.
 	Counter *issuer.Counter
+	// IssuerName says where the counter is stored.
+	IssuerName string
 	// Fence has no URL if there was no root to look under. If the scope was left and has lost its fence
 	// since, Fence.Claim comes from its list of owners.
 	Fence guard.ScopeState
@@ -372,7 +374,8 @@ func (in *inspection) inspect(ctx context.Context, scope string, expected bool) 
 			return st, false
 		}
 	}
-	home, unreadable := s.home(ctx, scope)
+	home, unreadable := s.follow(ctx, scope)
+	st.IssuerName = s.IssuerName
 	// The fence is read first: a counter that is read later can't be below it, unless the counter was
 	// rolled back.
 	used := in.readFence(ctx, &st, home, cmp.Or(home, root))

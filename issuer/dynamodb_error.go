@@ -168,6 +168,8 @@ func (d *DynamoDB) checkCounter(scope string, item map[string]types.AttributeVal
 		d.expireIdentity() // the counter may have been reconciled in a table that this process has not seen
 	}
 	switch {
+	case len(item) == 0 && d.url != nil:
+		return d.gone("counter")
 	case len(item) == 0:
 		missing := noCounter(d.source(), scope)
 		missing.Detail += d.where.InRegion()

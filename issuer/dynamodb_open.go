@@ -47,7 +47,7 @@ func InitDynamoDB(ctx context.Context, client DynamoDBAPI, table string) (d *Dyn
 		return nil, false, err
 	}
 	found, err := d.open(ctx)
-	if errors.As(err, new(*types.ResourceNotFoundException)) && !d.where.ByARN() {
+	if isMissingTable(err) && !d.where.ByARN() {
 		created, err = d.create(ctx)
 	}
 	if err == nil && !isUsable(found) {

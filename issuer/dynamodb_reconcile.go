@@ -24,7 +24,9 @@ func (d *DynamoDB) Reconcile(ctx context.Context, scope string, o ReconcileOptio
 	if err := o.Check(scope); err != nil {
 		return Reconciled{}, err
 	}
-	d.expireIdentity()
+	if !o.Create || d.url == nil { // each file may have a scope, and describing the table for each would not scale
+		d.expireIdentity()
+	}
 	return withFreshIdentity(ctx, d, func() (Reconciled, error) { return d.reconcile(ctx, scope, o) })
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/storefault"
+	"github.com/s3fence/s3fence/internal/store/pointer"
 )
 
 // S3 issues tokens from one object per scope, which it updates by compare-and-swap. It is
@@ -72,6 +73,8 @@ type counterReading struct {
 	version string
 	state   counterState
 	err     error // the state is damaged
+	// pointer, unless nil, names the table that has the counter.
+	pointer *pointer.Pointer
 	// modified and date are the store's Last-Modified and Date headers. Either may be zero.
 	modified, date time.Time
 }

@@ -24,7 +24,8 @@ type counterState struct {
 	rest map[string]json.RawMessage
 }
 
-// The format number increases when a reader of the old format would misread the new one.
+// The format number increases when a reader of the old format would misread the new one. Package pointer has
+// the next format.
 const (
 	counterFormat = 1
 	// exclusiveFormat adds homeField. Versions of s3fence that predate exclusive scopes refuse it.

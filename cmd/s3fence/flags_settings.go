@@ -147,7 +147,8 @@ func (set *settings) bind(f *pflag.FlagSet) {
 	text(&g.addressing, "addressing", "S3FENCE_ADDRESSING",
 		"S3 addressing style: auto, path or virtual; auto uses path style if an endpoint is set [S3FENCE_ADDRESSING]")
 	text(&g.issuer, "issuer", "S3FENCE_ISSUER",
-		"token issuer for named scopes: dynamodb://TABLE, with a name or an ARN, or s3://BUCKET/PREFIX (default dynamodb://s3fence) [S3FENCE_ISSUER]")
+		"where a new scope gets its token counter: dynamodb://TABLE, with a name or an ARN, or for a named scope also s3://BUCKET/PREFIX "+
+			"(default: a URL scope's bucket, and dynamodb://s3fence for a named scope) [S3FENCE_ISSUER, for named scopes, init and policy]")
 	text(&g.local, "local", "S3FENCE_LOCAL", "use an embedded store and token issuer in the directory `DIR`; needs no account or server [S3FENCE_LOCAL]")
 	text(&g.root, "root", "S3FENCE_ROOT",
 		"location of .s3fence/, which holds scope fences and the store test's result, as s3://`BUCKET/PREFIX` (default: the top level of the bucket) [S3FENCE_ROOT]")

@@ -50,6 +50,7 @@ func (a *app) followKeys(ctx context.Context, landmark owner.Landmark) {
 			}
 			return issuer.OpenDynamoDB(ctx, client, table)
 		}
+		theirs.Site.DynamoDB = clients.DynamoDBIn
 		return theirs.Check(ctx)
 	}, a.log)
 }

@@ -12,7 +12,7 @@ import (
 // A Landmark identifies a scope's stored state, so that it can be recognised later. With other credentials,
 // the same names may refer to other state, such as another tenant's bucket or another account's table.
 type Landmark struct {
-	// Site is the scope's site. Replace its Bucket and Table to check with other credentials.
+	// Site is the scope's site. Replace its Bucket, Table and DynamoDB to check with other credentials.
 	Site site.Site
 
 	scope   string

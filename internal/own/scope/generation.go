@@ -9,6 +9,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/store/pointer"
 )
 
 // A URL can have a series of scopes, called generations: see [scopename.Nth]. Only [Init] creates a later
@@ -46,7 +47,7 @@ func (s *Scope) FindLost(ctx context.Context, g *guard.Guard) error {
 		return err
 	}
 	if n > s.generation {
-		t, err := counterTrace(ctx, g, scopename.Nth(s.URL, n))
+		t, err := s.counterTrace(ctx, g, scopename.Nth(s.URL, n))
 		if err != nil {
 			return err
 		}
@@ -80,13 +81,15 @@ func (s *Scope) noteLost(t *guard.Trace) {
 	}
 }
 
-// counterTrace returns the last number that the counter of a URL scope has issued, nil if it shows none.
-func counterTrace(ctx context.Context, g *guard.Guard, name string) (*guard.Trace, error) {
-	id, last, err := Counter(g.Store()).Peek(ctx, name)
-	if errors.Is(err, guard.ErrIssuerRefuses) {
+// counterTrace returns the last number that the counter of a URL scope has issued, nil if it shows none. A pointer
+// whose counter can't be read is a trace without a number.
+func (s *Scope) counterTrace(ctx context.Context, g *guard.Guard, name string) (*guard.Trace, error) {
+	id, last, err := s.peek(ctx, g, name)
+	switch {
+	case err != nil && pointer.IsID(id):
+	case errors.Is(err, guard.ErrIssuerRefuses):
 		return nil, nil
-	}
-	if err != nil || last == 0 {
+	case err != nil || last == 0:
 		return nil, err
 	}
 	return &guard.Trace{

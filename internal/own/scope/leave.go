@@ -12,6 +12,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/own/site"
+	"github.com/s3fence/s3fence/internal/store/pointer"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
 	"github.com/s3fence/s3fence/issuer"
 )
@@ -201,13 +202,19 @@ func (m *member) checkLease(ctx context.Context) error {
 	if f.Issuer.Numbered() {
 		return nil
 	}
-	leases, err := m.site.For(f.Scope).WithCounterAtHome(ctx, homeOf(f), f.Scope, f.Issuer).Issuer(ctx)
+	var leases issuer.ExclusiveIssuer
 	var id guard.IssuerID
-	if err == nil {
+	var err error
+	_, ofURL := Bucket(f.Scope)
+	if ofURL {
+		leases, id, _, err = m.site.Peek(ctx, f.Scope)
+	} else if leases, err = m.site.For(f.Scope).WithCounterAtHome(ctx, homeOf(f), f.Scope, f.Issuer).Issuer(ctx); err == nil {
 		id, _, err = leases.Peek(ctx, f.Scope)
 	}
-	switch _, ofURL := Bucket(f.Scope); {
-	case ofURL && errors.Is(err, guard.ErrIssuerRefuses): // a URL scope without a counter has no lease
+	switch {
+	// A URL scope without a counter has no lease. But if a fence shows that the counter is in a table, the lease may
+	// only be out of sight.
+	case ofURL && errors.Is(err, guard.ErrIssuerRefuses) && (m.broken || !pointer.IsID(f.Issuer)):
 		return nil
 	case err != nil:
 		return fmt.Errorf("look at the lease of scope %s: %w", f.Scope, err)

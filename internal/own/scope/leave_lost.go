@@ -50,7 +50,7 @@ func (l *leaving) findLost(ctx context.Context, fenced map[string]bool) (members
 		note(t)
 	}
 	// The prefix's own scope may have only a counter or a delete marker, which Traces does not show.
-	own := Scope{Name: scopename.Of(l.Folder), URL: l.Folder, Home: top}
+	own := Scope{Name: scopename.Of(l.Folder), URL: l.Folder, Home: top, Site: &l.at}
 	for name := range fenced {
 		own.generation = max(own.generation, scopename.Generation(name, l.Folder))
 	}
@@ -58,7 +58,7 @@ func (l *leaving) findLost(ctx context.Context, fenced map[string]bool) (members
 		return nil, err
 	}
 	if own.generation == 0 && own.mayBeNamedAfterURL(g) {
-		if own.trace, err = counterTrace(ctx, g, own.Name); err != nil {
+		if own.trace, err = own.counterTrace(ctx, g, own.Name); err != nil {
 			return nil, err
 		}
 	}

@@ -81,6 +81,14 @@ func (s Site) sharedSource(p place, store *s3store.Store) guard.ProfileSource {
 	return s.sources[p.key()]
 }
 
+// hasPassed reports whether a profile that allows writes is cached.
+func (s Site) hasPassed(p place) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, ok := s.profiles[p.key()]
+	return ok
+}
+
 // forget drops the cached profile.
 func (s Site) forget(p place) {
 	s.mu.Lock()

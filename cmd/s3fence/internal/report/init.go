@@ -63,7 +63,7 @@ func createdOrExists(created bool) string {
 	return "already exists"
 }
 
-// AddIssuer adds the issuer at url, which is not a table.
+// AddIssuer adds the issuer at url, which init does not create as a table.
 func (in *Init) AddIssuer(url string) {
 	in.Issuer = url
 	if dir, ok := strings.CutPrefix(url, "local:"); ok {

@@ -20,7 +20,9 @@ type Repair struct {
 	Before *counter `json:"before,omitempty"`
 	After  *counter `json:"after,omitempty"`
 	// Moved reports whether the counter was created in another table or location.
-	Moved       bool   `json:"moved,omitempty"`
+	Moved bool `json:"moved,omitempty"`
+	// Repointed reports whether the pointer from a URL scope to its table is written.
+	Repointed   bool   `json:"repointed,omitempty"`
 	ScopeFences []peak `json:"scope_fences,omitempty"`
 	Objects     []peak `json:"objects,omitempty"`
 	Corrupt     int64  `json:"corrupt_records,omitempty"`
@@ -62,7 +64,7 @@ type peak struct {
 func NewRepair(r *admin.Repair, dryRun bool) Repair {
 	j := Repair{
 		plan: *r, DryRun: dryRun, IssuerURL: r.IssuerName, Scope: r.Scope,
-		Moved: r.Counter.Moved, Corrupt: r.Corrupt, Numbered: r.Numbered, Left: r.Left,
+		Moved: r.Counter.Moved, Repointed: r.Repoint, Corrupt: r.Corrupt, Numbered: r.Numbered, Left: r.Left,
 	}
 	if r.Counter.Before != nil {
 		j.Before = newCounter(*r.Counter.Before)
@@ -142,7 +144,7 @@ func (rep *Repair) Warnings() string {
 	warn := func(format string, args ...any) { fmt.Fprintf(&b, "s3fence: warning: "+format+"\n", args...) }
 	const gone = "must be permanently gone (its table or object deleted, or the scope's item removed): two live counters with one issuer id issue equal tokens"
 	switch {
-	case !r.Counter.Changed:
+	case !r.Counter.Changed, r.InTable: // a pointer admits only one counter
 	case rep.Before == nil || rep.Before.Issuer != rep.After.Issuer:
 		warn("the counter in %s takes over the issuer id %s: any other counter with that id %s", rep.IssuerURL, rep.After.Issuer, gone)
 	case rep.Moved:
@@ -184,6 +186,9 @@ func (rep *Repair) Did(would bool) string {
 	}
 	if rep.After.Home != "" && (rep.Before == nil || rep.Before.Home == "") {
 		step("make", "made", "it exclusive, with its fence under %s", console.Printable(rep.After.Home))
+	}
+	if rep.Repointed {
+		step("point", "pointed", "the scope to %s", rep.IssuerURL)
 	}
 	for _, f := range rep.Raised {
 		step("raise", "raised", "the fence %s to token %d", console.Printable(f.URL), f.Token)

@@ -1,0 +1,119 @@
+// Package pointer reads and writes the object that says which DynamoDB table has the counter of a URL scope. It is
+// stored at the key that a counter in the bucket would have, so a scope never has both. Its text and the form of its
+// issuer id are stored formats.
+package pointer
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/dynamo"
+)
+
+// Format is the counter format of a pointer. Releases that know no pointers refuse it.
+const Format = 3
+
+// A Pointer says where the counter of a URL scope is. A bucket's issuer refuses such a scope with an error that
+// wraps the Pointer.
+type Pointer struct {
+	// Table is an ARN. It is never an endpoint, so an object can't direct credentials to another host.
+	Table  string
+	Issuer guard.IssuerID
+	// Store is the [Fingerprint] of the endpoint at which the pointer was written.
+	Store string
+	// ETag is that of the object from which the pointer was read.
+	ETag string
+}
+
+// URL returns the table as an issuer's URL.
+func (p *Pointer) URL() string { return dynamo.Scheme + p.Table }
+
+func (p *Pointer) Error() string { return p.URL() }
+
+// Fingerprint identifies the endpoint of a store, so that a pointer can be told from its copy in another store.
+func Fingerprint(endpoint string) string {
+	sum := sha256.Sum256([]byte(strings.ToLower(endpoint)))
+	return hex.EncodeToString(sum[:8])
+}
+
+// idPrefix begins the issuer id of each counter that has a pointer. Fences and objects record that id, so they show
+// that the counter is in a table even after the pointer is lost.
+const idPrefix = "\xdb\xdb\xdb"
+
+// NewID returns the issuer id for a new counter in a table.
+func NewID() (id guard.IssuerID) {
+	n := copy(id[:], idPrefix)
+	_, _ = rand.Read(id[n:]) // it never fails
+	return id
+}
+
+// IsID reports whether id is from [NewID].
+func IsID(id guard.IssuerID) bool { return strings.HasPrefix(string(id[:]), idPrefix) }
+
+// text is the JSON of a pointer. It has all fields of a counter, so that an older release reports the unknown format
+// instead of damage that it would offer to repair.
+type text struct {
+	Format int    `json:"s3fence_counter"`
+	Scope  string `json:"scope"`
+	Issuer string `json:"issuer"`
+	Number int64  `json:"number"` // always 0
+	URL    string `json:"url"`
+	Nonce  string `json:"nonce"`
+	Table  string `json:"table"`
+	Store  string `json:"store"`
+}
+
+// Parse reads the body of an object whose format is [Format].
+func Parse(body []byte, etag string) (*Pointer, error) {
+	var t text
+	if err := json.Unmarshal(body, &t); err != nil {
+		return nil, err
+	}
+	if table, _ := dynamo.Parse(t.Table); !table.ByARN() {
+		return nil, errors.New("its pointer has no table's ARN")
+	}
+	id, err := guard.ParseIssuerID(t.Issuer)
+	if err != nil {
+		return nil, fmt.Errorf("the issuer id of its pointer: %w", err)
+	}
+	return &Pointer{Table: t.Table, Issuer: id, Store: t.Store, ETag: etag}, nil
+}
+
+// Write stores p as the pointer of scope, in place of over, or at a free key if over is nil. written is false if the
+// condition has failed. That can be due to a retry of this write, so the caller must read the key.
+func Write(ctx context.Context, g *guard.Guard, scope string, p Pointer, over *Pointer) (written bool, err error) {
+	key := guard.ScopeKey("", "counters", scope)
+	nonce, err := g.NewWriteID()
+	if err != nil {
+		return false, err
+	}
+	body, err := json.Marshal(text{
+		Format: Format, Scope: scope, Issuer: p.Issuer.String(), URL: g.Store().URL(key), Nonce: nonce.String(), Table: p.Table, Store: p.Store,
+	})
+	if err != nil {
+		return false, err
+	}
+	req := guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(append(body, '\n')), Headers: guard.Headers{ContentType: "application/json"}}
+	if over != nil {
+		req.Condition = guard.IfMatch(over.ETag)
+	}
+	err = g.Retry(ctx, func(ctx context.Context) error {
+		_, err := g.Store().Put(ctx, key, req)
+		written = err == nil
+		if errors.Is(err, guard.ErrPreconditionFailed) || (over != nil && errors.Is(err, guard.ErrNotFound)) {
+			return nil
+		}
+		return err
+	})
+	if err != nil {
+		return false, fmt.Errorf("write the pointer of scope %s: %w", scope, err)
+	}
+	return written, nil
+}
