@@ -237,21 +237,23 @@ func TestFiveFirstUses(t *testing.T) {
 func TestBadInput(t *testing.T) {
 	l := open(t)
 	client := s3.New(s3.Options{Region: "us-east-1", BaseEndpoint: aws.String("not a URL")})
+	otherStore := s3.New(s3.Options{Region: "us-east-1", BaseEndpoint: aws.String("http://127.0.0.1:1")})
+	t.Setenv("AWS_ENDPOINT_URL_DYNAMODB", "")
 	for says, tt := range map[string]struct {
 		client *s3.Client
 		scope  string
 		opts   *s3fence.Options
 	}{
-		"the client is nil":    {nil, reports, nil},
-		"needs Options.Issuer": {client, "named", nil},
-		"is not a URL":         {client, reports, nil},
-		"no exclusive scope":   {nil, "named", &s3fence.Options{Embedded: l}},
-		"needs Options.Root":   {nil, "named", &s3fence.Options{Embedded: l, Number: guard.Number{Run: 1}}},
-		"Options.Root: ":       {nil, reports, &s3fence.Options{Embedded: l, Root: "bucket"}},
-		"has no lease":         {nil, reports, &s3fence.Options{Embedded: l, Number: guard.Number{Run: 1}, TakeOver: true}},
-		"whole bucket":         {nil, "s3://bucket/", &s3fence.Options{Embedded: l}},
-		"no wildcards":         {nil, "s3://bucket/*", &s3fence.Options{Embedded: l}},
-		"TTL must be from 1s":  {nil, reports, &s3fence.Options{Embedded: l, TTL: time.Millisecond}},
+		"the client is nil":   {nil, reports, nil},
+		"set Options.Issuer":  {otherStore, "named", nil},
+		"is not a URL":        {client, reports, nil},
+		"no exclusive scope":  {nil, "named", &s3fence.Options{Embedded: l}},
+		"needs Options.Root":  {nil, "named", &s3fence.Options{Embedded: l, Number: guard.Number{Run: 1}}},
+		"Options.Root: ":      {nil, reports, &s3fence.Options{Embedded: l, Root: "bucket"}},
+		"has no lease":        {nil, reports, &s3fence.Options{Embedded: l, Number: guard.Number{Run: 1}, TakeOver: true}},
+		"whole bucket":        {nil, "s3://bucket/", &s3fence.Options{Embedded: l}},
+		"no wildcards":        {nil, "s3://bucket/*", &s3fence.Options{Embedded: l}},
+		"TTL must be from 1s": {nil, reports, &s3fence.Options{Embedded: l, TTL: time.Millisecond}},
 	} {
 		if _, err := s3fence.Own(t.Context(), tt.client, tt.scope, tt.opts); !errors.Is(err, guard.ErrInvalid) || !strings.Contains(err.Error(), says) {
 			t.Errorf("got %v, want %q", err, says)

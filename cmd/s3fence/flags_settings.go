@@ -148,7 +148,7 @@ func (set *settings) bind(f *pflag.FlagSet) {
 		"S3 addressing style: auto, path or virtual; auto uses path style if an endpoint is set [S3FENCE_ADDRESSING]")
 	text(&g.issuer, "issuer", "S3FENCE_ISSUER",
 		"where a new scope gets its token counter: dynamodb://TABLE, with a name or an ARN, or for a named scope also s3://BUCKET/PREFIX "+
-			"(default: a URL scope's bucket, and dynamodb://s3fence for a named scope) [S3FENCE_ISSUER, for named scopes, init and policy]")
+			"(default: a URL scope's bucket, and dynamodb://s3fence for a named scope); a URL's first use ignores the variable [S3FENCE_ISSUER]")
 	text(&g.local, "local", "S3FENCE_LOCAL", "use an embedded store and token issuer in the directory `DIR`; needs no account or server [S3FENCE_LOCAL]")
 	text(&g.root, "root", "S3FENCE_ROOT",
 		"location of .s3fence/, which holds scope fences and the store test's result, as s3://`BUCKET/PREFIX` (default: the top level of the bucket) [S3FENCE_ROOT]")
