@@ -1,11 +1,15 @@
 package gateway
 
-import "sync"
+import (
+	"sync"
+
+	"github.com/s3fence/s3fence/internal/base/bounded"
+)
 
 // A memo remembers at least the last memoSize values, and at most twice as many.
 type memo[V any] struct {
-	mu           sync.Mutex
-	newer, older map[string]V
+	mu     sync.Mutex
+	values bounded.Map[string, V]
 }
 
 const memoSize = 32768
@@ -13,25 +17,17 @@ const memoSize = 32768
 func (m *memo[V]) get(name string) (v V, known bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if v, known = m.newer[name]; !known {
-		v, known = m.older[name]
-	}
-	return v, known
+	return m.values.Get(name)
 }
 
 func (m *memo[V]) put(name string, v V) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.newer == nil || len(m.newer) >= memoSize {
-		m.older = m.newer
-		m.newer = make(map[string]V)
-	}
-	m.newer[name] = v
+	m.values.Put(name, v, 2*memoSize)
 }
 
 func (m *memo[V]) forget(name string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	delete(m.newer, name)
-	delete(m.older, name)
+	m.values.Delete(name)
 }

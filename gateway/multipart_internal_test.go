@@ -5,6 +5,7 @@ import (
 	"encoding/xml"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -111,8 +112,8 @@ func TestCompletionOfAnUpload(t *testing.T) {
 			if want := (xmlCompleted{doc.XMLName, "s3://data/" + key, "data", key, `"` + strings.Trim(o.ETag, `"`) + `"`}); doc != want || o.Size != 4 || w.Header().Get(sse) != "AES256" {
 				g.t.Errorf("%+v with %v for %+v", doc, w.Header(), o)
 			}
-			if listed := g.uploads.list("data", ""); listed != nil || len(g.received.newer) > 0 {
-				g.t.Errorf("left behind: %v, %v", listed, g.received.newer)
+			if listed := g.uploads.list("data", ""); listed != nil || g.received.values.Len() > 0 {
+				g.t.Errorf("left behind: %v, %v", listed, maps.Collect(g.received.values.All()))
 			}
 			// Any gateway recognises the repetition. This one does so even after another write.
 			first := g.Gateway

@@ -3,6 +3,8 @@ package guard
 import (
 	"sync"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/base/bounded"
 )
 
 // A firstSeen records when an object was first seen in its current state.
@@ -27,7 +29,7 @@ func (f firstSeen) same(o firstSeen) bool {
 // unchanged: see [firstSeen.same].
 type ledgerCache struct {
 	mu sync.Mutex
-	m  map[string]ledgerCacheEntry
+	m  bounded.Map[string, ledgerCacheEntry]
 }
 
 type ledgerCacheEntry struct {
@@ -39,11 +41,7 @@ type ledgerCacheEntry struct {
 func (c *ledgerCache) learn(key string, o firstSeen, l ledger) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.m == nil {
-		c.m = make(map[string]ledgerCacheEntry)
-	}
-	makeRoom(c.m, key)
-	c.m[key] = ledgerCacheEntry{o, l}
+	c.m.Put(key, ledgerCacheEntry{o, l}, maxRemembered)
 }
 
 // changed forgets an object without a record, if key is now in another state. Should that object be
@@ -51,8 +49,8 @@ func (c *ledgerCache) learn(key string, o firstSeen, l ledger) {
 func (c *ledgerCache) changed(key string, now firstSeen) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if known := c.m[key].object; known.record == "" && !known.same(now) {
-		delete(c.m, key)
+	if known, _ := c.m.Get(key); known.object.record == "" && !known.object.same(now) {
+		c.m.Delete(key)
 	}
 }
 
@@ -69,7 +67,7 @@ func (c *ledgerCache) earliest(key string, o firstSeen) time.Time {
 func (c *ledgerCache) ledger(key string, o firstSeen) *ledger {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if known, ok := c.m[key]; ok && known.object.same(o) {
+	if known, ok := c.m.Get(key); ok && known.object.same(o) {
 		return &known.ledger
 	}
 	return nil

@@ -7,7 +7,7 @@ func TestObjectWithoutValidRecordCausesNoLookup(t *testing.T) {
 	tok := Token{issuer: IssuerID{1}, scope: "job", number: 1, home: g.Home()}
 	for _, metadata := range []map[string]string{nil, {RecordKey: "damaged"}} {
 		orphan, err := g.isOrphan(t.Context(), tok, "out/k", Object{Headers: Headers{Metadata: metadata}})
-		if lookups := len(g.otherScopes.byScope); orphan || err != nil || lookups != 0 {
+		if lookups := g.otherScopes.byScope.Len(); orphan || err != nil || lookups != 0 {
 			t.Errorf("metadata %q: got %v, %v after %d lookups", metadata, orphan, err, lookups)
 		}
 	}

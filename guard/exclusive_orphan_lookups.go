@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/s3fence/s3fence/internal/base/bounded"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 )
 
@@ -16,7 +17,7 @@ const maxLookups = 4096
 // otherScopes caches a Guard's lookups of the other scopes whose records it has found.
 type otherScopes struct {
 	mu      sync.Mutex
-	byScope map[otherScope]*cachedLookup
+	byScope bounded.Map[otherScope, *cachedLookup]
 }
 
 // A cachedLookup is the last lookup of one scope. Before the first, it has the zero time, and so has expired.
@@ -30,13 +31,12 @@ type cachedLookup struct {
 func (o *otherScopes) entry(scope otherScope) *cachedLookup {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.byScope[scope] == nil {
-		if o.byScope == nil || len(o.byScope) >= maxLookups {
-			o.byScope = make(map[otherScope]*cachedLookup)
-		}
-		o.byScope[scope] = &cachedLookup{inProgress: make(gate, 1)}
+	l, ok := o.byScope.Get(scope)
+	if !ok {
+		l = &cachedLookup{inProgress: make(gate, 1)}
+		o.byScope.Put(scope, l, maxLookups)
 	}
-	return o.byScope[scope]
+	return l
 }
 
 // An otherScope is the scope of a record, and the token that found the record.

@@ -19,14 +19,14 @@ func TestLooksAtOtherScopesAreBounded(t *testing.T) {
 	for i := range maxLookups - 1 {
 		g.otherScopes.entry(otherScope{name: fmt.Sprint(i)})
 	}
-	for i, want := range []int{maxLookups, 1} {
+	for i := range 2 {
 		r := Record{Issuer: IssuerID{2}, Scope: fmt.Sprint(scopename.Reserved, "far/", i), Number: 1, Sequence: 1, State: Live}
 		obj := Object{Headers: Headers{Metadata: map[string]string{RecordKey: r.String()}}}
 		if orphan, err := g.isOrphan(t.Context(), tok, "out/k", obj); orphan || err != nil {
 			t.Fatalf("a scope whose fence is out of reach: got %v, %v", orphan, err)
 		}
-		if got := len(g.otherScopes.byScope); got != want {
-			t.Errorf("%d looks are kept, want %d", got, want)
+		if got := g.otherScopes.byScope.Len(); got != maxLookups {
+			t.Errorf("%d looks are kept, want %d", got, maxLookups)
 		}
 	}
 }

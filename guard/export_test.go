@@ -15,7 +15,7 @@ func Exported(r Refusal) Refusal {
 }
 
 // ForgetSiblings resets the cache of deep siblings to that of a new process.
-func ForgetSiblings() { deepSiblings = newSiblingCache() }
+func ForgetSiblings() { deepSiblings = new(siblingCache) }
 
 // StampOf returns a Stamp with this text.
 func StampOf(text string) *Stamp { return &Stamp{text: text} }

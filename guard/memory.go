@@ -3,6 +3,7 @@ package guard
 import (
 	"sync"
 
+	"github.com/s3fence/s3fence/internal/base/bounded"
 	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
@@ -53,39 +54,25 @@ func (r Remembered) observation() observation {
 // processMemory is the Memory of one Guard, for its lifetime.
 type processMemory struct {
 	mu sync.Mutex
-	m  map[string]Remembered
+	m  bounded.Map[string, Remembered]
 }
 
 const maxRemembered = 1 << 16
-
-// makeRoom evicts an arbitrary entry if m has no room for key.
-func makeRoom[V any](m map[string]V, key string) {
-	if _, ok := m[key]; ok || len(m) < maxRemembered {
-		return
-	}
-	for k := range m {
-		delete(m, k)
-		return
-	}
-}
 
 // Recall implements [Memory].
 func (m *processMemory) Recall(key string) (Remembered, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.m[key], nil
+	r, _ := m.m.Get(key)
+	return r, nil
 }
 
 // Remember implements [Memory].
 func (m *processMemory) Remember(key string, r Remembered) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.m == nil {
-		m.m = make(map[string]Remembered)
-	}
-	makeRoom(m.m, key)
-	if !r.OlderThan(m.m[key]) {
-		m.m[key] = r
+	if known, _ := m.m.Get(key); !r.OlderThan(known) {
+		m.m.Put(key, r, maxRemembered)
 	}
 	return nil
 }

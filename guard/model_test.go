@@ -207,7 +207,7 @@ func (p *modelProcess) run(answers []modelAnswer) (modelNode, string) {
 			if n.op.kind == opFence {
 				observed = store.observed
 			}
-			return n, fmt.Sprint(observed, n.op, n.first, n.told, w.unanswered != nil, w.failures, store.sent, store.answered, w.g.options.Memory.(*processMemory).m, store.stampState())
+			return n, fmt.Sprint(observed, n.op, n.first, n.told, w.unanswered != nil, w.failures, store.sent, store.answered, maps.Collect(w.g.options.Memory.(*processMemory).m.All()), store.stampState())
 		}
 		n.told = append(n.told, told)
 	}
@@ -280,7 +280,7 @@ func (s *modelStore) play(call int, skip bool) (told modelTold, ended bool) {
 
 // stampState is what the process knows about its stamped writes.
 func (s *modelStore) stampState() (state []string) {
-	last := s.g.stamped.m[modelKey(0)]
+	last, _ := s.g.stamped.m.Get(modelKey(0))
 	for sum, first := range s.stamp.sent {
 		state = append(state, fmt.Sprint(sum, first.by.record, first.repeated, last.record, last.moment < first.moment))
 	}

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/base/bounded"
 )
 
 // An Owner says who claimed a scope with a number. It grants no right to write. Its
@@ -51,7 +53,7 @@ func (o Owner) bounded() Owner {
 // in messages, so an outdated list does no harm.
 type knownOwners struct {
 	mu    sync.Mutex // held during a read, so that concurrent refusals share it
-	lists map[[2]string]ownersReading
+	lists bounded.Map[[2]string, ownersReading]
 }
 
 type ownersReading struct {

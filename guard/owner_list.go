@@ -244,15 +244,16 @@ func (g *Guard) OwnerOf(ctx context.Context, home string, r Record) *Owner {
 	name := [2]string{home, r.Scope}
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	list, _ := k.lists.Get(name)
 	find := func() *Owner {
-		for _, o := range k.lists[name].owners {
+		for _, o := range list.owners {
 			if o.Issuer == r.Issuer && o.Number == r.Number {
 				return &o
 			}
 		}
 		return nil
 	}
-	if o := find(); o != nil || time.Since(k.lists[name].at) < ownersMaxAge {
+	if o := find(); o != nil || time.Since(list.at) < ownersMaxAge {
 		return o
 	}
 	ctx, cancel := context.WithTimeout(ctx, ownersTimeout)
@@ -261,10 +262,8 @@ func (g *Guard) OwnerOf(ctx context.Context, home string, r Record) *Owner {
 	if err != nil {
 		g.log.DebugContext(ctx, "the owner is unknown", "scope", r.Scope, "error", err)
 	}
-	if k.lists == nil || len(k.lists) >= maxKnownOwners {
-		k.lists = make(map[[2]string]ownersReading)
-	}
-	k.lists[name] = ownersReading{owners, time.Now()}
+	list = ownersReading{owners, time.Now()}
+	k.lists.Put(name, list, maxKnownOwners)
 	return find()
 }
 

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/base/bounded"
 )
 
 const (
@@ -20,7 +22,7 @@ type scopeFenceCache struct {
 	maxAge time.Duration
 
 	mu sync.Mutex
-	m  map[string]*scopeFenceReading
+	m  bounded.Map[string, *scopeFenceReading]
 }
 
 // maxScopes bounds the size of the cache; a worker may see many scopes.
@@ -41,22 +43,16 @@ func newScopeFenceCache(maxAge time.Duration) *scopeFenceCache {
 	if maxAge == 0 {
 		maxAge = DefaultFenceMaxAge
 	}
-	return &scopeFenceCache{maxAge: maxAge, m: make(map[string]*scopeFenceReading)}
+	return &scopeFenceCache{maxAge: maxAge}
 }
 
 func (c *scopeFenceCache) entry(scope string) *scopeFenceReading {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	r := c.m[scope]
-	if r == nil {
-		if len(c.m) >= maxScopes {
-			for k := range c.m { // evict any entry; it will be read again
-				delete(c.m, k)
-				break
-			}
-		}
+	r, ok := c.m.Get(scope)
+	if !ok { // it is new or was evicted, and will be read
 		r = &scopeFenceReading{busy: make(gate, 1)}
-		c.m[scope] = r
+		c.m.Put(scope, r, maxScopes)
 	}
 	return r
 }

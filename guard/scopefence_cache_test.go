@@ -60,8 +60,8 @@ func TestScopeFenceCacheIsBounded(t *testing.T) {
 	for i := range maxScopes + 1 {
 		f.note(fmt.Sprint(i), time.Now(), nil)
 	}
-	if len(f.m) != maxScopes {
-		t.Errorf("%d readings are kept", len(f.m))
+	if f.m.Len() != maxScopes {
+		t.Errorf("%d readings are kept", f.m.Len())
 	}
 }
 

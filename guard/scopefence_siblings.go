@@ -7,13 +7,14 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/s3fence/s3fence/internal/base/bounded"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 )
 
 // The scope name of a very deep URL omits the last path segments, so an overlap check must read the fence to
 // tell a sibling from a nested scope. But such a scope can own only the URL whose hash is in its name. That
 // holds in every store and never changes, so one read serves all Guards of the process.
-var deepSiblings = newSiblingCache()
+var deepSiblings = new(siblingCache)
 
 const (
 	// maxSiblings bounds the cache, at about 20 MB for keys of the maximum length.
@@ -25,11 +26,9 @@ const (
 // A siblingCache maps the names of URL scopes to their URLs. Evicting an entry only costs another read.
 type siblingCache struct {
 	mu     sync.Mutex
-	urls   map[string]string
+	urls   bounded.Map[string, string]
 	warned atomic.Bool
 }
-
-func newSiblingCache() *siblingCache { return &siblingCache{urls: make(map[string]string)} }
 
 // add caches a scope if it is named after the only prefix that it owns, and reports whether it is.
 func (c *siblingCache) add(scope string, owns []string) bool {
@@ -38,13 +37,7 @@ func (c *siblingCache) add(scope string, owns []string) bool {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.urls[scope] = owns[0]
-	for other := range c.urls { // in random order
-		if len(c.urls) <= maxSiblings {
-			break
-		}
-		delete(c.urls, other)
-	}
+	c.urls.Put(scope, owns[0], maxSiblings)
 	return true
 }
 
@@ -52,7 +45,7 @@ func (c *siblingCache) add(scope string, owns []string) bool {
 func (c *siblingCache) unrelated(scope string, urls []string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	theirs, known := c.urls[scope]
+	theirs, known := c.urls.Get(scope)
 	return known && !slices.ContainsFunc(urls, func(ours string) bool { return scopename.Overlap(ours, theirs) })
 }
 

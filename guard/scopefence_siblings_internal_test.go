@@ -2,6 +2,7 @@ package guard
 
 import (
 	"fmt"
+	"maps"
 	"testing"
 	"time"
 
@@ -17,12 +18,12 @@ func FenceOfURL(url string) PutRequest {
 
 func TestSiblingCacheIsBounded(t *testing.T) {
 	const limit = 16384
-	c := newSiblingCache()
+	c := new(siblingCache)
 	for i := range limit + 2 {
 		url := fmt.Sprint("s3://mem/", i, "/")
 		c.add(scopename.Of(url), []string{url})
-		if len(c.urls) != min(i+1, limit) {
-			t.Fatalf("%d of %d scopes are cached", len(c.urls), i+1)
+		if c.urls.Len() != min(i+1, limit) {
+			t.Fatalf("%d of %d scopes are cached", c.urls.Len(), i+1)
 		}
 	}
 }
@@ -30,7 +31,7 @@ func TestSiblingCacheIsBounded(t *testing.T) {
 func TestSiblingCacheTakesOnlyTheURLOfTheName(t *testing.T) {
 	const url, other = "s3://mem/a/b/", "s3://mem/z/"
 	name := scopename.Of(url)
-	c := newSiblingCache()
+	c := new(siblingCache)
 	for _, owns := range [][]string{nil, {"s3://mem/a/"}, {url, other}} {
 		if c.add(name, owns) || c.unrelated(name, []string{other}) {
 			t.Errorf("a scope that owns %q was cached", owns)
@@ -40,6 +41,6 @@ func TestSiblingCacheTakesOnlyTheURLOfTheName(t *testing.T) {
 		t.Error("a later generation was cached, although it can get more prefixes")
 	}
 	if !c.add(name, []string{url}) || !c.unrelated(name, []string{other}) || c.unrelated(name, []string{other, "s3://mem/a/"}) {
-		t.Errorf("the cache has %q", c.urls)
+		t.Errorf("the cache has %q", maps.Collect(c.urls.All()))
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/base/bounded"
 )
 
 // A Stamp is a random string to include in the content of a write, for example in a JSON field or a
@@ -88,7 +90,7 @@ func (s *Stamp) sentByAnother(sum [md5.Size]byte, w writeIdentity) (first firstS
 // entry is used only while the object still has that write's fence record.
 type stampedWrites struct {
 	mu sync.Mutex
-	m  map[string]stampedWrite
+	m  bounded.Map[string, stampedWrite]
 }
 
 type stampedWrite struct {
@@ -100,17 +102,13 @@ type stampedWrite struct {
 func (s *stampedWrites) applied(key string, record Record) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.m == nil {
-		s.m = make(map[string]stampedWrite)
-	}
-	makeRoom(s.m, key)
-	s.m[key] = stampedWrite{record.String(), moments.Add(1)}
+	s.m.Put(key, stampedWrite{record.String(), moments.Add(1)}, maxRemembered)
 }
 
 // appliedBefore reports whether the write with this record is known to have been applied to key before moment.
 func (s *stampedWrites) appliedBefore(key, record string, moment uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	last, ok := s.m[key]
+	last, ok := s.m.Get(key)
 	return ok && last.record == record && last.moment < moment
 }

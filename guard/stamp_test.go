@@ -95,14 +95,14 @@ func TestStampedBodyUnreadable(t *testing.T) {
 
 // A Guard that writes stamped bytes to ever new keys forgets old ones.
 func TestStampedWritesAreBounded(t *testing.T) {
-	s := stampedWrites{m: make(map[string]stampedWrite, maxRemembered)}
+	var s stampedWrites
 	for i := range maxRemembered {
-		s.m[strconv.Itoa(i)] = stampedWrite{}
+		s.m.Put(strconv.Itoa(i), stampedWrite{}, maxRemembered)
 	}
 	record := timeRecord(1)
 	s.applied("new", record)
-	if known := s.appliedBefore("new", record.String(), moments.Add(1)); !known || len(s.m) != maxRemembered {
-		t.Errorf("%d keys are kept; the new one: %t", len(s.m), known)
+	if known := s.appliedBefore("new", record.String(), moments.Add(1)); !known || s.m.Len() != maxRemembered {
+		t.Errorf("%d keys are kept; the new one: %t", s.m.Len(), known)
 	}
 }
 

@@ -189,7 +189,8 @@ func left(w *write, log *strings.Builder) string {
 	}
 	known, _ := w.g.options.Memory.Recall(w.key)
 	s += fmt.Sprintf("; %d %s", known.Record.Number, known.ETag)
-	if o := w.g.ledgers.m[w.key].object; o != (firstSeen{}) {
+	learned, _ := w.g.ledgers.m.Get(w.key)
+	if o := learned.object; o != (firstSeen{}) {
 		s += fmt.Sprintf(" learned %s %s", o.etag, o.version)
 		if o.record != r.Record.String() || o.date != (time.Time{}) {
 			s += " of " + o.record

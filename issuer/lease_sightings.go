@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/bounded"
 )
 
 // A lease may be taken once its version has been unchanged for its TTL, no matter which call first
@@ -12,7 +13,7 @@ import (
 // shorter than the TTL eventually get the lease. No writer's clock is involved.
 var (
 	sightingsMu sync.Mutex
-	sightings   = make(map[leaseID]sighting)
+	sightings   bounded.Map[leaseID, sighting]
 )
 
 // maxSightings is how many leases are remembered. Forgetting one only lengthens a wait.
@@ -59,13 +60,10 @@ func (r LeaseRecord) sighted(since time.Time) time.Time {
 	id := leaseID{r.Token.Issuer(), r.Token.Scope()}
 	sightingsMu.Lock()
 	defer sightingsMu.Unlock()
-	earlier, known := sightings[id]
+	earlier, _ := sightings.Get(id)
 	if earlier.version == r.Version && earlier.since.Before(since) {
 		return earlier.since
 	}
-	if !known && len(sightings) >= maxSightings {
-		clear(sightings)
-	}
-	sightings[id] = sighting{r.Version, since}
+	sightings.Put(id, sighting{r.Version, since}, maxSightings)
 	return since
 }

@@ -11,11 +11,12 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/bounded"
 )
 
 func TestEachLeaseHasItsOwnAge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		clear(sightings)
+		sightings = bounded.Map[leaseID, sighting]{}
 		age := func(issuer byte, scope string, version byte) time.Duration {
 			tok, err := guard.NewToken(guard.IssuerID{issuer}, scope, 1)
 			if err != nil {
@@ -32,8 +33,8 @@ func TestEachLeaseHasItsOwnAge(t *testing.T) {
 		for i := range 2 * maxSightings {
 			age(1, fmt.Sprint("scope", i), 1)
 		}
-		if len(sightings) > maxSightings {
-			t.Errorf("%d leases are remembered", len(sightings))
+		if sightings.Len() > maxSightings {
+			t.Errorf("%d leases are remembered", sightings.Len())
 		}
 	})
 }

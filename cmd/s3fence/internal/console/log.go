@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/base/bounded"
 )
 
 // NewLogger returns a logger in the format "text" or "json". Without a format it is for people:
@@ -21,7 +23,7 @@ func NewLogger(w io.Writer, format string, level slog.Level) (*slog.Logger, erro
 	case "json":
 		return slog.New(slog.NewJSONHandler(w, opts)), nil
 	case "":
-		out := &warnings{w: w, printed: make(map[string]time.Time)}
+		out := &warnings{w: w}
 		return slog.New(plain{slog.NewTextHandler(w, opts), slog.NewTextHandler(&out.attrs, &slog.HandlerOptions{ReplaceAttr: onlyAttrs}), out}), nil
 	}
 	return nil, fmt.Errorf("log format %q is neither text nor json", format)
@@ -50,7 +52,7 @@ type warnings struct {
 
 	mu      sync.Mutex
 	attrs   bytes.Buffer
-	printed map[string]time.Time
+	printed bounded.Map[string, time.Time]
 }
 
 const (
@@ -90,13 +92,10 @@ func (p plain) Handle(ctx context.Context, r slog.Record) error {
 	if attrs := strings.TrimSpace(out.attrs.String()); attrs != "" {
 		line += " (" + attrs + ")"
 	}
-	if last, ok := out.printed[line]; ok && time.Since(last) < repeatAfter {
+	if last, ok := out.printed.Get(line); ok && time.Since(last) < repeatAfter {
 		return nil
 	}
-	if len(out.printed) == maxPrinted {
-		clear(out.printed)
-	}
-	out.printed[line] = time.Now()
+	out.printed.Put(line, time.Now(), maxPrinted)
 	_, err := fmt.Fprintf(out.w, "s3fence: %s\n", Printable(line))
 	return err
 }

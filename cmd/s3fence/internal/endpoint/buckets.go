@@ -8,6 +8,7 @@ import (
 
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/bounded"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/store/s3text"
@@ -80,10 +81,10 @@ const maxOtherBuckets = 1024
 // Others returns gateway.Options.OtherBucket, for programs that may read every bucket.
 func (bs Buckets) Others() func(context.Context, string) (gateway.Bucket, error) {
 	var mu sync.Mutex
-	open := make(map[string]gateway.Bucket)
+	var open bounded.Map[string, gateway.Bucket]
 	return func(ctx context.Context, name string) (gateway.Bucket, error) {
 		mu.Lock()
-		b, ok := open[name]
+		b, ok := open.Get(name)
 		mu.Unlock()
 		if ok {
 			return b, nil
@@ -95,10 +96,7 @@ func (bs Buckets) Others() func(context.Context, string) (gateway.Bucket, error)
 		b = gateway.Bucket{Guard: guard.New(at.Store, nil), Forward: forwarder(at, name)}
 		mu.Lock()
 		defer mu.Unlock()
-		if len(open) == maxOtherBuckets {
-			clear(open)
-		}
-		open[name] = b
+		open.Put(name, b, maxOtherBuckets)
 		return b, nil
 	}
 }
