@@ -17,6 +17,7 @@ import (
 
 	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/testhelp/locked"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -55,22 +56,14 @@ type slowPuts struct {
 
 func (s slowPuts) Put(ctx context.Context, key string, r guard.PutRequest) (guard.PutResult, error) {
 	half := s.putTime(key) / 2
-	if err := sleep(ctx, half); err != nil {
+	if err := pool.Sleep(ctx, half); err != nil {
 		return guard.PutResult{}, err
 	}
 	result, err := s.Store.Put(ctx, key, r)
-	if err := sleep(ctx, half); err != nil {
+	if err := pool.Sleep(ctx, half); err != nil {
 		return guard.PutResult{}, err
 	}
 	return result, err
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err()
 }
 
 func (f *function) own(ctx context.Context, key string, w work) error {
@@ -229,7 +222,7 @@ func TestInvocationAtEveryDeadline(t *testing.T) {
 					outcome := "not started"
 					took, err := f.invoke(timeout, func(ctx context.Context, c *s3.Client) error {
 						outcome = "cut off"
-						if sleep(ctx, putTime) != nil {
+						if pool.Sleep(ctx, putTime) != nil {
 							return write("truncated")(ctx, c)
 						}
 						return write("complete")(ctx, c)

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/storefault"
 )
@@ -243,7 +244,7 @@ func (h *holder) backOff(ctx context.Context, cause error, lostRaces, maxStep in
 	if lostRaces == 1 { // the first loss only shows that the cached fence was out of date
 		return nil
 	}
-	if err := sleep(ctx, h.g.options.Backoff(min(lostRaces, maxStep))); err != nil {
+	if err := pool.Sleep(ctx, h.g.options.Backoff(min(lostRaces, maxStep))); err != nil {
 		return &gaveUp{lostRaces, err}
 	}
 	return nil

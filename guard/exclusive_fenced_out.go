@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/base/pool"
 )
 
 // checkOwner refuses tok before an upload to key begins or gets another part, if a read of the fence
@@ -44,7 +46,7 @@ func (g *Guard) whileOwner(ctx context.Context, tok Token, key string, do func(c
 	fencedOut := make(chan error, 1)
 	go func() {
 		var err error
-		for err == nil && sleep(ctx, upkeepInterval) == nil {
+		for err == nil && pool.Sleep(ctx, upkeepInterval) == nil {
 			err = g.checkOwner(ctx, tok, key)
 		}
 		cancel()
@@ -60,7 +62,7 @@ func (g *Guard) whileOwner(ctx context.Context, tok Token, key string, do func(c
 func (g *Guard) awaitNewerOwner(ctx context.Context, tok Token, d time.Duration) (*ExclusiveScope, error) {
 	h, err := g.holderOf(tok.home, tok.scope)
 	if tok.home == "" || err != nil {
-		return nil, sleep(ctx, d)
+		return nil, pool.Sleep(ctx, d)
 	}
 	for over := time.After(d); ; {
 		var f *ExclusiveScope

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/base/pool"
 )
 
 // Abort ends the write: what was sent is discarded. A write that was completed is left alone.
@@ -77,7 +79,7 @@ func (p *Parts) awaitCopies(ctx context.Context, copies []*stagedCopy) error {
 		case time.Since(begun) >= cancelGrace:
 			return fmt.Errorf("%w: the upload's completion has no outcome yet, and may still be applied: look at the object later", ErrConflict)
 		}
-		if err := sleep(ctx, copyPoll); err != nil {
+		if err := pool.Sleep(ctx, copyPoll); err != nil {
 			return err
 		}
 	}

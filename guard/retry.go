@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/internal/base/lostscope"
+	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
@@ -97,7 +98,7 @@ func (c *call) pause(ctx context.Context, cause error) error {
 	if n == &c.throttles && *n == defaultAttempts {
 		c.g.log.WarnContext(ctx, "the store is throttling requests; still trying", "error", cause)
 	}
-	if err := sleep(ctx, c.g.options.Backoff(*n)); err != nil {
+	if err := pool.Sleep(ctx, c.g.options.Backoff(*n)); err != nil {
 		return lostscope.Explain(ctx, canceled(err, cause))
 	}
 	return nil

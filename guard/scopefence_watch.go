@@ -3,6 +3,8 @@ package guard
 import (
 	"context"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/base/pool"
 )
 
 // WatchClaim reads the fence of tok's scope once per interval, and returns when a higher number has
@@ -33,7 +35,7 @@ func (g *Guard) WatchClaim(ctx context.Context, tok Token, interval time.Duratio
 			r := &Refusal{Reason: ErrStale, URL: url, Claim: claim, Offered: tok.record()}
 			// An owner is recorded just after its claim, so this read may have come between the two.
 			g.nameOwner(ctx, tok, r)
-			if r.Owner == nil && g.owner != (Owner{}) && sleep(ctx, ownersMaxAge) == nil {
+			if r.Owner == nil && g.owner != (Owner{}) && pool.Sleep(ctx, ownersMaxAge) == nil {
 				g.nameOwner(ctx, tok, r)
 			}
 			return r

@@ -11,6 +11,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/claimlater"
+	"github.com/s3fence/s3fence/internal/base/pool"
 )
 
 // Acquire takes the lease of scope and, in the same step, the scope's next number. The lease of
@@ -254,15 +255,7 @@ func (a *acquisition) pause(ctx context.Context, wait time.Duration) error {
 	if wait > 0 {
 		d = min(d, wait)
 	}
-	return sleep(ctx, d)
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err()
+	return pool.Sleep(ctx, d)
 }
 
 // WatchLease waits until the version of scope's lease changes, which shows that it is held, for

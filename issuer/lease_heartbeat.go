@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/pool"
 )
 
 // heartbeatInterval returns the heartbeat interval.
@@ -37,14 +38,14 @@ func (l *Lease) keepRenewing(ctx context.Context, since time.Time) {
 	history := newHeartbeats(since)
 	l.ended.Go(func() { l.watchExpiry(ctx, history) })
 	l.tidy(ctx)
-	for sleep(ctx, time.Until(since.Add(l.heartbeatInterval()))) == nil {
+	for pool.Sleep(ctx, time.Until(since.Add(l.heartbeatInterval()))) == nil {
 		standing, err := l.heartbeat(ctx, history)
 		switch {
 		case ctx.Err() != nil:
 			return
 		case err != nil:
 			history.fail(err)
-			_ = sleep(ctx, l.retryEvery()) // the loop notices the end of ctx
+			_ = pool.Sleep(ctx, l.retryEvery()) // the loop notices the end of ctx
 		case standing.Version != l.next.Version:
 			l.lose(l.lossError(standing, "", nil))
 			return

@@ -15,6 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/pool"
 )
 
 // A link is the network before a store.
@@ -92,7 +93,7 @@ func TestLeaseSurvivesAnOutage(t *testing.T) {
 // The job's own uploads fill a router's buffer, and every answer is late.
 func TestLeaseSurvivesCongestion(t *testing.T) {
 	behind(t, func(_ *testing.T, _ *Lease, set func(link)) {
-		set(func(ctx context.Context) error { return sleep(ctx, 7*time.Second) })
+		set(func(ctx context.Context) error { return pool.Sleep(ctx, 7*time.Second) })
 		time.Sleep(10 * ttl)
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/pool"
 )
 
 // MaxLeaseLapse is how long a lease with [LeaseOptions].OnLapse may go unconfirmed before it is lost.
@@ -61,7 +62,7 @@ func (l *Lease) timeLeft(history *heartbeats) time.Duration {
 
 // watchExpiry gives the lease up when it is no longer valid, unless its holder can suspend its work.
 func (l *Lease) watchExpiry(ctx context.Context, history *heartbeats) {
-	for sleep(ctx, l.timeLeft(history)) == nil {
+	for pool.Sleep(ctx, l.timeLeft(history)) == nil {
 		switch {
 		case l.timeLeft(history) > 0:
 		case l.opts.OnLapse == nil:

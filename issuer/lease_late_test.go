@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/base/pool"
 )
 
 // A lease is valid from the start of the request that took it, so little or nothing is left after an outage.
@@ -13,9 +15,9 @@ func TestAcquireAcrossAnOutage(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			m := &memLeases{before: func(ctx context.Context, n int) error {
 				if n == 0 {
-					return sleep(ctx, outage)
+					return pool.Sleep(ctx, outage)
 				}
-				return sleep(ctx, ttl/5)
+				return pool.Sleep(ctx, ttl/5)
 			}}
 			l := mustAcquire(t, m, LeaseOptions{})
 			time.Sleep(2 * ttl)
@@ -35,7 +37,7 @@ func TestAcquireGivesUpIfEveryResponseIsLate(t *testing.T) {
 			if m.record().Released {
 				return nil
 			}
-			return sleep(ctx, ttl)
+			return pool.Sleep(ctx, ttl)
 		}
 		l, err := Acquire(t.Context(), m, "s", LeaseOptions{Owner: "one", TTL: ttl})
 		if err == nil {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/pool"
 )
 
 // A trail tracks successive reads of a lease, to decide whether its owner is alive.
@@ -101,7 +102,7 @@ func (t *trail) watch(ctx context.Context, store LeaseStore, scope string, earli
 		if alive || t.seen.Free() || left <= 0 {
 			return nil
 		}
-		if err := sleep(ctx, min(left, time.Second)); err != nil {
+		if err := pool.Sleep(ctx, min(left, time.Second)); err != nil {
 			return err
 		}
 		if err := t.read(ctx, store, scope); err != nil {

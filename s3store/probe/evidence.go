@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
@@ -134,7 +135,7 @@ func persist[T any](ctx context.Context, p *probe, e effect, send func() (T, err
 		default:
 			return v, err
 		}
-		if sleep(ctx, 35*time.Millisecond<<min(try, 5)) != nil {
+		if pool.Sleep(ctx, 35*time.Millisecond<<min(try, 5)) != nil {
 			return v, err
 		}
 		recurs = recurs && p.control(ctx, e)
@@ -170,12 +171,3 @@ func repeatOnly(ctx context.Context, only func(error) bool) (context.Context, *r
 }
 
 func (r *repeatRule) allows(err error) bool { return r == nil || r.only(err) }
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}

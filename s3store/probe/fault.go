@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
@@ -51,7 +52,7 @@ func (p *probe) despiteFaults(check func(context.Context) (finding, error)) func
 				return f, err
 			}
 			note = " (repeated after: " + words(err) + ")"
-			if err := sleep(ctx, faultPause<<n); err != nil {
+			if err := pool.Sleep(ctx, faultPause<<n); err != nil {
 				return finding{}, err
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -248,7 +249,7 @@ func (p *probe) limitDate(ctx context.Context) (finding, error) {
 	}
 	// The local clock is used only to check that the store's clock advances.
 	const interval = 2200 * time.Millisecond
-	if err := sleep(ctx, interval-time.Since(p.firstAt)); err != nil {
+	if err := pool.Sleep(ctx, interval-time.Since(p.firstAt)); err != nil {
 		return finding{}, err
 	}
 	last, err := p.now(ctx, key)

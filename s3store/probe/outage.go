@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/pool"
 )
 
 // A MinIO that has lost its quorum returns 404 for objects that exist, and so may a proxy that is
@@ -43,7 +44,7 @@ func (p *probe) despiteOutage(ctx context.Context, check func(context.Context) (
 	}
 	err := first
 	for polls := 0; errors.Is(err, errContradictory404) && polls < outagePolls; polls++ {
-		if err := sleep(ctx, outagePause); err != nil {
+		if err := pool.Sleep(ctx, outagePause); err != nil {
 			return finding{}, err
 		}
 		err = p.outage(ctx)

@@ -8,6 +8,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
+
+	"github.com/s3fence/s3fence/internal/base/pool"
 )
 
 // budget is how long a check may go on starting new rounds.
@@ -43,7 +45,7 @@ func (p *probe) play(ctx context.Context, rounds int, round func(n int) (stop bo
 			p.mayRepeat = false // it has been repeated enough
 			return counted, err
 		}
-		if err := sleep(ctx, faultPause<<min(faults, faultRepeats)); err != nil {
+		if err := pool.Sleep(ctx, faultPause<<min(faults, faultRepeats)); err != nil {
 			return counted, err
 		}
 		faults++

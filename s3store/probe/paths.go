@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/pool"
 )
 
 const keysAsGiven = "keys-as-given"
@@ -58,7 +59,7 @@ func (p *probe) headWithRetries(ctx context.Context, key string) (guard.Object, 
 		if !showsNothing(err) || n == headRepeats {
 			return obj, err
 		}
-		if err := sleep(ctx, faultPause<<n); err != nil {
+		if err := pool.Sleep(ctx, faultPause<<n); err != nil {
 			return obj, err
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/base/storefault"
 )
 
@@ -182,7 +183,7 @@ func (p *probe) fallSilent(ctx context.Context, size int, delay time.Duration) e
 	go func() {
 		defer close(r.done)
 		defer timer.Stop()
-		if r.err = sleep(ctx, delay); r.err == nil {
+		if r.err = pool.Sleep(ctx, delay); r.err == nil {
 			_, r.err = s.Put(ctx, r.key, late.request(guard.IfMatch(r.first.etag).Within(l)))
 		}
 		r.cut = ctx.Err() != nil

@@ -23,6 +23,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -126,7 +127,7 @@ func (s *simulated) target() Target {
 func (s *simulated) RoundTrip(r *http.Request) (*http.Response, error) { return s.Do(r) }
 
 func (s *simulated) Do(r *http.Request) (*http.Response, error) {
-	if err := sleep(r.Context(), roundTrip); err != nil {
+	if err := pool.Sleep(r.Context(), roundTrip); err != nil {
 		return nil, err
 	}
 	if trace := httptrace.ContextClientTrace(r.Context()); trace != nil && trace.WroteHeaders != nil {
