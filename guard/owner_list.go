@@ -94,6 +94,18 @@ func (g *Guard) readOwners(ctx context.Context, key string) (list ownersJSON, ob
 	return list, obj, nil
 }
 
+// loadOwners is [Guard.readOwners] with retries, for a caller that does not replace the list.
+func (g *Guard) loadOwners(ctx context.Context, key, scope string) (list ownersJSON, err error) {
+	err = g.Retry(ctx, func(ctx context.Context) (err error) {
+		list, _, err = g.readOwners(ctx, key)
+		return err
+	})
+	if err != nil {
+		return ownersJSON{}, fmt.Errorf("read the owners of scope %s: %w", scope, err)
+	}
+	return list, nil
+}
+
 // Owners returns the last 100 owners that claimed scope through a Guard with Options.Owner,
 // newest first. home is that of the scope's tokens, or "" for the Guard's root.
 func (g *Guard) Owners(ctx context.Context, home, scope string) ([]Owner, error) {
@@ -101,13 +113,9 @@ func (g *Guard) Owners(ctx context.Context, home, scope string) ([]Owner, error)
 	if err != nil {
 		return nil, err
 	}
-	var list ownersJSON
-	err = g.Retry(ctx, func(ctx context.Context) (err error) {
-		list, _, err = g.readOwners(ctx, key)
-		return err
-	})
+	list, err := g.loadOwners(ctx, key, scope)
 	if err != nil {
-		return nil, fmt.Errorf("read the owners of scope %s: %w", scope, err)
+		return nil, err
 	}
 	var owners []Owner
 	for _, o := range list.Owners[:min(len(list.Owners), maxOwners)] {

@@ -2,7 +2,6 @@ package guard
 
 import (
 	"context"
-	"fmt"
 	"strings"
 	"time"
 )
@@ -16,13 +15,9 @@ func (g *Guard) OwnedSince(ctx context.Context, f *ExclusiveScope) (time.Time, e
 		return time.Time{}, nil
 	}
 	key := ScopeKey(strings.TrimSuffix(fence, ScopeFenceKey("", f.Scope)), "claims", f.Scope)
-	var list ownersJSON
-	err := g.Retry(ctx, func(ctx context.Context) (err error) {
-		list, _, err = g.readOwners(ctx, key)
-		return err
-	})
+	list, err := g.loadOwners(ctx, key, f.Scope)
 	if err != nil {
-		return time.Time{}, fmt.Errorf("read the owners of scope %s: %w", f.Scope, err)
+		return time.Time{}, err
 	}
 	first := list.firstStart()
 	if first.IsZero() {

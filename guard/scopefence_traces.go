@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/base/redact"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
@@ -241,13 +242,7 @@ func (g *Guard) checkWriters(ctx context.Context, scope string, sample []*Trace)
 			writers = append(writers, t.Scope)
 		}
 	}
-	all := func(yield func(string, error) bool) {
-		for _, name := range writers {
-			if !yield(name, nil) {
-				return
-			}
-		}
-	}
+	all := pool.Items(slices.Values(writers))
 	for refusal, err := range eachScope(all, func(name string) (*Refusal, error) { return g.lostWriter(ctx, written[name]) }) {
 		if err != nil {
 			return err
