@@ -40,6 +40,18 @@ func ParseTime(s string) (time.Time, error) {
 	return time.Time{}, errTime
 }
 
+// ParseSince is [ParseTime] for audit --since, which must not be in the future.
+func ParseSince(s string) (time.Time, error) {
+	t, err := ParseTime(s)
+	switch {
+	case err != nil:
+		return t, Errorf("%v", err)
+	case time.Until(t) > 24*time.Hour: // more than a time zone can explain
+		return t, Errorf("%s is in the future, and would excuse every write until then", t.Format(time.RFC3339))
+	}
+	return t, nil
+}
+
 // atTime adds a time of day, which may have an offset, to a date.
 func atTime(day time.Time, clock string) (time.Time, error) {
 	text := day.Format(time.DateOnly) + " " + clock

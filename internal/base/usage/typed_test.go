@@ -44,6 +44,23 @@ func TestTime(t *testing.T) {
 	}
 }
 
+func TestSince(t *testing.T) {
+	evening := time.Date(2020, 1, 2, 18, 0, 0, 0, time.UTC)
+	for text, want := range map[string]time.Time{
+		"2020-01-02": evening.Truncate(24 * time.Hour), " 2020-01-02 18:00 ": evening, "2020-01-02t18:00:00": evening,
+		"2020-01-02T19:00+01:00": evening, "2020-01-02T18:00:00.5Z": evening.Add(time.Second / 2), "2 Jan 2020 18:00 UTC": evening,
+	} {
+		if got, err := ParseSince(text); !got.Equal(want) || err != nil {
+			t.Errorf("%q: %v, %v; want %v", text, got, err, want)
+		}
+	}
+	for _, text := range []string{"", "01/02/2020", "2999-01-01"} {
+		if got, err := ParseSince(text); err == nil {
+			t.Errorf("%q is taken for %v", text, got)
+		}
+	}
+}
+
 func TestText(t *testing.T) {
 	for saved, want := range map[string]string{
 		"": "", "a": "a", "\xef\xbb\xbfé": "é", "\xff\xfe\xe9\x00\n\x00": "é\n", "\xfe\xff\x00\xe9": "é", "caf\xe9": "caf\xe9",
