@@ -20,6 +20,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"golang.org/x/term"
 
 	"github.com/s3fence/s3fence/internal/store/retention"
 	"github.com/s3fence/s3fence/issuer"
@@ -80,7 +81,7 @@ func run(ctx context.Context, bucket string) error {
 		return fmt.Errorf("the bucket's default retention would lock thousands of test objects for %s: use a bucket without one", retention.Period(*d))
 	}
 	fmt.Fprintf(os.Stderr, plan, bucket, cfg.Region, a.prefix, a.table)
-	if in, err := os.Stdin.Stat(); err == nil && in.Mode()&os.ModeCharDevice != 0 {
+	if term.IsTerminal(int(os.Stdin.Fd())) {
 		fmt.Fprint(os.Stderr, "Press Enter to begin. ")
 		_, _ = fmt.Scanln() // Ctrl-C ends the process here
 	}

@@ -4,6 +4,8 @@ import (
 	"io"
 	"os"
 	"sync/atomic"
+
+	"golang.org/x/term"
 )
 
 // A Terminal shows progress and waits between the lines of a command's output. A nil Terminal
@@ -30,24 +32,33 @@ func Watch(stdout, stderr *io.Writer) *Terminal {
 
 // IsTerminal reports whether w is a terminal.
 func IsTerminal(w io.Writer) bool {
-	fi := fileOf(w)
-	return fi != nil && fi.Mode()&os.ModeCharDevice != 0
+	f := fileOf(w)
+	if f == nil {
+		return false
+	}
+	conn, err := f.SyscallConn() // unlike Fd, it leaves the file's mode as it is
+	if err != nil {
+		return false
+	}
+	is := false
+	err = conn.Control(func(fd uintptr) { is = term.IsTerminal(int(fd)) })
+	return is && err == nil
 }
 
 // SameFile reports whether two streams have one reader, as after 2>&1.
-func SameFile(a, b io.Writer) bool { return os.SameFile(fileOf(a), fileOf(b)) }
+func SameFile(a, b io.Writer) bool {
+	first, _ := fileOf(a).Stat() // it is nil after an error, also for a nil file
+	second, _ := fileOf(b).Stat()
+	return os.SameFile(first, second)
+}
 
 // fileOf returns the file that w writes to, or nil.
-func fileOf(w io.Writer) os.FileInfo {
+func fileOf(w io.Writer) *os.File {
 	if s, ok := w.(screen); ok {
 		w = s.w
 	}
-	f, ok := w.(*os.File)
-	if !ok {
-		return nil
-	}
-	fi, _ := f.Stat() // it is nil after an error
-	return fi
+	f, _ := w.(*os.File)
+	return f
 }
 
 // Progress starts to show progress.
