@@ -13,6 +13,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/config"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/rundir"
@@ -70,6 +71,19 @@ func readConfigFile(env Env, variable string) configFile {
 		text, _ = readText(name)
 	}
 	return parseConfigFile(variable, text)
+}
+
+// DefaultKeys returns the keys in the section [default] of a credentials file's text. Of two values, the later counts.
+func DefaultKeys(text string) aws.Credentials {
+	f := parseConfigFile(credentialsVariable, strings.ReplaceAll(text, "\r", "\n"))
+	last := func(key string) string {
+		values := f.values("profile", "default", key)
+		if len(values) == 0 {
+			return ""
+		}
+		return values[len(values)-1]
+	}
+	return aws.Credentials{AccessKeyID: last(accessKey), SecretAccessKey: last(secretKey), SessionToken: last(tokenKey)}
 }
 
 // maxConfig limits the bytes of a configuration file.

@@ -1,7 +1,6 @@
 package endpoint
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -11,8 +10,8 @@ import (
 	"os"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	"gopkg.in/ini.v1"
 
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/awsenv"
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/usage"
@@ -57,16 +56,8 @@ func credentialsFile(name string) (gateway.Key, error) {
 	if err != nil {
 		return gateway.Key{}, err
 	}
-	// As the SDKs read it: names may have capitals, and # and ; may be part of a secret.
-	b = bytes.ReplaceAll(b, []byte("\r"), []byte("\n"))
-	file, err := ini.LoadSources(ini.LoadOptions{SpaceBeforeInlineComment: true, InsensitiveKeys: true}, b)
-	if err != nil {
-		return gateway.Key{}, fmt.Errorf("%s is not in the format of ~/.aws/credentials", name)
-	}
-	s := file.Section("default")
-	k := gateway.Key{
-		Access: s.Key("aws_access_key_id").String(), Secret: s.Key("aws_secret_access_key").String(), Session: s.Key("aws_session_token").String(),
-	}
+	saved := awsenv.DefaultKeys(string(b))
+	k := gateway.Key{Access: saved.AccessKeyID, Secret: saved.SecretAccessKey, Session: saved.SessionToken}
 	if k.Access == "" || k.Secret == "" {
 		return k, fmt.Errorf("%s has no aws_access_key_id or no aws_secret_access_key in its section [default]", name)
 	}

@@ -15,6 +15,7 @@ func TestCredentialsAsSaved(t *testing.T) {
 		"\ufeff[default]\r\naws_access_key_id = A\r\naws_secret_access_key = s#e;c\r\n",
 		"\ufeff# mine\n[default] \naws_access_key_id = A \t\naws_secret_access_key = s#e;c \u00a0\n\n\n",
 		"[default]\naws_access_key_id = A # the job's\naws_secret_access_key = s#e;c\n",
+		"[default]\raws_access_key_id = old\raws_access_key_id = A\raws_secret_access_key = \"s#e;c\"\r[other]\raws_access_key_id = B",
 	} {
 		name := filepath.Join(t.TempDir(), "credentials")
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
