@@ -87,7 +87,7 @@ func TestEveryRequestGoesToTheRegionOfTheARN(t *testing.T) {
 	} {
 		ctx := t.Context()
 		arn := "arn:" + tt.partition + ":dynamodb:" + tt.region + ":111122223333:table/fences"
-		s := &tableService{arn: arn, rejects: map[string]string{"Query": "AccessDeniedException"}} // Reconcile then scans too
+		s := &tableService{arn: arn}
 		d, created, err := issuer.InitDynamoDB(ctx, s.client(tt.endpoint), arn)
 		if err != nil {
 			t.Fatal(err)

@@ -15,7 +15,7 @@ import (
 
 // Reconcile implements [Reconciler] with one UpdateItem, which also binds the counter to the table
 // that currently has this name. The counter of a shared scope is also raised above the recorded
-// tokens of its events, if the client has Query or Scan, as *dynamodb.Client does. With neither, the
+// tokens of its events, if the client has Query, as *dynamodb.Client does. Otherwise the
 // issuer logs one warning to [log/slog.Default], and o.AtLeast must cover those tokens.
 //
 // It refuses, with an [*Error], a counter whose number is damaged. If o names no id, it
@@ -82,8 +82,7 @@ func (d *DynamoDB) reconcile(ctx context.Context, scope string, o ReconcileOptio
 
 // warnIfEventsUnreadable warns, once, if the client has no method that could read the records of events.
 func (d *DynamoDB) warnIfEventsUnreadable(ctx context.Context, scope string) {
-	switch d.client.(counted).DynamoDBAPI.(type) {
-	case dynamodb.QueryAPIClient, dynamodb.ScanAPIClient:
+	if _, ok := d.client.(counted).DynamoDBAPI.(dynamodb.QueryAPIClient); ok {
 		return
 	}
 	d.warnedOfEvents.Do(func() {

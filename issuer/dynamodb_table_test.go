@@ -91,11 +91,6 @@ func (p *paged) Query(_ context.Context, in *dynamodb.QueryInput, _ ...func(*dyn
 	return &dynamodb.QueryOutput{Items: items, LastEvaluatedKey: next}, p.queryErr
 }
 
-func (p *paged) Scan(_ context.Context, in *dynamodb.ScanInput, _ ...func(*dynamodb.Options)) (*dynamodb.ScanOutput, error) {
-	items, next := p.page(in.ExclusiveStartKey)
-	return &dynamodb.ScanOutput{Items: items, LastEvaluatedKey: next}, nil
-}
-
 func TestReconcileReadsEvents(t *testing.T) {
 	id, _ := guard.ParseIssuerID(testID)
 	token := func(id guard.IssuerID, n int64) string {
@@ -104,12 +99,13 @@ func TestReconcileReadsEvents(t *testing.T) {
 	}
 	tokens := []string{token(id, 50), token(guard.IssuerID{1}, 900), "damaged", token(id, 60), token(id, 3)}
 	broken := errors.New("broken")
+	denied := &smithy.GenericAPIError{Code: "AccessDeniedException"}
 	for name, tt := range map[string]struct {
 		client DynamoDBAPI
 		err    error
 	}{
 		"query":           {&paged{newFakeTable(), tokens, nil}, nil},
-		"query is denied": {&paged{newFakeTable(), tokens, &smithy.GenericAPIError{Code: "AccessDeniedException"}}, nil},
+		"query is denied": {&paged{newFakeTable(), tokens, denied}, denied},
 		"query fails":     {&paged{newFakeTable(), tokens, broken}, broken},
 	} {
 		d, err := OpenDynamoDB(t.Context(), tt.client, "fences")

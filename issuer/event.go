@@ -139,57 +139,36 @@ func (d *DynamoDB) HasEvents(ctx context.Context, scope string) (bool, error) {
 }
 
 // highestEvents returns, by issuer id, the highest number that is recorded for an event of scope.
+// A client without Query finds none.
 func (d *DynamoDB) highestEvents(ctx context.Context, scope string) (map[guard.IssuerID]int64, error) {
 	highest := make(map[guard.IssuerID]int64)
+	client, ok := d.client.(counted).DynamoDBAPI.(dynamodb.QueryAPIClient)
+	if !ok {
+		return highest, nil
+	}
 	var from map[string]types.AttributeValue
 	for {
-		items, next, err := d.eventsPage(ctx, scope, from)
+		out, err := client.Query(ctx, &dynamodb.QueryInput{
+			TableName:                 &d.table,
+			ConsistentRead:            aws.Bool(true),
+			ExclusiveStartKey:         from,
+			KeyConditionExpression:    aws.String("#scope = :scope"),
+			ExpressionAttributeNames:  map[string]string{"#scope": attrScope},
+			ExpressionAttributeValues: map[string]types.AttributeValue{":scope": str(scope)},
+		}, d.setRegion)
 		if err != nil {
 			return nil, fmt.Errorf("read the events of scope %s in table %s: %w", scope, d.table, err)
 		}
-		for _, item := range items {
+		for _, item := range out.Items {
 			// Skip damaged records: IssueFor never returns their tokens.
 			if tok, err := guard.ParseToken(text(item[attrToken])); err == nil && tok.Scope() == scope {
 				highest[tok.Issuer()] = max(highest[tok.Issuer()], tok.Number())
 			}
 		}
-		if from = next; len(from) == 0 {
+		if from = out.LastEvaluatedKey; len(from) == 0 {
 			return highest, nil
 		}
 	}
-}
-
-// eventsPage reads a page of a scope's items with a Query. If that is denied, as it is to
-// administrators under the policy of earlier releases, it reads one with a Scan. A client with neither
-// method finds no items.
-func (d *DynamoDB) eventsPage(
-	ctx context.Context, scope string, from map[string]types.AttributeValue,
-) (items []map[string]types.AttributeValue, next map[string]types.AttributeValue, err error) {
-	names := map[string]string{"#scope": attrScope}
-	values := map[string]types.AttributeValue{":scope": str(scope)}
-	client := d.client.(counted).DynamoDBAPI
-	ofScope := aws.String("#scope = :scope")
-	if c, ok := client.(dynamodb.QueryAPIClient); ok {
-		var out *dynamodb.QueryOutput
-		if out, err = c.Query(ctx, &dynamodb.QueryInput{
-			TableName: &d.table, ConsistentRead: aws.Bool(true), ExclusiveStartKey: from,
-			KeyConditionExpression: ofScope, ExpressionAttributeNames: names, ExpressionAttributeValues: values,
-		}, d.setRegion); err == nil {
-			return out.Items, out.LastEvaluatedKey, nil
-		}
-	}
-	c, ok := client.(dynamodb.ScanAPIClient)
-	if !ok || (err != nil && !isRefusedRequest(err)) {
-		return nil, nil, err
-	}
-	out, scanErr := c.Scan(ctx, &dynamodb.ScanInput{
-		TableName: &d.table, ConsistentRead: aws.Bool(true), ExclusiveStartKey: from,
-		FilterExpression: ofScope, ExpressionAttributeNames: names, ExpressionAttributeValues: values,
-	}, d.setRegion)
-	if scanErr != nil {
-		return nil, nil, errors.Join(err, scanErr)
-	}
-	return out.Items, out.LastEvaluatedKey, nil
 }
 
 // CheckEvent refuses an invalid event. It is for implementations of [guard.EventIssuer].

@@ -100,7 +100,7 @@ func TestClientWithoutEachOptionalMethod(t *testing.T) {
 				scan
 				withOptions
 			}{c, ttl, e, e}
-		}, "HasEvents refuses. "},
+		}, "Reconcile stops at 47. HasEvents refuses. 1 warning. "},
 		{"Scan", func(c DynamoDBAPI, ttl timeToLive) DynamoDBAPI {
 			return struct {
 				DynamoDBAPI
@@ -109,13 +109,6 @@ func TestClientWithoutEachOptionalMethod(t *testing.T) {
 				withOptions
 			}{c, ttl, e, e}
 		}, "Scopes refuses. "},
-		{"Query and Scan", func(c DynamoDBAPI, ttl timeToLive) DynamoDBAPI {
-			return struct {
-				DynamoDBAPI
-				timeToLive
-				withOptions
-			}{c, ttl, e}
-		}, "Reconcile stops at 47. HasEvents refuses. Scopes refuses. 1 warning. "},
 		{"UpdateTimeToLive", func(c DynamoDBAPI, _ timeToLive) DynamoDBAPI {
 			return struct {
 				DynamoDBAPI
