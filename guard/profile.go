@@ -182,7 +182,7 @@ func ParseProfile(b []byte) (Profile, error) {
 // either side. The error is a [*Refusal] with [ErrStoreUnsafe], or nil.
 func (p Profile) Check(endpoint, bucket string) error {
 	switch {
-	case !slices.ContainsFunc(spellings(endpoint), p.at):
+	case !p.at(endpoint):
 		r := unproven(bucket, fmt.Sprintf("its profile was made at the endpoint %s, but this one is %s", strings.Join(p.endpoints(), " and "), endpoint))
 		r.sentinel = sentinel.ErrOtherEndpoint
 		return r
@@ -203,9 +203,11 @@ func spellings(endpoint string) []string {
 
 func (p Profile) endpoints() []string { return append([]string{p.Endpoint}, p.AlsoEndpoints...) }
 
-// at reports whether the bucket was tested at endpoint.
+// at reports whether the bucket was tested at endpoint, with or without its default port.
 func (p Profile) at(endpoint string) bool {
-	return slices.ContainsFunc(p.endpoints(), func(n string) bool { return strings.EqualFold(n, endpoint) })
+	return slices.ContainsFunc(spellings(endpoint), func(name string) bool {
+		return slices.ContainsFunc(p.endpoints(), func(tested string) bool { return strings.EqualFold(tested, name) })
+	})
 }
 
 // alsoAt adds the endpoints at which the bucket passed according to old, provided that p claims no more than

@@ -1,7 +1,6 @@
 package guard_test
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
@@ -29,8 +28,7 @@ func TestProfileAtADefaultPort(t *testing.T) {
 	}
 }
 
-// Earlier releases compare the names exactly.
-func TestProfileKeepsBothSpellingsOfAnEndpoint(t *testing.T) {
+func TestBothSpellingsOfAPortAreOneEndpoint(t *testing.T) {
 	s := mems3.New()
 	for i, endpoint := range []string{"store", "store:443"} {
 		p := testProfile()
@@ -41,7 +39,7 @@ func TestProfileKeepsBothSpellingsOfAnEndpoint(t *testing.T) {
 		}
 	}
 	p, err := guard.ParseProfile([]byte(s.Body(guard.RootKey("", "profile.json"))))
-	if err != nil || !slices.Equal(p.AlsoEndpoints, []string{"store"}) || !p.LimitedWrites {
+	if err != nil || len(p.AlsoEndpoints) > 0 || p.Check("store", p.Bucket) != nil || !p.LimitedWrites {
 		t.Errorf("%+v, %v", p, err)
 	}
 }

@@ -82,7 +82,7 @@ func (p Profile) keeping(text []byte) Profile {
 // what a full one has found. Another endpoint may be a proxy that holds requests for longer, so what
 // was not tested there is not kept.
 func (p Profile) limitedAs(old Profile) Profile {
-	if p.Probe != old.Probe || !slices.ContainsFunc(spellings(p.Endpoint), old.at) {
+	if p.Probe != old.Probe || !old.at(p.Endpoint) {
 		return p
 	}
 	if !p.LimitedWrites && len(p.LimitedWritesFailed) == 0 {
