@@ -45,7 +45,11 @@ func configs() map[string]policy.Config {
 	exclusive.Exclusive = []string{"reports/", "logs/"}
 	url := plain
 	url.Scopes, url.ACL = []string{"s3://bucket/reports"}, "bucket-owner-full-control"
+	inTable := plain
+	inTable.Scopes = []string{"s3://bucket/reports/"}
+	inTable.URLsInTable = true
 	return map[string]policy.Config{
+		"url-table": inTable,
 		"url":       url,
 		"exclusive": exclusive,
 		"plain":     plain, "whole-bucket": whole, "other-root": other, "minio": minio,

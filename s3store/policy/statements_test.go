@@ -149,6 +149,95 @@ func TestScopeOfAURL(t *testing.T) {
 	}
 }
 
+// checkItems checks who may use the items of every generation of each URL's scope.
+func checkItems(t *testing.T, c policy.Config, urls map[string]bool, roles ...policy.Role) {
+	t.Helper()
+	for _, role := range roles {
+		docs, _ := documents(t, c, role)
+		p := parse(t, docs[len(docs)-1].JSON())
+		for url, inside := range urls {
+			for _, name := range []string{scopename.Of(url), scopename.Nth(url, 2), scopename.Nth(url, 100)} {
+				for action, needed := range map[string]bool{"GetItem": true, "UpdateItem": true, "DeleteItem": role == policy.Admin, "PutItem": false, "Query": false} {
+					if got, _ := policytest.Decide(item("dynamodb:"+action, name), p); (got == yes) != (inside && needed) {
+						t.Errorf("%s, %s of %s (%s): %s", role, action, url, name, got)
+					}
+				}
+			}
+		}
+	}
+}
+
+func TestItemsOfAURL(t *testing.T) {
+	long := strings.Repeat("long", 10)
+	for prefix, siblings := range map[string][]string{
+		"reports/":                     {"", "reports2/", "report/", "logs/reports/"},
+		"date=2026/a b/":               {"date=2026/", "date=2026/a-b/", "date-2026/a b/", "date=2026/a bc/"},
+		".hidden/a.json/":              {"-hidden/a.json/", ".hidden/a-json/"},
+		"what?/":                       {"whats/"},
+		long + "/" + long + "/" + "a/": {long + "/" + long + "/b/", long + "/" + long + "2/a/"},
+	} {
+		url := "s3://bucket/" + prefix
+		c := configs()["url-table"]
+		c.Prefix = prefix
+		c.Scopes = []string{url}
+		urls := map[string]bool{
+			url: true, url + "day=1/": true, url + "ü.json/": true, url + strings.Repeat(long+"/", 20): true,
+			"s3://bucket2/" + prefix: false, "s3://other/bucket/" + prefix: false,
+		}
+		for _, sibling := range siblings {
+			urls["s3://bucket/"+sibling] = false
+		}
+		checkItems(t, c, urls, policy.Writer, policy.Admin)
+	}
+}
+
+// The names of very deep siblings differ only in their hashes.
+func TestItemsOfADeepURL(t *testing.T) {
+	parent := strings.Repeat("seg/", 22)
+	c := configs()["url-table"]
+	c.Prefix = parent + "a/"
+	url := "s3://bucket/" + c.Prefix
+	c.Scopes = []string{url}
+	checkItems(t, c, map[string]bool{url: true, "s3://bucket/" + parent + "b/": false, "s3://bucket/" + parent: false}, policy.Writer, policy.Admin)
+	if _, notes := documents(t, c, policy.Writer); !strings.Contains(strings.Join(notes, "\n"), "name a shorter prefix") {
+		t.Errorf("the notes are %q", notes)
+	}
+}
+
+func TestItemsBesideOtherScopes(t *testing.T) {
+	const url = "s3://bucket/reports/"
+	c := configs()["url-table"]
+	c.Scopes = append(c.Scopes, "nightly")
+	for _, c.URLsInTable = range []bool{true, false} {
+		checkItems(t, c, map[string]bool{url: c.URLsInTable, "s3://bucket/reports2/": false}, policy.Writer)
+	}
+
+	// One role has the policies of two buckets.
+	var both []*policytest.Policy
+	for _, bucket := range []string{"bucket", "second"} {
+		c := configs()["url-table"]
+		c.Bucket = bucket
+		c.Scopes = []string{"s3://" + bucket + "/reports/"}
+		docs, _ := documents(t, c, policy.Writer)
+		both = append(both, parse(t, docs[0].JSON()))
+	}
+	if got, sid := policytest.Decide(item("dynamodb:UpdateItem", scopename.Of(url)), both...); got != yes {
+		t.Errorf("with two policies: %s by %s", got, sid)
+	}
+}
+
+func TestItemsOfAURLOnMinIO(t *testing.T) {
+	c := configs()["url-table"]
+	c.Dialect = policy.MinIO
+	docs, _ := documents(t, c)
+	for _, d := range docs {
+		if strings.Contains(string(d.JSON()), "dynamodb") != strings.HasSuffix(d.Name, "table") {
+			t.Errorf("%s is %s", d.Name, d.JSON())
+		}
+	}
+	checkItems(t, c, map[string]bool{"s3://bucket/reports/": true, "s3://bucket/reports2/": false}, policy.Writer, policy.Admin)
+}
+
 // A global table can lose a replica for good if its policy denies DynamoDB's own role.
 func TestTableAdmitsItsServiceRoles(t *testing.T) {
 	const (
