@@ -41,6 +41,7 @@ def flags_for(
     take_over: object,
     file: object,
     deadline: object,
+    issuer: object,
 ) -> list[str]:
     if isinstance(number, float):
         raise TypeError(f'number={number} is a float, in which 41.1 equals 41.10: pass an int, or a str such as "41.1"')
@@ -67,6 +68,8 @@ def flags_for(
         flags.append(f"--number={_text('number', number, 'an int or a str')}")
     if token is not None:
         flags.append(f"--token={_text('token', token)}")
+    if issuer is not None:
+        flags.append(f"--issuer={_text('issuer', issuer, 'a str, such as dynamodb://TABLE')}")
     if label is not None:
         flags.append(f"--owner={_text('label', str(label))}")
     if local is not None:
@@ -133,7 +136,8 @@ def _seconds(wait: object) -> float:
     return max(-1.0, min(seconds, _LONGEST_WAIT))
 
 
-_NAMES = {"owner": "label", **{name: name for name in ("scope", "number", "token", "local", "lease", "wait")}}
+_SAME_NAMES = ("scope", "number", "token", "issuer", "local", "lease", "wait")
+_NAMES = {"owner": "label", **{name: name for name in _SAME_NAMES}}
 _FLAG = re.compile(rf"\bs3fence \w+ .*|(?<![\w/-])--({'|'.join(_NAMES)})(?![\w-])")
 
 

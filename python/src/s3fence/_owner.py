@@ -140,6 +140,7 @@ def guard(
     *urls: str,
     number: int | str | None = None,
     token: str | None = None,
+    issuer: str | None = None,
     local: str | os.PathLike[str] | None = None,
     label: str | None = None,
     lease: bool = True,
@@ -162,6 +163,9 @@ def guard(
         urls: For a named scope, the URLs that the block may write to. An exclusive scope with a counter needs none.
         number: In a numbered scope, your own number, such as a build number: 41, or "41.2" for its second attempt.
         token: An existing `Owner.token`. The block writes with it, instead of taking a new token and the lease.
+        issuer: Where a new URL scope gets its token counter: "dynamodb://TABLE", with the name or the ARN of an
+            existing table. By default, the counter is in the bucket. The scope remembers its table, so later blocks
+            need only the URL. For a named scope, this is where its counter is, and replaces S3FENCE_ISSUER.
         local: Use the embedded store in this directory instead of S3.
         label: A description of this owner, such as a task's URL. Writers that it fences out see it in their errors.
         lease: Whether to hold the scope's lease. Without the lease, the block fences out any running owner.
@@ -188,7 +192,7 @@ def guard(
             If your code handles refused writes, pass options=["--fail-on-refused=false"].
     """
     flags = flags_for(
-        scope, urls, number, token, local, label, lease, wait, options, check_bypass, take_over, file, deadline
+        scope, urls, number, token, local, label, lease, wait, options, check_bypass, take_over, file, deadline, issuer
     )
     return _Block(flags)
 

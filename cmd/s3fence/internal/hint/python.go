@@ -3,6 +3,7 @@ package hint
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -27,14 +28,24 @@ func (cmd Command) callGuard(words string, flags []string) string {
 	return words + ", call guard with: " + arguments
 }
 
+var issuerFlag = regexp.MustCompile(`--issuer(?: (\w+://\S+))?`)
+
+// flagAdvice returns the flags of a template for the command's audience. Python passes the issuer as an argument of guard.
+func (cmd Command) flagAdvice(flags string) string {
+	if !cmd.inPython() || strings.HasPrefix(flags, "s3fence ") {
+		return flags
+	}
+	return strings.ReplaceAll(issuerFlag.ReplaceAllString(flags, `issuer="$1"`), `""`, "")
+}
+
 // pythonArguments returns the arguments of guard that stand for flags of serve.
 func pythonArguments(flags []string) string {
 	var named, options []string
 	for i := 0; i < len(flags); i++ {
 		switch flags[i] {
-		case "--scope":
+		case "--scope", "--issuer":
+			named = append(named, flags[i][2:]+"="+strconv.Quote(flags[i+1]))
 			i++
-			named = append(named, "scope="+strconv.Quote(flags[i]))
 		case "--number":
 			i++
 			named = append(named, "number="+cmp.Or(flags[i], "None"))
