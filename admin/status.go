@@ -15,6 +15,7 @@ import (
 	"github.com/s3fence/s3fence/internal/base/fenceindex"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/own/scope"
+	"github.com/s3fence/s3fence/internal/store/sdkerr"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -233,7 +234,7 @@ func (in *inspection) all(ctx context.Context, yield func(ScopeStatus, error) bo
 			return ScopeStatus{}
 		}
 		mine := in.traces[scope] != traces{} || (st.Counter != nil && st.Counter.Home == in.rootURL())
-		if fencesListed && !mine && len(st.Problems) > 0 && !slices.ContainsFunc(st.Problems, func(err error) bool { return !errors.Is(err, guard.ErrDenied) }) {
+		if fencesListed && !mine && len(st.Problems) > 0 && onlyDenials(st.Problems) {
 			st.Problems = nil
 			st.Foreign = true
 		}
@@ -531,4 +532,9 @@ func (s Site) readCounter(ctx context.Context, st *ScopeStatus, used *guard.Reco
 	}
 	st.Lease, err = s.Issuer.Lease(ctx, st.Scope)
 	return false, err
+}
+
+// onlyDenials reports whether each of errs is a denial by the store or by DynamoDB.
+func onlyDenials(errs []error) bool {
+	return !slices.ContainsFunc(errs, func(err error) bool { return !errors.Is(err, guard.ErrDenied) && !sdkerr.IsTableDenial(err) })
 }

@@ -64,6 +64,15 @@ func IsTableDenial(err error) bool {
 	return ok && !ofCredentials && op.Service() == "DynamoDB" && Code(op) == "AccessDeniedException"
 }
 
+// A TableDenial is a denial by DynamoDB, with the name or the ARN of the request's table.
+type TableDenial struct {
+	Err   error
+	Table string
+}
+
+func (d TableDenial) Error() string { return d.Err.Error() }
+func (d TableDenial) Unwrap() error { return d.Err }
+
 // TableDenialCure returns the fix for a denial by DynamoDB, if only the table is known.
 func TableDenialCure(err error, table string) string {
 	return policyCure(err, EitherKindWords, "s3fence policy --issuer "+s3text.ShellWord("dynamodb://"+table)+" --scope NAME --exclusive URL --role writer")
@@ -78,9 +87,13 @@ func IsDenial(err error) bool {
 	return code == "AccessDenied" || code == "Forbidden"
 }
 
-// DenialCure returns the fix for a denial in the scope of url.
-func DenialCure(err error, url string) string {
-	return policyCure(err, DenialWords, "s3fence policy --scope "+s3text.ShellWord(url)+" --role writer")
+// DenialCure returns the fix for a denial in the scope of url. inTable says that its counter is in an unknown table.
+func DenialCure(err error, url string, inTable bool) string {
+	command := "s3fence policy --scope " + s3text.ShellWord(url) + " --role writer"
+	if inTable {
+		command += " --issuer dynamodb://TABLE"
+	}
+	return policyCure(err, DenialWords, command)
 }
 
 // NamedDenialCure returns the fix for a denial in a named scope, if its issuer is not known.
