@@ -15,6 +15,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
+	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
@@ -28,7 +30,10 @@ type fileProcedure struct {
 	t      *testing.T
 	script string
 	// denied matches the "METHOD URI" of the requests that the store rejects, unless it is nil.
+	// For DynamoDB, it matches the operation.
 	denied atomic.Pointer[regexp.Regexp]
+	// issuer has the flags with which a scope is created.
+	issuer []string
 }
 
 // newFileProcedure returns the script with this name, with a new bucket to run it on.
@@ -50,7 +55,7 @@ func newFileProcedure(t *testing.T, name string, versioned bool) *fileProcedure 
 // configureClients provides the programs, the mc alias and the rclone remotes that the manual asks for.
 func (p *fileProcedure) configureClients() {
 	home := p.t.TempDir()
-	for _, name := range []string{"mc", "rclone", "jq"} {
+	for _, name := range []string{"mc", "rclone", "jq", "aws"} {
 		if err := os.Symlink(installed.Client(p.t, name), filepath.Join(home, name)); err != nil {
 			p.t.Fatal(err)
 		}
@@ -61,6 +66,34 @@ func (p *fileProcedure) configureClients() {
 		"RCLONE_CONFIG", os.DevNull, "RCLONE_CONFIG_OLD_TYPE", "s3", "RCLONE_CONFIG_NEW_TYPE", "s3",
 		"RCLONE_S3_PROVIDER", "Minio", "RCLONE_S3_ENDPOINT", endpoint, "RCLONE_S3_ENV_AUTH", "true",
 		"PATH", home+":"+filepath.Dir(exe())+":"+os.Getenv("PATH"))
+}
+
+// useTable gives new scopes their counters in DynamoDB. The result lists the partition keys that contain a text.
+func (p *fileProcedure) useTable() func(text string) []string {
+	server := serverstest.Dynalite(p.t, nil).URL
+	through := proxyTo(p.t, server)
+	p.user = p.with("AWS_ENDPOINT_URL_DYNAMODB", listenWith(p.t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if denied := p.denied.Load(); denied != nil && denied.MatchString(r.Header.Get("X-Amz-Target")) {
+			http.Error(w, `{"__type": "AccessDeniedException", "Message": "denied"}`, http.StatusBadRequest)
+			return
+		}
+		through.ServeHTTP(w, r)
+	})))
+	p.issuer = []string{"--issuer", "dynamodb://files"}
+	p.run(p.t, 0, "created", append([]string{"init"}, p.issuer...)...)
+	return func(text string) (all []string) {
+		p.t.Helper()
+		page, err := tablesAt(server).Scan(p.t.Context(), &dynamodb.ScanInput{TableName: new("files")})
+		if err != nil {
+			p.t.Fatal(err)
+		}
+		for _, item := range page.Items {
+			if name := item["scope"].(*types.AttributeValueMemberS).Value; strings.Contains(name, text) {
+				all = append(all, name)
+			}
+		}
+		return all
+	}
 }
 
 // execute runs the script, and returns its exit code and output.
@@ -148,7 +181,7 @@ func (p *fileProcedure) versions(keys string) (all []string) {
 // handle writes "x" to a file in its own scope, as a handler does.
 func (p *fileProcedure) handle(code int, says, url string, flags ...string) {
 	p.t.Helper()
-	p.run(p.t, code, says, append([]string{"put", "--scope", url, "-", url}, flags...)...)
+	p.run(p.t, code, says, slices.Concat([]string{"put", "--scope", url, "-", url}, p.issuer, flags)...)
 }
 
 // token returns an unused token, which is higher than any that the scope has seen.

@@ -168,6 +168,72 @@ func removeFileState(t *testing.T, p *fileProcedure) {
 	p.run(t, 0, "nothing is wrong", "status", p.url)
 }
 
+func TestFileScopesRemoveStateInATable(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	p := newFileProcedure(t, "remove-state.sh", true)
+	items := p.useTable()
+	left := func(want int) {
+		t.Helper()
+		if got := items("gone"); len(got) != want {
+			t.Fatalf("the items are %q, want %d", got, want)
+		}
+	}
+	const key = "out/gone" + awkwardName
+	gone := p.url + key
+	p.handle(0, "created", gone)
+	p.handle(0, "created", p.url+"out/kept")
+	p.run(t, 0, "", "leave", "--yes", gone)
+	p.run(t, 0, "", append([]string{"init", "--scope", gone}, p.issuer...)...)
+	p.run(t, 0, "deleted", "rm", "--scope", gone, gone)
+	p.whileOwned(gone, func() { p.fails("lease", p.bucket, key) })
+	old := p.token(gone)
+
+	p.failsWithout("DeleteItem", p.bucket, key)
+	left(2)
+	if pointers := p.versions(`^\.s3fence/counters/.*gone`); len(pointers) != 2 {
+		t.Fatalf("the pointers are %q", pointers)
+	}
+	p.failsWithout("^POST .*delete", p.bucket, key) // after an item is gone
+	left(1)
+	p.failsWithout("claims.*versions", p.bucket, key) // after its pointer is gone
+	p.refusesToken(10, old, gone)
+
+	p.races(p.bucket, key)
+	p.execute(p.bucket, key) // exits with code 2 if the two runs have already removed everything
+	left(0)
+	if state := p.versions(`^\.s3fence/.*gone`); len(state) > 0 {
+		t.Fatalf("%q remain", state)
+	}
+	p.handle(0, "created .* token 1 ", gone)
+	p.refusesToken(13, old, gone)
+	p.handle(0, "replaced .* token 2 ", p.url+"out/kept")
+
+	// With one generation, the interrupted run has removed the item of the scope that the next run ends again.
+	p.run(t, 0, "deleted", "rm", "--scope", gone, gone)
+	p.failsWithout("^POST .*delete", p.bucket, key)
+	left(0)
+	p.succeeds(p.bucket, key)
+	p.run(t, 0, "nothing is wrong", "status", p.url)
+}
+
+func TestFileScopesReturnInATable(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	p := newFileProcedure(t, "return-to-files.sh", false)
+	items := p.useTable()
+	out := p.url + "out/"
+	p.handle(0, "created", out+"file")
+	p.run(t, 0, "", "leave", "-r", "--yes", out)
+	p.run(t, 0, "", "init", "--scope", out)
+	p.failsWithout("DeleteItem", p.bucket, "out")
+	p.succeeds(p.bucket, "out")
+	if left := items("/out/file/"); len(left) > 0 {
+		t.Errorf("%q remain", left)
+	}
+	p.handle(0, "replaced .* token 1 ", out+"file")
+}
+
 func TestFileScopesReturn(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()

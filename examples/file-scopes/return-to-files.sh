@@ -13,6 +13,17 @@ ended() {
       | select(.owns[0] | startswith($url) and . != $url).scope' ||
     fail "check the output of: s3fence status $url"
 }
+# remove_item deletes a scope's counter from DynamoDB, if the scope has a pointer to a table.
+remove_item() {
+  pointer=$(mc ls "$state/counters/$1.json")
+  [[ -z $pointer ]] || pointer=$(mc cat "$state/counters/$1.json")
+  table=$(jq -r '.table // empty' <<<"$pointer")
+  [[ -n $table ]] || return 0
+  item=$(jq -c --arg scope "$1" '{scope: {S: $scope}, item: {S: "counter#\(.issuer)"}}' <<<"$pointer")
+  IFS=: read -r _ _ _ region account name <<<"$table"
+  [[ $account != 000000000000 ]] || table=${name#table/} # some emulators accept no ARN
+  aws dynamodb delete-item --region "$region" --table-name "$table" --key "$item"
+}
 
 mc ls "$state/" >/dev/null
 parent=$(s3fence status --json --scope "$url" | jq -r '.scope // empty')
@@ -29,6 +40,8 @@ fi
 # Remove the state of all ended URL scopes under the prefix.
 scopes=$(ended)
 for scope in $scopes; do
+  # The item is deleted before its pointer, without which a repeated run could not find it.
+  remove_item "$scope"
   # The fence's current version is deleted last. Otherwise an interrupted run could make an older
   # version current, and that version would accept an old token.
   mc rm --force --versions --recursive --non-current "$state/scopes/$scope.json"
