@@ -47,6 +47,8 @@ type contestant struct {
 	exclusive, gateway bool
 	// released: it runs the programs of the last release.
 	released bool
+	// recent: the last release can't do this, so it gets no twin.
+	recent bool
 }
 
 // inBothScopes returns c in a shared scope, and in an exclusive one.

@@ -21,7 +21,7 @@ func besideRelease(w workload) workload {
 	var all []contestant
 	for _, c := range w.contestants {
 		all = append(all, c)
-		if !strings.HasPrefix(c.name, ours) {
+		if !strings.HasPrefix(c.name, ours) || c.recent {
 			continue
 		}
 		twin := c

@@ -15,6 +15,9 @@ import (
 // The scopes of a single upload whose counters are in DynamoDB. The exclusive one owns the prefix of its name.
 const exclusiveInTable, sharedInTable = "exclusive", "shared"
 
+// urlInTable is the prefix of the URL scope whose counter is in DynamoDB.
+const urlInTable = "url-in-table"
+
 // singleUpload returns the workload of one small file. Each put takes its own token, as in a script.
 func singleUpload(u upload) workload {
 	put := func(how, scope, prefix string) contestant {
@@ -24,10 +27,13 @@ func singleUpload(u upload) workload {
 		}}
 	}
 	urlOf := func(prefix string) string { return "s3://" + u.bucket + "/" + prefix + "/" }
+	inTable := put("URL scope in DynamoDB", urlOf(urlInTable), urlInTable)
+	inTable.recent = true
 	return workload{
 		name: "single", title: "the commands, one file of 4 KiB, a new key, with the time to take a token", floor: "s5cmd",
 		contestants: slices.Concat([]contestant{
 			put("URL scope", urlOf("url"), "url"),
+			inTable,
 			put("DynamoDB, shared", sharedInTable, sharedInTable),
 			put("DynamoDB, by name", exclusiveInTable, exclusiveInTable),
 			put("DynamoDB, by URL", urlOf(exclusiveInTable), exclusiveInTable),
@@ -79,6 +85,10 @@ func (r *runner) prepareSingle(ctx context.Context, table *issuer.DynamoDB) erro
 	store := s3store.New(r.client, r.base.bucket, nil)
 	owns := []string{store.URL(exclusiveInTable + "/")}
 	if _, err := issuer.InitExclusive(ctx, setupGuard(r.client, r.base.bucket), table, exclusiveInTable, issuer.ExclusiveOptions{Owns: owns}); err != nil {
+		return err
+	}
+	create := []string{r.base.cli, "init", "-q", "--scope", store.URL(urlInTable + "/"), "--issuer", "dynamodb://s3fence"}
+	if _, err := r.process(ctx, create, r.endpoint, nil, false, nil); err != nil {
 		return err
 	}
 	return makeTree(filepath.Join(r.dir, "single"), 1, 4<<10, 1)
