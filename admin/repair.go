@@ -243,7 +243,7 @@ func (s *survey) plan(ctx context.Context, r *Repair, scan []string) (err error)
 	}
 	r.site = s.Site
 	r.options = issuer.ReconcileOptions{AtLeast: max(e.highest(id), r.written), Issuer: id, Home: home, DryRun: true}
-	if _, ofURL := scopename.Bucket(r.Scope); at.pointer != nil || (ofURL && s.URLs != nil && !at.counted && pointer.IsID(id)) {
+	if s.isInTable(r.Scope, at, id) {
 		return s.planInTable(ctx, r, at.pointer)
 	}
 	r.Counter, err = s.Issuer.Reconcile(ctx, r.Scope, r.options)
@@ -460,6 +460,9 @@ func (r *Repair) Apply(ctx context.Context) error {
 	r.Counter = done
 	if err := r.repoint(ctx); err != nil {
 		return err
+	}
+	if r.InTable && r.Rebuild == "" {
+		return r.claimSkipped(ctx)
 	}
 	if r.Rebuild == "" {
 		return r.raise(ctx)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/dynamo"
+	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/store/pointer"
 	"github.com/s3fence/s3fence/issuer"
@@ -113,10 +114,30 @@ func (s *survey) unnamedTable(name, found string) error {
 		scope.Step{Words: "repeat this with --issuer dynamodb://TABLE, for the table that has the counter, or in which it is to be recreated"})
 }
 
+// isInTable reports whether the counter of a scope belongs in a table. id is that of its fence or its objects.
+func (s *survey) isInTable(name string, at location, id guard.IssuerID) bool {
+	_, ofURL := scopename.Bucket(name)
+	inBucket := at.counted && at.homed && at.counter.Issuer == id // a random id can look like that of a table's counter
+	return at.pointer != nil || (ofURL && s.URLs != nil && pointer.IsID(id) && !inBucket)
+}
+
+// checkFreeKey refuses to repair a scope that has another object in place of its pointer.
+func (s *survey) checkFreeKey(ctx context.Context, r *Repair) error {
+	plan, err := s.Issuer.Reconcile(ctx, r.Scope, r.options)
+	if err != nil || plan.Before == nil {
+		return err
+	}
+	url := r.options.Home + guard.ScopeKey("", "counters", r.Scope)
+	return scope.WithSteps(s.refuse(r.Scope, "its tokens come from a DynamoDB table, but a counter has replaced the pointer to that table, so nothing was changed"),
+		scope.Step{Words: "delete " + url + " with another tool, and repeat this"})
+}
+
 // planInTable completes the plan r, whose options are set. p is the scope's pointer, or nil if that is lost.
 func (s *survey) planInTable(ctx context.Context, r *Repair, p *pointer.Pointer) error {
 	if p != nil {
 		r.options.Issuer = cmp.Or(r.options.Issuer, p.Issuer)
+	} else if err := s.checkFreeKey(ctx, r); err != nil {
+		return err
 	}
 	id := r.options.Issuer
 	it, err := s.chooseItem(ctx, r.Scope, p, id)
@@ -129,8 +150,12 @@ func (s *survey) planInTable(ctx context.Context, r *Repair, p *pointer.Pointer)
 	r.pointer = p
 	r.InTable = true
 	r.Repoint = p == nil || p.Table != it.arn || p.Issuer != id
-	if r.Counter, err = it.issuer.Reconcile(ctx, r.Scope, r.options); err != nil || !r.Counter.Changed {
+	if r.Counter, err = it.issuer.Reconcile(ctx, r.Scope, r.options); err != nil {
 		return err
+	}
+	interrupted := r.Counter.After.Number-r.options.AtLeast >= skipped // a repair has skipped numbers, but claimed none
+	if !r.Counter.Changed && !r.Repoint && !interrupted {
+		return nil
 	}
 	r.options.AtLeast = r.Counter.After.Number + skipped
 	r.Counter, err = it.issuer.Reconcile(ctx, r.Scope, r.options)
@@ -145,6 +170,33 @@ func (r *Repair) repoint(ctx context.Context) error {
 	written, err := r.site.URLs.For(r.Scope).Point(ctx, r.table, r.options.Issuer, r.pointer)
 	if err == nil && !written {
 		err = fmt.Errorf("the pointer of scope %s has changed during the repair: repeat it", r.Scope)
+	}
+	return err
+}
+
+// claimSkipped raises the fence to the last skipped number. That fences out every old token, and records the
+// skip in the bucket, where the next repair finds it.
+func (r *Repair) claimSkipped(ctx context.Context) error {
+	if r.home == nil { // the scope has no fence
+		return nil
+	}
+	tok, err := guard.NewToken(r.options.Issuer, r.Scope, r.options.AtLeast)
+	if err == nil {
+		tok, err = tok.Exclusive(r.home.Home())
+	}
+	if err != nil {
+		return err
+	}
+	at := r.site.URLs.For(r.Scope)
+	at.Options.NoWait = true
+	bucket, _ := scopename.Bucket(r.Scope)
+	g, err := at.Guard(ctx, bucket)
+	if err != nil {
+		return err
+	}
+	// The next owner waits for the requests in flight. If it has begun already, the fence is high enough.
+	if _, err = g.Claim(ctx, tok, nil); errors.Is(err, guard.ErrLeaseHeld) || errors.Is(err, guard.ErrStale) {
+		return nil
 	}
 	return err
 }

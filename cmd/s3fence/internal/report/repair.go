@@ -190,6 +190,9 @@ func (rep *Repair) Did(would bool) string {
 	if rep.Repointed {
 		step("point", "pointed", "the scope to %s", rep.IssuerURL)
 	}
+	if rep.plan.InTable && rep.Rebuilt == nil && len(rep.ScopeFences) > 0 {
+		step("raise", "raised", "the fence to token %d", rep.After.Token)
+	}
 	for _, f := range rep.Raised {
 		step("raise", "raised", "the fence %s to token %d", console.Printable(f.URL), f.Token)
 	}
