@@ -204,7 +204,10 @@ func (o *Owner) issueAfter(ctx context.Context, iss guard.ClaimedIssuer, claim g
 func (s *Scope) counter(ctx context.Context) (issuer.ExclusiveIssuer, error) {
 	proven, err := s.Site.ProvenIssuer(ctx)
 	if r, ok := errors.AsType[*guard.Refusal](err); ok && provable(r) {
-		iss, _ := s.Site.Issuer(ctx) // already open
+		iss, unopened := s.Site.Issuer(ctx)
+		if unopened != nil { // a pointer is not followed at an unknown endpoint
+			return nil, err
+		}
 		_, _, peekErr := iss.Peek(ctx, s.Name)
 		if missing, ok := errors.AsType[*issuer.Error](peekErr); ok {
 			r.Cures = missing.Cures
