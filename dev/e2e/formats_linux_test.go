@@ -47,6 +47,7 @@ var samples = []struct{ name, scripts string }{
 	{"f1893f36-events", "events"},       // event records and ids, with the workers' outputs
 
 	{"notifications", "notifications"}, // p1 for an upload, a removal and an expiry
+	{"pointers", "pointers"},           // the pointers of URL scopes, and their items
 }
 
 // TestFormats opens what earlier builds have stored, and goes on writing.
