@@ -52,9 +52,8 @@ lock) and a fencing token, and starts a gateway: a local S3 endpoint that adds t
 to CMD's writes and refuses stale ones. CMD finds the gateway through AWS_ENDPOINT_URL_S3
 or S3FENCE_ENDPOINT. A client that uses another endpoint bypasses s3fence.
 
-If a named scope owns the prefix, such as one with tokens from DynamoDB, the URL selects
-that scope. With --token or --number, run does not acquire a lease. --owner labels this
-run in status and in refusals.
+With --token or --number, run does not acquire a lease. --owner labels this run in status
+and in refusals.
 
 Run normally exits with CMD's exit code. It exits with 17 if CMD did not start because
 another owner holds the lease, with 10 if a newer owner replaced CMD, and with 1 if an

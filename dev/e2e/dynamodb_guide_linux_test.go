@@ -21,6 +21,13 @@ func dynamoDBGuide(t *testing.T) (setUp, jobs, policy, move string) {
 	return blocks[0][1], blocks[2][1], blocks[1][1], blockOf(t, "docs/reference/issuers.md", "DynamoDB", "sh")
 }
 
+// urlInTable checks that an upload succeeds in the scope of url, and that its counter is in the table s3fence.
+func (a account) urlInTable(t *testing.T, url string) {
+	t.Helper()
+	a.run(t, 0, regexp.QuoteMeta("(scope "+url+")"), upload(url, url+"k")...)
+	a.run(t, 0, `"issuer_url":"dynamodb://[^"]*:table/s3fence"`, "status", "--json", "--scope", url)
+}
+
 // guideFiles creates the files that the guide's jobs need.
 const guideFiles = `mkdir out; echo same | tee report.csv out/a.csv
 printf '#!/bin/sh\necho same | aws s3 cp - s3://bucket/reports/job.csv\n' >job.sh; chmod +x job.sh`
@@ -31,29 +38,30 @@ func TestDynamoDBGuide(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	setUp, jobs, policy, _ := dynamoDBGuide(t)
-	for name, variable := range map[string]string{"s3fence": "", "tokens": "dynamodb://tokens"} {
+	for name, variable := range map[string]string{"alone": "", "with a table for workers": "dynamodb://workers"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			a := aTableAccount(t)
 			a.user = a.with("S3FENCE_ISSUER", variable)
+			url := a.url + "reports/"
 			followAs(t, a.user, []string{"echo before | aws s3 cp - s3://bucket/reports/report.csv", setUp})
 
-			a.assume(t, a.paste(t, "s3fence policy --scope "+a.url+"reports/ --role writer"))
-			a.run(t, 1, "AccessDenied", "run", a.url+"reports/", "--", "true")
+			a.assume(t, a.usualRole([]string{""}))
+			a.run(t, 1, "AccessDenied", "run", url, "--", "true")
 
 			a.assume(t, a.paste(t, strings.ReplaceAll(policy, "s3://bucket/", a.url)))
 			followAs(t, a.user, []string{
 				guideFiles, jobs,
-				"for n in 1 2; do s3fence put --no-wait --scope s3://bucket/reports/ report.csv s3://bucket/reports/report.csv; done",
-			}, `report.csv: token 5 \(scope reports\)`)
-			a.inPython(t, a.url+"reports/", "")
-			table := a.table(t, name)
-			if err := a.own(t, a.url+"reports/", &s3fence.Options{Issuer: table}); err != nil {
+				"s3fence sync --scope s3://bucket/reports/ out s3://bucket/reports/",
+				"for n in 1 2 3; do s3fence put --no-wait --scope s3://bucket/reports/ report.csv s3://bucket/reports/report.csv; done",
+			}, `report.csv: token 5 `)
+			a.inPython(t, url, "")
+			if err := a.own(t, url, &s3fence.Options{Issuer: a.table(t, "s3fence")}); err != nil {
 				t.Fatal(err)
 			}
-			if _, last, err := table.Peek(t.Context(), "reports"); last != 7 || err != nil {
-				t.Errorf("the table has issued %d tokens, want 7: %v", last, err)
-			}
+			a.assume(t, anyRequest)
+			a.run(t, 0, "token 8 ", upload(url, url+"k")...)
+			a.urlInTable(t, url)
 		})
 	}
 }
@@ -66,12 +74,13 @@ func TestDynamoDBGuideExceptions(t *testing.T) {
 	followAs(t, anUploader(t), []string{
 		guideFiles, jobs,
 		"old=$(s3fence token issue --scope s3://bucket/reports/)",
-		strings.TrimSpace(setUp) + " && exit 1 || test $? = 14",
+		strings.TrimSpace(setUp) + " && exit 1 || test $? = 2",
 		move, jobs,
+		"s3fence status s3://bucket/reports/",
 		"s3fence put --token $old report.csv s3://bucket/reports/late.csv && exit 1",
 
 		"s3fence run s3://bucket/reprots/ -- true",
 		"aws s3 ls --recursive s3://bucket/.s3fence/counters/ | grep /reprots/",
 		"s3fence sync --number 7 out s3://bucket/reports/ && exit 1 || test $? = 14", // as the action does
-	}, `replaced \S+/report.csv: token 2 \(scope reports\)`, `reprots/ is now a scope`)
+	}, `(?s)keeps its counter in its bucket.*table/s3fence`, `reprots/ is now a scope`)
 }

@@ -64,7 +64,7 @@ func aTableAccount(t *testing.T) account {
 	return a
 }
 
-// withReports returns a table account that has run the guide's set-up, and the URL of its prefix.
+// withReports returns a table account that has the named scope reports, and the URL of its prefix.
 func withReports(t *testing.T) (a account, url string) {
 	t.Helper()
 	a = aTableAccount(t)
@@ -164,12 +164,15 @@ func (a account) inPython(t *testing.T, url, says string) string {
 	return string(out)
 }
 
-// moveToTable replaces the scope of url with a named one, as the section of the manual says to which said links.
-func (a account) moveToTable(t *testing.T, said, section, url, name string) {
+// moveToTable moves the counter of url to the table with the manual's commands, to which the hint in said leads.
+func (a account) moveToTable(t *testing.T, said, url string) {
 	t.Helper()
-	submatch(t, "("+section+")", said)
-	a.paste(t, "s3fence leave "+url)
-	a.paste(t, "s3fence init --scope "+name+" --exclusive "+url)
+	submatch(t, "(#the-given-issuer-is-ignored)", said)
+	_, _, _, move := dynamoDBGuide(t)
+	for line := range strings.Lines(strings.ReplaceAll(move, "s3://bucket/reports/", url)) {
+		a.paste(t, line)
+	}
+	a.urlInTable(t, url)
 }
 
 // inTable checks that an upload succeeds, in a scope whose counter is in the default table.
@@ -348,16 +351,15 @@ func TestIssuerWithAURLScope(t *testing.T) {
 	t.Parallel()
 	a := aTableAccount(t)
 	const ignored = "warning: the given issuer is ignored"
-	for _, command := range []string{"init", "token reconcile --yes"} {
-		name := strings.Fields(command)[0]
-		url := a.url + name + "/"
-		lacks(t, a.run(t, 0, "", "init", "--scope", url), ignored)
-		a.run(t, 0, "", upload(url, url+"k")...)
-		said := a.run(t, 0, ignored, append(strings.Fields(command), "--issuer", "dynamodb://s3fence", "--scope", url)...)
-		a.moveToTable(t, said, "#the-given-issuer-is-ignored", url, name)
-		a.inTable(t, url, name)
-		lacks(t, a.run(t, 0, "", append(strings.Fields(command), "--issuer", "dynamodb://s3fence", "--scope", url)...), ignored)
-	}
+	url := a.url + "reports/"
+	lacks(t, a.run(t, 0, "", "init", "--scope", url), ignored)
+	a.run(t, 0, "", upload(url, url+"k")...)
+	initInTable := []string{"init", "--issuer", "dynamodb://s3fence", "--scope", url}
+	reconcile := []string{"token", "reconcile", "--yes", "--issuer", "dynamodb://s3fence", "--scope", url}
+	a.run(t, 2, "keeps its counter in its bucket(?s:.*)s3fence leave", initInTable...)
+	a.moveToTable(t, a.run(t, 0, ignored, reconcile...), url)
+	lacks(t, a.run(t, 0, "", initInTable...), ignored)
+	lacks(t, a.run(t, 0, "", reconcile...), ignored)
 	lacks(t, a.run(t, 0, "", "init", "--numbered", "--issuer", "dynamodb://s3fence", "--scope", a.url+"site/"), ignored)
 }
 
@@ -512,17 +514,15 @@ func TestIssuerAtTheFirstUse(t *testing.T) {
 	a.run(t, 0, "", "init")
 	const ignored = "the given issuer is ignored"
 	url := a.url + "put/"
-	put := upload(url, url+"k", "--json", "--issuer", "dynamodb://s3fence")
-	said := a.run(t, 0, ignored, put...)
-	lacks(t, a.run(t, 0, "", put...), ignored)
-	a.moveToTable(t, said, "#the-given-issuer-is-ignored", url, "NAME")
-	a.inTable(t, url, "NAME")
+	lacks(t, a.run(t, 0, "", upload(url, url+"k", "--issuer", "dynamodb://s3fence")...), ignored)
+	a.urlInTable(t, url)
 
+	// The variable is for workers, so this counter is in the bucket.
+	url = a.url + "python/"
 	python := a
 	python.user = a.with("S3FENCE_ISSUER", "dynamodb://s3fence")
-	if said := python.inPython(t, a.url+"python/", ""); !strings.Contains(said, ignored) {
-		t.Errorf("Python says: %s", said)
-	}
+	lacks(t, python.inPython(t, url, ""), ignored)
+	a.run(t, 2, "keeps its counter in its bucket", "init", "--issuer", "dynamodb://s3fence", "--scope", url)
 
 	var log strings.Builder
 	url = a.url + "reports/"
@@ -530,11 +530,8 @@ func TestIssuerAtTheFirstUse(t *testing.T) {
 	if err := a.own(t, url, o); err != nil {
 		t.Fatal(err)
 	}
-	a.moveToTable(t, log.String(), "#the-given-issuer-is-ignored", url, "go")
-	if err := a.own(t, url, o); err != nil {
-		t.Error(err)
-	}
-	a.inTable(t, url, "go")
+	lacks(t, log.String(), ignored)
+	a.urlInTable(t, url)
 }
 
 func TestDeniedWriteInANamedScope(t *testing.T) {
@@ -552,11 +549,14 @@ func TestDeniedWriteInANamedScope(t *testing.T) {
 	}
 }
 
-func TestLeaveAllOffersANamedScope(t *testing.T) {
+func TestLeaveAllOffersTheTable(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	a, url := withReports(t)
 	a.inTable(t, url, "reports")
-	a.paste(t, "s3fence "+submatch(t, `and run (init .*) instead`, a.run(t, 0, "", "leave", "--yes", "-r", url)))
-	a.inTable(t, url, "NAME")
+	for range 2 { // the first round ends a named scope, and the second a URL scope
+		create := submatch(t, `DynamoDB, run (init .*) instead`, a.run(t, 0, "", "leave", "--yes", "-r", url))
+		a.paste(t, "s3fence "+strings.Replace(create, "TABLE", "s3fence", 1))
+		a.urlInTable(t, url)
+	}
 }

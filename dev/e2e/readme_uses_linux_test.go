@@ -78,7 +78,8 @@ func convert(r io.Reader) ([]byte, error) {
 
 func work() error {
 	%s
-	lambda.Start(worker.New(s3store.New(client, "bucket", nil).Guard(nil), table, "convert", nil).S3(handler(client)))
+	%s
+	lambda.Start(worker.New(g, table, "convert", nil).S3(handler(client)))
 	return nil
 }
 
@@ -87,6 +88,11 @@ func report() error {
 }
 
 func byName() error {
+	%s
+}
+
+func shared() error {
+	%s
 	%s
 }
 
@@ -99,20 +105,36 @@ func main() {
 	if len(os.Args) > 2 {
 		cfg.HTTPClient = interrupter{}
 	}
-	if err := map[string]func() error{"work": work, "report": report, "by-name": byName, "tokens": tokens}[os.Args[1]](); err != nil {
+	if err := map[string]func() error{"work": work, "report": report, "by-name": byName, "shared": shared, "tokens": tokens}[os.Args[1]](); err != nil {
 		log.Fatal(err)
 	}
 }
 `
 
+// goSamples returns the lines of the README that create ctx and client, those that then create table and g, and the
+// reference's sample that needs all of them.
+func goSamples(t *testing.T) (client, table, exclusive string) {
+	t.Helper()
+	client, _, _ = strings.Cut(blockOf(t, "README.md", "Guard a Go program", "go"), "owner, err :=")
+	table, _, _ = strings.Cut(blockOf(t, "README.md", "Use tokens directly", "go"), "token, err :=")
+	return client, table, blockOf(t, "docs/reference/exclusive.md", "Named scopes", "go")
+}
+
+// namedInit returns the reference's command that creates a scope for two prefixes.
+func namedInit(t *testing.T) string {
+	t.Helper()
+	return submatch(t, `(?m)^(s3fence init .*)`, blockOf(t, "docs/reference/exclusive.md", "Named scopes", "sh"))
+}
+
 // dynamoSource writes that program for a bucket, and returns its file.
 func dynamoSource(t *testing.T, bucket string) string {
 	t.Helper()
 	report := blockOf(t, "README.md", "Guard a Go program", "go")
-	tableAndClient, _, _ := strings.Cut(report, "owner, err :=")
+	client, table, exclusive := goSamples(t)
 	handler := submatch(t, `(?ms)^(func handler\(.*?^})`, readDocs(t, "docs/workers/convert.md"))
-	byName := strings.Replace(report, `"s3://bucket/reports/"`, `"reports"`, 1)
-	source := fmt.Sprintf(dynamoProgram, handler, tableAndClient, report, byName, tableAndClient, blockOf(t, "README.md", "Use tokens directly", "go"))
+	byName := strings.NewReplacer(`"s3://bucket/reports/"`, `"weekly"`, `"reports/total"`, `"totals/total"`).Replace(report)
+	source := fmt.Sprintf(dynamoProgram, handler, client, table, report, byName,
+		client, blockOf(t, "README.md", "Use tokens directly", "go"), client+table, exclusive)
 	source = strings.ReplaceAll(source, "s3://bucket", "s3://"+bucket)
 	name := filepath.Join(t.TempDir(), "main.go")
 	if err := os.WriteFile(name, []byte(strings.ReplaceAll(source, `"bucket"`, `"`+bucket+`"`)), 0o600); err != nil {
@@ -199,24 +221,29 @@ func TestUsesInOneBucket(t *testing.T) {
 		"echo first >report.csv", put,
 		"echo second >report.csv", put,
 		`"$PROGRAM" report`,
+		`"$PROGRAM" report interrupted || test $? = 1`,
+		"s3fence put --no-wait --scope s3://bucket/reports/ report.csv s3://bucket/reports/after-signal",
+
+		namedInit(t),
 		`"$PROGRAM" tokens; "$PROGRAM" tokens`,
-		"s3fence put --no-wait --scope reports report.csv s3://bucket/reports/after-release",
-		`for example in report tokens; do`,
-		`"$PROGRAM" $example interrupted || test $? = 1`,
-		"s3fence put --no-wait --scope reports report.csv s3://bucket/reports/after-signal",
-		"done",
+		"s3fence put --no-wait --scope weekly report.csv s3://bucket/weekly/after-release",
+		`"$PROGRAM" tokens interrupted || test $? = 1`,
+		"s3fence put --no-wait --scope weekly report.csv s3://bucket/weekly/after-signal",
 
 		blockOf(t, "README.md", "Guard a Lambda function", "sh"),
 		`AWS_LAMBDA_RUNTIME_API=$RUNTIME "$PROGRAM" work || true`,
+		`"$PROGRAM" shared`,
 
 		`"$PROGRAM" by-name`,
-		"s3fence stat s3://bucket/reports/total",
+		"s3fence stat s3://bucket/totals/total",
 	}, "\n")
 	followWithPath(t, os.Getenv("PATH"), strings.ReplaceAll(script, "s3://bucket", "s3://"+bucket), env,
-		`reports/date: token 1 \(scope reports\)`, `reports/report.csv: token 3 \(scope reports\)`,
-		`interrupting report`, `interrupting tokens`, `status code: 410`, `(?m)^token +12\b`)
+		`reports/date: token 1 `, `reports/report.csv: token 3 `, `reports/after-signal: token 6 `,
+		`interrupting report`, `interrupting tokens`, `status code: 410`, `(?m)^token +6\b`)
 
-	for key, want := range map[string]string{"reports/report.csv": "second\n", "reports/total": "42", "reports/count": "7", "out/day": "TUESDAY"} {
+	for key, want := range map[string]string{
+		"reports/report.csv": "second\n", "reports/total": "42", "totals/count": "7", "out/count": "7", "out/day": "TUESDAY",
+	} {
 		obj, err := client.GetObject(t.Context(), &s3.GetObjectInput{Bucket: &bucket, Key: &key})
 		if err != nil {
 			t.Fatal(err)
@@ -228,8 +255,16 @@ func TestUsesInOneBucket(t *testing.T) {
 		}
 	}
 	counters, err := client.ListObjectsV2(t.Context(), &s3.ListObjectsV2Input{Bucket: &bucket, Prefix: new(".s3fence/counters/")})
-	if err != nil || len(counters.Contents) > 0 {
-		t.Errorf("the bucket has counters: %+v, %v", counters, err)
+	if err != nil || len(counters.Contents) != 1 {
+		t.Fatalf("want only the job's pointer in the bucket: %+v, %v", counters, err)
+	}
+	pointer, err := client.GetObject(t.Context(), &s3.GetObjectInput{Bucket: &bucket, Key: counters.Contents[0].Key})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer pointer.Body.Close()
+	if text, err := io.ReadAll(pointer.Body); !strings.Contains(string(text), `:table/s3fence"`) {
+		t.Errorf("the bucket has a counter: %s, %v", text, err)
 	}
 }
 

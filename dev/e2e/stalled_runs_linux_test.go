@@ -116,7 +116,7 @@ func sample(name string) error {
 		var record events.S3EventRecord
 		record.EventSource, record.EventName, record.S3.Bucket.Name = "aws:s3", "ObjectCreated:Put", "bucket"
 		record.S3.Object = events.S3Object{Key: "in/day", URLDecodedKey: "in/day", Sequencer: "0" + os.Getenv("BUILD")}
-		w := worker.New(s3store.New(client, "bucket", nil).Guard(nil), table, "convert", nil)
+		w := worker.New(g, table, "convert", nil)
 		return w.S3(handler(client))(ctx, events.S3Event{Records: []events.S3EventRecord{record}})
 	}
 	%[4]s
@@ -126,7 +126,7 @@ func sample(name string) error {
 // buildStalledPrograms builds those samples for the bucket in $BUCKET.
 func buildStalledPrograms(t *testing.T) string {
 	t.Helper()
-	tableAndClient, _, _ := strings.Cut(blockOf(t, "README.md", "Guard a Go program", "go"), "owner, err :=")
+	client, table, exclusive := goSamples(t)
 	functions := submatch(t, `(?ms)^(func Write\(.*?^})`, readDocs(t, "docs/go.md"))
 	for _, page := range []string{"fifo", "versions", "update"} {
 		functions += "\n" + strings.NewReplacer(
@@ -137,8 +137,8 @@ func buildStalledPrograms(t *testing.T) string {
 	source := fmt.Sprintf(stalledPrograms, functions,
 		submatch(t, `(?ms)^(func handler\(.*?^})`, readDocs(t, "docs/workers/convert.md"))+"\n"+
 			submatch(t, `(?ms)^(func process\(.*?^func rewrite\(.*?^})`, readDocs(t, "docs/workers/own-output.md")),
-		tableAndClient,
-		strings.Replace(blockOf(t, "README.md", "Use tokens directly", "go"), `[]byte("7")`, "work()", 1))
+		client+table,
+		strings.Replace(exclusive, `[]byte("7")`, "work()", 1))
 	return buildFromSources(t, strings.NewReplacer(`"s3://bucket`, `"s3://"+os.Getenv("BUCKET")+"`, `"bucket"`, `os.Getenv("BUCKET")`).Replace(source))
 }
 
@@ -216,7 +216,7 @@ func waysToWrite(t *testing.T) map[string]wayToWrite {
 
 		"Own": {script: `"$SAMPLES" own`, key: "reports/today.csv", lease: reports},
 		"a token in Go": {
-			setUp: blockOf(t, "README.md", "Set up DynamoDB", "sh"), script: `"$SAMPLES" token`, key: "reports/count",
+			setUp: namedInit(t), script: `"$SAMPLES" token`, key: "totals/count",
 		},
 		"a Go worker": {
 			setUp: blockOf(t, "README.md", "Guard a Lambda function", "sh"), script: upload + `"$SAMPLES" worker`, key: "out/day",

@@ -67,11 +67,11 @@ var wrapProgramsOnce sync.Once
 // A database is a set of hosts that back up to one prefix, as the recipe says or without s3fence.
 type database struct {
 	*site
-	tool          backupTool
-	guarded       bool
-	scope, prefix string
-	store         string // its URL
-	tlsPort       string // the store's, for pgBackRest
+	tool    backupTool
+	guarded bool
+	prefix  string
+	store   string // its URL
+	tlsPort string // the store's, for pgBackRest
 }
 
 func newDatabase(s *site, tool backupTool, guarded bool) *database {
@@ -83,7 +83,7 @@ func newDatabase(s *site, tool backupTool, guarded bool) *database {
 	}
 	wrapProgramsOnce.Do(func() { s.run(`sh -ec "$SCRIPT"`, append(from, "SCRIPT="+wrapPrograms, "TO="+bin)...) })
 	d := &database{site: s, tool: tool, guarded: guarded, store: s.variable("AWS_ENDPOINT_URL")}
-	d.scope, d.prefix, _ = names(tool.name)
+	_, d.prefix, _ = names(tool.name)
 	store, err := url.Parse(d.store)
 	s.check(err)
 	secure := httptest.NewTLSServer(httputil.NewSingleHostReverseProxy(store))
@@ -127,7 +127,7 @@ func (d *database) newHost(name string) *host {
 		pairs = []string{"http://127.0.0.1:9443", d.store, "/var/lib/s3fence/credentials", dir + "/.aws/credentials"}
 	}
 	h.local = strings.NewReplacer(append(pairs,
-		"/var/lib/s3fence", dir+"/s3fence", "/etc/pgbackrest", dir, "9443", strconv.Itoa(port.Number), "shop-backups", d.scope,
+		"/var/lib/s3fence", dir+"/s3fence", "/etc/pgbackrest", dir, "9443", strconv.Itoa(port.Number),
 		"s3://bucket/pg", "s3://"+bucket+"/"+d.prefix+"pg", "s3://bucket", "s3://"+bucket, "https://STORE", d.store,
 		"/usr/local/bin/s3fence", bin+"/s3fence", debianPrograms, bin+"/debian"+debianPrograms, debianData, dir+"/data",
 	)...)

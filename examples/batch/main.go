@@ -8,6 +8,9 @@
 // canceled, and any write that it still attempts is refused. The story goes to standard
 // output and the log to standard error. With -dir the store is kept, and the next run
 // reuses it.
+//
+// The example shows the parts: a lease, a token and a session. Most jobs need only
+// s3fence.Own, with their prefix's URL as the scope.
 package main
 
 import (

@@ -10,6 +10,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/own/scope"
+	"github.com/s3fence/s3fence/internal/store/pointer"
 	"github.com/s3fence/s3fence/internal/store/storecheck"
 )
 
@@ -74,9 +75,9 @@ func Departures(d scope.Departure, would bool) string {
 	text += "\njobs that name them are refused; after " + create + " --scope " + folder + ", a job can name that URL instead"
 	if slices.ContainsFunc(d.Ended, func(f *guard.ExclusiveScope) bool {
 		_, ofURL := scope.Bucket(f.Scope)
-		return !ofURL && !f.Issuer.Numbered()
+		return pointer.IsID(f.Issuer) || (!ofURL && !f.Issuer.Numbered())
 	}) {
-		text += "\nto keep the counter at an issuer such as DynamoDB, choose a new NAME, and run init --scope NAME --exclusive " + folder + " instead"
+		text += "\nto keep the counter in DynamoDB, run init --scope " + folder + " --issuer dynamodb://TABLE instead"
 	}
 	if d.Tombstones+d.Staged > 0 {
 		text += "\nremoved " + Count(d.Tombstones, "tombstone") + " and " + Count(d.Staged, "staged object")
