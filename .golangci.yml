@@ -57,10 +57,21 @@ linters:
             - {pkg: github.com/s3fence/s3fence, desc: internal/store imports only guard and internal/base}
         adapters:
           list-mode: lax
-          files: ["**/s3store/**", "**/issuer/**", "**/gateway/**", "**/guard/*/**", "!**/examples/**", "!$test"]
+          files:
+            - "**/s3store/**"
+            - "**/issuer/**"
+            - "**/gateway/**"
+            - "**/guard/*/**"
+            - "**/internal/policy/**"
+            - "**/internal/probe/**"
+            - "**/internal/prove/**"
+            - "**/internal/sequence/**"
+            - "**/internal/state/**"
+            - "!**/examples/**"
+            - "!$test"
           deny:
             - {pkg: github.com/s3fence/s3fence$, desc: the root package is on a higher floor}
-            - {pkg: github.com/s3fence/s3fence/admin, desc: admin is on a higher floor}
+            - {pkg: github.com/s3fence/s3fence/internal/admin, desc: admin is on a higher floor}
             - {pkg: github.com/s3fence/s3fence/cmd, desc: cmd is on top}
             - {pkg: github.com/s3fence/s3fence/internal/own, desc: internal/own is on a higher floor}
             - {pkg: github.com/s3fence/s3fence/localstack, desc: localstack is for cmd and tests}
@@ -69,7 +80,7 @@ linters:
           files: ["**/internal/own/**", "!$test"]
           deny:
             - {pkg: github.com/s3fence/s3fence$, desc: the root package is on a higher floor}
-            - {pkg: github.com/s3fence/s3fence/admin, desc: admin is on a higher floor}
+            - {pkg: github.com/s3fence/s3fence/internal/admin, desc: admin is on a higher floor}
             - {pkg: github.com/s3fence/s3fence/cmd, desc: cmd is on top}
             - {pkg: github.com/s3fence/s3fence/localstack, desc: localstack is for cmd and tests}
         # A worker is a guard driven by events: the caller chooses the SDK,
@@ -92,6 +103,7 @@ linters:
             - $gostd
             - github.com/s3fence/s3fence/guard
             - github.com/s3fence/s3fence/internal/base/
+            - github.com/s3fence/s3fence/internal/state
             - github.com/s3fence/s3fence/internal/store/hidden
             - github.com/s3fence/s3fence/internal/store/owned
             - github.com/s3fence/s3fence/internal/store/s3text
@@ -111,7 +123,7 @@ linters:
         # Only the command line reads the environment's AWS configuration.
         configuration:
           list-mode: lax
-          files: ["!**/cmd/**", "!**/cmd/s3fence/internal/awsenv/**", "!**/cmd/s3fence/internal/connect/**", "!$test", "!**/localstack/servers/**"]
+          files: ["!**/cmd/**", "!**/cmd/s3fence/internal/awsenv/**", "!**/cmd/s3fence/internal/connect/**", "!$test", "!**/internal/testhelp/servers/**"]
           deny:
             - {pkg: github.com/aws/aws-sdk-go-v2/config, desc: the command line configures}
     errcheck:

@@ -70,10 +70,10 @@ var exceptions = []exception{
 	{"issuer/lease_s3.go", "DeleteVersion", "replaced versions of a counter, under .s3fence/"},
 	{"issuer/exclusive.go", "Put", "the signpost under .s3fence/, which only makes writers refuse"},
 
-	{"s3store/probe/", "", "scratch keys in a random folder under .s3fence/"},
+	{"internal/probe/", "", "scratch keys in a random folder under .s3fence/"},
 	{"internal/store/storecheck/scratch.go", "Put Delete DeleteVersion", "scratch keys under .s3fence/staging/"},
 	{"internal/own/site/retention.go", "Put Delete", "one scratch key with a random name"},
-	{"guard/prove/", "Put CompleteUpload Delete DeleteWithin", "scratch keys in a random folder"},
+	{"internal/prove/", "Put CompleteUpload Delete DeleteWithin", "scratch keys in a random folder"},
 	{"cmd/s3fence/internal/demo/demo.go", "Put Delete", "scratch keys in a random folder"},
 
 	{"gateway/list_buckets.go", "ListBuckets", "a listing"},
@@ -92,15 +92,15 @@ var exceptions = []exception{
 	{"issuer/dynamodb_silence.go", "Do", "DynamoDB's client"},
 	{"cmd/s3fence/internal/endpoint/listen.go", "DialTimeout", "asks whether a Unix socket is in use, and sends nothing"},
 
-	{"guard/storetest/", "", "tests a Store, in a bucket of the test"},
+	{"internal/testhelp/storetest/", "", "tests a Store, in a bucket of the test"},
 	{"internal/testhelp/bubble/client.go", "RoundTrip", "an HTTP client for tests"},
 	{"internal/testhelp/corrupt/", "", "tests a Store, in a bucket of the test"},
 	{"internal/testhelp/faulty/faulty.go", "Put", "a Store for tests"},
 	{"internal/testhelp/likeaws/likeaws.go", "NewSingleHostReverseProxy ServeHTTP", "a proxy for tests"},
-	{"localstack/faultproxy/forward.go", "RoundTrip", "a proxy for tests"},
+	{"internal/testhelp/faultproxy/forward.go", "RoundTrip", "a proxy for tests"},
 	{"localstack/fencetest/", "CreateBucket DeleteObject DeleteBucket", "creates and removes a bucket of the test"},
-	{"localstack/servers/", "", "starts the servers of tests, and empties their buckets"},
-	{"s3store/policy/policytest/proxy.go", "ServeHTTP", "a proxy for tests"},
+	{"internal/testhelp/servers/", "", "starts the servers of tests, and empties their buckets"},
+	{"internal/testhelp/policytest/proxy.go", "ServeHTTP", "a proxy for tests"},
 }
 
 // offenders returns the uses that neither the core nor an exception allows, and the exceptions that

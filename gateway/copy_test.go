@@ -12,7 +12,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/store/address"
-	"github.com/s3fence/s3fence/localstack/faultproxy"
+	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 )
 
 // A copy is one request on S3, and several here. The program's attempts are not spent on those. If the

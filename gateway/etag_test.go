@@ -15,8 +15,8 @@ import (
 
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/localstack"
-	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
 func md5Of(body string) string {

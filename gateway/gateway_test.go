@@ -26,10 +26,10 @@ import (
 
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+	"github.com/s3fence/s3fence/internal/policy"
+	"github.com/s3fence/s3fence/internal/testhelp/policytest"
+	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
-	"github.com/s3fence/s3fence/s3store/policy"
-	"github.com/s3fence/s3fence/s3store/policy/policytest"
 )
 
 // TestObjects: object operations work as they do without the gateway.

@@ -4,8 +4,8 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/s3fence/s3fence/localstack/faultproxy"
-	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
+	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 )
 
 func TestThrottledOwnerCheck(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/guard/internal/mems3"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 func brokenJobFence(reason guard.Reason, how string) guard.Refusal {

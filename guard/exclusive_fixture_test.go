@@ -20,8 +20,8 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/guard/internal/mems3"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 var jobFenceURL = "s3://mem/" + jobFenceKey

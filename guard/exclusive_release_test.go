@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/guard/internal/mems3"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 // A holder looks for a newer owner once a second, and gives up each permit after seven idle seconds.

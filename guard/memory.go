@@ -9,7 +9,7 @@ import (
 
 // A Memory caches the last write to each key of one bucket: the ETag, so that writing the key again
 // takes one request, and the number, so that the Guard detects an object that was deleted or reverted
-// by another tool. A Memory may outlive the process; package guard/state has one.
+// by another tool. A Memory may outlive the process; package internal/state has one.
 //
 // Forgetting is always safe, and so are outdated entries: the store rejects the ETag, and the Guard
 // reads the object's state again. An ETag with the record of another write is not safe, so a Memory

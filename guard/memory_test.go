@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/guard/internal/mems3"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 func guardWith(s guard.Store, m guard.Memory, log *bytes.Buffer) *guard.Guard {

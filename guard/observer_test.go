@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/guard/internal/mems3"
-	"github.com/s3fence/s3fence/guard/internal/observed"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
+	"github.com/s3fence/s3fence/internal/testhelp/observed"
 )
 
 type traced struct{}

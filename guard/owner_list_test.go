@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/guard/internal/mems3"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 // A watchedOwnerList is a store that notes the readings of the list of owners of the scope "job".

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/guard/internal/mems3"
 	"github.com/s3fence/s3fence/internal/store/linger"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 // A slowCompleter is a store whose completions take a while, and go on without their callers as those of

@@ -14,7 +14,7 @@ import (
 	"testing/iotest"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/guard/internal/mems3"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 // An ETag that is given at the end does not take the place of the one given at the beginning.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/guard/internal/mems3"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 // Earlier releases saved the limit multipart after a transient error, so it only gets a warning.

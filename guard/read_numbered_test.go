@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/guard/internal/mems3"
 	"github.com/s3fence/s3fence/internal/base/minattempt"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 // In a numbered scope, a small floor is a build and its attempt, and a large one is the stored form.

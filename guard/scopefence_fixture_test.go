@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/guard/internal/mems3"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 const (

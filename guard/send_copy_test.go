@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/guard/internal/mems3"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 // TestContestedCopy: a server-side copy is repeated.

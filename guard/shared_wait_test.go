@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/guard/internal/mems3"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 // A write that is interrupted while it waits is not refused, and reports when it becomes possible.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/guard/internal/mems3"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 // putConcurrently writes 48 keys, and returns the fake time that it took. Each write must end with want.

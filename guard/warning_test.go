@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/guard/internal/mems3"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 // defaultLog returns what is logged to slog.Default until the test ends. The test must not be parallel.

@@ -27,7 +27,7 @@ import (
 // DynamoDB.
 //
 // The store must honour If-Match and If-None-Match. This type does not check this;
-// package s3store/probe does.
+// package internal/probe does.
 type S3 struct {
 	store   guard.Store
 	prefix  string

@@ -3,8 +3,8 @@ package issuer_test
 import (
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/testhelp/issuertest"
 	"github.com/s3fence/s3fence/issuer"
-	"github.com/s3fence/s3fence/issuer/issuertest"
 	"github.com/s3fence/s3fence/localstack"
 )
 

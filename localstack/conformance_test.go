@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/guard/storetest"
-	"github.com/s3fence/s3fence/issuer/issuertest"
+	"github.com/s3fence/s3fence/internal/testhelp/issuertest"
+	"github.com/s3fence/s3fence/internal/testhelp/storetest"
 	"github.com/s3fence/s3fence/localstack"
 )
 

@@ -3,7 +3,7 @@ package localstack_test
 import (
 	"testing"
 
-	"github.com/s3fence/s3fence/issuer/issuertest"
+	"github.com/s3fence/s3fence/internal/testhelp/issuertest"
 )
 
 func TestLeaseConformance(t *testing.T) {

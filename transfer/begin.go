@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/guard/state"
+	"github.com/s3fence/s3fence/internal/state"
 )
 
 // A Counter returns the number that a scope's counter issued last, without taking one.

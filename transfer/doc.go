@@ -9,7 +9,7 @@
 // except where the documentation says so.
 //
 // With a journal, a run can continue after a crash: see [Begin]. With the [guard.Memory]
-// of package guard/state in the Guard's options, writing the same keys again takes one
+// of package internal/state in the Guard's options, writing the same keys again takes one
 // request each.
 //
 // The package reads no environment and no configuration, and depends on no SDK.

@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/guard/state"
+	"github.com/s3fence/s3fence/internal/state"
 )
 
 // EndOptions describe how a run with a journal has ended.

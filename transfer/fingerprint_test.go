@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/guard/state"
+	"github.com/s3fence/s3fence/internal/state"
 )
 
 // fixed is the time that a reproducible build gives all its files.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/guard/state"
+	"github.com/s3fence/s3fence/internal/state"
 )
 
 // An older token can't overwrite a file that a newer mirror has found unchanged.

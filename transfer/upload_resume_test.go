@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/guard/state"
+	"github.com/s3fence/s3fence/internal/state"
 )
 
 // A caller either keeps its sequence when it resumes, or reserves a new one for each start.

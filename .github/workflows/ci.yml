@@ -37,7 +37,7 @@ jobs:
       - uses: actions/cache@v5
         with:
           path: ~/.cache/s3fence
-          key: servers-${{ runner.os }}-${{ hashFiles('dev/test/**', '.ci/run', '.ci/release', 'localstack/servers/**') }}
+          key: servers-${{ runner.os }}-${{ hashFiles('dev/test/**', '.ci/run', '.ci/release', 'internal/testhelp/servers/**') }}
           restore-keys: servers-${{ runner.os }}-
       - run: .ci/run
       - name: every test under the race detector, at full size

@@ -13,7 +13,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/own/storeprofile"
-	"github.com/s3fence/s3fence/s3store/probe"
+	"github.com/s3fence/s3fence/internal/probe"
 )
 
 func newDoctorCommand(a *app) *command {

@@ -8,9 +8,9 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/own/site"
+	"github.com/s3fence/s3fence/internal/probe"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/s3store"
-	"github.com/s3fence/s3fence/s3store/probe"
 )
 
 // Only S3's own hosts are recognised, because anyone can rent a host under amazonaws.com.

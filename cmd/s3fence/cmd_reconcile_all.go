@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/admin"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/admin"
 	"github.com/s3fence/s3fence/internal/base/usage"
 )
 

@@ -162,7 +162,7 @@ func documentedTree(t *testing.T) map[string]int {
 func TestDocumentedPackages(t *testing.T) {
 	page := readDocs(t, "docs/internals/architecture.md")
 	tree := documentedTree(t)
-	unlisted := regexp.MustCompile(`/internal/|^internal/testhelp/|^examples/|^localstack/servers/|^dev/realservers/`)
+	unlisted := regexp.MustCompile(`/internal/|^internal/testhelp/|^examples/|^dev/realservers/`)
 	cmd := exec.Command("go", "list", "./...")
 	cmd.Dir = "../.."
 	out, err := cmd.Output()

@@ -887,16 +887,18 @@ func TestLibraryNamesNoCommand(t *testing.T) {
 	}
 	ours := regexp.MustCompile(`(?:^|[\s("':])--[a-z]|\bs3fence (?:` + names + `)\b`)
 	except := map[string]string{
-		"transfer/rules.go":           "the text of a rule is in the files of --resume",
-		"guard/state/options.go":      "the names of options in the files of --resume",
-		"guard/send_staging.go":       "a warning has no cures, and is for whoever runs the bucket",
-		"guard/send_multipart.go":     "the same",
-		"s3store/probe/silent.go":     "the same",
-		"s3store/errors.go":           "only the flag of run helps a program that run has put behind its gateway",
-		"localstack/servers":          "other programs' flags",
-		"s3store/policy/principal.go": "the flags of the AWS CLI",
+		"transfer/rules.go":            "the text of a rule is in the files of --resume",
+		"internal/state/options.go":    "the names of options in the files of --resume",
+		"guard/send_staging.go":        "a warning has no cures, and is for whoever runs the bucket",
+		"guard/send_multipart.go":      "the same",
+		"internal/probe/silent.go":     "the same",
+		"s3store/errors.go":            "only the flag of run helps a program that run has put behind its gateway",
+		"internal/policy/principal.go": "the flags of the AWS CLI",
 	}
-	for _, room := range []string{"gateway", "guard", "issuer", "s3store", "transfer", "worker", "localstack"} {
+	for _, room := range []string{
+		"gateway", "guard", "issuer", "s3store", "transfer", "worker", "localstack",
+		"internal/policy", "internal/probe", "internal/prove", "internal/sequence", "internal/state",
+	} {
 		err := filepath.WalkDir(filepath.Join("..", "..", room), func(path string, _ fs.DirEntry, err error) error {
 			name := strings.TrimPrefix(filepath.ToSlash(path), "../../")
 			if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {

@@ -14,8 +14,8 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/s3fence/s3fence/localstack/faultproxy"
-	"github.com/s3fence/s3fence/localstack/servers"
+	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
+	"github.com/s3fence/s3fence/internal/testhelp/servers"
 )
 
 // results holds the results of one workload.

@@ -24,10 +24,10 @@ import (
 	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
+	"github.com/s3fence/s3fence/internal/testhelp/policytest"
+	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/issuer"
-	"github.com/s3fence/s3fence/localstack/servers/serverstest"
-	"github.com/s3fence/s3fence/s3store/policy/policytest"
 )
 
 // These tests follow each message on the way to tokens from DynamoDB, and then repeat the user's task.

@@ -9,8 +9,8 @@ import (
 	"testing/fstest"
 
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
+	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
-	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
 // awkwardName has characters that are special to a shell, to xargs, to JSON or in a URL.

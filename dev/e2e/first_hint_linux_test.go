@@ -19,9 +19,9 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
+	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/issuer"
-	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
 // A task writes one key. In its fields, PROD/ and STAGE/ stand for the URLs of two buckets.

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
-	"github.com/s3fence/s3fence/localstack/faultproxy"
 )
 
 // panickingCaller gives the first example of go.md a function that panics.

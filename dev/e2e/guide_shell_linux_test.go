@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
-	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
 // The manual's pipe is guarded as a whole: it writes through the guard, and leaves the good dump alone

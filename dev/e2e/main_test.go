@@ -31,7 +31,7 @@ import (
 	"time"
 
 	_ "github.com/s3fence/s3fence/internal/testhelp/keepalive"
-	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 )
 
 // scratch holds the builds of the command, and built is the one on the PATH.

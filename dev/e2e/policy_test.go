@@ -11,11 +11,11 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"github.com/s3fence/s3fence/internal/policy"
+	"github.com/s3fence/s3fence/internal/testhelp/policytest"
+	"github.com/s3fence/s3fence/internal/testhelp/servers"
+	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
-	"github.com/s3fence/s3fence/localstack/servers"
-	"github.com/s3fence/s3fence/localstack/servers/serverstest"
-	"github.com/s3fence/s3fence/s3store/policy"
-	"github.com/s3fence/s3fence/s3store/policy/policytest"
 )
 
 // TestEnforcedScripts runs the commands in buckets with the policies that the policy

@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
-	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
 // marked returns the names of the living processes that have the mark of cmd, by their ids.

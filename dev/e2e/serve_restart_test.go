@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
-	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
 // A sidecar is a serve with a credentials file of its own, which a supervisor restarts.

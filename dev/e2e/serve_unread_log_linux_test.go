@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 )
 
 // A serve whose log nobody reads goes on serving, and releases its lease when it is told to end.

@@ -16,9 +16,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
+	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
-	"github.com/s3fence/s3fence/localstack/faultproxy"
-	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
 // A terminal hangup during a multipart upload leaves nothing behind. Under nohup, the

@@ -14,10 +14,10 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
+	"github.com/s3fence/s3fence/internal/testhelp/servers"
+	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack/fencetest"
-	"github.com/s3fence/s3fence/localstack/servers"
-	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
 // commandsOf returns the commands of a page, without those of the sections with these titles.
@@ -225,7 +225,7 @@ func withOwnServers(t *testing.T, script, server string) string {
 		python := fmt.Sprintf("#!/bin/sh\nDOCKER_BRIDGE_IP=127.0.0.1 PIP_NO_INDEX=1 PIP_DISABLE_PIP_VERSION_CHECK=1 PYTHONPATH='%s' exec '%s' \"$@\"\n", dir, serverPath(t, server))
 		err := os.WriteFile(filepath.Join(dir, "python"), []byte(python), 0o700)
 		if server == "localstack" { // like the tests' own LocalStack, it may use only the loopback interface
-			hooks := submatch(t, `(?s)(def stay_local.*)runpy\.`, readDocs(t, "localstack/servers/localstack/serve.py"))
+			hooks := submatch(t, `(?s)(def stay_local.*)runpy\.`, readDocs(t, "internal/testhelp/servers/localstack/serve.py"))
 			imports := "import functools, sys\nfrom twisted.internet import endpoints\n"
 			err = errors.Join(err, os.WriteFile(filepath.Join(dir, "sitecustomize.py"), []byte(imports+hooks), 0o600))
 		}

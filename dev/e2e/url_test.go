@@ -21,10 +21,10 @@ import (
 	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
-	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
 // Five first uses at once prove the store and make one scope. Then a takeover refuses a late write.

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/s3fence/s3fence/localstack/faultproxy"
+	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 )
 
 var outageLasts = flag.Duration("harm.outage", 45*time.Second, "how long the outages and pauses of TestNoHarm last")

@@ -26,9 +26,9 @@ import (
 
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	_ "github.com/s3fence/s3fence/internal/testhelp/keepalive"
+	"github.com/s3fence/s3fence/internal/testhelp/servers"
+	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
-	"github.com/s3fence/s3fence/localstack/servers"
-	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
 var all = flag.Bool("engines.all", false, "run every engine")

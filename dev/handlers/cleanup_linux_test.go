@@ -10,8 +10,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
+	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/issuer"
-	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
 // The clean-up of examples/lambda deletes the stack's table, and leaves the default one.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/localstack/faultproxy"
+	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 )
 
 var (

@@ -14,7 +14,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	_ "github.com/s3fence/s3fence/internal/testhelp/keepalive"
-	"github.com/s3fence/s3fence/localstack/servers/serverstest"
+	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 )
 
 // The pages whose examples several tests use.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/lambdaapi"
-	"github.com/s3fence/s3fence/localstack/faultproxy"
 )
 
 func kinesisBatch(first, last int) string {

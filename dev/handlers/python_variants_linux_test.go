@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/lambdaapi"
-	"github.com/s3fence/s3fence/localstack/faultproxy"
 )
 
 // pythonVariants returns the Python modules of variantsPage, by their file names. owner is the function that it changes.

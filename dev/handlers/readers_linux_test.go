@@ -13,9 +13,9 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/internal/testhelp/lambdaapi"
-	"github.com/s3fence/s3fence/localstack/faultproxy"
 )
 
 // A reader is a handler that makes its output from what it reads.

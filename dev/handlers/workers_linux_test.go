@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/testhelp/lambdaapi"
+	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/issuer"
-	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
 // workersAccount returns an account with a table and a scope, both named after its bucket.

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/localstack/servers"
+	"github.com/s3fence/s3fence/internal/testhelp/servers"
 )
 
 var install = flag.Bool("packaging.install", false, "build and install the command in each way")

@@ -21,7 +21,7 @@ const tinyTree = `
 		mkdir -p $1
 		echo "package p; import \"testing\"; ${3-} func TestIt(t *testing.T) { ${2-} }" >$1/p_test.go
 	}
-	for dir in dev/engines s3store s3store/probe localstack dev/realservers gateway guard examples/batch; do add $dir; done
+	for dir in dev/engines s3store internal/probe localstack dev/realservers gateway guard examples/batch; do add $dir; done
 	for dir in otels3fence examples/prometheus; do
 		add $dir
 		printf 'module %s\ngo 1.26.0\n' $dir >$dir/go.mod
@@ -29,8 +29,8 @@ const tinyTree = `
 	echo 'for _ in {1..600}; do grep -q "${!1}" "${0%/*}/log" && break; sleep 1; done' >await
 	await() { printf 'exec.Command("bash", "%s/await", "%s").Run()' "$PWD" $1; }
 	add dev/e2e "$(await TEST_AWAITS)" 'import "os/exec";'
-	mkdir -p localstack/servers/install
-	echo "package main; import \"os/exec\"; func main() { $(await INSTALL_AWAITS) }" >localstack/servers/install/main.go
+	mkdir -p internal/testhelp/servers/install
+	echo "package main; import \"os/exec\"; func main() { $(await INSTALL_AWAITS) }" >internal/testhelp/servers/install/main.go
 `
 
 // twoTiers puts one test, and two of another's three subtests, into the second tier.

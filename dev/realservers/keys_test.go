@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
-	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
 // oddKeys are keys that a store, an SDK or a proxy might mistake for others.

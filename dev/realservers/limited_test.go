@@ -14,13 +14,13 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
+	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
-	"github.com/s3fence/s3fence/localstack/faultproxy"
-	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
 // limitedOptions returns the options for a Guard over a store that is proven to refuse late
-// requests, as MinIO is (s3store/probe).
+// requests, as MinIO is (internal/probe).
 func limitedOptions() *guard.Options {
 	return &guard.Options{Profile: func(context.Context) (guard.Profile, error) {
 		return guard.Profile{Pass: true, TimeLimited: true}, nil

@@ -16,9 +16,9 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	_ "github.com/s3fence/s3fence/internal/testhelp/keepalive"
+	"github.com/s3fence/s3fence/internal/testhelp/servers"
+	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/localstack"
-	"github.com/s3fence/s3fence/localstack/servers"
-	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
 )
 

@@ -7,8 +7,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence"
+	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/localstack/fencetest"
-	"github.com/s3fence/s3fence/localstack/servers/serverstest"
 )
 
 func TestOwnerClientHasTheCallersRegion(t *testing.T) {

@@ -25,7 +25,7 @@ long() {
 	# The caller's arguments come last, so that they override these.
 	t() { go_test -v -count=1 -timeout 4h "$@" ${more[@]+"${more[@]}"}; }
 	case $name in
-	histories) t ./guard/lincheck -run '^Test(Guard|Exclusive(WithReaders|Unheld)?$)' -lincheck.seeds 10000 -lincheck.large 10000 -lincheck.options 2000 ;;
+	histories) t ./internal/testhelp/lincheck -run '^Test(Guard|Exclusive(WithReaders|Unheld)?$)' -lincheck.seeds 10000 -lincheck.large 10000 -lincheck.options 2000 ;;
 	sdks) t ./dev/realservers -run '^TestLinearizable' -lincheck.seeds 5000 -lincheck.rounds 1 ;;
 	gateway) t ./gateway -run '^TestLinearizable' -lincheck.seeds 10000 ;;
 	handovers) t ./gateway -run '^TestHandOvers$' -lincheck.exclusive 2000 ;;
@@ -43,11 +43,11 @@ long() {
 		t ./dev/realservers -run '^Test(UploadRace|AdoptSizes)$' -uploads.full -large
 		;;
 	models) t ./guard -run Model -model.long -model.python '1 1 1' ;;
-	faults) t ./s3store/probe -run '^Test(OneFault|FaultAtEveryRequest)$' -faults.every -faults.seeds 10 ;;
+	faults) t ./internal/probe -run '^Test(OneFault|FaultAtEveryRequest)$' -faults.every -faults.seeds 10 ;;
 	race)
 		./test all -race -count=1 -timeout 4h "${@:2}"
-		S3FENCE_RACE_CHILDREN=1 S3FENCE_PROBE=full t -parallel 8 ./dev/e2e ./s3store/...
-		t ./localstack/servers/account -account.whole
+		S3FENCE_RACE_CHILDREN=1 S3FENCE_PROBE=full t -parallel 8 ./dev/e2e ./s3store ./internal/probe ./internal/policy ./internal/testhelp/policytest
+		t ./internal/testhelp/servers/account -account.whole
 		;;
 	*) echo "unknown long run $1; see the top of ./test" >&2 && exit 2 ;;
 	esac

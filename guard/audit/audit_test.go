@@ -16,8 +16,8 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/audit"
-	"github.com/s3fence/s3fence/guard/internal/mems3"
 	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 func newGuard(m *mems3.Store) *guard.Guard { return guard.New(m, nil) }

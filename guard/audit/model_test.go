@@ -12,7 +12,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/audit"
-	"github.com/s3fence/s3fence/guard/internal/mems3"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 // A bucketFixture is a bucket that several owners write through the guard.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/audit"
-	"github.com/s3fence/s3fence/guard/prove"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/prove"
 )
 
 // Every restored fence is reported once, however many scopes there are.

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/guard/internal/mems3"
 	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 // An append that a later one of the same token has overtaken is missing from the set, so it is told to retry.

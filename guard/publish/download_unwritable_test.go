@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard/internal/mems3"
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/testhelp/disk"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 func TestUnwritableDirectoryKeepsTheOldSet(t *testing.T) {

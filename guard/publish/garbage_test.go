@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/guard/internal/mems3"
 	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 func oneFile(body guard.Body) []publish.File {

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/guard/internal/mems3"
-	"github.com/s3fence/s3fence/guard/internal/observed"
 	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
+	"github.com/s3fence/s3fence/internal/testhelp/observed"
 )
 
 // dataKeys are the keys under ds/data/ that hold something.

@@ -13,8 +13,8 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/probe"
 	"github.com/s3fence/s3fence/s3store"
-	"github.com/s3fence/s3fence/s3store/probe"
 )
 
 type wrapped struct{ guard.Store }

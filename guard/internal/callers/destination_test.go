@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/guard/internal/mems3"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 // A fileSection is the part of a shared file that begins at an offset. It inherits Stat and Truncate.

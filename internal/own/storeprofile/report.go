@@ -10,7 +10,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/storefault"
-	"github.com/s3fence/s3fence/s3store/probe"
+	"github.com/s3fence/s3fence/internal/probe"
 )
 
 // A Result is what is known about a store after the store test, in the form that doctor prints.

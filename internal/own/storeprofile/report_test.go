@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/s3fence/s3fence/internal/base/storefault"
-	"github.com/s3fence/s3fence/s3store/probe"
+	"github.com/s3fence/s3fence/internal/probe"
 )
 
 // The table is at most 100 columns wide regardless of content, and --wide prints each

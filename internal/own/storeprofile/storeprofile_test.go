@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/probe"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/s3store"
-	"github.com/s3fence/s3fence/s3store/probe"
 )
 
 // A store test under KMS can't test small objects. Repeating it would take a minute and find no more.

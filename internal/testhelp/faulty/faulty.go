@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/localstack/faultproxy"
+	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 )
 
 // Proxy starts a fault proxy in front of the server at url. It ends with the test.

@@ -16,8 +16,8 @@ import (
 	humanize "github.com/dustin/go-humanize"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/guard/state"
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/transfer"
 )
 

@@ -14,7 +14,7 @@ import (
 	"sync"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/guard/prove"
+	"github.com/s3fence/s3fence/internal/prove"
 	"github.com/s3fence/s3fence/localstack"
 )
 

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/s3fence/s3fence/admin"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/admin"
 	"github.com/s3fence/s3fence/issuer"
 )
 

@@ -21,7 +21,7 @@ import (
 
 	"github.com/gofrs/flock"
 
-	"github.com/s3fence/s3fence/guard/sequence"
+	"github.com/s3fence/s3fence/internal/sequence"
 )
 
 // A Dir is the temporary directory of a run. It is safe for concurrent use.

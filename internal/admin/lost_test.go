@@ -1,0 +1,92 @@
+package admin_test
+
+import (
+	"errors"
+	"io"
+	"math"
+	"testing"
+	"time"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/admin"
+	"github.com/s3fence/s3fence/issuer"
+)
+
+func TestLeavingOutlastsTheFence(t *testing.T) {
+	inFixture(t, func(f *fixture) {
+		f.exclusive("job", "s3://data/")
+		old := f.write("job", "job/a")
+		_, err := f.guard().Leave(f.Context(), "s3://data/", "job", old.Issuer())
+		f.is(err, nil)
+		f.wipe("scopes/")
+		owns := []string{"s3://data/job/"}
+		if r := f.repair("job", admin.RepairOptions{Owns: owns}); !r.Left {
+			t.Fatalf("the repair is %+v", r)
+		}
+		f.shows(inData, "job")
+		for number, want := range map[int64]error{2: guard.ErrIssuerRefuses, math.MaxInt64: nil} {
+			tok, err := guard.NewToken(old.Issuer(), "job", number)
+			f.is(err, nil)
+			tok, err = tok.Exclusive("s3://data/")
+			f.is(err, nil)
+			f.is(f.guard().CheckRebuild(f.Context(), tok, owns), want)
+		}
+	})
+}
+
+func TestNewScopeOverALostOne(t *testing.T) {
+	inFixture(t, func(f *fixture) {
+		f.exclusive("job", "s3://data/")
+		f.write("job", "job/a")
+		f.wipe("scopes/")
+		_, err := issuer.InitExclusive(f.Context(), f.guard(), f.Issuer, "other", issuer.ExclusiveOptions{Owns: []string{"s3://data/job/"}})
+		f.is(err, guard.ErrFenceLost)
+		_, err = f.guard().MakeNumbered(f.Context(), "other", "s3://data/")
+		f.is(err, guard.ErrFenceLost)
+		f.exclusive("beside", "s3://data/")
+	})
+}
+
+// leaveAndRestore leaves the scope "job", and after a delay puts back its fence from before that.
+func (f *fixture) leaveAndRestore(delay time.Duration) {
+	f.exclusive("job", "s3://data/")
+	old := f.write("job", "job/a")
+	store, key := f.local.Store("data"), guard.ScopeFenceKey("", "job")
+	obj, r, err := store.Get(f.Context(), key, guard.ReadOptions{})
+	f.is(err, nil)
+	body, err := io.ReadAll(r)
+	f.is(errors.Join(err, r.Close()), nil)
+	_, err = f.guard().Leave(f.Context(), "s3://data/", "job", old.Issuer())
+	f.is(err, nil)
+	time.Sleep(delay)
+	f.wipe("scopes/")
+	_, err = store.Put(f.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(body), Headers: obj.Headers})
+	f.is(err, nil)
+}
+
+func TestOlderFenceOfAScopeThatWasLeft(t *testing.T) {
+	inFixture(t, func(f *fixture) {
+		f.leaveAndRestore(time.Hour)
+		_, err := f.PlanRepair(f.Context(), "job", admin.RepairOptions{})
+		f.is(err, guard.ErrCorruptRecord)
+		for st, err := range f.Status(f.Context(), inData) {
+			f.is(errors.Join(append(st.Problems, err)...), guard.ErrCorruptRecord)
+		}
+		f.wipe("scopes/")
+		f.shows(inData, "job")
+	})
+}
+
+func TestScopeInUseSinceItWasLeft(t *testing.T) {
+	inFixture(t, func(f *fixture) {
+		f.leaveAndRestore(5 * time.Second)
+		tok, err := f.Issuer.Issue(f.Context(), "job")
+		f.is(err, nil)
+		_, err = f.guard().Claim(f.Context(), tok, nil)
+		f.is(err, nil)
+		f.wipe("scopes/")
+		if r := f.repair("job", admin.RepairOptions{Owns: []string{"s3://data/job/"}}); r.Left {
+			t.Fatalf("the repair is %+v", r)
+		}
+	})
+}

@@ -1,0 +1,143 @@
+package lincheck_test
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"sync"
+	"testing"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/lincheck"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
+	"github.com/s3fence/s3fence/internal/testhelp/testsize"
+)
+
+var optionsFlag = flag.Int("lincheck.options", testsize.OrQuick(12, 2), "how many seeds to run with random options and bodies of several MiB")
+
+const mib = 1 << 20
+
+// thresholds are the sizes on both sides of those at which a write takes another path: a part, the
+// least size for random parts, a stream's first part, two parts.
+var thresholds = []int{5 * mib, 6*mib - 1, 6 * mib, 6*mib + 1, 8 * mib, 8*mib + 1, 10*mib - 1, 10 * mib, 16 * mib}
+
+// TestGuardOptions draws the options as well as the schedule.
+func TestGuardOptions(t *testing.T) {
+	for name, tt := range map[string]struct {
+		seeds []uint64
+		sizes []int
+	}{
+		"small": {seeds(), []int{1}},
+		"large": {seedsUpTo(*optionsFlag), thresholds},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			_, told := holdsFor(t, tt.seeds, func(seed uint64) subject { return drawn(t, seed, tt.sizes) })
+			if told["replaced"] == 0 && *seedFlag == 0 {
+				t.Error("nothing was replaced")
+			}
+		})
+	}
+}
+
+func oneOf[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values))] }
+
+// drawOptions chooses how one write is sent.
+func drawOptions(r *rand.Rand, o *guard.PutOptions) {
+	o.PartSize = oneOf[int64](r, 0, guard.MinPart, guard.MinPart, guard.MinPart+1, 6*mib, guard.MaxSinglePart)
+	o.Concurrency = oneOf(r, 0, 1, 2)
+	o.SSE = oneOf(r, "", "", "", "AES256", "aws:kms", "aws:kms:dsse")
+	o.StrictETag, o.Stage = r.IntN(3) == 0, r.IntN(6) == 0
+	o.Wait = oneOf(r, nil, func(guard.Waiting) {})
+}
+
+// drawn returns the subject of a seed. Most writes of a run have the same options, as those of one
+// job do: a bug in an option usually needs several writes that have it.
+func drawn(t *testing.T, seed uint64, sizes []int) subject {
+	r := lincheck.Rand(seed, -1)
+	usual := r.Uint64()
+	sub := subject{limited: r.IntN(2) == 0, puts: dawdling, large: true, size: oneOf(r, sizes...)}
+	sub.options = func(r *rand.Rand, o *guard.PutOptions) {
+		if r.IntN(8) > 0 {
+			r = lincheck.Rand(usual)
+		}
+		drawOptions(r, o)
+	}
+	bucket := guard.Settings{DefaultSSE: oneOf(r, "", "", "", "AES256", "aws:kms"), UniqueETags: r.IntN(12) == 0}
+	completes := r.IntN(2) == 0
+	sub.bucket = func(s *mems3.Store) {
+		s.Bucket.DefaultSSE, s.Bucket.UniqueETags = bucket.DefaultSSE, bucket.UniqueETags
+		s.Bucket.CompletesAfterChange, s.ConflictsAfterChange = completes, !completes
+	}
+	remembers := oneOf(r, "process", "state file", "nothing")
+	file := &memory{keeps: remembers == "state file", m: map[string]guard.Remembered{}}
+	sub.process = func(o *guard.Options) {
+		if remembers != "process" {
+			o.Memory = file
+		}
+	}
+	by := oneOf(r, "body", "body", "stream", "parts")
+	sub.front = func(g *guard.Guard) lincheck.Writer { return front{g, by} }
+	if *seedFlag != 0 {
+		var o guard.PutOptions
+		drawOptions(lincheck.Rand(usual), &o)
+		t.Logf("%d bytes as %s, limited %v, remembered by %s, %+v, usually %+v", sub.size, by, sub.limited, remembers, bucket, o)
+	}
+	return sub
+}
+
+// A memory is shared by all processes, as a state file is.
+type memory struct {
+	keeps bool
+	mu    sync.Mutex
+	m     map[string]guard.Remembered
+}
+
+func (m *memory) Recall(key string) (guard.Remembered, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.m[key], nil
+}
+
+func (m *memory) Remember(key string, r guard.Remembered) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.keeps && !r.OlderThan(m.m[key]) {
+		m.m[key] = r
+	}
+	return nil
+}
+
+// A front hands a write to the guard as a body, as a stream, or in parts of 5 MiB as the gateway
+// does. A write with an id may be a repetition, whose bytes only a body lets the guard compare.
+type front struct {
+	g  *guard.Guard
+	by string
+}
+
+func (f front) Put(ctx context.Context, tok guard.Token, key string, body guard.Body, o *guard.PutOptions) (guard.Result, error) {
+	switch {
+	case f.by == "body" || !o.WriteID.IsZero():
+		return f.g.Put(ctx, tok, key, body, o)
+	case f.by == "stream":
+		return f.g.PutStream(ctx, tok, key, body.Reader(), o)
+	}
+	up, err := f.g.NewParts(ctx, tok, key, o)
+	var parts []guard.Part
+	for at := int64(0); err == nil && (at == 0 || at < body.Size()); at += guard.MinPart {
+		var p guard.Part
+		size := min(guard.MinPart, body.Size()-at)
+		p, err = up.SendPart(ctx, len(parts)+1, io.NewSectionReader(body.Reader(), at, size), size)
+		parts = append(parts, p)
+	}
+	if r, ok := errors.AsType[*guard.Refusal](err); ok {
+		return guard.Result{Record: r.Offered}, err
+	}
+	if err != nil {
+		return guard.Result{}, fmt.Errorf("before the completion: %w", err)
+	}
+	return up.Complete(ctx, parts, o)
+}

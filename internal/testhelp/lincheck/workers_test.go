@@ -1,0 +1,269 @@
+package lincheck_test
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/testhelp/lincheck"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
+	"github.com/s3fence/s3fence/issuer"
+	"github.com/s3fence/s3fence/worker"
+)
+
+// TestWorkersChangingSurroundings delivers events, many of them again, to workers that stay warm
+// behind a bad network. Meanwhile the bucket's settings and profile change, an existing object is
+// adopted and then written by its adopter, and the table is restored and reconciled. Numbers must only
+// rise, and an event may be acknowledged only if it has written, or a newer event or owner has.
+func TestWorkersChangingSurroundings(t *testing.T) {
+	t.Parallel()
+	told := make(map[guard.Outcome]int)
+	for _, seed := range seeds() {
+		synctest.Test(t, func(t *testing.T) { runWorkers(t, seed, told) })
+	}
+	t.Logf("outcomes: %v", told)
+	for _, o := range []guard.Outcome{guard.Replaced, guard.AlreadyApplied, worker.Superseded, ""} {
+		if told[o] == 0 && len(seeds()) >= enough {
+			t.Errorf("no delivery ended with %q", o)
+		}
+	}
+}
+
+// An event writes the same bytes as every other to one key.
+type event struct {
+	id, key string
+	// sent is when it was first delivered, and numbered when it first had its token.
+	sent, numbered time.Time
+	writeID        [8]byte // the part that is the same at each delivery
+	number         int64
+	acknowledged   []guard.Outcome
+}
+
+// A fleet is the state of one run.
+type fleet struct {
+	*testing.T
+	surroundings
+	seed    uint64
+	mem     *mems3.Store
+	table   *table
+	guards  []*guard.Guard
+	workers []*worker.Worker
+
+	mu     sync.Mutex
+	events []*event
+	purged int // events before this one are not delivered again
+	// adopters are the writes of owners that have adopted a key.
+	adopters []*event
+}
+
+var fleetKeys = []string{"new", "existing"}
+
+func (f *fleet) fail(format string, args ...any) {
+	f.Helper()
+	f.Errorf("seed %d: %s\nrun it again: %s", f.seed, fmt.Sprintf(format, args...), command(f.T, f.seed))
+}
+
+func (f *fleet) open() *issuer.DynamoDB {
+	iss, err := issuer.OpenDynamoDB(f.Context(), f.table, "fences")
+	if err != nil {
+		f.Fatal(err)
+	}
+	return iss
+}
+
+// newFleet starts the workers.
+func newFleet(t *testing.T, seed uint64, r *rand.Rand) *fleet {
+	f := &fleet{T: t, seed: seed, mem: mems3.New(), table: &table{}}
+	f.mem.Bucket.DefaultSSE = "aws:kms"
+	if _, _, err := f.open().CreateScope(t.Context(), "s"); err != nil {
+		t.Fatal(err)
+	}
+	level := r.IntN(3)
+	for i := range 4 {
+		net := &network{
+			Store: f.mem, seed: seed, process: i + 1, limited: true, met: make(map[fault]int),
+			puts: weigh(level, putFaults), gets: weigh(level, headFaults), trace: func(string, ...any) {},
+		}
+		backoff := func(n int) time.Duration { return lincheck.Pause(lincheck.Rand(seed, i, n)) }
+		g := guard.New(net, &guard.Options{Profile: f.profile, Backoff: backoff, FenceMaxAge: guard.EveryWrite})
+		f.guards = append(f.guards, g)
+	}
+	f.deploy("")
+	return f
+}
+
+// deploy replaces the workers.
+func (f *fleet) deploy(replay string) {
+	f.workers = nil
+	for _, g := range f.guards {
+		f.workers = append(f.workers, worker.New(g, f.open(), "s", &worker.Options{Logger: slog.New(slog.DiscardHandler), Replay: replay}))
+	}
+}
+
+func runWorkers(t *testing.T, seed uint64, told map[guard.Outcome]int) {
+	r := lincheck.Rand(seed, -3)
+	f := newFleet(t, seed, r)
+	f.mem.Overwrite("existing", "from before", nil)
+	admin := f.open()
+	backup := maps.Clone(f.table.items)
+	for range 10 {
+		f.deliver(r)
+		switch r.IntN(8) {
+		case 0:
+			backup = maps.Clone(f.table.items)
+		case 1:
+			f.restore(r, backup, admin)
+		case 2:
+			f.adopt(r, admin)
+		default:
+			f.change(r, f.mem)
+		}
+	}
+	time.Sleep(time.Hour) // whatever is still on its way arrives
+	f.check()
+	for _, e := range f.events {
+		if len(e.acknowledged) == 0 {
+			told[""]++
+		}
+		for _, o := range e.acknowledged {
+			told[o]++
+		}
+	}
+}
+
+// adopt adopts the existing object. Most adopters then write it, while the events that have waited for
+// it are delivered again.
+func (f *fleet) adopt(r *rand.Rand, admin *issuer.DynamoDB) {
+	g := guard.New(f.mem, &guard.Options{Profile: f.profile})
+	adopter := &event{id: "of the adopter", key: "existing", numbered: time.Now()}
+	tok, err := admin.Issue(f.Context(), "s")
+	if err == nil {
+		_, err = g.Adopt(f.Context(), tok, adopter.key, nil)
+	}
+	if err != nil || r.IntN(4) == 0 {
+		return
+	}
+	adopter.number = tok.Number()
+	f.adopters = append(f.adopters, adopter)
+	var wg sync.WaitGroup
+	for _, e := range f.events[f.purged:] {
+		if e.key == adopter.key && len(e.acknowledged) == 0 {
+			f.send(&wg, r, oneOf(r, f.workers...), e)
+		}
+	}
+	time.Sleep(lincheck.Pause(r) + lincheck.Pause(r))
+	res, err := g.Put(f.Context(), tok, adopter.key, guard.Bytes([]byte("newer")), &guard.PutOptions{Sequence: 2})
+	adopter.writeID = [8]byte(res.Record.WriteID[:])
+	if refusal, ok := errors.AsType[*guard.Refusal](err); ok && refusal.Reason == guard.ErrStale && refusal.Held.Number == tok.Number() {
+		f.fail("somebody else wrote with the adopter's number: %v", err)
+	}
+	wg.Wait()
+}
+
+// deliver gives most workers an event, all at about the same time.
+func (f *fleet) deliver(r *rand.Rand) {
+	var wg sync.WaitGroup
+	for _, w := range f.workers {
+		if r.IntN(4) == 0 {
+			continue
+		}
+		e := &event{id: strconv.Itoa(len(f.events)), key: fleetKeys[r.IntN(4)/3]}
+		if open := f.events[f.purged:]; len(open) > 0 && r.IntN(3) == 0 {
+			e = oneOf(r, open...)
+		} else {
+			f.events = append(f.events, e)
+		}
+		f.send(&wg, r, w, e)
+	}
+	wg.Wait()
+}
+
+// send starts one delivery.
+func (f *fleet) send(wg *sync.WaitGroup, r *rand.Rand, w *worker.Worker, e *event) {
+	arrives, works := lincheck.Pause(r), lincheck.Pause(r)
+	first := func(at *time.Time) {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		if at.IsZero() {
+			*at = time.Now()
+		}
+	}
+	wg.Go(func() {
+		time.Sleep(arrives)
+		first(&e.sent)
+		job, err := w.Begin(f.Context(), e.id)
+		if err != nil {
+			return
+		}
+		first(&e.numbered)
+		time.Sleep(works)
+		res, err := job.Put(f.Context(), e.key, guard.Bytes([]byte("ok")), nil)
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		if e.writeID, e.number = [8]byte(res.Record.WriteID[:]), job.Token().Number(); err == nil {
+			e.acknowledged = append(e.acknowledged, res.Outcome)
+		}
+	})
+}
+
+// restore follows the manual, except that the workers are frozen instead of stopped, and get events
+// before the counter is reconciled.
+func (f *fleet) restore(r *rand.Rand, backup map[string]item, admin *issuer.DynamoDB) {
+	time.Sleep(20 * time.Minute)
+	f.table.restores, f.table.items, f.purged = f.table.restores+1, maps.Clone(backup), len(f.events)
+	f.deliver(r)
+	var highest int64
+	for _, key := range fleetKeys {
+		if held, err := guard.ParseRecord(f.mem.Newest(key).Metadata[guard.RecordKey]); err == nil {
+			highest = max(highest, held.Number)
+		}
+	}
+	_, err := admin.Reconcile(f.Context(), "s", issuer.ReconcileOptions{AtLeast: highest})
+	if err == nil {
+		_, err = f.open().Issue(f.Context(), "s")
+	}
+	if err != nil {
+		f.fail("after the repair: %v", err)
+	}
+}
+
+func (f *fleet) check() {
+	wrote := make(map[[8]byte]bool)
+	writers := slices.Concat(f.events, f.adopters)
+	for _, key := range fleetKeys {
+		var last guard.Fence
+		var newest int64 // of the writers' own tokens, whatever their records say
+		for _, w := range f.mem.Written(key) {
+			if r, err := guard.ParseRecord(w.Metadata[guard.RecordKey]); err == nil {
+				if r.Fence().Compare(last) <= 0 {
+					f.fail("%s was written after %s", r.Fence(), last)
+				}
+				id := [8]byte(r.WriteID[:])
+				last, wrote[id] = r.Fence(), true
+				if i := slices.IndexFunc(writers, func(e *event) bool { return e.writeID == id }); i >= 0 {
+					if writers[i].number < newest {
+						f.fail("event %s with number %d wrote after number %d", writers[i].id, writers[i].number, newest)
+					}
+					newest = writers[i].number
+				}
+			}
+		}
+	}
+	for _, e := range f.events {
+		newer := slices.ContainsFunc(writers, func(o *event) bool { return o != e && o.key == e.key && wrote[o.writeID] && !o.numbered.Before(e.sent) })
+		for _, o := range e.acknowledged {
+			if o == worker.Superseded && !newer || o != worker.Superseded && !wrote[e.writeID] {
+				f.fail("event %s for %q was acknowledged as %s, and is lost", e.id, e.key, o)
+			}
+		}
+	}
+}
