@@ -37,24 +37,24 @@ linters:
             - {pkg: github.com/aws, desc: internal/base imports no SDK}
             - {pkg: github.com/minio, desc: internal/base imports no SDK}
             - {pkg: github.com/s3fence/s3fence, desc: internal/base is the lowest floor}
-        guard:
+        engine:
           list-mode: lax
-          files: ["**/guard/*.go", "!$test"]
+          files: ["**/internal/engine/*.go", "!$test"]
           allow:
             - github.com/s3fence/s3fence/internal/base/
           deny:
-            - {pkg: github.com/aws, desc: guard imports no SDK}
-            - {pkg: github.com/minio, desc: guard imports no SDK}
-            - {pkg: github.com/s3fence/s3fence, desc: guard imports only internal/base}
+            - {pkg: github.com/aws, desc: the engine imports no SDK}
+            - {pkg: github.com/minio, desc: the engine imports no SDK}
+            - {pkg: github.com/s3fence/s3fence, desc: the engine imports only internal/base}
         store:
           list-mode: lax
           files: ["**/internal/store/**", "!$test"]
           allow:
-            - github.com/s3fence/s3fence/guard$
+            - github.com/s3fence/s3fence/internal/engine$
             - github.com/s3fence/s3fence/internal/base/
             - github.com/s3fence/s3fence/internal/store/
           deny:
-            - {pkg: github.com/s3fence/s3fence, desc: internal/store imports only guard and internal/base}
+            - {pkg: github.com/s3fence/s3fence, desc: internal/store imports only the engine and internal/base}
         adapters:
           list-mode: lax
           files:
@@ -93,6 +93,7 @@ linters:
             - github.com/s3fence/s3fence/guard
             - github.com/s3fence/s3fence/guard/publish
             - github.com/s3fence/s3fence/internal/base/
+            - github.com/s3fence/s3fence/internal/engine
             - github.com/s3fence/s3fence/issuer/position
             - github.com/aws/aws-lambda-go
         # Folders, on top of the guard alone: the caller chooses the store.
@@ -101,8 +102,8 @@ linters:
           files: ["**/transfer/*.go", "!$test"]
           allow:
             - $gostd
-            - github.com/s3fence/s3fence/guard
             - github.com/s3fence/s3fence/internal/base/
+            - github.com/s3fence/s3fence/internal/engine
             - github.com/s3fence/s3fence/internal/state
             - github.com/s3fence/s3fence/internal/store/hidden
             - github.com/s3fence/s3fence/internal/store/owned
@@ -120,6 +121,7 @@ linters:
             - $gostd
             - github.com/s3fence/s3fence/guard
             - github.com/s3fence/s3fence/internal/base/
+            - github.com/s3fence/s3fence/internal/engine
         # Only the command line reads the environment's AWS configuration.
         configuration:
           list-mode: lax

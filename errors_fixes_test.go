@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 	"github.com/s3fence/s3fence/issuer"
 )
@@ -20,19 +20,19 @@ func TestInterruptedWaitSaysHowToTryAgain(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := open(t)
-				killWriter(t, l, guard.Number{Run: run})
+				killWriter(t, l, engine.Number{Run: run})
 				ctx, cancel := context.WithTimeout(t.Context(), 25*time.Second)
 				defer cancel()
-				o := s3fence.Options{Embedded: l, Number: guard.Number{Run: 2 * run}}
+				o := s3fence.Options{Embedded: l, Number: engine.Number{Run: 2 * run}}
 				_, err := s3fence.Own(ctx, nil, reports, &o)
-				if !errors.As(err, new(*guard.WaitError)) {
+				if !errors.As(err, new(*engine.WaitError)) {
 					t.Fatal(err)
 				}
 				if strings.Contains(err.Error(), "higher Options.Number") != (run > 0) {
 					t.Error(err)
 				}
 				if run > 0 {
-					if _, err := s3fence.Own(t.Context(), nil, reports, &o); !errors.Is(err, guard.ErrReplayed) {
+					if _, err := s3fence.Own(t.Context(), nil, reports, &o); !errors.Is(err, engine.ErrReplayed) {
 						t.Errorf("the same number: %v", err)
 					}
 					o.Number.Attempt = 2
@@ -48,7 +48,7 @@ func TestInterruptedWaitSaysHowToTryAgain(t *testing.T) {
 func TestMissingCounterNamesItsFix(t *testing.T) {
 	store := open(t).Store("bucket")
 	counters := issuer.NewS3(store, "")
-	g := guard.New(store, nil)
+	g := engine.New(store, nil)
 	_, err := g.Issue(t.Context(), counters, "uploads")
 	if !errors.As(err, new(*issuer.Error)) || !strings.Contains(err.Error(), "CreateScope") || !strings.Contains(err.Error(), "Reconcile") {
 		t.Fatal(err)
@@ -66,23 +66,23 @@ func TestMissingCounterNamesItsFix(t *testing.T) {
 
 func TestUnfencedObjectNamesItsFix(t *testing.T) {
 	l := open(t)
-	g := guard.New(l.Store("bucket"), nil)
-	_, putErr := g.Store().Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("old"))})
+	g := engine.New(l.Store("bucket"), nil)
+	_, putErr := g.Store().Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("old"))})
 	tok, err := g.Issue(t.Context(), l, "uploads")
 	if err := errors.Join(putErr, err); err != nil {
 		t.Fatal(err)
 	}
-	_, putErr = g.Put(t.Context(), tok, "k", guard.Bytes([]byte("new")), nil)
+	_, putErr = g.Put(t.Context(), tok, "k", engine.Bytes([]byte("new")), nil)
 	_, deleteErr := g.Delete(t.Context(), tok, "k", nil)
 	for _, err := range []error{putErr, deleteErr} {
-		if guard.ReasonOf(err) != guard.ErrUnfenced || !strings.Contains(err.Error(), "set the option Adopt") {
+		if engine.ReasonOf(err) != engine.ErrUnfenced || !strings.Contains(err.Error(), "set the option Adopt") {
 			t.Fatal(err)
 		}
 		if brief := sdkerr.Brief(err); !strings.HasSuffix(brief.Error(), "before s3fence was in use") {
 			t.Errorf("the command prints %v", brief)
 		}
 	}
-	if _, err := g.Put(t.Context(), tok, "k", guard.Bytes([]byte("new")), &guard.PutOptions{Adopt: true}); err != nil {
+	if _, err := g.Put(t.Context(), tok, "k", engine.Bytes([]byte("new")), &engine.PutOptions{Adopt: true}); err != nil {
 		t.Error(err)
 	}
 }

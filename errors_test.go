@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -31,8 +31,8 @@ func withKilledOwner(t *testing.T) *localstack.Local {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dead := issuer.LeaseRecord{Owner: "the killed one", Version: guard.WriteID{1}, TTL: 30 * time.Second}
-	if _, err := leases.SwapLease(t.Context(), scope, last.Version, dead, guard.Record{}); err != nil {
+	dead := issuer.LeaseRecord{Owner: "the killed one", Version: engine.WriteID{1}, TTL: 30 * time.Second}
+	if _, err := leases.SwapLease(t.Context(), scope, last.Version, dead, engine.Record{}); err != nil {
 		t.Fatal(err)
 	}
 	return l
@@ -79,24 +79,24 @@ func TestOwnWithADeadlineShorterThanTheTTL(t *testing.T) {
 
 // A mortal store stops answering, as it seems to when its process is killed.
 type mortal struct {
-	guard.Store
-	guard.LimitedDeleter
+	engine.Store
+	engine.LimitedDeleter
 	dead atomic.Bool
 }
 
-func (s *mortal) Put(ctx context.Context, key string, r guard.PutRequest) (guard.PutResult, error) {
+func (s *mortal) Put(ctx context.Context, key string, r engine.PutRequest) (engine.PutResult, error) {
 	if s.dead.Load() {
-		return guard.PutResult{}, guard.ErrDenied
+		return engine.PutResult{}, engine.ErrDenied
 	}
 	return s.Store.Put(ctx, key, r)
 }
 
 // killWriter leaves the permit in the fence of reports, as an owner does that is killed while it writes.
-func killWriter(t *testing.T, l *localstack.Local, number guard.Number) {
+func killWriter(t *testing.T, l *localstack.Local, number engine.Number) {
 	first := own(t, s3fence.Options{Embedded: l, Number: number})
-	store := &mortal{Store: l.Store("bucket"), LimitedDeleter: l.Store("bucket").(guard.LimitedDeleter)}
-	g := guard.New(store, &guard.Options{Holder: "the killed one"})
-	_, err := g.Put(t.Context(), first.Session().Token(), "reports/a", guard.Bytes(nil), nil)
+	store := &mortal{Store: l.Store("bucket"), LimitedDeleter: l.Store("bucket").(engine.LimitedDeleter)}
+	g := engine.New(store, &engine.Options{Holder: "the killed one"})
+	_, err := g.Put(t.Context(), first.Session().Token(), "reports/a", engine.Bytes(nil), nil)
 	store.dead.Store(true)
 	if err := errors.Join(err, first.Close()); err != nil {
 		t.Fatal(err)
@@ -108,7 +108,7 @@ func TestOwnExplainsTheFullWait(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := open(t)
-				killWriter(t, l, guard.Number{Run: run})
+				killWriter(t, l, engine.Number{Run: run})
 				var said bytes.Buffer
 				defer log.SetOutput(log.Writer())
 				log.SetOutput(&said) // where slog.Default writes
@@ -116,8 +116,8 @@ func TestOwnExplainsTheFullWait(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), 25*time.Second)
 				defer cancel()
 				begun := time.Now()
-				_, err := s3fence.Own(ctx, nil, reports, &s3fence.Options{Embedded: l, Number: guard.Number{Run: 2 * run}})
-				if !errors.Is(err, context.DeadlineExceeded) || !errors.As(err, new(*guard.WaitError)) || time.Since(begun) != 25*time.Second {
+				_, err := s3fence.Own(ctx, nil, reports, &s3fence.Options{Embedded: l, Number: engine.Number{Run: 2 * run}})
+				if !errors.Is(err, context.DeadlineExceeded) || !errors.As(err, new(*engine.WaitError)) || time.Since(begun) != 25*time.Second {
 					t.Fatalf("after %v: %v", time.Since(begun), err)
 				}
 				t.Log(&said, err)

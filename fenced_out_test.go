@@ -15,23 +15,23 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
 	"github.com/s3fence/s3fence/transfer"
 )
 
 // everyCall returns the errors of the calls that a program can make with o and ctx. g is another Guard of the bucket.
-func everyCall(ctx context.Context, o *s3fence.Owner, g *guard.Guard) map[string]error {
+func everyCall(ctx context.Context, o *s3fence.Owner, g *engine.Guard) map[string]error {
 	const key = "reports/a"
 	bucket := new("bucket")
 	s := o.Session()
 	errs := make(map[string]error)
-	_, errs["Put"] = s.Put(ctx, key, guard.Bytes([]byte("x")), nil)
-	_, errs["Put in parts"] = s.Put(ctx, key, guard.Bytes(make([]byte, 20<<20)), nil)
+	_, errs["Put"] = s.Put(ctx, key, engine.Bytes([]byte("x")), nil)
+	_, errs["Put in parts"] = s.Put(ctx, key, engine.Bytes(make([]byte, 20<<20)), nil)
 	_, errs["Delete"] = s.Delete(ctx, key, nil)
 	_, errs["Adopt"] = s.Adopt(ctx, key, nil)
-	_, errs["a Guard's Put"] = g.Put(ctx, s.Token(), key, guard.Bytes(nil), nil)
+	_, errs["a Guard's Put"] = g.Put(ctx, s.Token(), key, engine.Bytes(nil), nil)
 	_, errs["Stat"] = g.Stat(ctx, key)
 	_, _, errs["Get"] = g.Get(ctx, key, nil)
 	for _, errs["Walk"] = range g.Walk(ctx, "reports/", nil) {
@@ -47,7 +47,7 @@ func everyCall(ctx context.Context, o *s3fence.Owner, g *guard.Guard) map[string
 func TestCallsOfAFencedOutOwnerAreStale(t *testing.T) {
 	for name, owners := range map[string][2]s3fence.Options{
 		"a takeover":      {{}, {TakeOver: true}},
-		"a higher number": {{Number: guard.Number{Run: 1}}, {Number: guard.Number{Run: 2}}},
+		"a higher number": {{Number: engine.Number{Run: 1}}, {Number: engine.Number{Run: 2}}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			l := open(t)
@@ -58,7 +58,7 @@ func TestCallsOfAFencedOutOwnerAreStale(t *testing.T) {
 			<-old.Context().Done()
 			derived, cancel := context.WithCancel(old.Context())
 			defer cancel()
-			for call, err := range everyCall(derived, old, guard.New(l.Store("bucket"), nil)) {
+			for call, err := range everyCall(derived, old, engine.New(l.Store("bucket"), nil)) {
 				if !errors.Is(err, s3fence.ErrStale) {
 					t.Errorf("after %s, %s: %v", name, call, err)
 				}
@@ -77,7 +77,7 @@ func TestCallsIgnoreAnotherCause(t *testing.T) {
 		o := own(t, s3fence.Options{Embedded: l})
 		ctx, cancel := context.WithCancelCause(o.Context())
 		cancel(s3fence.ErrStale)
-		for call, err := range everyCall(ctx, o, guard.New(l.Store("bucket"), nil)) {
+		for call, err := range everyCall(ctx, o, engine.New(l.Store("bucket"), nil)) {
 			if errors.Is(err, s3fence.ErrStale) || !errors.Is(err, context.Canceled) {
 				t.Errorf("%s: %v", call, err)
 			}

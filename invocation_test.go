@@ -16,8 +16,8 @@ import (
 	"github.com/aws/smithy-go"
 
 	"github.com/s3fence/s3fence"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/locked"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -43,25 +43,25 @@ func withFunction(t *testing.T, test func(*testing.T, *function)) {
 	})
 }
 
-func (f *function) Store(bucket string) guard.Store {
+func (f *function) Store(bucket string) engine.Store {
 	s := f.Local.Store(bucket)
-	return slowPuts{s, s.(guard.LimitedDeleter), f.putTime}
+	return slowPuts{s, s.(engine.LimitedDeleter), f.putTime}
 }
 
 type slowPuts struct {
-	guard.Store
-	guard.LimitedDeleter
+	engine.Store
+	engine.LimitedDeleter
 	putTime func(key string) time.Duration
 }
 
-func (s slowPuts) Put(ctx context.Context, key string, r guard.PutRequest) (guard.PutResult, error) {
+func (s slowPuts) Put(ctx context.Context, key string, r engine.PutRequest) (engine.PutResult, error) {
 	half := s.putTime(key) / 2
 	if err := pool.Sleep(ctx, half); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	result, err := s.Store.Put(ctx, key, r)
 	if err := pool.Sleep(ctx, half); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	return result, err
 }
@@ -89,8 +89,8 @@ func write(text string) work {
 
 // output returns the content of the output file, or "" if it does not exist.
 func (f *function) output() string {
-	_, body, err := f.Local.Store("bucket").Get(f.t.Context(), outputKey, guard.ReadOptions{})
-	if errors.Is(err, guard.ErrNotFound) {
+	_, body, err := f.Local.Store("bucket").Get(f.t.Context(), outputKey, engine.ReadOptions{})
+	if errors.Is(err, engine.ErrNotFound) {
 		return ""
 	}
 	if err != nil {
@@ -468,8 +468,8 @@ func TestInvocationKeepsWaitingAfterACrash(t *testing.T) {
 func TestInvocationThatIsFencedOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := open(t)
-		_, err := invokeOnReports(t, time.Minute, s3fence.Options{Embedded: l, Number: guard.Number{Run: 1}}, func(ctx context.Context, c *s3.Client) error {
-			own(t, s3fence.Options{Embedded: l, Number: guard.Number{Run: 2}})
+		_, err := invokeOnReports(t, time.Minute, s3fence.Options{Embedded: l, Number: engine.Number{Run: 1}}, func(ctx context.Context, c *s3.Client) error {
+			own(t, s3fence.Options{Embedded: l, Number: engine.Number{Run: 2}})
 			_, _ = c.PutObject(ctx, &s3.PutObjectInput{Bucket: new("bucket"), Key: new("reports/k")})
 			return nil
 		})

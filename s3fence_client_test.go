@@ -16,7 +16,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 func putInput(key string) *s3.PutObjectInput {
@@ -66,8 +66,8 @@ func TestLateWriteIsNoFailedCondition(t *testing.T) {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
 				l := open(t)
-				old := own(t, s3fence.Options{Embedded: l, Number: guard.Number{Run: 1}})
-				next := own(t, s3fence.Options{Embedded: l, Number: guard.Number{Run: 2}})
+				old := own(t, s3fence.Options{Embedded: l, Number: engine.Number{Run: 1}})
+				next := own(t, s3fence.Options{Embedded: l, Number: engine.Number{Run: 2}})
 				if code := put(t.Context(), next, "bucket", "reports/k", "new"); code != "" {
 					t.Fatal(code)
 				}
@@ -114,7 +114,7 @@ func TestWritesAfterClose(t *testing.T) {
 	l := open(t)
 	o := own(t, s3fence.Options{Embedded: l})
 	for want := range int64(2) {
-		if res, err := o.Session().Put(ctx, "reports/k", guard.Bytes(nil), nil); err != nil || res.Record.Sequence != want+1 {
+		if res, err := o.Session().Put(ctx, "reports/k", engine.Bytes(nil), nil); err != nil || res.Record.Sequence != want+1 {
 			t.Fatalf("%+v, %v", res.Record, err)
 		}
 	}
@@ -122,14 +122,14 @@ func TestWritesAfterClose(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, viaClient := o.Client().PutObject(ctx, putInput("reports/late"))
-	_, viaSession := o.Session().Put(ctx, "reports/late", guard.Bytes(nil), nil)
+	_, viaSession := o.Session().Put(ctx, "reports/late", engine.Bytes(nil), nil)
 	_, deleted := o.Session().Delete(ctx, "reports/k", nil)
 	for i, err := range []error{viaClient, viaSession, deleted} {
 		if !errors.Is(err, s3fence.ErrLeaseLost) || !strings.Contains(err.Error(), "closed") {
 			t.Errorf("write %d: %v", i, err)
 		}
 	}
-	if _, err := l.Store("bucket").Head(ctx, "reports/late", guard.HeadOptions{}); !errors.Is(err, guard.ErrNotFound) {
+	if _, err := l.Store("bucket").Head(ctx, "reports/late", engine.HeadOptions{}); !errors.Is(err, engine.ErrNotFound) {
 		t.Errorf("the late key: %v", err)
 	}
 	if err := o.Close(); err != nil {
@@ -144,7 +144,7 @@ func TestClientDoesNotPresign(t *testing.T) {
 	_, put := presigner.PresignPutObject(ctx, putInput("reports/k"))
 	_, post := presigner.PresignPostObject(ctx, putInput("reports/k"))
 	for i, err := range []error{get, put, post} {
-		if !errors.Is(err, guard.ErrUnsupported) {
+		if !errors.Is(err, engine.ErrUnsupported) {
 			t.Errorf("request %d: %v", i, err)
 		}
 	}
@@ -187,11 +187,11 @@ func TestCallWithAnotherEndpoint(t *testing.T) {
 	} {
 		_, write := o.Client().PutObject(ctx, putInput("reports/k"), option)
 		_, read := o.Client().HeadObject(ctx, &s3.HeadObjectInput{Bucket: new("bucket"), Key: new("reports/k")}, option)
-		if !errors.Is(write, guard.ErrInvalid) || !errors.Is(read, guard.ErrInvalid) {
+		if !errors.Is(write, engine.ErrInvalid) || !errors.Is(read, engine.ErrInvalid) {
 			t.Errorf("%s: %v; %v", name, write, read)
 		}
 	}
-	if _, err := l.Store("bucket").Head(ctx, "reports/k", guard.HeadOptions{}); !errors.Is(err, guard.ErrNotFound) {
+	if _, err := l.Store("bucket").Head(ctx, "reports/k", engine.HeadOptions{}); !errors.Is(err, engine.ErrNotFound) {
 		t.Errorf("the owner's store: %v", err)
 	}
 	if _, err := o.Client().PutObject(ctx, putInput("reports/k"), func(o *s3.Options) { o.UsePathStyle = false }); err != nil {
@@ -201,7 +201,7 @@ func TestCallWithAnotherEndpoint(t *testing.T) {
 
 func TestClientListsEveryBucket(t *testing.T) {
 	l := open(t)
-	if _, err := l.Store("input").Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(nil)}); err != nil {
+	if _, err := l.Store("input").Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil)}); err != nil {
 		t.Fatal(err)
 	}
 	out, err := own(t, s3fence.Options{Embedded: l}).Client().ListBuckets(t.Context(), nil)

@@ -21,7 +21,7 @@ import (
 	"github.com/aws/smithy-go"
 
 	"github.com/s3fence/s3fence"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/localstack"
 )
 
@@ -73,7 +73,7 @@ func get(t *testing.T, o *s3fence.Owner, bucket, key string) string {
 
 func TestClient(t *testing.T) {
 	ctx, l := t.Context(), open(t)
-	if _, err := l.Store("input").Put(ctx, "k", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("input"))}); err != nil {
+	if _, err := l.Store("input").Put(ctx, "k", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("input"))}); err != nil {
 		t.Fatal(err)
 	}
 	o := own(t, s3fence.Options{Embedded: l})
@@ -103,8 +103,8 @@ func TestClient(t *testing.T) {
 // Close reports a refused write even if the program has swallowed its error.
 func TestLateWrite(t *testing.T) {
 	ctx, l := t.Context(), open(t)
-	old := own(t, s3fence.Options{Embedded: l, Number: guard.Number{Run: 1}})
-	next := own(t, s3fence.Options{Embedded: l, Number: guard.Number{Run: 2}})
+	old := own(t, s3fence.Options{Embedded: l, Number: engine.Number{Run: 1}})
+	next := own(t, s3fence.Options{Embedded: l, Number: engine.Number{Run: 2}})
 	if code := put(ctx, next, "bucket", "reports/k", "new") + put(ctx, old, "bucket", "reports/k", "late"); code != "PreconditionFailed" {
 		t.Errorf("got %q", code)
 	}
@@ -117,22 +117,22 @@ func TestLateWrite(t *testing.T) {
 func TestCloseReportsAStaleSessionWrite(t *testing.T) {
 	const key = "reports/k"
 	for name, c := range map[string]struct {
-		write func(context.Context, *guard.Session, *guard.Guard) error
+		write func(context.Context, *engine.Session, *engine.Guard) error
 		lost  bool
 	}{
-		"Put": {lost: true, write: func(ctx context.Context, s *guard.Session, _ *guard.Guard) error {
-			_, err := s.Put(ctx, key, guard.Bytes(nil), nil)
+		"Put": {lost: true, write: func(ctx context.Context, s *engine.Session, _ *engine.Guard) error {
+			_, err := s.Put(ctx, key, engine.Bytes(nil), nil)
 			return err
 		}},
-		"Do": {lost: true, write: func(ctx context.Context, s *guard.Session, g *guard.Guard) error {
-			return s.Do(ctx, key, func(tok guard.Token, sequence int64) error {
-				_, err := g.PutStream(ctx, tok, key, strings.NewReader("stale"), &guard.PutOptions{Sequence: sequence})
+		"Do": {lost: true, write: func(ctx context.Context, s *engine.Session, g *engine.Guard) error {
+			return s.Do(ctx, key, func(tok engine.Token, sequence int64) error {
+				_, err := g.PutStream(ctx, tok, key, strings.NewReader("stale"), &engine.PutOptions{Sequence: sequence})
 				return err
 			})
 		}},
-		"another scope's refusal": {write: func(ctx context.Context, s *guard.Session, _ *guard.Guard) error {
-			return s.Do(ctx, key, func(tok guard.Token, _ int64) error {
-				return &guard.Refusal{Reason: guard.ErrStale, Held: &guard.Record{Issuer: tok.Issuer(), Scope: "other", Number: 9}}
+		"another scope's refusal": {write: func(ctx context.Context, s *engine.Session, _ *engine.Guard) error {
+			return s.Do(ctx, key, func(tok engine.Token, _ int64) error {
+				return &engine.Refusal{Reason: engine.ErrStale, Held: &engine.Record{Issuer: tok.Issuer(), Scope: "other", Number: 9}}
 			})
 		}},
 	} {
@@ -142,7 +142,7 @@ func TestCloseReportsAStaleSessionWrite(t *testing.T) {
 			if c.lost {
 				own(t, s3fence.Options{Embedded: l, TakeOver: true})
 			}
-			if err := c.write(t.Context(), old.Session(), guard.New(l.Store("bucket"), nil)); !errors.Is(err, s3fence.ErrStale) {
+			if err := c.write(t.Context(), old.Session(), engine.New(l.Store("bucket"), nil)); !errors.Is(err, s3fence.ErrStale) {
 				t.Errorf("%s: %v", name, err)
 			}
 			err := old.Close()
@@ -186,19 +186,19 @@ func TestLeaseOutlastsTheContext(t *testing.T) {
 
 // An owner whose fence is lost stops, so that its lease does not block the repair.
 func TestLostFence(t *testing.T) {
-	for name, number := range map[string]guard.Number{"counter": {}, "numbered": {Run: 5}} {
+	for name, number := range map[string]engine.Number{"counter": {}, "numbered": {Run: 5}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := open(t)
 				o := own(t, s3fence.Options{Embedded: l, Number: number})
-				if err := l.Remove(t.Context(), "bucket", guard.ScopeFenceKey("", o.Session().Token().Scope())); err != nil {
+				if err := l.Remove(t.Context(), "bucket", engine.ScopeFenceKey("", o.Session().Token().Scope())); err != nil {
 					t.Fatal(err)
 				}
 				time.Sleep(time.Minute)
-				if err := context.Cause(o.Context()); !errors.Is(err, guard.ErrFenceLost) || !errors.Is(o.Close(), guard.ErrFenceLost) {
+				if err := context.Cause(o.Context()); !errors.Is(err, engine.ErrFenceLost) || !errors.Is(o.Close(), engine.ErrFenceLost) {
 					t.Errorf("got %v", err)
 				}
-				if _, err := s3fence.Own(t.Context(), nil, reports, &s3fence.Options{Embedded: l, Number: number}); !errors.Is(err, guard.ErrFenceLost) {
+				if _, err := s3fence.Own(t.Context(), nil, reports, &s3fence.Options{Embedded: l, Number: number}); !errors.Is(err, engine.ErrFenceLost) {
 					t.Errorf("the next owner: %v", err)
 				}
 			})
@@ -248,14 +248,14 @@ func TestBadInput(t *testing.T) {
 		"set Options.Issuer":  {otherStore, "named", nil},
 		"is not a URL":        {client, reports, nil},
 		"no exclusive scope":  {nil, "named", &s3fence.Options{Embedded: l}},
-		"needs Options.Root":  {nil, "named", &s3fence.Options{Embedded: l, Number: guard.Number{Run: 1}}},
+		"needs Options.Root":  {nil, "named", &s3fence.Options{Embedded: l, Number: engine.Number{Run: 1}}},
 		"Options.Root: ":      {nil, reports, &s3fence.Options{Embedded: l, Root: "bucket"}},
-		"has no lease":        {nil, reports, &s3fence.Options{Embedded: l, Number: guard.Number{Run: 1}, TakeOver: true}},
+		"has no lease":        {nil, reports, &s3fence.Options{Embedded: l, Number: engine.Number{Run: 1}, TakeOver: true}},
 		"whole bucket":        {nil, "s3://bucket/", &s3fence.Options{Embedded: l}},
 		"no wildcards":        {nil, "s3://bucket/*", &s3fence.Options{Embedded: l}},
 		"TTL must be from 1s": {nil, reports, &s3fence.Options{Embedded: l, TTL: time.Millisecond}},
 	} {
-		if _, err := s3fence.Own(t.Context(), tt.client, tt.scope, tt.opts); !errors.Is(err, guard.ErrInvalid) || !strings.Contains(err.Error(), says) {
+		if _, err := s3fence.Own(t.Context(), tt.client, tt.scope, tt.opts); !errors.Is(err, engine.ErrInvalid) || !strings.Contains(err.Error(), says) {
 			t.Errorf("got %v, want %q", err, says)
 		}
 	}
@@ -272,7 +272,7 @@ func ownFile(t *testing.T, l *localstack.Local, url string) (*s3fence.Owner, err
 func putPlain(t *testing.T, l *localstack.Local, keys ...string) {
 	t.Helper()
 	for _, key := range keys {
-		if _, err := l.Store("bucket").Put(t.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(nil)}); err != nil {
+		if _, err := l.Store("bucket").Put(t.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil)}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -281,7 +281,7 @@ func putPlain(t *testing.T, l *localstack.Local, keys ...string) {
 // contents returns the key and the ETag of every object, with those of s3fence.
 func contents(t *testing.T, l *localstack.Local) (all []string) {
 	t.Helper()
-	for obj, err := range l.Store("bucket").List(t.Context(), guard.ListOptions{}) {
+	for obj, err := range l.Store("bucket").List(t.Context(), engine.ListOptions{}) {
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -319,7 +319,7 @@ func TestFilesAreOwnedSideBySide(t *testing.T) {
 	keys := []string{
 		"top.jpg", "out/old.csv", "out/a", "out/a.jpg", "out/A.jpg", "out/a.jpg.bak", "out/a.json", "out/.hidden",
 		"out/a b+c.jpg", "out/a%20b+c.jpg", "out/100%?x=1#y&z", "out/*", "out/a*.jpg", "o*t/a.jpg", "out/blank ", "out/Icon\r", "out/a\nb",
-		"out/\u00e9.jpg", "out/e\u0301.jpg", "out/写真", "out/http:x", strings.Repeat("d/", 40) + "a", strings.Repeat("k", guard.MaxKey-1),
+		"out/\u00e9.jpg", "out/e\u0301.jpg", "out/写真", "out/http:x", strings.Repeat("d/", 40) + "a", strings.Repeat("k", engine.MaxKey-1),
 	}
 	for night := range 2 {
 		var owners []*s3fence.Owner
@@ -347,7 +347,7 @@ func TestFilesAreOwnedSideBySide(t *testing.T) {
 			}
 		}
 	}
-	if left := slices.DeleteFunc(contents(t, l), guard.IsOwn); len(left) != 1 {
+	if left := slices.DeleteFunc(contents(t, l), engine.IsOwn); len(left) != 1 {
 		t.Errorf("want only the folder's marker, got %q", left)
 	}
 }
@@ -369,21 +369,21 @@ func TestRefusedFileWritesNothing(t *testing.T) {
 		reason error
 		words  string
 	}{
-		{"s3://bucket/new/", guard.ErrInvalid, "end in a slash"},
-		{reports, guard.ErrInvalid, "end in a slash"},
-		{"s3://bucket", guard.ErrInvalid, "not a file"},
-		{"nightly", guard.ErrInvalid, "s3://BUCKET/KEY"},
-		{"s3://bucket/marked", guard.ErrInvalid, "is a prefix"},
-		{"s3://bucket/full", guard.ErrInvalid, "full/sub/a.jpg"},
-		{"s3://bucket/new//a.jpg", guard.ErrInvalid, "empty"},
-		{"s3://bucket/new/..", guard.ErrInvalid, "remove that segment"},
-		{"s3://bucket/.s3fence", guard.ErrInvalid, "reserved"},
-		{"s3://bucket/\xff", guard.ErrInvalid, "UTF-8"},
-		{"s3://bucket/" + strings.Repeat("k", guard.MaxKey), guard.ErrInvalid, "may have 1023"},
-		{reports + "a*.jpg", guard.ErrScopeMismatch, "to take turns with the jobs of scope " + reports},
-		{reports + "a.jpg", guard.ErrScopeMismatch, "to take turns with the jobs of scope "},
-		{"s3://bucket/out/a/b", guard.ErrScopeMismatch, "overlaps"},
-		{"s3://bucket/out", guard.ErrScopeMismatch, "overlaps"},
+		{"s3://bucket/new/", engine.ErrInvalid, "end in a slash"},
+		{reports, engine.ErrInvalid, "end in a slash"},
+		{"s3://bucket", engine.ErrInvalid, "not a file"},
+		{"nightly", engine.ErrInvalid, "s3://BUCKET/KEY"},
+		{"s3://bucket/marked", engine.ErrInvalid, "is a prefix"},
+		{"s3://bucket/full", engine.ErrInvalid, "full/sub/a.jpg"},
+		{"s3://bucket/new//a.jpg", engine.ErrInvalid, "empty"},
+		{"s3://bucket/new/..", engine.ErrInvalid, "remove that segment"},
+		{"s3://bucket/.s3fence", engine.ErrInvalid, "reserved"},
+		{"s3://bucket/\xff", engine.ErrInvalid, "UTF-8"},
+		{"s3://bucket/" + strings.Repeat("k", engine.MaxKey), engine.ErrInvalid, "may have 1023"},
+		{reports + "a*.jpg", engine.ErrScopeMismatch, "to take turns with the jobs of scope " + reports},
+		{reports + "a.jpg", engine.ErrScopeMismatch, "to take turns with the jobs of scope "},
+		{"s3://bucket/out/a/b", engine.ErrScopeMismatch, "overlaps"},
+		{"s3://bucket/out", engine.ErrScopeMismatch, "overlaps"},
 	} {
 		if _, err := ownFile(t, l, tt.url); !errors.Is(err, tt.reason) || !strings.Contains(err.Error(), tt.words) {
 			t.Errorf("%q: %v", tt.url, err)
@@ -400,7 +400,7 @@ func TestFileWithoutTheOptionNamesIt(t *testing.T) {
 	putPlain(t, l, "out/old", "out/old.jpg")
 	for _, key := range []string{"out/new.jpg", "out/old", "out/old.jpg"} {
 		_, err := s3fence.Own(t.Context(), nil, "s3://bucket/"+key, &s3fence.Options{Embedded: l})
-		if !errors.Is(err, guard.ErrInvalid) || !strings.Contains(err.Error(), "Options.File") {
+		if !errors.Is(err, engine.ErrInvalid) || !strings.Contains(err.Error(), "Options.File") {
 			t.Errorf("%s: %v", key, err)
 		}
 	}
@@ -427,7 +427,7 @@ func TestFirstOwnersOfAFileTakeTurns(t *testing.T) {
 			})
 		}
 		racing.Wait()
-		if obj, err := l.Store("bucket").Head(t.Context(), key, guard.HeadOptions{}); err != nil || obj.Size != owners {
+		if obj, err := l.Store("bucket").Head(t.Context(), key, engine.HeadOptions{}); err != nil || obj.Size != owners {
 			t.Errorf("the tally is %d: %v", obj.Size, err)
 		}
 	})
@@ -440,7 +440,7 @@ func TestFirstUseSaysThatTheIssuerIsNotUsed(t *testing.T) {
 	}{
 		"an issuer": {s3fence.Options{Issuer: open(t)}, 1},
 		"no issuer": {},
-		"a number":  {s3fence.Options{Issuer: open(t), Number: guard.Number{Run: 1}}, 0},
+		"a number":  {s3fence.Options{Issuer: open(t), Number: engine.Number{Run: 1}}, 0},
 	} {
 		var logged strings.Builder
 		o := tt.options
@@ -495,7 +495,7 @@ func TestMissingPathStyle(t *testing.T) {
 func TestOwnLooksForRivalsInItsOwnStore(t *testing.T) {
 	elsewhere := own(t, s3fence.Options{Embedded: open(t)})
 	l := open(t)
-	g := guard.New(l.Store("bucket"), &guard.Options{RootStore: l.Store("state")})
+	g := engine.New(l.Store("bucket"), &engine.Options{RootStore: l.Store("state")})
 	if _, err := g.MakeNumbered(t.Context(), "site", "s3://bucket/www/"); err != nil {
 		t.Fatal(err)
 	}
@@ -503,11 +503,11 @@ func TestOwnLooksForRivalsInItsOwnStore(t *testing.T) {
 	if err == nil {
 		defer o.Close()
 	}
-	if !errors.Is(err, guard.ErrScopeMismatch) {
+	if !errors.Is(err, engine.ErrScopeMismatch) {
 		t.Errorf("Own of a folder that has an owner: %v", err)
 	}
-	_, err = guard.New(l.Store("bucket"), nil).MakeNumbered(elsewhere.Context(), "blog", "s3://bucket/www/blog/")
-	if !errors.Is(err, guard.ErrScopeMismatch) {
+	_, err = engine.New(l.Store("bucket"), nil).MakeNumbered(elsewhere.Context(), "blog", "s3://bucket/www/blog/")
+	if !errors.Is(err, engine.ErrScopeMismatch) {
 		t.Errorf("MakeNumbered for a folder that has an owner: %v", err)
 	}
 }
@@ -515,10 +515,10 @@ func TestOwnLooksForRivalsInItsOwnStore(t *testing.T) {
 // The bounds are the same with a lease and with a number, and a wrong TTL makes no scope.
 func TestWrongTTL(t *testing.T) {
 	l := open(t)
-	for _, number := range []guard.Number{{}, {Run: 1}} {
+	for _, number := range []engine.Number{{}, {Run: 1}} {
 		for _, ttl := range []time.Duration{-time.Second, 1, 30, time.Second - 1, 24*time.Hour + 1} {
 			o, err := s3fence.Own(t.Context(), nil, reports, &s3fence.Options{Embedded: l, Number: number, TTL: ttl})
-			if !errors.Is(err, guard.ErrInvalid) {
+			if !errors.Is(err, engine.ErrInvalid) {
 				t.Errorf("number %d, TTL %v: %v", number.Run, ttl, err)
 			}
 			if err == nil {
@@ -526,7 +526,7 @@ func TestWrongTTL(t *testing.T) {
 			}
 		}
 	}
-	for obj, err := range l.Store("bucket").List(t.Context(), guard.ListOptions{}) {
+	for obj, err := range l.Store("bucket").List(t.Context(), engine.ListOptions{}) {
 		t.Errorf("the bucket has %s, %v", obj.Key, err)
 	}
 }
@@ -535,8 +535,8 @@ func TestIdleOwnerNoticesAHigherNumber(t *testing.T) {
 	for ttl, within := range map[time.Duration]time.Duration{0: 30 * time.Second, time.Second: 5 * time.Second, 24 * time.Hour: 24 * time.Hour} {
 		synctest.Test(t, func(t *testing.T) {
 			l := open(t)
-			old := own(t, s3fence.Options{Embedded: l, Number: guard.Number{Run: 1}, TTL: ttl})
-			own(t, s3fence.Options{Embedded: l, Number: guard.Number{Run: 2}})
+			old := own(t, s3fence.Options{Embedded: l, Number: engine.Number{Run: 1}, TTL: ttl})
+			own(t, s3fence.Options{Embedded: l, Number: engine.Number{Run: 2}})
 			select {
 			case <-old.Context().Done():
 			case <-time.After(within):

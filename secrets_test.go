@@ -10,7 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 func TestErrorsOmitTheSecretOfAURL(t *testing.T) {
@@ -32,14 +32,14 @@ func TestErrorsOmitTheSecretOfAURL(t *testing.T) {
 		for _, o := range []*s3fence.Options{nil, {File: true}} {
 			_, err := s3fence.Own(t.Context(), client, url, o)
 			check(url, err)
-			if !errors.Is(err, guard.ErrInvalid) {
+			if !errors.Is(err, engine.ErrInvalid) {
 				t.Errorf("%s: got %v, want ErrInvalid", url, err)
 			}
 		}
 		_, err := s3fence.Own(t.Context(), client, "named", &s3fence.Options{Root: url})
 		check("the root "+url, err)
 		check("the invocation of "+url, s3fence.OwnForInvocation(ended, client, url, nil, work))
-		check("the name "+url, guard.CheckScope(url))
+		check("the name "+url, engine.CheckScope(url))
 	}
 	for _, endpoint := range []string{"http://AKIA:hunter/2@127.0.0.1:1", "AKIA:hunter2@127.0.0.1:1", "http://127.0.0.1:1?sig=hunter2"} {
 		_, err := s3fence.Own(t.Context(), clientAt(endpoint), "s3://b/p/", nil)

@@ -65,7 +65,7 @@ func TestCoreExists(t *testing.T) {
 type exception struct{ where, names, why string }
 
 var exceptions = []exception{
-	{"guard/owner_list.go", "Put", "the list of owners under .s3fence/, which no token protects"},
+	{"internal/engine/owner_list.go", "Put", "the list of owners under .s3fence/, which no token protects"},
 	{"guard/publish/garbage.go", "Delete", "a file that no manifest can name any more, at a key that nobody writes twice"},
 	{"issuer/lease_s3.go", "DeleteVersion", "replaced versions of a counter, under .s3fence/"},
 	{"issuer/exclusive.go", "Put", "the signpost under .s3fence/, which only makes writers refuse"},

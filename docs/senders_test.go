@@ -28,7 +28,7 @@ const (
 )
 
 var (
-	// notStores are the interfaces of guard that a Store does not implement.
+	// notStores are the interfaces of the engine that a Store does not implement.
 	notStores = strings.Fields("Issuer EventIssuer ClaimedIssuer Memory Observer ReadWriterAt Hashed")
 	// harmless are the methods of stores and clients that change no object: they read, send nothing, or
 	// concern an unfinished upload. Any other one counts as a change.
@@ -141,12 +141,12 @@ func (p *program) check(t *testing.T, l listed) {
 	}
 }
 
-// changing returns the methods of guard's store interfaces and of the SDKs' clients that may change an object.
+// changing returns the methods of the engine's store interfaces and of the SDKs' clients that may change an object.
 func (p *program) changing() map[string][]types.Type {
 	var all []types.Type
-	guard := p.ours[module+"/guard"].Scope()
-	for _, name := range guard.Names() {
-		if o, ok := guard.Lookup(name).(*types.TypeName); ok && o.Exported() && types.IsInterface(o.Type()) && !slices.Contains(notStores, name) {
+	engine := p.ours[module+"/internal/engine"].Scope()
+	for _, name := range engine.Names() {
+		if o, ok := engine.Lookup(name).(*types.TypeName); ok && o.Exported() && types.IsInterface(o.Type()) && !slices.Contains(notStores, name) {
 			all = append(all, o.Type())
 		}
 	}

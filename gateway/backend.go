@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A backend is a [Bucket], with what its Forward can do besides RoundTrip. A field is nil if Forward lacks
@@ -36,14 +37,14 @@ func newBackend(b Bucket) backend {
 }
 
 // A limitedForwarder signs a request so that the store rejects it after its time limit. Every
-// unsuccessful response comes with an error, as from a [guard.Store].
+// unsuccessful response comes with an error, as from an [engine.Store].
 type limitedForwarder interface {
 	Within(*http.Request, guard.Limit) (*http.Response, error)
 }
 
 // An anonymousForwarder is a [Bucket.Forward] that can also reach its bucket without credentials.
 type anonymousForwarder interface {
-	Anonymous() (http.RoundTripper, guard.Store)
+	Anonymous() (http.RoundTripper, engine.Store)
 }
 
 // A locator is a [Bucket.Forward] that knows the URLs of its store.

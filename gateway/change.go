@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // exclusive reports whether the scope has one owner at a time, and so real deletes.
@@ -37,9 +38,9 @@ func (g *Gateway) change(w *writer, req *request) error {
 		}
 		return forbidden(
 			"%s changes the bucket, or an object without writing it, which no fencing token covers. %s",
-			req.op.name, g.hint(guard.Cure{Kind: guard.CureAllowBucketChanges}))
-	case guard.IsOwn(req.key):
-		return forbidden("keys under %s are reserved for s3fence", guard.OwnPrefix)
+			req.op.name, g.hint(guard.Cure{Kind: engine.CureAllowBucketChanges}))
+	case engine.IsOwn(req.key):
+		return forbidden("keys under %s are reserved for s3fence", engine.OwnPrefix)
 	case req.Header[copySource] != nil: // the program may mean a copy
 		return unsupported(req, "x-amz-copy-source")
 	}
@@ -65,18 +66,18 @@ func (g *Gateway) change(w *writer, req *request) error {
 		return err
 	}
 	var answer *http.Response
-	_, err = g.write(req, write{key: req.key, do: func(ctx context.Context, a attempt) (guard.Result, error) {
+	_, err = g.write(req, write{key: req.key, do: func(ctx context.Context, a attempt) (engine.Result, error) {
 		defer g.calls.NoteChange()
-		return guard.Result{}, req.backend.Guard.ChangeWith(ctx, a.tok, req.key, func(ctx context.Context, l guard.Limit) error {
+		return engine.Result{}, req.backend.Guard.ChangeWith(ctx, a.tok, req.key, func(ctx context.Context, l guard.Limit) error {
 			r, err := req.forwarded(ctx, req.Method, body)
 			if err == nil {
 				answer, err = req.backend.limited.Within(r, l) //nolint:bodyclose // its body is in memory
 			}
 			return err
-		}, guard.ChangeOptions{Overtake: true})
+		}, engine.ChangeOptions{Overtake: true})
 	}})
 	// If the store rejected the request, pass on its response, which has the specific error code.
-	if rejected := answer != nil && errors.Is(err, guard.ErrRejected) && guard.ReasonOf(err) == ""; err != nil && !rejected {
+	if rejected := answer != nil && errors.Is(err, engine.ErrRejected) && engine.ReasonOf(err) == ""; err != nil && !rejected {
 		return err
 	}
 	return w.answer(answer, false)

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A changedStore notes how each request was forwarded to it, and accepts it once its failures are used up.
@@ -27,10 +27,10 @@ type storeFailure struct {
 }
 
 func (s *changedStore) RoundTrip(r *http.Request) (*http.Response, error) {
-	return s.Within(r, guard.Limit{})
+	return s.Within(r, engine.Limit{})
 }
 
-func (s *changedStore) Within(r *http.Request, l guard.Limit) (*http.Response, error) {
+func (s *changedStore) Within(r *http.Request, l engine.Limit) (*http.Response, error) {
 	body, _ := io.ReadAll(r.Body)
 	s.sent = append(s.sent, fmt.Sprintf("%s %s, limited: %v", r.URL.Path, body, !l.IsZero()))
 	f := storeFailure{status: http.StatusOK}
@@ -102,12 +102,12 @@ func TestKeyThatBeginsWithASlashIsForwarded(t *testing.T) {
 
 // A store that reads keys as paths would change an object of the exclusive scope, without its permit.
 func TestChangeOfAKeyThatLeadsElsewhereIsNotForwarded(t *testing.T) {
-	readsPaths := func(context.Context) (guard.Profile, error) {
-		return guard.Profile{Pass: true, KeysArePaths: true}, nil
+	readsPaths := func(context.Context) (engine.Profile, error) {
+		return engine.Profile{Pass: true, KeysArePaths: true}, nil
 	}
 	withHandlerFixture(t, func(g *handlerFixture) {
 		store := &changedStore{}
-		g.o.Buckets["data"] = Bucket{Guard: guard.New(g.o.Buckets["data"].Guard.Store(), &guard.Options{Profile: readsPaths}), Forward: store}
+		g.o.Buckets["data"] = Bucket{Guard: engine.New(g.o.Buckets["data"].Guard.Store(), &engine.Options{Profile: readsPaths}), Forward: store}
 		g.o.AllowBucketChanges = true
 		if answer := g.put("/shared/../own/old?tagging"); !strings.HasPrefix(answer, "400 ") || len(store.sent) > 0 {
 			g.t.Errorf("%s after sending %q", answer, store.sent)
@@ -118,14 +118,14 @@ func TestChangeOfAKeyThatLeadsElsewhereIsNotForwarded(t *testing.T) {
 // The client gets the store's own answer only if that is the whole truth.
 func TestAnswerToAFailedChange(t *testing.T) {
 	withHandlerFixture(t, func(g *handlerFixture) {
-		rejected := storeFailure{http.StatusBadRequest, guard.ErrRejected}
+		rejected := storeFailure{http.StatusBadRequest, engine.ErrRejected}
 		for _, c := range []struct {
 			want     string
 			failures []storeFailure
 		}{
 			{"400 the store's", []storeFailure{rejected}},
-			{"400 InvalidRequest", []storeFailure{{err: guard.ErrRejected}}},
-			{"403 AccessDenied", []storeFailure{{http.StatusForbidden, guard.ErrDenied}}},
+			{"400 InvalidRequest", []storeFailure{{err: engine.ErrRejected}}},
+			{"403 AccessDenied", []storeFailure{{http.StatusForbidden, engine.ErrDenied}}},
 			{"500 InternalError", []storeFailure{{err: errors.New("no answer")}, rejected}},
 		} {
 			g.forwardTo(&changedStore{failures: c.failures})
@@ -149,7 +149,7 @@ func TestRetryAfterAChangeWritesAgain(t *testing.T) {
 		for _, path := range []string{"/own/k", "/shared/k"} {
 			g.put(path, ofCall("put", 1)...)
 			g.put(path + "?tagging")
-			if answer := g.put(path, ofCall("put", 2)...); g.event.Outcome != guard.Replaced {
+			if answer := g.put(path, ofCall("put", 2)...); g.event.Outcome != engine.Replaced {
 				g.t.Errorf("%s: %s, %+v", path, answer, g.event)
 			}
 		}
@@ -170,8 +170,8 @@ func TestChangeDoesNotWaitForALostRequest(t *testing.T) {
 // Outside an exclusive scope, allowing bucket changes would not help.
 func TestHintForAChangeOutsideTheScope(t *testing.T) {
 	withHandlerFixture(t, func(g *handlerFixture) {
-		g.o.Hint = func(c guard.Cure) string { return string(c.Kind) }
-		for key, want := range map[string]guard.CureKind{"own/old": guard.CureAllowBucketChanges, "other": guard.CureServe} {
+		g.o.Hint = func(c engine.Cure) string { return string(c.Kind) }
+		for key, want := range map[string]engine.CureKind{"own/old": engine.CureAllowBucketChanges, "other": engine.CureServe} {
 			said := g.expect("403 AccessDenied", "POST /data/"+key+"?restore", "").Body.String()
 			if !strings.Contains(said, "Hint: "+string(want)) {
 				g.t.Errorf("%s: %s", key, said)

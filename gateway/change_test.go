@@ -16,7 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 )
 
@@ -85,7 +85,7 @@ func TestAbortDeletesNoObject(t *testing.T) {
 
 func TestChangesSpareTheScopeFence(t *testing.T) {
 	o := localFixture(t).owner(t, allowChanges)
-	path := "/" + guard.ScopeFenceKey("", o.token.Scope()) + "?tagging"
+	path := "/" + engine.ScopeFenceKey("", o.token.Scope()) + "?tagging"
 	if status, said := o.ask(t, "PUT", path, "<Tagging><TagSet><Tag><Key>expire</Key><Value>yes</Value></Tag></TagSet></Tagging>"); status != 403 {
 		t.Errorf("%d %s, want 403", status, said)
 	}
@@ -131,11 +131,11 @@ func TestNoArchiveIsUnpacked(t *testing.T) {
 	})
 	t.Run("a copy", func(t *testing.T) {
 		w, _, o := fencedOutAndNewer(t)
-		up, err := w.store.CreateUpload(t.Context(), "a.tar", guard.UploadRequest{Headers: guard.Headers{Metadata: map[string]string{extract: "true"}}})
+		up, err := w.store.CreateUpload(t.Context(), "a.tar", engine.UploadRequest{Headers: engine.Headers{Metadata: map[string]string{extract: "true"}}})
 		must(t, err)
-		part, err := w.store.UploadPart(t.Context(), up, 1, guard.Bytes([]byte(archive.String())))
+		part, err := w.store.UploadPart(t.Context(), up, 1, engine.Bytes([]byte(archive.String())))
 		must(t, err)
-		must(t, ok(w.store.CompleteUpload(t.Context(), up, guard.CompleteRequest{Condition: guard.IfAbsent(), Parts: []guard.Part{part}})))
+		must(t, ok(w.store.CompleteUpload(t.Context(), up, engine.CompleteRequest{Condition: engine.IfAbsent(), Parts: []engine.Part{part}})))
 		err = o.copy("a.tar", "b.tar")
 		o.holds("k", "newer")
 		refused(t, err, "InvalidArgument", extract)

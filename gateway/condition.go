@@ -7,6 +7,7 @@ import (
 
 	"github.com/s3fence/s3fence/gateway/internal/calls"
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
@@ -29,12 +30,12 @@ func (p precondition) direct() bool {
 // resolve returns a precondition that the Guard supports. If it does not support p, resolve
 // evaluates p against the current object and, if p holds, returns the condition that the object
 // is unchanged.
-func (p precondition) resolve(ctx context.Context, gd *guard.Guard, key string) (precondition, error) {
+func (p precondition) resolve(ctx context.Context, gd *engine.Guard, key string) (precondition, error) {
 	if p.direct() {
 		return p, nil
 	}
 	info, err := gd.Stat(ctx, key)
-	if err == nil && tombstone.IsText(info.Metadata[guard.RecordKey]) {
+	if err == nil && tombstone.IsText(info.Metadata[engine.RecordKey]) {
 		err = guard.ErrNotFound
 	}
 	switch {

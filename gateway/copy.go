@@ -17,6 +17,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/rules"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
@@ -41,7 +42,7 @@ func (g *Gateway) copyObject(w *writer, req *request) error {
 	if err != nil {
 		return err
 	}
-	var c guard.CopyOptions
+	var c engine.CopyOptions
 	if c.ReplaceHeaders, err = req.directive("X-Amz-Metadata-Directive"); err != nil {
 		return err
 	}
@@ -53,7 +54,7 @@ func (g *Gateway) copyObject(w *writer, req *request) error {
 	tagsDenied := false
 	if !c.ReplaceTags {
 		reads.Go(g.recovering(req.Context(), func() error {
-			err := src.read(req.Context(), func(from guard.Store) (err error) {
+			err := src.read(req.Context(), func(from engine.Store) (err error) {
 				o.Tags, err = from.Tags(req.Context(), src.key, src.version)
 				return err
 			})
@@ -64,14 +65,14 @@ func (g *Gateway) copyObject(w *writer, req *request) error {
 			return err
 		}))
 	}
-	obj, r, err := src.open(req.Context(), guard.ReadOptions{VersionID: src.version})
+	obj, r, err := src.open(req.Context(), engine.ReadOptions{VersionID: src.version})
 	if err == nil {
 		defer r.Close()
 	}
 	tagsErr := reads.Wait()
 	toItself := err == nil && src.name == req.bucket && src.key == req.key && src.version == ""
 	if toItself && g.isOwnResult(req, obj) {
-		wrote(w.Header(), guard.Result{VersionID: obj.VersionID, SSE: obj.SSE}, o.SSE)
+		wrote(w.Header(), engine.Result{VersionID: obj.VersionID, SSE: obj.SSE}, o.SSE)
 		w.xml(http.StatusOK, xmlCopied{LastModified: obj.LastModified.UTC().Format(timeFormat), ETag: s3text.Quote(obj.ETag)}, false)
 		return nil
 	}
@@ -100,7 +101,7 @@ func (g *Gateway) copyObject(w *writer, req *request) error {
 	if !small && src.name != req.bucket { // otherwise Guard.Copy does it
 		err := src.bucket.Guard.CarryMD5(req.Context(), obj, &o)
 		// Only the destination's profile is available, but the source is usually on the same store.
-		if o.KnownMD5 != "" && o.KnownMD5 != obj.Metadata[guard.MD5Key] && rules.LooksRandom(obj.ETag) {
+		if o.KnownMD5 != "" && o.KnownMD5 != obj.Metadata[engine.MD5Key] && rules.LooksRandom(obj.ETag) {
 			o.KnownMD5 = ""
 			_ = req.backend.Guard.CheckStore(req.Context(), false) // reads the profile; the write reports one that is unusable
 			err = req.backend.Guard.CarryMD5(req.Context(), obj, &o)
@@ -109,9 +110,9 @@ func (g *Gateway) copyObject(w *writer, req *request) error {
 			return err
 		}
 	}
-	source := digest(obj.ETag, obj.VersionID, obj.Metadata[guard.RecordKey], o.Headers, o.Tags)
+	source := digest(obj.ETag, obj.VersionID, obj.Metadata[engine.RecordKey], o.Headers, o.Tags)
 	return w.slowly(g, req, func() (_ any, err error) {
-		var res guard.Result
+		var res engine.Result
 		if src.name != req.bucket || small {
 			body := sourceReader{&exactReader{r: r, size: obj.Size}}
 			res, err = g.putContent(req, &content{Reader: body, size: obj.Size, needsMD5: small, digest: func() string { return source }}, o)
@@ -119,9 +120,9 @@ func (g *Gateway) copyObject(w *writer, req *request) error {
 			_ = r.Close()
 			res, err = g.write(req, write{
 				key: req.key, precondition: req.precondition(), content: source,
-				do: func(ctx context.Context, a attempt) (guard.Result, error) {
-					from := guard.CopyFrom{Key: src.key, VersionID: src.version, ETag: obj.ETag}
-					return req.backend.Guard.Copy(ctx, a.tok, req.key, from, &guard.CopyOptions{PutOptions: *a.putOptions(o), ReplaceHeaders: true, ReplaceTags: true})
+				do: func(ctx context.Context, a attempt) (engine.Result, error) {
+					from := engine.CopyFrom{Key: src.key, VersionID: src.version, ETag: obj.ETag}
+					return req.backend.Guard.Copy(ctx, a.tok, req.key, from, &engine.CopyOptions{PutOptions: *a.putOptions(o), ReplaceHeaders: true, ReplaceTags: true})
 				},
 			})
 		}
@@ -146,7 +147,7 @@ func (r sourceReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// An exactReader fails unless r has exactly size bytes. [guard.Guard.PutStream] accepts a stream of any length.
+// An exactReader fails unless r has exactly size bytes. [engine.Guard.PutStream] accepts a stream of any length.
 type exactReader struct {
 	r          io.Reader
 	size, read int64
@@ -178,7 +179,7 @@ type source struct {
 	bucket       backend
 	name         string
 	key, version string
-	object       guard.Object
+	object       engine.Object
 	// conditions are the request's headers, without aliases.
 	conditions http.Header
 }
@@ -186,7 +187,7 @@ type source struct {
 // read sends a request for the source, with the Guard's retry policy. A copy is one request for
 // the program but several for the gateway, so the program's retries alone would make it less
 // reliable than on S3.
-func (s *source) read(ctx context.Context, request func(guard.Store) error) error {
+func (s *source) read(ctx context.Context, request func(engine.Store) error) error {
 	for failures := 1; ; failures++ {
 		err := request(s.bucket.Guard.Store())
 		if err == nil || errors.Is(err, guard.ErrNotFound) || errors.Is(err, guard.ErrPreconditionFailed) {
@@ -198,17 +199,17 @@ func (s *source) read(ctx context.Context, request func(guard.Store) error) erro
 	}
 }
 
-func (s *source) get(ctx context.Context, o guard.ReadOptions) (obj guard.Object, r io.ReadCloser, err error) {
-	err = s.read(ctx, func(from guard.Store) (err error) {
+func (s *source) get(ctx context.Context, o engine.ReadOptions) (obj engine.Object, r io.ReadCloser, err error) {
+	err = s.read(ctx, func(from engine.Store) (err error) {
 		obj, r, err = from.Get(ctx, s.key, o)
 		return err
 	})
 	return obj, r, err
 }
 
-func (s *source) head(ctx context.Context) (obj guard.Object, err error) {
-	err = s.read(ctx, func(from guard.Store) (err error) {
-		obj, err = from.Head(ctx, s.key, guard.HeadOptions{VersionID: s.version})
+func (s *source) head(ctx context.Context) (obj engine.Object, err error) {
+	err = s.read(ctx, func(from engine.Store) (err error) {
+		obj, err = from.Head(ctx, s.key, engine.HeadOptions{VersionID: s.version})
 		return err
 	})
 	return obj, err
@@ -221,9 +222,9 @@ func (s *source) resolvePlus(ctx context.Context, encoded string) error {
 		return nil
 	}
 	switch obj, err := s.head(ctx); {
-	case errors.Is(err, guard.ErrNotFound), tombstone.IsText(obj.Metadata[guard.RecordKey]):
+	case errors.Is(err, guard.ErrNotFound), tombstone.IsText(obj.Metadata[engine.RecordKey]):
 	case errors.Is(err, guard.ErrDenied): // the response for a missing key, without s3:ListBucket
-	case errors.Is(err, guard.ErrRejected) && s.version != "": // the version belongs to the other key
+	case errors.Is(err, engine.ErrRejected) && s.version != "": // the version belongs to the other key
 	default:
 		return err
 	}
@@ -254,7 +255,7 @@ func (g *Gateway) source(req *request) (*source, error) {
 	if s.bucket.Guard == nil {
 		return nil, errNoGuard
 	}
-	if err := guard.CheckKey(s.key); err != nil {
+	if err := engine.CheckKey(s.key); err != nil {
 		return nil, err
 	}
 	if err := s.resolvePlus(req.Context(), text); err != nil {
@@ -263,7 +264,7 @@ func (g *Gateway) source(req *request) (*source, error) {
 	if err := g.checkOwner(req, "X-Amz-Source-Expected-Bucket-Owner", s.bucket, s.name, s.key); err != nil {
 		return nil, err
 	}
-	if guard.IsOwn(s.key) {
+	if engine.IsOwn(s.key) {
 		return nil, s3Error(http.StatusNotFound, "NoSuchKey", "there is no object %q", s.key)
 	}
 	s.conditions = req.Header.Clone()
@@ -272,14 +273,14 @@ func (g *Gateway) source(req *request) (*source, error) {
 }
 
 // found takes the result of reading the source, and checks the request's conditions against it.
-func (s *source) found(req *request, o guard.Object, err error) error {
+func (s *source) found(req *request, o engine.Object, err error) error {
 	switch {
 	case err != nil:
 		return err
-	case tombstone.IsText(o.Metadata[guard.RecordKey]):
+	case tombstone.IsText(o.Metadata[engine.RecordKey]):
 		return guard.ErrNotFound
 	case o.Size < 0:
-		return fmt.Errorf("%w: it reports no size for the object to copy", guard.ErrRejected)
+		return fmt.Errorf("%w: it reports no size for the object to copy", engine.ErrRejected)
 	case condition(s.conditions, copySource+"-", o) != http.StatusOK:
 		return s3Error(http.StatusPreconditionFailed, "PreconditionFailed", "the source of the copy does not meet the request's condition")
 	}

@@ -2,13 +2,14 @@ package gateway
 
 import (
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // copyChanges reports whether the options o justify a copy of obj onto itself. A program that moves an object
 // onto itself deletes it after the copy, so the gateway must accept no such copy that the store would reject.
-func (req *request) copyChanges(obj guard.Object, o guard.PutOptions) bool {
+func (req *request) copyChanges(obj engine.Object, o engine.PutOptions) bool {
 	if address.OnAWS(req.Context(), req.backend.Guard.Store()) { // it does not compare the values
 		return o.SSE != "" || o.StorageClass != "" || o.WebsiteRedirect != ""
 	}
@@ -19,8 +20,8 @@ func (req *request) copyChanges(obj guard.Object, o guard.PutOptions) bool {
 
 // isOwnResult reports whether an earlier attempt of the request wrote obj. The retry of a copy onto itself finds
 // that object as its source, where it may not meet the conditions that the original met.
-func (g *Gateway) isOwnResult(req *request, obj guard.Object) bool {
-	record, err := guard.ParseRecord(obj.Metadata[guard.RecordKey])
+func (g *Gateway) isOwnResult(req *request, obj engine.Object) bool {
+	record, err := engine.ParseRecord(obj.Metadata[engine.RecordKey])
 	name := req.callName(write{key: req.key, precondition: req.precondition()})
 	if err != nil || !g.calls.Repeats(name, req.number(), record.WriteID) {
 		return false

@@ -8,19 +8,19 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/rules"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/address"
 )
 
 // A taglessAWS is a store that claims to be on AWS, with a role that may not read tags.
 type taglessAWS struct {
-	guard.Store
+	engine.Store
 	*address.Origin
 }
 
 func (taglessAWS) Tags(context.Context, string, string) (map[string]string, error) {
-	return nil, guard.ErrDenied
+	return nil, engine.ErrDenied
 }
 
 // AWS accepts any storage class as a change, and hides whether an object has tags.

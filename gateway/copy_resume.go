@@ -4,11 +4,11 @@ import (
 	"context"
 	"io"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // open is [source.get] with a reader that resumes an interrupted response.
-func (s *source) open(ctx context.Context, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (s *source) open(ctx context.Context, o engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	obj, body, err := s.get(ctx, o)
 	if err != nil {
 		return obj, nil, err
@@ -20,12 +20,12 @@ func (s *source) open(ctx context.Context, o guard.ReadOptions) (guard.Object, i
 	return obj, &resumingSource{ctx: ctx, source: s, rest: o, body: body}, nil
 }
 
-// A resumingSource reads the source of a copy with as many requests as necessary. [guard.GetOptions.Resume]
+// A resumingSource reads the source of a copy with as many requests as necessary. [engine.GetOptions.Resume]
 // can't do that for a version, or for an object with a damaged fence record.
 type resumingSource struct {
 	ctx      context.Context
 	source   *source
-	rest     guard.ReadOptions // the bytes that have not been read
+	rest     engine.ReadOptions // the bytes that have not been read
 	body     io.ReadCloser
 	failures int // since the last progress
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // An interruptedStore has the same text at every key, and ends each response after four bytes.
@@ -23,10 +23,10 @@ type interruptedStore struct {
 	gets     atomic.Int64
 }
 
-func (s *interruptedStore) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
-	obj, _ := s.Head(ctx, key, guard.HeadOptions{})
+func (s *interruptedStore) Get(ctx context.Context, key string, o engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
+	obj, _ := s.Head(ctx, key, engine.HeadOptions{})
 	if s.gets.Add(1) > 1 && s.replaced && o.ETag == obj.ETag {
-		return guard.Object{}, nil, guard.ErrPreconditionFailed
+		return engine.Object{}, nil, engine.ErrPreconditionFailed
 	}
 	text := s.text[o.Offset:]
 	if o.Size > 0 {
@@ -44,7 +44,7 @@ func TestCopyResumesItsSource(t *testing.T) {
 		w := localFixture(t)
 		other := &interruptedStore{missizedStore: missizedStore{Store: w.store, size: len(text)}, text: text, replaced: replaced}
 		o := w.owner(t, func(opts *gateway.Options) {
-			opts.Buckets["other"] = gateway.Bucket{Guard: guard.New(other, nil), Forward: gateway.FromStore(other)}
+			opts.Buckets["other"] = gateway.Bucket{Guard: engine.New(other, nil), Forward: gateway.FromStore(other)}
 		})
 		err := ok(o.CopyObject(t.Context(), &s3.CopyObjectInput{Bucket: o.bucket, Key: new("copy"), CopySource: new("other/source")}))
 		if replaced {

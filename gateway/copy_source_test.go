@@ -10,26 +10,26 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A missizedStore reports size for every object, but delivers sent bytes and no error.
 type missizedStore struct {
-	guard.Store
+	engine.Store
 	size, sent int
 }
 
-func (s missizedStore) Head(context.Context, string, guard.HeadOptions) (guard.Object, error) {
-	return guard.Object{ETag: `"source"`, Size: int64(s.size)}, nil
+func (s missizedStore) Head(context.Context, string, engine.HeadOptions) (engine.Object, error) {
+	return engine.Object{ETag: `"source"`, Size: int64(s.size)}, nil
 }
 
-func (s missizedStore) Get(ctx context.Context, key string, _ guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
-	obj, err := s.Head(ctx, key, guard.HeadOptions{})
+func (s missizedStore) Get(ctx context.Context, key string, _ engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
+	obj, err := s.Head(ctx, key, engine.HeadOptions{})
 	return obj, io.NopCloser(strings.NewReader(strings.Repeat("x", s.sent))), err
 }
 
 func (missizedStore) Tags(context.Context, string, string) (map[string]string, error) {
-	return nil, guard.ErrUnsupported
+	return nil, engine.ErrUnsupported
 }
 
 func TestCopyOfASourceWithAnotherLength(t *testing.T) {
@@ -39,7 +39,7 @@ func TestCopyOfASourceWithAnotherLength(t *testing.T) {
 			w := localFixture(t)
 			other := missizedStore{w.store, c.size, c.sent}
 			o := w.owner(t, func(opts *gateway.Options) {
-				opts.Buckets["other"] = gateway.Bucket{Guard: guard.New(other, nil), Forward: gateway.FromStore(other)}
+				opts.Buckets["other"] = gateway.Bucket{Guard: engine.New(other, nil), Forward: gateway.FromStore(other)}
 			})
 			err := ok(o.CopyObject(t.Context(), &s3.CopyObjectInput{Bucket: o.bucket, Key: new("copy"), CopySource: new("other/source")}))
 			if c.sent == c.size {

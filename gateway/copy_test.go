@@ -10,7 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 )
@@ -64,13 +64,13 @@ func TestCopyOntoItself(t *testing.T) {
 
 // A locatedStore reports an endpoint, and denies HEAD requests under "no+access/".
 type locatedStore struct {
-	guard.Store
+	engine.Store
 	*address.Origin
 }
 
-func (s locatedStore) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
+func (s locatedStore) Head(ctx context.Context, key string, o engine.HeadOptions) (engine.Object, error) {
 	if strings.HasPrefix(key, "no+access/") {
-		return guard.Object{}, guard.ErrDenied
+		return engine.Object{}, engine.ErrDenied
 	}
 	return s.Store.Head(ctx, key, o)
 }

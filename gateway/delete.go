@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/s3fence/s3fence/gateway/internal/calls"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 func (g *Gateway) deleteObject(w *writer, req *request) error {
@@ -46,12 +46,12 @@ func checkVersion(id string, unversioned func() (bool, error)) error {
 
 // unversioned reports whether the bucket is known never to have kept versions.
 func (req *request) unversioned() (bool, error) {
-	var s guard.Settings
+	var s engine.Settings
 	err := req.backend.Guard.Retry(req.Context(), func(ctx context.Context) (err error) {
 		s, err = req.backend.Guard.Store().Settings(ctx)
 		return err
 	})
-	return s.Versioning == guard.VersioningOff && err == nil, err
+	return s.Versioning == engine.VersioningOff && err == nil, err
 }
 
 // A deletion says whether there was an object, and the version id of its delete marker, if any.
@@ -62,8 +62,8 @@ type deletion struct {
 
 // delete deletes the object at key. As in S3, deleting a missing object succeeds.
 func (g *Gateway) delete(req *request, key, etag string) (d deletion, err error) {
-	if guard.IsOwn(key) {
-		return d, forbidden("keys under %s are reserved for s3fence", guard.OwnPrefix)
+	if engine.IsOwn(key) {
+		return d, forbidden("keys under %s are reserved for s3fence", engine.OwnPrefix)
 	}
 	_, covered := g.covering(req.bucket, key)
 	if covered {
@@ -91,8 +91,8 @@ func (g *Gateway) delete(req *request, key, etag string) (d deletion, err error)
 // deleteCovered deletes a key that one of the Gateway's scopes covers.
 func (g *Gateway) deleteCovered(req *request, key, etag string) (d deletion, err error) {
 	d.existed = true
-	_, err = g.write(req, write{key: key, precondition: precondition{match: etag}, do: func(ctx context.Context, a attempt) (guard.Result, error) {
-		res, missing, err := calls.Delete(ctx, req.backend.Guard, a.tok, key, guard.DeleteOptions{
+	_, err = g.write(req, write{key: key, precondition: precondition{match: etag}, do: func(ctx context.Context, a attempt) (engine.Result, error) {
+		res, missing, err := calls.Delete(ctx, req.backend.Guard, a.tok, key, engine.DeleteOptions{
 			Sequence: a.sequence, WriteID: a.id, IfETag: a.match, Adopt: g.o.Adopt, Overtake: true,
 		})
 		d.existed = d.existed && !missing
@@ -174,7 +174,7 @@ func (g *Gateway) deleteObjects(w *writer, req *request) error {
 		unversioned := sync.OnceValues(req.unversioned)
 		deleteNth := func(i int64) (err error) {
 			o := doc.Objects[i]
-			if err := guard.CheckKey(o.Key); err != nil { // no object has that key, so no delete is lost
+			if err := engine.CheckKey(o.Key); err != nil { // no object has that key, so no delete is lost
 				return s3Error(http.StatusBadRequest, "InvalidArgument", "%v", err)
 			}
 			if o.VersionID != "" {

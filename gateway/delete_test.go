@@ -12,7 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // TestDeleteOfDeleted: the older owner's write is on its way when the newer one deletes the key.
@@ -84,13 +84,13 @@ func TestRefusedDeletes(t *testing.T) {
 // bareListing is a store whose listings have no metadata, as on AWS. It calls listed, if set,
 // between listing and answering.
 type bareListing struct {
-	guard.Store
+	engine.Store
 	listed func()
 }
 
-func (s *bareListing) List(ctx context.Context, o guard.ListOptions) iter.Seq2[guard.Listed, error] {
-	return func(yield func(guard.Listed, error) bool) {
-		var all []guard.Listed
+func (s *bareListing) List(ctx context.Context, o engine.ListOptions) iter.Seq2[engine.Listed, error] {
+	return func(yield func(engine.Listed, error) bool) {
+		var all []engine.Listed
 		for l, err := range s.Store.List(ctx, o) {
 			if err != nil {
 				yield(l, err)
@@ -118,13 +118,13 @@ func TestRefusedDeleteOfAVersionNamesItsCure(t *testing.T) {
 
 // A throttledSettings store fails the next read of the bucket's settings, once it is armed.
 type throttledSettings struct {
-	guard.Store
+	engine.Store
 	armed atomic.Bool
 }
 
-func (s *throttledSettings) Settings(ctx context.Context) (guard.Settings, error) {
+func (s *throttledSettings) Settings(ctx context.Context) (engine.Settings, error) {
 	if s.armed.Swap(false) {
-		return guard.Settings{}, guard.ErrThrottled
+		return engine.Settings{}, engine.ErrThrottled
 	}
 	return s.Store.Settings(ctx)
 }

@@ -22,7 +22,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/lincheck"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -83,7 +83,7 @@ func TestDifferential(t *testing.T) {
 			same(fmt.Sprint("after run ", run), direct.contents(store), guarded.contents(reader))
 		}
 		if !direct.shared {
-			for l, err := range w.store.List(t.Context(), guard.ListOptions{Prefix: guard.OwnPrefix + "staging/"}) {
+			for l, err := range w.store.List(t.Context(), engine.ListOptions{Prefix: engine.OwnPrefix + "staging/"}) {
 				t.Errorf("left behind: %+v, %v", l, err)
 			}
 		}
@@ -261,7 +261,7 @@ func (p *randomProgram) copy(key string) string {
 func (p *randomProgram) begin(key string) string {
 	ctx, bodies := p.t.Context(), []string{pick(p.r, programBodies...)}
 	if p.r.IntN(8) == 0 {
-		bodies = append([]string{strings.Repeat("P", guard.MinPart)}, bodies...)
+		bodies = append([]string{strings.Repeat("P", engine.MinPart)}, bodies...)
 	}
 	up, err := p.CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{
 		Bucket: &p.bucket, Key: &key, ContentType: new("text/x-parts"), Metadata: map[string]string{"parts": "yes"}, Tagging: pick(p.r, nil, new("parts=yes")),
@@ -340,7 +340,7 @@ func (p *randomProgram) read(in *s3.GetObjectInput) string {
 	for _, tag := range tags.TagSet {
 		tagged[*tag.Key] = *tag.Value
 	}
-	maps.DeleteFunc(out.Metadata, func(name, _ string) bool { return name == guard.RecordKey })
+	maps.DeleteFunc(out.Metadata, func(name, _ string) bool { return name == engine.RecordKey })
 	return fmt.Sprintf("%d bytes %.4x %s %q %v %v", n, sum.Sum(nil), p.etag(*in.Key, out.ETag), aws.ToStringSlice([]*string{
 		out.ContentType, out.ContentRange, out.ContentEncoding, out.ContentDisposition, out.CacheControl, (*string)(&out.StorageClass), (*string)(&out.ServerSideEncryption),
 	}), out.Metadata, tagged)

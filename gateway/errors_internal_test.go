@@ -11,7 +11,7 @@ import (
 
 // SDKs retry a 500, which says that the write may have landed. Only one reason means that.
 func TestEveryReasonHasItsAnswer(t *testing.T) {
-	source, err := os.ReadFile("../guard/reason.go")
+	source, err := os.ReadFile("../internal/engine/reason.go")
 	if err != nil {
 		t.Fatal(err)
 	}

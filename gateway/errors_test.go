@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 )
 
@@ -35,7 +35,7 @@ func TestHintForOtherKeysNamesNoVariable(t *testing.T) {
 // TestSharedTokenAtExclusiveFence: the refusal is final, so no SDK may retry it.
 func TestSharedTokenAtExclusiveFence(t *testing.T) {
 	w := localFixture(t)
-	w.guard.FenceMaxAge, w.session.NoClaim = guard.EveryWrite, true
+	w.guard.FenceMaxAge, w.session.NoClaim = engine.EveryWrite, true
 	o := w.owner(t)
 	w.exclusive(t, "")
 	refused(t, o.writes("k"), "TokenNotAccepted", "exclusive")

@@ -14,7 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -31,7 +31,7 @@ func withMD5Of(body string) func(*s3.PutObjectInput) {
 // hasMD5 checks the metadata md5chksum that a reader of the store finds.
 func (w *gatewayFixture) hasMD5(t *testing.T, key, want string) {
 	t.Helper()
-	obj, err := w.store.Head(t.Context(), key, guard.HeadOptions{})
+	obj, err := w.store.Head(t.Context(), key, engine.HeadOptions{})
 	must(t, err)
 	if got := obj.Metadata["md5chksum"]; got != want {
 		t.Errorf("%s has md5chksum %q, want %q", key, got, want)
@@ -51,7 +51,7 @@ func TestObjectInPartsKeepsItsMD5(t *testing.T) {
 	encrypted := kmsFixture(t, m)
 	o := w.owner(t, func(o *gateway.Options) {
 		for _, b := range []*gatewayFixture{other, encrypted} {
-			o.Buckets[b.bucket] = gateway.Bucket{Guard: guard.New(b.store, nil), Forward: b.forward, ReadOnly: true}
+			o.Buckets[b.bucket] = gateway.Bucket{Guard: engine.New(b.store, nil), Forward: b.forward, ReadOnly: true}
 		}
 	})
 	for _, size := range []int{6<<20 - 1, 6 << 20, 8<<20 + 1} {
@@ -71,7 +71,7 @@ func TestObjectInPartsKeepsItsMD5(t *testing.T) {
 			from.plain(t, key, body)
 			must(t, o.copyWith(from.bucket+"/"+key, "copy", nil))
 			w.hasMD5(t, "copy", want)
-			must(t, ok(o.guard.Copy(t.Context(), o.token, key+from.bucket, guard.CopyFrom{Key: key, Store: from.store}, nil)))
+			must(t, ok(o.guard.Copy(t.Context(), o.token, key+from.bucket, engine.CopyFrom{Key: key, Store: from.store}, nil)))
 			w.hasMD5(t, key+from.bucket, want)
 		}
 		must(t, ok(o.guard.Adopt(t.Context(), o.token, key, nil)))
@@ -94,10 +94,10 @@ func TestUniqueETagIsNoMD5(t *testing.T) {
 	md5s, err := localstack.Open(t.TempDir(), &localstack.Options{MD5ETags: true})
 	must(t, err)
 	defer md5s.Close()
-	for _, store := range []guard.Store{localFixture(t).store, md5s.Store("fast--use1-az4--x-s3")} {
-		g := guard.New(store, nil)
-		var o guard.PutOptions
-		if err := g.CarryMD5(t.Context(), guard.Object{ETag: strings.Repeat("a", 32)}, &o); o.KnownMD5 != "" || err != nil {
+	for _, store := range []engine.Store{localFixture(t).store, md5s.Store("fast--use1-az4--x-s3")} {
+		g := engine.New(store, nil)
+		var o engine.PutOptions
+		if err := g.CarryMD5(t.Context(), engine.Object{ETag: strings.Repeat("a", 32)}, &o); o.KnownMD5 != "" || err != nil {
 			t.Errorf("%s: %q, %v", store.URL(""), o.KnownMD5, err)
 		}
 	}
@@ -111,18 +111,18 @@ func TestRandomETagInAnotherBucketIsNoMD5(t *testing.T) {
 	body := strings.Repeat("A", 8<<20) + "93" // its MD5 has the form of a UUID, and the gateway does not hash so large a body
 	source := &gatewayFixture{store: l.Store("source")}
 	source.plain(t, "k", body)
-	from := guard.New(source.store, &guard.Options{Profile: func(context.Context) (guard.Profile, error) {
+	from := engine.New(source.store, &engine.Options{Profile: func(context.Context) (engine.Profile, error) {
 		t.Error("the source's profile was requested, which may write to its bucket")
-		return guard.Profile{Pass: true}, nil
+		return engine.Profile{Pass: true}, nil
 	}})
-	for kind, want := range map[guard.ETagKind]string{guard.ETagUnique: "", guard.ETagRepeatable: md5Of(body)} {
+	for kind, want := range map[engine.ETagKind]string{engine.ETagUnique: "", engine.ETagRepeatable: md5Of(body)} {
 		store := l.Store(string(kind))
 		w := &gatewayFixture{store: store, bucket: string(kind), forward: gateway.FromStore(store), issuer: openLocal(t)}
-		w.profile = func(context.Context) (guard.Profile, error) {
-			return guard.Profile{Pass: true, TimeLimited: true, UniqueETags: kind == guard.ETagUnique}, nil
+		w.profile = func(context.Context) (engine.Profile, error) {
+			return engine.Profile{Pass: true, TimeLimited: true, UniqueETags: kind == engine.ETagUnique}, nil
 		}
 		o := w.owner(t, func(o *gateway.Options) {
-			unused := guard.New(store, &guard.Options{Profile: w.profile}) // it has not read the profile yet
+			unused := engine.New(store, &engine.Options{Profile: w.profile}) // it has not read the profile yet
 			o.Buckets[w.bucket] = gateway.Bucket{Guard: unused, Forward: w.forward}
 			o.Buckets["source"] = gateway.Bucket{Guard: from, Forward: gateway.FromStore(source.store), ReadOnly: true}
 		})
@@ -143,7 +143,7 @@ func TestMD5CarriedOverToNewBytes(t *testing.T) {
 			o := w.owner(t)
 			carried := map[string]string{"md5chksum": md5Of("old bytes")}
 			carry := func(in *s3.PutObjectInput) { in.Metadata = carried }
-			options := guard.PutOptions{Headers: guard.Headers{Metadata: carried}}
+			options := engine.PutOptions{Headers: engine.Headers{Metadata: carried}}
 			for _, size := range []int{0, 1, 8<<20 + 1} {
 				body := strings.Repeat("B", size)
 				source := fmt.Sprint("source ", size)
@@ -155,14 +155,16 @@ func TestMD5CarriedOverToNewBytes(t *testing.T) {
 					"upload": func(key string) error {
 						return o.inOnePart(key, body, func(in *s3.CreateMultipartUploadInput) { in.Metadata = carried })
 					},
-					"Guard.Put": func(key string) error { return ok(o.guard.Put(ctx, o.token, key, guard.Bytes([]byte(body)), &options)) },
+					"Guard.Put": func(key string) error {
+						return ok(o.guard.Put(ctx, o.token, key, engine.Bytes([]byte(body)), &options))
+					},
 					"Guard.Edit": func(key string) error {
-						edit := func(context.Context, *guard.Editing) ([]byte, error) { return []byte(body), nil }
-						return ok(o.guard.Edit(ctx, o.token, key, edit, &guard.EditOptions{PutOptions: options}))
+						edit := func(context.Context, *engine.Editing) ([]byte, error) { return []byte(body), nil }
+						return ok(o.guard.Edit(ctx, o.token, key, edit, &engine.EditOptions{PutOptions: options}))
 					},
 					"Guard.Copy": func(key string) error {
-						from := guard.CopyFrom{Key: source, Store: w.store}
-						return ok(o.guard.Copy(ctx, o.token, key, from, &guard.CopyOptions{PutOptions: options, ReplaceHeaders: true}))
+						from := engine.CopyFrom{Key: source, Store: w.store}
+						return ok(o.guard.Copy(ctx, o.token, key, from, &engine.CopyOptions{PutOptions: options, ReplaceHeaders: true}))
 					},
 				} {
 					key := fmt.Sprint(way, " of ", size)
@@ -179,7 +181,7 @@ func TestMD5CarriedOverToNewBytes(t *testing.T) {
 			if carried["md5chksum"] != md5Of("old bytes") {
 				t.Error("the caller's map was changed")
 			}
-			for l := range w.store.List(ctx, guard.ListOptions{Prefix: ".s3fence/staging/"}) {
+			for l := range w.store.List(ctx, engine.ListOptions{Prefix: ".s3fence/staging/"}) {
 				t.Errorf("%s stays", l.Key)
 			}
 		})
@@ -190,14 +192,14 @@ func TestCopyWithNewMetadataInheritsNoWrongMD5(t *testing.T) {
 	w := localFixture(t).exclusive(t, "")
 	o := w.owner(t)
 	body := strings.Repeat("C", 6<<20)
-	must(t, ok(o.guard.Put(t.Context(), o.token, "wrong", guard.Bytes([]byte(body)), &guard.PutOptions{KnownMD5: md5Of("old bytes")})))
+	must(t, ok(o.guard.Put(t.Context(), o.token, "wrong", engine.Bytes([]byte(body)), &engine.PutOptions{KnownMD5: md5Of("old bytes")})))
 	w.hasMD5(t, "wrong", md5Of("old bytes"))
 	for name, metadata := range map[string]map[string]string{"dropped": nil, "corrected": {"md5chksum": md5Of(body)}} {
 		must(t, o.copyWith(w.bucket+"/wrong", name, metadata))
 		w.hasMD5(t, name, metadata["md5chksum"])
-		options := guard.CopyOptions{ReplaceHeaders: true}
+		options := engine.CopyOptions{ReplaceHeaders: true}
 		options.Metadata = metadata
-		must(t, ok(o.guard.Copy(t.Context(), o.token, name+" in Go", guard.CopyFrom{Key: "wrong", Store: w.store}, &options)))
+		must(t, ok(o.guard.Copy(t.Context(), o.token, name+" in Go", engine.CopyFrom{Key: "wrong", Store: w.store}, &options)))
 		w.hasMD5(t, name+" in Go", metadata["md5chksum"])
 	}
 }
@@ -206,8 +208,8 @@ func TestMD5YieldsToOtherMetadata(t *testing.T) {
 	w := localFixture(t).exclusive(t, "")
 	o := w.owner(t)
 	body := strings.Repeat("A", 6<<20)
-	full := strings.Repeat("x", guard.MaxMetadata)
-	for guard.CheckPut("scope", "k", &guard.PutOptions{Headers: guard.Headers{Metadata: map[string]string{"a": full}}}) != nil {
+	full := strings.Repeat("x", engine.MaxMetadata)
+	for engine.CheckPut("scope", "k", &engine.PutOptions{Headers: engine.Headers{Metadata: map[string]string{"a": full}}}) != nil {
 		full = full[1:]
 	}
 	for _, c := range []struct {
@@ -226,12 +228,12 @@ func TestMD5YieldsToOtherMetadata(t *testing.T) {
 
 // countedReads is a store that counts the bytes which are downloaded from it, and the uploads that are staged.
 type countedReads struct {
-	guard.Store
-	guard.LimitedDeleter
+	engine.Store
+	engine.LimitedDeleter
 	bytes, staged atomic.Int64
 }
 
-func (s *countedReads) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (s *countedReads) Get(ctx context.Context, key string, o engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	obj, r, err := s.Store.Get(ctx, key, o)
 	if err != nil {
 		return obj, r, err
@@ -247,8 +249,8 @@ func (s *countedReads) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func (s *countedReads) CreateUpload(ctx context.Context, key string, req guard.UploadRequest) (guard.Upload, error) {
-	if guard.IsOwn(key) {
+func (s *countedReads) CreateUpload(ctx context.Context, key string, req engine.UploadRequest) (engine.Upload, error) {
+	if engine.IsOwn(key) {
 		s.staged.Add(1)
 	}
 	return s.Store.CreateUpload(ctx, key, req)
@@ -256,7 +258,7 @@ func (s *countedReads) CreateUpload(ctx context.Context, key string, req guard.U
 
 func TestNoObjectIsDownloadedForItsMD5(t *testing.T) {
 	w := localFixture(t).exclusive(t, "")
-	store := &countedReads{Store: w.store, LimitedDeleter: w.store.(guard.LimitedDeleter)}
+	store := &countedReads{Store: w.store, LimitedDeleter: w.store.(engine.LimitedDeleter)}
 	w.store = store
 	o := w.owner(t)
 	body := strings.Repeat("A", 8<<20+1)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/owned"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
@@ -16,7 +17,7 @@ import (
 // checkFolders makes a write fail loudly if it leaves objects that no listing shows. A program
 // that deletes the file a and writes a/b expects to find a/b, but MinIO lists nothing below the
 // tombstone. It takes one HEAD for each parent prefix that this Gateway has not written to yet.
-func (g *Gateway) checkFolders(ctx context.Context, req *request, wrote guard.Result) error {
+func (g *Gateway) checkFolders(ctx context.Context, req *request, wrote engine.Result) error {
 	bucket := req.bucket
 	key := wrote.Key
 	if wrote.Record.State == guard.Deleted {
@@ -51,8 +52,8 @@ func (g *Gateway) checkFolders(ctx context.Context, req *request, wrote guard.Re
 // permission above its prefix.
 func (g *Gateway) checkFolder(ctx context.Context, bucket, name string) error {
 	gd := g.o.Buckets[bucket].Guard
-	obj, err := gd.Store().Head(ctx, name, guard.HeadOptions{})
-	if err == nil && tombstone.IsText(obj.Metadata[guard.RecordKey]) {
+	obj, err := gd.Store().Head(ctx, name, engine.HeadOptions{})
+	if err == nil && tombstone.IsText(obj.Metadata[engine.RecordKey]) {
 		if err = gd.CheckListed(ctx, name); errors.Is(err, guard.ErrUnsupported) {
 			g.folders.put(bucket+"/"+name, false)
 			return s3Error(http.StatusConflict, "FolderNotListed", "the write succeeded, but %v", err)

@@ -29,7 +29,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
@@ -42,14 +42,14 @@ import (
 
 // A holdingStore calls before, if it is set, ahead of the next completion of an upload.
 type holdingStore struct {
-	guard.Store
-	guard.LimitedDeleter
+	engine.Store
+	engine.LimitedDeleter
 	before atomic.Pointer[func()]
 }
 
 func (s *holdingStore) hold(before func()) { s.before.Store(&before) }
 
-func (s *holdingStore) CompleteUpload(ctx context.Context, up guard.Upload, req guard.CompleteRequest) (guard.PutResult, error) {
+func (s *holdingStore) CompleteUpload(ctx context.Context, up engine.Upload, req engine.CompleteRequest) (engine.PutResult, error) {
 	if before := s.before.Swap(nil); before != nil {
 		(*before)()
 	}
@@ -58,12 +58,12 @@ func (s *holdingStore) CompleteUpload(ctx context.Context, up guard.Upload, req 
 
 // holding prepares an exclusive fixture for [gatewayFixture.handOver].
 func (w *gatewayFixture) holding() {
-	s := &holdingStore{Store: w.store, LimitedDeleter: w.store.(guard.LimitedDeleter)}
+	s := &holdingStore{Store: w.store, LimitedDeleter: w.store.(engine.LimitedDeleter)}
 	w.store, w.guard.NoWait = s, false
-	if streamer, ok := s.Store.(guard.PartStreamer); ok {
+	if streamer, ok := s.Store.(engine.PartStreamer); ok {
 		w.store = struct {
 			*holdingStore
-			guard.PartStreamer
+			engine.PartStreamer
 		}{s, streamer}
 	}
 }
@@ -88,12 +88,12 @@ func (w *gatewayFixture) handOver(t *testing.T, key string, upload func() error,
 		t.Fatalf("nothing was completed: %v", err)
 	}
 	var announced time.Time
-	w.guard.Waiting = func(wait guard.Waiting) {
+	w.guard.Waiting = func(wait engine.Waiting) {
 		announced = time.Now().Add(wait.For)
 		close(waits)
 	}
 	claim()
-	if _, err := w.store.Head(t.Context(), key, guard.HeadOptions{}); err != nil {
+	if _, err := w.store.Head(t.Context(), key, engine.HeadOptions{}); err != nil {
 		t.Errorf("the newer owner has started before the completion: %v", err)
 	}
 	if time.Until(announced) < 30*time.Second {
@@ -104,17 +104,17 @@ func (w *gatewayFixture) handOver(t *testing.T, key string, upload func() error,
 
 // A gatewayFixture is a store and an issuer, shared by the gateways of several owners.
 type gatewayFixture struct {
-	store   guard.Store
+	store   engine.Store
 	bucket  string
 	forward http.RoundTripper
 	issuer  *localstack.Local
-	profile guard.ProfileSource
+	profile engine.ProfileSource
 	// Settings for the next owner. Without a token it takes a fresh one.
-	guard   guard.Options
-	session guard.SessionOptions
-	token   guard.Token
+	guard   engine.Options
+	session engine.SessionOptions
+	token   engine.Token
 	// issue, if set, takes the place of the issuer.
-	issue func() (guard.Token, error)
+	issue func() (engine.Token, error)
 }
 
 var buckets atomic.Int64
@@ -161,8 +161,8 @@ func minioFixture(t testing.TB, m *servers.Server, l *localstack.Local, direct b
 		t.Fatal(err)
 	}
 	w.store, w.forward = s3store.New(c, w.bucket, nil), s3store.NewForwarder(c, w.bucket, nil)
-	w.profile = func(context.Context) (guard.Profile, error) {
-		return guard.Profile{Pass: true, TimeLimited: true, CompletesAfterChange: direct}, nil
+	w.profile = func(context.Context) (engine.Profile, error) {
+		return engine.Profile{Pass: true, TimeLimited: true, CompletesAfterChange: direct}, nil
 	}
 	return w
 }
@@ -187,11 +187,11 @@ type owner struct {
 	sender  *http.Client // of raw requests, if not the default
 	t       testing.TB
 	gateway *gateway.Gateway
-	guard   *guard.Guard
+	guard   *engine.Guard
 	server  *httptest.Server
 	url     string
 	key     gateway.Key
-	token   guard.Token
+	token   engine.Token
 	bucket  *string
 	// attempts counts the requests of a client that loses answers.
 	attempts atomic.Int64
@@ -521,20 +521,20 @@ func untilTestEnds(t *testing.T, store *s3store.MinIOStore) *endingStore {
 	return s
 }
 
-func (s *endingStore) Put(ctx context.Context, key string, r guard.PutRequest) (guard.PutResult, error) {
+func (s *endingStore) Put(ctx context.Context, key string, r engine.PutRequest) (engine.PutResult, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if s.ended {
-		return guard.PutResult{}, guard.ErrDenied
+		return engine.PutResult{}, engine.ErrDenied
 	}
 	return s.MinIOStore.Put(ctx, key, r)
 }
 
-func (s *endingStore) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (s *endingStore) Get(ctx context.Context, key string, o engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if s.ended {
-		return guard.Object{}, nil, guard.ErrDenied
+		return engine.Object{}, nil, engine.ErrDenied
 	}
 	return s.MinIOStore.Get(ctx, key, o)
 }
@@ -591,20 +591,20 @@ func ok[T any](_ T, err error) error { return err }
 
 // A meddling store lets a test act around the next PUT of the key "k".
 type meddling struct {
-	guard.Store
-	guard.LimitedDeleter
+	engine.Store
+	engine.LimitedDeleter
 	next atomic.Pointer[func(ctx context.Context, put func() error) error]
 }
 
 func (w *gatewayFixture) meddle() *meddling {
-	m := &meddling{Store: w.store, LimitedDeleter: w.store.(guard.LimitedDeleter)}
+	m := &meddling{Store: w.store, LimitedDeleter: w.store.(engine.LimitedDeleter)}
 	w.store = m
 	return m
 }
 
 func (m *meddling) around(f func(ctx context.Context, put func() error) error) { m.next.Store(&f) }
 
-func (m *meddling) Put(ctx context.Context, key string, r guard.PutRequest) (res guard.PutResult, err error) {
+func (m *meddling) Put(ctx context.Context, key string, r engine.PutRequest) (res engine.PutResult, err error) {
 	put := func() error {
 		res, err = m.Store.Put(ctx, key, r)
 		return err
@@ -707,7 +707,7 @@ func (o *owner) deleteAll(keys ...string) (*s3.DeleteObjectsOutput, error) {
 // plain writes an object without the guard.
 func (w *gatewayFixture) plain(t testing.TB, key, body string) {
 	t.Helper()
-	_, err := w.store.Put(t.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte(body))})
+	_, err := w.store.Put(t.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte(body))})
 	must(t, err)
 }
 
@@ -715,19 +715,19 @@ func (w *gatewayFixture) plain(t testing.TB, key, body string) {
 func (w *gatewayFixture) exclusive(t testing.TB, prefix string) *gatewayFixture {
 	t.Helper()
 	if shared := w.profile; shared != nil {
-		w.profile = func(ctx context.Context) (guard.Profile, error) {
+		w.profile = func(ctx context.Context) (engine.Profile, error) {
 			p, err := shared(ctx)
 			p.LimitedWrites = true
 			return p, err
 		}
 	}
-	g, id, number := guard.New(w.store, &guard.Options{Profile: w.profile}), guard.IssuerID{1}, int64(0)
-	_, err := g.MakeExclusive(t.Context(), "scope", guard.ExclusiveOptions{Issuer: id, Owns: []string{w.store.URL(prefix)}})
+	g, id, number := engine.New(w.store, &engine.Options{Profile: w.profile}), engine.IssuerID{1}, int64(0)
+	_, err := g.MakeExclusive(t.Context(), "scope", engine.ExclusiveOptions{Issuer: id, Owns: []string{w.store.URL(prefix)}})
 	must(t, err)
 	w.guard.NoWait = true
-	w.issue = func() (guard.Token, error) {
+	w.issue = func() (engine.Token, error) {
 		number++
-		tok, err := guard.NewToken(id, "scope", number)
+		tok, err := engine.NewToken(id, "scope", number)
 		must(t, err)
 		return tok.Exclusive(g.Home())
 	}

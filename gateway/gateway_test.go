@@ -25,7 +25,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/policy"
 	"github.com/s3fence/s3fence/internal/testhelp/policytest"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -107,7 +107,7 @@ func TestObjects(t *testing.T) {
 				t.Error(err)
 			}
 			info, err := o.guard.Stat(ctx, key)
-			if err != nil || info.Record.State != guard.Deleted {
+			if err != nil || info.Record.State != engine.Deleted {
 				t.Errorf("%+v, %v", info.Record, err)
 			}
 		}
@@ -144,7 +144,7 @@ func TestStop(t *testing.T) {
 		case err := <-done:
 			t.Fatal(err)
 		}
-		if err := o.gateway.Stop(t.Context(), fmt.Errorf("%w: not renewed in time", guard.ErrLeaseLost)); err != nil {
+		if err := o.gateway.Stop(t.Context(), fmt.Errorf("%w: not renewed in time", engine.ErrLeaseLost)); err != nil {
 			t.Error(err)
 		}
 		go func() {
@@ -281,7 +281,7 @@ func TestExclusive(t *testing.T) {
 			former, o = o, w.owner(t)
 			_, err := o.deleteAll("out", "out/part", "out/_SUCCESS", "never")
 			must(t, err)
-			for l, err := range w.store.List(t.Context(), guard.ListOptions{Prefix: "out/"}) {
+			for l, err := range w.store.List(t.Context(), engine.ListOptions{Prefix: "out/"}) {
 				t.Fatalf("after the deletes: %+v, %v", l, err)
 			}
 			for _, key := range []string{"out/part", "out/_SUCCESS", "out/_SUCCESS", "out/_SUCCESS"} {
@@ -345,8 +345,8 @@ func sixteenGateways(t *testing.T) {
 	}
 	must(t, all.Wait())
 	var keys []string
-	for l, err := range w.store.List(t.Context(), guard.ListOptions{}) {
-		if must(t, err); !guard.IsOwn(l.Key) {
+	for l, err := range w.store.List(t.Context(), engine.ListOptions{}) {
+		if must(t, err); !engine.IsOwn(l.Key) {
 			keys = append(keys, l.Key)
 		}
 	}
@@ -375,7 +375,7 @@ func TestBucketsForReading(t *testing.T) {
 	w := localFixture(t)
 	open := func(_ context.Context, name string) (gateway.Bucket, error) {
 		s := w.issuer.Store(name)
-		return gateway.Bucket{Guard: guard.New(s, nil), Forward: gateway.FromStore(s)}, nil
+		return gateway.Bucket{Guard: engine.New(s, nil), Forward: gateway.FromStore(s)}, nil
 	}
 	o := w.owner(t, func(o *gateway.Options) {
 		named, _ := open(t.Context(), "named")
@@ -424,8 +424,8 @@ func TestLookupKey(t *testing.T) {
 // TestAcceptRepeatableETag: on a store with neither unique ETags nor time limits.
 func TestAcceptRepeatableETag(t *testing.T) {
 	w := minioFixture(t, serverstest.SharedMinIO(t), openLocal(t), true)
-	w.profile = func(context.Context) (guard.Profile, error) { return guard.Profile{Pass: true}, nil }
-	refused(t, w.owner(t).writes("k", "k"), "ETagCanComeBack", guard.Cure{Kind: guard.CureAcceptRepeatable}.String())
+	w.profile = func(context.Context) (engine.Profile, error) { return engine.Profile{Pass: true}, nil }
+	refused(t, w.owner(t).writes("k", "k"), "ETagCanComeBack", engine.Cure{Kind: engine.CureAcceptRepeatable}.String())
 	o := w.owner(t, func(o *gateway.Options) { o.AcceptRepeatableETag = true })
 	must(t, o.writes("k"))
 	must(t, o.inOnePart("k", "uploaded"))
@@ -509,7 +509,7 @@ func TestPolicyAllowsGateway(t *testing.T) {
 			if d := p.Denied(); len(d) > 0 {
 				t.Errorf("denied: %q", d)
 			}
-			staged := guard.RootKey("", "staging/")
+			staged := engine.RootKey("", "staging/")
 			if out, err := serverstest.S3Client(m).ListObjectsV2(context.Background(), &s3.ListObjectsV2Input{Bucket: &w.bucket, Prefix: &staged}); err != nil || len(out.Contents) > 0 {
 				t.Errorf("left: %+v, %v", out.Contents, err)
 			}

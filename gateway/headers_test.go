@@ -8,7 +8,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // TestOptionsInQuery: signers move x-amz-* headers into the query of a presigned URL.
@@ -33,7 +33,7 @@ func TestOptionsInQuery(t *testing.T) {
 		}
 		for _, key := range []string{"k", "copy"} {
 			o.holds(key, "bytes")
-			obj, err := w.store.Head(t.Context(), key, guard.HeadOptions{})
+			obj, err := w.store.Head(t.Context(), key, engine.HeadOptions{})
 			must(t, err)
 			if tags, err := w.store.Tags(t.Context(), key, ""); err != nil || tags["t"] != "1" || obj.Metadata["by"] != "me" || obj.StorageClass != "REDUCED_REDUNDANCY" {
 				t.Errorf("%s: %+v, tags %v, %v", key, obj.Headers, tags, err)
@@ -102,7 +102,7 @@ func TestExpectedBucketOwner(t *testing.T) {
 	input := w.issuer.Store("input")
 	(&gatewayFixture{store: input}).plain(t, "k", "input")
 	o := w.owner(t, func(o *gateway.Options) {
-		o.Buckets["input"] = gateway.Bucket{Guard: guard.New(input, nil), Forward: account{gateway.FromStore(input), theirs}}
+		o.Buckets["input"] = gateway.Bucket{Guard: engine.New(input, nil), Forward: account{gateway.FromStore(input), theirs}}
 	})
 	put := func(body, owner string) error {
 		return ok(o.put("k", body, func(in *s3.PutObjectInput) { in.ExpectedBucketOwner = &owner }))

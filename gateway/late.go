@@ -10,6 +10,7 @@ import (
 
 	"github.com/s3fence/s3fence/gateway/internal/calls"
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // lateness returns [guard.ErrStale] or [guard.ErrLeaseLost] if err means that the writer is no
@@ -80,7 +81,7 @@ func (g *Gateway) abandon(ctx context.Context, late error, uploads ...begunUploa
 			if err == nil {
 				err = p.Abort(ctx)
 			}
-			if errors.Is(err, guard.ErrNoUpload) {
+			if errors.Is(err, engine.ErrNoUpload) {
 				return nil
 			}
 			return err

@@ -12,7 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A bodyKeeper is an HTTP client that keeps the body of the last response.
@@ -33,9 +33,9 @@ func (k *bodyKeeper) Do(r *http.Request) (*http.Response, error) {
 func TestLateness(t *testing.T) {
 	for _, noClaim := range []bool{false, true} {
 		w := localFixture(t)
-		w.guard.FenceMaxAge, w.session.NoClaim = guard.EveryWrite, noClaim
+		w.guard.FenceMaxAge, w.session.NoClaim = engine.EveryWrite, noClaim
 		o := w.owner(t)
-		fails := func(in s3.PutObjectInput, reason guard.Reason) {
+		fails := func(in s3.PutObjectInput, reason engine.Reason) {
 			t.Helper()
 			var last bodyKeeper
 			in.Bucket, in.Key, in.Body = o.bucket, new("k"), strings.NewReader("again")
@@ -45,16 +45,16 @@ func TestLateness(t *testing.T) {
 			got, _, _ = strings.Cut(got, "</Reason>")
 			o.mu.Lock()
 			defer o.mu.Unlock()
-			if stale := o.events[len(o.events)-1].Stale; got != string(reason) || errors.Is(stale, guard.ErrStale) != (reason == guard.ErrStale) {
+			if stale := o.events[len(o.events)-1].Stale; got != string(reason) || errors.Is(stale, engine.ErrStale) != (reason == engine.ErrStale) {
 				t.Errorf("want the reason %q: Stale is %v, and the response %s", reason, stale, last.body)
 			}
 		}
 		must(t, o.send("", "first", s3.PutObjectInput{}))
 		fails(s3.PutObjectInput{IfNoneMatch: new("*")}, "")
 		must(t, w.owner(t).send("", "newer", s3.PutObjectInput{}))
-		fails(s3.PutObjectInput{}, guard.ErrStale)
-		must(t, o.gateway.Stop(t.Context(), guard.ErrLeaseLost))
-		fails(s3.PutObjectInput{}, guard.ErrLeaseLost)
+		fails(s3.PutObjectInput{}, engine.ErrStale)
+		must(t, o.gateway.Stop(t.Context(), engine.ErrLeaseLost))
+		fails(s3.PutObjectInput{}, engine.ErrLeaseLost)
 	}
 }
 
@@ -110,7 +110,7 @@ func TestLateUpload(t *testing.T) {
 // TestEveryLateWriteIsTold: the program finds the reason in its response, and the caller in its Event.
 func TestEveryLateWriteIsTold(t *testing.T) {
 	bothKinds(t, func(t *testing.T, w *gatewayFixture) {
-		w.guard.FenceMaxAge = guard.EveryWrite
+		w.guard.FenceMaxAge = engine.EveryWrite
 		o := w.owner(t)
 		must(t, o.writes("k"))
 		up := o.begin("up")
@@ -133,7 +133,7 @@ func TestEveryLateWriteIsTold(t *testing.T) {
 		} {
 			refused(t, write(), "PreconditionFailed", "stale")
 			o.mu.Lock()
-			if e := o.events[len(o.events)-1]; !errors.Is(e.Stale, guard.ErrStale) || e.Status != http.StatusPreconditionFailed || !strings.Contains(string(last.body), "<Reason>stale<") {
+			if e := o.events[len(o.events)-1]; !errors.Is(e.Stale, engine.ErrStale) || e.Status != http.StatusPreconditionFailed || !strings.Contains(string(last.body), "<Reason>stale<") {
 				t.Errorf("%s: %+v, with the response %s", name, e, last.body)
 			}
 			o.mu.Unlock()
@@ -166,13 +166,13 @@ func TestLateUploadsAreAborted(t *testing.T) {
 			refused(t, o.writes("k"), "PreconditionFailed", "stale")
 			return nil
 		}, 0},
-		"deposed":    {func(_ *gatewayFixture, o *owner) error { return o.gateway.Stop(t.Context(), guard.ErrStale) }, 0},
-		"lease lost": {func(_ *gatewayFixture, o *owner) error { return o.gateway.Stop(t.Context(), guard.ErrLeaseLost) }, 0},
+		"deposed":    {func(_ *gatewayFixture, o *owner) error { return o.gateway.Stop(t.Context(), engine.ErrStale) }, 0},
+		"lease lost": {func(_ *gatewayFixture, o *owner) error { return o.gateway.Stop(t.Context(), engine.ErrLeaseLost) }, 0},
 		"ended":      {func(_ *gatewayFixture, o *owner) error { return o.gateway.Stop(t.Context(), errors.New("done")) }, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bothKinds(t, func(t *testing.T, w *gatewayFixture) {
-				w.guard.FenceMaxAge = guard.EveryWrite
+				w.guard.FenceMaxAge = engine.EveryWrite
 				o := w.owner(t)
 				o.begin("a").part(1, "part")
 				o.begin("b")

@@ -14,7 +14,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/lincheck"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
@@ -85,10 +85,10 @@ func (s *succession) run() {
 	direct := *w
 	direct.guard.Root, direct.session.NoClaim = "unclaimed", true
 	var err error
-	direct.token, err = guard.NewToken(guard.IssuerID{1}, "reader", 1)
+	direct.token, err = engine.NewToken(engine.IssuerID{1}, "reader", 1)
 	must(t, err)
 	reader := direct.owner(t)
-	w.guard = guard.Options{Backoff: func(int) time.Duration { return time.Millisecond }}
+	w.guard = engine.Options{Backoff: func(int) time.Duration { return time.Millisecond }}
 	if s.forgets {
 		w.guard.Memory = noMemory{}
 	}
@@ -128,8 +128,8 @@ func (s *succession) run() {
 		// The longer hold outlasts the time in which both owners notice a change of the fence.
 		hold := oneOf(r, time.Duration(r.Int64N(int64(time.Second))), 2500*time.Millisecond)
 		var announced time.Time
-		w.guard.Waiting = func(wait guard.Waiting) {
-			if !guard.IsOwn(wait.Key) {
+		w.guard.Waiting = func(wait engine.Waiting) {
+			if !engine.IsOwn(wait.Key) {
 				return
 			}
 			if announced = time.Now().Add(wait.For); !outwaited {
@@ -213,7 +213,7 @@ func (s *succession) begin(w gatewayFixture, n int) tenure {
 	slow, err := faultproxy.Random(r.Uint64(), faultproxy.Weight{Weight: 5}, faultproxy.Weight{Weight: 1, Fault: faultproxy.Fault{Kind: faultproxy.Delay, Delay: 30 * time.Millisecond}})
 	must(t, err)
 	o := tenure{network: proxyTo(t, s.minio.URL, slow)}
-	fence := guard.ScopeFenceKey("", "scope")
+	fence := engine.ScopeFenceKey("", "scope")
 	for _, at := range []faultproxy.Rule{{Method: http.MethodHead, Key: s.key}, {Method: http.MethodGet, Key: fence}, {Method: http.MethodPut, Key: fence}} {
 		at.Nth, at.Fault.Kind = 1+r.IntN(3), oneOf(r, faultproxy.Reset, faultproxy.DropAnswer, faultproxy.DuplicateLater)
 		o.network.Add(at)
@@ -252,14 +252,14 @@ func (s *succession) begin(w gatewayFixture, n int) tenure {
 
 // releaseAtEnd releases g's permit while its proxy is still open. Otherwise the Guards of thousands of
 // finished histories would go on trying, and leave no time for the others.
-func releaseAtEnd(t *testing.T, g *guard.Guard) {
+func releaseAtEnd(t *testing.T, g *engine.Guard) {
 	t.Cleanup(func() { _ = g.Release(t.Context()) }) // the history is complete without it
 }
 
 // call is [history.play] for a program that uses the library.
-func (s *succession) call(g *guard.Guard, session *guard.Session, n int, r *rand.Rand) {
+func (s *succession) call(g *engine.Guard, session *engine.Session, n int, r *rand.Rand) {
 	ctx, c := s.t.Context(), call{effect: wrote, owner: n, content: oneOf(r, "A", "B", "C", "D")}
-	body, o := c.content, guard.PutOptions{}
+	body, o := c.content, engine.PutOptions{}
 	if body == "D" {
 		body = strings.Repeat(body, s.size)
 	}
@@ -272,9 +272,9 @@ func (s *succession) call(g *guard.Guard, session *guard.Session, n int, r *rand
 	case "put":
 		c.creates = r.IntN(5) == 0
 		o.CreateOnly = c.creates
-		_, err = session.Put(ctx, s.key, guard.Bytes([]byte(body)), &o)
+		_, err = session.Put(ctx, s.key, engine.Bytes([]byte(body)), &o)
 	case "upload":
-		err = session.Do(ctx, s.key, func(tok guard.Token, sequence int64) error {
+		err = session.Do(ctx, s.key, func(tok engine.Token, sequence int64) error {
 			o.Sequence = sequence
 			up, err := g.NewParts(ctx, tok, s.key, &o)
 			if err != nil {
@@ -282,7 +282,7 @@ func (s *succession) call(g *guard.Guard, session *guard.Session, n int, r *rand
 			}
 			part, err := up.SendPart(ctx, 1, strings.NewReader(body), int64(len(body)))
 			if err == nil {
-				_, err = up.Complete(ctx, []guard.Part{part}, &o)
+				_, err = up.Complete(ctx, []engine.Part{part}, &o)
 			}
 			return err
 		})
@@ -291,16 +291,16 @@ func (s *succession) call(g *guard.Guard, session *guard.Session, n int, r *rand
 		_, err = session.Delete(ctx, s.key, nil)
 	}
 	to := s.clock.Add(1)
-	refusal, refused := errors.AsType[*guard.Refusal](err)
+	refusal, refused := errors.AsType[*engine.Refusal](err)
 	switch {
 	case err == nil:
-	case refused && (refusal.MayHaveApplied || refusal.Reason == guard.ErrOutcomeUnknown):
+	case refused && (refusal.MayHaveApplied || refusal.Reason == engine.ErrOutcomeUnknown):
 		c.effect, to = mayWrite, math.MaxInt64
-	case errors.Is(err, guard.ErrStale):
+	case errors.Is(err, engine.ErrStale):
 		c.effect = overtaken
-	case errors.Is(err, guard.ErrExists):
+	case errors.Is(err, engine.ErrExists):
 		c.effect = exists
-	case errors.Is(err, guard.ErrNotFound) && c.content == "":
+	case errors.Is(err, engine.ErrNotFound) && c.content == "":
 		c.effect = read
 	default:
 		s.t.Errorf("%s by owner %d: %v", c.text, n, err)

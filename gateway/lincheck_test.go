@@ -19,7 +19,7 @@ import (
 	"github.com/aws/smithy-go"
 
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/lincheck"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -117,18 +117,18 @@ func TestLinearizable(t *testing.T) {
 		network := proxyTo(t, m.URL, faultproxy.BadNetwork(seed))
 		w := *direct
 		w.reach(t, m, network)
-		w.guard = guard.Options{Root: "unclaimed", MaxAttempts: 2 + int(seed%3), Backoff: func(int) time.Duration { return time.Millisecond }}
+		w.guard = engine.Options{Root: "unclaimed", MaxAttempts: 2 + int(seed%3), Backoff: func(int) time.Duration { return time.Millisecond }}
 		w.session.NoClaim = true
 		h := &history{key: fmt.Sprint("lin/", seed), drawn: draw(seed)}
-		w.profile = func(context.Context) (guard.Profile, error) {
-			return guard.Profile{Pass: true, TimeLimited: true, CompletesAfterChange: h.completesAfterChange}, nil
+		w.profile = func(context.Context) (engine.Profile, error) {
+			return engine.Profile{Pass: true, TimeLimited: true, CompletesAfterChange: h.completesAfterChange}, nil
 		}
 		if h.forgets {
 			w.guard.Memory = noMemory{}
 		}
 		var programs sync.WaitGroup
 		for n := 1; n <= 3; n++ {
-			tok, err := guard.NewToken(guard.IssuerID{1}, "lin", int64(n))
+			tok, err := engine.NewToken(engine.IssuerID{1}, "lin", int64(n))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -190,9 +190,9 @@ func draw(seed uint64) drawn {
 
 type noMemory struct{}
 
-func (noMemory) Recall(string) (guard.Remembered, error) { return guard.Remembered{}, nil }
+func (noMemory) Recall(string) (engine.Remembered, error) { return engine.Remembered{}, nil }
 
-func (noMemory) Remember(string, guard.Remembered) error { return nil }
+func (noMemory) Remember(string, engine.Remembered) error { return nil }
 
 // A history is the calls of all programs on one key.
 type history struct {
@@ -274,7 +274,7 @@ func (h *history) play(o *owner, n int, r *rand.Rand) {
 	c.text += ": " + err.Error()
 	if api, ok := errors.AsType[smithy.APIError](err); ok && api.ErrorCode() == "PreconditionFailed" {
 		c.effect = overtaken // no attempt of the call has landed, or ever will
-		if strings.Contains(api.ErrorMessage(), guard.ErrExists.Error()) {
+		if strings.Contains(api.ErrorMessage(), engine.ErrExists.Error()) {
 			c.effect = exists
 		}
 	} else {

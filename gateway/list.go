@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/miniolist"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
@@ -183,7 +183,7 @@ const tokenPrefix = "s3fence1."
 
 // list returns the entries of one page, and whether more follow. A page is full unless it is
 // the last. It adds to details the other fields that the store returned for them.
-func (g *Gateway) list(req *request, p page, details map[listedWrite]xmlDetails) (page []guard.Info, more bool, err error) {
+func (g *Gateway) list(req *request, p page, details map[listedWrite]xmlDetails) (page []engine.Info, more bool, err error) {
 	if p.max == 0 {
 		return nil, false, nil
 	}
@@ -192,7 +192,7 @@ func (g *Gateway) list(req *request, p page, details map[listedWrite]xmlDetails)
 			return page, more, nil
 		}
 	}
-	page, err = g.live(miniolist.WithScans(req.Context(), p.scans), req, p.prefix, guard.WalkOptions{StartAfter: p.after, Delimiter: p.delimiter}, p.max+1)
+	page, err = g.live(miniolist.WithScans(req.Context(), p.scans), req, p.prefix, engine.WalkOptions{StartAfter: p.after, Delimiter: p.delimiter}, p.max+1)
 	if len(page) > p.max {
 		page = page[:p.max]
 		more = true

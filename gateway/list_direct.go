@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -21,7 +22,7 @@ const maxListing = 64 << 20
 // it has nothing to hide, as is usual outside shared scopes. Otherwise, and after any failure, ok
 // is false. In either case it adds to details the other fields that the store returned for the
 // objects.
-func (g *Gateway) direct(req *request, p page, details map[listedWrite]xmlDetails) (entries []guard.Info, more, ok bool) {
+func (g *Gateway) direct(req *request, p page, details map[listedWrite]xmlDetails) (entries []engine.Info, more, ok bool) {
 	asked := min(p.max+1, maxPage) // MinIO may report a truncated listing after the last common prefix
 	query := req.storeQuery(p)
 	query.Set("max-keys", strconv.Itoa(asked))
@@ -48,20 +49,20 @@ func (g *Gateway) direct(req *request, p page, details map[listedWrite]xmlDetail
 	if got.StatusCode != http.StatusOK || xml.Unmarshal(got.document, &doc) != nil {
 		return nil, false, false
 	}
-	entries = make([]guard.Info, 0, len(doc.Contents)+len(doc.CommonPrefixes))
+	entries = make([]engine.Info, 0, len(doc.Contents)+len(doc.CommonPrefixes))
 	for _, c := range doc.Contents {
 		key := decoded(doc.EncodingType, c.Key)
-		o := guard.Object{ETag: c.ETag, Size: c.Size, LastModified: c.LastModified, Headers: guard.Headers{StorageClass: c.StorageClass}}
-		entries = append(entries, guard.Info{Key: key, Object: o})
+		o := engine.Object{ETag: c.ETag, Size: c.Size, LastModified: c.LastModified, Headers: guard.Headers{StorageClass: c.StorageClass}}
+		entries = append(entries, engine.Info{Key: key, Object: o})
 		details[listedWrite{key, s3text.Quote(c.ETag)}] = c.visible()
 	}
 	for _, c := range doc.CommonPrefixes {
-		entries = append(entries, guard.Info{Key: decoded(doc.EncodingType, c.Prefix), Prefix: true})
+		entries = append(entries, engine.Info{Key: decoded(doc.EncodingType, c.Prefix), Prefix: true})
 	}
 	if len(doc.CommonPrefixes) > 0 {
-		slices.SortFunc(entries, func(a, b guard.Info) int { return strings.Compare(a.Key, b.Key) })
+		slices.SortFunc(entries, func(a, b engine.Info) int { return strings.Compare(a.Key, b.Key) })
 	}
-	hides := slices.ContainsFunc(entries, func(e guard.Info) bool { return guard.IsOwn(e.Key) || e.Key <= p.after || g.doubtful(req, e) })
+	hides := slices.ContainsFunc(entries, func(e engine.Info) bool { return engine.IsOwn(e.Key) || e.Key <= p.after || g.doubtful(req, e) })
 	return entries[:min(len(entries), p.max)], doc.IsTruncated || len(entries) > p.max, !hides && (len(entries) >= asked || !doc.IsTruncated)
 }
 

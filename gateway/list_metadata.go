@@ -7,8 +7,8 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/rules"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -54,7 +54,7 @@ type listedWrite struct{ key, etag string }
 
 // addDetails lists the entries of a page once more, if the program has asked for their metadata or for optional
 // attributes. A store without that extension gives none, as it would to the program.
-func (g *Gateway) addDetails(req *request, p page, entries []guard.Info, details map[listedWrite]xmlDetails) error {
+func (g *Gateway) addDetails(req *request, p page, entries []engine.Info, details map[listedWrite]xmlDetails) error {
 	metadata := req.query.Get("metadata") == "true"
 	if (!metadata && req.Header[optionalAttributes] == nil) || len(entries) == 0 {
 		return nil

@@ -14,7 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 )
@@ -69,7 +69,7 @@ func (w *gatewayFixture) plainAll(t *testing.T, keys []string) {
 	puts.SetLimit(8)
 	for _, key := range keys {
 		puts.Go(func() error {
-			return ok(w.store.Put(t.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("x"))}))
+			return ok(w.store.Put(t.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("x"))}))
 		})
 	}
 	must(t, puts.Wait())

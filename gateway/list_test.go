@@ -11,7 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 )
@@ -22,7 +22,7 @@ var tombstoneSized = strings.Repeat("x", 200)
 func methods(p *faultproxy.Proxy) string {
 	var all []string
 	for _, r := range p.Requests() {
-		if !guard.IsOwn(r.Key) {
+		if !engine.IsOwn(r.Key) {
 			all = append(all, r.Method)
 		}
 	}
@@ -76,7 +76,7 @@ func TestBareListingOfExclusiveScope(t *testing.T) {
 	w := localFixture(t).exclusive(t, "")
 	w.plain(t, "k", tombstoneSized)
 	c := &counting{Store: &bareListing{Store: w.store}}
-	w.store = &meddling{Store: c, LimitedDeleter: w.store.(guard.LimitedDeleter)}
+	w.store = &meddling{Store: c, LimitedDeleter: w.store.(engine.LimitedDeleter)}
 	o := w.owner(t)
 	c.heads.Store(0)
 	if out, err := o.ListObjectsV2(t.Context(), &s3.ListObjectsV2Input{Bucket: o.bucket}); err != nil || len(out.Contents) != 1 || c.heads.Load() > 0 {

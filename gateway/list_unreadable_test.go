@@ -8,7 +8,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A role may list more than it may read, and the store rejects a plain HEAD of an object with SSE-C.
@@ -20,7 +20,7 @@ func TestListingShowsUnreadableObjects(t *testing.T) {
 		}
 		fmt.Fprintf(w, "<ListVersionsResult><Version><Key>secret</Key><Size>%d</Size></Version></ListVersionsResult>", len(tombstoneSized))
 	})
-	for _, cause := range []error{guard.ErrDenied, guard.ErrRejected} {
+	for _, cause := range []error{engine.ErrDenied, engine.ErrRejected} {
 		w := localFixture(t)
 		w.plain(t, "secret", tombstoneSized)
 		w.plain(t, "secrets/k", tombstoneSized)

@@ -13,6 +13,7 @@ import (
 	"github.com/s3fence/s3fence/gateway/internal/calls"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/firstpage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/miniolist"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
@@ -27,11 +28,11 @@ const (
 
 // live returns the entries under prefix that a program may see, in order: neither tombstones nor
 // common prefixes that hold only tombstones. It returns fewer than want only if there are no more.
-func (g *Gateway) live(ctx context.Context, req *request, prefix string, o guard.WalkOptions, want int) ([]guard.Info, error) {
+func (g *Gateway) live(ctx context.Context, req *request, prefix string, o engine.WalkOptions, want int) ([]engine.Info, error) {
 	if req.backend.Guard == nil {
 		return nil, errNoGuard
 	}
-	var entries []guard.Info
+	var entries []engine.Info
 	var doubtful []int // indexes into entries
 	dead := 0
 	check := func() error {
@@ -44,14 +45,14 @@ func (g *Gateway) live(ctx context.Context, req *request, prefix string, o guard
 		}
 		err := checks.Wait()
 		n := len(entries)
-		entries = slices.DeleteFunc(entries, func(e guard.Info) bool { return e.Key == "" })
+		entries = slices.DeleteFunc(entries, func(e engine.Info) bool { return e.Key == "" })
 		dead = dead + n - len(entries)
 		doubtful = nil
 		return err
 	}
 	o.Listed = true
 	for info, err := range req.backend.Guard.Walk(ctx, prefix, &o) {
-		if err != nil && guard.ReasonOf(err) != guard.ErrCorruptRecord {
+		if err != nil && engine.ReasonOf(err) != guard.ErrCorruptRecord {
 			return nil, err
 		}
 		if g.doubtful(req, info) {
@@ -70,11 +71,11 @@ func (g *Gateway) live(ctx context.Context, req *request, prefix string, o guard
 }
 
 // doubtful reports whether an entry of a listing may stand for nothing but tombstones.
-func (g *Gateway) doubtful(req *request, listed guard.Info) bool {
+func (g *Gateway) doubtful(req *request, listed engine.Info) bool {
 	if listed.Prefix {
 		s, _ := g.covering(req.bucket, listed.Key)
 		// A delimiter may also cut the name of s3fence's own prefix.
-		return (!req.backend.ReadOnly && !s.exclusive()) || strings.HasPrefix(guard.OwnPrefix, path.Base(listed.Key)) //nolint:gocritic // the key is the shorter one
+		return (!req.backend.ReadOnly && !s.exclusive()) || strings.HasPrefix(engine.OwnPrefix, path.Base(listed.Key)) //nolint:gocritic // the key is the shorter one
 	}
 	// If the listing has metadata, Walk has left the tombstones out.
 	return listed.Metadata == nil && g.mayBeTombstone(req, listed.Key, listed.Size)
@@ -83,7 +84,7 @@ func (g *Gateway) doubtful(req *request, listed guard.Info) bool {
 // mayBeTombstone reports whether an object of this size may be a tombstone. An exclusive scope
 // has none under its own prefixes, but the Gateway's prefix may be wider.
 func (g *Gateway) mayBeTombstone(req *request, key string, size int64) bool {
-	if !guard.MayBeTombstone(size) {
+	if !engine.MayBeTombstone(size) {
 		return false
 	}
 	s, _ := g.covering(req.bucket, key)
@@ -105,15 +106,15 @@ func (g *Gateway) fence(req *request, s Scope) *guard.ExclusiveScope {
 }
 
 // checkListed checks an entry of a listing. It returns the entry to show, or the zero Info for none.
-func (g *Gateway) checkListed(ctx context.Context, req *request, listed guard.Info) (guard.Info, error) {
+func (g *Gateway) checkListed(ctx context.Context, req *request, listed engine.Info) (engine.Info, error) {
 	if listed.Prefix {
 		// Walk lists ahead by its concurrency, and would otherwise request the next page.
 		ctx := miniolist.WithScans(firstpage.WithLimit(ctx, fewKeys), nil) // it is another listing
-		below, err := g.live(ctx, req, listed.Key, guard.WalkOptions{Concurrency: 1}, 1)
+		below, err := g.live(ctx, req, listed.Key, engine.WalkOptions{Concurrency: 1}, 1)
 		if (len(below) > 0 && err == nil) || unreadable(err) { // MinIO lists no prefix "."
 			return listed, nil
 		}
-		return guard.Info{}, err
+		return engine.Info{}, err
 	}
 	name := req.bucket + "\x00" + listed.Key + "\x00" + listed.ETag + "\x00" + listed.LastModified.UTC().Format(time.RFC3339Nano)
 	dead, known := g.tombs.get(name)
@@ -121,11 +122,11 @@ func (g *Gateway) checkListed(ctx context.Context, req *request, listed guard.In
 		now, err := req.backend.Guard.Stat(ctx, listed.Key)
 		switch {
 		case calls.Gone(err):
-			return guard.Info{}, nil
+			return engine.Info{}, nil
 		case unreadable(err):
 			return listed, nil
-		case err != nil && guard.ReasonOf(err) != guard.ErrCorruptRecord:
-			return guard.Info{}, err
+		case err != nil && engine.ReasonOf(err) != guard.ErrCorruptRecord:
+			return engine.Info{}, err
 		}
 		dead = tombstone.Is(now.Record)
 		if s3text.SameETag(now.ETag, listed.ETag) {
@@ -135,7 +136,7 @@ func (g *Gateway) checkListed(ctx context.Context, req *request, listed guard.In
 		}
 	}
 	if dead {
-		return guard.Info{}, nil
+		return engine.Info{}, nil
 	}
 	return listed, nil
 }
@@ -143,5 +144,5 @@ func (g *Gateway) checkListed(ctx context.Context, req *request, listed guard.In
 // unreadable reports whether the store does not let the Gateway check an entry of a listing. Such an entry is
 // shown, since a role may list more than it may read, and a HEAD of an object with SSE-C needs its key.
 func unreadable(err error) bool {
-	return errors.Is(err, guard.ErrDenied) || errors.Is(err, guard.ErrRejected)
+	return errors.Is(err, guard.ErrDenied) || errors.Is(err, engine.ErrRejected)
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -19,9 +20,9 @@ import (
 // the embedded store. It supports GetObject and HeadObject with ranges and conditions,
 // GetObjectTagging, HeadBucket, GetBucketLocation and GetBucketVersioning. Any other request
 // gets NotImplemented.
-func FromStore(s guard.Store) http.RoundTripper { return storeTransport{s} }
+func FromStore(s engine.Store) http.RoundTripper { return storeTransport{s} }
 
-type storeTransport struct{ s guard.Store }
+type storeTransport struct{ s engine.Store }
 
 // RoundTrip implements http.RoundTripper.
 func (t storeTransport) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -120,7 +121,7 @@ func (t storeTransport) tryObject(r *http.Request, key string) (*http.Response, 
 	ctx := r.Context()
 	version := r.URL.Query().Get("versionId")
 	// Resolving a range requires the size. The store is local, so this lookup costs no request.
-	o, err := t.s.Head(ctx, key, guard.HeadOptions{VersionID: version})
+	o, err := t.s.Head(ctx, key, engine.HeadOptions{VersionID: version})
 	if err != nil {
 		return nil, err
 	}
@@ -166,7 +167,7 @@ func (t storeTransport) tryObject(r *http.Request, key string) (*http.Response, 
 	if r.Method == http.MethodHead || size == 0 {
 		return resp, nil
 	}
-	read := guard.ReadOptions{VersionID: version, ETag: o.ETag}
+	read := engine.ReadOptions{VersionID: version, ETag: o.ETag}
 	if ranged {
 		read.Offset = offset
 		read.Size = size
@@ -180,7 +181,7 @@ func (t storeTransport) tryObject(r *http.Request, key string) (*http.Response, 
 
 // condition evaluates a read's conditions against the object. prefix is prepended to the
 // header names.
-func condition(h http.Header, prefix string, o guard.Object) int {
+func condition(h http.Header, prefix string, o engine.Object) int {
 	modified := o.LastModified.Truncate(time.Second)
 	after := func(name string) (is, asked bool) {
 		t, err := http.ParseTime(h.Get(prefix + name))

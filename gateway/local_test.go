@@ -11,20 +11,20 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A rewrittenStore replaces an object just before it is read, as long as it has rewrites left.
 type rewrittenStore struct {
-	guard.Store
+	engine.Store
 	rewrites atomic.Int64
 }
 
-func (s *rewrittenStore) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (s *rewrittenStore) Get(ctx context.Context, key string, o engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	if left := s.rewrites.Add(-1); left >= 0 {
-		body := guard.Bytes(fmt.Append(nil, "rewrite ", left))
-		if _, err := s.Put(ctx, key, guard.PutRequest{Condition: guard.IfMatch(o.ETag), Body: body}); err != nil {
-			return guard.Object{}, nil, err
+		body := engine.Bytes(fmt.Append(nil, "rewrite ", left))
+		if _, err := s.Put(ctx, key, engine.PutRequest{Condition: engine.IfMatch(o.ETag), Body: body}); err != nil {
+			return engine.Object{}, nil, err
 		}
 	}
 	return s.Store.Get(ctx, key, o)
@@ -36,7 +36,7 @@ func TestReadOfAnObjectThatIsBeingReplaced(t *testing.T) {
 	w.forward = gateway.FromStore(s)
 	o := w.owner(t)
 	w.plain(t, "k", "first")
-	first, err := w.store.Head(t.Context(), "k", guard.HeadOptions{})
+	first, err := w.store.Head(t.Context(), "k", engine.HeadOptions{})
 	must(t, err)
 	for _, c := range []struct {
 		rewrites int64

@@ -13,6 +13,7 @@ import (
 
 	"github.com/s3fence/s3fence/gateway/internal/wire"
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -20,7 +21,7 @@ var errOtherToken = declined(http.StatusNotFound, "NoSuchUpload", "the upload wa
 
 // parts opens the upload that the request names. Any gateway with the same token may have
 // begun it. The upload is also returned with errOtherToken, but must then not be continued.
-func (g *Gateway) parts(req *request) (*guard.Parts, error) {
+func (g *Gateway) parts(req *request) (*engine.Parts, error) {
 	s, err := g.scope(req.bucket, req.key)
 	if err != nil {
 		return nil, err
@@ -31,7 +32,7 @@ func (g *Gateway) parts(req *request) (*guard.Parts, error) {
 		return nil, declined(http.StatusNotFound, "NoSuchUpload", "%v", err)
 	}
 	// The program could have changed the id, so it must not allow more than this gateway does.
-	allowed := guard.PutOptions{Adopt: g.o.Adopt, AcceptRepeatableETag: g.o.AcceptRepeatableETag}
+	allowed := engine.PutOptions{Adopt: g.o.Adopt, AcceptRepeatableETag: g.o.AcceptRepeatableETag}
 	switch tok := s.Session.Token(); {
 	case req.changes() && p.Number() > tok.Number():
 		return nil, fmt.Errorf("%w %s: the upload was begun with %s. A newer owner has taken over: end this program",
@@ -55,7 +56,7 @@ func (g *Gateway) createUpload(w *writer, req *request) error {
 		return err
 	}
 	var id string
-	_, err = g.write(req, write{key: req.key, precondition: req.precondition(), do: func(ctx context.Context, a attempt) (guard.Result, error) {
+	_, err = g.write(req, write{key: req.key, precondition: req.precondition(), do: func(ctx context.Context, a attempt) (engine.Result, error) {
 		// An upload that goes straight to its key keeps the sequence that it began with. In a shared
 		// scope it would lose to any write or delete in between, which a staged one does not.
 		o.Stage = a.tok.Home() == ""
@@ -64,7 +65,7 @@ func (g *Gateway) createUpload(w *writer, req *request) error {
 			id = p.ID()
 			g.uploads.add(begunUpload{req.bucket, req.key, id, time.Now()})
 		}
-		return guard.Result{}, err
+		return engine.Result{}, err
 	}})
 	if err != nil {
 		return err
@@ -75,7 +76,7 @@ func (g *Gateway) createUpload(w *writer, req *request) error {
 			w.Header().Set("x-amz-checksum-type", t)
 		}
 	}
-	wrote(w.Header(), guard.Result{}, o.SSE)
+	wrote(w.Header(), engine.Result{}, o.SSE)
 	w.xml(http.StatusOK, xmlUpload{Bucket: req.bucket, Key: req.key, UploadID: id}, false)
 	return nil
 }
@@ -95,7 +96,7 @@ type xmlCompleted struct {
 }
 
 // listedParts reads the parts that a completion lists.
-func (g *Gateway) listedParts(req *request) ([]guard.Part, error) {
+func (g *Gateway) listedParts(req *request) ([]engine.Part, error) {
 	body, err := req.signed.Body(req.Request, wire.BodyOptions{OfObject: true})
 	if err != nil {
 		return nil, err
@@ -105,23 +106,23 @@ func (g *Gateway) listedParts(req *request) ([]guard.Part, error) {
 		return nil, err
 	}
 	var doc xmlComplete
-	if err := xml.Unmarshal(b, &doc); err != nil || len(doc.Parts) == 0 || len(doc.Parts) > guard.MaxParts {
-		return nil, s3Error(http.StatusBadRequest, "MalformedXML", "the document is not a list of 1 to %d parts", guard.MaxParts)
+	if err := xml.Unmarshal(b, &doc); err != nil || len(doc.Parts) == 0 || len(doc.Parts) > engine.MaxParts {
+		return nil, s3Error(http.StatusBadRequest, "MalformedXML", "the document is not a list of 1 to %d parts", engine.MaxParts)
 	}
-	parts := make([]guard.Part, len(doc.Parts))
+	parts := make([]engine.Part, len(doc.Parts))
 	for i, part := range doc.Parts {
-		if part.PartNumber < 1 || part.PartNumber > guard.MaxParts || (i > 0 && part.PartNumber <= parts[i-1].Number) {
+		if part.PartNumber < 1 || part.PartNumber > engine.MaxParts || (i > 0 && part.PartNumber <= parts[i-1].Number) {
 			return nil, s3Error(http.StatusBadRequest, "InvalidPartOrder", "the parts are not in ascending order")
 		}
-		parts[i] = guard.Part{Number: part.PartNumber, ETag: s3text.Unquote(part.ETag)}
+		parts[i] = engine.Part{Number: part.PartNumber, ETag: s3text.Unquote(part.ETag)}
 	}
 	return parts, nil
 }
 
 // completionID returns the write id of a staged upload's completion. It is derived from the parts, so that
 // any gateway can tell which parts the object consists of.
-func completionID(p *guard.Parts, parts []guard.Part) guard.WriteID {
-	// The id is stored, so the digest's input must not change with the fields of guard.Part.
+func completionID(p *engine.Parts, parts []engine.Part) guard.WriteID {
+	// The id is stored, so the digest's input must not change with the fields of engine.Part.
 	text := make([]string, len(parts))
 	for i, part := range parts {
 		text[i] = fmt.Sprintf(`guard.Part{Number:%d, ETag:%q, Size:0, Checksum:guard.Checksum{Algorithm:"", Value:""}}`, part.Number, part.ETag)
@@ -132,12 +133,12 @@ func completionID(p *guard.Parts, parts []guard.Part) guard.WriteID {
 
 // wasCompleted reports whether the object's fence record shows that the request's upload has made it.
 // After a restart, Flink repeats the completions of its last checkpoint.
-func (req *request) wasCompleted(p *guard.Parts, parts []guard.Part) bool {
+func (req *request) wasCompleted(p *engine.Parts, parts []engine.Part) bool {
 	info, err := req.backend.Guard.Stat(req.Context(), req.key)
 	if err != nil || info.Record == nil {
 		return false
 	}
-	begun, _ := guard.ParseRecord(p.Record) // OpenParts has checked it
+	begun, _ := engine.ParseRecord(p.Record) // OpenParts has checked it
 	return info.Record.WriteID == begun.WriteID || info.Record.WriteID == completionID(p, parts)
 }
 
@@ -163,13 +164,13 @@ func (g *Gateway) completeUpload(w *writer, req *request) error {
 		id := completionID(p, parts)
 		res, err := g.write(req, write{
 			key: req.key, precondition: req.precondition(), content: string(id[:]), once: true,
-			do: func(ctx context.Context, a attempt) (guard.Result, error) {
+			do: func(ctx context.Context, a attempt) (engine.Result, error) {
 				if unverified != nil && !req.wasCompleted(p, parts) { // a repeated completion writes nothing
-					return guard.Result{}, unverified
+					return engine.Result{}, unverified
 				}
 				a.id = id
-				res, err := p.Complete(ctx, parts, a.putOptions(guard.PutOptions{}))
-				if late, ok := g.abandoned.get(digest(p.ID())); ok && errors.Is(err, guard.ErrNoUpload) {
+				res, err := p.Complete(ctx, parts, a.putOptions(engine.PutOptions{}))
+				if late, ok := g.abandoned.get(digest(p.ID())); ok && errors.Is(err, engine.ErrNoUpload) {
 					err = late
 				}
 				return res, err
@@ -206,7 +207,7 @@ func (g *Gateway) abortUpload(w *writer, req *request) error {
 		return err
 	}
 	err = p.Abort(req.Context())
-	if err == nil || errors.Is(err, guard.ErrNoUpload) {
+	if err == nil || errors.Is(err, engine.ErrNoUpload) {
 		g.uploads.remove(req.query.Get("uploadId"))
 	}
 	if err != nil {

@@ -11,12 +11,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // writeAs gives the scope of shared/ the token with this number.
-func (g *handlerFixture) writeAs(number int64, o *guard.SessionOptions) {
-	tok, err := guard.NewToken(guard.IssuerID{1}, "shared", number)
+func (g *handlerFixture) writeAs(number int64, o *engine.SessionOptions) {
+	tok, err := engine.NewToken(engine.IssuerID{1}, "shared", number)
 	g.is(err, nil)
 	s := &g.o.Scopes[slices.IndexFunc(g.o.Scopes, func(s Scope) bool { return !s.exclusive() })]
 	s.Session, err = g.o.Buckets["data"].Guard.ResumeSession(g.t.Context(), tok, o)
@@ -27,7 +27,7 @@ func TestUploadIsContinuedOnlyUnderItsToken(t *testing.T) {
 	const late, unknown = "412 PreconditionFailed", "404 NoSuchUpload"
 	withHandlerFixture(t, func(g *handlerFixture) {
 		g.storeAnswers(http.StatusOK, "<ListPartsResult/>")
-		g.writeAs(2, &guard.SessionOptions{NoClaim: true})
+		g.writeAs(2, &engine.SessionOptions{NoClaim: true})
 		upload, list := g.onePartUpload("shared/k")
 		try := func(write, abort string) {
 			g.t.Helper()
@@ -37,12 +37,12 @@ func TestUploadIsContinuedOnlyUnderItsToken(t *testing.T) {
 			g.expect("200", "GET "+upload, "")
 			g.expect(abort, "DELETE "+upload, "")
 		}
-		g.writeAs(1, &guard.SessionOptions{NoClaim: true})
+		g.writeAs(1, &engine.SessionOptions{NoClaim: true})
 		try(late, late)
 		if g.uploads.list("data", "") == nil {
 			g.t.Error("the older owner has aborted it")
 		}
-		g.writeAs(3, &guard.SessionOptions{NoClaim: true})
+		g.writeAs(3, &engine.SessionOptions{NoClaim: true})
 		try(unknown, "204")
 		if left := g.uploads.list("data", ""); left != nil {
 			g.t.Errorf("still listed: %v", left)
@@ -119,7 +119,7 @@ func TestCompletionOfAnUpload(t *testing.T) {
 			first := g.Gateway
 			g.Gateway, err = New(g.o)
 			g.is(err, nil)
-			if g.expect("200", "POST "+upload, list); g.event.Outcome != guard.AlreadyApplied {
+			if g.expect("200", "POST "+upload, list); g.event.Outcome != engine.AlreadyApplied {
 				g.t.Errorf("%s again: %+v", key, g.event)
 			}
 			g.Gateway = first
@@ -159,9 +159,9 @@ func TestUploadHasAtMostTenThousandParts(t *testing.T) {
 func TestLateUploadIsAbortedAndStaysLate(t *testing.T) {
 	withHandlerFixture(t, func(g *handlerFixture) {
 		upload, list := g.onePartUpload("shared/k")
-		newer, err := guard.NewToken(guard.IssuerID{1}, "shared", 2)
+		newer, err := engine.NewToken(engine.IssuerID{1}, "shared", 2)
 		g.is(err, nil)
-		_, err = g.o.Buckets["data"].Guard.Put(g.t.Context(), newer, "shared/k", guard.Bytes([]byte("newer")), nil)
+		_, err = g.o.Buckets["data"].Guard.Put(g.t.Context(), newer, "shared/k", engine.Bytes([]byte("newer")), nil)
 		g.is(err, nil)
 		for range 2 {
 			g.expect("412 PreconditionFailed", "POST "+upload, list)
@@ -186,7 +186,7 @@ func TestPartsAreListedUnderTheProgramsNames(t *testing.T) {
 		if asked := store.got[0].URL; asked.Path != "/"+up.Key || asked.Query().Get("uploadId") != up.ID || asked.Query().Get("max-parts") != "1" {
 			g.t.Errorf("asked for %s, want %+v", asked, up)
 		}
-		store.cut = guard.ErrUnreachable
+		store.cut = engine.ErrUnreachable
 		g.expect("503 ServiceUnavailable", line, "")
 		store.err = io.EOF
 		g.expect("503 ServiceUnavailable", line, "")
@@ -233,25 +233,25 @@ func TestLocationOfACompletedUpload(t *testing.T) {
 
 // A failingAborter is a store whose aborts fail with err.
 type failingAborter struct {
-	guard.Store
+	engine.Store
 	err error
 }
 
-func (s failingAborter) AbortUpload(context.Context, guard.Upload) error { return s.err }
+func (s failingAborter) AbortUpload(context.Context, engine.Upload) error { return s.err }
 
 func TestUploadIsListedUntilItIsKnownToBeGone(t *testing.T) {
 	withHandlerFixture(t, func(g *handlerFixture) {
 		upload, _ := g.onePartUpload("own/k")
 		store := g.o.Buckets["data"].Guard.Store()
 		abort := func(failure error, want string) (listed bool) {
-			g.o.Buckets["data"] = Bucket{Guard: guard.New(failingAborter{store, failure}, nil)}
+			g.o.Buckets["data"] = Bucket{Guard: engine.New(failingAborter{store, failure}, nil)}
 			g.expect(want, "DELETE "+upload, "")
 			return g.uploads.list("data", "") != nil
 		}
-		if !abort(guard.ErrDenied, "403 AccessDenied") {
+		if !abort(engine.ErrDenied, "403 AccessDenied") {
 			g.t.Error("the upload is no longer listed after an abort that was denied")
 		}
-		if abort(guard.ErrNoUpload, "404 NoSuchUpload") {
+		if abort(engine.ErrNoUpload, "404 NoSuchUpload") {
 			g.t.Error("an upload that the store does not have is still listed")
 		}
 	})

@@ -19,7 +19,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
@@ -43,9 +43,9 @@ type shape struct {
 // scope a newer owner claims during the completion. Without -large the object has two parts.
 func TestLarge(t *testing.T) {
 	t.Parallel()
-	shapes, minio := map[string]shape{"small": {parts: 2, size: guard.MinPart}}, serverstest.SharedMinIO
+	shapes, minio := map[string]shape{"small": {parts: 2, size: engine.MinPart}}, serverstest.SharedMinIO
 	if *large {
-		shapes = map[string]shape{"sent": {parts: 11, size: 500 << 20}, "copied": {parts: guard.MaxParts, size: guard.MinPart, copy: true}}
+		shapes = map[string]shape{"sent": {parts: 11, size: 500 << 20}, "copied": {parts: engine.MaxParts, size: engine.MinPart, copy: true}}
 		minio = func(t testing.TB) *servers.Server { return serverstest.MinIO(t, &servers.MinIOOptions{Compress: true}) }
 	}
 	for name, tt := range shapes {
@@ -62,7 +62,7 @@ func (tt shape) upload(t *testing.T, w *gatewayFixture, exclusive bool) {
 	}
 	o := w.owner(t)
 	source, key := "source.zeros", "large.zeros"
-	if _, err := o.put(source, string(make([]byte, guard.MinPart))); err != nil {
+	if _, err := o.put(source, string(make([]byte, engine.MinPart))); err != nil {
 		t.Fatal(err)
 	}
 	up := o.begin(key)
@@ -177,7 +177,7 @@ func TestUpload(t *testing.T) {
 		if _, err := up.complete(one, two, three); err != nil {
 			t.Error(err)
 		}
-		for l, err := range w.store.List(t.Context(), guard.ListOptions{Prefix: ".s3fence/staging/"}) {
+		for l, err := range w.store.List(t.Context(), engine.ListOptions{Prefix: ".s3fence/staging/"}) {
 			t.Errorf("left behind: %+v, %v", l, err)
 		}
 	})
@@ -204,7 +204,7 @@ func TestUnstagedWithKMS(t *testing.T) {
 		t.Error(err)
 	}
 	for sse, staged := range map[string]bool{"": false, "aws:kms": false, "AES256": true} {
-		if p, err := o.guard.NewParts(t.Context(), o.token, "other", &guard.PutOptions{SSE: sse}); err != nil || p.Staged() != staged {
+		if p, err := o.guard.NewParts(t.Context(), o.token, "other", &engine.PutOptions{SSE: sse}); err != nil || p.Staged() != staged {
 			t.Errorf("encryption %q: %+v, %v", sse, p, err)
 		}
 	}

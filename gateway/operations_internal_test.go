@@ -7,23 +7,23 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // An olderVersionStore has every object only in the version "v".
-type olderVersionStore struct{ guard.Store }
+type olderVersionStore struct{ engine.Store }
 
-func (olderVersionStore) Head(_ context.Context, _ string, o guard.HeadOptions) (guard.Object, error) {
+func (olderVersionStore) Head(_ context.Context, _ string, o engine.HeadOptions) (engine.Object, error) {
 	if o.VersionID != "v" {
-		return guard.Object{}, guard.ErrNotFound
+		return engine.Object{}, engine.ErrNotFound
 	}
-	return guard.Object{}, nil
+	return engine.Object{}, nil
 }
 
 func TestSubresourcesOfAVersion(t *testing.T) {
 	withHandlerFixture(t, func(g *handlerFixture) {
 		g.o.AllowBucketChanges = true
-		g.o.Buckets["data"] = Bucket{Guard: guard.New(olderVersionStore{g.o.Buckets["data"].Guard.Store()}, nil)}
+		g.o.Buckets["data"] = Bucket{Guard: engine.New(olderVersionStore{g.o.Buckets["data"].Guard.Store()}, nil)}
 		g.storeAnswers(http.StatusOK, "")
 		for _, sub := range []string{"attributes", "tagging", "acl", "legal-hold", "retention", "annotation", "annotation&annotationName=a"} {
 			g.expect("404 NoSuchKey", "GET /data/shared/k?"+sub, "")
@@ -37,7 +37,7 @@ func TestSubresourcesOfAVersion(t *testing.T) {
 
 func TestDeletesAndListingsAreNotJustPassedOn(t *testing.T) {
 	withHandlerFixture(t, func(g *handlerFixture) {
-		g.storeAnswers(http.StatusOK, "<ListVersionsResult><Version><Key>"+guard.ScopeFenceKey("", "own")+"</Key></Version></ListVersionsResult>")
+		g.storeAnswers(http.StatusOK, "<ListVersionsResult><Version><Key>"+engine.ScopeFenceKey("", "own")+"</Key></Version></ListVersionsResult>")
 		g.expect("403 AccessDenied", "DELETE /data/own/old?versionId=v", "")
 		g.expect("200", "POST /data?delete", "<Delete><Object><Key>shared/old</Key></Object></Delete>")
 		for query, keys := range map[string]int{"max-keys=9": 1, "max-keys=9&list-type=2": 1, "max-keys=9&versions": 0} {
@@ -128,7 +128,7 @@ func TestCompletionThatBeatsTheAbortSucceeds(t *testing.T) {
 		upload, list := g.onePartUpload("own/k")
 		ended, cancel := context.WithCancel(g.t.Context())
 		cancel()
-		g.abandon(ended, guard.ErrStale, g.uploadsOf("")...)
+		g.abandon(ended, engine.ErrStale, g.uploadsOf("")...)
 		g.expect("200", "POST "+upload, list)
 	})
 }

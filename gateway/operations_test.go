@@ -12,7 +12,7 @@ import (
 	"github.com/aws/smithy-go"
 
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
@@ -60,13 +60,13 @@ func TestMostParts(t *testing.T) {
 	onEachStore(t, func(t *testing.T, w *gatewayFixture) {
 		up := w.owner(t).begin("k")
 		part := up.part(1, "the only one")
-		parts := make([]types.CompletedPart, guard.MaxParts+1)
+		parts := make([]types.CompletedPart, engine.MaxParts+1)
 		for i := range parts {
 			parts[i] = types.CompletedPart{PartNumber: aws.Int32(int32(i + 1)), ETag: part.ETag, ChecksumSHA256: aws.String(strings.Repeat("0", 43) + "=")}
 		}
 		_, err := up.complete(parts...)
 		refused(t, err, "MalformedXML", "1 to 10000 parts")
-		_, err = up.complete(parts[:guard.MaxParts]...)
+		_, err = up.complete(parts[:engine.MaxParts]...)
 		var api smithy.APIError
 		if !errors.As(err, &api) || api.ErrorCode() != "InvalidPart" && api.ErrorCode() != "InvalidRequest" {
 			t.Errorf("%v, want the store to miss the second part", err)

@@ -13,13 +13,13 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A panickingStore panics, while it is armed, in a HEAD of the key "bad", a read of tags and an abort.
 // Its listings have no metadata.
 type panickingStore struct {
-	guard.Store
+	engine.Store
 	armed atomic.Bool
 }
 
@@ -29,7 +29,7 @@ func (s *panickingStore) bug() {
 	}
 }
 
-func (s *panickingStore) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
+func (s *panickingStore) Head(ctx context.Context, key string, o engine.HeadOptions) (engine.Object, error) {
 	if key == "bad" {
 		s.bug()
 	}
@@ -41,13 +41,13 @@ func (s *panickingStore) Tags(ctx context.Context, key, version string) (map[str
 	return s.Store.Tags(ctx, key, version)
 }
 
-func (s *panickingStore) AbortUpload(ctx context.Context, up guard.Upload) error {
+func (s *panickingStore) AbortUpload(ctx context.Context, up engine.Upload) error {
 	s.bug()
 	return s.Store.AbortUpload(ctx, up)
 }
 
-func (s *panickingStore) List(ctx context.Context, o guard.ListOptions) iter.Seq2[guard.Listed, error] {
-	return func(yield func(guard.Listed, error) bool) {
+func (s *panickingStore) List(ctx context.Context, o engine.ListOptions) iter.Seq2[engine.Listed, error] {
+	return func(yield func(engine.Listed, error) bool) {
 		for l, err := range s.Store.List(ctx, o) {
 			l.Metadata = nil
 			if !yield(l, err) {
@@ -78,13 +78,13 @@ func TestPanicIsRecovered(t *testing.T) {
 		},
 		"abort": func(t *testing.T, o *owner) {
 			o.begin("upload")
-			must(t, o.gateway.Stop(t.Context(), guard.ErrLeaseLost))
+			must(t, o.gateway.Stop(t.Context(), engine.ErrLeaseLost))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := localFixture(t)
 			must(t, w.owner(t).writes("good", "bad", "-bad")) // listings check a tombstone with a HEAD
-			tombstone, err := w.store.Head(t.Context(), "bad", guard.HeadOptions{})
+			tombstone, err := w.store.Head(t.Context(), "bad", engine.HeadOptions{})
 			must(t, err)
 			versions := answering(t, func(w http.ResponseWriter, r *http.Request) {
 				if !r.URL.Query().Has("versions") {

@@ -12,13 +12,14 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 func (req *request) partNumber() (int, error) {
 	n, err := strconv.Atoi(req.query.Get("partNumber"))
-	if err != nil || n < 1 || n > guard.MaxParts {
-		return 0, s3Error(http.StatusBadRequest, "InvalidArgument", "the part number must be from 1 to %d", guard.MaxParts)
+	if err != nil || n < 1 || n > engine.MaxParts {
+		return 0, s3Error(http.StatusBadRequest, "InvalidArgument", "the part number must be from 1 to %d", engine.MaxParts)
 	}
 	return n, nil
 }
@@ -36,8 +37,8 @@ func (g *Gateway) uploadPart(w *writer, req *request) error {
 	if err != nil {
 		return err
 	}
-	if body.Size() > guard.MaxSinglePart {
-		return declined(http.StatusBadRequest, "EntityTooLarge", "the part is larger than %d bytes", int64(guard.MaxSinglePart))
+	if body.Size() > engine.MaxSinglePart {
+		return declined(http.StatusBadRequest, "EntityTooLarge", "the part is larger than %d bytes", int64(engine.MaxSinglePart))
 	}
 	ctx, end, err := g.begin(req.Context())
 	if err != nil {
@@ -56,7 +57,7 @@ func (g *Gateway) uploadPart(w *writer, req *request) error {
 		}
 		g.received.put(req.partName(part), receivedPart{body.Size(), body.AllChecksums()})
 		h.Set("ETag", s3text.Quote(part.ETag))
-		wrote(h, guard.Result{SSE: part.SSE}, p.SSE)
+		wrote(h, engine.Result{SSE: part.SSE}, p.SSE)
 		for algorithm, sum := range body.Checksums() {
 			h.Set("x-amz-checksum-"+strings.ToLower(algorithm), sum)
 		}
@@ -108,7 +109,7 @@ func (g *Gateway) uploadPartCopy(w *writer, req *request) error {
 	if err := src.found(req, obj, err); err != nil {
 		return err
 	}
-	from := guard.CopySource{Key: src.key, VersionID: src.version, ETag: src.object.ETag}
+	from := engine.CopySource{Key: src.key, VersionID: src.version, ETag: src.object.ETag}
 	size := src.object.Size
 	if text := req.Header.Get(copySource + "-Range"); text != "" {
 		text, ok := strings.CutPrefix(text, "bytes=")
@@ -129,7 +130,7 @@ func (g *Gateway) uploadPartCopy(w *writer, req *request) error {
 	}
 	return w.slowly(g, req, func() (any, error) {
 		defer end()
-		var part guard.Part
+		var part engine.Part
 		var err error
 		if src.name == req.bucket {
 			part, err = p.CopyPart(ctx, n, from)
@@ -145,10 +146,10 @@ func (g *Gateway) uploadPartCopy(w *writer, req *request) error {
 }
 
 // partFrom copies a part from another bucket.
-func (g *Gateway) partFrom(ctx context.Context, req *request, p *guard.Parts, n int, src *source, from guard.CopySource, size int64) (guard.Part, error) {
-	_, r, err := src.open(ctx, guard.ReadOptions{VersionID: from.VersionID, ETag: from.ETag, Offset: from.Offset, Size: from.Size})
+func (g *Gateway) partFrom(ctx context.Context, req *request, p *engine.Parts, n int, src *source, from engine.CopySource, size int64) (engine.Part, error) {
+	_, r, err := src.open(ctx, engine.ReadOptions{VersionID: from.VersionID, ETag: from.ETag, Offset: from.Offset, Size: from.Size})
 	if err != nil {
-		return guard.Part{}, err
+		return engine.Part{}, err
 	}
 	defer r.Close()
 	return g.sendPart(ctx, req, p, n, sourceReader{r}, size)
@@ -156,16 +157,16 @@ func (g *Gateway) partFrom(ctx context.Context, req *request, p *guard.Parts, n 
 
 // sendPart sends a part. One that is too large for memory is passed on as it arrives, unless the
 // bucket has Object Lock and so needs its digest first.
-func (g *Gateway) sendPart(ctx context.Context, req *request, p *guard.Parts, n int, r io.Reader, size int64) (guard.Part, error) {
+func (g *Gateway) sendPart(ctx context.Context, req *request, p *engine.Parts, n int, r io.Reader, size int64) (engine.Part, error) {
 	memory := size
-	if _, streams := req.backend.Guard.Store().(guard.PartStreamer); streams && size > wholeBody {
+	if _, streams := req.backend.Guard.Store().(engine.PartStreamer); streams && size > wholeBody {
 		memory = 0
 	} else if size > smallBody {
 		memory = max(size, wholeBody) // the Guard's buffers have that size
 	}
 	f, release, err := g.room(ctx, memory)
 	if err != nil {
-		return guard.Part{}, err
+		return engine.Part{}, err
 	}
 	defer release()
 	if f == nil && size > smallBody {
@@ -181,7 +182,7 @@ func (g *Gateway) sendPart(ctx context.Context, req *request, p *guard.Parts, n 
 	}
 	kept, err := keep(f, r, size)
 	if err != nil {
-		return guard.Part{}, err
+		return engine.Part{}, err
 	}
-	return p.SendPart(ctx, n, hashed{kept, guard.HashOf(r)}, size)
+	return p.SendPart(ctx, n, hashed{kept, engine.HashOf(r)}, size)
 }

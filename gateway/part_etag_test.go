@@ -8,7 +8,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -16,14 +16,14 @@ import (
 // A large part without a signed hash, as from mc, is compared with its ETag unless the store's ETags are random.
 func TestLargePartWithARandomETag(t *testing.T) {
 	m := serverstest.SharedMinIONoCompat(t)
-	body := strings.Repeat("x", guard.DefaultPartSize+1)
+	body := strings.Repeat("x", engine.DefaultPartSize+1)
 	for name, c := range map[string]struct {
-		profile guard.Profile
+		profile engine.Profile
 		options s3store.Options
 		status  int
 	}{
-		"tested":             {profile: guard.Profile{UniqueETags: true}, status: http.StatusOK},
-		"tested with SSE-S3": {profile: guard.Profile{ETagKinds: map[string]guard.ETagKind{"AES256": guard.ETagUnique}}, status: http.StatusOK},
+		"tested":             {profile: engine.Profile{UniqueETags: true}, status: http.StatusOK},
+		"tested with SSE-S3": {profile: engine.Profile{ETagKinds: map[string]engine.ETagKind{"AES256": engine.ETagUnique}}, status: http.StatusOK},
 		"declared":           {options: s3store.Options{UniqueETags: true}, status: http.StatusOK},
 		"not known":          {status: http.StatusServiceUnavailable},
 	} {
@@ -32,7 +32,7 @@ func TestLargePartWithARandomETag(t *testing.T) {
 			w.store = s3store.New(serverstest.S3Client(m), w.bucket, &c.options)
 			c.profile.Pass = true
 			c.profile.TimeLimited = true
-			w.profile = func(context.Context) (guard.Profile, error) { return c.profile, nil }
+			w.profile = func(context.Context) (engine.Profile, error) { return c.profile, nil }
 			o := w.owner(t)
 			up := o.begin("k")
 			other := w.join(t, o) // it has not read the profile yet

@@ -16,7 +16,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 )
 
@@ -52,7 +52,7 @@ func TestACLAndClass(t *testing.T) {
 		Bucket: o.bucket, Key: &up.key, UploadId: &up.id, IfMatch: new(`"other"`), MultipartUpload: &types.CompletedMultipartUpload{Parts: []types.CompletedPart{up.part(1, "y")}},
 	})
 	refused(t, err, "PreconditionFailed", "")
-	for l, err := range w.store.List(t.Context(), guard.ListOptions{Prefix: guard.OwnPrefix + "staging/"}) {
+	for l, err := range w.store.List(t.Context(), engine.ListOptions{Prefix: engine.OwnPrefix + "staging/"}) {
 		t.Errorf("left behind: %+v, %v", l, err)
 	}
 }
@@ -60,7 +60,7 @@ func TestACLAndClass(t *testing.T) {
 // TestObjectLock: AWS refuses a part without a digest there, whether it fits in memory or not.
 func TestObjectLock(t *testing.T) {
 	w := minioFixture(t, serverstest.SharedMinIO(t), openLocal(t), true)
-	for _, size := range []int{guard.MinPart, 9 << 20} {
+	for _, size := range []int{engine.MinPart, 9 << 20} {
 		w.proxied(t).ObjectLockAsAWS() // with a store that has yet to find out
 		o, body := w.owner(t), strings.Repeat("x", size)
 		o.Client = s3.New(o.Options(), func(c *s3.Options) { c.RetryMaxAttempts = 3 })
@@ -126,8 +126,8 @@ func TestSmallAfterLargePut(t *testing.T) {
 	next := w.owner(t)
 	info, err := next.guard.Stat(t.Context(), "k")
 	must(t, err)
-	_, err = next.guard.Put(t.Context(), next.token, "k", guard.Bytes(nil), nil)
-	if r, ok := errors.AsType[*guard.Refusal](err); !ok || r.NewProcessFrom.IsZero() || r.NewProcessFrom.Sub(info.Date) > time.Hour+8*time.Minute {
+	_, err = next.guard.Put(t.Context(), next.token, "k", engine.Bytes(nil), nil)
+	if r, ok := errors.AsType[*engine.Refusal](err); !ok || r.NewProcessFrom.IsZero() || r.NewProcessFrom.Sub(info.Date) > time.Hour+8*time.Minute {
 		t.Errorf("%v, want it possible an hour and 7.5 minutes after the upload began", err)
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/rules"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
@@ -93,7 +94,7 @@ func unanswered(r *http.Request, err error) error {
 
 // read forwards an object read, hiding tombstones and s3fence's own data.
 func (g *Gateway) read(w *writer, req *request) error {
-	if guard.IsOwn(req.key) {
+	if engine.IsOwn(req.key) {
 		return s3Error(http.StatusNotFound, "NoSuchKey", "the key is reserved for s3fence")
 	}
 	resp, err := g.forward(req, req.Method, nil)
@@ -101,7 +102,7 @@ func (g *Gateway) read(w *writer, req *request) error {
 		return err
 	}
 	defer resp.Body.Close()
-	if tombstone.IsText(resp.Header.Get(metadataHeader + guard.RecordKey)) {
+	if tombstone.IsText(resp.Header.Get(metadataHeader + engine.RecordKey)) {
 		return s3Error(http.StatusNotFound, "NoSuchKey", "the object was deleted")
 	}
 	// These responses have no metadata, so a HEAD must check for a tombstone.
@@ -125,7 +126,7 @@ func (req *request) revalidated(resp *http.Response) bool {
 
 // readAside forwards a read whose response does not include the metadata.
 func (g *Gateway) readAside(w *writer, req *request) error {
-	if guard.IsOwn(req.key) {
+	if engine.IsOwn(req.key) {
 		return s3Error(http.StatusNotFound, "NoSuchKey", "the key is reserved for s3fence")
 	}
 	if err := g.checkLive(req); err != nil {
@@ -139,11 +140,11 @@ func (g *Gateway) checkLive(req *request) error {
 	if req.backend.Guard == nil {
 		return errNoGuard
 	}
-	obj, err := req.backend.Guard.Store().Head(req.Context(), req.key, guard.HeadOptions{VersionID: req.query.Get("versionId")})
+	obj, err := req.backend.Guard.Store().Head(req.Context(), req.key, engine.HeadOptions{VersionID: req.query.Get("versionId")})
 	if err != nil {
 		return err
 	}
-	if tombstone.IsText(obj.Metadata[guard.RecordKey]) {
+	if tombstone.IsText(obj.Metadata[engine.RecordKey]) {
 		return s3Error(http.StatusNotFound, "NoSuchKey", "the object was deleted")
 	}
 	return nil

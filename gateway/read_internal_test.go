@@ -11,7 +11,7 @@ import (
 	"testing"
 	"testing/iotest"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 func TestWhatTheStoreIsAsked(t *testing.T) {
@@ -57,8 +57,8 @@ func TestWhatTheStoreIsAsked(t *testing.T) {
 func TestWhatTheProgramIsAnswered(t *testing.T) {
 	withHandlerFixture(t, func(g *handlerFixture) {
 		store := g.storeAnswers(http.StatusPartialContent, "body", "Etag", "e", "Server", "store", "X-Amz-Meta-Name", "Value",
-			metadataHeader+guard.RecordKey, "record", metadataHeader+guard.RecentKey, "recent", guard.RecordKey, "no metadata", "X-Amz-Data-"+guard.RecordKey, "nor this")
-		shown := putRequest("Etag", "e", "Server", "s3fence", guard.RecordKey, "no metadata", "X-Amz-Data-"+guard.RecordKey, "nor this").Header
+			metadataHeader+engine.RecordKey, "record", metadataHeader+engine.RecentKey, "recent", engine.RecordKey, "no metadata", "X-Amz-Data-"+engine.RecordKey, "nor this")
+		shown := putRequest("Etag", "e", "Server", "s3fence", engine.RecordKey, "no metadata", "X-Amz-Data-"+engine.RecordKey, "nor this").Header
 		shown["x-amz-meta-name"] = []string{"Value"}
 		got := g.expect("206", "GET /data/own/old", "").Header()
 		if got.Del("X-Amz-Request-Id"); !reflect.DeepEqual(got, shown) {
@@ -110,7 +110,7 @@ func TestReadThatTheStoreDoesNotAnswer(t *testing.T) {
 		// The store is not blamed if the program gave up.
 		ended, cancel := context.WithCancel(g.t.Context())
 		cancel()
-		if _, err := g.o.Buckets["data"].send(putRequest().WithContext(ended)); !errors.Is(err, io.EOF) || errors.Is(err, guard.ErrNotSent) { //nolint:bodyclose // there is none
+		if _, err := g.o.Buckets["data"].send(putRequest().WithContext(ended)); !errors.Is(err, io.EOF) || errors.Is(err, engine.ErrNotSent) { //nolint:bodyclose // there is none
 			g.t.Error(err)
 		}
 	})
@@ -122,10 +122,10 @@ func TestTombstonesAndOwnObjectsAreMissing(t *testing.T) {
 		bucket := g.o.Buckets["data"].Guard.Store()
 		g.forwardTo(FromStore(bucket))
 		g.expect("204", "DELETE /data/shared/old", "")
-		_, err := bucket.Head(g.t.Context(), "shared/old", guard.HeadOptions{})
+		_, err := bucket.Head(g.t.Context(), "shared/old", engine.HeadOptions{})
 		g.is(err, nil)
-		fence := guard.ScopeFenceKey("", "own")
-		_, err = bucket.Head(g.t.Context(), fence, guard.HeadOptions{})
+		fence := engine.ScopeFenceKey("", "own")
+		_, err = bucket.Head(g.t.Context(), fence, engine.HeadOptions{})
 		g.is(err, nil)
 		for key, want := range map[string]string{"own/old": "200", "shared/old": missing, fence: missing} {
 			g.expect(want, "GET /data/"+key, "")

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A RefusedWrite is a change of an object that a Gateway refused or failed to pass on, although the store
@@ -141,7 +141,7 @@ func (r *refusals) forgetIf(bucket, key string, madeUp func(operation string) bo
 
 // report counts and logs the response for a key, if the store might have accepted the request.
 func (g *Gateway) report(req *request, key string, r *refusal) {
-	if !r.guarded || r.needless || (key != "" && guard.CheckKey(key) != nil) {
+	if !r.guarded || r.needless || (key != "" && engine.CheckKey(key) != nil) {
 		return
 	}
 	g.refusals.add(RefusedWrite{Operation: req.name(), Bucket: req.bucket, Key: key, Code: r.code, Message: r.message})

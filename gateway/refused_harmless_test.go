@@ -5,21 +5,21 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // An unreadableStore fails each HEAD of a key under prefix with err. If except is set, it spares the keys under that.
 type unreadableStore struct {
-	guard.Store
-	guard.LimitedDeleter
+	engine.Store
+	engine.LimitedDeleter
 	prefix, except string
 	err            error
 }
 
-func (s unreadableStore) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
+func (s unreadableStore) Head(ctx context.Context, key string, o engine.HeadOptions) (engine.Object, error) {
 	spared := s.except != "" && strings.HasPrefix(key, s.except)
 	if strings.HasPrefix(key, s.prefix) && !spared {
-		return guard.Object{}, s.err
+		return engine.Object{}, s.err
 	}
 	return s.Store.Head(ctx, key, o)
 }
@@ -28,7 +28,7 @@ func (s unreadableStore) Head(ctx context.Context, key string, o guard.HeadOptio
 func TestDeleteOfAParentMarkerIsNoRefusal(t *testing.T) {
 	for _, prefix := range []string{"lake/table/day/", ""} {
 		w := localFixture(t).exclusive(t, "lake/table/day/")
-		w.store = unreadableStore{w.store, w.store.(guard.LimitedDeleter), "lake", "lake/table/day/", guard.ErrDenied}
+		w.store = unreadableStore{w.store, w.store.(engine.LimitedDeleter), "lake", "lake/table/day/", engine.ErrDenied}
 		o := w.owner(t, onlyPrefix(prefix))
 		refused(t, o.writes("-lake/table/"), "AccessDenied", "")
 		refused(t, ok(o.deleteAll("lake/table/", "lake/")), "AccessDenied", "")
@@ -38,7 +38,7 @@ func TestDeleteOfAParentMarkerIsNoRefusal(t *testing.T) {
 			refused(t, o.writes("-"+key), "AccessDenied", "")
 			o.hasRefused(t, key, i+1)
 		}
-		must(t, o.gateway.Stop(t.Context(), guard.ErrLeaseLost))
+		must(t, o.gateway.Stop(t.Context(), engine.ErrLeaseLost))
 		refused(t, o.writes("-lake/table/day/"), "PreconditionFailed", "")
 		o.hasRefused(t, "the scope's own marker", 4)
 	}

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/gateway/internal/wire"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A request is an HTTP request that the Gateway is handling.
@@ -87,7 +87,7 @@ func (req *request) parse(ofHost string) error {
 	case req.bucket == "":
 		return s3Error(http.StatusBadRequest, "InvalidBucketName", "the path %q has no bucket", req.URL.Path)
 	}
-	return guard.CheckKey(req.key)
+	return engine.CheckKey(req.key)
 }
 
 // An operation is a request that S3 has a name for.

@@ -25,15 +25,15 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/trickle"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 )
 
 // A slowLink holds each body until the channel is closed.
 type slowLink struct {
-	guard.Store
+	engine.Store
 	until <-chan struct{}
 }
 
@@ -44,14 +44,14 @@ func (s *slowLink) wait(ctx context.Context) {
 	}
 }
 
-func (s *slowLink) Put(ctx context.Context, key string, r guard.PutRequest) (guard.PutResult, error) {
-	if !guard.IsOwn(key) {
+func (s *slowLink) Put(ctx context.Context, key string, r engine.PutRequest) (engine.PutResult, error) {
+	if !engine.IsOwn(key) {
 		s.wait(ctx)
 	}
 	return s.Store.Put(ctx, key, r)
 }
 
-func (s *slowLink) UploadPart(ctx context.Context, up guard.Upload, n int, b guard.Body) (guard.Part, error) {
+func (s *slowLink) UploadPart(ctx context.Context, up engine.Upload, n int, b engine.Body) (engine.Part, error) {
 	s.wait(ctx)
 	return s.Store.UploadPart(ctx, up, n, b)
 }
@@ -125,80 +125,80 @@ func TestRequestOutlastsItsClient(t *testing.T) {
 //
 // It drops time limits, since a real store checks them before it reads a slow body.
 type delayedStore struct {
-	guard.Store
-	guard.LimitedDeleter
+	engine.Store
+	engine.LimitedDeleter
 	delay func(ctx context.Context, key string) error
 }
 
 func (s *delayedStore) before(ctx context.Context, key string, steps ...string) error {
-	if s.delay == nil || guard.IsOwn(key) || !slices.Contains(steps, path.Base(key)) {
+	if s.delay == nil || engine.IsOwn(key) || !slices.Contains(steps, path.Base(key)) {
 		return nil
 	}
 	return s.delay(ctx, key)
 }
 
-func (s *delayedStore) Put(ctx context.Context, key string, r guard.PutRequest) (guard.PutResult, error) {
+func (s *delayedStore) Put(ctx context.Context, key string, r engine.PutRequest) (engine.PutResult, error) {
 	if err := s.before(ctx, key, "put", "copy"); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
-	r.Condition = r.Condition.Within(guard.Limit{})
+	r.Condition = r.Condition.Within(engine.Limit{})
 	res, err := s.Store.Put(ctx, key, r)
 	res.VersionID = "v1"
 	return res, err
 }
 
-func (s *delayedStore) UploadPart(ctx context.Context, up guard.Upload, n int, b guard.Body) (guard.Part, error) {
+func (s *delayedStore) UploadPart(ctx context.Context, up engine.Upload, n int, b engine.Body) (engine.Part, error) {
 	if err := s.before(ctx, up.Key, "part"); err != nil {
-		return guard.Part{}, err
+		return engine.Part{}, err
 	}
 	return s.Store.UploadPart(ctx, up, n, b)
 }
 
 // StreamPart reads one MiB of a part after each delay.
-func (s *delayedStore) StreamPart(ctx context.Context, up guard.Upload, n int, r io.Reader, size int64) (guard.Part, error) {
+func (s *delayedStore) StreamPart(ctx context.Context, up engine.Upload, n int, r io.Reader, size int64) (engine.Part, error) {
 	var b bytes.Buffer
 	for int64(b.Len()) < size {
 		if _, err := io.CopyN(&b, r, min(1<<20, size-int64(b.Len()))); err != nil {
-			return guard.Part{}, err
+			return engine.Part{}, err
 		}
 		if err := s.before(ctx, up.Key, "part"); err != nil {
-			return guard.Part{}, err
+			return engine.Part{}, err
 		}
 	}
-	return s.Store.UploadPart(ctx, up, n, guard.Bytes(b.Bytes()))
+	return s.Store.UploadPart(ctx, up, n, engine.Bytes(b.Bytes()))
 }
 
-func (s *delayedStore) CopyPart(ctx context.Context, up guard.Upload, n int, src guard.CopySource) (guard.Part, error) {
+func (s *delayedStore) CopyPart(ctx context.Context, up engine.Upload, n int, src engine.CopySource) (engine.Part, error) {
 	if err := s.before(ctx, up.Key, "part-copy"); err != nil {
-		return guard.Part{}, err
+		return engine.Part{}, err
 	}
 	return s.Store.CopyPart(ctx, up, n, src)
 }
 
-func (s *delayedStore) CompleteUpload(ctx context.Context, up guard.Upload, r guard.CompleteRequest) (guard.PutResult, error) {
+func (s *delayedStore) CompleteUpload(ctx context.Context, up engine.Upload, r engine.CompleteRequest) (engine.PutResult, error) {
 	if err := s.before(ctx, up.Key, "complete"); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
-	r.Condition = r.Condition.Within(guard.Limit{})
+	r.Condition = r.Condition.Within(engine.Limit{})
 	return s.Store.CompleteUpload(ctx, up, r)
 }
 
-func (s *delayedStore) DeleteWithin(ctx context.Context, key string, r guard.DeleteRequest) (guard.PutResult, error) {
+func (s *delayedStore) DeleteWithin(ctx context.Context, key string, r engine.DeleteRequest) (engine.PutResult, error) {
 	if err := s.before(ctx, key, "delete"); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
-	r.Limit = guard.Limit{From: time.Now().Truncate(time.Second), For: time.Minute}
+	r.Limit = engine.Limit{From: time.Now().Truncate(time.Second), For: time.Minute}
 	return s.LimitedDeleter.DeleteWithin(ctx, key, r)
 }
 
 // errRefused makes the gateway refuse a write as that of a previous owner. The Guard does not retry it.
-var errRefused = errors.Join(guard.ErrLeaseLost, guard.ErrDenied)
+var errRefused = errors.Join(engine.ErrLeaseLost, engine.ErrDenied)
 
 // delayedOwner returns an owner that does not listen yet, with the object "source" and the given ones.
 func delayedOwner(t *testing.T, keys ...string) (*owner, *delayedStore) {
 	t.Helper()
 	w := localFixture(t)
-	store := &delayedStore{Store: w.store, LimitedDeleter: w.store.(guard.LimitedDeleter)}
+	store := &delayedStore{Store: w.store, LimitedDeleter: w.store.(engine.LimitedDeleter)}
 	w.store = store
 	o := w.exclusive(t, "").unserved(t) // a shared scope would stage uploads under other keys
 	o.url = bubble.URL
@@ -293,7 +293,7 @@ func withSlowUplink(t *testing.T, name string, options uplinkOptions, test func(
 				case <-time.After(options.delay):
 					return options.err
 				case <-ctx.Done():
-					return fmt.Errorf("%w: %w", guard.ErrNotSent, ctx.Err())
+					return fmt.Errorf("%w: %w", engine.ErrNotSent, ctx.Err())
 				}
 			}
 			l, dial := bubble.Listen()
@@ -531,7 +531,7 @@ func TestSlowPartOfLibcurl(t *testing.T) {
 			u.holds("part", part)
 		})
 		withSlowUplink(t, name+", refused", options, func(t *testing.T, u *slowUplink) {
-			time.AfterFunc(33*time.Second, func() { _ = u.gateway.Stop(t.Context(), guard.ErrLeaseLost) })
+			time.AfterFunc(33*time.Second, func() { _ = u.gateway.Stop(t.Context(), engine.ErrLeaseLost) })
 			if resp, err := u.sendAsLibcurl(t, u.begin("part"), part); err == nil || resp.Trailer.Get("ETag") != "" {
 				t.Errorf("%v, with the trailers %v", err, resp.Trailer)
 			}

@@ -8,6 +8,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // storeAnswer returns the status and the error code that the store returned, as far as
@@ -42,7 +43,7 @@ func (r *refusal) nameStoreError(err error) {
 	}
 	switch {
 	case r.status < http.StatusInternalServerError:
-		if !errors.Is(err, guard.ErrRejected) && !errors.Is(err, guard.ErrDenied) {
+		if !errors.Is(err, engine.ErrRejected) && !errors.Is(err, guard.ErrDenied) {
 			return
 		}
 		r.code = code

@@ -16,7 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -50,8 +50,8 @@ func TestErrorOfTheStoreKeepsItsName(t *testing.T) {
 		status, told int
 		next         error
 	}{
-		{"XMinioStorageFull", 507, 507, guard.ErrLeaseHeld},
-		{"SlowDownWrite", 503, 500, guard.ErrLeaseHeld},
+		{"XMinioStorageFull", 507, 507, engine.ErrLeaseHeld},
+		{"SlowDownWrite", 503, 500, engine.ErrLeaseHeld},
 		{"QuotaExceeded", 403, 403, nil},
 	} {
 		t.Run(c.code, func(t *testing.T) {
@@ -70,7 +70,7 @@ func TestErrorOfTheStoreKeepsItsName(t *testing.T) {
 			must(t, o.guard.Release(t.Context()))
 			tok, err := w.issue()
 			must(t, err)
-			_, err = guard.New(w.store, &guard.Options{NoWait: true, Profile: w.profile}).Claim(t.Context(), tok, nil)
+			_, err = engine.New(w.store, &engine.Options{NoWait: true, Profile: w.profile}).Claim(t.Context(), tok, nil)
 			if !errors.Is(err, c.next) {
 				t.Errorf("the next owner: %v, want %v", err, c.next)
 			}

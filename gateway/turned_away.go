@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/gateway/internal/calls"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // An ownFailure is an error that the program's request would not have had if it had been
@@ -34,7 +34,7 @@ func (n needlessRequest) Unwrap() error { return n.error }
 
 // ownCauses make a write fail only because it is guarded: the Guard's own condition or time limit
 // has not held, however often it tried, or this process can open no more connections.
-var ownCauses = []error{calls.ErrContended, guard.ErrConflict, guard.ErrExpired, guard.ErrNotYetValid, syscall.EMFILE}
+var ownCauses = []error{calls.ErrContended, engine.ErrConflict, engine.ErrExpired, engine.ErrNotYetValid, syscall.EMFILE}
 
 // failedHere reports whether a request has failed in the gateway, and not in the program or in the store.
 func failedHere(err error) bool {
@@ -131,7 +131,7 @@ func keyOfForm(h http.Header, body io.Reader) []string {
 		}
 		switch strings.ToLower(field.FormName()) {
 		case "key":
-			key, _ = io.ReadAll(io.LimitReader(field, guard.MaxKey)) // the next field has the error too
+			key, _ = io.ReadAll(io.LimitReader(field, engine.MaxKey)) // the next field has the error too
 		case "file": // it comes last
 			return []string{strings.ReplaceAll(string(key), "${filename}", field.FileName())}
 		}

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/gateway/internal/calls"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // counts checks whether a write that has failed with err counts as refused.
@@ -31,16 +31,16 @@ func (g *handlerFixture) counts(what string, err error, want bool) {
 func TestWhichFailuresCountAsRefused(t *testing.T) {
 	withHandlerFixture(t, func(g *handlerFixture) {
 		for cause, want := range map[error]bool{
-			calls.ErrContended: true, guard.ErrConflict: true, guard.ErrExpired: true, guard.ErrNotYetValid: true, guard.ErrPreconditionFailed: true,
-			fmt.Errorf("%w: %w", guard.ErrNotSent, &net.OpError{Op: "dial", Err: syscall.EMFILE}): true,
-			fmt.Errorf("%w: %w", guard.ErrOutcomeUnknown, notKept(syscall.ENOSPC)):                true,
+			calls.ErrContended: true, engine.ErrConflict: true, engine.ErrExpired: true, engine.ErrNotYetValid: true, engine.ErrPreconditionFailed: true,
+			fmt.Errorf("%w: %w", engine.ErrNotSent, &net.OpError{Op: "dial", Err: syscall.EMFILE}): true,
+			fmt.Errorf("%w: %w", engine.ErrOutcomeUnknown, notKept(syscall.ENOSPC)):                true,
 
-			guard.ErrNotSent: false, guard.ErrDenied: false, guard.ErrThrottled: false, guard.ErrOutcomeUnknown: false, context.Canceled: false,
+			engine.ErrNotSent: false, engine.ErrDenied: false, engine.ErrThrottled: false, engine.ErrOutcomeUnknown: false, context.Canceled: false,
 		} {
 			_, err := g.write(g.request(), ending("own/k", "", cause))
 			g.counts(cause.Error(), err, want)
 		}
-		conditional := ending("own/old", "", guard.ErrPreconditionFailed)
+		conditional := ending("own/old", "", engine.ErrPreconditionFailed)
 		conditional.match = `"other"`
 		_, err := g.write(g.request(), conditional)
 		g.counts("the program's own condition", err, false)
@@ -76,10 +76,10 @@ func TestWriteWithoutASequenceCountsAsRefused(t *testing.T) {
 	withHandlerFixture(t, func(g *handlerFixture) {
 		own, _ := g.covering("data", "own/k")
 		full := func(context.Context) (int64, error) { return 0, syscall.ENOSPC }
-		session, err := g.o.Buckets["data"].Guard.ResumeSession(g.t.Context(), own.Session.Token(), &guard.SessionOptions{NoClaim: true, Next: full})
+		session, err := g.o.Buckets["data"].Guard.ResumeSession(g.t.Context(), own.Session.Token(), &engine.SessionOptions{NoClaim: true, Next: full})
 		g.is(err, nil)
 		g.o.Scopes = []Scope{{"data", "own/", session}}
-		_, err = g.write(g.request(), ending("own/k", guard.Created, nil))
+		_, err = g.write(g.request(), ending("own/k", engine.Created, nil))
 		g.counts("no sequence", err, true)
 	})
 }
@@ -90,12 +90,12 @@ func TestWriteThatWasKeptWaitingCountsAsRefused(t *testing.T) {
 		defer cancel()
 		req := g.request()
 		req.Request = req.WithContext(ctx)
-		_, err := g.write(req, write{key: "shared/k", do: func(ctx context.Context, a attempt) (guard.Result, error) {
+		_, err := g.write(req, write{key: "shared/k", do: func(ctx context.Context, a attempt) (engine.Result, error) {
 			if a.wait == nil {
-				return guard.Result{}, &guard.Refusal{Reason: guard.ErrRepeatableETag, PossibleFrom: time.Now().Add(10 * time.Second)}
+				return engine.Result{}, &engine.Refusal{Reason: engine.ErrRepeatableETag, PossibleFrom: time.Now().Add(10 * time.Second)}
 			}
 			<-ctx.Done()
-			return guard.Result{}, ctx.Err()
+			return engine.Result{}, ctx.Err()
 		}})
 		g.counts("the program gives up", err, true)
 	})

@@ -10,7 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -90,7 +90,7 @@ func TestWhatCountsAsRefused(t *testing.T) {
 // A list of keys may end with an empty line. No object has such a key, so no delete is lost.
 func TestImpossibleKeyOfABatchIsNoRefusal(t *testing.T) {
 	o := localFixture(t).exclusive(t, "").owner(t)
-	for _, key := range []string{"", strings.Repeat("k", guard.MaxKey+1)} {
+	for _, key := range []string{"", strings.Repeat("k", engine.MaxKey+1)} {
 		must(t, o.writes("k"))
 		batch := "<Delete><Object><Key>k</Key></Object><Object><Key>" + key + "</Key></Object></Delete>"
 		o.tries(t, false, "POST /bucket?delete", version2, batch)
@@ -148,7 +148,7 @@ func TestProbesOfAReadOnlyBucket(t *testing.T) {
 	o := localFixture(t).owner(t, func(o *gateway.Options) {
 		for _, name := range []string{input.bucket, "missing"} {
 			c := serverstest.S3Client(m)
-			o.Buckets[name] = gateway.Bucket{Guard: guard.New(s3store.New(c, name, nil), nil), Forward: s3store.NewForwarder(c, name, nil), ReadOnly: true}
+			o.Buckets[name] = gateway.Bucket{Guard: engine.New(s3store.New(c, name, nil), nil), Forward: s3store.NewForwarder(c, name, nil), ReadOnly: true}
 		}
 	})
 	refused(t, ok(o.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &input.bucket})), "BucketAlreadyOwnedByYou", "")

@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // mayBeUnsigned reports whether a request without a signature may go on to the store: a read, from
@@ -25,7 +25,7 @@ func (req *request) dropCredentials() bool {
 	forward, store := req.backend.anonymous.Anonymous()
 	b := req.backend.Bucket
 	b.Forward = forward
-	b.Guard = guard.New(store, nil)
+	b.Guard = engine.New(store, nil)
 	req.backend = newBackend(b)
 	return true
 }

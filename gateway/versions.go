@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/s3fence/s3fence/gateway/internal/calls"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
@@ -83,7 +83,7 @@ func (g *Gateway) listVersions(w *writer, req *request) error {
 			return errors.Join(s3Error(http.StatusBadGateway, "InternalError", "the store's list of versions can't be read"), checks.Wait())
 		}
 		switch v.Key = decoded(encoding, v.Key+v.Prefix); {
-		case guard.IsOwn(v.Key), e.XMLName.Local == "EncodingType" && p.encoding == "":
+		case engine.IsOwn(v.Key), e.XMLName.Local == "EncodingType" && p.encoding == "":
 			*e = xmlEntry{}
 		case e.XMLName.Local == "KeyMarker" && encoding == "url": // the store may have been sent another tag
 			e.Inner = urlEncode(marker)
@@ -115,9 +115,9 @@ func (g *Gateway) listVersions(w *writer, req *request) error {
 }
 
 // clearIfTombstone clears the entry of version v if that is a tombstone.
-func (e *xmlEntry) clearIfTombstone(ctx context.Context, store guard.Store, v xmlVersion) error {
-	switch obj, err := store.Head(ctx, v.Key, guard.HeadOptions{VersionID: v.VersionID}); {
-	case calls.Gone(err), err == nil && tombstone.IsText(obj.Metadata[guard.RecordKey]):
+func (e *xmlEntry) clearIfTombstone(ctx context.Context, store engine.Store, v xmlVersion) error {
+	switch obj, err := store.Head(ctx, v.Key, engine.HeadOptions{VersionID: v.VersionID}); {
+	case calls.Gone(err), err == nil && tombstone.IsText(obj.Metadata[engine.RecordKey]):
 		*e = xmlEntry{}
 	case unreadable(err):
 	case err != nil:

@@ -6,7 +6,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 )
 
@@ -23,7 +23,7 @@ func TestVersionsInResponses(t *testing.T) {
 	o, ctx := w.exclusive(t, "").owner(t), t.Context()
 	is := func(what string, key string, id *string, marker *bool) {
 		t.Helper()
-		for l, err := range w.store.List(ctx, guard.ListOptions{Prefix: key, Versions: true}) {
+		for l, err := range w.store.List(ctx, engine.ListOptions{Prefix: key, Versions: true}) {
 			if must(t, err); id == nil || *id != l.ID || l.DeleteMarker != (marker != nil && *marker) {
 				t.Errorf("%s: version %v, marker %v; the store has %+v", what, id, marker, l)
 			}

@@ -9,7 +9,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/s3fence/s3fence/gateway/internal/wire"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -19,7 +19,7 @@ type receivedPart struct {
 	sums map[string]string
 }
 
-func (req *request) partName(p guard.Part) string {
+func (req *request) partName(p engine.Part) string {
 	return digest(req.query.Get("uploadId"), p.Number, s3text.Quote(p.ETag))
 }
 
@@ -30,7 +30,7 @@ var errUnverifiable = declined(http.StatusNotImplemented, "NotImplemented",
 // checkWhole compares the size and checksum that a completion declares for the whole object
 // with those of its parts. The store can't: it never sees the program's checksums. The error is
 // errUnverifiable if this Gateway lacks the size or the checksum of a part.
-func (g *Gateway) checkWhole(req *request, parts []guard.Part) error {
+func (g *Gateway) checkWhole(req *request, parts []engine.Part) error {
 	all := make([]minio.ObjectPart, len(parts))
 	size := int64(0)
 	known := true

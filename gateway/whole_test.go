@@ -8,7 +8,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // The checksums are Python's: zlib.crc32 of all bytes, and of the two parts' checksums.
@@ -19,14 +19,14 @@ func TestWholeChecksum(t *testing.T) {
 		size int64
 		code string
 	}{
-		{"AAAAAA==", guard.MinPart + 1, "BadDigest"},
+		{"AAAAAA==", engine.MinPart + 1, "BadDigest"},
 		{"rBxv8Q==", 7, "InvalidRequest"},
-		{"rBxv8Q==", guard.MinPart + 1, ""},
-		{"dYPmEQ==-2", guard.MinPart + 1, ""},
+		{"rBxv8Q==", engine.MinPart + 1, ""},
+		{"dYPmEQ==-2", engine.MinPart + 1, ""},
 	} {
 		up := o.begin("k")
 		var parts []types.CompletedPart
-		for i, body := range []string{strings.Repeat("a", guard.MinPart), "b"} {
+		for i, body := range []string{strings.Repeat("a", engine.MinPart), "b"} {
 			n := new(int32(i + 1))
 			out, err := o.UploadPart(t.Context(), &s3.UploadPartInput{
 				Bucket: o.bucket, Key: &up.key, UploadId: &up.id, PartNumber: n, Body: strings.NewReader(body), ChecksumAlgorithm: types.ChecksumAlgorithmCrc32,
@@ -83,7 +83,7 @@ func TestWholeChecksumOfPartsWithoutChecksums(t *testing.T) {
 	o := localFixture(t).owner(t)
 	o.Client = s3.New(o.Options(), func(o *s3.Options) { o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired })
 	up := o.begin("k")
-	parts := []types.CompletedPart{up.part(1, strings.Repeat("a", guard.MinPart)), up.part(2, "b")}
+	parts := []types.CompletedPart{up.part(1, strings.Repeat("a", engine.MinPart)), up.part(2, "b")}
 	complete := func(sum string) error {
 		return ok(o.CompleteMultipartUpload(t.Context(), &s3.CompleteMultipartUploadInput{
 			Bucket: o.bucket, Key: &up.key, UploadId: &up.id, MultipartUpload: &types.CompletedMultipartUpload{Parts: parts}, ChecksumCRC32: &sum,

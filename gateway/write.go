@@ -13,6 +13,7 @@ import (
 	"github.com/s3fence/s3fence/gateway/internal/calls"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // begin registers a write and returns a context that is cancelled when the Gateway stops.
@@ -53,7 +54,7 @@ type write struct {
 	content string
 	rest    func() (string, error)
 	once    bool
-	do      func(context.Context, attempt) (guard.Result, error)
+	do      func(context.Context, attempt) (engine.Result, error)
 }
 
 // An attempt holds the parameters of one guarded write.
@@ -66,7 +67,7 @@ type attempt struct {
 }
 
 // putOptions returns o for this attempt.
-func (a attempt) putOptions(o guard.PutOptions) *guard.PutOptions {
+func (a attempt) putOptions(o engine.PutOptions) *engine.PutOptions {
 	o.Sequence = a.sequence
 	o.WriteID = a.id
 	o.Wait = a.wait
@@ -78,11 +79,11 @@ func (a attempt) putOptions(o guard.PutOptions) *guard.PutOptions {
 
 // write performs a guarded write for the request, unless an earlier request of the same call
 // has done so. As on S3, it must not wait for an earlier request that got no final response,
-// since the program's SDK would give up first. So w.do sets [guard.PutOptions.Overtake].
-func (g *Gateway) write(req *request, w write) (guard.Result, error) {
+// since the program's SDK would give up first. So w.do sets [engine.PutOptions.Overtake].
+func (g *Gateway) write(req *request, w write) (engine.Result, error) {
 	s, err := g.scope(req.bucket, w.key)
 	if err != nil {
-		return guard.Result{}, err
+		return engine.Result{}, err
 	}
 	ctx := req.Context()
 	a := attempt{tok: s.Session.Token()}
@@ -108,7 +109,7 @@ func (g *Gateway) write(req *request, w write) (guard.Result, error) {
 			}
 			return g.withStopError(ctx, err)
 		},
-		Do: func(ctx context.Context, sequence int64, id guard.WriteID) (guard.Result, error) {
+		Do: func(ctx context.Context, sequence int64, id guard.WriteID) (engine.Result, error) {
 			a.sequence = sequence
 			a.id = id
 			return g.try(ctx, req, w, &a)
@@ -140,7 +141,7 @@ func (g *Gateway) write(req *request, w write) (guard.Result, error) {
 
 // try performs the write under the program's condition. If a repeatable ETag requires a
 // wait shorter than MaxWait, it tries again and waits.
-func (g *Gateway) try(ctx context.Context, req *request, w write, a *attempt) (res guard.Result, err error) {
+func (g *Gateway) try(ctx context.Context, req *request, w write, a *attempt) (res engine.Result, err error) {
 	if a.precondition, err = w.resolve(ctx, req.backend.Guard, w.key); err != nil {
 		return res, err
 	}

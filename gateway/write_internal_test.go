@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/gateway/internal/calls"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // ofCall returns the headers of the n-th request of a call.
@@ -23,9 +23,9 @@ func ofCall(id string, n int) []string {
 }
 
 // ending returns a write of key that ends in this way, and touches no store.
-func ending(key string, outcome guard.Outcome, err error) write {
-	return write{key: key, do: func(context.Context, attempt) (guard.Result, error) {
-		return guard.Result{Key: key, Outcome: outcome}, err
+func ending(key string, outcome engine.Outcome, err error) write {
+	return write{key: key, do: func(context.Context, attempt) (engine.Result, error) {
+		return engine.Result{Key: key, Outcome: outcome}, err
 	}}
 }
 
@@ -34,13 +34,13 @@ func TestStopCancelsWritesAndWaitsForThem(t *testing.T) {
 		var cause, failed, succeeded error
 		for key, result := range map[string]*error{"own/fails": &failed, "own/lands": &succeeded} {
 			go func() {
-				_, *result = g.write(g.request(), write{key: key, do: func(ctx context.Context, _ attempt) (guard.Result, error) {
+				_, *result = g.write(g.request(), write{key: key, do: func(ctx context.Context, _ attempt) (engine.Result, error) {
 					<-ctx.Done()
 					if time.Sleep(time.Second); key == "own/lands" {
-						return guard.Result{}, nil
+						return engine.Result{}, nil
 					}
 					cause = context.Cause(ctx)
-					return guard.Result{}, ctx.Err()
+					return engine.Result{}, ctx.Err()
 				}})
 			}()
 		}
@@ -93,10 +93,10 @@ func TestEndedWriteLeavesNothingBehind(t *testing.T) {
 }
 
 func TestAttemptCarriesItsCondition(t *testing.T) {
-	for p, want := range map[precondition]guard.PutOptions{{match: "e"}: {IfETag: "e"}, {none: "*"}: {CreateOnly: true}} {
-		want.Adopt, want.Sequence, want.WriteID = true, 3, guard.WriteID{1}
+	for p, want := range map[precondition]engine.PutOptions{{match: "e"}: {IfETag: "e"}, {none: "*"}: {CreateOnly: true}} {
+		want.Adopt, want.Sequence, want.WriteID = true, 3, engine.WriteID{1}
 		want.Overtake = true
-		if got := (attempt{sequence: 3, id: guard.WriteID{1}, precondition: p}).putOptions(guard.PutOptions{Adopt: true}); !reflect.DeepEqual(got, &want) {
+		if got := (attempt{sequence: 3, id: engine.WriteID{1}, precondition: p}).putOptions(engine.PutOptions{Adopt: true}); !reflect.DeepEqual(got, &want) {
 			t.Errorf("%+v, want %+v", got, want)
 		}
 	}
@@ -110,27 +110,27 @@ func TestRetryOfAWrite(t *testing.T) {
 		streams := func(content string) func(*write) {
 			return func(w *write) { w.none, w.rest = "*", func() (string, error) { return content, nil } }
 		}
-		replaced := ending("own/k", guard.Replaced, nil)
-		stored := write{key: "own/stored", do: func(ctx context.Context, a attempt) (guard.Result, error) {
+		replaced := ending("own/k", engine.Replaced, nil)
+		stored := write{key: "own/stored", do: func(ctx context.Context, a attempt) (engine.Result, error) {
 			if a.sequence == 0 {
-				return guard.Result{}, errors.New("the session gave it no sequence")
+				return engine.Result{}, errors.New("the session gave it no sequence")
 			}
-			return g.o.Buckets["data"].Guard.Put(ctx, a.tok, "own/stored", guard.Bytes(nil), a.putOptions(guard.PutOptions{}))
+			return g.o.Buckets["data"].Guard.Put(ctx, a.tok, "own/stored", engine.Bytes(nil), a.putOptions(engine.PutOptions{}))
 		}}
-		lost := func(key string) write { return with(ending(key, "", guard.ErrOutcomeUnknown), create) }
-		exists := func(key string) write { return with(ending(key, "", guard.ErrExists), create) }
+		lost := func(key string) write { return with(ending(key, "", engine.ErrOutcomeUnknown), create) }
+		exists := func(key string) write { return with(ending(key, "", engine.ErrExists), create) }
 		for name, c := range map[string]struct {
 			first, second write
-			outcome       guard.Outcome
+			outcome       engine.Outcome
 			err           error
 		}{
-			"the object shows it":    {stored, stored, guard.AlreadyApplied, nil},
-			"the object has changed": {replaced, replaced, guard.Replaced, nil},
-			"conditional":            {with(replaced, create), with(replaced, create), guard.AlreadyApplied, nil},
+			"the object shows it":    {stored, stored, engine.AlreadyApplied, nil},
+			"the object has changed": {replaced, replaced, engine.Replaced, nil},
+			"conditional":            {with(replaced, create), with(replaced, create), engine.AlreadyApplied, nil},
 			"other parts":            {with(replaced, once), with(replaced, func(w *write) { w.once, w.content = true, "other" }), "", calls.ErrOtherParts},
 			"another stream":         {with(replaced, streams("a")), with(replaced, streams("b")), "", calls.ErrContended},
-			"lost, shared":           {lost("shared/k"), exists("shared/k"), "", guard.ErrExists},
-			"lost, exclusive":        {lost("own/k"), exists("own/k"), "", guard.ErrOutcomeUnknown},
+			"lost, shared":           {lost("shared/k"), exists("shared/k"), "", engine.ErrExists},
+			"lost, exclusive":        {lost("own/k"), exists("own/k"), "", engine.ErrOutcomeUnknown},
 		} {
 			g.write(g.request(ofCall(name, 1)...), c.first)
 			res, err := g.write(g.request(ofCall(name, 2)...), c.second)
@@ -154,16 +154,16 @@ func TestWhatAWriteLeaves(t *testing.T) {
 			folderWasLookedFor bool
 		}
 		for folder, c := range map[string]struct {
-			outcome guard.Outcome
+			outcome engine.Outcome
 			err     error
 			want    left
 		}{
-			"own/created":    {guard.Created, nil, left{event: Event{Outcome: guard.Created}}},
-			"own/removed":    {guard.Removed, nil, left{event: Event{Outcome: guard.Removed}}},
+			"own/created":    {engine.Created, nil, left{event: Event{Outcome: engine.Created}}},
+			"own/removed":    {engine.Removed, nil, left{event: Event{Outcome: engine.Removed}}},
 			"own/tagged":     {"", nil, left{refused: true, alias: true}},
-			"shared/created": {guard.Created, nil, left{event: Event{Outcome: guard.Created}, folderWasLookedFor: true}},
-			"shared/removed": {guard.Removed, nil, left{event: Event{Outcome: guard.Removed, Tombstone: true}, folderWasLookedFor: true}},
-			"shared/failed":  {guard.Created, io.EOF, left{refused: true, alias: true}},
+			"shared/created": {engine.Created, nil, left{event: Event{Outcome: engine.Created}, folderWasLookedFor: true}},
+			"shared/removed": {engine.Removed, nil, left{event: Event{Outcome: engine.Removed, Tombstone: true}, folderWasLookedFor: true}},
+			"shared/failed":  {engine.Created, io.EOF, left{refused: true, alias: true}},
 		} {
 			key, req := folder+"/k", g.request()
 			g.refusals.add(RefusedWrite{Bucket: "data", Key: key})
@@ -177,8 +177,8 @@ func TestWhatAWriteLeaves(t *testing.T) {
 			}
 		}
 		batch := g.request()
-		g.write(batch, ending("shared/a", guard.Removed, nil))
-		if g.write(batch, ending("shared/missing", guard.AlreadyApplied, nil)); !batch.event.Tombstone {
+		g.write(batch, ending("shared/a", engine.Removed, nil))
+		if g.write(batch, ending("shared/missing", engine.AlreadyApplied, nil)); !batch.event.Tombstone {
 			g.t.Error("a batch has forgotten its tombstone")
 		}
 	})
@@ -186,24 +186,24 @@ func TestWhatAWriteLeaves(t *testing.T) {
 
 func TestFailedConditionIsAnsweredAsByS3(t *testing.T) {
 	withHandlerFixture(t, func(g *handlerFixture) {
-		unmet := guard.ErrPreconditionFailed
-		perhaps := fmt.Errorf("%w: %w", guard.ErrOutcomeUnknown, unmet)
+		unmet := engine.ErrPreconditionFailed
+		perhaps := fmt.Errorf("%w: %w", engine.ErrOutcomeUnknown, unmet)
 		for _, c := range []struct {
 			key, header, value string
 			err, want          error
 		}{
-			{"own/missing", "If-Match", "e", unmet, guard.ErrNotFound},
+			{"own/missing", "If-Match", "e", unmet, engine.ErrNotFound},
 			{"own/old", "If-Match", "e", unmet, unmet},
 			{"own/missing", "X-Amz-Copy-Source-If-Match", "e", unmet, unmet},
 			{"own/missing", "If-None-Match", "*", unmet, unmet},
-			{"own/missing", "If-Match", "e", guard.ErrStale, guard.ErrStale},
+			{"own/missing", "If-Match", "e", engine.ErrStale, engine.ErrStale},
 			{"own/missing", "If-Match", "e", perhaps, perhaps},
 			{"shared/missing", "If-Match", "e", unmet, unmet},
-			{"own/missing", "If-Match", "*", nil, guard.ErrNotFound},
+			{"own/missing", "If-Match", "*", nil, engine.ErrNotFound},
 			// The object has changed since it met a condition that the guard can't take, and may meet it still.
 			{"own/old", "If-Match", "*", unmet, calls.ErrContended},
-			{"own/missing", "If-None-Match", "e", guard.ErrExists, calls.ErrContended},
-			{"own/old", "If-Match", "*", guard.ErrStale, guard.ErrStale},
+			{"own/missing", "If-None-Match", "e", engine.ErrExists, calls.ErrContended},
+			{"own/old", "If-Match", "*", engine.ErrStale, engine.ErrStale},
 			{"own/old", "If-None-Match", "e", perhaps, perhaps},
 		} {
 			req, w := g.request(c.header, c.value, invocation, fmt.Sprint(c)), ending(c.key, "", c.err)
@@ -219,21 +219,21 @@ func TestWriteWaitsOnlyBrieflyForItsETag(t *testing.T) {
 	withHandlerFixture(t, func(g *handlerFixture) {
 		soon := time.Now().Add(DefaultMaxWait - 1)
 		for name, c := range map[string]struct {
-			refusal guard.Refusal
+			refusal engine.Refusal
 			mayWait string // for each attempt
 			putOff  bool
 		}{
-			"soon":           {guard.Refusal{PossibleFrom: soon}, "[false true]", true},
-			"too late":       {guard.Refusal{PossibleFrom: soon.Add(1)}, "[false]", true},
-			"never":          {guard.Refusal{}, "[false]", false},
-			"another reason": {guard.Refusal{Reason: guard.ErrLeaseHeld, PossibleFrom: soon}, "[false]", false},
+			"soon":           {engine.Refusal{PossibleFrom: soon}, "[false true]", true},
+			"too late":       {engine.Refusal{PossibleFrom: soon.Add(1)}, "[false]", true},
+			"never":          {engine.Refusal{}, "[false]", false},
+			"another reason": {engine.Refusal{Reason: engine.ErrLeaseHeld, PossibleFrom: soon}, "[false]", false},
 		} {
 			var mayWait []bool
 			req := g.request()
-			c.refusal.Reason = cmp.Or(c.refusal.Reason, guard.ErrRepeatableETag)
-			_, err := g.write(req, write{key: "shared/k", do: func(_ context.Context, a attempt) (guard.Result, error) {
-				mayWait = append(mayWait, a.putOptions(guard.PutOptions{}).Wait != nil)
-				return guard.Result{}, &c.refusal
+			c.refusal.Reason = cmp.Or(c.refusal.Reason, engine.ErrRepeatableETag)
+			_, err := g.write(req, write{key: "shared/k", do: func(_ context.Context, a attempt) (engine.Result, error) {
+				mayWait = append(mayWait, a.putOptions(engine.PutOptions{}).Wait != nil)
+				return engine.Result{}, &c.refusal
 			}})
 			if !errors.Is(err, &c.refusal) || fmt.Sprint(mayWait) != c.mayWait || req.event.Waited != c.putOff {
 				g.t.Errorf("%s: %v after %v, %+v", name, err, mayWait, req.event)
@@ -252,19 +252,19 @@ func TestGatewayIsBlamedIfTheProgramGivesUpWaitingForAnETag(t *testing.T) {
 		}{
 			"it gives up":                    {true, context.Canceled, true},
 			"it gives up as the write lands": {true, nil, false},
-			"the store denies the write":     {false, guard.ErrDenied, false},
+			"the store denies the write":     {false, engine.ErrDenied, false},
 		} {
 			ctx, cancel := context.WithCancel(g.t.Context())
 			req := g.request(invocation, name)
 			req.Request = req.WithContext(ctx)
-			_, err := g.write(req, write{key: "shared/k", do: func(_ context.Context, a attempt) (guard.Result, error) {
+			_, err := g.write(req, write{key: "shared/k", do: func(_ context.Context, a attempt) (engine.Result, error) {
 				if a.wait == nil {
-					return guard.Result{}, &guard.Refusal{Reason: guard.ErrRepeatableETag, PossibleFrom: time.Now()}
+					return engine.Result{}, &engine.Refusal{Reason: engine.ErrRepeatableETag, PossibleFrom: time.Now()}
 				}
 				if c.givesUp {
 					cancel()
 				}
-				return guard.Result{}, c.err
+				return engine.Result{}, c.err
 			}})
 			cancel()
 			if !errors.Is(err, c.err) || failedHere(err) != c.blamed {
@@ -277,16 +277,16 @@ func TestGatewayIsBlamedIfTheProgramGivesUpWaitingForAnETag(t *testing.T) {
 func TestGatewayIsNotBlamedIfTheProgramCancelsAWriteBeforeItsTurn(t *testing.T) {
 	withHandlerFixture(t, func(g *handlerFixture) {
 		finish := make(chan struct{})
-		go g.write(g.request(invocation, "first"), write{key: "own/k", do: func(context.Context, attempt) (guard.Result, error) {
+		go g.write(g.request(invocation, "first"), write{key: "own/k", do: func(context.Context, attempt) (engine.Result, error) {
 			<-finish
-			return guard.Result{}, nil
+			return engine.Result{}, nil
 		}})
 		synctest.Wait()
 		ctx, cancel := context.WithTimeout(g.t.Context(), time.Second)
 		defer cancel()
 		req := g.request(invocation, "second")
 		req.Request = req.WithContext(ctx)
-		_, err := g.write(req, ending("own/k", guard.Created, nil))
+		_, err := g.write(req, ending("own/k", engine.Created, nil))
 		close(finish)
 		synctest.Wait()
 		if !errors.Is(err, context.DeadlineExceeded) || failedHere(err) {
@@ -332,14 +332,14 @@ func TestNumberOfARequest(t *testing.T) {
 // By its id, a retry finds out whether the first request has landed.
 func TestRetryKeepsTheIDOfItsWrite(t *testing.T) {
 	withHandlerFixture(t, func(g *handlerFixture) {
-		var ids []guard.WriteID
-		w := write{key: "shared/k", do: func(_ context.Context, a attempt) (guard.Result, error) {
+		var ids []engine.WriteID
+		w := write{key: "shared/k", do: func(_ context.Context, a attempt) (engine.Result, error) {
 			ids = append(ids, a.id)
-			return guard.Result{}, guard.ErrOutcomeUnknown
+			return engine.Result{}, engine.ErrOutcomeUnknown
 		}}
 		for n := 1; n <= 2; n++ {
 			_, err := g.write(g.request(ofCall("call", n)...), w)
-			g.is(err, guard.ErrOutcomeUnknown)
+			g.is(err, engine.ErrOutcomeUnknown)
 		}
 		if len(ids) != 2 || ids[0].IsZero() || ids[1] != ids[0] {
 			g.t.Errorf("the ids are %v", ids)

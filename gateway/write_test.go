@@ -18,7 +18,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -165,7 +165,7 @@ func TestSecondCompleteOfStaged(t *testing.T) {
 	o := w.owner(t)
 	up := o.begin("k")
 	one, two := up.part(1, "one"), up.part(2, "two")
-	m.around(func(context.Context, func() error) error { return guard.ErrNotSent })
+	m.around(func(context.Context, func() error) error { return engine.ErrNotSent })
 	refused(t, ok(up.complete(one)), "ServiceUnavailable", "")
 	refused(t, ok(up.complete(two)), "NoSuchUpload", "")
 	must(t, ok(up.complete(one)))
@@ -191,11 +191,11 @@ func TestRepeatedRequest(t *testing.T) {
 		}
 		o.mu.Lock()
 		defer o.mu.Unlock()
-		var outcomes []guard.Outcome
+		var outcomes []engine.Outcome
 		for _, e := range o.events {
 			outcomes = append(outcomes, e.Outcome)
 		}
-		if !slices.Equal(outcomes, []guard.Outcome{guard.Created, guard.AlreadyApplied}) {
+		if !slices.Equal(outcomes, []engine.Outcome{engine.Created, engine.AlreadyApplied}) {
 			t.Errorf("%q", outcomes)
 		}
 	})
@@ -221,7 +221,7 @@ func TestLeaseLostInFlight(t *testing.T) {
 		o := w.owner(t)
 		m.around(func(ctx context.Context, put func() error) error {
 			err := put()
-			go func() { _ = o.gateway.Stop(t.Context(), guard.ErrLeaseLost) }()
+			go func() { _ = o.gateway.Stop(t.Context(), engine.ErrLeaseLost) }()
 			<-ctx.Done()
 			if err == nil {
 				err = ctx.Err()
@@ -242,7 +242,7 @@ func TestLeaseLostInFlight(t *testing.T) {
 // TestRetryAfterTakeover: the retry of a create that was applied succeeds, whoever owns the scope.
 func TestRetryAfterTakeover(t *testing.T) {
 	w := localFixture(t)
-	w.guard.FenceMaxAge = guard.EveryWrite
+	w.guard.FenceMaxAge = engine.EveryWrite
 	o := w.owner(t)
 	create := s3.PutObjectInput{IfNoneMatch: new("*")}
 	must(t, o.send("commit", "old", create))
@@ -322,7 +322,7 @@ var changesOfK = []struct {
 func TestNoCallWaitsForAnEarlierRequest(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	for text, waits := range map[string]error{"status=503": nil, "status=500": guard.ErrLeaseHeld, "reset": guard.ErrLeaseHeld, "drop-answer": guard.ErrLeaseHeld} {
+	for text, waits := range map[string]error{"status=503": nil, "status=500": engine.ErrLeaseHeld, "reset": engine.ErrLeaseHeld, "drop-answer": engine.ErrLeaseHeld} {
 		t.Run(text, func(t *testing.T) {
 			fault, err := faultproxy.ParseFault(text)
 			must(t, err)
@@ -340,14 +340,14 @@ func TestNoCallWaitsForAnEarlierRequest(t *testing.T) {
 				t.Fatalf("no request met\n%s", unused)
 			}
 
-			session, err := o.guard.ResumeSession(t.Context(), o.token, &guard.SessionOptions{LastSequence: 100})
+			session, err := o.guard.ResumeSession(t.Context(), o.token, &engine.SessionOptions{LastSequence: 100})
 			must(t, err)
 			_, err = session.Delete(t.Context(), "k", nil)
 			wantError(t, "the Session", err, waits)
 			must(t, o.guard.Release(t.Context()))
 			newer, err := w.issue()
 			must(t, err)
-			_, err = guard.New(w.store, &guard.Options{Profile: w.profile, NoWait: true}).Claim(t.Context(), newer, nil)
+			_, err = engine.New(w.store, &engine.Options{Profile: w.profile, NoWait: true}).Claim(t.Context(), newer, nil)
 			wantError(t, "the next owner", err, waits)
 		})
 	}
@@ -395,16 +395,16 @@ func wantError(t *testing.T, who string, got, want error) {
 
 // A counting store counts the requests that look at an object, and those that write one.
 type counting struct {
-	guard.Store
+	engine.Store
 	heads, puts atomic.Int64
 }
 
-func (c *counting) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
+func (c *counting) Head(ctx context.Context, key string, o engine.HeadOptions) (engine.Object, error) {
 	c.heads.Add(1)
 	return c.Store.Head(ctx, key, o)
 }
 
-func (c *counting) Put(ctx context.Context, key string, r guard.PutRequest) (guard.PutResult, error) {
+func (c *counting) Put(ctx context.Context, key string, r engine.PutRequest) (engine.PutResult, error) {
 	c.puts.Add(1)
 	return c.Store.Put(ctx, key, r)
 }
@@ -463,11 +463,11 @@ func TestStreamOvertaken(t *testing.T) {
 
 // beforeParts calls do when an upload begins.
 type beforeParts struct {
-	guard.Store
+	engine.Store
 	do func()
 }
 
-func (s beforeParts) CreateUpload(ctx context.Context, key string, r guard.UploadRequest) (guard.Upload, error) {
+func (s beforeParts) CreateUpload(ctx context.Context, key string, r engine.UploadRequest) (engine.Upload, error) {
 	s.do()
 	return s.Store.CreateUpload(ctx, key, r)
 }
@@ -481,7 +481,9 @@ func TestWaitWithClockSkew(t *testing.T) {
 				must(t, err)
 				defer l.Close()
 				w := &gatewayFixture{store: l.Store("bucket"), bucket: "bucket", issuer: l}
-				w.profile = func(context.Context) (guard.Profile, error) { return guard.Profile{Pass: true, TimeLimited: true}, nil }
+				w.profile = func(context.Context) (engine.Profile, error) {
+					return engine.Profile{Pass: true, TimeLimited: true}, nil
+				}
 				o := w.inBubble(t)
 				must(t, o.writes("k", "k"))
 				same := o.token.String()

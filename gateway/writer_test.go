@@ -11,7 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 )
 
@@ -48,11 +48,11 @@ func TestSlowAnswer(t *testing.T) {
 
 // slowStore delays its requests.
 type slowStore struct {
-	guard.Store
+	engine.Store
 	slow atomic.Bool
 }
 
-func (s *slowStore) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
+func (s *slowStore) Head(ctx context.Context, key string, o engine.HeadOptions) (engine.Object, error) {
 	if s.slow.Load() {
 		time.Sleep(50 * time.Millisecond) // longer than the keep-alive interval, which is real time
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/s3store"
@@ -37,16 +37,16 @@ func (c countingDB) GetItem(ctx context.Context, in *dynamodb.GetItemInput, o ..
 
 // A countingStore counts the requests that a counter in S3 takes.
 type countingStore struct {
-	guard.Store
+	engine.Store
 	n *atomic.Int64
 }
 
-func (c countingStore) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+func (c countingStore) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	c.n.Add(1)
 	return c.Store.Put(ctx, key, req)
 }
 
-func (c countingStore) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (c countingStore) Get(ctx context.Context, key string, o engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	c.n.Add(1)
 	return c.Store.Get(ctx, key, o)
 }
@@ -57,9 +57,9 @@ func BenchmarkIssue(b *testing.B) {
 	ctx := context.Background()
 	for _, bb := range []struct {
 		name string
-		open func(b *testing.B, requests *atomic.Int64) guard.Issuer
+		open func(b *testing.B, requests *atomic.Int64) engine.Issuer
 	}{
-		{"dynalite", func(b *testing.B, requests *atomic.Int64) guard.Issuer {
+		{"dynalite", func(b *testing.B, requests *atomic.Int64) engine.Issuer {
 			s := serverstest.Dynalite(b, nil)
 			d, _, err := issuer.InitDynamoDB(ctx, countingDB{serverstest.DynamoDBClient(s), requests}, serverstest.Name(b))
 			if err != nil {
@@ -67,7 +67,7 @@ func BenchmarkIssue(b *testing.B) {
 			}
 			return d
 		}},
-		{"S3 on MinIO", func(b *testing.B, requests *atomic.Int64) guard.Issuer {
+		{"S3 on MinIO", func(b *testing.B, requests *atomic.Int64) engine.Issuer {
 			s := serverstest.MinIO(b, nil)
 			c, bucket := serverstest.S3Client(s), serverstest.Name(b)
 			if _, err := c.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &bucket}); err != nil {
@@ -75,10 +75,10 @@ func BenchmarkIssue(b *testing.B) {
 			}
 			return issuer.NewS3(countingStore{s3store.New(c, bucket, nil), requests}, "")
 		}},
-		{"S3 embedded", func(b *testing.B, requests *atomic.Int64) guard.Issuer {
+		{"S3 embedded", func(b *testing.B, requests *atomic.Int64) engine.Issuer {
 			return issuer.NewS3(countingStore{openLocal(b, nil).Store("bucket"), requests}, "")
 		}},
-		{"embedded", func(b *testing.B, _ *atomic.Int64) guard.Issuer { return openLocal(b, nil) }},
+		{"embedded", func(b *testing.B, _ *atomic.Int64) engine.Issuer { return openLocal(b, nil) }},
 	} {
 		b.Run(bb.name, func(b *testing.B) {
 			var requests atomic.Int64
@@ -87,11 +87,11 @@ func BenchmarkIssue(b *testing.B) {
 				b.Run(fmt.Sprintf("callers=%d", callers), func(b *testing.B) {
 					scope := serverstest.Name(b)
 					if _, _, err := iss.(interface {
-						CreateScope(context.Context, string) (guard.IssuerID, bool, error)
+						CreateScope(context.Context, string) (engine.IssuerID, bool, error)
 					}).CreateScope(ctx, scope); err != nil {
 						b.Fatal(err)
 					}
-					issueAll(b, func() guard.Issuer { return iss }, scope, callers, &requests)
+					issueAll(b, func() engine.Issuer { return iss }, scope, callers, &requests)
 				})
 			}
 		})
@@ -100,7 +100,7 @@ func BenchmarkIssue(b *testing.B) {
 
 // issueAll takes b.N tokens, each caller through an issuer that open gives it,
 // and reports how long each took.
-func issueAll(b *testing.B, open func() guard.Issuer, scope string, callers int, requests *atomic.Int64) {
+func issueAll(b *testing.B, open func() engine.Issuer, scope string, callers int, requests *atomic.Int64) {
 	took := make([]time.Duration, b.N)
 	var next atomic.Int64
 	var wg sync.WaitGroup
@@ -146,7 +146,7 @@ func BenchmarkS3Contention(b *testing.B) {
 			if _, _, err := issuer.NewS3(store, "").CreateScope(b.Context(), scope); err != nil {
 				b.Fatal(err)
 			}
-			issueAll(b, func() guard.Issuer { return issuer.NewS3(store, "") }, scope, processes, &requests)
+			issueAll(b, func() engine.Issuer { return issuer.NewS3(store, "") }, scope, processes, &requests)
 		})
 	}
 }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // counted counts the requests that [DynamoDB] makes for an operation, and gives them [endSilence]. It adds
@@ -38,7 +38,7 @@ func (c counted) PutItem(ctx context.Context, in *dynamodb.PutItemInput, opts ..
 
 // GetItem implements DynamoDBAPI.
 func (c counted) GetItem(ctx context.Context, in *dynamodb.GetItemInput, opts ...func(*dynamodb.Options)) (*dynamodb.GetItemOutput, error) {
-	guard.CountRequest(ctx)
+	engine.CountRequest(ctx)
 	var call contact
 	out, err := c.DynamoDBAPI.GetItem(ctx, in, append(opts, call.watch, endSilence, c.setRegion)...)
 	return out, withPolicy(in.TableName, call.explain(err))
@@ -46,7 +46,7 @@ func (c counted) GetItem(ctx context.Context, in *dynamodb.GetItemInput, opts ..
 
 // UpdateItem implements DynamoDBAPI.
 func (c counted) UpdateItem(ctx context.Context, in *dynamodb.UpdateItemInput, opts ...func(*dynamodb.Options)) (*dynamodb.UpdateItemOutput, error) {
-	guard.CountRequest(ctx)
+	engine.CountRequest(ctx)
 	var call contact
 	out, err := c.DynamoDBAPI.UpdateItem(ctx, in, append(opts, call.watch, endSilence, c.setRegion)...)
 	return out, withPolicy(in.TableName, call.explain(err))

@@ -16,6 +16,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
@@ -78,7 +79,7 @@ func otherServer(table string, err error) error {
 	err = sdkerr.WithCure(sdkerr.Worded("it does not respond in JSON", err), "set AWS_ENDPOINT_URL_DYNAMODB, because AWS_ENDPOINT_URL applies to every service")
 	return &Error{
 		Source: "dynamodb://" + table, Detail: "the server at its endpoint is not DynamoDB", Err: err, sentinel: sentinel.ErrNotDynamoDB, own: true,
-		Cures: []guard.Cure{{Kind: guard.CureEndpoint}, {Kind: guard.CureCountInStore}},
+		Cures: []guard.Cure{{Kind: engine.CureEndpoint}, {Kind: engine.CureCountInStore}},
 	}
 }
 
@@ -178,7 +179,7 @@ func (d *DynamoDB) checkCounter(scope string, item map[string]types.AttributeVal
 		return d.refuse(scope, nil, fmt.Sprintf(
 			"the counter is bound to table %s, and this one%s is %s, a replica of a global table: a counter issues numbers in one Region only. "+
 				"Use that Region's endpoint, or move the counter here as if it had been restored",
-			orNone(id), d.where.InRegion(), table.id), guard.Cure{Kind: guard.CureEndpoint}, reconcileCure(scope))
+			orNone(id), d.where.InRegion(), table.id), guard.Cure{Kind: engine.CureEndpoint}, reconcileCure(scope))
 	case moved:
 		return d.refuse(scope, nil, fmt.Sprintf(
 			"the counter was created in table %s (created %s), and this one%s is %s (created %s): the table was restored or copied, so the counter may have been rolled back",

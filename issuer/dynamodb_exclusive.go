@@ -8,6 +8,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // The counter of an exclusive scope has its id and number under other names. Its item has no
@@ -62,14 +63,14 @@ func (d *DynamoDB) withHome(tok guard.Token, item map[string]types.AttributeValu
 	homed, err := tok.Exclusive(text(item[attrHome]))
 	if err != nil {
 		return homed, d.refuse(tok.Scope(), nil, "the counter's home is damaged",
-			guard.Cure{Kind: guard.CureReconcileDeleted, Scope: tok.Scope(), URL: "the scope's item in " + d.source()})
+			guard.Cure{Kind: engine.CureReconcileDeleted, Scope: tok.Scope(), URL: "the scope's item in " + d.source()})
 	}
 	return homed, nil
 }
 
 // Home implements [ExclusiveIssuer] with one consistent read.
 func (d *DynamoDB) Home(ctx context.Context, scope string) (string, error) {
-	if err := guard.CheckScope(scope); err != nil {
+	if err := engine.CheckScope(scope); err != nil {
 		return "", err
 	}
 	item, err := d.read(ctx, scope)

@@ -15,7 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -132,7 +132,7 @@ func TestAnARNOpensNoOtherTable(t *testing.T) {
 		if sent := tt.service.operations(); !strings.Contains(fmt.Sprint(err), tt.want) || sent != "DescribeTable" {
 			t.Errorf("%s: sent %s, and got %v, want %q", name, sent, err, tt.want)
 		}
-		if e, ok := errors.AsType[*issuer.Error](err); ok && !slices.Equal(e.Cures, []guard.Cure{{Kind: guard.CureOtherIssuer}}) {
+		if e, ok := errors.AsType[*issuer.Error](err); ok && !slices.Equal(e.Cures, []engine.Cure{{Kind: engine.CureOtherIssuer}}) {
 			t.Errorf("%s: offers %v", name, e.Cures)
 		}
 	}
@@ -140,7 +140,7 @@ func TestAnARNOpensNoOtherTable(t *testing.T) {
 
 func TestAMalformedARNSendsNothing(t *testing.T) {
 	var s tableService
-	if _, err := issuer.OpenDynamoDB(t.Context(), s.client(nil), fencesARN+"/index/i"); !errors.Is(err, guard.ErrInvalid) || len(s.requests) > 0 {
+	if _, err := issuer.OpenDynamoDB(t.Context(), s.client(nil), fencesARN+"/index/i"); !errors.Is(err, engine.ErrInvalid) || len(s.requests) > 0 {
 		t.Errorf("sent %v: %v", s.requests, err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // Reconcile implements [Reconciler] with one UpdateItem, which also binds the counter to the table
@@ -104,7 +105,7 @@ func (d *DynamoDB) plan(scope string, item map[string]types.AttributeValue, o Re
 			return Reconciled{}, d.refuse(scope, err, "the counter is not a number from 0 to 2^63-1", otherScopeCure(scope))
 		}
 		before = &Counter{Number: n, Home: text(item[attrHome])}
-		if id, err := guard.ParseIssuerID(text(item[attrIssuer])); err == nil {
+		if id, err := engine.ParseIssuerID(text(item[attrIssuer])); err == nil {
 			before.Issuer = id
 		}
 	}

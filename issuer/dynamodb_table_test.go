@@ -13,7 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 	"github.com/aws/smithy-go"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/frozen"
 )
 
@@ -34,7 +34,7 @@ func TestTableRestoredDuringAFreeze(t *testing.T) {
 		"token": func(d *DynamoDB) error { _, err := d.Issue(t.Context(), "nightly"); return err },
 		"event": func(d *DynamoDB) error { _, err := d.IssueFor(t.Context(), "nightly", "A"); return err },
 		"lease": func(d *DynamoDB) error {
-			_, err := d.SwapLease(t.Context(), "nightly", guard.WriteID{}, LeaseRecord{}, guard.Record{})
+			_, err := d.SwapLease(t.Context(), "nightly", engine.WriteID{}, LeaseRecord{}, engine.Record{})
 			return err
 		},
 	} {
@@ -92,12 +92,12 @@ func (p *paged) Query(_ context.Context, in *dynamodb.QueryInput, _ ...func(*dyn
 }
 
 func TestReconcileReadsEvents(t *testing.T) {
-	id, _ := guard.ParseIssuerID(testID)
-	token := func(id guard.IssuerID, n int64) string {
-		tok, _ := guard.NewToken(id, "nightly", n)
+	id, _ := engine.ParseIssuerID(testID)
+	token := func(id engine.IssuerID, n int64) string {
+		tok, _ := engine.NewToken(id, "nightly", n)
 		return tok.String()
 	}
-	tokens := []string{token(id, 50), token(guard.IssuerID{1}, 900), "damaged", token(id, 60), token(id, 3)}
+	tokens := []string{token(id, 50), token(engine.IssuerID{1}, 900), "damaged", token(id, 60), token(id, 3)}
 	broken := errors.New("broken")
 	denied := &smithy.GenericAPIError{Code: "AccessDeniedException"}
 	for name, tt := range map[string]struct {
@@ -197,7 +197,7 @@ func TestCuresInAnotherReplica(t *testing.T) {
 	f.table.Replicas = []types.ReplicaDescription{{RegionName: aws.String("us-east-2")}}
 	f.table.MultiRegionConsistency, f.table.TableId = types.MultiRegionConsistencyStrong, aws.String("table-2")
 	_, err := open(t, f).Issue(t.Context(), "nightly")
-	if e, ok := errors.AsType[*Error](err); !ok || !slices.Equal(e.Cures, []guard.Cure{{Kind: guard.CureEndpoint}, reconcileCure("nightly")}) {
+	if e, ok := errors.AsType[*Error](err); !ok || !slices.Equal(e.Cures, []engine.Cure{{Kind: engine.CureEndpoint}, reconcileCure("nightly")}) {
 		t.Error(told(err))
 	}
 }
@@ -212,8 +212,8 @@ func TestHeartbeatDescribesNoTable(t *testing.T) {
 		}
 		a.err = errors.New("throttled")
 		time.Sleep(time.Hour)
-		tok, _ := guard.NewToken(guard.IssuerID{1}, "nightly", 47)
-		if _, err := d.SwapLease(t.Context(), "nightly", guard.WriteID{1}, LeaseRecord{Token: tok}, guard.Record{}); err != nil {
+		tok, _ := engine.NewToken(engine.IssuerID{1}, "nightly", 47)
+		if _, err := d.SwapLease(t.Context(), "nightly", engine.WriteID{1}, LeaseRecord{Token: tok}, engine.Record{}); err != nil {
 			t.Error(err)
 		}
 	})

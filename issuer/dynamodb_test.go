@@ -21,8 +21,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 	"github.com/aws/smithy-go"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/golden"
 )
 
@@ -65,7 +65,7 @@ func TestOtherServer(t *testing.T) {
 				t.Errorf("%s: %d %s was taken for DynamoDB", what, answer.code, answer.text)
 			case answer.other:
 				wantRefused(t, err, "the server at its endpoint is not DynamoDB: ")
-			case errors.Is(err, guard.ErrIssuerRefuses):
+			case errors.Is(err, engine.ErrIssuerRefuses):
 				t.Errorf("%s: %d %s: %v", what, answer.code, answer.text, err)
 			}
 		}
@@ -78,7 +78,7 @@ func TestOtherServer(t *testing.T) {
 // A client that ignores the options of a call leaves a truncated response to the SDK's parser.
 func TestTruncatedResponseIsNotAnotherServer(t *testing.T) {
 	err := otherServer("fences", &smithy.DeserializationError{Err: io.ErrUnexpectedEOF})
-	if errors.Is(err, guard.ErrIssuerRefuses) || !errors.Is(err, io.ErrUnexpectedEOF) {
+	if errors.Is(err, engine.ErrIssuerRefuses) || !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Error(err)
 	}
 }
@@ -171,7 +171,7 @@ func TestCounterChangesUnderUs(t *testing.T) {
 	_, err := d.Issue(t.Context(), "nightly")
 	wantRefused(t, err, "rolled back: it is at 3, but had issued 48")
 	f.item["number"] = num("48")
-	claim := guard.Record{Issuer: guard.IssuerID{0x8c, 0x1d, 0x0f, 0x2a, 0xb6, 0x4e, 0x97, 0xd3}, Scope: "nightly", Number: 50, Sequence: 1}
+	claim := engine.Record{Issuer: engine.IssuerID{0x8c, 0x1d, 0x0f, 0x2a, 0xb6, 0x4e, 0x97, 0xd3}, Scope: "nightly", Number: 50, Sequence: 1}
 	for range 3 { // however often it is asked
 		_, err = open(t, f).IssueAfter(t.Context(), claim)
 		wantRefused(t, err, "rolled back: it is at 48, but 50 was issued and claimed before")
@@ -299,7 +299,7 @@ func with(in item, more item) item {
 // The result for each response from the table. The counter was at 48 when this process last saw
 // it.
 func TestDynamoDBAnswers(t *testing.T) {
-	issuer, err := guard.ParseIssuerID(testID)
+	issuer, err := engine.ParseIssuerID(testID)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -315,7 +315,7 @@ func TestDynamoDBAnswers(t *testing.T) {
 	}
 	gone := &types.ResourceNotFoundException{Message: aws.String("no")}
 	broken := errors.New("broken")
-	claim := guard.Record{Issuer: issuer, Scope: "nightly", Number: 60, Sequence: 1}
+	claim := engine.Record{Issuer: issuer, Scope: "nightly", Number: 60, Sequence: 1}
 
 	issue := func(d *DynamoDB) (string, error) {
 		tok, err := d.Issue(t.Context(), "nightly")
@@ -347,14 +347,14 @@ func TestDynamoDBAnswers(t *testing.T) {
 	}
 	readLease := func(d *DynamoDB) (string, error) { return show(d.Lease(t.Context(), "nightly")) }
 	take := func(d *DynamoDB) (string, error) {
-		return show(d.SwapLease(t.Context(), "nightly", guard.WriteID{}, LeaseRecord{}, claim))
+		return show(d.SwapLease(t.Context(), "nightly", engine.WriteID{}, LeaseRecord{}, claim))
 	}
-	held, err := guard.NewToken(issuer, "nightly", 48)
+	held, err := engine.NewToken(issuer, "nightly", 48)
 	if err != nil {
 		t.Fatal(err)
 	}
 	renew := func(d *DynamoDB) (string, error) {
-		return show(d.SwapLease(t.Context(), "nightly", guard.WriteID{}, LeaseRecord{Token: held}, guard.Record{}))
+		return show(d.SwapLease(t.Context(), "nightly", engine.WriteID{}, LeaseRecord{Token: held}, engine.Record{}))
 	}
 
 	all := make(map[string]string)
@@ -470,15 +470,15 @@ func TestDynamoDBScopes(t *testing.T) {
 	_, _, peek := d.Peek(ctx, scope)
 	_, _, create := d.CreateScope(ctx, scope)
 	_, lease := d.Lease(ctx, scope)
-	_, swap := d.SwapLease(ctx, scope, guard.WriteID{}, LeaseRecord{}, guard.Record{})
+	_, swap := d.SwapLease(ctx, scope, engine.WriteID{}, LeaseRecord{}, engine.Record{})
 	for _, err := range []error{issue, peek, create, lease, swap} {
-		if !errors.Is(err, guard.ErrInvalid) {
+		if !errors.Is(err, engine.ErrInvalid) {
 			t.Error(err)
 		}
 	}
 	if d, err := OpenDynamoDB(ctx, &answers{described: &newFakeTable().table}, "fences"); err != nil {
 		t.Error(err)
-	} else if id, created, err := d.CreateScope(ctx, "nightly"); err != nil || !created || id == (guard.IssuerID{}) {
+	} else if id, created, err := d.CreateScope(ctx, "nightly"); err != nil || !created || id == (engine.IssuerID{}) {
 		t.Errorf("a new counter: %s, %v, %v", id, created, err)
 	}
 	d.rand = strings.NewReader("short")
@@ -490,12 +490,12 @@ func TestDynamoDBScopes(t *testing.T) {
 // A higher number that another caller got meanwhile stays known.
 func TestDynamoDBKnown(t *testing.T) {
 	d := open(t, newFakeTable())
-	d.known["nightly"] = counter{guard.IssuerID{1}, 60}
-	tok, err := guard.NewToken(guard.IssuerID{1}, "nightly", 50)
+	d.known["nightly"] = counter{engine.IssuerID{1}, 60}
+	tok, err := engine.NewToken(engine.IssuerID{1}, "nightly", 50)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := d.recordIssued(counter{guard.IssuerID{1}, 49}, tok); err != nil || d.known["nightly"].last != 60 {
+	if err := d.recordIssued(counter{engine.IssuerID{1}, 49}, tok); err != nil || d.known["nightly"].last != 60 {
 		t.Errorf("%v, known is %d", err, d.known["nightly"].last)
 	}
 }
@@ -557,15 +557,15 @@ func TestDynamoDBRequests(t *testing.T) {
 		sets    = `SET lease_owner = "me", lease_version = "07000000000000000000000000000000", lease_ttl = 15000, ` +
 			`lease_since = "2026-03-04T05:06:07.5Z", lease_beat = "2026-03-04T05:06:08Z", lease_released = `
 	)
-	issuer, err := guard.ParseIssuerID(id)
+	issuer, err := engine.ParseIssuerID(id)
 	if err != nil {
 		t.Fatal(err)
 	}
-	claim := guard.Record{Issuer: issuer, Scope: "nightly", Number: 40, Sequence: 1}
+	claim := engine.Record{Issuer: issuer, Scope: "nightly", Number: 40, Sequence: 1}
 	since := time.Date(2026, 3, 4, 5, 6, 7, 500_000_000, time.UTC)
-	lease := LeaseRecord{Owner: "me", Version: guard.WriteID{7}, TTL: 15 * time.Second, Since: since, Beat: since.Add(500 * time.Millisecond)}
+	lease := LeaseRecord{Owner: "me", Version: engine.WriteID{7}, TTL: 15 * time.Second, Since: since, Beat: since.Add(500 * time.Millisecond)}
 	held := lease
-	if held.Token, err = guard.NewToken(issuer, "nightly", 47); err != nil {
+	if held.Token, err = engine.NewToken(issuer, "nightly", 47); err != nil {
 		t.Fatal(err)
 	}
 	held.Released = true
@@ -589,7 +589,7 @@ func TestDynamoDBRequests(t *testing.T) {
 		},
 		"the first lease": {
 			func(d *DynamoDB) error {
-				_, err := d.SwapLease(t.Context(), "nightly", guard.WriteID{}, lease, claim)
+				_, err := d.SwapLease(t.Context(), "nightly", engine.WriteID{}, lease, claim)
 				return err
 			}, false,
 			[]string{
@@ -599,7 +599,7 @@ func TestDynamoDBRequests(t *testing.T) {
 		},
 		"a lease over another": {
 			func(d *DynamoDB) error {
-				_, err := d.SwapLease(t.Context(), "nightly", guard.WriteID{6}, held, guard.Record{})
+				_, err := d.SwapLease(t.Context(), "nightly", engine.WriteID{6}, held, engine.Record{})
 				return err
 			}, true,
 			[]string{

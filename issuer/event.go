@@ -15,6 +15,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // EventRetention is how long the token of an event is kept after its last
@@ -173,7 +174,7 @@ func (d *DynamoDB) highestEvents(ctx context.Context, scope string) (map[guard.I
 
 // CheckEvent refuses an invalid event. It is for implementations of [guard.EventIssuer].
 func CheckEvent(scope, event string) error {
-	if err := guard.CheckScope(scope); err != nil {
+	if err := engine.CheckScope(scope); err != nil {
 		return err
 	}
 	if event == "" {

@@ -15,6 +15,7 @@ import (
 	"github.com/s3fence/s3fence/internal/base/redact"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -46,7 +47,7 @@ var (
 type ExclusiveOptions struct {
 	// Owns are the URLs of the prefixes that the scope may write, such as s3://bucket/reports/.
 	Owns []string
-	// AfterLostFence is as in [guard.ExclusiveOptions].
+	// AfterLostFence is as in [engine.ExclusiveOptions].
 	AfterLostFence bool
 	// Confirm is called before a shared scope that has issued tokens is converted. It returns nil
 	// if all writers of the scope have been stopped permanently: their creates have no time
@@ -55,7 +56,7 @@ type ExclusiveOptions struct {
 	Confirm func(context.Context) error
 	// Guard returns a Guard for a URL in another bucket, with the same root: an owned prefix, or the
 	// location of a scope that may overlap. Default: such a prefix is [guard.ErrInvalid].
-	Guard func(ctx context.Context, url string) (*guard.Guard, error)
+	Guard func(ctx context.Context, url string) (*engine.Guard, error)
 	// Owner names this process while it holds the lease to remove tombstones. Default: "init".
 	Owner string
 }
@@ -83,9 +84,9 @@ type Initialized struct {
 // The counter of a new scope is exclusive from the start, so an unfinished scope admits no writer.
 //
 // A counter that is lost or was rolled back is [guard.ErrIssuerRefuses]. Other errors are
-// those of [guard.Guard.MakeExclusive], [guard.Guard.ExclusiveScope] and
-// [guard.Guard.Delete].
-func InitExclusive(ctx context.Context, g *guard.Guard, iss ExclusiveIssuer, scope string, o ExclusiveOptions) (r Initialized, err error) {
+// those of [engine.Guard.MakeExclusive], [engine.Guard.ExclusiveScope] and
+// [engine.Guard.Delete].
+func InitExclusive(ctx context.Context, g *engine.Guard, iss ExclusiveIssuer, scope string, o ExclusiveOptions) (r Initialized, err error) {
 	places, err := o.places(ctx, g)
 	if err != nil {
 		return r, err
@@ -121,7 +122,7 @@ func InitExclusive(ctx context.Context, g *guard.Guard, iss ExclusiveIssuer, sco
 	}
 	// Write the fence first. The counter issues shared tokens until it has a home, and the
 	// fence makes writers refuse those.
-	wanted := guard.ExclusiveOptions{Issuer: c.Issuer, Number: c.Number, Owns: o.Owns, AfterLostFence: o.AfterLostFence}
+	wanted := engine.ExclusiveOptions{Issuer: c.Issuer, Number: c.Number, Owns: o.Owns, AfterLostFence: o.AfterLostFence}
 	if r.Fence, err = o.guardWithBuckets(g).MakeExclusive(ctx, scope, wanted); err != nil {
 		return r, err
 	}
@@ -145,11 +146,11 @@ func InitExclusive(ctx context.Context, g *guard.Guard, iss ExclusiveIssuer, sco
 }
 
 // guardWithBuckets returns a Guard like g, which looks for other scopes in every bucket that the caller opens.
-func (o ExclusiveOptions) guardWithBuckets(g *guard.Guard) *guard.Guard {
+func (o ExclusiveOptions) guardWithBuckets(g *engine.Guard) *engine.Guard {
 	if o.Guard == nil {
 		return g
 	}
-	return g.WithBuckets(func(ctx context.Context, top string) (guard.Store, error) {
+	return g.WithBuckets(func(ctx context.Context, top string) (engine.Store, error) {
 		other, err := o.Guard(ctx, top)
 		if err != nil {
 			return nil, err
@@ -184,14 +185,14 @@ func peek(ctx context.Context, iss ExclusiveIssuer, scope string) (c Counter, er
 
 // plan is a dry run of InitExclusive, so that nothing is created if it would be refused.
 // It returns the planned fence.
-func (o ExclusiveOptions) plan(ctx context.Context, g *guard.Guard, iss ExclusiveIssuer, scope string, places []place) (*guard.ExclusiveScope, error) {
+func (o ExclusiveOptions) plan(ctx context.Context, g *engine.Guard, iss ExclusiveIssuer, scope string, places []place) (*guard.ExclusiveScope, error) {
 	c, err := peek(ctx, iss, scope)
 	switch {
 	case err != nil:
 		return nil, err
 	case c.Home != "" && c.Home != g.Home() && (c.Number > 0 || o.hasFence(ctx, g, scope, c.Home)):
 		return nil, &guard.Refusal{
-			Reason: guard.ErrScopeMismatch, URL: g.Home(), Cures: []guard.Cure{{Kind: guard.CureScopeRoot, Scope: scope, Root: c.Home}},
+			Reason: guard.ErrScopeMismatch, URL: g.Home(), Cures: []guard.Cure{{Kind: engine.CureScopeRoot, Scope: scope, Root: c.Home}},
 			Detail: "that is not the root of scope " + scope + ", which keeps its fence under " + c.Home,
 		}
 	case c.Home != "" && c.Number > 0: // this refuses a lost fence, which MakeExclusive would mistake for a conversion
@@ -199,7 +200,7 @@ func (o ExclusiveOptions) plan(ctx context.Context, g *guard.Guard, iss Exclusiv
 			return nil, err
 		}
 	}
-	dry := guard.ExclusiveOptions{Issuer: cmp.Or(c.Issuer, guard.IssuerID{1}), Number: c.Number, Owns: o.Owns, DryRun: true}
+	dry := engine.ExclusiveOptions{Issuer: cmp.Or(c.Issuer, guard.IssuerID{1}), Number: c.Number, Owns: o.Owns, DryRun: true}
 	plan, err := o.guardWithBuckets(g).MakeExclusive(ctx, scope, dry)
 	for _, p := range places { // each Guard finds the traces in its own bucket
 		if err == nil && p.g != g && c.Number == 0 {
@@ -215,24 +216,24 @@ func (o ExclusiveOptions) plan(ctx context.Context, g *guard.Guard, iss Exclusiv
 	}
 	return nil, &guard.Refusal{
 		Reason: guard.ErrIssuerRefuses, URL: r.URL, Detail: "scope " + scope + " has a fence, but no counter at " + cmp.Or(dynamo.Of(iss).String(), "this issuer"),
-		Cures: []guard.Cure{{Kind: guard.CureOtherIssuer}, {Kind: guard.CureReconcileGone, Scope: scope, URL: o.Owns[0]}},
+		Cures: []guard.Cure{{Kind: engine.CureOtherIssuer}, {Kind: engine.CureReconcileGone, Scope: scope, URL: o.Owns[0]}},
 	}
 }
 
 // hasFence reports whether an earlier attempt may have left a fence under home that this caller
 // can use. That attempt may have been denied access to the root.
-func (o ExclusiveOptions) hasFence(ctx context.Context, g *guard.Guard, scope, home string) bool {
+func (o ExclusiveOptions) hasFence(ctx context.Context, g *engine.Guard, scope, home string) bool {
 	o.Owns = []string{home}
 	at, err := o.places(ctx, g)
 	if err == nil {
-		_, err = at[0].g.Stat(ctx, guard.ScopeFenceKey(at[0].prefix, scope))
+		_, err = at[0].g.Stat(ctx, engine.ScopeFenceKey(at[0].prefix, scope))
 	}
 	return !errors.Is(err, guard.ErrNotFound) && !errors.Is(err, guard.ErrDenied)
 }
 
 // counterFor returns the scope's counter. If there is none, it creates one that has this home.
 func counterFor(ctx context.Context, iss ExclusiveIssuer, scope, home string) (c Counter, created bool, err error) {
-	fresh, err := guard.NewIssuerID(rand.Reader)
+	fresh, err := engine.NewIssuerID(rand.Reader)
 	if err == nil {
 		c, err = peek(ctx, iss, scope)
 	}
@@ -265,7 +266,7 @@ func (o ExclusiveOptions) checkWritersStopped(ctx context.Context, iss LeaseStor
 
 // A place is an owned prefix, and the Guard of its bucket.
 type place struct {
-	g      *guard.Guard
+	g      *engine.Guard
 	prefix string
 }
 
@@ -274,7 +275,7 @@ type place struct {
 // home.
 func (p place) signpost(ctx context.Context, home, scope string, id guard.IssuerID) error {
 	store := p.g.Store()
-	key := guard.ScopeFenceKey("", scope)
+	key := engine.ScopeFenceKey("", scope)
 	if _, root, _ := s3text.ParseURL(home); root != "" || home == store.URL("") {
 		return nil
 	}
@@ -284,16 +285,16 @@ func (p place) signpost(ctx context.Context, home, scope string, id guard.Issuer
 	}
 	r := guard.Record{Issuer: guard.IssuerID([]byte(scopename.Signpost)), Scope: scope, Number: 1, Sequence: 1, WriteID: nonce, State: guard.Live}
 	body, _ := json.Marshal(map[string]any{"s3fence_scope": 1, "scope": scope, "home": home, "write_id": nonce.String()}) // these values always marshal
-	req := guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(append(body, '\n'))}
-	req.Headers = guard.Headers{ContentType: "application/json", Metadata: map[string]string{guard.RecordKey: r.String()}}
+	req := engine.PutRequest{Condition: engine.IfAbsent(), Body: guard.Bytes(append(body, '\n'))}
+	req.Headers = guard.Headers{ContentType: "application/json", Metadata: map[string]string{engine.RecordKey: r.String()}}
 	err = p.g.Retry(ctx, func(ctx context.Context) error {
 		info, err := p.g.Stat(ctx, key)
 		switch {
 		case errors.Is(err, guard.ErrNotFound):
-		case err != nil || info.Record == nil || info.Record.Issuer != id || guard.IsLeft(info.Record):
+		case err != nil || info.Record == nil || info.Record.Issuer != id || engine.IsLeft(info.Record):
 			return err // if err is nil, the existing fence already refuses these tokens
 		default:
-			req.Condition = guard.IfMatch(info.ETag)
+			req.Condition = engine.IfMatch(info.ETag)
 		}
 		_, err = store.Put(ctx, key, req)
 		return err
@@ -304,8 +305,8 @@ func (p place) signpost(ctx context.Context, home, scope string, id guard.Issuer
 	return nil
 }
 
-func (o ExclusiveOptions) places(ctx context.Context, g *guard.Guard) (places []place, err error) {
-	guards := []*guard.Guard{g}
+func (o ExclusiveOptions) places(ctx context.Context, g *engine.Guard) (places []place, err error) {
+	guards := []*engine.Guard{g}
 	find := func(url string) bool {
 		for _, g := range guards {
 			if prefix, ok := strings.CutPrefix(strings.TrimSuffix(url, "/")+"/", g.Store().URL("")); ok {

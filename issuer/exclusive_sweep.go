@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
@@ -52,7 +53,7 @@ func (s sweep) asOwner(ctx context.Context, owner string) (removed int64, err er
 			return removed, err
 		}
 		n, err := tombstone.Sweep(ctx, p.g, p.prefix, s.wrote, func(ctx context.Context, key string) (bool, error) {
-			_, err := p.g.Delete(ctx, lease.Token(), key, &guard.DeleteOptions{Absent: true})
+			_, err := p.g.Delete(ctx, lease.Token(), key, &engine.DeleteOptions{Absent: true})
 			return err == nil, err
 		})
 		removed += n

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/issuertest"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
@@ -41,14 +41,14 @@ func usedScope(t *testing.T) (*localstack.Local, issuer.ExclusiveOptions) {
 		{"job", "one", "out/live", false}, {"job", "one", "out/gone", true}, {"job", "one", "outside/gone", true},
 		{"other", "one", "out/foreign", true}, {"job", "two", "gone", true}, {"job", "one", "out", true},
 	} {
-		g := guard.New(l.Store(o.bucket+"-bucket"), nil)
+		g := engine.New(l.Store(o.bucket+"-bucket"), nil)
 		tok, err := l.Issue(t.Context(), o.scope)
 		switch {
 		case err != nil:
 		case o.deleted:
-			_, err = g.Delete(t.Context(), tok, o.key, &guard.DeleteOptions{Absent: true})
+			_, err = g.Delete(t.Context(), tok, o.key, &engine.DeleteOptions{Absent: true})
 		default:
-			_, err = g.Put(t.Context(), tok, o.key, guard.Bytes(make([]byte, 200)), nil) // a tombstone's size
+			_, err = g.Put(t.Context(), tok, o.key, engine.Bytes(make([]byte, 200)), nil) // a tombstone's size
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -57,14 +57,14 @@ func usedScope(t *testing.T) (*localstack.Local, issuer.ExclusiveOptions) {
 	return l, issuer.ExclusiveOptions{
 		Owns:    []string{"s3://one-bucket/out", "s3://two-bucket"},
 		Confirm: func(context.Context) error { return nil },
-		Guard: func(context.Context, string) (*guard.Guard, error) {
-			return guard.New(l.Store("two-bucket"), &guard.Options{RootStore: l.Store("one-bucket")}), nil
+		Guard: func(context.Context, string) (*engine.Guard, error) {
+			return engine.New(l.Store("two-bucket"), &engine.Options{RootStore: l.Store("one-bucket")}), nil
 		},
 	}
 }
 
 func initExclusive(ctx context.Context, l *localstack.Local, iss issuer.ExclusiveIssuer, o issuer.ExclusiveOptions) (issuer.Initialized, error) {
-	return issuer.InitExclusive(ctx, guard.New(l.Store("one-bucket"), nil), iss, "job", o)
+	return issuer.InitExclusive(ctx, engine.New(l.Store("one-bucket"), nil), iss, "job", o)
 }
 
 // wantSwept checks what a plain reader finds, and that the next owner need not wait.
@@ -72,7 +72,7 @@ func wantSwept(t *testing.T, l *localstack.Local) {
 	t.Helper()
 	var keys []string
 	for _, bucket := range []string{"one-bucket", "two-bucket"} {
-		for o, err := range l.Store(bucket).List(t.Context(), guard.ListOptions{}) {
+		for o, err := range l.Store(bucket).List(t.Context(), engine.ListOptions{}) {
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -84,7 +84,7 @@ func wantSwept(t *testing.T, l *localstack.Local) {
 		t.Errorf("the buckets hold %q, want %q", keys, want)
 	}
 	begun := time.Now()
-	if _, err := guard.New(l.Store("one-bucket"), nil).OpenSession(t.Context(), l, "job", nil); err != nil || time.Since(begun) > 0 {
+	if _, err := engine.New(l.Store("one-bucket"), nil).OpenSession(t.Context(), l, "job", nil); err != nil || time.Since(begun) > 0 {
 		t.Errorf("the next owner: %v after %v", err, time.Since(begun))
 	}
 }
@@ -95,11 +95,11 @@ func TestInitExclusiveConverts(t *testing.T) {
 		unconfirmed, unreachable := o, o
 		unconfirmed.Confirm, unreachable.Guard = nil, nil
 		for _, bad := range []issuer.ExclusiveOptions{unconfirmed, unreachable, {Confirm: o.Confirm}} {
-			if _, err := initExclusive(t.Context(), l, l, bad); !errors.Is(err, guard.ErrInvalid) {
+			if _, err := initExclusive(t.Context(), l, l, bad); !errors.Is(err, engine.ErrInvalid) {
 				t.Errorf("%+v: %v", bad, err)
 			}
 		}
-		if claim, err := guard.New(l.Store("one-bucket"), nil).Claimed(t.Context(), "job"); claim != nil || err != nil {
+		if claim, err := engine.New(l.Store("one-bucket"), nil).Claimed(t.Context(), "job"); claim != nil || err != nil {
 			t.Fatalf("a refused call left the fence %v, %v", claim, err)
 		}
 		begun := time.Now()
@@ -137,7 +137,7 @@ func TestInitExclusiveResumes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := guard.New(l.Store("one-bucket"), nil).Put(t.Context(), tok, "out/new", guard.Bytes(nil), nil); !errors.Is(err, guard.ErrMalformedToken) {
+		if _, err := engine.New(l.Store("one-bucket"), nil).Put(t.Context(), tok, "out/new", engine.Bytes(nil), nil); !errors.Is(err, engine.ErrMalformedToken) {
 			t.Errorf("a write in between: %v", err)
 		}
 		o.Confirm = func(context.Context) error { return fmt.Errorf("asked again: %w", errDown) }
@@ -160,11 +160,11 @@ func TestInitExclusiveRefusesACounterThatWentBack(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tok, _ := guard.NewToken(id, "job", last+1)
-	if _, err := guard.New(l.Store("one-bucket"), nil).Claim(t.Context(), tok, nil); err != nil {
+	tok, _ := engine.NewToken(id, "job", last+1)
+	if _, err := engine.New(l.Store("one-bucket"), nil).Claim(t.Context(), tok, nil); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := initExclusive(t.Context(), l, l, o); !errors.Is(err, guard.ErrIssuerRefuses) {
+	if _, err := initExclusive(t.Context(), l, l, o); !errors.Is(err, engine.ErrIssuerRefuses) {
 		t.Error(err)
 	}
 }
@@ -172,16 +172,16 @@ func TestInitExclusiveRefusesACounterThatWentBack(t *testing.T) {
 // reworded is an issuer of another module, whose first Peek is refused with advice of its own.
 type reworded struct {
 	issuer.ExclusiveIssuer
-	cures   []guard.Cure
+	cures   []engine.Cure
 	damaged bool
 	asked   bool
 }
 
-func (r *reworded) Peek(ctx context.Context, scope string) (guard.IssuerID, int64, error) {
+func (r *reworded) Peek(ctx context.Context, scope string) (engine.IssuerID, int64, error) {
 	id, last, err := r.ExclusiveIssuer.Peek(ctx, scope)
 	if err != nil || !r.asked {
 		r.asked = true
-		return guard.IssuerID{}, 0, &issuer.Error{Scope: scope, Detail: "reworded", Cures: r.cures}
+		return engine.IssuerID{}, 0, &issuer.Error{Scope: scope, Detail: "reworded", Cures: r.cures}
 	}
 	return id, last, nil
 }
@@ -195,7 +195,7 @@ func (r *reworded) Reconcile(ctx context.Context, scope string, o issuer.Reconci
 
 func TestInitExclusiveIgnoresAdvice(t *testing.T) {
 	o := issuer.ExclusiveOptions{Owns: []string{"s3://one-bucket/out/"}}
-	for _, cures := range [][]guard.Cure{nil, {{Kind: guard.CureOtherIssuer}}, {{Kind: guard.CureMakeScope, Scope: "job"}}} {
+	for _, cures := range [][]engine.Cure{nil, {{Kind: engine.CureOtherIssuer}}, {{Kind: engine.CureMakeScope, Scope: "job"}}} {
 		l := openLocal(t, nil)
 		_, err := initExclusive(t.Context(), l, &reworded{ExclusiveIssuer: l, cures: cures, damaged: true}, o)
 		if e, ok := errors.AsType[*issuer.Error](err); !ok || e.Detail != "reworded" {
@@ -213,13 +213,13 @@ func TestInitExclusiveIgnoresAdvice(t *testing.T) {
 
 // readOnlyTop denies writes to s3fence's folder at the top of the bucket.
 type readOnlyTop struct {
-	guard.Store
-	guard.LimitedDeleter
+	engine.Store
+	engine.LimitedDeleter
 }
 
-func (s readOnlyTop) Put(ctx context.Context, key string, r guard.PutRequest) (guard.PutResult, error) {
-	if strings.HasPrefix(key, guard.OwnPrefix) {
-		return guard.PutResult{}, guard.ErrDenied
+func (s readOnlyTop) Put(ctx context.Context, key string, r engine.PutRequest) (engine.PutResult, error) {
+	if strings.HasPrefix(key, engine.OwnPrefix) {
+		return engine.PutResult{}, engine.ErrDenied
 	}
 	return s.Store.Put(ctx, key, r)
 }
@@ -228,14 +228,14 @@ func TestUnfinishedCreationIssuesNothing(t *testing.T) {
 	for _, root := range []string{"", "team"} { // of the second attempt
 		l := openLocal(t, nil)
 		store, o := l.Store("data"), issuer.ExclusiveOptions{Owns: []string{"s3://data/out"}}
-		_, err := issuer.InitExclusive(t.Context(), guard.New(readOnlyTop{store, store.(guard.LimitedDeleter)}, nil), l, "job", o)
-		if !errors.Is(err, guard.ErrDenied) {
+		_, err := issuer.InitExclusive(t.Context(), engine.New(readOnlyTop{store, store.(engine.LimitedDeleter)}, nil), l, "job", o)
+		if !errors.Is(err, engine.ErrDenied) {
 			t.Fatal(err)
 		}
 		if home, err := l.Home(t.Context(), "job"); home == "" {
 			t.Fatalf("the unfinished scope is a shared one: %v", err)
 		}
-		g := guard.New(store, &guard.Options{Root: root})
+		g := engine.New(store, &engine.Options{Root: root})
 		r, err := issuer.InitExclusive(t.Context(), g, l, "job", o)
 		if err != nil || !r.Created || r.Converted || !r.Fence.Quiet.IsZero() {
 			t.Fatalf("repeated under %q: %+v, %v", root, r, err)
@@ -253,14 +253,14 @@ func TestConversionStopsOldTokensInEveryBucket(t *testing.T) {
 		ctx := t.Context()
 		old, err := l.Issue(ctx, "job")
 		if err == nil {
-			_, err = guard.New(l.Store("two-bucket"), nil).Claim(ctx, old, nil)
+			_, err = engine.New(l.Store("two-bucket"), nil).Claim(ctx, old, nil)
 		}
 		if err == nil {
 			_, err = initExclusive(ctx, l, l, o)
 		}
-		later := func(_ context.Context, url string) (*guard.Guard, error) {
+		later := func(_ context.Context, url string) (*engine.Guard, error) {
 			bucket, _, _ := strings.Cut(strings.TrimPrefix(url, "s3://"), "/")
-			return guard.New(l.Store(bucket), &guard.Options{RootStore: l.Store("one-bucket")}), nil
+			return engine.New(l.Store(bucket), &engine.Options{RootStore: l.Store("one-bucket")}), nil
 		}
 		if err == nil {
 			_, err = initExclusive(ctx, l, l, issuer.ExclusiveOptions{Owns: []string{"s3://three-bucket/out"}, Guard: later})
@@ -269,8 +269,8 @@ func TestConversionStopsOldTokensInEveryBucket(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, bucket := range []string{"one-bucket", "two-bucket", "three-bucket"} {
-			g := guard.New(l.Store(bucket), nil)
-			if _, err := g.Put(ctx, old, "out/new", guard.Bytes(nil), nil); !errors.Is(err, guard.ErrMalformedToken) {
+			g := engine.New(l.Store(bucket), nil)
+			if _, err := g.Put(ctx, old, "out/new", engine.Bytes(nil), nil); !errors.Is(err, engine.ErrMalformedToken) {
 				t.Errorf("a create in %s: %v", bucket, err)
 			}
 			if _, err := g.Claim(ctx, old, nil); err == nil {

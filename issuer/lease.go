@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // The errors that a [LeaseError] wraps.
@@ -52,7 +53,7 @@ type LeaseOptions struct {
 	// inform the user and return immediately. Default: none.
 	Waiting func(held LeaseRecord)
 	// Claimed returns the record of the scope's fence, nil if it was never claimed, like
-	// [guard.Guard.Claimed]. It is called right before each attempt to take the lease. A
+	// [engine.Guard.Claimed]. It is called right before each attempt to take the lease. A
 	// counter that is lower than the record has been rolled back and issues no number,
 	// however often it is asked. Default: Guard.Claimed; without a Guard, the fence is
 	// not read.
@@ -60,7 +61,7 @@ type LeaseOptions struct {
 	// Guard is the Guard that claims the scope. Its root is recorded with the lease, and the
 	// fence there is read once per heartbeat: a higher claim ends the lease, and so does the loss
 	// of an exclusive fence. Default: none.
-	Guard *guard.Guard
+	Guard *engine.Guard
 	// TakeOver, if set, is the token of a holder to displace immediately, even if it is alive.
 	// Any other holder is waited for as usual. The displaced holder keeps working until its
 	// next heartbeat, so claim the scope before anything else.
@@ -79,7 +80,7 @@ type LeaseOptions struct {
 	// Logger logs waits, and failed heartbeats as warnings. Default: none.
 	Logger *slog.Logger
 	// Observer observes the acquisition, each heartbeat and the release. Default: none.
-	Observer guard.Observer
+	Observer engine.Observer
 	// Rand is the source of record versions. Default: crypto/rand.
 	Rand io.Reader
 }
@@ -131,8 +132,8 @@ type Lease struct {
 	reported chan struct{} // closed when the last call of OnLapse has returned; nil before the first
 }
 
-func (o *LeaseOptions) observe(ctx context.Context, op guard.Op, scope string, tok guard.Token) (context.Context, func(guard.Completion)) {
-	return guard.Observe(ctx, o.Observer, o.Logger, guard.Operation{Op: op, Scope: scope, Token: tok})
+func (o *LeaseOptions) observe(ctx context.Context, op guard.Op, scope string, tok guard.Token) (context.Context, func(engine.Completion)) {
+	return engine.Observe(ctx, o.Observer, o.Logger, engine.Operation{Op: op, Scope: scope, Token: tok})
 }
 
 // Token returns the token that was taken with the lease.
@@ -169,12 +170,12 @@ func (l *Lease) watchEvery(ctx context.Context, interval time.Duration) {
 	}
 	lost := l.lossError(LeaseRecord{}, "the scope was left, and takes no more writes", nil)
 	lost.replaced = true
-	if !guard.IsLeft(r.Claim) {
+	if !engine.IsLeft(r.Claim) {
 		lost.Detail = "the scope is claimed with " + r.Claim.Label()
 		if r.Owner != nil {
 			lost.Detail += " by " + r.Owner.String()
 		}
-		lost.Cures = []guard.Cure{{Kind: guard.CureStop, Issuer: r.Claim.Issuer, Fence: r.Claim.Fence()}}
+		lost.Cures = []guard.Cure{{Kind: engine.CureStop, Issuer: r.Claim.Issuer, Fence: r.Claim.Fence()}}
 	}
 	l.lose(lost)
 }
@@ -184,13 +185,13 @@ func (l *Lease) lose(lost *LeaseError) {
 	l.loss.Do(func() {
 		l.cancel(lost)
 		l.stop()
-		_, ended := l.opts.observe(l.ctx, guard.OpLeaseLost, l.scope, l.token)
-		ended(guard.Completion{Err: lost})
+		_, ended := l.opts.observe(l.ctx, engine.OpLeaseLost, l.scope, l.token)
+		ended(engine.Completion{Err: lost})
 	})
 }
 
 func (l *Lease) lossError(standing LeaseRecord, detail string, err error) *LeaseError {
-	cure := guard.Cure{Kind: guard.CureNewLease, Scope: l.scope}
+	cure := guard.Cure{Kind: engine.CureNewLease, Scope: l.scope}
 	replaced := false
 	switch {
 	case detail != "":
@@ -203,7 +204,7 @@ func (l *Lease) lossError(standing LeaseRecord, detail string, err error) *Lease
 		detail = "its record was changed by another program"
 	default:
 		detail = "taken over by " + standing.String()
-		cure = guard.Cure{Kind: guard.CureStop, Fence: guard.Fence{Number: standing.Token.Number(), Sequence: 1}}
+		cure = guard.Cure{Kind: engine.CureStop, Fence: guard.Fence{Number: standing.Token.Number(), Sequence: 1}}
 		replaced = true
 	}
 	return &LeaseError{
@@ -232,9 +233,9 @@ func (l *Lease) Release(ctx context.Context) error {
 	defer drain(ctx, l.store) // a heartbeat may still be in flight, and the process may exit next
 	ctx, cancel := context.WithTimeout(ctx, cleanupTimeout)
 	defer cancel()
-	ctx, ended := l.opts.observe(ctx, guard.OpLeaseRelease, l.scope, l.token)
+	ctx, ended := l.opts.observe(ctx, engine.OpLeaseRelease, l.scope, l.token)
 	err := l.release(ctx)
-	ended(guard.Completion{Outcome: guard.Released, Err: err})
+	ended(engine.Completion{Outcome: engine.Released, Err: err})
 	l.released = err == nil
 	return err
 }
@@ -243,7 +244,7 @@ func (l *Lease) release(ctx context.Context) error {
 	next := l.rec
 	next.Released = true
 	var err error
-	if next.Version, err = guard.NewWriteID(l.opts.Rand); err != nil {
+	if next.Version, err = engine.NewWriteID(l.opts.Rand); err != nil {
 		return err
 	}
 	standing, err := l.store.SwapLease(ctx, l.scope, l.rec.Version, next, guard.Record{})

@@ -12,6 +12,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/claimlater"
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // Acquire takes the lease of scope and, in the same step, the scope's next number. The lease of
@@ -21,7 +22,7 @@ import (
 // seconds for clock error. A damaged counter that alternates between two versions counts as
 // unchanged.
 //
-// With [LeaseOptions].Guard, Acquire also claims an exclusive scope, as [guard.Guard.Issue] does.
+// With [LeaseOptions].Guard, Acquire also claims an exclusive scope, as [engine.Guard.Issue] does.
 //
 // ctx limits the acquisition and is the parent of [Lease.Context]. The heartbeats continue
 // after it is cancelled, since work that is shutting down still owns the scope: every
@@ -35,7 +36,7 @@ import (
 // while there is time to wait. After an error no lease is held; if a lost request may have
 // taken it, it is released, or expires after its TTL.
 func Acquire(ctx context.Context, store LeaseStore, scope string, opts LeaseOptions) (*Lease, error) {
-	if err := errors.Join(guard.CheckScope(scope), opts.check()); err != nil {
+	if err := errors.Join(engine.CheckScope(scope), opts.check()); err != nil {
 		return nil, err
 	}
 	if !opts.Resume.IsZero() && opts.Resume.Scope() != scope {
@@ -82,7 +83,7 @@ type acquisition struct {
 // acquireObserved runs acquire as an observed operation, and on failure releases any lease that it may
 // have taken.
 func (a *acquisition) acquireObserved(ctx context.Context) (LeaseRecord, time.Time, error) {
-	ctx, ended := a.opts.observe(ctx, guard.OpLeaseAcquire, a.scope, guard.Token{})
+	ctx, ended := a.opts.observe(ctx, engine.OpLeaseAcquire, a.scope, guard.Token{})
 	rec, since, err := a.acquire(ctx)
 	if err != nil {
 		a.abandon(ctx)
@@ -90,7 +91,7 @@ func (a *acquisition) acquireObserved(ctx context.Context) (LeaseRecord, time.Ti
 			err = fmt.Errorf("acquire the lease of scope %s: %w", a.scope, err)
 		}
 	}
-	ended(guard.Completion{Outcome: guard.Acquired, Token: rec.Token, Err: err})
+	ended(engine.Completion{Outcome: engine.Acquired, Token: rec.Token, Err: err})
 	return rec, since, err
 }
 
@@ -143,7 +144,7 @@ func (a *acquisition) acquire(ctx context.Context) (LeaseRecord, time.Time, erro
 // successful read, a rejected request most likely means a wrong setting.
 func (a *acquisition) isPermanent(err error) bool {
 	is := func(kind error) bool { return errors.Is(err, kind) }
-	if !a.hasRead && (a.overdue || slices.ContainsFunc([]error{guard.ErrDenied, guard.ErrNoBucket, guard.ErrRejected, guard.ErrUnreachable}, is)) {
+	if !a.hasRead && (a.overdue || slices.ContainsFunc([]error{guard.ErrDenied, guard.ErrNoBucket, engine.ErrRejected, engine.ErrUnreachable}, is)) {
 		return true
 	}
 	return is(guard.ErrIssuerRefuses) || is(guard.ErrInvalid) || is(ErrLeaseLost) || errors.As(err, new(*guard.Refusal))
@@ -175,7 +176,7 @@ func (a *acquisition) try(ctx context.Context) (LeaseRecord, time.Time, error) {
 			a.opts.Logger.DebugContext(ctx, "lease is held", "scope", a.scope, "by", a.seen.String())
 			return LeaseRecord{}, time.Time{}, nil
 		}
-		version, err := guard.NewWriteID(a.opts.Rand)
+		version, err := engine.NewWriteID(a.opts.Rand)
 		if err != nil {
 			return LeaseRecord{}, time.Time{}, err
 		}
@@ -279,13 +280,13 @@ func (a *acquisition) interrupted(err error) error {
 
 // heldError returns an error that names the holder of the lease at our last read.
 func (a *acquisition) heldError() error {
-	cure := guard.Cure{Kind: guard.CureOwnerLives, Scope: a.scope, TTL: a.seen.TTL}
+	cure := guard.Cure{Kind: engine.CureOwnerLives, Scope: a.scope, TTL: a.seen.TTL}
 	if !a.ownerSeenAlive {
-		cure.Kind = guard.CureWatch
+		cure.Kind = engine.CureWatch
 	}
 	e := &LeaseError{
 		Reason: ErrLeaseHeld, Scope: a.scope, Holder: a.seen, Detail: "held by " + a.seen.String(),
-		Cures: []guard.Cure{{Kind: guard.CureWait, Scope: a.scope, TTL: a.seen.TTL}, cure},
+		Cures: []guard.Cure{{Kind: engine.CureWait, Scope: a.scope, TTL: a.seen.TTL}, cure},
 	}
 	if a.seen.Released {
 		e.Detail += ", which has just ended"
@@ -311,7 +312,7 @@ func (a *acquisition) abandon(ctx context.Context) {
 	if _, ours := a.tried[rec.Version]; err == nil && ours && !rec.Released {
 		over := rec.Version
 		rec.Released = true
-		if rec.Version, err = guard.NewWriteID(a.opts.Rand); err == nil {
+		if rec.Version, err = engine.NewWriteID(a.opts.Rand); err == nil {
 			_, err = a.store.SwapLease(ctx, a.scope, over, rec, guard.Record{})
 		}
 	}

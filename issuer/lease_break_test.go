@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -20,7 +20,7 @@ type hungJob struct {
 	*testing.T
 	local  *localstack.Local
 	leases issuer.ExclusiveIssuer
-	guard  *guard.Guard
+	guard  *engine.Guard
 	lease  *issuer.Lease
 }
 
@@ -59,8 +59,8 @@ func (j *hungJob) is(err, want error) {
 	}
 }
 
-func (j *hungJob) newGuard(user string) *guard.Guard {
-	return guard.New(j.local.Store("bucket"), &guard.Options{Root: "team", Owner: guard.Owner{User: user}, NoWait: true})
+func (j *hungJob) newGuard(user string) *engine.Guard {
+	return engine.New(j.local.Store("bucket"), &engine.Options{Root: "team", Owner: engine.Owner{User: user}, NoWait: true})
 }
 
 func (j *hungJob) acquire(o issuer.LeaseOptions) *issuer.Lease {
@@ -93,7 +93,7 @@ type onRelease struct {
 	do func()
 }
 
-func (s onRelease) SwapLease(ctx context.Context, scope string, over guard.WriteID, next issuer.LeaseRecord, claim guard.Record) (issuer.LeaseRecord, error) {
+func (s onRelease) SwapLease(ctx context.Context, scope string, over engine.WriteID, next issuer.LeaseRecord, claim engine.Record) (issuer.LeaseRecord, error) {
 	if next.Released {
 		s.do()
 	}
@@ -107,8 +107,8 @@ func TestBreakLeaseFencesFirst(t *testing.T) {
 			j.Fatalf("before the break: %+v, %v", r, context.Cause(j.lease.Context()))
 		}
 		leases := onRelease{j.leases, func() {
-			_, err := j.newGuard("ann").Put(j.Context(), j.lease.Token(), "out/late", guard.Bytes(nil), nil)
-			j.is(err, guard.ErrStale)
+			_, err := j.newGuard("ann").Put(j.Context(), j.lease.Token(), "out/late", engine.Bytes(nil), nil)
+			j.is(err, engine.ErrStale)
 		}}
 		b, err := issuer.BreakLease(j.Context(), leases, j.lease.Token(), issuer.LeaseOptions{Owner: "bob", Guard: j.newGuard("bob")})
 		if j.is(err, nil); b.Token.Number() != j.lease.Token().Number()+1 || !b.Quiet.IsZero() || !j.record().Free() {
@@ -125,7 +125,7 @@ func TestBreakLeaseFencesFirst(t *testing.T) {
 
 func TestBreakLeaseOfAWriter(t *testing.T) {
 	withHungJob(t, func(j *hungJob) {
-		_, err := j.guard.Put(j.Context(), j.lease.Token(), "out/k", guard.Bytes(nil), nil)
+		_, err := j.guard.Put(j.Context(), j.lease.Token(), "out/k", engine.Bytes(nil), nil)
 		j.is(err, nil)
 		b, err := issuer.BreakLease(j.Context(), j.leases, j.lease.Token(), issuer.LeaseOptions{Owner: "bob", Guard: j.newGuard("bob")})
 		if j.is(err, nil); b.Quiet.IsZero() != (b.Token.Home() == "") || !j.record().Free() {
@@ -154,7 +154,7 @@ func TestTakeOverSparesANewerHolder(t *testing.T) {
 func TestHigherClaimEndsTheLease(t *testing.T) {
 	withHungJob(t, func(j *hungJob) {
 		tok := j.lease.Token()
-		higher, err := guard.NewToken(tok.Issuer(), "job", tok.Number()+1)
+		higher, err := engine.NewToken(tok.Issuer(), "job", tok.Number()+1)
 		j.is(err, nil)
 		higher, err = higher.Exclusive(tok.Home())
 		j.is(err, nil)
@@ -171,7 +171,7 @@ func TestLeavingEndsTheLease(t *testing.T) {
 	withHungJob(t, func(j *hungJob) {
 		tok := j.lease.Token()
 		_, err := j.newGuard("bob").Leave(j.Context(), tok.Home(), "job", tok.Issuer())
-		if !errors.Is(err, guard.ErrLeaseHeld) { // a shared scope is left, and then has to wait
+		if !errors.Is(err, engine.ErrLeaseHeld) { // a shared scope is left, and then has to wait
 			j.is(err, nil)
 		}
 		j.notices("the scope was left")
@@ -189,7 +189,7 @@ func ExampleBreakLease() {
 	}
 	defer local.Close()
 	ctx := context.Background()
-	g := guard.New(local.Store("bucket"), nil)
+	g := engine.New(local.Store("bucket"), nil)
 
 	hung, _ := issuer.Acquire(ctx, local, "nightly", issuer.LeaseOptions{Owner: "web1", Guard: g})
 	defer hung.Release(ctx)
@@ -197,7 +197,7 @@ func ExampleBreakLease() {
 	held, _ := local.Lease(ctx, "nightly")
 	_, err = issuer.BreakLease(ctx, local, held.Token, issuer.LeaseOptions{Owner: "operator", Guard: g})
 	fmt.Println(err)
-	_, err = g.Put(ctx, hung.Token(), "late", guard.Bytes(nil), nil)
+	_, err = g.Put(ctx, hung.Token(), "late", engine.Bytes(nil), nil)
 	fmt.Println(err)
 	// Output:
 	// <nil>
@@ -213,7 +213,7 @@ func TestBreakLeaseInAWorkersScope(t *testing.T) {
 		_, err := j.local.IssueFor(j.Context(), "job", "event")
 		j.is(err, nil)
 		_, err = issuer.BreakLease(j.Context(), j.leases, j.lease.Token(), issuer.LeaseOptions{Guard: j.newGuard("bob")})
-		j.is(err, guard.ErrScopeMismatch)
+		j.is(err, engine.ErrScopeMismatch)
 		if j.record().Token != j.lease.Token() {
 			j.Error("the lease has changed hands")
 		}

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -21,14 +21,14 @@ func TestAcquireClaimsAnExclusiveScope(t *testing.T) {
 	l, err := localstack.Open(t.TempDir(), nil)
 	must(err)
 	defer l.Close()
-	g := guard.New(l.Store("bucket"), nil)
+	g := engine.New(l.Store("bucket"), nil)
 	_, err = issuer.InitExclusive(ctx, g, l, "job", issuer.ExclusiveOptions{Owns: []string{"s3://bucket/out/"}})
 	must(err)
 	old, err := g.Issue(ctx, l, "job")
 	must(err)
-	lease, err := issuer.Acquire(ctx, l, "job", issuer.LeaseOptions{Owner: "ann", Guard: guard.New(l.Store("bucket"), nil)})
+	lease, err := issuer.Acquire(ctx, l, "job", issuer.LeaseOptions{Owner: "ann", Guard: engine.New(l.Store("bucket"), nil)})
 	must(err)
-	if _, err := g.Put(ctx, old, "out/k", guard.Bytes(nil), nil); !errors.Is(err, guard.ErrStale) {
+	if _, err := g.Put(ctx, old, "out/k", engine.Bytes(nil), nil); !errors.Is(err, engine.ErrStale) {
 		t.Errorf("the previous owner's write: %v", err)
 	}
 	must(errors.Join(lease.Release(ctx), g.Release(ctx)))

@@ -11,6 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // The lease's attributes. They are on the counter's own item, so that one update takes both the
@@ -31,7 +32,7 @@ var _ LeaseStore = (*DynamoDB)(nil)
 
 // Lease implements [LeaseStore] with one consistent read.
 func (d *DynamoDB) Lease(ctx context.Context, scope string) (LeaseRecord, error) {
-	if err := guard.CheckScope(scope); err != nil {
+	if err := engine.CheckScope(scope); err != nil {
 		return LeaseRecord{}, err
 	}
 	item, err := d.read(ctx, scope)
@@ -47,7 +48,7 @@ func (d *DynamoDB) Lease(ctx context.Context, scope string) (LeaseRecord, error)
 // SwapLease implements [LeaseStore] with one UpdateItem. If it takes a number, it refuses in
 // the same cases as [DynamoDB.IssueAfter].
 func (d *DynamoDB) SwapLease(ctx context.Context, scope string, over guard.WriteID, next LeaseRecord, claim guard.Record) (LeaseRecord, error) {
-	if err := guard.CheckScope(scope); err != nil {
+	if err := engine.CheckScope(scope); err != nil {
 		return LeaseRecord{}, err
 	}
 	swap := func() (LeaseRecord, error) {
@@ -150,14 +151,14 @@ func (d *DynamoDB) lease(scope string, item map[string]types.AttributeValue) (Le
 	}
 	r := LeaseRecord{Owner: text(item[attrLeaseOwner]), Released: digits(item[attrLeaseReleased]) == "1", Root: text(item[attrLeaseRoot])}
 	r.Abandoned = r.Released && text(item[attrLeaseAbandoned]) == text(item[attrLeaseVersion])
-	id, err := guard.ParseIssuerID(text(item[attrIssuer]))
+	id, err := engine.ParseIssuerID(text(item[attrIssuer]))
 	if err != nil {
 		return LeaseRecord{}, d.refuse(scope, err, "the counter's issuer id is damaged", takeIDCure(scope))
 	}
 	n, numberErr := strconv.ParseInt(digits(item[attrLeaseNumber]), 10, 64)
 	r.Token, err = guard.NewToken(id, scope, n)
 	var versionErr, sinceErr, heartbeatErr error
-	r.Version, versionErr = guard.ParseWriteID(text(item[attrLeaseVersion]))
+	r.Version, versionErr = engine.ParseWriteID(text(item[attrLeaseVersion]))
 	ttl, ttlErr := strconv.ParseInt(digits(item[attrLeaseTTL]), 10, 32)
 	r.TTL = time.Duration(ttl) * time.Millisecond
 	r.Since, sinceErr = time.Parse(time.RFC3339Nano, text(item[attrLeaseSince]))
@@ -171,5 +172,5 @@ func (d *DynamoDB) lease(scope string, item map[string]types.AttributeValue) (Le
 
 // dropLeaseCure returns the fix for a damaged lease.
 func dropLeaseCure(scope string) guard.Cure {
-	return guard.Cure{Kind: guard.CureDropLease, Scope: scope}
+	return guard.Cure{Kind: engine.CureDropLease, Scope: scope}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // ExpireLease returns nil once nobody holds the lease of scope. It watches a lease that is held,
@@ -33,7 +34,7 @@ func ExpireLease(ctx context.Context, store LeaseStore, scope string) error {
 	}
 	return &LeaseError{
 		Reason: ErrLeaseHeld, Scope: scope, Holder: r, Detail: "held by " + r.String(),
-		Cures: []guard.Cure{{Kind: guard.CureOwnerLives, Scope: scope, TTL: r.TTL}},
+		Cures: []guard.Cure{{Kind: engine.CureOwnerLives, Scope: scope, TTL: r.TTL}},
 	}
 }
 
@@ -42,7 +43,7 @@ func expire(ctx context.Context, store LeaseStore, scope string, t *trail) (err 
 	next := t.seen
 	next.Released = true
 	next.Abandoned = true
-	if next.Version, err = guard.NewWriteID(rand.Reader); err != nil {
+	if next.Version, err = engine.NewWriteID(rand.Reader); err != nil {
 		return err
 	}
 	standing, err := t.swap(ctx, store, scope, next, guard.Record{})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // heartbeatInterval returns the heartbeat interval.
@@ -61,7 +62,7 @@ func (l *Lease) keepRenewing(ctx context.Context, since time.Time) {
 // is current then. All attempts write the same record. So it does not matter which of them is
 // applied, and the lease is valid from the start of the first.
 func (l *Lease) heartbeat(ctx context.Context, history *heartbeats) (LeaseRecord, error) {
-	version, err := guard.NewWriteID(l.opts.Rand)
+	version, err := engine.NewWriteID(l.opts.Rand)
 	if err != nil {
 		return LeaseRecord{}, err
 	}
@@ -81,9 +82,9 @@ func (l *Lease) heartbeat(ctx context.Context, history *heartbeats) (LeaseRecord
 		if s, ok := store.(*S3); ok && retry {
 			store = NewS3(s.store, s.prefix) // s would queue the retry behind the attempt that hangs
 		}
-		ctx, ended := l.opts.observe(ctx, guard.OpLeaseRenew, l.scope, l.token)
+		ctx, ended := l.opts.observe(ctx, engine.OpLeaseRenew, l.scope, l.token)
 		standing, err := store.SwapLease(ctx, l.scope, over, next, guard.Record{})
-		done := guard.Completion{Outcome: guard.Renewed, Err: err}
+		done := engine.Completion{Outcome: engine.Renewed, Err: err}
 		switch {
 		case err != nil:
 		case standing.Version != next.Version:

@@ -14,8 +14,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A link is the network before a store.
@@ -27,16 +27,16 @@ type linkedStore struct {
 	link link
 }
 
-func (s linkedStore) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (s linkedStore) Get(ctx context.Context, key string, o engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	if err := s.link(ctx); err != nil {
-		return guard.Object{}, nil, err
+		return engine.Object{}, nil, err
 	}
 	return s.fakeStore.Get(ctx, key, o)
 }
 
-func (s linkedStore) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+func (s linkedStore) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	if err := s.link(ctx); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	return s.fakeStore.Put(ctx, key, req)
 }

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // MaxLeaseLapse is how long a lease with [LeaseOptions].OnLapse may go unconfirmed before it is lost.
@@ -168,7 +168,7 @@ func (l *Lease) regain(ctx context.Context, history *heartbeats) bool {
 
 // superseded reads the fence, if there is one, and reports whether a higher number has claimed it.
 func (l *Lease) superseded(ctx context.Context, _ bool) (bool, error) {
-	var state guard.ScopeState
+	var state engine.ScopeState
 	var err error
 	if l.opts.Guard != nil {
 		state, err = l.opts.Guard.ScopeState(ctx, l.token.Home(), l.scope)

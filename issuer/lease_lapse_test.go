@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -28,7 +28,7 @@ type cutOffLeases struct {
 	down *atomic.Bool
 }
 
-func (s cutOffLeases) SwapLease(ctx context.Context, scope string, over guard.WriteID, next issuer.LeaseRecord, claim guard.Record) (issuer.LeaseRecord, error) {
+func (s cutOffLeases) SwapLease(ctx context.Context, scope string, over engine.WriteID, next issuer.LeaseRecord, claim engine.Record) (issuer.LeaseRecord, error) {
 	if s.down.Load() {
 		return issuer.LeaseRecord{}, errCutOff
 	}
@@ -36,21 +36,21 @@ func (s cutOffLeases) SwapLease(ctx context.Context, scope string, over guard.Wr
 }
 
 type cutOffStore struct {
-	guard.Store
-	guard.LimitedDeleter
+	engine.Store
+	engine.LimitedDeleter
 	down *atomic.Bool
 }
 
-func (s cutOffStore) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
+func (s cutOffStore) Head(ctx context.Context, key string, o engine.HeadOptions) (engine.Object, error) {
 	if s.down.Load() {
-		return guard.Object{}, errCutOff
+		return engine.Object{}, errCutOff
 	}
 	return s.Store.Head(ctx, key, o)
 }
 
-func (s cutOffStore) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (s cutOffStore) Get(ctx context.Context, key string, o engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	if s.down.Load() {
-		return guard.Object{}, nil, errCutOff
+		return engine.Object{}, nil, errCutOff
 	}
 	return s.Store.Get(ctx, key, o)
 }
@@ -61,7 +61,7 @@ func withLapse(t *testing.T, f func(j *cutOffJob)) {
 		h.is(errors.Join(h.guard.Release(h.Context()), h.lease.Release(h.Context())), nil)
 		j := &cutOffJob{hungJob: h}
 		store := j.local.Store("bucket")
-		j.guard = guard.New(cutOffStore{store, store.(guard.LimitedDeleter), &j.noFence}, &guard.Options{Root: "team"})
+		j.guard = engine.New(cutOffStore{store, store.(engine.LimitedDeleter), &j.noFence}, &engine.Options{Root: "team"})
 		var err error
 		j.lease, err = issuer.Acquire(j.Context(), cutOffLeases{j.leases, &j.noCounter}, "job", issuer.LeaseOptions{Owner: "ann", Guard: j.guard, OnLapse: j.onLapse})
 		j.is(err, nil)
@@ -114,7 +114,7 @@ func TestLapseEndsWithTheOutage(t *testing.T) {
 		j.after(5*time.Minute, true)
 		j.reconnect()
 		j.after(2*time.Second, false)
-		_, err := j.guard.Put(j.Context(), j.lease.Token(), "out/k", guard.Bytes(nil), nil)
+		_, err := j.guard.Put(j.Context(), j.lease.Token(), "out/k", engine.Bytes(nil), nil)
 		j.is(err, nil)
 
 		// The next one has the whole limit again, and needs both the counter and the fence.
@@ -140,7 +140,7 @@ func TestLapseWithASuccessor(t *testing.T) {
 func TestLapseWithAHigherClaim(t *testing.T) {
 	withLapse(t, func(j *cutOffJob) {
 		tok := j.lease.Token()
-		higher, err := guard.NewToken(tok.Issuer(), "job", tok.Number()+1)
+		higher, err := engine.NewToken(tok.Issuer(), "job", tok.Number()+1)
 		j.is(err, nil)
 		higher, err = higher.Exclusive(tok.Home())
 		j.is(err, nil)

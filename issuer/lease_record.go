@@ -9,6 +9,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A LeaseStore keeps a scope's lease beside its counter. [DynamoDB] implements it. The suite
@@ -84,7 +85,7 @@ func (r *LeaseRecord) UnmarshalJSON(b []byte) error {
 		Since: j.Since, Beat: j.Beat, Released: j.Released, Abandoned: j.Abandoned, Root: j.Root,
 	}
 	var err error
-	if r.Version, err = guard.ParseWriteID(j.Version); err != nil {
+	if r.Version, err = engine.ParseWriteID(j.Version); err != nil {
 		return fmt.Errorf("version: %w", err)
 	}
 	return r.check()

@@ -8,6 +8,7 @@ import (
 	"math"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 var _ LeaseStore = (*S3)(nil)
@@ -17,7 +18,7 @@ const leaseField = "lease"
 
 // Lease implements [LeaseStore] with one request.
 func (s *S3) Lease(ctx context.Context, scope string) (LeaseRecord, error) {
-	if err := guard.CheckScope(scope); err != nil {
+	if err := engine.CheckScope(scope); err != nil {
 		return LeaseRecord{}, err
 	}
 	failures := 0
@@ -52,7 +53,7 @@ func (s *S3) readFree(ctx context.Context, scope string) (LeaseRecord, bool) {
 // is the counter. If the store rejects the delete, the versions stay, and this issuer does
 // not try again.
 func (s *S3) tidy(ctx context.Context, scope string) {
-	store, ok := s.store.(guard.VersionDeleter)
+	store, ok := s.store.(engine.VersionDeleter)
 	c := s.scopeState(scope)
 	if !ok || s.keeps.Load() || c.lock(ctx) != nil {
 		return
@@ -67,18 +68,18 @@ func (s *S3) tidy(ctx context.Context, scope string) {
 	if old == "" || old == "null" || newer == "" || newer == old {
 		return
 	}
-	guard.CountRequest(ctx)
+	engine.CountRequest(ctx)
 	err := store.DeleteVersion(ctx, s.key(scope), old)
-	if errors.Is(err, guard.ErrDenied) || errors.Is(err, guard.ErrRejected) || errors.Is(err, guard.ErrUnsupported) {
+	if errors.Is(err, guard.ErrDenied) || errors.Is(err, engine.ErrRejected) || errors.Is(err, guard.ErrUnsupported) {
 		s.keeps.Store(true)
 	}
 }
 
 // drain waits for lease writes that are still in flight after their callers have
-// returned: see [guard.Drainer].
+// returned: see [engine.Drainer].
 func drain(ctx context.Context, leases LeaseStore) {
 	if s, ok := leases.(*S3); ok {
-		if store, ok := s.store.(guard.Drainer); ok {
+		if store, ok := s.store.(engine.Drainer); ok {
 			store.Drain(ctx)
 		}
 	}
@@ -88,7 +89,7 @@ func drain(ctx context.Context, leases LeaseStore) {
 // changed the counter since this one wrote it. It refuses in the same cases as [S3.Issue] and,
 // if it takes a number, [S3.IssueAfter].
 func (s *S3) SwapLease(ctx context.Context, scope string, over guard.WriteID, next LeaseRecord, claim guard.Record) (LeaseRecord, error) {
-	if err := guard.CheckScope(scope); err != nil {
+	if err := engine.CheckScope(scope); err != nil {
 		return LeaseRecord{}, err
 	}
 	take := next.Token.IsZero()

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // versionedStore is a fakeStore in a bucket that keeps versions.
@@ -21,7 +21,7 @@ type versionedStore struct {
 	hangs    bool
 }
 
-func (v *versionedStore) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+func (v *versionedStore) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	res, err := v.fakeStore.Put(ctx, key, req)
 	if err == nil {
 		res.VersionID = "v" + res.ETag
@@ -73,8 +73,8 @@ func TestS3LeaseVersions(t *testing.T) {
 		left, asked int
 	}{
 		"deleted": {left: 2, asked: renewals + 1}, // CreateScope's and the newest
-		"refused": {refusal: guard.ErrDenied, left: renewals + 3, asked: 1},
-		"locked":  {refusal: guard.ErrRejected, left: renewals + 3, asked: 1},
+		"refused": {refusal: engine.ErrDenied, left: renewals + 3, asked: 1},
+		"locked":  {refusal: engine.ErrRejected, left: renewals + 3, asked: 1},
 		"failed":  {refusal: errAnswer, left: renewals + 3, asked: renewals + 1},
 		"hanging": {hangs: true, left: renewals + 3, asked: renewals + 1},
 	} {
@@ -132,10 +132,10 @@ type hangingStore struct {
 	n     atomic.Int64
 }
 
-func (h *hangingStore) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+func (h *hangingStore) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	if h.hangs(int(h.n.Add(1))) {
 		<-ctx.Done()
-		return guard.PutResult{}, ctx.Err()
+		return engine.PutResult{}, ctx.Err()
 	}
 	return h.fakeStore.Put(ctx, key, req)
 }

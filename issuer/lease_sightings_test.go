@@ -10,19 +10,19 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/bounded"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 func TestEachLeaseHasItsOwnAge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sightings = bounded.Map[leaseID, sighting]{}
 		age := func(issuer byte, scope string, version byte) time.Duration {
-			tok, err := guard.NewToken(guard.IssuerID{issuer}, scope, 1)
+			tok, err := engine.NewToken(engine.IssuerID{issuer}, scope, 1)
 			if err != nil {
 				t.Fatal(err)
 			}
-			return time.Since(LeaseRecord{Token: tok, Version: guard.WriteID{version}}.Expiry())
+			return time.Since(LeaseRecord{Token: tok, Version: engine.WriteID{version}}.Expiry())
 		}
 		age(1, "a", 1)
 		time.Sleep(time.Minute)
@@ -45,7 +45,7 @@ type datedStore struct {
 	modified, date time.Time
 }
 
-func (d *datedStore) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (d *datedStore) Get(ctx context.Context, key string, o engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	obj, body, err := d.fakeStore.Get(ctx, key, o)
 	obj.LastModified = d.modified
 	obj.Date = d.date
@@ -60,8 +60,8 @@ func leaveLease(t *testing.T, store LeaseStore, scope string) {
 		t.Fatal(err)
 	}
 	r := LeaseRecord{Owner: "gone", TTL: ttl, Beat: time.Now().AddDate(-1, 0, 0)}
-	if r.Version, err = guard.NewWriteID(rand.Reader); err == nil {
-		_, err = store.SwapLease(t.Context(), scope, last.Version, r, guard.Record{})
+	if r.Version, err = engine.NewWriteID(rand.Reader); err == nil {
+		_, err = store.SwapLease(t.Context(), scope, last.Version, r, engine.Record{})
 	}
 	if err != nil {
 		t.Fatal(err)

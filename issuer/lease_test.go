@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // wantLost waits for the loss, and checks when it comes.
@@ -33,7 +33,7 @@ func TestLeaseHeartbeats(t *testing.T) {
 		if n := len(m.swaps); n != 31 || l.Context().Err() != nil {
 			t.Errorf("%d writes in ten times the TTL, want 1 and 30; %v", n, context.Cause(l.Context()))
 		}
-		seen := make(map[guard.WriteID]bool)
+		seen := make(map[engine.WriteID]bool)
 		for _, r := range m.swaps {
 			if seen[r.Version] || r.Token != l.Token() || r.Owner != "one" || r.Since != m.swaps[0].Since {
 				t.Errorf("heartbeat %+v", r)
@@ -85,8 +85,8 @@ func TestLeaseTakeOver(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := &memLeases{number: 47}
-				dead := LeaseRecord{Owner: "dead", Version: guard.WriteID{9}, TTL: 45 * time.Second, Since: time.Now().Add(skew), Beat: time.Now().Add(skew)}
-				if _, err := m.SwapLease(t.Context(), "s", guard.WriteID{}, dead, guard.Record{}); err != nil {
+				dead := LeaseRecord{Owner: "dead", Version: engine.WriteID{9}, TTL: 45 * time.Second, Since: time.Now().Add(skew), Beat: time.Now().Add(skew)}
+				if _, err := m.SwapLease(t.Context(), "s", engine.WriteID{}, dead, engine.Record{}); err != nil {
 					t.Fatal(err)
 				}
 				time.Sleep(7 * time.Hour) // time before the first read does not count
@@ -120,7 +120,7 @@ func TestLeaseWaitsOutWhoIsGone(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := &memLeases{}
 				swap := func(owner string, version byte) LeaseRecord {
-					r, err := m.SwapLease(t.Context(), "s", m.record().Version, LeaseRecord{Owner: owner, Version: guard.WriteID{version}, TTL: ttl}, guard.Record{})
+					r, err := m.SwapLease(t.Context(), "s", m.record().Version, LeaseRecord{Owner: owner, Version: engine.WriteID{version}, TTL: ttl}, engine.Record{})
 					if err != nil {
 						t.Error(err)
 					}
@@ -146,7 +146,7 @@ func TestLeaseWaitsOutWhoIsGone(t *testing.T) {
 				if !errors.As(err, &e) || !errors.Is(err, ErrLeaseHeld) || e.Holder != m.record() {
 					t.Errorf("got %v, want it to be held by %+v", err, m.record())
 				}
-				if lives := e.Cures[1].Kind == guard.CureOwnerLives; lives != (tt.moves > 0) {
+				if lives := e.Cures[1].Kind == engine.CureOwnerLives; lives != (tt.moves > 0) {
 					t.Errorf("cures: %s", e.Cures)
 				}
 			})
@@ -155,7 +155,7 @@ func TestLeaseWaitsOutWhoIsGone(t *testing.T) {
 	t.Run("while the store fails", func(t *testing.T) {
 		for heals, want := range map[int]error{2 * maxLeaseFailures: nil, 1 << 30: errLost} {
 			synctest.Test(t, func(t *testing.T) {
-				m := &memLeases{rec: LeaseRecord{Owner: "gone", Version: guard.WriteID{1}, TTL: ttl}, readErr: func(n int) error {
+				m := &memLeases{rec: LeaseRecord{Owner: "gone", Version: engine.WriteID{1}, TTL: ttl}, readErr: func(n int) error {
 					if n == 0 || n >= heals {
 						return nil
 					}
@@ -173,7 +173,7 @@ func TestLeaseWaitsOutWhoIsGone(t *testing.T) {
 	})
 	t.Run("interrupted", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			m := &memLeases{rec: LeaseRecord{Owner: "gone", Version: guard.WriteID{1}, TTL: ttl}}
+			m := &memLeases{rec: LeaseRecord{Owner: "gone", Version: engine.WriteID{1}, TTL: ttl}}
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second/3)
 			defer cancel()
 			begun := time.Now()
@@ -420,7 +420,7 @@ func TestLeaseStoreErrors(t *testing.T) {
 		want error
 	}{
 		"first look": {0, func(int) error { return errLost }, nil, errLost},
-		"refused":    {time.Hour, nil, func(context.Context, int) error { return refused }, guard.ErrIssuerRefuses},
+		"refused":    {time.Hour, nil, func(context.Context, int) error { return refused }, engine.ErrIssuerRefuses},
 		"swaps, waiting": {time.Hour, nil, func(_ context.Context, n int) error {
 			return []error{errLost, errLost, errLost, errLost, nil}[min(n, 4)]
 		}, nil},
@@ -448,20 +448,20 @@ func TestLeaseStoreErrors(t *testing.T) {
 // owner holds it.
 func TestLeaseClaimed(t *testing.T) {
 	type answer struct {
-		claim *guard.Record
+		claim *engine.Record
 		err   error
 	}
-	claim := guard.Record{Issuer: guard.IssuerID{1}, Scope: "s", Number: 47, Sequence: 1}
-	lost := &guard.Refusal{Reason: guard.ErrFenceLost, URL: "s3://b/.s3fence/scopes/s.json"}
+	claim := engine.Record{Issuer: engine.IssuerID{1}, Scope: "s", Number: 47, Sequence: 1}
+	lost := &engine.Refusal{Reason: engine.ErrFenceLost, URL: "s3://b/.s3fence/scopes/s.json"}
 	for name, tt := range map[string]struct {
 		answers []answer
 		want    error
-		claims  []guard.Record // that the lease was taken with
+		claims  []engine.Record // that the lease was taken with
 	}{
-		"claimed":           {[]answer{{&claim, nil}}, nil, []guard.Record{claim}},
-		"never claimed":     {[]answer{{nil, nil}}, nil, []guard.Record{{}}},
-		"the fence is lost": {[]answer{{nil, lost}}, guard.ErrFenceLost, nil},
-		"not to be read":    {[]answer{{nil, errLost}, {nil, errLost}, {nil, errLost}, {nil, errLost}, {&claim, nil}}, nil, []guard.Record{claim}},
+		"claimed":           {[]answer{{&claim, nil}}, nil, []engine.Record{claim}},
+		"never claimed":     {[]answer{{nil, nil}}, nil, []engine.Record{{}}},
+		"the fence is lost": {[]answer{{nil, lost}}, engine.ErrFenceLost, nil},
+		"not to be read":    {[]answer{{nil, errLost}, {nil, errLost}, {nil, errLost}, {nil, errLost}, {&claim, nil}}, nil, []engine.Record{claim}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -469,7 +469,7 @@ func TestLeaseClaimed(t *testing.T) {
 				one := mustAcquire(t, m, LeaseOptions{})
 				time.AfterFunc(time.Minute, func() { mustRelease(t, one) })
 				asked := 0
-				l, err := Acquire(t.Context(), m, "s", LeaseOptions{Owner: "two", Wait: time.Hour, Claimed: func(_ context.Context, scope string) (*guard.Record, error) {
+				l, err := Acquire(t.Context(), m, "s", LeaseOptions{Owner: "two", Wait: time.Hour, Claimed: func(_ context.Context, scope string) (*engine.Record, error) {
 					if r := m.record(); !r.Free() || scope != "s" || asked == len(tt.answers) {
 						t.Fatalf("asked of %s, after %d times, while the lease is %+v", scope, asked, r)
 					}
@@ -482,7 +482,7 @@ func TestLeaseClaimed(t *testing.T) {
 				if err == nil {
 					mustRelease(t, l)
 				}
-				if want := append([]guard.Record{{}}, tt.claims...); !slices.Equal(m.claims, want) {
+				if want := append([]engine.Record{{}}, tt.claims...); !slices.Equal(m.claims, want) {
 					t.Errorf("taken with the claims %v, want %v", m.claims, want)
 				}
 			})
@@ -493,7 +493,7 @@ func TestLeaseClaimed(t *testing.T) {
 // Without time to wait, a fence that can't be read is requested only once.
 func TestLeaseClaimedFails(t *testing.T) {
 	asked := 0
-	_, err := Acquire(t.Context(), &memLeases{}, "s", LeaseOptions{Owner: "one", Claimed: func(context.Context, string) (*guard.Record, error) {
+	_, err := Acquire(t.Context(), &memLeases{}, "s", LeaseOptions{Owner: "one", Claimed: func(context.Context, string) (*engine.Record, error) {
 		asked++
 		return nil, errLost
 	}})
@@ -552,21 +552,21 @@ func TestLeaseOptions(t *testing.T) {
 		"nothing random": {Owner: "x", Rand: strings.NewReader("")},
 	} {
 		m := &memLeases{}
-		if l, err := Acquire(t.Context(), m, "s", o); err == nil || l != nil || len(m.swaps) > 0 || name != "nothing random" && !errors.Is(err, guard.ErrInvalid) {
+		if l, err := Acquire(t.Context(), m, "s", o); err == nil || l != nil || len(m.swaps) > 0 || name != "nothing random" && !errors.Is(err, engine.ErrInvalid) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if _, err := Acquire(t.Context(), &memLeases{}, "a b", LeaseOptions{Owner: "x"}); !errors.Is(err, guard.ErrInvalid) {
+	if _, err := Acquire(t.Context(), &memLeases{}, "a b", LeaseOptions{Owner: "x"}); !errors.Is(err, engine.ErrInvalid) {
 		t.Error(err)
 	}
 }
 
 func TestLeaseJSON(t *testing.T) {
-	tok, err := guard.NewToken(guard.IssuerID{1}, "s", 48)
+	tok, err := engine.NewToken(engine.IssuerID{1}, "s", 48)
 	if err != nil {
 		t.Fatal(err)
 	}
-	whole := LeaseRecord{Owner: "a", Token: tok, Version: guard.WriteID{1}, TTL: ttl, Since: time.Unix(1, 5).UTC(), Beat: time.Unix(2, 0).UTC(), Released: true}
+	whole := LeaseRecord{Owner: "a", Token: tok, Version: engine.WriteID{1}, TTL: ttl, Since: time.Unix(1, 5).UTC(), Beat: time.Unix(2, 0).UTC(), Released: true}
 	text, err := json.Marshal(whole)
 	if err != nil {
 		t.Fatal(err)
@@ -655,7 +655,7 @@ func TestLeaseReleaseAfterItsContext(t *testing.T) {
 }
 
 func TestLeaseFirstReadFails(t *testing.T) {
-	denied := fmt.Errorf("read: %w", guard.ErrDenied)
+	denied := fmt.Errorf("read: %w", engine.ErrDenied)
 	for name, tt := range map[string]struct {
 		wait  time.Duration
 		fails error
@@ -692,10 +692,10 @@ func TestLeaseWakes(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			m := &memLeases{}
 			one := mustAcquire(t, m, LeaseOptions{})
-			says, cure := "no heartbeat was accepted", guard.CureNewLease
+			says, cure := "no heartbeat was accepted", engine.CureNewLease
 			if taken {
 				mustRelease(t, mustAcquire(t, m, LeaseOptions{Owner: "two", TakeOver: one.Token()}))
-				says, cure = "taken over by two with token 2", guard.CureStop
+				says, cure = "taken over by two with token 2", engine.CureStop
 			}
 			one.expire(time.Now().Add(-time.Minute), nil)
 			e, _ := errors.AsType[*LeaseError](context.Cause(one.Context()))

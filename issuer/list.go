@@ -10,6 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A Lister is an issuer that can list its counters.
@@ -49,7 +50,7 @@ func (d *DynamoDB) Scopes(ctx context.Context) iter.Seq2[string, error] {
 				return
 			}
 			for _, item := range page.Items {
-				if scope := text(item[attrScope]); guard.CheckScope(scope) == nil && !yield(scope, nil) {
+				if scope := text(item[attrScope]); engine.CheckScope(scope) == nil && !yield(scope, nil) {
 					return
 				}
 			}
@@ -59,5 +60,5 @@ func (d *DynamoDB) Scopes(ctx context.Context) iter.Seq2[string, error] {
 
 // Scopes implements [Lister] with a listing of the counters' prefix.
 func (s *S3) Scopes(ctx context.Context) iter.Seq2[string, error] {
-	return guard.New(s.store, &guard.Options{Root: s.prefix}).Scopes(ctx, "counters")
+	return engine.New(s.store, &engine.Options{Root: s.prefix}).Scopes(ctx, "counters")
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -25,11 +25,11 @@ func TestPositionToken(t *testing.T) {
 		{"orders/0", math.MinInt64, 0},
 		{"", 0, 0},
 		{"orders 0", 0, 0},
-		{strings.Repeat("o", guard.MaxScope+1), 0, 0},
+		{strings.Repeat("o", engine.MaxScope+1), 0, 0},
 	} {
 		tok, err := p.Token(tt.scope, tt.offset)
 		if tt.want == 0 {
-			if !errors.Is(err, guard.ErrInvalid) || !tok.IsZero() {
+			if !errors.Is(err, engine.ErrInvalid) || !tok.IsZero() {
 				t.Errorf("%q at %d: got %s, %v", tt.scope, tt.offset, tok, err)
 			}
 			continue
@@ -43,7 +43,7 @@ func TestPositionToken(t *testing.T) {
 // A Position that names no log makes no tokens: all of them would share an id.
 func TestPositionZero(t *testing.T) {
 	tok, err := issuer.Position{}.Token("orders/0", 0)
-	if !errors.Is(err, guard.ErrInvalid) || !tok.IsZero() || !strings.Contains(err.Error(), "position.New") {
+	if !errors.Is(err, engine.ErrInvalid) || !tok.IsZero() || !strings.Contains(err.Error(), "position.New") {
 		t.Errorf("got %s, %v", tok, err)
 	}
 }
@@ -54,7 +54,7 @@ func TestPositionIssuer(t *testing.T) {
 	if got := issuer.NewPosition("cluster", "topic", "creation").Issuer.String(); got != want {
 		t.Errorf("the issuer id is %s and was %s", got, want)
 	}
-	seen := map[guard.IssuerID][3]string{}
+	seen := map[engine.IssuerID][3]string{}
 	for _, names := range [][3]string{
 		{"c", "t", "1"}, {"c", "t", ""}, {"c", "t", "2"}, {"c", "t1", ""}, {"c", "", "t"}, {"ct", "", ""},
 		{"", "ct", ""}, {"c 1:t", "", ""}, {"c", "t 1:1", ""}, {"c ", "t", ""}, {"t", "c", ""},
@@ -70,7 +70,7 @@ func TestPositionIssuer(t *testing.T) {
 // How the guard treats numbers from a log: a record read again, older ones, a recreated topic
 // and a partition that is not the key's.
 func TestPositionWrites(t *testing.T) {
-	g := guard.New(openLocal(t, nil).Store("bucket"), nil)
+	g := engine.New(openLocal(t, nil).Store("bucket"), nil)
 	old, recreated := issuer.NewPosition("c", "orders", "first"), issuer.NewPosition("c", "orders", "second")
 	for i, tt := range []struct {
 		p      issuer.Position
@@ -82,16 +82,16 @@ func TestPositionWrites(t *testing.T) {
 		{old, "orders/0", 0, 1, nil},
 		{old, "orders/0", 7, 2, nil}, // a gap
 		{old, "orders/0", 7, 2, nil}, // read again
-		{old, "orders/0", 0, 1, guard.ErrStale},
-		{old, "orders/0", 7, 3, guard.ErrReplayed}, // another record that got its offset
-		{old, "orders/1", 900, 4, guard.ErrScopeMismatch},
-		{recreated, "orders/0", 900, 5, guard.ErrIssuerMismatch},
+		{old, "orders/0", 0, 1, engine.ErrStale},
+		{old, "orders/0", 7, 3, engine.ErrReplayed}, // another record that got its offset
+		{old, "orders/1", 900, 4, engine.ErrScopeMismatch},
+		{recreated, "orders/0", 900, 5, engine.ErrIssuerMismatch},
 	} {
 		tok, err := tt.p.Token(tt.scope, tt.offset)
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = g.Put(t.Context(), tok, "key", guard.Bytes([]byte{tt.id}), &guard.PutOptions{WriteID: guard.WriteID{tt.id}})
+		_, err = g.Put(t.Context(), tok, "key", engine.Bytes([]byte{tt.id}), &engine.PutOptions{WriteID: engine.WriteID{tt.id}})
 		if !errors.Is(err, tt.want) {
 			t.Errorf("write %d: %v, want %v", i, err, tt.want)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A Reconciler is an issuer whose counters can be repaired after a rollback, that is,
@@ -23,10 +24,10 @@ type Reconciler interface {
 }
 
 var (
-	_ Reconciler          = (*DynamoDB)(nil)
-	_ Reconciler          = (*S3)(nil)
-	_ guard.ClaimedIssuer = (*DynamoDB)(nil)
-	_ guard.ClaimedIssuer = (*S3)(nil)
+	_ Reconciler           = (*DynamoDB)(nil)
+	_ Reconciler           = (*S3)(nil)
+	_ engine.ClaimedIssuer = (*DynamoDB)(nil)
+	_ engine.ClaimedIssuer = (*S3)(nil)
 )
 
 // ReconcileOptions describe the state that a counter must reach.
@@ -71,7 +72,7 @@ type Reconciled struct {
 
 // Check refuses invalid options.
 func (o ReconcileOptions) Check(scope string) error {
-	if err := guard.CheckScope(scope); err != nil {
+	if err := engine.CheckScope(scope); err != nil {
 		return err
 	}
 	if o.AtLeast < 0 || o.AtLeast == math.MaxInt64 {
@@ -135,11 +136,11 @@ func (o ReconcileOptions) otherHome(c *Counter) bool {
 // counter still exists.
 func (o ReconcileOptions) cures(scope string, before *Counter, remains bool) []guard.Cure {
 	if o.otherHome(before) {
-		return []guard.Cure{{Kind: guard.CureScopeRoot, Scope: scope, Root: before.Home}}
+		return []guard.Cure{{Kind: engine.CureScopeRoot, Scope: scope, Root: before.Home}}
 	}
 	cures := []guard.Cure{takeIDCure(scope)}
 	if remains {
-		cures = append(cures, guard.Cure{Kind: guard.CureRemoveCounter, Scope: scope})
+		cures = append(cures, guard.Cure{Kind: engine.CureRemoveCounter, Scope: scope})
 	}
 	return append(cures, makeScopeCure(scope))
 }
@@ -151,7 +152,7 @@ func wentBack(n, last int64) string {
 // Behind returns the refusal for a counter that is at number, below a claim. If the scope was left
 // (ended permanently), its claim is above every counter, and the refusal gives that reason instead.
 func Behind(source string, number int64, claim guard.Record) *Error {
-	if r, left := errors.AsType[*guard.Refusal](guard.CheckLeft(&claim)); left {
+	if r, left := errors.AsType[*guard.Refusal](engine.CheckLeft(&claim)); left {
 		return &Error{Source: source, Scope: claim.Scope, Detail: r.Detail}
 	}
 	return &Error{
@@ -162,27 +163,27 @@ func Behind(source string, number int64, claim guard.Record) *Error {
 
 // reconcileCure returns the fix for a counter that may have been rolled back.
 func reconcileCure(scope string) guard.Cure {
-	return guard.Cure{Kind: guard.CureReconcile, Scope: scope}
+	return guard.Cure{Kind: engine.CureReconcile, Scope: scope}
 }
 
 // restoreIDCure returns the fix for a counter whose issuer id has changed.
 func restoreIDCure(scope string) guard.Cure {
-	return guard.Cure{Kind: guard.CureReconcileNew, Scope: scope}
+	return guard.Cure{Kind: engine.CureReconcileNew, Scope: scope}
 }
 
 // takeIDCure returns the fix for a counter whose issuer id is damaged or unknown.
 func takeIDCure(scope string) guard.Cure {
-	return guard.Cure{Kind: guard.CureReconcileID, Scope: scope}
+	return guard.Cure{Kind: engine.CureReconcileID, Scope: scope}
 }
 
 // recreateCure returns the fix for a counter that is gone.
 func recreateCure(scope string) guard.Cure {
-	return guard.Cure{Kind: guard.CureReconcileGone, Scope: scope}
+	return guard.Cure{Kind: engine.CureReconcileGone, Scope: scope}
 }
 
 // makeScopeCure returns the fix for a scope that has no counter.
 func makeScopeCure(scope string) guard.Cure {
-	return guard.Cure{Kind: guard.CureMakeScope, Scope: scope}
+	return guard.Cure{Kind: engine.CureMakeScope, Scope: scope}
 }
 
 // noCounter returns the refusal for a missing counter. Creating one is the last fix, since it does
@@ -190,15 +191,15 @@ func makeScopeCure(scope string) guard.Cure {
 func noCounter(source, scope string) *Error {
 	return &Error{
 		Source: source, Scope: scope, Detail: "it has no counter", sentinel: sentinel.ErrNoCounter, own: true,
-		Cures: []guard.Cure{{Kind: guard.CureOtherIssuer}, recreateCure(scope), makeScopeCure(scope)},
+		Cures: []guard.Cure{{Kind: engine.CureOtherIssuer}, recreateCure(scope), makeScopeCure(scope)},
 	}
 }
 
 func makeTableCure(table string) guard.Cure {
-	return guard.Cure{Kind: guard.CureMakeTable, Table: table}
+	return guard.Cure{Kind: engine.CureMakeTable, Table: table}
 }
 
 // otherScopeCure returns the fix for a counter that can count no further.
 func otherScopeCure(scope string) guard.Cure {
-	return guard.Cure{Kind: guard.CureOtherScope, Scope: scope}
+	return guard.Cure{Kind: engine.CureOtherScope, Scope: scope}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/storefault"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/pointer"
 )
 
@@ -29,7 +30,7 @@ import (
 // The store must honour If-Match and If-None-Match. This type does not check this;
 // package internal/probe does.
 type S3 struct {
-	store   guard.Store
+	store   engine.Store
 	prefix  string
 	rand    io.Reader
 	backoff func(n int) time.Duration
@@ -42,7 +43,7 @@ type S3 struct {
 
 // NewS3 returns an issuer whose counters are the objects
 // <prefix>/.s3fence/counters/<scope>.json of store. It makes no request.
-func NewS3(store guard.Store, prefix string) *S3 {
+func NewS3(store engine.Store, prefix string) *S3 {
 	return &S3{store: store, prefix: prefix, rand: rand.Reader, backoff: jitter, scopes: make(map[string]*s3Scope)}
 }
 
@@ -112,13 +113,13 @@ func (s *S3) Issue(ctx context.Context, scope string) (guard.Token, error) {
 	return s.issue(ctx, scope, guard.Record{})
 }
 
-// IssueAfter implements [guard.ClaimedIssuer], with the same requests.
+// IssueAfter implements [engine.ClaimedIssuer], with the same requests.
 func (s *S3) IssueAfter(ctx context.Context, claim guard.Record) (guard.Token, error) {
 	return s.issue(ctx, claim.Scope, claim)
 }
 
 func (s *S3) issue(ctx context.Context, scope string, claim guard.Record) (guard.Token, error) {
-	if err := guard.CheckScope(scope); err != nil {
+	if err := engine.CheckScope(scope); err != nil {
 		return guard.Token{}, err
 	}
 	return takeAfterLeaseExpiry(ctx, s, scope, func() (guard.Token, error) { return s.take(ctx, scope, claim) })
@@ -190,7 +191,7 @@ func (s *S3) take(ctx context.Context, scope string, claim guard.Record) (guard.
 func (s *S3) checkNotBehind(st counterState, claim guard.Record) error {
 	if claim.Issuer.String() == st.Issuer && st.Number < claim.Number {
 		refusal := Behind(s.source(), st.Number, claim)
-		if !guard.IsLeft(&claim) {
+		if !engine.IsLeft(&claim) {
 			refusal.Cures = []guard.Cure{s.healAndRaise(claim.Scope)}
 		}
 		return refusal
@@ -229,10 +230,10 @@ func (s *s3Scope) take() (group []*waiter) {
 // never reset: its id is returned, and created is false. If the bucket keeps versions, a
 // counter that was deleted (bypassing s3fence) is refused.
 func (s *S3) CreateScope(ctx context.Context, scope string) (id guard.IssuerID, created bool, err error) {
-	if err := guard.CheckScope(scope); err != nil {
+	if err := engine.CheckScope(scope); err != nil {
 		return id, false, err
 	}
-	fresh, err := guard.NewIssuerID(s.rand)
+	fresh, err := engine.NewIssuerID(s.rand)
 	if err != nil {
 		return id, false, err
 	}
@@ -254,7 +255,7 @@ func (s *S3) CreateScope(ctx context.Context, scope string) (id guard.IssuerID, 
 	if err != nil {
 		return id, false, err
 	}
-	id, err = guard.ParseIssuerID(state.Issuer)
+	id, err = engine.ParseIssuerID(state.Issuer)
 	return id, id == fresh, err
 }
 
@@ -269,7 +270,7 @@ func (s *S3) state(scope string, id guard.IssuerID, number int64) counterState {
 // been rolled back. It refuses, with an [*Error], if the scope has no counter, or a
 // damaged one.
 func (s *S3) Peek(ctx context.Context, scope string) (guard.IssuerID, int64, error) {
-	if err := guard.CheckScope(scope); err != nil {
+	if err := engine.CheckScope(scope); err != nil {
 		return guard.IssuerID{}, 0, err
 	}
 	failures := 0
@@ -280,14 +281,14 @@ func (s *S3) Peek(ctx context.Context, scope string) (guard.IssuerID, int64, err
 	if err := s.checkIntact(scope, at); err != nil {
 		return guard.IssuerID{}, 0, err
 	}
-	id, err := guard.ParseIssuerID(at.state.Issuer)
+	id, err := engine.ParseIssuerID(at.state.Issuer)
 	return id, at.state.Number, err
 }
 
 // Home implements [ExclusiveIssuer] with one read. The result is cached, which saves a
 // read when the next token is issued.
 func (s *S3) Home(ctx context.Context, scope string) (string, error) {
-	if err := guard.CheckScope(scope); err != nil {
+	if err := engine.CheckScope(scope); err != nil {
 		return "", err
 	}
 	c := s.scopeState(scope)
@@ -331,7 +332,7 @@ func (s *S3) Reconcile(ctx context.Context, scope string, o ReconcileOptions) (R
 			st = at.state
 			moved = at.state.URL != s.store.URL(s.key(scope))
 			before = &Counter{Number: st.Number, Home: st.home()}
-			before.Issuer, _ = guard.ParseIssuerID(st.Issuer) // checkIntact has checked it
+			before.Issuer, _ = engine.ParseIssuerID(st.Issuer) // checkIntact has checked it
 		}
 		if r, err = o.plan(before, moved, c.known); err != nil {
 			return st, s.refuse(scope, nil, err.Error(), o.cures(scope, before, at.marker)...)
@@ -353,7 +354,7 @@ func (s *S3) Reconcile(ctx context.Context, scope string, o ReconcileOptions) (R
 	return r, nil
 }
 
-func (s *S3) key(scope string) string { return guard.ScopeKey(s.prefix, "counters", scope) }
+func (s *S3) key(scope string) string { return engine.ScopeKey(s.prefix, "counters", scope) }
 
 func (s *S3) refuse(scope string, err error, detail string, cures ...guard.Cure) error {
 	return &Error{Source: s.source(), Scope: scope, Detail: detail, Cures: cures, Err: err, own: true}

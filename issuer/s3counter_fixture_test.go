@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A scriptedStore is a fakeStore that records each request, and answers the first ones with the
@@ -40,9 +40,9 @@ func (s *scriptedStore) next(format string, a ...any) (err error) {
 	return err
 }
 
-func (s *scriptedStore) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (s *scriptedStore) Get(ctx context.Context, key string, o engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	if err := s.next("GET"); err != nil {
-		return guard.Object{}, nil, err
+		return engine.Object{}, nil, err
 	}
 	obj, body, err := s.fakeStore.Get(ctx, key, o)
 	if err != nil {
@@ -61,21 +61,21 @@ type brokenReader struct{ err error }
 
 func (r brokenReader) Read([]byte) (int, error) { return 0, r.err }
 
-func (s *scriptedStore) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
+func (s *scriptedStore) Head(ctx context.Context, key string, o engine.HeadOptions) (engine.Object, error) {
 	if err := s.next("HEAD"); err != nil {
-		return guard.Object{}, err
+		return engine.Object{}, err
 	}
 	return s.fakeStore.Head(ctx, key, o)
 }
 
 // Put records the condition, the number and the nonce's first byte.
-func (s *scriptedStore) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+func (s *scriptedStore) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	var st counterState
 	if err := json.NewDecoder(io.NewSectionReader(req.Body.Reader(), 0, req.Body.Size())).Decode(&st); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	if err := s.next("PUT %s: %d %.2s", cmp.Or(req.Condition.ETag(), "new"), st.Number, st.Nonce); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	res, err := s.fakeStore.Put(ctx, key, req)
 	if res.ETag != "" {
@@ -116,7 +116,7 @@ func scripted(f *scriptedStore) *S3 {
 // fakeStore keeps one object, which is all that these tests need; the real
 // stores are in realservers.
 type fakeStore struct {
-	guard.Store
+	engine.Store
 	mu     sync.Mutex
 	body   []byte // nil: there is none
 	etag   int
@@ -133,32 +133,32 @@ var errAnswer = errors.New("the answer is lost")
 
 func (f *fakeStore) URL(key string) string { return "s3://fake/" + key }
 
-func (f *fakeStore) Head(context.Context, string, guard.HeadOptions) (guard.Object, error) {
+func (f *fakeStore) Head(context.Context, string, engine.HeadOptions) (engine.Object, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.head()
 }
 
-func (f *fakeStore) head() (guard.Object, error) {
+func (f *fakeStore) head() (engine.Object, error) {
 	if f.body == nil {
-		return guard.Object{DeleteMarker: f.marker}, guard.ErrNotFound
+		return engine.Object{DeleteMarker: f.marker}, engine.ErrNotFound
 	}
-	return guard.Object{ETag: fmt.Sprint(f.etag)}, nil
+	return engine.Object{ETag: fmt.Sprint(f.etag)}, nil
 }
 
-func (f *fakeStore) Get(context.Context, string, guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (f *fakeStore) Get(context.Context, string, engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	obj, err := f.head()
 	if err != nil {
-		return guard.Object{}, nil, err // this store reports no delete marker here
+		return engine.Object{}, nil, err // this store reports no delete marker here
 	}
 	return obj, io.NopCloser(bytes.NewReader(f.body)), nil
 }
 
-func (f *fakeStore) Put(ctx context.Context, _ string, req guard.PutRequest) (guard.PutResult, error) {
+func (f *fakeStore) Put(ctx context.Context, _ string, req engine.PutRequest) (engine.PutResult, error) {
 	if err := ctx.Err(); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	if f.before != nil {
 		f.before()
@@ -174,16 +174,16 @@ func (f *fakeStore) Put(ctx context.Context, _ string, req guard.PutRequest) (gu
 	if f.noETag {
 		etag = ""
 	}
-	return guard.PutResult{ETag: etag}, err
+	return engine.PutResult{ETag: etag}, err
 }
 
-func (f *fakeStore) apply(req guard.PutRequest) error {
+func (f *fakeStore) apply(req engine.PutRequest) error {
 	c := req.Condition
 	if err := c.Check(); err != nil {
 		return err
 	}
 	if c.Absent() && f.body != nil || !c.Absent() && (f.body == nil || c.ETag() != fmt.Sprint(f.etag)) {
-		return guard.ErrPreconditionFailed
+		return engine.ErrPreconditionFailed
 	}
 	body, err := io.ReadAll(req.Body.Reader())
 	f.body, f.etag = body, f.etag+1

@@ -7,6 +7,7 @@ import (
 	"reflect"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // counterState is the JSON of a counter. Unknown fields are kept.
@@ -63,7 +64,7 @@ func (c *counterState) set(field string, value json.RawMessage) {
 
 // token returns the counter's token with this number.
 func (c counterState) token(number int64) (guard.Token, error) {
-	id, err := guard.ParseIssuerID(c.Issuer)
+	id, err := engine.ParseIssuerID(c.Issuer)
 	if err != nil {
 		return guard.Token{}, err
 	}

@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 func issueText(ctx context.Context, s *S3) string {
@@ -52,7 +52,7 @@ func TestS3Requests(t *testing.T) {
 		}
 		return all
 	}
-	down, lost := errors.New("down"), guard.ErrPreconditionFailed
+	down, lost := errors.New("down"), engine.ErrPreconditionFailed
 	var races, conflicts strings.Builder
 	for n := range 12 {
 		fmt.Fprintf(&races, "GET, PUT %d: %d %02x, wait %d, ", n+1, n+8, n+1, n+1)
@@ -86,14 +86,14 @@ func TestS3Requests(t *testing.T) {
 			want:   "read the counter of scope nightly: gave up after 10 failed attempts: down; 8",
 		},
 		"created between GET and HEAD": {
-			script: []error{guard.ErrNotFound},
+			script: []error{engine.ErrNotFound},
 			asked:  "GET, HEAD, wait 1, GET, PUT 1: 8 01; PUT 2: 9 02",
 			want:   "8; 9",
 		},
 		"HEAD fails": {
-			script: []error{guard.ErrNotFound, guard.ErrDenied},
+			script: []error{engine.ErrNotFound, engine.ErrDenied},
 			asked:  "GET, HEAD; GET, PUT 1: 8 01",
-			want:   "read the counter of scope nightly: " + guard.ErrDenied.Error() + "; 8",
+			want:   "read the counter of scope nightly: " + engine.ErrDenied.Error() + "; 8",
 		},
 		"a PUT is lost": {
 			script: []error{nil, down},
@@ -118,12 +118,12 @@ func TestS3Requests(t *testing.T) {
 		},
 		// Ceph answers 409 if the other write began after this one.
 		"twelve others overtake": {
-			change: twelveOthers(guard.ErrConflict),
+			change: twelveOthers(engine.ErrConflict),
 			asked:  races.String() + "GET, PUT 13: 20 0d; PUT 14: 21 0e",
 			want:   "20; 21",
 		},
 		"409 without a change": {
-			script: slices.Repeat([]error{nil, guard.ErrConflict}, 11),
+			script: slices.Repeat([]error{nil, engine.ErrConflict}, 11),
 			asked:  "GET, PUT 1: 8 01, wait 1, " + conflicts.String() + "GET, PUT 1: 8 01; GET, PUT 1: 8 02",
 			want:   "write the counter of scope nightly: gave up after 10 failed attempts: conflict; 8",
 		},
@@ -144,23 +144,23 @@ func TestS3Requests(t *testing.T) {
 			want:  "store not safe for s3://fake/team/.s3fence/counters/nightly.json: it refuses a condition that holds: " + lost.Error() + "; 8",
 		},
 		"writing is denied": {
-			script: []error{nil, guard.ErrDenied},
+			script: []error{nil, engine.ErrDenied},
 			asked:  "GET, PUT 1: 8 01; GET, PUT 1: 8 02",
-			want:   "write the counter of scope nightly: " + guard.ErrDenied.Error() + "; 8",
+			want:   "write the counter of scope nightly: " + engine.ErrDenied.Error() + "; 8",
 		},
 		"denied later": {
-			script: []error{nil, nil, guard.ErrDenied},
+			script: []error{nil, nil, engine.ErrDenied},
 			asked:  "GET, PUT 1: 8 01; PUT 2: 9 02",
-			want:   "8; write the counter of scope nightly: " + guard.ErrDenied.Error(),
+			want:   "8; write the counter of scope nightly: " + engine.ErrDenied.Error(),
 		},
-		"no bucket":   {script: []error{guard.ErrNoBucket}, asked: "GET; GET, PUT 1: 8 01", want: "read the counter of scope nightly: " + guard.ErrNoBucket.Error() + "; 8"},
-		"rejected":    {script: []error{guard.ErrRejected}, asked: "GET; GET, PUT 1: 8 01", want: "read the counter of scope nightly: " + guard.ErrRejected.Error() + "; 8"},
-		"unreachable": {script: []error{guard.ErrUnreachable}, asked: "GET; GET, PUT 1: 8 01", want: "read the counter of scope nightly: " + guard.ErrUnreachable.Error() + "; 8"},
+		"no bucket":   {script: []error{engine.ErrNoBucket}, asked: "GET; GET, PUT 1: 8 01", want: "read the counter of scope nightly: " + engine.ErrNoBucket.Error() + "; 8"},
+		"rejected":    {script: []error{engine.ErrRejected}, asked: "GET; GET, PUT 1: 8 01", want: "read the counter of scope nightly: " + engine.ErrRejected.Error() + "; 8"},
+		"unreachable": {script: []error{engine.ErrUnreachable}, asked: "GET; GET, PUT 1: 8 01", want: "read the counter of scope nightly: " + engine.ErrUnreachable.Error() + "; 8"},
 		"no conditions": {
-			script: []error{nil, guard.ErrUnsupported},
+			script: []error{nil, engine.ErrUnsupported},
 			asked:  "GET, PUT 1: 8 01; GET, PUT 1: 8 02",
 			want: fmt.Sprintf("write the counter of scope nightly: %v: it has no conditional writes: %v; 8",
-				guard.ErrStoreUnsafe, guard.ErrUnsupported),
+				engine.ErrStoreUnsafe, engine.ErrUnsupported),
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -210,7 +210,7 @@ func TestS3Bytes(t *testing.T) {
 	const start = `{"s3fence_counter":1,"scope":"nightly","issuer":"00000000deadbeef","number":`
 	const url = `,"url":"s3://fake/team/.s3fence/counters/nightly.json","nonce":"`
 	f, s := newScripted()
-	var sent guard.PutRequest
+	var sent engine.PutRequest
 	s.store = &sniffer{f, &sent}
 	for n := byte(1); n <= 2; n++ {
 		if n == 2 { // the answer is lost, and the rest is read
@@ -221,7 +221,7 @@ func TestS3Bytes(t *testing.T) {
 		if want := fmt.Sprint(start, 7+n, url, nonce, "\"}\n"); string(f.body) != want {
 			t.Errorf("got  %swant %s", f.body, want)
 		}
-		if want := (guard.Headers{ContentType: "application/json"}); !reflect.DeepEqual(sent.Headers, want) {
+		if want := (engine.Headers{ContentType: "application/json"}); !reflect.DeepEqual(sent.Headers, want) {
 			t.Errorf("headers %+v", sent.Headers)
 		}
 		last := s.scopeState("nightly").last
@@ -234,10 +234,10 @@ func TestS3Bytes(t *testing.T) {
 // A sniffer keeps the last PUT.
 type sniffer struct {
 	*scriptedStore
-	sent *guard.PutRequest
+	sent *engine.PutRequest
 }
 
-func (s *sniffer) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+func (s *sniffer) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	*s.sent = req
 	return s.scriptedStore.Put(ctx, key, req)
 }

@@ -12,15 +12,15 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // eventTable has the optional methods of a client, and one event whose number is above the counter's.
 type eventTable struct{}
 
 func (eventTable) items() []map[string]types.AttributeValue {
-	id, _ := guard.ParseIssuerID("8c1d0f2ab64e97d3")
-	tok, _ := guard.NewToken(id, "nightly", 60)
+	id, _ := engine.ParseIssuerID("8c1d0f2ab64e97d3")
+	tok, _ := engine.NewToken(id, "nightly", 60)
 	return []map[string]types.AttributeValue{{attrScope: str("nightly"), attrToken: str(tok.String())}}
 }
 
@@ -56,11 +56,11 @@ func lossesOf(t *testing.T, d *DynamoDB) (losses string) {
 			losses = fmt.Sprintf("Reconcile stops at %d. ", r.After.Number)
 		}
 	}
-	if _, err := d.HasEvents(t.Context(), "nightly"); errors.Is(err, guard.ErrUnsupported) {
+	if _, err := d.HasEvents(t.Context(), "nightly"); errors.Is(err, engine.ErrUnsupported) {
 		losses += "HasEvents refuses. "
 	}
 	for _, err := range d.Scopes(t.Context()) {
-		if errors.Is(err, guard.ErrUnsupported) {
+		if errors.Is(err, engine.ErrUnsupported) {
 			losses += "Scopes refuses. "
 		}
 	}

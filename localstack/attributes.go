@@ -9,6 +9,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // What S3 accepts for an object in a general purpose bucket.
@@ -33,20 +34,20 @@ const (
 func checkAttributes(h guard.Headers, tags map[string]string) error {
 	switch {
 	case h.StorageClass != "" && !slices.Contains(storageClasses, h.StorageClass):
-		return fmt.Errorf("%w: storage class %q is not one of %s", guard.ErrRejected, h.StorageClass, strings.Join(storageClasses, ", "))
+		return fmt.Errorf("%w: storage class %q is not one of %s", engine.ErrRejected, h.StorageClass, strings.Join(storageClasses, ", "))
 	case h.ACL != "" && !slices.Contains(cannedACLs, h.ACL):
-		return fmt.Errorf("%w: ACL %q is not one of %s", guard.ErrRejected, h.ACL, strings.Join(cannedACLs, ", "))
+		return fmt.Errorf("%w: ACL %q is not one of %s", engine.ErrRejected, h.ACL, strings.Join(cannedACLs, ", "))
 	case len(tags) > maxTags:
-		return fmt.Errorf("%w: %d tags; an object can have at most %d", guard.ErrRejected, len(tags), maxTags)
+		return fmt.Errorf("%w: %d tags; an object can have at most %d", engine.ErrRejected, len(tags), maxTags)
 	}
 	for _, name := range slices.Sorted(maps.Keys(tags)) {
 		switch value := tags[name]; {
 		case name == "" || utf16Length(name) > maxTagKey || utf16Length(value) > maxTagValue:
-			return fmt.Errorf("%w: tag %q needs a name of 1 to %d characters, and a value of at most %d", guard.ErrRejected, name, maxTagKey, maxTagValue)
+			return fmt.Errorf("%w: tag %q needs a name of 1 to %d characters, and a value of at most %d", engine.ErrRejected, name, maxTagKey, maxTagValue)
 		case strings.HasPrefix(name, "aws:"):
-			return fmt.Errorf("%w: tag %q begins with aws:, which is reserved", guard.ErrRejected, name)
+			return fmt.Errorf("%w: tag %q begins with aws:, which is reserved", engine.ErrRejected, name)
 		case !tagText.MatchString(name + value):
-			return fmt.Errorf("%w: tag %q may contain only letters, digits, spaces and + - = . _ : / @ in its name and value", guard.ErrRejected, name)
+			return fmt.Errorf("%w: tag %q may contain only letters, digits, spaces and + - = . _ : / @ in its name and value", engine.ErrRejected, name)
 		}
 	}
 	return nil

@@ -15,18 +15,19 @@ import (
 	"os"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
-// CompleteUpload implements [guard.Store].
-func (s *store) CompleteUpload(ctx context.Context, up guard.Upload, req guard.CompleteRequest) (guard.PutResult, error) {
+// CompleteUpload implements [engine.Store].
+func (s *store) CompleteUpload(ctx context.Context, up engine.Upload, req engine.CompleteRequest) (engine.PutResult, error) {
 	res, err := s.completeUpload(ctx, up, req)
 	if err != nil {
-		return guard.PutResult{}, s.failWrite(ctx, "complete the upload of", up.Key, err)
+		return engine.PutResult{}, s.failWrite(ctx, "complete the upload of", up.Key, err)
 	}
 	return res, nil
 }
 
-func (s *store) completeUpload(ctx context.Context, up guard.Upload, req guard.CompleteRequest) (res guard.PutResult, err error) {
+func (s *store) completeUpload(ctx context.Context, up engine.Upload, req engine.CompleteRequest) (res engine.PutResult, err error) {
 	if err := req.Condition.Check(); err != nil {
 		return res, err
 	}
@@ -37,7 +38,7 @@ func (s *store) completeUpload(ctx context.Context, up guard.Upload, req guard.C
 
 	// A completion that will be rejected anyway need not copy its bytes.
 	u, parts, err := s.completionNow(ctx, up, req.Parts)
-	if err == nil || errors.Is(err, guard.ErrConflict) { // a failed condition comes before a conflict
+	if err == nil || errors.Is(err, engine.ErrConflict) { // a failed condition comes before a conflict
 		_, failed := s.decide(ctx, s.l.r, up.Key, req.Condition)
 		err = cmp.Or(failed, err)
 	}
@@ -108,20 +109,20 @@ func (s *store) completeUpload(ctx context.Context, up guard.Upload, req guard.C
 
 // completion returns an upload and the parts that its completion names, or why it can't be
 // completed with them.
-func (s *store) completion(ctx context.Context, q querier, up guard.Upload, want []guard.Part) (uploadRow, []storedPart, error) {
+func (s *store) completion(ctx context.Context, q querier, up engine.Upload, want []engine.Part) (uploadRow, []storedPart, error) {
 	u, err := s.upload(ctx, q, up)
 	if err != nil {
 		return u, nil, err
 	}
 	if u.overtaken {
-		return u, nil, fmt.Errorf("%w: the key was written or deleted after this upload began: start another", guard.ErrConflict)
+		return u, nil, fmt.Errorf("%w: the key was written or deleted after this upload began: start another", engine.ErrConflict)
 	}
 	if len(want) == 0 {
-		return u, nil, fmt.Errorf("%w: a completion without parts", guard.ErrRejected)
+		return u, nil, fmt.Errorf("%w: a completion without parts", engine.ErrRejected)
 	}
 	for i, p := range want[1:] {
 		if p.Number <= want[i].Number {
-			return u, nil, fmt.Errorf("%w: part %d after part %d: list each part once, in order", guard.ErrRejected, p.Number, want[i].Number)
+			return u, nil, fmt.Errorf("%w: part %d after part %d: list each part once, in order", engine.ErrRejected, p.Number, want[i].Number)
 		}
 	}
 	held, err := heldParts(ctx, q, up)
@@ -132,13 +133,13 @@ func (s *store) completion(ctx context.Context, q querier, up guard.Upload, want
 	for i, p := range want {
 		h, ok := held[p.Number]
 		if !ok {
-			return u, nil, fmt.Errorf("%w: part %d was never sent", guard.ErrRejected, p.Number)
+			return u, nil, fmt.Errorf("%w: part %d was never sent", engine.ErrRejected, p.Number)
 		}
 		if h.etag != p.ETag {
-			return u, nil, fmt.Errorf("%w: part %d has ETag %q, not %q: it was sent again", guard.ErrRejected, p.Number, h.etag, p.ETag)
+			return u, nil, fmt.Errorf("%w: part %d has ETag %q, not %q: it was sent again", engine.ErrRejected, p.Number, h.etag, p.ETag)
 		}
 		if h.size < minPart && i < len(want)-1 {
-			return u, nil, fmt.Errorf("%w: part %d has %d bytes: all but the last must have %d", guard.ErrRejected, p.Number, h.size, minPart)
+			return u, nil, fmt.Errorf("%w: part %d has %d bytes: all but the last must have %d", engine.ErrRejected, p.Number, h.size, minPart)
 		}
 		parts[i] = h
 	}
@@ -146,7 +147,7 @@ func (s *store) completion(ctx context.Context, q querier, up guard.Upload, want
 }
 
 // completionNow is completion outside a write transaction.
-func (s *store) completionNow(ctx context.Context, up guard.Upload, want []guard.Part) (u uploadRow, parts []storedPart, err error) {
+func (s *store) completionNow(ctx context.Context, up engine.Upload, want []engine.Part) (u uploadRow, parts []storedPart, err error) {
 	// Read the upload and its parts from one snapshot.
 	tx, err := s.l.r.BeginTx(ctx, nil)
 	if err != nil {
@@ -157,7 +158,7 @@ func (s *store) completionNow(ctx context.Context, up guard.Upload, want []guard
 }
 
 // heldParts returns the parts that were sent, by their numbers.
-func heldParts(ctx context.Context, q querier, up guard.Upload) (map[int]storedPart, error) {
+func heldParts(ctx context.Context, q querier, up engine.Upload) (map[int]storedPart, error) {
 	rows, err := q.QueryContext(ctx, "SELECT number, etag, blob, size, crc32c FROM parts WHERE upload = ?", up.ID)
 	if err != nil {
 		return nil, err
@@ -175,7 +176,7 @@ func heldParts(ctx context.Context, q querier, up guard.Upload) (map[int]storedP
 }
 
 // endUpload removes an upload and returns the bodies of its parts, which are now garbage.
-func endUpload(ctx context.Context, tx *sql.Conn, up guard.Upload) (blobs []string, err error) {
+func endUpload(ctx context.Context, tx *sql.Conn, up engine.Upload) (blobs []string, err error) {
 	held, err := heldParts(ctx, tx, up)
 	if err != nil {
 		return nil, err
@@ -207,7 +208,7 @@ func compare(want guard.Checksum) (comparison, error) {
 	}
 	c := comparison{want, want.NewHash()}
 	if c.h == nil {
-		return c, fmt.Errorf("%w: checksum algorithm %q is not known: use CRC32, CRC32C or CRC64NVME", guard.ErrRejected, want.Algorithm)
+		return c, fmt.Errorf("%w: checksum algorithm %q is not known: use CRC32, CRC32C or CRC64NVME", engine.ErrRejected, want.Algorithm)
 	}
 	return c, nil
 }
@@ -217,7 +218,7 @@ func (c comparison) check() error {
 		return nil
 	}
 	if got := base64.StdEncoding.EncodeToString(c.h.Sum(nil)); got != c.want.Value {
-		return fmt.Errorf("%w: its %s is %s, not %s", guard.ErrRejected, c.want.Algorithm, got, c.want.Value)
+		return fmt.Errorf("%w: its %s is %s, not %s", engine.ErrRejected, c.want.Algorithm, got, c.want.Value)
 	}
 	return nil
 }
@@ -226,8 +227,8 @@ func (c comparison) check() error {
 type joined struct {
 	ctx   context.Context
 	s     *store
-	up    guard.Upload
-	want  []guard.Part
+	up    engine.Upload
+	want  []engine.Part
 	parts []storedPart
 	md5s  hash.Hash // gets the MD5 of each part, if not nil
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/issuertest"
 	"github.com/s3fence/s3fence/internal/testhelp/storetest"
 	"github.com/s3fence/s3fence/localstack"
@@ -34,7 +34,7 @@ func TestStoreConformance(t *testing.T) {
 			l := openLocal(t, t.TempDir(), &localstack.Options{MD5ETags: md5})
 			buckets := 0
 			storetest.Run(t, storetest.Harness{
-				Open: func(*testing.T) guard.Store {
+				Open: func(*testing.T) engine.Store {
 					buckets++
 					name := fmt.Sprintf("suite-%d", buckets)
 					if md5 { // in one bucket, beside all others

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/rules"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // An encryption is the encryption that a write requested. It is kept with the object's headers,
@@ -21,9 +21,9 @@ func newEncryption(sse, keyID string) (encryption, error) {
 	e := encryption{sse, keyID}
 	switch {
 	case sse != "" && sse != "AES256" && !e.kms():
-		return e, fmt.Errorf("%w: encryption %q is not one of AES256, aws:kms, aws:kms:dsse", guard.ErrRejected, sse)
+		return e, fmt.Errorf("%w: encryption %q is not one of AES256, aws:kms, aws:kms:dsse", engine.ErrRejected, sse)
 	case keyID != "" && !e.kms():
-		return e, fmt.Errorf("%w: a KMS key requires encryption aws:kms or aws:kms:dsse, not %q", guard.ErrRejected, sse)
+		return e, fmt.Errorf("%w: a KMS key requires encryption aws:kms or aws:kms:dsse, not %q", engine.ErrRejected, sse)
 	}
 	return e, nil
 }
@@ -42,6 +42,6 @@ func (e encryption) etag() string {
 }
 
 // result returns the result of a write.
-func (e encryption) result(etag string, date time.Time) guard.PutResult {
-	return guard.PutResult{ETag: etag, Date: date, SSE: e.SSE, SSESimulated: e.SSE != ""}
+func (e encryption) result(etag string, date time.Time) engine.PutResult {
+	return engine.PutResult{ETag: etag, Date: date, SSE: e.SSE, SSESimulated: e.SSE != ""}
 }

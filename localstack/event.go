@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -88,7 +89,7 @@ func recordedToken(ctx context.Context, tx *sql.Conn, scope, event string, c iss
 	case err != nil:
 		return guard.Token{}, err
 	case gone:
-		return guard.Token{}, refuse(scope, nil, "the counter that issued the event's token is gone", guard.Cure{Kind: guard.CureReconcileGone})
+		return guard.Token{}, refuse(scope, nil, "the counter that issued the event's token is gone", guard.Cure{Kind: engine.CureReconcileGone})
 	}
 	unusable := func(err error, cures ...guard.Cure) (guard.Token, error) {
 		return guard.Token{}, refuse(scope, err, fmt.Sprintf("the recorded token of event %q can't be used", event), cures...)
@@ -98,10 +99,10 @@ func recordedToken(ctx context.Context, tx *sql.Conn, scope, event string, c iss
 		return unusable(err)
 	}
 	if c.Number < token.Number() && c.Issuer == token.Issuer() {
-		return unusable(fmt.Errorf("the counter was rolled back: it is at %d, but had issued %d", c.Number, token.Number()), guard.Cure{Kind: guard.CureReconcile})
+		return unusable(fmt.Errorf("the counter was rolled back: it is at %d, but had issued %d", c.Number, token.Number()), guard.Cure{Kind: engine.CureReconcile})
 	}
 	if err := issuer.CheckEventToken(token, scope, c.Issuer); err != nil {
-		return unusable(err, guard.Cure{Kind: guard.CureReconcileNew})
+		return unusable(err, guard.Cure{Kind: engine.CureReconcileNew})
 	}
 	return token, nil
 }

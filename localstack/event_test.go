@@ -5,11 +5,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 )
 
-func mustIssueFor(t testing.TB, l *Local, event string) guard.Token {
+func mustIssueFor(t testing.TB, l *Local, event string) engine.Token {
 	t.Helper()
 	tok, err := l.IssueFor(t.Context(), "scope", event)
 	if err != nil {
@@ -52,22 +52,22 @@ func TestEventTakesOneNumber(t *testing.T) {
 }
 
 func TestEventTampered(t *testing.T) {
-	foreign, err := guard.NewToken(guard.IssuerID{1, 2, 3}, "scope", 1)
+	foreign, err := engine.NewToken(engine.IssuerID{1, 2, 3}, "scope", 1)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for name, tt := range map[string]struct {
 		query string
-		cure  guard.CureKind // "" for none
+		cure  engine.CureKind // "" for none
 	}{
 		"token cut":               {"UPDATE events SET token = substr(token, 1, 40)", ""},
-		"another's token":         {"UPDATE events SET token = '" + foreign.String() + "'", guard.CureReconcileNew},
-		"counter gone":            {"DELETE FROM scopes", guard.CureReconcileGone},
-		"counter recreated":       {"UPDATE scopes SET issuer = '0102030405060708'", guard.CureReconcileNew},
-		"counter was rolled back": {"UPDATE scopes SET number = 1", guard.CureReconcile},
-		"counter at zero":         {"UPDATE scopes SET number = 0", guard.CureReconcile},
-		"number damaged":          {"UPDATE scopes SET number = -1", guard.CureOtherScope},
-		"issuer id damaged":       {"UPDATE scopes SET issuer = 'someone'", guard.CureReconcileID},
+		"another's token":         {"UPDATE events SET token = '" + foreign.String() + "'", engine.CureReconcileNew},
+		"counter gone":            {"DELETE FROM scopes", engine.CureReconcileGone},
+		"counter recreated":       {"UPDATE scopes SET issuer = '0102030405060708'", engine.CureReconcileNew},
+		"counter was rolled back": {"UPDATE scopes SET number = 1", engine.CureReconcile},
+		"counter at zero":         {"UPDATE scopes SET number = 0", engine.CureReconcile},
+		"number damaged":          {"UPDATE scopes SET number = -1", engine.CureOtherScope},
+		"issuer id damaged":       {"UPDATE scopes SET issuer = 'someone'", engine.CureReconcileID},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := open(t, t.TempDir(), nil)
@@ -76,11 +76,11 @@ func TestEventTampered(t *testing.T) {
 			exec(t, l, tt.query)
 			for range 2 {
 				tok, err := l.IssueFor(t.Context(), "scope", "A")
-				if !errors.Is(err, guard.ErrIssuerRefuses) || !tok.IsZero() {
+				if !errors.Is(err, engine.ErrIssuerRefuses) || !tok.IsZero() {
 					t.Errorf("got %s, %v", tok, err)
 				}
 				var e *issuer.Error
-				if !errors.As(err, &e) || tt.cure == "" && len(e.Cures) > 0 || tt.cure != "" && (len(e.Cures) != 1 || e.Cures[0] != guard.Cure{Kind: tt.cure, Scope: "scope"}) {
+				if !errors.As(err, &e) || tt.cure == "" && len(e.Cures) > 0 || tt.cure != "" && (len(e.Cures) != 1 || e.Cures[0] != engine.Cure{Kind: tt.cure, Scope: "scope"}) {
 					t.Errorf("%v: cures %v, want %q", err, e, tt.cure)
 				}
 			}

@@ -7,11 +7,12 @@ import (
 	"fmt"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 )
 
 var (
-	_ guard.ClaimedIssuer    = (*Local)(nil)
+	_ engine.ClaimedIssuer   = (*Local)(nil)
 	_ issuer.ExclusiveIssuer = (*Local)(nil)
 )
 
@@ -25,7 +26,7 @@ func (l *Local) Issue(ctx context.Context, scope string) (guard.Token, error) {
 	return l.issue(ctx, scope, guard.Record{})
 }
 
-// IssueAfter implements [guard.ClaimedIssuer].
+// IssueAfter implements [engine.ClaimedIssuer].
 func (l *Local) IssueAfter(ctx context.Context, claim guard.Record) (guard.Token, error) {
 	return l.issue(ctx, claim.Scope, claim)
 }
@@ -126,7 +127,7 @@ func (l *Local) Home(ctx context.Context, scope string) (string, error) {
 }
 
 func (l *Local) peek(ctx context.Context, scope string, read func(context.Context, rowQuerier, string) (*issuer.Counter, error)) (*issuer.Counter, error) {
-	if err := guard.CheckScope(scope); err != nil {
+	if err := engine.CheckScope(scope); err != nil {
 		return nil, err
 	}
 	if err := l.enter(); err != nil {
@@ -161,13 +162,13 @@ func (l *Local) Reconcile(ctx context.Context, scope string, o issuer.ReconcileO
 		}
 		if err != nil {
 			if r.After.Issuer != (guard.IssuerID{}) { // so it has another home
-				return refuse(scope, nil, err.Error(), guard.Cure{Kind: guard.CureScopeRoot, Root: r.After.Home})
+				return refuse(scope, nil, err.Error(), guard.Cure{Kind: engine.CureScopeRoot, Root: r.After.Home})
 			}
-			cures := []guard.Cure{{Kind: guard.CureReconcileID}}
+			cures := []guard.Cure{{Kind: engine.CureReconcileID}}
 			if before != nil {
-				cures = append(cures, guard.Cure{Kind: guard.CureRemoveCounter})
+				cures = append(cures, guard.Cure{Kind: engine.CureRemoveCounter})
 			}
-			return refuse(scope, nil, err.Error(), append(cures, guard.Cure{Kind: guard.CureMakeScope})...)
+			return refuse(scope, nil, err.Error(), append(cures, guard.Cure{Kind: engine.CureMakeScope})...)
 		}
 		if !r.Changed || o.DryRun {
 			return nil
@@ -182,14 +183,14 @@ func (l *Local) Reconcile(ctx context.Context, scope string, o issuer.ReconcileO
 
 // count runs fn in a transaction, with an issuer id to use if it creates the counter.
 func (l *Local) count(ctx context.Context, scope string, fn func(context.Context, *sql.Conn, guard.IssuerID) error) error {
-	if err := guard.CheckScope(scope); err != nil {
+	if err := engine.CheckScope(scope); err != nil {
 		return err
 	}
 	if err := l.enter(); err != nil {
 		return err
 	}
 	defer l.calls.Done()
-	fresh, err := guard.NewIssuerID(rand.Reader)
+	fresh, err := engine.NewIssuerID(rand.Reader)
 	if err != nil {
 		return err
 	}

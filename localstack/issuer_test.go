@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 func mustAtoi(t testing.TB, s string) int {
@@ -19,7 +19,7 @@ func mustAtoi(t testing.TB, s string) int {
 	return n
 }
 
-func mustIssue(t testing.TB, l *Local, scope string) guard.Token {
+func mustIssue(t testing.TB, l *Local, scope string) engine.Token {
 	t.Helper()
 	token, err := l.Issue(t.Context(), scope)
 	if err != nil {
@@ -32,7 +32,7 @@ func TestIssue(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
 	first := mustIssue(t, l, "nightly/report")
-	if first.Number() != 1 || first.Scope() != "nightly/report" || first.Issuer() == (guard.IssuerID{}) {
+	if first.Number() != 1 || first.Scope() != "nightly/report" || first.Issuer() == (engine.IssuerID{}) {
 		t.Errorf("first token is %s", first)
 	}
 	other := mustIssue(t, l, "other")
@@ -65,11 +65,11 @@ func TestCreateScope(t *testing.T) {
 
 func TestIssuerRefuses(t *testing.T) {
 	l := open(t, t.TempDir(), nil)
-	for _, scope := range []string{"", "a b", strings.Repeat("s", guard.MaxScope+1)} {
-		if _, err := l.Issue(t.Context(), scope); !errors.Is(err, guard.ErrInvalid) {
+	for _, scope := range []string{"", "a b", strings.Repeat("s", engine.MaxScope+1)} {
+		if _, err := l.Issue(t.Context(), scope); !errors.Is(err, engine.ErrInvalid) {
 			t.Errorf("issue for %q: got %v, want invalid", scope, err)
 		}
-		if _, _, err := l.CreateScope(t.Context(), scope); !errors.Is(err, guard.ErrInvalid) {
+		if _, _, err := l.CreateScope(t.Context(), scope); !errors.Is(err, engine.ErrInvalid) {
 			t.Errorf("create %q: got %v, want invalid", scope, err)
 		}
 	}
@@ -85,7 +85,7 @@ func TestIssuerRefuses(t *testing.T) {
 	exec(t, l, "UPDATE scopes SET issuer = 'someone' WHERE scope = 'id'")
 	for _, scope := range []string{"last", "negative", "id"} {
 		for range 2 {
-			if token, err := l.Issue(t.Context(), scope); !errors.Is(err, guard.ErrIssuerRefuses) || !token.IsZero() {
+			if token, err := l.Issue(t.Context(), scope); !errors.Is(err, engine.ErrIssuerRefuses) || !token.IsZero() {
 				t.Errorf("%s: got %v, %v, want a refusal", scope, token, err)
 			}
 		}
@@ -96,7 +96,7 @@ func TestTokensOfTwoLocals(t *testing.T) {
 	const takers, each = 16, 50
 	dir := t.TempDir()
 	locals := []*Local{open(t, dir, nil), open(t, dir, nil)}
-	taken := make([][]guard.Token, takers)
+	taken := make([][]engine.Token, takers)
 	var all sync.WaitGroup
 	for i := range takers {
 		all.Go(func() {

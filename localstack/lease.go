@@ -8,6 +8,7 @@ import (
 	"fmt"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -22,7 +23,7 @@ var _ issuer.LeaseStore = (*Local)(nil)
 // Lease implements [issuer.LeaseStore]. A scope that has no counter has no lease, which is not
 // an error. A damaged lease is [guard.ErrIssuerRefuses].
 func (l *Local) Lease(ctx context.Context, scope string) (r issuer.LeaseRecord, err error) {
-	if err = guard.CheckScope(scope); err == nil {
+	if err = engine.CheckScope(scope); err == nil {
 		err = l.enter()
 	}
 	if err == nil {
@@ -79,7 +80,7 @@ func readLease(ctx context.Context, q rowQuerier, scope string) (r issuer.LeaseR
 		return r, err
 	}
 	if err := json.Unmarshal([]byte(record), &r); err != nil {
-		return r, refuse(scope, err, "its lease is damaged", guard.Cure{Kind: guard.CureDropLease})
+		return r, refuse(scope, err, "its lease is damaged", guard.Cure{Kind: engine.CureDropLease})
 	}
 	return r, nil
 }

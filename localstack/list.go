@@ -7,18 +7,18 @@ import (
 	"strings"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // pageRows limits what a listing holds in memory.
 const pageRows = 256
 
-// List implements [guard.Store]. It reads page by page and holds nothing open in between, so
+// List implements [engine.Store]. It reads page by page and holds nothing open in between, so
 // concurrent writes may or may not be listed. Metadata is always included. With a Delimiter, a
 // common prefix counts as one entry, for StartAfter too; Delimiter with Versions is
-// [guard.ErrRejected].
-func (s *store) List(ctx context.Context, opts guard.ListOptions) iter.Seq2[guard.Listed, error] {
-	return func(yield func(guard.Listed, error) bool) {
+// [engine.ErrRejected].
+func (s *store) List(ctx context.Context, opts engine.ListOptions) iter.Seq2[engine.Listed, error] {
+	return func(yield func(engine.Listed, error) bool) {
 		pages(ctx, yield, newListing(s, opts).page, func(err error) error {
 			return s.fail(ctx, "list", opts.Prefix, err)
 		})
@@ -50,12 +50,12 @@ func pages[T any](ctx context.Context, yield func(T, error) bool, next func(cont
 // A listing is a running List.
 type listing struct {
 	s         *store
-	opts      guard.ListOptions
+	opts      engine.ListOptions
 	from, end []byte // keys still to be read: from is the first, end is past the last
 	rolled    string // the last common prefix that was listed
 }
 
-func newListing(s *store, opts guard.ListOptions) *listing {
+func newListing(s *store, opts engine.ListOptions) *listing {
 	l := &listing{s: s, opts: opts, from: []byte(opts.Prefix), end: past(opts.Prefix)}
 	if opts.StartAfter >= opts.Prefix {
 		l.from = following(opts.StartAfter)
@@ -95,13 +95,13 @@ func (l *listing) rollUp(key string) (shared string, ok bool) {
 	return key[:len(key)-len(rest)+i+len(l.opts.Delimiter)], true
 }
 
-func (l *listing) page(ctx context.Context) (page []guard.Listed, more bool, err error) {
+func (l *listing) page(ctx context.Context) (page []engine.Listed, more bool, err error) {
 	if err := l.s.enterBucket(ctx); err != nil {
 		return nil, false, err
 	}
 	defer l.s.l.calls.Done()
 	if l.opts.Delimiter != "" && l.opts.Versions {
-		return nil, false, fmt.Errorf("%w: a delimiter can't be used to list versions: omit one of the two", guard.ErrRejected)
+		return nil, false, fmt.Errorf("%w: a delimiter can't be used to list versions: omit one of the two", engine.ErrRejected)
 	}
 	rows, err := l.s.l.r.QueryContext(ctx, `SELECT key, etag, size, modified, headers FROM objects
 		WHERE bucket = ? AND key >= ? AND key < ? ORDER BY key LIMIT ?`, l.s.bucket, l.from, l.end, pageRows)
@@ -127,7 +127,7 @@ func (l *listing) page(ctx context.Context) (page []guard.Listed, more bool, err
 		l.from = following(key)
 		if ok {
 			l.rolled = shared
-			page = append(page, guard.Listed{Key: shared, Prefix: true})
+			page = append(page, engine.Listed{Key: shared, Prefix: true})
 			continue
 		}
 		e, err := l.listed(key, w)
@@ -139,14 +139,14 @@ func (l *listing) page(ctx context.Context) (page []guard.Listed, more bool, err
 	return page, n == pageRows, rows.Err()
 }
 
-func (l *listing) listed(key string, w row) (guard.Listed, error) {
+func (l *listing) listed(key string, w row) (engine.Listed, error) {
 	o, err := w.object(false)
 	if err != nil {
-		return guard.Listed{}, fmt.Errorf("%q: %w", key, err)
+		return engine.Listed{}, fmt.Errorf("%q: %w", key, err)
 	}
-	e := guard.Listed{
+	e := engine.Listed{
 		Key:          key,
-		Version:      guard.Version{ETag: o.ETag, Size: o.Size, LastModified: o.LastModified},
+		Version:      engine.Version{ETag: o.ETag, Size: o.Size, LastModified: o.LastModified},
 		StorageClass: o.StorageClass,
 		Metadata:     o.Metadata,
 	}
@@ -160,11 +160,11 @@ func (l *listing) listed(key string, w row) (guard.Listed, error) {
 	return e, nil
 }
 
-// Uploads implements [guard.Store]. It sorts by key bytes, then by creation time.
-func (s *store) Uploads(ctx context.Context, prefix string) iter.Seq2[guard.Upload, error] {
-	return func(yield func(guard.Upload, error) bool) {
-		last := guard.Upload{Key: prefix}
-		next := func(ctx context.Context) ([]guard.Upload, bool, error) {
+// Uploads implements [engine.Store]. It sorts by key bytes, then by creation time.
+func (s *store) Uploads(ctx context.Context, prefix string) iter.Seq2[engine.Upload, error] {
+	return func(yield func(engine.Upload, error) bool) {
+		last := engine.Upload{Key: prefix}
+		next := func(ctx context.Context) ([]engine.Upload, bool, error) {
 			page, err := s.uploads(ctx, last, past(prefix))
 			if len(page) > 0 {
 				last = page[len(page)-1]
@@ -179,7 +179,7 @@ func (s *store) Uploads(ctx context.Context, prefix string) iter.Seq2[guard.Uplo
 
 // uploads returns a page of uploads that starts after the given upload and ends before the
 // given key.
-func (s *store) uploads(ctx context.Context, after guard.Upload, end []byte) (page []guard.Upload, err error) {
+func (s *store) uploads(ctx context.Context, after engine.Upload, end []byte) (page []engine.Upload, err error) {
 	if err := s.enterBucket(ctx); err != nil {
 		return nil, err
 	}
@@ -192,7 +192,7 @@ func (s *store) uploads(ctx context.Context, after guard.Upload, end []byte) (pa
 	}
 	defer rows.Close()
 	for rows.Next() {
-		var up guard.Upload
+		var up engine.Upload
 		var initiated int64
 		if err := rows.Scan(&up.Key, &up.ID, &initiated); err != nil {
 			return nil, err

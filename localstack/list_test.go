@@ -8,11 +8,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // listed returns a listing's keys, with " ..." after a common prefix.
-func listed(t *testing.T, s guard.Store, opts guard.ListOptions) []string {
+func listed(t *testing.T, s engine.Store, opts engine.ListOptions) []string {
 	t.Helper()
 	var keys []string
 	for l, err := range s.List(t.Context(), opts) {
@@ -61,9 +61,9 @@ func TestListPrefixes(t *testing.T) {
 	keys := []string{"%", "%a", "A%B", "[a]", "_", "a%", "a%b", "a*", "aXb", "a\\", "a\\%b", "a_b", "è", "é", "é_", "\U0010FFFF", "\U0010FFFFx"}
 	slices.Sort(keys)
 	for _, key := range keys {
-		mustPut(t, s, key, guard.IfAbsent(), key)
+		mustPut(t, s, key, engine.IfAbsent(), key)
 	}
-	mustPut(t, l.Store("bucket-2"), "a%", guard.IfAbsent(), "other bucket")
+	mustPut(t, l.Store("bucket-2"), "a%", engine.IfAbsent(), "other bucket")
 	for _, prefix := range append([]string{
 		"", "a", "A", "a%b", "a_", "[", "a\\%", "\xc3", "\xc3\xa9", "\xf4", "\xf4\x8f\xbf\xbf", "\xff", "\xff\xff", "a\xff", "none", strings.Repeat("k", 2000),
 	}, keys...) {
@@ -73,7 +73,7 @@ func TestListPrefixes(t *testing.T) {
 				want = append(want, key)
 			}
 		}
-		if got := listed(t, s, guard.ListOptions{Prefix: prefix}); !slices.Equal(got, want) {
+		if got := listed(t, s, engine.ListOptions{Prefix: prefix}); !slices.Equal(got, want) {
 			t.Errorf("prefix %q lists %q, want %q", prefix, got, want)
 		}
 	}
@@ -89,11 +89,11 @@ func TestListPageEnds(t *testing.T) {
 		fill(t, l, keys...)
 		fill(t, l, "b/1", "b/2", "b/3", "c")
 		all := slices.Concat(keys, []string{"b/1", "b/2", "b/3", "c"})
-		if got := listed(t, s, guard.ListOptions{}); !slices.Equal(got, all) {
+		if got := listed(t, s, engine.ListOptions{}); !slices.Equal(got, all) {
 			t.Errorf("of %d keys, %d are listed", len(all), len(got))
 		}
 		want := slices.Concat(keys, []string{"b/ ...", "c"})
-		if got := listed(t, s, guard.ListOptions{Delimiter: "/"}); !slices.Equal(got, want) {
+		if got := listed(t, s, engine.ListOptions{Delimiter: "/"}); !slices.Equal(got, want) {
 			t.Errorf("with %d keys and a folder, %d entries are listed, the last %q", n, len(got), got[len(got)-2:])
 		}
 	}
@@ -104,27 +104,27 @@ func TestListDelimiter(t *testing.T) {
 	s := l.Store("bucket")
 	fill(t, l, "a", "a/", "a/b", "a/b/c", "a0", "x--1", "x--2", "x-3", "é/é")
 	for _, c := range []struct {
-		opts guard.ListOptions
+		opts engine.ListOptions
 		want []string
 	}{
-		{guard.ListOptions{Delimiter: "/"}, []string{"a", "a/ ...", "a0", "x--1", "x--2", "x-3", "é/ ..."}},
-		{guard.ListOptions{Delimiter: "/", Prefix: "a"}, []string{"a", "a/ ...", "a0"}},
-		{guard.ListOptions{Delimiter: "/", Prefix: "a/"}, []string{"a/", "a/b", "a/b/ ..."}},
-		{guard.ListOptions{Delimiter: "--"}, []string{"a", "a/", "a/b", "a/b/c", "a0", "x-- ...", "x-3", "é/é"}},
+		{engine.ListOptions{Delimiter: "/"}, []string{"a", "a/ ...", "a0", "x--1", "x--2", "x-3", "é/ ..."}},
+		{engine.ListOptions{Delimiter: "/", Prefix: "a"}, []string{"a", "a/ ...", "a0"}},
+		{engine.ListOptions{Delimiter: "/", Prefix: "a/"}, []string{"a/", "a/b", "a/b/ ..."}},
+		{engine.ListOptions{Delimiter: "--"}, []string{"a", "a/", "a/b", "a/b/c", "a0", "x-- ...", "x-3", "é/é"}},
 		// A listing can resume after any of its entries.
-		{guard.ListOptions{Delimiter: "/", StartAfter: "a"}, []string{"a/ ...", "a0", "x--1", "x--2", "x-3", "é/ ..."}},
-		{guard.ListOptions{Delimiter: "/", StartAfter: "a/"}, []string{"a0", "x--1", "x--2", "x-3", "é/ ..."}},
-		{guard.ListOptions{Delimiter: "/", StartAfter: "a/a"}, []string{"a0", "x--1", "x--2", "x-3", "é/ ..."}},
-		{guard.ListOptions{Delimiter: "/", StartAfter: "é/"}, nil},
-		{guard.ListOptions{Delimiter: "/", Prefix: "a/", StartAfter: "a/b"}, []string{"a/b/ ..."}},
-		{guard.ListOptions{Delimiter: "--", StartAfter: "x-"}, []string{"x-- ...", "x-3", "é/é"}},
+		{engine.ListOptions{Delimiter: "/", StartAfter: "a"}, []string{"a/ ...", "a0", "x--1", "x--2", "x-3", "é/ ..."}},
+		{engine.ListOptions{Delimiter: "/", StartAfter: "a/"}, []string{"a0", "x--1", "x--2", "x-3", "é/ ..."}},
+		{engine.ListOptions{Delimiter: "/", StartAfter: "a/a"}, []string{"a0", "x--1", "x--2", "x-3", "é/ ..."}},
+		{engine.ListOptions{Delimiter: "/", StartAfter: "é/"}, nil},
+		{engine.ListOptions{Delimiter: "/", Prefix: "a/", StartAfter: "a/b"}, []string{"a/b/ ..."}},
+		{engine.ListOptions{Delimiter: "--", StartAfter: "x-"}, []string{"x-- ...", "x-3", "é/é"}},
 	} {
 		if got := listed(t, s, c.opts); !slices.Equal(got, c.want) {
 			t.Errorf("%+v lists %q, want %q", c.opts, got, c.want)
 		}
 	}
-	for _, err := range s.List(t.Context(), guard.ListOptions{Delimiter: "/", Versions: true}) {
-		if !errors.Is(err, guard.ErrRejected) {
+	for _, err := range s.List(t.Context(), engine.ListOptions{Delimiter: "/", Versions: true}) {
+		if !errors.Is(err, engine.ErrRejected) {
 			t.Errorf("delimiter and versions: got %v, want rejected", err)
 		}
 	}
@@ -135,11 +135,11 @@ func TestListSeeksOverFolders(t *testing.T) {
 	l := open(t, t.TempDir(), nil)
 	fill(t, l, numberedKeys("a/", 10*pageRows)...)
 	fill(t, l, numberedKeys("b/", 10*pageRows)...)
-	li := newListing(&store{l, "bucket"}, guard.ListOptions{Delimiter: "/"})
+	li := newListing(&store{l, "bucket"}, engine.ListOptions{Delimiter: "/"})
 	pages := 0
 	var got []string
 	for more := true; more; pages++ {
-		var page []guard.Listed
+		var page []engine.Listed
 		var err error
 		if page, more, err = li.page(t.Context()); err != nil {
 			t.Fatal(err)
@@ -155,22 +155,22 @@ func TestListSeeksOverFolders(t *testing.T) {
 
 func TestListSaysWhatHeadSays(t *testing.T) {
 	s := open(t, t.TempDir(), nil).Store("bucket")
-	req := request(guard.IfAbsent(), "body")
-	req.Headers = guard.Headers{StorageClass: "GLACIER", Metadata: map[string]string{"a": "1"}}
+	req := request(engine.IfAbsent(), "body")
+	req.Headers = engine.Headers{StorageClass: "GLACIER", Metadata: map[string]string{"a": "1"}}
 	if _, err := s.Put(t.Context(), "full", req); err != nil {
 		t.Fatal(err)
 	}
-	mustPut(t, s, "bare", guard.IfAbsent(), "")
+	mustPut(t, s, "bare", engine.IfAbsent(), "")
 	for _, versions := range []bool{false, true} {
-		for e, err := range s.List(t.Context(), guard.ListOptions{Versions: versions}) {
+		for e, err := range s.List(t.Context(), engine.ListOptions{Versions: versions}) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			o, err := s.Head(t.Context(), e.Key, guard.HeadOptions{VersionID: e.ID})
+			o, err := s.Head(t.Context(), e.Key, engine.HeadOptions{VersionID: e.ID})
 			if err != nil {
 				t.Fatal(err)
 			}
-			want := guard.Version{ETag: o.ETag, Size: o.Size, LastModified: o.LastModified}
+			want := engine.Version{ETag: o.ETag, Size: o.Size, LastModified: o.LastModified}
 			if versions {
 				want.ID, want.Latest = "null", true
 			}
@@ -190,7 +190,7 @@ func TestListDuringWrites(t *testing.T) {
 	keys := numberedKeys("k", 3*pageRows)
 	fill(t, l, keys...)
 	var got []string
-	for e, err := range s.List(t.Context(), guard.ListOptions{}) {
+	for e, err := range s.List(t.Context(), engine.ListOptions{}) {
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -199,8 +199,8 @@ func TestListDuringWrites(t *testing.T) {
 		}
 		switch got = append(got, e.Key); len(got) {
 		case 1:
-			mustPut(t, s, "a before it", guard.IfAbsent(), "x")
-			mustPut(t, other.Store("bucket"), "z after it", guard.IfAbsent(), "x")
+			mustPut(t, s, "a before it", engine.IfAbsent(), "x")
+			mustPut(t, other.Store("bucket"), "z after it", engine.IfAbsent(), "x")
 		case pageRows: // the last of a page, and the next one
 			for _, key := range keys[pageRows-1 : pageRows+1] {
 				exec(t, l, "DELETE FROM objects WHERE key = ?", []byte(key))
@@ -219,7 +219,7 @@ func TestCloseDuringList(t *testing.T) {
 	fill(t, l, numberedKeys("k", 2*pageRows)...)
 	n := 0
 	var last error
-	for _, err := range l.Store("bucket").List(t.Context(), guard.ListOptions{}) {
+	for _, err := range l.Store("bucket").List(t.Context(), engine.ListOptions{}) {
 		if n == 0 {
 			mustClose(t, l)
 		}
@@ -233,17 +233,17 @@ func TestCloseDuringList(t *testing.T) {
 func TestUploadsPages(t *testing.T) {
 	l := open(t, t.TempDir(), nil)
 	s := l.Store("bucket")
-	var want []guard.Upload
+	var want []engine.Upload
 	for _, key := range []string{"a%", "a%b"} {
 		for range pageRows/2 + 10 {
-			want = append(want, mustCreate(t, s, key, guard.UploadRequest{Checksum: "CRC32"}))
+			want = append(want, mustCreate(t, s, key, engine.UploadRequest{Checksum: "CRC32"}))
 		}
 	}
 	for _, key := range []string{"A%", "aXb", "a", "b"} {
-		mustCreate(t, s, key, guard.UploadRequest{})
+		mustCreate(t, s, key, engine.UploadRequest{})
 	}
-	mustCreate(t, l.Store("bucket-2"), "a%", guard.UploadRequest{})
-	var got []guard.Upload
+	mustCreate(t, l.Store("bucket-2"), "a%", engine.UploadRequest{})
+	var got []engine.Upload
 	for up, err := range s.Uploads(t.Context(), "a%") {
 		if err != nil {
 			t.Fatal(err)
@@ -254,7 +254,7 @@ func TestUploadsPages(t *testing.T) {
 		if err := s.AbortUpload(t.Context(), up); err != nil {
 			t.Error(err)
 		}
-		got = append(got, guard.Upload{Key: up.Key, ID: up.ID, Checksum: "CRC32"})
+		got = append(got, engine.Upload{Key: up.Key, ID: up.ID, Checksum: "CRC32"})
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("%d uploads are listed, want %d in the order of their keys and times", len(got), len(want))

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // git does not keep empty directories.
@@ -16,10 +16,10 @@ func TestOpenWithoutEmptyDirectories(t *testing.T) {
 	for _, key := range []string{"before", "after"} {
 		l := open(t, dir, nil)
 		s := l.Store("bucket")
-		if _, err := s.Put(t.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte(key))}); err != nil {
+		if _, err := s.Put(t.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte(key))}); err != nil {
 			t.Fatal(err)
 		}
-		_, body, err := s.Get(t.Context(), "before", guard.ReadOptions{})
+		_, body, err := s.Get(t.Context(), "before", engine.ReadOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}

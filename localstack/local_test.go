@@ -18,7 +18,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/disk"
 )
 
@@ -32,8 +32,8 @@ func TestOneCreatorWins(t *testing.T) {
 		won := make([]string, creators)
 		for i := range creators {
 			all.Go(func() {
-				res, err := locals[i%2].Store("bucket").Put(t.Context(), key, request(guard.IfAbsent(), fmt.Sprint(i)))
-				if err != nil && !errors.Is(err, guard.ErrPreconditionFailed) {
+				res, err := locals[i%2].Store("bucket").Put(t.Context(), key, request(engine.IfAbsent(), fmt.Sprint(i)))
+				if err != nil && !errors.Is(err, engine.ErrPreconditionFailed) {
 					t.Error(err)
 				}
 				won[i] = res.ETag
@@ -68,8 +68,8 @@ func TestLeftoversOfTheDead(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
 	s := l.Store("bucket")
-	mustPut(t, s, "settled", guard.IfAbsent(), "settled")
-	mustPut(t, s, "arriving", guard.IfAbsent(), "arriving")
+	mustPut(t, s, "settled", engine.IfAbsent(), "settled")
+	mustPut(t, s, "arriving", engine.IfAbsent(), "arriving")
 
 	const dead = "00000000deadbeef"
 	names := make([]string, 4)
@@ -106,7 +106,7 @@ func TestLeftoversOfTheDead(t *testing.T) {
 	}
 	next := open(t, dir, nil)
 	for key := range map[string]bool{"settled": true, "arriving": true} {
-		for _, s := range []guard.Store{s, next.Store("bucket")} {
+		for _, s := range []engine.Store{s, next.Store("bucket")} {
 			if _, body := mustRead(t, s, key); body != key {
 				t.Errorf("after the sweep: %s is %q", key, body)
 			}
@@ -142,7 +142,7 @@ func TestSweepSparesTheLiving(t *testing.T) {
 		}
 		return nil
 	}}
-	_, err := l.Store("bucket").Put(t.Context(), "key", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.ReaderAt(body, 4)})
+	_, err := l.Store("bucket").Put(t.Context(), "key", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.ReaderAt(body, 4)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -181,14 +181,14 @@ func TestOpenDuringWrites(t *testing.T) {
 	for i := range 4 {
 		writing.Go(func() {
 			s, key := l.Store("bucket"), fmt.Sprint("key", i)
-			c := guard.IfAbsent()
+			c := engine.IfAbsent()
 			for seq := range 40 {
 				res, err := s.Put(t.Context(), key, numbered(c, key, seq))
 				if err != nil {
 					t.Error(err)
 					return
 				}
-				c = guard.IfMatch(res.ETag)
+				c = engine.IfMatch(res.ETag)
 				o, body, err := read(t.Context(), s, key)
 				if err != nil {
 					t.Error(err)
@@ -211,9 +211,9 @@ func TestRemovedBodiesAreForgotten(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
 	s := l.Store("bucket")
-	etag := mustPut(t, s, "key", guard.IfAbsent(), "body")
+	etag := mustPut(t, s, "key", engine.IfAbsent(), "body")
 	for range flushAt + 10 {
-		etag = mustPut(t, s, "key", guard.IfMatch(etag), "body")
+		etag = mustPut(t, s, "key", engine.IfMatch(etag), "body")
 	}
 	if kept := files(t, filepath.Join(dir, blobsDir)); len(kept) != 1 {
 		t.Errorf("%d bodies are kept, want 1", len(kept))
@@ -242,12 +242,12 @@ func writeUntilKilled(dir string) error {
 		go func() {
 			s, key := l.Store("bucket"), fmt.Sprint("key", i)
 			for {
-				c, seq := guard.IfAbsent(), 0
+				c, seq := engine.IfAbsent(), 0
 				o, body, err := read(ctx, s, key)
 				if err == nil {
 					seq, err = checkNumbered(key, o, body)
-					c = guard.IfMatch(o.ETag)
-				} else if errors.Is(err, guard.ErrNotFound) {
+					c = engine.IfMatch(o.ETag)
+				} else if errors.Is(err, engine.ErrNotFound) {
 					err = nil
 				}
 				if err == nil && i%2 == 0 {
@@ -277,18 +277,18 @@ func writeUntilKilled(dir string) error {
 }
 
 // uploadNumbered is a Put in parts, one of which was a mistake and is sent again.
-func uploadNumbered(ctx context.Context, s guard.Store, key string, req guard.PutRequest) error {
-	up, err := s.CreateUpload(ctx, key, guard.UploadRequest{Headers: req.Headers})
+func uploadNumbered(ctx context.Context, s engine.Store, key string, req engine.PutRequest) error {
+	up, err := s.CreateUpload(ctx, key, engine.UploadRequest{Headers: req.Headers})
 	if err != nil {
 		return err
 	}
-	var p guard.Part
-	for _, body := range []guard.Body{guard.Bytes([]byte("a mistake")), req.Body} {
+	var p engine.Part
+	for _, body := range []engine.Body{engine.Bytes([]byte("a mistake")), req.Body} {
 		if p, err = s.UploadPart(ctx, up, 1, body); err != nil {
 			return err
 		}
 	}
-	_, err = s.CompleteUpload(ctx, up, guard.CompleteRequest{Condition: req.Condition, Parts: []guard.Part{p}})
+	_, err = s.CompleteUpload(ctx, up, engine.CompleteRequest{Condition: req.Condition, Parts: []engine.Part{p}})
 	return err
 }
 
@@ -298,7 +298,7 @@ func uploadNumbered(ctx context.Context, s guard.Store, key string, req guard.Pu
 func TestKilledProcess(t *testing.T) {
 	dir := t.TempDir()
 	witness := open(t, dir, nil)
-	var s guard.Store
+	var s engine.Store
 	acked := map[string]int{}
 	rounds := 8
 	if testing.Short() {
@@ -346,7 +346,7 @@ func TestKilledProcess(t *testing.T) {
 			for i := range 4 {
 				key := fmt.Sprint("key", i)
 				o, body, err := read(t.Context(), s, key)
-				if errors.Is(err, guard.ErrNotFound) && acked[key] == 0 {
+				if errors.Is(err, engine.ErrNotFound) && acked[key] == 0 {
 					continue
 				}
 				if err != nil {
@@ -501,23 +501,23 @@ func TestOldFolder(t *testing.T) {
 		if tags, err := s.Tags(t.Context(), "old", ""); err != nil || tags["team"] != "data" {
 			t.Errorf("old tags: %v, %v", tags, err)
 		}
-		if got := listed(t, s, guard.ListOptions{}); got[0] != "old" {
+		if got := listed(t, s, engine.ListOptions{}); got[0] != "old" {
 			t.Errorf("listed: %q", got)
 		}
 		key := fmt.Sprint(mustIssue(t, l, "scope").Number())
-		up := mustCreate(t, s, "x"+key, guard.UploadRequest{})
-		p, err := s.CopyPart(t.Context(), up, 1, guard.CopySource{Key: "old", ETag: "old etag"})
+		up := mustCreate(t, s, "x"+key, engine.UploadRequest{})
+		p, err := s.CopyPart(t.Context(), up, 1, engine.CopySource{Key: "old", ETag: "old etag"})
 		if err != nil {
 			t.Fatal(err)
 		}
-		mustComplete(t, s, up, guard.IfAbsent(), p)
+		mustComplete(t, s, up, engine.IfAbsent(), p)
 		if _, body := mustRead(t, s, "x"+key); body != "123456789" {
 			t.Errorf("copy: %q", body)
 		}
 		mustClose(t, l)
 		checkTidy(t, dir)
 	}
-	if got := listed(t, open(t, dir, nil).Store("bucket"), guard.ListOptions{}); !slices.Equal(got, []string{"old", "x42", "x43"}) {
+	if got := listed(t, open(t, dir, nil).Store("bucket"), engine.ListOptions{}); !slices.Equal(got, []string{"old", "x42", "x43"}) {
 		t.Errorf("listed: %q", got)
 	}
 }
@@ -551,7 +551,7 @@ func TestFirstOpenTogether(t *testing.T) {
 				return
 			}
 			defer l.Close()
-			if _, err := l.Store("bucket").Put(t.Context(), fmt.Sprint(i), request(guard.IfAbsent(), "body")); err != nil {
+			if _, err := l.Store("bucket").Put(t.Context(), fmt.Sprint(i), request(engine.IfAbsent(), "body")); err != nil {
 				t.Error(err)
 			}
 		})
@@ -564,8 +564,8 @@ func TestClose(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
 	s := l.Store("bucket")
-	mustPut(t, s, "key", guard.IfAbsent(), "body")
-	_, r, err := s.Get(t.Context(), "key", guard.ReadOptions{})
+	mustPut(t, s, "key", engine.IfAbsent(), "body")
+	_, r, err := s.Get(t.Context(), "key", engine.ReadOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -577,7 +577,7 @@ func TestClose(t *testing.T) {
 		go func() { closed <- l.Close() }()
 		return nil
 	}}
-	if _, err := s.Put(t.Context(), "last", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.ReaderAt(body, 4)}); err != nil {
+	if _, err := s.Put(t.Context(), "last", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.ReaderAt(body, 4)}); err != nil {
 		t.Error(err)
 	}
 	if err := <-closed; err != nil {
@@ -585,20 +585,20 @@ func TestClose(t *testing.T) {
 	}
 	mustClose(t, l)
 
-	_, put := s.Put(t.Context(), "key", request(guard.IfAbsent(), "body"))
-	_, head := s.Head(t.Context(), "key", guard.HeadOptions{})
-	_, _, get := s.Get(t.Context(), "key", guard.ReadOptions{})
+	_, put := s.Put(t.Context(), "key", request(engine.IfAbsent(), "body"))
+	_, head := s.Head(t.Context(), "key", engine.HeadOptions{})
+	_, _, get := s.Get(t.Context(), "key", engine.ReadOptions{})
 	_, issue := l.Issue(t.Context(), "scope")
 	_, _, create := l.CreateScope(t.Context(), "scope")
 	_, tags := s.Tags(t.Context(), "key", "")
-	_, begin := s.CreateUpload(t.Context(), "key", guard.UploadRequest{})
-	up := guard.Upload{Key: "key", ID: "id"}
-	_, part := s.UploadPart(t.Context(), up, 1, guard.Bytes(nil))
-	_, copied := s.CopyPart(t.Context(), up, 1, guard.CopySource{Key: "key", ETag: "etag"})
-	_, complete := s.CompleteUpload(t.Context(), up, guard.CompleteRequest{Condition: guard.IfAbsent()})
+	_, begin := s.CreateUpload(t.Context(), "key", engine.UploadRequest{})
+	up := engine.Upload{Key: "key", ID: "id"}
+	_, part := s.UploadPart(t.Context(), up, 1, engine.Bytes(nil))
+	_, copied := s.CopyPart(t.Context(), up, 1, engine.CopySource{Key: "key", ETag: "etag"})
+	_, complete := s.CompleteUpload(t.Context(), up, engine.CompleteRequest{Condition: engine.IfAbsent()})
 	abort := s.AbortUpload(t.Context(), up)
 	var list, uploads error
-	for _, list = range s.List(t.Context(), guard.ListOptions{}) {
+	for _, list = range s.List(t.Context(), engine.ListOptions{}) {
 	}
 	for _, uploads = range s.Uploads(t.Context(), "") {
 	}
@@ -630,12 +630,12 @@ func TestFullDisk(t *testing.T) {
 		}
 	}
 	s := l.Store("bucket")
-	req := guard.PutRequest{Condition: guard.IfAbsent(), Headers: guard.Headers{Metadata: map[string]string{"m": strings.Repeat("x", 64<<10)}}}
+	req := engine.PutRequest{Condition: engine.IfAbsent(), Headers: engine.Headers{Metadata: map[string]string{"m": strings.Repeat("x", 64<<10)}}}
 	room("1") // SQLite keeps the pages that it has
-	if _, err := s.Put(t.Context(), "k", req); !errors.Is(err, guard.ErrRejected) || !strings.Contains(err.Error(), "the disk under "+l.dir+" is full: free some space") {
+	if _, err := s.Put(t.Context(), "k", req); !errors.Is(err, engine.ErrRejected) || !strings.Contains(err.Error(), "the disk under "+l.dir+" is full: free some space") {
 		t.Errorf("put: %v", err)
 	}
-	if _, err := s.Head(t.Context(), "k", guard.HeadOptions{}); !errors.Is(err, guard.ErrNotFound) {
+	if _, err := s.Head(t.Context(), "k", engine.HeadOptions{}); !errors.Is(err, engine.ErrNotFound) {
 		t.Errorf("head: %v", err)
 	}
 	room("1000000")

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"go.uber.org/goleak"
 )
 
@@ -49,11 +49,11 @@ func mustClose(t testing.TB, l *Local) {
 	}
 }
 
-func request(c guard.Condition, body string) guard.PutRequest {
-	return guard.PutRequest{Condition: c, Body: guard.Bytes([]byte(body))}
+func request(c engine.Condition, body string) engine.PutRequest {
+	return engine.PutRequest{Condition: c, Body: engine.Bytes([]byte(body))}
 }
 
-func mustPut(t testing.TB, s guard.Store, key string, c guard.Condition, body string) string {
+func mustPut(t testing.TB, s engine.Store, key string, c engine.Condition, body string) string {
 	t.Helper()
 	res, err := s.Put(t.Context(), key, request(c, body))
 	if err != nil {
@@ -62,8 +62,8 @@ func mustPut(t testing.TB, s guard.Store, key string, c guard.Condition, body st
 	return res.ETag
 }
 
-func read(ctx context.Context, s guard.Store, key string) (guard.Object, []byte, error) {
-	o, r, err := s.Get(ctx, key, guard.ReadOptions{})
+func read(ctx context.Context, s engine.Store, key string) (engine.Object, []byte, error) {
+	o, r, err := s.Get(ctx, key, engine.ReadOptions{})
 	if err != nil {
 		return o, nil, err
 	}
@@ -72,7 +72,7 @@ func read(ctx context.Context, s guard.Store, key string) (guard.Object, []byte,
 	return o, b, err
 }
 
-func mustRead(t testing.TB, s guard.Store, key string) (guard.Object, string) {
+func mustRead(t testing.TB, s engine.Store, key string) (engine.Object, string) {
 	t.Helper()
 	o, b, err := read(t.Context(), s, key)
 	if err != nil {
@@ -173,16 +173,16 @@ func content(key string, seq int) []byte {
 	return b
 }
 
-func numbered(c guard.Condition, key string, seq int) guard.PutRequest {
-	return guard.PutRequest{
+func numbered(c engine.Condition, key string, seq int) engine.PutRequest {
+	return engine.PutRequest{
 		Condition: c,
-		Body:      guard.Bytes(content(key, seq)),
-		Headers:   guard.Headers{Metadata: map[string]string{"seq": strconv.Itoa(seq)}},
+		Body:      engine.Bytes(content(key, seq)),
+		Headers:   engine.Headers{Metadata: map[string]string{"seq": strconv.Itoa(seq)}},
 	}
 }
 
 // checkNumbered checks that body and metadata come from one numbered write.
-func checkNumbered(key string, o guard.Object, body []byte) (seq int, err error) {
+func checkNumbered(key string, o engine.Object, body []byte) (seq int, err error) {
 	seq, err = strconv.Atoi(o.Metadata["seq"])
 	if err != nil {
 		return 0, err

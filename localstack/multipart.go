@@ -12,6 +12,7 @@ import (
 	"os"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // S3's limits. The minimum size applies to all parts but the last.
@@ -20,29 +21,29 @@ const (
 	minPart  = 5 << 20
 )
 
-// CreateUpload implements [guard.Store].
-func (s *store) CreateUpload(ctx context.Context, key string, req guard.UploadRequest) (guard.Upload, error) {
+// CreateUpload implements [engine.Store].
+func (s *store) CreateUpload(ctx context.Context, key string, req engine.UploadRequest) (engine.Upload, error) {
 	up, err := s.createUpload(ctx, key, req)
 	return up, s.failWrite(ctx, "create an upload of", key, err)
 }
 
-func (s *store) createUpload(ctx context.Context, key string, req guard.UploadRequest) (guard.Upload, error) {
+func (s *store) createUpload(ctx context.Context, key string, req engine.UploadRequest) (engine.Upload, error) {
 	if err := s.enter(ctx, key); err != nil {
-		return guard.Upload{}, err
+		return engine.Upload{}, err
 	}
 	defer s.l.calls.Done()
 	crypt, err := newEncryption(req.SSE, req.SSEKMSKeyID)
 	if err != nil {
-		return guard.Upload{}, err
+		return engine.Upload{}, err
 	}
 	switch req.Checksum {
 	case "", "CRC32", "CRC32C", "CRC64NVME":
 	default:
-		return guard.Upload{}, fmt.Errorf("%w: checksum %q: a full-object checksum of parts needs CRC32, CRC32C or CRC64NVME", guard.ErrRejected, req.Checksum)
+		return engine.Upload{}, fmt.Errorf("%w: checksum %q: a full-object checksum of parts needs CRC32, CRC32C or CRC64NVME", engine.ErrRejected, req.Checksum)
 	}
 	headers, tags, err := encode(req.Headers, crypt, req.Tags)
 	if err != nil {
-		return guard.Upload{}, err
+		return engine.Upload{}, err
 	}
 	// The id starts with the time, so that a key's uploads sort in creation order.
 	now := s.l.now().UnixNano()
@@ -54,9 +55,9 @@ func (s *store) createUpload(ctx context.Context, key string, req guard.UploadRe
 		return err
 	})
 	if err != nil {
-		return guard.Upload{}, err
+		return engine.Upload{}, err
 	}
-	return guard.Upload{Key: key, ID: id, Checksum: req.Checksum}, nil
+	return engine.Upload{Key: key, ID: id, Checksum: req.Checksum}, nil
 }
 
 // An uploadRow is an upload's database row.
@@ -78,12 +79,12 @@ func (u uploadRow) objectHeaders(sum hash.Hash) (string, error) {
 	return string(b), err
 }
 
-func (s *store) upload(ctx context.Context, q querier, up guard.Upload) (u uploadRow, err error) {
+func (s *store) upload(ctx context.Context, q querier, up engine.Upload) (u uploadRow, err error) {
 	err = q.QueryRowContext(ctx, `SELECT checksum, headers, tags, headers ->> 'overtaken' IS NOT NULL
 		FROM uploads WHERE bucket = ? AND key = ? AND id = ?`, s.bucket, []byte(up.Key), up.ID).
 		Scan(&u.checksum, &u.headers, &u.tags, &u.overtaken)
 	if errors.Is(err, sql.ErrNoRows) {
-		err = fmt.Errorf("%w: %q: it was completed or aborted", guard.ErrNoUpload, up.ID)
+		err = fmt.Errorf("%w: %q: it was completed or aborted", engine.ErrNoUpload, up.ID)
 	}
 	if err != nil {
 		return u, err
@@ -104,17 +105,17 @@ func (s *store) overtake(ctx context.Context, tx *sql.Conn, key string) error {
 	return err
 }
 
-// UploadPart implements [guard.Store].
-func (s *store) UploadPart(ctx context.Context, up guard.Upload, number int, body guard.Body) (guard.Part, error) {
+// UploadPart implements [engine.Store].
+func (s *store) UploadPart(ctx context.Context, up engine.Upload, number int, body guard.Body) (engine.Part, error) {
 	p, err := s.uploadPart(ctx, up, number, func() (partSource, error) {
 		return partSource{body: body.Reader(), size: body.Size()}, nil
 	})
 	return p, s.failWrite(ctx, fmt.Sprintf("upload part %d of", number), up.Key, err)
 }
 
-// CopyPart implements [guard.Store]. A copy of a whole object is checked against the object's
+// CopyPart implements [engine.Store]. A copy of a whole object is checked against the object's
 // CRC-32C. For a range, only the file's size is checked.
-func (s *store) CopyPart(ctx context.Context, up guard.Upload, number int, src guard.CopySource) (guard.Part, error) {
+func (s *store) CopyPart(ctx context.Context, up engine.Upload, number int, src engine.CopySource) (engine.Part, error) {
 	p, err := s.uploadPart(ctx, up, number, func() (partSource, error) {
 		from, err := s.copySource(ctx, src)
 		if err != nil {
@@ -133,12 +134,12 @@ type partSource struct {
 	crc32c *uint32  // the expected checksum, if not nil
 }
 
-func (s *store) copySource(ctx context.Context, src guard.CopySource) (partSource, error) {
-	if err := guard.CheckKey(src.Key); err != nil {
-		return partSource{}, fmt.Errorf("%w: %w", guard.ErrRejected, err)
+func (s *store) copySource(ctx context.Context, src engine.CopySource) (partSource, error) {
+	if err := engine.CheckKey(src.Key); err != nil {
+		return partSource{}, fmt.Errorf("%w: %w", engine.ErrRejected, err)
 	}
 	if src.ETag == "" {
-		return partSource{}, fmt.Errorf("%w: a copy needs the source's expected ETag", guard.ErrRejected)
+		return partSource{}, fmt.Errorf("%w: a copy needs the source's expected ETag", engine.ErrRejected)
 	}
 	if err := checkVersion(src.VersionID); err != nil {
 		return partSource{}, err
@@ -173,7 +174,7 @@ func fileRange(f *os.File, w row, offset, size int64) (partSource, error) {
 	if size == 0 && offset == 0 {
 		size = w.size
 	} else if offset < 0 || size <= 0 || size > w.size-offset {
-		return partSource{}, fmt.Errorf("%w: it has %d bytes, so %d bytes at offset %d are out of range", guard.ErrRejected, w.size, size, offset)
+		return partSource{}, fmt.Errorf("%w: it has %d bytes, so %d bytes at offset %d are out of range", engine.ErrRejected, w.size, size, offset)
 	}
 	from := partSource{body: io.NewSectionReader(f, offset, size), size: size, file: f}
 	if size == w.size {
@@ -184,21 +185,21 @@ func fileRange(f *os.File, w row, offset, size int64) (partSource, error) {
 
 // uploadPart stores the bytes from source as a part. It calls source only if the part is
 // acceptable.
-func (s *store) uploadPart(ctx context.Context, up guard.Upload, number int, source func() (partSource, error)) (guard.Part, error) {
+func (s *store) uploadPart(ctx context.Context, up engine.Upload, number int, source func() (partSource, error)) (engine.Part, error) {
 	if number < 1 || number > maxParts {
-		return guard.Part{}, fmt.Errorf("%w: part numbers must be from 1 to %d", guard.ErrRejected, maxParts)
+		return engine.Part{}, fmt.Errorf("%w: part numbers must be from 1 to %d", engine.ErrRejected, maxParts)
 	}
 	if err := s.enter(ctx, up.Key); err != nil {
-		return guard.Part{}, err
+		return engine.Part{}, err
 	}
 	defer s.l.calls.Done()
 	u, err := s.upload(ctx, s.l.r, up)
 	if err != nil {
-		return guard.Part{}, err
+		return engine.Part{}, err
 	}
 	from, err := source()
 	if err != nil {
-		return guard.Part{}, err
+		return engine.Part{}, err
 	}
 	if from.file != nil {
 		defer from.file.Close()
@@ -208,11 +209,11 @@ func (s *store) uploadPart(ctx context.Context, up guard.Upload, number int, sou
 	h := sum.NewHash() // nil for none
 	p := storedPart{number: number, blob: newBlobName(s.l.id), size: from.size}
 	if p.etag, p.crc32c, err = s.receive(ctx, p.blob, from.body, from.size, u.object.encryption, h); err != nil {
-		return guard.Part{}, err
+		return engine.Part{}, err
 	}
 	if from.crc32c != nil && p.crc32c != *from.crc32c {
 		_ = s.l.blobs.remove(p.blob)
-		return guard.Part{}, fmt.Errorf("file %s does not match its checksum: it was damaged, write the object again", from.file.Name())
+		return engine.Part{}, fmt.Errorf("file %s does not match its checksum: it was damaged, write the object again", from.file.Name())
 	}
 	if h != nil {
 		sum.Value = base64.StdEncoding.EncodeToString(h.Sum(nil))
@@ -226,12 +227,12 @@ func (s *store) uploadPart(ctx context.Context, up guard.Upload, number int, sou
 		return err
 	})
 	if err := s.l.written(p.blob, err); err != nil {
-		return guard.Part{}, err
+		return engine.Part{}, err
 	}
 	if old != "" {
 		s.l.discard(ctx, old)
 	}
-	return guard.Part{Number: number, ETag: p.etag, Size: p.size, Checksum: sum}, nil
+	return engine.Part{Number: number, ETag: p.etag, Size: p.size, Checksum: sum}, nil
 }
 
 // A storedPart is a part's database row.
@@ -243,7 +244,7 @@ type storedPart struct {
 }
 
 // replacePart writes a part's row and returns the part's previous body.
-func (s *store) replacePart(ctx context.Context, tx *sql.Conn, up guard.Upload, p storedPart) (old string, err error) {
+func (s *store) replacePart(ctx context.Context, tx *sql.Conn, up engine.Upload, p storedPart) (old string, err error) {
 	if _, err := s.upload(ctx, tx, up); err != nil {
 		return "", err
 	}
@@ -263,12 +264,12 @@ func (s *store) replacePart(ctx context.Context, tx *sql.Conn, up guard.Upload, 
 	return old, err
 }
 
-// AbortUpload implements [guard.Store].
-func (s *store) AbortUpload(ctx context.Context, up guard.Upload) error {
+// AbortUpload implements [engine.Store].
+func (s *store) AbortUpload(ctx context.Context, up engine.Upload) error {
 	return s.failWrite(ctx, "abort the upload of", up.Key, s.abortUpload(ctx, up))
 }
 
-func (s *store) abortUpload(ctx context.Context, up guard.Upload) error {
+func (s *store) abortUpload(ctx context.Context, up engine.Upload) error {
 	if err := s.enter(ctx, up.Key); err != nil {
 		return err
 	}

@@ -14,10 +14,10 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
-func mustCreate(t testing.TB, s guard.Store, key string, req guard.UploadRequest) guard.Upload {
+func mustCreate(t testing.TB, s engine.Store, key string, req engine.UploadRequest) engine.Upload {
 	t.Helper()
 	up, err := s.CreateUpload(t.Context(), key, req)
 	if err != nil {
@@ -26,18 +26,18 @@ func mustCreate(t testing.TB, s guard.Store, key string, req guard.UploadRequest
 	return up
 }
 
-func mustSend(t testing.TB, s guard.Store, up guard.Upload, number int, body string) guard.Part {
+func mustSend(t testing.TB, s engine.Store, up engine.Upload, number int, body string) engine.Part {
 	t.Helper()
-	p, err := s.UploadPart(t.Context(), up, number, guard.Bytes([]byte(body)))
+	p, err := s.UploadPart(t.Context(), up, number, engine.Bytes([]byte(body)))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return p
 }
 
-func mustComplete(t testing.TB, s guard.Store, up guard.Upload, c guard.Condition, parts ...guard.Part) string {
+func mustComplete(t testing.TB, s engine.Store, up engine.Upload, c engine.Condition, parts ...engine.Part) string {
 	t.Helper()
-	res, err := s.CompleteUpload(t.Context(), up, guard.CompleteRequest{Condition: c, Parts: parts})
+	res, err := s.CompleteUpload(t.Context(), up, engine.CompleteRequest{Condition: c, Parts: parts})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +48,7 @@ func mustComplete(t testing.TB, s guard.Store, up guard.Upload, c guard.Conditio
 var zeros = string(make([]byte, minPart))
 
 // partBlob is the file of a part, wherever it is.
-func partBlob(t testing.TB, l *Local, up guard.Upload, number int) string {
+func partBlob(t testing.TB, l *Local, up engine.Upload, number int) string {
 	t.Helper()
 	for name := range texts(t, l, "SELECT blob FROM parts WHERE upload = ? AND number = ?", up.ID, number) {
 		return name
@@ -68,12 +68,12 @@ func TestMultipartETags(t *testing.T) {
 		{[]string{"123456789"}, "5927c5d64d94a5786f90003aa26d0159-1"},
 		{[]string{""}, "59adb24ef3cdbe0297f05b395827453f-1"},
 	} {
-		up := mustCreate(t, s, c.want, guard.UploadRequest{})
-		var parts []guard.Part
+		up := mustCreate(t, s, c.want, engine.UploadRequest{})
+		var parts []engine.Part
 		for i, body := range c.parts {
 			parts = append(parts, mustSend(t, s, up, 2*i+1, body))
 		}
-		etag := mustComplete(t, s, up, guard.IfAbsent(), parts...)
+		etag := mustComplete(t, s, up, engine.IfAbsent(), parts...)
 		if o, body := mustRead(t, s, c.want); etag != c.want || o.ETag != c.want || body != strings.Join(c.parts, "") {
 			t.Errorf("ETags are %q and %q, want %q", etag, o.ETag, c.want)
 		}
@@ -82,17 +82,17 @@ func TestMultipartETags(t *testing.T) {
 	// A Local can finish an upload that was begun with different options.
 	dir := t.TempDir()
 	unique, repeatable := open(t, dir, nil), open(t, dir, &Options{MD5ETags: true})
-	up := mustCreate(t, unique.Store("bucket"), "key", guard.UploadRequest{})
+	up := mustCreate(t, unique.Store("bucket"), "key", engine.UploadRequest{})
 	p := mustSend(t, unique.Store("bucket"), up, 1, "123456789")
 	if len(p.ETag) != 2*etagBytes {
 		t.Errorf("the part's ETag is %q, want a random one", p.ETag)
 	}
-	if etag := mustComplete(t, repeatable.Store("bucket"), up, guard.IfAbsent(), p); etag != "5927c5d64d94a5786f90003aa26d0159-1" {
+	if etag := mustComplete(t, repeatable.Store("bucket"), up, engine.IfAbsent(), p); etag != "5927c5d64d94a5786f90003aa26d0159-1" {
 		t.Errorf("ETag is %q", etag)
 	}
-	up = mustCreate(t, repeatable.Store("bucket"), "key", guard.UploadRequest{})
+	up = mustCreate(t, repeatable.Store("bucket"), "key", engine.UploadRequest{})
 	p = mustSend(t, repeatable.Store("bucket"), up, 1, "123456789")
-	if etag := mustComplete(t, unique.Store("bucket"), up, guard.IfMatch("5927c5d64d94a5786f90003aa26d0159-1"), p); len(etag) != 2*etagBytes {
+	if etag := mustComplete(t, unique.Store("bucket"), up, engine.IfMatch("5927c5d64d94a5786f90003aa26d0159-1"), p); len(etag) != 2*etagBytes {
 		t.Errorf("ETag is %q, want a random one", etag)
 	}
 }
@@ -100,27 +100,27 @@ func TestMultipartETags(t *testing.T) {
 // The object's checksum uses the algorithm that its last write asked for.
 func TestMultipartChecksum(t *testing.T) {
 	s := open(t, t.TempDir(), nil).Store("bucket")
-	headers := guard.Headers{ContentType: "text/plain", Metadata: map[string]string{"a": "1"}}
-	c := guard.IfAbsent()
-	for _, want := range []guard.Checksum{
+	headers := engine.Headers{ContentType: "text/plain", Metadata: map[string]string{"a": "1"}}
+	c := engine.IfAbsent()
+	for _, want := range []engine.Checksum{
 		// The check values of the algorithms.
 		{Algorithm: "CRC32", Value: "y/Q5Jg=="},
 		{Algorithm: "CRC64NVME", Value: "rosUhgp5mIg="},
 		{Algorithm: "CRC32C", Value: "4waSgw=="},
 		{Value: "4waSgw=="},
 	} {
-		up := mustCreate(t, s, "key", guard.UploadRequest{Checksum: want.Algorithm, Headers: headers})
+		up := mustCreate(t, s, "key", engine.UploadRequest{Checksum: want.Algorithm, Headers: headers})
 		up.Checksum = "" // as it is when it was found in a listing
 		p := mustSend(t, s, up, 1, "123456789")
 		want.Algorithm = cmp.Or(want.Algorithm, "CRC32C")
-		c = guard.IfMatch(mustComplete(t, s, up, c, p))
-		o, err := s.Head(t.Context(), "key", guard.HeadOptions{Checksum: true})
+		c = engine.IfMatch(mustComplete(t, s, up, c, p))
+		o, err := s.Head(t.Context(), "key", engine.HeadOptions{Checksum: true})
 		if err != nil || p.Checksum != want || o.Checksum != want || !reflect.DeepEqual(o.Headers, headers) {
 			t.Errorf("part %+v, object %+v, %v, want %+v", p, o, err, want)
 		}
 	}
 	mustPut(t, s, "key", c, "")
-	if o, err := s.Head(t.Context(), "key", guard.HeadOptions{Checksum: true}); err != nil || o.Checksum != checksum(0) {
+	if o, err := s.Head(t.Context(), "key", engine.HeadOptions{Checksum: true}); err != nil || o.Checksum != checksum(0) {
 		t.Errorf("checksum is %v, %v", o.Checksum, err)
 	}
 }
@@ -130,7 +130,7 @@ func TestMultipartRefusals(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
 	s := l.Store("bucket")
-	up := mustCreate(t, s, "key", guard.UploadRequest{})
+	up := mustCreate(t, s, "key", engine.UploadRequest{})
 	one, small, last := mustSend(t, s, up, 1, zeros), mustSend(t, s, up, 2, "small"), mustSend(t, s, up, 10_000, "last")
 	old := mustSend(t, s, up, 3, "old")
 	mustSend(t, s, up, 3, "new")
@@ -138,35 +138,35 @@ func TestMultipartRefusals(t *testing.T) {
 	wrong.Checksum.Value = "AAAAAA=="
 	unsent := last
 	unsent.Number = 4
-	there := guard.CompleteRequest{Condition: guard.IfMatch("etag")}
-	with := func(sum guard.Checksum, parts ...guard.Part) guard.CompleteRequest {
-		return guard.CompleteRequest{Condition: guard.IfAbsent(), Parts: parts, Checksum: sum}
+	there := engine.CompleteRequest{Condition: engine.IfMatch("etag")}
+	with := func(sum engine.Checksum, parts ...engine.Part) engine.CompleteRequest {
+		return engine.CompleteRequest{Condition: engine.IfAbsent(), Parts: parts, Checksum: sum}
 	}
-	none := guard.Checksum{}
+	none := engine.Checksum{}
 	for _, c := range []struct {
 		name  string
-		req   guard.CompleteRequest
+		req   engine.CompleteRequest
 		want  error
 		words string
 	}{
-		{"no condition", guard.CompleteRequest{Parts: []guard.Part{one}}, guard.ErrRejected, "condition"},
-		{"no parts", with(none), guard.ErrRejected, "without parts"},
-		{"small in the middle", with(none, one, small, last), guard.ErrRejected, "part 2 has 5 bytes"},
-		{"out of order", with(none, last, one), guard.ErrRejected, "part 1 after part 10000"},
-		{"twice", with(none, one, one), guard.ErrRejected, "part 1 after part 1"},
-		{"never sent", with(none, one, unsent), guard.ErrRejected, "part 4 was never sent"},
-		{"sent again", with(none, one, old), guard.ErrRejected, "part 3 has ETag"},
-		{"part's checksum", with(none, one, wrong), guard.ErrRejected, "part 10000: "},
-		{"checksum", with(wrong.Checksum, one, last), guard.ErrRejected, "its CRC32C is"},
-		{"checksum of no algorithm", with(guard.Checksum{Algorithm: "ADLER", Value: "x"}, one), guard.ErrRejected, "ADLER"},
-		{"nothing to match", guard.CompleteRequest{Condition: there.Condition, Parts: []guard.Part{one}}, guard.ErrNotFound, "not found"},
+		{"no condition", engine.CompleteRequest{Parts: []engine.Part{one}}, engine.ErrRejected, "condition"},
+		{"no parts", with(none), engine.ErrRejected, "without parts"},
+		{"small in the middle", with(none, one, small, last), engine.ErrRejected, "part 2 has 5 bytes"},
+		{"out of order", with(none, last, one), engine.ErrRejected, "part 1 after part 10000"},
+		{"twice", with(none, one, one), engine.ErrRejected, "part 1 after part 1"},
+		{"never sent", with(none, one, unsent), engine.ErrRejected, "part 4 was never sent"},
+		{"sent again", with(none, one, old), engine.ErrRejected, "part 3 has ETag"},
+		{"part's checksum", with(none, one, wrong), engine.ErrRejected, "part 10000: "},
+		{"checksum", with(wrong.Checksum, one, last), engine.ErrRejected, "its CRC32C is"},
+		{"checksum of no algorithm", with(engine.Checksum{Algorithm: "ADLER", Value: "x"}, one), engine.ErrRejected, "ADLER"},
+		{"nothing to match", engine.CompleteRequest{Condition: there.Condition, Parts: []engine.Part{one}}, engine.ErrNotFound, "not found"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			_, err := s.CompleteUpload(t.Context(), up, c.req)
 			if !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.words) || !strings.Contains(err.Error(), s.URL("key")) {
 				t.Errorf("got %v, want %v with %q", err, c.want, c.words)
 			}
-			if _, err := s.Head(t.Context(), "key", guard.HeadOptions{}); !errors.Is(err, guard.ErrNotFound) {
+			if _, err := s.Head(t.Context(), "key", engine.HeadOptions{}); !errors.Is(err, engine.ErrNotFound) {
 				t.Errorf("the refused completion made an object: %v", err)
 			}
 			if in := files(t, filepath.Join(dir, incomingDir)); len(in) > 0 {
@@ -174,11 +174,11 @@ func TestMultipartRefusals(t *testing.T) {
 			}
 		})
 	}
-	etag := mustPut(t, s, "key", guard.IfAbsent(), "there")
-	if _, err := s.CompleteUpload(t.Context(), up, with(none, one)); !errors.Is(err, guard.ErrPreconditionFailed) {
+	etag := mustPut(t, s, "key", engine.IfAbsent(), "there")
+	if _, err := s.CompleteUpload(t.Context(), up, with(none, one)); !errors.Is(err, engine.ErrPreconditionFailed) {
 		t.Errorf("got %v, want precondition failed", err)
 	}
-	mustComplete(t, s, up, guard.IfMatch(etag), one, last)
+	mustComplete(t, s, up, engine.IfMatch(etag), one, last)
 	if o, body := mustRead(t, s, "key"); body != zeros+"last" || o.Size != minPart+4 {
 		t.Errorf("%d bytes, size %d", len(body), o.Size)
 	}
@@ -196,16 +196,16 @@ func TestUploadRefusals(t *testing.T) {
 	s := l.Store("bucket")
 	for _, c := range []struct {
 		name, bucket, key string
-		req               guard.UploadRequest
+		req               engine.UploadRequest
 		want              error
 		words             string
 	}{
-		{"encryption", "bucket", "key", guard.UploadRequest{SSE: "rot13"}, guard.ErrRejected, "rot13"},
-		{"encryption key", "bucket", "key", guard.UploadRequest{SSE: "AES256", SSEKMSKeyID: "key"}, guard.ErrRejected, "a KMS key requires"},
-		{"checksum of parts only", "bucket", "key", guard.UploadRequest{Checksum: "SHA256"}, guard.ErrRejected, "SHA256"},
-		{"tag not UTF-8", "bucket", "key", guard.UploadRequest{Tags: map[string]string{"a": "\xe9"}}, guard.ErrRejected, "UTF-8"},
-		{"bad key", "bucket", "nul\x00byte", guard.UploadRequest{}, guard.ErrRejected, "NUL"},
-		{"bad bucket", "Bucket", "key", guard.UploadRequest{}, guard.ErrNoBucket, "lower-case"},
+		{"encryption", "bucket", "key", engine.UploadRequest{SSE: "rot13"}, engine.ErrRejected, "rot13"},
+		{"encryption key", "bucket", "key", engine.UploadRequest{SSE: "AES256", SSEKMSKeyID: "key"}, engine.ErrRejected, "a KMS key requires"},
+		{"checksum of parts only", "bucket", "key", engine.UploadRequest{Checksum: "SHA256"}, engine.ErrRejected, "SHA256"},
+		{"tag not UTF-8", "bucket", "key", engine.UploadRequest{Tags: map[string]string{"a": "\xe9"}}, engine.ErrRejected, "UTF-8"},
+		{"bad key", "bucket", "nul\x00byte", engine.UploadRequest{}, engine.ErrRejected, "NUL"},
+		{"bad bucket", "Bucket", "key", engine.UploadRequest{}, engine.ErrNoBucket, "lower-case"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if _, err := l.Store(c.bucket).CreateUpload(t.Context(), c.key, c.req); !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.words) {
@@ -217,49 +217,49 @@ func TestUploadRefusals(t *testing.T) {
 		t.Errorf("refused and begun: %v", ids)
 	}
 
-	up := mustCreate(t, s, "key", guard.UploadRequest{})
-	etag := mustPut(t, s, "source", guard.IfAbsent(), "source")
+	up := mustCreate(t, s, "key", engine.UploadRequest{})
+	etag := mustPut(t, s, "source", engine.IfAbsent(), "source")
 	kept := mustSend(t, s, up, 1, "kept")
-	send := func(s guard.Store, number int, body guard.Body) error {
+	send := func(s engine.Store, number int, body engine.Body) error {
 		_, err := s.UploadPart(t.Context(), up, number, body)
 		return err
 	}
-	copies := func(src guard.CopySource) error {
+	copies := func(src engine.CopySource) error {
 		_, err := s.CopyPart(t.Context(), up, 1, src)
 		return err
 	}
-	unread := guard.ReaderAt(at{before: func(int64) error { t.Error("the body was read"); return io.ErrUnexpectedEOF }}, 1<<40)
+	unread := engine.ReaderAt(at{before: func(int64) error { t.Error("the body was read"); return io.ErrUnexpectedEOF }}, 1<<40)
 	for _, c := range []struct {
 		name  string
 		err   error
 		want  error
 		words string
 	}{
-		{"part 0", send(s, 0, unread), guard.ErrRejected, "from 1 to 10000"},
-		{"part 10001", send(s, 10_001, unread), guard.ErrRejected, "from 1 to 10000"},
-		{"other bucket", send(l.Store("bucket-2"), 1, unread), guard.ErrNoUpload, "no such multipart upload"},
-		{"short body", send(s, 1, guard.ReaderAt(strings.NewReader("short"), 6)), guard.ErrRejected, "5 of 6 bytes"},
-		{"abort in other bucket", l.Store("bucket-2").AbortUpload(t.Context(), up), guard.ErrNoUpload, ""},
-		{"copy of nothing", copies(guard.CopySource{Key: "missing", ETag: etag}), guard.ErrNotFound, "missing"},
-		{"copy of no key", copies(guard.CopySource{ETag: etag}), guard.ErrRejected, "empty"},
-		{"copy of a version", copies(guard.CopySource{Key: "source", ETag: etag, VersionID: "v1"}), guard.ErrNotFound, "no versions"},
-		{"copy of another", copies(guard.CopySource{Key: "source", ETag: "other"}), guard.ErrPreconditionFailed, etag},
-		{"copy of whatever", copies(guard.CopySource{Key: "source"}), guard.ErrRejected, "expected ETag"},
-		{"copy past the end", copies(guard.CopySource{Key: "source", ETag: etag, Offset: 2, Size: 5}), guard.ErrRejected, "6 bytes"},
-		{"copy from past the end", copies(guard.CopySource{Key: "source", ETag: etag, Offset: 7, Size: 1}), guard.ErrRejected, "6 bytes"},
-		{"copy from an offset", copies(guard.CopySource{Key: "source", ETag: etag, Offset: 1}), guard.ErrRejected, "6 bytes"},
-		{"copy from before", copies(guard.CopySource{Key: "source", ETag: etag, Offset: -1, Size: 1}), guard.ErrRejected, "6 bytes"},
-		{"copy of less than nothing", copies(guard.CopySource{Key: "source", ETag: etag, Size: -1}), guard.ErrRejected, "6 bytes"},
-		{"copy of too much", copies(guard.CopySource{Key: "source", ETag: etag, Offset: 1, Size: 1<<63 - 1}), guard.ErrRejected, "6 bytes"},
+		{"part 0", send(s, 0, unread), engine.ErrRejected, "from 1 to 10000"},
+		{"part 10001", send(s, 10_001, unread), engine.ErrRejected, "from 1 to 10000"},
+		{"other bucket", send(l.Store("bucket-2"), 1, unread), engine.ErrNoUpload, "no such multipart upload"},
+		{"short body", send(s, 1, engine.ReaderAt(strings.NewReader("short"), 6)), engine.ErrRejected, "5 of 6 bytes"},
+		{"abort in other bucket", l.Store("bucket-2").AbortUpload(t.Context(), up), engine.ErrNoUpload, ""},
+		{"copy of nothing", copies(engine.CopySource{Key: "missing", ETag: etag}), engine.ErrNotFound, "missing"},
+		{"copy of no key", copies(engine.CopySource{ETag: etag}), engine.ErrRejected, "empty"},
+		{"copy of a version", copies(engine.CopySource{Key: "source", ETag: etag, VersionID: "v1"}), engine.ErrNotFound, "no versions"},
+		{"copy of another", copies(engine.CopySource{Key: "source", ETag: "other"}), engine.ErrPreconditionFailed, etag},
+		{"copy of whatever", copies(engine.CopySource{Key: "source"}), engine.ErrRejected, "expected ETag"},
+		{"copy past the end", copies(engine.CopySource{Key: "source", ETag: etag, Offset: 2, Size: 5}), engine.ErrRejected, "6 bytes"},
+		{"copy from past the end", copies(engine.CopySource{Key: "source", ETag: etag, Offset: 7, Size: 1}), engine.ErrRejected, "6 bytes"},
+		{"copy from an offset", copies(engine.CopySource{Key: "source", ETag: etag, Offset: 1}), engine.ErrRejected, "6 bytes"},
+		{"copy from before", copies(engine.CopySource{Key: "source", ETag: etag, Offset: -1, Size: 1}), engine.ErrRejected, "6 bytes"},
+		{"copy of less than nothing", copies(engine.CopySource{Key: "source", ETag: etag, Size: -1}), engine.ErrRejected, "6 bytes"},
+		{"copy of too much", copies(engine.CopySource{Key: "source", ETag: etag, Offset: 1, Size: 1<<63 - 1}), engine.ErrRejected, "6 bytes"},
 	} {
 		if !errors.Is(c.err, c.want) || !strings.Contains(c.err.Error(), c.words) {
 			t.Errorf("%s: got %v, want %v with %q", c.name, c.err, c.want, c.words)
 		}
 	}
-	if _, err := s.CopyPart(t.Context(), up, 2, guard.CopySource{Key: "source", ETag: etag, VersionID: "null", Offset: 1, Size: 5}); err != nil {
+	if _, err := s.CopyPart(t.Context(), up, 2, engine.CopySource{Key: "source", ETag: etag, VersionID: "null", Offset: 1, Size: 5}); err != nil {
 		t.Error(err)
 	}
-	mustComplete(t, s, up, guard.IfAbsent(), kept)
+	mustComplete(t, s, up, engine.IfAbsent(), kept)
 	if _, body := mustRead(t, s, "key"); body != "kept" {
 		t.Errorf("body is %q", body)
 	}
@@ -279,25 +279,25 @@ func TestDamagedParts(t *testing.T) {
 			dir := t.TempDir()
 			l := open(t, dir, nil)
 			s := l.Store("bucket")
-			etag := mustPut(t, s, "source", guard.IfAbsent(), "body")
-			up := mustCreate(t, s, "key", guard.UploadRequest{})
+			etag := mustPut(t, s, "source", engine.IfAbsent(), "body")
+			up := mustCreate(t, s, "key", engine.UploadRequest{})
 			p := mustSend(t, s, up, 1, "body")
 			for _, blob := range []string{blobOf(t, l, "source"), partBlob(t, l, up, 1)} {
 				if err := damage(l.blobs.settled(blob)); err != nil {
 					t.Fatal(err)
 				}
 			}
-			_, complete := s.CompleteUpload(t.Context(), up, guard.CompleteRequest{Condition: guard.IfAbsent(), Parts: []guard.Part{p}})
-			_, copied := s.CopyPart(t.Context(), up, 1, guard.CopySource{Key: "source", ETag: etag})
+			_, complete := s.CompleteUpload(t.Context(), up, engine.CompleteRequest{Condition: engine.IfAbsent(), Parts: []engine.Part{p}})
+			_, copied := s.CopyPart(t.Context(), up, 1, engine.CopySource{Key: "source", ETag: etag})
 			for _, err := range []error{complete, copied} {
-				if !errors.Is(err, guard.ErrRejected) || !strings.Contains(err.Error(), "damaged") {
+				if !errors.Is(err, engine.ErrRejected) || !strings.Contains(err.Error(), "damaged") {
 					t.Errorf("got %v, want damage", err)
 				}
 			}
 			if in := files(t, filepath.Join(dir, incomingDir)); len(in) > 0 {
 				t.Errorf("left in incoming: %v", in)
 			}
-			mustComplete(t, s, up, guard.IfAbsent(), mustSend(t, s, up, 1, "again"))
+			mustComplete(t, s, up, engine.IfAbsent(), mustSend(t, s, up, 1, "again"))
 			if _, body := mustRead(t, s, "key"); body != "again" {
 				t.Errorf("body is %q", body)
 			}
@@ -310,22 +310,22 @@ func TestDamagedParts(t *testing.T) {
 func TestPartsReplacedDuringCompletion(t *testing.T) {
 	for _, c := range []struct {
 		name   string
-		change func(t *testing.T, s guard.Store, up guard.Upload)
+		change func(t *testing.T, s engine.Store, up engine.Upload)
 		want   error
 	}{
-		{"the same bytes", func(t *testing.T, s guard.Store, up guard.Upload) { mustSend(t, s, up, 1, "body") }, nil},
-		{"other bytes", func(t *testing.T, s guard.Store, up guard.Upload) { mustSend(t, s, up, 1, "other") }, guard.ErrRejected},
-		{"aborted", func(t *testing.T, s guard.Store, up guard.Upload) {
+		{"the same bytes", func(t *testing.T, s engine.Store, up engine.Upload) { mustSend(t, s, up, 1, "body") }, nil},
+		{"other bytes", func(t *testing.T, s engine.Store, up engine.Upload) { mustSend(t, s, up, 1, "other") }, engine.ErrRejected},
+		{"aborted", func(t *testing.T, s engine.Store, up engine.Upload) {
 			if err := s.AbortUpload(t.Context(), up); err != nil {
 				t.Error(err)
 			}
-		}, guard.ErrNoUpload},
+		}, engine.ErrNoUpload},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			l := open(t, t.TempDir(), &Options{MD5ETags: true})
 			s := &store{l, "bucket"}
-			up := mustCreate(t, s, "key", guard.UploadRequest{})
-			want := []guard.Part{mustSend(t, s, up, 1, "body")}
+			up := mustCreate(t, s, "key", engine.UploadRequest{})
+			want := []engine.Part{mustSend(t, s, up, 1, "body")}
 			_, parts, err := s.completionNow(t.Context(), up, want)
 			if err != nil {
 				t.Fatal(err)
@@ -360,23 +360,23 @@ func TestCancelledCompletion(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
 	s := l.Store("bucket")
-	up := mustCreate(t, s, "key", guard.UploadRequest{})
-	parts := []guard.Part{mustSend(t, s, up, 1, zeros), mustSend(t, s, up, 2, "last")}
+	up := mustCreate(t, s, "key", engine.UploadRequest{})
+	parts := []engine.Part{mustSend(t, s, up, 1, zeros), mustSend(t, s, up, 2, "last")}
 	stops := 0
 	for step := 1; ; step += 1 + step/4 {
 		ctx, cancel := context.WithCancel(t.Context())
 		var left atomic.Int64
 		left.Store(int64(step))
-		_, err := s.CompleteUpload(endAt{ctx, &left, cancel}, up, guard.CompleteRequest{Condition: guard.IfAbsent(), Parts: parts})
+		_, err := s.CompleteUpload(endAt{ctx, &left, cancel}, up, engine.CompleteRequest{Condition: engine.IfAbsent(), Parts: parts})
 		cancel()
 		if err == nil {
 			break
 		}
 		stops++
-		if !errors.Is(err, context.Canceled) || !errors.Is(err, guard.ErrNotSent) {
+		if !errors.Is(err, context.Canceled) || !errors.Is(err, engine.ErrNotSent) {
 			t.Errorf("step %d: got %v, want context canceled and not sent", step, err)
 		}
-		if _, err := s.Head(t.Context(), "key", guard.HeadOptions{}); !errors.Is(err, guard.ErrNotFound) {
+		if _, err := s.Head(t.Context(), "key", engine.HeadOptions{}); !errors.Is(err, engine.ErrNotFound) {
 			t.Fatalf("step %d: the cancelled completion made an object: %v", step, err)
 		}
 		if in := files(t, filepath.Join(dir, incomingDir)); len(in) > 0 {
@@ -396,17 +396,17 @@ func TestFailedCommitOfCompletion(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
 	s := l.Store("bucket")
-	up := mustCreate(t, s, "key", guard.UploadRequest{})
+	up := mustCreate(t, s, "key", engine.UploadRequest{})
 	p := mustSend(t, s, up, 1, "body")
 	exec(t, l, `PRAGMA foreign_keys = ON;
 		CREATE TABLE bad (n INTEGER REFERENCES scopes (scope) DEFERRABLE INITIALLY DEFERRED);
 		CREATE TRIGGER spoil AFTER INSERT ON objects BEGIN INSERT INTO bad VALUES ('none'); END;`)
-	_, err := s.CompleteUpload(t.Context(), up, guard.CompleteRequest{Condition: guard.IfAbsent(), Parts: []guard.Part{p}})
+	_, err := s.CompleteUpload(t.Context(), up, engine.CompleteRequest{Condition: engine.IfAbsent(), Parts: []engine.Part{p}})
 	if err == nil || isAnswer(err) {
 		t.Fatalf("got %v, want an error of no kind", err)
 	}
 	exec(t, l, "DROP TRIGGER spoil; DROP TABLE bad")
-	mustComplete(t, s, up, guard.IfAbsent(), p)
+	mustComplete(t, s, up, engine.IfAbsent(), p)
 	mustClose(t, l)
 	checkTidy(t, dir)
 }
@@ -417,8 +417,8 @@ func TestUploadsOfTheDead(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
 	s := l.Store("bucket")
-	up := mustCreate(t, s, "key", guard.UploadRequest{})
-	parts := []guard.Part{mustSend(t, s, up, 1, zeros), mustSend(t, s, up, 2, "arriving")}
+	up := mustCreate(t, s, "key", engine.UploadRequest{})
+	parts := []engine.Part{mustSend(t, s, up, 1, zeros), mustSend(t, s, up, 2, "arriving")}
 
 	// One part committed and not yet in its place, another never committed, a
 	// completion that was still joining, and a part thrown away with its upload.
@@ -442,7 +442,7 @@ func TestUploadsOfTheDead(t *testing.T) {
 	checkTidy(t, dir)
 	l = open(t, dir, nil)
 	s = l.Store("bucket")
-	mustComplete(t, s, up, guard.IfAbsent(), parts...)
+	mustComplete(t, s, up, engine.IfAbsent(), parts...)
 	if _, body := mustRead(t, s, "key"); body != zeros+"arriving" {
 		t.Errorf("%d bytes", len(body))
 	}
@@ -455,7 +455,7 @@ func TestSweepSparesParts(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
 	s := l.Store("bucket")
-	up := mustCreate(t, s, "key", guard.UploadRequest{})
+	up := mustCreate(t, s, "key", engine.UploadRequest{})
 	body := at{bytes: []byte("slow"), before: func(int64) error {
 		other, err := Open(dir, nil)
 		if err != nil {
@@ -463,11 +463,11 @@ func TestSweepSparesParts(t *testing.T) {
 		}
 		return other.Close()
 	}}
-	p, err := s.UploadPart(t.Context(), up, 1, guard.ReaderAt(body, 4))
+	p, err := s.UploadPart(t.Context(), up, 1, engine.ReaderAt(body, 4))
 	if err != nil {
 		t.Fatal(err)
 	}
-	mustComplete(t, s, up, guard.IfAbsent(), p)
+	mustComplete(t, s, up, engine.IfAbsent(), p)
 	if _, got := mustRead(t, s, "key"); got != "slow" {
 		t.Errorf("body is %q", got)
 	}
@@ -480,29 +480,29 @@ func TestManyParts(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
 	s := l.Store("bucket")
-	up := mustCreate(t, s, "key", guard.UploadRequest{})
+	up := mustCreate(t, s, "key", engine.UploadRequest{})
 	for number := range flushAt + 10 {
 		mustSend(t, s, up, number+1, fmt.Sprint(number))
 	}
 	last := mustSend(t, s, up, maxParts, "last")
-	mustComplete(t, s, up, guard.IfAbsent(), last)
+	mustComplete(t, s, up, engine.IfAbsent(), last)
 	if kept := files(t, filepath.Join(dir, blobsDir)); len(kept) != 1 {
 		t.Errorf("%d bodies are kept, want 1", len(kept))
 	}
 	if g := texts(t, l, "SELECT blob FROM garbage"); len(g) != 0 {
 		t.Errorf("%d garbage rows stand", len(g))
 	}
-	up = mustCreate(t, s, "key-2", guard.UploadRequest{})
+	up = mustCreate(t, s, "key-2", engine.UploadRequest{})
 	o, _ := mustRead(t, s, "key")
-	var parts []guard.Part
+	var parts []engine.Part
 	for i := range 3 {
 		parts = append(parts, mustSend(t, s, up, i+1, zeros))
 	}
-	p, err := s.CopyPart(t.Context(), up, 4, guard.CopySource{Key: "key", ETag: o.ETag})
+	p, err := s.CopyPart(t.Context(), up, 4, engine.CopySource{Key: "key", ETag: o.ETag})
 	if err != nil {
 		t.Fatal(err)
 	}
-	mustComplete(t, s, up, guard.IfAbsent(), append(parts, p)...)
+	mustComplete(t, s, up, engine.IfAbsent(), append(parts, p)...)
 	if _, body := mustRead(t, s, "key-2"); !bytes.Equal([]byte(body), append(make([]byte, 3*minPart), "last"...)) {
 		t.Errorf("%d bytes", len(body))
 	}
@@ -511,35 +511,35 @@ func TestManyParts(t *testing.T) {
 }
 
 func TestConflictAsAWS(t *testing.T) {
-	for asAWS, want := range map[bool]error{true: guard.ErrConflict, false: nil} {
+	for asAWS, want := range map[bool]error{true: engine.ErrConflict, false: nil} {
 		s := open(t, t.TempDir(), &Options{ConflictAsAWS: asAWS}).Store("bucket")
 		if got, err := s.Settings(t.Context()); err != nil || got.CompletesAfterChange == asAWS {
 			t.Errorf("as AWS %v: settings are %+v, %v", asAWS, got, err)
 		}
-		begin := func(key string) func(guard.Condition) error {
-			up := mustCreate(t, s, key, guard.UploadRequest{})
-			parts := []guard.Part{mustSend(t, s, up, 1, "upload")}
-			return func(c guard.Condition) error {
-				_, err := s.CompleteUpload(t.Context(), up, guard.CompleteRequest{Condition: c, Parts: parts})
+		begin := func(key string) func(engine.Condition) error {
+			up := mustCreate(t, s, key, engine.UploadRequest{})
+			parts := []engine.Part{mustSend(t, s, up, 1, "upload")}
+			return func(c engine.Condition) error {
+				_, err := s.CompleteUpload(t.Context(), up, engine.CompleteRequest{Condition: c, Parts: parts})
 				return err
 			}
 		}
-		mustPut(t, s, "deleted", guard.IfAbsent(), "old")
+		mustPut(t, s, "deleted", engine.IfAbsent(), "old")
 		written, deleted, untouched := begin("written"), begin("deleted"), begin("untouched")
-		etag := mustPut(t, s, "written", guard.IfAbsent(), "put")
+		etag := mustPut(t, s, "written", engine.IfAbsent(), "put")
 		if err := s.Delete(t.Context(), "deleted"); err != nil {
 			t.Fatal(err)
 		}
-		if err := written(guard.IfAbsent()); !errors.Is(err, guard.ErrPreconditionFailed) {
+		if err := written(engine.IfAbsent()); !errors.Is(err, engine.ErrPreconditionFailed) {
 			t.Errorf("as AWS %v, a condition that fails: %v", asAWS, err)
 		}
-		for key, err := range map[string]error{"written": written(guard.IfMatch(etag)), "deleted": deleted(guard.IfAbsent())} {
+		for key, err := range map[string]error{"written": written(engine.IfMatch(etag)), "deleted": deleted(engine.IfAbsent())} {
 			if !errors.Is(err, want) {
 				t.Errorf("as AWS %v, %s: %v, want %v", asAWS, key, err, want)
 			}
 		}
 		o, _ := mustRead(t, s, "written")
-		if err := errors.Join(untouched(guard.IfAbsent()), begin("written")(guard.IfMatch(o.ETag))); err != nil {
+		if err := errors.Join(untouched(engine.IfAbsent()), begin("written")(engine.IfMatch(o.ETag))); err != nil {
 			t.Errorf("as AWS %v: uploads that nothing overtook: %v", asAWS, err)
 		}
 	}

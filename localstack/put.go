@@ -13,19 +13,20 @@ import (
 	"unicode/utf8"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
-// Put implements [guard.Store].
-func (s *store) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+// Put implements [engine.Store].
+func (s *store) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	res, err := s.put(ctx, key, req)
 	if err != nil {
-		return guard.PutResult{}, s.failWrite(ctx, "put", key, err)
+		return engine.PutResult{}, s.failWrite(ctx, "put", key, err)
 	}
 	return res, nil
 }
 
-func (s *store) put(ctx context.Context, key string, req guard.PutRequest) (res guard.PutResult, err error) {
+func (s *store) put(ctx context.Context, key string, req engine.PutRequest) (res engine.PutResult, err error) {
 	if err := req.Condition.Check(); err != nil {
 		return res, err
 	}
@@ -100,7 +101,7 @@ func (l *Local) written(name string, err error) error {
 
 // replace writes an object's row if c holds, and returns its previous body. Only the COMMIT
 // follows the decision, and no other write happens in between.
-func (s *store) replace(ctx context.Context, tx *sql.Conn, key string, c guard.Condition, w row, tags string) (old string, err error) {
+func (s *store) replace(ctx context.Context, tx *sql.Conn, key string, c engine.Condition, w row, tags string) (old string, err error) {
 	if old, err = s.decide(ctx, tx, key, c); err != nil {
 		return "", err
 	}
@@ -121,7 +122,7 @@ func (s *store) replace(ctx context.Context, tx *sql.Conn, key string, c guard.C
 }
 
 // decide returns the body that a write under c would replace, or the reason why the write is rejected.
-func (s *store) decide(ctx context.Context, q querier, key string, c guard.Condition) (blob string, err error) {
+func (s *store) decide(ctx context.Context, q querier, key string, c engine.Condition) (blob string, err error) {
 	if err := c.Limit().Check(s.l.now()); err != nil {
 		return "", err
 	}
@@ -153,7 +154,7 @@ func encode(h guard.Headers, crypt encryption, tags map[string]string) (headers,
 	}
 	for _, t := range texts {
 		if !utf8.ValidString(t) {
-			return "", "", fmt.Errorf("%w: header, metadata or tag %q is not UTF-8", guard.ErrRejected, t)
+			return "", "", fmt.Errorf("%w: header, metadata or tag %q is not UTF-8", engine.ErrRejected, t)
 		}
 	}
 	if err := checkAttributes(h, tags); err != nil {

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/localstack"
 )
 
@@ -48,43 +48,43 @@ func TestLimitHoldsAtCommit(t *testing.T) {
 	c := &clock{now: time.Date(2026, 12, 9, 10, 0, 0, 999, time.UTC)}
 	l := openLocal(t, t.TempDir(), &localstack.Options{MD5ETags: true, Now: c.Now})
 	s := l.Store("bucket")
-	res, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("A"))})
+	res, err := s.Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("A"))})
 	if want := time.Date(2026, 12, 9, 10, 0, 0, 0, time.UTC); err != nil || !res.Date.Equal(want) {
 		t.Fatalf("%+v %v, want the date %v", res, err, want)
 	}
-	limit := guard.Limit{From: res.Date, For: 30 * time.Second}
+	limit := engine.Limit{From: res.Date, For: 30 * time.Second}
 	unchanged := func() {
 		t.Helper()
-		obj, err := s.Head(t.Context(), "k", guard.HeadOptions{})
+		obj, err := s.Head(t.Context(), "k", engine.HeadOptions{})
 		if err != nil || obj.ETag != res.ETag || !obj.Date.Equal(c.Now().Truncate(time.Second)) {
 			t.Fatalf("%+v %v", obj, err)
 		}
 	}
 
-	late := slowBody{guard.Bytes([]byte("B")).Reader(), func() { c.pass(31 * time.Second) }}
-	_, err = s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfMatch(res.ETag).Within(limit), Body: guard.ReaderAt(late, 1)})
-	if !errors.Is(err, guard.ErrExpired) {
-		t.Errorf("put: %v, want %v", err, guard.ErrExpired)
+	late := slowBody{engine.Bytes([]byte("B")).Reader(), func() { c.pass(31 * time.Second) }}
+	_, err = s.Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfMatch(res.ETag).Within(limit), Body: engine.ReaderAt(late, 1)})
+	if !errors.Is(err, engine.ErrExpired) {
+		t.Errorf("put: %v, want %v", err, engine.ErrExpired)
 	}
 	unchanged()
 
-	up, err := s.CreateUpload(t.Context(), "k", guard.UploadRequest{})
+	up, err := s.CreateUpload(t.Context(), "k", engine.UploadRequest{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := s.UploadPart(t.Context(), up, 1, guard.Bytes([]byte("C")))
+	p, err := s.UploadPart(t.Context(), up, 1, engine.Bytes([]byte("C")))
 	if err != nil {
 		t.Fatal(err)
 	}
-	req := guard.CompleteRequest{Condition: guard.IfMatch(res.ETag).Within(limit), Parts: []guard.Part{p}}
-	if _, err := s.CompleteUpload(t.Context(), up, req); !errors.Is(err, guard.ErrExpired) {
-		t.Errorf("complete: %v, want %v", err, guard.ErrExpired)
+	req := engine.CompleteRequest{Condition: engine.IfMatch(res.ETag).Within(limit), Parts: []engine.Part{p}}
+	if _, err := s.CompleteUpload(t.Context(), up, req); !errors.Is(err, engine.ErrExpired) {
+		t.Errorf("complete: %v, want %v", err, engine.ErrExpired)
 	}
 	unchanged()
 	limit.From = c.Now().Truncate(time.Second).Add(time.Second)
-	req.Condition = guard.IfMatch(res.ETag).Within(limit)
-	if _, err := s.CompleteUpload(t.Context(), up, req); !errors.Is(err, guard.ErrNotYetValid) {
-		t.Errorf("complete: %v, want %v", err, guard.ErrNotYetValid)
+	req.Condition = engine.IfMatch(res.ETag).Within(limit)
+	if _, err := s.CompleteUpload(t.Context(), up, req); !errors.Is(err, engine.ErrNotYetValid) {
+		t.Errorf("complete: %v, want %v", err, engine.ErrNotYetValid)
 	}
 	c.pass(time.Second)
 	if _, err := s.CompleteUpload(t.Context(), up, req); err != nil {

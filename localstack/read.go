@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A row is an object's database row.
@@ -25,11 +26,11 @@ type row struct {
 	headers  string
 }
 
-func (r row) object(withChecksum bool) (guard.Object, error) {
-	o := guard.Object{ETag: r.etag, Size: r.size, LastModified: time.Unix(0, r.modified).UTC()}
+func (r row) object(withChecksum bool) (engine.Object, error) {
+	o := engine.Object{ETag: r.etag, Size: r.size, LastModified: time.Unix(0, r.modified).UTC()}
 	var h storedObject
 	if err := json.Unmarshal([]byte(r.headers), &h); err != nil {
-		return guard.Object{}, fmt.Errorf("stored headers: %w", err)
+		return engine.Object{}, fmt.Errorf("stored headers: %w", err)
 	}
 	o.Headers = guard.Headers(h.storedHeaders)
 	o.SSE = h.SSE
@@ -75,49 +76,49 @@ type storedHeaders struct {
 	Metadata           map[string]string `json:"metadata,omitempty"`
 }
 
-// Head implements [guard.Store].
-func (s *store) Head(ctx context.Context, key string, opts guard.HeadOptions) (guard.Object, error) {
+// Head implements [engine.Store].
+func (s *store) Head(ctx context.Context, key string, opts engine.HeadOptions) (engine.Object, error) {
 	o, err := s.head(ctx, key, opts)
 	return o, s.fail(ctx, "head", key, err)
 }
 
-func (s *store) head(ctx context.Context, key string, opts guard.HeadOptions) (guard.Object, error) {
+func (s *store) head(ctx context.Context, key string, opts engine.HeadOptions) (engine.Object, error) {
 	if err := s.enter(ctx, key); err != nil {
-		return guard.Object{}, err
+		return engine.Object{}, err
 	}
 	defer s.l.calls.Done()
 	if err := checkVersion(opts.VersionID); err != nil {
-		return guard.Object{}, err
+		return engine.Object{}, err
 	}
 	date := s.l.date() // before the read, so that the result never seems newer than it is
 	w, err := s.lookup(ctx, s.l.r, key)
 	if errors.Is(err, guard.ErrNotFound) {
-		return guard.Object{Date: date}, err
+		return engine.Object{Date: date}, err
 	}
 	if err != nil {
-		return guard.Object{}, err
+		return engine.Object{}, err
 	}
 	o, err := w.object(opts.Checksum)
 	o.Date = date
 	return o, err
 }
 
-// Get implements [guard.Store].
-func (s *store) Get(ctx context.Context, key string, opts guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+// Get implements [engine.Store].
+func (s *store) Get(ctx context.Context, key string, opts engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	o, body, err := s.get(ctx, key, opts)
 	if err != nil {
-		return guard.Object{}, nil, s.fail(ctx, "get", key, err)
+		return engine.Object{}, nil, s.fail(ctx, "get", key, err)
 	}
 	return o, body, nil
 }
 
-func (s *store) get(ctx context.Context, key string, opts guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (s *store) get(ctx context.Context, key string, opts engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	if err := s.enter(ctx, key); err != nil {
-		return guard.Object{}, nil, err
+		return engine.Object{}, nil, err
 	}
 	defer s.l.calls.Done()
 	if err := checkVersion(opts.VersionID); err != nil {
-		return guard.Object{}, nil, err
+		return engine.Object{}, nil, err
 	}
 	var w row
 	var date time.Time
@@ -127,21 +128,21 @@ func (s *store) get(ctx context.Context, key string, opts guard.ReadOptions) (gu
 		return w.blob, err
 	})
 	if err != nil {
-		return guard.Object{}, nil, err
+		return engine.Object{}, nil, err
 	}
 	o, err := w.object(opts.Whole())
 	if err != nil {
-		return guard.Object{}, nil, errors.Join(err, f.Close())
+		return engine.Object{}, nil, errors.Join(err, f.Close())
 	}
 	o.Date = date
 	switch {
 	case opts.ETag != "" && opts.ETag != w.etag:
 		err = fmt.Errorf("%w: the object's ETag is %q, not %q", guard.ErrPreconditionFailed, w.etag, opts.ETag)
 	case !opts.Whole() && opts.Offset >= w.size:
-		err = fmt.Errorf("%w: bytes from %d of %d", guard.ErrRejected, opts.Offset, w.size)
+		err = fmt.Errorf("%w: bytes from %d of %d", engine.ErrRejected, opts.Offset, w.size)
 	}
 	if err != nil {
-		return guard.Object{}, nil, errors.Join(err, f.Close())
+		return engine.Object{}, nil, errors.Join(err, f.Close())
 	}
 	if !opts.Whole() {
 		n := w.size - opts.Offset

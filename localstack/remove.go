@@ -7,29 +7,30 @@ import (
 	"fmt"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
-// Delete implements [guard.Store].
+// Delete implements [engine.Store].
 func (s *store) Delete(ctx context.Context, key string) error {
-	if err := s.remove(ctx, key, guard.DeleteRequest{}); !errors.Is(err, guard.ErrNotFound) {
+	if err := s.remove(ctx, key, engine.DeleteRequest{}); !errors.Is(err, guard.ErrNotFound) {
 		return s.failWrite(ctx, "delete", key, err)
 	}
 	return nil
 }
 
-// DeleteWithin implements [guard.LimitedDeleter]. It honours req.ETag.
-func (s *store) DeleteWithin(ctx context.Context, key string, req guard.DeleteRequest) (guard.PutResult, error) {
-	err := guard.IfAbsent().Within(req.Limit).Check()
+// DeleteWithin implements [engine.LimitedDeleter]. It honours req.ETag.
+func (s *store) DeleteWithin(ctx context.Context, key string, req engine.DeleteRequest) (engine.PutResult, error) {
+	err := engine.IfAbsent().Within(req.Limit).Check()
 	switch {
 	case req.Limit.IsZero():
-		err = fmt.Errorf("%w: it has no limit", guard.ErrRejected)
+		err = fmt.Errorf("%w: it has no limit", engine.ErrRejected)
 	case err == nil:
 		err = s.remove(ctx, key, req)
 	}
 	if err != nil && (req.ETag != "" || !errors.Is(err, guard.ErrNotFound)) {
-		return guard.PutResult{}, s.failWrite(ctx, "delete", key, err)
+		return engine.PutResult{}, s.failWrite(ctx, "delete", key, err)
 	}
-	return guard.PutResult{Date: s.l.date()}, nil
+	return engine.PutResult{Date: s.l.date()}, nil
 }
 
 // Remove deletes an object, bypassing s3fence, so the object's fence record is lost with it. Use it
@@ -37,10 +38,10 @@ func (s *store) DeleteWithin(ctx context.Context, key string, req guard.DeleteRe
 // [guard.ErrNotFound] if the object does not exist.
 func (l *Local) Remove(ctx context.Context, bucket, key string) error {
 	s := &store{l, bucket}
-	return s.fail(ctx, "remove", key, s.remove(ctx, key, guard.DeleteRequest{}))
+	return s.fail(ctx, "remove", key, s.remove(ctx, key, engine.DeleteRequest{}))
 }
 
-func (s *store) remove(ctx context.Context, key string, req guard.DeleteRequest) error {
+func (s *store) remove(ctx context.Context, key string, req engine.DeleteRequest) error {
 	if err := s.enter(ctx, key); err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 const (
@@ -24,13 +25,13 @@ const (
 // it returns [guard.ErrNotFound] at worst. If S3 does not allow the name, every call of the Store fails
 // with [guard.ErrNoBucket].
 //
-// It follows the contract of [guard.Store], with these particulars:
+// It follows the contract of [engine.Store], with these particulars:
 //   - Put and CreateUpload accept S3's encryption settings and only simulate them: the object reports
 //     the requested encryption, and with SSE-KMS its ETag is random and looks like an MD5, but the
 //     bytes in the directory are unencrypted. Results say so (SSESimulated).
 //   - A write that fails before its commit changed nothing and says so: with [guard.ErrNotSent] when
-//     its context ended, [guard.ErrConflict] when another process held the directory for 30 seconds,
-//     [guard.ErrDenied] when the directory can't be written, and [guard.ErrRejected] otherwise, such as
+//     its context ended, [engine.ErrConflict] when another process held the directory for 30 seconds,
+//     [guard.ErrDenied] when the directory can't be written, and [engine.ErrRejected] otherwise, such as
 //     a full disk or a body that can't be read.
 //   - Only a failed commit has an unknown outcome.
 //
@@ -46,7 +47,7 @@ const (
 // A multipart upload stays until it is completed or aborted, even if the directory is closed and opened
 // again. Its completion copies the parts into one body, so it takes the time and, temporarily, the
 // space of a second copy. After a rejected completion, the upload can be completed again.
-func (l *Local) Store(bucket string) guard.Store { return &store{l, bucket} }
+func (l *Local) Store(bucket string) engine.Store { return &store{l, bucket} }
 
 type store struct {
 	l      *Local
@@ -67,7 +68,7 @@ func (s *store) lookup(ctx context.Context, q querier, key string) (w row, err e
 	return w, err
 }
 
-// Tags implements [guard.Store].
+// Tags implements [engine.Store].
 func (s *store) Tags(ctx context.Context, key, versionID string) (map[string]string, error) {
 	tags, err := s.tags(ctx, key, versionID)
 	return tags, s.fail(ctx, "tags of", key, err)
@@ -96,22 +97,22 @@ func (s *store) tags(ctx context.Context, key, versionID string) (map[string]str
 	return tags, nil
 }
 
-// Settings implements [guard.Store].
-func (s *store) Settings(ctx context.Context) (guard.Settings, error) {
+// Settings implements [engine.Store].
+func (s *store) Settings(ctx context.Context) (engine.Settings, error) {
 	if err := s.enterBucket(ctx); err != nil {
-		return guard.Settings{}, s.fail(ctx, "settings of", "", err)
+		return engine.Settings{}, s.fail(ctx, "settings of", "", err)
 	}
 	s.l.calls.Done()
-	return guard.Settings{Versioning: guard.VersioningOff, UniqueETags: !s.l.opts.MD5ETags, CompletesAfterChange: !s.l.opts.ConflictAsAWS}, nil
+	return engine.Settings{Versioning: engine.VersioningOff, UniqueETags: !s.l.opts.MD5ETags, CompletesAfterChange: !s.l.opts.ConflictAsAWS}, nil
 }
 
-// URL implements [guard.Store].
+// URL implements [engine.Store].
 func (s *store) URL(key string) string { return "s3://" + s.bucket + "/" + key }
 
 // enter begins a call on an object, if it is allowed; the caller ends it with calls.Done.
 func (s *store) enter(ctx context.Context, key string) error {
-	if err := guard.CheckKey(key); err != nil {
-		return fmt.Errorf("%w: %w", guard.ErrRejected, err)
+	if err := engine.CheckKey(key); err != nil {
+		return fmt.Errorf("%w: %w", engine.ErrRejected, err)
 	}
 	return s.enterBucket(ctx)
 }
@@ -165,8 +166,8 @@ func (s *store) fail(ctx context.Context, call, key string, err error) error {
 }
 
 var answers = []error{
-	guard.ErrNotFound, guard.ErrNoBucket, guard.ErrPreconditionFailed, guard.ErrNoUpload, guard.ErrConflict,
-	guard.ErrNotSent, guard.ErrDenied, guard.ErrUnsupported, guard.ErrRejected, guard.ErrExpired, guard.ErrNotYetValid,
+	guard.ErrNotFound, guard.ErrNoBucket, guard.ErrPreconditionFailed, engine.ErrNoUpload, engine.ErrConflict,
+	guard.ErrNotSent, guard.ErrDenied, guard.ErrUnsupported, engine.ErrRejected, engine.ErrExpired, engine.ErrNotYetValid,
 }
 
 // failWrite marks every error except a failed commit as having changed nothing, since all other
@@ -176,12 +177,12 @@ func (s *store) failWrite(ctx context.Context, call, key string, err error) erro
 		return nil
 	}
 	if _, unknown := errors.AsType[*commitError](err); !unknown && !isAnswer(err) {
-		answer := guard.ErrRejected
+		answer := engine.ErrRejected
 		switch {
 		case ctx.Err() != nil:
 			answer = guard.ErrNotSent
 		case isBusy(err):
-			answer = guard.ErrConflict
+			answer = engine.ErrConflict
 		case errors.Is(err, fs.ErrPermission):
 			answer = guard.ErrDenied
 		}

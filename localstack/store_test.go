@@ -19,27 +19,27 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"pgregory.net/rapid"
 )
 
 func TestConditions(t *testing.T) {
 	s := open(t, t.TempDir(), nil).Store("bucket")
-	first := mustPut(t, s, "there", guard.IfAbsent(), "old")
-	current := mustPut(t, s, "there", guard.IfMatch(first), "body")
+	first := mustPut(t, s, "there", engine.IfAbsent(), "old")
+	current := mustPut(t, s, "there", engine.IfMatch(first), "body")
 	for _, c := range []struct {
 		name string
 		key  string
-		cond guard.Condition
+		cond engine.Condition
 		want error
 	}{
-		{"create what exists", "there", guard.IfAbsent(), guard.ErrPreconditionFailed},
-		{"match an older ETag", "there", guard.IfMatch(first), guard.ErrPreconditionFailed},
-		{"match a quoted ETag", "there", guard.IfMatch(`"` + current + `"`), guard.ErrPreconditionFailed},
-		{"match a star", "there", guard.IfMatch("*"), guard.ErrPreconditionFailed},
-		{"match what is missing", "missing", guard.IfMatch(current), guard.ErrNotFound},
-		{"no condition, exists", "there", guard.Condition{}, guard.ErrRejected},
-		{"no condition, missing", "missing", guard.Condition{}, guard.ErrRejected},
+		{"create what exists", "there", engine.IfAbsent(), engine.ErrPreconditionFailed},
+		{"match an older ETag", "there", engine.IfMatch(first), engine.ErrPreconditionFailed},
+		{"match a quoted ETag", "there", engine.IfMatch(`"` + current + `"`), engine.ErrPreconditionFailed},
+		{"match a star", "there", engine.IfMatch("*"), engine.ErrPreconditionFailed},
+		{"match what is missing", "missing", engine.IfMatch(current), engine.ErrNotFound},
+		{"no condition, exists", "there", engine.Condition{}, engine.ErrRejected},
+		{"no condition, missing", "missing", engine.Condition{}, engine.ErrRejected},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			_, err := s.Put(t.Context(), c.key, request(c.cond, "new"))
@@ -49,7 +49,7 @@ func TestConditions(t *testing.T) {
 			if o, body := mustRead(t, s, "there"); body != "body" || o.ETag != current {
 				t.Errorf("the refused write changed the object: %q %q", o.ETag, body)
 			}
-			if _, err := s.Head(t.Context(), "missing", guard.HeadOptions{}); !errors.Is(err, guard.ErrNotFound) {
+			if _, err := s.Head(t.Context(), "missing", engine.HeadOptions{}); !errors.Is(err, engine.ErrNotFound) {
 				t.Errorf("the refused write made an object: %v", err)
 			}
 		})
@@ -62,11 +62,11 @@ func TestConditionIsDecidedAtTheCommit(t *testing.T) {
 	l := open(t, dir, nil)
 	s := l.Store("bucket")
 	slow := at{bytes: []byte("slow"), before: func(int64) error {
-		_, err := s.Put(t.Context(), "key", request(guard.IfAbsent(), "fast"))
+		_, err := s.Put(t.Context(), "key", request(engine.IfAbsent(), "fast"))
 		return err
 	}}
-	_, err := s.Put(t.Context(), "key", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.ReaderAt(slow, 4)})
-	if !errors.Is(err, guard.ErrPreconditionFailed) {
+	_, err := s.Put(t.Context(), "key", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.ReaderAt(slow, 4)})
+	if !errors.Is(err, engine.ErrPreconditionFailed) {
 		t.Fatalf("got %v, want precondition failed", err)
 	}
 	if _, body := mustRead(t, s, "key"); body != "fast" {
@@ -78,10 +78,10 @@ func TestConditionIsDecidedAtTheCommit(t *testing.T) {
 
 func TestDoomedWriteReadsNoBody(t *testing.T) {
 	s := open(t, t.TempDir(), nil).Store("bucket")
-	mustPut(t, s, "key", guard.IfAbsent(), "body")
+	mustPut(t, s, "key", engine.IfAbsent(), "body")
 	body := at{before: func(int64) error { t.Error("the body was read"); return io.ErrUnexpectedEOF }}
-	_, err := s.Put(t.Context(), "key", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.ReaderAt(body, 1<<40)})
-	if !errors.Is(err, guard.ErrPreconditionFailed) {
+	_, err := s.Put(t.Context(), "key", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.ReaderAt(body, 1<<40)})
+	if !errors.Is(err, engine.ErrPreconditionFailed) {
 		t.Errorf("got %v, want precondition failed", err)
 	}
 }
@@ -89,17 +89,17 @@ func TestDoomedWriteReadsNoBody(t *testing.T) {
 func TestRoundTrip(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
-	want := guard.Headers{
+	want := engine.Headers{
 		ContentType: "text/plain; charset=utf-8", ContentEncoding: "gzip", ContentDisposition: `attachment; filename="<é>.txt"`,
 		ContentLanguage: "de", CacheControl: "no-store", StorageClass: "STANDARD_IA",
 		Expires: "tomorrow", WebsiteRedirect: "/né",
 		Metadata: map[string]string{"fence-token": "r1:x", "empty": "", "odd": " \t\u2028<&>é\x00"},
 	}
-	keys := []string{"plain", "a/b/../../../c", "né", strings.Repeat("k", guard.MaxKey), "."}
+	keys := []string{"plain", "a/b/../../../c", "né", strings.Repeat("k", engine.MaxKey), "."}
 	for _, key := range keys {
 		for _, bucket := range []string{"bucket-1", "bucket.2"} {
-			_, err := l.Store(bucket).Put(t.Context(), key, guard.PutRequest{
-				Condition: guard.IfAbsent(), Body: guard.Bytes([]byte(bucket + key)), Headers: want,
+			_, err := l.Store(bucket).Put(t.Context(), key, engine.PutRequest{
+				Condition: engine.IfAbsent(), Body: engine.Bytes([]byte(bucket + key)), Headers: want,
 				Tags: map[string]string{"team": "data"},
 			})
 			if err != nil {
@@ -119,7 +119,7 @@ func TestRoundTrip(t *testing.T) {
 			if !reflect.DeepEqual(got.Headers, want) {
 				t.Errorf("%s: headers\n%#v, want\n%#v", s.URL(key), got.Headers, want)
 			}
-			head, err := s.Head(t.Context(), key, guard.HeadOptions{VersionID: "null", Checksum: true})
+			head, err := s.Head(t.Context(), key, engine.HeadOptions{VersionID: "null", Checksum: true})
 			head.Date = got.Date // of the answer, which may come a second later
 			if err != nil || !reflect.DeepEqual(head, got) {
 				t.Errorf("head of %s: %#v %v, want\n%#v", s.URL(key), head, err, got)
@@ -137,14 +137,14 @@ func TestRoundTrip(t *testing.T) {
 // Headers of an older write never show through those of a newer one.
 func TestOverwriteReplacesHeaders(t *testing.T) {
 	s := open(t, t.TempDir(), nil).Store("bucket")
-	req := request(guard.IfAbsent(), "a")
-	req.Headers = guard.Headers{ContentType: "text/plain", Metadata: map[string]string{"a": "1"}}
+	req := request(engine.IfAbsent(), "a")
+	req.Headers = engine.Headers{ContentType: "text/plain", Metadata: map[string]string{"a": "1"}}
 	res, err := s.Put(t.Context(), "key", req)
 	if err != nil {
 		t.Fatal(err)
 	}
-	mustPut(t, s, "key", guard.IfMatch(res.ETag), "b")
-	if o, _ := mustRead(t, s, "key"); !reflect.DeepEqual(o.Headers, guard.Headers{}) {
+	mustPut(t, s, "key", engine.IfMatch(res.ETag), "b")
+	if o, _ := mustRead(t, s, "key"); !reflect.DeepEqual(o.Headers, engine.Headers{}) {
 		t.Errorf("headers are %#v, want none", o.Headers)
 	}
 }
@@ -153,23 +153,23 @@ func TestETags(t *testing.T) {
 	unique := open(t, t.TempDir(), nil)
 	s := unique.Store("bucket")
 	seen := map[string]bool{}
-	etag := mustPut(t, s, "key", guard.IfAbsent(), "same")
+	etag := mustPut(t, s, "key", engine.IfAbsent(), "same")
 	for range 20 {
 		if seen[etag] || !regexp.MustCompile(`^[0-9a-f]{40}$`).MatchString(etag) {
 			t.Fatalf("ETag %q came back or is not 40 hex digits", etag)
 		}
 		seen[etag] = true
-		etag = mustPut(t, s, "key", guard.IfMatch(etag), "same")
+		etag = mustPut(t, s, "key", engine.IfMatch(etag), "same")
 	}
 
 	repeatable := open(t, t.TempDir(), &Options{MD5ETags: true})
 	m := repeatable.Store("bucket")
 	for _, body := range []string{"", "same", strings.Repeat("long", copyChunk)} {
 		key, want := fmt.Sprint(len(body)), fmt.Sprintf("%x", md5.Sum([]byte(body)))
-		if got := mustPut(t, m, key, guard.IfAbsent(), body); got != want {
+		if got := mustPut(t, m, key, engine.IfAbsent(), body); got != want {
 			t.Errorf("ETag is %q, want the MD5 %q", got, want)
 		}
-		if got := mustPut(t, m, key, guard.IfMatch(want), body); got != want {
+		if got := mustPut(t, m, key, engine.IfMatch(want), body); got != want {
 			t.Errorf("second ETag is %q, want the MD5 %q", got, want)
 		}
 		if _, got := mustRead(t, m, key); got != body {
@@ -178,11 +178,11 @@ func TestETags(t *testing.T) {
 	}
 
 	for _, c := range []struct {
-		s    guard.Store
-		want guard.Settings
+		s    engine.Store
+		want engine.Settings
 	}{
-		{s, guard.Settings{Versioning: guard.VersioningOff, UniqueETags: true, CompletesAfterChange: true}},
-		{m, guard.Settings{Versioning: guard.VersioningOff, CompletesAfterChange: true}},
+		{s, engine.Settings{Versioning: engine.VersioningOff, UniqueETags: true, CompletesAfterChange: true}},
+		{m, engine.Settings{Versioning: engine.VersioningOff, CompletesAfterChange: true}},
 	} {
 		if got, err := c.s.Settings(t.Context()); err != nil || got != c.want {
 			t.Errorf("settings %+v, %v, want %+v", got, err, c.want)
@@ -192,30 +192,30 @@ func TestETags(t *testing.T) {
 
 func TestChecksum(t *testing.T) {
 	s := open(t, t.TempDir(), nil).Store("bucket")
-	mustPut(t, s, "key", guard.IfAbsent(), "123456789")
-	o, err := s.Head(t.Context(), "key", guard.HeadOptions{Checksum: true})
+	mustPut(t, s, "key", engine.IfAbsent(), "123456789")
+	o, err := s.Head(t.Context(), "key", engine.HeadOptions{Checksum: true})
 	// The check value of CRC-32C is e3069283.
-	if want := (guard.Checksum{Algorithm: "CRC32C", Value: "4waSgw=="}); err != nil || o.Checksum != want {
+	if want := (engine.Checksum{Algorithm: "CRC32C", Value: "4waSgw=="}); err != nil || o.Checksum != want {
 		t.Errorf("checksum is %v, %v, want %v", o.Checksum, err, want)
 	}
-	if o, _ := s.Head(t.Context(), "key", guard.HeadOptions{}); o.Checksum != (guard.Checksum{}) {
+	if o, _ := s.Head(t.Context(), "key", engine.HeadOptions{}); o.Checksum != (engine.Checksum{}) {
 		t.Errorf("checksum %v came unasked", o.Checksum)
 	}
 }
 
 func TestNoVersions(t *testing.T) {
 	s := open(t, t.TempDir(), nil).Store("bucket")
-	mustPut(t, s, "key", guard.IfAbsent(), "body")
-	for v, err := range guard.Versions(t.Context(), s, "missing") {
+	mustPut(t, s, "key", engine.IfAbsent(), "body")
+	for v, err := range engine.Versions(t.Context(), s, "missing") {
 		t.Errorf("got %v, %v", v, err)
 	}
-	o, err := s.Head(t.Context(), "key", guard.HeadOptions{})
+	o, err := s.Head(t.Context(), "key", engine.HeadOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := guard.Version{ID: "null", Latest: true, ETag: o.ETag, Size: 4, LastModified: o.LastModified}
-	var got []guard.Version
-	for v, err := range guard.Versions(t.Context(), s, "key") {
+	want := engine.Version{ID: "null", Latest: true, ETag: o.ETag, Size: 4, LastModified: o.LastModified}
+	var got []engine.Version
+	for v, err := range engine.Versions(t.Context(), s, "key") {
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -224,10 +224,10 @@ func TestNoVersions(t *testing.T) {
 	if len(got) != 1 || got[0] != want {
 		t.Errorf("versions are %+v, want one, %+v", got, want)
 	}
-	if _, err := s.Tags(t.Context(), "key", "v1"); !errors.Is(err, guard.ErrNotFound) {
+	if _, err := s.Tags(t.Context(), "key", "v1"); !errors.Is(err, engine.ErrNotFound) {
 		t.Errorf("tags: got %v, want not found", err)
 	}
-	if _, err := s.Head(t.Context(), "key", guard.HeadOptions{VersionID: "v1"}); !errors.Is(err, guard.ErrNotFound) {
+	if _, err := s.Head(t.Context(), "key", engine.HeadOptions{VersionID: "v1"}); !errors.Is(err, engine.ErrNotFound) {
 		t.Errorf("got %v, want not found", err)
 	}
 }
@@ -235,11 +235,11 @@ func TestNoVersions(t *testing.T) {
 func TestRefusals(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
-	good := func() guard.PutRequest { return request(guard.IfAbsent(), "body") }
+	good := func() engine.PutRequest { return request(engine.IfAbsent(), "body") }
 	short := good()
-	short.Body = guard.ReaderAt(strings.NewReader("short"), 6)
+	short.Body = engine.ReaderAt(strings.NewReader("short"), 6)
 	broken := good()
-	broken.Body = guard.ReaderAt(at{before: func(int64) error { return errors.New("tape tore") }}, 6)
+	broken.Body = engine.ReaderAt(at{before: func(int64) error { return errors.New("tape tore") }}, 6)
 	encrypted := good()
 	encrypted.SSE = "rot13"
 	keyed := good()
@@ -250,27 +250,27 @@ func TestRefusals(t *testing.T) {
 	latin.Headers.Metadata = map[string]string{"name": "\xe9"}
 	for _, c := range []struct {
 		name, bucket, key string
-		req               guard.PutRequest
+		req               engine.PutRequest
 		want              error
 		words             string
 	}{
-		{"encryption", "bucket", "key", encrypted, guard.ErrRejected, "rot13"},
-		{"encryption key", "bucket", "key", keyed, guard.ErrRejected, "a KMS key requires"},
-		{"short body", "bucket", "key", short, guard.ErrRejected, "5 of 6 bytes"},
-		{"broken body", "bucket", "key", broken, guard.ErrRejected, "tape tore"},
-		{"metadata not UTF-8", "bucket", "key", latin, guard.ErrRejected, "UTF-8"},
-		{"header not UTF-8", "bucket", "key", redirect, guard.ErrRejected, "UTF-8"},
-		{"empty key", "bucket", "", good(), guard.ErrRejected, "empty"},
-		{"long key", "bucket", strings.Repeat("k", guard.MaxKey+1), good(), guard.ErrRejected, "S3 allows 1024"},
-		{"key with NUL", "bucket", "nul\x00byte", good(), guard.ErrRejected, "NUL"},
-		{"key not UTF-8", "bucket", "a\xffb", good(), guard.ErrRejected, "UTF-8"},
-		{"short bucket", "ab", "key", good(), guard.ErrNoBucket, "3 to 63"},
-		{"long bucket", strings.Repeat("b", 64), "key", good(), guard.ErrNoBucket, "3 to 63"},
-		{"upper case", "Bucket", "key", good(), guard.ErrNoBucket, "lower-case"},
-		{"slash inside", "buc/ket", "key", good(), guard.ErrNoBucket, "lower-case"},
-		{"first character", "-bucket", "key", good(), guard.ErrNoBucket, "begin and end"},
-		{"last character", "bucket.", "key", good(), guard.ErrNoBucket, "begin and end"},
-		{"two dots", "buc..ket", "key", good(), guard.ErrNoBucket, "two dots"},
+		{"encryption", "bucket", "key", encrypted, engine.ErrRejected, "rot13"},
+		{"encryption key", "bucket", "key", keyed, engine.ErrRejected, "a KMS key requires"},
+		{"short body", "bucket", "key", short, engine.ErrRejected, "5 of 6 bytes"},
+		{"broken body", "bucket", "key", broken, engine.ErrRejected, "tape tore"},
+		{"metadata not UTF-8", "bucket", "key", latin, engine.ErrRejected, "UTF-8"},
+		{"header not UTF-8", "bucket", "key", redirect, engine.ErrRejected, "UTF-8"},
+		{"empty key", "bucket", "", good(), engine.ErrRejected, "empty"},
+		{"long key", "bucket", strings.Repeat("k", engine.MaxKey+1), good(), engine.ErrRejected, "S3 allows 1024"},
+		{"key with NUL", "bucket", "nul\x00byte", good(), engine.ErrRejected, "NUL"},
+		{"key not UTF-8", "bucket", "a\xffb", good(), engine.ErrRejected, "UTF-8"},
+		{"short bucket", "ab", "key", good(), engine.ErrNoBucket, "3 to 63"},
+		{"long bucket", strings.Repeat("b", 64), "key", good(), engine.ErrNoBucket, "3 to 63"},
+		{"upper case", "Bucket", "key", good(), engine.ErrNoBucket, "lower-case"},
+		{"slash inside", "buc/ket", "key", good(), engine.ErrNoBucket, "lower-case"},
+		{"first character", "-bucket", "key", good(), engine.ErrNoBucket, "begin and end"},
+		{"last character", "bucket.", "key", good(), engine.ErrNoBucket, "begin and end"},
+		{"two dots", "buc..ket", "key", good(), engine.ErrNoBucket, "two dots"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := l.Store(c.bucket)
@@ -278,17 +278,17 @@ func TestRefusals(t *testing.T) {
 			if !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.words) {
 				t.Errorf("got %v, want %v with %q", err, c.want, c.words)
 			}
-			if _, err := s.Head(t.Context(), c.key, guard.HeadOptions{}); err == nil {
+			if _, err := s.Head(t.Context(), c.key, engine.HeadOptions{}); err == nil {
 				t.Error("the refused write made an object")
 			}
-			if c.want == guard.ErrNoBucket {
-				_, _, err := s.Get(t.Context(), "key", guard.ReadOptions{})
+			if c.want == engine.ErrNoBucket {
+				_, _, err := s.Get(t.Context(), "key", engine.ReadOptions{})
 				_, settings := s.Settings(t.Context())
 				var versions error
-				for _, versions = range guard.Versions(t.Context(), s, "key") {
+				for _, versions = range engine.Versions(t.Context(), s, "key") {
 				}
 				for _, err := range []error{err, settings, versions} {
-					if !errors.Is(err, guard.ErrNoBucket) {
+					if !errors.Is(err, engine.ErrNoBucket) {
 						t.Errorf("got %v, want no bucket", err)
 					}
 				}
@@ -303,9 +303,9 @@ func TestCancelled(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
 	s := l.Store("bucket")
-	mustPut(t, s, "key", guard.IfAbsent(), "body")
+	mustPut(t, s, "key", engine.IfAbsent(), "body")
 	done, cancel := context.WithCancel(t.Context())
-	_, r, err := s.Get(done, "key", guard.ReadOptions{})
+	_, r, err := s.Get(done, "key", engine.ReadOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -320,13 +320,13 @@ func TestCancelled(t *testing.T) {
 	}
 	_, err = io.ReadAll(r)
 	check("read", err)
-	_, err = s.Head(done, "key", guard.HeadOptions{})
+	_, err = s.Head(done, "key", engine.HeadOptions{})
 	check("head", err)
-	_, _, err = s.Get(done, "key", guard.ReadOptions{})
+	_, _, err = s.Get(done, "key", engine.ReadOptions{})
 	check("get", err)
 	_, err = s.Settings(done)
 	check("settings", err)
-	for _, err = range guard.Versions(done, s, "key") {
+	for _, err = range engine.Versions(done, s, "key") {
 	}
 	check("versions", err)
 	_, err = l.Issue(done, "scope")
@@ -337,14 +337,14 @@ func TestCancelled(t *testing.T) {
 	checkPut := func(what string, err error) {
 		t.Helper()
 		check(what, err)
-		if !errors.Is(err, guard.ErrNotSent) {
+		if !errors.Is(err, engine.ErrNotSent) {
 			t.Errorf("%s: got %v, want not sent", what, err)
 		}
-		if _, err := s.Head(t.Context(), "new", guard.HeadOptions{}); !errors.Is(err, guard.ErrNotFound) {
+		if _, err := s.Head(t.Context(), "new", engine.HeadOptions{}); !errors.Is(err, engine.ErrNotFound) {
 			t.Errorf("%s: the cancelled write made an object: %v", what, err)
 		}
 	}
-	_, err = s.Put(done, "new", request(guard.IfAbsent(), "body"))
+	_, err = s.Put(done, "new", request(engine.IfAbsent(), "body"))
 	checkPut("put", err)
 
 	during, cancel := context.WithCancel(t.Context())
@@ -357,7 +357,7 @@ func TestCancelled(t *testing.T) {
 		}
 		return nil
 	}}
-	_, err = s.Put(during, "new", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.ReaderAt(body, 3*copyChunk)})
+	_, err = s.Put(during, "new", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.ReaderAt(body, 3*copyChunk)})
 	checkPut("put, in the body", err)
 
 	// While a transaction of this process holds the folder, and one of another.
@@ -365,7 +365,7 @@ func TestCancelled(t *testing.T) {
 		waiting, cancel := context.WithCancel(t.Context())
 		hold(t, holder, func() {
 			body := at{bytes: []byte("body"), before: func(int64) error { go cancel(); return nil }}
-			_, err = s.Put(waiting, "new", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.ReaderAt(body, 4)})
+			_, err = s.Put(waiting, "new", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.ReaderAt(body, 4)})
 		})
 		checkPut("put, waiting for "+name, err)
 		cancel()
@@ -413,7 +413,7 @@ func TestBusyIsConflict(t *testing.T) {
 	s := l.Store("bucket")
 	hold(t, other, func() {
 		exec(t, l, "PRAGMA busy_timeout = 0")
-		if _, err := s.Put(t.Context(), "key", request(guard.IfAbsent(), "body")); !errors.Is(err, guard.ErrConflict) {
+		if _, err := s.Put(t.Context(), "key", request(engine.IfAbsent(), "body")); !errors.Is(err, engine.ErrConflict) {
 			t.Errorf("got %v, want conflict", err)
 		}
 		// Set it again, since the first failure closed the connection.
@@ -422,7 +422,7 @@ func TestBusyIsConflict(t *testing.T) {
 			t.Error("issued without the folder")
 		}
 	})
-	mustPut(t, s, "key", guard.IfAbsent(), "body")
+	mustPut(t, s, "key", engine.IfAbsent(), "body")
 }
 
 // A COMMIT that fails leaves the outcome unknown: no sentinel, and the body
@@ -431,11 +431,11 @@ func TestFailedCommitIsUnknown(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
 	s := l.Store("bucket")
-	mustPut(t, s, "old", guard.IfAbsent(), "body")
+	mustPut(t, s, "old", engine.IfAbsent(), "body")
 	exec(t, l, `PRAGMA foreign_keys = ON;
 		CREATE TABLE bad (n INTEGER REFERENCES scopes (scope) DEFERRABLE INITIALLY DEFERRED);
 		CREATE TRIGGER spoil AFTER INSERT ON objects BEGIN INSERT INTO bad VALUES ('none'); END;`)
-	_, err := s.Put(t.Context(), "key", request(guard.IfAbsent(), "body"))
+	_, err := s.Put(t.Context(), "key", request(engine.IfAbsent(), "body"))
 	if err == nil || isAnswer(err) {
 		t.Fatalf("got %v, want an error of no kind", err)
 	}
@@ -443,10 +443,10 @@ func TestFailedCommitIsUnknown(t *testing.T) {
 		t.Errorf("incoming holds %v, want the one body", in)
 	}
 	exec(t, l, "DROP TRIGGER spoil; DROP TABLE bad")
-	if _, err := s.Head(t.Context(), "key", guard.HeadOptions{}); !errors.Is(err, guard.ErrNotFound) {
+	if _, err := s.Head(t.Context(), "key", engine.HeadOptions{}); !errors.Is(err, engine.ErrNotFound) {
 		t.Errorf("got %v, want not found", err)
 	}
-	mustPut(t, s, "key", guard.IfAbsent(), "body")
+	mustPut(t, s, "key", engine.IfAbsent(), "body")
 	mustClose(t, l)
 	checkTidy(t, dir)
 }
@@ -464,13 +464,13 @@ func TestDamagedBody(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			l := open(t, t.TempDir(), nil)
 			s := l.Store("bucket")
-			etag := mustPut(t, s, "key", guard.IfAbsent(), body)
+			etag := mustPut(t, s, "key", engine.IfAbsent(), body)
 			if err := damage(l.blobs.settled(blobOf(t, l, "key"))); err != nil {
 				t.Fatal(err)
 			}
 			// Small reads as well as large ones.
 			for _, chunk := range []int{1 << 20, 7} {
-				_, r, err := s.Get(t.Context(), "key", guard.ReadOptions{})
+				_, r, err := s.Get(t.Context(), "key", engine.ReadOptions{})
 				if err == nil {
 					_, err = io.CopyBuffer(struct{ io.Writer }{io.Discard}, r, make([]byte, chunk))
 					if _, again := r.Read(make([]byte, 1)); again == nil || again == io.EOF {
@@ -482,7 +482,7 @@ func TestDamagedBody(t *testing.T) {
 					t.Errorf("got %v, want damage to the named object", err)
 				}
 			}
-			mustPut(t, s, "key", guard.IfMatch(etag), "written again")
+			mustPut(t, s, "key", engine.IfMatch(etag), "written again")
 			if _, got := mustRead(t, s, "key"); got != "written again" {
 				t.Errorf("body is %q", got)
 			}
@@ -498,14 +498,14 @@ func TestReadersAreNeverTorn(t *testing.T) {
 	locals := []*Local{open(t, dir, nil), open(t, dir, nil)}
 	s := locals[0].Store("bucket")
 	var etags sync.Map // ETag to seq
-	put := func(s guard.Store, c guard.Condition, seq int) error {
+	put := func(s engine.Store, c engine.Condition, seq int) error {
 		res, err := s.Put(t.Context(), "key", numbered(c, "key", seq))
 		if err == nil {
 			etags.Store(res.ETag, seq)
 		}
 		return err
 	}
-	if err := put(s, guard.IfAbsent(), 0); err != nil {
+	if err := put(s, engine.IfAbsent(), 0); err != nil {
 		t.Fatal(err)
 	}
 
@@ -521,11 +521,11 @@ func TestReadersAreNeverTorn(t *testing.T) {
 		writing.Go(func() {
 			s := locals[i%2].Store("bucket")
 			for range writes {
-				o, err := s.Head(t.Context(), "key", guard.HeadOptions{})
+				o, err := s.Head(t.Context(), "key", engine.HeadOptions{})
 				if err == nil {
-					err = put(s, guard.IfMatch(o.ETag), int(seq.Add(1)))
+					err = put(s, engine.IfMatch(o.ETag), int(seq.Add(1)))
 				}
-				if err != nil && !errors.Is(err, guard.ErrPreconditionFailed) {
+				if err != nil && !errors.Is(err, engine.ErrPreconditionFailed) {
 					t.Error(err)
 				}
 			}
@@ -546,7 +546,7 @@ func TestReadersAreNeverTorn(t *testing.T) {
 					t.Error(err)
 				}
 				sights[i][sight{o.ETag, n}] = true
-				o, err = s.Head(t.Context(), "key", guard.HeadOptions{Checksum: true})
+				o, err = s.Head(t.Context(), "key", engine.HeadOptions{Checksum: true})
 				if err != nil {
 					t.Error(err)
 					return
@@ -593,13 +593,13 @@ func TestModel(t *testing.T) {
 			"put": func(rt *rapid.T) {
 				key, body := keys.Draw(rt, "key"), rapid.String().Draw(rt, "body")
 				held, there := model[key]
-				cond, ok := guard.IfAbsent(), !there
+				cond, ok := engine.IfAbsent(), !there
 				if !rapid.Bool().Draw(rt, "create") {
 					etag := rapid.SampledFrom(append([]string{"none", held.etag}, past...)).Draw(rt, "etag")
 					if etag == "" {
 						return
 					}
-					cond, ok = guard.IfMatch(etag), there && etag == held.etag
+					cond, ok = engine.IfMatch(etag), there && etag == held.etag
 				}
 				res, err := locals[which.Draw(rt, "local")].Store(bucket).Put(rt.Context(), key, request(cond, body))
 				switch {
@@ -608,7 +608,7 @@ func TestModel(t *testing.T) {
 					past = append(past, res.ETag)
 				case ok || err == nil:
 					rt.Fatalf("put: got %v, want success: %v", err, ok)
-				case !there != errors.Is(err, guard.ErrNotFound) || there != errors.Is(err, guard.ErrPreconditionFailed):
+				case !there != errors.Is(err, engine.ErrNotFound) || there != errors.Is(err, engine.ErrPreconditionFailed):
 					rt.Fatalf("put: got %v, object there: %v", err, there)
 				}
 			},
@@ -616,7 +616,7 @@ func TestModel(t *testing.T) {
 				key := keys.Draw(rt, "key")
 				o, body, err := read(rt.Context(), locals[which.Draw(rt, "local")].Store(bucket), key)
 				held, there := model[key]
-				if there && (err != nil || o.ETag != held.etag || string(body) != held.body) || !there && !errors.Is(err, guard.ErrNotFound) {
+				if there && (err != nil || o.ETag != held.etag || string(body) != held.body) || !there && !errors.Is(err, engine.ErrNotFound) {
 					rt.Fatalf("get: %v %q %v, want %v %v", o, body, err, held, there)
 				}
 			},

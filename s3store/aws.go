@@ -13,12 +13,12 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/address"
 )
 
 // A Store is a bucket accessed through an aws-sdk-go-v2 client. It implements
-// [guard.Store] and is safe for concurrent use.
+// [engine.Store] and is safe for concurrent use.
 type Store struct {
 	bucket
 	*origin
@@ -32,8 +32,8 @@ type Store struct {
 type origin = address.Origin
 
 var (
-	_ guard.Store          = (*Store)(nil)
-	_ guard.VersionDeleter = (*Store)(nil)
+	_ engine.Store          = (*Store)(nil)
+	_ engine.VersionDeleter = (*Store)(nil)
 )
 
 // New returns a store for bucket that uses the caller's client. It sends nothing. opts may be nil.
@@ -49,29 +49,29 @@ func New(client *s3.Client, bucket string, opts *Options) *Store {
 
 // deleteMarker reads the date and any delete marker from the response to a failed
 // read. Requesting a marker by its version id returns 405, which counts as absent.
-func deleteMarker(h http.Header, err error) (guard.Object, error) {
-	absent := guard.Object{}
-	if errors.Is(err, guard.ErrNotFound) {
+func deleteMarker(h http.Header, err error) (engine.Object, error) {
+	absent := engine.Object{}
+	if errors.Is(err, engine.ErrNotFound) {
 		absent.Date = date(h)
 	}
 	if h.Get("x-amz-delete-marker") != "true" {
 		return absent, err
 	}
-	if errors.Is(err, guard.ErrUnsupported) {
-		err = fmt.Errorf("%w: a delete marker", guard.ErrNotFound)
+	if errors.Is(err, engine.ErrUnsupported) {
+		err = fmt.Errorf("%w: a delete marker", engine.ErrNotFound)
 	}
 	absent.DeleteMarker = true
 	absent.VersionID = h.Get("x-amz-version-id")
 	return absent, err
 }
 
-// Head reads an object's metadata, as specified by [guard.Store]. Its errors are the
-// sentinels of package guard. It returns [guard.ErrNoBucket] only if the store reports
+// Head reads an object's metadata, as specified by [engine.Store]. Its errors are the
+// sentinels of package guard. It returns [engine.ErrNoBucket] only if the store reports
 // the missing bucket in a header, since the response to HEAD has no body.
-func (s *Store) Head(ctx context.Context, key string, opts guard.HeadOptions) (guard.Object, error) {
+func (s *Store) Head(ctx context.Context, key string, opts engine.HeadOptions) (engine.Object, error) {
 	s.answerLockWait(ctx, s)
 	if err := s.checkKey(ctx, opHead, key); err != nil {
-		return guard.Object{}, err
+		return engine.Object{}, err
 	}
 	in := &s3.HeadObjectInput{Bucket: &s.name, Key: &key, RequestPayer: s.payer()}
 	if opts.VersionID != "" {
@@ -88,7 +88,7 @@ func (s *Store) Head(ctx context.Context, key string, opts guard.HeadOptions) (g
 	if aws.ToString(out.ETag) == "" {
 		return s.failRead(opHead, key, errNoETag, c)
 	}
-	obj := guard.Object{
+	obj := engine.Object{
 		ETag:         *out.ETag,
 		Size:         size(out.ContentLength),
 		VersionID:    aws.ToString(out.VersionId),
@@ -107,7 +107,7 @@ func (s *Store) Head(ctx context.Context, key string, opts guard.HeadOptions) (g
 }
 
 // checksum collects the checksum fields, which HeadObject and GetObject return in different types.
-func checksum(kind types.ChecksumType, crc32, crc32c, crc64nvme, sha1, sha256 *string) guard.Checksum {
+func checksum(kind types.ChecksumType, crc32, crc32c, crc64nvme, sha1, sha256 *string) engine.Checksum {
 	return fullChecksum(string(kind), func(name string) string {
 		return aws.ToString(map[string]*string{
 			"CRC32": crc32, "CRC32C": crc32c, "CRC64NVME": crc64nvme, "SHA1": sha1, "SHA256": sha256,
@@ -118,8 +118,8 @@ func checksum(kind types.ChecksumType, crc32, crc32c, crc64nvme, sha1, sha256 *s
 // headers collects the header fields, which HeadObject and GetObject return in different types.
 func headers(
 	contentType, encoding, disposition, language, cache, expires, redirect *string, class types.StorageClass, metadata map[string]string,
-) guard.Headers {
-	return guard.Headers{
+) engine.Headers {
+	return engine.Headers{
 		ContentType:        aws.ToString(contentType),
 		ContentEncoding:    aws.ToString(encoding),
 		ContentDisposition: aws.ToString(disposition),
@@ -139,13 +139,13 @@ func size(n *int64) int64 {
 	return *n
 }
 
-// Get reads an object, as specified by [guard.Store]. The SDK compares the bytes with the
+// Get reads an object, as specified by [engine.Store]. The SDK compares the bytes with the
 // store's full-object checksum, unless the client's ResponseChecksumValidation is "when
 // required".
-func (s *Store) Get(ctx context.Context, key string, opts guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (s *Store) Get(ctx context.Context, key string, opts engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	s.answerLockWait(ctx, s)
 	if err := s.checkRead(ctx, key, opts); err != nil {
-		return guard.Object{}, nil, err
+		return engine.Object{}, nil, err
 	}
 	in := &s3.GetObjectInput{
 		Bucket: &s.name, Key: &key, RequestPayer: s.payer(), VersionId: optional(opts.VersionID), IfMatch: optional(opts.ETag),
@@ -170,7 +170,7 @@ func (s *Store) Get(ctx context.Context, key string, opts guard.ReadOptions) (gu
 		obj, err := s.failRead(opGet, key, errNoETag, c)
 		return obj, nil, err
 	}
-	obj := guard.Object{
+	obj := engine.Object{
 		ETag:         *out.ETag,
 		Size:         size(out.ContentLength),
 		VersionID:    aws.ToString(out.VersionId),
@@ -188,11 +188,11 @@ func (s *Store) Get(ctx context.Context, key string, opts guard.ReadOptions) (gu
 	} else {
 		obj.Size = wholeSize(aws.ToString(out.ContentRange))
 	}
-	return obj, verify(contextBody{out.Body, ctx}, length, guard.Checksum{}), nil
+	return obj, verify(contextBody{out.Body, ctx}, length, engine.Checksum{}), nil
 }
 
-// Tags reads an object's tags, as specified by [guard.Store]. A delete marker
-// is [guard.ErrNotFound].
+// Tags reads an object's tags, as specified by [engine.Store]. A delete marker
+// is [engine.ErrNotFound].
 func (s *Store) Tags(ctx context.Context, key, versionID string) (map[string]string, error) {
 	if err := s.checkKey(ctx, opTags, key); err != nil {
 		return nil, err
@@ -215,9 +215,9 @@ func (s *Store) Tags(ctx context.Context, key, versionID string) (map[string]str
 // Settings reads the bucket's versioning and, unless ETags are unique anyway, its default
 // encryption. A setting that it may not read, or that the store does not support, stays
 // unknown. Errors are temporary (no response, an ended context, 5xx) or
-// [guard.ErrNoBucket].
-func (s *Store) Settings(ctx context.Context) (guard.Settings, error) {
-	readVersioning := func(set *guard.Settings) error {
+// [engine.ErrNoBucket].
+func (s *Store) Settings(ctx context.Context) (engine.Settings, error) {
+	readVersioning := func(set *engine.Settings) error {
 		call := s.newCall(ctx)
 		v, err := s.client.GetBucketVersioning(ctx, &s3.GetBucketVersioningInput{Bucket: &s.name}, call.options)
 		if err != nil {
@@ -227,7 +227,7 @@ func (s *Store) Settings(ctx context.Context) (guard.Settings, error) {
 		set.Versioning = versioning(string(v.Status))
 		return nil
 	}
-	readEncryption := func(set *guard.Settings) error {
+	readEncryption := func(set *engine.Settings) error {
 		call := s.newCall(ctx)
 		e, err := s.client.GetBucketEncryption(ctx, &s3.GetBucketEncryptionInput{Bucket: &s.name}, call.options)
 		if err != nil {

@@ -18,9 +18,9 @@ import (
 	"github.com/aws/smithy-go/middleware"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/base/storefault"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/sdkcall"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 	"github.com/s3fence/s3fence/internal/store/silence"
@@ -29,7 +29,7 @@ import (
 // An awsCall tracks one request through the AWS SDK's middleware.
 type awsCall struct {
 	requestTracker
-	limit        guard.Limit
+	limit        engine.Limit
 	form         *payloadForm  // set if there is a limit
 	client       s3.HTTPClient // replaces the caller's HTTP client, if set
 	signatures   *signatureWatch
@@ -52,7 +52,7 @@ func (s *Store) newCall(ctx context.Context) *awsCall {
 }
 
 // newLimitedCall is newCall for a request that may have a time limit.
-func (s *Store) newLimitedCall(ctx context.Context, l guard.Limit, form *payloadForm) *awsCall {
+func (s *Store) newLimitedCall(ctx context.Context, l engine.Limit, form *payloadForm) *awsCall {
 	c := s.newCall(ctx)
 	c.limit = l
 	c.form = form
@@ -192,13 +192,13 @@ func wantsTLS(r *http.Response) bool {
 // errNoRegion is the error of a client without a region, which can't make requests. The SDK
 // reports an invalid region instead.
 var errNoRegion = fmt.Errorf("%w: the client has no region: "+
-	"it takes one from s3.Options, or from AWS_REGION or the profile through config.LoadDefaultConfig", guard.ErrInvalid)
+	"it takes one from s3.Options, or from AWS_REGION or the profile through config.LoadDefaultConfig", engine.ErrInvalid)
 
 // failLimited is fail for a write that may have a time limit. After a denial, it may send HEADs to find out
 // whether the store refuses signatures in the query.
 func (s *Store) failLimited(ctx context.Context, o op, key string, err error, c *awsCall, features string) (answer, error) {
 	a := s.readAnswer(o, err, c)
-	a.queryRefused = a.refusesQuery(c.limit, func(l guard.Limit) answer {
+	a.queryRefused = a.refusesQuery(c.limit, func(l engine.Limit) answer {
 		head := s.newLimitedCall(ctx, l, c.form)
 		_, err := s.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &s.name, Key: &key, RequestPayer: s.payer()}, head.options)
 		if err == nil {
@@ -211,7 +211,7 @@ func (s *Store) failLimited(ctx context.Context, o op, key string, err error, c 
 }
 
 // failHead is failRead for Head. It gets the cause from the response to a GET.
-func (s *Store) failHead(ctx context.Context, key string, opts guard.HeadOptions, err error, c *awsCall) (guard.Object, error) {
+func (s *Store) failHead(ctx context.Context, key string, opts engine.HeadOptions, err error, c *awsCall) (engine.Object, error) {
 	a, err := s.fail(opHead, key, err, c, "")
 	obj, err := deleteMarker(a.header, err)
 	return obj, s.whyHead(a, err, func() (answer, error) {
@@ -227,7 +227,7 @@ func (s *Store) failHead(ctx context.Context, key string, opts guard.HeadOptions
 }
 
 // checkLimits refuses a write whose time limit l the client's transport would spoil.
-func (s *Store) checkLimits(ctx context.Context, o op, key string, l guard.Limit) error {
+func (s *Store) checkLimits(ctx context.Context, o op, key string, l engine.Limit) error {
 	return s.checkSignature(o, key, l, func() error {
 		head := s.newLimitedCall(ctx, l, new(payloadForm))
 		_, err := s.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &s.name, Key: &key, RequestPayer: s.payer()}, head.options)
@@ -243,7 +243,7 @@ func (s *Store) payer() types.RequestPayer {
 }
 
 // failRead is fail for a read, with what the error says about the object.
-func (s *Store) failRead(o op, key string, err error, c *awsCall) (guard.Object, error) {
+func (s *Store) failRead(o op, key string, err error, c *awsCall) (engine.Object, error) {
 	a, err := s.fail(o, key, err, c, "")
 	return deleteMarker(a.header, err)
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/aws/smithy-go"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // sdkError is the SDK's error for a response.
@@ -72,14 +72,14 @@ func TestFailureWithoutAnAnswer(t *testing.T) {
 		err  error
 		want []error
 	}{
-		{"invalid input", &awsCall{ended: running}, smithy.InvalidParamsError{}, []error{guard.ErrRejected}},
-		{"not signed", &awsCall{ended: running}, errCause, []error{guard.ErrNotSent, guard.ErrDenied}},
-		{"cancelled before it was signed", &awsCall{ended: cancelled}, errCause, []error{guard.ErrNotSent}},
+		{"invalid input", &awsCall{ended: running}, smithy.InvalidParamsError{}, []error{engine.ErrRejected}},
+		{"not signed", &awsCall{ended: running}, errCause, []error{engine.ErrNotSent, engine.ErrDenied}},
+		{"cancelled before it was signed", &awsCall{ended: cancelled}, errCause, []error{engine.ErrNotSent}},
 		{"no response", &awsCall{handed: true}, &smithyhttp.ResponseError{Err: errCause}, nil},
 	} {
 		c.f.home = "us-east-1"
 		err := awsFailure(c.f, c.err)
-		for _, sentinel := range []error{guard.ErrRejected, guard.ErrNotSent, guard.ErrDenied} {
+		for _, sentinel := range []error{engine.ErrRejected, engine.ErrNotSent, engine.ErrDenied} {
 			if errors.Is(err, sentinel) != slices.Contains(c.want, sentinel) {
 				t.Errorf("%s: want %v, got %v", c.name, c.want, err)
 			}
@@ -207,13 +207,13 @@ func TestLimitClientKeepsItsQueryOutOfErrors(t *testing.T) {
 func TestUnsignedBody(t *testing.T) {
 	for _, c := range []struct {
 		scheme, hash string
-		limit        guard.Limit
+		limit        engine.Limit
 		want         bool
 	}{
-		{"https", "abc", guard.Limit{}, false},
+		{"https", "abc", engine.Limit{}, false},
 		{"https", "abc", someLimit, true},
 		{"http", "abc", someLimit, false},
-		{"http", unsignedPayload, guard.Limit{}, true},
+		{"http", unsignedPayload, engine.Limit{}, true},
 	} {
 		if got := unsignedBody(&http.Request{URL: &url.URL{Scheme: c.scheme}, Header: http.Header{payloadHeader: {c.hash}}}, c.limit); got != c.want {
 			t.Errorf("%+v: %t", c, got)

@@ -12,12 +12,12 @@ import (
 	"github.com/aws/smithy-go/middleware"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/s3store"
 )
 
-func putWithin(ctx context.Context, s guard.Store) error {
-	_, err := s.Put(ctx, "k", guard.PutRequest{Condition: guard.IfAbsent().Within(longAgo), Body: guard.Bytes([]byte("body"))})
+func putWithin(ctx context.Context, s engine.Store) error {
+	_, err := s.Put(ctx, "k", engine.PutRequest{Condition: engine.IfAbsent().Within(longAgo), Body: engine.Bytes([]byte("body"))})
 	return err
 }
 
@@ -37,7 +37,7 @@ func lastStep(see func(*smithyhttp.Request) error) func(*middleware.Stack) error
 
 func TestStoppedByMiddlewareIsNotSent(t *testing.T) {
 	c := scriptedClient(script(stored), lastStep(func(*smithyhttp.Request) error { return errors.New("over the quota") }))
-	if err := create(t.Context(), s3store.New(c, "bucket", nil)); !errors.Is(err, guard.ErrNotSent) {
+	if err := create(t.Context(), s3store.New(c, "bucket", nil)); !errors.Is(err, engine.ErrNotSent) {
 		t.Error(err)
 	}
 }
@@ -64,16 +64,16 @@ func TestMinIOWithoutTheTransport(t *testing.T) {
 			want        error
 			says        string
 		}{
-			{"a limit", "", stored, guard.ErrUnsupported, "can't be signed with an expiry time"},
-			{"denied", "", denial, guard.ErrUnsupported, "can't be signed with an expiry time"},
-			{"no answer", "", reply{err: errors.New("no route")}, guard.ErrNotSent, "no route"},
-			{"an owner", "111122223333", stored, guard.ErrUnsupported, "can't carry the expected owner"},
+			{"a limit", "", stored, engine.ErrUnsupported, "can't be signed with an expiry time"},
+			{"denied", "", denial, engine.ErrUnsupported, "can't be signed with an expiry time"},
+			{"no answer", "", reply{err: errors.New("no route")}, engine.ErrNotSent, "no route"},
+			{"an owner", "111122223333", stored, engine.ErrUnsupported, "can't carry the expected owner"},
 		} {
 			store := script(c.reply)
 			s := client{url: secureURL, transport: store, bare: true, opts: &s3store.Options{ExpectedBucketOwner: c.owner}}.minio(t)
 			var err error
 			if c.owner == "" {
-				_, err = s.(guard.LimitedDeleter).DeleteWithin(t.Context(), "k", guard.DeleteRequest{Limit: longAgo})
+				_, err = s.(engine.LimitedDeleter).DeleteWithin(t.Context(), "k", engine.DeleteRequest{Limit: longAgo})
 			} else {
 				err = s.Delete(t.Context(), "k")
 			}
@@ -94,14 +94,14 @@ func TestHeadAsksWithAGet(t *testing.T) {
 			get  reply
 			want error
 		}{
-			{"it has a cause", reply{status: 400, code: "ExpiredToken", header: undated}, guard.ErrNotSent},
-			{"it succeeds", stored, guard.ErrDenied},
-			{"it has no answer", reply{err: errors.New("reset")}, guard.ErrDenied},
+			{"it has a cause", reply{status: 400, code: "ExpiredToken", header: undated}, engine.ErrNotSent},
+			{"it succeeds", stored, engine.ErrDenied},
+			{"it has no answer", reply{err: errors.New("reset")}, engine.ErrDenied},
 		} {
 			for _, sdk := range sdks {
 				store := script(reply{status: 403, header: undated}, c.get)
 				s := sdk.open(client{url: secureURL, transport: store, opts: &s3store.Options{RequestPayer: true}}, t)
-				_, err := s.Head(t.Context(), "k", guard.HeadOptions{VersionID: "v1"})
+				_, err := s.Head(t.Context(), "k", engine.HeadOptions{VersionID: "v1"})
 				if only(t, sdk.name+": "+c.name, err, c.want); store.methods() != "HEAD GET" || store.open > 0 {
 					t.Fatalf("%s: %s: sent %s, and left %d bodies open", sdk.name, c.name, store.methods(), store.open)
 				}
@@ -122,7 +122,7 @@ func TestHeadNeedsNoGet(t *testing.T) {
 	} {
 		for _, sdk := range sdks {
 			store := script(reply{status: 403, header: header})
-			_, err := sdk.open(client{url: secureURL, transport: store}, t).Head(t.Context(), "k", guard.HeadOptions{})
+			_, err := sdk.open(client{url: secureURL, transport: store}, t).Head(t.Context(), "k", engine.HeadOptions{})
 			if contains(t, err, says); store.methods() != "HEAD" {
 				t.Errorf("%s: %s: sent %s", sdk.name, says, store.methods())
 			}
@@ -156,7 +156,7 @@ func TestLookupFailsTwice(t *testing.T) {
 		for _, sdk := range sdks {
 			s := sdk.open(client{url: secureURL, transport: script(reply{err: &net.OpError{Op: "dial", Err: &net.DNSError{IsNotFound: true}}})}, t)
 			for _, final := range []bool{false, true} {
-				if err := create(t.Context(), s); !errors.Is(err, guard.ErrNotSent) || errors.Is(err, guard.ErrUnreachable) != final {
+				if err := create(t.Context(), s); !errors.Is(err, engine.ErrNotSent) || errors.Is(err, engine.ErrUnreachable) != final {
 					t.Errorf("%s: final %t: %v", sdk.name, final, err)
 				}
 			}

@@ -7,22 +7,22 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/sdkcall"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
-// CompleteUpload turns the upload into the object, as specified by [guard.Store]. A store
+// CompleteUpload turns the upload into the object, as specified by [engine.Store]. A store
 // may return 200 before the outcome is known, and put an error into the body. If its code rejects
 // the condition, the parts or the upload id, it counts as that rejection. Any other such
 // response, or a truncated one, leaves the outcome unknown.
-func (s *Store) CompleteUpload(ctx context.Context, up guard.Upload, req guard.CompleteRequest) (guard.PutResult, error) {
+func (s *Store) CompleteUpload(ctx context.Context, up engine.Upload, req engine.CompleteRequest) (engine.PutResult, error) {
 	return s.sendComplete(ctx, up, req, s.completeUpload)
 }
 
-func (s *Store) completeUpload(ctx context.Context, up guard.Upload, req guard.CompleteRequest, form *payloadForm) (guard.PutResult, error) {
+func (s *Store) completeUpload(ctx context.Context, up engine.Upload, req engine.CompleteRequest, form *payloadForm) (engine.PutResult, error) {
 	if err := s.checkComplete(ctx, up, req); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	req.Checksum = wholeChecksum(up, req)
 	parts := make([]types.CompletedPart, len(req.Parts))
@@ -62,7 +62,7 @@ func (s *Store) completeUpload(ctx context.Context, up guard.Upload, req guard.C
 		in.IfMatch = aws.String(req.Condition.ETag())
 	}
 	if err := s.checkLimits(ctx, opComplete, up.Key, req.Condition.Limit()); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	c := s.newLimitedCall(ctx, req.Condition.Limit(), form)
 	out, err := s.client.CompleteMultipartUpload(ctx, in, c.options, s3.WithAPIOptions(sdkerr.RestoreCompletionStatus), sdkcall.Protect)
@@ -71,9 +71,9 @@ func (s *Store) completeUpload(ctx context.Context, up guard.Upload, req guard.C
 	}
 	if err != nil {
 		_, err = s.failLimited(ctx, opComplete, up.Key, err, c, completeFeatures(req))
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
-	return guard.PutResult{
+	return engine.PutResult{
 		ETag: *out.ETag, VersionID: aws.ToString(out.VersionId), Date: answerDate(out.ResultMetadata), SSE: string(out.ServerSideEncryption),
 	}, nil
 }

@@ -18,7 +18,7 @@ import (
 	smithyendpoints "github.com/aws/smithy-go/endpoints"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -63,8 +63,8 @@ func TestEndpointIsTheSDKs(t *testing.T) {
 		})
 		s := s3store.New(c, bucket, nil)
 		got := requests(func(key string) {
-			_, _ = s.Head(t.Context(), key, guard.HeadOptions{})
-			_, _ = s.Put(t.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("x"))})
+			_, _ = s.Head(t.Context(), key, engine.HeadOptions{})
+			_, _ = s.Put(t.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("x"))})
 		})
 		if len(want) != 8 || !slices.Equal(got, want) {
 			t.Errorf("%s:\n got %q\nwant %q", bucket, got, want)
@@ -81,8 +81,8 @@ func TestQuotedQuery(t *testing.T) {
 		fmt.Fprintf(w, "<Error><Code>InvalidURI</Code><Message>%s</Message></Error>", html.EscapeString(r.RequestURI))
 	}))
 	defer srv.Close()
-	_, err := client{url: srv.URL}.aws(t).Put(t.Context(), "k", guard.PutRequest{
-		Condition: guard.IfMatch(`"e"`).Within(guard.Limit{From: time.Unix(1_800_000_000, 0), For: time.Minute}),
+	_, err := client{url: srv.URL}.aws(t).Put(t.Context(), "k", engine.PutRequest{
+		Condition: engine.IfMatch(`"e"`).Within(engine.Limit{From: time.Unix(1_800_000_000, 0), For: time.Minute}),
 	})
 	if text := fmt.Sprint(err); !strings.Contains(text, "X-Amz-Signature=xxxxx") || strings.Contains(text, fmt.Sprint(signature.Load())) {
 		t.Error(text)

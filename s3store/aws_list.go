@@ -17,12 +17,12 @@ import (
 	"github.com/aws/smithy-go/middleware"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/firstpage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/miniolist"
 )
 
-// List yields what the store lists, as specified by [guard.Store]. A bucket that never
+// List yields what the store lists, as specified by [engine.Store]. A bucket that never
 // kept versions lists each object as its only version, with the id "null". The versions and
 // delete markers of a key keep the store's order. If the store lists the two kinds separately,
 // they are merged by time. An S3 directory bucket's listing is sorted in memory. Any other
@@ -30,15 +30,15 @@ import (
 //
 // Metadata is a MinIO extension, for objects and versions. Other stores leave it nil, and
 // so does MinIO if the caller may not read it.
-func (s *Store) List(ctx context.Context, opts guard.ListOptions) iter.Seq2[guard.Listed, error] {
+func (s *Store) List(ctx context.Context, opts engine.ListOptions) iter.Seq2[engine.Listed, error] {
 	return s.ordered(ctx, opts, s.list)
 }
 
-func (s *Store) list(ctx context.Context, opts guard.ListOptions) iter.Seq2[guard.Listed, error] {
-	return func(yield func(guard.Listed, error) bool) {
+func (s *Store) list(ctx context.Context, opts engine.ListOptions) iter.Seq2[engine.Listed, error] {
+	return func(yield func(engine.Listed, error) bool) {
 		o := listing(opts)
 		if err := s.checkList(ctx, opts); err != nil {
-			yield(guard.Listed{}, err)
+			yield(engine.Listed{}, err)
 			return
 		}
 		opts, ok := startInPrefix(opts)
@@ -54,7 +54,7 @@ func (s *Store) list(ctx context.Context, opts guard.ListOptions) iter.Seq2[guar
 		for more := true; more; {
 			page, truncated, err := s.page(ctx, o, opts.Prefix, &metadata, next)
 			if err != nil {
-				yield(guard.Listed{}, err)
+				yield(engine.Listed{}, err)
 				return
 			}
 			for _, l := range page {
@@ -66,7 +66,7 @@ func (s *Store) list(ctx context.Context, opts guard.ListOptions) iter.Seq2[guar
 					err = s.outOfOrder(o, opts.Prefix, l.Key, last)
 				}
 				if err != nil {
-					yield(guard.Listed{}, err)
+					yield(engine.Listed{}, err)
 					return
 				}
 				if !yield(l, nil) {
@@ -81,7 +81,7 @@ func (s *Store) list(ctx context.Context, opts guard.ListOptions) iter.Seq2[guar
 
 // startInPrefix drops a StartAfter that is outside the prefix, since MinIO rejects it. It
 // returns false if nothing is left to list.
-func startInPrefix(opts guard.ListOptions) (guard.ListOptions, bool) {
+func startInPrefix(opts engine.ListOptions) (engine.ListOptions, bool) {
 	if strings.HasPrefix(opts.StartAfter, opts.Prefix) {
 		return opts, true
 	}
@@ -92,12 +92,12 @@ func startInPrefix(opts guard.ListOptions) (guard.ListOptions, bool) {
 
 // A pager fetches the next page and reports whether there are more. It does not advance
 // on an error.
-type pager func(ctx context.Context, options ...func(*s3.Options)) (page []guard.Listed, more bool, err error)
+type pager func(ctx context.Context, options ...func(*s3.Options)) (page []engine.Listed, more bool, err error)
 
 // page fetches a page. Metadata is optional: a page that is unreadable because of it is
 // fetched again without metadata, and a store that rejects the request for metadata is
 // not asked again.
-func (s *Store) page(ctx context.Context, o op, prefix string, metadata *bool, next pager) ([]guard.Listed, bool, error) {
+func (s *Store) page(ctx context.Context, o op, prefix string, metadata *bool, next pager) ([]engine.Listed, bool, error) {
 	c := s.newCall(ctx)
 	tap := &pageTap{metadata: *metadata, known: map[versionName]map[string]string{}}
 	page, more, err := next(ctx, c.options, tap.options)
@@ -106,7 +106,7 @@ func (s *Store) page(ctx context.Context, o op, prefix string, metadata *bool, n
 		return page, more, nil
 	}
 	_, err = s.fail(o, prefix, err, c, "")
-	refused := errors.Is(err, guard.ErrRejected) || errors.Is(err, guard.ErrUnsupported)
+	refused := errors.Is(err, engine.ErrRejected) || errors.Is(err, engine.ErrUnsupported)
 	if !tap.metadata || (!tap.broken && !refused) {
 		return nil, false, err
 	}
@@ -122,7 +122,7 @@ var errNoListing = errors.New("the response is not a listing of a bucket: is the
 var errNoMarker = errors.New("the store says that there are more entries, but not where they start")
 
 // objectPages asks for full pages, except that [firstpage.Limit] applies to the first.
-func (s *Store) objectPages(ctx context.Context, opts guard.ListOptions) pager {
+func (s *Store) objectPages(ctx context.Context, opts engine.ListOptions) pager {
 	firstLimit := firstpage.Limit(ctx)
 	l := miniolist.Listing{Prefix: opts.Prefix, PageSize: listPage}
 	if firstLimit != nil {
@@ -134,7 +134,7 @@ func (s *Store) objectPages(ctx context.Context, opts guard.ListOptions) pager {
 		Bucket: &s.name, Prefix: optional(opts.Prefix), StartAfter: optional(at.String()), MaxKeys: firstLimit,
 		Delimiter: optional(opts.Delimiter), EncodingType: types.EncodingTypeUrl, RequestPayer: s.payer(),
 	}
-	return func(ctx context.Context, options ...func(*s3.Options)) ([]guard.Listed, bool, error) {
+	return func(ctx context.Context, options ...func(*s3.Options)) ([]engine.Listed, bool, error) {
 		out, err := s.client.ListObjectsV2(ctx, in, options...)
 		if err != nil {
 			return nil, false, err
@@ -161,29 +161,29 @@ func (s *Store) objectPages(ctx context.Context, opts guard.ListOptions) pager {
 	}
 }
 
-func objectsOf(out *s3.ListObjectsV2Output) []guard.Listed {
-	objects := make([]guard.Listed, len(out.Contents))
+func objectsOf(out *s3.ListObjectsV2Output) []engine.Listed {
+	objects := make([]engine.Listed, len(out.Contents))
 	for i, c := range out.Contents {
-		objects[i] = guard.Listed{
+		objects[i] = engine.Listed{
 			Key:          decodeKey(out.EncodingType, c.Key),
-			Version:      guard.Version{ETag: aws.ToString(c.ETag), Size: size(c.Size), LastModified: aws.ToTime(c.LastModified)},
+			Version:      engine.Version{ETag: aws.ToString(c.ETag), Size: size(c.Size), LastModified: aws.ToTime(c.LastModified)},
 			StorageClass: string(c.StorageClass),
 		}
 	}
-	prefixes := make([]guard.Listed, len(out.CommonPrefixes))
+	prefixes := make([]engine.Listed, len(out.CommonPrefixes))
 	for i, p := range out.CommonPrefixes {
-		prefixes[i] = guard.Listed{Key: decodeKey(out.EncodingType, p.Prefix), Prefix: true}
+		prefixes[i] = engine.Listed{Key: decodeKey(out.EncodingType, p.Prefix), Prefix: true}
 	}
-	return merge(inKeyOrder(objects), inKeyOrder(prefixes), func(o, p guard.Listed) bool { return o.Key < p.Key })
+	return merge(inKeyOrder(objects), inKeyOrder(prefixes), func(o, p engine.Listed) bool { return o.Key < p.Key })
 }
 
-func (s *Store) versionPages(ctx context.Context, opts guard.ListOptions) pager {
+func (s *Store) versionPages(ctx context.Context, opts engine.ListOptions) pager {
 	l := miniolist.Listing{Prefix: opts.Prefix, PageSize: listPage}
 	in := &s3.ListObjectVersionsInput{
 		Bucket: &s.name, Prefix: optional(opts.Prefix), KeyMarker: optional(l.Start(ctx, opts.StartAfter).String()),
 		EncodingType: types.EncodingTypeUrl, RequestPayer: s.payer(),
 	}
-	return func(ctx context.Context, options ...func(*s3.Options)) ([]guard.Listed, bool, error) {
+	return func(ctx context.Context, options ...func(*s3.Options)) ([]engine.Listed, bool, error) {
 		out, err := s.client.ListObjectVersions(ctx, in, options...)
 		if err != nil {
 			return nil, false, err
@@ -206,23 +206,23 @@ func (s *Store) versionPages(ctx context.Context, opts guard.ListOptions) pager 
 	}
 }
 
-func versionsOf(out *s3.ListObjectVersionsOutput) []guard.Listed {
-	versions := make([]guard.Listed, len(out.Versions))
+func versionsOf(out *s3.ListObjectVersionsOutput) []engine.Listed {
+	versions := make([]engine.Listed, len(out.Versions))
 	for i, v := range out.Versions {
-		versions[i] = guard.Listed{
+		versions[i] = engine.Listed{
 			Key: decodeKey(out.EncodingType, v.Key),
-			Version: guard.Version{
+			Version: engine.Version{
 				ID: aws.ToString(v.VersionId), ETag: aws.ToString(v.ETag), Latest: aws.ToBool(v.IsLatest),
 				Size: size(v.Size), LastModified: aws.ToTime(v.LastModified),
 			},
 			StorageClass: string(v.StorageClass),
 		}
 	}
-	markers := make([]guard.Listed, len(out.DeleteMarkers))
+	markers := make([]engine.Listed, len(out.DeleteMarkers))
 	for i, d := range out.DeleteMarkers {
-		markers[i] = guard.Listed{
+		markers[i] = engine.Listed{
 			Key: decodeKey(out.EncodingType, d.Key),
-			Version: guard.Version{
+			Version: engine.Version{
 				ID: aws.ToString(d.VersionId), DeleteMarker: true, Latest: aws.ToBool(d.IsLatest),
 				LastModified: aws.ToTime(d.LastModified),
 			},
@@ -233,8 +233,8 @@ func versionsOf(out *s3.ListObjectVersionsOutput) []guard.Listed {
 }
 
 // merge merges the two sorted halves of a page.
-func merge(as, bs []guard.Listed, first func(a, b guard.Listed) bool) []guard.Listed {
-	all := make([]guard.Listed, 0, len(as)+len(bs))
+func merge(as, bs []engine.Listed, first func(a, b engine.Listed) bool) []engine.Listed {
+	all := make([]engine.Listed, 0, len(as)+len(bs))
 	for len(as) > 0 && len(bs) > 0 {
 		if first(as[0], bs[0]) {
 			all = append(all, as[0])
@@ -386,7 +386,7 @@ func (t *pageTap) read(page []byte) {
 }
 
 // fill adds the metadata in the response to the entries of a page.
-func (t *pageTap) fill(page []guard.Listed) {
+func (t *pageTap) fill(page []engine.Listed) {
 	for i, l := range page {
 		if t.metadata && !l.Prefix && !l.DeleteMarker {
 			page[i].Metadata = t.known[versionName{l.Key, l.ID}]

@@ -5,7 +5,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A versionOrder is the order of the versions and delete markers in a page. The SDK returns them in two
@@ -47,7 +47,7 @@ func readVersionOrder(page []byte) versionOrder {
 
 // versionFirst reports whether a version comes before a delete marker. Stores such as moto list the two
 // kinds separately, so different times take precedence unless the page interleaves the key's entries.
-func (o versionOrder) versionFirst(version, marker guard.Listed) bool {
+func (o versionOrder) versionFirst(version, marker engine.Listed) bool {
 	switch {
 	case version.Key != marker.Key:
 		return version.Key < marker.Key

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // Each id has the kind of its entry, its true place, and the second that is listed for it.
@@ -32,7 +32,7 @@ func TestOrderOfVersionsAndMarkers(t *testing.T) {
 				fmt.Fprint(w, "</ListVersionsResult>")
 			})
 			for _, metadata := range []bool{false, true} {
-				listed, err := names(t, client{url: r.URL}.aws(t), guard.ListOptions{Versions: true, Metadata: metadata})
+				listed, err := names(t, client{url: r.URL}.aws(t), engine.ListOptions{Versions: true, Metadata: metadata})
 				got := strings.NewReplacer("a b@", "", "c@", "").Replace(strings.Join(listed, " "))
 				if err != nil || got != c.want+" "+c.want {
 					t.Errorf("%q, %v; want %s for each key", listed, err, c.want)

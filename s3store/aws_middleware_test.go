@@ -15,7 +15,7 @@ import (
 	"github.com/aws/smithy-go/middleware"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -86,8 +86,8 @@ func everyWrite(t *testing.T, s *s3store.Store, check func(name string, want map
 		}
 		check(name, want)
 	}
-	metadata := map[string]string{guard.RecordKey: "record", guard.RecentKey: "ledger", "fence-position": "7", "theirs": "x"}
-	h := guard.Headers{Metadata: metadata}
+	metadata := map[string]string{engine.RecordKey: "record", engine.RecentKey: "ledger", "fence-position": "7", "theirs": "x"}
+	h := engine.Headers{Metadata: metadata}
 	ours := func(more ...string) map[string]string {
 		want := map[string]string{"X-Amz-Meta-Fence-Token": "record", "X-Amz-Meta-Fence-Recent": "ledger", "X-Amz-Meta-Fence-Position": "7"}
 		for pair := range slices.Chunk(more, 2) {
@@ -95,27 +95,27 @@ func everyWrite(t *testing.T, s *s3store.Store, check func(name string, want map
 		}
 		return want
 	}
-	for name, l := range map[string]guard.Limit{"": {}, "limited ": longAgo} {
-		_, err := s.Put(ctx, "k", guard.PutRequest{Condition: guard.IfAbsent().Within(l), Headers: h})
+	for name, l := range map[string]engine.Limit{"": {}, "limited ": longAgo} {
+		_, err := s.Put(ctx, "k", engine.PutRequest{Condition: engine.IfAbsent().Within(l), Headers: h})
 		done(name+"create", err, ours("If-None-Match", "*"))
-		_, err = s.Put(ctx, "k", guard.PutRequest{Condition: guard.IfMatch(`"e1"`).Within(l), Headers: h})
+		_, err = s.Put(ctx, "k", engine.PutRequest{Condition: engine.IfMatch(`"e1"`).Within(l), Headers: h})
 		done(name+"replace", err, ours("If-Match", `"e1"`))
-		for header, c := range map[[2]string]guard.Condition{{"If-None-Match", "*"}: guard.IfAbsent(), {"If-Match", `"e1"`}: guard.IfMatch(`"e1"`)} {
-			_, err = s.CompleteUpload(ctx, upload, guard.CompleteRequest{Condition: c.Within(l), Parts: []guard.Part{{Number: 1, ETag: `"p"`}}})
+		for header, c := range map[[2]string]engine.Condition{{"If-None-Match", "*"}: engine.IfAbsent(), {"If-Match", `"e1"`}: engine.IfMatch(`"e1"`)} {
+			_, err = s.CompleteUpload(ctx, upload, engine.CompleteRequest{Condition: c.Within(l), Parts: []engine.Part{{Number: 1, ETag: `"p"`}}})
 			done(name+"completion", err, map[string]string{header[0]: header[1]})
 		}
 	}
-	_, err := s.Put(ctx, ".s3fence/counter", guard.PutRequest{Condition: guard.IfMatch(`"e1"`)})
+	_, err := s.Put(ctx, ".s3fence/counter", engine.PutRequest{Condition: engine.IfMatch(`"e1"`)})
 	done("counter", err, map[string]string{"If-Match": `"e1"`})
-	_, err = s.Put(ctx, "root/.s3fence/marker", guard.PutRequest{Condition: guard.IfAbsent(), Headers: guard.Headers{Metadata: map[string]string{"tested": "no"}}})
+	_, err = s.Put(ctx, "root/.s3fence/marker", engine.PutRequest{Condition: engine.IfAbsent(), Headers: engine.Headers{Metadata: map[string]string{"tested": "no"}}})
 	done("marker", err, map[string]string{"X-Amz-Meta-Tested": "no"})
-	_, err = s.CreateUpload(ctx, "k", guard.UploadRequest{Headers: h})
+	_, err = s.CreateUpload(ctx, "k", engine.UploadRequest{Headers: h})
 	done("upload", err, ours())
-	_, err = s.CopyPart(ctx, upload, 1, guard.CopySource{Key: "from", ETag: `"e1"`})
+	_, err = s.CopyPart(ctx, upload, 1, engine.CopySource{Key: "from", ETag: `"e1"`})
 	done("copy", err, map[string]string{"X-Amz-Copy-Source-If-Match": `"e1"`})
-	_, err = s.DeleteWithin(ctx, "k", guard.DeleteRequest{Limit: longAgo, ETag: `"e1"`})
+	_, err = s.DeleteWithin(ctx, "k", engine.DeleteRequest{Limit: longAgo, ETag: `"e1"`})
 	done("delete", err, map[string]string{"If-Match": `"e1"`})
-	if len(metadata) != 4 || metadata[guard.RecordKey] != "record" {
+	if len(metadata) != 4 || metadata[engine.RecordKey] != "record" {
 		t.Errorf("the caller's metadata became %v", metadata)
 	}
 }
@@ -160,13 +160,13 @@ func TestMiddlewareCannotRemoveTheGuard(t *testing.T) {
 }
 
 func TestMiddlewareCannotChangeTheGuard(t *testing.T) {
-	h := guard.Headers{Metadata: map[string]string{guard.RecordKey: "record"}}
+	h := engine.Headers{Metadata: map[string]string{engine.RecordKey: "record"}}
 	other := func(f reflect.Value) { f.Set(reflect.ValueOf(new(`"other"`))) }
 	put := func(s *s3store.Store) error {
-		_, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfMatch(`"e1"`).Within(longAgo), Headers: h})
+		_, err := s.Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfMatch(`"e1"`).Within(longAgo), Headers: h})
 		return err
 	}
-	encode := onInput("Metadata", func(f reflect.Value) { f.Interface().(map[string]string)[guard.RecordKey] = "cmVjb3Jk" })
+	encode := onInput("Metadata", func(f reflect.Value) { f.Interface().(map[string]string)[engine.RecordKey] = "cmVjb3Jk" })
 	for name, c := range map[string]struct {
 		own   func(*middleware.Stack) error
 		write func(*s3store.Store) error
@@ -176,22 +176,22 @@ func TestMiddlewareCannotChangeTheGuard(t *testing.T) {
 		"any ETag":             {smithyhttp.SetHeaderValue("If-Match", "*"), put},
 		"an ETag, once signed": {onHeader(true, func(h http.Header) { h.Set("If-Match", `"other"`) }), put},
 		"an upload's record": {encode, func(s *s3store.Store) error {
-			_, err := s.CreateUpload(t.Context(), "k", guard.UploadRequest{Headers: h})
+			_, err := s.CreateUpload(t.Context(), "k", engine.UploadRequest{Headers: h})
 			return err
 		}},
 		"a completion's ETag": {onInput("IfMatch", other), func(s *s3store.Store) error { return complete(t.Context(), s) }},
 		"a source's ETag": {onInput("CopySourceIfMatch", other), func(s *s3store.Store) error {
-			_, err := s.CopyPart(t.Context(), upload, 1, guard.CopySource{Key: "from", ETag: `"e1"`})
+			_, err := s.CopyPart(t.Context(), upload, 1, engine.CopySource{Key: "from", ETag: `"e1"`})
 			return err
 		}},
 		"a delete's ETag": {onInput("IfMatch", other), func(s *s3store.Store) error {
-			_, err := s.DeleteWithin(t.Context(), "k", guard.DeleteRequest{Limit: longAgo, ETag: `"e1"`})
+			_, err := s.DeleteWithin(t.Context(), "k", engine.DeleteRequest{Limit: longAgo, ETag: `"e1"`})
 			return err
 		}},
 	} {
 		store := script(stored)
 		err := c.write(s3store.New(scriptedClient(store, c.own), "bucket", nil))
-		only(t, name, err, guard.ErrRejected)
+		only(t, name, err, engine.ErrRejected)
 		if contains(t, err, "middleware has changed"); len(store.requests) > 0 {
 			t.Errorf("%s: sent %s", name, store.methods())
 		}
@@ -203,8 +203,8 @@ func TestOtherChangesOfAWriteAreKept(t *testing.T) {
 		onInput("Metadata", func(f reflect.Value) { f.Set(reflect.ValueOf(map[string]string{"team": "a"})) }),
 		onInput("IfMatch", func(f reflect.Value) { f.Set(reflect.ValueOf(new("e1"))) }), // as old versions of Ceph need it
 	)
-	_, err := s3store.New(c, "bucket", nil).Put(t.Context(), "k", guard.PutRequest{
-		Condition: guard.IfMatch(`"e1"`), Headers: guard.Headers{Metadata: map[string]string{guard.RecordKey: "record", "private": "x"}},
+	_, err := s3store.New(c, "bucket", nil).Put(t.Context(), "k", engine.PutRequest{
+		Condition: engine.IfMatch(`"e1"`), Headers: engine.Headers{Metadata: map[string]string{engine.RecordKey: "record", "private": "x"}},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -220,8 +220,8 @@ func TestOtherChangesOfAWriteAreKept(t *testing.T) {
 func TestMiddlewareAndASecondAttempt(t *testing.T) {
 	store := script(reply{status: 400, code: "InvalidRequest", message: "Content-MD5 is required"}, stored)
 	c := scriptedClient(store, onInput("Metadata", reflect.Value.Clear))
-	_, err := s3store.New(c, "bucket", nil).Put(t.Context(), "k", guard.PutRequest{
-		Condition: guard.IfAbsent(), Headers: guard.Headers{Metadata: map[string]string{guard.RecordKey: "record"}},
+	_, err := s3store.New(c, "bucket", nil).Put(t.Context(), "k", engine.PutRequest{
+		Condition: engine.IfAbsent(), Headers: engine.Headers{Metadata: map[string]string{engine.RecordKey: "record"}},
 	})
 	if err != nil || store.methods() != "PUT PUT" || store.requests[1].Header.Get("X-Amz-Meta-Fence-Token") != "record" {
 		t.Errorf("%v after %q", err, store.methods())
@@ -264,9 +264,9 @@ func TestMiddlewareAroundAChange(t *testing.T) {
 		methods string
 		want    error
 	}{
-		"refuses":     {0, errors.New("over the quota"), "", guard.ErrNotSent},
-		"repeats":     {2, nil, "PUT", guard.ErrDenied},
-		"fails later": {1, errors.New("no audit log"), "PUT", guard.ErrDenied},
+		"refuses":     {0, errors.New("over the quota"), "", engine.ErrNotSent},
+		"repeats":     {2, nil, "PUT", engine.ErrDenied},
+		"fails later": {1, errors.New("no audit log"), "PUT", engine.ErrDenied},
 	} {
 		store := script(denial)
 		client := scriptedClient(store, func(stack *middleware.Stack) error {

@@ -17,28 +17,28 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/internal/store/sdkcall"
 )
 
 var errNoUploadID = errors.New("the store responded without an upload id")
 
-// CreateUpload begins a multipart upload, as specified by [guard.Store]. It refuses
+// CreateUpload begins a multipart upload, as specified by [engine.Store]. It refuses
 // what Put refuses, before it sends anything. With a Checksum, the object gets a
 // full-object checksum with that algorithm, unless the client's
 // RequestChecksumCalculation is "when required". Without one, requests carry no
 // checksum, whatever the client's configuration, since either all requests of an upload
 // must have one or none may.
-func (s *Store) CreateUpload(ctx context.Context, key string, req guard.UploadRequest) (guard.Upload, error) {
+func (s *Store) CreateUpload(ctx context.Context, key string, req engine.UploadRequest) (engine.Upload, error) {
 	s.opts.fill(&req.Headers, &req.SSE, &req.SSEKMSKeyID)
-	return retryOnQuirk(s.bucket, func() (guard.Upload, error) { return s.createUpload(ctx, key, req) })
+	return retryOnQuirk(s.bucket, func() (engine.Upload, error) { return s.createUpload(ctx, key, req) })
 }
 
-func (s *Store) createUpload(ctx context.Context, key string, req guard.UploadRequest) (guard.Upload, error) {
+func (s *Store) createUpload(ctx context.Context, key string, req engine.UploadRequest) (engine.Upload, error) {
 	if err := s.checkUpload(ctx, key, req); err != nil {
-		return guard.Upload{}, err
+		return engine.Upload{}, err
 	}
 	req.Checksum = s.algorithm(req.Checksum, uploadsNeedCRC64)
 	h := req.Headers
@@ -76,9 +76,9 @@ func (s *Store) createUpload(ctx context.Context, key string, req guard.UploadRe
 	}
 	if err != nil {
 		_, err = s.fail(opCreate, key, err, c, uploadFeatures(req))
-		return guard.Upload{}, err
+		return engine.Upload{}, err
 	}
-	return guard.Upload{
+	return engine.Upload{
 		Key: key, ID: *out.UploadId, Checksum: req.Checksum,
 		// Stores that do not know the checksum type still accept the algorithm.
 		Composite: req.Checksum != "" && out.ChecksumType != types.ChecksumTypeFullObject,
@@ -90,18 +90,18 @@ func noDefaultChecksum(o *s3.Options) {
 	o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
 }
 
-// UploadPart sends one part, as specified by [guard.Store].
-func (s *Store) UploadPart(ctx context.Context, up guard.Upload, number int, body guard.Body) (guard.Part, error) {
-	return retryOnQuirk(s.bucket, func() (guard.Part, error) { return s.uploadPart(ctx, up, number, body) })
+// UploadPart sends one part, as specified by [engine.Store].
+func (s *Store) UploadPart(ctx context.Context, up engine.Upload, number int, body engine.Body) (engine.Part, error) {
+	return retryOnQuirk(s.bucket, func() (engine.Part, error) { return s.uploadPart(ctx, up, number, body) })
 }
 
-func (s *Store) uploadPart(ctx context.Context, up guard.Upload, number int, body guard.Body) (guard.Part, error) {
+func (s *Store) uploadPart(ctx context.Context, up engine.Upload, number int, body engine.Body) (engine.Part, error) {
 	if err := s.checkPart(ctx, opPart, up, number); err != nil {
-		return guard.Part{}, err
+		return engine.Part{}, err
 	}
 	digest, err := s.contentMD5(ctx, opPart, up.Key, body)
 	if err != nil {
-		return guard.Part{}, err
+		return engine.Part{}, err
 	}
 	in := &s3.UploadPartInput{
 		Bucket: &s.name, Key: &up.Key, UploadId: &up.ID, PartNumber: aws.Int32(int32(number)),
@@ -112,41 +112,41 @@ func (s *Store) uploadPart(ctx context.Context, up guard.Upload, number int, bod
 	sum := &summed{body: body, algorithm: &in.ChecksumAlgorithm}
 	out, err := s.client.UploadPart(ctx, in, c.options, sum.first)
 	if sum.err != nil {
-		return guard.Part{}, s.notSent(opPart, up.Key, sum.err)
+		return engine.Part{}, s.notSent(opPart, up.Key, sum.err)
 	}
 	if err == nil && aws.ToString(out.ETag) == "" {
 		err = errNoETag
 	}
 	if err != nil {
 		_, err = s.fail(opPart, up.Key, err, c, "multipart upload")
-		return guard.Part{}, err
+		return engine.Part{}, err
 	}
 	// Use the checksum of what was sent, whatever the store returns.
 	if sums, ok := s3.GetComputedInputChecksumsMetadata(out.ResultMetadata); ok && sum.checksum.Value == "" {
 		sum.checksum = partChecksum(up, sums.ComputedChecksums[up.Checksum])
 	}
-	return guard.Part{Number: number, ETag: *out.ETag, Size: body.Size(), Checksum: sum.checksum, SSE: string(out.ServerSideEncryption)}, nil
+	return engine.Part{Number: number, ETag: *out.ETag, Size: body.Size(), Checksum: sum.checksum, SSE: string(out.ServerSideEncryption)}, nil
 }
 
-func partChecksum(up guard.Upload, value string) guard.Checksum {
+func partChecksum(up engine.Upload, value string) engine.Checksum {
 	if up.Checksum == "" || value == "" {
-		return guard.Checksum{}
+		return engine.Checksum{}
 	}
-	return guard.Checksum{Algorithm: up.Checksum, Value: value}
+	return engine.Checksum{Algorithm: up.Checksum, Value: value}
 }
 
-// CopyPart copies a part from another object, as specified by [guard.Store]. A missing
-// source is [guard.ErrNotFound]. The part's Size is the size of the source's range, or 0
+// CopyPart copies a part from another object, as specified by [engine.Store]. A missing
+// source is [engine.ErrNotFound]. The part's Size is the size of the source's range, or 0
 // if the whole source was copied, since the response does not include it. MinIO can't
 // copy into an upload that has a Checksum.
-func (s *Store) CopyPart(ctx context.Context, up guard.Upload, number int, src guard.CopySource) (guard.Part, error) {
+func (s *Store) CopyPart(ctx context.Context, up engine.Upload, number int, src engine.CopySource) (engine.Part, error) {
 	if err := s.checkCopy(ctx, up, number, src); err != nil {
-		return guard.Part{}, err
+		return engine.Part{}, err
 	}
-	return s.sendPartCopy(ctx, s, src, func(ifMatch string) (guard.Part, string, error) { return s.copyPart(ctx, up, number, src, ifMatch) })
+	return s.sendPartCopy(ctx, s, src, func(ifMatch string) (engine.Part, string, error) { return s.copyPart(ctx, up, number, src, ifMatch) })
 }
 
-func (s *Store) copyPart(ctx context.Context, up guard.Upload, number int, src guard.CopySource, ifMatch string) (guard.Part, string, error) {
+func (s *Store) copyPart(ctx context.Context, up engine.Upload, number int, src engine.CopySource, ifMatch string) (engine.Part, string, error) {
 	in := &s3.UploadPartCopyInput{
 		Bucket: &s.name, Key: &up.Key, UploadId: &up.ID, PartNumber: aws.Int32(int32(number)),
 		CopySource: aws.String(s3text.CopySource(s.name, src.Key, src.VersionID)), CopySourceIfMatch: optional(ifMatch), RequestPayer: s.payer(),
@@ -161,24 +161,24 @@ func (s *Store) copyPart(ctx context.Context, up guard.Upload, number int, src g
 	}
 	if err != nil {
 		_, err = s.fail(opCopy, up.Key, err, c, "UploadPartCopy with x-amz-copy-source-if-match")
-		return guard.Part{}, "", err
+		return engine.Part{}, "", err
 	}
 	res := out.CopyPartResult
 	value := aws.ToString(map[string]*string{
 		"CRC32": res.ChecksumCRC32, "CRC32C": res.ChecksumCRC32C, "CRC64NVME": res.ChecksumCRC64NVME,
 	}[up.Checksum])
-	return guard.Part{Number: number, ETag: *res.ETag, Size: src.Size, Checksum: partChecksum(up, value)}, aws.ToString(out.CopySourceVersionId), nil
+	return engine.Part{Number: number, ETag: *res.ETag, Size: src.Size, Checksum: partChecksum(up, value)}, aws.ToString(out.CopySourceVersionId), nil
 }
 
-// AbortUpload discards an upload, as specified by [guard.Store].
-func (s *Store) AbortUpload(ctx context.Context, up guard.Upload) error {
+// AbortUpload discards an upload, as specified by [engine.Store].
+func (s *Store) AbortUpload(ctx context.Context, up engine.Upload) error {
 	if err := s.checkPart(ctx, opAbort, up, 1); err != nil {
 		return err
 	}
 	return s.sendAbort(ctx, up, s.abort)
 }
 
-func (s *Store) abort(ctx context.Context, up guard.Upload) error {
+func (s *Store) abort(ctx context.Context, up engine.Upload) error {
 	c := s.newCall(ctx)
 	_, err := s.client.AbortMultipartUpload(ctx, &s3.AbortMultipartUploadInput{
 		Bucket: &s.name, Key: &up.Key, UploadId: &up.ID, RequestPayer: s.payer(),
@@ -189,16 +189,16 @@ func (s *Store) abort(ctx context.Context, up guard.Upload) error {
 	return err
 }
 
-// Uploads yields what the store lists, as specified by [guard.Store], in no
+// Uploads yields what the store lists, as specified by [engine.Store], in no
 // particular order. Unless an upload's key equals the prefix, MinIO lists it only if
 // it began after the server started.
-func (s *Store) Uploads(ctx context.Context, prefix string) iter.Seq2[guard.Upload, error] {
+func (s *Store) Uploads(ctx context.Context, prefix string) iter.Seq2[engine.Upload, error] {
 	return s.uploadsUnder(ctx, prefix, s.uploads)
 }
 
 // uploads yields what the store lists under one prefix.
-func (s *Store) uploads(ctx context.Context, prefix string) iter.Seq2[guard.Upload, error] {
-	return func(yield func(guard.Upload, error) bool) {
+func (s *Store) uploads(ctx context.Context, prefix string) iter.Seq2[engine.Upload, error] {
+	return func(yield func(engine.Upload, error) bool) {
 		in := &s3.ListMultipartUploadsInput{
 			Bucket: &s.name, Prefix: optional(prefix), EncodingType: types.EncodingTypeUrl, RequestPayer: s.payer(),
 		}
@@ -218,16 +218,16 @@ func (s *Store) uploads(ctx context.Context, prefix string) iter.Seq2[guard.Uplo
 			}
 			if err != nil {
 				_, err = s.fail(opUploads, prefix, err, c, "")
-				yield(guard.Upload{}, err)
+				yield(engine.Upload{}, err)
 				return
 			}
 			for _, u := range out.Uploads {
-				up := guard.Upload{
+				up := engine.Upload{
 					Key: decodeKey(out.EncodingType, u.Key), ID: aws.ToString(u.UploadId), Initiated: aws.ToTime(u.Initiated),
 				}
 				err := s.checkContext(ctx, opUploads, prefix)
 				if err != nil {
-					up = guard.Upload{}
+					up = engine.Upload{}
 				}
 				if !yield(up, err) || err != nil {
 					return
@@ -243,23 +243,23 @@ func (s *Store) uploads(ctx context.Context, prefix string) iter.Seq2[guard.Uplo
 }
 
 // StreamPart sends one part from a reader that is read once, as specified by
-// [guard.PartStreamer]. Its payload is signed if the reader knows its hash. Otherwise
+// [engine.PartStreamer]. Its payload is signed if the reader knows its hash. Otherwise
 // it is unsigned, since signing would read the bytes twice. Over TLS the connection
 // protects them, and the MD5 is compared with the ETag if the ETag is an MD5.
 //
 // If the bucket requires Content-MD5, the store's first rejection is returned as
-// [guard.ErrConflict], so that the caller sends the part again. From then on, StreamPart
-// returns [guard.ErrUnsupported] without reading r.
-func (s *Store) StreamPart(ctx context.Context, up guard.Upload, number int, r io.Reader, size int64) (guard.Part, error) {
+// [engine.ErrConflict], so that the caller sends the part again. From then on, StreamPart
+// returns [engine.ErrUnsupported] without reading r.
+func (s *Store) StreamPart(ctx context.Context, up engine.Upload, number int, r io.Reader, size int64) (engine.Part, error) {
 	if err := s.checkPart(ctx, opPart, up, number); err != nil {
-		return guard.Part{}, err
+		return engine.Part{}, err
 	}
 	if s.has(needsMD5) {
-		return guard.Part{}, fmt.Errorf("stream a part of %s: %w: the bucket needs its MD5 first", s.URL(up.Key), guard.ErrUnsupported)
+		return engine.Part{}, fmt.Errorf("stream a part of %s: %w: the bucket needs its MD5 first", s.URL(up.Key), engine.ErrUnsupported)
 	}
 	body := &sentBody{r: io.LimitReader(r, size)}
 	hash := unsignedPayload
-	if known := guard.HashOf(r); known != nil {
+	if known := engine.HashOf(r); known != nil {
 		hash = hex.EncodeToString(known)
 	} else if !isDirectory(s.name) && !s.opts.UniqueETags { // otherwise the ETag is not an MD5
 		body.sum = md5.New()
@@ -273,19 +273,19 @@ func (s *Store) StreamPart(ctx context.Context, up guard.Upload, number int, r i
 		err = errNoETag
 	}
 	if bad := body.failed(); bad != nil {
-		return guard.Part{}, errors.Join(guard.ErrRejected, bad)
+		return engine.Part{}, errors.Join(engine.ErrRejected, bad)
 	}
 	if err != nil {
 		_, err = s.fail(opPart, up.Key, err, c, "multipart upload")
 		if errors.As(err, new(quirkError)) {
-			err = fmt.Errorf("%w: %v", guard.ErrConflict, err)
+			err = fmt.Errorf("%w: %v", engine.ErrConflict, err)
 		}
-		return guard.Part{}, err
+		return engine.Part{}, err
 	}
 	if got := strings.Trim(*out.ETag, `"`); body.sum != nil && out.SSEKMSKeyId == nil && len(got) == 2*md5.Size && got != hex.EncodeToString(body.sum.Sum(nil)) {
-		return guard.Part{}, fmt.Errorf("part %d of %s: %w: %w", number, s.URL(up.Key), guard.ErrConflict, sentinel.NotMD5Error{ETag: *out.ETag})
+		return engine.Part{}, fmt.Errorf("part %d of %s: %w: %w", number, s.URL(up.Key), engine.ErrConflict, sentinel.NotMD5Error{ETag: *out.ETag})
 	}
-	return guard.Part{Number: number, ETag: *out.ETag, Size: size, SSE: string(out.ServerSideEncryption)}, nil
+	return engine.Part{Number: number, ETag: *out.ETag, Size: size, SSE: string(out.ServerSideEncryption)}, nil
 }
 
 // A sentBody hashes the bytes that are sent and records any read error.

@@ -3,25 +3,25 @@ package s3store
 import (
 	"context"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/rules"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
-// AWSProfile returns a [guard.ProfileSource] based on AWS's documentation, so that buckets on AWS
+// AWSProfile returns an [engine.ProfileSource] based on AWS's documentation, so that buckets on AWS
 // need no store test. The profile says that conditional writes and deletes work, which kind of
 // ETag each encryption mode gives, that a request is rejected after its signature expires, and
 // that a download does not block writes. AWSProfile does not check that the store is AWS: use
 // [Store.Guard], which does.
 //
 // Directory buckets do not support time-limited requests. Their ETags are unique.
-func AWSProfile(bucket string) guard.ProfileSource {
-	return func(context.Context) (guard.Profile, error) {
+func AWSProfile(bucket string) engine.ProfileSource {
+	return func(context.Context) (engine.Profile, error) {
 		directory := isDirectory(bucket)
-		p := guard.Profile{
+		p := engine.Profile{
 			Endpoint: rules.AWSEndpoint, Bucket: bucket, Pass: true,
 			UniqueETags: directory, TimeLimited: !directory, LimitedWrites: !directory, ConditionalDelete: true, WritesPassReaders: true,
-			ETagKinds: map[string]guard.ETagKind{
-				"none": guard.ETagRepeatable, "AES256": guard.ETagRepeatable, "aws:kms": guard.ETagUnique,
+			ETagKinds: map[string]engine.ETagKind{
+				"none": engine.ETagRepeatable, "AES256": engine.ETagRepeatable, "aws:kms": engine.ETagUnique,
 			},
 		}
 		return p, nil

@@ -16,27 +16,27 @@ import (
 	"github.com/aws/smithy-go/middleware"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/sdkcall"
 )
 
-// Put writes an object, as specified by [guard.Store], in one PUT with a CRC that the
+// Put writes an object, as specified by [engine.Store], in one PUT with a CRC that the
 // store checks and keeps, unless the client's RequestChecksumCalculation is "when
 // required". Metadata needs lower-case keys; a value that no header can carry is
-// [guard.ErrRejected] and not sent. A store may return metadata outside ASCII encoded, as
+// [engine.ErrRejected] and not sent. A store may return metadata outside ASCII encoded, as
 // RFC 2047 describes. It is sent to AWS in that form, as far as 2 KB allow.
-func (s *Store) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+func (s *Store) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	s.opts.fill(&req.Headers, &req.SSE, &req.SSEKMSKeyID)
 	return s.sendPut(ctx, key, req, s.putObject)
 }
 
-func (s *Store) putObject(ctx context.Context, key string, req guard.PutRequest, form *payloadForm) (guard.PutResult, error) {
+func (s *Store) putObject(ctx context.Context, key string, req engine.PutRequest, form *payloadForm) (engine.PutResult, error) {
 	if err := s.checkPut(ctx, key, req); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	md5, err := s.contentMD5(ctx, opPut, key, req.Body)
 	if err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	h := req.Headers
 	in := &s3.PutObjectInput{
@@ -66,7 +66,7 @@ func (s *Store) putObject(ctx context.Context, key string, req guard.PutRequest,
 		in.IfMatch = aws.String(req.Condition.ETag())
 	}
 	if err := s.checkLimits(ctx, opPut, key, req.Condition.Limit()); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	c := s.newLimitedCall(ctx, req.Condition.Limit(), form)
 	sum := &summed{body: req.Body, algorithm: &in.ChecksumAlgorithm}
@@ -76,22 +76,22 @@ func (s *Store) putObject(ctx context.Context, key string, req guard.PutRequest,
 		}
 	}, sum.first, sdkcall.Protect)
 	if sum.err != nil {
-		return guard.PutResult{}, s.notSent(opPut, key, sum.err)
+		return engine.PutResult{}, s.notSent(opPut, key, sum.err)
 	}
 	if err == nil && aws.ToString(out.ETag) == "" {
 		err = errNoETag
 	}
 	if err != nil {
 		_, err = s.failLimited(ctx, opPut, key, err, c, features(req))
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
-	return guard.PutResult{
+	return engine.PutResult{
 		ETag: *out.ETag, VersionID: aws.ToString(out.VersionId), Date: answerDate(out.ResultMetadata), SSE: string(out.ServerSideEncryption),
 	}, nil
 }
 
 // inputMetadata returns the metadata for one call's input, as a map that middleware may change.
-func (s *Store) inputMetadata(ctx context.Context, h guard.Headers) map[string]string {
+func (s *Store) inputMetadata(ctx context.Context, h engine.Headers) map[string]string {
 	metadata := make(map[string]string, len(h.Metadata))
 	maps.Copy(metadata, encodedMetadata(ctx, s, h.Metadata))
 	return metadata
@@ -102,11 +102,11 @@ func (s *Store) inputMetadata(ctx context.Context, h guard.Headers) map[string]s
 // can't be signed with a time limit, and it follows the body as one chunk, which MinIO rejects
 // above 16 MiB.
 type summed struct {
-	body guard.Body
+	body engine.Body
 	// algorithm points to the input's algorithm, "" for no checksum.
 	algorithm *types.ChecksumAlgorithm
 
-	checksum guard.Checksum
+	checksum engine.Checksum
 	err      error // from reading the body
 }
 

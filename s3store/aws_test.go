@@ -11,7 +11,7 @@ import (
 
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -23,11 +23,11 @@ func TestFailedReadIsDatedOnlyIfAbsent(t *testing.T) {
 		err   error
 		date  time.Time
 	}{
-		{reply{status: 404}, guard.ErrNotFound, scriptedDate},
-		{reply{status: 404, header: marker}, guard.ErrNotFound, scriptedDate},
+		{reply{status: 404}, engine.ErrNotFound, scriptedDate},
+		{reply{status: 404, header: marker}, engine.ErrNotFound, scriptedDate},
 		{reply{status: 500, header: marker}, nil, time.Time{}},
 	} {
-		obj, err := s3store.New(scriptedClient(script(c.reply)), "bucket", nil).Head(t.Context(), "k", guard.HeadOptions{})
+		obj, err := s3store.New(scriptedClient(script(c.reply)), "bucket", nil).Head(t.Context(), "k", engine.HeadOptions{})
 		if only(t, "head", err, c.err); !obj.Date.Equal(c.date) {
 			t.Errorf("%+v: %+v", c.reply, obj)
 		}
@@ -37,8 +37,8 @@ func TestFailedReadIsDatedOnlyIfAbsent(t *testing.T) {
 func TestHeadReportsEachKindOfChecksum(t *testing.T) {
 	for _, name := range []string{"CRC32", "CRC32C", "CRC64NVME", "SHA1", "SHA256"} {
 		store := script(reply{header: map[string]string{"ETag": `"e"`, "x-amz-checksum-" + name: "c3Vt"}})
-		obj, err := s3store.New(scriptedClient(store), "bucket", nil).Head(t.Context(), "k", guard.HeadOptions{Checksum: true})
-		if err != nil || obj.Checksum != (guard.Checksum{Algorithm: name, Value: "c3Vt"}) {
+		obj, err := s3store.New(scriptedClient(store), "bucket", nil).Head(t.Context(), "k", engine.HeadOptions{Checksum: true})
+		if err != nil || obj.Checksum != (engine.Checksum{Algorithm: name, Value: "c3Vt"}) {
 			t.Errorf("%s: %+v, %v", name, obj.Checksum, err)
 		}
 	}
@@ -47,7 +47,7 @@ func TestHeadReportsEachKindOfChecksum(t *testing.T) {
 // A range is read from one version, and comes with the size of the whole object.
 func TestRangeOfOneVersion(t *testing.T) {
 	store := script(reply{status: 206, header: map[string]string{"ETag": `"e"`, "Content-Range": "bytes 2-4/9"}})
-	obj, r, err := s3store.New(scriptedClient(store), "bucket", nil).Get(t.Context(), "k", guard.ReadOptions{VersionID: "v", ETag: `"e"`, Offset: 2, Size: 3})
+	obj, r, err := s3store.New(scriptedClient(store), "bucket", nil).Get(t.Context(), "k", engine.ReadOptions{VersionID: "v", ETag: `"e"`, Offset: 2, Size: 3})
 	if err != nil || obj.Size != 9 {
 		t.Fatalf("%+v, %v", obj, err)
 	}
@@ -98,5 +98,5 @@ func TestSecondSettingIsNotSent(t *testing.T) {
 		return nil
 	})
 	_, err := s3store.New(scriptedClient(store, stop), "bucket", nil).Settings(t.Context())
-	only(t, "settings", err, guard.ErrNotSent)
+	only(t, "settings", err, engine.ErrNotSent)
 }

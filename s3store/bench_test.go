@@ -16,7 +16,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	miniocreds "github.com/minio/minio-go/v7/pkg/credentials"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -59,15 +59,15 @@ func BenchmarkSmallPut(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	id, err := guard.ParseIssuerID("8c1d0f2ab64e97d3")
+	id, err := engine.ParseIssuerID("8c1d0f2ab64e97d3")
 	if err != nil {
 		b.Fatal(err)
 	}
-	tok, err := guard.NewToken(id, "bench", 1)
+	tok, err := engine.NewToken(id, "bench", 1)
 	if err != nil {
 		b.Fatal(err)
 	}
-	record := map[string]string{guard.RecordKey: guard.Record{Issuer: id, Scope: "bench", Number: 1, Sequence: 1, State: guard.Live}.String()}
+	record := map[string]string{engine.RecordKey: engine.Record{Issuer: id, Scope: "bench", Number: 1, Sequence: 1, State: engine.Live}.String()}
 	run := func(name string, put func(key string) error) {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
@@ -85,26 +85,26 @@ func BenchmarkSmallPut(b *testing.B) {
 		})
 		return err
 	})
-	for sdk, store := range map[string]guard.Store{"aws": s3store.New(c, "bucket", nil), "minio-go": s3store.NewMinIO(m, "bucket", nil)} {
+	for sdk, store := range map[string]engine.Store{"aws": s3store.New(c, "bucket", nil), "minio-go": s3store.NewMinIO(m, "bucket", nil)} {
 		run("sdk="+sdk+"/store", func(key string) error {
-			_, err := store.Put(b.Context(), key, guard.PutRequest{
-				Condition: guard.IfAbsent(), Body: guard.Bytes(body), Headers: guard.Headers{Metadata: record},
+			_, err := store.Put(b.Context(), key, engine.PutRequest{
+				Condition: engine.IfAbsent(), Body: engine.Bytes(body), Headers: engine.Headers{Metadata: record},
 			})
 			return err
 		})
-		limit := guard.Limit{From: time.Date(2026, 12, 9, 10, 0, 0, 0, time.UTC), For: 30 * time.Second}
+		limit := engine.Limit{From: time.Date(2026, 12, 9, 10, 0, 0, 0, time.UTC), For: 30 * time.Second}
 		run("sdk="+sdk+"/limited", func(key string) error {
-			_, err := store.Put(b.Context(), key, guard.PutRequest{
-				Condition: guard.IfAbsent().Within(limit), Body: guard.Bytes(body), Headers: guard.Headers{Metadata: record},
+			_, err := store.Put(b.Context(), key, engine.PutRequest{
+				Condition: engine.IfAbsent().Within(limit), Body: engine.Bytes(body), Headers: engine.Headers{Metadata: record},
 			})
 			return err
 		})
-		s, err := vouched.Guard(store, nil).ResumeSession(b.Context(), tok, &guard.SessionOptions{NoClaim: true})
+		s, err := vouched.Guard(store, nil).ResumeSession(b.Context(), tok, &engine.SessionOptions{NoClaim: true})
 		if err != nil {
 			b.Fatal(err)
 		}
 		run("sdk="+sdk+"/session", func(key string) error {
-			_, err := s.Put(b.Context(), key, guard.Bytes(body), &guard.PutOptions{ExpectAbsent: true})
+			_, err := s.Put(b.Context(), key, engine.Bytes(body), &engine.PutOptions{ExpectAbsent: true})
 			return err
 		})
 	}

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // An errgroup cancels its context with the error of another call, which says nothing about this request.
@@ -23,13 +23,13 @@ func TestCancelledDownloadOmitsTheCause(t *testing.T) {
 			})
 			ctx, cancel := context.WithCancelCause(t.Context())
 			defer cancel(nil)
-			_, body, err := sdk.open(client{url: store.URL}, t).Get(ctx, "k", guard.ReadOptions{})
+			_, body, err := sdk.open(client{url: store.URL}, t).Get(ctx, "k", engine.ReadOptions{})
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer body.Close()
-			cancel(guard.ErrNotFound)
-			if _, err := io.ReadAll(body); !errors.Is(err, context.Canceled) || errors.Is(err, guard.ErrNotFound) {
+			cancel(engine.ErrNotFound)
+			if _, err := io.ReadAll(body); !errors.Is(err, context.Canceled) || errors.Is(err, engine.ErrNotFound) {
 				t.Error(err)
 			}
 		})

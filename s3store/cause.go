@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/storefault"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
@@ -23,7 +23,7 @@ type Cause struct {
 	// What describes what happened.
 	What string
 	// Cures are suggested fixes to the client's configuration.
-	Cures []guard.Cure
+	Cures []engine.Cure
 	// Advice is what a person can check or change outside the program, one step per entry.
 	Advice []string
 }
@@ -89,7 +89,7 @@ type known struct {
 	// is holds a sentinel error of package guard, which decides whether the request is retried.
 	is     error
 	what   string
-	cure   guard.CureKind
+	cure   engine.CureKind
 	advice []string
 }
 
@@ -103,7 +103,7 @@ const tooLarge = "RequestEntityTooLarge"
 // causes is searched from the top: the first matching row wins.
 var causes = []known{
 	{
-		codes: []string{"NoSuchBucket"}, is: guard.ErrNoBucket,
+		codes: []string{"NoSuchBucket"}, is: engine.ErrNoBucket,
 		what: "s3://{bucket} does not exist", advice: []string{"check its name and the endpoint, or create the bucket first"},
 	},
 	{
@@ -112,12 +112,12 @@ var causes = []known{
 			"IllegalLocationConstraintException", "InvalidRegion", "BadRequest", "Forbidden", "AccessDenied",
 			"301 Moved Permanently", "400 Bad Request",
 		},
-		when: answer.elsewhere, is: guard.ErrRejected,
+		when: answer.elsewhere, is: engine.ErrRejected,
 		what: "the bucket is in region {region}{signed}",
-		cure: guard.CureBucketRegion,
+		cure: engine.CureBucketRegion,
 	},
 	{
-		codes: []string{"BadRequest"}, when: func(a answer) bool { return a.wantsTLS }, is: guard.ErrRejected,
+		codes: []string{"BadRequest"}, when: func(a answer) bool { return a.wantsTLS }, is: engine.ErrRejected,
 		what:   "the response to plain HTTP is not an S3 response; the port may expect TLS",
 		advice: []string{"start the endpoint with https://, or check its port"},
 	},
@@ -126,29 +126,29 @@ var causes = []known{
 		// The request was rejected before it was processed. The next request is signed
 		// with the provider's current credentials: renewing them while parts are in
 		// flight must not fail an upload.
-		is:   guard.ErrNotSent,
+		is:   engine.ErrNotSent,
 		what: "the session for the credentials{source} has expired", advice: []string{"{renew}"},
 	},
 	{
-		codes: []string{"InvalidToken", "InvalidSecurity"}, is: guard.ErrDenied, // S3 sends it with 400
+		codes: []string{"InvalidToken", "InvalidSecurity"}, is: engine.ErrDenied, // S3 sends it with 400
 		what:   "the store does not accept the session token of the credentials{source}",
 		advice: []string{"{renew}", "a session token belongs to one access key and one store: set all values from one session, or none"},
 	},
 	{
-		codes: []string{"InvalidAccessKeyId"}, is: guard.ErrDenied,
+		codes: []string{"InvalidAccessKeyId"}, is: engine.ErrDenied,
 		what:   "the store does not know the access key{source}",
 		advice: []string{"{check}", "each store has its own keys: check the endpoint and the profile"},
 	},
 	{
-		codes: []string{"RequestTimeTooSkewed", "SignatureDoesNotMatch"}, when: func(a answer) bool { return a.signedAgain }, is: guard.ErrDenied,
+		codes: []string{"RequestTimeTooSkewed", "SignatureDoesNotMatch"}, when: func(a answer) bool { return a.signedAgain }, is: engine.ErrDenied,
 		what: storefault.SignsAgainCause + ": " + storefault.SignsAgainFix,
 	},
 	{
-		codes: []string{"InvalidArgument", "InvalidRequest"}, when: answer.twoSignatures, is: guard.ErrRejected,
+		codes: []string{"InvalidArgument", "InvalidRequest"}, when: answer.twoSignatures, is: engine.ErrRejected,
 		what: storefault.SignsAgainCause + ": " + storefault.SignsAgainFix,
 	},
 	{
-		codes: []string{"SignatureDoesNotMatch"}, when: func(a answer) bool { return a.limited }, is: guard.ErrDenied,
+		codes: []string{"SignatureDoesNotMatch"}, when: func(a answer) bool { return a.limited }, is: engine.ErrDenied,
 		what: "the signature of a time-limited request, which is in its query, does not match: " +
 			"the secret key does not belong to the access key{source}, or the request was changed in transit",
 		advice: []string{
@@ -157,7 +157,7 @@ var causes = []known{
 		},
 	},
 	{
-		codes: []string{"SignatureDoesNotMatch"}, is: guard.ErrDenied,
+		codes: []string{"SignatureDoesNotMatch"}, is: engine.ErrDenied,
 		what: "the signature does not match: the secret key does not belong to the access key{source}, or the request was changed in transit",
 		advice: []string{
 			"{check}",
@@ -168,7 +168,7 @@ var causes = []known{
 		codes: []string{"RequestTimeTooSkewed", "RequestInTheFuture", "RequestExpired", "ExpiredRequest"},
 		// The request was rejected before it was processed. The AWS SDK learns the clock
 		// offset from the response, so the next request may succeed.
-		is:   guard.ErrNotSent,
+		is:   engine.ErrNotSent,
 		what: "the clock of this machine is wrong{skew}",
 		advice: []string{
 			"set the clock, and keep it in sync with NTP: timedatectl set-ntp true",
@@ -176,31 +176,31 @@ var causes = []known{
 		},
 	},
 	{
-		codes: []string{tooLarge}, is: guard.ErrRejected,
+		codes: []string{tooLarge}, is: engine.ErrRejected,
 		what:   "a proxy limits the size of requests, as nginx does to 1 MB unless client_max_body_size is set",
 		advice: []string{"raise the proxy's limit, or remove it: client_max_body_size 0"},
 	},
 	{
-		codes: sdkerr.QuotaCodes, is: guard.ErrRejected, // Ceph sends its code with 403
+		codes: sdkerr.QuotaCodes, is: engine.ErrRejected, // Ceph sends its code with 403
 		what: "s3://{bucket} is at its quota: raise the quota, or delete objects without s3fence",
 		advice: []string{
 			"even a job that only deletes must write its lease and its fence, so raise the quota until that job has run",
-			"to free space instead, stop the jobs and delete objects with another S3 client, except those under " + guard.OwnPrefix +
+			"to free space instead, stop the jobs and delete objects with another S3 client, except those under " + engine.OwnPrefix +
 				" or in a shared scope (the quota may take minutes to update)",
 		},
 	},
 	{
-		codes: []string{"XMinioInvalidObjectName", "XMinioInvalidResourceName"}, is: guard.ErrRejected,
+		codes: []string{"XMinioInvalidObjectName", "XMinioInvalidResourceName"}, is: engine.ErrRejected,
 		what:   "MinIO does not accept keys such as a//b or a/../b",
 		advice: []string{"choose a key without two slashes in a row, and with no part that is . or .. or longer than 255 bytes"},
 	},
 	{
-		codes: []string{"InvalidObjectState"}, is: guard.ErrRejected,
+		codes: []string{"InvalidObjectState"}, is: engine.ErrRejected,
 		what:   "the object is archived, so its bytes can't be read until it is restored",
 		advice: []string{"restore s3://{bucket}/{key} (RestoreObject), wait until that is done, and run this again"},
 	},
 	{
-		codes: []string{"KMS."}, when: func(a answer) bool { return !strings.Contains(a.code, "Throttl") }, is: guard.ErrRejected,
+		codes: []string{"KMS."}, when: func(a answer) bool { return !strings.Contains(a.code, "Throttl") }, is: engine.ErrRejected,
 		what: "the encryption key{kms} can't be used: {message}",
 		advice: []string{
 			"check the state of the key {kmsid} (kms:DescribeKey)",
@@ -208,17 +208,17 @@ var causes = []known{
 		},
 	},
 	{
-		codes: accessDenied, when: func(a answer) bool { return strings.HasPrefix(a.action(), "kms:") && a.explicit() != "" }, is: guard.ErrDenied,
+		codes: accessDenied, when: func(a answer) bool { return strings.HasPrefix(a.action(), "kms:") && a.explicit() != "" }, is: engine.ErrDenied,
 		what:   "{action} is not allowed on the encryption key{kms} (explicit deny by {deny})",
 		advice: []string{sdkerr.ExplicitDenyCure},
 	},
 	{
-		codes: accessDenied, when: func(a answer) bool { return strings.HasPrefix(a.action(), "kms:") }, is: guard.ErrDenied,
+		codes: accessDenied, when: func(a answer) bool { return strings.HasPrefix(a.action(), "kms:") }, is: engine.ErrDenied,
 		what:   "{action} is not allowed on the encryption key{kms}{policy}",
 		advice: []string{"allow {action} on that key, both in the key's own policy and in the writer's identity policy"},
 	},
 	{
-		codes: accessDenied, when: func(a answer) bool { return a.queryRefused }, is: guard.ErrDenied,
+		codes: accessDenied, when: func(a answer) bool { return a.queryRefused }, is: engine.ErrDenied,
 		what: "a policy refuses signatures in the query, which time-limited requests use (s3:authType REST-QUERY-STRING, s3:signatureAge), " +
 			"or a proxy changes or drops the query{policy}",
 		advice: []string{
@@ -227,42 +227,42 @@ var causes = []known{
 		},
 	},
 	{
-		codes: accessDenied, when: func(a answer) bool { return strings.Contains(strings.ToLower(a.message), "object lock") }, is: guard.ErrDenied,
+		codes: accessDenied, when: func(a answer) bool { return strings.Contains(strings.ToLower(a.message), "object lock") }, is: engine.ErrDenied,
 		what:   "Object Lock protects this version",
 		advice: []string{"wait until its retention ends, or remove its legal hold"},
 	},
 	{
-		codes: []string{"AccessDenied", "Forbidden"}, when: func(a answer) bool { return a.explicit() != "" }, is: guard.ErrDenied,
+		codes: []string{"AccessDenied", "Forbidden"}, when: func(a answer) bool { return a.explicit() != "" }, is: engine.ErrDenied,
 		what:   "{action} is denied explicitly by {deny}",
 		advice: []string{sdkerr.ExplicitDenyCure},
 	},
 	{
-		codes: []string{"AccessDenied", "Forbidden"}, when: func(a answer) bool { return a.action() == "s3:ListBucket" }, is: guard.ErrDenied,
+		codes: []string{"AccessDenied", "Forbidden"}, when: func(a answer) bool { return a.action() == "s3:ListBucket" }, is: engine.ErrDenied,
 		what:   "s3:ListBucket is not allowed{policy}, and without it S3 returns 403 for a key that does not exist",
 		advice: []string{"allow s3:ListBucket on the bucket"},
 	},
 	{
-		codes: []string{"AccessDenied", "Forbidden"}, when: func(a answer) bool { return a.action() != "" }, is: guard.ErrDenied,
+		codes: []string{"AccessDenied", "Forbidden"}, when: func(a answer) bool { return a.action() != "" }, is: engine.ErrDenied,
 		what:   "{action} is not allowed{policy}",
 		advice: []string{"allow {action}"},
 	},
 	{
-		codes: []string{"AllAccessDisabled"}, is: guard.ErrDenied,
+		codes: []string{"AllAccessDisabled"}, is: engine.ErrDenied,
 		what: "the store has disabled all access to this bucket or object", advice: []string{"contact the provider's support"},
 	},
 	{
-		codes: []string{"AccountProblem"}, is: guard.ErrDenied,
+		codes: []string{"AccountProblem"}, is: engine.ErrDenied,
 		what: "there is a problem with the account, such as billing", advice: []string{"contact the provider's support"},
 	},
 	{
-		codes: []string{"NotSignedUp", "NotEntitled", "OptInRequired"}, is: guard.ErrDenied,
+		codes: []string{"NotSignedUp", "NotEntitled", "OptInRequired"}, is: engine.ErrDenied,
 		what:   "the account has not signed up for the store",
 		advice: []string{"sign up, or check which account the credentials belong to: aws sts get-caller-identity"},
 	},
 	{
 		codes:  []string{"InvalidRequest"},
 		when:   func(a answer) bool { return strings.Contains(strings.ToLower(a.message), "server side encryption") },
-		is:     guard.ErrRejected,
+		is:     engine.ErrRejected,
 		what:   "the object is encrypted with a key that only its writer has (SSE-C)",
 		advice: []string{"write to another key in the bucket: an object under SSE-C can be neither read nor replaced without that key"},
 	},
@@ -298,7 +298,7 @@ func (b bucket) cause(key string, a answer) *Cause {
 	}
 	c := &Cause{Code: a.code, What: b.fill(k.what, key, a)}
 	if k.cure != "" {
-		c.Cures = []guard.Cure{{Kind: k.cure, Region: a.region}}
+		c.Cures = []engine.Cure{{Kind: k.cure, Region: a.region}}
 	}
 	for _, step := range k.advice {
 		c.Advice = append(c.Advice, b.fill(step, key, a))
@@ -326,7 +326,7 @@ func (c *Cause) conditions(o op, a answer) {
 		return
 	}
 	if (o == opPut || o == opCreate) && !a.queryRefused {
-		c.Cures = append(c.Cures, guard.Cure{Kind: guard.CureWriteHeaders})
+		c.Cures = append(c.Cures, engine.Cure{Kind: engine.CureWriteHeaders})
 	}
 	if a.unsignedBody && a.silent() == "" { // such a policy would be an explicit deny
 		c.Advice = append(c.Advice, "over TLS, s3fence signs its writes with UNSIGNED-PAYLOAD: "+

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // Only a refusal has a cause, and only if the whole row of the table applies.
@@ -60,7 +60,7 @@ func TestWhenAPolicyMayDemandHeaders(t *testing.T) {
 		{opPut, answer{code: "AccessDenied", message: "protected by Object Lock"}, false},
 	} {
 		var got Cause
-		if got.conditions(c.o, c.a); slices.Contains(got.Cures, guard.Cure{Kind: guard.CureWriteHeaders}) != c.want {
+		if got.conditions(c.o, c.a); slices.Contains(got.Cures, engine.Cure{Kind: engine.CureWriteHeaders}) != c.want {
 			t.Errorf("%s, %+v: %v", c.o.verb, c.a, got.Cures)
 		}
 	}
@@ -119,13 +119,13 @@ func TestHeadTurnedIntoGet(t *testing.T) {
 		{403, answer{}, true}, {403, answer{status: 404}, true}, {403, answer{status: 416}, true}, {403, answer{status: 400, code: "AccessDenied"}, true},
 		{403, answer{status: 403, code: "AccessDenied"}, false}, {403, answer{status: 400}, false}, {403, answer{status: 500}, false}, {400, answer{}, false},
 	} {
-		err := bucket{}.whyHead(answer{status: tt.head}, guard.ErrDenied, func() (answer, error) {
+		err := bucket{}.whyHead(answer{status: tt.head}, engine.ErrDenied, func() (answer, error) {
 			if tt.get.status == 0 {
 				return tt.get, nil
 			}
 			return tt.get, errors.New("the GET failed")
 		})
-		if !errors.Is(err, guard.ErrDenied) || strings.Contains(err.Error(), "turns HEAD into GET") != tt.proxy {
+		if !errors.Is(err, engine.ErrDenied) || strings.Contains(err.Error(), "turns HEAD into GET") != tt.proxy {
 			t.Errorf("%+v: %v", tt, err)
 		}
 	}
@@ -163,16 +163,16 @@ func documented(k known) string {
 	}
 	var cures []string
 	if k.cure != "" {
-		cures = append(cures, guard.Cure{Kind: k.cure, Region: a.region}.String())
+		cures = append(cures, engine.Cure{Kind: k.cure, Region: a.region}.String())
 	}
 	for _, c := range k.advice {
 		cures = append(cures, b.fill(c, "KEY", a))
 	}
 	again := "no"
-	if errors.Is(k.is, guard.ErrNotSent) {
+	if errors.Is(k.is, engine.ErrNotSent) {
 		again = "yes"
 	}
-	word, _ := guard.Explain(k.is)
+	word, _ := engine.Explain(k.is)
 	return "| " + strings.Join([]string{strings.Join(codes, ", "), b.fill(k.what, "KEY", a), strings.Join(cures, "; "), again, "`" + word + "`"}, " | ") + " |"
 }
 

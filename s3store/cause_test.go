@@ -11,7 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -37,33 +37,33 @@ func TestHeadNamesItsCause(t *testing.T) {
 		cure  string
 		asked int // total requests
 	}{
-		{name: "expired", status: 403, get: 400, code: "ExpiredToken", want: guard.ErrNotSent, says: "the session for the credentials", cure: "renew", asked: 2},
-		{name: "expired 400", status: 400, get: 400, code: "ExpiredToken", want: guard.ErrNotSent, says: "has expired", cure: "renew", asked: 2},
-		{name: "bad token", status: 400, get: 400, code: "InvalidToken", want: guard.ErrDenied, says: "session token", cure: "one store", asked: 2},
-		{name: "unknown key", status: 403, get: 403, code: "InvalidAccessKeyId", want: guard.ErrDenied, says: "does not know the access key", cure: "check", asked: 2},
-		{name: "wrong secret", status: 403, get: 403, code: "SignatureDoesNotMatch", want: guard.ErrDenied, says: "the secret key", cure: "check", asked: 2},
+		{name: "expired", status: 403, get: 400, code: "ExpiredToken", want: engine.ErrNotSent, says: "the session for the credentials", cure: "renew", asked: 2},
+		{name: "expired 400", status: 400, get: 400, code: "ExpiredToken", want: engine.ErrNotSent, says: "has expired", cure: "renew", asked: 2},
+		{name: "bad token", status: 400, get: 400, code: "InvalidToken", want: engine.ErrDenied, says: "session token", cure: "one store", asked: 2},
+		{name: "unknown key", status: 403, get: 403, code: "InvalidAccessKeyId", want: engine.ErrDenied, says: "does not know the access key", cure: "check", asked: 2},
+		{name: "wrong secret", status: 403, get: 403, code: "SignatureDoesNotMatch", want: engine.ErrDenied, says: "the secret key", cure: "check", asked: 2},
 		{
 			name: "clock", status: 403, header: map[string]string{"Date": time.Now().Add(-2 * time.Hour).UTC().Format(http.TimeFormat)},
-			want: guard.ErrNotSent, says: "it is ahead of the store's", cure: "NTP", asked: 1,
+			want: engine.ErrNotSent, says: "it is ahead of the store's", cure: "NTP", asked: 1,
 		},
-		{name: "not listed", status: 403, get: 403, code: "AccessDenied", message: notListed, want: guard.ErrDenied, says: "s3:ListBucket is not allowed (no identity-based policy allows)", cure: "s3:ListBucket", asked: 2},
-		{name: "explicit deny", status: 403, get: 403, code: "AccessDenied", message: notGot, want: guard.ErrDenied, says: "s3:GetObject is denied explicitly by a service control policy", cure: "explicit deny", asked: 2},
-		{name: "KMS", status: 403, get: 403, code: "AccessDenied", message: noDecrypt, want: guard.ErrDenied, says: "kms:Decrypt is not allowed on the encryption key arn:aws:kms:eu-west-1:123456789012:key/0000-11", cure: "allow kms:Decrypt", asked: 2},
-		{name: "SSE-C", status: 400, get: 400, code: "InvalidRequest", message: "The object was stored using a form of Server Side Encryption. The correct parameters must be provided to retrieve the object.", want: guard.ErrRejected, says: "SSE-C", cure: "another key", asked: 2},
-		{name: "region 301", status: 301, header: map[string]string{"x-amz-bucket-region": "eu-west-3"}, want: guard.ErrRejected, says: "in region eu-west-3, and the request was signed for us-east-1", cure: "Region (eu-west-3)", asked: 1},
-		{name: "region 400", status: 400, header: map[string]string{"x-amz-bucket-region": "eu-west-3"}, want: guard.ErrRejected, says: "in region eu-west-3", cure: "Region (eu-west-3)", asked: 1},
-		{name: "region 403", status: 403, header: map[string]string{"x-amz-bucket-region": "eu-west-3"}, want: guard.ErrRejected, says: "in region eu-west-3", cure: "Region (eu-west-3)", asked: 1},
-		{name: "region in the body", status: 400, get: 400, code: "AuthorizationHeaderMalformed", message: "The authorization header is malformed; the region 'us-east-1' is wrong; expecting 'eu-west-3'", want: guard.ErrRejected, says: "in region eu-west-3", cure: "Region (eu-west-3)", asked: 2},
-		{name: "right region", status: 403, header: map[string]string{"x-amz-bucket-region": "us-east-1"}, get: 403, code: "InvalidAccessKeyId", want: guard.ErrDenied, says: "does not know the access key", cure: "check", asked: 2},
+		{name: "not listed", status: 403, get: 403, code: "AccessDenied", message: notListed, want: engine.ErrDenied, says: "s3:ListBucket is not allowed (no identity-based policy allows)", cure: "s3:ListBucket", asked: 2},
+		{name: "explicit deny", status: 403, get: 403, code: "AccessDenied", message: notGot, want: engine.ErrDenied, says: "s3:GetObject is denied explicitly by a service control policy", cure: "explicit deny", asked: 2},
+		{name: "KMS", status: 403, get: 403, code: "AccessDenied", message: noDecrypt, want: engine.ErrDenied, says: "kms:Decrypt is not allowed on the encryption key arn:aws:kms:eu-west-1:123456789012:key/0000-11", cure: "allow kms:Decrypt", asked: 2},
+		{name: "SSE-C", status: 400, get: 400, code: "InvalidRequest", message: "The object was stored using a form of Server Side Encryption. The correct parameters must be provided to retrieve the object.", want: engine.ErrRejected, says: "SSE-C", cure: "another key", asked: 2},
+		{name: "region 301", status: 301, header: map[string]string{"x-amz-bucket-region": "eu-west-3"}, want: engine.ErrRejected, says: "in region eu-west-3, and the request was signed for us-east-1", cure: "Region (eu-west-3)", asked: 1},
+		{name: "region 400", status: 400, header: map[string]string{"x-amz-bucket-region": "eu-west-3"}, want: engine.ErrRejected, says: "in region eu-west-3", cure: "Region (eu-west-3)", asked: 1},
+		{name: "region 403", status: 403, header: map[string]string{"x-amz-bucket-region": "eu-west-3"}, want: engine.ErrRejected, says: "in region eu-west-3", cure: "Region (eu-west-3)", asked: 1},
+		{name: "region in the body", status: 400, get: 400, code: "AuthorizationHeaderMalformed", message: "The authorization header is malformed; the region 'us-east-1' is wrong; expecting 'eu-west-3'", want: engine.ErrRejected, says: "in region eu-west-3", cure: "Region (eu-west-3)", asked: 2},
+		{name: "right region", status: 403, header: map[string]string{"x-amz-bucket-region": "us-east-1"}, get: 403, code: "InvalidAccessKeyId", want: engine.ErrDenied, says: "does not know the access key", cure: "check", asked: 2},
 
 		// If the two answers disagree, the answer to HEAD wins.
-		{name: "no words", status: 403, get: 403, code: "AccessDenied", message: "Access Denied", want: guard.ErrDenied, says: "without s3:ListBucket", asked: 2},
-		{name: "allowed", status: 403, get: 206, want: guard.ErrDenied, says: "s3:GetObject", asked: 2},
-		{name: "absent", status: 403, get: 404, code: "NoSuchKey", want: guard.ErrDenied, says: "s3:GetObject", asked: 2},
-		{name: "broken", status: 403, get: 500, code: "InternalError", want: guard.ErrDenied, says: "s3:GetObject", asked: 2},
+		{name: "no words", status: 403, get: 403, code: "AccessDenied", message: "Access Denied", want: engine.ErrDenied, says: "without s3:ListBucket", asked: 2},
+		{name: "allowed", status: 403, get: 206, want: engine.ErrDenied, says: "s3:GetObject", asked: 2},
+		{name: "absent", status: 403, get: 404, code: "NoSuchKey", want: engine.ErrDenied, says: "s3:GetObject", asked: 2},
+		{name: "broken", status: 403, get: 500, code: "InternalError", want: engine.ErrDenied, says: "s3:GetObject", asked: 2},
 
 		// There is nothing to find out.
-		{name: "not found", status: 404, want: guard.ErrNotFound, asked: 1},
+		{name: "not found", status: 404, want: engine.ErrNotFound, asked: 1},
 		{name: "slow", status: 503, want: nil, asked: 1},
 	} {
 		for _, sdk := range sdks {
@@ -83,7 +83,7 @@ func TestHeadNamesItsCause(t *testing.T) {
 					w.Header().Set("Last-Modified", time.Unix(1, 0).UTC().Format(http.TimeFormat))
 					xmlError(w, req, c.get, c.code, c.message)
 				})
-				_, err := sdk.open(client{url: r.URL}, t).Head(t.Context(), "k", guard.HeadOptions{VersionID: "v1"})
+				_, err := sdk.open(client{url: r.URL}, t).Head(t.Context(), "k", engine.HeadOptions{VersionID: "v1"})
 				only(t, "head", err, c.want)
 				contains(t, err, "head s3://bucket/k", c.says)
 				cures(t, err, c.cure)
@@ -103,23 +103,23 @@ func TestCauses(t *testing.T) {
 		want          error
 		says, cure    string
 	}{
-		{403, "InvalidObjectState", "The operation is not valid for the object's storage class", guard.ErrRejected, "archived", "restore s3://bucket/k (RestoreObject)"},
-		{403, "AccountProblem", "x", guard.ErrDenied, "the account", "support"},
-		{403, "AllAccessDisabled", "All access to this object has been disabled", guard.ErrDenied, "disabled all access", "support"},
-		{403, "NotSignedUp", "x", guard.ErrDenied, "not signed up", "get-caller-identity"},
-		{403, "AccessDenied", noDecrypt, guard.ErrDenied, "kms:Decrypt is not allowed on the encryption key arn:aws:kms:eu-west-1:123456789012:key/0000-11", "allow kms:Decrypt"},
-		{400, "KMS.DisabledException", "arn:aws:kms:eu-west-1:123456789012:key/0000-11 is disabled.", guard.ErrRejected, "the encryption key arn:aws:kms:eu-west-1:123456789012:key/0000-11 can't be used: arn", "the key arn:aws:kms:eu-west-1:123456789012:key/0000-11"},
-		{400, "KMS.NotFoundException", "Invalid keyId x", guard.ErrRejected, "can't be used: Invalid keyId x", "encrypt with a key"},
-		{400, "KMS.KMSInvalidStateException", "x is pending deletion.", guard.ErrRejected, "pending deletion", "DescribeKey"},
-		{403, "AccessDenied", notGot, guard.ErrDenied, "denied explicitly by a service control policy", "explicit deny"},
-		{403, "AccessDenied", strings.Replace(notGot, "a service control policy", "a permissions boundary", 1), guard.ErrDenied, "by a permissions boundary", "explicit deny"},
-		{403, "AccessDenied", strings.Replace(notGot, "a service control policy", "a VPC endpoint policy", 1), guard.ErrDenied, "by a VPC endpoint policy", "explicit deny"},
-		{403, "AccessDenied", strings.ReplaceAll(notListed, "s3:ListBucket", "s3:PutObject"), guard.ErrDenied, "s3:PutObject is not allowed (no identity-based policy allows)", "allow s3:PutObject"},
-		{403, "AccessDenied", "Access Denied because object protected by object lock.", guard.ErrDenied, "Object Lock", "retention"},
-		{403, "AccessDenied", "Access Denied", guard.ErrDenied, "s3:PutObject is not allowed, or s3:GetObject", "that a bucket policy requires"},
-		{403, "InvalidAccessKeyId", "x", guard.ErrDenied, "does not know the access key", "check"},
-		{403, "RequestTimeTooSkewed", "x", guard.ErrNotSent, "the clock of this machine is wrong", "NTP"},
-		{400, "ThrottlingException", "Rate exceeded", guard.ErrNotSent, "", ""},
+		{403, "InvalidObjectState", "The operation is not valid for the object's storage class", engine.ErrRejected, "archived", "restore s3://bucket/k (RestoreObject)"},
+		{403, "AccountProblem", "x", engine.ErrDenied, "the account", "support"},
+		{403, "AllAccessDisabled", "All access to this object has been disabled", engine.ErrDenied, "disabled all access", "support"},
+		{403, "NotSignedUp", "x", engine.ErrDenied, "not signed up", "get-caller-identity"},
+		{403, "AccessDenied", noDecrypt, engine.ErrDenied, "kms:Decrypt is not allowed on the encryption key arn:aws:kms:eu-west-1:123456789012:key/0000-11", "allow kms:Decrypt"},
+		{400, "KMS.DisabledException", "arn:aws:kms:eu-west-1:123456789012:key/0000-11 is disabled.", engine.ErrRejected, "the encryption key arn:aws:kms:eu-west-1:123456789012:key/0000-11 can't be used: arn", "the key arn:aws:kms:eu-west-1:123456789012:key/0000-11"},
+		{400, "KMS.NotFoundException", "Invalid keyId x", engine.ErrRejected, "can't be used: Invalid keyId x", "encrypt with a key"},
+		{400, "KMS.KMSInvalidStateException", "x is pending deletion.", engine.ErrRejected, "pending deletion", "DescribeKey"},
+		{403, "AccessDenied", notGot, engine.ErrDenied, "denied explicitly by a service control policy", "explicit deny"},
+		{403, "AccessDenied", strings.Replace(notGot, "a service control policy", "a permissions boundary", 1), engine.ErrDenied, "by a permissions boundary", "explicit deny"},
+		{403, "AccessDenied", strings.Replace(notGot, "a service control policy", "a VPC endpoint policy", 1), engine.ErrDenied, "by a VPC endpoint policy", "explicit deny"},
+		{403, "AccessDenied", strings.ReplaceAll(notListed, "s3:ListBucket", "s3:PutObject"), engine.ErrDenied, "s3:PutObject is not allowed (no identity-based policy allows)", "allow s3:PutObject"},
+		{403, "AccessDenied", "Access Denied because object protected by object lock.", engine.ErrDenied, "Object Lock", "retention"},
+		{403, "AccessDenied", "Access Denied", engine.ErrDenied, "s3:PutObject is not allowed, or s3:GetObject", "that a bucket policy requires"},
+		{403, "InvalidAccessKeyId", "x", engine.ErrDenied, "does not know the access key", "check"},
+		{403, "RequestTimeTooSkewed", "x", engine.ErrNotSent, "the clock of this machine is wrong", "NTP"},
+		{400, "ThrottlingException", "Rate exceeded", engine.ErrNotSent, "", ""},
 		{500, "InvalidAccessKeyId", "x", nil, "", ""}, // a code alone proves nothing
 	} {
 		for _, sdk := range sdks {
@@ -147,7 +147,7 @@ func TestSourceOfTheKey(t *testing.T) {
 		"SomebodysOwn":                       "renew the credentials",
 	} {
 		err := create(t.Context(), client{url: r.URL, source: source}.aws(t))
-		only(t, source, err, guard.ErrNotSent)
+		only(t, source, err, engine.ErrNotSent)
 		cures(t, err, cure)
 	}
 }
@@ -187,8 +187,8 @@ func TestPolicyAgainstQueries(t *testing.T) {
 						}
 					})
 					s := sdk.open(client{url: r.URL}, t)
-					_, err := w.write(t.Context(), s, guard.Limit{From: time.Now().Add(-10 * time.Second).Truncate(time.Second), For: time.Minute})
-					only(t, "limited", err, guard.ErrDenied)
+					_, err := w.write(t.Context(), s, engine.Limit{From: time.Now().Add(-10 * time.Second).Truncate(time.Second), For: time.Minute})
+					only(t, "limited", err, engine.ErrDenied)
 					if got := strings.Contains(err.Error(), own); got != c.own {
 						t.Errorf("says so: %t, want %t: %v", got, c.own, err)
 					}
@@ -213,10 +213,10 @@ func TestNoRegion(t *testing.T) {
 		"eu west": "check the region, the credentials and the endpoint",
 	} {
 		store := s3store.New(s3.New(s3.Options{Region: region, Credentials: credentials.NewStaticCredentialsProvider("k", "s", "")}), "bucket", nil)
-		_, head := store.Head(t.Context(), "k", guard.HeadOptions{})
-		_, stat := guard.New(store, &guard.Options{FenceMaxAge: guard.EveryWrite}).Stat(t.Context(), "k")
+		_, head := store.Head(t.Context(), "k", engine.HeadOptions{})
+		_, stat := engine.New(store, &engine.Options{FenceMaxAge: engine.EveryWrite}).Stat(t.Context(), "k")
 		for _, err := range []error{head, stat} {
-			if !errors.Is(err, guard.ErrNotSent) || !strings.Contains(err.Error(), says) {
+			if !errors.Is(err, engine.ErrNotSent) || !strings.Contains(err.Error(), says) {
 				t.Errorf("%q: %v", region, err)
 			}
 		}

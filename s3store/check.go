@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // checkKey refuses an ended context, with ErrNotSent, and an invalid key, with ErrRejected.
 func (b bucket) checkKey(ctx context.Context, o op, key string) error {
-	if err := guard.CheckKey(key); err != nil {
+	if err := engine.CheckKey(key); err != nil {
 		return b.reject(o, key, err)
 	}
 	return b.checkContext(ctx, o, key)
@@ -28,16 +28,16 @@ func (b bucket) reject(o op, key string, err error) error {
 	return fmt.Errorf("%s %s: refused before it was sent: %w", o.verb, b.URL(key), unsendable{err})
 }
 
-// An unsendable request counts as [guard.ErrRejected], but was not sent.
+// An unsendable request counts as [engine.ErrRejected], but was not sent.
 type unsendable struct{ error }
 
 // Is reports whether target is ErrRejected.
-func (u unsendable) Is(target error) bool { return target == guard.ErrRejected }
+func (u unsendable) Is(target error) bool { return target == engine.ErrRejected }
 
 func (u unsendable) Unwrap() error { return u.error }
 
 // checkPut refuses a write that could not be read back unchanged.
-func (b bucket) checkPut(ctx context.Context, key string, req guard.PutRequest) error {
+func (b bucket) checkPut(ctx context.Context, key string, req engine.PutRequest) error {
 	if err := b.checkKey(ctx, opPut, key); err != nil {
 		return err
 	}
@@ -47,7 +47,7 @@ func (b bucket) checkPut(ctx context.Context, key string, req guard.PutRequest) 
 	return b.checkHeaders(opPut, key, req.Headers, req.SSE, req.SSEKMSKeyID)
 }
 
-func (b bucket) checkCondition(o op, key string, c guard.Condition) error {
+func (b bucket) checkCondition(o op, key string, c engine.Condition) error {
 	if err := c.Check(); err != nil {
 		return b.reject(o, key, err)
 	}
@@ -64,7 +64,7 @@ func (b bucket) checkETag(o op, key, etag string) error {
 	return nil
 }
 
-func (b bucket) checkHeaders(o op, key string, h guard.Headers, sse, sseKey string) error {
+func (b bucket) checkHeaders(o op, key string, h engine.Headers, sse, sseKey string) error {
 	for _, f := range [...]struct{ name, value string }{
 		{"content type", h.ContentType}, {"content encoding", h.ContentEncoding},
 		{"content disposition", h.ContentDisposition}, {"content language", h.ContentLanguage},
@@ -91,7 +91,7 @@ func (b bucket) checkHeaders(o op, key string, h guard.Headers, sse, sseKey stri
 }
 
 // checkUpload refuses an upload whose object could not be read back unchanged.
-func (b bucket) checkUpload(ctx context.Context, key string, req guard.UploadRequest) error {
+func (b bucket) checkUpload(ctx context.Context, key string, req engine.UploadRequest) error {
 	if err := b.checkKey(ctx, opCreate, key); err != nil {
 		return err
 	}
@@ -112,7 +112,7 @@ func (b bucket) checkFullChecksum(o op, key, algorithm string) error {
 
 // checkPart refuses a request without an upload id or a valid part number. number is 1 if
 // the request is about the upload itself.
-func (b bucket) checkPart(ctx context.Context, o op, up guard.Upload, number int) error {
+func (b bucket) checkPart(ctx context.Context, o op, up engine.Upload, number int) error {
 	switch {
 	case up.ID == "":
 		return b.reject(o, up.Key, errors.New("no upload id"))
@@ -128,7 +128,7 @@ func (b bucket) checkPart(ctx context.Context, o op, up guard.Upload, number int
 const maxParts = 10_000
 
 // checkCopy is checkPart for a part that is copied.
-func (b bucket) checkCopy(ctx context.Context, up guard.Upload, number int, src guard.CopySource) error {
+func (b bucket) checkCopy(ctx context.Context, up engine.Upload, number int, src engine.CopySource) error {
 	switch {
 	case src.ETag == "":
 		return b.reject(opCopy, up.Key, errors.New("a source without its ETag"))
@@ -138,21 +138,21 @@ func (b bucket) checkCopy(ctx context.Context, up guard.Upload, number int, src 
 	if err := b.checkETag(opCopy, up.Key, src.ETag); err != nil {
 		return err
 	}
-	if err := guard.CheckKey(src.Key); err != nil {
+	if err := engine.CheckKey(src.Key); err != nil {
 		return b.reject(opCopy, up.Key, fmt.Errorf("the source: %w", err))
 	}
 	return b.checkPart(ctx, opCopy, up, number)
 }
 
 // checkComplete is checkPart for the completion of an upload.
-func (b bucket) checkComplete(ctx context.Context, up guard.Upload, req guard.CompleteRequest) error {
+func (b bucket) checkComplete(ctx context.Context, up engine.Upload, req engine.CompleteRequest) error {
 	if err := b.checkCondition(opComplete, up.Key, req.Condition); err != nil {
 		return err
 	}
 	if len(req.Parts) == 0 {
 		return b.reject(opComplete, up.Key, errors.New("no parts; an empty object is one empty part"))
 	}
-	if sum := req.Checksum; sum != (guard.Checksum{}) {
+	if sum := req.Checksum; sum != (engine.Checksum{}) {
 		if sum.Algorithm == "" || sum.Value == "" {
 			return b.reject(opComplete, up.Key, fmt.Errorf("checksum %+v is incomplete", sum))
 		}
@@ -164,7 +164,7 @@ func (b bucket) checkComplete(ctx context.Context, up guard.Upload, req guard.Co
 }
 
 // checkList refuses a listing that S3 does not support.
-func (b bucket) checkList(ctx context.Context, opts guard.ListOptions) error {
+func (b bucket) checkList(ctx context.Context, opts engine.ListOptions) error {
 	o := listing(opts)
 	if opts.Versions && opts.Delimiter != "" {
 		return b.reject(o, opts.Prefix, errors.New("a delimiter together with versions"))
@@ -173,7 +173,7 @@ func (b bucket) checkList(ctx context.Context, opts guard.ListOptions) error {
 		if k == "" {
 			continue
 		}
-		if err := guard.CheckKey(k); err != nil {
+		if err := engine.CheckKey(k); err != nil {
 			return b.reject(o, opts.Prefix, err)
 		}
 	}

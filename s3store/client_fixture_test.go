@@ -27,7 +27,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	miniocreds "github.com/minio/minio-go/v7/pkg/credentials"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -164,20 +164,20 @@ func newBucket(t *testing.T, c *s3.Client, versioned bool) string {
 }
 
 // bothSDKs are the two ways to access a bucket on one server.
-func bothSDKs(s *servers.Server, opts *s3store.Options) map[string]func(t *testing.T, bucket string) guard.Store {
-	return map[string]func(*testing.T, string) guard.Store{
-		"aws": func(_ *testing.T, bucket string) guard.Store {
+func bothSDKs(s *servers.Server, opts *s3store.Options) map[string]func(t *testing.T, bucket string) engine.Store {
+	return map[string]func(*testing.T, string) engine.Store{
+		"aws": func(_ *testing.T, bucket string) engine.Store {
 			return s3store.New(serverstest.S3Client(s), bucket, opts)
 		},
-		"minio-go": func(t *testing.T, bucket string) guard.Store {
+		"minio-go": func(t *testing.T, bucket string) engine.Store {
 			return s3store.NewMinIO(serverstest.MinIOClient(t, s), bucket, opts)
 		},
 	}
 }
 
-func testToken(t *testing.T) guard.Token {
+func testToken(t *testing.T) engine.Token {
 	t.Helper()
-	tok, err := guard.NewToken(guard.IssuerID{1}, "s", 1)
+	tok, err := engine.NewToken(engine.IssuerID{1}, "s", 1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -190,11 +190,11 @@ var (
 	denial  = reply{status: 403, code: "AccessDenied", message: "Access Denied"}
 )
 
-var upload = guard.Upload{Key: "k", ID: "id"}
+var upload = engine.Upload{Key: "k", ID: "id"}
 
-func complete(ctx context.Context, s guard.Store) error {
-	_, err := s.CompleteUpload(ctx, upload, guard.CompleteRequest{
-		Condition: guard.IfMatch(`"e1"`), Parts: []guard.Part{{Number: 1, ETag: `"p"`}},
+func complete(ctx context.Context, s engine.Store) error {
+	_, err := s.CompleteUpload(ctx, upload, engine.CompleteRequest{
+		Condition: engine.IfMatch(`"e1"`), Parts: []engine.Part{{Number: 1, ETag: `"p"`}},
 	})
 	return err
 }
@@ -209,7 +209,7 @@ func drain[T any](seq func(func(T, error) bool)) error {
 }
 
 // names returns a listing's keys, its versions after @, common prefixes in brackets.
-func names(t *testing.T, s guard.Store, opts guard.ListOptions) (got []string, err error) {
+func names(t *testing.T, s engine.Store, opts engine.ListOptions) (got []string, err error) {
 	t.Helper()
 	for l, err := range s.List(t.Context(), opts) {
 		switch {
@@ -294,24 +294,24 @@ func neverAnswering(t *testing.T) (*recorder, context.Context) {
 }
 
 // longAgo is a limit far from any current clock.
-var longAgo = guard.Limit{From: time.Date(2013, 5, 24, 10, 0, 0, 0, time.UTC), For: 35 * time.Second}
+var longAgo = engine.Limit{From: time.Date(2013, 5, 24, 10, 0, 0, 0, time.UTC), For: 35 * time.Second}
 
 // limitedWrites are a write of each kind, with all that a request may carry.
 var limitedWrites = []struct {
 	name  string
-	write func(context.Context, guard.Store, guard.Limit) (guard.PutResult, error)
+	write func(context.Context, engine.Store, engine.Limit) (engine.PutResult, error)
 	// signed are the headers that must be signed.
 	signed []string
 	answer string
 }{
-	{"put", func(ctx context.Context, s guard.Store, l guard.Limit) (guard.PutResult, error) {
-		return s.Put(ctx, "a b+c/é", guard.PutRequest{
-			Condition: guard.IfMatch(`"e1"`).Within(l), Body: guard.Bytes([]byte("body")),
+	{"put", func(ctx context.Context, s engine.Store, l engine.Limit) (engine.PutResult, error) {
+		return s.Put(ctx, "a b+c/é", engine.PutRequest{
+			Condition: engine.IfMatch(`"e1"`).Within(l), Body: engine.Bytes([]byte("body")),
 			SSE: "aws:kms", SSEKMSKeyID: "key-1", Tags: map[string]string{"a": "b"},
-			Headers: guard.Headers{
+			Headers: engine.Headers{
 				ContentType: "text/csv", ContentEncoding: "x", ContentDisposition: "inline", ContentLanguage: "en",
 				CacheControl: "no-store", Expires: "Wed, 02 Dec 2026 10:00:00 GMT", StorageClass: "STANDARD_IA", WebsiteRedirect: "/r",
-				Metadata: map[string]string{guard.RecordKey: "r1", "two": "a  b"},
+				Metadata: map[string]string{engine.RecordKey: "r1", "two": "a  b"},
 			},
 		})
 	}, []string{
@@ -320,10 +320,10 @@ var limitedWrites = []struct {
 		"x-amz-server-side-encryption", "x-amz-server-side-encryption-aws-kms-key-id", "x-amz-tagging", "x-amz-checksum-crc32c",
 		"x-amz-request-payer",
 	}, ""},
-	{"complete", func(ctx context.Context, s guard.Store, l guard.Limit) (guard.PutResult, error) {
-		return s.CompleteUpload(ctx, upload, guard.CompleteRequest{
-			Condition: guard.IfAbsent().Within(l), Parts: []guard.Part{{Number: 1, ETag: `"p"`}},
-			Checksum: guard.Checksum{Algorithm: "CRC32C", Value: "4waSgw=="},
+	{"complete", func(ctx context.Context, s engine.Store, l engine.Limit) (engine.PutResult, error) {
+		return s.CompleteUpload(ctx, upload, engine.CompleteRequest{
+			Condition: engine.IfAbsent().Within(l), Parts: []engine.Part{{Number: 1, ETag: `"p"`}},
+			Checksum: engine.Checksum{Algorithm: "CRC32C", Value: "4waSgw=="},
 		})
 	}, []string{"host", "content-length", "if-none-match", "x-amz-checksum-crc32c", "x-amz-checksum-type", "x-amz-request-payer"},
 		`<CompleteMultipartUploadResult><Bucket>bucket</Bucket><Key>k</Key><ETag>"e2"</ETag></CompleteMultipartUploadResult>`},
@@ -366,7 +366,7 @@ func (failingCreds) RetrieveWithCredContext(*miniocreds.CredContext) (miniocreds
 }
 func (failingCreds) IsExpired() bool { return true }
 
-func (c client) aws(t *testing.T) guard.Store {
+func (c client) aws(t *testing.T) engine.Store {
 	t.Helper()
 	return s3store.New(c.awsClient(), cmp.Or(c.bucket, "bucket"), c.opts)
 }
@@ -402,7 +402,7 @@ func (c client) awsClient() *s3.Client {
 	return s3.New(o)
 }
 
-func (c client) minio(t *testing.T) guard.Store {
+func (c client) minio(t *testing.T) engine.Store {
 	t.Helper()
 	u, err := url.Parse(c.url)
 	if err != nil {
@@ -437,7 +437,7 @@ func (c client) minio(t *testing.T) guard.Store {
 
 var sdks = []struct {
 	name string
-	open func(client, *testing.T) guard.Store
+	open func(client, *testing.T) engine.Store
 }{{"aws", client.aws}, {"minio-go", client.minio}}
 
 // A recorder keeps the requests that it answers.
@@ -481,14 +481,14 @@ func (r *recorder) one(t *testing.T) *http.Request {
 	return reqs[0]
 }
 
-func create(ctx context.Context, s guard.Store) error {
-	_, err := s.Put(ctx, "k", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("body"))})
+func create(ctx context.Context, s engine.Store) error {
+	_, err := s.Put(ctx, "k", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("body"))})
 	return err
 }
 
 var sentinels = []error{
-	guard.ErrNotFound, guard.ErrNoBucket, guard.ErrPreconditionFailed, guard.ErrNoUpload, guard.ErrConflict,
-	guard.ErrNotSent, guard.ErrDenied, guard.ErrUnsupported, guard.ErrRejected, guard.ErrExpired, guard.ErrNotYetValid,
+	engine.ErrNotFound, engine.ErrNoBucket, engine.ErrPreconditionFailed, engine.ErrNoUpload, engine.ErrConflict,
+	engine.ErrNotSent, engine.ErrDenied, engine.ErrUnsupported, engine.ErrRejected, engine.ErrExpired, engine.ErrNotYetValid,
 }
 
 // only checks that err is want and no other sentinel; nil is unknown.

@@ -16,7 +16,7 @@ import (
 	"github.com/aws/smithy-go/middleware"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	_ "github.com/s3fence/s3fence/internal/testhelp/keepalive"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -34,8 +34,8 @@ func conformance(t *testing.T, s *servers.Server, h storetest.Harness, known, kn
 	admin := serverstest.S3Client(s)
 	h.Brief = !testsize.Full()
 	for sdk, open := range bothSDKs(s, &s3store.Options{UniqueETags: h.UniqueETags}) {
-		h.Open = func(t *testing.T) guard.Store { return open(t, newBucket(t, admin, false)) }
-		h.Versioned = func(t *testing.T) (guard.Store, func(*testing.T, string)) {
+		h.Open = func(t *testing.T) engine.Store { return open(t, newBucket(t, admin, false)) }
+		h.Versioned = func(t *testing.T) (engine.Store, func(*testing.T, string)) {
 			b := newBucket(t, admin, true)
 			return open(t, b), func(t *testing.T, key string) {
 				t.Helper()
@@ -148,17 +148,17 @@ func TestConformanceAccount(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Logf("unique ETags: %v, with aws:kms: %v, versioning: %v", h.UniqueETags, h.SSE != "", set.Versioning == guard.VersioningOn)
+	t.Logf("unique ETags: %v, with aws:kms: %v, versioning: %v", h.UniqueETags, h.SSE != "", set.Versioning == engine.VersioningOn)
 	known, knownMinIOGo := standIn(t, a.S3.URL)
-	if set.Versioning == guard.VersioningOn {
+	if set.Versioning == engine.VersioningOn {
 		for _, name := range []string{"all", "prefix", "start-after"} {
 			known["List/versions-"+name] = "left out: the bucket keeps versions, and this is for one that does not"
 		}
 	}
 	for sdk, open := range bothSDKs(a.S3, &s3store.Options{UniqueETags: h.UniqueETags}) {
-		h.Open = func(t *testing.T) guard.Store { return storetest.Below(open(t, a.Bucket), unused()) }
-		if set.Versioning == guard.VersioningOn {
-			h.Versioned = func(t *testing.T) (guard.Store, func(*testing.T, string)) {
+		h.Open = func(t *testing.T) engine.Store { return storetest.Below(open(t, a.Bucket), unused()) }
+		if set.Versioning == engine.VersioningOn {
+			h.Versioned = func(t *testing.T) (engine.Store, func(*testing.T, string)) {
 				prefix := unused()
 				return storetest.Below(open(t, a.Bucket), prefix), func(t *testing.T, key string) {
 					t.Helper()
@@ -179,11 +179,11 @@ func TestConformanceAccount(t *testing.T) {
 
 // unique reports whether the same bytes get two ETags. It also returns false if the store
 // refuses the encryption.
-func unique(t *testing.T, s guard.Store, sse string) bool {
+func unique(t *testing.T, s engine.Store, sse string) bool {
 	t.Helper()
 	etags := make(map[string]bool)
 	for i := range 2 {
-		res, err := s.Put(t.Context(), fmt.Sprintf("unique%s-%d", sse, i), guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("same")), SSE: sse})
+		res, err := s.Put(t.Context(), fmt.Sprintf("unique%s-%d", sse, i), engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("same")), SSE: sse})
 		if err != nil && sse != "" {
 			t.Logf("%s: %v", sse, err)
 			return false
@@ -232,20 +232,20 @@ func TestReliedOnMinIO(t *testing.T) {
 }
 
 // commit writes body in one PUT, or as an upload of one part.
-func commit(t *testing.T, s guard.Store, how, key, body, sse string, c guard.Condition) (guard.PutResult, error) {
+func commit(t *testing.T, s engine.Store, how, key, body, sse string, c engine.Condition) (engine.PutResult, error) {
 	t.Helper()
 	if how == "PUT" {
-		return s.Put(t.Context(), key, guard.PutRequest{Condition: c, Body: guard.Bytes([]byte(body)), SSE: sse})
+		return s.Put(t.Context(), key, engine.PutRequest{Condition: c, Body: engine.Bytes([]byte(body)), SSE: sse})
 	}
-	up, err := s.CreateUpload(t.Context(), key, guard.UploadRequest{SSE: sse})
+	up, err := s.CreateUpload(t.Context(), key, engine.UploadRequest{SSE: sse})
 	if err != nil {
 		t.Fatal(err)
 	}
-	part, err := s.UploadPart(t.Context(), up, 1, guard.Bytes([]byte(body)))
+	part, err := s.UploadPart(t.Context(), up, 1, engine.Bytes([]byte(body)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	res, err := s.CompleteUpload(t.Context(), up, guard.CompleteRequest{Condition: c, Parts: []guard.Part{part}})
+	res, err := s.CompleteUpload(t.Context(), up, engine.CompleteRequest{Condition: c, Parts: []engine.Part{part}})
 	if err != nil {
 		_ = s.AbortUpload(t.Context(), up)
 	}
@@ -254,11 +254,11 @@ func commit(t *testing.T, s guard.Store, how, key, body, sse string, c guard.Con
 
 func reliedOn(t *testing.T, c *s3.Client, bucket, prefix string, conditionalDelete bool) {
 	s := s3store.New(c, bucket, nil)
-	clock, err := s.Head(t.Context(), prefix+"clock", guard.HeadOptions{})
-	if !errors.Is(err, guard.ErrNotFound) {
+	clock, err := s.Head(t.Context(), prefix+"clock", engine.HeadOptions{})
+	if !errors.Is(err, engine.ErrNotFound) {
 		t.Fatal(err)
 	}
-	now, late := guard.Limit{From: clock.Date.Add(-5 * time.Second), For: 10 * time.Minute}, guard.Limit{From: clock.Date.Add(-time.Minute), For: 30 * time.Second}
+	now, late := engine.Limit{From: clock.Date.Add(-5 * time.Second), For: 10 * time.Minute}, engine.Limit{From: clock.Date.Add(-time.Minute), For: 30 * time.Second}
 	const other = `"0123456789abcdef0123456789abcdef"`
 	record := func(what string, err, want error) {
 		t.Helper()
@@ -269,39 +269,39 @@ func reliedOn(t *testing.T, c *s3.Client, bucket, prefix string, conditionalDele
 	}
 	for _, how := range []string{"PUT", "Complete"} {
 		key, etag := prefix+how, ""
-		write := func(what string, c guard.Condition, want error) {
+		write := func(what string, c engine.Condition, want error) {
 			t.Helper()
 			res, err := commit(t, s, how, key, what, "", c)
 			if record(how+" "+what, err, want); err == nil {
 				etag = res.ETag
 			}
 		}
-		remove := func(what string, req guard.DeleteRequest, want error) {
+		remove := func(what string, req engine.DeleteRequest, want error) {
 			t.Helper()
 			_, err := s.DeleteWithin(t.Context(), key, req)
 			record("DELETE "+what, err, want)
 		}
-		write("of a new key, late", guard.IfAbsent().Within(late), guard.ErrExpired)
-		write("of a new key", guard.IfAbsent().Within(now), nil)
-		write("with If-None-Match over an object", guard.IfAbsent().Within(now), guard.ErrPreconditionFailed)
-		write("with another ETag", guard.IfMatch(other).Within(now), guard.ErrPreconditionFailed)
-		write("with its ETag, late", guard.IfMatch(etag).Within(late), guard.ErrExpired)
-		write("with its ETag", guard.IfMatch(etag).Within(now), nil)
-		remove("late", guard.DeleteRequest{Limit: late}, guard.ErrExpired)
+		write("of a new key, late", engine.IfAbsent().Within(late), engine.ErrExpired)
+		write("of a new key", engine.IfAbsent().Within(now), nil)
+		write("with If-None-Match over an object", engine.IfAbsent().Within(now), engine.ErrPreconditionFailed)
+		write("with another ETag", engine.IfMatch(other).Within(now), engine.ErrPreconditionFailed)
+		write("with its ETag, late", engine.IfMatch(etag).Within(late), engine.ErrExpired)
+		write("with its ETag", engine.IfMatch(etag).Within(now), nil)
+		remove("late", engine.DeleteRequest{Limit: late}, engine.ErrExpired)
 		if conditionalDelete {
-			remove("with another ETag", guard.DeleteRequest{Limit: now, ETag: other}, guard.ErrPreconditionFailed)
+			remove("with another ETag", engine.DeleteRequest{Limit: now, ETag: other}, engine.ErrPreconditionFailed)
 		}
-		remove("with its ETag", guard.DeleteRequest{Limit: now, ETag: etag}, nil)
+		remove("with its ETag", engine.DeleteRequest{Limit: now, ETag: etag}, nil)
 
 		for _, bucketKey := range []string{"false", "true"} {
 			s := s3store.New(s3.New(c.Options(), s3.WithAPIOptions(withBucketKey(bucketKey))), bucket, nil)
-			etags, cond := map[string]bool{}, guard.IfAbsent()
+			etags, cond := map[string]bool{}, engine.IfAbsent()
 			for range 3 {
 				res, err := commit(t, s, how, key+"-kms-"+bucketKey, "same", "aws:kms", cond)
 				if err != nil {
 					t.Fatal(err)
 				}
-				etags[res.ETag], cond = true, guard.IfMatch(res.ETag)
+				etags[res.ETag], cond = true, engine.IfMatch(res.ETag)
 			}
 			if t.Logf("%s of equal bytes at one key under KMS, Bucket Key %s: %d ETags in 3 writes", how, bucketKey, len(etags)); len(etags) != 3 {
 				t.Error("an ETag came back under KMS")

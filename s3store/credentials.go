@@ -19,7 +19,7 @@ import (
 	"github.com/aws/smithy-go"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
@@ -71,14 +71,14 @@ func check(source string) string {
 }
 
 // credentialsFailed returns the error for a request that could not be prepared, and so was not
-// sent. A transient failure is [guard.ErrNotSent] and is retried. Any other is
-// [guard.ErrUnreachable] as well if the source of the credentials was not reached, and
-// otherwise [guard.ErrDenied].
+// sent. A transient failure is [engine.ErrNotSent] and is retried. Any other is
+// [engine.ErrUnreachable] as well if the source of the credentials was not reached, and
+// otherwise [engine.ErrDenied].
 func credentialsFailed(err error) error {
 	err = sdkerr.WithoutKeys(err)
 	if strings.Contains(err.Error(), "Path-style addressing cannot be used") {
-		return fmt.Errorf("%w: %w", guard.ErrInvalid, &Cause{
-			What: "this bucket can't be addressed by path", Cures: []guard.Cure{{Kind: guard.CureVirtualHost}},
+		return fmt.Errorf("%w: %w", engine.ErrInvalid, &Cause{
+			What: "this bucket can't be addressed by path", Cures: []engine.Cure{{Kind: engine.CureVirtualHost}},
 		})
 	}
 	c := cmp.Or(credentialsCause(err), &Cause{What: "the request could not be signed; check the region, the credentials and the endpoint"})
@@ -86,9 +86,9 @@ func credentialsFailed(err error) error {
 	case transient(err):
 		return fmt.Errorf("%w: %w", c, err)
 	case notReached(err):
-		return fmt.Errorf("%w: %w: %w", guard.ErrUnreachable, c, err)
+		return fmt.Errorf("%w: %w: %w", engine.ErrUnreachable, c, err)
 	}
-	return fmt.Errorf("%w: %w: %w", guard.ErrDenied, c, err)
+	return fmt.Errorf("%w: %w: %w", engine.ErrDenied, c, err)
 }
 
 // credentialsCause returns the cause if err comes from a source of credentials, or nil.
@@ -133,7 +133,7 @@ func credentialsCause(err error) *Cause {
 	}
 	return &Cause{
 		What:   "no credentials were found: not in the environment, not in a profile, and not from a metadata service",
-		Cures:  []guard.Cure{{Kind: guard.CureCredentials}},
+		Cures:  []engine.Cure{{Kind: engine.CureCredentials}},
 		Advice: []string{"if the profile uses IAM Identity Center, sign in: aws sso login"},
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -32,7 +32,7 @@ func (*sessions) UsesRefreshLifecycle() bool { return true }
 
 // A session can end before its expiry time. Every kind of request must then make the client's cache renew it.
 func TestExpiredTokenRenewsCredentials(t *testing.T) {
-	limit := guard.Limit{From: time.Now().Truncate(time.Second), For: time.Hour}
+	limit := engine.Limit{From: time.Now().Truncate(time.Second), For: time.Hour}
 	request := func(method, target string) *http.Request {
 		return httptest.NewRequestWithContext(t.Context(), method, target, nil)
 	}
@@ -48,7 +48,7 @@ func TestExpiredTokenRenewsCredentials(t *testing.T) {
 	}
 	for name, send := range map[string]func(*s3.Client) error{
 		"a time-limited PUT": func(c *s3.Client) error {
-			_, err := s3store.New(c, "bucket", nil).Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent().Within(limit)})
+			_, err := s3store.New(c, "bucket", nil).Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent().Within(limit)})
 			return err
 		},
 		"a forwarded change": func(c *s3.Client) error {

@@ -21,7 +21,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	miniocreds "github.com/minio/minio-go/v7/pkg/credentials"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -141,7 +141,7 @@ func (src source) set(t *testing.T, url string) (home string) {
 }
 
 // store returns a store whose credentials come from the environment.
-func (src source) store(t *testing.T, url string) guard.Store {
+func (src source) store(t *testing.T, url string) engine.Store {
 	t.Helper()
 	// The SDK's own client gives the metadata service half a second for each answer.
 	longTimeout := func(o *ec2rolecreds.Options) {
@@ -155,8 +155,8 @@ func (src source) store(t *testing.T, url string) guard.Store {
 }
 
 // quick returns a guard that retries immediately.
-func quick(s guard.Store, attempts int) *guard.Guard {
-	return vouched.Guard(s, &guard.Options{MaxAttempts: attempts, Backoff: func(int) time.Duration { return time.Millisecond }})
+func quick(s engine.Store, attempts int) *engine.Guard {
+	return vouched.Guard(s, &engine.Options{MaxAttempts: attempts, Backoff: func(int) time.Duration { return time.Millisecond }})
 }
 
 // accepting accepts every write, and has no object.
@@ -196,19 +196,19 @@ func TestSourcePasses(t *testing.T) {
 				store := accepting(t)
 				s := src.store(t, store.URL)
 				if !src.itself {
-					_, err := quick(s, 2).Put(t.Context(), testToken(t), "k", guard.Bytes(nil), nil)
-					only(t, "put", err, guard.ErrNotSent)
+					_, err := quick(s, 2).Put(t.Context(), testToken(t), "k", engine.Bytes(nil), nil)
+					only(t, "put", err, engine.ErrNotSent)
 					contains(t, err, "could not be fetched from their source, "+src.says)
 					if n := len(store.requests()); n != 0 {
 						t.Errorf("%d requests reached the store", n)
 					}
 				}
 				// The source recovers during the write.
-				g := vouched.Guard(s, &guard.Options{MaxAttempts: 3, Backoff: func(int) time.Duration {
+				g := vouched.Guard(s, &engine.Options{MaxAttempts: 3, Backoff: func(int) time.Duration {
 					down.Store(false)
 					return time.Millisecond
 				}})
-				if res, err := g.Put(t.Context(), testToken(t), "k", guard.Bytes(nil), nil); err != nil || res.Outcome != guard.Created {
+				if res, err := g.Put(t.Context(), testToken(t), "k", engine.Bytes(nil), nil); err != nil || res.Outcome != engine.Created {
 					t.Errorf("%+v, %v", res, err)
 				}
 			})
@@ -224,11 +224,11 @@ func TestSourceFileIsRewritten(t *testing.T) {
 		file := ssoFile(t, sso.set(t, server.URL))
 		write(t, file, half)
 		store := accepting(t)
-		g := vouched.Guard(sso.store(t, store.URL), &guard.Options{MaxAttempts: 3, Backoff: func(int) time.Duration {
+		g := vouched.Guard(sso.store(t, store.URL), &engine.Options{MaxAttempts: 3, Backoff: func(int) time.Duration {
 			write(t, file, ssoToken)
 			return time.Millisecond
 		}})
-		if _, err := g.Put(t.Context(), testToken(t), "k", guard.Bytes(nil), nil); err != nil {
+		if _, err := g.Put(t.Context(), testToken(t), "k", engine.Bytes(nil), nil); err != nil {
 			t.Errorf("%q: %v", half, err)
 		}
 	}
@@ -268,7 +268,7 @@ func TestSourceIsFinal(t *testing.T) {
 			write(t, ssoFile(t, src.set(t, server.URL)), c.file)
 			store := accepting(t)
 			waits, err := tried(t.Context(), src.store(t, store.URL))
-			if !errors.Is(err, guard.ErrDenied) || !errors.Is(err, guard.ErrNotSent) {
+			if !errors.Is(err, engine.ErrDenied) || !errors.Is(err, engine.ErrNotSent) {
 				t.Errorf("%v", err)
 			}
 			contains(t, err, c.says)
@@ -286,7 +286,7 @@ func TestNoSource(t *testing.T) {
 	src.set(t, refusing)
 	store := accepting(t)
 	waits, err := tried(t.Context(), src.store(t, store.URL))
-	if !errors.Is(err, guard.ErrDenied) || !errors.Is(err, guard.ErrNotSent) || waits > 0 {
+	if !errors.Is(err, engine.ErrDenied) || !errors.Is(err, engine.ErrNotSent) || waits > 0 {
 		t.Errorf("%d waits: %v", waits, err)
 	}
 	contains(t, err, "no credentials were found")
@@ -317,14 +317,14 @@ func TestMinIOSource(t *testing.T) {
 				t.Fatal(err)
 			}
 			var waits atomic.Int32
-			g := vouched.Guard(s3store.NewMinIO(m, "bucket", nil), &guard.Options{MaxAttempts: 3, Backoff: func(int) time.Duration {
+			g := vouched.Guard(s3store.NewMinIO(m, "bucket", nil), &engine.Options{MaxAttempts: 3, Backoff: func(int) time.Duration {
 				waits.Add(1)
 				down.Store(false)
 				return time.Millisecond
 			}})
-			_, err = g.Put(t.Context(), testToken(t), "k", guard.Bytes(nil), nil)
+			_, err = g.Put(t.Context(), testToken(t), "k", engine.Bytes(nil), nil)
 			switch {
-			case final && (!errors.Is(err, guard.ErrDenied) || !errors.Is(err, guard.ErrNotSent) || waits.Load() > 0):
+			case final && (!errors.Is(err, engine.ErrDenied) || !errors.Is(err, engine.ErrNotSent) || waits.Load() > 0):
 				t.Errorf("%d waits: %v", waits.Load(), err)
 			case !final && (err != nil || waits.Load() == 0):
 				t.Errorf("%d waits: %v", waits.Load(), err)

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -17,15 +17,15 @@ func TestNewGuardRefusesAnUntestedStore(t *testing.T) {
 		xmlError(w, r, http.StatusNotFound, "NoSuchKey", "")
 	}
 	withServer(t, untested, func(t *testing.T, to client) {
-		for name, g := range map[string]*guard.Guard{
-			"aws":          guard.New(to.aws(t), nil),
-			"minio-go":     guard.New(to.minio(t), nil),
-			"with options": guard.New(to.aws(t), &guard.Options{Root: "team", RootStore: to.minio(t)}),
-			"a wrapper":    guard.New(&countingStore{Store: to.aws(t).(*s3store.Store)}, nil),
+		for name, g := range map[string]*engine.Guard{
+			"aws":          engine.New(to.aws(t), nil),
+			"minio-go":     engine.New(to.minio(t), nil),
+			"with options": engine.New(to.aws(t), &engine.Options{Root: "team", RootStore: to.minio(t)}),
+			"a wrapper":    engine.New(&countingStore{Store: to.aws(t).(*s3store.Store)}, nil),
 		} {
-			_, put := g.Put(t.Context(), testToken(t), "k", guard.Bytes(nil), nil)
+			_, put := g.Put(t.Context(), testToken(t), "k", engine.Bytes(nil), nil)
 			_, claim := g.Claim(t.Context(), testToken(t), nil)
-			if !errors.Is(put, guard.ErrStoreUnsafe) || !errors.Is(claim, guard.ErrStoreUnsafe) {
+			if !errors.Is(put, engine.ErrStoreUnsafe) || !errors.Is(claim, engine.ErrStoreUnsafe) {
 				t.Errorf("%s: Put: %v; Claim: %v", name, put, claim)
 			}
 			contains(t, put, "run init")

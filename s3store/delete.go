@@ -7,26 +7,26 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/sdkcall"
 )
 
 var (
-	_ guard.LimitedDeleter = (*Store)(nil)
-	_ guard.LimitedDeleter = (*MinIOStore)(nil)
+	_ engine.LimitedDeleter = (*Store)(nil)
+	_ engine.LimitedDeleter = (*MinIOStore)(nil)
 )
 
-// DeleteWithin implements [guard.LimitedDeleter].
-func (s *Store) DeleteWithin(ctx context.Context, key string, req guard.DeleteRequest) (guard.PutResult, error) {
+// DeleteWithin implements [engine.LimitedDeleter].
+func (s *Store) DeleteWithin(ctx context.Context, key string, req engine.DeleteRequest) (engine.PutResult, error) {
 	return s.sendLimitedDelete(ctx, key, req, s.deleteWithin)
 }
 
-func (s *Store) deleteWithin(ctx context.Context, key string, req guard.DeleteRequest, form *payloadForm) (guard.PutResult, error) {
+func (s *Store) deleteWithin(ctx context.Context, key string, req engine.DeleteRequest, form *payloadForm) (engine.PutResult, error) {
 	if err := s.checkDelete(ctx, key, req); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	if err := s.checkLimits(ctx, opDelete, key, req.Limit); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	c := s.newLimitedCall(ctx, req.Limit, form)
 	in := &s3.DeleteObjectInput{Bucket: &s.name, Key: &key, IfMatch: optional(req.ETag), RequestPayer: s.payer()}
@@ -35,10 +35,10 @@ func (s *Store) deleteWithin(ctx context.Context, key string, req guard.DeleteRe
 		a, err := s.failLimited(ctx, opDelete, key, err, c, deleteFeatures(req))
 		return notDeleted(req, a, err)
 	}
-	return guard.PutResult{VersionID: aws.ToString(out.VersionId), Date: answerDate(out.ResultMetadata)}, nil
+	return engine.PutResult{VersionID: aws.ToString(out.VersionId), Date: answerDate(out.ResultMetadata)}, nil
 }
 
-func (b bucket) checkDelete(ctx context.Context, key string, req guard.DeleteRequest) error {
+func (b bucket) checkDelete(ctx context.Context, key string, req engine.DeleteRequest) error {
 	if err := b.checkKey(ctx, opDelete, key); err != nil {
 		return err
 	}
@@ -49,14 +49,14 @@ func (b bucket) checkDelete(ctx context.Context, key string, req guard.DeleteReq
 }
 
 // checkLimit refuses a request whose required time limit is missing or can't be signed.
-func (b bucket) checkLimit(o op, key string, l guard.Limit) error {
+func (b bucket) checkLimit(o op, key string, l engine.Limit) error {
 	if l.IsZero() {
 		return b.reject(o, key, errors.New("it has no limit"))
 	}
-	return b.checkCondition(o, key, guard.IfAbsent().Within(l))
+	return b.checkCondition(o, key, engine.IfAbsent().Within(l))
 }
 
-func deleteFeatures(req guard.DeleteRequest) string {
+func deleteFeatures(req engine.DeleteRequest) string {
 	if req.ETag != "" {
 		return "If-Match"
 	}
@@ -65,19 +65,19 @@ func deleteFeatures(req guard.DeleteRequest) string {
 
 // notDeleted returns the result of a delete that failed with the response a. Without a
 // condition, a missing object is not an error.
-func notDeleted(req guard.DeleteRequest, a answer, err error) (guard.PutResult, error) {
+func notDeleted(req engine.DeleteRequest, a answer, err error) (engine.PutResult, error) {
 	if req.ETag == "" && unlessGone(err) == nil {
-		return guard.PutResult{Date: a.date}, nil
+		return engine.PutResult{Date: a.date}, nil
 	}
-	return guard.PutResult{}, err
+	return engine.PutResult{}, err
 }
 
-// Delete removes an object, as specified by [guard.Store].
+// Delete removes an object, as specified by [engine.Store].
 func (s *Store) Delete(ctx context.Context, key string) error {
 	return s.sendDelete(ctx, opDelete, key, func(ctx context.Context) error { return s.remove(ctx, opDelete, key, nil) })
 }
 
-// DeleteVersion implements [guard.VersionDeleter].
+// DeleteVersion implements [engine.VersionDeleter].
 func (s *Store) DeleteVersion(ctx context.Context, key, versionID string) error {
 	if err := namesVersion(versionID); err != nil {
 		return err

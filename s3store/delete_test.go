@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -15,8 +15,8 @@ func TestDeleteWithinOnTheWire(t *testing.T) {
 		for _, c := range []struct{ etag, payer string }{{"", ""}, {`"e1"`, "requester"}} {
 			store := script(removed)
 			s := sdk.open(client{url: secureURL, transport: store, opts: &s3store.Options{RequestPayer: c.payer != ""}}, t)
-			res, err := s.(guard.LimitedDeleter).DeleteWithin(t.Context(), "k", guard.DeleteRequest{ETag: c.etag, Limit: longAgo})
-			if err != nil || res != (guard.PutResult{VersionID: "marker", Date: scriptedDate}) || store.methods() != "DELETE" {
+			res, err := s.(engine.LimitedDeleter).DeleteWithin(t.Context(), "k", engine.DeleteRequest{ETag: c.etag, Limit: longAgo})
+			if err != nil || res != (engine.PutResult{VersionID: "marker", Date: scriptedDate}) || store.methods() != "DELETE" {
 				t.Fatalf("%s: %+v, %v after %s", sdk.name, res, err, store.methods())
 			}
 			r := store.requests[0]
@@ -37,13 +37,13 @@ func TestDeleteWithinAnswers(t *testing.T) {
 		namesHeader bool
 	}{
 		{"nothing to delete", "", noKey, nil, false},
-		{"nothing to match", `"e1"`, noKey, guard.ErrNotFound, false},
-		{"no deletes", "", lacking, guard.ErrUnsupported, false},
-		{"no conditions", `"e1"`, lacking, guard.ErrUnsupported, true},
+		{"nothing to match", `"e1"`, noKey, engine.ErrNotFound, false},
+		{"no deletes", "", lacking, engine.ErrUnsupported, false},
+		{"no conditions", `"e1"`, lacking, engine.ErrUnsupported, true},
 	} {
 		for _, sdk := range sdks {
-			s := sdk.open(client{url: secureURL, transport: script(c.reply)}, t).(guard.LimitedDeleter)
-			res, err := s.DeleteWithin(t.Context(), "k", guard.DeleteRequest{ETag: c.etag, Limit: longAgo})
+			s := sdk.open(client{url: secureURL, transport: script(c.reply)}, t).(engine.LimitedDeleter)
+			res, err := s.DeleteWithin(t.Context(), "k", engine.DeleteRequest{ETag: c.etag, Limit: longAgo})
 			if !errors.Is(err, c.want) || err == nil && res.Date != scriptedDate ||
 				err != nil && strings.Contains(err.Error(), "the request used") != c.namesHeader {
 				t.Errorf("%s: %s: %+v, %v", sdk.name, c.name, res, err)
@@ -55,18 +55,18 @@ func TestDeleteWithinAnswers(t *testing.T) {
 func TestDeleteWithinIsNotSent(t *testing.T) {
 	for _, c := range []struct {
 		name, bucket, key string
-		req               guard.DeleteRequest
+		req               engine.DeleteRequest
 		want              error
 	}{
-		{"no key", "", "", guard.DeleteRequest{Limit: longAgo}, guard.ErrRejected},
-		{"no limit", "", "k", guard.DeleteRequest{}, guard.ErrRejected},
-		{"any ETag", "", "k", guard.DeleteRequest{ETag: "*", Limit: longAgo}, guard.ErrRejected},
-		{"a limit without a beginning", "", "k", guard.DeleteRequest{Limit: guard.Limit{For: longAgo.For}}, guard.ErrRejected},
-		{"another signature scheme", "name.mrap", "k", guard.DeleteRequest{Limit: longAgo}, guard.ErrUnsupported},
+		{"no key", "", "", engine.DeleteRequest{Limit: longAgo}, engine.ErrRejected},
+		{"no limit", "", "k", engine.DeleteRequest{}, engine.ErrRejected},
+		{"any ETag", "", "k", engine.DeleteRequest{ETag: "*", Limit: longAgo}, engine.ErrRejected},
+		{"a limit without a beginning", "", "k", engine.DeleteRequest{Limit: engine.Limit{For: longAgo.For}}, engine.ErrRejected},
+		{"another signature scheme", "name.mrap", "k", engine.DeleteRequest{Limit: longAgo}, engine.ErrUnsupported},
 	} {
 		for _, sdk := range sdks {
 			store := script(removed)
-			s := sdk.open(client{url: secureURL, transport: store, bucket: c.bucket}, t).(guard.LimitedDeleter)
+			s := sdk.open(client{url: secureURL, transport: store, bucket: c.bucket}, t).(engine.LimitedDeleter)
 			_, err := s.DeleteWithin(t.Context(), c.key, c.req)
 			if only(t, sdk.name+": "+c.name, err, c.want); len(store.requests) > 0 {
 				t.Errorf("%s: %s: sent %s", sdk.name, c.name, store.methods())
@@ -87,10 +87,10 @@ func TestDeleteWithoutALimit(t *testing.T) {
 		{name: "an object", key: "k", reply: removed, sent: "DELETE"},
 		{name: "a version", key: "k", version: "v1", reply: removed, sent: "DELETE"},
 		{name: "nothing", key: "k", reply: noKey, sent: "DELETE"},
-		{name: "denied", key: "k", reply: denial, sent: "DELETE", want: guard.ErrDenied},
-		{name: "a version, denied", key: "k", version: "v1", reply: denial, sent: "DELETE", want: guard.ErrDenied},
-		{name: "no key", reply: removed, want: guard.ErrRejected},
-		{name: "no credentials", key: "k", client: client{noCreds: true}, reply: removed, want: guard.ErrNotSent},
+		{name: "denied", key: "k", reply: denial, sent: "DELETE", want: engine.ErrDenied},
+		{name: "a version, denied", key: "k", version: "v1", reply: denial, sent: "DELETE", want: engine.ErrDenied},
+		{name: "no key", reply: removed, want: engine.ErrRejected},
+		{name: "no credentials", key: "k", client: client{noCreds: true}, reply: removed, want: engine.ErrNotSent},
 	} {
 		for _, sdk := range sdks {
 			store := script(c.reply)
@@ -100,7 +100,7 @@ func TestDeleteWithoutALimit(t *testing.T) {
 			if c.version == "" {
 				err = s.Delete(t.Context(), c.key)
 			} else {
-				err = s.(guard.VersionDeleter).DeleteVersion(t.Context(), c.key, c.version)
+				err = s.(engine.VersionDeleter).DeleteVersion(t.Context(), c.key, c.version)
 			}
 			if !errors.Is(err, c.want) || store.methods() != c.sent {
 				t.Errorf("%s: %s: %v after %q", sdk.name, c.name, err, store.methods())
@@ -118,8 +118,8 @@ func TestDeleteWithoutALimit(t *testing.T) {
 func TestDeleteVersionNeedsItsID(t *testing.T) {
 	for _, sdk := range sdks {
 		store := script(removed)
-		err := sdk.open(client{url: secureURL, transport: store}, t).(guard.VersionDeleter).DeleteVersion(t.Context(), "k", "")
-		if only(t, sdk.name, err, guard.ErrRejected); len(store.requests) > 0 {
+		err := sdk.open(client{url: secureURL, transport: store}, t).(engine.VersionDeleter).DeleteVersion(t.Context(), "k", "")
+		if only(t, sdk.name, err, engine.ErrRejected); len(store.requests) > 0 {
 			t.Errorf("%s: sent %s", sdk.name, store.methods())
 		}
 	}

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
@@ -38,10 +38,10 @@ func (b bucket) fail(o op, key string, err error, notSent bool, a answer, featur
 		return fmt.Errorf("%s: %w: %w", at, u.is, u)
 	}
 	if notSent {
-		return fmt.Errorf("%s: %w: %w", at, guard.ErrNotSent, b.host.judge(err, a.lookupFailed))
+		return fmt.Errorf("%s: %w: %w", at, engine.ErrNotSent, b.host.judge(err, a.lookupFailed))
 	}
-	if a.server == gatewayServer && guard.IsOwn(key) {
-		return fmt.Errorf("%s: %w: %s", at, guard.ErrRejected, behindGateway)
+	if a.server == gatewayServer && engine.IsOwn(key) {
+		return fmt.Errorf("%s: %w: %s", at, engine.ErrRejected, behindGateway)
 	}
 	if q := a.quirk(o); q != 0 {
 		b.learn(q)
@@ -58,9 +58,9 @@ func (b bucket) fail(o op, key string, err error, notSent bool, a answer, featur
 	switch {
 	case sentinel == nil:
 		return fmt.Errorf("%s: %w", at, err)
-	case errors.Is(sentinel, guard.ErrNoBucket): // it does not matter which request discovered this
+	case errors.Is(sentinel, engine.ErrNoBucket): // it does not matter which request discovered this
 		return sdkerr.Worded(fmt.Sprintf("%v: s3://%s", sentinel, b.name), errors.Join(sentinel, cause, err))
-	case errors.Is(sentinel, guard.ErrDenied):
+	case errors.Is(sentinel, engine.ErrDenied):
 		if cause == nil {
 			cause = &Cause{Code: a.code, What: o.denied}
 			if a.limited {
@@ -72,7 +72,7 @@ func (b bucket) fail(o op, key string, err error, notSent bool, a answer, featur
 			cause.What += "; or the bucket does not belong to account " + a.owner + ", the expected owner"
 		}
 		return fmt.Errorf("%s: %w (%w): %w", at, sentinel, cause, err)
-	case errors.Is(sentinel, guard.ErrUnsupported) && features != "":
+	case errors.Is(sentinel, engine.ErrUnsupported) && features != "":
 		return fmt.Errorf("%s: %w (the request used %s): %w", at, sentinel, features, err)
 	case cause != nil:
 		return fmt.Errorf("%s: %w (%w): %w", at, sentinel, cause, err)
@@ -101,13 +101,13 @@ func (b bucket) whyHead(a answer, err error, get func() (answer, error)) error {
 // signature is in the query string. head sends a HEAD for the object, with or without the
 // time limit. It does not matter whether the object exists, only whether the store allows
 // the HEAD.
-func (a answer) refusesQuery(l guard.Limit, head func(guard.Limit) answer) bool {
+func (a answer) refusesQuery(l engine.Limit, head func(engine.Limit) answer) bool {
 	const margin = 5 * time.Second
 	if !a.limited || !slices.Contains(accessDenied, a.code) || a.outOfTime() != nil ||
 		a.date.IsZero() || a.date.Add(margin).After(l.From.Add(l.For)) {
 		return false
 	}
-	plain := head(guard.Limit{})
+	plain := head(engine.Limit{})
 	if plain.status != 0 && plain.status != http.StatusOK && plain.status != http.StatusNotFound {
 		return false
 	}
@@ -117,7 +117,7 @@ func (a answer) refusesQuery(l guard.Limit, head func(guard.Limit) answer) bool 
 // unlessGone drops ErrNotFound from a delete. Most stores don't even report that there
 // was nothing to delete.
 func unlessGone(err error) error {
-	if errors.Is(err, guard.ErrNotFound) {
+	if errors.Is(err, engine.ErrNotFound) {
 		return nil
 	}
 	return err
@@ -132,6 +132,6 @@ func unknowable(err error) bool {
 	if errors.As(err, &otherXML) {
 		return true
 	}
-	return slices.ContainsFunc([]error{guard.ErrDenied, guard.ErrUnsupported, guard.ErrRejected, guard.ErrNotFound},
+	return slices.ContainsFunc([]error{engine.ErrDenied, engine.ErrUnsupported, engine.ErrRejected, engine.ErrNotFound},
 		func(e error) bool { return errors.Is(err, e) })
 }

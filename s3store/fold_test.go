@@ -10,7 +10,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -29,36 +29,38 @@ func TestHeadersAreKept(t *testing.T) {
 		t.Fatal(err)
 	}
 	store := s3store.New(aws, bucket, nil)
-	g := guard.New(store, &guard.Options{Profile: func(context.Context) (guard.Profile, error) { return guard.Profile{Pass: true, TimeLimited: true}, nil }})
+	g := engine.New(store, &engine.Options{Profile: func(context.Context) (engine.Profile, error) {
+		return engine.Profile{Pass: true, TimeLimited: true}, nil
+	}})
 	for key, value := range map[string]string{
 		"latin": `attachment; filename="résumé.pdf"`, "encoded": "=?utf-8?q?caf=C3=A9?=", "tab": "a\tb \t c", "wide": "a\u3000b\u00a0c",
 	} {
 		t.Run(key, func(t *testing.T) {
 			ctx, n := t.Context(), int64(0)
-			next := func() guard.Token {
+			next := func() engine.Token {
 				n++
-				tok, err := guard.NewToken(guard.IssuerID{1}, "s", n)
+				tok, err := engine.NewToken(engine.IssuerID{1}, "s", n)
 				if err != nil {
 					t.Fatal(err)
 				}
 				return tok
 			}
-			kept := func(res guard.Result, err error) {
+			kept := func(res engine.Result, err error) {
 				t.Helper()
 				if err != nil {
 					t.Errorf("write %d: %v", n, err)
-				} else if o, err := store.Head(ctx, res.Key, guard.HeadOptions{}); err != nil || o.ContentDisposition != value || decoded(o.Metadata["k"]) != decoded(value) {
+				} else if o, err := store.Head(ctx, res.Key, engine.HeadOptions{}); err != nil || o.ContentDisposition != value || decoded(o.Metadata["k"]) != decoded(value) {
 					t.Errorf("write %d: %q and %q, %v", n, o.ContentDisposition, o.Metadata["k"], err)
 				}
 			}
-			h := guard.Headers{ContentDisposition: value, Metadata: map[string]string{"k": value}}
+			h := engine.Headers{ContentDisposition: value, Metadata: map[string]string{"k": value}}
 			if _, err := other.PutObject(ctx, bucket, key, strings.NewReader("x"), 1, minio.PutObjectOptions{ContentDisposition: value, UserMetadata: h.Metadata}); err != nil {
 				t.Fatal(err)
 			}
 			kept(g.Adopt(ctx, next(), key, nil))
-			kept(g.Copy(ctx, next(), key+"-copy", guard.CopyFrom{Key: key}, nil))
-			kept(g.Put(ctx, next(), key+"-put", guard.Bytes([]byte("one")), &guard.PutOptions{Headers: h}))
-			kept(g.Put(ctx, next(), key+"-put", guard.Bytes([]byte("two")), &guard.PutOptions{Headers: h}))
+			kept(g.Copy(ctx, next(), key+"-copy", engine.CopyFrom{Key: key}, nil))
+			kept(g.Put(ctx, next(), key+"-put", engine.Bytes([]byte("one")), &engine.PutOptions{Headers: h}))
+			kept(g.Put(ctx, next(), key+"-put", engine.Bytes([]byte("two")), &engine.PutOptions{Headers: h}))
 		})
 	}
 }

@@ -113,8 +113,8 @@ var opChange = op{"change", "s3:PutObjectTagging, s3:DeleteObjectTagging or s3:P
 const maxAnswer = 1 << 20
 
 // Within sends a request that changes an object, such as its tags or its ACL, signed so that
-// the store rejects it outside the time limit l. Its errors are those of [guard.Store]'s Put,
-// as [guard.Guard.Change] expects. If a complete response arrived, Within returns it, even
+// the store rejects it outside the time limit l. Its errors are those of [engine.Store]'s Put,
+// as [engine.Guard.Change] expects. If a complete response arrived, Within returns it, even
 // along with an error. The response's body is held in memory.
 //
 // A change of tags or of the ACL passes through the client's middleware, which can add headers to it.

@@ -22,7 +22,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -32,22 +32,22 @@ func TestForwardWithin(t *testing.T) {
 	c := serverstest.S3Client(serverstest.SharedMinIO(t))
 	bucket := newBucket(t, c, false)
 	s, f := s3store.New(c, bucket, nil), s3store.NewForwarder(c, bucket, nil)
-	res, err := s.Put(t.Context(), "a b+é", guard.PutRequest{Condition: guard.IfAbsent(), Tags: map[string]string{"n": "0"}})
+	res, err := s.Put(t.Context(), "a b+é", engine.PutRequest{Condition: engine.IfAbsent(), Tags: map[string]string{"n": "0"}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	now, late := guard.Limit{From: res.Date.Add(-5 * time.Second), For: time.Hour}, guard.Limit{From: res.Date.Add(-time.Hour), For: time.Minute}
+	now, late := engine.Limit{From: res.Date.Add(-5 * time.Second), For: time.Hour}, engine.Limit{From: res.Date.Add(-time.Hour), For: time.Minute}
 	const tags = `<Tagging><TagSet><Tag><Key>n</Key><Value>1</Value></Tag></TagSet></Tagging>`
 	for _, step := range []struct {
 		method, query, body string
-		limit               guard.Limit
+		limit               engine.Limit
 		want                error
 		tag                 string
 	}{
-		{"PUT", "tagging", tags, late, guard.ErrExpired, "0"},
-		{"DELETE", "tagging", "", late, guard.ErrExpired, "0"},
-		{"PUT", "acl", "", late, guard.ErrExpired, "0"},
-		{"PUT", "tagging", tags, guard.Limit{}, guard.ErrRejected, "0"},
+		{"PUT", "tagging", tags, late, engine.ErrExpired, "0"},
+		{"DELETE", "tagging", "", late, engine.ErrExpired, "0"},
+		{"PUT", "acl", "", late, engine.ErrExpired, "0"},
+		{"PUT", "tagging", tags, engine.Limit{}, engine.ErrRejected, "0"},
 		{"PUT", "tagging", tags, now, nil, "1"},
 		{"PUT", "acl", "", now, nil, "1"},
 		{"DELETE", "tagging", "", now, nil, ""},
@@ -62,7 +62,7 @@ func TestForwardWithin(t *testing.T) {
 		if !errors.Is(err, step.want) {
 			t.Fatalf("%+v: %v", step, err)
 		}
-		if step.want == guard.ErrExpired {
+		if step.want == engine.ErrExpired {
 			if body, _ := io.ReadAll(resp.Body); resp.StatusCode != http.StatusForbidden || !strings.Contains(string(body), "expired") {
 				t.Errorf("%+v: %d %s", step, resp.StatusCode, body)
 			}
@@ -84,14 +84,14 @@ func TestDeleteAndACLOnTheWire(t *testing.T) {
 				io.WriteString(w, "<InitiateMultipartUploadResult><UploadId>u</UploadId></InitiateMultipartUploadResult>")
 			}
 		})
-		s, h := sdk.open(client{url: server.URL}, t), guard.Headers{ACL: "bucket-owner-full-control"}
-		_, err := s.(guard.LimitedDeleter).DeleteWithin(t.Context(), "k", guard.DeleteRequest{ETag: `"e"`, Limit: guard.Limit{From: time.Now().Truncate(time.Second), For: time.Minute}})
-		only(t, sdk.name, err, guard.ErrPreconditionFailed)
+		s, h := sdk.open(client{url: server.URL}, t), engine.Headers{ACL: "bucket-owner-full-control"}
+		_, err := s.(engine.LimitedDeleter).DeleteWithin(t.Context(), "k", engine.DeleteRequest{ETag: `"e"`, Limit: engine.Limit{From: time.Now().Truncate(time.Second), For: time.Minute}})
+		only(t, sdk.name, err, engine.ErrPreconditionFailed)
 		if r := server.one(t); r.Header.Get("If-Match") != `"e"` || !strings.Contains(r.URL.Query().Get("X-Amz-SignedHeaders"), "if-match") {
 			t.Errorf("%s: %v %v", sdk.name, r.URL, r.Header)
 		}
-		_, err = s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Headers: h})
-		_, err2 := s.CreateUpload(t.Context(), "k", guard.UploadRequest{Headers: h})
+		_, err = s.Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent(), Headers: h})
+		_, err2 := s.CreateUpload(t.Context(), "k", engine.UploadRequest{Headers: h})
 		if err != nil || err2 != nil {
 			t.Fatal(err, err2)
 		}
@@ -172,7 +172,7 @@ func TestForwardsToTheClientsEndpoint(t *testing.T) {
 		for _, r := range store.requests {
 			got = r.URL.Host
 		}
-		if got != c.want || errors.Is(err, guard.ErrNotSent) != (c.want == "") {
+		if got != c.want || errors.Is(err, engine.ErrNotSent) != (c.want == "") {
 			t.Errorf("sent to %q, want %q: %v", got, c.want, err)
 		}
 	}
@@ -182,15 +182,15 @@ func TestChangeIsNotSent(t *testing.T) {
 	failing := aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) { return aws.Credentials{}, errNoCreds })
 	for _, c := range []struct {
 		name   string
-		limit  guard.Limit
+		limit  engine.Limit
 		change func(*http.Request, *s3.Options)
 		want   error
 		says   string
 	}{
-		{"no limit", guard.Limit{}, func(*http.Request, *s3.Options) {}, guard.ErrRejected, "no limit"},
-		{"an unreadable body", longAgo, func(r *http.Request, _ *s3.Options) { r.Body = io.NopCloser(iotest.ErrReader(errDisk)) }, guard.ErrNotSent, "read the body"},
-		{"a bad method", longAgo, func(r *http.Request, _ *s3.Options) { r.Method = "A B" }, guard.ErrNotSent, "invalid method"},
-		{"no credentials", longAgo, func(_ *http.Request, o *s3.Options) { o.Credentials = failing }, guard.ErrNotSent, "no credentials"},
+		{"no limit", engine.Limit{}, func(*http.Request, *s3.Options) {}, engine.ErrRejected, "no limit"},
+		{"an unreadable body", longAgo, func(r *http.Request, _ *s3.Options) { r.Body = io.NopCloser(iotest.ErrReader(errDisk)) }, engine.ErrNotSent, "read the body"},
+		{"a bad method", longAgo, func(r *http.Request, _ *s3.Options) { r.Method = "A B" }, engine.ErrNotSent, "invalid method"},
+		{"no credentials", longAgo, func(_ *http.Request, o *s3.Options) { o.Credentials = failing }, engine.ErrNotSent, "no credentials"},
 	} {
 		store, r := script(stored), retag(t)
 		_, err := forwarder(store, "bucket", nil, func(o *s3.Options) { c.change(r, o) }).Within(r, c.limit)
@@ -210,9 +210,9 @@ func TestAnswersToAChange(t *testing.T) {
 		want  error // nil is unknown
 		body  string
 	}{
-		{"expired", expired, guard.ErrExpired, "<Error><Code>AccessDenied</Code><Message>Request has expired: X-Amz-Signature=xxxxx </Message></Error>"},
+		{"expired", expired, engine.ErrExpired, "<Error><Code>AccessDenied</Code><Message>Request has expired: X-Amz-Signature=xxxxx </Message></Error>"},
 		{"a fault", reply{status: 500, code: "InternalError"}, nil, "<Error><Code>InternalError</Code><Message></Message></Error>"},
-		{"no connection", reply{err: &net.OpError{Op: "dial", Err: errors.New("refused")}}, guard.ErrNotSent, ""},
+		{"no connection", reply{err: &net.OpError{Op: "dial", Err: errors.New("refused")}}, engine.ErrNotSent, ""},
 		{"no response", reply{err: io.EOF}, nil, ""},
 		{"half a response", reply{cut: true}, nil, ""},
 	} {
@@ -246,7 +246,7 @@ func TestDeniedChangeNamesWhatApplies(t *testing.T) {
 func TestLookupFailsTwiceForAChange(t *testing.T) {
 	f := forwarder(script(reply{err: &net.OpError{Op: "dial", Err: &net.DNSError{IsNotFound: true}}}), "bucket", nil)
 	for _, final := range []bool{false, true} {
-		if _, err := f.Within(retag(t), longAgo); errors.Is(err, guard.ErrUnreachable) != final {
+		if _, err := f.Within(retag(t), longAgo); errors.Is(err, engine.ErrUnreachable) != final {
 			t.Errorf("final %t: %v", final, err)
 		}
 	}
@@ -258,7 +258,7 @@ func TestForwardWithAnotherOwner(t *testing.T) {
 	defer store.Close()
 	c := s3.New(s3.Options{Region: "us-east-1", BaseEndpoint: &store.URL, UsePathStyle: true})
 	f := s3store.NewForwarder(c, "bucket", &s3store.Options{ExpectedBucketOwner: "111111111111"})
-	for owner, want := range map[string]error{"111111111111": nil, "222222222222": guard.ErrDenied} {
+	for owner, want := range map[string]error{"111111111111": nil, "222222222222": engine.ErrDenied} {
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodHead, "/k", nil)
 		r.Header.Set("X-Amz-Expected-Bucket-Owner", owner)
 		if _, err := f.RoundTrip(r); !errors.Is(err, want) {
@@ -289,7 +289,7 @@ func TestForwardsByTheOlderResolver(t *testing.T) {
 			o.EndpointResolver = s3.EndpointResolverFunc(func(string, s3.EndpointResolverOptions) (aws.Endpoint, error) { return tt.at, tt.err })
 		}).RoundTrip(retag(t))
 		if tt.want == "" {
-			if !errors.Is(err, guard.ErrNotSent) || !errors.Is(err, tt.err) || len(store.requests) > 0 {
+			if !errors.Is(err, engine.ErrNotSent) || !errors.Is(err, tt.err) || len(store.requests) > 0 {
 				t.Errorf("%s: %v after %q", name, err, store.methods())
 			}
 			continue

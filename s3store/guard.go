@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 	"github.com/s3fence/s3fence/internal/store/storecheck"
@@ -21,23 +21,23 @@ import (
 // Guard returns a Guard over the bucket that writes only if the store is known to be safe, as
 // the command s3fence does: see [Store.Profile]. It sends nothing. opts may be nil; a Profile
 // in it takes precedence.
-func (s *Store) Guard(opts *guard.Options) *guard.Guard { return guarded(s, s.ProfileFor, opts) }
+func (s *Store) Guard(opts *engine.Options) *engine.Guard { return guarded(s, s.ProfileFor, opts) }
 
 // Guard is [Store.Guard] for a minio-go client.
-func (s *MinIOStore) Guard(opts *guard.Options) *guard.Guard { return guarded(s, s.ProfileFor, opts) }
+func (s *MinIOStore) Guard(opts *engine.Options) *engine.Guard { return guarded(s, s.ProfileFor, opts) }
 
-func guarded(s guard.Store, profile func(guard.Options) guard.ProfileSource, opts *guard.Options) *guard.Guard {
-	var o guard.Options
+func guarded(s engine.Store, profile func(engine.Options) engine.ProfileSource, opts *engine.Options) *engine.Guard {
+	var o engine.Options
 	if opts != nil {
 		o = *opts
 	}
 	o.Profile = explained(profile(o))
-	return guard.New(s, &o)
+	return engine.New(s, &o)
 }
 
 // explained returns source, with [withStoreTestCure] applied to its errors.
-func explained(source guard.ProfileSource) guard.ProfileSource {
-	return func(ctx context.Context) (guard.Profile, error) {
+func explained(source engine.ProfileSource) engine.ProfileSource {
+	return func(ctx context.Context) (engine.Profile, error) {
 		p, err := source(ctx)
 		return p, withStoreTestCure(err)
 	}
@@ -46,7 +46,7 @@ func explained(source guard.ProfileSource) guard.ProfileSource {
 // withStoreTestCure adds the fix to the message if err says that the store has not been tested, since a
 // program such as a worker logs only the message.
 func withStoreTestCure(err error) error {
-	r, ok := errors.AsType[*guard.Refusal](err)
+	r, ok := errors.AsType[*engine.Refusal](err)
 	if !ok {
 		return err
 	}
@@ -65,28 +65,28 @@ func withStoreTestCure(err error) error {
 // Profile returns the source of the bucket's profile, which describes how the store at the
 // client's endpoint behaves. AWS needs no store test. Any other store needs the test result
 // that s3fence init or s3fence doctor --save has saved, and is refused with
-// [guard.ErrStoreUnsafe] if there is none or the test failed. rootStore and root are as in
-// [guard.Options]. [guard.New] uses this source by default.
+// [engine.ErrStoreUnsafe] if there is none or the test failed. rootStore and root are as in
+// [engine.Options]. [engine.New] uses this source by default.
 //
 // A store is refused too if it has stopped honouring conditions since it was tested. To detect
 // that, the source writes a few tiny objects under .s3fence/staging/check/. It returns
-// [guard.ErrDenied] if the role may not write them.
-func (s *Store) Profile(rootStore guard.Store, root string) guard.ProfileSource {
-	return explained(s.ProfileFor(guard.Options{RootStore: rootStore, Root: root}))
+// [engine.ErrDenied] if the role may not write them.
+func (s *Store) Profile(rootStore engine.Store, root string) engine.ProfileSource {
+	return explained(s.ProfileFor(engine.Options{RootStore: rootStore, Root: root}))
 }
 
 // Profile is [Store.Profile] for a minio-go client.
-func (s *MinIOStore) Profile(rootStore guard.Store, root string) guard.ProfileSource {
-	return explained(s.ProfileFor(guard.Options{RootStore: rootStore, Root: root}))
+func (s *MinIOStore) Profile(rootStore engine.Store, root string) engine.ProfileSource {
+	return explained(s.ProfileFor(engine.Options{RootStore: rootStore, Root: root}))
 }
 
 // ProfileFor is [Store.Profile] for the root of o. It logs a warning if a rate limit keeps it from checking
 // whether the store has changed. Without o.Logger, the warning goes where the Guard's own warnings about
 // safety go. A Profile in o takes precedence.
-func (s *Store) ProfileFor(o guard.Options) guard.ProfileSource { return s.profile(s, o, s.endpoint) }
+func (s *Store) ProfileFor(o engine.Options) engine.ProfileSource { return s.profile(s, o, s.endpoint) }
 
 // ProfileFor is [Store.ProfileFor] for a minio-go client.
-func (s *MinIOStore) ProfileFor(o guard.Options) guard.ProfileSource {
+func (s *MinIOStore) ProfileFor(o engine.Options) engine.ProfileSource {
 	return s.profile(s, o, s.endpoint)
 }
 
@@ -96,12 +96,12 @@ func (s *MinIOStore) endpoint(context.Context) (string, error) {
 
 // profile returns the profile source for o. The bucket also learns quirks from the
 // profiles that the source returns.
-func (b bucket) profile(s guard.Store, o guard.Options, endpoint func(context.Context) (string, error)) guard.ProfileSource {
+func (b bucket) profile(s engine.Store, o engine.Options, endpoint func(context.Context) (string, error)) engine.ProfileSource {
 	source := o.Profile
 	if source == nil {
 		source = b.checkedProfile(s, o, endpoint)
 	}
-	return func(ctx context.Context) (guard.Profile, error) {
+	return func(ctx context.Context) (engine.Profile, error) {
 		p, err := source(ctx)
 		if slices.Contains(p.Limits, limitCopySource) {
 			b.learn(noSourceCondition)
@@ -110,27 +110,27 @@ func (b bucket) profile(s guard.Store, o guard.Options, endpoint func(context.Co
 	}
 }
 
-func (b bucket) checkedProfile(s guard.Store, o guard.Options, endpoint func(context.Context) (string, error)) guard.ProfileSource {
+func (b bucket) checkedProfile(s engine.Store, o engine.Options, endpoint func(context.Context) (string, error)) engine.ProfileSource {
 	rootStore := o.RootStore
 	if rootStore == nil {
 		rootStore = s
 	}
 	rootBucket := strings.TrimSuffix(strings.TrimPrefix(rootStore.URL(""), "s3://"), "/")
-	root := guard.ProfileRoot(b.name, rootBucket, o.Root)
+	root := engine.ProfileRoot(b.name, rootBucket, o.Root)
 	stagingRoot := ""
 	if rootBucket == b.name {
 		stagingRoot = o.Root
 	}
 	checker := storecheck.New(s, stagingRoot, o.Logger)
-	return func(ctx context.Context) (guard.Profile, error) {
+	return func(ctx context.Context) (engine.Profile, error) {
 		at, err := endpoint(ctx)
 		switch {
 		case err != nil:
-			return guard.Profile{}, err
+			return engine.Profile{}, err
 		case at == rules.AWSEndpoint:
 			return AWSProfile(b.name)(ctx)
 		}
-		p, err := checker.Profile(ctx, guard.StoredProfile(rootStore, root, at, b.name))
+		p, err := checker.Profile(ctx, engine.StoredProfile(rootStore, root, at, b.name))
 		if err != nil {
 			err = cmp.Or(sdkerr.GoogleRefusal(at, b.name), err)
 		}
@@ -146,8 +146,8 @@ func (s *Store) endpoint(ctx context.Context) (string, error) {
 	case err != nil && ctx.Err() != nil:
 		return "", ctx.Err()
 	case err != nil:
-		return "", &guard.Refusal{
-			Reason: guard.ErrStoreUnsafe, URL: "s3://" + s.name, Err: err,
+		return "", &engine.Refusal{
+			Reason: engine.ErrStoreUnsafe, URL: "s3://" + s.name, Err: err,
 			Detail: "the client's endpoint is unknown; check its resolver and its middleware, or set Options.Profile",
 		}
 	case base == nil:
@@ -168,16 +168,16 @@ var awsHost = regexp.MustCompile(`^(.+\.)?(` +
 	`vpce-[^.]+\.s3\.` + awsRegion + `\.vpce` +
 	`)\.` + address.AWSDomain + `$`)
 
-// EndpointName returns the name by which a [guard.Profile] identifies the endpoint at a URL:
+// EndpointName returns the name by which an [engine.Profile] identifies the endpoint at a URL:
 // "aws" for the hosts of S3 itself, which need no profile, and otherwise the host with its
 // port.
 func EndpointName(endpoint string) (string, error) {
 	if err := address.CheckEndpoint(endpoint); err != nil {
-		return "", fmt.Errorf("%w: %w", guard.ErrInvalid, err)
+		return "", fmt.Errorf("%w: %w", engine.ErrInvalid, err)
 	}
 	u, err := url.Parse(endpoint)
 	if err != nil || u.Host == "" {
-		return "", fmt.Errorf("%w: endpoint %q is not a URL such as http://127.0.0.1:9000", guard.ErrInvalid, endpoint)
+		return "", fmt.Errorf("%w: endpoint %q is not a URL such as http://127.0.0.1:9000", engine.ErrInvalid, endpoint)
 	}
 	if awsHost.MatchString(strings.ToLower(u.Hostname())) {
 		return rules.AWSEndpoint, nil

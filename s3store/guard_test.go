@@ -14,18 +14,18 @@ import (
 	smithyendpoints "github.com/aws/smithy-go/endpoints"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/s3store"
 )
 
 func profileOf(t *testing.T, endpoint string, pass bool) string {
 	t.Helper()
-	id, err := guard.NewWriteID(strings.NewReader("0123456789abcdef"))
+	id, err := engine.NewWriteID(strings.NewReader("0123456789abcdef"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	text, err := guard.Profile{Endpoint: endpoint, Bucket: "bucket", Pass: pass, Probe: 1, WriteID: id}.MarshalText()
+	text, err := engine.Profile{Endpoint: endpoint, Bucket: "bucket", Pass: pass, Probe: 1, WriteID: id}.MarshalText()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,14 +54,14 @@ func TestGuardGoesByTheProof(t *testing.T) {
 					}
 				})
 				s := sdk.open(client{url: server.URL, retries: 1}, t).(interface {
-					Guard(*guard.Options) *guard.Guard
+					Guard(*engine.Options) *engine.Guard
 				})
-				_, err := s.Guard(&guard.Options{Root: "team"}).Put(t.Context(), testToken(t), "k", guard.Bytes(nil), nil)
+				_, err := s.Guard(&engine.Options{Root: "team"}).Put(t.Context(), testToken(t), "k", engine.Bytes(nil), nil)
 				wrote := false
 				for _, r := range server.requests() {
 					wrote = wrote || r.Method == http.MethodPut
 				}
-				if ok := saved == "passed"; wrote != ok || ok && err != nil || !ok && !errors.Is(err, guard.ErrStoreUnsafe) {
+				if ok := saved == "passed"; wrote != ok || ok && err != nil || !ok && !errors.Is(err, engine.ErrStoreUnsafe) {
 					t.Errorf("wrote: %t: %v", wrote, err)
 				}
 			})

@@ -8,7 +8,7 @@ import (
 	"net"
 	"sync/atomic"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A host counts consecutive failures to resolve the store's name. Such a failure may be
@@ -19,7 +19,7 @@ type host struct{ failedLookups atomic.Int64 }
 // found records that a connection was made, so the name resolves.
 func (h *host) found() { h.failedLookups.Store(0) }
 
-// judge adds [guard.ErrUnreachable] and advice to a connection error if retrying won't
+// judge adds [engine.ErrUnreachable] and advice to a connection error if retrying won't
 // help. failedBefore reports whether the previous host lookup failed too.
 func (h *host) judge(err error, failedBefore bool) error {
 	var dns *net.DNSError
@@ -38,7 +38,7 @@ func (h *host) judge(err error, failedBefore bool) error {
 	default:
 		return err
 	}
-	return fmt.Errorf("%w: %w: %w", guard.ErrUnreachable, c, err)
+	return fmt.Errorf("%w: %w: %w", engine.ErrUnreachable, c, err)
 }
 
 // Untrusted returns the cause of a request's error if TLS failed in a way that retrying
@@ -55,7 +55,7 @@ func Untrusted(err error) *Cause {
 	// Trusting the authority does not help if the certificate has a different name or has expired.
 	if errors.As(err, new(*tls.CertificateVerificationError)) &&
 		!errors.As(err, new(x509.HostnameError)) && !errors.As(err, new(x509.CertificateInvalidError)) {
-		c.Cures = []guard.Cure{{Kind: guard.CureTrust}}
+		c.Cures = []engine.Cure{{Kind: engine.CureTrust}}
 	}
 	return c
 }

@@ -13,13 +13,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 )
 
 // tried makes a request as often as a guard does, and counts the waits.
-func tried(ctx context.Context, s guard.Store) (waits int, err error) {
-	g := vouched.Guard(s, &guard.Options{Backoff: func(int) time.Duration { waits++; return 0 }})
+func tried(ctx context.Context, s engine.Store) (waits int, err error) {
+	g := vouched.Guard(s, &engine.Options{Backoff: func(int) time.Duration { waits++; return 0 }})
 	err = g.Retry(ctx, func(ctx context.Context) error { return create(ctx, s) })
 	return waits, err
 }
@@ -62,10 +62,10 @@ func TestUnreachable(t *testing.T) {
 		for _, sdk := range sdks {
 			t.Run(sdk.name+"/"+c.name, func(t *testing.T) {
 				waits, err := tried(t.Context(), sdk.open(c.client, t))
-				if !errors.Is(err, guard.ErrNotSent) || errors.Is(err, guard.ErrUnreachable) != (c.cure != "") {
+				if !errors.Is(err, engine.ErrNotSent) || errors.Is(err, engine.ErrUnreachable) != (c.cure != "") {
 					t.Errorf("%v", err)
 				}
-				if word, _ := guard.Explain(err); word != "not-sent" {
+				if word, _ := engine.Explain(err); word != "not-sent" {
 					t.Errorf("it is called %s", word)
 				}
 				contains(t, err, c.says)
@@ -95,8 +95,8 @@ func TestHostIsFoundAgain(t *testing.T) {
 				lost, final bool
 			}{{true, false}, {false, false}, {true, false}, {true, true}, {true, true}, {false, false}, {true, false}} {
 				lost = c.lost
-				_, err := s.Head(t.Context(), "k", guard.HeadOptions{})
-				if want := guard.ErrNotSent; errors.Is(err, want) != c.lost || errors.Is(err, guard.ErrUnreachable) != c.final {
+				_, err := s.Head(t.Context(), "k", engine.HeadOptions{})
+				if want := engine.ErrNotSent; errors.Is(err, want) != c.lost || errors.Is(err, engine.ErrUnreachable) != c.final {
 					t.Errorf("request %d: %v", i+1, err)
 				}
 			}

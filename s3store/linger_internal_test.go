@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/linger"
 )
 
@@ -25,27 +25,27 @@ func TestLeftWriteKeepsItsOwnRequest(t *testing.T) {
 			}
 		}
 
-		put := guard.PutRequest{Headers: guard.Headers{Metadata: map[string]string{"k": "old"}}, Tags: map[string]string{"k": "old"}}
+		put := engine.PutRequest{Headers: engine.Headers{Metadata: map[string]string{"k": "old"}}, Tags: map[string]string{"k": "old"}}
 		ctx, sendPut := leaving()
-		_, err := b.sendPut(ctx, "key", put, func(ctx context.Context, _ string, req guard.PutRequest, _ *payloadForm) (guard.PutResult, error) {
+		_, err := b.sendPut(ctx, "key", put, func(ctx context.Context, _ string, req engine.PutRequest, _ *payloadForm) (engine.PutResult, error) {
 			sendPut(ctx)
 			if req.Headers.Metadata["k"] != "old" || req.Tags["k"] != "old" {
 				t.Errorf("the PUT has the metadata %v and the tags %v", req.Headers.Metadata, req.Tags)
 			}
-			return guard.PutResult{}, nil
+			return engine.PutResult{}, nil
 		})
 		if err == nil || err.Error() != "put s3://bucket/key: context canceled" {
 			t.Errorf("the caller has left with the error %v", err)
 		}
 
-		complete := guard.CompleteRequest{Parts: []guard.Part{{ETag: "old"}}}
+		complete := engine.CompleteRequest{Parts: []engine.Part{{ETag: "old"}}}
 		ctx, sendCompletion := leaving()
-		_, _ = b.sendComplete(ctx, guard.Upload{}, complete, func(ctx context.Context, _ guard.Upload, req guard.CompleteRequest, _ *payloadForm) (guard.PutResult, error) {
+		_, _ = b.sendComplete(ctx, engine.Upload{}, complete, func(ctx context.Context, _ engine.Upload, req engine.CompleteRequest, _ *payloadForm) (engine.PutResult, error) {
 			sendCompletion(ctx)
 			if req.Parts[0].ETag != "old" {
 				t.Errorf("the completion has the parts %v", req.Parts)
 			}
-			return guard.PutResult{}, nil
+			return engine.PutResult{}, nil
 		})
 
 		put.Headers.Metadata["k"] = "new"

@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
 )
 
@@ -50,7 +50,7 @@ func (s *slowStore) hungUpAfter(d time.Duration) bool {
 }
 
 // onSlowStore runs a test with each SDK.
-func onSlowStore(t *testing.T, name string, test func(*testing.T, *slowStore, guard.Store)) {
+func onSlowStore(t *testing.T, name string, test func(*testing.T, *slowStore, engine.Store)) {
 	for _, sdk := range sdks {
 		t.Run(name+"/"+sdk.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -70,39 +70,39 @@ func (s *slowStore) abandon(t *testing.T, write func(context.Context) error) {
 	defer cancel()
 	begun := time.Now()
 	err := write(ctx)
-	if !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, guard.ErrNotSent) || time.Since(begun) != time.Second {
+	if !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, engine.ErrNotSent) || time.Since(begun) != time.Second {
 		t.Fatalf("after %s: %v", time.Since(begun), err)
 	}
 	<-s.arrived
 }
 
-var heldUpload = guard.Upload{Key: "k", ID: "upload"}
+var heldUpload = engine.Upload{Key: "k", ID: "upload"}
 
-func completeHeld(ctx context.Context, s guard.Store, l guard.Limit) error {
-	_, err := s.CompleteUpload(ctx, heldUpload, guard.CompleteRequest{Condition: guard.IfMatch(`"old"`).Within(l), Parts: []guard.Part{{Number: 1, ETag: `"part"`, Size: 1}}})
+func completeHeld(ctx context.Context, s engine.Store, l engine.Limit) error {
+	_, err := s.CompleteUpload(ctx, heldUpload, engine.CompleteRequest{Condition: engine.IfMatch(`"old"`).Within(l), Parts: []engine.Part{{Number: 1, ETag: `"part"`, Size: 1}}})
 	return err
 }
 
 // changingMethods are those that change an object. The deletes without a time limit ignore l.
-var changingMethods = map[string]func(ctx context.Context, s guard.Store, l guard.Limit) error{
-	"Put": func(ctx context.Context, s guard.Store, l guard.Limit) error {
-		_, err := s.Put(ctx, "k", guard.PutRequest{Condition: guard.IfMatch(`"old"`).Within(l), Body: guard.Bytes(make([]byte, 1<<20))})
+var changingMethods = map[string]func(ctx context.Context, s engine.Store, l engine.Limit) error{
+	"Put": func(ctx context.Context, s engine.Store, l engine.Limit) error {
+		_, err := s.Put(ctx, "k", engine.PutRequest{Condition: engine.IfMatch(`"old"`).Within(l), Body: engine.Bytes(make([]byte, 1<<20))})
 		return err
 	},
 	"CompleteUpload": completeHeld,
-	"DeleteWithin": func(ctx context.Context, s guard.Store, _ guard.Limit) error {
-		_, err := s.(guard.LimitedDeleter).DeleteWithin(ctx, "k", guard.DeleteRequest{Limit: longAgo})
+	"DeleteWithin": func(ctx context.Context, s engine.Store, _ engine.Limit) error {
+		_, err := s.(engine.LimitedDeleter).DeleteWithin(ctx, "k", engine.DeleteRequest{Limit: longAgo})
 		return err
 	},
-	"Delete": func(ctx context.Context, s guard.Store, _ guard.Limit) error { return s.Delete(ctx, "k") },
-	"DeleteVersion": func(ctx context.Context, s guard.Store, _ guard.Limit) error {
-		return s.(guard.VersionDeleter).DeleteVersion(ctx, "k", "version")
+	"Delete": func(ctx context.Context, s engine.Store, _ engine.Limit) error { return s.Delete(ctx, "k") },
+	"DeleteVersion": func(ctx context.Context, s engine.Store, _ engine.Limit) error {
+		return s.(engine.VersionDeleter).DeleteVersion(ctx, "k", "version")
 	},
 }
 
 func TestEveryMethodIsKnownToChangeObjectsOrNot(t *testing.T) {
 	harmless := []string{"Head", "Get", "List", "Tags", "Uploads", "Settings", "URL", "CreateUpload", "UploadPart", "CopyPart", "AbortUpload"}
-	for _, kind := range []reflect.Type{reflect.TypeFor[guard.Store](), reflect.TypeFor[guard.LimitedDeleter](), reflect.TypeFor[guard.VersionDeleter]()} {
+	for _, kind := range []reflect.Type{reflect.TypeFor[engine.Store](), reflect.TypeFor[engine.LimitedDeleter](), reflect.TypeFor[engine.VersionDeleter]()} {
 		for m := range kind.Methods() {
 			if changingMethods[m.Name] == nil && !slices.Contains(harmless, m.Name) {
 				t.Errorf("if %s can change an object, send it through linger.go, and add it to changingMethods", m.Name)
@@ -113,8 +113,8 @@ func TestEveryMethodIsKnownToChangeObjectsOrNot(t *testing.T) {
 
 func TestSentWriteIsLeftToFinish(t *testing.T) {
 	for name, write := range changingMethods {
-		onSlowStore(t, name, func(t *testing.T, server *slowStore, s guard.Store) {
-			server.abandon(t, func(ctx context.Context) error { return write(ctx, s, guard.Limit{}) })
+		onSlowStore(t, name, func(t *testing.T, server *slowStore, s engine.Store) {
+			server.abandon(t, func(ctx context.Context) error { return write(ctx, s, engine.Limit{}) })
 			if server.hungUpAfter(58 * time.Second) {
 				t.Fatal("the client has hung up")
 			}
@@ -126,8 +126,8 @@ func TestSentWriteIsLeftToFinish(t *testing.T) {
 func TestLeftWriteEnds(t *testing.T) {
 	for _, name := range []string{"Put", "CompleteUpload"} {
 		// The next owner's wait relies on the end of a time-limited request, a minute after its start.
-		for l, remaining := range map[guard.Limit]time.Duration{longAgo: 59 * time.Second, {}: time.Minute} {
-			onSlowStore(t, fmt.Sprint(name, "/", remaining), func(t *testing.T, server *slowStore, s guard.Store) {
+		for l, remaining := range map[engine.Limit]time.Duration{longAgo: 59 * time.Second, {}: time.Minute} {
+			onSlowStore(t, fmt.Sprint(name, "/", remaining), func(t *testing.T, server *slowStore, s engine.Store) {
 				server.abandon(t, func(ctx context.Context) error { return changingMethods[name](ctx, s, l) })
 				if server.hungUpAfter(remaining-time.Millisecond) || !server.hungUpAfter(time.Millisecond) {
 					t.Errorf("the request has not ended after %s", remaining)
@@ -135,7 +135,7 @@ func TestLeftWriteEnds(t *testing.T) {
 			})
 		}
 	}
-	onSlowStore(t, "at its own timeout", func(t *testing.T, server *slowStore, s guard.Store) {
+	onSlowStore(t, "at its own timeout", func(t *testing.T, server *slowStore, s engine.Store) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		if err := completeHeld(ctx, s, longAgo); !errors.Is(err, context.DeadlineExceeded) || !server.hungUpAfter(0) {
@@ -161,11 +161,11 @@ func (b *lastBytes) ReadAt(p []byte, off int64) (int, error) {
 }
 
 func TestUnfinishedBodyIsCut(t *testing.T) {
-	onSlowStore(t, "put", func(t *testing.T, server *slowStore, s guard.Store) {
+	onSlowStore(t, "put", func(t *testing.T, server *slowStore, s engine.Store) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		body := &lastBytes{size: 1 << 20, reached: cancel}
-		_, err := s.Put(ctx, "k", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.ReaderAt(body, body.size)})
+		_, err := s.Put(ctx, "k", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.ReaderAt(body, body.size)})
 		if !errors.Is(err, context.Canceled) || !server.hungUpAfter(0) || len(server.arrived) > 0 {
 			t.Errorf("the store has got %d whole requests: %v", len(server.arrived), err)
 		}
@@ -177,11 +177,11 @@ func TestAbortReportsWhatFollowsALeftCompletion(t *testing.T) {
 		answers []int // to the completion, and then to the abort
 		want    error
 	}{
-		"completed": {[]int{http.StatusOK}, guard.ErrNoUpload},
+		"completed": {[]int{http.StatusOK}, engine.ErrNoUpload},
 		"aborted":   {[]int{http.StatusPreconditionFailed, http.StatusNoContent}, nil},
-		"denied":    {[]int{http.StatusPreconditionFailed, http.StatusForbidden}, guard.ErrDenied},
+		"denied":    {[]int{http.StatusPreconditionFailed, http.StatusForbidden}, engine.ErrDenied},
 	} {
-		onSlowStore(t, name, func(t *testing.T, server *slowStore, s guard.Store) {
+		onSlowStore(t, name, func(t *testing.T, server *slowStore, s engine.Store) {
 			server.abandon(t, func(ctx context.Context) error { return completeHeld(ctx, s, longAgo) })
 			result := make(chan error, 1)
 			go func() { result <- s.AbortUpload(t.Context(), heldUpload) }()
@@ -201,14 +201,14 @@ func TestAbortReportsWhatFollowsALeftCompletion(t *testing.T) {
 
 func TestAbortStaysPutOffForALeftCompletion(t *testing.T) {
 	for status, aborts := range map[int]int{http.StatusOK: 0, http.StatusPreconditionFailed: 1} {
-		onSlowStore(t, fmt.Sprint(status), func(t *testing.T, server *slowStore, s guard.Store) {
+		onSlowStore(t, fmt.Sprint(status), func(t *testing.T, server *slowStore, s engine.Store) {
 			server.abandon(t, func(ctx context.Context) error { return completeHeld(ctx, s, longAgo) })
 			for _, timeout := range []time.Duration{time.Second, time.Hour} {
 				ctx, cancel := context.WithTimeout(t.Context(), timeout)
 				begun := time.Now()
 				err := s.AbortUpload(ctx, heldUpload)
 				ended := errors.Is(err, context.DeadlineExceeded)
-				if !errors.Is(err, guard.ErrConflict) || ended != (ctx.Err() != nil) || time.Since(begun) != min(timeout, 3*time.Second) {
+				if !errors.Is(err, engine.ErrConflict) || ended != (ctx.Err() != nil) || time.Since(begun) != min(timeout, 3*time.Second) {
 					t.Errorf("after %s of %s: %v", time.Since(begun), timeout, err)
 				}
 				cancel()
@@ -229,19 +229,19 @@ func TestAbortStaysPutOffForALeftCompletion(t *testing.T) {
 }
 
 func TestReleaseWaitsForLeftWrites(t *testing.T) {
-	releases := func(t *testing.T, s guard.Store, want time.Duration) {
+	releases := func(t *testing.T, s engine.Store, want time.Duration) {
 		t.Helper()
 		begun := time.Now()
-		if err := guard.New(s, nil).Release(t.Context()); err != nil || time.Since(begun) != want {
+		if err := engine.New(s, nil).Release(t.Context()); err != nil || time.Since(begun) != want {
 			t.Errorf("Release has taken %s, want %s: %v", time.Since(begun), want, err)
 		}
 	}
-	onSlowStore(t, "until the answer", func(t *testing.T, server *slowStore, s guard.Store) {
+	onSlowStore(t, "until the answer", func(t *testing.T, server *slowStore, s engine.Store) {
 		server.abandon(t, func(ctx context.Context) error { return s.Delete(ctx, "k") })
 		time.AfterFunc(time.Second, func() { server.answer <- http.StatusNoContent })
 		releases(t, s, time.Second)
 	})
-	onSlowStore(t, "three seconds in all", func(t *testing.T, server *slowStore, s guard.Store) {
+	onSlowStore(t, "three seconds in all", func(t *testing.T, server *slowStore, s engine.Store) {
 		for range 2 {
 			server.abandon(t, func(ctx context.Context) error { return s.Delete(ctx, "k") })
 		}

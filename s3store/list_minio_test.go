@@ -10,8 +10,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/audit"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
@@ -48,7 +48,7 @@ func TestListingBesideAnEarlierSiblingOnMinIO(t *testing.T) {
 	}
 	network := faulty.Proxy(t, m.URL)
 	front := serverstest.At(m, network.URL())
-	for sdk, store := range map[string]guard.Store{
+	for sdk, store := range map[string]engine.Store{
 		"AWS SDK":  s3store.New(serverstest.S3Client(front), bucket, nil),
 		"minio-go": s3store.NewMinIO(serverstest.MinIOClient(t, front), bucket, nil),
 	} {
@@ -60,7 +60,7 @@ func TestListingBesideAnEarlierSiblingOnMinIO(t *testing.T) {
 		}
 		for _, versions := range []bool{false, true} {
 			list := func(after string, each func(n int)) (got []string) {
-				for l, err := range store.List(t.Context(), guard.ListOptions{Prefix: "in/", StartAfter: after, Versions: versions}) {
+				for l, err := range store.List(t.Context(), engine.ListOptions{Prefix: "in/", StartAfter: after, Versions: versions}) {
 					if err != nil {
 						t.Fatal(err)
 					}
@@ -78,10 +78,10 @@ func TestListingBesideAnEarlierSiblingOnMinIO(t *testing.T) {
 			}), keys)
 		}
 
-		g := guard.New(store, &guard.Options{Backoff: func(int) time.Duration { return 0 }})
+		g := engine.New(store, &engine.Options{Backoff: func(int) time.Duration { return 0 }})
 		fault := network.Add(faultproxy.Rule{Query: "continuation-token", Fault: faultproxy.Fault{Kind: faultproxy.Status, Status: 503}})
 		var walked []string
-		for info, err := range g.Walk(t.Context(), "in/", &guard.WalkOptions{Listed: true, NoMetadata: true}) {
+		for info, err := range g.Walk(t.Context(), "in/", &engine.WalkOptions{Listed: true, NoMetadata: true}) {
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -5,15 +5,15 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // inKeyOrder sorts a page that is in the order of a directory walk. SeaweedFS lists like that, with
 // blog/x before blog.html.
-func inKeyOrder(page []guard.Listed) []guard.Listed {
-	byKey := func(a, b guard.Listed) int { return strings.Compare(a.Key, b.Key) }
-	byFolder := func(a, b guard.Listed) int {
+func inKeyOrder(page []engine.Listed) []engine.Listed {
+	byKey := func(a, b engine.Listed) int { return strings.Compare(a.Key, b.Key) }
+	byFolder := func(a, b engine.Listed) int {
 		return slices.Compare(strings.Split(a.Key, "/"), strings.Split(b.Key, "/"))
 	}
 	if !slices.IsSortedFunc(page, byKey) && slices.IsSortedFunc(page, byFolder) {

@@ -6,14 +6,14 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 func TestListInFolderOrder(t *testing.T) {
 	r := serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, objectPage("", contents("", "blog/x", "blog-old/x", "blog.html", "z")))
 	})
-	got, err := names(t, client{url: r.URL}.aws(t), guard.ListOptions{})
+	got, err := names(t, client{url: r.URL}.aws(t), engine.ListOptions{})
 	if want := []string{"blog-old/x", "blog.html", "blog/x", "z"}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("%q, %v; want %q", got, err, want)
 	}
@@ -25,7 +25,7 @@ func TestListOutOfOrderIsNotResumed(t *testing.T) {
 		_, _ = io.WriteString(w, objectPage("", contents("", "b", "a", "c")))
 	})
 	var last error
-	for _, err := range guard.New(client{url: r.URL}.aws(t), nil).Walk(t.Context(), "", &guard.WalkOptions{Listed: true, NoMetadata: true}) {
+	for _, err := range engine.New(client{url: r.URL}.aws(t), nil).Walk(t.Context(), "", &engine.WalkOptions{Listed: true, NoMetadata: true}) {
 		last = err
 	}
 	contains(t, last, "out of order")

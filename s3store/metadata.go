@@ -8,16 +8,16 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/address"
 )
 
 // encodedMetadata returns user metadata in the form in which it is sent to store. AWS reads a header's
 // bytes as Latin-1, but decodes RFC 2047, so it gets UTF-8 outside ASCII in that form. A value stays raw
 // if encoding it would exceed AWS's limit, which does not count the prefix x-amz-meta-.
-func encodedMetadata(ctx context.Context, store guard.Store, metadata map[string]string) map[string]string {
+func encodedMetadata(ctx context.Context, store engine.Store, metadata map[string]string) map[string]string {
 	var names []string
-	room := guard.MaxMetadata
+	room := engine.MaxMetadata
 	for name, value := range metadata {
 		room -= len(name) + len(value)
 		if utf8.ValidString(value) && utf8.RuneCountInString(value) < len(value) {

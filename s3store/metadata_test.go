@@ -7,13 +7,13 @@ import (
 	"testing"
 	"unicode"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // The transport is scripted, so nothing is sent to these hosts.
 func TestMetadataIsEncodedForAWS(t *testing.T) {
 	const onAWS = "https://s3.us-east-1.amazonaws.com"
-	const room = guard.MaxMetadata - len("name"+"=?UTF-8?b?w6k=?="+"other")
+	const room = engine.MaxMetadata - len("name"+"=?UTF-8?b?w6k=?="+"other")
 	for name, c := range map[string]struct {
 		url, value, other string
 		encoded           bool
@@ -36,9 +36,9 @@ func TestMetadataIsEncodedForAWS(t *testing.T) {
 				store := script(denial)
 				s := sdk.open(client{url: c.url, transport: store}, t)
 				given := map[string]string{"name": c.value, "other": c.other}
-				h := guard.Headers{Metadata: maps.Clone(given)}
-				s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(nil), Headers: h})
-				s.CreateUpload(t.Context(), "k", guard.UploadRequest{Headers: h})
+				h := engine.Headers{Metadata: maps.Clone(given)}
+				s.Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil), Headers: h})
+				s.CreateUpload(t.Context(), "k", engine.UploadRequest{Headers: h})
 				if store.methods() != "PUT POST" || !maps.Equal(h.Metadata, given) {
 					t.Fatalf("sent %s, and left the caller with %q", store.methods(), h.Metadata)
 				}

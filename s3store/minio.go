@@ -12,13 +12,13 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/tags"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // A MinIOStore is a bucket accessed through a minio-go client. It implements
-// [guard.Store] and is safe for concurrent use.
+// [engine.Store] and is safe for concurrent use.
 type MinIOStore struct {
 	bucket
 	*origin
@@ -27,7 +27,7 @@ type MinIOStore struct {
 	ours   atomic.Bool // the client is known to use LimitTransport
 }
 
-var _ guard.Store = (*MinIOStore)(nil)
+var _ engine.Store = (*MinIOStore)(nil)
 
 // NewMinIO returns a store for bucket that uses the caller's client. It sends nothing.
 // opts may be nil.
@@ -49,8 +49,8 @@ func NewMinIO(client *minio.Client, bucket string, opts *Options) *MinIOStore {
 
 // object reads an object from the headers of a response. It restores the quotes
 // that minio-go removes from ETags, so that an ETag is the same with both SDKs.
-func object(info minio.ObjectInfo, h http.Header) guard.Object {
-	obj := guard.Object{
+func object(info minio.ObjectInfo, h http.Header) engine.Object {
+	obj := engine.Object{
 		ETag:         s3text.Quote(info.ETag),
 		Size:         info.Size,
 		VersionID:    info.VersionID,
@@ -59,7 +59,7 @@ func object(info minio.ObjectInfo, h http.Header) guard.Object {
 		SSE:          h.Get("x-amz-server-side-encryption"),
 		SSEKMSKeyID:  h.Get("x-amz-server-side-encryption-aws-kms-key-id"),
 		TagCount:     info.UserTagCount,
-		Headers: guard.Headers{
+		Headers: engine.Headers{
 			ContentType:        h.Get("Content-Type"),
 			ContentEncoding:    h.Get("Content-Encoding"),
 			ContentDisposition: h.Get("Content-Disposition"),
@@ -77,23 +77,23 @@ func object(info minio.ObjectInfo, h http.Header) guard.Object {
 	return obj
 }
 
-func headerChecksum(h http.Header) guard.Checksum {
+func headerChecksum(h http.Header) engine.Checksum {
 	return fullChecksum(h.Get("x-amz-checksum-type"), func(name string) string {
 		return h.Get("x-amz-checksum-" + name)
 	})
 }
 
-// Head reads an object's metadata, as specified by [guard.Store]. Its errors are the
-// sentinels of package guard. It returns [guard.ErrNoBucket] only if the store reports
+// Head reads an object's metadata, as specified by [engine.Store]. Its errors are the
+// sentinels of package guard. It returns [engine.ErrNoBucket] only if the store reports
 // the missing bucket in a header, since the response to HEAD has no body.
-func (s *MinIOStore) Head(ctx context.Context, key string, opts guard.HeadOptions) (guard.Object, error) {
+func (s *MinIOStore) Head(ctx context.Context, key string, opts engine.HeadOptions) (engine.Object, error) {
 	s.answerLockWait(ctx, s)
 	if err := s.checkKey(ctx, opHead, key); err != nil {
-		return guard.Object{}, err
+		return engine.Object{}, err
 	}
 	c, err := s.ready(ctx, opHead, key)
 	if err != nil {
-		return guard.Object{}, err
+		return engine.Object{}, err
 	}
 	o := s.getOptions()
 	o.VersionID = opts.VersionID
@@ -121,18 +121,18 @@ func (s *MinIOStore) Head(ctx context.Context, key string, opts guard.HeadOption
 	return obj, nil
 }
 
-// Get reads an object, as specified by [guard.Store]. The bytes are verified against the
+// Get reads an object, as specified by [engine.Store]. The bytes are verified against the
 // store's full-object checksum. minio-go returns no headers for a failed GET, so a
 // delete marker is just absent here, and reading the marker's own version is
-// [guard.ErrUnsupported]. Head distinguishes both.
-func (s *MinIOStore) Get(ctx context.Context, key string, opts guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+// [engine.ErrUnsupported]. Head distinguishes both.
+func (s *MinIOStore) Get(ctx context.Context, key string, opts engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	s.answerLockWait(ctx, s)
 	if err := s.checkRead(ctx, key, opts); err != nil {
-		return guard.Object{}, nil, err
+		return engine.Object{}, nil, err
 	}
 	c, err := s.ready(ctx, opGet, key)
 	if err != nil {
-		return guard.Object{}, nil, err
+		return engine.Object{}, nil, err
 	}
 	o := s.getOptions()
 	o.VersionID = opts.VersionID
@@ -154,7 +154,7 @@ func (s *MinIOStore) Get(ctx context.Context, key string, opts guard.ReadOptions
 	}
 	if err != nil {
 		_, err = s.fail(opGet, key, err, c, "")
-		return guard.Object{}, nil, err
+		return engine.Object{}, nil, err
 	}
 	obj := object(info, h)
 	length := obj.Size
@@ -166,7 +166,7 @@ func (s *MinIOStore) Get(ctx context.Context, key string, opts guard.ReadOptions
 	return obj, verify(contextBody{body, ctx}, length, obj.Checksum), nil
 }
 
-// Tags reads an object's tags, as specified by [guard.Store]. minio-go can't read
+// Tags reads an object's tags, as specified by [engine.Store]. minio-go can't read
 // tags with characters that MinIO does not accept, such as non-ASCII ones.
 func (s *MinIOStore) Tags(ctx context.Context, key, versionID string) (map[string]string, error) {
 	if err := s.checkKey(ctx, opTags, key); err != nil {
@@ -189,10 +189,10 @@ func (s *MinIOStore) Tags(ctx context.Context, key, versionID string) (map[strin
 // Settings reads the bucket's versioning and, unless ETags are unique anyway, its default
 // encryption. A setting that it may not read, or that the store does not support, stays
 // unknown. Errors are temporary (no response, an ended context, 5xx) or
-// [guard.ErrNoBucket].
-func (s *MinIOStore) Settings(ctx context.Context) (guard.Settings, error) {
+// [engine.ErrNoBucket].
+func (s *MinIOStore) Settings(ctx context.Context) (engine.Settings, error) {
 	var c *minioCall
-	readVersioning := func(set *guard.Settings) error {
+	readVersioning := func(set *engine.Settings) error {
 		v, err := s.client.GetBucketVersioning(c.watch(ctx), s.name)
 		if err != nil {
 			_, err = s.fail(opVersioning, "", err, c, "")
@@ -201,7 +201,7 @@ func (s *MinIOStore) Settings(ctx context.Context) (guard.Settings, error) {
 		set.Versioning = versioning(v.Status)
 		return nil
 	}
-	readEncryption := func(set *guard.Settings) error {
+	readEncryption := func(set *engine.Settings) error {
 		c = c.followUp()
 		e, err := s.client.GetBucketEncryption(c.watch(ctx), s.name)
 		if err != nil {

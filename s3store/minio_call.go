@@ -18,7 +18,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A minioCall tracks one request through minio-go. Its transportState connects it to the transport.
@@ -41,11 +41,11 @@ func (c *minioCall) watch(ctx context.Context) context.Context {
 // ones before it sends anything, with an error that looks like a failure of the
 // request.
 func (s *MinIOStore) ready(ctx context.Context, o op, key string) (*minioCall, error) {
-	return s.readyFor(ctx, o, key, guard.Limit{}, nil)
+	return s.readyFor(ctx, o, key, engine.Limit{}, nil)
 }
 
 // readyFor is ready for a write, which may have a time limit.
-func (s *MinIOStore) readyFor(ctx context.Context, o op, key string, l guard.Limit, form *payloadForm) (*minioCall, error) {
+func (s *MinIOStore) readyFor(ctx context.Context, o op, key string, l engine.Limit, form *payloadForm) (*minioCall, error) {
 	creds, err := s.credentials(ctx, o, key)
 	if err != nil {
 		return nil, err
@@ -170,7 +170,7 @@ func (s *MinIOStore) failWith(o op, key string, err error, c *minioCall, a answe
 // whether the store refuses signatures in the query.
 func (s *MinIOStore) failLimited(ctx context.Context, o op, key string, err error, c *minioCall, features string) (answer, error) {
 	a := c.readAnswer(o, err)
-	a.queryRefused = a.refusesQuery(c.limit, func(l guard.Limit) answer {
+	a.queryRefused = a.refusesQuery(c.limit, func(l engine.Limit) answer {
 		head := c.followUp()
 		head.limit = l
 		err := s.stat(ctx, key, head)
@@ -184,7 +184,7 @@ func (s *MinIOStore) failLimited(ctx context.Context, o op, key string, err erro
 }
 
 // failHead is fail for Head. It gets the cause from the response to a GET.
-func (s *MinIOStore) failHead(ctx context.Context, key string, opts guard.HeadOptions, err error, c *minioCall) error {
+func (s *MinIOStore) failHead(ctx context.Context, key string, opts engine.HeadOptions, err error, c *minioCall) error {
 	a, err := s.fail(opHead, key, err, c, "")
 	return s.whyHead(a, err, func() (answer, error) {
 		o := s.getOptions()
@@ -231,7 +231,7 @@ func (s *MinIOStore) checkTransport(ctx context.Context, o op, key string, state
 // failUnpaid is fail for a request to which minio-go can't add the requester-pays header.
 func (s *MinIOStore) failUnpaid(o op, key string, err error, c *minioCall, features string) error {
 	_, err = s.fail(o, key, err, c, features)
-	if s.opts.RequestPayer && errors.Is(err, guard.ErrDenied) {
+	if s.opts.RequestPayer && errors.Is(err, engine.ErrDenied) {
 		err = fmt.Errorf("%w (minio-go can't agree to pay for this request; use aws-sdk-go-v2 on a requester-pays bucket)", err)
 	}
 	return err

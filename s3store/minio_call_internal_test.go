@@ -14,8 +14,8 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 type transportFunc func(*http.Request) (*http.Response, error)
@@ -44,7 +44,7 @@ func unreachedMinIO(t *testing.T, bucket string, o minio.Options) (*MinIOStore, 
 func TestMinIORefusesItsBadNames(t *testing.T) {
 	for bucket, key := range map[string]string{"b": "k", "bucket": " "} {
 		s, _ := unreachedMinIO(t, bucket, minio.Options{Region: "us-east-1"})
-		if err := s.Delete(t.Context(), key); !errors.Is(err, guard.ErrRejected) {
+		if err := s.Delete(t.Context(), key); !errors.Is(err, engine.ErrRejected) {
 			t.Errorf("%q in %q: %v", key, bucket, err)
 		}
 	}
@@ -57,7 +57,7 @@ func TestMinIOOfflineIsNotSent(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer stop()
-	if err := s.Delete(t.Context(), "k"); !errors.Is(err, guard.ErrNotSent) || !strings.Contains(err.Error(), "offline") {
+	if err := s.Delete(t.Context(), "k"); !errors.Is(err, engine.ErrNotSent) || !strings.Contains(err.Error(), "offline") {
 		t.Error(err)
 	}
 }
@@ -78,14 +78,14 @@ func TestMinIOGivesUpOnItsCredentials(t *testing.T) {
 	defer cancel()
 	source := &hangingSource{hang: func() { cancel(); <-t.Context().Done() }}
 	s, _ := unreachedMinIO(t, "bucket", minio.Options{Creds: credentials.New(source)})
-	if _, err := s.ready(ctx, opPut, "k"); !errors.Is(err, guard.ErrNotSent) || !errors.Is(err, context.Canceled) {
+	if _, err := s.ready(ctx, opPut, "k"); !errors.Is(err, engine.ErrNotSent) || !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}
 }
 
 func TestMinIOLooksForTheRegionOnce(t *testing.T) {
 	s, requests := unreachedMinIO(t, "bucket", minio.Options{})
-	if err := s.Delete(t.Context(), "k"); !errors.Is(err, guard.ErrNotSent) || *requests != 1 {
+	if err := s.Delete(t.Context(), "k"); !errors.Is(err, engine.ErrNotSent) || *requests != 1 {
 		t.Errorf("%v after %d requests", err, *requests)
 	}
 }
@@ -152,7 +152,7 @@ func TestMinIORepeatLosesItsConnection(t *testing.T) {
 func TestHashingEndsWithItsContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, _, err := sums(ctx, guard.Bytes([]byte("body")), "CRC32C", true); !errors.Is(err, context.Canceled) {
+	if _, _, err := sums(ctx, engine.Bytes([]byte("body")), "CRC32C", true); !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}
 }
@@ -236,7 +236,7 @@ func TestLimitTransportChangesOnlyTheDelete(t *testing.T) {
 func TestLimitTransportResetsOnlyWithALimit(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	for limit, want := range map[guard.Limit]error{{}: errCause, someLimit: context.Canceled} {
+	for limit, want := range map[engine.Limit]error{{}: errCause, someLimit: context.Canceled} {
 		r := signedRequest(t, http.MethodPut)
 		r.Body = io.NopCloser(strings.NewReader("body"))
 		if _, err := through(ctx, &transportState{limit: limit, form: new(payloadForm), creds: exampleKeys}, r); err != want {

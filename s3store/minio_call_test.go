@@ -12,25 +12,25 @@ import (
 	"github.com/minio/minio-go/v7"
 	miniocreds "github.com/minio/minio-go/v7/pkg/credentials"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/s3store"
 )
 
 // The requests that minio-go retries on its own, for the tests to answer.
 var repeated = []struct {
 	name, answer string
-	call         func(context.Context, guard.Store) error
+	call         func(context.Context, engine.Store) error
 }{
-	{"create", "<R><UploadId>id</UploadId></R>", func(ctx context.Context, s guard.Store) error {
-		_, err := s.CreateUpload(ctx, "k", guard.UploadRequest{})
+	{"create", "<R><UploadId>id</UploadId></R>", func(ctx context.Context, s engine.Store) error {
+		_, err := s.CreateUpload(ctx, "k", engine.UploadRequest{})
 		return err
 	}},
-	{"copy", `<R><ETag>"p"</ETag></R>`, func(ctx context.Context, s guard.Store) error {
-		_, err := s.CopyPart(ctx, upload, 1, guard.CopySource{Key: "src", ETag: `"e"`})
+	{"copy", `<R><ETag>"p"</ETag></R>`, func(ctx context.Context, s engine.Store) error {
+		_, err := s.CopyPart(ctx, upload, 1, engine.CopySource{Key: "src", ETag: `"e"`})
 		return err
 	}},
 	{"complete", `<R><Bucket>bucket</Bucket><ETag>"e"</ETag></R>`, complete},
-	{"abort", "", func(ctx context.Context, s guard.Store) error { return s.AbortUpload(ctx, upload) }},
+	{"abort", "", func(ctx context.Context, s engine.Store) error { return s.AbortUpload(ctx, upload) }},
 }
 
 func TestMinIOSendsOnce(t *testing.T) {
@@ -43,14 +43,14 @@ func TestMinIOSendsOnce(t *testing.T) {
 		{500, "InternalError", nil},
 		{400, "ExpiredToken", nil}, // minio-go would have sent it again
 		{0, "", nil},               // no answer
-		{404, "NoSuchUpload", guard.ErrNoUpload},
-		{404, "NoSuchKey", guard.ErrNotFound},
-		{404, "NoSuchBucket", guard.ErrNoBucket},
-		{412, "PreconditionFailed", guard.ErrPreconditionFailed},
-		{409, "ConditionalRequestConflict", guard.ErrConflict},
-		{403, "AccessDenied", guard.ErrDenied},
-		{501, "NotImplemented", guard.ErrUnsupported},
-		{400, "InvalidPart", guard.ErrRejected},
+		{404, "NoSuchUpload", engine.ErrNoUpload},
+		{404, "NoSuchKey", engine.ErrNotFound},
+		{404, "NoSuchBucket", engine.ErrNoBucket},
+		{412, "PreconditionFailed", engine.ErrPreconditionFailed},
+		{409, "ConditionalRequestConflict", engine.ErrConflict},
+		{403, "AccessDenied", engine.ErrDenied},
+		{501, "NotImplemented", engine.ErrUnsupported},
+		{400, "InvalidPart", engine.ErrRejected},
 	} {
 		for _, c := range repeated {
 			for _, h2 := range []bool{false, true} {
@@ -98,7 +98,7 @@ func TestMinIOSendsWhatWasNotSent(t *testing.T) {
 				_, _ = io.WriteString(w, c.answer)
 			})
 			refusing := "http://127.0.0.1:1"
-			only(t, c.name, c.call(t.Context(), client{url: refusing, retries: 2}.minio(t)), guard.ErrNotSent)
+			only(t, c.name, c.call(t.Context(), client{url: refusing, retries: 2}.minio(t)), engine.ErrNotSent)
 			if err := c.call(t.Context(), client{url: r.URL, retries: 5}.minio(t)); err != nil {
 				t.Error(err)
 			}
@@ -145,7 +145,7 @@ func TestMinIOCannotPay(t *testing.T) {
 	s := client{url: r.URL, opts: &s3store.Options{RequestPayer: true}}.minio(t)
 	_, tags := s.Tags(t.Context(), "k", "")
 	for what, err := range map[string]error{"tags": tags, "abort": s.AbortUpload(t.Context(), upload), "uploads": drain(s.Uploads(t.Context(), ""))} {
-		only(t, what, err, guard.ErrDenied)
+		only(t, what, err, engine.ErrDenied)
 		contains(t, err, "requester-pays", "aws-sdk-go-v2")
 	}
 }

@@ -6,28 +6,28 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
-// CompleteUpload turns the upload into the object, as specified by [guard.Store]. A store
+// CompleteUpload turns the upload into the object, as specified by [engine.Store]. A store
 // may return 200 before the outcome is known, and put an error into the body. If its code rejects
 // the condition, the parts or the upload id, it counts as that rejection. Any other such
 // response, or a truncated one, leaves the outcome unknown. The result's SSE stays empty:
 // minio-go does not return it.
-func (s *MinIOStore) CompleteUpload(ctx context.Context, up guard.Upload, req guard.CompleteRequest) (guard.PutResult, error) {
+func (s *MinIOStore) CompleteUpload(ctx context.Context, up engine.Upload, req engine.CompleteRequest) (engine.PutResult, error) {
 	return s.sendComplete(ctx, up, req, s.completeUpload)
 }
 
-func (s *MinIOStore) completeUpload(ctx context.Context, up guard.Upload, req guard.CompleteRequest, form *payloadForm) (guard.PutResult, error) {
+func (s *MinIOStore) completeUpload(ctx context.Context, up engine.Upload, req engine.CompleteRequest, form *payloadForm) (engine.PutResult, error) {
 	if err := s.checkComplete(ctx, up, req); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	req.Checksum = wholeChecksum(up, req)
 	c, err := s.readyFor(ctx, opComplete, up.Key, req.Condition.Limit(), form)
 	if err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	parts := make([]minio.CompletePart, len(req.Parts))
 	for i, p := range req.Parts {
@@ -67,9 +67,9 @@ func (s *MinIOStore) completeUpload(ctx context.Context, up guard.Upload, req gu
 	}
 	if err != nil {
 		_, err = s.failLimited(ctx, opComplete, up.Key, err, c, completeFeatures(req))
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
-	return guard.PutResult{ETag: s3text.Quote(info.ETag), VersionID: info.VersionID, Date: c.date}, nil
+	return engine.PutResult{ETag: s3text.Quote(info.ETag), VersionID: info.VersionID, Date: c.date}, nil
 }
 
 // withCompletionStatus gives a rejection inside a 200 its usual status. minio-go reports it without one.

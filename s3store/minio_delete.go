@@ -5,21 +5,21 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
-// DeleteWithin implements [guard.LimitedDeleter]. It needs [LimitTransport].
-func (s *MinIOStore) DeleteWithin(ctx context.Context, key string, req guard.DeleteRequest) (guard.PutResult, error) {
+// DeleteWithin implements [engine.LimitedDeleter]. It needs [LimitTransport].
+func (s *MinIOStore) DeleteWithin(ctx context.Context, key string, req engine.DeleteRequest) (engine.PutResult, error) {
 	return s.sendLimitedDelete(ctx, key, req, s.deleteWithin)
 }
 
-func (s *MinIOStore) deleteWithin(ctx context.Context, key string, req guard.DeleteRequest, form *payloadForm) (guard.PutResult, error) {
+func (s *MinIOStore) deleteWithin(ctx context.Context, key string, req engine.DeleteRequest, form *payloadForm) (engine.PutResult, error) {
 	if err := s.checkDelete(ctx, key, req); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	c, err := s.readyFor(ctx, opDelete, key, req.Limit, form)
 	if err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	c.deleteHeaders = setHeaders{}
 	if req.ETag != "" {
@@ -37,15 +37,15 @@ func (s *MinIOStore) deleteWithin(ctx context.Context, key string, req guard.Del
 		a, err := s.failLimited(ctx, opDelete, key, err, c, deleteFeatures(req))
 		return notDeleted(req, a, err)
 	}
-	return guard.PutResult{VersionID: c.version, Date: c.date}, nil
+	return engine.PutResult{VersionID: c.version, Date: c.date}, nil
 }
 
-// Delete removes an object, as specified by [guard.Store].
+// Delete removes an object, as specified by [engine.Store].
 func (s *MinIOStore) Delete(ctx context.Context, key string) error {
 	return s.sendDelete(ctx, opDelete, key, func(ctx context.Context) error { return s.remove(ctx, opDelete, key, "") })
 }
 
-// DeleteVersion implements [guard.VersionDeleter].
+// DeleteVersion implements [engine.VersionDeleter].
 func (s *MinIOStore) DeleteVersion(ctx context.Context, key, versionID string) error {
 	if err := namesVersion(versionID); err != nil {
 		return err

@@ -23,7 +23,7 @@ import (
 //	minio.New(host, &minio.Options{Transport: s3store.LimitTransport(base), ...})
 //
 // It passes every request to base, or to minio-go's default transport if base is nil.
-// Requests whose [guard.Condition] has a time limit are signed in the query. A
+// Requests whose [engine.Condition] has a time limit are signed in the query. A
 // [MinIOStore] whose client has another transport returns [guard.ErrUnsupported] for
 // these requests, and for all requests if it has an ExpectedBucketOwner. It also
 // returns no Date for a write or a missing object, and relies on that transport's

@@ -11,12 +11,12 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/miniolist"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
-// List yields what the store lists, as specified by [guard.Store]. A bucket that
+// List yields what the store lists, as specified by [engine.Store]. A bucket that
 // never kept versions lists each object as its only version, with the id "null". The
 // order of keys is checked as in [Store.List].
 //
@@ -27,16 +27,16 @@ import (
 // Metadata is a MinIO extension, for objects and versions. Other stores leave it nil, and
 // so does MinIO if the caller may not read it. If a page is unreadable because of
 // metadata, the listing continues without it.
-func (s *MinIOStore) List(ctx context.Context, opts guard.ListOptions) iter.Seq2[guard.Listed, error] {
+func (s *MinIOStore) List(ctx context.Context, opts engine.ListOptions) iter.Seq2[engine.Listed, error] {
 	return s.ordered(ctx, opts, s.list)
 }
 
-func (s *MinIOStore) list(ctx context.Context, opts guard.ListOptions) iter.Seq2[guard.Listed, error] {
-	return func(yield func(guard.Listed, error) bool) {
+func (s *MinIOStore) list(ctx context.Context, opts engine.ListOptions) iter.Seq2[engine.Listed, error] {
+	return func(yield func(engine.Listed, error) bool) {
 		o := listing(opts)
 		err := s.checkList(ctx, opts)
 		if err != nil {
-			yield(guard.Listed{}, err)
+			yield(engine.Listed{}, err)
 			return
 		}
 		// MinIO can't start outside the prefix.
@@ -56,7 +56,7 @@ func (s *MinIOStore) list(ctx context.Context, opts guard.ListOptions) iter.Seq2
 		pages := miniolist.Listing{Prefix: opts.Prefix, PageSize: listPage}
 		unconfirmed := 0
 		cuttable := false
-		list := func(opts guard.ListOptions, resumed bool) error {
+		list := func(opts engine.ListOptions, resumed bool) error {
 			for l, err := range s.entries(ctx, o, opts) {
 				known := l.Key == last && seen[l.ID]
 				if err == nil && resumed && (l.Key < last || known) {
@@ -92,7 +92,7 @@ func (s *MinIOStore) list(ctx context.Context, opts guard.ListOptions) iter.Seq2
 			case opts.Metadata && unlistable(err):
 				opts.Metadata = false
 			case err != nil:
-				yield(guard.Listed{}, err)
+				yield(engine.Listed{}, err)
 				return
 			case !cuttable, unconfirmed < listPage, isDirectory(s.name):
 				return
@@ -106,7 +106,7 @@ func (s *MinIOStore) list(ctx context.Context, opts guard.ListOptions) iter.Seq2
 // names as XML names, whatever they contain.
 func unlistable(err error) bool {
 	var syntax *xml.SyntaxError
-	return errors.As(err, &syntax) || errors.Is(err, guard.ErrRejected) || errors.Is(err, guard.ErrUnsupported)
+	return errors.As(err, &syntax) || errors.Is(err, engine.ErrRejected) || errors.Is(err, engine.ErrUnsupported)
 }
 
 const (
@@ -117,12 +117,12 @@ const (
 )
 
 // entries yields what minio-go lists, in the store's order. Its errors are already classified.
-func (s *MinIOStore) entries(ctx context.Context, o op, opts guard.ListOptions) iter.Seq2[guard.Listed, error] {
-	return func(yield func(guard.Listed, error) bool) {
+func (s *MinIOStore) entries(ctx context.Context, o op, opts engine.ListOptions) iter.Seq2[engine.Listed, error] {
+	return func(yield func(engine.Listed, error) bool) {
 		var pages atomic.Int32
 		c, err := s.ready(ctx, o, "")
 		if err != nil {
-			yield(guard.Listed{}, err)
+			yield(engine.Listed{}, err)
 			return
 		}
 		listCtx, cancel := context.WithCancel(c.watch(ctx))
@@ -140,11 +140,11 @@ func (s *MinIOStore) entries(ctx context.Context, o op, opts guard.ListOptions) 
 		if s.opts.RequestPayer {
 			lo.Set(requestPayer, "requester")
 		}
-		var all iter.Seq2[guard.Listed, error] = func(yield func(guard.Listed, error) bool) {
+		var all iter.Seq2[engine.Listed, error] = func(yield func(engine.Listed, error) bool) {
 			for v := range s.client.ListObjectsIter(listCtx, s.name, lo) {
 				pages.Store(0)
 				if v.Err != nil {
-					yield(guard.Listed{}, v.Err)
+					yield(engine.Listed{}, v.Err)
 					return
 				}
 				l := listed(v, opts)
@@ -157,7 +157,7 @@ func (s *MinIOStore) entries(ctx context.Context, o op, opts guard.ListOptions) 
 			}
 			// minio-go silently ends a listing when its context ends.
 			if err := listCtx.Err(); err != nil {
-				yield(guard.Listed{}, err)
+				yield(engine.Listed{}, err)
 			}
 		}
 		switch opts.Delimiter {
@@ -173,7 +173,7 @@ func (s *MinIOStore) entries(ctx context.Context, o op, opts guard.ListOptions) 
 					err = errNoMarker
 				}
 				_, err = s.fail(o, opts.Prefix, err, c, "")
-				yield(guard.Listed{}, err)
+				yield(engine.Listed{}, err)
 				return
 			}
 			if !yield(l, nil) {
@@ -183,13 +183,13 @@ func (s *MinIOStore) entries(ctx context.Context, o op, opts guard.ListOptions) 
 	}
 }
 
-func listed(v minio.ObjectInfo, opts guard.ListOptions) guard.Listed {
+func listed(v minio.ObjectInfo, opts engine.ListOptions) engine.Listed {
 	if opts.Delimiter == "/" && v.ETag == "" && v.LastModified.IsZero() {
-		return guard.Listed{Key: v.Key, Prefix: true}
+		return engine.Listed{Key: v.Key, Prefix: true}
 	}
-	l := guard.Listed{
+	l := engine.Listed{
 		Key:     v.Key,
-		Version: guard.Version{ETag: s3text.Quote(v.ETag), Size: v.Size, LastModified: v.LastModified},
+		Version: engine.Version{ETag: s3text.Quote(v.ETag), Size: v.Size, LastModified: v.LastModified},
 	}
 	if opts.Versions {
 		l.ID = v.VersionID
@@ -215,9 +215,9 @@ func listed(v minio.ObjectInfo, opts guard.ListOptions) guard.Listed {
 
 // inOrder merges the common prefixes of a page, which come after its objects, with the
 // objects. The end of a page is not marked, but a page has at most listPage entries.
-func inOrder(all iter.Seq2[guard.Listed, error]) iter.Seq2[guard.Listed, error] {
-	return func(yield func(guard.Listed, error) bool) {
-		var objects []guard.Listed
+func inOrder(all iter.Seq2[engine.Listed, error]) iter.Seq2[engine.Listed, error] {
+	return func(yield func(engine.Listed, error) bool) {
+		var objects []engine.Listed
 		after := false // a prefix came after the objects
 		flush := func(until string, left int) bool {
 			for len(objects) > left && (until == "" || objects[0].Key < until) {
@@ -232,7 +232,7 @@ func inOrder(all iter.Seq2[guard.Listed, error]) iter.Seq2[guard.Listed, error] 
 			switch {
 			case err != nil:
 				if flush("", 0) {
-					yield(guard.Listed{}, err)
+					yield(engine.Listed{}, err)
 				}
 				return
 			case l.Prefix:
@@ -257,12 +257,12 @@ func inOrder(all iter.Seq2[guard.Listed, error]) iter.Seq2[guard.Listed, error] 
 }
 
 // rolledUp replaces keys that have the delimiter after the prefix by one entry.
-func rolledUp(all iter.Seq2[guard.Listed, error], opts guard.ListOptions) iter.Seq2[guard.Listed, error] {
-	return func(yield func(guard.Listed, error) bool) {
+func rolledUp(all iter.Seq2[engine.Listed, error], opts engine.ListOptions) iter.Seq2[engine.Listed, error] {
+	return func(yield func(engine.Listed, error) bool) {
 		prefix := ""
 		for l, err := range all {
 			if at := strings.Index(strings.TrimPrefix(l.Key, opts.Prefix), opts.Delimiter); err == nil && at >= 0 {
-				l = guard.Listed{Key: l.Key[:len(opts.Prefix)+at+len(opts.Delimiter)], Prefix: true}
+				l = engine.Listed{Key: l.Key[:len(opts.Prefix)+at+len(opts.Delimiter)], Prefix: true}
 				if l.Key == prefix {
 					continue
 				}
@@ -275,22 +275,22 @@ func rolledUp(all iter.Seq2[guard.Listed, error], opts guard.ListOptions) iter.S
 	}
 }
 
-// Uploads yields what the store lists, as specified by [guard.Store], in no
+// Uploads yields what the store lists, as specified by [engine.Store], in no
 // particular order. Unless an upload's key equals the prefix, MinIO lists it only if
 // it began after the server started.
-func (s *MinIOStore) Uploads(ctx context.Context, prefix string) iter.Seq2[guard.Upload, error] {
+func (s *MinIOStore) Uploads(ctx context.Context, prefix string) iter.Seq2[engine.Upload, error] {
 	return s.uploadsUnder(ctx, prefix, s.uploads)
 }
 
 // uploads yields what the store lists under one prefix.
-func (s *MinIOStore) uploads(ctx context.Context, prefix string) iter.Seq2[guard.Upload, error] {
-	return func(yield func(guard.Upload, error) bool) {
+func (s *MinIOStore) uploads(ctx context.Context, prefix string) iter.Seq2[engine.Upload, error] {
+	return func(yield func(engine.Upload, error) bool) {
 		key := ""
 		id := ""
 		for {
 			c, err := s.ready(ctx, opUploads, "")
 			if err != nil {
-				yield(guard.Upload{}, err)
+				yield(engine.Upload{}, err)
 				return
 			}
 			out, err := s.core.ListMultipartUploads(c.watch(ctx), s.name, prefix, key, id, "", 0)
@@ -298,14 +298,14 @@ func (s *MinIOStore) uploads(ctx context.Context, prefix string) iter.Seq2[guard
 				err = errNoMarker
 			}
 			if err != nil {
-				yield(guard.Upload{}, s.failUnpaid(opUploads, prefix, err, c, ""))
+				yield(engine.Upload{}, s.failUnpaid(opUploads, prefix, err, c, ""))
 				return
 			}
 			for _, u := range out.Uploads {
-				up := guard.Upload{Key: u.Key, ID: u.UploadID, Initiated: u.Initiated}
+				up := engine.Upload{Key: u.Key, ID: u.UploadID, Initiated: u.Initiated}
 				err := s.checkContext(ctx, opUploads, prefix)
 				if err != nil {
-					up = guard.Upload{}
+					up = engine.Upload{}
 				}
 				if !yield(up, err) || err != nil {
 					return

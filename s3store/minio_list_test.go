@@ -11,7 +11,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -39,7 +39,7 @@ func TestMinIOListOrder(t *testing.T) {
 		_, _ = io.WriteString(w, pages[q.Get("continuation-token")])
 	})
 	s := client{url: r.URL, opts: &s3store.Options{RequestPayer: true}}.minio(t)
-	got, err := names(t, s, guard.ListOptions{Delimiter: "/"})
+	got, err := names(t, s, engine.ListOptions{Delimiter: "/"})
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("%v, %d entries, want %d: %.200q", err, len(got), len(want), got)
 	}
@@ -53,7 +53,7 @@ func TestMinIOListOtherDelimiter(t *testing.T) {
 		}
 		_, _ = io.WriteString(w, objectPage("", contents("", "a-", "a-b", "a-c-d", "a-c-e", "a-f", "a-f-")))
 	})
-	got, err := names(t, client{url: r.URL}.minio(t), guard.ListOptions{Prefix: "a-", Delimiter: "-"})
+	got, err := names(t, client{url: r.URL}.minio(t), engine.ListOptions{Prefix: "a-", Delimiter: "-"})
 	if want := []string{"a-", "a-b", "[a-c-]", "a-f", "[a-f-]"}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("%q %v, want %q", got, err, want)
 	}
@@ -71,7 +71,7 @@ func TestMinIOListMetadata(t *testing.T) {
 			want["full"], want["none"] = map[string]string{"fence-token": "r1 & <"}, map[string]string{}
 		}
 		got := map[string]map[string]string{}
-		for l, err := range s.List(t.Context(), guard.ListOptions{Metadata: asked}) {
+		for l, err := range s.List(t.Context(), engine.ListOptions{Metadata: asked}) {
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -122,11 +122,11 @@ func TestMinIOListUnreadableMetadata(t *testing.T) {
 				}
 			})
 			s := client{url: r.URL}.minio(t)
-			got, err := names(t, s, guard.ListOptions{Metadata: true})
+			got, err := names(t, s, engine.ListOptions{Metadata: true})
 			if want := []string{"a", "b", "c", "d"}; err != nil || !slices.Equal(got, want) {
 				t.Errorf("%q %v, want %q", got, err, want)
 			}
-			got, err = names(t, s, guard.ListOptions{Metadata: true, Versions: true})
+			got, err = names(t, s, engine.ListOptions{Metadata: true, Versions: true})
 			if want := []string{"a@1", "b@3", "b@2", "b@1", "c@1"}; err != nil || !slices.Equal(got, want) {
 				t.Errorf("versions %q %v, want %q", got, err, want)
 			}
@@ -148,7 +148,7 @@ func TestMinIOListEndless(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := serve(t, func(w http.ResponseWriter, req *http.Request) { _, _ = io.WriteString(w, page) })
 			s := client{url: r.URL}.minio(t)
-			for _, opts := range []guard.ListOptions{{}, {Delimiter: "/"}, {Delimiter: "-"}} {
+			for _, opts := range []engine.ListOptions{{}, {Delimiter: "/"}, {Delimiter: "-"}} {
 				opts.Versions = name == "empty" && opts.Delimiter == ""
 				got, err := names(t, s, opts)
 				only(t, fmt.Sprintf("list %+v", opts), err, nil)
@@ -175,7 +175,7 @@ func TestMinIOListStartsOutsidePrefix(t *testing.T) {
 	})
 	s := client{url: r.URL}.minio(t)
 	for after, want := range map[string][]string{"a": {"b/1", "b/2"}, "b": {"b/1", "b/2"}, "b0": nil, "c": nil} {
-		got, err := names(t, s, guard.ListOptions{Prefix: "b/", StartAfter: after})
+		got, err := names(t, s, engine.ListOptions{Prefix: "b/", StartAfter: after})
 		if err != nil || !slices.Equal(got, want) {
 			t.Errorf("after %q: %q %v, want %q", after, got, err, want)
 		}
@@ -225,7 +225,7 @@ func TestMinIOListCancelledBetweenPages(t *testing.T) {
 		_, _ = io.WriteString(w, objectPage("1", contents("", "a")))
 	})
 	n := 0
-	for l, err := range (client{url: r.URL}).minio(t).List(ctx, guard.ListOptions{}) {
+	for l, err := range (client{url: r.URL}).minio(t).List(ctx, engine.ListOptions{}) {
 		if n++; n == 1 {
 			cancel()
 			continue

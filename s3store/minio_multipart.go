@@ -6,29 +6,29 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
-// CreateUpload begins a multipart upload, as specified by [guard.Store]. It refuses what
+// CreateUpload begins a multipart upload, as specified by [engine.Store]. It refuses what
 // Put refuses, before it sends anything. With a Checksum, the object gets a full-object
 // checksum with that algorithm; without one, the parts have the SHA-256 of the signature.
-func (s *MinIOStore) CreateUpload(ctx context.Context, key string, req guard.UploadRequest) (guard.Upload, error) {
+func (s *MinIOStore) CreateUpload(ctx context.Context, key string, req engine.UploadRequest) (engine.Upload, error) {
 	s.opts.fill(&req.Headers, &req.SSE, &req.SSEKMSKeyID)
-	return retryOnQuirk(s.bucket, func() (guard.Upload, error) { return s.createUpload(ctx, key, req) })
+	return retryOnQuirk(s.bucket, func() (engine.Upload, error) { return s.createUpload(ctx, key, req) })
 }
 
-func (s *MinIOStore) createUpload(ctx context.Context, key string, req guard.UploadRequest) (guard.Upload, error) {
+func (s *MinIOStore) createUpload(ctx context.Context, key string, req engine.UploadRequest) (engine.Upload, error) {
 	if err := s.checkUpload(ctx, key, req); err != nil {
-		return guard.Upload{}, err
+		return engine.Upload{}, err
 	}
 	req.Checksum = s.algorithm(req.Checksum, uploadsNeedCRC64)
 	if err := s.checkExpires(opCreate, key, req.Headers); err != nil {
-		return guard.Upload{}, err
+		return engine.Upload{}, err
 	}
 	c, err := s.ready(ctx, opCreate, key)
 	if err != nil {
-		return guard.Upload{}, err
+		return engine.Upload{}, err
 	}
 	opts, extra := s.headerOptions(ctx, req.Headers, req.SSE, req.SSEKMSKeyID, req.Tags)
 	if req.Checksum != "" {
@@ -45,31 +45,31 @@ func (s *MinIOStore) createUpload(ctx context.Context, key string, req guard.Upl
 	}
 	if err != nil {
 		_, err = s.fail(opCreate, key, err, c, uploadFeatures(req))
-		return guard.Upload{}, err
+		return engine.Upload{}, err
 	}
-	return guard.Upload{Key: key, ID: id, Checksum: req.Checksum}, nil
+	return engine.Upload{Key: key, ID: id, Checksum: req.Checksum}, nil
 }
 
-// UploadPart sends one part, as specified by [guard.Store].
-func (s *MinIOStore) UploadPart(ctx context.Context, up guard.Upload, number int, body guard.Body) (guard.Part, error) {
-	return retryOnQuirk(s.bucket, func() (guard.Part, error) { return s.uploadPart(ctx, up, number, body) })
+// UploadPart sends one part, as specified by [engine.Store].
+func (s *MinIOStore) UploadPart(ctx context.Context, up engine.Upload, number int, body engine.Body) (engine.Part, error) {
+	return retryOnQuirk(s.bucket, func() (engine.Part, error) { return s.uploadPart(ctx, up, number, body) })
 }
 
-func (s *MinIOStore) uploadPart(ctx context.Context, up guard.Upload, number int, body guard.Body) (guard.Part, error) {
+func (s *MinIOStore) uploadPart(ctx context.Context, up engine.Upload, number int, body engine.Body) (engine.Part, error) {
 	if err := s.checkPart(ctx, opPart, up, number); err != nil {
-		return guard.Part{}, err
+		return engine.Part{}, err
 	}
 	c, err := s.ready(ctx, opPart, up.Key)
 	if err != nil {
-		return guard.Part{}, err
+		return engine.Part{}, err
 	}
 	sum, payload, err := sums(ctx, body, up.Checksum, s.plain() || up.Checksum == "")
 	if err != nil {
-		return guard.Part{}, s.notSent(opPart, up.Key, err)
+		return engine.Part{}, s.notSent(opPart, up.Key, err)
 	}
 	digest, err := s.contentMD5(ctx, opPart, up.Key, body)
 	if err != nil {
-		return guard.Part{}, err
+		return engine.Part{}, err
 	}
 	h := http.Header{}
 	if sum.Value != "" {
@@ -85,26 +85,26 @@ func (s *MinIOStore) uploadPart(ctx context.Context, up guard.Upload, number int
 	}
 	if err != nil {
 		_, err = s.fail(opPart, up.Key, err, c, "multipart upload")
-		return guard.Part{}, err
+		return engine.Part{}, err
 	}
-	return guard.Part{Number: number, ETag: s3text.Quote(p.ETag), Size: body.Size(), Checksum: sum, SSE: c.sse}, nil
+	return engine.Part{Number: number, ETag: s3text.Quote(p.ETag), Size: body.Size(), Checksum: sum, SSE: c.sse}, nil
 }
 
-// CopyPart copies a part from another object, as specified by [guard.Store]. A missing
-// source is [guard.ErrNotFound]. The part's Size is the size of the source's range, or 0
+// CopyPart copies a part from another object, as specified by [engine.Store]. A missing
+// source is [engine.ErrNotFound]. The part's Size is the size of the source's range, or 0
 // if the whole source was copied, since the response does not include it. MinIO can't
 // copy into an upload that has a Checksum.
-func (s *MinIOStore) CopyPart(ctx context.Context, up guard.Upload, number int, src guard.CopySource) (guard.Part, error) {
+func (s *MinIOStore) CopyPart(ctx context.Context, up engine.Upload, number int, src engine.CopySource) (engine.Part, error) {
 	if err := s.checkCopy(ctx, up, number, src); err != nil {
-		return guard.Part{}, err
+		return engine.Part{}, err
 	}
-	return s.sendPartCopy(ctx, s, src, func(ifMatch string) (guard.Part, string, error) { return s.copyPart(ctx, up, number, src, ifMatch) })
+	return s.sendPartCopy(ctx, s, src, func(ifMatch string) (engine.Part, string, error) { return s.copyPart(ctx, up, number, src, ifMatch) })
 }
 
-func (s *MinIOStore) copyPart(ctx context.Context, up guard.Upload, number int, src guard.CopySource, ifMatch string) (guard.Part, string, error) {
+func (s *MinIOStore) copyPart(ctx context.Context, up engine.Upload, number int, src engine.CopySource, ifMatch string) (engine.Part, string, error) {
 	c, err := s.ready(ctx, opCopy, up.Key)
 	if err != nil {
-		return guard.Part{}, "", err
+		return engine.Part{}, "", err
 	}
 	h := map[string]string{"x-amz-copy-source": s3text.CopySource(s.name, src.Key, src.VersionID)} // minio-go's own header omits the version
 	if ifMatch != "" {
@@ -127,23 +127,23 @@ func (s *MinIOStore) copyPart(ctx context.Context, up guard.Upload, number int, 
 	}
 	if err != nil {
 		_, err = s.fail(opCopy, up.Key, err, c, "UploadPartCopy with x-amz-copy-source-if-match")
-		return guard.Part{}, "", err
+		return engine.Part{}, "", err
 	}
 	value := map[string]string{
 		"CRC32": p.ChecksumCRC32, "CRC32C": p.ChecksumCRC32C, "CRC64NVME": p.ChecksumCRC64NVME,
 	}[up.Checksum]
-	return guard.Part{Number: number, ETag: s3text.Quote(p.ETag), Size: src.Size, Checksum: partChecksum(up, value)}, c.copied, nil
+	return engine.Part{Number: number, ETag: s3text.Quote(p.ETag), Size: src.Size, Checksum: partChecksum(up, value)}, c.copied, nil
 }
 
-// AbortUpload discards an upload, as specified by [guard.Store].
-func (s *MinIOStore) AbortUpload(ctx context.Context, up guard.Upload) error {
+// AbortUpload discards an upload, as specified by [engine.Store].
+func (s *MinIOStore) AbortUpload(ctx context.Context, up engine.Upload) error {
 	if err := s.checkPart(ctx, opAbort, up, 1); err != nil {
 		return err
 	}
 	return s.sendAbort(ctx, up, s.abort)
 }
 
-func (s *MinIOStore) abort(ctx context.Context, up guard.Upload) error {
+func (s *MinIOStore) abort(ctx context.Context, up engine.Upload) error {
 	c, err := s.ready(ctx, opAbort, up.Key)
 	if err != nil {
 		return err

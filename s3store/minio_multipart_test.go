@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -48,10 +48,10 @@ func TestMinIOCompleteAnswers(t *testing.T) {
 			w.Header().Set("x-amz-version-id", "v2")
 			_, _ = io.WriteString(w, "<?xml version=\"1.0\"?>\n   "+whole)
 		})
-		res, err := client{url: r.URL}.minio(t).CompleteUpload(t.Context(), upload, guard.CompleteRequest{
-			Condition: guard.IfAbsent(), Parts: []guard.Part{{Number: 1, ETag: `"p"`}},
+		res, err := client{url: r.URL}.minio(t).CompleteUpload(t.Context(), upload, engine.CompleteRequest{
+			Condition: engine.IfAbsent(), Parts: []engine.Part{{Number: 1, ETag: `"p"`}},
 		})
-		if err != nil || res != (guard.PutResult{ETag: `"e"`, VersionID: "v2", Date: time.Date(2026, 12, 2, 10, 30, 0, 0, time.UTC)}) {
+		if err != nil || res != (engine.PutResult{ETag: `"e"`, VersionID: "v2", Date: time.Date(2026, 12, 2, 10, 30, 0, 0, time.UTC)}) {
 			t.Errorf("%+v %v", res, err)
 		}
 	})
@@ -72,8 +72,8 @@ func TestMinIOMultipartOnTheWire(t *testing.T) {
 				}
 			})
 			s := client{url: r.URL, opts: &s3store.Options{RequestPayer: true}}.minio(t)
-			up, err := s.CreateUpload(t.Context(), "a b", guard.UploadRequest{
-				Headers: guard.Headers{
+			up, err := s.CreateUpload(t.Context(), "a b", engine.UploadRequest{
+				Headers: engine.Headers{
 					ContentType: "text/plain", Expires: "Tue, 01 Dec 2026 10:00:00 GMT", WebsiteRedirect: "/there",
 					StorageClass: "STANDARD_IA", Metadata: map[string]string{"content-type": "not the header"},
 				},
@@ -82,30 +82,30 @@ func TestMinIOMultipartOnTheWire(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			one, err := s.UploadPart(t.Context(), up, 1, guard.Bytes([]byte("123456789")))
+			one, err := s.UploadPart(t.Context(), up, 1, engine.Bytes([]byte("123456789")))
 			if err != nil {
 				t.Fatal(err)
 			}
-			two, err := s.CopyPart(t.Context(), up, 2, guard.CopySource{Key: "s+/é?", VersionID: "v 1", ETag: `"e1"`, Offset: 10, Size: 5})
+			two, err := s.CopyPart(t.Context(), up, 2, engine.CopySource{Key: "s+/é?", VersionID: "v 1", ETag: `"e1"`, Offset: 10, Size: 5})
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, err = s.CopyPart(t.Context(), up, 3, guard.CopySource{Key: "s", ETag: `"e1"`}); err != nil {
+			if _, err = s.CopyPart(t.Context(), up, 3, engine.CopySource{Key: "s", ETag: `"e1"`}); err != nil {
 				t.Fatal(err)
 			}
-			wantOne := guard.Part{Number: 1, ETag: `"p1"`, Size: 9}
-			wantTwo := guard.Part{Number: 2, ETag: `"p2"`, Size: 5}
-			whole := guard.Checksum{}
+			wantOne := engine.Part{Number: 1, ETag: `"p1"`, Size: 9}
+			wantTwo := engine.Part{Number: 2, ETag: `"p2"`, Size: 5}
+			whole := engine.Checksum{}
 			if sum != "" {
-				wantOne.Checksum = guard.Checksum{Algorithm: sum, Value: "4waSgw=="}
-				wantTwo.Checksum = guard.Checksum{Algorithm: sum, Value: "AAAAAA=="}
-				whole = guard.Checksum{Algorithm: sum, Value: "BBBBBB=="}
+				wantOne.Checksum = engine.Checksum{Algorithm: sum, Value: "4waSgw=="}
+				wantTwo.Checksum = engine.Checksum{Algorithm: sum, Value: "AAAAAA=="}
+				whole = engine.Checksum{Algorithm: sum, Value: "BBBBBB=="}
 			}
-			if up != (guard.Upload{Key: "a b", ID: "u/1", Checksum: sum}) || one != wantOne || two != wantTwo {
+			if up != (engine.Upload{Key: "a b", ID: "u/1", Checksum: sum}) || one != wantOne || two != wantTwo {
 				t.Errorf("upload %+v, parts %+v %+v", up, one, two)
 			}
-			res, err := s.CompleteUpload(t.Context(), up, guard.CompleteRequest{
-				Condition: guard.IfMatch(`"e1"`), Parts: []guard.Part{one, two}, Checksum: whole,
+			res, err := s.CompleteUpload(t.Context(), up, engine.CompleteRequest{
+				Condition: engine.IfMatch(`"e1"`), Parts: []engine.Part{one, two}, Checksum: whole,
 			})
 			if err != nil || res.ETag != `"e2"` {
 				t.Fatalf("%+v %v", res, err)

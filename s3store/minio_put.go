@@ -14,7 +14,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -47,7 +47,7 @@ func (c contextReader) Read(p []byte) (int, error) {
 
 // headerOptions returns the options of a write for everything except the bytes, and a
 // map for setting more headers.
-func (s *MinIOStore) headerOptions(ctx context.Context, h guard.Headers, sse, sseKey string, tagged map[string]string) (minio.PutObjectOptions, setHeaders) {
+func (s *MinIOStore) headerOptions(ctx context.Context, h engine.Headers, sse, sseKey string, tagged map[string]string) (minio.PutObjectOptions, setHeaders) {
 	extra := setHeaders{}
 	opts := minio.PutObjectOptions{
 		ContentType:             h.ContentType,
@@ -83,7 +83,7 @@ func (s *MinIOStore) headerOptions(ctx context.Context, h guard.Headers, sse, ss
 	return opts, extra
 }
 
-func setCondition(opts *minio.PutObjectOptions, c guard.Condition) {
+func setCondition(opts *minio.PutObjectOptions, c engine.Condition) {
 	if c.Absent() {
 		opts.SetMatchETagExcept("*")
 	} else {
@@ -93,7 +93,7 @@ func setCondition(opts *minio.PutObjectOptions, c guard.Condition) {
 
 // checkExpires refuses what minio-go could not read back: if Expires is not a time, HEAD
 // and GET of the whole object fail.
-func (s *MinIOStore) checkExpires(o op, key string, h guard.Headers) error {
+func (s *MinIOStore) checkExpires(o op, key string, h engine.Headers) error {
 	if h.Expires == "" {
 		return nil
 	}
@@ -108,8 +108,8 @@ func (s *MinIOStore) checkExpires(o op, key string, h guard.Headers) error {
 //
 // They are computed first instead of by minio-go's signing of each chunk: its reader for
 // that has a data race in Close, and not every store decodes aws-chunked.
-func sums(ctx context.Context, body guard.Body, algorithm string, signed bool) (sum guard.Checksum, payload string, err error) {
-	crc := guard.Checksum{Algorithm: algorithm}.NewHash()
+func sums(ctx context.Context, body engine.Body, algorithm string, signed bool) (sum engine.Checksum, payload string, err error) {
+	crc := engine.Checksum{Algorithm: algorithm}.NewHash()
 	sha := sha256.New()
 	var ws []io.Writer
 	if crc != nil {
@@ -119,10 +119,10 @@ func sums(ctx context.Context, body guard.Body, algorithm string, signed bool) (
 		ws = append(ws, sha)
 	}
 	if _, err := copyTo(io.MultiWriter(ws...), contextReader{ctx, body.Reader()}); err != nil {
-		return guard.Checksum{}, "", err
+		return engine.Checksum{}, "", err
 	}
 	if crc != nil {
-		sum = guard.Checksum{Algorithm: algorithm, Value: base64.StdEncoding.EncodeToString(crc.Sum(nil))}
+		sum = engine.Checksum{Algorithm: algorithm, Value: base64.StdEncoding.EncodeToString(crc.Sum(nil))}
 	}
 	if signed {
 		payload = hex.EncodeToString(sha.Sum(nil))
@@ -135,34 +135,34 @@ func (s *MinIOStore) plain() bool { return s.client.EndpointURL().Scheme != "htt
 
 // unseekable is a body that minio-go sends only once, whatever the client's MaxRetries,
 // since it can't seek.
-func unseekable(body guard.Body) io.Reader { return struct{ io.Reader }{body.Reader()} }
+func unseekable(body engine.Body) io.Reader { return struct{ io.Reader }{body.Reader()} }
 
 func checksumHeader(algorithm string) string { return "x-amz-checksum-" + strings.ToLower(algorithm) }
 
-// Put writes an object, as specified by [guard.Store], in one PUT with a CRC that
+// Put writes an object, as specified by [engine.Store], in one PUT with a CRC that
 // the store checks and keeps. Metadata needs lower-case keys; a value that no header
-// can carry is [guard.ErrRejected] and not sent. The result's SSE stays empty:
+// can carry is [engine.ErrRejected] and not sent. The result's SSE stays empty:
 // minio-go does not return it.
-func (s *MinIOStore) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+func (s *MinIOStore) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	s.opts.fill(&req.Headers, &req.SSE, &req.SSEKMSKeyID)
 	return s.sendPut(ctx, key, req, s.putObject)
 }
 
-func (s *MinIOStore) putObject(ctx context.Context, key string, req guard.PutRequest, form *payloadForm) (guard.PutResult, error) {
+func (s *MinIOStore) putObject(ctx context.Context, key string, req engine.PutRequest, form *payloadForm) (engine.PutResult, error) {
 	if err := s.checkPut(ctx, key, req); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	if err := s.checkExpires(opPut, key, req.Headers); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	c, err := s.readyFor(ctx, opPut, key, req.Condition.Limit(), form)
 	if err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	// Over TLS the CRC is enough.
 	crc, payload, err := sums(ctx, req.Body, s.algorithm("CRC32C", putsNeedCRC64), s.plain())
 	if err != nil {
-		return guard.PutResult{}, s.notSent(opPut, key, err)
+		return engine.PutResult{}, s.notSent(opPut, key, err)
 	}
 	opts, _ := s.headerOptions(ctx, req.Headers, req.SSE, req.SSEKMSKeyID, req.Tags)
 	opts.DisableContentSha256 = true // do not sign each chunk
@@ -177,7 +177,7 @@ func (s *MinIOStore) putObject(ctx context.Context, key string, req guard.PutReq
 	}
 	if err != nil {
 		_, err = s.failLimited(ctx, opPut, key, err, c, features(req))
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
-	return guard.PutResult{ETag: s3text.Quote(info.ETag), VersionID: info.VersionID, Date: c.date}, nil
+	return engine.PutResult{ETag: s3text.Quote(info.ETag), VersionID: info.VersionID, Date: c.date}, nil
 }

@@ -22,7 +22,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	miniocreds "github.com/minio/minio-go/v7/pkg/credentials"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -171,19 +171,19 @@ func noBackoff(t *testing.T) {
 // writesTo are the time-limited writes. The PUT has the content type of a request to STS.
 var writesTo = map[string]func(context.Context, *s3store.MinIOStore, string) error{
 	"put": func(ctx context.Context, s *s3store.MinIOStore, key string) error {
-		_, err := s.Put(ctx, key, guard.PutRequest{Condition: guard.IfAbsent().Within(longAgo), Headers: guard.Headers{
+		_, err := s.Put(ctx, key, engine.PutRequest{Condition: engine.IfAbsent().Within(longAgo), Headers: engine.Headers{
 			ContentType: "application/x-www-form-urlencoded", Metadata: map[string]string{strings.ToLower(miniocreds.TokenRequestTTLHeader): "1"},
 		}})
 		return err
 	},
 	"complete": func(ctx context.Context, s *s3store.MinIOStore, key string) error {
-		_, err := s.CompleteUpload(ctx, guard.Upload{Key: key, ID: "id&Action=AssumeRole"}, guard.CompleteRequest{
-			Condition: guard.IfAbsent().Within(longAgo), Parts: []guard.Part{{Number: 1, ETag: `"p"`}},
+		_, err := s.CompleteUpload(ctx, engine.Upload{Key: key, ID: "id&Action=AssumeRole"}, engine.CompleteRequest{
+			Condition: engine.IfAbsent().Within(longAgo), Parts: []engine.Part{{Number: 1, ETag: `"p"`}},
 		})
 		return err
 	},
 	"delete": func(ctx context.Context, s *s3store.MinIOStore, key string) error {
-		_, err := s.DeleteWithin(ctx, key, guard.DeleteRequest{ETag: `"e"`, Limit: longAgo})
+		_, err := s.DeleteWithin(ctx, key, engine.DeleteRequest{ETag: `"e"`, Limit: longAgo})
 		return err
 	},
 }
@@ -229,7 +229,7 @@ func TestMinIORenewsDuringAWrite(t *testing.T) {
 					sendsOne("with the same keys")
 					untilNewKey.Store(2) // the first renewal precedes the call
 					before := len(mock.requests())
-					only(t, "with new keys", write(t.Context(), s, "k"), guard.ErrNotSent)
+					only(t, "with new keys", write(t.Context(), s, "k"), engine.ErrNotSent)
 					if len(mock.requests()) != before {
 						t.Error("the unsent write was sent")
 					}
@@ -329,7 +329,7 @@ func TestNoRequestToTheStorePassesForARenewal(t *testing.T) {
 					what := fmt.Sprintf("%s, %s, %s", bucket, signer, wrapper)
 					before := len(store.requests())
 					for kind, write := range writesTo {
-						if err := write(t.Context(), s, key); err != nil && !errors.Is(err, guard.ErrUnsupported) {
+						if err := write(t.Context(), s, key); err != nil && !errors.Is(err, engine.ErrUnsupported) {
 							t.Errorf("%s: %s: %v", what, kind, err)
 						}
 					}
@@ -342,7 +342,7 @@ func TestNoRequestToTheStorePassesForARenewal(t *testing.T) {
 							t.Errorf("%s: %s %s has no time limit", what, r.Method, r.URL)
 						}
 					}
-					s.CreateUpload(t.Context(), key, guard.UploadRequest{Headers: guard.Headers{ContentType: "application/x-www-form-urlencoded"}})
+					s.CreateUpload(t.Context(), key, engine.UploadRequest{Headers: engine.Headers{ContentType: "application/x-www-form-urlencoded"}})
 					s.Tags(t.Context(), key, "")
 					s.Settings(t.Context())
 					for _, r := range store.requests()[before:] {
@@ -364,7 +364,7 @@ func TestRenewalDoesNotVouchForTheClientsTransport(t *testing.T) {
 		Client: &http.Client{Transport: s3store.LimitTransport(toMock(mock))},
 	}
 	c := minioAt(t, mock.URL, minio.Options{Creds: miniocreds.New(expiring{provider, always}), Transport: toMock(mock)})
-	only(t, "put", writesTo["put"](t.Context(), s3store.NewMinIO(c, "bucket", nil), "k"), guard.ErrUnsupported)
+	only(t, "put", writesTo["put"](t.Context(), s3store.NewMinIO(c, "bucket", nil), "k"), engine.ErrUnsupported)
 	for _, r := range mock.requests() {
 		if r.Method != http.MethodHead {
 			t.Errorf("%s was sent without a time limit", r.Method)
@@ -404,7 +404,7 @@ func TestMinIOOwnerSurvivesRenewals(t *testing.T) {
 			}})
 			bucket := newBucket(t, admin, false)
 			store := s3store.NewMinIO(minioAt(t, m.URL, minio.Options{Creds: creds, Transport: transport}), bucket, nil)
-			g := guard.New(store, &guard.Options{Profile: s3store.AWSProfile(bucket)})
+			g := engine.New(store, &engine.Options{Profile: s3store.AWSProfile(bucket)})
 			must := func(_ any, err error) {
 				t.Helper()
 				if err != nil {
@@ -412,11 +412,11 @@ func TestMinIOOwnerSurvivesRenewals(t *testing.T) {
 				}
 			}
 			must(g.MakeNumbered(ctx, "job", "s3://"+bucket+"/out/"))
-			tok, _, err := g.ClaimNumber(ctx, "job", guard.Number{Run: 1}, nil)
+			tok, _, err := g.ClaimNumber(ctx, "job", engine.Number{Run: 1}, nil)
 			must(tok, err)
-			must(g.Put(ctx, tok, "out/small", guard.Bytes([]byte("small")), &guard.PutOptions{Sequence: 1}))
-			must(g.Put(ctx, tok, "out/large", guard.Bytes(bytes.Repeat([]byte("x"), 6<<20)), nil))
-			must(g.Delete(ctx, tok, "out/small", &guard.DeleteOptions{Sequence: 2}))
+			must(g.Put(ctx, tok, "out/small", engine.Bytes([]byte("small")), &engine.PutOptions{Sequence: 1}))
+			must(g.Put(ctx, tok, "out/large", engine.Bytes(bytes.Repeat([]byte("x"), 6<<20)), nil))
+			must(g.Delete(ctx, tok, "out/small", &engine.DeleteOptions{Sequence: 2}))
 			must(nil, g.Release(ctx))
 			left, err := admin.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: &bucket, Prefix: new("out/")})
 			must(left, err)
@@ -434,8 +434,8 @@ func TestFailedRenewalHidesItsToken(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = s3store.NewMinIO(client, "bucket", nil).Head(t.Context(), "k", guard.HeadOptions{})
-	if !errors.Is(err, guard.ErrNotSent) || !strings.Contains(err.Error(), "&Token=") || strings.Contains(err.Error(), "hidden") {
+	_, err = s3store.NewMinIO(client, "bucket", nil).Head(t.Context(), "k", engine.HeadOptions{})
+	if !errors.Is(err, engine.ErrNotSent) || !strings.Contains(err.Error(), "&Token=") || strings.Contains(err.Error(), "hidden") {
 		t.Error(err)
 	}
 }

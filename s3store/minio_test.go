@@ -6,17 +6,17 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 func TestMinIOUnreadableExpires(t *testing.T) {
 	r := serve(t, func(http.ResponseWriter, *http.Request) {})
 	s := client{url: r.URL}.minio(t)
-	h := guard.Headers{Expires: "0"}
-	_, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Headers: h})
-	only(t, "put", err, guard.ErrRejected)
-	_, err = s.CreateUpload(t.Context(), "k", guard.UploadRequest{Headers: h})
-	only(t, "create", err, guard.ErrRejected)
+	h := engine.Headers{Expires: "0"}
+	_, err := s.Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent(), Headers: h})
+	only(t, "put", err, engine.ErrRejected)
+	_, err = s.CreateUpload(t.Context(), "k", engine.UploadRequest{Headers: h})
+	only(t, "create", err, engine.ErrRejected)
 	if n := len(r.requests()); n != 0 {
 		t.Errorf("%d requests were sent", n)
 	}

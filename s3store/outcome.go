@@ -9,9 +9,9 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/linger"
 )
 
@@ -26,42 +26,42 @@ func classify(a answer) error {
 	}
 	switch status {
 	case http.StatusPreconditionFailed, http.StatusNotModified:
-		return guard.ErrPreconditionFailed
+		return engine.ErrPreconditionFailed
 	case http.StatusNotImplemented, http.StatusMethodNotAllowed:
-		return guard.ErrUnsupported
+		return engine.ErrUnsupported
 	}
 	if k := about(a); k != nil {
 		return k.is
 	}
 	switch {
 	case status == http.StatusMovedPermanently, status == http.StatusPermanentRedirect:
-		return guard.ErrRejected // the bucket is in another region
+		return engine.ErrRejected // the bucket is in another region
 	case status < 400 || status > 499:
 		return nil
 	}
 	switch code {
 	case "NoSuchUpload":
-		return guard.ErrNoUpload
+		return engine.ErrNoUpload
 	case "RequestTimeout":
 		// The request itself is valid, so it is retried.
 		return nil
 	}
 	switch status {
 	case http.StatusConflict:
-		return guard.ErrConflict
+		return engine.ErrConflict
 	case http.StatusNotFound:
 		switch code {
 		case "", "NotFound", "NoSuchKey", "NoSuchVersion":
-			return guard.ErrNotFound
+			return engine.ErrNotFound
 		}
-		return guard.ErrRejected // something else is missing, such as a KMS key
+		return engine.ErrRejected // something else is missing, such as a KMS key
 	case http.StatusUnauthorized, http.StatusForbidden:
-		return guard.ErrDenied
+		return engine.ErrDenied
 	case http.StatusRequestTimeout, 499:
 		// A proxy records 499 if its own client disconnected.
 		return nil
 	}
-	return guard.ErrRejected
+	return engine.ErrRejected
 }
 
 // throttled reports whether the store asks for fewer requests. The response to a HEAD has no
@@ -74,7 +74,7 @@ func (a answer) throttled(o op) bool {
 	return a.status == http.StatusTooManyRequests || (a.status == http.StatusServiceUnavailable && o == opHead)
 }
 
-// A throttled is [guard.ErrThrottled] with the status and the code of its response. A 4xx means
+// A throttled is [engine.ErrThrottled] with the status and the code of its response. A 4xx means
 // that the request was rejected before it was processed. After any other status, the outcome is
 // unknown.
 type throttled struct {
@@ -82,12 +82,12 @@ type throttled struct {
 	code   string
 }
 
-func (throttled) Error() string { return guard.ErrThrottled.Error() }
+func (throttled) Error() string { return engine.ErrThrottled.Error() }
 
 // Is reports whether target is one of its sentinels.
 func (t throttled) Is(target error) bool {
 	switch target {
-	case guard.ErrNotSent:
+	case engine.ErrNotSent:
 		return t.status/100 == 4
 	case sentinel.ErrAnswered:
 		// We assume that 503 SlowDown is a final response, after which the store cannot apply the
@@ -95,7 +95,7 @@ func (t throttled) Is(target error) bool {
 		// MinIO's SlowDownWrite does.
 		return t.status == http.StatusServiceUnavailable && t.code == "SlowDown"
 	}
-	return target == guard.ErrThrottled
+	return target == engine.ErrThrottled
 }
 
 // outOfTime returns an error if the store rejected a request because of its time limit.
@@ -109,17 +109,17 @@ func (a answer) outOfTime() error {
 	switch a.code {
 	case "AccessDenied", "AuthorizationQueryParametersError":
 		if early {
-			return guard.ErrNotYetValid
+			return engine.ErrNotYetValid
 		}
 		if strings.Contains(words, "has expired") {
-			return guard.ErrExpired
+			return engine.ErrExpired
 		}
 	case "RequestNotValidYet", "RequestInTheFuture":
-		return guard.ErrNotYetValid
+		return engine.ErrNotYetValid
 	case "RequestExpired", "ExpiredRequest", "RequestTimeTooSkewed":
 		// Our signature's date did not come from the local clock, so this is not clock skew.
 		if !a.signedAgain || a.code != "RequestTimeTooSkewed" {
-			return guard.ErrExpired
+			return engine.ErrExpired
 		}
 	}
 	return nil

@@ -13,15 +13,15 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 func TestClassifyByStatus(t *testing.T) {
 	for status, want := range map[int]error{
 		0: nil, 200: nil, 305: nil, 307: nil, 399: nil, 408: nil, 499: nil, 500: nil,
-		304: guard.ErrPreconditionFailed, 301: guard.ErrRejected, 308: guard.ErrRejected, 400: guard.ErrRejected, 498: guard.ErrRejected,
+		304: engine.ErrPreconditionFailed, 301: engine.ErrRejected, 308: engine.ErrRejected, 400: engine.ErrRejected, 498: engine.ErrRejected,
 	} {
 		if got := classify(answer{status: status}); got != want {
 			t.Errorf("%d: %v, want %v", status, got, want)
@@ -31,7 +31,7 @@ func TestClassifyByStatus(t *testing.T) {
 
 // A 499 is the last status whose code counts.
 func TestCodeOfAClientError(t *testing.T) {
-	for status, want := range map[int]error{404: guard.ErrNoUpload, 499: guard.ErrNoUpload, 500: nil} {
+	for status, want := range map[int]error{404: engine.ErrNoUpload, 499: engine.ErrNoUpload, 500: nil} {
 		if got := classify(answer{status: status, code: "NoSuchUpload"}); got != want {
 			t.Errorf("%d: %v, want %v", status, got, want)
 		}
@@ -40,7 +40,7 @@ func TestCodeOfAClientError(t *testing.T) {
 
 // A 5xx may have been applied, whatever it says.
 func TestOnlyARefusalIsOutOfTime(t *testing.T) {
-	for status, want := range map[int]error{400: guard.ErrExpired, 403: guard.ErrExpired, 500: nil} {
+	for status, want := range map[int]error{400: engine.ErrExpired, 403: engine.ErrExpired, 500: nil} {
 		if got := classify(answer{status: status, code: "RequestExpired", limited: true}); got != want {
 			t.Errorf("%d: %v, want %v", status, got, want)
 		}
@@ -66,7 +66,7 @@ func TestThrottledAnswers(t *testing.T) {
 		a, slowed := answer{status: c.status, code: c.code}, false
 		(&requestTracker{slowDown: func() { slowed = true }}).answered(c.o, a)
 		err := newBucket("b", nil).fail(c.o, "k", errCause, false, a, "")
-		if errors.Is(err, guard.ErrThrottled) != c.throttled || slowed != c.throttled || errors.Is(err, guard.ErrNotSent) != c.notSent {
+		if errors.Is(err, engine.ErrThrottled) != c.throttled || slowed != c.throttled || errors.Is(err, engine.ErrNotSent) != c.notSent {
 			t.Errorf("%+v: %v, slowed down: %t", c, err, slowed)
 		}
 		if errors.Is(err, sentinel.ErrAnswered) != c.answered {
@@ -142,12 +142,12 @@ func TestFailureSaysOnlyWhatApplies(t *testing.T) {
 		want string
 	}{
 		{answer{status: 500}, "list s3://b/k: the cause"},
-		{answer{status: 501}, fmt.Sprintf("list s3://b/k: %v: the cause", guard.ErrUnsupported)},
-		{answer{status: 403, code: "AccessDenied"}, fmt.Sprintf(denied, guard.ErrDenied, "")},
-		{answer{status: 403, code: "AccessDenied", owner: "1"}, fmt.Sprintf(denied, guard.ErrDenied, owner)},
-		{answer{status: 403, code: "Other", owner: "1"}, fmt.Sprintf(denied, guard.ErrDenied, "")},
+		{answer{status: 501}, fmt.Sprintf("list s3://b/k: %v: the cause", engine.ErrUnsupported)},
+		{answer{status: 403, code: "AccessDenied"}, fmt.Sprintf(denied, engine.ErrDenied, "")},
+		{answer{status: 403, code: "AccessDenied", owner: "1"}, fmt.Sprintf(denied, engine.ErrDenied, owner)},
+		{answer{status: 403, code: "Other", owner: "1"}, fmt.Sprintf(denied, engine.ErrDenied, "")},
 		{answer{status: 403, code: "AccessDenied", owner: "1", message: "not authorized to perform: s3:Other"},
-			fmt.Sprintf("list s3://b/k: %v (s3:Other is not allowed): the cause", guard.ErrDenied)},
+			fmt.Sprintf("list s3://b/k: %v (s3:Other is not allowed): the cause", engine.ErrDenied)},
 	} {
 		err := newBucket("b", nil).fail(opList, "k", errCause, false, c.a, "")
 		if cause := CauseOf(err); err.Error() != c.want || cause != nil && cause.Code != c.a.code {
@@ -174,7 +174,7 @@ func TestRefusesQuery(t *testing.T) {
 		{"too early", "Request is not valid yet", left(time.Hour), 200, false},
 	} {
 		a := answer{status: 403, code: "AccessDenied", message: c.message, date: c.date, limited: true}
-		got := a.refusesQuery(someLimit, func(l guard.Limit) answer {
+		got := a.refusesQuery(someLimit, func(l engine.Limit) answer {
 			if l.IsZero() {
 				return answer{status: c.plain}
 			}

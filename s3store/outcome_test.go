@@ -15,9 +15,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 )
 
@@ -39,8 +39,8 @@ func TestAnswerOvertakesSender(t *testing.T) {
 			close(wrote)
 		},
 	})
-	res, err := client{url: r.URL, transport: overtaken{}}.aws(t).CompleteUpload(ctx, upload, guard.CompleteRequest{
-		Condition: guard.IfAbsent(), Parts: []guard.Part{{Number: 1, ETag: `"p"`}},
+	res, err := client{url: r.URL, transport: overtaken{}}.aws(t).CompleteUpload(ctx, upload, engine.CompleteRequest{
+		Condition: engine.IfAbsent(), Parts: []engine.Part{{Number: 1, ETag: `"p"`}},
 	})
 	if err != nil || res.ETag != `"e"` {
 		t.Errorf("%+v %v", res, err)
@@ -88,11 +88,11 @@ func (b watchedBody) Read(p []byte) (int, error) {
 
 // Ceph refuses an expired request by its headers, before its body has left.
 func TestRefusalOvertakesBody(t *testing.T) {
-	_, err := client{url: "http://127.0.0.1:1", transport: refusingEarly{}}.aws(t).Put(t.Context(), "k", guard.PutRequest{
-		Condition: guard.IfAbsent().Within(longAgo), Body: guard.Bytes([]byte("late")),
+	_, err := client{url: "http://127.0.0.1:1", transport: refusingEarly{}}.aws(t).Put(t.Context(), "k", engine.PutRequest{
+		Condition: engine.IfAbsent().Within(longAgo), Body: engine.Bytes([]byte("late")),
 	})
-	if !errors.Is(err, guard.ErrExpired) {
-		t.Errorf("%v, want %v", err, guard.ErrExpired)
+	if !errors.Is(err, engine.ErrExpired) {
+		t.Errorf("%v, want %v", err, engine.ErrExpired)
 	}
 }
 
@@ -140,10 +140,10 @@ func TestOnlySlowDownIsAnAnswer(t *testing.T) {
 		}))
 		for sdk, open := range bothSDKs(&servers.Server{URL: server.URL, AccessKey: "access", SecretKey: "secret", Region: "us-east-1"}, nil) {
 			s := open(t, "bucket")
-			_, put := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("x"))})
-			_, complete := s.CompleteUpload(t.Context(), guard.Upload{Key: "k", ID: "id"}, guard.CompleteRequest{Condition: guard.IfAbsent(), Parts: []guard.Part{{Number: 1, ETag: "e"}}})
+			_, put := s.Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("x"))})
+			_, complete := s.CompleteUpload(t.Context(), engine.Upload{Key: "k", ID: "id"}, engine.CompleteRequest{Condition: engine.IfAbsent(), Parts: []engine.Part{{Number: 1, ETag: "e"}}})
 			for _, err := range []error{put, complete} {
-				if err == nil || errors.Is(err, sentinel.ErrAnswered) != c.answered || errors.Is(err, guard.ErrNotSent) {
+				if err == nil || errors.Is(err, sentinel.ErrAnswered) != c.answered || errors.Is(err, engine.ErrNotSent) {
 					t.Errorf("%s, %s: %v", name, sdk, err)
 				}
 			}
@@ -170,7 +170,7 @@ func TestThrottlingSlowsATransfer(t *testing.T) {
 		for atOnce := range pool.Run(t.Context(), 0, items, func() bool { return true }, func(ctx context.Context, _, _ int) int64 {
 			defer running.Add(-1)
 			atOnce := running.Add(1)
-			if _, err := s.Put(ctx, "k", guard.PutRequest{Condition: guard.IfAbsent()}); !errors.Is(err, guard.ErrThrottled) {
+			if _, err := s.Put(ctx, "k", engine.PutRequest{Condition: engine.IfAbsent()}); !errors.Is(err, engine.ErrThrottled) {
 				t.Errorf("%s: %v", name, err)
 			}
 			return atOnce

@@ -8,44 +8,44 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
 )
 
 const someAccount = "123456789012"
 
-// everyCall calls each method of a guard.Store and passes its error to each.
-func everyCall(ctx context.Context, s guard.Store, each func(name string, err error)) {
-	up := guard.Upload{Key: "k", ID: "u"}
-	_, err := s.Head(ctx, "k", guard.HeadOptions{})
+// everyCall calls each method of an engine.Store and passes its error to each.
+func everyCall(ctx context.Context, s engine.Store, each func(name string, err error)) {
+	up := engine.Upload{Key: "k", ID: "u"}
+	_, err := s.Head(ctx, "k", engine.HeadOptions{})
 	each("head", err)
-	_, body, err := s.Get(ctx, "k", guard.ReadOptions{})
+	_, body, err := s.Get(ctx, "k", engine.ReadOptions{})
 	if err == nil {
 		_ = body.Close()
 	}
 	each("get", err)
 	each("put", create(ctx, s))
-	now := guard.Limit{From: time.Now().Add(-5 * time.Second).Truncate(time.Second), For: time.Minute}
-	_, err = s.Put(ctx, "limited", guard.PutRequest{Condition: guard.IfAbsent().Within(now), Body: guard.Bytes([]byte("body"))})
+	now := engine.Limit{From: time.Now().Add(-5 * time.Second).Truncate(time.Second), For: time.Minute}
+	_, err = s.Put(ctx, "limited", engine.PutRequest{Condition: engine.IfAbsent().Within(now), Body: engine.Bytes([]byte("body"))})
 	each("limited put", err)
 	for _, versions := range []bool{false, true} {
 		err = nil
-		for _, e := range s.List(ctx, guard.ListOptions{Versions: versions}) {
+		for _, e := range s.List(ctx, engine.ListOptions{Versions: versions}) {
 			err = e
 		}
 		each(fmt.Sprintf("list, versions %t", versions), err)
 	}
 	_, err = s.Tags(ctx, "k", "")
 	each("tags", err)
-	_, err = s.CreateUpload(ctx, "k", guard.UploadRequest{})
+	_, err = s.CreateUpload(ctx, "k", engine.UploadRequest{})
 	each("create upload", err)
-	_, err = s.UploadPart(ctx, up, 1, guard.Bytes([]byte("body")))
+	_, err = s.UploadPart(ctx, up, 1, engine.Bytes([]byte("body")))
 	each("part", err)
-	_, err = s.CopyPart(ctx, up, 2, guard.CopySource{Key: "source", ETag: `"e"`})
+	_, err = s.CopyPart(ctx, up, 2, engine.CopySource{Key: "source", ETag: `"e"`})
 	each("copy", err)
-	for _, l := range []guard.Limit{{}, now} {
-		_, err = s.CompleteUpload(ctx, up, guard.CompleteRequest{Condition: guard.IfAbsent().Within(l), Parts: []guard.Part{{Number: 1, ETag: `"p"`}}})
+	for _, l := range []engine.Limit{{}, now} {
+		_, err = s.CompleteUpload(ctx, up, engine.CompleteRequest{Condition: engine.IfAbsent().Within(l), Parts: []engine.Part{{Number: 1, ETag: `"p"`}}})
 		each("complete", err)
 	}
 	each("abort", s.AbortUpload(ctx, up))
@@ -102,13 +102,13 @@ func TestOwnerNeedsTheTransport(t *testing.T) {
 		}
 	})
 	opts := &s3store.Options{ExpectedBucketOwner: someAccount}
-	for name, s := range map[string]guard.Store{
+	for name, s := range map[string]engine.Store{
 		"bare":      client{url: r.URL, bare: true, opts: opts}.minio(t),
 		"version 2": client{url: r.URL, v2: true, opts: opts}.minio(t),
 	} {
 		everyCall(t.Context(), s, func(call string, err error) {
 			if call != "settings" {
-				only(t, name+": "+call, err, guard.ErrUnsupported)
+				only(t, name+": "+call, err, engine.ErrUnsupported)
 				contains(t, err, "refused before it was sent")
 				if !strings.Contains(call, "limited") && !strings.Contains(call, "complete") {
 					contains(t, err, "the expected owner of the bucket")
@@ -123,7 +123,7 @@ func TestOwnerSignature(t *testing.T) {
 	server := serverstest.SharedMinIONoKMS(t)
 	opts := &s3store.Options{ExpectedBucketOwner: someAccount}
 	bucket := newBucket(t, serverstest.S3Client(server), false)
-	for name, s := range map[string]guard.Store{
+	for name, s := range map[string]engine.Store{
 		"aws": s3store.New(serverstest.S3Client(server), bucket, opts), "minio-go": s3store.NewMinIO(serverstest.MinIOClient(t, server), bucket, opts),
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -138,7 +138,7 @@ func TestOwnerSignature(t *testing.T) {
 					t.Errorf("%s: %v", call, err)
 				}
 			})
-			if _, err := s.Head(t.Context(), "limited", guard.HeadOptions{}); err != nil {
+			if _, err := s.Head(t.Context(), "limited", engine.HeadOptions{}); err != nil {
 				t.Errorf("the limited write: %v", err)
 			}
 			if err := s.Delete(t.Context(), "limited"); err != nil {

@@ -16,7 +16,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/corrupt"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 )
@@ -24,12 +24,12 @@ import (
 // eachPresigned runs test with each kind of time-limited request. open returns a function that sends the
 // request, always through the same store.
 func eachPresigned(t *testing.T, test func(t *testing.T, open func(client) func() error)) {
-	writes := map[string]func(context.Context, guard.Store, guard.Limit) (guard.PutResult, error){
-		"delete": func(ctx context.Context, s guard.Store, l guard.Limit) (guard.PutResult, error) {
-			return s.(guard.LimitedDeleter).DeleteWithin(ctx, "k", guard.DeleteRequest{Limit: l, ETag: `"e1"`})
+	writes := map[string]func(context.Context, engine.Store, engine.Limit) (engine.PutResult, error){
+		"delete": func(ctx context.Context, s engine.Store, l engine.Limit) (engine.PutResult, error) {
+			return s.(engine.LimitedDeleter).DeleteWithin(ctx, "k", engine.DeleteRequest{Limit: l, ETag: `"e1"`})
 		},
-		"empty": func(ctx context.Context, s guard.Store, l guard.Limit) (guard.PutResult, error) {
-			return s.Put(ctx, "k", guard.PutRequest{Condition: guard.IfAbsent().Within(l)})
+		"empty": func(ctx context.Context, s engine.Store, l engine.Limit) (engine.PutResult, error) {
+			return s.Put(ctx, "k", engine.PutRequest{Condition: engine.IfAbsent().Within(l)})
 		},
 	}
 	for _, w := range limitedWrites {
@@ -149,7 +149,7 @@ func TestUnreadableBodyIsNotForwarded(t *testing.T) {
 	if err == nil {
 		resp.Body.Close()
 	}
-	if !errors.Is(err, guard.ErrNotSent) || len(store.requests) != 0 {
+	if !errors.Is(err, engine.ErrNotSent) || len(store.requests) != 0 {
 		t.Errorf("%s: %v", store.methods(), err)
 	}
 }
@@ -160,7 +160,7 @@ func TestUnsignedPayloadWithAWrongSecret(t *testing.T) {
 		send := open(client{url: store.URL})
 		for range 2 {
 			err := send()
-			only(t, "the write", err, guard.ErrDenied)
+			only(t, "the write", err, engine.ErrDenied)
 			contains(t, err, "SignatureDoesNotMatch", "the secret key")
 		}
 		if got := payloads(store.requests()); got != "hash unsigned hash unsigned" {
@@ -177,13 +177,13 @@ func TestUnsignedPayloadIsLearnedOnlyIfAccepted(t *testing.T) {
 		want   error
 		next   string
 	}{
-		{reply{status: 412, code: "PreconditionFailed"}, guard.ErrPreconditionFailed, "unsigned"},
-		{reply{status: 409, code: "ConditionalRequestConflict"}, guard.ErrConflict, "unsigned"},
-		{reply{status: 404, code: "NoSuchKey"}, guard.ErrNotFound, "unsigned"},
-		{reply{status: 404, code: "NoSuchUpload"}, guard.ErrNoUpload, "unsigned"},
-		{reply{status: 403, code: "AccessDenied"}, guard.ErrDenied, "hash"},
-		{reply{status: 403, code: "AccessDenied", message: "Request has expired"}, guard.ErrExpired, "hash"},
-		{reply{status: 400, code: "InvalidRequest"}, guard.ErrRejected, "hash"},
+		{reply{status: 412, code: "PreconditionFailed"}, engine.ErrPreconditionFailed, "unsigned"},
+		{reply{status: 409, code: "ConditionalRequestConflict"}, engine.ErrConflict, "unsigned"},
+		{reply{status: 404, code: "NoSuchKey"}, engine.ErrNotFound, "unsigned"},
+		{reply{status: 404, code: "NoSuchUpload"}, engine.ErrNoUpload, "unsigned"},
+		{reply{status: 403, code: "AccessDenied"}, engine.ErrDenied, "hash"},
+		{reply{status: 403, code: "AccessDenied", message: "Request has expired"}, engine.ErrExpired, "hash"},
+		{reply{status: 400, code: "InvalidRequest"}, engine.ErrRejected, "hash"},
 		{reply{status: 500, code: "InternalError"}, nil, "hash"},
 		{reply{err: io.ErrUnexpectedEOF}, nil, "hash"},
 	} {
@@ -213,16 +213,16 @@ func TestUnsignedPayloadUnderARateLimit(t *testing.T) {
 			want  error
 			next  string
 		}{
-			{failed, guard.ErrPreconditionFailed, "unsigned"},
-			{throttle, guard.ErrThrottled, "unsigned"},
-			{mismatch, guard.ErrDenied, "hash"},
-			{reply{status: 400, code: "InvalidRequest"}, guard.ErrRejected, "hash"},
+			{failed, engine.ErrPreconditionFailed, "unsigned"},
+			{throttle, engine.ErrThrottled, "unsigned"},
+			{mismatch, engine.ErrDenied, "hash"},
+			{reply{status: 400, code: "InvalidRequest"}, engine.ErrRejected, "hash"},
 		} {
 			t.Run(throttle.code+"/"+c.retry.code, func(t *testing.T) {
 				eachPresigned(t, func(t *testing.T, open func(client) func() error) {
 					store := script(mismatch, throttle, c.retry, failed)
 					send := open(client{url: plainURL, transport: store})
-					for i, want := range []error{guard.ErrThrottled, c.want, guard.ErrPreconditionFailed} {
+					for i, want := range []error{engine.ErrThrottled, c.want, engine.ErrPreconditionFailed} {
 						if err := send(); !errors.Is(err, want) {
 							t.Errorf("write %d: got %v, want %v", i+1, err, want)
 						}
@@ -262,10 +262,10 @@ func TestUnsignedPayloadIsTriedOnlyByPresignedWrites(t *testing.T) {
 		store := script(mismatch, reply{status: 429, code: "TooManyRequests"}, stored, mismatch, stored)
 		s := sdk.open(client{url: plainURL, transport: store}, t)
 		for _, c := range []struct {
-			limit guard.Limit
+			limit engine.Limit
 			want  error
-		}{{longAgo, guard.ErrThrottled}, {guard.Limit{}, nil}, {longAgo, guard.ErrDenied}, {longAgo, nil}} {
-			if _, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent().Within(c.limit)}); !errors.Is(err, c.want) {
+		}{{longAgo, engine.ErrThrottled}, {engine.Limit{}, nil}, {longAgo, engine.ErrDenied}, {longAgo, nil}} {
+			if _, err := s.Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent().Within(c.limit)}); !errors.Is(err, c.want) {
 				t.Fatalf("%s: got %v, want %v", sdk.name, err, c.want)
 			}
 		}
@@ -314,9 +314,9 @@ func TestUnsignedPayloadIsNotSentWithoutItsMD5(t *testing.T) {
 	for _, sdk := range sdks {
 		store := script(reply{status: 403, code: "SignatureDoesNotMatch"})
 		// The first request reads the body for its checksums and to send it, and the second for its checksums.
-		body := guard.ReaderAt(&failingSource{reads: 3}, 1)
-		_, err := sdk.open(client{url: plainURL, transport: store}, t).Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent().Within(longAgo), Body: body})
-		only(t, sdk.name, err, guard.ErrNotSent)
+		body := engine.ReaderAt(&failingSource{reads: 3}, 1)
+		_, err := sdk.open(client{url: plainURL, transport: store}, t).Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent().Within(longAgo), Body: body})
+		only(t, sdk.name, err, engine.ErrNotSent)
 		if len(store.requests) != 1 {
 			t.Errorf("%s: %s", sdk.name, store.methods())
 		}
@@ -328,9 +328,9 @@ func TestUnsignedPayloadIsNotBuffered(t *testing.T) {
 	for _, sdk := range sdks {
 		store := script(reply{status: 403, code: "SignatureDoesNotMatch"})
 		source := &failingSource{reads: 5}
-		req := guard.PutRequest{Condition: guard.IfAbsent().Within(longAgo), Body: guard.ReaderAt(source, 1)}
+		req := engine.PutRequest{Condition: engine.IfAbsent().Within(longAgo), Body: engine.ReaderAt(source, 1)}
 		_, err := sdk.open(client{url: plainURL, transport: store}, t).Put(t.Context(), "k", req)
-		only(t, sdk.name, err, guard.ErrDenied)
+		only(t, sdk.name, err, engine.ErrDenied)
 		if source.reads != 0 {
 			t.Errorf("%s: %d reads are left", sdk.name, source.reads)
 		}

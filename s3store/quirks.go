@@ -13,7 +13,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
@@ -102,7 +102,7 @@ func withPayloadFallback[T any](b bucket, send func(*payloadForm) (T, error)) (T
 	switch {
 	case form.omitsHash && authenticated(err):
 		b.learn(needsUnsignedPayload)
-	case form.omitsHash && errors.Is(err, guard.ErrThrottled):
+	case form.omitsHash && errors.Is(err, engine.ErrThrottled):
 		b.learn(mayNeedUnsignedPayload)
 	}
 	return v, err
@@ -110,7 +110,7 @@ func withPayloadFallback[T any](b bucket, send func(*payloadForm) (T, error)) (T
 
 // authenticated reports whether the outcome of a request shows that the store has accepted its signature.
 func authenticated(err error) bool {
-	aboutObject := []error{guard.ErrPreconditionFailed, guard.ErrConflict, guard.ErrNotFound, guard.ErrNoUpload}
+	aboutObject := []error{engine.ErrPreconditionFailed, engine.ErrConflict, engine.ErrNotFound, engine.ErrNoUpload}
 	return err == nil || slices.ContainsFunc(aboutObject, func(e error) bool { return errors.Is(err, e) })
 }
 
@@ -123,7 +123,7 @@ func (b bucket) algorithm(wanted string, q quirk) string {
 }
 
 // contentMD5 returns the Content-MD5 of body if the bucket needs one, and "" otherwise.
-func (b bucket) contentMD5(ctx context.Context, o op, key string, body guard.Body) (string, error) {
+func (b bucket) contentMD5(ctx context.Context, o op, key string, body engine.Body) (string, error) {
 	if !b.has(needsMD5) {
 		return "", nil
 	}
@@ -142,74 +142,74 @@ func md5Of(body io.Reader) (string, error) {
 }
 
 // A partCopier sends one UploadPartCopy. It also returns the version that was copied, if the store names it.
-type partCopier func(ifMatch string) (part guard.Part, version string, err error)
+type partCopier func(ifMatch string) (part engine.Part, version string, err error)
 
 // sendPartCopy copies a part on condition that its source has the given ETag. If the store can't check that, or
 // rejects the ETag that the source has, a HEAD checks the source after an unconditional copy. SeaweedFS
 // does that for some multipart objects, such as one with parts of 10 MiB.
-func (b bucket) sendPartCopy(ctx context.Context, s guard.Store, src guard.CopySource, send partCopier) (guard.Part, error) {
-	return retryOnQuirk(b, func() (guard.Part, error) {
+func (b bucket) sendPartCopy(ctx context.Context, s engine.Store, src engine.CopySource, send partCopier) (engine.Part, error) {
+	return retryOnQuirk(b, func() (engine.Part, error) {
 		if b.has(noSourceCondition) {
 			part, _, err := b.copyThenCheck(ctx, s, src, send)
 			return part, err
 		}
 		part, _, rejection := send(src.ETag)
-		if !errors.Is(rejection, guard.ErrPreconditionFailed) || address.OnAWS(ctx, s) {
+		if !errors.Is(rejection, engine.ErrPreconditionFailed) || address.OnAWS(ctx, s) {
 			return part, rejection
 		}
 		before, err := b.checkSource(ctx, s, src)
 		switch {
-		case unknowable(err), errors.Is(err, guard.ErrPreconditionFailed):
-			return guard.Part{}, rejection
+		case unknowable(err), errors.Is(err, engine.ErrPreconditionFailed):
+			return engine.Part{}, rejection
 		case err != nil:
-			return guard.Part{}, err
+			return engine.Part{}, err
 		}
 		// The rejection may have been correct, if another writer replaces the source and then restores its content.
 		part, after, err := b.copyThenCheck(ctx, s, src, send)
 		if err == nil && !sameWrite(before, after) {
-			return guard.Part{}, rejection
+			return engine.Part{}, rejection
 		}
 		return part, err
 	})
 }
 
 // copyThenCheck copies a part without a condition, and returns what the source is afterwards.
-func (b bucket) copyThenCheck(ctx context.Context, s guard.Store, src guard.CopySource, send partCopier) (guard.Part, guard.Object, error) {
+func (b bucket) copyThenCheck(ctx context.Context, s engine.Store, src engine.CopySource, send partCopier) (engine.Part, engine.Object, error) {
 	part, copied, err := send("")
 	if err != nil {
-		return guard.Part{}, guard.Object{}, err
+		return engine.Part{}, engine.Object{}, err
 	}
 	now, err := b.checkSource(ctx, s, src)
 	if err == nil && copied != "" && copied != cmp.Or(now.VersionID, "null") {
 		err = b.checkCopiedVersion(ctx, s, src, copied)
 	}
 	if err != nil {
-		return guard.Part{}, guard.Object{}, err
+		return engine.Part{}, engine.Object{}, err
 	}
 	return part, now, nil
 }
 
 // checkCopiedVersion observes a version that was copied, but is no longer the newest. Another writer may have added it
 // and deleted it again, or may have written identical content since.
-func (b bucket) checkCopiedVersion(ctx context.Context, s guard.Store, src guard.CopySource, version string) error {
+func (b bucket) checkCopiedVersion(ctx context.Context, s engine.Store, src engine.CopySource, version string) error {
 	src.VersionID = version
 	_, err := b.checkSource(ctx, s, src)
 	if unknowable(err) {
-		return fmt.Errorf("copy a part of %s: %w: the store has copied another version, %s", b.URL(src.Key), guard.ErrPreconditionFailed, version)
+		return fmt.Errorf("copy a part of %s: %w: the store has copied another version, %s", b.URL(src.Key), engine.ErrPreconditionFailed, version)
 	}
 	return err
 }
 
 // checkSource observes the source of a copy, which must have its ETag.
-func (b bucket) checkSource(ctx context.Context, s guard.Store, src guard.CopySource) (guard.Object, error) {
-	now, err := s.Head(ctx, src.Key, guard.HeadOptions{VersionID: src.VersionID})
+func (b bucket) checkSource(ctx context.Context, s engine.Store, src engine.CopySource) (engine.Object, error) {
+	now, err := s.Head(ctx, src.Key, engine.HeadOptions{VersionID: src.VersionID})
 	if err == nil && !s3text.SameETag(now.ETag, src.ETag) {
-		err = fmt.Errorf("copy a part of %s: %w: its ETag is %s, not %s", b.URL(src.Key), guard.ErrPreconditionFailed, now.ETag, src.ETag)
+		err = fmt.Errorf("copy a part of %s: %w: its ETag is %s, not %s", b.URL(src.Key), engine.ErrPreconditionFailed, now.ETag, src.ETag)
 	}
 	return now, err
 }
 
 // sameWrite reports whether two observations with equal ETags show no sign of a write between them.
-func sameWrite(a, b guard.Object) bool {
+func sameWrite(a, b engine.Object) bool {
 	return a.VersionID == b.VersionID && a.LastModified.Equal(b.LastModified) && maps.Equal(a.Metadata, b.Metadata)
 }

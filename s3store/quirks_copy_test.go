@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -37,15 +37,15 @@ func TestCopyWhoseCorrectETagIsRejected(t *testing.T) {
 		requests string
 	}{
 		"unchanged":                    {[]reply{same, same}, nil, "if-match HEAD copy HEAD"},
-		"changed before":               {[]reply{changed}, guard.ErrPreconditionFailed, "if-match HEAD"},
-		"deleted before":               {[]reply{{status: 404}}, guard.ErrPreconditionFailed, "if-match HEAD"},
-		"changed between the copies":   {[]reply{same, changed}, guard.ErrPreconditionFailed, "if-match HEAD copy HEAD"},
-		"deleted between the copies":   {[]reply{same, {status: 404}}, guard.ErrNotFound, "if-match HEAD copy HEAD"},
-		"changed back later":           {[]reply{same, {header: source("Last-Modified", "Fri, 24 May 2013 09:00:01 GMT")}}, guard.ErrPreconditionFailed, "if-match HEAD copy HEAD"},
-		"changed back in a version":    {[]reply{same, {header: source("x-amz-version-id", "v3")}}, guard.ErrPreconditionFailed, "if-match HEAD copy HEAD"},
-		"changed back through s3fence": {[]reply{same, {header: source("x-amz-meta-fence-token", "r")}}, guard.ErrPreconditionFailed, "if-match HEAD copy HEAD"},
-		"the first HEAD is throttled":  {[]reply{throttled}, guard.ErrThrottled, "if-match HEAD"},
-		"the second HEAD is throttled": {[]reply{same, throttled}, guard.ErrThrottled, "if-match HEAD copy HEAD"},
+		"changed before":               {[]reply{changed}, engine.ErrPreconditionFailed, "if-match HEAD"},
+		"deleted before":               {[]reply{{status: 404}}, engine.ErrPreconditionFailed, "if-match HEAD"},
+		"changed between the copies":   {[]reply{same, changed}, engine.ErrPreconditionFailed, "if-match HEAD copy HEAD"},
+		"deleted between the copies":   {[]reply{same, {status: 404}}, engine.ErrNotFound, "if-match HEAD copy HEAD"},
+		"changed back later":           {[]reply{same, {header: source("Last-Modified", "Fri, 24 May 2013 09:00:01 GMT")}}, engine.ErrPreconditionFailed, "if-match HEAD copy HEAD"},
+		"changed back in a version":    {[]reply{same, {header: source("x-amz-version-id", "v3")}}, engine.ErrPreconditionFailed, "if-match HEAD copy HEAD"},
+		"changed back through s3fence": {[]reply{same, {header: source("x-amz-meta-fence-token", "r")}}, engine.ErrPreconditionFailed, "if-match HEAD copy HEAD"},
+		"the first HEAD is throttled":  {[]reply{throttled}, engine.ErrThrottled, "if-match HEAD"},
+		"the second HEAD is throttled": {[]reply{same, throttled}, engine.ErrThrottled, "if-match HEAD copy HEAD"},
 	} {
 		for _, sdk := range sdks {
 			t.Run(name+"/"+sdk.name, func(t *testing.T) {
@@ -69,7 +69,7 @@ func TestCopyWhoseCorrectETagIsRejected(t *testing.T) {
 						io.WriteString(w, `<CopyPartResult><ETag>"p"</ETag></CopyPartResult>`)
 					}
 				})
-				part, err := sdk.open(client{url: server.URL}, t).CopyPart(t.Context(), upload, 1, guard.CopySource{Key: "from", ETag: `"e-2"`})
+				part, err := sdk.open(client{url: server.URL}, t).CopyPart(t.Context(), upload, 1, engine.CopySource{Key: "from", ETag: `"e-2"`})
 				var requests []string
 				for _, r := range server.requests() {
 					switch {
@@ -95,8 +95,8 @@ func TestAWSIsBelievedAboutACopysSource(t *testing.T) {
 		requests++
 		return http.StatusPreconditionFailed, "<Error><Code>PreconditionFailed</Code></Error>"
 	})
-	_, err := s3store.New(c, "bucket", nil).CopyPart(t.Context(), upload, 1, guard.CopySource{Key: "from", ETag: `"e"`})
-	if !errors.Is(err, guard.ErrPreconditionFailed) || requests != 1 {
+	_, err := s3store.New(c, "bucket", nil).CopyPart(t.Context(), upload, 1, engine.CopySource{Key: "from", ETag: `"e"`})
+	if !errors.Is(err, engine.ErrPreconditionFailed) || requests != 1 {
 		t.Errorf("%v after %d requests", err, requests)
 	}
 }
@@ -114,12 +114,12 @@ func TestCopyOfAnotherVersion(t *testing.T) {
 		"the same version":               {newest: "v1", copied: "v1"},
 		"the store names no version":     {newest: "v1"},
 		"the null version":               {copied: "null"},
-		"a deleted version":              {newest: "v1", copied: "v2", status: 404, want: guard.ErrPreconditionFailed},
-		"a deleted version over null":    {copied: "v2", status: 404, want: guard.ErrPreconditionFailed},
-		"a version that may not be read": {newest: "v1", copied: "v2", status: 403, want: guard.ErrPreconditionFailed},
-		"a version with other content":   {newest: "v3", copied: "v2", etag: `"other"`, want: guard.ErrPreconditionFailed},
+		"a deleted version":              {newest: "v1", copied: "v2", status: 404, want: engine.ErrPreconditionFailed},
+		"a deleted version over null":    {copied: "v2", status: 404, want: engine.ErrPreconditionFailed},
+		"a version that may not be read": {newest: "v1", copied: "v2", status: 403, want: engine.ErrPreconditionFailed},
+		"a version with other content":   {newest: "v3", copied: "v2", etag: `"other"`, want: engine.ErrPreconditionFailed},
 		"identical content":              {newest: "v3", copied: "v2", etag: `"e"`},
-		"its HEAD is throttled":          {newest: "v1", copied: "v2", status: 503, want: guard.ErrThrottled},
+		"its HEAD is throttled":          {newest: "v1", copied: "v2", status: 503, want: engine.ErrThrottled},
 	} {
 		for rejection, code := range map[int]string{http.StatusPreconditionFailed: "PreconditionFailed", http.StatusNotImplemented: "NotImplemented"} {
 			for _, sdk := range sdks {
@@ -142,7 +142,7 @@ func TestCopyOfAnotherVersion(t *testing.T) {
 							io.WriteString(w, `<CopyPartResult><ETag>"p"</ETag></CopyPartResult>`)
 						}
 					})
-					part, err := sdk.open(client{url: server.URL}, t).CopyPart(t.Context(), upload, 1, guard.CopySource{Key: "from", ETag: `"e"`})
+					part, err := sdk.open(client{url: server.URL}, t).CopyPart(t.Context(), upload, 1, engine.CopySource{Key: "from", ETag: `"e"`})
 					if !errors.Is(err, c.want) || (part.ETag != "") != (err == nil) {
 						t.Errorf("%+v, %v", part, err)
 					}

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A request is sent again only after the refusal that shows a quirk, and only once for that quirk.
@@ -55,15 +55,15 @@ func TestChecksumUnderAQuirk(t *testing.T) {
 
 // A sourceStore has the version "v" with the ETag "e", unless it answers with err.
 type sourceStore struct {
-	guard.Store
+	engine.Store
 	err error
 }
 
-func (s sourceStore) Head(_ context.Context, _ string, o guard.HeadOptions) (guard.Object, error) {
+func (s sourceStore) Head(_ context.Context, _ string, o engine.HeadOptions) (engine.Object, error) {
 	if o.VersionID != "v" {
-		return guard.Object{}, guard.ErrNotFound
+		return engine.Object{}, engine.ErrNotFound
 	}
-	return guard.Object{ETag: "e"}, s.err
+	return engine.Object{ETag: "e"}, s.err
 }
 
 // Where the store does not check a copy's source, the part counts only if the source is seen unchanged afterwards.
@@ -78,9 +78,9 @@ func TestCopyIsCheckedAfterwards(t *testing.T) {
 		{q: noSourceCondition, part: errCause, err: errCause},
 		{q: noSourceCondition, head: errCause, err: errCause},
 	} {
-		b, want := newBucket("b", nil), guard.Part{Number: 1, ETag: "p"}
+		b, want := newBucket("b", nil), engine.Part{Number: 1, ETag: "p"}
 		b.learn(c.q)
-		got, err := b.sendPartCopy(t.Context(), sourceStore{err: c.head}, guard.CopySource{Key: "k", VersionID: "v", ETag: "e"}, func(ifMatch string) (guard.Part, string, error) {
+		got, err := b.sendPartCopy(t.Context(), sourceStore{err: c.head}, engine.CopySource{Key: "k", VersionID: "v", ETag: "e"}, func(ifMatch string) (engine.Part, string, error) {
 			if ifMatch != c.condition {
 				t.Errorf("%+v: sent with the condition %q", c, ifMatch)
 			}

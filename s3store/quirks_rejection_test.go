@@ -6,15 +6,15 @@ import (
 
 	"github.com/aws/smithy-go"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/s3store"
 )
 
 // If the source of a part has really changed, the caller gets the store's own error.
 func TestChangedSourceKeepsTheStoresError(t *testing.T) {
 	store := script(reply{status: 412, code: "PreconditionFailed"}, stored)
-	_, err := s3store.New(scriptedClient(store), "bucket", nil).CopyPart(t.Context(), upload, 1, guard.CopySource{Key: "from", ETag: `"earlier"`})
-	if api, ok := errors.AsType[smithy.APIError](err); !ok || api.ErrorCode() != "PreconditionFailed" || !errors.Is(err, guard.ErrPreconditionFailed) {
+	_, err := s3store.New(scriptedClient(store), "bucket", nil).CopyPart(t.Context(), upload, 1, engine.CopySource{Key: "from", ETag: `"earlier"`})
+	if api, ok := errors.AsType[smithy.APIError](err); !ok || api.ErrorCode() != "PreconditionFailed" || !errors.Is(err, engine.ErrPreconditionFailed) {
 		t.Error(err)
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
 	"github.com/s3fence/s3fence/internal/testhelp/noise"
@@ -25,7 +25,7 @@ import (
 )
 
 // withEachSDK runs f with each SDK, on a new bucket of MinIO behind a new proxy.
-func withEachSDK(t *testing.T, f func(*testing.T, *faultproxy.Proxy, guard.Store)) {
+func withEachSDK(t *testing.T, f func(*testing.T, *faultproxy.Proxy, engine.Store)) {
 	m := serverstest.SharedMinIO(t)
 	for _, sdk := range sdks {
 		t.Run(sdk.name, func(t *testing.T) {
@@ -35,9 +35,9 @@ func withEachSDK(t *testing.T, f func(*testing.T, *faultproxy.Proxy, guard.Store
 	}
 }
 
-func holds(t *testing.T, s guard.Store, key string, want []byte) guard.Object {
+func holds(t *testing.T, s engine.Store, key string, want []byte) engine.Object {
 	t.Helper()
-	obj, r, err := s.Get(t.Context(), key, guard.ReadOptions{})
+	obj, r, err := s.Get(t.Context(), key, engine.ReadOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,30 +51,30 @@ func holds(t *testing.T, s guard.Store, key string, want []byte) guard.Object {
 // Under R2's documented rules, a guard writes, replaces at once, uploads in parts and copies.
 func TestRulesOfR2(t *testing.T) {
 	big := noise.Bytes(1, 13<<20)
-	withEachSDK(t, func(t *testing.T, p *faultproxy.Proxy, s guard.Store) {
+	withEachSDK(t, func(t *testing.T, p *faultproxy.Proxy, s engine.Store) {
 		p.AsR2(300 * time.Millisecond)
-		g := guard.New(s, &guard.Options{Profile: s3store.AWSProfile("")})
+		g := engine.New(s, &engine.Options{Profile: s3store.AWSProfile("")})
 		for n, body := range [][]byte{[]byte("one"), []byte("two"), big} {
-			tok, _ := guard.NewToken(guard.IssuerID{1}, "s", int64(n+1))
-			if _, err := g.Put(t.Context(), tok, "k", guard.Bytes(body), &guard.PutOptions{PartSize: guard.MinPart}); err != nil {
+			tok, _ := engine.NewToken(engine.IssuerID{1}, "s", int64(n+1))
+			if _, err := g.Put(t.Context(), tok, "k", engine.Bytes(body), &engine.PutOptions{PartSize: engine.MinPart}); err != nil {
 				t.Fatal(err)
 			}
 			if sum := holds(t, s, "k", body).Checksum; sum.Algorithm != "CRC64NVME" {
 				t.Errorf("write %d has the checksum %+v", n, sum)
 			}
 		}
-		if _, err := g.Copy(t.Context(), testToken(t), "copy", guard.CopyFrom{Key: "k"}, nil); err != nil {
+		if _, err := g.Copy(t.Context(), testToken(t), "copy", engine.CopyFrom{Key: "k"}, nil); err != nil {
 			t.Fatal(err)
 		}
-		up, err := s.CreateUpload(t.Context(), "other", guard.UploadRequest{})
+		up, err := s.CreateUpload(t.Context(), "other", engine.UploadRequest{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = s.CopyPart(t.Context(), up, 1, guard.CopySource{Key: "k", ETag: `"changed"`, Size: 1})
-		only(t, "a copy of a source that has changed", err, guard.ErrPreconditionFailed)
+		_, err = s.CopyPart(t.Context(), up, 1, engine.CopySource{Key: "k", ETag: `"changed"`, Size: 1})
+		only(t, "a copy of a source that has changed", err, engine.ErrPreconditionFailed)
 		now := holds(t, s, "copy", big).Date
-		_, err = s.Put(t.Context(), "late", guard.PutRequest{Condition: guard.IfAbsent().Within(guard.Limit{From: now.Add(-time.Hour), For: time.Minute})})
-		if !errors.Is(err, guard.ErrExpired) {
+		_, err = s.Put(t.Context(), "late", engine.PutRequest{Condition: engine.IfAbsent().Within(engine.Limit{From: now.Add(-time.Hour), For: time.Minute})})
+		if !errors.Is(err, engine.ErrExpired) {
 			t.Errorf("a late write: %v", err)
 		}
 	})
@@ -82,26 +82,26 @@ func TestRulesOfR2(t *testing.T) {
 
 // Parts get Content-MD5 once the bucket has asked for it, and no sooner.
 func TestObjectLockNeedsMD5(t *testing.T) {
-	withEachSDK(t, func(t *testing.T, p *faultproxy.Proxy, s guard.Store) {
-		up, err := s.CreateUpload(t.Context(), "k", guard.UploadRequest{})
+	withEachSDK(t, func(t *testing.T, p *faultproxy.Proxy, s engine.Store) {
+		up, err := s.CreateUpload(t.Context(), "k", engine.UploadRequest{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := s.UploadPart(t.Context(), up, 1, guard.Bytes([]byte("x"))); err != nil || p.Requests()[1].Header.Get("Content-Md5") != "" {
+		if _, err := s.UploadPart(t.Context(), up, 1, engine.Bytes([]byte("x"))); err != nil || p.Requests()[1].Header.Get("Content-Md5") != "" {
 			t.Errorf("without Object Lock: %v, %v", p.Requests()[1].Header, err)
 		}
 		p.ObjectLockAsAWS()
-		if streamer, ok := s.(guard.PartStreamer); ok {
+		if streamer, ok := s.(engine.PartStreamer); ok {
 			_, err := streamer.StreamPart(t.Context(), up, 1, strings.NewReader("y"), 1)
-			only(t, "the first stream", err, guard.ErrConflict)
+			only(t, "the first stream", err, engine.ErrConflict)
 			r := strings.NewReader("y")
-			if _, err = streamer.StreamPart(t.Context(), up, 1, r, 1); !errors.Is(err, guard.ErrUnsupported) || r.Len() != 1 {
+			if _, err = streamer.StreamPart(t.Context(), up, 1, r, 1); !errors.Is(err, engine.ErrUnsupported) || r.Len() != 1 {
 				t.Errorf("the next stream: %v, %d bytes left", err, r.Len())
 			}
 		}
-		part, err := s.UploadPart(t.Context(), up, 1, guard.Bytes([]byte("z")))
+		part, err := s.UploadPart(t.Context(), up, 1, engine.Bytes([]byte("z")))
 		if err == nil {
-			_, err = s.CompleteUpload(t.Context(), up, guard.CompleteRequest{Condition: guard.IfAbsent(), Parts: []guard.Part{part}})
+			_, err = s.CompleteUpload(t.Context(), up, engine.CompleteRequest{Condition: engine.IfAbsent(), Parts: []engine.Part{part}})
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -112,8 +112,8 @@ func TestObjectLockNeedsMD5(t *testing.T) {
 
 // A write outlasts throttling that goes on for more attempts than other failures get.
 func TestThrottling(t *testing.T) {
-	withEachSDK(t, func(t *testing.T, p *faultproxy.Proxy, s guard.Store) {
-		g := vouched.Guard(s, &guard.Options{Backoff: func(int) time.Duration { return 0 }})
+	withEachSDK(t, func(t *testing.T, p *faultproxy.Proxy, s engine.Store) {
+		g := vouched.Guard(s, &engine.Options{Backoff: func(int) time.Duration { return 0 }})
 		for _, c := range []struct {
 			key, rule string
 			kms       int
@@ -130,8 +130,8 @@ func TestThrottling(t *testing.T) {
 				t.Fatal(err)
 			}
 			p.ThrottleKMS(c.kms)
-			_, err := g.Put(t.Context(), testToken(t), c.key, guard.Bytes(nil), nil)
-			if reason, _ := guard.Explain(err); err != nil && reason != c.reason || err == nil && c.reason != "" {
+			_, err := g.Put(t.Context(), testToken(t), c.key, engine.Bytes(nil), nil)
+			if reason, _ := engine.Explain(err); err != nil && reason != c.reason || err == nil && c.reason != "" {
 				t.Errorf("%s: %s: %v", c.key, reason, err)
 			}
 		}
@@ -159,8 +159,8 @@ func TestIgnoredSourceCondition(t *testing.T) {
 	if _, err := s.Profile(nil, "")(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	for etag, want := range map[string]error{`"new"`: nil, `"old"`: guard.ErrPreconditionFailed} {
-		if _, err := s.CopyPart(t.Context(), guard.Upload{Key: "k", ID: "u"}, 1, guard.CopySource{Key: "from", ETag: etag}); !errors.Is(err, want) {
+	for etag, want := range map[string]error{`"new"`: nil, `"old"`: engine.ErrPreconditionFailed} {
+		if _, err := s.CopyPart(t.Context(), engine.Upload{Key: "k", ID: "u"}, 1, engine.CopySource{Key: "from", ETag: etag}); !errors.Is(err, want) {
 			t.Errorf("%s: %v", etag, err)
 		}
 	}
@@ -195,7 +195,7 @@ func TestDirectoryBucket(t *testing.T) {
 	})
 	s := s3store.New(c, bucket, nil)
 	var keys []string
-	for l, err := range s.List(t.Context(), guard.ListOptions{Prefix: "d/p", StartAfter: "d/p1"}) {
+	for l, err := range s.List(t.Context(), engine.ListOptions{Prefix: "d/p", StartAfter: "d/p1"}) {
 		if keys = append(keys, l.Key); err != nil {
 			t.Fatal(err)
 		}
@@ -203,12 +203,12 @@ func TestDirectoryBucket(t *testing.T) {
 	if !slices.Equal(keys, []string{"d/p2", "d/p3"}) {
 		t.Errorf("listed %v", keys)
 	}
-	if _, err := s.StreamPart(t.Context(), guard.Upload{Key: "k", ID: "u"}, 1, strings.NewReader("x"), 1); err != nil {
+	if _, err := s.StreamPart(t.Context(), engine.Upload{Key: "k", ID: "u"}, 1, strings.NewReader("x"), 1); err != nil {
 		t.Error(err)
 	}
 	r, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "/k", nil)
 	_, err := s3store.NewForwarder(c, bucket, nil).RoundTrip(r)
-	only(t, "forward", err, guard.ErrUnsupported)
+	only(t, "forward", err, engine.ErrUnsupported)
 }
 
 // Nobody is sent to prove Google Cloud Storage.
@@ -216,8 +216,8 @@ func TestGoogleCloudStorage(t *testing.T) {
 	c := answering(aws.String("https://storage.googleapis.com"), func(*http.Request) (int, string) {
 		return http.StatusNotFound, "<Error><Code>NoSuchKey</Code></Error>"
 	})
-	_, err := s3store.New(c, "bucket", nil).Guard(nil).Put(t.Context(), testToken(t), "k", guard.Bytes(nil), nil)
-	if r, ok := errors.AsType[*guard.Refusal](err); !ok || r.Reason != guard.ErrStoreUnsafe || r.Cures[0].Kind != guard.CureOtherStore {
+	_, err := s3store.New(c, "bucket", nil).Guard(nil).Put(t.Context(), testToken(t), "k", engine.Bytes(nil), nil)
+	if r, ok := errors.AsType[*engine.Refusal](err); !ok || r.Reason != engine.ErrStoreUnsafe || r.Cures[0].Kind != engine.CureOtherStore {
 		t.Fatal(err)
 	}
 	contains(t, err, "its S3 interface can't be guarded")

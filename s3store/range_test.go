@@ -7,7 +7,7 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -20,10 +20,10 @@ func TestGetSendsOnlyValidRanges(t *testing.T) {
 	}))
 	defer server.Close()
 	store := s3store.New(sdkClient(server.URL), "bucket", nil)
-	for o, want := range map[guard.ReadOptions]error{
-		{Offset: 5, Size: math.MaxInt64}: guard.ErrNotFound,
-		{Offset: 5, Size: -1}:            guard.ErrNotFound,
-		{Offset: -4}:                     guard.ErrRejected,
+	for o, want := range map[engine.ReadOptions]error{
+		{Offset: 5, Size: math.MaxInt64}: engine.ErrNotFound,
+		{Offset: 5, Size: -1}:            engine.ErrNotFound,
+		{Offset: -4}:                     engine.ErrRejected,
 	} {
 		if _, _, err := store.Get(t.Context(), "k", o); !errors.Is(err, want) {
 			t.Errorf("%+v: %v, want %v", o, err, want)

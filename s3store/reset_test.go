@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 )
 
@@ -90,11 +90,11 @@ func TestCancelledRequestStopsSending(t *testing.T) {
 					}
 					return &watchedConn{c}, c.(*net.TCPConn).SetWriteBuffer(2 * size)
 				}
-				_, err := sdk.open(client{url: s.URL, transport: transport, retries: 1}, t).Put(ctx, "k", guard.PutRequest{
-					Condition: guard.IfMatch(`"e"`).Within(guard.Limit{From: time.Now().Truncate(time.Second), For: time.Minute}),
-					Body:      guard.Bytes(make([]byte, size)),
+				_, err := sdk.open(client{url: s.URL, transport: transport, retries: 1}, t).Put(ctx, "k", engine.PutRequest{
+					Condition: engine.IfMatch(`"e"`).Within(engine.Limit{From: time.Now().Truncate(time.Second), For: time.Minute}),
+					Body:      engine.Bytes(make([]byte, size)),
 				})
-				if !errors.Is(err, ctx.Err()) || errors.Is(err, guard.ErrNotSent) {
+				if !errors.Is(err, ctx.Err()) || errors.Is(err, engine.ErrNotSent) {
 					t.Fatalf("put: %v", err)
 				}
 				c := <-accepted

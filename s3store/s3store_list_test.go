@@ -11,7 +11,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -49,7 +49,7 @@ func TestListOnTheWire(t *testing.T) {
 		_, _ = io.WriteString(w, page)
 	})
 	s := client{url: r.URL, opts: &s3store.Options{RequestPayer: true}}.aws(t)
-	opts := guard.ListOptions{Prefix: "d", StartAfter: "d", Delimiter: "/"}
+	opts := engine.ListOptions{Prefix: "d", StartAfter: "d", Delimiter: "/"}
 	var got []string
 	for l, err := range s.List(t.Context(), opts) {
 		if err != nil {
@@ -61,7 +61,7 @@ func TestListOnTheWire(t *testing.T) {
 		switch {
 		case l.Prefix:
 			got = append(got, "["+l.Key+"]")
-			if l.Version != (guard.Version{}) || l.StorageClass != "" || l.Metadata != nil {
+			if l.Version != (engine.Version{}) || l.StorageClass != "" || l.Metadata != nil {
 				t.Errorf("%+v", l)
 			}
 			continue
@@ -112,17 +112,17 @@ func TestListVersionsOnTheWire(t *testing.T) {
 	})
 	s := client{url: r.URL, opts: &s3store.Options{RequestPayer: true}}.aws(t)
 	pages["A"] = pages["k"]
-	got, err := names(t, s, guard.ListOptions{StartAfter: "A", Versions: true})
+	got, err := names(t, s, engine.ListOptions{StartAfter: "A", Versions: true})
 	if want := []string{"a@3", "a@2", "a@1", "b x@1", "b x@0", "c@3", "c@2", "c@1", "d@1"}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("%q %v, want %q", got, err, want)
 	}
 	// A store that includes the marker in the listing.
 	pages["a"] = pages["k"]
-	got, err = names(t, s, guard.ListOptions{StartAfter: "a", Versions: true})
+	got, err = names(t, s, engine.ListOptions{StartAfter: "a", Versions: true})
 	if want := []string{"b x@1", "b x@0", "c@3", "c@2", "c@1", "d@1"}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("%q %v, want %q", got, err, want)
 	}
-	for l, err := range s.List(t.Context(), guard.ListOptions{StartAfter: "A", Versions: true}) {
+	for l, err := range s.List(t.Context(), engine.ListOptions{StartAfter: "A", Versions: true}) {
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -147,7 +147,7 @@ func TestListOutOfOrder(t *testing.T) {
 				}
 				_, _ = io.WriteString(w, page)
 			})
-			got, err := names(t, client{url: r.URL}.aws(t), guard.ListOptions{})
+			got, err := names(t, client{url: r.URL}.aws(t), engine.ListOptions{})
 			only(t, "list", err, nil)
 			contains(t, err, "out of order", `"a" after "b"`)
 			if !slices.Equal(got, []string{"b"}) {
@@ -164,7 +164,7 @@ func TestListOfNoStore(t *testing.T) {
 	})
 	s := client{url: r.URL}.aws(t)
 	for _, versions := range []bool{false, true} {
-		got, err := names(t, s, guard.ListOptions{Versions: versions})
+		got, err := names(t, s, engine.ListOptions{Versions: versions})
 		if contains(t, err, "is the endpoint a store?"); len(got) > 0 {
 			t.Errorf("%q", got)
 		}
@@ -182,7 +182,7 @@ func TestListEndless(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := serve(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, page) })
 			for _, versions := range []bool{false, true} {
-				got, err := names(t, client{url: r.URL}.aws(t), guard.ListOptions{Versions: versions})
+				got, err := names(t, client{url: r.URL}.aws(t), engine.ListOptions{Versions: versions})
 				only(t, "list", err, nil)
 				contains(t, err, "more entries, but not where")
 				if len(got) > 1 {
@@ -207,7 +207,7 @@ func TestListStartsOutsidePrefix(t *testing.T) {
 		})
 		s := client{url: r.URL}.aws(t)
 		for after, want := range map[string]int{"a": 1, "b": 1, "b0": 0, "c": 0} {
-			got, err := names(t, s, guard.ListOptions{Prefix: "b/", StartAfter: after, Versions: versions})
+			got, err := names(t, s, engine.ListOptions{Prefix: "b/", StartAfter: after, Versions: versions})
 			if err != nil || len(got) != want {
 				t.Errorf("after %q: %q %v, want %d", after, got, err, want)
 			}
@@ -225,7 +225,7 @@ func TestListCancelled(t *testing.T) {
 			_, _ = io.WriteString(w, objectPage("1", contents("", keys...)))
 		})
 		n := 0
-		for l, err := range (client{url: r.URL}).aws(t).List(ctx, guard.ListOptions{}) {
+		for l, err := range (client{url: r.URL}).aws(t).List(ctx, engine.ListOptions{}) {
 			if n++; n == 1 {
 				cancel()
 				continue
@@ -262,12 +262,12 @@ func TestListMetadata(t *testing.T) {
 	})
 	s := client{url: r.URL}.aws(t)
 	for _, c := range []struct {
-		opts guard.ListOptions
+		opts engine.ListOptions
 		want map[string]map[string]string
 	}{
-		{guard.ListOptions{}, map[string]map[string]string{"a b ": nil, "c ": nil, "d ": nil, "e/ ": nil}},
-		{guard.ListOptions{Metadata: true}, map[string]map[string]string{"a b ": said, "c ": {}, "d ": nil, "e/ ": nil}},
-		{guard.ListOptions{Metadata: true, Versions: true}, map[string]map[string]string{"a b 2": said, "a b 1": {}, "c 1": nil, "d 1": nil}},
+		{engine.ListOptions{}, map[string]map[string]string{"a b ": nil, "c ": nil, "d ": nil, "e/ ": nil}},
+		{engine.ListOptions{Metadata: true}, map[string]map[string]string{"a b ": said, "c ": {}, "d ": nil, "e/ ": nil}},
+		{engine.ListOptions{Metadata: true, Versions: true}, map[string]map[string]string{"a b 2": said, "a b 1": {}, "c 1": nil, "d 1": nil}},
 	} {
 		got := map[string]map[string]string{}
 		for l, err := range s.List(t.Context(), c.opts) {
@@ -311,7 +311,7 @@ func TestListUnreadableMetadata(t *testing.T) {
 				}
 			})
 			got := map[string]bool{}
-			for l, err := range (client{url: r.URL}).aws(t).List(t.Context(), guard.ListOptions{Metadata: true}) {
+			for l, err := range (client{url: r.URL}).aws(t).List(t.Context(), engine.ListOptions{Metadata: true}) {
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -343,7 +343,7 @@ func TestListCutShort(t *testing.T) {
 			w.Header().Set("Content-Length", fmt.Sprint(len(page)))
 			_, _ = io.WriteString(w, page[:len(page)-30])
 		})
-		got, err := names(t, client{url: r.URL, retries: 5}.aws(t), guard.ListOptions{Metadata: metadata})
+		got, err := names(t, client{url: r.URL, retries: 5}.aws(t), engine.ListOptions{Metadata: metadata})
 		only(t, "list", err, nil)
 		if len(got) != 0 {
 			t.Errorf("%q", got)
@@ -356,16 +356,16 @@ func TestListRefusedLocally(t *testing.T) {
 	r := serve(t, func(http.ResponseWriter, *http.Request) {})
 	for _, sdk := range sdks {
 		s := sdk.open(client{url: r.URL}, t)
-		for name, opts := range map[string]guard.ListOptions{
+		for name, opts := range map[string]engine.ListOptions{
 			"prefix":                  {Prefix: "a\xff"},
 			"start after":             {StartAfter: "a\x00"},
 			"delimiter":               {Delimiter: "\xff"},
 			"delimiter with versions": {Delimiter: "/", Versions: true},
 		} {
 			_, err := names(t, s, opts)
-			only(t, sdk.name+" "+name, err, guard.ErrRejected)
+			only(t, sdk.name+" "+name, err, engine.ErrRejected)
 		}
-		only(t, sdk.name+" uploads", drain(s.Uploads(t.Context(), "\xff")), guard.ErrRejected)
+		only(t, sdk.name+" uploads", drain(s.Uploads(t.Context(), "\xff")), engine.ErrRejected)
 	}
 	if n := len(r.requests()); n != 0 {
 		t.Errorf("%d requests were sent", n)
@@ -398,5 +398,5 @@ func TestTagsOnTheWire(t *testing.T) {
 		}
 	}
 	_, err := s.Tags(t.Context(), "k", "marker")
-	only(t, "a delete marker's tags", err, guard.ErrNotFound)
+	only(t, "a delete marker's tags", err, engine.ErrNotFound)
 }

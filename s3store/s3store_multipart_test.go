@@ -18,35 +18,35 @@ import (
 	"github.com/aws/smithy-go"
 	"github.com/minio/minio-go/v7"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/s3store"
 )
 
 // calls are the requests that are neither Head, Get, Put nor about settings.
-var calls = map[string]func(context.Context, guard.Store) error{
-	"list": func(ctx context.Context, s guard.Store) error { return drain(s.List(ctx, guard.ListOptions{})) },
-	"list versions": func(ctx context.Context, s guard.Store) error {
-		return drain(s.List(ctx, guard.ListOptions{Versions: true}))
+var calls = map[string]func(context.Context, engine.Store) error{
+	"list": func(ctx context.Context, s engine.Store) error { return drain(s.List(ctx, engine.ListOptions{})) },
+	"list versions": func(ctx context.Context, s engine.Store) error {
+		return drain(s.List(ctx, engine.ListOptions{Versions: true}))
 	},
-	"tags": func(ctx context.Context, s guard.Store) error {
+	"tags": func(ctx context.Context, s engine.Store) error {
 		_, err := s.Tags(ctx, "k", "")
 		return err
 	},
-	"create": func(ctx context.Context, s guard.Store) error {
-		_, err := s.CreateUpload(ctx, "k", guard.UploadRequest{})
+	"create": func(ctx context.Context, s engine.Store) error {
+		_, err := s.CreateUpload(ctx, "k", engine.UploadRequest{})
 		return err
 	},
-	"part": func(ctx context.Context, s guard.Store) error {
-		_, err := s.UploadPart(ctx, upload, 1, guard.Bytes([]byte("body")))
+	"part": func(ctx context.Context, s engine.Store) error {
+		_, err := s.UploadPart(ctx, upload, 1, engine.Bytes([]byte("body")))
 		return err
 	},
-	"copy": func(ctx context.Context, s guard.Store) error {
-		_, err := s.CopyPart(ctx, upload, 1, guard.CopySource{Key: "src", ETag: `"e"`})
+	"copy": func(ctx context.Context, s engine.Store) error {
+		_, err := s.CopyPart(ctx, upload, 1, engine.CopySource{Key: "src", ETag: `"e"`})
 		return err
 	},
 	"complete": complete,
-	"abort":    func(ctx context.Context, s guard.Store) error { return s.AbortUpload(ctx, upload) },
-	"uploads":  func(ctx context.Context, s guard.Store) error { return drain(s.Uploads(ctx, "")) },
+	"abort":    func(ctx context.Context, s engine.Store) error { return s.AbortUpload(ctx, upload) },
+	"uploads":  func(ctx context.Context, s engine.Store) error { return drain(s.Uploads(ctx, "")) },
 }
 
 func TestAnswersToListingsAndUploads(t *testing.T) {
@@ -55,16 +55,16 @@ func TestAnswersToListingsAndUploads(t *testing.T) {
 		code   string
 		want   error
 	}{
-		{404, "NoSuchUpload", guard.ErrNoUpload},
-		{404, "NoSuchKey", guard.ErrNotFound},
-		{404, "NoSuchBucket", guard.ErrNoBucket},
-		{412, "PreconditionFailed", guard.ErrPreconditionFailed},
-		{409, "ConditionalRequestConflict", guard.ErrConflict},
-		{403, "AccessDenied", guard.ErrDenied},
-		{501, "NotImplemented", guard.ErrUnsupported},
-		{400, "InvalidPart", guard.ErrRejected},
-		{400, "EntityTooSmall", guard.ErrRejected},
-		{400, "BadDigest", guard.ErrRejected},
+		{404, "NoSuchUpload", engine.ErrNoUpload},
+		{404, "NoSuchKey", engine.ErrNotFound},
+		{404, "NoSuchBucket", engine.ErrNoBucket},
+		{412, "PreconditionFailed", engine.ErrPreconditionFailed},
+		{409, "ConditionalRequestConflict", engine.ErrConflict},
+		{403, "AccessDenied", engine.ErrDenied},
+		{501, "NotImplemented", engine.ErrUnsupported},
+		{400, "InvalidPart", engine.ErrRejected},
+		{400, "EntityTooSmall", engine.ErrRejected},
+		{400, "BadDigest", engine.ErrRejected},
 		{503, "SlowDown", nil},
 		{500, "InternalError", nil},
 		{500, "NoSuchUpload", nil},
@@ -101,11 +101,11 @@ func TestListingsAndUploadsWithoutAnswer(t *testing.T) {
 			r := serve(t, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
 			only(t, name, call(t.Context(), client{url: r.URL, retries: 5}.aws(t)), nil)
 			r.one(t)
-			only(t, name+" refused", call(t.Context(), client{url: "http://127.0.0.1:1", retries: 5}.aws(t)), guard.ErrNotSent)
+			only(t, name+" refused", call(t.Context(), client{url: "http://127.0.0.1:1", retries: 5}.aws(t)), engine.ErrNotSent)
 			ctx, cancel := context.WithCancel(t.Context())
 			cancel()
 			err := call(ctx, client{url: r.URL}.aws(t))
-			only(t, name+" cancelled", err, guard.ErrNotSent)
+			only(t, name+" cancelled", err, engine.ErrNotSent)
 			if !errors.Is(err, context.Canceled) {
 				t.Errorf("cancelled: %v", err)
 			}
@@ -122,7 +122,7 @@ func TestCompleteAnswers(t *testing.T) {
 		s := client{url: r.URL, retries: 5}.aws(t)
 		only(t, "complete", complete(t.Context(), s), nil)
 		r.one(t)
-		_, err := s.CopyPart(t.Context(), upload, 1, guard.CopySource{Key: "src", ETag: `"e"`})
+		_, err := s.CopyPart(t.Context(), upload, 1, engine.CopySource{Key: "src", ETag: `"e"`})
 		only(t, "copy", err, nil)
 	}
 	for name, body := range map[string]string{
@@ -153,10 +153,10 @@ func TestCompleteAnswers(t *testing.T) {
 			w.Header().Set("x-amz-server-side-encryption", "aws:kms")
 			_, _ = io.WriteString(w, "<?xml version=\"1.0\"?>\n   "+whole)
 		})
-		res, err := client{url: r.URL}.aws(t).CompleteUpload(t.Context(), upload, guard.CompleteRequest{
-			Condition: guard.IfAbsent(), Parts: []guard.Part{{Number: 1, ETag: `"p"`}},
+		res, err := client{url: r.URL}.aws(t).CompleteUpload(t.Context(), upload, engine.CompleteRequest{
+			Condition: engine.IfAbsent(), Parts: []engine.Part{{Number: 1, ETag: `"p"`}},
 		})
-		if err != nil || res != (guard.PutResult{ETag: `"e"`, VersionID: "v2", Date: time.Date(2026, 12, 2, 10, 30, 0, 0, time.UTC), SSE: "aws:kms"}) {
+		if err != nil || res != (engine.PutResult{ETag: `"e"`, VersionID: "v2", Date: time.Date(2026, 12, 2, 10, 30, 0, 0, time.UTC), SSE: "aws:kms"}) {
 			t.Errorf("%+v %v", res, err)
 		}
 		if h := r.one(t).Header; h.Get("If-None-Match") != "*" || h.Get("If-Match") != "" {
@@ -197,8 +197,8 @@ func TestMultipartOnTheWire(t *testing.T) {
 					}
 				})
 				s := client{url: r.URL, checksums: checksums, opts: &s3store.Options{RequestPayer: true}}.aws(t)
-				up, err := s.CreateUpload(t.Context(), "a b", guard.UploadRequest{
-					Headers: guard.Headers{
+				up, err := s.CreateUpload(t.Context(), "a b", engine.UploadRequest{
+					Headers: engine.Headers{
 						ContentType: "text/plain", ContentEncoding: "gzip", ContentDisposition: "inline", ContentLanguage: "en",
 						CacheControl: "no-store", Expires: "when it is done", WebsiteRedirect: "/there",
 						StorageClass: "STANDARD_IA", Metadata: map[string]string{"content-type": "not the header"},
@@ -208,31 +208,31 @@ func TestMultipartOnTheWire(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				one, err := s.UploadPart(t.Context(), up, 1, guard.Bytes([]byte("123456789")))
+				one, err := s.UploadPart(t.Context(), up, 1, engine.Bytes([]byte("123456789")))
 				if err != nil {
 					t.Fatal(err)
 				}
-				two, err := s.CopyPart(t.Context(), up, 2, guard.CopySource{Key: "s", VersionID: "v 1", ETag: `"e1"`, Offset: 10, Size: 5})
+				two, err := s.CopyPart(t.Context(), up, 2, engine.CopySource{Key: "s", VersionID: "v 1", ETag: `"e1"`, Offset: 10, Size: 5})
 				if err != nil {
 					t.Fatal(err)
 				}
-				if _, err = s.CopyPart(t.Context(), up, 10_000, guard.CopySource{Key: "s", ETag: `"e1"`}); err != nil {
+				if _, err = s.CopyPart(t.Context(), up, 10_000, engine.CopySource{Key: "s", ETag: `"e1"`}); err != nil {
 					t.Fatal(err)
 				}
-				wantOne := guard.Part{Number: 1, ETag: `"p1"`, Size: 9}
-				wantTwo := guard.Part{Number: 2, ETag: `"p2"`, Size: 5}
-				var whole guard.Checksum
+				wantOne := engine.Part{Number: 1, ETag: `"p1"`, Size: 9}
+				wantTwo := engine.Part{Number: 2, ETag: `"p2"`, Size: 5}
+				var whole engine.Checksum
 				full := ""
 				if sum != "" {
-					wantOne.Checksum = guard.Checksum{Algorithm: sum, Value: value}
-					wantTwo.Checksum = guard.Checksum{Algorithm: sum, Value: "AAAAAA=="}
-					whole, full = guard.Checksum{Algorithm: sum, Value: "BBBBBB=="}, "FULL_OBJECT"
+					wantOne.Checksum = engine.Checksum{Algorithm: sum, Value: value}
+					wantTwo.Checksum = engine.Checksum{Algorithm: sum, Value: "AAAAAA=="}
+					whole, full = engine.Checksum{Algorithm: sum, Value: "BBBBBB=="}, "FULL_OBJECT"
 				}
-				if up != (guard.Upload{Key: "a b", ID: "u/1", Checksum: sum}) || one != wantOne || two != wantTwo {
+				if up != (engine.Upload{Key: "a b", ID: "u/1", Checksum: sum}) || one != wantOne || two != wantTwo {
 					t.Errorf("upload %+v, parts %+v %+v", up, one, two)
 				}
-				res, err := s.CompleteUpload(t.Context(), up, guard.CompleteRequest{
-					Condition: guard.IfMatch(`"e1"`), Parts: []guard.Part{one, two}, Checksum: whole,
+				res, err := s.CompleteUpload(t.Context(), up, engine.CompleteRequest{
+					Condition: engine.IfMatch(`"e1"`), Parts: []engine.Part{one, two}, Checksum: whole,
 				})
 				if err != nil || res.ETag != `"e2"` {
 					t.Fatalf("%+v %v", res, err)
@@ -320,9 +320,9 @@ func TestCompleteWithPartChecksums(t *testing.T) {
 	})
 	for _, sdk := range sdks {
 		for _, name := range []string{"CRC32", "CRC32C", "CRC64NVME", "SHA1", "SHA256"} {
-			_, err := sdk.open(client{url: r.URL}, t).CompleteUpload(t.Context(), upload, guard.CompleteRequest{
-				Condition: guard.IfAbsent(),
-				Parts:     []guard.Part{{Number: 1, ETag: `"p"`, Checksum: guard.Checksum{Algorithm: name, Value: "sum"}}},
+			_, err := sdk.open(client{url: r.URL}, t).CompleteUpload(t.Context(), upload, engine.CompleteRequest{
+				Condition: engine.IfAbsent(),
+				Parts:     []engine.Part{{Number: 1, ETag: `"p"`, Checksum: engine.Checksum{Algorithm: name, Value: "sum"}}},
 			})
 			if body := r.bodies[len(r.bodies)-1]; err != nil || !strings.Contains(body, "<Checksum"+name+">sum</Checksum"+name+">") {
 				t.Errorf("%s: %v, completion %s", sdk.name, err, body)
@@ -342,7 +342,7 @@ func TestCopySourceOnTheWire(t *testing.T) {
 			"/lead": "bucket//lead", "//a//b/": "bucket///a//b/", "a?versionId=x#y": "bucket/a%3FversionId%3Dx%23y", "é": "bucket/%C3%A9",
 			`a:&<>"'\`: "bucket/a%3A%26%3C%3E%22%27%5C", "\x01": "bucket/%01",
 		} {
-			if _, err := s.CopyPart(t.Context(), upload, 1, guard.CopySource{Key: key, ETag: `"e"`}); err != nil {
+			if _, err := s.CopyPart(t.Context(), upload, 1, engine.CopySource{Key: key, ETag: `"e"`}); err != nil {
 				t.Errorf("%s: %q: %v", sdk.name, key, err)
 				continue
 			}
@@ -356,74 +356,76 @@ func TestCopySourceOnTheWire(t *testing.T) {
 
 func TestUploadsRefusedLocally(t *testing.T) {
 	r := serve(t, func(http.ResponseWriter, *http.Request) {})
-	part := guard.Part{Number: 1, ETag: `"p"`}
-	src := guard.CopySource{Key: "src", ETag: `"e"`}
-	fine := guard.CompleteRequest{Condition: guard.IfAbsent(), Parts: []guard.Part{part}}
-	for name, call := range map[string]func(context.Context, guard.Store) error{
-		"create, header": func(ctx context.Context, s guard.Store) error {
-			_, err := s.CreateUpload(ctx, "k", guard.UploadRequest{Headers: guard.Headers{CacheControl: "a\nb"}})
+	part := engine.Part{Number: 1, ETag: `"p"`}
+	src := engine.CopySource{Key: "src", ETag: `"e"`}
+	fine := engine.CompleteRequest{Condition: engine.IfAbsent(), Parts: []engine.Part{part}}
+	for name, call := range map[string]func(context.Context, engine.Store) error{
+		"create, header": func(ctx context.Context, s engine.Store) error {
+			_, err := s.CreateUpload(ctx, "k", engine.UploadRequest{Headers: engine.Headers{CacheControl: "a\nb"}})
 			return err
 		},
-		"create, metadata": func(ctx context.Context, s guard.Store) error {
-			_, err := s.CreateUpload(ctx, "k", guard.UploadRequest{Headers: guard.Headers{Metadata: map[string]string{"a": "\x01"}}})
+		"create, metadata": func(ctx context.Context, s engine.Store) error {
+			_, err := s.CreateUpload(ctx, "k", engine.UploadRequest{Headers: engine.Headers{Metadata: map[string]string{"a": "\x01"}}})
 			return err
 		},
-		"create, key without sse": func(ctx context.Context, s guard.Store) error {
-			_, err := s.CreateUpload(ctx, "k", guard.UploadRequest{SSEKMSKeyID: "key"})
+		"create, key without sse": func(ctx context.Context, s engine.Store) error {
+			_, err := s.CreateUpload(ctx, "k", engine.UploadRequest{SSEKMSKeyID: "key"})
 			return err
 		},
-		"create, checksum": func(ctx context.Context, s guard.Store) error {
-			_, err := s.CreateUpload(ctx, "k", guard.UploadRequest{Checksum: "SHA256"})
+		"create, checksum": func(ctx context.Context, s engine.Store) error {
+			_, err := s.CreateUpload(ctx, "k", engine.UploadRequest{Checksum: "SHA256"})
 			return err
 		},
-		"part 0": func(ctx context.Context, s guard.Store) error {
-			return sent(s.UploadPart(ctx, upload, 0, guard.Body{}))
+		"part 0": func(ctx context.Context, s engine.Store) error {
+			return sent(s.UploadPart(ctx, upload, 0, engine.Body{}))
 		},
-		"part 10,001": func(ctx context.Context, s guard.Store) error {
-			return sent(s.UploadPart(ctx, upload, 10_001, guard.Body{}))
+		"part 10,001": func(ctx context.Context, s engine.Store) error {
+			return sent(s.UploadPart(ctx, upload, 10_001, engine.Body{}))
 		},
-		"part of no upload": func(ctx context.Context, s guard.Store) error {
-			return sent(s.UploadPart(ctx, guard.Upload{Key: "k"}, 1, guard.Body{}))
+		"part of no upload": func(ctx context.Context, s engine.Store) error {
+			return sent(s.UploadPart(ctx, engine.Upload{Key: "k"}, 1, engine.Body{}))
 		},
-		"copy of any ETag": func(ctx context.Context, s guard.Store) error {
-			return sent(s.CopyPart(ctx, upload, 1, guard.CopySource{Key: "src"}))
+		"copy of any ETag": func(ctx context.Context, s engine.Store) error {
+			return sent(s.CopyPart(ctx, upload, 1, engine.CopySource{Key: "src"}))
 		},
-		"copy of *": func(ctx context.Context, s guard.Store) error {
-			return sent(s.CopyPart(ctx, upload, 1, guard.CopySource{Key: "src", ETag: "*"}))
+		"copy of *": func(ctx context.Context, s engine.Store) error {
+			return sent(s.CopyPart(ctx, upload, 1, engine.CopySource{Key: "src", ETag: "*"}))
 		},
-		"copy of nothing": func(ctx context.Context, s guard.Store) error {
-			return sent(s.CopyPart(ctx, upload, 1, guard.CopySource{ETag: `"e"`}))
+		"copy of nothing": func(ctx context.Context, s engine.Store) error {
+			return sent(s.CopyPart(ctx, upload, 1, engine.CopySource{ETag: `"e"`}))
 		},
-		"copy from an offset": func(ctx context.Context, s guard.Store) error {
+		"copy from an offset": func(ctx context.Context, s engine.Store) error {
 			src := src
 			src.Offset = 1
 			return sent(s.CopyPart(ctx, upload, 1, src))
 		},
-		"complete without a condition": func(ctx context.Context, s guard.Store) error {
-			return completed(ctx, s, upload, guard.CompleteRequest{Parts: fine.Parts})
+		"complete without a condition": func(ctx context.Context, s engine.Store) error {
+			return completed(ctx, s, upload, engine.CompleteRequest{Parts: fine.Parts})
 		},
-		"complete over any object": func(ctx context.Context, s guard.Store) error {
-			return completed(ctx, s, upload, guard.CompleteRequest{Condition: guard.IfMatch("*"), Parts: fine.Parts})
+		"complete over any object": func(ctx context.Context, s engine.Store) error {
+			return completed(ctx, s, upload, engine.CompleteRequest{Condition: engine.IfMatch("*"), Parts: fine.Parts})
 		},
-		"complete without parts": func(ctx context.Context, s guard.Store) error {
-			return completed(ctx, s, upload, guard.CompleteRequest{Condition: guard.IfAbsent()})
+		"complete without parts": func(ctx context.Context, s engine.Store) error {
+			return completed(ctx, s, upload, engine.CompleteRequest{Condition: engine.IfAbsent()})
 		},
-		"complete with a checksum of checksums": func(ctx context.Context, s guard.Store) error {
+		"complete with a checksum of checksums": func(ctx context.Context, s engine.Store) error {
 			req := fine
-			req.Checksum = guard.Checksum{Algorithm: "SHA256", Value: "x"}
+			req.Checksum = engine.Checksum{Algorithm: "SHA256", Value: "x"}
 			return completed(ctx, s, upload, req)
 		},
-		"complete with half a checksum": func(ctx context.Context, s guard.Store) error {
+		"complete with half a checksum": func(ctx context.Context, s engine.Store) error {
 			req := fine
-			req.Checksum = guard.Checksum{Value: "x"}
+			req.Checksum = engine.Checksum{Value: "x"}
 			return completed(ctx, s, upload, req)
 		},
-		"complete no upload": func(ctx context.Context, s guard.Store) error { return completed(ctx, s, guard.Upload{Key: "k"}, fine) },
-		"abort no upload":    func(ctx context.Context, s guard.Store) error { return s.AbortUpload(ctx, guard.Upload{Key: "k"}) },
+		"complete no upload": func(ctx context.Context, s engine.Store) error {
+			return completed(ctx, s, engine.Upload{Key: "k"}, fine)
+		},
+		"abort no upload": func(ctx context.Context, s engine.Store) error { return s.AbortUpload(ctx, engine.Upload{Key: "k"}) },
 	} {
 		for _, sdk := range sdks {
 			t.Run(sdk.name+"/"+name, func(t *testing.T) {
-				only(t, name, call(t.Context(), sdk.open(client{url: r.URL}, t)), guard.ErrRejected)
+				only(t, name, call(t.Context(), sdk.open(client{url: r.URL}, t)), engine.ErrRejected)
 			})
 		}
 	}
@@ -432,9 +434,9 @@ func TestUploadsRefusedLocally(t *testing.T) {
 	}
 }
 
-func sent(_ guard.Part, err error) error { return err }
+func sent(_ engine.Part, err error) error { return err }
 
-func completed(ctx context.Context, s guard.Store, up guard.Upload, req guard.CompleteRequest) error {
+func completed(ctx context.Context, s engine.Store, up engine.Upload, req engine.CompleteRequest) error {
 	_, err := s.CompleteUpload(ctx, up, req)
 	return err
 }
@@ -454,8 +456,8 @@ func TestUploadsMessages(t *testing.T) {
 				contains(t, calls[name](t.Context(), s), "access denied", permission+" ")
 			}
 			status = 501
-			_, err := s.CreateUpload(t.Context(), "k", guard.UploadRequest{
-				Checksum: "CRC32C", SSE: "aws:kms", Tags: map[string]string{"a": "b"}, Headers: guard.Headers{WebsiteRedirect: "/"},
+			_, err := s.CreateUpload(t.Context(), "k", engine.UploadRequest{
+				Checksum: "CRC32C", SSE: "aws:kms", Tags: map[string]string{"a": "b"}, Headers: engine.Headers{WebsiteRedirect: "/"},
 			})
 			contains(t, err, "begin a multipart upload of s3://bucket/k", "full-object CRC32C", "encryption aws:kms", "tags", "website redirect")
 			contains(t, complete(t.Context(), s), "complete the multipart upload of s3://bucket/k", "If-Match")
@@ -517,34 +519,34 @@ func TestUploadsEndless(t *testing.T) {
 
 // The full-object checksum is combined from the part checksums at completion.
 func TestCompleteWithWholeChecksum(t *testing.T) {
-	part := func(n int, algorithm, value string, size int64) guard.Part {
-		return guard.Part{Number: n, ETag: `"p"`, Size: size, Checksum: guard.Checksum{Algorithm: algorithm, Value: value}}
+	part := func(n int, algorithm, value string, size int64) engine.Part {
+		return engine.Part{Number: n, ETag: `"p"`, Size: size, Checksum: engine.Checksum{Algorithm: algorithm, Value: value}}
 	}
 	// The checksums of 1234 and 56789.
-	crc32c := []guard.Part{part(1, "CRC32C", "9jr07g==", 4), part(2, "CRC32C", "g7Vl2A==", 5)}
+	crc32c := []engine.Part{part(1, "CRC32C", "9jr07g==", 4), part(2, "CRC32C", "g7Vl2A==", 5)}
 	for _, tt := range []struct {
 		name  string
-		up    guard.Upload
-		asked guard.Checksum
-		parts []guard.Part
+		up    engine.Upload
+		asked engine.Checksum
+		parts []engine.Part
 		want  string
 	}{
-		{"CRC32", guard.Upload{Checksum: "CRC32"}, guard.Checksum{}, []guard.Part{part(1, "CRC32", "m+Pgow==", 4), part(2, "CRC32", "Ex2gcA==", 5)}, "y/Q5Jg=="},
-		{"CRC32C", guard.Upload{Checksum: "CRC32C"}, guard.Checksum{}, crc32c, "4waSgw=="},
-		{"one part", guard.Upload{Checksum: "CRC64NVME"}, guard.Checksum{}, []guard.Part{part(1, "CRC64NVME", "rosUhgp5mIg=", 9)}, "rosUhgp5mIg="},
-		{"asked for", guard.Upload{Checksum: "CRC32C"}, guard.Checksum{Algorithm: "CRC32C", Value: "AAAAAA=="}, crc32c, "AAAAAA=="},
-		{"none", guard.Upload{}, guard.Checksum{}, crc32c, ""},
-		{"composite", guard.Upload{Checksum: "CRC32C", Composite: true}, guard.Checksum{}, crc32c, ""},
-		{"a part without", guard.Upload{Checksum: "CRC32C"}, guard.Checksum{}, []guard.Part{crc32c[0], part(2, "", "", 5)}, ""},
-		{"a part of unknown size", guard.Upload{Checksum: "CRC32C"}, guard.Checksum{}, []guard.Part{crc32c[0], part(2, "CRC32C", "g7Vl2A==", 0)}, ""},
+		{"CRC32", engine.Upload{Checksum: "CRC32"}, engine.Checksum{}, []engine.Part{part(1, "CRC32", "m+Pgow==", 4), part(2, "CRC32", "Ex2gcA==", 5)}, "y/Q5Jg=="},
+		{"CRC32C", engine.Upload{Checksum: "CRC32C"}, engine.Checksum{}, crc32c, "4waSgw=="},
+		{"one part", engine.Upload{Checksum: "CRC64NVME"}, engine.Checksum{}, []engine.Part{part(1, "CRC64NVME", "rosUhgp5mIg=", 9)}, "rosUhgp5mIg="},
+		{"asked for", engine.Upload{Checksum: "CRC32C"}, engine.Checksum{Algorithm: "CRC32C", Value: "AAAAAA=="}, crc32c, "AAAAAA=="},
+		{"none", engine.Upload{}, engine.Checksum{}, crc32c, ""},
+		{"composite", engine.Upload{Checksum: "CRC32C", Composite: true}, engine.Checksum{}, crc32c, ""},
+		{"a part without", engine.Upload{Checksum: "CRC32C"}, engine.Checksum{}, []engine.Part{crc32c[0], part(2, "", "", 5)}, ""},
+		{"a part of unknown size", engine.Upload{Checksum: "CRC32C"}, engine.Checksum{}, []engine.Part{crc32c[0], part(2, "CRC32C", "g7Vl2A==", 0)}, ""},
 	} {
 		for _, sdk := range sdks {
 			r := serve(t, func(w http.ResponseWriter, _ *http.Request) {
 				_, _ = io.WriteString(w, "<R><Bucket>bucket</Bucket><ETag>\"e\"</ETag></R>")
 			})
 			tt.up.Key, tt.up.ID = "k", "id"
-			_, err := sdk.open(client{url: r.URL}, t).CompleteUpload(t.Context(), tt.up, guard.CompleteRequest{
-				Condition: guard.IfAbsent(), Parts: tt.parts, Checksum: tt.asked,
+			_, err := sdk.open(client{url: r.URL}, t).CompleteUpload(t.Context(), tt.up, engine.CompleteRequest{
+				Condition: engine.IfAbsent(), Parts: tt.parts, Checksum: tt.asked,
 			})
 			if err != nil {
 				t.Fatal(err)
@@ -578,7 +580,7 @@ func TestCreateUploadComposite(t *testing.T) {
 			w.Header().Set("x-amz-checksum-type", kind)
 			_, _ = io.WriteString(w, "<R><UploadId>u</UploadId></R>")
 		})
-		up, err := client{url: r.URL}.aws(t).CreateUpload(t.Context(), "k", guard.UploadRequest{Checksum: "CRC32C"})
+		up, err := client{url: r.URL}.aws(t).CreateUpload(t.Context(), "k", engine.UploadRequest{Checksum: "CRC32C"})
 		if err != nil || up.Checksum != "CRC32C" || up.Composite != want {
 			t.Errorf("%q: %+v, %v", kind, up, err)
 		}
@@ -588,9 +590,9 @@ func TestCreateUploadComposite(t *testing.T) {
 // The code of an error inside a 200 says whether the completion was rejected. That of a 5xx does not.
 func TestCompletionRejectedInsideA200(t *testing.T) {
 	for code, want := range map[string]error{
-		"PreconditionFailed": guard.ErrPreconditionFailed, "ConditionalRequestConflict": guard.ErrConflict,
-		"NoSuchKey": guard.ErrNotFound, "NoSuchUpload": guard.ErrNoUpload,
-		"InvalidPart": guard.ErrRejected, "InvalidPartOrder": guard.ErrRejected, "EntityTooSmall": guard.ErrRejected, "BadDigest": guard.ErrRejected,
+		"PreconditionFailed": engine.ErrPreconditionFailed, "ConditionalRequestConflict": engine.ErrConflict,
+		"NoSuchKey": engine.ErrNotFound, "NoSuchUpload": engine.ErrNoUpload,
+		"InvalidPart": engine.ErrRejected, "InvalidPartOrder": engine.ErrRejected, "EntityTooSmall": engine.ErrRejected, "BadDigest": engine.ErrRejected,
 		"InternalError": nil, "SomethingNew": nil,
 	} {
 		for status, want := range map[int]error{200: want, 500: nil, 502: nil} {
@@ -600,9 +602,9 @@ func TestCompletionRejectedInsideA200(t *testing.T) {
 						w.WriteHeader(status)
 						fmt.Fprintf(w, "<?xml version=\"1.0\"?>\n   <Error><Code>%s</Code><Message>words</Message></Error>", code)
 					})
-					for _, limit := range []guard.Limit{{}, longAgo} {
-						_, err := sdk.open(client{url: r.URL}, t).CompleteUpload(t.Context(), upload, guard.CompleteRequest{
-							Condition: guard.IfMatch(`"e1"`).Within(limit), Parts: []guard.Part{{Number: 1, ETag: `"p"`}},
+					for _, limit := range []engine.Limit{{}, longAgo} {
+						_, err := sdk.open(client{url: r.URL}, t).CompleteUpload(t.Context(), upload, engine.CompleteRequest{
+							Condition: engine.IfMatch(`"e1"`).Within(limit), Parts: []engine.Part{{Number: 1, ETag: `"p"`}},
 						})
 						only(t, "complete", err, want)
 					}

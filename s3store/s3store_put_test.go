@@ -15,7 +15,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -43,8 +43,8 @@ func (b *countedBody) SHA256() []byte {
 	return sum[:]
 }
 
-func (b *countedBody) put(ctx context.Context, s guard.Store) error {
-	_, err := s.Put(ctx, "k", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.ReaderAt(b, 4)})
+func (b *countedBody) put(ctx context.Context, s engine.Store) error {
+	_, err := s.Put(ctx, "k", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.ReaderAt(b, 4)})
 	return err
 }
 
@@ -65,7 +65,7 @@ func TestPutReadsAndAddsNoMoreThanItMust(t *testing.T) {
 	const crc, none = "X-Amz-Checksum-Crc32c", aws.RequestChecksumCalculationWhenRequired
 	for _, c := range []struct {
 		name    string
-		open    func(client, *testing.T) guard.Store
+		open    func(client, *testing.T) engine.Store
 		client  client
 		hashed  bool
 		reads   int
@@ -94,7 +94,7 @@ func TestUnreadableBodyIsNotSent(t *testing.T) {
 		for _, checksums := range []aws.RequestChecksumCalculation{aws.RequestChecksumCalculationWhenSupported, aws.RequestChecksumCalculationWhenRequired} {
 			store := script(stored)
 			err := (&countedBody{failsFirst: true}).put(t.Context(), sdk.open(client{url: plainURL, transport: store, checksums: checksums}, t))
-			if only(t, sdk.name, err, guard.ErrNotSent); !errors.Is(err, errDisk) || len(store.requests) > 0 {
+			if only(t, sdk.name, err, engine.ErrNotSent); !errors.Is(err, errDisk) || len(store.requests) > 0 {
 				t.Errorf("%s: %v after %q", sdk.name, err, store.methods())
 			}
 		}
@@ -114,7 +114,7 @@ func TestPutLearnsToSendMD5(t *testing.T) {
 		if got := acted(store.requests[1]); got != want {
 			t.Errorf("%s: the headers %q, want %q", sdk.name, got, want)
 		}
-		only(t, sdk.name+": an unreadable body", (&countedBody{failsFirst: true}).put(t.Context(), s), guard.ErrNotSent)
+		only(t, sdk.name+": an unreadable body", (&countedBody{failsFirst: true}).put(t.Context(), s), engine.ErrNotSent)
 	}
 }
 
@@ -128,8 +128,8 @@ func TestNobodyPaysUnasked(t *testing.T) {
 	for _, sdk := range sdks {
 		store := script(stored)
 		s := sdk.open(client{url: secureURL, transport: store}, t)
-		s.Head(t.Context(), "k", guard.HeadOptions{})
-		s.CompleteUpload(t.Context(), upload, guard.CompleteRequest{Condition: guard.IfAbsent(), Parts: []guard.Part{{Number: 1, ETag: `"p"`}}})
+		s.Head(t.Context(), "k", engine.HeadOptions{})
+		s.CompleteUpload(t.Context(), upload, engine.CompleteRequest{Condition: engine.IfAbsent(), Parts: []engine.Part{{Number: 1, ETag: `"p"`}}})
 		if store.methods() != "HEAD POST" || acted(store.requests[0])+acted(store.requests[1]) != "" {
 			t.Errorf("%s: %v", sdk.name, store.requests)
 		}
@@ -140,8 +140,8 @@ func TestNobodyPaysUnasked(t *testing.T) {
 func TestLimitedSignatureMatches(t *testing.T) {
 	for _, sdk := range sdks {
 		store := script(stored)
-		_, err := sdk.open(client{url: secureURL, transport: store, opts: &s3store.Options{RequestPayer: true}}, t).Put(t.Context(), "a b+é", guard.PutRequest{
-			Condition: guard.IfAbsent().Within(longAgo), Headers: guard.Headers{Metadata: map[string]string{"two": "a\tb"}},
+		_, err := sdk.open(client{url: secureURL, transport: store, opts: &s3store.Options{RequestPayer: true}}, t).Put(t.Context(), "a b+é", engine.PutRequest{
+			Condition: engine.IfAbsent().Within(longAgo), Headers: engine.Headers{Metadata: map[string]string{"two": "a\tb"}},
 		})
 		if err != nil {
 			t.Fatalf("%s: %v", sdk.name, err)
@@ -161,7 +161,7 @@ func TestPutChecksumOnTheWire(t *testing.T) {
 	const supported, required = aws.RequestChecksumCalculationWhenSupported, aws.RequestChecksumCalculationWhenRequired
 	for _, tt := range []struct {
 		name                       string
-		open                       func(client, *testing.T) guard.Store
+		open                       func(client, *testing.T) engine.Store
 		checksums                  aws.RequestChecksumCalculation
 		tls                        bool
 		header, trailer, sha, body string
@@ -183,7 +183,7 @@ func TestPutChecksumOnTheWire(t *testing.T) {
 			}
 			t.Cleanup(r.Close)
 			s := tt.open(client{url: r.URL, transport: r.Client().Transport, checksums: tt.checksums}, t)
-			if _, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("123456789"))}); err != nil {
+			if _, err := s.Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("123456789"))}); err != nil {
 				t.Fatal(err)
 			}
 			got := r.one(t).Header
@@ -213,20 +213,20 @@ func (h hashed) SHA256() []byte { return h.sum }
 // Over TLS, only a streamed part has one.
 func TestKnownHashOnTheWire(t *testing.T) {
 	wrong := bytes.Repeat([]byte{0xab}, 32)
-	up := guard.Upload{Key: "k", ID: "id"}
-	body := func() guard.Body { return guard.ReaderAt(hashed{bytes.NewReader([]byte("123456789")), wrong}, 9) }
-	limit := guard.Limit{From: time.Date(2026, 12, 9, 10, 0, 0, 0, time.UTC), For: 30 * time.Second}
+	up := engine.Upload{Key: "k", ID: "id"}
+	body := func() engine.Body { return engine.ReaderAt(hashed{bytes.NewReader([]byte("123456789")), wrong}, 9) }
+	limit := engine.Limit{From: time.Date(2026, 12, 9, 10, 0, 0, 0, time.UTC), For: 30 * time.Second}
 	for _, tt := range []struct {
 		name        string
 		send        func(*testing.T, *s3store.Store) error
 		signed, tls string
 	}{
 		{"put", func(t *testing.T, s *s3store.Store) error {
-			_, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Body: body()})
+			_, err := s.Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent(), Body: body()})
 			return err
 		}, hex.EncodeToString(wrong), "UNSIGNED-PAYLOAD"},
 		{"limited put", func(t *testing.T, s *s3store.Store) error {
-			_, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent().Within(limit), Body: body()})
+			_, err := s.Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent().Within(limit), Body: body()})
 			return err
 		}, hex.EncodeToString(wrong), ""}, // no header: unsigned
 		{"part", func(t *testing.T, s *s3store.Store) error {

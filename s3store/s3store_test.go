@@ -23,7 +23,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 	"github.com/minio/minio-go/v7"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -34,40 +34,40 @@ func TestAnswers(t *testing.T) {
 		code   string
 		want   error
 	}{
-		{412, "PreconditionFailed", guard.ErrPreconditionFailed},
-		{304, "", guard.ErrPreconditionFailed},
-		{409, "ConditionalRequestConflict", guard.ErrConflict},
-		{409, "OperationAborted", guard.ErrConflict},
-		{404, "NoSuchBucket", guard.ErrNoBucket},
-		{404, "NoSuchKey", guard.ErrNotFound},
-		{404, "", guard.ErrNotFound},
-		{401, "", guard.ErrDenied},
-		{403, "AccessDenied", guard.ErrDenied},
-		{403, "SignatureDoesNotMatch", guard.ErrDenied},
-		{403, "", guard.ErrDenied},
-		{400, "ExpiredToken", guard.ErrNotSent},
-		{403, "ExpiredToken", guard.ErrNotSent},
-		{400, "InvalidToken", guard.ErrDenied},
-		{403, "RequestTimeTooSkewed", guard.ErrNotSent},
-		{501, "NotImplemented", guard.ErrUnsupported},
-		{405, "MethodNotAllowed", guard.ErrUnsupported},
-		{400, "InvalidArgument", guard.ErrRejected},
-		{400, "BadDigest", guard.ErrRejected},
-		{400, "MetadataTooLarge", guard.ErrRejected},
-		{411, "MissingContentLength", guard.ErrRejected},
-		{416, "InvalidRange", guard.ErrRejected},
+		{412, "PreconditionFailed", engine.ErrPreconditionFailed},
+		{304, "", engine.ErrPreconditionFailed},
+		{409, "ConditionalRequestConflict", engine.ErrConflict},
+		{409, "OperationAborted", engine.ErrConflict},
+		{404, "NoSuchBucket", engine.ErrNoBucket},
+		{404, "NoSuchKey", engine.ErrNotFound},
+		{404, "", engine.ErrNotFound},
+		{401, "", engine.ErrDenied},
+		{403, "AccessDenied", engine.ErrDenied},
+		{403, "SignatureDoesNotMatch", engine.ErrDenied},
+		{403, "", engine.ErrDenied},
+		{400, "ExpiredToken", engine.ErrNotSent},
+		{403, "ExpiredToken", engine.ErrNotSent},
+		{400, "InvalidToken", engine.ErrDenied},
+		{403, "RequestTimeTooSkewed", engine.ErrNotSent},
+		{501, "NotImplemented", engine.ErrUnsupported},
+		{405, "MethodNotAllowed", engine.ErrUnsupported},
+		{400, "InvalidArgument", engine.ErrRejected},
+		{400, "BadDigest", engine.ErrRejected},
+		{400, "MetadataTooLarge", engine.ErrRejected},
+		{411, "MissingContentLength", engine.ErrRejected},
+		{416, "InvalidRange", engine.ErrRejected},
 		{400, "RequestTimeout", nil},
 		{408, "", nil},
-		{429, "TooManyRequests", guard.ErrNotSent},
-		{400, "KMS.ThrottlingException", guard.ErrNotSent},
+		{429, "TooManyRequests", engine.ErrNotSent},
+		{400, "KMS.ThrottlingException", engine.ErrNotSent},
 		{503, "SlowDown", nil},
-		{400, "SlowDown", guard.ErrNotSent},
+		{400, "SlowDown", engine.ErrNotSent},
 		{500, "InternalError", nil},
 		{500, "", nil},
 		{502, "", nil},
 		{503, "ServiceUnavailable", nil},
 		{504, "", nil},
-		{301, "PermanentRedirect", guard.ErrRejected},
+		{301, "PermanentRedirect", engine.ErrRejected},
 		{307, "TemporaryRedirect", nil},
 		{200, "", nil}, // no ETag
 	} {
@@ -94,9 +94,9 @@ func TestAnswers(t *testing.T) {
 				}
 				only(t, "put", create(t.Context(), writer), c.want)
 				r.one(t)
-				_, err := reader.Head(t.Context(), "k", guard.HeadOptions{})
+				_, err := reader.Head(t.Context(), "k", engine.HeadOptions{})
 				only(t, "head", err, c.want)
-				_, _, err = reader.Get(t.Context(), "k", guard.ReadOptions{})
+				_, _, err = reader.Get(t.Context(), "k", engine.ReadOptions{})
 				only(t, "get", err, c.want)
 				want := 3
 				if c.code == "" && (c.status == 401 || c.status == 403) {
@@ -108,7 +108,7 @@ func TestAnswers(t *testing.T) {
 				if c.code == "" {
 					return
 				}
-				for v, err := range guard.Versions(t.Context(), reader, "k") {
+				for v, err := range engine.Versions(t.Context(), reader, "k") {
 					only(t, fmt.Sprint("versions: ", v), err, c.want)
 				}
 				var api smithy.APIError
@@ -128,14 +128,14 @@ func TestMessages(t *testing.T) {
 		t.Run(sdk.name, func(t *testing.T) {
 			s := sdk.open(client{url: r.URL}, t)
 			status = 403
-			_, err := s.Head(t.Context(), "a/b", guard.HeadOptions{})
+			_, err := s.Head(t.Context(), "a/b", engine.HeadOptions{})
 			contains(t, err, "head s3://bucket/a/b", "access denied", "s3:GetObject", "s3:ListBucket")
 			contains(t, create(t.Context(), s), "s3:PutObject")
 			status = 501
 			contains(t, create(t.Context(), s), "put s3://bucket/k", "not supported by the store", "If-None-Match")
-			_, err = s.Put(t.Context(), "k", guard.PutRequest{
-				Condition: guard.IfMatch(`"e"`), SSE: "aws:kms", Tags: map[string]string{"a": "b"},
-				Headers: guard.Headers{StorageClass: "STANDARD_IA"},
+			_, err = s.Put(t.Context(), "k", engine.PutRequest{
+				Condition: engine.IfMatch(`"e"`), SSE: "aws:kms", Tags: map[string]string{"a": "b"},
+				Headers: engine.Headers{StorageClass: "STANDARD_IA"},
 			})
 			contains(t, err, "If-Match", "encryption aws:kms", "storage class STANDARD_IA", "tags")
 		})
@@ -144,7 +144,7 @@ func TestMessages(t *testing.T) {
 
 func TestPutOnTheWire(t *testing.T) {
 	meta := map[string]string{
-		guard.RecordKey: "r1:0123456789abcdef:s:1", "content-type": "not a header", "x-amz-meta-a": "nested",
+		engine.RecordKey: "r1:0123456789abcdef:s:1", "content-type": "not a header", "x-amz-meta-a": "nested",
 	}
 	for _, sdk := range sdks {
 		for _, secure := range []bool{false, true} {
@@ -162,9 +162,9 @@ func TestPutOnTheWire(t *testing.T) {
 				defer r.Close()
 				c := client{url: r.URL, transport: r.Client().Transport, opts: &s3store.Options{RequestPayer: true}}
 				s := sdk.open(c, t)
-				res, err := s.Put(t.Context(), "a b+c/é", guard.PutRequest{
-					Condition: guard.IfMatch(`"e1"`), Body: guard.Bytes([]byte("body")),
-					Headers: guard.Headers{
+				res, err := s.Put(t.Context(), "a b+c/é", engine.PutRequest{
+					Condition: engine.IfMatch(`"e1"`), Body: engine.Bytes([]byte("body")),
+					Headers: engine.Headers{
 						ContentType: "text/plain", ContentEncoding: "gzip", ContentDisposition: "inline",
 						ContentLanguage: "en", CacheControl: "no-store", Expires: "Wed, 02 Dec 2026 10:00:00 GMT",
 						WebsiteRedirect: "/there", StorageClass: "STANDARD_IA", Metadata: meta,
@@ -188,7 +188,7 @@ func TestPutOnTheWire(t *testing.T) {
 					"X-Amz-Storage-Class": "STANDARD_IA", "X-Amz-Server-Side-Encryption": "aws:kms",
 					"X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id": "key-1",
 					"X-Amz-Tagging": "k%201=v%261&l=", "X-Amz-Request-Payer": "requester",
-					"X-Amz-Meta-Fence-Token": meta[guard.RecordKey], "X-Amz-Meta-Content-Type": "not a header",
+					"X-Amz-Meta-Fence-Token": meta[engine.RecordKey], "X-Amz-Meta-Content-Type": "not a header",
 					"X-Amz-Meta-X-Amz-Meta-A": "nested",
 				}
 				for k, v := range want {
@@ -212,7 +212,7 @@ func TestPutOnTheWire(t *testing.T) {
 		t.Run(sdk.name+"/create", func(t *testing.T) {
 			r := serve(t, func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("ETag", `"e"`) })
 			s := sdk.open(client{url: r.URL}, t)
-			_, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent()})
+			_, err := s.Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent()})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -231,23 +231,23 @@ func TestPutOnTheWire(t *testing.T) {
 
 func TestRefusedLocally(t *testing.T) {
 	r := serve(t, func(http.ResponseWriter, *http.Request) {})
-	ok := guard.PutRequest{Condition: guard.IfAbsent()}
-	for name, change := range map[string]func(*guard.PutRequest){
-		"no condition":     func(r *guard.PutRequest) { r.Condition = guard.Condition{} },
-		"any object":       func(r *guard.PutRequest) { r.Condition = guard.IfMatch("*") },
-		"header injection": func(r *guard.PutRequest) { r.Headers.ContentType = "a\r\nx-amz-acl: public-read" },
-		"expires":          func(r *guard.PutRequest) { r.Headers.Expires = "soon\n" },
-		"website redirect": func(r *guard.PutRequest) { r.Headers.WebsiteRedirect = "/\x7f" },
-		"metadata value":   func(r *guard.PutRequest) { r.Headers.Metadata = map[string]string{"a": "\x01"} },
-		"metadata key":     func(r *guard.PutRequest) { r.Headers.Metadata = map[string]string{"A": "e"} },
-		"key without sse":  func(r *guard.PutRequest) { r.SSEKMSKeyID = "key" },
+	ok := engine.PutRequest{Condition: engine.IfAbsent()}
+	for name, change := range map[string]func(*engine.PutRequest){
+		"no condition":     func(r *engine.PutRequest) { r.Condition = engine.Condition{} },
+		"any object":       func(r *engine.PutRequest) { r.Condition = engine.IfMatch("*") },
+		"header injection": func(r *engine.PutRequest) { r.Headers.ContentType = "a\r\nx-amz-acl: public-read" },
+		"expires":          func(r *engine.PutRequest) { r.Headers.Expires = "soon\n" },
+		"website redirect": func(r *engine.PutRequest) { r.Headers.WebsiteRedirect = "/\x7f" },
+		"metadata value":   func(r *engine.PutRequest) { r.Headers.Metadata = map[string]string{"a": "\x01"} },
+		"metadata key":     func(r *engine.PutRequest) { r.Headers.Metadata = map[string]string{"A": "e"} },
+		"key without sse":  func(r *engine.PutRequest) { r.SSEKMSKeyID = "key" },
 	} {
 		for _, sdk := range sdks {
 			t.Run(sdk.name+"/"+name, func(t *testing.T) {
 				req := ok
 				change(&req)
 				_, err := sdk.open(client{url: r.URL}, t).Put(t.Context(), "k", req)
-				only(t, "put", err, guard.ErrRejected)
+				only(t, "put", err, engine.ErrRejected)
 				contains(t, err, "put s3://bucket/k: refused before it was sent: ")
 			})
 		}
@@ -256,21 +256,21 @@ func TestRefusedLocally(t *testing.T) {
 		s := sdk.open(client{url: r.URL}, t)
 		for _, key := range []string{"", "a\xff", strings.Repeat("k", 1025)} {
 			_, err := s.Put(t.Context(), key, ok)
-			only(t, "put", err, guard.ErrRejected)
-			_, err = s.Head(t.Context(), key, guard.HeadOptions{})
-			only(t, "head", err, guard.ErrRejected)
-			_, _, err = s.Get(t.Context(), key, guard.ReadOptions{})
-			only(t, "get", err, guard.ErrRejected)
+			only(t, "put", err, engine.ErrRejected)
+			_, err = s.Head(t.Context(), key, engine.HeadOptions{})
+			only(t, "head", err, engine.ErrRejected)
+			_, _, err = s.Get(t.Context(), key, engine.ReadOptions{})
+			only(t, "get", err, engine.ErrRejected)
 			_, err = s.Tags(t.Context(), key, "")
-			only(t, "tags", err, guard.ErrRejected)
-			_, err = s.CreateUpload(t.Context(), key, guard.UploadRequest{})
-			only(t, "create", err, guard.ErrRejected)
-			only(t, "abort", s.AbortUpload(t.Context(), guard.Upload{Key: key, ID: "id"}), guard.ErrRejected)
+			only(t, "tags", err, engine.ErrRejected)
+			_, err = s.CreateUpload(t.Context(), key, engine.UploadRequest{})
+			only(t, "create", err, engine.ErrRejected)
+			only(t, "abort", s.AbortUpload(t.Context(), engine.Upload{Key: key, ID: "id"}), engine.ErrRejected)
 			if key == "" {
 				continue // that is every key
 			}
-			for _, err := range guard.Versions(t.Context(), s, key) {
-				only(t, "versions", err, guard.ErrRejected)
+			for _, err := range engine.Versions(t.Context(), s, key) {
+				only(t, "versions", err, engine.ErrRejected)
 			}
 		}
 	}
@@ -319,11 +319,11 @@ func TestNotSent(t *testing.T) {
 				}
 				err := create(ctx, s)
 				if c.client.noCreds { // nothing was sent, and retrying won't help
-					if !errors.Is(err, guard.ErrNotSent) || !errors.Is(err, guard.ErrDenied) {
+					if !errors.Is(err, engine.ErrNotSent) || !errors.Is(err, engine.ErrDenied) {
 						t.Errorf("put: %v", err)
 					}
 				} else {
-					only(t, "put", err, guard.ErrNotSent)
+					only(t, "put", err, engine.ErrNotSent)
 				}
 				if c.cause != nil && !errors.Is(err, c.cause) {
 					t.Errorf("the cause %v is out of reach: %v", c.cause, err)
@@ -405,22 +405,22 @@ func TestHeadAndGetOnTheWire(t *testing.T) {
 				"x-amz-server-side-encryption": "aws:kms", "x-amz-checksum-crc32c": "4waSgw==", "x-amz-checksum-type": "FULL_OBJECT",
 				"Date": "Wed, 02 Dec 2026 10:30:00 GMT", "x-amz-tagging-count": "2",
 			}))
-			want := guard.Object{
+			want := engine.Object{
 				ETag: `"e"`, Size: 9, VersionID: "v1", LastModified: time.Date(2026, 12, 2, 10, 0, 0, 0, time.UTC),
 				Date: time.Date(2026, 12, 2, 10, 30, 0, 0, time.UTC), SSE: "aws:kms", SSEKMSKeyID: "key-1", TagCount: 2,
-				Headers: guard.Headers{
+				Headers: engine.Headers{
 					ContentType: "text/plain", ContentEncoding: "gzip", ContentDisposition: "inline", ContentLanguage: "en",
 					CacheControl: "no-store", Expires: "Wed, 02 Dec 2026 11:00:00 GMT", WebsiteRedirect: "/there",
 					StorageClass: "GLACIER_IR", Metadata: map[string]string{"fence-token": "r1", "empty": ""},
 				},
 			}
 			s := sdk.open(client{url: r.URL, opts: &s3store.Options{RequestPayer: true}, transport: &http.Transport{}}, t)
-			obj, err := s.Head(t.Context(), "k", guard.HeadOptions{})
+			obj, err := s.Head(t.Context(), "k", engine.HeadOptions{})
 			if err != nil || fmt.Sprint(obj) != fmt.Sprint(want) {
 				t.Errorf("head: %v\n got %+v\nwant %+v", err, obj, want)
 			}
-			want.Checksum = guard.Checksum{Algorithm: "CRC32C", Value: "4waSgw=="}
-			obj, body, err := s.Get(t.Context(), "k", guard.ReadOptions{})
+			want.Checksum = engine.Checksum{Algorithm: "CRC32C", Value: "4waSgw=="}
+			obj, body, err := s.Get(t.Context(), "k", engine.ReadOptions{})
 			if err != nil || fmt.Sprint(obj) != fmt.Sprint(want) {
 				t.Fatalf("get: %v\n got %+v\nwant %+v", err, obj, want)
 			}
@@ -428,7 +428,7 @@ func TestHeadAndGetOnTheWire(t *testing.T) {
 				t.Errorf("body %q %v", b, err)
 			}
 			_ = body.Close()
-			obj, err = s.Head(t.Context(), "k", guard.HeadOptions{Checksum: true, VersionID: "v1"})
+			obj, err = s.Head(t.Context(), "k", engine.HeadOptions{Checksum: true, VersionID: "v1"})
 			if err != nil || fmt.Sprint(obj) != fmt.Sprint(want) {
 				t.Errorf("head with checksum: %v\n got %+v\nwant %+v", err, obj, want)
 			}
@@ -472,8 +472,8 @@ func TestGetVerifies(t *testing.T) {
 			} {
 				s := sdk.open(client{url: serve(t, objectAnswer("123456789", h)).URL}, t)
 				read(t, s, true)
-				obj, err := s.Head(t.Context(), "k", guard.HeadOptions{Checksum: true})
-				if err != nil || obj.Checksum != (guard.Checksum{}) {
+				obj, err := s.Head(t.Context(), "k", engine.HeadOptions{Checksum: true})
+				if err != nil || obj.Checksum != (engine.Checksum{}) {
 					t.Errorf("head: %+v %v", obj.Checksum, err)
 				}
 			}
@@ -493,9 +493,9 @@ func TestGetVerifies(t *testing.T) {
 	}
 }
 
-func read(t *testing.T, s guard.Store, good bool) {
+func read(t *testing.T, s engine.Store, good bool) {
 	t.Helper()
-	_, body, err := s.Get(t.Context(), "k", guard.ReadOptions{})
+	_, body, err := s.Get(t.Context(), "k", engine.ReadOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -521,19 +521,19 @@ func TestDeleteMarker(t *testing.T) {
 		t.Run(sdk.name, func(t *testing.T) {
 			s := sdk.open(client{url: r.URL}, t)
 			status = 404
-			obj, err := s.Head(t.Context(), "k", guard.HeadOptions{})
-			only(t, "head", err, guard.ErrNotFound)
+			obj, err := s.Head(t.Context(), "k", engine.HeadOptions{})
+			only(t, "head", err, engine.ErrNotFound)
 			if !obj.DeleteMarker || obj.VersionID != "d1" {
 				t.Errorf("head: %+v", obj)
 			}
-			obj, _, err = s.Get(t.Context(), "k", guard.ReadOptions{})
-			only(t, "get", err, guard.ErrNotFound)
+			obj, _, err = s.Get(t.Context(), "k", engine.ReadOptions{})
+			only(t, "get", err, engine.ErrNotFound)
 			if sdk.name == "aws" && !obj.DeleteMarker {
 				t.Errorf("get: %+v", obj)
 			}
 			status = 405
-			obj, err = s.Head(t.Context(), "k", guard.HeadOptions{VersionID: "d1"})
-			only(t, "head by version", err, guard.ErrNotFound)
+			obj, err = s.Head(t.Context(), "k", engine.HeadOptions{VersionID: "d1"})
+			only(t, "head by version", err, engine.ErrNotFound)
 			if !obj.DeleteMarker {
 				t.Errorf("head by version: %+v", obj)
 			}
@@ -567,7 +567,7 @@ func TestVersionsPages(t *testing.T) {
 			s := sdk.open(client{url: r.URL}, t)
 			before := len(r.requests())
 			var got []string
-			for v, err := range guard.Versions(t.Context(), s, "a+b c") {
+			for v, err := range engine.Versions(t.Context(), s, "a+b c") {
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -594,7 +594,7 @@ func TestVersionsEndless(t *testing.T) {
 		_, _ = io.WriteString(w, "<ListVersionsResult><Name>bucket</Name><IsTruncated>true</IsTruncated></ListVersionsResult>")
 	})
 	n := 0
-	for _, err := range guard.Versions(t.Context(), (client{url: r.URL}).aws(t), "k") {
+	for _, err := range engine.Versions(t.Context(), (client{url: r.URL}).aws(t), "k") {
 		if err == nil {
 			t.Error("a version out of nowhere")
 		}
@@ -623,23 +623,23 @@ func TestSettings(t *testing.T) {
 		unique     bool
 		versioning answer
 		encryption answer
-		want       guard.Settings
+		want       engine.Settings
 		err        error
 		fails      bool
 	}{
-		{name: "never set", versioning: vers(""), encryption: none, want: guard.Settings{Versioning: guard.VersioningOff, Requests: 2}},
+		{name: "never set", versioning: vers(""), encryption: none, want: engine.Settings{Versioning: engine.VersioningOff, Requests: 2}},
 		{name: "enabled", versioning: vers("<Status>Enabled</Status>"), encryption: kms,
-			want: guard.Settings{Versioning: guard.VersioningOn, DefaultSSE: "aws:kms", Requests: 2}},
+			want: engine.Settings{Versioning: engine.VersioningOn, DefaultSSE: "aws:kms", Requests: 2}},
 		{name: "suspended", versioning: vers("<Status>Suspended</Status>"), encryption: none,
-			want: guard.Settings{Versioning: guard.VersioningOn, Requests: 2}},
-		{name: "denied", versioning: failed(403, "AccessDenied"), encryption: failed(403, "AccessDenied"), want: guard.Settings{Requests: 2}},
-		{name: "unsupported", versioning: failed(501, "NotImplemented"), encryption: failed(405, "MethodNotAllowed"), want: guard.Settings{Requests: 2}},
+			want: engine.Settings{Versioning: engine.VersioningOn, Requests: 2}},
+		{name: "denied", versioning: failed(403, "AccessDenied"), encryption: failed(403, "AccessDenied"), want: engine.Settings{Requests: 2}},
+		{name: "unsupported", versioning: failed(501, "NotImplemented"), encryption: failed(405, "MethodNotAllowed"), want: engine.Settings{Requests: 2}},
 		{name: "unique", unique: true, versioning: vers(""), encryption: failed(500, "InternalError"),
-			want: guard.Settings{Versioning: guard.VersioningOff, UniqueETags: true, Requests: 1}},
-		{name: "no bucket", versioning: failed(404, "NoSuchBucket"), want: guard.Settings{Requests: 1}, err: guard.ErrNoBucket, fails: true},
-		{name: "out of order", versioning: failed(500, "InternalError"), want: guard.Settings{Requests: 1}, fails: true},
+			want: engine.Settings{Versioning: engine.VersioningOff, UniqueETags: true, Requests: 1}},
+		{name: "no bucket", versioning: failed(404, "NoSuchBucket"), want: engine.Settings{Requests: 1}, err: engine.ErrNoBucket, fails: true},
+		{name: "out of order", versioning: failed(500, "InternalError"), want: engine.Settings{Requests: 1}, fails: true},
 		{name: "out of order later", versioning: vers(""), encryption: failed(503, "SlowDown"),
-			want: guard.Settings{Versioning: guard.VersioningOff, Requests: 2}, fails: true},
+			want: engine.Settings{Versioning: engine.VersioningOff, Requests: 2}, fails: true},
 	} {
 		for _, sdk := range sdks {
 			t.Run(sdk.name+"/"+c.name, func(t *testing.T) {
@@ -685,9 +685,9 @@ func TestHeadersOfEveryWrite(t *testing.T) {
 				got = append(got, req.Header.Get(sse)+" "+req.Header.Get(sse+"-Aws-Kms-Key-Id")+" "+req.Header.Get("X-Amz-Acl"))
 				xmlError(w, req, 400, "InvalidArgument", "enough")
 			})
-			s, h := sdk.open(client{url: r.URL, opts: opts}, t), guard.Headers{ACL: c.acl}
-			_, _ = s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(nil), SSE: c.sse, Headers: h})
-			_, _ = s.CreateUpload(t.Context(), "k", guard.UploadRequest{SSE: c.sse, Headers: h})
+			s, h := sdk.open(client{url: r.URL, opts: opts}, t), engine.Headers{ACL: c.acl}
+			_, _ = s.Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil), SSE: c.sse, Headers: h})
+			_, _ = s.CreateUpload(t.Context(), "k", engine.UploadRequest{SSE: c.sse, Headers: h})
 			if len(got) != 2 || got[0] != c.want || got[1] != c.want {
 				t.Errorf("%s sent %q, want twice %q", sdk.name, got, c.want)
 			}
@@ -731,7 +731,7 @@ func TestDenialOfAnUnsignedPayload(t *testing.T) {
 			s := sdk.open(client{url: server.URL, transport: server.Client().Transport}, t)
 			errs := []error{create(t.Context(), s)}
 			for _, w := range limitedWrites {
-				_, err := w.write(t.Context(), s, guard.Limit{From: time.Now().Truncate(time.Second), For: time.Minute})
+				_, err := w.write(t.Context(), s, engine.Limit{From: time.Now().Truncate(time.Second), For: time.Minute})
 				errs = append(errs, err)
 			}
 			for _, err := range errs {
@@ -787,7 +787,7 @@ func TestCopyThroughAnAccessPoint(t *testing.T) {
 			got = r.Header.Get("X-Amz-Copy-Source")
 			_, _ = io.WriteString(w, `<CopyPartResult><ETag>"p"</ETag></CopyPartResult>`)
 		})
-		_, err := s.CopyPart(t.Context(), guard.Upload{Key: "to", ID: "u"}, 1, guard.CopySource{Key: "a/b c+%2F", VersionID: "v1", ETag: `"e"`})
+		_, err := s.CopyPart(t.Context(), engine.Upload{Key: "to", ID: "u"}, 1, engine.CopySource{Key: "a/b c+%2F", VersionID: "v1", ETag: `"e"`})
 		if want := point + "/mine/object/a/b%20c%2B%252F?versionId=v1"; err != nil || got != want {
 			t.Errorf("%s, %v, want %s", got, err, want)
 		}
@@ -796,7 +796,7 @@ func TestCopyThroughAnAccessPoint(t *testing.T) {
 
 // An adoption or a move would drop an object's annotations, so neither begins.
 func TestAnnotatedObjectsStay(t *testing.T) {
-	tok, err := guard.ParseToken("f1:8c1d0f2ab64e97d3:nightly/report:00000000000000000048:422d5fde")
+	tok, err := engine.ParseToken("f1:8c1d0f2ab64e97d3:nightly/report:00000000000000000048:422d5fde")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -822,8 +822,8 @@ func TestAnnotatedObjectsStay(t *testing.T) {
 				_, _ = io.WriteString(w, "<Tagging><TagSet/></Tagging>")
 			case r.URL.Path == "/old" || r.URL.Path == "/fenced":
 				if r.URL.Path == "/fenced" {
-					record := guard.Record{Issuer: tok.Issuer(), Scope: tok.Scope(), Number: 1, Sequence: 1, WriteID: guard.WriteID{1}, State: guard.Live}
-					w.Header().Set("X-Amz-Meta-"+guard.RecordKey, record.String())
+					record := engine.Record{Issuer: tok.Issuer(), Scope: tok.Scope(), Number: 1, Sequence: 1, WriteID: engine.WriteID{1}, State: engine.Live}
+					w.Header().Set("X-Amz-Meta-"+engine.RecordKey, record.String())
 				}
 				w.Header().Set("ETag", `"e"`)
 				w.Header().Set("Content-Length", "7000000")
@@ -839,7 +839,7 @@ func TestAnnotatedObjectsStay(t *testing.T) {
 		} {
 			writes = 0
 			err := do()
-			if refused := errors.Is(err, guard.ErrInvalid) && strings.Contains(err.Error(), "has annotations"); refused != c.refused || (writes == 0) != c.refused {
+			if refused := errors.Is(err, engine.ErrInvalid) && strings.Contains(err.Error(), "has annotations"); refused != c.refused || (writes == 0) != c.refused {
 				t.Errorf("%s, %s: %d writes, %v", name, op, writes, err)
 			}
 		}
@@ -854,8 +854,8 @@ func TestLimitedWritesWithEverNewKeys(t *testing.T) {
 			return aws.Credentials{AccessKeyID: rand.Text(), SecretAccessKey: secret}, nil
 		}),
 	})
-	l := guard.Limit{From: time.Now().Truncate(time.Second), For: time.Minute}
-	if _, err := s3store.New(c, "bucket", nil).Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent().Within(l), Body: guard.Bytes(nil)}); err != nil {
+	l := engine.Limit{From: time.Now().Truncate(time.Second), For: time.Minute}
+	if _, err := s3store.New(c, "bucket", nil).Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent().Within(l), Body: engine.Bytes(nil)}); err != nil {
 		t.Error(err)
 	}
 	resp, err := s3store.NewForwarder(c, "bucket", nil).Within(httptest.NewRequestWithContext(t.Context(), http.MethodDelete, "/k?tagging", nil), l)

@@ -1,16 +1,16 @@
 package s3store
 
-import "github.com/s3fence/s3fence/guard"
+import "github.com/s3fence/s3fence/internal/engine"
 
 // givenSettings returns the settings that the options state.
-func (b bucket) givenSettings() guard.Settings {
-	return guard.Settings{UniqueETags: b.opts.UniqueETags, DefaultSSE: b.opts.SSE, DefaultKMSKeyID: b.opts.SSEKMSKeyID}
+func (b bucket) givenSettings() engine.Settings {
+	return engine.Settings{UniqueETags: b.opts.UniqueETags, DefaultSSE: b.opts.SSE, DefaultKMSKeyID: b.opts.SSEKMSKeyID}
 }
 
 // readSettings is Settings for either SDK. Each function makes one request, and fills in its fields.
-func (b bucket) readSettings(readVersioning, readEncryption func(*guard.Settings) error) (guard.Settings, error) {
+func (b bucket) readSettings(readVersioning, readEncryption func(*engine.Settings) error) (engine.Settings, error) {
 	set := b.givenSettings()
-	reads := []func(*guard.Settings) error{readVersioning}
+	reads := []func(*engine.Settings) error{readVersioning}
 	if !set.UniqueETags && set.DefaultSSE == "" {
 		reads = append(reads, readEncryption)
 	}

@@ -25,7 +25,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	miniocreds "github.com/minio/minio-go/v7/pkg/credentials"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -192,18 +192,18 @@ func TestLimitAnswers(t *testing.T) {
 		code, message string
 		want          error
 	}{
-		{403, "AccessDenied", "Request has expired", guard.ErrExpired},
-		{403, "AccessDenied", "The pre-signed URL has expired", guard.ErrExpired},
-		{403, "AccessDenied", "Request is not valid yet", guard.ErrNotYetValid},
-		{400, "AuthorizationQueryParametersError", "Request is not yet valid", guard.ErrNotYetValid},
-		{403, "RequestNotValidYet", "x", guard.ErrNotYetValid},
-		{403, "RequestExpired", "x", guard.ErrExpired},
-		{403, "RequestTimeTooSkewed", "x", guard.ErrExpired},
-		{403, "AccessDenied", "Access Denied", guard.ErrDenied},
-		{403, "SignatureDoesNotMatch", "x", guard.ErrDenied},
-		{400, "ExpiredToken", "The provided token has expired.", guard.ErrNotSent},
-		{400, "AuthorizationQueryParametersError", "X-Amz-Expires should be a number", guard.ErrRejected},
-		{412, "PreconditionFailed", "x", guard.ErrPreconditionFailed},
+		{403, "AccessDenied", "Request has expired", engine.ErrExpired},
+		{403, "AccessDenied", "The pre-signed URL has expired", engine.ErrExpired},
+		{403, "AccessDenied", "Request is not valid yet", engine.ErrNotYetValid},
+		{400, "AuthorizationQueryParametersError", "Request is not yet valid", engine.ErrNotYetValid},
+		{403, "RequestNotValidYet", "x", engine.ErrNotYetValid},
+		{403, "RequestExpired", "x", engine.ErrExpired},
+		{403, "RequestTimeTooSkewed", "x", engine.ErrExpired},
+		{403, "AccessDenied", "Access Denied", engine.ErrDenied},
+		{403, "SignatureDoesNotMatch", "x", engine.ErrDenied},
+		{400, "ExpiredToken", "The provided token has expired.", engine.ErrNotSent},
+		{400, "AuthorizationQueryParametersError", "X-Amz-Expires should be a number", engine.ErrRejected},
+		{412, "PreconditionFailed", "x", engine.ErrPreconditionFailed},
 		{503, "SlowDown", "Request has expired", nil},
 	} {
 		for _, sdk := range sdks {
@@ -221,11 +221,11 @@ func TestLimitAnswers(t *testing.T) {
 					case "SignatureDoesNotMatch":
 						contains(t, err, "the request was changed in transit")
 					default:
-						if c.want == guard.ErrDenied {
+						if c.want == engine.ErrDenied {
 							contains(t, err, "REST-QUERY-STRING", "s3:signatureAge")
 						}
 					}
-					if _, err = w.write(t.Context(), s, guard.Limit{}); errors.Is(err, guard.ErrExpired) || errors.Is(err, guard.ErrNotYetValid) {
+					if _, err = w.write(t.Context(), s, engine.Limit{}); errors.Is(err, engine.ErrExpired) || errors.Is(err, engine.ErrNotYetValid) {
 						t.Errorf("without a limit: %v", err)
 					}
 				})
@@ -245,24 +245,24 @@ func TestLimitRefused(t *testing.T) {
 		w.Header().Set("Last-Modified", "Wed, 02 Dec 2026 10:00:00 GMT")
 	})
 	for name, c := range map[string]struct {
-		open func() guard.Store
+		open func() engine.Store
 		says string
 	}{
-		"aws anonymous": {func() guard.Store { return client{url: r.URL, anonymous: true}.aws(t) }, "not signed"},
-		"aws directory": {func() guard.Store { return client{url: r.URL, bucket: "b--use1-az4--x-s3"}.aws(t) }, "directory buckets"},
-		"aws several": {func() guard.Store {
+		"aws anonymous": {func() engine.Store { return client{url: r.URL, anonymous: true}.aws(t) }, "not signed"},
+		"aws directory": {func() engine.Store { return client{url: r.URL, bucket: "b--use1-az4--x-s3"}.aws(t) }, "directory buckets"},
+		"aws several": {func() engine.Store {
 			return client{url: r.URL, bucket: "arn:aws:s3::123456789012:accesspoint/m.mrap"}.aws(t)
 		}, "multi-region"},
-		"minio-go anonymous": {func() guard.Store { return client{url: r.URL, anonymous: true}.minio(t) }, "not signed"},
-		"minio-go version 2": {func() guard.Store { return client{url: r.URL, v2: true}.minio(t) }, "Version 4"},
-		"minio-go directory": {func() guard.Store { return client{url: r.URL, bucket: "b--use1-az4--x-s3"}.minio(t) }, "directory buckets"},
-		"minio-go bare":      {func() guard.Store { return client{url: r.URL, bare: true}.minio(t) }, "s3store.LimitTransport"},
+		"minio-go anonymous": {func() engine.Store { return client{url: r.URL, anonymous: true}.minio(t) }, "not signed"},
+		"minio-go version 2": {func() engine.Store { return client{url: r.URL, v2: true}.minio(t) }, "Version 4"},
+		"minio-go directory": {func() engine.Store { return client{url: r.URL, bucket: "b--use1-az4--x-s3"}.minio(t) }, "directory buckets"},
+		"minio-go bare":      {func() engine.Store { return client{url: r.URL, bare: true}.minio(t) }, "s3store.LimitTransport"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, w := range limitedWrites {
 				writes = 0
 				_, err := w.write(t.Context(), c.open(), longAgo)
-				only(t, w.name, err, guard.ErrUnsupported)
+				only(t, w.name, err, engine.ErrUnsupported)
 				contains(t, err, "refused before it was sent", c.says)
 				if writes > 0 {
 					t.Errorf("%s: it was sent", w.name)
@@ -277,8 +277,8 @@ func TestLimitInvalid(t *testing.T) {
 	r := serve(t, func(http.ResponseWriter, *http.Request) {})
 	for _, sdk := range sdks {
 		for _, w := range limitedWrites {
-			_, err := w.write(t.Context(), sdk.open(client{url: r.URL}, t), guard.Limit{From: longAgo.From, For: time.Millisecond})
-			only(t, sdk.name+" "+w.name, err, guard.ErrRejected)
+			_, err := w.write(t.Context(), sdk.open(client{url: r.URL}, t), engine.Limit{From: longAgo.From, For: time.Millisecond})
+			only(t, sdk.name+" "+w.name, err, engine.ErrRejected)
 		}
 	}
 	if n := len(r.requests()); n != 0 {
@@ -300,8 +300,8 @@ func TestLimitQueryIsSecret(t *testing.T) {
 	urls := map[string]string{"cut": cut.URL, "denied": denied.URL, "gone": "http://127.0.0.1:0"}
 	var mu sync.Mutex
 	var logged bytes.Buffer
-	open := map[string]func(url string) guard.Store{
-		"aws": func(url string) guard.Store {
+	open := map[string]func(url string) engine.Store{
+		"aws": func(url string) engine.Store {
 			return s3store.New(s3.New(s3.Options{
 				Region: "us-east-1", BaseEndpoint: &url, UsePathStyle: true,
 				Credentials:   credentials.NewStaticCredentialsProvider("AKIATEST", secret, "SESSION"),
@@ -313,7 +313,7 @@ func TestLimitQueryIsSecret(t *testing.T) {
 				}),
 			}), "bucket", nil)
 		},
-		"minio-go": func(url string) guard.Store { return client{url: url, session: "SESSION"}.minio(t) },
+		"minio-go": func(url string) engine.Store { return client{url: url, session: "SESSION"}.minio(t) },
 	}
 	t.Cleanup(func() { // after the parallel tests below
 		mu.Lock()
@@ -328,7 +328,7 @@ func TestLimitQueryIsSecret(t *testing.T) {
 		}
 	})
 	for name, open := range open {
-		for what, want := range map[string]error{"cut": nil, "hanging": nil, "denied": guard.ErrDenied, "gone": guard.ErrNotSent} {
+		for what, want := range map[string]error{"cut": nil, "hanging": nil, "denied": engine.ErrDenied, "gone": engine.ErrNotSent} {
 			for _, w := range limitedWrites {
 				t.Run(name+"/"+what+"/"+w.name, func(t *testing.T) {
 					t.Parallel()
@@ -369,7 +369,7 @@ func (t tamper) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // limitedStores returns each SDK's store for a bucket on s, with its requests tampered with.
-func limitedStores(t *testing.T, s *servers.Server, bucket string, change tamper) map[string]guard.Store {
+func limitedStores(t *testing.T, s *servers.Server, bucket string, change tamper) map[string]engine.Store {
 	t.Helper()
 	u, err := url.Parse(s.URL)
 	if err != nil {
@@ -387,12 +387,12 @@ func limitedStores(t *testing.T, s *servers.Server, bucket string, change tamper
 		Credentials:                credentials.NewStaticCredentialsProvider(s.AccessKey, s.SecretKey, ""),
 		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenSupported,
 	})
-	return map[string]guard.Store{"aws": s3store.New(a, bucket, nil), "minio-go": s3store.NewMinIO(m, bucket, nil)}
+	return map[string]engine.Store{"aws": s3store.New(a, bucket, nil), "minio-go": s3store.NewMinIO(m, bucket, nil)}
 }
 
-func head(t *testing.T, s guard.Store, key string) guard.Object {
+func head(t *testing.T, s engine.Store, key string) engine.Object {
 	t.Helper()
-	obj, err := s.Head(t.Context(), key, guard.HeadOptions{})
+	obj, err := s.Head(t.Context(), key, engine.HeadOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -403,8 +403,8 @@ func head(t *testing.T, s guard.Store, key string) guard.Object {
 }
 
 // from returns a limit of length lasts. Its start is the time of the observation minus before.
-func from(obj guard.Object, before, lasts time.Duration) guard.Limit {
-	return guard.Limit{From: obj.Date.Add(-before), For: lasts}
+func from(obj engine.Object, before, lasts time.Duration) engine.Limit {
+	return engine.Limit{From: obj.Date.Add(-before), For: lasts}
 }
 
 // The store refuses any change made after signing: the condition, the metadata, the date
@@ -437,15 +437,15 @@ func TestLimitTampered(t *testing.T) {
 		for name, s := range limitedStores(t, m, bucket, change) {
 			t.Run(what+"/"+name, func(t *testing.T) {
 				key := what + "/" + name
-				req := guard.PutRequest{Body: guard.Bytes([]byte("a")), Headers: guard.Headers{Metadata: map[string]string{"fence-token": "r1:this"}}}
-				req.Condition = guard.IfAbsent()
+				req := engine.PutRequest{Body: engine.Bytes([]byte("a")), Headers: engine.Headers{Metadata: map[string]string{"fence-token": "r1:this"}}}
+				req.Condition = engine.IfAbsent()
 				if _, err := plain[name].Put(t.Context(), key, req); err != nil {
 					t.Fatal(err)
 				}
 				obj := head(t, plain[name], key)
-				req.Condition = guard.IfMatch(obj.ETag).Within(from(obj, 5*time.Second, 35*time.Second))
+				req.Condition = engine.IfMatch(obj.ETag).Within(from(obj, 5*time.Second, 35*time.Second))
 				_, err := s.Put(t.Context(), key, req)
-				if !errors.Is(err, guard.ErrDenied) || !strings.Contains(err.Error(), "SignatureDoesNotMatch") {
+				if !errors.Is(err, engine.ErrDenied) || !strings.Contains(err.Error(), "SignatureDoesNotMatch") {
 					t.Errorf("%v", err)
 				}
 				if _, err := plain[name].Put(t.Context(), key, req); err != nil {
@@ -483,14 +483,14 @@ func TestLimitByPolicy(t *testing.T) {
 			t.Run(what+"/"+name, func(t *testing.T) {
 				key := what + "/" + name
 				plain := limitedStores(t, m, bucket, nil)[name]
-				req := guard.PutRequest{Body: guard.Bytes([]byte("a")), Condition: guard.IfAbsent()}
+				req := engine.PutRequest{Body: engine.Bytes([]byte("a")), Condition: engine.IfAbsent()}
 				if _, err := plain.Put(t.Context(), key, req); err != nil {
 					t.Fatal(err)
 				}
 				obj := head(t, plain, key)
-				req.Condition = guard.IfMatch(obj.ETag).Within(from(obj, 5*time.Second, 35*time.Second))
+				req.Condition = engine.IfMatch(obj.ETag).Within(from(obj, 5*time.Second, 35*time.Second))
 				_, err := s.Put(t.Context(), key, req)
-				if !errors.Is(err, guard.ErrDenied) || strings.Contains(err.Error(), "a policy refuses signatures in the query, which") != c.own {
+				if !errors.Is(err, engine.ErrDenied) || strings.Contains(err.Error(), "a policy refuses signatures in the query, which") != c.own {
 					t.Errorf("limited: %v", err)
 				}
 			})
@@ -499,7 +499,7 @@ func TestLimitByPolicy(t *testing.T) {
 }
 
 // sessionStores are stores with a session's credentials.
-func sessionStores(t *testing.T, s *servers.Server, v miniocreds.Value, bucket string) map[string]guard.Store {
+func sessionStores(t *testing.T, s *servers.Server, v miniocreds.Value, bucket string) map[string]engine.Store {
 	t.Helper()
 	u, err := url.Parse(s.URL)
 	if err != nil {
@@ -514,5 +514,5 @@ func sessionStores(t *testing.T, s *servers.Server, v miniocreds.Value, bucket s
 	a := s3.New(s3.Options{
 		Region: s.Region, BaseEndpoint: &s.URL, UsePathStyle: true, Credentials: credentials.NewStaticCredentialsProvider(v.AccessKeyID, v.SecretAccessKey, v.SessionToken),
 	})
-	return map[string]guard.Store{"aws": s3store.New(a, bucket, nil), "minio-go": s3store.NewMinIO(m, bucket, nil)}
+	return map[string]engine.Store{"aws": s3store.New(a, bucket, nil), "minio-go": s3store.NewMinIO(m, bucket, nil)}
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // An authorizing transport adds an Authorization header to a copy of each request.
@@ -41,11 +41,11 @@ func TestWriteThatWasSignedAgain(t *testing.T) {
 		want          error
 		named         bool
 	}{
-		"without a date":    {signature, skewed, guard.ErrDenied, true},
-		"two signatures":    {signature, reply{status: 400, code: "InvalidArgument", message: "Only one auth mechanism allowed"}, guard.ErrRejected, true},
-		"a wrong signature": {signature, reply{status: 403, code: "SignatureDoesNotMatch"}, guard.ErrDenied, true},
-		"another rejection": {signature, reply{status: 400, code: "InvalidArgument", message: "Invalid storage class"}, guard.ErrRejected, false},
-		"a proxy's login":   {"Basic YTpi", skewed, guard.ErrExpired, false},
+		"without a date":    {signature, skewed, engine.ErrDenied, true},
+		"two signatures":    {signature, reply{status: 400, code: "InvalidArgument", message: "Only one auth mechanism allowed"}, engine.ErrRejected, true},
+		"a wrong signature": {signature, reply{status: 403, code: "SignatureDoesNotMatch"}, engine.ErrDenied, true},
+		"another rejection": {signature, reply{status: 400, code: "InvalidArgument", message: "Invalid storage class"}, engine.ErrRejected, false},
+		"a proxy's login":   {"Basic YTpi", skewed, engine.ErrExpired, false},
 	} {
 		for sdk, write := range writes {
 			err := write(t.Context(), client{url: secureURL, transport: authorizing{script(c.reply), c.authorization}})
@@ -78,14 +78,14 @@ func (s resigning) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestTransportThatSignsAgainIsRefusedBeforeAnyWrite(t *testing.T) {
-	writes := map[string]func(guard.Store) error{
-		"PUT": func(s guard.Store) error { return putWithin(t.Context(), s) },
-		"POST": func(s guard.Store) error {
+	writes := map[string]func(engine.Store) error{
+		"PUT": func(s engine.Store) error { return putWithin(t.Context(), s) },
+		"POST": func(s engine.Store) error {
 			_, err := limitedWrites[1].write(t.Context(), s, longAgo)
 			return err
 		},
-		"DELETE": func(s guard.Store) error {
-			_, err := s.(guard.LimitedDeleter).DeleteWithin(t.Context(), "k", guard.DeleteRequest{Limit: longAgo})
+		"DELETE": func(s engine.Store) error {
+			_, err := s.(engine.LimitedDeleter).DeleteWithin(t.Context(), "k", engine.DeleteRequest{Limit: longAgo})
 			return err
 		},
 	}
@@ -110,13 +110,13 @@ func TestTransportThatSignsAgainIsRefusedBeforeAnyWrite(t *testing.T) {
 					objectAnswer(limitedWrites[1].answer, nil)(w, r)
 				})
 				s := sdk.open(client{url: store.URL, transport: c.transport}, t)
-				if _, err := s.Head(t.Context(), "k", guard.HeadOptions{}); err != nil {
+				if _, err := s.Head(t.Context(), "k", engine.HeadOptions{}); err != nil {
 					t.Fatal(err)
 				}
 				for range 2 {
 					switch err := write(s); {
 					case !strings.Contains(c.want, "W"):
-						only(t, name+", "+sdk.name, err, guard.ErrUnsupported)
+						only(t, name+", "+sdk.name, err, engine.ErrUnsupported)
 						contains(t, err, "signs requests again", "X-Amz-Signature")
 					case err != nil:
 						t.Errorf("%s, %s: %v", name, sdk.name, err)
@@ -142,7 +142,7 @@ func TestChangeThroughATransportThatSignsAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := f.Within(retag(t), longAgo)
-	if only(t, "the change", err, guard.ErrUnsupported); store.methods() != "HEAD HEAD" {
+	if only(t, "the change", err, engine.ErrUnsupported); store.methods() != "HEAD HEAD" {
 		t.Errorf("sent %s", store.methods())
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/silence"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
 )
@@ -22,8 +22,8 @@ func withServer(t *testing.T, handler func(w http.ResponseWriter, r *http.Reques
 	})
 }
 
-func putLarge(t *testing.T, s guard.Store, l guard.Limit) error {
-	_, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent().Within(l), Body: guard.Bytes(make([]byte, 1<<20))})
+func putLarge(t *testing.T, s engine.Store, l engine.Limit) error {
+	_, err := s.Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent().Within(l), Body: engine.Bytes(make([]byte, 1<<20))})
 	return err
 }
 
@@ -38,8 +38,8 @@ func TestSilentStore(t *testing.T) {
 		w.(http.Flusher).Flush()
 		stall()
 	}
-	get := func(t *testing.T, s guard.Store) error {
-		_, body, err := s.Get(t.Context(), "k", guard.ReadOptions{})
+	get := func(t *testing.T, s engine.Store) error {
+		_, body, err := s.Get(t.Context(), "k", engine.ReadOptions{})
 		if err != nil {
 			return err
 		}
@@ -49,14 +49,14 @@ func TestSilentStore(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		server func(http.ResponseWriter, *http.Request, func())
-		call   func(*testing.T, guard.Store) error
+		call   func(*testing.T, engine.Store) error
 	}{
 		"no response to a read":    {deaf, get},
 		"half of a response":       {breaksOff, get},
-		"a body that is not read":  {deaf, func(t *testing.T, s guard.Store) error { return putLarge(t, s, guard.Limit{}) }},
-		"the same, with a limit":   {deaf, func(t *testing.T, s guard.Store) error { return putLarge(t, s, longAgo) }},
-		"no response to a write":   {mute, func(t *testing.T, s guard.Store) error { return putLarge(t, s, longAgo) }},
-		"no response to a listing": {deaf, func(t *testing.T, s guard.Store) error { return drain(s.List(t.Context(), guard.ListOptions{})) }},
+		"a body that is not read":  {deaf, func(t *testing.T, s engine.Store) error { return putLarge(t, s, engine.Limit{}) }},
+		"the same, with a limit":   {deaf, func(t *testing.T, s engine.Store) error { return putLarge(t, s, longAgo) }},
+		"no response to a write":   {mute, func(t *testing.T, s engine.Store) error { return putLarge(t, s, longAgo) }},
+		"no response to a listing": {deaf, func(t *testing.T, s engine.Store) error { return drain(s.List(t.Context(), engine.ListOptions{})) }},
 	} {
 		for _, sdk := range sdks {
 			t.Run(name+"/"+sdk.name, func(t *testing.T) {
@@ -88,7 +88,7 @@ func TestSlowStoreIsNotSilent(t *testing.T) {
 	}
 	for _, sdk := range sdks {
 		withServer(t, slow, func(t *testing.T, to client) {
-			if err := putLarge(t, sdk.open(to, t), guard.Limit{}); err != nil {
+			if err := putLarge(t, sdk.open(to, t), engine.Limit{}); err != nil {
 				t.Errorf("%s: %v", sdk.name, err)
 			}
 		})

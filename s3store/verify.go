@@ -13,8 +13,8 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/lostscope"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // The checksums that a store may keep, cheapest first.
@@ -23,31 +23,31 @@ var checksums = []string{"CRC32C", "CRC64NVME", "CRC32", "SHA1", "SHA256"}
 // fullChecksum picks the first full-object checksum. A multipart upload's checksum may be
 // a checksum of checksums: its type says COMPOSITE, or its value ends with the number of
 // parts.
-func fullChecksum(kind string, value func(name string) string) guard.Checksum {
+func fullChecksum(kind string, value func(name string) string) engine.Checksum {
 	if strings.EqualFold(kind, "COMPOSITE") {
-		return guard.Checksum{}
+		return engine.Checksum{}
 	}
 	for _, name := range checksums {
 		if v := value(name); v != "" && !strings.Contains(v, "-") {
-			return guard.Checksum{Algorithm: name, Value: v}
+			return engine.Checksum{Algorithm: name, Value: v}
 		}
 	}
-	return guard.Checksum{}
+	return engine.Checksum{}
 }
 
 // wholeChecksum is the checksum of the whole object for an upload's completion: the given
 // one, or else the combined part checksums, if every part has a checksum and a size.
-func wholeChecksum(up guard.Upload, req guard.CompleteRequest) guard.Checksum {
+func wholeChecksum(up engine.Upload, req engine.CompleteRequest) engine.Checksum {
 	if up.Checksum == "" || up.Composite || req.Checksum.Value != "" {
 		return req.Checksum
 	}
 	if len(req.Parts) == 1 && req.Parts[0].Size == 0 {
-		return guard.Checksum{} // MinIO rejects the checksum of an empty object
+		return engine.Checksum{} // MinIO rejects the checksum of an empty object
 	}
 	parts := make([]minio.ObjectPart, len(req.Parts))
 	for i, p := range req.Parts {
 		if p.Checksum.Algorithm != up.Checksum || (p.Size == 0 && len(parts) > 1) {
-			return guard.Checksum{}
+			return engine.Checksum{}
 		}
 		parts[i] = minio.ObjectPart{
 			PartNumber: p.Number, Size: p.Size,
@@ -59,13 +59,13 @@ func wholeChecksum(up guard.Upload, req guard.CompleteRequest) guard.Checksum {
 		"CRC32": minio.ChecksumCRC32, "CRC32C": minio.ChecksumCRC32C, "CRC64NVME": minio.ChecksumCRC64NVME,
 	}[up.Checksum].FullObjectChecksum(parts)
 	if err != nil {
-		return guard.Checksum{} // a part's checksum is invalid, so the store will reject it
+		return engine.Checksum{} // a part's checksum is invalid, so the store will reject it
 	}
-	return guard.Checksum{Algorithm: up.Checksum, Value: sum.Encoded()}
+	return engine.Checksum{Algorithm: up.Checksum, Value: sum.Encoded()}
 }
 
 // checkRead also rejects a negative offset, for which S3 would ignore the range and return the whole object.
-func (b bucket) checkRead(ctx context.Context, key string, o guard.ReadOptions) error {
+func (b bucket) checkRead(ctx context.Context, key string, o engine.ReadOptions) error {
 	if o.Offset < 0 {
 		return b.reject(opGet, key, fmt.Errorf("the offset %d is negative", o.Offset))
 	}
@@ -73,7 +73,7 @@ func (b bucket) checkRead(ctx context.Context, key string, o guard.ReadOptions) 
 }
 
 // rangeHeader returns the Range header for a partial read.
-func rangeHeader(o guard.ReadOptions) string {
+func rangeHeader(o engine.ReadOptions) string {
 	if o.Size <= 0 || o.Size > math.MaxInt64-o.Offset {
 		return fmt.Sprintf("bytes=%d-", o.Offset)
 	}
@@ -94,12 +94,12 @@ func wholeSize(contentRange string) int64 {
 type verifier struct {
 	io.ReadCloser
 	left int64
-	sum  guard.Checksum
+	sum  engine.Checksum
 	hash hash.Hash
 	err  error
 }
 
-func verify(body io.ReadCloser, size int64, sum guard.Checksum) io.ReadCloser {
+func verify(body io.ReadCloser, size int64, sum engine.Checksum) io.ReadCloser {
 	return &verifier{ReadCloser: body, left: size, sum: sum, hash: sum.NewHash()}
 }
 
@@ -145,7 +145,7 @@ type contextBody struct {
 // call, as under errgroup, and a Guard would mistake it for the store's response.
 func (b contextBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
-	if err != nil && err != io.EOF && b.ctx.Err() != nil && !errors.Is(err, guard.ErrLeaseLost) {
+	if err != nil && err != io.EOF && b.ctx.Err() != nil && !errors.Is(err, engine.ErrLeaseLost) {
 		err = lostscope.Explain(b.ctx, b.ctx.Err())
 	}
 	return n, err

@@ -23,7 +23,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	miniocreds "github.com/minio/minio-go/v7/pkg/credentials"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/noise"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -40,7 +40,7 @@ func TestGetWhenRequired(t *testing.T) {
 		aws.ResponseChecksumValidationWhenRequired:  "",
 	} {
 		r := serve(t, objectAnswer("123456780", map[string]string{"x-amz-checksum-crc32c": "4waSgw=="}))
-		_, body, err := client{url: r.URL, validation: validation}.aws(t).Get(t.Context(), "k", guard.ReadOptions{})
+		_, body, err := client{url: r.URL, validation: validation}.aws(t).Get(t.Context(), "k", engine.ReadOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -100,7 +100,7 @@ func newFlipper(t *testing.T, to *servers.Server) *flipper {
 }
 
 // open returns a bucket of s behind the flipper, through both SDKs.
-func (f *flipper) open(t *testing.T, s *servers.Server, bucket string) map[string]guard.Store {
+func (f *flipper) open(t *testing.T, s *servers.Server, bucket string) map[string]engine.Store {
 	t.Helper()
 	u, err := url.Parse(f.URL)
 	if err != nil {
@@ -113,7 +113,7 @@ func (f *flipper) open(t *testing.T, s *servers.Server, bucket string) map[strin
 	if err != nil {
 		t.Fatal(err)
 	}
-	return map[string]guard.Store{
+	return map[string]engine.Store{
 		"aws": s3store.New(s3.New(serverstest.S3Client(s).Options(), func(o *s3.Options) {
 			o.BaseEndpoint, o.HTTPClient = &f.URL, f.Client()
 		}), bucket, nil),
@@ -122,7 +122,7 @@ func (f *flipper) open(t *testing.T, s *servers.Server, bucket string) map[strin
 }
 
 // newToken returns a token from a new counter.
-func newToken(t *testing.T) guard.Token {
+func newToken(t *testing.T) engine.Token {
 	t.Helper()
 	l, err := localstack.Open(t.TempDir(), nil)
 	if err != nil {
@@ -163,8 +163,8 @@ func TestChecksumKept(t *testing.T) {
 		for name, body := range bodies() {
 			t.Run(sdk+"/"+name, func(t *testing.T) {
 				f.flip(func(*http.Request) bool { return false })
-				g, key := vouched.Guard(store, &guard.Options{MaxAttempts: 2}), sdk+name
-				if _, err := g.Put(t.Context(), tok, key, guard.Bytes(body), nil); err != nil {
+				g, key := vouched.Guard(store, &engine.Options{MaxAttempts: 2}), sdk+name
+				if _, err := g.Put(t.Context(), tok, key, engine.Bytes(body), nil); err != nil {
 					t.Fatal(err)
 				}
 				head, err := admin.HeadObject(t.Context(), &s3.HeadObjectInput{Bucket: &bucket, Key: &key, ChecksumMode: types.ChecksumModeEnabled})
@@ -180,7 +180,7 @@ func TestChecksumKept(t *testing.T) {
 						t.Fatal(err)
 					}
 					defer to.Close()
-					_, err = g.Download(t.Context(), key, to, &guard.DownloadOptions{PartSize: 5 << 20})
+					_, err = g.Download(t.Context(), key, to, &engine.DownloadOptions{PartSize: 5 << 20})
 					if b, rerr := os.ReadFile(to.Name()); err == nil && (rerr != nil || !bytes.Equal(b, body)) {
 						t.Errorf("%d bytes, %v", len(b), rerr)
 					}
@@ -216,19 +216,19 @@ func TestDamagedOnTheWay(t *testing.T) {
 				f.flip(func(r *http.Request) bool {
 					return r.Method == http.MethodPut && (name == "small" || r.URL.Query().Get("partNumber") == "2")
 				})
-				_, err := g.Put(t.Context(), tok, key, guard.Bytes(body), nil)
-				if !errors.Is(err, guard.ErrRejected) || errors.Is(err, guard.ErrOutcomeUnknown) {
+				_, err := g.Put(t.Context(), tok, key, engine.Bytes(body), nil)
+				if !errors.Is(err, engine.ErrRejected) || errors.Is(err, engine.ErrOutcomeUnknown) {
 					t.Errorf("%v", err)
 				}
 				t.Log(err)
-				if _, err := store.Head(t.Context(), key, guard.HeadOptions{}); !errors.Is(err, guard.ErrNotFound) {
+				if _, err := store.Head(t.Context(), key, engine.HeadOptions{}); !errors.Is(err, engine.ErrNotFound) {
 					t.Errorf("it is there: %v", err)
 				}
 				for up, err := range store.Uploads(t.Context(), key) {
 					t.Errorf("left behind: %+v, %v", up, err)
 				}
 				f.flip(func(*http.Request) bool { return false })
-				if _, err := g.Put(t.Context(), tok, key, guard.Bytes(body), nil); err != nil {
+				if _, err := g.Put(t.Context(), tok, key, engine.Bytes(body), nil); err != nil {
 					t.Errorf("whole: %v", err)
 				}
 			})

@@ -15,7 +15,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	miniocredentials "github.com/minio/minio-go/v7/pkg/credentials"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/s3store"
@@ -62,8 +62,8 @@ func (b *plainBucket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // An exclusiveStore has the least that an exclusive scope needs.
 type exclusiveStore interface {
-	guard.Store
-	guard.LimitedDeleter
+	engine.Store
+	engine.LimitedDeleter
 }
 
 type embedding struct{ exclusiveStore }
@@ -71,16 +71,16 @@ type embedding struct{ exclusiveStore }
 // copying passes on only the fields of an Object that it knows.
 type copying struct{ exclusiveStore }
 
-func knownFields(o guard.Object) guard.Object {
-	return guard.Object{ETag: o.ETag, Size: o.Size, Date: o.Date, LastModified: o.LastModified, Headers: o.Headers}
+func knownFields(o engine.Object) engine.Object {
+	return engine.Object{ETag: o.ETag, Size: o.Size, Date: o.Date, LastModified: o.LastModified, Headers: o.Headers}
 }
 
-func (c copying) Head(ctx context.Context, key string, opts guard.HeadOptions) (guard.Object, error) {
+func (c copying) Head(ctx context.Context, key string, opts engine.HeadOptions) (engine.Object, error) {
 	obj, err := c.exclusiveStore.Head(ctx, key, opts)
 	return knownFields(obj), err
 }
 
-func (c copying) Get(ctx context.Context, key string, opts guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (c copying) Get(ctx context.Context, key string, opts engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	obj, body, err := c.exclusiveStore.Get(ctx, key, opts)
 	return knownFields(obj), body, err
 }
@@ -105,10 +105,10 @@ func openPlainBucket(t *testing.T, sdk, host, name string) (exclusiveStore, *pla
 	return s3store.NewMinIO(client, name, nil), b
 }
 
-var jobOptions = guard.ExclusiveOptions{Issuer: guard.IssuerID{1}, Owns: []string{"s3://bucket/out/"}}
+var jobOptions = engine.ExclusiveOptions{Issuer: engine.IssuerID{1}, Owns: []string{"s3://bucket/out/"}}
 
-func jobToken(t *testing.T, g *guard.Guard) guard.Token {
-	tok, err := guard.NewToken(jobOptions.Issuer, "job", 1)
+func jobToken(t *testing.T, g *engine.Guard) engine.Token {
+	tok, err := engine.NewToken(jobOptions.Issuer, "job", 1)
 	if err == nil {
 		tok, err = tok.Exclusive(g.Home())
 	}
@@ -119,12 +119,12 @@ func jobToken(t *testing.T, g *guard.Guard) guard.Token {
 }
 
 // lockWaitOfAWrite returns how much longer than its requests the permit of a new Guard's first write lasts.
-func lockWaitOfAWrite(t *testing.T, newGuard func() *guard.Guard, opts *guard.PutOptions) time.Duration {
+func lockWaitOfAWrite(t *testing.T, newGuard func() *engine.Guard, opts *engine.PutOptions) time.Duration {
 	if _, err := newGuard().MakeExclusive(t.Context(), "job", jobOptions); err != nil {
 		t.Fatal(err)
 	}
 	g := newGuard()
-	if _, err := g.Put(t.Context(), jobToken(t, g), "out/k", guard.Bytes(nil), opts); err != nil {
+	if _, err := g.Put(t.Context(), jobToken(t, g), "out/k", engine.Bytes(nil), opts); err != nil {
 		t.Fatal(err)
 	}
 	f, err := g.ExclusiveScope(t.Context(), "", "job")
@@ -138,14 +138,14 @@ func lockWaitOfAWrite(t *testing.T, newGuard func() *guard.Guard, opts *guard.Pu
 }
 
 // recordedLockWaits has every operation that records the lock wait in a fence.
-var recordedLockWaits = map[string]func(t *testing.T, newGuard func() *guard.Guard) time.Duration{
-	"write": func(t *testing.T, newGuard func() *guard.Guard) time.Duration {
+var recordedLockWaits = map[string]func(t *testing.T, newGuard func() *engine.Guard) time.Duration{
+	"write": func(t *testing.T, newGuard func() *engine.Guard) time.Duration {
 		return lockWaitOfAWrite(t, newGuard, nil)
 	},
-	"write without a HEAD": func(t *testing.T, newGuard func() *guard.Guard) time.Duration {
-		return lockWaitOfAWrite(t, newGuard, &guard.PutOptions{ExpectAbsent: true})
+	"write without a HEAD": func(t *testing.T, newGuard func() *engine.Guard) time.Duration {
+		return lockWaitOfAWrite(t, newGuard, &engine.PutOptions{ExpectAbsent: true})
 	},
-	"conversion": func(t *testing.T, newGuard func() *guard.Guard) time.Duration {
+	"conversion": func(t *testing.T, newGuard func() *engine.Guard) time.Duration {
 		used := jobOptions
 		used.Number = 7
 		f, err := newGuard().MakeExclusive(t.Context(), "job", used)
@@ -154,7 +154,7 @@ var recordedLockWaits = map[string]func(t *testing.T, newGuard func() *guard.Gua
 		}
 		return time.Until(f.Quiet) - 285*time.Second
 	},
-	"rebuild": func(t *testing.T, newGuard func() *guard.Guard) time.Duration {
+	"rebuild": func(t *testing.T, newGuard func() *engine.Guard) time.Duration {
 		g := newGuard()
 		f, err := g.RebuildFence(t.Context(), jobToken(t, g), jobOptions.Owns)
 		if err != nil {
@@ -165,24 +165,24 @@ var recordedLockWaits = map[string]func(t *testing.T, newGuard func() *guard.Gua
 }
 
 func TestLockWaitOfAWrappedStore(t *testing.T) {
-	embed := func(s exclusiveStore) guard.Store { return embedding{s} }
+	embed := func(s exclusiveStore) engine.Store { return embedding{s} }
 	for name, c := range map[string]struct {
 		host string
-		wrap func(exclusiveStore) guard.Store
+		wrap func(exclusiveStore) engine.Store
 		want time.Duration
 	}{
 		"embedded":   {otherHost, embed, 10 * time.Minute},
-		"overridden": {otherHost, func(s exclusiveStore) guard.Store { return embedding{copying{s}} }, 10 * time.Minute},
+		"overridden": {otherHost, func(s exclusiveStore) engine.Store { return embedding{copying{s}} }, 10 * time.Minute},
 		"on AWS":     {hostOfAWS, embed, 0},
 	} {
 		for _, sdk := range []string{"aws", "minio"} {
 			for operation, recorded := range recordedLockWaits {
 				t.Run(name+"/"+sdk+"/"+operation, func(t *testing.T) {
 					var requests [2]int
-					for i, wrap := range []func(exclusiveStore) guard.Store{c.wrap, func(s exclusiveStore) guard.Store { return s }} {
+					for i, wrap := range []func(exclusiveStore) engine.Store{c.wrap, func(s exclusiveStore) engine.Store { return s }} {
 						synctest.Test(t, func(t *testing.T) {
 							store, b := openPlainBucket(t, sdk, c.host, "bucket")
-							got := recorded(t, func() *guard.Guard { return vouched.Guard(wrap(store), nil) })
+							got := recorded(t, func() *engine.Guard { return vouched.Guard(wrap(store), nil) })
 							if i == 0 && got != c.want {
 								t.Errorf("the lock wait is %v, want %v", got, c.want)
 							}
@@ -202,10 +202,10 @@ func TestProfileDecidesTheLockWaitOfAWrappedStore(t *testing.T) {
 	for host, want := range map[string]time.Duration{otherHost: 0, hostOfAWS: 10 * time.Minute} {
 		synctest.Test(t, func(t *testing.T) {
 			store, _ := openPlainBucket(t, "aws", host, "bucket")
-			opts := &guard.Options{Profile: func(context.Context) (guard.Profile, error) {
-				return guard.Profile{Pass: true, TimeLimited: true, LimitedWrites: true, WritesPassReaders: want == 0}, nil
+			opts := &engine.Options{Profile: func(context.Context) (engine.Profile, error) {
+				return engine.Profile{Pass: true, TimeLimited: true, LimitedWrites: true, WritesPassReaders: want == 0}, nil
 			}}
-			if got := lockWaitOfAWrite(t, func() *guard.Guard { return guard.New(embedding{store}, opts) }, nil); got != want {
+			if got := lockWaitOfAWrite(t, func() *engine.Guard { return engine.New(embedding{store}, opts) }, nil); got != want {
 				t.Errorf("%s: the lock wait is %v, want %v", host, got, want)
 			}
 		})
@@ -218,7 +218,7 @@ func TestLockWaitOfAWrappedStoreWithARootElsewhere(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				store, _ := openPlainBucket(t, sdk, otherHost, "bucket")
 				root, _ := openPlainBucket(t, sdk, rootHost, "root")
-				newGuard := func() *guard.Guard { return guard.New(embedding{store}, &guard.Options{RootStore: embedding{root}}) }
+				newGuard := func() *engine.Guard { return engine.New(embedding{store}, &engine.Options{RootStore: embedding{root}}) }
 				if got := lockWaitOfAWrite(t, newGuard, nil); got != 10*time.Minute {
 					t.Errorf("%s, root at %s: the lock wait is %v", sdk, rootHost, got)
 				}

@@ -5,14 +5,14 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/state"
 )
 
 // A Counter returns the number that a scope's counter issued last, without taking one.
 // The issuers of this module implement it.
 type Counter interface {
-	Peek(ctx context.Context, scope string) (id guard.IssuerID, last int64, err error)
+	Peek(ctx context.Context, scope string) (id engine.IssuerID, last int64, err error)
 }
 
 // BeginOptions describe how a run with a journal begins.
@@ -23,7 +23,7 @@ type BeginOptions struct {
 	Run state.Run
 	// Token, if set, is the token to use: an unfinished run continues if it has this token,
 	// even if a newer one has been issued since.
-	Token guard.Token
+	Token engine.Token
 	// Scope is the scope of the token to write with, if Token is not set. An unfinished run continues if
 	// it has this scope and its token is the newest one that Counter issued.
 	Scope string
@@ -32,7 +32,7 @@ type BeginOptions struct {
 	Counter func(context.Context) (Counter, error)
 	// Take obtains the token for a run that starts from the beginning. It must return Token if that is
 	// set.
-	Take func(context.Context) (guard.Token, error)
+	Take func(context.Context) (engine.Token, error)
 	// DryRun reads the journal, but does not start one.
 	DryRun bool
 }
@@ -48,9 +48,9 @@ type BeginOptions struct {
 //
 // Errors are those of [state.File.Resume], of the counter, and of Take. If the journal holds a
 // different unfinished run of the same scope, Begin fails only if that run could still be continued.
-func Begin(ctx context.Context, b BeginOptions) (tok guard.Token, j *state.Journal, why string, err error) {
+func Begin(ctx context.Context, b BeginOptions) (tok engine.Token, j *state.Journal, why string, err error) {
 	if b.File == nil || b.Take == nil || (b.Counter == nil && b.Token.IsZero()) {
-		return tok, nil, "", fmt.Errorf("%w: a run needs File, Take, and either Token or Counter", guard.ErrInvalid)
+		return tok, nil, "", fmt.Errorf("%w: a run needs File, Take, and either Token or Counter", engine.ErrInvalid)
 	}
 	other := new(state.OtherRunError)
 	switch j, err = b.File.Resume(b.Run); {
@@ -86,7 +86,7 @@ func Begin(ctx context.Context, b BeginOptions) (tok guard.Token, j *state.Journ
 	return tok, j, why, err
 }
 
-func abandoned(tok guard.Token, why string) string {
+func abandoned(tok engine.Token, why string) string {
 	return fmt.Sprintf("the unfinished run with token %s of scope %s %s", tok.Label(), tok.Scope(), why)
 }
 
@@ -99,7 +99,7 @@ func (b BeginOptions) scope() string {
 }
 
 // whyRestart returns why a run with tok can't continue, "" if it can.
-func (b BeginOptions) whyRestart(ctx context.Context, tok guard.Token) (why string, err error) {
+func (b BeginOptions) whyRestart(ctx context.Context, tok engine.Token) (why string, err error) {
 	switch {
 	case !b.Token.IsZero() && b.Token != tok:
 		return "had another token", nil
@@ -113,7 +113,7 @@ func (b BeginOptions) whyRestart(ctx context.Context, tok guard.Token) (why stri
 		return "", err
 	}
 	switch id, last, err := c.Peek(ctx, b.Scope); {
-	case errors.Is(err, guard.ErrIssuerRefuses): // taking a token will report the problem, if there is one
+	case errors.Is(err, engine.ErrIssuerRefuses): // taking a token will report the problem, if there is one
 		return "had its token from a counter that is gone", nil
 	case err != nil:
 		return "", fmt.Errorf("find out whether the unfinished run's token %d is still the newest: %w", tok.Number(), err)

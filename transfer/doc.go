@@ -1,4 +1,4 @@
-// Package transfer uploads, downloads and mirrors trees of files through a [guard.Guard]. It transfers
+// Package transfer uploads, downloads and mirrors trees of files through an [engine.Guard]. It transfers
 // several files concurrently, writes them all with one token, and reports a result for each file.
 //
 // [Upload] writes the files of a directory, or of any [io/fs.FS], to the keys under a prefix.
@@ -8,7 +8,7 @@
 // the iterator, and stops when the caller exits the loop. Memory use does not grow with the tree,
 // except where the documentation says so.
 //
-// With a journal, a run can continue after a crash: see [Begin]. With the [guard.Memory]
+// With a journal, a run can continue after a crash: see [Begin]. With the [engine.Memory]
 // of package internal/state in the Guard's options, writing the same keys again takes one
 // request each.
 //

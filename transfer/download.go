@@ -13,9 +13,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -24,7 +24,7 @@ type DownloadOptions struct {
 	// Rules select names below the prefix. Default: everything.
 	Rules Rules
 	// Get says how to read each object.
-	Get guard.DownloadOptions
+	Get engine.DownloadOptions
 	// Concurrency is how many objects to download concurrently. Default: see [DefaultConcurrency].
 	Concurrency int
 	// FailFast starts no more objects after the first that is refused or fails.
@@ -44,15 +44,15 @@ type DownloadOptions struct {
 // name. A folder marker (a key that ends in a slash) becomes a directory, unless the rules exclude it.
 //
 // An error with a Result concerns that object and does not stop the others. It comes from
-// [guard.Guard.Download] or from writing the file. An object that was deleted after it was listed has
+// [engine.Guard.Download] or from writing the file. An object that was deleted after it was listed has
 // the outcome [NotFound], which is not an error. An error with the zero Result ends the sequence. It
-// comes from the listing, from creating dir or from the context, or is [guard.ErrNotFound] if there is
+// comes from the listing, from creating dir or from the context, or is [engine.ErrNotFound] if there is
 // nothing under key.
 //
 // When the caller exits the loop, Download starts no more objects and waits for those in progress;
 // cancel ctx to stop them. Memory use is bounded by Concurrency, except on a case-insensitive file
 // system, where Download holds the names of all objects.
-func Download(ctx context.Context, g *guard.Guard, key, dir string, opts *DownloadOptions) iter.Seq2[Result, error] {
+func Download(ctx context.Context, g *engine.Guard, key, dir string, opts *DownloadOptions) iter.Seq2[Result, error] {
 	return func(yield func(Result, error) bool) {
 		d := newDownloader(g, key, dir, opts)
 		if err := d.checkRules(ctx); err != nil {
@@ -77,18 +77,18 @@ func Download(ctx context.Context, g *guard.Guard, key, dir string, opts *Downlo
 
 // A downloader downloads objects into one directory.
 type downloader struct {
-	g     *guard.Guard
+	g     *engine.Guard
 	dst   string
 	o     DownloadOptions
 	dir   *os.Root // dst, once it was opened
 	names names
 	over  atomic.Bool
 
-	mirror  bool                     // files get the modification times of their objects
-	fetched func(object, guard.Info) // called after each download, if set
+	mirror  bool                      // files get the modification times of their objects
+	fetched func(object, engine.Info) // called after each download, if set
 }
 
-func newDownloader(g *guard.Guard, key, dir string, opts *DownloadOptions) *downloader {
+func newDownloader(g *engine.Guard, key, dir string, opts *DownloadOptions) *downloader {
 	d := &downloader{g: g, dst: fspath.Resolve(dir), names: names{prefix: s3text.Folder(key)}}
 	if opts != nil {
 		d.o = *opts
@@ -106,7 +106,7 @@ const walkers = 64
 func (d *downloader) objects(ctx context.Context, key string) iter.Seq2[object, error] {
 	return func(yield func(object, error) bool) {
 		none := true
-		for l, err := range sizedKeys(ctx, d.g, key, guard.WalkOptions{Concurrency: cmp.Or(d.o.Concurrency, walkers)}, false) {
+		for l, err := range sizedKeys(ctx, d.g, key, engine.WalkOptions{Concurrency: cmp.Or(d.o.Concurrency, walkers)}, false) {
 			switch {
 			case err != nil || d.dir != nil:
 			case !d.o.DryRun:
@@ -129,7 +129,7 @@ func (d *downloader) objects(ctx context.Context, key string) iter.Seq2[object, 
 			}
 		}
 		if none {
-			yield(object{}, fmt.Errorf("%w: there is nothing under it", guard.ErrNotFound))
+			yield(object{}, fmt.Errorf("%w: there is nothing under it", engine.ErrNotFound))
 		}
 	}
 }
@@ -166,7 +166,7 @@ func (d *downloader) openIfExists() error {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case err == nil && !fi.IsDir():
-		return fmt.Errorf("%w: %s is not a directory", guard.ErrInvalid, d.dst)
+		return fmt.Errorf("%w: %s is not a directory", engine.ErrInvalid, d.dst)
 	case err == nil:
 		d.dir, err = os.OpenRoot(d.dst)
 	}
@@ -226,8 +226,8 @@ func (d *downloader) download(ctx context.Context, nth int, o object) done {
 	r.Info, r.err = d.fetch(ctx, o)
 	r.URL = r.Info.URL
 	r.Bytes = r.Info.Size
-	switch _, refused := guard.Explain(r.err); {
-	case errors.Is(r.err, guard.ErrNotFound) && !refused:
+	switch _, refused := engine.Explain(r.err); {
+	case errors.Is(r.err, engine.ErrNotFound) && !refused:
 		r.Outcome = NotFound
 		r.Bytes = 0
 		r.err = nil
@@ -241,13 +241,13 @@ func (d *downloader) download(ctx context.Context, nth int, o object) done {
 	return r
 }
 
-func (d *downloader) fetch(ctx context.Context, o object) (guard.Info, error) {
+func (d *downloader) fetch(ctx context.Context, o object) (engine.Info, error) {
 	if o.err != nil {
-		return guard.Info{}, o.err
+		return engine.Info{}, o.err
 	}
 	if !o.folder && !d.o.DryRun {
 		if err := d.makeDir(filepath.Dir(o.local)); err != nil {
-			return guard.Info{}, err
+			return engine.Info{}, err
 		}
 		info, err := downloadFile(ctx, d.g, o.key, d.dir, o.local, d.mirror, &d.o.Get)
 		if err == nil && d.fetched != nil {
@@ -257,14 +257,14 @@ func (d *downloader) fetch(ctx context.Context, o object) (guard.Info, error) {
 	}
 	if !o.folder && d.dir != nil { // a dry run
 		if err := fspath.CheckNoLink(d.dir, filepath.Dir(o.local)); err != nil {
-			return guard.Info{}, err
+			return engine.Info{}, err
 		}
 		if _, err := replaceable(d.dir, o.local); err != nil {
-			return guard.Info{}, err
+			return engine.Info{}, err
 		}
 	}
 	// The body is not needed.
-	info, body, err := d.g.Get(ctx, o.key, &guard.GetOptions{Floor: d.o.Get.Floor})
+	info, body, err := d.g.Get(ctx, o.key, &engine.GetOptions{Floor: d.o.Get.Floor})
 	if err != nil {
 		return info, err
 	}
@@ -294,16 +294,16 @@ func (d *downloader) makeDir(name string) error {
 // user who does not own that directory, it can only make the default mode more restrictive.
 //
 // It is an error if name exists and is not a regular file, a link or an empty directory. Other errors
-// are those of [guard.Guard.Download], and of writing the file.
-func DownloadFile(ctx context.Context, g *guard.Guard, key string, dir *os.Root, name string, opts *guard.DownloadOptions) (guard.Info, error) {
+// are those of [engine.Guard.Download], and of writing the file.
+func DownloadFile(ctx context.Context, g *engine.Guard, key string, dir *os.Root, name string, opts *engine.DownloadOptions) (engine.Info, error) {
 	return downloadFile(ctx, g, key, dir, name, false, opts)
 }
 
 // downloadFile is DownloadFile. If timed, it also sets the file's time to the object's time,
 // if the store returns one.
 func downloadFile(
-	ctx context.Context, g *guard.Guard, key string, dir *os.Root, name string, timed bool, opts *guard.DownloadOptions,
-) (info guard.Info, err error) {
+	ctx context.Context, g *engine.Guard, key string, dir *os.Root, name string, timed bool, opts *engine.DownloadOptions,
+) (info engine.Info, err error) {
 	err = appear(dir, name, func(tmp *os.File) (mtime time.Time, err error) {
 		if info, err = g.Download(ctx, key, tmp, opts); err != nil {
 			return mtime, err

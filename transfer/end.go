@@ -3,7 +3,7 @@ package transfer
 import (
 	"errors"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/state"
 )
 
@@ -25,7 +25,7 @@ func End(j *state.Journal, e EndOptions) (abandoned bool, err error) {
 	if j == nil {
 		return false, nil
 	}
-	refused := errors.Is(e.Err, guard.ErrStale) || errors.Is(e.Err, guard.ErrReplayed)
+	refused := errors.Is(e.Err, engine.ErrStale) || errors.Is(e.Err, engine.ErrReplayed)
 	abandoned = refused && !e.TokenGiven
 	if unfinished := e.Err != nil && !abandoned; unfinished || e.DryRun {
 		return false, j.Close()

@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/transfer"
 )
@@ -22,15 +22,15 @@ func ExampleEnd() {
 	}
 	defer file.Close()
 	run := state.Run{Op: "put", Source: "public", Target: "s3://www/"}
-	tok, _ := guard.NewToken(guard.IssuerID{1}, "site", 7)
+	tok, _ := engine.NewToken(engine.IssuerID{1}, "site", 7)
 
 	for _, e := range []transfer.EndOptions{
 		{},
 		{Err: context.Canceled},
-		{Err: guard.ErrStale},
-		{Err: guard.ErrReplayed},
-		{Err: guard.ErrStale, TokenGiven: true},
-		{Err: guard.ErrStale, DryRun: true},
+		{Err: engine.ErrStale},
+		{Err: engine.ErrReplayed},
+		{Err: engine.ErrStale, TokenGiven: true},
+		{Err: engine.ErrStale, DryRun: true},
 	} {
 		journal, _ := file.Begin(run, tok)
 		abandoned, _ := transfer.End(journal, e)

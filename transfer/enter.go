@@ -3,17 +3,17 @@ package transfer
 import (
 	"context"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/owned"
 )
 
-// Owned reads the fence of the exclusive scope from the root home (see [guard.Token.Home]), and checks
+// Owned reads the fence of the exclusive scope from the root home (see [engine.Token.Home]), and checks
 // that the scope may write at url, which names an object or ends in a slash. It is enough that the
 // scope owns some of the keys under such a prefix. Call Owned before taking a token to avoid wasting
 // one.
 //
-// Errors are those of [guard.Guard.ExclusiveScope], and [guard.ErrScopeMismatch].
-func Owned(ctx context.Context, g *guard.Guard, home, scope, url string) (*guard.ExclusiveScope, error) {
+// Errors are those of [engine.Guard.ExclusiveScope], and [engine.ErrScopeMismatch].
+func Owned(ctx context.Context, g *engine.Guard, home, scope, url string) (*engine.ExclusiveScope, error) {
 	f, err := g.ExclusiveScope(ctx, home, scope)
 	if err != nil || f == nil {
 		return nil, err
@@ -36,7 +36,7 @@ func (u *uploader) enter(ctx context.Context) (err error) {
 	}
 	u.exclusive, err = Owned(ctx, u.g, u.tok.Home(), u.tok.Scope(), u.g.Store().URL(u.prefix))
 	if err == nil && !owned.Claimed(u.exclusive, u.tok) {
-		_, err = u.g.Claim(ctx, u.tok, &guard.ClaimOptions{DryRun: u.o.Put.DryRun})
+		_, err = u.g.Claim(ctx, u.tok, &engine.ClaimOptions{DryRun: u.o.Put.DryRun})
 	}
 	return err
 }

@@ -6,13 +6,13 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 )
 
 func TestUploadOfAMissingFolderDeposesNobody(t *testing.T) {
 	l := local(t)
-	g := guard.New(l.Store("bucket"), nil)
+	g := engine.New(l.Store("bucket"), nil)
 	if _, err := issuer.InitExclusive(t.Context(), g, l, "s", issuer.ExclusiveOptions{Owns: []string{"s3://bucket/m/"}}); err != nil {
 		t.Fatal(err)
 	}

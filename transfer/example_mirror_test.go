@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"testing/fstest"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
@@ -36,7 +36,7 @@ func ExampleSyncUp() {
 	_, local, remove := embedded()
 	defer remove()
 	ctx := context.Background()
-	g := guard.New(local.Store("bucket"), nil)
+	g := engine.New(local.Store("bucket"), nil)
 	_, err := issuer.InitExclusive(ctx, g, local, "site", issuer.ExclusiveOptions{Owns: []string{"s3://bucket/site/"}})
 	check(err)
 
@@ -68,10 +68,10 @@ func ExampleSyncDown() {
 	dir, local, remove := embedded()
 	defer remove()
 	ctx := context.Background()
-	g := guard.New(local.Store("bucket"), nil)
+	g := engine.New(local.Store("bucket"), nil)
 	token, err := local.Issue(ctx, "site")
 	check(err)
-	_, err = g.Put(ctx, token, "site/index.html", guard.Bytes([]byte("hello")), nil)
+	_, err = g.Put(ctx, token, "site/index.html", engine.Bytes([]byte("hello")), nil)
 	check(err)
 
 	for range 2 {
@@ -90,7 +90,7 @@ func ExampleBegin() {
 	dir, local, remove := embedded()
 	defer remove()
 	ctx := context.Background()
-	g := guard.New(local.Store("bucket"), nil)
+	g := engine.New(local.Store("bucket"), nil)
 	file, err := state.Open(filepath.Join(dir, "state.db"))
 	check(err)
 	defer file.Close()
@@ -100,7 +100,7 @@ func ExampleBegin() {
 		token, journal, _, err := transfer.Begin(ctx, transfer.BeginOptions{
 			File: file, Run: state.Run{Op: "upload", Source: "out", Target: "s3://bucket/reports/"}, Scope: "reports",
 			Counter: func(context.Context) (transfer.Counter, error) { return local, nil },
-			Take:    func(ctx context.Context) (guard.Token, error) { return local.Issue(ctx, "reports") },
+			Take:    func(ctx context.Context) (engine.Token, error) { return local.Issue(ctx, "reports") },
 		})
 		check(err)
 		for res, err := range transfer.Upload(ctx, g, token, out, "reports", &transfer.UploadOptions{Journal: journal, Concurrency: 1}) {

@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/transfer"
 )
@@ -38,7 +38,7 @@ func Example() {
 	defer local.Close()
 
 	ctx := context.Background()
-	g := guard.New(local.Store("bucket"), nil)
+	g := engine.New(local.Store("bucket"), nil)
 	defer g.Release(ctx)                             // in an exclusive scope, the next run would otherwise wait for minutes
 	token, err := local.Issue(ctx, "nightly/report") // before the work begins
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"testing/fstest"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/state"
 )
 
@@ -78,7 +78,7 @@ func TestFixedTimesHideNoChange(t *testing.T) {
 					return collect(SyncUp(t.Context(), p.g, p.owner(), src, "m", &SyncUpOptions{SyncOptions: o}))
 				}).want(t, nil, "index.html "+step[1])
 				_, j, _, err := Begin(t.Context(), BeginOptions{File: file, Run: state.Run{Op: "up"}, Token: tok,
-					Take: func(context.Context) (guard.Token, error) { return tok, nil }})
+					Take: func(context.Context) (engine.Token, error) { return tok, nil }})
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
-// A heldFile can't be written yet, because its object recently had identical content ([guard.Waiting]).
+// A heldFile can't be written yet, because its object recently had identical content ([engine.Waiting]).
 // It is written after all others, so that they need not wait.
 type heldFile struct {
 	Entry
@@ -20,8 +20,8 @@ type heldFile struct {
 
 // holds reports whether a file that ended with d is to be written later.
 func (u *uploader) holds(d done) bool {
-	var r *guard.Refusal
-	return u.wait != nil && errors.As(d.err, &r) && r.Reason == guard.ErrRepeatableETag && !r.PossibleFrom.IsZero()
+	var r *engine.Refusal
+	return u.wait != nil && errors.As(d.err, &r) && r.Reason == engine.ErrRepeatableETag && !r.PossibleFrom.IsZero()
 }
 
 // hold keeps a file for [uploader.writeHeld].
@@ -56,11 +56,11 @@ func (u *uploader) writeHeld(ctx context.Context, yield func(Result, error) bool
 		return true
 	}
 	for _, f := range held {
-		var r *guard.Refusal
+		var r *engine.Refusal
 		if ended[f.Nth] || !errors.As(f.err, &r) {
 			continue
 		}
-		if !yield(f.Result, fmt.Errorf("put %s: %w", f.URL, &guard.WaitError{PossibleFrom: r.PossibleFrom, Err: ctx.Err()})) {
+		if !yield(f.Result, fmt.Errorf("put %s: %w", f.URL, &engine.WaitError{PossibleFrom: r.PossibleFrom, Err: ctx.Err()})) {
 			return false
 		}
 	}

@@ -14,16 +14,16 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // Changed files are written at once, although the 20 repeated ones before them must wait.
 func TestHeldFilesComeLast(t *testing.T) {
-	for name, up := range map[string]func(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, o UploadOptions) iter.Seq2[Result, error]{
-		"upload": func(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, o UploadOptions) iter.Seq2[Result, error] {
+	for name, up := range map[string]func(ctx context.Context, g *engine.Guard, tok engine.Token, src Source, o UploadOptions) iter.Seq2[Result, error]{
+		"upload": func(ctx context.Context, g *engine.Guard, tok engine.Token, src Source, o UploadOptions) iter.Seq2[Result, error] {
 			return Upload(ctx, g, tok, src, "in", &o)
 		},
-		"sync": func(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, o UploadOptions) iter.Seq2[Result, error] {
+		"sync": func(ctx context.Context, g *engine.Guard, tok engine.Token, src Source, o UploadOptions) iter.Seq2[Result, error] {
 			_, _ = g.Claim(ctx, tok, nil) // SyncUp fails without it
 			return SyncUp(ctx, g, tok, src, "in", &SyncUpOptions{UploadOptions: o})
 		},
@@ -41,14 +41,14 @@ func TestHeldFilesComeLast(t *testing.T) {
 				l, g := limited(t)
 				var waits, read atomic.Int64
 				o := UploadOptions{Concurrency: 4, Progress: func(n int64) { read.Add(n) }}
-				o.Put.Wait = func(guard.Waiting) { waits.Add(1) }
+				o.Put.Wait = func(engine.Waiting) { waits.Add(1) }
 				runs := 0
 				run := func(ctx context.Context, each func(r Result, err error, at time.Duration)) {
 					// A sync sends only what differs. The wait of the third run has freed one form.
 					runs++
 					for _, text := range map[int][]string{2: {"x"}, 3: {"y"}, 4: {"the same", "z"}}[runs] {
 						for i := 0; name == "sync" && i < 20; i++ {
-							if _, err := g.Put(ctx, issue(t, l, "s"), fmt.Sprintf("in/a%02d", i), guard.Bytes([]byte(text)), nil); err != nil {
+							if _, err := g.Put(ctx, issue(t, l, "s"), fmt.Sprintf("in/a%02d", i), engine.Bytes([]byte(text)), nil); err != nil {
 								t.Fatal(err)
 							}
 						}
@@ -73,7 +73,7 @@ func TestHeldFilesComeLast(t *testing.T) {
 				run(t.Context(), func(r Result, err error, at time.Duration) {
 					order = append(order, r.Name)
 					changed := r.Name[0] == 'b'
-					if err != nil || r.Outcome != guard.Replaced || changed != (at < time.Minute) || at > 460*time.Second {
+					if err != nil || r.Outcome != engine.Replaced || changed != (at < time.Minute) || at > 460*time.Second {
 						t.Errorf("%s %s after %s: %v", r.Name, r.Outcome, at, err)
 					}
 				})
@@ -113,20 +113,20 @@ func TestChangedWhileWaiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, g := limited(t)
 		defer l.Close()
-		put := func(wait func(guard.Waiting)) (guard.Result, error) {
+		put := func(wait func(engine.Waiting)) (engine.Result, error) {
 			f, err := OpenFile(path)
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer f.Close()
-			return f.Put(t.Context(), g, issue(t, l, "s"), "k", nil, guard.PutOptions{Wait: wait})
+			return f.Put(t.Context(), g, issue(t, l, "s"), "k", nil, engine.PutOptions{Wait: wait})
 		}
 		for range 2 {
 			if _, err := put(nil); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if _, err := put(func(guard.Waiting) { write("changed meanwhile") }); !errors.Is(err, ErrChanged) || !strings.Contains(err.Error(), "nothing was written") {
+		if _, err := put(func(engine.Waiting) { write("changed meanwhile") }); !errors.Is(err, ErrChanged) || !strings.Contains(err.Error(), "nothing was written") {
 			t.Errorf("got %v", err)
 		}
 		if info, err := g.Stat(t.Context(), "k"); err != nil || info.Size != 4 || info.Record.Number != 2 {

@@ -6,14 +6,14 @@ import (
 	"iter"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // Keys yields the keys of a recursive operation on key: key itself, unless it is empty or ends in a
 // slash, and all keys under key/. If lost is true, it also yields keys that were deleted without
 // s3fence. A corrupt fence record is not an error here: the operation on the key reports it. Other
-// errors are those of [guard.Guard.Walk], and end the sequence.
-func Keys(ctx context.Context, g *guard.Guard, key string, o guard.WalkOptions, lost bool) iter.Seq2[string, error] {
+// errors are those of [engine.Guard.Walk], and end the sequence.
+func Keys(ctx context.Context, g *engine.Guard, key string, o engine.WalkOptions, lost bool) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		for k, err := range sizedKeys(ctx, g, key, o, lost) {
 			if !yield(k.key, err) {
@@ -30,7 +30,7 @@ type sizedKey struct {
 }
 
 // sizedKeys is [Keys] with sizes.
-func sizedKeys(ctx context.Context, g *guard.Guard, key string, o guard.WalkOptions, lost bool) iter.Seq2[sizedKey, error] {
+func sizedKeys(ctx context.Context, g *engine.Guard, key string, o engine.WalkOptions, lost bool) iter.Seq2[sizedKey, error] {
 	return func(yield func(sizedKey, error) bool) {
 		prefix := key
 		if key != "" && !strings.HasSuffix(key, "/") {
@@ -41,7 +41,7 @@ func sizedKeys(ctx context.Context, g *guard.Guard, key string, o guard.WalkOpti
 			}
 		}
 		for info, err := range g.Walk(ctx, prefix, &o) {
-			if guard.ReasonOf(err) == guard.ErrCorruptRecord {
+			if engine.ReasonOf(err) == engine.ErrCorruptRecord {
 				err = nil
 			}
 			if !yield(sizedKey{info.Key, info.Size}, err) || err != nil {
@@ -60,10 +60,10 @@ func sizedKeys(ctx context.Context, g *guard.Guard, key string, o guard.WalkOpti
 }
 
 // hasObject reports whether Keys yields key itself.
-func hasObject(ctx context.Context, g *guard.Guard, key string, o guard.WalkOptions, lost bool) (bool, error) {
+func hasObject(ctx context.Context, g *engine.Guard, key string, o engine.WalkOptions, lost bool) (bool, error) {
 	o.Concurrency = 1
 	for info, err := range g.Walk(ctx, key, &o) {
-		if err != nil && guard.ReasonOf(err) != guard.ErrCorruptRecord {
+		if err != nil && engine.ReasonOf(err) != engine.ErrCorruptRecord {
 			return false, err
 		}
 		if info.Key == key {
@@ -71,11 +71,11 @@ func hasObject(ctx context.Context, g *guard.Guard, key string, o guard.WalkOpti
 		}
 		break // longer keys with this prefix sort after the key itself
 	}
-	if !lost || guard.IsOwn(key) {
+	if !lost || engine.IsOwn(key) {
 		return false, nil
 	}
 	info, err := g.Stat(ctx, key)
-	if errors.Is(err, guard.ErrNotFound) {
+	if errors.Is(err, engine.ErrNotFound) {
 		return info.DeleteMarker, nil
 	}
 	return false, err

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -92,14 +92,14 @@ func TestFoldsCase(t *testing.T) {
 
 // An onlyObject is a store in which every key is an object of the same bytes.
 type onlyObject struct {
-	guard.Store
+	engine.Store
 	body string
 }
 
 func (onlyObject) URL(key string) string { return "s3://b/" + key }
 
-func (o onlyObject) Get(context.Context, string, guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
-	return guard.Object{ETag: `"1"`, Size: int64(len(o.body))}, io.NopCloser(strings.NewReader(o.body)), nil
+func (o onlyObject) Get(context.Context, string, engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
+	return engine.Object{ETag: `"1"`, Size: int64(len(o.body))}, io.NopCloser(strings.NewReader(o.body)), nil
 }
 
 // No key causes a write outside the folder, even if links in it lead out. Every file reported
@@ -132,7 +132,7 @@ func FuzzFetch(f *testing.F) {
 		}
 		before := hashes(t, top, "dst")
 
-		fetch := downloader{g: guard.New(onlyObject{body: body}, nil), dst: dst, names: names{prefix: s3text.Folder(url)}}
+		fetch := downloader{g: engine.New(onlyObject{body: body}, nil), dst: dst, names: names{prefix: s3text.Folder(url)}}
 		if err := fetch.open(); err != nil {
 			t.Fatal(err)
 		}

@@ -8,25 +8,25 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // downFor is a store that can't be reached for the content of some keys.
 type downFor struct {
-	guard.Store
+	engine.Store
 	down func(key string) bool
 }
 
-func (s downFor) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (s downFor) Get(ctx context.Context, key string, o engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	if s.down(key) {
-		return guard.Object{}, nil, guard.ErrNotSent
+		return engine.Object{}, nil, engine.ErrNotSent
 	}
 	return s.Store.Get(ctx, key, o)
 }
 
-func (s downFor) Put(ctx context.Context, key string, r guard.PutRequest) (guard.PutResult, error) {
+func (s downFor) Put(ctx context.Context, key string, r engine.PutRequest) (engine.PutResult, error) {
 	if s.down(key) {
-		return guard.PutResult{}, guard.ErrNotSent
+		return engine.PutResult{}, engine.ErrNotSent
 	}
 	return s.Store.Put(ctx, key, r)
 }
@@ -38,17 +38,17 @@ func TestOutageEndsATransfer(t *testing.T) {
 	}
 	dir := tree(t, files)
 	serial := UploadOptions{Concurrency: 1}
-	for name, transfer := range map[string]func(*testing.T, *guard.Guard, guard.Token) summary{
-		"Upload": func(t *testing.T, g *guard.Guard, tok guard.Token) summary {
+	for name, transfer := range map[string]func(*testing.T, *engine.Guard, engine.Token) summary{
+		"Upload": func(t *testing.T, g *engine.Guard, tok engine.Token) summary {
 			return collect(Upload(t.Context(), g, tok, Dir(dir), "new", &serial))
 		},
-		"SyncUp": func(t *testing.T, g *guard.Guard, tok guard.Token) summary {
+		"SyncUp": func(t *testing.T, g *engine.Guard, tok engine.Token) summary {
 			if _, err := g.Claim(t.Context(), tok, nil); err != nil {
 				t.Fatal(err)
 			}
 			return collect(SyncUp(t.Context(), g, tok, Dir(dir), "new", &SyncUpOptions{UploadOptions: serial}))
 		},
-		"Download": func(t *testing.T, g *guard.Guard, _ guard.Token) summary {
+		"Download": func(t *testing.T, g *engine.Guard, _ engine.Token) summary {
 			return collect(Download(t.Context(), g, "old/", t.TempDir(), &DownloadOptions{Concurrency: 1}))
 		},
 	} {
@@ -58,8 +58,8 @@ func TestOutageEndsATransfer(t *testing.T) {
 				for name := range files {
 					p.put("s", "old/"+name, "x")
 				}
-				down := func(key string) bool { return !guard.IsOwn(key) && strings.Contains(bad, key[len(key)-1:]) }
-				g := guard.New(downFor{p.plain, down}, &guard.Options{Backoff: func(int) time.Duration { return 0 }})
+				down := func(key string) bool { return !engine.IsOwn(key) && strings.Contains(bad, key[len(key)-1:]) }
+				g := engine.New(downFor{p.plain, down}, &engine.Options{Backoff: func(int) time.Duration { return 0 }})
 				got := transfer(t, g, issue(t, p.l, "s"))
 				if stopped := strings.Contains(fmt.Sprint(got.err), "stopped"); got.count("gave up") != want || stopped != (want == 8) {
 					t.Errorf("keys that end in one of %s fail: %q, %v", bad, got.lines, got.err)

@@ -12,16 +12,16 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // Rules select files of a tree by their slash-separated paths relative to its root. The last rule that
 // matches a name decides. A name that no rule matches is included, unless the first rule is an Include.
 // The zero Rules include everything.
 //
-// A transfer refuses a near miss with [guard.ErrInvalid], before it writes or deletes anything. That is a file or an
+// A transfer refuses a near miss with [engine.ErrInvalid], before it writes or deletes anything. That is a file or an
 // object which the transfer would treat differently if a pattern had its other likely meaning:
 //
 //   - An Exclude without a slash, except at its end, would match at a deeper level, as .env does api/.env. Write
@@ -132,7 +132,7 @@ func (r Rules) checkLocal() error {
 	for _, rule := range r {
 		text := strings.TrimPrefix(rule.text, "/")
 		if noName.MatchString(text) || filepath.IsAbs(text) || (runtime.GOOS == "windows" && notOnWindows.MatchString(text)) {
-			return fmt.Errorf("%w: the pattern %q matches no file: give the name below the source, such as logs/*", guard.ErrInvalid, rule.text)
+			return fmt.Errorf("%w: the pattern %q matches no file: give the name below the source, such as logs/*", engine.ErrInvalid, rule.text)
 		}
 	}
 	return nil

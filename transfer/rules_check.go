@@ -7,18 +7,18 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
-// CheckRules returns [guard.ErrInvalid] if w.Rules have a near miss (see [Rules]) in an upload of src to url, which
+// CheckRules returns [engine.ErrInvalid] if w.Rules have a near miss (see [Rules]) in an upload of src to url, which
 // is s3://BUCKET/PREFIX. For a mirror that deletes, pass the bucket's Guard as deleting, so that the objects are
 // checked too; otherwise pass nil.
 //
 // Every transfer checks its rules before it writes. Call CheckRules before taking a token to avoid wasting one, and
 // pass the rules that it returns to that one transfer, which then does not check them again.
-func (w Walk) CheckRules(ctx context.Context, src Source, url string, deleting *guard.Guard) (Rules, error) {
+func (w Walk) CheckRules(ctx context.Context, src Source, url string, deleting *engine.Guard) (Rules, error) {
 	if err := cmp.Or(w.Rules.checkLocal(), src.check()); err != nil {
 		return nil, err
 	}
@@ -33,7 +33,7 @@ func (w Walk) CheckRules(ctx context.Context, src Source, url string, deleting *
 
 // checkRules checks the rules of an upload. deletes is set for a mirror that deletes.
 func (u *uploader) checkRules(ctx context.Context, deletes bool) (err error) {
-	var deleting *guard.Guard
+	var deleting *engine.Guard
 	if deletes {
 		deleting = u.g
 	}
@@ -98,7 +98,7 @@ func (s *survey) files(ctx context.Context, w Walk, src Source, affected bool) e
 }
 
 // objects surveys the objects under prefix. For warnings alone, it lists only until every rule has had an effect.
-func (s *survey) objects(ctx context.Context, g *guard.Guard, prefix string) error {
+func (s *survey) objects(ctx context.Context, g *engine.Guard, prefix string) error {
 	idle := s.rules.idle()
 	start := prefix
 	switch {
@@ -108,8 +108,8 @@ func (s *survey) objects(ctx context.Context, g *guard.Guard, prefix string) err
 	default:
 		return nil
 	}
-	for info, err := range g.Walk(ctx, start, &guard.WalkOptions{Listed: true, Tombstones: true, NoMetadata: true, Concurrency: listAhead}) {
-		if err != nil && guard.ReasonOf(err) != guard.ErrCorruptRecord {
+	for info, err := range g.Walk(ctx, start, &engine.WalkOptions{Listed: true, Tombstones: true, NoMetadata: true, Concurrency: listAhead}) {
+		if err != nil && engine.ReasonOf(err) != engine.ErrCorruptRecord {
 			return err
 		}
 		if name := strings.TrimPrefix(info.Key, prefix); s.Take(name) {
@@ -129,7 +129,7 @@ func (s *survey) objects(ctx context.Context, g *guard.Guard, prefix string) err
 }
 
 // isLive reports whether a listed object is neither a folder marker nor a tombstone.
-func isLive(ctx context.Context, g *guard.Guard, info guard.Info) (live bool, err error) {
+func isLive(ctx context.Context, g *engine.Guard, info engine.Info) (live bool, err error) {
 	if strings.HasSuffix(info.Key, "/") {
 		return false, nil
 	}
@@ -137,9 +137,9 @@ func isLive(ctx context.Context, g *guard.Guard, info guard.Info) (live bool, er
 		info, err = g.Stat(ctx, info.Key)
 	}
 	switch {
-	case errors.Is(err, guard.ErrNotFound):
+	case errors.Is(err, engine.ErrNotFound):
 		return false, nil
-	case err != nil && guard.ReasonOf(err) != guard.ErrCorruptRecord:
+	case err != nil && engine.ReasonOf(err) != engine.ErrCorruptRecord:
 		return false, err
 	}
 	return !tombstone.Is(info.Record), nil

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/disk"
 )
 
@@ -71,7 +71,7 @@ func TestNearMissHasASpellingForEachMeaning(t *testing.T) {
 	} {
 		dir := sourceOf(t, tt.name)
 		_, err := selection(t, dir, rules(t, tt.rules))
-		if !errors.Is(err, guard.ErrInvalid) || !strings.Contains(err.Error(), `"`+tt.name+`"`) || strings.Contains(err.Error(), "--include") {
+		if !errors.Is(err, engine.ErrInvalid) || !strings.Contains(err.Error(), `"`+tt.name+`"`) || strings.Contains(err.Error(), "--include") {
 			t.Errorf("%s, %s: %v", tt.rules, tt.name, err)
 			continue
 		}
@@ -117,7 +117,7 @@ func TestAbsolutePathIsANearMiss(t *testing.T) {
 	dir := sourceOf(t, "a/.env")
 	root := filepath.ToSlash(dir)
 	for _, pattern := range []string{root + "/a/.env", strings.TrimSuffix(root, "dist") + "**/.env"} {
-		if _, err := selection(t, dir, rules(t, "-"+pattern)); !errors.Is(err, guard.ErrInvalid) {
+		if _, err := selection(t, dir, rules(t, "-"+pattern)); !errors.Is(err, engine.ErrInvalid) {
 			t.Errorf("%s: %v", pattern, err)
 		}
 	}
@@ -132,17 +132,17 @@ func TestEveryTransferRefusesANearMiss(t *testing.T) {
 		up, down := deleteUp(), SyncDownOptions{SyncOptions: SyncOptions{Delete: true}}
 		up.Rules = rules(t, patterns)
 		down.Rules = up.Rules
-		collect(Upload(t.Context(), p.g, issue(t, p.l, "s"), Dir(full), "m", &up.UploadOptions)).want(t, guard.ErrInvalid)
-		p.mirror(full, *up).want(t, guard.ErrInvalid)
+		collect(Upload(t.Context(), p.g, issue(t, p.l, "s"), Dir(full), "m", &up.UploadOptions)).want(t, engine.ErrInvalid)
+		p.mirror(full, *up).want(t, engine.ErrInvalid)
 
 		p.put("s", "m/a", "2")
-		p.down(full, down).want(t, guard.ErrInvalid)
+		p.down(full, down).want(t, engine.ErrInvalid)
 		p.down(full, SyncDownOptions{DownloadOptions: down.DownloadOptions}).want(t, nil, "a fetched") // which leaves z alone
 
 		p.put("s", "m/z/.env", "2")
-		p.mirror(few, *up).want(t, guard.ErrInvalid)
-		p.down(few, down).want(t, guard.ErrInvalid)
-		collect(Download(t.Context(), p.g, "m", few, &down.DownloadOptions)).want(t, guard.ErrInvalid)
+		p.mirror(few, *up).want(t, engine.ErrInvalid)
+		p.down(few, down).want(t, engine.ErrInvalid)
+		collect(Download(t.Context(), p.g, "m", few, &down.DownloadOptions)).want(t, engine.ErrInvalid)
 		p.mirror(few, SyncUpOptions{UploadOptions: up.UploadOptions}).want(t, nil, "a replaced")
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/git-pkgs/gitignore"
 	"github.com/gobwas/glob"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // An ignoreFile is a .gitignore. It excludes .git and what git ignores.
@@ -206,5 +206,5 @@ func (r Rule) gitRefusal(name string) error {
 		transfer = fmt.Sprintf("write the line as '/%s'", anywhere)
 	}
 	return fmt.Errorf("%w: the line '%s' in %s matches %q, which git does not ignore: to exclude it, add the exclude pattern '%s'; to transfer it, %s",
-		guard.ErrInvalid, line, r.file, name, exclusion, transfer)
+		engine.ErrInvalid, line, r.file, name, exclusion, transfer)
 }

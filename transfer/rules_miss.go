@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A doubt is another interpretation of a pattern, which other tools have or a user is likely to mean. A name that it
@@ -38,7 +38,7 @@ func (d *doubt) refusal(rules Rules) error {
 	if rule.include {
 		verb = "include"
 	}
-	return fmt.Errorf("%w: the pattern %s does not %s %q%s", guard.ErrInvalid, pattern, verb, d.missed, d.fix)
+	return fmt.Errorf("%w: the pattern %s does not %s %q%s", engine.ErrInvalid, pattern, verb, d.missed, d.fix)
 }
 
 // anyFolders matches a **/ at the start of a path segment.

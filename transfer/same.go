@@ -9,14 +9,14 @@ import (
 	"io"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
-// sameBytes is [guard.Guard.Compare] for a listed object of body's size. It needs no request if the
+// sameBytes is [engine.Guard.Compare] for a listed object of body's size. It needs no request if the
 // ETag is the body's MD5, or the hash of that MD5, as for a multipart upload with one part.
-func sameBytes(ctx context.Context, g *guard.Guard, listed guard.Info, body guard.Body) (info guard.Info, same, known bool, err error) {
+func sameBytes(ctx context.Context, g *engine.Guard, listed engine.Info, body engine.Body) (info engine.Info, same, known bool, err error) {
 	if etag, onePart := strings.CutSuffix(s3text.Unquote(listed.ETag), "-1"); len(etag) == 2*md5.Size {
 		h := md5.New()
 		// With a limit, io.Copy takes a buffer that is no larger than a small file.
@@ -39,8 +39,8 @@ func sameBytes(ctx context.Context, g *guard.Guard, listed guard.Info, body guar
 }
 
 // readsAs downloads an object, and reports whether its content is identical to body.
-func readsAs(ctx context.Context, g *guard.Guard, object guard.Info, body guard.Body) (bool, error) {
-	got, r, err := g.Get(ctx, object.Key, &guard.GetOptions{Resume: true})
+func readsAs(ctx context.Context, g *engine.Guard, object engine.Info, body engine.Body) (bool, error) {
+	got, r, err := g.Get(ctx, object.Key, &engine.GetOptions{Resume: true})
 	if err != nil {
 		return false, err
 	}

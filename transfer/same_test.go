@@ -7,29 +7,29 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // Job 1 uploads after job 2 has built a file of the same size.
 func TestSyncUpAfterLateOwner(t *testing.T) {
-	for name, store := range map[string]func(guard.Store) guard.Store{
-		"metadata listed": func(s guard.Store) guard.Store { return s },
-		"plain":           func(s guard.Store) guard.Store { return &plain{Store: s} },
-		"no checksums":    func(s guard.Store) guard.Store { return unsummed{&plain{Store: s}} },
+	for name, store := range map[string]func(engine.Store) engine.Store{
+		"metadata listed": func(s engine.Store) engine.Store { return s },
+		"plain":           func(s engine.Store) engine.Store { return &plain{Store: s} },
+		"no checksums":    func(s engine.Store) engine.Store { return unsummed{&plain{Store: s}} },
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := newPlace(t)
-			p.g = guard.New(store(p.l.Store("bucket")), nil)
+			p.g = engine.New(store(p.l.Store("bucket")), nil)
 			first, second := issue(t, p.l, "s"), issue(t, p.l, "s")
-			sync := func(tok guard.Token, text string) summary {
+			sync := func(tok engine.Token, text string) summary {
 				return collect(SyncUp(t.Context(), p.g, tok, Dir(tree(t, map[string]string{"a": text})), "m", nil))
 			}
 			sync(claim(t, p.g, first), "total=100").want(t, nil, "a created")
 			sync(claim(t, p.g, second), "total=250").want(t, nil, "a replaced")
 			sync(second, "total=250").want(t, nil, "a unchanged") // and not a replay
-			sync(first, "total=100").want(t, guard.ErrStale)
+			sync(first, "total=100").want(t, engine.ErrStale)
 			if got := p.live("m/")["a"]; got != "total=250" {
 				t.Errorf("the object has %s", got)
 			}
@@ -38,9 +38,9 @@ func TestSyncUpAfterLateOwner(t *testing.T) {
 }
 
 // An unsummed store keeps no checksums.
-type unsummed struct{ guard.Store }
+type unsummed struct{ engine.Store }
 
-func (u unsummed) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
+func (u unsummed) Head(ctx context.Context, key string, o engine.HeadOptions) (engine.Object, error) {
 	o.Checksum = false
 	return u.Store.Head(ctx, key, o)
 }
@@ -74,7 +74,7 @@ func TestSyncUpEqualBytes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, g := limited(t)
 		for _, key := range []string{"m/a", "m/b", "m/b"} {
-			if _, err := g.Put(t.Context(), issue(t, l, "s"), key, guard.Bytes([]byte("equal")), nil); err != nil {
+			if _, err := g.Put(t.Context(), issue(t, l, "s"), key, engine.Bytes([]byte("equal")), nil); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -84,7 +84,7 @@ func TestSyncUpEqualBytes(t *testing.T) {
 		counted := &plain{Store: g.Store()}
 		for range 3 {
 			time.Sleep(time.Second)
-			collect(SyncUp(t.Context(), guard.New(counted, nil), claim(t, guard.New(l.Store("bucket"), nil), issue(t, l, "s")), Dir(dir), "m", nil)).want(t, nil, "a unchanged", "b unchanged")
+			collect(SyncUp(t.Context(), engine.New(counted, nil), claim(t, engine.New(l.Store("bucket"), nil), issue(t, l, "s")), Dir(dir), "m", nil)).want(t, nil, "a unchanged", "b unchanged")
 		}
 		if n := counted.heads.Load() + counted.gets.Load(); n != 3*2 {
 			t.Errorf("%d requests besides the listings, want only two reads of the fence in each run", n)

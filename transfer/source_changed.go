@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/crccheck"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // unchanging is like watched, but fails all reads once the file has changed in a way that forbids the write.
@@ -25,7 +25,7 @@ func (u unchanging) ReadAt(b []byte, off int64) (int, error) {
 // markChanged forbids the write, and returns the error for its body. ErrInvalid keeps the Guard from retrying.
 func (f *File) markChanged() error {
 	f.changed.Store(true)
-	return fmt.Errorf("%w: %s %w", guard.ErrInvalid, f.path, ErrChanged)
+	return fmt.Errorf("%w: %s %w", engine.ErrInvalid, f.path, ErrChanged)
 }
 
 // appendTime is how long an append may take to change a file's size, after it has changed the file's time.
@@ -60,7 +60,7 @@ func (f *File) checkSent(ctx context.Context) func(crc string) error {
 		case !bytes.Equal(f.readEnds(), f.ends):
 			return f.markChanged()
 		default:
-			again, err := guard.Checksum{Algorithm: crccheck.Algorithm}.Of(ctx, guard.ReaderAt(unchanging{f}, f.size))
+			again, err := engine.Checksum{Algorithm: crccheck.Algorithm}.Of(ctx, engine.ReaderAt(unchanging{f}, f.size))
 			if err != nil {
 				return err
 			}

@@ -14,8 +14,8 @@ import (
 	"testing/fstest"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/fspath"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // writeAt writes to a file without truncating it.
@@ -78,7 +78,7 @@ func TestPutOfFileRewrittenAfterOpen(t *testing.T) {
 	}
 	defer f.Close()
 	write(t, path, "other and longer")
-	if _, err := f.Put(t.Context(), p.g, issue(t, p.l, "s"), "m/a", nil, guard.PutOptions{}); !errors.Is(err, ErrChanged) || len(p.live("m/")) != 0 {
+	if _, err := f.Put(t.Context(), p.g, issue(t, p.l, "s"), "m/a", nil, engine.PutOptions{}); !errors.Is(err, ErrChanged) || len(p.live("m/")) != 0 {
 		t.Errorf("%v, %q", err, p.live("m/"))
 	}
 }
@@ -119,8 +119,8 @@ func TestPutDuringAnAppend(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	res, err := f.Put(t.Context(), p.g, issue(t, p.l, "s"), "m/log", nil, guard.PutOptions{})
-	if err != nil || res.Outcome != guard.Created || p.live("m/")["log"] != "1" {
+	res, err := f.Put(t.Context(), p.g, issue(t, p.l, "s"), "m/log", nil, engine.PutOptions{})
+	if err != nil || res.Outcome != engine.Created || p.live("m/")["log"] != "1" {
 		t.Errorf("%q, %v", res.Outcome, err)
 	}
 }

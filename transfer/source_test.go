@@ -9,15 +9,15 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // An unset variable must not mirror the working directory.
 func TestNoSource(t *testing.T) {
 	p := newPlace(t)
 	for _, src := range []Source{Dir(""), FS(nil), {}} {
-		collect(SyncUp(t.Context(), p.g, p.owner(), src, "m", deleteUp())).want(t, guard.ErrInvalid)
-		collect(Upload(t.Context(), p.g, issue(t, p.l, "s"), src, "m", nil)).want(t, guard.ErrInvalid)
+		collect(SyncUp(t.Context(), p.g, p.owner(), src, "m", deleteUp())).want(t, engine.ErrInvalid)
+		collect(Upload(t.Context(), p.g, issue(t, p.l, "s"), src, "m", nil)).want(t, engine.ErrInvalid)
 	}
 }
 
@@ -43,9 +43,9 @@ func TestLeaveInFS(t *testing.T) {
 type streamOnly struct{ fs.File }
 
 func TestSecondPutOfAStream(t *testing.T) {
-	for content, want := range map[string]error{"text": guard.ErrInvalid, "": nil} {
+	for content, want := range map[string]error{"text": engine.ErrInvalid, "": nil} {
 		l := local(t)
-		g := guard.New(l.Store("bucket"), nil)
+		g := engine.New(l.Store("bucket"), nil)
 		tok := issue(t, l, "s")
 		opened, _ := fstest.MapFS{"f": {Data: []byte(content)}}.Open("f")
 		f, err := newFile(streamOnly{opened}, "f", "f")
@@ -53,12 +53,12 @@ func TestSecondPutOfAStream(t *testing.T) {
 			t.Fatal(err)
 		}
 		// Only the second of these reads the stream.
-		for _, o := range []guard.PutOptions{{DryRun: true}, {WriteID: guard.WriteID{1}}, {DryRun: true, WriteID: guard.WriteID{1}}} {
+		for _, o := range []engine.PutOptions{{DryRun: true}, {WriteID: engine.WriteID{1}}, {DryRun: true, WriteID: engine.WriteID{1}}} {
 			if _, err := f.Put(t.Context(), g, tok, "first", nil, o); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if _, err := f.Put(t.Context(), g, tok, "second", nil, guard.PutOptions{}); !errors.Is(err, want) {
+		if _, err := f.Put(t.Context(), g, tok, "second", nil, engine.PutOptions{}); !errors.Is(err, want) {
 			t.Errorf("%q: %v, want %v", content, err, want)
 		}
 	}

@@ -8,20 +8,20 @@ import (
 	"strings"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // Outcomes of a mirror besides those of uploads and downloads. Deletions have the outcome
-// [guard.Removed].
+// [engine.Removed].
 const (
 	// Unchanged means that the destination already has the file, so nothing was sent.
-	Unchanged guard.Outcome = "unchanged"
+	Unchanged engine.Outcome = "unchanged"
 	// Kept means that a file or object is missing from the source, but was not deleted. [Result.Why]
-	// gives the reason: [guard.ErrPreconditionFailed] if it changed after it was listed, or else
-	// [guard.ErrUnfenced] or [guard.ErrScopeMismatch], with which the mirror then fails.
-	Kept guard.Outcome = "kept"
+	// gives the reason: [engine.ErrPreconditionFailed] if it changed after it was listed, or else
+	// [engine.ErrUnfenced] or [engine.ErrScopeMismatch], with which the mirror then fails.
+	Kept engine.Outcome = "kept"
 )
 
 // Errors that end a mirror before any deletion.
@@ -86,7 +86,7 @@ type SyncOptions struct {
 // validate refuses options and rules that no mirror can follow.
 func (o SyncOptions) validate(rules Rules) error {
 	if o.Checksum && o.SizeOnly {
-		return fmt.Errorf("%w: Checksum and SizeOnly are mutually exclusive", guard.ErrInvalid)
+		return fmt.Errorf("%w: Checksum and SizeOnly are mutually exclusive", engine.ErrInvalid)
 	}
 	return rules.checkLocal()
 }

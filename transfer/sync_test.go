@@ -14,8 +14,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/fspath"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/internal/testhelp/disk"
 )
@@ -38,7 +38,7 @@ func TestSyncUp(t *testing.T) {
 	if err := os.Remove(filepath.Join(dir, "sub/d")); err != nil {
 		t.Fatal(err)
 	}
-	dry := p.mirror(dir, SyncUpOptions{UploadOptions: UploadOptions{Put: guard.PutOptions{DryRun: true}}, SyncOptions: SyncOptions{Delete: true}})
+	dry := p.mirror(dir, SyncUpOptions{UploadOptions: UploadOptions{Put: engine.PutOptions{DryRun: true}}, SyncOptions: SyncOptions{Delete: true}})
 	dry.want(t, nil, "a replaced", "b replaced", "sub/c unchanged", "sub/older created", "sub/d deleted")
 	if got := p.live("m/"); got["a"] != "1" || got["sub/d"] != "4" || len(got) != 4 {
 		t.Errorf("after a dry run: %v", got)
@@ -67,7 +67,7 @@ func TestSyncUpOverTombstoneOfItsSize(t *testing.T) {
 	for _, lists := range []bool{false, true} {
 		p := newPlace(t)
 		if lists {
-			p.g = guard.New(p.Store, nil)
+			p.g = engine.New(p.Store, nil)
 		}
 		p.put("s", "m/a", "1")
 		res, err := p.g.Delete(t.Context(), issue(t, p.l, "s"), "m/a", nil)
@@ -86,7 +86,7 @@ func TestSyncUpDeletesOnlyItsOwn(t *testing.T) {
 	for _, lists := range []bool{false, true} {
 		p := newPlace(t)
 		if lists {
-			p.g = guard.New(p.Store, nil)
+			p.g = engine.New(p.Store, nil)
 		}
 		p.put("s", "m/gone", "1")
 		p.put("s", "m/rewritten", "1")
@@ -94,19 +94,19 @@ func TestSyncUpDeletesOnlyItsOwn(t *testing.T) {
 		p.put("s", "m", "1")
 		p.put("s", "m/folder/", "")
 		p.put("other", "m/others", "1")
-		if _, err := p.Put(t.Context(), "m/unfenced", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(nil)}); err != nil {
+		if _, err := p.Put(t.Context(), "m/unfenced", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil)}); err != nil {
 			t.Fatal(err)
 		}
 		dir := tree(t, map[string]string{"a": "1", "b": "1"})
 		tok := p.owner()
 		var up summary
-		for r, err := range SyncUp(t.Context(), p.g, tok, Dir(dir), "m", &SyncUpOptions{UploadOptions{Put: guard.PutOptions{Sequence: 2}}, SyncOptions{Delete: true}}) {
+		for r, err := range SyncUp(t.Context(), p.g, tok, Dir(dir), "m", &SyncUpOptions{UploadOptions{Put: engine.PutOptions{Sequence: 2}}, SyncOptions{Delete: true}}) {
 			if r.Key == "" {
 				up.err = err
 				continue
 			}
 			if r.Name == "b" { // the listing may have ended; no tombstone is written yet
-				if _, err := guard.New(p.Store, nil).Put(t.Context(), tok, "m/rewritten", guard.Bytes([]byte("1")), nil); err != nil {
+				if _, err := engine.New(p.Store, nil).Put(t.Context(), tok, "m/rewritten", engine.Bytes([]byte("1")), nil); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -120,7 +120,7 @@ func TestSyncUpDeletesOnlyItsOwn(t *testing.T) {
 		if slices.Contains(up.lines, "rewritten deleted <nil>") {
 			kept = "rewritten deleted <nil>"
 		}
-		up.want(t, guard.ErrScopeMismatch, "a created <nil>", "b created <nil>", "gone deleted <nil>", kept,
+		up.want(t, engine.ErrScopeMismatch, "a created <nil>", "b created <nil>", "gone deleted <nil>", kept,
 			"others kept scope mismatch", "unfenced kept object is not fenced")
 		live := p.live("")
 		for _, key := range []string{"mirror", "m", "m/others", "m/unfenced", "m/folder/"} {
@@ -139,7 +139,7 @@ func TestSyncUpKeepsWhatCameLater(t *testing.T) {
 	tok := p.owner()
 	p.afterList = func() {
 		for _, key := range []string{"m/rewritten", "m/new"} {
-			if _, err := guard.New(p.Store, nil).Put(t.Context(), tok, key, guard.Bytes([]byte("1")), nil); err != nil {
+			if _, err := engine.New(p.Store, nil).Put(t.Context(), tok, key, engine.Bytes([]byte("1")), nil); err != nil {
 				t.Error(err)
 			}
 		}
@@ -148,7 +148,7 @@ func TestSyncUpKeepsWhatCameLater(t *testing.T) {
 	o.Put.Sequence = 2
 	up := collect(SyncUp(t.Context(), p.g, tok, Dir(dir), "m", o))
 	up.want(t, nil, "a created", "rewritten kept")
-	if i := slices.IndexFunc(up.results, func(r Result) bool { return r.Name == "rewritten" }); i < 0 || up.results[i].Why != guard.ErrPreconditionFailed {
+	if i := slices.IndexFunc(up.results, func(r Result) bool { return r.Name == "rewritten" }); i < 0 || up.results[i].Why != engine.ErrPreconditionFailed {
 		t.Errorf("%+v", up.results)
 	}
 	if got := p.live("m/"); len(got) != 3 {
@@ -235,10 +235,10 @@ func TestSyncUpRefuses(t *testing.T) {
 		dir := tree(t, map[string]string{"a": "1"})
 		for _, o := range []SyncUpOptions{
 			{SyncOptions: SyncOptions{Checksum: true, SizeOnly: true}},
-			{UploadOptions: UploadOptions{Put: guard.PutOptions{WriteID: guard.WriteID{1}}}},
+			{UploadOptions: UploadOptions{Put: engine.PutOptions{WriteID: engine.WriteID{1}}}},
 			{UploadOptions: UploadOptions{Journal: &state.Journal{}}},
 		} {
-			p.mirror(dir, o).want(t, guard.ErrInvalid)
+			p.mirror(dir, o).want(t, engine.ErrInvalid)
 		}
 	})
 }
@@ -322,7 +322,7 @@ func TestSyncUpRequests(t *testing.T) {
 	l, _ := limited(t)
 	defer l.Close()
 	store := &plain{Store: l.Store("bucket")}
-	p := &place{t, l, store, guard.New(store, nil)}
+	p := &place{t, l, store, engine.New(store, nil)}
 	files := map[string]string{}
 	for i := range 300 {
 		files[fmt.Sprintf("d%d/%03d", i%3, i)] = strings.Repeat("x", i%80)

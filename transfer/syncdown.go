@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"iter"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
@@ -39,7 +39,7 @@ type SyncDownOptions struct {
 // system ignores case or Unicode normalization, a file is kept if any object's name resolves to it.
 //
 // SyncDown yields a result for each object and each deletion, with the same errors as Download. An
-// error with the zero Result ends the sequence. That error is a listing error, [guard.ErrNotFound] if
+// error with the zero Result ends the sequence. That error is a listing error, [engine.ErrNotFound] if
 // the rules include nothing under prefix, unless AllowEmptySource is set, or one of [ErrEmptySource],
 // [ErrTooManyDeletions] and [ErrNotDeleted]. With DryRun, the outcomes are those of a real run.
 //
@@ -50,7 +50,7 @@ type SyncDownOptions struct {
 // Memory holds the names of all entries of each directory that is being read, and with Delete eight
 // bytes for each file and a few hundred for each file to delete. On a case-insensitive file system, it
 // also holds the names of all objects.
-func SyncDown(ctx context.Context, g *guard.Guard, prefix, dir string, opts *SyncDownOptions) iter.Seq2[Result, error] {
+func SyncDown(ctx context.Context, g *engine.Guard, prefix, dir string, opts *SyncDownOptions) iter.Seq2[Result, error] {
 	var o SyncDownOptions
 	if opts != nil {
 		o = *opts
@@ -95,8 +95,8 @@ func (s *syncDown) check(ctx context.Context) error {
 		return err
 	}
 	nothing := "there is nothing"
-	for info, err := range s.g.Walk(ctx, s.names.prefix, &guard.WalkOptions{Listed: true}) {
-		if err != nil && guard.ReasonOf(err) != guard.ErrCorruptRecord {
+	for info, err := range s.g.Walk(ctx, s.names.prefix, &engine.WalkOptions{Listed: true}) {
+		if err != nil && engine.ReasonOf(err) != engine.ErrCorruptRecord {
 			return err
 		}
 		name, folder := s.names.below(info.Key)
@@ -110,9 +110,9 @@ func (s *syncDown) check(ctx context.Context) error {
 		if mayBeTombstone(info) {
 			info, err = s.g.Stat(ctx, info.Key)
 			switch {
-			case errors.Is(err, guard.ErrNotFound) || (err == nil && tombstone.Is(info.Record)):
+			case errors.Is(err, engine.ErrNotFound) || (err == nil && tombstone.Is(info.Record)):
 				continue
-			case err != nil && guard.ReasonOf(err) != guard.ErrCorruptRecord:
+			case err != nil && engine.ReasonOf(err) != engine.ErrCorruptRecord:
 				return err
 			}
 		}
@@ -121,7 +121,7 @@ func (s *syncDown) check(ctx context.Context) error {
 	if s.Delete {
 		return s.empty(nothing)
 	}
-	return fmt.Errorf("%w: %s under it", guard.ErrNotFound, nothing)
+	return fmt.Errorf("%w: %s under it", engine.ErrNotFound, nothing)
 }
 
 func (s *syncDown) empty(nothing string) error {
@@ -210,7 +210,7 @@ func (s *syncDown) one(ctx context.Context, nth int, p pair) paired {
 // isGone reports whether there is certainly no object, or only a tombstone.
 func (s *syncDown) isGone(ctx context.Context, key string) bool {
 	info, err := s.g.Stat(ctx, key)
-	return errors.Is(err, guard.ErrNotFound) || (err == nil && tombstone.Is(info.Record))
+	return errors.Is(err, engine.ErrNotFound) || (err == nil && tombstone.Is(info.Record))
 }
 
 // compare reports whether an object of the file's size has identical content, or, with SizeOnly,
@@ -230,7 +230,7 @@ func (s *syncDown) compare(ctx context.Context, p pair) (same bool, err error) {
 		return false, nil
 	}
 	fi = withInode(f, fi)
-	info, same, known, err := sameBytes(ctx, s.g, p.info, guard.ReaderAt(f, fi.Size()))
+	info, same, known, err := sameBytes(ctx, s.g, p.info, engine.ReaderAt(f, fi.Size()))
 	if err != nil {
 		return false, nil // the download reports it
 	}
@@ -241,7 +241,7 @@ func (s *syncDown) compare(ctx context.Context, p pair) (same bool, err error) {
 }
 
 // note remembers a file that was downloaded.
-func (s *syncDown) note(o object, info guard.Info) {
+func (s *syncDown) note(o object, info engine.Info) {
 	if s.Mirror == nil {
 		return
 	}

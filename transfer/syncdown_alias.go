@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/fspath"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
@@ -43,7 +43,7 @@ func (s *syncDown) aliasOf(name string) *alias {
 
 // noteExcluded protects the file of a key that is left out, which the rules may not exclude under its
 // own spelling.
-func (s *syncDown) noteExcluded(info guard.Info) {
+func (s *syncDown) noteExcluded(info engine.Info) {
 	if s.names.folded == nil || tombstone.Is(info.Record) {
 		return
 	}

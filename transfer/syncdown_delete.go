@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // An extra is a file of a mirror whose name no object has.
@@ -35,7 +35,7 @@ func (s *syncDown) deleteExtras(ctx context.Context, extras []extra, failed bool
 		default:
 			r.Bytes = e.Size
 			r.Outcome = Kept
-			r.Why = guard.ErrPreconditionFailed
+			r.Why = engine.ErrPreconditionFailed
 		}
 		if !yield(r, e.hidden) {
 			return errStopped
@@ -56,12 +56,12 @@ func (s *syncDown) deleteExtras(ctx context.Context, extras []extra, failed bool
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		r := Result{Name: e.Name, File: e.Path, Bytes: e.Size, Outcome: guard.Removed, Nth: s.nth + i}
+		r := Result{Name: e.Name, File: e.Path, Bytes: e.Size, Outcome: engine.Removed, Nth: s.nth + i}
 		err := s.remove(e.Entry)
 		switch {
-		case errors.Is(err, guard.ErrPreconditionFailed):
+		case errors.Is(err, engine.ErrPreconditionFailed):
 			r.Outcome = Kept
-			r.Why = guard.ErrPreconditionFailed
+			r.Why = engine.ErrPreconditionFailed
 			err = nil
 		case err != nil:
 			r.Outcome = ""
@@ -87,7 +87,7 @@ func (s *syncDown) remove(e Entry) error {
 	case err != nil:
 		return inDir("remove", s.dir, name, err)
 	case !os.SameFile(fi, e.info) || !fi.Mode().IsRegular() || fi.Size() != e.Size || !fi.ModTime().Equal(e.Time):
-		return fmt.Errorf("%w: %s changed after it was found", guard.ErrPreconditionFailed, e.Path)
+		return fmt.Errorf("%w: %s changed after it was found", engine.ErrPreconditionFailed, e.Path)
 	case s.o.DryRun:
 		return nil
 	}

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/lostscope"
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/hidden"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
@@ -56,7 +56,7 @@ func (s *syncDown) findHidden(ctx context.Context, extras []extra) error {
 // count only if its listing was empty.
 func (s *syncDown) keysAbove(e extra) (keys []string) {
 	key := s.names.prefix + e.Name
-	if !e.wasThere || guard.CheckKey(key) != nil {
+	if !e.wasThere || engine.CheckKey(key) != nil {
 		return nil
 	}
 	for i := range len(key) {
@@ -76,10 +76,10 @@ func (s *syncDown) checkSuspect(ctx context.Context, e *extra, hiders []*ancesto
 	switch i := slices.IndexFunc(hiders, func(a *ancestor) bool { return !a.lists() }); {
 	case i >= 0:
 		e.hidden = fmt.Errorf("%s stays, because its object may exist: the store lists nothing below the object, tombstone or delete marker %s (%w)",
-			e.Path, s.g.Store().URL(hiders[i].key), guard.ErrUnsupported)
-	case err == nil, guard.ReasonOf(err) == guard.ErrCorruptRecord:
+			e.Path, s.g.Store().URL(hiders[i].key), engine.ErrUnsupported)
+	case err == nil, engine.ReasonOf(err) == engine.ErrCorruptRecord:
 		e.hasObject = true
-	case !errors.Is(err, guard.ErrDenied): // otherwise the listing decides, because it hides nothing there
+	case !errors.Is(err, engine.ErrDenied): // otherwise the listing decides, because it hides nothing there
 		e.hidden = fmt.Errorf("%s stays, because its object may exist: %w", e.Path, err)
 	}
 }

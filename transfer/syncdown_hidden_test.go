@@ -12,21 +12,21 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A hidingStore lists nothing, and has a fixed response to a HEAD of the key "m".
 type hidingStore struct {
-	guard.Store
-	object guard.Object
+	engine.Store
+	object engine.Object
 	err    error
 }
 
-func (hidingStore) List(context.Context, guard.ListOptions) iter.Seq2[guard.Listed, error] {
-	return func(func(guard.Listed, error) bool) {}
+func (hidingStore) List(context.Context, engine.ListOptions) iter.Seq2[engine.Listed, error] {
+	return func(func(engine.Listed, error) bool) {}
 }
 
-func (s hidingStore) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
+func (s hidingStore) Head(ctx context.Context, key string, o engine.HeadOptions) (engine.Object, error) {
 	if key == "m" {
 		return s.object, s.err
 	}
@@ -37,15 +37,15 @@ func TestSyncDownOfHiddenPrefix(t *testing.T) {
 	o := SyncDownOptions{SyncOptions: SyncOptions{Delete: true, AllowEmptySource: true}}
 	for name, store := range map[string]hidingStore{
 		"an object":        {},
-		"a delete marker":  {object: guard.Object{DeleteMarker: true}, err: guard.ErrNotFound},
-		"a corrupt record": {object: guard.Object{Headers: guard.Headers{Metadata: map[string]string{"fence-token": "?"}}}},
-		"a failed HEAD":    {err: guard.ErrUnsupported},
+		"a delete marker":  {object: engine.Object{DeleteMarker: true}, err: engine.ErrNotFound},
+		"a corrupt record": {object: engine.Object{Headers: engine.Headers{Metadata: map[string]string{"fence-token": "?"}}}},
+		"a failed HEAD":    {err: engine.ErrUnsupported},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := newPlace(t)
 			p.put("s", "m/a", "1")
 			store.Store = p.plain
-			p.g = guard.New(store, nil)
+			p.g = engine.New(store, nil)
 
 			dst := tree(t, map[string]string{"a": "1"})
 			got := p.down(dst, o)
@@ -59,13 +59,13 @@ func TestSyncDownOfHiddenPrefix(t *testing.T) {
 
 // A markedStore has a delete marker at "m/d", and denies the HEAD of one key.
 type markedStore struct {
-	guard.Store
+	engine.Store
 	hides  bool // as MinIO does
 	denied string
 }
 
-func (s markedStore) List(ctx context.Context, o guard.ListOptions) iter.Seq2[guard.Listed, error] {
-	return func(yield func(guard.Listed, error) bool) {
+func (s markedStore) List(ctx context.Context, o engine.ListOptions) iter.Seq2[engine.Listed, error] {
+	return func(yield func(engine.Listed, error) bool) {
 		for l, err := range s.Store.List(ctx, o) {
 			hidden := s.hides && strings.HasPrefix(l.Key, "m/d/")
 			if !hidden && !yield(l, err) {
@@ -75,12 +75,12 @@ func (s markedStore) List(ctx context.Context, o guard.ListOptions) iter.Seq2[gu
 	}
 }
 
-func (s markedStore) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
+func (s markedStore) Head(ctx context.Context, key string, o engine.HeadOptions) (engine.Object, error) {
 	switch key {
 	case s.denied:
-		return guard.Object{}, guard.ErrDenied
+		return engine.Object{}, engine.ErrDenied
 	case "m/d":
-		return guard.Object{DeleteMarker: true}, guard.ErrNotFound
+		return engine.Object{DeleteMarker: true}, engine.ErrNotFound
 	}
 	return s.Store.Head(ctx, key, o)
 }
@@ -107,7 +107,7 @@ func TestSyncDownBelowDeleteMarker(t *testing.T) {
 			p.put("s", "m/d", "1")
 		}},
 		"a tombstone": {store: markedStore{hides: true}, setUp: func(p *place) {
-			if _, err := p.g.Delete(p.t.Context(), issue(p.t, p.l, "s"), key, &guard.DeleteOptions{Absent: true}); err != nil {
+			if _, err := p.g.Delete(p.t.Context(), issue(p.t, p.l, "s"), key, &engine.DeleteOptions{Absent: true}); err != nil {
 				p.t.Fatal(err)
 			}
 		}},
@@ -118,7 +118,7 @@ func TestSyncDownBelowDeleteMarker(t *testing.T) {
 			tt.setUp(p)
 			tt.store.Store = p.plain
 			dst := tree(t, map[string]string{"d/e/x": "1"})
-			got := collect(SyncDown(t.Context(), guard.New(tt.store, nil), "m", dst, &SyncDownOptions{
+			got := collect(SyncDown(t.Context(), engine.New(tt.store, nil), "m", dst, &SyncDownOptions{
 				DownloadOptions: DownloadOptions{Rules: rules(t, tt.rules)},
 				SyncOptions:     SyncOptions{Delete: true, AllowEmptySource: true},
 			}))
@@ -132,17 +132,17 @@ func TestSyncDownBelowDeleteMarker(t *testing.T) {
 
 // A slowHeadStore is empty, takes a second for a HEAD, and fails the test at the second HEAD of a key.
 type slowHeadStore struct {
-	guard.Store
+	engine.Store
 	t    *testing.T
 	seen sync.Map
 }
 
-func (s *slowHeadStore) Head(_ context.Context, key string, _ guard.HeadOptions) (guard.Object, error) {
+func (s *slowHeadStore) Head(_ context.Context, key string, _ engine.HeadOptions) (engine.Object, error) {
 	if _, again := s.seen.LoadOrStore(key, true); again || strings.HasSuffix(key, ".txt") {
 		s.t.Errorf("a needless HEAD of %s", key)
 	}
 	time.Sleep(time.Second)
-	return guard.Object{}, guard.ErrNotFound
+	return engine.Object{}, engine.ErrNotFound
 }
 
 func TestSyncDownChecksDirectoriesConcurrently(t *testing.T) {
@@ -152,7 +152,7 @@ func TestSyncDownChecksDirectoriesConcurrently(t *testing.T) {
 			files[fmt.Sprintf("top/%d/%d.txt", i%10, i)] = "1"
 		}
 		p := newPlace(t)
-		p.g = guard.New(&slowHeadStore{Store: p.plain, t: t}, nil)
+		p.g = engine.New(&slowHeadStore{Store: p.plain, t: t}, nil)
 		start := time.Now()
 		got := p.down(tree(t, files), SyncDownOptions{SyncOptions: SyncOptions{Delete: true, AllowEmptySource: true}})
 		if rounds := time.Since(start) / time.Second; rounds != 1 || got.count(" deleted") != len(files) {

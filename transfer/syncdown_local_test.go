@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/disk"
 )
 
@@ -48,7 +48,7 @@ func TestSyncDownDeletesBelowAnyName(t *testing.T) {
 func TestSyncDownBlamesPatterns(t *testing.T) {
 	p := newPlace(t)
 	for _, says := range []string{"there is nothing under", "the patterns include nothing under"} {
-		for deletes, want := range map[bool]error{false: guard.ErrNotFound, true: ErrEmptySource} {
+		for deletes, want := range map[bool]error{false: engine.ErrNotFound, true: ErrEmptySource} {
 			o := SyncDownOptions{SyncOptions: SyncOptions{Delete: deletes}}
 			o.Rules = rules(t, "+*.csv")
 			if err := p.down(t.TempDir(), o).err; !errors.Is(err, want) || !strings.Contains(err.Error(), says) {

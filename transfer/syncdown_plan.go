@@ -11,17 +11,17 @@ import (
 	"strings"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/fspath"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
 // A pair is an object, a file, or both with the same name.
 type pair struct {
 	object
-	info  guard.Info // as listed
-	local Entry      // its info is set if the file exists
-	alias *alias     // set if the file may exist under another spelling
+	info  engine.Info // as listed
+	local Entry       // its info is set if the file exists
+	alias *alias      // set if the file may exist under another spelling
 	do    action
 	// changed is set if the Mirror has an entry for the file and the object, and either has changed
 	// since.
@@ -53,8 +53,8 @@ func (m *downMerge) merge(ctx context.Context) error {
 	if err := m.nextFile(); err != nil {
 		return err
 	}
-	for info, err := range m.g.Walk(ctx, m.names.prefix, &guard.WalkOptions{Listed: true, Tombstones: true, Concurrency: listAhead}) {
-		corrupt := guard.ReasonOf(err) == guard.ErrCorruptRecord
+	for info, err := range m.g.Walk(ctx, m.names.prefix, &engine.WalkOptions{Listed: true, Tombstones: true, Concurrency: listAhead}) {
+		corrupt := engine.ReasonOf(err) == engine.ErrCorruptRecord
 		if err != nil && !corrupt {
 			return err
 		}
@@ -90,7 +90,7 @@ func (m *downMerge) nextFile() (err error) {
 
 // noteCovered remembers a directory that has the name of this object, if that is left out or may be a tombstone.
 // The role may be unable to read such a key later.
-func (m *downMerge) noteCovered(info guard.Info) {
+func (m *downMerge) noteCovered(info engine.Info) {
 	name, folder := m.names.below(info.Key)
 	if m.Delete && !folder && (m.leavesOut(info) || mayBeTombstone(info)) && m.isFolder(name) {
 		m.covered = append(m.covered, info.Key)
@@ -98,7 +98,7 @@ func (m *downMerge) noteCovered(info guard.Info) {
 }
 
 // leavesOut reports whether an object is not part of the mirror.
-func (s *syncDown) leavesOut(info guard.Info) bool {
+func (s *syncDown) leavesOut(info engine.Info) bool {
 	if tombstone.Is(info.Record) || !s.takes(info.Key) {
 		return true
 	}
@@ -107,7 +107,7 @@ func (s *syncDown) leavesOut(info guard.Info) bool {
 }
 
 // planObject emits an object with its file, and with what to do about them.
-func (m *downMerge) planObject(ctx context.Context, info guard.Info, corrupt bool) (err error) {
+func (m *downMerge) planObject(ctx context.Context, info engine.Info, corrupt bool) (err error) {
 	if m.dir == nil && !m.o.DryRun {
 		if err := m.open(); err != nil {
 			return err
@@ -190,17 +190,17 @@ func (s *syncDown) isFolder(name string) bool {
 }
 
 // name maps an object to its local file name. If a tombstone has taken the name, the object gets it.
-func (s *syncDown) name(ctx context.Context, info guard.Info) (object, error) {
+func (s *syncDown) name(ctx context.Context, info engine.Info) (object, error) {
 	for {
 		o := s.names.object(info.Key)
 		if o.first == "" || info.Metadata != nil {
 			return o, nil
 		}
 		first, err := s.g.Stat(ctx, o.first)
-		switch gone := errors.Is(err, guard.ErrNotFound) || (err == nil && tombstone.Is(first.Record)); {
+		switch gone := errors.Is(err, engine.ErrNotFound) || (err == nil && tombstone.Is(first.Record)); {
 		case gone:
 			s.names.free(o.first)
-		case err != nil && guard.ReasonOf(err) != guard.ErrCorruptRecord:
+		case err != nil && engine.ReasonOf(err) != engine.ErrCorruptRecord:
 			return o, err
 		default:
 			return o, nil

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/fspath"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/internal/testhelp/disk"
 )
@@ -79,7 +79,7 @@ func TestSyncDownRefuses(t *testing.T) {
 		}
 	}
 	p.down(dst, del(SyncOptions{})).want(t, ErrEmptySource)
-	p.down(dst, SyncDownOptions{}).want(t, guard.ErrNotFound)
+	p.down(dst, SyncDownOptions{}).want(t, engine.ErrNotFound)
 	p.put("s", "m/a", "1")
 	if _, err := p.g.Delete(t.Context(), issue(t, p.l, "s"), "m/a", nil); err != nil {
 		t.Fatal(err)

@@ -9,9 +9,9 @@ import (
 	"iter"
 	"sync/atomic"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
@@ -37,14 +37,14 @@ type SyncUpOptions struct {
 // If Put sets CacheControl or a header whose name begins with Content, a file is also uploaded if its
 // object has another value there. No other option of Put is compared.
 //
-// In a shared scope, tok must hold the scope's claim ([guard.Guard.Claim]), because an unchanged object
-// keeps its old number. Otherwise SyncUp writes nothing, and yields [ErrNotClaimed] or [guard.ErrStale].
+// In a shared scope, tok must hold the scope's claim ([engine.Guard.Claim]), because an unchanged object
+// keeps its old number. Otherwise SyncUp writes nothing, and yields [ErrNotClaimed] or [engine.ErrStale].
 //
 // Only objects of tok's scope are deleted. Objects that have no fence record or belong to another scope
-// are [Kept]. Unless there was another error, the sequence then ends with [guard.ErrUnfenced] or
-// [guard.ErrScopeMismatch]. An object that was written after it was listed is Kept without an error, like
+// are [Kept]. Unless there was another error, the sequence then ends with [engine.ErrUnfenced] or
+// [engine.ErrScopeMismatch]. An object that was written after it was listed is Kept without an error, like
 // any write after the mirror. Folder markers are never deleted. With Delete, if SyncUp sees that a newer
-// owner of the scope has written under prefix, it yields [guard.ErrStale] and starts no more deletions.
+// owner of the scope has written under prefix, it yields [engine.ErrStale] and starts no more deletions.
 //
 // Anything that exists in the source but is not uploaded counts as present, so its object is not
 // deleted. This covers unreadable files, files that vanish during the run, links that are not followed
@@ -57,7 +57,7 @@ type SyncUpOptions struct {
 //
 // SyncUp yields a result for each file and each deletion, with the same errors as Upload. An error with
 // the zero Result ends the sequence. That error comes from the listing, or from
-// [guard.Guard.CheckListed] if a file has become a directory, or is one of [ErrEmptySource],
+// [engine.Guard.CheckListed] if a file has become a directory, or is one of [ErrEmptySource],
 // [ErrTooManyDeletions] and [ErrNotDeleted], or [ErrChanged] if the directory src was replaced
 // meanwhile. With DryRun, the outcomes are those of a real run.
 //
@@ -67,7 +67,7 @@ type SyncUpOptions struct {
 // a file. New prefixes are listed once more at the end. Memory holds the names of all entries of each
 // directory that is being read, and about fifty bytes for each object to delete and each file under a
 // new prefix.
-func SyncUp(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, prefix string, opts *SyncUpOptions) iter.Seq2[Result, error] {
+func SyncUp(ctx context.Context, g *engine.Guard, tok engine.Token, src Source, prefix string, opts *SyncUpOptions) iter.Seq2[Result, error] {
 	var o SyncUpOptions
 	if opts != nil {
 		o = *opts
@@ -77,7 +77,7 @@ func SyncUp(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, pr
 		s.afterWrite = s.written
 		err := o.Check(ctx, tok.Scope(), src, prefix)
 		if err == nil && tok.IsZero() { // even if nothing has changed
-			err = guard.ErrMissingToken
+			err = engine.ErrMissingToken
 		}
 		if err == nil {
 			err = s.checkRules(ctx, o.Delete)
@@ -122,12 +122,12 @@ type syncUp struct {
 	newer atomic.Pointer[listedObject]
 }
 
-// Check returns the errors that [SyncUp] can detect without a request: [guard.ErrInvalid] and
+// Check returns the errors that [SyncUp] can detect without a request: [engine.ErrInvalid] and
 // [ErrEmptySource]. For the latter, it walks the source until it finds a file. Call Check before taking
 // a token to avoid wasting one.
 func (o *SyncUpOptions) Check(ctx context.Context, scope string, src Source, prefix string) error {
 	if o.Journal != nil {
-		return fmt.Errorf("%w: a mirror has no journal", guard.ErrInvalid)
+		return fmt.Errorf("%w: a mirror has no journal", engine.ErrInvalid)
 	}
 	if err := cmp.Or(o.validate(o.Rules), o.UploadOptions.Check(scope, prefix)); err != nil {
 		return err
@@ -239,7 +239,7 @@ func (s *syncUp) one(ctx context.Context, nth int, t task) planned {
 
 // written records which file an object was uploaded from, and returns [ErrOutdated] if that file has
 // since been modified without changing size.
-func (s *syncUp) written(f *File, res guard.Result, err error) error {
+func (s *syncUp) written(f *File, res engine.Result, err error) error {
 	s.remember(res.Key, f.size, f.fingerprint, res.ETag)
 	if now, serr := fs.Stat(s.src.fsys, f.name); serr == nil && f.at != nil && now.Size() == f.size && !now.ModTime().Equal(f.time) {
 		return fmt.Errorf("%s %w: %s %w", f.path, ErrChanged, res.URL, ErrOutdated)
@@ -267,11 +267,11 @@ func (s *syncUp) matches(ctx context.Context, t task) (same bool, err error) {
 
 // compare reports whether an object of the file's size has identical content, or, with SizeOnly,
 // whether it is not a tombstone. info is the latest that it has learned about the object.
-func (s *syncUp) compare(ctx context.Context, t task) (info guard.Info, same bool, err error) {
+func (s *syncUp) compare(ctx context.Context, t task) (info engine.Info, same bool, err error) {
 	if s.SizeOnly {
 		info, err := s.g.Stat(ctx, t.object.Key)
 		s.saw(info)
-		if errors.Is(err, guard.ErrNotFound) || guard.ReasonOf(err) == guard.ErrCorruptRecord {
+		if errors.Is(err, engine.ErrNotFound) || engine.ReasonOf(err) == engine.ErrCorruptRecord {
 			return info, false, nil // the write reports it
 		}
 		return info, err == nil && !tombstone.Is(info.Record) && info.Size == t.Size, err
@@ -287,7 +287,7 @@ func (s *syncUp) compare(ctx context.Context, t task) (info guard.Info, same boo
 	if f.at == nil || f.size != t.object.Size {
 		return info, false, nil
 	}
-	body := guard.ReaderAt(watched{f}, f.size)
+	body := engine.ReaderAt(watched{f}, f.size)
 	info, same, known, err := sameBytes(ctx, s.g, t.object, body)
 	s.saw(info)
 	if err == nil && !known && !s.mayReplace(info) { // sending it would be refused, even if it is unchanged
@@ -296,7 +296,7 @@ func (s *syncUp) compare(ctx context.Context, t task) (info guard.Info, same boo
 	switch {
 	case f.failed.Load():
 		return info, false, f.unreadable(err)
-	case errors.Is(err, guard.ErrNotFound) || guard.ReasonOf(err) == guard.ErrCorruptRecord:
+	case errors.Is(err, engine.ErrNotFound) || engine.ReasonOf(err) == engine.ErrCorruptRecord:
 		return info, false, nil
 	case err != nil:
 		return info, false, err
@@ -309,12 +309,12 @@ func (s *syncUp) compare(ctx context.Context, t task) (info guard.Info, same boo
 
 // owns reports whether the object is in the token's exclusive scope, where an unfenced object counts as
 // older than every token.
-func (s *syncUp) owns(info guard.Info) bool {
+func (s *syncUp) owns(info engine.Info) bool {
 	return s.exclusive != nil && s.exclusive.Covers(info.URL)
 }
 
 // mayReplace reports whether the object is older than the token.
-func (s *syncUp) mayReplace(info guard.Info) bool {
+func (s *syncUp) mayReplace(info engine.Info) bool {
 	r := info.Record
 	if r == nil {
 		return s.owns(info)

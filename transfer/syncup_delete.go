@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
@@ -25,11 +25,11 @@ func (s *syncUp) sparePresent() {
 // deleteGone deletes the objects without a file, unless something forbids all deletions. It reports
 // whether the sequence continues.
 func (s *syncUp) deleteGone(ctx context.Context, failed bool, yield func(Result, error) bool) bool {
-	o := guard.DeleteOptions{Sequence: s.o.Put.Sequence, DryRun: s.o.Put.DryRun}
+	o := engine.DeleteOptions{Sequence: s.o.Put.Sequence, DryRun: s.o.Put.DryRun}
 	if newer := s.newer.Load(); newer != nil && !failed {
 		failed = true
 		// A dry-run delete produces the refusal that explains why.
-		if d := s.remove(ctx, s.nth, *newer, guard.DeleteOptions{Sequence: o.Sequence, DryRun: true}); d.err != nil && !yield(d.Result, d.err) {
+		if d := s.remove(ctx, s.nth, *newer, engine.DeleteOptions{Sequence: o.Sequence, DryRun: true}); d.err != nil && !yield(d.Result, d.err) {
 			return false
 		}
 	}
@@ -66,7 +66,7 @@ type keptObjects struct {
 }
 
 func (k *keptObjects) add(r Result) {
-	if guard.ReasonOf(r.Why) == "" {
+	if engine.ReasonOf(r.Why) == "" {
 		return
 	}
 	if k.n == 0 || r.Key < k.first.Key {
@@ -85,7 +85,7 @@ func (k *keptObjects) err() error {
 
 // saw notes an object or a tombstone that a newer owner of the scope wrote. That owner may rely on objects
 // that it has not written, and their own records would not protect them from this mirror.
-func (s *syncUp) saw(info guard.Info) {
+func (s *syncUp) saw(info engine.Info) {
 	if r := info.Record; r != nil && r.Issuer == s.tok.Issuer() && r.Scope == s.tok.Scope() && r.Number > s.tok.Number() {
 		s.newer.CompareAndSwap(nil, &listedObject{key: info.Key})
 	}
@@ -99,9 +99,9 @@ func (s *syncUp) planDeletion(ctx context.Context, nth int, t task) planned {
 		info, p.err = s.g.Stat(ctx, info.Key)
 		s.saw(info)
 	}
-	corrupt := guard.ReasonOf(p.err) == guard.ErrCorruptRecord
+	corrupt := engine.ReasonOf(p.err) == engine.ErrCorruptRecord
 	switch {
-	case errors.Is(p.err, guard.ErrNotFound):
+	case errors.Is(p.err, engine.ErrNotFound):
 		p.err = nil
 		p.nothing = true
 	case corrupt:
@@ -112,13 +112,13 @@ func (s *syncUp) planDeletion(ctx context.Context, nth int, t task) planned {
 		p.nothing = true
 	case s.exclusive != nil && !s.owns(info):
 		p.Outcome = Kept
-		p.Why = guard.ErrScopeMismatch
+		p.Why = engine.ErrScopeMismatch
 	case info.Record == nil && s.exclusive == nil:
 		p.Outcome = Kept
-		p.Why = guard.ErrUnfenced
+		p.Why = engine.ErrUnfenced
 	case info.Record != nil && info.Record.Scope != s.tok.Scope() && !s.mayDelete(ctx, info.Key):
 		p.Outcome = Kept
-		p.Why = guard.ErrScopeMismatch
+		p.Why = engine.ErrScopeMismatch
 		p.Info = info
 	default:
 		p.candidate = &listedObject{t.object.Key, t.object.ETag}
@@ -132,12 +132,12 @@ func (s *syncUp) mayDelete(ctx context.Context, key string) bool {
 	if s.exclusive == nil {
 		return false
 	}
-	_, err := s.g.Delete(ctx, s.tok, key, &guard.DeleteOptions{Sequence: s.o.Put.Sequence, DryRun: true})
-	return guard.ReasonOf(err) != guard.ErrScopeMismatch
+	_, err := s.g.Delete(ctx, s.tok, key, &engine.DeleteOptions{Sequence: s.o.Put.Sequence, DryRun: true})
+	return engine.ReasonOf(err) != engine.ErrScopeMismatch
 }
 
 // remove deletes an object.
-func (s *syncUp) remove(ctx context.Context, nth int, l listedObject, o guard.DeleteOptions) done {
+func (s *syncUp) remove(ctx context.Context, nth int, l listedObject, o engine.DeleteOptions) done {
 	d := done{Result: Result{Name: strings.TrimPrefix(l.key, s.prefix), Key: l.key, Nth: nth}}
 	o.SSE = s.o.Put.SSE
 	o.SSEKMSKeyID = s.o.Put.SSEKMSKeyID
@@ -148,23 +148,23 @@ func (s *syncUp) remove(ctx context.Context, nth int, l listedObject, o guard.De
 	d.URL = res.URL
 	d.Outcome = res.Outcome
 	d.err = err
-	_, refused := guard.Explain(err)
+	_, refused := engine.Explain(err)
 	switch {
-	case errors.Is(err, guard.ErrPreconditionFailed) && guard.ReasonOf(err) == "":
+	case errors.Is(err, engine.ErrPreconditionFailed) && engine.ReasonOf(err) == "":
 		d.Outcome = Kept
-		d.Why = guard.ErrPreconditionFailed
+		d.Why = engine.ErrPreconditionFailed
 		d.err = nil
-	case errors.Is(err, guard.ErrNotFound) && !refused:
+	case errors.Is(err, engine.ErrNotFound) && !refused:
 		d.Outcome = NotFound
 		d.err = nil
-	case guard.ReasonOf(err) == guard.ErrUnfenced, guard.ReasonOf(err) == guard.ErrScopeMismatch:
+	case engine.ReasonOf(err) == engine.ErrUnfenced, engine.ReasonOf(err) == engine.ErrScopeMismatch:
 		d.Outcome = Kept
-		d.Why = guard.ReasonOf(err)
-		if r, ok := errors.AsType[*guard.Refusal](err); ok {
+		d.Why = engine.ReasonOf(err)
+		if r, ok := errors.AsType[*engine.Refusal](err); ok {
 			d.Info.Record = r.Held
 		}
 		d.err = nil
-	case guard.ReasonOf(err) == guard.ErrStale:
+	case engine.ReasonOf(err) == engine.ErrStale:
 		s.over.Store(true)
 	}
 	s.ended(d.err)

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // MinIO lists nothing below a key that has an object, a tombstone or a delete marker, so no later
@@ -73,7 +73,7 @@ func (n *newFolders) has(prefix, key, before, after string) bool {
 // wrote notes the result of a file under a new prefix.
 func (n *newFolders) wrote(d done) {
 	l := listedObject{key: d.Key}
-	if d.Outcome == guard.Created {
+	if d.Outcome == engine.Created {
 		l.etag = d.Write.ETag
 	}
 	if d.Write.Outcome != "" || d.held {
@@ -96,7 +96,7 @@ func (s *syncUp) checkListed(ctx context.Context, yield func(Result, error) bool
 		return false
 	}
 	var hidden error
-	undo := guard.DeleteOptions{Sequence: max(s.o.Put.Sequence, 1) + 1} // the second write of its key
+	undo := engine.DeleteOptions{Sequence: max(s.o.Put.Sequence, 1) + 1} // the second write of its key
 	for l := range s.made.written.all {
 		if shown(l.key) {
 			continue
@@ -123,8 +123,8 @@ func (s *syncUp) checkListed(ctx context.Context, yield func(Result, error) bool
 func (s *syncUp) keysUnder(ctx context.Context, folder string) (has func(key string) bool, err error) {
 	seed := maphash.MakeSeed()
 	var all []uint64
-	for info, err := range s.g.Walk(ctx, folder, &guard.WalkOptions{Listed: true, Tombstones: true, NoMetadata: true}) {
-		if err != nil && guard.ReasonOf(err) != guard.ErrCorruptRecord {
+	for info, err := range s.g.Walk(ctx, folder, &engine.WalkOptions{Listed: true, Tombstones: true, NoMetadata: true}) {
+		if err != nil && engine.ReasonOf(err) != engine.ErrCorruptRecord {
 			return nil, err
 		}
 		all = append(all, maphash.String(seed, info.Key))
@@ -139,7 +139,7 @@ func (s *syncUp) keysUnder(ctx context.Context, folder string) (has func(key str
 // whyUnlisted returns an error that names the prefix that hides key, or nil if key has been deleted.
 func (s *syncUp) whyUnlisted(ctx context.Context, key string) error {
 	switch _, err := s.g.Stat(ctx, key); {
-	case errors.Is(err, guard.ErrNotFound):
+	case errors.Is(err, engine.ErrNotFound):
 		return nil
 	case err != nil:
 		return err

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/state"
 )
 
@@ -15,16 +15,16 @@ func TestSyncUpNeedsTheClaim(t *testing.T) {
 	p.put("s", "m/a", "1")
 	dir := tree(t, map[string]string{"a": "1", "b": "1"})
 	older, newer := issue(t, p.l, "s"), issue(t, p.l, "s")
-	sync := func(tok guard.Token, o *SyncUpOptions) summary {
+	sync := func(tok engine.Token, o *SyncUpOptions) summary {
 		return collect(SyncUp(t.Context(), p.g, tok, Dir(dir), "m", o))
 	}
 	sync(newer, nil).want(t, ErrNotClaimed)
-	sync(newer, &SyncUpOptions{UploadOptions: UploadOptions{Put: guard.PutOptions{DryRun: true}}}).want(t, ErrNotClaimed)
+	sync(newer, &SyncUpOptions{UploadOptions: UploadOptions{Put: engine.PutOptions{DryRun: true}}}).want(t, ErrNotClaimed)
 	claim(t, p.g, older)
 	sync(newer, nil).want(t, ErrNotClaimed)
 	sync(claim(t, p.g, newer), nil).want(t, nil, "a unchanged", "b created")
-	sync(older, nil).want(t, guard.ErrStale)
-	if _, err := p.g.Put(t.Context(), older, "m/a", guard.Bytes([]byte("old")), nil); !errors.Is(err, guard.ErrStale) {
+	sync(older, nil).want(t, engine.ErrStale)
+	if _, err := p.g.Put(t.Context(), older, "m/a", engine.Bytes([]byte("old")), nil); !errors.Is(err, engine.ErrStale) {
 		t.Errorf("the older token's write ended with %v", err)
 	}
 }
@@ -35,7 +35,7 @@ func TestSyncUpLosesTheClaim(t *testing.T) {
 	p := newPlace(t)
 	p.put("s", "m/a", "1")
 	p.afterList = func() { p.owner() }
-	p.mirror(tree(t, map[string]string{"a": "1"}), SyncUpOptions{}).want(t, guard.ErrStale, "a unchanged")
+	p.mirror(tree(t, map[string]string{"a": "1"}), SyncUpOptions{}).want(t, engine.ErrStale, "a unchanged")
 
 	p.afterList = func() { claim(t, p.g, issue(t, p.l, "s")) }
 	up := p.mirror(tree(t, map[string]string{"b": "1", "c": "1", "d": "1"}), SyncUpOptions{UploadOptions: UploadOptions{Concurrency: 1}})
@@ -55,13 +55,13 @@ func TestSyncUpComparesGivenHeaders(t *testing.T) {
 			t.Parallel()
 			p, with := newPlace(t), remembering(t)
 			dir := tree(t, map[string]string{"a.css": "1"})
-			mirror := func(h guard.Headers) summary {
+			mirror := func(h engine.Headers) summary {
 				return with(func(o SyncOptions) summary {
-					return p.mirror(dir, SyncUpOptions{UploadOptions{Put: guard.PutOptions{Headers: h}}, options(o.Mirror)})
+					return p.mirror(dir, SyncUpOptions{UploadOptions{Put: engine.PutOptions{Headers: h}}, options(o.Mirror)})
 				})
 			}
-			mirror(guard.Headers{}).want(t, nil, "a.css created")
-			for _, h := range []guard.Headers{
+			mirror(engine.Headers{}).want(t, nil, "a.css created")
+			for _, h := range []engine.Headers{
 				{CacheControl: "max-age=60"},
 				{CacheControl: "no-cache"},
 				{CacheControl: "no-cache", ContentLanguage: "de"},
@@ -75,7 +75,7 @@ func TestSyncUpComparesGivenHeaders(t *testing.T) {
 				if n := p.heads.Load(); n != 3 {
 					t.Errorf("%d HEADs, want one for the object and two for the fence", n)
 				}
-				mirror(guard.Headers{Metadata: map[string]string{"build": "7"}}).want(t, nil, "a.css unchanged")
+				mirror(engine.Headers{Metadata: map[string]string{"build": "7"}}).want(t, nil, "a.css unchanged")
 			}
 		})
 	}
@@ -88,12 +88,12 @@ func TestSyncUpFailsIfItKeepsObjects(t *testing.T) {
 	p.put("other", "m/theirs", "1")
 	dir := tree(t, map[string]string{"a": "1"})
 	o := deleteUp()
-	p.mirror(dir, *o).want(t, guard.ErrScopeMismatch, "a created", "gone deleted", "theirs kept")
-	if _, err := p.Put(t.Context(), "m/unfenced", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(nil)}); err != nil {
+	p.mirror(dir, *o).want(t, engine.ErrScopeMismatch, "a created", "gone deleted", "theirs kept")
+	if _, err := p.Put(t.Context(), "m/unfenced", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil)}); err != nil {
 		t.Fatal(err)
 	}
 	o.Rules = rules(t, "-theirs")
-	p.mirror(dir, *o).want(t, guard.ErrUnfenced, "a unchanged", "unfenced kept")
+	p.mirror(dir, *o).want(t, engine.ErrUnfenced, "a unchanged", "unfenced kept")
 	o.Rules = rules(t, "-theirs -unfenced")
 	p.mirror(dir, *o).want(t, nil, "a unchanged")
 }

@@ -5,7 +5,7 @@ import (
 	"iter"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
@@ -13,7 +13,7 @@ import (
 type task struct {
 	Entry
 	// object is the object of the name; its key is empty if there is none.
-	object      guard.Info
+	object      engine.Info
 	do          action
 	inNewFolder bool
 }
@@ -49,7 +49,7 @@ func (s *syncUp) tasks(ctx context.Context) iter.Seq2[task, error] {
 	return emitted(func(emit func(task) error) error {
 		// Metadata reveals a newer owner before anything is deleted. In an exclusive scope, the fence does.
 		bare := s.exclusive != nil || (!s.Delete && !s.SizeOnly)
-		walk := &guard.WalkOptions{Listed: true, Tombstones: true, NoMetadata: bare, Concurrency: listAhead}
+		walk := &engine.WalkOptions{Listed: true, Tombstones: true, NoMetadata: bare, Concurrency: listAhead}
 		objects, stop := iter.Pull2(s.g.Walk(ctx, s.prefix, walk))
 		defer stop()
 		m := upMerge{syncUp: s, emit: emit, pull: objects}
@@ -61,8 +61,8 @@ func (s *syncUp) tasks(ctx context.Context) iter.Seq2[task, error] {
 type upMerge struct {
 	*syncUp
 	emit      func(task) error
-	pull      func() (guard.Info, error, bool)
-	object    guard.Info // the first one that has no task yet
+	pull      func() (engine.Info, error, bool)
+	object    engine.Info // the first one that has no task yet
 	hasObject bool
 	before    string // the key before object's
 }
@@ -97,7 +97,7 @@ func (m *upMerge) nextObject() (err error) {
 		if !m.hasObject {
 			return nil
 		}
-		if err != nil && guard.ReasonOf(err) != guard.ErrCorruptRecord {
+		if err != nil && engine.ReasonOf(err) != engine.ErrCorruptRecord {
 			return err
 		}
 		if name := m.objectName(); name != "" && !strings.HasSuffix(name, "/") && m.o.Rules.Take(name) {
@@ -173,4 +173,4 @@ func (s *syncUp) decide(t task) action {
 }
 
 // mayBeTombstone reports whether it takes a request to tell a listed object from a tombstone.
-func mayBeTombstone(o guard.Info) bool { return o.Metadata == nil && guard.MayBeTombstone(o.Size) }
+func mayBeTombstone(o engine.Info) bool { return o.Metadata == nil && engine.MayBeTombstone(o.Size) }

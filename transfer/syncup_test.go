@@ -14,7 +14,7 @@ import (
 	"testing/fstest"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/internal/testhelp/disk"
 	"github.com/s3fence/s3fence/issuer"
@@ -33,7 +33,7 @@ func TestOvertakenSyncUpDeletesNothing(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			p := newPlace(t)
 			if tt.lists {
-				p.g = guard.New(p.Store, nil)
+				p.g = engine.New(p.Store, nil)
 			}
 			dir := tree(t, map[string]string{"a": "1"})
 			p.put("s", "m/wanted", "1")
@@ -64,7 +64,7 @@ func TestSyncUpStopsDeletingWhenOvertaken(t *testing.T) {
 			p.put("s", "m/f", "2")
 		}
 	}
-	if !errors.Is(last, guard.ErrStale) || p.live("m/")["k"] != "1" {
+	if !errors.Is(last, engine.ErrStale) || p.live("m/")["k"] != "1" {
 		t.Errorf("%v; left: %v", last, p.live("m/"))
 	}
 }
@@ -160,11 +160,11 @@ func TestOvertakenSyncUpFails(t *testing.T) {
 	p := newPlace(t)
 	old := p.owner()
 	p.put("s", "m/a", "2")
-	up := collect(SyncUp(t.Context(), guard.New(p.Store, nil), old, Dir(tree(t, map[string]string{"a": "1"})), "m", deleteUp()))
+	up := collect(SyncUp(t.Context(), engine.New(p.Store, nil), old, Dir(tree(t, map[string]string{"a": "1"})), "m", deleteUp()))
 	if up.count("stale token") != 1 {
 		t.Errorf("%q, %v", up.lines, up.err)
 	}
-	collect(SyncUp(t.Context(), p.g, guard.Token{}, Dir(tree(t, map[string]string{"a": "1"})), "m", nil)).want(t, guard.ErrMissingToken)
+	collect(SyncUp(t.Context(), p.g, engine.Token{}, Dir(tree(t, map[string]string{"a": "1"})), "m", nil)).want(t, engine.ErrMissingToken)
 }
 
 // A mix of old and new bytes would be newer than its file, and so stay for ever.
@@ -184,11 +184,11 @@ func TestSyncUpWritesNoMix(t *testing.T) {
 
 // afterPut is a store that calls a function after each PUT.
 type afterPut struct {
-	guard.Store
+	engine.Store
 	do func()
 }
 
-func (s afterPut) Put(ctx context.Context, key string, r guard.PutRequest) (guard.PutResult, error) {
+func (s afterPut) Put(ctx context.Context, key string, r engine.PutRequest) (engine.PutResult, error) {
 	defer s.do()
 	return s.Store.Put(ctx, key, r)
 }
@@ -201,7 +201,7 @@ func TestSyncUpOutdated(t *testing.T) {
 	p, with := newPlace(t), remembering(t)
 	dir, next := tree(t, map[string]string{"a": "1"}), filepath.Join(tree(t, map[string]string{"a": "2"}), "a")
 	age(t, next, time.Minute)
-	p.g = guard.New(afterPut{p.plain, func() { _ = os.Rename(next, filepath.Join(dir, "a")) }}, nil) // only the first finds it
+	p.g = engine.New(afterPut{p.plain, func() { _ = os.Rename(next, filepath.Join(dir, "a")) }}, nil) // only the first finds it
 	mirror := func(o SyncOptions) summary { return p.mirror(dir, SyncUpOptions{SyncOptions: o}) }
 	if up := with(mirror); up.count(ErrOutdated.Error()) != 1 {
 		t.Errorf("%q, %v", up.lines, up.err)
@@ -233,7 +233,7 @@ func TestStreamsAreRemembered(t *testing.T) {
 			return collect(SyncUp(t.Context(), p.g, p.owner(), step.src, "m", &SyncUpOptions{SyncOptions: o}))
 		}).want(t, nil, step.sync)
 		_, j, _, err := Begin(t.Context(), BeginOptions{File: file, Run: state.Run{Op: "up", Source: "zip", Target: "r"}, Token: resumed,
-			Take: func(context.Context) (guard.Token, error) { return resumed, nil }})
+			Take: func(context.Context) (engine.Token, error) { return resumed, nil }})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -242,19 +242,19 @@ func TestStreamsAreRemembered(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, _, _, err := Begin(t.Context(), BeginOptions{File: file, Scope: "r"}); !errors.Is(err, guard.ErrInvalid) {
+	if _, _, _, err := Begin(t.Context(), BeginOptions{File: file, Scope: "r"}); !errors.Is(err, engine.ErrInvalid) {
 		t.Errorf("without a counter: %v", err)
 	}
 }
 
 // listings is a store that tells of each listing.
 type listings struct {
-	guard.Store
-	guard.LimitedDeleter
-	begins func(guard.ListOptions)
+	engine.Store
+	engine.LimitedDeleter
+	begins func(engine.ListOptions)
 }
 
-func (s listings) List(ctx context.Context, o guard.ListOptions) iter.Seq2[guard.Listed, error] {
+func (s listings) List(ctx context.Context, o engine.ListOptions) iter.Seq2[engine.Listed, error] {
 	s.begins(o)
 	return s.Store.List(ctx, o)
 }
@@ -262,7 +262,7 @@ func (s listings) List(ctx context.Context, o guard.ListOptions) iter.Seq2[guard
 // An exclusive owner lists without metadata. The fence tells it of a newer owner, though no file has changed.
 func TestUnchangedExclusiveMirror(t *testing.T) {
 	l, dir := local(t), tree(t, map[string]string{"a": "1"})
-	g := guard.New(l.Store("bucket"), nil)
+	g := engine.New(l.Store("bucket"), nil)
 	if _, err := issuer.InitExclusive(t.Context(), g, l, "s", issuer.ExclusiveOptions{Owns: []string{"s3://bucket/m/"}}); err != nil {
 		t.Fatal(err)
 	}
@@ -270,7 +270,7 @@ func TestUnchangedExclusiveMirror(t *testing.T) {
 	up.want(t, g.Release(t.Context()), "a created")
 
 	store := l.Store("bucket")
-	watched := guard.New(listings{store, store.(guard.LimitedDeleter), func(o guard.ListOptions) {
+	watched := engine.New(listings{store, store.(engine.LimitedDeleter), func(o engine.ListOptions) {
 		if o.Metadata {
 			t.Error("the listing asks for metadata")
 		}
@@ -283,7 +283,7 @@ func TestUnchangedExclusiveMirror(t *testing.T) {
 			}
 		}
 	}
-	if !errors.Is(last, guard.ErrStale) {
+	if !errors.Is(last, engine.ErrStale) {
 		t.Errorf("the deposed mirror ended with %v", last)
 	}
 }

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // DefaultConcurrency is the initial number of concurrent transfers if the options do not set one. For
@@ -20,17 +20,17 @@ const DefaultConcurrency = pool.Start
 // meanwhile.
 const listAhead = 1000
 
-// Outcomes besides those of writes, which are in package guard.
+// Outcomes besides those of writes, which are in package engine.
 const (
 	// Fetched means that the object was downloaded to the local file.
-	Fetched guard.Outcome = "fetched"
+	Fetched engine.Outcome = "fetched"
 	// NotFound means that the object was deleted after it was listed.
-	NotFound guard.Outcome = "not-found"
+	NotFound engine.Outcome = "not-found"
 	// Vanished means that the file or directory was removed before it could be read.
-	Vanished guard.Outcome = "vanished"
+	Vanished engine.Outcome = "vanished"
 )
 
-// Errors of a [Result], besides those of package guard.
+// Errors of a [Result], besides those of package engine.
 var (
 	// ErrUnreadable means that a file or directory of the source can't be read. The transfer continues
 	// with the other files.
@@ -50,46 +50,46 @@ type Result struct {
 	File string
 	// Key is the object's key. URL is its full URL, which is set only if a request was made.
 	Key, URL string
-	// Outcome is defined in this package or in package guard. It may be set together with an
+	// Outcome is defined in this package or in package engine. It may be set together with an
 	// error: then the object was written although something failed.
-	Outcome guard.Outcome
+	Outcome engine.Outcome
 	// Bytes is the size of the file.
 	Bytes int64
 	// Write is the result of the guarded write, or zero if there was none.
-	Write guard.Result
+	Write engine.Result
 	// Why is the reason for [Kept].
 	Why error
 	// Info describes an object that was read.
-	Info guard.Info
+	Info engine.Info
 	// Nth numbers the files in the order in which they were found, from 0. The results
 	// come in the order of completion.
 	Nth int
 }
 
 // Settle determines the outcome of a write that was interrupted by the end of ctx. If err is
-// [guard.ErrOutcomeUnknown], it waits up to three seconds for the response to a request that is still
-// in flight (see [guard.Drainer]), and observes the object once more, for at most five seconds. res
-// must be the write's result; its outcome becomes [guard.AlreadyApplied] if the object holds this
+// [engine.ErrOutcomeUnknown], it waits up to three seconds for the response to a request that is still
+// in flight (see [engine.Drainer]), and observes the object once more, for at most five seconds. res
+// must be the write's result; its outcome becomes [engine.AlreadyApplied] if the object holds this
 // write. Any other error, or any error while ctx has not ended, is returned unchanged.
-func Settle(ctx context.Context, g *guard.Guard, res *guard.Result, err error) error {
+func Settle(ctx context.Context, g *engine.Guard, res *engine.Result, err error) error {
 	switch {
-	case err == nil || ctx.Err() == nil || errors.As(err, new(*guard.WaitError)):
+	case err == nil || ctx.Err() == nil || errors.As(err, new(*engine.WaitError)):
 		return err
-	case !errors.Is(err, guard.ErrOutcomeUnknown):
+	case !errors.Is(err, engine.ErrOutcomeUnknown):
 		if errors.Is(err, ctx.Err()) {
 			err = fmt.Errorf("interrupted, nothing was written: %w", err)
 		}
 		return err
 	}
 	ctx = context.WithoutCancel(ctx)
-	if store, ok := g.Store().(guard.Drainer); ok {
+	if store, ok := g.Store().(engine.Drainer); ok {
 		store.Drain(ctx)
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	info, serr := g.Stat(ctx, res.Key)
 	if serr == nil && info.Record != nil && *info.Record == res.Record {
-		res.Outcome = guard.AlreadyApplied
+		res.Outcome = engine.AlreadyApplied
 		return fmt.Errorf("interrupted: the write was applied to %s: %w", res.URL, context.Canceled)
 	}
 	return fmt.Errorf("interrupted: %w; the object did not show the write afterwards, but the write may still be applied", err)

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -36,7 +36,7 @@ func local(t *testing.T) *localstack.Local {
 	return l
 }
 
-func issue(t *testing.T, l *localstack.Local, scope string) guard.Token {
+func issue(t *testing.T, l *localstack.Local, scope string) engine.Token {
 	t.Helper()
 	tok, err := l.Issue(t.Context(), scope)
 	if err != nil {
@@ -46,7 +46,7 @@ func issue(t *testing.T, l *localstack.Local, scope string) guard.Token {
 }
 
 // claim claims the shared scope of tok, as SyncUp requires.
-func claim(t *testing.T, g *guard.Guard, tok guard.Token) guard.Token {
+func claim(t *testing.T, g *engine.Guard, tok engine.Token) engine.Token {
 	t.Helper()
 	if _, err := g.Claim(t.Context(), tok, nil); err != nil {
 		t.Fatal(err)
@@ -55,9 +55,9 @@ func claim(t *testing.T, g *guard.Guard, tok guard.Token) guard.Token {
 }
 
 // owner returns a new token of the shared scope s, which has claimed it.
-func (p *place) owner() guard.Token {
+func (p *place) owner() engine.Token {
 	p.t.Helper()
-	return claim(p.t, guard.New(p.Store, nil), issue(p.t, p.l, "s"))
+	return claim(p.t, engine.New(p.Store, nil), issue(p.t, p.l, "s"))
 }
 
 // tree creates a folder with files of the given texts, an hour old.
@@ -116,13 +116,13 @@ func (s summary) count(text string) (n int) {
 }
 
 // limited is a store whose ETags can come back, and which refuses late requests.
-func limited(t *testing.T) (*localstack.Local, *guard.Guard) {
+func limited(t *testing.T) (*localstack.Local, *engine.Guard) {
 	l, err := localstack.Open(filepath.Join(t.TempDir(), "store"), &localstack.Options{MD5ETags: true})
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := guard.Profile{Endpoint: "local", Bucket: "bucket", Pass: true, TimeLimited: true, Probe: 2}
-	return l, guard.New(l.Store("bucket"), &guard.Options{Profile: func(context.Context) (guard.Profile, error) { return p, nil }})
+	p := engine.Profile{Endpoint: "local", Bucket: "bucket", Pass: true, TimeLimited: true, Probe: 2}
+	return l, engine.New(l.Store("bucket"), &engine.Options{Profile: func(context.Context) (engine.Profile, error) { return p, nil }})
 }
 
 // hashes returns the contents of a folder, except for one part, with the hash of each file.
@@ -176,13 +176,13 @@ func rules(t interface{ Fatal(...any) }, text string) (rs Rules) {
 
 // A plain store lists no metadata, as most do, and counts its lookups.
 type plain struct {
-	guard.Store
+	engine.Store
 	heads, gets atomic.Int64
 	afterList   func() // once, when a listing has ended
 }
 
-func (p *plain) List(ctx context.Context, o guard.ListOptions) iter.Seq2[guard.Listed, error] {
-	return func(yield func(guard.Listed, error) bool) {
+func (p *plain) List(ctx context.Context, o engine.ListOptions) iter.Seq2[engine.Listed, error] {
+	return func(yield func(engine.Listed, error) bool) {
 		for l, err := range p.Store.List(ctx, o) {
 			l.Metadata = nil
 			if !yield(l, err) {
@@ -196,12 +196,12 @@ func (p *plain) List(ctx context.Context, o guard.ListOptions) iter.Seq2[guard.L
 	}
 }
 
-func (p *plain) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
+func (p *plain) Head(ctx context.Context, key string, o engine.HeadOptions) (engine.Object, error) {
 	p.heads.Add(1)
 	return p.Store.Head(ctx, key, o)
 }
 
-func (p *plain) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (p *plain) Get(ctx context.Context, key string, o engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	p.gets.Add(1)
 	return p.Store.Get(ctx, key, o)
 }
@@ -211,13 +211,13 @@ type place struct {
 	t *testing.T
 	l *localstack.Local
 	*plain
-	g *guard.Guard
+	g *engine.Guard
 }
 
 func newPlace(t *testing.T) *place {
 	l := local(t)
 	p := &plain{Store: l.Store("bucket")}
-	return &place{t, l, p, guard.New(p, nil)}
+	return &place{t, l, p, engine.New(p, nil)}
 }
 
 // mirror is SyncUp of a folder with a fresh token.
@@ -260,7 +260,7 @@ func readAll(t *testing.T, r io.ReadCloser) string {
 // put writes an object in some scope; remove deletes one.
 func (p *place) put(scope, key, text string) {
 	p.t.Helper()
-	if _, err := p.g.Put(p.t.Context(), issue(p.t, p.l, scope), key, guard.Bytes([]byte(text)), nil); err != nil {
+	if _, err := p.g.Put(p.t.Context(), issue(p.t, p.l, scope), key, engine.Bytes([]byte(text)), nil); err != nil {
 		p.t.Fatal(err)
 	}
 }

@@ -4,22 +4,22 @@ import (
 	"context"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/transfer"
 )
 
 // A lateStore has a PUT that is interrupted, and lands only when the store is drained.
 type lateStore struct {
-	guard.Store
+	engine.Store
 	interrupt context.CancelFunc
 	land      func(context.Context)
 }
 
-func (s *lateStore) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+func (s *lateStore) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	s.land = func(ctx context.Context) { _, _ = s.Store.Put(ctx, key, req) }
 	s.interrupt()
-	return guard.PutResult{}, ctx.Err()
+	return engine.PutResult{}, ctx.Err()
 }
 
 func (s *lateStore) Drain(ctx context.Context) { s.land(ctx) }
@@ -36,10 +36,10 @@ func TestSettleWaitsForTheAnswer(t *testing.T) {
 	}
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
-	g := guard.New(&lateStore{Store: local.Store("late"), interrupt: interrupt}, nil)
-	res, err := g.Put(ctx, tok, "key", guard.Bytes(nil), nil)
+	g := engine.New(&lateStore{Store: local.Store("late"), interrupt: interrupt}, nil)
+	res, err := g.Put(ctx, tok, "key", engine.Bytes(nil), nil)
 	err = transfer.Settle(ctx, g, &res, err)
-	if res.Outcome != guard.AlreadyApplied {
+	if res.Outcome != engine.AlreadyApplied {
 		t.Errorf("the outcome is %q: %v", res.Outcome, err)
 	}
 }

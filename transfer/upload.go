@@ -11,10 +11,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/base/preclaim"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
@@ -27,7 +27,7 @@ type UploadOptions struct {
 	// decides. WriteID must be zero, since there are many writes. ExpectAbsent is not used:
 	// Upload guesses from the previous keys. With DryRun nothing is written, and nothing is
 	// recorded in the Journal.
-	Put guard.PutOptions
+	Put engine.PutOptions
 	// Concurrency is how many files to upload concurrently. Default: see [DefaultConcurrency].
 	Concurrency int
 	// FailFast starts no more files after the first that is refused or fails.
@@ -50,7 +50,7 @@ type UploadOptions struct {
 // completion.
 //
 // An error with a Result concerns that file and does not stop the others. It comes from
-// [guard.Guard.Put], or is [ErrUnreadable] or [ErrChanged]. A file or directory that was removed before
+// [engine.Guard.Put], or is [ErrUnreadable] or [ErrChanged]. A file or directory that was removed before
 // it could be read has the outcome [Vanished], which is not an error. An error with the zero Result
 // ends the sequence. It comes from [UploadOptions.Check], the root of the tree or the context. If the directory
 // src is moved or replaced, Upload stops with [ErrChanged], and writes no file of the new directory. No more
@@ -58,16 +58,16 @@ type UploadOptions struct {
 // can't be written any more ([state.ErrGivenUp]). If eight files in a row use up their attempts, the store
 // counts as unavailable, and an error ends the sequence.
 //
-// If Put.Wait is set, files that must wait ([guard.Waiting]) are written after all others, at the cost
+// If Put.Wait is set, files that must wait ([engine.Waiting]) are written after all others, at the cost
 // of one more HEAD request each. Wait is called only then.
 //
 // In an exclusive scope, Upload first claims the scope and waits for the previous owner, as
-// [guard.Guard.Claim] does. Errors from Claim and from [Owned] end the sequence. Call
-// [guard.Guard.Release] when all writes are done.
+// [engine.Guard.Claim] does. Errors from Claim and from [Owned] end the sequence. Call
+// [engine.Guard.Release] when all writes are done.
 //
 // When the caller exits the loop, Upload starts no more files and waits for those in progress; cancel
 // ctx to stop them. Upload holds only those files open, and keeps nothing about finished files.
-func Upload(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, prefix string, opts *UploadOptions) iter.Seq2[Result, error] {
+func Upload(ctx context.Context, g *engine.Guard, tok engine.Token, src Source, prefix string, opts *UploadOptions) iter.Seq2[Result, error] {
 	return func(yield func(Result, error) bool) {
 		u := newUploader(g, tok, src, prefix, opts)
 		err := cmp.Or(u.o.Check(tok.Scope(), prefix), src.check())
@@ -99,14 +99,14 @@ func Upload(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, pr
 	}
 }
 
-// Check returns the errors that [Upload] can detect without a request. It returns [guard.ErrInvalid]
+// Check returns the errors that [Upload] can detect without a request. It returns [engine.ErrInvalid]
 // for a prefix or options with which no token of scope could write any file. Call Check before taking a
 // token to avoid wasting one.
 func (o *UploadOptions) Check(scope, prefix string) error {
 	if !o.Put.WriteID.IsZero() {
-		return fmt.Errorf("%w: a write id names one write, and an upload has many", guard.ErrInvalid)
+		return fmt.Errorf("%w: a write id names one write, and an upload has many", engine.ErrInvalid)
 	}
-	return cmp.Or(o.Rules.checkLocal(), guard.CheckPut(scope, s3text.Folder(prefix)+"x", &o.Put)) // the shortest key there
+	return cmp.Or(o.Rules.checkLocal(), engine.CheckPut(scope, s3text.Folder(prefix)+"x", &o.Put)) // the shortest key there
 }
 
 // done is a Result with its error.
@@ -123,13 +123,13 @@ func (d done) StoreResult() (bool, error) {
 
 // An uploader uploads the files of one tree.
 type uploader struct {
-	g      *guard.Guard
-	tok    guard.Token
+	g      *engine.Guard
+	tok    engine.Token
 	src    Source
 	prefix string
 	o      UploadOptions
 	// exclusive is the fence of tok's scope, or nil for a shared scope.
-	exclusive *guard.ExclusiveScope
+	exclusive *engine.ExclusiveScope
 	// created is set if the latest write created its key, so that the next key may be new too. A
 	// new key then takes one request, and an existing one two; a wrong guess takes one more.
 	created atomic.Bool
@@ -138,16 +138,16 @@ type uploader struct {
 	watch fspath.Watch
 	// afterWrite is set by a mirror. It is called after each file that was written, with the write's error, and
 	// returns the error to report for the file.
-	afterWrite func(f *File, res guard.Result, err error) error
+	afterWrite func(f *File, res engine.Result, err error) error
 
 	// wait is Put.Wait until all files were tried without waiting; held are those that
 	// must wait.
-	wait func(guard.Waiting)
+	wait func(engine.Waiting)
 	mu   sync.Mutex
 	held []heldFile
 }
 
-func newUploader(g *guard.Guard, tok guard.Token, src Source, prefix string, opts *UploadOptions) *uploader {
+func newUploader(g *engine.Guard, tok engine.Token, src Source, prefix string, opts *UploadOptions) *uploader {
 	u := &uploader{g: g, tok: tok, src: src, prefix: s3text.Folder(prefix)}
 	if opts != nil {
 		u.o = *opts
@@ -218,8 +218,8 @@ func (u *uploader) uploadFile(ctx context.Context, nth int, e Entry, known int64
 
 // ended records the result of a file.
 func (u *uploader) ended(err error) {
-	r, refused := errors.AsType[*guard.Refusal](err)
-	fenceLost := refused && r.Reason == guard.ErrFenceLost && u.tok.Home() != "" // this affects every key
+	r, refused := errors.AsType[*engine.Refusal](err)
+	fenceLost := refused && r.Reason == engine.ErrFenceLost && u.tok.Home() != "" // this affects every key
 	fencedOut := refused && r.Claim != nil
 	if fencedOut || fenceLost || (err != nil && u.o.FailFast) || errors.Is(err, state.ErrGivenUp) || errors.Is(err, fspath.ErrReplaced) {
 		u.over.Store(true)
@@ -232,7 +232,7 @@ type unreadableError struct{ error }
 func (e unreadableError) Unwrap() []error { return []error{ErrUnreadable, e.error} }
 
 func (u *uploader) put(ctx context.Context, r *Result, listed expectation, progress func(int64)) (err error) {
-	if err := guard.CheckKey(r.Key); err != nil {
+	if err := engine.CheckKey(r.Key); err != nil {
 		return fmt.Errorf("%s: %w", r.File, err)
 	}
 	f, err := u.src.open(r.Name)
@@ -243,8 +243,8 @@ func (u *uploader) put(ctx context.Context, r *Result, listed expectation, progr
 	if err := u.src.checkSame(u.watch); err != nil { // after opening, so that f is from this directory
 		return err
 	}
-	res, err := u.step(ctx, r.Key, f, func(o guard.PutOptions) (guard.Result, error) {
-		put := func(expectAbsent bool) (guard.Result, error) {
+	res, err := u.step(ctx, r.Key, f, func(o engine.PutOptions) (engine.Result, error) {
+		put := func(expectAbsent bool) (engine.Result, error) {
 			o.ExpectAbsent = expectAbsent
 			return f.Put(ctx, u.g, u.tok, r.Key, progress, o)
 		}
@@ -255,8 +255,8 @@ func (u *uploader) put(ctx context.Context, r *Result, listed expectation, progr
 			return put(listed == absent)
 		}
 		res, err := put(u.created.Load())
-		if res.Outcome != guard.AlreadyApplied {
-			u.created.Store(res.Outcome == guard.Created)
+		if res.Outcome != engine.AlreadyApplied {
+			u.created.Store(res.Outcome == engine.Created)
 		}
 		return res, err
 	})
@@ -274,7 +274,7 @@ func (u *uploader) put(ctx context.Context, r *Result, listed expectation, progr
 // step writes a file by calling write, and records it in the journal. If an earlier start of the run
 // wrote the file, step only checks the object, with one request: a newer owner may have written it
 // since, or somebody may have deleted it.
-func (u *uploader) step(ctx context.Context, key string, f *File, write func(guard.PutOptions) (guard.Result, error)) (guard.Result, error) {
+func (u *uploader) step(ctx context.Context, key string, f *File, write func(engine.PutOptions) (engine.Result, error)) (engine.Result, error) {
 	o := u.o.Put
 	j := u.o.Journal
 	if j == nil {
@@ -284,7 +284,7 @@ func (u *uploader) step(ctx context.Context, key string, f *File, write func(gua
 	if j.Resumed() {
 		step, err := j.Peek(key, f.size, version)
 		if err != nil {
-			return guard.Result{}, journalError(err)
+			return engine.Result{}, journalError(err)
 		}
 		if res, ok := u.applied(ctx, key, f, step); ok {
 			return res, nil
@@ -297,7 +297,7 @@ func (u *uploader) step(ctx context.Context, key string, f *File, write func(gua
 	}
 	step, err := plan(key, f.size, version)
 	if err != nil {
-		return guard.Result{}, journalError(err)
+		return engine.Result{}, journalError(err)
 	}
 	o.Sequence = u.sequence(ctx, key, step)
 	o.WriteID = step.WriteID
@@ -305,7 +305,7 @@ func (u *uploader) step(ctx context.Context, key string, f *File, write func(gua
 		return write(o)
 	}
 	if err := step.Begin(); err != nil {
-		return guard.Result{}, journalError(err)
+		return engine.Result{}, journalError(err)
 	}
 	res, err := write(o)
 	if err == nil {
@@ -320,8 +320,8 @@ func (u *uploader) sequence(ctx context.Context, key string, step *state.Step) i
 	given := max(u.o.Put.Sequence, 1)
 	if given > 1 && step.Sequence > 1 {
 		info, err := u.g.Stat(ctx, key)
-		fence := guard.Fence{Number: u.tok.Number(), Sequence: given}
-		if errors.Is(err, guard.ErrNotFound) || (err == nil && (info.Record == nil || info.Record.Fence().Compare(fence) < 0)) {
+		fence := engine.Fence{Number: u.tok.Number(), Sequence: given}
+		if errors.Is(err, engine.ErrNotFound) || (err == nil && (info.Record == nil || info.Record.Fence().Compare(fence) < 0)) {
 			return given
 		}
 	}
@@ -330,12 +330,12 @@ func (u *uploader) sequence(ctx context.Context, key string, step *state.Step) i
 
 // applied reports whether the object is the latest write that an earlier start of the run began, and
 // has the file's content. The content is compared if the file has been touched since.
-func (u *uploader) applied(ctx context.Context, key string, f *File, step *state.Step) (res guard.Result, ok bool) {
-	mine := guard.Record{
+func (u *uploader) applied(ctx context.Context, key string, f *File, step *state.Step) (res engine.Result, ok bool) {
+	mine := engine.Record{
 		Issuer: u.tok.Issuer(), Scope: u.tok.Scope(), Number: u.tok.Number(),
-		Sequence: max(u.o.Put.Sequence, 1) + step.Sequence - 1, WriteID: step.WriteID, State: guard.Live,
+		Sequence: max(u.o.Put.Sequence, 1) + step.Sequence - 1, WriteID: step.WriteID, State: engine.Live,
 	}
-	var info guard.Info
+	var info engine.Info
 	var err error
 	switch {
 	case step.Outcome != "":
@@ -344,14 +344,14 @@ func (u *uploader) applied(ctx context.Context, key string, f *File, step *state
 			mine.Sequence = info.Record.Sequence
 		}
 	case step.Sequence > 1 && f.at != nil:
-		if info, ok, _, err = u.g.Compare(ctx, key, guard.ReaderAt(f.at, f.size)); !ok || info.Record == nil {
+		if info, ok, _, err = u.g.Compare(ctx, key, engine.ReaderAt(f.at, f.size)); !ok || info.Record == nil {
 			return res, false
 		}
 		mine.Sequence--
 		mine.WriteID = info.Record.WriteID
 	}
-	return guard.Result{
-		Key: key, URL: info.URL, Outcome: guard.AlreadyApplied, Record: mine, ETag: s3text.Unquote(info.ETag), VersionID: info.VersionID,
+	return engine.Result{
+		Key: key, URL: info.URL, Outcome: engine.AlreadyApplied, Record: mine, ETag: s3text.Unquote(info.ETag), VersionID: info.VersionID,
 		Bytes: info.Size, Requests: info.Requests,
 	}, err == nil && info.Record != nil && *info.Record == mine
 }

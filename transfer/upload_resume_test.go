@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/state"
 )
 
@@ -31,7 +31,7 @@ func TestSequencesOfResumedUpload(t *testing.T) {
 		defer file.Close()
 		upload := func(j *state.Journal, sequence int64) (lines []string) {
 			defer j.Close()
-			for r, err := range Upload(t.Context(), p.g, tok, Dir(dir), "m", &UploadOptions{Journal: j, Put: guard.PutOptions{Sequence: sequence}}) {
+			for r, err := range Upload(t.Context(), p.g, tok, Dir(dir), "m", &UploadOptions{Journal: j, Put: engine.PutOptions{Sequence: sequence}}) {
 				if err != nil {
 					t.Error(err)
 				}

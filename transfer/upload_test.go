@@ -24,9 +24,9 @@ import (
 	"github.com/minio/minio-go/v7"
 	miniocredentials "github.com/minio/minio-go/v7/pkg/credentials"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/internal/testhelp/disk"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
@@ -36,7 +36,7 @@ import (
 // A tree is uploaded under one token and downloads unchanged.
 func TestUploadDownload(t *testing.T) {
 	l := local(t)
-	g := guard.New(l.Store("bucket"), nil)
+	g := engine.New(l.Store("bucket"), nil)
 	files := map[string]string{}
 	for i := range 60 {
 		files[fmt.Sprintf("d%d/f%02d.csv", i%7, i)] = strings.Repeat("x", i)
@@ -78,7 +78,7 @@ func TestUploadDownload(t *testing.T) {
 // Any fs.FS works, including one whose files can only be streamed.
 func TestUploadFS(t *testing.T) {
 	l := local(t)
-	g := guard.New(l.Store("bucket"), nil)
+	g := engine.New(l.Store("bucket"), nil)
 	fsys := fstest.MapFS{"a": {Data: []byte("one")}, "sub/b": {Data: []byte("two")}, "sub/empty": {}}
 	for name, fsys := range map[string]fs.FS{"at": fsys, "stream": streamsOnly{fsys}} {
 		up := collect(Upload(t.Context(), g, issue(t, l, "s"), FS(fsys), name, nil))
@@ -118,7 +118,7 @@ func (s streamsOnly) Open(name string) (fs.File, error) {
 func TestUploadUnreadable(t *testing.T) {
 	disk.NeedSymlinks(t)
 	l := local(t)
-	g := guard.New(l.Store("bucket"), nil)
+	g := engine.New(l.Store("bucket"), nil)
 	dir := tree(t, map[string]string{"a": "1", "locked/x": "2", "shut": "3", "skip/y": "4", "sub/z": "5"})
 	for _, link := range [][2]string{{"nowhere", "broken"}, {".", "loop"}, {"..", "sub/up"}, {"nowhere", "skip/broken"}, {".", "skip/loop"}} {
 		if err := os.Symlink(link[0], filepath.Join(dir, link[1])); err != nil {
@@ -186,7 +186,7 @@ func (v vanishing) Open(name string) (fs.File, error) {
 // A file that is gone when its turn comes is not a failure.
 func TestUploadVanished(t *testing.T) {
 	l := local(t)
-	g := guard.New(l.Store("bucket"), nil)
+	g := engine.New(l.Store("bucket"), nil)
 	dir := tree(t, map[string]string{"a": "one", "b": "two", "c": "three"})
 	var lines []string
 	for r, err := range Upload(t.Context(), g, issue(t, l, "s"), FS(vanishing{dirFS(dir), "b"}), "in", nil) {
@@ -201,19 +201,19 @@ func TestUploadVanished(t *testing.T) {
 // An interrupted run resumes, and an overtaken run starts over.
 func TestUploadJournal(t *testing.T) {
 	l := local(t)
-	g := guard.New(l.Store("bucket"), nil)
+	g := engine.New(l.Store("bucket"), nil)
 	src := tree(t, map[string]string{"a": "1", "b": "2", "c": "3"})
 	file, err := state.Open(filepath.Join(t.TempDir(), "state"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer file.Close()
-	begin := func() (guard.Token, *state.Journal, string) {
+	begin := func() (engine.Token, *state.Journal, string) {
 		t.Helper()
 		tok, j, why, err := Begin(t.Context(), BeginOptions{
 			File: file, Run: state.Run{Op: "up", Source: src, Target: "b"}, Scope: "s",
 			Counter: func(context.Context) (Counter, error) { return l, nil },
-			Take:    func(ctx context.Context) (guard.Token, error) { return l.Issue(ctx, "s") },
+			Take:    func(ctx context.Context) (engine.Token, error) { return l.Issue(ctx, "s") },
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -225,7 +225,7 @@ func TestUploadJournal(t *testing.T) {
 		t.Errorf("%v, %q", tok, why)
 	}
 	for r, err := range Upload(t.Context(), g, tok, Dir(src), "in", &UploadOptions{Journal: j, Concurrency: 1}) {
-		if err != nil || r.Outcome != guard.Created {
+		if err != nil || r.Outcome != engine.Created {
 			t.Errorf("%+v, %v", r, err)
 		}
 		if r.Nth == 1 {
@@ -259,12 +259,12 @@ func TestUploadJournal(t *testing.T) {
 // A dry run reports each file's outcome independently of the others.
 func TestUploadDryRun(t *testing.T) {
 	l := local(t)
-	g := guard.New(l.Store("bucket"), nil)
+	g := engine.New(l.Store("bucket"), nil)
 	src := tree(t, map[string]string{"a": "1", "b": "2", "c": "3"})
-	if _, err := g.Put(t.Context(), issue(t, l, "s"), "in/b", guard.Bytes(nil), nil); err != nil {
+	if _, err := g.Put(t.Context(), issue(t, l, "s"), "in/b", engine.Bytes(nil), nil); err != nil {
 		t.Fatal(err)
 	}
-	up := collect(Upload(t.Context(), g, issue(t, l, "s"), Dir(src), "in", &UploadOptions{Put: guard.PutOptions{DryRun: true}, Concurrency: 1}))
+	up := collect(Upload(t.Context(), g, issue(t, l, "s"), Dir(src), "in", &UploadOptions{Put: engine.PutOptions{DryRun: true}, Concurrency: 1}))
 	if want := []string{"a created", "b replaced", "c created"}; !slices.Equal(up.lines, want) {
 		t.Error(up.lines)
 	}
@@ -273,9 +273,9 @@ func TestUploadDryRun(t *testing.T) {
 // FailFast starts no more files. Without it, one file's error does not affect the others.
 func TestUploadFailFast(t *testing.T) {
 	l := local(t)
-	g := guard.New(l.Store("bucket"), nil)
+	g := engine.New(l.Store("bucket"), nil)
 	other := issue(t, l, "other")
-	if _, err := g.Put(t.Context(), other, "in/a", guard.Bytes(nil), nil); err != nil {
+	if _, err := g.Put(t.Context(), other, "in/a", engine.Bytes(nil), nil); err != nil {
 		t.Fatal(err)
 	}
 	src := tree(t, map[string]string{"a": "1", "b": "2", "c": "3"})
@@ -285,9 +285,9 @@ func TestUploadFailFast(t *testing.T) {
 			t.Errorf("%t: %v", fast, up.lines)
 		}
 	}
-	var id guard.WriteID
+	var id engine.WriteID
 	id[0] = 1
-	if up := collect(Upload(t.Context(), g, other, Dir(src), "in", &UploadOptions{Put: guard.PutOptions{WriteID: id}})); !errors.Is(up.err, guard.ErrInvalid) {
+	if up := collect(Upload(t.Context(), g, other, Dir(src), "in", &UploadOptions{Put: engine.PutOptions{WriteID: id}})); !errors.Is(up.err, engine.ErrInvalid) {
 		t.Errorf("one write id for many: %v", up.err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -384,17 +384,17 @@ func TestUploadReusesConnections(t *testing.T) {
 	for i := range 1500 {
 		files[fmt.Sprint(i)] = &fstest.MapFile{}
 	}
-	aws := func(client s3.HTTPClient) func(string) guard.Store {
-		return func(url string) guard.Store {
+	aws := func(client s3.HTTPClient) func(string) engine.Store {
+		return func(url string) engine.Store {
 			return s3store.New(s3.New(s3.Options{
 				BaseEndpoint: &url, Region: "us-east-1", UsePathStyle: true, HTTPClient: client, Credentials: credentials.NewStaticCredentialsProvider("a", "s", ""),
 			}), "bucket", nil)
 		}
 	}
-	for name, open := range map[string]func(url string) guard.Store{
+	for name, open := range map[string]func(url string) engine.Store{
 		"the SDK's default":   aws(nil),
 		"the caller's, of 16": aws(&http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 16}}),
-		"minio-go's default": func(url string) guard.Store {
+		"minio-go's default": func(url string) engine.Store {
 			client, err := minio.New(strings.TrimPrefix(url, "http://"), &minio.Options{Region: "us-east-1", Creds: miniocredentials.NewStaticV4("a", "s", "")})
 			if err != nil {
 				t.Fatal(err)

@@ -1,6 +1,9 @@
 package worker
 
-import "github.com/s3fence/s3fence/guard"
+import (
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
+)
 
 // In release 0.4.0, an event that was pending when its key was adopted could write as a "stand-in": it
 // used the adoption's number, with a sequence that encodes the event's own number and sequence. Such
@@ -10,7 +13,7 @@ const (
 	standInMark = "\x57\xa2\xd1\x40"
 	// Each event had standInWrites sequences, all above standInFloor.
 	standInWrites = 100
-	standInFloor  = guard.MaxSequence / 2
+	standInFloor  = engine.MaxSequence / 2
 )
 
 // ownFence returns the original number and sequence of the event that wrote r. They differ from those
@@ -19,8 +22,8 @@ func ownFence(r *guard.Record) guard.Fence {
 	if r.Sequence <= standInFloor || string(r.WriteID[eventBytes:][:len(standInMark)]) != standInMark {
 		return r.Fence()
 	}
-	behind := (guard.MaxSequence-r.Sequence)/standInWrites + 1
-	return guard.Fence{Number: r.Number - behind, Sequence: r.Sequence - guard.MaxSequence + behind*standInWrites}
+	behind := (engine.MaxSequence-r.Sequence)/standInWrites + 1
+	return guard.Fence{Number: r.Number - behind, Sequence: r.Sequence - engine.MaxSequence + behind*standInWrites}
 }
 
 // hidesOrder reports whether the stale refusal r is caused only by an adoption's number. The key may

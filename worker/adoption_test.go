@@ -6,8 +6,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/worker"
@@ -16,8 +16,8 @@ import (
 // A firstDay is a worker that starts over objects from before the guard.
 type firstDay struct {
 	*testing.T
-	g   *guard.Guard
-	iss guard.EventIssuer
+	g   *engine.Guard
+	iss engine.EventIssuer
 	w   *worker.Worker
 }
 
@@ -41,11 +41,11 @@ func TestServersExistingObjects(t *testing.T) {
 func (d firstDay) job(event string) *worker.Job { return begin(d.T, d.w, event) }
 
 func (d firstDay) try(event, key string) error {
-	_, err := d.job(event).Put(d.Context(), key, guard.Bytes([]byte(event)), nil)
+	_, err := d.job(event).Put(d.Context(), key, engine.Bytes([]byte(event)), nil)
 	return err
 }
 
-func (d firstDay) token() guard.Token {
+func (d firstDay) token() engine.Token {
 	tok, err := d.iss.Issue(d.Context(), "scope")
 	check(d.T, err)
 	return tok
@@ -53,21 +53,21 @@ func (d firstDay) token() guard.Token {
 
 // waits puts an unfenced object at key, on which the events fail.
 func (d firstDay) waits(key string, events ...string) {
-	_, err := d.g.Store().Put(d.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("old"))})
+	_, err := d.g.Store().Put(d.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("old"))})
 	check(d.T, err)
 	for _, event := range events {
-		if r, ok := errors.AsType[*guard.Refusal](d.try(event, key)); !ok || r.Reason != guard.ErrUnfenced || !strings.Contains(r.Error(), "PutOptions.Adopt") || r.Cures != nil {
+		if r, ok := errors.AsType[*engine.Refusal](d.try(event, key)); !ok || r.Reason != engine.ErrUnfenced || !strings.Contains(r.Error(), "PutOptions.Adopt") || r.Cures != nil {
 			d.Errorf("%s: %v", key, r)
 		}
 	}
 }
 
-func (d firstDay) adopt(key string, id guard.WriteID) {
-	_, err := d.g.Adopt(d.Context(), d.token(), key, &guard.AdoptOptions{WriteID: id})
+func (d firstDay) adopt(key string, id engine.WriteID) {
+	_, err := d.g.Adopt(d.Context(), d.token(), key, &engine.AdoptOptions{WriteID: id})
 	check(d.T, err)
-	obj, err := d.g.Store().Head(d.Context(), key, guard.HeadOptions{})
+	obj, err := d.g.Store().Head(d.Context(), key, engine.HeadOptions{})
 	check(d.T, err)
-	if r, _ := guard.ParseRecord(obj.Metadata[guard.RecordKey]); !id.IsZero() && r.WriteID != id {
+	if r, _ := engine.ParseRecord(obj.Metadata[engine.RecordKey]); !id.IsZero() && r.WriteID != id {
 		d.Errorf("the write id is %s, not the caller's", r.WriteID)
 	}
 }
@@ -78,7 +78,7 @@ func (d firstDay) fails(event, key string) {
 	before := read(d.T, d.g, key)
 	_, deleteErr := d.job(event).Delete(d.Context(), key, nil)
 	for _, err := range []error{deleteErr, d.try(event, key)} {
-		if !errors.Is(err, guard.ErrStale) || !strings.Contains(err.Error(), "with a fresh token") {
+		if !errors.Is(err, engine.ErrStale) || !strings.Contains(err.Error(), "with a fresh token") {
 			d.Fatalf("event %s at %q: %v", event, key, err)
 		}
 	}
@@ -90,7 +90,7 @@ func (d firstDay) fails(event, key string) {
 // cure follows the advice of a failed event.
 func (d firstDay) cure(event, key string) {
 	d.Helper()
-	_, err := d.g.Put(d.Context(), d.token(), key, guard.Bytes([]byte("as advised")), nil)
+	_, err := d.g.Put(d.Context(), d.token(), key, engine.Bytes([]byte("as advised")), nil)
 	check(d.T, err)
 	put(d.T, d.job(event), key, event, nil, worker.Superseded)
 }
@@ -98,22 +98,22 @@ func (d firstDay) cure(event, key string) {
 func (d firstDay) run() {
 	t := d.T
 	d.waits("advised", "A")
-	put(t, d.job("A"), "advised", "A", &guard.PutOptions{Adopt: true}, guard.Replaced)
+	put(t, d.job("A"), "advised", "A", &engine.PutOptions{Adopt: true}, engine.Replaced)
 
 	// Events that waited for an adoption fail until the key has newer output.
-	for key, id := range map[string]guard.WriteID{"adopted": {}, "adopted with an id": {0xff}} {
+	for key, id := range map[string]engine.WriteID{"adopted": {}, "adopted with an id": {0xff}} {
 		d.waits(key, "A", "B")
 		d.adopt(key, id)
 		d.fails("A", key)
 		d.fails("B", key)
 		d.cure("A", key)
 		put(t, d.job("B"), key, "B", nil, worker.Superseded)
-		put(t, d.job("after "+key), key, "next", nil, guard.Replaced)
+		put(t, d.job("after "+key), key, "next", nil, engine.Replaced)
 	}
 
 	d.waits("ds/manifest.json")
-	d.adopt("ds/manifest.json", guard.WriteID{})
-	if set, err := d.job("A").Publish(t.Context(), "ds", oneFile("A"), nil); !errors.Is(err, guard.ErrStale) {
+	d.adopt("ds/manifest.json", engine.WriteID{})
+	if set, err := d.job("A").Publish(t.Context(), "ds", oneFile("A"), nil); !errors.Is(err, engine.ErrStale) {
 		t.Fatalf("%q, %v", set.Outcome, err)
 	}
 	_, err := publish.New(d.g).Publish(t.Context(), d.token(), "ds", oneFile("as advised"), nil)
@@ -130,22 +130,22 @@ func TestAdopterWrites(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w, g, l := open(t)
 			d := firstDay{t, g, l, w}
-			kms := &guard.PutOptions{SSE: "aws:kms"}
+			kms := &engine.PutOptions{SSE: "aws:kms"}
 			d.waits("key", "A")
 			adopter := d.token()
 			_, err := g.Adopt(t.Context(), adopter, "key", nil)
 			check(t, err)
 			write := sync.OnceFunc(func() {
-				if _, err := g.Put(t.Context(), adopter, "key", guard.Bytes([]byte("newer")), &guard.PutOptions{Sequence: 2, SSE: kms.SSE}); err != nil {
+				if _, err := g.Put(t.Context(), adopter, "key", engine.Bytes([]byte("newer")), &engine.PutOptions{Sequence: 2, SSE: kms.SSE}); err != nil {
 					t.Errorf("the newer owner: %v", err)
 				}
 			})
 			if late {
 				w = worker.New(vouched.Guard(&delayed{g.Store(), write}, nil), l, "scope", quiet)
 			}
-			_, err = begin(t, w, "A").Put(t.Context(), "key", guard.Bytes([]byte("older")), kms)
+			_, err = begin(t, w, "A").Put(t.Context(), "key", engine.Bytes([]byte("older")), kms)
 			write()
-			if got := read(t, g, "key"); got != "newer" || !errors.Is(err, guard.ErrStale) {
+			if got := read(t, g, "key"); got != "newer" || !errors.Is(err, engine.ErrStale) {
 				t.Errorf("it holds %q, and the event got %v", got, err)
 			}
 			put(t, d.job("A"), "key", "older", kms, worker.Superseded)
@@ -159,12 +159,12 @@ func TestStoredStandIn(t *testing.T) {
 	w := worker.New(g, nil, "", quiet)
 	store := func(record string) {
 		check(t, g.Store().Delete(t.Context(), "key"))
-		headers := guard.Headers{Metadata: map[string]string{guard.RecordKey: record}}
-		_, err := g.Store().Put(t.Context(), "key", guard.PutRequest{Condition: guard.IfAbsent(), Headers: headers, Body: guard.Bytes([]byte("stored"))})
+		headers := engine.Headers{Metadata: map[string]string{engine.RecordKey: record}}
+		_, err := g.Store().Put(t.Context(), "key", engine.PutRequest{Condition: engine.IfAbsent(), Headers: headers, Body: engine.Bytes([]byte("stored"))})
 		check(t, err)
 	}
 	job := func(event string, number int64) *worker.Job {
-		tok, err := guard.NewToken(guard.IssuerID{1}, "scope", number)
+		tok, err := engine.NewToken(engine.IssuerID{1}, "scope", number)
 		check(t, err)
 		return w.BeginWith(tok, event)
 	}
@@ -176,7 +176,7 @@ func TestStoredStandIn(t *testing.T) {
 	for _, tt := range []struct {
 		record, event    string
 		number, sequence int64
-		want             guard.Outcome // "" if it fails
+		want             engine.Outcome // "" if it fails
 	}{
 		{adoption, "A", 1, 1, ""},
 		{firstOfB, "A", 1, 100, worker.Superseded},
@@ -190,13 +190,13 @@ func TestStoredStandIn(t *testing.T) {
 		{hundredthOfB, "C", 3, 1, ""},
 	} {
 		store(tt.record)
-		res, err := job(tt.event, tt.number).Put(t.Context(), "key", guard.Bytes([]byte("new")), &guard.PutOptions{Sequence: tt.sequence, SSE: "aws:kms"})
-		failed := errors.Is(err, guard.ErrStale) && strings.Contains(err.Error(), "with a fresh token")
+		res, err := job(tt.event, tt.number).Put(t.Context(), "key", engine.Bytes([]byte("new")), &engine.PutOptions{Sequence: tt.sequence, SSE: "aws:kms"})
+		failed := errors.Is(err, engine.ErrStale) && strings.Contains(err.Error(), "with a fresh token")
 		if res.Outcome != tt.want || failed != (tt.want == "") || read(t, g, "key") != "stored" {
 			t.Errorf("%+v: %q, %v", tt, res.Outcome, err)
 		}
 	}
-	put(t, job("the cure", 5), "key", "as advised", &guard.PutOptions{SSE: "aws:kms"}, guard.Replaced)
+	put(t, job("the cure", 5), "key", "as advised", &engine.PutOptions{SSE: "aws:kms"}, engine.Replaced)
 	put(t, job("C", 3), "key", "of C", nil, worker.Superseded)
 }
 
@@ -210,8 +210,8 @@ func TestServersAdoptionOverLostOutput(t *testing.T) {
 	g := vouched.Guard(stores["aws"], nil)
 	d := firstDay{t, g, l, worker.New(g, l, "scope", quiet)}
 	d.job("A")
-	for key, o := range map[string]guard.AdoptOptions{"deleted": {Recover: true}, "with an id": {Recover: true, WriteID: guard.WriteID{1}}, "overwritten": {}} {
-		put(t, d.job("B"), key, "B", nil, guard.Created)
+	for key, o := range map[string]engine.AdoptOptions{"deleted": {Recover: true}, "with an id": {Recover: true, WriteID: engine.WriteID{1}}, "overwritten": {}} {
+		put(t, d.job("B"), key, "B", nil, engine.Created)
 		check(t, g.Store().Delete(t.Context(), key))
 		if !o.Recover {
 			d.waits(key)

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/worker"
 )
 
@@ -14,14 +14,14 @@ func TestAggregateIsWrittenInOrder(t *testing.T) {
 	consumers(t, func(c *consumer) {
 		batch := unpacked(1, "on", "off", "on")
 		c.deliverBatch(c.put, batch)
-		c.holds("out", "on", guard.Created, guard.Replaced, guard.Replaced)
+		c.holds("out", "on", engine.Created, engine.Replaced, engine.Replaced)
 		c.deliverBatch(c.put, batch)
-		c.holds("out", "on", superseded, superseded, guard.AlreadyApplied)
+		c.holds("out", "on", superseded, superseded, engine.AlreadyApplied)
 		c.deliverBatch(c.put, batch[:2])
 		c.holds("out", "on", superseded, superseded)
 		c.deliverBatch(c.put, append(batch, unpacked(2, "a", "b")...))
 		c.deliverBatch(c.put, unpacked(2, "a", "b"))
-		c.holds("out", "b", superseded, guard.AlreadyApplied)
+		c.holds("out", "b", superseded, engine.AlreadyApplied)
 	}, "kinesis")
 }
 
@@ -46,7 +46,7 @@ func TestAggregateAfterAFailure(t *testing.T) {
 		}
 		failsAt = ""
 		c.deliverBatch(h, unpacked(1, "a", "b"))
-		c.holds("out", "b done", guard.AlreadyApplied, guard.Replaced)
+		c.holds("out", "b done", engine.AlreadyApplied, engine.Replaced)
 	}, "kinesis")
 }
 
@@ -60,7 +60,7 @@ func TestAggregateDeletesAndPublishes(t *testing.T) {
 			}
 			return c.put(ctx, j, name)
 		}, unpacked(1, "a", "delete", "b"))
-		c.holds("out", "b", guard.Created, guard.Removed, guard.Replaced)
+		c.holds("out", "b", engine.Created, engine.Removed, engine.Replaced)
 		set, err := publish.New(c.g).Resolve(c.Context(), "ds", nil)
 		check(c.T, err)
 		c.holds(set.Files[0].Key("ds"), "b")
@@ -76,7 +76,7 @@ func TestAggregateOvertakenByABackfill(t *testing.T) {
 		c.deliverBatch(c.put, batch)
 		c.deliver(c.put, numbered(1)...)
 		c.deliverBatch(c.put, batch)
-		c.holds("out", "b", guard.Replaced, guard.Replaced)
+		c.holds("out", "b", engine.Replaced, engine.Replaced)
 		c.deliverBatch(c.put, batch)
 		c.holds("out", "b", superseded, worker.Kept)
 	}, "kinesis")
@@ -91,9 +91,9 @@ func TestAggregateWithLargeSequences(t *testing.T) {
 	}{
 		{10_000, 1, "b", nil},
 		{1_780_000_000, 1_780_000_000, "b", nil},
-		{10_001, 1, "a", guard.ErrInvalid},
-		{1, guard.MaxSequence, "a", guard.ErrInvalid},
-		{1, -1, "a", guard.ErrInvalid},
+		{10_001, 1, "a", engine.ErrInvalid},
+		{1, engine.MaxSequence, "a", engine.ErrInvalid},
+		{1, -1, "a", engine.ErrInvalid},
 	} {
 		consumers(t, func(c *consumer) {
 			sequences := map[string]int64{"a": tt.first, "b": tt.second}
@@ -115,20 +115,20 @@ func TestAggregateRedeliveredWithCreateOnly(t *testing.T) {
 	consumers(t, func(c *consumer) {
 		var err error
 		create := func(ctx context.Context, j *worker.Job, name string) error {
-			err = c.note(j.Put(ctx, name, guard.Bytes([]byte(name)), &guard.PutOptions{CreateOnly: true}))
+			err = c.note(j.Put(ctx, name, engine.Bytes([]byte(name)), &engine.PutOptions{CreateOnly: true}))
 			return err
 		}
 		c.deliverBatch(create, unpacked(1, "a"))
 		c.deliverBatch(create, unpacked(1, "b"))
 		c.deliverBatch(create, unpacked(1, "a", "b", "c"))
-		c.holds("b", "b", guard.AlreadyApplied, worker.Kept, guard.Created)
+		c.holds("b", "b", engine.AlreadyApplied, worker.Kept, engine.Created)
 
 		for creator, batch := range map[string][]record{
 			"another event":       unpacked(2, "d", "b"),
 			"another user record": unpacked(3, "e", "e"),
 		} {
 			for range 2 {
-				if batchViaKinesis(c.Context(), c.worker(), batch, create) || !errors.Is(err, guard.ErrExists) {
+				if batchViaKinesis(c.Context(), c.worker(), batch, create) || !errors.Is(err, engine.ErrExists) {
 					c.Errorf("a key that %s has created: %v", creator, err)
 				}
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/aws/aws-lambda-go/events"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 const cephSource = "ceph:s3"
@@ -38,9 +39,9 @@ func (j *Job) respectingOldCephPlaces(ctx context.Context, key string, do writeF
 	if !j.fromCeph {
 		return do
 	}
-	return func(tok guard.Token, o guard.PutOptions) (guard.Result, error) {
+	return func(tok guard.Token, o engine.PutOptions) (engine.Result, error) {
 		info, err := j.w.g.Stat(ctx, key)
-		res := guard.Result{Key: key, URL: info.URL, Requests: info.Requests}
+		res := engine.Result{Key: key, URL: info.URL, Requests: info.Requests}
 		if err != nil && !errors.Is(err, guard.ErrNotFound) && !errors.Is(err, guard.ErrCorruptRecord) {
 			return res, err
 		}

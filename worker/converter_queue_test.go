@@ -14,7 +14,7 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/s3store"
 	"github.com/s3fence/s3fence/worker"
@@ -27,7 +27,7 @@ type converterQueue struct {
 	dir                 string
 	timeout, visibility time.Duration
 	maxReceiveCount     int
-	options             guard.PutOptions
+	options             engine.PutOptions
 	uploads             int
 	// waiting is in the order in which the messages become visible.
 	waiting, deadLetters []pendingNotification
@@ -66,13 +66,13 @@ func withConverterQueue(t *testing.T, name string, test func(*converterQueue)) {
 				timeout:         time.Duration(numberIn(t, page, `Timeout \| (\d+) seconds`)) * time.Second,
 				visibility:      time.Duration(numberIn(t, page, `Visibility timeout \| (\d+) seconds`)) * time.Second,
 				maxReceiveCount: numberIn(t, page, "`maxReceiveCount` \\| (\\d+)"),
-				options:         guard.PutOptions{Adopt: true},
+				options:         engine.PutOptions{Adopt: true},
 			})
 		})
 	})
 }
 
-func (q *converterQueue) inNewProcess(do func(*localstack.Local, guard.Store)) {
+func (q *converterQueue) inNewProcess(do func(*localstack.Local, engine.Store)) {
 	l, err := localstack.Open(q.dir, &localstack.Options{MD5ETags: true})
 	check(q.T, err)
 	defer l.Close()
@@ -81,8 +81,8 @@ func (q *converterQueue) inNewProcess(do func(*localstack.Local, guard.Store)) {
 
 // putPlain writes an object without s3fence, and returns its ETag.
 func (q *converterQueue) putPlain(key, text string) (etag string) {
-	q.inNewProcess(func(_ *localstack.Local, store guard.Store) {
-		res, err := store.Put(q.Context(), key, guard.PutRequest{Body: guard.Bytes([]byte(text)), Condition: q.conditionFor(store, key)})
+	q.inNewProcess(func(_ *localstack.Local, store engine.Store) {
+		res, err := store.Put(q.Context(), key, engine.PutRequest{Body: engine.Bytes([]byte(text)), Condition: q.conditionFor(store, key)})
 		check(q.T, err)
 		etag = res.ETag
 	})
@@ -90,21 +90,21 @@ func (q *converterQueue) putPlain(key, text string) (etag string) {
 }
 
 // conditionFor returns a condition that holds, because a Store has no unconditional write.
-func (q *converterQueue) conditionFor(store guard.Store, key string) guard.Condition {
-	if o, err := store.Head(q.Context(), key, guard.HeadOptions{}); err == nil {
-		return guard.IfMatch(o.ETag)
+func (q *converterQueue) conditionFor(store engine.Store, key string) engine.Condition {
+	if o, err := store.Head(q.Context(), key, engine.HeadOptions{}); err == nil {
+		return engine.IfMatch(o.ETag)
 	}
-	return guard.IfAbsent()
+	return engine.IfAbsent()
 }
 
 // putPlainInParts creates an object without s3fence, in a multipart upload.
 func (q *converterQueue) putPlainInParts(key, text string) {
-	q.inNewProcess(func(_ *localstack.Local, store guard.Store) {
-		up, err := store.CreateUpload(q.Context(), key, guard.UploadRequest{})
+	q.inNewProcess(func(_ *localstack.Local, store engine.Store) {
+		up, err := store.CreateUpload(q.Context(), key, engine.UploadRequest{})
 		check(q.T, err)
-		part, err := store.UploadPart(q.Context(), up, 1, guard.Bytes([]byte(text)))
+		part, err := store.UploadPart(q.Context(), up, 1, engine.Bytes([]byte(text)))
 		check(q.T, err)
-		_, err = store.CompleteUpload(q.Context(), up, guard.CompleteRequest{Parts: []guard.Part{part}, Condition: guard.IfAbsent()})
+		_, err = store.CompleteUpload(q.Context(), up, engine.CompleteRequest{Parts: []engine.Part{part}, Condition: engine.IfAbsent()})
 		check(q.T, err)
 	})
 }
@@ -135,14 +135,14 @@ func (q *converterQueue) receive(m pendingNotification) {
 
 // invoke runs the converter, with a conversion that copies the input. It reports whether the message has succeeded.
 func (q *converterQueue) invoke(body string) (succeeded bool) {
-	q.inNewProcess(func(l *localstack.Local, store guard.Store) {
-		w := worker.New(guard.New(store, &guard.Options{Profile: s3store.AWSProfile("bucket")}), l, "convert", quiet)
+	q.inNewProcess(func(l *localstack.Local, store engine.Store) {
+		w := worker.New(engine.New(store, &engine.Options{Profile: s3store.AWSProfile("bucket")}), l, "convert", quiet)
 		handler := w.S3ViaSQS(func(ctx context.Context, job *worker.Job, r events.S3EventRecord) error {
 			etag, data := q.get(store, "in")
 			if !strings.Contains(etag, r.S3.Object.ETag) {
 				return nil
 			}
-			_, q.lastError = job.Put(ctx, "out", guard.Bytes(data), &q.options)
+			_, q.lastError = job.Put(ctx, "out", engine.Bytes(data), &q.options)
 			return q.lastError
 		})
 		ctx, cancel := context.WithTimeout(q.Context(), q.timeout)
@@ -153,8 +153,8 @@ func (q *converterQueue) invoke(body string) (succeeded bool) {
 	return succeeded
 }
 
-func (q *converterQueue) get(store guard.Store, key string) (etag string, data []byte) {
-	o, body, err := store.Get(q.Context(), key, guard.ReadOptions{})
+func (q *converterQueue) get(store engine.Store, key string) (etag string, data []byte) {
+	o, body, err := store.Get(q.Context(), key, engine.ReadOptions{})
 	check(q.T, err)
 	defer body.Close()
 	data, err = io.ReadAll(body)
@@ -183,13 +183,13 @@ func (q *converterQueue) redrive() {
 
 // letWritesWait makes the changes that the manual lists for that.
 func (q *converterQueue) letWritesWait() {
-	q.options.Wait = func(guard.Waiting) {}
+	q.options.Wait = func(engine.Waiting) {}
 	q.timeout = time.Duration(numberIn(q.T, "docs/workers/waits.md", `timeout to (\d+) minutes`)) * time.Minute
 }
 
 func (q *converterQueue) want(output string, deadLetters int) {
 	q.Helper()
-	q.inNewProcess(func(_ *localstack.Local, store guard.Store) {
+	q.inNewProcess(func(_ *localstack.Local, store engine.Store) {
 		q.Helper()
 		if _, got := q.get(store, "out"); string(got) != output || len(q.deadLetters) != deadLetters {
 			q.Fatalf("the output is %.20q with %d dead letters, want %.20q with %d; the last write returned %v",
@@ -240,7 +240,7 @@ func TestConvertersQueueOutlastsWaits(t *testing.T) {
 				q.putPlain("out", tt.existing)
 			}
 			q.upload(tt.uploads...)
-			failsWith(q.T, q.lastError, guard.ErrRepeatableETag, "a retry will succeed")
+			failsWith(q.T, q.lastError, engine.ErrRepeatableETag, "a retry will succeed")
 			q.wantQuotedError(retryLater)
 		}
 		withConverterQueue(t, name, func(q *converterQueue) {
@@ -290,7 +290,7 @@ func TestConvertersQueueDoesNotOutlastWaits(t *testing.T) {
 		q.drain()
 		q.redrive()
 		q.want("old", 1)
-		failsWith(q.T, q.lastError, guard.ErrRepeatableETag, "a retry after a cold start begins the wait again")
+		failsWith(q.T, q.lastError, engine.ErrRepeatableETag, "a retry after a cold start begins the wait again")
 		q.wantQuotedError(waitInside)
 		q.letWritesWait()
 		q.redrive()

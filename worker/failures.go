@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // Accept lets the event succeed although the write that returned err has failed. Its output is then missing or
@@ -91,12 +92,12 @@ func (w *writeWatch) forgetFailures() {
 type watchedWrite struct {
 	watch    *writeWatch
 	url      string
-	opts     guard.PutOptions
+	opts     engine.PutOptions
 	isUpdate bool
 }
 
 // startWrite notes that a write of key is in progress. o are the handler's options.
-func (j *Job) startWrite(ctx context.Context, key string, o guard.PutOptions) *watchedWrite {
+func (j *Job) startWrite(ctx context.Context, key string, o engine.PutOptions) *watchedWrite {
 	watch := cmp.Or(j.watch, writeWatchOf(ctx))
 	if watch == nil || o.DryRun {
 		return &watchedWrite{}
@@ -136,11 +137,11 @@ func (w *watchedWrite) abandon() {
 }
 
 // isFailedCondition reports whether err only says that a condition of the handler's own did not hold.
-func isFailedCondition(o guard.PutOptions, err error) bool {
+func isFailedCondition(o engine.PutOptions, err error) bool {
 	switch {
 	case !o.CreateOnly && o.IfETag == "":
 		return false
-	case errors.Is(err, guard.ErrOutcomeUnknown), errors.Is(err, guard.ErrRejected): // these can wrap any error
+	case errors.Is(err, guard.ErrOutcomeUnknown), errors.Is(err, engine.ErrRejected): // these can wrap any error
 		return false
 	}
 	return errors.Is(err, guard.ErrExists) || errors.Is(err, guard.ErrPreconditionFailed)

@@ -13,8 +13,8 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/worker"
 )
 
@@ -26,21 +26,21 @@ func TestAnotherCallsRefusalIsNoOutcome(t *testing.T) {
 	w, _ := withoutKMS(t)
 	ctx := t.Context()
 	for _, key := range []string{"other", "k"} { // the second is a stale read of the output itself
-		stale := &guard.Refusal{Reason: guard.ErrStale, Key: key, Held: &guard.Record{Number: 9}, Offered: guard.Record{Number: 8}}
+		stale := &engine.Refusal{Reason: engine.ErrStale, Key: key, Held: &engine.Record{Number: 9}, Offered: engine.Record{Number: 8}}
 		j := begin(t, w, "A")
-		fails := func(res guard.Result, err error) {
+		fails := func(res engine.Result, err error) {
 			t.Helper()
 			if !errors.Is(err, stale) || res.Outcome != "" {
 				t.Errorf("outcome %q, %v", res.Outcome, err)
 			}
 		}
-		fails(j.Put(ctx, "k", guard.ReaderAt(failingAt{stale}, 1), nil))
+		fails(j.Put(ctx, "k", engine.ReaderAt(failingAt{stale}, 1), nil))
 		fails(j.PutStream(ctx, "k", iotest.ErrReader(stale), nil))
 		fails(j.PutStream(ctx, "k", io.MultiReader(bytes.NewReader(make([]byte, 9<<20)), iotest.ErrReader(stale)), nil))
 
-		for _, open := range []func() (guard.Body, func() error, error){
-			func() (guard.Body, func() error, error) { return guard.Body{}, nil, stale },
-			func() (guard.Body, func() error, error) { return guard.Body{}, func() error { return stale }, nil },
+		for _, open := range []func() (engine.Body, func() error, error){
+			func() (engine.Body, func() error, error) { return engine.Body{}, nil, stale },
+			func() (engine.Body, func() error, error) { return engine.Body{}, func() error { return stale }, nil },
 		} {
 			set, err := j.Publish(ctx, "set", []publish.File{{Name: "f", Open: open}}, nil)
 			fails(set.Result, err)
@@ -48,9 +48,9 @@ func TestAnotherCallsRefusalIsNoOutcome(t *testing.T) {
 
 		group, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)
-		set, err := j.Publish(group, "set", []publish.File{{Name: "f", Open: func() (guard.Body, func() error, error) {
+		set, err := j.Publish(group, "set", []publish.File{{Name: "f", Open: func() (engine.Body, func() error, error) {
 			cancel(stale) // as an errgroup does
-			return guard.Body{}, nil, nil
+			return engine.Body{}, nil, nil
 		}}}, nil)
 		if !errors.Is(err, context.Canceled) || errors.Is(err, stale) || set.Outcome != "" {
 			t.Errorf("cancelled: outcome %q, %v", set.Outcome, err)
@@ -60,8 +60,8 @@ func TestAnotherCallsRefusalIsNoOutcome(t *testing.T) {
 
 func TestIgnoredFailureFailsTheEvent(t *testing.T) {
 	broken := errors.New("broken disk")
-	bad := guard.ReaderAt(failingAt{broken}, 1)
-	good := guard.Bytes([]byte("x"))
+	bad := engine.ReaderAt(failingAt{broken}, 1)
+	good := engine.Bytes([]byte("x"))
 	cases := map[string]struct {
 		handle func(context.Context, *worker.Job)
 		want   string
@@ -69,16 +69,18 @@ func TestIgnoredFailureFailsTheEvent(t *testing.T) {
 		"Put":       {want: "broken disk", handle: func(ctx context.Context, j *worker.Job) { j.Put(ctx, "out", bad, nil) }},
 		"PutStream": {want: "broken disk", handle: func(ctx context.Context, j *worker.Job) { j.PutStream(ctx, "out", bad.Reader(), nil) }},
 		"fresh":     {want: "broken disk", handle: func(ctx context.Context, j *worker.Job) { fresh(t, j).Put(ctx, "out", bad, nil) }},
-		"Delete":    {want: "invalid", handle: func(ctx context.Context, j *worker.Job) { j.Delete(ctx, "out", &guard.DeleteOptions{Sequence: -1}) }},
+		"Delete":    {want: "invalid", handle: func(ctx context.Context, j *worker.Job) { j.Delete(ctx, "out", &engine.DeleteOptions{Sequence: -1}) }},
 		"Publish":   {want: "append", handle: func(ctx context.Context, j *worker.Job) { j.Publish(ctx, "out", nil, &publish.Options{Append: true}) }},
-		"Update":    {want: "condition", handle: func(ctx context.Context, j *worker.Job) { j.Update(ctx, "out", nil, &guard.PutOptions{IfETag: "e"}) }},
+		"Update":    {want: "condition", handle: func(ctx context.Context, j *worker.Job) { j.Update(ctx, "out", nil, &engine.PutOptions{IfETag: "e"}) }},
 		"a retry": {handle: func(ctx context.Context, j *worker.Job) {
 			j.Put(ctx, "retried/"+j.Stamp(), bad, nil)
 			j.Put(ctx, "retried/"+j.Stamp(), good, nil)
 		}},
-		"CreateOnly": {handle: func(ctx context.Context, j *worker.Job) { j.Put(ctx, "old", good, &guard.PutOptions{CreateOnly: true}) }},
+		"CreateOnly": {handle: func(ctx context.Context, j *worker.Job) {
+			j.Put(ctx, "old", good, &engine.PutOptions{CreateOnly: true})
+		}},
 		"IfETag": {handle: func(ctx context.Context, j *worker.Job) {
-			fresh(t, j).Put(ctx, "old", good, &guard.PutOptions{IfETag: "e"})
+			fresh(t, j).Put(ctx, "old", good, &engine.PutOptions{IfETag: "e"})
 		}},
 		"another key": {want: "broken disk", handle: func(ctx context.Context, j *worker.Job) {
 			j.Put(ctx, "out", bad, nil)
@@ -86,10 +88,10 @@ func TestIgnoredFailureFailsTheEvent(t *testing.T) {
 		}},
 		"then a failed condition": {want: "broken disk", handle: func(ctx context.Context, j *worker.Job) {
 			j.Put(ctx, "old", bad, nil)
-			j.Put(ctx, "old", good, &guard.PutOptions{CreateOnly: true})
+			j.Put(ctx, "old", good, &engine.PutOptions{CreateOnly: true})
 		}},
 		"then another update": {want: "condition", handle: func(ctx context.Context, j *worker.Job) {
-			j.Update(ctx, "set", nil, &guard.PutOptions{CreateOnly: true})
+			j.Update(ctx, "set", nil, &engine.PutOptions{CreateOnly: true})
 			update(t, j, "set", "another change", nil)
 		}},
 		"accepted": {handle: func(ctx context.Context, j *worker.Job) {
@@ -105,7 +107,7 @@ func TestIgnoredFailureFailsTheEvent(t *testing.T) {
 			j.Accept(broken)
 		}},
 		"a dry run": {handle: func(ctx context.Context, j *worker.Job) {
-			j.Put(ctx, "out", bad, &guard.PutOptions{DryRun: true, Sequence: -1})
+			j.Put(ctx, "out", bad, &engine.PutOptions{DryRun: true, Sequence: -1})
 		}},
 		"a declined update": {handle: func(ctx context.Context, j *worker.Job) {
 			j.Update(ctx, "out", func([]byte, string) ([]byte, error) { return nil, broken }, nil)
@@ -113,7 +115,7 @@ func TestIgnoredFailureFailsTheEvent(t *testing.T) {
 	}
 	for name, c := range cases {
 		w, _, _ := open(t)
-		put(t, begin(t, w, "first"), "old", "old", nil, guard.Created)
+		put(t, begin(t, w, "first"), "old", "old", nil, engine.Created)
 		for job, handle := range map[string]func(context.Context, *worker.Job){
 			"its job": func(_ context.Context, j *worker.Job) { c.handle(t.Context(), j) },
 			"Begin's job": func(ctx context.Context, j *worker.Job) {
@@ -147,14 +149,14 @@ func TestWriteInProgressFailsTheEvent(t *testing.T) {
 	})(t.Context(), events.EventBridgeEvent{ID: "A"})
 	producer.Close()
 	writing.Wait()
-	failsWith(t, err, guard.ErrInvalid, "wait for all writes")
+	failsWith(t, err, engine.ErrInvalid, "wait for all writes")
 }
 
 // Only the second call of an overtaken record's handler decides the result, even if that call writes nothing.
 func TestOvertakenCallIsForgotten(t *testing.T) {
 	create := func(ctx context.Context, j *worker.Job, name string) error {
-		_, err := j.Put(ctx, "out", guard.Bytes([]byte(name)), &guard.PutOptions{CreateOnly: true})
-		if errors.Is(err, guard.ErrExists) {
+		_, err := j.Put(ctx, "out", engine.Bytes([]byte(name)), &engine.PutOptions{CreateOnly: true})
+		if errors.Is(err, engine.ErrExists) {
 			return nil
 		}
 		return err

@@ -6,6 +6,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/claimlater"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // Fresh returns a job for the same event with a new token. Call it immediately before you read the
@@ -29,7 +30,7 @@ import (
 //
 // Fresh returns [guard.ErrInvalid] if the event's token is not from the worker's counter, and
 // [guard.ErrStale] if the scope was claimed after the event got its token. A fresh job that was created
-// before the claim may still be able to write. Other errors are those of [guard.Guard.Issue].
+// before the claim may still be able to write. Other errors are those of [engine.Guard.Issue].
 func (j *Job) Fresh(ctx context.Context) (*Job, error) {
 	tok, err := j.newToken(ctx, resendCure)
 	if err != nil {
@@ -84,7 +85,7 @@ func counterWentBack(tok guard.Token, holder string, number int64) error {
 		Reason: guard.ErrIssuerRefuses, URL: "scope " + tok.Scope(),
 		Detail: fmt.Sprintf("it issued %d, but %s already had %d: its counter was rolled back; stop the consumers, and reconcile the scope",
 			tok.Number(), holder, number),
-		Cures: []guard.Cure{{Kind: guard.CureReconcile, Scope: tok.Scope()}},
+		Cures: []guard.Cure{{Kind: engine.CureReconcile, Scope: tok.Scope()}},
 	}
 }
 

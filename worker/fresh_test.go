@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/worker"
 )
@@ -19,21 +19,21 @@ func fresh(t *testing.T, j *worker.Job) *worker.Job {
 
 func TestFreshConditions(t *testing.T) {
 	w, g, _ := open(t)
-	createOnly := &guard.PutOptions{CreateOnly: true}
+	createOnly := &engine.PutOptions{CreateOnly: true}
 	pausedA := fresh(t, begin(t, w, "A"))
 	pausedB := fresh(t, begin(t, w, "B"))
-	put(t, fresh(t, begin(t, w, "A")), "k", "first", createOnly, guard.Created)
+	put(t, fresh(t, begin(t, w, "A")), "k", "first", createOnly, engine.Created)
 	put(t, fresh(t, begin(t, w, "A")), "k", "again", createOnly, worker.Kept)
-	failsWith(t, putError(t, fresh(t, begin(t, w, "B")), "k", createOnly), guard.ErrExists, "")
-	failsWith(t, putError(t, pausedB, "k", createOnly), guard.ErrExists, "job.Fresh")
+	failsWith(t, putError(t, fresh(t, begin(t, w, "B")), "k", createOnly), engine.ErrExists, "")
+	failsWith(t, putError(t, pausedB, "k", createOnly), engine.ErrExists, "job.Fresh")
 	for _, paused := range []*worker.Job{pausedA, pausedB} {
-		failsWith(t, putError(t, paused, "k", &guard.PutOptions{IfETag: "old"}), guard.ErrPreconditionFailed, "job.Fresh")
-		_, err := paused.Delete(t.Context(), "k", &guard.DeleteOptions{IfETag: "old"})
-		failsWith(t, err, guard.ErrStale, "job.Fresh")
+		failsWith(t, putError(t, paused, "k", &engine.PutOptions{IfETag: "old"}), engine.ErrPreconditionFailed, "job.Fresh")
+		_, err := paused.Delete(t.Context(), "k", &engine.DeleteOptions{IfETag: "old"})
+		failsWith(t, err, engine.ErrStale, "job.Fresh")
 	}
 	_, err := fresh(t, begin(t, w, "C")).Delete(t.Context(), "deleted", nil)
 	check(t, err)
-	failsWith(t, putError(t, pausedB, "deleted", createOnly), guard.ErrPreconditionFailed, "job.Fresh")
+	failsWith(t, putError(t, pausedB, "deleted", createOnly), engine.ErrPreconditionFailed, "job.Fresh")
 	put(t, pausedA, "k", "late", createOnly, worker.Kept)
 	put(t, pausedB, "k", "late", nil, worker.Superseded)
 	if got := read(t, g, "k"); got != "first" {
@@ -53,47 +53,47 @@ func TestNewTokensAreRefused(t *testing.T) {
 	for _, scope := range []string{"scope", worker.GroupScope("scope", "7")} {
 		version, err := issuer.NewPosition("shop", "orders", "").Token(scope, 0)
 		check(t, err)
-		refused(w.BeginWith(version, "7@0"), guard.ErrInvalid, "Worker.Begin")
-		refused(worker.New(g, nil, "scope", quiet).BeginWith(version, "7@0"), guard.ErrInvalid, "issuer")
+		refused(w.BeginWith(version, "7@0"), engine.ErrInvalid, "Worker.Begin")
+		refused(worker.New(g, nil, "scope", quiet).BeginWith(version, "7@0"), engine.ErrInvalid, "issuer")
 	}
 
 	old := begin(t, w, "old")
-	repeating := issuerFunc(func(string) (guard.Token, error) { return old.Token(), nil })
-	refused(begin(t, worker.New(g, repeating, "scope", quiet), "old"), guard.ErrIssuerRefuses, "reconcile")
+	repeating := issuerFunc(func(string) (engine.Token, error) { return old.Token(), nil })
+	refused(begin(t, worker.New(g, repeating, "scope", quiet), "old"), engine.ErrIssuerRefuses, "reconcile")
 
 	owner, err := l.Issue(t.Context(), "scope")
 	check(t, err)
 	aboveTheClaim := fresh(t, old)
-	claimsMeanwhile := issuerFunc(func(string) (guard.Token, error) {
-		_, err := guard.New(g.Store(), nil).Claim(t.Context(), owner, &guard.ClaimOptions{WriteID: guard.WriteID{1}})
+	claimsMeanwhile := issuerFunc(func(string) (engine.Token, error) {
+		_, err := engine.New(g.Store(), nil).Claim(t.Context(), owner, &engine.ClaimOptions{WriteID: engine.WriteID{1}})
 		check(t, err)
 		return l.Issue(t.Context(), "scope")
 	})
-	refused(worker.New(g, claimsMeanwhile, "scope", quiet).BeginWith(old.Token(), "old"), guard.ErrStale, "as a new event")
-	refused(aboveTheClaim, guard.ErrStale, "is claimed")
-	put(t, fresh(t, begin(t, w, "sent again")), "k", "new", nil, guard.Created)
+	refused(worker.New(g, claimsMeanwhile, "scope", quiet).BeginWith(old.Token(), "old"), engine.ErrStale, "as a new event")
+	refused(aboveTheClaim, engine.ErrStale, "is claimed")
+	put(t, fresh(t, begin(t, w, "sent again")), "k", "new", nil, engine.Created)
 }
 
 func TestOneKindOfTokenForAKey(t *testing.T) {
 	w, _, _ := open(t)
-	second := &guard.PutOptions{Sequence: 2}
+	second := &engine.PutOptions{Sequence: 2}
 	job := begin(t, w, "A")
-	put(t, job, "own", "1", nil, guard.Created)
-	failsWith(t, putError(t, fresh(t, job), "own", second), guard.ErrInvalid, "or with neither")
+	put(t, job, "own", "1", nil, engine.Created)
+	failsWith(t, putError(t, fresh(t, job), "own", second), engine.ErrInvalid, "or with neither")
 	_, err := job.Update(t.Context(), "own", appending("2"), nil)
-	failsWith(t, err, guard.ErrInvalid, "or with neither")
+	failsWith(t, err, engine.ErrInvalid, "or with neither")
 
-	put(t, job, "fresh", "1", &guard.PutOptions{DryRun: true}, guard.Created)
-	put(t, fresh(t, fresh(t, job)), "fresh", "1", nil, guard.Created)
-	failsWith(t, putError(t, job, "fresh", second), guard.ErrInvalid, "or with neither")
+	put(t, job, "fresh", "1", &engine.PutOptions{DryRun: true}, engine.Created)
+	put(t, fresh(t, fresh(t, job)), "fresh", "1", nil, engine.Created)
+	failsWith(t, putError(t, job, "fresh", second), engine.ErrInvalid, "or with neither")
 
 	early := fresh(t, job)
 	update(t, early, "updated", "1", nil)
-	failsWith(t, putError(t, job, "updated", second), guard.ErrInvalid, "or with neither")
-	failsWith(t, putError(t, early, "updated", second), guard.ErrInvalid, "job.Fresh again")
-	put(t, fresh(t, job), "fresh", "2", nil, guard.Replaced)
-	failsWith(t, putError(t, early, "fresh", nil), guard.ErrInvalid, "job.Fresh again")
-	put(t, fresh(t, job), "updated", "2", nil, guard.Replaced)
+	failsWith(t, putError(t, job, "updated", second), engine.ErrInvalid, "or with neither")
+	failsWith(t, putError(t, early, "updated", second), engine.ErrInvalid, "job.Fresh again")
+	put(t, fresh(t, job), "fresh", "2", nil, engine.Replaced)
+	failsWith(t, putError(t, early, "fresh", nil), engine.ErrInvalid, "job.Fresh again")
+	put(t, fresh(t, job), "updated", "2", nil, engine.Replaced)
 }
 
 // afterFresh returns h with a fresh job.
@@ -110,7 +110,7 @@ func afterFresh(h recordHandler) recordHandler {
 func TestFreshKeepsAStreamsOrder(t *testing.T) {
 	consumers(t, func(c *consumer) {
 		c.deliver(afterFresh(c.put), numbered(2, 1)...)
-		c.holds("out", "2", guard.Created, superseded)
+		c.holds("out", "2", engine.Created, superseded)
 
 		// Record 3 overtakes the fresh job of record 4, whose handler drops the error.
 		calls := 0
@@ -122,7 +122,7 @@ func TestFreshKeepsAStreamsOrder(t *testing.T) {
 			_ = c.put(ctx, j, name)
 			return nil
 		}), numbered(4)...)
-		c.holds("out", "4", guard.Replaced, guard.Replaced)
+		c.holds("out", "4", engine.Replaced, engine.Replaced)
 	})
 }
 
@@ -130,7 +130,7 @@ func TestFreshConditionFailsInAStream(t *testing.T) {
 	consumers(t, func(c *consumer) {
 		c.deliver(afterFresh(func(_ context.Context, j *worker.Job, _ string) error {
 			c.deliver(afterFresh(c.put), numbered(1)...)
-			failsWith(c.T, putError(c.T, j, "out", &guard.PutOptions{IfETag: "old"}), guard.ErrPreconditionFailed, "job.Fresh")
+			failsWith(c.T, putError(c.T, j, "out", &engine.PutOptions{IfETag: "old"}), engine.ErrPreconditionFailed, "job.Fresh")
 			return nil
 		}), numbered(2)...)
 	}, "kafka")
@@ -159,7 +159,7 @@ func TestWarningsNameFreshAndUpdate(t *testing.T) {
 	w, warnings := withoutKMS(t)
 	old := w.BeginWith(begin(t, w, "old").Token(), "old")
 	for _, key := range []string{"a", "b"} {
-		put(t, begin(t, w, "new"), key, "1", nil, guard.Created)
+		put(t, begin(t, w, "new"), key, "1", nil, engine.Created)
 		put(t, begin(t, w, "new"), key, "2", nil, worker.Kept)
 		put(t, begin(t, w, "old"), key, "3", nil, worker.Superseded)
 	}
@@ -167,10 +167,10 @@ func TestWarningsNameFreshAndUpdate(t *testing.T) {
 		t.Fatalf("it has warned too early: %s", warnings)
 	}
 	for _, key := range []string{"a", "b"} {
-		put(t, old, key, "3", &guard.PutOptions{IfETag: "x"}, worker.Superseded)
+		put(t, old, key, "3", &engine.PutOptions{IfETag: "x"}, worker.Superseded)
 		retry := begin(t, w, "new")
 		put(t, retry, key, "2", nil, worker.Kept)
-		put(t, retry, key+".sum", "of 2", nil, guard.Created)
+		put(t, retry, key+".sum", "of 2", nil, engine.Created)
 	}
 	for _, cure := range []string{"job.Update", "job.Fresh"} {
 		if strings.Count(warnings.String(), cure) != 1 {

@@ -5,18 +5,18 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/worker"
 )
 
 // A contextKeeper is a user's store that keeps the context of its last PUT.
 type contextKeeper struct {
-	guard.Store
+	engine.Store
 	ctx context.Context
 }
 
-func (k *contextKeeper) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+func (k *contextKeeper) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	k.ctx = context.WithoutCancel(ctx)
 	return k.Store.Put(ctx, key, req)
 }
@@ -24,7 +24,7 @@ func (k *contextKeeper) Put(ctx context.Context, key string, req guard.PutReques
 func TestContextOfAWriteChangesNoOtherWrite(t *testing.T) {
 	consumers(t, func(c *consumer) {
 		store := &contextKeeper{Store: c.g.Store()}
-		c.g = guard.New(store, nil)
+		c.g = engine.New(store, nil)
 		c.deliver(c.put, numbered(1)...)
 		ofRecord1 := store.ctx
 		c.deliver(c.put, numbered(2)...)
@@ -36,12 +36,12 @@ func TestContextOfAWriteChangesNoOtherWrite(t *testing.T) {
 func TestJobTakesNoHook(t *testing.T) {
 	w, _, _ := open(t)
 	j := begin(t, w, "A")
-	hook := &guard.WriteHook{Name: "entry", Allows: func(map[string]string) bool { return false }}
-	_, putErr := j.Put(t.Context(), "key", guard.Bytes(nil), &guard.PutOptions{Hook: hook})
-	_, deleteErr := j.Delete(t.Context(), "key", &guard.DeleteOptions{Hook: hook})
+	hook := &engine.WriteHook{Name: "entry", Allows: func(map[string]string) bool { return false }}
+	_, putErr := j.Put(t.Context(), "key", engine.Bytes(nil), &engine.PutOptions{Hook: hook})
+	_, deleteErr := j.Delete(t.Context(), "key", &engine.DeleteOptions{Hook: hook})
 	_, publishErr := j.Publish(t.Context(), "ds", oneFile("a"), &publish.Options{Hook: hook})
 	for i, err := range []error{putErr, deleteErr, publishErr} {
-		if !errors.Is(err, guard.ErrInvalid) {
+		if !errors.Is(err, engine.ErrInvalid) {
 			t.Errorf("call %d: %v", i, err)
 		}
 	}
@@ -51,20 +51,20 @@ func TestPublish(t *testing.T) {
 	w, g, _ := open(t)
 	broken := errors.New("broken")
 	files := func(body string, second error) []publish.File {
-		open := func(err error) func() (guard.Body, func() error, error) {
-			return func() (guard.Body, func() error, error) { return guard.Bytes([]byte(body)), nil, err }
+		open := func(err error) func() (engine.Body, func() error, error) {
+			return func() (engine.Body, func() error, error) { return engine.Bytes([]byte(body)), nil, err }
 		}
 		return []publish.File{{Name: "a", Open: open(nil)}, {Name: "b", Open: open(second)}}
 	}
 	for i, tt := range []struct {
 		event, body string
 		err         error
-		want        guard.Outcome
+		want        engine.Outcome
 	}{
 		{"A", "first try", broken, ""},
-		{"A", "other try", nil, guard.Created},
+		{"A", "other try", nil, engine.Created},
 		{"A", "third try", nil, worker.Kept},
-		{"B", "of B", nil, guard.Replaced},
+		{"B", "of B", nil, engine.Replaced},
 		{"A", "late", nil, worker.Superseded},
 	} {
 		if set, err := begin(t, w, tt.event).Publish(t.Context(), "ds", files(tt.body, tt.err), &publish.Options{Concurrency: 1}); set.Outcome != tt.want || !errors.Is(err, tt.err) {
@@ -74,7 +74,7 @@ func TestPublish(t *testing.T) {
 	if set, err := publish.New(g).Resolve(t.Context(), "ds", nil); err != nil || read(t, g, set.Files[0].Key("ds")) != "of B" {
 		t.Errorf("%+v, %v", set, err)
 	}
-	if _, err := begin(t, w, "C").Publish(t.Context(), "ds", nil, &publish.Options{Append: true}); !errors.Is(err, guard.ErrInvalid) {
+	if _, err := begin(t, w, "C").Publish(t.Context(), "ds", nil, &publish.Options{Append: true}); !errors.Is(err, engine.ErrInvalid) {
 		t.Errorf("an append: %v", err)
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/aws/aws-lambda-go/events"
 	"github.com/aws/aws-lambda-go/lambda"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/lambdaapi"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
@@ -28,7 +28,7 @@ import (
 type recorder struct {
 	fail     map[string]bool // by text
 	began    []string
-	outcomes []guard.Outcome
+	outcomes []engine.Outcome
 }
 
 func (r *recorder) handle(ctx context.Context, j *worker.Job, text string) error {
@@ -36,7 +36,7 @@ func (r *recorder) handle(ctx context.Context, j *worker.Job, text string) error
 	if r.fail[text] {
 		return errHandler
 	}
-	res, err := j.Put(ctx, "out/"+text, guard.Bytes([]byte(text)), nil)
+	res, err := j.Put(ctx, "out/"+text, engine.Bytes([]byte(text)), nil)
 	r.outcomes = append(r.outcomes, res.Outcome)
 	return err
 }
@@ -96,7 +96,7 @@ func TestSQSPartialBatch(t *testing.T) {
 			if failed := deliver(again...); len(failed) > 0 {
 				t.Errorf("delivered again: reported %q", failed)
 			}
-			if !slices.Equal(r.outcomes, slices.Repeat([]guard.Outcome{guard.Created}, len(again))) {
+			if !slices.Equal(r.outcomes, slices.Repeat([]engine.Outcome{engine.Created}, len(again))) {
 				t.Errorf("delivered again: %q", r.outcomes)
 			}
 		})
@@ -108,7 +108,7 @@ func TestSQSOutcomesAreDone(t *testing.T) {
 	w, g, _ := open(t)
 	var text string // the output, whatever the message says
 	h := w.SQS(func(ctx context.Context, j *worker.Job, m events.SQSMessage) error {
-		_, err := j.Put(ctx, "key", guard.Bytes([]byte(text)), nil)
+		_, err := j.Put(ctx, "key", engine.Bytes([]byte(text)), nil)
 		return err
 	})
 	for _, step := range []struct{ id, output, want string }{
@@ -135,7 +135,7 @@ func TestSQSFailuresAreLogged(t *testing.T) {
 	var log bytes.Buffer
 	_, g, _ := open(t)
 	down := errors.New("the counter is down")
-	w := worker.New(g, issuerFunc(func(string) (guard.Token, error) { return guard.Token{}, down }), "scope",
+	w := worker.New(g, issuerFunc(func(string) (engine.Token, error) { return engine.Token{}, down }), "scope",
 		&worker.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	h := w.SQS(func(context.Context, *worker.Job, events.SQSMessage) error {
 		t.Error("the handler was run")
@@ -178,7 +178,7 @@ func TestKinesisStopsAtTheFirst(t *testing.T) {
 	// Lambda may redeliver the whole batch.
 	r.outcomes = nil
 	resp, err = h(t.Context(), kinesisBatch("1", "2", "3"))
-	if err != nil || len(resp.BatchItemFailures) > 0 || !slices.Equal(r.outcomes, []guard.Outcome{guard.AlreadyApplied, guard.Created, guard.Created}) {
+	if err != nil || len(resp.BatchItemFailures) > 0 || !slices.Equal(r.outcomes, []engine.Outcome{engine.AlreadyApplied, engine.Created, engine.Created}) {
 		t.Errorf("again: %q, reported %v, %v", r.outcomes, resp.BatchItemFailures, err)
 	}
 }
@@ -198,9 +198,9 @@ func kafkaBatch(offsets map[int64][]int64) events.KafkaEvent {
 
 func TestKafka(t *testing.T) {
 	pos := issuer.NewPosition("cluster", "orders", "")
-	for name, token := range map[string]func(events.KafkaRecord) (guard.Token, error){
+	for name, token := range map[string]func(events.KafkaRecord) (engine.Token, error){
 		"from the issuer": nil,
-		"positions": func(r events.KafkaRecord) (guard.Token, error) {
+		"positions": func(r events.KafkaRecord) (engine.Token, error) {
 			return pos.Token(fmt.Sprintf("%s/%d", r.Topic, r.Partition), r.Offset)
 		},
 	} {
@@ -223,7 +223,7 @@ func TestKafka(t *testing.T) {
 			if err := h(t.Context(), batch); err != nil {
 				t.Errorf("again: %v", err)
 			}
-			if !slices.Equal(r.outcomes, []guard.Outcome{guard.AlreadyApplied, guard.Created, guard.Created, guard.AlreadyApplied, guard.AlreadyApplied}) {
+			if !slices.Equal(r.outcomes, []engine.Outcome{engine.AlreadyApplied, engine.Created, engine.Created, engine.AlreadyApplied, engine.AlreadyApplied}) {
 				t.Errorf("again: %q", r.outcomes)
 			}
 			if token == nil {
@@ -234,7 +234,7 @@ func TestKafka(t *testing.T) {
 				t.Errorf("the object's record is %v, %v", info.Record, err)
 			}
 			r.began = nil
-			if err := h(t.Context(), kafkaBatch(map[int64][]int64{0: {-1}})); !errors.Is(err, guard.ErrInvalid) || len(r.began) > 0 {
+			if err := h(t.Context(), kafkaBatch(map[int64][]int64{0: {-1}})); !errors.Is(err, engine.ErrInvalid) || len(r.began) > 0 {
 				t.Errorf("a record with no place: began %q, %v", r.began, err)
 			}
 		})
@@ -253,7 +253,7 @@ func TestS3AndEventBridge(t *testing.T) {
 		t.Errorf("began %q, %v", r.began, err)
 	}
 	clear(r.fail)
-	if err := s3(t.Context(), e); err != nil || !slices.Equal(r.outcomes, []guard.Outcome{guard.Created, guard.Created, guard.AlreadyApplied}) {
+	if err := s3(t.Context(), e); err != nil || !slices.Equal(r.outcomes, []engine.Outcome{engine.Created, engine.Created, engine.AlreadyApplied}) {
 		t.Errorf("again: %q, %v", r.outcomes, err)
 	}
 
@@ -267,7 +267,7 @@ func TestS3AndEventBridge(t *testing.T) {
 		}
 		clear(r.fail)
 	}
-	if !slices.Equal(r.outcomes, []guard.Outcome{guard.Created, guard.AlreadyApplied}) {
+	if !slices.Equal(r.outcomes, []engine.Outcome{engine.Created, engine.AlreadyApplied}) {
 		t.Errorf("outcomes %q", r.outcomes)
 	}
 }
@@ -282,7 +282,7 @@ func s3Record(change func(*events.S3EventRecord)) events.S3EventRecord {
 // ids records the events that a handler asked tokens for.
 func ids(t *testing.T, deliver func(w *worker.Worker)) (asked []string) {
 	_, g, l := open(t)
-	w := worker.New(g, issuerFunc(func(event string) (guard.Token, error) {
+	w := worker.New(g, issuerFunc(func(event string) (engine.Token, error) {
 		asked = append(asked, event)
 		return l.IssueFor(t.Context(), "scope", event)
 	}), "scope", quiet)
@@ -401,20 +401,20 @@ func TestOrderBySource(t *testing.T) {
 				key := fmt.Sprint("out/", n)
 				newest := -1
 				for _, i := range append(order, order...) { // each is redelivered
-					var got guard.Outcome
+					var got engine.Outcome
 					err := deliver(w, func(ctx context.Context, j *worker.Job) error {
-						res, err := j.Put(ctx, key, guard.Bytes([]byte(sequencers[i])), nil)
+						res, err := j.Put(ctx, key, engine.Bytes([]byte(sequencers[i])), nil)
 						got = res.Outcome
 						return err
 					}, i)
 					want := worker.Superseded
 					switch {
 					case i > newest && newest < 0:
-						want = guard.Created
+						want = engine.Created
 					case i > newest:
-						want = guard.Replaced
+						want = engine.Replaced
 					case i == newest:
-						want = guard.AlreadyApplied
+						want = engine.AlreadyApplied
 					}
 					if err != nil || got != want {
 						t.Fatalf("order %v, event %d after %d: %s, %v, want %s", order, i, newest, got, err, want)
@@ -447,20 +447,20 @@ func TestOrderBySourceRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := a.Put(t.Context(), "out", guard.Bytes(nil), &guard.PutOptions{Sequence: 2}); !errors.Is(err, guard.ErrInvalid) {
+	if _, err := a.Put(t.Context(), "out", engine.Bytes(nil), &engine.PutOptions{Sequence: 2}); !errors.Is(err, engine.ErrInvalid) {
 		t.Errorf("a sequence of its own: %v", err)
 	}
-	if _, err := a.Put(t.Context(), "out", guard.Bytes(nil), nil); err != nil {
+	if _, err := a.Put(t.Context(), "out", engine.Bytes(nil), nil); err != nil {
 		t.Error(err)
 	}
-	if _, err := b.Put(t.Context(), "out", guard.Bytes(nil), nil); !errors.Is(err, guard.ErrScopeMismatch) {
+	if _, err := b.Put(t.Context(), "out", engine.Bytes(nil), nil); !errors.Is(err, engine.ErrScopeMismatch) {
 		t.Errorf("another key's event: %v", err)
 	}
-	if _, err := a.Put(t.Context(), "out", guard.Bytes(nil), nil); !errors.Is(err, guard.ErrInvalid) {
+	if _, err := a.Put(t.Context(), "out", engine.Bytes(nil), nil); !errors.Is(err, engine.ErrInvalid) {
 		t.Errorf("a second write of one job: %v", err)
 	}
 	for _, bad := range []string{"x", "00", strings.Repeat("f", 25)} {
-		if _, err := begin("a", bad); !errors.Is(err, guard.ErrInvalid) {
+		if _, err := begin("a", bad); !errors.Is(err, engine.ErrInvalid) {
 			t.Errorf("sequencer %q: %v", bad, err)
 		}
 	}
@@ -478,7 +478,7 @@ func TestOrderBySourceWithout(t *testing.T) {
 		t.Errorf("tags: %v, %v", j, err)
 	}
 	none := worker.New(g, nil, "scope", &worker.Options{Logger: slog.New(slog.DiscardHandler), Order: worker.OrderBySource})
-	if _, err := none.BeginS3(t.Context(), tags); !errors.Is(err, guard.ErrInvalid) || !strings.Contains(err.Error(), "no issuer") {
+	if _, err := none.BeginS3(t.Context(), tags); !errors.Is(err, engine.ErrInvalid) || !strings.Contains(err.Error(), "no issuer") {
 		t.Errorf("tags, and no issuer: %v", err)
 	}
 	h := w.SQS(func(_ context.Context, j *worker.Job, _ events.SQSMessage) error {
@@ -507,13 +507,13 @@ func serve(dir string) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-	w := worker.New(guard.New(l.Store("bucket"), nil), l, "scope", nil)
+	w := worker.New(engine.New(l.Store("bucket"), nil), l, "scope", nil)
 	lambda.Start(w.SQS(func(ctx context.Context, j *worker.Job, m events.SQSMessage) error {
 		key, output, ok := strings.Cut(m.Body, " ")
 		if !ok {
 			return fmt.Errorf("no work: %s", m.Body)
 		}
-		res, err := j.Put(ctx, key, guard.Bytes([]byte(output)), nil)
+		res, err := j.Put(ctx, key, engine.Bytes([]byte(output)), nil)
 		fmt.Printf("%s\n", res.Outcome)
 		return err
 	}))
@@ -561,7 +561,7 @@ func TestLambdaRuntime(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	g := guard.New(l.Store("bucket"), nil)
+	g := engine.New(l.Store("bucket"), nil)
 	for _, step := range []struct{ id, body, answer, want string }{
 		{"A", "key ", done, "of A"},
 		{"B", "key of B", done, "of B"},
@@ -581,12 +581,12 @@ func TestLambdaRuntime(t *testing.T) {
 // Offsets 7 and 8 are handled, and each is redelivered with another list of brokers.
 func TestKafkaBrokers(t *testing.T) {
 	pos := issuer.NewPosition("cluster", "orders", "")
-	at := func(r events.KafkaRecord) (guard.Token, error) { return pos.Token("orders/0", r.Offset) }
-	for again, token := range map[string]func(events.KafkaRecord) (guard.Token, error){"b2:9092,b1:9092": nil, "b1:9092,b3:9092": nil, "b3:9092": at} {
+	at := func(r events.KafkaRecord) (engine.Token, error) { return pos.Token("orders/0", r.Offset) }
+	for again, token := range map[string]func(events.KafkaRecord) (engine.Token, error){"b2:9092,b1:9092": nil, "b1:9092,b3:9092": nil, "b3:9092": at} {
 		w, g, _ := open(t)
-		var outcomes []guard.Outcome
+		var outcomes []engine.Outcome
 		h := w.Kafka(token, func(ctx context.Context, j *worker.Job, r events.KafkaRecord) error {
-			res, err := j.Put(ctx, "key", guard.Bytes([]byte(r.Value)), nil)
+			res, err := j.Put(ctx, "key", engine.Bytes([]byte(r.Value)), nil)
 			outcomes = append(outcomes, res.Outcome)
 			return err
 		})
@@ -597,7 +597,7 @@ func TestKafkaBrokers(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		if want := []guard.Outcome{guard.Created, guard.Replaced, worker.Superseded, guard.AlreadyApplied}; !slices.Equal(outcomes, want) || read(t, g, "key") != "0.8" {
+		if want := []engine.Outcome{engine.Created, engine.Replaced, worker.Superseded, engine.AlreadyApplied}; !slices.Equal(outcomes, want) || read(t, g, "key") != "0.8" {
 			t.Errorf("with %s: %q", again, outcomes)
 		}
 	}
@@ -609,7 +609,7 @@ func TestKafkaClusters(t *testing.T) {
 	for _, value := range []string{"first", "second"} {
 		e := events.KafkaEvent{Records: map[string][]events.KafkaRecord{"orders-0": {{Topic: "orders", Value: value}}}}
 		check(t, w.Kafka(nil, func(ctx context.Context, j *worker.Job, r events.KafkaRecord) error {
-			_, err := j.Put(ctx, "key", guard.Bytes([]byte(r.Value)), nil)
+			_, err := j.Put(ctx, "key", engine.Bytes([]byte(r.Value)), nil)
 			return err
 		})(t.Context(), e))
 		if got := read(t, g, "key"); got != value {
@@ -627,8 +627,8 @@ func TestKafkaOutputOfAnEarlierRelease(t *testing.T) {
 	}
 	e := kafkaBatch(map[int64][]int64{0: {7}})
 	e.EventSourceARN, e.BootstrapServers = "", "b2,b1"
-	put(t, w.BeginWith(tok, fmt.Sprintf(`kafka "orders" "b2,b1" "0" "7" "%d"`, time.Time{}.UnixMilli())), "key", "x", nil, guard.Created)
-	if err := w.Kafka(func(events.KafkaRecord) (guard.Token, error) { return tok, nil }, func(_ context.Context, j *worker.Job, _ events.KafkaRecord) error {
+	put(t, w.BeginWith(tok, fmt.Sprintf(`kafka "orders" "b2,b1" "0" "7" "%d"`, time.Time{}.UnixMilli())), "key", "x", nil, engine.Created)
+	if err := w.Kafka(func(events.KafkaRecord) (engine.Token, error) { return tok, nil }, func(_ context.Context, j *worker.Job, _ events.KafkaRecord) error {
 		put(t, j, "key", "x", nil, worker.Kept)
 		return nil
 	})(t.Context(), e); err != nil {
@@ -658,7 +658,7 @@ func TestDynamoDBStream(t *testing.T) {
 	}
 	r.fail, r.outcomes = nil, nil
 	resp, err = h(t.Context(), streamBatch("a", "b", "c"))
-	if err != nil || len(resp.BatchItemFailures) > 0 || !slices.Equal(r.outcomes, []guard.Outcome{guard.AlreadyApplied, guard.Created, guard.Created}) {
+	if err != nil || len(resp.BatchItemFailures) > 0 || !slices.Equal(r.outcomes, []engine.Outcome{engine.AlreadyApplied, engine.Created, engine.Created}) {
 		t.Errorf("again: %v, %q, %v", resp, r.outcomes, err)
 	}
 }
@@ -666,7 +666,7 @@ func TestDynamoDBStream(t *testing.T) {
 // The second event of each batch takes all the time that it gets, and then the guard's overtime.
 func TestAnswerBeforeTheDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := worker.New(guard.New(nil, nil), issuerFunc(func(string) (guard.Token, error) { return guard.NewToken(guard.IssuerID{1}, "scope", 1) }), "scope", quiet)
+		w := worker.New(engine.New(nil, nil), issuerFunc(func(string) (engine.Token, error) { return engine.NewToken(engine.IssuerID{1}, "scope", 1) }), "scope", quiet)
 		began := 0
 		handle := func(ctx context.Context) error {
 			if began++; began == 1 {

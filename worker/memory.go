@@ -2,7 +2,7 @@ package worker
 
 import "github.com/s3fence/s3fence/guard"
 
-// forgets returns the [guard.WriteHook.Forgets] of the job's writes to key.
+// forgets returns the [engine.WriteHook.Forgets] of the job's writes to key.
 //
 // A Guard remembers the token number of an output that a consumer has deleted, and refuses writes that
 // are not above it. Retries of the refused event would keep the process warm and block a stream's

@@ -9,38 +9,38 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/worker"
 )
 
 // everyWrite has each way in which a job can write the manifest's key of a dataset.
-var everyWrite = map[string]func(ctx context.Context, j *worker.Job, dataset string) (guard.Result, error){
-	"put": func(ctx context.Context, j *worker.Job, dataset string) (guard.Result, error) {
-		return j.Put(ctx, publish.ManifestKey(dataset), guard.Bytes([]byte(j.Stamp())), nil)
+var everyWrite = map[string]func(ctx context.Context, j *worker.Job, dataset string) (engine.Result, error){
+	"put": func(ctx context.Context, j *worker.Job, dataset string) (engine.Result, error) {
+		return j.Put(ctx, publish.ManifestKey(dataset), engine.Bytes([]byte(j.Stamp())), nil)
 	},
-	"stream": func(ctx context.Context, j *worker.Job, dataset string) (guard.Result, error) {
+	"stream": func(ctx context.Context, j *worker.Job, dataset string) (engine.Result, error) {
 		return j.PutStream(ctx, publish.ManifestKey(dataset), strings.NewReader(j.Stamp()), nil)
 	},
-	"delete": func(ctx context.Context, j *worker.Job, dataset string) (guard.Result, error) {
+	"delete": func(ctx context.Context, j *worker.Job, dataset string) (engine.Result, error) {
 		return j.Delete(ctx, publish.ManifestKey(dataset), nil)
 	},
-	"publish": func(ctx context.Context, j *worker.Job, dataset string) (guard.Result, error) {
+	"publish": func(ctx context.Context, j *worker.Job, dataset string) (engine.Result, error) {
 		set, err := j.Publish(ctx, dataset, oneFile("a"), nil)
 		return set.Result, err
 	},
-	"update": func(ctx context.Context, j *worker.Job, dataset string) (guard.Result, error) {
+	"update": func(ctx context.Context, j *worker.Job, dataset string) (engine.Result, error) {
 		return j.Update(ctx, publish.ManifestKey(dataset), func(_ []byte, stamp string) ([]byte, error) { return []byte(stamp), nil }, nil)
 	},
 }
 
 // writesDataset checks that the job's write of this kind is stored.
-func writesDataset(t *testing.T, store guard.Store, j *worker.Job, kind string) {
+func writesDataset(t *testing.T, store engine.Store, j *worker.Job, kind string) {
 	t.Helper()
 	res, err := everyWrite[kind](t.Context(), j, kind)
-	obj, _ := store.Head(t.Context(), publish.ManifestKey(kind), guard.HeadOptions{})
-	if err != nil || obj.Metadata[guard.RecordKey] != res.Record.String() {
+	obj, _ := store.Head(t.Context(), publish.ManifestKey(kind), engine.HeadOptions{})
+	if err != nil || obj.Metadata[engine.RecordKey] != res.Record.String() {
 		t.Errorf("the %s of event %s is not stored: %q, %v", kind, j.Event(), res.Outcome, err)
 	}
 }
@@ -56,12 +56,12 @@ func TestRedeliveryWritesATakenOutputAgain(t *testing.T) {
 	}
 	for range 2 {
 		job := begin(t, w, "A")
-		put(t, job, "status", "begun", nil, guard.Created)
-		put(t, job, "status", "done", &guard.PutOptions{Sequence: 2}, guard.Replaced)
+		put(t, job, "status", "begun", nil, engine.Created)
+		put(t, job, "status", "done", &engine.PutOptions{Sequence: 2}, engine.Replaced)
 		check(t, g.Store().Delete(t.Context(), "status"))
 	}
-	_, err := g.Put(t.Context(), begin(t, w, "A").Token(), "status", guard.Bytes(nil), nil)
-	if !errors.Is(err, guard.ErrFenceLost) {
+	_, err := g.Put(t.Context(), begin(t, w, "A").Token(), "status", engine.Bytes(nil), nil)
+	if !errors.Is(err, engine.ErrFenceLost) {
 		t.Errorf("the worker's Guard, used directly: %v", err)
 	}
 }
@@ -71,14 +71,14 @@ func TestStreamGoesOnAfterItsOutputWasTaken(t *testing.T) {
 		c.deliver(c.put, numbered(2, 3, 4)...)
 		check(c.T, c.g.Store().Delete(c.Context(), "out"))
 		c.deliver(c.put, numbered(2, 3, 4, 2)...)
-		c.holds("out", "4", guard.Created, guard.Replaced, guard.Replaced, superseded)
+		c.holds("out", "4", engine.Created, engine.Replaced, engine.Replaced, superseded)
 
 		// After a rewind, the remembered token is an earlier record's, and must not drop a later one.
 		check(c.T, c.g.Store().Delete(c.Context(), "out"))
 		c.deliver(c.put, numbered(1)...)
 		check(c.T, c.g.Store().Delete(c.Context(), "out"))
 		c.deliver(c.put, numbered(4)...)
-		c.holds("out", "4", guard.Created)
+		c.holds("out", "4", engine.Created)
 	})
 }
 
@@ -102,10 +102,10 @@ func TestOvertakenRecordWritesATakenOutput(t *testing.T) {
 func TestPartitionWithItsOwnTokensGoesOnAfterItsOutputWasTaken(t *testing.T) {
 	t.Parallel()
 	w, g, _ := open(t)
-	handler := w.Kafka(func(r events.KafkaRecord) (guard.Token, error) {
+	handler := w.Kafka(func(r events.KafkaRecord) (engine.Token, error) {
 		return issuer.NewPosition("shop", r.Topic, "").Token("orders/0", r.Offset)
 	}, func(ctx context.Context, j *worker.Job, r events.KafkaRecord) error {
-		_, err := j.Put(ctx, "out", guard.Bytes(fmt.Append(nil, r.Offset)), nil)
+		_, err := j.Put(ctx, "out", engine.Bytes(fmt.Append(nil, r.Offset)), nil)
 		return err
 	})
 	batch := events.KafkaEvent{Records: map[string][]events.KafkaRecord{"orders-0": {{Topic: "orders", Offset: 1}, {Topic: "orders", Offset: 2}}}}
@@ -127,11 +127,11 @@ func TestServersNewEventAfterALateCreate(t *testing.T) {
 		key := publish.ManifestKey(kind)
 		paused := worker.New(ordinaryGuard(&delayed{b.Store, func() {
 			begin(t, warm, kind+" between")
-			put(t, begin(t, warm, kind+" taken"), key, "taken", nil, guard.Created)
+			put(t, begin(t, warm, kind+" taken"), key, "taken", nil, engine.Created)
 			check(t, b.Delete(t.Context(), key))
 		}}), b.issuer, "scope", quiet)
-		put(t, begin(t, paused, kind+" late"), key, "late", nil, guard.Created)
-		failsWith(t, putError(t, begin(t, warm, kind+" between"), key, nil), guard.ErrFenceLost, "restart this process")
+		put(t, begin(t, paused, kind+" late"), key, "late", nil, engine.Created)
+		failsWith(t, putError(t, begin(t, warm, kind+" between"), key, nil), engine.ErrFenceLost, "restart this process")
 		writesDataset(t, b.Store, begin(t, warm, kind+" new"), kind)
 	}
 }

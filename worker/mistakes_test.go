@@ -8,25 +8,25 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/worker"
 )
 
 // jobWrites are the ways in which a job writes a key.
-var jobWrites = map[string]func(context.Context, *worker.Job, string) (guard.Result, error){
-	"Put": func(ctx context.Context, j *worker.Job, key string) (guard.Result, error) {
-		return j.Put(ctx, key, guard.Bytes([]byte("text")), nil)
+var jobWrites = map[string]func(context.Context, *worker.Job, string) (engine.Result, error){
+	"Put": func(ctx context.Context, j *worker.Job, key string) (engine.Result, error) {
+		return j.Put(ctx, key, engine.Bytes([]byte("text")), nil)
 	},
-	"PutStream": func(ctx context.Context, j *worker.Job, key string) (guard.Result, error) {
+	"PutStream": func(ctx context.Context, j *worker.Job, key string) (engine.Result, error) {
 		return j.PutStream(ctx, key, strings.NewReader("text"), nil)
 	},
-	"Delete": func(ctx context.Context, j *worker.Job, key string) (guard.Result, error) {
+	"Delete": func(ctx context.Context, j *worker.Job, key string) (engine.Result, error) {
 		return j.Delete(ctx, key, nil)
 	},
-	"Update": func(ctx context.Context, j *worker.Job, key string) (guard.Result, error) {
+	"Update": func(ctx context.Context, j *worker.Job, key string) (engine.Result, error) {
 		return j.Update(ctx, key, appending("text"), nil)
 	},
-	"Publish": func(ctx context.Context, j *worker.Job, key string) (guard.Result, error) {
+	"Publish": func(ctx context.Context, j *worker.Job, key string) (engine.Result, error) {
 		set, err := j.Publish(ctx, key, oneFile("text"), nil)
 		return set.Result, err
 	},
@@ -37,8 +37,8 @@ func TestURLAsAKeyIsRefused(t *testing.T) {
 		w, g, _ := open(t)
 		for _, key := range []string{"s3://bucket/a", "S3://bucket/a"} {
 			_, err := write(t.Context(), begin(t, w, "event"), key)
-			failsWith(t, err, guard.ErrInvalid, "remove s3://BUCKET/")
-			if _, err := g.Stat(t.Context(), key); !errors.Is(err, guard.ErrNotFound) {
+			failsWith(t, err, engine.ErrInvalid, "remove s3://BUCKET/")
+			if _, err := g.Stat(t.Context(), key); !errors.Is(err, engine.ErrNotFound) {
 				t.Errorf("%s has written %s: %v", name, key, err)
 			}
 		}
@@ -54,8 +54,8 @@ func TestUpdateThatReturnsNilIsRefused(t *testing.T) {
 		return err
 	}
 	update(t, begin(t, w, "first"), "k", " and more", nil)
-	failsWith(t, returning("k", nil), guard.ErrInvalid, "[]byte{} to empty it")
-	failsWith(t, returning("missing", nil), guard.ErrInvalid, "[]byte{} to empty it")
+	failsWith(t, returning("k", nil), engine.ErrInvalid, "[]byte{} to empty it")
+	failsWith(t, returning("missing", nil), engine.ErrInvalid, "[]byte{} to empty it")
 	if got := read(t, g, "k"); got != "nil and more" {
 		t.Errorf("the object holds %q", got)
 	}
@@ -68,14 +68,14 @@ func TestUpdateThatReturnsNilIsRefused(t *testing.T) {
 func TestIfETagNeedsAnOrderedSource(t *testing.T) {
 	w, _, _ := open(t)
 	writes := func(ctx context.Context, j *worker.Job) []error {
-		_, put := j.Put(ctx, "missing", guard.Bytes(nil), &guard.PutOptions{IfETag: "e"})
-		_, stream := j.PutStream(ctx, "missing", strings.NewReader("text"), &guard.PutOptions{IfETag: "e"})
-		_, deleted := j.Delete(ctx, "missing", &guard.DeleteOptions{IfETag: "e"})
+		_, put := j.Put(ctx, "missing", engine.Bytes(nil), &engine.PutOptions{IfETag: "e"})
+		_, stream := j.PutStream(ctx, "missing", strings.NewReader("text"), &engine.PutOptions{IfETag: "e"})
+		_, deleted := j.Delete(ctx, "missing", &engine.DeleteOptions{IfETag: "e"})
 		return []error{put, stream, deleted}
 	}
 	want := func(ctx context.Context, source string, j *worker.Job, allowed bool) {
 		for _, err := range writes(ctx, j) {
-			if refused := errors.Is(err, guard.ErrInvalid) && strings.Contains(err.Error(), "job.Update"); refused == allowed {
+			if refused := errors.Is(err, engine.ErrInvalid) && strings.Contains(err.Error(), "job.Update"); refused == allowed {
 				t.Errorf("%s: %v", source, err)
 			}
 		}
@@ -108,13 +108,13 @@ func TestOvertakenWriteSaysToReturnItsError(t *testing.T) {
 			err := c.put(ctx, j, name)
 			if err != nil {
 				first = err
-				if again := c.put(ctx, j, name); !errors.Is(again, guard.ErrStale) {
+				if again := c.put(ctx, j, name); !errors.Is(again, engine.ErrStale) {
 					c.Errorf("the repeated write: %v", again)
 				}
 			}
 			return err
 		}, numbered(2)...)
-		failsWith(c.T, first, guard.ErrStale, "the handler must return this error")
+		failsWith(c.T, first, engine.ErrStale, "the handler must return this error")
 		c.holds("out", "2")
 	})
 }

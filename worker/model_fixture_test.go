@@ -15,36 +15,36 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A memoryBucket is a bucket without KMS or versions, and a counter. It is quick enough for thousands of
 // histories on the fake clock. Its writes suffer the faults of the invocation that sends them.
 type memoryBucket struct {
-	guard.Store // the handlers need no other request
+	engine.Store // the handlers need no other request
 
 	mu      sync.Mutex
 	objects map[string]memoryObject
 	counter int64
-	tokens  map[string]guard.Token
+	tokens  map[string]engine.Token
 	// begun lists the events in the order in which their handlers first began, with or without a token.
 	begun []string
 }
 
 type memoryObject struct {
-	guard.Object
+	engine.Object
 	body []byte
 }
 
 func newMemoryBucket() *memoryBucket {
-	return &memoryBucket{objects: make(map[string]memoryObject), tokens: make(map[string]guard.Token)}
+	return &memoryBucket{objects: make(map[string]memoryObject), tokens: make(map[string]engine.Token)}
 }
 
-func (b *memoryBucket) Issue(_ context.Context, scope string) (guard.Token, error) {
-	return guard.NewToken(guard.IssuerID{1}, scope, atomic.AddInt64(&b.counter, 1))
+func (b *memoryBucket) Issue(_ context.Context, scope string) (engine.Token, error) {
+	return engine.NewToken(engine.IssuerID{1}, scope, atomic.AddInt64(&b.counter, 1))
 }
 
-func (b *memoryBucket) IssueFor(ctx context.Context, scope, event string) (_ guard.Token, err error) {
+func (b *memoryBucket) IssueFor(ctx context.Context, scope, event string) (_ engine.Token, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.tokens[event].IsZero() {
@@ -63,8 +63,8 @@ func (b *memoryBucket) noteBegin(event string) {
 
 func (b *memoryBucket) URL(key string) string { return "s3://bucket/" + key }
 
-func (b *memoryBucket) Settings(context.Context) (guard.Settings, error) {
-	return guard.Settings{Versioning: guard.VersioningOff}, nil
+func (b *memoryBucket) Settings(context.Context) (engine.Settings, error) {
+	return engine.Settings{Versioning: engine.VersioningOff}, nil
 }
 
 func (b *memoryBucket) object(key string) memoryObject {
@@ -78,36 +78,36 @@ func (b *memoryBucket) text(key string) string {
 	return stampLine.ReplaceAllString(string(b.object(key).body), "")
 }
 
-func (b *memoryBucket) Head(ctx context.Context, key string, _ guard.HeadOptions) (guard.Object, error) {
-	obj, _, err := b.Get(ctx, key, guard.ReadOptions{})
+func (b *memoryBucket) Head(ctx context.Context, key string, _ engine.HeadOptions) (engine.Object, error) {
+	obj, _, err := b.Get(ctx, key, engine.ReadOptions{})
 	return obj, err
 }
 
-func (b *memoryBucket) Get(_ context.Context, key string, _ guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (b *memoryBucket) Get(_ context.Context, key string, _ engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	o := b.object(key)
 	o.Date = time.Now().Truncate(time.Second)
 	if o.ETag == "" {
-		return o.Object, nil, guard.ErrNotFound
+		return o.Object, nil, engine.ErrNotFound
 	}
 	return o.Object, io.NopCloser(bytes.NewReader(o.body)), nil
 }
 
 // Put also takes a request without a condition.
-func (b *memoryBucket) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+func (b *memoryBucket) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	body, err := io.ReadAll(req.Body.Reader())
 	if err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	etag := fmt.Sprintf(`"%x"`, md5.Sum(body))
-	return guard.PutResult{ETag: etag}, invocationOf(ctx).send(func() error {
+	return engine.PutResult{ETag: etag}, invocationOf(ctx).send(func() error {
 		c := req.Condition
 		if err := c.Limit().Check(time.Now()); err != nil {
 			return err
 		}
 		if (c.Absent() || c.ETag() != "") && c.ETag() != b.objects[key].ETag {
-			return guard.ErrPreconditionFailed
+			return engine.ErrPreconditionFailed
 		}
-		b.objects[key] = memoryObject{guard.Object{ETag: etag, Size: int64(len(body)), LastModified: time.Now(), Headers: req.Headers}, body}
+		b.objects[key] = memoryObject{engine.Object{ETag: etag, Size: int64(len(body)), LastModified: time.Now(), Headers: req.Headers}, body}
 		return nil
 	})
 }
@@ -197,8 +197,8 @@ func (in *invocation) send(apply func() error) error {
 }
 
 // plainPut writes without the guard. Like an SDK, it repeats a request that got no answer.
-func plainPut(ctx context.Context, key, body string, c guard.Condition) error {
-	_, err := invocationOf(ctx).bucket.Put(ctx, key, guard.PutRequest{Condition: c, Body: guard.Bytes([]byte(body))})
+func plainPut(ctx context.Context, key, body string, c engine.Condition) error {
+	_, err := invocationOf(ctx).bucket.Put(ctx, key, engine.PutRequest{Condition: c, Body: engine.Bytes([]byte(body))})
 	if errors.Is(err, errNoAnswer) {
 		return plainPut(ctx, key, body, c)
 	}

@@ -19,8 +19,8 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/worker"
 )
 
@@ -44,7 +44,7 @@ type twins struct {
 	needsGuard bool
 }
 
-var unconditional guard.Condition
+var unconditional engine.Condition
 
 var allTwins = []twins{
 	{
@@ -52,12 +52,12 @@ var allTwins = []twins{
 		plain: func(ctx context.Context, event string) error {
 			for {
 				old := invocationOf(ctx).bucket.object("seen.json")
-				c := guard.IfMatch(old.ETag)
+				c := engine.IfMatch(old.ETag)
 				if old.ETag == "" {
-					c = guard.IfAbsent()
+					c = engine.IfAbsent()
 				}
 				err := plainPut(ctx, "seen.json", fmt.Sprintf("%s%q", old.body, event), c)
-				if !errors.Is(err, guard.ErrPreconditionFailed) {
+				if !errors.Is(err, engine.ErrPreconditionFailed) {
 					return err
 				}
 			}
@@ -85,10 +85,10 @@ var allTwins = []twins{
 				return err
 			}
 			data := render(m.Body)
-			if _, err := job.Put(ctx, "data.csv", guard.Bytes(fmt.Appendf(nil, "%s\n# %s", data, job.Stamp())), nil); err != nil {
+			if _, err := job.Put(ctx, "data.csv", engine.Bytes(fmt.Appendf(nil, "%s\n# %s", data, job.Stamp())), nil); err != nil {
 				return err
 			}
-			_, err = job.Put(ctx, "data.sha256", guard.Bytes(fmt.Appendf(nil, "%x\n# %s", sha256.Sum256(data), job.Stamp())), nil)
+			_, err = job.Put(ctx, "data.sha256", engine.Bytes(fmt.Appendf(nil, "%x\n# %s", sha256.Sum256(data), job.Stamp())), nil)
 			return err
 		},
 		plain: plainExport, right: checksumAgrees,
@@ -136,7 +136,7 @@ func plainExport(ctx context.Context, event string) error {
 // checksumAgrees reads the published set, or else the two plain keys.
 func checksumAgrees(b *memoryBucket, _ string) bool {
 	folder := ""
-	if m, err := publish.New(guard.New(b, nil)).Resolve(context.Background(), "export", nil); err == nil {
+	if m, err := publish.New(engine.New(b, nil)).Resolve(context.Background(), "export", nil); err == nil {
 		folder = strings.TrimSuffix(m.Files[0].Key("export"), "data.csv")
 	}
 	return b.text(folder+"data.sha256") == fmt.Sprintf("%x", sha256.Sum256([]byte(b.text(folder+"data.csv"))))
@@ -220,9 +220,11 @@ func (h twins) endsRight(t *testing.T, seed uint64, guarded bool, s schedule) bo
 }
 
 // ordinaryGuard returns a guard for a store that has passed its store test. Its waits are not random.
-func ordinaryGuard(s guard.Store) *guard.Guard {
-	return guard.New(s, &guard.Options{
-		Profile: func(context.Context) (guard.Profile, error) { return guard.Profile{Pass: true, TimeLimited: true}, nil },
+func ordinaryGuard(s engine.Store) *engine.Guard {
+	return engine.New(s, &engine.Options{
+		Profile: func(context.Context) (engine.Profile, error) {
+			return engine.Profile{Pass: true, TimeLimited: true}, nil
+		},
 		Backoff: func(int) time.Duration { return time.Millisecond },
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/advice"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // Outcomes that a [Job]'s write can have, in addition to those of package guard. Both leave the key
@@ -21,7 +22,7 @@ const (
 
 // outcomeOf turns a refusal that is caused by the output of this event or a newer one into an outcome,
 // since every later delivery would get the same refusal. Any other error gets a worker's advice.
-func (j *Job) outcomeOf(key string, o guard.PutOptions, res guard.Result, err error) (guard.Outcome, error) {
+func (j *Job) outcomeOf(key string, o engine.PutOptions, res engine.Result, err error) (guard.Outcome, error) {
 	if r, ok := ownRefusal(res, err); ok && r.Claim == nil && r.Held != nil { // refused by the key's record, not by the scope fence
 		if outcome := j.outcomeOfRefusal(key, o, r); outcome != "" {
 			return outcome, nil
@@ -33,7 +34,7 @@ func (j *Job) outcomeOf(key string, o guard.PutOptions, res guard.Result, err er
 
 // outcomeOfRefusal returns [Kept] or [Superseded] if r shows that the write is not needed, and "" if r remains
 // an error.
-func (j *Job) outcomeOfRefusal(key string, o guard.PutOptions, r *guard.Refusal) guard.Outcome {
+func (j *Job) outcomeOfRefusal(key string, o engine.PutOptions, r *guard.Refusal) guard.Outcome {
 	switch {
 	case r.Reason == guard.ErrStale:
 		return j.outcomeOfStale(key, o, r)
@@ -46,7 +47,7 @@ func (j *Job) outcomeOfRefusal(key string, o guard.PutOptions, r *guard.Refusal)
 }
 
 // outcomeOfStale is outcomeOfRefusal for [guard.ErrStale].
-func (j *Job) outcomeOfStale(key string, o guard.PutOptions, r *guard.Refusal) guard.Outcome {
+func (j *Job) outcomeOfStale(key string, o engine.PutOptions, r *guard.Refusal) guard.Outcome {
 	switch {
 	case j.failedCondition(key, o, r) != nil:
 		return ""
@@ -60,7 +61,7 @@ func (j *Job) outcomeOfStale(key string, o guard.PutOptions, r *guard.Refusal) g
 
 // explainStale is for a refusal that has no outcome. If the refusal is stale, it replaces its detail and its fixes
 // with the reason why it does not count as [Superseded].
-func (j *Job) explainStale(key string, o guard.PutOptions, r *guard.Refusal) {
+func (j *Job) explainStale(key string, o engine.PutOptions, r *guard.Refusal) {
 	if r.Reason != guard.ErrStale {
 		return
 	}
@@ -74,7 +75,7 @@ func (j *Job) explainStale(key string, o guard.PutOptions, r *guard.Refusal) {
 
 // failedCondition returns the error that the write's IfETag or CreateOnly would cause without s3fence, if the
 // write has lost a race. Otherwise it returns nil.
-func (j *Job) failedCondition(key string, o guard.PutOptions, r *guard.Refusal) error {
+func (j *Job) failedCondition(key string, o engine.PutOptions, r *guard.Refusal) error {
 	switch {
 	case !j.lostRace(r):
 		return nil
@@ -102,7 +103,7 @@ func (j *Job) whyOrderUnknown(r *guard.Refusal) string {
 
 // ownRefusal returns the refusal in err, if it is that of the write with the result res. The error of a body,
 // or the cause of a cancelled context, may be the refusal of a read or of another write.
-func ownRefusal(res guard.Result, err error) (r *guard.Refusal, ok bool) {
+func ownRefusal(res engine.Result, err error) (r *guard.Refusal, ok bool) {
 	r, ok = errors.AsType[*guard.Refusal](err)
 	return r, ok && r.URL == res.URL && r.Offered == res.Record
 }
@@ -138,7 +139,7 @@ func explain(key string, err error) error {
 			Go:     otherScope(r.Held.Scope, r.Offered.Scope),
 			Python: "if you have changed the Worker's scope, restore the previous one; if another program writes this key, write to other keys",
 		}
-	case r.Reason == guard.ErrIssuerMismatch && r.Claim == nil && guard.ParentScope(r.Offered.Scope) != "":
+	case r.Reason == guard.ErrIssuerMismatch && r.Claim == nil && engine.ParentScope(r.Offered.Scope) != "":
 		r.Detail = "the queue or the names in NewPosition have changed: go back to the previous ones, or write to other keys"
 	}
 	return err
@@ -147,8 +148,8 @@ func explain(key string, err error) error {
 // otherScope explains why a key's token belongs to a different scope than the write's token, and what
 // to do.
 func otherScope(held, offered string) string {
-	heldParent := guard.ParentScope(held)
-	offeredParent := guard.ParentScope(offered)
+	heldParent := engine.ParentScope(held)
+	offeredParent := engine.ParentScope(offered)
 	switch {
 	case heldParent == offered, offeredParent == held:
 		return "one token is from the counter and the other from an event's source or version, as after a change of Options.Order or to BeginWith: " +
@@ -162,7 +163,7 @@ func otherScope(held, offered string) string {
 
 // warnOfLoss warns, once per worker, about outcomes which indicate that the handler should use Fresh or
 // Update.
-func (j *Job) warnOfLoss(ctx context.Context, o guard.PutOptions, res guard.Result) {
+func (j *Job) warnOfLoss(ctx context.Context, o engine.PutOptions, res engine.Result) {
 	w := j.w
 	if res.Outcome == Superseded && o.IfETag != "" && w.warnedOfIfETag.CompareAndSwap(false, true) {
 		w.log.WarnContext(ctx, "a write with IfETag was superseded, so its change is lost: use job.Update to read, modify and write an object",

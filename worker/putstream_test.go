@@ -11,7 +11,7 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/worker"
 )
 
@@ -20,8 +20,8 @@ func TestPutStream(t *testing.T) {
 		w, warnings := withoutKMS(t)
 		for _, step := range []struct {
 			event string
-			want  guard.Outcome
-		}{{"A", guard.Created}, {"A", worker.Kept}, {"B", guard.Replaced}, {"A", worker.Superseded}, {"C", guard.Replaced}} {
+			want  engine.Outcome
+		}{{"A", engine.Created}, {"A", worker.Kept}, {"B", engine.Replaced}, {"A", worker.Superseded}, {"C", engine.Replaced}} {
 			job := begin(t, w, step.event)
 			_, err := job.PutStream(t.Context(), "k", iotest.ErrReader(io.ErrClosedPipe), nil)
 			failsWith(t, err, io.ErrClosedPipe, "")
@@ -39,7 +39,7 @@ func TestPutStreamFindsTheStamp(t *testing.T) {
 	fillLedger(t, w, "k")
 	job := begin(t, w, "A")
 	_, err := job.PutStream(t.Context(), "k", strings.NewReader("no stamp"), nil)
-	failsWith(t, err, guard.ErrRepeatableETag, "job.Stamp()")
+	failsWith(t, err, engine.ErrRepeatableETag, "job.Stamp()")
 	_, err = job.PutStream(t.Context(), "k", strings.NewReader(job.Stamp()), nil)
 	check(t, err)
 }
@@ -62,12 +62,12 @@ func TestPutStreamReadsItsBodyOnce(t *testing.T) {
 			return nil
 		}, numbered(2, 1)...)
 		check(c.T, c.put(c.Context(), earlier, "1"))
-		meanwhile := atEnd(func() { put(c.T, earlier, "stream", "1", nil, guard.Created) })
+		meanwhile := atEnd(func() { put(c.T, earlier, "stream", "1", nil, engine.Created) })
 		handle := func(ctx context.Context, j *worker.Job, name string) error {
 			if err := c.put(ctx, j, name); err != nil {
 				return err
 			}
-			return c.note(j.PutStream(ctx, "stream", io.MultiReader(strings.NewReader(name), meanwhile), &guard.PutOptions{ExpectAbsent: true}))
+			return c.note(j.PutStream(ctx, "stream", io.MultiReader(strings.NewReader(name), meanwhile), &engine.PutOptions{ExpectAbsent: true}))
 		}
 		if c.try(numbered(2)[0], handle) {
 			c.Error("the record was acknowledged")
@@ -83,7 +83,7 @@ func TestBlockedBodyLeavesTimeToRespond(t *testing.T) {
 	for _, timeout := range []time.Duration{300 * time.Millisecond, time.Second, time.Minute} {
 		synctest.Test(t, func(t *testing.T) {
 			w, _ := withoutKMS(t)
-			put(t, begin(t, w, `eventbridge "A"`), "kept", "x", nil, guard.Created)
+			put(t, begin(t, w, `eventbridge "A"`), "kept", "x", nil, engine.Created)
 			for _, key := range []string{"new", "kept", "marker/"} {
 				pipe, _ := io.Pipe()
 				defer pipe.Close()

@@ -10,11 +10,12 @@ import (
 	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/storefault"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // exemptMarker lets a write repeat the ETag of a folder marker, which can get no other.
-func exemptMarker(o *guard.PutOptions, key string, size int64) {
-	if guard.IsFolderMarker(key, size) && !o.StrictETag {
+func exemptMarker(o *engine.PutOptions, key string, size int64) {
+	if engine.IsFolderMarker(key, size) && !o.StrictETag {
 		o.AcceptRepeatableETag = true
 	}
 }
@@ -32,8 +33,8 @@ var (
 // putWithWaitHints calls put with o. If the write must wait, or later writes soon will, it adds hints on how
 // to avoid that.
 func (w *Worker) putWithWaitHints(
-	ctx context.Context, useStamp advice.Fix, o guard.PutOptions, put func(*guard.PutOptions) (guard.Result, error),
-) (guard.Result, error) {
+	ctx context.Context, useStamp advice.Fix, o engine.PutOptions, put func(*engine.PutOptions) (engine.Result, error),
+) (engine.Result, error) {
 	avoid := advice.Join(useKMS, ifStampable, useStamp)
 	if wait := o.Wait; wait != nil {
 		o.Wait = func(waiting guard.Waiting) {
@@ -50,7 +51,7 @@ func (w *Worker) putWithWaitHints(
 	case !refused:
 	case errors.Is(r, sentinel.ErrExpiryUntested):
 		r.Detail += ", so the worker cannot replace a small object until it is restarted after a full store test"
-		r.Cures = slices.DeleteFunc(r.Cures, func(c guard.Cure) bool { return c.Kind != guard.CureProve })
+		r.Cures = slices.DeleteFunc(r.Cures, func(c guard.Cure) bool { return c.Kind != engine.CureProve })
 		r.Err = advice.Fix{Go: "test the bucket with the doctor command, and save the result"} // Python prints the whole command, from Cures
 	case r.Reason == guard.ErrRepeatableETag && !o.StrictETag:
 		if errors.Is(r, sentinel.ErrKMSRepeatsETags) || rules.IsKMS(o.SSE) {

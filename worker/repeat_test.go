@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/worker"
 )
@@ -15,10 +15,10 @@ import (
 // The ETag of "52" shares its hash in the ledger with an earlier one, so it is written as a single-part upload.
 func TestDifferentContentGetsNoWarning(t *testing.T) {
 	w, warnings := withoutKMS(t)
-	var res guard.Result
+	var res engine.Result
 	for n := range 53 {
 		var err error
-		res, err = begin(t, w, fmt.Sprint(n)).Put(t.Context(), "counter", guard.Bytes(fmt.Append(nil, n)), nil)
+		res, err = begin(t, w, fmt.Sprint(n)).Put(t.Context(), "counter", engine.Bytes(fmt.Append(nil, n)), nil)
 		check(t, err)
 	}
 	if !strings.Contains(res.ETag, "-1") || warnings.Len() > 0 {
@@ -29,20 +29,20 @@ func TestDifferentContentGetsNoWarning(t *testing.T) {
 // The store test is the fix only if it has not checked request expiry yet.
 func TestReplacementWithoutTimeLimits(t *testing.T) {
 	for _, tt := range []struct {
-		profile       guard.Profile
+		profile       engine.Profile
 		want, wantNot string
 	}{
-		{guard.Profile{Pass: true}, "store test: test the bucket with the doctor command", "KMS"},
-		{guard.Profile{Pass: true, TimeLimitedFailed: []string{"expiry"}}, "job.Stamp()", "doctor"},
+		{engine.Profile{Pass: true}, "store test: test the bucket with the doctor command", "KMS"},
+		{engine.Profile{Pass: true, TimeLimitedFailed: []string{"expiry"}}, "job.Stamp()", "doctor"},
 	} {
 		l, err := localstack.Open(t.TempDir(), &localstack.Options{MD5ETags: true})
 		check(t, err)
 		t.Cleanup(func() { check(t, l.Close()) })
-		profile := func(context.Context) (guard.Profile, error) { return tt.profile, nil }
-		w := worker.New(guard.New(l.Store("bucket"), &guard.Options{Profile: profile}), l, "scope", quiet)
-		put(t, begin(t, w, "A"), "k", "first", nil, guard.Created)
-		_, err = begin(t, w, "B").Put(t.Context(), "k", guard.Bytes([]byte("second")), nil)
-		if !errors.Is(err, guard.ErrRepeatableETag) || !strings.Contains(err.Error(), tt.want) || strings.Contains(err.Error(), tt.wantNot) {
+		profile := func(context.Context) (engine.Profile, error) { return tt.profile, nil }
+		w := worker.New(engine.New(l.Store("bucket"), &engine.Options{Profile: profile}), l, "scope", quiet)
+		put(t, begin(t, w, "A"), "k", "first", nil, engine.Created)
+		_, err = begin(t, w, "B").Put(t.Context(), "k", engine.Bytes([]byte("second")), nil)
+		if !errors.Is(err, engine.ErrRepeatableETag) || !strings.Contains(err.Error(), tt.want) || strings.Contains(err.Error(), tt.wantNot) {
 			t.Errorf("want a refusal with %q and without %q: %v", tt.want, tt.wantNot, err)
 		}
 	}

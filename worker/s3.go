@@ -15,6 +15,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/placebits"
 	"github.com/s3fence/s3fence/internal/base/trigger"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer/position"
 )
 
@@ -154,9 +155,9 @@ func notS3(why string) error {
 	return fmt.Errorf("%w: the event is not an S3 notification, since %s", guard.ErrInvalid, why)
 }
 
-// S3Own reports whether a notification is about one of s3fence's own objects ([guard.IsOwn]).
+// S3Own reports whether a notification is about one of s3fence's own objects ([engine.IsOwn]).
 // A handler that reads notifications from a queue or a topic must skip these.
-func S3Own(r events.S3EventRecord) bool { return guard.IsOwn(decodedKey(r)) }
+func S3Own(r events.S3EventRecord) bool { return engine.IsOwn(decodedKey(r)) }
 
 // S3Scope returns the scope of an S3 notification under [OrderBySource]: scope/s3-HASH, with a
 // hash of the bucket's name and the object's key as they appear in the notification.

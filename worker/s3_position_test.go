@@ -11,7 +11,7 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/worker"
 )
 
@@ -33,17 +33,17 @@ func mirror(ctx context.Context, j *worker.Job, r events.S3EventRecord) (err err
 	if r.EventName == removed || r.EventName == expired {
 		_, err = j.Delete(ctx, "out", nil)
 	} else {
-		_, err = j.Put(ctx, "out", guard.Bytes([]byte(r.S3.Object.ETag)), nil)
+		_, err = j.Put(ctx, "out", engine.Bytes([]byte(r.S3.Object.ETag)), nil)
 	}
 	return err
 }
 
 func failing(context.Context, *worker.Job, events.S3EventRecord) error { return errHandler }
 
-func wantMirrored(t *testing.T, g *guard.Guard, want string) {
+func wantMirrored(t *testing.T, g *engine.Guard, want string) {
 	t.Helper()
 	got := "deleted"
-	if info, err := g.Stat(t.Context(), "out"); err != nil || info.Record.State != guard.Deleted {
+	if info, err := g.Stat(t.Context(), "out"); err != nil || info.Record.State != engine.Deleted {
 		got = read(t, g, "out")
 	}
 	if got != want {
@@ -147,7 +147,7 @@ func TestFreshJobsIgnoreTheOrderOfNotifications(t *testing.T) {
 func TestBeginS3KeepsTheOrderWithoutFailing(t *testing.T) {
 	w, g, _ := open(t)
 	overtaken := beginS3(t, w, onAWS(uploaded, 3))
-	put(t, beginS3(t, w, onAWS(uploaded, 2)), "out", "2", nil, guard.Created)
+	put(t, beginS3(t, w, onAWS(uploaded, 2)), "out", "2", nil, engine.Created)
 	put(t, beginS3(t, w, onAWS(uploaded, 1)), "out", "1", nil, worker.Superseded)
 	deleteOutput(t, beginS3(t, w, onAWS(removed, 0)), worker.Superseded)
 	put(t, overtaken, "out", "3", nil, worker.Superseded)
@@ -157,14 +157,14 @@ func TestBeginS3KeepsTheOrderWithoutFailing(t *testing.T) {
 // A process remembers its own last write of the key, which another process has replaced.
 func TestRememberedPositionIsNeverFinal(t *testing.T) {
 	w, g, l := open(t)
-	other := worker.New(guard.New(g.Store(), nil), l, "scope", quiet)
+	other := worker.New(engine.New(g.Store(), nil), l, "scope", quiet)
 	check(t, notify(t.Context(), w, mirror, onAWS(uploaded, 1)))
 	check(t, notify(t.Context(), other, mirror, onAWS(uploaded, 3)))
 	check(t, notify(t.Context(), w, mirror, onAWS(uploaded, 2)))
 	wantMirrored(t, g, "etag3")
 
 	check(t, notify(t.Context(), w, mirror, onAWS(uploaded, 5)))
-	put(t, begin(t, other, "without a position"), "out", "other", nil, guard.Replaced)
+	put(t, begin(t, other, "without a position"), "out", "other", nil, engine.Replaced)
 	check(t, notify(t.Context(), w, mirror, onAWS(uploaded, 4)))
 	wantMirrored(t, g, "etag4")
 
@@ -172,23 +172,23 @@ func TestRememberedPositionIsNeverFinal(t *testing.T) {
 	check(t, notify(t.Context(), other, mirror, onAWS(uploaded, 7)))
 	copied := onAWS(uploaded, 7)
 	copied.S3.Object.ETag = ""
-	put(t, beginS3(t, w, copied), "out", "etag7", nil, guard.AlreadyApplied)
+	put(t, beginS3(t, w, copied), "out", "etag7", nil, engine.AlreadyApplied)
 	check(t, notify(t.Context(), w, mirror, onAWS(uploaded, 6)))
 	wantMirrored(t, g, "etag7")
 }
 
 // A countingIssuer counts the tokens that it is asked for.
 type countingIssuer struct {
-	guard.EventIssuer
+	engine.EventIssuer
 	asked atomic.Int64
 }
 
-func (c *countingIssuer) Issue(ctx context.Context, scope string) (guard.Token, error) {
+func (c *countingIssuer) Issue(ctx context.Context, scope string) (engine.Token, error) {
 	c.asked.Add(1)
 	return c.EventIssuer.Issue(ctx, scope)
 }
 
-func (c *countingIssuer) IssueFor(ctx context.Context, scope, event string) (guard.Token, error) {
+func (c *countingIssuer) IssueFor(ctx context.Context, scope, event string) (engine.Token, error) {
 	c.asked.Add(1)
 	return c.EventIssuer.IssueFor(ctx, scope, event)
 }
@@ -196,15 +196,15 @@ func (c *countingIssuer) IssueFor(ctx context.Context, scope, event string) (gua
 // MinIO's notifications have no position. With unique ETags, as here, a Guard replaces its own output without a HEAD.
 func TestPositionsCostNoRequests(t *testing.T) {
 	writes := maps.Clone(jobWrites)
-	writes["ExpectAbsent"] = func(ctx context.Context, j *worker.Job, key string) (guard.Result, error) {
-		return j.Put(ctx, key, guard.Bytes([]byte("text")), &guard.PutOptions{ExpectAbsent: true})
+	writes["ExpectAbsent"] = func(ctx context.Context, j *worker.Job, key string) (engine.Result, error) {
+		return j.Put(ctx, key, engine.Bytes([]byte("text")), &engine.PutOptions{ExpectAbsent: true})
 	}
 	for name, write := range writes {
 		count := func(source string) (requests []int) {
 			_, g, l := open(t)
 			iss := &countingIssuer{EventIssuer: l}
 			w := worker.New(g, iss, "scope", quiet)
-			put(t, begin(t, w, "first"), "warm-up", "text", nil, guard.Created)
+			put(t, begin(t, w, "first"), "warm-up", "text", nil, engine.Created)
 			for _, n := range []int{1, 2, 2, 3} {
 				r := onAWS(uploaded, n)
 				r.EventSource = source

@@ -15,7 +15,7 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/worker"
 )
 
@@ -37,7 +37,7 @@ func afterUpload(name string, days int) events.S3EventRecord {
 func TestRestoreIsNoRedeliveryOfItsUpload(t *testing.T) {
 	w, _, _ := open(t)
 	upload := afterUpload("ObjectCreated:Put", 0)
-	put(t, beginS3(t, w, upload), "status", "uploaded", nil, guard.Created)
+	put(t, beginS3(t, w, upload), "status", "uploaded", nil, engine.Created)
 	for i, r := range []events.S3EventRecord{
 		afterUpload("LifecycleTransition", 1),
 		afterUpload("ObjectRestore:Post", 2),
@@ -45,9 +45,9 @@ func TestRestoreIsNoRedeliveryOfItsUpload(t *testing.T) {
 		afterUpload("ObjectRestore:Delete", 3),
 		afterUpload("ObjectRestore:Completed", 4),
 	} {
-		put(t, beginS3(t, w, r), "status", fmt.Sprint(i), nil, guard.Replaced)
+		put(t, beginS3(t, w, r), "status", fmt.Sprint(i), nil, engine.Replaced)
 		r.EventTime = r.EventTime.In(time.FixedZone("elsewhere", 3600))
-		put(t, begin(t, w, worker.S3ID(r)), "status", fmt.Sprint(i), nil, guard.AlreadyApplied)
+		put(t, begin(t, w, worker.S3ID(r)), "status", fmt.Sprint(i), nil, engine.AlreadyApplied)
 	}
 	put(t, beginS3(t, w, upload), "status", "uploaded", nil, worker.Superseded)
 }
@@ -55,11 +55,11 @@ func TestRestoreIsNoRedeliveryOfItsUpload(t *testing.T) {
 // MinIO calls a change of tags or of a lock a creation, but gives it the sequencer of the upload.
 func TestMinIOsTaggingIsNoRedeliveryOfItsUpload(t *testing.T) {
 	w, _, _ := open(t)
-	put(t, beginS3(t, w, afterUpload("s3:ObjectCreated:Put", 0)), "tags", "none", nil, guard.Created)
+	put(t, beginS3(t, w, afterUpload("s3:ObjectCreated:Put", 0)), "tags", "none", nil, engine.Created)
 	for i, name := range []string{"PutTagging", "PutTagging", "DeleteTagging", "PutRetention", "PutLegalHold"} {
 		r := afterUpload("s3:ObjectCreated:"+name, i+1)
-		put(t, beginS3(t, w, r), "tags", fmt.Sprint(i), nil, guard.Replaced)
-		put(t, beginS3(t, w, r), "tags", fmt.Sprint(i), nil, guard.AlreadyApplied)
+		put(t, beginS3(t, w, r), "tags", fmt.Sprint(i), nil, engine.Replaced)
+		put(t, beginS3(t, w, r), "tags", fmt.Sprint(i), nil, engine.AlreadyApplied)
 	}
 }
 
@@ -104,7 +104,7 @@ func TestEventWithItsOwnSequencerKeepsItsID(t *testing.T) {
 func TestRestoreInTheOrderOfTheSource(t *testing.T) {
 	_, g, _ := open(t)
 	w := worker.New(g, nil, "scope", bySource)
-	put(t, beginS3(t, w, afterUpload("ObjectCreated:Put", 0)), "status", "uploaded", nil, guard.Created)
+	put(t, beginS3(t, w, afterUpload("ObjectCreated:Put", 0)), "status", "uploaded", nil, engine.Created)
 	put(t, beginS3(t, w, afterUpload("ObjectRestore:Completed", 1)), "status", "restored", nil, worker.Kept)
 }
 
@@ -121,10 +121,10 @@ func cephUpload(n int) events.S3EventRecord {
 func TestOrderOfCephsSequencers(t *testing.T) {
 	_, g, _ := open(t)
 	w := worker.New(g, nil, "scope", bySource)
-	put(t, notified(t, w, "FFFFFFFFFFFFFFFF"), "out", "the highest place that 0.7.0 could store", nil, guard.Created)
+	put(t, notified(t, w, "FFFFFFFFFFFFFFFF"), "out", "the highest place that 0.7.0 could store", nil, engine.Created)
 	for n := range 24 {
-		put(t, beginS3(t, w, cephUpload(n+1)), "out", fmt.Sprint(n), nil, guard.Replaced)
-		put(t, beginS3(t, w, cephUpload(n+1)), "out", fmt.Sprint(n), nil, guard.AlreadyApplied)
+		put(t, beginS3(t, w, cephUpload(n+1)), "out", fmt.Sprint(n), nil, engine.Replaced)
+		put(t, beginS3(t, w, cephUpload(n+1)), "out", fmt.Sprint(n), nil, engine.AlreadyApplied)
 		put(t, beginS3(t, w, cephUpload(n)), "out", "late", nil, worker.Superseded)
 	}
 }
@@ -135,10 +135,10 @@ func TestUpgradeWithCephsEventsPending(t *testing.T) {
 	w := worker.New(g, nil, "scope", bySource)
 	for n := 1; n < 24; n++ {
 		key := fmt.Sprint("out/", n)
-		put(t, notified(t, w, cephUpload(n).S3.Object.Sequencer), key, "by 0.7.0", nil, guard.Created)
+		put(t, notified(t, w, cephUpload(n).S3.Object.Sequencer), key, "by 0.7.0", nil, engine.Created)
 		put(t, beginS3(t, w, cephUpload(n-1)), key, "older", nil, worker.Superseded)
-		put(t, beginS3(t, w, cephUpload(n)), key, "again", &guard.PutOptions{CreateOnly: n%2 == 0}, worker.Kept)
-		put(t, beginS3(t, w, cephUpload(n+1)), key, "newer", nil, guard.Replaced)
+		put(t, beginS3(t, w, cephUpload(n)), key, "again", &engine.PutOptions{CreateOnly: n%2 == 0}, worker.Kept)
+		put(t, beginS3(t, w, cephUpload(n+1)), key, "newer", nil, engine.Replaced)
 	}
 	_, err := notified(t, w, cephUpload(2).S3.Object.Sequencer).Delete(t.Context(), "deleted", nil)
 	check(t, err)
@@ -156,7 +156,7 @@ func TestS3RefusesOtherPayloads(t *testing.T) {
 		check(t, json.Unmarshal([]byte(payload), &e))
 		for _, w := range []*worker.Worker{withCounter, worker.New(g, nil, "scope", bySource)} {
 			err := w.S3(func(context.Context, *worker.Job, events.S3EventRecord) error { return errHandler })(t.Context(), e)
-			if !errors.Is(err, guard.ErrInvalid) || !strings.Contains(err.Error(), "not an S3 notification") || !strings.Contains(err.Error(), cure) {
+			if !errors.Is(err, engine.ErrInvalid) || !strings.Contains(err.Error(), "not an S3 notification") || !strings.Contains(err.Error(), cure) {
 				t.Errorf("%s: %v", payload, err)
 			}
 		}
@@ -171,18 +171,18 @@ func TestRemovalOfAllVersionsIsNoRedelivery(t *testing.T) {
 	} {
 		withCounter, g, _ := open(t)
 		for key, w := range map[string]*worker.Worker{"by counter": withCounter, "by source": worker.New(g, nil, "scope", bySource)} {
-			remove := func(want guard.Outcome) {
+			remove := func(want engine.Outcome) {
 				t.Helper()
 				if res, err := beginS3(t, w, afterUpload(removal, 1)).Delete(t.Context(), key, nil); err != nil || res.Outcome != want {
 					t.Errorf("%s %s: %q, %v; want %q", removal, key, res.Outcome, err, want)
 				}
 			}
-			put(t, beginS3(t, w, afterUpload(change, 0)), key, "first", nil, guard.Created)
-			remove(guard.Removed)
-			remove(guard.AlreadyApplied)
+			put(t, beginS3(t, w, afterUpload(change, 0)), key, "first", nil, engine.Created)
+			remove(engine.Removed)
+			remove(engine.AlreadyApplied)
 			put(t, beginS3(t, w, afterUpload(change, 0)), key, "first", nil, worker.Superseded)
 			next := s3Record(func(r *events.S3EventRecord) { r.S3.Object.Sequencer = "0055AED6DCD90281E6" })
-			put(t, beginS3(t, w, next), key, "next", nil, guard.Replaced)
+			put(t, beginS3(t, w, next), key, "next", nil, engine.Replaced)
 			remove(worker.Superseded)
 		}
 	}
@@ -196,14 +196,14 @@ func TestS3EventWithoutASequencer(t *testing.T) {
 	handMade.S3.Object.Key = "a.jpg"
 	for _, w := range []*worker.Worker{withCounter, withoutCounter} {
 		_, err := w.BeginS3(t.Context(), handMade)
-		failsWith(t, err, guard.ErrInvalid, `set s3.object.sequencer to "1000"`)
+		failsWith(t, err, engine.ErrInvalid, `set s3.object.sequencer to "1000"`)
 	}
 	handMade.ResponseElements = map[string]string{"x-amz-request-id": "R1"}
 	_, err := withoutCounter.BeginS3(t.Context(), handMade)
-	failsWith(t, err, guard.ErrInvalid, "has no sequencer")
+	failsWith(t, err, engine.ErrInvalid, "has no sequencer")
 	handMade.S3.Object.Sequencer = "1000"
-	put(t, beginS3(t, withCounter, handMade), "by counter", "A", nil, guard.Created)
-	put(t, beginS3(t, withoutCounter, handMade), "by source", "A", nil, guard.Created)
+	put(t, beginS3(t, withCounter, handMade), "by counter", "A", nil, engine.Created)
+	put(t, beginS3(t, withoutCounter, handMade), "by source", "A", nil, engine.Created)
 }
 
 var bySource = &worker.Options{Logger: slog.New(slog.DiscardHandler), Order: worker.OrderBySource}
@@ -225,11 +225,11 @@ func TestRemovalOvertakesCreate(t *testing.T) {
 		{"never written", "0055AED6DCD90281E2", "0055AED6DCD90281E1"},
 		{"never written", "0055AED6DCD90281E4", "0055AED6DCD90281E3"}, // now over a tombstone
 	} {
-		if res, err := notified(t, w, tt.removed).Delete(t.Context(), tt.key, nil); err != nil || res.Outcome != guard.Removed {
+		if res, err := notified(t, w, tt.removed).Delete(t.Context(), tt.key, nil); err != nil || res.Outcome != engine.Removed {
 			t.Errorf("event %s deletes: %q, %v", tt.removed, res.Outcome, err)
 		}
 		put(t, notified(t, w, tt.created), tt.key, "late", nil, worker.Superseded)
-		if _, _, err := g.Get(t.Context(), tt.key, nil); !errors.Is(err, guard.ErrNotFound) {
+		if _, _, err := g.Get(t.Context(), tt.key, nil); !errors.Is(err, engine.ErrNotFound) {
 			t.Errorf("after event %s the output exists: %v", tt.created, err)
 		}
 	}
@@ -238,8 +238,8 @@ func TestRemovalOvertakesCreate(t *testing.T) {
 func TestSequencersOfDifferentLengths(t *testing.T) {
 	_, g, _ := open(t)
 	w := worker.New(g, nil, "scope", bySource)
-	put(t, notified(t, w, "617f08299329d189"), "out", "older", nil, guard.Created)
-	put(t, notified(t, w, "006A00000000000001"), "out", "newer", nil, guard.Replaced)
+	put(t, notified(t, w, "617f08299329d189"), "out", "older", nil, engine.Created)
+	put(t, notified(t, w, "006A00000000000001"), "out", "newer", nil, engine.Replaced)
 	put(t, notified(t, w, "617f08299329d189"), "out", "older", nil, worker.Superseded)
 }
 
@@ -248,9 +248,9 @@ func TestSequencersOfDifferentLengths(t *testing.T) {
 func TestOutputOfARightPaddedSequencer(t *testing.T) {
 	_, g, _ := open(t)
 	w := worker.New(g, nil, "scope", bySource)
-	put(t, notified(t, w, "17F3A1C2D4E5B6A7"+"00"), "out", "stored", nil, guard.Created)
-	res, err := notified(t, w, "17F3A1C2D4E5B6A8").Put(t.Context(), "out", guard.Bytes([]byte("newer")), nil)
-	if !errors.Is(err, guard.ErrStale) {
+	put(t, notified(t, w, "17F3A1C2D4E5B6A7"+"00"), "out", "stored", nil, engine.Created)
+	res, err := notified(t, w, "17F3A1C2D4E5B6A8").Put(t.Context(), "out", engine.Bytes([]byte("newer")), nil)
+	if !errors.Is(err, engine.ErrStale) {
 		t.Errorf("got %q, %v", res.Outcome, err)
 	}
 }
@@ -280,6 +280,6 @@ func TestS3SkipsOwnKeys(t *testing.T) {
 func TestLateShorterSequencer(t *testing.T) {
 	_, g, _ := open(t)
 	w := worker.New(g, nil, "scope", bySource)
-	put(t, notified(t, w, "17F3A1C2D4E5B6A710"), "out", "newer", nil, guard.Created)
+	put(t, notified(t, w, "17F3A1C2D4E5B6A710"), "out", "newer", nil, engine.Created)
 	put(t, notified(t, w, "F7F3A1C2D4E5B6A7"), "out", "older", nil, worker.Superseded)
 }

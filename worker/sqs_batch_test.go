@@ -16,7 +16,7 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/worker"
 )
 
@@ -117,14 +117,14 @@ func TestConcurrencyRaisesAPanicAfterTheOthers(t *testing.T) {
 }
 
 // Three groups write a key each, and all add to one object. Then the whole batch is delivered again.
-func writeSideBySide(t *testing.T, g *guard.Guard, iss guard.EventIssuer) {
+func writeSideBySide(t *testing.T, g *engine.Guard, iss engine.EventIssuer) {
 	var allBegun sync.WaitGroup
 	handler := worker.New(g, iss, "scope", &worker.Options{Concurrency: 10}).SQS(func(ctx context.Context, j *worker.Job, m events.SQSMessage) error {
 		if m.Body[1] == '1' {
 			allBegun.Done()
 			allBegun.Wait()
 		}
-		if _, err := j.Put(ctx, m.Body[:1], guard.Bytes([]byte(m.Body+j.Stamp())), nil); err != nil {
+		if _, err := j.Put(ctx, m.Body[:1], engine.Bytes([]byte(m.Body+j.Stamp())), nil); err != nil {
 			return err
 		}
 		_, err := j.Update(ctx, "all", func(old []byte, stamp string) ([]byte, error) { return fmt.Appendln(old, m.Body, stamp), nil }, nil)
@@ -155,7 +155,7 @@ func TestServersConcurrency(t *testing.T) {
 // One of five messages is throttled for good. A batch of slow messages may still use all of its time.
 func TestOneMessageLeavesTimeForTheOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := worker.New(guard.New(nil, nil), issuerFunc(func(string) (guard.Token, error) { return guard.NewToken(guard.IssuerID{1}, "scope", 1) }), "scope", quiet)
+		w := worker.New(engine.New(nil, nil), issuerFunc(func(string) (engine.Token, error) { return engine.NewToken(engine.IssuerID{1}, "scope", 1) }), "scope", quiet)
 		for _, tt := range []struct {
 			arn, want string
 			takes     []string

@@ -10,7 +10,7 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/worker"
 )
@@ -37,7 +37,7 @@ func TestVersionsNeedNoTable(t *testing.T) {
 func TestScheduleWithAConstantInput(t *testing.T) {
 	w, _, _ := open(t)
 	err := w.EventBridge(func(context.Context, *worker.Job, events.EventBridgeEvent) error { return nil })(t.Context(), events.EventBridgeEvent{})
-	failsWith(t, err, guard.ErrInvalid, "remove the input, or call Worker.Begin")
+	failsWith(t, err, engine.ErrInvalid, "remove the input, or call Worker.Begin")
 }
 
 func TestScopeMismatchNamesItsCause(t *testing.T) {
@@ -47,27 +47,27 @@ func TestScopeMismatchNamesItsCause(t *testing.T) {
 		check(t, err)
 		return w.BeginWith(tok, group)
 	}
-	put(t, begin(t, w, "A"), "by counter", "A", nil, guard.Created)
-	put(t, ofGroup("1"), "by source", "1", nil, guard.Created)
-	failsWith(t, putError(t, ofGroup("1"), "by counter", nil), guard.ErrScopeMismatch, "go back to the previous order")
-	failsWith(t, putError(t, begin(t, w, "A"), "by source", nil), guard.ErrScopeMismatch, "go back to the previous order")
-	failsWith(t, putError(t, ofGroup("2"), "by source", nil), guard.ErrScopeMismatch, "separate keys")
+	put(t, begin(t, w, "A"), "by counter", "A", nil, engine.Created)
+	put(t, ofGroup("1"), "by source", "1", nil, engine.Created)
+	failsWith(t, putError(t, ofGroup("1"), "by counter", nil), engine.ErrScopeMismatch, "go back to the previous order")
+	failsWith(t, putError(t, begin(t, w, "A"), "by source", nil), engine.ErrScopeMismatch, "go back to the previous order")
+	failsWith(t, putError(t, ofGroup("2"), "by source", nil), engine.ErrScopeMismatch, "separate keys")
 	renamed, err := issuer.NewPosition("shop", "purchases", "").Token(worker.GroupScope("scope", "1"), 2)
 	check(t, err)
-	failsWith(t, putError(t, w.BeginWith(renamed, "1@2"), "by source", nil), guard.ErrIssuerMismatch, "NewPosition")
+	failsWith(t, putError(t, w.BeginWith(renamed, "1@2"), "by source", nil), engine.ErrIssuerMismatch, "NewPosition")
 	_, err = begin(t, worker.New(g, l, "renamed", quiet), "B").Update(t.Context(), "by counter", appending("B"), nil)
-	failsWith(t, err, guard.ErrScopeMismatch, "the worker's scope has changed")
+	failsWith(t, err, engine.ErrScopeMismatch, "the worker's scope has changed")
 }
 
 // A process refuses an older event once a newer one's output is gone, and says how to go on.
 func TestOutputDeletedWithoutTheGuard(t *testing.T) {
 	w, g, l := open(t)
 	begin(t, w, "A")
-	put(t, begin(t, w, "B"), "out", "B", nil, guard.Created)
+	put(t, begin(t, w, "B"), "out", "B", nil, engine.Created)
 	check(t, g.Store().Delete(t.Context(), "out"))
-	failsWith(t, putError(t, begin(t, w, "A"), "out", nil), guard.ErrFenceLost, "restart this process")
-	restarted := worker.New(guard.New(g.Store(), nil), l, "scope", quiet)
-	put(t, begin(t, restarted, "A"), "out", "A", nil, guard.Created)
+	failsWith(t, putError(t, begin(t, w, "A"), "out", nil), engine.ErrFenceLost, "restart this process")
+	restarted := worker.New(engine.New(g.Store(), nil), l, "scope", quiet)
+	put(t, begin(t, restarted, "A"), "out", "A", nil, engine.Created)
 }
 
 func TestMessageThatHasUsedItsHalfSaysSo(t *testing.T) {

@@ -15,16 +15,16 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/worker"
 )
 
 // smallLedger has so much metadata that only about 25 replacements fit into the ledger.
-func smallLedger() *guard.PutOptions {
-	return &guard.PutOptions{Headers: guard.Headers{Metadata: map[string]string{"m": strings.Repeat("x", 1750)}}}
+func smallLedger() *engine.PutOptions {
+	return &engine.PutOptions{Headers: engine.Headers{Metadata: map[string]string{"m": strings.Repeat("x", 1750)}}}
 }
 
 // fillLedger replaces key with stamped bytes until its ledger has overflowed.
@@ -32,7 +32,7 @@ func fillLedger(t *testing.T, w *worker.Worker, key string) {
 	t.Helper()
 	for n := range 40 {
 		job := begin(t, w, fmt.Sprint("filler ", n))
-		if _, err := job.Put(t.Context(), key, guard.Bytes([]byte("OK "+job.Stamp())), smallLedger()); err != nil {
+		if _, err := job.Put(t.Context(), key, engine.Bytes([]byte("OK "+job.Stamp())), smallLedger()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -51,15 +51,15 @@ func TestStampedEventsNeverFail(t *testing.T) {
 	w, warnings := withoutKMS(t)
 	fillLedger(t, w, "k")
 	job := begin(t, w, "A")
-	put(t, job, "k", "OK "+job.Stamp(), nil, guard.Replaced)
+	put(t, job, "k", "OK "+job.Stamp(), nil, engine.Replaced)
 	again := begin(t, w, "A")
 	put(t, again, "k", "OK "+again.Stamp(), nil, worker.Kept)
 	if warnings.Len() > 0 {
 		t.Errorf("it has warned: %s", warnings)
 	}
 
-	_, err := begin(t, w, "B").Put(t.Context(), "k", guard.Bytes([]byte("new, with the stamp of an earlier job: "+job.Stamp())), nil)
-	if !errors.Is(err, guard.ErrRepeatableETag) {
+	_, err := begin(t, w, "B").Put(t.Context(), "k", engine.Bytes([]byte("new, with the stamp of an earlier job: "+job.Stamp())), nil)
+	if !errors.Is(err, engine.ErrRepeatableETag) {
 		t.Fatalf("got %v, want a refusal", err)
 	}
 	wantCures(t, err.Error())
@@ -70,12 +70,12 @@ func TestStampedBytesTwiceInOneJob(t *testing.T) {
 	cryptotest.SetGlobalRandom(t, 1) // with other stamps, two ETags may share their entry in the ledger
 	w, warnings := withoutKMS(t)
 	job := begin(t, w, "A")
-	put(t, job, "k", "busy "+job.Stamp(), &guard.PutOptions{Sequence: 1}, guard.Created)
-	put(t, job, "k", "busy "+job.Stamp(), &guard.PutOptions{Sequence: 2}, guard.Replaced)
-	if _, err := job.Put(t.Context(), "k", guard.Bytes([]byte("busy "+job.Stamp())), &guard.PutOptions{Sequence: 3}); !errors.Is(err, guard.ErrRepeatableETag) {
+	put(t, job, "k", "busy "+job.Stamp(), &engine.PutOptions{Sequence: 1}, engine.Created)
+	put(t, job, "k", "busy "+job.Stamp(), &engine.PutOptions{Sequence: 2}, engine.Replaced)
+	if _, err := job.Put(t.Context(), "k", engine.Bytes([]byte("busy "+job.Stamp())), &engine.PutOptions{Sequence: 3}); !errors.Is(err, engine.ErrRepeatableETag) {
 		t.Errorf("the third time: %v", err)
 	}
-	put(t, job, "k", "done "+job.Stamp(), &guard.PutOptions{Sequence: 3}, guard.Replaced)
+	put(t, job, "k", "done "+job.Stamp(), &engine.PutOptions{Sequence: 3}, engine.Replaced)
 	if warnings.Len() > 0 {
 		t.Errorf("it has warned: %s", warnings)
 	}
@@ -86,15 +86,15 @@ func TestPublishedBytesAreNotNew(t *testing.T) {
 	w, _ := withoutKMS(t)
 	job, err := w.Begin(t.Context(), "publisher")
 	check(t, err)
-	newest, err := guard.NewToken(job.Token().Issuer(), "scope", 1000)
+	newest, err := engine.NewToken(job.Token().Issuer(), "scope", 1000)
 	check(t, err)
 	job = w.BeginWith(newest, "publisher")
-	body := guard.Bytes([]byte("OK " + job.Stamp()))
-	open := func() (guard.Body, func() error, error) { return body, nil, nil }
+	body := engine.Bytes([]byte("OK " + job.Stamp()))
+	open := func() (engine.Body, func() error, error) { return body, nil, nil }
 	_, err = job.Publish(t.Context(), "set", []publish.File{{Name: "file", Open: open}}, nil)
 	check(t, err)
 	fillLedger(t, w, "k")
-	if _, err := job.Put(t.Context(), "k", body, nil); !errors.Is(err, guard.ErrRepeatableETag) {
+	if _, err := job.Put(t.Context(), "k", body, nil); !errors.Is(err, engine.ErrRepeatableETag) {
 		t.Errorf("got %v, want a refusal", err)
 	}
 }
@@ -106,7 +106,7 @@ func TestStampOfAnOvertakenRecord(t *testing.T) {
 	stamps := make(map[string]bool)
 	handler := w.Kafka(nil, func(ctx context.Context, job *worker.Job, r events.KafkaRecord) error {
 		stamps[job.Stamp()] = true
-		_, err := job.Put(ctx, r.Key, guard.Bytes([]byte("OK "+job.Stamp())), nil)
+		_, err := job.Put(ctx, r.Key, engine.Bytes([]byte("OK "+job.Stamp())), nil)
 		return err
 	})
 	deliver := func(key string, offset int64) {
@@ -133,7 +133,7 @@ func TestWorkerWarnsBeforeAnEventFails(t *testing.T) {
 			var err error
 			for n := 0; err == nil; n++ {
 				before := warnings.String()
-				_, err = begin(t, w, fmt.Sprint(n)).Put(t.Context(), "k", guard.Bytes([]byte(body(n))), smallLedger())
+				_, err = begin(t, w, fmt.Sprint(n)).Put(t.Context(), "k", engine.Bytes([]byte(body(n))), smallLedger())
 				if err != nil && strings.Count(before, "\n") != 1 {
 					t.Errorf("event %d failed after these warnings, and not after one: %s", n, before)
 				}
@@ -149,7 +149,7 @@ func TestWorkerDoesNotWarnUnderKMS(t *testing.T) {
 	opts := smallLedger()
 	opts.SSE = "aws:kms"
 	for n := range 40 {
-		_, err := begin(t, w, fmt.Sprint(n)).Put(t.Context(), "k", guard.Bytes([]byte("OK")), opts)
+		_, err := begin(t, w, fmt.Sprint(n)).Put(t.Context(), "k", engine.Bytes([]byte("OK")), opts)
 		check(t, err)
 	}
 	if warnings.Len() > 0 {
@@ -163,11 +163,11 @@ func TestWaitNamesTheCures(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	why := ""
-	wait := func(w guard.Waiting) {
+	wait := func(w engine.Waiting) {
 		why = w.Why
 		cancel()
 	}
-	if _, err := begin(t, w, "A").Put(ctx, "k", guard.Bytes([]byte("OK")), &guard.PutOptions{Wait: wait}); !errors.Is(err, context.Canceled) {
+	if _, err := begin(t, w, "A").Put(ctx, "k", engine.Bytes([]byte("OK")), &engine.PutOptions{Wait: wait}); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v, want an interrupted wait", err)
 	}
 	wantCures(t, why)
@@ -176,10 +176,10 @@ func TestWaitNamesTheCures(t *testing.T) {
 func TestStampIsTheJobsOwn(t *testing.T) {
 	w, _ := withoutKMS(t)
 	job := begin(t, w, "A")
-	if _, err := job.Put(t.Context(), "k", guard.Bytes(nil), &guard.PutOptions{Stamp: new(guard.Stamp)}); !errors.Is(err, guard.ErrInvalid) {
+	if _, err := job.Put(t.Context(), "k", engine.Bytes(nil), &engine.PutOptions{Stamp: new(engine.Stamp)}); !errors.Is(err, engine.ErrInvalid) {
 		t.Errorf("put: %v", err)
 	}
-	if _, err := job.Publish(t.Context(), "set", nil, &publish.Options{Stamp: new(guard.Stamp)}); !errors.Is(err, guard.ErrInvalid) || !strings.Contains(err.Error(), "stamp") {
+	if _, err := job.Publish(t.Context(), "set", nil, &publish.Options{Stamp: new(engine.Stamp)}); !errors.Is(err, engine.ErrInvalid) || !strings.Contains(err.Error(), "stamp") {
 		t.Errorf("publish: %v", err)
 	}
 }
@@ -218,8 +218,10 @@ func TestStampInFileFormats(t *testing.T) {
 	local, err := localstack.Open(t.TempDir(), &localstack.Options{MD5ETags: true})
 	check(t, err)
 	defer local.Close()
-	profile := func(context.Context) (guard.Profile, error) { return guard.Profile{Pass: true, TimeLimited: true}, nil }
-	g := guard.New(local.Store("bucket"), &guard.Options{Profile: profile})
+	profile := func(context.Context) (engine.Profile, error) {
+		return engine.Profile{Pass: true, TimeLimited: true}, nil
+	}
+	g := engine.New(local.Store("bucket"), &engine.Options{Profile: profile})
 	w := worker.New(g, local, "scope", quiet)
 
 	for _, c := range []struct {
@@ -237,12 +239,12 @@ func TestStampInFileFormats(t *testing.T) {
 		{key: "appended.parquet", encode: func(s string) []byte { return append(asParquet(""), s...) }, ruined: true},
 	} {
 		// Only stamped bytes can replace an object that was just written without the guard.
-		_, err := g.Store().Put(t.Context(), c.key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("old"))})
+		_, err := g.Store().Put(t.Context(), c.key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("old"))})
 		check(t, err)
 		job := begin(t, w, c.key)
-		_, err = job.Put(t.Context(), c.key, guard.Bytes(c.encode(job.Stamp())), &guard.PutOptions{Adopt: true})
+		_, err = job.Put(t.Context(), c.key, engine.Bytes(c.encode(job.Stamp())), &engine.PutOptions{Adopt: true})
 		if c.hidden {
-			if !errors.Is(err, guard.ErrRepeatableETag) {
+			if !errors.Is(err, engine.ErrRepeatableETag) {
 				t.Errorf("%s: %v, want a refusal", c.key, err)
 			}
 			continue

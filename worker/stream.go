@@ -7,6 +7,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/rules"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // When a stream's consumer is rewound, earlier records get higher tokens than later ones. Two rules
@@ -53,7 +54,7 @@ type streamWrite struct {
 
 // storedWrite returns the write that produced an object. It is nil if the object has no position.
 func storedWrite(metadata map[string]string) *streamWrite {
-	r, err := guard.ParseRecord(metadata[guard.RecordKey])
+	r, err := engine.ParseRecord(metadata[engine.RecordKey])
 	p := parsePosition(metadata[rules.PositionKey], r.WriteID)
 	if err != nil || p == nil {
 		return nil
@@ -77,13 +78,13 @@ func (w streamWrite) follows(held *streamWrite) bool {
 func (j *Job) hasPosition(fresh bool) bool { return j.position != nil && (j.inStream || !fresh) }
 
 // writeInOrder performs a write under the two rules at the top of this file, if the job has a position.
-func (j *Job) writeInOrder(key string, o guard.PutOptions, do writeFunc) (guard.Result, error) {
+func (j *Job) writeInOrder(key string, o engine.PutOptions, do writeFunc) (engine.Result, error) {
 	if !j.hasPosition(j.isFresh()) {
 		return do(j.tok, o)
 	}
 	own := streamWrite{j.position, o.Sequence}
 	var last atomic.Pointer[streamWrite]
-	try := func(tok guard.Token, replaces func(held *streamWrite) bool) (res guard.Result, overtaken bool, err error) {
+	try := func(tok guard.Token, replaces func(held *streamWrite) bool) (res engine.Result, overtaken bool, err error) {
 		last.Store(nil)
 		o.Hook = j.positionHook(key, j.position, func(metadata map[string]string) bool {
 			held := storedWrite(metadata)
@@ -120,14 +121,14 @@ func (j *Job) writeInOrder(key string, o guard.PutOptions, do writeFunc) (guard.
 }
 
 // positionHook returns the hook that stores p with a write of the job to key.
-func (j *Job) positionHook(key string, p *streamPosition, allows func(map[string]string) bool) *guard.WriteHook {
-	return &guard.WriteHook{Name: rules.PositionKey, Value: p.text(writeID(j.event, key)), Allows: allows, Forgets: j.forgets(key)}
+func (j *Job) positionHook(key string, p *streamPosition, allows func(map[string]string) bool) *engine.WriteHook {
+	return &engine.WriteHook{Name: rules.PositionKey, Value: p.text(writeID(j.event, key)), Allows: allows, Forgets: j.forgets(key)}
 }
 
 // keepPosition makes an update store the later of its own position and held, which may be nil. An
 // update is never refused because of a position, but the key must continue to refuse the puts and
 // deletes of earlier records.
-func (j *Job) keepPosition(key string, held *streamWrite, o *guard.PutOptions) {
+func (j *Job) keepPosition(key string, held *streamWrite, o *engine.PutOptions) {
 	last := held
 	if j.hasPosition(true) {
 		own := &streamWrite{j.position, j.offset + 1}

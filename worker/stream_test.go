@@ -11,8 +11,8 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/issuer"
@@ -63,10 +63,10 @@ func TestRewindAfterEventRecordsExpired(t *testing.T) {
 		c.deliver(c.put, numbered(1, 2, 3)...)
 		c.era = "later"
 		c.deliver(c.put, numbered(4, 1, 2, 3)...)
-		c.holds("out", "4", guard.Replaced, superseded, superseded, superseded)
+		c.holds("out", "4", engine.Replaced, superseded, superseded, superseded)
 		c.era = "still later"
 		c.deliver(c.put, numbered(3, 4)...)
-		c.holds("out", "4", superseded, guard.Replaced)
+		c.holds("out", "4", superseded, engine.Replaced)
 	})
 }
 
@@ -114,7 +114,7 @@ func TestNewRecordWithALowerSequenceNumber(t *testing.T) {
 			r.sequence = 10
 			consumers(t, func(c *consumer) {
 				c.deliver(c.put, append(numbered(4), r, r)...)
-				c.holds("out", "new", guard.Created, guard.Replaced, guard.AlreadyApplied)
+				c.holds("out", "new", engine.Created, engine.Replaced, engine.AlreadyApplied)
 			})
 		})
 	}
@@ -125,7 +125,7 @@ func TestLateRecordOfAFormerStream(t *testing.T) {
 	consumers(t, func(c *consumer) {
 		old := record{name: "old", key: "item", sequence: 90, second: 1}
 		c.deliver(c.put, old, record{name: "new", key: "item", sequence: 10, second: 7}, old)
-		c.holds("out", "new", guard.Created, guard.Replaced, superseded)
+		c.holds("out", "new", engine.Created, engine.Replaced, superseded)
 	})
 }
 
@@ -143,7 +143,7 @@ func TestRedeliveryAfterAnotherShardWrote(t *testing.T) {
 	consumers(t, func(c *consumer) {
 		first := record{name: "first", key: "a", shard: 1, sequence: 90, second: 1}
 		c.deliver(c.put, first, record{name: "second", key: "b", sequence: 10, second: 2}, first)
-		c.holds("out", "second", guard.Created, guard.Replaced, superseded)
+		c.holds("out", "second", engine.Created, engine.Replaced, superseded)
 	})
 }
 
@@ -188,7 +188,7 @@ func TestRewriteYieldsToAShardThatLags(t *testing.T) {
 				c.deliver(c.put, r)
 				return c.put(ctx, j, name)
 			}, record{name: "ahead", key: "item", shard: 1, sequence: 90, second: 4})
-			c.holds("out", "++", guard.Replaced, superseded)
+			c.holds("out", "++", engine.Replaced, superseded)
 		}, sources...)
 	}
 	yields(record{key: "other", shard: 2}, "kinesis", "dynamodb")
@@ -229,7 +229,7 @@ func TestRewriteIsPerKey(t *testing.T) {
 		c.deliver(h, numbered(1)...)
 		tok, err := c.Issue(c.Context(), "scope")
 		check(c.T, err)
-		_, err = c.g.Put(c.Context(), tok, "theirs", guard.Bytes([]byte("by hand")), &guard.PutOptions{SSE: "aws:kms"})
+		_, err = c.g.Put(c.Context(), tok, "theirs", engine.Bytes([]byte("by hand")), &engine.PutOptions{SSE: "aws:kms"})
 		check(c.T, err)
 		fails = true
 		if c.try(numbered(4)[0], h) {
@@ -255,7 +255,7 @@ func TestRewriteDoesNotPassAClaim(t *testing.T) {
 		c.holds("out", "1")
 		tok, err := c.Issue(c.Context(), "scope")
 		check(c.T, err)
-		_, err = c.g.Put(c.Context(), tok, "out", guard.Bytes([]byte("as advised")), &guard.PutOptions{SSE: "aws:kms"})
+		_, err = c.g.Put(c.Context(), tok, "out", engine.Bytes([]byte("as advised")), &engine.PutOptions{SSE: "aws:kms"})
 		check(c.T, err)
 		c.deliver(c.put, numbered(4)...)
 		c.holds("out", "as advised", superseded)
@@ -272,34 +272,34 @@ func TestPositionCopiedOrDamaged(t *testing.T) {
 		for i, stored := range []string{text, text[:len(text)/2], "p2:"} {
 			tok, err := c.Issue(c.Context(), "scope")
 			check(c.T, err)
-			o := guard.PutOptions{SSE: "aws:kms", Headers: guard.Headers{Metadata: map[string]string{"fence-position": stored}}}
+			o := engine.PutOptions{SSE: "aws:kms", Headers: engine.Headers{Metadata: map[string]string{"fence-position": stored}}}
 			if i > 0 {
 				o.WriteID = info.Record.WriteID
 			}
-			_, err = c.g.Put(c.Context(), tok, "out", guard.Bytes(nil), &o)
+			_, err = c.g.Put(c.Context(), tok, "out", engine.Bytes(nil), &o)
 			check(c.T, err)
 			c.deliver(c.put, numbered(int64(i+1))...)
-			c.holds("out", strconv.Itoa(i+1), guard.Replaced)
+			c.holds("out", strconv.Itoa(i+1), engine.Replaced)
 		}
 	}, "kinesis")
 }
 
 // Without its position, an earlier record could replace the output.
 func TestNoRoomForAPosition(t *testing.T) {
-	o := guard.PutOptions{Headers: guard.Headers{Metadata: map[string]string{"a": strings.Repeat("x", 1850)}}}
+	o := engine.PutOptions{Headers: engine.Headers{Metadata: map[string]string{"a": strings.Repeat("x", 1850)}}}
 	consumers(t, func(c *consumer) {
 		c.deliver(c.put, numbered(1)...)
 		for _, write := range contentWrites {
 			if c.try(numbered(2)[0], func(ctx context.Context, j *worker.Job, name string) error {
 				_, err := write(ctx, j, "out", name, &o)
-				failsWith(c.T, err, guard.ErrInvalid, "no room for fence-position")
+				failsWith(c.T, err, engine.ErrInvalid, "no room for fence-position")
 				return nil
 			}) {
 				c.Error("the record was acknowledged")
 			}
 		}
 		c.holds("out", "1")
-		put(c.T, begin(c.T, c.worker(), "without a position"), "out", "2", &o, guard.Replaced)
+		put(c.T, begin(c.T, c.worker(), "without a position"), "out", "2", &o, engine.Replaced)
 	})
 }
 
@@ -315,11 +315,11 @@ func TestOnePartitionKeyInSeveralShards(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			consumers(t, func(c *consumer) {
 				c.deliver(c.put, older, newer, older)
-				c.holds("out", "newer", guard.Created, guard.Replaced, superseded)
+				c.holds("out", "newer", engine.Created, engine.Replaced, superseded)
 			}, "kinesis")
 			consumers(t, func(c *consumer) {
 				c.deliver(c.put, newer, older, newer, older)
-				c.holds("out", "newer", guard.Created, guard.Replaced, guard.Replaced, superseded)
+				c.holds("out", "newer", engine.Created, engine.Replaced, engine.Replaced, superseded)
 			}, "kinesis")
 		})
 	}
@@ -350,7 +350,7 @@ func TestRecordAfterALaterOneOfAnotherLane(t *testing.T) {
 				c.deliver(c.renderTable(),
 					record{name: "2", key: tt.secondKey, shard: tt.secondShard, sequence: 2, second: 2},
 					record{name: "1", key: tt.firstKey, sequence: 1, second: 1})
-				c.holds("out", "1 2", guard.Created, guard.Replaced)
+				c.holds("out", "1 2", engine.Created, engine.Replaced)
 			}, tt.sources...)
 		})
 	}
@@ -365,7 +365,7 @@ func TestTableLagsAfterARetry(t *testing.T) {
 		render := c.renderTable()
 		c.try(records[0], func(context.Context, *worker.Job, string) error { return errHandler })
 		c.deliver(render, records[1], records[0])
-		c.holds("out", "2", guard.Created, superseded)
+		c.holds("out", "2", engine.Created, superseded)
 		c.deliver(render, records[2])
 		c.holds("out", "1 2 3")
 	})
@@ -387,7 +387,7 @@ func (c *consumer) replayAfterAFix() {
 	c.holds("out", "wrong 2")
 	for _, c.replay = range []string{"fixed ", "better "} {
 		c.deliver(c.version(c.replay), numbered(1, 2)...)
-		c.holds("out", c.replay+"2", superseded, guard.Replaced, guard.Replaced, guard.Replaced)
+		c.holds("out", c.replay+"2", superseded, engine.Replaced, engine.Replaced, engine.Replaced)
 		c.deliver(c.version("again "), numbered(1, 2)...)
 		c.holds("of/1", c.replay+"1", superseded, worker.Kept, worker.Kept, worker.Kept)
 	}
@@ -427,14 +427,14 @@ func TestReplayOfTheSameBytes(t *testing.T) {
 	l, err := localstack.Open(t.TempDir(), &localstack.Options{MD5ETags: true})
 	check(t, err)
 	defer l.Close()
-	g := guard.New(l.Store("bucket"), &guard.Options{Profile: s3store.AWSProfile("bucket")})
+	g := engine.New(l.Store("bucket"), &engine.Options{Profile: s3store.AWSProfile("bucket")})
 	c := &consumer{T: t, g: g, iss: l, source: viaKinesis}
 	for _, c.replay = range []string{"", "fix"} {
 		c.deliver(func(ctx context.Context, j *worker.Job, name string) error {
-			return c.note(j.Put(ctx, "out", guard.Bytes([]byte(name)), nil))
+			return c.note(j.Put(ctx, "out", engine.Bytes([]byte(name)), nil))
 		}, numbered(1)...)
 	}
-	c.holds("out", "1", guard.Replaced)
+	c.holds("out", "1", engine.Replaced)
 }
 
 func TestReplayLeavesOtherIDsAlone(t *testing.T) {
@@ -451,7 +451,7 @@ func TestReplayLeavesOtherIDsAlone(t *testing.T) {
 		sqs(ctx, events.SQSEvent{Records: []events.SQSMessage{{MessageId: "m"}}})
 		bus := w.EventBridge(func(_ context.Context, j *worker.Job, _ events.EventBridgeEvent) error { return note(j) })
 		bus(ctx, events.EventBridgeEvent{ID: "e"})
-		byOffset := func(r events.KafkaRecord) (guard.Token, error) {
+		byOffset := func(r events.KafkaRecord) (engine.Token, error) {
 			return issuer.NewPosition("cluster", r.Topic, "id").Token("scope", r.Offset)
 		}
 		kafka := w.Kafka(byOffset, func(_ context.Context, j *worker.Job, _ events.KafkaRecord) error { return note(j) })
@@ -491,10 +491,10 @@ func (c *consumer) storeReleased(source string) {
 	stored := released[source]
 	tok, err := c.IssueFor(c.Context(), "scope", stored.event)
 	check(c.T, err)
-	id, err := guard.ParseWriteID(stored.writeID)
+	id, err := engine.ParseWriteID(stored.writeID)
 	check(c.T, err)
-	_, err = c.g.Put(c.Context(), tok, "out", guard.Bytes([]byte("4")), &guard.PutOptions{
-		SSE: "aws:kms", WriteID: id, Headers: guard.Headers{Metadata: map[string]string{"fence-position": stored.position}},
+	_, err = c.g.Put(c.Context(), tok, "out", engine.Bytes([]byte("4")), &engine.PutOptions{
+		SSE: "aws:kms", WriteID: id, Headers: engine.Headers{Metadata: map[string]string{"fence-position": stored.position}},
 	})
 	check(c.T, err)
 }
@@ -503,7 +503,7 @@ func (c *consumer) storeReleased(source string) {
 func (c *consumer) putByHand(text string) {
 	tok, err := c.Issue(c.Context(), "scope")
 	check(c.T, err)
-	_, err = c.g.Put(c.Context(), tok, "out", guard.Bytes([]byte(text)), &guard.PutOptions{SSE: "aws:kms"})
+	_, err = c.g.Put(c.Context(), tok, "out", engine.Bytes([]byte(text)), &engine.PutOptions{SSE: "aws:kms"})
 	check(c.T, err)
 }
 
@@ -513,7 +513,7 @@ func TestUpgradeKeepsPositions(t *testing.T) {
 			c.try(numbered(5)[0], func(context.Context, *worker.Job, string) error { return errHandler })
 			c.storeReleased(source)
 			c.deliver(c.put, numbered(3, 4, 5)...)
-			c.holds("out", "5", superseded, guard.AlreadyApplied, guard.Replaced)
+			c.holds("out", "5", superseded, engine.AlreadyApplied, engine.Replaced)
 		}, source)
 
 		// Workers that are not upgraded yet can read what the others store.
@@ -544,7 +544,7 @@ func TestUpgradeWithAPendingAggregate(t *testing.T) {
 	consumers(t, func(c *consumer) {
 		c.storeReleased("kinesis")
 		c.deliverBatch(c.put, batch)
-		c.holds("out", "second", guard.AlreadyApplied, guard.Replaced)
+		c.holds("out", "second", engine.AlreadyApplied, engine.Replaced)
 	}, "kinesis")
 	consumers(t, func(c *consumer) {
 		c.storeReleased("kinesis")

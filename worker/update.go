@@ -11,6 +11,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/advice"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 const (
@@ -37,11 +38,11 @@ const (
 //
 // opts are as for [Job.Put], and must not set IfETag or CreateOnly. With Adopt, change receives the
 // content of an object that was written without s3fence. The key must not also be written with an
-// event's own token. The errors are those of [Job.Fresh] and [guard.Guard.Put], and
+// event's own token. The errors are those of [Job.Fresh] and [engine.Guard.Put], and
 // [guard.ErrIssuerRefuses] if the counter is behind the object's token.
-func (j *Job) Update(ctx context.Context, key string, change func(old []byte, stamp string) ([]byte, error), opts *guard.PutOptions) (guard.Result, error) {
-	u := update{job: j, key: key, change: change, opts: orZero(opts), res: guard.Result{Key: key, URL: j.w.g.Store().URL(key)}}
-	watched := j.startWrite(ctx, key, guard.PutOptions{DryRun: u.opts.DryRun})
+func (j *Job) Update(ctx context.Context, key string, change func(old []byte, stamp string) ([]byte, error), opts *engine.PutOptions) (engine.Result, error) {
+	u := update{job: j, key: key, change: change, opts: orZero(opts), res: engine.Result{Key: key, URL: j.w.g.Store().URL(key)}}
+	watched := j.startWrite(ctx, key, engine.PutOptions{DryRun: u.opts.DryRun})
 	watched.isUpdate = true
 	err := u.run(ctx)
 	u.res.Requests = u.requests
@@ -57,7 +58,7 @@ type update struct {
 	job    *Job
 	key    string
 	change func(old []byte, stamp string) ([]byte, error)
-	opts   guard.PutOptions
+	opts   engine.PutOptions
 
 	// etag and held are the key's ETag and number at the last read. held is 0 unless the number is from
 	// our counter.
@@ -68,7 +69,7 @@ type update struct {
 	// declined is set if change has returned an error, which is the handler's own decision.
 	declined bool
 
-	res      guard.Result
+	res      engine.Result
 	requests int
 }
 
@@ -132,7 +133,7 @@ func (u *update) attempt(ctx context.Context) (raced bool, err error) {
 	o.Metadata = userMetadata(o.Metadata)
 	o.WriteID = writeID(j.event, u.key)
 	o.Stamp = new(guard.Stamp)
-	o.Hook = &guard.WriteHook{Forgets: j.forgets(u.key)}
+	o.Hook = &engine.WriteHook{Forgets: j.forgets(u.key)}
 	j.keepPosition(u.key, u.stored, &o)
 	if old == nil {
 		o.CreateOnly = true
@@ -154,7 +155,7 @@ func (u *update) attempt(ctx context.Context) (raced bool, err error) {
 	}
 	exemptMarker(&o, u.key, int64(len(body)))
 	useStamp := advice.Fix{Go: "add the stamp that Update passes to your function"}
-	u.res, err = j.w.putWithWaitHints(ctx, useStamp, o, func(o *guard.PutOptions) (guard.Result, error) {
+	u.res, err = j.w.putWithWaitHints(ctx, useStamp, o, func(o *engine.PutOptions) (engine.Result, error) {
 		return j.w.g.Put(ctx, tok, u.key, guard.Bytes(body), o)
 	})
 	u.requests += u.res.Requests
@@ -169,7 +170,7 @@ func (u *update) attempt(ctx context.Context) (raced bool, err error) {
 
 // read returns the bytes of the object, or nil if there is none, and notes its ETag and its number.
 func (u *update) read(ctx context.Context, tok guard.Token) ([]byte, error) {
-	info, body, err := u.job.w.g.Get(ctx, u.key, &guard.GetOptions{Resume: true, ToReplace: true})
+	info, body, err := u.job.w.g.Get(ctx, u.key, &engine.GetOptions{Resume: true, ToReplace: true})
 	u.opts.Read = &info
 	u.requests += info.Requests
 	u.etag = info.ETag

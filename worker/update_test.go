@@ -15,7 +15,7 @@ import (
 	"github.com/aws/aws-lambda-go/events"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
 	"github.com/s3fence/s3fence/worker"
@@ -25,16 +25,16 @@ func TestUpdateReadsWhatIsThere(t *testing.T) {
 	w, g, _ := open(t)
 	job := begin(t, w, "older than all")
 	other := fresh(t, begin(t, w, "other"))
-	put(t, other, "empty", "", nil, guard.Created)
+	put(t, other, "empty", "", nil, engine.Created)
 	_, err := other.Delete(t.Context(), "deleted", nil)
 	check(t, err)
-	_, err = g.Store().Put(t.Context(), "unfenced", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("plain"))})
+	_, err = g.Store().Put(t.Context(), "unfenced", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("plain"))})
 	check(t, err)
 	_, err = job.Update(t.Context(), "unfenced", appending("+"), nil)
-	failsWith(t, err, guard.ErrUnfenced, "PutOptions.Adopt")
+	failsWith(t, err, engine.ErrUnfenced, "PutOptions.Adopt")
 	for key, want := range map[string]string{"missing": "nil+", "deleted": "nil+", "empty": "+", "unfenced": "plain+"} {
-		update(t, job, key, "dry", &guard.PutOptions{Adopt: true, DryRun: true})
-		update(t, job, key, "+", &guard.PutOptions{Adopt: true})
+		update(t, job, key, "dry", &engine.PutOptions{Adopt: true, DryRun: true})
+		update(t, job, key, "+", &engine.PutOptions{Adopt: true})
 		if got := read(t, g, key); got != want {
 			t.Errorf("%s holds %q, want %q", key, got, want)
 		}
@@ -46,8 +46,8 @@ func TestUpdateStartsAgain(t *testing.T) {
 	stamps := make(map[string]bool)
 	lower := fresh(t, begin(t, w, "lower"))
 	otherWriters := []func(){
-		func() { put(t, lower, "k", "1", nil, guard.Created) },
-		func() { put(t, lower, "k", "2", &guard.PutOptions{Sequence: 2}, guard.Replaced) },
+		func() { put(t, lower, "k", "1", nil, engine.Created) },
+		func() { put(t, lower, "k", "2", &engine.PutOptions{Sequence: 2}, engine.Replaced) },
 		func() { update(t, begin(t, w, "higher"), "k", "3", nil) },
 		func() {},
 	}
@@ -56,7 +56,7 @@ func TestUpdateStartsAgain(t *testing.T) {
 		stamps[stamp] = true
 		return append(old, 'A'), nil
 	}, nil)
-	if got := read(t, g, "k"); err != nil || res.Outcome != guard.Replaced || got != "23A" {
+	if got := read(t, g, "k"); err != nil || res.Outcome != engine.Replaced || got != "23A" {
 		t.Errorf("%q, %v, and the key holds %q", res.Outcome, err, got)
 	}
 }
@@ -73,55 +73,55 @@ func TestUpdateStopsAtARestoredCounter(t *testing.T) {
 	for ahead := int64(1); ahead <= 3; ahead++ {
 		w, _, _ := open(t)
 		job := begin(t, w, "A")
-		lost, err := guard.NewToken(job.Token().Issuer(), "scope", job.Token().Number()+ahead)
+		lost, err := engine.NewToken(job.Token().Issuer(), "scope", job.Token().Number()+ahead)
 		check(t, err)
-		put(t, w.BeginWith(lost, "before the restore"), "k", "good", nil, guard.Created)
+		put(t, w.BeginWith(lost, "before the restore"), "k", "good", nil, engine.Created)
 		_, err = job.Update(t.Context(), "k", appending("+"), nil)
-		failsWith(t, err, guard.ErrIssuerRefuses, "reconcile")
+		failsWith(t, err, engine.ErrIssuerRefuses, "reconcile")
 	}
 }
 
 func TestUpdateRefuses(t *testing.T) {
 	w, _ := withoutKMS(t)
 	job := begin(t, w, "A")
-	for _, o := range []guard.PutOptions{{IfETag: "x"}, {CreateOnly: true}, {Stamp: new(guard.Stamp)}, {WriteID: guard.WriteID{1}}} {
+	for _, o := range []engine.PutOptions{{IfETag: "x"}, {CreateOnly: true}, {Stamp: new(engine.Stamp)}, {WriteID: engine.WriteID{1}}} {
 		_, err := job.Update(t.Context(), "k", appending(""), &o)
-		failsWith(t, err, guard.ErrInvalid, "do not set")
+		failsWith(t, err, engine.ErrInvalid, "do not set")
 	}
 	_, err := job.Update(t.Context(), "k", func([]byte, string) ([]byte, error) { return make([]byte, 64<<20+1), nil }, nil)
-	failsWith(t, err, guard.ErrInvalid, "64 MiB")
-	_, err = job.Update(t.Context(), "k", func([]byte, string) ([]byte, error) { return nil, guard.ErrPreconditionFailed }, nil)
-	if err != guard.ErrPreconditionFailed {
+	failsWith(t, err, engine.ErrInvalid, "64 MiB")
+	_, err = job.Update(t.Context(), "k", func([]byte, string) ([]byte, error) { return nil, engine.ErrPreconditionFailed }, nil)
+	if err != engine.ErrPreconditionFailed {
 		t.Errorf("the change's own error became %v", err)
 	}
 	update(t, job, "k", "", nil)
 	update(t, job, "k", "", nil)
 	_, err = job.Update(t.Context(), "k", appending(""), nil)
-	failsWith(t, err, guard.ErrRepeatableETag, "the stamp that Update passes")
+	failsWith(t, err, engine.ErrRepeatableETag, "the stamp that Update passes")
 }
 
 // A misreadStore changes what its GETs say about an object.
 type misreadStore struct {
-	guard.Store
-	change func(*guard.Object)
+	engine.Store
+	change func(*engine.Object)
 }
 
-func (s misreadStore) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (s misreadStore) Get(ctx context.Context, key string, o engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	obj, body, err := s.Store.Get(ctx, key, o)
 	s.change(&obj)
 	return obj, body, err
 }
 
 func TestUpdateEndsAtABadReading(t *testing.T) {
-	for cure, change := range map[string]func(*guard.Object){
-		"remove any cache":  func(o *guard.Object) { o.ETag = "cached" },
-		"check any proxy":   func(o *guard.Object) { o.ETag = "" },
-		"divide the object": func(o *guard.Object) { o.Size = 64<<20 + 1 },
+	for cure, change := range map[string]func(*engine.Object){
+		"remove any cache":  func(o *engine.Object) { o.ETag = "cached" },
+		"check any proxy":   func(o *engine.Object) { o.ETag = "" },
+		"divide the object": func(o *engine.Object) { o.Size = 64<<20 + 1 },
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w, g, l := open(t)
 			update(t, begin(t, w, "A"), "k", "", nil)
-			w = worker.New(guard.New(misreadStore{g.Store(), change}, nil), l, "scope", quiet)
+			w = worker.New(engine.New(misreadStore{g.Store(), change}, nil), l, "scope", quiet)
 			_, err := begin(t, w, "B").Update(t.Context(), "k", appending("B"), nil)
 			if !strings.Contains(fmt.Sprint(err), cure) || read(t, g, "k") != "nil" {
 				t.Errorf("got %v, want %q and no write", err, cure)
@@ -136,7 +136,7 @@ func TestUpdateTakesALateRecord(t *testing.T) {
 		c.deliver(func(ctx context.Context, j *worker.Job, name string) error {
 			return c.note(j.Update(ctx, "out", appending(name), nil))
 		}, numbered(2, 1)...)
-		c.holds("out", "321", guard.Replaced, guard.Replaced)
+		c.holds("out", "321", engine.Replaced, engine.Replaced)
 		c.deliver(afterFresh(c.put), numbered(2)...)
 		c.holds("out", "321", superseded)
 	})
@@ -181,7 +181,7 @@ func deliverMessage(t *testing.T, handler func(context.Context, events.SQSEvent)
 }
 
 // A distantStore takes a second for each HEAD, GET and PUT of the key "k".
-type distantStore struct{ guard.Store }
+type distantStore struct{ engine.Store }
 
 func (distantStore) travel(key string) {
 	if key == "k" {
@@ -189,17 +189,17 @@ func (distantStore) travel(key string) {
 	}
 }
 
-func (s distantStore) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
+func (s distantStore) Head(ctx context.Context, key string, o engine.HeadOptions) (engine.Object, error) {
 	s.travel(key)
 	return s.Store.Head(ctx, key, o)
 }
 
-func (s distantStore) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (s distantStore) Get(ctx context.Context, key string, o engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	s.travel(key)
 	return s.Store.Get(ctx, key, o)
 }
 
-func (s distantStore) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+func (s distantStore) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	s.travel(key)
 	return s.Store.Put(ctx, key, req)
 }
@@ -209,7 +209,7 @@ func TestUpdateTakesTwoRoundTripsToItsKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, g, l := open(t)
 		update(t, begin(t, w, "A"), "k", "A", nil)
-		job := begin(t, worker.New(guard.New(distantStore{g.Store()}, nil), l, "scope", quiet), "B")
+		job := begin(t, worker.New(engine.New(distantStore{g.Store()}, nil), l, "scope", quiet), "B")
 		began := time.Now()
 		update(t, job, "k", "B", nil)
 		if took := time.Since(began); took != 2*time.Second {
@@ -221,18 +221,18 @@ func TestUpdateTakesTwoRoundTripsToItsKey(t *testing.T) {
 // oneConnection is a store behind a client with MaxConnsPerHost = 1, in which a GET always gets the
 // connection first and keeps it until its body is closed.
 type oneConnection struct {
-	guard.Store
+	engine.Store
 	busy chan struct{}
 }
 
-func (s oneConnection) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
+func (s oneConnection) Head(ctx context.Context, key string, o engine.HeadOptions) (engine.Object, error) {
 	time.Sleep(time.Millisecond)
 	s.busy <- struct{}{}
 	defer s.Close()
 	return s.Store.Head(ctx, key, o)
 }
 
-func (s oneConnection) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (s oneConnection) Get(ctx context.Context, key string, o engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	object, body, err := s.Store.Get(ctx, key, o)
 	if err != nil {
 		return object, nil, err
@@ -256,30 +256,30 @@ func TestUpdateWithOneConnection(t *testing.T) {
 		w, g, l := open(t)
 		update(t, begin(t, w, "A"), "k", "A", nil)
 		store := oneConnection{g.Store(), make(chan struct{}, 1)}
-		update(t, begin(t, worker.New(guard.New(store, nil), l, "scope", quiet), "B"), "k", "B", nil)
+		update(t, begin(t, worker.New(engine.New(store, nil), l, "scope", quiet), "B"), "k", "B", nil)
 	})
 }
 
 // vanishing is a store whose object "k" is removed after the first byte of its first response.
 type vanishing struct {
-	guard.Store
+	engine.Store
 	read bool
 }
 
-func (s *vanishing) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (s *vanishing) Get(ctx context.Context, key string, o engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	if key != "k" || s.read {
 		return s.Store.Get(ctx, key, o)
 	}
 	s.read = true
-	return guard.Object{ETag: `"e"`, Size: 3}, io.NopCloser(strings.NewReader("o")), nil
+	return engine.Object{ETag: `"e"`, Size: 3}, io.NopCloser(strings.NewReader("o")), nil
 }
 
 func TestUpdateOfAnObjectThatVanishes(t *testing.T) {
 	l, remove := embedded()
 	defer remove()
-	w := worker.New(guard.New(&vanishing{Store: l.Store("bucket")}, nil), l, "s", nil)
+	w := worker.New(engine.New(&vanishing{Store: l.Store("bucket")}, nil), l, "s", nil)
 	res, err := begin(t, w, "A").Update(t.Context(), "k", func(old []byte, _ string) ([]byte, error) { return append(old, 'x'), nil }, nil)
-	if err != nil || res.Outcome != guard.Created || res.Bytes != 1 {
+	if err != nil || res.Outcome != engine.Created || res.Bytes != 1 {
 		t.Errorf("%+v, %v", res, err)
 	}
 }

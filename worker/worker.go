@@ -10,6 +10,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/advice"
 	"github.com/s3fence/s3fence/internal/base/borrow"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // Options configure a Worker. The zero value of each field means its default.
@@ -74,7 +75,7 @@ const (
 // A Worker creates the handlers for one scope. It is safe for concurrent use. Create one per process,
 // with its Guard and clients; creating it makes no request.
 type Worker struct {
-	g           *guard.Guard
+	g           *engine.Guard
 	iss         guard.EventIssuer
 	scope       string
 	log         *slog.Logger
@@ -89,7 +90,7 @@ type Worker struct {
 
 // New returns a Worker that writes through g with tokens of scope from iss. iss
 // may be nil if each event has its own token ([Worker.BeginWith], [OrderBySource]). opts may be nil.
-func New(g *guard.Guard, iss guard.EventIssuer, scope string, opts *Options) *Worker {
+func New(g *engine.Guard, iss guard.EventIssuer, scope string, opts *Options) *Worker {
 	w := &Worker{g: g, iss: iss, scope: scope}
 	if opts != nil {
 		w.log = opts.Logger

@@ -18,8 +18,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/minio/minio-go/v7/pkg/sse"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
@@ -93,20 +93,20 @@ func viaKafka(ctx context.Context, w *worker.Worker, r record, h recordHandler) 
 // A consumer is a worker with one source.
 type consumer struct {
 	*testing.T
-	g      *guard.Guard
-	iss    guard.EventIssuer
+	g      *engine.Guard
+	iss    engine.EventIssuer
 	source source
 	// era is part of each event's id, so that a new one has lost all event records.
 	era      string
 	replay   string
-	outcomes []guard.Outcome // of the last call of deliver
+	outcomes []engine.Outcome // of the last call of deliver
 }
 
-func (c *consumer) Issue(ctx context.Context, scope string) (guard.Token, error) {
+func (c *consumer) Issue(ctx context.Context, scope string) (engine.Token, error) {
 	return c.iss.Issue(ctx, scope)
 }
 
-func (c *consumer) IssueFor(ctx context.Context, scope, event string) (guard.Token, error) {
+func (c *consumer) IssueFor(ctx context.Context, scope, event string) (engine.Token, error) {
 	return c.iss.IssueFor(ctx, scope, c.era+event)
 }
 
@@ -148,7 +148,7 @@ func (c *consumer) deliver(h recordHandler, records ...record) {
 	}
 }
 
-func (c *consumer) note(res guard.Result, err error) error {
+func (c *consumer) note(res engine.Result, err error) error {
 	if err == nil {
 		c.outcomes = append(c.outcomes, res.Outcome)
 	}
@@ -156,7 +156,7 @@ func (c *consumer) note(res guard.Result, err error) error {
 }
 
 func (c *consumer) putAt(ctx context.Context, j *worker.Job, key, text string, sequence int64) error {
-	return c.note(j.Put(ctx, key, guard.Bytes([]byte(text)), &guard.PutOptions{SSE: "aws:kms", Sequence: sequence}))
+	return c.note(j.Put(ctx, key, engine.Bytes([]byte(text)), &engine.PutOptions{SSE: "aws:kms", Sequence: sequence}))
 }
 
 // put is a handler that writes the key "out".
@@ -169,7 +169,7 @@ func (c *consumer) putUnmarked(ctx context.Context, j *worker.Job, name string) 
 	return c.put(ctx, worker.New(c.g, nil, "", quiet).BeginWith(j.Token(), j.Event()), name)
 }
 
-func (c *consumer) holds(key, want string, outcomes ...guard.Outcome) {
+func (c *consumer) holds(key, want string, outcomes ...engine.Outcome) {
 	c.Helper()
 	if got := read(c.T, c.g, key); got != want || (outcomes != nil && !slices.Equal(c.outcomes, outcomes)) {
 		c.Errorf("%s holds %q after %q; want %q after %q", key, got, c.outcomes, want, outcomes)
@@ -185,9 +185,9 @@ func (c *consumer) rewind() {
 	}
 	c.deliver(h, numbered(3, 4)...)
 	c.deliver(h, numbered(1, 2)...)
-	c.holds("out", "4", superseded, guard.Created, superseded, guard.Created)
+	c.holds("out", "4", superseded, engine.Created, superseded, engine.Created)
 	c.deliver(h, numbered(3, 4, 5)...)
-	c.holds("out", "5", superseded, guard.AlreadyApplied, guard.AlreadyApplied, guard.AlreadyApplied, guard.Replaced, guard.Created)
+	c.holds("out", "5", superseded, engine.AlreadyApplied, engine.AlreadyApplied, engine.AlreadyApplied, engine.Replaced, engine.Created)
 	c.holds("of/1", "1")
 }
 
@@ -202,7 +202,7 @@ func (c *consumer) rewindDeletes() {
 	}
 	c.deliver(h, numbered(3, 4, 1, 2, 3, 4, 1)...)
 	c.holds("odd", "4")
-	if info, err := c.g.Stat(c.Context(), "even"); err != nil || info.Record.State != guard.Deleted {
+	if info, err := c.g.Stat(c.Context(), "even"); err != nil || info.Record.State != engine.Deleted {
 		c.Errorf("the deleted key: %v, %v", info.Record, err)
 	}
 }
@@ -210,17 +210,17 @@ func (c *consumer) rewindDeletes() {
 func (c *consumer) rewindUnmarked() {
 	c.deliver(c.putUnmarked, numbered(3, 4)...)
 	c.deliver(c.put, numbered(3, 4)...) // an ordinary redelivery
-	c.holds("out", "4", superseded, guard.AlreadyApplied)
+	c.holds("out", "4", superseded, engine.AlreadyApplied)
 	c.deliver(c.put, numbered(1, 2, 3, 4)...)
-	c.holds("out", "4", guard.Replaced, guard.Replaced, guard.Replaced, guard.Replaced)
+	c.holds("out", "4", engine.Replaced, engine.Replaced, engine.Replaced, engine.Replaced)
 	c.deliver(c.put, numbered(1, 2, 3, 4)...)
 	c.holds("out", "4", superseded, superseded, superseded, worker.Kept)
 	c.deliver(c.putUnmarked, numbered(4, 5)...)
-	c.holds("out", "5", worker.Kept, guard.Replaced)
+	c.holds("out", "5", worker.Kept, engine.Replaced)
 }
 
 func oneFile(text string) []publish.File {
-	return []publish.File{{Name: "a", Open: func() (guard.Body, func() error, error) { return guard.Bytes([]byte(text)), nil, nil }}}
+	return []publish.File{{Name: "a", Open: func() (engine.Body, func() error, error) { return engine.Bytes([]byte(text)), nil, nil }}}
 }
 
 // unpacked returns the user records of the aggregated record n.
@@ -249,8 +249,8 @@ func failsWith(t *testing.T, err, want error, cure string) {
 	}
 }
 
-func putError(t *testing.T, j *worker.Job, key string, opts *guard.PutOptions) error {
-	_, err := j.Put(t.Context(), key, guard.Bytes([]byte("refused")), opts)
+func putError(t *testing.T, j *worker.Job, key string, opts *engine.PutOptions) error {
+	_, err := j.Put(t.Context(), key, engine.Bytes([]byte("refused")), opts)
 	return err
 }
 
@@ -264,12 +264,12 @@ func withoutKMS(t *testing.T) (*worker.Worker, *bytes.Buffer) {
 	l, err := localstack.Open(t.TempDir(), &localstack.Options{MD5ETags: true, Now: func() time.Time { return now }})
 	check(t, err)
 	t.Cleanup(func() { check(t, l.Close()) })
-	profile := func(context.Context) (guard.Profile, error) {
-		return guard.Profile{Pass: true, TimeLimited: true}, nil
+	profile := func(context.Context) (engine.Profile, error) {
+		return engine.Profile{Pass: true, TimeLimited: true}, nil
 	}
 	var warnings bytes.Buffer
 	log := slog.New(slog.NewTextHandler(&warnings, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	return worker.New(guard.New(l.Store("bucket"), &guard.Options{Profile: profile}), l, "scope", &worker.Options{Logger: log}), &warnings
+	return worker.New(engine.New(l.Store("bucket"), &engine.Options{Profile: profile}), l, "scope", &worker.Options{Logger: log}), &warnings
 }
 
 // appending returns a change that adds text. It writes "nil" for an old that is nil.
@@ -282,7 +282,7 @@ func appending(text string) func([]byte, string) ([]byte, error) {
 	}
 }
 
-func update(t *testing.T, j *worker.Job, key, text string, opts *guard.PutOptions) {
+func update(t *testing.T, j *worker.Job, key, text string, opts *engine.PutOptions) {
 	t.Helper()
 	_, err := j.Update(t.Context(), key, appending(text), opts)
 	check(t, err)
@@ -291,7 +291,7 @@ func update(t *testing.T, j *worker.Job, key, text string, opts *guard.PutOption
 var quiet = &worker.Options{Logger: slog.New(slog.DiscardHandler)}
 
 // open returns a worker over the embedded store and issuer, and its guard.
-func open(t testing.TB) (*worker.Worker, *guard.Guard, *localstack.Local) {
+func open(t testing.TB) (*worker.Worker, *engine.Guard, *localstack.Local) {
 	t.Helper()
 	l, err := localstack.Open(t.TempDir(), nil)
 	if err != nil {
@@ -302,7 +302,7 @@ func open(t testing.TB) (*worker.Worker, *guard.Guard, *localstack.Local) {
 			t.Error(err)
 		}
 	})
-	g := guard.New(l.Store("bucket"), nil)
+	g := engine.New(l.Store("bucket"), nil)
 	return worker.New(g, l, "scope", quiet), g, l
 }
 
@@ -316,15 +316,15 @@ func begin(t testing.TB, w *worker.Worker, event string) *worker.Job {
 }
 
 // put writes and checks the outcome.
-func put(t testing.TB, j *worker.Job, key, body string, opts *guard.PutOptions, want guard.Outcome) {
+func put(t testing.TB, j *worker.Job, key, body string, opts *engine.PutOptions, want engine.Outcome) {
 	t.Helper()
-	res, err := j.Put(t.Context(), key, guard.Bytes([]byte(body)), opts)
+	res, err := j.Put(t.Context(), key, engine.Bytes([]byte(body)), opts)
 	if err != nil || res.Outcome != want {
 		t.Errorf("event %s writes %q to %s: %q, %v; want %q", j.Event(), body, key, res.Outcome, err, want)
 	}
 }
 
-func read(t testing.TB, g *guard.Guard, key string) string {
+func read(t testing.TB, g *engine.Guard, key string) string {
 	t.Helper()
 	_, r, err := g.Get(t.Context(), key, nil)
 	if err != nil {
@@ -339,16 +339,16 @@ func read(t testing.TB, g *guard.Guard, key string) string {
 }
 
 // issuerFunc adapts a function to an event issuer.
-type issuerFunc func(event string) (guard.Token, error)
+type issuerFunc func(event string) (engine.Token, error)
 
-func (f issuerFunc) Issue(context.Context, string) (guard.Token, error) { return f("") }
-func (f issuerFunc) IssueFor(_ context.Context, _, event string) (guard.Token, error) {
+func (f issuerFunc) Issue(context.Context, string) (engine.Token, error) { return f("") }
+func (f issuerFunc) IssueFor(_ context.Context, _, event string) (engine.Token, error) {
 	return f(event)
 }
 
 // A versionedBucket is on MinIO without KMS, and has its counter in dynalite.
 type versionedBucket struct {
-	guard.Store
+	engine.Store
 	issuer *issuer.DynamoDB
 }
 
@@ -377,14 +377,14 @@ func check(t *testing.T, err error) {
 }
 
 // onMinIO returns a new bucket that encrypts with KMS by default, through both SDKs.
-func onMinIO(t *testing.T) (bucket string, stores map[string]guard.Store) {
+func onMinIO(t *testing.T) (bucket string, stores map[string]engine.Store) {
 	s, bucket := serverstest.SharedMinIO(t), serverstest.Name(t)
 	client := serverstest.S3Client(s)
 	_, err := client.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket})
 	check(t, err)
 	other := serverstest.MinIOClient(t, s)
 	check(t, other.SetBucketEncryption(t.Context(), bucket, sse.NewConfigurationSSEKMS("s3fence-key")))
-	return bucket, map[string]guard.Store{"aws": s3store.New(client, bucket, nil), "minio": s3store.NewMinIO(other, bucket, nil)}
+	return bucket, map[string]engine.Store{"aws": s3store.New(client, bucket, nil), "minio": s3store.NewMinIO(other, bucket, nil)}
 }
 
 // onDynalite returns an issuer on a new table that has a counter of "scope".
@@ -399,11 +399,11 @@ func onDynalite(t *testing.T) (iss *issuer.DynamoDB, client *dynamodb.Client, ta
 
 // delayed calls before ahead of its first Put.
 type delayed struct {
-	guard.Store
+	engine.Store
 	before func()
 }
 
-func (d *delayed) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+func (d *delayed) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	before := d.before
 	d.before = func() {}
 	before()

@@ -25,9 +25,9 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/smithy-go"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/admin"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -103,7 +103,7 @@ func contents(t *testing.T, client *s3.Client, bucket string) map[string]string 
 		body, err := io.ReadAll(obj.Body)
 		check(t, err)
 		check(t, obj.Body.Close())
-		if !guard.IsOwn(*listed.Key) && !bytes.HasPrefix(body, []byte(`{"s3fence_tombstone"`)) {
+		if !engine.IsOwn(*listed.Key) && !bytes.HasPrefix(body, []byte(`{"s3fence_tombstone"`)) {
 			all[*listed.Key] = stampLine.ReplaceAllString(string(body), "")
 		}
 	}
@@ -114,7 +114,7 @@ func contents(t *testing.T, client *s3.Client, bucket string) map[string]string 
 // all events of a second share.
 func eventRequests(p *faultproxy.Proxy) (n int) {
 	for _, r := range p.Requests() {
-		if !guard.IsOwn(r.Key) {
+		if !engine.IsOwn(r.Key) {
 			n++
 		}
 	}
@@ -141,26 +141,26 @@ func TestServersWithoutKMS(t *testing.T) {
 			check(t, err)
 			_, _, err = iss.CreateScope(t.Context(), "scope")
 			check(t, err)
-			profile := func(context.Context) (guard.Profile, error) {
-				return guard.Profile{Pass: true, TimeLimited: true}, nil
+			profile := func(context.Context) (engine.Profile, error) {
+				return engine.Profile{Pass: true, TimeLimited: true}, nil
 			}
 			var warnings bytes.Buffer
 			log := slog.New(slog.NewTextHandler(&warnings, &slog.HandlerOptions{Level: slog.LevelWarn}))
 			var processes [2]*worker.Worker
 			for i := range processes {
-				g := guard.New(s3store.New(serverstest.S3Client(objects), guarded, nil), &guard.Options{Profile: profile, Logger: log})
+				g := engine.New(s3store.New(serverstest.S3Client(objects), guarded, nil), &engine.Options{Profile: profile, Logger: log})
 				processes[i] = worker.New(g, iss, "scope", &worker.Options{Logger: log})
 			}
 			before := eventRequests(countersProxy)
 
 			for n := range *eventsFlag {
 				key, body := ordinary.output(n)
-				var res guard.Result
+				var res engine.Result
 				failures, err := ordinary.deliver(t.Context(), processes[n%2], n, func(ctx context.Context, job *worker.Job) (err error) {
 					if body == "" {
 						res, err = job.Delete(ctx, key, nil)
 					} else {
-						res, err = job.Put(ctx, key, guard.Bytes([]byte(body+"\n# "+job.Stamp())), nil)
+						res, err = job.Put(ctx, key, engine.Bytes([]byte(body+"\n# "+job.Stamp())), nil)
 					}
 					return err
 				})
@@ -251,23 +251,23 @@ func TestServers(t *testing.T) {
 		return ofObjects, ofCounters
 	}
 
-	var g *guard.Guard
-	start := func() (func(context.Context, events.SQSEvent) (events.SQSEventResponse, error), func() []guard.Outcome) {
+	var g *engine.Guard
+	start := func() (func(context.Context, events.SQSEvent) (events.SQSEventResponse, error), func() []engine.Outcome) {
 		iss, err := issuer.OpenDynamoDB(t.Context(), serverstest.DynamoDBClient(counters), table)
 		if err != nil {
 			t.Fatal(err)
 		}
 		g = vouched.Guard(s3store.New(serverstest.S3Client(objects), bucket, nil), nil)
 		var mu sync.Mutex
-		var outcomes []guard.Outcome
+		var outcomes []engine.Outcome
 		h := worker.New(g, iss, "scope", quiet).SQS(func(ctx context.Context, j *worker.Job, m events.SQSMessage) error {
-			res, err := j.Put(ctx, "key", guard.Bytes([]byte(m.Body)), &guard.PutOptions{SSE: "aws:kms"})
+			res, err := j.Put(ctx, "key", engine.Bytes([]byte(m.Body)), &engine.PutOptions{SSE: "aws:kms"})
 			mu.Lock()
 			defer mu.Unlock()
 			outcomes = append(outcomes, res.Outcome)
 			return err
 		})
-		return h, func() []guard.Outcome {
+		return h, func() []engine.Outcome {
 			mu.Lock()
 			defer mu.Unlock()
 			o := outcomes
@@ -299,23 +299,23 @@ func TestServers(t *testing.T) {
 		wg.Go(func() { deliver(h, "A", "of A") })
 	}
 	wg.Wait()
-	if got := outcomes(); !slices.Equal(got, []guard.Outcome{guard.AlreadyApplied, guard.AlreadyApplied, guard.Replaced}) {
+	if got := outcomes(); !slices.Equal(got, []engine.Outcome{engine.AlreadyApplied, engine.AlreadyApplied, engine.Replaced}) {
 		t.Errorf("A at once: %q", got)
 	}
 	for _, step := range []struct {
 		id, output string
-		outcome    guard.Outcome
+		outcome    engine.Outcome
 		want       string
 	}{
 		{"A", "", worker.Kept, "of A"},
 		{"A", "xx A", worker.Kept, "of A"}, // of the same size
-		{"B", "of B", guard.Replaced, "of B"},
+		{"B", "of B", engine.Replaced, "of B"},
 		{"A", "of A", worker.Superseded, "of B"},
 	} {
 		// A process that has seen none of it, as after a cold start.
 		h, outcomes := start()
 		deliver(h, step.id, step.output)
-		if got := outcomes(); !slices.Equal(got, []guard.Outcome{step.outcome}) {
+		if got := outcomes(); !slices.Equal(got, []engine.Outcome{step.outcome}) {
 			t.Errorf("message %s with %q: %q, want %q", step.id, step.output, got, step.outcome)
 		}
 		if got := read(t, g, "key"); got != step.want {
@@ -330,25 +330,25 @@ func TestServersExpiredOutput(t *testing.T) {
 	ctx := t.Context()
 	b := newVersionedBucket(t)
 	for key, c := range map[string]struct {
-		write func(job *worker.Job, key string, adopt bool) (guard.Result, error)
-		want  guard.Outcome
+		write func(job *worker.Job, key string, adopt bool) (engine.Result, error)
+		want  engine.Outcome
 		holds string
 	}{
-		"put": {func(job *worker.Job, key string, adopt bool) (guard.Result, error) {
-			return job.Put(ctx, key, guard.Bytes([]byte(job.Event()+job.Stamp())), &guard.PutOptions{Adopt: adopt})
-		}, guard.Created, "newer"},
-		"create-only": {func(job *worker.Job, key string, adopt bool) (guard.Result, error) {
-			return job.Put(ctx, key, guard.Bytes([]byte(job.Event()+job.Stamp())), &guard.PutOptions{Adopt: adopt, CreateOnly: true})
-		}, guard.Created, "newer"},
-		"large": {func(job *worker.Job, key string, adopt bool) (guard.Result, error) {
-			return job.Put(ctx, key, guard.Bytes([]byte(strings.Repeat("same", 7<<18))), &guard.PutOptions{Adopt: adopt})
-		}, guard.Created, "same"},
-		"delete": {func(job *worker.Job, key string, adopt bool) (guard.Result, error) {
-			return job.Delete(ctx, key, &guard.DeleteOptions{Adopt: adopt})
-		}, guard.Removed, "s3fence_tombstone"},
+		"put": {func(job *worker.Job, key string, adopt bool) (engine.Result, error) {
+			return job.Put(ctx, key, engine.Bytes([]byte(job.Event()+job.Stamp())), &engine.PutOptions{Adopt: adopt})
+		}, engine.Created, "newer"},
+		"create-only": {func(job *worker.Job, key string, adopt bool) (engine.Result, error) {
+			return job.Put(ctx, key, engine.Bytes([]byte(job.Event()+job.Stamp())), &engine.PutOptions{Adopt: adopt, CreateOnly: true})
+		}, engine.Created, "newer"},
+		"large": {func(job *worker.Job, key string, adopt bool) (engine.Result, error) {
+			return job.Put(ctx, key, engine.Bytes([]byte(strings.Repeat("same", 7<<18))), &engine.PutOptions{Adopt: adopt})
+		}, engine.Created, "same"},
+		"delete": {func(job *worker.Job, key string, adopt bool) (engine.Result, error) {
+			return job.Delete(ctx, key, &engine.DeleteOptions{Adopt: adopt})
+		}, engine.Removed, "s3fence_tombstone"},
 	} {
 		t.Run(key, func(t *testing.T) {
-			deliver := func(w *worker.Worker, event string, adopt bool, want guard.Outcome, wantErr error) guard.Result {
+			deliver := func(w *worker.Worker, event string, adopt bool, want engine.Outcome, wantErr error) engine.Result {
 				t.Helper()
 				job, err := w.Begin(ctx, event)
 				check(t, err)
@@ -369,7 +369,7 @@ func TestServersExpiredOutput(t *testing.T) {
 			for _, w := range []*worker.Worker{warm, b.process()} {
 				deliver(w, "older", true, worker.Superseded, nil)
 				deliver(w, "first", true, worker.Kept, nil)
-				deliver(w, "newer", false, "", guard.ErrFenceLost)
+				deliver(w, "newer", false, "", engine.ErrFenceLost)
 			}
 			if again := deliver(b.process(), "newer", true, c.want, nil); again.ETag == first.ETag {
 				t.Errorf("the ETag %s has come back", again.ETag)
@@ -378,7 +378,7 @@ func TestServersExpiredOutput(t *testing.T) {
 			check(t, b.Delete(ctx, key))
 			deliver(warm, "newer still", true, c.want, nil)
 
-			_, body, err := b.Get(ctx, key, guard.ReadOptions{})
+			_, body, err := b.Get(ctx, key, engine.ReadOptions{})
 			check(t, err)
 			defer body.Close()
 			if got, err := io.ReadAll(body); err != nil || !strings.Contains(string(got), c.holds) {
@@ -392,21 +392,21 @@ func TestServersExpiredOutput(t *testing.T) {
 func TestServersExpiredOutputOfAStream(t *testing.T) {
 	t.Parallel()
 	b := newVersionedBucket(t)
-	deliver := func(offset int64, want guard.Outcome) {
+	deliver := func(offset int64, want engine.Outcome) {
 		t.Helper()
-		var res guard.Result
+		var res engine.Result
 		err := b.process().Kafka(nil, func(ctx context.Context, job *worker.Job, _ events.KafkaRecord) (err error) {
-			res, err = job.Put(ctx, "key", guard.Bytes([]byte(job.Stamp())), &guard.PutOptions{Adopt: true})
+			res, err = job.Put(ctx, "key", engine.Bytes([]byte(job.Stamp())), &engine.PutOptions{Adopt: true})
 			return err
 		})(t.Context(), events.KafkaEvent{Records: map[string][]events.KafkaRecord{"orders-0": {{Topic: "orders", Offset: offset}}}})
 		if err != nil || res.Outcome != want {
 			t.Fatalf("offset %d: %q, %v; want %q", offset, res.Outcome, err, want)
 		}
 	}
-	deliver(2, guard.Created)
+	deliver(2, engine.Created)
 	check(t, b.Delete(t.Context(), "key"))
 	deliver(1, worker.Superseded)
-	deliver(3, guard.Created)
+	deliver(3, engine.Created)
 }
 
 func TestServersExpiredOutputIsUpdated(t *testing.T) {
@@ -421,7 +421,7 @@ func TestServersExpiredOutputIsUpdated(t *testing.T) {
 				t.Errorf("the deleted bytes are back: %q", old)
 			}
 			return []byte(stamp), nil
-		}, &guard.PutOptions{Adopt: true})
+		}, &engine.PutOptions{Adopt: true})
 		return err
 	}
 	for range 2 {
@@ -432,12 +432,12 @@ func TestServersExpiredOutputIsUpdated(t *testing.T) {
 	// The counter is behind a number that only a hidden version has.
 	id, n, err := b.issuer.Peek(ctx, "scope")
 	check(t, err)
-	ahead, err := guard.NewToken(id, "scope", n+20)
+	ahead, err := engine.NewToken(id, "scope", n+20)
 	check(t, err)
-	_, err = vouched.Guard(b.Store, nil).Delete(ctx, ahead, "key", &guard.DeleteOptions{Adopt: true, Absent: true})
+	_, err = vouched.Guard(b.Store, nil).Delete(ctx, ahead, "key", &engine.DeleteOptions{Adopt: true, Absent: true})
 	check(t, err)
 	check(t, b.Delete(ctx, "key"))
-	if err := update(); !errors.Is(err, guard.ErrIssuerRefuses) {
+	if err := update(); !errors.Is(err, engine.ErrIssuerRefuses) {
 		t.Errorf("with a restored counter: %v", err)
 	}
 }
@@ -451,15 +451,15 @@ func TestServersExpiredManifest(t *testing.T) {
 	check(t, b.Delete(ctx, publish.ManifestKey("set")))
 	job := begin(t, b.process(), "B")
 	_, err = job.Publish(ctx, "set", oneFile("B"), nil)
-	failsWith(t, err, guard.ErrFenceLost, "publish.Options")
+	failsWith(t, err, engine.ErrFenceLost, "publish.Options")
 
 	adopt := &publish.Options{Adopt: true}
-	unreadable := []publish.File{{Name: "a", Open: func() (guard.Body, func() error, error) { return guard.Body{}, nil, errHandler }}}
+	unreadable := []publish.File{{Name: "a", Open: func() (engine.Body, func() error, error) { return engine.Body{}, nil, errHandler }}}
 	_, err = job.Publish(ctx, "set", unreadable, adopt)
 	failsWith(t, err, errHandler, "")
 	// The retry is delivered twice, and one delivery overtakes the other.
 	slow := worker.New(ordinaryGuard(&delayed{b.Store, func() {
-		if set, err := begin(t, b.process(), "B").Publish(ctx, "set", oneFile("B"), adopt); err != nil || set.Outcome != guard.Created {
+		if set, err := begin(t, b.process(), "B").Publish(ctx, "set", oneFile("B"), adopt); err != nil || set.Outcome != engine.Created {
 			t.Errorf("the retry: %q, %v", set.Outcome, err)
 		}
 	}}), b.issuer, "scope", quiet)
@@ -485,14 +485,14 @@ func TestServersDefaultEncryptionEnds(t *testing.T) {
 			}
 			g := vouched.Guard(stores[sdk], nil)
 			warm := worker.New(g, iss, "scope", quiet)
-			put(t, begin(t, warm, "1"), "key", "", nil, guard.Created)
-			put(t, begin(t, warm, "2"), "key", "ok", nil, guard.Replaced)
+			put(t, begin(t, warm, "1"), "key", "", nil, engine.Created)
+			put(t, begin(t, warm, "2"), "key", "ok", nil, engine.Replaced)
 			check(t, serverstest.MinIOClient(t, serverstest.SharedMinIO(t)).RemoveBucketEncryption(t.Context(), bucket))
-			put(t, begin(t, warm, "3"), "key", "ok", nil, guard.Replaced)
+			put(t, begin(t, warm, "3"), "key", "ok", nil, engine.Replaced)
 			slow := worker.New(vouched.Guard(&delayed{stores[sdk], func() {
-				put(t, begin(t, warm, "5"), "key", "ok", nil, guard.Replaced)
+				put(t, begin(t, warm, "5"), "key", "ok", nil, engine.Replaced)
 			}}, nil), iss, "scope", quiet)
-			put(t, begin(t, slow, "4"), "key", "late", &guard.PutOptions{SSE: "aws:kms"}, worker.Superseded)
+			put(t, begin(t, slow, "4"), "key", "late", &engine.PutOptions{SSE: "aws:kms"}, worker.Superseded)
 			if got := read(t, g, "key"); got != "ok" {
 				t.Errorf("it holds %q", got)
 			}
@@ -533,7 +533,7 @@ func TestServersTableRestored(t *testing.T) {
 		return worker.New(g, iss, "scope", quiet)
 	}
 	warm := start()
-	put(t, begin(t, warm, "A"), "key", "of A", nil, guard.Created)
+	put(t, begin(t, warm, "A"), "key", "of A", nil, engine.Created)
 	begin(t, warm, "B")
 	_, err := client.UpdateItem(t.Context(), &dynamodb.UpdateItemInput{
 		TableName: &table, UpdateExpression: aws.String("SET #n = :one"), ExpressionAttributeNames: map[string]string{"#n": "number"},
@@ -542,13 +542,13 @@ func TestServersTableRestored(t *testing.T) {
 	})
 	check(t, err)
 	backUp(t, client, table)()
-	if _, err := start().Begin(t.Context(), "C"); !errors.Is(err, guard.ErrIssuerRefuses) {
+	if _, err := start().Begin(t.Context(), "C"); !errors.Is(err, engine.ErrIssuerRefuses) {
 		t.Fatalf("before the repair: %v", err)
 	}
 	if r, err := operator.Reconcile(t.Context(), "scope", issuer.ReconcileOptions{AtLeast: 1}); err != nil || !r.Moved || r.After.Number != 2 {
 		t.Fatalf("%+v, %v", r, err)
 	}
-	put(t, begin(t, warm, "C"), "key", "of C", nil, guard.Replaced)
+	put(t, begin(t, warm, "C"), "key", "of C", nil, engine.Replaced)
 	put(t, begin(t, start(), "B"), "key", "of B", nil, worker.Superseded)
 }
 
@@ -572,7 +572,7 @@ func TestServersIdleDuringARestore(t *testing.T) {
 		issue()
 		restore()
 		time.Sleep(time.Minute + time.Second)
-		if tok, err := idle.IssueFor(t.Context(), "scope", "new"); !errors.Is(err, guard.ErrIssuerRefuses) {
+		if tok, err := idle.IssueFor(t.Context(), "scope", "new"); !errors.Is(err, engine.ErrIssuerRefuses) {
 			t.Errorf("it issued %d again: %v", tok.Number(), err)
 		}
 	})
@@ -616,7 +616,7 @@ func TestServersOtherOutputWithoutChecksums(t *testing.T) {
 		o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
 	})
 	w := worker.New(vouched.Guard(s3store.New(client, bucket, nil), nil), l, "scope", quiet)
-	put(t, begin(t, w, "A"), "key", "good", nil, guard.Created)
+	put(t, begin(t, w, "A"), "key", "good", nil, engine.Created)
 	put(t, begin(t, w, "A"), "key", "bad!", nil, worker.Kept)
-	put(t, begin(t, w, "A"), "key", "good", nil, guard.AlreadyApplied)
+	put(t, begin(t, w, "A"), "key", "good", nil, engine.AlreadyApplied)
 }

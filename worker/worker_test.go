@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/worker"
@@ -25,8 +25,8 @@ func TestMain(m *testing.M) {
 func TestDeliveredAtOnce(t *testing.T) {
 	w, g, _ := open(t)
 	var mu sync.Mutex
-	var outcomes []guard.Outcome
-	var tokens []guard.Token
+	var outcomes []engine.Outcome
+	var tokens []engine.Token
 	var wg sync.WaitGroup
 	start := make(chan struct{})
 	for range 3 {
@@ -37,7 +37,7 @@ func TestDeliveredAtOnce(t *testing.T) {
 				t.Error(err)
 				return
 			}
-			res, err := j.Put(t.Context(), "key", guard.Bytes([]byte("good")), nil)
+			res, err := j.Put(t.Context(), "key", engine.Bytes([]byte("good")), nil)
 			if err != nil {
 				t.Error(err)
 			}
@@ -49,7 +49,7 @@ func TestDeliveredAtOnce(t *testing.T) {
 	close(start)
 	wg.Wait()
 	slices.Sort(outcomes)
-	if !slices.Equal(outcomes, []guard.Outcome{guard.AlreadyApplied, guard.AlreadyApplied, guard.Created}) {
+	if !slices.Equal(outcomes, []engine.Outcome{engine.AlreadyApplied, engine.AlreadyApplied, engine.Created}) {
 		t.Errorf("outcomes %q", outcomes)
 	}
 	if len(slices.Compact(tokens)) != 1 {
@@ -62,11 +62,11 @@ func TestDeliveredAtOnce(t *testing.T) {
 
 func TestOldEventAgain(t *testing.T) {
 	w, g, _ := open(t)
-	put(t, begin(t, w, "A"), "key", "of A", nil, guard.Created)
-	put(t, begin(t, w, "B"), "key", "of B", nil, guard.Replaced)
+	put(t, begin(t, w, "A"), "key", "of A", nil, engine.Created)
+	put(t, begin(t, w, "B"), "key", "of B", nil, engine.Replaced)
 	put(t, begin(t, w, "A"), "key", "of A", nil, worker.Superseded)
 	put(t, begin(t, w, "A"), "key", "", nil, worker.Superseded)
-	put(t, begin(t, w, "B"), "key", "of B", nil, guard.AlreadyApplied)
+	put(t, begin(t, w, "B"), "key", "of B", nil, engine.AlreadyApplied)
 	if got := read(t, g, "key"); got != "of B" {
 		t.Errorf("the object holds %q", got)
 	}
@@ -77,9 +77,9 @@ func TestOldEventAgain(t *testing.T) {
 func TestLateWriteGoesOnWithOtherKeys(t *testing.T) {
 	w, g, _ := open(t)
 	paused := begin(t, w, "A")
-	put(t, begin(t, w, "B"), "one", "of B", nil, guard.Created)
+	put(t, begin(t, w, "B"), "one", "of B", nil, engine.Created)
 	put(t, paused, "one", "of A", nil, worker.Superseded)
-	put(t, paused, "two", "of A", nil, guard.Created)
+	put(t, paused, "two", "of A", nil, engine.Created)
 	if one, two := read(t, g, "one"), read(t, g, "two"); one != "of B" || two != "of A" {
 		t.Errorf("the objects hold %q and %q", one, two)
 	}
@@ -88,7 +88,7 @@ func TestLateWriteGoesOnWithOtherKeys(t *testing.T) {
 // Case 23: a late retry with a different result, of the same size or empty.
 func TestLateRetryWithOtherOutput(t *testing.T) {
 	w, g, _ := open(t)
-	put(t, begin(t, w, "A"), "key", "good", nil, guard.Created)
+	put(t, begin(t, w, "A"), "key", "good", nil, engine.Created)
 	for _, other := range []string{"", "bad!", "longer than the good one"} {
 		put(t, begin(t, w, "A"), "key", other, nil, worker.Kept)
 		if got := read(t, g, "key"); got != "good" {
@@ -98,22 +98,22 @@ func TestLateRetryWithOtherOutput(t *testing.T) {
 	if _, err := begin(t, w, "A").Delete(t.Context(), "key", nil); err != nil {
 		t.Error(err)
 	}
-	put(t, begin(t, w, "A"), "key", "good", nil, guard.AlreadyApplied)
+	put(t, begin(t, w, "A"), "key", "good", nil, engine.AlreadyApplied)
 }
 
 // A key that an event writes several times, and a delivery that is behind
 // another one of the same event.
 func TestSequence(t *testing.T) {
 	w, g, _ := open(t)
-	seq := func(n int64) *guard.PutOptions { return &guard.PutOptions{Sequence: n} }
+	seq := func(n int64) *engine.PutOptions { return &engine.PutOptions{Sequence: n} }
 	first, second := begin(t, w, "A"), begin(t, w, "A")
-	put(t, first, "status", "begun", seq(1), guard.Created)
-	put(t, second, "status", "begun", seq(1), guard.AlreadyApplied)
-	put(t, first, "status", "done", seq(2), guard.Replaced)
-	put(t, second, "status", "done", seq(2), guard.AlreadyApplied)
+	put(t, first, "status", "begun", seq(1), engine.Created)
+	put(t, second, "status", "begun", seq(1), engine.AlreadyApplied)
+	put(t, first, "status", "done", seq(2), engine.Replaced)
+	put(t, second, "status", "done", seq(2), engine.AlreadyApplied)
 	put(t, begin(t, w, "A"), "status", "begun", seq(1), worker.Superseded)
-	for _, opts := range []*guard.PutOptions{nil, seq(1), seq(2)} {
-		if res, err := first.Put(t.Context(), "status", guard.Bytes([]byte("again")), opts); !errors.Is(err, guard.ErrInvalid) {
+	for _, opts := range []*engine.PutOptions{nil, seq(1), seq(2)} {
+		if res, err := first.Put(t.Context(), "status", engine.Bytes([]byte("again")), opts); !errors.Is(err, engine.ErrInvalid) {
 			t.Errorf("%+v: %q, %v", opts, res.Outcome, err)
 		}
 	}
@@ -124,18 +124,18 @@ func TestSequence(t *testing.T) {
 
 func TestDelete(t *testing.T) {
 	w, _, _ := open(t)
-	put(t, begin(t, w, "A"), "key", "of A", nil, guard.Created)
+	put(t, begin(t, w, "A"), "key", "of A", nil, engine.Created)
 	for _, tt := range []struct {
 		event string
-		want  guard.Outcome
-	}{{"B", guard.Removed}, {"B", guard.AlreadyApplied}, {"A", worker.Superseded}} {
+		want  engine.Outcome
+	}{{"B", engine.Removed}, {"B", engine.AlreadyApplied}, {"A", worker.Superseded}} {
 		if res, err := begin(t, w, tt.event).Delete(t.Context(), "key", nil); err != nil || res.Outcome != tt.want {
 			t.Errorf("event %s deletes: %q, %v; want %q", tt.event, res.Outcome, err, tt.want)
 		}
 	}
 	put(t, begin(t, w, "A"), "key", "of A", nil, worker.Superseded)
-	put(t, begin(t, w, "C"), "key", "of C", nil, guard.Replaced)
-	if _, err := begin(t, w, "D").Delete(t.Context(), "key", &guard.DeleteOptions{WriteID: guard.WriteID{1}}); !errors.Is(err, guard.ErrInvalid) {
+	put(t, begin(t, w, "C"), "key", "of C", nil, engine.Replaced)
+	if _, err := begin(t, w, "D").Delete(t.Context(), "key", &engine.DeleteOptions{WriteID: engine.WriteID{1}}); !errors.Is(err, engine.ErrInvalid) {
 		t.Errorf("a write id was given: %v", err)
 	}
 }
@@ -146,25 +146,25 @@ func TestErrors(t *testing.T) {
 	w, g, l := open(t)
 	for name, tt := range map[string]struct {
 		before func(j *worker.Job) error
-		opts   *guard.PutOptions
+		opts   *engine.PutOptions
 		want   error
 	}{
-		"write id given": {nil, &guard.PutOptions{WriteID: guard.WriteID{1}}, guard.ErrInvalid},
+		"write id given": {nil, &engine.PutOptions{WriteID: engine.WriteID{1}}, engine.ErrInvalid},
 		"unfenced": {func(*worker.Job) error {
-			_, err := l.Store("bucket").Put(t.Context(), "unfenced", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(nil)})
+			_, err := l.Store("bucket").Put(t.Context(), "unfenced", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil)})
 			return err
-		}, nil, guard.ErrUnfenced},
+		}, nil, engine.ErrUnfenced},
 		"another write with the event's token": {func(j *worker.Job) error {
-			_, err := g.Put(t.Context(), j.Token(), "another write with the event's token", guard.Bytes(nil), nil)
+			_, err := g.Put(t.Context(), j.Token(), "another write with the event's token", engine.Bytes(nil), nil)
 			return err
-		}, nil, guard.ErrReplayed},
+		}, nil, engine.ErrReplayed},
 		"another scope's": {func(j *worker.Job) error {
 			tok, err := l.Issue(t.Context(), "other")
 			if err == nil {
-				_, err = g.Put(t.Context(), tok, "another scope's", guard.Bytes(nil), nil)
+				_, err = g.Put(t.Context(), tok, "another scope's", engine.Bytes(nil), nil)
 			}
 			return err
-		}, nil, guard.ErrScopeMismatch},
+		}, nil, engine.ErrScopeMismatch},
 	} {
 		t.Run(name, func(t *testing.T) {
 			j := begin(t, w, name)
@@ -174,13 +174,13 @@ func TestErrors(t *testing.T) {
 				}
 			}
 			for range 2 { // a failed write can be retried
-				if res, err := j.Put(t.Context(), name, guard.Bytes([]byte("x")), tt.opts); !errors.Is(err, tt.want) {
+				if res, err := j.Put(t.Context(), name, engine.Bytes([]byte("x")), tt.opts); !errors.Is(err, tt.want) {
 					t.Errorf("%q, %v; want %v", res.Outcome, err, tt.want)
 				}
 			}
 		})
 	}
-	if _, err := w.Begin(t.Context(), ""); !errors.Is(err, guard.ErrInvalid) {
+	if _, err := w.Begin(t.Context(), ""); !errors.Is(err, engine.ErrInvalid) {
 		t.Errorf("no event: %v", err)
 	}
 }
@@ -189,15 +189,15 @@ func TestErrors(t *testing.T) {
 // treated as done.
 func TestClaimedScope(t *testing.T) {
 	w, g, l := open(t)
-	put(t, begin(t, w, "Z"), "older", "of Z", nil, guard.Created)
+	put(t, begin(t, w, "Z"), "older", "of Z", nil, engine.Created)
 	j := begin(t, w, "A")
-	put(t, begin(t, w, "B"), "theirs", "of B", nil, guard.Created)
+	put(t, begin(t, w, "B"), "theirs", "of B", nil, engine.Created)
 	tok, err := l.Issue(t.Context(), "scope") // the Guard refuses the claim if it knows the issuer
 	check(t, err)
 	_, err = g.Claim(t.Context(), tok, nil)
 	check(t, err)
 	for _, key := range []string{"new", "older"} {
-		if res, err := j.Put(t.Context(), key, guard.Bytes([]byte("x")), nil); !errors.Is(err, guard.ErrStale) {
+		if res, err := j.Put(t.Context(), key, engine.Bytes([]byte("x")), nil); !errors.Is(err, engine.ErrStale) {
 			t.Errorf("%s: %q, %v", key, res.Outcome, err)
 		}
 	}
@@ -208,21 +208,21 @@ func TestClaimedScope(t *testing.T) {
 func TestDryRun(t *testing.T) {
 	w, g, _ := open(t)
 	j := begin(t, w, "A")
-	put(t, j, "key", "x", &guard.PutOptions{DryRun: true}, guard.Created)
-	if _, err := g.Stat(t.Context(), "key"); !errors.Is(err, guard.ErrNotFound) {
+	put(t, j, "key", "x", &engine.PutOptions{DryRun: true}, engine.Created)
+	if _, err := g.Stat(t.Context(), "key"); !errors.Is(err, engine.ErrNotFound) {
 		t.Errorf("a dry run wrote: %v", err)
 	}
-	put(t, j, "key", "x", nil, guard.Created)
+	put(t, j, "key", "x", nil, engine.Created)
 }
 
 // Each event and each key has a write id of its own, the same at each delivery.
 func TestWriteIDs(t *testing.T) {
 	w, _, _ := open(t)
-	seen := map[guard.WriteID][2]string{}
+	seen := map[engine.WriteID][2]string{}
 	for _, ek := range [][2]string{{"A", "b c"}, {"A b", "c"}, {"A", "c"}, {"B", "c"}, {"A", "A c"}, {"1:A", "c"}} {
-		var ids [2]guard.WriteID
+		var ids [2]engine.WriteID
 		for i := range ids {
-			res, err := begin(t, w, ek[0]).Put(t.Context(), ek[1], guard.Bytes(nil), &guard.PutOptions{DryRun: true})
+			res, err := begin(t, w, ek[0]).Put(t.Context(), ek[1], engine.Bytes(nil), &engine.PutOptions{DryRun: true})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -244,14 +244,14 @@ func TestExclusiveScopeIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	const cure = "use a shared scope"
-	if _, err := w.Begin(t.Context(), "A"); !errors.Is(err, guard.ErrIssuerRefuses) || !strings.Contains(err.Error(), cure) {
+	if _, err := w.Begin(t.Context(), "A"); !errors.Is(err, engine.ErrIssuerRefuses) || !strings.Contains(err.Error(), cure) {
 		t.Errorf("begin: %v", err)
 	}
 	tok, err := l.Issue(t.Context(), "scope")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.BeginWith(tok, "A").Put(t.Context(), "out/a", guard.Bytes(nil), nil); !errors.Is(err, guard.ErrInvalid) || !strings.Contains(err.Error(), cure) {
+	if _, err := w.BeginWith(tok, "A").Put(t.Context(), "out/a", engine.Bytes(nil), nil); !errors.Is(err, engine.ErrInvalid) || !strings.Contains(err.Error(), cure) {
 		t.Errorf("put: %v", err)
 	}
 	if claim, err := g.Claimed(t.Context(), "scope"); claim != nil || err != nil {

@@ -10,14 +10,15 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/advice"
 	"github.com/s3fence/s3fence/internal/base/rules"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A writeFunc performs one write of a job. The options have the job's sequence, write id, stamp and
 // hook.
-type writeFunc func(guard.Token, guard.PutOptions) (guard.Result, error)
+type writeFunc func(guard.Token, engine.PutOptions) (engine.Result, error)
 
 // write performs a write with the job's token, and records it. o are the handler's options.
-func (j *Job) write(ctx context.Context, key string, o guard.PutOptions, do writeFunc) (guard.Result, error) {
+func (j *Job) write(ctx context.Context, key string, o engine.PutOptions, do writeFunc) (engine.Result, error) {
 	watched := j.startWrite(ctx, key, o)
 	res, err := j.attempt(ctx, key, &o, do)
 	if err == nil {
@@ -28,7 +29,7 @@ func (j *Job) write(ctx context.Context, key string, o guard.PutOptions, do writ
 
 // attempt validates a write, fills in its options, performs it, and converts a refusal to an outcome
 // where possible.
-func (j *Job) attempt(ctx context.Context, key string, o *guard.PutOptions, do writeFunc) (res guard.Result, err error) {
+func (j *Job) attempt(ctx context.Context, key string, o *engine.PutOptions, do writeFunc) (res engine.Result, err error) {
 	res.Key = key
 	if err := j.checkWrite(key, *o); err != nil {
 		return res, err
@@ -50,7 +51,7 @@ func (j *Job) attempt(ctx context.Context, key string, o *guard.PutOptions, do w
 	o.Metadata = userMetadata(o.Metadata)
 	o.WriteID = writeID(j.event, key)
 	o.Stamp = &j.stamp
-	o.Hook = &guard.WriteHook{Forgets: j.forgets(key)}
+	o.Hook = &engine.WriteHook{Forgets: j.forgets(key)}
 	res, err = j.writeInOrder(key, *o, j.respectingOldCephPlaces(ctx, key, do))
 	res.Outcome, err = j.outcomeOf(key, *o, res, err)
 	return res, err
@@ -65,7 +66,7 @@ func userMetadata(metadata map[string]string) map[string]string {
 }
 
 // checkWrite refuses an exclusive scope, a URL, and the options that the worker sets itself.
-func (j *Job) checkWrite(key string, o guard.PutOptions) error {
+func (j *Job) checkWrite(key string, o engine.PutOptions) error {
 	switch {
 	case j.tok.Home() != "":
 		return fmt.Errorf("%w: scope %s is exclusive, so it has one owner at a time, but events are handled concurrently: use a shared scope for them",
@@ -107,7 +108,7 @@ func (j *Job) nextSequence(key string, sequence int64) (int64, error) {
 }
 
 // recordOutcome logs and records a write that has an outcome.
-func (j *Job) recordOutcome(ctx context.Context, key string, o guard.PutOptions, res guard.Result) {
+func (j *Job) recordOutcome(ctx context.Context, key string, o engine.PutOptions, res engine.Result) {
 	if res.Outcome == Superseded || res.Outcome == Kept {
 		j.w.log.InfoContext(ctx, "key left unchanged", "outcome", res.Outcome, "url", res.URL, "event", j.event, "token", j.tok.Number())
 	}

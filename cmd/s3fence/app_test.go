@@ -13,15 +13,15 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/batch"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	_ "github.com/s3fence/s3fence/internal/testhelp/keepalive"
 )
 
 // The exit code of several objects: 16, then 10, then the first.
 func TestWorst(t *testing.T) {
-	first, second := errors.New("first"), fmt.Errorf("second: %w", guard.ErrUnfenced)
-	stale := &guard.Refusal{Reason: guard.ErrStale}
-	unknown := &guard.Refusal{Reason: guard.ErrOutcomeUnknown}
+	first, second := errors.New("first"), fmt.Errorf("second: %w", engine.ErrUnfenced)
+	stale := &engine.Refusal{Reason: engine.ErrStale}
+	unknown := &engine.Refusal{Reason: engine.ErrOutcomeUnknown}
 	for _, tt := range []struct {
 		name string
 		errs []error // of the objects 0, 1, ...

@@ -12,14 +12,14 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/transfer"
 )
 
 func newAdoptCommand(a *app) *command {
-	var o guard.AdoptOptions
+	var o engine.AdoptOptions
 	var m manyFlags
 	var source string
 	var walk transfer.Walk
@@ -67,7 +67,7 @@ read, adopt handles the rest and exits with code 20.`,
 		f.Lookup(name).Usage = strings.Replace(f.Lookup(name).Usage, "with -r", "with --source", 1)
 	}
 	f.BoolVar(&o.Recover, "recover", false, "restore objects that were deleted or reverted without s3fence")
-	f.Var(&parsed[guard.IssuerID]{value: &o.From, kind: "hex", parse: guard.ParseIssuerID},
+	f.Var(&parsed[engine.IssuerID]{value: &o.From, kind: "hex", parse: engine.ParseIssuerID},
 		"from-issuer", "adopt objects that were written under this issuer id (16 `hex` digits)")
 	c.sseFlags(&o.SSE, &o.SSEKMSKeyID)
 	var e etagFlags
@@ -98,20 +98,20 @@ read, adopt handles the rest and exits with code 20.`,
 			}
 		}
 		return runVerb(c.Context(), a, verb{
-			op: "adopt", doing: "adopting", dryRun: o.DryRun, opts: guard.PutOptions{SSE: o.SSE, SSEKMSKeyID: o.SSEKMSKeyID},
-			check: func(ctx context.Context, _ *guard.Guard, _ location) error { return a.scope.CheckNoEvents(ctx) },
-			write: func(ctx context.Context, g *guard.Guard, tok guard.Token, key string) (guard.Result, error) {
+			op: "adopt", doing: "adopting", dryRun: o.DryRun, opts: engine.PutOptions{SSE: o.SSE, SSEKMSKeyID: o.SSEKMSKeyID},
+			check: func(ctx context.Context, _ *engine.Guard, _ location) error { return a.scope.CheckNoEvents(ctx) },
+			write: func(ctx context.Context, g *engine.Guard, tok engine.Token, key string) (engine.Result, error) {
 				return g.Adopt(ctx, tok, key, &o)
 			},
-			keys: func(ctx context.Context, g *guard.Guard, key string) iter.Seq2[string, error] {
+			keys: func(ctx context.Context, g *engine.Guard, key string) iter.Seq2[string, error] {
 				if source != "" {
 					return atLeastOne("adopt --source", source, sourceKeys(ctx, source, walk, key))
 				}
 				// Tombstones of another counter and reverted ones are adopted too.
-				w := guard.WalkOptions{Concurrency: m.concurrency, Tombstones: o.Recover || o.From != guard.IssuerID{}}
+				w := engine.WalkOptions{Concurrency: m.concurrency, Tombstones: o.Recover || o.From != engine.IssuerID{}}
 				return atLeastOne("adopt", args[0], transfer.Keys(ctx, g, key, w, o.Recover))
 			},
-			outcomes: []string{string(guard.Adopted), string(guard.AlreadyFenced)}, gone: "not-found", needsKeys: true, recovers: o.Recover,
+			outcomes: []string{string(engine.Adopted), string(engine.AlreadyFenced)}, gone: "not-found", needsKeys: true, recovers: o.Recover,
 		}, args[0], m)
 	}
 	c.everydayFlags("dryrun", "exclude", "include", "recursive")

@@ -13,9 +13,9 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/audit"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
@@ -197,7 +197,7 @@ func runAudit(ctx context.Context, a *app, url string, o auditFlags) (err error)
 	}
 	switch {
 	case err == nil && sum.Objects+sum.Uploads == 0 && prefix != "" && o.startAfter == "" && from == nil: // a query may find nothing
-		err = fmt.Errorf("audit %s: %w: no key begins with this prefix", url, guard.ErrNotFound)
+		err = fmt.Errorf("audit %s: %w: no key begins with this prefix", url, engine.ErrNotFound)
 	case err != nil && sum.LastKey != "":
 		err = fmt.Errorf("%w: %s done: continue with --start-after %s", err, report.Count(sum.Objects, "object"), s3text.ShellWord(sum.LastKey))
 	case err == nil && sum.Violations > 0:

@@ -11,9 +11,9 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/owner"
 )
 
@@ -28,7 +28,7 @@ type claimShowJSON struct {
 }
 
 func newClaimCommand(a *app) *command {
-	var o guard.ClaimOptions
+	var o engine.ClaimOptions
 	var show bool
 	var wait waitFlags
 	c := a.declare(traits.Command{Scope: traits.TakesToken}, &cobra.Command{
@@ -127,7 +127,7 @@ func claimBucket(a *app, urls []string) (string, error) {
 	return bucket, err
 }
 
-func runClaim(ctx context.Context, a *app, bucket string, o *guard.ClaimOptions) error {
+func runClaim(ctx context.Context, a *app, bucket string, o *engine.ClaimOptions) error {
 	g, err := a.openGuard(ctx, bucket)
 	if err != nil {
 		return err
@@ -197,8 +197,8 @@ func showClaim(ctx context.Context, a *app, bucket string) error {
 	if err != nil {
 		return err
 	}
-	j := claimShowJSON{Op: "claim-show", URL: "s3://" + rootBucket + "/" + guard.ScopeFenceKey(root, scope)}
-	var r *guard.Record
+	j := claimShowJSON{Op: "claim-show", URL: "s3://" + rootBucket + "/" + engine.ScopeFenceKey(root, scope)}
+	var r *engine.Record
 	f, err := g.ExclusiveScope(ctx, a.site.Home, scope)
 	switch {
 	case f != nil:
@@ -208,20 +208,20 @@ func showClaim(ctx context.Context, a *app, bucket string) error {
 		r, err = g.Claimed(ctx, scope)
 	}
 	if err == nil && r == nil {
-		err = fmt.Errorf("scope %s was never claimed: %w: %s holds no claim", scope, guard.ErrNotFound, j.URL)
+		err = fmt.Errorf("scope %s was never claimed: %w: %s holds no claim", scope, engine.ErrNotFound, j.URL)
 	}
 	j.fenceJSON = newFenceJSON(r)
 	if err != nil {
 		j.failure = newFailure(err)
 		return a.sayEnd(j, "", err)
 	}
-	j.Outcome = string(guard.Claimed)
+	j.Outcome = string(engine.Claimed)
 	text := fmt.Sprintf("scope %s is claimed with token %s (issuer %s, write id %s)", r.Scope, r.Label(), r.Issuer, r.WriteID)
 	if f != nil {
 		text = fmt.Sprintf("exclusive scope %s is claimed with token %s (issuer %s)", scope, r.Label(), r.Issuer)
 		j.Rows(func(name, value string) { text += "\n" + name + " " + console.Printable(value) })
 	}
-	if guard.IsLeft(r) {
+	if engine.IsLeft(r) {
 		j.Outcome = "left"
 		text = "scope " + scope + " was left, and takes no more writes"
 	}

@@ -10,17 +10,17 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // copyFlags are the flags of cp and mv.
 type copyFlags struct {
-	guard.CopyOptions
+	engine.CopyOptions
 	version string
 	move    bool
 }
@@ -89,9 +89,9 @@ func notFile(src, dst string) error {
 	case s3text.IsURL(src) && s3text.IsURL(dst):
 		return nil
 	case s3text.IsURL(dst):
-		return hint.WithCure(usage.Errorf("%s is not an S3 URL", src), guard.Cure{Kind: hint.Upload})
+		return hint.WithCure(usage.Errorf("%s is not an S3 URL", src), engine.Cure{Kind: hint.Upload})
 	case s3text.IsURL(src):
-		return hint.WithCure(usage.Errorf("%s is not an S3 URL", dst), guard.Cure{Kind: hint.Download})
+		return hint.WithCure(usage.Errorf("%s is not an S3 URL", dst), engine.Cure{Kind: hint.Download})
 	}
 	return usage.Errorf("neither %s nor %s is an object URL, s3://BUCKET/KEY", src, dst)
 }
@@ -135,7 +135,7 @@ func runCopy(ctx context.Context, a *app, src, dst string, o copyFlags) error {
 		return err
 	}
 	from := to
-	version := guard.CopyFrom{Key: source.key, VersionID: o.version}
+	version := engine.CopyFrom{Key: source.key, VersionID: o.version}
 	if source.bucket != at.bucket {
 		if from, err = a.openGuard(ctx, source.bucket); err != nil {
 			return err
@@ -151,7 +151,7 @@ func runCopy(ctx context.Context, a *app, src, dst string, o copyFlags) error {
 		}
 	}
 	who, err := a.owner(ctx, to, at, o.DryRun, func(scope string) error {
-		err := guard.CheckPut(scope, at.key, &o.PutOptions)
+		err := engine.CheckPut(scope, at.key, &o.PutOptions)
 		if err == nil {
 			err = a.checkDestination(ctx, to, at)
 		}
@@ -160,12 +160,12 @@ func runCopy(ctx context.Context, a *app, src, dst string, o copyFlags) error {
 			return err
 		case o.move:
 			return a.scope.Owned(ctx, to, from.Store().URL(source.key))
-		case !given && o.version == "" && errors.Is(statErr, guard.ErrNotFound):
+		case !given && o.version == "" && errors.Is(statErr, engine.ErrNotFound):
 			return statErr // a mistyped source must not use up a number
 		}
 		return nil
 	})
-	var res guard.Result
+	var res engine.Result
 	switch {
 	case err != nil:
 	case o.move:
@@ -186,7 +186,7 @@ func runCopy(ctx context.Context, a *app, src, dst string, o copyFlags) error {
 }
 
 // warnEncryption warns if a copy in another bucket has another encryption than its source.
-func warnEncryption(ctx context.Context, a *app, to *guard.Guard, key string, source guard.Info, o guard.CopyOptions) {
+func warnEncryption(ctx context.Context, a *app, to *engine.Guard, key string, source engine.Info, o engine.CopyOptions) {
 	if o.SSE != "" || o.DryRun || !rules.IsAnyKMS(source.SSE) {
 		return
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/probe"
 	"github.com/s3fence/s3fence/localstack"
@@ -81,15 +81,15 @@ func TestDoctorPrevious(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tok, err := l.Issue(t.Context(), guard.ProfileScope)
+	tok, err := l.Issue(t.Context(), engine.ProfileScope)
 	if err != nil {
 		t.Fatal(err)
 	}
-	failed := guard.Profile{
+	failed := engine.Profile{
 		Endpoint: site.Local, Bucket: "demo", Failed: []string{"create-race"}, Probe: probe.Version, Quick: true,
 		Proven: time.Date(2026, 12, 2, 3, 4, 5, 0, time.UTC),
 	}
-	if _, err := guard.New(l.Store("demo"), nil).SaveProfile(t.Context(), tok, "", failed); err != nil {
+	if _, err := engine.New(l.Store("demo"), nil).SaveProfile(t.Context(), tok, "", failed); err != nil {
 		t.Fatal(err)
 	}
 	if err := l.Close(); err != nil {

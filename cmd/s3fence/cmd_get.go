@@ -16,10 +16,10 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/localio"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/base/minattempt"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/transfer"
 )
@@ -42,7 +42,7 @@ const fetched = string(transfer.Fetched)
 
 // getFlags are the flags of get.
 type getFlags struct {
-	guard.DownloadOptions
+	engine.DownloadOptions
 	manyFlags
 	rules  transfer.Rules
 	dryRun bool
@@ -92,7 +92,7 @@ If one object is refused or fails, get continues with the others.`,
 	f := c.Flags()
 	floorFlag(c.Command, &floor)
 	p.add(f)
-	adaptiveConcurrency(f, fmt.Sprintf("how many parts to download concurrently (%d by default) or, with -r, how many objects", guard.DefaultConcurrency))
+	adaptiveConcurrency(f, fmt.Sprintf("how many parts to download concurrently (%d by default) or, with -r, how many objects", engine.DefaultConcurrency))
 	globFlags(f, &p.rules)
 	partSizeFlag(f, &p.PartSize, minDownloadPart, "part size for downloading large objects", "16MiB")
 	c.dryRunFlag(&p.dryRun)
@@ -126,9 +126,9 @@ func floorFlag(c *cobra.Command, floor *string) {
 }
 
 // readFloor reads the text of --min-token. It adds the attempt to the context of c.
-func readFloor(c *cobra.Command, floor string) (guard.Floor, error) {
+func readFloor(c *cobra.Command, floor string) (engine.Floor, error) {
 	if !c.Flags().Changed("min-token") {
-		return guard.Floor{}, nil
+		return engine.Floor{}, nil
 	}
 	if strings.Contains(floor, ":") || strings.HasPrefix(floor, "@") {
 		t, err := readToken(floor)
@@ -141,12 +141,12 @@ func readFloor(c *cobra.Command, floor string) (guard.Floor, error) {
 	n, err := strconv.ParseInt(number, 10, 64)
 	s, serr := strconv.ParseInt(sequence, 10, 64)
 	if err != nil || serr != nil || n < 1 || s < 1 {
-		return guard.Floor{}, usage.Errorf("--min-token %q is neither a number such as 48, nor number.sequence such as 48.2, nor a token", floor)
+		return engine.Floor{}, usage.Errorf("--min-token %q is neither a number such as 48, nor number.sequence such as 48.2, nor a token", floor)
 	}
 	if found {
 		c.SetContext(minattempt.With(c.Context(), s))
 	}
-	return guard.Floor{Fence: guard.Fence{Number: n, Sequence: s}}, nil
+	return engine.Floor{Fence: engine.Fence{Number: n, Sequence: s}}, nil
 }
 
 func newCatCommand(a *app) *command {
@@ -192,21 +192,21 @@ type writerFunc func([]byte) (int, error)
 func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 
 // runCat prints only the bytes: a line of JSON after them would corrupt them.
-func runCat(ctx context.Context, a *app, url string, part localio.Range, floor guard.Floor) error {
+func runCat(ctx context.Context, a *app, url string, part localio.Range, floor engine.Floor) error {
 	g, at, err := a.openObject(ctx, url)
 	if err != nil {
 		return err
 	}
-	return localio.Copy(ctx, writerFunc(a.print), g, at.key, part, floor, func(info guard.Info) { a.warnUnfenced(ctx, info) })
+	return localio.Copy(ctx, writerFunc(a.print), g, at.key, part, floor, func(info engine.Info) { a.warnUnfenced(ctx, info) })
 }
 
-func (s *streams) warnUnfenced(ctx context.Context, info guard.Info) {
+func (s *streams) warnUnfenced(ctx context.Context, info engine.Info) {
 	if info.Record == nil {
 		s.log.WarnContext(ctx, "the object is not fenced", "url", info.URL)
 	}
 }
 
-func runGet(ctx context.Context, a *app, url, dst string, o guard.DownloadOptions) error {
+func runGet(ctx context.Context, a *app, url, dst string, o engine.DownloadOptions) error {
 	if dst == "-" {
 		return runCat(ctx, a, url, localio.Range{}, o.Floor)
 	}
@@ -216,7 +216,7 @@ func runGet(ctx context.Context, a *app, url, dst string, o guard.DownloadOption
 }
 
 // newGetJSON returns the JSON of a download and, if it succeeded, its text.
-func newGetJSON(url, file string, dry bool, info guard.Info, err error) (getJSON, string) {
+func newGetJSON(url, file string, dry bool, info engine.Info, err error) (getJSON, string) {
 	j := getJSON{Op: "get", URL: url, DryRun: dry, fenceJSON: newFenceJSON(info.Record), Requests: info.Requests}
 	if err != nil {
 		j.failure = newFailure(err)
@@ -232,14 +232,14 @@ func newGetJSON(url, file string, dry bool, info guard.Info, err error) (getJSON
 		fenceText(info.Record), report.Count(info.Size, "byte"))
 }
 
-func fenceText(r *guard.Record) string {
+func fenceText(r *engine.Record) string {
 	if r == nil {
 		return "not fenced"
 	}
 	return fmt.Sprintf("token %s (scope %s)", r.Label(), r.Scope)
 }
 
-func getFile(ctx context.Context, a *app, url, dst string, o guard.DownloadOptions) (info guard.Info, name string, err error) {
+func getFile(ctx context.Context, a *app, url, dst string, o engine.DownloadOptions) (info engine.Info, name string, err error) {
 	g, at, err := a.openObject(ctx, url)
 	if err != nil {
 		return info, "", orRecursive(err)

@@ -9,8 +9,8 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/batch"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/transfer"
 )
 
@@ -39,7 +39,7 @@ func getMany(ctx context.Context, a *app, url, dst string, p getFlags) error {
 	p.Progress = bar.Count()
 	o := &transfer.DownloadOptions{Rules: p.rules, Get: p.DownloadOptions, Concurrency: p.concurrency, FailFast: p.failFast, DryRun: p.dryRun}
 	for res, err := range transfer.Download(ctx, g, at.key, dst, o) {
-		if errors.Is(err, guard.ErrNotFound) && res.Key == "" {
+		if errors.Is(err, engine.ErrNotFound) && res.Key == "" {
 			err = fmt.Errorf("get %s: %w", url, err)
 		}
 		e := downloadResult(ctx, a, at.bucket, res, err, p.dryRun)

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
@@ -86,7 +86,7 @@ func (l *scopeSimulation) returnToFirstName(prefix string, numbered bool, step f
 	// Neither name sees the other's scope when its own is created, as in a race.
 	l.aliases = map[string]string{"alias": "data"}
 	l.exits(0, "init"+in(second, 1))
-	key := guard.ScopeFenceKey("", scopename.Of(second))
+	key := engine.ScopeFenceKey("", scopename.Of(second))
 	fence := l.backUp("data", key)
 	l.wipe("data", "scopes/")
 	l.aliasData()

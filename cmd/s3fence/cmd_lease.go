@@ -10,7 +10,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/owner"
 	"github.com/s3fence/s3fence/issuer"
 )
@@ -63,7 +63,7 @@ func (a *app) unlessNumbered(ctx context.Context, err error) error {
 }
 
 func neverLeased(scope string) error {
-	return fmt.Errorf("scope %s was never leased: %w", scope, guard.ErrNotFound)
+	return fmt.Errorf("scope %s was never leased: %w", scope, engine.ErrNotFound)
 }
 
 func newLeaseCommand(a *app) *command {

@@ -12,9 +12,9 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/admin"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
@@ -164,10 +164,10 @@ func runLeave(ctx context.Context, a *app, url string, o leaveFlags, j *leaveJSO
 	}
 	j.Scope = s.name
 	switch {
-	case name == "" && errors.Is(err, guard.ErrNotFound):
+	case name == "" && errors.Is(err, engine.ErrNotFound):
 		err = usage.Errorf("which scope? none owns exactly %s: pass --scope or set S3FENCE_SCOPE", url)
 		if shared := scope.SharedAt(ctx, a.configured, at.folder().url); shared != "" {
-			err = hint.WithCure(err, guard.Cure{Kind: hint.LeaveShared, Scope: shared})
+			err = hint.WithCure(err, engine.Cure{Kind: hint.LeaveShared, Scope: shared})
 		}
 		return "", err
 	case err != nil:
@@ -190,10 +190,10 @@ func runLeave(ctx context.Context, a *app, url string, o leaveFlags, j *leaveJSO
 	}
 	j.Fence = d.Fence.URL
 	if err != nil {
-		if s.noIssuer != nil && guard.ReasonOf(err) == guard.ErrIssuerRefuses {
+		if s.noIssuer != nil && engine.ReasonOf(err) == engine.ErrIssuerRefuses {
 			err = s.noIssuer
 		}
-		if guard.ReasonOf(err) == guard.ErrScopeMismatch && d.Counter && d.Fence.Exclusive == nil {
+		if engine.ReasonOf(err) == engine.ErrScopeMismatch && d.Counter && d.Fence.Exclusive == nil {
 			err = scope.WithSteps(err, scope.Step{Words: "a shared scope that has written nothing blocks no prefix, so you don't need to end it"}, scope.SeeConversion)
 		}
 		return "", err
@@ -206,7 +206,7 @@ func runLeave(ctx context.Context, a *app, url string, o leaveFlags, j *leaveJSO
 
 // warnOfLastNumber prints the last number of a shared numbered scope, before leaving erases it from the fence.
 // A later scope can find that number only through this scope's objects, and there may be none.
-func warnOfLastNumber(ctx context.Context, a *app, fence guard.ScopeState) {
+func warnOfLastNumber(ctx context.Context, a *app, fence engine.ScopeState) {
 	if fence.Exclusive != nil || !fence.Issuer.Numbered() || fence.Claim == nil || fence.Claim.Number == 0 {
 		return
 	}
@@ -218,7 +218,7 @@ func warnOfLastNumber(ctx context.Context, a *app, fence guard.ScopeState) {
 // needRoot refuses to end a scope under the default root if nothing shows that the scope uses that
 // root. The scope's tokens are refused only if leave changes the fence that their writers read.
 func needRoot(a *app, scope string, at location, d admin.Departure) error {
-	if a.given.root.value != "" || d.Fence.Issuer != (guard.IssuerID{}) {
+	if a.given.root.value != "" || d.Fence.Issuer != (engine.IssuerID{}) {
 		return nil
 	}
 	return usage.Errorf("scope %s has no fence at the top of the bucket, so nothing was changed: "+

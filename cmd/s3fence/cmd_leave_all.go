@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 )
 
@@ -25,7 +25,7 @@ func runLeaveAll(ctx context.Context, a *app, url string, o leaveFlags, j *leave
 		}
 		return a.confirm(ctx, report.Departures(d, true)+"\nThis can't be undone, and is safe only if all jobs of these scopes are stopped.\n", dryRunThenYes)
 	}})
-	if errors.Is(err, guard.ErrNotFound) && len(d.Ended) == 0 && d.Earlier == 0 {
+	if errors.Is(err, engine.ErrNotFound) && len(d.Ended) == 0 && d.Earlier == 0 {
 		err = usage.Mark(err) // as without -r
 	}
 	if err != nil {

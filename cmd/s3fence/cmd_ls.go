@@ -11,8 +11,8 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 func newLsCommand(a *app) *command {
@@ -64,7 +64,7 @@ func runLs(ctx context.Context, a *app, url string, recursive, all bool) error {
 	if err != nil {
 		return err
 	}
-	o := &guard.WalkOptions{Tombstones: all, Own: guard.IsOwn(prefix)}
+	o := &engine.WalkOptions{Tombstones: all, Own: engine.IsOwn(prefix)}
 	hide := 0 // how much of each key is not shown
 	if !recursive {
 		o.Delimiter = "/"
@@ -76,7 +76,7 @@ func runLs(ctx context.Context, a *app, url string, recursive, all bool) error {
 	}
 	found := prefix == "" // an empty bucket is not an error
 	for info, err := range g.Walk(ctx, prefix, o) {
-		if err != nil && guard.ReasonOf(err) != guard.ErrCorruptRecord {
+		if err != nil && engine.ReasonOf(err) != engine.ErrCorruptRecord {
 			return err
 		}
 		found = true
@@ -92,7 +92,7 @@ func runLs(ctx context.Context, a *app, url string, recursive, all bool) error {
 		headings = ""
 	}
 	if !found {
-		return fmt.Errorf("list %s: %w", url, guard.ErrNotFound)
+		return fmt.Errorf("list %s: %w", url, engine.ErrNotFound)
 	}
 	return nil
 }
@@ -105,7 +105,7 @@ const (
 )
 
 // newLsJSON is stat's JSON, except that unfenced and corrupt are not failures.
-func newLsJSON(info guard.Info, err error) statJSON {
+func newLsJSON(info engine.Info, err error) statJSON {
 	j := newStatJSON(info.URL, info)
 	j.Op = "ls"
 	switch {
@@ -113,7 +113,7 @@ func newLsJSON(info guard.Info, err error) statJSON {
 		j.Outcome = lsPrefix
 	case err != nil:
 		j.Outcome = lsCorrupt
-		j.Reason = string(guard.ErrCorruptRecord)
+		j.Reason = string(engine.ErrCorruptRecord)
 		j.Error = console.OneLine(err.Error())
 	case info.Record == nil:
 		j.Outcome = lsUnfenced
@@ -139,9 +139,9 @@ func lsText(j statJSON, name string) string {
 	case lsUnfenced, lsCorrupt:
 		state = j.Outcome
 	default:
-		id, _ := guard.ParseIssuerID(j.Issuer) // it comes from a valid record
-		token = guard.Record{Issuer: id, Number: j.Token, Sequence: j.Sequence}.Label()
-		if j.State != guard.Live.String() {
+		id, _ := engine.ParseIssuerID(j.Issuer) // it comes from a valid record
+		token = engine.Record{Issuer: id, Number: j.Token, Sequence: j.Sequence}.Label()
+		if j.State != engine.Live.String() {
 			state = j.State
 		}
 	}

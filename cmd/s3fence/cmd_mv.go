@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 func newMvCommand(a *app) *command {
@@ -28,18 +28,18 @@ the copy, both objects remain and mv reports the error.`,
 
 // A movedObject is the source or the destination of a move.
 type movedObject struct {
-	guard *guard.Guard
+	guard *engine.Guard
 	location
 }
 
 // runMove moves the object that source describes, and reports the copy as j, then the delete.
-func runMove(ctx context.Context, a *app, j writeJSON, who heldToken, from, to movedObject, source guard.Info, o guard.CopyOptions) error {
-	copied, deleted, err := to.guard.Move(ctx, who.tok, to.key, from.key, &guard.MoveOptions{CopyOptions: o, From: from.guard})
+func runMove(ctx context.Context, a *app, j writeJSON, who heldToken, from, to movedObject, source engine.Info, o engine.CopyOptions) error {
+	copied, deleted, err := to.guard.Move(ctx, who.tok, to.key, from.key, &engine.MoveOptions{CopyOptions: o, From: from.guard})
 	if copied.Outcome == "" {
-		switch r, ok := errors.AsType[*guard.Refusal](err); {
+		switch r, ok := errors.AsType[*engine.Refusal](err); {
 		case ok && r.URL != source.URL: // under the destination's scope, the source would be refused
-			r.Cures = slices.DeleteFunc(r.Cures, func(c guard.Cure) bool { return c.Kind == guard.CureOwnScope })
-		case !ok && errors.Is(err, guard.ErrReplayed):
+			r.Cures = slices.DeleteFunc(r.Cures, func(c engine.Cure) bool { return c.Kind == engine.CureOwnScope })
+		case !ok && errors.Is(err, engine.ErrReplayed):
 			err = fmt.Errorf("%w: to move this content, leave out --write-id", err)
 		}
 		err = a.interrupted(ctx, to.bucket, to.key, &copied, err)

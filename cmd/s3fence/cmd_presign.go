@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
@@ -63,7 +63,7 @@ func runPresign(ctx context.Context, a *app, url string, expires time.Duration) 
 	}
 	info, err := g.Stat(ctx, at.key)
 	if err == nil && tombstone.Is(info.Record) {
-		err = fmt.Errorf("presign %s: %w: deleted with token %s", info.URL, guard.ErrNotFound, info.Record.Label())
+		err = fmt.Errorf("presign %s: %w: deleted with token %s", info.URL, engine.ErrNotFound, info.Record.Label())
 	}
 	if err != nil {
 		return err
@@ -76,7 +76,7 @@ func runPresign(ctx context.Context, a *app, url string, expires time.Duration) 
 	until := time.Now().UTC().Add(expires).Truncate(time.Second)
 	r, err := s3.NewPresignClient(client, s3.WithPresignExpires(expires)).PresignGetObject(ctx, &s3.GetObjectInput{Bucket: &at.bucket, Key: &at.key})
 	if err != nil {
-		return fmt.Errorf("presign %s: %w", url, errors.Join(guard.ErrNotSent, err))
+		return fmt.Errorf("presign %s: %w", url, errors.Join(engine.ErrNotSent, err))
 	}
 	j := presignJSON{Op: "presign", URL: url, failure: failure{Outcome: "presigned"}, fenceJSON: newFenceJSON(info.Record), Presigned: r.URL, Until: &until}
 	return a.answer(j, r.URL)

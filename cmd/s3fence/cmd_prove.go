@@ -10,8 +10,8 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/prove"
 )
 
@@ -101,7 +101,7 @@ func proveClaims(ctx context.Context, a *app, url string, names []string, plain 
 		return err
 	}
 	if !plain {
-		if err := guard.New(s.Store, &guard.Options{Profile: source}).CheckStore(ctx, false); err != nil {
+		if err := engine.New(s.Store, &engine.Options{Profile: source}).CheckStore(ctx, false); err != nil {
 			return err
 		}
 		a.site.WarnOfSuspension(ctx, bucket)
@@ -152,6 +152,6 @@ func proveClaims(ctx context.Context, a *app, url string, names []string, plain 
 
 // safelyRefused reports whether a scenario ended early because s3fence refused one of its writes.
 func safelyRefused(err error) bool {
-	r, refused := errors.AsType[*guard.Refusal](err)
-	return refused && r.Reason != guard.ErrOutcomeUnknown && !r.MayHaveApplied && !errors.Is(err, prove.ErrBroken)
+	r, refused := errors.AsType[*engine.Refusal](err)
+	return refused && r.Reason != engine.ErrOutcomeUnknown && !r.MayHaveApplied && !errors.Is(err, prove.ErrBroken)
 }

@@ -15,10 +15,10 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/localio"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/transfer"
 )
@@ -78,7 +78,7 @@ in put -r. If DIR has the same name as a subcommand, write it as a path, such as
 	}
 	f.BoolVar(&p.NoFollow, "no-follow-symlinks", false, "skip symbolic links")
 	f.IntVar(&p.Concurrency, "concurrency", defaultConcurrency, "number of files to upload concurrently")
-	partSizeFlag(f, &p.PartSize, guard.MinPart, "part size for multipart uploads", "8MiB; 16MiB for files of 256MiB or more")
+	partSizeFlag(f, &p.PartSize, engine.MinPart, "part size for multipart uploads", "8MiB; 16MiB for files of 256MiB or more")
 	c.sseFlags(&p.SSE, &p.SSEKMSKeyID)
 	c.writeIDFlag(&p.WriteID)
 	sequenceFlag(f, &p.Sequence)
@@ -136,7 +136,7 @@ func runPublish(ctx context.Context, a *app, dir, url string, p publishFlags) er
 	files := make([]publish.File, len(source.Files))
 	paths := make(map[string]string, len(files))
 	for i, f := range source.Files {
-		files[i] = publish.File{Name: f.Name, ContentType: s3text.MediaType(f.Name), Open: func() (guard.Body, func() error, error) {
+		files[i] = publish.File{Name: f.Name, ContentType: s3text.MediaType(f.Name), Open: func() (engine.Body, func() error, error) {
 			return source.Open(i, bar.Count())
 		}}
 		paths[f.Name] = f.Path
@@ -152,7 +152,7 @@ func runPublish(ctx context.Context, a *app, dir, url string, p publishFlags) er
 	bar = a.terminal.Progress("sending", source.Size, console.Bytes)
 	bar.Expect(int64(len(files)), source.Size)
 	t := newTally(a, "publish", url, bar)
-	t.Outcomes = []string{string(guard.Created), string(guard.AlreadyApplied)}
+	t.Outcomes = []string{string(engine.Created), string(engine.AlreadyApplied)}
 	t.Always = 2
 	t.DryRun = p.DryRun
 	t.Sizes = true
@@ -162,7 +162,7 @@ func runPublish(ctx context.Context, a *app, dir, url string, p publishFlags) er
 	if who.fresh {
 		t.token = who.tok
 	}
-	p.Sent = func(f publish.SetFile, res guard.Result, err error) {
+	p.Sent = func(f publish.SetFile, res engine.Result, err error) {
 		if res.URL == "" {
 			res.URL = at.withKey(f.Key(at.key)).url
 		}
@@ -176,7 +176,7 @@ func runPublish(ctx context.Context, a *app, dir, url string, p publishFlags) er
 	}
 	set, err := publish.New(g).Publish(ctx, who.tok, at.key, files, &p.Options)
 	switch {
-	case err != nil && ctx.Err() != nil && guard.ReasonOf(err) != guard.ErrOutcomeUnknown && errors.Is(err, ctx.Err()):
+	case err != nil && ctx.Err() != nil && engine.ReasonOf(err) != engine.ErrOutcomeUnknown && errors.Is(err, ctx.Err()):
 		err = fmt.Errorf("interrupted, nothing was committed to %s: %w", url, ctx.Err())
 	default:
 		err = a.interrupted(ctx, at.bucket, publish.ManifestKey(at.key), &set.Result, err)
@@ -195,7 +195,7 @@ func sayPublished(a *app, t *tally, set publish.Published, err error, url string
 	switch {
 	case p.DryRun:
 		text = "would be " + text
-	case set.Outcome == guard.AlreadyApplied:
+	case set.Outcome == engine.AlreadyApplied:
 		text = "already " + text
 	}
 	if set.Files != nil {
@@ -214,10 +214,10 @@ func sayPublished(a *app, t *tally, set publish.Published, err error, url string
 			t.Fail(0, err)
 		}
 	}
-	resumable := err != nil && !refused(err) && !errors.Is(err, guard.ErrOutcomeUnknown) && !errors.Is(err, fspath.ErrReplaced)
+	resumable := err != nil && !refused(err) && !errors.Is(err, engine.ErrOutcomeUnknown) && !errors.Is(err, fspath.ErrReplaced)
 	if resumable && t.Wrote() && !p.DryRun {
 		r := set.Record
-		t.hints.Add(a.invocation(""), []guard.Cure{{Kind: hint.ResumePublish, Issuer: r.Issuer, Scope: r.Scope, Fence: r.Fence(), WriteID: r.WriteID}})
+		t.hints.Add(a.invocation(""), []engine.Cure{{Kind: hint.ResumePublish, Issuer: r.Issuer, Scope: r.Scope, Fence: r.Fence(), WriteID: r.WriteID}})
 	}
 	return t.end()
 }

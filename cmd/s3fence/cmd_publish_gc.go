@@ -11,9 +11,9 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/batch"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // garbageJSON is the line of one file that no set refers to.
@@ -133,7 +133,7 @@ func publishGC(ctx context.Context, a *app, url string, p gcFlags) error {
 
 // garbage yields the files that may be removed, and counts those that are kept.
 // It sets until to when all of those may be removed, unless another publish comes first.
-func (t *tally) garbage(ctx context.Context, g *guard.Guard, dataset string, keep time.Duration, until *time.Time) iter.Seq2[publish.Garbage, error] {
+func (t *tally) garbage(ctx context.Context, g *engine.Guard, dataset string, keep time.Duration, until *time.Time) iter.Seq2[publish.Garbage, error] {
 	o := &publish.GarbageOptions{Keep: keep}
 	if keep == 0 {
 		o.Keep = -1

@@ -11,9 +11,9 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // setFileJSON is the line of one file of a set.
@@ -89,7 +89,7 @@ set. A dataset that was never published or was deleted is reported as not found.
 }
 
 // resolveSet resolves the set that url names.
-func resolveSet(ctx context.Context, a *app, url string, floor guard.Floor) (*guard.Guard, publish.Manifest, error) {
+func resolveSet(ctx context.Context, a *app, url string, floor engine.Floor) (*engine.Guard, publish.Manifest, error) {
 	at, err := parseDataset(url)
 	if err != nil {
 		return nil, publish.Manifest{}, err
@@ -98,11 +98,11 @@ func resolveSet(ctx context.Context, a *app, url string, floor guard.Floor) (*gu
 	if err != nil {
 		return nil, publish.Manifest{}, err
 	}
-	m, err := publish.New(g).Resolve(ctx, at.key, &guard.GetOptions{Floor: floor})
+	m, err := publish.New(g).Resolve(ctx, at.key, &engine.GetOptions{Floor: floor})
 	return g, m, err
 }
 
-func publishResolve(ctx context.Context, a *app, url string, floor guard.Floor) error {
+func publishResolve(ctx context.Context, a *app, url string, floor engine.Floor) error {
 	g, m, err := resolveSet(ctx, a, url, floor)
 	if err != nil {
 		return err
@@ -160,7 +160,7 @@ that has a file or a symbolic link that is not in the set, such as a file of an 
 	return c
 }
 
-func publishGet(ctx context.Context, a *app, url, dir string, floor guard.Floor, o publish.DownloadOptions) error {
+func publishGet(ctx context.Context, a *app, url, dir string, floor engine.Floor, o publish.DownloadOptions) error {
 	if dir == "" {
 		return usage.Errorf("DIR is empty")
 	}

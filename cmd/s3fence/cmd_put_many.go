@@ -12,9 +12,9 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/batch"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/transfer"
 )
@@ -79,7 +79,7 @@ func putMany(ctx context.Context, a *app, dir, dst string, p putFlags) error {
 	}
 	bar := a.terminal.Progress("sending", console.Unknown, console.Bytes)
 	t := newTally(a, "put", at.url, bar)
-	t.Outcomes = []string{string(guard.Created), string(guard.Replaced), string(guard.AlreadyApplied), string(transfer.Vanished)}
+	t.Outcomes = []string{string(engine.Created), string(engine.Replaced), string(engine.AlreadyApplied), string(transfer.Vanished)}
 	t.Always = 3
 	t.DryRun = p.DryRun
 	t.Sizes = true

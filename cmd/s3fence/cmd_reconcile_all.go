@@ -10,9 +10,9 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/admin"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // reconcileAllJSON is the last line of token reconcile --all.
@@ -45,7 +45,7 @@ func runReconcileAll(ctx context.Context, a *app, o reconcileFlags) error {
 		return s.noIssuer
 	}
 	if len(repairs) == 0 || ctx.Err() != nil {
-		return cmp.Or(s.noIssuer, unlisted, fmt.Errorf("%w: no counter in %s, and no fence or object of any scope", guard.ErrNotFound, s.IssuerName))
+		return cmp.Or(s.noIssuer, unlisted, fmt.Errorf("%w: no counter in %s, and no fence or object of any scope", engine.ErrNotFound, s.IssuerName))
 	}
 	asked := !o.yes && !o.dryRun && slices.ContainsFunc(repairs, (*admin.Repair).Needed)
 	if asked {

@@ -6,12 +6,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // backUp returns a copy of an object.
 func (l *scopeSimulation) backUp(bucket, key string) saved {
-	obj, r, err := l.local.Store(bucket).Get(l.Context(), key, guard.ReadOptions{})
+	obj, r, err := l.local.Store(bucket).Get(l.Context(), key, engine.ReadOptions{})
 	l.must(err)
 	defer r.Close()
 	body, err := io.ReadAll(r)
@@ -114,7 +114,7 @@ func TestListOfOwnersShowsARestoredFence(t *testing.T) {
 				l.exits(0, "status s3://data")
 				l.exits(0, "audit s3://data/out/")
 				l.exits(10, "put --token "+old+" - s3://data/out/b")
-				if tok, err := guard.ParseToken(l.issueJobToken()); err != nil || tok.Number() <= 3 {
+				if tok, err := engine.ParseToken(l.issueJobToken()); err != nil || tok.Number() <= 3 {
 					l.Errorf("the next token is %v, %v", tok, err)
 				}
 			})

@@ -10,15 +10,15 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/endpoint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/hidden"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/transfer"
 )
 
 func newRmCommand(a *app) *command {
-	var o guard.DeleteOptions
+	var o engine.DeleteOptions
 	var m manyFlags
 	var wait waitFlags
 	c := a.declare(traits.Command{Deletes: true, Destination: traits.Argument(0), Scope: traits.TakesToken}, &cobra.Command{
@@ -84,8 +84,8 @@ URL is not a pattern. If it contains * or ? and names no object, -r and --absent
 		}
 		var removal hidden.Removal
 		return runVerb(c.Context(), a, verb{
-			op: "rm", doing: "deleting", dryRun: o.DryRun, opts: guard.PutOptions{SSE: o.SSE, SSEKMSKeyID: o.SSEKMSKeyID},
-			check: func(ctx context.Context, g *guard.Guard, at location) error {
+			op: "rm", doing: "deleting", dryRun: o.DryRun, opts: engine.PutOptions{SSE: o.SSE, SSEKMSKeyID: o.SSEKMSKeyID},
+			check: func(ctx context.Context, g *engine.Guard, at location) error {
 				if !m.recursive && !o.Absent { // a missing object is an error anyway
 					return nil
 				}
@@ -94,17 +94,17 @@ URL is not a pattern. If it contains * or ? and names no object, -r and --absent
 				}
 				return a.checkHidesNothing(ctx, g, at) // a tombstone or a delete marker hides a prefix too
 			},
-			write: func(ctx context.Context, g *guard.Guard, tok guard.Token, key string) (guard.Result, error) {
+			write: func(ctx context.Context, g *engine.Guard, tok engine.Token, key string) (engine.Result, error) {
 				return g.Delete(ctx, tok, key, &o)
 			},
-			keys: func(ctx context.Context, g *guard.Guard, key string) iter.Seq2[string, error] {
+			keys: func(ctx context.Context, g *engine.Guard, key string) iter.Seq2[string, error] {
 				removal = hidden.Removal{Guard: g, Prefix: s3text.Folder(key)}
-				return removal.Keys(transfer.Keys(ctx, g, key, guard.WalkOptions{Concurrency: m.concurrency}, false))
+				return removal.Keys(transfer.Keys(ctx, g, key, engine.WalkOptions{Concurrency: m.concurrency}, false))
 			},
 			after: func(ctx context.Context, at location) error {
 				return checkNothingRemains(ctx, a, &removal, at, o.DryRun)
 			},
-			outcomes: []string{string(guard.Removed), alreadyDeleted}, gone: alreadyDeleted,
+			outcomes: []string{string(engine.Removed), alreadyDeleted}, gone: alreadyDeleted,
 		}, args[0], m)
 	}
 	c.everydayFlags("dryrun", "recursive")
@@ -112,11 +112,11 @@ URL is not a pattern. If it contains * or ? and names no object, -r and --absent
 }
 
 // checkNoPattern refuses a URL with a wildcard, unless the store has a key with that very name.
-func checkNoPattern(ctx context.Context, g *guard.Guard, at location) error {
+func checkNoPattern(ctx context.Context, g *engine.Guard, at location) error {
 	if !strings.ContainsAny(at.key, "*?") {
 		return nil
 	}
-	for _, err := range transfer.Keys(ctx, g, at.key, guard.WalkOptions{Listed: true, Tombstones: true}, false) {
+	for _, err := range transfer.Keys(ctx, g, at.key, engine.WalkOptions{Listed: true, Tombstones: true}, false) {
 		return err
 	}
 	return usage.Errorf("%s names no object, and rm does not expand wildcards: pass the URL of an object, or that of a prefix with -r", at.url)

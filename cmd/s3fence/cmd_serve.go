@@ -17,9 +17,9 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/supervise"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/owner"
 	"github.com/s3fence/s3fence/issuer"
 )
@@ -277,7 +277,7 @@ func newServer(ctx context.Context, a *app, urls []string, f serveFlags) (_ *ser
 			a.suggestExclusive(ctx, hadToWait)
 		}
 	})
-	s.options.Hint = func(c guard.Cure) string { return serveHint(s.owns[0], c) }
+	s.options.Hint = func(c engine.Cure) string { return serveHint(s.owns[0], c) }
 	if err := openPlaces(ctx, a, s.owns, f.gatewayFlags, &s.options); err != nil {
 		return nil, err
 	}

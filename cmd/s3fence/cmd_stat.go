@@ -16,7 +16,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -72,12 +72,12 @@ func runStat(ctx context.Context, a *app, url string) error {
 	}
 	info, err := g.Stat(ctx, at.key)
 	switch {
-	case errors.Is(err, guard.ErrNotFound) && !errors.Is(err, guard.ErrNoBucket):
-		err = fmt.Errorf("stat %s: %w: there is no such object", info.URL, guard.ErrNotFound)
+	case errors.Is(err, engine.ErrNotFound) && !errors.Is(err, engine.ErrNoBucket):
+		err = fmt.Errorf("stat %s: %w: there is no such object", info.URL, engine.ErrNotFound)
 	case err == nil && info.Record == nil:
-		err = &guard.Refusal{Reason: guard.ErrUnfenced, Key: at.key, URL: info.URL, Detail: "it carries no fence record"}
+		err = &engine.Refusal{Reason: engine.ErrUnfenced, Key: at.key, URL: info.URL, Detail: "it carries no fence record"}
 	}
-	var f *guard.ExclusiveScope
+	var f *engine.ExclusiveScope
 	if err == nil {
 		f, err = fillInOwner(ctx, g, &info)
 	}
@@ -87,7 +87,7 @@ func runStat(ctx context.Context, a *app, url string) error {
 	}
 	if err != nil {
 		j.failure = newFailure(err)
-		if errors.Is(err, guard.ErrUnfenced) {
+		if errors.Is(err, engine.ErrUnfenced) {
 			err = fmt.Errorf("%w; the object exists and has %s, but it was written without s3fence", err, report.Count(info.Size, "byte"))
 		}
 		return a.sayEnd(j, "", err)
@@ -97,12 +97,12 @@ func runStat(ctx context.Context, a *app, url string) error {
 	return a.answer(j, j.text(by))
 }
 
-func newStatJSON(url string, info guard.Info) statJSON {
+func newStatJSON(url string, info engine.Info) statJSON {
 	j := statJSON{Op: "stat", URL: url, fenceJSON: newFenceJSON(info.Record), Requests: info.Requests}
 	if r := info.Record; r != nil {
 		j.Outcome = "fenced"
 		j.State = r.State.String()
-		if r.State == guard.Deleted {
+		if r.State == engine.Deleted {
 			j.Outcome = "tombstone"
 		}
 	}
@@ -126,13 +126,13 @@ func newStatJSON(url string, info guard.Info) statJSON {
 	}
 	maps.DeleteFunc(j.Headers, func(_, value string) bool { return value == "" })
 	j.Metadata = maps.Clone(info.Metadata)
-	delete(j.Metadata, guard.RecordKey)
-	j.Recent = j.Metadata[guard.RecentKey]
-	delete(j.Metadata, guard.RecentKey)
+	delete(j.Metadata, engine.RecordKey)
+	j.Recent = j.Metadata[engine.RecentKey]
+	delete(j.Metadata, engine.RecentKey)
 	return j
 }
 
-func (j statJSON) text(by *guard.Owner) string {
+func (j statJSON) text(by *engine.Owner) string {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	row := func(name, value string) {
@@ -142,7 +142,7 @@ func (j statJSON) text(by *guard.Owner) string {
 	}
 	row("url", j.URL)
 	row("state", j.State)
-	if guard.IsLeft(&guard.Record{Number: j.Token}) {
+	if engine.IsLeft(&engine.Record{Number: j.Token}) {
 		row("token", "none: the scope was left")
 	} else {
 		row("token", cmp.Or(j.Number, fmt.Sprint(j.Token)))

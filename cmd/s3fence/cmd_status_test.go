@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 func TestStatusSumsUpManyScopes(t *testing.T) {
@@ -26,7 +26,7 @@ func TestStatusSumsUpManyScopes(t *testing.T) {
 		l.must(err)
 		defer held.Close()
 		upload("s3://data/z/wrong")
-		l.must(l.local.Remove(l.Context(), "data", guard.ScopeKey("", "counters", scopename.Of("s3://data/z/wrong/"))))
+		l.must(l.local.Remove(l.Context(), "data", engine.ScopeKey("", "counters", scopename.Of("s3://data/z/wrong/"))))
 		for _, url := range []string{"s3://data/z/permit", "s3://data/z/wait"} {
 			upload(url)
 			l.try(mishap{holds: true}, "rm --scope "+url+" "+url)

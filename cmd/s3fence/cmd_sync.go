@@ -17,9 +17,9 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/transfer"
 )
@@ -223,7 +223,7 @@ func syncUp(ctx context.Context, a *app, dir, dst string, p syncFlags) error {
 	// A new token of a shared scope has not claimed it. A dry run finds any other error, and uses up no number.
 	unclaimed := a.scope != nil && a.scope.Token.IsZero() && !a.scope.Exclusive() && !a.scope.Numbered()
 	who, err := a.owner(ctx, g, at.folder(), p.DryRun || unclaimed, func(scope string) (err error) {
-		var deleting *guard.Guard
+		var deleting *engine.Guard
 		if p.Delete {
 			deleting = g
 		}
@@ -247,8 +247,8 @@ func syncUp(ctx context.Context, a *app, dir, dst string, p syncFlags) error {
 	}
 	bar := a.terminal.Progress("sending", console.Unknown, console.Bytes)
 	t := syncTally(a, dst, bar, p)
-	t.Outcomes = []string{string(guard.Created), string(guard.Replaced), string(transfer.Unchanged), string(guard.Removed),
-		string(transfer.Kept), string(guard.AlreadyApplied), string(transfer.Vanished), string(transfer.NotFound)}
+	t.Outcomes = []string{string(engine.Created), string(engine.Replaced), string(transfer.Unchanged), string(engine.Removed),
+		string(transfer.Kept), string(engine.AlreadyApplied), string(transfer.Vanished), string(transfer.NotFound)}
 	result := func(res transfer.Result, err error) batch.Result {
 		return sentUp(a, at.bucket, res, err, p.DryRun)
 	}
@@ -266,7 +266,7 @@ func syncUp(ctx context.Context, a *app, dir, dst string, p syncFlags) error {
 	o := &transfer.SyncUpOptions{UploadOptions: *up, SyncOptions: p.SyncOptions}
 	for res, err := range transfer.SyncUp(ctx, g, who.tok, transfer.Dir(dir), at.key, o) {
 		stayed.add(res)
-		if shared && res.Outcome == guard.Removed {
+		if shared && res.Outcome == engine.Removed {
 			a.suggestExclusive(ctx, leftTombstone)
 		}
 		if !t.Transferred(ctx, res, err, result(res, err)) {
@@ -305,21 +305,21 @@ func syncDown(ctx context.Context, a *app, src, dir string, p syncFlags) error {
 	}
 	bar := a.terminal.Progress("fetching", console.Unknown, console.Bytes)
 	t := syncTally(a, src, bar, p)
-	t.Outcomes = []string{fetched, string(transfer.Unchanged), string(guard.Removed), string(transfer.Kept)}
+	t.Outcomes = []string{fetched, string(transfer.Unchanged), string(engine.Removed), string(transfer.Kept)}
 	o := &transfer.SyncDownOptions{SyncOptions: p.SyncOptions, Leave: own}
 	o.Rules = p.Rules
 	o.Concurrency = p.concurrency
 	o.FailFast = p.failFast
 	o.DryRun = p.DryRun
-	o.Get = guard.DownloadOptions{PartSize: p.PartSize, Progress: bar.Count()}
+	o.Get = engine.DownloadOptions{PartSize: p.PartSize, Progress: bar.Count()}
 	for res, err := range transfer.SyncDown(ctx, g, at.key, dir, o) {
-		emptyPrefix := errors.Is(err, guard.ErrNotFound) && res.Key == "" && res.File == ""
+		emptyPrefix := errors.Is(err, engine.ErrNotFound) && res.Key == "" && res.File == ""
 		if emptyPrefix {
-			err = hint.WithCure(fmt.Errorf("sync %s: %w", src, err), guard.Cure{Kind: hint.AllowEmptySource})
+			err = hint.WithCure(fmt.Errorf("sync %s: %w", src, err), engine.Cure{Kind: hint.AllowEmptySource})
 		}
 		// For a wildcard, as in s5cmd, --allow-empty-source would empty the directory.
 		if (emptyPrefix || errors.Is(err, transfer.ErrEmptySource)) && strings.Contains(at.key, "*") {
-			err = hint.WithCure(err, guard.Cure{Kind: hint.NoWildcard})
+			err = hint.WithCure(err, engine.Cure{Kind: hint.NoWildcard})
 		}
 		e := sentDown(ctx, a, at.bucket, res, err, p.DryRun)
 		if !t.Transferred(ctx, res, e.Err, e) {
@@ -402,11 +402,11 @@ func stays(j syncJSON, res transfer.Result, name string) batch.Result {
 	text := batch.OutcomeText(j.Outcome, false) + " " + console.Printable(name)
 	switch {
 	case res.Why == nil:
-	case errors.Is(res.Why, guard.ErrPreconditionFailed):
+	case errors.Is(res.Why, engine.ErrPreconditionFailed):
 		j.Kept = "changed"
 		text += ": it changed after it was listed"
 	default:
-		j.Kept, _ = guard.Explain(res.Why)
+		j.Kept, _ = engine.Explain(res.Why)
 		text += ": " + res.Why.Error()
 	}
 	return batch.Result{JSON: j, Outcome: j.Outcome, Text: text}

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/transfer"
 )
 
@@ -13,7 +13,7 @@ type kept struct {
 	outside bool // one is outside the prefixes of the exclusive scope
 	// issuers lists the issuers of the first objects that could be deleted once adopted. The zero id
 	// stands for unfenced objects.
-	issuers []guard.IssuerID
+	issuers []engine.IssuerID
 }
 
 // maxKeptIssuers limits the number of hints, since each issuer gets one.
@@ -23,13 +23,13 @@ func (k *kept) add(res transfer.Result) {
 	if res.Outcome != transfer.Kept {
 		return
 	}
-	var id guard.IssuerID
+	var id engine.IssuerID
 	switch {
-	case errors.Is(res.Why, guard.ErrUnfenced):
+	case errors.Is(res.Why, engine.ErrUnfenced):
 	case res.Info.Record != nil:
 		id = res.Info.Record.Issuer
 	default:
-		k.outside = k.outside || errors.Is(res.Why, guard.ErrScopeMismatch)
+		k.outside = k.outside || errors.Is(res.Why, engine.ErrScopeMismatch)
 		return
 	}
 	if !slices.Contains(k.issuers, id) && len(k.issuers) < maxKeptIssuers {
@@ -38,13 +38,13 @@ func (k *kept) add(res transfer.Result) {
 }
 
 // hintSync prints the hints for an upward sync with tok that has ended with err.
-func (a *app) hintSync(err error, k *kept, tok guard.Token, folder string) {
+func (a *app) hintSync(err error, k *kept, tok engine.Token, folder string) {
 	if errors.Is(err, transfer.ErrNotClaimed) {
 		for _, line := range a.invocation("").NotClaimed() {
 			a.printHint(line)
 		}
 	}
-	failed := errors.Is(err, guard.ErrUnfenced) || errors.Is(err, guard.ErrScopeMismatch)
+	failed := errors.Is(err, engine.ErrUnfenced) || errors.Is(err, engine.ErrScopeMismatch)
 	if !failed || (k.issuers == nil && !k.outside) {
 		return
 	}
@@ -53,6 +53,6 @@ func (a *app) hintSync(err error, k *kept, tok guard.Token, folder string) {
 		a.printHint(line)
 	}
 	if k.outside {
-		a.hint(&guard.Refusal{Cures: []guard.Cure{{Kind: guard.CureOwnPrefix, Scope: tok.Scope(), URL: folder, Root: tok.Home()}}})
+		a.hint(&engine.Refusal{Cures: []engine.Cure{{Kind: engine.CureOwnPrefix, Scope: tok.Scope(), URL: folder, Root: tok.Home()}}})
 	}
 }

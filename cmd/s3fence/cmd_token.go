@@ -9,8 +9,8 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/owner"
 )
 
@@ -24,7 +24,7 @@ type tokenJSON struct {
 	Home   string `json:"home,omitempty"`
 }
 
-func newTokenJSON(op string, t guard.Token) tokenJSON {
+func newTokenJSON(op string, t engine.Token) tokenJSON {
 	return tokenJSON{
 		Op: op, Token: t.Number(), Number: report.Number(t.Issuer(), t.Number()),
 		Scope: t.Scope(), Issuer: t.Issuer().String(), Text: t.String(), Home: t.Home(),
@@ -123,5 +123,5 @@ func (set *settings) needScope() (string, error) {
 	if scope == "" {
 		return "", usage.Errorf("which scope? pass --scope or set S3FENCE_SCOPE")
 	}
-	return scope, guard.CheckScope(scope)
+	return scope, engine.CheckScope(scope)
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A command is a cobra command, with what the rest of the program needs to know about it.
@@ -26,7 +26,7 @@ type command struct {
 	dryRun, noWait *bool
 	timeout        *time.Duration // that of run and serve is in host
 	sse, sseKey    *string
-	writeID        *guard.WriteID
+	writeID        *engine.WriteID
 	host           *hostFlags
 }
 
@@ -34,7 +34,7 @@ type command struct {
 func (a *app) declare(t traits.Command, c *cobra.Command) *command {
 	a.commands[c] = &command{
 		Command: c, traits: t, dryRun: new(bool), noWait: new(bool), sse: new(string), sseKey: new(string),
-		writeID: new(guard.WriteID), timeout: new(time.Duration), host: new(hostFlags),
+		writeID: new(engine.WriteID), timeout: new(time.Duration), host: new(hostFlags),
 	}
 	return a.commands[c]
 }

@@ -14,7 +14,7 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/nested"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // call runs a command line with only these variables. It also registers the command of second as "twin".
@@ -69,7 +69,7 @@ func TestWritingCommandsUnderASecondName(t *testing.T) {
 			}
 			stale := must("token", "issue", "-q", "--scope", folder)
 			must("put", "--scope", folder, file, object)
-			tok, err := guard.ParseToken(stale)
+			tok, err := engine.ParseToken(stale)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -133,7 +133,7 @@ func TestHintsKnowAWriteByItsTraits(t *testing.T) {
 	withoutFlags := func(a *app) *command {
 		return a.declare(traits.Command{Writes: true, Destination: traits.Argument(1)}, &cobra.Command{
 			RunE: func(*cobra.Command, []string) error {
-				return &guard.Refusal{Reason: guard.ErrStoreUnsafe, Cures: []guard.Cure{{Kind: guard.CureVouch}}}
+				return &engine.Refusal{Reason: engine.ErrStoreUnsafe, Cures: []engine.Cure{{Kind: engine.CureVouch}}}
 			},
 		})
 	}

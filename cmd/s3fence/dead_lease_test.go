@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -14,8 +14,8 @@ func TestNoWaitAfterACrashedRun(t *testing.T) {
 	inHistory(t, "the hint ends the lease", func(l *scopeSimulation) {
 		l.counters = ""
 		l.exits(0, "init --scope job --exclusive s3://data/out/")
-		crashed := issuer.LeaseRecord{Owner: "crashed", Version: guard.WriteID{1}, TTL: time.Minute}
-		_, err := l.local.SwapLease(l.Context(), "job", guard.WriteID{}, crashed, guard.Record{})
+		crashed := issuer.LeaseRecord{Owner: "crashed", Version: engine.WriteID{1}, TTL: time.Minute}
+		_, err := l.local.SwapLease(l.Context(), "job", engine.WriteID{}, crashed, engine.Record{})
 		l.must(err)
 
 		const put = "put --no-wait --scope job - s3://data/out/k"

@@ -21,7 +21,7 @@ import (
 	"github.com/spf13/pflag"
 	"mvdan.cc/sh/v3/syntax"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 func readDocs(t *testing.T, names ...string) string {
@@ -121,7 +121,7 @@ func TestDocumentedJSON(t *testing.T) {
 func TestDocumentedReasons(t *testing.T) {
 	page := readDocs(t, "docs/reference/errors.md")
 	errs := []error{
-		guard.ErrNoBucket, guard.ErrNotFound, guard.ErrDenied, guard.ErrConflict, guard.ErrUnsupported, guard.ErrRejected, guard.ErrNotSent,
+		engine.ErrNoBucket, engine.ErrNotFound, engine.ErrDenied, engine.ErrConflict, engine.ErrUnsupported, engine.ErrRejected, engine.ErrNotSent,
 		os.ErrNotExist, os.ErrDeadlineExceeded,
 	}
 	for _, e := range exitCodes {
@@ -162,7 +162,7 @@ func documentedTree(t *testing.T) map[string]int {
 func TestDocumentedPackages(t *testing.T) {
 	page := readDocs(t, "docs/internals/architecture.md")
 	tree := documentedTree(t)
-	unlisted := regexp.MustCompile(`/internal/|^internal/testhelp/|^examples/|^dev/realservers/`)
+	unlisted := regexp.MustCompile(`/internal/|^internal/(engine|testhelp)/|^examples/|^dev/realservers/`)
 	cmd := exec.Command("go", "list", "./...")
 	cmd.Dir = "../.."
 	out, err := cmd.Output()

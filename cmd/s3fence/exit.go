@@ -10,9 +10,9 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/localio"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 	"github.com/s3fence/s3fence/transfer"
 )
@@ -21,26 +21,26 @@ import (
 var exitCodes = []struct {
 	err    error
 	exit   int
-	reason string // in JSON, if guard.Explain has no word for it
+	reason string // in JSON, if engine.Explain has no word for it
 }{
-	{guard.ErrOutcomeUnknown, 16, ""},
-	{guard.ErrStale, 10, ""},
-	{guard.ErrReplayed, 11, ""},
-	{guard.ErrMissingToken, 12, ""},
-	{guard.ErrMalformedToken, 12, ""},
-	{guard.ErrFenceLost, 13, ""},
-	{guard.ErrUnfenced, 13, ""},
-	{guard.ErrCorruptRecord, 13, ""},
-	{guard.ErrIssuerMismatch, 14, ""},
-	{guard.ErrScopeMismatch, 14, ""},
-	{guard.ErrStoreUnsafe, 15, ""},
-	{guard.ErrRepeatableETag, 15, ""},
-	{guard.ErrLeaseHeld, 17, ""},
-	{sentinel.ErrReplaced, 10, string(guard.ErrLeaseLost)},
-	{guard.ErrLeaseLost, 1, ""},
-	{guard.ErrIssuerRefuses, 18, ""},
-	{guard.ErrExists, 19, ""},
-	{guard.ErrInvalid, 2, ""},
+	{engine.ErrOutcomeUnknown, 16, ""},
+	{engine.ErrStale, 10, ""},
+	{engine.ErrReplayed, 11, ""},
+	{engine.ErrMissingToken, 12, ""},
+	{engine.ErrMalformedToken, 12, ""},
+	{engine.ErrFenceLost, 13, ""},
+	{engine.ErrUnfenced, 13, ""},
+	{engine.ErrCorruptRecord, 13, ""},
+	{engine.ErrIssuerMismatch, 14, ""},
+	{engine.ErrScopeMismatch, 14, ""},
+	{engine.ErrStoreUnsafe, 15, ""},
+	{engine.ErrRepeatableETag, 15, ""},
+	{engine.ErrLeaseHeld, 17, ""},
+	{sentinel.ErrReplaced, 10, string(engine.ErrLeaseLost)},
+	{engine.ErrLeaseLost, 1, ""},
+	{engine.ErrIssuerRefuses, 18, ""},
+	{engine.ErrExists, 19, ""},
+	{engine.ErrInvalid, 2, ""},
 	{usage.Err, 2, "usage"},
 	{sentinel.ErrCutOff, 1, "out-of-time"},
 	{errViolation, 1, "violation"},
@@ -80,7 +80,7 @@ If a command handles several objects, the most serious result sets the exit code
 
 // outcomeOf returns the JSON reason for err, the exit code, and whether it is a refusal.
 func outcomeOf(err error) (reason string, exit int, refused bool) {
-	reason, refused = guard.Explain(err)
+	reason, refused = engine.Explain(err)
 	for _, e := range exitCodes {
 		if errors.Is(err, e.err) {
 			if e.reason != "" {
@@ -90,11 +90,11 @@ func outcomeOf(err error) (reason string, exit int, refused bool) {
 		}
 	}
 	switch dial := new(net.OpError); {
-	case reason != guard.Unexplained:
+	case reason != engine.Unexplained:
 	case errors.Is(err, fs.ErrNotExist):
 		reason = "no-such-file"
 	case errors.As(err, &dial) && dial.Op == "dial": // from an issuer
-		reason, _ = guard.Explain(guard.ErrNotSent)
+		reason, _ = engine.Explain(engine.ErrNotSent)
 	}
 	return reason, 1, refused
 }
@@ -126,9 +126,9 @@ func badness(err error) int {
 		return 0
 	}
 	switch exitCode(err) {
-	case exitCode(guard.ErrOutcomeUnknown):
+	case exitCode(engine.ErrOutcomeUnknown):
 		return 4
-	case exitCode(guard.ErrStale):
+	case exitCode(engine.ErrStale):
 		return 3
 	case exitCode(transfer.ErrUnreadable):
 		return 1
@@ -163,7 +163,7 @@ func newFailure(err error) failure {
 	switch {
 	case isRefusal:
 		f.Outcome = "refused"
-	case errors.As(err, new(*guard.WaitError)):
+	case errors.As(err, new(*engine.WaitError)):
 		f.Outcome = "interrupted"
 	}
 	return f
@@ -185,7 +185,7 @@ type fenceJSON struct {
 	WriteID  string `json:"write_id,omitempty"`
 }
 
-func newFenceJSON(r *guard.Record) fenceJSON {
+func newFenceJSON(r *engine.Record) fenceJSON {
 	if r == nil || r.Number == 0 {
 		return fenceJSON{}
 	}

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -20,27 +20,27 @@ type unreliableLeases struct {
 	down atomic.Bool
 }
 
-func (s *unreliableLeases) SwapLease(ctx context.Context, scope string, over guard.WriteID, next issuer.LeaseRecord, claim guard.Record) (issuer.LeaseRecord, error) {
+func (s *unreliableLeases) SwapLease(ctx context.Context, scope string, over engine.WriteID, next issuer.LeaseRecord, claim engine.Record) (issuer.LeaseRecord, error) {
 	if s.down.Load() {
-		return issuer.LeaseRecord{}, guard.ErrNotSent
+		return issuer.LeaseRecord{}, engine.ErrNotSent
 	}
 	return s.LeaseStore.SwapLease(ctx, scope, over, next, claim)
 }
 
 func TestExitCodeOfALostLease(t *testing.T) {
 	for name, tt := range map[string]struct {
-		lose                func(ctx context.Context, leases *unreliableLeases, holder guard.Token) error
+		lose                func(ctx context.Context, leases *unreliableLeases, holder engine.Token) error
 		started, notStarted int
 	}{
-		"an outage": {func(_ context.Context, leases *unreliableLeases, _ guard.Token) error {
+		"an outage": {func(_ context.Context, leases *unreliableLeases, _ engine.Token) error {
 			leases.down.Store(true)
 			return nil
 		}, 1, 1},
-		"a takeover": {func(ctx context.Context, leases *unreliableLeases, holder guard.Token) error {
+		"a takeover": {func(ctx context.Context, leases *unreliableLeases, holder engine.Token) error {
 			_, err := issuer.BreakLease(ctx, leases, holder, issuer.LeaseOptions{Owner: "newer"})
 			return err
 		}, 10, 17},
-		"a command ends it during an outage": {func(ctx context.Context, leases *unreliableLeases, _ guard.Token) error {
+		"a command ends it during an outage": {func(ctx context.Context, leases *unreliableLeases, _ engine.Token) error {
 			leases.down.Store(true)
 			defer leases.down.Store(false)
 			return issuer.ExpireLease(ctx, leases.LeaseStore, "job")
@@ -64,7 +64,7 @@ func TestExitCodeOfALostLease(t *testing.T) {
 				}
 				<-lease.Context().Done()
 				loss := context.Cause(lease.Context())
-				if !errors.Is(loss, guard.ErrLeaseLost) || newFailure(loss).Reason != "lease-lost" || exitCode(loss) != tt.started {
+				if !errors.Is(loss, engine.ErrLeaseLost) || newFailure(loss).Reason != "lease-lost" || exitCode(loss) != tt.started {
 					t.Errorf("exit code %d: %v", exitCode(loss), loss)
 				}
 				if code := exitCode(notStarted(&exec.Cmd{Args: []string{"job"}}, loss)); code != tt.notStarted {

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A parsed flag is parsed when it is set, so that a bad value is a usage error.
@@ -87,10 +87,10 @@ func (d duration) Set(s string) error {
 	return d.Value.Set(v.String())
 }
 
-func (c *command) writeIDFlag(id *guard.WriteID) {
+func (c *command) writeIDFlag(id *engine.WriteID) {
 	c.writeID = id
-	c.Flags().Var(&parsed[guard.WriteID]{value: id, kind: "hex", parse: func(s string) (guard.WriteID, error) {
-		id, err := guard.ParseWriteID(s)
+	c.Flags().Var(&parsed[engine.WriteID]{value: id, kind: "hex", parse: func(s string) (engine.WriteID, error) {
+		id, err := engine.ParseWriteID(s)
 		if err == nil && id.IsZero() {
 			err = fmt.Errorf("all digits are zero, which is not an id")
 		}
@@ -101,8 +101,8 @@ func (c *command) writeIDFlag(id *guard.WriteID) {
 func sequenceFlag(f *pflag.FlagSet, n *int64) {
 	f.Var(&parsed[int64]{value: n, kind: "int", text: "1", parse: func(s string) (int64, error) {
 		n, err := strconv.ParseInt(s, 10, 64)
-		if err != nil || n < 1 || n > guard.MaxSequence {
-			return 0, fmt.Errorf("writes are numbered from 1 to %d", int64(guard.MaxSequence))
+		if err != nil || n < 1 || n > engine.MaxSequence {
+			return 0, fmt.Errorf("writes are numbered from 1 to %d", int64(engine.MaxSequence))
 		}
 		return n, nil
 	}}, "sequence", "sequence number of this write; increase it to write the same key again with the same token")
@@ -188,7 +188,7 @@ func partSizeFlag(f *pflag.FlagSet, n *int64, least uint64, help, byDefault stri
 		if err != nil {
 			return 0, fmt.Errorf("%q is not a size such as 64MiB", s)
 		}
-		if n < least || n > guard.MaxSinglePart {
+		if n < least || n > engine.MaxSinglePart {
 			return 0, fmt.Errorf("it is not in the range %s", limits)
 		}
 		return int64(n), nil

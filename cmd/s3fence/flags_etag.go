@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/owner"
 )
 
@@ -26,13 +26,13 @@ func (e *etagFlags) add(c *command, accept *bool) {
 }
 
 // check validates the flags and sets the corresponding options.
-func (e *etagFlags) check(a *app, accept, strict *bool, wait *func(guard.Waiting)) error {
+func (e *etagFlags) check(a *app, accept, strict *bool, wait *func(engine.Waiting)) error {
 	if e.strict && *accept {
 		return usage.Errorf("--strict-etag and --accept-repeatable-etag are mutually exclusive")
 	}
 	*strict = e.strict
 	if !e.noWait {
-		*wait = func(w guard.Waiting) {
+		*wait = func(w engine.Waiting) {
 			a.suggestExclusive(context.Background(), hadToWait)
 			a.waiting(w)
 		}
@@ -41,14 +41,14 @@ func (e *etagFlags) check(a *app, accept, strict *bool, wait *func(guard.Waiting
 }
 
 // waiting explains why a write takes minutes, and shows the remaining time on a terminal.
-func (s *streams) waiting(w guard.Waiting) {
+func (s *streams) waiting(w engine.Waiting) {
 	if !s.quiet {
 		s.sayWaiting(w)
 		s.terminal.CountDown(w)
 	}
 }
 
-func (s *streams) sayWaiting(w guard.Waiting) {
+func (s *streams) sayWaiting(w engine.Waiting) {
 	verdict := "so nothing needs doing"
 	if left := time.Until(s.timeoutAt); 0 < left && left < w.For {
 		verdict = "but --timeout may stop this command first"

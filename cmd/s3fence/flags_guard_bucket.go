@@ -4,13 +4,13 @@ import (
 	"context"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/owner"
 )
 
 // checkNotNarrowing refuses a --guard-bucket that seems to keep the job out of a part of its exclusive scope.
-func (g *guardFlags) checkNotNarrowing(ctx context.Context, s *owner.Scope, root *guard.Guard) error {
+func (g *guardFlags) checkNotNarrowing(ctx context.Context, s *owner.Scope, root *engine.Guard) error {
 	if len(g.buckets) == 0 {
 		return nil
 	}

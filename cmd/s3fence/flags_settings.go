@@ -18,8 +18,8 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/nested"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/owner"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/localstack"
@@ -168,7 +168,7 @@ func (set *settings) bind(f *pflag.FlagSet) {
 		"write to a store other than AWS without first running the store test; alias: --no-profile [S3FENCE_NO_PROOF, S3FENCE_NO_PROFILE]")
 	g.noVerify.add(f, "no-verify-ssl", "do not verify TLS certificates, which lets anyone on the network path read and change all traffic [S3FENCE_NO_VERIFY_SSL]")
 	f.BoolVar(&g.noSign, "no-sign-request", false, "send unsigned requests, to read public objects without credentials")
-	f.DurationVar(&g.fenceMaxAge, "fence-max-age", guard.DefaultFenceMaxAge, "how long a writer may cache the scope fence; 0 reads it for every write")
+	f.DurationVar(&g.fenceMaxAge, "fence-max-age", engine.DefaultFenceMaxAge, "how long a writer may cache the scope fence; 0 reads it for every write")
 }
 
 // readNoProof reads the two variables of --no-proof. A 0 in either wins.
@@ -245,8 +245,8 @@ func (set *settings) checkSettings(c *command) (err error) {
 		return usage.Errorf("--request-payer %q is not requester; it may come from S3FENCE_REQUEST_PAYER", g.payer.value)
 	case g.bucketOwner.fromFlag && !account.MatchString(g.bucketOwner.value):
 		return usage.Errorf("--expected-bucket-owner %q is not a 12-digit account ID", g.bucketOwner.value)
-	case len(g.owner.value) > guard.MaxOwnerLabel:
-		return usage.Errorf("the label of --owner or S3FENCE_OWNER has %d bytes: shorten it to %d", len(g.owner.value), guard.MaxOwnerLabel)
+	case len(g.owner.value) > engine.MaxOwnerLabel:
+		return usage.Errorf("the label of --owner or S3FENCE_OWNER has %d bytes: shorten it to %d", len(g.owner.value), engine.MaxOwnerLabel)
 	case notURL(g.local.value) != nil:
 		return usage.Errorf("--local needs a directory, but got the URL %s; use --endpoint-url to connect to a server", g.local.value)
 	}
@@ -286,7 +286,7 @@ func (set *settings) needLocalStore() error {
 		return err
 	}
 	if _, err := os.Stat(localstack.Paths(dir)[0]); errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("the embedded store in %s: %w: check --local and S3FENCE_LOCAL; the first write creates a store", dir, guard.ErrNotFound)
+		return fmt.Errorf("the embedded store in %s: %w: check --local and S3FENCE_LOCAL; the first write creates a store", dir, engine.ErrNotFound)
 	}
 	return nil
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // invocation describes the command to package hint. file is the source of one write of many.
@@ -22,7 +22,7 @@ func (a *app) invocation(file string) hint.Command {
 		Found:      a.scope, Resolved: a.resolved, Lookups: &a.lookups, Clients: a.clients,
 	}
 	if text, given := a.givenToken(); given {
-		h.GivenToken, _ = guard.ParseToken(text)
+		h.GivenToken, _ = engine.ParseToken(text)
 	}
 	return h
 }
@@ -41,9 +41,9 @@ func (a *app) hint(err error) []string {
 }
 
 // suggest prints a hint although nothing failed.
-func (a *app) suggest(kind guard.CureKind) {
+func (a *app) suggest(kind engine.CureKind) {
 	var l hint.List
-	l.Add(a.invocation(""), []guard.Cure{{Kind: kind}})
+	l.Add(a.invocation(""), []engine.Cure{{Kind: kind}})
 	a.printHints(&l, false)
 }
 

@@ -19,7 +19,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
@@ -290,7 +290,7 @@ func TestPromotionByPlainCopy(t *testing.T) {
 				l.must(os.WriteFile(filepath.Join(files, "index"), nil, 0o600))
 				l.exits(0, "put --scope "+stage+" - "+stage+"withdrawn"+number)
 				bucket, prefix, _ := parseURL(stage)
-				obj, err := l.local.Store(bucket).Head(l.Context(), prefix+"withdrawn", guard.HeadOptions{})
+				obj, err := l.local.Store(bucket).Head(l.Context(), prefix+"withdrawn", engine.HeadOptions{})
 				l.must(err)
 				l.around("data", "site/withdrawn", saved{[]byte("bytes"), obj.Headers})
 				sync := "sync --delete --scope " + siteURL + " " + files + " " + siteURL + number
@@ -570,7 +570,7 @@ func TestNoSecondOwner(t *testing.T) {
 			l.exits(0, "status "+bucket, "nothing is wrong")
 			l.exits(0, "audit "+bucket)
 		}
-		if listed := l.exits(0, "ls -r s3://more"); strings.Contains(listed, guard.OwnPrefix) {
+		if listed := l.exits(0, "ls -r s3://more"); strings.Contains(listed, engine.OwnPrefix) {
 			l.Errorf("ls shows %s", listed)
 		}
 	})
@@ -611,8 +611,8 @@ func TestStatusFindsALostScopeBesideAnother(t *testing.T) {
 		})
 	}
 	inHistory(t, "not the partition of a log", func(l *scopeSimulation) {
-		r := guard.Record{Issuer: guard.IssuerID{1}, Scope: "orders/3", Number: 7, Sequence: 1, WriteID: guard.WriteID{1}, State: guard.Live}
-		l.around("data", "out/a", saved{headers: guard.Headers{Metadata: map[string]string{guard.RecordKey: r.String()}}})
+		r := engine.Record{Issuer: engine.IssuerID{1}, Scope: "orders/3", Number: 7, Sequence: 1, WriteID: engine.WriteID{1}, State: engine.Live}
+		l.around("data", "out/a", saved{headers: engine.Headers{Metadata: map[string]string{engine.RecordKey: r.String()}}})
 		l.exits(0, "put --scope s3://data/other/ - s3://data/other/a")
 		l.exits(0, "status s3://data", "nothing is wrong")
 		l.exits(1, "status --scope orders/3 s3://data")
@@ -630,7 +630,7 @@ func TestReconcileAllOverCopies(t *testing.T) {
 	for name, scans := range map[string]string{"the copy": "--scan s3://new", "both buckets": "--scan s3://new --scan s3://data"} {
 		inHistory(t, name, func(l *scopeSimulation) {
 			l.exits(0, "put --scope s3://data/out/ - s3://data/out/a")
-			obj, err := l.local.Store("data").Head(l.Context(), "out/a", guard.HeadOptions{})
+			obj, err := l.local.Store("data").Head(l.Context(), "out/a", engine.HeadOptions{})
 			l.must(err)
 			l.around("new", "out/a", saved{[]byte("bytes"), obj.Headers})
 			l.must(l.local.Remove(l.Context(), "data", "out/a"))
@@ -639,7 +639,7 @@ func TestReconcileAllOverCopies(t *testing.T) {
 			if made := l.own("data", ""); made != nil {
 				l.Errorf("it has written %v", made)
 			}
-			record, err := guard.ParseRecord(obj.Metadata[guard.RecordKey])
+			record, err := engine.ParseRecord(obj.Metadata[engine.RecordKey])
 			l.must(err)
 			l.exits(0, "init --scope s3://new/out/")
 			l.exits(0, "adopt -r --scope s3://new/out/ s3://new/out/ --from-issuer "+record.Issuer.String())
@@ -814,7 +814,7 @@ func TestConversionHint(t *testing.T) {
 	inHistory(t, "in place of an adoption", func(l *scopeSimulation) {
 		l.exits(0, "init --scope uploads")
 		l.exits(0, "put --scope uploads - s3://data/in/new")
-		_, err := l.local.Store("data").Put(l.Context(), "in/old", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("x"))})
+		_, err := l.local.Store("data").Put(l.Context(), "in/old", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("x"))})
 		l.must(err)
 		const put = "put --scope uploads - s3://data/in/old"
 		l.exits(13, put, "can wait 7.5 minutes")
@@ -828,7 +828,7 @@ func TestConversionHint(t *testing.T) {
 func TestAdoptionHintNamesEveryWait(t *testing.T) {
 	inHistory(t, "identical uploads", func(l *scopeSimulation) {
 		l.exits(0, "init --scope uploads")
-		_, err := l.local.Store("data").Put(l.Context(), "in/old", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("x"))})
+		_, err := l.local.Store("data").Put(l.Context(), "in/old", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("x"))})
 		l.must(err)
 		const put = "put --scope uploads - s3://data/in/old"
 		l.obey(l.exits(13, "rm --scope uploads s3://data/in/old", "so do later writes of identical content"))
@@ -887,17 +887,17 @@ func TestLibraryNamesNoCommand(t *testing.T) {
 	}
 	ours := regexp.MustCompile(`(?:^|[\s("':])--[a-z]|\bs3fence (?:` + names + `)\b`)
 	except := map[string]string{
-		"transfer/rules.go":            "the text of a rule is in the files of --resume",
-		"internal/state/options.go":    "the names of options in the files of --resume",
-		"guard/send_staging.go":        "a warning has no cures, and is for whoever runs the bucket",
-		"guard/send_multipart.go":      "the same",
-		"internal/probe/silent.go":     "the same",
-		"s3store/errors.go":            "only the flag of run helps a program that run has put behind its gateway",
-		"internal/policy/principal.go": "the flags of the AWS CLI",
+		"transfer/rules.go":                 "the text of a rule is in the files of --resume",
+		"internal/state/options.go":         "the names of options in the files of --resume",
+		"internal/engine/send_staging.go":   "a warning has no cures, and is for whoever runs the bucket",
+		"internal/engine/send_multipart.go": "the same",
+		"internal/probe/silent.go":          "the same",
+		"s3store/errors.go":                 "only the flag of run helps a program that run has put behind its gateway",
+		"internal/policy/principal.go":      "the flags of the AWS CLI",
 	}
 	for _, room := range []string{
 		"gateway", "guard", "issuer", "s3store", "transfer", "worker", "localstack",
-		"internal/policy", "internal/probe", "internal/prove", "internal/sequence", "internal/state",
+		"internal/engine", "internal/policy", "internal/probe", "internal/prove", "internal/sequence", "internal/state",
 	} {
 		err := filepath.WalkDir(filepath.Join("..", "..", room), func(path string, _ fs.DirEntry, err error) error {
 			name := strings.TrimPrefix(filepath.ToSlash(path), "../../")

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // uploadDir returns a directory with the files k and sub/k.
@@ -30,7 +30,7 @@ func uploadDir(t *testing.T) string {
 // plain writes objects without s3fence.
 func (l *scopeSimulation) plain(keys ...string) {
 	for _, key := range keys {
-		_, err := l.local.Store("data").Put(l.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("plain"))})
+		_, err := l.local.Store("data").Put(l.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("plain"))})
 		l.must(err)
 	}
 }

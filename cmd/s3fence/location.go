@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"regexp"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -54,7 +54,7 @@ func (l location) checkObject() error {
 	if l.key == "" {
 		return usage.Errorf("%s names no object: %w", l.url, errNoKey)
 	}
-	if err := guard.CheckKey(l.key); err != nil {
+	if err := engine.CheckKey(l.key); err != nil {
 		return fmt.Errorf("%s: %w", l.url, err)
 	}
 	return nil

@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
@@ -77,7 +77,7 @@ func (l *prefixSimulation) newJob() *job {
 
 // checkWrite is told about every write that the store has applied.
 func (l *prefixSimulation) checkWrite(rank int, url string) {
-	if rank == 0 || guard.IsOwn(url) {
+	if rank == 0 || engine.IsOwn(url) {
 		return
 	}
 	for _, j := range l.jobs {
@@ -121,7 +121,7 @@ func (l *prefixSimulation) sync(j job, m mishap) (ok bool, stderr string) {
 // objects returns the bucket and the key of each object under url.
 func (l *prefixSimulation) objects(url string) (keys [][2]string) {
 	bucket, prefix, _ := parseURL(url)
-	for o, err := range l.local.Store(bucket).List(l.Context(), guard.ListOptions{Prefix: prefix}) {
+	for o, err := range l.local.Store(bucket).List(l.Context(), engine.ListOptions{Prefix: prefix}) {
 		l.must(err)
 		keys = append(keys, [2]string{bucket, o.Key})
 	}
@@ -244,7 +244,7 @@ func (l *prefixSimulation) copy() {
 	}
 	l.Logf("copy %s to %s", from, to)
 	for _, key := range l.objects(from) {
-		obj, r, err := l.local.Store(key[0]).Get(l.Context(), key[1], guard.ReadOptions{})
+		obj, r, err := l.local.Store(key[0]).Get(l.Context(), key[1], engine.ReadOptions{})
 		l.must(err)
 		body, err := io.ReadAll(r)
 		l.must(err)
@@ -256,7 +256,7 @@ func (l *prefixSimulation) copy() {
 
 // expire removes a whole bucket's objects, s3fence's own, or only the fences.
 func (l *prefixSimulation) expire() {
-	url := "s3://data/" + []string{"", guard.OwnPrefix, guard.OwnPrefix + "scopes/"}[l.IntN(3)]
+	url := "s3://data/" + []string{"", engine.OwnPrefix, engine.OwnPrefix + "scopes/"}[l.IntN(3)]
 	l.Logf("expire %s", url)
 	time.Sleep(time.Hour)
 	for _, key := range l.objects(url) {

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -96,7 +96,7 @@ func TestOwnerGetsAKeyBack(t *testing.T) {
 			l.obey(said)
 			l.exits(0, sync)
 			l.exits(0, "put --scope uploads - s3://data/elsewhere")
-			l.exits(exitCode(guard.ErrScopeMismatch), "put --scope uploads - "+siteURL+"index")
+			l.exits(exitCode(engine.ErrScopeMismatch), "put --scope uploads - "+siteURL+"index")
 		})
 	}
 }

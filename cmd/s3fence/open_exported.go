@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -27,7 +27,7 @@ func (a *app) useExportedToken() error {
 	leases = leases || t.Hosts == traits.Child
 	writes := t.Destination != nil || (t.Hosts != 0 && !leases)
 	switch tok, err := a.exportedToken(); {
-	case errors.Is(err, guard.ErrMissingToken) && writes:
+	case errors.Is(err, engine.ErrMissingToken) && writes:
 		return usage.Errorf("S3FENCE_TOKEN is set but has no token, as after a failed token issue: set it to a token, or unset it to take a new one")
 	case tok.Scope() != name && !a.isEarlierGeneration(tok.Scope()):
 	case leases:
@@ -46,14 +46,14 @@ func (a *app) isEarlierGeneration(name string) bool {
 
 // exportedToken returns the token in S3FENCE_TOKEN, which is zero if the variable is not set. It reads only a regular
 // file, because a pipe may block or may hold the command's input.
-func (set *settings) exportedToken() (guard.Token, error) {
+func (set *settings) exportedToken() (engine.Token, error) {
 	text := set.given.token.variable
 	if _, isSet := os.LookupEnv("S3FENCE_TOKEN"); text == "" && !isSet {
-		return guard.Token{}, nil
+		return engine.Token{}, nil
 	}
 	if name, isFile := strings.CutPrefix(text, "@"); isFile {
 		if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() {
-			return guard.Token{}, err
+			return engine.Token{}, err
 		}
 	}
 	return readToken(text)

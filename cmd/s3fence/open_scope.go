@@ -14,16 +14,16 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/localio"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/owner"
 )
 
 // issuing is what a command knows about its token.
 type issuing struct {
-	given   func() (guard.Token, error)
-	number  guard.Number // from --number, if the command is to claim it
-	claimed guard.Token  // the token for number, once the number is used up
+	given   func() (engine.Token, error)
+	number  engine.Number // from --number, if the command is to claim it
+	claimed engine.Token  // the token for number, once the number is used up
 	// fromZero is set by init --number 0. No owner can have that number.
 	fromZero bool
 }
@@ -35,7 +35,7 @@ func (a *app) readNumber() error {
 	if !a.given.number.fromFlag || a.issuing.fromZero {
 		return nil
 	}
-	n, err := guard.ParseNumber(a.given.number.value, time.Now())
+	n, err := engine.ParseNumber(a.given.number.value, time.Now())
 	if err != nil {
 		return err
 	}
@@ -53,7 +53,7 @@ func (a *app) readNumber() error {
 
 // bringsNumber reports whether the command has a number for scope, so that no counter is asked.
 func (a *app) bringsNumber(scope string) bool {
-	return a.issuing.number != guard.Number{} && scope == a.ownScope().value
+	return a.issuing.number != engine.Number{} && scope == a.ownScope().value
 }
 
 // find finds a scope. writes is the bucket that the command is about to take a token for, if any.
@@ -103,7 +103,7 @@ func (a *app) findScope(ctx context.Context, writes string) error {
 		if tok, err := a.readGiven(text); err == nil {
 			return a.follow(owner.Of(a.configured, tok), nil)
 		}
-	case guard.CheckScope(scope) == nil:
+	case engine.CheckScope(scope) == nil:
 		a.checkEarly(ctx)
 		return a.follow(a.find(ctx, scope, writes))
 	}
@@ -123,44 +123,44 @@ func (a *app) needStoreOfToken() error {
 }
 
 // readGiven calls readToken only once, because the file may be a pipe.
-func (a *app) readGiven(text string) (guard.Token, error) { return a.tokenReader(text)() }
+func (a *app) readGiven(text string) (engine.Token, error) { return a.tokenReader(text)() }
 
 // awaitGiven is [app.readGiven] for --token. It stops waiting for a pipe when ctx ends.
-func (a *app) awaitGiven(ctx context.Context) (guard.Token, error) {
+func (a *app) awaitGiven(ctx context.Context) (engine.Token, error) {
 	return localio.Await(ctx, a.tokenReader(a.given.token.value))
 }
 
-func (a *app) tokenReader(text string) func() (guard.Token, error) {
+func (a *app) tokenReader(text string) func() (engine.Token, error) {
 	if a.issuing.given == nil {
-		a.issuing.given = sync.OnceValues(func() (guard.Token, error) { return readToken(text) })
+		a.issuing.given = sync.OnceValues(func() (engine.Token, error) { return readToken(text) })
 	}
 	return a.issuing.given
 }
 
 // readToken parses the text of a token, or of the file after an @.
-func readToken(text string) (guard.Token, error) {
+func readToken(text string) (engine.Token, error) {
 	name, isFile := strings.CutPrefix(text, "@")
 	if isFile {
 		f, err := openFile(name, "read the token")
 		if err != nil {
-			return guard.Token{}, err
+			return engine.Token{}, err
 		}
 		defer f.Close()
 		const more = 1 << 20 // more than any .env file; do not read all of a wrong file
 		b, err := io.ReadAll(io.LimitReader(usage.Text(f), more))
 		if err != nil {
-			return guard.Token{}, fmt.Errorf("read the token: %w", err)
+			return engine.Token{}, fmt.Errorf("read the token: %w", err)
 		}
 		if text = usage.Assigned(string(b), "S3FENCE_TOKEN"); text == "" {
-			return guard.Token{}, fmt.Errorf("%w: the file %s is empty", guard.ErrMissingToken, name)
+			return engine.Token{}, fmt.Errorf("%w: the file %s is empty", engine.ErrMissingToken, name)
 		}
 		if strings.Contains(text, "=") { // no token has one
-			return guard.Token{}, fmt.Errorf("%w: the file %s must have exactly one line S3FENCE_TOKEN=TOKEN", guard.ErrMalformedToken, name)
+			return engine.Token{}, fmt.Errorf("%w: the file %s must have exactly one line S3FENCE_TOKEN=TOKEN", engine.ErrMalformedToken, name)
 		}
 	}
-	tok, err := guard.ParseToken(usage.Assigned(text, "S3FENCE_TOKEN"))
+	tok, err := engine.ParseToken(usage.Assigned(text, "S3FENCE_TOKEN"))
 	if _, missing := os.Stat(text); err != nil && missing == nil && !isFile {
-		err = hint.WithCure(err, guard.Cure{Kind: hint.TokenFile, URL: text})
+		err = hint.WithCure(err, engine.Cure{Kind: hint.TokenFile, URL: text})
 	}
 	return tok, err
 }

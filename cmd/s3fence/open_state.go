@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/fspath"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/localstack"
@@ -104,7 +104,7 @@ func (set *settings) ownPaths(l stateFlags) (all []string, err error) {
 func samePath(a, b string) bool { return fspath.Real(a) == fspath.Real(b) }
 
 // memoryOf returns what earlier runs know about bucket; nil without --state.
-func (a *app) memoryOf(endpoint, bucket string) (guard.Memory, error) {
+func (a *app) memoryOf(endpoint, bucket string) (engine.Memory, error) {
 	if a.remembered == nil {
 		return nil, nil
 	}
@@ -140,7 +140,7 @@ func (a *app) begin(
 	b := transfer.BeginOptions{
 		File: file, Run: run, DryRun: p.DryRun,
 		Counter: func(ctx context.Context) (transfer.Counter, error) { return a.site.ProvenIssuer(ctx) },
-		Take: func(context.Context) (_ guard.Token, err error) {
+		Take: func(context.Context) (_ engine.Token, err error) {
 			who, err = take()
 			return who.tok, err
 		},

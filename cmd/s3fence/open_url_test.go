@@ -14,7 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -44,9 +44,9 @@ func (l *scopeSimulation) work(bySource bool, keys ...string) {
 	if bySource {
 		o.Order = worker.OrderBySource
 	}
-	w := worker.New(guard.New(l.local.Store("data"), nil), l.local, "events", &o)
+	w := worker.New(engine.New(l.local.Store("data"), nil), l.local, "events", &o)
 	handle := w.SQS(func(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
-		_, err := job.Put(ctx, m.Body, guard.Bytes([]byte("the worker's")), nil)
+		_, err := job.Put(ctx, m.Body, engine.Bytes([]byte("the worker's")), nil)
 		return err
 	})
 	for _, key := range keys {
@@ -82,7 +82,7 @@ func TestOwnerMeetsOutputOfAWorker(t *testing.T) {
 			inHistory(t, kind+" Go "+url, func(l *scopeSimulation) {
 				l.work(bySource, key)
 				err := l.ownAndPut(url, key)
-				if !errors.Is(err, guard.ErrScopeMismatch) || !strings.Contains(err.Error(), "#was-written-in-scope") {
+				if !errors.Is(err, engine.ErrScopeMismatch) || !strings.Contains(err.Error(), "#was-written-in-scope") {
 					l.Fatal(err)
 				}
 				l.replaceWorker(url, key)

@@ -15,8 +15,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
@@ -63,7 +63,7 @@ func (j bucketJob) succeeds(args ...string) string {
 
 // isUpload reports whether r writes an object that is not one of s3fence's own.
 func isUpload(r *http.Request) bool {
-	return r.Method == http.MethodPut && !strings.Contains(r.URL.Path, guard.OwnPrefix)
+	return r.Method == http.MethodPut && !strings.Contains(r.URL.Path, engine.OwnPrefix)
 }
 
 // trips runs a command, and counts its sequential round trips: those before its first upload, and all of them.
@@ -152,7 +152,7 @@ func TestRoundTripsOfPutOnMinIO(t *testing.T) {
 				j.Error("the older owner has written")
 			}
 		}
-		if _, code := j.run("put", "-r", "--token", token, dir, url); code != exitCode(guard.ErrStale) {
+		if _, code := j.run("put", "-r", "--token", token, dir, url); code != exitCode(engine.ErrStale) {
 			j.Errorf("exit code %d", code)
 		}
 	})
@@ -167,7 +167,7 @@ func TestRoundTripsOfPutOnMinIO(t *testing.T) {
 			}
 		}
 		j.run("put", "-r", "--token", token, dir, url) // it may finish under its permit
-		if code != exitCode(guard.ErrLeaseHeld) {
+		if code != exitCode(engine.ErrLeaseHeld) {
 			j.Errorf("the newer owner must wait for the permit, but has exit code %d", code)
 		}
 		newer.succeeds("claim", "--no-wait", "--scope", url)
@@ -190,7 +190,7 @@ func TestRoundTripsOfPutOnMinIO(t *testing.T) {
 				j.Errorf("%s was written", r.URL.Path)
 			}
 		}
-		if _, code := j.run("put", "--scope", url, file, url); code != exitCode(guard.ErrInvalid) {
+		if _, code := j.run("put", "--scope", url, file, url); code != exitCode(engine.ErrInvalid) {
 			j.Errorf("exit code %d", code)
 		}
 	})

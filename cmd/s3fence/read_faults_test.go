@@ -29,7 +29,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/probe"
 	"github.com/s3fence/s3fence/internal/testhelp/locked"
@@ -155,8 +155,8 @@ func (s *flakyS3) result(t *testing.T, line string, stderr io.Writer) string {
 	objects := s.clone().objects
 	var state []string
 	for path, o := range objects {
-		if !strings.Contains(path, guard.OwnPrefix) {
-			record, _ := guard.ParseRecord(o.header.Get("X-Amz-Meta-" + guard.RecordKey))
+		if !strings.Contains(path, engine.OwnPrefix) {
+			record, _ := engine.ParseRecord(o.header.Get("X-Amz-Meta-" + engine.RecordKey))
 			state = append(state, varying.ReplaceAllString(fmt.Sprintf("%s %d %v %.16q", path, record.Number, record.State, o.body), "*"))
 		}
 	}
@@ -177,7 +177,7 @@ func busyStore(t *testing.T) *memoryS3 {
 	g := vouched.Guard(s3store.New(s.client(), "data", nil), nil)
 	tok, _, err := g.ProfileToken(t.Context(), "")
 	if err == nil {
-		_, err = g.SaveProfile(t.Context(), tok, "", guard.Profile{
+		_, err = g.SaveProfile(t.Context(), tok, "", engine.Profile{
 			Endpoint: "127.0.0.1:1", Bucket: "data", Probe: probe.Version, Pass: true, TimeLimited: true, LimitedWrites: true, Proven: time.Now(),
 		})
 	}

@@ -27,7 +27,7 @@ import (
 
 	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/endpoint"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
@@ -306,8 +306,8 @@ type fenceReadings struct {
 	n *atomic.Int64
 }
 
-func (s fenceReadings) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
-	if strings.HasPrefix(key, guard.RootKey("", "scopes/")) {
+func (s fenceReadings) Get(ctx context.Context, key string, o engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
+	if strings.HasPrefix(key, engine.RootKey("", "scopes/")) {
 		s.n.Add(1)
 	}
 	return s.faulty.Get(ctx, key, o)

@@ -12,8 +12,8 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/nested"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/supervise"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/owner"
 )
 
@@ -69,7 +69,7 @@ func runCommand(ctx context.Context, a *app, own *runOwner, cmd *exec.Cmd, f run
 			if e != nil && owning.Err() != nil {
 				<-e.stopped
 			}
-			why, _ := guard.Explain(cause)
+			why, _ := engine.Explain(cause)
 			a.log.WarnContext(ctx, strings.ReplaceAll(why, "-", " ")+": terminating "+target, "grace", f.grace) // the error follows at the end
 		},
 	})
@@ -83,7 +83,7 @@ func runCommand(ctx context.Context, a *app, own *runOwner, cmd *exec.Cmd, f run
 			e.Stop(ctx, loss)
 		}
 		e.Close(ctx, owner.StopTimeout)
-		if e.Stale() != nil && errors.Is(err, guard.ErrLeaseLost) {
+		if e.Stale() != nil && errors.Is(err, engine.ErrLeaseLost) {
 			err = nil // the write that detected the newer owner also marked the lease as lost
 		}
 		err = cmp.Or(err, e.Stale())
@@ -92,11 +92,11 @@ func runCommand(ctx context.Context, a *app, own *runOwner, cmd *exec.Cmd, f run
 	if after := writesOf(own, e); code == 0 && (after.Busy || after.Failed > before.Failed) { // a write began at the last moment
 		err = cmp.Or(err, loss, supervise.ErrCutOff)
 	}
-	if !errors.Is(loss, guard.ErrLeaseLost) && !errors.Is(loss, guard.ErrStale) { // a successor may take over once the job is done
+	if !errors.Is(loss, engine.ErrLeaseLost) && !errors.Is(loss, engine.ErrStale) { // a successor may take over once the job is done
 		err = cmp.Or(err, loss)
 	}
-	if err = cmp.Or(err, notes.Late(own.token)); errors.Is(err, guard.ErrStale) {
-		err = &exitError{err, exitCode(guard.ErrStale)} // even if the write may have been applied in time
+	if err = cmp.Or(err, notes.Late(own.token)); errors.Is(err, engine.ErrStale) {
+		err = &exitError{err, exitCode(engine.ErrStale)} // even if the write may have been applied in time
 	}
 	if cmd.Process == nil {
 		return 0, notStarted(cmd, err)
@@ -155,7 +155,7 @@ func notStarted(cmd *exec.Cmd, err error) error {
 	case errors.Is(err, context.Canceled):
 		return fmt.Errorf("interrupted before the command %q started: %w", cmd.Args[0], err)
 	case errors.Is(err, sentinel.ErrReplaced): // no work was cut short, and another owner has the lease
-		return &exitError{err, exitCode(guard.ErrLeaseHeld)}
+		return &exitError{err, exitCode(engine.ErrLeaseHeld)}
 	}
 	return err
 }

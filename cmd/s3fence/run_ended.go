@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/owner"
 )
 
@@ -22,7 +22,7 @@ func (a *app) hintEndedRun(err error) {
 	}
 	_, missing := os.Stat(notes)
 	// A run that was killed leaves its directory behind.
-	joinedTooLate := errors.Is(err, guard.ErrStale) && !a.joined.token.IsZero() && a.cmd.traits.Hosts == traits.Child
+	joinedTooLate := errors.Is(err, engine.ErrStale) && !a.joined.token.IsZero() && a.cmd.traits.Hosts == traits.Child
 	if !errors.Is(missing, fs.ErrNotExist) && !joinedTooLate {
 		return
 	}

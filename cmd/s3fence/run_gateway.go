@@ -16,8 +16,8 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/nested"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/rundir"
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/owner"
 	"github.com/s3fence/s3fence/internal/store/owned"
 )
@@ -89,7 +89,7 @@ type runEndpoint struct {
 
 // countingWrites counts the write requests to h as the activity of e. The surrounding runs with this token
 // treat those and e's open uploads as their own, since an upload can't be completed once the runs have ended.
-func (a *app) countingWrites(ctx context.Context, e *endpoint.Endpoint, tok guard.Token, h http.Handler) http.Handler {
+func (a *app) countingWrites(ctx context.Context, e *endpoint.Endpoint, tok engine.Token, h http.Handler) http.Handler {
 	outer := a.env.run
 	ctx = context.WithoutCancel(ctx)
 	connected := func(now endpoint.Activity) bool { return now.Uploading() && now.Connections > 0 }
@@ -138,9 +138,9 @@ func (g *guardFlags) narrows(owns []string) bool {
 }
 
 // hint returns the text of a fix for the command. The fix for an unguarded key depends on which prefixes are guarded.
-func (o *runOwner) hint(f guardFlags, c guard.Cure) string {
+func (o *runOwner) hint(f guardFlags, c engine.Cure) string {
 	switch {
-	case c.Kind != guard.CureServe:
+	case c.Kind != engine.CureServe:
 		return hint.ForClient(c)
 	case o.owns != nil:
 		return hint.Outside(o.owns, o.owner.PastOutside(o.owns, c.URL))
@@ -154,13 +154,13 @@ func openBuckets(ctx context.Context, a *app, own *runOwner, f guardFlags, o *ga
 	if err != nil {
 		return usage.Mark(err)
 	}
-	err = owner.OpenSessions(o, places, func(bucket string) (*guard.Session, error) {
+	err = owner.OpenSessions(o, places, func(bucket string) (*engine.Session, error) {
 		if err := a.gatewayBuckets().Add(ctx, o, bucket, false); err != nil {
 			return nil, err
 		}
 		b := o.Buckets[bucket]
 		if bucket != own.bucket { // a run claims only at its root
-			return b.Guard.ResumeSession(ctx, own.token, &guard.SessionOptions{NoClaim: true, Next: rundir.Sequence(own.sequence)})
+			return b.Guard.ResumeSession(ctx, own.token, &engine.SessionOptions{NoClaim: true, Next: rundir.Sequence(own.sequence)})
 		}
 		b.Guard = own.guard // it knows the fence already
 		o.Buckets[bucket] = b
@@ -218,7 +218,7 @@ func openEndpoint(ctx context.Context, a *app, own *runOwner, env *awsenv.Env, f
 	if a.logFmt == "" && !a.verbose {
 		o.Logger = slog.New(withoutLate{a.log.Handler()})
 	}
-	o.Hint = func(c guard.Cure) string { return own.hint(f, c) }
+	o.Hint = func(c engine.Cure) string { return own.hint(f, c) }
 	if err := openBuckets(ctx, a, own, f, &o); err != nil {
 		return nil, err
 	}

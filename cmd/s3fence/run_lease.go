@@ -8,9 +8,9 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/rundir"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/supervise"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/owner"
 )
 
@@ -18,7 +18,7 @@ import (
 // scope is numbered.
 type runOwner struct {
 	scope    string
-	token    guard.Token
+	token    engine.Token
 	dir      *rundir.Dir
 	sequence string // the file that counts the writes under the token
 
@@ -28,8 +28,8 @@ type runOwner struct {
 
 	// With a root, the scope is claimed through this bucket, guard and session.
 	bucket  string
-	guard   *guard.Guard
-	session *guard.Session
+	guard   *engine.Guard
+	session *engine.Session
 	owns    []string // the prefixes of an exclusive scope
 
 	formerRoot *string // after a takeover, the previous holder's root if it differs from ours

@@ -1,7 +1,7 @@
 package main
 
 import (
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/owner"
 )
 
@@ -16,8 +16,8 @@ func (set *settings) surroundingRuns() owner.Runs {
 
 // A joinedRun is the surrounding run of the command's scope.
 type joinedRun struct {
-	token    guard.Token // zero if there is no such run
-	sequence string      // the run's file
+	token    engine.Token // zero if there is no such run
+	sequence string       // the run's file
 	// overrides is set if these take the place of S3FENCE_TOKEN and S3FENCE_SEQUENCE, which are the innermost run's.
 	overrides bool
 }
@@ -30,7 +30,7 @@ func (set *settings) findRun() (j joinedRun) {
 	if given.fromFlag {
 		return j
 	}
-	if tok, err := guard.ParseToken(given.value); err == nil && !scope.fromFlag && tok.Scope() != scope.value {
+	if tok, err := engine.ParseToken(given.value); err == nil && !scope.fromFlag && tok.Scope() != scope.value {
 		return j // the environment's token takes precedence, and is of another scope
 	}
 	run := set.surroundingRuns().Of(scope.value)

@@ -8,7 +8,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/nested"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/owner"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
@@ -43,15 +43,15 @@ func (a *app) noteError(err error) {
 	}
 	url := a.destination()
 	counts := refused(err) || errors.As(err, new(awsenv.OtherStoreError))
-	if run == "" || url == "" || !counts || errors.Is(err, guard.ErrExists) {
+	if run == "" || url == "" || !counts || errors.Is(err, engine.ErrExists) {
 		return
 	}
 	f := newFailure(err)
 	note := nested.Refusal{URL: url, Operation: commandName(a.cmd.Command), Code: f.Reason, Error: a.withURLs(f.Error)}
 	// An error about a prefix or a fence applies to the whole command. So does every error of a publish,
 	// since a retry writes different keys.
-	r, ok := errors.AsType[*guard.Refusal](err)
-	if ok && a.cmd.traits.Shape != traits.Dataset && s3text.IsURL(r.URL) && !strings.HasSuffix(r.URL, "/") && !guard.IsOwn(r.URL) {
+	r, ok := errors.AsType[*engine.Refusal](err)
+	if ok && a.cmd.traits.Shape != traits.Dataset && s3text.IsURL(r.URL) && !strings.HasSuffix(r.URL, "/") && !engine.IsOwn(r.URL) {
 		note.URL = r.URL
 	}
 	run.NoteRefusal(a.notedStore(), note)

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/outage"
 	"github.com/s3fence/s3fence/internal/own/owner"
 	"github.com/s3fence/s3fence/issuer"
@@ -107,7 +107,7 @@ const handOverTime = 3 * time.Second
 
 // waitingForOwner announces the wait for a previous owner's requests, which follows the claim. It does
 // so even under -q, unless the wait is soon over, since nothing else explains those minutes.
-func (a *app) waitingForOwner(w guard.Waiting) {
+func (a *app) waitingForOwner(w engine.Waiting) {
 	a.phases.fenceRead()
 	if !a.quiet {
 		a.phases.waited.Store(true)

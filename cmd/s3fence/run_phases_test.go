@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // Under -q the full wait gets one line, and a hand-over none.
@@ -16,7 +16,7 @@ func TestWaitUnderQuiet(t *testing.T) {
 			var out strings.Builder
 			a := &app{streams: streams{stderr: &out, quiet: true}}
 			over := make(chan struct{})
-			a.waitingForOwner(guard.Waiting{For: 13 * time.Minute, Over: over})
+			a.waitingForOwner(engine.Waiting{For: 13 * time.Minute, Over: over})
 			time.Sleep(lasts)
 			close(over)
 			time.Sleep(time.Hour)

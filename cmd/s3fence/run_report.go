@@ -12,7 +12,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/supervise"
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/store/owned"
 )
@@ -191,7 +191,7 @@ func (found findings) verdict(f guardFlags) error {
 // sayWrites prints the summary and the refusals, except the one that stopped names. Standard output is the command's.
 func (found findings) sayWrites(a *app, stopped error) {
 	a.site.Notef("%s", found.summary)
-	late, _ := errors.AsType[*guard.Refusal](stopped)
+	late, _ := errors.AsType[*engine.Refusal](stopped)
 	for _, r := range found.refusals[:min(len(found.refusals), shownFindings)] {
 		if late == nil || late.URL != r.URL {
 			a.site.Notef("refused: %s %s: %s", r.Operation, r.URL, r.Code)

@@ -7,7 +7,7 @@ import (
 	"io/fs"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/rundir"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // openSequence takes the next sequence of the surrounding run, for a write under the run's
@@ -25,7 +25,7 @@ func openSequence(ctx context.Context, a *app) (int64, error) {
 		return n, nil
 	case ctx.Err() != nil:
 		return 0, fmt.Errorf("interrupted, nothing was written: %w", ctx.Err())
-	case errors.Is(err, guard.ErrInvalid):
+	case errors.Is(err, engine.ErrInvalid):
 		return 0, fmt.Errorf("take the run's next sequence: %w", err)
 	case errors.Is(err, fs.ErrNotExist):
 		err = fmt.Errorf("%w: the run has ended, or the file was removed", err)
@@ -36,7 +36,7 @@ func openSequence(ctx context.Context, a *app) (int64, error) {
 // beginWriting makes the run with this token wait for the whole command, which may read its input for a
 // long time before it sends anything.
 func (a *app) beginWriting(ctx context.Context, token string) {
-	tok, err := guard.ParseToken(token)
+	tok, err := engine.ParseToken(token)
 	if err != nil || a.env.run == "" {
 		return
 	}

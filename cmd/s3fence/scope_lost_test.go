@@ -6,18 +6,18 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // damage deletes the fence of a scope in the bucket "data", or restores it from a backup.
 func (l *scopeSimulation) damage(name, how string) {
-	key := guard.ScopeFenceKey("", name)
+	key := engine.ScopeFenceKey("", name)
 	if how == "deleted" {
 		l.must(l.local.Remove(l.Context(), "data", key))
 		return
 	}
-	obj, r, err := l.local.Store("data").Get(l.Context(), key, guard.ReadOptions{})
+	obj, r, err := l.local.Store("data").Get(l.Context(), key, engine.ReadOptions{})
 	l.must(err)
 	defer r.Close()
 	body, err := io.ReadAll(r)

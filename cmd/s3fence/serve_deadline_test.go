@@ -21,7 +21,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/endpoint"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -60,22 +60,22 @@ func sendSlowly[T any](ctx context.Context, takes time.Duration, apply func(cont
 }
 
 type distantStore struct {
-	guard.Store
-	guard.LimitedDeleter
+	engine.Store
+	engine.LimitedDeleter
 	latency
 }
 
-func (s distantStore) Put(ctx context.Context, key string, r guard.PutRequest) (guard.PutResult, error) {
-	return sendSlowly(ctx, s.latency("PUT", key), func(ctx context.Context) (guard.PutResult, error) { return s.Store.Put(ctx, key, r) })
+func (s distantStore) Put(ctx context.Context, key string, r engine.PutRequest) (engine.PutResult, error) {
+	return sendSlowly(ctx, s.latency("PUT", key), func(ctx context.Context) (engine.PutResult, error) { return s.Store.Put(ctx, key, r) })
 }
 
-func (s distantStore) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
-	return sendSlowly(ctx, s.latency("HEAD", key), func(ctx context.Context) (guard.Object, error) { return s.Store.Head(ctx, key, o) })
+func (s distantStore) Head(ctx context.Context, key string, o engine.HeadOptions) (engine.Object, error) {
+	return sendSlowly(ctx, s.latency("HEAD", key), func(ctx context.Context) (engine.Object, error) { return s.Store.Head(ctx, key, o) })
 }
 
-func (s distantStore) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (s distantStore) Get(ctx context.Context, key string, o engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	if _, err := sendSlowly(ctx, s.latency("GET", key), func(context.Context) (bool, error) { return true, nil }); err != nil {
-		return guard.Object{}, nil, err
+		return engine.Object{}, nil, err
 	}
 	return s.Store.Get(ctx, key, o)
 }
@@ -130,7 +130,7 @@ func (s blockSite) enter(l latency, flags ...string) *pythonBlock {
 		s.Bucket = func(ctx context.Context, name string) (site.Bucket, error) {
 			b, err := open(ctx, name)
 			if err == nil {
-				b.Store = distantStore{b.Store, b.Store.(guard.LimitedDeleter), l}
+				b.Store = distantStore{b.Store, b.Store.(engine.LimitedDeleter), l}
 			}
 			return b, err
 		}

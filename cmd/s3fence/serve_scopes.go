@@ -10,8 +10,8 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/rundir"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/sidecar"
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/owner"
 	"github.com/s3fence/s3fence/internal/sequence"
 	"github.com/s3fence/s3fence/internal/store/owned"
@@ -85,7 +85,7 @@ func mainOwnership(a *app, f serveFlags) (*sidecar.Ownership, error) {
 	if f.lease && !o.Given {
 		o.Hold = &owner.Hold{TTL: f.ttl, Wait: f.wait}
 	}
-	return o, guard.CheckScope(scope)
+	return o, engine.CheckScope(scope)
 }
 
 // scopeOwnership returns the ownership of a scope. It has the token of a run of that scope, or else the exported one.
@@ -116,7 +116,7 @@ func parseAlso(ctx context.Context, a *app, texts []string) (all []scopeURL, err
 		if _, _, err := parseURL(url); err != nil {
 			return nil, fmt.Errorf("--also: %w", err)
 		}
-		if err := guard.CheckScope(scope); err != nil {
+		if err := engine.CheckScope(scope); err != nil {
 			return nil, fmt.Errorf("--also: %w", err)
 		}
 		all = append(all, scopeURL{scope, url})
@@ -165,8 +165,8 @@ func openPlaces(ctx context.Context, a *app, owns []*sidecar.Ownership, f gatewa
 
 // serveHint returns the text of a fix for serve's clients. Adding a URL does not help outside an
 // exclusive scope's prefixes.
-func serveHint(o *sidecar.Ownership, c guard.Cure) string {
-	if c.Kind == guard.CureServe && o.Owns != nil && !owned.Covers(o.Owns, c.URL) {
+func serveHint(o *sidecar.Ownership, c engine.Cure) string {
+	if c.Kind == engine.CureServe && o.Owns != nil && !owned.Covers(o.Owns, c.URL) {
 		return hint.Outside(o.Owns, o.Owner.PastOutside(o.Owns, c.URL))
 	}
 	return hint.ForClient(c)

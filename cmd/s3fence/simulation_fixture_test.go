@@ -18,8 +18,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/testhelp/locked"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
@@ -63,7 +63,7 @@ type scopeSimulation struct {
 // saved is one of s3fence's own objects.
 type saved struct {
 	body    []byte
-	headers guard.Headers
+	headers engine.Headers
 }
 
 const (
@@ -137,7 +137,7 @@ func (l *scopeSimulation) landed(owner int, url string) {
 	}
 	_, key, _ := parseURL(url)
 	protected := l.exclusive && !l.converting || strings.HasSuffix(latest, key)
-	if protected && !guard.IsOwn(key) && 0 < owner && owner < l.started {
+	if protected && !engine.IsOwn(key) && 0 < owner && owner < l.started {
 		l.Errorf("owner %d has written %s after owner %d had started", owner, key, l.started)
 	}
 }
@@ -203,7 +203,7 @@ func (l *scopeSimulation) newOwner(m mishap) (code int, stderr string) {
 	p := &process{sim: l, mishap: m, owner: l.tried}
 	code, stdout, stderr := p.run(append(l.as(p.owner, 1), "put", "--json", "-", latest)...)
 	// Without a claim, a shared scope's counter that went back shows only at an object.
-	if wentBack := !l.exclusive && strings.Contains(stderr, "the counter was rolled back"); code == exitCode(guard.ErrStale) && !wentBack {
+	if wentBack := !l.exclusive && strings.Contains(stderr, "the counter was rolled back"); code == exitCode(engine.ErrStale) && !wentBack {
 		l.Errorf("the newest owner was told that it is stale")
 	}
 	if code != 0 {
@@ -211,7 +211,7 @@ func (l *scopeSimulation) newOwner(m mishap) (code int, stderr string) {
 	}
 	var result writeJSON
 	l.must(json.Unmarshal([]byte(stdout), &result))
-	tok, err := guard.ParseToken(result.TokenText)
+	tok, err := engine.ParseToken(result.TokenText)
 	l.must(err)
 	if exclusive := tok.Home() != ""; exclusive != l.exclusive && !l.converting {
 		l.Errorf("the scope has changed its kind: exclusive is %t", exclusive)
@@ -242,7 +242,7 @@ func (l *scopeSimulation) oldOwner() {
 		url = latest
 	}
 	code, _, _ := (&process{sim: l, mishap: l.somehow(), owner: owner}).run(append(as, "put", "-", url)...)
-	if code == exitCode(guard.ErrStale) && owner == l.tried {
+	if code == exitCode(engine.ErrStale) && owner == l.tried {
 		l.Errorf("owner %d was told that it is stale, and there is no newer one", owner)
 	}
 }
@@ -295,7 +295,7 @@ func (l *scopeSimulation) reconcileSomehow() {
 
 // own returns s3fence's own objects in a bucket that begin with prefix.
 func (l *scopeSimulation) own(bucket, prefix string) (keys [][2]string) {
-	for o, err := range l.local.Store(bucket).List(l.Context(), guard.ListOptions{Prefix: guard.OwnPrefix + prefix}) {
+	for o, err := range l.local.Store(bucket).List(l.Context(), engine.ListOptions{Prefix: engine.OwnPrefix + prefix}) {
 		l.must(err)
 		keys = append(keys, [2]string{bucket, o.Key})
 	}
@@ -330,7 +330,7 @@ func (l *scopeSimulation) save() {
 	}
 	l.backup = make(map[[2]string]saved)
 	for _, key := range append(l.own("data", ""), l.own("table", "")...) {
-		obj, r, err := l.local.Store(key[0]).Get(l.Context(), key[1], guard.ReadOptions{})
+		obj, r, err := l.local.Store(key[0]).Get(l.Context(), key[1], engine.ReadOptions{})
 		l.must(err)
 		body, err := io.ReadAll(r)
 		l.must(err)
@@ -343,7 +343,7 @@ func (l *scopeSimulation) restore() {
 	bucket, prefix := l.some()
 	for key, o := range l.backup {
 		// Status rightly reports the profile's counter, although no writer needs it.
-		if key[0] == bucket && strings.HasPrefix(key[1], guard.OwnPrefix+prefix) && !strings.HasSuffix(key[1], "/profile.json") {
+		if key[0] == bucket && strings.HasPrefix(key[1], engine.OwnPrefix+prefix) && !strings.HasSuffix(key[1], "/profile.json") {
 			l.Logf("restore %s", key)
 			time.Sleep(3 * time.Minute)
 			l.around(key[0], key[1], o)
@@ -354,7 +354,7 @@ func (l *scopeSimulation) restore() {
 // around writes an object without the guard.
 func (l *scopeSimulation) around(bucket, key string, o saved) {
 	_ = l.local.Remove(l.Context(), bucket, key) // it may be lost
-	_, err := l.local.Store(bucket).Put(l.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(o.body), Headers: o.headers})
+	_, err := l.local.Store(bucket).Put(l.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(o.body), Headers: o.headers})
 	l.must(err)
 }
 
@@ -364,10 +364,10 @@ func (l *scopeSimulation) copyFromStaging() {
 		return
 	}
 	l.check()
-	tok, err := guard.Number{Run: 5000}.Token(l.name(), "")
+	tok, err := engine.Number{Run: 5000}.Token(l.name(), "")
 	l.must(err)
-	r := guard.Record{Issuer: tok.Issuer(), Scope: tok.Scope(), Number: tok.Number(), Sequence: 1, WriteID: guard.WriteID{1}, State: guard.Live}
-	l.around("data", "out/latest", saved{headers: guard.Headers{Metadata: map[string]string{guard.RecordKey: r.String()}}})
+	r := engine.Record{Issuer: tok.Issuer(), Scope: tok.Scope(), Number: tok.Number(), Sequence: 1, WriteID: engine.WriteID{1}, State: engine.Live}
+	l.around("data", "out/latest", saved{headers: engine.Headers{Metadata: map[string]string{engine.RecordKey: r.String()}}})
 	l.check()
 }
 
@@ -377,7 +377,7 @@ func (l *scopeSimulation) check() {
 	one, _, _ := (&process{sim: l}).run("status", "--scope", l.scope, "s3://data")
 	all, _, _ := (&process{sim: l}).run("status", "s3://data")
 	code, stderr := l.newOwner(mishap{})
-	if l.renewed && code == exitCode(guard.ErrIssuerMismatch) { // status does not compare objects with a counter
+	if l.renewed && code == exitCode(engine.ErrIssuerMismatch) { // status does not compare objects with a counter
 		settled = false
 	}
 	if settled && ((one == 0) != (code == 0) || (all == 0) != (code == 0)) {
@@ -503,7 +503,7 @@ func (p *process) run(args ...string) (code int, stdout, stderr string) {
 
 const killed = 137
 
-var errKilled = fmt.Errorf("killed: %w", guard.ErrDenied) // so that nothing is retried
+var errKilled = fmt.Errorf("killed: %w", engine.ErrDenied) // so that nothing is retried
 
 // request sends one request, unless the mishap prevents that.
 func (p *process) request(send func() error) error {
@@ -518,7 +518,7 @@ func (p *process) request(send func() error) error {
 	}
 	switch {
 	case now && p.kind == "denied":
-		return guard.ErrDenied
+		return engine.ErrDenied
 	case now && p.kind == "killed after":
 		_ = send()
 		return errors.New("no answer")
@@ -530,24 +530,24 @@ func (p *process) request(send func() error) error {
 
 // faulty is a bucket as one process sees it. Like S3, it lists no metadata.
 type faulty struct {
-	guard.Store
+	engine.Store
 	p    *process
 	name string // by which the process reaches the bucket
 }
 
 func (s faulty) URL(key string) string { return "s3://" + s.name + "/" + key }
 
-func (s faulty) Head(ctx context.Context, key string, o guard.HeadOptions) (obj guard.Object, err error) {
+func (s faulty) Head(ctx context.Context, key string, o engine.HeadOptions) (obj engine.Object, err error) {
 	err = s.p.request(func() (err error) {
 		obj, err = s.Store.Head(ctx, key, o)
 		marker, _ := s.p.sim.markers.Load(s.URL(key))
-		obj.DeleteMarker = errors.Is(err, guard.ErrNotFound) && marker == true
+		obj.DeleteMarker = errors.Is(err, engine.ErrNotFound) && marker == true
 		return err
 	})
 	return obj, err
 }
 
-func (s faulty) Get(ctx context.Context, key string, o guard.ReadOptions) (obj guard.Object, body io.ReadCloser, err error) {
+func (s faulty) Get(ctx context.Context, key string, o engine.ReadOptions) (obj engine.Object, body io.ReadCloser, err error) {
 	err = s.p.request(func() (err error) {
 		obj, body, err = s.Store.Get(ctx, key, o)
 		return err
@@ -555,10 +555,10 @@ func (s faulty) Get(ctx context.Context, key string, o guard.ReadOptions) (obj g
 	return obj, body, err
 }
 
-func (s faulty) List(ctx context.Context, o guard.ListOptions) iter.Seq2[guard.Listed, error] {
-	return func(yield func(guard.Listed, error) bool) {
+func (s faulty) List(ctx context.Context, o engine.ListOptions) iter.Seq2[engine.Listed, error] {
+	return func(yield func(engine.Listed, error) bool) {
 		if err := s.p.request(func() error { return nil }); err != nil {
-			yield(guard.Listed{}, err)
+			yield(engine.Listed{}, err)
 			return
 		}
 		for l, err := range s.Store.List(ctx, o) {
@@ -569,7 +569,7 @@ func (s faulty) List(ctx context.Context, o guard.ListOptions) iter.Seq2[guard.L
 	}
 }
 
-func (s faulty) Put(ctx context.Context, key string, r guard.PutRequest) (res guard.PutResult, err error) {
+func (s faulty) Put(ctx context.Context, key string, r engine.PutRequest) (res engine.PutResult, err error) {
 	err = s.p.request(func() (err error) {
 		if res, err = s.Store.Put(ctx, key, r); err == nil {
 			s.p.sim.landed(s.p.owner, s.URL(key))
@@ -580,10 +580,10 @@ func (s faulty) Put(ctx context.Context, key string, r guard.PutRequest) (res gu
 	return res, err
 }
 
-func (s faulty) DeleteWithin(ctx context.Context, key string, r guard.DeleteRequest) (res guard.PutResult, err error) {
+func (s faulty) DeleteWithin(ctx context.Context, key string, r engine.DeleteRequest) (res engine.PutResult, err error) {
 	send := func(ctx context.Context) (err error) {
 		r.ETag = "" // MinIO ignores it
-		if res, err = s.Store.(guard.LimitedDeleter).DeleteWithin(ctx, key, r); err == nil {
+		if res, err = s.Store.(engine.LimitedDeleter).DeleteWithin(ctx, key, r); err == nil {
 			s.p.sim.landed(s.p.owner, s.URL(key))
 		}
 		return err
@@ -642,7 +642,7 @@ func (l *scopeSimulation) startOverlapping(m mishap) {
 // checkOneOwner is told about every write that the store has applied.
 func (l *scopeSimulation) checkOneOwner(owner int, url string) {
 	r := l.overlapping
-	if r == nil || guard.IsOwn(url) {
+	if r == nil || engine.IsOwn(url) {
 		return
 	}
 	r.wrote = r.wrote || url == r.folder+"key"
@@ -661,7 +661,7 @@ func (l *scopeSimulation) endOverlapping() {
 	}
 	l.overlapping = nil
 	for _, bucket := range []string{"data", "more", "third", "table"} {
-		for o, err := range l.local.Store(bucket).List(l.Context(), guard.ListOptions{}) {
+		for o, err := range l.local.Store(bucket).List(l.Context(), engine.ListOptions{}) {
 			l.must(err)
 			if strings.HasSuffix(o.Key, "/"+r.name+".json") || "s3://"+bucket+"/"+o.Key == r.folder+"key" {
 				l.must(l.local.Remove(l.Context(), bucket, o.Key))

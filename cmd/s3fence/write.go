@@ -12,8 +12,8 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/batch"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/transfer"
 )
 
@@ -42,7 +42,7 @@ type writeJSON struct {
 }
 
 // newHeld returns the JSON of r, without the scope and issuer if both match the offered record.
-func newHeld(r *guard.Record, offered guard.Record) *fenceJSON {
+func newHeld(r *engine.Record, offered engine.Record) *fenceJSON {
 	if r == nil {
 		return nil
 	}
@@ -54,7 +54,7 @@ func newHeld(r *guard.Record, offered guard.Record) *fenceJSON {
 	return &h
 }
 
-func (j *writeJSON) fill(res guard.Result, err error) {
+func (j *writeJSON) fill(res engine.Result, err error) {
 	if err != nil {
 		j.failure = newFailure(err)
 	}
@@ -66,7 +66,7 @@ func (j *writeJSON) fill(res guard.Result, err error) {
 		j.Bytes = &res.Bytes
 	}
 	j.Held = newHeld(res.Previous, res.Record)
-	var refusal *guard.Refusal
+	var refusal *engine.Refusal
 	if errors.As(err, &refusal) {
 		j.Held = newHeld(refusal.Held, res.Record)
 		j.MayHave = refusal.MayHaveApplied
@@ -77,7 +77,7 @@ func (j *writeJSON) fill(res guard.Result, err error) {
 	if res.Waiting != nil {
 		j.Possible = report.When(res.Waiting.Until)
 	}
-	if w := new(guard.WaitError); errors.As(err, &w) {
+	if w := new(engine.WaitError); errors.As(err, &w) {
 		j.Possible = report.When(w.PossibleFrom)
 	}
 	j.ETag = res.ETag
@@ -88,19 +88,19 @@ func (j *writeJSON) fill(res guard.Result, err error) {
 }
 
 // describe describes the result of a write.
-func describe(res guard.Result, dry bool) string {
+func describe(res engine.Result, dry bool) string {
 	outcome := batch.OutcomeText(string(res.Outcome), dry)
-	if held := res.Previous; res.Outcome == guard.AlreadyFenced && held != nil { // the object keeps its own record
+	if held := res.Previous; res.Outcome == engine.AlreadyFenced && held != nil { // the object keeps its own record
 		res.Record = *held
 		res.Previous = nil
 		outcome = batch.OutcomeText(string(res.Outcome), false)
 	}
 	if w := res.Waiting; w != nil {
-		then := cmp.Or(map[guard.Outcome]string{guard.Created: "create", guard.Removed: "delete", guard.Adopted: "adopt"}[res.Outcome], "replace")
+		then := cmp.Or(map[engine.Outcome]string{engine.Created: "create", engine.Removed: "delete", engine.Adopted: "adopt"}[res.Outcome], "replace")
 		outcome = fmt.Sprintf("would wait %s, then %s", w.For.Round(time.Second), then)
 	}
 	s := fmt.Sprintf("%s %s: token %s (scope %s)", outcome, console.Printable(res.URL), res.Record.Label(), res.Record.Scope)
-	if res.Record.State == guard.Live { // a tombstone's size means nothing to users
+	if res.Record.State == engine.Live { // a tombstone's size means nothing to users
 		s += ", " + report.Count(res.Bytes, "byte")
 	}
 	if res.Previous != nil {
@@ -120,14 +120,14 @@ type verb struct {
 	op     string // in JSON
 	doing  string // for the progress
 	dryRun bool
-	opts   guard.PutOptions // encryption
+	opts   engine.PutOptions // encryption
 	// check, unless nil, may refuse the URL before a token is taken.
-	check func(ctx context.Context, g *guard.Guard, at location) error
-	write func(ctx context.Context, g *guard.Guard, tok guard.Token, key string) (guard.Result, error)
+	check func(ctx context.Context, g *engine.Guard, at location) error
+	write func(ctx context.Context, g *engine.Guard, tok engine.Token, key string) (engine.Result, error)
 
 	// With -r: keys yields the objects under a key, outcomes are the ones to count, and
 	// gone is the outcome of an object that no longer exists.
-	keys     func(ctx context.Context, g *guard.Guard, key string) iter.Seq2[string, error]
+	keys     func(ctx context.Context, g *engine.Guard, key string) iter.Seq2[string, error]
 	outcomes []string
 	gone     string
 	// needsKeys is set if keys yields ErrNotFound when there are no objects.
@@ -139,8 +139,8 @@ type verb struct {
 
 // refuses returns the errors that the verb would have at this location with any token of scope. key is one
 // that it would write.
-func (v verb) refuses(ctx context.Context, g *guard.Guard, scope string, at location, key string) error {
-	if err := guard.CheckPut(scope, key, &v.opts); err != nil || v.check == nil {
+func (v verb) refuses(ctx context.Context, g *engine.Guard, scope string, at location, key string) error {
+	if err := engine.CheckPut(scope, key, &v.opts); err != nil || v.check == nil {
 		return err
 	}
 	return v.check(ctx, g, at)
@@ -159,7 +159,7 @@ func runVerb(ctx context.Context, a *app, v verb, url string, m manyFlags) error
 		return err
 	}
 	check := func(scope string) error { return v.refuses(ctx, g, scope, at, at.key) }
-	o, res, err := a.writeOne(ctx, g, at, v.dryRun, false, check, func(tok guard.Token) (guard.Result, error) { return v.write(ctx, g, tok, at.key) })
+	o, res, err := a.writeOne(ctx, g, at, v.dryRun, false, check, func(tok engine.Token) (engine.Result, error) { return v.write(ctx, g, tok, at.key) })
 	return a.sayWrite(writeJSON{Op: v.op, URL: url, DryRun: v.dryRun}, o, res, err)
 }
 
@@ -167,13 +167,13 @@ func runVerb(ctx context.Context, a *app, v verb, url string, m manyFlags) error
 // one object with it. The write claims an exclusive scope by itself, but a stream may be slow to begin,
 // and the surrounding runs are checked between the claim and the write.
 func (a *app) writeOne(
-	ctx context.Context, g *guard.Guard, at location, dryRun, stream bool, check func(scope string) error, write func(guard.Token) (guard.Result, error),
-) (heldToken, guard.Result, error) {
+	ctx context.Context, g *engine.Guard, at location, dryRun, stream bool, check func(scope string) error, write func(engine.Token) (engine.Result, error),
+) (heldToken, engine.Result, error) {
 	o, err := a.takeFor(ctx, g, at, dryRun, check)
 	if err == nil && (stream || o.Nested()) && a.scope.Exclusive() {
 		err = o.Claim(ctx)
 	}
-	var res guard.Result
+	var res engine.Result
 	if err == nil {
 		res, err = write(o.Token)
 		err = a.interrupted(ctx, at.bucket, at.key, &res, err)
@@ -182,7 +182,7 @@ func (a *app) writeOne(
 }
 
 // sayWrite prints how one write ended, and the token if the command took it. It returns err.
-func (a *app) sayWrite(j writeJSON, o heldToken, res guard.Result, err error) error {
+func (a *app) sayWrite(j writeJSON, o heldToken, res engine.Result, err error) error {
 	j.fill(res, err)
 	text := ""
 	if err == nil {
@@ -197,7 +197,7 @@ func (a *app) sayWrite(j writeJSON, o heldToken, res guard.Result, err error) er
 
 // interrupted settles the outcome of a write that Ctrl-C interrupted. It briefly checks
 // whether the object holds the write, so that the user knows.
-func (a *app) interrupted(ctx context.Context, bucket, key string, res *guard.Result, err error) error {
+func (a *app) interrupted(ctx context.Context, bucket, key string, res *engine.Result, err error) error {
 	if err == nil || ctx.Err() == nil {
 		return err
 	}
@@ -223,7 +223,7 @@ func atLeastOne(op, url string, keys iter.Seq2[string, error]) iter.Seq2[string,
 			}
 		}
 		if none {
-			yield("", fmt.Errorf("%s %s: %w: there is nothing under it", op, url, guard.ErrNotFound))
+			yield("", fmt.Errorf("%s %s: %w: there is nothing under it", op, url, engine.ErrNotFound))
 		}
 	}
 }
@@ -259,19 +259,19 @@ func writeMany(ctx context.Context, a *app, v verb, url string, m manyFlags) err
 			return err
 		}
 		for _, err := range v.keys(ctx, g, at.key) { // a mistyped prefix or pattern must not use up a number
-			if errors.Is(err, guard.ErrNotFound) || errors.Is(err, guard.ErrInvalid) {
+			if errors.Is(err, engine.ErrNotFound) || errors.Is(err, engine.ErrInvalid) {
 				return err
 			}
 			break
 		}
 		return nil
 	})
-	if err != nil && !errors.Is(err, guard.ErrNotFound) {
+	if err != nil && !errors.Is(err, engine.ErrNotFound) {
 		return err
 	}
 	t := newTally(a, v.op, url, a.terminal.Progress(v.doing, console.Unknown, console.Objects))
 	t.DryRun = v.dryRun
-	t.Outcomes = append(slices.Clone(v.outcomes), string(guard.AlreadyApplied))
+	t.Outcomes = append(slices.Clone(v.outcomes), string(engine.AlreadyApplied))
 	t.Always = len(v.outcomes)
 	if !slices.Contains(v.outcomes, v.gone) {
 		t.Outcomes = append(t.Outcomes, v.gone)
@@ -292,9 +292,9 @@ func writeMany(ctx context.Context, a *app, v verb, url string, m manyFlags) err
 	return t.end()
 }
 
-func (v verb) result(res guard.Result, err error) batch.Result {
+func (v verb) result(res engine.Result, err error) batch.Result {
 	j := writeJSON{Op: v.op, URL: res.URL, DryRun: v.dryRun}
-	if errors.Is(err, guard.ErrNotFound) && !refused(err) {
+	if errors.Is(err, engine.ErrNotFound) && !refused(err) {
 		j.fill(res, nil)
 		j.Outcome = v.gone
 		j.Bytes = nil

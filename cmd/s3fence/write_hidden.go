@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/localio"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/store/hidden"
@@ -50,7 +50,7 @@ func (a *app) storeMayHide(ctx context.Context, bucket string) bool {
 
 // checkHidesNothing refuses a new object that would hide a prefix: one that has objects, or that the user has
 // given as the scope.
-func (a *app) checkHidesNothing(ctx context.Context, g *guard.Guard, at location) error {
+func (a *app) checkHidesNothing(ctx context.Context, g *engine.Guard, at location) error {
 	if !a.storeMayHide(ctx, at.bucket) {
 		return nil
 	}
@@ -63,7 +63,7 @@ func (a *app) checkHidesNothing(ctx context.Context, g *guard.Guard, at location
 }
 
 // checkDestination is [app.checkHidesNothing] for a command that also accepts a prefix as its destination.
-func (a *app) checkDestination(ctx context.Context, g *guard.Guard, at location) error {
+func (a *app) checkDestination(ctx context.Context, g *engine.Guard, at location) error {
 	err := a.checkHidesNothing(ctx, g, at)
 	if errors.Is(err, hidden.ErrHides) {
 		err = scope.WithSteps(err, scope.Step{Words: "to write into that prefix, add a slash: " + at.folder().url + " or " + at.folder().url + "NAME"})
@@ -72,7 +72,7 @@ func (a *app) checkDestination(ctx context.Context, g *guard.Guard, at location)
 }
 
 // checkTreeHidesNothing refuses a directory if the object of one of its files would hide a prefix.
-func (a *app) checkTreeHidesNothing(ctx context.Context, g *guard.Guard, dir string, w transfer.Walk, at location) error {
+func (a *app) checkTreeHidesNothing(ctx context.Context, g *engine.Guard, dir string, w transfer.Walk, at location) error {
 	if !a.storeMayHide(ctx, at.bucket) {
 		return nil
 	}

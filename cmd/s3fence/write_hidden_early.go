@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/hidden"
 )
 
@@ -40,7 +40,7 @@ func (a *app) checkEarly(ctx context.Context) {
 }
 
 // checkWrite is [hidden.CheckWrite]. It uses the result of [app.checkEarly], if that is about the same object.
-func (a *app) checkWrite(ctx context.Context, g *guard.Guard, at location) error {
+func (a *app) checkWrite(ctx context.Context, g *engine.Guard, at location) error {
 	if a.early.at != at {
 		return hidden.CheckWrite(ctx, g, at.key)
 	}

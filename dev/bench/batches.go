@@ -10,7 +10,7 @@ import (
 	"github.com/aws/aws-lambda-go/events"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/s3store"
 	fenced "github.com/s3fence/s3fence/worker"
 )
@@ -19,13 +19,13 @@ const batchSize = 10
 
 // compareBatches writes ten objects of 4 KiB again and again: by plain PUTs in turn, and as an SQS batch that
 // a worker handles side by side. It writes the median time of each, and their ratio.
-func (r *runner) compareBatches(ctx context.Context, table guard.EventIssuer, out io.Writer) error {
+func (r *runner) compareBatches(ctx context.Context, table engine.EventIssuer, out io.Writer) error {
 	client := newClient(r.endpoint, r.server.AccessKey, r.server.SecretKey, batchSize)
 	w := fenced.New(s3store.New(client, r.base.bucket, nil).Guard(nil), table, "events", &fenced.Options{Concurrency: batchSize})
 	deliver := w.SQS(func(ctx context.Context, job *fenced.Job, m events.SQSMessage) error {
 		body := make([]byte, 4<<10)
 		copy(body, job.Stamp())
-		_, err := job.Put(ctx, "batches/guarded/"+m.Body, guard.Bytes(body), nil)
+		_, err := job.Put(ctx, "batches/guarded/"+m.Body, engine.Bytes(body), nil)
 		return err
 	})
 	var plain, guarded []time.Duration

@@ -10,7 +10,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/s3store"
 	fenced "github.com/s3fence/s3fence/worker"
@@ -52,7 +52,7 @@ func (r *runner) compareWorker(ctx context.Context, table *issuer.DynamoDB, out 
 			return err
 		}
 		copy(body, job.Stamp())
-		if _, err := job.Put(ctx, "events/guarded", guard.Bytes(body), nil); err != nil {
+		if _, err := job.Put(ctx, "events/guarded", engine.Bytes(body), nil); err != nil {
 			return err
 		}
 		events = append(events, time.Since(began))

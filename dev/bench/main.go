@@ -20,7 +20,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 )
 
@@ -132,7 +132,7 @@ func bench(ctx context.Context, s settings) (err error) {
 	if r.tools, err = findTools(ctx, &r.base, self, split(s.without), os.Stderr); err != nil {
 		return err
 	}
-	if r.issuer, err = guard.ParseIssuerID("8c1d0f2ab64e97d3"); err != nil {
+	if r.issuer, err = engine.ParseIssuerID("8c1d0f2ab64e97d3"); err != nil {
 		return err
 	}
 	chosen, err := choose(workloads(r.base, s), s)

@@ -17,7 +17,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 )
@@ -33,7 +33,7 @@ type runner struct {
 	endpoint  string // the server, behind the delay
 	tables    string // the DynamoDB emulator, behind the delay, if it runs
 	client    *s3.Client
-	issuer    guard.IssuerID
+	issuer    engine.IssuerID
 	number    int64
 	home      string          // of the exclusive scope
 	populated map[string]bool // the prefixes that are filled for mode existing

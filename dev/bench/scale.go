@@ -17,7 +17,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // scale returns the workload that lists a prefix of many keys in several ways.
@@ -57,7 +57,7 @@ type listing struct {
 func (l *listing) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	switch {
-	case strings.Contains(r.URL.Path, guard.OwnPrefix):
+	case strings.Contains(r.URL.Path, engine.OwnPrefix):
 		l.store.ServeHTTP(w, r)
 	case r.Method != http.MethodGet && r.Method != http.MethodHead:
 		w.WriteHeader(http.StatusForbidden)
@@ -96,7 +96,7 @@ func (l *listing) page(to http.ResponseWriter, prefix, after string, metadata bo
 
 // overListing measures a contestant on a listing of its own, and checks that it has read all of it.
 func (r *runner) overListing(ctx context.Context, w *workload, c contestant) (*measurement, error) {
-	record := guard.Record{Issuer: r.issuer, Scope: sharedScope, Number: 1, Sequence: 1, WriteID: guard.WriteID{1}, State: guard.Live}
+	record := engine.Record{Issuer: r.issuer, Scope: sharedScope, Number: 1, Sequence: 1, WriteID: engine.WriteID{1}, State: engine.Live}
 	store, err := url.Parse(r.server.URL)
 	if err != nil {
 		return nil, err

@@ -15,7 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -96,9 +96,9 @@ func (r *runner) fill(ctx context.Context, w *workload, c contestant, u upload, 
 
 func (r *runner) newToken(u *upload) error {
 	r.number++
-	tok, err := guard.NewToken(r.issuer, sharedScope, r.number)
+	tok, err := engine.NewToken(r.issuer, sharedScope, r.number)
 	if u.exclusive {
-		if tok, err = guard.NewToken(r.issuer, exclusiveScope, r.number); err == nil {
+		if tok, err = engine.NewToken(r.issuer, exclusiveScope, r.number); err == nil {
 			tok, err = tok.Exclusive(r.home)
 		}
 	}
@@ -111,7 +111,7 @@ func (r *runner) newTokenFor(ctx context.Context, w *workload, u *upload) error 
 	if err := r.newToken(u); err != nil || (!w.isMirror() && w.mode != "list") || u.exclusive {
 		return err
 	}
-	tok, err := guard.ParseToken(u.token)
+	tok, err := engine.ParseToken(u.token)
 	if err == nil {
 		_, err = setupGuard(r.client, u.bucket).Claim(ctx, tok, nil)
 	}
@@ -136,26 +136,26 @@ func (r *runner) saveProfile(ctx context.Context, endpoint string) error {
 		return err
 	}
 	r.number++
-	tok, err := guard.NewToken(r.issuer, guard.ProfileScope, r.number)
+	tok, err := engine.NewToken(r.issuer, engine.ProfileScope, r.number)
 	if err != nil {
 		return err
 	}
-	_, err = guard.New(s3store.New(r.client, r.base.bucket, nil), nil).SaveProfile(ctx, tok, "", guard.Profile{
+	_, err = engine.New(s3store.New(r.client, r.base.bucket, nil), nil).SaveProfile(ctx, tok, "", engine.Profile{
 		Endpoint: name, Bucket: r.base.bucket, Probe: 1, Pass: true, TimeLimited: true, LimitedWrites: true, CompletesAfterChange: true,
 	})
 	return err
 }
 
 // setupGuard returns a Guard for the preparations, which don't depend on a saved profile.
-func setupGuard(client *s3.Client, bucket string) *guard.Guard {
-	return guard.New(s3store.New(client, bucket, nil), &guard.Options{Profile: s3store.AWSProfile(bucket)})
+func setupGuard(client *s3.Client, bucket string) *engine.Guard {
+	return engine.New(s3store.New(client, bucket, nil), &engine.Options{Profile: s3store.AWSProfile(bucket)})
 }
 
 // makeExclusive makes the scope that owns the whole bucket. Each run claims it anew.
 func (r *runner) makeExclusive(ctx context.Context) error {
 	g := setupGuard(r.client, r.base.bucket)
 	r.home = g.Home()
-	_, err := g.MakeExclusive(ctx, exclusiveScope, guard.ExclusiveOptions{Issuer: r.issuer, Owns: []string{r.home}})
+	_, err := g.MakeExclusive(ctx, exclusiveScope, engine.ExclusiveOptions{Issuer: r.issuer, Owns: []string{r.home}})
 	return err
 }
 

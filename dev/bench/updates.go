@@ -15,7 +15,7 @@ import (
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/s3store"
 	fenced "github.com/s3fence/s3fence/worker"
 )
@@ -27,7 +27,7 @@ type adder func(ctx context.Context, key, entry string) error
 
 // compareUpdates lets many workers add to one set, with plain If-Match and with Job.Update. It writes
 // the median time of each, and their ratio.
-func (r *runner) compareUpdates(ctx context.Context, table guard.EventIssuer, out io.Writer) error {
+func (r *runner) compareUpdates(ctx context.Context, table engine.EventIssuer, out io.Writer) error {
 	updaters := 30
 	if r.quick {
 		updaters = 3

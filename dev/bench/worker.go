@@ -29,14 +29,14 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/s3store"
 )
 
 // Both multipart uploaders use the guard's defaults.
 const (
-	partSize    = guard.DefaultPartSize
-	partsAtOnce = guard.DefaultConcurrency
+	partSize    = engine.DefaultPartSize
+	partsAtOnce = engine.DefaultConcurrency
 )
 
 // maxChunk is the largest chunk that MinIO accepts.
@@ -58,8 +58,8 @@ type worker struct {
 
 	client  *s3.Client
 	manager *transfermanager.Client
-	session *guard.Session
-	guard   *guard.Guard
+	session *engine.Session
+	guard   *engine.Guard
 
 	mu    sync.Mutex
 	etags map[string]string // ETags of a conditional loop's own objects, by key
@@ -120,7 +120,7 @@ func (w *worker) run(ctx context.Context) (failed error) {
 		o.Concurrency = partsAtOnce
 	})
 	if w.how == "s3fence" {
-		tok, err := guard.ParseToken(w.token)
+		tok, err := engine.ParseToken(w.token)
 		if err != nil {
 			return err
 		}
@@ -281,7 +281,7 @@ func (w *worker) put(ctx context.Context, f file, mode string) error {
 	}
 	switch w.how {
 	case "s3fence":
-		_, err = w.session.Put(ctx, key, guard.ReaderAt(body, f.size), &guard.PutOptions{
+		_, err = w.session.Put(ctx, key, engine.ReaderAt(body, f.size), &engine.PutOptions{
 			SSE: w.sse, ExpectAbsent: !existing,
 		})
 		return err
@@ -342,7 +342,7 @@ func (w *worker) stream(ctx context.Context) error {
 	pipe := struct{ io.Reader }{os.Stdin} // a file would look seekable
 	switch w.how {
 	case "s3fence":
-		_, err := w.guard.PutStream(ctx, w.session.Token(), w.key, pipe, &guard.PutOptions{SSE: w.sse, ExpectAbsent: true})
+		_, err := w.guard.PutStream(ctx, w.session.Token(), w.key, pipe, &engine.PutOptions{SSE: w.sse, ExpectAbsent: true})
 		return err
 	case "transfermanager":
 		return w.manage(ctx, w.key, pipe)

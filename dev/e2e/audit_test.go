@@ -25,8 +25,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/audit"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
@@ -60,12 +60,12 @@ func auditObjects(t *testing.T) int {
 type audited struct {
 	bucket, key string // the regression's
 	objects     int
-	store       guard.Store
+	store       engine.Store
 }
 
 // fillForAudit creates n objects in the guard's format, with one request each. It writes
 // one more through the guard and then overwrites it without the guard.
-func fillForAudit(t *testing.T, m *servers.Server, tokens []guard.Token, n int) audited {
+func fillForAudit(t *testing.T, m *servers.Server, tokens []engine.Token, n int) audited {
 	t.Helper()
 	ctx := t.Context()
 	client := serverstest.S3Client(m)
@@ -85,10 +85,10 @@ func fillForAudit(t *testing.T, m *servers.Server, tokens []guard.Token, n int) 
 		wg.Go(func() {
 			for i := range keys {
 				tok := tokens[i%(len(tokens)-5)]
-				r := guard.Record{Issuer: tok.Issuer(), Scope: auditScope, Number: tok.Number(), Sequence: int64(i + 1), WriteID: guard.WriteID{byte(i), byte(i >> 8), byte(i >> 16), 1}, State: guard.Live}
-				if _, err := a.store.Put(ctx, fmt.Sprintf("data/%07d", i), guard.PutRequest{
-					Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("bytes")),
-					Headers: guard.Headers{Metadata: map[string]string{guard.RecordKey: r.String()}},
+				r := engine.Record{Issuer: tok.Issuer(), Scope: auditScope, Number: tok.Number(), Sequence: int64(i + 1), WriteID: engine.WriteID{byte(i), byte(i >> 8), byte(i >> 16), 1}, State: engine.Live}
+				if _, err := a.store.Put(ctx, fmt.Sprintf("data/%07d", i), engine.PutRequest{
+					Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("bytes")),
+					Headers: engine.Headers{Metadata: map[string]string{engine.RecordKey: r.String()}},
 				}); err != nil {
 					t.Error(err)
 					return
@@ -105,14 +105,14 @@ func fillForAudit(t *testing.T, m *servers.Server, tokens []guard.Token, n int) 
 	wg.Wait()
 	g := vouched.Guard(a.store, nil)
 	last := tokens[len(tokens)-3:]
-	for _, tok := range []guard.Token{last[0], last[2]} {
-		if _, err := g.Put(ctx, tok, a.key, guard.Bytes([]byte("owner "+tok.String())), &guard.PutOptions{SSE: "aws:kms"}); err != nil {
+	for _, tok := range []engine.Token{last[0], last[2]} {
+		if _, err := g.Put(ctx, tok, a.key, engine.Bytes([]byte("owner "+tok.String())), &engine.PutOptions{SSE: "aws:kms"}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	late := guard.Record{Issuer: last[1].Issuer(), Scope: auditScope, Number: last[1].Number(), Sequence: 1, WriteID: guard.WriteID{9}, State: guard.Live}
+	late := engine.Record{Issuer: last[1].Issuer(), Scope: auditScope, Number: last[1].Number(), Sequence: 1, WriteID: engine.WriteID{9}, State: engine.Live}
 	if _, err := client.PutObject(ctx, &s3.PutObjectInput{
-		Bucket: &a.bucket, Key: &a.key, Body: strings.NewReader("late"), Metadata: map[string]string{guard.RecordKey: late.String()},
+		Bucket: &a.bucket, Key: &a.key, Body: strings.NewReader("late"), Metadata: map[string]string{engine.RecordKey: late.String()},
 	}); err != nil {
 		t.Fatal(err)
 	}
@@ -256,7 +256,7 @@ func TestAuditMinIO(t *testing.T) {
 	if _, _, err := iss.CreateScope(t.Context(), auditScope); err != nil {
 		t.Fatal(err)
 	}
-	var tokens []guard.Token
+	var tokens []engine.Token
 	for range auditNumbers {
 		tok, err := iss.Issue(t.Context(), auditScope)
 		if err != nil {
@@ -333,10 +333,10 @@ func auditHeads(t *testing.T, a audited, iss *issuer.DynamoDB) {
 }
 
 // A plainStore omits metadata from its listings.
-type plainStore struct{ guard.Store }
+type plainStore struct{ engine.Store }
 
-// List implements guard.Store.
-func (s plainStore) List(ctx context.Context, o guard.ListOptions) iter.Seq2[guard.Listed, error] {
+// List implements engine.Store.
+func (s plainStore) List(ctx context.Context, o engine.ListOptions) iter.Seq2[engine.Listed, error] {
 	o.Metadata = false
 	return s.Store.List(ctx, o)
 }

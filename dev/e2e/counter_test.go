@@ -14,7 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 )
@@ -61,7 +61,7 @@ func counterIn(ts *testscript.TestScript) func(ctx context.Context, scope, name,
 	if bucket, prefix, err := parseURL(url); err == nil {
 		c := serverstest.S3Client(at("AWS_ENDPOINT_URL_S3"))
 		return func(ctx context.Context, scope, name, value string) error {
-			key := guard.ScopeKey(prefix, "counters", scope)
+			key := engine.ScopeKey(prefix, "counters", scope)
 			if name == "" {
 				_, err := c.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &bucket, Key: &key})
 				return err

@@ -16,7 +16,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -50,7 +50,7 @@ func TestDeniedFileOwnerGetsAPolicyThatWorks(t *testing.T) {
 		}
 	}
 	a.run(t, 1, advice, "serve", "--attached", "--json", "--lease", "--file", "--scope", a.url+"out/k/") // as Python does
-	if err := handler(); !errors.Is(err, guard.ErrDenied) || strings.Contains(err.Error(), "Options.Store") {
+	if err := handler(); !errors.Is(err, engine.ErrDenied) || strings.Contains(err.Error(), "Options.Store") {
 		t.Errorf("no header can fix a denied read: %v", err)
 	}
 }
@@ -107,7 +107,7 @@ func TestOwnUnderAPolicyThatRequiresEncryption(t *testing.T) {
 		})
 	})
 	url := "s3://" + bucket + "/out/"
-	if _, err := s3fence.Own(t.Context(), client, url, nil); !errors.Is(err, guard.ErrDenied) || !strings.Contains(err.Error(), "Options.Store") {
+	if _, err := s3fence.Own(t.Context(), client, url, nil); !errors.Is(err, engine.ErrDenied) || !strings.Contains(err.Error(), "Options.Store") {
 		t.Errorf("without the header: %v", err)
 	}
 	owner, err := s3fence.Own(t.Context(), client, url, &s3fence.Options{Store: &s3store.Options{SSE: "AES256"}})

@@ -18,7 +18,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -111,7 +111,7 @@ func TestWriteBehindADownload(t *testing.T) {
 	serverstest.Until(t, "the PUT has its answer", func() bool { return !onItsWay(s.proxy) })
 	requests := s.proxy.Requests()
 	held := requests[slices.IndexFunc(requests, func(q faultproxy.Request) bool { return len(q.Faults) > 0 })]
-	video, err := s.direct.Head(t.Context(), "site/video", guard.HeadOptions{})
+	video, err := s.direct.Head(t.Context(), "site/video", engine.HeadOptions{})
 	if err != nil || video.Size != size || held.Upstream == http.StatusOK {
 		t.Errorf("the video has %d bytes, %v; MinIO answered the PUT with %d", video.Size, err, held.Upstream)
 	}

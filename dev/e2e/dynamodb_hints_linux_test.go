@@ -22,7 +22,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/internal/testhelp/policytest"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -278,7 +278,7 @@ func TestOwnWithoutTheIssuer(t *testing.T) {
 	t.Parallel()
 	a, url := withReports(t)
 	for _, scope := range []string{url, "reports"} {
-		if err := a.own(t, scope, nil); !errors.Is(err, guard.ErrInvalid) || !regexp.MustCompile(`scope reports: .*Options.Issuer`).MatchString(err.Error()) {
+		if err := a.own(t, scope, nil); !errors.Is(err, engine.ErrInvalid) || !regexp.MustCompile(`scope reports: .*Options.Issuer`).MatchString(err.Error()) {
 			t.Errorf("%s: %v", scope, err)
 		}
 		if err := a.own(t, scope, &s3fence.Options{Issuer: a.table(t, "s3fence")}); err != nil {
@@ -306,7 +306,7 @@ func TestFenceWithTheWrongTable(t *testing.T) {
 	for _, scope := range []string{url, "reports"} {
 		err := a.own(t, scope, &s3fence.Options{Issuer: a.table(t, "other"), Root: a.url})
 		lacks(t, offered(t, err, 1)[0], "init")
-		if e, ok := errors.AsType[*issuer.Error](err); ok && slices.ContainsFunc(e.Cures, func(c guard.Cure) bool { return c.Kind == guard.CureMakeScope }) {
+		if e, ok := errors.AsType[*issuer.Error](err); ok && slices.ContainsFunc(e.Cures, func(c engine.Cure) bool { return c.Kind == engine.CureMakeScope }) {
 			t.Errorf("%s: the fixes are %v", scope, e.Cures)
 		}
 	}
@@ -369,7 +369,7 @@ func TestReconcileTheURLOfALostNamedScope(t *testing.T) {
 	t.Parallel()
 	a, url := withReports(t)
 	a.inTable(t, url, "reports")
-	for _, key := range []string{guard.ScopeFenceKey("", "reports"), guard.ScopeKey("", "claims", "reports")} {
+	for _, key := range []string{engine.ScopeFenceKey("", "reports"), engine.ScopeKey("", "claims", "reports")} {
 		if _, err := serverstest.S3Client(a.minio).DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &a.bucket, Key: &key}); err != nil {
 			t.Fatal(err)
 		}
@@ -501,7 +501,7 @@ func TestStatusOfAPrefixAmongNamedScopes(t *testing.T) {
 	a.run(t, 0, `(?s)rooted: .*\n1 scope `, "status", "--no-proof", "--root", root, "--issuer", "dynamodb://third", root)
 
 	// Without its fence, nothing shows what a scope owns.
-	if _, err := serverstest.S3Client(a.minio).DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &a.bucket, Key: new(guard.ScopeFenceKey("", "sibling"))}); err != nil {
+	if _, err := serverstest.S3Client(a.minio).DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &a.bucket, Key: new(engine.ScopeFenceKey("", "sibling"))}); err != nil {
 		t.Fatal(err)
 	}
 	a.run(t, 1, "scope sibling", "status", url)

@@ -16,7 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
@@ -71,9 +71,9 @@ func BenchmarkExclusive(tb *testing.B) {
 
 // serveExclusive starts s3fence serve for an exclusive scope that owns the bucket.
 func (b *bench) serveExclusive() *servers.Server {
-	saveProfileOn(b, b.store, benchBucket, 2, guard.Profile{Pass: true, TimeLimited: true, CompletesAfterChange: true, LimitedWrites: true})
+	saveProfileOn(b, b.store, benchBucket, 2, engine.Profile{Pass: true, TimeLimited: true, CompletesAfterChange: true, LimitedWrites: true})
 	g, tok := vouched.Guard(s3store.New(serverstest.S3Client(b.store), benchBucket, nil), nil), nthToken(b, 1)
-	_, err := g.MakeExclusive(b.Context(), tok.Scope(), guard.ExclusiveOptions{Issuer: tok.Issuer(), Owns: []string{"s3://" + benchBucket}})
+	_, err := g.MakeExclusive(b.Context(), tok.Scope(), engine.ExclusiveOptions{Issuer: tok.Issuer(), Owns: []string{"s3://" + benchBucket}})
 	if err == nil {
 		tok, err = tok.Exclusive(g.Home())
 	}

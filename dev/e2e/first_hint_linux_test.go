@@ -16,7 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -382,7 +382,7 @@ func (o *office) inGo(t *testing.T, k task) error {
 	}
 	options := &s3fence.Options{Issuer: table}
 	if k.numbered {
-		options.Number = guard.Number{Run: o.build}
+		options.Number = engine.Number{Run: o.build}
 	}
 	bucket, key, _ := parseURL(k.key)
 	return s3fence.OwnForInvocation(t.Context(), o.client(), k.scope, options, func(ctx context.Context, guarded *s3.Client) error {

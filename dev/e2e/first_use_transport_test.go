@@ -13,7 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -27,7 +27,7 @@ func TestFirstUseWithATransportThatSignsAgain(t *testing.T) {
 	makeBuckets(t, m, bucket)
 	client := s3.New(serverstest.S3Client(m).Options(), signAgain(func(*http.Request) time.Time { return time.Now() }, false))
 	_, err := s3fence.Own(ctx, client, "s3://"+bucket+"/out/", &s3fence.Options{Logger: slog.New(slog.DiscardHandler)})
-	if !errors.Is(err, guard.ErrStoreUnsafe) || !strings.Contains(err.Error(), "transport signs requests again") {
+	if !errors.Is(err, engine.ErrStoreUnsafe) || !strings.Contains(err.Error(), "transport signs requests again") {
 		t.Errorf("Own: %v", err)
 	}
 	store := s3store.New(client, bucket, nil)
@@ -35,8 +35,8 @@ func TestFirstUseWithATransportThatSignsAgain(t *testing.T) {
 	if p, err := source(ctx); err != nil || len(p.Limits)+len(p.TimeLimitedFailed)+len(p.LimitedWritesFailed) > 0 || p.TimeLimited || p.LimitedWrites {
 		t.Errorf("the profile: %+v, %v", p, err)
 	}
-	tok, _ := guard.NewToken(guard.IssuerID{1}, "s", 1)
-	if _, err := guard.New(store, &guard.Options{Profile: source}).Put(ctx, tok, "shared/k", guard.Bytes([]byte("x")), nil); err != nil {
+	tok, _ := engine.NewToken(engine.IssuerID{1}, "s", 1)
+	if _, err := engine.New(store, &engine.Options{Profile: source}).Put(ctx, tok, "shared/k", engine.Bytes([]byte("x")), nil); err != nil {
 		t.Errorf("in a shared scope: %v", err)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
@@ -60,7 +60,7 @@ func TestRunForkedPyArrow(t *testing.T) {
 	}
 	begin(t, nil, s.env, "run", "--guard-s3", "--fail-on-refused", "--", python, job).end(0)
 	s.wantObjects("out/:0 out/out:6")
-	_, r, err := s.direct.Get(t.Context(), "out/out", guard.ReadOptions{})
+	_, r, err := s.direct.Get(t.Context(), "out/out", engine.ReadOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}

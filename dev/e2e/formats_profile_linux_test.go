@@ -12,7 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 )
 
@@ -50,7 +50,7 @@ func (at sampleServers) resolving(ts *testscript.TestScript, _ bool, _ []string)
 			return
 		}
 		w.Header().Set("ETag", *obj.ETag)
-		w.Header().Set("X-Amz-Meta-"+guard.RecordKey, obj.Metadata[guard.RecordKey])
+		w.Header().Set("X-Amz-Meta-"+engine.RecordKey, obj.Metadata[engine.RecordKey])
 	})))
 }
 
@@ -61,7 +61,7 @@ func (at sampleServers) passesReaders(ts *testscript.TestScript, neg bool, args 
 	defer got.Body.Close()
 	text, err := io.ReadAll(got.Body)
 	ts.Check(err)
-	profile, err := guard.ParseProfile(text)
+	profile, err := engine.ParseProfile(text)
 	ts.Check(err)
 	if profile.WritesPassReaders == neg {
 		ts.Fatalf("writes pass readers: %t, in %s", neg, text)

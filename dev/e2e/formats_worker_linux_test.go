@@ -10,7 +10,7 @@ import (
 	"github.com/aws/aws-lambda-go/events"
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack"
@@ -19,11 +19,11 @@ import (
 )
 
 // oneToken is an issuer that gives every event the same token.
-type oneToken struct{ guard.Token }
+type oneToken struct{ engine.Token }
 
-func (o oneToken) Issue(context.Context, string) (guard.Token, error) { return o.Token, nil }
+func (o oneToken) Issue(context.Context, string) (engine.Token, error) { return o.Token, nil }
 
-func (o oneToken) IssueFor(context.Context, string, string) (guard.Token, error) {
+func (o oneToken) IssueFor(context.Context, string, string) (engine.Token, error) {
 	return o.Token, nil
 }
 
@@ -31,9 +31,9 @@ func (o oneToken) IssueFor(context.Context, string, string) (guard.Token, error)
 // the last command has printed. The first is put to the key "kinesis", and the second deletes the key
 // "dynamodb". It prints the two outcomes.
 func (at sampleServers) consume(ts *testscript.TestScript, _ bool, args []string) {
-	tok, err := guard.ParseToken(strings.TrimSpace(ts.ReadFile("stdout")))
+	tok, err := engine.ParseToken(strings.TrimSpace(ts.ReadFile("stdout")))
 	ts.Check(err)
-	var store guard.Store
+	var store engine.Store
 	if at.s3 != nil {
 		store = s3store.New(serverstest.S3Client(at.s3), at.name, nil)
 	} else {
@@ -46,13 +46,13 @@ func (at sampleServers) consume(ts *testscript.TestScript, _ bool, args []string
 	ts.Check(err)
 	created := events.SecondsEpochTime{Time: time.Unix(1_780_000_000+n, 0)}
 	w := worker.New(vouched.Guard(store, nil), oneToken{tok}, tok.Scope(), nil)
-	report := func(res guard.Result, err error) error {
+	report := func(res engine.Result, err error) error {
 		fmt.Fprintln(ts.Stdout(), res.Key, res.Outcome, err)
 		return err
 	}
 
 	_, err = w.Kinesis(func(ctx context.Context, j *worker.Job, _ events.KinesisEventRecord) error {
-		return report(j.Put(ctx, "kinesis", guard.Bytes([]byte(args[0])), &guard.PutOptions{SSE: "aws:kms"}))
+		return report(j.Put(ctx, "kinesis", engine.Bytes([]byte(args[0])), &engine.PutOptions{SSE: "aws:kms"}))
 	})(at.t.Context(), events.KinesisEvent{Records: []events.KinesisEventRecord{{
 		EventID: "shardId-000000000007:" + args[0], EventSourceArn: "arn:kinesis",
 		Kinesis: events.KinesisRecord{PartitionKey: "key", SequenceNumber: args[0], ApproximateArrivalTimestamp: created},

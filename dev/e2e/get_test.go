@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -114,7 +114,7 @@ func TestGetReplacedMeanwhile(t *testing.T) {
 			key := fmt.Sprintf("%t/k", many)
 			put := func(n int64, size int) []byte {
 				b := bytes.Repeat([]byte{byte('0' + n)}, size)
-				if _, err := g.Put(t.Context(), nthToken(t, n), key, guard.Bytes(b), &guard.PutOptions{AcceptRepeatableETag: true}); err != nil {
+				if _, err := g.Put(t.Context(), nthToken(t, n), key, engine.Bytes(b), &engine.PutOptions{AcceptRepeatableETag: true}); err != nil {
 					t.Fatal(err)
 				}
 				return b
@@ -162,12 +162,12 @@ func TestGetInterrupted(t *testing.T) {
 	const bucket = "get-interrupted"
 	makeBuckets(t, m, bucket)
 	g := vouched.Guard(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
-	tok, err := guard.ParseToken(tokenOf48)
+	tok, err := engine.ParseToken(tokenOf48)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, key := range []string{"dir/0", "dir/1", "dir/2", "dir/3"} {
-		if _, err := g.Put(t.Context(), tok, key, guard.Bytes(make([]byte, 10<<20)), nil); err != nil {
+		if _, err := g.Put(t.Context(), tok, key, engine.Bytes(make([]byte, 10<<20)), nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -215,7 +215,7 @@ func TestCatCutShort(t *testing.T) {
 	body := make([]byte, 3<<20)
 	_, _ = rand.NewChaCha8([32]byte{3}).Read(body)
 	g := vouched.Guard(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
-	if _, err := g.Put(t.Context(), nthToken(t, 1), "k", guard.Bytes(body), nil); err != nil {
+	if _, err := g.Put(t.Context(), nthToken(t, 1), "k", engine.Bytes(body), nil); err != nil {
 		t.Fatal(err)
 	}
 	for _, tt := range []struct {

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -65,10 +65,10 @@ func (s busySite) deploy(n int, flags ...string) *running {
 func (s busySite) is(build int) {
 	s.t.Helper()
 	got := map[string]string{}
-	for l, err := range s.direct.List(s.t.Context(), guard.ListOptions{Prefix: "site/"}) {
+	for l, err := range s.direct.List(s.t.Context(), engine.ListOptions{Prefix: "site/"}) {
 		var r io.ReadCloser
 		if err == nil {
-			_, r, err = s.direct.Get(s.t.Context(), l.Key, guard.ReadOptions{})
+			_, r, err = s.direct.Get(s.t.Context(), l.Key, engine.ReadOptions{})
 		}
 		if err != nil {
 			s.t.Fatal(err)
@@ -119,7 +119,7 @@ func TestHandOverWithAHeldRequest(t *testing.T) {
 	s.deploy(2, "--no-wait").end(17)
 	claimed := len(s.proxy.Requests())
 	serverstest.Until(t, "the older build has read the claim", func() bool {
-		return len(slices.DeleteFunc(s.proxy.Requests()[claimed:], func(q faultproxy.Request) bool { return q.Key != guard.ScopeFenceKey("", "site") })) >= 2
+		return len(slices.DeleteFunc(s.proxy.Requests()[claimed:], func(q faultproxy.Request) bool { return q.Key != engine.ScopeFenceKey("", "site") })) >= 2
 	})
 	s.deploy(3, "--no-wait").end(17)
 	for _, show := range [][]string{{"claim", "--show"}, {"status"}} {

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 )
@@ -21,7 +21,7 @@ import (
 func TestKillExclusive(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(*killSeed, 5))
-	fence := guard.ScopeFenceKey("", "site")
+	fence := engine.ScopeFenceKey("", "site")
 	requests := []faultproxy.Rule{
 		{Method: http.MethodDelete, Key: "site/asset-1"},
 		{Method: http.MethodPut, Key: fence}, // build 1 gives way
@@ -37,7 +37,7 @@ func TestKillExclusive(t *testing.T) {
 		reached(t, writing)
 		builds = append(builds, s.deploy(2))
 		serverstest.Until(t, "build 2 has claimed", func() bool {
-			f, err := guard.New(s.direct, nil).ExclusiveScope(t.Context(), "", "site")
+			f, err := engine.New(s.direct, nil).ExclusiveScope(t.Context(), "", "site")
 			return err == nil && f.Issuer.Label(f.Number) == "2"
 		})
 		at := requests[round%len(requests)]

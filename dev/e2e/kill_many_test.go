@@ -14,7 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -62,7 +62,7 @@ func TestKillMany(t *testing.T) {
 		for name, want := range files {
 			var got bytes.Buffer
 			_, r, err := g.Get(t.Context(), prefix+name, nil)
-			if errors.Is(err, guard.ErrNotFound) {
+			if errors.Is(err, engine.ErrNotFound) {
 				continue
 			}
 			if err == nil {
@@ -115,7 +115,7 @@ func TestKillMany(t *testing.T) {
 			t.Errorf("round %d: %d of %d objects: %s", round, n, len(files), out)
 		}
 		versions := map[string]int{}
-		for l, err := range store.List(t.Context(), guard.ListOptions{Prefix: prefix, Versions: true}) {
+		for l, err := range store.List(t.Context(), engine.ListOptions{Prefix: prefix, Versions: true}) {
 			if err != nil {
 				t.Fatal(err)
 			}

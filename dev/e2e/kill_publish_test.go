@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -28,10 +28,10 @@ import (
 
 // published returns the files of a set by name, as a reader downloads them, or nil if there
 // is no set.
-func published(t *testing.T, g *guard.Guard, dataset string) map[string][]byte {
+func published(t *testing.T, g *engine.Guard, dataset string) map[string][]byte {
 	t.Helper()
 	m, err := publish.New(g).Resolve(t.Context(), dataset, nil)
-	if errors.Is(err, guard.ErrNotFound) {
+	if errors.Is(err, engine.ErrNotFound) {
 		return nil
 	}
 	dir := t.TempDir()
@@ -51,12 +51,12 @@ func published(t *testing.T, g *guard.Guard, dataset string) map[string][]byte {
 }
 
 // mustPublish publishes files under the n-th token of the test's scope.
-func mustPublish(t *testing.T, g *guard.Guard, n int64, dataset string, files map[string][]byte) {
+func mustPublish(t *testing.T, g *engine.Guard, n int64, dataset string, files map[string][]byte) {
 	t.Helper()
 	var all []publish.File
 	for name, body := range files {
-		all = append(all, publish.File{Name: name, Open: func() (guard.Body, func() error, error) {
-			return guard.Bytes(body), func() error { return nil }, nil
+		all = append(all, publish.File{Name: name, Open: func() (engine.Body, func() error, error) {
+			return engine.Bytes(body), func() error { return nil }, nil
 		}})
 	}
 	if _, err := publish.New(g).Publish(t.Context(), nthToken(t, n), dataset, all, nil); err != nil {
@@ -64,13 +64,13 @@ func mustPublish(t *testing.T, g *guard.Guard, n int64, dataset string, files ma
 	}
 }
 
-func nthToken(t testing.TB, n int64) guard.Token {
+func nthToken(t testing.TB, n int64) engine.Token {
 	t.Helper()
-	id, err := guard.ParseIssuerID("8c1d0f2ab64e97d3")
+	id, err := engine.ParseIssuerID("8c1d0f2ab64e97d3")
 	if err != nil {
 		t.Fatal(err)
 	}
-	tok, err := guard.NewToken(id, "nightly/report", n)
+	tok, err := engine.NewToken(id, "nightly/report", n)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,9 +91,9 @@ func folderOf(t *testing.T, files map[string][]byte) string {
 }
 
 // keysUnder are the keys with a prefix that hold something.
-func keysUnder(t *testing.T, s guard.Store, prefix string) (keys []string) {
+func keysUnder(t *testing.T, s engine.Store, prefix string) (keys []string) {
 	t.Helper()
-	for l, err := range s.List(t.Context(), guard.ListOptions{Prefix: prefix}) {
+	for l, err := range s.List(t.Context(), engine.ListOptions{Prefix: prefix}) {
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -104,7 +104,7 @@ func keysUnder(t *testing.T, s guard.Store, prefix string) (keys []string) {
 
 // A publishKiller adapts a store for TestKillPublish.
 type publishKiller struct {
-	store guard.Store
+	store engine.Store
 	// program is s3fence against the store.
 	program func(args ...string) *exec.Cmd
 	// kill runs s3fence and kills it at some point. Requests in flight arrive when arrive

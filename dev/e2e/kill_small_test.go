@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -69,10 +69,10 @@ func TestKillOneObject(t *testing.T) {
 	write := func(key string, o fencedBody) {
 		t.Helper()
 		var err error
-		if body := guard.Bytes([]byte(o.body)); o.number == 0 {
-			_, err = store.Put(t.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: body})
+		if body := engine.Bytes([]byte(o.body)); o.number == 0 {
+			_, err = store.Put(t.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: body})
 		} else {
-			_, err = g.Put(t.Context(), nthToken(t, o.number), key, body, &guard.PutOptions{SSE: "aws:kms", Adopt: true})
+			_, err = g.Put(t.Context(), nthToken(t, o.number), key, body, &engine.PutOptions{SSE: "aws:kms", Adopt: true})
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -154,7 +154,7 @@ func TestKillIssue(t *testing.T) {
 			var last, issued int64
 			issue := func() {
 				t.Helper()
-				tok, err := guard.ParseToken(strings.TrimSpace(succeeds(t, tt.server, args...)))
+				tok, err := engine.ParseToken(strings.TrimSpace(succeeds(t, tt.server, args...)))
 				if err != nil || tok.Number() <= last {
 					t.Fatalf("number %d after %d, %v", tok.Number(), last, err)
 				}

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -132,7 +132,7 @@ func TestKillSync(t *testing.T) {
 		return f
 	}
 	token := func(n int64) string {
-		tok, err := guard.NewToken(guard.IssuerID{7}, "mirror", n)
+		tok, err := engine.NewToken(engine.IssuerID{7}, "mirror", n)
 		if err != nil {
 			t.Fatal(err)
 		}

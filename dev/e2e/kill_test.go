@@ -23,7 +23,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/smithy-go"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/noise"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
@@ -154,11 +154,11 @@ func TestKill(t *testing.T) {
 	makeBuckets(t, m, bucket)
 	store := s3store.New(serverstest.S3Client(m), bucket, nil)
 	g := vouched.Guard(store, nil)
-	tok, err := guard.ParseToken(token)
+	tok, err := engine.ParseToken(token)
 	if err != nil {
 		t.Fatal(err)
 	}
-	older, err := guard.NewToken(tok.Issuer(), tok.Scope(), tok.Number()-1)
+	older, err := engine.NewToken(tok.Issuer(), tok.Scope(), tok.Number()-1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -173,7 +173,7 @@ func TestKill(t *testing.T) {
 	holds := func(key string) string {
 		t.Helper()
 		_, r, err := g.Get(t.Context(), key, nil)
-		if errors.Is(err, guard.ErrNotFound) {
+		if errors.Is(err, engine.ErrNotFound) {
 			return ""
 		}
 		if err != nil {
@@ -220,7 +220,7 @@ func TestKill(t *testing.T) {
 		key, id, before := "k"+strconv.Itoa(round), fmt.Sprintf("%032x", round+1), ""
 		if rng.IntN(2) == 0 {
 			before = "old"
-			if _, err := g.Put(t.Context(), older, key, guard.Bytes([]byte("old")), nil); err != nil {
+			if _, err := g.Put(t.Context(), older, key, engine.Bytes([]byte("old")), nil); err != nil {
 				t.Fatal(err)
 			}
 		}

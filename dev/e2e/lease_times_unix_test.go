@@ -6,7 +6,7 @@ import (
 	"crypto/rand"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -31,11 +31,11 @@ func expireLease(t *testing.T, leases issuer.LeaseStore, scope string) {
 	}
 	short := held
 	short.TTL = issuer.MinLeaseTTL
-	short.Version, err = guard.NewWriteID(rand.Reader)
+	short.Version, err = engine.NewWriteID(rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := leases.SwapLease(t.Context(), scope, held.Version, short, guard.Record{})
+	got, err := leases.SwapLease(t.Context(), scope, held.Version, short, engine.Record{})
 	if err != nil || got.Version != short.Version {
 		t.Fatalf("the lease is %+v, %v", got, err)
 	}
@@ -64,8 +64,8 @@ func endLocalLease(t *testing.T, dir, scope string) {
 	for err == nil && !held.Released { // a heartbeat may come between
 		ended := held
 		ended.Released = true
-		ended.Version = guard.WriteID{1}
-		held, err = l.SwapLease(t.Context(), scope, held.Version, ended, guard.Record{})
+		ended.Version = engine.WriteID{1}
+		held, err = l.SwapLease(t.Context(), scope, held.Version, ended, engine.Record{})
 	}
 	if err != nil {
 		t.Fatal(err)

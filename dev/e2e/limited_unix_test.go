@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -43,13 +43,13 @@ func TestStoppedBeforePut(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer p.Close()
-			profile := guard.Profile{Endpoint: strings.TrimPrefix(m.URL, "http://"), Bucket: bucket, Pass: true, TimeLimited: true, Probe: 2, Quick: true}
+			profile := engine.Profile{Endpoint: strings.TrimPrefix(m.URL, "http://"), Bucket: bucket, Pass: true, TimeLimited: true, Probe: 2, Quick: true}
 			profile.AlsoEndpoints = []string{strings.TrimPrefix(p.URL(), "http://")}
-			tok, err := guard.NewToken(guard.IssuerID{1}, guard.ProfileScope, 1)
+			tok, err := engine.NewToken(engine.IssuerID{1}, engine.ProfileScope, 1)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, err := guard.New(store, nil).SaveProfile(t.Context(), tok, "", profile); err != nil {
+			if _, err := engine.New(store, nil).SaveProfile(t.Context(), tok, "", profile); err != nil {
 				t.Fatal(err) // as doctor --save does; nokms.txtar proves this server
 			}
 			env := func(s *servers.Server) (env []string) {
@@ -60,7 +60,7 @@ func TestStoppedBeforePut(t *testing.T) {
 			}
 			dir := t.TempDir()
 			put := func(s *servers.Server, number int64, body string, more ...string) *running {
-				tok, err := guard.NewToken(guard.IssuerID{1}, "s", number)
+				tok, err := engine.NewToken(engine.IssuerID{1}, "s", number)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -78,7 +78,7 @@ func TestStoppedBeforePut(t *testing.T) {
 			late.send(syscall.SIGSTOP)
 			put(m, 3, "B").end(0)
 			put(m, 4, "A").end(0)
-			before, err := store.Head(t.Context(), "k", guard.HeadOptions{})
+			before, err := store.Head(t.Context(), "k", engine.HeadOptions{})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -101,7 +101,7 @@ func TestStoppedBeforePut(t *testing.T) {
 					}
 				}
 			}
-			if after, err := store.Head(t.Context(), "k", guard.HeadOptions{}); err != nil || puts != 1 || after.ETag != before.ETag || after.Metadata[guard.RecordKey] != before.Metadata[guard.RecordKey] {
+			if after, err := store.Head(t.Context(), "k", engine.HeadOptions{}); err != nil || puts != 1 || after.ETag != before.ETag || after.Metadata[engine.RecordKey] != before.Metadata[engine.RecordKey] {
 				t.Errorf("after %d requests: %+v, %v, before them %+v", puts, after, err, before)
 			}
 		})
@@ -139,7 +139,7 @@ func TestHintToWait(t *testing.T) {
 	defer proxy.Close()
 	s, bucket := serverstest.At(m, proxy.URL), serverstest.Name(t)
 	makeBuckets(t, m, bucket)
-	saveProfileOn(t, s, bucket, 1, guard.Profile{Pass: true, TimeLimited: true})
+	saveProfileOn(t, s, bucket, 1, engine.Profile{Pass: true, TimeLimited: true})
 	env := []string{"S3FENCE_LOCAL="}
 	for k, v := range serverEnv(s, s) {
 		env = append(env, k+"="+v)

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
@@ -61,7 +61,7 @@ func ageLease(t *testing.T, dir, scope string) {
 	over := r.Version
 	r.Version[0]++
 	r.Beat = then()
-	if _, err := leases.SwapLease(t.Context(), scope, over, r, guard.Record{}); err != nil {
+	if _, err := leases.SwapLease(t.Context(), scope, over, r, engine.Record{}); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -16,7 +16,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/probe"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -76,7 +76,7 @@ func TestOwnKeepsCallersClient(t *testing.T) {
 	g := vouched.Guard(s3store.New(client, bucket, nil), nil)
 	tok, _, err := g.ProfileToken(t.Context(), "")
 	if err == nil {
-		_, err = g.SaveProfile(t.Context(), tok, "", guard.Profile{
+		_, err = g.SaveProfile(t.Context(), tok, "", engine.Profile{
 			Endpoint: strings.TrimPrefix(front, "http://"), Bucket: bucket, Pass: true, Probe: probe.Version, TimeLimited: true, LimitedWrites: true,
 		})
 	}

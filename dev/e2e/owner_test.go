@@ -10,7 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack"
@@ -80,21 +80,21 @@ func TestFenceScripts(t *testing.T) {
 func dieWriting(ctx context.Context, l *localstack.Local) error {
 	tok, err := l.Issue(ctx, "s")
 	if err == nil {
-		_, err = guard.New(l.Store("demo"), &guard.Options{Holder: "the dead job"}).Put(ctx, tok, "out/dead", guard.Bytes(nil), nil)
+		_, err = engine.New(l.Store("demo"), &engine.Options{Holder: "the dead job"}).Put(ctx, tok, "out/dead", engine.Bytes(nil), nil)
 	}
 	return err
 }
 
 func restoreFence(ctx context.Context, l *localstack.Local) error {
-	store, key := l.Store("demo"), guard.ScopeFenceKey("", "s")
-	o, r, err := store.Get(ctx, key, guard.ReadOptions{})
+	store, key := l.Store("demo"), engine.ScopeFenceKey("", "s")
+	o, r, err := store.Get(ctx, key, engine.ReadOptions{})
 	if err != nil {
 		return err
 	}
 	defer r.Close()
 	b, err := io.ReadAll(r)
 	if err == nil {
-		_, err = store.Put(ctx, key, guard.PutRequest{Condition: guard.IfMatch(o.ETag), Body: guard.Bytes(b), Headers: o.Headers})
+		_, err = store.Put(ctx, key, engine.PutRequest{Condition: engine.IfMatch(o.ETag), Body: engine.Bytes(b), Headers: o.Headers})
 	}
 	return err
 }

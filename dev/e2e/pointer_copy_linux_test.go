@@ -9,8 +9,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/store/pointer"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
@@ -92,7 +92,7 @@ func TestPointerInACopiedBucket(t *testing.T) {
 			p, table := onSharedServers(t)
 			p.do(0, "", "put", table)
 			copied := aPointerUserOf(t, serverstest.SharedMinIO(t), p.dynamo, p.bucket)
-			copied.remove(guard.OwnPrefix)
+			copied.remove(engine.OwnPrefix)
 			p.copyTo(copied, except)
 			if name == "from AWS" { // where a bucket needs no profile
 				copied.editPointer(pointer.Fingerprint(strings.TrimPrefix(p.toStore.URL(), "http://")), pointer.Fingerprint(site.AWS))
@@ -131,7 +131,7 @@ func TestPointerCopiedToAWS(t *testing.T) {
 		}
 	}
 	refused("with the profile")
-	p.remove(guard.RootKey("", "profile.json"))
+	p.remove(engine.RootKey("", "profile.json"))
 	refused("without the profile")
 	proven.At(t, p.minio, p.bucket, site.AWS)
 	_, err := p.asOnAWS(table).Issuer(t.Context())

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -191,11 +191,11 @@ func TestPointerCreationFails(t *testing.T) {
 
 	// Nor does a scope that exists use its bucket while its table fails.
 	p.do(0, "", "init", table)
-	before = p.objects(guard.OwnPrefix)
+	before = p.objects(engine.OwnPrefix)
 	p.dropTable(table)
 	p.do(18, "does not exist", "put", "")
 	p.do(18, "does not exist", "init", "")
-	if after := p.objects(guard.OwnPrefix); !maps.Equal(before, after) {
+	if after := p.objects(engine.OwnPrefix); !maps.Equal(before, after) {
 		t.Errorf("the state has changed from %v to %v", before, after)
 	}
 }

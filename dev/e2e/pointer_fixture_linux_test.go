@@ -13,8 +13,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
@@ -107,15 +107,15 @@ func (p pointerUser) do(code int, says, command, table string) string {
 }
 
 // token takes and claims a token.
-func (p pointerUser) token() guard.Token {
+func (p pointerUser) token() engine.Token {
 	p.t.Helper()
-	tok, err := guard.ParseToken(submatch(p.t, `(x1:\S+)`, p.do(0, "", "token issue", "")))
+	tok, err := engine.ParseToken(submatch(p.t, `(x1:\S+)`, p.do(0, "", "token issue", "")))
 	p.check(err)
 	return tok
 }
 
 // putWith writes with a given token.
-func (p pointerUser) putWith(code int, tok guard.Token) {
+func (p pointerUser) putWith(code int, tok engine.Token) {
 	p.t.Helper()
 	p.run(p.t, code, "", "put", "--no-wait", "--token", tok.String(), "-", p.file)
 }
@@ -138,8 +138,8 @@ func (p pointerUser) job() *running {
 }
 
 func (p pointerUser) name() string       { return scopename.Of(strings.TrimSuffix(p.scope, "/") + "/") }
-func (p pointerUser) pointerKey() string { return guard.ScopeKey("", "counters", p.name()) }
-func (p pointerUser) fenceKey() string   { return guard.ScopeFenceKey("", p.name()) }
+func (p pointerUser) pointerKey() string { return engine.ScopeKey("", "counters", p.name()) }
+func (p pointerUser) fenceKey() string   { return engine.ScopeFenceKey("", p.name()) }
 
 // read returns an object's content, or "" if there is none.
 func (p pointerUser) read(key string) string {
@@ -179,7 +179,7 @@ func (p pointerUser) objects(prefix string) map[string]string {
 	p.check(err)
 	etags := make(map[string]string)
 	for _, o := range list.Contents {
-		if !strings.HasPrefix(*o.Key, guard.RootKey("", "staging/")) {
+		if !strings.HasPrefix(*o.Key, engine.RootKey("", "staging/")) {
 			etags[*o.Key] = *o.ETag
 		}
 	}
@@ -271,7 +271,7 @@ type storedCounter struct {
 // pointsTo checks the table of the scope with this name, and returns the object that names it.
 func (p pointerUser) pointsTo(name, table string) (c storedCounter) {
 	p.t.Helper()
-	p.check(json.Unmarshal([]byte(p.read(guard.ScopeKey("", "counters", name))), &c))
+	p.check(json.Unmarshal([]byte(p.read(engine.ScopeKey("", "counters", name))), &c))
 	if _, found, _ := strings.Cut(c.Table, ":table/"); found != table {
 		p.t.Fatalf("the scope points to the table %q, want %q", found, table)
 	}
@@ -281,7 +281,7 @@ func (p pointerUser) pointsTo(name, table string) (c storedCounter) {
 // counter returns the issuer of the scope with this name, which must point to table.
 func (p pointerUser) counter(name, table string) *issuer.DynamoDB {
 	p.t.Helper()
-	id, err := guard.ParseIssuerID(p.pointsTo(name, table).Issuer)
+	id, err := engine.ParseIssuerID(p.pointsTo(name, table).Issuer)
 	p.check(err)
 	opened, err := issuer.OpenDynamoDB(p.t.Context(), serverstest.DynamoDBClient(p.dynamo), table)
 	p.check(err)
@@ -289,7 +289,7 @@ func (p pointerUser) counter(name, table string) *issuer.DynamoDB {
 }
 
 // unclaimed takes a token from the scope's table, as a job does that is paused before its claim.
-func (p pointerUser) unclaimed(table string) guard.Token {
+func (p pointerUser) unclaimed(table string) engine.Token {
 	p.t.Helper()
 	tok, err := p.counter(p.name(), table).Issue(p.t.Context(), p.name())
 	p.check(err)
@@ -298,7 +298,7 @@ func (p pointerUser) unclaimed(table string) guard.Token {
 
 // countsIn checks that the scope's next token comes from this table, or from the bucket if table is empty. It returns
 // that token.
-func (p pointerUser) countsIn(table string) guard.Token {
+func (p pointerUser) countsIn(table string) engine.Token {
 	p.t.Helper()
 	tok := p.token()
 	last := p.pointsTo(tok.Scope(), table).Number

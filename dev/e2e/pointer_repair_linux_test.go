@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -20,7 +20,7 @@ const (
 )
 
 // used creates the scope in a table, and returns a token that is above all numbers in the bucket.
-func (p pointerUser) used(table string) (unclaimed guard.Token) {
+func (p pointerUser) used(table string) (unclaimed engine.Token) {
 	p.t.Helper()
 	p.do(0, "", "put", table)
 	p.unclaimed(table)
@@ -45,7 +45,7 @@ func (p pointerUser) refuses(code int, says, command, table string, tables ...st
 
 // isRepaired checks that the scope counts in this table, above an old token that is now refused. It returns a new
 // token, which is not claimed.
-func (p pointerUser) isRepaired(table string, old guard.Token) guard.Token {
+func (p pointerUser) isRepaired(table string, old engine.Token) engine.Token {
 	p.t.Helper()
 	p.putWith(10, old)
 	next := p.unclaimed(table)
@@ -138,7 +138,7 @@ var pointerRepairs = map[string]func(p pointerUser){
 	"deleted state": func(p pointerUser) {
 		table := p.newTable()
 		old := p.used(table)
-		p.remove(guard.OwnPrefix)
+		p.remove(engine.OwnPrefix)
 		p.saveProfile()
 		p.refuses(13, "reconcile", "put", table, table)
 		p.refuses(13, "reconcile", "init", table, table)
@@ -150,7 +150,7 @@ var pointerRepairs = map[string]func(p pointerUser){
 		p = p.in("out/a.csv")
 		table := p.newTable()
 		old := p.used(table)
-		p.remove(guard.OwnPrefix)
+		p.remove(engine.OwnPrefix)
 		p.saveProfile()
 		p.removeItem(table)
 		p.do(0, "rebuilt", reconcileScope, table)
@@ -251,7 +251,7 @@ var pointerRepairs = map[string]func(p pointerUser){
 		elsewhere := p.in("elsewhere/")
 		old := p.used("s3fence")
 		oldElsewhere := elsewhere.used(table)
-		p.remove(guard.OwnPrefix)
+		p.remove(engine.OwnPrefix)
 		p.saveProfile()
 		all := []string{"token", "reconcile", "--all", "--yes", "--scan", p.url}
 		p.run(p.t, 1, nameTheTable+"(?s:.*)1 of . scopes skipped", all...)

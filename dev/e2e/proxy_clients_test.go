@@ -23,7 +23,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/s3fence/s3fence"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -193,7 +193,7 @@ func TestOwnWithWorkaroundsForProxies(t *testing.T) {
 			t.Parallel()
 			ctx := t.Context()
 			u, endpoint := proxied(t, func(r *http.Request) bool {
-				if r.Method != http.MethodGet && r.Method != http.MethodHead && strings.Contains(r.URL.Path, "/out/") && !guard.IsOwn(r.URL.Path) {
+				if r.Method != http.MethodGet && r.Method != http.MethodHead && strings.Contains(r.URL.Path, "/out/") && !engine.IsOwn(r.URL.Path) {
 					checkSigned(t, r)
 				}
 				return c.proxy(r)
@@ -207,7 +207,7 @@ func TestOwnWithWorkaroundsForProxies(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if r, err := guard.ParseRecord(stored.Metadata[guard.RecordKey]); err != nil || r.Number != 2 || stored.Metadata["team"] != c.team {
+			if r, err := engine.ParseRecord(stored.Metadata[engine.RecordKey]); err != nil || r.Number != 2 || stored.Metadata["team"] != c.team {
 				t.Errorf("the object has the metadata %v", stored.Metadata)
 			}
 		})
@@ -221,11 +221,11 @@ func TestSharedScopeWithMiddleware(t *testing.T) {
 	client := s3.New(serverstest.S3Client(m).Options(), s3.WithAPIOptions(assignMetadata))
 	bucket := serverstest.Name(t)
 	makeBuckets(t, m, bucket)
-	g := guard.New(s3store.New(client, bucket, nil), &guard.Options{Profile: s3store.AWSProfile(bucket)})
+	g := engine.New(s3store.New(client, bucket, nil), &engine.Options{Profile: s3store.AWSProfile(bucket)})
 	for _, number := range []int64{2, 3, 4, 1} {
-		tok, _ := guard.NewToken(guard.IssuerID{1}, "s", number)
-		_, err := g.Put(t.Context(), tok, "k", guard.Bytes([]byte{byte(number)}), nil)
-		if (number == 1) != errors.Is(err, guard.ErrStale) || (number > 1 && err != nil) {
+		tok, _ := engine.NewToken(engine.IssuerID{1}, "s", number)
+		_, err := g.Put(t.Context(), tok, "k", engine.Bytes([]byte{byte(number)}), nil)
+		if (number == 1) != errors.Is(err, engine.ErrStale) || (number > 1 && err != nil) {
 			t.Errorf("token %d: %v", number, err)
 		}
 	}
@@ -289,7 +289,7 @@ func TestOwnWithATransportThatSignsAgain(t *testing.T) {
 			}
 			opts := &s3fence.Options{TTL: time.Hour, Logger: slog.New(slog.DiscardHandler)}
 			_, err := s3fence.Own(ctx, client, u.url+"out/", opts)
-			if !errors.Is(err, guard.ErrUnsupported) || !strings.Contains(err.Error(), cause) || strings.Contains(err.Error(), "gave up") {
+			if !errors.Is(err, engine.ErrUnsupported) || !strings.Contains(err.Error(), cause) || strings.Contains(err.Error(), "gave up") {
 				t.Fatal(err)
 			}
 			corrected := s3.New(serverstest.S3Client(serverstest.At(u.minio, endpoint)).Options(), signAgain(c.date, true))

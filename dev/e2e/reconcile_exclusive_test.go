@@ -9,7 +9,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -49,7 +49,7 @@ func setFence(ts *testscript.TestScript, m *servers.Server, args []string) {
 	}
 	bucket, key, err := parseURL(args[0])
 	ts.Check(err)
-	var store guard.Store
+	var store engine.Store
 	if m != nil {
 		store = s3store.New(serverstest.S3Client(m), bucket, nil)
 	} else {
@@ -59,7 +59,7 @@ func setFence(ts *testscript.TestScript, m *servers.Server, args []string) {
 		store = l.Store(bucket)
 	}
 	ctx := context.Background()
-	obj, r, err := store.Get(ctx, key, guard.ReadOptions{})
+	obj, r, err := store.Get(ctx, key, engine.ReadOptions{})
 	ts.Check(err)
 	defer r.Close()
 	var fields map[string]json.RawMessage
@@ -70,6 +70,6 @@ func setFence(ts *testscript.TestScript, m *servers.Server, args []string) {
 	body, err := json.Marshal(fields)
 	ts.Check(err)
 	obj.Metadata["fence-exclusive"] = fmt.Sprintf("%08x", crc32.Checksum(body, crc32.MakeTable(crc32.Castagnoli)))
-	_, err = store.Put(ctx, key, guard.PutRequest{Condition: guard.IfMatch(obj.ETag), Body: guard.Bytes(body), Headers: guard.Headers{Metadata: obj.Metadata}})
+	_, err = store.Put(ctx, key, engine.PutRequest{Condition: engine.IfMatch(obj.ETag), Body: engine.Bytes(body), Headers: engine.Headers{Metadata: obj.Metadata}})
 	ts.Check(err)
 }

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -29,7 +29,7 @@ type nightlyScope struct {
 	t      *testing.T
 	proxy  *faultproxy.Proxy
 	env    []string
-	direct guard.Store
+	direct engine.Store
 }
 
 func newNightlyScope(t *testing.T, bucket string) *nightlyScope {
@@ -61,7 +61,7 @@ func (s *nightlyScope) run(script string, flags ...string) *running {
 func (s *nightlyScope) wantObjects(want string) {
 	s.t.Helper()
 	var got []string
-	for l, err := range s.direct.List(s.t.Context(), guard.ListOptions{Prefix: "out/"}) {
+	for l, err := range s.direct.List(s.t.Context(), engine.ListOptions{Prefix: "out/"}) {
 		if err != nil {
 			s.t.Fatal(err)
 		}
@@ -87,7 +87,7 @@ func TestRunsBackToBack(t *testing.T) {
 		}
 		var fence []string
 		for _, q := range s.proxy.Requests() {
-			if q.Key == guard.ScopeFenceKey("", "nightly") {
+			if q.Key == engine.ScopeFenceKey("", "nightly") {
 				fence = append(fence, q.Method)
 			}
 		}

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -88,7 +88,7 @@ func TestRunStopsBelowAnObject(t *testing.T) {
 func copyFromAhead(t *testing.T, env []string) {
 	t.Helper()
 	said := strings.Fields(s3fenceSays(t, env, "run", "-q", "--", "sh", "-c", "echo $S3FENCE_TOKEN $S3FENCE_LOCAL"))
-	tok, err := guard.ParseToken(said[0])
+	tok, err := engine.ParseToken(said[0])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,8 +97,8 @@ func copyFromAhead(t *testing.T, env []string) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	r := guard.Record{Issuer: tok.Issuer(), Scope: tok.Scope(), Number: 99, Sequence: 1, WriteID: guard.WriteID{1}, State: guard.Live}
-	req := guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(nil), Headers: guard.Headers{Metadata: map[string]string{guard.RecordKey: r.String()}}}
+	r := engine.Record{Issuer: tok.Issuer(), Scope: tok.Scope(), Number: 99, Sequence: 1, WriteID: engine.WriteID{1}, State: engine.Live}
+	req := engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil), Headers: engine.Headers{Metadata: map[string]string{engine.RecordKey: r.String()}}}
 	if _, err := l.Store("demo").Put(t.Context(), "out/k", req); err != nil {
 		t.Fatal(err)
 	}

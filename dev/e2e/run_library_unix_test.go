@@ -12,7 +12,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	miniocredentials "github.com/minio/minio-go/v7/pkg/credentials"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -26,7 +26,7 @@ func TestGoJobBehindTheGateway(t *testing.T) {
 				`echo job $S3FENCE_TOKEN $S3FENCE_ENDPOINT $S3FENCE_ACCESS_KEY_ID $S3FENCE_SECRET_ACCESS_KEY; cat`)...)
 			job := strings.Fields(r.line("job"))
 			endpoint, id, secret := job[1], job[2], job[3]
-			tok, err := guard.ParseToken(job[0])
+			tok, err := engine.ParseToken(job[0])
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -40,8 +40,8 @@ func TestGoJobBehindTheGateway(t *testing.T) {
 				t.Fatal(err)
 			}
 			viaMinIO := s3store.NewMinIO(client, "demo", nil)
-			for _, store := range []guard.Store{viaAWS, viaMinIO} {
-				_, err := guard.New(store, nil).Put(t.Context(), tok, "out/k", guard.Bytes([]byte("x")), nil)
+			for _, store := range []engine.Store{viaAWS, viaMinIO} {
+				_, err := engine.New(store, nil).Put(t.Context(), tok, "out/k", engine.Bytes([]byte("x")), nil)
 				if !strings.Contains(fmt.Sprint(err), "pass --guard-s3=false") {
 					t.Errorf("%T: %v", store, err)
 				}

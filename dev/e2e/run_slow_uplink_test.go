@@ -11,7 +11,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
@@ -71,7 +71,7 @@ func TestRunOnSlowUplink(t *testing.T) {
 	u := aNewUser(t)
 	uplink := faulty.Proxy(t, u.minio.URL)
 	// With this profile, uploads are not staged, so a part is sent to its own key.
-	saveProfileOn(t, serverstest.At(u.minio, uplink.URL()), u.bucket, 1, guard.Profile{Pass: true, TimeLimited: true, LimitedWrites: true, CompletesAfterChange: true})
+	saveProfileOn(t, serverstest.At(u.minio, uplink.URL()), u.bucket, 1, engine.Profile{Pass: true, TimeLimited: true, LimitedWrites: true, CompletesAfterChange: true})
 	if _, err := u.client().PutObject(t.Context(), &s3.PutObjectInput{Bucket: &u.bucket, Key: new("source"), Body: strings.NewReader("slow")}); err != nil {
 		t.Fatal(err)
 	}

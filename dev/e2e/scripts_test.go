@@ -15,8 +15,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
@@ -183,7 +183,7 @@ func around(ts *testscript.TestScript, neg bool, args []string) {
 	case "put":
 		body = ts.ReadFile(args[2])
 		if len(args) > 3 {
-			metadata = map[string]string{guard.RecordKey: args[3]}
+			metadata = map[string]string{engine.RecordKey: args[3]}
 		}
 	case "rm":
 	default:
@@ -197,12 +197,12 @@ func around(ts *testscript.TestScript, neg bool, args []string) {
 			ts.Check(l.Remove(ctx, bucket, key))
 			return
 		}
-		cond := guard.IfAbsent()
-		if o, err := l.Store(bucket).Head(ctx, key, guard.HeadOptions{}); err == nil {
-			cond = guard.IfMatch(o.ETag)
+		cond := engine.IfAbsent()
+		if o, err := l.Store(bucket).Head(ctx, key, engine.HeadOptions{}); err == nil {
+			cond = engine.IfMatch(o.ETag)
 		}
-		_, err = l.Store(bucket).Put(ctx, key, guard.PutRequest{
-			Condition: cond, Body: guard.Bytes([]byte(body)), Headers: guard.Headers{Metadata: metadata},
+		_, err = l.Store(bucket).Put(ctx, key, engine.PutRequest{
+			Condition: cond, Body: engine.Bytes([]byte(body)), Headers: engine.Headers{Metadata: metadata},
 		})
 		ts.Check(err)
 		return

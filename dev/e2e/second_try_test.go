@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -45,7 +45,7 @@ func TestIssuerProfileIsRetried(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	s := answering(t, "slow-profile", http.StatusServiceUnavailable, faultproxy.Rule{Key: ".s3fence/profile.json"})
-	saveProfile(t, "slow-profile", 1, guard.Profile{Pass: true, AlsoEndpoints: []string{strings.TrimPrefix(s.URL, "http://")}})
+	saveProfile(t, "slow-profile", 1, engine.Profile{Pass: true, AlsoEndpoints: []string{strings.TrimPrefix(s.URL, "http://")}})
 	succeeds(t, serverstest.SharedMinIO(t), "init", "--quick", "--issuer", "s3://slow-profile", "--scope", "s")
 	succeeds(t, s, "token", "issue", "--no-profile=false", "--issuer", "s3://slow-profile", "--scope", "s")
 }
@@ -136,7 +136,7 @@ func TestUnprovenThenWaiting(t *testing.T) {
 		}
 	}
 	ends(15, "s3fence init", "prove", "--all", "s3://waiting")
-	saveProfile(t, "waiting", 1, guard.Profile{Pass: true, TimeLimited: true})
+	saveProfile(t, "waiting", 1, engine.Profile{Pass: true, TimeLimited: true})
 	file := filepath.Join(folderOf(t, map[string][]byte{"f": {1}}), "f")
 	ends(0, "created", "put", "--token", nthToken(t, 1).String(), file, "s3://waiting/k")
 	ends(0, "replaced", "put", "--token", nthToken(t, 2).String(), file, "s3://waiting/k")

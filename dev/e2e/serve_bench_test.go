@@ -18,7 +18,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 )
@@ -40,7 +40,7 @@ const benchBucket = "bench"
 func newBench(b *testing.B) *bench {
 	m := serverstest.MinIO(b, &servers.MinIOOptions{Compress: true})
 	makeBuckets(b, m, benchBucket)
-	saveProfileOn(b, m, benchBucket, 1, guard.Profile{Pass: true, TimeLimited: true, CompletesAfterChange: true})
+	saveProfileOn(b, m, benchBucket, 1, engine.Profile{Pass: true, TimeLimited: true, CompletesAfterChange: true})
 	file := filepath.Join(b.TempDir(), "file")
 	if err := errors.Join(os.WriteFile(file, nil, 0o600), os.Truncate(file, 1<<30)); err != nil {
 		b.Fatal(err)

@@ -14,7 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/policytest"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
@@ -177,7 +177,7 @@ func TestProveInterrupted(t *testing.T) {
 	const bucket = "prove-interrupt"
 	makeBuckets(t, m, bucket)
 	store := s3store.New(serverstest.S3Client(m), bucket, nil)
-	if _, err := store.Put(t.Context(), "p/s3fence-prove-mine", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("x"))}); err != nil {
+	if _, err := store.Put(t.Context(), "p/s3fence-prove-mine", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("x"))}); err != nil {
 		t.Fatal(err)
 	}
 	for name, rule := range map[string]faultproxy.Rule{
@@ -202,7 +202,7 @@ func TestProveInterrupted(t *testing.T) {
 				t.Errorf("exit code %d, want 130: %s", code, out)
 			}
 			var left []string
-			for l, err := range store.List(t.Context(), guard.ListOptions{}) {
+			for l, err := range store.List(t.Context(), engine.ListOptions{}) {
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -245,7 +245,7 @@ func TestDemoInterrupted(t *testing.T) {
 				if code != 130 {
 					t.Errorf("exit code %d, want 130: %s", code, out)
 				}
-				for l, err := range store.List(t.Context(), guard.ListOptions{Prefix: "p/"}) {
+				for l, err := range store.List(t.Context(), engine.ListOptions{Prefix: "p/"}) {
 					t.Errorf("left behind: %s, %v\n%s", l.Key, err, out)
 				}
 			})
@@ -292,11 +292,11 @@ func TestInterruptMany(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	makeBuckets(t, m, "interrupt-many")
 	g := vouched.Guard(s3store.New(serverstest.S3Client(m), "interrupt-many", nil), nil)
-	id, err := guard.ParseIssuerID("8c1d0f2ab64e97d3")
+	id, err := engine.ParseIssuerID("8c1d0f2ab64e97d3")
 	if err != nil {
 		t.Fatal(err)
 	}
-	old, err := guard.NewToken(id, "nightly/report", 47)
+	old, err := engine.NewToken(id, "nightly/report", 47)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -311,7 +311,7 @@ func TestInterruptMany(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			for _, name := range []string{"0", "1", "2", "3"} {
-				if _, err := g.Put(t.Context(), old, tt.name+"/"+name, guard.Bytes(nil), nil); err != nil {
+				if _, err := g.Put(t.Context(), old, tt.name+"/"+name, engine.Bytes(nil), nil); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -324,7 +324,7 @@ func TestInterruptMany(t *testing.T) {
 			if !strings.Contains(stdout, `"op":"rm-summary"`) || !strings.Contains(stdout, `"deleted":1`) {
 				t.Errorf("the summary: %s", stdout)
 			}
-			for name, want := range map[string]guard.State{"0": guard.Deleted, "3": guard.Live} {
+			for name, want := range map[string]engine.State{"0": engine.Deleted, "3": engine.Live} {
 				info, err := g.Stat(t.Context(), tt.name+"/"+name)
 				if err != nil || info.Record == nil || info.Record.State != want {
 					t.Errorf("%s: %+v, %v, want %v", name, info.Record, err, want)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -37,7 +37,7 @@ func TestSettleUnknownOutcome(t *testing.T) {
 	one := folderOf(t, map[string][]byte{"a": []byte("1")})
 	fenced := func(t *testing.T, key string) {
 		t.Helper()
-		if _, err := g.Put(t.Context(), nthToken(t, 47), key, guard.Bytes([]byte("old")), nil); err != nil {
+		if _, err := g.Put(t.Context(), nthToken(t, 47), key, engine.Bytes([]byte("old")), nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -48,7 +48,7 @@ func TestSettleUnknownOutcome(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	fence := guard.ScopeFenceKey("", "nightly/report")
+	fence := engine.ScopeFenceKey("", "nightly/report")
 	unclaim := func(t *testing.T) {
 		t.Helper()
 		b := bucket
@@ -134,7 +134,7 @@ func TestSettleUnknownOutcome(t *testing.T) {
 				if err != nil || info.Record == nil || info.Record.Number != 48 || !strings.Contains(stdout, info.Record.WriteID.String()) {
 					t.Fatalf("%+v, %v, and it said %s", info.Record, err, stdout)
 				}
-				if deleted := info.Record.State == guard.Deleted; deleted != (tt.body == "") {
+				if deleted := info.Record.State == engine.Deleted; deleted != (tt.body == "") {
 					t.Errorf("deleted: %v", deleted)
 				}
 				if tt.name == "put" && (info.Metadata["who"] != "it's me" || info.Record.Sequence != 3) {
@@ -178,8 +178,8 @@ func TestSettleByAnotherNumber(t *testing.T) {
 		args []string
 		says string
 	}{
-		{guard.ScopeFenceKey("", "s"), []string{"run", "--scope", "s", "--root", "s3://" + bucket, "--", "echo", "it's", "run"}, "it's run\n"},
-		{guard.RootKey("", "profile.json"), []string{"doctor", "--quick", "--save", "s3://" + bucket}, "saved as "},
+		{engine.ScopeFenceKey("", "s"), []string{"run", "--scope", "s", "--root", "s3://" + bucket, "--", "echo", "it's", "run"}, "it's run\n"},
+		{engine.RootKey("", "profile.json"), []string{"doctor", "--quick", "--save", "s3://" + bucket}, "saved as "},
 	} {
 		t.Run(tt.args[0], func(t *testing.T) {
 			p, err := faultproxy.New(m.URL)

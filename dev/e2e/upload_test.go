@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -25,7 +25,7 @@ func TestUploadScripts(t *testing.T) {
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	makeBuckets(t, m, "endpoint", "keys")
-	id, err := guard.ParseIssuerID("8c1d0f2ab64e97d3")
+	id, err := engine.ParseIssuerID("8c1d0f2ab64e97d3")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +34,7 @@ func TestUploadScripts(t *testing.T) {
 		"AWS_ACCESS_KEY_ID": m.AccessKey, "AWS_SECRET_ACCESS_KEY": m.SecretKey,
 	}
 	for n := range int64(3) {
-		tok, err := guard.NewToken(id, "uploads", n+1)
+		tok, err := engine.NewToken(id, "uploads", n+1)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -19,8 +19,8 @@ import (
 	"github.com/aws/smithy-go"
 
 	"github.com/s3fence/s3fence"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/issuer"
@@ -208,7 +208,7 @@ func TestOwnWithDynamoDB(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer store.Close()
-	if _, err := issuer.InitExclusive(ctx, guard.New(store.Store("bucket"), nil), table, "named", issuer.ExclusiveOptions{Owns: []string{"s3://bucket/out/"}}); err != nil {
+	if _, err := issuer.InitExclusive(ctx, engine.New(store.Store("bucket"), nil), table, "named", issuer.ExclusiveOptions{Owns: []string{"s3://bucket/out/"}}); err != nil {
 		t.Fatal(err)
 	}
 	for i, scope := range []string{"named", "s3://bucket/out/"} {
@@ -216,7 +216,7 @@ func TestOwnWithDynamoDB(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		res, err := owner.Session().Put(ctx, "out/k", guard.Bytes(nil), nil)
+		res, err := owner.Session().Put(ctx, "out/k", engine.Bytes(nil), nil)
 		if err = errors.Join(err, owner.Close()); err != nil || res.Record.Scope != "named" || res.Record.Number != int64(i+1) {
 			t.Errorf("%s: %+v, %v", scope, res.Record, err)
 		}

@@ -21,7 +21,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/internal/testhelp/policytest"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
@@ -288,7 +288,7 @@ func TestDenialsNameThePolicy(t *testing.T) {
 		}
 	}
 	a.assume(t, a.usualRole([]string{"out/"}))
-	if _, err := s3fence.Own(t.Context(), serverstest.S3Client(a.front), scope, nil); !errors.Is(err, guard.ErrDenied) || submatch(t, named, err.Error()) != submatch(t, named, said) {
+	if _, err := s3fence.Own(t.Context(), serverstest.S3Client(a.front), scope, nil); !errors.Is(err, engine.ErrDenied) || submatch(t, named, err.Error()) != submatch(t, named, said) {
 		t.Errorf("Own: %v", err)
 	}
 

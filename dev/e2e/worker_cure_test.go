@@ -11,7 +11,7 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/worker"
@@ -35,7 +35,7 @@ func storeWithShell(t *testing.T) (*localstack.Local, func(script string)) {
 
 // reportsWorker returns a worker with the manual's bucket and scope.
 func reportsWorker(l *localstack.Local, replay string) *worker.Worker {
-	return worker.New(guard.New(l.Store("reports"), nil), l, "reports", &worker.Options{Logger: slog.New(slog.DiscardHandler), Replay: replay})
+	return worker.New(engine.New(l.Store("reports"), nil), l, "reports", &worker.Options{Logger: slog.New(slog.DiscardHandler), Replay: replay})
 }
 
 // workerCure returns the line of a page of the reference that runs command.
@@ -50,29 +50,29 @@ func TestWorkerCureAfterAnAdoption(t *testing.T) {
 	t.Parallel()
 	l, shell := storeWithShell(t)
 	store := l.Store("reports")
-	if _, err := store.Put(t.Context(), "today.txt", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("old"))}); err != nil {
+	if _, err := store.Put(t.Context(), "today.txt", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("old"))}); err != nil {
 		t.Fatal(err)
 	}
 	w := reportsWorker(l, "")
-	deliver := func(want guard.Outcome, wantErr error) {
+	deliver := func(want engine.Outcome, wantErr error) {
 		t.Helper()
 		job, err := w.Begin(t.Context(), "waiting")
 		if err != nil {
 			t.Fatal(err)
 		}
-		if res, err := job.Put(t.Context(), "today.txt", guard.Bytes([]byte("of the event")), nil); res.Outcome != want || !errors.Is(err, wantErr) {
+		if res, err := job.Put(t.Context(), "today.txt", engine.Bytes([]byte("of the event")), nil); res.Outcome != want || !errors.Is(err, wantErr) {
 			t.Fatalf("%q, %v; want %q, %v", res.Outcome, err, want, wantErr)
 		}
 	}
-	deliver("", guard.ErrUnfenced)
+	deliver("", engine.ErrUnfenced)
 	tok, err := l.Issue(t.Context(), "reports")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := guard.New(store, nil).Adopt(t.Context(), tok, "today.txt", nil); err != nil {
+	if _, err := engine.New(store, nil).Adopt(t.Context(), tok, "today.txt", nil); err != nil {
 		t.Fatal(err)
 	}
-	deliver("", guard.ErrStale)
+	deliver("", engine.ErrStale)
 	shell("echo right >today.txt\n" + workerCure(t, "put"))
 	deliver(worker.Superseded, nil)
 }
@@ -82,20 +82,20 @@ func TestWorkerCureBeforeAReplay(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	l, shell := storeWithShell(t)
-	deliver := func(replay string, offset int64, want guard.Outcome) {
+	deliver := func(replay string, offset int64, want engine.Outcome) {
 		t.Helper()
 		w := reportsWorker(l, replay)
-		var res guard.Result
+		var res engine.Result
 		err := w.Kafka(nil, func(ctx context.Context, job *worker.Job, _ events.KafkaRecord) (err error) {
-			res, err = job.Put(ctx, "today.txt", guard.Bytes([]byte(job.Event())), nil)
+			res, err = job.Put(ctx, "today.txt", engine.Bytes([]byte(job.Event())), nil)
 			return err
 		})(t.Context(), events.KafkaEvent{Records: map[string][]events.KafkaRecord{"orders-0": {{Topic: "orders", Offset: offset}}}})
 		if err != nil || res.Outcome != want {
 			t.Fatalf("%q, %v; want %q", res.Outcome, err, want)
 		}
 	}
-	deliver("", 2, guard.Created)
+	deliver("", 2, engine.Created)
 	deliver("first", 1, worker.Superseded)
 	shell(workerCure(t, "rm"))
-	deliver("second", 1, guard.Replaced)
+	deliver("second", 1, engine.Replaced)
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -40,9 +40,9 @@ func TestAdoptAndClaimAreRefusedInAWorkersScope(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	const bucket = "adopt-events"
-	check := func(t *testing.T, env []string, store guard.Store, iss guard.EventIssuer) {
+	check := func(t *testing.T, env []string, store engine.Store, iss engine.EventIssuer) {
 		for _, key := range []string{"a", "b"} {
-			if _, err := store.Put(t.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte(key))}); err != nil {
+			if _, err := store.Put(t.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte(key))}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -97,13 +97,13 @@ func TestWorkerAtASecondHostName(t *testing.T) {
 		g := s3store.New(serverstest.S3Client(at), bucket, nil).Guard(nil)
 		job, err := worker.New(g, table, "reports", nil).Begin(t.Context(), "event")
 		if err == nil {
-			_, err = job.Put(t.Context(), "today.txt", guard.Bytes([]byte(job.Stamp())), nil)
+			_, err = job.Put(t.Context(), "today.txt", engine.Bytes([]byte(job.Stamp())), nil)
 		}
 		return err
 	}
 	err := deliver(second)
-	if !errors.Is(err, guard.ErrStoreUnsafe) {
-		t.Fatalf("got %v, want %v", err, guard.ErrStoreUnsafe)
+	if !errors.Is(err, engine.ErrStoreUnsafe) {
+		t.Fatalf("got %v, want %v", err, engine.ErrStoreUnsafe)
 	}
 	submatch(t, `(use the profile's endpoint.*test the store under this name too if it is not a replica)`, err.Error())
 	if err := deliver(m); err != nil {
@@ -132,7 +132,7 @@ func TestWorkerIsToldWhatToSetUp(t *testing.T) {
 		g := s3store.New(serverstest.S3Client(m), name, nil).Guard(nil)
 		job, err := worker.New(g, table, "reports", nil).Begin(t.Context(), "event")
 		if err == nil {
-			_, err = job.Put(t.Context(), "today.txt", guard.Bytes([]byte(job.Stamp())), nil)
+			_, err = job.Put(t.Context(), "today.txt", engine.Bytes([]byte(job.Stamp())), nil)
 		}
 		return err
 	}

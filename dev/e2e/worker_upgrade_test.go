@@ -16,7 +16,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
@@ -117,7 +117,7 @@ func TestWorkersOfTwoReleases(t *testing.T) {
 			{"2 put", "already-applied", "event 2."},
 			{"3 same", "replaced", "same bytes"},
 			{"4 same", "replaced", "same bytes"},
-			{"5 same", string(guard.ErrRepeatableETag), "same bytes"},
+			{"5 same", string(engine.ErrRepeatableETag), "same bytes"},
 			{"6 stamp", "replaced", "event 6."},
 			{"6 stamp", "kept", "event 6."},
 			{"7 delete", "deleted", tombstone},

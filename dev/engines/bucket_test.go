@@ -19,7 +19,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // input writes the jobs' input to the folder in: n rows, in a CSV file for each day of 100. All
@@ -73,8 +73,8 @@ func (s *site) objects(prefix string) (objects []object) {
 	for _, key := range s.keys(prefix) {
 		o, body := s.get(key)
 		sum := md5.Sum(body)
-		if o.Metadata[guard.MD5Key] == base64.StdEncoding.EncodeToString(sum[:]) { // it stands in for the ETag
-			delete(o.Metadata, guard.MD5Key)
+		if o.Metadata[engine.MD5Key] == base64.StdEncoding.EncodeToString(sum[:]) { // it stands in for the ETag
+			delete(o.Metadata, engine.MD5Key)
 		}
 		names := slices.DeleteFunc(slices.Sorted(maps.Keys(o.Metadata)), func(name string) bool { return strings.HasPrefix(name, "fence-") })
 		objects = append(objects, object{
@@ -82,7 +82,7 @@ func (s *site) objects(prefix string) (objects []object) {
 			headers: fmt.Sprint(aws.ToString(o.ContentType), " ", aws.ToString(o.ContentEncoding), names),
 			size:    len(body),
 			sum:     fmt.Sprintf("%.6x", sha256.Sum256(body)),
-			record:  o.Metadata[guard.RecordKey],
+			record:  o.Metadata[engine.RecordKey],
 			version: fmt.Sprint(aws.ToString(o.ETag), o.LastModified),
 		})
 	}

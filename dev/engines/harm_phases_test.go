@@ -9,7 +9,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
@@ -24,9 +24,9 @@ const waitFlag = "--wait 30m"
 var phaseHardships = []hardship{
 	{name: "down-at-the-start", starting: from(faultproxy.Rule{}, (*night).down), flags: waitFlag},
 	{name: "outage-at-the-start", starting: from(faultproxy.Rule{}, (*night).outage)},
-	{name: "down-in-the-proof", starting: fromOwn(guard.OwnPrefix+"probe-", 5), flags: waitFlag, unproven: true, answered: true},
-	{name: "down-at-the-counter", starting: fromOwn(guard.OwnPrefix+"counters/", 1), flags: waitFlag, answered: true},
-	{name: "down-at-the-claim", starting: fromOwn(guard.OwnPrefix+"claims/", 1), answered: true},
+	{name: "down-in-the-proof", starting: fromOwn(engine.OwnPrefix+"probe-", 5), flags: waitFlag, unproven: true, answered: true},
+	{name: "down-at-the-counter", starting: fromOwn(engine.OwnPrefix+"counters/", 1), flags: waitFlag, answered: true},
+	{name: "down-at-the-claim", starting: fromOwn(engine.OwnPrefix+"claims/", 1), answered: true},
 	{name: "down-in-the-full-wait", starting: inTheFullWait, answered: true},
 	{name: "down-at-the-end", ending: (*night).down, answered: true},
 	{name: "outage-at-the-end", ending: (*night).outage, answered: true},
@@ -77,18 +77,18 @@ func inTheFullWait(n *night) func() {
 	if !n.guarded {
 		return func() {}
 	}
-	tok, err := guard.ParseToken(strings.TrimSpace(n.run(`s3fence token issue -q --scope "$OUT/"`)))
+	tok, err := engine.ParseToken(strings.TrimSpace(n.run(`s3fence token issue -q --scope "$OUT/"`)))
 	n.check(err)
 	link, err := faultproxy.New(n.store.URL)
 	n.check(err)
 	n.Cleanup(func() { link.Close() })
 	releases := resetAll
 	releases.Method = http.MethodPut
-	releases.Prefix = guard.OwnPrefix + "scopes/"
+	releases.Prefix = engine.OwnPrefix + "scopes/"
 	releases.Nth = 2 // the first is the claim
 	stuck := link.Add(releases)
 	former := vouched.Guard(s3store.New(serverstest.S3Client(serverstest.At(n.store, link.URL())), bucket, nil), nil)
-	_, err = former.Put(n.Context(), tok, output+"former", guard.Bytes(nil), nil)
+	_, err = former.Put(n.Context(), tok, output+"former", engine.Bytes(nil), nil)
 	n.check(err)
 	_, err = n.s3.DeleteObject(n.Context(), &s3.DeleteObjectInput{Bucket: new(bucket), Key: new(output + "former")})
 	n.check(err)

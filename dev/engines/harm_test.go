@@ -19,7 +19,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -73,7 +73,7 @@ type trial struct {
 	hardship
 	seed uint64
 	// profile, unless nil, is what a store test has found out about MinIO.
-	profile *guard.Profile
+	profile *engine.Profile
 }
 
 // compare runs the trial without and with the guard. It reports whether the first succeeded.
@@ -169,11 +169,11 @@ func newNight(t *testing.T, tr trial) *night {
 }
 
 // provenProfile proves one MinIO, which takes up to two minutes. The others are the same program.
-func provenProfile(t *testing.T) *guard.Profile {
+func provenProfile(t *testing.T) *engine.Profile {
 	n := newNight(t, trial{})
 	n.run(`s3fence run "$OUT/" -- true`)
-	_, text := n.get(guard.RootKey("", "profile.json"))
-	p, err := guard.ParseProfile(text)
+	_, text := n.get(engine.RootKey("", "profile.json"))
+	p, err := engine.ParseProfile(text)
 	n.check(errors.Join(err, n.store.Stop()))
 	return &p
 }
@@ -184,9 +184,9 @@ func (n *night) saveProfile() {
 	}
 	p := *n.profile
 	p.Endpoint = strings.TrimPrefix(n.network.URL(), "http://")
-	tok, err := guard.NewToken(guard.IssuerID{1}, guard.ProfileScope, 1)
+	tok, err := engine.NewToken(engine.IssuerID{1}, engine.ProfileScope, 1)
 	n.check(err)
-	_, err = guard.New(s3store.New(n.s3, bucket, nil), nil).SaveProfile(n.Context(), tok, "", p)
+	_, err = engine.New(s3store.New(n.s3, bucket, nil), nil).SaveProfile(n.Context(), tok, "", p)
 	n.check(err)
 }
 
@@ -246,7 +246,7 @@ func (n *night) work(wrapper string) (r result) {
 		n.Errorf("no request met\n%s", unused)
 	}
 	for _, o := range n.objects("") {
-		if !guard.IsOwn(o.key) {
+		if !engine.IsOwn(o.key) {
 			r.bucket += fmt.Sprintln(o.key, o.headers, o.size, o.sum)
 		}
 	}

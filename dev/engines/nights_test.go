@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// An engine's job reads the folder in, and replaces its tables under $OUT.
-type engine struct {
+// A nightlyEngine's job reads the folder in, and replaces its tables under $OUT.
+type nightlyEngine struct {
 	name    string
 	light   bool
 	clients []string
@@ -18,7 +18,7 @@ type engine struct {
 	tables  []string
 }
 
-var engines = []engine{
+var engines = []nightlyEngine{
 	{"duckdb", true, nil, "duckdb -bail -f job.sql", []string{"parquet/**/*.parquet", "all.csv"}},
 	{"rclone", true, []string{"rclone"}, "sh rclone.sh", []string{"*.csv"}},
 	{"boto3", false, []string{"pytest"}, "python job_boto3.py", []string{"*.csv"}},

@@ -18,8 +18,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
 	"github.com/s3fence/s3fence/internal/testhelp/lambdaapi"
@@ -131,8 +131,8 @@ func (a *account) freezeOwner(key string) (thaw func()) {
 	check(a.t, syscall.Kill(pid, syscall.SIGSTOP))
 	short := held
 	short.TTL = issuer.MinLeaseTTL
-	short.Version = guard.WriteID{1}
-	_, err = leases.SwapLease(a.t.Context(), scope, held.Version, short, guard.Record{}) // after a heartbeat, it only takes longer
+	short.Version = engine.WriteID{1}
+	_, err = leases.SwapLease(a.t.Context(), scope, held.Version, short, engine.Record{}) // after a heartbeat, it only takes longer
 	check(a.t, err)
 	return func() { check(a.t, syscall.Kill(pid, syscall.SIGCONT)) }
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/sse"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/storecheck"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
@@ -289,7 +289,7 @@ func testConvertWithAnUnfilteredTrigger(t *testing.T, convert string) {
 	written["in/.s3fence/profile.json"] = ""
 	a.s3.ClearRequests()
 	for key := range written {
-		if guard.IsOwn(key) || strings.HasPrefix(key, "out/") {
+		if engine.IsOwn(key) || strings.HasPrefix(key, "out/") {
 			w.guardedF.succeeds(a.created(key, ""))
 		}
 	}
@@ -348,7 +348,7 @@ func testConvertLimits(t *testing.T, convert string) {
 		t.Helper()
 		before := a.files("out/" + name)
 		result := f.fails(a.upload("in/"+name, body))
-		if !strings.Contains(result, guard.ErrRepeatableETag.Error()) || strings.Contains(result, "for a write that waits") != restartsAtColdStart {
+		if !strings.Contains(result, engine.ErrRepeatableETag.Error()) || strings.Contains(result, "for a write that waits") != restartsAtColdStart {
 			t.Errorf("%s: %s", name, result)
 		}
 		if strings.Contains(result, "a retry will succeed") == strings.Contains(result, "only for a write that waits") {

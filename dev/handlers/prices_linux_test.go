@@ -15,7 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/storecheck"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
@@ -65,7 +65,7 @@ func TestPrices(t *testing.T) {
 		put := func(event string) {
 			job, err := w.Begin(ctx, "put "+event)
 			check(t, err)
-			_, err = job.Put(ctx, "today.txt", guard.Bytes([]byte(job.Stamp())), nil)
+			_, err = job.Put(ctx, "today.txt", engine.Bytes([]byte(job.Stamp())), nil)
 			check(t, err)
 		}
 		update := func(event string) {

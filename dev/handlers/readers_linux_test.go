@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/internal/testhelp/lambdaapi"
@@ -158,7 +158,7 @@ func TestNotifications(t *testing.T) {
 		written["in/.s3fence/profile.json"] = ""
 		a.s3.ClearRequests()
 		for key := range written {
-			if guard.IsOwn(key) || strings.HasPrefix(key, "out/") {
+			if engine.IsOwn(key) || strings.HasPrefix(key, "out/") {
 				w.guardedF.succeeds(a.notification(key))
 			}
 		}
@@ -241,7 +241,7 @@ func TestHeldLeaseFailsTheEvent(t *testing.T) {
 	w := newTwins(t, "thumbnail")
 	a := w.guarded
 	resume := w.guardedF.pausedAt(holdAnswer(readsObject(a)), changePhoto(a, "a.jpg", 1))
-	if result := a.instance("thumbnail", "IMPATIENT=1").fails(changePhoto(a, "a.jpg", 2)); !strings.Contains(result, guard.ErrLeaseHeld.Error()) {
+	if result := a.instance("thumbnail", "IMPATIENT=1").fails(changePhoto(a, "a.jpg", 2)); !strings.Contains(result, engine.ErrLeaseHeld.Error()) {
 		t.Error(result)
 	}
 	resume()

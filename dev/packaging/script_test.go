@@ -21,7 +21,7 @@ const tinyTree = `
 		mkdir -p $1
 		echo "package p; import \"testing\"; ${3-} func TestIt(t *testing.T) { ${2-} }" >$1/p_test.go
 	}
-	for dir in dev/engines s3store internal/probe localstack dev/realservers gateway guard examples/batch; do add $dir; done
+	for dir in dev/engines s3store internal/probe localstack dev/realservers gateway internal/engine examples/batch; do add $dir; done
 	for dir in otels3fence examples/prometheus; do
 		add $dir
 		printf 'module %s\ngo 1.26.0\n' $dir >$dir/go.mod
@@ -36,7 +36,7 @@ const tinyTree = `
 // twoTiers puts one test, and two of another's three subtests, into the second tier.
 const twoTiers = `
 	tier='import "github.com/s3fence/s3fence/internal/testhelp/tier"; func second(t *testing.T) { tier.Second(t) };'
-	add guard 't.Run("a", second); t.Run("ab", func(*testing.T) {}); t.Run("b (<\"c", second)' "$tier"
+	add internal/engine 't.Run("a", second); t.Run("ab", func(*testing.T) {}); t.Run("b (<\"c", second)' "$tier"
 	add gateway 'second(t)' "$tier"
 	sed -i.old s/TestIt/TestOther/ gateway/p_test.go
 `
@@ -59,15 +59,15 @@ func TestOutputOfTheTestScript(t *testing.T) {
 			`mkdir bin; ln -s $(command -v bash go dirname getconf mktemp rm sleep) bin; PATH=$PWD/bin ./test`,
 			`^[^\n]*node is missing: install.*npm is missing.*exit 2$`,
 		},
-		"a failure shows at once": {`add guard 't.Error("wrong sum")'; TEST_AWAITS='wrong sum' ./test`, `wrong sum.*\nPASS +dev/e2e.*exit 1$`},
+		"a failure shows at once": {`add internal/engine 't.Error("wrong sum")'; TEST_AWAITS='wrong sum' ./test`, `wrong sum.*\nPASS +dev/e2e.*exit 1$`},
 		"a test fails": {
-			`add guard 't.Error("wrong sum")'; ./test quick`,
-			`\n=== FAIL: guard TestIt [^\n]*\n[^\n]*wrong sum\n\nDONE 7 tests, 1 failure in \S+\nexit 1$`,
+			`add internal/engine 't.Error("wrong sum")'; ./test quick`,
+			`\n=== FAIL: internal/engine TestIt [^\n]*\n[^\n]*wrong sum\n\nDONE 7 tests, 1 failure in \S+\nexit 1$`,
 		},
-		"a test of the main module fails":  {`add guard 't.Fail()'; ./test`, `1 failure in \S+\nexit 1$`},
+		"a test of the main module fails":  {`add internal/engine 't.Fail()'; ./test`, `1 failure in \S+\nexit 1$`},
 		"a test of another module fails":   {`add otels3fence 't.Fail()'; ./test`, `1 failure in \S+\nexit 1$`},
-		"a test does not compile":          {`add guard 'missing()'; ./test quick`, `undefined: missing\s+DONE [^\n]*1 error in \S+\nexit 1$`},
-		"the first package is the slowest": {`TEST_AWAITS='^PASS.*guard' ./test quick`, `\nPASS +guard.*\nPASS +dev/e2e.*exit 0$`},
+		"a test does not compile":          {`add internal/engine 'missing()'; ./test quick`, `undefined: missing\s+DONE [^\n]*1 error in \S+\nexit 1$`},
+		"the first package is the slowest": {`TEST_AWAITS='^PASS.*internal/engine' ./test quick`, `\nPASS +internal/engine.*\nPASS +dev/e2e.*exit 0$`},
 		"a test is silent":                 {`TEST_AWAITS='^still running.*: ./dev/e2e$' ./test quick`, `still running[^\n]*: \./dev/e2e\n.*exit 0$`},
 		"an installation is silent":        {`INSTALL_AWAITS='^still running' ./test`, `still running.*\+ go test.*exit 0$`},
 		"verbose":                          {`./test quick -v`, `--- PASS: TestIt.*exit 0$`},

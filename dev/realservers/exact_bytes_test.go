@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
@@ -39,14 +39,14 @@ func TestPublishOfAnEditedFile(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	for sdk, open := range sdks {
 		store, tok := open(t, m, newBucket(t, m)), take(t, local(t), "edited", 1)[0]
-		p := publish.New(vouched.Guard(store, &guard.Options{Backoff: func(int) time.Duration {
+		p := publish.New(vouched.Guard(store, &engine.Options{Backoff: func(int) time.Duration {
 			t.Errorf("%s: a request was retried", sdk)
 			return 0
 		}}))
-		for _, size := range []int64{100, 2 * guard.MinPart} {
+		for _, size := range []int64{100, 2 * engine.MinPart} {
 			f := &editedFile{size: size}
-			files := []publish.File{{Name: "a", Open: func() (guard.Body, func() error, error) { return guard.ReaderAt(f, size), nil, nil }}}
-			dataset, o := fmt.Sprint(size), &publish.Options{WriteID: guard.WriteID{1}, PartSize: guard.MinPart}
+			files := []publish.File{{Name: "a", Open: func() (engine.Body, func() error, error) { return engine.ReaderAt(f, size), nil, nil }}}
+			dataset, o := fmt.Sprint(size), &publish.Options{WriteID: engine.WriteID{1}, PartSize: engine.MinPart}
 			if _, err := p.Publish(t.Context(), tok, dataset, files, o); err == nil || !strings.Contains(err.Error(), `"a" changed`) {
 				t.Fatalf("%s, %d bytes: %v", sdk, size, err)
 			}
@@ -71,40 +71,40 @@ func TestRepeatedCopiesAndParts(t *testing.T) {
 			t.Run(sdk+","+sse, func(t *testing.T) {
 				ctx, tok := t.Context(), take(t, local(t), "repeats", 1)[0]
 				g := vouched.Guard(open(t, m, newBucket(t, m)), nil)
-				o := guard.PutOptions{WriteID: guard.WriteID{1}, SSE: sse}
+				o := engine.PutOptions{WriteID: engine.WriteID{1}, SSE: sse}
 				must := func(_ any, err error) {
 					t.Helper()
 					if err != nil {
 						t.Fatal(err)
 					}
 				}
-				must(g.Put(ctx, tok, "source", guard.Bytes(large), &o))
-				must(g.Put(ctx, tok, "other", guard.Bytes(append(large[1:], 'b')), &o))
-				for key, store := range map[string]guard.Store{"inside": nil, "across": g.Store()} {
-					copyOf := func(source string) (guard.Result, error) {
-						return g.Copy(ctx, tok, key, guard.CopyFrom{Key: source, Store: store}, &guard.CopyOptions{PutOptions: o})
+				must(g.Put(ctx, tok, "source", engine.Bytes(large), &o))
+				must(g.Put(ctx, tok, "other", engine.Bytes(append(large[1:], 'b')), &o))
+				for key, store := range map[string]engine.Store{"inside": nil, "across": g.Store()} {
+					copyOf := func(source string) (engine.Result, error) {
+						return g.Copy(ctx, tok, key, engine.CopyFrom{Key: source, Store: store}, &engine.CopyOptions{PutOptions: o})
 					}
 					must(copyOf("source"))
 					must(copyOf("source"))
 					provable := store != nil || sse != "aws:kms" // MinIO keeps no checksum of a server-side copy
-					if _, err := copyOf("other"); provable && !errors.Is(err, guard.ErrReplayed) {
+					if _, err := copyOf("other"); provable && !errors.Is(err, engine.ErrReplayed) {
 						t.Errorf("%s, from another source: %v", key, err)
 					}
 				}
 				o.Stage = true
 				for key, content := range map[string][]byte{"small": large[:100], "large": large} {
-					upload := func(content []byte) func() (guard.Result, error) {
+					upload := func(content []byte) func() (engine.Result, error) {
 						p, err := g.NewParts(ctx, tok, key, &o)
 						must(p, err)
 						part, err := p.SendPart(ctx, 1, bytes.NewReader(content), int64(len(content)))
 						must(part, err)
-						return func() (guard.Result, error) { return p.Complete(ctx, []guard.Part{part}, nil) }
+						return func() (engine.Result, error) { return p.Complete(ctx, []engine.Part{part}, nil) }
 					}
 					first, same, longer := upload(content), upload(content), upload(append([]byte("a"), content...))
-					for _, complete := range []func() (guard.Result, error){first, first, same, same} {
+					for _, complete := range []func() (engine.Result, error){first, first, same, same} {
 						must(complete())
 					}
-					if _, err := longer(); !errors.Is(err, guard.ErrReplayed) {
+					if _, err := longer(); !errors.Is(err, engine.ErrReplayed) {
 						t.Errorf("%s parts of another size: %v", key, err)
 					}
 				}

@@ -20,8 +20,8 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/audit"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
@@ -139,13 +139,13 @@ func assume(t *testing.T, m *servers.Server) credentials.Value {
 func TestCredentialsExpire(t *testing.T) {
 	tier.Second(t)
 	m := serverstest.SharedMinIO(t)
-	for sdk, open := range map[string]func(t *testing.T, s *shortLived, bucket string) guard.Store{
-		"aws": func(t *testing.T, s *shortLived, bucket string) guard.Store {
+	for sdk, open := range map[string]func(t *testing.T, s *shortLived, bucket string) engine.Store{
+		"aws": func(t *testing.T, s *shortLived, bucket string) engine.Store {
 			o := serverstest.S3Client(serverstest.At(m, s.before(t, m))).Options()
 			o.Credentials = s
 			return s3store.New(s3.New(o), bucket, nil)
 		},
-		"minio-go": func(t *testing.T, s *shortLived, bucket string) guard.Store {
+		"minio-go": func(t *testing.T, s *shortLived, bucket string) engine.Store {
 			c, err := minio.New(strings.TrimPrefix(s.before(t, m), "http://"), &minio.Options{
 				Creds: credentials.New(&minioProvider{shortLived: s}), Region: m.Region, MaxRetries: 1,
 			})
@@ -172,11 +172,11 @@ func TestCredentialsExpire(t *testing.T) {
 					}
 					bucket := newBucket(t, m)
 					var logged bytes.Buffer
-					g := vouched.Guard(open(t, s, bucket), &guard.Options{Backoff: shortBackoff.Backoff, Logger: slog.New(slog.NewTextHandler(&logged, nil))})
+					g := vouched.Guard(open(t, s, bucket), &engine.Options{Backoff: shortBackoff.Backoff, Logger: slog.New(slog.NewTextHandler(&logged, nil))})
 					tok := take(t, local(t), "expire", 1)[0]
-					o := &guard.PutOptions{PartSize: guard.MinPart, Concurrency: 3}
+					o := &engine.PutOptions{PartSize: engine.MinPart, Concurrency: 3}
 					body := newPattern(27).body(testsize.Pick[int64](22<<20, 40<<20))
-					var res guard.Result
+					var res engine.Result
 					var err error
 					if form == "file" {
 						res, err = g.Put(t.Context(), tok, "k", body, o)
@@ -184,7 +184,7 @@ func TestCredentialsExpire(t *testing.T) {
 						res, err = g.PutStream(t.Context(), tok, "k", body.Reader(), o)
 					}
 					direct := sdks[sdk](t, m, bucket)
-					var left []guard.Upload
+					var left []engine.Upload
 					for up, uerr := range direct.Uploads(t.Context(), "") {
 						if uerr != nil {
 							t.Fatal(uerr)
@@ -192,10 +192,10 @@ func TestCredentialsExpire(t *testing.T) {
 						left = append(left, up)
 					}
 					if then == "others" {
-						if err != nil || res.Outcome != guard.Created || len(left) > 0 {
+						if err != nil || res.Outcome != engine.Created || len(left) > 0 {
 							t.Fatalf("%+v, %v, left behind %v", res, err, left)
 						}
-						_, r, err := direct.Get(t.Context(), "k", guard.ReadOptions{})
+						_, r, err := direct.Get(t.Context(), "k", engine.ReadOptions{})
 						if err != nil {
 							t.Fatal(err)
 						}
@@ -206,10 +206,10 @@ func TestCredentialsExpire(t *testing.T) {
 						return
 					}
 					// Any request in flight may be the first to notice.
-					if err == nil || !strings.Contains(err.Error(), says) && !strings.Contains(err.Error(), "ExpiredToken") || guard.ReasonOf(err) != "" {
+					if err == nil || !strings.Contains(err.Error(), says) && !strings.Contains(err.Error(), "ExpiredToken") || engine.ReasonOf(err) != "" {
 						t.Errorf("%v", err)
 					}
-					if _, err := direct.Head(t.Context(), "k", guard.HeadOptions{}); !errors.Is(err, guard.ErrNotFound) {
+					if _, err := direct.Head(t.Context(), "k", engine.HeadOptions{}); !errors.Is(err, engine.ErrNotFound) {
 						t.Errorf("something is there: %v", err)
 					}
 					if len(left) != 1 || !strings.Contains(logged.String(), "a multipart upload was left behind") || !strings.Contains(logged.String(), left[0].ID) {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -43,7 +43,7 @@ func behind(t *testing.T, s *servers.Server, faults string) (*servers.Server, *f
 }
 
 // shortBackoff does not wait between attempts.
-var shortBackoff = &guard.Options{Backoff: func(int) time.Duration { return time.Millisecond }}
+var shortBackoff = &engine.Options{Backoff: func(int) time.Duration { return time.Millisecond }}
 
 // count returns how many requests of a method there were, and how many of
 // them the server applied.
@@ -74,24 +74,24 @@ func about(p *faultproxy.Proxy, key string) (n int) {
 func TestFaults(t *testing.T) {
 	for _, tt := range []struct {
 		name, faults  string
-		outcome       guard.Outcome // "" when an error is expected
+		outcome       engine.Outcome // "" when an error is expected
 		err           error
 		puts, applied int
 	}{
-		{"case 1: answer lost", `PUT key=k drop-answer`, guard.AlreadyApplied, nil, 1, 1},
-		{"case 1: answer lost, then 500 to the look", "PUT key=k drop-answer\nHEAD key=k nth=2 status=500", guard.AlreadyApplied, nil, 1, 1},
-		{"answer cut", `PUT key=k truncate-answer`, guard.AlreadyApplied, nil, 1, 1},
+		{"case 1: answer lost", `PUT key=k drop-answer`, engine.AlreadyApplied, nil, 1, 1},
+		{"case 1: answer lost, then 500 to the look", "PUT key=k drop-answer\nHEAD key=k nth=2 status=500", engine.AlreadyApplied, nil, 1, 1},
+		{"answer cut", `PUT key=k truncate-answer`, engine.AlreadyApplied, nil, 1, 1},
 		{"request lost", `PUT key=k reset`, "written", nil, 2, 1},
 		{"case 12: 500 twice", `PUT key=k times=2 status=500`, "written", nil, 3, 1},
 		{"503 once", `PUT key=k status=503`, "written", nil, 2, 1},
 		{"case 7: 409 once", `PUT key=k status=409`, "written", nil, 2, 1},
-		{"case 7: 409 for ever", `PUT key=k times=all status=409`, "", guard.ErrConflict, 10, 0},
+		{"case 7: 409 for ever", `PUT key=k times=all status=409`, "", engine.ErrConflict, 10, 0},
 		{"case 11: 304 once", `PUT key=k status=304`, "written", nil, 2, 1},
 		{"case 9: 500 to every look", `HEAD key=k times=all status=500`, "", nil, 0, 0},
-		{"case 9: 403 to the look", `HEAD key=k times=all status=403`, "", guard.ErrDenied, 0, 0},
-		{"case 14: 501", `PUT key=k times=all status=501`, "", guard.ErrStoreUnsafe, 1, 0},
-		{"500 for ever", `PUT key=k times=all status=500`, "", guard.ErrOutcomeUnknown, 10, 0},
-		{"case 6: 200 with an error", `PUT key=k times=all error-in-200`, "", guard.ErrOutcomeUnknown, 10, 0},
+		{"case 9: 403 to the look", `HEAD key=k times=all status=403`, "", engine.ErrDenied, 0, 0},
+		{"case 14: 501", `PUT key=k times=all status=501`, "", engine.ErrStoreUnsafe, 1, 0},
+		{"500 for ever", `PUT key=k times=all status=500`, "", engine.ErrOutcomeUnknown, 10, 0},
+		{"case 6: 200 with an error", `PUT key=k times=all error-in-200`, "", engine.ErrOutcomeUnknown, 10, 0},
 	} {
 		for sdk, open := range sdks {
 			for _, there := range []bool{false, true} {
@@ -101,25 +101,25 @@ func TestFaults(t *testing.T) {
 					bucket := newBucket(t, m)
 					direct := vouched.Guard(sdks["aws"](t, m, bucket), nil)
 					toks := take(t, local(t), "faults", 2)
-					want, before := guard.Created, "(absent)"
+					want, before := engine.Created, "(absent)"
 					if there {
-						if _, err := direct.Put(t.Context(), toks[0], "k", guard.Bytes([]byte("old")), kms); err != nil {
+						if _, err := direct.Put(t.Context(), toks[0], "k", engine.Bytes([]byte("old")), kms); err != nil {
 							t.Fatal(err)
 						}
-						want, before = guard.Replaced, "old"
+						want, before = engine.Replaced, "old"
 					}
 					through, proxy := behind(t, m, tt.faults)
-					res, err := vouched.Guard(open(t, through, bucket), shortBackoff).Put(t.Context(), toks[1], "k", guard.Bytes([]byte("new")), kms)
+					res, err := vouched.Guard(open(t, through, bucket), shortBackoff).Put(t.Context(), toks[1], "k", engine.Bytes([]byte("new")), kms)
 					switch {
 					case tt.outcome == "" && (err == nil || tt.err != nil && !errors.Is(err, tt.err)):
 						t.Errorf("got %+v, %v; want %v", res, err, tt.err)
 					case tt.outcome == "written" && (err != nil || res.Outcome != want):
 						t.Errorf("got %q, %v; want %q", res.Outcome, err, want)
-					case tt.outcome == guard.AlreadyApplied && (err != nil || res.Outcome != guard.AlreadyApplied):
+					case tt.outcome == engine.AlreadyApplied && (err != nil || res.Outcome != engine.AlreadyApplied):
 						t.Errorf("got %q, %v", res.Outcome, err)
 					}
 					puts := tt.puts
-					if there && errors.Is(err, guard.ErrUnsupported) {
+					if there && errors.Is(err, engine.ErrUnsupported) {
 						puts++ // once more without its time limit, which the store may lack, but with its condition
 					}
 					if sent, applied := count(proxy, http.MethodPut); sent != puts || applied != tt.applied {
@@ -134,7 +134,7 @@ func TestFaults(t *testing.T) {
 					}
 					info, err := direct.Stat(t.Context(), "k")
 					if before == "(absent)" {
-						if !errors.Is(err, guard.ErrNotFound) {
+						if !errors.Is(err, engine.ErrNotFound) {
 							t.Errorf("the object is there: %v", err)
 						}
 						return
@@ -161,7 +161,7 @@ func TestConditionsOnTheWire(t *testing.T) {
 			toks := take(t, local(t), "wire", 2)
 			var etag string
 			for i, tok := range toks {
-				res, err := vouched.Guard(open(t, through, bucket), nil).Put(t.Context(), tok, "k", guard.Bytes([]byte("x")), kms)
+				res, err := vouched.Guard(open(t, through, bucket), nil).Put(t.Context(), tok, "k", engine.Bytes([]byte("x")), kms)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -197,8 +197,8 @@ func TestStrippedMetadata(t *testing.T) {
 			bucket := newBucket(t, m)
 			through, _ := behind(t, m, "PUT key=k strip-headers=x-amz-meta-*\nPUT key=k drop-answer")
 			toks := take(t, local(t), "strip", 1)
-			_, err := vouched.Guard(open(t, through, bucket), shortBackoff).Put(t.Context(), toks[0], "k", guard.Bytes([]byte("x")), nil)
-			if guard.ReasonOf(err) != guard.ErrOutcomeUnknown || !errors.Is(err, guard.ErrUnfenced) {
+			_, err := vouched.Guard(open(t, through, bucket), shortBackoff).Put(t.Context(), toks[0], "k", engine.Bytes([]byte("x")), nil)
+			if engine.ReasonOf(err) != engine.ErrOutcomeUnknown || !errors.Is(err, engine.ErrUnfenced) {
 				t.Errorf("got %v", err)
 			}
 		})
@@ -212,22 +212,22 @@ func TestLateArrival(t *testing.T) {
 	bucket := newBucket(t, m)
 	toks := take(t, local(t), "late", 3)
 	direct := vouched.Guard(sdks["aws"](t, m, bucket), nil)
-	if _, err := direct.Put(t.Context(), toks[0], "k", guard.Bytes([]byte("first")), kms); err != nil {
+	if _, err := direct.Put(t.Context(), toks[0], "k", engine.Bytes([]byte("first")), kms); err != nil {
 		t.Fatal(err)
 	}
 	through, proxy := behind(t, m, "")
 	held := proxy.Hold(faultproxy.Rule{Method: http.MethodPut, Key: "k", Fault: faultproxy.Fault{Kind: faultproxy.Hold}})
 	end := make(chan error, 1)
 	go func() {
-		_, err := vouched.Guard(sdks["aws"](t, through, bucket), nil).Put(t.Context(), toks[1], "k", guard.Bytes([]byte("late")), kms)
+		_, err := vouched.Guard(sdks["aws"](t, through, bucket), nil).Put(t.Context(), toks[1], "k", engine.Bytes([]byte("late")), kms)
 		end <- err
 	}()
 	<-held.Reached()
-	if _, err := direct.Put(t.Context(), toks[2], "k", guard.Bytes([]byte("newer")), kms); err != nil {
+	if _, err := direct.Put(t.Context(), toks[2], "k", engine.Bytes([]byte("newer")), kms); err != nil {
 		t.Fatal(err)
 	}
 	held.Release()
-	if err := <-end; guard.ReasonOf(err) != guard.ErrStale {
+	if err := <-end; engine.ReasonOf(err) != engine.ErrStale {
 		t.Errorf("the late writer got %v", err)
 	}
 	if got := string(read(t, direct, "k")); got != "newer" {
@@ -244,17 +244,17 @@ func TestDeletedBetweenLookAndPut(t *testing.T) {
 			bucket := newBucket(t, m)
 			toks := take(t, local(t), "deleted", 2)
 			store := open(t, m, bucket)
-			if _, err := vouched.Guard(store, nil).Put(t.Context(), toks[0], "k", guard.Bytes([]byte("old")), kms); err != nil {
+			if _, err := vouched.Guard(store, nil).Put(t.Context(), toks[0], "k", engine.Bytes([]byte("old")), kms); err != nil {
 				t.Fatal(err)
 			}
 			paused := storetest.Pause(store)
 			type end struct {
-				res guard.Result
+				res engine.Result
 				err error
 			}
 			ended := make(chan end, 1)
 			go func() {
-				res, err := vouched.Guard(paused, nil).Put(t.Context(), toks[1], "k", guard.Bytes([]byte("new")), kms)
+				res, err := vouched.Guard(paused, nil).Put(t.Context(), toks[1], "k", engine.Bytes([]byte("new")), kms)
 				ended <- end{res, err}
 			}()
 			<-paused.Reached()
@@ -263,7 +263,7 @@ func TestDeletedBetweenLookAndPut(t *testing.T) {
 				t.Fatal(err)
 			}
 			paused.Release()
-			if e := <-ended; e.err != nil || e.res.Outcome != guard.Created || e.res.Requests != 4 {
+			if e := <-ended; e.err != nil || e.res.Outcome != engine.Created || e.res.Requests != 4 {
 				t.Errorf("%+v, %v", e.res, e.err)
 			}
 		})
@@ -287,15 +287,15 @@ func TestFirstConnectionRefused(t *testing.T) {
 			}
 			bucket := newBucket(t, m)
 			waits := 0
-			opts := &guard.Options{Backoff: func(n int) time.Duration {
+			opts := &engine.Options{Backoff: func(n int) time.Duration {
 				if waits++; n == 2 { // it opens only now
 					forward(t, address, strings.TrimPrefix(m.URL, "http://"))
 				}
 				return 0
 			}, RootStore: sdks["aws"](t, m, bucket)}
 			g := vouched.Guard(open(t, serverstest.At(m, "http://"+address), bucket), opts)
-			res, err := g.Put(t.Context(), take(t, local(t), "refused", 1)[0], "k", guard.Bytes([]byte("x")), nil)
-			if err != nil || res.Outcome != guard.Created || waits != 2 {
+			res, err := g.Put(t.Context(), take(t, local(t), "refused", 1)[0], "k", engine.Bytes([]byte("x")), nil)
+			if err != nil || res.Outcome != engine.Created || waits != 2 {
 				t.Errorf("%+v, %v after %d waits", res, err, waits)
 			}
 		})

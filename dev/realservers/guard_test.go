@@ -8,7 +8,7 @@ import (
 	"os/exec"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/internal/testhelp/issuertest"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -16,15 +16,15 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 )
 
-var kms = &guard.PutOptions{SSE: "aws:kms"}
+var kms = &engine.PutOptions{SSE: "aws:kms"}
 
 // take takes n tokens of a scope from a real issuer.
-func take(t *testing.T, iss issuertest.Issuer, scope string, n int) []guard.Token {
+func take(t *testing.T, iss issuertest.Issuer, scope string, n int) []engine.Token {
 	t.Helper()
 	if _, _, err := iss.CreateScope(t.Context(), scope); err != nil {
 		t.Fatal(err)
 	}
-	toks := make([]guard.Token, n)
+	toks := make([]engine.Token, n)
 	for i := range toks {
 		var err error
 		if toks[i], err = iss.Issue(t.Context(), scope); err != nil {
@@ -45,17 +45,17 @@ func TestPausedWriter(t *testing.T) {
 			paused := storetest.Pause(store)
 			end := make(chan error, 1)
 			go func() {
-				_, err := vouched.Guard(paused, nil).Put(t.Context(), toks[0], "report.csv", guard.Bytes([]byte("old")), kms)
+				_, err := vouched.Guard(paused, nil).Put(t.Context(), toks[0], "report.csv", engine.Bytes([]byte("old")), kms)
 				end <- err
 			}()
 			<-paused.Reached()
 			g := vouched.Guard(store, nil)
-			if res, err := g.Put(t.Context(), toks[1], "report.csv", guard.Bytes([]byte("new")), kms); err != nil || res.Outcome != guard.Created {
+			if res, err := g.Put(t.Context(), toks[1], "report.csv", engine.Bytes([]byte("new")), kms); err != nil || res.Outcome != engine.Created {
 				t.Fatalf("%+v, %v", res, err)
 			}
 			paused.Release()
-			var r *guard.Refusal
-			if err := <-end; !errors.As(err, &r) || r.Reason != guard.ErrStale || r.Held.Number != 2 || r.MayHaveApplied {
+			var r *engine.Refusal
+			if err := <-end; !errors.As(err, &r) || r.Reason != engine.ErrStale || r.Held.Number != 2 || r.MayHaveApplied {
 				t.Errorf("the late writer got %v", err)
 			}
 			if got := read(t, g, "report.csv"); string(got) != "new" {
@@ -65,7 +65,7 @@ func TestPausedWriter(t *testing.T) {
 	}
 }
 
-func read(t *testing.T, g *guard.Guard, key string) []byte {
+func read(t *testing.T, g *engine.Guard, key string) []byte {
 	t.Helper()
 	_, r, err := g.Get(t.Context(), key, nil)
 	if err != nil {
@@ -87,16 +87,16 @@ func TestMinIOWithoutKMS(t *testing.T) {
 		t.Run(sdk, func(t *testing.T) {
 			store := open(t, m, newBucket(t, m))
 			toks := take(t, local(t), "nokms", 2)
-			if res, err := vouched.Guard(store, nil).Put(t.Context(), toks[0], "k", guard.Bytes([]byte("one")), nil); err != nil || res.Outcome != guard.Created {
+			if res, err := vouched.Guard(store, nil).Put(t.Context(), toks[0], "k", engine.Bytes([]byte("one")), nil); err != nil || res.Outcome != engine.Created {
 				t.Fatalf("%+v, %v", res, err)
 			}
-			_, err := vouched.Guard(store, nil).Put(t.Context(), toks[1], "k", guard.Bytes([]byte("two")), nil)
-			var r *guard.Refusal
-			if !errors.As(err, &r) || r.Reason != guard.ErrRepeatableETag || len(r.Cures) < 3 {
+			_, err := vouched.Guard(store, nil).Put(t.Context(), toks[1], "k", engine.Bytes([]byte("two")), nil)
+			var r *engine.Refusal
+			if !errors.As(err, &r) || r.Reason != engine.ErrRepeatableETag || len(r.Cures) < 3 {
 				t.Errorf("replace: %v", err)
 			}
-			_, err = vouched.Guard(store, nil).Put(t.Context(), toks[1], "k", guard.Bytes([]byte("two")), kms)
-			if err == nil || errors.Is(err, guard.ErrOutcomeUnknown) {
+			_, err = vouched.Guard(store, nil).Put(t.Context(), toks[1], "k", engine.Bytes([]byte("two")), kms)
+			if err == nil || errors.Is(err, engine.ErrOutcomeUnknown) {
 				t.Errorf("replace under KMS: %v", err)
 			}
 			t.Logf("KMS asked for where there is none: %v", err)
@@ -118,9 +118,9 @@ func TestBoto3ReadsIt(t *testing.T) {
 	}
 	toks := take(t, local(t), "boto3", 1)
 	g := vouched.Guard(sdks["aws"](t, m, bucket), nil)
-	res, err := g.Put(t.Context(), toks[0], "päth/to +%2F.bin", guard.Bytes(body), &guard.PutOptions{
+	res, err := g.Put(t.Context(), toks[0], "päth/to +%2F.bin", engine.Bytes(body), &engine.PutOptions{
 		SSE:     "aws:kms",
-		Headers: guard.Headers{ContentType: "application/x-test", Metadata: map[string]string{"who": "me"}},
+		Headers: engine.Headers{ContentType: "application/x-test", Metadata: map[string]string{"who": "me"}},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -152,7 +152,7 @@ print(json.dumps({"sha256": hashlib.sha256(o["Body"].read()).hexdigest(), "metad
 	if got.SHA256 != sha256Hex(body) || got.Type != "application/x-test" || got.Metadata["who"] != "me" || got.ETag != res.ETag {
 		t.Errorf("boto3 reads %+v", got)
 	}
-	if r, err := guard.ParseRecord(got.Metadata[guard.RecordKey]); err != nil || r != res.Record {
+	if r, err := engine.ParseRecord(got.Metadata[engine.RecordKey]); err != nil || r != res.Record {
 		t.Errorf("record %v, %v; wrote %v", r, err, res.Record)
 	}
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/issuer"
 )
@@ -18,7 +18,7 @@ func TestTableARNOnMoto(t *testing.T) {
 	ctx := t.Context()
 	near := serverstest.DynamoDBClient(serverstest.SharedMoto(t))
 	far := dynamodb.New(near.Options(), func(o *dynamodb.Options) { o.Region = "eu-west-1" })
-	var want guard.IssuerID // of the last table
+	var want engine.IssuerID // of the last table
 	for _, client := range []*dynamodb.Client{near, far} {
 		table, _, err := issuer.InitDynamoDB(ctx, client, "by-arn")
 		if err == nil {
@@ -47,7 +47,7 @@ func TestTableARNOnMoto(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if _, err := issuer.OpenDynamoDB(ctx, near, strings.Replace(arn, "123456789012", "444455556666", 1)); !errors.Is(err, guard.ErrIssuerRefuses) {
+	if _, err := issuer.OpenDynamoDB(ctx, near, strings.Replace(arn, "123456789012", "444455556666", 1)); !errors.Is(err, engine.ErrIssuerRefuses) {
 		t.Errorf("another account's table: %v", err)
 	}
 }

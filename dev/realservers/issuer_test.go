@@ -12,7 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 	"github.com/aws/smithy-go/middleware"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/issuertest"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -168,13 +168,13 @@ func TestIssuerTableRecreated(t *testing.T) {
 			if err := waiter.Wait(t.Context(), &dynamodb.DescribeTableInput{TableName: &table}, 30e9); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := old.Issue(t.Context(), "s"); !errors.Is(err, guard.ErrIssuerRefuses) {
+			if _, err := old.Issue(t.Context(), "s"); !errors.Is(err, engine.ErrIssuerRefuses) {
 				t.Errorf("table gone: %v", err)
 			}
 			if _, _, err := issuer.InitDynamoDB(t.Context(), client, table); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := old.Issue(t.Context(), "s"); !errors.Is(err, guard.ErrIssuerRefuses) {
+			if _, err := old.Issue(t.Context(), "s"); !errors.Is(err, engine.ErrIssuerRefuses) {
 				t.Errorf("table recreated, no counter: %v", err)
 			}
 			// Simulate a restore from a backup: the old item in a new table.
@@ -182,10 +182,10 @@ func TestIssuerTableRecreated(t *testing.T) {
 				t.Fatal(err)
 			}
 			fresh := openIssuer(t, s, table)
-			if _, err := fresh.Issue(t.Context(), "s"); !errors.Is(err, guard.ErrIssuerRefuses) {
+			if _, err := fresh.Issue(t.Context(), "s"); !errors.Is(err, engine.ErrIssuerRefuses) {
 				t.Errorf("restored counter, fresh process: %v", err)
 			}
-			if _, _, err := fresh.CreateScope(t.Context(), "s"); !errors.Is(err, guard.ErrIssuerRefuses) {
+			if _, _, err := fresh.CreateScope(t.Context(), "s"); !errors.Is(err, engine.ErrIssuerRefuses) {
 				t.Errorf("init over a restored counter: %v", err)
 			}
 			r, err := fresh.Reconcile(t.Context(), "s", issuer.ReconcileOptions{AtLeast: 7})
@@ -208,7 +208,7 @@ func TestIssuerTableRecreated(t *testing.T) {
 			if err != nil || !created || newID == id {
 				t.Errorf("recreated: %s (was %s), %v, %v", newID, id, created, err)
 			}
-			if _, err := old.Issue(t.Context(), "s"); !errors.Is(err, guard.ErrIssuerRefuses) {
+			if _, err := old.Issue(t.Context(), "s"); !errors.Is(err, engine.ErrIssuerRefuses) {
 				t.Errorf("counter recreated, old process: %v", err)
 			}
 		})
@@ -226,7 +226,7 @@ func TestReconcileLostAnswer(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for i, want := range []guard.IssuerID{id, {1}} {
+			for i, want := range []engine.IssuerID{id, {1}} {
 				// The first two requests describe the table and read the item.
 				through, _ := behind(t, s, "POST nth=3 drop-answer")
 				least := int64(100 * (i + 1))

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 )
@@ -33,11 +33,11 @@ var oddKeys = map[string]string{
 // listed, read and deleted under exactly that key, or refused before anything is stored.
 func TestKeys(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
-	stores := map[string]func(*testing.T) guard.Store{
-		"embedded": func(t *testing.T) guard.Store { return local(t).Store("bucket") },
+	stores := map[string]func(*testing.T) engine.Store{
+		"embedded": func(t *testing.T) engine.Store { return local(t).Store("bucket") },
 	}
 	for sdk, open := range sdks {
-		stores[sdk] = func(t *testing.T) guard.Store { return open(t, m, newBucket(t, m)) }
+		stores[sdk] = func(t *testing.T) engine.Store { return open(t, m, newBucket(t, m)) }
 	}
 	// MinIO stores keys as file names.
 	everywhere, onMinIO := []string{"embedded", "aws", "minio-go"}, []string{"aws", "minio-go"}
@@ -55,10 +55,10 @@ func TestKeys(t *testing.T) {
 					if _, err := want.ReadFrom(newPattern(24).body(int64(size)).Reader()); err != nil {
 						t.Fatal(err)
 					}
-					_, err := g.PutStream(t.Context(), toks[0], key, bytes.NewReader(want.Bytes()), &guard.PutOptions{PartSize: guard.MinPart})
+					_, err := g.PutStream(t.Context(), toks[0], key, bytes.NewReader(want.Bytes()), &engine.PutOptions{PartSize: engine.MinPart})
 					listed := walk(t, g)
 					if slices.Contains(refused[what], name) {
-						if !errors.Is(err, guard.ErrRejected) && !errors.Is(err, guard.ErrInvalid) || len(listed) > 0 {
+						if !errors.Is(err, engine.ErrRejected) && !errors.Is(err, engine.ErrInvalid) || len(listed) > 0 {
 							t.Errorf("%v, listed %q", err, listed)
 						}
 						return
@@ -84,17 +84,17 @@ func TestKeys(t *testing.T) {
 						t.Fatal(err)
 					}
 					defer to.Close()
-					_, err = g.Download(t.Context(), key, to, &guard.DownloadOptions{PartSize: 1 << 20})
+					_, err = g.Download(t.Context(), key, to, &engine.DownloadOptions{PartSize: 1 << 20})
 					if got, rerr := os.ReadFile(to.Name()); err != nil || rerr != nil || !bytes.Equal(got, want.Bytes()) {
 						t.Errorf("download: %d bytes, %v, %v", len(got), err, rerr)
 					}
-					if res, err := g.Delete(t.Context(), toks[1], key, nil); err != nil || res.Outcome != guard.Removed {
+					if res, err := g.Delete(t.Context(), toks[1], key, nil); err != nil || res.Outcome != engine.Removed {
 						t.Errorf("delete: %+v, %v", res, err)
 					}
 					if listed := walk(t, g); len(listed) > 0 {
 						t.Errorf("listed after the delete: %q", listed)
 					}
-					if _, _, err := g.Get(t.Context(), key, nil); !errors.Is(err, guard.ErrNotFound) {
+					if _, _, err := g.Get(t.Context(), key, nil); !errors.Is(err, engine.ErrNotFound) {
 						t.Errorf("get after the delete: %v", err)
 					}
 				})
@@ -104,7 +104,7 @@ func TestKeys(t *testing.T) {
 }
 
 // walk returns the keys that g lists.
-func walk(t *testing.T, g *guard.Guard) (keys []string) {
+func walk(t *testing.T, g *engine.Guard) (keys []string) {
 	t.Helper()
 	for info, err := range g.Walk(t.Context(), "", nil) {
 		if err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/issuertest"
@@ -141,8 +141,8 @@ func TestLeaseLostAnswers(t *testing.T) {
 					t.Errorf("released: %+v, %v", r, err)
 				}
 				if r, err = store.SwapLease(t.Context(), "lost", r.Version, issuer.LeaseRecord{
-					Owner: "two", Version: guard.WriteID{2}, TTL: time.Second,
-				}, guard.Record{}); err != nil || r.Token.Number() != 2 {
+					Owner: "two", Version: engine.WriteID{2}, TTL: time.Second,
+				}, engine.Record{}); err != nil || r.Token.Number() != 2 {
 					t.Errorf("the next number: %+v, %v", r, err)
 				}
 			})
@@ -162,7 +162,7 @@ func TestLeaseVersions(t *testing.T) {
 				store := open(t, m, versionedBucket(t, m, locked))
 				outside := outsideStore{store, bubble.Outside(t)}
 				var heartbeats renewals
-				var token guard.Token
+				var token engine.Token
 				synctest.Test(t, func(t *testing.T) {
 					leases := issuer.NewS3(outside, "")
 					if _, _, err := leases.CreateScope(t.Context(), "s"); err != nil {
@@ -182,7 +182,7 @@ func TestLeaseVersions(t *testing.T) {
 				if locked {
 					want = heartbeats.Load() + 3 // created, taken, released
 				}
-				for v, err := range store.List(t.Context(), guard.ListOptions{Versions: true}) {
+				for v, err := range store.List(t.Context(), engine.ListOptions{Versions: true}) {
 					if err != nil || v.DeleteMarker {
 						t.Fatalf("%+v, %v", v, err)
 					}
@@ -209,9 +209,9 @@ type renewals struct {
 	last atomic.Int64
 }
 
-func (n *renewals) Begin(ctx context.Context, _ guard.Operation) (context.Context, func(guard.Completion)) {
-	return ctx, func(c guard.Completion) {
-		if c.Outcome == guard.Renewed {
+func (n *renewals) Begin(ctx context.Context, _ engine.Operation) (context.Context, func(engine.Completion)) {
+	return ctx, func(c engine.Completion) {
+		if c.Outcome == engine.Renewed {
 			n.last.Store(int64(c.Requests))
 			n.Add(1)
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -21,14 +21,14 @@ import (
 )
 
 // throughSDKs open a store at url with credentials.
-var throughSDKs = map[string]func(t *testing.T, url, region, bucket string, v credentials.Value) guard.Store{
-	"aws": func(_ *testing.T, url, region, bucket string, v credentials.Value) guard.Store {
+var throughSDKs = map[string]func(t *testing.T, url, region, bucket string, v credentials.Value) engine.Store{
+	"aws": func(_ *testing.T, url, region, bucket string, v credentials.Value) engine.Store {
 		return s3store.New(s3.New(s3.Options{
 			BaseEndpoint: &url, Region: region, UsePathStyle: true,
 			Credentials: awscreds.NewStaticCredentialsProvider(v.AccessKeyID, v.SecretAccessKey, v.SessionToken),
 		}), bucket, nil)
 	},
-	"minio-go": func(t *testing.T, url, region, bucket string, v credentials.Value) guard.Store {
+	"minio-go": func(t *testing.T, url, region, bucket string, v credentials.Value) engine.Store {
 		t.Helper()
 		base, err := minio.DefaultTransport(false)
 		if err != nil {
@@ -47,36 +47,36 @@ var throughSDKs = map[string]func(t *testing.T, url, region, bucket string, v cr
 
 // limitedWays are the two requests that can carry a limit. Each returns a function that sends
 // nothing but that request.
-var limitedWays = map[string]func(t *testing.T, s guard.Store, body string) func(context.Context, guard.Condition) (guard.PutResult, error){
-	"put": func(_ *testing.T, s guard.Store, body string) func(context.Context, guard.Condition) (guard.PutResult, error) {
-		return func(ctx context.Context, c guard.Condition) (guard.PutResult, error) {
-			return s.Put(ctx, "k", guard.PutRequest{
-				Condition: c, Body: guard.Bytes([]byte(body)),
-				Headers: guard.Headers{Metadata: map[string]string{"by": body}},
+var limitedWays = map[string]func(t *testing.T, s engine.Store, body string) func(context.Context, engine.Condition) (engine.PutResult, error){
+	"put": func(_ *testing.T, s engine.Store, body string) func(context.Context, engine.Condition) (engine.PutResult, error) {
+		return func(ctx context.Context, c engine.Condition) (engine.PutResult, error) {
+			return s.Put(ctx, "k", engine.PutRequest{
+				Condition: c, Body: engine.Bytes([]byte(body)),
+				Headers: engine.Headers{Metadata: map[string]string{"by": body}},
 			})
 		}
 	},
-	"complete": func(t *testing.T, s guard.Store, body string) func(context.Context, guard.Condition) (guard.PutResult, error) {
+	"complete": func(t *testing.T, s engine.Store, body string) func(context.Context, engine.Condition) (engine.PutResult, error) {
 		t.Helper()
-		up, err := s.CreateUpload(t.Context(), "k", guard.UploadRequest{
-			Headers: guard.Headers{Metadata: map[string]string{"by": body}}, Checksum: "CRC32C",
+		up, err := s.CreateUpload(t.Context(), "k", engine.UploadRequest{
+			Headers: engine.Headers{Metadata: map[string]string{"by": body}}, Checksum: "CRC32C",
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		p, err := s.UploadPart(t.Context(), up, 1, guard.Bytes([]byte(body)))
+		p, err := s.UploadPart(t.Context(), up, 1, engine.Bytes([]byte(body)))
 		if err != nil {
 			t.Fatal(err)
 		}
-		return func(ctx context.Context, c guard.Condition) (guard.PutResult, error) {
-			return s.CompleteUpload(ctx, up, guard.CompleteRequest{Condition: c, Parts: []guard.Part{p}})
+		return func(ctx context.Context, c engine.Condition) (engine.PutResult, error) {
+			return s.CompleteUpload(ctx, up, engine.CompleteRequest{Condition: c, Parts: []engine.Part{p}})
 		}
 	},
 }
 
-func holds(t *testing.T, s guard.Store, want string) guard.Object {
+func holds(t *testing.T, s engine.Store, want string) engine.Object {
 	t.Helper()
-	obj, r, err := s.Get(t.Context(), "k", guard.ReadOptions{})
+	obj, r, err := s.Get(t.Context(), "k", engine.ReadOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,7 +106,7 @@ func TestLimitHeldRequests(t *testing.T) {
 				defer p.Close()
 				direct := open(t, m.URL, m.Region, bucket, session)
 				proxied := open(t, p.URL(), m.Region, bucket, session)
-				first, err := begin(t, direct, "A")(t.Context(), guard.IfAbsent())
+				first, err := begin(t, direct, "A")(t.Context(), engine.IfAbsent())
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -124,17 +124,17 @@ func TestLimitHeldRequests(t *testing.T) {
 					write := begin(t, proxied, "B")
 					held := p.Hold(rule)
 					defer held.Remove()
-					limit := guard.Limit{From: now(), For: long}
+					limit := engine.Limit{From: now(), For: long}
 					done := make(chan error, 1)
 					go func() {
-						_, err := write(t.Context(), guard.IfMatch(first.ETag).Within(limit))
+						_, err := write(t.Context(), engine.IfMatch(first.ETag).Within(limit))
 						done <- err
 					}()
 					<-held.Reached()
 					serverstest.Until(t, "the limit has passed", func() bool { return limit.Check(now()) != nil })
 					held.Release()
-					if err := <-done; !errors.Is(err, guard.ErrExpired) {
-						t.Errorf("%v, want %v", err, guard.ErrExpired)
+					if err := <-done; !errors.Is(err, engine.ErrExpired) {
+						t.Errorf("%v, want %v", err, engine.ErrExpired)
 					}
 					if q := last(t, p, method); q.Upstream != 403 {
 						t.Errorf("MinIO answered %d", q.Upstream)
@@ -150,9 +150,9 @@ func TestLimitHeldRequests(t *testing.T) {
 						rule := rule
 						rule.Times, rule.Fault = faultproxy.Forever, faultproxy.Fault{Kind: faultproxy.StripHeaders, Headers: header}
 						strip := p.Add(rule)
-						_, err := write(t.Context(), guard.IfMatch(first.ETag).Within(guard.Limit{From: now(), For: time.Minute}))
+						_, err := write(t.Context(), engine.IfMatch(first.ETag).Within(engine.Limit{From: now(), For: time.Minute}))
 						// MinIO's response when a signed header is missing.
-						if !errors.Is(err, guard.ErrRejected) || !strings.Contains(err.Error(), "headers present in the request which were not signed") {
+						if !errors.Is(err, engine.ErrRejected) || !strings.Contains(err.Error(), "headers present in the request which were not signed") {
 							t.Errorf("without %s: %v", header, err)
 						}
 						if strip.Fired() != 1 {
@@ -168,13 +168,13 @@ func TestLimitHeldRequests(t *testing.T) {
 					rule := rule
 					rule.Fault = faultproxy.Fault{Kind: faultproxy.DuplicateLater}
 					p.Add(rule)
-					limit := guard.Limit{From: now(), For: long}
-					res, err := write(t.Context(), guard.IfMatch(first.ETag).Within(limit))
+					limit := engine.Limit{From: now(), For: long}
+					res, err := write(t.Context(), engine.IfMatch(first.ETag).Within(limit))
 					if err != nil || res.Date.Before(limit.From) {
 						t.Fatalf("%+v %v", res, err)
 					}
 					// The ETag repeats, so the copy's condition holds again.
-					back, err := begin(t, direct, "A")(t.Context(), guard.IfMatch(res.ETag))
+					back, err := begin(t, direct, "A")(t.Context(), engine.IfMatch(res.ETag))
 					if err != nil || back.ETag != first.ETag {
 						t.Fatalf("%+v %v, want the ETag %s", back, err, first.ETag)
 					}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
@@ -21,9 +21,9 @@ import (
 
 // limitedOptions returns the options for a Guard over a store that is proven to refuse late
 // requests, as MinIO is (internal/probe).
-func limitedOptions() *guard.Options {
-	return &guard.Options{Profile: func(context.Context) (guard.Profile, error) {
-		return guard.Profile{Pass: true, TimeLimited: true}, nil
+func limitedOptions() *engine.Options {
+	return &engine.Options{Profile: func(context.Context) (engine.Profile, error) {
+		return engine.Profile{Pass: true, TimeLimited: true}, nil
 	}}
 }
 
@@ -46,9 +46,9 @@ func TestLimitedHeldPut(t *testing.T) {
 				defer p.Close()
 				v := credentials.Value{AccessKeyID: m.AccessKey, SecretAccessKey: m.SecretKey}
 				toks := take(t, local(t), "limited", 4)
-				put := func(url string, n int, body string) (guard.Result, error) {
+				put := func(url string, n int, body string) (engine.Result, error) {
 					g := vouched.Guard(open(t, url, m.Region, bucket, v), limitedOptions())
-					return g.Put(t.Context(), toks[n], "k", guard.Bytes([]byte(body)), nil)
+					return g.Put(t.Context(), toks[n], "k", engine.Bytes([]byte(body)), nil)
 				}
 				first, err := put(m.URL, 0, "A")
 				if err != nil {
@@ -61,9 +61,9 @@ func TestLimitedHeldPut(t *testing.T) {
 					done <- err
 				}()
 				<-held.Reached()
-				var newest guard.Result
+				var newest engine.Result
 				for i, body := range []string{"B", "A"} {
-					if newest, err = put(m.URL, 2+i, body); err != nil || newest.ETagKind != guard.ETagLimited || newest.Outcome != guard.Replaced {
+					if newest, err = put(m.URL, 2+i, body); err != nil || newest.ETagKind != engine.ETagLimited || newest.Outcome != engine.Replaced {
 						t.Fatalf("%+v, %v", newest, err)
 					}
 				}
@@ -72,7 +72,7 @@ func TestLimitedHeldPut(t *testing.T) {
 				}
 				time.Sleep(after) // wait for MinIO's own clock
 				held.Release()
-				if err := <-done; !errors.Is(err, guard.ErrStale) {
+				if err := <-done; !errors.Is(err, engine.ErrStale) {
 					t.Errorf("got %v, want stale", err)
 				}
 				status := 412
@@ -82,7 +82,7 @@ func TestLimitedHeldPut(t *testing.T) {
 				if q := last(t, p, "PUT"); q.Upstream != status {
 					t.Errorf("MinIO answered %d, not %d", q.Upstream, status)
 				}
-				info, err := guard.New(open(t, m.URL, m.Region, bucket, v), nil).Stat(t.Context(), "k")
+				info, err := engine.New(open(t, m.URL, m.Region, bucket, v), nil).Stat(t.Context(), "k")
 				if err != nil || info.ETag != `"`+newest.ETag+`"` || info.Record.Number != newest.Record.Number {
 					t.Errorf("%+v, %v", info, err)
 				}
@@ -113,13 +113,13 @@ func TestLimitedQueryDropped(t *testing.T) {
 			v := credentials.Value{AccessKeyID: m.AccessKey, SecretAccessKey: m.SecretKey}
 			toks := take(t, local(t), "limited", 2)
 			direct := vouched.Guard(open(t, m.URL, m.Region, bucket, v), limitedOptions())
-			if _, err := direct.Put(t.Context(), toks[0], "k", guard.Bytes([]byte("first")), nil); err != nil {
+			if _, err := direct.Put(t.Context(), toks[0], "k", engine.Bytes([]byte("first")), nil); err != nil {
 				t.Fatal(err)
 			}
 			o := limitedOptions()
 			o.Backoff = shortBackoff.Backoff
-			_, err := vouched.Guard(open(t, proxy.URL, m.Region, bucket, v), o).Put(t.Context(), toks[1], "k", guard.Bytes([]byte("second")), nil)
-			if !errors.Is(err, guard.ErrDenied) || !strings.Contains(err.Error(), "a proxy changes or drops the query") {
+			_, err := vouched.Guard(open(t, proxy.URL, m.Region, bucket, v), o).Put(t.Context(), toks[1], "k", engine.Bytes([]byte("second")), nil)
+			if !errors.Is(err, engine.ErrDenied) || !strings.Contains(err.Error(), "a proxy changes or drops the query") {
 				t.Error(err)
 			}
 			info, body, err := direct.Get(t.Context(), "k", nil)

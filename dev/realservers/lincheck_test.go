@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/lincheck"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
@@ -40,10 +40,10 @@ func TestLinearizable(t *testing.T) {
 func TestLinearizableLimited(t *testing.T) {
 	o := limitedOptions()
 	o.Backoff = shortBackoff.Backoff
-	linearizable(t, serverstest.SharedMinIONoKMS(t), o, func(_ *rand.Rand, o *guard.PutOptions) { o.SSE = "" })
+	linearizable(t, serverstest.SharedMinIONoKMS(t), o, func(_ *rand.Rand, o *engine.PutOptions) { o.SSE = "" })
 }
 
-func linearizable(t *testing.T, m *servers.Server, opts *guard.Options, change func(*rand.Rand, *guard.PutOptions)) {
+func linearizable(t *testing.T, m *servers.Server, opts *engine.Options, change func(*rand.Rand, *engine.PutOptions)) {
 	t.Helper()
 	d := serverstest.SharedDynalite(t)
 	iss := openIssuer(t, d, newTable(t, d))
@@ -59,8 +59,8 @@ func linearizable(t *testing.T, m *servers.Server, opts *guard.Options, change f
 		}
 		w := &lincheck.Workload{
 			Key: fmt.Sprintf("lin/%d/key", seed), Readers: 2, Ops: 2, Options: change,
-			Issue:  func(ctx context.Context) (guard.Token, error) { return iss.Issue(ctx, scope) },
-			Reader: guard.New(s3store.New(direct, buckets[seed%2], nil), nil),
+			Issue:  func(ctx context.Context) (engine.Token, error) { return iss.Issue(ctx, scope) },
+			Reader: engine.New(s3store.New(direct, buckets[seed%2], nil), nil),
 			// Pauses are real, as the server has no fake clock. A one-second pause takes 50 ms.
 			Sleep: func(d time.Duration) { time.Sleep(d / 20) },
 		}
@@ -90,7 +90,7 @@ func linearizable(t *testing.T, m *servers.Server, opts *guard.Options, change f
 }
 
 // linRun runs one seed of the workload, with writers behind a bad network.
-func linRun(t *testing.T, m *servers.Server, bucket string, seed uint64, w *lincheck.Workload, opts *guard.Options) (h *lincheck.History, log string) {
+func linRun(t *testing.T, m *servers.Server, bucket string, seed uint64, w *lincheck.Workload, opts *engine.Options) (h *lincheck.History, log string) {
 	t.Helper()
 	through, proxy := behind(t, m, "")
 	faults := faultproxy.BadNetwork(seed)
@@ -125,14 +125,14 @@ func linRun(t *testing.T, m *servers.Server, bucket string, seed uint64, w *linc
 }
 
 // linVersions returns the versions of key, oldest first.
-func linVersions(t *testing.T, s guard.Store, key string) []lincheck.Written {
+func linVersions(t *testing.T, s engine.Store, key string) []lincheck.Written {
 	t.Helper()
 	written := []lincheck.Written{}
-	for v, err := range guard.Versions(t.Context(), s, key) {
+	for v, err := range engine.Versions(t.Context(), s, key) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		out, r, err := s.Get(t.Context(), key, guard.ReadOptions{VersionID: v.ID})
+		out, r, err := s.Get(t.Context(), key, engine.ReadOptions{VersionID: v.ID})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -142,7 +142,7 @@ func linVersions(t *testing.T, s guard.Store, key string) []lincheck.Written {
 		}
 		r.Close()
 		got := lincheck.Written{Content: string(body)}
-		if rec, err := guard.ParseRecord(out.Metadata[guard.RecordKey]); err == nil {
+		if rec, err := engine.ParseRecord(out.Metadata[engine.RecordKey]); err == nil {
 			got.Record = &rec
 		}
 		written = append(written, got)

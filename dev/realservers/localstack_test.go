@@ -8,7 +8,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/issuertest"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -72,8 +72,8 @@ func TestLocalStackStore(t *testing.T) {
 		t.Run(sdk, func(t *testing.T) {
 			storetest.Run(t, storetest.Harness{
 				Limits: true, PageSize: 1000, Brief: true, Known: known,
-				Open: func(t *testing.T) guard.Store { return open(t, s, uniqueBucket(t, s)) },
-				Versioned: func(t *testing.T) (guard.Store, func(*testing.T, string)) {
+				Open: func(t *testing.T) engine.Store { return open(t, s, uniqueBucket(t, s)) },
+				Versioned: func(t *testing.T) (engine.Store, func(*testing.T, string)) {
 					bucket := uniqueBucket(t, s)
 					if _, err := admin.PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{
 						Bucket: &bucket, VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled},
@@ -133,15 +133,15 @@ func TestOvertakenUploadImitated(t *testing.T) {
 }
 
 // overtakenUploads changes a key during an upload, and checks the answers to its completions.
-func overtakenUploads(t *testing.T, store guard.Store) {
+func overtakenUploads(t *testing.T, store engine.Store) {
 	type try struct {
 		condition string // absent, or the ETag that the key had before or has now
 		want      error
 	}
 	for name, tries := range map[string][]try{
-		"created":  {{"absent", guard.ErrPreconditionFailed}, {"now", guard.ErrConflict}, {"now", guard.ErrConflict}},
-		"replaced": {{"before", guard.ErrPreconditionFailed}, {"now", guard.ErrConflict}, {"now", guard.ErrConflict}},
-		"deleted":  {{"before", guard.ErrNotFound}, {"absent", guard.ErrConflict}, {"absent", guard.ErrConflict}},
+		"created":  {{"absent", engine.ErrPreconditionFailed}, {"now", engine.ErrConflict}, {"now", engine.ErrConflict}},
+		"replaced": {{"before", engine.ErrPreconditionFailed}, {"now", engine.ErrConflict}, {"now", engine.ErrConflict}},
+		"deleted":  {{"before", engine.ErrNotFound}, {"absent", engine.ErrConflict}, {"absent", engine.ErrConflict}},
 		"kept":     {{"before", nil}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -151,18 +151,18 @@ func overtakenUploads(t *testing.T, store guard.Store) {
 					t.Fatal(err)
 				}
 			}
-			conditions := map[string]guard.Condition{"absent": guard.IfAbsent(), "before": guard.IfAbsent()}
+			conditions := map[string]engine.Condition{"absent": engine.IfAbsent(), "before": engine.IfAbsent()}
 			put := func(when string) {
-				res, err := store.Put(t.Context(), name, guard.PutRequest{Condition: conditions["before"], Body: guard.Bytes([]byte(when))})
+				res, err := store.Put(t.Context(), name, engine.PutRequest{Condition: conditions["before"], Body: engine.Bytes([]byte(when))})
 				check(err)
-				conditions[when] = guard.IfMatch(res.ETag)
+				conditions[when] = engine.IfMatch(res.ETag)
 			}
 			if name != "created" {
 				put("before")
 			}
-			up, err := store.CreateUpload(t.Context(), name, guard.UploadRequest{})
+			up, err := store.CreateUpload(t.Context(), name, engine.UploadRequest{})
 			check(err)
-			part, err := store.UploadPart(t.Context(), up, 1, guard.Bytes([]byte("part")))
+			part, err := store.UploadPart(t.Context(), up, 1, engine.Bytes([]byte("part")))
 			check(err)
 			switch name {
 			case "created", "replaced":
@@ -171,7 +171,7 @@ func overtakenUploads(t *testing.T, store guard.Store) {
 				check(store.Delete(t.Context(), name))
 			}
 			for i, try := range tries {
-				_, err := store.CompleteUpload(t.Context(), up, guard.CompleteRequest{Condition: conditions[try.condition], Parts: []guard.Part{part}})
+				_, err := store.CompleteUpload(t.Context(), up, engine.CompleteRequest{Condition: conditions[try.condition], Parts: []engine.Part{part}})
 				if !errors.Is(err, try.want) {
 					t.Errorf("completion %d, if %s: %v, want %v", i+1, try.condition, err, try.want)
 				}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	_ "github.com/s3fence/s3fence/internal/testhelp/keepalive"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -39,11 +39,11 @@ func newBucket(t *testing.T, s *servers.Server) string {
 }
 
 // sdks are the two ways to reach the same server.
-var sdks = map[string]func(t *testing.T, s *servers.Server, bucket string) guard.Store{
-	"aws": func(_ *testing.T, s *servers.Server, bucket string) guard.Store {
+var sdks = map[string]func(t *testing.T, s *servers.Server, bucket string) engine.Store{
+	"aws": func(_ *testing.T, s *servers.Server, bucket string) engine.Store {
 		return s3store.New(serverstest.S3Client(s), bucket, nil)
 	},
-	"minio-go": func(t *testing.T, s *servers.Server, bucket string) guard.Store {
+	"minio-go": func(t *testing.T, s *servers.Server, bucket string) engine.Store {
 		return s3store.NewMinIO(serverstest.MinIOClient(t, s), bucket, nil)
 	},
 }

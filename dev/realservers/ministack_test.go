@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/corrupt"
 	"github.com/s3fence/s3fence/internal/testhelp/daemon"
 	"github.com/s3fence/s3fence/internal/testhelp/issuertest"
@@ -76,14 +76,14 @@ func TestMiniStackSignatures(t *testing.T) {
 	mistyped.SecretKey = "mistyped"
 	for sdk, open := range sdks {
 		put := func(s *servers.Server, lasts time.Duration) error {
-			limit := guard.Limit{From: time.Now().Add(-time.Minute).Truncate(time.Second), For: lasts}
-			_, err := open(t, s, bucket).Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent().Within(limit)})
+			limit := engine.Limit{From: time.Now().Add(-time.Minute).Truncate(time.Second), For: lasts}
+			_, err := open(t, s, bucket).Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent().Within(limit)})
 			return err
 		}
-		if err := put(s, time.Second); !errors.Is(err, guard.ErrExpired) {
+		if err := put(s, time.Second); !errors.Is(err, engine.ErrExpired) {
 			t.Errorf("%s, expired: %v", sdk, err)
 		}
-		if err := put(mistyped, time.Hour); !errors.Is(err, guard.ErrDenied) || !strings.Contains(err.Error(), "the secret key") {
+		if err := put(mistyped, time.Hour); !errors.Is(err, engine.ErrDenied) || !strings.Contains(err.Error(), "the secret key") {
 			t.Errorf("%s, with a wrong secret: %v", sdk, err)
 		}
 	}

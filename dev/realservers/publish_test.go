@@ -15,8 +15,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -30,14 +30,14 @@ type bodies = map[string]string
 func toPublish(files bodies) []publish.File {
 	var all []publish.File
 	for name, body := range files {
-		all = append(all, publish.File{Name: name, Open: func() (guard.Body, func() error, error) {
-			return guard.Bytes([]byte(body)), func() error { return nil }, nil
+		all = append(all, publish.File{Name: name, Open: func() (engine.Body, func() error, error) {
+			return engine.Bytes([]byte(body)), func() error { return nil }, nil
 		}})
 	}
 	return all
 }
 
-func mustPublish(t *testing.T, s guard.Store, tok guard.Token, files bodies, opts *publish.Options) publish.Published {
+func mustPublish(t *testing.T, s engine.Store, tok engine.Token, files bodies, opts *publish.Options) publish.Published {
 	t.Helper()
 	set, err := publish.New(vouched.Guard(s, nil)).Publish(t.Context(), tok, "ds", toPublish(files), opts)
 	if err != nil {
@@ -47,7 +47,7 @@ func mustPublish(t *testing.T, s guard.Store, tok guard.Token, files bodies, opt
 }
 
 // wantSet downloads the set, which must consist of these files, intact.
-func wantSet(t *testing.T, s guard.Store, want bodies) publish.Manifest {
+func wantSet(t *testing.T, s engine.Store, want bodies) publish.Manifest {
 	t.Helper()
 	g := vouched.Guard(s, nil)
 	m, err := publish.New(g).Resolve(t.Context(), "ds", nil)
@@ -74,9 +74,9 @@ func wantSet(t *testing.T, s guard.Store, want bodies) publish.Manifest {
 }
 
 // dataKeys are the keys that hold a file of any publish.
-func dataKeys(t *testing.T, s guard.Store) (keys []string) {
+func dataKeys(t *testing.T, s engine.Store) (keys []string) {
 	t.Helper()
-	for l, err := range s.List(t.Context(), guard.ListOptions{Prefix: "ds/data/"}) {
+	for l, err := range s.List(t.Context(), engine.ListOptions{Prefix: "ds/data/"}) {
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -95,7 +95,7 @@ func setKeys(files []publish.SetFile) (keys []string) {
 }
 
 // collect removes all garbage, keeping none, and returns its keys.
-func collect(ctx context.Context, g *guard.Guard) (removed []string, err error) {
+func collect(ctx context.Context, g *engine.Guard) (removed []string, err error) {
 	for f, err := range publish.New(g).Garbage(ctx, "ds", &publish.GarbageOptions{Keep: -1}) {
 		if err != nil {
 			return removed, err
@@ -108,7 +108,7 @@ func collect(ctx context.Context, g *guard.Guard) (removed []string, err error) 
 	return removed, nil
 }
 
-func mustCollect(t *testing.T, g *guard.Guard) []string {
+func mustCollect(t *testing.T, g *engine.Guard) []string {
 	t.Helper()
 	removed, err := collect(t.Context(), g)
 	if err != nil {
@@ -136,10 +136,10 @@ func TestPublishLostAnswer(t *testing.T) {
 		late         bool // it lands after the clean-ups
 	}{
 		{"seen to have landed", "drop-answer", false, nil, true, false},
-		{"looks fail", "drop-answer" + blind, false, guard.ErrOutcomeUnknown, true, false},
-		{"context ends", "hold-answer", true, guard.ErrOutcomeUnknown, true, false},
-		{"request lost", "reset" + blind, false, guard.ErrOutcomeUnknown, false, false},
-		{"request late", "reset" + blind, false, guard.ErrOutcomeUnknown, false, true},
+		{"looks fail", "drop-answer" + blind, false, engine.ErrOutcomeUnknown, true, false},
+		{"context ends", "hold-answer", true, engine.ErrOutcomeUnknown, true, false},
+		{"request lost", "reset" + blind, false, engine.ErrOutcomeUnknown, false, false},
+		{"request late", "reset" + blind, false, engine.ErrOutcomeUnknown, false, true},
 	} {
 		for sdk, open := range sdks {
 			for _, claimed := range []bool{false, true} {
@@ -170,7 +170,7 @@ func TestPublishLostAnswer(t *testing.T) {
 					files := bodies{"a": "2", "d/b": "2"}
 					writer := vouched.Guard(faulty.Unlimited(open(t, through, bucket)), shortBackoff)
 					set, err := publish.New(writer).Publish(ctx, toks[1], "ds", toPublish(files), nil)
-					if !errors.Is(err, tt.err) || err == nil && set.Outcome != guard.AlreadyApplied {
+					if !errors.Is(err, tt.err) || err == nil && set.Outcome != engine.AlreadyApplied {
 						t.Fatalf("told %q, %v; want %v", set.Outcome, err, tt.err)
 					}
 
@@ -181,7 +181,7 @@ func TestPublishLostAnswer(t *testing.T) {
 						}
 					}
 					var removed, want []string
-					for _, g := range []*guard.Guard{older, vouched.Guard(store, nil), newer} {
+					for _, g := range []*engine.Guard{older, vouched.Guard(store, nil), newer} {
 						removed = append(removed, mustCollect(t, g)...)
 					}
 					if tt.landed {
@@ -216,18 +216,18 @@ func TestPublishLostAnswer(t *testing.T) {
 					now := files
 					switch {
 					case tt.landed || tt.late:
-						if err != nil || again.Outcome != guard.AlreadyApplied {
+						if err != nil || again.Outcome != engine.AlreadyApplied {
 							t.Errorf("again: %q, %v", again.Outcome, err)
 						}
 					case claimed:
 						now = bodies{"a": "1", "gone": "1"}
-						var r *guard.Refusal
-						if !errors.As(err, &r) || r.Reason != guard.ErrStale || r.Claim == nil {
+						var r *engine.Refusal
+						if !errors.As(err, &r) || r.Reason != engine.ErrStale || r.Claim == nil {
 							t.Errorf("again, when the scope is claimed: %q, %v", again.Outcome, err)
 						}
 					default:
 						wantPuts = 1
-						if err != nil || again.Outcome != guard.Replaced {
+						if err != nil || again.Outcome != engine.Replaced {
 							t.Errorf("again: %q, %v", again.Outcome, err)
 						}
 					}
@@ -285,8 +285,8 @@ func TestPublishPausedOwner(t *testing.T) {
 				t.Errorf("removed %q, want the one file of the first and the two of the held one", removed)
 			}
 			held.Release()
-			var r *guard.Refusal
-			if err := <-end; !errors.As(err, &r) || r.Reason != guard.ErrStale || r.MayHaveApplied || r.Held.Number != toks[2].Number() {
+			var r *engine.Refusal
+			if err := <-end; !errors.As(err, &r) || r.Reason != engine.ErrStale || r.MayHaveApplied || r.Held.Number != toks[2].Number() {
 				t.Errorf("the old owner got %v", err)
 			}
 			wantSet(t, store, bodies{"a": "3", "c": "3"})
@@ -314,7 +314,7 @@ func TestPublishAppends(t *testing.T) {
 				mustPublish(t, store, toks[0], bodies{"first": "0"}, nil)
 				var sequence atomic.Int64
 				sequence.Store(1)
-				next := func() (guard.Token, int64, error) {
+				next := func() (engine.Token, int64, error) {
 					if sequences {
 						return toks[0], sequence.Add(1), nil
 					}
@@ -324,9 +324,9 @@ func TestPublishAppends(t *testing.T) {
 
 				lossy, _ := behind(t, m, "PUT key="+manifest+" nth=2 drop-answer\nPUT key="+manifest+" nth=3 reset\nPUT prefix=ds/data/ nth=4 drop-answer")
 				var mu sync.Mutex
-				want, last := bodies{"first": "0"}, guard.Record{}
+				want, last := bodies{"first": "0"}, engine.Record{}
 				var writers, cleaner sync.WaitGroup
-				for process, s := range []guard.Store{open(t, lossy, bucket), open(t, m, bucket)} {
+				for process, s := range []engine.Store{open(t, lossy, bucket), open(t, m, bucket)} {
 					writers.Go(func() {
 						g := vouched.Guard(s, shortBackoff)
 						for n := 0; n < each; {
@@ -338,7 +338,7 @@ func TestPublishAppends(t *testing.T) {
 							own, body := fmt.Sprintf("own/%d-%d", process, n), fmt.Sprintf("%s, sequence %d", tok, seq)
 							set, err := publish.New(g).Publish(t.Context(), tok, "ds", toPublish(bodies{own: body, "shared": body}),
 								&publish.Options{Append: true, Sequence: seq})
-							if guard.ReasonOf(err) == guard.ErrStale {
+							if engine.ReasonOf(err) == engine.ErrStale {
 								continue // with the next number
 							}
 							if err != nil {

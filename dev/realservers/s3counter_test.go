@@ -10,7 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/issuertest"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
@@ -54,11 +54,11 @@ func TestS3CounterFaults(t *testing.T) {
 		{"503 once", "PUT key=" + key + " status=503", 1, 2, nil, 2, 1},
 		{"409 once", "PUT key=" + key + " status=409", 1, 2, nil, 2, 1},
 		{"412 that nobody caused", "PUT key=" + key + " status=412", 1, 2, nil, 2, 1},
-		{"409 for ever", "PUT key=" + key + " times=all status=409", 0, 0, guard.ErrConflict, 11, 0}, // the first may be a lost race
-		{"412 for ever", "PUT key=" + key + " times=all status=412", 0, 0, guard.ErrPreconditionFailed, 8, 0},
-		{"501", "PUT key=" + key + " status=501", 0, 1, guard.ErrStoreUnsafe, 1, 0},
-		{"403", "PUT key=" + key + " status=403", 0, 1, guard.ErrDenied, 1, 0},
-		{"403 to the look", "GET key=" + key + " status=403", 0, 1, guard.ErrDenied, 0, 0},
+		{"409 for ever", "PUT key=" + key + " times=all status=409", 0, 0, engine.ErrConflict, 11, 0}, // the first may be a lost race
+		{"412 for ever", "PUT key=" + key + " times=all status=412", 0, 0, engine.ErrPreconditionFailed, 8, 0},
+		{"501", "PUT key=" + key + " status=501", 0, 1, engine.ErrStoreUnsafe, 1, 0},
+		{"403", "PUT key=" + key + " status=403", 0, 1, engine.ErrDenied, 1, 0},
+		{"403 to the look", "GET key=" + key + " status=403", 0, 1, engine.ErrDenied, 0, 0},
 		{"500 to every look", "GET key=" + key + " times=all status=500", 0, 0, nil, 0, 0},
 	} {
 		for sdk, open := range sdks {
@@ -154,10 +154,10 @@ func TestS3CounterDeleted(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, iss := range []*issuer.S3{old, issuer.NewS3(open(t, m, bucket), "")} {
-				if tok, err := iss.Issue(t.Context(), "s"); !errors.Is(err, guard.ErrIssuerRefuses) {
+				if tok, err := iss.Issue(t.Context(), "s"); !errors.Is(err, engine.ErrIssuerRefuses) {
 					t.Errorf("issue: %s, %v", tok, err)
 				}
-				if _, _, err := iss.CreateScope(t.Context(), "s"); !errors.Is(err, guard.ErrIssuerRefuses) {
+				if _, _, err := iss.CreateScope(t.Context(), "s"); !errors.Is(err, engine.ErrIssuerRefuses) {
 					t.Errorf("create: %v", err)
 				}
 			}

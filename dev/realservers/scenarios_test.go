@@ -16,7 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	s3types "github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -41,7 +41,7 @@ func TestFenceLostAndRecovered(t *testing.T) {
 			store := open(t, m, bucket)
 			toks := take(t, local(t), "lost", 6)
 			put := func(i int, body string) error {
-				_, err := vouched.Guard(store, nil).Put(t.Context(), toks[i], "k", guard.Bytes([]byte(body)), kms)
+				_, err := vouched.Guard(store, nil).Put(t.Context(), toks[i], "k", engine.Bytes([]byte(body)), kms)
 				return err
 			}
 			if err := errors.Join(put(0, "one"), put(1, "two")); err != nil {
@@ -51,23 +51,23 @@ func TestFenceLostAndRecovered(t *testing.T) {
 				if _, err := client.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &bucket, Key: aws.String("k")}); err != nil {
 					t.Fatal(err)
 				}
-				if err := put(2, "three"); guard.ReasonOf(err) != guard.ErrFenceLost {
+				if err := put(2, "three"); engine.ReasonOf(err) != engine.ErrFenceLost {
 					t.Errorf("over a delete marker: %v", err)
 				}
 			}
-			back := &guard.AdoptOptions{Recover: true}
+			back := &engine.AdoptOptions{Recover: true}
 			g := vouched.Guard(store, nil)
-			if _, err := g.Adopt(t.Context(), toks[1], "k", back); guard.ReasonOf(err) != guard.ErrReplayed {
+			if _, err := g.Adopt(t.Context(), toks[1], "k", back); engine.ReasonOf(err) != engine.ErrReplayed {
 				t.Errorf("with the number that was there: %v", err)
 			}
 			res, err := g.Adopt(t.Context(), toks[3], "k", back)
-			if err != nil || res.Outcome != guard.Adopted || res.Previous.Number != 2 {
+			if err != nil || res.Outcome != engine.Adopted || res.Previous.Number != 2 {
 				t.Fatalf("%+v, %v", res, err)
 			}
 			if got := string(read(t, g, "k")); got != "two" {
 				t.Errorf("it came back as %q", got)
 			}
-			if err := put(2, "three"); guard.ReasonOf(err) != guard.ErrStale {
+			if err := put(2, "three"); engine.ReasonOf(err) != engine.ErrStale {
 				t.Errorf("an older owner afterwards: %v", err)
 			}
 			if err := put(4, "five"); err != nil {
@@ -87,7 +87,7 @@ func TestCounterSetBack(t *testing.T) {
 	if _, _, err := iss.CreateScope(t.Context(), "back"); err != nil {
 		t.Fatal(err)
 	}
-	var old guard.Token
+	var old engine.Token
 	for range 5 {
 		s, err := g.OpenSession(t.Context(), iss, "back", nil)
 		if err != nil {
@@ -107,7 +107,7 @@ func TestCounterSetBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	// Use another process: this one remembers what the counter issued.
-	if _, err := g.OpenSession(t.Context(), openIssuer(t, d, table), "back", nil); guard.ReasonOf(err) != guard.ErrIssuerRefuses {
+	if _, err := g.OpenSession(t.Context(), openIssuer(t, d, table), "back", nil); engine.ReasonOf(err) != engine.ErrIssuerRefuses {
 		t.Errorf("a counter that went back: %v", err)
 	}
 	if _, err := client.DeleteItem(t.Context(), &dynamodb.DeleteItemInput{TableName: &table, Key: key}); err != nil {
@@ -117,17 +117,17 @@ func TestCounterSetBack(t *testing.T) {
 	if _, _, err := recreated.CreateScope(t.Context(), "back"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := g.OpenSession(t.Context(), recreated, "back", nil); guard.ReasonOf(err) != guard.ErrIssuerMismatch {
+	if _, err := g.OpenSession(t.Context(), recreated, "back", nil); engine.ReasonOf(err) != engine.ErrIssuerMismatch {
 		t.Errorf("a counter recreated: %v", err)
 	}
 	tok, err := recreated.Issue(t.Context(), "back")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := g.Put(t.Context(), tok, "untouched", guard.Bytes(nil), nil); guard.ReasonOf(err) != guard.ErrIssuerMismatch {
+	if _, err := g.Put(t.Context(), tok, "untouched", engine.Bytes(nil), nil); engine.ReasonOf(err) != engine.ErrIssuerMismatch {
 		t.Errorf("a write with its number: %v", err)
 	}
-	if _, err := g.Put(t.Context(), old, "k", guard.Bytes(nil), nil); err != nil {
+	if _, err := g.Put(t.Context(), old, "k", engine.Bytes(nil), nil); err != nil {
 		t.Errorf("the last owner: %v", err)
 	}
 }
@@ -139,7 +139,7 @@ func TestScopeFence(t *testing.T) {
 	for sdk, open := range sdks {
 		t.Run(sdk, func(t *testing.T) {
 			store, iss := open(t, m, newBucket(t, m)), local(t)
-			root := &guard.Options{Root: "team/fences"}
+			root := &engine.Options{Root: "team/fences"}
 			scope := "nightly/" + sdk
 			older, err := vouched.Guard(store, root).OpenSession(t.Context(), iss, scope, nil)
 			if err != nil {
@@ -149,16 +149,16 @@ func TestScopeFence(t *testing.T) {
 				t.Fatal(err)
 			}
 			// A process of its own, which has read nothing yet.
-			late, err := vouched.Guard(store, root).ResumeSession(t.Context(), older.Token(), &guard.SessionOptions{NoClaim: true})
+			late, err := vouched.Guard(store, root).ResumeSession(t.Context(), older.Token(), &engine.SessionOptions{NoClaim: true})
 			if err != nil {
 				t.Fatal(err)
 			}
-			_, err = late.Put(t.Context(), "untouched", guard.Bytes([]byte("late")), nil)
+			_, err = late.Put(t.Context(), "untouched", engine.Bytes([]byte("late")), nil)
 			want := fmt.Sprintf("stale token 1 for %s: scope %s is claimed with 2", store.URL("untouched"), scope)
-			if guard.ReasonOf(err) != guard.ErrStale || err.Error() != want {
+			if engine.ReasonOf(err) != engine.ErrStale || err.Error() != want {
 				t.Errorf("got  %v\nwant %s", err, want)
 			}
-			if _, err := store.Head(t.Context(), "untouched", guard.HeadOptions{}); !errors.Is(err, guard.ErrNotFound) {
+			if _, err := store.Head(t.Context(), "untouched", engine.HeadOptions{}); !errors.Is(err, engine.ErrNotFound) {
 				t.Errorf("it was written: %v", err)
 			}
 		})
@@ -190,7 +190,7 @@ func TestObjectLock(t *testing.T) {
 			g := vouched.Guard(open(t, m, bucket), nil)
 			toks := take(t, local(t), "lock", 6)
 			for i, body := range []string{"one", "two"} {
-				if _, err := g.Put(t.Context(), toks[i], "k", guard.Bytes([]byte(body)), kms); err != nil {
+				if _, err := g.Put(t.Context(), toks[i], "k", engine.Bytes([]byte(body)), kms); err != nil {
 					t.Fatalf("put %d: %v", i, err)
 				}
 			}
@@ -198,15 +198,15 @@ func TestObjectLock(t *testing.T) {
 			if _, err := g.PutStream(t.Context(), toks[0], "large", bytes.NewReader(make([]byte, 17<<20)), nil); err != nil {
 				t.Errorf("in parts: %v", err)
 			}
-			if res, err := g.Delete(t.Context(), toks[2], "k", nil); err != nil || res.Outcome != guard.Removed {
+			if res, err := g.Delete(t.Context(), toks[2], "k", nil); err != nil || res.Outcome != engine.Removed {
 				t.Errorf("delete: %+v, %v", res, err)
 			}
-			if _, _, err := g.Get(t.Context(), "k", nil); !errors.Is(err, guard.ErrNotFound) {
+			if _, _, err := g.Get(t.Context(), "k", nil); !errors.Is(err, engine.ErrNotFound) {
 				t.Errorf("a tombstone: %v", err)
 			}
 			// The old version stays under its retention. Only a bypass can remove it.
 			var kept int
-			for v, err := range guard.Versions(t.Context(), open(t, m, bucket), "k") {
+			for v, err := range engine.Versions(t.Context(), open(t, m, bucket), "k") {
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -232,11 +232,11 @@ func TestObjectLock(t *testing.T) {
 // Case 28, second half: every request names the payer.
 func TestRequesterPays(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
-	for sdk, open := range map[string]func(s *servers.Server, bucket string) guard.Store{
-		"aws": func(s *servers.Server, bucket string) guard.Store {
+	for sdk, open := range map[string]func(s *servers.Server, bucket string) engine.Store{
+		"aws": func(s *servers.Server, bucket string) engine.Store {
 			return s3store.New(serverstest.S3Client(s), bucket, &s3store.Options{RequestPayer: true})
 		},
-		"minio-go": func(s *servers.Server, bucket string) guard.Store {
+		"minio-go": func(s *servers.Server, bucket string) engine.Store {
 			return s3store.NewMinIO(serverstest.MinIOClient(t, s), bucket, &s3store.Options{RequestPayer: true})
 		},
 	} {
@@ -248,7 +248,7 @@ func TestRequesterPays(t *testing.T) {
 			if _, err := serverstest.S3Client(m).PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: aws.String("theirs"), Body: strings.NewReader("x")}); err != nil {
 				t.Fatal(err)
 			}
-			_, err1 := g.Put(t.Context(), toks[0], "k", guard.Bytes([]byte("x")), kms)
+			_, err1 := g.Put(t.Context(), toks[0], "k", engine.Bytes([]byte("x")), kms)
 			_, err2 := g.PutStream(t.Context(), toks[0], "large", bytes.NewReader(make([]byte, 17<<20)), nil)
 			_, err3 := g.Adopt(t.Context(), toks[1], "theirs", nil)
 			_, err4 := g.Delete(t.Context(), toks[2], "k", nil)
@@ -283,36 +283,36 @@ func (zeros) ReadAt(p []byte, _ int64) (int, error) {
 }
 
 // around writes an object without the guard, a large one in parts.
-func around(t *testing.T, s guard.Store, key string, size int64) {
+func around(t *testing.T, s engine.Store, key string, size int64) {
 	t.Helper()
-	headers := guard.Headers{
+	headers := engine.Headers{
 		ContentType: "text/csv", CacheControl: "no-cache", ContentDisposition: "inline", ContentLanguage: "de",
 		Expires: "Wed, 02 Dec 2026 00:00:00 GMT", Metadata: map[string]string{"owner": "somebody", "x": "1"},
 	}
 	tags := map[string]string{"team": "red", "cost": "a b"}
 	if size <= 10<<20 {
-		_, err := s.Put(t.Context(), key, guard.PutRequest{
-			Condition: guard.IfAbsent(), Body: guard.ReaderAt(zeros{}, size), Headers: headers, Tags: tags,
+		_, err := s.Put(t.Context(), key, engine.PutRequest{
+			Condition: engine.IfAbsent(), Body: engine.ReaderAt(zeros{}, size), Headers: headers, Tags: tags,
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		return
 	}
-	up, err := s.CreateUpload(t.Context(), key, guard.UploadRequest{Headers: headers, Tags: tags})
+	up, err := s.CreateUpload(t.Context(), key, engine.UploadRequest{Headers: headers, Tags: tags})
 	if err != nil {
 		t.Fatal(err)
 	}
 	part := min(512<<20, size/2)
-	var parts []guard.Part
+	var parts []engine.Part
 	for sent := int64(0); sent < size; sent += part {
-		p, err := s.UploadPart(t.Context(), up, len(parts)+1, guard.ReaderAt(zeros{}, min(part, size-sent)))
+		p, err := s.UploadPart(t.Context(), up, len(parts)+1, engine.ReaderAt(zeros{}, min(part, size-sent)))
 		if err != nil {
 			t.Fatal(err)
 		}
 		parts = append(parts, p)
 	}
-	if _, err := s.CompleteUpload(t.Context(), up, guard.CompleteRequest{Condition: guard.IfAbsent(), Parts: parts}); err != nil {
+	if _, err := s.CompleteUpload(t.Context(), up, engine.CompleteRequest{Condition: engine.IfAbsent(), Parts: parts}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -330,18 +330,18 @@ func TestAdoptSizes(t *testing.T) {
 				bucket, key := newBucket(t, m), "dir/ü +%.csv"
 				store := open(t, m, bucket)
 				around(t, store, key, size)
-				before, err := store.Head(t.Context(), key, guard.HeadOptions{})
+				before, err := store.Head(t.Context(), key, engine.HeadOptions{})
 				if err != nil {
 					t.Fatal(err)
 				}
 				sumBefore := contentSum(t, store, key)
 				g := vouched.Guard(store, nil)
 				tok := take(t, local(t), "adopt", 1)[0]
-				if _, err := g.Put(t.Context(), tok, key, guard.Bytes(nil), kms); guard.ReasonOf(err) != guard.ErrUnfenced {
+				if _, err := g.Put(t.Context(), tok, key, engine.Bytes(nil), kms); engine.ReasonOf(err) != engine.ErrUnfenced {
 					t.Errorf("before: %v", err)
 				}
 				res, err := g.Adopt(t.Context(), tok, key, nil)
-				if err != nil || res.Outcome != guard.Adopted || res.Bytes != size {
+				if err != nil || res.Outcome != engine.Adopted || res.Bytes != size {
 					t.Fatalf("%+v, %v", res, err)
 				}
 				info, err := g.Stat(t.Context(), key)
@@ -352,8 +352,8 @@ func TestAdoptSizes(t *testing.T) {
 					t.Errorf("ETag %s was %s, size %d", info.ETag, before.ETag, info.Size)
 				}
 				h, was := info.Headers, before.Headers
-				delete(h.Metadata, guard.RecordKey)
-				delete(h.Metadata, guard.MD5Key)
+				delete(h.Metadata, engine.RecordKey)
+				delete(h.Metadata, engine.MD5Key)
 				if !maps.Equal(h.Metadata, was.Metadata) {
 					t.Errorf("metadata %v was %v", h.Metadata, was.Metadata)
 				}
@@ -379,11 +379,11 @@ func TestAdoptEncrypted(t *testing.T) {
 	for sdk, open := range sdks {
 		t.Run(sdk, func(t *testing.T) {
 			store := open(t, m, newBucket(t, m))
-			_, err := store.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("secret")), SSE: "aws:kms"})
+			_, err := store.Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("secret")), SSE: "aws:kms"})
 			if err != nil {
 				t.Fatal(err)
 			}
-			before, err := store.Head(t.Context(), "k", guard.HeadOptions{})
+			before, err := store.Head(t.Context(), "k", engine.HeadOptions{})
 			if err != nil || before.SSE != "aws:kms" || before.SSEKMSKeyID == "" {
 				t.Fatalf("%+v, %v", before, err)
 			}
@@ -403,13 +403,13 @@ func TestAdoptEncrypted(t *testing.T) {
 }
 
 // contentSum reads an object to its end, in constant memory.
-func contentSum(t *testing.T, s guard.Store, key string) string {
+func contentSum(t *testing.T, s engine.Store, key string) string {
 	t.Helper()
-	_, r, err := s.Get(t.Context(), key, guard.ReadOptions{})
+	_, r, err := s.Get(t.Context(), key, engine.ReadOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := (guard.Checksum{Algorithm: "SHA256"}).NewHash()
+	h := (engine.Checksum{Algorithm: "SHA256"}).NewHash()
 	n, err := io.Copy(h, r)
 	if err = errors.Join(err, r.Close()); err != nil {
 		t.Fatal(err)
@@ -424,7 +424,7 @@ func TestRecordDroppedByACopy(t *testing.T) {
 	bucket, client := newBucket(t, m), serverstest.S3Client(m)
 	g := vouched.Guard(sdks["aws"](t, m, bucket), nil)
 	toks := take(t, local(t), "copy", 3)
-	if _, err := g.Put(t.Context(), toks[0], "a", guard.Bytes([]byte("bytes")), nil); err != nil {
+	if _, err := g.Put(t.Context(), toks[0], "a", engine.Bytes([]byte("bytes")), nil); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := client.CopyObject(t.Context(), &s3.CopyObjectInput{
@@ -432,15 +432,15 @@ func TestRecordDroppedByACopy(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	_, err := g.Put(t.Context(), toks[1], "b", guard.Bytes(nil), kms)
-	var r *guard.Refusal
-	if !errors.As(err, &r) || r.Reason != guard.ErrUnfenced || r.Cures[0].Kind != guard.CureAdopt {
+	_, err := g.Put(t.Context(), toks[1], "b", engine.Bytes(nil), kms)
+	var r *engine.Refusal
+	if !errors.As(err, &r) || r.Reason != engine.ErrUnfenced || r.Cures[0].Kind != engine.CureAdopt {
 		t.Errorf("%v", err)
 	}
 	if _, err := g.Adopt(t.Context(), toks[1], "b", nil); err != nil {
 		t.Error(err)
 	}
-	if _, err := g.Put(t.Context(), toks[2], "b", guard.Bytes([]byte("new")), kms); err != nil {
+	if _, err := g.Put(t.Context(), toks[2], "b", engine.Bytes([]byte("new")), kms); err != nil {
 		t.Error(err)
 	}
 }
@@ -451,25 +451,25 @@ func TestUploadFaults(t *testing.T) {
 	tier.Second(t)
 	for _, tt := range []struct {
 		name, faults string
-		want         func(res guard.Result, err error) bool
+		want         func(res engine.Result, err error) bool
 	}{
-		{"case 1: answer lost", "POST key=k query=uploadId drop-answer", func(res guard.Result, err error) bool {
-			return err == nil && res.Outcome == guard.AlreadyApplied
+		{"case 1: answer lost", "POST key=k query=uploadId drop-answer", func(res engine.Result, err error) bool {
+			return err == nil && res.Outcome == engine.AlreadyApplied
 		}},
-		{"case 6: 200 with an error", "POST key=k query=uploadId error-in-200", func(res guard.Result, err error) bool {
-			return err == nil && res.Outcome == guard.Created
+		{"case 6: 200 with an error", "POST key=k query=uploadId error-in-200", func(res engine.Result, err error) bool {
+			return err == nil && res.Outcome == engine.Created
 		}},
-		{"case 7: 409 once", "POST key=k query=uploadId status=409", func(res guard.Result, err error) bool {
-			return err == nil && res.Outcome == guard.Created
+		{"case 7: 409 once", "POST key=k query=uploadId status=409", func(res engine.Result, err error) bool {
+			return err == nil && res.Outcome == engine.Created
 		}},
-		{"case 7: 409 for ever", "POST key=k query=uploadId times=all status=409", func(_ guard.Result, err error) bool {
-			return errors.Is(err, guard.ErrConflict) && guard.ReasonOf(err) == ""
+		{"case 7: 409 for ever", "POST key=k query=uploadId times=all status=409", func(_ engine.Result, err error) bool {
+			return errors.Is(err, engine.ErrConflict) && engine.ReasonOf(err) == ""
 		}},
-		{"answer cut", "POST key=k query=uploadId truncate-answer", func(res guard.Result, err error) bool {
-			return err == nil && res.Outcome == guard.AlreadyApplied
+		{"answer cut", "POST key=k query=uploadId truncate-answer", func(res engine.Result, err error) bool {
+			return err == nil && res.Outcome == engine.AlreadyApplied
 		}},
-		{"500 to two parts", "PUT key=k query=partNumber times=2 status=500", func(res guard.Result, err error) bool {
-			return err == nil && res.Outcome == guard.Created
+		{"500 to two parts", "PUT key=k query=partNumber times=2 status=500", func(res engine.Result, err error) bool {
+			return err == nil && res.Outcome == engine.Created
 		}},
 	} {
 		for sdk, open := range sdks {
@@ -480,7 +480,7 @@ func TestUploadFaults(t *testing.T) {
 				through, _ := behind(t, m, tt.faults)
 				b := bytes.Repeat([]byte("0123456789abcdef"), 17<<16)
 				tok := take(t, local(t), "faults", 1)[0]
-				res, err := vouched.Guard(open(t, through, bucket), shortBackoff).Put(t.Context(), tok, "k", guard.Bytes(b), nil)
+				res, err := vouched.Guard(open(t, through, bucket), shortBackoff).Put(t.Context(), tok, "k", engine.Bytes(b), nil)
 				if !tt.want(res, err) {
 					t.Errorf("%+v, %v", res, err)
 				}

@@ -16,8 +16,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/audit"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/noise"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
@@ -45,12 +45,12 @@ func (p pattern) ReadAt(b []byte, off int64) (int, error) {
 	return len(b), nil
 }
 
-func (p pattern) body(size int64) guard.Body { return guard.ReaderAt(p, size) }
+func (p pattern) body(size int64) engine.Body { return engine.ReaderAt(p, size) }
 
 // sumOf is the SHA-256 of what r holds.
 func sumOf(t *testing.T, r io.Reader) string {
 	t.Helper()
-	h := (guard.Checksum{Algorithm: "SHA256"}).NewHash()
+	h := (engine.Checksum{Algorithm: "SHA256"}).NewHash()
 	if _, err := io.Copy(h, r); err != nil {
 		t.Fatal(err)
 	}
@@ -117,7 +117,7 @@ func uploadRace(t *testing.T, m *servers.Server, seed uint64, writers int, size 
 
 	toks := take(t, local(t), "race", writers)
 	type end struct {
-		res guard.Result
+		res engine.Result
 		err error
 	}
 	ends := make([]end, writers)
@@ -130,7 +130,7 @@ func uploadRace(t *testing.T, m *servers.Server, seed uint64, writers int, size 
 		wg.Go(func() {
 			time.Sleep(later) // real time, since the servers and faults are real
 			g := vouched.Guard(sdks[sdk](t, through, bucket), shortBackoff)
-			res, err := g.Put(t.Context(), tok, key, newPattern(seed<<32|uint64(i)).body(size), &guard.PutOptions{PartSize: guard.MinPart, Concurrency: 4})
+			res, err := g.Put(t.Context(), tok, key, newPattern(seed<<32|uint64(i)).body(size), &engine.PutOptions{PartSize: engine.MinPart, Concurrency: 4})
 			ends[i] = end{res, err}
 		})
 	}
@@ -140,7 +140,7 @@ func uploadRace(t *testing.T, m *servers.Server, seed uint64, writers int, size 
 	ids := []string{""}
 	if versions {
 		ids = nil
-		for v, err := range guard.Versions(t.Context(), direct, key) {
+		for v, err := range engine.Versions(t.Context(), direct, key) {
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -148,10 +148,10 @@ func uploadRace(t *testing.T, m *servers.Server, seed uint64, writers int, size 
 		}
 		slices.Reverse(ids) // the oldest first
 	}
-	written := map[int64]guard.Record{}
+	written := map[int64]engine.Record{}
 	var last int64
 	for _, id := range ids {
-		obj, body, err := direct.Get(t.Context(), key, guard.ReadOptions{VersionID: id})
+		obj, body, err := direct.Get(t.Context(), key, engine.ReadOptions{VersionID: id})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -159,7 +159,7 @@ func uploadRace(t *testing.T, m *servers.Server, seed uint64, writers int, size 
 		if err := body.Close(); err != nil {
 			t.Fatal(err)
 		}
-		rec, err := guard.ParseRecord(obj.Metadata[guard.RecordKey])
+		rec, err := engine.ParseRecord(obj.Metadata[engine.RecordKey])
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -178,7 +178,7 @@ func uploadRace(t *testing.T, m *servers.Server, seed uint64, writers int, size 
 		if there && rec != e.res.Record {
 			t.Errorf("the record of number %d is %v, its writer's %v", number, rec, e.res.Record)
 		}
-		var r *guard.Refusal
+		var r *engine.Refusal
 		errors.As(e.err, &r)
 		what := "written"
 		switch {
@@ -186,9 +186,9 @@ func uploadRace(t *testing.T, m *servers.Server, seed uint64, writers int, size 
 			if number > last || versions && !there {
 				t.Errorf("writer %d reported success: %+v", number, e.res)
 			}
-		case guard.ReasonOf(e.err) == guard.ErrOutcomeUnknown:
+		case engine.ReasonOf(e.err) == engine.ErrOutcomeUnknown:
 			what = "unknown"
-		case r != nil && r.Reason == guard.ErrStale:
+		case r != nil && r.Reason == engine.ErrStale:
 			what = "stale"
 			if r.MayHaveApplied {
 				what = "stale, may have been applied"

@@ -22,7 +22,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/worker"
 )
@@ -35,10 +35,10 @@ func TestCephNotifications(t *testing.T) {
 	outputs, err := localstack.Open(t.TempDir(), nil)
 	check(t, err)
 	defer outputs.Close()
-	w := worker.New(guard.New(outputs.Store("outputs"), nil), nil, "scope", &worker.Options{Order: worker.OrderBySource, Logger: slog.New(slog.DiscardHandler)})
-	deliver := func(e events.S3Event, want guard.Outcome) {
+	w := worker.New(engine.New(outputs.Store("outputs"), nil), nil, "scope", &worker.Options{Order: worker.OrderBySource, Logger: slog.New(slog.DiscardHandler)})
+	deliver := func(e events.S3Event, want engine.Outcome) {
 		handler := w.S3(func(ctx context.Context, job *worker.Job, r events.S3EventRecord) error {
-			res, err := job.Put(ctx, "out", guard.Bytes([]byte(r.S3.Object.Sequencer)), nil)
+			res, err := job.Put(ctx, "out", engine.Bytes([]byte(r.S3.Object.Sequencer)), nil)
 			if res.Outcome != want {
 				t.Errorf("%s from %s at %s, with the sequencer %s: %s, want %s", r.EventName, r.EventSource, r.EventTime, r.S3.Object.Sequencer, res.Outcome, want)
 			}
@@ -58,9 +58,9 @@ func TestCephNotifications(t *testing.T) {
 		check(t, err)
 		e := next()
 		if i == 0 {
-			deliver(e, guard.Created)
+			deliver(e, engine.Created)
 		} else {
-			deliver(e, guard.Replaced)
+			deliver(e, engine.Replaced)
 			deliver(previous, worker.Superseded)
 		}
 		previous = e

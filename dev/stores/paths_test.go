@@ -18,8 +18,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -139,28 +139,28 @@ func (o escaper) testCommand(t *testing.T) {
 
 func (o escaper) testLibrary(t *testing.T) {
 	ctx := t.Context()
-	tok, err := guard.ParseToken(find(t, `token=(\S+)`, o.command(t, 0, "run", "--", "sh", "-c", "echo token=$S3FENCE_TOKEN")))
+	tok, err := engine.ParseToken(find(t, `token=(\S+)`, o.command(t, 0, "run", "--", "sh", "-c", "echo token=$S3FENCE_TOKEN")))
 	check(t, err)
-	small := guard.Bytes([]byte("new"))
-	large := make([]byte, 2*guard.DefaultPartSize)
-	files := []publish.File{{Name: "new", Open: func() (guard.Body, func() error, error) { return small, nil, nil }}}
-	for sdk, g := range map[string]*guard.Guard{
+	small := engine.Bytes([]byte("new"))
+	large := make([]byte, 2*engine.DefaultPartSize)
+	files := []publish.File{{Name: "new", Open: func() (engine.Body, func() error, error) { return small, nil, nil }}}
+	for sdk, g := range map[string]*engine.Guard{
 		"aws":      s3store.New(o.s3, o.name, nil).Guard(nil),
 		"minio-go": s3store.NewMinIO(serverstest.MinIOClient(t, o.store.node(0)), o.name, nil).Guard(nil),
 	} {
 		refused := func(_ any, err error) {
 			t.Helper()
-			if !errors.Is(err, guard.ErrInvalid) || !strings.Contains(err.Error(), asPath) {
+			if !errors.Is(err, engine.ErrInvalid) || !strings.Contains(err.Error(), asPath) {
 				t.Errorf("%s: %v", sdk, err)
 			}
 		}
 		for _, exit := range o.exits {
 			refused(g.Put(ctx, tok, exit+"new", small, nil))
-			refused(g.Put(ctx, tok, exit+"new", guard.Bytes(large), nil))
+			refused(g.Put(ctx, tok, exit+"new", engine.Bytes(large), nil))
 			refused(g.PutStream(ctx, tok, exit+"new", bytes.NewReader(large), nil))
 			refused(g.NewParts(ctx, tok, exit+"new", nil))
-			refused(g.Copy(ctx, tok, exit+"new", guard.CopyFrom{Key: o.folder + "own"}, nil))
-			refused(g.Delete(ctx, tok, exit+"old", &guard.DeleteOptions{Adopt: true}))
+			refused(g.Copy(ctx, tok, exit+"new", engine.CopyFrom{Key: o.folder + "own"}, nil))
+			refused(g.Delete(ctx, tok, exit+"old", &engine.DeleteOptions{Adopt: true}))
 			refused(g.Adopt(ctx, tok, exit+"old", nil))
 			refused(publish.New(g).Publish(ctx, tok, exit+"set", files, nil))
 			copied, _, err := g.Move(ctx, tok, exit+"new", o.folder+"own", nil)

@@ -12,7 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/noise"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
@@ -46,23 +46,23 @@ func TestSeaweedFSPartCopy(t *testing.T) {
 	s := startSeaweedFS(t, shortIdle)
 	b := s.newBucket(t)
 	content := noise.Bytes(1, chunkedPart+1<<20)
-	tok, err := guard.NewToken(guard.IssuerID{1}, "shared", 1)
+	tok, err := engine.NewToken(engine.IssuerID{1}, "shared", 1)
 	check(t, err)
 	holds := func(t *testing.T, key string, err error) {
 		t.Helper()
 		check(t, err)
-		if got, metadata := b.get(t, key); got != string(content) || metadata[guard.RecordKey] == "" {
+		if got, metadata := b.get(t, key); got != string(content) || metadata[engine.RecordKey] == "" {
 			t.Errorf("%s has %d bytes and the metadata %v", key, len(got), metadata)
 		}
 	}
-	for sdk, store := range map[string]guard.Store{
+	for sdk, store := range map[string]engine.Store{
 		"aws": s3store.New(b.s3, b.name, nil), "minio-go": s3store.NewMinIO(serverstest.MinIOClient(t, s.node(0)), b.name, nil),
 	} {
 		g := vouched.Guard(store, nil)
 		source := sdk + "/source"
 		b.putInParts(t, source, content)
 		t.Run(sdk+"/copy", func(t *testing.T) {
-			_, err := g.Copy(t.Context(), tok, sdk+"/copy", guard.CopyFrom{Key: source}, nil)
+			_, err := g.Copy(t.Context(), tok, sdk+"/copy", engine.CopyFrom{Key: source}, nil)
 			holds(t, sdk+"/copy", err)
 		})
 		t.Run(sdk+"/adopt", func(t *testing.T) {
@@ -76,7 +76,7 @@ func TestSeaweedFSPartCopy(t *testing.T) {
 			check(t, err)
 			second, err := p.SendPart(t.Context(), 2, bytes.NewReader(content[chunkedPart:]), int64(len(content)-chunkedPart))
 			check(t, err)
-			_, err = p.Complete(t.Context(), []guard.Part{first, second}, nil)
+			_, err = p.Complete(t.Context(), []engine.Part{first, second}, nil)
 			holds(t, sdk+"/upload", err)
 		})
 	}
@@ -96,9 +96,9 @@ func TestSeaweedFSPartCopy(t *testing.T) {
 					return next.Do(r)
 				})
 			}), b.name, nil)
-			_, err := vouched.Guard(store, nil).Copy(t.Context(), tok, "refused", guard.CopyFrom{Key: "changing", ETag: etag}, nil)
-			_, absent := store.Head(t.Context(), "refused", guard.HeadOptions{})
-			if !replaced || !errors.Is(err, guard.ErrPreconditionFailed) || !errors.Is(absent, guard.ErrNotFound) {
+			_, err := vouched.Guard(store, nil).Copy(t.Context(), tok, "refused", engine.CopyFrom{Key: "changing", ETag: etag}, nil)
+			_, absent := store.Head(t.Context(), "refused", engine.HeadOptions{})
+			if !replaced || !errors.Is(err, engine.ErrPreconditionFailed) || !errors.Is(absent, engine.ErrNotFound) {
 				t.Errorf("replaced: %t; the copy: %v; its destination: %v", replaced, err, absent)
 			}
 		})

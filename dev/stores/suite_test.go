@@ -18,7 +18,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/prove"
 	"github.com/s3fence/s3fence/internal/testhelp/corrupt"
 	"github.com/s3fence/s3fence/internal/testhelp/issuertest"
@@ -80,9 +80,9 @@ func (s suite) apart(t *testing.T) *store {
 }
 
 // sdks are the two ways to reach a bucket.
-var sdks = map[string]func(*testing.T, bucket) guard.Store{
-	"aws": func(_ *testing.T, b bucket) guard.Store { return s3store.New(b.s3, b.name, nil) },
-	"minio-go": func(t *testing.T, b bucket) guard.Store {
+var sdks = map[string]func(*testing.T, bucket) engine.Store{
+	"aws": func(_ *testing.T, b bucket) engine.Store { return s3store.New(b.s3, b.name, nil) },
+	"minio-go": func(t *testing.T, b bucket) engine.Store {
 		return s3store.NewMinIO(serverstest.MinIOClient(t, serverstest.At(b.store.node(0), b.endpoint)), b.name, nil)
 	},
 }
@@ -95,9 +95,9 @@ func (s suite) testStore(t *testing.T) {
 		if sdk == "minio-go" {
 			maps.Copy(h.Known, s.knownMinIOGo)
 		}
-		h.Open = func(t *testing.T) guard.Store { return open(t, on.newBucket(t)) }
+		h.Open = func(t *testing.T) engine.Store { return open(t, on.newBucket(t)) }
 		if s.versioned {
-			h.Versioned = func(t *testing.T) (guard.Store, func(*testing.T, string)) {
+			h.Versioned = func(t *testing.T) (engine.Store, func(*testing.T, string)) {
 				b := on.newBucket(t)
 				b.setVersioning(t, types.BucketVersioningStatusEnabled)
 				return open(t, b), func(t *testing.T, key string) {
@@ -167,7 +167,7 @@ func (b bucket) testWorker(t *testing.T) {
 		g := s3store.New(b.through(node).s3, b.name, nil).Guard(nil)
 		w := worker.New(g, tokens, "events", &worker.Options{Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))})
 		handle := w.SQS(func(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
-			_, err := job.Put(ctx, "events/latest", guard.Bytes([]byte(m.Body)), nil)
+			_, err := job.Put(ctx, "events/latest", engine.Bytes([]byte(m.Body)), nil)
 			return err
 		})
 		res, err := handle(t.Context(), events.SQSEvent{Records: []events.SQSMessage{{MessageId: id, Body: id}}})

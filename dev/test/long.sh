@@ -42,7 +42,7 @@ long() {
 		t ./gateway -run '^TestLarge$' -large
 		t ./dev/realservers -run '^Test(UploadRace|AdoptSizes)$' -uploads.full -large
 		;;
-	models) t ./guard -run Model -model.long -model.python '1 1 1' ;;
+	models) t ./internal/engine -run Model -model.long -model.python '1 1 1' ;;
 	faults) t ./internal/probe -run '^Test(OneFault|FaultAtEveryRequest)$' -faults.every -faults.seeds 10 ;;
 	race)
 		./test all -race -count=1 -timeout 4h "${@:2}"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -37,16 +37,16 @@ func TestReadOnMinIO(t *testing.T) {
 		t.Fatal(err)
 	}
 	store := s3store.New(c, bucket, nil)
-	g := guard.New(store, &guard.Options{Profile: s3store.AWSProfile(bucket)})
+	g := engine.New(store, &engine.Options{Profile: s3store.AWSProfile(bucket)})
 	put := func(n int64, body string) {
-		tok, err := guard.NewToken(guard.IssuerID{1}, "read/it", n)
+		tok, err := engine.NewToken(engine.IssuerID{1}, "read/it", n)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if body == "" {
 			_, err = g.Delete(t.Context(), tok, "k", nil)
 		} else {
-			_, err = g.Put(t.Context(), tok, "k", guard.Bytes([]byte(body)), nil)
+			_, err = g.Put(t.Context(), tok, "k", engine.Bytes([]byte(body)), nil)
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -75,8 +75,8 @@ func TestReadOnMinIO(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := strings.Replace(got.Metadata[guard.RecordKey], ":d:", ":l:", 1)
-	if _, err := c.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: ptr("k"), Body: strings.NewReader("x"), Metadata: map[string]string{guard.RecordKey: text}}); err != nil {
+	text := strings.Replace(got.Metadata[engine.RecordKey], ":d:", ":l:", 1)
+	if _, err := c.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: ptr("k"), Body: strings.NewReader("x"), Metadata: map[string]string{engine.RecordKey: text}}); err != nil {
 		t.Fatal(err)
 	}
 	if out, err := run(); err == nil || !strings.Contains(out, "truncated or edited") {

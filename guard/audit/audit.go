@@ -15,6 +15,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A Kind is the kind of a finding, as in JSON.
@@ -152,20 +153,20 @@ type Options struct {
 	// Default: numbers are not checked against a counter.
 	Counter func(ctx context.Context, scope string) (guard.IssuerID, int64, error)
 	// Fence returns the record of a scope's fence, or nil if there is none, as
-	// [guard.Guard.Claimed] does. Default: scope fences are not checked.
+	// [engine.Guard.Claimed] does. Default: scope fences are not checked.
 	Fence func(ctx context.Context, scope string) (*guard.Record, error)
 	// Exclusive returns the fence of a scope if it is exclusive, and nil if it is shared, as
-	// [guard.Guard.ExclusiveScope] does. Under its prefixes a delete marker is not a violation, and the
+	// [engine.Guard.ExclusiveScope] does. Under its prefixes a delete marker is not a violation, and the
 	// writes of one token may come in any order. Default: all scopes count as shared.
 	Exclusive func(ctx context.Context, scope string) (*guard.ExclusiveScope, error)
-	// Owners returns a scope's list of owners, as [guard.Guard.Owners] does. A fence or a counter that is
+	// Owners returns a scope's list of owners, as [engine.Guard.Owners] does. A fence or a counter that is
 	// below a number in that list was rolled back. Default: the lists are not checked.
 	Owners func(ctx context.Context, home, scope string) ([]guard.Owner, error)
 	// ExclusiveScopes lists the exclusive scopes. It is called when the audit finds the first object that
 	// was never fenced. Under the prefixes of these scopes such an object is only a warning if it is older
 	// than the scope's first owner, since it needs no adoption. Default: none.
 	ExclusiveScopes func(context.Context) ([]*guard.ExclusiveScope, error)
-	// OwnedSince returns when such a scope had its first owner, as [guard.Guard.OwnedSince] does. Set it if
+	// OwnedSince returns when such a scope had its first owner, as [engine.Guard.OwnedSince] does. Set it if
 	// the scopes keep their state in another bucket. Default: it is read from the audited bucket.
 	OwnedSince func(context.Context, *guard.ExclusiveScope) (time.Time, error)
 	// Since is when all writers began to use s3fence. An object that was never fenced is info if it was
@@ -240,7 +241,7 @@ func (s Summary) Rate() float64 {
 // the audit is skipped. An object that is written during the audit is seen in either its old
 // or its new state. If Options.From is an inventory and none of its objects is found, the
 // error is [guard.ErrNotFound].
-func Run(ctx context.Context, store guard.Store, opts *Options, visit func(Finding) error) (Summary, error) {
+func Run(ctx context.Context, store engine.Store, opts *Options, visit func(Finding) error) (Summary, error) {
 	a := newAuditor(store, opts, visit)
 	err := a.run(ctx)
 	a.sum.Elapsed = time.Since(a.begun)
@@ -253,15 +254,15 @@ type auditor struct {
 	owners       []*guard.ExclusiveScope
 	listedOwners bool
 
-	store guard.Store
+	store engine.Store
 	o     Options
 	visit func(Finding) error
 	begun time.Time
 	sum   Summary
 	// retries applies the Guard's retry policy. It writes nothing.
-	retries *guard.Guard
+	retries *engine.Guard
 
-	keepsVersions guard.Versioning
+	keepsVersions engine.Versioning
 	scopes        map[string]*scopeState
 	key           *keyState // the current key
 	// badFences has the URLs of the fences with a violation, and restored the scopes whose fence was
@@ -272,7 +273,7 @@ type auditor struct {
 	firstMissing string
 }
 
-func newAuditor(store guard.Store, opts *Options, visit func(Finding) error) *auditor {
+func newAuditor(store engine.Store, opts *Options, visit func(Finding) error) *auditor {
 	var o Options
 	if opts != nil {
 		o = *opts
@@ -287,7 +288,7 @@ func newAuditor(store guard.Store, opts *Options, visit func(Finding) error) *au
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	o.Concurrency = min(o.Concurrency, pool.MaxConcurrency)
-	retries := guard.New(store, &guard.Options{MaxAttempts: o.MaxAttempts, Backoff: o.Backoff, Logger: o.Logger})
+	retries := engine.New(store, &engine.Options{MaxAttempts: o.MaxAttempts, Backoff: o.Backoff, Logger: o.Logger})
 	if o.OwnedSince == nil {
 		o.OwnedSince = retries.OwnedSince
 	}
@@ -326,7 +327,7 @@ func (a *auditor) settings(ctx context.Context) error {
 		a.sum.WithVersions = a.o.From.has("version_id")
 		return nil
 	}
-	var s guard.Settings
+	var s engine.Settings
 	err := a.retries.Retry(ctx, func(ctx context.Context) (err error) {
 		s, err = a.store.Settings(ctx)
 		return err
@@ -335,7 +336,7 @@ func (a *auditor) settings(ctx context.Context) error {
 		return fmt.Errorf("read the bucket's settings: %w", err)
 	}
 	a.keepsVersions = s.Versioning
-	a.sum.WithVersions = s.Versioning != guard.VersioningOff
+	a.sum.WithVersions = s.Versioning != engine.VersioningOff
 	return nil
 }
 

@@ -4,36 +4,36 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/audit"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 var (
-	issuer = guard.IssuerID{0x8c, 0x1d, 0x0f, 0x2a, 0xb6, 0x4e, 0x97, 0xd3}
-	second = guard.IssuerID{0x22}
-	kms    = &guard.PutOptions{SSE: "aws:kms"}
+	issuer = engine.IssuerID{0x8c, 0x1d, 0x0f, 0x2a, 0xb6, 0x4e, 0x97, 0xd3}
+	second = engine.IssuerID{0x22}
+	kms    = &engine.PutOptions{SSE: "aws:kms"}
 )
 
 const scope = "nightly/report"
 
-func bucket(v guard.Versioning) *mems3.Store {
+func bucket(v engine.Versioning) *mems3.Store {
 	m := mems3.New()
 	m.Bucket.Versioning = v
 	return m
 }
 
-func record(n int64) guard.Record {
-	return guard.Record{Issuer: issuer, Scope: scope, Number: n, Sequence: 1, WriteID: guard.WriteID{15: byte(n)}, State: guard.Live}
+func record(n int64) engine.Record {
+	return engine.Record{Issuer: issuer, Scope: scope, Number: n, Sequence: 1, WriteID: engine.WriteID{15: byte(n)}, State: engine.Live}
 }
 
 // plant writes without the guard, with a record.
-func plant(m *mems3.Store, key string, r guard.Record) {
-	m.Overwrite(key, "planted "+r.String(), map[string]string{guard.RecordKey: r.String()})
+func plant(m *mems3.Store, key string, r engine.Record) {
+	m.Overwrite(key, "planted "+r.String(), map[string]string{engine.RecordKey: r.String()})
 }
 
 // run audits and returns the findings.
-func run(t testing.TB, s guard.Store, o audit.Options) (audit.Summary, []audit.Finding) {
+func run(t testing.TB, s engine.Store, o audit.Options) (audit.Summary, []audit.Finding) {
 	t.Helper()
 	var fs []audit.Finding
 	if o.Backoff == nil {

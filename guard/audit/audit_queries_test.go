@@ -11,8 +11,8 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/audit"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
@@ -43,7 +43,7 @@ func newDuck(t *testing.T, m *mems3.Store) duck {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
 	m.ListsMetadata = true
-	for l, err := range m.List(t.Context(), guard.ListOptions{Versions: true, Metadata: true}) {
+	for l, err := range m.List(t.Context(), engine.ListOptions{Versions: true, Metadata: true}) {
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -99,7 +99,7 @@ func (d duck) audit(t *testing.T, m *mems3.Store, query string, o audit.Options)
 // tampered returns a bucket in which each key has a random history of guarded and unguarded writes.
 func tampered(keys int) *mems3.Store {
 	r := rand.New(rand.NewPCG(1, 2))
-	m := bucket(guard.VersioningOn)
+	m := bucket(engine.VersioningOn)
 	for k := range keys {
 		key := fmt.Sprintf("dir %d/\"key\", %d", k%7, k)
 		number := int64(1 + r.IntN(100))
@@ -115,7 +115,7 @@ func tampered(keys int) *mems3.Store {
 			case 1:
 				m.Remove(key)
 			case 2:
-				m.Overwrite(key, "x", map[string]string{guard.RecordKey: last.String()[1:]})
+				m.Overwrite(key, "x", map[string]string{engine.RecordKey: last.String()[1:]})
 			case 3:
 				plant(m, key, last)
 			case 4:

@@ -14,17 +14,17 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/audit"
 	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
-func newGuard(m *mems3.Store) *guard.Guard { return guard.New(m, nil) }
+func newGuard(m *mems3.Store) *engine.Guard { return engine.New(m, nil) }
 
-func token(t testing.TB, id guard.IssuerID, scope string, n int64) guard.Token {
+func token(t testing.TB, id engine.IssuerID, scope string, n int64) engine.Token {
 	t.Helper()
-	tok, err := guard.NewToken(id, scope, n)
+	tok, err := engine.NewToken(id, scope, n)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,7 +33,7 @@ func token(t testing.TB, id guard.IssuerID, scope string, n int64) guard.Token {
 
 func mustPut(t testing.TB, m *mems3.Store, key string, n int64) {
 	t.Helper()
-	if _, err := newGuard(m).Put(t.Context(), token(t, issuer, scope, n), key, guard.Bytes([]byte("guarded")), kms); err != nil {
+	if _, err := newGuard(m).Put(t.Context(), token(t, issuer, scope, n), key, engine.Bytes([]byte("guarded")), kms); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -48,7 +48,7 @@ func kinds(fs []audit.Finding) string {
 
 // Each kind of tampering produces its own finding and no other.
 func TestKinds(t *testing.T) {
-	with := func(change func(*guard.Record)) func(*mems3.Store) {
+	with := func(change func(*engine.Record)) func(*mems3.Store) {
 		return func(m *mems3.Store) {
 			r := record(60)
 			change(&r)
@@ -74,14 +74,14 @@ func TestKinds(t *testing.T) {
 		},
 		"record edited": {
 			plant: func(m *mems3.Store) {
-				m.Overwrite("k", "x", map[string]string{guard.RecordKey: record(60).String()[1:]})
+				m.Overwrite("k", "x", map[string]string{engine.RecordKey: record(60).String()[1:]})
 			},
 			want:   "violation corrupt-record",
 			detail: `corrupt fence record: does not begin with "r1:"`,
 		},
 		"ledger edited": {
 			plant: func(m *mems3.Store) {
-				m.Overwrite("k", "x", map[string]string{guard.RecordKey: record(60).String(), guard.RecentKey: "l1:00000000::::00000000"})
+				m.Overwrite("k", "x", map[string]string{engine.RecordKey: record(60).String(), engine.RecentKey: "l1:00000000::::00000000"})
 			},
 			want:   "warning corrupt-ledger",
 			detail: `ledger check "00000000" does not match: truncated or edited`,
@@ -119,26 +119,26 @@ func TestKinds(t *testing.T) {
 			newest: "none",
 		},
 		"another issuer": {
-			plant:  with(func(r *guard.Record) { r.Issuer = second }),
+			plant:  with(func(r *engine.Record) { r.Issuer = second }),
 			want:   "warning mixed-issuer",
 			newest: "none",
 		},
 		"an issuer comes back": {
 			plant: func(m *mems3.Store) {
-				with(func(r *guard.Record) { r.Issuer = second })(m)
+				with(func(r *engine.Record) { r.Issuer = second })(m)
 				plant(m, "k", record(61))
 			},
 			want:   "warning mixed-issuer, violation mixed-issuer",
 			newest: "none",
 		},
 		"another scope": {
-			plant:  with(func(r *guard.Record) { r.Issuer, r.Scope = second, "other" }),
+			plant:  with(func(r *engine.Record) { r.Issuer, r.Scope = second, "other" }),
 			want:   "warning mixed-scope",
 			newest: "none",
 		},
 		"a scope comes back": {
 			plant: func(m *mems3.Store) {
-				with(func(r *guard.Record) { r.Issuer, r.Scope = second, "other" })(m)
+				with(func(r *engine.Record) { r.Issuer, r.Scope = second, "other" })(m)
 				plant(m, "k", record(61))
 			},
 			want:   "warning mixed-scope, violation mixed-scope",
@@ -192,7 +192,7 @@ func TestKinds(t *testing.T) {
 		"not own, though it looks so": {plant: func(m *mems3.Store) { m.Overwrite("x.s3fence/notes", "x", nil) }, want: "violation unfenced"},
 	} {
 		for _, lists := range []bool{true, false} {
-			for _, v := range []guard.Versioning{guard.VersioningOn, guard.VersioningOff} {
+			for _, v := range []engine.Versioning{engine.VersioningOn, engine.VersioningOff} {
 				m := bucket(v)
 				m.ListsMetadata = lists
 				mustPut(t, m, "k", 48)
@@ -200,7 +200,7 @@ func TestKinds(t *testing.T) {
 				tt.plant(m)
 				sum, fs := run(t, m, audit.Options{})
 				want := tt.want
-				if v == guard.VersioningOff {
+				if v == engine.VersioningOff {
 					if tt.newest == "none" {
 						want = ""
 					} else if tt.newest != "" {
@@ -211,10 +211,10 @@ func TestKinds(t *testing.T) {
 					t.Errorf("%s (lists %t, versioning %d): found %q, want %q", name, lists, v, got, want)
 					continue
 				}
-				if tt.detail != "" && v == guard.VersioningOn && fs[0].Detail != tt.detail {
+				if tt.detail != "" && v == engine.VersioningOn && fs[0].Detail != tt.detail {
 					t.Errorf("%s: %q", name, fs[0].Detail)
 				}
-				if lists && sum.Heads != 0 || !lists && sum.Heads == 0 && sum.Versions > 0 || sum.WithVersions != (v == guard.VersioningOn) {
+				if lists && sum.Heads != 0 || !lists && sum.Heads == 0 && sum.Versions > 0 || sum.WithVersions != (v == engine.VersioningOn) {
 					t.Errorf("%s: %+v", name, sum)
 				}
 				total := int64(0)
@@ -231,7 +231,7 @@ func TestKinds(t *testing.T) {
 
 // The fields of a finding.
 func TestFinding(t *testing.T) {
-	m := bucket(guard.VersioningOn)
+	m := bucket(engine.VersioningOn)
 	mustPut(t, m, "k", 49)
 	plant(m, "k", record(47))
 	_, fs := run(t, m, audit.Options{})
@@ -244,7 +244,7 @@ func TestFinding(t *testing.T) {
 	}
 }
 
-func adopt(t testing.TB, m *mems3.Store, tok guard.Token, key string, o *guard.AdoptOptions) {
+func adopt(t testing.TB, m *mems3.Store, tok engine.Token, key string, o *engine.AdoptOptions) {
 	t.Helper()
 	if _, err := newGuard(m).Adopt(t.Context(), tok, key, o); err != nil {
 		t.Fatal(err)
@@ -252,13 +252,13 @@ func adopt(t testing.TB, m *mems3.Store, tok guard.Token, key string, o *guard.A
 }
 
 func TestAdopted(t *testing.T) {
-	m := bucket(guard.VersioningOn)
+	m := bucket(engine.VersioningOn)
 	m.Overwrite("k", "theirs", nil)
 	adopt(t, m, token(t, issuer, scope, 5), "k", nil)
 	if _, fs := run(t, m, audit.Options{}); kinds(fs) != "info unfenced" || fs[0].Detail != "it is from before the key was adopted" {
 		t.Errorf("adopted: %v", fs)
 	}
-	adopt(t, m, token(t, second, scope, 2), "k", &guard.AdoptOptions{From: issuer, SSE: "aws:kms"})
+	adopt(t, m, token(t, second, scope, 2), "k", &engine.AdoptOptions{From: issuer, SSE: "aws:kms"})
 	if _, fs := run(t, m, audit.Options{}); kinds(fs) != "warning mixed-issuer, info unfenced" {
 		t.Errorf("adopted from another issuer: %v", fs)
 	}
@@ -266,7 +266,7 @@ func TestAdopted(t *testing.T) {
 	if _, fs := run(t, m, audit.Options{}); !strings.HasPrefix(kinds(fs), "violation fence-lost") {
 		t.Errorf("removed: %v", fs)
 	}
-	adopt(t, m, token(t, second, scope, 3), "k", &guard.AdoptOptions{Recover: true})
+	adopt(t, m, token(t, second, scope, 3), "k", &engine.AdoptOptions{Recover: true})
 	if sum, fs := run(t, m, audit.Options{}); sum.Violations != 0 || fs[0].Kind != audit.FenceLost {
 		t.Errorf("recovered: %v", fs)
 	}
@@ -274,15 +274,15 @@ func TestAdopted(t *testing.T) {
 
 // counters hold each scope's issuer and last issued number.
 type counters map[string]*struct {
-	id    guard.IssuerID
+	id    engine.IssuerID
 	n     int64
 	asked int
 }
 
-func (c counters) counter(_ context.Context, scope string) (guard.IssuerID, int64, error) {
+func (c counters) counter(_ context.Context, scope string) (engine.IssuerID, int64, error) {
 	s := c[scope]
 	if s == nil {
-		return guard.IssuerID{}, 0, fmt.Errorf("%w: no such scope", guard.ErrIssuerRefuses)
+		return engine.IssuerID{}, 0, fmt.Errorf("%w: no such scope", engine.ErrIssuerRefuses)
 	}
 	s.asked++
 	return s.id, s.n, nil
@@ -291,7 +291,7 @@ func (c counters) counter(_ context.Context, scope string) (guard.IssuerID, int6
 func newCounters() counters {
 	c := make(counters)
 	c[scope] = &struct {
-		id    guard.IssuerID
+		id    engine.IssuerID
 		n     int64
 		asked int
 	}{id: issuer}
@@ -299,7 +299,7 @@ func newCounters() counters {
 }
 
 func TestCounter(t *testing.T) {
-	m := bucket(guard.VersioningOn)
+	m := bucket(engine.VersioningOn)
 	for n := range int64(3) {
 		mustPut(t, m, "a", 10*n+10)
 		mustPut(t, m, "b", 10*n+11)
@@ -313,7 +313,7 @@ func TestCounter(t *testing.T) {
 
 	// The counter moves while the audit runs.
 	c[scope].n, c[scope].asked = 30, 0
-	o.Counter = func(ctx context.Context, scope string) (guard.IssuerID, int64, error) {
+	o.Counter = func(ctx context.Context, scope string) (engine.IssuerID, int64, error) {
 		id, n, err := c.counter(ctx, scope)
 		c[scope].n = 31
 		return id, n, err
@@ -343,8 +343,8 @@ func TestCounter(t *testing.T) {
 		t.Errorf("found %v", fs)
 	}
 
-	o.Counter = func(ctx context.Context, _ string) (guard.IssuerID, int64, error) {
-		return guard.IssuerID{}, 0, ctx.Err()
+	o.Counter = func(ctx context.Context, _ string) (engine.IssuerID, int64, error) {
+		return engine.IssuerID{}, 0, ctx.Err()
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -354,7 +354,7 @@ func TestCounter(t *testing.T) {
 }
 
 func TestScopeFence(t *testing.T) {
-	m := bucket(guard.VersioningOff)
+	m := bucket(engine.VersioningOff)
 	g := newGuard(m)
 	mustPut(t, m, "data/k", 48)
 	o := audit.Options{Prefix: "data/", Fence: g.Claimed}
@@ -372,8 +372,8 @@ func TestScopeFence(t *testing.T) {
 	if _, fs := run(t, m, o); kinds(fs) != "info above-scope-fence" || fs[0].Key != "data/l" || fs[0].Other.Number != 48 {
 		t.Errorf("above: %v", fs)
 	}
-	m.Overwrite(guard.ScopeFenceKey("", scope), "x", nil)
-	if _, fs := run(t, m, o); kinds(fs) != "violation unfenced" || fs[0].Key != guard.ScopeFenceKey("", scope) {
+	m.Overwrite(engine.ScopeFenceKey("", scope), "x", nil)
+	if _, fs := run(t, m, o); kinds(fs) != "violation unfenced" || fs[0].Key != engine.ScopeFenceKey("", scope) {
 		t.Errorf("overwritten: %v", fs)
 	}
 	if _, fs := run(t, m, audit.Options{Fence: g.Claimed}); kinds(fs) != "violation unfenced" {
@@ -382,7 +382,7 @@ func TestScopeFence(t *testing.T) {
 }
 
 func TestTombstone(t *testing.T) {
-	m := bucket(guard.VersioningOn)
+	m := bucket(engine.VersioningOn)
 	mustPut(t, m, "k", 48)
 	if _, err := newGuard(m).Delete(t.Context(), token(t, issuer, scope, 49), "k", nil); err != nil {
 		t.Fatal(err)
@@ -398,9 +398,9 @@ func TestTombstone(t *testing.T) {
 
 func TestUploads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := bucket(guard.VersioningOff)
+		m := bucket(engine.VersioningOff)
 		begin := func(key string) {
-			if _, err := m.CreateUpload(t.Context(), key, guard.UploadRequest{}); err != nil {
+			if _, err := m.CreateUpload(t.Context(), key, engine.UploadRequest{}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -446,7 +446,7 @@ func TestUploads(t *testing.T) {
 
 // An audit resumes where it stopped, and the two parts add up to a full audit.
 func TestResume(t *testing.T) {
-	m := bucket(guard.VersioningOn)
+	m := bucket(engine.VersioningOn)
 	for i := range 50 {
 		for n := range int64(1 + i%3) {
 			mustPut(t, m, fmt.Sprintf("k%02d", i), n+1)
@@ -481,7 +481,7 @@ func TestResume(t *testing.T) {
 
 // A transient error causes no missing or duplicate findings.
 func TestErrorsThatPass(t *testing.T) {
-	for _, v := range []guard.Versioning{guard.VersioningOn, guard.VersioningOff, guard.VersioningUnknown} {
+	for _, v := range []engine.Versioning{engine.VersioningOn, engine.VersioningOff, engine.VersioningUnknown} {
 		m := bucket(v)
 		for i := range 8 {
 			key := fmt.Sprintf("k%d", i)
@@ -512,13 +512,13 @@ func TestErrorsThatPass(t *testing.T) {
 }
 
 func TestThrottled(t *testing.T) {
-	for failures, want := range map[int64]error{40: nil, 60: guard.ErrThrottled} {
-		m := bucket(guard.VersioningOff)
+	for failures, want := range map[int64]error{40: nil, 60: engine.ErrThrottled} {
+		m := bucket(engine.VersioningOff)
 		mustPut(t, m, "k", 1)
 		var requests atomic.Int64
 		m.Before = func(op, _ string) error {
 			if op == "list" && requests.Add(1) <= failures {
-				return guard.ErrThrottled
+				return engine.ErrThrottled
 			}
 			return nil
 		}
@@ -532,18 +532,18 @@ var errFlaky = errors.New("503")
 
 // A flakyStore ends each listing with an error after a few entries.
 type flakyStore struct {
-	guard.Store
+	engine.Store
 	each, grow, failed int
 }
 
-func (f *flakyStore) List(ctx context.Context, o guard.ListOptions) iter.Seq2[guard.Listed, error] {
-	return func(yield func(guard.Listed, error) bool) {
+func (f *flakyStore) List(ctx context.Context, o engine.ListOptions) iter.Seq2[engine.Listed, error] {
+	return func(yield func(engine.Listed, error) bool) {
 		n := 0
 		for l, err := range f.Store.List(ctx, o) {
 			if n++; n%f.each == 0 {
 				f.each += f.grow // otherwise a longer history would never make progress
 				f.failed++
-				yield(guard.Listed{}, errFlaky)
+				yield(engine.Listed{}, errFlaky)
 				return
 			}
 			if !yield(l, err) {
@@ -561,25 +561,25 @@ func inBubble(t *testing.T, f func(t *testing.T)) {
 
 // A hugeStore lists objects without storing them.
 type hugeStore struct {
-	guard.Store
+	engine.Store
 	keys, versions int
 	record         func(key, version int) string
 }
 
-func (hugeStore) Settings(context.Context) (guard.Settings, error) {
-	return guard.Settings{Versioning: guard.VersioningOn}, nil
+func (hugeStore) Settings(context.Context) (engine.Settings, error) {
+	return engine.Settings{Versioning: engine.VersioningOn}, nil
 }
 
 func (hugeStore) URL(key string) string { return "s3://huge/" + key }
 
-func (h hugeStore) List(_ context.Context, _ guard.ListOptions) iter.Seq2[guard.Listed, error] {
-	return func(yield func(guard.Listed, error) bool) {
+func (h hugeStore) List(_ context.Context, _ engine.ListOptions) iter.Seq2[engine.Listed, error] {
+	return func(yield func(engine.Listed, error) bool) {
 		for k := range h.keys {
 			for v := range h.versions {
-				l := guard.Listed{Key: fmt.Sprintf("key-%09d", k), Version: guard.Version{
+				l := engine.Listed{Key: fmt.Sprintf("key-%09d", k), Version: engine.Version{
 					ID: fmt.Sprintf("version-%09d", h.versions-v), Latest: v == 0, LastModified: time.Unix(int64(h.versions-v), 0),
 				}}
-				l.Metadata = map[string]string{guard.RecordKey: h.record(k, h.versions-v)}
+				l.Metadata = map[string]string{engine.RecordKey: h.record(k, h.versions-v)}
 				if !yield(l, nil) {
 					return
 				}
@@ -588,10 +588,10 @@ func (h hugeStore) List(_ context.Context, _ guard.ListOptions) iter.Seq2[guard.
 	}
 }
 
-func (h hugeStore) Uploads(context.Context, string) iter.Seq2[guard.Upload, error] {
-	return func(yield func(guard.Upload, error) bool) {
+func (h hugeStore) Uploads(context.Context, string) iter.Seq2[engine.Upload, error] {
+	return func(yield func(engine.Upload, error) bool) {
 		for k := range h.keys {
-			if !yield(guard.Upload{Key: fmt.Sprintf("up-%09d", k), ID: "u", Initiated: time.Unix(1, 0)}, nil) {
+			if !yield(engine.Upload{Key: fmt.Sprintf("up-%09d", k), ID: "u", Initiated: time.Unix(1, 0)}, nil) {
 				return
 			}
 		}
@@ -616,7 +616,7 @@ func TestConstantMemory(t *testing.T) {
 	}
 	bad := func(k, v int) string {
 		r := record(int64(1 + (v*7)%100))
-		r.WriteID = guard.WriteID{byte(v), byte(v >> 8)}
+		r.WriteID = engine.WriteID{byte(v), byte(v >> 8)}
 		r.Issuer[0] = byte(v % 3)
 		return r.String()
 	}
@@ -645,7 +645,7 @@ func TestConstantMemory(t *testing.T) {
 			}
 			o := &audit.Options{
 				History: p.Add,
-				Counter: func(context.Context, string) (guard.IssuerID, int64, error) {
+				Counter: func(context.Context, string) (engine.IssuerID, int64, error) {
 					measure()
 					return issuer, 1 << 40, nil
 				},
@@ -677,47 +677,47 @@ func TestConstantMemory(t *testing.T) {
 // If the versioning status can't be read, versions are checked if possible. Otherwise the
 // summary says so.
 func TestVersionsUnknown(t *testing.T) {
-	m := bucket(guard.VersioningOn)
+	m := bucket(engine.VersioningOn)
 	mustPut(t, m, "k", 49)
 	plant(m, "k", record(47))
-	m.Bucket.Versioning = guard.VersioningUnknown
+	m.Bucket.Versioning = engine.VersioningUnknown
 	if sum, fs := run(t, m, audit.Options{}); kinds(fs) != "violation number-went-down" || !sum.WithVersions || sum.Note != "" {
 		t.Errorf("%v, %+v", fs, sum)
 	}
-	for _, err := range []error{guard.ErrDenied, guard.ErrUnsupported} {
+	for _, err := range []error{engine.ErrDenied, engine.ErrUnsupported} {
 		if sum, fs := run(t, noVersions{m, err}, audit.Options{}); len(fs) != 0 || sum.WithVersions || !strings.Contains(sum.Note, err.Error()) || sum.Objects != 1 {
 			t.Errorf("%v, %+v", fs, sum)
 		}
 	}
-	m.Bucket.Versioning = guard.VersioningOn
-	if _, err := audit.Run(t.Context(), noVersions{m, guard.ErrDenied}, nil, nil); !errors.Is(err, guard.ErrDenied) {
+	m.Bucket.Versioning = engine.VersioningOn
+	if _, err := audit.Run(t.Context(), noVersions{m, engine.ErrDenied}, nil, nil); !errors.Is(err, engine.ErrDenied) {
 		t.Errorf("where they are known to be kept: %v", err)
 	}
-	if sum, fs := run(t, noVersions{m, guard.ErrDenied}, audit.Options{NewestOnly: true}); len(fs) != 0 || sum.WithVersions {
+	if sum, fs := run(t, noVersions{m, engine.ErrDenied}, audit.Options{NewestOnly: true}); len(fs) != 0 || sum.WithVersions {
 		t.Errorf("the newest only: %v, %+v", fs, sum)
 	}
 }
 
 // noVersions is a store that lists no versions.
 type noVersions struct {
-	guard.Store
+	engine.Store
 	err error
 }
 
-func (s noVersions) List(ctx context.Context, o guard.ListOptions) iter.Seq2[guard.Listed, error] {
+func (s noVersions) List(ctx context.Context, o engine.ListOptions) iter.Seq2[engine.Listed, error] {
 	if !o.Versions {
 		return s.Store.List(ctx, o)
 	}
-	return func(yield func(guard.Listed, error) bool) { yield(guard.Listed{}, fmt.Errorf("list: %w", s.err)) }
+	return func(yield func(engine.Listed, error) bool) { yield(engine.Listed{}, fmt.Errorf("list: %w", s.err)) }
 }
 
 // An unreadable version is reported and does not end the audit. Denied access does end it.
 func TestUnreadable(t *testing.T) {
-	m := bucket(guard.VersioningOff)
+	m := bucket(engine.VersioningOff)
 	mustPut(t, m, "a", 1)
 	mustPut(t, m, "b", 1)
 	mustPut(t, m, "c", 1)
-	answer := guard.ErrRejected
+	answer := engine.ErrRejected
 	m.Before = func(op, key string) error {
 		if op == "head" && key == "b" {
 			return answer
@@ -727,15 +727,15 @@ func TestUnreadable(t *testing.T) {
 	if sum, fs := run(t, m, audit.Options{}); kinds(fs) != "warning unreadable" || sum.Objects != 3 {
 		t.Errorf("%v, %+v", fs, sum)
 	}
-	answer = guard.ErrDenied
-	if sum, err := audit.Run(t.Context(), m, nil, nil); !errors.Is(err, guard.ErrDenied) || !strings.Contains(err.Error(), "s3://mem/b") || sum.LastKey != "a" && sum.LastKey != "" {
+	answer = engine.ErrDenied
+	if sum, err := audit.Run(t.Context(), m, nil, nil); !errors.Is(err, engine.ErrDenied) || !strings.Contains(err.Error(), "s3://mem/b") || sum.LastKey != "a" && sum.LastKey != "" {
 		t.Errorf("%v, %+v", err, sum)
 	}
 }
 
 // Objects that are deleted during the audit produce no findings.
 func TestGone(t *testing.T) {
-	m := bucket(guard.VersioningOff)
+	m := bucket(engine.VersioningOff)
 	mustPut(t, m, "a", 1)
 	mustPut(t, m, "b", 1)
 	m.Before = func(op, key string) error {
@@ -752,7 +752,7 @@ func TestGone(t *testing.T) {
 // Only objects that were never fenced are excused by their age.
 func TestSince(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := bucket(guard.VersioningOn)
+		m := bucket(engine.VersioningOn)
 		m.Overwrite("a-old", "x", nil)
 		mustPut(t, m, "b-overwritten", 1)
 		m.Overwrite("b-overwritten", "x", nil)
@@ -771,17 +771,17 @@ func TestSince(t *testing.T) {
 
 func TestLeftScope(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := bucket(guard.VersioningOn)
+		m := bucket(engine.VersioningOn)
 		g := newGuard(m)
 		mustPut(t, m, "deleted", 1)
 		mustPut(t, m, "overwritten", 1)
-		if _, err := g.Delete(t.Context(), token(t, issuer, scope, 1), "tombstone", &guard.DeleteOptions{Absent: true}); err != nil {
+		if _, err := g.Delete(t.Context(), token(t, issuer, scope, 1), "tombstone", &engine.DeleteOptions{Absent: true}); err != nil {
 			t.Fatal(err)
 		}
 		m.Remove("deleted")
 		m.Overwrite("overwritten", "x", nil)
-		o := audit.Options{Fence: g.Claimed, Counter: func(context.Context, string) (guard.IssuerID, int64, error) {
-			return guard.IssuerID{}, 0, guard.ErrIssuerRefuses
+		o := audit.Options{Fence: g.Claimed, Counter: func(context.Context, string) (engine.IssuerID, int64, error) {
+			return engine.IssuerID{}, 0, engine.ErrIssuerRefuses
 		}}
 		if _, fs := run(t, m, o); kinds(fs) != "violation fence-lost, warning no-counter, violation unfenced, info tombstone" {
 			t.Errorf("before: %v", fs)
@@ -796,18 +796,18 @@ func TestLeftScope(t *testing.T) {
 }
 
 func TestScopesWithoutACounter(t *testing.T) {
-	m := bucket(guard.VersioningOn)
+	m := bucket(engine.VersioningOn)
 	mustPut(t, m, "counted", 1)
 	for _, run := range []int64{100, 41} {
-		tok, _ := guard.Number{Run: run, Attempt: 2}.Token("site", "")
-		plant(m, "numbered", guard.Record{Issuer: tok.Issuer(), Scope: "site", Number: tok.Number(), Sequence: 1, State: guard.Live})
+		tok, _ := engine.Number{Run: run, Attempt: 2}.Token("site", "")
+		plant(m, "numbered", engine.Record{Issuer: tok.Issuer(), Scope: "site", Number: tok.Number(), Sequence: 1, State: engine.Live})
 	}
-	m.Overwrite(guard.ScopeKey("", "claims", "site"), "{}", nil)
-	_, fs := run(t, m, audit.Options{Counter: func(_ context.Context, name string) (guard.IssuerID, int64, error) {
+	m.Overwrite(engine.ScopeKey("", "claims", "site"), "{}", nil)
+	_, fs := run(t, m, audit.Options{Counter: func(_ context.Context, name string) (engine.IssuerID, int64, error) {
 		if name != scope {
 			t.Errorf("it asked for the counter of %s", name)
 		}
-		return guard.IssuerID{}, 0, errors.ErrUnsupported
+		return engine.IssuerID{}, 0, errors.ErrUnsupported
 	}})
 	if len(fs) != 1 || fs[0].Detail != "the number went down: 41.2 was written after 100.2 (scope site)" {
 		t.Errorf("found %v", fs)
@@ -817,14 +817,14 @@ func TestScopesWithoutACounter(t *testing.T) {
 // Published sets produce no findings, and files that gc removed are not a lost fence. A
 // deleted manifest is.
 func TestPublished(t *testing.T) {
-	for versioning, want := range map[guard.Versioning]string{
-		guard.VersioningOff: "", guard.VersioningOn: "info fence-lost, info fence-lost",
+	for versioning, want := range map[engine.Versioning]string{
+		engine.VersioningOff: "", engine.VersioningOn: "info fence-lost, info fence-lost",
 	} {
 		t.Run(fmt.Sprint("versioning=", versioning), func(t *testing.T) {
 			m := bucket(versioning)
 			for n := range int64(3) {
-				files := []publish.File{{Name: "a", Open: func() (guard.Body, func() error, error) {
-					return guard.Bytes(nil), func() error { return nil }, nil
+				files := []publish.File{{Name: "a", Open: func() (engine.Body, func() error, error) {
+					return engine.Bytes(nil), func() error { return nil }, nil
 				}}}
 				if _, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, issuer, scope, n+1), "ds", files, nil); err != nil {
 					t.Fatal(err)
@@ -851,7 +851,7 @@ func TestPublished(t *testing.T) {
 					t.Errorf("%s", f)
 				}
 			}
-			if versioning == guard.VersioningOff {
+			if versioning == engine.VersioningOff {
 				return
 			}
 			// Deleting a file with another write's record, or the manifest, is still a violation.

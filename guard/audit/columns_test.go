@@ -5,14 +5,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/audit"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // However a table was saved, it shows that the number went down.
 func TestTableAsSaved(t *testing.T) {
 	record := func(n int64) string {
-		return guard.Record{Issuer: issuer, Scope: "s", Number: n, Sequence: 1, WriteID: guard.WriteID{byte(n)}, State: guard.Live}.String()
+		return engine.Record{Issuer: issuer, Scope: "s", Number: n, Sequence: 1, WriteID: engine.WriteID{byte(n)}, State: engine.Live}.String()
 	}
 	clean := "version_id,key,is_delete_marker,last_modified_date,fence_token\n" +
 		"v2,a,false,2026-12-02 10:00:00," + record(1) + "\nv1,a,false,2026-12-01 10:00:00," + record(2) + "\n"
@@ -22,7 +22,7 @@ func TestTableAsSaved(t *testing.T) {
 		if err != nil {
 			return audit.Summary{}, err
 		}
-		return audit.Run(t.Context(), bucket(guard.VersioningOn), &audit.Options{From: from, Prefix: "a"}, func(audit.Finding) error { return nil })
+		return audit.Run(t.Context(), bucket(engine.VersioningOn), &audit.Options{From: from, Prefix: "a"}, func(audit.Finding) error { return nil })
 	}
 	for name, text := range map[string]string{
 		"BOM":         "\ufeff" + clean,
@@ -51,7 +51,7 @@ func TestTableAsSaved(t *testing.T) {
 		"save the file as UTF-8":         with(",a,", ",\xe9,"),
 		`key "a" comes after "b\r\"\nc"`: with("\n", "\r", "v2,a", "v2,\"b\r\"\"\nc\""),
 	} {
-		if _, err := run(text); !errors.Is(err, guard.ErrInvalid) || !strings.Contains(err.Error(), want) {
+		if _, err := run(text); !errors.Is(err, engine.ErrInvalid) || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	}

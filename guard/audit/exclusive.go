@@ -10,6 +10,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // isExclusiveFence reports whether r is the record of the fence of an exclusive scope, or of a scope
@@ -23,7 +24,7 @@ func (k *keyState) isExclusiveFence(r guard.Record) bool {
 // damaged is reported once, and also yields nil.
 func (a *auditor) exclusive(ctx context.Context, name string) (*guard.ExclusiveScope, error) {
 	s := a.scope(name)
-	if s.asked || guard.ParentScope(name) != "" || a.o.Exclusive == nil {
+	if s.asked || engine.ParentScope(name) != "" || a.o.Exclusive == nil {
 		return s.exclusive, nil
 	}
 	f, err := a.o.Exclusive(ctx, name)
@@ -95,7 +96,7 @@ func (a *auditor) dateUnfenced(ctx context.Context, t *Finding, written time.Tim
 func (a *auditor) ownerOf(ctx context.Context) (*guard.ExclusiveScope, error) {
 	owners, err := a.ownersOf(ctx)
 	for _, f := range owners {
-		if !guard.IsLeft(f.Claim()) {
+		if !engine.IsLeft(f.Claim()) {
 			return f, nil
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/storecheck"
 )
 
@@ -55,7 +56,7 @@ type run struct {
 	size   int64     // of the first
 }
 
-func (r *run) add(v guard.Version, newest bool) {
+func (r *run) add(v engine.Version, newest bool) {
 	if r.n == 0 {
 		r.first = v.ID
 		r.at = v.LastModified
@@ -72,8 +73,8 @@ func newKeyState(key, url string, shows bool) *keyState {
 
 // ownName returns the name under .s3fence/ of one of s3fence's own objects.
 func ownName(key string) string {
-	if i := strings.Index("/"+key, "/"+guard.OwnPrefix); i >= 0 {
-		return key[i+len(guard.OwnPrefix):]
+	if i := strings.Index("/"+key, "/"+engine.OwnPrefix); i >= 0 {
+		return key[i+len(engine.OwnPrefix):]
 	}
 	return ""
 }
@@ -125,7 +126,7 @@ func (a *auditor) version(ctx context.Context, e entry) error {
 		k.unfenced.add(e.Version, newest)
 		return nil
 	}
-	r, err := guard.ParseRecord(e.text)
+	r, err := engine.ParseRecord(e.text)
 	if err != nil {
 		if err := a.closeRuns(ctx, &fenced{version: e.ID}); err != nil {
 			return err
@@ -145,7 +146,7 @@ func (a *auditor) version(ctx context.Context, e entry) error {
 		if err := a.newest(ctx, f); err != nil {
 			return err
 		}
-		if err := guard.CheckLedger(e.recent, r); err != nil {
+		if err := engine.CheckLedger(e.recent, r); err != nil {
 			if err := a.found(a.about(e.ID, CorruptLedger, Warning, "%v", err)); err != nil {
 				return err
 			}
@@ -161,7 +162,7 @@ func (a *auditor) version(ctx context.Context, e entry) error {
 func (a *auditor) newest(ctx context.Context, f *fenced) error {
 	k := a.key
 	r := f.record
-	if name, ok := strings.CutPrefix(k.own, "scopes/"); ok && guard.ScopeFenceKey("", r.Scope) != guard.OwnPrefix+"scopes/"+name {
+	if name, ok := strings.CutPrefix(k.own, "scopes/"); ok && engine.ScopeFenceKey("", r.Scope) != engine.OwnPrefix+"scopes/"+name {
 		t := a.about(f.version, MixedScope, Violation, "it should be the fence of another scope, but belongs to scope %s", r.Scope)
 		t.Record = &r
 		return a.found(t)

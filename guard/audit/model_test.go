@@ -10,26 +10,26 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/audit"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 // A bucketFixture is a bucket that several owners write through the guard.
 type bucketFixture struct {
 	m      *mems3.Store
-	issuer guard.IssuerID // of the one counter
+	issuer engine.IssuerID // of the one counter
 	number int64
-	tokens []guard.Token // of this issuer, the newest last
+	tokens []engine.Token // of this issuer, the newest last
 }
 
-func (w *bucketFixture) counter(context.Context, string) (guard.IssuerID, int64, error) {
+func (w *bucketFixture) counter(context.Context, string) (engine.IssuerID, int64, error) {
 	return w.issuer, w.number, nil
 }
 
 func (w *bucketFixture) issue(t *rapid.T) {
 	w.number += rapid.Int64Range(1, 5).Draw(t, "gap")
-	tok, err := guard.NewToken(w.issuer, scope, w.number)
+	tok, err := engine.NewToken(w.issuer, scope, w.number)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +38,7 @@ func (w *bucketFixture) issue(t *rapid.T) {
 
 // step makes one call, which may well be refused.
 func (w *bucketFixture) step(t *rapid.T, ctx context.Context) {
-	g := guard.New(w.m, &guard.Options{Backoff: func(int) time.Duration { return 0 }, FenceMaxAge: guard.EveryWrite})
+	g := engine.New(w.m, &engine.Options{Backoff: func(int) time.Duration { return 0 }, FenceMaxAge: engine.EveryWrite})
 	key := rapid.SampledFrom([]string{"a", "a/b", "c"}).Draw(t, "key")
 	tok := w.tokens[max(0, len(w.tokens)-rapid.IntRange(1, 3).Draw(t, "age"))]
 	seq := rapid.Int64Range(1, 3).Draw(t, "sequence")
@@ -47,11 +47,11 @@ func (w *bucketFixture) step(t *rapid.T, ctx context.Context) {
 	case "issue":
 		w.issue(t)
 	case "put":
-		_, err = g.Put(ctx, tok, key, guard.Bytes([]byte(op)), &guard.PutOptions{SSE: "aws:kms", Sequence: seq})
+		_, err = g.Put(ctx, tok, key, engine.Bytes([]byte(op)), &engine.PutOptions{SSE: "aws:kms", Sequence: seq})
 	case "delete":
-		_, err = g.Delete(ctx, tok, key, &guard.DeleteOptions{SSE: "aws:kms", Sequence: seq, Absent: seq > 1})
+		_, err = g.Delete(ctx, tok, key, &engine.DeleteOptions{SSE: "aws:kms", Sequence: seq, Absent: seq > 1})
 	case "adopt":
-		if w.m.Body(key) == "(absent)" && w.m.Bucket.Versioning == guard.VersioningOff {
+		if w.m.Body(key) == "(absent)" && w.m.Bucket.Versioning == engine.VersioningOff {
 			w.m.Overwrite(key, "theirs", nil)
 		}
 		_, err = g.Adopt(ctx, tok, key, nil)
@@ -59,7 +59,7 @@ func (w *bucketFixture) step(t *rapid.T, ctx context.Context) {
 			w.m.Remove(key)
 		}
 	case "claim":
-		if seq == 1 && w.m.Bucket.Versioning == guard.VersioningOn {
+		if seq == 1 && w.m.Bucket.Versioning == engine.VersioningOn {
 			_, err = g.Claim(ctx, tok, nil)
 		}
 	case "another issuer":
@@ -71,19 +71,19 @@ func (w *bucketFixture) step(t *rapid.T, ctx context.Context) {
 		w.number, w.tokens = 0, nil
 		w.issue(t)
 		for _, key := range []string{"a", "a/b", "c"} {
-			if _, err := guard.New(w.m, nil).Adopt(ctx, w.tokens[0], key, &guard.AdoptOptions{From: old, SSE: "aws:kms"}); err != nil && !errors.Is(err, guard.ErrNotFound) {
+			if _, err := engine.New(w.m, nil).Adopt(ctx, w.tokens[0], key, &engine.AdoptOptions{From: old, SSE: "aws:kms"}); err != nil && !errors.Is(err, engine.ErrNotFound) {
 				t.Fatalf("adopt %s from %s: %v", key, old, err)
 			}
 		}
 	}
-	if err != nil && guard.ReasonOf(err) == "" && !errors.Is(err, guard.ErrNotFound) {
+	if err != nil && engine.ReasonOf(err) == "" && !errors.Is(err, engine.ErrNotFound) {
 		t.Fatal(err)
 	}
 }
 
 func audited(t *rapid.T, w *bucketFixture) (audit.Summary, []audit.Finding) {
 	var fs []audit.Finding
-	g := guard.New(w.m, nil)
+	g := engine.New(w.m, nil)
 	sum, err := audit.Run(context.Background(), w.m, &audit.Options{Counter: w.counter, Fence: g.Claimed}, func(f audit.Finding) error {
 		fs = append(fs, f)
 		return nil
@@ -100,7 +100,7 @@ func TestHistories(t *testing.T) {
 	planted := map[audit.Kind]int{}
 	rapid.Check(t, func(t *rapid.T) {
 		ctx := context.Background()
-		w := &bucketFixture{m: bucket(rapid.SampledFrom([]guard.Versioning{guard.VersioningOn, guard.VersioningOff}).Draw(t, "versioning")), issuer: issuer}
+		w := &bucketFixture{m: bucket(rapid.SampledFrom([]engine.Versioning{engine.VersioningOn, engine.VersioningOff}).Draw(t, "versioning")), issuer: issuer}
 		w.m.ListsMetadata = rapid.Bool().Draw(t, "lists metadata")
 		w.issue(t)
 		for range rapid.IntRange(0, 25).Draw(t, "steps") {
@@ -112,22 +112,22 @@ func TestHistories(t *testing.T) {
 
 		// Use a dedicated key, which always has a version.
 		const key = "b"
-		g := guard.New(w.m, &guard.Options{FenceMaxAge: guard.EveryWrite})
+		g := engine.New(w.m, &engine.Options{FenceMaxAge: engine.EveryWrite})
 		w.issue(t)
 		w.issue(t)
 		for _, tok := range w.tokens[len(w.tokens)-2:] {
-			if _, err := g.Put(ctx, tok, key, guard.Bytes(nil), &guard.PutOptions{SSE: "aws:kms", Sequence: 3}); err != nil {
+			if _, err := g.Put(ctx, tok, key, engine.Bytes(nil), &engine.PutOptions{SSE: "aws:kms", Sequence: 3}); err != nil {
 				t.Fatal(err)
 			}
 		}
-		r := guard.Record{
+		r := engine.Record{
 			Issuer: w.issuer, Scope: scope, Number: w.number, Sequence: 3,
-			WriteID: guard.WriteID(bytes.Repeat([]byte{7}, 16)), State: guard.Live,
+			WriteID: engine.WriteID(bytes.Repeat([]byte{7}, 16)), State: engine.Live,
 		}
 		kind := rapid.SampledFrom([]audit.Kind{
 			audit.WentDown, audit.SameNumber, audit.AboveCounter, audit.Unfenced, audit.CorruptRecord, audit.FenceLost, audit.MixedIssuer,
 		}).Draw(t, "planted")
-		versions := w.m.Bucket.Versioning == guard.VersioningOn
+		versions := w.m.Bucket.Versioning == engine.VersioningOn
 		seen := versions
 		switch kind {
 		case audit.WentDown:
@@ -147,13 +147,13 @@ func TestHistories(t *testing.T) {
 		case audit.CorruptRecord:
 			text := []byte(r.String())
 			text[rapid.IntRange(0, len(text)-1).Draw(t, "byte")] ^= 1
-			w.m.Overwrite(key, "x", map[string]string{guard.RecordKey: string(text)})
+			w.m.Overwrite(key, "x", map[string]string{engine.RecordKey: string(text)})
 			seen = true
 		case audit.FenceLost:
 			w.m.Remove(key)
 		case audit.MixedIssuer:
 			other := r
-			other.Issuer, other.Number = guard.IssuerID{0: 0xee}, 1
+			other.Issuer, other.Number = engine.IssuerID{0: 0xee}, 1
 			plant(w.m, key, other)
 			r.Sequence++
 			plant(w.m, key, r)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // ownerLists compares the fence and the counter of each scope with its list of owners. An owner that only deleted,
@@ -17,7 +18,7 @@ func (a *auditor) ownerLists(ctx context.Context) error {
 		return nil
 	}
 	for _, name := range slices.Sorted(maps.Keys(a.scopes)) {
-		if s := a.scopes[name]; s.broken || a.restored[name] || guard.ParentScope(name) != "" {
+		if s := a.scopes[name]; s.broken || a.restored[name] || engine.ParentScope(name) != "" {
 			continue
 		}
 		if err := a.ownerList(ctx, name); err != nil {
@@ -33,7 +34,7 @@ func (a *auditor) ownerList(ctx context.Context, name string) error {
 	s := a.scopes[name]
 	var home string
 	if s.exclusive != nil {
-		home = strings.TrimSuffix(s.exclusive.URL, guard.ScopeFenceKey("", name))
+		home = strings.TrimSuffix(s.exclusive.URL, engine.ScopeFenceKey("", name))
 	}
 	owners, err := a.o.Owners(ctx, home, name)
 	if err != nil || len(owners) == 0 {
@@ -49,7 +50,7 @@ func (a *auditor) ownerList(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	t := Finding{Severity: Violation, Key: guard.ScopeKey("", "claims", name), Record: &last}
+	t := Finding{Severity: Violation, Key: engine.ScopeKey("", "claims", name), Record: &last}
 	if home != "" {
 		t.URL = home + t.Key
 	}
@@ -71,7 +72,7 @@ func (a *auditor) fenceBelow(ctx context.Context, claim guard.Record) (bool, err
 	s := a.scopes[claim.Scope]
 	if s.exclusive == nil {
 		fence, err := a.o.Fence(ctx, claim.Scope)
-		if guard.ReasonOf(err) != "" {
+		if engine.ReasonOf(err) != "" {
 			return false, nil //nolint:nilerr // a bad fence has its own finding
 		}
 		return fence != nil && fence.Issuer == claim.Issuer && fence.Number < claim.Number, err
@@ -87,7 +88,7 @@ func (a *auditor) fenceBelow(ctx context.Context, claim guard.Record) (bool, err
 // counterBelow reports whether the counter that issued claim is below it, unless an object has already shown that.
 func (a *auditor) counterBelow(ctx context.Context, claim guard.Record) bool {
 	s := a.scopes[claim.Scope]
-	if !s.read || s.issuer != claim.Issuer || guard.IsLeft(&claim) || s.number >= claim.Number || s.highest.Number > s.number {
+	if !s.read || s.issuer != claim.Issuer || engine.IsLeft(&claim) || s.number >= claim.Number || s.highest.Number > s.number {
 		return false
 	}
 	id, number, err := a.o.Counter(ctx, claim.Scope)

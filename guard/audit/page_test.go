@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/audit"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
@@ -32,15 +32,15 @@ var hostile = []string{
 
 // sampleBucket is a bucket with one of everything.
 func sampleBucket(t testing.TB) *mems3.Store {
-	m := bucket(guard.VersioningOn)
-	seq := func(n, s int64) guard.Record {
+	m := bucket(engine.VersioningOn)
+	seq := func(n, s int64) engine.Record {
 		r := record(n)
 		r.Sequence = s
 		r.WriteID[0], r.WriteID[1] = byte(n), byte(s)
 		return r
 	}
 	wait := func() { time.Sleep(7 * time.Minute) }
-	fill := func(key string, rs ...guard.Record) {
+	fill := func(key string, rs ...engine.Record) {
 		for _, r := range rs {
 			plant(m, key, r)
 			wait()
@@ -60,7 +60,7 @@ func sampleBucket(t testing.TB) *mems3.Store {
 	fill("reports/deleted.csv", seq(51, 1), seq(52, 1))
 	m.Remove("reports/deleted.csv")
 	fill("reports/edited.csv", seq(53, 1))
-	m.Overwrite("reports/edited.csv", "x", map[string]string{guard.RecordKey: "r1:<b>bold</b>"})
+	m.Overwrite("reports/edited.csv", "x", map[string]string{engine.RecordKey: "r1:<b>bold</b>"})
 	wait()
 	fill("reports/overwritten.csv", seq(54, 1), seq(55, 1))
 	m.Overwrite("reports/overwritten.csv", "x", nil)
@@ -69,7 +69,7 @@ func sampleBucket(t testing.TB) *mems3.Store {
 	other.Issuer = second
 	fill("reports/adopted.csv", seq(56, 1), seq(57, 1), other)
 	grave := seq(59, 1)
-	grave.State = guard.Deleted
+	grave.State = engine.Deleted
 	fill("reports/tombstone.csv", seq(58, 1), grave)
 	fill("reports/made-up.csv", seq(9_000_000_000_000_000_001, 1))
 	for i := range 12 {
@@ -80,14 +80,14 @@ func sampleBucket(t testing.TB) *mems3.Store {
 		fill("hostile/"+key, seq(70, 1), seq(71, 1))
 		m.Overwrite("hostile/"+key, "x", nil)
 	}
-	if _, err := m.CreateUpload(t.Context(), "reports/big.parquet", guard.UploadRequest{}); err != nil {
+	if _, err := m.CreateUpload(t.Context(), "reports/big.parquet", engine.UploadRequest{}); err != nil {
 		t.Fatal(err)
 	}
 	return m
 }
 
 // draw audits m and returns the page.
-func draw(t testing.TB, m guard.Store, o *audit.PageOptions) string {
+func draw(t testing.TB, m engine.Store, o *audit.PageOptions) string {
 	t.Helper()
 	p := audit.NewPage("s3://mem/", o)
 	c := newCounters()

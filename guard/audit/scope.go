@@ -11,6 +11,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // maxScopes limits the scopes that are remembered. Forgetting one costs more requests.
@@ -73,17 +74,17 @@ func (s boundedSet) add(member string) bool {
 
 // wasLeft reports whether a scope was left. A fence that can't be read is reported at the end.
 func (a *auditor) wasLeft(ctx context.Context, name string) bool {
-	if parent := guard.ParentScope(name); parent != "" && a.wasLeft(ctx, parent) {
+	if parent := engine.ParentScope(name); parent != "" && a.wasLeft(ctx, parent) {
 		return true
 	}
 	s := a.scope(name)
 	switch {
 	case s.exclusive != nil:
-		return guard.IsLeft(s.exclusive.Claim())
+		return engine.IsLeft(s.exclusive.Claim())
 	case !s.askedLeft && !s.broken && a.o.Fence != nil:
 		claim, _ := a.o.Fence(ctx, name)
 		s.askedLeft = true
-		s.left = guard.IsLeft(claim)
+		s.left = engine.IsLeft(claim)
 	}
 	return s.left
 }
@@ -91,14 +92,14 @@ func (a *auditor) wasLeft(ctx context.Context, name string) bool {
 // count compares a number with the scope's counter.
 func (a *auditor) count(ctx context.Context, f *fenced, newest bool) error {
 	r := f.record
-	if guard.ParentScope(r.Scope) != "" || string(r.Issuer[:]) == scopename.Signpost { // no counter has issued its number
+	if engine.ParentScope(r.Scope) != "" || string(r.Issuer[:]) == scopename.Signpost { // no counter has issued its number
 		return nil
 	}
 	if _, err := a.exclusive(ctx, r.Scope); err != nil || a.key.isExclusiveFence(r) {
 		return err
 	}
 	s := a.scope(r.Scope)
-	if r.Number > s.highest.Number && !guard.IsOwn(a.key.key) {
+	if r.Number > s.highest.Number && !engine.IsOwn(a.key.key) {
 		s.highest = r
 		s.key = a.key.key
 		s.highestVer = f.version

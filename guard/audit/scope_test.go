@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/audit"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/prove"
 )
 
@@ -22,9 +22,9 @@ func TestRestoredFencesAmongManyScopes(t *testing.T) {
 	}}
 	_, fs := run(t, store, audit.Options{
 		NoUploads: true,
-		Fence:     func(context.Context, string) (*guard.Record, error) { return nil, nil },
-		Exclusive: func(_ context.Context, name string) (*guard.ExclusiveScope, error) {
-			f := &guard.ExclusiveScope{Scope: name, Issuer: issuer, Number: 2, Owns: []string{store.URL("")}}
+		Fence:     func(context.Context, string) (*engine.Record, error) { return nil, nil },
+		Exclusive: func(_ context.Context, name string) (*engine.ExclusiveScope, error) {
+			f := &engine.ExclusiveScope{Scope: name, Issuer: issuer, Number: 2, Owns: []string{store.URL("")}}
 			if strings.HasSuffix(name, "50") {
 				f.Number = 1
 			}
@@ -38,12 +38,12 @@ func TestRestoredFencesAmongManyScopes(t *testing.T) {
 
 // A deleted fence is reported once, whether or not the listing shows its delete marker.
 func TestDeletedFence(t *testing.T) {
-	m := bucket(guard.VersioningOn)
+	m := bucket(engine.VersioningOn)
 	if _, err := newGuard(m).Claim(t.Context(), token(t, issuer, scope, 1), nil); err != nil {
 		t.Fatal(err)
 	}
 	mustPut(t, m, "k", 1)
-	m.Remove(guard.ScopeFenceKey("", scope))
+	m.Remove(engine.ScopeFenceKey("", scope))
 	for name, o := range map[string]audit.Options{
 		"all versions": {},
 		"no versions":  {NewestOnly: true},
@@ -66,19 +66,19 @@ func TestDeletedCopy(t *testing.T) {
 		{"out/k", "shared", "violation fence-lost"},
 		{"unowned/k", "source", "violation fence-lost"},
 	} {
-		m := bucket(guard.VersioningOn)
+		m := bucket(engine.VersioningOn)
 		r := record(1)
 		r.Scope = tt.from
 		plant(m, tt.key, r)
 		m.Remove(tt.key)
-		fences := map[string]*guard.ExclusiveScope{
+		fences := map[string]*engine.ExclusiveScope{
 			"source": {Scope: "source", Issuer: issuer, Number: 1, Owns: []string{m.URL("in/")}},
 			"job":    {Scope: "job", Issuer: second, Number: 1, Owns: []string{m.URL("out/")}},
 		}
 		_, fs := run(t, m, audit.Options{
-			Exclusive: func(_ context.Context, name string) (*guard.ExclusiveScope, error) { return fences[name], nil },
-			ExclusiveScopes: func(context.Context) ([]*guard.ExclusiveScope, error) {
-				return []*guard.ExclusiveScope{fences["source"], fences["job"]}, nil
+			Exclusive: func(_ context.Context, name string) (*engine.ExclusiveScope, error) { return fences[name], nil },
+			ExclusiveScopes: func(context.Context) ([]*engine.ExclusiveScope, error) {
+				return []*engine.ExclusiveScope{fences["source"], fences["job"]}, nil
 			},
 		})
 		if kinds(fs) != tt.want {
@@ -90,7 +90,7 @@ func TestDeletedCopy(t *testing.T) {
 // The versions that prove leaves behind are not findings.
 func TestAfterProve(t *testing.T) {
 	for _, prefix := range []string{"", "some/prefix"} {
-		m := bucket(guard.VersioningOn)
+		m := bucket(engine.VersioningOn)
 		results, err := prove.Run(t.Context(), prove.Target{Store: m, Prefix: prefix}, "takeover", "real-delete")
 		if err != nil || results[0].Err != nil || results[1].Err != nil {
 			t.Fatal(results, err)

@@ -16,8 +16,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/audit"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
@@ -29,13 +29,13 @@ func export(m *mems3.Store) (string, error) {
 	lists := m.ListsMetadata
 	m.ListsMetadata = true
 	defer func() { m.ListsMetadata = lists }()
-	for l, err := range m.List(context.Background(), guard.ListOptions{Versions: true, Metadata: true}) {
+	for l, err := range m.List(context.Background(), engine.ListOptions{Versions: true, Metadata: true}) {
 		if err != nil {
 			return "", err
 		}
 		rows = append(rows, []string{
 			"mem", l.Key, l.ID, strconv.FormatBool(l.DeleteMarker), strconv.FormatInt(l.Size, 10),
-			l.LastModified.UTC().Format("2006-01-02 15:04:05.000000"), l.ETag, l.Metadata[guard.RecordKey], l.Metadata[guard.RecentKey],
+			l.LastModified.UTC().Format("2006-01-02 15:04:05.000000"), l.ETag, l.Metadata[engine.RecordKey], l.Metadata[engine.RecentKey],
 		})
 	}
 	err := w.WriteAll(rows)
@@ -55,7 +55,7 @@ func table(t testing.TB, text string) *audit.Table {
 func TestTableAsListing(t *testing.T) {
 	found := 0
 	rapid.Check(t, func(t *rapid.T) {
-		w := &bucketFixture{m: bucket(guard.VersioningOn), issuer: issuer}
+		w := &bucketFixture{m: bucket(engine.VersioningOn), issuer: issuer}
 		w.issue(t)
 		for range rapid.IntRange(1, 20).Draw(t, "steps") {
 			w.step(t, context.Background())
@@ -68,7 +68,7 @@ func TestTableAsListing(t *testing.T) {
 			case 1:
 				w.m.Remove(key)
 			case 2:
-				w.m.Overwrite(key, "x", map[string]string{guard.RecordKey: "r1:corrupt"})
+				w.m.Overwrite(key, "x", map[string]string{engine.RecordKey: "r1:corrupt"})
 			case 3:
 				plant(w.m, key, record(rapid.Int64Range(1, 9).Draw(t, "number")))
 			}
@@ -83,7 +83,7 @@ func TestTableAsListing(t *testing.T) {
 			t.Fatal(err)
 		}
 		var got []audit.Finding
-		read, err := audit.Run(context.Background(), noListing{w.m}, &audit.Options{From: from, Counter: w.counter, Fence: guard.New(w.m, nil).Claimed}, func(f audit.Finding) error {
+		read, err := audit.Run(context.Background(), noListing{w.m}, &audit.Options{From: from, Counter: w.counter, Fence: engine.New(w.m, nil).Claimed}, func(f audit.Finding) error {
 			got = append(got, f)
 			return nil
 		})
@@ -107,17 +107,17 @@ func TestTableAsListing(t *testing.T) {
 // noListing is a bucket that is not listed.
 type noListing struct{ *mems3.Store }
 
-func (noListing) List(context.Context, guard.ListOptions) iter.Seq2[guard.Listed, error] {
-	return func(yield func(guard.Listed, error) bool) { yield(guard.Listed{}, errors.New("it was listed")) }
+func (noListing) List(context.Context, engine.ListOptions) iter.Seq2[engine.Listed, error] {
+	return func(yield func(engine.Listed, error) bool) { yield(engine.Listed{}, errors.New("it was listed")) }
 }
 
-func (noListing) Settings(context.Context) (guard.Settings, error) {
-	return guard.Settings{}, errors.New("its settings were read")
+func (noListing) Settings(context.Context) (engine.Settings, error) {
+	return engine.Settings{}, errors.New("its settings were read")
 }
 
 // Data that a table lacks is requested or omitted, and part of a table can be audited.
 func TestTableColumns(t *testing.T) {
-	m := bucket(guard.VersioningOn)
+	m := bucket(engine.VersioningOn)
 	mustPut(t, m, "a", 1)
 	mustPut(t, m, "k", 49)
 	plant(m, "k", record(47))
@@ -171,18 +171,18 @@ func TestTableMalformed(t *testing.T) {
 		from, err := audit.NewTable(strings.NewReader(text), "versions.csv", "mem")
 		var sum audit.Summary
 		if err == nil {
-			sum, err = audit.Run(t.Context(), bucket(guard.VersioningOff), &audit.Options{From: from, NoUploads: true}, func(audit.Finding) error { return nil })
+			sum, err = audit.Run(t.Context(), bucket(engine.VersioningOff), &audit.Options{From: from, NoUploads: true}, func(audit.Finding) error { return nil })
 			if sum.Complete || sum.LastKey != "" && sum.LastKey != "a" {
 				t.Errorf("%.200q: %+v", text, sum)
 			}
 		}
-		if !errors.Is(err, guard.ErrInvalid) || !strings.Contains(err.Error(), "versions.csv, "+want) {
+		if !errors.Is(err, engine.ErrInvalid) || !strings.Contains(err.Error(), "versions.csv, "+want) {
 			t.Errorf("%.200q: %v, not %s", text, err, want)
 		}
 	}
 	gone := errors.New("the disk is gone")
 	_, err := audit.NewTable(io.MultiReader(strings.NewReader("key"), failing{gone}), "versions.csv", "mem")
-	if !errors.Is(err, gone) || errors.Is(err, guard.ErrInvalid) {
+	if !errors.Is(err, gone) || errors.Is(err, engine.ErrInvalid) {
 		t.Error(err)
 	}
 }
@@ -196,7 +196,7 @@ func TestTableTimes(t *testing.T) {
 	want := time.Date(2026, 12, 1, 10, 11, 12, 0, time.UTC)
 	for _, text := range []string{"2026-12-01 10:11:12", "2026-12-01 10:11:12.000000", "2026-12-01T10:11:12Z", "2026-12-01 11:11:12+01"} {
 		var got time.Time
-		_, err := audit.Run(t.Context(), bucket(guard.VersioningOff), &audit.Options{
+		_, err := audit.Run(t.Context(), bucket(engine.VersioningOff), &audit.Options{
 			From:    table(t, "key,last_modified_date,fence_token\na,"+text+",\n"),
 			History: func(h audit.History) { got = h.Versions[0].LastModified },
 		}, func(audit.Finding) error { return nil })
@@ -240,7 +240,7 @@ func TestTableMemory(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		sum, err := audit.Run(t.Context(), bucket(guard.VersioningOn), &audit.Options{From: from, Progress: func(done, _ int64) {
+		sum, err := audit.Run(t.Context(), bucket(engine.VersioningOn), &audit.Options{From: from, Progress: func(done, _ int64) {
 			if done == int64(n) {
 				runtime.GC()
 				runtime.ReadMemStats(&most)
@@ -264,7 +264,7 @@ func BenchmarkTable(b *testing.B) {
 		b.Fatal(err)
 	}
 	b.ReportAllocs()
-	if _, err := audit.Run(b.Context(), bucket(guard.VersioningOn), &audit.Options{From: from}, func(f audit.Finding) error { return errors.New(f.String()) }); err != nil {
+	if _, err := audit.Run(b.Context(), bucket(engine.VersioningOn), &audit.Options{From: from}, func(f audit.Finding) error { return errors.New(f.String()) }); err != nil {
 		b.Fatal(err)
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/audit"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/localstack"
 )
 
@@ -16,13 +16,13 @@ import (
 func TestOverwriteInExclusiveScope(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
-		owner  guard.Owner
+		owner  engine.Owner
 		builds int64 // after the overwrite
 		want   string
 	}{
-		"one owner":                     {guard.Owner{User: "ci"}, 0, "warning unfenced, violation unfenced"},
-		"more owners than the list has": {guard.Owner{User: "ci"}, 102, "warning unfenced, violation unfenced"},
-		"no list of owners":             {guard.Owner{}, 0, "violation unfenced, violation unfenced"},
+		"one owner":                     {engine.Owner{User: "ci"}, 0, "warning unfenced, violation unfenced"},
+		"more owners than the list has": {engine.Owner{User: "ci"}, 102, "warning unfenced, violation unfenced"},
+		"no list of owners":             {engine.Owner{}, 0, "violation unfenced, violation unfenced"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -38,12 +38,12 @@ func TestOverwriteInExclusiveScope(t *testing.T) {
 				check(nil, err)
 				defer l.Close()
 				store := l.Store("bucket")
-				g := guard.New(store, &guard.Options{Owner: tt.owner})
+				g := engine.New(store, &engine.Options{Owner: tt.owner})
 				plain := func(key string) {
-					check(store.Put(t.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(nil)}))
+					check(store.Put(t.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil)}))
 				}
 				deploy := func(build int64) {
-					_, _, err := g.ClaimNumber(t.Context(), "site", guard.Number{Run: build}, nil)
+					_, _, err := g.ClaimNumber(t.Context(), "site", engine.Number{Run: build}, nil)
 					check(nil, errors.Join(err, g.Release(t.Context())))
 				}
 				o := audit.Options{Prefix: "site/", ExclusiveScopes: g.ExclusiveScopes}
@@ -71,15 +71,15 @@ func TestOverwriteInExclusiveScope(t *testing.T) {
 
 func TestInventoryWithoutAMatch(t *testing.T) {
 	t.Parallel()
-	m := bucket(guard.VersioningOff)
+	m := bucket(engine.VersioningOff)
 	plant(m, "in/a b", record(1))
 	for _, tt := range []struct {
 		table, prefix, after string
 		want                 error
 	}{
-		{table: "key\nin/a+b\n", want: guard.ErrNotFound},
-		{table: "key\nin%2Fa+b\n", prefix: "in/", want: guard.ErrNotFound},
-		{table: "key,version_id,is_delete_marker\ngone,,true\nin/a+b,,false\n", want: guard.ErrNotFound},
+		{table: "key\nin/a+b\n", want: engine.ErrNotFound},
+		{table: "key\nin%2Fa+b\n", prefix: "in/", want: engine.ErrNotFound},
+		{table: "key,version_id,is_delete_marker\ngone,,true\nin/a+b,,false\n", want: engine.ErrNotFound},
 		{table: "key\nin/a b\nin/deleted\n"},
 		{table: "key\nin/a b\n", after: "in/z"},
 		{table: "key\n"},

@@ -10,11 +10,12 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/loud"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // An entry is a listed version and the text of its record.
 type entry struct {
-	guard.Listed
+	engine.Listed
 	text string
 	// recent is the text of the ledger.
 	recent string
@@ -35,13 +36,13 @@ func (a *auditor) walk(ctx context.Context) error {
 	wg.Go(func() {
 		defer close(queue)
 		previous := ""
-		listErr = a.list(ctx, func(l guard.Listed) bool {
+		listErr = a.list(ctx, func(l engine.Listed) bool {
 			newest := l.Key != previous
 			previous = l.Key
 			next := make(chan entry, 1)
 			known := l.DeleteMarker || l.Metadata != nil
 			if known {
-				next <- entry{Listed: l, text: l.Metadata[guard.RecordKey], recent: l.Metadata[guard.RecentKey]}
+				next <- entry{Listed: l, text: l.Metadata[engine.RecordKey], recent: l.Metadata[engine.RecentKey]}
 			}
 			select {
 			case queue <- next:
@@ -71,7 +72,7 @@ func (a *auditor) take(ctx context.Context, e entry) error {
 	if e.head {
 		a.sum.Heads++
 	}
-	if errors.Is(e.err, guard.ErrRejected) {
+	if errors.Is(e.err, engine.ErrRejected) {
 		e.text = ""
 	} else if e.err != nil {
 		return fmt.Errorf("look at %s: %w", a.store.URL(e.Key), e.err)
@@ -142,9 +143,9 @@ func (a *auditor) endKey(ctx context.Context) error {
 // list yields the listing. After a transient error it resumes where it stopped: a listing can
 // only start after a complete key, so the versions of a key that were already yielded are
 // skipped.
-func (a *auditor) list(ctx context.Context, yield func(guard.Listed) bool) error {
+func (a *auditor) list(ctx context.Context, yield func(engine.Listed) bool) error {
 	if a.o.From != nil {
-		for l, err := range a.o.From.list(guard.ListOptions{Prefix: a.o.Prefix, StartAfter: a.o.StartAfter, Versions: a.sum.WithVersions}) {
+		for l, err := range a.o.From.list(engine.ListOptions{Prefix: a.o.Prefix, StartAfter: a.o.StartAfter, Versions: a.sum.WithVersions}) {
 			if err != nil || !yield(l) {
 				return err
 			}
@@ -152,12 +153,12 @@ func (a *auditor) list(ctx context.Context, yield func(guard.Listed) bool) error
 		return nil
 	}
 	behind := a.o.StartAfter // the last key yielded completely
-	var at *guard.Listed     // what was yielded last
+	var at *engine.Listed    // what was yielded last
 	failures := 0
 	for {
 		skip := at != nil && a.sum.WithVersions
 		err := func() error {
-			opts := guard.ListOptions{Prefix: a.o.Prefix, StartAfter: behind, Versions: a.sum.WithVersions, Metadata: true}
+			opts := engine.ListOptions{Prefix: a.o.Prefix, StartAfter: behind, Versions: a.sum.WithVersions, Metadata: true}
 			for l, err := range a.store.List(ctx, opts) {
 				if err != nil {
 					return err
@@ -185,7 +186,7 @@ func (a *auditor) list(ctx context.Context, yield func(guard.Listed) bool) error
 		if err == nil {
 			return nil
 		}
-		if at == nil && a.sum.WithVersions && a.keepsVersions == guard.VersioningUnknown && cannotList(err) {
+		if at == nil && a.sum.WithVersions && a.keepsVersions == engine.VersioningUnknown && cannotList(err) {
 			// We can neither read the versioning status nor list versions.
 			a.sum.WithVersions = false
 			a.sum.Note = fmt.Sprintf("older versions, if any, were not checked: %v", err)
@@ -199,15 +200,15 @@ func (a *auditor) list(ctx context.Context, yield func(guard.Listed) bool) error
 }
 
 // head requests a version whose record is not in the listing.
-func (a *auditor) head(ctx context.Context, l guard.Listed, newest bool) entry {
+func (a *auditor) head(ctx context.Context, l engine.Listed, newest bool) entry {
 	e := entry{Listed: l, head: true}
 	id := l.ID
-	if id == nullVersion && newest && a.keepsVersions == guard.VersioningUnknown {
+	if id == nullVersion && newest && a.keepsVersions == engine.VersioningUnknown {
 		id = "" // some stores reject this id in unversioned buckets
 	}
-	var obj guard.Object
+	var obj engine.Object
 	e.err = a.retries.Retry(ctx, func(ctx context.Context) (err error) {
-		obj, err = a.store.Head(ctx, l.Key, guard.HeadOptions{VersionID: id})
+		obj, err = a.store.Head(ctx, l.Key, engine.HeadOptions{VersionID: id})
 		if errors.Is(err, guard.ErrNotFound) {
 			e.gone = true
 			err = nil
@@ -215,8 +216,8 @@ func (a *auditor) head(ctx context.Context, l guard.Listed, newest bool) entry {
 		return err
 	})
 	if e.err == nil && !e.gone {
-		e.text = obj.Metadata[guard.RecordKey]
-		e.recent = obj.Metadata[guard.RecentKey]
+		e.text = obj.Metadata[engine.RecordKey]
+		e.recent = obj.Metadata[engine.RecentKey]
 		if id == "" { // it may have been written since it was listed
 			e.ETag = obj.ETag
 			e.Size = obj.Size
@@ -228,7 +229,7 @@ func (a *auditor) head(ctx context.Context, l guard.Listed, newest bool) entry {
 
 // cannotList reports whether err rules out a listing of a bucket that may exist.
 func cannotList(err error) bool {
-	for _, e := range []error{guard.ErrDenied, guard.ErrUnsupported, guard.ErrRejected, guard.ErrUnreachable} {
+	for _, e := range []error{guard.ErrDenied, guard.ErrUnsupported, engine.ErrRejected, engine.ErrUnreachable} {
 		if errors.Is(err, e) {
 			return true
 		}
@@ -263,7 +264,7 @@ func (a *auditor) uploads(ctx context.Context) error {
 	}
 }
 
-func (a *auditor) upload(ctx context.Context, up guard.Upload) error {
+func (a *auditor) upload(ctx context.Context, up engine.Upload) error {
 	age := time.Since(up.Initiated)
 	known := !up.Initiated.IsZero()
 	if a.o.OlderThan > 0 && known && age < a.o.OlderThan {
@@ -279,7 +280,7 @@ func (a *auditor) upload(ctx context.Context, up guard.Upload) error {
 	if a.o.AbortUploads && (known || a.o.OlderThan < 0) {
 		err := a.retries.Retry(ctx, func(ctx context.Context) error {
 			err := a.store.AbortUpload(ctx, up)
-			if errors.Is(err, guard.ErrNoUpload) {
+			if errors.Is(err, engine.ErrNoUpload) {
 				return nil
 			}
 			return err

@@ -6,12 +6,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/audit"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 func TestTableWithMissingKeys(t *testing.T) {
-	m := bucket(guard.VersioningOff)
+	m := bucket(engine.VersioningOff)
 	mustPut(t, m, "a b", 1)
 	mustPut(t, m, "z", 1)
 	for text, want := range map[string]string{"key\na%20b\nc+d\nz\n": "count=2 first=s3://mem/a%20b", "key\na b\nz\n": ""} {
@@ -25,9 +25,9 @@ func TestTableWithMissingKeys(t *testing.T) {
 }
 
 // nullIsFirst is a bucket whose first version was written before versioning was enabled.
-type nullIsFirst struct{ guard.Store }
+type nullIsFirst struct{ engine.Store }
 
-func (s nullIsFirst) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
+func (s nullIsFirst) Head(ctx context.Context, key string, o engine.HeadOptions) (engine.Object, error) {
 	if o.VersionID == "null" {
 		o.VersionID = "1"
 	}
@@ -35,7 +35,7 @@ func (s nullIsFirst) Head(ctx context.Context, key string, o guard.HeadOptions) 
 }
 
 func TestTableWithAnOlderNullVersion(t *testing.T) {
-	m := bucket(guard.VersioningOn)
+	m := bucket(engine.VersioningOn)
 	for n := range int64(3) {
 		mustPut(t, m, "k", n+1)
 	}

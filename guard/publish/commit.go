@@ -7,18 +7,19 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // commit writes the manifest or, if dry, checks whether it could.
 func (p *publication) commit(ctx context.Context, dry bool) (Published, error) {
 	var files []SetFile
 	p.observed = !dry
-	res, err := p.g.Edit(ctx, p.tok, ManifestKey(p.dataset), func(ctx context.Context, e *guard.Editing) (b []byte, err error) {
+	res, err := p.g.Edit(ctx, p.tok, ManifestKey(p.dataset), func(ctx context.Context, e *engine.Editing) (b []byte, err error) {
 		b, files, err = p.manifest(ctx, e)
 		return b, err
-	}, &guard.EditOptions{
-		Op: guard.OpPublish, UniqueBytes: true,
-		PutOptions: guard.PutOptions{
+	}, &engine.EditOptions{
+		Op: engine.OpPublish, UniqueBytes: true,
+		PutOptions: engine.PutOptions{
 			Headers: guard.Headers{ContentType: "application/json"},
 			SSE:     p.o.SSE, SSEKMSKeyID: p.o.SSEKMSKeyID, Sequence: p.o.Sequence, WriteID: p.o.WriteID, DryRun: dry, Hook: p.o.Hook,
 			Adopt: p.o.Adopt,
@@ -31,7 +32,7 @@ func (p *publication) commit(ctx context.Context, dry bool) (Published, error) {
 }
 
 // manifest builds the new manifest for the edit e.
-func (p *publication) manifest(ctx context.Context, e *guard.Editing) ([]byte, []SetFile, error) {
+func (p *publication) manifest(ctx context.Context, e *engine.Editing) ([]byte, []SetFile, error) {
 	files := slices.Clone(p.set)
 	if p.o.Append && e.Replaces != nil {
 		base, err := p.base(ctx, e)
@@ -49,7 +50,7 @@ func (p *publication) manifest(ctx context.Context, e *guard.Editing) ([]byte, [
 }
 
 // base reads the files of the manifest that is replaced.
-func (p *publication) base(ctx context.Context, e *guard.Editing) ([]SetFile, error) {
+func (p *publication) base(ctx context.Context, e *engine.Editing) ([]SetFile, error) {
 	obj, body, err := e.Open(ctx)
 	if err != nil {
 		return nil, err

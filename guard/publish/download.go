@@ -12,15 +12,16 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/fspath"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // DownloadOptions configure a Download. The zero value of each field means its default.
 type DownloadOptions struct {
-	// PartSize is as in [guard.DownloadOptions].
+	// PartSize is as in [engine.DownloadOptions].
 	PartSize int64
 	// Concurrency is how many files are read concurrently. Default: 16.
 	Concurrency int
-	// Progress is as in [guard.DownloadOptions], but covers all files together.
+	// Progress is as in [engine.DownloadOptions], but covers all files together.
 	Progress func(n int64)
 }
 
@@ -36,7 +37,7 @@ type DownloadOptions struct {
 // If dir has a file or a symbolic link that is not in the set, the result would be a mix. Download then
 // changes nothing, and its error matches [fs.ErrExist].
 //
-// Errors are those of [guard.Guard.Get] and of the file system. ErrNotFound means that the
+// Errors are those of [engine.Guard.Get] and of the file system. ErrNotFound means that the
 // set's files were removed after it was resolved.
 func (p *Publisher) Download(ctx context.Context, m Manifest, dir string, opts *DownloadOptions) (err error) {
 	d := setDownload{g: p.g, m: m}
@@ -74,7 +75,7 @@ func (p *Publisher) Download(ctx context.Context, m Manifest, dir string, opts *
 }
 
 type setDownload struct {
-	g     *guard.Guard
+	g     *engine.Guard
 	m     Manifest
 	o     DownloadOptions
 	names []string // local file names
@@ -176,7 +177,7 @@ func (d *setDownload) file(ctx context.Context, f SetFile, name string, replaces
 		return err
 	}
 	defer func() { err = errors.Join(err, to.Close()) }()
-	info, err := d.g.Download(ctx, f.Key(d.m.Dataset), to, &guard.DownloadOptions{PartSize: d.o.PartSize, Progress: d.o.Progress})
+	info, err := d.g.Download(ctx, f.Key(d.m.Dataset), to, &engine.DownloadOptions{PartSize: d.o.PartSize, Progress: d.o.Progress})
 	if errors.Is(err, guard.ErrNotFound) {
 		err = fmt.Errorf("%w; if a newer set was published meanwhile, resolve it", err)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // DefaultKeep is how long files stay after the manifest stops referring to them.
@@ -80,7 +81,7 @@ func (p *Publisher) garbage(ctx context.Context, dataset string, keep time.Durat
 	from := ""
 	folders := counterCheck{g: p.g, manifest: *m.Record}
 	return p.g.Retry(ctx, func(ctx context.Context) error {
-		for l, err := range p.g.Store().List(ctx, guard.ListOptions{Prefix: dataPrefix(dataset), StartAfter: from}) {
+		for l, err := range p.g.Store().List(ctx, engine.ListOptions{Prefix: dataPrefix(dataset), StartAfter: from}) {
 			if err != nil {
 				return err
 			}
@@ -109,7 +110,7 @@ func (p *Publisher) garbage(ctx context.Context, dataset string, keep time.Durat
 // A counterCheck determines whether the numbers in a dataset's data prefixes can be compared with its
 // manifest's number. Each prefix was written by one publish, so checking one of its files is enough.
 type counterCheck struct {
-	g        *guard.Guard
+	g        *engine.Guard
 	manifest guard.Record
 
 	folder string // the prefix that was checked last
@@ -145,7 +146,7 @@ func (p *Publisher) owner(ctx context.Context, scope string, issuer guard.Issuer
 	if errors.Is(err, guard.ErrDenied) { // a shared scope's clean-up needs no access to its fence
 		return guard.Token{}, nil
 	}
-	if err != nil || s == nil || s.Number == 0 || s.Issuer != issuer || guard.IsLeft(s.Claim()) || !s.Covers(url) {
+	if err != nil || s == nil || s.Number == 0 || s.Issuer != issuer || engine.IsLeft(s.Claim()) || !s.Covers(url) {
 		return guard.Token{}, err
 	}
 	tok, err := guard.NewToken(s.Issuer, scope, s.Number)
@@ -159,9 +160,9 @@ func (p *Publisher) owner(ctx context.Context, scope string, issuer guard.Issuer
 // delete is retried with the new owner's token.
 func (p *Publisher) discardAsOwner(ctx context.Context, f Garbage) (requests int, err error) {
 	for tok := f.owner; ; {
-		res, err := p.g.Delete(ctx, tok, f.Key, &guard.DeleteOptions{Absent: true})
+		res, err := p.g.Delete(ctx, tok, f.Key, &engine.DeleteOptions{Absent: true})
 		requests += res.Requests
-		if guard.ReasonOf(err) != guard.ErrStale {
+		if engine.ReasonOf(err) != guard.ErrStale {
 			return requests, err
 		}
 		newer, rerr := p.owner(ctx, tok.Scope(), tok.Issuer(), res.URL)
@@ -205,7 +206,7 @@ func (p *Publisher) checkGarbageHere(ctx context.Context, dataset string, f Garb
 // rule removes them. Errors come from the store or the context.
 //
 // In an exclusive scope under the Guard's root, Discard deletes under a permit with the current owner's
-// token, so it does not fence out that owner. Call [guard.Guard.Release] after the last file.
+// token, so it does not fence out that owner. Call [engine.Guard.Release] after the last file.
 func (p *Publisher) Discard(ctx context.Context, f Garbage) (requests int, err error) {
 	number, id, ok := DataKey(f.Key)
 	if !ok || number != f.Number {

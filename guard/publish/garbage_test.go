@@ -9,13 +9,13 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
-func oneFile(body guard.Body) []publish.File {
-	return []publish.File{{Name: "a", Open: func() (guard.Body, func() error, error) {
+func oneFile(body engine.Body) []publish.File {
+	return []publish.File{{Name: "a", Open: func() (engine.Body, func() error, error) {
 		return body, func() error { return nil }, nil
 	}}}
 }
@@ -27,7 +27,7 @@ func TestGarbageOfNestedDatasets(t *testing.T) {
 	replaced := map[string]string{}
 	for i, dataset := range datasets {
 		for _, n := range []int64{1, 2} {
-			set, err := p.Publish(t.Context(), token(t, int64(2*i)+n), dataset, oneFile(guard.Bytes(nil)), nil)
+			set, err := p.Publish(t.Context(), token(t, int64(2*i)+n), dataset, oneFile(engine.Bytes(nil)), nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -52,7 +52,7 @@ func TestGarbageOfNestedDatasets(t *testing.T) {
 		}
 	}
 	inside := strings.TrimSuffix(replaced["site"], "/a")
-	if _, err := p.Publish(t.Context(), token(t, 9), inside, oneFile(guard.Bytes(nil)), nil); !errors.Is(err, guard.ErrInvalid) {
+	if _, err := p.Publish(t.Context(), token(t, 9), inside, oneFile(engine.Bytes(nil)), nil); !errors.Is(err, engine.ErrInvalid) {
 		t.Errorf("a dataset in the folder of a set: %v", err)
 	}
 }
@@ -62,8 +62,8 @@ type unreadable struct{}
 func (unreadable) ReadAt([]byte, int64) (int, error) { return 0, errors.New("it was read") }
 
 func TestTooLargeAFileIsNotRead(t *testing.T) {
-	_, err := publish.New(newGuard(mems3.New())).Publish(t.Context(), token(t, 1), "d", oneFile(guard.ReaderAt(unreadable{}, 6<<40)), nil)
-	if !errors.Is(err, guard.ErrInvalid) {
+	_, err := publish.New(newGuard(mems3.New())).Publish(t.Context(), token(t, 1), "d", oneFile(engine.ReaderAt(unreadable{}, 6<<40)), nil)
+	if !errors.Is(err, engine.ErrInvalid) {
 		t.Error(err)
 	}
 }
@@ -73,11 +73,11 @@ func TestTooLargeAFileIsNotRead(t *testing.T) {
 func TestGarbageSparesTheNextOwner(t *testing.T) {
 	for name, former := range map[string]struct {
 		scope  string
-		issuer guard.IssuerID
+		issuer engine.IssuerID
 		owned  bool // it has owned the dataset, and was left
 	}{
 		"a copy":                {scope: "staging", issuer: testIssuer},
-		"a copy of a namesake":  {scope: testScope, issuer: guard.IssuerID{1}},
+		"a copy of a namesake":  {scope: testScope, issuer: engine.IssuerID{1}},
 		"a scope that was left": {scope: "former", issuer: testIssuer, owned: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -89,20 +89,20 @@ func TestGarbageSparesTheNextOwner(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				g := guard.New(m, nil)
-				own := func(scope string, issuer guard.IssuerID) {
-					_, err := g.MakeExclusive(ctx, scope, guard.ExclusiveOptions{Issuer: issuer, Owns: []string{"s3://mem/site"}})
+				g := engine.New(m, nil)
+				own := func(scope string, issuer engine.IssuerID) {
+					_, err := g.MakeExclusive(ctx, scope, engine.ExclusiveOptions{Issuer: issuer, Owns: []string{"s3://mem/site"}})
 					must(err)
 				}
-				tokenOf := func(scope string, issuer guard.IssuerID, n int64, exclusive bool) guard.Token {
-					tok, err := guard.NewToken(issuer, scope, n)
+				tokenOf := func(scope string, issuer engine.IssuerID, n int64, exclusive bool) engine.Token {
+					tok, err := engine.NewToken(issuer, scope, n)
 					if err == nil && exclusive {
 						tok, err = tok.Exclusive("s3://mem/")
 					}
 					must(err)
 					return tok
 				}
-				writer := guard.New(m, &guard.Options{RootStore: mems3.New()}) // it stands for a copy from elsewhere
+				writer := engine.New(m, &engine.Options{RootStore: mems3.New()}) // it stands for a copy from elsewhere
 				if former.owned {
 					writer = g
 					own(former.scope, former.issuer)
@@ -111,7 +111,7 @@ func TestGarbageSparesTheNextOwner(t *testing.T) {
 				}
 				var first string
 				for n := int64(2); n <= 3; n++ {
-					set, err := publish.New(writer).Publish(ctx, tokenOf(former.scope, former.issuer, n, former.owned), "site", oneFile(guard.Bytes([]byte("old"))), nil)
+					set, err := publish.New(writer).Publish(ctx, tokenOf(former.scope, former.issuer, n, former.owned), "site", oneFile(engine.Bytes([]byte("old"))), nil)
 					must(err)
 					first = cmp.Or(first, set.Files[0].Key("site"))
 				}
@@ -123,7 +123,7 @@ func TestGarbageSparesTheNextOwner(t *testing.T) {
 					own(testScope, testIssuer)
 				}
 				running := strings.Replace(first, "2-", "1-", 1)
-				_, err := g.Put(ctx, tokenOf(testScope, testIssuer, 1, true), running, guard.Bytes([]byte("new")), nil)
+				_, err := g.Put(ctx, tokenOf(testScope, testIssuer, 1, true), running, engine.Bytes([]byte("new")), nil)
 				must(err)
 				must(g.Release(ctx))
 

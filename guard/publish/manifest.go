@@ -14,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // Limits of a published set. Its manifest is held in memory.
@@ -62,7 +63,7 @@ func parseFolder(s string) (number int64, id guard.WriteID, err error) {
 	case n == 0 || len(digits) != numberDigits:
 		return 0, id, fmt.Errorf("%q is not a fencing number of %d digits", digits, numberDigits)
 	}
-	id, err = guard.ParseWriteID(hex)
+	id, err = engine.ParseWriteID(hex)
 	return int64(n), id, err
 }
 
@@ -95,10 +96,10 @@ func checkDataset(dataset string) error {
 		return invalid("the dataset has no name: it needs a prefix of its own, not just a bucket")
 	case strings.HasPrefix(dataset, "/") || strings.HasSuffix(dataset, "/"):
 		return invalid("dataset %q: leave out the slash at its start or end", dataset)
-	case guard.IsOwn(ManifestKey(dataset)):
-		return invalid("dataset %q: keys under %s are reserved for s3fence", dataset, guard.OwnPrefix)
+	case engine.IsOwn(ManifestKey(dataset)):
+		return invalid("dataset %q: keys under %s are reserved for s3fence", dataset, engine.OwnPrefix)
 	}
-	return guard.CheckKey(ManifestKey(dataset))
+	return engine.CheckKey(ManifestKey(dataset))
 }
 
 // checkSet returns an error if files can't be a set: there are too many, or a name is
@@ -117,7 +118,7 @@ func checkSet(dataset string, files []SetFile) error {
 		case names[f.Name]:
 			return invalid("the file %q appears twice", f.Name)
 		}
-		if err := guard.CheckKey(f.Key(dataset)); err != nil {
+		if err := engine.CheckKey(f.Key(dataset)); err != nil {
 			return fmt.Errorf("file %q: %w", f.Name, err)
 		}
 		names[f.Name] = true
@@ -169,13 +170,13 @@ func formatManifest(r guard.Record, files []SetFile) ([]byte, error) {
 // check rejects writer fields that formatManifest would not have produced.
 func (m manifestJSON) check() (err error) {
 	r := guard.Record{Scope: m.Scope, Number: m.Token, Sequence: m.Sequence, State: guard.Live}
-	if r.Issuer, err = guard.ParseIssuerID(m.Issuer); err != nil {
+	if r.Issuer, err = engine.ParseIssuerID(m.Issuer); err != nil {
 		return fmt.Errorf("issuer: %w", err)
 	}
-	if r.WriteID, err = guard.ParseWriteID(m.WriteID); err != nil {
+	if r.WriteID, err = engine.ParseWriteID(m.WriteID); err != nil {
 		return fmt.Errorf("write id: %w", err)
 	}
-	_, err = guard.ParseRecord(r.String()) // validates the other fields
+	_, err = engine.ParseRecord(r.String()) // validates the other fields
 	return err
 }
 
@@ -210,7 +211,7 @@ func parseManifest(dataset string, b []byte) ([]SetFile, error) {
 		switch {
 		case err != nil || len(sum) != crc32.Size || strings.ContainsAny(f.CRC32C, "\r\n"):
 			return nil, fmt.Errorf("file %q: crc32c %q is not 4 bytes in base64", f.Name, f.CRC32C)
-		case f.Size < 0 || f.Size > guard.MaxObject:
+		case f.Size < 0 || f.Size > engine.MaxObject:
 			return nil, fmt.Errorf("file %q: %d bytes", f.Name, f.Size)
 		case i > 0 && f.Name <= m.Files[i-1].Name:
 			return nil, fmt.Errorf("file %q is not sorted by name", f.Name)

@@ -5,15 +5,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A parsed manifest survives a round trip, and no name in it leads outside the dataset.
 func FuzzParseManifest(f *testing.F) {
-	r := guard.Record{Issuer: guard.IssuerID{1}, Scope: "s", Number: 48, Sequence: 2, WriteID: guard.WriteID{7}, State: guard.Live}
+	r := engine.Record{Issuer: engine.IssuerID{1}, Scope: "s", Number: 48, Sequence: 2, WriteID: engine.WriteID{7}, State: engine.Live}
 	for _, files := range [][]SetFile{nil, {
-		{"a", setFolder(48, guard.WriteID{7}), 0, noChecksum, ""},
-		{"b/\u00fc <&>\u2028", setFolder(1, guard.WriteID{8}), guard.MaxObject, guard.Checksum{Algorithm: "CRC32C", Value: "/////w=="}, "text/plain"},
+		{"a", setFolder(48, engine.WriteID{7}), 0, noChecksum, ""},
+		{"b/\u00fc <&>\u2028", setFolder(1, engine.WriteID{8}), engine.MaxObject, engine.Checksum{Algorithm: "CRC32C", Value: "/////w=="}, "text/plain"},
 	}} {
 		b, err := formatManifest(r, files)
 		if err != nil {
@@ -22,7 +22,7 @@ func FuzzParseManifest(f *testing.F) {
 		f.Add(b)
 	}
 	for _, name := range []string{"../a", "/a", "a/", "a//b", ".", "a/../../b", "\\u0000", "\\ud800"} {
-		b, err := formatManifest(r, []SetFile{{"NAME", setFolder(48, guard.WriteID{7}), 1, guard.Checksum{Algorithm: "CRC32C", Value: "AAAAAQ=="}, ""}})
+		b, err := formatManifest(r, []SetFile{{"NAME", setFolder(48, engine.WriteID{7}), 1, engine.Checksum{Algorithm: "CRC32C", Value: "AAAAAQ=="}, ""}})
 		if err != nil {
 			f.Fatal(err)
 		}
@@ -34,7 +34,7 @@ func FuzzParseManifest(f *testing.F) {
 			return
 		}
 		for i, f := range files {
-			if !strings.HasPrefix(f.Key("ds"), "ds/data/") || strings.Contains("/"+f.Name+"/", "/../") || guard.CheckKey(f.Key("ds")) != nil {
+			if !strings.HasPrefix(f.Key("ds"), "ds/data/") || strings.Contains("/"+f.Name+"/", "/../") || engine.CheckKey(f.Key("ds")) != nil {
 				t.Errorf("%q", f.Key("ds"))
 			}
 			if i > 0 && f.Name <= files[i-1].Name {
@@ -56,9 +56,9 @@ func FuzzParseManifest(f *testing.F) {
 }
 
 func TestParseManifestRefuses(t *testing.T) {
-	r := guard.Record{Issuer: guard.IssuerID{1}, Scope: "s", Number: 48, Sequence: 2, WriteID: guard.WriteID{7}, State: guard.Live}
+	r := engine.Record{Issuer: engine.IssuerID{1}, Scope: "s", Number: 48, Sequence: 2, WriteID: engine.WriteID{7}, State: engine.Live}
 	b, err := formatManifest(r, []SetFile{
-		{"a", setFolder(48, guard.WriteID{7}), 1, guard.Checksum{Algorithm: "CRC32C", Value: "AAAAAQ=="}, ""}, {"b", setFolder(48, guard.WriteID{7}), 1, guard.Checksum{Algorithm: "CRC32C", Value: "AAAAAQ=="}, ""},
+		{"a", setFolder(48, engine.WriteID{7}), 1, engine.Checksum{Algorithm: "CRC32C", Value: "AAAAAQ=="}, ""}, {"b", setFolder(48, engine.WriteID{7}), 1, engine.Checksum{Algorithm: "CRC32C", Value: "AAAAAQ=="}, ""},
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -2,7 +2,7 @@
 // one, never a mix.
 //
 // Files are put like any others, and the manifest that makes them a set is one guarded write,
-// [guard.Guard.Edit].
+// [engine.Guard.Edit].
 package publish
 
 import (
@@ -18,13 +18,14 @@ import (
 	"github.com/s3fence/s3fence/internal/base/crccheck"
 	"github.com/s3fence/s3fence/internal/base/lostscope"
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A Publisher publishes through a Guard. It is safe for concurrent use.
-type Publisher struct{ g *guard.Guard }
+type Publisher struct{ g *engine.Guard }
 
 // New returns a Publisher that writes with g.
-func New(g *guard.Guard) *Publisher { return &Publisher{g} }
+func New(g *engine.Guard) *Publisher { return &Publisher{g} }
 
 func (p *Publisher) url(key string) string { return p.g.Store().URL(key) }
 
@@ -56,29 +57,29 @@ type Options struct {
 	// Append keeps the files of the current set, except those whose names are published
 	// again. Default: the new set replaces it.
 	Append bool
-	// Adopt is as in [guard.PutOptions], but applies only to the manifest. Set it to republish a dataset
+	// Adopt is as in [engine.PutOptions], but applies only to the manifest. Set it to republish a dataset
 	// whose manifest has expired or was deleted without s3fence. It also replaces a manifest.json that
 	// has no fence record, whatever its content. Combining Adopt with Append returns [guard.ErrInvalid],
 	// because the files of the previous set would be missing.
 	Adopt bool
-	// SSE, SSEKMSKeyID, Sequence and WriteID are as in [guard.PutOptions], for all files and
+	// SSE, SSEKMSKeyID, Sequence and WriteID are as in [engine.PutOptions], for all files and
 	// the manifest. With the same token, WriteID and files, an interrupted publish sends only the
 	// missing files, whatever its Sequence.
 	SSE, SSEKMSKeyID string
 	Sequence         int64
 	WriteID          guard.WriteID
-	// PartSize is as in [guard.PutOptions].
+	// PartSize is as in [engine.PutOptions].
 	PartSize int64
 	// Concurrency is how many files are sent concurrently, at most 4,096. Default: 16.
 	Concurrency int
 	// Sent is called for each file that is stored, and for the one whose error ends the publish. It is
 	// called concurrently from many goroutines.
-	Sent func(f SetFile, res guard.Result, err error)
+	Sent func(f SetFile, res engine.Result, err error)
 	// DryRun makes the same checks as a real publish, but writes nothing.
 	DryRun bool
-	// Hook is as in [guard.PutOptions], but applies only to the manifest.
-	Hook *guard.WriteHook
-	// Stamp is as in [guard.PutOptions]. Published files never have to wait, but the Stamp must record
+	// Hook is as in [engine.PutOptions], but applies only to the manifest.
+	Hook *engine.WriteHook
+	// Stamp is as in [engine.PutOptions]. Published files never have to wait, but the Stamp must record
 	// which content was sent.
 	Stamp *guard.Stamp
 }
@@ -88,7 +89,7 @@ const atOnce = 16
 // A Published is the result of a publish.
 type Published struct {
 	// Result describes the manifest write. Its Requests counts all requests of the publish.
-	guard.Result
+	engine.Result
 	// Files lists the current set, sorted by name. It is empty after an error or a dry run.
 	Files []SetFile
 }
@@ -106,10 +107,10 @@ type Published struct {
 // the same publish is repeated with its WriteID, or until they are [Publisher.Garbage]. An
 // append reads the manifest again if it changed since it was read.
 //
-// In an exclusive scope, call [guard.Guard.Release] after the last publish.
+// In an exclusive scope, call [engine.Guard.Release] after the last publish.
 //
 // A set has at most [MaxFiles] files and its manifest less than [MaxManifest] bytes. Errors are those
-// of [guard.Guard.Put]. [guard.ErrOutcomeUnknown] is about the manifest, never about a file. Reusing a
+// of [engine.Guard.Put]. [guard.ErrOutcomeUnknown] is about the manifest, never about a file. Reusing a
 // WriteID with different files returns [guard.ErrReplayed].
 func (p *Publisher) Publish(ctx context.Context, tok guard.Token, dataset string, files []File, opts *Options) (Published, error) {
 	run := publication{Publisher: p, tok: tok, dataset: dataset, files: files}
@@ -124,8 +125,8 @@ func (p *Publisher) Publish(ctx context.Context, tok guard.Token, dataset string
 		err = naming("publish", p.url(dataset), err)
 	}
 	if !run.observed && !run.o.DryRun {
-		_, ended := p.g.Observe(ctx, guard.Operation{Op: guard.OpPublish, Scope: tok.Scope(), URL: p.url(ManifestKey(dataset)), Token: tok})
-		ended(guard.Completion{Outcome: set.Outcome, Result: set.Result, Requests: set.Requests, Err: err})
+		_, ended := p.g.Observe(ctx, engine.Operation{Op: engine.OpPublish, Scope: tok.Scope(), URL: p.url(ManifestKey(dataset)), Token: tok})
+		ended(engine.Completion{Outcome: set.Outcome, Result: set.Result, Requests: set.Requests, Err: err})
 	}
 	set.Requests += int(run.requests.Load())
 	return set, err
@@ -154,21 +155,21 @@ func (p *publication) check(scope string, number int64) error {
 	if _, _, ok := DataKey(ManifestKey(p.dataset)); ok {
 		return invalid("dataset %q is inside the prefix of a published set, and would be removed with that set: choose another prefix", p.dataset)
 	}
-	if err := guard.CheckPut(scope, ManifestKey(p.dataset), &guard.PutOptions{
+	if err := engine.CheckPut(scope, ManifestKey(p.dataset), &engine.PutOptions{
 		SSE: p.o.SSE, SSEKMSKeyID: p.o.SSEKMSKeyID, Sequence: p.o.Sequence, PartSize: p.o.PartSize,
 	}); err != nil {
 		return err
 	}
 	p.set = make([]SetFile, len(p.files))
 	for i, f := range p.files {
-		p.set[i] = SetFile{f.Name, setFolder(number, p.o.WriteID), guard.MaxObject, noChecksum, f.ContentType}
+		p.set[i] = SetFile{f.Name, setFolder(number, p.o.WriteID), engine.MaxObject, noChecksum, f.ContentType}
 	}
 	return checkSet(p.dataset, p.set)
 }
 
 // PublishIn is like [Publisher.Publish], but uses a session's token and its next sequence. opts must
 // not set Sequence.
-func (p *Publisher) PublishIn(ctx context.Context, s *guard.Session, dataset string, files []File, opts *Options) (set Published, err error) {
+func (p *Publisher) PublishIn(ctx context.Context, s *engine.Session, dataset string, files []File, opts *Options) (set Published, err error) {
 	var o Options
 	if opts != nil {
 		o = *opts
@@ -327,7 +328,7 @@ func each(parent context.Context, n, count int, do func(ctx context.Context, i i
 }
 
 // put sends the i-th file.
-func (p *publication) put(ctx context.Context, i int) (res guard.Result, err error) {
+func (p *publication) put(ctx context.Context, i int) (res engine.Result, err error) {
 	body, done, err := p.open(ctx, i)
 	if err != nil {
 		return res, err
@@ -345,8 +346,8 @@ func (p *publication) put(ctx context.Context, i int) (res guard.Result, err err
 		return nil
 	}
 	body = guard.ReaderAt(crccheck.New(body.Reader(), body.SHA256(), unchanged), body.Size())
-	put := func(sequence int64) (guard.Result, error) {
-		return p.g.Put(ctx, p.tok, p.set[i].Key(p.dataset), body, &guard.PutOptions{
+	put := func(sequence int64) (engine.Result, error) {
+		return p.g.Put(ctx, p.tok, p.set[i].Key(p.dataset), body, &engine.PutOptions{
 			Headers: guard.Headers{ContentType: p.set[i].ContentType},
 			SSE:     p.o.SSE, SSEKMSKeyID: p.o.SSEKMSKeyID, Sequence: sequence, WriteID: p.o.WriteID,
 			CreateOnly: true, ExpectAbsent: !p.mayBeRetry, PartSize: p.o.PartSize, DryRun: p.o.DryRun, Stamp: p.o.Stamp,
@@ -379,7 +380,7 @@ var errChanged = invalid("the file has changed")
 const otherFiles = "a publish with this write id had other files, or other bytes in them"
 
 func otherFilesCures(sequence int64) []guard.Cure {
-	return []guard.Cure{{Kind: guard.CureFreshWriteID, Fence: guard.Fence{Sequence: max(sequence, 1)}}}
+	return []guard.Cure{{Kind: engine.CureFreshWriteID, Fence: guard.Fence{Sequence: max(sequence, 1)}}}
 }
 
 // open opens the i-th file and completes its manifest entry.
@@ -392,8 +393,8 @@ func (p *publication) open(ctx context.Context, i int) (body guard.Body, done fu
 	if done == nil {
 		done = func() error { return nil }
 	}
-	if body.Size() > guard.MaxObject {
-		return body, nil, errors.Join(invalid("%q has %d bytes; s3fence writes objects of at most %d", f.Name, body.Size(), int64(guard.MaxObject)), done())
+	if body.Size() > engine.MaxObject {
+		return body, nil, errors.Join(invalid("%q has %d bytes; s3fence writes objects of at most %d", f.Name, body.Size(), int64(engine.MaxObject)), done())
 	}
 	sum, err := f.Checksum.Of(ctx, body)
 	if err != nil {
@@ -448,7 +449,7 @@ func (p *publication) same(ctx context.Context, set *Published, sent bool) (bool
 	set.Bytes = now.Size
 	if p.o.Sent != nil && !sent {
 		for _, f := range p.set {
-			p.o.Sent(f, guard.Result{Key: f.Key(p.dataset), URL: p.url(f.Key(p.dataset)), Outcome: guard.AlreadyApplied, Record: set.Record, Bytes: f.Size}, nil)
+			p.o.Sent(f, engine.Result{Key: f.Key(p.dataset), URL: p.url(f.Key(p.dataset)), Outcome: guard.AlreadyApplied, Record: set.Record, Bytes: f.Size}, nil)
 		}
 	}
 	return true, nil

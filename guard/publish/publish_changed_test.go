@@ -9,8 +9,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
@@ -30,8 +30,8 @@ func (f *changingFile) ReadAt(p []byte, off int64) (int, error) {
 }
 
 func (f *changingFile) files() []publish.File {
-	return []publish.File{{Name: "a", Open: func() (guard.Body, func() error, error) {
-		return guard.ReaderAt(f, int64(len(f.content))), nil, nil
+	return []publish.File{{Name: "a", Open: func() (engine.Body, func() error, error) {
+		return engine.ReaderAt(f, int64(len(f.content))), nil, nil
 	}}}
 }
 
@@ -39,27 +39,27 @@ func (f *changingFile) files() []publish.File {
 // the second half of a part first.
 type previewingStore struct{ *mems3.Store }
 
-func (s previewingStore) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+func (s previewingStore) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	if _, err := io.Copy(io.Discard, req.Body.Reader()); err != nil {
-		return guard.PutResult{}, errors.Join(guard.ErrNotSent, err)
+		return engine.PutResult{}, errors.Join(engine.ErrNotSent, err)
 	}
 	return s.Store.Put(ctx, key, req)
 }
 
-func (s previewingStore) UploadPart(ctx context.Context, up guard.Upload, n int, body guard.Body) (guard.Part, error) {
+func (s previewingStore) UploadPart(ctx context.Context, up engine.Upload, n int, body engine.Body) (engine.Part, error) {
 	b := make([]byte, body.Size())
 	half := len(b) / 2
 	_, second := body.Reader().ReadAt(b[half:], int64(half))
 	_, first := body.Reader().ReadAt(b[:half], 0)
 	if err := errors.Join(first, second); err != nil {
-		return guard.Part{}, err
+		return engine.Part{}, err
 	}
-	return s.Store.UploadPart(ctx, up, n, guard.Bytes(b))
+	return s.Store.UploadPart(ctx, up, n, engine.Bytes(b))
 }
 
 func wantChanged(t *testing.T, m *mems3.Store, err error) {
 	t.Helper()
-	if word, _ := guard.Explain(err); err == nil || word != guard.Unexplained || !strings.Contains(err.Error(), `"a" changed`) {
+	if word, _ := engine.Explain(err); err == nil || word != engine.Unexplained || !strings.Contains(err.Error(), `"a" changed`) {
 		t.Fatalf("got %v, want an error about the changed file", err)
 	}
 	if len(m.Written(publish.ManifestKey("ds"))) > 0 {
@@ -72,7 +72,7 @@ func wantChanged(t *testing.T, m *mems3.Store, err error) {
 
 // The changed file is not stored, so the same publish can be repeated with any content.
 func TestFileChangesAfterItsChecksum(t *testing.T) {
-	for _, size := range []int{1, 1 << 20, 2 * guard.MinPart} {
+	for _, size := range []int{1, 1 << 20, 2 * engine.MinPart} {
 		for i, at := range []int{0, size - 1} {
 			for _, previews := range []bool{false, true} {
 				m := mems3.New()
@@ -82,7 +82,7 @@ func TestFileChangesAfterItsChecksum(t *testing.T) {
 				}
 				f := &changingFile{content: make([]byte, size)}
 				f.change = func() { f.content[at]++ }
-				o := &publish.Options{WriteID: testWriteID, PartSize: guard.MinPart, SSE: "aws:kms"}
+				o := &publish.Options{WriteID: testWriteID, PartSize: engine.MinPart, SSE: "aws:kms"}
 				_, err := p.Publish(t.Context(), token(t, 1), "ds", f.files(), o)
 				wantChanged(t, m, err)
 				f.content[at] = byte(i)
@@ -105,11 +105,11 @@ func TestFileChangesBackDuringAResumedPublish(t *testing.T) {
 	o := &publish.Options{WriteID: testWriteID}
 	m.Before = func(op, key string) error {
 		if op == "put" && key == publish.ManifestKey("ds") {
-			return guard.ErrDenied
+			return engine.ErrDenied
 		}
 		return nil
 	}
-	if _, err := p.Publish(t.Context(), token(t, 1), "ds", toPublish(bodies{"a": "one"}), o); !errors.Is(err, guard.ErrDenied) {
+	if _, err := p.Publish(t.Context(), token(t, 1), "ds", toPublish(bodies{"a": "one"}), o); !errors.Is(err, engine.ErrDenied) {
 		t.Fatal(err)
 	}
 	m.Before = nil
@@ -132,9 +132,9 @@ func TestFileChangesAfterItsUpload(t *testing.T) {
 	want := bodies{"a": "one", "b": "two"}
 	files := toPublish(want)
 	for i, f := range files {
-		files[i].Open = func() (guard.Body, func() error, error) {
+		files[i].Open = func() (engine.Body, func() error, error) {
 			copy(buffer, want[f.Name])
-			return guard.Bytes(buffer), nil, nil
+			return engine.Bytes(buffer), nil, nil
 		}
 	}
 	if _, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, 1), "ds", files, &publish.Options{Concurrency: 1, SSE: "aws:kms"}); err != nil {

@@ -9,36 +9,36 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 const testScope = "nightly/report"
 
 var (
-	testIssuer  = guard.IssuerID{0x8c, 0x1d, 0x0f, 0x2a, 0xb6, 0x4e, 0x97, 0xd3}
-	testWriteID = guard.WriteID{15: 7}
+	testIssuer  = engine.IssuerID{0x8c, 0x1d, 0x0f, 0x2a, 0xb6, 0x4e, 0x97, 0xd3}
+	testWriteID = engine.WriteID{15: 7}
 
 	errLost = errors.New("connection reset by peer")
 )
 
 // newGuard returns a Guard that does not wait between attempts.
-func newGuard(s guard.Store) *guard.Guard {
-	return guard.New(s, &guard.Options{
+func newGuard(s engine.Store) *engine.Guard {
+	return engine.New(s, &engine.Options{
 		Backoff:   func(int) time.Duration { return 0 },
 		RootStore: mems3.New(), // not counted, and free of faults
 	})
 }
 
 // claiming returns a Guard whose scope fences are in m too.
-func claiming(m guard.Store, age time.Duration) *guard.Guard {
-	return guard.New(m, &guard.Options{Backoff: func(int) time.Duration { return 0 }, FenceMaxAge: age})
+func claiming(m engine.Store, age time.Duration) *engine.Guard {
+	return engine.New(m, &engine.Options{Backoff: func(int) time.Duration { return 0 }, FenceMaxAge: age})
 }
 
-func token(t testing.TB, n int64) guard.Token {
+func token(t testing.TB, n int64) engine.Token {
 	t.Helper()
-	tok, err := guard.NewToken(testIssuer, testScope, n)
+	tok, err := engine.NewToken(testIssuer, testScope, n)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,39 +51,39 @@ type counter struct {
 	last int64
 }
 
-func (c *counter) Issue(_ context.Context, scope string) (guard.Token, error) {
+func (c *counter) Issue(_ context.Context, scope string) (engine.Token, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.last++
-	return guard.NewToken(testIssuer, scope, c.last)
+	return engine.NewToken(testIssuer, scope, c.last)
 }
 
-func mustClaim(t *testing.T, g *guard.Guard, n int64) {
+func mustClaim(t *testing.T, g *engine.Guard, n int64) {
 	t.Helper()
 	if _, err := g.Claim(t.Context(), token(t, n), nil); err != nil {
 		t.Fatalf("claim %d: %v", n, err)
 	}
 }
 
-func mustDelete(t *testing.T, g *guard.Guard, n int64, key string) {
+func mustDelete(t *testing.T, g *engine.Guard, n int64, key string) {
 	t.Helper()
 	if _, err := g.Delete(t.Context(), token(t, n), key, nil); err != nil {
 		t.Fatalf("delete %d: %v", n, err)
 	}
 }
 
-func wantRefusal(t *testing.T, err error, reason guard.Reason) *guard.Refusal {
+func wantRefusal(t *testing.T, err error, reason engine.Reason) *engine.Refusal {
 	t.Helper()
-	var r *guard.Refusal
-	if !errors.As(err, &r) || r.Reason != reason || guard.ReasonOf(err) != reason {
+	var r *engine.Refusal
+	if !errors.As(err, &r) || r.Reason != reason || engine.ReasonOf(err) != reason {
 		t.Fatalf("got %v, want a refusal for %s", err, reason)
 	}
 	return r
 }
 
-func stand(t *testing.T, m *mems3.Store, key string) guard.Object {
+func stand(t *testing.T, m *mems3.Store, key string) engine.Object {
 	t.Helper()
-	obj, err := m.Head(t.Context(), key, guard.HeadOptions{})
+	obj, err := m.Head(t.Context(), key, engine.HeadOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -96,14 +96,14 @@ type bodies = map[string]string
 func toPublish(files bodies) []publish.File {
 	var all []publish.File
 	for _, name := range slices.Sorted(maps.Keys(files)) {
-		all = append(all, publish.File{Name: name, ContentType: "text/plain", Open: func() (guard.Body, func() error, error) {
-			return guard.Bytes([]byte(files[name])), func() error { return nil }, nil
+		all = append(all, publish.File{Name: name, ContentType: "text/plain", Open: func() (engine.Body, func() error, error) {
+			return engine.Bytes([]byte(files[name])), func() error { return nil }, nil
 		}})
 	}
 	return all
 }
 
-func mustPublish(t *testing.T, g *guard.Guard, n int64, files bodies, opts *publish.Options) publish.Published {
+func mustPublish(t *testing.T, g *engine.Guard, n int64, files bodies, opts *publish.Options) publish.Published {
 	t.Helper()
 	set, err := publish.New(g).Publish(t.Context(), token(t, n), "ds", toPublish(files), opts)
 	if err != nil {
@@ -132,7 +132,7 @@ func wantSet(t *testing.T, m *mems3.Store, want bodies) publish.Manifest {
 	return set
 }
 
-func crc(body string) guard.Checksum {
+func crc(body string) engine.Checksum {
 	m := mems3.New()
 	m.Overwrite("k", body, nil)
 	return m.Written("k")[0].Checksum

@@ -6,15 +6,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 // unsummed keeps no checksums, like a bucket whose writers send them only when required.
 type unsummed struct{ *mems3.Store }
 
-func (s unsummed) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
+func (s unsummed) Head(ctx context.Context, key string, o engine.HeadOptions) (engine.Object, error) {
 	o.Checksum = false
 	return s.Store.Head(ctx, key, o)
 }
@@ -22,7 +22,7 @@ func (s unsummed) Head(ctx context.Context, key string, o guard.HeadOptions) (gu
 // denyManifest interrupts a publish after its files.
 func denyManifest(op, key string) error {
 	if op == "put" && key == "ds/manifest.json" {
-		return guard.ErrDenied
+		return engine.ErrDenied
 	}
 	return nil
 }
@@ -35,11 +35,11 @@ func TestRepeatWithoutChecksums(t *testing.T) {
 		return err
 	}
 	m.Before = denyManifest
-	if err := repeat("old"); !errors.Is(err, guard.ErrDenied) {
+	if err := repeat("old"); !errors.Is(err, engine.ErrDenied) {
 		t.Fatal(err)
 	}
 	m.Before = nil
-	wantRefusal(t, repeat("new"), guard.ErrReplayed)
+	wantRefusal(t, repeat("new"), engine.ErrReplayed)
 	if err := repeat("old"); err != nil {
 		t.Fatal(err)
 	}
@@ -53,18 +53,18 @@ func TestOverlappingPublishes(t *testing.T) {
 		want   error
 	}{
 		"the same files": {bodies{"a": "1"}, nil},
-		"other files":    {bodies{"b": "1"}, guard.ErrReplayed},
-		"more files":     {bodies{"a": "1", "b": "1"}, guard.ErrReplayed},
+		"other files":    {bodies{"b": "1"}, engine.ErrReplayed},
+		"more files":     {bodies{"a": "1", "b": "1"}, engine.ErrReplayed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := mems3.New()
 			set, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, 1), "ds", toPublish(bodies{"a": "1"}), &publish.Options{
 				WriteID: testWriteID,
-				Sent: func(publish.SetFile, guard.Result, error) {
+				Sent: func(publish.SetFile, engine.Result, error) {
 					mustPublish(t, newGuard(m), 1, tt.faster, &publish.Options{WriteID: testWriteID})
 				},
 			})
-			if applied := set.Outcome == guard.AlreadyApplied && len(set.Files) == 1; !errors.Is(err, tt.want) || applied != (err == nil) {
+			if applied := set.Outcome == engine.AlreadyApplied && len(set.Files) == 1; !errors.Is(err, tt.want) || applied != (err == nil) {
 				t.Errorf("%q with %d files, %v", set.Outcome, len(set.Files), err)
 			}
 			wantSet(t, m, tt.faster)
@@ -83,29 +83,29 @@ func TestSessionResumesAPublish(t *testing.T) {
 		return publish.New(g).PublishIn(t.Context(), s, "ds", toPublish(files), &publish.Options{WriteID: testWriteID})
 	}
 	m.Before = denyManifest
-	if _, err := repeat(bodies{"a": "1"}); !errors.Is(err, guard.ErrDenied) {
+	if _, err := repeat(bodies{"a": "1"}); !errors.Is(err, engine.ErrDenied) {
 		t.Fatal(err)
 	}
 	m.Before = nil
 	_, err = repeat(bodies{"a": "2"})
-	wantRefusal(t, err, guard.ErrReplayed)
-	for _, want := range []guard.Outcome{guard.Created, guard.AlreadyApplied} {
+	wantRefusal(t, err, engine.ErrReplayed)
+	for _, want := range []engine.Outcome{engine.Created, engine.AlreadyApplied} {
 		if set, err := repeat(bodies{"a": "1", "b": "2"}); err != nil || set.Outcome != want {
 			t.Fatalf("%q, %v; want %q", set.Outcome, err, want)
 		}
 	}
 	_, err = repeat(bodies{"c": "3"})
-	wantRefusal(t, err, guard.ErrReplayed)
+	wantRefusal(t, err, engine.ErrReplayed)
 	wantSet(t, m, bodies{"a": "1", "b": "2"})
 }
 
 func TestFileWithoutFunctions(t *testing.T) {
 	m := mems3.New()
 	p, files := publish.New(newGuard(m)), []publish.File{{Name: "a"}}
-	if _, err := p.Publish(t.Context(), token(t, 1), "ds", files, nil); !errors.Is(err, guard.ErrInvalid) || !strings.Contains(err.Error(), `"a" has no Open`) {
+	if _, err := p.Publish(t.Context(), token(t, 1), "ds", files, nil); !errors.Is(err, engine.ErrInvalid) || !strings.Contains(err.Error(), `"a" has no Open`) {
 		t.Errorf("without Open: %v", err)
 	}
-	files[0].Open = func() (guard.Body, func() error, error) { return guard.Bytes([]byte("1")), nil, nil }
+	files[0].Open = func() (engine.Body, func() error, error) { return engine.Bytes([]byte("1")), nil, nil }
 	if _, err := p.Publish(t.Context(), token(t, 1), "ds", files, nil); err != nil {
 		t.Errorf("with nothing to release: %v", err)
 	}
@@ -113,12 +113,12 @@ func TestFileWithoutFunctions(t *testing.T) {
 
 func TestAdopt(t *testing.T) {
 	manifest := publish.ManifestKey("ds")
-	for without, lose := range map[guard.Reason]func(*mems3.Store){
-		guard.ErrFenceLost: func(m *mems3.Store) { m.Remove(manifest) },
-		guard.ErrUnfenced:  func(m *mems3.Store) { m.Overwrite(manifest, "another program's", nil) },
+	for without, lose := range map[engine.Reason]func(*mems3.Store){
+		engine.ErrFenceLost: func(m *mems3.Store) { m.Remove(manifest) },
+		engine.ErrUnfenced:  func(m *mems3.Store) { m.Overwrite(manifest, "another program's", nil) },
 	} {
 		m := mems3.New()
-		m.Bucket.Versioning = guard.VersioningOn
+		m.Bucket.Versioning = engine.VersioningOn
 		mustPublish(t, newGuard(m), 5, bodies{"a": "5"}, nil)
 		lose(m)
 		refused := func(n int64, o publish.Options, want error) {
@@ -130,8 +130,8 @@ func TestAdopt(t *testing.T) {
 			}
 		}
 		refused(6, publish.Options{}, without)
-		refused(4, publish.Options{Adopt: true}, guard.ErrStale)
-		refused(6, publish.Options{Adopt: true, Append: true}, guard.ErrInvalid)
+		refused(4, publish.Options{Adopt: true}, engine.ErrStale)
+		refused(6, publish.Options{Adopt: true, Append: true}, engine.ErrInvalid)
 		repeatable := publish.Options{Adopt: true, WriteID: testWriteID}
 		for range 2 {
 			mustPublish(t, newGuard(m), 6, bodies{"b": "6"}, &repeatable)

@@ -11,16 +11,16 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 	"github.com/s3fence/s3fence/internal/testhelp/observed"
 )
 
 // dataKeys are the keys under ds/data/ that hold something.
-func dataKeys(t *testing.T, s guard.Store) (keys []string) {
+func dataKeys(t *testing.T, s engine.Store) (keys []string) {
 	t.Helper()
-	for l, err := range s.List(t.Context(), guard.ListOptions{Prefix: "ds/data/"}) {
+	for l, err := range s.List(t.Context(), engine.ListOptions{Prefix: "ds/data/"}) {
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -30,7 +30,7 @@ func dataKeys(t *testing.T, s guard.Store) (keys []string) {
 }
 
 // collect removes the expired garbage and returns its keys.
-func collect(t *testing.T, g *guard.Guard, keep time.Duration) (removed []string) {
+func collect(t *testing.T, g *engine.Guard, keep time.Duration) (removed []string) {
 	t.Helper()
 	for f, err := range publish.New(g).Garbage(t.Context(), "ds", &publish.GarbageOptions{Keep: keep}) {
 		if err != nil {
@@ -66,7 +66,7 @@ func testPublish(t *testing.T) {
 	m := mems3.New()
 	set := mustPublish(t, newGuard(m), 48, bodies{"b/c.txt": "cc", "a": ""}, &publish.Options{WriteID: testWriteID})
 	const folder = "ds/data/00000000000000000048-00000000000000000000000000000007/"
-	if set.Outcome != guard.Created || set.URL != "s3://mem/ds/manifest.json" || set.Record.Number != 48 || set.Record.WriteID != testWriteID || len(set.Files) != 2 {
+	if set.Outcome != engine.Created || set.URL != "s3://mem/ds/manifest.json" || set.Record.Number != 48 || set.Record.WriteID != testWriteID || len(set.Files) != 2 {
 		t.Errorf("%+v", set)
 	}
 	if got, want := dataKeys(t, m), []string{folder + "a", folder + "b/c.txt"}; !slices.Equal(got, want) {
@@ -92,7 +92,7 @@ func testPublish(t *testing.T) {
 
 	// A second one takes one request for each file, and three for the manifest.
 	set = mustPublish(t, newGuard(m), 49, bodies{"a": "new", "d": "d", "e": "e"}, nil)
-	if set.Outcome != guard.Replaced || set.Previous.Number != 48 || set.Requests != 3+3 {
+	if set.Outcome != engine.Replaced || set.Previous.Number != 48 || set.Requests != 3+3 {
 		t.Errorf("%+v", set)
 	}
 	now := wantSet(t, m, bodies{"a": "new", "d": "d", "e": "e"})
@@ -120,7 +120,7 @@ func TestPublishLarge(t *testing.T) {
 
 func TestPublishObserved(t *testing.T) {
 	m, o := mems3.New(), &observed.Observer{}
-	g := guard.New(m, &guard.Options{Observer: o, RootStore: mems3.New()})
+	g := engine.New(m, &engine.Options{Observer: o, RootStore: mems3.New()})
 	mustPublish(t, g, 2, bodies{"a": "a"}, &publish.Options{WriteID: testWriteID})
 	o.Want(t,
 		"put nightly/report s3://mem/ds/data/00000000000000000002-00000000000000000000000000000007/a: created, token 2, 2 requests",
@@ -131,8 +131,8 @@ func TestPublishObserved(t *testing.T) {
 	// Publishes that end before the manifest is written are reported too.
 	mustPublish(t, g, 2, bodies{"a": "a"}, &publish.Options{WriteID: testWriteID})
 	_, err := publish.New(g).Publish(t.Context(), token(t, 1), "ds", toPublish(bodies{"a": "late"}), nil)
-	wantRefusal(t, err, guard.ErrStale)
-	broken := []publish.File{{Name: "a", Open: func() (guard.Body, func() error, error) { return guard.Body{}, nil, errLost }}}
+	wantRefusal(t, err, engine.ErrStale)
+	broken := []publish.File{{Name: "a", Open: func() (engine.Body, func() error, error) { return engine.Body{}, nil, errLost }}}
 	if _, err := publish.New(g).Publish(t.Context(), token(t, 3), "ds", broken, nil); !errors.Is(err, errLost) {
 		t.Error(err)
 	}
@@ -148,14 +148,14 @@ func TestPublishDryRun(t *testing.T) {
 	puts := m.Puts
 	var sent atomic.Int64
 	set := mustPublish(t, newGuard(m), 3, bodies{"a": "new", "b": "b"}, &publish.Options{
-		DryRun: true, Append: true, Sent: func(publish.SetFile, guard.Result, error) { sent.Add(1) },
+		DryRun: true, Append: true, Sent: func(publish.SetFile, engine.Result, error) { sent.Add(1) },
 	})
-	if set.Outcome != guard.Replaced || set.Files != nil || sent.Load() != 2 || m.Puts != puts {
+	if set.Outcome != engine.Replaced || set.Files != nil || sent.Load() != 2 || m.Puts != puts {
 		t.Errorf("%+v, %d files, %d PUTs", set, sent.Load(), m.Puts-puts)
 	}
 	wantSet(t, m, bodies{"a": "old"})
 	_, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, 1), "ds", nil, &publish.Options{DryRun: true})
-	wantRefusal(t, err, guard.ErrStale)
+	wantRefusal(t, err, engine.ErrStale)
 }
 
 // An owner is refused whether it pauses before its manifest or before all its files. The files
@@ -170,22 +170,22 @@ func TestPublishLateOwner(t *testing.T) {
 		return nil
 	})
 	_, err := publish.New(g).Publish(t.Context(), token(t, 2), "ds", toPublish(bodies{"a": "2", "c": "2"}), nil)
-	if r := wantRefusal(t, err, guard.ErrStale); r.Held.Number != 3 || r.Key != "ds/manifest.json" {
+	if r := wantRefusal(t, err, engine.ErrStale); r.Held.Number != 3 || r.Key != "ds/manifest.json" {
 		t.Errorf("%+v", r)
 	}
 	wantSet(t, m, bodies{"a": "3", "b": "3"})
 
 	puts := m.Puts
 	_, err = publish.New(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(bodies{"a": "late"}), nil)
-	if wantRefusal(t, err, guard.ErrStale); m.Puts != puts {
+	if wantRefusal(t, err, engine.ErrStale); m.Puts != puts {
 		t.Error("what was sure to be refused was sent")
 	}
 
 	// In a claimed scope, even the files are refused.
-	c := claiming(m, guard.EveryWrite)
+	c := claiming(m, engine.EveryWrite)
 	mustClaim(t, claiming(m, 0), 5)
 	_, err = publish.New(c).Publish(t.Context(), token(t, 4), "ds", toPublish(bodies{"a": "late"}), nil)
-	if r := wantRefusal(t, err, guard.ErrStale); r.Claim == nil || m.Puts != puts+1 {
+	if r := wantRefusal(t, err, engine.ErrStale); r.Claim == nil || m.Puts != puts+1 {
 		t.Errorf("%+v, %d PUTs", r, m.Puts-puts)
 	}
 
@@ -199,7 +199,7 @@ func TestPublishLateOwner(t *testing.T) {
 func TestPublishAppend(t *testing.T) {
 	m := mems3.New()
 	add := &publish.Options{Append: true}
-	if set := mustPublish(t, newGuard(m), 1, bodies{"a": "1", "b": "1"}, add); set.Outcome != guard.Created {
+	if set := mustPublish(t, newGuard(m), 1, bodies{"a": "1", "b": "1"}, add); set.Outcome != engine.Created {
 		t.Errorf("%+v", set)
 	}
 	mustPublish(t, newGuard(m), 2, bodies{"b": "2", "c": "2"}, add)
@@ -215,7 +215,7 @@ func TestPublishAppend(t *testing.T) {
 	// A name can't be both a file and a folder, even across two publishes.
 	puts := m.Puts
 	_, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, 3), "ds", toPublish(bodies{"a/x": "3"}), add)
-	if !errors.Is(err, guard.ErrInvalid) || !strings.Contains(err.Error(), `"a" can't be a file and the directory of "a/x"`) || m.Puts != puts {
+	if !errors.Is(err, engine.ErrInvalid) || !strings.Contains(err.Error(), `"a" can't be a file and the directory of "a/x"`) || m.Puts != puts {
 		t.Errorf("%v, %d PUTs", err, m.Puts-puts)
 	}
 	mustPublish(t, newGuard(m), 4, bodies{"a/x": "4"}, nil)
@@ -250,7 +250,7 @@ func TestPublishAppendRace(t *testing.T) {
 				m.Before = nil
 				want := bodies{"a": "1", "other": "o", "mine": "3"}
 				if other > 3 {
-					wantRefusal(t, err, guard.ErrStale)
+					wantRefusal(t, err, engine.ErrStale)
 					delete(want, "mine")
 				} else if err != nil {
 					t.Error(err)
@@ -276,7 +276,7 @@ func TestPublishAppendMany(t *testing.T) {
 				mu.Lock()
 				defer mu.Unlock()
 				want[name] = "x"
-			case guard.ReasonOf(err) != guard.ErrStale:
+			case engine.ReasonOf(err) != engine.ErrStale:
 				t.Error(err)
 			}
 		})
@@ -299,21 +299,21 @@ func TestPublishFails(t *testing.T) {
 		want error
 	}{
 		{"open", func(_ *mems3.Store, f *publish.File) {
-			f.Open = func() (guard.Body, func() error, error) { return guard.Body{}, nil, broken }
+			f.Open = func() (engine.Body, func() error, error) { return engine.Body{}, nil, broken }
 		}, broken},
 		{"done", func(_ *mems3.Store, f *publish.File) {
-			f.Open = func() (guard.Body, func() error, error) {
-				return guard.Bytes(nil), func() error { return broken }, nil
+			f.Open = func() (engine.Body, func() error, error) {
+				return engine.Bytes(nil), func() error { return broken }, nil
 			}
 		}, broken},
 		{"denied", func(m *mems3.Store, _ *publish.File) {
 			m.Before = func(op, key string) error {
 				if op == "put" && strings.HasSuffix(key, "/b") {
-					return guard.ErrDenied
+					return engine.ErrDenied
 				}
 				return nil
 			}
-		}, guard.ErrDenied},
+		}, engine.ErrDenied},
 		{"lost", func(m *mems3.Store, _ *publish.File) {
 			sent := false
 			m.Before = func(op, key string) error {
@@ -323,7 +323,7 @@ func TestPublishFails(t *testing.T) {
 					sent = true
 					return errLost
 				case sent:
-					return guard.ErrDenied
+					return engine.ErrDenied
 				}
 				return nil
 			}
@@ -336,7 +336,7 @@ func TestPublishFails(t *testing.T) {
 			tt.fail(m, &files[1])
 			var told []string
 			set, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", files, &publish.Options{
-				Concurrency: 1, Sent: func(f publish.SetFile, res guard.Result, err error) {
+				Concurrency: 1, Sent: func(f publish.SetFile, res engine.Result, err error) {
 					told = append(told, fmt.Sprint(f.Name, res.Outcome, err != nil))
 				},
 			})
@@ -344,7 +344,7 @@ func TestPublishFails(t *testing.T) {
 				t.Errorf("%v, want %v", err, tt.want)
 			}
 			// Whether a file landed doesn't matter; the set's outcome is known.
-			if errors.Is(err, guard.ErrOutcomeUnknown) || set.Outcome != "" {
+			if errors.Is(err, engine.ErrOutcomeUnknown) || set.Outcome != "" {
 				t.Errorf("%v, %+v", err, set)
 			}
 			if want := []string{"acreatedfalse", "btrue"}; !slices.Equal(told, want) {
@@ -366,20 +366,20 @@ func TestPublishAgain(t *testing.T) {
 	m.Before = func(op, _ string) error {
 		if op == "put" {
 			if puts++; puts == 3 {
-				return guard.ErrDenied
+				return engine.ErrDenied
 			}
 		}
 		return nil
 	}
-	if _, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(files), opts); !errors.Is(err, guard.ErrDenied) {
+	if _, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(files), opts); !errors.Is(err, engine.ErrDenied) {
 		t.Fatal(err)
 	}
 	_, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(bodies{"a": "other"}), opts)
-	if r := wantRefusal(t, err, guard.ErrReplayed); !strings.Contains(r.Error(), "other bytes") || r.Cures[0] != (guard.Cure{Kind: guard.CureFreshWriteID, Fence: guard.Fence{Sequence: 1}}) {
+	if r := wantRefusal(t, err, engine.ErrReplayed); !strings.Contains(r.Error(), "other bytes") || r.Cures[0] != (engine.Cure{Kind: engine.CureFreshWriteID, Fence: engine.Fence{Sequence: 1}}) {
 		t.Errorf("%v, %q", r, r.Cures)
 	}
 	puts = 100
-	if set := mustPublish(t, newGuard(m), 2, files, opts); set.Outcome != guard.Created || puts != 100+2 {
+	if set := mustPublish(t, newGuard(m), 2, files, opts); set.Outcome != engine.Created || puts != 100+2 {
 		t.Errorf("%+v, %d PUTs", set, puts-100)
 	}
 	wantSet(t, m, files)
@@ -387,30 +387,30 @@ func TestPublishAgain(t *testing.T) {
 	for _, o := range []*publish.Options{opts, {WriteID: testWriteID, Append: true}} {
 		var told atomic.Int64
 		again := *o
-		again.Sent = func(_ publish.SetFile, res guard.Result, err error) {
-			if res.Outcome == guard.AlreadyApplied && err == nil {
+		again.Sent = func(_ publish.SetFile, res engine.Result, err error) {
+			if res.Outcome == engine.AlreadyApplied && err == nil {
 				told.Add(1)
 			}
 		}
 		puts = 0
 		set := mustPublish(t, newGuard(m), 2, files, &again)
-		if set.Outcome != guard.AlreadyApplied || len(set.Files) != 3 || told.Load() != 3 || puts != 0 {
+		if set.Outcome != engine.AlreadyApplied || len(set.Files) != 3 || told.Load() != 3 || puts != 0 {
 			t.Errorf("%+v, %d files, %d PUTs", set, told.Load(), puts)
 		}
 		for _, other := range []bodies{{"a": "a", "b": "b"}, {"a": "a", "b": "b", "c": "d"}, {"a": "a", "b": "b", "d": "c"}} {
 			set, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(other), o)
-			if wantRefusal(t, err, guard.ErrReplayed); set.Outcome != "" || set.Files != nil {
+			if wantRefusal(t, err, engine.ErrReplayed); set.Outcome != "" || set.Files != nil {
 				t.Errorf("refused, and %+v", set)
 			}
 		}
 	}
 	// Another write id, or another sequence.
 	_, err = publish.New(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(files), nil)
-	wantRefusal(t, err, guard.ErrReplayed)
+	wantRefusal(t, err, engine.ErrReplayed)
 	wantSet(t, m, files)
 	mustPublish(t, newGuard(m), 2, bodies{"a": "2.2"}, &publish.Options{Sequence: 2})
 	_, err = publish.New(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(files), opts)
-	wantRefusal(t, err, guard.ErrStale)
+	wantRefusal(t, err, engine.ErrStale)
 	wantSet(t, m, bodies{"a": "2.2"})
 	// All files with the same number stay.
 	if removed := collect(t, newGuard(m), now); removed != nil || len(dataKeys(t, m)) != 4 {
@@ -429,7 +429,7 @@ func TestPublishAgainReplaced(t *testing.T) {
 		return nil
 	})
 	_, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(bodies{"a": "2"}), opts)
-	wantRefusal(t, err, guard.ErrStale)
+	wantRefusal(t, err, engine.ErrStale)
 	wantSet(t, m, bodies{"a": "3"})
 }
 
@@ -459,7 +459,7 @@ func TestPublishLostAnswer(t *testing.T) {
 				m.After = lost
 			}
 			set, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(bodies{"a": "2", "b": "2"}), nil)
-			wantRefusal(t, err, guard.ErrOutcomeUnknown)
+			wantRefusal(t, err, engine.ErrOutcomeUnknown)
 			m.Before, m.After = nil, nil
 
 			removed := collect(t, newGuard(m), now)
@@ -473,7 +473,7 @@ func TestPublishLostAnswer(t *testing.T) {
 			}
 			// It may land yet, and the files are there.
 			again := mustPublish(t, newGuard(m), 2, bodies{"a": "2", "b": "2"}, &publish.Options{WriteID: set.Record.WriteID})
-			if want := map[bool]guard.Outcome{true: guard.AlreadyApplied, false: guard.Replaced}[landed]; again.Outcome != want {
+			if want := map[bool]engine.Outcome{true: engine.AlreadyApplied, false: engine.Replaced}[landed]; again.Outcome != want {
 				t.Errorf("again: %+v", again)
 			}
 			wantSet(t, m, bodies{"a": "2", "b": "2"})
@@ -529,7 +529,7 @@ func TestGarbage(t *testing.T) {
 	const old = "ds/data/00000000000000000001-00000000000000000000000000000007/"
 	m.Overwrite(old+"x", "x", nil)
 	for _, err := range publish.New(g).Garbage(t.Context(), "ds", &publish.GarbageOptions{Keep: now}) {
-		if !errors.Is(err, guard.ErrNotFound) {
+		if !errors.Is(err, engine.ErrNotFound) {
 			t.Errorf("without a manifest: %v", err)
 		}
 	}
@@ -558,7 +558,7 @@ func TestGarbage(t *testing.T) {
 		t.Errorf("%d files are left", n)
 	}
 	for _, f := range []publish.Garbage{{Key: "k"}, {Key: "ds/manifest.json"}, {Key: old + "x", Number: 7}} {
-		if _, err := publish.New(g).Discard(t.Context(), f); !errors.Is(err, guard.ErrInvalid) {
+		if _, err := publish.New(g).Discard(t.Context(), f); !errors.Is(err, engine.ErrInvalid) {
 			t.Errorf("%+v: %v", f, err)
 		}
 	}
@@ -567,7 +567,7 @@ func TestGarbage(t *testing.T) {
 	m.Overwrite(old+"x", "x", nil)
 	for _, spoil := range []func(){
 		func() {
-			m.Overwrite("ds/manifest.json", "{}", map[string]string{guard.RecordKey: stand(t, m, "ds/manifest.json").Metadata[guard.RecordKey]})
+			m.Overwrite("ds/manifest.json", "{}", map[string]string{engine.RecordKey: stand(t, m, "ds/manifest.json").Metadata[engine.RecordKey]})
 		},
 		func() { m.Overwrite("ds/manifest.json", "{}", nil) },
 		func() { m.Remove("ds/manifest.json") },
@@ -585,18 +585,18 @@ func TestGarbage(t *testing.T) {
 // stay where versions are kept.
 func TestGarbageOfDeleted(t *testing.T) {
 	m := mems3.New()
-	m.Bucket.Versioning = guard.VersioningOn
+	m.Bucket.Versioning = engine.VersioningOn
 	mustPublish(t, newGuard(m), 1, bodies{"a": "1"}, nil)
 	key := dataKeys(t, m)[0]
 	mustDelete(t, newGuard(m), 2, "ds/manifest.json")
-	if _, err := publish.New(newGuard(m)).Resolve(t.Context(), "ds", nil); !errors.Is(err, guard.ErrNotFound) {
+	if _, err := publish.New(newGuard(m)).Resolve(t.Context(), "ds", nil); !errors.Is(err, engine.ErrNotFound) {
 		t.Errorf("%v", err)
 	}
 	if removed := collect(t, newGuard(m), now); !slices.Equal(removed, []string{key}) {
 		t.Errorf("removed %q", removed)
 	}
 	var ids []string
-	for v, err := range guard.Versions(t.Context(), m, key) {
+	for v, err := range engine.Versions(t.Context(), m, key) {
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -612,10 +612,10 @@ func TestGarbageOfDeleted(t *testing.T) {
 func TestPublishRefuses(t *testing.T) {
 	m := mems3.New()
 	for _, dataset := range []string{"", "/", "/ds", "ds/", ".s3fence/ds", "a/.s3fence", strings.Repeat("d", 1020), "\xff"} {
-		if _, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, 1), dataset, toPublish(bodies{"a": ""}), nil); !errors.Is(err, guard.ErrInvalid) {
+		if _, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, 1), dataset, toPublish(bodies{"a": ""}), nil); !errors.Is(err, engine.ErrInvalid) {
 			t.Errorf("dataset %q: %v", dataset, err)
 		}
-		if _, err := publish.New(newGuard(m)).Resolve(t.Context(), dataset, nil); !errors.Is(err, guard.ErrInvalid) {
+		if _, err := publish.New(newGuard(m)).Resolve(t.Context(), dataset, nil); !errors.Is(err, engine.ErrInvalid) {
 			t.Errorf("resolve %q: %v", dataset, err)
 		}
 	}
@@ -632,19 +632,19 @@ func TestPublishRefuses(t *testing.T) {
 		"twice": {{Name: "a"}, {Name: "b"}, {Name: "a"}}, "folder": {{Name: "a"}, {Name: "a-b"}, {Name: "a/b"}},
 		"too many": many(publish.MaxFiles+1, ""), "too large": many(80_000, strings.Repeat("n", 300)),
 	} {
-		if _, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, 1), "ds", files, nil); !errors.Is(err, guard.ErrInvalid) {
+		if _, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, 1), "ds", files, nil); !errors.Is(err, engine.ErrInvalid) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	_, err := publish.New(newGuard(m)).Publish(t.Context(), guard.Token{}, "ds", nil, nil)
-	wantRefusal(t, err, guard.ErrMissingToken)
+	_, err := publish.New(newGuard(m)).Publish(t.Context(), engine.Token{}, "ds", nil, nil)
+	wantRefusal(t, err, engine.ErrMissingToken)
 	if m.Puts != 0 {
 		t.Errorf("%d PUTs", m.Puts)
 	}
 
 	m.Overwrite("ds/manifest.json", "theirs", nil)
 	_, err = publish.New(newGuard(m)).Publish(t.Context(), token(t, 1), "ds", toPublish(bodies{"a": ""}), nil)
-	wantRefusal(t, err, guard.ErrUnfenced)
+	wantRefusal(t, err, engine.ErrUnfenced)
 	if m.Puts != 0 {
 		t.Errorf("%d PUTs", m.Puts)
 	}
@@ -653,11 +653,11 @@ func TestPublishRefuses(t *testing.T) {
 func TestResolveRefuses(t *testing.T) {
 	m := mems3.New()
 	g := newGuard(m)
-	if _, err := publish.New(g).Resolve(t.Context(), "ds", nil); !errors.Is(err, guard.ErrNotFound) {
+	if _, err := publish.New(g).Resolve(t.Context(), "ds", nil); !errors.Is(err, engine.ErrNotFound) {
 		t.Errorf("never published: %v", err)
 	}
 	mustPublish(t, g, 2, bodies{"a": "2"}, nil)
-	if _, err := publish.New(g).Resolve(t.Context(), "ds", &guard.GetOptions{Floor: token(t, 3).Floor()}); guard.ReasonOf(err) != guard.ErrStale {
+	if _, err := publish.New(g).Resolve(t.Context(), "ds", &engine.GetOptions{Floor: token(t, 3).Floor()}); engine.ReasonOf(err) != engine.ErrStale {
 		t.Errorf("below the floor: %v", err)
 	}
 	good := m.Body("ds/manifest.json")
@@ -665,21 +665,21 @@ func TestResolveRefuses(t *testing.T) {
 	for name, body := range map[string]string{"nothing": "", "cut": good[:len(good)-3], "more": good + "{}", "object": "{}", "large": strings.Repeat(" ", publish.MaxManifest)} {
 		m.Overwrite("ds/manifest.json", body, meta)
 		_, err := publish.New(g).Resolve(t.Context(), "ds", nil)
-		if want := guard.ErrCorruptRecord; name != "large" && guard.ReasonOf(err) != want || err == nil {
+		if want := engine.ErrCorruptRecord; name != "large" && engine.ReasonOf(err) != want || err == nil {
 			t.Errorf("%s: %v", name, err)
 		}
 		if _, err := publish.New(g).Publish(t.Context(), token(t, 3), "ds", nil, &publish.Options{Append: true}); err == nil {
 			t.Errorf("%s: it was appended to", name)
 		}
 	}
-	m.Overwrite("ds/manifest.json", good, map[string]string{guard.RecordKey: "r1:edited"})
+	m.Overwrite("ds/manifest.json", good, map[string]string{engine.RecordKey: "r1:edited"})
 	_, err := publish.New(g).Resolve(t.Context(), "ds", nil)
-	if guard.ReasonOf(err) != guard.ErrCorruptRecord {
+	if engine.ReasonOf(err) != engine.ErrCorruptRecord {
 		t.Errorf("%v", err)
 	}
 	m.Overwrite("ds/manifest.json", good, nil)
 	_, err = publish.New(g).Resolve(t.Context(), "ds", nil)
-	wantRefusal(t, err, guard.ErrUnfenced)
+	wantRefusal(t, err, engine.ErrUnfenced)
 
 	// After adoption it is valid again and can be appended to.
 	if _, err := g.Adopt(t.Context(), token(t, 3), "ds/manifest.json", nil); err != nil {
@@ -724,26 +724,26 @@ func TestDataKey(t *testing.T) {
 func TestPublishInAnExclusiveScope(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, m := t.Context(), mems3.New()
-		process := func() *guard.Guard { return guard.New(m, &guard.Options{NoWait: true}) }
+		process := func() *engine.Guard { return engine.New(m, &engine.Options{NoWait: true}) }
 		must := func(err error) {
 			t.Helper()
 			if err != nil {
 				t.Fatal(err)
 			}
 		}
-		owner := func(n int64) guard.Token {
+		owner := func(n int64) engine.Token {
 			tok, err := token(t, n).Exclusive("s3://mem/")
 			must(err)
 			return tok
 		}
-		scope := func() *guard.ExclusiveScope {
+		scope := func() *engine.ExclusiveScope {
 			s, err := process().ExclusiveScope(ctx, "", testScope)
 			must(err)
 			return s
 		}
-		_, err := process().MakeExclusive(ctx, testScope, guard.ExclusiveOptions{Issuer: testIssuer, Owns: []string{"s3://mem/site"}})
+		_, err := process().MakeExclusive(ctx, testScope, engine.ExclusiveOptions{Issuer: testIssuer, Owns: []string{"s3://mem/site"}})
 		must(err)
-		files := oneFile(guard.Bytes([]byte("same")))
+		files := oneFile(engine.Bytes([]byte("same")))
 		var set publish.Published
 		for n := range int64(3) {
 			g := process()
@@ -752,9 +752,9 @@ func TestPublishInAnExclusiveScope(t *testing.T) {
 			must(g.Release(ctx))
 		}
 		_, err = publish.New(process()).Publish(ctx, owner(2), "site", files, &publish.Options{Sequence: 2})
-		wantRefusal(t, err, guard.ErrStale)
+		wantRefusal(t, err, engine.ErrStale)
 		_, err = publish.New(process()).Publish(ctx, owner(9), "elsewhere", files, nil)
-		wantRefusal(t, err, guard.ErrScopeMismatch)
+		wantRefusal(t, err, engine.ErrScopeMismatch)
 
 		g, removed := process(), 0
 		for f, err := range publish.New(g).Garbage(ctx, "site", &publish.GarbageOptions{Keep: -1}) {

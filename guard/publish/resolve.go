@@ -7,13 +7,14 @@ import (
 	"io"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A Manifest is a published set, as it was when it was read.
 type Manifest struct {
 	Dataset string
 	// Info is the manifest's own object. Its Record says who published it.
-	guard.Info
+	engine.Info
 	// Files are sorted by name.
 	Files []SetFile
 }
@@ -21,11 +22,11 @@ type Manifest struct {
 // Resolve reads the manifest of a dataset, which is its current set. The files are complete
 // until they are removed as [Publisher.Garbage].
 //
-// Errors are those of [guard.Guard.Get], with ErrNotFound for a dataset that was never published or was
+// Errors are those of [engine.Guard.Get], with ErrNotFound for a dataset that was never published or was
 // deleted; [guard.ErrUnfenced] for a manifest that was written without s3fence;
 // [guard.ErrCorruptRecord] for an invalid manifest. opts may be nil.
-func (p *Publisher) Resolve(ctx context.Context, dataset string, opts *guard.GetOptions) (Manifest, error) {
-	var o guard.GetOptions
+func (p *Publisher) Resolve(ctx context.Context, dataset string, opts *engine.GetOptions) (Manifest, error) {
+	var o engine.GetOptions
 	if opts != nil {
 		o = *opts
 	}
@@ -38,7 +39,7 @@ func (p *Publisher) Resolve(ctx context.Context, dataset string, opts *guard.Get
 
 func (p *Publisher) resolve(ctx context.Context, dataset string, floor guard.Floor) (m Manifest, err error) {
 	key := ManifestKey(dataset)
-	m = Manifest{Dataset: dataset, Info: guard.Info{Key: key, URL: p.url(key)}}
+	m = Manifest{Dataset: dataset, Info: engine.Info{Key: key, URL: p.url(key)}}
 	if err := checkDataset(dataset); err != nil {
 		return m, err
 	}
@@ -46,7 +47,7 @@ func (p *Publisher) resolve(ctx context.Context, dataset string, floor guard.Flo
 	var ended error // final: repeating the request can't help
 	err = p.g.Retry(ctx, func(ctx context.Context) error {
 		var body io.ReadCloser
-		m.Info, body, ended = p.g.Get(ctx, key, &guard.GetOptions{Floor: floor})
+		m.Info, body, ended = p.g.Get(ctx, key, &engine.GetOptions{Floor: floor})
 		requests += m.Requests
 		if ended != nil {
 			if bare := errors.Unwrap(ended); m.Record != nil && bare != nil {
@@ -71,7 +72,7 @@ func (m *Manifest) read(b []byte) (err error) {
 	if m.Record == nil {
 		return &guard.Refusal{
 			Reason: guard.ErrUnfenced, Key: m.Key, URL: m.URL, Detail: "the manifest was written without s3fence",
-			Cures: []guard.Cure{{Kind: guard.CureAdopt, URL: m.URL}},
+			Cures: []guard.Cure{{Kind: engine.CureAdopt, URL: m.URL}},
 		}
 	}
 	if m.Files, err = parseManifest(m.Dataset, b); err != nil {
@@ -92,7 +93,7 @@ func readManifest(size int64, body io.ReadCloser) ([]byte, error) {
 	case err != nil:
 		return nil, err
 	case size >= MaxManifest || len(b) == MaxManifest:
-		return nil, fmt.Errorf("%w: it has %d bytes or more, which is too large for a manifest", guard.ErrRejected, max(size, MaxManifest))
+		return nil, fmt.Errorf("%w: it has %d bytes or more, which is too large for a manifest", engine.ErrRejected, max(size, MaxManifest))
 	}
 	return b, nil
 }
@@ -101,6 +102,6 @@ func readManifest(size int64, body io.ReadCloser) ([]byte, error) {
 func noManifest(key, url string, err error) error {
 	return &guard.Refusal{
 		Reason: guard.ErrCorruptRecord, Key: key, URL: url, Err: err, Detail: "it is not a manifest",
-		Cures: []guard.Cure{{Kind: guard.CurePublish, URL: url}},
+		Cures: []guard.Cure{{Kind: engine.CurePublish, URL: url}},
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/admin"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
@@ -23,16 +23,16 @@ type fixture struct {
 	admin.Site
 	local *localstack.Local
 	// wrap, if set, stands between the Site and its buckets.
-	wrap func(guard.Store) guard.Store
+	wrap func(engine.Store) engine.Store
 }
 
 func inFixture(t *testing.T, test func(f *fixture)) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fixture{T: t}
 		f.local = f.folder()
-		f.Site = admin.Site{Issuer: f.local, IssuerName: "local", Guard: func(_ context.Context, url, home string) (*guard.Guard, error) {
+		f.Site = admin.Site{Issuer: f.local, IssuerName: "local", Guard: func(_ context.Context, url, home string) (*engine.Guard, error) {
 			bucket, _, _ := strings.Cut(strings.TrimPrefix(url, "s3://"), "/")
-			store, o := f.local.Store(bucket), guard.Options{}
+			store, o := f.local.Store(bucket), engine.Options{}
 			if f.wrap != nil {
 				store = f.wrap(store)
 			}
@@ -41,7 +41,7 @@ func inFixture(t *testing.T, test func(f *fixture)) {
 					o.RootStore = f.local.Store(root)
 				}
 			}
-			return guard.New(store, &o), nil
+			return engine.New(store, &o), nil
 		}}
 		test(f)
 	})
@@ -62,21 +62,21 @@ func (f *fixture) is(err, want error) {
 }
 
 // guard returns a new process's Guard for the bucket "data".
-func (f *fixture) guard() *guard.Guard {
-	return guard.New(f.local.Store("data"), &guard.Options{Owner: guard.Owner{User: "cron"}})
+func (f *fixture) guard() *engine.Guard {
+	return engine.New(f.local.Store("data"), &engine.Options{Owner: engine.Owner{User: "cron"}})
 }
 
 // write puts the keys under one fresh token, and deletes those that begin with a minus.
-func (f *fixture) write(scope string, keys ...string) guard.Token {
+func (f *fixture) write(scope string, keys ...string) engine.Token {
 	f.Helper()
 	g := f.guard()
 	tok, err := g.Issue(f.Context(), f.Issuer, scope)
 	f.is(err, nil)
 	for _, key := range keys {
 		if gone, ok := strings.CutPrefix(key, "-"); ok {
-			_, err = g.Delete(f.Context(), tok, gone, &guard.DeleteOptions{Absent: true})
+			_, err = g.Delete(f.Context(), tok, gone, &engine.DeleteOptions{Absent: true})
 		} else {
-			_, err = g.Put(f.Context(), tok, key, guard.Bytes(make([]byte, 150)), nil) // of a tombstone's size
+			_, err = g.Put(f.Context(), tok, key, engine.Bytes(make([]byte, 150)), nil) // of a tombstone's size
 		}
 		f.is(err, nil)
 	}
@@ -115,8 +115,8 @@ func (f *fixture) restore(scopes ...string) {
 func (f *fixture) lists(want ...string) {
 	f.Helper()
 	var got []string
-	for l, err := range f.local.Store("data").List(f.Context(), guard.ListOptions{}) {
-		if f.is(err, nil); !guard.IsOwn(l.Key) || strings.Contains(l.Key, "/staging/") {
+	for l, err := range f.local.Store("data").List(f.Context(), engine.ListOptions{}) {
+		if f.is(err, nil); !engine.IsOwn(l.Key) || strings.Contains(l.Key, "/staging/") {
 			got = append(got, l.Key)
 		}
 	}
@@ -127,12 +127,12 @@ func (f *fixture) lists(want ...string) {
 
 // noList is a bucket that may not be listed.
 type noList struct {
-	guard.Store
-	guard.LimitedDeleter
+	engine.Store
+	engine.LimitedDeleter
 }
 
-func (noList) List(context.Context, guard.ListOptions) iter.Seq2[guard.Listed, error] {
-	return func(yield func(guard.Listed, error) bool) { yield(guard.Listed{}, guard.ErrDenied) }
+func (noList) List(context.Context, engine.ListOptions) iter.Seq2[engine.Listed, error] {
+	return func(yield func(engine.Listed, error) bool) { yield(engine.Listed{}, engine.ErrDenied) }
 }
 
 // noLister is an issuer that can't list its counters.
@@ -155,9 +155,9 @@ func (f *fixture) newCounter(scope string) {
 
 func (f *fixture) saveProfile() {
 	f.Helper()
-	tok, err := f.Issuer.Issue(f.Context(), guard.ProfileScope)
+	tok, err := f.Issuer.Issue(f.Context(), engine.ProfileScope)
 	f.is(err, nil)
-	_, err = f.guard().SaveProfile(f.Context(), tok, "", guard.Profile{Endpoint: "local", Bucket: "data", Pass: true, Probe: 1})
+	_, err = f.guard().SaveProfile(f.Context(), tok, "", engine.Profile{Endpoint: "local", Bucket: "data", Pass: true, Probe: 1})
 	f.is(err, nil)
 }
 
@@ -173,7 +173,7 @@ func (f *fixture) repairs(o admin.RepairOptions, wantErr error, want ...string) 
 			what = fmt.Sprint("to ", r.Counter.After.Number)
 		}
 		if err := r.Apply(f.Context()); err != nil {
-			what, _ = guard.Explain(err)
+			what, _ = engine.Explain(err)
 		}
 		got = append(got, r.Scope+" "+what)
 	}
@@ -189,10 +189,10 @@ func (f *fixture) shows(o admin.StatusOptions, want ...string) (all []admin.Scop
 	for st, err := range f.Status(f.Context(), o) {
 		line := []string{st.Scope}
 		for _, err := range st.Problems {
-			word, _ := guard.Explain(err)
+			word, _ := engine.Explain(err)
 			line = append(line, word)
 		}
-		if word, _ := guard.Explain(err); errors.Is(err, admin.ErrUnlisted) {
+		if word, _ := engine.Explain(err); errors.Is(err, admin.ErrUnlisted) {
 			line = []string{"unlisted:", word}
 		} else if err != nil {
 			line = []string{"error:", word}
@@ -209,7 +209,7 @@ var inData = admin.StatusOptions{URL: "s3://data"}
 
 // wipe removes what is under a prefix of s3fence's folder in the bucket "data".
 func (f *fixture) wipe(prefix string) {
-	for l, err := range f.local.Store("data").List(f.Context(), guard.ListOptions{Prefix: guard.OwnPrefix + prefix}) {
+	for l, err := range f.local.Store("data").List(f.Context(), engine.ListOptions{Prefix: engine.OwnPrefix + prefix}) {
 		f.is(err, nil)
 		f.is(f.local.Remove(f.Context(), "data", l.Key), nil)
 	}

@@ -5,9 +5,9 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/audit"
 	"github.com/s3fence/s3fence/internal/admin"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/worker"
 )
 
@@ -23,7 +23,7 @@ func (f *fixture) bySource(scope string) (put func(key string) error) {
 		return j
 	}
 	put = func(key string) error {
-		_, err := job(key).Put(f.Context(), key, guard.Bytes(nil), nil)
+		_, err := job(key).Put(f.Context(), key, engine.Bytes(nil), nil)
 		return err
 	}
 	f.is(put("out/kept"), nil)
@@ -53,12 +53,12 @@ func TestLeaveEndsDerivedScopes(t *testing.T) {
 				f.write("reports")
 			}
 			_, err := f.Leave(f.Context(), "report", "s3://data/out", admin.LeaveOptions{})
-			f.is(err, guard.ErrIssuerRefuses)
+			f.is(err, engine.ErrIssuerRefuses)
 			d, err := f.Leave(f.Context(), "reports", "s3://data/out", admin.LeaveOptions{})
 			if f.is(err, nil); d.Tombstones != 1 {
 				t.Errorf("%+v", d)
 			}
-			f.is(put("out/late"), guard.ErrStale)
+			f.is(put("out/late"), engine.ErrStale)
 			f.lists("out/kept")
 			if found := f.findings(); len(found) > 0 {
 				t.Errorf("%+v", found)
@@ -74,7 +74,7 @@ func TestLeaveDerivedScopesWithAnotherIssuer(t *testing.T) {
 		f.write("reports", "out/z")
 		f.Issuer = f.folder()
 		_, err := f.Leave(f.Context(), "reports", "s3://data/out", admin.LeaveOptions{})
-		f.is(err, guard.ErrIssuerRefuses)
+		f.is(err, engine.ErrIssuerRefuses)
 	})
 }
 

@@ -5,27 +5,27 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/admin"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 )
 
 // demoSite returns a Site on the embedded store. Its scope "nightly" owns s3://demo/reports/, and
 // has written there with token 1.
-func demoSite(ctx context.Context) (site admin.Site, g *guard.Guard, done func()) {
+func demoSite(ctx context.Context) (site admin.Site, g *engine.Guard, done func()) {
 	dir, _ := os.MkdirTemp("", "s3fence-example-*")
 	local, err := localstack.Open(dir, nil)
 	if err != nil {
 		panic(err)
 	}
-	g = guard.New(local.Store("demo"), nil)
+	g = engine.New(local.Store("demo"), nil)
 	_, _ = issuer.InitExclusive(ctx, g, local, "nightly", issuer.ExclusiveOptions{Owns: []string{"s3://demo/reports/"}})
 	session, _ := g.OpenSession(ctx, local, "nightly", nil)
-	_, _ = session.Put(ctx, "reports/today.csv", guard.Bytes([]byte("1,2\n")), nil)
+	_, _ = session.Put(ctx, "reports/today.csv", engine.Bytes([]byte("1,2\n")), nil)
 	_ = g.Release(ctx)
-	site = admin.Site{Issuer: local, IssuerName: "demo", Guard: func(context.Context, string, string) (*guard.Guard, error) {
-		return guard.New(local.Store("demo"), nil), nil // one bucket, with the default root
+	site = admin.Site{Issuer: local, IssuerName: "demo", Guard: func(context.Context, string, string) (*engine.Guard, error) {
+		return engine.New(local.Store("demo"), nil), nil // one bucket, with the default root
 	}}
 	return site, g, func() {
 		_ = local.Close()
@@ -52,7 +52,7 @@ func ExampleSite_PlanRepair() {
 	ctx := context.Background()
 	site, g, done := demoSite(ctx)
 	defer done()
-	_ = g.Store().Delete(ctx, guard.ScopeFenceKey("", "nightly"))
+	_ = g.Store().Delete(ctx, engine.ScopeFenceKey("", "nightly"))
 
 	repair, err := site.PlanRepair(ctx, "nightly", admin.RepairOptions{Owns: []string{"s3://demo/reports/"}})
 	if err != nil {
@@ -94,7 +94,7 @@ func ExampleSite_Leave() {
 		panic(err)
 	}
 	claim, _ := g.Claimed(ctx, "nightly")
-	fmt.Println("left:", guard.IsLeft(claim))
+	fmt.Println("left:", engine.IsLeft(claim))
 	// Output: left: true
 }
 
@@ -104,7 +104,7 @@ func ExampleRollbackCheck() {
 	site, g, done := demoSite(ctx)
 	defer done()
 	tok, _ := g.Issue(ctx, site.Issuer, "nightly")
-	held := &guard.Record{Issuer: tok.Issuer(), Scope: "nightly", Number: 48} // as in Refusal.Held
+	held := &engine.Record{Issuer: tok.Issuer(), Scope: "nightly", Number: 48} // as in Refusal.Held
 
 	check := admin.RollbackCheck{Token: tok, Counter: site.Issuer}
 	fmt.Println(check.WentBack(ctx, held))

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/rules"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/store/owned"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
@@ -28,12 +28,12 @@ type Departure struct {
 	// Folder is the URL of the prefix that is cleaned up, with a trailing slash.
 	Folder string
 	// Fence is the scope's fence as it was before the call.
-	Fence guard.ScopeState
+	Fence engine.ScopeState
 	// Counter reports whether the issuer has a counter for the scope. The counter is not deleted.
 	Counter    bool
 	IssuerName string
 	// Tombstones and Staged count the objects that are removed. Staged is normally 0, because a staged
-	// object is removed only if it has a fence record of the scope: see [guard.LeftScope.Remove].
+	// object is removed only if it has a fence record of the scope: see [engine.LeftScope.Remove].
 	Tombstones, Staged int64
 	// Uploads counts the incomplete multipart uploads under the prefix and under the staging prefix. They
 	// are not aborted, because nothing identifies their scope. The count is 0 if they cannot be listed.
@@ -42,13 +42,13 @@ type Departure struct {
 	Versioned bool
 }
 
-// Leave permanently ends scope with [guard.Guard.Leave], which takes minutes. It then removes the
+// Leave permanently ends scope with [engine.Guard.Leave], which takes minutes. It then removes the
 // scope's tombstones under the prefix url. It never touches a live object. Call it again after an
 // interruption, and for each additional prefix of the scope.
 //
-// Leave changes nothing if a job is running ([guard.ErrLeaseHeld]), if nothing under the prefix belongs
-// to the scope ([guard.ErrScopeMismatch]), or if the issuer is not the scope's
-// ([guard.ErrIssuerRefuses], [guard.ErrIssuerMismatch]). It detects a running job by its permit in an
+// Leave changes nothing if a job is running ([engine.ErrLeaseHeld]), if nothing under the prefix belongs
+// to the scope ([engine.ErrScopeMismatch]), or if the issuer is not the scope's
+// ([engine.ErrIssuerRefuses], [engine.ErrIssuerMismatch]). It detects a running job by its permit in an
 // exclusive scope, or by its lease, which Leave watches for up to the lease's TTL.
 //
 // The Guard must have the root that the scope's writers use, or their tokens stay valid.
@@ -57,7 +57,7 @@ func (s Site) Leave(ctx context.Context, scope, url string, o LeaveOptions) (Dep
 	if err := l.find(ctx, url); err != nil {
 		return l.Departure, err
 	}
-	already := guard.IsLeft(l.Fence.Claim)
+	already := engine.IsLeft(l.Fence.Claim)
 	if !already || o.DryRun {
 		if err := l.rehearse(ctx, already); err != nil || o.DryRun {
 			return l.Departure, err
@@ -72,10 +72,10 @@ func (s Site) Leave(ctx context.Context, scope, url string, o LeaveOptions) (Dep
 		}
 	}
 	left, err := l.g.Leave(ctx, l.home, scope, l.id)
-	if w, ok := errors.AsType[*guard.WaitError](err); ok {
+	if w, ok := errors.AsType[*engine.WaitError](err); ok {
 		return l.Departure, l.unfinished(w.Err) // the WaitError's message would say that nothing was written
 	}
-	if errors.Is(err, guard.ErrLeaseHeld) { // the Guard is not allowed to wait
+	if errors.Is(err, engine.ErrLeaseHeld) { // the Guard is not allowed to wait
 		return l.Departure, l.unfinished(err)
 	}
 	if err == nil {
@@ -88,9 +88,9 @@ func (s Site) Leave(ctx context.Context, scope, url string, o LeaveOptions) (Dep
 type leaving struct {
 	Site
 	Departure
-	g                   *guard.Guard
+	g                   *engine.Guard
 	scope, home, prefix string
-	id                  guard.IssuerID
+	id                  engine.IssuerID
 	lease               scope.LeaseWatch
 }
 
@@ -98,7 +98,7 @@ func (l *leaving) unfinished(err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, guard.ErrDenied):
+	case errors.Is(err, engine.ErrDenied):
 		return fmt.Errorf("scope %s was left, but its tombstones may remain; "+
 			"repeat this in a role that may delete, and that the bucket's policy exempts: %w", l.scope, err)
 	}
@@ -107,7 +107,7 @@ func (l *leaving) unfinished(err error) error {
 
 // find reads the scope's fence and counter.
 func (l *leaving) find(ctx context.Context, url string) (err error) {
-	if err := guard.CheckScope(l.scope); err != nil {
+	if err := engine.CheckScope(l.scope); err != nil {
 		return err
 	}
 	// A role that uses the table may be denied the counters in the bucket. Leaving creates no counter.
@@ -121,32 +121,32 @@ func (l *leaving) find(ctx context.Context, url string) (err error) {
 	if l.g, l.prefix, err = l.open(ctx, l.Folder, l.home); err != nil {
 		return err
 	}
-	if guard.IsOwn(l.prefix) || l.scope == guard.ProfileScope {
-		return fmt.Errorf("%w: s3fence's own objects are not a job's: name a scope that writes your data, and its prefix", guard.ErrInvalid)
+	if engine.IsOwn(l.prefix) || l.scope == engine.ProfileScope {
+		return fmt.Errorf("%w: s3fence's own objects are not a job's: name a scope that writes your data, and its prefix", engine.ErrInvalid)
 	}
 	if l.Fence, err = l.g.ScopeState(ctx, l.home, l.scope); err != nil {
 		return err
 	}
 	settings, _ := l.g.Store().Settings(ctx) // only for the report
-	l.Versioned = settings.Versioning == guard.VersioningOn
+	l.Versioned = settings.Versioning == engine.VersioningOn
 	if l.id = l.Fence.Issuer; l.id.Numbered() {
 		return nil
 	}
 	if unreadable != nil {
 		return unreadable
 	}
-	var id guard.IssuerID
+	var id engine.IssuerID
 	err = l.refuse(l.scope, "there is no issuer to ask for its lease")
 	if l.Issuer != nil {
 		id, _, err = l.Issuer.Peek(ctx, l.scope)
 	}
 	l.Counter = err == nil
 	switch {
-	case guard.IsLeft(l.Fence.Claim):
+	case engine.IsLeft(l.Fence.Claim):
 		return nil
 	case err != nil:
 		return l.withoutCounter(ctx, err)
-	case l.Fence.Issuer != (guard.IssuerID{}) && id != l.Fence.Issuer:
+	case l.Fence.Issuer != (engine.IssuerID{}) && id != l.Fence.Issuer:
 		return l.otherCounter(l.scope, id, l.Fence.Issuer)
 	}
 	l.id = id
@@ -184,7 +184,7 @@ func (l *leaving) checkFolder(ctx context.Context) error {
 	if l.Tombstones > 0 {
 		return nil
 	}
-	refusal := &guard.Refusal{Reason: guard.ErrScopeMismatch, URL: l.Folder}
+	refusal := &engine.Refusal{Reason: engine.ErrScopeMismatch, URL: l.Folder}
 	switch f := l.Fence.Exclusive; {
 	case f == nil:
 	case owned.Within(f.Owns, l.Folder):
@@ -197,7 +197,7 @@ func (l *leaving) checkFolder(ctx context.Context) error {
 		return nil
 	}
 	for info, err := range l.g.Walk(ctx, l.prefix, nil) {
-		if (err != nil && guard.ReasonOf(err) != guard.ErrCorruptRecord) || l.wrote(info) {
+		if (err != nil && engine.ReasonOf(err) != engine.ErrCorruptRecord) || l.wrote(info) {
 			return err
 		}
 	}
@@ -205,7 +205,7 @@ func (l *leaving) checkFolder(ctx context.Context) error {
 	return refusal
 }
 
-func (l *leaving) wrote(info guard.Info) bool {
+func (l *leaving) wrote(info engine.Info) bool {
 	return info.Record != nil && l.ours(*info.Record)
 }
 
@@ -224,7 +224,7 @@ func (l *leaving) checkIdle(ctx context.Context) error {
 }
 
 // clear removes the tombstones and staged objects.
-func (l *leaving) clear(ctx context.Context, left *guard.LeftScope) (err error) {
+func (l *leaving) clear(ctx context.Context, left *engine.LeftScope) (err error) {
 	l.Staged = 0
 	if l.Tombstones, err = tombstone.Sweep(ctx, l.g, l.prefix, l.ours, left.Remove); err != nil {
 		return err
@@ -246,15 +246,15 @@ func (l *leaving) staging() string {
 	if !inBucket {
 		root = ""
 	}
-	return guard.RootKey(root, rules.StagingPrefix)
+	return engine.RootKey(root, rules.StagingPrefix)
 }
 
 func (l *leaving) eachStaged(ctx context.Context, do func(key string) error) error {
-	for info, err := range l.g.Walk(ctx, l.staging(), &guard.WalkOptions{Own: true}) {
+	for info, err := range l.g.Walk(ctx, l.staging(), &engine.WalkOptions{Own: true}) {
 		if err == nil && l.wrote(info) {
 			err = do(info.Key)
 		}
-		if err != nil && guard.ReasonOf(err) != guard.ErrCorruptRecord {
+		if err != nil && engine.ReasonOf(err) != engine.ErrCorruptRecord {
 			return err
 		}
 	}

@@ -8,15 +8,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/admin"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 )
 
 // stays checks that scope takes writes.
 func (f *fixture) stays(scope string) {
 	f.Helper()
-	if claim, err := f.guard().Claimed(f.Context(), scope); err != nil || guard.IsLeft(claim) {
+	if claim, err := f.guard().Claimed(f.Context(), scope); err != nil || engine.IsLeft(claim) {
 		f.Fatalf("the claim is %v, %v", claim, err)
 	}
 }
@@ -25,7 +25,7 @@ func (f *fixture) stays(scope string) {
 func (f *fixture) stage(key, name string) {
 	info, err := f.guard().Stat(f.Context(), key)
 	f.is(err, nil)
-	_, err = f.local.Store("data").Put(f.Context(), ".s3fence/staging/"+name, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(nil), Headers: info.Headers})
+	_, err = f.local.Store("data").Put(f.Context(), ".s3fence/staging/"+name, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil), Headers: info.Headers})
 	f.is(err, nil)
 }
 
@@ -35,7 +35,7 @@ func TestLeaveASharedScope(t *testing.T) {
 		f.write("other", "out/theirs", "-out/their-tombstone")
 		f.stage("out/live", "ours")
 		f.stage("out/theirs", "theirs")
-		_, err := f.local.Store("data").CreateUpload(f.Context(), "out/big", guard.UploadRequest{})
+		_, err := f.local.Store("data").CreateUpload(f.Context(), "out/big", engine.UploadRequest{})
 		f.is(err, nil)
 		before, err := f.guard().Stat(f.Context(), "out/live")
 		f.is(err, nil)
@@ -52,10 +52,10 @@ func TestLeaveASharedScope(t *testing.T) {
 		if after, _ := f.guard().Stat(f.Context(), "out/live"); after.ETag != before.ETag {
 			t.Error("the live object was rewritten")
 		}
-		_, err = f.guard().Put(f.Context(), old, "out/gone", guard.Bytes(nil), nil)
-		f.is(err, guard.ErrStale)
+		_, err = f.guard().Put(f.Context(), old, "out/gone", engine.Bytes(nil), nil)
+		f.is(err, engine.ErrStale)
 		_, err = issuer.Acquire(f.Context(), f.Issuer, "job", issuer.LeaseOptions{Owner: "cron", Claimed: f.guard().Claimed})
-		if f.is(err, guard.ErrIssuerRefuses); !strings.Contains(err.Error(), "was left") {
+		if f.is(err, engine.ErrIssuerRefuses); !strings.Contains(err.Error(), "was left") {
 			t.Error(err)
 		}
 
@@ -72,7 +72,7 @@ func TestLeaveASharedScope(t *testing.T) {
 func TestLeaveResumesAndSweepsAfterTheWait(t *testing.T) {
 	inFixture(t, func(f *fixture) {
 		tok := f.write("job", "out/live")
-		late := guard.New(f.local.Store("data"), &guard.Options{FenceMaxAge: time.Hour})
+		late := engine.New(f.local.Store("data"), &engine.Options{FenceMaxAge: time.Hour})
 		_, err := late.Claimed(f.Context(), "job")
 		f.is(err, nil)
 		ctx, cancel := context.WithTimeout(f.Context(), time.Minute)
@@ -83,7 +83,7 @@ func TestLeaveResumesAndSweepsAfterTheWait(t *testing.T) {
 			t.Error(err)
 		}
 		time.AfterFunc(time.Minute, func() {
-			if _, err := late.Delete(f.Context(), tok, "out/late", &guard.DeleteOptions{Absent: true}); err != nil {
+			if _, err := late.Delete(f.Context(), tok, "out/late", &engine.DeleteOptions{Absent: true}); err != nil {
 				t.Error(err)
 			}
 		})
@@ -96,16 +96,16 @@ func TestLeaveResumesAndSweepsAfterTheWait(t *testing.T) {
 }
 
 // noDelete is a bucket whose policy denies deletes.
-type noDelete struct{ guard.Store }
+type noDelete struct{ engine.Store }
 
-func (noDelete) Delete(context.Context, string) error { return guard.ErrDenied }
+func (noDelete) Delete(context.Context, string) error { return engine.ErrDenied }
 
 func TestLeaveWithoutPermissionToDelete(t *testing.T) {
 	inFixture(t, func(f *fixture) {
 		f.write("job", "-out/gone")
-		f.wrap = func(s guard.Store) guard.Store { return noDelete{s} }
+		f.wrap = func(s engine.Store) engine.Store { return noDelete{s} }
 		_, err := f.Leave(f.Context(), "job", "s3://data/out/", admin.LeaveOptions{})
-		if f.is(err, guard.ErrDenied); !strings.Contains(err.Error(), "repeat this in a role that may delete") {
+		if f.is(err, engine.ErrDenied); !strings.Contains(err.Error(), "repeat this in a role that may delete") {
 			t.Error(err)
 		}
 		f.wrap = nil
@@ -128,13 +128,13 @@ func TestLeaveRefusesMistakes(t *testing.T) {
 			f.lists("out/gone", "out/live", "theirs/gone", "theirs/live")
 			return err
 		}
-		f.is(leave("job", "s3://data/theirs/", nil), guard.ErrScopeMismatch)
-		f.is(leave("job", "s3://data/ou", nil), guard.ErrScopeMismatch)
-		f.is(leave("job", "s3://elsewhere", nil), guard.ErrScopeMismatch)
-		f.is(leave("alone", "s3://data/out/", nil), guard.ErrScopeMismatch)
-		f.is(leave("jbo", "s3://data/out/", nil), guard.ErrIssuerRefuses)
-		f.is(leave("job", "s3://data/.s3fence/", nil), guard.ErrInvalid)
-		f.is(leave(guard.ProfileScope, "s3://data/", nil), guard.ErrInvalid)
+		f.is(leave("job", "s3://data/theirs/", nil), engine.ErrScopeMismatch)
+		f.is(leave("job", "s3://data/ou", nil), engine.ErrScopeMismatch)
+		f.is(leave("job", "s3://elsewhere", nil), engine.ErrScopeMismatch)
+		f.is(leave("alone", "s3://data/out/", nil), engine.ErrScopeMismatch)
+		f.is(leave("jbo", "s3://data/out/", nil), engine.ErrIssuerRefuses)
+		f.is(leave("job", "s3://data/.s3fence/", nil), engine.ErrInvalid)
+		f.is(leave(engine.ProfileScope, "s3://data/", nil), engine.ErrInvalid)
 		no := errors.New("no")
 		f.is(leave("job", "s3://data/out/", func(context.Context, admin.Departure) error { return no }), no)
 
@@ -143,15 +143,15 @@ func TestLeaveRefusesMistakes(t *testing.T) {
 		f.is(leave("job", "s3://data/out/", func(ctx context.Context, _ admin.Departure) (err error) {
 			lease, err = issuer.Acquire(ctx, f.Issuer, "job", issuer.LeaseOptions{Owner: "cron"})
 			return err
-		}), guard.ErrLeaseHeld)
-		f.is(leave("job", "s3://data/out/", nil), guard.ErrLeaseHeld)
+		}), engine.ErrLeaseHeld)
+		f.is(leave("job", "s3://data/out/", nil), engine.ErrLeaseHeld)
 		f.is(lease.Release(f.Context()), nil)
 
 		f.Issuer = f.folder() // it has no lease of the scope to show
 		f.newCounter("job")
-		f.is(leave("job", "s3://data/out/", nil), guard.ErrIssuerMismatch)
+		f.is(leave("job", "s3://data/out/", nil), engine.ErrIssuerMismatch)
 		f.Issuer = nil
-		f.is(leave("job", "s3://data/out/", nil), guard.ErrIssuerRefuses)
+		f.is(leave("job", "s3://data/out/", nil), engine.ErrIssuerRefuses)
 	})
 }
 
@@ -161,10 +161,10 @@ func TestLeaveAnExclusiveScopeOnceItsWriterHasStopped(t *testing.T) {
 		g := f.guard()
 		s, err := g.OpenSession(f.Context(), f.Issuer, "job", nil)
 		f.is(err, nil)
-		_, err = s.Put(f.Context(), "job/live", guard.Bytes(nil), nil)
+		_, err = s.Put(f.Context(), "job/live", engine.Bytes(nil), nil)
 		f.is(err, nil)
 		_, err = f.Leave(f.Context(), "job", "s3://data/job/", admin.LeaveOptions{})
-		f.is(err, guard.ErrLeaseHeld)
+		f.is(err, engine.ErrLeaseHeld)
 
 		f.is(g.Release(f.Context()), nil)
 		begun := time.Now()
@@ -172,7 +172,7 @@ func TestLeaveAnExclusiveScopeOnceItsWriterHasStopped(t *testing.T) {
 			t.Fatalf("%v after %v", err, time.Since(begun))
 		}
 		_, err = s.Delete(f.Context(), "job/live", nil)
-		f.is(err, guard.ErrStale)
+		f.is(err, engine.ErrStale)
 		f.lists("job/live")
 	})
 }
@@ -183,15 +183,15 @@ func TestLeaveANumberedScopeWithoutAnIssuer(t *testing.T) {
 		g := f.guard()
 		_, err := g.MakeNumbered(f.Context(), "site")
 		f.is(err, nil)
-		tok, _, err := g.ClaimNumber(f.Context(), "site", guard.Number{Run: 41}, nil)
+		tok, _, err := g.ClaimNumber(f.Context(), "site", engine.Number{Run: 41}, nil)
 		f.is(err, nil)
-		_, err = g.Delete(f.Context(), tok, "www/gone", &guard.DeleteOptions{Absent: true})
+		_, err = g.Delete(f.Context(), tok, "www/gone", &engine.DeleteOptions{Absent: true})
 		f.is(err, nil)
 		_, err = f.Leave(f.Context(), "site", "s3://data/www/", admin.LeaveOptions{})
 		f.is(err, nil)
 		f.lists()
-		_, _, err = f.guard().ClaimNumber(f.Context(), "site", guard.Number{Run: 42}, nil)
-		f.is(err, guard.ErrIssuerRefuses)
+		_, _, err = f.guard().ClaimNumber(f.Context(), "site", engine.Number{Run: 42}, nil)
+		f.is(err, engine.ErrIssuerRefuses)
 	})
 }
 
@@ -201,10 +201,10 @@ func TestLeaveTakesTheHandOverOfAFormerOwner(t *testing.T) {
 		f.exclusive("job", "s3://data/")
 		s, err := f.guard().OpenSession(f.Context(), f.Issuer, "job", nil)
 		f.is(err, nil)
-		_, err = s.Put(f.Context(), "job/live", guard.Bytes(nil), nil)
+		_, err = s.Put(f.Context(), "job/live", engine.Bytes(nil), nil)
 		f.is(err, nil)
-		_, err = guard.New(f.local.Store("data"), &guard.Options{NoWait: true}).OpenSession(f.Context(), f.Issuer, "job", nil)
-		f.is(err, guard.ErrLeaseHeld)
+		_, err = engine.New(f.local.Store("data"), &engine.Options{NoWait: true}).OpenSession(f.Context(), f.Issuer, "job", nil)
+		f.is(err, engine.ErrLeaseHeld)
 
 		begun := time.Now()
 		_, err = f.Leave(f.Context(), "job", "s3://data/job/", admin.LeaveOptions{})
@@ -212,21 +212,21 @@ func TestLeaveTakesTheHandOverOfAFormerOwner(t *testing.T) {
 			t.Fatalf("%v after %v", err, took)
 		}
 		_, err = s.Delete(f.Context(), "job/live", nil)
-		f.is(err, guard.ErrStale)
+		f.is(err, engine.ErrStale)
 	})
 }
 
 // A silentStore answers no write of an object.
 type silentStore struct {
-	guard.Store
-	guard.LimitedDeleter
+	engine.Store
+	engine.LimitedDeleter
 }
 
-func (s silentStore) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
-	if guard.IsOwn(key) {
+func (s silentStore) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
+	if engine.IsOwn(key) {
 		return s.Store.Put(ctx, key, req)
 	}
-	return guard.PutResult{}, context.DeadlineExceeded
+	return engine.PutResult{}, context.DeadlineExceeded
 }
 
 // On MinIO, a permit outlasts its job by minutes. The refusal says when leaving works.
@@ -234,17 +234,17 @@ func TestLeaveSaysWhenAPermitEnds(t *testing.T) {
 	inFixture(t, func(f *fixture) {
 		f.exclusive("job", "s3://data/job/")
 		store := f.local.Store("data")
-		g := guard.New(silentStore{store, store.(guard.LimitedDeleter)}, &guard.Options{MaxAttempts: 1, Profile: func(context.Context) (guard.Profile, error) {
-			return guard.Profile{Pass: true, LimitedWrites: true}, nil
+		g := engine.New(silentStore{store, store.(engine.LimitedDeleter)}, &engine.Options{MaxAttempts: 1, Profile: func(context.Context) (engine.Profile, error) {
+			return engine.Profile{Pass: true, LimitedWrites: true}, nil
 		}})
 		s, err := g.OpenSession(f.Context(), f.Issuer, "job", nil)
 		f.is(err, nil)
-		_, err = s.Put(f.Context(), "job/lost", guard.Bytes(nil), nil)
-		f.is(err, guard.ErrOutcomeUnknown)
+		_, err = s.Put(f.Context(), "job/lost", engine.Bytes(nil), nil)
+		f.is(err, engine.ErrOutcomeUnknown)
 		f.is(g.Release(f.Context()), nil)
 
 		_, err = f.Leave(f.Context(), "job", "s3://data/job/", admin.LeaveOptions{})
-		f.is(err, guard.ErrLeaseHeld)
+		f.is(err, engine.ErrLeaseHeld)
 		after, err := time.Parse(time.RFC3339, regexp.MustCompile(`[0-9-]+T[0-9:]+Z`).FindString(err.Error()))
 		f.is(err, nil)
 		time.Sleep(time.Until(after))

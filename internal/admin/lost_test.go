@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/admin"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -24,8 +24,8 @@ func TestLeavingOutlastsTheFence(t *testing.T) {
 			t.Fatalf("the repair is %+v", r)
 		}
 		f.shows(inData, "job")
-		for number, want := range map[int64]error{2: guard.ErrIssuerRefuses, math.MaxInt64: nil} {
-			tok, err := guard.NewToken(old.Issuer(), "job", number)
+		for number, want := range map[int64]error{2: engine.ErrIssuerRefuses, math.MaxInt64: nil} {
+			tok, err := engine.NewToken(old.Issuer(), "job", number)
 			f.is(err, nil)
 			tok, err = tok.Exclusive("s3://data/")
 			f.is(err, nil)
@@ -40,9 +40,9 @@ func TestNewScopeOverALostOne(t *testing.T) {
 		f.write("job", "job/a")
 		f.wipe("scopes/")
 		_, err := issuer.InitExclusive(f.Context(), f.guard(), f.Issuer, "other", issuer.ExclusiveOptions{Owns: []string{"s3://data/job/"}})
-		f.is(err, guard.ErrFenceLost)
+		f.is(err, engine.ErrFenceLost)
 		_, err = f.guard().MakeNumbered(f.Context(), "other", "s3://data/")
-		f.is(err, guard.ErrFenceLost)
+		f.is(err, engine.ErrFenceLost)
 		f.exclusive("beside", "s3://data/")
 	})
 }
@@ -51,8 +51,8 @@ func TestNewScopeOverALostOne(t *testing.T) {
 func (f *fixture) leaveAndRestore(delay time.Duration) {
 	f.exclusive("job", "s3://data/")
 	old := f.write("job", "job/a")
-	store, key := f.local.Store("data"), guard.ScopeFenceKey("", "job")
-	obj, r, err := store.Get(f.Context(), key, guard.ReadOptions{})
+	store, key := f.local.Store("data"), engine.ScopeFenceKey("", "job")
+	obj, r, err := store.Get(f.Context(), key, engine.ReadOptions{})
 	f.is(err, nil)
 	body, err := io.ReadAll(r)
 	f.is(errors.Join(err, r.Close()), nil)
@@ -60,7 +60,7 @@ func (f *fixture) leaveAndRestore(delay time.Duration) {
 	f.is(err, nil)
 	time.Sleep(delay)
 	f.wipe("scopes/")
-	_, err = store.Put(f.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(body), Headers: obj.Headers})
+	_, err = store.Put(f.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(body), Headers: obj.Headers})
 	f.is(err, nil)
 }
 
@@ -68,9 +68,9 @@ func TestOlderFenceOfAScopeThatWasLeft(t *testing.T) {
 	inFixture(t, func(f *fixture) {
 		f.leaveAndRestore(time.Hour)
 		_, err := f.PlanRepair(f.Context(), "job", admin.RepairOptions{})
-		f.is(err, guard.ErrCorruptRecord)
+		f.is(err, engine.ErrCorruptRecord)
 		for st, err := range f.Status(f.Context(), inData) {
-			f.is(errors.Join(append(st.Problems, err)...), guard.ErrCorruptRecord)
+			f.is(errors.Join(append(st.Problems, err)...), engine.ErrCorruptRecord)
 		}
 		f.wipe("scopes/")
 		f.shows(inData, "job")

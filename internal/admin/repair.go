@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/fenceindex"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/store/pointer"
 	"github.com/s3fence/s3fence/issuer"
@@ -29,7 +29,7 @@ type RepairOptions struct {
 	Roots []string
 	// FixedRoot says that [Site.Guard] has the root that the scope's writers are known to use, so that a
 	// fence under any other root is a copy or another scope's. Without it, a scope whose counter does not
-	// record a root is refused if it has several candidate fences ([guard.ErrScopeMismatch]).
+	// record a root is refused if it has several candidate fences ([engine.ErrScopeMismatch]).
 	FixedRoot bool
 	// Owns lists the prefixes of an exclusive scope whose fence no longer records them. If the counter is
 	// also lost, setting Owns declares that the scope was exclusive, and setting Shared declares that it
@@ -56,7 +56,7 @@ var (
 
 // errUnfinished is the error for a URL scope that has no fence yet. The next use of the URL creates the
 // scope.
-var errUnfinished = fmt.Errorf("%w: it has no fence, and was never used", guard.ErrNotFound)
+var errUnfinished = fmt.Errorf("%w: it has no fence, and was never used", engine.ErrNotFound)
 
 // A Repair is the plan for one scope. [Repair.Apply] carries it out.
 type Repair struct {
@@ -75,7 +75,7 @@ type Repair struct {
 	// Rebuild says why the fence of an exclusive scope must be rebuilt, or is "" if the fence is intact.
 	// The rebuilt fence gets the prefixes in Owns, and Apply sets Quiet to the time at which the next
 	// owner can begin. Apply does not rebuild the fence of a numbered scope, which needs a number from
-	// the user: see [guard.Guard.MakeNumbered].
+	// the user: see [engine.Guard.MakeNumbered].
 	Rebuild string
 	Owns    []string
 	Quiet   time.Time
@@ -95,13 +95,13 @@ type Repair struct {
 	failure error // the error of [Site.PlanRepair]
 	site    Site
 	options issuer.ReconcileOptions
-	home    *guard.Guard // the Guard for an exclusive scope's root
-	written int64        // the highest number in the scope's objects and its list of owners
+	home    *engine.Guard // the Guard for an exclusive scope's root
+	written int64         // the highest number in the scope's objects and its list of owners
 	// table is the ARN that the scope's pointer must have, and pointer is the current one, if any.
 	table   string
 	pointer *pointer.Pointer
 	// lowered has the Guard for the root of each fence in Raise.
-	lowered []*guard.Guard
+	lowered []*engine.Guard
 	// index is shared by the plans of [Site.PlanRepairs]. It is nil for a single plan.
 	index *fenceindex.Index
 }
@@ -116,8 +116,8 @@ func (r *Repair) Needed() bool {
 // highest one with that id in the fence, the list of owners and the objects. PlanRepair also determines
 // whether the fence must be rebuilt or raised. It changes nothing.
 //
-// It returns [guard.ErrIssuerMismatch] if the fences or objects belong to several counters, and
-// [guard.ErrIssuerRefuses] if the counter cannot be repaired. After an error, the Repair holds what was
+// It returns [engine.ErrIssuerMismatch] if the fences or objects belong to several counters, and
+// [engine.ErrIssuerRefuses] if the counter cannot be repaired. After an error, the Repair holds what was
 // found so far, and its Apply only returns that error.
 func (s Site) PlanRepair(ctx context.Context, scope string, o RepairOptions) (*Repair, error) {
 	r := &Repair{Scope: scope, IssuerName: s.IssuerName}
@@ -126,7 +126,7 @@ func (s Site) PlanRepair(ctx context.Context, scope string, o RepairOptions) (*R
 }
 
 func (s Site) planRepair(ctx context.Context, r *Repair, o RepairOptions) error {
-	if err := guard.CheckScope(r.Scope); err != nil {
+	if err := engine.CheckScope(r.Scope); err != nil {
 		return err
 	}
 	found := survey{Site: s, RepairOptions: o, scopes: make(map[string]*evidence)}
@@ -145,7 +145,7 @@ func (r *Repair) isShared() bool { return r.home == nil && !r.Numbered && !r.Lef
 
 // emptyScan refuses a prefix to scan that has no object. If it was mistyped, numbers in use would be issued again.
 func emptyScan(url string) error {
-	return fmt.Errorf("scan %s: %w: no key begins with this prefix, so nothing was changed: correct it, or scan the whole bucket", url, guard.ErrNotFound)
+	return fmt.Errorf("scan %s: %w: no key begins with this prefix, so nothing was changed: correct it, or scan the whole bucket", url, engine.ErrNotFound)
 }
 
 func (s Site) noEvidence(scope, why string) error {
@@ -177,7 +177,7 @@ func (s *survey) plan(ctx context.Context, r *Repair, scan []string) (err error)
 	}
 	if r.home != nil {
 		home = r.home.Home()
-		roots = []*guard.Guard{r.home}
+		roots = []*engine.Guard{r.home}
 		scan = slices.Concat(scan, s.unscanned(r.Owns))
 	}
 	if err := s.scan(ctx, scan, home, r.Scope); err != nil {
@@ -202,25 +202,25 @@ func (s *survey) plan(ctx context.Context, r *Repair, scan []string) (err error)
 	id, err := e.issuer(own.Issuer)
 	switch _, ofURL := scopename.Bucket(r.Scope); {
 	case err != nil:
-		return &guard.Refusal{
-			Reason: guard.ErrIssuerMismatch, URL: "scope " + r.Scope + " of " + s.IssuerName + s.inRegion(), Err: err,
-			Cures: []guard.Cure{{Kind: guard.CureOtherScope, Scope: r.Scope}},
+		return &engine.Refusal{
+			Reason: engine.ErrIssuerMismatch, URL: "scope " + r.Scope + " of " + s.IssuerName + s.inRegion(), Err: err,
+			Cures: []engine.Cure{{Kind: engine.CureOtherScope, Scope: r.Scope}},
 		}
 	case e.missing && e.endedElsewhere(cmp.Or(id, own.Issuer)):
 		r.Left = true
 		return nil
 	case id.Numbered():
 		r.Numbered = true
-		if e.missing && r.Rebuild == "" && r.Scope != guard.ProfileScope {
+		if e.missing && r.Rebuild == "" && r.Scope != engine.ProfileScope {
 			r.Rebuild = "scope " + r.Scope + " has no fence under " + roots[0].Home()
 		}
 		return nil
 	case s.Issuer == nil:
-		return s.refuse(r.Scope, "there is no issuer to keep its counter", guard.CureOtherIssuer)
+		return s.refuse(r.Scope, "there is no issuer to keep its counter", engine.CureOtherIssuer)
 	case !r.Scanned:
 		return s.noEvidence(r.Scope, "a shared scope's numbers may be recorded only in its objects")
 	case at.pointer != nil && !at.counted: // its item is lost or restored, so the scope may have been used
-	case ofURL && id == guard.IssuerID{} && own.Number == 0 && e.missing:
+	case ofURL && id == engine.IssuerID{} && own.Number == 0 && e.missing:
 		if id, err = r.expired(ctx, own.Issuer); err != nil {
 			return err
 		}
@@ -228,7 +228,7 @@ func (s *survey) plan(ctx context.Context, r *Repair, scan []string) (err error)
 		// A counter that is behind may predate a conversion to an exclusive scope, if a fence was lost
 		// since.
 		knows := at.counted && cmp.Or(own.Issuer, id) == id && (!e.hadFence || own.Number >= e.highest(id))
-		if err := s.keepKind(ctx, r, roots[0], knows || id == guard.IssuerID{}); err != nil {
+		if err := s.keepKind(ctx, r, roots[0], knows || id == engine.IssuerID{}); err != nil {
 			return fmt.Errorf("scope %s: %w", r.Scope, err)
 		}
 	}
@@ -253,30 +253,30 @@ func (s *survey) plan(ctx context.Context, r *Repair, scan []string) (err error)
 // expired returns an issuer id for a URL scope of which only the fence's delete marker remains, as
 // after a lifecycle rule has expired everything. The new fence refuses tokens with any other id. own is
 // the id of the scope's counter, if it has one.
-func (r *Repair) expired(ctx context.Context, own guard.IssuerID) (guard.IssuerID, error) {
-	fence, err := r.home.Stat(ctx, guard.ScopeFenceKey("", r.Scope))
+func (r *Repair) expired(ctx context.Context, own engine.IssuerID) (engine.IssuerID, error) {
+	fence, err := r.home.Stat(ctx, engine.ScopeFenceKey("", r.Scope))
 	switch {
-	case err != nil && !errors.Is(err, guard.ErrNotFound):
+	case err != nil && !errors.Is(err, engine.ErrNotFound):
 		return own, err
 	case !fence.DeleteMarker:
 		return own, fmt.Errorf("scope %s: %w", r.Scope, errUnfinished)
-	case own != guard.IssuerID{}:
+	case own != engine.IssuerID{}:
 		return own, nil
 	}
-	return guard.NewIssuerID(rand.Reader)
+	return engine.NewIssuerID(rand.Reader)
 }
 
 // keepKind refuses a plan that might change the kind of a scope whose counter is not exclusive, and
 // that has no exclusive fence which can be read. known is set if the scope is shared, or was never used.
-func (s *survey) keepKind(ctx context.Context, r *Repair, root *guard.Guard, known bool) error {
+func (s *survey) keepKind(ctx context.Context, r *Repair, root *engine.Guard, known bool) error {
 	e := s.evidenceFor(r.Scope)
 	_, inBucket := s.Issuer.(*issuer.S3)
-	tombstone := e.newest.Record != nil && e.newest.Record.State == guard.Deleted
+	tombstone := e.newest.Record != nil && e.newest.Record.State == engine.Deleted
 	// Wiping .s3fence/ deletes both the fence and an S3 counter. That may happen after a conversion,
 	// which removes the tombstones but not the ledgers.
-	ledger := e.newest.Metadata[guard.RecentKey] != "" && !inBucket
+	ledger := e.newest.Metadata[engine.RecentKey] != "" && !inBucket
 	switch {
-	case !e.missing || r.Scope == guard.ProfileScope:
+	case !e.missing || r.Scope == engine.ProfileScope:
 	case r.home != nil && (known || tombstone):
 		return ErrNotExclusive
 	case r.home != nil:
@@ -294,12 +294,12 @@ func (s *survey) keepKind(ctx context.Context, r *Repair, root *guard.Guard, kno
 
 // hasFenceFrom reports whether a fence under g's root is older than t, which shows that the root has
 // not been wiped since t.
-func hasFenceFrom(ctx context.Context, g *guard.Guard, t time.Time) bool {
+func hasFenceFrom(ctx context.Context, g *engine.Guard, t time.Time) bool {
 	root, inBucket := strings.CutPrefix(g.Home(), g.Store().URL(""))
 	if !inBucket {
 		return false
 	}
-	for info, err := range g.Walk(ctx, guard.RootKey(root, "scopes/"), &guard.WalkOptions{Own: true, Listed: true}) {
+	for info, err := range g.Walk(ctx, engine.RootKey(root, "scopes/"), &engine.WalkOptions{Own: true, Listed: true}) {
 		if err == nil && !info.LastModified.IsZero() && info.LastModified.Before(t) {
 			return true
 		}
@@ -309,19 +309,19 @@ func hasFenceFrom(ctx context.Context, g *guard.Guard, t time.Time) bool {
 
 // readFences notes the scope's shared fences in its evidence. If the scope is exclusive, it notes
 // that in r instead, and returns the fence if anything can be read from it.
-func (s *survey) readFences(ctx context.Context, r *Repair, roots []*guard.Guard, home string) (*guard.ExclusiveScope, error) {
+func (s *survey) readFences(ctx context.Context, r *Repair, roots []*engine.Guard, home string) (*engine.ExclusiveScope, error) {
 	e := s.evidenceFor(r.Scope)
 	var signpost string
-	var bare *guard.Guard // the first root without a signpost
+	var bare *engine.Guard // the first root without a signpost
 	for _, g := range roots {
 		state, err := g.ScopeState(ctx, home, r.Scope)
 		f := state.Exclusive
-		if misdated, ok := errors.AsType[sentinel.MisdatedFence[*guard.ExclusiveScope]](err); ok {
+		if misdated, ok := errors.AsType[sentinel.MisdatedFence[*engine.ExclusiveScope]](err); ok {
 			f = misdated.Fence
 			state.Claim = f.Claim()
 		}
 		left, unread := wasLeft(ctx, g, home, r.Scope, state)
-		if left && guard.ReasonOf(err) == guard.ErrCorruptRecord {
+		if left && engine.ReasonOf(err) == engine.ErrCorruptRecord {
 			unread = strayFence(ctx, g, r.Scope, state.URL)
 		}
 		if left || unread != nil {
@@ -330,10 +330,10 @@ func (s *survey) readFences(ctx context.Context, r *Repair, roots []*guard.Guard
 		}
 		switch r.Rebuild = needsRebuild(err); {
 		case r.Rebuild != "":
-		case errors.Is(err, guard.ErrMalformedToken):
+		case errors.Is(err, engine.ErrMalformedToken):
 			signpost = state.URL
 			continue
-		case errors.Is(err, guard.ErrFenceLost) && len(s.Owns) > 0: // under a delete marker
+		case errors.Is(err, engine.ErrFenceLost) && len(s.Owns) > 0: // under a delete marker
 		case err != nil:
 			return nil, err
 		}
@@ -345,7 +345,7 @@ func (s *survey) readFences(ctx context.Context, r *Repair, roots []*guard.Guard
 			continue
 		}
 		clear(e.fences) // shared fences under other roots no longer count
-		e.missing = guard.ReasonOf(err) == guard.ErrFenceLost
+		e.missing = engine.ReasonOf(err) == engine.ErrFenceLost
 		r.home = g
 		r.Owns = s.Owns
 		if f != nil {
@@ -360,7 +360,7 @@ func (s *survey) readFences(ctx context.Context, r *Repair, roots []*guard.Guard
 	}
 	switch e.missing = len(e.fences) == 0; {
 	case bare == nil:
-		return nil, fmt.Errorf("%w: scope %s has its fence under another root, as %s shows: pass that root", guard.ErrScopeMismatch, r.Scope, signpost)
+		return nil, fmt.Errorf("%w: scope %s has its fence under another root, as %s shows: pass that root", engine.ErrScopeMismatch, r.Scope, signpost)
 	case len(s.Owns) == 0 && signpost != "" && e.missing:
 		return nil, fmt.Errorf("scope %s is exclusive, as %s shows, but has no fence under %s, so %w", r.Scope, signpost, bare.Home(), ErrNoPrefixes)
 	case len(s.Owns) == 0:
@@ -375,8 +375,8 @@ func (s *survey) readFences(ctx context.Context, r *Repair, roots []*guard.Guard
 }
 
 // wasLeft reports whether a scope was left, according to state or, if there is no intact fence, to its list of owners.
-func wasLeft(ctx context.Context, g *guard.Guard, home, name string, state guard.ScopeState) (bool, error) {
-	if left := guard.IsLeft(state.Claim); left || state.Issuer != (guard.IssuerID{}) {
+func wasLeft(ctx context.Context, g *engine.Guard, home, name string, state engine.ScopeState) (bool, error) {
+	if left := engine.IsLeft(state.Claim); left || state.Issuer != (engine.IssuerID{}) {
 		return left, nil
 	}
 	claim, err := scope.RecordedLeave(ctx, g, home, name)
@@ -385,24 +385,24 @@ func wasLeft(ctx context.Context, g *guard.Guard, home, name string, state guard
 
 // strayFence is for a scope that was left, and has a damaged or restored fence at url. It returns a refusal if the
 // overlap checks of other scopes still read that fence.
-func strayFence(ctx context.Context, g *guard.Guard, name, url string) error {
+func strayFence(ctx context.Context, g *engine.Guard, name, url string) error {
 	if key, inBucket := strings.CutPrefix(url, g.Store().URL("")); inBucket {
 		switch info, err := g.Stat(ctx, key); {
-		case err != nil && guard.ReasonOf(err) != guard.ErrCorruptRecord:
+		case err != nil && engine.ReasonOf(err) != engine.ErrCorruptRecord:
 			return err
-		case err == nil && !guard.IsExclusiveFence(info.Metadata):
+		case err == nil && !engine.IsExclusiveFence(info.Metadata):
 			return nil
 		}
 	}
-	return &guard.Refusal{
-		Reason: guard.ErrCorruptRecord, URL: url,
+	return &engine.Refusal{
+		Reason: engine.ErrCorruptRecord, URL: url,
 		Detail: "scope " + name + " was left, but this fence was damaged or restored since, and blocks other scopes: delete it with another tool",
 	}
 }
 
 // needsRebuild returns what is wrong with an exclusive fence, if err is about that.
 func needsRebuild(err error) string {
-	if r, ok := errors.AsType[*guard.Refusal](err); ok && errors.Is(r, sentinel.ErrBrokenFence) {
+	if r, ok := errors.AsType[*engine.Refusal](err); ok && errors.Is(r, sentinel.ErrBrokenFence) {
 		return r.Detail
 	}
 	return ""
@@ -410,7 +410,7 @@ func needsRebuild(err error) string {
 
 // weigh adds an exclusive fence to the evidence, unless the objects show that it is wrong. list is its list of
 // owners, counter is the id of the scope's counter, and homed reports whether the counter is exclusive.
-func (r *Repair) weigh(ctx context.Context, f *guard.ExclusiveScope, e *evidence, list ownerList, counter guard.IssuerID, homed bool) (err error) {
+func (r *Repair) weigh(ctx context.Context, f *engine.ExclusiveScope, e *evidence, list ownerList, counter engine.IssuerID, homed bool) (err error) {
 	claimed := list.highest(f.Issuer)
 	if r.Rebuild == "" && max(e.objects[f.Issuer].Number, claimed) > f.Number { // an owner may have begun during the scan
 		if f, err = r.home.ExclusiveScope(ctx, r.home.Home(), r.Scope); err != nil {
@@ -495,14 +495,14 @@ func (r *Repair) rehearse(ctx context.Context) error {
 	if r.Rebuild == "" {
 		return nil
 	}
-	tok, err := guard.NewToken(r.Counter.After.Issuer, r.Scope, r.Counter.After.Number+1)
+	tok, err := engine.NewToken(r.Counter.After.Issuer, r.Scope, r.Counter.After.Number+1)
 	if err == nil {
 		tok, err = tok.Exclusive(r.home.Home())
 	}
 	if err == nil {
 		err = r.home.WithBuckets(r.site.store).CheckRebuild(ctx, tok, r.Owns)
 	}
-	if errors.Is(err, guard.ErrStale) { // somebody else has rebuilt it
+	if errors.Is(err, engine.ErrStale) { // somebody else has rebuilt it
 		return nil
 	}
 	return err

@@ -9,26 +9,26 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/fenceindex"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // PlanRepairs plans a repair, as [Site.PlanRepair] does, for every scope that has a counter, a fence or
-// a scanned object, [guard.ProfileScope] included, in the order of their names. It reads each object
+// a scanned object, [engine.ProfileScope] included, in the order of their names. It reads each object
 // once.
 //
 // It is more cautious than PlanRepair, because it does not know which scopes belong to this issuer or
 // where they write. A counter is not changed if nothing of its scope was found ([ErrNoEvidence]), or if
-// it would get another issuer id ([guard.ErrIssuerMismatch]). A URL scope is not repaired from copies
-// in another bucket, and lost scopes that overlap are not rebuilt ([guard.ErrScopeMismatch]). Such
+// it would get another issuer id ([engine.ErrIssuerMismatch]). A URL scope is not repaired from copies
+// in another bucket, and lost scopes that overlap are not rebuilt ([engine.ErrScopeMismatch]). Such
 // errors are in [Repair.Err]. A prefix to scan that has no object is treated as a mistake
-// ([guard.ErrNotFound]).
+// ([engine.ErrNotFound]).
 //
 // If the counters can't be listed, it returns that error with the plans for the other scopes.
 func (s Site) PlanRepairs(ctx context.Context, o RepairOptions) (repairs []*Repair, unlisted error) {
 	if len(o.Owns) > 0 {
-		return nil, fmt.Errorf("%w: RepairOptions.Owns is for one scope", guard.ErrInvalid)
+		return nil, fmt.Errorf("%w: RepairOptions.Owns is for one scope", engine.ErrInvalid)
 	}
 	found := survey{Site: s, RepairOptions: o, all: true, scopes: make(map[string]*evidence)}
 	urls := slices.Concat(o.Roots, o.Scan)
@@ -66,7 +66,7 @@ func (s Site) PlanRepairs(ctx context.Context, o RepairOptions) (repairs []*Repa
 		newest.note(scope)
 	}
 	for _, scope := range slices.Sorted(maps.Keys(found.scopes)) {
-		if scope == guard.ProfileScope || guard.ParentScope(scope) != "" { // a derived scope has no counter
+		if scope == engine.ProfileScope || engine.ParentScope(scope) != "" { // a derived scope has no counter
 			continue
 		}
 		if newest.superseded(scope) {
@@ -86,11 +86,11 @@ func (s Site) PlanRepairs(ctx context.Context, o RepairOptions) (repairs []*Repa
 	}
 	refuseOverlaps(repairs)
 	slices.Sort(profiles)
-	if err := found.scan(ctx, found.unscanned(slices.Compact(profiles)), "", guard.ProfileScope); err != nil {
+	if err := found.scan(ctx, found.unscanned(slices.Compact(profiles)), "", engine.ProfileScope); err != nil {
 		return nil, err
 	}
-	if found.scopes[guard.ProfileScope] != nil {
-		r := found.planOneOfAll(ctx, guard.ProfileScope)
+	if found.scopes[engine.ProfileScope] != nil {
+		r := found.planOneOfAll(ctx, engine.ProfileScope)
 		repairs = append(repairs, r)
 		slices.SortFunc(repairs, func(a, b *Repair) int { return strings.Compare(a.Scope, b.Scope) })
 	}
@@ -128,14 +128,14 @@ func refuseOverlaps(repairs []*Repair) {
 }
 
 func lostOverlap(scope, url string) error {
-	return &guard.Refusal{
-		Reason: guard.ErrScopeMismatch, URL: "scope " + scope,
+	return &engine.Refusal{
+		Reason: engine.ErrScopeMismatch, URL: "scope " + scope,
 		Detail: "it overlaps " + url + ", whose scope is lost too, so one of them may have been left: reconcile the one that is in use by itself, with --scope",
 	}
 }
 
 func (s *survey) planOneOfAll(ctx context.Context, scope string) *Repair {
-	r := &Repair{Scope: scope, Scanned: scope == guard.ProfileScope} // the profiles are always read
+	r := &Repair{Scope: scope, Scanned: scope == engine.ProfileScope} // the profiles are always read
 	defer func(all Site) { s.Site = all }(s.Site)
 	named := slices.Concat(s.Roots, s.Scan, []string{s.IssuerName})
 	if !slices.ContainsFunc(named, func(url string) bool { return !copied(scope, url) }) {
@@ -154,10 +154,10 @@ func (s *survey) planOneOfAll(ctx context.Context, scope string) *Repair {
 	before := r.Counter.Before
 	after := r.Counter.After
 	switch {
-	case r.options.Issuer == guard.IssuerID{}:
+	case r.options.Issuer == engine.IssuerID{}:
 		r.Err = s.noEvidence(scope, "no fence and no object of the scope was found")
-	case before == nil || before.Issuer == after.Issuer || before.Issuer == guard.IssuerID{}:
-	case scope == guard.ProfileScope && !r.Counter.Moved: // several issuers may share a bucket
+	case before == nil || before.Issuer == after.Issuer || before.Issuer == engine.IssuerID{}:
+	case scope == engine.ProfileScope && !r.Counter.Moved: // several issuers may share a bucket
 		r.Counter.After = *before
 		r.Counter.Changed = false
 	default:
@@ -173,8 +173,8 @@ func (s *survey) ofOtherBucket(scope string) error {
 	if !ok {
 		name = scope
 	}
-	return &guard.Refusal{
-		Reason: guard.ErrScopeMismatch, URL: "scope " + name,
+	return &engine.Refusal{
+		Reason: engine.ErrScopeMismatch, URL: "scope " + name,
 		Detail: "it belongs to the bucket " + bucket + ", from which " + cmp.Or(s.evidenceFor(scope).copy, "its fence or its counter") +
 			" was copied, so nothing of it was changed; " +
 			"to guard the copies, give their prefix a scope with init; if that bucket is gone, also adopt them with --from-issuer",
@@ -193,7 +193,7 @@ func (s Site) profiles(ctx context.Context, urls []string, home string) (profile
 		if bucket := g.Store().URL(""); !strings.HasPrefix(root, bucket) {
 			root += strings.TrimPrefix(bucket, "s3://")
 		}
-		profiles = append(profiles, root+guard.RootKey("", "profile.json"))
+		profiles = append(profiles, root+engine.RootKey("", "profile.json"))
 	}
 	return profiles, nil
 }

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/admin"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 )
 
@@ -39,9 +39,9 @@ func TestLostScopesThatOverlap(t *testing.T) {
 		f.wipe("")
 		parent, err := scope.Find(f.Context(), f.guard(), "s3://data/days/")
 		f.is(err, nil)
-		r := guard.Record{Issuer: guard.IssuerID{1}, Scope: parent.Name, Number: 1, Sequence: 1, WriteID: guard.WriteID{1}, State: guard.Live}
-		_, err = f.local.Store("data").Put(f.Context(), "days/index", guard.PutRequest{
-			Condition: guard.IfAbsent(), Body: guard.Bytes(nil), Headers: guard.Headers{Metadata: map[string]string{guard.RecordKey: r.String()}},
+		r := engine.Record{Issuer: engine.IssuerID{1}, Scope: parent.Name, Number: 1, Sequence: 1, WriteID: engine.WriteID{1}, State: engine.Live}
+		_, err = f.local.Store("data").Put(f.Context(), "days/index", engine.PutRequest{
+			Condition: engine.IfAbsent(), Body: engine.Bytes(nil), Headers: engine.Headers{Metadata: map[string]string{engine.RecordKey: r.String()}},
 		})
 		f.is(err, nil)
 		want := []string{first + " scope-mismatch", second + " scope-mismatch", parent.Name + " scope-mismatch", apart + " to 1"}

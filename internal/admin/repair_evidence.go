@@ -9,22 +9,22 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A Peak is the highest number found for one counter.
 type Peak struct {
-	Issuer guard.IssuerID
+	Issuer engine.IssuerID
 	Number int64
 	// URL is where that number was found, and Objects counts all objects of that counter.
 	URL     string
 	Objects int64
 }
 
-type peaks map[guard.IssuerID]Peak
+type peaks map[engine.IssuerID]Peak
 
-func (p peaks) add(id guard.IssuerID, number int64, url string) {
+func (p peaks) add(id engine.IssuerID, number int64, url string) {
 	top := p[id]
 	top.Objects++
 	if number > top.Number || top.URL == "" {
@@ -35,7 +35,7 @@ func (p peaks) add(id guard.IssuerID, number int64, url string) {
 	p[id] = top
 }
 
-func (p peaks) has(id guard.IssuerID) bool { return p[id].Objects > 0 }
+func (p peaks) has(id engine.IssuerID) bool { return p[id].Objects > 0 }
 
 func (p peaks) sorted() []Peak {
 	return slices.SortedFunc(maps.Values(p), func(a, b Peak) int { return strings.Compare(a.Issuer.String(), b.Issuer.String()) })
@@ -48,19 +48,19 @@ type evidence struct {
 	left bool
 	// homes has the issuer id of each exclusive fence that a scan found, by root. ended has the ids of the shared
 	// fences that it found of a scope that was left. Each may be a copy, or of another scope with this name.
-	homes map[string]guard.IssuerID
-	ended []guard.IssuerID
+	homes map[string]engine.IssuerID
+	ended []engine.IssuerID
 	// missing is set if the scope has no fence, and hadFence if its list of owners shows that it had one.
 	missing, hadFence bool
 	// copy is the URL of an object that was copied from a URL scope in another bucket.
 	copy string
 	// newest is the object with the highest number.
-	newest guard.Info
+	newest engine.Info
 }
 
 // issuer returns the id that the counter must get: the fence's id, without which no write succeeds,
 // otherwise the objects' id, or zero if there is neither. own is the id that the counter has now.
-func (e *evidence) issuer(own guard.IssuerID) (guard.IssuerID, error) {
+func (e *evidence) issuer(own engine.IssuerID) (engine.IssuerID, error) {
 	from := e.fences
 	what := "the scope's fences"
 	if len(from) == 0 {
@@ -70,25 +70,25 @@ func (e *evidence) issuer(own guard.IssuerID) (guard.IssuerID, error) {
 			return own, nil
 		}
 	}
-	var id guard.IssuerID
+	var id engine.IssuerID
 	var ids []string
 	for _, p := range from.sorted() {
 		id = p.Issuer
 		ids = append(ids, p.Issuer.String())
 	}
 	if len(ids) > 1 {
-		return guard.IssuerID{}, fmt.Errorf("%s belong to several counters, so it is unknown which one to restore: issuer ids %s", what, strings.Join(ids, ", "))
+		return engine.IssuerID{}, fmt.Errorf("%s belong to several counters, so it is unknown which one to restore: issuer ids %s", what, strings.Join(ids, ", "))
 	}
 	return id, nil
 }
 
 // endedElsewhere reports whether a scan has found that the scope with this id was left. A zero id matches any.
-func (e *evidence) endedElsewhere(id guard.IssuerID) bool {
-	return slices.Contains(e.ended, id) || (id == guard.IssuerID{} && len(e.ended) > 0)
+func (e *evidence) endedElsewhere(id engine.IssuerID) bool {
+	return slices.Contains(e.ended, id) || (id == engine.IssuerID{} && len(e.ended) > 0)
 }
 
 // highest returns the highest number of an issuer id, 0 for none.
-func (e *evidence) highest(id guard.IssuerID) int64 {
+func (e *evidence) highest(id engine.IssuerID) int64 {
 	return max(e.fences[id].Number, e.objects[id].Number)
 }
 
@@ -104,24 +104,24 @@ type survey struct {
 
 func (s *survey) evidenceFor(scope string) *evidence {
 	if s.scopes[scope] == nil {
-		s.scopes[scope] = &evidence{fences: peaks{}, objects: peaks{}, homes: make(map[string]guard.IssuerID)}
+		s.scopes[scope] = &evidence{fences: peaks{}, objects: peaks{}, homes: make(map[string]engine.IssuerID)}
 	}
 	return s.scopes[scope]
 }
 
 // roots returns a Guard for each root that the URLs lead to.
-func (s *survey) roots(ctx context.Context, urls []string, home string) (roots []*guard.Guard, err error) {
+func (s *survey) roots(ctx context.Context, urls []string, home string) (roots []*engine.Guard, err error) {
 	for _, url := range urls {
 		g, _, err := s.open(ctx, url, home)
 		if err != nil {
 			return nil, err
 		}
-		if !slices.ContainsFunc(roots, func(r *guard.Guard) bool { return r.Home() == g.Home() }) {
+		if !slices.ContainsFunc(roots, func(r *engine.Guard) bool { return r.Home() == g.Home() }) {
 			roots = append(roots, g)
 		}
 	}
 	if len(roots) == 0 {
-		return nil, fmt.Errorf("%w: where are the fences? RepairOptions names no bucket", guard.ErrInvalid)
+		return nil, fmt.Errorf("%w: where are the fences? RepairOptions names no bucket", engine.ErrInvalid)
 	}
 	return roots, nil
 }
@@ -136,13 +136,13 @@ func (s *survey) scan(ctx context.Context, urls []string, home, scope string) er
 		before := s.objects
 		for info, err := range ownable(ctx, g, prefix) {
 			switch {
-			case guard.ReasonOf(err) == guard.ErrCorruptRecord:
+			case engine.ReasonOf(err) == engine.ErrCorruptRecord:
 				s.corrupt++
 			case err != nil:
 				return err
 			case info.Record != nil && scope == "" && copied(info.Record.Scope, url):
 				s.evidenceFor(info.Record.Scope).copy = info.URL
-			case info.Record != nil && ((scope == "" && guard.ParentScope(info.Record.Scope) == "") || info.Record.Scope == scope):
+			case info.Record != nil && ((scope == "" && engine.ParentScope(info.Record.Scope) == "") || info.Record.Scope == scope):
 				s.evidenceFor(info.Record.Scope).note(info)
 			}
 			s.objects++
@@ -159,16 +159,16 @@ func (s *survey) scan(ctx context.Context, urls []string, home, scope string) er
 
 // ownable yields the objects under prefix. For a prefix such as a/, it first yields the object a, which
 // the prefix's scope also owns. That is the only object that a single-file scope writes.
-func ownable(ctx context.Context, g *guard.Guard, prefix string) iter.Seq2[guard.Info, error] {
-	return func(yield func(guard.Info, error) bool) {
+func ownable(ctx context.Context, g *engine.Guard, prefix string) iter.Seq2[engine.Info, error] {
+	return func(yield func(engine.Info, error) bool) {
 		if key, isFolder := strings.CutSuffix(prefix, "/"); isFolder && key != "" {
 			switch info, err := g.Stat(ctx, key); {
-			case errors.Is(err, guard.ErrNotFound), errors.Is(err, guard.ErrDenied): // a role limited to the prefix may not read that key
+			case errors.Is(err, engine.ErrNotFound), errors.Is(err, engine.ErrDenied): // a role limited to the prefix may not read that key
 			case !yield(info, err):
 				return
 			}
 		}
-		g.Walk(ctx, prefix, &guard.WalkOptions{Tombstones: true, Own: true})(yield)
+		g.Walk(ctx, prefix, &engine.WalkOptions{Tombstones: true, Own: true})(yield)
 	}
 }
 
@@ -179,17 +179,17 @@ func copied(scope, url string) bool {
 	return ofURL && !strings.HasPrefix(url+"/", "s3://"+bucket+"/")
 }
 
-func (e *evidence) note(info guard.Info) {
+func (e *evidence) note(info engine.Info) {
 	r := info.Record
-	root, isFence := strings.CutSuffix(info.URL, guard.ScopeFenceKey("", r.Scope))
-	switch exclusive := guard.IsExclusiveFence(info.Metadata); {
+	root, isFence := strings.CutSuffix(info.URL, engine.ScopeFenceKey("", r.Scope))
+	switch exclusive := engine.IsExclusiveFence(info.Metadata); {
 	case isFence && exclusive:
 		e.homes[root] = r.Issuer
-	case isFence && guard.IsLeft(r):
+	case isFence && engine.IsLeft(r):
 		e.ended = append(e.ended, r.Issuer)
 	case !exclusive && string(r.Issuer[:]) != scopename.Signpost:
 		e.objects.add(r.Issuer, r.Number, info.URL)
-		if !guard.IsOwn(info.Key) && (e.newest.Record == nil || r.Number > e.newest.Record.Number) {
+		if !engine.IsOwn(info.Key) && (e.newest.Record == nil || r.Number > e.newest.Record.Number) {
 			e.newest = info
 		}
 	}

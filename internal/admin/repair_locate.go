@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/pointer"
 	"github.com/s3fence/s3fence/issuer"
 )
@@ -20,7 +20,7 @@ import (
 // A location is where the counter and the fence of a scope are.
 type location struct {
 	// roots are the Guards for the roots that may have a fence. If home is known, it is the only one.
-	roots []*guard.Guard
+	roots []*engine.Guard
 	home  string
 	// counter is valid if counted is set, and homed reports whether it records home.
 	counter        issuer.Counter
@@ -88,8 +88,8 @@ func (s *survey) findCounter(ctx context.Context, r *Repair, at *location, urls 
 	}
 	// Given an id to restore, Reconcile returns a plan instead of an error for a counter that is
 	// missing or has a damaged id.
-	read, err := s.Issuer.Reconcile(ctx, r.Scope, issuer.ReconcileOptions{Issuer: guard.IssuerID{1}, DryRun: true})
-	if err != nil && !errors.Is(err, guard.ErrIssuerRefuses) {
+	read, err := s.Issuer.Reconcile(ctx, r.Scope, issuer.ReconcileOptions{Issuer: engine.IssuerID{1}, DryRun: true})
+	if err != nil && !errors.Is(err, engine.ErrIssuerRefuses) {
 		return err
 	}
 	at.counter = issuer.Counter{}
@@ -101,26 +101,26 @@ func (s *survey) findCounter(ctx context.Context, r *Repair, at *location, urls 
 
 // A candidate is an object that may be the fence of a scope.
 type candidate struct {
-	issuer          guard.IssuerID // zero if the fence is damaged
+	issuer          engine.IssuerID // zero if the fence is damaged
 	exclusive, left bool
 }
 
 // candidatesAt returns the fences of a scope under the roots, by root.
-func (s *survey) candidatesAt(ctx context.Context, name string, roots []*guard.Guard) (map[string]candidate, error) {
+func (s *survey) candidatesAt(ctx context.Context, name string, roots []*engine.Guard) (map[string]candidate, error) {
 	found := make(map[string]candidate)
 	for _, root := range roots {
-		g, key, err := s.open(ctx, root.Home()+guard.ScopeFenceKey("", name), "")
+		g, key, err := s.open(ctx, root.Home()+engine.ScopeFenceKey("", name), "")
 		if err != nil {
 			return nil, err
 		}
 		switch info, err := g.Stat(ctx, key); {
-		case errors.Is(err, guard.ErrNotFound):
-		case err != nil && guard.ReasonOf(err) == "":
+		case errors.Is(err, engine.ErrNotFound):
+		case err != nil && engine.ReasonOf(err) == "":
 			return nil, err
 		case info.Record == nil:
 			found[root.Home()] = candidate{}
 		case string(info.Record.Issuer[:]) != scopename.Signpost:
-			found[root.Home()] = candidate{info.Record.Issuer, guard.IsExclusiveFence(info.Metadata), guard.IsLeft(info.Record)}
+			found[root.Home()] = candidate{info.Record.Issuer, engine.IsExclusiveFence(info.Metadata), engine.IsLeft(info.Record)}
 		}
 	}
 	return found, nil
@@ -143,7 +143,7 @@ func (s *survey) chooseHome(ctx context.Context, name string, at location) (stri
 		}
 	}
 	var homes []string
-	ids := make(map[guard.IssuerID]bool)
+	ids := make(map[engine.IssuerID]bool)
 	anyLeft := false
 	for _, root := range slices.Sorted(maps.Keys(all)) {
 		c := all[root]
@@ -153,7 +153,7 @@ func (s *survey) chooseHome(ctx context.Context, name string, at location) (stri
 			homes = append(homes, root)
 		}
 	}
-	numbered := len(ids) == 1 && ids[guard.NumberedIssuer()] // no counter is bound to its fence
+	numbered := len(ids) == 1 && ids[engine.NumberedIssuer()] // no counter is bound to its fence
 	switch {
 	case !numbered && len(homes) > 1, len(ids) > 1 && (len(homes) > 0 || anyLeft):
 		return "", unknownRoot(name, "it has a fence under "+strings.Join(slices.Sorted(maps.Keys(all)), " and under ")+
@@ -170,7 +170,7 @@ func (s *survey) chooseHome(ctx context.Context, name string, at location) (stri
 
 // checkOriginal refuses the fence f under home if it seems to be a copy. The original is at the top level of the
 // bucket of one of its prefixes, or a sign there points to it.
-func (s *survey) checkOriginal(ctx context.Context, f *guard.ExclusiveScope, home string) error {
+func (s *survey) checkOriginal(ctx context.Context, f *engine.ExclusiveScope, home string) error {
 	if _, ofURL := scopename.Bucket(f.Scope); ofURL || f.Issuer.Numbered() {
 		return nil
 	}
@@ -190,8 +190,8 @@ func (s *survey) checkOriginal(ctx context.Context, f *guard.ExclusiveScope, hom
 }
 
 func unknownRoot(name, why string) error {
-	return &guard.Refusal{
-		Reason: guard.ErrScopeMismatch, URL: "scope " + name,
+	return &engine.Refusal{
+		Reason: engine.ErrScopeMismatch, URL: "scope " + name,
 		Detail: why + ", so nothing was changed: pass the root that the scope's writers use",
 	}
 }

@@ -4,20 +4,20 @@ import (
 	"context"
 	"errors"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 )
 
 // An ownerList is a scope's list of owners under the root of g. An owner that only deleted, or found nothing to do,
 // has left its number in no object, so after a restore of the fence only this list has it.
 type ownerList struct {
-	g      *guard.Guard
+	g      *engine.Guard
 	scope  string
-	owners []guard.Owner
+	owners []engine.Owner
 }
 
 // readLists reads the list of owners of a scope under each root.
-func readLists(ctx context.Context, roots []*guard.Guard, name string) (lists []ownerList, err error) {
+func readLists(ctx context.Context, roots []*engine.Guard, name string) (lists []ownerList, err error) {
 	for _, g := range roots {
 		owners, err := scope.ReadOwners(ctx, g, "", name)
 		if err != nil {
@@ -28,12 +28,12 @@ func readLists(ctx context.Context, roots []*guard.Guard, name string) (lists []
 	return lists, nil
 }
 
-func (l ownerList) url() string { return l.g.Home() + guard.ScopeKey("", "claims", l.scope) }
+func (l ownerList) url() string { return l.g.Home() + engine.ScopeKey("", "claims", l.scope) }
 
 // highest returns the highest number of an issuer id that a job has claimed, 0 for none.
-func (l ownerList) highest(id guard.IssuerID) (number int64) {
+func (l ownerList) highest(id engine.IssuerID) (number int64) {
 	for _, o := range l.owners {
-		if o.Issuer == id && !guard.IsLeft(&guard.Record{Number: o.Number}) {
+		if o.Issuer == id && !engine.IsLeft(&engine.Record{Number: o.Number}) {
 			number = max(number, o.Number)
 		}
 	}
@@ -41,26 +41,26 @@ func (l ownerList) highest(id guard.IssuerID) (number int64) {
 }
 
 // checkNotLeft refuses the fence at url, which has this id and takes writes, if the list shows that its scope was left.
-func (l ownerList) checkNotLeft(id guard.IssuerID, url string) error {
-	if last := lastOwner(l.owners, id, l.scope); guard.IsLeft(last) {
-		return restoredFence(guard.ScopeState{URL: url}, last, l.g.Home())
+func (l ownerList) checkNotLeft(id engine.IssuerID, url string) error {
+	if last := lastOwner(l.owners, id, l.scope); engine.IsLeft(last) {
+		return restoredFence(engine.ScopeState{URL: url}, last, l.g.Home())
 	}
 	return nil
 }
 
 // weighOwners lets the last owner of a scope take the place of its fence, if that is lost. counter is the id of the
 // scope's counter.
-func (e *evidence) weighOwners(lists []ownerList, counter guard.IssuerID, exclusive bool) {
+func (e *evidence) weighOwners(lists []ownerList, counter engine.IssuerID, exclusive bool) {
 	if len(e.fences) > 0 {
 		return
 	}
 	for _, l := range lists {
-		if len(l.owners) == 0 || guard.IsLeft(&guard.Record{Number: l.owners[0].Number}) {
+		if len(l.owners) == 0 || engine.IsLeft(&engine.Record{Number: l.owners[0].Number}) {
 			continue
 		}
 		e.hadFence = true
 		id := l.owners[0].Issuer
-		onlyEvidence := len(e.objects) == 0 && exclusive && counter == guard.IssuerID{}
+		onlyEvidence := len(e.objects) == 0 && exclusive && counter == engine.IssuerID{}
 		if id == counter || e.objects.has(id) || onlyEvidence {
 			e.fences.add(id, l.highest(id), l.url())
 			return
@@ -70,13 +70,13 @@ func (e *evidence) weighOwners(lists []ownerList, counter guard.IssuerID, exclus
 
 // planRaises notes the fences of a shared scope that have this id, and are below their lists of owners. The fences
 // are read after the lists, so a concurrent claim can't make one seem too low.
-func (r *Repair) planRaises(ctx context.Context, lists []ownerList, id guard.IssuerID) error {
+func (r *Repair) planRaises(ctx context.Context, lists []ownerList, id engine.IssuerID) error {
 	for _, l := range lists {
 		if lastOwner(l.owners, id, r.Scope) == nil {
 			continue
 		}
 		fence, err := l.g.ScopeState(ctx, "", r.Scope)
-		if err != nil && guard.ReasonOf(err) == "" { // readFences has judged a fence that is refused
+		if err != nil && engine.ReasonOf(err) == "" { // readFences has judged a fence that is refused
 			return err
 		}
 		if fence.Claim == nil || fence.Issuer != id {
@@ -96,11 +96,11 @@ func (r *Repair) planRaises(ctx context.Context, lists []ownerList, id guard.Iss
 // raise repeats the last claim at each fence in r.Raise. That fences out no token that was valid before the rollback.
 func (r *Repair) raise(ctx context.Context) error {
 	for i, g := range r.lowered {
-		tok, err := guard.NewToken(r.Raise[i].Issuer, r.Scope, r.Raise[i].Number)
+		tok, err := engine.NewToken(r.Raise[i].Issuer, r.Scope, r.Raise[i].Number)
 		if err == nil {
 			_, err = g.Claim(ctx, tok, nil)
 		}
-		if err != nil && !errors.Is(err, guard.ErrStale) && !errors.Is(err, guard.ErrReplayed) { // unless it was claimed meanwhile
+		if err != nil && !errors.Is(err, engine.ErrStale) && !errors.Is(err, engine.ErrReplayed) { // unless it was claimed meanwhile
 			return err
 		}
 	}

@@ -8,9 +8,9 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/dynamo"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/store/pointer"
 	"github.com/s3fence/s3fence/issuer"
@@ -31,17 +31,17 @@ type item struct {
 
 func (it *item) read(ctx context.Context, name string) error {
 	// Given an id to restore, Reconcile returns a plan instead of an error for a missing counter.
-	plan, err := it.issuer.Reconcile(ctx, name, issuer.ReconcileOptions{Issuer: guard.IssuerID{1}, Create: true, DryRun: true})
+	plan, err := it.issuer.Reconcile(ctx, name, issuer.ReconcileOptions{Issuer: engine.IssuerID{1}, Create: true, DryRun: true})
 	it.counter = plan.Before
 	it.moved = plan.Moved
-	if errors.Is(err, guard.ErrIssuerRefuses) {
+	if errors.Is(err, engine.ErrIssuerRefuses) {
 		return nil
 	}
 	return err
 }
 
 // pointedItem reads the item with this id in the table of p.
-func (s *survey) pointedItem(ctx context.Context, name string, p pointer.Pointer, id guard.IssuerID) (it item, err error) {
+func (s *survey) pointedItem(ctx context.Context, name string, p pointer.Pointer, id engine.IssuerID) (it item, err error) {
 	p.Issuer = id
 	it.arn = p.Table
 	if it.issuer, err = s.URLs.For(name).Follow(ctx, &p); err == nil {
@@ -51,7 +51,7 @@ func (s *survey) pointedItem(ctx context.Context, name string, p pointer.Pointer
 }
 
 // ownItem reads the item with this id in the site's own table.
-func (s *survey) ownItem(ctx context.Context, name string, id guard.IssuerID) (it item, err error) {
+func (s *survey) ownItem(ctx context.Context, name string, id engine.IssuerID) (it item, err error) {
 	table, err := s.URLs.For(name).OwnTable(ctx)
 	if err != nil {
 		return it, err
@@ -69,7 +69,7 @@ func (s *survey) findPointed(ctx context.Context, name string, at *location, p *
 	if at.counted = it.counter != nil && !it.moved; at.counted {
 		at.counter.Number = it.counter.Number
 	}
-	if errors.Is(err, guard.ErrStoreUnsafe) { // the bucket may be a copy
+	if errors.Is(err, engine.ErrStoreUnsafe) { // the bucket may be a copy
 		return err
 	}
 	return nil
@@ -77,7 +77,7 @@ func (s *survey) findPointed(ctx context.Context, name string, at *location, p *
 
 // chooseItem returns the item that the scope is to use. p is its pointer, or nil if that is lost. The item exists,
 // unless the user has named its table: a pointer may have been edited, and the default table may be unrelated.
-func (s *survey) chooseItem(ctx context.Context, name string, p *pointer.Pointer, id guard.IssuerID) (it item, err error) {
+func (s *survey) chooseItem(ctx context.Context, name string, p *pointer.Pointer, id engine.IssuerID) (it item, err error) {
 	switch {
 	case s.URLs.ChoseTable() && p != nil && s.all:
 		return s.itemOfAll(ctx, name, *p, id)
@@ -97,7 +97,7 @@ func (s *survey) chooseItem(ctx context.Context, name string, p *pointer.Pointer
 
 // itemOfAll is [survey.chooseItem] for a repair of all scopes, which may belong to several tables. A scope moves to the
 // named table only if that has a restored or newer copy of its item, or if its own item is gone.
-func (s *survey) itemOfAll(ctx context.Context, name string, p pointer.Pointer, id guard.IssuerID) (item, error) {
+func (s *survey) itemOfAll(ctx context.Context, name string, p pointer.Pointer, id engine.IssuerID) (item, error) {
 	named, err := s.ownItem(ctx, name, id)
 	if err != nil || named.moved {
 		return named, err
@@ -115,7 +115,7 @@ func (s *survey) unnamedTable(name, found string) error {
 }
 
 // isInTable reports whether the counter of a scope belongs in a table. id is that of its fence or its objects.
-func (s *survey) isInTable(name string, at location, id guard.IssuerID) bool {
+func (s *survey) isInTable(name string, at location, id engine.IssuerID) bool {
 	_, ofURL := scopename.Bucket(name)
 	inBucket := at.counted && at.homed && at.counter.Issuer == id // a random id can look like that of a table's counter
 	return at.pointer != nil || (ofURL && s.URLs != nil && pointer.IsID(id) && !inBucket)
@@ -127,7 +127,7 @@ func (s *survey) checkFreeKey(ctx context.Context, r *Repair) error {
 	if err != nil || plan.Before == nil {
 		return err
 	}
-	url := r.options.Home + guard.ScopeKey("", "counters", r.Scope)
+	url := r.options.Home + engine.ScopeKey("", "counters", r.Scope)
 	return scope.WithSteps(s.refuse(r.Scope, "its tokens come from a DynamoDB table, but a counter has replaced the pointer to that table, so nothing was changed"),
 		scope.Step{Words: "delete " + url + " with another tool, and repeat this"})
 }
@@ -180,7 +180,7 @@ func (r *Repair) claimSkipped(ctx context.Context) error {
 	if r.home == nil { // the scope has no fence
 		return nil
 	}
-	tok, err := guard.NewToken(r.options.Issuer, r.Scope, r.options.AtLeast)
+	tok, err := engine.NewToken(r.options.Issuer, r.Scope, r.options.AtLeast)
 	if err == nil {
 		tok, err = tok.Exclusive(r.home.Home())
 	}
@@ -195,7 +195,7 @@ func (r *Repair) claimSkipped(ctx context.Context) error {
 		return err
 	}
 	// The next owner waits for the requests in flight. If it has begun already, the fence is high enough.
-	if _, err = g.Claim(ctx, tok, nil); errors.Is(err, guard.ErrLeaseHeld) || errors.Is(err, guard.ErrStale) {
+	if _, err = g.Claim(ctx, tok, nil); errors.Is(err, engine.ErrLeaseHeld) || errors.Is(err, engine.ErrStale) {
 		return nil
 	}
 	return err

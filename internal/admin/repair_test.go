@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/admin"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -29,7 +29,7 @@ func TestPlanRepairs(t *testing.T) {
 		f.is(err, nil)
 		f.claim("renewed")
 		f.saveProfile()
-		f.restore("claimed", "alone", guard.ProfileScope)
+		f.restore("claimed", "alone", engine.ProfileScope)
 		f.newCounter("renewed")
 
 		o := admin.RepairOptions{Scan: []string{"s3://data/out/"}}
@@ -41,7 +41,7 @@ func TestPlanRepairs(t *testing.T) {
 		f.saveProfile()
 		for _, scope := range []string{"left", "site"} {
 			_, _, err := f.Issuer.Peek(f.Context(), scope)
-			f.is(err, guard.ErrIssuerRefuses)
+			f.is(err, engine.ErrIssuerRefuses)
 		}
 	})
 }
@@ -62,7 +62,7 @@ func TestPlanRepairsSkipsAScopeThatItCannotSee(t *testing.T) {
 		f.is(err, admin.ErrNoEvidence)
 
 		f.Issuer = noLister{f.Issuer}
-		f.repairs(o, guard.ErrUnsupported, "seen to 1")
+		f.repairs(o, engine.ErrUnsupported, "seen to 1")
 	})
 }
 
@@ -70,7 +70,7 @@ func TestPlanRepairsLeavesAnotherIssuersProfile(t *testing.T) {
 	inFixture(t, func(f *fixture) {
 		f.saveProfile()
 		f.Issuer = f.folder()
-		f.newCounter(guard.ProfileScope)
+		f.newCounter(engine.ProfileScope)
 		f.repairs(admin.RepairOptions{Roots: []string{"s3://data"}}, nil, "s3fence/profile stays")
 	})
 }
@@ -79,7 +79,7 @@ func TestRepairRebuildsALostFence(t *testing.T) {
 	inFixture(t, func(f *fixture) {
 		f.exclusive("job", "s3://data/")
 		f.write("job", "job/a")
-		f.is(f.local.Remove(f.Context(), "data", guard.ScopeFenceKey("", "job")), nil)
+		f.is(f.local.Remove(f.Context(), "data", engine.ScopeFenceKey("", "job")), nil)
 		_, err := f.PlanRepair(f.Context(), "job", admin.RepairOptions{})
 		f.is(err, admin.ErrNoPrefixes)
 		o := admin.RepairOptions{Owns: []string{"s3://data/job/"}}
@@ -155,8 +155,8 @@ func TestRepairLeavesAHealthyFence(t *testing.T) {
 		f.exclusive("job", "s3://data/")
 		f.write("job", "job/a")
 		starts := true
-		f.wrap = func(s guard.Store) guard.Store {
-			return afterGet{s, s.(guard.LimitedDeleter), func(string) error {
+		f.wrap = func(s engine.Store) engine.Store {
+			return afterGet{s, s.(engine.LimitedDeleter), func(string) error {
 				if starts { // between the reading of the fence and the scan
 					starts = false
 					f.write("job", "job/a")
@@ -175,22 +175,22 @@ func TestRepairLeavesAHealthyFence(t *testing.T) {
 		f.repair("job", o)
 		running := f.write("job", "job/a")
 		f.is(late.Apply(f.Context()), nil)
-		_, err = f.guard().Put(f.Context(), running, "job/b", guard.Bytes(nil), nil)
+		_, err = f.guard().Put(f.Context(), running, "job/b", engine.Bytes(nil), nil)
 		f.is(err, nil)
 	})
 }
 
 // afterGet calls do after each Get.
 type afterGet struct {
-	guard.Store
-	guard.LimitedDeleter
+	engine.Store
+	engine.LimitedDeleter
 	do func(url string) error
 }
 
-func (s afterGet) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (s afterGet) Get(ctx context.Context, key string, o engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	obj, body, err := s.Store.Get(ctx, key, o)
 	if err := s.do(s.URL(key)); err != nil {
-		return guard.Object{}, nil, err
+		return engine.Object{}, nil, err
 	}
 	return obj, body, err
 }

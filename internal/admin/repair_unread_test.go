@@ -6,35 +6,35 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/admin"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 )
 
 // unreadable is a bucket in which reads of the keys that contain part fail.
 type unreadable struct {
-	guard.Store
-	guard.LimitedDeleter
+	engine.Store
+	engine.LimitedDeleter
 	part string
 	err  error
 }
 
-func (u unreadable) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
+func (u unreadable) Head(ctx context.Context, key string, o engine.HeadOptions) (engine.Object, error) {
 	if strings.Contains(key, u.part) {
-		return guard.Object{}, u.err
+		return engine.Object{}, u.err
 	}
 	return u.Store.Head(ctx, key, o)
 }
 
-func (u unreadable) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (u unreadable) Get(ctx context.Context, key string, o engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	if strings.Contains(key, u.part) {
-		return guard.Object{}, nil, u.err
+		return engine.Object{}, nil, u.err
 	}
 	return u.Store.Get(ctx, key, o)
 }
 
 func (f *fixture) failReads(part string, err error) {
-	f.wrap = func(s guard.Store) guard.Store { return unreadable{s, s.(guard.LimitedDeleter), part, err} }
+	f.wrap = func(s engine.Store) engine.Store { return unreadable{s, s.(engine.LimitedDeleter), part, err} }
 }
 
 // countInBucket gives the exclusive scope "job" a counter beside its fence under root, and then selects the default issuer.
@@ -49,7 +49,7 @@ func (f *fixture) countInBucket(root string) {
 func TestFailedReadIsNotAbsence(t *testing.T) {
 	t.Parallel()
 	for _, part := range []string{"/counters/", "/claims/"} {
-		for _, failure := range []error{guard.ErrDenied, guard.ErrRejected} {
+		for _, failure := range []error{engine.ErrDenied, engine.ErrRejected} {
 			inFixture(t, func(f *fixture) {
 				f.countInBucket("")
 				f.failReads(part, failure)
@@ -57,7 +57,7 @@ func TestFailedReadIsNotAbsence(t *testing.T) {
 				f.is(err, failure)
 				f.is(r.Apply(f.Context()), failure)
 				_, _, err = f.local.Peek(f.Context(), "job")
-				f.is(err, guard.ErrIssuerRefuses)
+				f.is(err, engine.ErrIssuerRefuses)
 			})
 		}
 	}
@@ -80,7 +80,7 @@ func TestStatusNeedsNoAccessToCountersInTheBucket(t *testing.T) {
 	inFixture(t, func(f *fixture) {
 		f.exclusive("job", "s3://data/")
 		f.DefaultIssuer = true
-		f.failReads("/counters/", guard.ErrDenied)
+		f.failReads("/counters/", engine.ErrDenied)
 		f.shows(admin.StatusOptions{URL: "s3://data", Scope: "job"}, "job")
 	})
 }

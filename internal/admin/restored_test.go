@@ -11,38 +11,38 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/admin"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // restoreFences replaces the fences in the bucket "data" with later copies.
 func (f *fixture) restoreFences() {
 	time.Sleep(time.Hour)
 	store := f.local.Store("data")
-	for l, err := range store.List(f.Context(), guard.ListOptions{Prefix: guard.OwnPrefix + "scopes/"}) {
+	for l, err := range store.List(f.Context(), engine.ListOptions{Prefix: engine.OwnPrefix + "scopes/"}) {
 		f.is(err, nil)
-		obj, r, err := store.Get(f.Context(), l.Key, guard.ReadOptions{})
+		obj, r, err := store.Get(f.Context(), l.Key, engine.ReadOptions{})
 		f.is(err, nil)
 		body, err := io.ReadAll(r)
 		f.is(errors.Join(err, r.Close()), nil)
-		_, err = store.Put(f.Context(), l.Key, guard.PutRequest{Condition: guard.IfMatch(obj.ETag), Body: guard.Bytes(body), Headers: obj.Headers})
+		_, err = store.Put(f.Context(), l.Key, engine.PutRequest{Condition: engine.IfMatch(obj.ETag), Body: engine.Bytes(body), Headers: obj.Headers})
 		f.is(err, nil)
 	}
 }
 
 // counted is a bucket that counts its GETs and listings.
 type counted struct {
-	guard.Store
-	guard.LimitedDeleter
+	engine.Store
+	engine.LimitedDeleter
 	reads *atomic.Int64
 }
 
-func (c counted) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (c counted) Get(ctx context.Context, key string, o engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	c.reads.Add(1)
 	return c.Store.Get(ctx, key, o)
 }
 
-func (c counted) List(ctx context.Context, o guard.ListOptions) iter.Seq2[guard.Listed, error] {
+func (c counted) List(ctx context.Context, o engine.ListOptions) iter.Seq2[engine.Listed, error] {
 	c.reads.Add(1)
 	return c.Store.List(ctx, o)
 }
@@ -50,7 +50,7 @@ func (c counted) List(ctx context.Context, o guard.ListOptions) iter.Seq2[guard.
 // reads returns how many GETs and listings the Site sends during do.
 func (f *fixture) reads(do func()) int64 {
 	var n atomic.Int64
-	f.wrap = func(s guard.Store) guard.Store { return counted{s, s.(guard.LimitedDeleter), &n} }
+	f.wrap = func(s engine.Store) engine.Store { return counted{s, s.(engine.LimitedDeleter), &n} }
 	defer func() { f.wrap = nil }()
 	do()
 	return n.Load()
@@ -90,8 +90,8 @@ func TestRepairsSeeAnOverlapThatWasClaimedMeanwhile(t *testing.T) {
 		plans, err := f.PlanRepairs(f.Context(), scanData)
 		f.is(err, nil)
 		// Plant a scope inside b, as a race can.
-		fence := guard.ScopeFenceKey("", "b")
-		obj, r, err := f.local.Store("data").Get(f.Context(), fence, guard.ReadOptions{})
+		fence := engine.ScopeFenceKey("", "b")
+		obj, r, err := f.local.Store("data").Get(f.Context(), fence, engine.ReadOptions{})
 		f.is(err, nil)
 		body, err := io.ReadAll(r)
 		f.is(errors.Join(err, r.Close()), nil)
@@ -99,9 +99,9 @@ func TestRepairsSeeAnOverlapThatWasClaimedMeanwhile(t *testing.T) {
 		f.exclusive("b/inner", "s3://data/")
 		f.is(plans[0].Apply(f.Context()), nil)
 		f.write("b/inner", "b/inner/a")
-		_, err = f.local.Store("data").Put(f.Context(), fence, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(body), Headers: obj.Headers})
+		_, err = f.local.Store("data").Put(f.Context(), fence, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(body), Headers: obj.Headers})
 		f.is(err, nil)
-		f.is(plans[1].Apply(f.Context()), guard.ErrScopeMismatch)
+		f.is(plans[1].Apply(f.Context()), engine.ErrScopeMismatch)
 	})
 }
 
@@ -114,8 +114,8 @@ func TestUnrelatedDamageDoesNotChangeARepair(t *testing.T) {
 		f.is(err, nil)
 		f.wipe("claims/")
 		f.restoreFences()
-		damaged := guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(nil), Headers: guard.Headers{Metadata: map[string]string{"fence-exclusive": "0"}}}
-		_, err = f.local.Store("data").Put(f.Context(), guard.ScopeFenceKey("", "damaged"), damaged)
+		damaged := engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil), Headers: engine.Headers{Metadata: map[string]string{"fence-exclusive": "0"}}}
+		_, err = f.local.Store("data").Put(f.Context(), engine.ScopeFenceKey("", "damaged"), damaged)
 		f.is(err, nil)
 
 		if r, err := f.PlanRepair(f.Context(), "left", admin.RepairOptions{Owns: []string{"s3://data/left/"}}); err != nil || !r.Left || r.Needed() {
@@ -128,19 +128,19 @@ func TestUnrelatedDamageDoesNotChangeARepair(t *testing.T) {
 }
 
 // unlistedCounters is a bucket in which the counters of URL scopes can't be listed.
-type unlistedCounters struct{ guard.Store }
+type unlistedCounters struct{ engine.Store }
 
-func (u unlistedCounters) List(ctx context.Context, o guard.ListOptions) iter.Seq2[guard.Listed, error] {
+func (u unlistedCounters) List(ctx context.Context, o engine.ListOptions) iter.Seq2[engine.Listed, error] {
 	if !strings.Contains(o.Prefix, "/counters/") {
 		return u.Store.List(ctx, o)
 	}
-	return func(yield func(guard.Listed, error) bool) { yield(guard.Listed{}, guard.ErrRejected) }
+	return func(yield func(engine.Listed, error) bool) { yield(engine.Listed{}, engine.ErrRejected) }
 }
 
 func TestPlanRepairsReportsAFailedListing(t *testing.T) {
 	inFixture(t, func(f *fixture) {
 		f.write("job", "out/a")
-		f.wrap = func(s guard.Store) guard.Store { return unlistedCounters{s} }
-		f.repairs(scanData, guard.ErrRejected, "job stays")
+		f.wrap = func(s engine.Store) engine.Store { return unlistedCounters{s} }
+		f.repairs(scanData, engine.ErrRejected, "job stays")
 	})
 }

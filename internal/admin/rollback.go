@@ -3,13 +3,13 @@ package admin
 import (
 	"context"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // behind reports whether a counter has been rolled back: its value is last, but an object or a fence
 // holds a higher number with the same issuer id. The counter must have been read after held.
-func behind(id guard.IssuerID, last int64, held *guard.Record) bool {
-	return held != nil && held.Issuer == id && held.Number > last && !guard.IsLeft(held)
+func behind(id engine.IssuerID, last int64, held *engine.Record) bool {
+	return held != nil && held.Issuer == id && held.Number > last && !engine.IsLeft(held)
 }
 
 // A RollbackCheck determines why a newly issued token was refused as stale or replayed. Either a newer
@@ -17,9 +17,9 @@ func behind(id guard.IssuerID, last int64, held *guard.Record) bool {
 // tokens work. A RollbackCheck is not safe for concurrent use.
 type RollbackCheck struct {
 	// Token is the token that the caller has just taken from Counter.
-	Token   guard.Token
+	Token   engine.Token
 	Counter interface {
-		Peek(ctx context.Context, scope string) (guard.IssuerID, int64, error)
+		Peek(ctx context.Context, scope string) (engine.IssuerID, int64, error)
 	}
 
 	last     int64 // the counter's number when it was last read
@@ -30,7 +30,7 @@ type RollbackCheck struct {
 // WentBack reports whether held, the fence record that caused the refusal, has a number that the
 // counter can't have issued since. It reads the counter only if earlier reads are inconclusive, and
 // never again after an error.
-func (c *RollbackCheck) WentBack(ctx context.Context, held *guard.Record) (bool, error) {
+func (c *RollbackCheck) WentBack(ctx context.Context, held *engine.Record) (bool, error) {
 	tok := c.Token
 	switch {
 	case held == nil, held.Issuer != tok.Issuer(), held.Scope != tok.Scope(), held.Number < tok.Number():

@@ -5,47 +5,47 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/admin"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // countingPeeker is a counter that records how often it is read.
 type countingPeeker struct {
-	id    guard.IssuerID
+	id    engine.IssuerID
 	last  int64
 	err   error
 	reads int
 }
 
-func (p *countingPeeker) Peek(context.Context, string) (guard.IssuerID, int64, error) {
+func (p *countingPeeker) Peek(context.Context, string) (engine.IssuerID, int64, error) {
 	p.reads++
 	return p.id, p.last, p.err
 }
 
 // The counter is read once, however many objects are refused. A run may have thousands.
 func TestRollbackCheck(t *testing.T) {
-	id, other := guard.IssuerID{1}, guard.IssuerID{2}
-	tok, err := guard.NewToken(id, "s", 5)
+	id, other := engine.IssuerID{1}, engine.IssuerID{2}
+	tok, err := engine.NewToken(id, "s", 5)
 	if err != nil {
 		t.Fatal(err)
 	}
-	of := func(n int64) *guard.Record { return &guard.Record{Issuer: id, Scope: "s", Number: n} }
+	of := func(n int64) *engine.Record { return &engine.Record{Issuer: id, Scope: "s", Number: n} }
 	for _, tt := range []struct {
 		name  string
 		at    countingPeeker
-		held  []*guard.Record
+		held  []*engine.Record
 		want  []bool
 		reads int
 	}{
-		{"taken meanwhile", countingPeeker{id: id, last: 9}, []*guard.Record{of(6), of(9), of(7)}, []bool{false, false, false}, 1},
-		{"gone back", countingPeeker{id: id, last: 5}, []*guard.Record{of(8), of(7), of(6)}, []bool{true, true, true}, 1},
-		{"both", countingPeeker{id: id, last: 7}, []*guard.Record{of(8), of(7), of(9)}, []bool{true, false, true}, 1},
-		{"given twice", countingPeeker{id: id, last: 5}, []*guard.Record{of(5)}, []bool{true}, 0},
-		{"lower", countingPeeker{id: id, last: 5}, []*guard.Record{of(4), nil}, []bool{false, false}, 0},
-		{"another counter's", countingPeeker{id: id, last: 5}, []*guard.Record{{Issuer: other, Scope: "s", Number: 8}, {Issuer: id, Scope: "t", Number: 8}}, []bool{false, false}, 0},
-		{"recreated", countingPeeker{id: other, last: 5}, []*guard.Record{of(8)}, []bool{false}, 1},
-		{"left meanwhile", countingPeeker{id: id, last: 5}, []*guard.Record{of(1<<63 - 1)}, []bool{false}, 1},
-		{"out of reach", countingPeeker{err: errors.New("no answer")}, []*guard.Record{of(8), of(9)}, []bool{false, false}, 1},
+		{"taken meanwhile", countingPeeker{id: id, last: 9}, []*engine.Record{of(6), of(9), of(7)}, []bool{false, false, false}, 1},
+		{"gone back", countingPeeker{id: id, last: 5}, []*engine.Record{of(8), of(7), of(6)}, []bool{true, true, true}, 1},
+		{"both", countingPeeker{id: id, last: 7}, []*engine.Record{of(8), of(7), of(9)}, []bool{true, false, true}, 1},
+		{"given twice", countingPeeker{id: id, last: 5}, []*engine.Record{of(5)}, []bool{true}, 0},
+		{"lower", countingPeeker{id: id, last: 5}, []*engine.Record{of(4), nil}, []bool{false, false}, 0},
+		{"another counter's", countingPeeker{id: id, last: 5}, []*engine.Record{{Issuer: other, Scope: "s", Number: 8}, {Issuer: id, Scope: "t", Number: 8}}, []bool{false, false}, 0},
+		{"recreated", countingPeeker{id: other, last: 5}, []*engine.Record{of(8)}, []bool{false}, 1},
+		{"left meanwhile", countingPeeker{id: id, last: 5}, []*engine.Record{of(1<<63 - 1)}, []bool{false}, 1},
+		{"out of reach", countingPeeker{err: errors.New("no answer")}, []*engine.Record{of(8), of(9)}, []bool{false, false}, 1},
 	} {
 		c := admin.RollbackCheck{Token: tok, Counter: &tt.at}
 		for i, held := range tt.held {

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/fenceindex"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 	"github.com/s3fence/s3fence/issuer"
@@ -22,7 +22,7 @@ import (
 // StatusOptions select the scopes of [Site.Status].
 type StatusOptions struct {
 	// URL is a location in the bucket whose root holds the fences. Status compares the
-	// [guard.Guard.Traces] under URL with the fences. If URL is a prefix other than the root, Status omits
+	// [engine.Guard.Traces] under URL with the fences. If URL is a prefix other than the root, Status omits
 	// the exclusive scopes that are known to own nothing that overlaps it.
 	// Default: only the fences of exclusive scopes are read, from the roots that their counters record.
 	URL string
@@ -40,11 +40,11 @@ type ScopeStatus struct {
 	IssuerName string
 	// Fence has no URL if there was no root to look under. If the scope was left and has lost its fence
 	// since, Fence.Claim comes from its list of owners.
-	Fence guard.ScopeState
+	Fence engine.ScopeState
 	// Lease is zero if the scope was never leased.
 	Lease issuer.LeaseRecord
 	// Owners lists the most recent owners that claimed the scope, newest first.
-	Owners []guard.Owner
+	Owners []engine.Owner
 	// Problems lists anything that blocks the scope's writers or would admit a second owner, and any read
 	// errors.
 	Problems []error
@@ -57,18 +57,18 @@ type ScopeStatus struct {
 var ErrUnlisted = errors.New("scopes may be missing")
 
 // Status yields the state of each scope: first those with a fence, in the order of the fences' keys,
-// then those that only have a counter, then those that have lost both. [guard.ProfileScope] is left out
+// then those that only have a counter, then those that have lost both. [engine.ProfileScope] is left out
 // unless it has a problem or is selected. Status changes nothing, and keeps in memory only the names and
 // prefixes of all scopes and the state of 16 at a time.
 //
 // A yielded error concerns the whole site: a store that has not passed the store test, [ErrUnlisted],
-// or a selected scope that does not exist ([guard.ErrNotFound]). Status continues with what it can
+// or a selected scope that does not exist ([engine.ErrNotFound]). Status continues with what it can
 // still read.
 func (s Site) Status(ctx context.Context, o StatusOptions) iter.Seq2[ScopeStatus, error] {
 	return func(yield func(ScopeStatus, error) bool) {
 		ctx := fenceindex.With(ctx, fenceindex.New())
 		in := &inspection{
-			Site: s, StatusOptions: o, homes: make(map[string]home), buckets: make(map[string]guard.Store),
+			Site: s, StatusOptions: o, homes: make(map[string]home), buckets: make(map[string]engine.Store),
 			traces: make(map[string]traces), copied: make(map[string]bool), newest: make(generations),
 		}
 		if err := in.begin(ctx); err != nil {
@@ -90,7 +90,7 @@ func (s Site) Status(ctx context.Context, o StatusOptions) iter.Seq2[ScopeStatus
 type inspection struct {
 	Site
 	StatusOptions
-	root     *guard.Guard // nil without a URL
+	root     *engine.Guard // nil without a URL
 	unproven error
 	folder   string
 	traces   map[string]traces
@@ -99,30 +99,30 @@ type inspection struct {
 
 	mu      sync.Mutex
 	homes   map[string]home
-	buckets map[string]guard.Store
+	buckets map[string]engine.Store
 }
 
 // traces holds one scope's list of owners and its highest-numbered object. Either may be nil.
-type traces struct{ owners, highest *guard.Trace }
+type traces struct{ owners, highest *engine.Trace }
 
 // A home is a root that has fences.
 type home struct {
-	store    guard.Store
+	store    engine.Store
 	prefix   string
 	unproven error // why the store is not accepted for exclusive scopes
 }
 
 // reader returns a Guard for one scope, since a Guard remembers every fence that it has read. Its
 // dry runs accept any store, because h.unproven has the verdict of the writers' own Guard.
-func (in *inspection) reader(h home) *guard.Guard {
-	accept := func(context.Context) (guard.Profile, error) {
-		return guard.Profile{Pass: true, LimitedWrites: true}, nil
+func (in *inspection) reader(h home) *engine.Guard {
+	accept := func(context.Context) (engine.Profile, error) {
+		return engine.Profile{Pass: true, LimitedWrites: true}, nil
 	}
-	return guard.New(h.store, &guard.Options{Root: h.prefix, OpenBucket: in.bucket, Profile: accept})
+	return engine.New(h.store, &engine.Options{Root: h.prefix, OpenBucket: in.bucket, Profile: accept})
 }
 
 // bucket opens the bucket whose URL is top, and caches it.
-func (in *inspection) bucket(ctx context.Context, top string) (guard.Store, error) {
+func (in *inspection) bucket(ctx context.Context, top string) (engine.Store, error) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if store, ok := in.buckets[top]; ok {
@@ -137,7 +137,7 @@ func (in *inspection) bucket(ctx context.Context, top string) (guard.Store, erro
 
 func (in *inspection) begin(ctx context.Context) (err error) {
 	if in.Scope != "" {
-		err = guard.CheckScope(in.Scope)
+		err = engine.CheckScope(in.Scope)
 	}
 	if err != nil || in.URL == "" {
 		return err
@@ -151,12 +151,12 @@ func (in *inspection) begin(ctx context.Context) (err error) {
 	// ignored: the role need not have access to the data, and other errors recur when the fences are
 	// read.
 	for t, err := range in.root.Traces(ctx, in.folder) {
-		if err != nil || t == nil || guard.ParentScope(t.Scope) != "" || scope.IsCopy(t) {
+		if err != nil || t == nil || engine.ParentScope(t.Scope) != "" || scope.IsCopy(t) {
 			continue
 		}
 		in.newest.note(t.Scope)
 		of := in.traces[t.Scope]
-		if guard.IsOwn(t.URL) {
+		if engine.IsOwn(t.URL) {
 			of.owners = t
 		} else if of.highest == nil || t.Number > of.highest.Number {
 			of.highest = t
@@ -168,7 +168,7 @@ func (in *inspection) begin(ctx context.Context) (err error) {
 
 func (in *inspection) one(ctx context.Context) (ScopeStatus, error) {
 	st, missing := in.inspect(ctx, in.Scope, true)
-	if missing && st.Fence.Issuer == (guard.IssuerID{}) && st.Fence.Claim == nil && len(st.Problems) == 0 {
+	if missing && st.Fence.Issuer == (engine.IssuerID{}) && st.Fence.Claim == nil && len(st.Problems) == 0 {
 		var lacks []string
 		if _, ofURL := scopename.Bucket(in.Scope); in.Issuer != nil && !ofURL {
 			lacks = append(lacks, "no counter in "+in.IssuerName+in.inRegion())
@@ -176,7 +176,7 @@ func (in *inspection) one(ctx context.Context) (ScopeStatus, error) {
 		if in.root != nil {
 			lacks = append(lacks, "no fence under "+in.root.Home())
 		}
-		return ScopeStatus{}, fmt.Errorf("scope %s: %w: it has %s", in.Scope, guard.ErrNotFound, strings.Join(lacks, " and "))
+		return ScopeStatus{}, fmt.Errorf("scope %s: %w: it has %s", in.Scope, engine.ErrNotFound, strings.Join(lacks, " and "))
 	}
 	return st, nil
 }
@@ -216,7 +216,7 @@ func (in *inspection) all(ctx context.Context, yield func(ScopeStatus, error) bo
 		}
 		return ctx.Err() == nil
 	}
-	var roots []*guard.Guard
+	var roots []*engine.Guard
 	if in.root != nil {
 		roots = append(roots, in.root)
 		if !each(in.root.Scopes(ctx, "scopes"), func(scope string) ScopeStatus {
@@ -230,7 +230,7 @@ func (in *inspection) all(ctx context.Context, yield func(ScopeStatus, error) bo
 	fenced := len(seen) > 0
 	if !each(in.counters(ctx, roots...), func(scope string) ScopeStatus {
 		st, _ := in.inspect(ctx, scope, false)
-		if scope == guard.ProfileScope && len(st.Problems) == 0 {
+		if scope == engine.ProfileScope && len(st.Problems) == 0 {
 			return ScopeStatus{}
 		}
 		mine := in.traces[scope] != traces{} || (st.Counter != nil && st.Counter.Home == in.rootURL())
@@ -244,7 +244,7 @@ func (in *inspection) all(ctx context.Context, yield func(ScopeStatus, error) bo
 	}
 	// A fence record of any other scope shows that its fence and counter were lost, unless the fence is
 	// under another root.
-	delete(seen, guard.ProfileScope)
+	delete(seen, engine.ProfileScope)
 	wiped := listed && len(seen) == 0
 	for scope, t := range in.traces {
 		seen[scope] = seen[scope] || in.copied[scope] || in.fencedElsewhere(ctx, t)
@@ -289,7 +289,7 @@ func (in *inspection) wanted(scope string) bool {
 
 // elsewhere reports whether a prefix is selected, and the fence f shows that its scope owns nothing that overlaps
 // that prefix. f may be nil. The URL of the whole bucket or of the root selects no prefix.
-func (in *inspection) elsewhere(f *guard.ExclusiveScope) bool {
+func (in *inspection) elsewhere(f *engine.ExclusiveScope) bool {
 	if f == nil || in.root == nil || in.folder == in.root.Store().URL("") || in.folder == in.root.Home() {
 		return false
 	}
@@ -385,20 +385,20 @@ func (in *inspection) inspect(ctx context.Context, scope string, expected bool) 
 	}
 	t := in.traces[scope]
 	switch last := cmp.Or(t.owners, t.highest); {
-	case guard.IsLeft(st.Fence.Claim): // it needs neither its counter nor the store
+	case engine.IsLeft(st.Fence.Claim): // it needs neither its counter nor the store
 		st.Problems = nil
 	case st.Fence.Issuer.Numbered():
 	case unreadable != nil:
 		st.note(unreadable)
-	case missing && st.Fence.Issuer != guard.IssuerID{} && s.Issuer != nil:
-		st.note(s.refuse(scope, "it has a fence, but no counter"+s.inRegion(), guard.CureOtherIssuer, guard.CureReconcileGone))
-	case missing && st.Fence.Issuer == guard.IssuerID{} && len(st.Problems) == 0 && last != nil:
+	case missing && st.Fence.Issuer != engine.IssuerID{} && s.Issuer != nil:
+		st.note(s.refuse(scope, "it has a fence, but no counter"+s.inRegion(), engine.CureOtherIssuer, engine.CureReconcileGone))
+	case missing && st.Fence.Issuer == engine.IssuerID{} && len(st.Problems) == 0 && last != nil:
 		if (expected && (s.Issuer != nil || s.DefaultIssuer)) || ofURL || t.owners != nil || last.Issuer.Numbered() {
 			st.note(lost(last, t, root))
 		}
 	case len(st.Problems) == 0 && st.Counter != nil && t.highest != nil && behind(st.Counter.Issuer, st.Counter.Number, &t.highest.Record):
 		detail := fmt.Sprintf("the counter was rolled back: it is at %d, but %s holds %s", st.Counter.Number, t.highest.URL, t.highest.Label())
-		st.note(s.refuse(scope, detail, guard.CureReconcile))
+		st.note(s.refuse(scope, detail, engine.CureReconcile))
 	case last == nil && st.Counter != nil && st.Counter.Number == 0:
 		st.unfinished(ofURL)
 	}
@@ -409,37 +409,37 @@ func (in *inspection) inspect(ctx context.Context, scope string, expected bool) 
 }
 
 // lost returns the problem of a scope that has only traces, of which last has the highest number.
-func lost(last *guard.Trace, all traces, root string) error {
-	cure := guard.Cure{Kind: guard.CureRebuildFence, Scope: last.Scope, Root: root, Issuer: last.Issuer, Fence: last.Fence()}
+func lost(last *engine.Trace, all traces, root string) error {
+	cure := engine.Cure{Kind: engine.CureRebuildFence, Scope: last.Scope, Root: root, Issuer: last.Issuer, Fence: last.Fence()}
 	url, ofURL := scopename.URL(last.Scope, cmp.Or(all.highest, last).URL)
 	if ofURL {
 		cure.Scope = url
 	}
-	cures := []guard.Cure{cure}
+	cures := []engine.Cure{cure}
 	if !ofURL && !last.Issuer.Numbered() {
-		cure.Kind = guard.CureReconcileGone
-		cures = []guard.Cure{{Kind: guard.CureOtherIssuer}, cure}
+		cure.Kind = engine.CureReconcileGone
+		cures = []engine.Cure{{Kind: engine.CureOtherIssuer}, cure}
 	}
 	detail := "it has neither a fence nor a counter here, but it was in use, as " + last.URL + " shows"
 	if !ofURL && all.owners == nil {
 		detail += "; if its fence is under another root, it may have lost its sign, so pass that root; " +
 			"if that object is a copy, delete it, or adopt it with --from-issuer " + last.Issuer.String()
 	}
-	return &guard.Refusal{Reason: guard.ErrFenceLost, URL: "scope " + cure.Scope, Cures: cures, Detail: detail}
+	return &engine.Refusal{Reason: engine.ErrFenceLost, URL: "scope " + cure.Scope, Cures: cures, Detail: detail}
 }
 
 // unfinished adjusts the problem reported for the missing fence of a scope that has never issued a
 // number. The scope's creation may have been interrupted, or have lost a race for its prefix. The next
 // use of a URL finishes creating a URL scope, so no problem is reported for one.
 func (st *ScopeStatus) unfinished(ofURL bool) {
-	i := slices.IndexFunc(st.Problems, func(err error) bool { return errors.Is(err, guard.ErrFenceLost) })
+	i := slices.IndexFunc(st.Problems, func(err error) bool { return errors.Is(err, engine.ErrFenceLost) })
 	switch {
 	case i < 0:
 	case ofURL:
 		st.Problems = slices.Delete(st.Problems, i, i+1)
 	default:
-		st.Problems[i] = &guard.Refusal{
-			Reason: guard.ErrFenceLost, URL: st.Fence.URL, Cures: []guard.Cure{{Kind: guard.CureMakeExclusive, Scope: st.Scope}},
+		st.Problems[i] = &engine.Refusal{
+			Reason: engine.ErrFenceLost, URL: st.Fence.URL, Cures: []engine.Cure{{Kind: engine.CureMakeExclusive, Scope: st.Scope}},
 			Detail: "scope " + st.Scope + " has no fence, and its counter has issued no number, as after an init that did not finish; " +
 				"if another scope now owns its prefix, finish the init with another prefix",
 		}
@@ -453,7 +453,7 @@ func (st *ScopeStatus) note(err error) {
 }
 
 // readFence returns the highest number that is known to be in use, nil if none is.
-func (in *inspection) readFence(ctx context.Context, st *ScopeStatus, home, url string) *guard.Record {
+func (in *inspection) readFence(ctx context.Context, st *ScopeStatus, home, url string) *engine.Record {
 	if url == "" {
 		return nil
 	}
@@ -463,8 +463,8 @@ func (in *inspection) readFence(ctx context.Context, st *ScopeStatus, home, url 
 		return nil
 	}
 	g := in.reader(h)
-	if st.Scope == guard.ProfileScope { // it is never claimed
-		info, _ := g.Stat(ctx, guard.RootKey(h.prefix, "profile.json"))
+	if st.Scope == engine.ProfileScope { // it is never claimed
+		info, _ := g.Stat(ctx, engine.RootKey(h.prefix, "profile.json"))
 		return info.Record
 	}
 	if st.Fence, err = g.ScopeState(ctx, home, st.Scope); err != nil {
@@ -479,38 +479,38 @@ func (in *inspection) readFence(ctx context.Context, st *ScopeStatus, home, url 
 }
 
 // checkExclusive returns the error that the next owner would get, given an intact fence.
-func (in *inspection) checkExclusive(ctx context.Context, g *guard.Guard, f *guard.ExclusiveScope) error {
+func (in *inspection) checkExclusive(ctx context.Context, g *engine.Guard, f *engine.ExclusiveScope) error {
 	if t := in.traces[f.Scope].highest; t != nil && t.Issuer == f.Issuer && t.Number > f.Number && f.Covers(t.URL) {
-		r := &guard.Refusal{
-			Reason: guard.ErrFenceLost, URL: t.URL, Held: &t.Record,
+		r := &engine.Refusal{
+			Reason: engine.ErrFenceLost, URL: t.URL, Held: &t.Record,
 			Detail: "that is above the scope's fence; if the object was copied from elsewhere, delete it with another tool; " +
 				"otherwise an older fence was restored, and must be rebuilt",
 		}
 		if !f.Issuer.Numbered() || g.OwnerOf(ctx, "", t.Record) != nil { // as for a writer
-			r.Cures = []guard.Cure{{Kind: guard.CureRebuildFence, Scope: f.Scope, Root: g.Home(), Issuer: f.Issuer, Fence: t.Fence()}}
+			r.Cures = []engine.Cure{{Kind: engine.CureRebuildFence, Scope: f.Scope, Root: g.Home(), Issuer: f.Issuer, Fence: t.Fence()}}
 		}
 		return r
 	}
-	if guard.IsLeft(f.Claim()) {
+	if engine.IsLeft(f.Claim()) {
 		return nil
 	}
-	next, err := guard.NewToken(f.Issuer, f.Scope, f.Number+1)
+	next, err := engine.NewToken(f.Issuer, f.Scope, f.Number+1)
 	if err == nil {
 		next, err = next.Exclusive(g.Home())
 	}
 	if err == nil {
-		_, err = g.Claim(ctx, next, &guard.ClaimOptions{DryRun: true}) // the first claim checks for overlaps
+		_, err = g.Claim(ctx, next, &engine.ClaimOptions{DryRun: true}) // the first claim checks for overlaps
 	}
-	if errors.Is(err, guard.ErrStale) { // a newer owner has claimed the scope since f was read
+	if errors.Is(err, engine.ErrStale) { // a newer owner has claimed the scope since f was read
 		return nil
 	}
 	return err
 }
 
 // readCounter reads the counter and the lease, and compares them with the fence.
-func (s Site) readCounter(ctx context.Context, st *ScopeStatus, used *guard.Record) (missing bool, err error) {
+func (s Site) readCounter(ctx context.Context, st *ScopeStatus, used *engine.Record) (missing bool, err error) {
 	// Given an id to restore, Reconcile returns a plan instead of an error for a missing counter.
-	plan, err := s.Issuer.Reconcile(ctx, st.Scope, issuer.ReconcileOptions{Issuer: guard.IssuerID{1}, Create: true, DryRun: true})
+	plan, err := s.Issuer.Reconcile(ctx, st.Scope, issuer.ReconcileOptions{Issuer: engine.IssuerID{1}, Create: true, DryRun: true})
 	if err != nil || plan.Before == nil {
 		return err == nil, err
 	}
@@ -518,17 +518,17 @@ func (s Site) readCounter(ctx context.Context, st *ScopeStatus, used *guard.Reco
 	fence := st.Fence
 	st.Counter = c
 	switch {
-	case c.Issuer == guard.IssuerID{}:
-		return false, s.refuse(st.Scope, "the counter's issuer id is damaged", guard.CureReconcileID)
-	case fence.Issuer != guard.IssuerID{} && fence.Issuer != c.Issuer:
+	case c.Issuer == engine.IssuerID{}:
+		return false, s.refuse(st.Scope, "the counter's issuer id is damaged", engine.CureReconcileID)
+	case fence.Issuer != engine.IssuerID{} && fence.Issuer != c.Issuer:
 		st.note(s.otherCounter(st.Scope, c.Issuer, fence.Issuer))
 	case behind(c.Issuer, c.Number, used):
 		st.note(issuer.Behind(s.IssuerName, c.Number, *used))
 	case plan.Moved:
-		st.note(s.refuse(st.Scope, "the counter was restored or copied from somewhere else, so it may have been rolled back", guard.CureReconcile))
+		st.note(s.refuse(st.Scope, "the counter was restored or copied from somewhere else, so it may have been rolled back", engine.CureReconcile))
 	case fence.Exclusive != nil && c.Home == "":
 		st.note(s.refuse(st.Scope, "its fence is exclusive, but its counter is not: "+
-			"the conversion was interrupted, or the counter is from before it", guard.CureReconcile))
+			"the conversion was interrupted, or the counter is from before it", engine.CureReconcile))
 	}
 	st.Lease, err = s.Issuer.Lease(ctx, st.Scope)
 	return false, err
@@ -536,5 +536,5 @@ func (s Site) readCounter(ctx context.Context, st *ScopeStatus, used *guard.Reco
 
 // onlyDenials reports whether each of errs is a denial by the store or by DynamoDB.
 func onlyDenials(errs []error) bool {
-	return !slices.ContainsFunc(errs, func(err error) bool { return !errors.Is(err, guard.ErrDenied) && !sdkerr.IsTableDenial(err) })
+	return !slices.ContainsFunc(errs, func(err error) bool { return !errors.Is(err, engine.ErrDenied) && !sdkerr.IsTableDenial(err) })
 }

@@ -5,8 +5,8 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
@@ -17,7 +17,7 @@ import (
 // excuseIfLeft drops the problems of a scope without an intact fence, if its list of owners under the root at url
 // shows that it was left. Such a scope needs no repair.
 func (in *inspection) excuseIfLeft(ctx context.Context, st *ScopeStatus, url string) {
-	if len(st.Problems) == 0 || st.Fence.Issuer != (guard.IssuerID{}) || url == "" {
+	if len(st.Problems) == 0 || st.Fence.Issuer != (engine.IssuerID{}) || url == "" {
 		return
 	}
 	h, err := in.at(ctx, url)
@@ -26,7 +26,7 @@ func (in *inspection) excuseIfLeft(ctx context.Context, st *ScopeStatus, url str
 	}
 	if claim, _ := scope.RecordedLeave(ctx, in.reader(h), "", st.Scope); claim != nil { // after an error, the problems stay
 		st.Fence.Claim = claim
-		damaged := guard.ReasonOf(st.Problems[0]) == guard.ErrCorruptRecord // the fence is read first
+		damaged := engine.ReasonOf(st.Problems[0]) == engine.ErrCorruptRecord // the fence is read first
 		st.Problems = nil
 		if damaged {
 			st.note(strayFence(ctx, in.reader(h), st.Scope, st.Fence.URL))
@@ -35,8 +35,8 @@ func (in *inspection) excuseIfLeft(ctx context.Context, st *ScopeStatus, url str
 }
 
 // noteCopies marks the named scopes whose object is in a prefix of f, which may be nil.
-func (in *inspection) noteCopies(f *guard.ExclusiveScope) {
-	if f == nil || guard.IsLeft(f.Claim()) {
+func (in *inspection) noteCopies(f *engine.ExclusiveScope) {
+	if f == nil || engine.IsLeft(f.Claim()) {
 		return
 	}
 	for scope, t := range in.traces {
@@ -56,13 +56,13 @@ var (
 
 // seemsExclusive reports whether the object of t, which may be nil, seems to be from an exclusive scope.
 // fenced says whether the root has any fence.
-func (in *inspection) seemsExclusive(ctx context.Context, t *guard.Trace, fenced bool) bool {
+func (in *inspection) seemsExclusive(ctx context.Context, t *engine.Trace, fenced bool) bool {
 	if t == nil {
 		return false
 	}
 	info, _ := in.root.Stat(ctx, strings.TrimPrefix(t.URL, in.root.Store().URL(""))) // after an error, the zero Info gives no evidence
 	switch {
-	case info.Metadata[guard.RecentKey] != "", tombstone.Is(info.Record):
+	case info.Metadata[engine.RecentKey] != "", tombstone.Is(info.Record):
 		return false
 	case plainETag.MatchString(info.ETag): // a shared scope gives such an object a ledger
 		return true

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/admin"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -27,22 +27,22 @@ func TestStatusFindsALostScopeWithoutAnIssuer(t *testing.T) {
 
 // plant writes an object with a record of a scope, and perhaps a ledger.
 func (f *fixture) plant(key, scope, ledger string) {
-	r := guard.Record{Issuer: guard.IssuerID{9}, Scope: scope, Number: 3, Sequence: 1, WriteID: guard.WriteID{1}, State: guard.Live}
-	headers := guard.Headers{Metadata: map[string]string{guard.RecordKey: r.String()}}
+	r := engine.Record{Issuer: engine.IssuerID{9}, Scope: scope, Number: 3, Sequence: 1, WriteID: engine.WriteID{1}, State: engine.Live}
+	headers := engine.Headers{Metadata: map[string]string{engine.RecordKey: r.String()}}
 	if ledger != "" {
-		headers.Metadata[guard.RecentKey] = ledger
+		headers.Metadata[engine.RecentKey] = ledger
 	}
-	_, err := f.local.Store("data").Put(f.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(nil), Headers: headers})
+	_, err := f.local.Store("data").Put(f.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil), Headers: headers})
 	f.is(err, nil)
 }
 
 // md5ETags is a bucket whose ETags look like those of plain objects in S3.
 type md5ETags struct {
-	guard.Store
-	guard.LimitedDeleter
+	engine.Store
+	engine.LimitedDeleter
 }
 
-func (s md5ETags) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
+func (s md5ETags) Head(ctx context.Context, key string, o engine.HeadOptions) (engine.Object, error) {
 	obj, err := s.Store.Head(ctx, key, o)
 	obj.ETag = "0123456789abcdef0123456789abcdef"
 	return obj, err
@@ -56,7 +56,7 @@ func TestStatusTellsALossFromOtherRecords(t *testing.T) {
 	})
 	inFixture(t, func(f *fixture) {
 		f.exclusive("site", "s3://data/")
-		f.wrap = func(s guard.Store) guard.Store { return md5ETags{s, s.(guard.LimitedDeleter)} }
+		f.wrap = func(s engine.Store) engine.Store { return md5ETags{s, s.(engine.LimitedDeleter)} }
 		f.plant("theirs/a", "theirs", "l1")
 		f.plant("site/copy", "staging", "")
 		f.plant("copies/a", scopename.Of("s3://gone/copies/"), "")
@@ -82,10 +82,10 @@ func TestStatusAndRepairPassOverEarlierGenerations(t *testing.T) {
 
 func TestStatusHasACureForAnInitThatLost(t *testing.T) {
 	inFixture(t, func(f *fixture) {
-		_, err := f.Issuer.Reconcile(f.Context(), "loser", issuer.ReconcileOptions{Create: true, Issuer: guard.IssuerID{9}, Home: "s3://data/"})
+		_, err := f.Issuer.Reconcile(f.Context(), "loser", issuer.ReconcileOptions{Create: true, Issuer: engine.IssuerID{9}, Home: "s3://data/"})
 		f.is(err, nil)
-		r, _ := errors.AsType[*guard.Refusal](f.shows(inData, "loser fence-lost")[0].Problems[0])
-		if r.Cures[0].Kind != guard.CureMakeExclusive {
+		r, _ := errors.AsType[*engine.Refusal](f.shows(inData, "loser fence-lost")[0].Problems[0])
+		if r.Cures[0].Kind != engine.CureMakeExclusive {
 			f.Fatalf("the cures are %v", r.Cures)
 		}
 		f.exclusive("loser", "s3://data/")
@@ -100,8 +100,8 @@ func TestRefusedRepairMakesNoCounter(t *testing.T) {
 		f.plant("site/part/a", "lost", "")
 		r, err := f.PlanRepair(f.Context(), "lost", admin.RepairOptions{Owns: []string{"s3://data/site/part/"}})
 		f.is(err, nil)
-		f.is(r.Apply(f.Context()), guard.ErrScopeMismatch)
+		f.is(r.Apply(f.Context()), engine.ErrScopeMismatch)
 		_, _, err = f.Issuer.Peek(f.Context(), "lost")
-		f.is(err, guard.ErrIssuerRefuses)
+		f.is(err, engine.ErrIssuerRefuses)
 	})
 }

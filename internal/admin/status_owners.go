@@ -4,17 +4,17 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 )
 
 // readOwners reads the list of owners under h, and compares it with the fence that st has. An owner that only
 // deleted, or found nothing to do, has left its number nowhere else. readOwners returns the highest number that the
 // two show, nil if there is none.
-func (in *inspection) readOwners(ctx context.Context, st *ScopeStatus, h home, scopeHome string) *guard.Record {
+func (in *inspection) readOwners(ctx context.Context, st *ScopeStatus, h home, scopeHome string) *engine.Record {
 	g := in.reader(h)
 	claim := st.Fence.Claim
-	var owners []guard.Owner
+	var owners []engine.Owner
 	var err error
 	if claim != nil {
 		owners, err = g.Owners(ctx, "", st.Scope)
@@ -31,7 +31,7 @@ func (in *inspection) readOwners(ctx context.Context, st *ScopeStatus, h home, s
 	if last == nil || (claim != nil && claim.Number >= last.Number) {
 		return claim
 	}
-	if st.Fence.Issuer == (guard.IssuerID{}) || len(st.Problems) > 0 {
+	if st.Fence.Issuer == (engine.IssuerID{}) || len(st.Problems) > 0 {
 		return last
 	}
 	// That owner may have claimed the scope since the fence was read.
@@ -44,31 +44,31 @@ func (in *inspection) readOwners(ctx context.Context, st *ScopeStatus, h home, s
 }
 
 // lastOwner returns the highest claim with this issuer id in the list of owners of a scope, or nil.
-func lastOwner(owners []guard.Owner, id guard.IssuerID, name string) (last *guard.Record) {
+func lastOwner(owners []engine.Owner, id engine.IssuerID, name string) (last *engine.Record) {
 	for _, o := range owners {
 		if o.Issuer == id && (last == nil || o.Number > last.Number) {
-			last = &guard.Record{Issuer: id, Scope: name, Number: o.Number, Sequence: 1, State: guard.Live}
+			last = &engine.Record{Issuer: id, Scope: name, Number: o.Number, Sequence: 1, State: engine.Live}
 		}
 	}
 	return last
 }
 
 // restoredFence returns the problem of a fence under root that is below last, a claim in its list of owners.
-func restoredFence(fence guard.ScopeState, last *guard.Record, root string) error {
+func restoredFence(fence engine.ScopeState, last *engine.Record, root string) error {
 	const restored = ", so an older fence was restored, and admits stale tokens"
-	r := &guard.Refusal{
-		Reason: guard.ErrFenceLost, URL: fence.URL,
+	r := &engine.Refusal{
+		Reason: engine.ErrFenceLost, URL: fence.URL,
 		Detail: "its list of owners shows that token " + last.Issuer.Label(last.Number) + " has claimed the scope" + restored,
 	}
 	switch {
-	case guard.IsLeft(last):
+	case engine.IsLeft(last):
 		r.Detail = "its list of owners shows that the scope was left" + restored + "; leave the scope again"
 	case fence.Exclusive != nil:
-		r.Cures = []guard.Cure{{Kind: guard.CureRebuildFence, Scope: last.Scope, Root: root, Issuer: last.Issuer, Fence: last.Fence()}}
+		r.Cures = []engine.Cure{{Kind: engine.CureRebuildFence, Scope: last.Scope, Root: root, Issuer: last.Issuer, Fence: last.Fence()}}
 	case last.Issuer.Numbered():
 		r.Detail += "; repeat the scope's init with that number"
 	default:
-		r.Cures = []guard.Cure{{Kind: guard.CureReconcile, Scope: last.Scope}}
+		r.Cures = []engine.Cure{{Kind: engine.CureReconcile, Scope: last.Scope}}
 	}
 	return r
 }

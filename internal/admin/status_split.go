@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/storefault"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
@@ -17,21 +17,21 @@ import (
 // because reads of such an object may return either version, and so cause false reports of other
 // problems.
 func (in *inspection) checkSplit(ctx context.Context, st *ScopeStatus, issuerName string) {
-	if guard.IsLeft(st.Fence.Claim) {
+	if engine.IsLeft(st.Fence.Claim) {
 		return
 	}
 	var urls []string
-	if st.Fence.Issuer != (guard.IssuerID{}) {
+	if st.Fence.Issuer != (engine.IssuerID{}) {
 		urls = append(urls, st.Fence.URL)
 	}
 	if st.Counter != nil && s3text.IsURL(issuerName) {
-		urls = append(urls, guard.ScopeKey(issuerName, "counters", st.Scope))
+		urls = append(urls, engine.ScopeKey(issuerName, "counters", st.Scope))
 	}
 	for _, url := range urls {
 		if in.isSplit(ctx, url) {
-			st.Problems = slices.Insert(st.Problems, 0, error(&guard.Refusal{
-				Reason: guard.ErrStoreUnsafe, URL: url, Detail: "the store reads it in one way and lists it in another, so writers can't replace it",
-				Cures: []guard.Cure{{Kind: guard.CureOtherStore, URL: strings.TrimSuffix(scopename.Top(url), "/"), Advice: storefault.Split(url)}},
+			st.Problems = slices.Insert(st.Problems, 0, error(&engine.Refusal{
+				Reason: engine.ErrStoreUnsafe, URL: url, Detail: "the store reads it in one way and lists it in another, so writers can't replace it",
+				Cures: []engine.Cure{{Kind: engine.CureOtherStore, URL: strings.TrimSuffix(scopename.Top(url), "/"), Advice: storefault.Split(url)}},
 			}))
 		}
 	}
@@ -51,7 +51,7 @@ func (in *inspection) isSplit(ctx context.Context, url string) bool {
 	if err != nil {
 		return false
 	}
-	read, err := store.Head(ctx, key, guard.HeadOptions{})
+	read, err := store.Head(ctx, key, engine.HeadOptions{})
 	// A store may list one write with another form of its ETag, but not with another date as well.
 	if err != nil || s3text.SameETag(read.ETag, before.ETag) || read.LastModified.Unix() == before.LastModified.Unix() {
 		return false
@@ -61,11 +61,11 @@ func (in *inspection) isSplit(ctx context.Context, url string) bool {
 }
 
 // listed returns the entry that a listing has for key. It is zero if there is none.
-func listed(ctx context.Context, store guard.Store, key string) (guard.Listed, error) {
-	for l, err := range store.List(ctx, guard.ListOptions{Prefix: key, Delimiter: "/"}) {
+func listed(ctx context.Context, store engine.Store, key string) (engine.Listed, error) {
+	for l, err := range store.List(ctx, engine.ListOptions{Prefix: key, Delimiter: "/"}) {
 		if err != nil || l.Key == key {
 			return l, err
 		}
 	}
-	return guard.Listed{}, nil
+	return engine.Listed{}, nil
 }

@@ -7,31 +7,31 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/admin"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 )
 
 // A misListing store lists one key with these ETags in turn, and then as usual. For "" it leaves the
 // key out, and for "denied" it fails.
 type misListing struct {
-	guard.Store
-	guard.LimitedDeleter
+	engine.Store
+	engine.LimitedDeleter
 	key   string
 	etags *[]string
 }
 
-func (s misListing) List(ctx context.Context, o guard.ListOptions) iter.Seq2[guard.Listed, error] {
+func (s misListing) List(ctx context.Context, o engine.ListOptions) iter.Seq2[engine.Listed, error] {
 	if o.Prefix != s.key || len(*s.etags) == 0 {
 		return s.Store.List(ctx, o)
 	}
 	etag := (*s.etags)[0]
 	*s.etags = (*s.etags)[1:]
-	return func(yield func(guard.Listed, error) bool) {
+	return func(yield func(engine.Listed, error) bool) {
 		if etag == "denied" {
-			yield(guard.Listed{}, guard.ErrDenied)
+			yield(engine.Listed{}, engine.ErrDenied)
 		} else if etag != "" {
-			yield(guard.Listed{Key: s.key, Version: guard.Version{ETag: etag}}, nil)
+			yield(engine.Listed{Key: s.key, Version: engine.Version{ETag: etag}}, nil)
 		}
 	}
 }
@@ -44,7 +44,7 @@ func TestStatusNoticesASplitObject(t *testing.T) {
 			f.exclusive("job", "s3://data/")
 			f.claim("job")
 			var etags []string
-			f.wrap = func(s guard.Store) guard.Store { return misListing{s, s.(guard.LimitedDeleter), key, &etags} }
+			f.wrap = func(s engine.Store) engine.Store { return misListing{s, s.(engine.LimitedDeleter), key, &etags} }
 			job := admin.StatusOptions{URL: "s3://data", Scope: "job"}
 
 			// A writer may replace the object between two requests.
@@ -52,7 +52,7 @@ func TestStatusNoticesASplitObject(t *testing.T) {
 				f.shows(job, "job")
 			}
 			for _, etags = range [][]string{{"", ""}, {"other", "other"}} {
-				r, _ := errors.AsType[*guard.Refusal](f.shows(job, "job "+string(guard.ErrStoreUnsafe))[0].Problems[0])
+				r, _ := errors.AsType[*engine.Refusal](f.shows(job, "job "+string(engine.ErrStoreUnsafe))[0].Problems[0])
 				if advice := r.Cures[0].Advice; !strings.HasSuffix(advice, "mc admin heal ALIAS/data/"+key) {
 					t.Error(advice)
 				}

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/admin"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -17,7 +17,7 @@ func TestStatusListsBothSides(t *testing.T) {
 		f.write("a-worker", "key")
 		f.exclusive("far", "s3://other/root/")
 		f.exclusive("near", "s3://data/")
-		f.newCounter(guard.ProfileScope)
+		f.newCounter(engine.ProfileScope)
 		_, err := f.guard().MakeNumbered(f.Context(), "site")
 		f.is(err, nil)
 		lease, err := issuer.Acquire(f.Context(), f.Issuer, "claimed", issuer.LeaseOptions{Owner: "cron"})
@@ -34,7 +34,7 @@ func TestStatusListsBothSides(t *testing.T) {
 		f.shows(admin.StatusOptions{}, "a-worker", "claimed", "far", "near")
 		f.shows(admin.StatusOptions{URL: "s3://data", Scope: "missing"}, "error: not-found")
 
-		f.wrap = func(s guard.Store) guard.Store { return noList{s, s.(guard.LimitedDeleter)} }
+		f.wrap = func(s engine.Store) engine.Store { return noList{s, s.(engine.LimitedDeleter)} }
 		f.shows(inData, "unlisted: access-denied", "a-worker", "claimed", "far", "near")
 		f.Issuer = noLister{f.Issuer}
 		f.shows(admin.StatusOptions{URL: "s3://data", Scope: "claimed"}, "claimed")
@@ -55,8 +55,8 @@ func TestStatusFindsProblems(t *testing.T) {
 		f.saveProfile()
 		_, err := f.Leave(f.Context(), "left", "s3://data", admin.LeaveOptions{})
 		f.is(err, nil)
-		f.is(f.local.Remove(f.Context(), "data", guard.ScopeFenceKey("", "lost")), nil)
-		f.restore("behind", "left", "lost", "unused", guard.ProfileScope)
+		f.is(f.local.Remove(f.Context(), "data", engine.ScopeFenceKey("", "lost")), nil)
+		f.restore("behind", "left", "lost", "unused", engine.ProfileScope)
 		f.newCounter("renewed")
 		want := []string{"behind issuer-refuses", "gone issuer-refuses", "left", "renewed issuer-mismatch", "lost fence-lost", "s3fence/profile issuer-refuses", "unused"}
 		f.shows(inData, want...)
@@ -96,10 +96,10 @@ func TestStatusIsNotAboutAnotherTeam(t *testing.T) {
 		f.exclusive("ours", "s3://data/")
 		f.exclusive("theirs", "s3://other/")
 		denied := "s3://other/"
-		f.wrap = func(s guard.Store) guard.Store {
-			return afterGet{s, s.(guard.LimitedDeleter), func(url string) error {
+		f.wrap = func(s engine.Store) engine.Store {
+			return afterGet{s, s.(engine.LimitedDeleter), func(url string) error {
 				if strings.HasPrefix(url, denied) {
-					return guard.ErrDenied
+					return engine.ErrDenied
 				}
 				return nil
 			}}
@@ -117,9 +117,9 @@ func TestStatusFindsAnObjectAboveItsFence(t *testing.T) {
 	inFixture(t, func(f *fixture) {
 		f.exclusive("job", "s3://data/")
 		tok := f.write("job", "job/a")
-		r := guard.Record{Issuer: tok.Issuer(), Scope: "job", Number: 9, Sequence: 1, WriteID: guard.WriteID{1}, State: guard.Live}
-		_, err := f.local.Store("data").Put(f.Context(), "job/b", guard.PutRequest{
-			Condition: guard.IfAbsent(), Body: guard.Bytes(nil), Headers: guard.Headers{Metadata: map[string]string{guard.RecordKey: r.String()}},
+		r := engine.Record{Issuer: tok.Issuer(), Scope: "job", Number: 9, Sequence: 1, WriteID: engine.WriteID{1}, State: engine.Live}
+		_, err := f.local.Store("data").Put(f.Context(), "job/b", engine.PutRequest{
+			Condition: engine.IfAbsent(), Body: engine.Bytes(nil), Headers: engine.Headers{Metadata: map[string]string{engine.RecordKey: r.String()}},
 		})
 		f.is(err, nil)
 		f.shows(inData, "job fence-lost")

@@ -3,7 +3,7 @@ package policy
 import (
 	"strconv"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A Lifecycle is the lifecycle configuration of one bucket, in the JSON that
@@ -77,11 +77,11 @@ func Lifecycles(c Config) map[string]Lifecycle {
 		Expiration: &Expiration{stagedDays}, AbortIncompleteMultipartUpload: &AbortIncomplete{stagedDays},
 		NoncurrentVersionExpiration: NoncurrentExpiration{NoncurrentDays: 1},
 	}}}
-	add(c.RootBucket, guard.RootKey(c.Root, ""))
+	add(c.RootBucket, engine.RootKey(c.Root, ""))
 	in, root := c.profileRoot(c.Bucket)
-	add(in, guard.RootKey(root, ""))
+	add(in, engine.RootKey(root, ""))
 	if c.IssuerBucket != "" {
-		add(c.IssuerBucket, guard.RootKey(c.IssuerPrefix, ""))
+		add(c.IssuerBucket, engine.RootKey(c.IssuerPrefix, ""))
 	}
 	return all
 }

@@ -17,8 +17,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/owned"
 )
 
@@ -154,7 +154,7 @@ func Documents(c Config, roles ...Role) (docs []Document, notes []string, err er
 		for _, b := range c.buckets() {
 			notes = append(notes, c.hideOnMinIO(b.name))
 		}
-	} else if slices.Contains(roles, Writer) && c.covers(c.RootBucket, guard.RootKey(c.Root, "")) {
+	} else if slices.Contains(roles, Writer) && c.covers(c.RootBucket, engine.RootKey(c.Root, "")) {
 		notes = append(notes, fmt.Sprintf(
 			"%s holds s3fence's own objects as well: a writer can raise the fences of other scopes; guard a prefix to prevent that", c.url()))
 	}
@@ -251,7 +251,7 @@ func (c *Config) each(bucket string, prefixes []string) (arns []string) {
 // check for an object with such a name before they treat the name as a prefix.
 func names(prefixes []string) (all []string) {
 	for _, p := range prefixes {
-		if name, ok := strings.CutSuffix(p, "/"); ok && name != "" && !guard.IsOwn(p) {
+		if name, ok := strings.CutSuffix(p, "/"); ok && name != "" && !engine.IsOwn(p) {
 			all = append(all, name)
 		}
 	}
@@ -268,7 +268,7 @@ func (c *Config) folders(bucket string, prefixes []string) []string {
 }
 
 // counters is the key prefix of all counters.
-func (c *Config) counters() string { return guard.RootKey(c.IssuerPrefix, "counters/") }
+func (c *Config) counters() string { return engine.RootKey(c.IssuerPrefix, "counters/") }
 
 func (d Document) checkSize() error {
 	long := len(d.JSON())
@@ -327,18 +327,18 @@ func (c *Config) own(bucket string) []string {
 			all = append(all, begin)
 		}
 	}
-	add(c.RootBucket, guard.RootKey(c.Root, ""))
+	add(c.RootBucket, engine.RootKey(c.Root, ""))
 	for _, b := range c.proven() {
 		in, root := c.profileRoot(b)
-		add(in, guard.RootKey(root, ""))
-		add(b, guard.RootKey(c.probeRoot(b), ""))
+		add(in, engine.RootKey(root, ""))
+		add(b, engine.RootKey(c.probeRoot(b), ""))
 	}
 	if c.IssuerBucket != "" {
 		add(c.IssuerBucket, c.counters())
 	}
 	if len(c.Exclusive) > 0 { // whatever its root, an exclusive scope checks for overlaps and writes its signs at the bucket's top level
-		add(c.Bucket, guard.RootKey("", "scopes/"))
-		add(c.Bucket, guard.RootKey("", scopename.SignFolder))
+		add(c.Bucket, engine.RootKey("", "scopes/"))
+		add(c.Bucket, engine.RootKey("", scopename.SignFolder))
 	}
 	return outermost(all)
 }
@@ -356,7 +356,7 @@ func (c *Config) profileRoot(bucket string) (in, root string) {
 	if c.noRoot {
 		return bucket, ""
 	}
-	return c.RootBucket, guard.ProfileRoot(bucket, c.RootBucket, c.Root)
+	return c.RootBucket, engine.ProfileRoot(bucket, c.RootBucket, c.Root)
 }
 
 // probeRoot is the root of what doctor writes into bucket itself.
@@ -374,9 +374,9 @@ func (c *Config) guarded(bucket string) []string { return c.each(bucket, c.guard
 // place. The writer removes these objects itself.
 func (c *Config) staging() string {
 	if c.RootBucket == c.Bucket {
-		return guard.RootKey(c.Root, "staging/")
+		return engine.RootKey(c.Root, "staging/")
 	}
-	return guard.RootKey("", "staging/")
+	return engine.RootKey("", "staging/")
 }
 
 // removesStaged reports whether a writer may delete what it staged. A policy can't
@@ -474,11 +474,11 @@ func (c *Config) ofScopes(scopes []string, bucket, root, folder string) []string
 	var arns []string
 	for _, s := range scopes {
 		begin, any := strings.CutSuffix(s, "*")
-		name := strings.TrimPrefix(guard.ScopeKey("", folder, begin), guard.OwnPrefix) // a scope has no wildcards
+		name := strings.TrimPrefix(engine.ScopeKey("", folder, begin), engine.OwnPrefix) // a scope has no wildcards
 		if any {
 			name = strings.TrimSuffix(name, ".json") + "*"
 		}
-		arns = append(arns, c.object(bucket, guard.RootKey(root, ""))+name)
+		arns = append(arns, c.object(bucket, engine.RootKey(root, ""))+name)
 	}
 	return arns
 }

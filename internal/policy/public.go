@@ -1,6 +1,6 @@
 package policy
 
-import "github.com/s3fence/s3fence/guard"
+import "github.com/s3fence/s3fence/internal/engine"
 
 // hide denies everybody the content of s3fence's own objects in bucket, under any root. They name
 // the users and hosts that owned a scope, and a site would serve them with its pages.
@@ -9,7 +9,7 @@ func (c *Config) hide(sid, bucket string) statement {
 	return statement{
 		sid: sid, effect: deny, principals: []string{"*"},
 		actions:   []string{"s3:GetObject", "s3:GetObjectVersion"},
-		resources: []string{arn + "/" + guard.OwnPrefix + "*", arn + "/*/" + guard.OwnPrefix + "*"},
+		resources: []string{arn + "/" + engine.OwnPrefix + "*", arn + "/*/" + engine.OwnPrefix + "*"},
 	}
 }
 
@@ -39,6 +39,6 @@ func (c *Config) hideOnMinIO(bucket string) string {
 	if err != nil {
 		panic(err) // as in compact
 	}
-	return "if the bucket " + bucket + " is public, anybody can read the names of users and hosts in " + guard.OwnPrefix +
+	return "if the bucket " + bucket + " is public, anybody can read the names of users and hosts in " + engine.OwnPrefix +
 		" until you add this statement to the bucket's policy: " + string(text)
 }

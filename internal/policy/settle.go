@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/dynamo"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -104,10 +104,10 @@ func (c *Config) settle(roles []Role) error {
 	c.settlePartition(&errs)
 	for _, s := range c.Scopes {
 		begin, any := strings.CutSuffix(s, "*")
-		if err := guard.CheckScope(begin + map[bool]string{true: "x"}[any]); err != nil {
+		if err := engine.CheckScope(begin + map[bool]string{true: "x"}[any]); err != nil {
 			errs = append(errs, err)
-		} else if rest, with := strings.CutPrefix(guard.ProfileScope, begin); with && (any || rest == "") {
-			bad("scope %q: %s is reserved for the administrator, who tests the store", s, guard.ProfileScope)
+		} else if rest, with := strings.CutPrefix(engine.ProfileScope, begin); with && (any || rest == "") {
+			bad("scope %q: %s is reserved for the administrator, who tests the store", s, engine.ProfileScope)
 		}
 	}
 	if slices.Contains(roles, Writer) && len(c.Scopes)+len(c.items) == 0 && (c.Table != "" || c.IssuerBucket != "") {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/storecheck"
 )
 
@@ -139,7 +139,7 @@ func (c *Config) denyBypasses(objects, buckets []string) []statement {
 	var profiles []string
 	for _, b := range c.proven() {
 		if in, root := c.profileRoot(b); slices.Contains(buckets, c.bucketARN(in)) {
-			profiles = append(profiles, c.object(in, guard.RootKey(root, "profile.json")))
+			profiles = append(profiles, c.object(in, engine.RootKey(root, "profile.json")))
 		}
 	}
 	if len(profiles) > 0 {
@@ -222,7 +222,7 @@ func (c *Config) use(bucket string, r Role) []statement {
 				all = append(all, statement{sid: "Exclusive", effect: allow, actions: changeOwned, resources: c.folders(bucket, c.Exclusive)})
 			}
 		}
-		if bucket == c.RootBucket && !c.covers(bucket, guard.RootKey(c.Root, "")) {
+		if bucket == c.RootBucket && !c.covers(bucket, engine.RootKey(c.Root, "")) {
 			where = append(where, c.ofScopes(slices.Concat(c.Scopes, c.ofURLs), bucket, c.Root, scopesOrClaims)...)
 			where = append(where, c.ofScopes(c.ofURLs, bucket, "", "counters")...)
 		}
@@ -272,7 +272,7 @@ func (c *Config) count() []statement {
 	all := []statement{{sid: "Counters", effect: allow, actions: []string{"s3:GetObject", "s3:PutObject"}, resources: written}}
 	if in, root := c.profileRoot(b); in == b {
 		all = append(all, statement{
-			sid: "Profile", effect: allow, actions: []string{"s3:GetObject"}, resources: []string{c.object(in, guard.RootKey(root, "profile.json"))},
+			sid: "Profile", effect: allow, actions: []string{"s3:GetObject"}, resources: []string{c.object(in, engine.RootKey(root, "profile.json"))},
 		})
 	}
 	return append(all, statement{sid: "List", effect: allow, actions: []string{"s3:ListBucket"}, resources: []string{c.bucketARN(b)}, condition: c.listed(b)})
@@ -281,7 +281,7 @@ func (c *Config) count() []statement {
 // checked is the ARN of the objects with which a writer checks whether bucket has changed
 // since the store test.
 func (c *Config) checked(bucket string) string {
-	return c.objects(bucket, guard.RootKey(c.probeRoot(bucket), storecheck.Folder))
+	return c.objects(bucket, engine.RootKey(c.probeRoot(bucket), storecheck.Folder))
 }
 
 // listed limits listing to the guarded prefixes. It uses IfExists because the permission
@@ -383,7 +383,7 @@ func (c *Config) adminOfTable() []statement {
 	actions := []string{"dynamodb:CreateTable", "dynamodb:DescribeTable"}
 	var limited []statement
 	if len(c.Scopes) == 0 && len(c.items) > 0 {
-		limited = c.allowItems("AdminProfile", slices.Concat(useScope, []string{"dynamodb:PutItem"}), []string{guard.ProfileScope})
+		limited = c.allowItems("AdminProfile", slices.Concat(useScope, []string{"dynamodb:PutItem"}), []string{engine.ProfileScope})
 		limited = append(limited, statement{
 			sid: "AdminKeys", effect: allow, actions: []string{"dynamodb:Scan"}, resources: []string{c.tableARN()},
 			condition: object{

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/policy"
 	"github.com/s3fence/s3fence/internal/testhelp/policytest"
 )
@@ -127,7 +127,7 @@ func TestScopeOfAURL(t *testing.T) {
 	} {
 		for _, folder := range []string{"scopes", "claims", "counters"} {
 			// A condition on the write is not what is tested here.
-			key := guard.ScopeKey("", folder, scopename.Of(url))
+			key := engine.ScopeKey("", folder, scopename.Of(url))
 			if got := decide(t, c, "s3:AbortMultipartUpload", key, policy.Writer) == policytest.Allowed; got != allowed {
 				t.Errorf("%s of %s: %t", folder, url, got)
 			}
@@ -277,7 +277,7 @@ func TestEveryRoleReadsAnnotations(t *testing.T) {
 
 // Whatever its root, an exclusive scope looks at the top of the bucket, and leaves a sign there.
 func TestLookAndSign(t *testing.T) {
-	signs := guard.RootKey("", scopename.SignFolder)
+	signs := engine.RootKey("", scopename.SignFolder)
 	sign := signs + scopename.Sign("s3://bucket/reports/", "s3://meta/", "nightly")
 	for _, dialect := range []policy.Dialect{policy.AWS, policy.MinIO} {
 		for _, root := range []string{"", "bucket/", "bucket/team", "meta/", "meta/team"} {
@@ -293,7 +293,7 @@ func TestLookAndSign(t *testing.T) {
 				return d == policytest.Allowed
 			}
 			for _, role := range []policy.Role{policy.Writer, policy.Admin} {
-				for folder, key := range map[string]string{signs: sign, guard.RootKey("", "scopes/"): guard.ScopeFenceKey("", "other")} {
+				for folder, key := range map[string]string{signs: sign, engine.RootKey("", "scopes/"): engine.ScopeFenceKey("", "other")} {
 					if !allows(role, "s3:ListBucket", "", map[string][]string{"s3:prefix": {folder}}) || !allows(role, "s3:GetObject", "/"+key, nil) {
 						t.Errorf("%s, root %q: the %s may not look at %s", dialect, root, role, folder)
 					}

@@ -12,7 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/smithy-go"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/sdkcall"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 	"github.com/s3fence/s3fence/internal/store/silence"
@@ -40,7 +40,7 @@ const (
 
 var throttlingCodes = []string{"SlowDown", "Throttling", "ThrottlingException", "KMS.ThrottlingException", "RequestLimitExceeded"}
 
-// judge classifies an error from a guard.Store or from the SDK itself.
+// judge classifies an error from an engine.Store or from the SDK itself.
 func judge(err error) answer {
 	if err == nil {
 		return took
@@ -53,10 +53,10 @@ func judge(err error) answer {
 		a  answer
 	}{
 		{context.Canceled, none}, {context.DeadlineExceeded, none},
-		{guard.ErrNotSent, none}, {guard.ErrDenied, none}, {guard.ErrNoBucket, none},
+		{engine.ErrNotSent, none}, {engine.ErrDenied, none}, {engine.ErrNoBucket, none},
 		{errPersistent404, rejected},
-		{guard.ErrPreconditionFailed, refused}, {guard.ErrNotFound, refused}, {guard.ErrConflict, conflict},
-		{guard.ErrUnsupported, unsupported}, {guard.ErrRejected, rejected},
+		{engine.ErrPreconditionFailed, refused}, {engine.ErrNotFound, refused}, {engine.ErrConflict, conflict},
+		{engine.ErrUnsupported, unsupported}, {engine.ErrRejected, rejected},
 	} {
 		if errors.Is(err, m.is) {
 			return m.a
@@ -109,18 +109,18 @@ func statusOf(err error) (status int, code string) {
 // probe can do without them.
 func denied(err error) bool {
 	status, _ := statusOf(err)
-	return errors.Is(err, guard.ErrDenied) || status == http.StatusForbidden
+	return errors.Is(err, engine.ErrDenied) || status == http.StatusForbidden
 }
 
-// meaning wraps an SDK error in the sentinel that a guard.Store would have used.
+// meaning wraps an SDK error in the sentinel that an engine.Store would have used.
 func meaning(err error) error {
 	status, code := statusOf(err)
 	switch {
-	case errors.Is(err, guard.ErrNoBucket), errors.Is(err, guard.ErrDenied):
+	case errors.Is(err, engine.ErrNoBucket), errors.Is(err, engine.ErrDenied):
 	case code == "NoSuchBucket":
-		return fmt.Errorf("%w: %w", guard.ErrNoBucket, err)
+		return fmt.Errorf("%w: %w", engine.ErrNoBucket, err)
 	case status == http.StatusForbidden, status == http.StatusUnauthorized:
-		return fmt.Errorf("%w: %w", guard.ErrDenied, err)
+		return fmt.Errorf("%w: %w", engine.ErrDenied, err)
 	}
 	return err
 }
@@ -131,7 +131,7 @@ func words(err error) string {
 		return "200"
 	}
 	status, code := statusOf(err)
-	for _, s := range []error{guard.ErrExpired, guard.ErrNotYetValid} {
+	for _, s := range []error{engine.ErrExpired, engine.ErrNotYetValid} {
 		if errors.Is(err, s) {
 			return strings.TrimSpace(strings.TrimPrefix(fmt.Sprint(status), "0") + " " + s.Error())
 		}
@@ -145,7 +145,7 @@ func words(err error) string {
 		return fmt.Sprint(status)
 	}
 	for _, s := range []error{
-		guard.ErrPreconditionFailed, guard.ErrNotFound, guard.ErrConflict, guard.ErrUnsupported, guard.ErrRejected,
+		engine.ErrPreconditionFailed, engine.ErrNotFound, engine.ErrConflict, engine.ErrUnsupported, engine.ErrRejected,
 	} {
 		if errors.Is(err, s) {
 			return s.Error()
@@ -175,7 +175,7 @@ func step(name string, err error) error {
 	return &stepError{name, err}
 }
 
-// once makes an SDK call like those of a guard.Store: it has one attempt, which ends if the store is silent,
+// once makes an SDK call like those of an engine.Store: it has one attempt, which ends if the store is silent,
 // and middleware can't remove its metadata or its condition.
 func once(o *s3.Options) {
 	o.Retryer = aws.NopRetryer{}

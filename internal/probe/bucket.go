@@ -10,8 +10,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // setting interprets the error from reading a setting. absent is the text for a setting
@@ -101,7 +101,7 @@ func (p *probe) tryFirst(ctx context.Context) (firstWrite, error) {
 func (p *probe) writeFirst(ctx context.Context) (firstWrite, error) {
 	key := p.key("first")
 	w := p.content("first")
-	res, err := p.Store.Put(ctx, key, w.request(guard.IfAbsent()))
+	res, err := p.Store.Put(ctx, key, w.request(engine.IfAbsent()))
 	switch a := judge(err); {
 	case a == none, inconclusive(err):
 		return firstWrite{}, err
@@ -158,7 +158,7 @@ func (p *probe) bucketLifecycle(ctx context.Context) (finding, error) {
 			continue
 		}
 		prefix, tags := ruleFilter(r)
-		for _, ours := range []string{p.Guarded, guard.RootKey(p.opts.Prefix, "")} {
+		for _, ours := range []string{p.Guarded, engine.RootKey(p.opts.Prefix, "")} {
 			if scopename.Overlap(ours, prefix) {
 				bad = append(bad, fmt.Sprintf("rule %q expires objects under %q%s", aws.ToString(r.ID), prefix, tags))
 				break
@@ -278,11 +278,11 @@ func (p *probe) overMarker(ctx context.Context) (finding, error) {
 		case err != nil:
 			return finding{}, step("delete an object", err)
 		}
-		obj, err := p.Store.Head(ctx, key, guard.HeadOptions{})
+		obj, err := p.Store.Head(ctx, key, engine.HeadOptions{})
 		switch {
 		case err == nil:
 			return found(Fail, "HEAD still shows a deleted object"), nil
-		case !errors.Is(err, guard.ErrNotFound):
+		case !errors.Is(err, engine.ErrNotFound):
 			return finding{}, err
 		case !obj.DeleteMarker:
 			lost = "HEAD does not distinguish a delete marker from a missing object"
@@ -301,13 +301,13 @@ func (p *probe) overMarker(ctx context.Context) (finding, error) {
 			}
 		}
 		late := p.content("marker-late")
-		f, err := wantRefused(p.confirm404(ctx, func() error { return p.put(ctx, key, guard.IfMatch(w.etag), &late) }))
+		f, err := wantRefused(p.confirm404(ctx, func() error { return p.put(ctx, key, engine.IfMatch(w.etag), &late) }))
 		if f.verdict != Pass {
 			f.got = "If-Match over a delete marker: " + f.got
 			return f, err
 		}
 		next := p.content("marker-%d", i)
-		switch err := p.put(ctx, key, guard.IfAbsent(), &next); judge(err) {
+		switch err := p.put(ctx, key, engine.IfAbsent(), &next); judge(err) {
 		case took:
 			w = next
 		case none, failed:
@@ -333,10 +333,10 @@ func (p *probe) overMarker(ctx context.Context) (finding, error) {
 // underMarker looks for w's record in the versions under the marker.
 func (p *probe) underMarker(ctx context.Context, key string, w written) (string, error) {
 	marker := false
-	for v, err := range guard.Versions(ctx, p.Store, key) {
+	for v, err := range engine.Versions(ctx, p.Store, key) {
 		if err != nil {
 			err = step("list versions", err)
-			if a := judge(err); (a == none && !errors.Is(err, guard.ErrDenied)) || a == failed || p.repeats(err) {
+			if a := judge(err); (a == none && !errors.Is(err, engine.ErrDenied)) || a == failed || p.repeats(err) {
 				return "", err
 			}
 			return "versions can't be listed: " + words(err), nil
@@ -345,9 +345,9 @@ func (p *probe) underMarker(ctx context.Context, key string, w written) (string,
 			marker = true
 			continue
 		}
-		obj, err := p.Store.Head(ctx, key, guard.HeadOptions{VersionID: v.ID})
+		obj, err := p.Store.Head(ctx, key, engine.HeadOptions{VersionID: v.ID})
 		if err != nil {
-			if a := judge(err); (a == none && !errors.Is(err, guard.ErrDenied)) || a == failed {
+			if a := judge(err); (a == none && !errors.Is(err, engine.ErrDenied)) || a == failed {
 				return "", err
 			}
 			return "the version under the marker can't be read: " + words(err), nil

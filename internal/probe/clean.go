@@ -11,7 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 const cleanTime = 30 * time.Second
@@ -46,7 +46,7 @@ func (p *probe) clean(ctx context.Context) {
 		err = p.cleanS3(ctx)
 	case p.Remove != nil:
 		err = each(p.keys, func(key string) error {
-			if err := p.Remove(ctx, key); !errors.Is(err, guard.ErrNotFound) {
+			if err := p.Remove(ctx, key); !errors.Is(err, engine.ErrNotFound) {
 				return err
 			}
 			return nil

@@ -10,8 +10,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/rules"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -24,10 +24,10 @@ func (p *probe) etagAsGiven(ctx context.Context) (finding, error) {
 	}
 	for i, from := range []string{"PUT", "HEAD", "GET"} {
 		etag := w.etag
-		var obj guard.Object
+		var obj engine.Object
 		switch from {
 		case "HEAD":
-			obj, err = p.Store.Head(ctx, key, guard.HeadOptions{})
+			obj, err = p.Store.Head(ctx, key, engine.HeadOptions{})
 		case "GET":
 			obj, _, err = p.read(ctx, key)
 		}
@@ -40,7 +40,7 @@ func (p *probe) etagAsGiven(ctx context.Context) (finding, error) {
 			}
 		}
 		next := p.content("etag-%d", i)
-		switch err := p.put(ctx, key, guard.IfMatch(etag), &next); judge(err) {
+		switch err := p.put(ctx, key, engine.IfMatch(etag), &next); judge(err) {
 		case took:
 			w = next
 		case none, failed:
@@ -116,13 +116,13 @@ func (p *probe) etagKind(sse string) func(context.Context) (finding, error) {
 		seen := map[string]bool{}
 		var last string
 		for i, key := range []string{one, two, one} {
-			cond := guard.IfAbsent()
+			cond := engine.IfAbsent()
 			if i == 2 {
-				obj, err := p.Store.Head(ctx, key, guard.HeadOptions{})
+				obj, err := p.Store.Head(ctx, key, engine.HeadOptions{})
 				if err != nil {
 					return finding{}, step("observe the object", err)
 				}
-				cond = guard.IfMatch(obj.ETag)
+				cond = engine.IfMatch(obj.ETag)
 			}
 			req := w.request(cond)
 			req.SSE = sse
@@ -130,7 +130,7 @@ func (p *probe) etagKind(sse string) func(context.Context) (finding, error) {
 			switch a := judge(err); {
 			case sse != "" && inconclusive(err) && !p.repeats(err) && p.control(ctx, commits):
 				// Only this encryption is unavailable, as when the store's key service is down.
-				p.report.ETagKinds[name] = guard.ETagRepeatable
+				p.report.ETagKinds[name] = engine.ETagRepeatable
 				p.report.UniqueETags = p.report.UniqueETags && sse != "AES256"
 				return found(Warn, "assumed to be repeatable, since it could not be tried: %s", words(err)), nil
 			case inconclusive(err), a == failed && sse == "":
@@ -143,7 +143,7 @@ func (p *probe) etagKind(sse string) func(context.Context) (finding, error) {
 				return finding{}, step("write an object", err)
 			}
 			seen[s3text.Unquote(res.ETag)] = true
-			obj, err := p.Store.Head(ctx, key, guard.HeadOptions{})
+			obj, err := p.Store.Head(ctx, key, engine.HeadOptions{})
 			if err != nil {
 				return finding{}, step("observe the object", err)
 			}
@@ -151,9 +151,9 @@ func (p *probe) etagKind(sse string) func(context.Context) (finding, error) {
 				last = res.SSE
 			}
 		}
-		kind := guard.ETagUnique
+		kind := engine.ETagUnique
 		if len(seen) < 3 {
-			kind = guard.ETagRepeatable
+			kind = engine.ETagRepeatable
 		}
 		p.report.ETagKinds[name] = kind
 		if sse != "" && last != sse {
@@ -164,14 +164,14 @@ func (p *probe) etagKind(sse string) func(context.Context) (finding, error) {
 		case "":
 			// Uniqueness that comes from the bucket's default encryption is lost if the
 			// default changes, so it is not a property of the store.
-			p.report.UniqueETags = kind == guard.ETagUnique && !kms
+			p.report.UniqueETags = kind == engine.ETagUnique && !kms
 			if kms {
 				return found(Info, "%s, by the bucket's default encryption %s", kind, last), nil
 			}
 		case "AES256":
-			p.report.UniqueETags = p.report.UniqueETags && kind == guard.ETagUnique
+			p.report.UniqueETags = p.report.UniqueETags && kind == engine.ETagUnique
 		case "aws:kms":
-			if kind != guard.ETagUnique {
+			if kind != engine.ETagUnique {
 				return found(Warn, "%s: SSE-KMS does not make ETags unique here", kind), nil
 			}
 		}

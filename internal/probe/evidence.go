@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
@@ -36,8 +36,8 @@ func inconclusive(err error) bool {
 	}
 	status, code := statusOf(err)
 	lasting := []error{
-		context.Canceled, guard.ErrNoBucket, guard.ErrUnreachable, guard.ErrInvalid, sdkerr.ErrNoETag,
-		guard.ErrExpired, guard.ErrNotYetValid, guard.ErrNoUpload, errContradictory404, errNoDate, ErrRetention,
+		context.Canceled, engine.ErrNoBucket, engine.ErrUnreachable, engine.ErrInvalid, sdkerr.ErrNoETag,
+		engine.ErrExpired, engine.ErrNotYetValid, engine.ErrNoUpload, errContradictory404, errNoDate, ErrRetention,
 	}
 	switch {
 	case denied(err), tooLarge(err), status == http.StatusUnauthorized, code == "NoSuchBucket", slices.Contains(sdkerr.QuotaCodes, code):
@@ -63,7 +63,7 @@ func serverError(err error) bool {
 // throttled reports whether the store has asked for fewer requests.
 func throttled(err error) bool {
 	status, code := statusOf(err)
-	return errors.Is(err, guard.ErrThrottled) || slices.Contains(throttlingCodes, code) ||
+	return errors.Is(err, engine.ErrThrottled) || slices.Contains(throttlingCodes, code) ||
 		status == http.StatusServiceUnavailable || status == http.StatusTooManyRequests
 }
 
@@ -75,7 +75,7 @@ func rateLimited(err error) bool {
 
 // inFlight reports whether a write that got err may have been applied, or may still be.
 func inFlight(err error) bool {
-	return inconclusive(err) && !rateLimited(err) && !errors.Is(err, guard.ErrNotSent)
+	return inconclusive(err) && !rateLimited(err) && !errors.Is(err, engine.ErrNotSent)
 }
 
 // maxDelay is how long a request may take if its timing matters.
@@ -149,7 +149,7 @@ func persist[T any](ctx context.Context, p *probe, e effect, send func() (T, err
 func (p *probe) control(ctx context.Context, e effect) bool {
 	ctx, _ = repeatOnly(ctx, rateLimited)
 	if e == reads {
-		_, err := p.Store.Head(ctx, p.root+"absent", guard.HeadOptions{})
+		_, err := p.Store.Head(ctx, p.root+"absent", engine.HeadOptions{})
 		return !inconclusive(err)
 	}
 	_, _, err := p.create(ctx, "control")

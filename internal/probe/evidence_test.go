@@ -17,7 +17,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 var (
@@ -115,7 +115,7 @@ const forever = 1 << 62
 // An outcome is the result of the store test on a simulated store.
 type outcome struct {
 	Report
-	profile  guard.Profile
+	profile  engine.Profile
 	err      error
 	requests int64
 }
@@ -152,7 +152,7 @@ func simulate(t *testing.T, d defect, f fault, checks ...string) (o outcome) {
 // defects has, for each defect, the check that must find it, and whether a profile that passes accounts for it.
 var defects = map[defect]struct {
 	check     string
-	accounted func(guard.Profile) bool
+	accounted func(engine.Profile) bool
 }{
 	waitsForever:               {limitSilent, lacksTimeLimits(limitSilent)},
 	presignedIgnores:           {limitSigned, lacksTimeLimits(limitSigned)},
@@ -166,7 +166,7 @@ var defects = map[defect]struct {
 	ifMatchCreates:             {"if-match-missing-refused", never},
 	staleReads:                 {"read-after-write", never},
 	tornHeads:                  {"head-not-torn", never},
-	keysArePaths:               {keysAsGiven, func(p guard.Profile) bool { return p.KeysArePaths }},
+	keysArePaths:               {keysAsGiven, func(p engine.Profile) bool { return p.KeysArePaths }},
 	completionCreates:          {"multipart-if-none-match", hasLimit(LimitMultipartIfNoneMatch)},
 	completionIfMatchCreates:   {"multipart-if-match", hasLimit(LimitMultipartIfMatch)},
 	completionIgnoresETag:      {"multipart-if-match", hasLimit(LimitMultipartIfMatch)},
@@ -176,18 +176,18 @@ var defects = map[defect]struct {
 	completionNotAtomic:        {"multipart-put-race", hasLimit(LimitMultipartRace)},
 	completionLosesRecord:      {"multipart-metadata", hasLimit(LimitMultipartMetadata)},
 	copySourceIgnored:          {LimitCopySource, hasLimit(LimitCopySource)},
-	kmsRepeats:                 {"etag-kind-aws-kms", func(p guard.Profile) bool { return p.ETagKinds["aws:kms"] == guard.ETagRepeatable }},
-	deleteIgnores:              {"conditional-delete", func(p guard.Profile) bool { return !p.ConditionalDelete }},
+	kmsRepeats:                 {"etag-kind-aws-kms", func(p engine.Profile) bool { return p.ETagKinds["aws:kms"] == engine.ETagRepeatable }},
+	deleteIgnores:              {"conditional-delete", func(p engine.Profile) bool { return !p.ConditionalDelete }},
 }
 
-func never(guard.Profile) bool { return false }
+func never(engine.Profile) bool { return false }
 
-func hasLimit(limit string) func(guard.Profile) bool {
-	return func(p guard.Profile) bool { return slices.Contains(p.Limits, limit) }
+func hasLimit(limit string) func(engine.Profile) bool {
+	return func(p engine.Profile) bool { return slices.Contains(p.Limits, limit) }
 }
 
-func lacksTimeLimits(check string) func(guard.Profile) bool {
-	return func(p guard.Profile) bool { return slices.Contains(p.LimitedWritesFailed, check) }
+func lacksTimeLimits(check string) func(engine.Profile) bool {
+	return func(p engine.Profile) bool { return slices.Contains(p.LimitedWritesFailed, check) }
 }
 
 // wrong reports whether a run with a transient fault has trusted a defect, or has changed a safe store's profile.
@@ -443,7 +443,7 @@ func TestChangeBeforeTheRunEnds(t *testing.T) {
 		p := newProbe((&simulated{}).target(), nil)
 		r, err := p.execute(t.Context(), []property{{check: func(context.Context) (finding, error) {
 			p.changed = []string{"its bytes differ"}
-			return finding{}, guard.ErrDenied
+			return finding{}, engine.ErrDenied
 		}}})
 		if err == nil || !slices.Equal(r.Profile("here", "bucket").Failed, []string{refusedUnchanged}) {
 			t.Errorf("%+v, %v", r, err)

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/probe"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -25,11 +25,11 @@ func ExampleReport_Profile() {
 	if err != nil {
 		panic(err)
 	}
-	tok, _ := local.Issue(ctx, guard.ProfileScope)
-	res, err := guard.New(store, nil).SaveProfile(ctx, tok, "", report.Profile("minio:9000", "bucket"))
+	tok, _ := local.Issue(ctx, engine.ProfileScope)
+	res, err := engine.New(store, nil).SaveProfile(ctx, tok, "", report.Profile("minio:9000", "bucket"))
 	fmt.Println(res.URL, err)
 
-	saved, err := guard.StoredProfile(store, "", "minio:9000", "bucket")(ctx)
+	saved, err := engine.StoredProfile(store, "", "minio:9000", "bucket")(ctx)
 	fmt.Println(saved.Pass, saved.UniqueETags, err)
 	// Output:
 	// s3://bucket/.s3fence/profile.json <nil>

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // LimitExclusive is the capability to hold exclusive scopes, whose creates and deletes have a
-// [guard.Limit] too.
+// [engine.Limit] too.
 const LimitExclusive = "exclusive-scopes"
 
 const (
@@ -51,8 +51,8 @@ func (p *probe) exclusive(check func(ctx context.Context, key string) (finding, 
 
 func (p *probe) limitCreate(ctx context.Context, clock string) (finding, error) {
 	for _, way := range p.limitedWays() {
-		t := trial{"of a new key past its expiry", way, p.Store, p.key("late"), written{}, guard.IfAbsent(), clock, longAgo}
-		if f, err := p.fails(ctx, t, guard.ErrExpired); err != nil || f.verdict != "" {
+		t := trial{"of a new key past its expiry", way, p.Store, p.key("late"), written{}, engine.IfAbsent(), clock, longAgo}
+		if f, err := p.fails(ctx, t, engine.ErrExpired); err != nil || f.verdict != "" {
 			return f, err
 		}
 	}
@@ -62,21 +62,21 @@ func (p *probe) limitCreate(ctx context.Context, clock string) (finding, error) 
 var errNotDeleted = errors.New("a delete has left its object in place")
 
 // beginDelete prepares a DELETE with the time limit and the ETag of its condition.
-func (p *probe) beginDelete(ctx context.Context, s guard.Store, key string, _ *written) (func(guard.Condition) error, error) {
-	return func(c guard.Condition) error {
-		_, err := s.(guard.LimitedDeleter).DeleteWithin(ctx, key, guard.DeleteRequest{Limit: c.Limit(), ETag: c.ETag()})
+func (p *probe) beginDelete(ctx context.Context, s engine.Store, key string, _ *written) (func(engine.Condition) error, error) {
+	return func(c engine.Condition) error {
+		_, err := s.(engine.LimitedDeleter).DeleteWithin(ctx, key, engine.DeleteRequest{Limit: c.Limit(), ETag: c.ETag()})
 		if err != nil || !p.mayRepeat {
 			return err
 		}
 		// A Store treats a 404 as a successful delete.
-		if _, err := p.Store.Head(ctx, key, guard.HeadOptions{}); err == nil {
+		if _, err := p.Store.Head(ctx, key, engine.HeadOptions{}); err == nil {
 			return errNotDeleted
 		}
 		return nil
 	}, nil
 }
 
-var errNoLimitedDeletes = fmt.Errorf("%w: the Store is not a LimitedDeleter", guard.ErrUnsupported)
+var errNoLimitedDeletes = fmt.Errorf("%w: the Store is not a LimitedDeleter", engine.ErrUnsupported)
 
 func (p *probe) limitDelete(ctx context.Context, key string) (finding, error) {
 	limitedDelete := limitedWay{"DELETE", p.beginDelete}
@@ -108,7 +108,7 @@ func (p *probe) limitDelete(ctx context.Context, key string) (finding, error) {
 	if err != nil {
 		return finding{}, err
 	}
-	f, err := p.failsLate(ctx, trial{"", limitedDelete, p.Store, key, w, guard.Condition{}, key, longAgo})
+	f, err := p.failsLate(ctx, trial{"", limitedDelete, p.Store, key, w, engine.Condition{}, key, longAgo})
 	switch {
 	case err != nil:
 		return f, err

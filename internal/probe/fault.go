@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
@@ -27,7 +27,7 @@ const (
 // isFault reports whether a check that err has ended may succeed with other keys.
 func isFault(err error) bool {
 	if errors.As(err, new(*stepError)) {
-		lasting := errors.Is(err, guard.ErrPreconditionFailed) || errors.Is(err, guard.ErrNotFound) || errors.Is(err, sdkerr.ErrNoETag)
+		lasting := errors.Is(err, engine.ErrPreconditionFailed) || errors.Is(err, engine.ErrNotFound) || errors.Is(err, sdkerr.ErrNoETag)
 		return !lasting && judge(err) != unsupported
 	}
 	// A silent server has had its two minutes.

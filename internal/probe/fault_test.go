@@ -14,7 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/probe"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
@@ -102,7 +102,7 @@ type wrongOnce struct {
 	reads atomic.Int64
 }
 
-func (s *wrongOnce) Head(ctx context.Context, key string, opts guard.HeadOptions) (guard.Object, error) {
+func (s *wrongOnce) Head(ctx context.Context, key string, opts engine.HeadOptions) (engine.Object, error) {
 	obj, err := s.liar.Head(ctx, key, opts)
 	if !strings.Contains(key, s.inKey) {
 		return obj, err
@@ -111,14 +111,14 @@ func (s *wrongOnce) Head(ctx context.Context, key string, opts guard.HeadOptions
 	case 1:
 		obj.Metadata = nil
 	case 2:
-		return guard.Object{}, answerOf(http.StatusInternalServerError)
+		return engine.Object{}, answerOf(http.StatusInternalServerError)
 	}
 	return obj, err
 }
 
-func (s *wrongOnce) Get(ctx context.Context, key string, opts guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (s *wrongOnce) Get(ctx context.Context, key string, opts engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	if strings.Contains(key, s.inKey) && s.reads.CompareAndSwap(1, 2) {
-		return guard.Object{}, nil, answerOf(http.StatusInternalServerError)
+		return engine.Object{}, nil, answerOf(http.StatusInternalServerError)
 	}
 	return s.liar.Get(ctx, key, opts)
 }

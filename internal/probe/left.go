@@ -12,7 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // left tracks what the run's writes may have left behind.
@@ -45,7 +45,7 @@ type version struct {
 func (l *left) wrote(key, id string, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.landed = l.landed || (!denied(err) && !errors.Is(err, guard.ErrNotSent) && !errors.Is(err, guard.ErrNoBucket))
+	l.landed = l.landed || (!denied(err) && !errors.Is(err, engine.ErrNotSent) && !errors.Is(err, engine.ErrNoBucket))
 	if id != "" {
 		l.versions = append(l.versions, version{key, &id})
 	}
@@ -77,13 +77,13 @@ func (l *left) settled(key string) error {
 
 // A notedStore sends its requests through [persist], and records what they leave behind.
 type notedStore struct {
-	guard.Store
+	engine.Store
 	p *probe
 }
 
-// Put implements guard.Store.
-func (s notedStore) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
-	res, err := write(ctx, s.p, key, func() (guard.PutResult, error) { return s.Store.Put(ctx, key, req) })
+// Put implements engine.Store.
+func (s notedStore) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
+	res, err := write(ctx, s.p, key, func() (engine.PutResult, error) { return s.Store.Put(ctx, key, req) })
 	s.p.left.wrote(key, res.VersionID, err)
 	if req.Condition.Absent() {
 		err = needsNoObject(err)
@@ -91,9 +91,9 @@ func (s notedStore) Put(ctx context.Context, key string, req guard.PutRequest) (
 	return res, s.p.left.committed(key, req.Condition.Absent(), err)
 }
 
-// CreateUpload implements guard.Store.
-func (s notedStore) CreateUpload(ctx context.Context, key string, req guard.UploadRequest) (guard.Upload, error) {
-	up, err := persist(ctx, s.p, stages, func() (guard.Upload, error) {
+// CreateUpload implements engine.Store.
+func (s notedStore) CreateUpload(ctx context.Context, key string, req engine.UploadRequest) (engine.Upload, error) {
+	up, err := persist(ctx, s.p, stages, func() (engine.Upload, error) {
 		s.p.left.beginning(key)
 		up, err := s.Store.CreateUpload(ctx, key, req)
 		s.p.left.began(key, up.ID, err)
@@ -102,23 +102,23 @@ func (s notedStore) CreateUpload(ctx context.Context, key string, req guard.Uplo
 	return up, needsNoObject(err)
 }
 
-// CompleteUpload implements guard.Store.
-func (s notedStore) CompleteUpload(ctx context.Context, up guard.Upload, req guard.CompleteRequest) (guard.PutResult, error) {
-	res, err := write(ctx, s.p, up.Key, func() (guard.PutResult, error) { return s.Store.CompleteUpload(ctx, up, req) })
+// CompleteUpload implements engine.Store.
+func (s notedStore) CompleteUpload(ctx context.Context, up engine.Upload, req engine.CompleteRequest) (engine.PutResult, error) {
+	res, err := write(ctx, s.p, up.Key, func() (engine.PutResult, error) { return s.Store.CompleteUpload(ctx, up, req) })
 	s.p.left.wrote(up.Key, res.VersionID, err)
 	return res, s.p.left.committed(up.Key, req.Condition.Absent(), err)
 }
 
-// DeleteWithin implements guard.LimitedDeleter. A marker that it leaves is a version.
-func (s notedStore) DeleteWithin(ctx context.Context, key string, req guard.DeleteRequest) (guard.PutResult, error) {
-	d, ok := s.Store.(guard.LimitedDeleter)
+// DeleteWithin implements engine.LimitedDeleter. A marker that it leaves is a version.
+func (s notedStore) DeleteWithin(ctx context.Context, key string, req engine.DeleteRequest) (engine.PutResult, error) {
+	d, ok := s.Store.(engine.LimitedDeleter)
 	if !ok {
-		return guard.PutResult{}, errNoLimitedDeletes
+		return engine.PutResult{}, errNoLimitedDeletes
 	}
 	if err := s.p.left.settled(key); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
-	res, err := persist(ctx, s.p, commits, func() (guard.PutResult, error) { return d.DeleteWithin(ctx, key, req) })
+	res, err := persist(ctx, s.p, commits, func() (engine.PutResult, error) { return d.DeleteWithin(ctx, key, req) })
 	s.p.left.exists(key, false, err)
 	s.p.left.wrote(key, res.VersionID, err)
 	return res, err

@@ -9,13 +9,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // LimitTimeLimited is the capability to replace an object whose ETag may recur, using
-// requests with a [guard.Limit], which the store rejects once they expire.
+// requests with an [engine.Limit], which the store rejects once they expire.
 const LimitTimeLimited = "time-limited"
 
 // The properties that LimitTimeLimited requires. All must hold.
@@ -103,7 +103,7 @@ func (p *probe) limitExpired(ctx context.Context) (finding, error) {
 		if err != nil {
 			return finding{}, err
 		}
-		if f, err := p.failsLate(ctx, trial{"", way, p.Store, key, w, guard.IfMatch(w.etag), key, longAgo}); err != nil || f.verdict != "" {
+		if f, err := p.failsLate(ctx, trial{"", way, p.Store, key, w, engine.IfMatch(w.etag), key, longAgo}); err != nil || f.verdict != "" {
 			return f, err
 		}
 	}
@@ -116,7 +116,7 @@ func (p *probe) limitExpired(ctx context.Context) (finding, error) {
 // failsLate sends a request whose time limit has expired: as it is, and altered to look valid.
 func (p *probe) failsLate(ctx context.Context, t trial) (finding, error) {
 	t.what = "past its expiry"
-	if f, err := p.fails(ctx, t, guard.ErrExpired); err != nil || f.verdict != "" {
+	if f, err := p.fails(ctx, t, engine.ErrExpired); err != nil || f.verdict != "" {
 		return f, err
 	}
 	for what, alter := range map[string]func(*http.Request){
@@ -151,27 +151,27 @@ func (p *probe) limitSigned(ctx context.Context) (finding, error) {
 
 // signedWay tries one kind of request within its time limit. clock is a key with an object.
 func (p *probe) signedWay(ctx context.Context, way limitedWay, clock string) (finding, error) {
-	t := trial{"with If-None-Match", way, p.Store, p.key("signed"), written{}, guard.IfAbsent(), clock, early}
+	t := trial{"with If-None-Match", way, p.Store, p.key("signed"), written{}, engine.IfAbsent(), clock, early}
 	old, f, err := p.holds(ctx, t)
 	if err != nil || f.verdict != "" {
 		return f, err
 	}
 	t.what = "with If-Match"
-	t.c = guard.IfMatch(old.etag)
+	t.c = engine.IfMatch(old.etag)
 	w, f, err := p.holds(ctx, t)
 	if err != nil || f.verdict != "" {
 		return f, err
 	}
 	for _, no := range []struct {
 		what  string
-		c     guard.Condition
+		c     engine.Condition
 		alter func(*http.Request)
 	}{
-		{"with If-None-Match over an object", guard.IfAbsent(), nil},
-		{"with If-Match of an older ETag", guard.IfMatch(old.etag), nil},
-		{"with If-Match changed in transit", guard.IfMatch(old.etag), header("If-Match", w.etag)},
-		{"with metadata changed in transit", guard.IfMatch(w.etag), header("X-Amz-Meta-"+tagKey, "another")},
-		{"with metadata lost in transit", guard.IfMatch(w.etag), header("X-Amz-Meta-"+tagKey, "")},
+		{"with If-None-Match over an object", engine.IfAbsent(), nil},
+		{"with If-Match of an older ETag", engine.IfMatch(old.etag), nil},
+		{"with If-Match changed in transit", engine.IfMatch(old.etag), header("If-Match", w.etag)},
+		{"with metadata changed in transit", engine.IfMatch(w.etag), header("X-Amz-Meta-"+tagKey, "another")},
+		{"with metadata lost in transit", engine.IfMatch(w.etag), header("X-Amz-Meta-"+tagKey, "")},
 	} {
 		t := trial{no.what, way, p.Store, t.key, w, no.c, clock, early}
 		if no.alter != nil {
@@ -196,7 +196,7 @@ func (p *probe) limitETagForms(ctx context.Context) (finding, error) {
 			w := p.content("forms")
 			send, err := way.begin(ctx, p.Store, p.key("forms"), &w)
 			if err == nil {
-				err = step("create an object", send(guard.IfAbsent()))
+				err = step("create an object", send(engine.IfAbsent()))
 			}
 			return w.etag, err
 		}
@@ -238,8 +238,8 @@ func (p *probe) limitDate(ctx context.Context) (finding, error) {
 	// Try a request that has just expired, and one that is still valid.
 	const margin = 5 * time.Second
 	put := p.limitedWays()[0]
-	t := trial{fmt.Sprintf("that expired %s ago by the Date", margin), put, p.Store, key, w, guard.IfMatch(w.etag), key, lasts + margin}
-	if f, err := p.fails(ctx, t, guard.ErrExpired); err != nil || f.verdict != "" {
+	t := trial{fmt.Sprintf("that expired %s ago by the Date", margin), put, p.Store, key, w, engine.IfMatch(w.etag), key, lasts + margin}
+	if f, err := p.fails(ctx, t, engine.ErrExpired); err != nil || f.verdict != "" {
 		return f, err
 	}
 	t.what = fmt.Sprintf("that has %s left by the Date", apart)

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // metadataRoundTrip checks that s3fence's metadata is returned exactly. Changes to user
@@ -18,12 +18,12 @@ func (p *probe) metadataRoundTrip(ctx context.Context) (finding, error) {
 	theirs := map[string]string{"under_score.dot-dash": "a", "mixed": `Aa !"#$%&'()*+,-./:;<=>?@[\]^_{|}~ zZ`}
 	maps.Copy(w.meta, theirs)
 	f := found(Pass, "as sent, by HEAD and GET")
-	err := p.put(ctx, key, guard.IfAbsent(), &w)
+	err := p.put(ctx, key, engine.IfAbsent(), &w)
 	if judge(err) == rejected || denied(err) { // as when a proxy has dropped a signed header
 		f = found(Warn, "the fence record as sent; a write with a name that has _ and . got %s, as behind nginx without ignore_invalid_headers off", words(err))
 		theirs = nil
 		w.meta = record
-		err = p.put(ctx, key, guard.IfAbsent(), &w)
+		err = p.put(ctx, key, engine.IfAbsent(), &w)
 	}
 	if err != nil {
 		return finding{}, step("create an object", err)
@@ -46,12 +46,12 @@ func (p *probe) metadataRoundTrip(ctx context.Context) (finding, error) {
 }
 
 // observe reads an object's headers with a HEAD or a GET, as a step of a check.
-func (p *probe) observe(ctx context.Context, method, key string) (guard.Object, error) {
+func (p *probe) observe(ctx context.Context, method, key string) (engine.Object, error) {
 	if method == "GET" {
 		obj, _, err := p.read(ctx, key)
 		return obj, step("read the object", err)
 	}
-	obj, err := p.Store.Head(ctx, key, guard.HeadOptions{})
+	obj, err := p.Store.Head(ctx, key, engine.HeadOptions{})
 	return obj, step("observe the object", err)
 }
 
@@ -67,10 +67,10 @@ func (p *probe) metadataReplaced(ctx context.Context) (finding, error) {
 	second := p.content("merge-second")
 	first.meta["only-first"] = "1"
 	second.meta["only-second"] = "2"
-	if err := p.put(ctx, key, guard.IfAbsent(), &first); err != nil {
+	if err := p.put(ctx, key, engine.IfAbsent(), &first); err != nil {
 		return finding{}, step("create an object", err)
 	}
-	if err := p.put(ctx, key, guard.IfMatch(first.etag), &second); err != nil {
+	if err := p.put(ctx, key, engine.IfMatch(first.etag), &second); err != nil {
 		return finding{}, step("replace it with its own ETag", err)
 	}
 	for _, from := range []string{"HEAD", "GET"} {
@@ -95,23 +95,23 @@ func (p *probe) metadataLimit(ctx context.Context) (finding, error) {
 		left := total - len(prefix+tagKey+w.tag) - len(prefix+"long")
 		w.meta["long"] = strings.Repeat("0123456789", left/10+1)[:left]
 		key := p.key("limit")
-		if err := p.put(ctx, key, guard.IfAbsent(), &w); err != nil {
+		if err := p.put(ctx, key, engine.IfAbsent(), &w); err != nil {
 			return nil, err
 		}
-		obj, err := p.Store.Head(ctx, key, guard.HeadOptions{})
+		obj, err := p.Store.Head(ctx, key, engine.HeadOptions{})
 		if err == nil && !contains(obj.Metadata, w.meta) {
 			return nil, nil
 		}
 		return &w, err
 	}
-	w, err := try(guard.MaxMetadata)
+	w, err := try(engine.MaxMetadata)
 	switch a := judge(err); {
 	case a == none, a == failed:
 		return finding{}, err
 	case err != nil:
-		return limited(LimitMetadata2KB, "%d bytes are refused: %s", guard.MaxMetadata, words(err)), nil
+		return limited(LimitMetadata2KB, "%d bytes are refused: %s", engine.MaxMetadata, words(err)), nil
 	case w == nil:
-		return found(Fail, "%d bytes are accepted but don't come back", guard.MaxMetadata), nil
+		return found(Fail, "%d bytes are accepted but don't come back", engine.MaxMetadata), nil
 	}
 	const more = 3000
 	w, err = try(more)
@@ -119,9 +119,9 @@ func (p *probe) metadataLimit(ctx context.Context) (finding, error) {
 	case p.repeats(err), a == none && !inconclusive(err):
 		return finding{}, err
 	case err != nil:
-		return found(Pass, "%d bytes come back; %d are refused: %s", guard.MaxMetadata, more, words(err)), nil
+		return found(Pass, "%d bytes come back; %d are refused: %s", engine.MaxMetadata, more, words(err)), nil
 	case w == nil:
-		return found(Warn, "%d bytes come back; %d are accepted but don't", guard.MaxMetadata, more), nil
+		return found(Warn, "%d bytes come back; %d are accepted but don't", engine.MaxMetadata, more), nil
 	}
-	return found(Pass, "%d and %d bytes round-trip", guard.MaxMetadata, more), nil
+	return found(Pass, "%d and %d bytes round-trip", engine.MaxMetadata, more), nil
 }

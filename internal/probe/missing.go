@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A store or a proxy can return 404 without having looked at a request's condition. So a 404 is evidence
@@ -19,7 +19,7 @@ var errPersistent404 = errors.New("404 in the last repeat")
 // anythingMissing reports whether err says that anything is missing.
 func anythingMissing(err error) bool {
 	status, _ := statusOf(err)
-	return status == http.StatusNotFound || errors.Is(err, guard.ErrNotFound) || errors.Is(err, guard.ErrNoUpload)
+	return status == http.StatusNotFound || errors.Is(err, engine.ErrNotFound) || errors.Is(err, engine.ErrNoUpload)
 }
 
 // keyMayBeMissing reports whether err is a 404 that may be about the request's key.
@@ -60,7 +60,7 @@ func (p *probe) confirm404(ctx context.Context, send func() error) error {
 func (p *probe) findsObjects(ctx context.Context) error {
 	key, _, err := p.create(ctx, "control")
 	if err == nil {
-		_, err = p.Store.Head(ctx, key, guard.HeadOptions{})
+		_, err = p.Store.Head(ctx, key, engine.HeadOptions{})
 	}
 	if err == nil || showsNothing(err) {
 		return err
@@ -71,10 +71,10 @@ func (p *probe) findsObjects(ctx context.Context) error {
 // absent reports whether key has no object.
 func (p *probe) absent(ctx context.Context, key string) (bool, error) {
 	err := p.confirm404(ctx, func() error {
-		_, err := p.Store.Head(ctx, key, guard.HeadOptions{})
+		_, err := p.Store.Head(ctx, key, engine.HeadOptions{})
 		return err
 	})
-	if errors.Is(err, guard.ErrNotFound) {
+	if errors.Is(err, engine.ErrNotFound) {
 		return true, nil
 	}
 	return false, err

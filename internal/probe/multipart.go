@@ -10,7 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
@@ -44,7 +44,7 @@ func (p *probe) begin(ctx context.Context, key, tag string, big bool) (*session,
 	}
 	for i, b := range bodies {
 		n := int32(i + 1)
-		part, err := p.Store.UploadPart(ctx, guard.Upload{Key: key, ID: s.id}, i+1, guard.Bytes(b))
+		part, err := p.Store.UploadPart(ctx, engine.Upload{Key: key, ID: s.id}, i+1, engine.Bytes(b))
 		if err != nil {
 			return nil, step("send a part", err)
 		}
@@ -54,13 +54,13 @@ func (p *probe) begin(ctx context.Context, key, tag string, big bool) (*session,
 }
 
 // complete completes s under a condition that gives the store no reason to return 404.
-func (p *probe) complete(ctx context.Context, s *session, c guard.Condition) (string, error) {
+func (p *probe) complete(ctx context.Context, s *session, c engine.Condition) (string, error) {
 	etag, err := p.sendCompletion(ctx, s, c)
 	return etag, p.unexpected404(err)
 }
 
 // sendCompletion completes s under a condition.
-func (p *probe) sendCompletion(ctx context.Context, s *session, c guard.Condition) (string, error) {
+func (p *probe) sendCompletion(ctx context.Context, s *session, c engine.Condition) (string, error) {
 	in := &s3.CompleteMultipartUploadInput{
 		Bucket: &p.Bucket, Key: &s.key, UploadId: &s.id,
 		MultipartUpload: &types.CompletedMultipartUpload{Parts: s.parts},
@@ -104,7 +104,7 @@ func (p *probe) multipartIfNoneMatch(ctx context.Context) (finding, error) {
 	if err != nil {
 		return p.noMultipart(LimitMultipartIfNoneMatch, err)
 	}
-	_, err = p.complete(ctx, s, guard.IfAbsent())
+	_, err = p.complete(ctx, s, engine.IfAbsent())
 	return p.refusedComplete(ctx, "If-None-Match:* over an object", LimitMultipartIfNoneMatch, err, key, w)
 }
 
@@ -130,14 +130,14 @@ func (p *probe) multipartIfMatch(ctx context.Context) (finding, error) {
 		return finding{}, err
 	}
 	w := p.content("multipart-second")
-	if err := p.put(ctx, key, guard.IfMatch(old.etag), &w); err != nil {
+	if err := p.put(ctx, key, engine.IfMatch(old.etag), &w); err != nil {
 		return finding{}, step("replace it with its own ETag", err)
 	}
 	s, err := p.begin(ctx, key, "multipart-late", false)
 	if err != nil {
 		return p.noMultipart(LimitMultipartIfMatch, err)
 	}
-	_, err = p.complete(ctx, s, guard.IfMatch(old.etag))
+	_, err = p.complete(ctx, s, engine.IfMatch(old.etag))
 	if f, err := p.refusedComplete(ctx, "an older ETag", LimitMultipartIfMatch, err, key, w); f.verdict != Pass || err != nil {
 		return f, err
 	}
@@ -148,7 +148,7 @@ func (p *probe) multipartIfMatch(ctx context.Context) (finding, error) {
 	if err != nil {
 		return p.noMultipart(LimitMultipartIfMatch, err)
 	}
-	switch _, err := p.complete(ctx, s, guard.IfMatch(w.etag)); judge(err) {
+	switch _, err := p.complete(ctx, s, engine.IfMatch(w.etag)); judge(err) {
 	case took:
 		return found(Pass, "an older ETag and a missing key are refused, the right ETag is accepted"), nil
 	case none, failed:
@@ -169,7 +169,7 @@ func (p *probe) completeMissing(ctx context.Context, etag string) (finding, erro
 			unprepared = err
 			return err
 		}
-		_, err = p.sendCompletion(ctx, s, guard.IfMatch(etag))
+		_, err = p.sendCompletion(ctx, s, engine.IfMatch(etag))
 		return err
 	})
 	if unprepared != nil {
@@ -200,14 +200,14 @@ func (p *probe) multipartParts(ctx context.Context) (finding, error) {
 	if err != nil {
 		return p.noMultipart("", err)
 	}
-	_, err = p.complete(ctx, s, guard.IfAbsent())
+	_, err = p.complete(ctx, s, engine.IfAbsent())
 	if f, err := p.refusedComplete(ctx, "If-None-Match:* over an object", LimitMultipartIfNoneMatch, err, key, w); err != nil || f.verdict != Pass {
 		return f, err
 	}
 	if s, err = p.begin(ctx, key, "parts", true); err != nil {
 		return p.noMultipart("", err)
 	}
-	switch _, err := p.complete(ctx, s, guard.IfMatch(w.etag)); judge(err) {
+	switch _, err := p.complete(ctx, s, engine.IfMatch(w.etag)); judge(err) {
 	case took:
 		return found(Pass, "completed"), nil
 	case none, failed:
@@ -223,11 +223,11 @@ func (p *probe) copySource(ctx context.Context) (finding, error) {
 	if err != nil {
 		return finding{}, err
 	}
-	up, err := p.Store.CreateUpload(ctx, p.key("part-copy"), guard.UploadRequest{})
+	up, err := p.Store.CreateUpload(ctx, p.key("part-copy"), engine.UploadRequest{})
 	if err != nil {
 		return p.noMultipart(LimitCopySource, step("begin a multipart upload", err))
 	}
-	_, err = p.Store.CopyPart(ctx, up, 1, guard.CopySource{Key: source, ETag: neverETag(w.etag)})
+	_, err = p.Store.CopyPart(ctx, up, 1, engine.CopySource{Key: source, ETag: neverETag(w.etag)})
 	err = p.unexpected404(err)
 	switch a := judge(err); {
 	case a == took:
@@ -250,7 +250,7 @@ func (p *probe) multipartMetadata(ctx context.Context) (finding, error) {
 	if err != nil {
 		return p.noMultipart(LimitMultipartMetadata, err)
 	}
-	if s.w.etag, err = p.complete(ctx, s, guard.IfAbsent()); err != nil {
+	if s.w.etag, err = p.complete(ctx, s, engine.IfAbsent()); err != nil {
 		if a := judge(err); a == none || a == failed {
 			return finding{}, err
 		}
@@ -272,13 +272,13 @@ func (p *probe) multipartAfterRefusal(ctx context.Context) (finding, error) {
 	if err != nil {
 		return p.noMultipart("", err)
 	}
-	switch _, err := p.complete(ctx, s, guard.IfAbsent()); judge(err) {
+	switch _, err := p.complete(ctx, s, engine.IfAbsent()); judge(err) {
 	case took:
 		return found(Skipped, "If-None-Match:* is ignored: there was no refusal"), nil
 	case none, failed:
 		return finding{}, err
 	}
-	switch _, err := p.sendCompletion(ctx, s, guard.IfMatch(w.etag)); judge(err) {
+	switch _, err := p.sendCompletion(ctx, s, engine.IfMatch(w.etag)); judge(err) {
 	case took:
 		return found(Pass, "completed after a refusal"), nil
 	case none, failed:
@@ -300,10 +300,10 @@ func (p *probe) multipartAfterChange(ctx context.Context) (finding, error) {
 		return p.noMultipart("", err)
 	}
 	between := p.content("multipart-between")
-	if err := p.put(ctx, key, guard.IfMatch(w.etag), &between); err != nil {
+	if err := p.put(ctx, key, engine.IfMatch(w.etag), &between); err != nil {
 		return finding{}, step("replace it with its own ETag", err)
 	}
-	switch _, err := p.complete(ctx, s, guard.IfMatch(between.etag)); judge(err) {
+	switch _, err := p.complete(ctx, s, engine.IfMatch(between.etag)); judge(err) {
 	case took:
 		p.report.CompletesAfterChange = true
 		return found(Pass, "completed"), nil
@@ -321,7 +321,7 @@ func (p *probe) multipartTwice(ctx context.Context) (finding, error) {
 	}
 	var said [2]string
 	for i := range said {
-		_, err := p.sendCompletion(ctx, s, guard.IfAbsent())
+		_, err := p.sendCompletion(ctx, s, engine.IfAbsent())
 		if judge(err) == none || inconclusive(err) {
 			return finding{}, err
 		}
@@ -338,13 +338,13 @@ func (p *probe) multipartPutRace(ctx context.Context) (finding, error) {
 	counted := 0
 	rounds, err := p.play(ctx, size(p, 20, 2), func(r int) (bool, error) {
 		key := p.key("multipart-race")
-		cond := guard.IfAbsent()
+		cond := engine.IfAbsent()
 		if counted%2 == 1 {
 			w := p.content("multipart-race-first")
 			if err := p.put(ctx, key, cond, &w); err != nil {
 				return false, step("create an object", err)
 			}
-			cond = guard.IfMatch(w.etag)
+			cond = engine.IfMatch(w.etag)
 		}
 		s, err := p.begin(ctx, key, fmt.Sprintf("multipart-race-%02d", r), false)
 		if err != nil {

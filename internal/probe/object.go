@@ -8,7 +8,7 @@ import (
 	"io"
 	"maps"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -22,19 +22,19 @@ type written struct {
 	sse  string
 }
 
-const tagKey = guard.RecordKey // where the fence record will be
+const tagKey = engine.RecordKey // where the fence record will be
 
 func (p *probe) content(format string, args ...any) written {
 	tag := fmt.Sprintf(format, args...) + "-" + p.run
 	return written{tag: tag, body: []byte("s3fence probe " + tag + "\n"), meta: map[string]string{tagKey: tag}}
 }
 
-func (w written) request(c guard.Condition) guard.PutRequest {
-	return guard.PutRequest{Condition: c, Body: guard.Bytes(w.body), Headers: guard.Headers{Metadata: maps.Clone(w.meta)}}
+func (w written) request(c engine.Condition) engine.PutRequest {
+	return engine.PutRequest{Condition: c, Body: engine.Bytes(w.body), Headers: engine.Headers{Metadata: maps.Clone(w.meta)}}
 }
 
 // put writes w and fills its ETag.
-func (p *probe) put(ctx context.Context, key string, c guard.Condition, w *written) error {
+func (p *probe) put(ctx context.Context, key string, c engine.Condition, w *written) error {
 	res, err := p.Store.Put(ctx, key, w.request(c))
 	w.etag = res.ETag
 	w.sse = res.SSE
@@ -45,14 +45,14 @@ func (p *probe) put(ctx context.Context, key string, c guard.Condition, w *writt
 func (p *probe) create(ctx context.Context, name string) (string, written, error) {
 	key := p.key(name)
 	w := p.content("%s-first", name)
-	err := p.put(ctx, key, guard.IfAbsent(), &w)
+	err := p.put(ctx, key, engine.IfAbsent(), &w)
 	return key, w, step("create an object", err)
 }
 
 // read gets a whole object. It truncates a body that is too long to be one of the probe's
 // small objects.
-func (p *probe) read(ctx context.Context, key string) (guard.Object, []byte, error) {
-	obj, r, err := p.Store.Get(ctx, key, guard.ReadOptions{})
+func (p *probe) read(ctx context.Context, key string) (engine.Object, []byte, error) {
+	obj, r, err := p.Store.Get(ctx, key, engine.ReadOptions{})
 	if err != nil {
 		return obj, nil, err
 	}
@@ -69,8 +69,8 @@ func (p *probe) compare(ctx context.Context, key string, w written) (string, err
 		}
 		return "the object is there", nil
 	}
-	head, err := p.Store.Head(ctx, key, guard.HeadOptions{})
-	if errors.Is(err, guard.ErrNotFound) {
+	head, err := p.Store.Head(ctx, key, engine.HeadOptions{})
+	if errors.Is(err, engine.ErrNotFound) {
 		return "it is gone", nil
 	}
 	if err != nil {
@@ -80,7 +80,7 @@ func (p *probe) compare(ctx context.Context, key string, w written) (string, err
 		return diff, nil
 	}
 	get, body, err := p.read(ctx, key)
-	if errors.Is(err, guard.ErrNotFound) {
+	if errors.Is(err, engine.ErrNotFound) {
 		return "it is gone", nil
 	}
 	if err != nil {
@@ -97,7 +97,7 @@ func (p *probe) compare(ctx context.Context, key string, w written) (string, err
 
 // differs says how obj, the response to a request with this method, differs from w; "" if
 // it does not.
-func (w written) differs(method string, obj guard.Object) string {
+func (w written) differs(method string, obj engine.Object) string {
 	switch {
 	case !s3text.SameETag(obj.ETag, w.etag):
 		return fmt.Sprintf("%s gives the ETag %s, not %s", method, obj.ETag, w.etag)

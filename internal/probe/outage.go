@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A MinIO that has lost its quorum returns 404 for objects that exist, and so may a proxy that is
@@ -67,8 +67,8 @@ func (p *probe) outage(ctx context.Context) error {
 		_, _, err := p.create(ctx, "outage")
 		return err
 	}
-	_, err := p.Store.Head(ctx, oldest[0], guard.HeadOptions{})
-	if errors.Is(err, guard.ErrNotFound) {
+	_, err := p.Store.Head(ctx, oldest[0], engine.HeadOptions{})
+	if errors.Is(err, engine.ErrNotFound) {
 		return fmt.Errorf("%w for an object that exists", errContradictory404)
 	}
 	return err
@@ -124,33 +124,33 @@ func needsNoObject(err error) error {
 // objectMissing reports whether err says that an object is missing, and not a bucket or an upload.
 func objectMissing(err error) bool {
 	status, code := statusOf(err)
-	return errors.Is(err, guard.ErrNotFound) || (status == http.StatusNotFound && (code == "NotFound" || code == "NoSuchKey"))
+	return errors.Is(err, engine.ErrNotFound) || (status == http.StatusNotFound && (code == "NotFound" || code == "NoSuchKey"))
 }
 
-// Head implements guard.Store.
-func (s notedStore) Head(ctx context.Context, key string, opts guard.HeadOptions) (guard.Object, error) {
-	obj, err := persist(ctx, s.p, reads, func() (guard.Object, error) { return s.Store.Head(ctx, key, opts) })
+// Head implements engine.Store.
+func (s notedStore) Head(ctx context.Context, key string, opts engine.HeadOptions) (engine.Object, error) {
+	obj, err := persist(ctx, s.p, reads, func() (engine.Object, error) { return s.Store.Head(ctx, key, opts) })
 	return obj, s.p.left.checkedAgainstLiveKeys(key, err)
 }
 
-// Get implements guard.Store.
-func (s notedStore) Get(ctx context.Context, key string, opts guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+// Get implements engine.Store.
+func (s notedStore) Get(ctx context.Context, key string, opts engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	var body io.ReadCloser
-	obj, err := persist(ctx, s.p, reads, func() (obj guard.Object, err error) {
+	obj, err := persist(ctx, s.p, reads, func() (obj engine.Object, err error) {
 		obj, body, err = s.Store.Get(ctx, key, opts)
 		return obj, err
 	})
 	return obj, body, s.p.left.checkedAgainstLiveKeys(key, err)
 }
 
-// UploadPart implements guard.Store.
-func (s notedStore) UploadPart(ctx context.Context, up guard.Upload, number int, body guard.Body) (guard.Part, error) {
-	part, err := persist(ctx, s.p, stages, func() (guard.Part, error) { return s.Store.UploadPart(ctx, up, number, body) })
+// UploadPart implements engine.Store.
+func (s notedStore) UploadPart(ctx context.Context, up engine.Upload, number int, body engine.Body) (engine.Part, error) {
+	part, err := persist(ctx, s.p, stages, func() (engine.Part, error) { return s.Store.UploadPart(ctx, up, number, body) })
 	return part, needsNoObject(err)
 }
 
-// CopyPart implements guard.Store.
-func (s notedStore) CopyPart(ctx context.Context, up guard.Upload, number int, src guard.CopySource) (guard.Part, error) {
-	part, err := persist(ctx, s.p, stages, func() (guard.Part, error) { return s.Store.CopyPart(ctx, up, number, src) })
+// CopyPart implements engine.Store.
+func (s notedStore) CopyPart(ctx context.Context, up engine.Upload, number int, src engine.CopySource) (engine.Part, error) {
+	part, err := persist(ctx, s.p, stages, func() (engine.Part, error) { return s.Store.CopyPart(ctx, up, number, src) })
 	return part, s.p.left.checkedAgainstLiveKeys(src.Key, err)
 }

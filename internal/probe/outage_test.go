@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/probe"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
@@ -23,33 +23,33 @@ type troubled struct {
 	trouble func(method, key string, metadata map[string]string) error
 }
 
-func (s troubled) Head(ctx context.Context, key string, opts guard.HeadOptions) (guard.Object, error) {
+func (s troubled) Head(ctx context.Context, key string, opts engine.HeadOptions) (engine.Object, error) {
 	if err := s.trouble("HEAD", key, nil); err != nil {
 		time.Sleep(latency)
-		return guard.Object{}, err
+		return engine.Object{}, err
 	}
 	return s.liar.Head(ctx, key, opts)
 }
 
-func (s troubled) Get(ctx context.Context, key string, opts guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (s troubled) Get(ctx context.Context, key string, opts engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	if err := s.trouble("GET", key, nil); err != nil {
 		time.Sleep(latency)
-		return guard.Object{}, nil, err
+		return engine.Object{}, nil, err
 	}
 	return s.liar.Get(ctx, key, opts)
 }
 
-func (s troubled) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+func (s troubled) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	if err := s.trouble("PUT", key, req.Headers.Metadata); err != nil {
 		time.Sleep(latency)
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	return s.liar.Put(ctx, key, req)
 }
 
-func (s troubled) DeleteWithin(ctx context.Context, key string, req guard.DeleteRequest) (guard.PutResult, error) {
-	if s.trouble("DELETE", key, nil) == guard.ErrNotFound {
-		return guard.PutResult{}, nil // as the real stores report it
+func (s troubled) DeleteWithin(ctx context.Context, key string, req engine.DeleteRequest) (engine.PutResult, error) {
+	if s.trouble("DELETE", key, nil) == engine.ErrNotFound {
+		return engine.PutResult{}, nil // as the real stores report it
 	}
 	return s.liar.DeleteWithin(ctx, key, req)
 }
@@ -75,7 +75,7 @@ func TestFalse404s(t *testing.T) {
 					}
 					requests++
 					if time.Now().Before(until) && strings.Contains(methods, method) {
-						return guard.ErrNotFound
+						return engine.ErrNotFound
 					}
 					return nil
 				}}.prove(t)
@@ -126,17 +126,17 @@ func TestOnlyWhatWasShown(t *testing.T) {
 		property string
 		says     string // the property's finding, or else the error
 	}{
-		{"odd names are rejected", lies{}, oddNames(guard.ErrRejected), probe.Pass, "metadata-roundtrip", "ignore_invalid_headers"},
-		{"odd names are denied", lies{}, oddNames(guard.ErrDenied), probe.Pass, "metadata-roundtrip", "ignore_invalid_headers"},
-		{"odd names, and the record is cut", lies{short: 100}, oddNames(guard.ErrRejected), probe.Fail, "metadata-roundtrip", "gives"},
-		{"a test can't be set up", lies{}, on("PUT", "/merge-", 0, guard.ErrRejected), "", "", "metadata-replaced could not be tried"},
-		{"the outage lasts", lies{}, on("HEAD GET", "", 20, guard.ErrNotFound), "", "", "404 for an object that exists"},
-		{"every create gets 404", lies{}, on("PUT", "", 0, guard.ErrNotFound), "", "", "404 to a write"},
-		{"the store loses objects again", lies{}, on("HEAD", "/hunt-", 0, guard.ErrNotFound), probe.Fail, "head-not-torn", "not there at all"},
+		{"odd names are rejected", lies{}, oddNames(engine.ErrRejected), probe.Pass, "metadata-roundtrip", "ignore_invalid_headers"},
+		{"odd names are denied", lies{}, oddNames(engine.ErrDenied), probe.Pass, "metadata-roundtrip", "ignore_invalid_headers"},
+		{"odd names, and the record is cut", lies{short: 100}, oddNames(engine.ErrRejected), probe.Fail, "metadata-roundtrip", "gives"},
+		{"a test can't be set up", lies{}, on("PUT", "/merge-", 0, engine.ErrRejected), "", "", "metadata-replaced could not be tried"},
+		{"the outage lasts", lies{}, on("HEAD GET", "", 20, engine.ErrNotFound), "", "", "404 for an object that exists"},
+		{"every create gets 404", lies{}, on("PUT", "", 0, engine.ErrNotFound), "", "", "404 to a write"},
+		{"the store loses objects again", lies{}, on("HEAD", "/hunt-", 0, engine.ErrNotFound), probe.Fail, "head-not-torn", "not there at all"},
 		{"a race, then the network", racy, on("PUT", "/replace-", 0, reset), probe.Fail, "create-race", "several winners"},
-		{"a round, then a denial", racy, on("PUT", "/create-", 16, guard.ErrDenied), probe.Fail, "create-race", "several winners"},
-		{"a round, then a 404", racy, on("PUT", "/create-", 16, guard.ErrNotFound), probe.Fail, "create-race", "several winners"},
-		{"a denial in the round", racy, on("PUT", "/create-", 8, guard.ErrDenied), probe.Fail, "create-race", "several winners"},
+		{"a round, then a denial", racy, on("PUT", "/create-", 16, engine.ErrDenied), probe.Fail, "create-race", "several winners"},
+		{"a round, then a 404", racy, on("PUT", "/create-", 16, engine.ErrNotFound), probe.Fail, "create-race", "several winners"},
+		{"a denial in the round", racy, on("PUT", "/create-", 8, engine.ErrDenied), probe.Fail, "create-race", "several winners"},
 	} {
 		bubble(t, tt.name, func(t *testing.T) {
 			r, err := troubled{newLiar(tt.lies), tt.trouble}.prove(t)

@@ -4,8 +4,8 @@ import (
 	"context"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 const keysAsGiven = "keys-as-given"
@@ -43,7 +43,7 @@ func (p *probe) readSpellings(ctx context.Context, key string, w written) (findi
 		}
 	}
 	// A 404 shows nothing unless the object itself is found.
-	if _, err := p.Store.Head(ctx, key, guard.HeadOptions{}); err != nil {
+	if _, err := p.Store.Head(ctx, key, engine.HeadOptions{}); err != nil {
 		return finding{}, step("read an object", err)
 	}
 	return verdict, nil
@@ -53,9 +53,9 @@ func (p *probe) readSpellings(ctx context.Context, key string, w written) (findi
 const headRepeats = 5
 
 // headWithRetries reads a key, and repeats that with growing pauses while the result is inconclusive.
-func (p *probe) headWithRetries(ctx context.Context, key string) (guard.Object, error) {
+func (p *probe) headWithRetries(ctx context.Context, key string) (engine.Object, error) {
 	for n := 0; ; n++ {
-		obj, err := p.Store.Head(ctx, key, guard.HeadOptions{})
+		obj, err := p.Store.Head(ctx, key, engine.HeadOptions{})
 		if !showsNothing(err) || n == headRepeats {
 			return obj, err
 		}

@@ -10,33 +10,33 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // An oddKeyStore has one object. odd answers a HEAD of any other key: with the key that it is read
 // as, or with an error.
 type oddKeyStore struct {
-	guard.Store // nil: what the check does not call
-	odd         func(key string) (string, error)
+	engine.Store // nil: what the check does not call
+	odd          func(key string) (string, error)
 
 	key    string
-	object guard.Object
+	object engine.Object
 }
 
-func (s *oddKeyStore) Put(_ context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+func (s *oddKeyStore) Put(_ context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	s.key = key
 	s.object.Headers = req.Headers
-	return guard.PutResult{ETag: `"e"`}, nil
+	return engine.PutResult{ETag: `"e"`}, nil
 }
 
-func (s *oddKeyStore) Head(_ context.Context, key string, _ guard.HeadOptions) (_ guard.Object, err error) {
+func (s *oddKeyStore) Head(_ context.Context, key string, _ engine.HeadOptions) (_ engine.Object, err error) {
 	if key != s.key {
 		if key, err = s.odd(key); err != nil {
-			return guard.Object{}, err
+			return engine.Object{}, err
 		}
 	}
 	if key != s.key {
-		return guard.Object{}, guard.ErrNotFound
+		return engine.Object{}, engine.ErrNotFound
 	}
 	return s.object, nil
 }
@@ -87,8 +87,8 @@ func testKeysAsGiven(t *testing.T) {
 		paths bool
 	}{
 		"as given":                 {literal, false},
-		"rejected":                 {answers(guard.ErrRejected), false},
-		"denied by a proxy":        {answers(guard.ErrDenied), false},
+		"rejected":                 {answers(engine.ErrRejected), false},
+		"denied by a proxy":        {answers(engine.ErrDenied), false},
 		"as given after an outage": {afterOutage(literal), false},
 		"dots":                     {dots, true},
 		"dots after an outage":     {afterOutage(dots), true},

@@ -34,7 +34,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/retention"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -43,7 +43,7 @@ import (
 // count. A new property does not raise it: a profile shows whether that was tested.
 const Version = 2
 
-// S3API is the subset of *s3.Client that the probe uses for operations that [guard.Store] lacks.
+// S3API is the subset of *s3.Client that the probe uses for operations that [engine.Store] lacks.
 type S3API interface {
 	PutObject(context.Context, *s3.PutObjectInput, ...func(*s3.Options)) (*s3.PutObjectOutput, error)
 	DeleteObject(context.Context, *s3.DeleteObjectInput, ...func(*s3.Options)) (*s3.DeleteObjectOutput, error)
@@ -68,7 +68,7 @@ var _ S3API = (*s3.Client)(nil)
 // A Target is the bucket to test.
 type Target struct {
 	// Store is the bucket as a Guard would use it. Required.
-	Store guard.Store
+	Store engine.Store
 	// S3 is a client for the same bucket, if the store speaks S3. Without it, the S3-only
 	// checks (multipart uploads, deletes, copies, settings) are skipped.
 	S3 S3API
@@ -82,7 +82,7 @@ type Target struct {
 	Guarded string
 	// Open creates Store with another client, for requests that the probe gives their own
 	// retention or alters in transit. Default: [s3store.New] without options.
-	Open func(*s3.Client) guard.Store
+	Open func(*s3.Client) engine.Store
 }
 
 // Options configure a run. A nil *Options or a zero field means the default.
@@ -173,7 +173,7 @@ type Report struct {
 	// ETagKinds says for each requested encryption ("none", "AES256", "aws:kms") whether
 	// identical content gets the same ETag again. An encryption that the store rejects
 	// is absent.
-	ETagKinds map[string]guard.ETagKind
+	ETagKinds map[string]engine.ETagKind
 	// UniqueETags reports whether every write gets its own ETag without encryption.
 	UniqueETags bool
 	// CompletesAfterChange reports whether an upload can be completed over an object that
@@ -213,15 +213,15 @@ func newProbe(target Target, opts *Options) *probe {
 	if opts != nil {
 		p.opts = *opts
 	}
-	p.drainer, _ = p.Store.(guard.Drainer)
+	p.drainer, _ = p.Store.(engine.Drainer)
 	p.Store = notedStore{p.Store, p}
 	p.client, _ = p.S3.(*s3.Client)
 	if p.S3 != nil {
 		p.S3 = notedS3{p.S3, p}
 	}
 	p.run = strings.ToLower(rand.Text()[:16])
-	p.root = guard.RootKey(p.opts.Prefix, "probe-"+p.run+"/")
-	p.report = Report{Version: Version, Quick: p.opts.Quick, ETagKinds: map[string]guard.ETagKind{}}
+	p.root = engine.RootKey(p.opts.Prefix, "probe-"+p.run+"/")
+	p.report = Report{Version: Version, Quick: p.opts.Quick, ETagKinds: map[string]engine.ETagKind{}}
 	return p
 }
 
@@ -248,7 +248,7 @@ func (p *probe) execute(ctx context.Context, props []property) (Report, error) {
 	p.report.timeLimited(p.S3 != nil)
 	if err != nil {
 		p.report.UniqueETags = false // establishing this takes several checks
-		if errors.Is(err, guard.ErrNoBucket) {
+		if errors.Is(err, engine.ErrNoBucket) {
 			return p.report, err
 		}
 		if p.report.Verdict == "" && ctx.Err() == nil && p.untried != nil {
@@ -295,7 +295,7 @@ type probe struct {
 	mayRepeat bool
 
 	// drainer is Store, if an interrupted write can stay in flight.
-	drainer guard.Drainer
+	drainer engine.Drainer
 	// client is S3, if that is the SDK's own client.
 	client *s3.Client
 	// firstDate is the first date that the store returned, at local time firstAt.
@@ -435,10 +435,10 @@ func (p *probe) reportChanged(ctx context.Context) {
 // HEAD does not count: S3 denies it for a missing key unless the caller may list the bucket.
 func (p *probe) reach(ctx context.Context) error {
 	ctx, _ = repeatOnly(ctx, rateLimited)
-	_, err := p.Store.Head(ctx, p.root+"absent", guard.HeadOptions{})
+	_, err := p.Store.Head(ctx, p.root+"absent", engine.HeadOptions{})
 	status, _ := statusOf(err)
-	if errors.Is(err, guard.ErrNoBucket) || (errors.Is(err, guard.ErrNotSent) && status == 0) ||
-		(errors.Is(err, guard.ErrRejected) && s3store.CauseOf(err) != nil) {
+	if errors.Is(err, engine.ErrNoBucket) || (errors.Is(err, engine.ErrNotSent) && status == 0) ||
+		(errors.Is(err, engine.ErrRejected) && s3store.CauseOf(err) != nil) {
 		return err
 	}
 	return nil

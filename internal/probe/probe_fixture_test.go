@@ -19,7 +19,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/probe"
 	"github.com/s3fence/s3fence/internal/testhelp/policytest"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -33,7 +33,7 @@ const latency = time.Millisecond
 
 // A liar is an in-memory bucket that is honest except for its configured lies.
 type liar struct {
-	guard.Store // nil: what the probe does not call
+	engine.Store // nil: what the probe does not call
 	lies
 
 	mu      sync.Mutex
@@ -95,7 +95,7 @@ const (
 )
 
 type stored struct {
-	obj  guard.Object
+	obj  engine.Object
 	body string
 	prev *stored
 	at   time.Time
@@ -113,12 +113,12 @@ func (l *liar) now() time.Time {
 
 func (l *liar) URL(key string) string { return "s3://liar/" + key }
 
-func (l *liar) Settings(context.Context) (guard.Settings, error) {
-	return guard.Settings{Versioning: guard.VersioningOff}, nil
+func (l *liar) Settings(context.Context) (engine.Settings, error) {
+	return engine.Settings{Versioning: engine.VersioningOff}, nil
 }
 
-func (l *liar) List(context.Context, guard.ListOptions) iter.Seq2[guard.Listed, error] {
-	return func(func(guard.Listed, error) bool) {}
+func (l *liar) List(context.Context, engine.ListOptions) iter.Seq2[engine.Listed, error] {
+	return func(func(engine.Listed, error) bool) {}
 }
 
 func (l *liar) find(key string) (stored, error) {
@@ -127,15 +127,15 @@ func (l *liar) find(key string) (stored, error) {
 		o = *o.prev
 	}
 	if !ok {
-		return o, fmt.Errorf("%s: %w", key, guard.ErrNotFound)
+		return o, fmt.Errorf("%s: %w", key, engine.ErrNotFound)
 	}
 	o.obj.Metadata = maps.Clone(o.obj.Metadata)
 	return o, nil
 }
 
-func (l *liar) Head(ctx context.Context, key string, _ guard.HeadOptions) (guard.Object, error) {
+func (l *liar) Head(ctx context.Context, key string, _ engine.HeadOptions) (engine.Object, error) {
 	if err := ctx.Err(); err != nil {
-		return guard.Object{}, err
+		return engine.Object{}, err
 	}
 	time.Sleep(latency)
 	l.mu.Lock()
@@ -148,16 +148,16 @@ func (l *liar) Head(ctx context.Context, key string, _ guard.HeadOptions) (guard
 	return o.obj, err
 }
 
-func (l *liar) Get(ctx context.Context, key string, _ guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (l *liar) Get(ctx context.Context, key string, _ engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	if err := ctx.Err(); err != nil {
-		return guard.Object{}, nil, err
+		return engine.Object{}, nil, err
 	}
 	time.Sleep(latency)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	o, err := l.find(key)
 	if err != nil {
-		return guard.Object{}, nil, err
+		return engine.Object{}, nil, err
 	}
 	if l.tornGet && o.prev != nil && l.writes%7 == 0 {
 		o.body = o.prev.body
@@ -165,7 +165,7 @@ func (l *liar) Get(ctx context.Context, key string, _ guard.ReadOptions) (guard.
 	return o.obj, io.NopCloser(strings.NewReader(o.body)), nil
 }
 
-func (l *liar) holds(key string, c guard.Condition) error {
+func (l *liar) holds(key string, c engine.Condition) error {
 	o, ok := l.objects[key]
 	quoted := strings.HasPrefix(c.ETag(), `"`)
 	switch limited := !c.Limit().IsZero(); {
@@ -173,50 +173,50 @@ func (l *liar) holds(key string, c guard.Condition) error {
 	case c.Limit().Check(time.Now()) != nil && !l.lateTaken && (!l.lateCreates || !c.Absent()):
 		return c.Limit().Check(time.Now())
 	case l.unsupported:
-		return guard.ErrUnsupported
+		return engine.ErrUnsupported
 	case c.Absent() && ok:
-		return guard.ErrPreconditionFailed
+		return engine.ErrPreconditionFailed
 	case c.Absent():
 	case !ok && l.ifMatchCreates:
 	case !ok:
-		return guard.ErrNotFound
+		return engine.ErrNotFound
 	case l.take == quotedOnly && !quoted, l.take == unquotedOnly && quoted,
 		strings.Trim(c.ETag(), `"`) != strings.Trim(o.obj.ETag, `"`):
-		return guard.ErrPreconditionFailed
+		return engine.ErrPreconditionFailed
 	}
 	return nil
 }
 
-func (l *liar) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+func (l *liar) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	if err := errors.Join(req.Condition.Check(), ctx.Err()); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	body, err := io.ReadAll(req.Body.Reader())
 	if err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	if req.SSE != "" {
-		return guard.PutResult{}, guard.ErrUnsupported
+		return engine.PutResult{}, engine.ErrUnsupported
 	}
 	long := 0
 	for k, v := range req.Headers.Metadata {
 		long += len("x-amz-meta-"+k) + len(v)
 	}
 	if l.refuseLong > 0 && long > l.refuseLong {
-		return guard.PutResult{}, guard.ErrRejected
+		return engine.PutResult{}, engine.ErrRejected
 	}
 	time.Sleep(latency)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.writes++; l.fails != nil && l.writes > l.after {
-		return guard.PutResult{}, l.fails
+		return engine.PutResult{}, l.fails
 	}
 	if err := l.holds(key, req.Condition); err != nil {
-		if o, ok := l.objects[key]; ok && (l.half || l.lateWritten && errors.Is(err, guard.ErrExpired)) {
+		if o, ok := l.objects[key]; ok && (l.half || l.lateWritten && errors.Is(err, engine.ErrExpired)) {
 			o.body = string(body)
 			l.objects[key] = o
 		}
-		return guard.PutResult{}, fmt.Errorf("%s: %w", key, err)
+		return engine.PutResult{}, fmt.Errorf("%s: %w", key, err)
 	}
 	if l.gap > 0 {
 		l.mu.Unlock()
@@ -233,7 +233,7 @@ func (l *liar) Put(ctx context.Context, key string, req guard.PutRequest) (guard
 	if l.give != unquotedOnly {
 		etag = `"` + etag + `"`
 	}
-	o := stored{obj: guard.Object{ETag: etag, Size: int64(len(body)), Headers: req.Headers}, body: string(body), at: time.Now()}
+	o := stored{obj: engine.Object{ETag: etag, Size: int64(len(body)), Headers: req.Headers}, body: string(body), at: time.Now()}
 	o.obj.Metadata = map[string]string{}
 	if l.merge {
 		maps.Copy(o.obj.Metadata, old.obj.Metadata)
@@ -251,9 +251,9 @@ func (l *liar) Put(ctx context.Context, key string, req guard.PutRequest) (guard
 	}
 	l.objects[key] = o
 	if l.undated {
-		return guard.PutResult{ETag: etag}, nil
+		return engine.PutResult{ETag: etag}, nil
 	}
-	return guard.PutResult{ETag: etag, Date: l.now()}, nil
+	return engine.PutResult{ETag: etag, Date: l.now()}, nil
 }
 
 func (l *liar) remove(_ context.Context, key string) error {
@@ -263,11 +263,11 @@ func (l *liar) remove(_ context.Context, key string) error {
 	return nil
 }
 
-func (l *liar) DeleteWithin(ctx context.Context, key string, req guard.DeleteRequest) (guard.PutResult, error) {
+func (l *liar) DeleteWithin(ctx context.Context, key string, req engine.DeleteRequest) (engine.PutResult, error) {
 	if err := req.Limit.Check(time.Now()); err != nil && !l.lateTaken && !l.lateDeletes {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
-	return guard.PutResult{Date: l.now()}, l.remove(ctx, key)
+	return engine.PutResult{Date: l.now()}, l.remove(ctx, key)
 }
 
 // full asks for full runs, printed as the tables of docs/reference/stores.md.
@@ -300,7 +300,7 @@ type queueing struct {
 	turn chan struct{}
 }
 
-func (q queueing) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+func (q queueing) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	q.turn <- struct{}{}
 	defer func() { <-q.turn }()
 	time.Sleep(time.Second)

@@ -19,7 +19,7 @@ import (
 	"github.com/aws/smithy-go"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/policy"
 	"github.com/s3fence/s3fence/internal/probe"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
@@ -116,7 +116,7 @@ func TestHonest(t *testing.T) {
 				t.Fatal(err)
 			}
 			show(t, r)
-			if r.Verdict != probe.Pass || len(r.Limits) > 0 || r.UniqueETags || r.ETagKinds["none"] != guard.ETagRepeatable || !r.TimeLimited {
+			if r.Verdict != probe.Pass || len(r.Limits) > 0 || r.UniqueETags || r.ETagKinds["none"] != engine.ETagRepeatable || !r.TimeLimited {
 				t.Error("not so")
 			}
 			if len(s.objects) > 0 {
@@ -158,8 +158,8 @@ func TestErrorsAreNotVerdicts(t *testing.T) {
 		"a bucket that fills up":      {status(400, "XMinioAdminBucketQuotaExceeded"), 90, false},
 		"too many requests":           {status(429, ""), 0, false},
 		"server error":                {status(503, "SlowDown"), 90, false},
-		"denied":                      {guard.ErrDenied, 0, true},
-		"no bucket":                   {guard.ErrNoBucket, 0, true},
+		"denied":                      {engine.ErrDenied, 0, true},
+		"no bucket":                   {engine.ErrNoBucket, 0, true},
 	} {
 		bubble(t, name, func(t *testing.T) {
 			s := newLiar(lies{fails: tt.err, after: tt.after})
@@ -357,13 +357,13 @@ func TestMinIO(t *testing.T) {
 		name   string
 		server func(testing.TB) *servers.Server
 		unique bool
-		kinds  map[string]guard.ETagKind
+		kinds  map[string]engine.ETagKind
 	}{
 		{"kms", serverstest.SharedMinIO, false,
-			map[string]guard.ETagKind{"none": guard.ETagRepeatable, "AES256": guard.ETagRepeatable, "aws:kms": guard.ETagUnique}},
-		{"no kms", serverstest.SharedMinIONoKMS, false, map[string]guard.ETagKind{"none": guard.ETagRepeatable}},
+			map[string]engine.ETagKind{"none": engine.ETagRepeatable, "AES256": engine.ETagRepeatable, "aws:kms": engine.ETagUnique}},
+		{"no kms", serverstest.SharedMinIONoKMS, false, map[string]engine.ETagKind{"none": engine.ETagRepeatable}},
 		{"no compat", serverstest.SharedMinIONoCompat, true,
-			map[string]guard.ETagKind{"none": guard.ETagUnique, "AES256": guard.ETagUnique, "aws:kms": guard.ETagUnique}},
+			map[string]engine.ETagKind{"none": engine.ETagUnique, "AES256": engine.ETagUnique, "aws:kms": engine.ETagUnique}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s := tt.server(t)

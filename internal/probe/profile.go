@@ -3,13 +3,13 @@ package probe
 import (
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
-// Profile returns the findings as the profile of bucket, for [guard.Guard.SaveProfile]. endpoint
+// Profile returns the findings as the profile of bucket, for [engine.Guard.SaveProfile]. endpoint
 // is the name that [s3store.EndpointName] gives the store. A run without a verdict does not pass.
-func (r Report) Profile(endpoint, bucket string) guard.Profile {
-	p := guard.Profile{
+func (r Report) Profile(endpoint, bucket string) engine.Profile {
+	p := engine.Profile{
 		Endpoint: endpoint, Bucket: bucket, Pass: r.Verdict == Pass, Limits: r.Limits,
 		UniqueETags: r.UniqueETags, ETagKinds: r.ETagKinds,
 		CompletesAfterChange: r.CompletesAfterChange, ConditionalDelete: r.ConditionalDelete,

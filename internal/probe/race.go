@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A contest is what racing writers did, round by round.
@@ -106,7 +106,7 @@ func (p *probe) round(ctx context.Context, c *contest, key string, entries []ent
 			c.wrong = cmp.Or(c.wrong, "returned "+words(e.err))
 			stop = true
 		default:
-			if errors.Is(e.err, guard.ErrDenied) || errors.Is(e.err, guard.ErrNoBucket) || errors.Is(e.err, errContradictory404) {
+			if errors.Is(e.err, engine.ErrDenied) || errors.Is(e.err, engine.ErrNoBucket) || errors.Is(e.err, errContradictory404) {
 				fatal = e.err
 			}
 			c.unanswered++
@@ -175,7 +175,7 @@ func (p *probe) createRace(ctx context.Context) (finding, error) {
 		key := p.key("create")
 		return p.round(ctx, &c, key, p.contend(ctx, &c, func(ctx context.Context, i int) entry {
 			w := p.content("create-%02d-%02d", r, i)
-			err := p.put(ctx, key, guard.IfAbsent(), &w)
+			err := p.put(ctx, key, engine.IfAbsent(), &w)
 			return entry{w: w, err: err}
 		}))
 	})
@@ -189,13 +189,13 @@ func (p *probe) replaceRace(ctx context.Context) (finding, error) {
 	}
 	var c contest
 	_, err = p.play(ctx, p.raceRounds(), func(r int) (bool, error) {
-		seen, err := p.Store.Head(ctx, key, guard.HeadOptions{})
+		seen, err := p.Store.Head(ctx, key, engine.HeadOptions{})
 		if err != nil {
 			return false, step("observe the object", err)
 		}
 		return p.round(ctx, &c, key, p.contend(ctx, &c, func(ctx context.Context, i int) entry {
 			w := p.content("replace-%02d-%02d", r, i)
-			err := p.put(ctx, key, guard.IfMatch(seen.ETag), &w)
+			err := p.put(ctx, key, engine.IfMatch(seen.ETag), &w)
 			return entry{w: w, err: err}
 		}))
 	})
@@ -222,7 +222,7 @@ func (p *probe) overlap(ctx context.Context) (finding, error) {
 	slow := p.content("slow")
 	fast := p.content("fast")
 	slow.body = append(slow.body, strings.Repeat("slow ", 64<<10/5)...)
-	body := &slowBody{r: guard.Bytes(slow.body).Reader(), size: len(slow.body), pace: pace, began: make(chan struct{})}
+	body := &slowBody{r: engine.Bytes(slow.body).Reader(), size: len(slow.body), pace: pace, began: make(chan struct{})}
 	sctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	body.ctx = sctx
@@ -233,8 +233,8 @@ func (p *probe) overlap(ctx context.Context) (finding, error) {
 	end := make(chan entry, 1)
 	go func() {
 		end <- racer(traced, func(ctx context.Context) entry {
-			req := slow.request(guard.IfMatch(base.etag))
-			req.Body = guard.ReaderAt(body, int64(len(slow.body)))
+			req := slow.request(engine.IfMatch(base.etag))
+			req.Body = engine.ReaderAt(body, int64(len(slow.body)))
 			res, err := p.Store.Put(ctx, key, req)
 			slow.etag = res.ETag
 			return entry{err: err}
@@ -248,7 +248,7 @@ func (p *probe) overlap(ctx context.Context) (finding, error) {
 		ended = true
 	}
 	begin := time.Now()
-	fastEnd := racer(ctx, func(ctx context.Context) entry { return entry{err: p.put(ctx, key, guard.IfMatch(base.etag), &fast)} })
+	fastEnd := racer(ctx, func(ctx context.Context) entry { return entry{err: p.put(ctx, key, engine.IfMatch(base.etag), &fast)} })
 	waited := time.Since(begin)
 	if !ended {
 		slowEnd = <-end

@@ -7,18 +7,18 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/probe"
 )
 
 // A timingOut store closes the connection of a write that has waited for ten seconds.
 type timingOut struct{ queueing }
 
-func (s timingOut) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+func (s timingOut) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	begin := time.Now()
 	res, err := s.queueing.Put(ctx, key, req)
 	if time.Since(begin) > 10*time.Second {
-		return guard.PutResult{}, io.ErrUnexpectedEOF
+		return engine.PutResult{}, io.ErrUnexpectedEOF
 	}
 	return res, err
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 const writesPassReaders = "writes-pass-readers"
@@ -82,10 +82,10 @@ func (p *probe) overtakeDownload(ctx context.Context) (finding, error) {
 	key := p.key("download")
 	large := p.content("download-first")
 	large.body = append(large.body, make([]byte, downloadSize)...)
-	if err := p.put(ctx, key, guard.IfAbsent(), &large); err != nil {
+	if err := p.put(ctx, key, engine.IfAbsent(), &large); err != nil {
 		return finding{}, err
 	}
-	_, download, err := p.Store.Get(ctx, key, guard.ReadOptions{})
+	_, download, err := p.Store.Get(ctx, key, engine.ReadOptions{})
 	if err != nil {
 		return finding{}, err
 	}
@@ -95,7 +95,7 @@ func (p *probe) overtakeDownload(ctx context.Context) (finding, error) {
 	// the clean-up.
 	timer := time.AfterFunc(blockedWriteTimeout, func() { _ = download.Close() })
 	next := p.content("download-second")
-	err = p.put(ctx, key, guard.IfMatch(large.etag), &next)
+	err = p.put(ctx, key, engine.IfMatch(large.etag), &next)
 	if !timer.Stop() {
 		return waitsForReaders("a write was kept waiting during a download"), nil
 	}

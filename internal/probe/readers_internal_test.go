@@ -13,12 +13,12 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A downloadStore has one object, and at most one download of it.
 type downloadStore struct {
-	guard.Store // nil: what the check does not call
+	engine.Store // nil: what the check does not call
 	// locks keeps a write waiting until the download is closed, or dropped after dropAfter.
 	locks     bool
 	dropAfter time.Duration
@@ -32,10 +32,10 @@ type downloadStore struct {
 	writes   int
 }
 
-func (s *downloadStore) Put(_ context.Context, _ string, req guard.PutRequest) (guard.PutResult, error) {
+func (s *downloadStore) Put(_ context.Context, _ string, req engine.PutRequest) (engine.PutResult, error) {
 	switch {
 	case s.refuses != nil:
-		return guard.PutResult{}, s.refuses
+		return engine.PutResult{}, s.refuses
 	case s.download == nil:
 		s.body, _ = io.ReadAll(req.Body.Reader())
 	case s.mixes:
@@ -48,14 +48,14 @@ func (s *downloadStore) Put(_ context.Context, _ string, req guard.PutRequest) (
 		}
 	}
 	s.writes++
-	return guard.PutResult{ETag: `"e"`}, nil
+	return engine.PutResult{ETag: `"e"`}, nil
 }
 
-func (s *downloadStore) Head(context.Context, string, guard.HeadOptions) (guard.Object, error) {
-	return guard.Object{}, nil
+func (s *downloadStore) Head(context.Context, string, engine.HeadOptions) (engine.Object, error) {
+	return engine.Object{}, nil
 }
 
-func (s *downloadStore) Get(context.Context, string, guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (s *downloadStore) Get(context.Context, string, engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	r, w := io.Pipe()
 	s.download = r
 	s.ended = make(chan struct{})
@@ -64,7 +64,7 @@ func (s *downloadStore) Get(context.Context, string, guard.ReadOptions) (guard.O
 		_, err := io.Copy(w, bytes.NewReader(s.body))
 		w.CloseWithError(err)
 	}()
-	return guard.Object{}, r, nil
+	return engine.Object{}, r, nil
 }
 
 // Only a write that lands while the download goes on is a pass. Nothing else ends the run.

@@ -15,7 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/probe"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -27,17 +27,17 @@ type starving struct {
 	reads atomic.Int64
 }
 
-func (s *starving) Head(ctx context.Context, key string, opts guard.HeadOptions) (guard.Object, error) {
+func (s *starving) Head(ctx context.Context, key string, opts engine.HeadOptions) (engine.Object, error) {
 	s.reads.Add(1)
 	return s.liar.Head(ctx, key, opts)
 }
 
-func (s *starving) Get(ctx context.Context, key string, opts guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (s *starving) Get(ctx context.Context, key string, opts engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	s.reads.Add(1)
 	return s.liar.Get(ctx, key, opts)
 }
 
-func (s *starving) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+func (s *starving) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	for range 100 {
 		before := s.reads.Load()
 		time.Sleep(20 * latency)
@@ -45,7 +45,7 @@ func (s *starving) Put(ctx context.Context, key string, req guard.PutRequest) (g
 			return s.liar.Put(ctx, key, req)
 		}
 	}
-	return guard.PutResult{}, errors.New("the lock was never free")
+	return engine.PutResult{}, errors.New("the lock was never free")
 }
 
 func TestReadersLetTheWriterIn(t *testing.T) {
@@ -64,7 +64,7 @@ type tearing struct {
 	torn sync.Map
 }
 
-func (s *tearing) Head(ctx context.Context, key string, opts guard.HeadOptions) (guard.Object, error) {
+func (s *tearing) Head(ctx context.Context, key string, opts engine.HeadOptions) (engine.Object, error) {
 	obj, err := s.liar.Head(ctx, key, opts)
 	if _, torn := s.torn.Load(key); torn {
 		obj.Metadata = nil
@@ -72,7 +72,7 @@ func (s *tearing) Head(ctx context.Context, key string, opts guard.HeadOptions) 
 	return obj, err
 }
 
-func (s *tearing) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+func (s *tearing) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	time.Sleep(200 * latency)
 	s.torn.Store(key, true)
 	defer s.torn.Delete(key)

@@ -9,7 +9,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -32,7 +32,7 @@ func (p *probe) createExisting(ctx context.Context) (finding, error) {
 		return finding{}, err
 	}
 	other := p.content("existing-late")
-	err = p.put(ctx, key, guard.IfAbsent(), &other)
+	err = p.put(ctx, key, engine.IfAbsent(), &other)
 	f, perr := wantRefused(p.unexpected404(err))
 	if f.verdict == Pass {
 		perr = p.refusal(ctx, "If-None-Match:* over an object", key, w)
@@ -47,7 +47,7 @@ func (p *probe) wrongETag(ctx context.Context) (finding, error) {
 		return finding{}, err
 	}
 	now := p.content("wrong-etag-second")
-	if err := p.put(ctx, key, guard.IfMatch(old.etag), &now); err != nil {
+	if err := p.put(ctx, key, engine.IfMatch(old.etag), &now); err != nil {
 		return finding{}, step("replace it with its own ETag", err)
 	}
 	var f finding
@@ -55,7 +55,7 @@ func (p *probe) wrongETag(ctx context.Context) (finding, error) {
 		{"the ETag it had before", old.etag}, {"an ETag it never had", neverETag(old.etag)},
 	} {
 		late := p.content("wrong-etag-late")
-		err := p.put(ctx, key, guard.IfMatch(e.etag), &late)
+		err := p.put(ctx, key, engine.IfMatch(e.etag), &late)
 		if f, err = wantRefused(p.unexpected404(err)); err != nil {
 			return f, err
 		}
@@ -109,7 +109,7 @@ func (p *probe) ifMatchMissing(ctx context.Context) (finding, error) {
 	var f finding
 	for _, k := range keys {
 		late := p.content("missing-late")
-		err := p.confirm404(ctx, func() error { return p.put(ctx, k.key, guard.IfMatch(w.etag), &late) })
+		err := p.confirm404(ctx, func() error { return p.put(ctx, k.key, engine.IfMatch(w.etag), &late) })
 		if f, err = wantRefused(err); err != nil {
 			return f, err
 		}
@@ -140,7 +140,7 @@ func (p *probe) checksumKept(ctx context.Context) (finding, error) {
 	if err != nil {
 		return finding{}, err
 	}
-	obj, err := p.Store.Head(ctx, key, guard.HeadOptions{Checksum: true})
+	obj, err := p.Store.Head(ctx, key, engine.HeadOptions{Checksum: true})
 	if err != nil {
 		return finding{}, step("observe the object", err)
 	}
@@ -172,7 +172,7 @@ func (p *probe) checksumRefused(ctx context.Context) (finding, error) {
 	case unsupported:
 		return found(Warn, "returned %s", words(err)), nil
 	}
-	if _, headErr := p.Store.Head(ctx, key, guard.HeadOptions{}); !errors.Is(headErr, guard.ErrNotFound) {
+	if _, headErr := p.Store.Head(ctx, key, engine.HeadOptions{}); !errors.Is(headErr, engine.ErrNotFound) {
 		if headErr != nil {
 			return finding{}, headErr
 		}
@@ -197,9 +197,9 @@ func (p *probe) conditionalDelete(ctx context.Context) (finding, error) {
 	case judge(err) == none, inconclusive(err):
 		return finding{}, err
 	}
-	_, herr := p.Store.Head(ctx, key, guard.HeadOptions{})
+	_, herr := p.Store.Head(ctx, key, engine.HeadOptions{})
 	switch {
-	case errors.Is(herr, guard.ErrNotFound):
+	case errors.Is(herr, engine.ErrNotFound):
 		return found(Info, "ignored: a wrong If-Match deletes (%s)", words(err)), nil
 	case herr != nil:
 		return finding{}, herr
@@ -232,7 +232,7 @@ func (p *probe) deleteRace(ctx context.Context) (both, rounds int, err error) {
 		entries := race(ctx, 2, func(ctx context.Context, i int) entry {
 			if i == 0 {
 				late := p.content("delete-late")
-				return entry{err: p.put(ctx, key, guard.IfMatch(w.etag), &late)}
+				return entry{err: p.put(ctx, key, engine.IfMatch(w.etag), &late)}
 			}
 			_, err := p.S3.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &p.Bucket, Key: &key, IfMatch: &w.etag}, once)
 			return entry{err: err}

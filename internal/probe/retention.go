@@ -11,7 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/aws/smithy-go/middleware"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/internal/store/retention"
 	"github.com/s3fence/s3fence/s3store"
@@ -22,7 +22,7 @@ import (
 var ErrRetention = errors.New("the bucket keeps each new object under retention, so the probe's objects could not be removed, and no more were written")
 
 // over returns the store through another client.
-func (p *probe) over(c *s3.Client) guard.Store {
+func (p *probe) over(c *s3.Client) engine.Store {
 	if p.Open != nil {
 		return notedStore{p.Open(c), p}
 	}
@@ -62,7 +62,7 @@ func (p *probe) retainBriefly(ctx context.Context, r *retention.Brief) (why stri
 	p.S3 = notedS3{c, p}
 	key := p.key("retained")
 	w := p.content("retained")
-	res, err := p.Store.Put(ctx, key, w.request(guard.IfAbsent()))
+	res, err := p.Store.Put(ctx, key, w.request(engine.IfAbsent()))
 	if err != nil {
 		if a := judge(err); (a == none && !denied(err)) || a == failed {
 			return "", err

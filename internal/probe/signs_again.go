@@ -8,8 +8,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/storefault"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // unlessSignedAgain returns f, the finding of prop, unless that blames the store for a time limit which the
@@ -39,7 +39,7 @@ func (p *probe) signsAgain(ctx context.Context) bool {
 		return resp, err
 	})
 	// Only the request matters, and not whether the store accepts it.
-	late := guard.IfAbsent().Within(guard.Limit{From: time.Now().Add(-longAgo).Truncate(time.Second), For: lasts})
+	late := engine.IfAbsent().Within(engine.Limit{From: time.Now().Add(-longAgo).Truncate(time.Second), For: lasts})
 	_, _ = p.over(s3.New(o)).Put(ctx, p.key("transport"), p.content("transport").request(late))
 	return signed
 }

@@ -16,9 +16,9 @@ import (
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/base/storefault"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // maxSilence is how soon the store must drop a request whose body has stalled (a silent body). A
@@ -144,7 +144,7 @@ func untimed(c s3.HTTPClient) s3.HTTPClient {
 func (p *probe) fallSilent(ctx context.Context, size int, delay time.Duration) error {
 	// Send a whole body first, or a rejection of its size would be mistaken for a dropped request.
 	r := &silentRun{key: p.key("silent"), first: p.silentContent("first", size), done: make(chan struct{})}
-	if err := p.put(ctx, r.key, guard.IfAbsent(), &r.first); err != nil {
+	if err := p.put(ctx, r.key, engine.IfAbsent(), &r.first); err != nil {
 		return step(fmt.Sprintf("create an object of %d KiB", size>>10), err)
 	}
 	l, err := p.within(ctx, r.key, early)
@@ -167,7 +167,7 @@ func (p *probe) fallSilent(ctx context.Context, size int, delay time.Duration) e
 	begin := time.Now()
 	prompt, cancel := context.WithTimeout(ctx, lasts)
 	defer cancel()
-	_, err = s.Put(prompt, p.key("signature-form"), small.request(guard.IfAbsent().Within(l)))
+	_, err = s.Put(prompt, p.key("signature-form"), small.request(engine.IfAbsent().Within(l)))
 	if time.Since(begin) > maxDelay {
 		return errDelayed
 	}
@@ -184,7 +184,7 @@ func (p *probe) fallSilent(ctx context.Context, size int, delay time.Duration) e
 		defer close(r.done)
 		defer timer.Stop()
 		if r.err = pool.Sleep(ctx, delay); r.err == nil {
-			_, r.err = s.Put(ctx, r.key, late.request(guard.IfMatch(r.first.etag).Within(l)))
+			_, r.err = s.Put(ctx, r.key, late.request(engine.IfMatch(r.first.etag).Within(l)))
 		}
 		r.cut = ctx.Err() != nil
 		if began := r.began.Load(); began != nil {
@@ -286,7 +286,7 @@ func (p *probe) awaitSilent(ctx context.Context, r *silentRun) error {
 		if began := r.began.Load(); began != nil && p.opts.Progress != nil {
 			p.opts.Progress(p.done, p.total, fmt.Sprintf("%s: %d s of at most %d", limitSilent, int(time.Since(*began).Seconds()), int(p.silence.Seconds())))
 		}
-		if _, err := p.Store.Head(ctx, p.root+"absent", guard.HeadOptions{}); inconclusive(err) {
+		if _, err := p.Store.Head(ctx, p.root+"absent", engine.HeadOptions{}); inconclusive(err) {
 			return err
 		}
 	}

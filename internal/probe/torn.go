@@ -15,8 +15,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/storefault"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -37,7 +37,7 @@ func (p *probe) readAfterWrite(ctx context.Context) (finding, error) {
 			}
 		}
 		next := p.content("read-%03d", i)
-		switch err := p.put(ctx, key, guard.IfMatch(w.etag), &next); judge(err) {
+		switch err := p.put(ctx, key, engine.IfMatch(w.etag), &next); judge(err) {
 		case took:
 			w = next
 		case none, failed:
@@ -89,7 +89,7 @@ func (p *probe) huntBody(n int) written {
 	return w
 }
 
-func huntMeta(obj guard.Object) int {
+func huntMeta(obj engine.Object) int {
 	text, _, _ := strings.Cut(obj.Metadata[tagKey], "-")
 	n, err := strconv.Atoi(text)
 	if err != nil {
@@ -100,7 +100,7 @@ func huntMeta(obj guard.Object) int {
 
 func (p *probe) headNotTorn(ctx context.Context) (finding, error) {
 	return p.hunt(ctx, func(ctx context.Context, key string) (sight, error) {
-		obj, err := p.Store.Head(ctx, key, guard.HeadOptions{})
+		obj, err := p.Store.Head(ctx, key, engine.HeadOptions{})
 		return sight{s3text.Unquote(obj.ETag), huntMeta(obj), int(obj.Size), -1}, err
 	})
 }
@@ -125,7 +125,7 @@ func (p *probe) hunt(ctx context.Context, read func(context.Context, string) (si
 	key := p.key("hunt")
 	w := p.huntBody(0)
 	begin := time.Now()
-	if err := p.put(ctx, key, guard.IfAbsent(), &w); err != nil {
+	if err := p.put(ctx, key, engine.IfAbsent(), &w); err != nil {
 		return finding{}, step("create an object", err)
 	}
 	pacer := storefault.NewPacer(time.Since(begin))
@@ -153,7 +153,7 @@ func (p *probe) hunt(ctx context.Context, read func(context.Context, string) (si
 		wg.Go(func() {
 			for hctx.Err() == nil {
 				s, err := read(ctx, key)
-				if errors.Is(err, guard.ErrNotFound) {
+				if errors.Is(err, engine.ErrNotFound) {
 					s = sight{meta: gone}
 					err = nil
 				}
@@ -183,7 +183,7 @@ func (p *probe) hunt(ctx context.Context, read func(context.Context, string) (si
 		next := p.huntBody(writes + 1)
 		before := sights.Load()
 		end := pacer.Begin()
-		err := p.put(ctx, key, guard.IfMatch(w.etag), &next)
+		err := p.put(ctx, key, engine.IfMatch(w.etag), &next)
 		end()
 		switch judge(err) {
 		case took:

@@ -15,19 +15,19 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/smithy-go"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A limitedWay is a kind of request that can carry a time limit.
 type limitedWay struct {
 	name string
 	// begin prepares the write of w, and returns a function that sends the request that commits it.
-	begin func(ctx context.Context, s guard.Store, key string, w *written) (send func(guard.Condition) error, err error)
+	begin func(ctx context.Context, s engine.Store, key string, w *written) (send func(engine.Condition) error, err error)
 }
 
 func (p *probe) limitedWays() []limitedWay {
-	ways := []limitedWay{{"PUT", func(ctx context.Context, s guard.Store, key string, w *written) (func(guard.Condition) error, error) {
-		return func(c guard.Condition) error {
+	ways := []limitedWay{{"PUT", func(ctx context.Context, s engine.Store, key string, w *written) (func(engine.Condition) error, error) {
+		return func(c engine.Condition) error {
 			res, err := s.Put(ctx, key, w.request(c))
 			w.etag = res.ETag
 			p.undated = p.undated || (err == nil && res.Date.IsZero())
@@ -37,17 +37,17 @@ func (p *probe) limitedWays() []limitedWay {
 	if p.S3 == nil {
 		return ways
 	}
-	return append(ways, limitedWay{"Complete", func(ctx context.Context, s guard.Store, key string, w *written) (func(guard.Condition) error, error) {
-		up, err := s.CreateUpload(ctx, key, guard.UploadRequest{Headers: guard.Headers{Metadata: w.meta}})
+	return append(ways, limitedWay{"Complete", func(ctx context.Context, s engine.Store, key string, w *written) (func(engine.Condition) error, error) {
+		up, err := s.CreateUpload(ctx, key, engine.UploadRequest{Headers: engine.Headers{Metadata: w.meta}})
 		if err != nil {
 			return nil, step("begin a multipart upload", err)
 		}
-		part, err := s.UploadPart(ctx, up, 1, guard.Bytes(w.body))
+		part, err := s.UploadPart(ctx, up, 1, engine.Bytes(w.body))
 		if err != nil {
 			return nil, step("upload a part", err)
 		}
-		return func(c guard.Condition) error {
-			res, err := s.CompleteUpload(ctx, up, guard.CompleteRequest{Condition: c, Parts: []guard.Part{part}})
+		return func(c engine.Condition) error {
+			res, err := s.CompleteUpload(ctx, up, engine.CompleteRequest{Condition: c, Parts: []engine.Part{part}})
 			w.etag = res.ETag
 			return err
 		}, nil
@@ -57,7 +57,7 @@ func (p *probe) limitedWays() []limitedWay {
 // now returns the store's date, from a HEAD of the object at key.
 func (p *probe) now(ctx context.Context, key string) (time.Time, error) {
 	begin := time.Now()
-	obj, err := p.Store.Head(ctx, key, guard.HeadOptions{})
+	obj, err := p.Store.Head(ctx, key, engine.HeadOptions{})
 	if err != nil {
 		return time.Time{}, step("observe the object", err)
 	}
@@ -74,12 +74,12 @@ func (p *probe) now(ctx context.Context, key string) (time.Time, error) {
 var errNoDate = errors.New("no Date in the response to HEAD")
 
 // within returns a time limit that starts at the store's date minus ago.
-func (p *probe) within(ctx context.Context, key string, ago time.Duration) (guard.Limit, error) {
+func (p *probe) within(ctx context.Context, key string, ago time.Duration) (engine.Limit, error) {
 	d, err := p.now(ctx, key)
 	if err == nil && d.IsZero() {
 		err = errNoDate
 	}
-	return guard.Limit{From: d.Add(-ago), For: lasts}, err
+	return engine.Limit{From: d.Add(-ago), For: lasts}, err
 }
 
 // An altered request is changed after it was signed.
@@ -98,7 +98,7 @@ func (a altered) Do(r *http.Request) (*http.Response, error) {
 
 // altered returns the store through a client whose time-limited requests are
 // changed in transit, or nil if the client is not the SDK's own.
-func (p *probe) altered(alter func(*http.Request)) guard.Store {
+func (p *probe) altered(alter func(*http.Request)) engine.Store {
 	if p.client == nil {
 		return nil
 	}
@@ -142,8 +142,8 @@ func answered(err error) bool {
 	}
 	status, _ := statusOf(err)
 	return status >= 400 || slices.ContainsFunc([]error{
-		guard.ErrExpired, guard.ErrNotYetValid, guard.ErrPreconditionFailed, guard.ErrNotFound, guard.ErrConflict,
-		guard.ErrDenied, guard.ErrUnsupported, guard.ErrRejected,
+		engine.ErrExpired, engine.ErrNotYetValid, engine.ErrPreconditionFailed, engine.ErrNotFound, engine.ErrConflict,
+		engine.ErrDenied, engine.ErrUnsupported, engine.ErrRejected,
 	}, func(e error) bool { return errors.Is(err, e) })
 }
 
@@ -157,11 +157,11 @@ func truncated(err error) bool {
 type trial struct {
 	what string
 	way  limitedWay
-	s    guard.Store
+	s    engine.Store
 	key  string
 	w    written
 	// c is sent with a time limit that began ago before the date of a HEAD of clock.
-	c     guard.Condition
+	c     engine.Condition
 	clock string
 	ago   time.Duration
 }
@@ -178,7 +178,7 @@ func (p *probe) prepare(ctx context.Context, t trial, w *written) (func() error,
 	l, err := p.within(ctx, t.clock, t.ago)
 	return func() error {
 		err := send(t.c.Within(l))
-		if time.Since(begin) > maxDelay && (errors.Is(err, guard.ErrExpired) || (denied(err) && truncated(err))) {
+		if time.Since(begin) > maxDelay && (errors.Is(err, engine.ErrExpired) || (denied(err) && truncated(err))) {
 			return errDelayed
 		}
 		return p.unexpected404(err)
@@ -216,7 +216,7 @@ func (p *probe) fails(ctx context.Context, t trial, as error) (finding, error) {
 		return noTimeLimits("%s: accepted: 200", what), nil
 	case !answered(err):
 		return finding{}, err
-	case errors.Is(err, guard.ErrUnsupported):
+	case errors.Is(err, engine.ErrUnsupported):
 		return noTimeLimits("%s: %v", what, err), nil
 	case errors.Is(err, errPersistent404):
 		return noTimeLimits("%s: returned %s", what, words(err)), nil
@@ -245,7 +245,7 @@ func (p *probe) holds(ctx context.Context, t trial) (written, finding, error) {
 		return w, finding{}, err
 	case code == "SignatureDoesNotMatch":
 		return w, noTimeLimits("%s: %s; the secret key is wrong, or a proxy changes such requests", what, words(err)), nil
-	case errors.Is(err, guard.ErrDenied):
+	case errors.Is(err, engine.ErrDenied):
 		return w, noTimeLimits("%s: %s; the store, or a policy (s3:authType, s3:signatureAge), refuses signatures in the query", what, words(err)), nil
 	case err != nil:
 		return w, noTimeLimits("%s: returned %s", what, words(err)), nil

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/storefault"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 var claims []Claim
@@ -57,7 +57,7 @@ func older(ctx context.Context, s *stage) error {
 		err = newer.put(ctx, "newer", 1)
 	}
 	if err == nil {
-		err = refused(old.put(ctx, "older", 1), guard.ErrStale)
+		err = refused(old.put(ctx, "older", 1), engine.ErrStale)
 	}
 	if err == nil {
 		err = newer.holds(ctx, "newer", 2)
@@ -75,7 +75,7 @@ func equal(ctx context.Context, s *stage) error {
 		err = first.put(ctx, "first", 1)
 	}
 	if err == nil {
-		err = refused(again.put(ctx, "again", 1), guard.ErrReplayed)
+		err = refused(again.put(ctx, "again", 1), engine.ErrReplayed)
 	}
 	if err == nil {
 		err = first.holds(ctx, "first", 1)
@@ -86,8 +86,8 @@ func equal(ctx context.Context, s *stage) error {
 func missing(ctx context.Context, s *stage) error {
 	o, err := s.owner(1)
 	if err == nil {
-		_, err = o.write(ctx, guard.Token{}, "x", guard.PutOptions{})
-		err = refused(err, guard.ErrMissingToken)
+		_, err = o.write(ctx, engine.Token{}, "x", engine.PutOptions{})
+		err = refused(err, engine.ErrMissingToken)
 	}
 	if err == nil {
 		err = o.absent(ctx)
@@ -115,7 +115,7 @@ func whilePaused(ctx context.Context, s *stage, late string, meanwhile func(newe
 		return errors.Join(err, werr)
 	}
 	if err = ctx.Err(); err == nil {
-		err = refused(werr, guard.ErrStale)
+		err = refused(werr, engine.ErrStale)
 	}
 	if err == nil {
 		err = newer.holds(ctx, leaves, 2)
@@ -135,7 +135,7 @@ func sameBytes(ctx context.Context, s *stage) error {
 			return "", err
 		}
 		err := newer.put(ctx, "before", 2)
-		if errors.Is(err, guard.ErrRepeatableETag) {
+		if errors.Is(err, engine.ErrRepeatableETag) {
 			return "other", nil // s3fence refuses the earlier content for now, which is also safe
 		}
 		return "before", err
@@ -143,7 +143,7 @@ func sameBytes(ctx context.Context, s *stage) error {
 }
 
 // largeSize is large enough for a multipart upload.
-const largeSize = 2 * guard.DefaultPartSize
+const largeSize = 2 * engine.DefaultPartSize
 
 func large(ctx context.Context, s *stage) error {
 	return whilePaused(ctx, s, strings.Repeat("L", largeSize), func(newer *owner) (string, error) {
@@ -163,7 +163,7 @@ func deleted(ctx context.Context, s *stage) error {
 		err = newer.absent(ctx)
 	}
 	if err == nil {
-		err = refused(old.put(ctx, "back", 2), guard.ErrStale)
+		err = refused(old.put(ctx, "back", 2), engine.ErrStale)
 	}
 	if err == nil {
 		err = newer.absent(ctx)
@@ -177,7 +177,7 @@ func newKeys(ctx context.Context, s *stage) error {
 		err = newer.claim(ctx)
 	}
 	if err == nil {
-		err = refused(old.put(ctx, "late", 1), guard.ErrStale)
+		err = refused(old.put(ctx, "late", 1), engine.ErrStale)
 	}
 	if err == nil {
 		err = newer.absent(ctx)
@@ -186,7 +186,7 @@ func newKeys(ctx context.Context, s *stage) error {
 }
 
 // foreign has an owner with a high number write over the object of another counter or scope.
-func foreign(ctx context.Context, s, of *stage, reason guard.Reason) error {
+func foreign(ctx context.Context, s, of *stage, reason engine.Reason) error {
 	o, err := s.owner(1)
 	if err == nil {
 		err = o.put(ctx, "mine", 1)
@@ -207,13 +207,13 @@ func foreign(ctx context.Context, s, of *stage, reason guard.Reason) error {
 func otherScope(ctx context.Context, s *stage) error {
 	other := *s
 	other.scope = "prove/other"
-	return foreign(ctx, s, &other, guard.ErrScopeMismatch)
+	return foreign(ctx, s, &other, engine.ErrScopeMismatch)
 }
 
 func otherCounter(ctx context.Context, s *stage) error {
 	other := *s
 	other.issuer[0] ^= 1
-	return foreign(ctx, s, &other, guard.ErrIssuerMismatch)
+	return foreign(ctx, s, &other, engine.ErrIssuerMismatch)
 }
 
 func twice(ctx context.Context, s *stage) error {
@@ -231,7 +231,7 @@ func twice(ctx context.Context, s *stage) error {
 	switch err := deliver(); {
 	case err == nil:
 		return broken("the store accepted it")
-	case !errors.Is(err, guard.ErrPreconditionFailed):
+	case !errors.Is(err, engine.ErrPreconditionFailed):
 		return err
 	}
 	return newer.holds(ctx, "newer", 2)
@@ -242,24 +242,24 @@ func repeated(ctx context.Context, s *stage) error {
 	if err != nil {
 		return err
 	}
-	var opts guard.PutOptions
-	if opts.WriteID, err = guard.NewWriteID(rand.Reader); err != nil {
+	var opts engine.PutOptions
+	if opts.WriteID, err = engine.NewWriteID(rand.Reader); err != nil {
 		return err
 	}
 	if _, err = old.write(ctx, old.tok, "once", opts); err != nil {
 		return err
 	}
 	switch outcome, err := old.write(ctx, old.tok, "once", opts); {
-	case guard.ReasonOf(err) != "":
+	case engine.ReasonOf(err) != "":
 		return broken("it was refused: %w", err)
 	case err != nil:
 		return err
-	case outcome != guard.AlreadyApplied:
+	case outcome != engine.AlreadyApplied:
 		return broken("it was applied again: %s", outcome)
 	}
 	if err = newer.put(ctx, "newer", 1); err == nil {
 		_, err = old.write(ctx, old.tok, "once", opts)
-		err = refused(err, guard.ErrStale)
+		err = refused(err, engine.ErrStale)
 	}
 	if err == nil {
 		err = newer.holds(ctx, "newer", 2)
@@ -274,7 +274,7 @@ func lostAnswer(ctx context.Context, s *stage) error {
 	}
 	s.store.loseNext()
 	switch err := o.put(ctx, "once", 1); {
-	case errors.Is(err, errLost) || guard.ReasonOf(err) != "":
+	case errors.Is(err, errLost) || engine.ReasonOf(err) != "":
 		return broken("it is not reported as successful: %w", err)
 	case err != nil:
 		return err
@@ -306,7 +306,7 @@ func together(ctx context.Context, s *stage) error {
 				default:
 				}
 				switch body, rec, err := o.read(ctx); {
-				case guard.ReasonOf(err) != "":
+				case engine.ReasonOf(err) != "":
 					return broken("a reader saw an invalid record: %w", err)
 				case err != nil:
 					return err
@@ -336,10 +336,10 @@ func unfenced(ctx context.Context, s *stage) error {
 		return err
 	}
 	const theirs = "theirs"
-	if _, err := s.store.Store.Put(ctx, o.key(), guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte(theirs))}); err != nil {
+	if _, err := s.store.Store.Put(ctx, o.key(), engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte(theirs))}); err != nil {
 		return err
 	}
-	if err := refused(o.put(ctx, "mine", 1), guard.ErrUnfenced); err != nil {
+	if err := refused(o.put(ctx, "mine", 1), engine.ErrUnfenced); err != nil {
 		return err
 	}
 	body, rec, err := o.read(ctx)

@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 var exclusiveClaims = []Claim{
@@ -22,7 +22,7 @@ var exclusiveClaims = []Claim{
 
 // allowsExclusive reports whether the target can have exclusive scopes.
 func (t Target) allowsExclusive(ctx context.Context) bool {
-	if _, ok := t.Store.(guard.LimitedDeleter); !ok || t.Profile == nil || t.Plain {
+	if _, ok := t.Store.(engine.LimitedDeleter); !ok || t.Profile == nil || t.Plain {
 		return ok
 	}
 	p, err := t.Profile(ctx)
@@ -31,8 +31,8 @@ func (t Target) allowsExclusive(ctx context.Context) bool {
 
 // A withholding store can keep requests from arriving, and send them later.
 type withholding struct {
-	guard.Store
-	guard.LimitedDeleter
+	engine.Store
+	engine.LimitedDeleter
 	// on makes the store withhold every request that changes an object other than a fence.
 	on bool
 	// late holds a function for each withheld request, which sends it as if it had been signed the given
@@ -40,29 +40,29 @@ type withholding struct {
 	late []func(ago time.Duration) error
 }
 
-func earlier(l guard.Limit, ago time.Duration) guard.Limit {
+func earlier(l engine.Limit, ago time.Duration) engine.Limit {
 	if !l.IsZero() {
 		l.From = l.From.Add(-ago)
 	}
 	return l
 }
 
-// Put implements [guard.Store].
-func (w *withholding) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
-	if !w.on || guard.IsOwn(key) || req.Body.Size() > 0 { // a body does not outlive its request
+// Put implements [engine.Store].
+func (w *withholding) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
+	if !w.on || engine.IsOwn(key) || req.Body.Size() > 0 { // a body does not outlive its request
 		return w.Store.Put(ctx, key, req)
 	}
 	w.late = append(w.late, func(ago time.Duration) error {
-		req.Body = guard.Bytes(nil)
+		req.Body = engine.Bytes(nil)
 		req.Condition = req.Condition.Within(earlier(req.Condition.Limit(), ago))
 		_, err := w.Store.Put(context.WithoutCancel(ctx), key, req)
 		return err
 	})
-	return guard.PutResult{}, errLost
+	return engine.PutResult{}, errLost
 }
 
-// DeleteWithin implements [guard.LimitedDeleter].
-func (w *withholding) DeleteWithin(ctx context.Context, key string, req guard.DeleteRequest) (guard.PutResult, error) {
+// DeleteWithin implements [engine.LimitedDeleter].
+func (w *withholding) DeleteWithin(ctx context.Context, key string, req engine.DeleteRequest) (engine.PutResult, error) {
 	if !w.on {
 		return w.LimitedDeleter.DeleteWithin(ctx, key, req)
 	}
@@ -71,7 +71,7 @@ func (w *withholding) DeleteWithin(ctx context.Context, key string, req guard.De
 		_, err := w.LimitedDeleter.DeleteWithin(context.WithoutCancel(ctx), key, req)
 		return err
 	})
-	return guard.PutResult{}, errLost
+	return engine.PutResult{}, errLost
 }
 
 // inExclusive runs a scenario with two owners of an exclusive scope that owns prefix, below the stage's
@@ -81,7 +81,7 @@ func inExclusive(ctx context.Context, s *stage, prefix string, scenario func(old
 	if err != nil {
 		return err
 	}
-	deleter, ok := s.store.Store.(guard.LimitedDeleter)
+	deleter, ok := s.store.Store.(engine.LimitedDeleter)
 	w := &withholding{Store: scratch{s.store}, LimitedDeleter: deleter}
 	switch {
 	case s.plain:
@@ -89,11 +89,11 @@ func inExclusive(ctx context.Context, s *stage, prefix string, scenario func(old
 	case !ok:
 		return errors.New("an exclusive scope needs time-limited deletes, and this Store is not a LimitedDeleter")
 	}
-	o := guard.Options{Profile: s.profile, Root: s.folder, Logger: s.log, NoWait: true}
-	old.guard = guard.New(w, &o)
-	newer.guard = guard.New(s.store.Store, &o)
+	o := engine.Options{Profile: s.profile, Root: s.folder, Logger: s.log, NoWait: true}
+	old.guard = engine.New(w, &o)
+	newer.guard = engine.New(s.store.Store, &o)
 	// The older owner also makes the first claim, so only its store is asked about other scopes.
-	_, err = old.guard.MakeExclusive(ctx, s.scope, guard.ExclusiveOptions{Issuer: s.issuer, Owns: []string{s.store.URL(s.folder + prefix)}})
+	_, err = old.guard.MakeExclusive(ctx, s.scope, engine.ExclusiveOptions{Issuer: s.issuer, Owns: []string{s.store.URL(s.folder + prefix)}})
 	for _, o := range []*owner{old, newer} {
 		if err == nil {
 			o.tok, err = o.tok.Exclusive(o.guard.Home())
@@ -107,11 +107,11 @@ func inExclusive(ctx context.Context, s *stage, prefix string, scenario func(old
 
 // gone checks that a reader without s3fence finds nothing at key.
 func (s *stage) gone(ctx context.Context, key string) error {
-	_, err := s.store.Head(ctx, key, guard.HeadOptions{})
+	_, err := s.store.Head(ctx, key, engine.HeadOptions{})
 	if err == nil {
 		return broken("there is an object at %s", s.store.URL(key))
 	}
-	if errors.Is(err, guard.ErrNotFound) {
+	if errors.Is(err, engine.ErrNotFound) {
 		return nil
 	}
 	return err
@@ -123,11 +123,11 @@ func realDelete(ctx context.Context, s *stage) error {
 		if err == nil {
 			err = newer.remove(ctx)
 		}
-		if errors.Is(err, guard.ErrLeaseHeld) {
+		if errors.Is(err, engine.ErrLeaseHeld) {
 			return broken("the newer owner has to wait: %w", err)
 		}
 		if err == nil {
-			err = refused(old.put(ctx, "back", 2), guard.ErrStale)
+			err = refused(old.put(ctx, "back", 2), engine.ErrStale)
 		}
 		if err == nil {
 			err = s.gone(ctx, old.key())
@@ -143,21 +143,21 @@ func takeover(ctx context.Context, s *stage) error {
 			return err
 		}
 		if s.plain {
-			return refused(newer.put(ctx, "newer", 1), guard.ErrLeaseHeld)
+			return refused(newer.put(ctx, "newer", 1), engine.ErrLeaseHeld)
 		}
 		// Another process of the older owner, which makes one attempt at each write. Its warning of the
 		// requests that are held back would concern no real scope.
-		dying := guard.New(w, &guard.Options{Profile: s.profile, Root: s.folder, Logger: slog.New(slog.DiscardHandler), MaxAttempts: 1})
+		dying := engine.New(w, &engine.Options{Profile: s.profile, Root: s.folder, Logger: slog.New(slog.DiscardHandler), MaxAttempts: 1})
 		w.on = true
-		_, derr := dying.Delete(ctx, old.tok, old.key(), &guard.DeleteOptions{Sequence: 2})
-		_, perr := dying.Put(ctx, old.tok, marker, guard.Bytes(nil), nil)
+		_, derr := dying.Delete(ctx, old.tok, old.key(), &engine.DeleteOptions{Sequence: 2})
+		_, perr := dying.Put(ctx, old.tok, marker, engine.Bytes(nil), nil)
 		if err := errors.Join(dying.Release(ctx), old.guard.Release(ctx)); err != nil || len(w.late) != 2 {
 			return errors.Join(errors.New("two requests could not be held back"), err, derr, perr)
 		}
 		err := newer.claim(ctx)
-		r, ok := errors.AsType[*guard.Refusal](err)
-		if !ok || r.Reason != guard.ErrLeaseHeld {
-			return refused(err, guard.ErrLeaseHeld)
+		r, ok := errors.AsType[*engine.Refusal](err)
+		if !ok || r.Reason != engine.ErrLeaseHeld {
+			return refused(err, engine.ErrLeaseHeld)
 		}
 		scope, err := newer.guard.ExclusiveScope(ctx, newer.tok.Home(), s.scope)
 		if err != nil {
@@ -167,7 +167,7 @@ func takeover(ctx context.Context, s *stage) error {
 			switch err := send(r.PossibleFrom.Sub(scope.Date)); {
 			case err == nil:
 				return broken("the store accepted a request of the older owner after the wait")
-			case !errors.Is(err, guard.ErrExpired):
+			case !errors.Is(err, engine.ErrExpired):
 				return err
 			}
 		}
@@ -180,7 +180,7 @@ func handOver(ctx context.Context, s *stage) error {
 	return inExclusive(ctx, s, "", func(old, newer *owner, _ *withholding) error {
 		sequence := int64(1)
 		for begun := time.Now(); ; time.Sleep(100 * time.Millisecond) {
-			if err := old.put(ctx, "old", sequence); err != nil && (sequence == 1 || !errors.Is(err, guard.ErrStale)) {
+			if err := old.put(ctx, "old", sequence); err != nil && (sequence == 1 || !errors.Is(err, engine.ErrStale)) {
 				return err
 			}
 			sequence++
@@ -188,7 +188,7 @@ func handOver(ctx context.Context, s *stage) error {
 			if err == nil {
 				break
 			}
-			if !errors.Is(err, guard.ErrLeaseHeld) {
+			if !errors.Is(err, engine.ErrLeaseHeld) {
 				return err
 			}
 			if time.Since(begun) > timeout {
@@ -198,13 +198,13 @@ func handOver(ctx context.Context, s *stage) error {
 		if err := newer.remove(ctx); err != nil { // so that only the fence refuses the older owner
 			return err
 		}
-		return refused(old.put(ctx, "late", sequence), guard.ErrStale)
+		return refused(old.put(ctx, "late", sequence), engine.ErrStale)
 	})
 }
 
 func ownedKeys(ctx context.Context, s *stage) error {
 	return inExclusive(ctx, s, "owned/", func(o, _ *owner, _ *withholding) error {
-		if err := refused(o.put(ctx, "beside", 1), guard.ErrScopeMismatch); err != nil {
+		if err := refused(o.put(ctx, "beside", 1), engine.ErrScopeMismatch); err != nil {
 			return err
 		}
 		return s.gone(ctx, o.key())

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/prove"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
@@ -34,7 +34,7 @@ func TestExclusiveClaims(t *testing.T) {
 				t.Errorf("%s: %s: %v", name, r.Claim.Name, r.Err)
 			}
 		}
-		for l, err := range m.List(t.Context(), guard.ListOptions{}) {
+		for l, err := range m.List(t.Context(), engine.ListOptions{}) {
 			t.Errorf("%s: left behind: %s, %v", name, l.Key, err)
 		}
 	}
@@ -46,7 +46,7 @@ func TestExclusiveClaimsOfAnUnprovenStore(t *testing.T) {
 	if results, err := prove.Run(t.Context(), target); err != nil || len(results) != len(prove.Claims()) {
 		t.Errorf("%d results, %v", len(results), err)
 	}
-	if results, err := prove.Run(t.Context(), target, "takeover"); err != nil || !errors.Is(results[0].Err, guard.ErrStoreUnsafe) {
+	if results, err := prove.Run(t.Context(), target, "takeover"); err != nil || !errors.Is(results[0].Err, engine.ErrStoreUnsafe) {
 		t.Errorf("%+v, %v", results, err)
 	}
 }

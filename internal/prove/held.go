@@ -6,13 +6,13 @@ import (
 	"io"
 	"sync"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // held wraps a store. It can hold the next committing request until others have written, as if the
 // process were paused, or drop its response.
 type held struct {
-	guard.Store
+	engine.Store
 	mu sync.Mutex
 	// before is called once, before the next PUT or completion is sent: the writer is paused.
 	before func()
@@ -35,7 +35,7 @@ func (h *held) pause() {
 	}
 }
 
-func (h *held) answer(res guard.PutResult, err error) (guard.PutResult, error) {
+func (h *held) answer(res engine.PutResult, err error) (engine.PutResult, error) {
 	h.mu.Lock()
 	lose := h.lose && err == nil
 	if lose {
@@ -43,29 +43,29 @@ func (h *held) answer(res guard.PutResult, err error) (guard.PutResult, error) {
 	}
 	h.mu.Unlock()
 	if lose {
-		return guard.PutResult{}, errLost
+		return engine.PutResult{}, errLost
 	}
 	return res, err
 }
 
-// Put implements guard.Store.
-func (h *held) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+// Put implements engine.Store.
+func (h *held) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	h.pause()
 	if err := h.copied(ctx, key, req); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	return h.answer(h.Store.Put(ctx, key, req))
 }
 
-// CompleteUpload implements guard.Store.
-func (h *held) CompleteUpload(ctx context.Context, up guard.Upload, req guard.CompleteRequest) (guard.PutResult, error) {
+// CompleteUpload implements engine.Store.
+func (h *held) CompleteUpload(ctx context.Context, up engine.Upload, req engine.CompleteRequest) (engine.PutResult, error) {
 	h.pause()
 	return h.answer(h.Store.CompleteUpload(ctx, up, req))
 }
 
 // copied saves a copy of a request if keep is set. It copies the body too, which is valid only
 // until the writer returns.
-func (h *held) copied(ctx context.Context, key string, req guard.PutRequest) error {
+func (h *held) copied(ctx context.Context, key string, req engine.PutRequest) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if !h.keep {
@@ -75,7 +75,7 @@ func (h *held) copied(ctx context.Context, key string, req guard.PutRequest) err
 	if err != nil {
 		return err
 	}
-	req.Body = guard.Bytes(b)
+	req.Body = engine.Bytes(b)
 	h.keep = false
 	h.deliverCopy = func() error {
 		_, err := h.Store.Put(ctx, key, req)

@@ -8,22 +8,22 @@ import (
 	"io"
 	"log/slog"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A stage is where one claim is tested. It has its own prefix, scope fence and counter.
 type stage struct {
 	store   *held
 	folder  string
-	issuer  guard.IssuerID
+	issuer  engine.IssuerID
 	scope   string
-	profile guard.ProfileSource
+	profile engine.ProfileSource
 	log     *slog.Logger
 	plain   bool
 }
 
 func newStage(t Target, folder string) (*stage, error) {
-	id, err := guard.NewIssuerID(rand.Reader)
+	id, err := engine.NewIssuerID(rand.Reader)
 	if err != nil {
 		return nil, err
 	}
@@ -40,17 +40,17 @@ func newStage(t Target, folder string) (*stage, error) {
 // An owner simulates a process with its own token. Its Guard shares no memory with others.
 type owner struct {
 	*stage
-	guard *guard.Guard
-	tok   guard.Token
+	guard *engine.Guard
+	tok   engine.Token
 }
 
 func (s *stage) owner(number int64) (*owner, error) {
-	tok, err := guard.NewToken(s.issuer, s.scope, number)
+	tok, err := engine.NewToken(s.issuer, s.scope, number)
 	if err != nil {
 		return nil, err
 	}
-	return &owner{s, guard.New(s.store, &guard.Options{
-		Profile: s.profile, Root: s.folder, FenceMaxAge: guard.EveryWrite, Logger: s.log,
+	return &owner{s, engine.New(s.store, &engine.Options{
+		Profile: s.profile, Root: s.folder, FenceMaxAge: engine.EveryWrite, Logger: s.log,
 	}), tok}, nil
 }
 
@@ -65,26 +65,26 @@ func (s *stage) owners() (old, newer *owner, err error) {
 func (o *owner) key() string { return o.folder + "object" }
 
 func (o *owner) put(ctx context.Context, body string, sequence int64) error {
-	_, err := o.write(ctx, o.tok, body, guard.PutOptions{Sequence: sequence})
+	_, err := o.write(ctx, o.tok, body, engine.PutOptions{Sequence: sequence})
 	return err
 }
 
 // write puts the object through the Guard or, on a plain stage, directly.
-func (o *owner) write(ctx context.Context, tok guard.Token, body string, opts guard.PutOptions) (guard.Outcome, error) {
+func (o *owner) write(ctx context.Context, tok engine.Token, body string, opts engine.PutOptions) (engine.Outcome, error) {
 	if !o.plain {
-		res, err := o.guard.Put(ctx, tok, o.key(), guard.Bytes([]byte(body)), &opts)
+		res, err := o.guard.Put(ctx, tok, o.key(), engine.Bytes([]byte(body)), &opts)
 		return res.Outcome, err
 	}
-	req := guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte(body))}
+	req := engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte(body))}
 	if !tok.IsZero() {
 		// The checks read this record. A real program without s3fence would not write it.
-		req.Headers.Metadata = map[string]string{guard.RecordKey: guard.Record{
+		req.Headers.Metadata = map[string]string{engine.RecordKey: engine.Record{
 			Issuer: tok.Issuer(), Scope: tok.Scope(), Number: tok.Number(), Sequence: max(opts.Sequence, 1),
-			WriteID: opts.WriteID, State: guard.Live,
+			WriteID: opts.WriteID, State: engine.Live,
 		}.String()}
 	}
 	_, err := o.store.Put(ctx, o.key(), req)
-	return guard.Replaced, err
+	return engine.Replaced, err
 }
 
 func (o *owner) remove(ctx context.Context) error {
@@ -104,7 +104,7 @@ func (o *owner) claim(ctx context.Context) error {
 }
 
 // read returns the object's bytes and record from a single read.
-func (o *owner) read(ctx context.Context) (body string, rec *guard.Record, err error) {
+func (o *owner) read(ctx context.Context) (body string, rec *engine.Record, err error) {
 	info, r, err := o.guard.Get(ctx, o.key(), nil)
 	if err != nil {
 		return "", nil, err
@@ -117,7 +117,7 @@ func (o *owner) read(ctx context.Context) (body string, rec *guard.Record, err e
 func (o *owner) holds(ctx context.Context, body string, number int64) error {
 	have, rec, err := o.read(ctx)
 	switch {
-	case guard.ReasonOf(err) != "" || errors.Is(err, guard.ErrNotFound):
+	case engine.ReasonOf(err) != "" || errors.Is(err, engine.ErrNotFound):
 		return broken("the object can't be read: %w", err)
 	case err != nil:
 		return err
@@ -133,9 +133,9 @@ func (o *owner) holds(ctx context.Context, body string, number int64) error {
 func (o *owner) absent(ctx context.Context) error {
 	_, _, err := o.read(ctx)
 	switch {
-	case errors.Is(err, guard.ErrNotFound):
+	case errors.Is(err, engine.ErrNotFound):
 		return nil
-	case err == nil || guard.ReasonOf(err) != "":
+	case err == nil || engine.ReasonOf(err) != "":
 		return broken("the object exists")
 	}
 	return err
@@ -146,28 +146,28 @@ func broken(format string, args ...any) error {
 }
 
 // refused checks that a write was refused for the given reason.
-func refused(err error, reason guard.Reason) error {
+func refused(err error, reason engine.Reason) error {
 	switch {
 	case err == nil:
 		return broken("the write was accepted")
-	case guard.ReasonOf(err) == reason:
+	case engine.ReasonOf(err) == reason:
 		return nil
 	}
 	return err
 }
 
 // overwriting is a store as an unguarded program uses it: every write overwrites the object.
-type overwriting struct{ guard.Store }
+type overwriting struct{ engine.Store }
 
-// Put implements [guard.Store].
-func (o overwriting) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
-	switch obj, err := o.Head(ctx, key, guard.HeadOptions{}); {
+// Put implements [engine.Store].
+func (o overwriting) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
+	switch obj, err := o.Head(ctx, key, engine.HeadOptions{}); {
 	case err == nil:
-		req.Condition = guard.IfMatch(obj.ETag)
-	case errors.Is(err, guard.ErrNotFound):
-		req.Condition = guard.IfAbsent()
+		req.Condition = engine.IfMatch(obj.ETag)
+	case errors.Is(err, engine.ErrNotFound):
+		req.Condition = engine.IfAbsent()
 	default:
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	return o.Store.Put(ctx, key, req)
 }

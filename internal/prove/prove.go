@@ -12,7 +12,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -45,9 +45,9 @@ var ErrBroken = errors.New("the claim does not hold")
 
 // Target is the store to test the claims on.
 type Target struct {
-	Store guard.Store
-	// Profile is the store's profile, as in [guard.Options]. Default: none, so that an untested store can be tried.
-	Profile guard.ProfileSource
+	Store engine.Store
+	// Profile is the store's profile, as in [engine.Options]. Default: none, so that an untested store can be tried.
+	Profile engine.ProfileSource
 	// Prefix is where the test objects are written. Run uses a random prefix below it, and deletes the
 	// objects at the end. In a versioned bucket, their versions remain.
 	Prefix string
@@ -116,7 +116,7 @@ func choose(names []string) ([]Claim, error) {
 	for _, name := range names {
 		i := slices.IndexFunc(all, func(c Claim) bool { return c.Name == name })
 		if i < 0 {
-			return nil, fmt.Errorf("%w: unknown claim %q", guard.ErrInvalid, name)
+			return nil, fmt.Errorf("%w: unknown claim %q", engine.ErrInvalid, name)
 		}
 		chosen = append(chosen, all[i])
 	}
@@ -149,9 +149,9 @@ func CleanUp(ctx context.Context, remove func(context.Context) error) error {
 }
 
 // remove deletes all objects and incomplete uploads under a prefix.
-func remove(ctx context.Context, store guard.Store, folder string) error {
+func remove(ctx context.Context, store engine.Store, folder string) error {
 	var errs []error
-	for l, err := range store.List(ctx, guard.ListOptions{Prefix: folder}) {
+	for l, err := range store.List(ctx, engine.ListOptions{Prefix: folder}) {
 		if err != nil {
 			errs = append(errs, err)
 			break
@@ -160,7 +160,7 @@ func remove(ctx context.Context, store guard.Store, folder string) error {
 	}
 	for up, err := range store.Uploads(ctx, folder) {
 		if err != nil {
-			if !errors.Is(err, guard.ErrUnsupported) {
+			if !errors.Is(err, engine.ErrUnsupported) {
 				errs = append(errs, err)
 			}
 			break

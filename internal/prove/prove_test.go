@@ -18,7 +18,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/prove"
 	"github.com/s3fence/s3fence/internal/testhelp/golden"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
@@ -29,13 +29,13 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-func limited(context.Context) (guard.Profile, error) {
-	return guard.Profile{Pass: true, TimeLimited: true}, nil
+func limited(context.Context) (engine.Profile, error) {
+	return engine.Profile{Pass: true, TimeLimited: true}, nil
 }
 
 // Every claim holds on a store that does what S3 does, and nothing is left behind.
 func TestClaimsHold(t *testing.T) {
-	for name, profile := range map[string]guard.ProfileSource{"limited": limited, "no time limits": nil} {
+	for name, profile := range map[string]engine.ProfileSource{"limited": limited, "no time limits": nil} {
 		t.Run(name, func(t *testing.T) {
 			m := mems3.New()
 			if profile == nil {
@@ -50,12 +50,12 @@ func TestClaimsHold(t *testing.T) {
 					t.Errorf("%s: %v", r.Claim.Name, r.Err)
 				}
 			}
-			for l, err := range m.List(t.Context(), guard.ListOptions{}) {
+			for l, err := range m.List(t.Context(), engine.ListOptions{}) {
 				t.Errorf("left behind: %s, %v", l.Key, err)
 			}
 		})
 	}
-	if _, err := prove.Run(t.Context(), prove.Target{Store: mems3.New()}, "no such"); !errors.Is(err, guard.ErrInvalid) {
+	if _, err := prove.Run(t.Context(), prove.Target{Store: mems3.New()}, "no such"); !errors.Is(err, engine.ErrInvalid) {
 		t.Error(err)
 	}
 }
@@ -69,19 +69,19 @@ type careless struct {
 	before                     *sync.Map
 }
 
-func (c careless) condition(ctx context.Context, key string, cond guard.Condition) guard.Condition {
-	o, err := c.Head(ctx, key, guard.HeadOptions{})
+func (c careless) condition(ctx context.Context, key string, cond engine.Condition) engine.Condition {
+	o, err := c.Head(ctx, key, engine.HeadOptions{})
 	c.before.Store(key, o.Metadata)
 	switch {
 	case !c.conditions:
 		return cond
 	case err == nil:
-		return guard.IfMatch(o.ETag)
+		return engine.IfMatch(o.ETag)
 	}
-	return guard.IfAbsent()
+	return engine.IfAbsent()
 }
 
-func (c careless) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+func (c careless) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	req.Condition = c.condition(ctx, key, req.Condition)
 	if c.metadata {
 		req.Headers.Metadata = nil
@@ -89,12 +89,12 @@ func (c careless) Put(ctx context.Context, key string, req guard.PutRequest) (gu
 	return c.Store.Put(ctx, key, req)
 }
 
-func (c careless) CompleteUpload(ctx context.Context, up guard.Upload, req guard.CompleteRequest) (guard.PutResult, error) {
+func (c careless) CompleteUpload(ctx context.Context, up engine.Upload, req engine.CompleteRequest) (engine.PutResult, error) {
 	req.Condition = c.condition(ctx, up.Key, req.Condition)
 	return c.Store.CompleteUpload(ctx, up, req)
 }
 
-func (c careless) Get(ctx context.Context, key string, opts guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (c careless) Get(ctx context.Context, key string, opts engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	o, r, err := c.Store.Get(ctx, key, opts)
 	if old, ok := c.before.Load(key); ok && c.torn && err == nil && old.(map[string]string) != nil {
 		o.Metadata = old.(map[string]string)
@@ -169,7 +169,7 @@ func TestClaimsInterrupted(t *testing.T) {
 		hook := m.Before
 		m.Before = nil
 		for _, key := range before {
-			if _, err := m.Put(ctx, key, guard.PutRequest{Condition: guard.IfAbsent()}); err != nil {
+			if _, err := m.Put(ctx, key, engine.PutRequest{Condition: engine.IfAbsent()}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -179,7 +179,7 @@ func TestClaimsInterrupted(t *testing.T) {
 			t.Errorf("at %d: %v", at, err)
 		}
 		m.Before = nil
-		for l, err := range m.List(t.Context(), guard.ListOptions{}) {
+		for l, err := range m.List(t.Context(), engine.ListOptions{}) {
 			if err != nil || !slices.Contains(before, l.Key) {
 				t.Errorf("at %d: left behind: %s, %v", at, l.Key, err)
 			}
@@ -230,8 +230,8 @@ func TestClaimsOnMinIO(t *testing.T) {
 				"aws":      {Store: s3store.New(c, bucket, nil)},
 				"minio-go": {Store: s3store.NewMinIO(serverstest.MinIOClient(t, m), bucket, nil)},
 			} {
-				target.Exclusive, target.Profile = true, func(context.Context) (guard.Profile, error) {
-					return guard.Profile{Pass: true, TimeLimited: true, LimitedWrites: true}, nil
+				target.Exclusive, target.Profile = true, func(context.Context) (engine.Profile, error) {
+					return engine.Profile{Pass: true, TimeLimited: true, LimitedWrites: true}, nil
 				}
 				results, err := prove.Run(t.Context(), target)
 				if err != nil || len(results) != len(prove.Claims())+len(prove.ExclusiveClaims()) {
@@ -274,7 +274,7 @@ var places = []place{
 
 // stopping is the store of a writer that stops once.
 type stopping struct {
-	guard.Store
+	engine.Store
 	key   string
 	at    place
 	do    func()
@@ -319,29 +319,29 @@ func (s *stopping) made(err error, lost ...place) error {
 	return nil
 }
 
-func (s *stopping) Head(ctx context.Context, key string, opts guard.HeadOptions) (guard.Object, error) {
+func (s *stopping) Head(ctx context.Context, key string, opts engine.HeadOptions) (engine.Object, error) {
 	if key == s.key {
 		s.stop(beforeHead)
 	}
 	return s.Store.Head(ctx, key, opts)
 }
 
-func (s *stopping) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+func (s *stopping) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	if key != s.key {
 		return s.Store.Put(ctx, key, req)
 	}
 	s.stop(beforeSend)
 	switch {
 	case s.stop(requestLost):
-		return guard.PutResult{}, errNoAnswer
+		return engine.PutResult{}, errNoAnswer
 	case s.stop(killedBefore):
 		s.death()
-		return guard.PutResult{}, errors.Join(guard.ErrNotSent, ctx.Err())
+		return engine.PutResult{}, errors.Join(engine.ErrNotSent, ctx.Err())
 	}
-	req.Body = guard.ReaderAt(stoppingBody{req.Body.Reader(), s}, req.Body.Size())
+	req.Body = engine.ReaderAt(stoppingBody{req.Body.Reader(), s}, req.Body.Size())
 	res, err := s.Store.Put(ctx, key, req)
 	if err = s.made(err, answerLost, killedAfter); err != nil {
-		res = guard.PutResult{}
+		res = engine.PutResult{}
 	}
 	return res, err
 }
@@ -365,30 +365,30 @@ func (b stoppingBody) ReadAt(p []byte, off int64) (int, error) {
 	return b.SectionReader.ReadAt(p, off)
 }
 
-func (s *stopping) UploadPart(ctx context.Context, up guard.Upload, number int, body guard.Body) (guard.Part, error) {
+func (s *stopping) UploadPart(ctx context.Context, up engine.Upload, number int, body engine.Body) (engine.Part, error) {
 	if number == 2 {
 		s.stop(inParts)
 	}
 	return s.Store.UploadPart(ctx, up, number, body)
 }
 
-func (s *stopping) CompleteUpload(ctx context.Context, up guard.Upload, req guard.CompleteRequest) (guard.PutResult, error) {
+func (s *stopping) CompleteUpload(ctx context.Context, up engine.Upload, req engine.CompleteRequest) (engine.PutResult, error) {
 	s.stop(beforeComplete)
 	res, err := s.Store.CompleteUpload(ctx, up, req)
 	if err = s.made(err, completionLost); err != nil {
-		res = guard.PutResult{}
+		res = engine.PutResult{}
 	}
 	return res, err
 }
 
 // A matrixCell is one combination: the object's store, and who acts.
 type matrixCell struct {
-	store   guard.Store
+	store   engine.Store
 	folder  string
-	profile guard.ProfileSource
+	profile engine.ProfileSource
 	// wait makes the others wait until bytes may be rewritten, on stores where ETags can come
 	// back. That takes some minutes on a simulated clock.
-	wait func(guard.Waiting)
+	wait func(engine.Waiting)
 	body string // the writer's
 }
 
@@ -397,21 +397,21 @@ var errTooLong = errors.New("it takes minutes")
 
 const (
 	wasBefore = "what was there before"
-	tooLarge  = 2 * guard.MinPart // for one PUT
+	tooLarge  = 2 * engine.MinPart // for one PUT
 )
 
 var large = strings.Repeat("w", tooLarge)
 
 func (s *matrixCell) key() string { return s.folder + "object" }
 
-func (s *matrixCell) guard(store guard.Store) *guard.Guard {
-	return vouched.Guard(store, &guard.Options{
-		Profile: s.profile, Root: s.folder, FenceMaxAge: guard.EveryWrite, Backoff: func(int) time.Duration { return 0 },
+func (s *matrixCell) guard(store engine.Store) *engine.Guard {
+	return vouched.Guard(store, &engine.Options{
+		Profile: s.profile, Root: s.folder, FenceMaxAge: engine.EveryWrite, Backoff: func(int) time.Duration { return 0 },
 	})
 }
 
-func (s *matrixCell) token(number int64) guard.Token {
-	tok, err := guard.NewToken(guard.IssuerID{7}, "matrix", number)
+func (s *matrixCell) token(number int64) engine.Token {
+	tok, err := engine.NewToken(engine.IssuerID{7}, "matrix", number)
 	if err != nil {
 		panic(err)
 	}
@@ -422,8 +422,8 @@ func (s *matrixCell) token(number int64) guard.Token {
 const former, writer, newer = 1, 2, 3
 
 func (s *matrixCell) put(ctx context.Context, number, sequence int64, body string) error {
-	_, err := s.guard(s.store).Put(ctx, s.token(number), s.key(), guard.Bytes([]byte(body)), &guard.PutOptions{Sequence: sequence, Wait: s.wait})
-	if errors.Is(err, guard.ErrRepeatableETag) && s.wait == nil {
+	_, err := s.guard(s.store).Put(ctx, s.token(number), s.key(), engine.Bytes([]byte(body)), &engine.PutOptions{Sequence: sequence, Wait: s.wait})
+	if errors.Is(err, engine.ErrRepeatableETag) && s.wait == nil {
 		return errTooLong
 	}
 	return err
@@ -431,11 +431,11 @@ func (s *matrixCell) put(ctx context.Context, number, sequence int64, body strin
 
 // around writes with no guard.
 func (s *matrixCell) around(ctx context.Context) error {
-	cond := guard.IfAbsent()
-	if o, err := s.store.Head(ctx, s.key(), guard.HeadOptions{}); err == nil {
-		cond = guard.IfMatch(o.ETag)
+	cond := engine.IfAbsent()
+	if o, err := s.store.Head(ctx, s.key(), engine.HeadOptions{}); err == nil {
+		cond = engine.IfMatch(o.ETag)
 	}
-	_, err := s.store.Put(ctx, s.key(), guard.PutRequest{Condition: cond, Body: guard.Bytes([]byte("around"))})
+	_, err := s.store.Put(ctx, s.key(), engine.PutRequest{Condition: cond, Body: engine.Bytes([]byte("around"))})
 	return err
 }
 
@@ -457,9 +457,9 @@ var meanwhile = []struct {
 	}},
 	{"a newer owner deleted", true, func(ctx context.Context, s *matrixCell) error {
 		_, err := s.guard(s.store).Delete(ctx, s.token(newer), s.key(), nil)
-		if errors.Is(err, guard.ErrNotFound) { // a new key: create the object first
+		if errors.Is(err, engine.ErrNotFound) { // a new key: create the object first
 			if err = s.put(ctx, newer, 1, "newer"); err == nil {
-				_, err = s.guard(s.store).Delete(ctx, s.token(newer), s.key(), &guard.DeleteOptions{Sequence: 2})
+				_, err = s.guard(s.store).Delete(ctx, s.token(newer), s.key(), &engine.DeleteOptions{Sequence: 2})
 			}
 		}
 		return err
@@ -501,9 +501,9 @@ func (s *matrixCell) play(t *testing.T, at place, with int, exists bool) string 
 			t.Errorf("%s, %s: the others: %v", at, meanwhile[with].name, err)
 		}
 	}
-	opts := guard.PutOptions{WriteID: guard.WriteID{1}, PartSize: guard.MinPart, Concurrency: 1}
-	write := func(ctx context.Context) (guard.Result, error) {
-		return s.guard(st).Put(ctx, s.token(writer), s.key(), guard.Bytes([]byte(s.body)), &opts)
+	opts := engine.PutOptions{WriteID: engine.WriteID{1}, PartSize: engine.MinPart, Concurrency: 1}
+	write := func(ctx context.Context) (engine.Result, error) {
+		return s.guard(st).Put(ctx, s.token(writer), s.key(), engine.Bytes([]byte(s.body)), &opts)
 	}
 	res, err := write(living)
 	before := false // the next run is not responsible for what a killed run did
@@ -518,14 +518,14 @@ func (s *matrixCell) play(t *testing.T, at place, with int, exists bool) string 
 		return ""
 	}
 	told := string(res.Outcome)
-	reason := guard.ReasonOf(err)
+	reason := engine.ReasonOf(err)
 	if err != nil {
 		if told = string(reason); told == "" {
 			t.Errorf("%s, %s: %v", at, meanwhile[with].name, err)
 		}
 	}
-	var refusal *guard.Refusal
-	unknown := reason == guard.ErrOutcomeUnknown || errors.As(err, &refusal) && refusal.MayHaveApplied
+	var refusal *engine.Refusal
+	unknown := reason == engine.ErrOutcomeUnknown || errors.As(err, &refusal) && refusal.MayHaveApplied
 	holds, number := s.holds(t, ctx)
 	switch {
 	case meanwhile[with].guarded && number != newer:
@@ -535,7 +535,7 @@ func (s *matrixCell) play(t *testing.T, at place, with int, exists bool) string 
 	case err != nil && !unknown && st.applied:
 		t.Errorf("%s, %s: told %s, and it was made", at, meanwhile[with].name, told)
 	}
-	if unknown && reason != guard.ErrOutcomeUnknown {
+	if unknown && reason != engine.ErrOutcomeUnknown {
 		told += ", may have been applied"
 	}
 	return told + ": " + holds
@@ -550,14 +550,14 @@ func (s *matrixCell) holds(t *testing.T, ctx context.Context) (string, int64) {
 		number = info.Record.Number
 	}
 	switch {
-	case errors.Is(err, guard.ErrNotFound) && info.Record == nil:
+	case errors.Is(err, engine.ErrNotFound) && info.Record == nil:
 		return "nothing", 0
-	case err != nil && info.Record == nil && guard.ReasonOf(err) == "":
+	case err != nil && info.Record == nil && engine.ReasonOf(err) == "":
 		t.Errorf("stat: %v", err)
 		return err.Error(), 0
 	case info.Record == nil:
 		return "unfenced", 0
-	case info.Record.State == guard.Deleted:
+	case info.Record.State == engine.Deleted:
 		return "a tombstone", number
 	case number == newer:
 		return "the newer owner's", number
@@ -571,7 +571,7 @@ func (s *matrixCell) holds(t *testing.T, ctx context.Context) (string, int64) {
 
 // memory is the store for the matrix. Either each write gets a new ETag, or ETags can come
 // back and requests are time-limited.
-func memory(unique bool) (guard.Store, guard.ProfileSource) {
+func memory(unique bool) (engine.Store, engine.ProfileSource) {
 	m := mems3.New()
 	if m.Bucket.UniqueETags = unique; unique {
 		return m, nil
@@ -633,7 +633,7 @@ func inMemory(t *testing.T, exists, unique bool) map[place][]string {
 	return matrix(t, exists, func(t *testing.T, play func(*testing.T, *matrixCell)) {
 		synctest.Test(t, func(t *testing.T) {
 			store, profile := memory(unique)
-			play(t, &matrixCell{store: store, profile: profile, wait: func(guard.Waiting) {}})
+			play(t, &matrixCell{store: store, profile: profile, wait: func(engine.Waiting) {}})
 		})
 	})
 }
@@ -660,7 +660,7 @@ func TestFailuresOnMinIO(t *testing.T) {
 	for name, unique := range map[string]bool{"unique": true, "repeatable": false} {
 		t.Run(name, func(t *testing.T) {
 			m := serverstest.SharedMinIONoKMS
-			profile := guard.ProfileSource(limited)
+			profile := engine.ProfileSource(limited)
 			if unique {
 				m, profile = serverstest.SharedMinIONoCompat, nil
 			}

@@ -6,35 +6,35 @@ import (
 	"iter"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A scratch store hides the bucket's top-level .s3fence/ prefix, through which scopes find each other.
 // A scenario's scope may be inside a prefix that a real scope owns, and must not write a sign there.
-type scratch struct{ guard.Store }
+type scratch struct{ engine.Store }
 
-func hidden(key string) bool { return strings.HasPrefix(key, guard.OwnPrefix) }
+func hidden(key string) bool { return strings.HasPrefix(key, engine.OwnPrefix) }
 
-// Get implements [guard.Store].
-func (s scratch) Get(ctx context.Context, key string, opts guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+// Get implements [engine.Store].
+func (s scratch) Get(ctx context.Context, key string, opts engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	if hidden(key) {
-		return guard.Object{}, nil, guard.ErrNotFound
+		return engine.Object{}, nil, engine.ErrNotFound
 	}
 	return s.Store.Get(ctx, key, opts)
 }
 
-// Put implements [guard.Store].
-func (s scratch) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+// Put implements [engine.Store].
+func (s scratch) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	if hidden(key) {
-		return guard.PutResult{}, nil
+		return engine.PutResult{}, nil
 	}
 	return s.Store.Put(ctx, key, req)
 }
 
-// List implements [guard.Store].
-func (s scratch) List(ctx context.Context, opts guard.ListOptions) iter.Seq2[guard.Listed, error] {
+// List implements [engine.Store].
+func (s scratch) List(ctx context.Context, opts engine.ListOptions) iter.Seq2[engine.Listed, error] {
 	if hidden(opts.Prefix) {
-		return func(func(guard.Listed, error) bool) {}
+		return func(func(engine.Listed, error) bool) {}
 	}
 	return s.Store.List(ctx, opts)
 }

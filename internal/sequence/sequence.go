@@ -20,8 +20,8 @@ import (
 
 	"github.com/gofrs/flock"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/fspath"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // Create creates a private file with a count of 0. A file that exists keeps its count. Several
@@ -52,9 +52,9 @@ func createInPlace(name string) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// InFile returns a function for [guard.SessionOptions.Next] that counts in the named file. It is safe
+// InFile returns a function for [engine.SessionOptions.Next] that counts in the named file. It is safe
 // for concurrent use. A file that is missing or damaged is an error, since a count that restarted would
-// repeat sequences. After [guard.MaxSequence] the error is [guard.ErrInvalid].
+// repeat sequences. After [engine.MaxSequence] the error is [engine.ErrInvalid].
 func InFile(name string) func(context.Context) (int64, error) {
 	var mu sync.Mutex // the file's lock is polled, which is slow among goroutines
 	return func(ctx context.Context) (int64, error) {
@@ -83,8 +83,8 @@ func next(ctx context.Context, name string) (n int64, err error) {
 	switch {
 	case err != nil || n < 0 || string(text(n)) != string(b):
 		return 0, errors.New("the file is damaged")
-	case n >= guard.MaxSequence:
-		return 0, fmt.Errorf("%w: the token's last sequence is used up: start a new run", guard.ErrInvalid)
+	case n >= engine.MaxSequence:
+		return 0, fmt.Errorf("%w: the token's last sequence is used up: start a new run", engine.ErrInvalid)
 	}
 	n++
 	_, err = f.WriteAt(text(n), 0)

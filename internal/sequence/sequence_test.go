@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/sequence"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -36,10 +36,10 @@ func Example() {
 	name := filepath.Join(dir, "sequence") // inside s3fence run: os.Getenv("S3FENCE_SEQUENCE")
 	check(sequence.Create(name))
 	for _, status := range []string{"started", "done"} {
-		g := guard.New(local.Store("bucket"), nil)
-		s, err := g.ResumeSession(ctx, tok, &guard.SessionOptions{NoClaim: true, Next: sequence.InFile(name)})
+		g := engine.New(local.Store("bucket"), nil)
+		s, err := g.ResumeSession(ctx, tok, &engine.SessionOptions{NoClaim: true, Next: sequence.InFile(name)})
 		check(err)
-		res, err := s.Put(ctx, "status", guard.Bytes([]byte(status)), nil)
+		res, err := s.Put(ctx, "status", engine.Bytes([]byte(status)), nil)
 		check(err)
 		fmt.Println(res.Outcome, "with sequence", res.Record.Sequence)
 	}
@@ -79,13 +79,13 @@ func TestBadFiles(t *testing.T) {
 	if _, err := next(t.Context()); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("no file: %v", err)
 	}
-	spent := fmt.Sprintf("%010d\n", int64(guard.MaxSequence))
+	spent := fmt.Sprintf("%010d\n", int64(engine.MaxSequence))
 	for _, bad := range []string{"", "x\n", "0000000001", "-000000001\n", "0000000001\n2", spent} {
 		if err := os.WriteFile(name, []byte(bad), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		n, err := next(t.Context())
-		if b, _ := os.ReadFile(name); err == nil || n != 0 || string(b) != bad || errors.Is(err, guard.ErrInvalid) != (bad == spent) {
+		if b, _ := os.ReadFile(name); err == nil || n != 0 || string(b) != bad || errors.Is(err, engine.ErrInvalid) != (bad == spent) {
 			t.Errorf("%q: %d, %v, and then %q", bad, n, err, b)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A key always returns its latest entry, regardless of read-ahead and concurrent batches.
@@ -36,7 +36,7 @@ func TestReadingAhead(t *testing.T) {
 					continue
 				}
 				last[key] = i + 1
-				if err := one.Remember(key, guard.Remembered{Record: record(i+1, 1), ETag: `"e"`}); err != nil {
+				if err := one.Remember(key, engine.Remembered{Record: record(i+1, 1), ETag: `"e"`}); err != nil {
 					t.Error(err)
 					return
 				}

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 const benchKeys = 10_000
@@ -54,7 +54,7 @@ func BenchmarkMemory(b *testing.B) {
 			b.Fatalf("%s: %v, in round %d", key, r, n)
 		}
 		if err == nil {
-			err = m.Remember(key, guard.Remembered{Record: record(int64(n), 1), ETag: `"9b2cf535f27731c974343645a3985328"`})
+			err = m.Remember(key, engine.Remembered{Record: record(int64(n), 1), ETag: `"9b2cf535f27731c974343645a3985328"`})
 		}
 		if err != nil {
 			b.Fatal(err)
@@ -77,7 +77,7 @@ func BenchmarkJournal(b *testing.B) {
 					err = s.Begin()
 				}
 				if err == nil {
-					err = s.Done(guard.Created)
+					err = s.Done(engine.Created)
 				}
 				if err != nil {
 					b.Fatal(err)

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -28,9 +28,9 @@ func ExampleFile_Memory() {
 			panic(err)
 		}
 		memory, _ := file.Memory("local", "bucket")
-		g := guard.New(local.Store("bucket"), &guard.Options{Memory: memory})
+		g := engine.New(local.Store("bucket"), &engine.Options{Memory: memory})
 		tok, _ := g.Issue(ctx, local, "report")
-		res, err := g.Put(ctx, tok, "today.csv", guard.Bytes([]byte(day)), &guard.PutOptions{SSE: "aws:kms"})
+		res, err := g.Put(ctx, tok, "today.csv", engine.Bytes([]byte(day)), &engine.PutOptions{SSE: "aws:kms"})
 		fmt.Println(day, res.Outcome, res.Requests, errors.Join(err, file.Close()))
 	}
 	// Output:
@@ -44,7 +44,7 @@ func ExampleFile_Resume() {
 	local, remove := embedded()
 	defer remove()
 	ctx := context.Background()
-	g := guard.New(local.Store("bucket"), nil)
+	g := engine.New(local.Store("bucket"), nil)
 	dir, _ := os.MkdirTemp("", "s3fence-example-*")
 	defer os.RemoveAll(dir)
 	file, _ := state.Open(filepath.Join(dir, "state"))
@@ -58,7 +58,7 @@ func ExampleFile_Resume() {
 		if err := step.Begin(); err != nil {
 			return err
 		}
-		res, err := g.Put(ctx, j.Token(), key, guard.Bytes(nil), &guard.PutOptions{Sequence: step.Sequence, WriteID: step.WriteID})
+		res, err := g.Put(ctx, j.Token(), key, engine.Bytes(nil), &engine.PutOptions{Sequence: step.Sequence, WriteID: step.WriteID})
 		if err != nil {
 			return err
 		}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/gofrs/flock"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // ErrNoRun means that there is no unfinished run to continue.
@@ -23,7 +23,7 @@ var ErrNoRun = errors.New("no unfinished run")
 // difference.
 type OtherRunError struct {
 	// Token is that run's token.
-	Token guard.Token
+	Token engine.Token
 	text  string
 }
 
@@ -65,7 +65,7 @@ type Journal struct {
 	lock    *flock.Flock
 	run     storedRun
 	id      string
-	token   guard.Token
+	token   engine.Token
 	resumed bool
 	// closed is guarded by f.mu. Once it is set, the file may hold another run's journal.
 	closed bool
@@ -73,9 +73,9 @@ type Journal struct {
 
 // Begin starts the journal of run with token, and discards any journal already in the file, finished or
 // not. It is an error if the journal is open, in this process or another.
-func (f *File) Begin(run Run, token guard.Token) (*Journal, error) {
+func (f *File) Begin(run Run, token engine.Token) (*Journal, error) {
 	if token.IsZero() {
-		return nil, f.failed("begin a journal in", guard.ErrMissingToken)
+		return nil, f.failed("begin a journal in", engine.ErrMissingToken)
 	}
 	j, err := f.lockJournal()
 	if err != nil {
@@ -140,7 +140,7 @@ func (j *Journal) resume(run Run) error {
 	if finished != 0 {
 		return ErrNoRun
 	}
-	if j.token, err = guard.ParseToken(token); err != nil {
+	if j.token, err = engine.ParseToken(token); err != nil {
 		return err
 	}
 	other := func(format string, args ...any) error {
@@ -196,7 +196,7 @@ func (f *File) lockJournal() (*Journal, error) {
 }
 
 // Token returns the run's token.
-func (j *Journal) Token() guard.Token { return j.token }
+func (j *Journal) Token() engine.Token { return j.token }
 
 // Resumed reports whether the journal continues an earlier run.
 func (j *Journal) Resumed() bool { return j.resumed }
@@ -216,9 +216,9 @@ func (j *Journal) sum(key string, r fileRow) [16]byte {
 type Step struct {
 	// Outcome is the result of writing the file. It is empty if the file still has to be
 	// written, with Sequence and WriteID.
-	Outcome  guard.Outcome
+	Outcome  engine.Outcome
 	Sequence int64
-	WriteID  guard.WriteID
+	WriteID  engine.WriteID
 
 	j     *Journal
 	key   string
@@ -261,14 +261,14 @@ func (j *Journal) plan(key string, size int64, mtime time.Time) (s *Step, inFile
 		inFile = false
 	}
 	return &Step{
-		Outcome: guard.Outcome(row.outcome), Sequence: row.sequence, WriteID: j.writeID(key, row),
+		Outcome: engine.Outcome(row.outcome), Sequence: row.sequence, WriteID: j.writeID(key, row),
 		j: j, key: key, row: row,
 	}, inFile, nil
 }
 
 // writeID is computed, not stored: the same file of the same run has the same id.
-func (j *Journal) writeID(key string, r fileRow) guard.WriteID {
-	id := guard.WriteID(digest("write id", j.id, key, r.size, r.mtime))
+func (j *Journal) writeID(key string, r fileRow) engine.WriteID {
+	id := engine.WriteID(digest("write id", j.id, key, r.size, r.mtime))
 	if id.IsZero() {
 		id[0] = 1
 	}
@@ -352,7 +352,7 @@ func (s *Step) Begin() error {
 
 // Done records the result of a successful write. It waits only if the journal is closed, and then
 // drops the result if another run has begun in the file.
-func (s *Step) Done(o guard.Outcome) error {
+func (s *Step) Done(o engine.Outcome) error {
 	s.row.outcome = string(o)
 	if _, err := s.note(); !errors.Is(err, errJournalClosed) {
 		return err

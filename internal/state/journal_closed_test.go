@@ -3,7 +3,7 @@ package state
 import (
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A goroutine of the first run outlives its journal. The next run is in the same process or in another.
@@ -25,7 +25,7 @@ func TestClosedJournalLeavesTheNextRunAlone(t *testing.T) {
 				}
 				next := begin(t, second, put)
 
-				if err := late.Done(guard.Created); err != nil {
+				if err := late.Done(engine.Created); err != nil {
 					t.Error(err)
 				}
 				if _, err := old.Plan("planned late", 7, mtime); err == nil {
@@ -42,7 +42,7 @@ func TestClosedJournalLeavesTheNextRunAlone(t *testing.T) {
 					}
 				}
 
-				if err := plan(t, next, "of the next run", 7, mtime).Done(guard.Created); err != nil {
+				if err := plan(t, next, "of the next run", 7, mtime).Done(engine.Created); err != nil {
 					t.Fatal(err)
 				}
 				if s, err := old.Peek("of the next run", 7, mtime); err == nil && s.Outcome != "" {

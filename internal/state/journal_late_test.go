@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A signal handler closes the journal, and the workers then finish the files that are queued.
@@ -14,14 +14,14 @@ func TestClosedJournalStillRecordsItsOwnRun(t *testing.T) {
 	inFlight := plan(t, j, "in flight", 7, mtime)
 	closeAll(t, j)
 	for _, s := range []*Step{inFlight, plan(t, j, "queued", 7, mtime)} {
-		if err := s.Done(guard.Created); err != nil {
+		if err := s.Done(engine.Created); err != nil {
 			t.Fatal(err)
 		}
 	}
 	resumed := resume(t, f, put)
 	defer closeAll(t, resumed)
 	for _, key := range []string{"in flight", "queued"} {
-		if s := plan(t, resumed, key, 7, mtime); s.Outcome != guard.Created {
+		if s := plan(t, resumed, key, 7, mtime); s.Outcome != engine.Created {
 			t.Errorf("%s: the outcome is %q", key, s.Outcome)
 		}
 	}
@@ -35,7 +35,7 @@ func TestLateEntryLeavesThatOfTheResumedRun(t *testing.T) {
 	resumed := resume(t, f, put)
 	defer closeAll(t, resumed)
 	plan(t, resumed, "k", 7, mtime.Add(time.Second))
-	if err := late.Done(guard.Created); err != nil {
+	if err := late.Done(engine.Created); err != nil {
 		t.Fatal(err)
 	}
 	if s := plan(t, resumed, "k", 7, mtime.Add(time.Minute)); s.Sequence != 3 {

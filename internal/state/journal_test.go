@@ -15,7 +15,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 var (
@@ -72,7 +72,7 @@ func TestResume(t *testing.T) {
 			}
 		}
 		if strings.HasPrefix(key, "done") {
-			if err := s.Done(guard.Replaced); err != nil {
+			if err := s.Done(engine.Replaced); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -88,11 +88,11 @@ func TestResume(t *testing.T) {
 		key      string
 		size     int64
 		mtime    time.Time
-		outcome  guard.Outcome
+		outcome  engine.Outcome
 		sequence int64
 		sameID   bool
 	}{
-		{"done", 7, mtime, guard.Replaced, 1, true},
+		{"done", 7, mtime, engine.Replaced, 1, true},
 		{"begun", 7, mtime, "", 1, true},
 		{"planned", 7, mtime, "", 1, true},
 		{"done, changed", 8, mtime, "", 2, false},
@@ -143,7 +143,7 @@ func TestBeginAgain(t *testing.T) {
 	if _, err := f.Resume(put); !errors.Is(err, ErrNoRun) {
 		t.Errorf("an empty file: %v", err)
 	}
-	var ids []guard.WriteID
+	var ids []engine.WriteID
 	for _, finish := range []bool{true, false, true} {
 		j := begin(t, f, put)
 		s := plan(t, j, "k", 7, mtime)
@@ -156,7 +156,7 @@ func TestBeginAgain(t *testing.T) {
 			}
 		}
 		ids = append(ids, s.WriteID)
-		if err := s.Done(guard.Created); err != nil {
+		if err := s.Done(engine.Created); err != nil {
 			t.Fatal(err)
 		}
 		end := j.Close
@@ -167,7 +167,7 @@ func TestBeginAgain(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := f.Begin(put, guard.Token{}); !errors.Is(err, guard.ErrMissingToken) {
+	if _, err := f.Begin(put, engine.Token{}); !errors.Is(err, engine.ErrMissingToken) {
 		t.Errorf("without a token: %v", err)
 	}
 }
@@ -242,7 +242,7 @@ func TestOneJournalAtATime(t *testing.T) {
 			}
 		}
 	}
-	remember(t, memoryOf(t, g, "bucket"), "k", guard.Remembered{Record: record(1, 1)}) // which is shared
+	remember(t, memoryOf(t, g, "bucket"), "k", engine.Remembered{Record: record(1, 1)}) // which is shared
 	closeAll(t, j)
 	closeAll(t, resume(t, g, put))
 }
@@ -259,12 +259,12 @@ func TestStoredForm(t *testing.T) {
 		key := rapid.OneOf(rapid.String(), rapid.Map(rapid.SliceOf(rapid.Byte()), func(b []byte) string { return string(b) })).Draw(rt, "key")
 		run := Run{rapid.String().Draw(rt, "op"), rapid.String().Draw(rt, "source"), "s3://b/", rapid.MapOf(rapid.String(), rapid.String()).Draw(rt, "options")}
 		size, at := rapid.Int64Min(0).Draw(rt, "size"), time.Unix(0, rapid.Int64().Draw(rt, "mtime"))
-		r := guard.Remembered{
-			Record: guard.Record{
+		r := engine.Remembered{
+			Record: engine.Record{
 				Issuer: testIssuer, Scope: rapid.StringMatching(`[A-Za-z0-9._/-]{1,128}`).Draw(rt, "scope"),
-				Number: rapid.Int64Min(1).Draw(rt, "number"), Sequence: rapid.Int64Range(1, guard.MaxSequence).Draw(rt, "sequence"),
-				WriteID: guard.WriteID(rapid.SliceOfN(rapid.Byte(), 16, 16).Draw(rt, "write id")),
-				State:   rapid.SampledFrom([]guard.State{guard.Live, guard.Deleted}).Draw(rt, "state"),
+				Number: rapid.Int64Min(1).Draw(rt, "number"), Sequence: rapid.Int64Range(1, engine.MaxSequence).Draw(rt, "sequence"),
+				WriteID: engine.WriteID(rapid.SliceOfN(rapid.Byte(), 16, 16).Draw(rt, "write id")),
+				State:   rapid.SampledFrom([]engine.State{engine.Live, engine.Deleted}).Draw(rt, "state"),
 			},
 			ETag: rapid.String().Draw(rt, "etag"),
 		}
@@ -272,7 +272,7 @@ func TestStoredForm(t *testing.T) {
 		remember(t, memoryOf(t, f, bucket), key, r)
 		j := begin(t, f, run)
 		s := plan(t, j, key, size, at)
-		if err := s.Done(guard.Created); err != nil {
+		if err := s.Done(engine.Created); err != nil {
 			rt.Fatal(err)
 		}
 		closeAll(t, j)
@@ -284,7 +284,7 @@ func TestStoredForm(t *testing.T) {
 			rt.Fatalf("got %+v, want %+v", got, r)
 		}
 		j = resume(t, f, run)
-		if again := plan(t, j, key, size, at); again.Outcome != guard.Created || again.Sequence != 1 || again.WriteID != s.WriteID {
+		if again := plan(t, j, key, size, at); again.Outcome != engine.Created || again.Sequence != 1 || again.WriteID != s.WriteID {
 			rt.Fatalf("got %+v, want %+v", again, s)
 		}
 		if other := plan(t, j, key+"\x00", size, at); other.Outcome != "" || other.WriteID == s.WriteID {
@@ -307,8 +307,8 @@ func writeUntilKilled(path string) error {
 	}
 	j, err := f.Resume(put)
 	if errors.Is(err, ErrNoRun) {
-		var tok guard.Token
-		if tok, err = guard.NewToken(testIssuer, "nightly", 48); err == nil {
+		var tok engine.Token
+		if tok, err = engine.NewToken(testIssuer, "nightly", 48); err == nil {
 			j, err = f.Begin(put, tok)
 		}
 	}
@@ -342,10 +342,10 @@ func writeUntilKilled(path string) error {
 						return err
 					}
 					say("begun %s %d %s", key, s.Sequence, s.WriteID)
-					if err := m.Remember(key, guard.Remembered{Record: record(48, int64(i+1)), ETag: key}); err != nil {
+					if err := m.Remember(key, engine.Remembered{Record: record(48, int64(i+1)), ETag: key}); err != nil {
 						return err
 					}
-					if err := s.Done(guard.Created); err != nil {
+					if err := s.Done(engine.Created); err != nil {
 						return err
 					}
 					if i%20 == w {
@@ -427,7 +427,7 @@ func TestKill(t *testing.T) {
 			if !flushed[key] {
 				continue
 			}
-			if want := (guard.Remembered{Record: record(48, int64(i+1)), ETag: key}); s.Outcome != guard.Created || recall(t, m, key) != want {
+			if want := (engine.Remembered{Record: record(48, int64(i+1)), ETag: key}); s.Outcome != engine.Created || recall(t, m, key) != want {
 				t.Errorf("%s was flushed: %+v, %+v", key, s, recall(t, m, key))
 			}
 		}

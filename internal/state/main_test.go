@@ -9,7 +9,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // childEnv makes the test binary write to the state file that it names.
@@ -23,21 +23,21 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-var testIssuer = guard.IssuerID{1, 2, 3, 4, 5, 6, 7, 8}
+var testIssuer = engine.IssuerID{1, 2, 3, 4, 5, 6, 7, 8}
 
-func token(t testing.TB, n int64) guard.Token {
+func token(t testing.TB, n int64) engine.Token {
 	t.Helper()
-	tok, err := guard.NewToken(testIssuer, "nightly", n)
+	tok, err := engine.NewToken(testIssuer, "nightly", n)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return tok
 }
 
-func record(n, sequence int64) guard.Record {
-	return guard.Record{
+func record(n, sequence int64) engine.Record {
+	return engine.Record{
 		Issuer: testIssuer, Scope: "nightly", Number: n, Sequence: sequence,
-		WriteID: guard.WriteID{byte(n), byte(sequence), 1}, State: guard.Live,
+		WriteID: engine.WriteID{byte(n), byte(sequence), 1}, State: engine.Live,
 	}
 }
 
@@ -57,7 +57,7 @@ func open(t testing.TB, path string) *File {
 	return f
 }
 
-func memoryOf(t testing.TB, f *File, bucket string) guard.Memory {
+func memoryOf(t testing.TB, f *File, bucket string) engine.Memory {
 	t.Helper()
 	m, err := f.Memory("http://127.0.0.1:9000", bucket)
 	if err != nil {
@@ -75,7 +75,7 @@ func begin(t testing.TB, f *File, run Run) *Journal {
 	return j
 }
 
-func recall(t testing.TB, m guard.Memory, key string) guard.Remembered {
+func recall(t testing.TB, m engine.Memory, key string) engine.Remembered {
 	t.Helper()
 	r, err := m.Recall(key)
 	if err != nil {
@@ -84,7 +84,7 @@ func recall(t testing.TB, m guard.Memory, key string) guard.Remembered {
 	return r
 }
 
-func remember(t testing.TB, m guard.Memory, key string, r guard.Remembered) {
+func remember(t testing.TB, m engine.Memory, key string, r engine.Remembered) {
 	t.Helper()
 	if err := m.Remember(key, r); err != nil {
 		t.Fatal(err)

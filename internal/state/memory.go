@@ -5,16 +5,16 @@ import (
 	"database/sql"
 	"fmt"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
-// Memory returns the [guard.Memory] of one bucket. endpoint distinguishes buckets of the
+// Memory returns the [engine.Memory] of one bucket. endpoint distinguishes buckets of the
 // same name: it is only compared, and must not be empty.
 //
 // An entry is visible immediately in this File, and in other Files at most a second after it is written
 // to disk. When the file can't be read or written any more, the first call that notices returns the
 // error, and nothing more is remembered. A damaged entry is also an error, until it is replaced.
-func (f *File) Memory(endpoint, bucket string) (guard.Memory, error) {
+func (f *File) Memory(endpoint, bucket string) (engine.Memory, error) {
 	if endpoint == "" || bucket == "" {
 		return nil, f.failed("use", fmt.Errorf("endpoint %q and bucket %q don't name a bucket", endpoint, bucket))
 	}
@@ -45,7 +45,7 @@ type place struct {
 }
 
 type memoryRow struct {
-	guard.Remembered
+	engine.Remembered
 	record string
 	sum    [16]byte
 }
@@ -56,13 +56,13 @@ func (m *memory) sum(key, record, etag string) [16]byte {
 	return digest("memory", m.endpoint, m.bucket, key, record, etag)
 }
 
-// Recall implements [guard.Memory].
-func (m *memory) Recall(key string) (guard.Remembered, error) {
+// Recall implements [engine.Memory].
+func (m *memory) Recall(key string) (engine.Remembered, error) {
 	f := m.f
 	f.mu.Lock()
 	if f.broken != nil {
 		defer f.mu.Unlock()
-		return guard.Remembered{}, f.complaint()
+		return engine.Remembered{}, f.complaint()
 	}
 	if r, ok := pending(f, func(b *batch) map[place]memoryRow { return b.memory }, place{m.id, key}); ok {
 		f.mu.Unlock()
@@ -76,24 +76,24 @@ func (m *memory) Recall(key string) (guard.Remembered, error) {
 			f.mu.Lock()
 			defer f.mu.Unlock()
 			f.giveUp(f.failed("read", err))
-			return guard.Remembered{}, f.complaint()
+			return engine.Remembered{}, f.complaint()
 		}
 	}
 	if !there {
-		return guard.Remembered{}, nil
+		return engine.Remembered{}, nil
 	}
 	if sum := m.sum(key, row.record, row.etag); string(row.sum) != string(sum[:]) {
-		return guard.Remembered{}, f.failed("read", errDamaged)
+		return engine.Remembered{}, f.failed("read", errDamaged)
 	}
-	record, err := guard.ParseRecord(row.record)
+	record, err := engine.ParseRecord(row.record)
 	if err != nil {
-		return guard.Remembered{}, f.failed("read", err)
+		return engine.Remembered{}, f.failed("read", err)
 	}
-	return guard.Remembered{Record: record, ETag: row.etag}, nil
+	return engine.Remembered{Record: record, ETag: row.etag}, nil
 }
 
-// Remember implements [guard.Memory]. It waits while the file lags behind.
-func (m *memory) Remember(key string, r guard.Remembered) error {
+// Remember implements [engine.Memory]. It waits while the file lags behind.
+func (m *memory) Remember(key string, r engine.Remembered) error {
 	f := m.f
 	p := place{m.id, key}
 	row := memoryRow{Remembered: r, record: r.Record.String()}

@@ -11,11 +11,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
-var kms = &guard.PutOptions{SSE: "aws:kms"}
+var kms = &engine.PutOptions{SSE: "aws:kms"}
 
 // A stateFixture is a bucket and a state file, which commands use one after another.
 type stateFixture struct {
@@ -31,8 +31,8 @@ func newStateFixture(t *testing.T) *stateFixture {
 
 // put is one command that writes one key, with the state file at path, or
 // without one.
-func (w *stateFixture) put(path string, n int64) (guard.Result, error) {
-	o := &guard.Options{
+func (w *stateFixture) put(path string, n int64) (engine.Result, error) {
+	o := &engine.Options{
 		Logger: slog.New(slog.NewTextHandler(&w.log, nil)), RootStore: mems3.New(),
 		Backoff: func(int) time.Duration { return 0 },
 	}
@@ -44,10 +44,10 @@ func (w *stateFixture) put(path string, n int64) (guard.Result, error) {
 		defer closeAll(w.t, f)
 		o.Memory = memoryOf(w.t, f, "mem")
 	}
-	return guard.New(w.s, o).Put(w.t.Context(), token(w.t, n), "k", guard.Bytes(fmt.Append(nil, n)), kms)
+	return engine.New(w.s, o).Put(w.t.Context(), token(w.t, n), "k", engine.Bytes(fmt.Append(nil, n)), kms)
 }
 
-func (w *stateFixture) mustPut(path string, n int64) guard.Result {
+func (w *stateFixture) mustPut(path string, n int64) engine.Result {
 	w.t.Helper()
 	res, err := w.put(path, n)
 	if err != nil {
@@ -80,7 +80,7 @@ func (w *stateFixture) damage(path, statement string, args ...any) {
 
 // setBack brings an older object back without the guard.
 func (w *stateFixture) setBack(n int64) {
-	w.s.Overwrite("k", fmt.Sprint(n), map[string]string{guard.RecordKey: record(n, 1).String()})
+	w.s.Overwrite("k", fmt.Sprint(n), map[string]string{engine.RecordKey: record(n, 1).String()})
 }
 
 // How a later command uses the file. Each case begins with a bucket that holds 5 and a file
@@ -91,65 +91,65 @@ func TestFromRunToRun(t *testing.T) {
 		// before changes the bucket or the file, and may return a different file to use.
 		before   func(w *stateFixture) string
 		number   int64
-		reason   guard.Reason // of the refusal, "" for none
-		outcome  guard.Outcome
+		reason   engine.Reason // of the refusal, "" for none
+		outcome  engine.Outcome
 		requests int
 	}{
-		{name: "own key again", number: 6, outcome: guard.Replaced, requests: 1},
-		{name: "own number again", number: 5, reason: guard.ErrReplayed, requests: 1},
-		{name: "an older number", number: 4, reason: guard.ErrStale, requests: 1},
+		{name: "own key again", number: 6, outcome: engine.Replaced, requests: 1},
+		{name: "own number again", number: 5, reason: engine.ErrReplayed, requests: 1},
+		{name: "an older number", number: 4, reason: engine.ErrStale, requests: 1},
 		{name: "from before someone else's write", before: func(w *stateFixture) string {
 			w.mustPut("", 7)
 			return w.path
-		}, number: 8, outcome: guard.Replaced, requests: 3},
+		}, number: 8, outcome: engine.Replaced, requests: 3},
 		{name: "from before someone else's newer write", before: func(w *stateFixture) string {
 			w.mustPut("", 7)
 			return w.path
-		}, number: 6, reason: guard.ErrStale, requests: 2},
+		}, number: 6, reason: engine.ErrStale, requests: 2},
 		{name: "restored from a backup", before: func(w *stateFixture) string {
 			old := w.backup()
 			w.mustPut(w.path, 7)
 			return old
-		}, number: 6, reason: guard.ErrStale, requests: 2},
+		}, number: 6, reason: engine.ErrStale, requests: 2},
 		{name: "deleted without the guard", before: func(w *stateFixture) string {
 			w.s.Remove("k")
 			return w.path
-		}, number: 5, reason: guard.ErrFenceLost, requests: 1},
+		}, number: 5, reason: engine.ErrFenceLost, requests: 1},
 		{name: "deleted without the guard, and a newer number", before: func(w *stateFixture) string {
 			w.s.Remove("k")
 			return w.path
-		}, number: 6, outcome: guard.Created, requests: 3},
+		}, number: 6, outcome: engine.Created, requests: 3},
 		{name: "deleted without the guard that keeps versions", before: func(w *stateFixture) string {
-			w.s.Bucket.Versioning = guard.VersioningOn
+			w.s.Bucket.Versioning = engine.VersioningOn
 			w.mustPut(w.path, 6)
 			w.s.Remove("k")
 			return w.path
-		}, number: 7, reason: guard.ErrFenceLost, requests: 4},
+		}, number: 7, reason: engine.ErrFenceLost, requests: 4},
 		{name: "set back", before: func(w *stateFixture) string {
 			w.setBack(3)
 			return w.path
-		}, number: 4, reason: guard.ErrFenceLost, requests: 1},
+		}, number: 4, reason: engine.ErrFenceLost, requests: 1},
 		{name: "set back, own number again", before: func(w *stateFixture) string {
 			w.setBack(3)
 			return w.path
-		}, number: 5, reason: guard.ErrFenceLost, requests: 1},
+		}, number: 5, reason: engine.ErrFenceLost, requests: 1},
 		{name: "set back, and a newer number", before: func(w *stateFixture) string {
 			w.setBack(3)
 			return w.path
-		}, number: 6, outcome: guard.Replaced, requests: 3},
+		}, number: 6, outcome: engine.Replaced, requests: 3},
 		{name: "overwritten without the guard", before: func(w *stateFixture) string {
 			w.s.Overwrite("k", "5", nil)
 			return w.path
-		}, number: 6, reason: guard.ErrUnfenced, requests: 2},
+		}, number: 6, reason: engine.ErrUnfenced, requests: 2},
 		{name: "another bucket's", before: func(w *stateFixture) string {
 			w.damage(w.path, "UPDATE buckets SET bucket = 'other'")
 			return w.path
-		}, number: 6, outcome: guard.Replaced, requests: 2},
+		}, number: 6, outcome: engine.Replaced, requests: 2},
 		{name: "another endpoint's", before: func(w *stateFixture) string {
 			w.damage(w.path, "UPDATE buckets SET endpoint = 'http://127.0.0.1:9001'")
 			return w.path
-		}, number: 6, outcome: guard.Replaced, requests: 2},
-		{name: "no file", before: func(w *stateFixture) string { return path(w.t) }, number: 6, outcome: guard.Replaced, requests: 2},
+		}, number: 6, outcome: engine.Replaced, requests: 2},
+		{name: "no file", before: func(w *stateFixture) string { return path(w.t) }, number: 6, outcome: engine.Replaced, requests: 2},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			w := newStateFixture(t)
@@ -160,7 +160,7 @@ func TestFromRunToRun(t *testing.T) {
 			}
 			w.log.Reset()
 			res, err := w.put(path, tt.number)
-			if reason := guard.ReasonOf(err); reason != tt.reason || reason == "" && err != nil {
+			if reason := engine.ReasonOf(err); reason != tt.reason || reason == "" && err != nil {
 				t.Errorf("%v, want %q", err, tt.reason)
 			}
 			if res.Outcome != tt.outcome || res.Requests != tt.requests {
@@ -199,14 +199,14 @@ func TestDamagedEntries(t *testing.T) {
 		}},
 		{"another key's", func(w *stateFixture, seven string) {
 			f := open(w.t, w.path)
-			remember(w.t, memoryOf(w.t, f, "mem"), "other", guard.Remembered{Record: record(5, 1), ETag: seven})
+			remember(w.t, memoryOf(w.t, f, "mem"), "other", engine.Remembered{Record: record(5, 1), ETag: seven})
 			change(w.t, f, "DELETE FROM memory WHERE key = CAST('k' AS BLOB)")
 			change(w.t, f, "UPDATE memory SET key = CAST('k' AS BLOB)")
 			closeAll(w.t, f)
 		}},
 		{"another bucket's", func(w *stateFixture, seven string) {
 			f := open(w.t, w.path)
-			remember(w.t, memoryOf(w.t, f, "other"), "k", guard.Remembered{Record: record(5, 1), ETag: seven})
+			remember(w.t, memoryOf(w.t, f, "other"), "k", engine.Remembered{Record: record(5, 1), ETag: seven})
 			change(w.t, f, "DELETE FROM memory WHERE bucket = 1")
 			change(w.t, f, "UPDATE memory SET bucket = 1")
 			closeAll(w.t, f)
@@ -216,12 +216,12 @@ func TestDamagedEntries(t *testing.T) {
 			w := newStateFixture(t)
 			w.mustPut(w.path, 5)
 			w.mustPut("", 7)
-			obj, err := w.s.Head(t.Context(), "k", guard.HeadOptions{})
+			obj, err := w.s.Head(t.Context(), "k", engine.HeadOptions{})
 			if err != nil {
 				t.Fatal(err)
 			}
 			tt.damage(w, obj.ETag)
-			if _, err := w.put(w.path, 6); !errors.Is(err, guard.ErrStale) {
+			if _, err := w.put(w.path, 6); !errors.Is(err, engine.ErrStale) {
 				t.Errorf("a stale write: %v", err)
 			}
 			if log := w.log.String(); !strings.Contains(log, "an entry is damaged") || !strings.Contains(log, "s3://mem/k") {
@@ -242,8 +242,8 @@ func TestDamagedEntries(t *testing.T) {
 func TestNewerStays(t *testing.T) {
 	f := open(t, path(t))
 	m := memoryOf(t, f, "bucket")
-	remember(t, m, "k", guard.Remembered{Record: record(6, 2), ETag: "new"})
-	remember(t, m, "k", guard.Remembered{Record: record(6, 1), ETag: "old"})
+	remember(t, m, "k", engine.Remembered{Record: record(6, 2), ETag: "new"})
+	remember(t, m, "k", engine.Remembered{Record: record(6, 1), ETag: "old"})
 	for range 2 {
 		if r := recall(t, m, "k"); r.ETag != "new" {
 			t.Errorf("%+v", r)
@@ -252,7 +252,7 @@ func TestNewerStays(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	forgotten := guard.Remembered{Record: record(6, 2)}
+	forgotten := engine.Remembered{Record: record(6, 2)}
 	remember(t, m, "k", forgotten)
 	if r := recall(t, m, "k"); r != forgotten {
 		t.Errorf("%+v", r)

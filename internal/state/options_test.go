@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // firstFile opens a copy of a file that put -r --resume of the first release has written.
@@ -57,7 +57,7 @@ func TestFirstFormatResumes(t *testing.T) {
 		t.Fatal(err)
 	}
 	step, err := j.Plan("out/a", 2, time.Unix(1700000000, 0))
-	if err != nil || step.Outcome != guard.Replaced || j.Token().Number() != 2 {
+	if err != nil || step.Outcome != engine.Replaced || j.Token().Number() != 2 {
 		t.Errorf("step %+v, token %d, %v", step, j.Token().Number(), err)
 	}
 	if err := j.Finish(); err != nil {
@@ -70,7 +70,7 @@ func TestFirstFormatResumes(t *testing.T) {
 
 func TestResumeWithFirstOption(t *testing.T) {
 	f := firstFile(t, "finished")
-	tok, err := guard.NewToken(guard.IssuerID{1}, "s", 1)
+	tok, err := engine.NewToken(engine.IssuerID{1}, "s", 1)
 	if err != nil {
 		t.Fatal(err)
 	}

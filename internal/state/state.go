@@ -1,5 +1,5 @@
 // Package state keeps a command's state from run to run, in one SQLite file: a
-// [guard.Memory] of what was written to any number of buckets, so that writing the same
+// [engine.Memory] of what was written to any number of buckets, so that writing the same
 // keys again takes one request each, and the [Journal] of one run over many files, so that
 // an interrupted run can continue.
 //
@@ -296,7 +296,7 @@ func (f *File) failed(doing string, err error) error {
 	return fmt.Errorf("%s state file %s: %s%w", doing, f.path, cure, err)
 }
 
-// Reported reports whether a [guard.Memory] of the file has returned the error that disabled the
+// Reported reports whether an [engine.Memory] of the file has returned the error that disabled the
 // file. That error is returned only once.
 func (f *File) Reported() bool {
 	f.mu.Lock()

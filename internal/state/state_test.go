@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/disk"
 )
 
@@ -53,7 +53,7 @@ func TestOpenRefuses(t *testing.T) {
 		}, "it has format 2, but this s3fence supports format 1: use a newer s3fence, or remove the file, which is only a cache"},
 		{"damaged", func(t *testing.T, path string) {
 			f := open(t, path)
-			remember(t, memoryOf(t, f, "bucket"), "k", guard.Remembered{Record: record(1, 1)})
+			remember(t, memoryOf(t, f, "bucket"), "k", engine.Remembered{Record: record(1, 1)})
 			if err := f.Close(); err != nil {
 				t.Fatal(err)
 			}
@@ -105,7 +105,7 @@ func TestMode(t *testing.T) {
 	disk.NeedModes(t)
 	path := path(t)
 	f := open(t, path)
-	remember(t, memoryOf(t, f, "bucket"), "k", guard.Remembered{Record: record(1, 1)})
+	remember(t, memoryOf(t, f, "bucket"), "k", engine.Remembered{Record: record(1, 1)})
 	j := begin(t, f, Run{})
 	defer j.Close()
 	for _, suffix := range []string{"", "-wal", "-shm", ".lock"} {
@@ -125,7 +125,7 @@ func TestNames(t *testing.T) {
 	for _, name := range []string{"a b", "50%25", disk.LegalName("what?mode=memory"), "#1", "ü"} {
 		path := filepath.Join(dir, name)
 		f := open(t, path)
-		remember(t, memoryOf(t, f, "bucket"), "k", guard.Remembered{Record: record(1, 1)})
+		remember(t, memoryOf(t, f, "bucket"), "k", engine.Remembered{Record: record(1, 1)})
 		if err := f.Close(); err != nil {
 			t.Error(err)
 		}
@@ -151,7 +151,7 @@ func TestOpenAtOnce(t *testing.T) {
 				files[i] = f
 				m, err := f.Memory("e", "b")
 				if err == nil {
-					err = m.Remember(string(rune('a'+i)), guard.Remembered{Record: record(int64(i+1), 1)})
+					err = m.Remember(string(rune('a'+i)), engine.Remembered{Record: record(int64(i+1), 1)})
 				}
 				if err == nil {
 					err = f.Flush()
@@ -212,7 +212,7 @@ func TestGivesUp(t *testing.T) {
 			j := begin(t, f, Run{})
 			defer j.Close()
 			tt.do(t, f)
-			big := guard.Remembered{Record: record(1, 1), ETag: strings.Repeat("x", 1<<20)}
+			big := engine.Remembered{Record: record(1, 1), ETag: strings.Repeat("x", 1<<20)}
 			if err := m.Remember("k", big); err != nil {
 				t.Fatal(err)
 			}
@@ -231,11 +231,11 @@ func TestGivesUp(t *testing.T) {
 				t.Error("not told")
 			}
 			for range 2 * batchEntries { // it does not wait either
-				if err := m.Remember("k", guard.Remembered{Record: record(2, 1)}); err != nil {
+				if err := m.Remember("k", engine.Remembered{Record: record(2, 1)}); err != nil {
 					t.Errorf("told twice: %v", err)
 				}
 			}
-			if r := recall(t, m, "k"); r != (guard.Remembered{}) {
+			if r := recall(t, m, "k"); r != (engine.Remembered{}) {
 				t.Errorf("recalled %v", r)
 			}
 			if _, err := j.Plan("k", 1, mtime); !errors.Is(err, ErrGivenUp) || !strings.Contains(err.Error(), tt.want) {
@@ -256,7 +256,7 @@ func TestClosed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := m.Remember("k", guard.Remembered{Record: record(1, 1)}); err == nil || !strings.Contains(err.Error(), "it is closed") {
+	if err := m.Remember("k", engine.Remembered{Record: record(1, 1)}); err == nil || !strings.Contains(err.Error(), "it is closed") {
 		t.Errorf("remember: %v", err)
 	}
 	if _, err := m.Recall("k"); err == nil {

@@ -13,8 +13,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/audit"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A history is all that happened in a fight.
@@ -83,7 +83,7 @@ func check(t *testing.T, a *fighterConfig, made []report) {
 		t.Fatal(err)
 	}
 	sum, err := audit.Run(t.Context(), store, &audit.Options{
-		Counter: iss.Peek, Fence: guard.New(store, nil).Claimed,
+		Counter: iss.Peek, Fence: engine.New(store, nil).Claimed,
 	}, func(f audit.Finding) error {
 		if f.Severity == audit.Violation {
 			t.Error(f)
@@ -97,21 +97,21 @@ func check(t *testing.T, a *fighterConfig, made []report) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if set.Versioning == guard.VersioningOff {
+	if set.Versioning == engine.VersioningOff {
 		checkLast(t, store, made)
 		return
 	}
 	there := make(map[report]string) // the id of its version
 	owners := make(map[int64]bool)
-	for l, err := range store.List(t.Context(), guard.ListOptions{Prefix: "k", Versions: true}) {
+	for l, err := range store.List(t.Context(), engine.ListOptions{Prefix: "k", Versions: true}) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		obj, err := store.Head(t.Context(), l.Key, guard.HeadOptions{VersionID: l.ID})
+		obj, err := store.Head(t.Context(), l.Key, engine.HeadOptions{VersionID: l.ID})
 		if err != nil {
 			t.Fatal(err)
 		}
-		rec, err := guard.ParseRecord(obj.Metadata[guard.RecordKey])
+		rec, err := engine.ParseRecord(obj.Metadata[engine.RecordKey])
 		if err != nil {
 			t.Errorf("%s, version %s: %v", l.Key, l.ID, err)
 			continue
@@ -137,7 +137,7 @@ func check(t *testing.T, a *fighterConfig, made []report) {
 // checkLast is check for a bucket that keeps no versions. The replaced writes that the writers
 // reported show the same: a number only follows lower ones, no write was replaced twice, and
 // the last ones are there.
-func checkLast(t *testing.T, store guard.Store, made []report) {
+func checkLast(t *testing.T, store engine.Store, made []report) {
 	t.Helper()
 	written := make(map[string]report)
 	last := make(map[string]report)
@@ -160,11 +160,11 @@ func checkLast(t *testing.T, store guard.Store, made []report) {
 		replaced[r.Over] = r
 	}
 	for key, want := range last {
-		obj, err := store.Head(t.Context(), key, guard.HeadOptions{})
+		obj, err := store.Head(t.Context(), key, engine.HeadOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		rec, err := guard.ParseRecord(obj.Metadata[guard.RecordKey])
+		rec, err := engine.ParseRecord(obj.Metadata[engine.RecordKey])
 		if err != nil || order(report{Number: rec.Number, Sequence: rec.Sequence}, want) < 0 {
 			t.Errorf("lost: %+v; the object holds %v, %v", want, rec, err)
 		}

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // The kinds of event.
@@ -57,9 +57,9 @@ func (d *diary) write(e event) error {
 }
 
 // holds summarises a record: its number and sequence.
-func holds(r guard.Record) string { return fmt.Sprintf("%d.%d", r.Number, r.Sequence) }
+func holds(r engine.Record) string { return fmt.Sprintf("%d.%d", r.Number, r.Sequence) }
 
-func over(r *guard.Record) string {
+func over(r *engine.Record) string {
 	if r == nil {
 		return ""
 	}
@@ -67,12 +67,12 @@ func over(r *guard.Record) string {
 }
 
 // request describes a write as it is sent: what the object will hold, and the condition.
-func request(req guard.PutRequest) string {
+func request(req engine.PutRequest) string {
 	condition := "If-Match"
 	if req.Condition.Absent() {
 		condition = "If-None-Match: *"
 	}
-	rec, err := guard.ParseRecord(req.Headers.Metadata[guard.RecordKey])
+	rec, err := engine.ParseRecord(req.Headers.Metadata[engine.RecordKey])
 	if err != nil {
 		return condition
 	}
@@ -82,9 +82,9 @@ func request(req guard.PutRequest) string {
 // answer summarises a store error.
 func answer(err error) string {
 	switch {
-	case errors.Is(err, guard.ErrPreconditionFailed):
+	case errors.Is(err, engine.ErrPreconditionFailed):
 		return "412 Precondition Failed"
-	case errors.Is(err, guard.ErrNotFound):
+	case errors.Is(err, engine.ErrNotFound):
 		return "404 Not Found"
 	}
 	return err.Error()
@@ -92,7 +92,7 @@ func answer(err error) string {
 
 // refusal returns the guard's message for a stale write, without the URL.
 func refusal(err error) string {
-	var r *guard.Refusal
+	var r *engine.Refusal
 	switch {
 	case errors.As(err, &r) && r.Claim != nil:
 		return "stale: the scope is claimed with " + holds(*r.Claim)

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/issuer"
@@ -50,36 +50,36 @@ func (h hurried) date(t time.Time) time.Time {
 }
 
 // limit returns l by the server's clock, rounded down to the seconds of a signature.
-func (h hurried) limit(l guard.Limit) guard.Limit {
+func (h hurried) limit(l engine.Limit) engine.Limit {
 	end := h.since.Add(l.From.Add(l.For).Sub(h.since) / pace).Truncate(time.Second)
-	return guard.Limit{From: end.Add(-time.Minute), For: time.Minute}
+	return engine.Limit{From: end.Add(-time.Minute), For: time.Minute}
 }
 
-// Head implements guard.Store.
-func (h hurried) Head(ctx context.Context, key string, opts guard.HeadOptions) (guard.Object, error) {
+// Head implements engine.Store.
+func (h hurried) Head(ctx context.Context, key string, opts engine.HeadOptions) (engine.Object, error) {
 	o, err := h.Store.Head(ctx, key, opts)
 	o.Date = h.date(time.Now())
 	return o, err
 }
 
-// Get implements guard.Store.
-func (h hurried) Get(ctx context.Context, key string, opts guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+// Get implements engine.Store.
+func (h hurried) Get(ctx context.Context, key string, opts engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	asked := time.Now()
 	o, r, err := h.Store.Get(ctx, key, opts)
 	o.Date, o.LastModified = h.date(asked), h.date(o.LastModified)
 	return o, r, err
 }
 
-// Put implements guard.Store.
-func (h hurried) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+// Put implements engine.Store.
+func (h hurried) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	req.Condition = req.Condition.Within(h.limit(req.Condition.Limit()))
 	res, err := h.Store.Put(ctx, key, req)
 	res.Date = h.date(time.Now())
 	return res, err
 }
 
-// DeleteWithin implements guard.LimitedDeleter.
-func (h hurried) DeleteWithin(ctx context.Context, key string, req guard.DeleteRequest) (guard.PutResult, error) {
+// DeleteWithin implements engine.LimitedDeleter.
+func (h hurried) DeleteWithin(ctx context.Context, key string, req engine.DeleteRequest) (engine.PutResult, error) {
 	req.Limit = h.limit(req.Limit)
 	res, err := h.Store.DeleteWithin(ctx, key, req)
 	res.Date = h.date(time.Now())
@@ -87,7 +87,7 @@ func (h hurried) DeleteWithin(ctx context.Context, key string, req guard.DeleteR
 }
 
 // seize takes the lease from a holder that is alive, which must then hand the scope over.
-func (a *fighterConfig) seize(ctx context.Context, leases issuer.LeaseStore, rng *rand.Rand) (holder guard.Token) {
+func (a *fighterConfig) seize(ctx context.Context, leases issuer.LeaseStore, rng *rand.Rand) (holder engine.Token) {
 	if !a.Exclusive.IsZero() && rng.IntN(2) == 0 {
 		time.Sleep(time.Duration(rng.Int64N(int64(8 * ttl))))
 		if r, err := leases.Lease(ctx, scope); err == nil && !r.Free() {
@@ -98,7 +98,7 @@ func (a *fighterConfig) seize(ctx context.Context, leases issuer.LeaseStore, rng
 }
 
 // enter claims the scope, and asks again and again, since the guard's own wait has the normal pace.
-func (a *fighterConfig) enter(ctx context.Context, g *guard.Guard, tok guard.Token, log *diary) (*guard.Session, error) {
+func (a *fighterConfig) enter(ctx context.Context, g *engine.Guard, tok engine.Token, log *diary) (*engine.Session, error) {
 	tok, err := tok.Exclusive(g.Home())
 	if err != nil {
 		return nil, err
@@ -113,8 +113,8 @@ func (a *fighterConfig) enter(ctx context.Context, g *guard.Guard, tok guard.Tok
 			}
 			return s, log.write(e)
 		}
-		r, ok := errors.AsType[*guard.Refusal](err)
-		if !ok || r.Reason != guard.ErrLeaseHeld {
+		r, ok := errors.AsType[*engine.Refusal](err)
+		if !ok || r.Reason != engine.ErrLeaseHeld {
 			return nil, err
 		}
 		if announced.IsZero() {
@@ -150,16 +150,16 @@ func checkExclusive(t *testing.T, a *fighterConfig, h history, made []report) {
 	}
 	store, owners := a.hurried().Store, make(map[int64]bool)
 	versions, markers := 0, 0
-	for l, err := range store.List(t.Context(), guard.ListOptions{Prefix: "k", Versions: true}) {
+	for l, err := range store.List(t.Context(), engine.ListOptions{Prefix: "k", Versions: true}) {
 		if err != nil {
 			t.Fatal(err)
 		}
 		number := reported[l.ID].Number
 		delete(reported, l.ID)
 		if !l.DeleteMarker {
-			obj, err := store.Head(t.Context(), l.Key, guard.HeadOptions{VersionID: l.ID})
-			rec, perr := guard.ParseRecord(obj.Metadata[guard.RecordKey])
-			if err = errors.Join(err, perr); err != nil || rec.State != guard.Live {
+			obj, err := store.Head(t.Context(), l.Key, engine.HeadOptions{VersionID: l.ID})
+			rec, perr := engine.ParseRecord(obj.Metadata[engine.RecordKey])
+			if err = errors.Join(err, perr); err != nil || rec.State != engine.Live {
 				t.Fatalf("%s, version %s: %v, %v", l.Key, l.ID, rec, err)
 			}
 			number = rec.Number

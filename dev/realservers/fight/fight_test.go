@@ -24,7 +24,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -197,7 +197,7 @@ func makeScope(t *testing.T, a *fighterConfig) {
 	counter, _, err := iss.CreateScope(t.Context(), scope)
 	if err == nil && !a.Exclusive.IsZero() {
 		g := vouched.Guard(a.hurried(), a.options())
-		_, err = g.MakeExclusive(t.Context(), scope, guard.ExclusiveOptions{Issuer: counter, Owns: []string{g.Home()}})
+		_, err = g.MakeExclusive(t.Context(), scope, engine.ExclusiveOptions{Issuer: counter, Owns: []string{g.Home()}})
 	}
 	if err != nil {
 		t.Fatal(err)

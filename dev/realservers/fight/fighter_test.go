@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/storetest"
@@ -42,17 +42,17 @@ type fighterConfig struct {
 }
 
 // options returns the options for the fighters' Guards.
-func (a *fighterConfig) options() *guard.Options {
+func (a *fighterConfig) options() *engine.Options {
 	if !a.Limited {
 		return nil
 	}
-	return &guard.Options{NoWait: true, Profile: func(context.Context) (guard.Profile, error) {
-		return guard.Profile{Pass: true, TimeLimited: true, LimitedWrites: true}, nil
+	return &engine.Options{NoWait: true, Profile: func(context.Context) (engine.Profile, error) {
+		return engine.Profile{Pass: true, TimeLimited: true, LimitedWrites: true}, nil
 	}}
 }
 
 // write is what a fighter writes next.
-func (a *fighterConfig) write(tok guard.Token, rng *rand.Rand) (key, body string, _ *guard.PutOptions) {
+func (a *fighterConfig) write(tok engine.Token, rng *rand.Rand) (key, body string, _ *engine.PutOptions) {
 	key = "k" + strconv.Itoa(rng.IntN(keys))
 	switch {
 	case a.Storm && rng.IntN(2) == 0:
@@ -62,32 +62,32 @@ func (a *fighterConfig) write(tok guard.Token, rng *rand.Rand) (key, body string
 	case a.Limited:
 		return key, strconv.Itoa(rng.IntN(500)), nil
 	}
-	return key, tok.String(), &guard.PutOptions{SSE: "aws:kms"}
+	return key, tok.String(), &engine.PutOptions{SSE: "aws:kms"}
 }
 
 // largeKey takes bodies of several MiB, whose bytes are always the same.
 const largeKey = "k-large"
 
 // large makes a large write with random options. Most are the same in one fight, as in one job.
-func (a *fighterConfig) large(ctx context.Context, s *guard.Session, rng *rand.Rand) (guard.Result, error) {
+func (a *fighterConfig) large(ctx context.Context, s *engine.Session, rng *rand.Rand) (engine.Result, error) {
 	if rng.IntN(8) > 0 {
 		rng = rand.New(rand.NewPCG(a.Usual, 0))
 	}
 	body := make([]byte, oneOf(rng, 6<<20, 6<<20+1, 8<<20+1, 10<<20))
-	o := &guard.PutOptions{
-		PartSize: oneOf[int64](rng, 0, guard.MinPart, guard.MinPart, 6<<20), Concurrency: rng.IntN(3),
+	o := &engine.PutOptions{
+		PartSize: oneOf[int64](rng, 0, engine.MinPart, engine.MinPart, 6<<20), Concurrency: rng.IntN(3),
 		StrictETag: rng.IntN(2) == 0, Stage: rng.IntN(6) == 0,
 	}
 	if !a.Limited {
 		o.SSE = oneOf(rng, "", "", "aws:kms")
 	}
-	return s.Put(ctx, largeKey, guard.Bytes(body), o)
+	return s.Put(ctx, largeKey, engine.Bytes(body), o)
 }
 
 func oneOf[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values))] }
 
 // next makes a fighter's next write.
-func (a *fighterConfig) next(ctx context.Context, s *guard.Session, rng *rand.Rand) (guard.Result, error) {
+func (a *fighterConfig) next(ctx context.Context, s *engine.Session, rng *rand.Rand) (engine.Result, error) {
 	key, body, opts := a.write(s.Token(), rng)
 	switch {
 	case !a.Exclusive.IsZero() && rng.IntN(3) == 0:
@@ -95,26 +95,26 @@ func (a *fighterConfig) next(ctx context.Context, s *guard.Session, rng *rand.Ra
 	case a.Exclusive.IsZero() && !a.Storm && rng.IntN(12) == 0:
 		return a.large(ctx, s, rng)
 	}
-	return s.Put(ctx, key, guard.Bytes([]byte(body)), opts)
+	return s.Put(ctx, key, engine.Bytes([]byte(body)), opts)
 }
 
 // survives reports whether a fighter continues after err. No storm excuses a refusal that says
 // that a fence record or the counter is damaged.
 func (a *fighterConfig) survives(err error) bool {
-	if !a.Exclusive.IsZero() && (errors.Is(err, guard.ErrExpired) || errors.Is(err, context.DeadlineExceeded)) {
+	if !a.Exclusive.IsZero() && (errors.Is(err, engine.ErrExpired) || errors.Is(err, context.DeadlineExceeded)) {
 		return true // a permit lasts two seconds there
 	}
-	switch guard.ReasonOf(err) {
-	case guard.ErrStale:
+	switch engine.ReasonOf(err) {
+	case engine.ErrStale:
 		return true
-	case "", guard.ErrOutcomeUnknown, guard.ErrLeaseLost:
-		return err == nil || a.Storm && !errors.Is(err, guard.ErrInvalid)
+	case "", engine.ErrOutcomeUnknown, engine.ErrLeaseLost:
+		return err == nil || a.Storm && !errors.Is(err, engine.ErrInvalid)
 	}
 	return false
 }
 
 // open opens what the fighters share.
-func (a *fighterConfig) open(ctx context.Context) (guard.Store, *issuer.DynamoDB, error) {
+func (a *fighterConfig) open(ctx context.Context) (engine.Store, *issuer.DynamoDB, error) {
 	d, err := issuer.OpenDynamoDB(ctx, serverstest.DynamoDBClient(a.DynamoDB), a.Table)
 	if !a.Exclusive.IsZero() {
 		return a.hurried(), d, err
@@ -142,18 +142,18 @@ const (
 // A stumbler is a store that stops its own process just before some writes are sent, after the
 // guard has decided. Fencing tokens exist for this moment.
 type stumbler struct {
-	guard.Store
+	engine.Store
 	rng *rand.Rand
 	log *diary
 	// mu guards rng, since the guard releases its permit beside a write.
 	mu *sync.Mutex
 }
 
-// Head implements guard.Store.
-func (s stumbler) Head(ctx context.Context, key string, opts guard.HeadOptions) (guard.Object, error) {
+// Head implements engine.Store.
+func (s stumbler) Head(ctx context.Context, key string, opts engine.HeadOptions) (engine.Object, error) {
 	obj, err := s.Store.Head(ctx, key, opts)
-	found := obj.Metadata[guard.RecordKey]
-	if rec, perr := guard.ParseRecord(found); perr == nil {
+	found := obj.Metadata[engine.RecordKey]
+	if rec, perr := engine.ParseRecord(found); perr == nil {
 		found = holds(rec)
 	}
 	if err != nil {
@@ -162,42 +162,42 @@ func (s stumbler) Head(ctx context.Context, key string, opts guard.HeadOptions) 
 	return obj, errors.Join(err, s.log.write(event{What: looked, Key: key, Text: found, ETag: obj.ETag}))
 }
 
-// Put implements guard.Store.
-func (s stumbler) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
-	return s.send(20, event{Key: key, Text: request(req), ETag: req.Condition.ETag()}, func() (guard.PutResult, error) {
+// Put implements engine.Store.
+func (s stumbler) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
+	return s.send(20, event{Key: key, Text: request(req), ETag: req.Condition.ETag()}, func() (engine.PutResult, error) {
 		return s.Store.Put(ctx, key, req)
 	})
 }
 
-// CompleteUpload implements guard.Store.
-func (s stumbler) CompleteUpload(ctx context.Context, up guard.Upload, req guard.CompleteRequest) (guard.PutResult, error) {
-	return s.send(3, event{Key: up.Key, Text: "the completion of an upload", ETag: req.Condition.ETag()}, func() (guard.PutResult, error) {
+// CompleteUpload implements engine.Store.
+func (s stumbler) CompleteUpload(ctx context.Context, up engine.Upload, req engine.CompleteRequest) (engine.PutResult, error) {
+	return s.send(3, event{Key: up.Key, Text: "the completion of an upload", ETag: req.Condition.ETag()}, func() (engine.PutResult, error) {
 		return s.Store.CompleteUpload(ctx, up, req)
 	})
 }
 
-// DeleteWithin implements guard.LimitedDeleter.
-func (s stumbler) DeleteWithin(ctx context.Context, key string, req guard.DeleteRequest) (guard.PutResult, error) {
-	return s.send(20, event{Key: key, Text: "a delete"}, func() (guard.PutResult, error) {
-		return s.Store.(guard.LimitedDeleter).DeleteWithin(ctx, key, req)
+// DeleteWithin implements engine.LimitedDeleter.
+func (s stumbler) DeleteWithin(ctx context.Context, key string, req engine.DeleteRequest) (engine.PutResult, error) {
+	return s.send(20, event{Key: key, Text: "a delete"}, func() (engine.PutResult, error) {
+		return s.Store.(engine.LimitedDeleter).DeleteWithin(ctx, key, req)
 	})
 }
 
 // send logs a request and its answer. It stumbles before one in n.
-func (s stumbler) send(n int, e event, do func() (guard.PutResult, error)) (guard.PutResult, error) {
+func (s stumbler) send(n int, e event, do func() (engine.PutResult, error)) (engine.PutResult, error) {
 	s.mu.Lock()
 	stumbles := s.rng.IntN(n) == 0
 	s.mu.Unlock()
 	if stumbles {
 		fmt.Println(stopping)
 		if err := syscall.Kill(os.Getpid(), syscall.SIGSTOP); err != nil {
-			return guard.PutResult{}, fmt.Errorf("%w: %w", guard.ErrInvalid, err)
+			return engine.PutResult{}, fmt.Errorf("%w: %w", engine.ErrInvalid, err)
 		}
 		fmt.Println(awake)
 	}
 	e.What = sent
 	if err := s.log.write(e); err != nil {
-		return guard.PutResult{}, fmt.Errorf("%w: %w", guard.ErrInvalid, err)
+		return engine.PutResult{}, fmt.Errorf("%w: %w", engine.ErrInvalid, err)
 	}
 	res, err := do()
 	text := "200"
@@ -262,18 +262,18 @@ func fight(text string) error {
 }
 
 // session begins an owner's writes.
-func (a *fighterConfig) session(ctx context.Context, g *guard.Guard, tok guard.Token, rng *rand.Rand, log *diary) (*guard.Session, error) {
+func (a *fighterConfig) session(ctx context.Context, g *engine.Guard, tok engine.Token, rng *rand.Rand, log *diary) (*engine.Session, error) {
 	if !a.Exclusive.IsZero() {
 		return a.enter(ctx, g, tok, log)
 	}
 	// Most don't claim the scope: its fence refuses older owners as well, and would
 	// hide an object that lets them through.
-	return g.ResumeSession(ctx, tok, &guard.SessionOptions{NoClaim: rng.IntN(4) > 0})
+	return g.ResumeSession(ctx, tok, &engine.SessionOptions{NoClaim: rng.IntN(4) > 0})
 }
 
 // hold writes for a while and reports each write that was made before it does
 // anything else.
-func hold(ctx context.Context, g *guard.Guard, a *fighterConfig, lease *issuer.Lease, rng *rand.Rand, log *diary) error {
+func hold(ctx context.Context, g *engine.Guard, a *fighterConfig, lease *issuer.Lease, rng *rand.Rand, log *diary) error {
 	session, err := a.session(ctx, g, lease.Token(), rng, log)
 	if err != nil {
 		return err
@@ -281,16 +281,16 @@ func hold(ctx context.Context, g *guard.Guard, a *fighterConfig, lease *issuer.L
 	for range 1 + rng.IntN(40) {
 		res, err := a.next(ctx, session, rng)
 		key := res.Key
-		if errors.Is(err, guard.ErrOutcomeUnknown) {
+		if errors.Is(err, engine.ErrOutcomeUnknown) {
 			return nil // it may have been applied, but was never reported
 		}
-		if errors.Is(err, guard.ErrRepeatableETag) {
+		if errors.Is(err, engine.ErrRepeatableETag) {
 			continue // these bytes were there a short while ago
 		}
-		if !a.Exclusive.IsZero() && (errors.Is(err, guard.ErrNotFound) || errors.Is(err, guard.ErrLeaseHeld)) {
+		if !a.Exclusive.IsZero() && (errors.Is(err, engine.ErrNotFound) || errors.Is(err, engine.ErrLeaseHeld)) {
 			continue // nothing to delete, or an unanswered attempt could undo this write
 		}
-		stale := errors.Is(err, guard.ErrStale)
+		stale := errors.Is(err, engine.ErrStale)
 		if err != nil && !stale {
 			return err
 		}

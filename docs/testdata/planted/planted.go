@@ -12,12 +12,12 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/minio/minio-go/v7"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/probe"
 	"github.com/s3fence/s3fence/s3store"
 )
 
-type wrapped struct{ guard.Store }
+type wrapped struct{ engine.Store }
 
 type remover interface {
 	Delete(context.Context, string) error
@@ -25,15 +25,15 @@ type remover interface {
 	RemoveObject(context.Context, string, string, minio.RemoveObjectOptions) error
 }
 
-func stores[S guard.Store](ctx context.Context, g *guard.Guard, s S, r remover) {
-	_, _ = g.Store().Put(ctx, "key", guard.PutRequest{}) // finds Put
-	_ = s.CompleteUpload                                 // finds CompleteUpload
-	_ = wrapped{}.Put                                    // finds Put
-	_ = guard.LimitedDeleter.DeleteWithin                // finds DeleteWithin
-	_ = g.Store().(guard.VersionDeleter).DeleteVersion   // finds DeleteVersion
-	_ = (*s3store.Store).Put                             // finds Put
-	_ = (*s3store.MinIOStore).Delete                     // finds Delete
-	_ = r.Delete                                         // finds Delete
+func stores[S engine.Store](ctx context.Context, g *engine.Guard, s S, r remover) {
+	_, _ = g.Store().Put(ctx, "key", engine.PutRequest{}) // finds Put
+	_ = s.CompleteUpload                                  // finds CompleteUpload
+	_ = wrapped{}.Put                                     // finds Put
+	_ = engine.LimitedDeleter.DeleteWithin                // finds DeleteWithin
+	_ = g.Store().(engine.VersionDeleter).DeleteVersion   // finds DeleteVersion
+	_ = (*s3store.Store).Put                              // finds Put
+	_ = (*s3store.MinIOStore).Delete                      // finds Delete
+	_ = r.Delete                                          // finds Delete
 	_, _, _, _ = g.Put, g.Delete, s.Head, s.UploadPart
 }
 

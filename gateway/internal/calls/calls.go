@@ -20,7 +20,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 const (
@@ -68,11 +68,11 @@ type call struct {
 	content string
 	// sequence and id are those of the latest attempt, and changes is Table.changes before it.
 	sequence, changes int64
-	id                guard.WriteID
+	id                engine.WriteID
 	// doubt is set while an attempt may have been applied, or may still be.
 	doubt bool
 	// done is the result, once there is one.
-	done *guard.Result
+	done *engine.Result
 }
 
 // find returns the call with this name, which may be a new one.
@@ -98,7 +98,7 @@ func (t *Table) find(name string) *call {
 
 // Repeats reports whether the request with this name and attempt number is a retry of the write with this id, and
 // no tags or ACLs have changed since. If so, it counts the request as an attempt of that call.
-func (t *Table) Repeats(name string, number int, id guard.WriteID) bool {
+func (t *Table) Repeats(name string, number int, id engine.WriteID) bool {
 	c := t.find(name)
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -10,18 +10,18 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 var (
-	errLost      = fmt.Errorf("%w: no answer", guard.ErrOutcomeUnknown)
-	errFencedOut = &guard.Refusal{Reason: guard.ErrStale, Claim: &guard.Record{Number: 8}}
-	errExists    = &guard.Refusal{Reason: guard.ErrExists}
+	errLost      = fmt.Errorf("%w: no answer", engine.ErrOutcomeUnknown)
+	errFencedOut = &engine.Refusal{Reason: engine.ErrStale, Claim: &engine.Record{Number: 8}}
+	errExists    = &engine.Refusal{Reason: engine.ErrExists}
 )
 
 // behind is the refusal of a write of token 7 at a key that holds this sequence of the same token.
-func behind(sequence int64) *guard.Refusal {
-	return &guard.Refusal{Reason: guard.ErrStale, Offered: guard.Record{Number: 7}, Held: &guard.Record{Number: 7, Sequence: sequence}}
+func behind(sequence int64) *engine.Refusal {
+	return &engine.Refusal{Reason: engine.ErrStale, Offered: engine.Record{Number: 7}, Held: &engine.Record{Number: 7, Sequence: sequence}}
 }
 
 // An answer is what becomes of one guarded write.
@@ -42,21 +42,21 @@ type keyFixture struct {
 	table    Table
 	ids      byte
 	sequence int64
-	held     *guard.Record
+	held     *engine.Record
 	// noID and noStat are the errors of NewWriteID and Stat.
 	noID, noStat error
 	// sent has "sequence/id" for each guarded write.
 	sent []string
 }
 
-func (w *keyFixture) NewWriteID() (guard.WriteID, error) {
+func (w *keyFixture) NewWriteID() (engine.WriteID, error) {
 	w.ids++
-	return guard.WriteID{w.ids}, w.noID
+	return engine.WriteID{w.ids}, w.noID
 }
 
-func (w *keyFixture) Stat(_ context.Context, key string) (info guard.Info, err error) {
+func (w *keyFixture) Stat(_ context.Context, key string) (info engine.Info, err error) {
 	if key != "k" {
-		return info, guard.ErrNotFound
+		return info, engine.ErrNotFound
 	}
 	info.Record, info.ETag, info.VersionID, info.SSE = w.held, "etag", "version", "AES256"
 	return info, w.noStat
@@ -68,12 +68,12 @@ func (w *keyFixture) request(r Request, answers ...answer) *Request {
 		w.sequence++
 		return write(ctx, w.sequence)
 	}
-	r.Do = func(_ context.Context, sequence int64, id guard.WriteID) (guard.Result, error) {
+	r.Do = func(_ context.Context, sequence int64, id engine.WriteID) (engine.Result, error) {
 		w.sent = append(w.sent, fmt.Sprintf("%d/%d", sequence, id[0]))
 		if r.Once {
-			id = guard.WriteID{99}
+			id = engine.WriteID{99}
 		}
-		res, a := guard.Result{Key: "k", Record: guard.Record{Number: 7, Sequence: sequence, WriteID: id}}, lands
+		res, a := engine.Result{Key: "k", Record: engine.Record{Number: 7, Sequence: sequence, WriteID: id}}, lands
 		if len(answers) > 0 {
 			a, answers = answers[0], answers[1:]
 		}
@@ -81,9 +81,9 @@ func (w *keyFixture) request(r Request, answers ...answer) *Request {
 			w.held = &res.Record
 		}
 		if a.err == nil && a.lands {
-			res.Outcome, res.ETag, res.VersionID, res.SSE = guard.Created, "etag", "version", "AES256"
+			res.Outcome, res.ETag, res.VersionID, res.SSE = engine.Created, "etag", "version", "AES256"
 		} else if a.err == nil {
-			return guard.Result{}, nil
+			return engine.Result{}, nil
 		}
 		return res, a.err
 	}
@@ -96,13 +96,13 @@ type step struct {
 	r       Request
 	answers []answer
 	sent    []string
-	outcome guard.Outcome
+	outcome engine.Outcome
 	err     error
 	doubt   bool
 }
 
 func overwritten(w *keyFixture) {
-	w.held = &guard.Record{Number: 7, Sequence: 5, WriteID: guard.WriteID{50}}
+	w.held = &engine.Record{Number: 7, Sequence: 5, WriteID: engine.WriteID{50}}
 }
 
 func stream(content string, err error) func() (string, error) {
@@ -110,7 +110,7 @@ func stream(content string, err error) func() (string, error) {
 }
 
 func TestWrite(t *testing.T) {
-	const created, replayed = guard.Created, guard.AlreadyApplied
+	const created, replayed = engine.Created, engine.AlreadyApplied
 	put := func(n int) Request { return Request{Number: n, Content: "a"} }
 	other := func(n int) Request { return Request{Number: n, Content: "b"} }
 	swap := func(n int) Request { return Request{Number: n, Content: "a", Conditional: true} }
@@ -138,10 +138,10 @@ func TestWrite(t *testing.T) {
 		"a lost answer is found at the object":       {unsure(put(1), landsLost, "1/1"), replays(put(2)), after(overwritten, writes(put(3), "2/2"))},
 		"a lost write keeps its sequence and its id": {unsure(swap(1), lost, "1/1"), writes(swap(2), "1/1")},
 		"an object that can't be read proves nothing": {
-			unsure(put(1), landsLost, "1/1"), after(func(w *keyFixture) { w.noStat = guard.ErrDenied }, writes(put(2), "1/1")),
+			unsure(put(1), landsLost, "1/1"), after(func(w *keyFixture) { w.noStat = engine.ErrDenied }, writes(put(2), "1/1")),
 		},
-		"a refused write begins anew":                 {fails(put(1), guard.ErrDenied, "1/1"), fails(other(2), errFencedOut, "2/2")},
-		"a refused write is not found at the object":  {{r: put(1), answers: []answer{{true, guard.ErrDenied}}, sent: []string{"1/1"}, err: guard.ErrDenied}, writes(put(2), "2/2")},
+		"a refused write begins anew":                 {fails(put(1), engine.ErrDenied, "1/1"), fails(other(2), errFencedOut, "2/2")},
+		"a refused write is not found at the object":  {{r: put(1), answers: []answer{{true, engine.ErrDenied}}, sent: []string{"1/1"}, err: engine.ErrDenied}, writes(put(2), "2/2")},
 		"a plain write is repeated after another":     {writes(put(1), "1/1"), after(overwritten, writes(put(2), "2/2"))},
 		"a plain write is repeated after a change":    {writes(put(1), "1/1"), after(tagged, writes(put(2), "2/2")), replays(put(3))},
 		"a conditional write is never repeated":       {writes(swap(1), "1/1"), after(overwritten, replays(swap(2))), after(tagged, replays(swap(3)))},
@@ -175,19 +175,19 @@ func TestWrite(t *testing.T) {
 
 		"an upload is completed once":           {writes(complete("a"), "1/1"), after(overwritten, replays(complete("a"))), {r: complete("b"), err: ErrOtherParts}, replays(complete("a"))},
 		"a lost completion is found by its id":  {unsure(complete("a"), landsLost, "1/1"), {r: complete("b"), err: ErrOtherParts}, replays(complete("a"))},
-		"a refused completion may be corrected": {fails(complete("a"), guard.ErrRejected, "1/1"), writes(complete("b"), "2/2"), replays(complete("b"))},
+		"a refused completion may be corrected": {fails(complete("a"), engine.ErrRejected, "1/1"), writes(complete("b"), "2/2"), replays(complete("b"))},
 
 		"a stream is compared to its end":       {writes(streamed(1, "a", nil), "1/1"), replays(streamed(2, "a", nil)), {r: streamed(3, "b", nil), err: ErrContended}, writes(streamed(4, "b", nil), "2/2")},
 		"a lost stream is compared too":         {unsure(streamed(1, "a", nil), landsLost, "1/1"), {r: streamed(2, "b", nil), err: ErrContended}},
 		"another stream that was written is in": {writes(streamed(1, "a", nil), "1/1"), after(overwritten, writes(streamed(2, "b", nil), "2/2")), writes(streamed(3, "b", nil), "3/3")},
 		"a broken stream is not acknowledged":   {writes(streamed(1, "a", nil), "1/1"), {r: streamed(2, "", io.EOF), err: io.EOF}, replays(streamed(3, "a", nil))},
 		"a broken stream leaves the doubt":      {unsure(streamed(1, "", io.EOF), lost, "1/1")},
-		"a refused stream is not read":          {fails(streamed(1, "a", nil), guard.ErrDenied, "1/1"), writes(streamed(2, "b", nil), "2/2"), replays(streamed(3, "b", nil))},
+		"a refused stream is not read":          {fails(streamed(1, "a", nil), engine.ErrDenied, "1/1"), writes(streamed(2, "b", nil), "2/2"), replays(streamed(3, "b", nil))},
 		"a stream without an id is not read":    {writes(streamed(0, "", io.EOF), "1/1")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var w keyFixture
-			var written guard.Record
+			var written engine.Record
 			for i, s := range steps {
 				if w.sent = nil; s.before != nil {
 					s.before(&w)
@@ -212,7 +212,7 @@ func TestRetryWaitsForFirstRequest(t *testing.T) {
 	var table Table
 	r := w.request(Request{Number: 1})
 	do := r.Do
-	r.Do = func(ctx context.Context, sequence int64, id guard.WriteID) (guard.Result, error) {
+	r.Do = func(ctx context.Context, sequence int64, id engine.WriteID) (engine.Result, error) {
 		if table.find("").mu.TryLock() {
 			t.Error("a retry could run beside the first request")
 		}
@@ -250,16 +250,16 @@ func TestTableForgets(t *testing.T) {
 
 func TestOvertaken(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(*guard.Refusal)
+		change func(*engine.Refusal)
 		want   bool
 	}{
-		"a later sequence":  {func(*guard.Refusal) {}, true},
-		"the same sequence": {func(r *guard.Refusal) { r.Reason = guard.ErrReplayed }, true},
-		"another reason":    {func(r *guard.Refusal) { r.Reason = guard.ErrExists }, false},
-		"a newer claim":     {func(r *guard.Refusal) { r.Claim = &guard.Record{Number: 8} }, false},
-		"a newer number":    {func(r *guard.Refusal) { r.Held.Number++ }, false},
-		"an older number":   {func(r *guard.Refusal) { r.Held.Number-- }, false},
-		"no record":         {func(r *guard.Refusal) { r.Held = nil }, false},
+		"a later sequence":  {func(*engine.Refusal) {}, true},
+		"the same sequence": {func(r *engine.Refusal) { r.Reason = engine.ErrReplayed }, true},
+		"another reason":    {func(r *engine.Refusal) { r.Reason = engine.ErrExists }, false},
+		"a newer claim":     {func(r *engine.Refusal) { r.Claim = &engine.Record{Number: 8} }, false},
+		"a newer number":    {func(r *engine.Refusal) { r.Held.Number++ }, false},
+		"an older number":   {func(r *engine.Refusal) { r.Held.Number-- }, false},
+		"no record":         {func(r *engine.Refusal) { r.Held = nil }, false},
 	} {
 		r := behind(5)
 		if c.change(r); Overtaken(r) != c.want {

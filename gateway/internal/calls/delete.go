@@ -4,15 +4,15 @@ import (
 	"context"
 	"errors"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
-// Delete is [guard.Guard.Delete] with S3's semantics: without a condition, deleting a missing
+// Delete is [engine.Guard.Delete] with S3's semantics: without a condition, deleting a missing
 // object succeeds. missing reports that case.
-func Delete(ctx context.Context, g Guard, tok guard.Token, key string, o guard.DeleteOptions) (res guard.Result, missing bool, err error) {
+func Delete(ctx context.Context, g Guard, tok engine.Token, key string, o engine.DeleteOptions) (res engine.Result, missing bool, err error) {
 	exclusive := tok.Home() != ""
 	if exclusive { // with an id, the Guard would treat any missing key as the result of this delete
-		o.WriteID = guard.WriteID{}
+		o.WriteID = engine.WriteID{}
 	}
 	res, err = g.Delete(ctx, tok, key, &o)
 	if !Gone(err) || InDoubt(err) || o.IfETag != "" {
@@ -29,10 +29,10 @@ func Delete(ctx context.Context, g Guard, tok guard.Token, key string, o guard.D
 			return res, true, err
 		}
 	}
-	return guard.Result{Outcome: guard.AlreadyApplied}, true, nil
+	return engine.Result{Outcome: engine.AlreadyApplied}, true, nil
 }
 
 // Gone reports whether err means that the object does not exist.
 func Gone(err error) bool {
-	return errors.Is(err, guard.ErrNotFound) && !errors.Is(err, guard.ErrNoBucket)
+	return errors.Is(err, engine.ErrNotFound) && !errors.Is(err, engine.ErrNoBucket)
 }

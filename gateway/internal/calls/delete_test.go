@@ -6,25 +6,25 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A deleter answers deletes with errs, and then with success.
 type deleter struct {
 	keyFixture
 	errs  []error
-	asked []guard.DeleteOptions
+	asked []engine.DeleteOptions
 }
 
-func (d *deleter) Delete(_ context.Context, _ guard.Token, _ string, o *guard.DeleteOptions) (guard.Result, error) {
+func (d *deleter) Delete(_ context.Context, _ engine.Token, _ string, o *engine.DeleteOptions) (engine.Result, error) {
 	if d.asked = append(d.asked, *o); len(d.asked) <= len(d.errs) {
-		return guard.Result{}, d.errs[len(d.asked)-1]
+		return engine.Result{}, d.errs[len(d.asked)-1]
 	}
-	return guard.Result{Outcome: guard.Removed}, nil
+	return engine.Result{Outcome: engine.Removed}, nil
 }
 
 func TestDelete(t *testing.T) {
-	shared, err := guard.NewToken(guard.IssuerID{1}, "scope", 7)
+	shared, err := engine.NewToken(engine.IssuerID{1}, "scope", 7)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,35 +32,35 @@ func TestDelete(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	type options = []guard.DeleteOptions
-	plain, bare := guard.DeleteOptions{Sequence: 3, WriteID: guard.WriteID{1}}, guard.DeleteOptions{Sequence: 3}
+	type options = []engine.DeleteOptions
+	plain, bare := engine.DeleteOptions{Sequence: 3, WriteID: engine.WriteID{1}}, engine.DeleteOptions{Sequence: 3}
 	raising, matching := plain, plain
 	raising.Absent, matching.IfETag = true, "etag"
-	gone, older := []error{guard.ErrNotFound}, &guard.Record{Number: 6}
+	gone, older := []error{engine.ErrNotFound}, &engine.Record{Number: 6}
 	for name, c := range map[string]struct {
-		tok     guard.Token
+		tok     engine.Token
 		etag    string
-		held    *guard.Record
+		held    *engine.Record
 		noStat  error
 		errs    []error
 		asked   options
-		outcome guard.Outcome
+		outcome engine.Outcome
 		missing bool
 		err     error
 	}{
-		"an object":               {tok: shared, asked: options{plain}, outcome: guard.Removed},
-		"no object":               {tok: shared, errs: gone, noStat: guard.ErrNotFound, asked: options{plain}, outcome: guard.AlreadyApplied, missing: true},
-		"an unfenced one since":   {tok: shared, errs: gone, asked: options{plain}, outcome: guard.AlreadyApplied, missing: true},
-		"its own tombstone":       {tok: shared, errs: gone, held: &guard.Record{Number: 7}, asked: options{plain}, outcome: guard.AlreadyApplied, missing: true},
-		"a newer tombstone since": {tok: shared, errs: gone, held: &guard.Record{Number: 8}, asked: options{plain}, outcome: guard.AlreadyApplied, missing: true},
-		"an older tombstone":      {tok: shared, errs: gone, held: older, asked: options{plain, raising}, outcome: guard.Removed, missing: true},
-		"deposed meanwhile":       {tok: shared, errs: []error{guard.ErrNotFound, errFencedOut}, held: older, asked: options{plain, raising}, missing: true, err: errFencedOut},
-		"an unreadable key":       {tok: shared, errs: gone, held: older, noStat: guard.ErrDenied, asked: options{plain}, missing: true, err: guard.ErrDenied},
-		"a condition":             {tok: shared, etag: "etag", errs: gone, asked: options{matching}, err: guard.ErrNotFound},
-		"a lost answer":           {tok: shared, errs: []error{errors.Join(errLost, guard.ErrNotFound)}, asked: options{plain}, err: errLost},
-		"no bucket":               {tok: shared, errs: []error{errors.Join(guard.ErrNoBucket, guard.ErrNotFound)}, asked: options{plain}, err: guard.ErrNoBucket},
-		"exclusive, an object":    {tok: exclusive, asked: options{bare}, outcome: guard.Removed},
-		"exclusive, no object":    {tok: exclusive, errs: gone, held: older, asked: options{bare}, outcome: guard.AlreadyApplied, missing: true},
+		"an object":               {tok: shared, asked: options{plain}, outcome: engine.Removed},
+		"no object":               {tok: shared, errs: gone, noStat: engine.ErrNotFound, asked: options{plain}, outcome: engine.AlreadyApplied, missing: true},
+		"an unfenced one since":   {tok: shared, errs: gone, asked: options{plain}, outcome: engine.AlreadyApplied, missing: true},
+		"its own tombstone":       {tok: shared, errs: gone, held: &engine.Record{Number: 7}, asked: options{plain}, outcome: engine.AlreadyApplied, missing: true},
+		"a newer tombstone since": {tok: shared, errs: gone, held: &engine.Record{Number: 8}, asked: options{plain}, outcome: engine.AlreadyApplied, missing: true},
+		"an older tombstone":      {tok: shared, errs: gone, held: older, asked: options{plain, raising}, outcome: engine.Removed, missing: true},
+		"deposed meanwhile":       {tok: shared, errs: []error{engine.ErrNotFound, errFencedOut}, held: older, asked: options{plain, raising}, missing: true, err: errFencedOut},
+		"an unreadable key":       {tok: shared, errs: gone, held: older, noStat: engine.ErrDenied, asked: options{plain}, missing: true, err: engine.ErrDenied},
+		"a condition":             {tok: shared, etag: "etag", errs: gone, asked: options{matching}, err: engine.ErrNotFound},
+		"a lost answer":           {tok: shared, errs: []error{errors.Join(errLost, engine.ErrNotFound)}, asked: options{plain}, err: errLost},
+		"no bucket":               {tok: shared, errs: []error{errors.Join(engine.ErrNoBucket, engine.ErrNotFound)}, asked: options{plain}, err: engine.ErrNoBucket},
+		"exclusive, an object":    {tok: exclusive, asked: options{bare}, outcome: engine.Removed},
+		"exclusive, no object":    {tok: exclusive, errs: gone, held: older, asked: options{bare}, outcome: engine.AlreadyApplied, missing: true},
 		"exclusive, deposed":      {tok: exclusive, errs: []error{errFencedOut}, asked: options{bare}, err: errFencedOut},
 	} {
 		d, o := &deleter{keyFixture: keyFixture{held: c.held, noStat: c.noStat}, errs: c.errs}, plain

@@ -5,14 +5,14 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // The retry of a lost write has its id, even if the failure came without a result.
 func TestLostWriteWithoutAResultKeepsItsID(t *testing.T) {
 	var w keyFixture
 	r := w.request(Request{Number: 1})
-	r.Do = func(context.Context, int64, guard.WriteID) (guard.Result, error) { return guard.Result{}, errLost }
+	r.Do = func(context.Context, int64, engine.WriteID) (engine.Result, error) { return engine.Result{}, errLost }
 	if _, err := w.table.Write(t.Context(), &w, r); !InDoubt(err) {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-// Package claimlater lets s3fence's own packages call guard.Guard.Issue or issuer.Acquire without their claim. They
+// Package claimlater lets s3fence's own packages call engine.Guard.Issue or issuer.Acquire without their claim. They
 // claim later, before they read, or not at all if the token is only for a dry run. Programs have no such option,
 // because a read before the claim can lose an update.
 package claimlater

@@ -2,7 +2,7 @@
 //
 // Packages publish and transfer wrap each file in a [Reader]. A request reads a body from start to end, perhaps
 // more than once, so the Reader can check every such pass by itself. A multipart upload reads ranges concurrently,
-// so package guard reads each through [Reader.Part], and checks their combined CRC before it commits.
+// so package engine reads each through [Reader.Part], and checks their combined CRC before it commits.
 package crccheck
 
 import (
@@ -37,7 +37,7 @@ func New(r *io.SectionReader, sha256 []byte, check func(crc string) error) *Read
 	return &Reader{r: r, sha256: sha256, check: check, sum: crc32.New(castagnoli)}
 }
 
-// SHA256 implements guard.Hashed.
+// SHA256 implements engine.Hashed.
 func (r *Reader) SHA256() []byte { return r.sha256 }
 
 // ReadAt implements [io.ReaderAt].

@@ -1,5 +1,5 @@
 // Package firstpage lets a caller that expects to need only the first few entries of a listing say so. The
-// hint travels in the context, because it crosses guard.Store. It changes the cost of a listing, but not its
+// hint travels in the context, because it crosses engine.Store. It changes the cost of a listing, but not its
 // entries, so a store may ignore it.
 package firstpage
 

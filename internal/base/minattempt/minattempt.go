@@ -1,4 +1,4 @@
-// Package minattempt completes a guard.Floor that a user has typed, such as 42.2. Whether the part after the dot is
+// Package minattempt completes an engine.Floor that a user has typed, such as 42.2. Whether the part after the dot is
 // a sequence or a build's attempt depends on the object that is read. A Floor has no field for an attempt, so that
 // travels in the context.
 package minattempt

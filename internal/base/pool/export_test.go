@@ -1,4 +1,4 @@
 package pool
 
-// Drive is for the tests that need package guard, which imports this one.
+// Drive is for the tests that need package engine, which imports this one.
 var Drive = drive

@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A limitedStore serves a fixed number of concurrent requests, and throttles the rest.
@@ -33,7 +33,7 @@ func (s *limitedStore) request(ctx context.Context) error {
 		s.throttled.Add(1)
 		time.Sleep(oneWay)
 		pool.SlowDown(ctx)
-		return guard.ErrThrottled
+		return engine.ErrThrottled
 	}
 }
 
@@ -43,7 +43,7 @@ func TestSlowDown(t *testing.T) {
 	const items, capacity, trip = 20_000, 40, 25 * time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
 		store := limitedStore{slots: make(chan struct{}, capacity), trip: trip}
-		g := guard.New(nil, nil) // only for its retry policy
+		g := engine.New(nil, nil) // only for its retry policy
 		begun := time.Now()
 		// The window opens fully before the first SlowDown arrives, and then needs three halvings.
 		time.AfterFunc(3*time.Second, func() { store.throttled.Store(0) })

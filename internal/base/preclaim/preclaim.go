@@ -9,7 +9,7 @@ type (
 	doneKey   struct{}
 )
 
-// WithPermit returns the context for a guard.Guard.Claim that writes will follow. If that claim has nothing to wait
+// WithPermit returns the context for an engine.Guard.Claim that writes will follow. If that claim has nothing to wait
 // for, it takes their permit in the same swap.
 func WithPermit(ctx context.Context) context.Context {
 	return context.WithValue(ctx, permitKey{}, true)

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 func TestGenerations(t *testing.T) {
@@ -19,7 +19,7 @@ func TestGenerations(t *testing.T) {
 			bucket, _ := scopename.Bucket(name)
 			back, _ := scopename.URL(name, url+"key")
 			lineage, generation := scopename.Lineage(name)
-			if guard.CheckScope(name) != nil || bucket != "bucket" || back != url || lineage != first || generation != n {
+			if engine.CheckScope(name) != nil || bucket != "bucket" || back != url || lineage != first || generation != n {
 				t.Errorf("%s is %s: bucket %q, URL %q, generation %d of %s", url, name, bucket, back, generation, lineage)
 			}
 			if scopename.Generation(name, url) != n || scopename.Generation(name, url+"x/") != 0 {

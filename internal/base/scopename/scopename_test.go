@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // The names are stored, so they must never change.
@@ -33,7 +33,7 @@ func TestEveryPrefixHasAName(t *testing.T) {
 		} {
 			url := "s3://" + bucket + "/" + prefix
 			name := scopename.Of(url)
-			if err := guard.CheckScope(name); err != nil || seen[name] != "" || strings.Contains(name, "/.") || strings.Contains(name, ".json/") {
+			if err := engine.CheckScope(name); err != nil || seen[name] != "" || strings.Contains(name, "/.") || strings.Contains(name, ".json/") {
 				t.Errorf("%s is named %s, like %q: %v", url, name, seen[name], err)
 			}
 			seen[name] = url

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 func TestShow(t *testing.T) {
@@ -26,7 +26,7 @@ func TestShow(t *testing.T) {
 	} {
 		for generation := 1; generation <= 2; generation++ {
 			name := scopename.Nth(tt.url, generation)
-			fill := strings.NewReplacer("NAME", name, "URL", tt.url, "FENCE", "s3://b/"+guard.ScopeFenceKey("", name)).Replace
+			fill := strings.NewReplacer("NAME", name, "URL", tt.url, "FENCE", "s3://b/"+engine.ScopeFenceKey("", name)).Replace
 			if got := scopename.Show(fill(tt.message), fill(tt.known)); got != fill(tt.want) {
 				t.Errorf("%s\nwant %s", got, fill(tt.want))
 			}

@@ -6,7 +6,7 @@ import "errors"
 var ErrDamagedOwners = errors.New("it is damaged; the next claim replaces it")
 
 // A MisdatedFence is the [ErrBrokenFence] of a fence of which only the dates are wrong, as after a restore. F is
-// *guard.ExclusiveScope, which this package can't import.
+// *engine.ExclusiveScope, which this package can't import.
 type MisdatedFence[F any] struct{ Fence F }
 
 func (MisdatedFence[F]) Error() string { return ErrBrokenFence.Error() }

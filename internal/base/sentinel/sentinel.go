@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// A *guard.Refusal or an *issuer.Error carries at most one of these. It never prints their text.
+// An *engine.Refusal or an *issuer.Error carries at most one of these. It never prints their text.
 var (
 	// ErrUnproven: the store is refused, but has not failed the store test, so running the test may
 	// make it usable.
@@ -64,7 +64,7 @@ var ErrNoSign = errors.New("its sign is missing")
 // Unlike a stale token or a lost lease, it does not mean that another owner will do the work.
 var ErrCutOff = errors.New("the work was cut off")
 
-// A TooEarlyError is the sentinel of a *guard.Refusal that has a PossibleFrom.
+// A TooEarlyError is the sentinel of an *engine.Refusal that has a PossibleFrom.
 type TooEarlyError struct {
 	// By is the time from the refusal until PossibleFrom, both on the store's clock.
 	By time.Duration

@@ -17,8 +17,8 @@ import (
 	"github.com/aws/smithy-go/middleware"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/lostscope"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
@@ -36,7 +36,7 @@ type calls struct {
 }
 
 var errOtherEndpoint = fmt.Errorf("%w: a call of the owner's client has an endpoint of its own, where nothing would guard it: "+
-	"drop that option, or use another client for another store", guard.ErrInvalid)
+	"drop that option, or use another client for another store", engine.ErrInvalid)
 
 // dialNothing is the dialer for requests without TLS, which no pipe serves.
 func dialNothing(context.Context, string, string) (net.Conn, error) {
@@ -47,7 +47,7 @@ func dialNothing(context.Context, string, string) (net.Conn, error) {
 func (c *calls) install(stack *middleware.Stack) error {
 	if len(stack.Deserialize.List()) == 0 { // only a presigning call expects no response
 		return fmt.Errorf("%w: the owner's client can't presign, since only this process reaches its endpoint: "+
-			"presign reads with the client that was given to Own", guard.ErrUnsupported)
+			"presign reads with the client that was given to Own", engine.ErrUnsupported)
 	}
 	return errors.Join(
 		stack.Initialize.Add(middleware.InitializeMiddlewareFunc("s3fence:Caller", keepCaller), middleware.Before),
@@ -139,7 +139,7 @@ func (c *calls) RoundTrip(r *http.Request) (*http.Response, error) {
 		resp.Body = io.NopCloser(bytes.NewReader(body))
 	}
 	var refusal struct {
-		Reason  guard.Reason
+		Reason  engine.Reason
 		Message string
 	}
 	if xml.Unmarshal(body, &refusal) == nil && refusal.Reason != "" {

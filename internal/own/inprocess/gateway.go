@@ -20,8 +20,8 @@ import (
 	"github.com/aws/smithy-go/middleware"
 
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/owner"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/store/address"
@@ -42,7 +42,7 @@ type Gateway struct {
 }
 
 // errClosed is the error of a write after [Gateway.Close]. Another owner may have started since.
-var errClosed = fmt.Errorf("%w: %w", guard.ErrLeaseLost, owner.ErrClosed)
+var errClosed = fmt.Errorf("%w: %w", engine.ErrLeaseLost, owner.ErrClosed)
 
 // Late returns the reason why the owner may no longer write, or nil.
 func (gw *Gateway) Late() error {
@@ -86,7 +86,7 @@ func (gw *Gateway) sequence() func(context.Context) (int64, error) {
 }
 
 // Open claims the scope, and returns a Gateway for its prefixes and the session for its first prefix.
-func Open(ctx context.Context, like *s3.Client, s *owner.Scope, held *owner.Owner, scope string) (*Gateway, *guard.Session, error) {
+func Open(ctx context.Context, like *s3.Client, s *owner.Scope, held *owner.Owner, scope string) (*Gateway, *engine.Session, error) {
 	gw := &Gateway{held: held, scope: scope}
 	c := &calls{gateway: gw, buckets: make(map[string]url.URL)}
 	key := gateway.NewKey()
@@ -99,11 +99,11 @@ func Open(ctx context.Context, like *s3.Client, s *owner.Scope, held *owner.Owne
 			if err != nil {
 				return gateway.Bucket{}, err
 			}
-			g, known := others.LoadOrStore(name, guard.New(b.Store, nil))
+			g, known := others.LoadOrStore(name, engine.New(b.Store, nil))
 			if !known && opened.Add(1)%1024 == 0 { // this bounds the memory
 				others.Clear()
 			}
-			return served(b, name, g.(*guard.Guard)), nil
+			return served(b, name, g.(*engine.Guard)), nil
 		},
 		Observe: func(e gateway.Event) {
 			if why := s.Loss(e); why != nil {
@@ -115,8 +115,8 @@ func Open(ctx context.Context, like *s3.Client, s *owner.Scope, held *owner.Owne
 	if err != nil {
 		return nil, nil, err
 	}
-	o.Hint = func(c guard.Cure) string {
-		if c.Kind == guard.CureServe { // the caller cannot configure this gateway
+	o.Hint = func(c engine.Cure) string {
+		if c.Kind == engine.CureServe { // the caller cannot configure this gateway
 			return outside(held, owns, c.URL)
 		}
 		return c.String()
@@ -125,7 +125,7 @@ func Open(ctx context.Context, like *s3.Client, s *owner.Scope, held *owner.Owne
 	if err != nil {
 		return nil, nil, err
 	}
-	err = owner.OpenSessions(&o, places, func(bucket string) (session *guard.Session, err error) {
+	err = owner.OpenSessions(&o, places, func(bucket string) (session *engine.Session, err error) {
 		o.Buckets[bucket], session, err = gw.enter(ctx, s, bucket)
 		if err == nil {
 			c.buckets[bucket], err = locate(ctx, s, bucket)
@@ -165,7 +165,7 @@ func Open(ctx context.Context, like *s3.Client, s *owner.Scope, held *owner.Owne
 }
 
 // enter opens one of the scope's buckets for the gateway.
-func (gw *Gateway) enter(ctx context.Context, s *owner.Scope, name string) (gateway.Bucket, *guard.Session, error) {
+func (gw *Gateway) enter(ctx context.Context, s *owner.Scope, name string) (gateway.Bucket, *engine.Session, error) {
 	b, err := s.Site.Bucket(ctx, name)
 	g := gw.held.Guard // this Guard watches the fence
 	if err == nil && g.Store().URL("") != b.Store.URL("") {
@@ -187,7 +187,7 @@ func locate(ctx context.Context, s *owner.Scope, name string) (url.URL, error) {
 	return address.Bucket(ctx, b.Client, name)
 }
 
-func served(b site.Bucket, name string, g *guard.Guard) gateway.Bucket {
+func served(b site.Bucket, name string, g *engine.Guard) gateway.Bucket {
 	if b.Client == nil {
 		return gateway.Bucket{Guard: g, Forward: gateway.FromStore(b.Store)}
 	}

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"sync/atomic"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/lostscope"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/owner"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
@@ -22,26 +22,28 @@ func Cause(why error, url string) error {
 	return lostscope.Mark(StaleIfReplaced(why))
 }
 
-// StaleIfReplaced lets the error of a lease that was taken over match [guard.ErrStale] too, since an owner may
+// StaleIfReplaced lets the error of a lease that was taken over match [engine.ErrStale] too, since an owner may
 // notice either loss first.
 func StaleIfReplaced(err error) error {
 	if errors.Is(err, sentinel.ErrReplaced) {
-		return sdkerr.Worded(err.Error(), errors.Join(err, guard.ErrStale))
+		return sdkerr.Worded(err.Error(), errors.Join(err, engine.ErrStale))
 	}
 	return err
 }
 
 // A Loss observes an owner's Guards, and keeps the first refusal that a newer owner has caused in one of
 // their sessions.
-type Loss struct{ first atomic.Pointer[guard.Refusal] }
-
-// Begin implements [guard.Observer].
-func (*Loss) Begin(ctx context.Context, _ guard.Operation) (context.Context, func(guard.Completion)) {
-	return ctx, func(guard.Completion) {}
+type Loss struct {
+	first atomic.Pointer[engine.Refusal]
 }
 
-// FencedOut is called by a [guard.Session].
-func (l *Loss) FencedOut(r guard.Refusal) { l.first.CompareAndSwap(nil, &r) }
+// Begin implements [engine.Observer].
+func (*Loss) Begin(ctx context.Context, _ engine.Operation) (context.Context, func(engine.Completion)) {
+	return ctx, func(engine.Completion) {}
+}
+
+// FencedOut is called by an [engine.Session].
+func (l *Loss) FencedOut(r engine.Refusal) { l.first.CompareAndSwap(nil, &r) }
 
 // Refusal returns that refusal, or nil.
-func (l *Loss) Refusal() *guard.Refusal { return l.first.Load() }
+func (l *Loss) Refusal() *engine.Refusal { return l.first.Load() }

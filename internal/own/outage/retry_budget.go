@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -29,7 +29,7 @@ type RetryBudget struct {
 	hurried   bool
 }
 
-var _ guard.Patience = (*RetryBudget)(nil)
+var _ engine.Patience = (*RetryBudget)(nil)
 
 // NewRetryBudget returns a RetryBudget that logs a warning when it begins to wait.
 func NewRetryBudget(log *slog.Logger) *RetryBudget { return &RetryBudget{log: log} }
@@ -69,7 +69,7 @@ func (b *RetryBudget) isHurried() bool {
 // use up its attempts on an unresponsive server.
 const recovery = 3*MaxSilence + time.Minute
 
-// Outlasts implements [guard.Patience].
+// Outlasts implements [engine.Patience].
 func (b *RetryBudget) Outlasts(ctx context.Context, cause error) bool {
 	if b == nil || ctx.Err() != nil || !MayPass(cause) {
 		return false
@@ -114,10 +114,10 @@ func (b *RetryBudget) Pause(ctx context.Context, cause error) bool {
 // resolve, such as the name of a stopped container.
 func MayPass(err error) bool {
 	answers := []error{
-		guard.ErrDenied, guard.ErrNoBucket, guard.ErrRejected, guard.ErrUnsupported,
-		guard.ErrInvalid, guard.ErrIssuerRefuses, sentinel.ErrOutOfOrder,
+		engine.ErrDenied, engine.ErrNoBucket, engine.ErrRejected, engine.ErrUnsupported,
+		engine.ErrInvalid, engine.ErrIssuerRefuses, sentinel.ErrOutOfOrder,
 	}
-	if err == nil || errors.As(err, new(*guard.Refusal)) {
+	if err == nil || errors.As(err, new(*engine.Refusal)) {
 		return false
 	}
 	return !slices.ContainsFunc(answers, func(answer error) bool { return errors.Is(err, answer) })

@@ -16,19 +16,19 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/outage"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/s3store"
 )
 
-func guardOver(client aws.HTTPClient, p *outage.RetryBudget) *guard.Guard {
+func guardOver(client aws.HTTPClient, p *outage.RetryBudget) *engine.Guard {
 	c := s3.New(s3.Options{
 		Region: "us-east-1", BaseEndpoint: new(bubble.URL), UsePathStyle: true, HTTPClient: client,
 		Credentials: credentials.NewStaticCredentialsProvider("key", "secret", ""),
 	})
-	return vouched.Guard(s3store.New(c, "bucket", &s3store.Options{Patience: p}), &guard.Options{Backoff: func(int) time.Duration { return time.Second }})
+	return vouched.Guard(s3store.New(c, "bucket", &s3store.Options{Patience: p}), &engine.Options{Backoff: func(int) time.Duration { return time.Second }})
 }
 
 func TestPatience(t *testing.T) {
@@ -73,7 +73,7 @@ func TestPatience(t *testing.T) {
 					return dial(ctx, network, address)
 				}}}, p)
 				_, err := g.Stat(t.Context(), "key")
-				answered := errors.Is(err, guard.ErrNotFound)
+				answered := errors.Is(err, engine.ErrNotFound)
 				if took := time.Since(begun); took != tt.takes || answered != (tt.lasts == tt.takes) {
 					t.Errorf("after %v, want %v: %v", took, tt.takes, err)
 				}
@@ -99,11 +99,11 @@ func TestEachOutageIsWaitedForOnce(t *testing.T) {
 				t.Errorf("it waited %v for %v, want %v", got, cause, want)
 			}
 		}
-		waits(guard.ErrDenied, 0)
-		waits(guard.ErrNotSent, 10*time.Minute)
+		waits(engine.ErrDenied, 0)
+		waits(engine.ErrNotSent, 10*time.Minute)
 		time.Sleep(2 * outage.MaxSilence) // the next call uses up its attempts
-		waits(guard.ErrNotSent, 0)
+		waits(engine.ErrNotSent, 0)
 		time.Sleep(time.Hour)
-		waits(guard.ErrNotSent, 10*time.Minute)
+		waits(engine.ErrNotSent, 10*time.Minute)
 	})
 }

@@ -13,8 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/outage"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
 )
@@ -141,7 +141,7 @@ func TestDownloadOutlastsSilencesWhileItAdvances(t *testing.T) {
 		<-over
 	})
 	synctest.Test(t, func(t *testing.T) {
-		_, body, err := guardOver(stalling.client(t, false), nil).Get(t.Context(), "key", &guard.GetOptions{Resume: true})
+		_, body, err := guardOver(stalling.client(t, false), nil).Get(t.Context(), "key", &engine.GetOptions{Resume: true})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -171,9 +171,9 @@ func TestListingOutlastsSilencesWhileItAdvances(t *testing.T) {
 				<Contents><Key>%s</Key></Contents></ListBucketResult>`, key != last, key)
 		})
 		synctest.Test(t, func(t *testing.T) {
-			var info guard.Info
+			var info engine.Info
 			var err error
-			for info, err = range guardOver(firstPageOnly.client(t, false), nil).Walk(t.Context(), "", &guard.WalkOptions{Listed: true}) {
+			for info, err = range guardOver(firstPageOnly.client(t, false), nil).Walk(t.Context(), "", &engine.WalkOptions{Listed: true}) {
 				t.Log(info.Key)
 			}
 			if !errors.Is(err, tt.want) || (err == nil && info.Key != last) {

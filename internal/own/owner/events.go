@@ -3,10 +3,10 @@ package owner
 import (
 	"context"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
-// CheckNoEvents is [guard.CheckNoEvents] for the scope. Only a shared scope with a counter can have events.
+// CheckNoEvents is [engine.CheckNoEvents] for the scope. Only a shared scope with a counter can have events.
 func (s *Scope) CheckNoEvents(ctx context.Context) error {
 	exclusive := s.Exclusive() || s.Token.Home() != ""
 	numbered := s.Numbered() || s.Token.Issuer().Numbered()
@@ -18,12 +18,12 @@ func (s *Scope) CheckNoEvents(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return guard.CheckNoEvents(ctx, iss, s.Name)
+	return engine.CheckNoEvents(ctx, iss, s.Name)
 }
 
 // checkClaim refuses a claim through g that would fence out a worker's events. A token that has already
 // claimed the scope, or is stale, fences out nothing more.
-func (o *Owner) checkClaim(ctx context.Context, g *guard.Guard) error {
+func (o *Owner) checkClaim(ctx context.Context, g *engine.Guard) error {
 	if o.Token.Home() != "" {
 		return nil
 	}

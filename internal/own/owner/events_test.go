@@ -3,7 +3,7 @@ package owner_test
 import (
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/owner"
 )
 
@@ -17,13 +17,13 @@ func TestClaimInAWorkersScope(t *testing.T) {
 
 		later, err := w.take(w.find("job"), owner.Options{})
 		w.is(err, nil)
-		w.is(later.Claim(w.Context()), guard.ErrScopeMismatch)
+		w.is(later.Claim(w.Context()), engine.ErrScopeMismatch)
 		_, err = later.Session(w.Context(), later.Guard, nil)
-		w.is(err, guard.ErrScopeMismatch)
+		w.is(err, engine.ErrScopeMismatch)
 
 		_, err = earlier.Session(w.Context(), earlier.Guard, nil)
 		w.is(err, nil)
-		_, err = guard.New(w.bucket, nil).Put(w.Context(), event, "k", guard.Bytes(nil), nil)
+		_, err = engine.New(w.bucket, nil).Put(w.Context(), event, "k", engine.Bytes(nil), nil)
 		w.is(err, nil)
 	})
 }

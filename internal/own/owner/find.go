@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/issuer"
@@ -26,9 +26,9 @@ type Scope struct {
 	// Site has the scope's counter, and its Home if the scope is exclusive.
 	Site site.Site
 	// Number, unless it is zero, is the number that the program supplies for a numbered scope.
-	Number guard.Number
+	Number engine.Number
 	// Token, unless it is zero, is the token of an existing owner that the program joins.
-	Token guard.Token
+	Token engine.Token
 	// Outer are the runs that surround the program.
 	Outer []*Outer
 
@@ -40,8 +40,8 @@ type Scope struct {
 type readings struct {
 	at     time.Time
 	bucket string
-	guard  *guard.Guard          // of bucket, with the scope's root
-	fence  *guard.ExclusiveScope // as guard has read it
+	guard  *engine.Guard          // of bucket, with the scope's root
+	fence  *engine.ExclusiveScope // as guard has read it
 	lease  *issuer.LeaseRecord
 	// searched means that a search among other scopes has read fence, so guard has not kept it for a claim.
 	searched bool
@@ -67,7 +67,7 @@ const peekTimeout = 5 * time.Second
 type Query struct {
 	// Name is the scope's name, or the URL of the prefix that it owns.
 	Name   string
-	Number guard.Number
+	Number engine.Number
 	// File says that Name must be the URL of one file.
 	File bool
 	// Near is the bucket that the program works in, if that is known. Without a root, the fence of a numbered
@@ -86,7 +86,7 @@ type Query struct {
 }
 
 // Of returns the scope of tok, for a program that joins its owner. It sends no request.
-func Of(at site.Site, tok guard.Token) *Scope {
+func Of(at site.Site, tok engine.Token) *Scope {
 	return &Scope{Name: tok.Scope(), Site: at.For(tok.Scope()).At(tok.Home()), Token: tok, prefix: prefix{configured: at}}
 }
 
@@ -100,7 +100,7 @@ func Find(ctx context.Context, at site.Site, q Query) (*Scope, error) {
 		}
 		return s, err
 	}
-	if err := guard.CheckScope(q.Name); err != nil {
+	if err := engine.CheckScope(q.Name); err != nil {
 		return nil, err
 	}
 	s := &Scope{Name: q.Name, Site: at.For(q.Name), Number: q.Number, seen: readings{at: time.Now()}, prefix: prefix{configured: at}}
@@ -114,7 +114,7 @@ func Find(ctx context.Context, at site.Site, q Query) (*Scope, error) {
 }
 
 // Numbered reports whether the program supplies its own number instead of using a counter.
-func (s *Scope) Numbered() bool { return s.Number != guard.Number{} }
+func (s *Scope) Numbered() bool { return s.Number != engine.Number{} }
 
 // Exclusive reports whether the scope is known to be exclusive.
 func (s *Scope) Exclusive() bool { return s.Site.Home != "" }
@@ -143,7 +143,7 @@ func (s *Scope) findCounted(ctx context.Context, q Query) error {
 		ahead.Go(func() { seen.lease = peekLease(ctx, iss, s.Name) })
 	}
 	home, err := iss.Home(ctx, s.Name)
-	if err != nil && !errors.Is(err, guard.ErrIssuerRefuses) {
+	if err != nil && !errors.Is(err, engine.ErrIssuerRefuses) {
 		return err
 	}
 	home = cmp.Or(s.Site.Home, home)
@@ -173,7 +173,7 @@ func peekLease(ctx context.Context, leases issuer.LeaseStore, scope string) *iss
 func (s *Scope) findNumbered(ctx context.Context, near string) error {
 	g, state, err := s.nearbyFence(ctx, near)
 	damaged := errors.Is(err, sentinel.ErrBrokenFence) || errors.Is(err, sentinel.ErrChangedFence)
-	if r, ok := errors.AsType[*guard.Refusal](err); ok && damaged {
+	if r, ok := errors.AsType[*engine.Refusal](err); ok && damaged {
 		r.Cures = nil // the refusal's fixes need a counter
 		r.Detail += "; if the scope is shared, undo that or remove the fence; " + rebuildNumbered
 	}
@@ -210,7 +210,7 @@ func (s *Scope) unlessNumbered(ctx context.Context, near string, issuerErr error
 
 // nearbyFence reads the fence without asking an issuer where it is. The Guard is nil if neither the site nor
 // near gives a location.
-func (s *Scope) nearbyFence(ctx context.Context, near string) (g *guard.Guard, state guard.ScopeState, err error) {
+func (s *Scope) nearbyFence(ctx context.Context, near string) (g *engine.Guard, state engine.ScopeState, err error) {
 	if g, err = s.Site.RootGuard(ctx, near); g != nil {
 		state, err = g.ScopeState(ctx, "", s.Name)
 	}
@@ -219,7 +219,7 @@ func (s *Scope) nearbyFence(ctx context.Context, near string) (g *guard.Guard, s
 
 // Guard returns a Guard for the scope's writes to bucket. If possible, it reuses the Guard that has already
 // read the fence.
-func (s *Scope) Guard(ctx context.Context, bucket string) (*guard.Guard, error) {
+func (s *Scope) Guard(ctx context.Context, bucket string) (*engine.Guard, error) {
 	if s.seen.guard != nil && s.seen.bucket == bucket {
 		return s.seen.guard, nil
 	}
@@ -227,7 +227,7 @@ func (s *Scope) Guard(ctx context.Context, bucket string) (*guard.Guard, error) 
 }
 
 // RootGuard returns a Guard for the bucket of the scope's fence. It is nil for a shared scope without a root.
-func (s *Scope) RootGuard(ctx context.Context) (*guard.Guard, error) {
+func (s *Scope) RootGuard(ctx context.Context) (*engine.Guard, error) {
 	bucket, _, err := s.Site.RootOf("")
 	if err != nil || bucket == "" {
 		return nil, err
@@ -237,7 +237,7 @@ func (s *Scope) RootGuard(ctx context.Context) (*guard.Guard, error) {
 
 // Fence returns an exclusive scope's fence, as recently read through g, and nil for a shared scope. A fence
 // that is lost or damaged, or that g would look for under another root, is refused.
-func (s *Scope) Fence(ctx context.Context, g *guard.Guard) (*guard.ExclusiveScope, error) {
+func (s *Scope) Fence(ctx context.Context, g *engine.Guard) (*engine.ExclusiveScope, error) {
 	if !s.Exclusive() {
 		return nil, nil
 	}
@@ -259,7 +259,7 @@ func (s *Scope) Fence(ctx context.Context, g *guard.Guard) (*guard.ExclusiveScop
 }
 
 // Owns returns the prefixes of an exclusive scope, from [Scope.Fence], and nil for a shared scope.
-func (s *Scope) Owns(ctx context.Context, g *guard.Guard) ([]string, error) {
+func (s *Scope) Owns(ctx context.Context, g *engine.Guard) ([]string, error) {
 	if s.prefix.missing {
 		return []string{s.URL}, nil
 	}

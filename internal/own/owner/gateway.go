@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -32,8 +32,8 @@ func Places(urls []string) ([]Place, error) {
 
 // OpenSessions lets a gateway write to the places of one scope. It calls open once for each bucket,
 // whose places share the session and so its sequence.
-func OpenSessions(o *gateway.Options, places []Place, open func(bucket string) (*guard.Session, error)) error {
-	sessions := make(map[string]*guard.Session)
+func OpenSessions(o *gateway.Options, places []Place, open func(bucket string) (*engine.Session, error)) error {
+	sessions := make(map[string]*engine.Session)
 	for _, p := range places {
 		if sessions[p.Bucket] == nil {
 			session, err := open(p.Bucket)

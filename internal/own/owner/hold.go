@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -32,7 +32,7 @@ func (s *Scope) Plan(ctx context.Context, h Hold) (opts Options, err error) {
 	switch {
 	case !s.Token.IsZero():
 	case ttl != NearestTTL(ttl):
-		err = fmt.Errorf("%w: a lease's TTL must be from %v to %v, not %v", guard.ErrInvalid, issuer.MinLeaseTTL, issuer.MaxLeaseTTL, ttl)
+		err = fmt.Errorf("%w: a lease's TTL must be from %v to %v, not %v", engine.ErrInvalid, issuer.MinLeaseTTL, issuer.MaxLeaseTTL, ttl)
 	case s.Numbered():
 		opts.Watch = ttl / 3
 	default:

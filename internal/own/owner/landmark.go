@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
@@ -16,14 +16,14 @@ type Landmark struct {
 	Site site.Site
 
 	scope   string
-	bucket  string         // that the owner writes to, if one is known
-	issuer  guard.IssuerID // zero while it is unknown
-	counted bool           // whether the owner uses the counter
+	bucket  string          // that the owner writes to, if one is known
+	issuer  engine.IssuerID // zero while it is unknown
+	counted bool            // whether the owner uses the counter
 }
 
 // Landmark returns what is known of the scope now. g is the Guard passed to [Scope.Take], and tok is zero
 // until the owner has a token. It sends no request.
-func (s *Scope) Landmark(g *guard.Guard, tok guard.Token) Landmark {
+func (s *Scope) Landmark(g *engine.Guard, tok engine.Token) Landmark {
 	l := Landmark{Site: s.Site, scope: s.Name, issuer: tok.Issuer(), counted: s.Token.IsZero() && !s.Numbered()}
 	if tok.IsZero() && s.seen.fence != nil {
 		l.issuer = s.seen.fence.Issuer
@@ -39,7 +39,7 @@ func (s *Scope) Landmark(g *guard.Guard, tok guard.Token) Landmark {
 func (l Landmark) Check(ctx context.Context) error {
 	at := site.New(l.Site)
 	at.Memory = nil
-	at.Options = guard.Options{Logger: at.Options.Logger, MaxAttempts: 1}
+	at.Options = engine.Options{Logger: at.Options.Logger, MaxAttempts: 1}
 	g, err := at.RootGuard(ctx, l.bucket)
 	if err != nil {
 		return err
@@ -51,7 +51,7 @@ func (l Landmark) Check(ctx context.Context) error {
 		state, err := g.ScopeState(ctx, at.Home, l.scope)
 		// A shared scope has no fence before its first claim, and without a root it is never claimed.
 		mayLackFence := l.counted || at.Root == ""
-		if err == nil && (state.Issuer != guard.IssuerID{} || !mayLackFence) {
+		if err == nil && (state.Issuer != engine.IssuerID{} || !mayLackFence) {
 			err = l.is(state.Issuer)
 		}
 		if err != nil || !l.counted {
@@ -69,8 +69,8 @@ func (l Landmark) Check(ctx context.Context) error {
 	return l.is(id)
 }
 
-func (l Landmark) is(found guard.IssuerID) error {
-	if found != l.issuer && l.issuer != (guard.IssuerID{}) {
+func (l Landmark) is(found engine.IssuerID) error {
+	if found != l.issuer && l.issuer != (engine.IssuerID{}) {
 		return fmt.Errorf("scope %s has other state there, so that is another store or account", l.scope)
 	}
 	return nil

@@ -12,9 +12,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/claimlater"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/issuer"
 )
@@ -22,7 +22,7 @@ import (
 // A Lease says how to take the lease. Most fields are those of [issuer.LeaseOptions].
 type Lease struct {
 	TTL, Wait time.Duration
-	TakeOver  guard.Token
+	TakeOver  engine.Token
 	OnLapse   func(lapsed bool)
 	// TakeReleased also takes a lease that its holder has released after the Wait. By default that is
 	// ErrLeaseHeld, so that a job which starts on two hosts runs once.
@@ -30,7 +30,7 @@ type Lease struct {
 }
 
 // Me returns the user and the host of this process.
-var Me = sync.OnceValue(func() (me guard.Owner) {
+var Me = sync.OnceValue(func() (me engine.Owner) {
 	var err error
 	if me.Host, err = os.Hostname(); err != nil {
 		me.Host = "unknown-host"
@@ -48,7 +48,7 @@ func LeaseHolder(suffix string) string {
 }
 
 // Identify sets the options with which Guards describe this process and its label to previous and later owners.
-func Identify(o *guard.Options, label string) {
+func Identify(o *engine.Options, label string) {
 	o.Owner = Me()
 	o.Holder = fmt.Sprintf("%s pid %d", Me().Host, os.Getpid())
 	o.Owner.Label = label
@@ -70,12 +70,12 @@ func (o *Owner) takeLease(ctx context.Context) error {
 
 // acquire takes the lease, with o's token if it has one. ctx ends only the wait for it: an owner that
 // is told to stop keeps its lease while it shuts down.
-func (o *Owner) acquire(ctx context.Context) (guard.Token, error) {
+func (o *Owner) acquire(ctx context.Context) (engine.Token, error) {
 	s := o.scope
 	l := o.opts.Lease
 	leases, err := s.counter(ctx)
 	if err != nil {
-		return guard.Token{}, err
+		return engine.Token{}, err
 	}
 	opts := issuer.LeaseOptions{
 		Owner: LeaseHolder(""), TTL: l.TTL, Wait: l.Wait, TakeOver: l.TakeOver, Resume: o.Token, Guard: o.Guard,
@@ -121,7 +121,7 @@ func (o *Owner) releaseLease(ctx context.Context) error {
 }
 
 // claimOnFence reads the claim on the scope's fence. The first call may use a cached read.
-func (o *Owner) claimOnFence(ctx context.Context, name string) (*guard.Record, error) {
+func (o *Owner) claimOnFence(ctx context.Context, name string) (*engine.Record, error) {
 	if !o.scope.Exclusive() {
 		return o.Guard.Claimed(ctx, name)
 	}
@@ -152,7 +152,7 @@ func (s *Scope) NoteLease(ctx context.Context, leases issuer.LeaseStore) error {
 	case s.Site.Options.NoWait:
 		held := &issuer.LeaseError{
 			Reason: issuer.ErrLeaseHeld, Scope: s.Name, Holder: *r, Detail: "held by " + r.String(),
-			Cures: []guard.Cure{{Kind: guard.CureWatch, Scope: s.Name, TTL: r.TTL}},
+			Cures: []engine.Cure{{Kind: engine.CureWatch, Scope: s.Name, TTL: r.TTL}},
 		}
 		// A table has no dates, so there a lease expires only for a command that watches it.
 		return scope.WithSteps(held, scope.Step{
@@ -186,13 +186,13 @@ func (s *Scope) Holder(ctx context.Context) (issuer.LeaseRecord, error) {
 
 // toDisplace returns the token of the lease's holder for [Lease.TakeOver], zero if there is none.
 // See [Scope.Holder].
-func (s *Scope) toDisplace(ctx context.Context) (guard.Token, error) {
+func (s *Scope) toDisplace(ctx context.Context) (engine.Token, error) {
 	if s.prefix.unsettled { // the scope has had no owner, and may have no counter yet
-		return guard.Token{}, nil
+		return engine.Token{}, nil
 	}
 	held, err := s.Holder(ctx)
 	if err != nil || held.Free() {
-		return guard.Token{}, err
+		return engine.Token{}, err
 	}
 	s.Site.Options.Logger.WarnContext(ctx, "taking the lease over", "scope", s.Name, "from", held.String())
 	return held.Token, nil

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/site"
 )
 
@@ -19,7 +19,7 @@ import (
 //     successor takes is higher;
 //   - after the claim, which may have waited for minutes.
 type Outer struct {
-	Token guard.Token
+	Token engine.Token
 	// Site has the fence of the token's scope.
 	Site site.Site
 	// Foreign means that the program's settings may not be those of the run, so Site may not lead to
@@ -36,7 +36,7 @@ const RunVariables = RunsVariable + " S3FENCE_RUN S3FENCE_TOKEN S3FENCE_SCOPE S3
 
 // ForeignRun returns the owner of a surrounding run when only its token and the root that it passed on are
 // known. The run's fence is read from the store of the site at.
-func ForeignRun(tok guard.Token, root string, at site.Site) *Outer {
+func ForeignRun(tok engine.Token, root string, at site.Site) *Outer {
 	at.Memory = nil
 	at.Root = cmp.Or(tok.Home(), root)
 	return &Outer{Token: tok, Site: at, Foreign: true}
@@ -46,17 +46,17 @@ func ForeignRun(tok guard.Token, root string, at site.Site) *Outer {
 type ReplacedError struct {
 	error
 	// Token is that run's token.
-	Token guard.Token
+	Token engine.Token
 }
 
 func (e ReplacedError) Unwrap() error { return e.error }
 
 // CheckOuter reads the fences of the surrounding runs, and refuses if one of them has lost its
 // scope, or if its fence can't be read.
-func (s *Scope) CheckOuter(ctx context.Context) error { return s.checkOuter(ctx, guard.Token{}) }
+func (s *Scope) CheckOuter(ctx context.Context) error { return s.checkOuter(ctx, engine.Token{}) }
 
 // checkOuter is [Scope.CheckOuter] for a program that has taken the token own.
-func (s *Scope) checkOuter(ctx context.Context, own guard.Token) error {
+func (s *Scope) checkOuter(ctx context.Context, own engine.Token) error {
 	for _, run := range s.Outer {
 		// Skip the program's own scope, where it would find its own claim. Compare the issuer too, because
 		// another store may have a scope with the same name.
@@ -65,7 +65,7 @@ func (s *Scope) checkOuter(ctx context.Context, own guard.Token) error {
 		}
 		switch err := run.check(ctx); {
 		case err == nil:
-		case ctx.Err() != nil, errors.Is(err, guard.ErrStale):
+		case ctx.Err() != nil, errors.Is(err, engine.ErrStale):
 			return err
 		case run.Foreign: // the error may be about another store, so its reason and its fixes don't apply
 			return fmt.Errorf("the fence of the surrounding run of scope %s can't be read, so that run may have been replaced; "+
@@ -107,18 +107,18 @@ func (o *Outer) check(ctx context.Context) error {
 		return err
 	}
 	claim := state.Claim
-	r := &guard.Refusal{
+	r := &engine.Refusal{
 		URL: state.URL, Claim: claim,
-		Offered: guard.Record{Issuer: tok.Issuer(), Scope: tok.Scope(), Number: tok.Number(), Sequence: 1, State: guard.Live},
+		Offered: engine.Record{Issuer: tok.Issuer(), Scope: tok.Scope(), Number: tok.Number(), Sequence: 1, State: engine.Live},
 	}
 	switch {
 	case claim == nil:
-		r.Reason = guard.ErrFenceLost
+		r.Reason = engine.ErrFenceLost
 		r.Detail = "it no longer has the run's claim"
 	case claim.Issuer != tok.Issuer():
-		r.Reason = guard.ErrIssuerMismatch
+		r.Reason = engine.ErrIssuerMismatch
 	case claim.Number > tok.Number():
-		r.Reason = guard.ErrStale
+		r.Reason = engine.ErrStale
 		r.Owner = g.OwnerOf(ctx, tok.Home(), *claim)
 		r.Detail = "this command is inside the run that was replaced, and must not get ahead of its successor: end the job. " +
 			"If it is not part of that job, and a daemon such as tmux has only kept the run's variables: unset " + RunVariables

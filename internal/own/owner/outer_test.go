@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/owner"
 	"github.com/s3fence/s3fence/internal/own/site"
 )
@@ -24,16 +24,16 @@ type watchedBucket struct {
 	before func() error
 }
 
-func (b watchedBucket) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (b watchedBucket) Get(ctx context.Context, key string, o engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	if err := b.before(); err != nil {
-		return guard.Object{}, nil, err
+		return engine.Object{}, nil, err
 	}
 	return b.bucket.Get(ctx, key, o)
 }
 
 // inside finds a scope for a process inside the run with this token. before precedes each reading of
 // that run's fence.
-func (w *ownerFixture) inside(run guard.Token, name string, before func() error) *owner.Scope {
+func (w *ownerFixture) inside(run engine.Token, name string, before func() error) *owner.Scope {
 	at := w.site().At(run.Home())
 	at.Bucket = func(context.Context, string) (site.Bucket, error) {
 		return site.Bucket{Store: watchedBucket{w.bucket, before}, Endpoint: site.Local}, nil
@@ -61,7 +61,7 @@ func TestStepOfAReplacedRun(t *testing.T) {
 			if err == nil {
 				_, err = o.Session(w.Context(), o.Guard, nil)
 			}
-			w.is(err, guard.ErrStale)
+			w.is(err, engine.ErrStale)
 			if replaced, _ := errors.AsType[owner.ReplacedError](err); replaced.Token != run {
 				w.Errorf("%v is not about %v", err, run)
 			}
@@ -80,10 +80,10 @@ func TestStepThatCannotReadTheFence(t *testing.T) {
 		cause, want error
 		foreign     bool
 	}{
-		"denied":            {cause: guard.ErrDenied, want: guard.ErrDenied},
-		"a failure":         {cause: guard.ErrRejected, want: guard.ErrRejected},
-		"lost":              {cause: guard.ErrNotFound, want: guard.ErrFenceLost},
-		"in another store?": {cause: guard.ErrNotFound, foreign: true},
+		"denied":            {cause: engine.ErrDenied, want: engine.ErrDenied},
+		"a failure":         {cause: engine.ErrRejected, want: engine.ErrRejected},
+		"lost":              {cause: engine.ErrNotFound, want: engine.ErrFenceLost},
+		"in another store?": {cause: engine.ErrNotFound, foreign: true},
 	} {
 		withOwnerFixture(t, name, func(w *ownerFixture) {
 			s := w.inside(w.own(job), step, func() error { return tt.cause })
@@ -92,7 +92,7 @@ func TestStepThatCannotReadTheFence(t *testing.T) {
 			if err == nil || !strings.Contains(err.Error(), "surrounding run") {
 				w.Fatalf("got %v", err)
 			}
-			if tt.foreign && guard.ReasonOf(err) != "" {
+			if tt.foreign && engine.ReasonOf(err) != "" {
 				w.Errorf("%v blames a store that may be the wrong one", err)
 			}
 			if !tt.foreign {
@@ -136,7 +136,7 @@ type nestedHistory struct {
 	newest int64      // the newest job that has written
 }
 
-func (h *nestedHistory) step(run guard.Token, sleep func()) {
+func (h *nestedHistory) step(run engine.Token, sleep func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	pause := func() {
@@ -162,25 +162,25 @@ func (h *nestedHistory) step(run guard.Token, sleep func()) {
 	}
 	if err == nil {
 		pause()
-		_, err = o.Guard.Put(ctx, o.Token, "step/k", guard.Bytes(nil), nil)
+		_, err = o.Guard.Put(ctx, o.Token, "step/k", engine.Bytes(nil), nil)
 	}
 	switch {
 	case err == nil && run.Number() < h.newest:
 		h.Errorf("job %d has overwritten job %d", run.Number(), h.newest)
 	case err == nil:
 		h.newest = run.Number()
-	case !errors.Is(err, guard.ErrStale) || run.Number() == 3:
+	case !errors.Is(err, engine.ErrStale) || run.Number() == 3:
 		h.Errorf("a step of job %d: %v", run.Number(), err)
 	}
 }
 
 // A pausingStore pauses after each reading.
 type pausingStore struct {
-	guard.Store
+	engine.Store
 	pause func()
 }
 
-func (s pausingStore) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (s pausingStore) Get(ctx context.Context, key string, o engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	defer s.pause()
 	return s.Store.Get(ctx, key, o)
 }

@@ -6,23 +6,23 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/preclaim"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/owned"
 	"github.com/s3fence/s3fence/issuer"
 )
 
 // An Owner is a program's hold on a scope: a token, and perhaps the lease.
 type Owner struct {
-	Token guard.Token
+	Token engine.Token
 	// Fresh reports whether the token was taken just now. Counter is its issuer, unless the token came with
 	// the lease or from a supplied number.
 	Fresh   bool
 	Counter issuer.ExclusiveIssuer
 	// Guard is the Guard that was passed to [Scope.Take].
-	Guard *guard.Guard
+	Guard *engine.Guard
 	// Claimed is the result of the claim, once one was tried.
-	Claimed guard.Result
+	Claimed engine.Result
 
 	scope      *Scope
 	opts       Options
@@ -73,15 +73,15 @@ func (o *Owner) ClaimForUpload(ctx context.Context) (context.Context, error) {
 
 // Session claims the scope through g, unless this token has already claimed it, and returns the session for
 // writes through g. next, unless nil, returns the sequence number of each write.
-func (o *Owner) Session(ctx context.Context, g *guard.Guard, next func(context.Context) (int64, error)) (s *guard.Session, err error) {
+func (o *Owner) Session(ctx context.Context, g *engine.Guard, next func(context.Context) (int64, error)) (s *engine.Session, err error) {
 	err = o.claiming(ctx, func(ctx context.Context) (err error) {
 		if err := o.checkClaim(ctx, g); err != nil {
 			return err
 		}
-		opts := guard.SessionOptions{Next: next}
+		opts := engine.SessionOptions{Next: next}
 		// A lease's fresh token can't have claimed the scope, unless its counter was rolled back.
 		mayHave := !o.Fresh || o.lease == nil || g != o.Guard
-		if s, err = g.ResumeSession(ctx, o.Token, &opts); mayHave && errors.Is(err, guard.ErrReplayed) {
+		if s, err = g.ResumeSession(ctx, o.Token, &opts); mayHave && errors.Is(err, engine.ErrReplayed) {
 			opts.NoClaim = true
 			s, err = g.ResumeSession(ctx, o.Token, &opts)
 		}
@@ -99,7 +99,7 @@ func (o *Owner) claiming(ctx context.Context, step func(context.Context) error) 
 	if err == nil {
 		err = o.checkOuter(ctx)
 	}
-	if loss := context.Cause(o.ctx); loss != nil && (err == nil || ctx.Err() != nil || errors.Is(loss, guard.ErrLeaseLost)) {
+	if loss := context.Cause(o.ctx); loss != nil && (err == nil || ctx.Err() != nil || errors.Is(loss, engine.ErrLeaseLost)) {
 		err = loss
 	}
 	return o.naming(err)

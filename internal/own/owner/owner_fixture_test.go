@@ -9,7 +9,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/owner"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/issuer"
@@ -25,7 +25,7 @@ type ownerFixture struct {
 	bucket  *bucket
 	counter *counter
 	// number and configure apply to the next processes.
-	number    guard.Number
+	number    engine.Number
 	configure func(*site.Site)
 }
 
@@ -39,24 +39,24 @@ func withOwnerFixture(t *testing.T, name string, test func(w *ownerFixture)) {
 			}
 			t.Cleanup(func() { l.Close() })
 			data := l.Store("data")
-			test(&ownerFixture{T: t, local: l, bucket: &bucket{Store: data, LimitedDeleter: data.(guard.LimitedDeleter)}, counter: &counter{Local: l}, configure: func(*site.Site) {}})
+			test(&ownerFixture{T: t, local: l, bucket: &bucket{Store: data, LimitedDeleter: data.(engine.LimitedDeleter)}, counter: &counter{Local: l}, configure: func(*site.Site) {}})
 		})
 	})
 }
 
 // A bucket counts its readings.
 type bucket struct {
-	guard.Store
-	guard.LimitedDeleter
+	engine.Store
+	engine.LimitedDeleter
 	reads atomic.Int64
 }
 
-func (b *bucket) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
+func (b *bucket) Head(ctx context.Context, key string, o engine.HeadOptions) (engine.Object, error) {
 	b.reads.Add(1)
 	return b.Store.Head(ctx, key, o)
 }
 
-func (b *bucket) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (b *bucket) Get(ctx context.Context, key string, o engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	b.reads.Add(1)
 	return b.Store.Get(ctx, key, o)
 }
@@ -65,14 +65,14 @@ func (b *bucket) Get(ctx context.Context, key string, o guard.ReadOptions) (guar
 type counter struct {
 	*localstack.Local
 	asked   int
-	instead func() (guard.Token, error)
+	instead func() (engine.Token, error)
 }
 
-func (c *counter) Issue(ctx context.Context, scope string) (guard.Token, error) {
-	return c.IssueAfter(ctx, guard.Record{Scope: scope})
+func (c *counter) Issue(ctx context.Context, scope string) (engine.Token, error) {
+	return c.IssueAfter(ctx, engine.Record{Scope: scope})
 }
 
-func (c *counter) IssueAfter(ctx context.Context, claim guard.Record) (guard.Token, error) {
+func (c *counter) IssueAfter(ctx context.Context, claim engine.Record) (engine.Token, error) {
 	if c.asked++; c.instead != nil {
 		return c.instead()
 	}
@@ -98,7 +98,7 @@ func (w *ownerFixture) site() site.Site {
 		Bucket: func(context.Context, string) (site.Bucket, error) {
 			return site.Bucket{Store: w.bucket, Endpoint: site.Local}, nil
 		},
-		Embedded: true, Options: guard.Options{Logger: slog.New(slog.DiscardHandler), NoWait: true},
+		Embedded: true, Options: engine.Options{Logger: slog.New(slog.DiscardHandler), NoWait: true},
 	}
 	issuerIs(w.counter, nil)(&s)
 	w.configure(&s)
@@ -123,7 +123,7 @@ func (w *ownerFixture) take(s *owner.Scope, opts owner.Options) (*owner.Owner, e
 }
 
 // own lets a process claim the scope and end, and returns its token.
-func (w *ownerFixture) own(name string) guard.Token {
+func (w *ownerFixture) own(name string) engine.Token {
 	w.Helper()
 	o, err := w.take(w.find(name), owner.Options{})
 	w.is(err, nil)
@@ -135,14 +135,14 @@ func (w *ownerFixture) own(name string) guard.Token {
 // exclusive makes "job" the exclusive scope of reports.
 func (w *ownerFixture) exclusive() {
 	w.Helper()
-	_, err := issuer.InitExclusive(w.Context(), guard.New(w.bucket, nil), w.local, "job", issuer.ExclusiveOptions{Owns: []string{reports}})
+	_, err := issuer.InitExclusive(w.Context(), engine.New(w.bucket, nil), w.local, "job", issuer.ExclusiveOptions{Owns: []string{reports}})
 	w.is(err, nil)
 }
 
 // token makes up a token of "job".
-func (w *ownerFixture) token(id guard.IssuerID, number int64, home string) guard.Token {
+func (w *ownerFixture) token(id engine.IssuerID, number int64, home string) engine.Token {
 	w.Helper()
-	tok, err := guard.NewToken(id, "job", number)
+	tok, err := engine.NewToken(id, "job", number)
 	w.is(err, nil)
 	tok, err = tok.Exclusive(home)
 	w.is(err, nil)
@@ -150,7 +150,7 @@ func (w *ownerFixture) token(id guard.IssuerID, number int64, home string) guard
 }
 
 func (w *ownerFixture) isEmpty() bool {
-	for _, err := range w.bucket.List(w.Context(), guard.ListOptions{}) {
+	for _, err := range w.bucket.List(w.Context(), engine.ListOptions{}) {
 		w.is(err, nil)
 		return false
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/owner"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/issuer"
@@ -19,9 +19,9 @@ type readOnly struct {
 	fail  func(context.Context) error
 }
 
-func (o *readOnly) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+func (o *readOnly) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	if until := o.until.Load(); until != nil && time.Now().Before(*until) {
-		return guard.PutResult{}, o.fail(ctx)
+		return engine.PutResult{}, o.fail(ctx)
 	}
 	return o.bucket.Put(ctx, key, req)
 }
@@ -38,10 +38,10 @@ func TestReleaseIsRepeated(t *testing.T) {
 		want        error
 	}{
 		"no answer":        {hangs, 12 * time.Second, 35 * time.Second, nil},
-		"a restart":        {func(context.Context) error { return guard.ErrNotSent }, 14 * time.Second, 20 * time.Second, nil},
-		"no such host":     {func(context.Context) error { return guard.ErrUnreachable }, 14 * time.Second, 20 * time.Second, nil}, // as a stopped container has
+		"a restart":        {func(context.Context) error { return engine.ErrNotSent }, 14 * time.Second, 20 * time.Second, nil},
+		"no such host":     {func(context.Context) error { return engine.ErrUnreachable }, 14 * time.Second, 20 * time.Second, nil}, // as a stopped container has
 		"never any answer": {hangs, time.Hour, 35 * time.Second, context.DeadlineExceeded},
-		"a denial":         {func(context.Context) error { return guard.ErrDenied }, time.Hour, 0, guard.ErrDenied},
+		"a denial":         {func(context.Context) error { return engine.ErrDenied }, time.Hour, 0, engine.ErrDenied},
 	} {
 		withOwnerFixture(t, name, func(w *ownerFixture) {
 			w.exclusive()
@@ -53,7 +53,7 @@ func TestReleaseIsRepeated(t *testing.T) {
 			}
 			o, err := w.take(w.find("job"), owner.Options{})
 			w.is(err, nil)
-			_, err = o.Guard.Put(w.Context(), o.Token, "reports/a", guard.Bytes(nil), nil)
+			_, err = o.Guard.Put(w.Context(), o.Token, "reports/a", engine.Bytes(nil), nil)
 			w.is(err, nil)
 			takes := func(most time.Duration) {
 				begun := time.Now()
@@ -79,12 +79,12 @@ func TestReleaseIsRepeated(t *testing.T) {
 func TestNoWaitAfterAKilledOwner(t *testing.T) {
 	withOwnerFixture(t, "URL", func(w *ownerFixture) {
 		scope := w.own(reports).Scope()
-		dead := issuer.LeaseRecord{Owner: "gone", Version: guard.WriteID{1}, TTL: 30 * time.Second}
-		_, err := issuer.NewS3(w.bucket, "").SwapLease(w.Context(), scope, guard.WriteID{}, dead, guard.Record{})
+		dead := issuer.LeaseRecord{Owner: "gone", Version: engine.WriteID{1}, TTL: 30 * time.Second}
+		_, err := issuer.NewS3(w.bucket, "").SwapLease(w.Context(), scope, engine.WriteID{}, dead, engine.Record{})
 		w.is(err, nil)
 		time.Sleep(45 * time.Second)
 		_, err = w.take(w.find(reports), owner.Options{})
-		w.is(err, guard.ErrLeaseHeld)
+		w.is(err, engine.ErrLeaseHeld)
 		time.Sleep(time.Second)
 		w.own(reports)
 	})

@@ -5,12 +5,12 @@ import (
 	"net/url"
 	"slices"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A Run is one of the runs that surround a program, which may be nested.
 type Run struct {
-	Token guard.Token
+	Token engine.Token
 	// Sequence is the file that counts the writes under the token.
 	Sequence string
 	// Place is nil if the run was started by an older release, which does not say where its fence is.
@@ -44,7 +44,7 @@ func (runs Runs) String() string { return url.Values(runs).Encode() }
 // All returns the runs, in the order of their tokens' texts.
 func (runs Runs) All() (all []Run) {
 	for _, text := range slices.Sorted(maps.Keys(runs)) {
-		tok, err := guard.ParseToken(text)
+		tok, err := engine.ParseToken(text)
 		if err != nil {
 			continue
 		}
@@ -69,7 +69,7 @@ func (runs Runs) Of(scope string) (newest Run) {
 }
 
 // Sequence returns the sequence file of the run with this token, or "".
-func (runs Runs) Sequence(tok guard.Token) string { return url.Values(runs).Get(tok.String()) }
+func (runs Runs) Sequence(tok engine.Token) string { return url.Values(runs).Get(tok.String()) }
 
 // With returns a copy of runs with run added. If run joins a surrounding run, the existing place is kept.
 func (runs Runs) With(run Run) Runs {

@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/claimlater"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/store/owned"
 	"github.com/s3fence/s3fence/internal/store/s3text"
@@ -32,9 +32,9 @@ type Options struct {
 	// Watch, unless zero, is how often an owner without a lease checks for a newer owner.
 	Watch time.Duration
 	// Resume, unless zero, is the token of an earlier process that this process continues to use.
-	Resume guard.Token
+	Resume engine.Token
 	// Claim holds the options of the claim. A dry run uses the number that would be next, and takes none.
-	Claim guard.ClaimOptions
+	Claim engine.ClaimOptions
 }
 
 // An OutsideError means that the scope does not own [Options.Writes], or that this is not known.
@@ -47,7 +47,7 @@ func (e OutsideError) Unwrap() error { return e.error }
 // of a URL creates its scope.
 //
 // The Owner is never nil, and must be closed even after an error. It then has a Token if a number was consumed.
-func (s *Scope) Take(ctx context.Context, g *guard.Guard, opts Options) (*Owner, error) {
+func (s *Scope) Take(ctx context.Context, g *engine.Guard, opts Options) (*Owner, error) {
 	o := &Owner{Token: s.Token, Guard: g, scope: s, opts: opts}
 	o.ctx, o.end = context.WithCancelCause(context.WithoutCancel(ctx))
 	err := o.take(ctx)
@@ -61,7 +61,7 @@ func (o *Owner) take(ctx context.Context) (err error) {
 	s := o.scope
 	if o.opts.Writes != "" {
 		if err := s.Owned(ctx, o.Guard, o.opts.Writes); err != nil {
-			if errors.Is(err, guard.ErrScopeMismatch) {
+			if errors.Is(err, engine.ErrScopeMismatch) {
 				owns, _ := s.Owns(ctx, o.Guard) // Owned has just read them
 				err = scope.WithSteps(err, o.pastOutside(ctx, owns, o.opts.Writes)...)
 			}
@@ -104,7 +104,7 @@ func (o *Owner) take(ctx context.Context) (err error) {
 
 // Owned refuses the URL of an object or a prefix that is outside an exclusive scope, or that the store may
 // interpret as a key outside it.
-func (s *Scope) Owned(ctx context.Context, g *guard.Guard, url string) error {
+func (s *Scope) Owned(ctx context.Context, g *engine.Guard, url string) error {
 	owns, err := s.Owns(ctx, g)
 	if owns == nil {
 		return err
@@ -114,7 +114,7 @@ func (s *Scope) Owned(ctx context.Context, g *guard.Guard, url string) error {
 		return err
 	}
 	_, key, _ := s3text.ParseURL(url) // valid, since the scope owns it
-	if err := g.CheckPath(ctx, key); errors.Is(err, guard.ErrInvalid) {
+	if err := g.CheckPath(ctx, key); errors.Is(err, engine.ErrInvalid) {
 		return err
 	}
 	return nil // the write itself reports an untested store
@@ -122,7 +122,7 @@ func (s *Scope) Owned(ctx context.Context, g *guard.Guard, url string) error {
 
 func (o *Owner) claimNumber(ctx context.Context) (err error) {
 	o.Token, o.Claimed, err = o.Guard.ClaimNumber(ctx, o.scope.Name, o.scope.Number, &o.opts.Claim)
-	if r, ok := errors.AsType[*guard.Refusal](err); ok && r.Reason == guard.ErrIssuerRefuses && r.Claim == nil {
+	if r, ok := errors.AsType[*engine.Refusal](err); ok && r.Reason == engine.ErrIssuerRefuses && r.Claim == nil {
 		if cure := scope.BucketNameCure(ctx, o.scope.Site, o.Guard.Store().URL("")); cure != "" {
 			return scope.WithSteps(err, scope.Step{Words: cure})
 		}
@@ -150,9 +150,9 @@ func (o *Owner) issue(ctx context.Context) (err error) {
 		}
 	}
 	o.Counter = counter
-	switch after, ok := counter.(guard.ClaimedIssuer); {
+	switch after, ok := counter.(engine.ClaimedIssuer); {
 	case o.opts.Claim.DryRun:
-		o.Token, err = o.issueFrom(ctx, issueFunc(func(ctx context.Context) (guard.Token, error) { return s.next(ctx, counter) }))
+		o.Token, err = o.issueFrom(ctx, issueFunc(func(ctx context.Context) (engine.Token, error) { return s.next(ctx, counter) }))
 	case ok && claimedByCounter(fence):
 		o.Token, err = o.issueAbove(ctx, after, fence)
 	default:
@@ -162,7 +162,7 @@ func (o *Owner) issue(ctx context.Context) (err error) {
 }
 
 // issueFrom takes a token from iss. The Guard, if there is one, reads the fence and checks the token against it.
-func (o *Owner) issueFrom(ctx context.Context, iss guard.Issuer) (guard.Token, error) {
+func (o *Owner) issueFrom(ctx context.Context, iss engine.Issuer) (engine.Token, error) {
 	if o.Guard == nil {
 		return iss.Issue(ctx, o.scope.Name)
 	}
@@ -171,7 +171,7 @@ func (o *Owner) issueFrom(ctx context.Context, iss guard.Issuer) (guard.Token, e
 
 // issueAbove takes a token, and compares it with fence, which saves the Guard's read of the fence. Only a token
 // that is not above fence goes to the Guard, which reads the fence again and decides whether to refuse it.
-func (o *Owner) issueAbove(ctx context.Context, iss guard.ClaimedIssuer, fence *guard.ExclusiveScope) (guard.Token, error) {
+func (o *Owner) issueAbove(ctx context.Context, iss engine.ClaimedIssuer, fence *engine.ExclusiveScope) (engine.Token, error) {
 	tok, err := o.issueAfter(ctx, iss, *fence.Claim())
 	if err != nil {
 		return tok, err
@@ -184,7 +184,7 @@ func (o *Owner) issueAbove(ctx context.Context, iss guard.ClaimedIssuer, fence *
 
 // issueAfter takes a number. For a writer whose Guard has not kept the fence, it concurrently reads the fence that
 // the claim starts from. That read need not follow the number: the claim's swap fails if the fence has changed.
-func (o *Owner) issueAfter(ctx context.Context, iss guard.ClaimedIssuer, claim guard.Record) (guard.Token, error) {
+func (o *Owner) issueAfter(ctx context.Context, iss engine.ClaimedIssuer, claim engine.Record) (engine.Token, error) {
 	var ahead sync.WaitGroup
 	reading, stop := context.WithTimeout(ctx, peekTimeout)
 	defer stop()
@@ -203,7 +203,7 @@ func (o *Owner) issueAfter(ctx context.Context, iss guard.ClaimedIssuer, claim g
 // there, the refusal carries the fixes for the missing counter, because creating the scope also tests the bucket.
 func (s *Scope) counter(ctx context.Context) (issuer.ExclusiveIssuer, error) {
 	proven, err := s.Site.ProvenIssuer(ctx)
-	if r, ok := errors.AsType[*guard.Refusal](err); ok && provable(r) {
+	if r, ok := errors.AsType[*engine.Refusal](err); ok && provable(r) {
 		iss, unopened := s.Site.Issuer(ctx)
 		if unopened != nil { // a pointer is not followed at an unknown endpoint
 			return nil, err
@@ -218,29 +218,29 @@ func (s *Scope) counter(ctx context.Context) (issuer.ExclusiveIssuer, error) {
 }
 
 // provable reports whether r refuses a store that may become usable by passing the store test.
-func provable(r *guard.Refusal) bool {
+func provable(r *engine.Refusal) bool {
 	return errors.Is(r, sentinel.ErrUnproven)
 }
 
 // claimedByCounter reports whether a counter's token has claimed the fence.
-func claimedByCounter(f *guard.ExclusiveScope) bool {
-	return f != nil && f.Number > 0 && !f.Issuer.Numbered() && !guard.IsLeft(f.Claim())
+func claimedByCounter(f *engine.ExclusiveScope) bool {
+	return f != nil && f.Number > 0 && !f.Issuer.Numbered() && !engine.IsLeft(f.Claim())
 }
 
 // next returns the token that the counter would issue next, and takes none.
-func (s *Scope) next(ctx context.Context, counter issuer.ExclusiveIssuer) (guard.Token, error) {
+func (s *Scope) next(ctx context.Context, counter issuer.ExclusiveIssuer) (engine.Token, error) {
 	if s.Site.Embedded && s.Site.Counters == "" { // it creates a counter when its scope is first used
 		if _, _, err := counter.CreateScope(ctx, s.Name); err != nil {
-			return guard.Token{}, err
+			return engine.Token{}, err
 		}
 	}
 	id, last, err := counter.Peek(ctx, s.Name)
 	if err != nil {
-		return guard.Token{}, err
+		return engine.Token{}, err
 	}
-	tok, err := guard.NewToken(id, s.Name, last+1)
+	tok, err := engine.NewToken(id, s.Name, last+1)
 	if err != nil {
-		return guard.Token{}, err
+		return engine.Token{}, err
 	}
 	return tok.Exclusive(s.Site.Home)
 }
@@ -268,18 +268,18 @@ func (o *Owner) resume(ctx context.Context) error {
 	case claim == nil || claim.Issuer != tok.Issuer() || claim.Number < tok.Number():
 		return ResumeError("the scope was not claimed with it in " + strings.TrimSuffix(o.Guard.Store().URL(""), "/"))
 	case claim.Number > tok.Number():
-		var reason error = guard.ErrStale
+		var reason error = engine.ErrStale
 		if o.opts.Lease != nil {
-			reason = sdkerr.Worded(guard.ErrLeaseLost.Error(), errors.Join(guard.ErrLeaseLost, sentinel.ErrReplaced))
+			reason = sdkerr.Worded(engine.ErrLeaseLost.Error(), errors.Join(engine.ErrLeaseLost, sentinel.ErrReplaced))
 		}
-		if guard.IsLeft(claim) {
+		if engine.IsLeft(claim) {
 			return FencedOutError{fmt.Errorf("%w: the scope was left, and takes no more writes", reason)}
 		}
 		return FencedOutError{fmt.Errorf("%w: a newer owner has claimed the scope with %s", reason, claim.Label())}
 	case o.opts.Lease == nil:
 		return nil
 	}
-	if _, err = o.acquire(ctx); errors.Is(err, guard.ErrLeaseLost) {
+	if _, err = o.acquire(ctx); errors.Is(err, engine.ErrLeaseLost) {
 		return FencedOutError{err}
 	}
 	return err
@@ -288,12 +288,12 @@ func (o *Owner) resume(ctx context.Context) error {
 // naming makes the refusal of a stale claim name what the program wanted to write, instead of the fence.
 // If the token is from another counter than the scope's, it names the table that issued the token.
 func (o *Owner) naming(err error) error {
-	r, ok := errors.AsType[*guard.Refusal](err)
+	r, ok := errors.AsType[*engine.Refusal](err)
 	if url := cmp.Or(o.opts.Writes, o.scope.URL); ok && url != "" &&
-		slices.Contains([]guard.Reason{guard.ErrStale, guard.ErrReplayed, guard.ErrMissingToken}, r.Reason) {
+		slices.Contains([]engine.Reason{engine.ErrStale, engine.ErrReplayed, engine.ErrMissingToken}, r.Reason) {
 		r.URL = url
 	}
-	if ok && r.Reason == guard.ErrIssuerMismatch && o.scope.Token.IsZero() && !o.scope.Numbered() {
+	if ok && r.Reason == engine.ErrIssuerMismatch && o.scope.Token.IsZero() && !o.scope.Numbered() {
 		if table := o.scope.Site.OpenedTable().String(); table != "" {
 			return fmt.Errorf("%w; the token is from %s", err, table)
 		}

@@ -18,7 +18,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/outage"
 	"github.com/s3fence/s3fence/internal/own/owner"
 	"github.com/s3fence/s3fence/internal/own/scope"
@@ -27,7 +27,7 @@ import (
 	"github.com/s3fence/s3fence/issuer"
 )
 
-var dryRun = owner.Options{Claim: guard.ClaimOptions{DryRun: true}}
+var dryRun = owner.Options{Claim: engine.ClaimOptions{DryRun: true}}
 
 func TestTakeGetsTheNextNumber(t *testing.T) {
 	for kind, home := range map[string]string{"shared": "", "exclusive": top} {
@@ -73,15 +73,15 @@ func TestTakeRefusesAWrongToken(t *testing.T) {
 		w.exclusive()
 		id := w.own("job").Issuer()
 		for _, c := range []struct {
-			tok       guard.Token
+			tok       engine.Token
 			err, want error
 		}{
-			{tok: w.token(id, 1, top), want: guard.ErrIssuerRefuses},
-			{tok: w.token(id, 2, ""), want: guard.ErrIssuerRefuses},
-			{tok: w.token(guard.IssuerID{1}, 2, top), want: guard.ErrIssuerMismatch},
+			{tok: w.token(id, 1, top), want: engine.ErrIssuerRefuses},
+			{tok: w.token(id, 2, ""), want: engine.ErrIssuerRefuses},
+			{tok: w.token(engine.IssuerID{1}, 2, top), want: engine.ErrIssuerMismatch},
 			{err: io.EOF, want: io.EOF},
 		} {
-			w.counter.asked, w.counter.instead = 0, func() (guard.Token, error) { return c.tok, c.err }
+			w.counter.asked, w.counter.instead = 0, func() (engine.Token, error) { return c.tok, c.err }
 			if o, err := w.take(w.find("job"), owner.Options{}); !errors.Is(err, c.want) || !o.Token.IsZero() || o.Fresh || w.counter.asked != 1 {
 				w.Errorf("%+v: %+v, %v, after asking %d times", c, o, err, w.counter.asked)
 			}
@@ -89,9 +89,9 @@ func TestTakeRefusesAWrongToken(t *testing.T) {
 	})
 	withOwnerFixture(t, "shared", func(w *ownerFixture) {
 		claimed := w.own("job")
-		w.counter.instead = func() (guard.Token, error) { return claimed, nil }
+		w.counter.instead = func() (engine.Token, error) { return claimed, nil }
 		_, err := w.take(w.find("job"), owner.Options{})
-		w.is(err, guard.ErrIssuerRefuses)
+		w.is(err, engine.ErrIssuerRefuses)
 	})
 }
 
@@ -100,15 +100,15 @@ func TestTakeUsesNoNumberInVain(t *testing.T) {
 		before func(*ownerFixture) error
 		want   error
 	}{
-		"a lost fence": {func(w *ownerFixture) error { return w.bucket.Delete(w.Context(), guard.ScopeFenceKey("", "job")) }, guard.ErrFenceLost},
+		"a lost fence": {func(w *ownerFixture) error { return w.bucket.Delete(w.Context(), engine.ScopeFenceKey("", "job")) }, engine.ErrFenceLost},
 		"a left scope": {func(w *ownerFixture) error {
-			_, err := guard.New(w.bucket, nil).Leave(w.Context(), top, "job", w.own("job").Issuer())
+			_, err := engine.New(w.bucket, nil).Leave(w.Context(), top, "job", w.own("job").Issuer())
 			return err
-		}, guard.ErrIssuerRefuses},
+		}, engine.ErrIssuerRefuses},
 		"a held lease": {func(w *ownerFixture) error {
 			_, err := w.take(w.find("job"), owner.Options{Lease: &owner.Lease{}})
 			return err
-		}, guard.ErrLeaseHeld},
+		}, engine.ErrLeaseHeld},
 	} {
 		withOwnerFixture(t, name, func(w *ownerFixture) {
 			w.exclusive()
@@ -127,12 +127,12 @@ type worn struct {
 	create error
 }
 
-func (c worn) CreateScope(context.Context, string) (guard.IssuerID, bool, error) {
-	return guard.IssuerID{}, false, c.create
+func (c worn) CreateScope(context.Context, string) (engine.IssuerID, bool, error) {
+	return engine.IssuerID{}, false, c.create
 }
 
-func (worn) Peek(context.Context, string) (guard.IssuerID, int64, error) {
-	return guard.IssuerID{1}, math.MaxInt64, nil
+func (worn) Peek(context.Context, string) (engine.IssuerID, int64, error) {
+	return engine.IssuerID{1}, math.MaxInt64, nil
 }
 
 // Only the embedded issuer makes a counter by itself.
@@ -142,15 +142,15 @@ func TestDryRunFailsWhereTheRunWould(t *testing.T) {
 			configure func(*site.Site)
 			want      error
 		}{
-			{func(s *site.Site) { s.Embedded = false }, guard.ErrIssuerRefuses},
-			{func(s *site.Site) { s.Counters = top }, guard.ErrIssuerRefuses},
+			{func(s *site.Site) { s.Embedded = false }, engine.ErrIssuerRefuses},
+			{func(s *site.Site) { s.Counters = top }, engine.ErrIssuerRefuses},
 			{issuerIs(worn{w.local, io.EOF}, nil), io.EOF},
-			{issuerIs(worn{w.local, nil}, nil), guard.ErrInvalid},
+			{issuerIs(worn{w.local, nil}, nil), engine.ErrInvalid},
 		} {
 			w.configure = c.configure
 			_, err := w.take(w.find("job"), dryRun)
 			w.is(err, c.want)
-			if errors.Is(c.want, guard.ErrInvalid) && !strings.Contains(err.Error(), "a token's number") {
+			if errors.Is(c.want, engine.ErrInvalid) && !strings.Contains(err.Error(), "a token's number") {
 				w.Errorf("the error does not blame the counter's number: %v", err)
 			}
 		}
@@ -178,18 +178,18 @@ func TestUnusableIssuerHasTheRightCure(t *testing.T) {
 		}
 	}
 	withOwnerFixture(t, "shared", func(w *ownerFixture) {
-		for cure, configure := range map[guard.CureKind]func(*site.Site){
-			guard.CureMakeScope:  unproven(http.StatusNotFound),
-			guard.CureProve:      unproven(http.StatusForbidden),
-			guard.CureOtherStore: issuerIs(nil, &guard.Refusal{Reason: guard.ErrStoreUnsafe, Cures: []guard.Cure{{Kind: guard.CureOtherStore}}}),
+		for cure, configure := range map[engine.CureKind]func(*site.Site){
+			engine.CureMakeScope:  unproven(http.StatusNotFound),
+			engine.CureProve:      unproven(http.StatusForbidden),
+			engine.CureOtherStore: issuerIs(nil, &engine.Refusal{Reason: engine.ErrStoreUnsafe, Cures: []engine.Cure{{Kind: engine.CureOtherStore}}}),
 		} {
 			w.configure = configure
 			_, err := (&owner.Scope{Name: "job", Site: w.site()}).Take(w.Context(), nil, owner.Options{})
-			w.is(err, guard.ErrStoreUnsafe)
-			if r, _ := errors.AsType[*guard.Refusal](err); !slices.ContainsFunc(r.Cures, func(c guard.Cure) bool { return c.Kind == cure }) {
+			w.is(err, engine.ErrStoreUnsafe)
+			if r, _ := errors.AsType[*engine.Refusal](err); !slices.ContainsFunc(r.Cures, func(c engine.Cure) bool { return c.Kind == cure }) {
 				w.Errorf("%v has the cures %v, want %s", err, r.Cures, cure)
 			}
-			if strings.Contains(err.Error(), "; and for scope job, ") != (cure == guard.CureMakeScope) {
+			if strings.Contains(err.Error(), "; and for scope job, ") != (cure == engine.CureMakeScope) {
 				w.Errorf("%s: %v", cure, err)
 			}
 		}
@@ -201,10 +201,10 @@ func TestWriteOutsideTheScopeDeposesNobody(t *testing.T) {
 		w.exclusive()
 		for _, url := range []string{top + "rep", top + "reports.csv", top + "other/"} {
 			_, err := w.take(w.find("job"), owner.Options{Writes: url})
-			r, _ := errors.AsType[*guard.Refusal](err)
-			want := &guard.Refusal{
-				Reason: guard.ErrScopeMismatch, URL: url, Detail: "exclusive scope job owns only " + reports,
-				Cures: []guard.Cure{{Kind: guard.CureOwnPrefix, Scope: "job", URL: url, Root: top}},
+			r, _ := errors.AsType[*engine.Refusal](err)
+			want := &engine.Refusal{
+				Reason: engine.ErrScopeMismatch, URL: url, Detail: "exclusive scope job owns only " + reports,
+				Cures: []engine.Cure{{Kind: engine.CureOwnPrefix, Scope: "job", URL: url, Root: top}},
 			}
 			if !errors.As(err, new(owner.OutsideError)) || !reflect.DeepEqual(r, want) || w.counter.asked != 0 {
 				w.Errorf("%#v, after asking %d times", r, w.counter.asked)
@@ -222,21 +222,21 @@ func TestWriteOutsideTheScopeDeposesNobody(t *testing.T) {
 
 // A store that reads keys as paths would take the URL for one outside the scope.
 func TestURLThatLeadsOutOfTheScopeIsNotOwned(t *testing.T) {
-	readsPaths := guard.Profile{Pass: true, KeysArePaths: true}
+	readsPaths := engine.Profile{Pass: true, KeysArePaths: true}
 	withOwnerFixture(t, "exclusive", func(w *ownerFixture) {
 		w.exclusive()
 		for name, c := range map[string]struct {
 			scope, url string
-			profile    guard.Profile
+			profile    engine.Profile
 			want       error
 		}{
-			"the store reads paths":            {"job", reports + "../out", readsPaths, guard.ErrInvalid},
+			"the store reads paths":            {"job", reports + "../out", readsPaths, engine.ErrInvalid},
 			"the path stays inside":            {"job", reports + "out", readsPaths, nil},
-			"the store reads keys as they are": {"job", reports + "../out", guard.Profile{Pass: true}, nil},
-			"the write reports a failed proof": {"job", reports + "../out", guard.Profile{}, nil},
+			"the store reads keys as they are": {"job", reports + "../out", engine.Profile{Pass: true}, nil},
+			"the write reports a failed proof": {"job", reports + "../out", engine.Profile{}, nil},
 			"a first use deposes nobody":       {top + "new/", top + "new/../out", readsPaths, nil},
 		} {
-			g := guard.New(w.bucket, &guard.Options{Profile: func(context.Context) (guard.Profile, error) { return c.profile, nil }})
+			g := engine.New(w.bucket, &engine.Options{Profile: func(context.Context) (engine.Profile, error) { return c.profile, nil }})
 			if err := w.find(c.scope).Owned(w.Context(), g, c.url); !errors.Is(err, c.want) {
 				w.Errorf("%s: got %v, want %v", name, err, c.want)
 			}
@@ -245,7 +245,7 @@ func TestURLThatLeadsOutOfTheScopeIsNotOwned(t *testing.T) {
 }
 
 func TestWrongLeaseTTLCreatesNothing(t *testing.T) {
-	for ttl, want := range map[time.Duration]error{0: nil, time.Second - 1: guard.ErrInvalid, time.Second: nil, 24 * time.Hour: nil, 24*time.Hour + 1: guard.ErrInvalid} {
+	for ttl, want := range map[time.Duration]error{0: nil, time.Second - 1: engine.ErrInvalid, time.Second: nil, 24 * time.Hour: nil, 24*time.Hour + 1: engine.ErrInvalid} {
 		withOwnerFixture(t, ttl.String(), func(w *ownerFixture) {
 			s := w.find(reports)
 			o := new(owner.Owner)
@@ -265,15 +265,15 @@ func TestWrongLeaseTTLCreatesNothing(t *testing.T) {
 
 func TestOnlyAFreshTokenMakesTheScopeOfAURL(t *testing.T) {
 	withOwnerFixture(t, "URL", func(w *ownerFixture) {
-		tok, joined := w.token(guard.IssuerID{1}, 1, top), w.find(reports)
+		tok, joined := w.token(engine.IssuerID{1}, 1, top), w.find(reports)
 		joined.Token = tok
 		if o, err := w.take(joined, owner.Options{}); err != nil || o.Token != tok || o.Fresh {
 			w.Errorf("%+v, %v", o, err)
 		}
 		_, err := w.take(w.find(reports), owner.Options{Resume: tok})
-		w.is(err, guard.ErrFenceLost)
+		w.is(err, engine.ErrFenceLost)
 		_, err = w.take(w.find(top), owner.Options{})
-		if w.is(err, guard.ErrInvalid); !w.isEmpty() {
+		if w.is(err, engine.ErrInvalid); !w.isEmpty() {
 			w.Error("something was created")
 		}
 	})
@@ -284,9 +284,9 @@ func TestWatchEndsTheContextOfADeposedOwner(t *testing.T) {
 		opts      owner.Options
 		err, want error
 	}{
-		"watching":     {opts: owner.Options{Watch: time.Second}, want: guard.ErrStale},
+		"watching":     {opts: owner.Options{Watch: time.Second}, want: engine.ErrStale},
 		"not watching": {},
-		"no token":     {opts: owner.Options{Watch: time.Second, Lease: &owner.Lease{TTL: -1}}, err: guard.ErrInvalid},
+		"no token":     {opts: owner.Options{Watch: time.Second, Lease: &owner.Lease{TTL: -1}}, err: engine.ErrInvalid},
 		"a lease, which looks once per heartbeat": {opts: owner.Options{Watch: time.Second, Lease: &owner.Lease{TTL: time.Hour}}},
 	} {
 		withOwnerFixture(t, name, func(w *ownerFixture) {
@@ -303,38 +303,38 @@ func TestWatchEndsTheContextOfADeposedOwner(t *testing.T) {
 // The refusal of a late number names what the program wanted to write, if that is known.
 func TestTakeClaimsANumber(t *testing.T) {
 	withOwnerFixture(t, "URL", func(w *ownerFixture) {
-		w.number = guard.Number{Run: 7}
+		w.number = engine.Number{Run: 7}
 		o, err := w.take(w.find(reports), owner.Options{})
-		if err != nil || o.Token.Label() != w.number.String() || o.Claimed.Outcome != guard.Claimed || !o.Fresh {
+		if err != nil || o.Token.Label() != w.number.String() || o.Claimed.Outcome != engine.Claimed || !o.Fresh {
 			w.Fatalf("%+v, %v", o, err)
 		}
 		for _, c := range []struct {
 			name, writes string
 			run          int64
-			want         guard.Reason
+			want         engine.Reason
 			url          string
 		}{
-			{reports, "", 6, guard.ErrStale, reports},
-			{reports, reports + "out", 7, guard.ErrReplayed, reports + "out"},
-			{reports, "", 0, guard.ErrMissingToken, reports},
-			{o.Token.Scope(), "", 6, guard.ErrStale, o.Claimed.URL},
+			{reports, "", 6, engine.ErrStale, reports},
+			{reports, reports + "out", 7, engine.ErrReplayed, reports + "out"},
+			{reports, "", 0, engine.ErrMissingToken, reports},
+			{o.Token.Scope(), "", 6, engine.ErrStale, o.Claimed.URL},
 		} {
 			w.number.Run = c.run
 			_, err := w.take(w.find(c.name), owner.Options{Writes: c.writes})
-			if r, _ := errors.AsType[*guard.Refusal](err); r == nil || r.Reason != c.want || r.URL != c.url {
+			if r, _ := errors.AsType[*engine.Refusal](err); r == nil || r.Reason != c.want || r.URL != c.url {
 				w.Errorf("%+v: %v", c, err)
 			}
 		}
 	})
 	withOwnerFixture(t, "only a missing scope is told to be made", func(w *ownerFixture) {
 		w.own("counted")
-		g := guard.New(w.bucket, nil)
+		g := engine.New(w.bucket, nil)
 		_, err := g.MakeNumbered(w.Context(), "left", reports)
 		w.is(err, nil)
-		_, err = g.Leave(w.Context(), top, "left", guard.NumberedIssuer())
+		_, err = g.Leave(w.Context(), top, "left", engine.NumberedIssuer())
 		w.is(err, nil)
-		w.number = guard.Number{Run: 7}
-		for name, want := range map[string]error{"missing": guard.ErrIssuerRefuses, "left": guard.ErrIssuerRefuses, "counted": guard.ErrIssuerMismatch} {
+		w.number = engine.Number{Run: 7}
+		for name, want := range map[string]error{"missing": engine.ErrIssuerRefuses, "left": engine.ErrIssuerRefuses, "counted": engine.ErrIssuerMismatch} {
 			_, err := w.take(w.find(name), owner.Options{Writes: reports + "out"})
 			if w.is(err, want); strings.Contains(fmt.Sprint(err, scope.CureSteps(err, true)), "s3fence init --numbered") != (name == "missing") {
 				w.Errorf("%s: %v", name, err)
@@ -349,7 +349,7 @@ func TestTakeClaimsANumber(t *testing.T) {
 func TestResumeTakesOnlyTheFencesOwnToken(t *testing.T) {
 	withOwnerFixture(t, "exclusive", func(w *ownerFixture) {
 		w.exclusive()
-		resume := func(tok guard.Token, lease *owner.Lease, kind string, want error) {
+		resume := func(tok engine.Token, lease *owner.Lease, kind string, want error) {
 			w.Helper()
 			o, err := w.take(w.find("job"), owner.Options{Resume: tok, Lease: lease})
 			if fmt.Sprintf("%T", err) != kind || want != nil && !errors.Is(err, want) || o.Token != tok || o.Fresh {
@@ -361,18 +361,18 @@ func TestResumeTakesOnlyTheFencesOwnToken(t *testing.T) {
 		}
 		const resumed, foreign, fencedOut = "<nil>", "owner.ResumeError", "owner.FencedOutError"
 		lease := &owner.Lease{}
-		resume(w.token(guard.IssuerID{1}, 1, top), nil, foreign, nil) // nobody has claimed the scope
+		resume(w.token(engine.IssuerID{1}, 1, top), nil, foreign, nil) // nobody has claimed the scope
 		former, tok := w.own("job"), w.own("job")
 		resume(w.token(tok.Issuer(), 2, ""), nil, foreign, nil)
 		resume(w.token(tok.Issuer(), 3, top), nil, foreign, nil)
-		resume(w.token(guard.IssuerID{1}, 2, top), nil, foreign, nil)
-		resume(former, nil, fencedOut, guard.ErrStale)
-		resume(former, lease, fencedOut, guard.ErrLeaseLost)
+		resume(w.token(engine.IssuerID{1}, 2, top), nil, foreign, nil)
+		resume(former, nil, fencedOut, engine.ErrStale)
+		resume(former, lease, fencedOut, engine.ErrLeaseLost)
 		resume(tok, nil, resumed, nil)
 		resume(tok, lease, resumed, nil)
 		_, err := w.take(w.find("job"), owner.Options{Lease: &owner.Lease{TakeOver: tok}}) // it has yet to claim
 		w.is(err, nil)
-		resume(tok, lease, fencedOut, guard.ErrLeaseLost)
+		resume(tok, lease, fencedOut, engine.ErrLeaseLost)
 	})
 	withOwnerFixture(t, "an issuer that is away deposes nobody", func(w *ownerFixture) {
 		tok := w.own("job")
@@ -391,13 +391,13 @@ func TestResumeSaysWhatHasEndedTheOwner(t *testing.T) {
 		says := func(words string) {
 			w.Helper()
 			_, err := w.take(w.find("job"), owner.Options{Resume: former})
-			if w.is(err, guard.ErrStale); !strings.Contains(err.Error(), words) {
+			if w.is(err, engine.ErrStale); !strings.Contains(err.Error(), words) {
 				w.Errorf("%q lacks %q", err, words)
 			}
 		}
 		w.own("job")
 		says("a newer owner has claimed the scope")
-		_, err := guard.New(w.bucket, nil).Leave(w.Context(), top, "job", former.Issuer())
+		_, err := engine.New(w.bucket, nil).Leave(w.Context(), top, "job", former.Issuer())
 		w.is(err, nil)
 		says("the scope was left")
 	})
@@ -440,30 +440,30 @@ func (s *interrupted) wasAway() bool {
 	return s.before < 0
 }
 
-func (s *interrupted) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
+func (s *interrupted) Head(ctx context.Context, key string, o engine.HeadOptions) (engine.Object, error) {
 	if s.away() {
-		return guard.Object{}, guard.ErrNotSent
+		return engine.Object{}, engine.ErrNotSent
 	}
 	return s.bucket.Head(ctx, key, o)
 }
 
-func (s *interrupted) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (s *interrupted) Get(ctx context.Context, key string, o engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	if s.away() {
-		return guard.Object{}, nil, guard.ErrNotSent
+		return engine.Object{}, nil, engine.ErrNotSent
 	}
 	return s.bucket.Get(ctx, key, o)
 }
 
-func (s *interrupted) Put(ctx context.Context, key string, r guard.PutRequest) (guard.PutResult, error) {
+func (s *interrupted) Put(ctx context.Context, key string, r engine.PutRequest) (engine.PutResult, error) {
 	if s.away() {
-		return guard.PutResult{}, guard.ErrNotSent
+		return engine.PutResult{}, engine.ErrNotSent
 	}
 	return s.bucket.Put(ctx, key, r)
 }
 
-func (s *interrupted) List(ctx context.Context, o guard.ListOptions) iter.Seq2[guard.Listed, error] {
+func (s *interrupted) List(ctx context.Context, o engine.ListOptions) iter.Seq2[engine.Listed, error] {
 	if s.away() {
-		return func(yield func(guard.Listed, error) bool) { yield(guard.Listed{}, guard.ErrNotSent) }
+		return func(yield func(engine.Listed, error) bool) { yield(engine.Listed{}, engine.ErrNotSent) }
 	}
 	return s.bucket.List(ctx, o)
 }
@@ -495,7 +495,7 @@ func TestOutageAtEveryRequest(t *testing.T) {
 				o, err := w.take(s, opts)
 				w.is(err, nil)
 				w.is(o.Claim(w.Context()), nil)
-				_, err = o.Guard.Put(w.Context(), o.Token, "reports/a", guard.Bytes(nil), nil)
+				_, err = o.Guard.Put(w.Context(), o.Token, "reports/a", engine.Bytes(nil), nil)
 				w.is(err, nil)
 				w.is(o.Close(w.Context()), nil)
 				w.number.Run *= 2

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/owner"
 	"github.com/s3fence/s3fence/internal/own/scope"
 )
@@ -27,15 +27,15 @@ func TestWayOutOfAWriteOutsideAURL(t *testing.T) {
 	withOwnerFixture(t, "the scope of the other prefix", func(w *ownerFixture) {
 		w.own(top + "logs/")
 		_, err := w.take(w.find(reports), outside)
-		w.cureHas(err, guard.ErrScopeMismatch, "if you meant scope "+top+"logs/")
+		w.cureHas(err, engine.ErrScopeMismatch, "if you meant scope "+top+"logs/")
 	})
 	withOwnerFixture(t, "none, if the fence was lost", func(w *ownerFixture) {
 		name := w.own(reports).Scope()
 		s := w.find(reports)
-		w.is(w.bucket.Delete(w.Context(), guard.ScopeFenceKey("", name)), nil)
+		w.is(w.bucket.Delete(w.Context(), engine.ScopeFenceKey("", name)), nil)
 		time.Sleep(time.Minute)
 		_, err := w.take(s, outside)
-		w.cureHas(err, guard.ErrFenceLost, "")
+		w.cureHas(err, engine.ErrFenceLost, "")
 	})
 }
 
@@ -46,7 +46,7 @@ func TestWayOutOfTheOtherKindOfScope(t *testing.T) {
 			w.own(reports)
 			w.number.Run = runs[1]
 			_, err := w.take(w.find(reports), owner.Options{})
-			w.cureHas(err, map[bool]error{true: guard.ErrIssuerMismatch, false: guard.ErrMissingToken}[w.number.Run > 0], words)
+			w.cureHas(err, map[bool]error{true: engine.ErrIssuerMismatch, false: engine.ErrMissingToken}[w.number.Run > 0], words)
 		})
 	}
 }
@@ -54,40 +54,40 @@ func TestWayOutOfTheOtherKindOfScope(t *testing.T) {
 // withOverlap runs create, and then makes a scope appear that owns the whole bucket, as a race can.
 func (w *ownerFixture) withOverlap(create func()) {
 	w.Helper()
-	_, err := guard.New(w.bucket, nil).MakeExclusive(w.Context(), "rival", guard.ExclusiveOptions{Issuer: guard.IssuerID{1}, Number: 1, Owns: []string{top}})
+	_, err := engine.New(w.bucket, nil).MakeExclusive(w.Context(), "rival", engine.ExclusiveOptions{Issuer: engine.IssuerID{1}, Number: 1, Owns: []string{top}})
 	w.is(err, nil)
-	key := guard.ScopeFenceKey("", "rival")
-	obj, r, err := w.bucket.Get(w.Context(), key, guard.ReadOptions{})
+	key := engine.ScopeFenceKey("", "rival")
+	obj, r, err := w.bucket.Get(w.Context(), key, engine.ReadOptions{})
 	w.is(err, nil)
 	body, err := io.ReadAll(r)
 	w.is(errors.Join(err, r.Close()), nil)
 	w.is(w.bucket.Delete(w.Context(), key), nil)
 	create()
-	_, err = w.bucket.Put(w.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(body), Headers: obj.Headers})
+	_, err = w.bucket.Put(w.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(body), Headers: obj.Headers})
 	w.is(err, nil)
 }
 
 func TestWayOutOfAnOverlap(t *testing.T) {
 	inside := owner.Options{Writes: reports + "out"}
-	overlap := func() (guard.Token, error) { return guard.Token{}, &guard.Refusal{Reason: guard.ErrScopeMismatch} }
+	overlap := func() (engine.Token, error) { return engine.Token{}, &engine.Refusal{Reason: engine.ErrScopeMismatch} }
 	withOwnerFixture(t, "with a number", func(w *ownerFixture) {
 		w.withOverlap(func() {
-			_, err := guard.New(w.bucket, nil).MakeNumbered(w.Context(), "job", reports)
+			_, err := engine.New(w.bucket, nil).MakeNumbered(w.Context(), "job", reports)
 			w.is(err, nil)
 		})
 		w.number.Run = 7
 		_, err := w.take(w.find("job"), inside)
-		w.cureHas(err, guard.ErrScopeMismatch, "s3fence leave --dryrun --scope rival "+top)
+		w.cureHas(err, engine.ErrScopeMismatch, "s3fence leave --dryrun --scope rival "+top)
 	})
 	withOwnerFixture(t, "with a counter", func(w *ownerFixture) {
 		w.withOverlap(w.exclusive)
 		w.counter.instead = overlap
 		_, err := w.take(w.find("job"), inside)
-		w.cureHas(err, guard.ErrScopeMismatch, "to take turns with the jobs of scope "+top)
+		w.cureHas(err, engine.ErrScopeMismatch, "to take turns with the jobs of scope "+top)
 	})
 	withOwnerFixture(t, "none for a shared scope", func(w *ownerFixture) {
 		w.counter.instead = overlap
 		_, err := w.take(w.find("job"), inside)
-		w.cureHas(err, guard.ErrScopeMismatch, "")
+		w.cureHas(err, engine.ErrScopeMismatch, "")
 	})
 }

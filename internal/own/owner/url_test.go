@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/owner"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
@@ -26,22 +26,22 @@ type hooked struct {
 	before func()
 }
 
-func (h hooked) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
+func (h hooked) Head(ctx context.Context, key string, o engine.HeadOptions) (engine.Object, error) {
 	h.before()
 	return h.bucket.Head(ctx, key, o)
 }
 
-func (h hooked) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (h hooked) Get(ctx context.Context, key string, o engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	h.before()
 	return h.bucket.Get(ctx, key, o)
 }
 
-func (h hooked) Put(ctx context.Context, key string, r guard.PutRequest) (guard.PutResult, error) {
+func (h hooked) Put(ctx context.Context, key string, r engine.PutRequest) (engine.PutResult, error) {
 	h.before()
 	return h.bucket.Put(ctx, key, r)
 }
 
-func (h hooked) List(ctx context.Context, o guard.ListOptions) iter.Seq2[guard.Listed, error] {
+func (h hooked) List(ctx context.Context, o engine.ListOptions) iter.Seq2[engine.Listed, error] {
 	h.before()
 	return h.bucket.List(ctx, o)
 }
@@ -74,8 +74,8 @@ func deepPrefix() string { return top + rand.Text() + strings.Repeat("/deep", 14
 // An unlisted bucket has empty listings, so a process learns nothing about other scopes from it.
 type unlisted struct{ *bucket }
 
-func (unlisted) List(context.Context, guard.ListOptions) iter.Seq2[guard.Listed, error] {
-	return func(func(guard.Listed, error) bool) {}
+func (unlisted) List(context.Context, engine.ListOptions) iter.Seq2[engine.Listed, error] {
+	return func(func(engine.Listed, error) bool) {}
 }
 
 func TestDeepSiblingsAreReadOnce(t *testing.T) {
@@ -89,7 +89,7 @@ func TestDeepSiblingsAreReadOnce(t *testing.T) {
 		prefix := deepPrefix()
 		for i := range 10 {
 			url := fmt.Sprint(prefix, i, "/")
-			_, err := guard.New(unlisted{w.bucket}, nil).MakeNumbered(w.Context(), scopename.Of(url), url)
+			_, err := engine.New(unlisted{w.bucket}, nil).MakeNumbered(w.Context(), scopename.Of(url), url)
 			w.is(err, nil)
 		}
 		cold := cost(prefix+"a") - alone
@@ -97,8 +97,8 @@ func TestDeepSiblingsAreReadOnce(t *testing.T) {
 		if cold != 10 || warm != 1 {
 			w.Errorf("%d more requests with 10 siblings and then %d with 11, want 10 and 1", cold, warm)
 		}
-		w.is(w.claimURL(prefix, func() {}), guard.ErrScopeMismatch)
-		w.is(w.claimURL(prefix+"a/below", func() {}), guard.ErrScopeMismatch)
+		w.is(w.claimURL(prefix, func() {}), engine.ErrScopeMismatch)
+		w.is(w.claimURL(prefix+"a/below", func() {}), engine.ErrScopeMismatch)
 	})
 }
 
@@ -119,7 +119,7 @@ func TestFileRacesItsParentPrefix(t *testing.T) {
 						racing.Wait()
 						for i, err := range errs {
 							if err != nil {
-								w.is(err, guard.ErrScopeMismatch)
+								w.is(err, engine.ErrScopeMismatch)
 							}
 							if again := w.claimURL(prefix+urls[i], func() {}); (again == nil) != (err == nil) {
 								w.Fatalf("rival after %v: first %v, then %v", start, err, again)
@@ -162,8 +162,8 @@ func TestScopeAppearsAfterTheSearch(t *testing.T) {
 		w.own(reports + "day/")
 		time.Sleep(time.Minute)
 		_, err := w.take(s, owner.Options{})
-		w.is(err, guard.ErrScopeMismatch)
-		_, err = w.bucket.Head(w.Context(), guard.ScopeKey("", "counters", s.Name), guard.HeadOptions{})
-		w.is(err, guard.ErrNotFound)
+		w.is(err, engine.ErrScopeMismatch)
+		_, err = w.bucket.Head(w.Context(), engine.ScopeKey("", "counters", s.Name), engine.HeadOptions{})
+		w.is(err, engine.ErrNotFound)
 	})
 }

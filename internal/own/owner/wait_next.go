@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/rules"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/owned"
 	"github.com/s3fence/s3fence/issuer"
 )
@@ -22,14 +22,14 @@ type Outlook struct {
 
 // OutlookOf returns nil unless the owner's heartbeat has stopped, or its requests can still be applied. lease
 // may be zero.
-func OutlookOf(state guard.ScopeState, lease issuer.LeaseRecord) *Outlook {
+func OutlookOf(state engine.ScopeState, lease issuer.LeaseRecord) *Outlook {
 	o := &Outlook{start: permitsOver(state.Exclusive)}
 	if !lease.Free() {
 		o.Stopped = Expired(lease) || Overdue(lease)
 		o.Beating = !o.Stopped
 		o.watch = secondsUntil(lease.Expiry())
 	}
-	if guard.IsLeft(state.Claim) || (!o.Stopped && o.start.IsZero()) {
+	if engine.IsLeft(state.Claim) || (!o.Stopped && o.start.IsZero()) {
 		return nil
 	}
 	if w := state.Waiting; w != nil && w.Until.After(o.start) {
@@ -39,7 +39,7 @@ func OutlookOf(state guard.ScopeState, lease issuer.LeaseRecord) *Outlook {
 }
 
 // permitsOver returns when the wait for the permits in f would end, or zero if there is none. f may be nil.
-func permitsOver(f *guard.ExclusiveScope) time.Time {
+func permitsOver(f *engine.ExclusiveScope) time.Time {
 	if f == nil {
 		return time.Time{}
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -24,9 +24,9 @@ type Wait struct {
 }
 
 // WaitOf returns the wait that the state of an exclusive scope shows, or nil. lease may be zero.
-func WaitOf(state guard.ScopeState, lease issuer.LeaseRecord) *Wait {
+func WaitOf(state engine.ScopeState, lease issuer.LeaseRecord) *Wait {
 	f := state.Exclusive
-	if f == nil || state.Waiting == nil || guard.IsLeft(state.Claim) {
+	if f == nil || state.Waiting == nil || engine.IsLeft(state.Claim) {
 		return nil
 	}
 	w := &Wait{For: f.WaitsFor, Quiet: f.Quiet, Until: state.Waiting.Until}
@@ -90,6 +90,6 @@ func (s *Scope) explainHeld(ctx context.Context, err error) error {
 	}
 	explained := *held
 	explained.Detail += "; " + w.describe(w.Holder) + "; unless it does your work too, try again when it has finished"
-	explained.Cures = slices.DeleteFunc(slices.Clone(held.Cures), func(c guard.Cure) bool { return c.Kind != guard.CureWait })
+	explained.Cures = slices.DeleteFunc(slices.Clone(held.Cures), func(c engine.Cure) bool { return c.Kind != engine.CureWait })
 	return &explained
 }

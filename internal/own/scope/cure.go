@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
@@ -126,7 +126,7 @@ func initWith(numbered bool, flags ...string) []string {
 }
 
 // leaveArgs returns the command that ends f, which owns the prefix theirs, for a user whose root is home.
-func leaveArgs(f *guard.ExclusiveScope, theirs, home string) []string {
+func leaveArgs(f *engine.ExclusiveScope, theirs, home string) []string {
 	args := []string{"leave"}
 	if _, ofURL := Bucket(f.Scope); !ofURL {
 		args = append(args, "--scope", f.Scope)
@@ -138,7 +138,7 @@ func leaveArgs(f *guard.ExclusiveScope, theirs, home string) []string {
 }
 
 // title names a scope in a sentence.
-func title(f *guard.ExclusiveScope) string {
+func title(f *engine.ExclusiveScope) string {
 	if _, ofURL := Bucket(f.Scope); ofURL {
 		return "the scope of " + f.Owns[0]
 	}
@@ -146,20 +146,20 @@ func title(f *guard.ExclusiveScope) string {
 }
 
 // touching returns the first prefix of f that overlaps url.
-func touching(f *guard.ExclusiveScope, url string) string {
+func touching(f *engine.ExclusiveScope, url string) string {
 	return f.Owns[slices.IndexFunc(f.Owns, func(theirs string) bool { return scopename.Overlap(theirs, url) })]
 }
 
 // within reports whether f owns nothing outside url.
-func within(f *guard.ExclusiveScope, url string) bool {
+func within(f *engine.ExclusiveScope, url string) bool {
 	return !slices.ContainsFunc(f.Owns, func(theirs string) bool { return !strings.HasPrefix(theirs, url) })
 }
 
 // stepsPastOverlap returns the fixes for a scope for url that the scope f overlaps. home is the user's root.
 // made means that the scope for url already has a fence, so that one of the two scopes must end.
-func stepsPastOverlap(f *guard.ExclusiveScope, url, home string, made, numbered bool) []Step {
+func stepsPastOverlap(f *engine.ExclusiveScope, url, home string, made, numbered bool) []Step {
 	theirs := touching(f, url)
-	if guard.IsLeft(f.Claim()) {
+	if engine.IsLeft(f.Claim()) {
 		return []Step{{"to wait until the requests of that scope have expired", leaveArgs(f, theirs, home)}}
 	}
 	const takeTurns = "to take turns with the jobs of scope "
@@ -186,8 +186,8 @@ func stepsPastOverlap(f *guard.ExclusiveScope, url, home string, made, numbered 
 
 // WithOverlapCure attaches a fix to err, if err refuses the scope own because another scope overlaps it. Only the
 // name and prefixes of own are used, and made says whether it has a fence.
-func WithOverlapCure(ctx context.Context, at site.Site, err error, own *guard.ExclusiveScope, made, numbered bool) error {
-	if guard.ReasonOf(err) != guard.ErrScopeMismatch {
+func WithOverlapCure(ctx context.Context, at site.Site, err error, own *engine.ExclusiveScope, made, numbered bool) error {
+	if engine.ReasonOf(err) != engine.ErrScopeMismatch {
 		return err
 	}
 	for _, url := range own.Owns {
@@ -206,8 +206,8 @@ func WithOverlapCure(ctx context.Context, at site.Site, err error, own *guard.Ex
 }
 
 // inTheWay reports whether f keeps other scopes from owning its prefixes.
-func inTheWay(f *guard.ExclusiveScope) bool {
-	return !guard.IsLeft(f.Claim()) || !f.Date.After(f.Quiet)
+func inTheWay(f *engine.ExclusiveScope) bool {
+	return !engine.IsLeft(f.Claim()) || !f.Date.After(f.Quiet)
 }
 
 // pastOverlap attaches a fix to err, a refusal caused by s.overlap.
@@ -216,7 +216,7 @@ func (s *Scope) pastOverlap(err error) error {
 		if steps := pastUnownable(ownable(s.URL)); steps != nil {
 			return steps
 		}
-		made := s.Fence != nil && !guard.IsLeft(s.Fence.Claim())
+		made := s.Fence != nil && !engine.IsLeft(s.Fence.Claim())
 		if made && active(s.overlap) {
 			return []Step{{"to permanently end the scope of " + s.URL + ", which has had no owner", []string{"leave", s.URL}}, seeOverlap}
 		}
@@ -226,7 +226,7 @@ func (s *Scope) pastOverlap(err error) error {
 
 // withLeftCure attaches a fix to err, which says that the URL's scope was left.
 func (s *Scope) withLeftCure(err error) error {
-	if s.overlap != nil && !guard.IsLeft(s.overlap.Claim()) {
+	if s.overlap != nil && !engine.IsLeft(s.overlap.Claim()) {
 		return s.pastOverlap(err)
 	}
 	return WithSteps(err, seeLeft)
@@ -235,8 +235,8 @@ func (s *Scope) withLeftCure(err error) error {
 // OtherKind attaches a fix to err, if err refuses a job that supplies a number to a scope with a counter, or
 // none to a numbered scope. f is the scope's fence, and numbered says whether the job supplies a number. url
 // is empty if the job gave its scope by name.
-func OtherKind(err error, url string, f *guard.ExclusiveScope, numbered bool) error {
-	if url == "" || f == nil || f.Issuer.Numbered() == numbered || guard.ReasonOf(err) == "" {
+func OtherKind(err error, url string, f *engine.ExclusiveScope, numbered bool) error {
+	if url == "" || f == nil || f.Issuer.Numbered() == numbered || engine.ReasonOf(err) == "" {
 		return err
 	}
 	if numbered {
@@ -251,8 +251,8 @@ func EndLost(url string) Step {
 }
 
 // PastLostSign attaches a fix to err, if err says that the scope with the fence f lacks a sign.
-func PastLostSign(err error, f *guard.ExclusiveScope) error {
-	r, ok := errors.AsType[*guard.Refusal](err)
+func PastLostSign(err error, f *engine.ExclusiveScope) error {
+	r, ok := errors.AsType[*engine.Refusal](err)
 	if !ok || !errors.Is(r, sentinel.ErrNoSign) {
 		return err
 	}

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/site"
 )
 
@@ -22,7 +22,7 @@ func peekOtherName(ctx context.Context, at site.Site, url string) (name, fences 
 	limited, cancel := context.WithTimeout(ctx, peekTimeout)
 	defer cancel()
 	if store, err := at.Store(limited, url); err == nil {
-		name, fences, _ = otherName(limited, guard.New(store, &guard.Options{Logger: at.Options.Logger}))
+		name, fences, _ = otherName(limited, engine.New(store, &engine.Options{Logger: at.Options.Logger}))
 	}
 	if ctx.Err() == nil { // a cancelled lookup says nothing about the bucket
 		at.OtherNames.Store(top, [2]string{name, fences})
@@ -46,12 +46,12 @@ func BucketNameCure(ctx context.Context, at site.Site, url string) string {
 }
 
 // checkBucketName refuses the prefix at url, if g's bucket has scopes under another name.
-func checkBucketName(ctx context.Context, g *guard.Guard, url string) error {
+func checkBucketName(ctx context.Context, g *engine.Guard, url string) error {
 	name, fences, err := otherName(ctx, g)
 	if name == "" {
 		return err
 	}
-	return &guard.Refusal{Reason: guard.ErrScopeMismatch, URL: url, Detail: useOtherName(name, fences)}
+	return &engine.Refusal{Reason: engine.ErrScopeMismatch, URL: url, Detail: useOtherName(name, fences)}
 }
 
 // checkBucketNames refuses the prefixes at urls if one of their buckets has scopes under another name.
@@ -66,8 +66,8 @@ func (m *maker) checkBucketNames(ctx context.Context, urls []string) error {
 		if err != nil {
 			return err
 		}
-		err = checkBucketName(ctx, guard.New(store, &guard.Options{Logger: m.at.Options.Logger}), url)
-		if err != nil && !errors.Is(err, guard.ErrDenied) { // a role may be confined to its root
+		err = checkBucketName(ctx, engine.New(store, &engine.Options{Logger: m.at.Options.Logger}), url)
+		if err != nil && !errors.Is(err, engine.ErrDenied) { // a role may be confined to its root
 			return err
 		}
 	}

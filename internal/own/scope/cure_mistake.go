@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/issuer"
 )
@@ -106,7 +106,7 @@ func (w Writer) Mistake(ctx context.Context, url string) *Mistake {
 }
 
 // atIssuer returns the step that repeats a command with the issuer and the root of the scope f.
-func atIssuer(g *guard.Guard, f *guard.ExclusiveScope, url string) Step {
+func atIssuer(g *engine.Guard, f *engine.ExclusiveScope, url string) Step {
 	step := Step{ifYouMeantThat, []string{"--issuer", url}}
 	if homeOf(f) != g.Home() {
 		step.Args = append(step.Args, "--root", homeOf(f))
@@ -125,7 +125,7 @@ func AsPipeline(name string) string {
 }
 
 // belongsTo says that the scope f owns url, without repeating that URL.
-func belongsTo(url string, f *guard.ExclusiveScope) string {
+func belongsTo(url string, f *engine.ExclusiveScope) string {
 	switch _, ofURL := Bucket(f.Scope); {
 	case !slices.Contains(f.Owns, strings.TrimSuffix(url, "/")+"/"):
 		return url + " belongs to " + title(f)
@@ -136,7 +136,7 @@ func belongsTo(url string, f *guard.ExclusiveScope) string {
 }
 
 // inScope returns the step that repeats the writer's command in the scope f, which owns the prefix theirs.
-func (w Writer) inScope(ctx context.Context, g *guard.Guard, f *guard.ExclusiveScope, theirs string) Step {
+func (w Writer) inScope(ctx context.Context, g *engine.Guard, f *engine.ExclusiveScope, theirs string) Step {
 	given := f.Scope
 	if _, ofURL := Bucket(f.Scope); ofURL || w.ByURL || f.Issuer.Numbered() {
 		given = theirs
@@ -159,7 +159,7 @@ func (w Writer) inScope(ctx context.Context, g *guard.Guard, f *guard.ExclusiveS
 }
 
 // issuerBeside returns the issuer of a named scope whose counter is known to be next to its fence f, or else "".
-func issuerBeside(ctx context.Context, g *guard.Guard, f *guard.ExclusiveScope) string {
+func issuerBeside(ctx context.Context, g *engine.Guard, f *engine.ExclusiveScope) string {
 	root, inBucket := strings.CutPrefix(homeOf(f), g.Store().URL(""))
 	if _, ofURL := Bucket(f.Scope); ofURL || !inBucket {
 		return ""

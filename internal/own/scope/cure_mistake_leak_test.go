@@ -5,14 +5,14 @@ import (
 	"log/slog"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/own/site"
 )
 
 // drained counts the Guards that are released.
 type drained struct {
-	guard.Store
+	engine.Store
 	n *int
 }
 
@@ -27,7 +27,7 @@ func TestLookingForAMistakeKeepsNoGuard(t *testing.T) {
 			Bucket: func(context.Context, string) (site.Bucket, error) {
 				return site.Bucket{Store: drained{w.local.Store("data"), &kept}}, nil
 			},
-			Options: guard.Options{Logger: slog.New(slog.DiscardHandler)},
+			Options: engine.Options{Logger: slog.New(slog.DiscardHandler)},
 		})
 		writer := scope.Writer{Scope: "other", Configured: at, Site: at}
 		if writer.Mistake(w.Context(), reports) == nil || writer.Mistake(w.Context(), "s3://data/free/") != nil {

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 )
 
@@ -19,7 +19,7 @@ func TestNoHintEndsTheScopesBelow(t *testing.T) {
 		_, ofInit := w.initAt(w.site(nil), reports, false)
 		for _, err := range []error{w.firstUse(reports, false), ofInit} {
 			w.cureIs(err, onlyAdvice, onlyAdvice)
-			w.says(withCure(err), guard.ErrScopeMismatch, "backfill scopes, see docs/troubleshooting.md#it-overlaps")
+			w.says(withCure(err), engine.ErrScopeMismatch, "backfill scopes, see docs/troubleshooting.md#it-overlaps")
 		}
 	})
 }
@@ -38,9 +38,9 @@ func TestSecondNameOfABucketIsNotOfferedInit(t *testing.T) {
 	} {
 		withScopeFixture(t, name, func(w *scopeFixture) {
 			w.mustOwn(reports, 0)
-			alias := guard.New(renamed{&watched{Store: w.local.Store("data")}, "alias"}, &guard.Options{Root: c.root})
+			alias := engine.New(renamed{&watched{Store: w.local.Store("data")}, "alias"}, &engine.Options{Root: c.root})
 			_, err := scope.Use(w.Context(), alias, c.url, c.options)
-			w.says(err, guard.ErrScopeMismatch, "under the name data; use that name")
+			w.says(err, engine.ErrScopeMismatch, "under the name data; use that name")
 			w.equal(strings.Contains(withCure(err).Error(), "init"), false)
 		})
 	}
@@ -65,7 +65,7 @@ func TestSeveralRivals(t *testing.T) {
 			for _, p := range c.scopes {
 				w.plant(p)
 			}
-			w.says(w.firstUse(reports, false), guard.ErrScopeMismatch, "overlaps "+c.named)
+			w.says(w.firstUse(reports, false), engine.ErrScopeMismatch, "overlaps "+c.named)
 		})
 	}
 }
@@ -77,8 +77,8 @@ func TestSearchEndsAtADecisiveRival(t *testing.T) {
 		withScopeFixture(t, name, func(w *scopeFixture) {
 			w.plant(other)
 			w.plant(planted{"", "unclaimed", week})
-			_, err := scope.Find(w.Context(), w.denying("GET "+guard.ScopeFenceKey("", scopename.Of(week))), reports)
-			w.says(err, guard.ErrScopeMismatch, "overlaps "+other.url)
+			_, err := scope.Find(w.Context(), w.denying("GET "+engine.ScopeFenceKey("", scopename.Of(week))), reports)
+			w.says(err, engine.ErrScopeMismatch, "overlaps "+other.url)
 		})
 	}
 }

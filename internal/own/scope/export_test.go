@@ -3,12 +3,12 @@ package scope
 import (
 	"context"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // CheckLostOverlaps is the check that [Init] makes before it gives a URL a scope.
-func CheckLostOverlaps(ctx context.Context, g *guard.Guard, url string) error {
+func CheckLostOverlaps(ctx context.Context, g *engine.Guard, url string) error {
 	return (&Scope{Name: scopename.Of(url), URL: url}).checkLostOverlaps(ctx, g)
 }
 

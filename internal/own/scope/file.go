@@ -5,8 +5,8 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
@@ -26,9 +26,9 @@ func File(url string) (string, error) {
 		return "", invalid("%w", err)
 	case key == "" || strings.HasSuffix(key, "/"):
 		return "", invalid("%s names a prefix or a folder marker, not a file: pass a file's URL, and skip the keys that end in a slash", url)
-	case len(key) >= guard.MaxKey:
+	case len(key) >= engine.MaxKey:
 		return "", invalid("the key of %s has %d bytes, and a file with its own scope may have %d: shorten it, or own its parent prefix",
-			url, len(key), guard.MaxKey-1)
+			url, len(key), engine.MaxKey-1)
 	}
 	return url + "/", ownable(url + "/")
 }
@@ -51,11 +51,11 @@ func Given(ctx context.Context, at site.Site, url string) (string, error) {
 		return "", mistake
 	}
 	name := scopename.Of(folder)
-	for _, key := range []string{guard.ScopeFenceKey("", name), guard.ScopeKey("", "counters", name), guard.ScopeKey("", "claims", name), key} {
+	for _, key := range []string{engine.ScopeFenceKey("", name), engine.ScopeKey("", "counters", name), engine.ScopeKey("", "claims", name), key} {
 		switch info, err := g.Stat(ctx, key); {
-		case err == nil, info.DeleteMarker, guard.ReasonOf(err) == guard.ErrCorruptRecord:
+		case err == nil, info.DeleteMarker, engine.ReasonOf(err) == engine.ErrCorruptRecord:
 			return folder, nil
-		case !errors.Is(err, guard.ErrNotFound):
+		case !errors.Is(err, engine.ErrNotFound):
 			return "", mistake
 		}
 	}
@@ -70,12 +70,12 @@ func (e FileError) Unwrap() error { return e.Err }
 
 // checkNothingBelow refuses a file whose key is also the prefix of other objects. Its scope would keep each
 // of those from getting its own.
-func (s *Scope) checkNothingBelow(ctx context.Context, g *guard.Guard) error {
+func (s *Scope) checkNothingBelow(ctx context.Context, g *engine.Guard) error {
 	if !s.asked.onlyFile {
 		return nil
 	}
 	prefix := strings.TrimPrefix(s.URL, g.Store().URL(""))
-	for info, err := range g.Walk(ctx, prefix, &guard.WalkOptions{Listed: true, NoMetadata: true}) {
+	for info, err := range g.Walk(ctx, prefix, &engine.WalkOptions{Listed: true, NoMetadata: true}) {
 		if err != nil {
 			return err
 		}

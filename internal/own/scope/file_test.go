@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 )
 
@@ -31,27 +31,27 @@ func TestFirstUseOfAFile(t *testing.T) {
 		w.plain(key)
 		w.is(firstUse(w, "", nil), nil)
 		w.is(firstUse(w, key, outage), outage)
-		w.says(w.firstUse(url, false), guard.ErrInvalid, "is an object")
+		w.says(w.firstUse(url, false), engine.ErrInvalid, "is an object")
 	})
 	withScopeFixture(t, "its own scope has lost everything", func(w *scopeFixture) {
 		w.written(key, scopename.Of(url+"/"), 7)
-		w.says(firstUse(w, "", nil), guard.ErrFenceLost, url+" shows")
+		w.says(firstUse(w, "", nil), engine.ErrFenceLost, url+" shows")
 	})
 	withScopeFixture(t, "of another scope", func(w *scopeFixture) {
 		w.written(key, "nightly", 7)
-		fence := guard.ScopeFenceKey("", "nightly")
-		w.says(firstUse(w, "", nil), guard.ErrScopeMismatch, "written in scope nightly")
-		w.says(firstUse(w, fence, guard.ErrDenied), guard.ErrScopeMismatch, "written in scope nightly")
+		fence := engine.ScopeFenceKey("", "nightly")
+		w.says(firstUse(w, "", nil), engine.ErrScopeMismatch, "written in scope nightly")
+		w.says(firstUse(w, fence, engine.ErrDenied), engine.ErrScopeMismatch, "written in scope nightly")
 	})
 	withScopeFixture(t, "of a folder that was left", func(w *scopeFixture) {
 		folder := w.mustOwn("s3://data/up/", 0)
 		w.written(key, folder.Name, 1)
-		w.says(firstUse(w, "", nil), guard.ErrScopeMismatch, "it overlaps")
+		w.says(firstUse(w, "", nil), engine.ErrScopeMismatch, "it overlaps")
 		w.mustLeaveAll(folder.URL, 1)
 		w.is(firstUse(w, "", nil), nil)
-		w.says(w.firstUse(url, false), guard.ErrScopeMismatch, "was written in scope")
+		w.says(w.firstUse(url, false), engine.ErrScopeMismatch, "was written in scope")
 		w.written(key+"/inside", folder.Name, 1)
-		w.says(firstUse(w, "", nil), guard.ErrScopeMismatch, "inside was written in scope")
+		w.says(firstUse(w, "", nil), engine.ErrScopeMismatch, "inside was written in scope")
 	})
 }
 
@@ -65,17 +65,17 @@ func TestFileOrFolder(t *testing.T) {
 	file := scope.UseOptions{File: true}
 	withScopeFixture(t, "a star", func(w *scopeFixture) {
 		w.is(firstUse(w, "s3://data/a*", file), nil)
-		w.is(firstUse(w, "s3://data/a*", scope.UseOptions{}), guard.ErrInvalid)
+		w.is(firstUse(w, "s3://data/a*", scope.UseOptions{}), engine.ErrInvalid)
 	})
 	withScopeFixture(t, "objects below the name", func(w *scopeFixture) {
 		w.plain("a/b")
 		w.is(firstUse(w, "s3://data/a", file), nil)
-		w.is(firstUse(w, "s3://data/a", scope.UseOptions{File: true, OnlyFile: true}), guard.ErrInvalid)
+		w.is(firstUse(w, "s3://data/a", scope.UseOptions{File: true, OnlyFile: true}), engine.ErrInvalid)
 	})
 	withScopeFixture(t, "another scope's object", func(w *scopeFixture) {
 		w.written("a/b", "nightly", 7)
-		w.says(firstUse(w, "s3://data/a/b", file), guard.ErrScopeMismatch, "the file is not new")
-		w.says(firstUse(w, "s3://data/a/", scope.UseOptions{}), guard.ErrScopeMismatch, "the prefix is not new")
+		w.says(firstUse(w, "s3://data/a/b", file), engine.ErrScopeMismatch, "the file is not new")
+		w.says(firstUse(w, "s3://data/a/", scope.UseOptions{}), engine.ErrScopeMismatch, "the prefix is not new")
 	})
 }
 
@@ -103,11 +103,11 @@ func TestUnreadKeyIsNotTakenForAnObject(t *testing.T) {
 				time.Sleep(time.Second)
 			}
 			if key == "up" && !checked.Swap(true) {
-				return guard.ErrRejected
+				return engine.ErrRejected
 			}
 			return nil
 		})
 		_, err := scope.Use(w.Context(), g, "s3://data/up", scope.UseOptions{DryRun: true})
-		w.is(err, guard.ErrRejected)
+		w.is(err, engine.ErrRejected)
 	})
 }

@@ -6,9 +6,9 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/pointer"
 )
 
@@ -18,9 +18,9 @@ import (
 
 // lastListed returns the newest of the URL's later generations that has an object under the given prefix of
 // .s3fence/, or 0.
-func (s *Scope) lastListed(ctx context.Context, g *guard.Guard, folder string) (n int, err error) {
-	dir := guard.RootKey("", folder+"/")
-	for info, err := range g.Walk(ctx, dir+scopename.Stem(s.URL), &guard.WalkOptions{Own: true, Listed: true, NoMetadata: true}) {
+func (s *Scope) lastListed(ctx context.Context, g *engine.Guard, folder string) (n int, err error) {
+	dir := engine.RootKey("", folder+"/")
+	for info, err := range g.Walk(ctx, dir+scopename.Stem(s.URL), &engine.WalkOptions{Own: true, Listed: true, NoMetadata: true}) {
 		if err != nil {
 			return 0, err
 		}
@@ -31,8 +31,8 @@ func (s *Scope) lastListed(ctx context.Context, g *guard.Guard, folder string) (
 
 // FindLost continues the search after [Find] has found no scope for the URL, or one that was left. If a newer
 // generation has traces but has lost its fence, s becomes that generation.
-func (s *Scope) FindLost(ctx context.Context, g *guard.Guard) error {
-	if !s.mayBeNamedAfterURL(g) || s.broken != nil || (s.Fence != nil && !guard.IsLeft(s.Fence.Claim())) {
+func (s *Scope) FindLost(ctx context.Context, g *engine.Guard) error {
+	if !s.mayBeNamedAfterURL(g) || s.broken != nil || (s.Fence != nil && !engine.IsLeft(s.Fence.Claim())) {
 		return nil
 	}
 	for t, err := range g.Traces(ctx, s.URL) {
@@ -55,19 +55,19 @@ func (s *Scope) FindLost(ctx context.Context, g *guard.Guard) error {
 	}
 	for { // no listing shows a delete marker
 		name := scopename.Nth(s.URL, s.generation+1)
-		fence, err := g.Stat(ctx, guard.ScopeFenceKey("", name))
-		if err != nil && !errors.Is(err, guard.ErrNotFound) {
+		fence, err := g.Stat(ctx, engine.ScopeFenceKey("", name))
+		if err != nil && !errors.Is(err, engine.ErrNotFound) {
 			return err
 		}
 		if !fence.DeleteMarker {
 			return nil
 		}
-		s.noteLost(&guard.Trace{Record: guard.Record{Scope: name}, URL: fence.URL})
+		s.noteLost(&engine.Trace{Record: engine.Record{Scope: name}, URL: fence.URL})
 	}
 }
 
 // noteLost switches s to the generation of the trace t, if that is the newest so far. t may be nil.
-func (s *Scope) noteLost(t *guard.Trace) {
+func (s *Scope) noteLost(t *engine.Trace) {
 	if t == nil {
 		return
 	}
@@ -83,18 +83,18 @@ func (s *Scope) noteLost(t *guard.Trace) {
 
 // counterTrace returns the last number that the counter of a URL scope has issued, nil if it shows none. A pointer
 // whose counter can't be read is a trace without a number.
-func (s *Scope) counterTrace(ctx context.Context, g *guard.Guard, name string) (*guard.Trace, error) {
+func (s *Scope) counterTrace(ctx context.Context, g *engine.Guard, name string) (*engine.Trace, error) {
 	id, last, err := s.peek(ctx, g, name)
 	switch {
 	case err != nil && pointer.IsID(id):
-	case errors.Is(err, guard.ErrIssuerRefuses):
+	case errors.Is(err, engine.ErrIssuerRefuses):
 		return nil, nil
 	case err != nil || last == 0:
 		return nil, err
 	}
-	return &guard.Trace{
-		Record: guard.Record{Scope: name, Issuer: id, Number: last, Sequence: 1},
-		URL:    g.Store().URL(guard.ScopeKey("", "counters", name)),
+	return &engine.Trace{
+		Record: engine.Record{Scope: name, Issuer: id, Number: last, Sequence: 1},
+		URL:    g.Store().URL(engine.ScopeKey("", "counters", name)),
 	}, nil
 }
 

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 )
 
@@ -19,9 +19,9 @@ type marked struct {
 	keys []string
 }
 
-func (s marked) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
+func (s marked) Head(ctx context.Context, key string, o engine.HeadOptions) (engine.Object, error) {
 	if slices.Contains(s.keys, key) {
-		return guard.Object{DeleteMarker: true}, guard.ErrNotFound
+		return engine.Object{DeleteMarker: true}, engine.ErrNotFound
 	}
 	return s.watched.Head(ctx, key, o)
 }
@@ -30,7 +30,7 @@ func (s marked) Head(ctx context.Context, key string, o guard.HeadOptions) (guar
 func nth(n int) string { return scopename.Nth(reports, n) }
 
 // counted creates the counter of a scope, and returns a record with the last of n numbers that it issues.
-func (w *scopeFixture) counted(name string, n int64) *guard.Record {
+func (w *scopeFixture) counted(name string, n int64) *engine.Record {
 	w.Helper()
 	counter := scope.Counter(w.local.Store("data"))
 	id, _, err := counter.CreateScope(w.Context(), name)
@@ -39,10 +39,10 @@ func (w *scopeFixture) counted(name string, n int64) *guard.Record {
 		_, err = counter.Issue(w.Context(), name)
 		w.is(err, nil)
 	}
-	return &guard.Record{Issuer: id, Scope: name, Number: n, Sequence: 1}
+	return &engine.Record{Issuer: id, Scope: name, Number: n, Sequence: 1}
 }
 
-func (w *scopeFixture) mustFind(g *guard.Guard, name string, hasFence bool) scope.Scope {
+func (w *scopeFixture) mustFind(g *engine.Guard, name string, hasFence bool) scope.Scope {
 	w.Helper()
 	s, err := scope.Find(w.Context(), g, reports)
 	w.is(err, nil)
@@ -97,7 +97,7 @@ func TestFindAmongDamagedFences(t *testing.T) {
 		w.plant(planted{"a", "unclaimed", reports})
 		w.damaged("b")
 		_, err := scope.Find(w.Context(), w.process(nil), reports)
-		w.is(err, guard.ErrCorruptRecord)
+		w.is(err, engine.ErrCorruptRecord)
 	})
 }
 
@@ -105,8 +105,8 @@ func TestFindReportsAGenerationThatItCannotRead(t *testing.T) {
 	w := newScopeFixture(t)
 	w.plant(planted{"", "left", reports})
 	w.plant(planted{nth(2), "owned", reports})
-	_, err := scope.Find(t.Context(), w.failingFirst("GET "+guard.ScopeFenceKey("", nth(2)), guard.ErrDenied), reports)
-	w.is(err, guard.ErrDenied)
+	_, err := scope.Find(t.Context(), w.failingFirst("GET "+engine.ScopeFenceKey("", nth(2)), engine.ErrDenied), reports)
+	w.is(err, engine.ErrDenied)
 }
 
 func TestTracesOfALaterGeneration(t *testing.T) {
@@ -129,16 +129,16 @@ func TestTracesOfALaterGeneration(t *testing.T) {
 	})
 	afterTheFirst("its counter", func(w *scopeFixture) {
 		last := w.counted(nth(2), 2)
-		w.refuses(w.firstUse(reports, false), lostAt(last), "s3://data/"+guard.ScopeKey("", "counters", nth(2))+" shows")
+		w.refuses(w.firstUse(reports, false), lostAt(last), "s3://data/"+engine.ScopeKey("", "counters", nth(2))+" shows")
 	})
 	afterTheFirst("a counter that has issued nothing is none", func(w *scopeFixture) {
 		w.counted(nth(2), 0)
-		w.says(w.firstUse(reports, false), guard.ErrIssuerRefuses, "its scope was left")
+		w.says(w.firstUse(reports, false), engine.ErrIssuerRefuses, "its scope was left")
 	})
 	afterTheFirst("delete markers", func(w *scopeFixture) {
-		fences := []string{guard.ScopeFenceKey("", nth(2)), guard.ScopeFenceKey("", nth(3))}
+		fences := []string{engine.ScopeFenceKey("", nth(2)), engine.ScopeFenceKey("", nth(3))}
 		for n, fence := range fences {
-			g := guard.New(marked{&watched{Store: w.local.Store("data")}, fences[:n+1]}, nil)
+			g := engine.New(marked{&watched{Store: w.local.Store("data")}, fences[:n+1]}, nil)
 			s, err := scope.Use(w.Context(), g, reports, dryRun)
 			w.refuses(err, lostAt(nil), "s3://data/"+fence+" shows")
 			w.equal(s.Name, nth(n+2))
@@ -146,9 +146,9 @@ func TestTracesOfALaterGeneration(t *testing.T) {
 	})
 	afterTheFirst("a failure is not taken for no trace", func(w *scopeFixture) {
 		w.counted(nth(2), 1)
-		for _, request := range []string{"LIST reports/", "LIST .s3fence/counters/", "GET .s3fence/counters/", "HEAD " + guard.ScopeFenceKey("", nth(3))} {
+		for _, request := range []string{"LIST reports/", "LIST .s3fence/counters/", "GET .s3fence/counters/", "HEAD " + engine.ScopeFenceKey("", nth(3))} {
 			s := w.mustFind(w.process(nil), nth(1), true)
-			w.is(s.FindLost(w.Context(), w.denying(request)), guard.ErrDenied)
+			w.is(s.FindLost(w.Context(), w.denying(request)), engine.ErrDenied)
 		}
 	})
 	afterTheFirst("the counter of one that has its fence is not read", func(w *scopeFixture) {
@@ -160,14 +160,14 @@ func TestTracesOfALaterGeneration(t *testing.T) {
 	afterTheFirst("no rebuild is advised unless all were seen", func(w *scopeFixture) {
 		w.ownerList(nth(2))
 		_, err := scope.Use(w.Context(), w.denying("LIST .s3fence/counters/"), reports, dryRun)
-		w.says(err, guard.ErrIssuerRefuses, "its scope was left")
+		w.says(err, engine.ErrIssuerRefuses, "its scope was left")
 	})
 	afterTheFirst("they hide neither a failure nor a rival", func(w *scopeFixture) {
 		w.ownerList(nth(2))
-		_, err := scope.Use(w.Context(), w.failingFirst("GET", guard.ErrDenied), reports, dryRun)
-		w.is(err, guard.ErrDenied)
+		_, err := scope.Use(w.Context(), w.failingFirst("GET", engine.ErrDenied), reports, dryRun)
+		w.is(err, engine.ErrDenied)
 		w.plant(planted{"a", "owned", day})
-		w.says(withCure(w.firstUse(reports, false)), guard.ErrIssuerRefuses, "only under "+day)
+		w.says(withCure(w.firstUse(reports, false)), engine.ErrIssuerRefuses, "only under "+day)
 	})
 }
 
@@ -181,13 +181,13 @@ func TestLostGenerationIsFoundWhenNoFenceRemains(t *testing.T) {
 }
 
 func TestNoLostGenerationIsSought(t *testing.T) {
-	for name, prepare := range map[string]func(w *scopeFixture) *guard.Guard{
-		"under a root": func(w *scopeFixture) *guard.Guard { return w.underRoot("team") },
-		"after a damaged one": func(w *scopeFixture) *guard.Guard {
+	for name, prepare := range map[string]func(w *scopeFixture) *engine.Guard{
+		"under a root": func(w *scopeFixture) *engine.Guard { return w.underRoot("team") },
+		"after a damaged one": func(w *scopeFixture) *engine.Guard {
 			w.damaged(nth(1))
 			return w.process(nil)
 		},
-		"after one that was not left": func(w *scopeFixture) *guard.Guard {
+		"after one that was not left": func(w *scopeFixture) *engine.Guard {
 			w.plant(planted{"", "unclaimed", reports})
 			return w.process(nil)
 		},

@@ -10,27 +10,27 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // A numbered scope starts at the highest number of the numbered scopes that previously owned its prefixes.
 // Otherwise an older build that is still queued could overwrite newer output.
 
-// An opener is a [guard.Options.OpenBucket].
-type opener = func(ctx context.Context, url string) (guard.Store, error)
+// An opener is an [engine.Options.OpenBucket].
+type opener = func(ctx context.Context, url string) (engine.Store, error)
 
 // A past is what is known about the scopes that previously owned some prefixes.
 type past struct {
 	// left reports whether the fence of a scope that was left is there.
 	left bool
 	// last has the highest number of the numbered scopes, nil if there is none.
-	last *guard.Trace
+	last *engine.Trace
 }
 
 // higher returns the trace with the higher number. Both may be nil.
-func higher(a, b *guard.Trace) *guard.Trace {
+func higher(a, b *engine.Trace) *engine.Trace {
 	if a == nil || (b != nil && b.Number > a.Number) {
 		return b
 	}
@@ -40,7 +40,7 @@ func higher(a, b *guard.Trace) *guard.Trace {
 // add adds the history of url, which the scope called name is about to own. Leaving a scope overwrites the
 // number in its fence, so the number comes from the list of owners and from the objects. g is for the URL's
 // bucket and the scope's root.
-func (p *past) add(ctx context.Context, g *guard.Guard, open opener, name, url string) error {
+func (p *past) add(ctx context.Context, g *engine.Guard, open opener, name, url string) error {
 	former, err := p.formerNumbered(ctx, g, name, url)
 	if err != nil || len(former) == 0 {
 		return err
@@ -50,19 +50,19 @@ func (p *past) add(ctx context.Context, g *guard.Guard, open opener, name, url s
 		names[s.name] = true
 	}
 	var mu sync.Mutex
-	note := func(r guard.Record, url string) {
+	note := func(r engine.Record, url string) {
 		mu.Lock()
 		defer mu.Unlock()
-		if names[r.Scope] && r.Issuer.Numbered() && !guard.IsLeft(&r) {
-			p.last = higher(p.last, &guard.Trace{Record: r, URL: url})
+		if names[r.Scope] && r.Issuer.Numbered() && !engine.IsLeft(&r) {
+			p.last = higher(p.last, &engine.Trace{Record: r, URL: url})
 		}
 	}
 	err = each(ctx, slices.Collect(maps.Keys(former)), func(ctx context.Context, s formerScope) error {
 		owners, err := s.owners(ctx, g, open)
 		for _, o := range owners {
-			note(guard.Record{Issuer: o.Issuer, Scope: s.name, Number: o.Number}, s.home+guard.ScopeKey("", "claims", s.name))
+			note(engine.Record{Issuer: o.Issuer, Scope: s.name, Number: o.Number}, s.home+engine.ScopeKey("", "claims", s.name))
 		}
-		if errors.Is(err, guard.ErrRejected) { // the list is damaged, and a retry would not help
+		if errors.Is(err, engine.ErrRejected) { // the list is damaged, and a retry would not help
 			return nil
 		}
 		return err
@@ -71,7 +71,7 @@ func (p *past) add(ctx context.Context, g *guard.Guard, open opener, name, url s
 		return err
 	}
 	for info, err := range ownedObjects(ctx, g, url) {
-		if err != nil && guard.ReasonOf(err) != guard.ErrCorruptRecord {
+		if err != nil && engine.ReasonOf(err) != engine.ErrCorruptRecord {
 			return fmt.Errorf("find the last number that has written under %s: %w", url, err)
 		}
 		if info.Record != nil {
@@ -83,17 +83,17 @@ func (p *past) add(ctx context.Context, g *guard.Guard, open opener, name, url s
 
 // ownedObjects yields the objects and tombstones that the scope of url owns: the key that equals the prefix
 // without its slash, and all keys under the prefix.
-func ownedObjects(ctx context.Context, g *guard.Guard, url string) iter.Seq2[guard.Info, error] {
-	return func(yield func(guard.Info, error) bool) {
+func ownedObjects(ctx context.Context, g *engine.Guard, url string) iter.Seq2[engine.Info, error] {
+	return func(yield func(engine.Info, error) bool) {
 		_, prefix, _ := s3text.ParseURL(url) // g was opened for it
 		if key := strings.TrimSuffix(prefix, "/"); key != "" {
 			info, err := g.Stat(ctx, key)
-			unseen := errors.Is(err, guard.ErrNotFound) || errors.Is(err, guard.ErrDenied) // a role limited to the prefix may not read that key
+			unseen := errors.Is(err, engine.ErrNotFound) || errors.Is(err, engine.ErrDenied) // a role limited to the prefix may not read that key
 			if !unseen && !yield(info, err) {
 				return
 			}
 		}
-		g.Walk(ctx, s3text.Folder(prefix), &guard.WalkOptions{Tombstones: true})(yield)
+		g.Walk(ctx, s3text.Folder(prefix), &engine.WalkOptions{Tombstones: true})(yield)
 	}
 }
 
@@ -101,7 +101,7 @@ func ownedObjects(ctx context.Context, g *guard.Guard, url string) iter.Seq2[gua
 type formerScope struct{ name, home string }
 
 // owners reads the scope's list of owners, which may be in another bucket than that of g.
-func (s formerScope) owners(ctx context.Context, g *guard.Guard, open opener) ([]guard.Owner, error) {
+func (s formerScope) owners(ctx context.Context, g *engine.Guard, open opener) ([]engine.Owner, error) {
 	if s.home == g.Home() {
 		return g.Owners(ctx, "", s.name)
 	}
@@ -113,29 +113,29 @@ func (s formerScope) owners(ctx context.Context, g *guard.Guard, open opener) ([
 			return nil, err
 		}
 	}
-	return guard.New(store, nil).Owners(ctx, s.home, s.name)
+	return engine.New(store, nil).Owners(ctx, s.home, s.name)
 }
 
 // formerNumbered returns the scopes that may have used supplied numbers under part of url: numbered scopes
 // that were left or can't be found, and the URL's earlier generations, whose fences may be lost. It records
 // in p what their fences show.
-func (p *past) formerNumbered(ctx context.Context, g *guard.Guard, name, url string) (map[formerScope]bool, error) {
+func (p *past) formerNumbered(ctx context.Context, g *engine.Guard, name, url string) (map[formerScope]bool, error) {
 	former := make(map[formerScope]bool)
 	for n := 1; n < scopename.Generation(name, url); n++ {
 		former[formerScope{scopename.Nth(url, n), scopename.Top(url)}] = true
 	}
 	for f, err := range g.Overlapping(ctx, url) {
 		switch {
-		case guard.ReasonOf(err) != "": // a fence is lost or damaged, and only a rebuild gets past that
+		case engine.ReasonOf(err) != "": // a fence is lost or damaged, and only a rebuild gets past that
 		case err != nil:
 			return nil, err
-		case guard.IsLeft(f.Claim()):
+		case engine.IsLeft(f.Claim()):
 			p.left = true
 			if f.Issuer.Numbered() {
 				former[formerScope{f.Scope, homeOf(f)}] = true
 			}
 		case f.Issuer.Numbered() && f.Number > 0 && f.Scope != name: // this scope blocks the new one, unless it is being left right now
-			p.last = higher(p.last, &guard.Trace{Record: *f.Claim(), URL: f.URL})
+			p.last = higher(p.last, &engine.Trace{Record: *f.Claim(), URL: f.URL})
 		}
 	}
 	// A shared scope lists no prefixes, so it can be found only through its objects.
@@ -144,16 +144,16 @@ func (p *past) formerNumbered(ctx context.Context, g *guard.Guard, name, url str
 		if err != nil {
 			return nil, err
 		}
-		if _, ofURL := Bucket(t.Scope); ofURL || guard.IsOwn(t.URL) || seen[t.Scope] || !t.Issuer.Numbered() {
+		if _, ofURL := Bucket(t.Scope); ofURL || engine.IsOwn(t.URL) || seen[t.Scope] || !t.Issuer.Numbered() {
 			continue
 		}
 		seen[t.Scope] = true
 		s, err := g.ScopeState(ctx, "", t.Scope)
-		if err != nil && guard.ReasonOf(err) == "" {
+		if err != nil && engine.ReasonOf(err) == "" {
 			return nil, err
 		}
 		unseen := s.Claim == nil // its fence is lost, or under another root
-		if s.Exclusive == nil && (guard.IsLeft(s.Claim) || unseen) {
+		if s.Exclusive == nil && (engine.IsLeft(s.Claim) || unseen) {
 			former[formerScope{t.Scope, g.Home()}] = true
 		}
 	}
@@ -163,7 +163,7 @@ func (p *past) formerNumbered(ctx context.Context, g *guard.Guard, name, url str
 // checkAbove refuses a first use whose number is not above those of previous scopes. The refusal is not
 // ErrStale, because only the user knows whether this is an old build or a build of a new pipeline.
 func (s *Scope) checkAbove(p past) error {
-	if s.asked.number == (guard.Number{}) {
+	if s.asked.number == (engine.Number{}) {
 		return nil
 	}
 	tok, err := s.asked.number.Token(s.Name, "")
@@ -172,8 +172,8 @@ func (s *Scope) checkAbove(p past) error {
 	}
 	last := p.last.Issuer.Label(p.last.Number)
 	return WithSteps(
-		&guard.Refusal{
-			Reason: guard.ErrScopeMismatch, URL: s.URL,
+		&engine.Refusal{
+			Reason: engine.ErrScopeMismatch, URL: s.URL,
 			Detail: "an earlier scope there has used number " + last + ", and " + s.asked.number.String() + " is not above that, so no scope was made",
 		},
 		Step{
@@ -184,11 +184,11 @@ func (s *Scope) checkAbove(p past) error {
 
 // makeNumbered creates a numbered scope, or adds prefixes to it. The fence has o's number and wait from the start,
 // so that an older build can't claim it first.
-func makeNumbered(ctx context.Context, g *guard.Guard, name string, o guard.ExclusiveOptions) (created bool, err error) {
+func makeNumbered(ctx context.Context, g *engine.Guard, name string, o engine.ExclusiveOptions) (created bool, err error) {
 	if o.Number == 0 && !o.AfterLostFence {
 		return g.MakeNumbered(ctx, name, o.Owns...)
 	}
-	o.Issuer = guard.NumberedIssuer()
+	o.Issuer = engine.NumberedIssuer()
 	_, err = g.MakeExclusive(ctx, name, o)
 	return err == nil, err
 }

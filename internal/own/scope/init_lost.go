@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // No overlap check finds a scope that has lost its fence, although its owner may still hold a permit. That owner
@@ -27,9 +27,9 @@ func (m *maker) findLostScope(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		roots := []*guard.Guard{g}
+		roots := []*engine.Guard{g}
 		if g.Home() != scopename.Top(url) {
-			roots = append(roots, guard.New(g.Store(), &guard.Options{Logger: m.at.Options.Logger}))
+			roots = append(roots, engine.New(g.Store(), &engine.Options{Logger: m.at.Options.Logger}))
 		}
 		if m.lost, err = m.lostScope(ctx, roots, url); err != nil {
 			return fmt.Errorf("look for other scopes under %s: %w", url, err)
@@ -42,12 +42,12 @@ func (m *maker) findLostScope(ctx context.Context) error {
 }
 
 // lostScope returns a scope that may have owned a part of url and has no fence under the roots, or "".
-func (m *maker) lostScope(ctx context.Context, roots []*guard.Guard, url string) (string, error) {
-	writers := make(map[string]*guard.Trace)
+func (m *maker) lostScope(ctx context.Context, roots []*engine.Guard, url string) (string, error) {
+	writers := make(map[string]*engine.Trace)
 	for _, g := range roots {
 		for t, err := range g.Traces(ctx, url) {
 			switch {
-			case errors.Is(err, guard.ErrDenied): // a role may be confined to its root
+			case errors.Is(err, engine.ErrDenied): // a role may be confined to its root
 			case err != nil:
 				return "", err
 			case t.Scope == m.Name:
@@ -77,13 +77,13 @@ func (m *maker) lostScope(ctx context.Context, roots []*guard.Guard, url string)
 
 // mayBeOwner reports whether t is a data object that an exclusive scope may have written there. url's own earlier
 // generations don't count, because [Scope.FindLost] has shown that they were left.
-func mayBeOwner(t *guard.Trace, url string) bool {
-	return !guard.IsOwn(t.URL) && guard.ParentScope(t.Scope) == "" && !IsCopy(t) && scopename.Generation(t.Scope, url) == 0
+func mayBeOwner(t *engine.Trace, url string) bool {
+	return !engine.IsOwn(t.URL) && engine.ParentScope(t.Scope) == "" && !IsCopy(t) && scopename.Generation(t.Scope, url) == 0
 }
 
 // IsCopy reports whether t is an object outside the prefix that its scope is named after.
-func IsCopy(t *guard.Trace) bool {
-	if _, ofURL := Bucket(t.Scope); !ofURL || guard.IsOwn(t.URL) {
+func IsCopy(t *engine.Trace) bool {
+	if _, ofURL := Bucket(t.Scope); !ofURL || engine.IsOwn(t.URL) {
 		return false
 	}
 	url, known := scopename.URL(t.Scope, t.URL)
@@ -92,8 +92,8 @@ func IsCopy(t *guard.Trace) bool {
 
 // isKnown reports whether the scope that wrote the object of t is known to have its fence, to have been left, or to
 // be shared. A failed read shows none of that.
-func (m *maker) isKnown(ctx context.Context, roots []*guard.Guard, t *guard.Trace) bool {
-	if slices.ContainsFunc(roots, func(g *guard.Guard) bool {
+func (m *maker) isKnown(ctx context.Context, roots []*engine.Guard, t *engine.Trace) bool {
+	if slices.ContainsFunc(roots, func(g *engine.Guard) bool {
 		if state, _ := g.ScopeState(ctx, "", t.Scope); state.Issuer == t.Issuer {
 			return true
 		}
@@ -123,6 +123,6 @@ func (m *maker) isKnown(ctx context.Context, roots []*guard.Guard, t *guard.Trac
 	if err != nil {
 		return false
 	}
-	_, err = guard.New(store, &guard.Options{Logger: m.at.Options.Logger}).ExclusiveScope(ctx, home, t.Scope)
+	_, err = engine.New(store, &engine.Options{Logger: m.at.Options.Logger}).ExclusiveScope(ctx, home, t.Scope)
 	return err == nil
 }

@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/dynamo"
 	"github.com/s3fence/s3fence/internal/base/loud"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // numbered creates a scope without an issuer: it tests the stores, and writes the scope's fence.
@@ -37,7 +37,7 @@ func (m *maker) numbered(ctx context.Context) error {
 	if err != nil || m.unsafe != nil || m.Name == "" {
 		return err
 	}
-	made := Made{Name: m.Name, Issuer: guard.NumberedIssuer(), Root: g.Home()}
+	made := Made{Name: m.Name, Issuer: engine.NumberedIssuer(), Root: g.Home()}
 	if made.Created, err = m.makeNumbered(ctx, g); err != nil {
 		return err
 	}
@@ -63,7 +63,7 @@ func (m *maker) numbered(ctx context.Context) error {
 }
 
 // checkNumbered refuses a scope that has a counter or whose new fence would expire, and prefixes that it must not gain.
-func (m *maker) checkNumbered(ctx context.Context, g *guard.Guard) error {
+func (m *maker) checkNumbered(ctx context.Context, g *engine.Guard) error {
 	s, _ := g.ScopeState(ctx, "", m.Name) // creating the scope reports a damaged fence
 	if !s.Issuer.Numbered() {
 		if err := m.checkUncounted(ctx, g, s); err != nil {
@@ -78,8 +78,8 @@ func (m *maker) checkNumbered(ctx context.Context, g *guard.Guard) error {
 
 // checkUncounted refuses a scope that has a counter. A shared scope may have no fence, so this also asks the
 // issuer, if there seems to be one. If the issuer does not respond, the scope is assumed to have no counter.
-func (m *maker) checkUncounted(ctx context.Context, g *guard.Guard, s guard.ScopeState) error {
-	if s.Issuer != (guard.IssuerID{}) {
+func (m *maker) checkUncounted(ctx context.Context, g *engine.Guard, s engine.ScopeState) error {
+	if s.Issuer != (engine.IssuerID{}) {
 		_, err := g.MakeNumbered(ctx, m.Name) // called only for its refusal
 		return err
 	}
@@ -97,23 +97,23 @@ func (m *maker) checkUncounted(ctx context.Context, g *guard.Guard, s guard.Scop
 		m.at.Options.Logger.DebugContext(ctx, "found no counter", "scope", m.Name, "error", err)
 		return nil
 	}
-	return &guard.Refusal{
-		Reason: guard.ErrIssuerMismatch, URL: m.IssuerName + dynamo.Of(iss).InRegion(),
+	return &engine.Refusal{
+		Reason: engine.ErrIssuerMismatch, URL: m.IssuerName + dynamo.Of(iss).InRegion(),
 		Detail: "scope " + m.Name + " has a counter there, so it can't be numbered: choose another name",
 	}
 }
 
 // makeNumbered writes the fence, at the given number if there is one. A fence that is lost, damaged or lower
 // than the objects' numbers needs a number above all that were used.
-func (m *maker) makeNumbered(ctx context.Context, g *guard.Guard) (created bool, err error) {
+func (m *maker) makeNumbered(ctx context.Context, g *engine.Guard) (created bool, err error) {
 	state, broken := g.ScopeState(ctx, "", m.Name)
-	rebuildable := slices.Contains([]guard.Reason{guard.ErrFenceLost, guard.ErrCorruptRecord, guard.ErrUnfenced}, guard.ReasonOf(broken))
+	rebuildable := slices.Contains([]engine.Reason{engine.ErrFenceLost, engine.ErrCorruptRecord, engine.ErrUnfenced}, engine.ReasonOf(broken))
 	if broken != nil && (!rebuildable || len(m.Owns) == 0) {
 		return false, broken
 	}
 	owns := m.Owns
 	intact := state.Issuer.Numbered()
-	atNumber := m.Number != guard.Number{}
+	atNumber := m.Number != engine.Number{}
 	if state.Exclusive != nil {
 		owns = slices.Concat(owns, state.Exclusive.Owns)
 	}
@@ -121,11 +121,11 @@ func (m *maker) makeNumbered(ctx context.Context, g *guard.Guard) (created bool,
 	if len(owns) == 0 {
 		places = m.given
 	}
-	var top *guard.Trace
+	var top *engine.Trace
 	if !intact && broken == nil {
 		// Whoever creates a shared scope may lack read access to its data. That is safe, because each
 		// object's fence record still keeps older numbers out.
-		if top, err = m.traced(ctx, places); err != nil && (len(owns) > 0 || !errors.Is(err, guard.ErrDenied)) {
+		if top, err = m.traced(ctx, places); err != nil && (len(owns) > 0 || !errors.Is(err, engine.ErrDenied)) {
 			return false, err
 		}
 	}
@@ -143,8 +143,8 @@ func (m *maker) makeNumbered(ctx context.Context, g *guard.Guard) (created bool,
 	lost := !intact && (top != nil || broken != nil || (atNumber && len(owns) > 0 && !m.past.left))
 	wentBack := intact && top != nil && (state.Claim == nil || top.Number > state.Claim.Number)
 	if lost && top == nil && broken == nil { // the scope may be new after all, and a rebuild ignores other lost scopes
-		_, err := g.MakeExclusive(ctx, m.Name, guard.ExclusiveOptions{Issuer: guard.NumberedIssuer(), Owns: owns, DryRun: true})
-		if errors.As(err, new(sentinel.LostWriter)) || (err != nil && guard.ReasonOf(err) == "") {
+		_, err := g.MakeExclusive(ctx, m.Name, engine.ExclusiveOptions{Issuer: engine.NumberedIssuer(), Owns: owns, DryRun: true})
+		if errors.As(err, new(sentinel.LostWriter)) || (err != nil && engine.ReasonOf(err) == "") {
 			return false, err
 		}
 	}
@@ -163,7 +163,7 @@ func (m *maker) makeNumbered(ctx context.Context, g *guard.Guard) (created bool,
 			return false, err
 		}
 	}
-	created, err = makeNumbered(ctx, g, m.Name, guard.ExclusiveOptions{Owns: m.Owns, Number: start, AfterLostFence: m.lost != ""})
+	created, err = makeNumbered(ctx, g, m.Name, engine.ExclusiveOptions{Owns: m.Owns, Number: start, AfterLostFence: m.lost != ""})
 	created = created && !intact
 	if err != nil || !atNumber {
 		return created, err
@@ -172,21 +172,21 @@ func (m *maker) makeNumbered(ctx context.Context, g *guard.Guard) (created bool,
 }
 
 // raise makes the fence refuse all numbers up to the given one.
-func (m *maker) raise(ctx context.Context, g *guard.Guard) error {
+func (m *maker) raise(ctx context.Context, g *engine.Guard) error {
 	_, _, err := g.ClaimNumber(ctx, m.Name, m.Number, nil)
-	if r, ok := errors.AsType[*guard.Refusal](err); ok && r.Reason == guard.ErrStale {
+	if r, ok := errors.AsType[*engine.Refusal](err); ok && r.Reason == engine.ErrStale {
 		loud.Logger(m.at.Options.Logger).WarnContext(ctx,
 			"--number "+m.Number.String()+" has no effect, because the scope is already at "+cmp.Or(r.Claim, r.Held).Label()+", and never goes down")
 		return nil
 	}
-	if errors.Is(err, guard.ErrReplayed) { // the fence has it already
+	if errors.Is(err, engine.ErrReplayed) { // the fence has it already
 		return nil
 	}
 	return err
 }
 
 // findPast reads the history of the prefixes that the scope gains. f is the scope's fence, and may be nil.
-func (m *maker) findPast(ctx context.Context, f *guard.ExclusiveScope) error {
+func (m *maker) findPast(ctx context.Context, f *engine.ExclusiveScope) error {
 	for _, url := range m.Owns {
 		if f != nil && slices.Contains(f.Owns, url) {
 			continue
@@ -204,8 +204,8 @@ func (m *maker) findPast(ctx context.Context, f *guard.ExclusiveScope) error {
 
 // start returns the number up to which the scope will refuse builds, encoded as in a fence record. That is the
 // given number or the fence's. A new scope without either starts at the last number used under its prefixes.
-func (m *maker) start(ctx context.Context, g *guard.Guard, state guard.ScopeState) (number int64, err error) {
-	if m.Number != (guard.Number{}) {
+func (m *maker) start(ctx context.Context, g *engine.Guard, state engine.ScopeState) (number int64, err error) {
+	if m.Number != (engine.Number{}) {
 		tok, err := m.Number.Token(m.Name, "")
 		if err != nil {
 			return 0, err
@@ -213,7 +213,7 @@ func (m *maker) start(ctx context.Context, g *guard.Guard, state guard.ScopeStat
 		number = tok.Number()
 	}
 	if m.FromZero && state.Claim != nil && state.Issuer.Label(state.Claim.Number) != "0" {
-		return 0, fmt.Errorf("%w: scope %s is at %s, and never goes down: to start at 0, leave it first", guard.ErrStale, m.Name, state.Claim.Label())
+		return 0, fmt.Errorf("%w: scope %s is at %s, and never goes down: to start at 0, leave it first", engine.ErrStale, m.Name, state.Claim.Label())
 	}
 	if state.Exclusive != nil {
 		number = max(number, state.Exclusive.Number)
@@ -224,7 +224,7 @@ func (m *maker) start(ctx context.Context, g *guard.Guard, state guard.ScopeStat
 		return number, nil
 	}
 	// Don't ask the user to confirm a scope that would be refused anyway.
-	if _, err := g.MakeExclusive(ctx, m.Name, guard.ExclusiveOptions{Issuer: guard.NumberedIssuer(), Owns: m.Owns, DryRun: true}); err != nil {
+	if _, err := g.MakeExclusive(ctx, m.Name, engine.ExclusiveOptions{Issuer: engine.NumberedIssuer(), Owns: m.Owns, DryRun: true}); err != nil {
 		return 0, err
 	}
 	return number, m.confirmLower(ctx)
@@ -240,10 +240,10 @@ func (m *maker) confirmLower(ctx context.Context) error {
 }
 
 // rebuild replaces the fence, if the given number is above top, which may be nil.
-func (m *maker) rebuild(ctx context.Context, g *guard.Guard, owns []string, top *guard.Trace) error {
+func (m *maker) rebuild(ctx context.Context, g *engine.Guard, owns []string, top *engine.Trace) error {
 	left, err := RecordedLeave(ctx, g, "", m.Name)
 	if err != nil || left != nil {
-		return cmp.Or(err, guard.CheckLeft(left))
+		return cmp.Or(err, engine.CheckLeft(left))
 	}
 	home := g.Home()
 	if len(owns) == 0 {
@@ -253,7 +253,7 @@ func (m *maker) rebuild(ctx context.Context, g *guard.Guard, owns []string, top 
 		m.past.last = nil
 	}
 	tok, err := m.Number.Token(m.Name, home)
-	if m.Number == (guard.Number{}) || (err == nil && top != nil && tok.Number() <= top.Number) {
+	if m.Number == (engine.Number{}) || (err == nil && top != nil && tok.Number() <= top.Number) {
 		return m.needsNumber(home, higher(top, m.past.last))
 	}
 	if err == nil && tok.Number() < m.past.number() {
@@ -264,15 +264,15 @@ func (m *maker) rebuild(ctx context.Context, g *guard.Guard, owns []string, top 
 	} else if err == nil {
 		_, err = g.RebuildFence(ctx, tok, owns)
 	}
-	if r, ok := errors.AsType[*guard.Refusal](err); ok && r.Reason == guard.ErrStale {
+	if r, ok := errors.AsType[*engine.Refusal](err); ok && r.Reason == engine.ErrStale {
 		r.Cures = nil
 		r.Detail = "pass a higher --number"
 	}
 	return err
 }
 
-func (m *maker) needsNumber(home string, top *guard.Trace) error {
-	cure := guard.Cure{Kind: guard.CureRebuildFence, Scope: m.Name, Issuer: guard.NumberedIssuer()}
+func (m *maker) needsNumber(home string, top *engine.Trace) error {
+	cure := engine.Cure{Kind: engine.CureRebuildFence, Scope: m.Name, Issuer: engine.NumberedIssuer()}
 	detail := "it is not new, so its fence must be rebuilt with a --number above all that it has used"
 	if top != nil && top.Number > 0 {
 		cure.Fence = top.Fence()
@@ -281,17 +281,17 @@ func (m *maker) needsNumber(home string, top *guard.Trace) error {
 	if home == "" {
 		detail += "; if it was exclusive, pass --exclusive again"
 	}
-	return &guard.Refusal{Reason: guard.ErrFenceLost, URL: "scope " + m.Name, Detail: detail, Cures: []guard.Cure{cure}}
+	return &engine.Refusal{Reason: engine.ErrFenceLost, URL: "scope " + m.Name, Detail: detail, Cures: []engine.Cure{cure}}
 }
 
 // highest returns the scope's highest number in its list of owners and in all objects under the
 // URLs. If there is none it returns known.
-func (m *maker) highest(ctx context.Context, root *guard.Guard, urls []string, known *guard.Trace) (*guard.Trace, error) {
+func (m *maker) highest(ctx context.Context, root *engine.Guard, urls []string, known *engine.Trace) (*engine.Trace, error) {
 	top := known
-	note := func(r guard.Record, url string) {
-		if r.Scope == m.Name && r.Issuer.Numbered() && !guard.IsLeft(&r) &&
-			(top == nil || !top.Issuer.Numbered() || r.Number > top.Number || guard.IsLeft(&top.Record)) {
-			top = &guard.Trace{Record: r, URL: url}
+	note := func(r engine.Record, url string) {
+		if r.Scope == m.Name && r.Issuer.Numbered() && !engine.IsLeft(&r) &&
+			(top == nil || !top.Issuer.Numbered() || r.Number > top.Number || engine.IsLeft(&top.Record)) {
+			top = &engine.Trace{Record: r, URL: url}
 		}
 	}
 	owners, err := ReadOwners(ctx, root, "", m.Name)
@@ -299,7 +299,7 @@ func (m *maker) highest(ctx context.Context, root *guard.Guard, urls []string, k
 		return nil, err
 	}
 	for _, o := range owners {
-		note(guard.Record{Issuer: o.Issuer, Scope: m.Name, Number: o.Number}, root.Home()+guard.ScopeKey("", "claims", m.Name))
+		note(engine.Record{Issuer: o.Issuer, Scope: m.Name, Number: o.Number}, root.Home()+engine.ScopeKey("", "claims", m.Name))
 	}
 	for _, url := range slices.Compact(slices.Sorted(slices.Values(urls))) {
 		g, err := m.at.Guard(ctx, bucketOf(url))
@@ -307,7 +307,7 @@ func (m *maker) highest(ctx context.Context, root *guard.Guard, urls []string, k
 			return nil, err
 		}
 		for info, err := range ownedObjects(ctx, g, url) {
-			if err != nil && guard.ReasonOf(err) != guard.ErrCorruptRecord {
+			if err != nil && engine.ReasonOf(err) != engine.ErrCorruptRecord {
 				return nil, err
 			}
 			if info.Record != nil {
@@ -315,8 +315,8 @@ func (m *maker) highest(ctx context.Context, root *guard.Guard, urls []string, k
 			}
 		}
 	}
-	if top != nil && (!top.Issuer.Numbered() || guard.IsLeft(&top.Record)) { // this number is not a valid lower bound
-		top = &guard.Trace{URL: top.URL}
+	if top != nil && (!top.Issuer.Numbered() || engine.IsLeft(&top.Record)) { // this number is not a valid lower bound
+		top = &engine.Trace{URL: top.URL}
 	}
 	return top, nil
 }

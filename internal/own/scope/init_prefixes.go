@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/owned"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
@@ -42,8 +42,8 @@ func (m *maker) newPrefixes(ctx context.Context) ([]string, error) {
 		flags = append(flags, s3text.ShellWord(word))
 	}
 	return nil, WithSteps(
-		&guard.Refusal{
-			Reason: guard.ErrScopeMismatch, URL: gained[0],
+		&engine.Refusal{
+			Reason: engine.ErrScopeMismatch, URL: gained[0],
 			Detail: "scope " + m.Name + " already owns " + strings.Join(omitted, " and ") + ", which this command does not list",
 		},
 		Step{Words: "if this is another job or environment, give it its own name with --scope"},
@@ -57,13 +57,13 @@ func (m *maker) ownedPrefixes(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 	state, err := g.ScopeState(ctx, "", m.Name)
-	if restored, ok := errors.AsType[sentinel.MisdatedFence[*guard.ExclusiveScope]](err); ok {
+	if restored, ok := errors.AsType[sentinel.MisdatedFence[*engine.ExclusiveScope]](err); ok {
 		return restored.Fence.Owns, nil
 	}
 	switch {
 	case state.Exclusive != nil:
 		return state.Exclusive.Owns, nil
-	case err != nil && guard.ReasonOf(err) == "": // creating the scope reports a damaged fence
+	case err != nil && engine.ReasonOf(err) == "": // creating the scope reports a damaged fence
 		return nil, fmt.Errorf("find out whether scope %s is new: %w", m.Name, err)
 	}
 	return nil, nil

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/dynamo"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -37,16 +37,16 @@ func (m *maker) checkKind(ctx context.Context, iss issuer.ExclusiveIssuer) error
 	switch id, _, err := iss.Peek(ctx, m.Name); {
 	case err == nil:
 		return m.checkIssuerID(ctx, id, where)
-	case !errors.Is(err, guard.ErrIssuerRefuses):
+	case !errors.Is(err, engine.ErrIssuerRefuses):
 		return err
 	}
-	plan, err := iss.Reconcile(ctx, m.Name, issuer.ReconcileOptions{Issuer: guard.IssuerID{1}, Create: true, DryRun: true})
+	plan, err := iss.Reconcile(ctx, m.Name, issuer.ReconcileOptions{Issuer: engine.IssuerID{1}, Create: true, DryRun: true})
 	if err != nil || plan.Before != nil { // creating the scope reports a damaged counter
 		return err
 	}
 	evidence, err := m.evidenceOfUse(ctx)
 	switch {
-	case errors.Is(err, guard.ErrDenied):
+	case errors.Is(err, engine.ErrDenied):
 		m.at.Options.Logger.WarnContext(ctx, "this role may not look for earlier writes, so the scope counts as new; "+
 			"if it was in use, its objects will refuse the new counter's tokens until you adopt them", "scope", m.Name, "error", err)
 		return nil
@@ -55,24 +55,24 @@ func (m *maker) checkKind(ctx context.Context, iss issuer.ExclusiveIssuer) error
 	case evidence == "":
 		return nil
 	}
-	return &guard.Refusal{
-		Reason: guard.ErrIssuerRefuses, URL: "scope " + m.Name,
+	return &engine.Refusal{
+		Reason: engine.ErrIssuerRefuses, URL: "scope " + m.Name,
 		Detail: "it has no counter at " + where + ", but it is not new, as " + evidence + " shows",
-		Cures:  []guard.Cure{{Kind: guard.CureOtherIssuer}, {Kind: guard.CureReconcileGone, Scope: m.Name}},
+		Cures:  []engine.Cure{{Kind: engine.CureOtherIssuer}, {Kind: engine.CureReconcileGone, Scope: m.Name}},
 	}
 }
 
 // checkIssuerID refuses a scope whose fence refuses the tokens of its counter, which has this id and is at where.
 // Nothing is created, so a store that can't be read is no reason to fail.
-func (m *maker) checkIssuerID(ctx context.Context, id guard.IssuerID, where string) error {
+func (m *maker) checkIssuerID(ctx context.Context, id engine.IssuerID, where string) error {
 	fence := m.existingFence(ctx)
-	if fence.Issuer == (guard.IssuerID{}) || fence.Issuer == id {
+	if fence.Issuer == (engine.IssuerID{}) || fence.Issuer == id {
 		return nil
 	}
-	return &guard.Refusal{
-		Reason: guard.ErrIssuerMismatch, URL: "scope " + m.Name,
+	return &engine.Refusal{
+		Reason: engine.ErrIssuerMismatch, URL: "scope " + m.Name,
 		Detail: fence.URL + " belongs to another counter than the one at " + where,
-		Cures:  []guard.Cure{{Kind: guard.CureOtherIssuer}, {Kind: guard.CureReconcileNew, Scope: m.Name, Issuer: fence.Issuer}},
+		Cures:  []engine.Cure{{Kind: engine.CureOtherIssuer}, {Kind: engine.CureReconcileNew, Scope: m.Name, Issuer: fence.Issuer}},
 	}
 }
 
@@ -86,7 +86,7 @@ func (m *maker) checkFence(ctx context.Context) error {
 		return nil
 	}
 	_, err := g.ScopeState(ctx, m.at.Home, m.Name)
-	if reason := guard.ReasonOf(err); reason == guard.ErrFenceLost || reason == guard.ErrCorruptRecord {
+	if reason := engine.ReasonOf(err); reason == engine.ErrFenceLost || reason == engine.ErrCorruptRecord {
 		return err
 	}
 	return nil
@@ -100,9 +100,9 @@ func (m *maker) evidenceOfUse(ctx context.Context) (string, error) {
 	}
 	state, err := g.ScopeState(ctx, "", m.Name)
 	switch {
-	case state.Issuer != guard.IssuerID{}:
+	case state.Issuer != engine.IssuerID{}:
 		return state.URL, nil
-	case err != nil && guard.ReasonOf(err) == "" && !errors.Is(err, guard.ErrDenied):
+	case err != nil && engine.ReasonOf(err) == "" && !errors.Is(err, engine.ErrDenied):
 		return "", err
 	}
 	places := m.given

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/issuer"
@@ -16,9 +16,9 @@ import (
 
 // writeWithLostCounter leaves an object of the shared scope "job", whose counter does not exist.
 func (w *scopeFixture) writeWithLostCounter() {
-	tok, err := guard.NewToken(guard.IssuerID{1}, "job", 5)
+	tok, err := engine.NewToken(engine.IssuerID{1}, "job", 5)
 	w.is(err, nil)
-	_, err = w.process(nil).Put(w.Context(), tok, "out/report", guard.Bytes(nil), nil)
+	_, err = w.process(nil).Put(w.Context(), tok, "out/report", engine.Bytes(nil), nil)
 	w.is(err, nil)
 }
 
@@ -34,8 +34,8 @@ var errBroken = errors.New("broken")
 // unreadCounters is an issuer whose counters can be made, but not read.
 type unreadCounters struct{ issuer.ExclusiveIssuer }
 
-func (unreadCounters) Peek(context.Context, string) (guard.IssuerID, int64, error) {
-	return guard.IssuerID{}, 0, errBroken
+func (unreadCounters) Peek(context.Context, string) (engine.IssuerID, int64, error) {
+	return engine.IssuerID{}, 0, errBroken
 }
 
 func TestInitDoesNotTakeAFailedLookForANewScope(t *testing.T) {
@@ -67,12 +67,12 @@ func TestInitDoesNotTakeAFailedLookForANewScope(t *testing.T) {
 			time.Sleep(3 * time.Second)
 			return nil
 		}))
-		w.says(err, guard.ErrIssuerRefuses, "it is not new")
+		w.says(err, engine.ErrIssuerRefuses, "it is not new")
 		w.equal(counted, false)
 	})
 	withScopeFixture(t, "the role may not look", func(w *scopeFixture) {
 		var log strings.Builder
-		at := w.site(func(int64, string, string) error { return guard.ErrDenied })
+		at := w.site(func(int64, string, string) error { return engine.ErrDenied })
 		at.Options.Logger = slog.New(slog.NewTextHandler(&log, nil))
 		counted, err := w.initShared(at)
 		w.is(err, nil)

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/own/storeprofile"
@@ -62,20 +62,20 @@ func (w *scopeFixture) makeKind(k scopeKind, name string) string {
 }
 
 // writeHeirloom writes as the build run of a numbered scope, or with a counter's next token.
-func (w *scopeFixture) writeHeirloom(k scopeKind, name string, run int64) (tok guard.Token, err error) {
+func (w *scopeFixture) writeHeirloom(k scopeKind, name string, run int64) (tok engine.Token, err error) {
 	ctx := w.Context()
 	g := w.process(nil)
 	defer g.Release(ctx)
 	switch {
 	case k.numbered:
-		tok, _, err = g.ClaimNumber(ctx, name, guard.Number{Run: run}, nil)
+		tok, _, err = g.ClaimNumber(ctx, name, engine.Number{Run: run}, nil)
 	case k.named:
 		tok, err = g.Issue(ctx, w.local, name)
 	default:
 		tok, err = g.Issue(ctx, scope.Counter(g.Store()), name)
 	}
 	if err == nil {
-		_, err = g.Put(ctx, tok, heirloom, guard.Bytes([]byte(tok.String())), nil)
+		_, err = g.Put(ctx, tok, heirloom, engine.Bytes([]byte(tok.String())), nil)
 	}
 	return tok, err
 }
@@ -102,8 +102,8 @@ func (w *scopeFixture) succession(ended, next scopeKind, lost ...string) {
 	w.lose(lost...)
 
 	if !next.named { // a first use may refuse, and leave it to init
-		_, err := scope.Use(ctx, w.process(nil), next.url, scope.UseOptions{Numbered: next.numbered, Number: guard.Number{Run: 3}, File: next.url == itsURL})
-		if guard.ReasonOf(err) == "" {
+		_, err := scope.Use(ctx, w.process(nil), next.url, scope.UseOptions{Numbered: next.numbered, Number: engine.Number{Run: 3}, File: next.url == itsURL})
+		if engine.ReasonOf(err) == "" {
 			w.is(err, nil)
 		}
 	}
@@ -112,17 +112,17 @@ func (w *scopeFixture) succession(ended, next scopeKind, lost ...string) {
 	var older, newer error
 	switch {
 	case next.url == "": // a shared scope takes the object of another only by adopt
-		older = guard.ErrScopeMismatch
-		newer = guard.ErrScopeMismatch
+		older = engine.ErrScopeMismatch
+		newer = engine.ErrScopeMismatch
 	case ended.numbered && next.numbered:
-		older = guard.ErrStale
+		older = engine.ErrStale
 	}
 	_, err = w.writeHeirloom(next, name, 3)
 	w.is(err, older)
 	_, err = w.writeHeirloom(next, name, 51)
 	w.is(err, newer)
-	_, err = w.process(nil).Put(ctx, old, heirloom, guard.Bytes(nil), &guard.PutOptions{Sequence: 2})
-	if guard.ReasonOf(err) == "" {
+	_, err = w.process(nil).Put(ctx, old, heirloom, engine.Bytes(nil), &engine.PutOptions{Sequence: 2})
+	if engine.ReasonOf(err) == "" {
 		w.Errorf("the ended scope's token is not refused: %v", err)
 	}
 }
@@ -135,36 +135,36 @@ func TestFenceOfAFileIsNotRebuiltBelowTheFile(t *testing.T) {
 		w.is(err, nil)
 		w.lose(".s3fence/")
 		w.damaged(name)
-		_, err = w.initWith(w.site(nil), scope.Setup{Name: itsURL, Numbered: true, Number: guard.Number{Run: 3}})
-		w.says(err, guard.ErrFenceLost, "the highest is 50")
+		_, err = w.initWith(w.site(nil), scope.Setup{Name: itsURL, Numbered: true, Number: engine.Number{Run: 3}})
+		w.says(err, engine.ErrFenceLost, "the highest is 50")
 	})
 }
 
 // Build 50 has written in a scope with a name, whose fence is not at the top of the bucket.
 func TestRecordsWithoutAFenceKeepOlderBuildsOut(t *testing.T) {
-	record := func(w *scopeFixture, state guard.State) {
-		tok, err := guard.Number{Run: 50}.Token("old", "")
+	record := func(w *scopeFixture, state engine.State) {
+		tok, err := engine.Number{Run: 50}.Token("old", "")
 		w.is(err, nil)
-		r := guard.Record{Issuer: tok.Issuer(), Scope: tok.Scope(), Number: tok.Number(), Sequence: 1, WriteID: guard.WriteID{1}, State: state}
-		w.store(heirloom, "", map[string]string{guard.RecordKey: r.String()})
+		r := engine.Record{Issuer: tok.Issuer(), Scope: tok.Scope(), Number: tok.Number(), Sequence: 1, WriteID: engine.WriteID{1}, State: state}
+		w.store(heirloom, "", map[string]string{engine.RecordKey: r.String()})
 	}
 	for name, write := range map[string]func(*scopeFixture){
-		"an object":   func(w *scopeFixture) { record(w, guard.Live) },
-		"a tombstone": func(w *scopeFixture) { record(w, guard.Deleted) },
+		"an object":   func(w *scopeFixture) { record(w, engine.Live) },
+		"a tombstone": func(w *scopeFixture) { record(w, engine.Deleted) },
 		"an object, once the list of owners is deleted too": func(w *scopeFixture) {
 			named := scopeKind{url: itsFolder, named: true, numbered: true}
 			_, err := w.writeHeirloom(named, w.makeKind(named, "old"), 50)
 			w.is(err, nil)
 			w.lose(".s3fence/scopes/")
 			_, err = w.initAt(w.site(nil), itsFolder, true)
-			w.is(err, guard.ErrFenceLost)
+			w.is(err, engine.ErrFenceLost)
 			w.lose(".s3fence/claims/")
 		},
 	} {
 		withScopeFixture(t, name, func(w *scopeFixture) {
 			write(w)
 			w.mustInit(itsFolder, true)
-			w.is(w.owning(itsFolder, 3), guard.ErrStale)
+			w.is(w.owning(itsFolder, 3), engine.ErrStale)
 			w.is(w.owning(itsFolder, 51), nil)
 		})
 	}
@@ -174,24 +174,24 @@ const days = "s3://data/days/"
 
 func TestOwnedAgain(t *testing.T) {
 	withScopeFixture(t, "each generation, of either kind", func(w *scopeFixture) {
-		var old []guard.Token
+		var old []engine.Token
 		for i, run := range []int64{5, 0, 6, 7, 0} {
 			made := w.mustInit(days, run > 0)
 			w.equal(made.Name, scopename.Nth(days, i+1))
 			w.equal(w.mustInit(days, run > 0).Created, false)
 			if i > 0 && run > 0 {
-				w.is(w.owning(days, 4), guard.ErrStale)
+				w.is(w.owning(days, 4), engine.ErrStale)
 			}
 			_, tok, err := w.own(w.process(nil), days, run)
 			w.is(err, nil)
 			for _, tok := range old {
-				_, err := w.process(nil).Put(w.Context(), tok, "days/late", guard.Bytes(nil), nil)
-				w.is(err, guard.ErrStale)
+				_, err := w.process(nil).Put(w.Context(), tok, "days/late", engine.Bytes(nil), nil)
+				w.is(err, engine.ErrStale)
 			}
 			old = append(old, tok)
-			w.is(w.owning(days+"child/", run), guard.ErrScopeMismatch)
+			w.is(w.owning(days+"child/", run), engine.ErrScopeMismatch)
 			w.mustLeaveAll(days, 1)
-			w.is(w.owning(days, run), guard.ErrIssuerRefuses)
+			w.is(w.owning(days, run), engine.ErrIssuerRefuses)
 		}
 	})
 	for _, gone := range []string{".s3fence/claims/", "days/"} {
@@ -200,7 +200,7 @@ func TestOwnedAgain(t *testing.T) {
 			w.mustLeaveAll(days, 1)
 			w.lose(gone)
 			w.mustInit(days, true)
-			w.is(w.owning(days, 8), guard.ErrStale)
+			w.is(w.owning(days, 8), engine.ErrStale)
 			w.mustOwn(days, 10)
 		})
 	}
@@ -209,7 +209,7 @@ func TestOwnedAgain(t *testing.T) {
 			w.mustOwn(urls[0], 9)
 			w.mustLeaveAll(urls[0], 1)
 			w.lose("days/")
-			w.is(w.owning(urls[1], 8), guard.ErrStale)
+			w.is(w.owning(urls[1], 8), engine.ErrStale)
 			w.mustOwn(urls[1], 10)
 		})
 	}
@@ -221,10 +221,10 @@ func TestOwnedAgain(t *testing.T) {
 			w.mustOwn(days, 0)
 			w.lose(gone...)
 			s, _, err := w.own(w.process(nil), days, 0)
-			w.is(err, guard.ErrFenceLost)
+			w.is(err, engine.ErrFenceLost)
 			w.equal(s.Name, scopename.Nth(days, 2))
 			_, err = w.initAt(w.site(nil), days, false)
-			w.is(err, guard.ErrFenceLost)
+			w.is(err, engine.ErrFenceLost)
 		})
 	}
 	withScopeFixture(t, "a damaged fence hides no later generation", func(w *scopeFixture) {
@@ -233,18 +233,18 @@ func TestOwnedAgain(t *testing.T) {
 		second := w.mustInit(days, false).Name
 		w.mustOwn(days, 0)
 		damage := func(name string) {
-			key := guard.ScopeFenceKey("", name)
+			key := engine.ScopeFenceKey("", name)
 			w.lose(key)
-			headers := guard.Headers{Metadata: map[string]string{"fence-exclusive": "0"}}
-			_, err := w.local.Store("data").Put(w.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(nil), Headers: headers})
+			headers := engine.Headers{Metadata: map[string]string{"fence-exclusive": "0"}}
+			_, err := w.local.Store("data").Put(w.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil), Headers: headers})
 			w.is(err, nil)
 		}
 		damage(scopename.Of(days))
 		w.mustOwn(days, 0)
 		damage(second)
-		w.lose(guard.ScopeFenceKey("", scopename.Of(days)))
+		w.lose(engine.ScopeFenceKey("", scopename.Of(days)))
 		s, _, err := w.own(w.process(nil), days, 0)
-		w.is(err, guard.ErrCorruptRecord)
+		w.is(err, engine.ErrCorruptRecord)
 		w.equal(s.Name, second)
 	})
 }
@@ -275,7 +275,7 @@ func TestInitRaces(t *testing.T) {
 				for _, err := range []error{w.owning(days, 30), w.owning(days, 0), w.owning(days+"new/", 0)} {
 					if err == nil {
 						owners++
-					} else if !errors.As(err, new(*guard.Refusal)) {
+					} else if !errors.As(err, new(*engine.Refusal)) {
 						w.Fatal(err)
 					}
 				}
@@ -291,17 +291,17 @@ func TestRebuildKeepsALowerStart(t *testing.T) {
 		asked := 0
 		initAt := func(run int64) error {
 			return scope.Init(w.Context(), w.site(nil), scope.Setup{
-				Name: days, Numbered: true, Number: guard.Number{Run: run}, Made: func(scope.Made) {},
+				Name: days, Numbered: true, Number: engine.Number{Run: run}, Made: func(scope.Made) {},
 				RunStoreTest: func(context.Context, site.Site, storeprofile.Store, string, bool) (bool, error) { return true, nil },
-				ConfirmLower: func(context.Context, *guard.Trace) error { asked++; return nil },
+				ConfirmLower: func(context.Context, *engine.Trace) error { asked++; return nil },
 			})
 		}
 		w.mustOwn(days, 9000)
 		w.mustLeaveAll(days, 1)
 		w.is(initAt(1), nil)
 		w.mustOwn(days, 5)
-		w.lose(guard.ScopeFenceKey("", scopename.Nth(days, 2)))
-		w.says(initAt(0), guard.ErrFenceLost, "the highest is 5,")
+		w.lose(engine.ScopeFenceKey("", scopename.Nth(days, 2)))
+		w.says(initAt(0), engine.ErrFenceLost, "the highest is 5,")
 		w.is(initAt(6), nil)
 		w.equal(asked, 1)
 	})
@@ -335,13 +335,13 @@ func TestInterruptedCreationIsFinished(t *testing.T) {
 		withScopeFixture(t, name, func(w *scopeFixture) {
 			g := w.process(func(_ int64, verb, key string) error {
 				if verb == "PUT" && strings.HasPrefix(key, ".s3fence/"+tt.denied) {
-					return guard.ErrDenied
+					return engine.ErrDenied
 				}
 				return nil
 			})
 			for range 2 {
 				s, err := scope.Use(w.Context(), g, tt.url, scope.UseOptions{})
-				w.is(err, guard.ErrDenied)
+				w.is(err, engine.ErrDenied)
 				if s.Created || w.keys(".s3fence/scopes/") != nil {
 					w.Fatalf("a failed creation returned %+v", s)
 				}
@@ -373,11 +373,11 @@ func TestCreationKeepsAConcurrentlyCreatedCounter(t *testing.T) {
 func TestRefusedBackslashLeavesNoCounter(t *testing.T) {
 	withScopeFixture(t, "keys are paths", func(w *scopeFixture) {
 		const url = `s3://data/a\b/`
-		g := guard.New(w.local.Store("data"), &guard.Options{Profile: func(context.Context) (guard.Profile, error) {
-			return guard.Profile{Pass: true, LimitedWrites: true, KeysArePaths: true}, nil
+		g := engine.New(w.local.Store("data"), &engine.Options{Profile: func(context.Context) (engine.Profile, error) {
+			return engine.Profile{Pass: true, LimitedWrites: true, KeysArePaths: true}, nil
 		}})
 		_, err := scope.Use(w.Context(), g, url, scope.UseOptions{})
-		w.says(err, guard.ErrInvalid, "backslash")
+		w.says(err, engine.ErrInvalid, "backslash")
 		if keys := w.keys(""); keys != nil {
 			w.Errorf("the bucket has %q", keys)
 		}

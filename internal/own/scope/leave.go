@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/store/pointer"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
@@ -31,10 +31,10 @@ type Departure struct {
 	// Folder is the URL of the prefix, with a trailing slash.
 	Folder string
 	// Ended are the scopes that it ends, and Earlier counts those that were left before.
-	Ended   []*guard.ExclusiveScope
+	Ended   []*engine.ExclusiveScope
 	Earlier int64
 	// Staying are the scopes that own part of the prefix, but also something outside it.
-	Staying []*guard.ExclusiveScope
+	Staying []*engine.ExclusiveScope
 	// Tombstones and Staged count the objects that were removed.
 	Tombstones, Staged int64
 }
@@ -43,8 +43,8 @@ type Departure struct {
 // their tombstones. It claims all scopes before it waits for any. It also ends a URL scope
 // whose fence is lost, and any scope whose fence was restored. Repeating it finishes an interrupted call.
 //
-// If a job is using one of the scopes, LeaveAll changes nothing and returns [guard.ErrLeaseHeld].
-// If there is no such scope, it returns [guard.ErrNotFound], or [guard.ErrScopeMismatch] if a
+// If a job is using one of the scopes, LeaveAll changes nothing and returns [engine.ErrLeaseHeld].
+// If there is no such scope, it returns [engine.ErrNotFound], or [engine.ErrScopeMismatch] if a
 // larger scope owns part of the prefix.
 func LeaveAll(ctx context.Context, at site.Site, url string, o LeaveOptions) (_ Departure, err error) {
 	l := leaving{at: at.At(""), roots: make(map[string]root)}
@@ -68,7 +68,7 @@ func LeaveAll(ctx context.Context, at site.Site, url string, o LeaveOptions) (_ 
 	if err = l.end(ctx); err == nil {
 		err = l.clear(ctx)
 	}
-	if w, ok := errors.AsType[*guard.WaitError](err); ok {
+	if w, ok := errors.AsType[*engine.WaitError](err); ok {
 		err = w.Err // a WaitError would wrongly say that nothing was written
 	}
 	if err != nil {
@@ -89,22 +89,22 @@ type leaving struct {
 type root struct {
 	site site.Site
 	// noWait refuses to wait, and waiting does as the user has asked.
-	noWait, waiting *guard.Guard
+	noWait, waiting *engine.Guard
 }
 
 // A member is a scope that owns nothing outside the prefix.
 type member struct {
 	root
-	fence *guard.ExclusiveScope
+	fence *engine.ExclusiveScope
 	// broken is set if the fence is lost or damaged, so that it has to be rebuilt.
 	broken bool
 	lease  LeaseWatch
 	// quiet is when the scope's request-expiry wait ends, and left is set once the wait is over.
 	quiet time.Time
-	left  *guard.LeftScope
+	left  *engine.LeftScope
 }
 
-func (m *member) wasLeft() bool { return guard.IsLeft(m.fence.Claim()) }
+func (m *member) wasLeft() bool { return engine.IsLeft(m.fence.Claim()) }
 
 // find collects the members.
 func (l *leaving) find(ctx context.Context) error {
@@ -120,7 +120,7 @@ func (l *leaving) find(ctx context.Context) error {
 		fenced[f.Scope] = true
 		if within(f, l.Folder) {
 			l.members = append(l.members, &member{fence: f})
-		} else if !guard.IsLeft(f.Claim()) {
+		} else if !engine.IsLeft(f.Claim()) {
 			l.Staying = append(l.Staying, f)
 		}
 	}
@@ -147,10 +147,10 @@ func (l *leaving) find(ctx context.Context) error {
 // nothing returns the error for a prefix without members. home is the user's root.
 func (l *leaving) nothing(home string) error {
 	if len(l.Staying) == 0 {
-		return fmt.Errorf("%w: no exclusive scope owns a part of %s; to leave a shared scope, pass --scope instead of -r", guard.ErrNotFound, l.Folder)
+		return fmt.Errorf("%w: no exclusive scope owns a part of %s; to leave a shared scope, pass --scope instead of -r", engine.ErrNotFound, l.Folder)
 	}
 	f := l.Staying[0]
-	refusal := &guard.Refusal{Reason: guard.ErrScopeMismatch, URL: l.Folder, Detail: "no scope lies wholly inside it, so nothing was changed"}
+	refusal := &engine.Refusal{Reason: engine.ErrScopeMismatch, URL: l.Folder, Detail: "no scope lies wholly inside it, so nothing was changed"}
 	return WithSteps(refusal, Step{"to permanently end all of " + title(f), leaveArgs(f, touching(f, l.Folder), home)})
 }
 
@@ -189,8 +189,8 @@ func (l *leaving) checkIdle(ctx context.Context, m *member) error {
 	case err != nil:
 		return err
 	case !within(f, l.Folder):
-		return &guard.Refusal{
-			Reason: guard.ErrScopeMismatch, URL: l.Folder,
+		return &engine.Refusal{
+			Reason: engine.ErrScopeMismatch, URL: l.Folder,
 			Detail: "scope " + f.Scope + " has just got a prefix outside it, so nothing was changed: repeat this",
 		}
 	}
@@ -203,7 +203,7 @@ func (m *member) checkLease(ctx context.Context) error {
 		return nil
 	}
 	var leases issuer.ExclusiveIssuer
-	var id guard.IssuerID
+	var id engine.IssuerID
 	var err error
 	_, ofURL := Bucket(f.Scope)
 	if ofURL {
@@ -214,14 +214,14 @@ func (m *member) checkLease(ctx context.Context) error {
 	switch {
 	// A URL scope without a counter has no lease. But if a fence shows that the counter is in a table, the lease may
 	// only be out of sight.
-	case ofURL && errors.Is(err, guard.ErrIssuerRefuses) && (m.broken || !pointer.IsID(f.Issuer)):
+	case ofURL && errors.Is(err, engine.ErrIssuerRefuses) && (m.broken || !pointer.IsID(f.Issuer)):
 		return nil
 	case err != nil:
 		return fmt.Errorf("look at the lease of scope %s: %w", f.Scope, err)
 	case !ofURL && id != f.Issuer:
 		return &issuer.Error{
 			Source: "this issuer", Scope: f.Scope, Detail: "its fence is that of another counter, so its lease can't be seen",
-			Cures: []guard.Cure{{Kind: guard.CureOtherIssuer}},
+			Cures: []engine.Cure{{Kind: engine.CureOtherIssuer}},
 		}
 	}
 	return m.lease.Check(ctx, leases, f.Scope)
@@ -253,7 +253,7 @@ func (m *member) claim(ctx context.Context) error {
 		}
 	}
 	err := m.leave(ctx, m.noWait)
-	if r, ok := errors.AsType[*guard.Refusal](err); ok && r.Reason == guard.ErrLeaseHeld {
+	if r, ok := errors.AsType[*engine.Refusal](err); ok && r.Reason == engine.ErrLeaseHeld {
 		m.quiet = r.PossibleFrom
 		return nil
 	}
@@ -263,7 +263,7 @@ func (m *member) claim(ctx context.Context) error {
 	return err
 }
 
-func (m *member) leave(ctx context.Context, g *guard.Guard) (err error) {
+func (m *member) leave(ctx context.Context, g *engine.Guard) (err error) {
 	m.left, err = g.Leave(ctx, homeOf(m.fence), m.fence.Scope, m.fence.Issuer)
 	return err
 }
@@ -271,7 +271,7 @@ func (m *member) leave(ctx context.Context, g *guard.Guard) (err error) {
 // clear removes the members' tombstones and staged objects.
 func (l *leaving) clear(ctx context.Context) error {
 	for home, r := range l.roots {
-		left := make(map[string]*guard.LeftScope)
+		left := make(map[string]*engine.LeftScope)
 		named := false
 		for _, m := range l.members {
 			if m.left != nil && homeOf(m.fence) == home {
@@ -293,21 +293,21 @@ func (l *leaving) clear(ctx context.Context) error {
 }
 
 // writer returns the scope among left that has written r, which may be nil.
-func writer(left map[string]*guard.LeftScope, r *guard.Record) *guard.LeftScope {
+func writer(left map[string]*engine.LeftScope, r *engine.Record) *engine.LeftScope {
 	if r == nil {
 		return nil
 	}
-	return cmp.Or(left[r.Scope], left[guard.ParentScope(r.Scope)])
+	return cmp.Or(left[r.Scope], left[engine.ParentScope(r.Scope)])
 }
 
-func (l *leaving) removeTombstones(ctx context.Context, g *guard.Guard, left map[string]*guard.LeftScope) error {
-	ours := func(r guard.Record) bool { return writer(left, &r) != nil }
+func (l *leaving) removeTombstones(ctx context.Context, g *engine.Guard, left map[string]*engine.LeftScope) error {
+	ours := func(r engine.Record) bool { return writer(left, &r) != nil }
 	n, err := tombstone.Sweep(ctx, g, strings.TrimPrefix(l.Folder, g.Store().URL("")), ours, func(ctx context.Context, key string) (bool, error) {
 		info, err := g.Stat(ctx, key)
 		if scope := writer(left, info.Record); scope != nil {
 			return scope.Remove(ctx, key)
 		}
-		if errors.Is(err, guard.ErrNotFound) {
+		if errors.Is(err, engine.ErrNotFound) {
 			return false, nil
 		}
 		return false, err
@@ -316,17 +316,17 @@ func (l *leaving) removeTombstones(ctx context.Context, g *guard.Guard, left map
 	return err
 }
 
-func (l *leaving) removeStaged(ctx context.Context, g *guard.Guard, left map[string]*guard.LeftScope) error {
+func (l *leaving) removeStaged(ctx context.Context, g *engine.Guard, left map[string]*engine.LeftScope) error {
 	prefix, inBucket := strings.CutPrefix(g.Home(), g.Store().URL(""))
 	if !inBucket {
 		prefix = ""
 	}
-	for info, err := range g.Walk(ctx, guard.RootKey(prefix, "staging/"), &guard.WalkOptions{Own: true}) {
+	for info, err := range g.Walk(ctx, engine.RootKey(prefix, "staging/"), &engine.WalkOptions{Own: true}) {
 		var removed bool
 		if scope := writer(left, info.Record); scope != nil {
 			removed, err = scope.Remove(ctx, info.Key)
 		}
-		if err != nil && guard.ReasonOf(err) != guard.ErrCorruptRecord {
+		if err != nil && engine.ReasonOf(err) != engine.ErrCorruptRecord {
 			return err
 		}
 		if removed {

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // findLost returns the URL scopes under the prefix that have traces, but are not listed in fenced. Each gets
@@ -24,8 +24,8 @@ func (l *leaving) findLost(ctx context.Context, fenced map[string]bool) (members
 	if err != nil {
 		return nil, err
 	}
-	lost := make(map[string]*guard.ExclusiveScope)
-	note := func(t *guard.Trace) {
+	lost := make(map[string]*engine.ExclusiveScope)
+	note := func(t *engine.Trace) {
 		url, ok := scopename.URL(t.Scope, l.Folder)
 		if !ok {
 			url, ok = scopename.URL(t.Scope, t.URL)
@@ -36,7 +36,7 @@ func (l *leaving) findLost(ctx context.Context, fenced map[string]bool) (members
 		}
 		if lost[t.Scope] == nil {
 			// The scope's own prefix may be unknown, since a name does not preserve every character of its URL.
-			lost[t.Scope] = &guard.ExclusiveScope{Scope: t.Scope, Owns: []string{l.Folder}, URL: top + guard.ScopeFenceKey("", t.Scope)}
+			lost[t.Scope] = &engine.ExclusiveScope{Scope: t.Scope, Owns: []string{l.Folder}, URL: top + engine.ScopeFenceKey("", t.Scope)}
 		}
 		if ok {
 			lost[t.Scope].Owns[0] = url
@@ -67,8 +67,8 @@ func (l *leaving) findLost(ctx context.Context, fenced map[string]bool) (members
 	}
 	for _, name := range slices.Sorted(maps.Keys(lost)) {
 		f := lost[name]
-		if f.Issuer == (guard.IssuerID{}) { // any id will do: a fence also refuses another counter's tokens
-			if f.Issuer, err = guard.NewIssuerID(rand.Reader); err != nil {
+		if f.Issuer == (engine.IssuerID{}) { // any id will do: a fence also refuses another counter's tokens
+			if f.Issuer, err = engine.NewIssuerID(rand.Reader); err != nil {
 				return nil, err
 			}
 		}
@@ -79,14 +79,14 @@ func (l *leaving) findLost(ctx context.Context, fenced map[string]bool) (members
 
 // rebuild replaces the member's fence with that of a scope that was left.
 func (m *member) rebuild(ctx context.Context) error {
-	last, err := guard.NewToken(m.fence.Issuer, m.fence.Scope, math.MaxInt64)
+	last, err := engine.NewToken(m.fence.Issuer, m.fence.Scope, math.MaxInt64)
 	if err == nil {
 		last, err = last.Exclusive(homeOf(m.fence))
 	}
 	if err == nil {
 		_, err = m.noWait.RebuildFence(ctx, last, m.fence.Owns)
 	}
-	if errors.Is(err, guard.ErrStale) { // another call has left it
+	if errors.Is(err, engine.ErrStale) { // another call has left it
 		return nil
 	}
 	return err

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
 	"github.com/s3fence/s3fence/issuer"
@@ -27,7 +27,7 @@ func TestLeaveAll(t *testing.T) {
 			w.is(err, nil)
 			w.equal(fmt.Sprint(len(d.Ended), d.Earlier, asked), fmt.Sprint(want, n-want, 1))
 		}
-		w.is(w.owning(days+"1/", 5), guard.ErrIssuerRefuses)
+		w.is(w.owning(days+"1/", 5), engine.ErrIssuerRefuses)
 		w.mustOwn("s3://data/days2/", 0)
 		w.equal(w.mustInit(days, false).Follows, true)
 	})
@@ -36,7 +36,7 @@ func TestLeaveAll(t *testing.T) {
 		w.crash(days + "1/")
 		w.crash(days + "2/")
 		_, err := w.leaveAll(days, nil)
-		w.is(err, guard.ErrLeaseHeld)
+		w.is(err, engine.ErrLeaseHeld)
 		w.mustOwn(days+"0/", 0)
 		time.Sleep(35 * time.Second)
 		begun := time.Now()
@@ -52,7 +52,7 @@ func TestLeaveAll(t *testing.T) {
 		_, err := w.leaveAll(days, func() {
 			lease, _ = issuer.Acquire(w.Context(), scope.Counter(w.local.Store("data")), name, issuer.LeaseOptions{Owner: "cron"})
 		})
-		w.is(err, guard.ErrLeaseHeld)
+		w.is(err, engine.ErrLeaseHeld)
 		w.is(lease.Release(w.Context()), nil)
 		w.mustOwn(days+"0/", 0)
 	})
@@ -60,14 +60,14 @@ func TestLeaveAll(t *testing.T) {
 		_, err := issuer.InitExclusive(w.Context(), w.process(nil), w.local, "wide", issuer.ExclusiveOptions{Owns: []string{days + "a/", "s3://data/logs/"}})
 		w.is(err, nil)
 		_, err = w.leaveAll(days, nil)
-		w.is(err, guard.ErrScopeMismatch)
+		w.is(err, engine.ErrScopeMismatch)
 		_, err = issuer.InitExclusive(w.Context(), w.process(nil), w.local, "narrow", issuer.ExclusiveOptions{Owns: []string{days + "b/", days + "c/"}})
 		w.is(err, nil)
 		d, err := w.leaveAll(days, nil)
 		w.is(err, nil)
 		w.equal(fmt.Sprintln(len(d.Ended), d.Ended[0].Scope, d.Staying[0].Scope), "1 narrow wide\n")
 		_, err = w.leaveAll("s3://data/typo/", nil)
-		w.is(err, guard.ErrNotFound)
+		w.is(err, engine.ErrNotFound)
 	})
 	withScopeFixture(t, "scopes that have lost their fences", func(w *scopeFixture) {
 		_, old, err := w.own(w.process(nil), days+"day=1/", 0)
@@ -78,9 +78,9 @@ func TestLeaveAll(t *testing.T) {
 		w.mustLeaveAll(days, 2)
 		w.equal(2*time.Minute < time.Since(begun) && time.Since(begun) < 4*time.Minute, true)
 		_, err = w.process(nil).Claim(w.Context(), old, nil)
-		w.is(err, guard.ErrStale)
-		w.is(w.owning(days+"day=1/", 0), guard.ErrIssuerRefuses)
+		w.is(err, engine.ErrStale)
+		w.is(w.owning(days+"day=1/", 0), engine.ErrIssuerRefuses)
 		w.mustInit(days, true)
-		w.is(w.owning(days, 6), guard.ErrStale)
+		w.is(w.owning(days, 6), engine.ErrStale)
 	})
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/own/site"
 )
@@ -23,13 +23,13 @@ func TestAuditReadsAFenceOnce(t *testing.T) {
 				w.Errorf("%d requests for a fence that owns %q", n, f.Owns)
 			}
 
-			key := guard.ScopeFenceKey("", s.Name)
+			key := engine.ScopeFenceKey("", s.Name)
 			w.lose(key)
 			_, err = l.Exclusive(w.Context(), s.Name)
-			w.is(err, guard.ErrFenceLost)
+			w.is(err, engine.ErrFenceLost)
 			w.plain(key)
 			_, err = l.Exclusive(w.Context(), s.Name)
-			w.is(err, guard.ErrCorruptRecord)
+			w.is(err, engine.ErrCorruptRecord)
 		})
 	}
 }

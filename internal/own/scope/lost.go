@@ -6,17 +6,17 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/site"
 )
 
 // A scope's list of owners outlasts its fence. It shows whether the scope was left, but not what the scope owned.
 
-// ReadOwners is [guard.Guard.Owners] for a caller that uses the list as evidence. A damaged list shows nothing, and
+// ReadOwners is [engine.Guard.Owners] for a caller that uses the list as evidence. A damaged list shows nothing, and
 // the next claim replaces it, so it counts as empty.
-func ReadOwners(ctx context.Context, g *guard.Guard, home, name string) ([]guard.Owner, error) {
+func ReadOwners(ctx context.Context, g *engine.Guard, home, name string) ([]engine.Owner, error) {
 	owners, err := g.Owners(ctx, home, name)
 	if errors.Is(err, sentinel.ErrDamagedOwners) {
 		return nil, nil
@@ -25,17 +25,17 @@ func ReadOwners(ctx context.Context, g *guard.Guard, home, name string) ([]guard
 }
 
 // RecordedLeave returns the claim that ended a scope, according to its list of owners. It is nil if the list has no
-// such claim, is damaged, or may not be read. home is as for [guard.Guard.Owners].
-func RecordedLeave(ctx context.Context, g *guard.Guard, home, name string) (*guard.Record, error) {
+// such claim, is damaged, or may not be read. home is as for [engine.Guard.Owners].
+func RecordedLeave(ctx context.Context, g *engine.Guard, home, name string) (*engine.Record, error) {
 	owners, err := ReadOwners(ctx, g, home, name)
-	if errors.Is(err, guard.ErrDenied) {
+	if errors.Is(err, engine.ErrDenied) {
 		return nil, nil
 	}
 	if len(owners) == 0 {
 		return nil, err
 	}
-	last := &guard.Record{Issuer: owners[0].Issuer, Scope: name, Number: owners[0].Number, Sequence: 1, State: guard.Live}
-	if !guard.IsLeft(last) {
+	last := &engine.Record{Issuer: owners[0].Issuer, Scope: name, Number: owners[0].Number, Sequence: 1, State: engine.Live}
+	if !engine.IsLeft(last) {
 		return nil, nil
 	}
 	return last, nil
@@ -43,9 +43,9 @@ func RecordedLeave(ctx context.Context, g *guard.Guard, home, name string) (*gua
 
 // lostInUse returns the scope of t, if t is the list of owners of a scope that lost its fence before it was left.
 // url is the prefix whose traces t is among.
-func lostInUse(t *guard.Trace, url string) *sentinel.LostWriter {
-	home, isList := strings.CutSuffix(t.URL, guard.ScopeKey("", "claims", t.Scope))
-	if !isList || guard.IsLeft(&t.Record) || scopename.Generation(t.Scope, url) > 0 {
+func lostInUse(t *engine.Trace, url string) *sentinel.LostWriter {
+	home, isList := strings.CutSuffix(t.URL, engine.ScopeKey("", "claims", t.Scope))
+	if !isList || engine.IsLeft(&t.Record) || scopename.Generation(t.Scope, url) > 0 {
 		return nil
 	}
 	return &sentinel.LostWriter{Scope: t.Scope, Home: home, Object: url, Numbered: t.Issuer.Numbered()}
@@ -81,7 +81,7 @@ func (m *maker) withRepair(err error) error {
 // lostSuccessor returns a sentence and its fix if the URL's scope was left, but [Scope.FindLost] has found that it
 // may have been replaced. Otherwise the sentence is "".
 func (s *Scope) lostSuccessor() (text string, fix Step) {
-	if s.lostOther == nil || s.Fence == nil || !guard.IsLeft(s.Fence.Claim()) {
+	if s.lostOther == nil || s.Fence == nil || !engine.IsLeft(s.Fence.Claim()) {
 		return "", Step{}
 	}
 	return "scope " + s.lostOther.Scope + " has lost its fence, and may have taken over " + s.URL, repairStep(*s.lostOther, s.Home)

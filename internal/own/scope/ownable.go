@@ -4,8 +4,8 @@ import (
 	"path"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -23,14 +23,14 @@ func ownable(url string) error {
 	switch prefix := strings.TrimPrefix(url, scopename.Top(url)); {
 	case prefix == "":
 		return nil
-	case guard.IsOwn(prefix):
-		return invalid("%s is under %s, which is reserved for s3fence: choose another prefix", url, guard.OwnPrefix)
+	case engine.IsOwn(prefix):
+		return invalid("%s is under %s, which is reserved for s3fence: choose another prefix", url, engine.OwnPrefix)
 	case strings.HasPrefix(prefix, "/"):
 		return invalid("%s has an extra slash after the bucket, perhaps because a variable is not set: remove that slash", url)
 	case path.Clean("/"+prefix)+"/" != "/"+prefix:
 		return invalid("%s has a path segment that is empty, . or .., perhaps because a variable is not set: remove that segment", url)
 	default:
-		return guard.CheckKey(prefix)
+		return engine.CheckKey(prefix)
 	}
 }
 
@@ -49,5 +49,5 @@ func pastUnownable(err error) []Step {
 	if err == nil {
 		return nil
 	}
-	return []Step{{Words: "no scope can own that prefix; " + strings.TrimPrefix(err.Error(), guard.ErrInvalid.Error()+": ")}}
+	return []Step{{Words: "no scope can own that prefix; " + strings.TrimPrefix(err.Error(), engine.ErrInvalid.Error()+": ")}}
 }

@@ -3,7 +3,7 @@ package scope
 import (
 	"context"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/site"
 )
 
@@ -16,17 +16,17 @@ func WasLeft(ctx context.Context, at site.Site, bucket, name string) bool {
 		return false
 	}
 	state, _ := g.ScopeState(ctx, "", name)
-	return guard.IsLeft(state.Claim)
+	return engine.IsLeft(state.Claim)
 }
 
 // OwnerOf returns an exclusive scope that is known to own a prefix or a part of it, or nil.
-func OwnerOf(ctx context.Context, at site.Site, folder string) *guard.ExclusiveScope {
+func OwnerOf(ctx context.Context, at site.Site, folder string) *engine.ExclusiveScope {
 	g, err := at.ReadingGuard(ctx, bucketOf(folder))
 	if err != nil {
 		return nil
 	}
 	for f, err := range g.Overlapping(ctx, folder) {
-		if err == nil && !guard.IsLeft(f.Claim()) {
+		if err == nil && !engine.IsLeft(f.Claim()) {
 			return f
 		}
 	}
@@ -34,7 +34,7 @@ func OwnerOf(ctx context.Context, at site.Site, folder string) *guard.ExclusiveS
 }
 
 // SharedAt returns a named scope that has written under a prefix which no exclusive scope owns, or "" if it
-// finds none. It looks only at the prefix's [guard.Guard.Traces].
+// finds none. It looks only at the prefix's [engine.Guard.Traces].
 func SharedAt(ctx context.Context, at site.Site, folder string) string {
 	g, err := at.ReadingGuard(ctx, bucketOf(folder))
 	if err != nil {
@@ -44,7 +44,7 @@ func SharedAt(ctx context.Context, at site.Site, folder string) string {
 		if err != nil {
 			return ""
 		}
-		if _, ofURL := Bucket(t.Scope); !ofURL && !guard.IsOwn(t.URL) {
+		if _, ofURL := Bucket(t.Scope); !ofURL && !engine.IsOwn(t.URL) {
 			return t.Scope
 		}
 	}
@@ -53,7 +53,7 @@ func SharedAt(ctx context.Context, at site.Site, folder string) string {
 
 // StateOf returns what the fence of a named scope shows. Without a root or a home, it looks at the top level of
 // the bucket near. known is false if there is no place to look, or if the fence can't be read.
-func StateOf(ctx context.Context, at site.Site, near, name string) (state guard.ScopeState, known bool) {
+func StateOf(ctx context.Context, at site.Site, near, name string) (state engine.ScopeState, known bool) {
 	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
 	defer cancel()
 	g, _ := at.RootGuard(ctx, near)

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/own/storeprofile"
@@ -59,7 +59,7 @@ func (w *scopeFixture) says(err, want error, words string) {
 
 // A watched store is one process's view of a bucket. Like S3, it lists no metadata.
 type watched struct {
-	guard.Store
+	engine.Store
 	// before, if set, may fail a request.
 	before           func(n int64, verb, key string) error
 	requests, listed atomic.Int64
@@ -72,38 +72,38 @@ func (s *watched) request(verb, key string) error {
 	return nil
 }
 
-func (s *watched) Head(ctx context.Context, key string, o guard.HeadOptions) (guard.Object, error) {
+func (s *watched) Head(ctx context.Context, key string, o engine.HeadOptions) (engine.Object, error) {
 	if err := s.request("HEAD", key); err != nil {
-		return guard.Object{}, err
+		return engine.Object{}, err
 	}
 	return s.Store.Head(ctx, key, o)
 }
 
-func (s *watched) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (s *watched) Get(ctx context.Context, key string, o engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	if err := s.request("GET", key); err != nil {
-		return guard.Object{}, nil, err
+		return engine.Object{}, nil, err
 	}
 	return s.Store.Get(ctx, key, o)
 }
 
-func (s *watched) Put(ctx context.Context, key string, r guard.PutRequest) (guard.PutResult, error) {
+func (s *watched) Put(ctx context.Context, key string, r engine.PutRequest) (engine.PutResult, error) {
 	if err := s.request("PUT", key); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	return s.Store.Put(ctx, key, r)
 }
 
-func (s *watched) DeleteWithin(ctx context.Context, key string, r guard.DeleteRequest) (guard.PutResult, error) {
+func (s *watched) DeleteWithin(ctx context.Context, key string, r engine.DeleteRequest) (engine.PutResult, error) {
 	if err := s.request("DELETE", key); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
-	return s.Store.(guard.LimitedDeleter).DeleteWithin(ctx, key, r)
+	return s.Store.(engine.LimitedDeleter).DeleteWithin(ctx, key, r)
 }
 
-func (s *watched) List(ctx context.Context, o guard.ListOptions) iter.Seq2[guard.Listed, error] {
-	return func(yield func(guard.Listed, error) bool) {
+func (s *watched) List(ctx context.Context, o engine.ListOptions) iter.Seq2[engine.Listed, error] {
+	return func(yield func(engine.Listed, error) bool) {
 		if err := s.request("LIST", o.Prefix); err != nil {
-			yield(guard.Listed{}, err)
+			yield(engine.Listed{}, err)
 			return
 		}
 		for l, err := range s.Store.List(ctx, o) {
@@ -116,23 +116,23 @@ func (s *watched) List(ctx context.Context, o guard.ListOptions) iter.Seq2[guard
 }
 
 // process returns a new process's Guard.
-func (w *scopeFixture) process(before func(n int64, verb, key string) error) *guard.Guard {
-	return guard.New(&watched{Store: w.local.Store("data"), before: before}, &guard.Options{Owner: guard.Owner{User: "cron"}})
+func (w *scopeFixture) process(before func(n int64, verb, key string) error) *engine.Guard {
+	return engine.New(&watched{Store: w.local.Store("data"), before: before}, &engine.Options{Owner: engine.Owner{User: "cron"}})
 }
 
 // own becomes the owner of url, with a counter's token or with the number run, and writes an object.
-func (w *scopeFixture) own(g *guard.Guard, url string, run int64) (s scope.Scope, tok guard.Token, err error) {
+func (w *scopeFixture) own(g *engine.Guard, url string, run int64) (s scope.Scope, tok engine.Token, err error) {
 	ctx := w.Context()
 	defer g.Release(ctx)
 	switch s, err = scope.Use(ctx, g, url, scope.UseOptions{Numbered: run > 0}); {
 	case err != nil:
 	case run > 0:
-		tok, _, err = g.ClaimNumber(ctx, s.Name, guard.Number{Run: run}, nil)
+		tok, _, err = g.ClaimNumber(ctx, s.Name, engine.Number{Run: run}, nil)
 	default:
 		tok, err = g.Issue(ctx, scope.Counter(g.Store()), s.Name)
 	}
 	if err == nil {
-		_, err = g.Put(ctx, tok, strings.TrimPrefix(s.URL, "s3://data/")+"out", guard.Bytes(nil), nil)
+		_, err = g.Put(ctx, tok, strings.TrimPrefix(s.URL, "s3://data/")+"out", engine.Bytes(nil), nil)
 	}
 	return s, tok, err
 }
@@ -145,7 +145,7 @@ func (w *scopeFixture) mustOwn(url string, run int64) scope.Scope {
 }
 
 func (w *scopeFixture) keys(prefix string) (keys []string) {
-	for l, err := range w.local.Store("data").List(w.Context(), guard.ListOptions{Prefix: prefix}) {
+	for l, err := range w.local.Store("data").List(w.Context(), engine.ListOptions{Prefix: prefix}) {
 		w.is(err, nil)
 		keys = append(keys, l.Key)
 	}
@@ -163,25 +163,25 @@ func (w *scopeFixture) lose(prefixes ...string) {
 
 // plain writes an object around the guard.
 func (w *scopeFixture) plain(key string) {
-	_, err := w.local.Store("data").Put(w.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(nil)})
+	_, err := w.local.Store("data").Put(w.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil)})
 	w.is(err, nil)
 }
 
 // damaged creates a fence that can't be read.
 func (w *scopeFixture) damaged(name string) {
-	w.store(guard.ScopeFenceKey("", name), "", map[string]string{"fence-exclusive": "0"})
+	w.store(engine.ScopeFenceKey("", name), "", map[string]string{"fence-exclusive": "0"})
 }
 
 // written creates an object with the fence record of a scope.
-func (w *scopeFixture) written(key, name string, number int64) *guard.Record {
-	r := guard.Record{Issuer: counterID, Scope: name, Number: number, Sequence: 1, WriteID: guard.WriteID{key[len(key)-1]}, State: guard.Live}
-	w.store(key, "", map[string]string{guard.RecordKey: r.String()})
+func (w *scopeFixture) written(key, name string, number int64) *engine.Record {
+	r := engine.Record{Issuer: counterID, Scope: name, Number: number, Sequence: 1, WriteID: engine.WriteID{key[len(key)-1]}, State: engine.Live}
+	w.store(key, "", map[string]string{engine.RecordKey: r.String()})
 	return &r
 }
 
 // ownerList creates a damaged list of the owners of a scope, and returns its URL.
 func (w *scopeFixture) ownerList(name string) string {
-	key := guard.ScopeKey("", "claims", name)
+	key := engine.ScopeKey("", "claims", name)
 	w.plain(key)
 	return "s3://data/" + key
 }
@@ -214,7 +214,7 @@ func (w *scopeFixture) site(before func(n int64, verb, key string) error) site.S
 			return site.Bucket{Store: store, Endpoint: site.Local}, nil
 		},
 		Table:   func(context.Context) (issuer.ExclusiveIssuer, error) { return w.local, nil },
-		Options: guard.Options{Logger: slog.New(slog.DiscardHandler)},
+		Options: engine.Options{Logger: slog.New(slog.DiscardHandler)},
 	})
 }
 
@@ -269,11 +269,11 @@ func (w *scopeFixture) owning(url string, run int64) error {
 // crash ends an owner of url that still has its permit.
 func (w *scopeFixture) crash(url string) {
 	dead := false
-	g := w.process(func(int64, string, string) error { return map[bool]error{true: guard.ErrDenied}[dead] })
+	g := w.process(func(int64, string, string) error { return map[bool]error{true: engine.ErrDenied}[dead] })
 	s := w.mustOwn(url, 0)
 	tok, err := g.Issue(w.Context(), scope.Counter(g.Store()), s.Name)
 	w.is(err, nil)
-	_, err = g.Put(w.Context(), tok, strings.TrimPrefix(url, "s3://data/")+"out", guard.Bytes(nil), nil)
+	_, err = g.Put(w.Context(), tok, strings.TrimPrefix(url, "s3://data/")+"out", engine.Bytes(nil), nil)
 	w.is(err, nil)
 	dead = true
 	_ = g.Release(w.Context())
@@ -282,7 +282,7 @@ func (w *scopeFixture) crash(url string) {
 const day = reports + "day/"
 
 var (
-	counterID = guard.IssuerID{1}
+	counterID = engine.IssuerID{1}
 	dryRun    = scope.UseOptions{DryRun: true}
 )
 
@@ -304,7 +304,7 @@ type planted struct {
 // plant puts the fence of a scope into the bucket, whatever it overlaps, as a race can.
 func (w *scopeFixture) plant(p planted) {
 	w.Helper()
-	o := guard.ExclusiveOptions{Issuer: counterID, Owns: []string{p.url}}
+	o := engine.ExclusiveOptions{Issuer: counterID, Owns: []string{p.url}}
 	if p.name == "" {
 		p.name = scopename.Of(p.url)
 	} else if _, ofURL := scope.Bucket(p.name); !ofURL {
@@ -314,22 +314,22 @@ func (w *scopeFixture) plant(p planted) {
 		o.Number = 1
 	}
 	apart := w.local.Store(fmt.Sprint("apart-", crc32.ChecksumIEEE([]byte(p.name))))
-	noOtherBucket := func(context.Context, string) (guard.Store, error) { return nil, guard.ErrNoBucket }
-	g := guard.New(renamed{&watched{Store: apart}, "data"}, &guard.Options{NoWait: true, OpenBucket: noOtherBucket})
+	noOtherBucket := func(context.Context, string) (engine.Store, error) { return nil, engine.ErrNoBucket }
+	g := engine.New(renamed{&watched{Store: apart}, "data"}, &engine.Options{NoWait: true, OpenBucket: noOtherBucket})
 	_, err := g.MakeExclusive(w.Context(), p.name, o)
 	w.is(err, nil)
 	if strings.HasSuffix(p.state, "left") {
 		_, err = g.Leave(w.Context(), g.Home(), p.name, counterID)
-		w.is(err, map[string]error{"just left": guard.ErrLeaseHeld}[p.state])
+		w.is(err, map[string]error{"just left": engine.ErrLeaseHeld}[p.state])
 	}
-	key := guard.ScopeFenceKey("", p.name)
+	key := engine.ScopeFenceKey("", p.name)
 	body, metadata := w.read(apart, key)
 	w.store(key, body, metadata)
 }
 
-func (w *scopeFixture) read(s guard.Store, key string) (string, map[string]string) {
+func (w *scopeFixture) read(s engine.Store, key string) (string, map[string]string) {
 	w.Helper()
-	obj, r, err := s.Get(w.Context(), key, guard.ReadOptions{})
+	obj, r, err := s.Get(w.Context(), key, engine.ReadOptions{})
 	w.is(err, nil)
 	defer r.Close()
 	body, err := io.ReadAll(r)
@@ -340,14 +340,14 @@ func (w *scopeFixture) read(s guard.Store, key string) (string, map[string]strin
 // store creates an object around the guard.
 func (w *scopeFixture) store(key, body string, metadata map[string]string) {
 	w.Helper()
-	_, err := w.local.Store("data").Put(w.Context(), key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte(body)), Headers: guard.Headers{Metadata: metadata}})
+	_, err := w.local.Store("data").Put(w.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte(body)), Headers: engine.Headers{Metadata: metadata}})
 	w.is(err, nil)
 }
 
 // refuses checks that err is the refusal want, with these words in its detail.
-func (w *scopeFixture) refuses(err error, want guard.Refusal, words ...string) {
+func (w *scopeFixture) refuses(err error, want engine.Refusal, words ...string) {
 	w.Helper()
-	got, ok := errors.AsType[*guard.Refusal](err)
+	got, ok := errors.AsType[*engine.Refusal](err)
 	if !ok || got.Error() != err.Error() { // nothing may stand before its message
 		w.Fatalf("got %v, want %v", err, want.Reason)
 	}
@@ -368,22 +368,22 @@ func withCure(err error) error {
 }
 
 // denying returns a Guard whose requests are denied if they begin so, as in "LIST reports/".
-func (w *scopeFixture) denying(request string) *guard.Guard {
+func (w *scopeFixture) denying(request string) *engine.Guard {
 	return w.process(func(_ int64, verb, key string) error {
 		if strings.HasPrefix(verb+" "+key, request) {
-			return guard.ErrDenied
+			return engine.ErrDenied
 		}
 		return nil
 	})
 }
 
 // underRoot returns a Guard with another root. It does not wait.
-func (w *scopeFixture) underRoot(root string) *guard.Guard {
-	return guard.New(&watched{Store: w.local.Store("data")}, &guard.Options{Root: root, NoWait: true})
+func (w *scopeFixture) underRoot(root string) *engine.Guard {
+	return engine.New(&watched{Store: w.local.Store("data")}, &engine.Options{Root: root, NoWait: true})
 }
 
 // failingFirst returns a Guard whose first request that begins so fails with err.
-func (w *scopeFixture) failingFirst(request string, err error) *guard.Guard {
+func (w *scopeFixture) failingFirst(request string, err error) *engine.Guard {
 	var failed atomic.Bool
 	return w.process(func(_ int64, verb, key string) error {
 		if strings.HasPrefix(verb+" "+key, request) && !failed.Swap(true) {

@@ -7,18 +7,18 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 )
 
 // lostAt is the refusal of reports, whose scope has used the number of r.
-func lostAt(r *guard.Record) guard.Refusal {
-	cure := guard.Cure{Kind: guard.CureRebuildFence, Scope: reports}
+func lostAt(r *engine.Record) engine.Refusal {
+	cure := engine.Cure{Kind: engine.CureRebuildFence, Scope: reports}
 	if r != nil {
 		cure.Issuer, cure.Fence = r.Issuer, r.Fence()
 	}
-	return guard.Refusal{Reason: guard.ErrFenceLost, URL: reports, Held: r, Cures: []guard.Cure{cure}}
+	return engine.Refusal{Reason: engine.ErrFenceLost, URL: reports, Held: r, Cures: []engine.Cure{cure}}
 }
 
 func TestOwnTracesNameTheLastWriteOfTheHighestNumber(t *testing.T) {
@@ -45,25 +45,25 @@ func TestCounterIsATraceOnceItHasIssuedANumber(t *testing.T) {
 	w.is(w.firstUse(reports, false), nil)
 	_, err = counter.Issue(t.Context(), own)
 	w.is(err, nil)
-	w.refuses(w.firstUse(reports, false), lostAt(&guard.Record{Issuer: id, Scope: own, Number: 1, Sequence: 1}), "its counter shows")
+	w.refuses(w.firstUse(reports, false), lostAt(&engine.Record{Issuer: id, Scope: own, Number: 1, Sequence: 1}), "its counter shows")
 	w.lose(".s3fence/counters/")
-	w.plain(guard.ScopeKey("", "counters", own))
-	w.is(w.firstUse(reports, false), guard.ErrIssuerRefuses)
+	w.plain(engine.ScopeKey("", "counters", own))
+	w.is(w.firstUse(reports, false), engine.ErrIssuerRefuses)
 }
 
 func TestTracesOfOtherScopes(t *testing.T) {
-	w, mismatch := newScopeFixture(t), guard.Refusal{Reason: guard.ErrScopeMismatch, URL: reports}
+	w, mismatch := newScopeFixture(t), engine.Refusal{Reason: engine.ErrScopeMismatch, URL: reports}
 	w.written("reports/day/out", scopename.Of(day), 1)
 	w.refuses(w.firstUse(reports, false), mismatch, day+"out was written in scope "+day+",", "s3fence init --scope "+reports)
 	w.lose("reports/")
 	w.written("reports/out", "nightly", 1)
 	w.refuses(w.firstUse(reports, true), mismatch, "written in scope nightly,", "#was-written-in-scope")
 	list := w.ownerList("weekly") // its owner may still be writing, which matters more
-	w.refuses(w.firstUse(reports, false), guard.Refusal{Reason: guard.ErrFenceLost, URL: reports}, "scope weekly may own", list)
+	w.refuses(w.firstUse(reports, false), engine.Refusal{Reason: engine.ErrFenceLost, URL: reports}, "scope weekly may own", list)
 }
 
 func TestWayPastALostRival(t *testing.T) {
-	lost := guard.Refusal{Reason: guard.ErrFenceLost, URL: reports}
+	lost := engine.Refusal{Reason: engine.ErrFenceLost, URL: reports}
 	for other, ended := range map[string]string{day: reports, "s3://data/": "s3://data/"} {
 		withScopeFixture(t, other, func(w *scopeFixture) {
 			list := w.ownerList(scopename.Of(other))
@@ -83,10 +83,10 @@ func TestWayPastALostRival(t *testing.T) {
 	withScopeFixture(t, "a delete marker is no object to delete", func(w *scopeFixture) {
 		w.ownerList("nightly")
 		store := &watched{Store: w.local.Store("data"), before: func(_ int64, verb, key string) error {
-			return map[string]error{"HEAD " + guard.ScopeKey("", "claims", "nightly"): guard.ErrNotFound}[verb+" "+key]
+			return map[string]error{"HEAD " + engine.ScopeKey("", "claims", "nightly"): engine.ErrNotFound}[verb+" "+key]
 		}}
-		fence := guard.ScopeFenceKey("", "nightly")
-		_, err := scope.Use(w.Context(), guard.New(marked{store, []string{fence}}, nil), reports, dryRun)
+		fence := engine.ScopeFenceKey("", "nightly")
+		_, err := scope.Use(w.Context(), engine.New(marked{store, []string{fence}}, nil), reports, dryRun)
 		w.refuses(err, lost, fence+" shows")
 		w.equal(strings.Contains(err.Error(), "delete that object"), false)
 	})
@@ -98,7 +98,7 @@ func TestLostScopeThatWasLeftIsNotRebuilt(t *testing.T) {
 	w.written("reports/a", scopename.Of(reports), math.MaxInt64)
 	for numbered := range initOf {
 		err := w.firstUse(reports, numbered)
-		w.refuses(err, guard.Refusal{Reason: guard.ErrFenceLost, URL: reports}, "it was left, as "+reports+"a shows")
+		w.refuses(err, engine.Refusal{Reason: engine.ErrFenceLost, URL: reports}, "it was left, as "+reports+"a shows")
 		w.cureIs(err, "leave -r "+reports)
 	}
 }
@@ -107,7 +107,7 @@ func TestLostScopeHasTheJobsKindUnlessATraceShowsAnother(t *testing.T) {
 	w := newScopeFixture(t)
 	w.ownerList(scopename.Of(reports))
 	want := lostAt(nil)
-	want.Cures[0].Issuer = guard.NumberedIssuer()
+	want.Cures[0].Issuer = engine.NumberedIssuer()
 	w.refuses(w.firstUse(reports, true), want)
 	r := w.written("reports/a", scopename.Of(reports), 1)
 	w.refuses(w.firstUse(reports, true), lostAt(r))
@@ -115,7 +115,7 @@ func TestLostScopeHasTheJobsKindUnlessATraceShowsAnother(t *testing.T) {
 
 func TestFolderIsCheckedForAnObjectOfItsName(t *testing.T) {
 	w := newScopeFixture(t)
-	for failure, want := range map[error]error{guard.ErrDenied: nil, guard.ErrRejected: guard.ErrRejected} {
+	for failure, want := range map[error]error{engine.ErrDenied: nil, engine.ErrRejected: engine.ErrRejected} {
 		for answered := range int64(2) { // the search for traces looks at that key first
 			var heads atomic.Int64
 			g := w.process(func(_ int64, verb, key string) error {
@@ -137,44 +137,44 @@ func TestInitRefusesOnlyALostRival(t *testing.T) {
 	w.ownerList(scopename.Of(reports))
 	w.written("reports/day/out", scopename.Of(day), 1)
 	w.is(scope.CheckLostOverlaps(t.Context(), w.process(nil), reports), nil)
-	w.is(scope.CheckLostOverlaps(t.Context(), w.denying("LIST"), reports), guard.ErrDenied)
+	w.is(scope.CheckLostOverlaps(t.Context(), w.denying("LIST"), reports), engine.ErrDenied)
 	list := w.ownerList(scopename.Of(day))
-	w.refuses(scope.CheckLostOverlaps(t.Context(), w.process(nil), reports), guard.Refusal{Reason: guard.ErrFenceLost, URL: reports}, list)
+	w.refuses(scope.CheckLostOverlaps(t.Context(), w.process(nil), reports), engine.Refusal{Reason: engine.ErrFenceLost, URL: reports}, list)
 }
 
 func TestBucketWithScopesUnderAnotherName(t *testing.T) {
 	const names = ".s3fence/scopes/" + scopename.Reserved
 	w := newScopeFixture(t)
-	w.plain(guard.ScopeFenceKey("", scopename.Of("s3://data/beside/")))
+	w.plain(engine.ScopeFenceKey("", scopename.Of("s3://data/beside/")))
 	w.plain(names + "stray")
 	_, err := scope.Use(t.Context(), w.denying("HEAD "+names+"stray"), reports, dryRun)
 	w.is(err, nil)
-	w.plain(guard.ScopeFenceKey("", scopename.Of("s3://alias/reports/")))
-	w.refuses(w.firstUse(reports, false), guard.Refusal{Reason: guard.ErrScopeMismatch, URL: reports}, "under the name alias;", "delete s3://data/"+names+"alias/")
+	w.plain(engine.ScopeFenceKey("", scopename.Of("s3://alias/reports/")))
+	w.refuses(w.firstUse(reports, false), engine.Refusal{Reason: engine.ErrScopeMismatch, URL: reports}, "under the name alias;", "delete s3://data/"+names+"alias/")
 }
 
 func TestDenialIsNotTakenForNoTrace(t *testing.T) {
 	w := newScopeFixture(t)
-	for _, denied := range []string{"LIST reports/", "GET " + guard.ScopeKey("", "counters", scopename.Of(reports)), "LIST .s3fence/scopes/" + scopename.Reserved} {
+	for _, denied := range []string{"LIST reports/", "GET " + engine.ScopeKey("", "counters", scopename.Of(reports)), "LIST .s3fence/scopes/" + scopename.Reserved} {
 		_, err := scope.Use(t.Context(), w.process(func(_ int64, verb, key string) error {
-			return map[string]error{denied: guard.ErrDenied}[verb+" "+key]
+			return map[string]error{denied: engine.ErrDenied}[verb+" "+key]
 		}), reports, dryRun)
-		w.says(err, guard.ErrDenied, "find out whether "+reports+" is new")
+		w.says(err, engine.ErrDenied, "find out whether "+reports+" is new")
 	}
 }
 
 func TestDryRunChecksTheURL(t *testing.T) {
 	const top = "s3://data/"
 	w := newScopeFixture(t)
-	w.refuses(w.firstUse(top, false), guard.Refusal{Reason: guard.ErrInvalid, URL: top, Cures: []guard.Cure{{Kind: guard.CureMakeExclusive, URL: top}}}, "whole bucket")
+	w.refuses(w.firstUse(top, false), engine.Refusal{Reason: engine.ErrInvalid, URL: top, Cures: []engine.Cure{{Kind: engine.CureMakeExclusive, URL: top}}}, "whole bucket")
 	w.is(w.firstUse(top, true), nil)
-	w.says(w.firstUse(top+".s3fence/x", false), guard.ErrInvalid, "reserved")
+	w.says(w.firstUse(top+".s3fence/x", false), engine.ErrInvalid, "reserved")
 	for _, prefix := range []string{"/", "a//b", "a/./b", "a/../b"} {
-		w.says(w.firstUse(top+prefix, false), guard.ErrInvalid, "variable is not set: remove that")
+		w.says(w.firstUse(top+prefix, false), engine.ErrInvalid, "variable is not set: remove that")
 	}
 	w.ownerList(scopename.Of(top)) // the likely mistake is reported before a lost fence
-	w.says(w.firstUse(top, false), guard.ErrInvalid, "whole bucket")
+	w.says(w.firstUse(top, false), engine.ErrInvalid, "whole bucket")
 	w.lose(".s3fence/")
 	w.is(w.firstUse(top+strings.Repeat("a", 1023), false), nil)
-	w.is(w.firstUse(top+strings.Repeat("a", 1024), false), guard.ErrInvalid)
+	w.is(w.firstUse(top+strings.Repeat("a", 1024), false), engine.ErrInvalid)
 }

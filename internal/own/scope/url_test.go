@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
 	"github.com/s3fence/s3fence/issuer"
@@ -54,12 +54,12 @@ func TestBadURLsCreateNothing(t *testing.T) {
 		"gs://data/reports":    "is not s3://",
 	} {
 		_, err := scope.Use(t.Context(), w.process(nil), url, scope.UseOptions{})
-		w.says(err, guard.ErrInvalid, words)
+		w.says(err, engine.ErrInvalid, words)
 	}
-	_, err := scope.Use(t.Context(), guard.New(w.local.Store("data"), &guard.Options{Root: "team"}), reports, scope.UseOptions{})
-	w.says(withCure(err), guard.ErrInvalid, "s3fence init --scope NAME --exclusive "+reports)
+	_, err := scope.Use(t.Context(), engine.New(w.local.Store("data"), &engine.Options{Root: "team"}), reports, scope.UseOptions{})
+	w.says(withCure(err), engine.ErrInvalid, "s3fence init --scope NAME --exclusive "+reports)
 	_, err = scope.Use(t.Context(), w.process(nil), "s3://data/", scope.UseOptions{Numbered: true})
-	w.says(withCure(err), guard.ErrInvalid, "it has objects and is a whole bucket")
+	w.says(withCure(err), engine.ErrInvalid, "it has objects and is a whole bucket")
 	if keys := w.keys(""); len(keys) != 1 {
 		t.Errorf("the bucket has %q", keys)
 	}
@@ -78,7 +78,7 @@ func TestEmptyPartReachesNoStore(t *testing.T) {
 	})
 	for _, url := range []string{"s3://data//", "s3://data//a", "s3://data/a//b"} {
 		_, err := scope.Use(t.Context(), g, url, scope.UseOptions{})
-		w.says(err, guard.ErrInvalid, "variable is not set: remove that")
+		w.says(err, engine.ErrInvalid, "variable is not set: remove that")
 	}
 }
 
@@ -92,7 +92,7 @@ func TestURLFindsANamedScope(t *testing.T) {
 			t.Errorf("%s: %+v, %v", url, s, err)
 		}
 		_, err = scope.Find(t.Context(), w.process(nil), url+"part")
-		w.says(err, guard.ErrScopeMismatch, "overlaps "+url+", which exclusive scope "+name+" owns")
+		w.says(err, engine.ErrScopeMismatch, "overlaps "+url+", which exclusive scope "+name+" owns")
 	}
 }
 
@@ -104,14 +104,14 @@ func TestOverlapsAreRefused(t *testing.T) {
 		above := strings.TrimSuffix(owned, "b/")
 		for _, url := range []string{above, owned + "c/d/"} {
 			_, _, err := w.own(w.process(nil), url, 0)
-			w.says(err, guard.ErrScopeMismatch, "overlaps "+owned)
+			w.says(err, engine.ErrScopeMismatch, "overlaps "+owned)
 			_, err = issuer.InitExclusive(t.Context(), w.process(nil), w.local, "named", issuer.ExclusiveOptions{Owns: []string{url}})
-			w.says(err, guard.ErrScopeMismatch, "overlaps "+owned)
+			w.says(err, engine.ErrScopeMismatch, "overlaps "+owned)
 		}
 		w.mustOwn(above+"b2/", 0)
 	}
 	_, err := w.process(nil).MakeNumbered(t.Context(), scopename.Of(reports), "s3://data/elsewhere/") // nobody would find it there
-	w.is(err, guard.ErrInvalid)
+	w.is(err, engine.ErrInvalid)
 }
 
 func TestTracesRefuseAFirstUse(t *testing.T) {
@@ -122,12 +122,12 @@ func TestTracesRefuseAFirstUse(t *testing.T) {
 		want  error
 		words string
 	}{
-		"its counter":           {reports, []string{fences, owners, "reports/"}, guard.ErrFenceLost, "its counter shows"},
-		"its owners":            {reports, []string{fences, counters, "reports/"}, guard.ErrFenceLost, owners},
-		"its objects":           {reports, []string{".s3fence/"}, guard.ErrFenceLost, "reports/out shows"},
-		"a descendant's owners": {reports + "day/", []string{fences, "reports/"}, guard.ErrFenceLost, "may own a part of it"},
-		"an ancestor's owners":  {"s3://data/", []string{fences}, guard.ErrFenceLost, "may own a part of it"},
-		"a descendant's object": {reports + "day/", []string{".s3fence/"}, guard.ErrScopeMismatch, "written in scope " + reports + "day/"},
+		"its counter":           {reports, []string{fences, owners, "reports/"}, engine.ErrFenceLost, "its counter shows"},
+		"its owners":            {reports, []string{fences, counters, "reports/"}, engine.ErrFenceLost, owners},
+		"its objects":           {reports, []string{".s3fence/"}, engine.ErrFenceLost, "reports/out shows"},
+		"a descendant's owners": {reports + "day/", []string{fences, "reports/"}, engine.ErrFenceLost, "may own a part of it"},
+		"an ancestor's owners":  {"s3://data/", []string{fences}, engine.ErrFenceLost, "may own a part of it"},
+		"a descendant's object": {reports + "day/", []string{".s3fence/"}, engine.ErrScopeMismatch, "written in scope " + reports + "day/"},
 	} {
 		withScopeFixture(t, name, func(w *scopeFixture) {
 			if tt.was == "s3://data/" { // its first use needs an empty bucket
@@ -152,12 +152,12 @@ func TestTracesRefuseAFirstUse(t *testing.T) {
 	withScopeFixture(t, "a named scope's owners", func(w *scopeFixture) {
 		w.plain(owners + "nightly/report.json")
 		_, _, err := w.own(w.process(nil), reports, 0)
-		w.says(err, guard.ErrFenceLost, "scope nightly/report may own")
+		w.says(err, engine.ErrFenceLost, "scope nightly/report may own")
 	})
 	withScopeFixture(t, "another name of the bucket", func(w *scopeFixture) {
-		w.plain(guard.ScopeFenceKey("", scopename.Of("s3://alias/reports/")))
+		w.plain(engine.ScopeFenceKey("", scopename.Of("s3://alias/reports/")))
 		_, _, err := w.own(w.process(nil), reports, 0)
-		w.says(err, guard.ErrScopeMismatch, "under the name alias")
+		w.says(err, engine.ErrScopeMismatch, "under the name alias")
 	})
 	withScopeFixture(t, "left", func(w *scopeFixture) {
 		s := w.mustOwn(reports, 0)
@@ -165,7 +165,7 @@ func TestTracesRefuseAFirstUse(t *testing.T) {
 		w.is(err, nil)
 		w.lose("reports/")
 		_, _, err = w.own(w.process(nil), reports, 0)
-		w.says(err, guard.ErrIssuerRefuses, "was left")
+		w.says(err, engine.ErrIssuerRefuses, "was left")
 		w.mustOwn(reports+"part/", 0)
 		w.mustOwn(reports+"part/", 0)
 	})
@@ -180,7 +180,7 @@ func TestFirstUseFailsAtEachRequest(t *testing.T) {
 					url := fmt.Sprintf("s3://data/%d/", at)
 					g := w.process(func(n int64, _, _ string) error {
 						if n == at || n > at && mode == "killed" {
-							return guard.ErrDenied
+							return engine.ErrDenied
 						}
 						return nil
 					})
@@ -192,7 +192,7 @@ func TestFirstUseFailsAtEachRequest(t *testing.T) {
 						return
 					}
 					if err != nil {
-						w.is(err, guard.ErrDenied)
+						w.is(err, engine.ErrDenied)
 					}
 					c, err := scope.Counter(w.local.Store("data")).Reconcile(w.Context(), scopename.Of(url), issuer.ReconcileOptions{DryRun: true})
 					if err == nil && c.After.Home == "" {
@@ -221,7 +221,7 @@ func TestFiveFirstUsesAtOnce(t *testing.T) {
 						return nil
 					})
 					var err error
-					if scopes[i], _, err = w.own(g, fmt.Sprintf("s3://data/%d/", round), 0); err != nil && !errors.Is(err, guard.ErrStale) {
+					if scopes[i], _, err = w.own(g, fmt.Sprintf("s3://data/%d/", round), 0); err != nil && !errors.Is(err, engine.ErrStale) {
 						w.Errorf("round %d: %v", round, err)
 					}
 				})
@@ -275,16 +275,16 @@ func TestOverlappingFirstUsesNeverBothWrite(t *testing.T) {
 			}
 			return nil
 		}), reports, scope.UseOptions{})
-		w.is(err, guard.ErrScopeMismatch)
+		w.is(err, engine.ErrScopeMismatch)
 		_, _, err = w.own(w.process(nil), reports, 0)
-		w.says(withCure(err), guard.ErrScopeMismatch, "s3fence leave --dryrun "+day)
+		w.says(withCure(err), engine.ErrScopeMismatch, "s3fence leave --dryrun "+day)
 
 		// A caller that has the name, and so looks for nothing, is refused at its claim.
 		g := w.process(nil)
 		tok, err := scope.Counter(g.Store()).Issue(w.Context(), scopename.Of(inner))
 		w.is(err, nil)
 		_, err = g.Claim(w.Context(), tok, nil)
-		w.is(err, guard.ErrScopeMismatch)
+		w.is(err, engine.ErrScopeMismatch)
 
 		_, err = g.Leave(w.Context(), tok.Home(), tok.Scope(), tok.Issuer())
 		w.is(err, nil)
@@ -294,13 +294,13 @@ func TestOverlappingFirstUsesNeverBothWrite(t *testing.T) {
 
 func TestUnprovenStoreGetsNothing(t *testing.T) {
 	w := newScopeFixture(t)
-	g := guard.New(w.local.Store("data"), &guard.Options{Profile: func(context.Context) (guard.Profile, error) {
-		return guard.Profile{}, &guard.Refusal{Reason: guard.ErrStoreUnsafe}
+	g := engine.New(w.local.Store("data"), &engine.Options{Profile: func(context.Context) (engine.Profile, error) {
+		return engine.Profile{}, &engine.Refusal{Reason: engine.ErrStoreUnsafe}
 	}})
 	_, err := scope.Use(t.Context(), g, reports, scope.UseOptions{})
-	w.is(err, guard.ErrStoreUnsafe)
-	_, err = scope.Use(t.Context(), g, reports, scope.UseOptions{RunStoreTest: func(context.Context) error { return guard.ErrDenied }})
-	if w.is(err, guard.ErrDenied); w.keys("") != nil {
+	w.is(err, engine.ErrStoreUnsafe)
+	_, err = scope.Use(t.Context(), g, reports, scope.UseOptions{RunStoreTest: func(context.Context) error { return engine.ErrDenied }})
+	if w.is(err, engine.ErrDenied); w.keys("") != nil {
 		t.Errorf("the bucket has %q", w.keys(""))
 	}
 }
@@ -309,7 +309,7 @@ func TestUnprovenStoreGetsNothing(t *testing.T) {
 func (w *scopeFixture) beside(from, n int) {
 	for day := from; day < from+n; day++ {
 		for _, folder := range []string{"scopes", "claims", "counters"} {
-			w.plain(guard.ScopeKey("", folder, scopename.Of(fmt.Sprintf("%sdate=%d/", reports, day))))
+			w.plain(engine.ScopeKey("", folder, scopename.Of(fmt.Sprintf("%sdate=%d/", reports, day))))
 		}
 	}
 }
@@ -354,7 +354,7 @@ func BenchmarkFirstUse(b *testing.B) {
 // editFence replaces a text in the fence of a scope, and keeps its checksum right.
 func (w *scopeFixture) editFence(name, from, to string) {
 	w.Helper()
-	key := guard.ScopeFenceKey("", name)
+	key := engine.ScopeFenceKey("", name)
 	body, metadata := w.read(w.local.Store("data"), key)
 	body = strings.Replace(body, from, to, 1)
 	metadata["fence-exclusive"] = fmt.Sprintf("%08x", crc32.Checksum([]byte(body), crc32.MakeTable(crc32.Castagnoli)))
@@ -362,7 +362,7 @@ func (w *scopeFixture) editFence(name, from, to string) {
 	w.store(key, body, metadata)
 }
 
-func requestsOf(g *guard.Guard) int64 { return g.Store().(*watched).requests.Load() }
+func requestsOf(g *engine.Guard) int64 { return g.Store().(*watched).requests.Load() }
 
 func TestFolders(t *testing.T) {
 	if !scope.IsURL("gs://data") || scope.IsURL("nightly/report") {
@@ -371,7 +371,7 @@ func TestFolders(t *testing.T) {
 	if got, err := scope.Folders([]string{"s3://data", "s3://data/reports", day}); err != nil || !slices.Equal(got, []string{"s3://data/", reports, day}) {
 		t.Errorf("%q, %v", got, err)
 	}
-	if got, err := scope.Folders([]string{reports, reports + "*"}); got != nil || !errors.Is(err, guard.ErrInvalid) {
+	if got, err := scope.Folders([]string{reports, reports + "*"}); got != nil || !errors.Is(err, engine.ErrInvalid) {
 		t.Errorf("%q, %v", got, err)
 	}
 }
@@ -405,14 +405,14 @@ func TestURLFindsItsOneScope(t *testing.T) {
 			}
 			s, err := scope.Find(w.Context(), w.process(nil), reports)
 			if c.finds == "" {
-				w.is(err, guard.ErrScopeMismatch)
+				w.is(err, engine.ErrScopeMismatch)
 			} else if w.is(err, nil); s.Name != c.finds || (s.Fence == nil) != (c.finds == scopename.Of(reports)) || s.Fence != nil && s.Fence.Scope != s.Name {
 				w.Errorf("found %+v, want %s", s, c.finds)
 			}
 			if _, err = scope.Use(w.Context(), w.process(nil), reports, dryRun); c.overlaps == "" {
 				w.is(err, nil)
 			} else {
-				w.refuses(err, guard.Refusal{Reason: guard.ErrScopeMismatch, URL: reports}, c.overlaps)
+				w.refuses(err, engine.Refusal{Reason: engine.ErrScopeMismatch, URL: reports}, c.overlaps)
 				w.equal(strings.Contains(err.Error(), "s3fence leave"), false) // only a step gets the flags that name the store
 			}
 		})
@@ -452,19 +452,19 @@ func TestLeftScopeIsFoundAndRefused(t *testing.T) {
 	if s.Name != "a" || s.Fence == nil {
 		t.Fatalf("%+v, %v", s, err)
 	}
-	w.refuses(err, guard.Refusal{Reason: guard.ErrIssuerRefuses, URL: reports, Claim: s.Fence.Claim()}, "was left", "#its-scope-was-left")
+	w.refuses(err, engine.Refusal{Reason: engine.ErrIssuerRefuses, URL: reports, Claim: s.Fence.Claim()}, "was left", "#its-scope-was-left")
 }
 
 // The scope of a broken fence is found, so that it can be repaired. It gives no token.
 func TestBrokenFenceIsFoundAndRefused(t *testing.T) {
-	for _, want := range []guard.Reason{guard.ErrFenceLost, guard.ErrCorruptRecord} {
+	for _, want := range []engine.Reason{engine.ErrFenceLost, engine.ErrCorruptRecord} {
 		withScopeFixture(t, string(want), func(w *scopeFixture) {
 			w.plant(planted{"", "owned", reports})
-			g, key := w.process(nil), guard.ScopeFenceKey("", scopename.Of(reports))
+			g, key := w.process(nil), engine.ScopeFenceKey("", scopename.Of(reports))
 			_, err := scope.Find(w.Context(), g, reports)
 			w.is(err, nil)
 			_, metadata := w.read(g.Store(), key)
-			if w.lose(key); want == guard.ErrCorruptRecord {
+			if w.lose(key); want == engine.ErrCorruptRecord {
 				w.store(key, "edited", metadata)
 			}
 			if s, err := scope.Find(w.Context(), g, reports); err != nil || s.Name != scopename.Of(reports) || s.Fence != nil {
@@ -486,7 +486,7 @@ func TestScopeWithTheNameOfAnotherURL(t *testing.T) {
 	}
 	w.editFence(scopename.Of(reports), "s3://data/elsewhere/", day)
 	_, err := scope.Find(t.Context(), w.process(nil), reports)
-	w.says(err, guard.ErrScopeMismatch, "overlaps "+day)
+	w.says(err, engine.ErrScopeMismatch, "overlaps "+day)
 }
 
 // The wait is the business of the first owner.
@@ -501,7 +501,7 @@ func TestUnclaimedScopeWithAWaitIsNotItsOwnRival(t *testing.T) {
 }
 
 func TestScopeOfAURLIsNotUsedUnderARoot(t *testing.T) {
-	for state, want := range map[string]error{"owned": guard.ErrScopeMismatch, "left": nil} {
+	for state, want := range map[string]error{"owned": engine.ErrScopeMismatch, "left": nil} {
 		withScopeFixture(t, state, func(w *scopeFixture) {
 			w.plant(planted{"", state, reports})
 			s, err := scope.Find(w.Context(), w.underRoot("team"), reports)
@@ -530,14 +530,14 @@ func TestOverlapWithAScopeUnderAnotherRoot(t *testing.T) {
 	} {
 		withScopeFixture(t, name, func(w *scopeFixture) {
 			g := w.underRoot("team")
-			_, err := g.MakeExclusive(w.Context(), "a", guard.ExclusiveOptions{Issuer: counterID, Number: c.number, Owns: []string{c.url}})
+			_, err := g.MakeExclusive(w.Context(), "a", engine.ExclusiveOptions{Issuer: counterID, Number: c.number, Owns: []string{c.url}})
 			w.is(err, nil)
 			if c.left {
 				_, err = g.Leave(w.Context(), g.Home(), "a", counterID)
-				w.is(err, guard.ErrLeaseHeld)
+				w.is(err, engine.ErrLeaseHeld)
 			}
 			_, err = scope.Find(w.Context(), w.process(nil), reports)
-			w.says(err, guard.ErrScopeMismatch, "with its state under s3://data/team/")
+			w.says(err, engine.ErrScopeMismatch, "with its state under s3://data/team/")
 			w.cureIs(err, c.cures...)
 		})
 	}
@@ -548,7 +548,7 @@ func TestInitDoesNotAskToEndAScopeThatWasLeft(t *testing.T) {
 	w.plant(planted{"", "left", reports})
 	w.plant(planted{"a", "owned", day})
 	_, err := w.initAt(w.site(nil), reports, false)
-	w.says(err, guard.ErrScopeMismatch, "overlaps "+day)
+	w.says(err, engine.ErrScopeMismatch, "overlaps "+day)
 	if strings.Contains(withCure(err).Error(), "s3fence leave") {
 		t.Error(err)
 	}
@@ -569,22 +569,22 @@ func TestFindNotesAScopeThatWasLeft(t *testing.T) {
 func TestFindTakesNoFailureForAnAnswer(t *testing.T) {
 	w := newScopeFixture(t)
 	_, err := scope.Find(t.Context(), w.process(nil), "s3://another/reports/")
-	w.says(err, guard.ErrInvalid, "is not in s3://data/")
+	w.says(err, engine.ErrInvalid, "is not in s3://data/")
 	_, err = scope.Find(t.Context(), w.denying("LIST"), reports)
-	w.is(err, guard.ErrDenied)
-	_, err = scope.Use(t.Context(), w.process(func(n int64, _, _ string) error { return map[int64]error{1: guard.ErrDenied}[n] }), reports, dryRun)
-	w.is(err, guard.ErrDenied)
+	w.is(err, engine.ErrDenied)
+	_, err = scope.Use(t.Context(), w.process(func(n int64, _, _ string) error { return map[int64]error{1: engine.ErrDenied}[n] }), reports, dryRun)
+	w.is(err, engine.ErrDenied)
 }
 
 // A scope is named after its URL only at the top of a bucket whose name suits a scope.
 func TestURLThatCannotNameAScope(t *testing.T) {
 	w := newScopeFixture(t)
-	_, err := scope.Use(t.Context(), guard.New(renamed{&watched{Store: w.local.Store("data")}, "a+b"}, nil), "s3://a+b/reports", scope.UseOptions{Numbered: true})
-	w.says(err, guard.ErrInvalid, "can't be named after the bucket")
-	w.says(withCure(err), guard.ErrInvalid, "s3fence init --numbered --scope NAME --exclusive s3://a+b/reports/")
-	underRoot := guard.New(w.denying("GET").Store(), &guard.Options{Root: "team"})
+	_, err := scope.Use(t.Context(), engine.New(renamed{&watched{Store: w.local.Store("data")}, "a+b"}, nil), "s3://a+b/reports", scope.UseOptions{Numbered: true})
+	w.says(err, engine.ErrInvalid, "can't be named after the bucket")
+	w.says(withCure(err), engine.ErrInvalid, "s3fence init --numbered --scope NAME --exclusive s3://a+b/reports/")
+	underRoot := engine.New(w.denying("GET").Store(), &engine.Options{Root: "team"})
 	_, err = scope.Use(t.Context(), underRoot, reports, dryRun)
-	w.says(withCure(err), guard.ErrInvalid, "leave out the root")
+	w.says(withCure(err), engine.ErrInvalid, "leave out the root")
 }
 
 func TestFirstUseReportsWhoCreatedTheScope(t *testing.T) {
@@ -604,7 +604,7 @@ func TestFirstUseReportsWhoCreatedTheScope(t *testing.T) {
 			})
 		}
 		withScopeFixture(t, kind+", denied", func(w *scopeFixture) {
-			if s, err := scope.Use(w.Context(), w.denying("PUT .s3fence/scopes/"), reports, o); !errors.Is(err, guard.ErrDenied) || s.Created {
+			if s, err := scope.Use(w.Context(), w.denying("PUT .s3fence/scopes/"), reports, o); !errors.Is(err, engine.ErrDenied) || s.Created {
 				w.Errorf("%+v, %v", s, err)
 			}
 		})
@@ -630,15 +630,15 @@ func TestLastNumberIsSought(t *testing.T) {
 		w.plant(planted{"", "left", day})
 		s, err := scope.Find(w.Context(), w.process(nil), reports)
 		w.is(err, nil)
-		_, err = s.CreateNumbered(w.Context(), w.failingFirst("LIST reports/", guard.ErrDenied))
-		w.is(err, guard.ErrDenied)
-		w.equal(len(w.keys(guard.ScopeFenceKey("", s.Name))), 0)
+		_, err = s.CreateNumbered(w.Context(), w.failingFirst("LIST reports/", engine.ErrDenied))
+		w.is(err, engine.ErrDenied)
+		w.equal(len(w.keys(engine.ScopeFenceKey("", s.Name))), 0)
 	})
 }
 
 // A competitor makes the scope while a first use looks for traces.
 func TestTracesOfARivalThatHasJustBegun(t *testing.T) {
-	for state, want := range map[string]error{"owned": nil, "unclaimed": guard.ErrDenied} {
+	for state, want := range map[string]error{"owned": nil, "unclaimed": engine.ErrDenied} {
 		withScopeFixture(t, state, func(w *scopeFixture) {
 			var begun atomic.Bool
 			s, err := scope.Use(w.Context(), w.process(func(_ int64, verb, key string) error {
@@ -659,21 +659,21 @@ func TestTracesOfARivalThatHasJustBegun(t *testing.T) {
 }
 
 func TestFirstUseProvesOnlyAnUnprovenStore(t *testing.T) {
-	proven := guard.Profile{Pass: true, LimitedWrites: true}
+	proven := engine.Profile{Pass: true, LimitedWrites: true}
 	for name, c := range map[string]struct {
-		profile         guard.Profile
+		profile         engine.Profile
 		unread, testErr error
 		storeTests      int
 		want            error
 	}{
 		"proven":             {profile: proven},
 		"unproven":           {storeTests: 1},
-		"for shared scopes":  {profile: guard.Profile{Pass: true}, testErr: io.EOF, storeTests: 1, want: io.EOF},
-		"unreadable profile": {unread: guard.ErrDenied, want: guard.ErrDenied},
+		"for shared scopes":  {profile: engine.Profile{Pass: true}, testErr: io.EOF, storeTests: 1, want: io.EOF},
+		"unreadable profile": {unread: engine.ErrDenied, want: engine.ErrDenied},
 	} {
 		withScopeFixture(t, name, func(w *scopeFixture) {
 			storeTests := 0
-			g := guard.New(w.local.Store("data"), &guard.Options{Profile: func(context.Context) (guard.Profile, error) { return c.profile, c.unread }})
+			g := engine.New(w.local.Store("data"), &engine.Options{Profile: func(context.Context) (engine.Profile, error) { return c.profile, c.unread }})
 			s, err := scope.Use(w.Context(), g, reports, scope.UseOptions{RunStoreTest: func(context.Context) error {
 				storeTests, c.profile = storeTests+1, proven
 				return c.testErr

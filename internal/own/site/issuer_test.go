@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
@@ -14,13 +14,13 @@ import (
 
 // missingOnce returns 404 for its first GET, as MinIO does while it loses its quorum.
 type missingOnce struct {
-	guard.Store
+	engine.Store
 	failed atomic.Bool
 }
 
-func (s *missingOnce) Get(ctx context.Context, key string, o guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+func (s *missingOnce) Get(ctx context.Context, key string, o engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	if !s.failed.Swap(true) {
-		return guard.Object{}, nil, guard.ErrNotFound
+		return engine.Object{}, nil, engine.ErrNotFound
 	}
 	return s.Store.Get(ctx, key, o)
 }

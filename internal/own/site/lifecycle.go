@@ -10,8 +10,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -23,7 +23,7 @@ func (s Site) WarnOfExpiry(ctx context.Context, url string) {
 		if expiresState(rule, root) {
 			s.Options.Logger.WarnContext(ctx, "a lifecycle rule expires s3fence's own objects, "+
 				"and a scope that has lost them stops until it is repaired; limit the rule to the prefixes of your data",
-				"rule", aws.ToString(rule.ID), "url", "s3://"+bucket+"/"+guard.RootKey(root, ""))
+				"rule", aws.ToString(rule.ID), "url", "s3://"+bucket+"/"+engine.RootKey(root, ""))
 		}
 	}
 }
@@ -35,9 +35,9 @@ func (s Site) CheckExpiry(ctx context.Context, url, scope string) error {
 	bucket, root, _ := s3text.ParseURL(url) // Bucket refuses an empty name
 	for _, rule := range s.lifecycleRules(ctx, bucket) {
 		prefix, expires := expiredPrefix(rule)
-		if expires && (strings.HasPrefix(guard.ScopeFenceKey(root, scope), prefix) || strings.HasPrefix(guard.ScopeKey(root, "claims", scope), prefix)) {
-			return &guard.Refusal{
-				Reason: guard.ErrStoreUnsafe, URL: "s3://" + bucket + "/" + guard.RootKey(root, ""),
+		if expires && (strings.HasPrefix(engine.ScopeFenceKey(root, scope), prefix) || strings.HasPrefix(engine.ScopeKey(root, "claims", scope), prefix)) {
+			return &engine.Refusal{
+				Reason: engine.ErrStoreUnsafe, URL: "s3://" + bucket + "/" + engine.RootKey(root, ""),
 				Detail: fmt.Sprintf("the lifecycle rule %q expires the objects there, so a numbered scope would forget its last number "+
 					"and accept an old build; limit the rule to the prefixes of your data", aws.ToString(rule.ID)),
 			}
@@ -68,7 +68,7 @@ const smallState = 1024
 func expiresState(rule types.LifecycleRule, root string) bool {
 	prefix, expires := expiredPrefix(rule)
 	return expires && slices.ContainsFunc([]string{"scopes/", "counters/", "claims/", "profile.json"}, func(name string) bool {
-		return scopename.Overlap(guard.RootKey(root, name), prefix)
+		return scopename.Overlap(engine.RootKey(root, name), prefix)
 	})
 }
 

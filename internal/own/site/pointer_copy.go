@@ -6,9 +6,9 @@ import (
 	"context"
 	"errors"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/pointer"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 	"github.com/s3fence/s3fence/issuer"
@@ -42,7 +42,7 @@ func (s Site) CheckBucketNotCopied(ctx context.Context, bucket string) error {
 	}
 	counters := issuer.NewS3(at.Store, "")
 	searched := 0
-	for name, unlisted := range guard.New(at.Store, &guard.Options{Logger: s.Options.Logger}).Scopes(ctx, "counters") {
+	for name, unlisted := range engine.New(at.Store, &engine.Options{Logger: s.Options.Logger}).Scopes(ctx, "counters") {
 		if searched++; unlisted != nil || searched > searchedCounters { // a writer's role may not list them
 			break
 		}
@@ -71,8 +71,8 @@ func (s Site) checkStoreOf(ctx context.Context, p *pointer.Pointer) error {
 		return err
 	}
 	url := "s3://" + bucket
-	return &guard.Refusal{
-		Reason: guard.ErrStoreUnsafe, URL: url, Cures: []guard.Cure{{Kind: guard.CureProve, URL: url}},
+	return &engine.Refusal{
+		Reason: engine.ErrStoreUnsafe, URL: url, Cures: []engine.Cure{{Kind: engine.CureProve, URL: url}},
 		Detail: "scope " + s.urlScope + " was created at another endpoint",
 		Err:    sdkerr.Worded("this bucket may be a copy, which would share that scope's counter and lease", sentinel.ErrOtherEndpoint),
 	}
@@ -80,8 +80,8 @@ func (s Site) checkStoreOf(ctx context.Context, p *pointer.Pointer) error {
 
 // listsEndpoint returns nil if the profile at the top level of a bucket admits the bucket's endpoint.
 func (s Site) listsEndpoint(ctx context.Context, at place) error {
-	return guard.New(at.Store, &guard.Options{Logger: s.Options.Logger}).Retry(ctx, func(ctx context.Context) error {
-		_, err := guard.GlanceProfile(at.Store, "", at.Endpoint, at.name)(ctx)
+	return engine.New(at.Store, &engine.Options{Logger: s.Options.Logger}).Retry(ctx, func(ctx context.Context) error {
+		_, err := engine.GlanceProfile(at.Store, "", at.Endpoint, at.name)(ctx)
 		return err
 	})
 }

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/storeprofile"
 	"github.com/s3fence/s3fence/internal/store/storecheck"
 	"github.com/s3fence/s3fence/s3store"
@@ -18,7 +18,7 @@ func (p place) key() profileKey { return profileKey{p.Endpoint, p.name, p.rootBu
 
 // A keptProfile is a cached profile. It saves a read for each of the Guards that start together.
 type keptProfile struct {
-	profile guard.Profile
+	profile engine.Profile
 	at      time.Time
 }
 
@@ -26,7 +26,7 @@ type keptProfile struct {
 const keptFor = 30 * time.Second
 
 // Profile returns the source of the bucket's profile, or nil if none is needed.
-func (s Site) Profile(ctx context.Context, bucket string) (guard.ProfileSource, error) {
+func (s Site) Profile(ctx context.Context, bucket string) (engine.ProfileSource, error) {
 	p, err := s.open(ctx, bucket)
 	if err != nil {
 		return nil, err
@@ -36,23 +36,23 @@ func (s Site) Profile(ctx context.Context, bucket string) (guard.ProfileSource, 
 
 // profile returns a source whose first call may return the site's cached profile. Later calls skip that
 // cache, because a Guard asks again only to refresh its profile.
-func (s Site) profile(p place) guard.ProfileSource {
+func (s Site) profile(p place) engine.ProfileSource {
 	store, remote := p.Store.(*s3store.Store)
 	if !remote {
 		return nil
 	}
-	root := guard.ProfileRoot(p.name, p.rootBucket, p.root)
-	var read guard.ProfileSource
+	root := engine.ProfileRoot(p.name, p.rootBucket, p.root)
+	var read engine.ProfileSource
 	switch {
 	case s.SkipStoreTest && p.NeedsStoreTest():
-		read = guard.VouchedProfile(guard.GlanceProfile(p.rootStore, root, p.Endpoint, p.name))
+		read = engine.VouchedProfile(engine.GlanceProfile(p.rootStore, root, p.Endpoint, p.name))
 	case s.DryRun && p.NeedsStoreTest():
-		read = guard.StoredProfile(p.rootStore, root, p.Endpoint, p.name)
+		read = engine.StoredProfile(p.rootStore, root, p.Endpoint, p.name)
 	default:
 		read = s.sharedSource(p, store)
 	}
 	var asked atomic.Bool
-	source := func(ctx context.Context) (guard.Profile, error) {
+	source := func(ctx context.Context) (engine.Profile, error) {
 		s.mu.Lock()
 		kept, ok := s.profiles[p.key()]
 		s.mu.Unlock()
@@ -68,15 +68,15 @@ func (s Site) profile(p place) guard.ProfileSource {
 		}
 		return found, err
 	}
-	return store.ProfileFor(guard.Options{Profile: source}) // the store learns its quirks from it
+	return store.ProfileFor(engine.Options{Profile: source}) // the store learns its quirks from it
 }
 
 // sharedSource returns the one source of a place's profile, so that its Guards share the checks of the store.
-func (s Site) sharedSource(p place, store *s3store.Store) guard.ProfileSource {
+func (s Site) sharedSource(p place, store *s3store.Store) engine.ProfileSource {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.sources[p.key()] == nil {
-		s.sources[p.key()] = store.ProfileFor(guard.Options{RootStore: p.rootStore, Root: p.root, Logger: s.Options.Logger})
+		s.sources[p.key()] = store.ProfileFor(engine.Options{RootStore: p.rootStore, Root: p.root, Logger: s.Options.Logger})
 	}
 	return s.sources[p.key()]
 }
@@ -97,7 +97,7 @@ func (s Site) forget(p place) {
 }
 
 // keep caches a profile that allows writes.
-func (s Site) keep(p place, passed guard.Profile) {
+func (s Site) keep(p place, passed engine.Profile) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.profiles[p.key()] = keptProfile{passed, time.Now().Round(0)} // the monotonic clock may stand still in a frozen process
@@ -115,7 +115,7 @@ func (s Site) StoreToTest(ctx context.Context, bucket string) (storeprofile.Stor
 		RootStore: p.rootStore, RootBucket: p.rootBucket, Root: p.root, HoldsCounter: counters == bucket, Log: s.Options.Logger,
 		Issuer:  func(ctx context.Context) (storeprofile.Issuer, error) { return s.ProvenIssuer(ctx) },
 		Profile: s.profile(p),
-		Passed: func(passed guard.Profile) {
+		Passed: func(passed engine.Profile) {
 			if p.NeedsStoreTest() {
 				s.keep(p, passed)
 			}

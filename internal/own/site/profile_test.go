@@ -13,7 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/site"
 )
 
@@ -33,8 +33,8 @@ func TestLateFirstWriteAsksTheStoreAgain(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		toTest.Passed(guard.Profile{Pass: true})
-		for _, want := range []error{nil, guard.ErrStoreUnsafe} {
+		toTest.Passed(engine.Profile{Pass: true})
+		for _, want := range []error{nil, engine.ErrStoreUnsafe} {
 			g, err := at.Guard(t.Context(), "bucket")
 			if err != nil {
 				t.Fatal(err)

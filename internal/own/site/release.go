@@ -17,7 +17,7 @@ const (
 )
 
 // Release waits for the requests of all Guards, and releases their permits. It retries while the store does
-// not respond. All calls share one time budget for retries, until one succeeds. As in [guard.Guard.Release], only
+// not respond. All calls share one time budget for retries, until one succeeds. As in [engine.Guard.Release], only
 // a deadline of ctx that had not passed at the call ends it early.
 func (s Site) Release(ctx context.Context) error {
 	if s.opened == nil {

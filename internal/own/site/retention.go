@@ -10,7 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/aws/smithy-go/middleware"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/internal/store/retention"
 	"github.com/s3fence/s3fence/internal/store/s3text"
@@ -70,7 +70,7 @@ func (s Site) briefRetention(ctx context.Context, b Bucket, bucket, prefix strin
 		return brief
 	case ctx.Err() != nil:
 	case usual == nil && sdkerr.Code(err) == "InvalidRequest": // the bucket has no Object Lock
-	case errors.Is(err, guard.ErrDenied):
+	case errors.Is(err, engine.ErrDenied):
 		s.Options.Logger.WarnContext(ctx, warning+"; a shorter retention needs s3:PutObjectRetention", "url", b.Store.URL(prefix))
 	default:
 		s.Options.Logger.WarnContext(ctx, warning, "url", b.Store.URL(prefix), "error", err)
@@ -82,9 +82,9 @@ func (s Site) briefRetention(ctx context.Context, b Bucket, bucket, prefix strin
 func tryRetention(ctx context.Context, b Bucket, bucket, prefix string, brief *retention.Brief) error {
 	store := b.with(bucket, brief.Ask).Store
 	key := s3text.Folder(prefix) + "s3fence-retention-" + rand.Text()
-	err := guard.New(store, nil).Retry(ctx, func(ctx context.Context) error {
-		_, err := store.Put(ctx, key, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(nil)})
-		if errors.Is(err, guard.ErrPreconditionFailed) { // an earlier attempt's response was lost
+	err := engine.New(store, nil).Retry(ctx, func(ctx context.Context) error {
+		_, err := store.Put(ctx, key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil)})
+		if errors.Is(err, engine.ErrPreconditionFailed) { // an earlier attempt's response was lost
 			return nil
 		}
 		return err

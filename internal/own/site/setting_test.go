@@ -12,7 +12,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/site"
 )
 
@@ -37,7 +37,7 @@ func TestWarningsOutlastAThrottledRequest(t *testing.T) {
 			t.Cleanup(store.Close)
 			var log strings.Builder
 			c.warn(site.New(site.Site{
-				Options: guard.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))},
+				Options: engine.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))},
 				Bucket: func(_ context.Context, name string) (site.Bucket, error) {
 					return site.Remote(s3.New(s3.Options{Region: "r", BaseEndpoint: &store.URL, UsePathStyle: true}), name, nil)
 				},

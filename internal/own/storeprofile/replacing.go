@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/storefault"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -17,7 +17,7 @@ type sharedBucket struct {
 	// encryption is the bucket's default server-side encryption.
 	encryption string
 	// documented is the built-in profile of a bucket on AWS, where writers read no saved profile.
-	documented *guard.Profile
+	documented *engine.Profile
 }
 
 // ForSharedScope returns r with a text that says which limits a shared scope has in this bucket. Like the
@@ -43,12 +43,12 @@ const (
 // replacing describes how small objects are replaced in a bucket that passes, in one line or several.
 func (r *Result) replacing() string {
 	known := *r
-	kmsByDefault := r.ETagKinds["none"] == guard.ETagUnique
+	kmsByDefault := r.ETagKinds["none"] == engine.ETagUnique
 	if b := r.shared; b != nil {
 		if b.documented != nil {
 			known.take(*b.documented)
 		}
-		kmsByDefault = rules.IsAnyKMS(b.encryption) && known.ETagKinds["aws:kms"] != guard.ETagRepeatable
+		kmsByDefault = rules.IsAnyKMS(b.encryption) && known.ETagKinds["aws:kms"] != engine.ETagRepeatable
 	}
 	earlier := ""
 	if t := known.TimeLimitedProven; !t.IsZero() {
@@ -63,7 +63,7 @@ func (r *Result) replacing() string {
 		return known.notReplacing(earlier)
 	case r.shared == nil:
 		return "small objects can be replaced safely, because the store rejects expired requests" + earlier
-	case known.ETagKinds["aws:kms"] == guard.ETagRepeatable:
+	case known.ETagKinds["aws:kms"] == engine.ETagRepeatable:
 		return "on this store, identical content gets the same ETag even under KMS: " + sharedLimits + "\n" + sharedCures
 	}
 	return "this bucket does not encrypt with KMS by default: " + sharedLimits + "\n" + sharedCures + "\n" + sharedKMS
@@ -75,7 +75,7 @@ func (r *Result) notReplacing(earlier string) string {
 	if len(r.TimeLimitedFailed) > 0 {
 		why = ", because identical content gets the same ETag again; the store fails " + strings.Join(r.TimeLimitedFailed, ", ") + earlier
 	}
-	if r.ETagKinds["aws:kms"] != guard.ETagUnique {
+	if r.ETagKinds["aws:kms"] != engine.ETagUnique {
 		return "small objects cannot be replaced" + why
 	}
 	return "small objects cannot be replaced without --sse aws:kms" + why + "\nif you use KMS, " + storefault.KMSReaders

@@ -5,27 +5,27 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/storefault"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // An encrypting store has only its default encryption.
 type encrypting struct {
-	guard.Store
+	engine.Store
 	sse string
 }
 
-func (s encrypting) Settings(context.Context) (guard.Settings, error) {
-	return guard.Settings{DefaultSSE: s.sse}, nil
+func (s encrypting) Settings(context.Context) (engine.Settings, error) {
+	return engine.Settings{DefaultSSE: s.sse}, nil
 }
 
 // The text for a shared scope says what its writers will meet, even if the bucket's encryption has
 // changed since the store test. It advises KMS only where that can help, and then says who can't read.
 func TestCaseOfASharedScope(t *testing.T) {
-	const same, own = guard.ETagRepeatable, guard.ETagUnique
+	const same, own = engine.ETagRepeatable, engine.ETagUnique
 	for _, c := range []struct {
 		name, endpoint, sse string
-		plain, kms          guard.ETagKind // as proven, without encryption and with KMS
+		plain, kms          engine.ETagKind // as proven, without encryption and with KMS
 		timeLimited         bool
 		says                string
 		advisesKMS          bool
@@ -38,7 +38,7 @@ func TestCaseOfASharedScope(t *testing.T) {
 		{"a quick proof", "minio", "", same, own, false, "cannot be replaced without --sse", true},
 		{"a quick proof on AWS", "aws", "AES256", same, own, false, "third write of identical content", true},
 	} {
-		r := Result{Verdict: "pass", ETagKinds: map[string]guard.ETagKind{"none": c.plain, "aws:kms": c.kms}, TimeLimits: TimeLimits{TimeLimited: c.timeLimited}}
+		r := Result{Verdict: "pass", ETagKinds: map[string]engine.ETagKind{"none": c.plain, "aws:kms": c.kms}, TimeLimits: TimeLimits{TimeLimited: c.timeLimited}}
 		r = Store{Bucket: "bucket", Endpoint: c.endpoint, Store: encrypting{sse: c.sse}}.ForSharedScope(t.Context(), r)
 		if text := r.Text(); !strings.Contains(text, c.says) || strings.Contains(text, storefault.KMSReaders) != c.advisesKMS {
 			t.Errorf("%s:\n%s", c.name, text)
@@ -48,7 +48,7 @@ func TestCaseOfASharedScope(t *testing.T) {
 
 // doctor knows from the store test that KMS is the default.
 func TestKMSByDefaultNeedsNoFlag(t *testing.T) {
-	r := Result{Verdict: "pass", ETagKinds: map[string]guard.ETagKind{"none": guard.ETagUnique, "aws:kms": guard.ETagUnique}}
+	r := Result{Verdict: "pass", ETagKinds: map[string]engine.ETagKind{"none": engine.ETagUnique, "aws:kms": engine.ETagUnique}}
 	if text := r.Report(nil, false); !strings.Contains(text, "small objects can be replaced safely and without waits") {
 		t.Error(text)
 	}

@@ -8,21 +8,21 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/storefault"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/probe"
 )
 
 // A Result is what is known about a store after the store test, in the form that doctor prints.
 type Result struct {
-	URL               string                    `json:"-"`
-	Verdict           string                    `json:"verdict,omitempty"` // pass, fail
-	Failed            []string                  `json:"failed,omitempty"`
-	Limits            []string                  `json:"limits,omitempty"`
-	UniqueETags       bool                      `json:"unique_etags"`
-	Completes         bool                      `json:"completes_after_change,omitempty"`
-	ConditionalDelete bool                      `json:"conditional_delete,omitempty"`
-	ETagKinds         map[string]guard.ETagKind `json:"etag_kinds,omitempty"`
+	URL               string                     `json:"-"`
+	Verdict           string                     `json:"verdict,omitempty"` // pass, fail
+	Failed            []string                   `json:"failed,omitempty"`
+	Limits            []string                   `json:"limits,omitempty"`
+	UniqueETags       bool                       `json:"unique_etags"`
+	Completes         bool                       `json:"completes_after_change,omitempty"`
+	ConditionalDelete bool                       `json:"conditional_delete,omitempty"`
+	ETagKinds         map[string]engine.ETagKind `json:"etag_kinds,omitempty"`
 	TimeLimits
 	Endpoint string `json:"endpoint,omitempty"`
 	Quick    bool   `json:"quick,omitempty"`
@@ -73,7 +73,7 @@ func (r *Result) advice() string {
 }
 
 // take copies the findings of p.
-func (r *Result) take(p guard.Profile) {
+func (r *Result) take(p engine.Profile) {
 	r.Failed = p.Failed
 	r.Limits = p.Limits
 	r.UniqueETags = p.UniqueETags
@@ -94,7 +94,7 @@ type TimeLimits struct {
 	LimitedWritesFailed []string `json:"limited_writes_failed,omitempty"`
 }
 
-func timeLimitsOf(p guard.Profile) TimeLimits {
+func timeLimitsOf(p engine.Profile) TimeLimits {
 	return TimeLimits{p.TimeLimited, p.TimeLimitedFailed, p.TimeLimitedProven, p.LimitedWrites, p.LimitedWritesFailed}
 }
 

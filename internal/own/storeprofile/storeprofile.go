@@ -14,10 +14,10 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/storefault"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/probe"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
@@ -29,14 +29,14 @@ import (
 type Store struct {
 	// Bucket and Endpoint identify the bucket as a profile does.
 	Bucket, Endpoint string
-	Store            guard.Store
+	Store            engine.Store
 	// Client and Options are those of Store. The embedded store has Remove instead.
 	Client  *s3.Client
 	Options *s3store.Options
 	Remove  func(ctx context.Context, key string) error
-	// RootStore, in RootBucket, and Root are those of [guard.Options]. All may be omitted if the root is the
+	// RootStore, in RootBucket, and Root are those of [engine.Options]. All may be omitted if the root is the
 	// top level of Bucket.
-	RootStore        guard.Store
+	RootStore        engine.Store
 	RootBucket, Root string
 
 	// Issuer opens the issuer whose token saves the profile. With Numbered, it is needed only if a counter's
@@ -50,16 +50,16 @@ type Store struct {
 	HoldsCounter bool
 	// Passed, unless nil, gets each profile that allows writes. It is called before Issuer if
 	// HoldsCounter is set.
-	Passed func(guard.Profile)
+	Passed func(engine.Profile)
 	// Profile, unless nil, is the profile source that writers use. It detects a store that has changed.
-	Profile guard.ProfileSource
+	Profile engine.ProfileSource
 	Log     *slog.Logger
 }
 
 // An Issuer is what saving a profile needs of an issuer.
 type Issuer interface {
-	guard.Issuer
-	CreateScope(ctx context.Context, scope string) (id guard.IssuerID, created bool, err error)
+	engine.Issuer
+	CreateScope(ctx context.Context, scope string) (id engine.IssuerID, created bool, err error)
 }
 
 // Ensure tests the store and saves its profile, unless the saved profile already has the required results.
@@ -72,12 +72,12 @@ func (s Store) Ensure(ctx context.Context, url string, how probe.Options, exclus
 	how.TimeLimited = !how.Quick
 	how.Quick = true
 	// An error counts as no profile, because the store test will hit the same error.
-	p, err := s.read(ctx, guard.GlanceProfile)
+	p, err := s.read(ctx, engine.GlanceProfile)
 	if errors.Is(err, sentinel.ErrOtherEndpoint) && s.Client != nil && s.Endpoint != rules.AWSEndpoint { // AWS needs no profile
 		return Result{}, err
 	}
 	// With SSE-KMS no ETag repeats, so the replacement of small objects can't be tested.
-	kms := p.ETagKinds["none"] == guard.ETagUnique || (s.Options != nil && rules.IsAnyKMS(s.Options.SSE))
+	kms := p.ETagKinds["none"] == engine.ETagUnique || (s.Options != nil && rules.IsAnyKMS(s.Options.SSE))
 	limitedWritesTested := p.LimitedWrites || len(p.LimitedWritesFailed) > 0
 	replacementSettled := !how.TimeLimited || p.UniqueETags || p.TimeLimited || len(p.TimeLimitedFailed) > 0 || (kms && limitedWritesTested)
 	if err == nil && p.Probe == probe.Version && replacementSettled && (!exclusive || limitedWritesTested) {
@@ -94,17 +94,17 @@ func (s Store) Ensure(ctx context.Context, url string, how probe.Options, exclus
 	}
 	signedAgain := slices.ContainsFunc(r.checks, func(c probe.Check) bool { return c.Got == storefault.SignsAgain })
 	if exclusive && err == nil && signedAgain && !r.LimitedWrites {
-		return r, &guard.Refusal{
-			Reason: guard.ErrStoreUnsafe, URL: url,
+		return r, &engine.Refusal{
+			Reason: engine.ErrStoreUnsafe, URL: url,
 			Detail: "an exclusive scope needs time limits, which were " + storefault.SignsAgain,
 		}
 	}
-	if len(r.Failed) > 0 || guard.ReasonOf(err) != guard.ErrIssuerMismatch {
+	if len(r.Failed) > 0 || engine.ReasonOf(err) != engine.ErrIssuerMismatch {
 		return r, err
 	}
 	// Another issuer saved the existing profile. It is good enough if it agrees on ETags, and allows the scope to write.
-	switch p, perr := s.read(ctx, guard.StoredProfile); {
-	case perr != nil && guard.ReasonOf(perr) != guard.ErrStoreUnsafe:
+	switch p, perr := s.read(ctx, engine.StoredProfile); {
+	case perr != nil && engine.ReasonOf(perr) != engine.ErrStoreUnsafe:
 		return Result{}, errors.Join(perr, err)
 	case exclusive && r.LimitedWrites && !p.LimitedWrites:
 		err = fmt.Errorf("the saved profile allows no exclusive scope, so run doctor --save with the issuer that saved it: %w", err)
@@ -179,13 +179,13 @@ func (r *Result) failWritersCheck(fault error, checked func(probe.Check)) {
 
 // mayBeProven reports false if the store is known to have no passing profile.
 func (s Store) mayBeProven(ctx context.Context) bool {
-	_, err := s.read(ctx, guard.GlanceProfile)
-	return !errors.Is(err, guard.ErrStoreUnsafe)
+	_, err := s.read(ctx, engine.GlanceProfile)
+	return !errors.Is(err, engine.ErrStoreUnsafe)
 }
 
 // checkAsWriter returns the error that a writer would get for the store.
 func (s Store) checkAsWriter(ctx context.Context) error {
-	return guard.New(s.Store, &guard.Options{Profile: s.Profile, Logger: s.Log}).CheckStore(ctx, false)
+	return engine.New(s.Store, &engine.Options{Profile: s.Profile, Logger: s.Log}).CheckStore(ctx, false)
 }
 
 // failure returns the error for a store that failed the test, or nil. It appends the text more to the message.
@@ -193,25 +193,25 @@ func (r *Result) failure(more string) error {
 	if r.Verdict == string(probe.Pass) {
 		return nil
 	}
-	return &guard.Refusal{
-		Reason: guard.ErrStoreUnsafe, URL: r.URL, Detail: "it fails " + r.seen(r.Failed) + more,
-		Cures: []guard.Cure{{Kind: guard.CureOtherStore, URL: r.URL, Advice: r.advice()}},
+	return &engine.Refusal{
+		Reason: engine.ErrStoreUnsafe, URL: r.URL, Detail: "it fails " + r.seen(r.Failed) + more,
+		Cures: []engine.Cure{{Kind: engine.CureOtherStore, URL: r.URL, Advice: r.advice()}},
 	}
 }
 
 // save saves p, and adds to r what the saved profile keeps of earlier runs.
-func (s Store) save(ctx context.Context, p guard.Profile, r *Result) (err error) {
-	before, _ := s.read(ctx, guard.GlanceProfile) // the profile is returned even if it is refused as another endpoint's
+func (s Store) save(ctx context.Context, p engine.Profile, r *Result) (err error) {
+	before, _ := s.read(ctx, engine.GlanceProfile) // the profile is returned even if it is refused as another endpoint's
 	if p.Pass {
 		s.passed(p)
 	}
 	switch r.Saved, err = s.write(ctx, p); {
-	case !p.Pass && s.HoldsCounter && errors.Is(err, guard.ErrStoreUnsafe):
+	case !p.Pass && s.HoldsCounter && errors.Is(err, engine.ErrStoreUnsafe):
 		return r.failure("; the result is not saved, since the issuer's counter is in this bucket and can't be relied on")
 	case err != nil:
 		return errors.Join(r.failure(""), fmt.Errorf("save the profile: %w", err))
 	}
-	if p, err = s.read(ctx, guard.StoredProfile); err != nil && guard.ReasonOf(err) != guard.ErrStoreUnsafe {
+	if p, err = s.read(ctx, engine.StoredProfile); err != nil && engine.ReasonOf(err) != engine.ErrStoreUnsafe {
 		return errors.Join(r.failure(""), fmt.Errorf("the profile was saved, but reading it back failed: %w", err))
 	}
 	if !p.TimeLimitedProven.IsZero() {
@@ -239,7 +239,7 @@ func (s Store) save(ctx context.Context, p guard.Profile, r *Result) (err error)
 }
 
 // write writes p with a fresh token, and returns its URL.
-func (s Store) write(ctx context.Context, p guard.Profile) (string, error) {
+func (s Store) write(ctx context.Context, p engine.Profile) (string, error) {
 	next, err := s.tokens(ctx)
 	if err != nil {
 		return "", err
@@ -249,9 +249,9 @@ func (s Store) write(ctx context.Context, p guard.Profile) (string, error) {
 		return "", err
 	}
 	store, root := s.home()
-	res, err := guard.New(store, &guard.Options{Logger: s.Log}).SaveProfile(ctx, tok, root, p)
-	if r, ok := errors.AsType[*guard.Refusal](err); ok {
-		cure(r, store.URL(guard.RootKey(root, "")))
+	res, err := engine.New(store, &engine.Options{Logger: s.Log}).SaveProfile(ctx, tok, root, p)
+	if r, ok := errors.AsType[*engine.Refusal](err); ok {
+		cure(r, store.URL(engine.RootKey(root, "")))
 	}
 	if err != nil {
 		return "", err
@@ -261,10 +261,10 @@ func (s Store) write(ctx context.Context, p guard.Profile) (string, error) {
 
 // tokens returns the source of the token that saves the profile. A profile is always saved with the kind of
 // token that it was first saved with.
-func (s Store) tokens(ctx context.Context) (func() (guard.Token, error), error) {
+func (s Store) tokens(ctx context.Context) (func() (engine.Token, error), error) {
 	store, root := s.home()
-	tok, saved, unread := guard.New(store, &guard.Options{Logger: s.Log}).ProfileToken(ctx, root)
-	numbered := func() (guard.Token, error) { return tok, nil }
+	tok, saved, unread := engine.New(store, &engine.Options{Logger: s.Log}).ProfileToken(ctx, root)
+	numbered := func() (engine.Token, error) { return tok, nil }
 	if (!tok.IsZero() && saved) || (!saved && s.Numbered) {
 		return numbered, unread
 	}
@@ -275,51 +275,51 @@ func (s Store) tokens(ctx context.Context) (func() (guard.Token, error), error) 
 	if err != nil && s.Numbered {
 		err = fmt.Errorf("the profile of s3://%s was saved with a counter's token, and only that counter can replace it: %w", s.Bucket, err)
 	}
-	return func() (guard.Token, error) {
-		if _, _, err := iss.CreateScope(ctx, guard.ProfileScope); err != nil {
-			return guard.Token{}, err
+	return func() (engine.Token, error) {
+		if _, _, err := iss.CreateScope(ctx, engine.ProfileScope); err != nil {
+			return engine.Token{}, err
 		}
-		return iss.Issue(ctx, guard.ProfileScope)
+		return iss.Issue(ctx, engine.ProfileScope)
 	}, err
 }
 
 // CureSaveAgain is the fix for a profile that another run has saved concurrently.
-const CureSaveAgain guard.CureKind = "save-again"
+const CureSaveAgain engine.CureKind = "save-again"
 
 // cure sets the fixes for a refused write of the profile. They concern the profile's counter, whose scope is
 // never claimed. own is the URL of the .s3fence/ prefix.
-func cure(r *guard.Refusal, own string) {
+func cure(r *engine.Refusal, own string) {
 	switch r.Reason {
-	case guard.ErrStale, guard.ErrReplayed:
-		r.Cures = []guard.Cure{{Kind: CureSaveAgain}, {Kind: guard.CureReconcile, Scope: guard.ProfileScope, URL: own}}
-	case guard.ErrIssuerMismatch:
-		r.Cures = []guard.Cure{
-			{Kind: guard.CureOwnCounter, Scope: guard.ProfileScope, Issuer: r.Held.Issuer, Fence: r.Held.Fence()},
-			{Kind: guard.CureReconcileNew, Scope: guard.ProfileScope, URL: own},
+	case engine.ErrStale, engine.ErrReplayed:
+		r.Cures = []engine.Cure{{Kind: CureSaveAgain}, {Kind: engine.CureReconcile, Scope: engine.ProfileScope, URL: own}}
+	case engine.ErrIssuerMismatch:
+		r.Cures = []engine.Cure{
+			{Kind: engine.CureOwnCounter, Scope: engine.ProfileScope, Issuer: r.Held.Issuer, Fence: r.Held.Fence()},
+			{Kind: engine.CureReconcileNew, Scope: engine.ProfileScope, URL: own},
 		}
 	}
 }
 
 // home returns where the profile is.
-func (s Store) home() (store guard.Store, root string) {
+func (s Store) home() (store engine.Store, root string) {
 	if s.RootStore == nil {
 		return s.Store, s.Root
 	}
-	return s.RootStore, guard.ProfileRoot(s.Bucket, s.RootBucket, s.Root)
+	return s.RootStore, engine.ProfileRoot(s.Bucket, s.RootBucket, s.Root)
 }
 
 // read reads the saved profile, and retries transient errors.
-func (s Store) read(ctx context.Context, with func(guard.Store, string, string, string) guard.ProfileSource) (p guard.Profile, err error) {
+func (s Store) read(ctx context.Context, with func(engine.Store, string, string, string) engine.ProfileSource) (p engine.Profile, err error) {
 	store, root := s.home()
 	source := with(store, root, s.Endpoint, s.Bucket)
-	err = guard.New(store, &guard.Options{Logger: s.Log}).Retry(ctx, func(ctx context.Context) (err error) {
+	err = engine.New(store, &engine.Options{Logger: s.Log}).Retry(ctx, func(ctx context.Context) (err error) {
 		p, err = source(ctx)
 		return err
 	})
 	return p, err
 }
 
-func (s Store) passed(p guard.Profile) {
+func (s Store) passed(p engine.Profile) {
 	if s.Passed != nil {
 		s.Passed(p)
 	}

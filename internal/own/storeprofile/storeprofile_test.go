@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/probe"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/s3store"
@@ -16,9 +16,9 @@ import (
 func TestEnsureUnderKMS(t *testing.T) {
 	for _, c := range []struct {
 		sse    string
-		none   guard.ETagKind
+		none   engine.ETagKind
 		reused bool
-	}{{"aws:kms", "", true}, {"", guard.ETagUnique, true}, {"", guard.ETagRepeatable, false}} {
+	}{{"aws:kms", "", true}, {"", engine.ETagUnique, true}, {"", engine.ETagRepeatable, false}} {
 		l, err := localstack.Open(t.TempDir(), nil)
 		if err != nil {
 			t.Fatal(err)
@@ -28,13 +28,13 @@ func TestEnsureUnderKMS(t *testing.T) {
 			Bucket: "bucket", Endpoint: "host", Store: l.Store("bucket"), Options: &s3store.Options{SSE: c.sse},
 			Issuer: func(context.Context) (Issuer, error) { return l, nil },
 		}
-		if _, err := s.write(t.Context(), guard.Profile{
+		if _, err := s.write(t.Context(), engine.Profile{
 			Endpoint: s.Endpoint, Bucket: s.Bucket, Pass: true, Probe: probe.Version, LimitedWrites: true,
-			ETagKinds: map[string]guard.ETagKind{"none": c.none, "aws:kms": guard.ETagUnique},
+			ETagKinds: map[string]engine.ETagKind{"none": c.none, "aws:kms": engine.ETagUnique},
 		}); err != nil {
 			t.Fatal(err)
 		}
-		s.Issuer = func(context.Context) (Issuer, error) { return nil, guard.ErrIssuerRefuses } // so that no probe runs
+		s.Issuer = func(context.Context) (Issuer, error) { return nil, engine.ErrIssuerRefuses } // so that no probe runs
 		if r, err := s.Ensure(t.Context(), "s3://bucket/", probe.Options{}, true); r.Reused != c.reused {
 			t.Errorf("%+v: %+v, %v", c, r, err)
 		}
@@ -50,7 +50,7 @@ func TestAssumedProfile(t *testing.T) {
 	defer l.Close()
 	var log strings.Builder
 	s := Store{Bucket: "bucket", Endpoint: "host", Store: l.Store("bucket"), Numbered: true, Log: slog.New(slog.NewTextHandler(&log, nil))}
-	p := guard.Profile{Endpoint: s.Endpoint, Bucket: s.Bucket, Pass: true, Probe: probe.Version, TimeLimited: true, LimitedWrites: true}
+	p := engine.Profile{Endpoint: s.Endpoint, Bucket: s.Bucket, Pass: true, Probe: probe.Version, TimeLimited: true, LimitedWrites: true}
 	if _, err := s.write(t.Context(), p); err != nil {
 		t.Fatal(err)
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -73,9 +73,9 @@ func TestRegions(t *testing.T) {
 			for call := range strings.FieldsSeq(tt.calls) { // the requests show how each has ended
 				switch call {
 				case "head":
-					_, _ = s.Head(t.Context(), "k", guard.HeadOptions{})
+					_, _ = s.Head(t.Context(), "k", engine.HeadOptions{})
 				case "put":
-					_, _ = s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("x"))})
+					_, _ = s.Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("x"))})
 				case "forward":
 					r, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "/k", nil)
 					if resp, err := s3store.NewForwarder(regions.Client(base, "bucket"), "bucket", nil).RoundTrip(r); err == nil {
@@ -130,11 +130,11 @@ func TestRegionOfANewBucket(t *testing.T) {
 				base := s3.New(s3.Options{Region: region, Credentials: credentials.NewStaticCredentialsProvider("k", "s", ""), HTTPClient: client})
 				read := s3store.New(new(address.Regions).Client(base, "bucket"), "bucket", nil)
 				unread := s3store.New(new(address.Regions).Client(base, "bucket"), "bucket", nil)
-				if _, err := read.Head(t.Context(), "k", guard.HeadOptions{}); err != nil {
+				if _, err := read.Head(t.Context(), "k", engine.HeadOptions{}); err != nil {
 					t.Errorf("from %q: %v", region, err)
 				}
-				for _, s := range []guard.Store{read, unread} {
-					if _, err := s.Put(t.Context(), "k", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("x"))}); err != nil {
+				for _, s := range []engine.Store{read, unread} {
+					if _, err := s.Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("x"))}); err != nil {
 						t.Errorf("from %q: %v", region, err)
 					}
 				}
@@ -165,12 +165,12 @@ func TestWriteToADirectoryBucket(t *testing.T) {
 	if to, err := address.Bucket(t.Context(), base, bucket); err != nil || !strings.HasPrefix(to.Host, bucket+".s3express-") || sessions.Load() != 0 {
 		t.Errorf("%v, %v, after %d sessions", to, err, sessions.Load())
 	}
-	tok, err := guard.NewToken(guard.IssuerID{1}, "s", 1)
+	tok, err := engine.NewToken(engine.IssuerID{1}, "s", 1)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, client := range []*s3.Client{base, new(address.Regions).Client(base, bucket)} {
-		if res, err := s3store.New(client, bucket, nil).Guard(nil).Put(t.Context(), tok, "k", guard.Bytes([]byte("x")), nil); err != nil || res.Outcome != guard.Created {
+		if res, err := s3store.New(client, bucket, nil).Guard(nil).Put(t.Context(), tok, "k", engine.Bytes([]byte("x")), nil); err != nil || res.Outcome != engine.Created {
 			t.Errorf("%+v, %v", res, err)
 		}
 	}

@@ -5,12 +5,12 @@ import (
 	"iter"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A Removal follows a recursive delete, which can miss hidden objects, and can reveal them.
 type Removal struct {
-	Guard *guard.Guard
+	Guard *engine.Guard
 	// Prefix is empty, or ends in a slash.
 	Prefix string
 

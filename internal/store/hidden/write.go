@@ -9,17 +9,17 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/firstpage"
 	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // ErrHides is part of the refusal of a write whose object would hide a prefix.
 var ErrHides = errors.New("would hide everything under")
 
 // CheckWrite refuses a new object at key if there are objects under key+"/".
-func CheckWrite(ctx context.Context, g *guard.Guard, key string) error {
+func CheckWrite(ctx context.Context, g *engine.Guard, key string) error {
 	url, err := first(firstpage.WithLimit(ctx, 2), g, key+"/", nil)
 	if url == "" {
 		return unlessUnreadable(err)
@@ -29,20 +29,20 @@ func CheckWrite(ctx context.Context, g *guard.Guard, key string) error {
 
 // CheckNew refuses a new object at key, which is known to be the name of a prefix. Replacing an object hides
 // nothing more, so that is allowed.
-func CheckNew(ctx context.Context, g *guard.Guard, key string) error {
+func CheckNew(ctx context.Context, g *engine.Guard, key string) error {
 	switch _, err := g.Stat(ctx, key); {
-	case err == nil, guard.ReasonOf(err) == guard.ErrCorruptRecord:
+	case err == nil, engine.ReasonOf(err) == engine.ErrCorruptRecord:
 		return nil
-	case !errors.Is(err, guard.ErrNotFound) && !errors.Is(err, guard.ErrDenied): // a role may be limited to the prefix
+	case !errors.Is(err, engine.ErrNotFound) && !errors.Is(err, engine.ErrDenied): // a role may be limited to the prefix
 		return err
 	}
-	return fmt.Errorf("%w: on MinIO, an object at %s %w %[2]s/ from listings", guard.ErrInvalid, g.Store().URL(key), ErrHides)
+	return fmt.Errorf("%w: on MinIO, an object at %s %w %[2]s/ from listings", engine.ErrInvalid, g.Store().URL(key), ErrHides)
 }
 
 // unlessUnreadable drops the error of a listing that the store never permits. A role that may only write needs
 // no listing, and the write itself reports a wrong bucket or key.
 func unlessUnreadable(err error) error {
-	permanent := []error{guard.ErrDenied, guard.ErrNoBucket, guard.ErrRejected, guard.ErrUnsupported, sentinel.ErrInvalidKey}
+	permanent := []error{engine.ErrDenied, engine.ErrNoBucket, engine.ErrRejected, engine.ErrUnsupported, sentinel.ErrInvalidKey}
 	if slices.ContainsFunc(permanent, func(p error) bool { return errors.Is(err, p) }) {
 		return nil
 	}
@@ -50,7 +50,7 @@ func unlessUnreadable(err error) error {
 }
 
 // CheckWrites is [CheckWrite] for many keys. Keys with the same parent prefix share one listing.
-func CheckWrites(ctx context.Context, g *guard.Guard, keys iter.Seq[string]) error {
+func CheckWrites(ctx context.Context, g *engine.Guard, keys iter.Seq[string]) error {
 	siblings := map[string][]string{}
 	for key := range keys {
 		parent := key[:strings.LastIndexByte(key, '/')+1]
@@ -80,13 +80,13 @@ const pageSize = 1000
 
 // suspects returns those of the keys directly under parent that may also be prefixes. It returns all of them if
 // listing parent fails, or takes more requests than checking each key.
-func suspects(ctx context.Context, g *guard.Guard, parent string, keys []string) []string {
+func suspects(ctx context.Context, g *engine.Guard, parent string, keys []string) []string {
 	left := (len(keys) - 1) * pageSize
 	if left == 0 {
 		return keys
 	}
 	prefixes := map[string]bool{}
-	for info, err := range g.Walk(ctx, parent, &guard.WalkOptions{Delimiter: "/", Listed: true, Tombstones: true, NoMetadata: true}) {
+	for info, err := range g.Walk(ctx, parent, &engine.WalkOptions{Delimiter: "/", Listed: true, Tombstones: true, NoMetadata: true}) {
 		left--
 		if err != nil || left == 0 {
 			return keys

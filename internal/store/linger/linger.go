@@ -22,9 +22,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 const (
@@ -43,7 +43,7 @@ type Write struct {
 	// Name is the prefix of the error that the caller gets if it returns before the response.
 	Name string
 	// Body is the body of a PUT.
-	Body guard.Body
+	Body engine.Body
 	// Upload is the id of the upload that the request completes, if any.
 	Upload string
 	// Limited says that the request has a time limit. Its lifetime then counts from its start, since the
@@ -65,12 +65,12 @@ var process Set
 // Send calls send, which must make the request with the context and body that it is given, and pass that
 // context to [Watch]. Send returns promptly when ctx ends, and never reads w.Body afterwards. Because send
 // may still be running then, it must not use anything else that the caller may change.
-func (s *Set) Send(ctx context.Context, w Write, send func(context.Context, guard.Body) (guard.PutResult, error)) (guard.PutResult, error) {
+func (s *Set) Send(ctx context.Context, w Write, send func(context.Context, engine.Body) (engine.PutResult, error)) (engine.PutResult, error) {
 	r := newRequest(ctx, w)
-	body := guard.ReaderAt(r, w.Body.Size())
+	body := engine.ReaderAt(r, w.Body.Size())
 	s.add(r)
 	process.add(r)
-	var res guard.PutResult
+	var res engine.PutResult
 	var err error
 	go func() {
 		defer close(r.cleanedUp)
@@ -91,7 +91,7 @@ func (s *Set) Send(ctx context.Context, w Write, send func(context.Context, guar
 	case <-r.answered:
 	case <-ctx.Done():
 		if r.leave() {
-			return guard.PutResult{}, fmt.Errorf("%s: %w", w.Name, ctx.Err())
+			return engine.PutResult{}, fmt.Errorf("%s: %w", w.Name, ctx.Err())
 		}
 		<-r.answered
 	}
@@ -119,7 +119,7 @@ func (s *Set) PutOffAbort(ctx context.Context, upload string, abort func(context
 }
 
 // Abort calls abort, and returns its error. If completions of the upload are running in the background, it
-// first waits up to three seconds for their responses, and returns [guard.ErrNoUpload] if one succeeds. If a
+// first waits up to three seconds for their responses, and returns [engine.ErrNoUpload] if one succeeds. If a
 // response is still outstanding, the abort is deferred, and the error wraps a [sentinel.AbortPutOff]. name is
 // the prefix of Abort's own errors.
 func (s *Set) Abort(ctx context.Context, name, upload string, abort func(context.Context) error) error {
@@ -135,14 +135,14 @@ func (s *Set) Abort(ctx context.Context, name, upload string, abort func(context
 	}
 	switch {
 	case completed:
-		return fmt.Errorf("%s: %w: it was completed", name, guard.ErrNoUpload)
+		return fmt.Errorf("%s: %w: it was completed", name, engine.ErrNoUpload)
 	case !s.PutOffAbort(ctx, upload, later):
 		return abort(ctx)
 	}
 	then := func(cleanUp func(context.Context)) bool {
 		return s.follow(upload, func(r *request) { r.cleanUp = followUp(ctx, cleanUp) })
 	}
-	err := fmt.Errorf("%s: %w: %w", name, guard.ErrConflict, &sentinel.AbortPutOff{Then: then})
+	err := fmt.Errorf("%s: %w: %w", name, engine.ErrConflict, &sentinel.AbortPutOff{Then: then})
 	if ctx.Err() != nil {
 		return fmt.Errorf("%w (%w)", err, ctx.Err())
 	}

@@ -11,8 +11,8 @@ import (
 	"time"
 	"weak"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // connect does what a transport does when it gets a connection for a request.
@@ -23,23 +23,23 @@ func connect(ctx context.Context) {
 }
 
 // unanswered is a request that is sent, and gets no answer.
-func unanswered(ctx context.Context, body guard.Body) (guard.PutResult, error) {
+func unanswered(ctx context.Context, body engine.Body) (engine.PutResult, error) {
 	connect(ctx)
 	_, _ = io.Copy(io.Discard, body.Reader())
 	<-ctx.Done()
-	return guard.PutResult{}, ctx.Err()
+	return engine.PutResult{}, ctx.Err()
 }
 
 // A sendFunc stands for an SDK.
-type sendFunc = func(context.Context, guard.Body) (guard.PutResult, error)
+type sendFunc = func(context.Context, engine.Body) (engine.PutResult, error)
 
 // answeredAfter is a request that is sent, and gets the answer err after d.
 func answeredAfter(d time.Duration, err error) sendFunc {
-	return func(ctx context.Context, body guard.Body) (guard.PutResult, error) {
+	return func(ctx context.Context, body engine.Body) (engine.PutResult, error) {
 		connect(ctx)
 		_, _ = io.Copy(io.Discard, body.Reader())
 		time.Sleep(d)
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 }
 
@@ -49,10 +49,10 @@ var (
 )
 
 // unconnected is a request that gets no connection, and returns a second after it is cut.
-func unconnected(ctx context.Context, _ guard.Body) (guard.PutResult, error) {
+func unconnected(ctx context.Context, _ engine.Body) (engine.PutResult, error) {
 	<-ctx.Done()
 	time.Sleep(time.Second)
-	return guard.PutResult{}, errCut
+	return engine.PutResult{}, errCut
 }
 
 // start calls Send in the background, and returns once the request is blocked. The channel gets Send's error.
@@ -88,9 +88,9 @@ func TestSendReturnsTheAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s Set
 		var given context.Context
-		res, err := s.Send(t.Context(), Write{}, func(ctx context.Context, _ guard.Body) (guard.PutResult, error) {
+		res, err := s.Send(t.Context(), Write{}, func(ctx context.Context, _ engine.Body) (engine.PutResult, error) {
 			given = ctx
-			return guard.PutResult{ETag: "new"}, errRefused
+			return engine.PutResult{ETag: "new"}, errRefused
 		})
 		if res.ETag != "new" || !errors.Is(err, errRefused) {
 			t.Errorf("got %+v, %v", res, err)
@@ -107,23 +107,23 @@ func TestSendReturnsTheAnswer(t *testing.T) {
 
 // Only the SDK can tell that nothing was sent, so the caller gets its error.
 func TestUnsentWriteIsCutAndAwaited(t *testing.T) {
-	for name, progress := range map[string]func(context.Context, guard.Body){
-		"no connection":            func(context.Context, guard.Body) {},
-		"read only for a checksum": func(_ context.Context, body guard.Body) { _, _ = io.ReadAll(body.Reader()) },
-		"none of the body is read": func(ctx context.Context, _ guard.Body) { connect(ctx) },
-		"only the last byte is due": func(ctx context.Context, body guard.Body) {
+	for name, progress := range map[string]func(context.Context, engine.Body){
+		"no connection":            func(context.Context, engine.Body) {},
+		"read only for a checksum": func(_ context.Context, body engine.Body) { _, _ = io.ReadAll(body.Reader()) },
+		"none of the body is read": func(ctx context.Context, _ engine.Body) { connect(ctx) },
+		"only the last byte is due": func(ctx context.Context, body engine.Body) {
 			connect(ctx)
 			_, _ = io.CopyN(io.Discard, body.Reader(), body.Size()-1)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				send := func(ctx context.Context, body guard.Body) (guard.PutResult, error) {
+				send := func(ctx context.Context, body engine.Body) (engine.PutResult, error) {
 					progress(ctx, body)
 					return unconnected(ctx, body)
 				}
 				takes(t, time.Second, "Send", func() {
-					if err := abandon(t, new(Set), Write{Body: guard.Bytes([]byte("body"))}, send); !errors.Is(err, errCut) {
+					if err := abandon(t, new(Set), Write{Body: engine.Bytes([]byte("body"))}, send); !errors.Is(err, errCut) {
 						t.Errorf("got %v", err)
 					}
 				})
@@ -152,8 +152,8 @@ func TestSentWriteOutlivesItsCaller(t *testing.T) {
 				defer cancel()
 				begun := time.Now()
 				cut := make(chan time.Duration, 1)
-				w := Write{Name: "put k", Body: guard.Bytes([]byte("body")), Limited: c.limited}
-				_, err := s.Send(ctx, w, func(ctx context.Context, body guard.Body) (guard.PutResult, error) {
+				w := Write{Name: "put k", Body: engine.Bytes([]byte("body")), Limited: c.limited}
+				_, err := s.Send(ctx, w, func(ctx context.Context, body engine.Body) (engine.PutResult, error) {
 					defer func() { cut <- time.Since(begun) }()
 					return unanswered(ctx, body)
 				})
@@ -174,7 +174,7 @@ func TestLeftWriteFreesItsBody(t *testing.T) {
 		defer s.close()
 		data := make([]byte, 1024)
 		held := weak.Make(&data[0])
-		_ = abandon(t, &s, Write{Body: guard.Bytes(data)}, unanswered)
+		_ = abandon(t, &s, Write{Body: engine.Bytes(data)}, unanswered)
 		synctest.Wait()
 		runtime.GC()
 		if len(s.all()) != 1 || held.Value() != nil {
@@ -185,9 +185,9 @@ func TestLeftWriteFreesItsBody(t *testing.T) {
 
 // A transport repeats a request if its connection turns out to be dead, and an SDK may send another.
 func TestLeftWriteIsNotSentAgain(t *testing.T) {
-	for name, again := range map[string]func(context.Context, guard.Body){
-		"another connection": func(ctx context.Context, _ guard.Body) { connect(ctx) },
-		"its body": func(_ context.Context, body guard.Body) {
+	for name, again := range map[string]func(context.Context, engine.Body){
+		"another connection": func(ctx context.Context, _ engine.Body) { connect(ctx) },
+		"its body": func(_ context.Context, body engine.Body) {
 			if n, _ := body.Reader().Read(make([]byte, 1)); n > 0 {
 				panic("the caller's body was read after Send had returned")
 			}
@@ -199,14 +199,14 @@ func TestLeftWriteIsNotSentAgain(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 				defer cancel()
 				errs := make(chan error, 2)
-				_, _ = s.Send(ctx, Write{Body: guard.Bytes([]byte("body"))}, func(ctx context.Context, body guard.Body) (guard.PutResult, error) {
+				_, _ = s.Send(ctx, Write{Body: engine.Bytes([]byte("body"))}, func(ctx context.Context, body engine.Body) (engine.PutResult, error) {
 					connect(ctx)
 					_, _ = io.Copy(io.Discard, body.Reader())
 					time.Sleep(2 * time.Second)
 					errs <- ctx.Err()
 					again(ctx, body)
 					errs <- ctx.Err()
-					return guard.PutResult{}, ctx.Err()
+					return engine.PutResult{}, ctx.Err()
 				})
 				if before, after := <-errs, <-errs; before != nil || !errors.Is(after, context.DeadlineExceeded) {
 					t.Errorf("its context had the error %v, and then %v", before, after)
@@ -327,9 +327,9 @@ func TestCloseLetsACleanUpWrite(t *testing.T) {
 			t.Fatalf("the abort was not put off: %v", err)
 		}
 		cleanUp := func(ctx context.Context) {
-			_, err = s.Send(ctx, Write{}, func(ctx context.Context, _ guard.Body) (guard.PutResult, error) {
+			_, err = s.Send(ctx, Write{}, func(ctx context.Context, _ engine.Body) (engine.PutResult, error) {
 				connect(ctx)
-				return guard.PutResult{}, ctx.Err()
+				return engine.PutResult{}, ctx.Err()
 			})
 		}
 		accepted := putOff.Then(cleanUp)
@@ -344,7 +344,7 @@ func TestCloseLetsACleanUpWrite(t *testing.T) {
 }
 
 func TestAbortGoesByTheAnswerThatItHasWaitedFor(t *testing.T) {
-	for answer, want := range map[error]error{nil: guard.ErrNoUpload, errRefused: nil} {
+	for answer, want := range map[error]error{nil: engine.ErrNoUpload, errRefused: nil} {
 		synctest.Test(t, func(t *testing.T) {
 			var s Set
 			_ = abandon(t, &s, Write{Upload: "ours"}, answeredAfter(time.Second, answer))
@@ -370,7 +370,7 @@ func TestPutOffAbortSaysWhetherItsCallerHasLeft(t *testing.T) {
 		waited := s.Abort(ctx, "abort", "ours", abort)
 		cancel()
 		hasty := s.Abort(ctx, "abort", "ours", abort)
-		if !errors.Is(hasty, guard.ErrConflict) || !errors.Is(hasty, context.Canceled) {
+		if !errors.Is(hasty, engine.ErrConflict) || !errors.Is(hasty, context.Canceled) {
 			t.Fatalf("with a cancelled context: %v", hasty)
 		}
 		if hasty.Error() != waited.Error()+" (context canceled)" {
@@ -425,7 +425,7 @@ func TestDrainSpendsNoGraceOnAnUnsentWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s Set
 		defer s.close()
-		start(t.Context(), &s, Write{}, func(ctx context.Context, body guard.Body) (guard.PutResult, error) {
+		start(t.Context(), &s, Write{}, func(ctx context.Context, body engine.Body) (engine.PutResult, error) {
 			time.Sleep(time.Second)
 			return unanswered(ctx, body)
 		})
@@ -438,7 +438,7 @@ func TestDrainSpendsNoGraceOnAnUnsentWrite(t *testing.T) {
 func TestDrainDoesNotWaitForAWriteThatHasLostItsConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s Set
-		_ = abandon(t, &s, Write{}, func(ctx context.Context, body guard.Body) (guard.PutResult, error) {
+		_ = abandon(t, &s, Write{}, func(ctx context.Context, body engine.Body) (engine.PutResult, error) {
 			connect(ctx)
 			time.Sleep(time.Second)
 			httptrace.ContextClientTrace(Watch(ctx)).GetConn("store")
@@ -515,8 +515,8 @@ func TestCloseLetsNoFurtherWriteLeave(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s Set
 		s.close()
-		_, err := s.Send(t.Context(), Write{}, func(ctx context.Context, _ guard.Body) (guard.PutResult, error) {
-			return guard.PutResult{}, ctx.Err()
+		_, err := s.Send(t.Context(), Write{}, func(ctx context.Context, _ engine.Body) (engine.PutResult, error) {
+			return engine.PutResult{}, ctx.Err()
 		})
 		if !errors.Is(err, context.Canceled) {
 			t.Errorf("its context has the error %v", err)

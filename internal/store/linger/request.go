@@ -114,7 +114,7 @@ func Watch(ctx context.Context) context.Context {
 	})
 }
 
-// SHA256 implements guard.Hashed.
+// SHA256 implements engine.Hashed.
 func (r *request) SHA256() []byte { return r.sha256 }
 
 // maxLastRead limits the size of the read that includes the body's last byte. HTTP/2 would take half a

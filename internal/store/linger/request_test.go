@@ -8,7 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A source is a body of zeros with a hash. It calls read whenever it is read, and returns its error.
@@ -26,8 +26,8 @@ func TestSDKGetsTheCallersValuesAndBody(t *testing.T) {
 		type key struct{}
 		ctx := context.WithValue(t.Context(), key{}, "value")
 		errDisk := errors.New("bad disk")
-		w := Write{Body: guard.ReaderAt(source{func() error { return errDisk }}, 4)}
-		_, _ = new(Set).Send(ctx, w, func(ctx context.Context, body guard.Body) (guard.PutResult, error) {
+		w := Write{Body: engine.ReaderAt(source{func() error { return errDisk }}, 4)}
+		_, _ = new(Set).Send(ctx, w, func(ctx context.Context, body engine.Body) (engine.PutResult, error) {
 			if got := ctx.Value(key{}); got != "value" {
 				t.Errorf("the context has a value of type %T", got)
 			}
@@ -37,7 +37,7 @@ func TestSDKGetsTheCallersValuesAndBody(t *testing.T) {
 			if data, err := io.ReadAll(body.Reader()); len(data) != 4 || !errors.Is(err, errDisk) {
 				t.Errorf("read %d bytes: %v", len(data), err)
 			}
-			return guard.PutResult{}, nil
+			return engine.PutResult{}, nil
 		})
 	})
 }
@@ -60,7 +60,7 @@ func TestLargeReadHoldsTheLastByteBack(t *testing.T) {
 		"not up to the end":  {true, 0, size - 1, size - 1},
 		"all for a checksum": {false, 0, size, size},
 	} {
-		r := newRequest(t.Context(), Write{Body: guard.Bytes(make([]byte, size))})
+		r := newRequest(t.Context(), Write{Body: engine.Bytes(make([]byte, size))})
 		if c.connected {
 			connect(r)
 		}
@@ -86,7 +86,7 @@ func TestNothingBecomesSentAfterItsContextHasEnded(t *testing.T) {
 	t.Run("by its last bytes", func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		r := newRequest(ctx, Write{Body: guard.ReaderAt(source{func() error {
+		r := newRequest(ctx, Write{Body: engine.ReaderAt(source{func() error {
 			cancel()
 			return nil
 		}}, 4)})

@@ -17,7 +17,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // NewScan is the tag that starts a scan. A scan reads to the end of the prefix in the background, so a
@@ -88,7 +88,7 @@ func (l Listing) Start(ctx context.Context, key string) Marker {
 		last, size := utf8.DecodeLastRuneInString(key)
 		key = key[:len(key)-size]
 		m := Marker{key + string(last-1) + string(utf8.MaxRune), tag}
-		if last > ' ' && last != utf8.RuneError && utf8.ValidRune(last-1) && len(m.String()) <= guard.MaxKey {
+		if last > ' ' && last != utf8.RuneError && utf8.ValidRune(last-1) && len(m.String()) <= engine.MaxKey {
 			return m
 		}
 	}

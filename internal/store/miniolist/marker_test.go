@@ -5,7 +5,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 const scan = "[minio_cache:v2,id:0a-1b,p:0,s:1]"
@@ -14,11 +14,11 @@ const scan = "[minio_cache:v2,id:0a-1b,p:0,s:1]"
 func TestStartSortsBeforeItsKey(t *testing.T) {
 	t.Parallel()
 	l := Listing{Prefix: "in/", PageSize: 1000}
-	for _, name := range []string{"a/b", "a/", "a/0", "a/ ", "a/\x01", "a/é", "a/\uE000", "a/\uFFFD", "a/\U0010FFFF", "a/" + strings.Repeat("x", guard.MaxKey-5)} {
+	for _, name := range []string{"a/b", "a/", "a/0", "a/ ", "a/\x01", "a/é", "a/\uE000", "a/\uFFFD", "a/\U0010FFFF", "a/" + strings.Repeat("x", engine.MaxKey-5)} {
 		key := l.Prefix + name
 		m := l.Start(t.Context(), key)
 		text := m.String()
-		if m.Tag != NewScan || text >= key || !strings.HasPrefix(text, "in/a") || !utf8.ValidString(text) || len(text) > guard.MaxKey || Parse(text) != m {
+		if m.Tag != NewScan || text >= key || !strings.HasPrefix(text, "in/a") || !utf8.ValidString(text) || len(text) > engine.MaxKey || Parse(text) != m {
 			t.Errorf("the start after %.20q is %.40q", key, text)
 		}
 	}

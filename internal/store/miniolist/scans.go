@@ -43,7 +43,7 @@ func (s *Scans) Tag(key string) string {
 type scansKey struct{}
 
 // WithScans returns the context for a listing that continues the scans in s, and adds its own.
-// They travel in the context, because they cross guard.Store.
+// They travel in the context, because they cross engine.Store.
 func WithScans(ctx context.Context, s *Scans) context.Context {
 	return context.WithValue(ctx, scansKey{}, s)
 }

@@ -3,12 +3,12 @@ package owned
 import (
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // Claimed reports whether f shows tok as the owner, with no previous owner to wait for. If f was just read, a
 // claim on a tested store would only read it again. f may be nil.
-func Claimed(f *guard.ExclusiveScope, tok guard.Token) bool {
+func Claimed(f *engine.ExclusiveScope, tok engine.Token) bool {
 	if f == nil || f.Issuer != tok.Issuer() || f.Number != tok.Number() {
 		return false
 	}
@@ -17,7 +17,7 @@ func Claimed(f *guard.ExclusiveScope, tok guard.Token) bool {
 }
 
 // LastPermit returns when the last of the permits in f ends.
-func LastPermit(f *guard.ExclusiveScope) time.Time {
+func LastPermit(f *engine.ExclusiveScope) time.Time {
 	last := f.SharedUntil
 	for _, p := range f.Permits {
 		if p.Until.After(last) {

@@ -1,18 +1,18 @@
 // Package owned says which keys an exclusive scope owns, for callers that have only its prefixes. The rule
-// itself is [guard.ExclusiveScope.Covers], which a Guard applies to each write.
+// itself is [engine.ExclusiveScope.Covers], which a Guard applies to each write.
 package owned
 
 import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // Covers reports whether a scope with these prefixes owns the object at name. The arguments are all URLs, or
 // all keys of one bucket.
 func Covers(prefixes []string, name string) bool {
-	return (&guard.ExclusiveScope{Owns: prefixes}).Covers(name)
+	return (&engine.ExclusiveScope{Owns: prefixes}).Covers(name)
 }
 
 // Within reports whether one of the prefixes equals the given prefix, or lies below it.
@@ -31,8 +31,8 @@ func Check(scope, home string, prefixes []string, url string) error {
 	if Reaches(prefixes, url) {
 		return nil
 	}
-	return &guard.Refusal{
-		Reason: guard.ErrScopeMismatch, URL: url, Cures: []guard.Cure{{Kind: guard.CureOwnPrefix, Scope: scope, URL: url, Root: home}},
+	return &engine.Refusal{
+		Reason: engine.ErrScopeMismatch, URL: url, Cures: []engine.Cure{{Kind: engine.CureOwnPrefix, Scope: scope, URL: url, Root: home}},
 		Detail: "exclusive scope " + scope + " owns only " + strings.Join(prefixes, ", "),
 	}
 }

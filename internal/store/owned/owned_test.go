@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/owned"
 )
 
@@ -26,7 +26,7 @@ func TestWhatAScopeOwns(t *testing.T) {
 		if got := owned.Covers(prefixes, url); got != want.covers {
 			t.Errorf("covers %s: %v", url, got)
 		}
-		if err := owned.Check("job", "s3://b/", prefixes, url); errors.Is(err, guard.ErrScopeMismatch) == want.reaches {
+		if err := owned.Check("job", "s3://b/", prefixes, url); errors.Is(err, engine.ErrScopeMismatch) == want.reaches {
 			t.Errorf("check %s: %v", url, err)
 		}
 	}

@@ -13,8 +13,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/dynamo"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // Format is the counter format of a pointer. Releases that know no pointers refuse it.
@@ -25,7 +25,7 @@ const Format = 3
 type Pointer struct {
 	// Table is an ARN. It is never an endpoint, so an object can't direct credentials to another host.
 	Table  string
-	Issuer guard.IssuerID
+	Issuer engine.IssuerID
 	// Store is the [Fingerprint] of the endpoint at which the pointer was written.
 	Store string
 	// ETag is that of the object from which the pointer was read.
@@ -48,14 +48,14 @@ func Fingerprint(endpoint string) string {
 const idPrefix = "\xdb\xdb\xdb"
 
 // NewID returns the issuer id for a new counter in a table.
-func NewID() (id guard.IssuerID) {
+func NewID() (id engine.IssuerID) {
 	n := copy(id[:], idPrefix)
 	_, _ = rand.Read(id[n:]) // it never fails
 	return id
 }
 
 // IsID reports whether id is from [NewID].
-func IsID(id guard.IssuerID) bool { return strings.HasPrefix(string(id[:]), idPrefix) }
+func IsID(id engine.IssuerID) bool { return strings.HasPrefix(string(id[:]), idPrefix) }
 
 // text is the JSON of a pointer. It has all fields of a counter, so that an older release reports the unknown format
 // instead of damage that it would offer to repair.
@@ -79,7 +79,7 @@ func Parse(body []byte, etag string) (*Pointer, error) {
 	if table, _ := dynamo.Parse(t.Table); !table.ByARN() {
 		return nil, errors.New("its pointer has no table's ARN")
 	}
-	id, err := guard.ParseIssuerID(t.Issuer)
+	id, err := engine.ParseIssuerID(t.Issuer)
 	if err != nil {
 		return nil, fmt.Errorf("the issuer id of its pointer: %w", err)
 	}
@@ -88,8 +88,8 @@ func Parse(body []byte, etag string) (*Pointer, error) {
 
 // Write stores p as the pointer of scope, in place of over, or at a free key if over is nil. written is false if the
 // condition has failed. That can be due to a retry of this write, so the caller must read the key.
-func Write(ctx context.Context, g *guard.Guard, scope string, p Pointer, over *Pointer) (written bool, err error) {
-	key := guard.ScopeKey("", "counters", scope)
+func Write(ctx context.Context, g *engine.Guard, scope string, p Pointer, over *Pointer) (written bool, err error) {
+	key := engine.ScopeKey("", "counters", scope)
 	nonce, err := g.NewWriteID()
 	if err != nil {
 		return false, err
@@ -100,14 +100,14 @@ func Write(ctx context.Context, g *guard.Guard, scope string, p Pointer, over *P
 	if err != nil {
 		return false, err
 	}
-	req := guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(append(body, '\n')), Headers: guard.Headers{ContentType: "application/json"}}
+	req := engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(append(body, '\n')), Headers: engine.Headers{ContentType: "application/json"}}
 	if over != nil {
-		req.Condition = guard.IfMatch(over.ETag)
+		req.Condition = engine.IfMatch(over.ETag)
 	}
 	err = g.Retry(ctx, func(ctx context.Context) error {
 		_, err := g.Store().Put(ctx, key, req)
 		written = err == nil
-		if errors.Is(err, guard.ErrPreconditionFailed) || (over != nil && errors.Is(err, guard.ErrNotFound)) {
+		if errors.Is(err, engine.ErrPreconditionFailed) || (over != nil && errors.Is(err, engine.ErrNotFound)) {
 			return nil
 		}
 		return err

@@ -14,8 +14,8 @@ import (
 	"github.com/aws/smithy-go/middleware"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/rules"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // ErrChanged is part of the error of a write that [Protect] has refused. Nothing was sent.
@@ -51,7 +51,7 @@ func read(input any) (p protected) {
 func (p *protected) readMetadata(key string, metadata map[string]string) {
 	p.metadata = make(map[string]string)
 	for name, value := range metadata {
-		if strings.HasPrefix(name, rules.MetadataPrefix) || guard.IsOwn(key) {
+		if strings.HasPrefix(name, rules.MetadataPrefix) || engine.IsOwn(key) {
 			p.metadata[name] = value
 		}
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 var errRepeated = errors.New("s3fence sends this request only once")
@@ -59,7 +59,7 @@ func Through(
 	case r.Method == http.MethodHead: // s3fence's own request, which a cache or a list of allowed calls must not stop
 		return send(r)
 	case why != nil:
-		return nil, fmt.Errorf("%w: %w", guard.ErrNotSent, why)
+		return nil, fmt.Errorf("%w: %w", engine.ErrNotSent, why)
 	}
 	return &http.Response{StatusCode: http.StatusOK, Header: make(http.Header), Body: http.NoBody, Request: r}, nil
 }

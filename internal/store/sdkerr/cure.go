@@ -4,8 +4,8 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // WithCure appends a general fix to the message of err. A caller that knows a more exact fix removes the
@@ -28,7 +28,7 @@ func WithoutCure(err error) error {
 	if a, ok := errors.AsType[*errorWithCure](err); ok {
 		return Worded(strings.ReplaceAll(err.Error(), a.suffix, ""), err)
 	}
-	if errors.Is(err, sentinel.ErrSetWait) || errors.Is(err, guard.ErrUnfenced) || errors.Is(err, sentinel.ErrNoCounter) {
+	if errors.Is(err, sentinel.ErrSetWait) || errors.Is(err, engine.ErrUnfenced) || errors.Is(err, sentinel.ErrNoCounter) {
 		return Worded(fixesForGo.Replace(err.Error()), err)
 	}
 	return err

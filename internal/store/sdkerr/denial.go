@@ -8,7 +8,7 @@ import (
 
 	"github.com/aws/smithy-go"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -80,7 +80,7 @@ func TableDenialCure(err error, table string) string {
 
 // IsDenial reports whether err says that the store knows the credentials, and does not allow the request.
 func IsDenial(err error) bool {
-	if !errors.Is(err, guard.ErrDenied) || guard.ReasonOf(err) != "" {
+	if !errors.Is(err, engine.ErrDenied) || engine.ReasonOf(err) != "" {
 		return false
 	}
 	code := Code(err)

@@ -3,7 +3,7 @@ package sdkerr
 import (
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // GoogleRefusal explains why a bucket in Google Cloud Storage can't pass the store test. It returns nil for
@@ -13,8 +13,8 @@ func GoogleRefusal(endpoint, bucket string) error {
 		return nil
 	}
 	url := "s3://" + bucket
-	return &guard.Refusal{
-		Reason: guard.ErrStoreUnsafe, URL: url, Cures: []guard.Cure{{Kind: guard.CureOtherStore, URL: url}},
+	return &engine.Refusal{
+		Reason: engine.ErrStoreUnsafe, URL: url, Cures: []engine.Cure{{Kind: engine.CureOtherStore, URL: url}},
 		Detail: "Google Cloud Storage makes writes conditional on generations, not on If-Match and If-None-Match, so its S3 interface can't be guarded",
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"sync/atomic"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // canaries are the objects that signal a second MinIO server pool. MinIO picks a random pool for each write,
@@ -23,13 +23,13 @@ const impossibleETag = `"00000000000000000000000000000000"`
 func (s scratch) missesCanary(ctx context.Context) (bool, error) {
 	var missed atomic.Bool
 	err := eachCanary(ctx, func(name string) error {
-		_, err := s.putEmpty(ctx, name, guard.IfMatch(impossibleETag))
+		_, err := s.putEmpty(ctx, name, engine.IfMatch(impossibleETag))
 		switch {
 		case err == nil:
 			return &fault{did: "it has accepted a write whose If-Match did not hold"}
-		case errors.Is(err, guard.ErrNotFound):
+		case errors.Is(err, engine.ErrNotFound):
 			missed.Store(true)
-		case !errors.Is(err, guard.ErrPreconditionFailed):
+		case !errors.Is(err, engine.ErrPreconditionFailed):
 			return err
 		}
 		return nil
@@ -40,8 +40,8 @@ func (s scratch) missesCanary(ctx context.Context) (bool, error) {
 // createCanaries creates the canaries that are missing.
 func (s scratch) createCanaries(ctx context.Context) error {
 	return eachCanary(ctx, func(name string) error {
-		_, err := s.putEmpty(ctx, name, guard.IfAbsent())
-		if errors.Is(err, guard.ErrPreconditionFailed) {
+		_, err := s.putEmpty(ctx, name, engine.IfAbsent())
+		if errors.Is(err, engine.ErrPreconditionFailed) {
 			return nil
 		}
 		return err

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/storefault"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A marker is the observed state of the object that signals versioning and records a passed race test. Many
@@ -44,8 +44,8 @@ func (m marker) passed() bool { return m.tested == m.kind() && !m.stuck }
 func (s scratch) readMarker(ctx context.Context) (marker, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	obj, err := s.store.Head(ctx, s.folder+markerName, guard.HeadOptions{})
-	if errors.Is(err, guard.ErrNotFound) {
+	obj, err := s.store.Head(ctx, s.folder+markerName, engine.HeadOptions{})
+	if errors.Is(err, engine.ErrNotFound) {
 		return marker{}, nil
 	}
 	return marker{etag: obj.ETag, versioned: isVersion(obj.VersionID), tested: obj.Metadata[testedKey]}, err
@@ -92,17 +92,17 @@ func (s scratch) tryMarker(ctx context.Context, old marker, tested string) (mark
 	var streak storefault.Streak
 	for {
 		now, refusal := s.swapMarker(ctx, old, tested)
-		if !lostRace(refusal) && !tooMany(refusal) && !errors.Is(refusal, guard.ErrNotFound) {
+		if !lostRace(refusal) && !tooMany(refusal) && !errors.Is(refusal, engine.ErrNotFound) {
 			return now, refusal
 		}
 		now, err := s.readMarker(ctx)
 		switch {
 		case err != nil, now.etag == "", now.etag != old.etag:
 			return now, err
-		case errors.Is(refusal, guard.ErrNotFound): // a signal, as from a canary
+		case errors.Is(refusal, engine.ErrNotFound): // a signal, as from a canary
 			now.stuck = true
 			return now, nil
-		case !errors.Is(refusal, guard.ErrPreconditionFailed):
+		case !errors.Is(refusal, engine.ErrPreconditionFailed):
 			return now, refusal
 		case !streak.Refused(now.etag):
 		case now.versioned: // as on a Ceph whose versioning is suspended
@@ -122,15 +122,15 @@ func (s scratch) tryMarker(ctx context.Context, old marker, tested string) (mark
 // swapMarker sends one write. All processes write this key, and SeaweedFS responds to the losers at a rate of one
 // per second. So while the response is delayed, swapMarker polls for the winner's marker, which is just as good.
 func (s scratch) swapMarker(ctx context.Context, old marker, tested string) (marker, error) {
-	req := guard.PutRequest{
-		Condition: guard.IfAbsent(),
-		Body:      guard.Bytes([]byte(rand.Text())), // so that no ETag recurs
-		Headers:   guard.Headers{Metadata: map[string]string{testedKey: tested}},
+	req := engine.PutRequest{
+		Condition: engine.IfAbsent(),
+		Body:      engine.Bytes([]byte(rand.Text())), // so that no ETag recurs
+		Headers:   engine.Headers{Metadata: map[string]string{testedKey: tested}},
 	}
 	if old.etag != "" {
-		req.Condition = guard.IfMatch(old.etag)
+		req.Condition = engine.IfMatch(old.etag)
 	}
-	var res guard.PutResult
+	var res engine.PutResult
 	answered := make(chan error, 1)
 	go func() {
 		var err error

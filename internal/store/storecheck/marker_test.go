@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/storecheck"
 )
 
@@ -18,22 +18,22 @@ type splitMarker struct {
 	refusal error
 }
 
-func (s splitMarker) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+func (s splitMarker) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	if key == markerKey && req.Condition.ETag() == s.etag {
-		return guard.PutResult{}, s.refusal
+		return engine.PutResult{}, s.refusal
 	}
 	return s.store.Put(ctx, key, req)
 }
 
 func (s splitMarker) check(ctx context.Context) error {
-	_, err := storecheck.New(s, "team", nil).Profile(ctx, func(context.Context) (guard.Profile, error) {
-		return guard.Profile{Pass: true}, nil
+	_, err := storecheck.New(s, "team", nil).Profile(ctx, func(context.Context) (engine.Profile, error) {
+		return engine.Profile{Pass: true}, nil
 	})
 	return err
 }
 
 func TestSplitMarkerCallsForATest(t *testing.T) {
-	for _, refusal := range []error{guard.ErrPreconditionFailed, guard.ErrNotFound} {
+	for _, refusal := range []error{engine.ErrPreconditionFailed, engine.ErrNotFound} {
 		split := func(t *testing.T, s *store) splitMarker {
 			s.start().accepts(t)
 			s.races = 0

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A check sends more concurrent requests than a rate limit may allow, so restarting it would never help.
@@ -27,7 +27,7 @@ func (p *pacer) next(ctx context.Context, progress bool, err error) bool {
 	switch {
 	case IsFault(err):
 		return false
-	case progress && !errors.Is(err, guard.ErrThrottled):
+	case progress && !errors.Is(err, engine.ErrThrottled):
 		return true
 	case forbidden(err), time.Since(p.lastProgress) > progressTimeout:
 		return false

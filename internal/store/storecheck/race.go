@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/storefault"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 const (
@@ -70,9 +70,9 @@ func (s scratch) raceUntil(ctx context.Context, enough int64) error {
 // a request has failed or was throttled, it returns an error.
 func (s scratch) race(ctx context.Context) (losers int64, failure error) {
 	name := "race-" + rand.Text()
-	var results [racers]guard.PutResult
+	var results [racers]engine.PutResult
 	errs := together(racers, func(i int) (err error) {
-		results[i], err = s.putEmpty(ctx, name, guard.IfAbsent())
+		results[i], err = s.putEmpty(ctx, name, engine.IfAbsent())
 		return err
 	})
 	winners := 0
@@ -99,7 +99,7 @@ func (s scratch) race(ctx context.Context) (losers int64, failure error) {
 	case winners > 1:
 		return 0, &fault{did: fmt.Sprintf("it has let %d writers create the same object", winners), advice: advice}
 	case winners == 0:
-		if errors.Is(errors.Join(errs...), guard.ErrPreconditionFailed) { // the winner's response was lost
+		if errors.Is(errors.Join(errs...), engine.ErrPreconditionFailed) { // the winner's response was lost
 			s.remove(ctx, name, "")
 		}
 		return 0, cmp.Or(failure, fmt.Errorf("%w: %v", errNoWinner, errs[0]))
@@ -111,10 +111,10 @@ func (s scratch) race(ctx context.Context) (losers int64, failure error) {
 
 // lostRace reports whether the store has rejected a write because of another write to its key: with 412 or 409.
 func lostRace(err error) bool {
-	return errors.Is(err, guard.ErrPreconditionFailed) || errors.Is(err, guard.ErrConflict)
+	return errors.Is(err, engine.ErrPreconditionFailed) || errors.Is(err, engine.ErrConflict)
 }
 
 // tooMany reports whether a write got 429: from a proxy, or from a store that limits the writes to one key.
 func tooMany(err error) bool {
-	return errors.Is(err, guard.ErrThrottled) && errors.Is(err, guard.ErrNotSent)
+	return errors.Is(err, engine.ErrThrottled) && errors.Is(err, engine.ErrNotSent)
 }

@@ -10,11 +10,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/storecheck"
 )
 
-var errTooMany = errors.Join(guard.ErrThrottled, guard.ErrNotSent)
+var errTooMany = errors.Join(engine.ErrThrottled, engine.ErrNotSent)
 
 // limitRate answers with refusal beyond a burst of requests and perSecond after that, as a proxy does.
 func (s *store) limitRate(burst, perSecond float64, refusal error) {
@@ -98,7 +98,7 @@ type disturbed struct {
 	won func() error
 }
 
-func (d disturbed) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+func (d disturbed) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	res, err := d.store.Put(ctx, key, req)
 	if err == nil && strings.Contains(key, "/race-") {
 		err = d.won()
@@ -108,8 +108,8 @@ func (d disturbed) Put(ctx context.Context, key string, req guard.PutRequest) (g
 
 func (d disturbed) passesAndTidies(t *testing.T) {
 	t.Helper()
-	_, err := storecheck.New(d, "team", nil).Profile(t.Context(), func(context.Context) (guard.Profile, error) {
-		return guard.Profile{Pass: true}, nil
+	_, err := storecheck.New(d, "team", nil).Profile(t.Context(), func(context.Context) (engine.Profile, error) {
+		return engine.Profile{Pass: true}, nil
 	})
 	if err != nil {
 		t.Error(err)

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // requestTimeout ends a request that hangs. A job's writes wait for the check.
@@ -16,15 +16,15 @@ const requestTimeout = 20 * time.Second
 
 // A scratch is the prefix that holds a check's objects.
 type scratch struct {
-	store  guard.Store
+	store  engine.Store
 	folder string
 }
 
-func (s scratch) putEmpty(ctx context.Context, name string, cond guard.Condition) (guard.PutResult, error) {
-	return s.put(ctx, name, guard.PutRequest{Condition: cond, Body: guard.Bytes(nil)})
+func (s scratch) putEmpty(ctx context.Context, name string, cond engine.Condition) (engine.PutResult, error) {
+	return s.put(ctx, name, engine.PutRequest{Condition: cond, Body: engine.Bytes(nil)})
 }
 
-func (s scratch) put(ctx context.Context, name string, req guard.PutRequest) (guard.PutResult, error) {
+func (s scratch) put(ctx context.Context, name string, req engine.PutRequest) (engine.PutResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	return s.store.Put(ctx, s.folder+name, req)
@@ -35,7 +35,7 @@ func (s scratch) put(ctx context.Context, name string, req guard.PutRequest) (gu
 func (s scratch) remove(ctx context.Context, name, version string) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	if versions, ok := s.store.(guard.VersionDeleter); ok && isVersion(version) {
+	if versions, ok := s.store.(engine.VersionDeleter); ok && isVersion(version) {
 		err := persist(ctx, func() error { return versions.DeleteVersion(ctx, s.folder+name, version) })
 		if err == nil {
 			return
@@ -76,7 +76,7 @@ func IsFault(err error) bool {
 
 // forbidden reports whether a policy or a quota blocks the check, so that a retry won't help.
 func forbidden(err error) bool {
-	return errors.Is(err, guard.ErrDenied) || errors.Is(err, guard.ErrRejected) || errors.Is(err, guard.ErrUnsupported)
+	return errors.Is(err, engine.ErrDenied) || errors.Is(err, engine.ErrRejected) || errors.Is(err, engine.ErrUnsupported)
 }
 
 // gravest returns a fault if errs has one, and otherwise its first error.

@@ -10,20 +10,20 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 const roundTrip = 10 * time.Millisecond
 
 // A store behaves as MinIO and Ceph were seen to. It runs on a bubble's clock.
 type store struct {
-	guard.Store
+	engine.Store
 	t *testing.T
 
 	mu     sync.Mutex
 	random *rand.Rand
 	// pools each check a condition by themselves. A write draws one.
-	pools      []map[string]guard.Object
+	pools      []map[string]engine.Object
 	versioning bool
 	// ceph checks a condition before the commit under versioning, and afterwards refuses the ETags of that time.
 	ceph        bool
@@ -38,10 +38,10 @@ type store struct {
 }
 
 func newStore(t *testing.T) *store {
-	return &store{t: t, random: rand.New(rand.NewPCG(1, 2)), pools: []map[string]guard.Object{{}}}
+	return &store{t: t, random: rand.New(rand.NewPCG(1, 2)), pools: []map[string]engine.Object{{}}}
 }
 
-func (s *store) addPool() { s.pools = append(s.pools, map[string]guard.Object{}) }
+func (s *store) addPool() { s.pools = append(s.pools, map[string]engine.Object{}) }
 
 func (*store) URL(key string) string { return "s3://b/" + key }
 
@@ -57,13 +57,13 @@ func (s *store) arrive(ctx context.Context, key string) error {
 	return nil
 }
 
-func (s *store) Head(ctx context.Context, key string, _ guard.HeadOptions) (newest guard.Object, err error) {
+func (s *store) Head(ctx context.Context, key string, _ engine.HeadOptions) (newest engine.Object, err error) {
 	if err := s.arrive(ctx, key); err != nil {
 		return newest, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	err = guard.ErrNotFound
+	err = engine.ErrNotFound
 	for _, pool := range s.pools {
 		if obj := pool[key]; obj.LastModified.After(newest.LastModified) {
 			newest = obj
@@ -73,9 +73,9 @@ func (s *store) Head(ctx context.Context, key string, _ guard.HeadOptions) (newe
 	return newest, err
 }
 
-func (s *store) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+func (s *store) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	if err := s.arrive(ctx, key); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -87,17 +87,17 @@ func (s *store) Put(ctx context.Context, key string, req guard.PutRequest) (guar
 	stuck := s.ceph && !s.versioning && old.VersionID != ""
 	switch {
 	case !exists && !req.Condition.Absent():
-		return guard.PutResult{}, guard.ErrNotFound
+		return engine.PutResult{}, engine.ErrNotFound
 	case old.ETag != req.Condition.ETag(), stuck:
 		if s.slowLosers && strings.HasSuffix(key, "/tested") {
 			s.sleepUnlocked(time.Minute)
 		}
-		return guard.PutResult{}, guard.ErrPreconditionFailed
+		return engine.PutResult{}, engine.ErrPreconditionFailed
 	case s.ceph && s.versioning:
 		s.sleepUnlocked(time.Millisecond)
 	}
 	s.writes++
-	obj := guard.Object{ETag: "empty", LastModified: time.Now(), Headers: guard.Headers{Metadata: maps.Clone(req.Headers.Metadata)}}
+	obj := engine.Object{ETag: "empty", LastModified: time.Now(), Headers: engine.Headers{Metadata: maps.Clone(req.Headers.Metadata)}}
 	if s.uniqueETags || req.Body.Size() > 0 {
 		obj.ETag = fmt.Sprint(s.writes)
 	}
@@ -106,7 +106,7 @@ func (s *store) Put(ctx context.Context, key string, req guard.PutRequest) (guar
 		s.versions++
 	}
 	pool[key] = obj
-	return guard.PutResult{ETag: obj.ETag, VersionID: obj.VersionID}, nil
+	return engine.PutResult{ETag: obj.ETag, VersionID: obj.VersionID}, nil
 }
 
 func (s *store) Delete(ctx context.Context, key string) error {
@@ -114,7 +114,7 @@ func (s *store) Delete(ctx context.Context, key string) error {
 		return err
 	}
 	if s.noDeletes {
-		return guard.ErrDenied
+		return engine.ErrDenied
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

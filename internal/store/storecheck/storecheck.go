@@ -19,8 +19,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/storefault"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // Folder is the prefix of the check's objects, under .s3fence/.
@@ -45,9 +45,9 @@ type Checker struct {
 }
 
 // New returns a Checker for the bucket whose staging prefix is under root. log may be nil.
-func New(store guard.Store, root string, log *slog.Logger) *Checker {
+func New(store engine.Store, root string, log *slog.Logger) *Checker {
 	return &Checker{
-		scratch: scratch{store: store, folder: guard.RootKey(root, Folder)},
+		scratch: scratch{store: store, folder: engine.RootKey(root, Folder)},
 		log:     cmp.Or(log, slog.New(slog.DiscardHandler)),
 		hasLog:  log != nil,
 		lock:    make(chan struct{}, 1),
@@ -55,14 +55,14 @@ func New(store guard.Store, root string, log *slog.Logger) *Checker {
 }
 
 // Profile returns the result of source, unless the check finds a fault in the store. It writes nothing to a
-// store that source refuses. Its errors are those of a [guard.ProfileSource].
+// store that source refuses. Its errors are those of an [engine.ProfileSource].
 //
 // A check continues after ctx has ended, since a race test may take longer than any one caller waits.
-func (c *Checker) Profile(ctx context.Context, source guard.ProfileSource) (guard.Profile, error) {
+func (c *Checker) Profile(ctx context.Context, source engine.ProfileSource) (engine.Profile, error) {
 	select {
 	case c.lock <- struct{}{}:
 	case <-ctx.Done():
-		return guard.Profile{}, ctx.Err()
+		return engine.Profile{}, ctx.Err()
 	}
 	unlock := func() { <-c.lock }
 	if time.Since(c.at).Abs() < maxAge {
@@ -130,12 +130,12 @@ func (c *Checker) check(ctx context.Context, seen marker) error {
 }
 
 // conclude records what check has returned, and returns the error for a writer whose profile is p.
-func (c *Checker) conclude(ctx context.Context, p guard.Profile, err error) error {
+func (c *Checker) conclude(ctx context.Context, p engine.Profile, err error) error {
 	shown, _ := errors.AsType[*fault](err)
 	switch {
 	case err == nil, shown != nil:
 		c.fault = shown
-	case errors.Is(err, guard.ErrDenied):
+	case errors.Is(err, engine.ErrDenied):
 		return fmt.Errorf("%s, which needs a role that may read, write and delete under %s: %w", purpose, c.store.URL(c.folder), err)
 	case forbidden(err): // the writer's own uploads fail too, but its deletes can free a full bucket
 		c.warnUnchecked(ctx, "the store rejects new objects", err)
@@ -162,7 +162,7 @@ func (c *Checker) warnUnchecked(ctx context.Context, why string, err error) {
 }
 
 // refusal returns a new error for the last result, since callers add to it. p is the store's profile.
-func (c *Checker) refusal(p guard.Profile) error {
+func (c *Checker) refusal(p engine.Profile) error {
 	if c.fault == nil {
 		return nil
 	}
@@ -171,16 +171,16 @@ func (c *Checker) refusal(p guard.Profile) error {
 		detail = "its profile only assumes that it is safe"
 	}
 	url := strings.TrimSuffix(c.store.URL(""), "/")
-	return &guard.Refusal{
-		Reason: guard.ErrStoreUnsafe, URL: url, Detail: detail, Err: c.fault,
-		Cures: []guard.Cure{{Kind: guard.CureOtherStore, URL: url, Advice: c.fault.advice}},
+	return &engine.Refusal{
+		Reason: engine.ErrStoreUnsafe, URL: url, Detail: detail, Err: c.fault,
+		Cures: []engine.Cure{{Kind: engine.CureOtherStore, URL: url, Advice: c.fault.advice}},
 	}
 }
 
 // cutShort returns the error of a check without a result. Callers must not mistake it for a missing object or
 // a deadline of their own.
 func cutShort(err error) error {
-	if errors.Is(err, guard.ErrNotFound) || errors.Is(err, context.DeadlineExceeded) {
+	if errors.Is(err, engine.ErrNotFound) || errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("%s: %v", purpose, err)
 	}
 	return fmt.Errorf("%s: %w", purpose, err)

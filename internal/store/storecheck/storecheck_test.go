@@ -12,23 +12,23 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/storecheck"
 )
 
 // A process has a Guard that goes by a Checker.
 type process struct {
-	g   *guard.Guard
+	g   *engine.Guard
 	log strings.Builder
 }
 
 func (s *store) start() *process {
 	p := new(process)
 	c := storecheck.New(s, "team", slog.New(slog.NewTextHandler(&p.log, nil)))
-	p.g = guard.New(s, &guard.Options{Profile: func(ctx context.Context) (guard.Profile, error) {
-		return c.Profile(ctx, func(context.Context) (guard.Profile, error) {
+	p.g = engine.New(s, &engine.Options{Profile: func(ctx context.Context) (engine.Profile, error) {
+		return c.Profile(ctx, func(context.Context) (engine.Profile, error) {
 			time.Sleep(roundTrip)
-			return guard.Profile{Pass: true}, nil
+			return engine.Profile{Pass: true}, nil
 		})
 	}})
 	return p
@@ -45,8 +45,8 @@ func (p *process) accepts(t *testing.T) {
 
 // refuses reports whether the store is refused, with this advice.
 func (p *process) refuses(advice string) bool {
-	r, ok := errors.AsType[*guard.Refusal](p.check())
-	return ok && r.Reason == guard.ErrStoreUnsafe && strings.Contains(r.Cures[0].String(), advice)
+	r, ok := errors.AsType[*engine.Refusal](p.check())
+	return ok && r.Reason == engine.ErrStoreUnsafe && strings.Contains(r.Cures[0].String(), advice)
 }
 
 func inBubble(t *testing.T, name string, test func(t *testing.T, s *store)) {
@@ -171,7 +171,7 @@ func TestSignalAloneRefusesNothing(t *testing.T) {
 			if strings.HasPrefix(name, "race-") {
 				return nil
 			}
-			return guard.ErrNotFound
+			return engine.ErrNotFound
 		}
 		s.start().accepts(t)
 		if s.races == 0 {
@@ -183,8 +183,8 @@ func TestSignalAloneRefusesNothing(t *testing.T) {
 func TestCutShort(t *testing.T) {
 	for name, outage := range map[string]func(context.Context) error{
 		"reset":     func(context.Context) error { return errors.New("connection reset") },
-		"no quorum": func(context.Context) error { return guard.ErrNotFound },
-		"conflict":  func(context.Context) error { return guard.ErrConflict },
+		"no quorum": func(context.Context) error { return engine.ErrNotFound },
+		"conflict":  func(context.Context) error { return engine.ErrConflict },
 		"silence": func(ctx context.Context) error {
 			<-ctx.Done()
 			return ctx.Err()
@@ -202,7 +202,7 @@ func TestCutShort(t *testing.T) {
 					return nil
 				}
 				err := s.start().check()
-				if err == nil || guard.ReasonOf(err) != "" || errors.Is(err, guard.ErrNotFound) || !strings.Contains(err.Error(), "10 failed attempts") {
+				if err == nil || engine.ReasonOf(err) != "" || errors.Is(err, engine.ErrNotFound) || !strings.Contains(err.Error(), "10 failed attempts") {
 					t.Errorf("a new process gets %v", err)
 				}
 				time.Sleep(2 * time.Minute)
@@ -234,7 +234,7 @@ func TestPassesOnABadNetwork(t *testing.T) {
 // A job must be able to delete objects from a bucket that has reached its quota.
 func TestFullBucketIsWarnedOnce(t *testing.T) {
 	inBubble(t, "full", func(t *testing.T, s *store) {
-		s.fail = func(context.Context, string) error { return guard.ErrRejected }
+		s.fail = func(context.Context, string) error { return engine.ErrRejected }
 		p := s.start()
 		p.accepts(t)
 		time.Sleep(time.Hour)
@@ -247,16 +247,16 @@ func TestFullBucketIsWarnedOnce(t *testing.T) {
 
 func TestRoleThatMayNotCheckWritesNothing(t *testing.T) {
 	inBubble(t, "denied", func(t *testing.T, s *store) {
-		deny := func(context.Context, string) error { return guard.ErrDenied }
+		deny := func(context.Context, string) error { return engine.ErrDenied }
 		c := storecheck.New(s, "team", nil)
 		check := func() error {
-			_, err := c.Profile(t.Context(), func(context.Context) (guard.Profile, error) { return guard.Profile{Pass: true}, nil })
+			_, err := c.Profile(t.Context(), func(context.Context) (engine.Profile, error) { return engine.Profile{Pass: true}, nil })
 			return err
 		}
 		for range 2 { // the first check, and a running job's
 			s.fail = deny
 			for range 2 {
-				if err := check(); !errors.Is(err, guard.ErrDenied) || !strings.Contains(err.Error(), "s3://b/team/.s3fence/staging/check/") {
+				if err := check(); !errors.Is(err, engine.ErrDenied) || !strings.Contains(err.Error(), "s3://b/team/.s3fence/staging/check/") {
 					t.Errorf("got %v", err)
 				}
 			}
@@ -276,10 +276,10 @@ func TestCheckerWithoutALoggerWarnsThroughItsGuard(t *testing.T) {
 		s.limitRate(1, 100, errTooMany)
 		c := storecheck.New(s, "team", nil)
 		p := new(process)
-		p.g = guard.New(s, &guard.Options{
+		p.g = engine.New(s, &engine.Options{
 			Logger: slog.New(slog.NewTextHandler(&p.log, nil)),
-			Profile: func(ctx context.Context) (guard.Profile, error) {
-				return c.Profile(ctx, func(context.Context) (guard.Profile, error) { return guard.Profile{Pass: true}, nil })
+			Profile: func(ctx context.Context) (engine.Profile, error) {
+				return c.Profile(ctx, func(context.Context) (engine.Profile, error) { return engine.Profile{Pass: true}, nil })
 			},
 		})
 		p.accepts(t)
@@ -291,7 +291,7 @@ func TestCheckerWithoutALoggerWarnsThroughItsGuard(t *testing.T) {
 
 // The objects expire, so a worker that has run for days must test the store again.
 func TestOutlastsShortDeadlines(t *testing.T) {
-	for name, want := range map[string]error{"sound": nil, "second pool": guard.ErrStoreUnsafe} {
+	for name, want := range map[string]error{"sound": nil, "second pool": engine.ErrStoreUnsafe} {
 		inBubble(t, name, func(t *testing.T, s *store) {
 			p := s.start()
 			p.accepts(t)
@@ -326,8 +326,8 @@ func TestRefusalSaysWhetherTheStoreWasTested(t *testing.T) {
 			s.addPool()
 			c := storecheck.New(s, "team", nil)
 			for range 2 { // the second result is cached
-				_, err := c.Profile(t.Context(), func(context.Context) (guard.Profile, error) { return guard.Profile{Pass: true, Proven: proven}, nil })
-				if !errors.Is(err, guard.ErrStoreUnsafe) || !strings.Contains(err.Error(), want) {
+				_, err := c.Profile(t.Context(), func(context.Context) (engine.Profile, error) { return engine.Profile{Pass: true, Proven: proven}, nil })
+				if !errors.Is(err, engine.ErrStoreUnsafe) || !strings.Contains(err.Error(), want) {
 					t.Error(err)
 				}
 			}

@@ -7,19 +7,19 @@ import (
 	"iter"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // Is reports whether a fence record, which may be nil, is a tombstone's.
-func Is(r *guard.Record) bool { return r != nil && r.State == guard.Deleted }
+func Is(r *engine.Record) bool { return r != nil && r.State == engine.Deleted }
 
 // IsText is [Is] for a record as it stands in an object's metadata.
 func IsText(record string) bool {
 	if record == "" {
 		return false
 	}
-	r, err := guard.ParseRecord(record)
+	r, err := engine.ParseRecord(record)
 	return err == nil && Is(&r)
 }
 
@@ -29,7 +29,7 @@ func always() bool { return true }
 
 // Sweep calls remove for each of [Keys], and returns how often it reported a removal.
 func Sweep(
-	ctx context.Context, g *guard.Guard, prefix string, ours func(guard.Record) bool, remove func(context.Context, string) (bool, error),
+	ctx context.Context, g *engine.Guard, prefix string, ours func(engine.Record) bool, remove func(context.Context, string) (bool, error),
 ) (removed int64, err error) {
 	type result struct {
 		removed bool
@@ -55,28 +55,28 @@ func Sweep(
 }
 
 // Keys yields the keys of the tombstones under prefix whose fence records satisfy ours.
-func Keys(ctx context.Context, g *guard.Guard, prefix string, ours func(guard.Record) bool) iter.Seq2[string, error] {
+func Keys(ctx context.Context, g *engine.Guard, prefix string, ours func(engine.Record) bool) iter.Seq2[string, error] {
 	// If the listing has no fence records, only objects of a tombstone's size get a HEAD request.
-	listed := func(yield func(guard.Info, error) bool) {
-		if name := strings.TrimSuffix(prefix, "/"); name != "" && !yield(guard.Info{Key: name}, nil) {
+	listed := func(yield func(engine.Info, error) bool) {
+		if name := strings.TrimSuffix(prefix, "/"); name != "" && !yield(engine.Info{Key: name}, nil) {
 			return // a prefix also covers its own key without the slash
 		}
-		for info, err := range g.Walk(ctx, prefix, &guard.WalkOptions{Tombstones: true, Listed: true}) {
-			if guard.ReasonOf(err) != guard.ErrCorruptRecord && (err != nil || guard.MayBeTombstone(info.Size)) && !yield(info, err) {
+		for info, err := range g.Walk(ctx, prefix, &engine.WalkOptions{Tombstones: true, Listed: true}) {
+			if engine.ReasonOf(err) != engine.ErrCorruptRecord && (err != nil || engine.MayBeTombstone(info.Size)) && !yield(info, err) {
 				return
 			}
 		}
 	}
 	type seen struct {
-		guard.Info
+		engine.Info
 		err error
 	}
-	stat := func(ctx context.Context, _ int, info guard.Info) seen {
+	stat := func(ctx context.Context, _ int, info engine.Info) seen {
 		var err error
 		if info.Metadata == nil {
 			info, err = g.Stat(ctx, info.Key)
 		}
-		if errors.Is(err, guard.ErrNotFound) || guard.ReasonOf(err) == guard.ErrCorruptRecord {
+		if errors.Is(err, engine.ErrNotFound) || engine.ReasonOf(err) == engine.ErrCorruptRecord {
 			err = nil
 		}
 		return seen{info, err}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -23,7 +23,7 @@ func (l leases) Lease(ctx context.Context, scope string) (r issuer.LeaseRecord, 
 }
 
 // SwapLease implements issuer.LeaseStore.
-func (l leases) SwapLease(ctx context.Context, scope string, over guard.WriteID, next issuer.LeaseRecord, claim guard.Record) (r issuer.LeaseRecord, err error) {
+func (l leases) SwapLease(ctx context.Context, scope string, over engine.WriteID, next issuer.LeaseRecord, claim engine.Record) (r issuer.LeaseRecord, err error) {
 	l.outside(func() { r, err = l.store.SwapLease(context.WithoutCancel(ctx), scope, over, next, claim) })
 	return r, err
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -65,7 +65,7 @@ func Run(t *testing.T, server *servers.Server, bucket string, form Form) {
 	through := serverstest.At(server, proxy.URL)
 	withoutCRC := serverstest.S3Client(through).Options()
 	withoutCRC.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
-	for sdk, store := range map[string]guard.Store{
+	for sdk, store := range map[string]engine.Store{
 		"aws":             s3store.New(serverstest.S3Client(through), bucket, nil),
 		"aws-without-crc": s3store.New(s3.New(withoutCRC), bucket, nil),
 		"minio-go":        s3store.NewMinIO(serverstest.MinIOClient(t, through), bucket, nil),
@@ -75,37 +75,37 @@ func Run(t *testing.T, server *servers.Server, bucket string, form Form) {
 	}
 }
 
-func (l *link) testWrites(t *testing.T, store guard.Store, key string) {
+func (l *link) testWrites(t *testing.T, store engine.Store, key string) {
 	ctx := t.Context()
-	limit := guard.Limit{From: time.Now().Add(-time.Minute).Truncate(time.Second), For: time.Hour}
-	absent := guard.IfAbsent().Within(limit)
+	limit := engine.Limit{From: time.Now().Add(-time.Minute).Truncate(time.Second), For: time.Hour}
+	absent := engine.IfAbsent().Within(limit)
 	// try sends a write with text damaged, and then intact. It deletes the object afterwards.
-	try := func(text string, write func() (guard.PutResult, error)) {
+	try := func(text string, write func() (engine.PutResult, error)) {
 		t.Helper()
 		l.damaged.Store(&text)
 		_, err := write()
 		l.damaged.Store(nil)
 		t.Log(err)
-		if _, missing := store.Head(ctx, key, guard.HeadOptions{}); err == nil || !errors.Is(missing, guard.ErrNotFound) {
+		if _, missing := store.Head(ctx, key, engine.HeadOptions{}); err == nil || !errors.Is(missing, engine.ErrNotFound) {
 			t.Fatalf("the corrupted write returned %v, and a HEAD %v", err, missing)
 		}
 		_, err = write()
 		check(t, err)
-		_, err = store.(guard.LimitedDeleter).DeleteWithin(ctx, key, guard.DeleteRequest{Limit: limit})
+		_, err = store.(engine.LimitedDeleter).DeleteWithin(ctx, key, engine.DeleteRequest{Limit: limit})
 		check(t, err)
 	}
 
-	body := guard.Bytes([]byte("some content"))
-	try("content", func() (guard.PutResult, error) {
-		return store.Put(ctx, key, guard.PutRequest{Condition: absent, Body: body})
+	body := engine.Bytes([]byte("some content"))
+	try("content", func() (engine.PutResult, error) {
+		return store.Put(ctx, key, engine.PutRequest{Condition: absent, Body: body})
 	})
 
-	up, err := store.CreateUpload(ctx, key, guard.UploadRequest{})
+	up, err := store.CreateUpload(ctx, key, engine.UploadRequest{})
 	check(t, err)
 	part, err := store.UploadPart(ctx, up, 1, body)
 	check(t, err)
-	try(strings.Trim(part.ETag, `"`), func() (guard.PutResult, error) {
-		return store.CompleteUpload(ctx, up, guard.CompleteRequest{Condition: absent, Parts: []guard.Part{part}})
+	try(strings.Trim(part.ETag, `"`), func() (engine.PutResult, error) {
+		return store.CompleteUpload(ctx, up, engine.CompleteRequest{Condition: absent, Parts: []engine.Part{part}})
 	})
 }
 

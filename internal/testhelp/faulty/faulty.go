@@ -5,7 +5,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 )
 
@@ -21,19 +21,19 @@ func Proxy(t testing.TB, url string) *faultproxy.Proxy {
 }
 
 // Unlimited returns a store that sends its PUTs without their time limit, so that the answer to a
-// late one does not depend on the machine's speed. The store s must be a [guard.LimitedDeleter].
-func Unlimited(s guard.Store) guard.Store { return ignoringLimits{s.(deletingStore)} }
+// late one does not depend on the machine's speed. The store s must be an [engine.LimitedDeleter].
+func Unlimited(s engine.Store) engine.Store { return ignoringLimits{s.(deletingStore)} }
 
 // A deletingStore can hold an exclusive scope.
 type deletingStore interface {
-	guard.Store
-	guard.LimitedDeleter
+	engine.Store
+	engine.LimitedDeleter
 }
 
 type ignoringLimits struct{ deletingStore }
 
 // Put drops the request's time limit.
-func (s ignoringLimits) Put(ctx context.Context, key string, r guard.PutRequest) (guard.PutResult, error) {
-	r.Condition = r.Condition.Within(guard.Limit{})
+func (s ignoringLimits) Put(ctx context.Context, key string, r engine.PutRequest) (engine.PutResult, error) {
+	r.Condition = r.Condition.Within(engine.Limit{})
 	return s.deletingStore.Put(ctx, key, r)
 }

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
 	"github.com/s3fence/s3fence/issuer"
 )
@@ -46,7 +46,7 @@ func (h Harness) leaseAcquire(t *testing.T) {
 			t.Errorf("while it is held: %v", err)
 		}
 		// The heartbeats continue in the background.
-		seen := make(map[guard.WriteID]bool)
+		seen := make(map[engine.WriteID]bool)
 		for len(seen) < 3 {
 			r, err := b.Lease(t.Context(), scope)
 			if err != nil || r.Owner != "one" || r.Token != one.Token() {
@@ -110,7 +110,7 @@ func (h Harness) leaseTakeOver(t *testing.T) {
 			t.Parallel()
 			l := h.leases(t)
 			scope := h.scope(t, l)
-			gone := swap(t, l, scope, 0, lease(1, guard.Token{}))
+			gone := swap(t, l, scope, 0, lease(1, engine.Token{}))
 			b := bubble.Leases(t, h.leases(t))
 			synctest.Test(t, func(t *testing.T) {
 				if two := acquire(t, b, scope, "two", wait); two.Token().Number() != gone.Token.Number()+1 {
@@ -130,12 +130,12 @@ func (h Harness) leaseLost(t *testing.T) {
 	var taken issuer.LeaseRecord
 	synctest.Test(t, func(t *testing.T) {
 		one := acquire(t, a, scope, "one", 0)
-		for version := byte(1); taken.Version != (guard.WriteID{version}); {
+		for version := byte(1); taken.Version != (engine.WriteID{version}); {
 			r, err := b.Lease(t.Context(), scope)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if taken, err = b.SwapLease(t.Context(), scope, r.Version, lease(version, guard.Token{}), guard.Record{}); err != nil {
+			if taken, err = b.SwapLease(t.Context(), scope, r.Version, lease(version, engine.Token{}), engine.Record{}); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -8,14 +8,14 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 )
 
 // An EventIssuer recognises redelivered events.
 type EventIssuer interface {
 	Issuer
-	guard.EventIssuer
+	engine.EventIssuer
 }
 
 // RunEvents runs the suite for events. The harness opens EventIssuers.
@@ -38,7 +38,7 @@ func (h Harness) events(t *testing.T) EventIssuer {
 	return e
 }
 
-func issueFor(t *testing.T, iss EventIssuer, scope, event string) guard.Token {
+func issueFor(t *testing.T, iss EventIssuer, scope, event string) engine.Token {
 	t.Helper()
 	tok, err := iss.IssueFor(t.Context(), scope, event)
 	if err != nil {
@@ -89,7 +89,7 @@ func (h Harness) eventIDsApart(t *testing.T) {
 	}
 	long := strings.Repeat("bucket/key/", 400)
 	ids := []string{"A", "a", "A ", " A", "A\n", "A\x00", "A\x00B", "ü", "u\u0308", "\xff\xfe", "counter", long, long + "1"}
-	seen := map[guard.Token]string{}
+	seen := map[engine.Token]string{}
 	for _, id := range ids {
 		for _, scope := range []string{scope, other} {
 			tok := issueFor(t, iss, scope, id)
@@ -113,7 +113,7 @@ func (h Harness) eventNoCounter(t *testing.T) {
 		}
 		return
 	}
-	if !errors.Is(err, guard.ErrIssuerRefuses) || !tok.IsZero() {
+	if !errors.Is(err, engine.ErrIssuerRefuses) || !tok.IsZero() {
 		t.Errorf("got %s, %v", tok, err)
 	}
 }
@@ -121,8 +121,8 @@ func (h Harness) eventNoCounter(t *testing.T) {
 func (h Harness) eventBadCalls(t *testing.T) {
 	iss := h.events(t)
 	scope := h.scope(t, iss)
-	for _, bad := range [][2]string{{scope, ""}, {"", "A"}, {"a b", "A"}, {strings.Repeat("x", guard.MaxScope+1), "A"}} {
-		if tok, err := iss.IssueFor(t.Context(), bad[0], bad[1]); !errors.Is(err, guard.ErrInvalid) || !tok.IsZero() {
+	for _, bad := range [][2]string{{scope, ""}, {"", "A"}, {"a b", "A"}, {strings.Repeat("x", engine.MaxScope+1), "A"}} {
+		if tok, err := iss.IssueFor(t.Context(), bad[0], bad[1]); !errors.Is(err, engine.ErrInvalid) || !tok.IsZero() {
 			t.Errorf("scope %q, event %q: %s, %v", bad[0], bad[1], tok, err)
 		}
 	}
@@ -146,7 +146,7 @@ func DeliverAtOnce(t *testing.T, first EventIssuer, another func() EventIssuer, 
 	t.Helper()
 	scope := Harness{}.scope(t, first)
 	events := []string{"A", "B", "C", "D"}
-	got := make([]map[string]guard.Token, callers)
+	got := make([]map[string]engine.Token, callers)
 	start := make(chan struct{})
 	var wg sync.WaitGroup
 	for i := range callers {
@@ -154,7 +154,7 @@ func DeliverAtOnce(t *testing.T, first EventIssuer, another func() EventIssuer, 
 		if i%8 == 0 {
 			iss = another()
 		}
-		got[i] = map[string]guard.Token{}
+		got[i] = map[string]engine.Token{}
 		wg.Go(func() {
 			<-start
 			for j := range events {
@@ -170,7 +170,7 @@ func DeliverAtOnce(t *testing.T, first EventIssuer, another func() EventIssuer, 
 	}
 	close(start)
 	wg.Wait()
-	seen := map[guard.Token]string{}
+	seen := map[engine.Token]string{}
 	for _, event := range events {
 		tok := issueFor(t, first, scope, event)
 		for i, g := range got {
@@ -191,13 +191,13 @@ func (h Harness) eventCounterRecreated(t *testing.T) {
 	iss := h.events(t)
 	scope := h.scope(t, iss)
 	first := issueFor(t, iss, scope, "A")
-	other := guard.IssuerID{1, 2, 3}
-	for _, id := range []guard.IssuerID{other, first.Issuer()} {
+	other := engine.IssuerID{1, 2, 3}
+	for _, id := range []engine.IssuerID{other, first.Issuer()} {
 		reconcile(t, r, scope, issuer.ReconcileOptions{Issuer: id})
 		// Clients that knew the counter's old id refuse it in any case.
 		tok, err := h.events(t).IssueFor(t.Context(), scope, "A")
 		switch {
-		case id == other && (!errors.Is(err, guard.ErrIssuerRefuses) || !tok.IsZero()):
+		case id == other && (!errors.Is(err, engine.ErrIssuerRefuses) || !tok.IsZero()):
 			t.Errorf("with another issuer id: %s, %v", tok, err)
 		case id == first.Issuer() && (err != nil || tok != first):
 			t.Errorf("with its own issuer id again: %s, %v, and it had %s", tok, err, first)
@@ -212,7 +212,7 @@ func (h Harness) eventCrash(t *testing.T) {
 	}
 	iss := h.events(t)
 	scope := h.scope(t, iss)
-	tokens := map[string]guard.Token{}
+	tokens := map[string]engine.Token{}
 	for _, event := range []string{"A", "B", "C"} {
 		tokens[event] = issueFor(t, iss, scope, event)
 	}

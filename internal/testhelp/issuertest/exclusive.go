@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -46,7 +46,7 @@ func (h Harness) exclusiveScope(t *testing.T) string {
 	return scope
 }
 
-func wantExclusive(t *testing.T, tok guard.Token, number int64) {
+func wantExclusive(t *testing.T, tok engine.Token, number int64) {
 	t.Helper()
 	if tok.Home() != home || tok.Number() != number {
 		t.Fatalf("got number %d and home %q, want %d and %q", tok.Number(), tok.Home(), number, home)
@@ -68,7 +68,7 @@ func (h Harness) exclusiveConverted(t *testing.T) {
 			t.Errorf("the home of %s is %q, %v", s, got, err)
 		}
 	}
-	if _, err := a.Reconcile(ctx, scope, issuer.ReconcileOptions{Home: "bucket"}); !errors.Is(err, guard.ErrInvalid) {
+	if _, err := a.Reconcile(ctx, scope, issuer.ReconcileOptions{Home: "bucket"}); !errors.Is(err, engine.ErrInvalid) {
 		t.Errorf("an invalid home: %v", err)
 	}
 	for _, changed := range []bool{true, false} {
@@ -78,7 +78,7 @@ func (h Harness) exclusiveConverted(t *testing.T) {
 		}
 	}
 	wantExclusive(t, issue(t, b, scope), 3)
-	held := swap(t, c, scope, 0, lease(1, guard.Token{}))
+	held := swap(t, c, scope, 0, lease(1, engine.Token{}))
 	wantExclusive(t, held.Token, 4)
 	h.standing(t, scope, held)
 
@@ -89,7 +89,7 @@ func (h Harness) exclusiveConverted(t *testing.T) {
 	if id, created, err := fresh.CreateScope(ctx, scope); id != shared.Issuer() || created || err != nil {
 		t.Errorf("create again: %s, %v, %v", id, created, err)
 	}
-	if _, err := fresh.Reconcile(ctx, scope, issuer.ReconcileOptions{Home: "s3://other/"}); !errors.Is(err, guard.ErrIssuerRefuses) {
+	if _, err := fresh.Reconcile(ctx, scope, issuer.ReconcileOptions{Home: "s3://other/"}); !errors.Is(err, engine.ErrIssuerRefuses) {
 		t.Errorf("another home: %v", err)
 	}
 	if id, last, err := fresh.Peek(ctx, scope); id != shared.Issuer() || last != 4 || err != nil {
@@ -101,13 +101,13 @@ func (h Harness) exclusiveConverted(t *testing.T) {
 func (h Harness) exclusiveRestored(t *testing.T) {
 	iss := h.exclusives(t)
 	scope := h.scope(t, iss) + "/lost"
-	claim := guard.Record{Issuer: guard.IssuerID{7}, Scope: scope, Number: 20, Sequence: 1}
+	claim := engine.Record{Issuer: engine.IssuerID{7}, Scope: scope, Number: 20, Sequence: 1}
 	if _, err := iss.Reconcile(t.Context(), scope, issuer.ReconcileOptions{AtLeast: 9, Issuer: claim.Issuer, Home: home}); err != nil {
 		t.Fatal(err)
 	}
 	wantExclusive(t, issue(t, h.Open(t), scope), 10)
-	if c, ok := h.Open(t).(guard.ClaimedIssuer); ok {
-		if tok, err := c.IssueAfter(t.Context(), claim); !errors.Is(err, guard.ErrIssuerRefuses) {
+	if c, ok := h.Open(t).(engine.ClaimedIssuer); ok {
+		if tok, err := c.IssueAfter(t.Context(), claim); !errors.Is(err, engine.ErrIssuerRefuses) {
 			t.Errorf("below a claim: %s, %v", tok, err)
 		}
 	}
@@ -120,9 +120,9 @@ func (h Harness) exclusiveRestored(t *testing.T) {
 func (h Harness) exclusiveNoEvents(t *testing.T) {
 	scope := h.exclusiveScope(t)
 	iss := h.Open(t)
-	if events, ok := iss.(guard.EventIssuer); ok {
+	if events, ok := iss.(engine.EventIssuer); ok {
 		for range 2 {
-			if tok, err := events.IssueFor(t.Context(), scope, "event"); !errors.Is(err, guard.ErrIssuerRefuses) {
+			if tok, err := events.IssueFor(t.Context(), scope, "event"); !errors.Is(err, engine.ErrIssuerRefuses) {
 				t.Errorf("got %s, %v", tok, err)
 			}
 		}
@@ -137,7 +137,7 @@ func (h Harness) exclusiveLive(t *testing.T) {
 	holder := h.exclusives(t)
 	other := h.exclusives(t)
 	wantExclusive(t, issue(t, other, scope), 1)
-	first := lease(1, guard.Token{})
+	first := lease(1, engine.Token{})
 	first.TTL = heldTTL
 	held := swap(t, holder, scope, 0, first)
 	wantExclusive(t, held.Token, 2)
@@ -164,10 +164,10 @@ func rewrite(t *testing.T, l LeaseIssuer, scope string, r issuer.LeaseRecord) is
 	t.Helper()
 	over := r.Version
 	var err error
-	if r.Version, err = guard.NewWriteID(rand.Reader); err != nil {
+	if r.Version, err = engine.NewWriteID(rand.Reader); err != nil {
 		t.Fatal(err)
 	}
-	got, err := l.SwapLease(t.Context(), scope, over, r, guard.Record{})
+	got, err := l.SwapLease(t.Context(), scope, over, r, engine.Record{})
 	if err != nil || got.Version != r.Version {
 		t.Fatalf("the lease is %+v, %v; want %+v", got, err, r)
 	}
@@ -178,7 +178,7 @@ func rewrite(t *testing.T, l LeaseIssuer, scope string, r issuer.LeaseRecord) is
 func (h Harness) exclusiveDead(t *testing.T) {
 	scope := h.exclusiveScope(t)
 	dead := h.exclusives(t)
-	held := swap(t, dead, scope, 0, lease(1, guard.Token{}))
+	held := swap(t, dead, scope, 0, lease(1, engine.Token{}))
 	wantExclusive(t, issue(t, h.Open(t), scope), 2)
 	if got := swap(t, dead, scope, 1, lease(2, held.Token)); !got.Released || got.Token != held.Token {
 		t.Errorf("the former holder's heartbeat finds %+v", got)

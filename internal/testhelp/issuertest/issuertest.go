@@ -1,4 +1,4 @@
-// Package issuertest is the conformance suite for issuers. Every guard.Issuer must pass it,
+// Package issuertest is the conformance suite for issuers. Every engine.Issuer must pass it,
 // wherever it stores its counters. You can run it on your own issuer.
 package issuertest
 
@@ -9,20 +9,20 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // An Issuer issues tokens and can create a scope's counter.
 type Issuer interface {
-	guard.Issuer
-	CreateScope(ctx context.Context, scope string) (id guard.IssuerID, created bool, err error)
+	engine.Issuer
+	CreateScope(ctx context.Context, scope string) (id engine.IssuerID, created bool, err error)
 }
 
 // A Peeker can read a counter's current value. The interface is optional.
 type Peeker interface {
 	// Peek returns the scope's issuer id and the last number that it issued, 0 for none. It
 	// takes no number and creates no counter.
-	Peek(ctx context.Context, scope string) (guard.IssuerID, int64, error)
+	Peek(ctx context.Context, scope string) (engine.IssuerID, int64, error)
 }
 
 // A Harness says how to reach the issuer under test.
@@ -65,8 +65,8 @@ func Run(t *testing.T, h Harness) {
 func (h Harness) scope(t *testing.T, iss Issuer) string {
 	t.Helper()
 	s := "suite/" + strings.NewReplacer(" ", "-", "#", "-").Replace(t.Name())
-	if len(s) > guard.MaxScope {
-		s = s[len(s)-guard.MaxScope:]
+	if len(s) > engine.MaxScope {
+		s = s[len(s)-engine.MaxScope:]
 	}
 	if _, _, err := iss.CreateScope(t.Context(), s); err != nil {
 		t.Fatalf("create scope: %v", err)
@@ -74,7 +74,7 @@ func (h Harness) scope(t *testing.T, iss Issuer) string {
 	return s
 }
 
-func issue(t *testing.T, iss Issuer, scope string) guard.Token {
+func issue(t *testing.T, iss Issuer, scope string) engine.Token {
 	t.Helper()
 	tok, err := iss.Issue(t.Context(), scope)
 	if err != nil {
@@ -119,7 +119,7 @@ func (h Harness) createdOnce(t *testing.T) {
 		t.Errorf("%s after %s", next, tok)
 	}
 	fresh := scope + "/fresh"
-	ids := make(chan guard.IssuerID, 8)
+	ids := make(chan engine.IssuerID, 8)
 	var wg sync.WaitGroup
 	var mu sync.Mutex
 	made := 0
@@ -173,18 +173,18 @@ func (h Harness) noCounter(t *testing.T) {
 		}
 		return
 	}
-	if !errors.Is(err, guard.ErrIssuerRefuses) || !tok.IsZero() {
+	if !errors.Is(err, engine.ErrIssuerRefuses) || !tok.IsZero() {
 		t.Errorf("got %s, %v", tok, err)
 	}
 }
 
 func (h Harness) invalidScope(t *testing.T) {
 	iss := h.Open(t)
-	for _, scope := range []string{"", "a b", "a:b", "ü", strings.Repeat("x", guard.MaxScope+1)} {
-		if tok, err := iss.Issue(t.Context(), scope); !errors.Is(err, guard.ErrInvalid) || !tok.IsZero() {
+	for _, scope := range []string{"", "a b", "a:b", "ü", strings.Repeat("x", engine.MaxScope+1)} {
+		if tok, err := iss.Issue(t.Context(), scope); !errors.Is(err, engine.ErrInvalid) || !tok.IsZero() {
 			t.Errorf("issue %q: %s, %v", scope, tok, err)
 		}
-		if _, _, err := iss.CreateScope(t.Context(), scope); !errors.Is(err, guard.ErrInvalid) {
+		if _, _, err := iss.CreateScope(t.Context(), scope); !errors.Is(err, engine.ErrInvalid) {
 			t.Errorf("create %q: %v", scope, err)
 		}
 	}
@@ -210,11 +210,11 @@ func (h Harness) peek(t *testing.T) {
 		t.Skip("left out: the issuer is not a Peeker")
 	}
 	scope := h.scope(t, iss)
-	var id guard.IssuerID
+	var id engine.IssuerID
 	for want := range int64(4) {
 		for range 2 {
 			got, n, err := p.Peek(t.Context(), scope)
-			if err != nil || n != want || got == (guard.IssuerID{}) || (want > 0 && got != id) {
+			if err != nil || n != want || got == (engine.IssuerID{}) || (want > 0 && got != id) {
 				t.Fatalf("peek: issuer %s, %d, %v; want %s, %d", got, n, err, id, want)
 			}
 			id = got
@@ -224,11 +224,11 @@ func (h Harness) peek(t *testing.T) {
 		}
 	}
 	for range 2 {
-		if _, n, err := p.Peek(t.Context(), "suite/never-peeked"); !errors.Is(err, guard.ErrIssuerRefuses) || n != 0 {
+		if _, n, err := p.Peek(t.Context(), "suite/never-peeked"); !errors.Is(err, engine.ErrIssuerRefuses) || n != 0 {
 			t.Errorf("no counter: %d, %v", n, err)
 		}
 	}
-	if _, _, err := p.Peek(t.Context(), "a b"); !errors.Is(err, guard.ErrInvalid) {
+	if _, _, err := p.Peek(t.Context(), "a b"); !errors.Is(err, engine.ErrInvalid) {
 		t.Errorf("invalid scope: %v", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -241,16 +241,16 @@ func (h Harness) peek(t *testing.T) {
 // claimed checks the counter against claims. A claim above the counter means that the counter
 // was rolled back, so no number is taken.
 func (h Harness) claimed(t *testing.T) {
-	iss, ok := h.Open(t).(guard.ClaimedIssuer)
+	iss, ok := h.Open(t).(engine.ClaimedIssuer)
 	if !ok {
 		t.Skip("left out: the issuer is not a ClaimedIssuer")
 	}
 	other := h.Open(t)
 	scope := h.scope(t, other)
 	first := issue(t, other, scope)
-	claim := guard.Record{Issuer: first.Issuer(), Scope: scope, Number: first.Number() + 1, Sequence: 1}
+	claim := engine.Record{Issuer: first.Issuer(), Scope: scope, Number: first.Number() + 1, Sequence: 1}
 	for range 3 {
-		if tok, err := iss.IssueAfter(t.Context(), claim); !errors.Is(err, guard.ErrIssuerRefuses) || !tok.IsZero() {
+		if tok, err := iss.IssueAfter(t.Context(), claim); !errors.Is(err, engine.ErrIssuerRefuses) || !tok.IsZero() {
 			t.Errorf("below the claim: %s, %v", tok, err)
 		}
 	}
@@ -262,7 +262,7 @@ func (h Harness) claimed(t *testing.T) {
 	if tok, err := iss.IssueAfter(t.Context(), claim); err != nil || tok.Number() != claim.Number+1 {
 		t.Errorf("at the claim of another process's number: %s, %v", tok, err)
 	}
-	claim.Issuer = guard.IssuerID{1, 2, 3}
+	claim.Issuer = engine.IssuerID{1, 2, 3}
 	claim.Number = 1000
 	if tok, err := iss.IssueAfter(t.Context(), claim); err != nil || tok.Number() != first.Number()+4 {
 		t.Errorf("of another counter, which is for the caller to find: %s, %v", tok, err)

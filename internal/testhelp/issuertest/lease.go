@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -49,16 +49,16 @@ func (h Harness) leases(t *testing.T) LeaseIssuer {
 
 // lease returns a record as an owner would write it. Stored times lose their monotonic clock
 // reading and any precision below a nanosecond.
-func lease(version byte, tok guard.Token) issuer.LeaseRecord {
+func lease(version byte, tok engine.Token) issuer.LeaseRecord {
 	return issuer.LeaseRecord{
-		Owner: "host:812", Token: tok, Version: guard.WriteID{version}, TTL: 1500 * time.Millisecond,
+		Owner: "host:812", Token: tok, Version: engine.WriteID{version}, TTL: 1500 * time.Millisecond,
 		Since: time.Date(2026, 12, 2, 16, 0, 0, 123_456_789, time.UTC), Beat: time.Date(2026, 12, 2, 16, 0, 10, 0, time.UTC),
 	}
 }
 
 func swap(t *testing.T, l LeaseIssuer, scope string, over byte, next issuer.LeaseRecord) issuer.LeaseRecord {
 	t.Helper()
-	got, err := l.SwapLease(t.Context(), scope, guard.WriteID{over}, next, guard.Record{})
+	got, err := l.SwapLease(t.Context(), scope, engine.WriteID{over}, next, engine.Record{})
 	if err != nil {
 		t.Fatalf("swap: %v", err)
 	}
@@ -81,7 +81,7 @@ func (h Harness) leaseSwap(t *testing.T) {
 	h.standing(t, scope, issuer.LeaseRecord{})
 	before := issue(t, a, scope)
 
-	held := swap(t, a, scope, 0, lease(1, guard.Token{}))
+	held := swap(t, a, scope, 0, lease(1, engine.Token{}))
 	want := lease(1, held.Token)
 	if held != want || held.Token.Number() != before.Number()+1 || held.Token.Issuer() != before.Issuer() || held.Token.Scope() != scope {
 		t.Fatalf("taken after %s: %+v", before, held)
@@ -89,7 +89,7 @@ func (h Harness) leaseSwap(t *testing.T) {
 	h.standing(t, scope, want)
 	// If the version is not current, nothing is replaced and no number is taken.
 	for _, over := range []byte{0, 2, 9} {
-		if got := swap(t, b, scope, over, lease(2, guard.Token{})); got != want {
+		if got := swap(t, b, scope, over, lease(2, engine.Token{})); got != want {
 			t.Errorf("over version %d: %+v", over, got)
 		}
 		if got := swap(t, b, scope, over, lease(2, before)); got != want {
@@ -97,7 +97,7 @@ func (h Harness) leaseSwap(t *testing.T) {
 		}
 	}
 	// Repeat the swap, like a client that got no response.
-	if got := swap(t, a, scope, 0, lease(1, guard.Token{})); got != want {
+	if got := swap(t, a, scope, 0, lease(1, engine.Token{})); got != want {
 		t.Errorf("the same again: %+v", got)
 	}
 
@@ -123,7 +123,7 @@ func (h Harness) leaseSwap(t *testing.T) {
 		t.Errorf("released: %+v", got)
 	}
 	h.standing(t, scope, want)
-	got := swap(t, b, scope, 5, lease(6, guard.Token{}))
+	got := swap(t, b, scope, 5, lease(6, engine.Token{}))
 	if got != lease(6, got.Token) || got.Token.Number() != held.Token.Number()+2 {
 		t.Errorf("taken again: %+v", got)
 	}
@@ -139,23 +139,23 @@ func (h Harness) leaseClaimed(t *testing.T) {
 	b := h.leases(t)
 	scope := h.scope(t, a)
 	first := issue(t, a, scope)
-	claim := guard.Record{Issuer: first.Issuer(), Scope: scope, Number: first.Number() + 1, Sequence: 1}
+	claim := engine.Record{Issuer: first.Issuer(), Scope: scope, Number: first.Number() + 1, Sequence: 1}
 	over := byte(0)
 	last := first.Number()
 	stands := issuer.LeaseRecord{}
 	take := func(l LeaseIssuer) (issuer.LeaseRecord, error) {
-		return l.SwapLease(t.Context(), scope, guard.WriteID{over}, lease(over+1, guard.Token{}), claim)
+		return l.SwapLease(t.Context(), scope, engine.WriteID{over}, lease(over+1, engine.Token{}), claim)
 	}
 	refused := func() {
 		t.Helper()
 		for _, l := range []LeaseIssuer{a, b, a, h.leases(t)} {
-			if got, err := take(l); !errors.Is(err, guard.ErrIssuerRefuses) || got != (issuer.LeaseRecord{}) {
+			if got, err := take(l); !errors.Is(err, engine.ErrIssuerRefuses) || got != (issuer.LeaseRecord{}) {
 				t.Errorf("at %d, below the claim of %d: %+v, %v", last, claim.Number, got, err)
 			}
 			got, err := issuer.Acquire(t.Context(), l, scope, issuer.LeaseOptions{
-				Owner: "a", Wait: heldTTL, Claimed: func(context.Context, string) (*guard.Record, error) { return &claim, nil },
+				Owner: "a", Wait: heldTTL, Claimed: func(context.Context, string) (*engine.Record, error) { return &claim, nil },
 			})
-			if !errors.Is(err, guard.ErrIssuerRefuses) || got != nil {
+			if !errors.Is(err, engine.ErrIssuerRefuses) || got != nil {
 				t.Errorf("acquired at %d, below the claim of %d: %v", last, claim.Number, err)
 			}
 		}
@@ -183,13 +183,13 @@ func (h Harness) leaseClaimed(t *testing.T) {
 	// Neither a heartbeat nor a release takes a number.
 	claim.Number = last + 10
 	stands.Released = true
-	stands.Version = guard.WriteID{over + 1}
-	if got, err := a.SwapLease(t.Context(), scope, guard.WriteID{over}, stands, claim); err != nil || got != stands {
+	stands.Version = engine.WriteID{over + 1}
+	if got, err := a.SwapLease(t.Context(), scope, engine.WriteID{over}, stands, claim); err != nil || got != stands {
 		t.Errorf("released, below the claim: %+v, %v", got, err)
 	}
 	over++
 	refused()
-	claim.Issuer = guard.IssuerID{1, 2, 3}
+	claim.Issuer = engine.IssuerID{1, 2, 3}
 	taken("of another counter, which is for the caller to find", b)
 	if tok := issue(t, a, scope); tok.Number() != last+1 {
 		t.Errorf("%s after all that was refused", tok)
@@ -227,7 +227,7 @@ func (h Harness) leaseOneWinner(t *testing.T) {
 	first := h.leases(t)
 	scope := h.scope(t, first)
 	const rounds, callers = 5, 8
-	over := guard.WriteID{}
+	over := engine.WriteID{}
 	last := int64(0)
 	for round := range byte(rounds) {
 		got := make([]issuer.LeaseRecord, callers)
@@ -238,10 +238,10 @@ func (h Harness) leaseOneWinner(t *testing.T) {
 				l = h.leases(t)
 			}
 			wg.Go(func() {
-				next := lease(round+1, guard.Token{})
+				next := lease(round+1, engine.Token{})
 				next.Version[1] = byte(i)
 				var err error
-				if got[i], err = l.SwapLease(t.Context(), scope, over, next, guard.Record{}); err != nil {
+				if got[i], err = l.SwapLease(t.Context(), scope, over, next, engine.Record{}); err != nil {
 					t.Errorf("caller %d: %v", i, err)
 				}
 			})
@@ -270,15 +270,15 @@ func (h Harness) leaseNoCounter(t *testing.T) {
 		if err != nil || got != (issuer.LeaseRecord{}) {
 			t.Errorf("got %+v, %v", got, err)
 		}
-		if got := swap(t, l, scope, 0, lease(1, guard.Token{})); got.Token.Number() != 1 {
+		if got := swap(t, l, scope, 0, lease(1, engine.Token{})); got.Token.Number() != 1 {
 			t.Errorf("got %+v", got)
 		}
 		return
 	}
-	if !errors.Is(err, guard.ErrIssuerRefuses) {
+	if !errors.Is(err, engine.ErrIssuerRefuses) {
 		t.Errorf("read: %v", err)
 	}
-	if got, err := l.SwapLease(t.Context(), scope, guard.WriteID{}, lease(1, guard.Token{}), guard.Record{}); !errors.Is(err, guard.ErrIssuerRefuses) {
+	if got, err := l.SwapLease(t.Context(), scope, engine.WriteID{}, lease(1, engine.Token{}), engine.Record{}); !errors.Is(err, engine.ErrIssuerRefuses) {
 		t.Errorf("got %+v, %v", got, err)
 	}
 }
@@ -293,14 +293,14 @@ func (h Harness) leaseBadCalls(t *testing.T) {
 		scope string
 		want  error
 	}{
-		{t.Context(), "a b", guard.ErrInvalid},
-		{t.Context(), "", guard.ErrInvalid},
+		{t.Context(), "a b", engine.ErrInvalid},
+		{t.Context(), "", engine.ErrInvalid},
 		{canceled, scope, context.Canceled},
 	} {
 		if _, err := l.Lease(tt.ctx, tt.scope); !errors.Is(err, tt.want) {
 			t.Errorf("read %q: %v, want %v", tt.scope, err, tt.want)
 		}
-		if _, err := l.SwapLease(tt.ctx, tt.scope, guard.WriteID{}, lease(1, guard.Token{}), guard.Record{}); !errors.Is(err, tt.want) {
+		if _, err := l.SwapLease(tt.ctx, tt.scope, engine.WriteID{}, lease(1, engine.Token{}), engine.Record{}); !errors.Is(err, tt.want) {
 			t.Errorf("swap %q: %v, want %v", tt.scope, err, tt.want)
 		}
 		if _, err := issuer.Acquire(tt.ctx, l, tt.scope, issuer.LeaseOptions{Owner: "a"}); !errors.Is(err, tt.want) {

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -54,7 +54,7 @@ func (h Harness) reconcile(t *testing.T) {
 	}
 
 	// New clients see a changed id. Changing the id never lowers the number.
-	other := guard.IssuerID{1, 2, 3}
+	other := engine.IssuerID{1, 2, 3}
 	got := reconcile(t, r, scope, issuer.ReconcileOptions{AtLeast: 50, Issuer: other})
 	if !got.Changed || got.Before.Issuer != id || got.After != (issuer.Counter{Issuer: other, Number: 101}) {
 		t.Errorf("to another issuer id: %+v", got)
@@ -62,13 +62,13 @@ func (h Harness) reconcile(t *testing.T) {
 	if tok := issue(t, h.Open(t), scope); tok.Number() != 102 || tok.Issuer() != other {
 		t.Errorf("with another issuer id: %s", tok)
 	}
-	if tok, err := r.(guard.Issuer).Issue(t.Context(), scope); err != nil || tok.Number() != 103 {
+	if tok, err := r.(engine.Issuer).Issue(t.Context(), scope); err != nil || tok.Number() != 103 {
 		t.Errorf("by the client that reconciled: %s, %v", tok, err)
 	}
 
 	// A missing counter is recreated if its id is known.
 	gone := scope + "/gone"
-	if _, err := r.Reconcile(t.Context(), gone, issuer.ReconcileOptions{AtLeast: 7}); !errors.Is(err, guard.ErrIssuerRefuses) {
+	if _, err := r.Reconcile(t.Context(), gone, issuer.ReconcileOptions{AtLeast: 7}); !errors.Is(err, engine.ErrIssuerRefuses) {
 		t.Errorf("no counter, no id: %v", err)
 	}
 	for _, dry := range []bool{true, false} {
@@ -82,11 +82,11 @@ func (h Harness) reconcile(t *testing.T) {
 	}
 
 	for _, o := range []issuer.ReconcileOptions{{AtLeast: -1}, {AtLeast: math.MaxInt64}} {
-		if _, err := r.Reconcile(t.Context(), scope, o); !errors.Is(err, guard.ErrInvalid) {
+		if _, err := r.Reconcile(t.Context(), scope, o); !errors.Is(err, engine.ErrInvalid) {
 			t.Errorf("%+v: %v", o, err)
 		}
 	}
-	if _, err := r.Reconcile(t.Context(), "a b", issuer.ReconcileOptions{}); !errors.Is(err, guard.ErrInvalid) {
+	if _, err := r.Reconcile(t.Context(), "a b", issuer.ReconcileOptions{}); !errors.Is(err, engine.ErrInvalid) {
 		t.Errorf("invalid scope: %v", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())

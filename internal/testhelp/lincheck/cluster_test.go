@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/lincheck"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
@@ -55,7 +55,7 @@ type cluster struct {
 func newCluster(seed uint64, sub scopeSubject) *cluster {
 	c := &cluster{mem: mems3.New(), seed: seed, is: sub, start: time.Now(), downloading: map[string]bool{}}
 	if seed%2 == 0 {
-		c.mem.Bucket.Versioning = guard.VersioningOn
+		c.mem.Bucket.Versioning = engine.VersioningOn
 	}
 	c.mem.Bucket.CompletesAfterChange = seed%3 == 0
 	c.mem.ConflictsAfterChange = !c.mem.Bucket.CompletesAfterChange
@@ -90,9 +90,9 @@ func (c *cluster) entered(number int64) {
 	c.owner = max(c.owner, number)
 }
 
-// profile implements [guard.ProfileSource].
-func (c *cluster) profile(context.Context) (guard.Profile, error) {
-	p := guard.Profile{Pass: true, LimitedWrites: true}
+// profile implements [engine.ProfileSource].
+func (c *cluster) profile(context.Context) (engine.Profile, error) {
+	p := engine.Profile{Pass: true, LimitedWrites: true}
 	p.WritesPassReaders = !c.is.locks || c.is.hidesLocks
 	return p, nil
 }
@@ -138,46 +138,46 @@ type node struct {
 }
 
 // commit accepts a request within its limit, and applies it some time later.
-func (n *node) commit(op, key string, l guard.Limit, apply func() (guard.PutResult, error)) (guard.PutResult, error) {
-	if guard.IsOwn(key) && n.dead.Load() {
-		return guard.PutResult{}, guard.ErrDenied
+func (n *node) commit(op, key string, l engine.Limit, apply func() (engine.PutResult, error)) (engine.PutResult, error) {
+	if engine.IsOwn(key) && n.dead.Load() {
+		return engine.PutResult{}, engine.ErrDenied
 	}
 	if !l.IsZero() && n.mem.Now().After(l.From.Add(l.For)) && !strings.Contains(n.is.ignoresExpiry, op) {
-		return guard.PutResult{}, guard.ErrExpired
+		return engine.PutResult{}, engine.ErrExpired
 	}
 	life := 119 * time.Second
-	if !guard.IsOwn(key) {
+	if !engine.IsOwn(key) {
 		life = cmp.Or(n.is.life, life)
 	}
 	if !n.awaitReaders(key) {
-		return guard.PutResult{}, err5xx
+		return engine.PutResult{}, err5xx
 	}
 	time.Sleep(n.upTo(life, 12))
 	res, err := apply()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if err == nil && !guard.IsOwn(key) && n.number < n.owner {
+	if err == nil && !engine.IsOwn(key) && n.number < n.owner {
 		n.late = append(n.late, fmt.Sprintf("a %s of %s by token %d was committed after the claim of %d had returned", op, key, n.number, n.owner))
 	}
 	return res, err
 }
 
-// Put implements [guard.Store].
-func (n *node) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+// Put implements [engine.Store].
+func (n *node) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	if b, err := io.ReadAll(req.Body.Reader()); err == nil && bytes.Contains(b, []byte("shared_until")) {
 		n.mu.Lock()
 		n.shared = true
 		n.mu.Unlock()
 	}
-	return n.commit("put", key, req.Condition.Limit(), func() (guard.PutResult, error) { return n.Store.Put(ctx, key, req) })
+	return n.commit("put", key, req.Condition.Limit(), func() (engine.PutResult, error) { return n.Store.Put(ctx, key, req) })
 }
 
-// CompleteUpload implements [guard.Store].
-func (n *node) CompleteUpload(ctx context.Context, up guard.Upload, req guard.CompleteRequest) (guard.PutResult, error) {
-	return n.commit("put", up.Key, req.Condition.Limit(), func() (guard.PutResult, error) { return n.Store.CompleteUpload(ctx, up, req) })
+// CompleteUpload implements [engine.Store].
+func (n *node) CompleteUpload(ctx context.Context, up engine.Upload, req engine.CompleteRequest) (engine.PutResult, error) {
+	return n.commit("put", up.Key, req.Condition.Limit(), func() (engine.PutResult, error) { return n.Store.CompleteUpload(ctx, up, req) })
 }
 
-// DeleteWithin implements [guard.LimitedDeleter].
-func (n *node) DeleteWithin(ctx context.Context, key string, req guard.DeleteRequest) (guard.PutResult, error) {
-	return n.commit("delete", key, req.Limit, func() (guard.PutResult, error) { return n.Store.DeleteWithin(ctx, key, req) })
+// DeleteWithin implements [engine.LimitedDeleter].
+func (n *node) DeleteWithin(ctx context.Context, key string, req engine.DeleteRequest) (engine.PutResult, error) {
+	return n.commit("delete", key, req.Limit, func() (engine.PutResult, error) { return n.Store.DeleteWithin(ctx, key, req) })
 }

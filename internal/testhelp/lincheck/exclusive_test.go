@@ -16,7 +16,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/lincheck"
 )
 
@@ -29,7 +29,7 @@ const absent = "(absent)"
 type call struct {
 	what    string // claim, wrote, maybe or read
 	key     string
-	fence   guard.Fence
+	fence   engine.Fence
 	content string
 }
 
@@ -37,7 +37,7 @@ type call struct {
 // the bytes.
 type cell struct {
 	owner   int64
-	last    guard.Fence
+	last    engine.Fence
 	content string
 }
 
@@ -109,7 +109,7 @@ func dawdle(r *rand.Rand) {
 }
 
 // process claims or joins, writes its key, and then releases its permit or dies.
-func (s *scopeRun) process(ctx context.Context, tok guard.Token, id int, key string) {
+func (s *scopeRun) process(ctx context.Context, tok engine.Token, id int, key string) {
 	r := lincheck.Rand(s.seed, id)
 	faults := maps.Clone(putFaults)
 	faults[late], faults[twice] = 8, s.sub.repeats
@@ -120,15 +120,15 @@ func (s *scopeRun) process(ctx context.Context, tok guard.Token, id int, key str
 	front := &node{cluster: s.cluster, Store: s.mem, number: tok.Number()}
 	delays := &source{r: rand.NewChaCha8([32]byte{byte(s.seed), byte(s.seed >> 8), byte(id)})}
 	var announced time.Time // the end of its wait for a former owner
-	g := guard.New(&network{
+	g := engine.New(&network{
 		Store: front, seed: s.seed, process: id, met: map[fault]int{}, limited: true, trace: s.trace,
 		puts: weigh(level, faults), gets: weigh(level, headFaults),
-	}, &guard.Options{
+	}, &engine.Options{
 		MaxAttempts: 1 + r.IntN(6), Rand: delays, Profile: s.profile,
 		Backoff: func(n int) time.Duration { return time.Duration(n)*7*time.Millisecond + time.Duration(id) },
-		Waiting: func(w guard.Waiting) {
+		Waiting: func(w engine.Waiting) {
 			s.record(func() (call, string) { return call{}, "waited" })
-			if guard.IsOwn(w.Key) {
+			if engine.IsOwn(w.Key) {
 				announced = time.Now().Add(w.For)
 			}
 		},
@@ -144,7 +144,7 @@ func (s *scopeRun) process(ctx context.Context, tok guard.Token, id int, key str
 				s.record(func() (call, string) { return call{}, "handed over" })
 			}
 			s.entered(tok.Number())
-			return call{what: "claim", fence: guard.Fence{Number: tok.Number()}}, "claimed"
+			return call{what: "claim", fence: engine.Fence{Number: tok.Number()}}, "claimed"
 		})
 		if claimed {
 			break
@@ -172,26 +172,26 @@ func (s *scopeRun) reader(id int, key string) {
 }
 
 // write makes one random write, sometimes with a short timeout.
-func write(ctx context.Context, g *guard.Guard, tok guard.Token, r *rand.Rand, key string, sequence int64, overtake bool) (call, string) {
+func write(ctx context.Context, g *engine.Guard, tok engine.Token, r *rand.Rand, key string, sequence int64, overtake bool) (call, string) {
 	if r.IntN(8) == 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, lincheck.Pause(r))
 		defer cancel()
 	}
-	c := call{what: "wrote", key: key, fence: guard.Fence{Number: tok.Number(), Sequence: sequence}, content: oneOf(r, "", "A", "B", absent, absent)}
-	var res guard.Result
+	c := call{what: "wrote", key: key, fence: engine.Fence{Number: tok.Number(), Sequence: sequence}, content: oneOf(r, "", "A", "B", absent, absent)}
+	var res engine.Result
 	var err error
 	if c.content == absent {
-		res, err = g.Delete(ctx, tok, key, &guard.DeleteOptions{Sequence: sequence, Overtake: overtake})
+		res, err = g.Delete(ctx, tok, key, &engine.DeleteOptions{Sequence: sequence, Overtake: overtake})
 	} else {
-		o := guard.PutOptions{Sequence: sequence, Overtake: overtake, SSE: oneOf(r, "", "", "aws:kms"), ExpectAbsent: r.IntN(4) == 0, CreateOnly: r.IntN(10) == 0}
-		res, err = front{g, oneOf(r, "body", "body", "stream", "parts")}.Put(ctx, tok, key, guard.Bytes([]byte(c.content)), &o)
+		o := engine.PutOptions{Sequence: sequence, Overtake: overtake, SSE: oneOf(r, "", "", "aws:kms"), ExpectAbsent: r.IntN(4) == 0, CreateOnly: r.IntN(10) == 0}
+		res, err = front{g, oneOf(r, "body", "body", "stream", "parts")}.Put(ctx, tok, key, engine.Bytes([]byte(c.content)), &o)
 	}
-	refusal, refused := errors.AsType[*guard.Refusal](err)
+	refusal, refused := errors.AsType[*engine.Refusal](err)
 	switch {
 	case err == nil:
 		return c, string(res.Outcome)
-	case refused && (refusal.MayHaveApplied || refusal.Reason == guard.ErrOutcomeUnknown):
+	case refused && (refusal.MayHaveApplied || refusal.Reason == engine.ErrOutcomeUnknown):
 		c.what = "maybe"
 		return c, "outcome-unknown"
 	case refused:
@@ -214,8 +214,8 @@ func simulateScope(t *testing.T, seed uint64, sub scopeSubject, told map[string]
 		for i := range processes {
 			keys = append(keys, fmt.Sprint("out/", i))
 		}
-		g, issuer := guard.New(s.mem, nil), guard.IssuerID{1}
-		if _, err := g.MakeExclusive(ctx, "s", guard.ExclusiveOptions{Issuer: issuer, Owns: []string{"s3://mem/out/"}}); err != nil {
+		g, issuer := engine.New(s.mem, nil), engine.IssuerID{1}
+		if _, err := g.MakeExclusive(ctx, "s", engine.ExclusiveOptions{Issuer: issuer, Owns: []string{"s3://mem/out/"}}); err != nil {
 			t.Fatal(err)
 		}
 		var wg sync.WaitGroup
@@ -225,10 +225,10 @@ func simulateScope(t *testing.T, seed uint64, sub scopeSubject, told map[string]
 			}
 		}
 		if sub.locks && seed%10 == 0 {
-			wg.Go(func() { s.reader(len(keys), guard.ScopeFenceKey("", "s")) })
+			wg.Go(func() { s.reader(len(keys), engine.ScopeFenceKey("", "s")) })
 		}
 		for n := range owners {
-			tok, err := guard.NewToken(issuer, "s", int64(n+1))
+			tok, err := engine.NewToken(issuer, "s", int64(n+1))
 			if err == nil {
 				tok, err = tok.Exclusive(g.Home())
 			}

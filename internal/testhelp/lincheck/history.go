@@ -24,7 +24,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // An Op is one call by one client, with its result.
@@ -37,14 +37,14 @@ type Op struct {
 	Err  error
 
 	// For a put: its record, its content, its outcome and the record that it replaced.
-	Offered  guard.Record
+	Offered  engine.Record
 	Content  string // also for a get
-	Outcome  guard.Outcome
-	Previous *guard.Record
+	Outcome  engine.Outcome
+	Previous *engine.Record
 
 	// For a read.
 	Found  bool
-	Record *guard.Record
+	Record *engine.Record
 }
 
 // A History records the clients' calls and results. Its methods are safe for concurrent use.
@@ -103,8 +103,8 @@ const (
 type step struct {
 	effect effect
 	op     *Op
-	held   guard.Record
-	reason guard.Reason
+	held   engine.Record
+	reason engine.Reason
 }
 
 // steps returns the effects that an op's result implies, or none if nothing happened and
@@ -116,20 +116,20 @@ func (h *History) steps(o *Op) (steps []step, forever bool) {
 			steps = append(steps, step{effect: read, op: o})
 		}
 		return steps, false
-	case o.Err == nil && o.Outcome == guard.AlreadyApplied:
+	case o.Err == nil && o.Outcome == engine.AlreadyApplied:
 		return []step{{effect: was, op: o}}, false
 	case o.Err == nil:
 		return []step{{effect: wrote, op: o}}, false
 	}
-	var r *guard.Refusal
+	var r *engine.Refusal
 	refused := errors.As(o.Err, &r)
-	if (h.HidesAnswers && (!refused || r.Reason == guard.ErrStale)) || (refused && (r.MayHaveApplied || r.Reason == guard.ErrOutcomeUnknown)) {
+	if (h.HidesAnswers && (!refused || r.Reason == engine.ErrStale)) || (refused && (r.MayHaveApplied || r.Reason == engine.ErrOutcomeUnknown)) {
 		steps = append(steps, step{effect: maybe, op: o})
 	}
 	if !refused {
 		return steps, h.HidesAnswers
 	}
-	if r.Reason == guard.ErrOutcomeUnknown {
+	if r.Reason == engine.ErrOutcomeUnknown {
 		return steps, true
 	}
 	if r.Held != nil {
@@ -141,7 +141,7 @@ func (h *History) steps(o *Op) (steps []step, forever bool) {
 // A state of the register.
 type state struct {
 	exists  bool
-	record  guard.Record
+	record  engine.Record
 	content string
 }
 
@@ -153,7 +153,7 @@ func (h *History) next(s state, st step) (bool, state) {
 	higher := !s.exists || order > 0
 	switch st.effect {
 	case wrote:
-		ok := higher && s.exists == (o.Outcome == guard.Replaced) && (o.Previous == nil || *o.Previous == s.record)
+		ok := higher && s.exists == (o.Outcome == engine.Replaced) && (o.Previous == nil || *o.Previous == s.record)
 		return ok, mine
 	case was:
 		return higher || s == mine, mine
@@ -168,9 +168,9 @@ func (h *History) next(s state, st step) (bool, state) {
 	case saw:
 		ok := s.exists && s.record == st.held
 		switch st.reason {
-		case guard.ErrStale:
+		case engine.ErrStale:
 			ok = ok && order < 0
-		case guard.ErrReplayed:
+		case engine.ErrReplayed:
 			ok = ok && order == 0 && s != mine
 		default: // exists, repeatable ETag
 			ok = ok && order > 0
@@ -209,7 +209,7 @@ func (s state) String() string {
 }
 
 // short names a record: its fence and the beginning of its write id.
-func short(r guard.Record) string { return fmt.Sprintf("%s/%.6s", r.Fence(), r.WriteID) }
+func short(r engine.Record) string { return fmt.Sprintf("%s/%.6s", r.Fence(), r.WriteID) }
 
 func (st step) String() string { return string(st.effect) + ": " + st.op.String() }
 
@@ -239,7 +239,7 @@ func (o *Op) String() string {
 // Written is one write that became the object, as reported by the store. Record is nil if the
 // write has no valid record.
 type Written struct {
-	Record  *guard.Record
+	Record  *engine.Record
 	Content string
 }
 
@@ -329,7 +329,7 @@ func (h *History) porcupine() []porcupine.Operation {
 // checkWritten compares the applied writes with the clients' results. It checks each write's
 // own guarantees, without a search.
 func (h *History) checkWritten(written []Written) error {
-	var last guard.Fence
+	var last engine.Fence
 	applied := make(map[state]bool)
 	for _, w := range written {
 		if w.Record == nil {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/lincheck"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
 	"github.com/s3fence/s3fence/localstack"
@@ -56,7 +56,7 @@ func testMain(m *testing.M) int {
 		panic(err)
 	}
 	defer l.Close()
-	issued = tokens{iss: l, m: make(map[uint64][]guard.Token)}
+	issued = tokens{iss: l, m: make(map[uint64][]engine.Token)}
 	return m.Run()
 }
 
@@ -122,13 +122,13 @@ func TestGuard(t *testing.T) {
 }
 
 // limited mostly requests repeatable ETags, and lets two writes in three wait.
-func limited(r *rand.Rand, o *guard.PutOptions) {
+func limited(r *rand.Rand, o *engine.PutOptions) {
 	o.SSE = ""
 	if r.IntN(8) == 0 {
 		o.SSE = "aws:kms"
 	}
 	if r.IntN(3) > 0 {
-		o.Wait = func(guard.Waiting) {}
+		o.Wait = func(engine.Waiting) {}
 	}
 }
 
@@ -145,7 +145,7 @@ func TestGuardLimited(t *testing.T) {
 }
 
 // forRandomParts asks for no encryption, and for one part at a time, so that a seed replays.
-func forRandomParts(_ *rand.Rand, o *guard.PutOptions) { o.SSE, o.Concurrency = "", 1 }
+func forRandomParts(_ *rand.Rand, o *engine.PutOptions) { o.SSE, o.Concurrency = "", 1 }
 
 // TestGuardSalted runs the guard with large bodies that repeat, where only the boundaries
 // of their parts keep an ETag from coming back.
@@ -178,7 +178,7 @@ func TestSeedReplays(t *testing.T) {
 
 // tell names an op's result.
 func tell(o *lincheck.Op) string {
-	var r *guard.Refusal
+	var r *engine.Refusal
 	switch {
 	case o.Kind != "put" && o.Err == nil:
 		return "read"

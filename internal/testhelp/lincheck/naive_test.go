@@ -7,13 +7,13 @@ import (
 	"io"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // naive is a straightforward implementation of docs/internals/protocol.md that passes every seed. Each
 // field plants a mistake in it.
 type naive struct {
-	store   guard.Store
+	store   engine.Store
 	backoff func(int) time.Duration
 
 	failOn412     bool // a 412 means that somebody else won
@@ -23,47 +23,47 @@ type naive struct {
 }
 
 // Put implements [lincheck.Writer].
-func (n naive) Put(ctx context.Context, tok guard.Token, key string, body guard.Body, opts *guard.PutOptions) (guard.Result, error) {
+func (n naive) Put(ctx context.Context, tok engine.Token, key string, body engine.Body, opts *engine.PutOptions) (engine.Result, error) {
 	id := opts.WriteID
 	if id.IsZero() {
-		id, _ = guard.NewWriteID(rand.Reader)
+		id, _ = engine.NewWriteID(rand.Reader)
 	}
-	mine := guard.Record{Issuer: tok.Issuer(), Scope: tok.Scope(), Number: tok.Number(), Sequence: opts.Sequence, WriteID: id, State: guard.Live}
-	res := guard.Result{Record: mine}
+	mine := engine.Record{Issuer: tok.Issuer(), Scope: tok.Scope(), Number: tok.Number(), Sequence: opts.Sequence, WriteID: id, State: engine.Live}
+	res := engine.Result{Record: mine}
 	content, _ := io.ReadAll(body.Reader())
-	req := guard.PutRequest{Body: body, SSE: opts.SSE, Headers: guard.Headers{Metadata: map[string]string{guard.RecordKey: mine.String()}}}
+	req := engine.PutRequest{Body: body, SSE: opts.SSE, Headers: engine.Headers{Metadata: map[string]string{engine.RecordKey: mine.String()}}}
 	var lost bool // an answer was lost
 	for try := range 5 {
 		if try > 0 {
 			time.Sleep(n.backoff(try))
 		}
-		obj, r, err := n.store.Get(ctx, key, guard.ReadOptions{})
-		var held guard.Record
+		obj, r, err := n.store.Get(ctx, key, engine.ReadOptions{})
+		var held engine.Record
 		switch {
-		case errors.Is(err, guard.ErrNotFound):
-			req.Condition, res.Outcome = guard.IfAbsent(), guard.Created
+		case errors.Is(err, engine.ErrNotFound):
+			req.Condition, res.Outcome = engine.IfAbsent(), engine.Created
 		case err != nil:
 			continue
 		default:
 			there, _ := io.ReadAll(r)
-			req.Condition, res.Outcome = guard.IfMatch(obj.ETag), guard.Replaced
-			no := func(why guard.Reason) (guard.Result, error) {
-				return res, &guard.Refusal{Reason: why, Held: &held, MayHaveApplied: lost && why == guard.ErrStale}
+			req.Condition, res.Outcome = engine.IfMatch(obj.ETag), engine.Replaced
+			no := func(why engine.Reason) (engine.Result, error) {
+				return res, &engine.Refusal{Reason: why, Held: &held, MayHaveApplied: lost && why == engine.ErrStale}
 			}
-			held, err = guard.ParseRecord(obj.Metadata[guard.RecordKey])
+			held, err = engine.ParseRecord(obj.Metadata[engine.RecordKey])
 			order := mine.Fence().Compare(held.Fence())
 			switch {
 			case err != nil && !n.lostIsZero && lost:
-				return res, &guard.Refusal{Reason: guard.ErrOutcomeUnknown}
+				return res, &engine.Refusal{Reason: engine.ErrOutcomeUnknown}
 			case err != nil && !n.lostIsZero:
-				return res, &guard.Refusal{Reason: guard.ErrUnfenced}
+				return res, &engine.Refusal{Reason: engine.ErrUnfenced}
 			case held == mine && string(there) == string(content):
-				res.Outcome = guard.AlreadyApplied
+				res.Outcome = engine.AlreadyApplied
 				return res, nil
 			case order < 0:
-				return no(guard.ErrStale)
+				return no(engine.ErrStale)
 			case order == 0 && !n.orEqual:
-				return no(guard.ErrReplayed)
+				return no(engine.ErrReplayed)
 			}
 		}
 		// An unanswered request is resent once, unchanged: if the first did arrive, the
@@ -73,11 +73,11 @@ func (n naive) Put(ctx context.Context, tok guard.Token, key string, body guard.
 			if err == nil {
 				return res, nil
 			}
-			if errors.Is(err, guard.ErrPreconditionFailed) && n.failOn412 {
+			if errors.Is(err, engine.ErrPreconditionFailed) && n.failOn412 {
 				return res, errors.New("somebody else was faster")
 			}
-			if errors.Is(err, guard.ErrPreconditionFailed) || errors.Is(err, guard.ErrNotFound) ||
-				errors.Is(err, guard.ErrConflict) || errors.Is(err, guard.ErrNotSent) {
+			if errors.Is(err, engine.ErrPreconditionFailed) || errors.Is(err, engine.ErrNotFound) ||
+				errors.Is(err, engine.ErrConflict) || errors.Is(err, engine.ErrNotSent) {
 				break // nothing changed: look again
 			}
 			if n.failOnUnknown {
@@ -87,7 +87,7 @@ func (n naive) Put(ctx context.Context, tok guard.Token, key string, body guard.
 		}
 	}
 	if lost {
-		return res, &guard.Refusal{Reason: guard.ErrOutcomeUnknown}
+		return res, &engine.Refusal{Reason: engine.ErrOutcomeUnknown}
 	}
 	return res, errors.New("gave up, with nothing sent")
 }

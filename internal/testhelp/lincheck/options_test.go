@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/lincheck"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
@@ -46,12 +46,12 @@ func TestGuardOptions(t *testing.T) {
 func oneOf[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values))] }
 
 // drawOptions chooses how one write is sent.
-func drawOptions(r *rand.Rand, o *guard.PutOptions) {
-	o.PartSize = oneOf[int64](r, 0, guard.MinPart, guard.MinPart, guard.MinPart+1, 6*mib, guard.MaxSinglePart)
+func drawOptions(r *rand.Rand, o *engine.PutOptions) {
+	o.PartSize = oneOf[int64](r, 0, engine.MinPart, engine.MinPart, engine.MinPart+1, 6*mib, engine.MaxSinglePart)
 	o.Concurrency = oneOf(r, 0, 1, 2)
 	o.SSE = oneOf(r, "", "", "", "AES256", "aws:kms", "aws:kms:dsse")
 	o.StrictETag, o.Stage = r.IntN(3) == 0, r.IntN(6) == 0
-	o.Wait = oneOf(r, nil, func(guard.Waiting) {})
+	o.Wait = oneOf(r, nil, func(engine.Waiting) {})
 }
 
 // drawn returns the subject of a seed. Most writes of a run have the same options, as those of one
@@ -60,29 +60,29 @@ func drawn(t *testing.T, seed uint64, sizes []int) subject {
 	r := lincheck.Rand(seed, -1)
 	usual := r.Uint64()
 	sub := subject{limited: r.IntN(2) == 0, puts: dawdling, large: true, size: oneOf(r, sizes...)}
-	sub.options = func(r *rand.Rand, o *guard.PutOptions) {
+	sub.options = func(r *rand.Rand, o *engine.PutOptions) {
 		if r.IntN(8) > 0 {
 			r = lincheck.Rand(usual)
 		}
 		drawOptions(r, o)
 	}
-	bucket := guard.Settings{DefaultSSE: oneOf(r, "", "", "", "AES256", "aws:kms"), UniqueETags: r.IntN(12) == 0}
+	bucket := engine.Settings{DefaultSSE: oneOf(r, "", "", "", "AES256", "aws:kms"), UniqueETags: r.IntN(12) == 0}
 	completes := r.IntN(2) == 0
 	sub.bucket = func(s *mems3.Store) {
 		s.Bucket.DefaultSSE, s.Bucket.UniqueETags = bucket.DefaultSSE, bucket.UniqueETags
 		s.Bucket.CompletesAfterChange, s.ConflictsAfterChange = completes, !completes
 	}
 	remembers := oneOf(r, "process", "state file", "nothing")
-	file := &memory{keeps: remembers == "state file", m: map[string]guard.Remembered{}}
-	sub.process = func(o *guard.Options) {
+	file := &memory{keeps: remembers == "state file", m: map[string]engine.Remembered{}}
+	sub.process = func(o *engine.Options) {
 		if remembers != "process" {
 			o.Memory = file
 		}
 	}
 	by := oneOf(r, "body", "body", "stream", "parts")
-	sub.front = func(g *guard.Guard) lincheck.Writer { return front{g, by} }
+	sub.front = func(g *engine.Guard) lincheck.Writer { return front{g, by} }
 	if *seedFlag != 0 {
-		var o guard.PutOptions
+		var o engine.PutOptions
 		drawOptions(lincheck.Rand(usual), &o)
 		t.Logf("%d bytes as %s, limited %v, remembered by %s, %+v, usually %+v", sub.size, by, sub.limited, remembers, bucket, o)
 	}
@@ -93,16 +93,16 @@ func drawn(t *testing.T, seed uint64, sizes []int) subject {
 type memory struct {
 	keeps bool
 	mu    sync.Mutex
-	m     map[string]guard.Remembered
+	m     map[string]engine.Remembered
 }
 
-func (m *memory) Recall(key string) (guard.Remembered, error) {
+func (m *memory) Recall(key string) (engine.Remembered, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.m[key], nil
 }
 
-func (m *memory) Remember(key string, r guard.Remembered) error {
+func (m *memory) Remember(key string, r engine.Remembered) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.keeps && !r.OlderThan(m.m[key]) {
@@ -114,11 +114,11 @@ func (m *memory) Remember(key string, r guard.Remembered) error {
 // A front hands a write to the guard as a body, as a stream, or in parts of 5 MiB as the gateway
 // does. A write with an id may be a repetition, whose bytes only a body lets the guard compare.
 type front struct {
-	g  *guard.Guard
+	g  *engine.Guard
 	by string
 }
 
-func (f front) Put(ctx context.Context, tok guard.Token, key string, body guard.Body, o *guard.PutOptions) (guard.Result, error) {
+func (f front) Put(ctx context.Context, tok engine.Token, key string, body engine.Body, o *engine.PutOptions) (engine.Result, error) {
 	switch {
 	case f.by == "body" || !o.WriteID.IsZero():
 		return f.g.Put(ctx, tok, key, body, o)
@@ -126,18 +126,18 @@ func (f front) Put(ctx context.Context, tok guard.Token, key string, body guard.
 		return f.g.PutStream(ctx, tok, key, body.Reader(), o)
 	}
 	up, err := f.g.NewParts(ctx, tok, key, o)
-	var parts []guard.Part
-	for at := int64(0); err == nil && (at == 0 || at < body.Size()); at += guard.MinPart {
-		var p guard.Part
-		size := min(guard.MinPart, body.Size()-at)
+	var parts []engine.Part
+	for at := int64(0); err == nil && (at == 0 || at < body.Size()); at += engine.MinPart {
+		var p engine.Part
+		size := min(engine.MinPart, body.Size()-at)
 		p, err = up.SendPart(ctx, len(parts)+1, io.NewSectionReader(body.Reader(), at, size), size)
 		parts = append(parts, p)
 	}
-	if r, ok := errors.AsType[*guard.Refusal](err); ok {
-		return guard.Result{Record: r.Offered}, err
+	if r, ok := errors.AsType[*engine.Refusal](err); ok {
+		return engine.Result{Record: r.Offered}, err
 	}
 	if err != nil {
-		return guard.Result{}, fmt.Errorf("before the completion: %w", err)
+		return engine.Result{}, fmt.Errorf("before the completion: %w", err)
 	}
 	return up.Complete(ctx, parts, o)
 }

@@ -9,15 +9,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/lincheck"
 )
 
 var countFlag = flag.Bool("lincheck.count", false, "count the seeds that find each planted bug")
 
 // writerWith creates naive writers with the mistakes that plant puts into them.
-func writerWith(plant func(*naive)) func(guard.Store, func(int) time.Duration) lincheck.Writer {
-	return func(s guard.Store, backoff func(int) time.Duration) lincheck.Writer {
+func writerWith(plant func(*naive)) func(engine.Store, func(int) time.Duration) lincheck.Writer {
+	return func(s engine.Store, backoff func(int) time.Duration) lincheck.Writer {
 		n := naive{store: s, backoff: backoff}
 		plant(&n)
 		return n
@@ -25,19 +25,19 @@ func writerWith(plant func(*naive)) func(guard.Store, func(int) time.Duration) l
 }
 
 // unique enforces the ETag rule by hand, since the naive writer does not.
-func unique(_ *rand.Rand, o *guard.PutOptions) { o.SSE = "aws:kms" }
+func unique(_ *rand.Rand, o *engine.PutOptions) { o.SSE = "aws:kms" }
 
 // plain gives every object the MD5 of its bytes as ETag.
-func plain(_ *rand.Rand, o *guard.PutOptions) { o.SSE = "AES256" }
+func plain(_ *rand.Rand, o *engine.PutOptions) { o.SSE = "AES256" }
 
 // drops loses the record of some objects on their way in or out.
 var drops = map[fault]int{noRecord: 4}
 
 // emptyLedger makes a write forget which ETags the key had.
 func emptyLedger(l *lateRequest) {
-	if text := l.metadata[guard.RecentKey]; text != "" {
+	if text := l.metadata[engine.RecentKey]; text != "" {
 		text = strings.Join(strings.Split(text, ":")[:2], ":") + "::::"
-		l.metadata[guard.RecentKey] = fmt.Sprintf("%s%08x", text, crc32.Checksum([]byte(text), crc32.MakeTable(crc32.Castagnoli)))
+		l.metadata[engine.RecentKey] = fmt.Sprintf("%s%08x", text, crc32.Checksum([]byte(text), crc32.MakeTable(crc32.Castagnoli)))
 	}
 }
 
@@ -63,18 +63,18 @@ func TestNothingPlanted(t *testing.T) {
 // Each bug must be found. With -lincheck.count the search goes on after the first seed.
 func TestPlantedBugs(t *testing.T) {
 	for name, sub := range map[string]subject{
-		"guard, ETag rule off": {options: func(_ *rand.Rand, o *guard.PutOptions) {
+		"guard, ETag rule off": {options: func(_ *rand.Rand, o *engine.PutOptions) {
 			o.SSE, o.AcceptRepeatableETag = "AES256", true
 		}},
 		"limited, expiry ignored by the store": {limited: true, options: limited, puts: dawdling, ignoresLimits: true},
 		"limited, signed again on the way": {limited: true, options: limited, puts: dawdling, onTheWay: func(l *lateRequest) {
 			if !l.condition.Limit().IsZero() { // like a retry that uses its own clock
-				l.condition = l.condition.Within(guard.Limit{From: l.now, For: time.Minute})
+				l.condition = l.condition.Within(engine.Limit{From: l.now, For: time.Minute})
 			}
 		}},
 		"limited, PUT without its limit": {limited: true, options: limited, puts: dawdling, onTheWay: func(l *lateRequest) {
 			if l.metadata != nil {
-				l.condition = l.condition.Within(guard.Limit{})
+				l.condition = l.condition.Within(engine.Limit{})
 			}
 		}},
 		"limited, ledger taken as empty":  {limited: true, options: limited, puts: dawdling, onTheWay: emptyLedger},

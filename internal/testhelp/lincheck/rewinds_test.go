@@ -13,7 +13,7 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/lincheck"
 	"github.com/s3fence/s3fence/worker"
 )
@@ -84,7 +84,7 @@ func (f *fleet) handle(w *worker.Worker, c change, works time.Duration) (acknowl
 		if c.deletes {
 			_, err = j.Delete(ctx, c.key, nil)
 		} else {
-			_, err = j.Put(ctx, c.key, guard.Bytes([]byte(text)), nil)
+			_, err = j.Put(ctx, c.key, engine.Bytes([]byte(text)), nil)
 		}
 		return err
 	})(f.Context(), events.DynamoDBEvent{Records: []events.DynamoDBEventRecord{{EventID: text, Change: events.DynamoDBStreamRecord{
@@ -95,8 +95,8 @@ func (f *fleet) handle(w *worker.Worker, c change, works time.Duration) (acknowl
 
 // read returns "" for a deleted key.
 func (f *fleet) read(key string) string {
-	_, body, err := guard.New(f.mem, nil).Get(f.Context(), key, nil)
-	if errors.Is(err, guard.ErrNotFound) {
+	_, body, err := engine.New(f.mem, nil).Get(f.Context(), key, nil)
+	if errors.Is(err, engine.ErrNotFound) {
 		return ""
 	}
 	if err != nil {

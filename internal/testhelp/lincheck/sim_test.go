@@ -14,8 +14,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/lincheck"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
@@ -74,7 +74,7 @@ var (
 // on the seed, are lost, delayed or duplicated. A client that stops waiting does not stop its
 // request.
 type network struct {
-	guard.Store
+	engine.Store
 	seed       uint64
 	puts, gets []fault
 	met        map[fault]int
@@ -90,7 +90,7 @@ type network struct {
 
 // A lateRequest is a committing request as it arrives.
 type lateRequest struct {
-	condition guard.Condition
+	condition engine.Condition
 	metadata  map[string]string // nil for a completion
 	now       time.Time
 }
@@ -122,10 +122,10 @@ func (n *network) draw(ctx context.Context, faults []fault) (string, fault, *ran
 
 // An answer is what comes back over the wire.
 type answer struct {
-	obj  guard.Object
+	obj  engine.Object
 	body io.ReadCloser
-	put  guard.PutResult
-	part guard.Part
+	put  engine.PutResult
+	part engine.Part
 	err  error
 }
 
@@ -149,13 +149,13 @@ func (n *network) send(ctx context.Context, f fault, r *rand.Rand, what string, 
 		case requestLost:
 			a.err = errReset
 		case conflict:
-			a.err = guard.ErrConflict
+			a.err = engine.ErrConflict
 		case err500, err503:
 			a.err = err5xx
 		case slowDown:
 			a.err = errSlowDown
 		case notSent:
-			a.err = guard.ErrNotSent
+			a.err = engine.ErrNotSent
 		default:
 			a = do()
 		}
@@ -188,8 +188,8 @@ func (n *network) send(ctx context.Context, f fault, r *rand.Rand, what string, 
 	}
 }
 
-// Head implements [guard.Store].
-func (n *network) Head(ctx context.Context, key string, opts guard.HeadOptions) (guard.Object, error) {
+// Head implements [engine.Store].
+func (n *network) Head(ctx context.Context, key string, opts engine.HeadOptions) (engine.Object, error) {
 	what, f, r := n.draw(ctx, n.gets)
 	a := n.send(ctx, f, r, what+" HEAD", func() (a answer) {
 		a.obj, a.err = n.Store.Head(context.Background(), key, opts)
@@ -201,8 +201,8 @@ func (n *network) Head(ctx context.Context, key string, opts guard.HeadOptions) 
 	return a.obj, a.err
 }
 
-// Get implements [guard.Store].
-func (n *network) Get(ctx context.Context, key string, opts guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+// Get implements [engine.Store].
+func (n *network) Get(ctx context.Context, key string, opts engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	what, f, r := n.draw(ctx, n.gets)
 	a := n.send(ctx, f, r, what+" GET", func() (a answer) {
 		a.obj, a.body, a.err = n.Store.Get(context.Background(), key, opts)
@@ -214,20 +214,20 @@ func (n *network) Get(ctx context.Context, key string, opts guard.ReadOptions) (
 	return a.obj, a.body, a.err
 }
 
-// Put implements [guard.Store].
-func (n *network) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+// Put implements [engine.Store].
+func (n *network) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	if err := ctx.Err(); err != nil {
-		return guard.PutResult{}, errors.Join(guard.ErrNotSent, err)
+		return engine.PutResult{}, errors.Join(engine.ErrNotSent, err)
 	}
 	body := make([]byte, req.Body.Size()) // it may arrive when the caller is gone
 	if _, err := io.ReadFull(req.Body.Reader(), body); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
-	req.Body = guard.ReaderAt(bytes.NewReader(body), int64(len(body)))
+	req.Body = engine.ReaderAt(bytes.NewReader(body), int64(len(body)))
 	req.Headers.Metadata = maps.Clone(req.Headers.Metadata)
 	what, f, r := n.draw(ctx, n.puts)
 	if f == noRecord {
-		delete(req.Headers.Metadata, guard.RecordKey)
+		delete(req.Headers.Metadata, engine.RecordKey)
 	}
 	what = fmt.Sprintf("%s PUT %q if-match %q", what, body[:min(len(body), 6)], req.Condition.ETag())
 	a := n.send(ctx, f, r, what, func() (a answer) {
@@ -239,7 +239,7 @@ func (n *network) Put(ctx context.Context, key string, req guard.PutRequest) (gu
 	return a.put, a.err
 }
 
-func (n *network) arrives(c *guard.Condition, metadata *map[string]string) {
+func (n *network) arrives(c *engine.Condition, metadata *map[string]string) {
 	if n.onTheWay == nil {
 		return
 	}
@@ -254,14 +254,14 @@ func (n *network) arrives(c *guard.Condition, metadata *map[string]string) {
 	}
 }
 
-// CreateUpload implements [guard.Store].
-func (n *network) CreateUpload(ctx context.Context, key string, req guard.UploadRequest) (guard.Upload, error) {
-	n.arrives(new(guard.Condition), &req.Headers.Metadata)
+// CreateUpload implements [engine.Store].
+func (n *network) CreateUpload(ctx context.Context, key string, req engine.UploadRequest) (engine.Upload, error) {
+	n.arrives(new(engine.Condition), &req.Headers.Metadata)
 	return n.Store.CreateUpload(ctx, key, req)
 }
 
-// UploadPart implements [guard.Store].
-func (n *network) UploadPart(ctx context.Context, up guard.Upload, number int, body guard.Body) (guard.Part, error) {
+// UploadPart implements [engine.Store].
+func (n *network) UploadPart(ctx context.Context, up engine.Upload, number int, body engine.Body) (engine.Part, error) {
 	what, f, r := n.draw(ctx, n.gets)
 	a := n.send(ctx, f, r, fmt.Sprintf("%s PART %d", what, number), func() (a answer) {
 		a.part, a.err = n.Store.UploadPart(context.Background(), up, number, body)
@@ -270,8 +270,8 @@ func (n *network) UploadPart(ctx context.Context, up guard.Upload, number int, b
 	return a.part, a.err
 }
 
-// CompleteUpload implements [guard.Store].
-func (n *network) CompleteUpload(ctx context.Context, up guard.Upload, req guard.CompleteRequest) (guard.PutResult, error) {
+// CompleteUpload implements [engine.Store].
+func (n *network) CompleteUpload(ctx context.Context, up engine.Upload, req engine.CompleteRequest) (engine.PutResult, error) {
 	what, f, r := n.draw(ctx, n.puts)
 	what = fmt.Sprintf("%s COMPLETE if-match %q", what, req.Condition.ETag())
 	a := n.send(ctx, f, r, what, func() (a answer) {
@@ -283,19 +283,19 @@ func (n *network) CompleteUpload(ctx context.Context, up guard.Upload, req guard
 	return a.put, a.err
 }
 
-// DeleteWithin implements [guard.LimitedDeleter].
-func (n *network) DeleteWithin(ctx context.Context, key string, req guard.DeleteRequest) (guard.PutResult, error) {
+// DeleteWithin implements [engine.LimitedDeleter].
+func (n *network) DeleteWithin(ctx context.Context, key string, req engine.DeleteRequest) (engine.PutResult, error) {
 	what, f, r := n.draw(ctx, n.puts)
 	a := n.send(ctx, f, r, what+" DELETE "+key, func() (a answer) {
-		a.put, a.err = n.Store.(guard.LimitedDeleter).DeleteWithin(context.Background(), key, req)
+		a.put, a.err = n.Store.(engine.LimitedDeleter).DeleteWithin(context.Background(), key, req)
 		return a
 	})
 	return a.put, a.err
 }
 
-// List implements [guard.Store].
-func (n *network) List(ctx context.Context, o guard.ListOptions) iter.Seq2[guard.Listed, error] {
-	if guard.IsOwn(o.Prefix) { // the first claim looks for other scopes
+// List implements [engine.Store].
+func (n *network) List(ctx context.Context, o engine.ListOptions) iter.Seq2[engine.Listed, error] {
+	if engine.IsOwn(o.Prefix) { // the first claim looks for other scopes
 		return n.Store.List(ctx, o)
 	}
 	panic("nobody deletes without the guard here")
@@ -313,9 +313,9 @@ type run struct {
 // A subject is the system under test.
 type subject struct {
 	// writer creates one process's writer; nil for a Guard.
-	writer func(s guard.Store, backoff func(int) time.Duration) lincheck.Writer
+	writer func(s engine.Store, backoff func(int) time.Duration) lincheck.Writer
 	// options makes the final changes to a write's options.
-	options func(*rand.Rand, *guard.PutOptions)
+	options func(*rand.Rand, *engine.PutOptions)
 	// puts and heads are faults in addition to the usual ones.
 	puts, heads                map[fault]int
 	losesRecords, hidesAnswers bool
@@ -330,8 +330,8 @@ type subject struct {
 	// size replaces the 6 MiB of large. process changes the options of each Guard, and front puts
 	// a way to write before it.
 	size    int
-	process func(*guard.Options)
-	front   func(*guard.Guard) lincheck.Writer
+	process func(*engine.Options)
+	front   func(*engine.Guard) lincheck.Writer
 	// bucket makes the final changes to the store.
 	bucket func(*mems3.Store)
 	// meanwhile runs beside the clients, and waits as they do.
@@ -354,7 +354,7 @@ func (s *source) Read(p []byte) (int, error) {
 type fixedBoundaries struct{ io.Reader }
 
 func (u fixedBoundaries) Read(p []byte) (int, error) {
-	if len(p) == len(guard.WriteID{}) {
+	if len(p) == len(engine.WriteID{}) {
 		return u.Reader.Read(p)
 	}
 	clear(p)
@@ -364,12 +364,12 @@ func (u fixedBoundaries) Read(p []byte) (int, error) {
 // tokens come from a real issuer. A scope's nth number is taken, durably, on first request.
 // Runs of one seed share a scope, so that a token costs only one disk sync.
 type tokens struct {
-	iss guard.Issuer
+	iss engine.Issuer
 	mu  sync.Mutex
-	m   map[uint64][]guard.Token
+	m   map[uint64][]engine.Token
 }
 
-func (ts *tokens) nth(ctx context.Context, seed uint64, n int) (guard.Token, error) {
+func (ts *tokens) nth(ctx context.Context, seed uint64, n int) (engine.Token, error) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	for len(ts.m[seed]) <= n {
@@ -384,9 +384,9 @@ func (ts *tokens) nth(ctx context.Context, seed uint64, n int) (guard.Token, err
 
 // outside lets goroutines in a bubble take tokens outside it, where the issuer does its own
 // waiting. The bubble's clock is stopped meanwhile.
-func (ts *tokens) outside(t *testing.T, seed uint64) (issue func(context.Context) (guard.Token, error), stop func()) {
+func (ts *tokens) outside(t *testing.T, seed uint64) (issue func(context.Context) (engine.Token, error), stop func()) {
 	type issued struct {
-		tok guard.Token
+		tok engine.Token
 		err error
 	}
 	asked, got := make(chan struct{}), make(chan issued)
@@ -398,7 +398,7 @@ func (ts *tokens) outside(t *testing.T, seed uint64) (issue func(context.Context
 			got <- issued{tok, err}
 		}
 	}()
-	return func(context.Context) (guard.Token, error) {
+	return func(context.Context) (engine.Token, error) {
 		asked <- struct{}{}
 		i := <-got
 		return i.tok, i.err
@@ -418,7 +418,7 @@ func simulate(t *testing.T, seed uint64, sub subject) *run {
 		start := time.Now()
 		mem := mems3.New()
 		if r.IntN(2) == 0 {
-			mem.Bucket.Versioning = guard.VersioningOn
+			mem.Bucket.Versioning = engine.VersioningOn
 		}
 		mem.Bucket.DefaultSSE = []string{"", "", "AES256", "aws:kms"}[r.IntN(4)]
 		mem.IgnoresLimits = sub.ignoresLimits
@@ -460,19 +460,19 @@ func simulate(t *testing.T, seed uint64, sub subject) *run {
 				continue
 			}
 			ids := &source{r: rand.NewChaCha8([32]byte{byte(seed), byte(seed >> 8), byte(seed >> 16), byte(seed >> 24), byte(i), 2})}
-			o := &guard.Options{MaxAttempts: attempts, Backoff: backoff, Rand: ids, FenceMaxAge: guard.EveryWrite}
+			o := &engine.Options{MaxAttempts: attempts, Backoff: backoff, Rand: ids, FenceMaxAge: engine.EveryWrite}
 			if sub.sameBoundaries {
 				o.Rand = fixedBoundaries{ids}
 			}
 			if sub.limited {
-				o.Profile = func(context.Context) (guard.Profile, error) {
-					return guard.Profile{Pass: true, TimeLimited: true}, nil
+				o.Profile = func(context.Context) (engine.Profile, error) {
+					return engine.Profile{Pass: true, TimeLimited: true}, nil
 				}
 			}
 			if sub.process != nil {
 				sub.process(o)
 			}
-			g := guard.New(net, o)
+			g := engine.New(net, o)
 			if writers[i] = g; sub.front != nil {
 				writers[i] = sub.front(g)
 			}
@@ -483,7 +483,7 @@ func simulate(t *testing.T, seed uint64, sub subject) *run {
 		}
 		w := &lincheck.Workload{
 			Seed: seed, Key: key, Writers: writers,
-			Reader: guard.New(mem, nil), Readers: 2, Ops: 5,
+			Reader: engine.New(mem, nil), Readers: 2, Ops: 5,
 			Issue:   issue,
 			Sleep:   sleep,
 			Options: sub.options,
@@ -503,7 +503,7 @@ func simulate(t *testing.T, seed uint64, sub subject) *run {
 		w.Read(t.Context(), res.history, len(writers)+w.Readers, 0, false)
 		for _, v := range mem.Written(key) {
 			got := lincheck.Written{Content: w.Content(v.Body)}
-			if rec, err := guard.ParseRecord(v.Metadata[guard.RecordKey]); err == nil {
+			if rec, err := engine.ParseRecord(v.Metadata[engine.RecordKey]); err == nil {
 				got.Record = &rec
 			}
 			res.written = append(res.written, got)

@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/lincheck"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 	"github.com/s3fence/s3fence/worker"
@@ -75,8 +75,8 @@ func runStamps(t *testing.T, seed uint64, onTheWay func(*lateRequest), told map[
 		maps.Copy(faults, dawdling)
 		level := 1 + r.IntN(2)
 		pace := oneOf(r, 1, 30, 600)
-		profile := func(context.Context) (guard.Profile, error) {
-			return guard.Profile{Pass: true, TimeLimited: true}, nil
+		profile := func(context.Context) (engine.Profile, error) {
+			return engine.Profile{Pass: true, TimeLimited: true}, nil
 		}
 		var wg sync.WaitGroup
 		var number int64
@@ -86,7 +86,7 @@ func runStamps(t *testing.T, seed uint64, onTheWay func(*lateRequest), told map[
 				puts: weigh(level, faults), gets: weigh(level, headFaults), trace: func(string, ...any) {},
 			}
 			backoff := func(n int) time.Duration { return lincheck.Pause(lincheck.Rand(seed, process, n)) }
-			g := guard.New(net, &guard.Options{Profile: profile, Backoff: backoff, RootStore: mems3.New()})
+			g := engine.New(net, &engine.Options{Profile: profile, Backoff: backoff, RootStore: mems3.New()})
 			w := worker.New(g, nil, "s", &worker.Options{Logger: slog.New(slog.DiscardHandler)})
 			wg.Go(func() {
 				for event := range 4 {
@@ -94,7 +94,7 @@ func runStamps(t *testing.T, seed uint64, onTheWay func(*lateRequest), told map[
 					time.Sleep(time.Duration(pace) * lincheck.Pause(r))
 					run.mu.Lock()
 					number++
-					tok, err := guard.NewToken(guard.IssuerID{1}, "s", number)
+					tok, err := engine.NewToken(engine.IssuerID{1}, "s", number)
 					run.mu.Unlock()
 					if err != nil {
 						t.Error(err)
@@ -107,9 +107,9 @@ func runStamps(t *testing.T, seed uint64, onTheWay func(*lateRequest), told map[
 		time.Sleep(time.Hour) // whatever is still on its way arrives
 	})
 	for _, key := range stampKeys {
-		var last guard.Fence
+		var last engine.Fence
 		for _, w := range run.mem.Written(key) {
-			record, err := guard.ParseRecord(w.Metadata[guard.RecordKey])
+			record, err := engine.ParseRecord(w.Metadata[engine.RecordKey])
 			if err != nil || record.Fence().Compare(last) <= 0 {
 				run.flaws = append(run.flaws, fmt.Sprintf("%s was written to %s after %s (%v)", record.Fence(), key, last, err))
 			}
@@ -141,19 +141,19 @@ func (run *stampRun) handle(ctx context.Context, r *rand.Rand, job *worker.Job, 
 		case "plain":
 			body = oneOf(r, "OK", "FAIL")
 		case "delete":
-			_, _ = job.Delete(ctx, key, &guard.DeleteOptions{Sequence: sequence}) // the key's history shows what it did
+			_, _ = job.Delete(ctx, key, &engine.DeleteOptions{Sequence: sequence}) // the key's history shows what it did
 			continue
 		}
-		res, err := job.Put(ctx, key, guard.Bytes([]byte(body)), &guard.PutOptions{Sequence: sequence, Headers: guard.Headers{Metadata: run.metadata}})
+		res, err := job.Put(ctx, key, engine.Bytes([]byte(body)), &engine.PutOptions{Sequence: sequence, Headers: engine.Headers{Metadata: run.metadata}})
 		result := string(res.Outcome)
-		if errors.Is(err, guard.ErrRepeatableETag) {
+		if errors.Is(err, engine.ErrRepeatableETag) {
 			result = "waits"
 		} else if err != nil {
 			result = "error"
 		}
 		run.mu.Lock()
 		run.told[kind+": "+result]++
-		if (kind == "new" && result == "waits") || errors.Is(err, guard.ErrInvalid) {
+		if (kind == "new" && result == "waits") || errors.Is(err, engine.ErrInvalid) {
 			run.flaws = append(run.flaws, err.Error())
 		}
 		run.mu.Unlock()
@@ -162,7 +162,7 @@ func (run *stampRun) handle(ctx context.Context, r *rand.Rand, job *worker.Job, 
 
 // read returns the bytes of a key as a reader with the guard sees them, or "" if there are none.
 func (run *stampRun) read(ctx context.Context, key string) string {
-	_, r, err := guard.New(run.mem, nil).Get(ctx, key, nil)
+	_, r, err := engine.New(run.mem, nil).Get(ctx, key, nil)
 	if err != nil {
 		return ""
 	}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/lincheck"
 	"github.com/s3fence/s3fence/worker"
 )
@@ -266,7 +266,7 @@ func (s *streamRun) invoke(r *rand.Rand, batch []streamRecord) []streamRecord {
 			case out[key] == "":
 				_, err = j.Delete(ctx, key, nil)
 			default:
-				_, err = j.Put(ctx, key, guard.Bytes([]byte(out[key])), nil)
+				_, err = j.Put(ctx, key, engine.Bytes([]byte(out[key])), nil)
 			}
 			if err != nil {
 				return err

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/lincheck"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
@@ -16,8 +16,8 @@ import (
 type surroundings struct{ proven atomic.Bool }
 
 // profile is that of a store that refuses late requests, whether that is proven yet or not.
-func (s *surroundings) profile(context.Context) (guard.Profile, error) {
-	return guard.Profile{Pass: true, TimeLimited: s.proven.Load()}, nil
+func (s *surroundings) profile(context.Context) (engine.Profile, error) {
+	return engine.Profile{Pass: true, TimeLimited: s.proven.Load()}, nil
 }
 
 // change changes the default encryption, the versioning or the profile.
@@ -26,9 +26,9 @@ func (s *surroundings) change(r *rand.Rand, mem *mems3.Store) {
 	case 0:
 		s.proven.Store(!s.proven.Load())
 	case 1:
-		mem.Configure(func(b *guard.Settings) { b.Versioning = guard.VersioningOn })
+		mem.Configure(func(b *engine.Settings) { b.Versioning = engine.VersioningOn })
 	default:
-		mem.Configure(func(b *guard.Settings) { b.DefaultSSE = oneOf(r, "", "AES256", "aws:kms") })
+		mem.Configure(func(b *engine.Settings) { b.DefaultSSE = oneOf(r, "", "AES256", "aws:kms") })
 	}
 }
 
@@ -42,7 +42,7 @@ func TestGuardChangingSurroundings(t *testing.T) {
 		return subject{
 			limited: true, puts: dawdling, options: limited,
 			bucket:  func(m *mems3.Store) { m.Bucket.DefaultSSE = "aws:kms" },
-			process: func(o *guard.Options) { o.Profile = s.profile },
+			process: func(o *engine.Options) { o.Profile = s.profile },
 			meanwhile: func(mem *mems3.Store, sleep func(time.Duration)) {
 				for range 4 {
 					sleep(time.Duration(1 + r.Int64N(int64(400*time.Millisecond))))

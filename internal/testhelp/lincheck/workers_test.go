@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/lincheck"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 	"github.com/s3fence/s3fence/issuer"
@@ -26,12 +26,12 @@ import (
 // rise, and an event may be acknowledged only if it has written, or a newer event or owner has.
 func TestWorkersChangingSurroundings(t *testing.T) {
 	t.Parallel()
-	told := make(map[guard.Outcome]int)
+	told := make(map[engine.Outcome]int)
 	for _, seed := range seeds() {
 		synctest.Test(t, func(t *testing.T) { runWorkers(t, seed, told) })
 	}
 	t.Logf("outcomes: %v", told)
-	for _, o := range []guard.Outcome{guard.Replaced, guard.AlreadyApplied, worker.Superseded, ""} {
+	for _, o := range []engine.Outcome{engine.Replaced, engine.AlreadyApplied, worker.Superseded, ""} {
 		if told[o] == 0 && len(seeds()) >= enough {
 			t.Errorf("no delivery ended with %q", o)
 		}
@@ -45,7 +45,7 @@ type event struct {
 	sent, numbered time.Time
 	writeID        [8]byte // the part that is the same at each delivery
 	number         int64
-	acknowledged   []guard.Outcome
+	acknowledged   []engine.Outcome
 }
 
 // A fleet is the state of one run.
@@ -55,7 +55,7 @@ type fleet struct {
 	seed    uint64
 	mem     *mems3.Store
 	table   *table
-	guards  []*guard.Guard
+	guards  []*engine.Guard
 	workers []*worker.Worker
 
 	mu     sync.Mutex
@@ -94,7 +94,7 @@ func newFleet(t *testing.T, seed uint64, r *rand.Rand) *fleet {
 			puts: weigh(level, putFaults), gets: weigh(level, headFaults), trace: func(string, ...any) {},
 		}
 		backoff := func(n int) time.Duration { return lincheck.Pause(lincheck.Rand(seed, i, n)) }
-		g := guard.New(net, &guard.Options{Profile: f.profile, Backoff: backoff, FenceMaxAge: guard.EveryWrite})
+		g := engine.New(net, &engine.Options{Profile: f.profile, Backoff: backoff, FenceMaxAge: engine.EveryWrite})
 		f.guards = append(f.guards, g)
 	}
 	f.deploy("")
@@ -109,7 +109,7 @@ func (f *fleet) deploy(replay string) {
 	}
 }
 
-func runWorkers(t *testing.T, seed uint64, told map[guard.Outcome]int) {
+func runWorkers(t *testing.T, seed uint64, told map[engine.Outcome]int) {
 	r := lincheck.Rand(seed, -3)
 	f := newFleet(t, seed, r)
 	f.mem.Overwrite("existing", "from before", nil)
@@ -143,7 +143,7 @@ func runWorkers(t *testing.T, seed uint64, told map[guard.Outcome]int) {
 // adopt adopts the existing object. Most adopters then write it, while the events that have waited for
 // it are delivered again.
 func (f *fleet) adopt(r *rand.Rand, admin *issuer.DynamoDB) {
-	g := guard.New(f.mem, &guard.Options{Profile: f.profile})
+	g := engine.New(f.mem, &engine.Options{Profile: f.profile})
 	adopter := &event{id: "of the adopter", key: "existing", numbered: time.Now()}
 	tok, err := admin.Issue(f.Context(), "s")
 	if err == nil {
@@ -161,9 +161,9 @@ func (f *fleet) adopt(r *rand.Rand, admin *issuer.DynamoDB) {
 		}
 	}
 	time.Sleep(lincheck.Pause(r) + lincheck.Pause(r))
-	res, err := g.Put(f.Context(), tok, adopter.key, guard.Bytes([]byte("newer")), &guard.PutOptions{Sequence: 2})
+	res, err := g.Put(f.Context(), tok, adopter.key, engine.Bytes([]byte("newer")), &engine.PutOptions{Sequence: 2})
 	adopter.writeID = [8]byte(res.Record.WriteID[:])
-	if refusal, ok := errors.AsType[*guard.Refusal](err); ok && refusal.Reason == guard.ErrStale && refusal.Held.Number == tok.Number() {
+	if refusal, ok := errors.AsType[*engine.Refusal](err); ok && refusal.Reason == engine.ErrStale && refusal.Held.Number == tok.Number() {
 		f.fail("somebody else wrote with the adopter's number: %v", err)
 	}
 	wg.Wait()
@@ -206,7 +206,7 @@ func (f *fleet) send(wg *sync.WaitGroup, r *rand.Rand, w *worker.Worker, e *even
 		}
 		first(&e.numbered)
 		time.Sleep(works)
-		res, err := job.Put(f.Context(), e.key, guard.Bytes([]byte("ok")), nil)
+		res, err := job.Put(f.Context(), e.key, engine.Bytes([]byte("ok")), nil)
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		if e.writeID, e.number = [8]byte(res.Record.WriteID[:]), job.Token().Number(); err == nil {
@@ -223,7 +223,7 @@ func (f *fleet) restore(r *rand.Rand, backup map[string]item, admin *issuer.Dyna
 	f.deliver(r)
 	var highest int64
 	for _, key := range fleetKeys {
-		if held, err := guard.ParseRecord(f.mem.Newest(key).Metadata[guard.RecordKey]); err == nil {
+		if held, err := engine.ParseRecord(f.mem.Newest(key).Metadata[engine.RecordKey]); err == nil {
 			highest = max(highest, held.Number)
 		}
 	}
@@ -240,10 +240,10 @@ func (f *fleet) check() {
 	wrote := make(map[[8]byte]bool)
 	writers := slices.Concat(f.events, f.adopters)
 	for _, key := range fleetKeys {
-		var last guard.Fence
+		var last engine.Fence
 		var newest int64 // of the writers' own tokens, whatever their records say
 		for _, w := range f.mem.Written(key) {
-			if r, err := guard.ParseRecord(w.Metadata[guard.RecordKey]); err == nil {
+			if r, err := engine.ParseRecord(w.Metadata[engine.RecordKey]); err == nil {
 				if r.Fence().Compare(last) <= 0 {
 					f.fail("%s was written after %s", r.Fence(), last)
 				}

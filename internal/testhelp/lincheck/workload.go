@@ -10,13 +10,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
-// A Writer is the system under test: a [*guard.Guard], or a faulty writer that the check
+// A Writer is the system under test: an [*engine.Guard], or a faulty writer that the check
 // should catch.
 type Writer interface {
-	Put(ctx context.Context, tok guard.Token, key string, body guard.Body, opts *guard.PutOptions) (guard.Result, error)
+	Put(ctx context.Context, tok engine.Token, key string, body engine.Body, opts *engine.PutOptions) (engine.Result, error)
 }
 
 // A Workload is a set of clients that write and read one key. A client's actions depend on the
@@ -28,17 +28,17 @@ type Workload struct {
 	// a write of unknown outcome again through any of them.
 	Writers []Writer
 	// Readers is the number of read-only clients, which read through Reader.
-	Reader  *guard.Guard
+	Reader  *engine.Guard
 	Readers int
 	// Ops is the number of ops per client, plus up to two more after unknown outcomes.
 	Ops int
 	// Issue takes a token from the issuer.
-	Issue func(context.Context) (guard.Token, error)
+	Issue func(context.Context) (engine.Token, error)
 	// Sleep makes a client wait, for up to a second; most waits are a few
 	// milliseconds.
 	Sleep func(time.Duration)
 	// Options, if set, makes the final changes to a write's options.
-	Options func(*rand.Rand, *guard.PutOptions)
+	Options func(*rand.Rand, *engine.PutOptions)
 	// Large makes each body that is not empty 6 MiB long, the least that can be cut into random parts.
 	Large bool
 	// Size, if set, is the length of each body that is not empty, instead.
@@ -131,9 +131,9 @@ var contents = []string{"", "A", "B"}
 
 // A write holds everything that defines one logical write.
 type write struct {
-	token   guard.Token
+	token   engine.Token
 	content string
-	opts    guard.PutOptions
+	opts    engine.PutOptions
 }
 
 // shared is the state that the clients of one run share.
@@ -185,7 +185,7 @@ func (w *Workload) write(ctx context.Context, h *History, s *shared, client int)
 			s.mu.Lock()
 			own.opts.WriteID = done.Offered.WriteID
 			s.mu.Unlock()
-			if guard.ReasonOf(done.Err) != guard.ErrOutcomeUnknown || r.IntN(3) == 0 {
+			if engine.ReasonOf(done.Err) != engine.ErrOutcomeUnknown || r.IntN(3) == 0 {
 				break
 			}
 			w.Sleep(Pause(r))
@@ -262,7 +262,7 @@ func (w *Workload) put(ctx context.Context, h *History, r *rand.Rand, client, op
 	opts := wr.opts
 	return h.record(client, "put", func(o *Op) {
 		o.Content = wr.content
-		res, err := writer.Put(ctx, wr.token, w.Key, guard.Bytes(w.bytes(wr.content)), &opts)
+		res, err := writer.Put(ctx, wr.token, w.Key, engine.Bytes(w.bytes(wr.content)), &opts)
 		o.Offered = res.Record
 		o.Outcome = res.Outcome
 		o.Previous = res.Previous
@@ -278,7 +278,7 @@ func (w *Workload) Read(ctx context.Context, h *History, client, op int, statOnl
 		kind = "stat"
 	}
 	h.record(client, kind, func(o *Op) {
-		var info guard.Info
+		var info engine.Info
 		if statOnly {
 			info, o.Err = w.Reader.Stat(ctx, w.Key)
 		} else {
@@ -292,7 +292,7 @@ func (w *Workload) Read(ctx context.Context, h *History, client, op int, statOnl
 		}
 		o.Record = info.Record
 		o.Found = o.Err == nil
-		if errors.Is(o.Err, guard.ErrNotFound) {
+		if errors.Is(o.Err, engine.ErrNotFound) {
 			o.Err = nil
 		}
 	})

@@ -8,26 +8,26 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
-// List implements [guard.Store]. It lists a snapshot taken at the start.
-func (s *Store) List(ctx context.Context, opts guard.ListOptions) iter.Seq2[guard.Listed, error] {
-	return func(yield func(guard.Listed, error) bool) {
+// List implements [engine.Store]. It lists a snapshot taken at the start.
+func (s *Store) List(ctx context.Context, opts engine.ListOptions) iter.Seq2[engine.Listed, error] {
+	return func(yield func(engine.Listed, error) bool) {
 		err := ctx.Err()
 		if err == nil {
 			err = s.before("list", opts.Prefix)
 		}
 		if err == nil && opts.Versions && opts.Delimiter != "" {
-			err = errors.Join(guard.ErrRejected, errors.New("a listing of versions has no delimiter"))
+			err = errors.Join(engine.ErrRejected, errors.New("a listing of versions has no delimiter"))
 		}
 		if err != nil {
-			yield(guard.Listed{}, err)
+			yield(engine.Listed{}, err)
 			return
 		}
 		for _, l := range s.listed(opts) {
 			if err := ctx.Err(); err != nil {
-				yield(guard.Listed{}, err)
+				yield(engine.Listed{}, err)
 				return
 			}
 			if !yield(l, nil) {
@@ -37,10 +37,10 @@ func (s *Store) List(ctx context.Context, opts guard.ListOptions) iter.Seq2[guar
 	}
 }
 
-func (s *Store) listed(opts guard.ListOptions) []guard.Listed {
+func (s *Store) listed(opts engine.ListOptions) []engine.Listed {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var ls []guard.Listed
+	var ls []engine.Listed
 	for _, key := range slices.Sorted(maps.Keys(s.objects)) {
 		rest, ok := strings.CutPrefix(key, opts.Prefix)
 		if !ok || key <= opts.StartAfter {
@@ -63,7 +63,7 @@ func (s *Store) listed(opts guard.ListOptions) []guard.Listed {
 		if head, _, ok := strings.Cut(rest, opts.Delimiter); ok && opts.Delimiter != "" {
 			shared := opts.Prefix + head + opts.Delimiter
 			if len(ls) == 0 || ls[len(ls)-1].Key != shared || !ls[len(ls)-1].Prefix {
-				ls = append(ls, guard.Listed{Key: shared, Prefix: true})
+				ls = append(ls, engine.Listed{Key: shared, Prefix: true})
 			}
 			continue
 		}
@@ -73,10 +73,10 @@ func (s *Store) listed(opts guard.ListOptions) []guard.Listed {
 }
 
 // entry returns the listing entry for one version.
-func (s *Store) entry(key string, v version, opts guard.ListOptions) guard.Listed {
-	l := guard.Listed{
+func (s *Store) entry(key string, v version, opts engine.ListOptions) engine.Listed {
+	l := engine.Listed{
 		Key:          key,
-		Version:      guard.Version{ETag: v.ETag, DeleteMarker: v.marker, Size: v.Size, LastModified: v.LastModified},
+		Version:      engine.Version{ETag: v.ETag, DeleteMarker: v.marker, Size: v.Size, LastModified: v.LastModified},
 		StorageClass: v.StorageClass,
 	}
 	if opts.Metadata && s.ListsMetadata && !v.marker {

@@ -19,7 +19,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -27,7 +27,7 @@ import (
 // its fields only from a hook or while no request is in flight.
 type Store struct {
 	// Bucket is returned by Settings and controls the bucket's behaviour.
-	Bucket guard.Settings
+	Bucket engine.Settings
 
 	// SmallParts allows any part to be smaller than S3's 5 MiB. Otherwise such parts are rejected on
 	// completion.
@@ -62,7 +62,7 @@ type Store struct {
 	// Puts and Heads count the requests, those that failed included.
 	Puts, Heads int
 	// Conditions holds the condition of each Put and CompleteUpload, in order.
-	Conditions []guard.Condition
+	Conditions []engine.Condition
 
 	hooks sync.Mutex // for SwapBefore
 
@@ -77,7 +77,7 @@ type Store struct {
 
 // Written is one write that became the object.
 type Written struct {
-	guard.Object
+	engine.Object
 	Body []byte
 	Tags map[string]string
 }
@@ -91,25 +91,25 @@ type version struct {
 // New returns an empty bucket that keeps no versions.
 func New() *Store {
 	return &Store{
-		Bucket:  guard.Settings{Versioning: guard.VersioningOff},
+		Bucket:  engine.Settings{Versioning: engine.VersioningOff},
 		objects: make(map[string][]version),
 		written: make(map[string][]Written),
 		ended:   make(map[[2]string]*upload),
 	}
 }
 
-// URL implements [guard.Store].
+// URL implements [engine.Store].
 func (s *Store) URL(key string) string { return "s3://mem/" + key }
 
-// Settings implements [guard.Store].
-func (s *Store) Settings(ctx context.Context) (guard.Settings, error) {
+// Settings implements [engine.Store].
+func (s *Store) Settings(ctx context.Context) (engine.Settings, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.Bucket, ctx.Err()
 }
 
 // Configure changes Bucket while requests may be in flight.
-func (s *Store) Configure(change func(*guard.Settings)) {
+func (s *Store) Configure(change func(*engine.Settings)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	change(&s.Bucket)
@@ -145,7 +145,7 @@ func (s *Store) before(op, key string) error {
 }
 
 // LastCondition returns the last of Conditions while requests may be in flight.
-func (s *Store) LastCondition() guard.Condition {
+func (s *Store) LastCondition() engine.Condition {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.Conditions[len(s.Conditions)-1]
@@ -161,15 +161,15 @@ func (s *Store) after(op, key string) error {
 // check rejects an invalid key before anything is sent.
 func check(ctx context.Context, key string) error {
 	if err := ctx.Err(); err != nil {
-		return fmt.Errorf("%w: %w", guard.ErrNotSent, err)
+		return fmt.Errorf("%w: %w", engine.ErrNotSent, err)
 	}
 	if key == "" || len(key) > 1024 || !utf8.ValidString(key) {
-		return fmt.Errorf("key %.20q: %w", key, guard.ErrRejected)
+		return fmt.Errorf("key %.20q: %w", key, engine.ErrRejected)
 	}
 	return nil
 }
 
-func read(b guard.Body) ([]byte, error) {
+func read(b engine.Body) ([]byte, error) {
 	body := make([]byte, b.Size())
 	if _, err := io.ReadFull(b.Reader(), body); err != nil {
 		return nil, fmt.Errorf("body cut short: %v", err)
@@ -197,28 +197,28 @@ func (s *Store) find(key, id string) (version, error) {
 		}
 	}
 	if v == nil || v.marker {
-		absent := version{Written: Written{Object: guard.Object{DeleteMarker: v != nil, Date: s.date()}}}
-		return absent, fmt.Errorf("%s: %w", key, guard.ErrNotFound)
+		absent := version{Written: Written{Object: engine.Object{DeleteMarker: v != nil, Date: s.date()}}}
+		return absent, fmt.Errorf("%s: %w", key, engine.ErrNotFound)
 	}
 	return *v, nil
 }
 
-// Head implements [guard.Store].
-func (s *Store) Head(ctx context.Context, key string, opts guard.HeadOptions) (guard.Object, error) {
+// Head implements [engine.Store].
+func (s *Store) Head(ctx context.Context, key string, opts engine.HeadOptions) (engine.Object, error) {
 	s.mu.Lock()
 	s.Heads++
 	s.mu.Unlock()
 	if err := ctx.Err(); err != nil {
-		return guard.Object{}, err
+		return engine.Object{}, err
 	}
 	if err := s.before("head", key); err != nil {
-		return guard.Object{}, err
+		return engine.Object{}, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v, err := s.find(key, opts.VersionID)
 	if !opts.Checksum {
-		v.Checksum = guard.Checksum{}
+		v.Checksum = engine.Checksum{}
 	}
 	if err == nil {
 		v.Date = s.date()
@@ -226,13 +226,13 @@ func (s *Store) Head(ctx context.Context, key string, opts guard.HeadOptions) (g
 	return v.Object, err
 }
 
-// Get implements [guard.Store].
-func (s *Store) Get(ctx context.Context, key string, opts guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+// Get implements [engine.Store].
+func (s *Store) Get(ctx context.Context, key string, opts engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	if err := ctx.Err(); err != nil {
-		return guard.Object{}, nil, err
+		return engine.Object{}, nil, err
 	}
 	if err := s.before("get", key); err != nil {
-		return guard.Object{}, nil, err
+		return engine.Object{}, nil, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -241,9 +241,9 @@ func (s *Store) Get(ctx context.Context, key string, opts guard.ReadOptions) (gu
 	case err != nil:
 		return v.Object, nil, err
 	case opts.ETag != "" && opts.ETag != v.ETag:
-		return guard.Object{}, nil, fmt.Errorf("%s: %w", key, guard.ErrPreconditionFailed)
+		return engine.Object{}, nil, fmt.Errorf("%s: %w", key, engine.ErrPreconditionFailed)
 	case !opts.Whole() && opts.Offset >= size:
-		return guard.Object{}, nil, fmt.Errorf("%s: bytes from %d of %d: %w", key, opts.Offset, size, guard.ErrRejected)
+		return engine.Object{}, nil, fmt.Errorf("%s: bytes from %d of %d: %w", key, opts.Offset, size, engine.ErrRejected)
 	case opts.Size == 0 || opts.Size > size-opts.Offset:
 		opts.Size = size - opts.Offset
 	}
@@ -251,44 +251,44 @@ func (s *Store) Get(ctx context.Context, key string, opts guard.ReadOptions) (gu
 	return v.Object, io.NopCloser(bytes.NewReader(v.Body[opts.Offset : opts.Offset+opts.Size])), nil
 }
 
-// Put implements [guard.Store].
-func (s *Store) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+// Put implements [engine.Store].
+func (s *Store) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	if err := req.Condition.Check(); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	if err := check(ctx, key); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	body, err := read(req.Body)
 	if err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	s.mu.Lock()
 	s.Puts++
 	s.Conditions = append(s.Conditions, req.Condition)
 	s.mu.Unlock()
 	if err := s.before("put", key); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	res, err := s.apply(key, req, body)
 	if err == nil {
 		err = s.after("put", key)
 	}
 	if err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	return res, nil
 }
 
-func (s *Store) apply(key string, req guard.PutRequest, body []byte) (guard.PutResult, error) {
+func (s *Store) apply(key string, req engine.PutRequest, body []byte) (engine.PutResult, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.holds(key, req.Condition); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	sse, sum := s.sum(req.SSE, body)
 	return s.become(key, Written{
-		Object: guard.Object{
+		Object: engine.Object{
 			ETag: quote(sum, ""), SSE: sse, SSEKMSKeyID: req.SSEKMSKeyID, Headers: req.Headers, Checksum: checksum("CRC32C", body),
 		},
 		Body: body, Tags: req.Tags,
@@ -296,7 +296,7 @@ func (s *Store) apply(key string, req guard.PutRequest, body []byte) (guard.PutR
 }
 
 // holds returns an error if a condition or its limit does not hold.
-func (s *Store) holds(key string, c guard.Condition) error {
+func (s *Store) holds(key string, c engine.Condition) error {
 	if err := c.Limit().Check(s.now()); err != nil && !s.IgnoresLimits {
 		return fmt.Errorf("%s: %w", key, err)
 	}
@@ -304,11 +304,11 @@ func (s *Store) holds(key string, c guard.Condition) error {
 	live := old != nil && !old.marker
 	switch etag := c.ETag(); {
 	case c.Absent() && live:
-		return fmt.Errorf("%s: %w", key, guard.ErrPreconditionFailed)
+		return fmt.Errorf("%s: %w", key, engine.ErrPreconditionFailed)
 	case etag != "" && !live:
-		return fmt.Errorf("%s: %w", key, guard.ErrNotFound)
+		return fmt.Errorf("%s: %w", key, engine.ErrNotFound)
 	case etag != "" && etag != old.ETag:
-		return fmt.Errorf("%s: %w", key, guard.ErrPreconditionFailed)
+		return fmt.Errorf("%s: %w", key, engine.ErrPreconditionFailed)
 	}
 	return nil
 }
@@ -331,8 +331,8 @@ func quote(sum [md5.Size]byte, suffix string) string {
 	return `"` + hex.EncodeToString(sum[:]) + suffix + `"`
 }
 
-func checksum(algorithm string, body []byte) guard.Checksum {
-	c := guard.Checksum{Algorithm: algorithm}
+func checksum(algorithm string, body []byte) engine.Checksum {
+	c := engine.Checksum{Algorithm: algorithm}
 	h := c.NewHash()
 	h.Write(body)
 	c.Value = base64.StdEncoding.EncodeToString(h.Sum(nil))
@@ -340,7 +340,7 @@ func checksum(algorithm string, body []byte) guard.Checksum {
 }
 
 // become makes w the object.
-func (s *Store) become(key string, w Written) guard.PutResult {
+func (s *Store) become(key string, w Written) engine.PutResult {
 	w.StorageClass = s3text.UnlessStandard(w.StorageClass) // as S3 reports it
 	s.next++
 	v := version{id: strconv.Itoa(s.next), Written: w}
@@ -348,7 +348,7 @@ func (s *Store) become(key string, w Written) guard.PutResult {
 	v.LastModified = s.now()
 	v.Metadata = maps.Clone(w.Metadata)
 	v.Tags = maps.Clone(w.Tags)
-	if s.Bucket.Versioning == guard.VersioningOn {
+	if s.Bucket.Versioning == engine.VersioningOn {
 		v.VersionID = v.id
 		s.objects[key] = append(s.objects[key], v)
 	} else {
@@ -356,10 +356,10 @@ func (s *Store) become(key string, w Written) guard.PutResult {
 	}
 	s.written[key] = append(s.written[key], v.Written)
 	s.changed(key)
-	return guard.PutResult{ETag: v.ETag, VersionID: v.VersionID, Date: s.date(), SSE: v.SSE}
+	return engine.PutResult{ETag: v.ETag, VersionID: v.VersionID, Date: s.date(), SSE: v.SSE}
 }
 
-// Tags implements [guard.Store].
+// Tags implements [engine.Store].
 func (s *Store) Tags(ctx context.Context, key, versionID string) (map[string]string, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -373,7 +373,7 @@ func (s *Store) Tags(ctx context.Context, key, versionID string) (map[string]str
 	return maps.Clone(v.Tags), err
 }
 
-// Delete implements [guard.Store].
+// Delete implements [engine.Store].
 func (s *Store) Delete(ctx context.Context, key string) error {
 	if err := check(ctx, key); err != nil {
 		return err
@@ -385,24 +385,24 @@ func (s *Store) Delete(ctx context.Context, key string) error {
 	return s.after("delete", key)
 }
 
-// DeleteWithin implements [guard.LimitedDeleter].
-func (s *Store) DeleteWithin(ctx context.Context, key string, req guard.DeleteRequest) (guard.PutResult, error) {
+// DeleteWithin implements [engine.LimitedDeleter].
+func (s *Store) DeleteWithin(ctx context.Context, key string, req engine.DeleteRequest) (engine.PutResult, error) {
 	if err := check(ctx, key); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	if req.Limit.IsZero() {
-		return guard.PutResult{}, fmt.Errorf("%s: a delete without a limit: %w", key, guard.ErrRejected)
+		return engine.PutResult{}, fmt.Errorf("%s: a delete without a limit: %w", key, engine.ErrRejected)
 	}
 	if err := s.before("delete", key); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
-	var c guard.Condition
+	var c engine.Condition
 	if s.ConditionalDeletes {
-		c = guard.IfMatch(req.ETag)
+		c = engine.IfMatch(req.ETag)
 	}
 	s.mu.Lock()
 	err := s.holds(key, c.Within(req.Limit))
-	res := guard.PutResult{Date: s.date()}
+	res := engine.PutResult{Date: s.date()}
 	if err == nil {
 		res.VersionID = s.remove(key)
 	}
@@ -411,7 +411,7 @@ func (s *Store) DeleteWithin(ctx context.Context, key string, req guard.DeleteRe
 		err = s.after("delete", key)
 	}
 	if err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	return res, nil
 }
@@ -425,7 +425,7 @@ func (s *Store) Remove(key string) {
 
 // remove returns the id of the delete marker, if it leaves one.
 func (s *Store) remove(key string) (marker string) {
-	if s.Bucket.Versioning == guard.VersioningOn {
+	if s.Bucket.Versioning == engine.VersioningOn {
 		s.next++
 		marker = strconv.Itoa(s.next)
 		v := version{id: marker, marker: true}

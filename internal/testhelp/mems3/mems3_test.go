@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 	"github.com/s3fence/s3fence/internal/testhelp/storetest"
 )
@@ -23,10 +23,10 @@ func TestConformance(t *testing.T) {
 				return s
 			}
 			storetest.Run(t, storetest.Harness{
-				Open: func(*testing.T) guard.Store { return open() },
-				Versioned: func(*testing.T) (guard.Store, func(*testing.T, string)) {
+				Open: func(*testing.T) engine.Store { return open() },
+				Versioned: func(*testing.T) (engine.Store, func(*testing.T, string)) {
 					s := open()
-					s.Bucket.Versioning = guard.VersioningOn
+					s.Bucket.Versioning = engine.VersioningOn
 					return s, func(_ *testing.T, key string) { s.Remove(key) }
 				},
 				SSE: "aws:kms", UniqueETags: unique, ListsMetadata: unique, Limits: true, PageSize: 10, Brief: testing.Short(),
@@ -36,17 +36,17 @@ func TestConformance(t *testing.T) {
 }
 
 // upload begins an upload of key "k" with one part.
-func upload(t *testing.T, s guard.Store, body string) (guard.Upload, []guard.Part) {
+func upload(t *testing.T, s engine.Store, body string) (engine.Upload, []engine.Part) {
 	t.Helper()
-	up, err := s.CreateUpload(t.Context(), "k", guard.UploadRequest{})
+	up, err := s.CreateUpload(t.Context(), "k", engine.UploadRequest{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := s.UploadPart(t.Context(), up, 1, guard.Bytes([]byte(body)))
+	p, err := s.UploadPart(t.Context(), up, 1, engine.Bytes([]byte(body)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return up, []guard.Part{p}
+	return up, []engine.Part{p}
 }
 
 // The ETag matches S3's known value for the parts "a" and "b".
@@ -54,11 +54,11 @@ func TestMultipartETag(t *testing.T) {
 	s := mems3.New()
 	s.SmallParts = true
 	up, parts := upload(t, s, "a")
-	p, err := s.UploadPart(t.Context(), up, 2, guard.Bytes([]byte("b")))
+	p, err := s.UploadPart(t.Context(), up, 2, engine.Bytes([]byte("b")))
 	if err != nil {
 		t.Fatal(err)
 	}
-	res, err := s.CompleteUpload(t.Context(), up, guard.CompleteRequest{Condition: guard.IfAbsent(), Parts: append(parts, p)})
+	res, err := s.CompleteUpload(t.Context(), up, engine.CompleteRequest{Condition: engine.IfAbsent(), Parts: append(parts, p)})
 	const want = `"96e024ba2074fe77e8e965ba43a704be-2"`
 	if err != nil || res.ETag != want || s.Body("k") != "ab" {
 		t.Errorf("ETag %s %v, want %s; the object holds %q", res.ETag, err, want, s.Body("k"))
@@ -66,15 +66,15 @@ func TestMultipartETag(t *testing.T) {
 }
 
 func TestForgetRefused(t *testing.T) {
-	for forget, want := range map[bool]error{false: nil, true: guard.ErrNoUpload} {
+	for forget, want := range map[bool]error{false: nil, true: engine.ErrNoUpload} {
 		s := mems3.New()
 		s.ForgetRefused = forget
 		up, parts := upload(t, s, "x")
-		req := guard.CompleteRequest{Condition: guard.IfMatch(`"none"`), Parts: parts}
-		if _, err := s.CompleteUpload(t.Context(), up, req); !errors.Is(err, guard.ErrNotFound) {
+		req := engine.CompleteRequest{Condition: engine.IfMatch(`"none"`), Parts: parts}
+		if _, err := s.CompleteUpload(t.Context(), up, req); !errors.Is(err, engine.ErrNotFound) {
 			t.Errorf("forget=%t: %v", forget, err)
 		}
-		req.Condition = guard.IfAbsent()
+		req.Condition = engine.IfAbsent()
 		if _, err := s.CompleteUpload(t.Context(), up, req); !errors.Is(err, want) {
 			t.Errorf("forget=%t: then %v, want %v", forget, err, want)
 		}
@@ -101,13 +101,13 @@ func TestHooks(t *testing.T) {
 		_ = note("after")(op, key)
 		return lost
 	}
-	if _, err := s.CompleteUpload(t.Context(), up, guard.CompleteRequest{Condition: guard.IfAbsent(), Parts: parts}); !errors.Is(err, lost) || s.Body("k") != "x" {
+	if _, err := s.CompleteUpload(t.Context(), up, engine.CompleteRequest{Condition: engine.IfAbsent(), Parts: parts}); !errors.Is(err, lost) || s.Body("k") != "x" {
 		t.Errorf("%v; the object holds %q", err, s.Body("k"))
 	}
 	if _, err := s.Tags(t.Context(), "k", ""); err != nil {
 		t.Error(err)
 	}
-	for _, err := range s.List(t.Context(), guard.ListOptions{Prefix: "p"}) {
+	for _, err := range s.List(t.Context(), engine.ListOptions{Prefix: "p"}) {
 		t.Error(err)
 	}
 	for _, err := range s.Uploads(t.Context(), "p") {
@@ -117,7 +117,7 @@ func TestHooks(t *testing.T) {
 		_ = note("before")(op, key)
 		return lost
 	}
-	_, err := s.CopyPart(t.Context(), up, 1, guard.CopySource{Key: "k", ETag: "e"})
+	_, err := s.CopyPart(t.Context(), up, 1, engine.CopySource{Key: "k", ETag: "e"})
 	if err2 := s.AbortUpload(t.Context(), up); !errors.Is(err, lost) || !errors.Is(err2, lost) {
 		t.Errorf("%v, %v", err, err2)
 	}

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // changed marks the uploads of key. The mutex is held.
@@ -17,12 +17,12 @@ func (s *Store) changed(key string) {
 // Overwrite writes an object, bypassing s3fence.
 func (s *Store) Overwrite(key, body string, metadata map[string]string) {
 	s.mu.Lock()
-	cond := guard.IfAbsent()
+	cond := engine.IfAbsent()
 	if v := s.newest(key); v != nil && !v.marker {
-		cond = guard.IfMatch(v.ETag)
+		cond = engine.IfMatch(v.ETag)
 	}
 	s.mu.Unlock()
-	_, err := s.apply(key, guard.PutRequest{Condition: cond, Headers: guard.Headers{Metadata: metadata}}, []byte(body))
+	_, err := s.apply(key, engine.PutRequest{Condition: cond, Headers: engine.Headers{Metadata: metadata}}, []byte(body))
 	if err != nil {
 		panic(err)
 	}

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // An Observer records operations as text. It is safe for concurrent use.
@@ -19,12 +19,12 @@ type Observer struct {
 	open int
 }
 
-// Begin implements [guard.Observer].
-func (o *Observer) Begin(ctx context.Context, op guard.Operation) (context.Context, func(guard.Completion)) {
+// Begin implements [engine.Observer].
+func (o *Observer) Begin(ctx context.Context, op engine.Operation) (context.Context, func(engine.Completion)) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.open++
-	return ctx, func(c guard.Completion) {
+	return ctx, func(c engine.Completion) {
 		o.mu.Lock()
 		defer o.mu.Unlock()
 		o.open--
@@ -36,7 +36,7 @@ func (o *Observer) Begin(ctx context.Context, op guard.Operation) (context.Conte
 		if c.Held != nil {
 			s += ", held " + c.Held.Fence().String()
 		}
-		if (c.Err != nil) != (c.Outcome == guard.Refused || c.Outcome == guard.Failed) {
+		if (c.Err != nil) != (c.Outcome == engine.Refused || c.Outcome == engine.Failed) {
 			s += fmt.Sprintf(" BUT %v", c.Err)
 		}
 		o.told = append(o.told, s)

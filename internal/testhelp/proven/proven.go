@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/probe"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -16,10 +16,10 @@ import (
 // At saves a passing profile for a bucket of m, as reached at the URL endpoint.
 func At(t *testing.T, m *servers.Server, bucket, endpoint string) {
 	t.Helper()
-	g := guard.New(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
+	g := engine.New(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
 	tok, _, err := g.ProfileToken(t.Context(), "")
 	if err == nil {
-		_, err = g.SaveProfile(t.Context(), tok, "", guard.Profile{
+		_, err = g.SaveProfile(t.Context(), tok, "", engine.Profile{
 			Endpoint: strings.TrimPrefix(endpoint, "http://"), Bucket: bucket, Probe: probe.Version, Pass: true, TimeLimited: true, LimitedWrites: true,
 			Proven: time.Date(2026, 12, 2, 3, 4, 5, 0, time.UTC),
 		})

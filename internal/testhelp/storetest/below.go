@@ -6,14 +6,14 @@ import (
 	"iter"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // Below returns a view of the objects below a prefix, with keys relative to the prefix. Use it
 // to run the suite in a bucket that holds other objects: use a new prefix for each call of
 // [Harness].Open.
-func Below(s guard.Store, prefix string) guard.Store {
-	if _, ok := s.(guard.LimitedDeleter); ok {
+func Below(s engine.Store, prefix string) engine.Store {
+	if _, ok := s.(engine.LimitedDeleter); ok {
 		return limitedBelow{below{s, prefix}}
 	}
 	return below{s, prefix}
@@ -21,38 +21,38 @@ func Below(s guard.Store, prefix string) guard.Store {
 
 type limitedBelow struct{ below }
 
-// DeleteWithin implements guard.LimitedDeleter.
-func (b limitedBelow) DeleteWithin(ctx context.Context, key string, req guard.DeleteRequest) (guard.PutResult, error) {
-	return b.Store.(guard.LimitedDeleter).DeleteWithin(ctx, b.key(key), req)
+// DeleteWithin implements engine.LimitedDeleter.
+func (b limitedBelow) DeleteWithin(ctx context.Context, key string, req engine.DeleteRequest) (engine.PutResult, error) {
+	return b.Store.(engine.LimitedDeleter).DeleteWithin(ctx, b.key(key), req)
 }
 
 type below struct {
-	guard.Store
+	engine.Store
 	prefix string
 }
 
-// Head implements guard.Store.
-func (b below) Head(ctx context.Context, key string, opts guard.HeadOptions) (guard.Object, error) {
+// Head implements engine.Store.
+func (b below) Head(ctx context.Context, key string, opts engine.HeadOptions) (engine.Object, error) {
 	return b.Store.Head(ctx, b.key(key), opts)
 }
 
-// Get implements guard.Store.
-func (b below) Get(ctx context.Context, key string, opts guard.ReadOptions) (guard.Object, io.ReadCloser, error) {
+// Get implements engine.Store.
+func (b below) Get(ctx context.Context, key string, opts engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	return b.Store.Get(ctx, b.key(key), opts)
 }
 
-// Put implements guard.Store.
-func (b below) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+// Put implements engine.Store.
+func (b below) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	return b.Store.Put(ctx, b.key(key), req)
 }
 
-// List implements guard.Store.
-func (b below) List(ctx context.Context, opts guard.ListOptions) iter.Seq2[guard.Listed, error] {
+// List implements engine.Store.
+func (b below) List(ctx context.Context, opts engine.ListOptions) iter.Seq2[engine.Listed, error] {
 	if opts.StartAfter != "" {
 		opts.StartAfter = b.prefix + opts.StartAfter
 	}
 	opts.Prefix = b.prefix + opts.Prefix
-	return func(yield func(guard.Listed, error) bool) {
+	return func(yield func(engine.Listed, error) bool) {
 		for l, err := range b.Store.List(ctx, opts) {
 			l.Key = strings.TrimPrefix(l.Key, b.prefix)
 			if !yield(l, err) {
@@ -62,41 +62,41 @@ func (b below) List(ctx context.Context, opts guard.ListOptions) iter.Seq2[guard
 	}
 }
 
-// Tags implements guard.Store.
+// Tags implements engine.Store.
 func (b below) Tags(ctx context.Context, key, versionID string) (map[string]string, error) {
 	return b.Store.Tags(ctx, b.key(key), versionID)
 }
 
-// CreateUpload implements guard.Store.
-func (b below) CreateUpload(ctx context.Context, key string, req guard.UploadRequest) (guard.Upload, error) {
+// CreateUpload implements engine.Store.
+func (b below) CreateUpload(ctx context.Context, key string, req engine.UploadRequest) (engine.Upload, error) {
 	up, err := b.Store.CreateUpload(ctx, b.key(key), req)
 	return b.inside(up), err
 }
 
-// UploadPart implements guard.Store.
-func (b below) UploadPart(ctx context.Context, up guard.Upload, number int, body guard.Body) (guard.Part, error) {
+// UploadPart implements engine.Store.
+func (b below) UploadPart(ctx context.Context, up engine.Upload, number int, body engine.Body) (engine.Part, error) {
 	return b.Store.UploadPart(ctx, b.outside(up), number, body)
 }
 
-// CopyPart implements guard.Store.
-func (b below) CopyPart(ctx context.Context, up guard.Upload, number int, src guard.CopySource) (guard.Part, error) {
+// CopyPart implements engine.Store.
+func (b below) CopyPart(ctx context.Context, up engine.Upload, number int, src engine.CopySource) (engine.Part, error) {
 	src.Key = b.key(src.Key)
 	return b.Store.CopyPart(ctx, b.outside(up), number, src)
 }
 
-// CompleteUpload implements guard.Store.
-func (b below) CompleteUpload(ctx context.Context, up guard.Upload, req guard.CompleteRequest) (guard.PutResult, error) {
+// CompleteUpload implements engine.Store.
+func (b below) CompleteUpload(ctx context.Context, up engine.Upload, req engine.CompleteRequest) (engine.PutResult, error) {
 	return b.Store.CompleteUpload(ctx, b.outside(up), req)
 }
 
-// AbortUpload implements guard.Store.
-func (b below) AbortUpload(ctx context.Context, up guard.Upload) error {
+// AbortUpload implements engine.Store.
+func (b below) AbortUpload(ctx context.Context, up engine.Upload) error {
 	return b.Store.AbortUpload(ctx, b.outside(up))
 }
 
-// Uploads implements guard.Store.
-func (b below) Uploads(ctx context.Context, prefix string) iter.Seq2[guard.Upload, error] {
-	return func(yield func(guard.Upload, error) bool) {
+// Uploads implements engine.Store.
+func (b below) Uploads(ctx context.Context, prefix string) iter.Seq2[engine.Upload, error] {
+	return func(yield func(engine.Upload, error) bool) {
 		for up, err := range b.Store.Uploads(ctx, b.prefix+prefix) {
 			if !yield(b.inside(up), err) {
 				return
@@ -105,12 +105,12 @@ func (b below) Uploads(ctx context.Context, prefix string) iter.Seq2[guard.Uploa
 	}
 }
 
-// Delete implements guard.Store.
+// Delete implements engine.Store.
 func (b below) Delete(ctx context.Context, key string) error {
 	return b.Store.Delete(ctx, b.key(key))
 }
 
-// URL implements guard.Store.
+// URL implements engine.Store.
 func (b below) URL(key string) string { return b.Store.URL(b.prefix + key) }
 
 // key maps a key to the underlying store's key. An empty key stays empty, so that the store rejects it.
@@ -121,12 +121,12 @@ func (b below) key(key string) string {
 	return b.prefix + key
 }
 
-func (b below) inside(up guard.Upload) guard.Upload {
+func (b below) inside(up engine.Upload) engine.Upload {
 	up.Key = strings.TrimPrefix(up.Key, b.prefix)
 	return up
 }
 
-func (b below) outside(up guard.Upload) guard.Upload {
+func (b below) outside(up engine.Upload) engine.Upload {
 	up.Key = b.key(up.Key)
 	return up
 }

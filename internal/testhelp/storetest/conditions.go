@@ -9,18 +9,18 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/storefault"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 func (h Harness) noCondition(t *testing.T) {
 	s := h.Open(t)
-	if _, err := s.Put(t.Context(), "k", request(guard.Condition{}, []byte("x"), guard.Headers{})); err == nil {
+	if _, err := s.Put(t.Context(), "k", request(engine.Condition{}, []byte("x"), engine.Headers{})); err == nil {
 		t.Error("a write without a condition was made")
 	}
 	absent(t, s, "k")
-	w := put(t, s, "k", guard.IfAbsent(), "x", meta())
-	if _, err := s.Put(t.Context(), "k", request(guard.Condition{}, []byte("y"), guard.Headers{})); err == nil {
+	w := put(t, s, "k", engine.IfAbsent(), "x", meta())
+	if _, err := s.Put(t.Context(), "k", request(engine.Condition{}, []byte("y"), engine.Headers{})); err == nil {
 		t.Error("a write without a condition was made")
 	}
 	stands(t, s, "k", w)
@@ -28,29 +28,29 @@ func (h Harness) noCondition(t *testing.T) {
 
 func (h Harness) ifAbsent(t *testing.T) {
 	s := h.Open(t)
-	w := put(t, s, "k", guard.IfAbsent(), "first", meta("n", "1"))
+	w := put(t, s, "k", engine.IfAbsent(), "first", meta("n", "1"))
 	for _, body := range []string{"second", "first", ""} {
-		_, err := s.Put(t.Context(), "k", request(guard.IfAbsent(), []byte(body), meta("n", "2")))
-		refused(t, err, guard.ErrPreconditionFailed)
+		_, err := s.Put(t.Context(), "k", request(engine.IfAbsent(), []byte(body), meta("n", "2")))
+		refused(t, err, engine.ErrPreconditionFailed)
 		stands(t, s, "k", w)
 	}
 }
 
 func (h Harness) ifMatch(t *testing.T) {
 	s := h.Open(t)
-	w := put(t, s, "k", guard.IfAbsent(), "first", meta("n", "1"))
-	other := put(t, s, "other", guard.IfAbsent(), "other", meta())
-	_, err := s.Put(t.Context(), "k", request(guard.IfMatch(other.res.ETag), []byte("no"), meta("n", "no")))
-	refused(t, err, guard.ErrPreconditionFailed)
+	w := put(t, s, "k", engine.IfAbsent(), "first", meta("n", "1"))
+	other := put(t, s, "other", engine.IfAbsent(), "other", meta())
+	_, err := s.Put(t.Context(), "k", request(engine.IfMatch(other.res.ETag), []byte("no"), meta("n", "no")))
+	refused(t, err, engine.ErrPreconditionFailed)
 	stands(t, s, "k", w)
 
-	w2 := put(t, s, "k", guard.IfMatch(w.res.ETag), "second", meta("n", "2"))
-	_, err = s.Put(t.Context(), "k", request(guard.IfMatch(w.res.ETag), []byte("no"), meta("n", "no")))
-	refused(t, err, guard.ErrPreconditionFailed)
+	w2 := put(t, s, "k", engine.IfMatch(w.res.ETag), "second", meta("n", "2"))
+	_, err = s.Put(t.Context(), "k", request(engine.IfMatch(w.res.ETag), []byte("no"), meta("n", "no")))
+	refused(t, err, engine.ErrPreconditionFailed)
 	stands(t, s, "k", w2)
 
-	_, err = s.Put(t.Context(), "missing", request(guard.IfMatch(w2.res.ETag), []byte("no"), meta()))
-	refused(t, err, guard.ErrNotFound, guard.ErrPreconditionFailed)
+	_, err = s.Put(t.Context(), "missing", request(engine.IfMatch(w2.res.ETag), []byte("no"), meta()))
+	refused(t, err, engine.ErrNotFound, engine.ErrPreconditionFailed)
 	absent(t, s, "missing")
 }
 
@@ -60,7 +60,7 @@ func (h Harness) rounds() int { return h.size(10, 2) }
 
 // race has racers write to key concurrently under the same condition, and checks that one of them won
 // and that key holds the winner's write.
-func (h Harness) race(t *testing.T, s guard.Store, key string, c guard.Condition, round int) written {
+func (h Harness) race(t *testing.T, s engine.Store, key string, c engine.Condition, round int) written {
 	t.Helper()
 	writers := h.size(racers, 8)
 	var (
@@ -88,8 +88,8 @@ func (h Harness) race(t *testing.T, s guard.Store, key string, c guard.Condition
 			t.Fatalf("round %d: writers %d and %d both won", round, winner, i)
 		case err == nil:
 			winner = i
-		case !errors.Is(err, guard.ErrPreconditionFailed) && !errors.Is(err, guard.ErrConflict):
-			t.Fatalf("round %d: writer %d lost with %v, want %v or %v", round, i, err, guard.ErrPreconditionFailed, guard.ErrConflict)
+		case !errors.Is(err, engine.ErrPreconditionFailed) && !errors.Is(err, engine.ErrConflict):
+			t.Fatalf("round %d: writer %d lost with %v, want %v or %v", round, i, err, engine.ErrPreconditionFailed, engine.ErrConflict)
 		}
 	}
 	if winner < 0 {
@@ -102,25 +102,25 @@ func (h Harness) race(t *testing.T, s guard.Store, key string, c guard.Condition
 func (h Harness) racingCreators(t *testing.T) {
 	s := h.Open(t)
 	for round := range h.rounds() {
-		h.race(t, s, fmt.Sprintf("k%d", round), guard.IfAbsent(), round)
+		h.race(t, s, fmt.Sprintf("k%d", round), engine.IfAbsent(), round)
 	}
 }
 
 func (h Harness) racingReplacers(t *testing.T) {
 	s := h.Open(t)
-	w := put(t, s, "k", guard.IfAbsent(), "first", meta())
+	w := put(t, s, "k", engine.IfAbsent(), "first", meta())
 	for round := range h.rounds() {
-		w = h.race(t, s, "k", guard.IfMatch(w.res.ETag), round)
+		w = h.race(t, s, "k", engine.IfMatch(w.res.ETag), round)
 	}
 }
 
 func (h Harness) readAfterWrite(t *testing.T) {
 	s := h.Open(t)
-	c := guard.IfAbsent()
+	c := engine.IfAbsent()
 	for i := range h.size(50, 10) {
 		w := put(t, s, "k", c, fmt.Sprint("body ", i), meta("n", fmt.Sprint(i)))
 		stands(t, s, "k", w)
-		c = guard.IfMatch(w.res.ETag)
+		c = engine.IfMatch(w.res.ETag)
 	}
 }
 
@@ -143,7 +143,7 @@ func (h Harness) notTorn(t *testing.T) {
 		seen  [2 * readers]map[string]string
 	)
 	begin := time.Now()
-	w := put(t, s, "k", guard.IfAbsent(), string(bodies[0]), meta("n", "0"))
+	w := put(t, s, "k", engine.IfAbsent(), string(bodies[0]), meta("n", "0"))
 	pacer := storefault.NewPacer(time.Since(begin))
 	etags[0] = w.res.ETag
 	for r := range 2 * readers {
@@ -156,10 +156,10 @@ func (h Harness) notTorn(t *testing.T) {
 				default:
 				}
 				pacer.GiveWay()
-				var obj guard.Object
+				var obj engine.Object
 				var err error
 				if r < readers {
-					obj, err = s.Head(t.Context(), "k", guard.HeadOptions{})
+					obj, err = s.Head(t.Context(), "k", engine.HeadOptions{})
 				} else {
 					var body []byte
 					obj, body, err = get(t.Context(), s, "k")
@@ -186,7 +186,7 @@ func (h Harness) notTorn(t *testing.T) {
 	}()
 	for i := 1; i <= writes; i++ {
 		end := pacer.Begin()
-		res, err := s.Put(t.Context(), "k", request(guard.IfMatch(etags[i-1]), bodies[i], meta("n", fmt.Sprint(i))))
+		res, err := s.Put(t.Context(), "k", request(engine.IfMatch(etags[i-1]), bodies[i], meta("n", fmt.Sprint(i))))
 		end()
 		if err != nil {
 			t.Errorf("write %d: %v", i, err)

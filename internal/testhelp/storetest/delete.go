@@ -7,11 +7,11 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // remove deletes key through the Store.
-func remove(t *testing.T, s guard.Store, key string) {
+func remove(t *testing.T, s engine.Store, key string) {
 	t.Helper()
 	if err := s.Delete(t.Context(), key); err != nil {
 		t.Fatalf("delete %q: %v", key, err)
@@ -22,8 +22,8 @@ func (h Harness) delete(t *testing.T) {
 	s := h.Open(t)
 	remove(t, s, "k") // deleting a missing key is not an error
 	for i := range 2 {
-		w := put(t, s, "k", guard.IfAbsent(), fmt.Sprint("body ", i), meta("n", "1"))
-		other := put(t, s, "k/other", guard.IfAbsent(), "other", meta("n", "2"))
+		w := put(t, s, "k", engine.IfAbsent(), fmt.Sprint("body ", i), meta("n", "1"))
+		other := put(t, s, "k/other", engine.IfAbsent(), "other", meta("n", "2"))
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		refused(t, s.Delete(ctx, "k"), context.Canceled)
@@ -32,20 +32,20 @@ func (h Harness) delete(t *testing.T) {
 		remove(t, s, "k")
 		absent(t, s, "k")
 		stands(t, s, "k/other", other)
-		lists(t, s, guard.ListOptions{}, "k/other")
+		lists(t, s, engine.ListOptions{}, "k/other")
 		remove(t, s, "k")
-		_, err := s.Put(t.Context(), "k", request(guard.IfMatch(w.res.ETag), []byte("late"), meta()))
-		refused(t, err, guard.ErrNotFound, guard.ErrPreconditionFailed)
+		_, err := s.Put(t.Context(), "k", request(engine.IfMatch(w.res.ETag), []byte("late"), meta()))
+		refused(t, err, engine.ErrNotFound, engine.ErrPreconditionFailed)
 		absent(t, s, "k")
 		remove(t, s, "k/other")
-		lists(t, s, guard.ListOptions{})
+		lists(t, s, engine.ListOptions{})
 	}
-	if err := s.Delete(t.Context(), ""); !errors.Is(err, guard.ErrRejected) {
-		t.Errorf("delete of a missing key: %v, want %v", err, guard.ErrRejected)
+	if err := s.Delete(t.Context(), ""); !errors.Is(err, engine.ErrRejected) {
+		t.Errorf("delete of a missing key: %v, want %v", err, engine.ErrRejected)
 	}
 
 	// Concurrent deletes have the same effect as one.
-	put(t, s, "k", guard.IfAbsent(), "x", meta())
+	put(t, s, "k", engine.IfAbsent(), "x", meta())
 	var wg sync.WaitGroup
 	for range racers {
 		wg.Go(func() {
@@ -61,13 +61,13 @@ func (h Harness) delete(t *testing.T) {
 // versionedDelete: a deleted object stays under a delete marker.
 func (h Harness) versionedDelete(t *testing.T) {
 	s, _ := h.versioned(t)
-	w := put(t, s, "k", guard.IfAbsent(), "one", meta("n", "1"))
+	w := put(t, s, "k", engine.IfAbsent(), "one", meta("n", "1"))
 	remove(t, s, "k")
 	absent(t, s, "k")
-	if obj, err := s.Head(t.Context(), "k", guard.HeadOptions{}); !errors.Is(err, guard.ErrNotFound) || !obj.DeleteMarker {
+	if obj, err := s.Head(t.Context(), "k", engine.HeadOptions{}); !errors.Is(err, engine.ErrNotFound) || !obj.DeleteMarker {
 		t.Errorf("head of a deleted key: %+v %v, want a delete marker", obj, err)
 	}
-	obj, err := s.Head(t.Context(), "k", guard.HeadOptions{VersionID: w.res.VersionID})
+	obj, err := s.Head(t.Context(), "k", engine.HeadOptions{VersionID: w.res.VersionID})
 	if err != nil {
 		t.Fatalf("head of the version: %v", err)
 	}
@@ -77,26 +77,26 @@ func (h Harness) versionedDelete(t *testing.T) {
 // deleteVersion: one version is removed permanently, and the others stay as they are.
 func (h Harness) deleteVersion(t *testing.T) {
 	s, _ := h.versioned(t)
-	d, ok := s.(guard.VersionDeleter)
+	d, ok := s.(engine.VersionDeleter)
 	if !ok {
 		t.Skip("the store can't delete a version")
 	}
-	old := put(t, s, "k", guard.IfAbsent(), "one", meta("n", "1"))
-	now := put(t, s, "k", guard.IfMatch(old.res.ETag), "two", meta("n", "2"))
+	old := put(t, s, "k", engine.IfAbsent(), "one", meta("n", "1"))
+	now := put(t, s, "k", engine.IfMatch(old.res.ETag), "two", meta("n", "2"))
 	for range 2 { // a missing version is not an error
 		if err := d.DeleteVersion(t.Context(), "k", old.res.VersionID); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := d.DeleteVersion(t.Context(), "k", ""); !errors.Is(err, guard.ErrRejected) {
-		t.Errorf("no version named: %v, want %v", err, guard.ErrRejected)
+	if err := d.DeleteVersion(t.Context(), "k", ""); !errors.Is(err, engine.ErrRejected) {
+		t.Errorf("no version named: %v, want %v", err, engine.ErrRejected)
 	}
-	obj, err := s.Head(t.Context(), "k", guard.HeadOptions{})
+	obj, err := s.Head(t.Context(), "k", engine.HeadOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	same(t, "head", obj, now)
-	for l, err := range s.List(t.Context(), guard.ListOptions{Versions: true}) {
+	for l, err := range s.List(t.Context(), engine.ListOptions{Versions: true}) {
 		if err != nil || l.ID != now.res.VersionID {
 			t.Errorf("version %s is still there (%v)", l.ID, err)
 		}

@@ -9,29 +9,29 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A written records a test's write for later checks.
 type written struct {
 	body []byte
-	h    guard.Headers
-	res  guard.PutResult
+	h    engine.Headers
+	res  engine.PutResult
 }
 
-func meta(kv ...string) guard.Headers {
-	h := guard.Headers{Metadata: map[string]string{}}
+func meta(kv ...string) engine.Headers {
+	h := engine.Headers{Metadata: map[string]string{}}
 	for i := 0; i < len(kv); i += 2 {
 		h.Metadata[kv[i]] = kv[i+1]
 	}
 	return h
 }
 
-func request(c guard.Condition, body []byte, h guard.Headers) guard.PutRequest {
-	return guard.PutRequest{Condition: c, Body: guard.Bytes(body), Headers: h}
+func request(c engine.Condition, body []byte, h engine.Headers) engine.PutRequest {
+	return engine.PutRequest{Condition: c, Body: engine.Bytes(body), Headers: h}
 }
 
-func put(t *testing.T, s guard.Store, key string, c guard.Condition, body string, h guard.Headers) written {
+func put(t *testing.T, s engine.Store, key string, c engine.Condition, body string, h engine.Headers) written {
 	t.Helper()
 	res, err := s.Put(t.Context(), key, request(c, []byte(body), h))
 	if err != nil {
@@ -45,8 +45,8 @@ func put(t *testing.T, s guard.Store, key string, c guard.Condition, body string
 
 // get reads an object to its end. The error comes from Get or from the first Read or Close to
 // fail.
-func get(ctx context.Context, s guard.Store, key string) (guard.Object, []byte, error) {
-	obj, r, err := s.Get(ctx, key, guard.ReadOptions{})
+func get(ctx context.Context, s engine.Store, key string) (engine.Object, []byte, error) {
+	obj, r, err := s.Get(ctx, key, engine.ReadOptions{})
 	if err != nil {
 		return obj, nil, err
 	}
@@ -55,9 +55,9 @@ func get(ctx context.Context, s guard.Store, key string) (guard.Object, []byte, 
 }
 
 // stands checks that key holds w, through Head and through Get.
-func stands(t *testing.T, s guard.Store, key string, w written) {
+func stands(t *testing.T, s engine.Store, key string, w written) {
 	t.Helper()
-	head, err := s.Head(t.Context(), key, guard.HeadOptions{})
+	head, err := s.Head(t.Context(), key, engine.HeadOptions{})
 	if err != nil {
 		t.Fatalf("head %q: %v", key, err)
 	}
@@ -72,7 +72,7 @@ func stands(t *testing.T, s guard.Store, key string, w written) {
 	}
 }
 
-func same(t *testing.T, how string, obj guard.Object, w written) {
+func same(t *testing.T, how string, obj engine.Object, w written) {
 	t.Helper()
 	if obj.ETag != w.res.ETag {
 		t.Errorf("%s: ETag %s, the write's was %s", how, obj.ETag, w.res.ETag)
@@ -103,14 +103,14 @@ func same(t *testing.T, how string, obj guard.Object, w written) {
 	}
 }
 
-func absent(t *testing.T, s guard.Store, key string) {
+func absent(t *testing.T, s engine.Store, key string) {
 	t.Helper()
-	if obj, err := s.Head(t.Context(), key, guard.HeadOptions{}); !errors.Is(err, guard.ErrNotFound) {
-		t.Errorf("head %q: %v %v, want %v", key, obj, err, guard.ErrNotFound)
+	if obj, err := s.Head(t.Context(), key, engine.HeadOptions{}); !errors.Is(err, engine.ErrNotFound) {
+		t.Errorf("head %q: %v %v, want %v", key, obj, err, engine.ErrNotFound)
 	}
-	_, r, err := s.Get(t.Context(), key, guard.ReadOptions{})
-	if !errors.Is(err, guard.ErrNotFound) {
-		t.Errorf("get %q: %v, want %v", key, err, guard.ErrNotFound)
+	_, r, err := s.Get(t.Context(), key, engine.ReadOptions{})
+	if !errors.Is(err, engine.ErrNotFound) {
+		t.Errorf("get %q: %v, want %v", key, err, engine.ErrNotFound)
 	}
 	if err == nil {
 		_ = r.Close()

@@ -5,13 +5,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // deleter returns the time-limited deletes of s, which are optional.
-func (h Harness) deleter(t *testing.T, s guard.Store) guard.LimitedDeleter {
+func (h Harness) deleter(t *testing.T, s engine.Store) engine.LimitedDeleter {
 	t.Helper()
-	d, ok := s.(guard.LimitedDeleter)
+	d, ok := s.(engine.LimitedDeleter)
 	if !ok || !h.Limits {
 		t.Skip("the store has no time-limited deletes")
 	}
@@ -24,12 +24,12 @@ func (h Harness) limitDelete(t *testing.T) {
 	d := h.deleter(t, s)
 	now := limitFrom(t, s, -5*time.Second, time.Minute)
 	const key = "a b+c/é/x~y=&(1)'!*%41"
-	w := put(t, s, key, guard.IfAbsent(), "one", meta())
-	_, err := d.DeleteWithin(t.Context(), key, guard.DeleteRequest{})
-	refused(t, err, guard.ErrRejected)
+	w := put(t, s, key, engine.IfAbsent(), "one", meta())
+	_, err := d.DeleteWithin(t.Context(), key, engine.DeleteRequest{})
+	refused(t, err, engine.ErrRejected)
 	stands(t, s, key, w)
 	for _, what := range []string{"an object", "a missing object"} {
-		res, err := d.DeleteWithin(t.Context(), key, guard.DeleteRequest{Limit: now})
+		res, err := d.DeleteWithin(t.Context(), key, engine.DeleteRequest{Limit: now})
 		if err != nil || res.Date.Before(now.From) {
 			t.Errorf("%s: %+v, %v", what, res, err)
 		}
@@ -37,18 +37,18 @@ func (h Harness) limitDelete(t *testing.T) {
 	}
 
 	// A store may ignore If-Match, but its response must say what it did.
-	old := put(t, s, key, guard.IfAbsent().Within(now), "two", meta())
-	w = put(t, s, key, guard.IfMatch(old.res.ETag), "three", meta())
-	switch _, err = d.DeleteWithin(t.Context(), key, guard.DeleteRequest{Limit: now, ETag: old.res.ETag}); {
+	old := put(t, s, key, engine.IfAbsent().Within(now), "two", meta())
+	w = put(t, s, key, engine.IfMatch(old.res.ETag), "three", meta())
+	switch _, err = d.DeleteWithin(t.Context(), key, engine.DeleteRequest{Limit: now, ETag: old.res.ETag}); {
 	case err == nil && !h.ConditionalDelete:
 		absent(t, s, key)
-		w = put(t, s, key, guard.IfAbsent(), "three", meta())
-	case errors.Is(err, guard.ErrPreconditionFailed):
+		w = put(t, s, key, engine.IfAbsent(), "three", meta())
+	case errors.Is(err, engine.ErrPreconditionFailed):
 		stands(t, s, key, w)
 	default:
 		t.Fatalf("with an older ETag: %v", err)
 	}
-	if _, err := d.DeleteWithin(t.Context(), key, guard.DeleteRequest{Limit: now, ETag: w.res.ETag}); err != nil {
+	if _, err := d.DeleteWithin(t.Context(), key, engine.DeleteRequest{Limit: now, ETag: w.res.ETag}); err != nil {
 		t.Errorf("with its ETag: %v", err)
 	}
 	absent(t, s, key)
@@ -63,16 +63,16 @@ func (h Harness) limitDeleteMarker(t *testing.T) {
 	s, _ := h.Versioned(t)
 	d := h.deleter(t, s)
 	now := limitFrom(t, s, -5*time.Second, time.Minute)
-	w := put(t, s, "k", guard.IfAbsent(), "one", meta())
-	res, err := d.DeleteWithin(t.Context(), "k", guard.DeleteRequest{Limit: now, ETag: w.res.ETag})
+	w := put(t, s, "k", engine.IfAbsent(), "one", meta())
+	res, err := d.DeleteWithin(t.Context(), "k", engine.DeleteRequest{Limit: now, ETag: w.res.ETag})
 	if err != nil || res.VersionID == "" || res.VersionID == w.res.VersionID {
 		t.Fatalf("%+v, %v", res, err)
 	}
 	absent(t, s, "k")
-	if _, err := s.Head(t.Context(), "k", guard.HeadOptions{VersionID: w.res.VersionID}); err != nil {
+	if _, err := s.Head(t.Context(), "k", engine.HeadOptions{VersionID: w.res.VersionID}); err != nil {
 		t.Errorf("the version under the marker: %v", err)
 	}
-	stands(t, s, "k", put(t, s, "k", guard.IfAbsent().Within(now), "two", meta()))
+	stands(t, s, "k", put(t, s, "k", engine.IfAbsent().Within(now), "two", meta()))
 }
 
 // deleteOutOfTime: outside its limit a delete changes nothing, with or without a condition.
@@ -80,9 +80,9 @@ func (h Harness) deleteOutOfTime(t *testing.T, after time.Duration, want error) 
 	s := h.Open(t)
 	d := h.deleter(t, s)
 	then := limitFrom(t, s, after, 30*time.Second)
-	w := put(t, s, "k", guard.IfAbsent(), "stays", meta())
+	w := put(t, s, "k", engine.IfAbsent(), "stays", meta())
 	for _, etag := range []string{"", w.res.ETag} {
-		_, err := d.DeleteWithin(t.Context(), "k", guard.DeleteRequest{Limit: then, ETag: etag})
+		_, err := d.DeleteWithin(t.Context(), "k", engine.DeleteRequest{Limit: then, ETag: etag})
 		refused(t, err, want)
 		stands(t, s, "k", w)
 	}

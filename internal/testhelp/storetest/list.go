@@ -12,13 +12,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // list collects a listing.
-func list(t *testing.T, s guard.Store, opts guard.ListOptions) []guard.Listed {
+func list(t *testing.T, s engine.Store, opts engine.ListOptions) []engine.Listed {
 	t.Helper()
-	var ls []guard.Listed
+	var ls []engine.Listed
 	for l, err := range s.List(t.Context(), opts) {
 		if err != nil {
 			t.Fatalf("list %+v: %v", opts, err)
@@ -30,7 +30,7 @@ func list(t *testing.T, s guard.Store, opts guard.ListOptions) []guard.Listed {
 
 // lists checks that a listing has these keys, in this order. A common prefix
 // is written with "... " before it.
-func lists(t *testing.T, s guard.Store, opts guard.ListOptions, want ...string) []guard.Listed {
+func lists(t *testing.T, s engine.Store, opts engine.ListOptions, want ...string) []engine.Listed {
 	t.Helper()
 	ls := list(t, s, opts)
 	var got []string
@@ -38,7 +38,7 @@ func lists(t *testing.T, s guard.Store, opts guard.ListOptions, want ...string) 
 		name := l.Key
 		if l.Prefix {
 			name = "... " + name
-			if l.Version != (guard.Version{}) || l.StorageClass != "" || l.Metadata != nil {
+			if l.Version != (engine.Version{}) || l.StorageClass != "" || l.Metadata != nil {
 				t.Errorf("list %+v: the common prefix %q has more than its key: %+v", opts, l.Key, l)
 			}
 		}
@@ -59,18 +59,18 @@ var unsorted = []string{
 
 func (h Harness) list(t *testing.T) {
 	s := h.Open(t)
-	lists(t, s, guard.ListOptions{})
-	lists(t, s, guard.ListOptions{Versions: true})
+	lists(t, s, engine.ListOptions{})
+	lists(t, s, engine.ListOptions{Versions: true})
 	ws := map[string]written{}
 	for i, key := range unsorted {
-		w := put(t, s, key, guard.IfAbsent(), strings.Repeat("x", i), meta("n", "1"))
+		w := put(t, s, key, engine.IfAbsent(), strings.Repeat("x", i), meta("n", "1"))
 		if i%2 == 0 {
-			w = put(t, s, key, guard.IfMatch(w.res.ETag), strings.Repeat("y", i+1), meta("n", "2"))
+			w = put(t, s, key, engine.IfMatch(w.res.ETag), strings.Repeat("y", i+1), meta("n", "2"))
 		}
 		ws[key] = w
 	}
 	keys := slices.Sorted(slices.Values(unsorted))
-	check := func(t *testing.T, versions bool, optss ...guard.ListOptions) {
+	check := func(t *testing.T, versions bool, optss ...engine.ListOptions) {
 		t.Helper()
 		for _, opts := range optss {
 			opts.Versions = versions
@@ -93,31 +93,31 @@ func (h Harness) list(t *testing.T) {
 	}
 	for how, versions := range map[string]bool{"": false, "versions-": true} {
 		h.run(t, "List/"+how+"all", func(t *testing.T) {
-			check(t, versions, guard.ListOptions{})
+			check(t, versions, engine.ListOptions{})
 			// The caller stops when it has seen enough.
-			for range s.List(t.Context(), guard.ListOptions{Versions: versions}) {
+			for range s.List(t.Context(), engine.ListOptions{Versions: versions}) {
 				break
 			}
 		})
 		h.run(t, "List/"+how+"prefix", func(t *testing.T) {
 			for _, prefix := range []string{"a", "a/", "a/y/z", "a/y/z/", "a b", "a%", "a+", "none", "caf", "\U0001F600"} {
-				check(t, versions, guard.ListOptions{Prefix: prefix})
+				check(t, versions, engine.ListOptions{Prefix: prefix})
 			}
 		})
 		h.run(t, "List/"+how+"start-after", func(t *testing.T) {
 			for _, key := range []string{
 				"a/x", "a b", "a%20b", "a+b", "a&b", "cafe\u0301", "\U0001F600", "0", "a", "a/xx", "\U0001F601", // the last ones don't exist
 			} {
-				check(t, versions, guard.ListOptions{StartAfter: key})
+				check(t, versions, engine.ListOptions{StartAfter: key})
 			}
 			for _, x := range [][2]string{{"a/", "a/x"}, {"a/", "a/"}, {"a/", "B"}, {"a/", "b"}, {"a", "a"}} {
-				check(t, versions, guard.ListOptions{Prefix: x[0], StartAfter: x[1]})
+				check(t, versions, engine.ListOptions{Prefix: x[0], StartAfter: x[1]})
 			}
 		})
 	}
 	h.run(t, "List/read", func(t *testing.T) {
 		// Reads and a running listing do not disturb each other.
-		for l, err := range s.List(t.Context(), guard.ListOptions{Prefix: "a"}) {
+		for l, err := range s.List(t.Context(), engine.ListOptions{Prefix: "a"}) {
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -127,41 +127,41 @@ func (h Harness) list(t *testing.T) {
 	h.run(t, "List/below-a-key", func(t *testing.T) {
 		s := h.Open(t)
 		for _, key := range []string{"k/below", "k", "k/below/further", "k/"} {
-			put(t, s, key, guard.IfAbsent(), "x", meta())
+			put(t, s, key, engine.IfAbsent(), "x", meta())
 		}
-		lists(t, s, guard.ListOptions{}, "k", "k/", "k/below", "k/below/further")
-		lists(t, s, guard.ListOptions{Versions: true}, "k", "k/", "k/below", "k/below/further")
-		lists(t, s, guard.ListOptions{Prefix: "k/"}, "k/", "k/below", "k/below/further")
-		lists(t, s, guard.ListOptions{Delimiter: "/"}, "k", "... k/")
-		lists(t, s, guard.ListOptions{Prefix: "k/", Delimiter: "/"}, "k/", "k/below", "... k/below/")
+		lists(t, s, engine.ListOptions{}, "k", "k/", "k/below", "k/below/further")
+		lists(t, s, engine.ListOptions{Versions: true}, "k", "k/", "k/below", "k/below/further")
+		lists(t, s, engine.ListOptions{Prefix: "k/"}, "k/", "k/below", "k/below/further")
+		lists(t, s, engine.ListOptions{Delimiter: "/"}, "k", "... k/")
+		lists(t, s, engine.ListOptions{Prefix: "k/", Delimiter: "/"}, "k/", "k/below", "... k/below/")
 	})
 }
 
 func (h Harness) listDelimiter(t *testing.T) {
 	s := h.Open(t)
 	for _, key := range []string{"c", "a/b", "a/c d/e", "a/c d/f", "b-1/x", "b-2", "d/e/f", "e/"} {
-		put(t, s, key, guard.IfAbsent(), "x", meta())
+		put(t, s, key, engine.IfAbsent(), "x", meta())
 	}
 	for _, x := range []struct {
-		opts guard.ListOptions
+		opts engine.ListOptions
 		want []string
 	}{
-		{guard.ListOptions{}, []string{"... a/", "... b-1/", "b-2", "c", "... d/", "... e/"}},
-		{guard.ListOptions{Prefix: "a"}, []string{"... a/"}},
-		{guard.ListOptions{Prefix: "a/"}, []string{"a/b", "... a/c d/"}},
-		{guard.ListOptions{Prefix: "a/c d/"}, []string{"a/c d/e", "a/c d/f"}},
-		{guard.ListOptions{Prefix: "b-"}, []string{"... b-1/", "b-2"}},
-		{guard.ListOptions{Prefix: "e/"}, []string{"e/"}},
-		{guard.ListOptions{Prefix: "none"}, nil},
-		{guard.ListOptions{StartAfter: "b-2"}, []string{"c", "... d/", "... e/"}},
-		{guard.ListOptions{StartAfter: "c"}, []string{"... d/", "... e/"}},
-		{guard.ListOptions{Prefix: "a/", StartAfter: "a/b"}, []string{"... a/c d/"}},
+		{engine.ListOptions{}, []string{"... a/", "... b-1/", "b-2", "c", "... d/", "... e/"}},
+		{engine.ListOptions{Prefix: "a"}, []string{"... a/"}},
+		{engine.ListOptions{Prefix: "a/"}, []string{"a/b", "... a/c d/"}},
+		{engine.ListOptions{Prefix: "a/c d/"}, []string{"a/c d/e", "a/c d/f"}},
+		{engine.ListOptions{Prefix: "b-"}, []string{"... b-1/", "b-2"}},
+		{engine.ListOptions{Prefix: "e/"}, []string{"e/"}},
+		{engine.ListOptions{Prefix: "none"}, nil},
+		{engine.ListOptions{StartAfter: "b-2"}, []string{"c", "... d/", "... e/"}},
+		{engine.ListOptions{StartAfter: "c"}, []string{"... d/", "... e/"}},
+		{engine.ListOptions{Prefix: "a/", StartAfter: "a/b"}, []string{"... a/c d/"}},
 	} {
 		x.opts.Delimiter = "/"
 		lists(t, s, x.opts, x.want...)
 	}
 	h.run(t, "ListDelimiter/other", func(t *testing.T) {
-		lists(t, s, guard.ListOptions{Delimiter: "-"}, "a/b", "a/c d/e", "a/c d/f", "... b-", "c", "d/e/f", "e/")
+		lists(t, s, engine.ListOptions{Delimiter: "-"}, "a/b", "a/c d/e", "a/c d/f", "... b-", "c", "d/e/f", "e/")
 	})
 }
 
@@ -182,7 +182,7 @@ func (h Harness) listVersions(t *testing.T) {
 		wants = append(wants, want{key, etag, int64(size), true})
 		time.Sleep(10 * time.Millisecond) // versions and markers are told apart by time
 	}
-	last := map[string]guard.Condition{}
+	last := map[string]engine.Condition{}
 	for i, key := range []string{"b", "a/b", "a b", "b", "a/b", "-a/b", "c", "-c", "a/b", "b", "b-c", "-b-c", "b-c"} {
 		if key, ok := strings.CutPrefix(key, "-"); ok {
 			remove(t, key)
@@ -192,16 +192,16 @@ func (h Harness) listVersions(t *testing.T) {
 		}
 		c, ok := last[key]
 		if !ok {
-			c = guard.IfAbsent()
+			c = engine.IfAbsent()
 		}
 		w := put(t, s, key, c, fmt.Sprint(key, i), meta())
-		last[key] = guard.IfMatch(w.res.ETag)
+		last[key] = engine.IfMatch(w.res.ETag)
 		add(key, w.res.ETag, len(w.body))
 	}
 	slices.Reverse(wants)
 	slices.SortStableFunc(wants, func(a, b want) int { return cmp.Compare(a.key, b.key) })
 
-	check := func(t *testing.T, opts guard.ListOptions) {
+	check := func(t *testing.T, opts engine.ListOptions) {
 		t.Helper()
 		opts.Versions = true
 		expect := slices.DeleteFunc(slices.Clone(wants), func(w want) bool {
@@ -226,23 +226,23 @@ func (h Harness) listVersions(t *testing.T) {
 		}
 	}
 	h.run(t, "ListVersions/all", func(t *testing.T) {
-		check(t, guard.ListOptions{})
-		for range s.List(t.Context(), guard.ListOptions{Versions: true}) {
+		check(t, engine.ListOptions{})
+		for range s.List(t.Context(), engine.ListOptions{Versions: true}) {
 			break
 		}
 	})
 	h.run(t, "ListVersions/prefix", func(t *testing.T) {
 		for _, prefix := range []string{"b", "b-", "a/b", "a/b/", "none"} {
-			check(t, guard.ListOptions{Prefix: prefix})
+			check(t, engine.ListOptions{Prefix: prefix})
 		}
 	})
 	h.run(t, "ListVersions/start-after", func(t *testing.T) {
 		for _, key := range []string{"a/b", "a b", "b", "b-c", "a0", "c"} {
-			check(t, guard.ListOptions{StartAfter: key})
+			check(t, engine.ListOptions{StartAfter: key})
 		}
-		check(t, guard.ListOptions{Prefix: "b", StartAfter: "b"})
+		check(t, engine.ListOptions{Prefix: "b", StartAfter: "b"})
 	})
-	for _, l := range lists(t, s, guard.ListOptions{}, "a b", "a/b", "b", "b-c") {
+	for _, l := range lists(t, s, engine.ListOptions{}, "a b", "a/b", "b", "b-c") {
 		if l.ID != "" || l.Latest || l.DeleteMarker {
 			t.Errorf("a listing without versions: %+v", l)
 		}
@@ -253,16 +253,16 @@ func (h Harness) listVersions(t *testing.T) {
 func (h Harness) listMetadata(t *testing.T) {
 	s := h.Open(t)
 	ws := map[string]written{}
-	for key, hd := range map[string]guard.Headers{
+	for key, hd := range map[string]engine.Headers{
 		"plain":  meta(),
-		"record": meta(guard.RecordKey, "r1:00000000000000a1:a/b-c_d.e:00000000000000000001:0000000001:0123456789abcdef0123456789abcdef:l:01234567"),
+		"record": meta(engine.RecordKey, "r1:00000000000000a1:a/b-c_d.e:00000000000000000001:0000000001:0123456789abcdef0123456789abcdef:l:01234567"),
 		"many":   meta("a-b", "1, 2", "c", `<&>"'`, "content-type", "not the header of that name"),
 		"a b/c":  {ContentType: "text/csv", CacheControl: "no-store", ContentLanguage: "de", Metadata: map[string]string{"n": "1"}},
 	} {
-		ws[key] = put(t, s, key, guard.IfAbsent(), key, hd)
+		ws[key] = put(t, s, key, engine.IfAbsent(), key, hd)
 	}
 	for _, versions := range []bool{false, true} {
-		for _, l := range lists(t, s, guard.ListOptions{Metadata: true, Versions: versions}, "a b/c", "many", "plain", "record") {
+		for _, l := range lists(t, s, engine.ListOptions{Metadata: true, Versions: versions}, "a b/c", "many", "plain", "record") {
 			want := ws[l.Key].h.Metadata
 			if l.ETag != ws[l.Key].res.ETag {
 				t.Errorf("list (versions: %t): ETag %s of %q, want %s", versions, l.ETag, l.Key, ws[l.Key].res.ETag)
@@ -275,7 +275,7 @@ func (h Harness) listMetadata(t *testing.T) {
 			}
 		}
 	}
-	lists(t, s, guard.ListOptions{Metadata: true, Delimiter: "/"}, "... a b/", "many", "plain", "record")
+	lists(t, s, engine.ListOptions{Metadata: true, Delimiter: "/"}, "... a b/", "many", "plain", "record")
 }
 
 // listPages: a listing resumes where its last page ended, even in the middle of a key's
@@ -309,46 +309,46 @@ func (h Harness) listPages(t *testing.T) {
 	for range 8 {
 		wg.Go(func() {
 			for key := range todo {
-				if _, err := s.Put(t.Context(), key, request(guard.IfAbsent(), nil, meta())); err != nil {
+				if _, err := s.Put(t.Context(), key, request(engine.IfAbsent(), nil, meta())); err != nil {
 					t.Errorf("put %q: %v", key, err)
 				}
 			}
 		})
 	}
 	wg.Wait()
-	lists(t, s, guard.ListOptions{}, keys...)
-	lists(t, s, guard.ListOptions{StartAfter: keys[1]}, keys[2:]...)
-	lists(t, s, guard.ListOptions{Prefix: "a ", Delimiter: "/"}, folders...)
+	lists(t, s, engine.ListOptions{}, keys...)
+	lists(t, s, engine.ListOptions{StartAfter: keys[1]}, keys[2:]...)
+	lists(t, s, engine.ListOptions{Prefix: "a ", Delimiter: "/"}, folders...)
 	if h.Versioned == nil {
-		lists(t, s, guard.ListOptions{Versions: true}, keys...)
+		lists(t, s, engine.ListOptions{Versions: true}, keys...)
 		return
 	}
 	// With its three versions and a marker this key spans the end of the first page.
 	at := h.PageSize - 2
-	obj, err := s.Head(t.Context(), keys[at], guard.HeadOptions{})
+	obj, err := s.Head(t.Context(), keys[at], engine.HeadOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := guard.IfMatch(obj.ETag)
+	c := engine.IfMatch(obj.ETag)
 	for i := range 2 {
 		w := put(t, s, keys[at], c, fmt.Sprint(i), meta())
-		c = guard.IfMatch(w.res.ETag)
+		c = engine.IfMatch(w.res.ETag)
 	}
 	remove(t, keys[at])
-	lists(t, s, guard.ListOptions{Versions: true}, slices.Insert(slices.Clone(keys), at, keys[at], keys[at], keys[at])...)
-	lists(t, s, guard.ListOptions{}, slices.Delete(slices.Clone(keys), at, at+1)...)
+	lists(t, s, engine.ListOptions{Versions: true}, slices.Insert(slices.Clone(keys), at, keys[at], keys[at], keys[at])...)
+	lists(t, s, engine.ListOptions{}, slices.Delete(slices.Clone(keys), at, at+1)...)
 }
 
 func (h Harness) listCancelled(t *testing.T) {
 	s := h.Open(t)
 	for _, key := range []string{"a", "b", "c"} {
-		put(t, s, key, guard.IfAbsent(), "x", meta())
+		put(t, s, key, engine.IfAbsent(), "x", meta())
 	}
 	for _, versions := range []bool{false, true} {
 		ctx, cancel := context.WithCancel(t.Context())
 		var keys []string
 		var errs []error
-		for l, err := range s.List(ctx, guard.ListOptions{Versions: versions}) {
+		for l, err := range s.List(ctx, engine.ListOptions{Versions: versions}) {
 			cancel() // noticed at the next entry, although that was already fetched
 			if err != nil {
 				errs = append(errs, err)
@@ -361,7 +361,7 @@ func (h Harness) listCancelled(t *testing.T) {
 			t.Errorf("list (versions: %t), cancelled at the first entry: %q, then %v", versions, keys, errs)
 		}
 		n := 0
-		for l, err := range s.List(ctx, guard.ListOptions{Versions: versions}) {
+		for l, err := range s.List(ctx, engine.ListOptions{Versions: versions}) {
 			if !errors.Is(err, context.Canceled) {
 				t.Errorf("list (versions: %t) under a done context: %+v %v", versions, l, err)
 			}

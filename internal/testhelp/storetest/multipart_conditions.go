@@ -8,19 +8,19 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // settled retries a rejected completion under a condition that holds. Either the upload becomes the
 // object, or it is gone and the key still holds before.
-func settled(t *testing.T, s guard.Store, a assembled, c guard.Condition, before *written) {
+func settled(t *testing.T, s engine.Store, a assembled, c engine.Condition, before *written) {
 	t.Helper()
 	res, err := a.complete(t, s, c)
 	switch {
 	case err == nil:
 		stands(t, s, a.up.Key, written{a.body, a.h, res})
-	case !errors.Is(err, guard.ErrNoUpload):
-		t.Errorf("a refused upload, completed again: %v, want success or %v", err, guard.ErrNoUpload)
+	case !errors.Is(err, engine.ErrNoUpload):
+		t.Errorf("a refused upload, completed again: %v, want success or %v", err, engine.ErrNoUpload)
 	case before == nil:
 		absent(t, s, a.up.Key)
 	default:
@@ -31,42 +31,42 @@ func settled(t *testing.T, s guard.Store, a assembled, c guard.Condition, before
 func (h Harness) multipartConditions(t *testing.T) {
 	h.run(t, "MultipartConditions/if-absent", func(t *testing.T) {
 		s := h.Open(t)
-		w := put(t, s, "k", guard.IfAbsent(), "first", meta("n", "1"))
+		w := put(t, s, "k", engine.IfAbsent(), "first", meta("n", "1"))
 		a := assemble(t, s, "k", meta("n", "2"), []byte("first"))
-		_, err := a.complete(t, s, guard.IfAbsent())
-		refused(t, err, guard.ErrPreconditionFailed)
+		_, err := a.complete(t, s, engine.IfAbsent())
+		refused(t, err, engine.ErrPreconditionFailed)
 		stands(t, s, "k", w)
-		settled(t, s, a, guard.IfMatch(w.res.ETag), &w)
+		settled(t, s, a, engine.IfMatch(w.res.ETag), &w)
 	})
 	h.run(t, "MultipartConditions/if-match", func(t *testing.T) {
 		s := h.Open(t)
-		other := put(t, s, "other", guard.IfAbsent(), "other", meta())
-		w := put(t, s, "k", guard.IfAbsent(), "first", meta("n", "1"))
+		other := put(t, s, "other", engine.IfAbsent(), "other", meta())
+		w := put(t, s, "k", engine.IfAbsent(), "first", meta("n", "1"))
 		a := assemble(t, s, "k", meta("n", "2"), []byte("second"))
-		_, err := a.complete(t, s, guard.IfMatch(other.res.ETag))
-		refused(t, err, guard.ErrPreconditionFailed)
+		_, err := a.complete(t, s, engine.IfMatch(other.res.ETag))
+		refused(t, err, engine.ErrPreconditionFailed)
 		stands(t, s, "k", w)
-		settled(t, s, a, guard.IfMatch(w.res.ETag), &w)
+		settled(t, s, a, engine.IfMatch(w.res.ETag), &w)
 
 		// A multipart ETag works like any other, and stops matching once it is gone.
-		obj, err := s.Head(t.Context(), "k", guard.HeadOptions{})
+		obj, err := s.Head(t.Context(), "k", engine.HeadOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		w = assemble(t, s, "k", meta("n", "3"), []byte("third")).become(t, s, guard.IfMatch(obj.ETag))
-		w2 := assemble(t, s, "k", meta("n", "4"), []byte("fourth")).become(t, s, guard.IfMatch(w.res.ETag))
-		_, err = assemble(t, s, "k", meta("n", "5"), []byte("fifth")).complete(t, s, guard.IfMatch(w.res.ETag))
-		refused(t, err, guard.ErrPreconditionFailed)
+		w = assemble(t, s, "k", meta("n", "3"), []byte("third")).become(t, s, engine.IfMatch(obj.ETag))
+		w2 := assemble(t, s, "k", meta("n", "4"), []byte("fourth")).become(t, s, engine.IfMatch(w.res.ETag))
+		_, err = assemble(t, s, "k", meta("n", "5"), []byte("fifth")).complete(t, s, engine.IfMatch(w.res.ETag))
+		refused(t, err, engine.ErrPreconditionFailed)
 		stands(t, s, "k", w2)
 	})
 	h.run(t, "MultipartConditions/if-match-missing", func(t *testing.T) {
 		s := h.Open(t)
-		other := put(t, s, "other", guard.IfAbsent(), "other", meta())
+		other := put(t, s, "other", engine.IfAbsent(), "other", meta())
 		a := assemble(t, s, "k", meta("n", "1"), []byte("x"))
-		_, err := a.complete(t, s, guard.IfMatch(other.res.ETag))
-		refused(t, err, guard.ErrNotFound, guard.ErrPreconditionFailed)
+		_, err := a.complete(t, s, engine.IfMatch(other.res.ETag))
+		refused(t, err, engine.ErrNotFound, engine.ErrPreconditionFailed)
 		absent(t, s, "k")
-		settled(t, s, a, guard.IfAbsent(), nil)
+		settled(t, s, a, engine.IfAbsent(), nil)
 	})
 }
 
@@ -75,7 +75,7 @@ func (h Harness) multipartRounds() int { return h.size(2, 1) }
 // contest has writers write to key concurrently, and checks that one of them won and that key holds the
 // winner's write. A loser's upload may be gone. Several completions of one upload may all succeed, with
 // the same result.
-func contest(t *testing.T, s guard.Store, key string, writers []func() (written, error)) written {
+func contest(t *testing.T, s engine.Store, key string, writers []func() (written, error)) written {
 	t.Helper()
 	var (
 		wg    sync.WaitGroup
@@ -99,7 +99,7 @@ func contest(t *testing.T, s guard.Store, key string, writers []func() (written,
 		case err == nil:
 			winner = i
 		default:
-			refused(t, err, guard.ErrPreconditionFailed, guard.ErrConflict, guard.ErrNoUpload)
+			refused(t, err, engine.ErrPreconditionFailed, engine.ErrConflict, engine.ErrNoUpload)
 		}
 	}
 	if winner < 0 {
@@ -115,7 +115,7 @@ func sameWrite(a, b written) bool {
 
 // completions returns n uploads of key, each ready to be completed under c. Their bytes are
 // unique to the round: if ETags are hashes, a repeated one would let a loser in.
-func completions(t *testing.T, s guard.Store, key string, c guard.Condition, round, n int) []func() (written, error) {
+func completions(t *testing.T, s engine.Store, key string, c engine.Condition, round, n int) []func() (written, error) {
 	t.Helper()
 	var writers []func() (written, error)
 	for i := range n {
@@ -136,14 +136,14 @@ func (h Harness) multipartRace(t *testing.T) {
 		s := h.Open(t)
 		for round := range h.multipartRounds() {
 			key := fmt.Sprint("k", round)
-			contest(t, s, key, completions(t, s, key, guard.IfAbsent(), round, completers))
+			contest(t, s, key, completions(t, s, key, engine.IfAbsent(), round, completers))
 		}
 	})
 	h.run(t, "MultipartRace/replacers", func(t *testing.T) {
 		s := h.Open(t)
-		w := put(t, s, "k", guard.IfAbsent(), "first", meta())
+		w := put(t, s, "k", engine.IfAbsent(), "first", meta())
 		for round := range h.multipartRounds() {
-			w = contest(t, s, "k", completions(t, s, "k", guard.IfMatch(w.res.ETag), round, completers))
+			w = contest(t, s, "k", completions(t, s, "k", engine.IfMatch(w.res.ETag), round, completers))
 		}
 	})
 	// Several callers complete one upload concurrently, as with a duplicated request.
@@ -151,14 +151,14 @@ func (h Harness) multipartRace(t *testing.T) {
 		s := h.Open(t)
 		for round := range h.multipartRounds() {
 			key := fmt.Sprint("k", round)
-			one := completions(t, s, key, guard.IfAbsent(), round, 1)
+			one := completions(t, s, key, engine.IfAbsent(), round, 1)
 			contest(t, s, key, slices.Repeat(one, 8))
 		}
 	})
 }
 
 func (h Harness) multipartAgainstPut(t *testing.T) {
-	against := func(t *testing.T, s guard.Store, key string, c guard.Condition, round int) written {
+	against := func(t *testing.T, s engine.Store, key string, c engine.Condition, round int) written {
 		t.Helper()
 		each := h.size(racers, 6)
 		writers := completions(t, s, key, c, round, each)
@@ -176,14 +176,14 @@ func (h Harness) multipartAgainstPut(t *testing.T) {
 	h.run(t, "MultipartAgainstPut/creators", func(t *testing.T) {
 		s := h.Open(t)
 		for round := range h.multipartRounds() {
-			against(t, s, fmt.Sprint("k", round), guard.IfAbsent(), round)
+			against(t, s, fmt.Sprint("k", round), engine.IfAbsent(), round)
 		}
 	})
 	h.run(t, "MultipartAgainstPut/replacers", func(t *testing.T) {
 		s := h.Open(t)
-		w := put(t, s, "k", guard.IfAbsent(), "first", meta())
+		w := put(t, s, "k", engine.IfAbsent(), "first", meta())
 		for round := range h.multipartRounds() {
-			w = against(t, s, "k", guard.IfMatch(w.res.ETag), round)
+			w = against(t, s, "k", engine.IfMatch(w.res.ETag), round)
 		}
 	})
 }

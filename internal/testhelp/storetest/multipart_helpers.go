@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/noise"
 )
 
@@ -17,7 +17,7 @@ const partSize = 5 << 20
 func big(n int) []byte { return noise.Bytes(2, n) }
 
 // begin begins an upload, which is aborted when the test ends.
-func begin(t *testing.T, s guard.Store, key string, req guard.UploadRequest) guard.Upload {
+func begin(t *testing.T, s engine.Store, key string, req engine.UploadRequest) engine.Upload {
 	t.Helper()
 	up, err := s.CreateUpload(t.Context(), key, req)
 	if err != nil {
@@ -31,9 +31,9 @@ func begin(t *testing.T, s guard.Store, key string, req guard.UploadRequest) gua
 }
 
 // send sends one part.
-func send(t *testing.T, s guard.Store, up guard.Upload, number int, body []byte) guard.Part {
+func send(t *testing.T, s engine.Store, up engine.Upload, number int, body []byte) engine.Part {
 	t.Helper()
-	p, err := s.UploadPart(t.Context(), up, number, guard.Bytes(body))
+	p, err := s.UploadPart(t.Context(), up, number, engine.Bytes(body))
 	if err != nil {
 		t.Fatalf("part %d of %q: %v", number, up.Key, err)
 	}
@@ -45,16 +45,16 @@ func send(t *testing.T, s guard.Store, up guard.Upload, number int, body []byte)
 
 // An assembled is an upload whose parts were sent, and which only needs to be completed.
 type assembled struct {
-	up    guard.Upload
-	parts []guard.Part
+	up    engine.Upload
+	parts []engine.Part
 	body  []byte
-	h     guard.Headers
+	h     engine.Headers
 }
 
 // assemble begins an upload of key and sends its parts.
-func assemble(t *testing.T, s guard.Store, key string, h guard.Headers, parts ...[]byte) assembled {
+func assemble(t *testing.T, s engine.Store, key string, h engine.Headers, parts ...[]byte) assembled {
 	t.Helper()
-	a := assembled{up: begin(t, s, key, guard.UploadRequest{Headers: h}), h: h}
+	a := assembled{up: begin(t, s, key, engine.UploadRequest{Headers: h}), h: h}
 	for i, p := range parts {
 		a.parts = append(a.parts, send(t, s, a.up, i+1, p))
 		a.body = append(a.body, p...)
@@ -62,13 +62,13 @@ func assemble(t *testing.T, s guard.Store, key string, h guard.Headers, parts ..
 	return a
 }
 
-func (a assembled) complete(t *testing.T, s guard.Store, c guard.Condition) (guard.PutResult, error) {
+func (a assembled) complete(t *testing.T, s engine.Store, c engine.Condition) (engine.PutResult, error) {
 	t.Helper()
-	return s.CompleteUpload(t.Context(), a.up, guard.CompleteRequest{Condition: c, Parts: a.parts})
+	return s.CompleteUpload(t.Context(), a.up, engine.CompleteRequest{Condition: c, Parts: a.parts})
 }
 
 // become completes the upload and checks that it is the object.
-func (a assembled) become(t *testing.T, s guard.Store, c guard.Condition) written {
+func (a assembled) become(t *testing.T, s engine.Store, c engine.Condition) written {
 	t.Helper()
 	res, err := a.complete(t, s, c)
 	if err != nil {
@@ -80,7 +80,7 @@ func (a assembled) become(t *testing.T, s guard.Store, c guard.Condition) writte
 }
 
 // underWay returns the ids of the unfinished uploads below a prefix, by key.
-func underWay(t *testing.T, s guard.Store, prefix string) map[string][]string {
+func underWay(t *testing.T, s engine.Store, prefix string) map[string][]string {
 	t.Helper()
 	m := map[string][]string{}
 	for up, err := range s.Uploads(t.Context(), prefix) {
@@ -96,22 +96,22 @@ func underWay(t *testing.T, s guard.Store, prefix string) map[string][]string {
 }
 
 // gone checks that nothing can be done with an upload any more.
-func gone(t *testing.T, s guard.Store, a assembled, c guard.Condition, src guard.CopySource) {
+func gone(t *testing.T, s engine.Store, a assembled, c engine.Condition, src engine.CopySource) {
 	t.Helper()
-	_, err := s.UploadPart(t.Context(), a.up, 1, guard.Bytes([]byte("late")))
-	refused(t, err, guard.ErrNoUpload)
+	_, err := s.UploadPart(t.Context(), a.up, 1, engine.Bytes([]byte("late")))
+	refused(t, err, engine.ErrNoUpload)
 	_, err = s.CopyPart(t.Context(), a.up, 1, src)
-	refused(t, err, guard.ErrNoUpload)
+	refused(t, err, engine.ErrNoUpload)
 	_, err = a.complete(t, s, c)
-	refused(t, err, guard.ErrNoUpload)
+	refused(t, err, engine.ErrNoUpload)
 	if ids := underWay(t, s, a.up.Key)[a.up.Key]; slices.Contains(ids, a.up.ID) {
 		t.Errorf("an upload that is gone is listed: %q", ids)
 	}
 }
 
 // checksumOf returns the checksum of body.
-func checksumOf(algorithm string, body []byte) guard.Checksum {
-	c := guard.Checksum{Algorithm: algorithm}
+func checksumOf(algorithm string, body []byte) engine.Checksum {
+	c := engine.Checksum{Algorithm: algorithm}
 	sum := c.NewHash()
 	_, _ = sum.Write(body)
 	c.Value = base64.StdEncoding.EncodeToString(sum.Sum(nil))
@@ -119,7 +119,7 @@ func checksumOf(algorithm string, body []byte) guard.Checksum {
 }
 
 // copied copies src into a part.
-func copied(t *testing.T, s guard.Store, up guard.Upload, number int, src guard.CopySource) guard.Part {
+func copied(t *testing.T, s engine.Store, up engine.Upload, number int, src engine.CopySource) engine.Part {
 	t.Helper()
 	p, err := s.CopyPart(t.Context(), up, number, src)
 	if err != nil {

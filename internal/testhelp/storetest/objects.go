@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 func (h Harness) metadataReplaced(t *testing.T) {
@@ -17,8 +17,8 @@ func (h Harness) metadataReplaced(t *testing.T) {
 	old := meta("old", "1", "both", "1")
 	old.ContentLanguage = "de"
 	old.CacheControl = "no-store"
-	w := put(t, s, "k", guard.IfAbsent(), "x", old)
-	w = put(t, s, "k", guard.IfMatch(w.res.ETag), "y", meta("both", "2", "new", "2"))
+	w := put(t, s, "k", engine.IfAbsent(), "x", old)
+	w = put(t, s, "k", engine.IfMatch(w.res.ETag), "y", meta("both", "2", "new", "2"))
 	stands(t, s, "k", w)
 }
 
@@ -46,14 +46,14 @@ func (h Harness) metadata(t *testing.T) {
 		h.run(t, "Metadata/"+name, func(t *testing.T) {
 			s := h.Open(t)
 			ours := meta(kv[0], kv[1], "other", "1")
-			res, err := s.Put(t.Context(), "k", request(guard.IfAbsent(), []byte("x"), ours))
+			res, err := s.Put(t.Context(), "k", request(engine.IfAbsent(), []byte("x"), ours))
 			if err != nil {
-				refused(t, err, guard.ErrRejected, guard.ErrInvalid)
+				refused(t, err, engine.ErrRejected, engine.ErrInvalid)
 				t.Logf("metadata %q is refused: %v", kv, err)
 				absent(t, s, "k")
 				return
 			}
-			if o, err := s.Head(t.Context(), "k", guard.HeadOptions{}); err == nil {
+			if o, err := s.Head(t.Context(), "k", engine.HeadOptions{}); err == nil {
 				got, gotErr := new(mime.WordDecoder).DecodeHeader(o.Metadata[kv[0]])
 				if want, err := new(mime.WordDecoder).DecodeHeader(kv[1]); err == nil && gotErr == nil && got == want {
 					ours = meta(kv[0], o.Metadata[kv[0]], "other", "1")
@@ -109,20 +109,20 @@ func (h Harness) keys(t *testing.T) {
 		h.run(t, "Keys/"+k.name, func(t *testing.T) {
 			s := h.Open(t)
 			ours := meta("key-number", k.name)
-			res, err := s.Put(t.Context(), k.key, request(guard.IfAbsent(), []byte(k.name), ours))
+			res, err := s.Put(t.Context(), k.key, request(engine.IfAbsent(), []byte(k.name), ours))
 			gone := k.neighbours
 			if err != nil {
-				refused(t, err, guard.ErrRejected, guard.ErrInvalid)
+				refused(t, err, engine.ErrRejected, engine.ErrInvalid)
 				t.Logf("key %.60q is refused: %v", k.key, err)
 				gone = append(slices.Clone(gone), k.key)
 			} else {
 				w := written{[]byte(k.name), ours, res}
 				stands(t, s, k.key, w)
-				_, err = s.Put(t.Context(), k.key, request(guard.IfAbsent(), []byte("no"), meta()))
-				refused(t, err, guard.ErrPreconditionFailed)
-				w = put(t, s, k.key, guard.IfMatch(w.res.ETag), k.name+" again", ours)
+				_, err = s.Put(t.Context(), k.key, request(engine.IfAbsent(), []byte("no"), meta()))
+				refused(t, err, engine.ErrPreconditionFailed)
+				w = put(t, s, k.key, engine.IfMatch(w.res.ETag), k.name+" again", ours)
 				stands(t, s, k.key, w)
-				for v, err := range guard.Versions(t.Context(), s, k.key) {
+				for v, err := range engine.Versions(t.Context(), s, k.key) {
 					if err != nil {
 						t.Errorf("versions: %v", err)
 					} else if v.Latest && v.ETag != w.res.ETag {
@@ -131,8 +131,8 @@ func (h Harness) keys(t *testing.T) {
 				}
 			}
 			for _, n := range gone {
-				_, err := s.Head(t.Context(), n, guard.HeadOptions{})
-				refused(t, err, guard.ErrNotFound, guard.ErrRejected, guard.ErrInvalid)
+				_, err := s.Head(t.Context(), n, engine.HeadOptions{})
+				refused(t, err, engine.ErrNotFound, engine.ErrRejected, engine.ErrInvalid)
 			}
 		})
 	}
@@ -141,24 +141,24 @@ func (h Harness) keys(t *testing.T) {
 	} {
 		h.run(t, "Keys/"+name, func(t *testing.T) {
 			s := h.Open(t)
-			_, err := s.Put(t.Context(), key, request(guard.IfAbsent(), []byte("x"), meta()))
-			refused(t, err, guard.ErrRejected, guard.ErrInvalid)
-			_, err = s.Head(t.Context(), key, guard.HeadOptions{})
-			refused(t, err, guard.ErrRejected, guard.ErrInvalid, guard.ErrNotFound)
+			_, err := s.Put(t.Context(), key, request(engine.IfAbsent(), []byte("x"), meta()))
+			refused(t, err, engine.ErrRejected, engine.ErrInvalid)
+			_, err = s.Head(t.Context(), key, engine.HeadOptions{})
+			refused(t, err, engine.ErrRejected, engine.ErrInvalid, engine.ErrNotFound)
 		})
 	}
 }
 
 // sameBytes overwrites an object with identical content, and returns the ETags.
-func sameBytes(t *testing.T, s guard.Store, sse string) (a, b guard.PutResult) {
+func sameBytes(t *testing.T, s engine.Store, sse string) (a, b engine.PutResult) {
 	t.Helper()
-	req := request(guard.IfAbsent(), []byte("same"), meta("n", "1"))
+	req := request(engine.IfAbsent(), []byte("same"), meta("n", "1"))
 	req.SSE = sse
 	a, err := s.Put(t.Context(), "k", req)
 	if err != nil {
 		t.Fatal(err)
 	}
-	req.Condition = guard.IfMatch(a.ETag)
+	req.Condition = engine.IfMatch(a.ETag)
 	req.Headers = meta("n", "2")
 	b, err = s.Put(t.Context(), "k", req)
 	if err != nil {
@@ -191,7 +191,7 @@ func (h Harness) sse(t *testing.T) {
 	if a.SSE != "" && a.SSE != h.SSE {
 		t.Errorf("put: encryption %q, asked for %q", a.SSE, h.SSE)
 	}
-	head, err := s.Head(t.Context(), "k", guard.HeadOptions{})
+	head, err := s.Head(t.Context(), "k", engine.HeadOptions{})
 	if err != nil || head.SSE != h.SSE {
 		t.Errorf("head: encryption %q %v, asked for %q", head.SSE, err, h.SSE)
 	}
@@ -199,13 +199,13 @@ func (h Harness) sse(t *testing.T) {
 
 func (h Harness) checksum(t *testing.T) {
 	s := h.Open(t)
-	w := put(t, s, "k", guard.IfAbsent(), "123456789", meta())
-	obj, err := s.Head(t.Context(), "k", guard.HeadOptions{Checksum: true})
+	w := put(t, s, "k", engine.IfAbsent(), "123456789", meta())
+	obj, err := s.Head(t.Context(), "k", engine.HeadOptions{Checksum: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	same(t, "head", obj, w)
-	got, body, err := s.Get(t.Context(), "k", guard.ReadOptions{})
+	got, body, err := s.Get(t.Context(), "k", engine.ReadOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,14 +6,14 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A Paused is a Store whose first Put, or CompleteUpload if that comes first, blocks. It
 // simulates a writer that observed the object, decided, and was then held up, for example by a
 // long pause of its process.
 type Paused struct {
-	guard.Store
+	engine.Store
 	first   atomic.Bool
 	reached chan struct{}
 	release chan struct{}
@@ -22,7 +22,7 @@ type Paused struct {
 
 // Pause returns s with its first Put or CompleteUpload paused until Release.
 // Later ones, and every other method, pass straight through.
-func Pause(s guard.Store) *Paused {
+func Pause(s engine.Store) *Paused {
 	return &Paused{Store: s, reached: make(chan struct{}), release: make(chan struct{})}
 }
 
@@ -33,20 +33,20 @@ func (p *Paused) Reached() <-chan struct{} { return p.reached }
 // may be called more than once.
 func (p *Paused) Release() { p.once.Do(func() { close(p.release) }) }
 
-// Put implements [guard.Store]. If the context ends during the wait, it returns
-// [guard.ErrNotSent].
-func (p *Paused) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+// Put implements [engine.Store]. If the context ends during the wait, it returns
+// [engine.ErrNotSent].
+func (p *Paused) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	if err := p.wait(ctx); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	return p.Store.Put(ctx, key, req)
 }
 
-// CompleteUpload implements [guard.Store]. If the context ends during the wait, it returns
-// [guard.ErrNotSent].
-func (p *Paused) CompleteUpload(ctx context.Context, up guard.Upload, req guard.CompleteRequest) (guard.PutResult, error) {
+// CompleteUpload implements [engine.Store]. If the context ends during the wait, it returns
+// [engine.ErrNotSent].
+func (p *Paused) CompleteUpload(ctx context.Context, up engine.Upload, req engine.CompleteRequest) (engine.PutResult, error) {
 	if err := p.wait(ctx); err != nil {
-		return guard.PutResult{}, err
+		return engine.PutResult{}, err
 	}
 	return p.Store.CompleteUpload(ctx, up, req)
 }
@@ -61,6 +61,6 @@ func (p *Paused) wait(ctx context.Context) error {
 	case <-p.release:
 		return nil
 	case <-ctx.Done():
-		return errors.Join(guard.ErrNotSent, ctx.Err())
+		return errors.Join(engine.ErrNotSent, ctx.Err())
 	}
 }

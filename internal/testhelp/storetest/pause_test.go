@@ -5,33 +5,33 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // puts counts the Puts, and the completions, that reach it.
 type puts struct {
-	guard.Store
+	engine.Store
 	n chan struct{}
 }
 
-func (p puts) Put(context.Context, string, guard.PutRequest) (guard.PutResult, error) {
+func (p puts) Put(context.Context, string, engine.PutRequest) (engine.PutResult, error) {
 	p.n <- struct{}{}
-	return guard.PutResult{ETag: "e"}, nil
+	return engine.PutResult{ETag: "e"}, nil
 }
 
-func (p puts) CompleteUpload(context.Context, guard.Upload, guard.CompleteRequest) (guard.PutResult, error) {
+func (p puts) CompleteUpload(context.Context, engine.Upload, engine.CompleteRequest) (engine.PutResult, error) {
 	p.n <- struct{}{}
-	return guard.PutResult{ETag: "e"}, nil
+	return engine.PutResult{ETag: "e"}, nil
 }
 
 // writes are the two ways to write.
-var writes = map[string]func(ctx context.Context, s guard.Store) error{
-	"put": func(ctx context.Context, s guard.Store) error {
-		_, err := s.Put(ctx, "k", guard.PutRequest{})
+var writes = map[string]func(ctx context.Context, s engine.Store) error{
+	"put": func(ctx context.Context, s engine.Store) error {
+		_, err := s.Put(ctx, "k", engine.PutRequest{})
 		return err
 	},
-	"complete": func(ctx context.Context, s guard.Store) error {
-		_, err := s.CompleteUpload(ctx, guard.Upload{Key: "k"}, guard.CompleteRequest{})
+	"complete": func(ctx context.Context, s engine.Store) error {
+		_, err := s.CompleteUpload(ctx, engine.Upload{Key: "k"}, engine.CompleteRequest{})
 		return err
 	},
 }
@@ -74,7 +74,7 @@ func TestPauseCancelled(t *testing.T) {
 			cancel()
 		}()
 		err := write(ctx, s)
-		if !errors.Is(err, guard.ErrNotSent) || !errors.Is(err, context.Canceled) || len(inner.n) != 0 {
+		if !errors.Is(err, engine.ErrNotSent) || !errors.Is(err, context.Canceled) || len(inner.n) != 0 {
 			t.Errorf("%s: %v; %d writes came through", name, err, len(inner.n))
 		}
 	}

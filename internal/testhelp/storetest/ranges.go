@@ -5,29 +5,29 @@ import (
 	"io"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // ranges: a ranged read returns part of the bytes of one write.
 func (h Harness) ranges(t *testing.T) {
 	s := h.Open(t)
 	const body = "0123456789"
-	w := put(t, s, "k", guard.IfAbsent(), body, meta("a", "b"))
+	w := put(t, s, "k", engine.IfAbsent(), body, meta("a", "b"))
 	for _, tt := range []struct {
-		opts guard.ReadOptions
+		opts engine.ReadOptions
 		want string
 		err  error
 	}{
-		{guard.ReadOptions{}, body, nil},
-		{guard.ReadOptions{ETag: w.res.ETag}, body, nil},
-		{guard.ReadOptions{Size: 4}, "0123", nil},
-		{guard.ReadOptions{Offset: 4}, "456789", nil},
-		{guard.ReadOptions{Offset: 4, Size: 3, ETag: w.res.ETag}, "456", nil},
-		{guard.ReadOptions{Offset: 8, Size: 100}, "89", nil},
-		{guard.ReadOptions{Offset: 9, Size: 1}, "9", nil},
-		{guard.ReadOptions{Offset: 10}, "", guard.ErrRejected},
-		{guard.ReadOptions{ETag: `"00000000000000000000000000000000"`}, "", guard.ErrPreconditionFailed},
-		{guard.ReadOptions{ETag: `"00000000000000000000000000000000"`, Offset: 1, Size: 1}, "", guard.ErrPreconditionFailed},
+		{engine.ReadOptions{}, body, nil},
+		{engine.ReadOptions{ETag: w.res.ETag}, body, nil},
+		{engine.ReadOptions{Size: 4}, "0123", nil},
+		{engine.ReadOptions{Offset: 4}, "456789", nil},
+		{engine.ReadOptions{Offset: 4, Size: 3, ETag: w.res.ETag}, "456", nil},
+		{engine.ReadOptions{Offset: 8, Size: 100}, "89", nil},
+		{engine.ReadOptions{Offset: 9, Size: 1}, "9", nil},
+		{engine.ReadOptions{Offset: 10}, "", engine.ErrRejected},
+		{engine.ReadOptions{ETag: `"00000000000000000000000000000000"`}, "", engine.ErrPreconditionFailed},
+		{engine.ReadOptions{ETag: `"00000000000000000000000000000000"`, Offset: 1, Size: 1}, "", engine.ErrPreconditionFailed},
 	} {
 		obj, r, err := s.Get(t.Context(), "k", tt.opts)
 		if err != nil {
@@ -48,9 +48,9 @@ func (h Harness) ranges(t *testing.T) {
 		return
 	}
 	v, _ := h.Versioned(t)
-	first := put(t, v, "k", guard.IfAbsent(), "first", meta())
-	put(t, v, "k", guard.IfMatch(first.res.ETag), "second", meta())
-	_, r, err := v.Get(t.Context(), "k", guard.ReadOptions{VersionID: first.res.VersionID})
+	first := put(t, v, "k", engine.IfAbsent(), "first", meta())
+	put(t, v, "k", engine.IfMatch(first.res.ETag), "second", meta())
+	_, r, err := v.Get(t.Context(), "k", engine.ReadOptions{VersionID: first.res.VersionID})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-// Package storetest holds the conformance suite that every [guard.Store] must pass. Run it on a store
+// Package storetest holds the conformance suite that every [engine.Store] must pass. Run it on a store
 // of your own:
 //
 //	func TestConformance(t *testing.T) {
@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/noise"
 )
 
@@ -23,7 +23,7 @@ import (
 type Harness struct {
 	// Open returns a Store over an empty bucket, or an unused prefix of one. It is called once
 	// for each sub-test. Required.
-	Open func(t *testing.T) guard.Store
+	Open func(t *testing.T) engine.Store
 	// UniqueETags reports whether every write gets a unique ETag without encryption. Default false:
 	// identical content gets the same ETag.
 	UniqueETags bool
@@ -32,15 +32,15 @@ type Harness struct {
 	SSE string
 	// Versioned, if set, returns a Store over an empty bucket that keeps versions, and a function that
 	// deletes the newest version of a key without s3fence, which leaves a delete marker.
-	Versioned func(t *testing.T) (s guard.Store, remove func(t *testing.T, key string))
+	Versioned func(t *testing.T) (s engine.Store, remove func(t *testing.T, key string))
 	// ListsMetadata reports whether List returns user metadata on request. Default false: any
 	// metadata that it does return must still be correct.
 	ListsMetadata bool
 	// Limits reports whether the store rejects a request that arrives outside its time limit
-	// ([guard.Condition.Within]). Default false: then it must return [guard.ErrUnsupported] and change
+	// ([engine.Condition.Within]). Default false: then it must return [engine.ErrUnsupported] and change
 	// nothing.
 	Limits bool
-	// ConditionalDelete reports whether a [guard.LimitedDeleter] honours the ETag of a delete.
+	// ConditionalDelete reports whether an [engine.LimitedDeleter] honours the ETag of a delete.
 	// Default false: it may ignore it.
 	ConditionalDelete bool
 	// PageSize, if set, is the maximum number of entries in one list response. The suite then
@@ -136,7 +136,7 @@ func (h Harness) size(full, brief int) int {
 func (h Harness) roundTrip(t *testing.T) {
 	s := h.Open(t)
 	big := noise.Bytes(1, 1<<20+7)
-	all := guard.Headers{
+	all := engine.Headers{
 		ContentType:        "text/csv; charset=utf-8",
 		ContentEncoding:    "gzip", // the bytes are not gzip: nothing may decompress them
 		ContentDisposition: `attachment; filename="a b.csv"`,
@@ -145,8 +145,8 @@ func (h Harness) roundTrip(t *testing.T) {
 		Expires:            "Tue, 01 Dec 2026 10:00:00 GMT",
 		// 2,000 bytes of keys and values, of the 2,048 that S3 allows.
 		Metadata: map[string]string{
-			guard.RecordKey: strings.Repeat("r", 239),
-			"a-9":           `!"#$%&'()*+,-./:;<=>?@[\]^_{|}~`,
+			engine.RecordKey: strings.Repeat("r", 239),
+			"a-9":            `!"#$%&'()*+,-./:;<=>?@[\]^_{|}~`,
 		},
 	}
 	n := 0
@@ -157,14 +157,14 @@ func (h Harness) roundTrip(t *testing.T) {
 	for name, body := range map[string]string{"empty": "", "one": "x", "big": string(big)} {
 		h.run(t, "RoundTrip/"+name, func(t *testing.T) {
 			key := "round/" + name
-			w := put(t, s, key, guard.IfAbsent(), body, all)
+			w := put(t, s, key, engine.IfAbsent(), body, all)
 			stands(t, s, key, w)
-			w = put(t, s, key, guard.IfMatch(w.res.ETag), body+"2", meta("n", "2"))
+			w = put(t, s, key, engine.IfMatch(w.res.ETag), body+"2", meta("n", "2"))
 			stands(t, s, key, w)
-			w = put(t, s, key, guard.IfMatch(w.res.ETag), body, guard.Headers{})
+			w = put(t, s, key, engine.IfMatch(w.res.ETag), body, engine.Headers{})
 			stands(t, s, key, w)
 			// A reader that stops early leaves nothing broken behind.
-			_, r, err := s.Get(t.Context(), key, guard.ReadOptions{})
+			_, r, err := s.Get(t.Context(), key, engine.ReadOptions{})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -179,11 +179,11 @@ func (h Harness) roundTrip(t *testing.T) {
 func (h Harness) notFound(t *testing.T) {
 	s := h.Open(t)
 	absent(t, s, "missing")
-	for v, err := range guard.Versions(t.Context(), s, "missing") {
+	for v, err := range engine.Versions(t.Context(), s, "missing") {
 		t.Errorf("versions of a missing key: %v %v", v, err)
 	}
 	// A key is not a directory: keys below it don't make it exist.
-	put(t, s, "a/b", guard.IfAbsent(), "x", meta())
+	put(t, s, "a/b", engine.IfAbsent(), "x", meta())
 	absent(t, s, "a")
 	absent(t, s, "a/")
 	absent(t, s, "a/b/")
@@ -192,16 +192,16 @@ func (h Harness) notFound(t *testing.T) {
 
 func (h Harness) cancelled(t *testing.T) {
 	s := h.Open(t)
-	w := put(t, s, "k", guard.IfAbsent(), "x", meta("n", "1"))
+	w := put(t, s, "k", engine.IfAbsent(), "x", meta("n", "1"))
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, err := s.Put(ctx, "k", request(guard.IfMatch(w.res.ETag), []byte("y"), meta()))
+	_, err := s.Put(ctx, "k", request(engine.IfMatch(w.res.ETag), []byte("y"), meta()))
 	refused(t, err, context.Canceled)
-	_, err = s.Put(ctx, "new", request(guard.IfAbsent(), []byte("y"), meta()))
+	_, err = s.Put(ctx, "new", request(engine.IfAbsent(), []byte("y"), meta()))
 	refused(t, err, context.Canceled)
-	_, err = s.Head(ctx, "k", guard.HeadOptions{})
+	_, err = s.Head(ctx, "k", engine.HeadOptions{})
 	refused(t, err, context.Canceled)
-	_, r, err := s.Get(ctx, "k", guard.ReadOptions{})
+	_, r, err := s.Get(ctx, "k", engine.ReadOptions{})
 	refused(t, err, context.Canceled)
 	if err == nil {
 		_ = r.Close()
@@ -209,7 +209,7 @@ func (h Harness) cancelled(t *testing.T) {
 	_, err = s.Settings(ctx)
 	refused(t, err, context.Canceled)
 	n := 0
-	for _, err := range guard.Versions(ctx, s, "k") {
+	for _, err := range engine.Versions(ctx, s, "k") {
 		refused(t, err, context.Canceled)
 		n++
 	}
@@ -218,7 +218,7 @@ func (h Harness) cancelled(t *testing.T) {
 	}
 	ctx, cancel = context.WithDeadline(t.Context(), time.Unix(1, 0))
 	defer cancel()
-	_, err = s.Put(ctx, "new", request(guard.IfAbsent(), []byte("y"), meta()))
+	_, err = s.Put(ctx, "new", request(engine.IfAbsent(), []byte("y"), meta()))
 	refused(t, err, context.DeadlineExceeded)
 	stands(t, s, "k", w)
 	absent(t, s, "new")
@@ -237,7 +237,7 @@ func (h Harness) settings(t *testing.T) {
 		return
 	}
 	s, _ = h.Versioned(t)
-	if set, err = s.Settings(t.Context()); err != nil || set.Versioning == guard.VersioningOff {
+	if set, err = s.Settings(t.Context()); err != nil || set.Versioning == engine.VersioningOff {
 		t.Errorf("settings of a bucket that keeps versions: %+v %v", set, err)
 	}
 }

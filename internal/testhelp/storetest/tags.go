@@ -4,11 +4,11 @@ import (
 	"maps"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // tagged checks an object's tags. A nil map counts as empty.
-func tagged(t *testing.T, s guard.Store, key, versionID string, want map[string]string) {
+func tagged(t *testing.T, s engine.Store, key, versionID string, want map[string]string) {
 	t.Helper()
 	got, err := s.Tags(t.Context(), key, versionID)
 	if err != nil || !maps.Equal(got, want) {
@@ -19,7 +19,7 @@ func tagged(t *testing.T, s guard.Store, key, versionID string, want map[string]
 func (h Harness) tags(t *testing.T) {
 	all := map[string]string{"team": "data eng", "cost:center": "a+b/c=d", "empty": "", "n": "@_.-0"}
 	s := h.Open(t)
-	req := request(guard.IfAbsent(), []byte("x"), meta("n", "1"))
+	req := request(engine.IfAbsent(), []byte("x"), meta("n", "1"))
 	req.Tags = all
 	res, err := s.Put(t.Context(), "k", req)
 	if err != nil {
@@ -29,24 +29,24 @@ func (h Harness) tags(t *testing.T) {
 	tagged(t, s, "k", "", all)
 
 	// Tags are replaced with the object, never kept.
-	req.Condition = guard.IfMatch(res.ETag)
+	req.Condition = engine.IfMatch(res.ETag)
 	req.Tags = map[string]string{"other": "1"}
-	req.Body = guard.Bytes([]byte("y"))
+	req.Body = engine.Bytes([]byte("y"))
 	if res, err = s.Put(t.Context(), "k", req); err != nil {
 		t.Fatal(err)
 	}
 	tagged(t, s, "k", "", req.Tags)
-	put(t, s, "k", guard.IfMatch(res.ETag), "z", meta())
+	put(t, s, "k", engine.IfMatch(res.ETag), "z", meta())
 	tagged(t, s, "k", "", nil)
 	_, err = s.Tags(t.Context(), "missing", "")
-	refused(t, err, guard.ErrNotFound)
+	refused(t, err, engine.ErrNotFound)
 
 	h.run(t, "Tags/unicode", func(t *testing.T) {
 		s := h.Open(t)
-		req := request(guard.IfAbsent(), []byte("x"), meta())
+		req := request(engine.IfAbsent(), []byte("x"), meta())
 		req.Tags = map[string]string{"caf\u00e9": "\u00fc", "\u03bb": "a b"}
 		if _, err := s.Put(t.Context(), "k", req); err != nil {
-			refused(t, err, guard.ErrRejected, guard.ErrInvalid)
+			refused(t, err, engine.ErrRejected, engine.ErrInvalid)
 			t.Logf("tags %q are refused: %v", req.Tags, err)
 			absent(t, s, "k")
 			return
@@ -58,19 +58,19 @@ func (h Harness) tags(t *testing.T) {
 	}
 	h.run(t, "Tags/versions", func(t *testing.T) {
 		s, remove := h.Versioned(t)
-		req := request(guard.IfAbsent(), []byte("x"), meta())
+		req := request(engine.IfAbsent(), []byte("x"), meta())
 		req.Tags = all
 		first, err := s.Put(t.Context(), "a b", req)
 		if err != nil {
 			t.Fatal(err)
 		}
-		second := put(t, s, "a b", guard.IfMatch(first.ETag), "y", meta())
+		second := put(t, s, "a b", engine.IfMatch(first.ETag), "y", meta())
 		tagged(t, s, "a b", "", nil)
 		tagged(t, s, "a b", first.VersionID, all)
 		tagged(t, s, "a b", second.res.VersionID, nil)
 		remove(t, "a b")
 		tagged(t, s, "a b", first.VersionID, all)
 		_, err = s.Tags(t.Context(), "a b", "")
-		refused(t, err, guard.ErrNotFound)
+		refused(t, err, engine.ErrNotFound)
 	})
 }

@@ -4,25 +4,25 @@ package vouched
 import (
 	"context"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // Profile says that a store is safe, and knows nothing else about it.
-func Profile(context.Context) (guard.Profile, error) {
-	return guard.Profile{Pass: true, LimitedWrites: true}, nil
+func Profile(context.Context) (engine.Profile, error) {
+	return engine.Profile{Pass: true, LimitedWrites: true}, nil
 }
 
-// Guard is [guard.New], with [Profile] in place of a store's own profile source.
-func Guard(store guard.Store, opts *guard.Options) *guard.Guard {
-	var o guard.Options
+// Guard is [engine.New], with [Profile] in place of a store's own profile source.
+func Guard(store engine.Store, opts *engine.Options) *engine.Guard {
+	var o engine.Options
 	if opts != nil {
 		o = *opts
 	}
 	_, hasOwn := store.(interface {
-		Profile(guard.Store, string) guard.ProfileSource
+		Profile(engine.Store, string) engine.ProfileSource
 	})
 	if hasOwn && o.Profile == nil {
 		o.Profile = Profile
 	}
-	return guard.New(store, &o)
+	return engine.New(store, &o)
 }

@@ -24,7 +24,7 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/rundir"
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // identityVariables override the credentials of a profile.
@@ -58,7 +58,7 @@ func giveCredentials(ctx context.Context, env *Env, o Options) (*lender, error) 
 	l := &lender{source: o.Config.Credentials, password: rand.Text(), log: o.Log}
 	creds, err := l.current(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("%w: read the credentials: %w", guard.ErrNotSent, err)
+		return nil, fmt.Errorf("%w: read the credentials: %w", engine.ErrNotSent, err)
 	}
 	if creds.Source == config.CredentialsSourceName {
 		return l, nil // the command finds them in its environment

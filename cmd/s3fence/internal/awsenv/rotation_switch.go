@@ -13,7 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/sdkcall"
 )
 
@@ -110,7 +110,7 @@ func ended(ctx context.Context, trying <-chan struct{}) bool {
 
 // Client returns a client for requests that are signed with r's credentials. If a server rejects a request
 // and that makes r change its keys, the request is retried. One with a time limit, or with a body that can
-// be read only once, fails with [guard.ErrNotSent] instead, and package guard or the SDK retries it.
+// be read only once, fails with [engine.ErrNotSent] instead, and package engine or the SDK retries it.
 func (r *Rotation) Client(next aws.HTTPClient) aws.HTTPClient { return rotatingClient{r, next} }
 
 type rotatingClient struct {
@@ -220,7 +220,7 @@ type keysChanged struct{}
 
 func (keysChanged) Error() string { return "the request was refused, and there are newer keys" }
 
-func (keysChanged) Unwrap() error { return guard.ErrNotSent }
+func (keysChanged) Unwrap() error { return engine.ErrNotSent }
 
 // RetryableError tells the SDK to retry.
 func (keysChanged) RetryableError() bool { return true }

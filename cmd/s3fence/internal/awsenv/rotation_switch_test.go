@@ -14,7 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/config"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // signed returns a request to S3 that is signed with the present keys.
@@ -86,7 +86,7 @@ func TestRefusedRequestIsRepeatedWithNewerKeys(t *testing.T) {
 
 		// These were signed before the change.
 		a.sends(withBody, "A", "ATtags;Btags;", http.StatusOK)
-		if got, _, err := a.send(stream, "A"); got != "ATbytes;" || !errors.Is(err, guard.ErrNotSent) {
+		if got, _, err := a.send(stream, "A"); got != "ATbytes;" || !errors.Is(err, engine.ErrNotSent) {
 			a.t.Errorf("the store got %q: %v", got, err)
 		}
 	})

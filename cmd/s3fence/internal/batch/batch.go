@@ -15,8 +15,8 @@ import (
 
 	humanize "github.com/dustin/go-humanize"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/transfer"
 )
@@ -63,7 +63,7 @@ type Tally struct {
 	bytes     int64
 	worst     error
 	nth       int // the position in the listing of the object with the worst error
-	refusals  map[guard.Reason]bool
+	refusals  map[engine.Reason]bool
 	broken    bool // Show has failed
 	givenUp   bool // the journal can't be written any more
 	fencedOut bool // a newer owner has claimed the scope
@@ -134,7 +134,7 @@ func (t *Tally) failed(n int, r Result) {
 		t.Out.Report(r.Err)
 		t.Out.Hint(r.File, r.Err)
 	}
-	refusal, refused := errors.AsType[*guard.Refusal](r.Err)
+	refusal, refused := errors.AsType[*engine.Refusal](r.Err)
 	t.givenUp = t.givenUp || givenUp
 	t.fencedOut = t.fencedOut || (refused && refusal.Claim != nil)
 }
@@ -179,9 +179,9 @@ func (t *Tally) note(n int, err error) {
 		t.worst = err
 		t.nth = n
 	}
-	if reason := guard.ReasonOf(err); reason != "" {
+	if reason := engine.ReasonOf(err); reason != "" {
 		if t.refusals == nil {
-			t.refusals = map[guard.Reason]bool{}
+			t.refusals = map[engine.Reason]bool{}
 		}
 		t.refusals[reason] = true
 	}
@@ -210,8 +210,8 @@ func (t *Tally) Counts() (counts map[string]int, bytes int64) {
 
 // Wrote reports whether any object was written.
 func (t *Tally) Wrote() bool {
-	return slices.ContainsFunc([]guard.Outcome{guard.Created, guard.Replaced, guard.Removed, guard.Adopted, guard.AlreadyApplied},
-		func(o guard.Outcome) bool { return t.counts[string(o)] > 0 })
+	return slices.ContainsFunc([]engine.Outcome{engine.Created, engine.Replaced, engine.Removed, engine.Adopted, engine.AlreadyApplied},
+		func(o engine.Outcome) bool { return t.counts[string(o)] > 0 })
 }
 
 // End shows the summary, and then the files that could not be read.

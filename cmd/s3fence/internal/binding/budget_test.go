@@ -12,7 +12,7 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/worker"
 )
@@ -34,27 +34,27 @@ func pause(ctx context.Context, d time.Duration) error {
 }
 
 // A slowStore delays the PUT of a key such as "name/2s" by that duration.
-type slowStore struct{ guard.Store }
+type slowStore struct{ engine.Store }
 
-func (s slowStore) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+func (s slowStore) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	_, text, _ := strings.Cut(key, "/")
 	delay, _ := time.ParseDuration(text)
 	if err := pause(ctx, delay); err != nil {
-		return guard.PutResult{}, fmt.Errorf("%w: %w", guard.ErrNotSent, err)
+		return engine.PutResult{}, fmt.Errorf("%w: %w", engine.ErrNotSent, err)
 	}
 	return s.Store.Put(ctx, key, req)
 }
 
 // A slowIssuer counts its requests, and never responds for an event whose id has "hang".
 type slowIssuer struct {
-	guard.EventIssuer
+	engine.EventIssuer
 	requests int
 }
 
-func (s *slowIssuer) IssueFor(ctx context.Context, scope, event string) (guard.Token, error) {
+func (s *slowIssuer) IssueFor(ctx context.Context, scope, event string) (engine.Token, error) {
 	s.requests++
 	if strings.Contains(event, "hang") {
-		return guard.Token{}, pause(ctx, time.Hour)
+		return engine.Token{}, pause(ctx, time.Hour)
 	}
 	return s.EventIssuer.IssueFor(ctx, scope, event)
 }
@@ -80,7 +80,7 @@ func startProgram(t *testing.T) program {
 	out, replies := io.Pipe()
 	s := New(replies, func(err error) (string, string) { return "failed", err.Error() })
 	iss := &slowIssuer{EventIssuer: local}
-	w := worker.New(guard.New(slowStore{local.Store("bucket")}, nil), iss, "scope", &worker.Options{Logger: s.Logger(), ReportBatchItemFailures: true})
+	w := worker.New(engine.New(slowStore{local.Store("bucket")}, nil), iss, "scope", &worker.Options{Logger: s.Logger(), ReportBatchItemFailures: true})
 	ended := make(chan error)
 	go func() { ended <- s.Serve(context.WithoutCancel(t.Context()), w, requests) }()
 	t.Cleanup(func() {

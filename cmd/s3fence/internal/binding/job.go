@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/trigger"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/worker"
 )
 
@@ -32,7 +32,7 @@ func (in *invocation) runJob(ctx context.Context, job *worker.Job, record reply)
 		case !ok:
 			return errEnded
 		case r.Op == "put":
-			var res guard.Result
+			var res engine.Result
 			err := in.budget.limitPut(ctx, len(results), func(ctx context.Context) (err error) {
 				res, err = in.put(ctx, job, r)
 				return err
@@ -75,12 +75,12 @@ type unsentError struct{ error }
 
 func (e unsentError) Unwrap() error { return e.error }
 
-func (s *Session) put(ctx context.Context, job *worker.Job, r request) (guard.Result, error) {
+func (s *Session) put(ctx context.Context, job *worker.Job, r request) (engine.Result, error) {
 	var args putArguments
 	if err := trigger.Unmarshal(r.Put, &args); err != nil {
-		return guard.Result{}, unsentError{usage.Errorf("%w: see help(s3fence.Job.put)", err)}
+		return engine.Result{}, unsentError{usage.Errorf("%w: see help(s3fence.Job.put)", err)}
 	}
-	o := &guard.PutOptions{Adopt: args.Adopt, Tags: args.Tags, Headers: guard.Headers{
+	o := &engine.PutOptions{Adopt: args.Adopt, Tags: args.Tags, Headers: engine.Headers{
 		ContentType: args.ContentType, ContentEncoding: args.ContentEncoding, CacheControl: args.CacheControl,
 		ContentDisposition: args.ContentDisposition, ACL: args.ACL, StorageClass: args.StorageClass,
 		Metadata: make(map[string]string),
@@ -89,7 +89,7 @@ func (s *Session) put(ctx context.Context, job *worker.Job, r request) (guard.Re
 		o.Metadata[strings.ToLower(name)] = value // as S3 does for boto3
 	}
 	if args.Wait {
-		o.Wait = func(w guard.Waiting) {
+		o.Wait = func(w engine.Waiting) {
 			s.Logger().WarnContext(ctx, "waiting, because the write could repeat a recent ETag", "url", w.URL, "for", w.For)
 		}
 	}
@@ -100,10 +100,10 @@ func (s *Session) put(ctx context.Context, job *worker.Job, r request) (guard.Re
 	}
 	f, size, err := openFile(args.Path)
 	if err != nil {
-		return guard.Result{}, unsentError{err}
+		return engine.Result{}, unsentError{err}
 	}
 	defer f.Close()
-	return job.Put(ctx, args.Key, guard.ReaderAt(f, size), o)
+	return job.Put(ctx, args.Key, engine.ReaderAt(f, size), o)
 }
 
 // openFile opens a file whose size is known.

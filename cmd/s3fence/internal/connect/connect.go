@@ -77,7 +77,7 @@ func (c *Clients) Config(ctx context.Context) (aws.Config, error) {
 	opts := []func(*config.LoadOptions) error{
 		config.WithRegion(c.Region), config.WithSharedConfigProfile(c.Profile),
 		config.WithLogger(awsenv.Logger(ctx, c.Log)),
-		// A server that never responds must not block a command forever. Package guard finds out whether the request was applied.
+		// A server that never responds must not block a command forever. Package engine finds out whether the request was applied.
 		config.WithHTTPClient(awshttp.NewBuildableClient().WithTransportOptions(tune, c.trust)),
 	}
 	if c.CABundle != "" {

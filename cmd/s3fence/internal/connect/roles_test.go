@@ -14,7 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -55,11 +55,11 @@ func TestRolesUseTheEndpoint(t *testing.T) {
 				t.Fatal(err)
 			}
 			cfg.Region = "eu-west-1" // for S3 alone
-			_, err = s3store.New(s3.NewFromConfig(cfg), "bucket", nil).Head(t.Context(), "k", guard.HeadOptions{})
+			_, err = s3store.New(s3.NewFromConfig(cfg), "bucket", nil).Head(t.Context(), "k", engine.HeadOptions{})
 			if !slices.Equal(slices.Compact(hosts), []string{c.host}) {
 				t.Errorf("asked %v, want %s", hosts, c.host)
 			}
-			if reason, _ := guard.Explain(err); reason != "not-sent" || errors.Is(err, guard.ErrDenied) || !strings.Contains(err.Error(), "can't be reached") {
+			if reason, _ := engine.Explain(err); reason != "not-sent" || errors.Is(err, engine.ErrDenied) || !strings.Contains(err.Error(), "can't be reached") {
 				t.Errorf("%s: %v", reason, err)
 			}
 		})

@@ -15,7 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -45,10 +45,10 @@ func TestANewSecretUnderTheSameID(t *testing.T) {
 		}
 		store := s3store.New(client, "bucket", nil)
 		forwarder := s3store.NewForwarder(client, "bucket", nil)
-		limit := guard.Limit{From: time.Now(), For: time.Minute}
+		limit := engine.Limit{From: time.Now(), For: time.Minute}
 		for name, send := range map[string]func(){
-			"a read":             func() { store.Head(ctx, "k", guard.HeadOptions{}) },
-			"a limited write":    func() { store.DeleteWithin(ctx, "k", guard.DeleteRequest{Limit: limit}) },
+			"a read":             func() { store.Head(ctx, "k", engine.HeadOptions{}) },
+			"a limited write":    func() { store.DeleteWithin(ctx, "k", engine.DeleteRequest{Limit: limit}) },
 			"a forwarded read":   func() { forwarder.RoundTrip(httptest.NewRequest(http.MethodGet, "/k", nil)) },
 			"a forwarded change": func() { forwarder.Within(httptest.NewRequest(http.MethodDelete, "/k?tagging", nil), limit) },
 			"DynamoDB":           func() { table.ListTables(ctx, &dynamodb.ListTablesInput{}) },

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A countdown shows on the terminal the remaining time of waiting writes. Many can wait concurrently;
@@ -16,7 +16,7 @@ type countdown struct {
 }
 
 // add registers a wait and reports whether it is the only one.
-func (c *countdown) add(w guard.Waiting) bool {
+func (c *countdown) add(w engine.Waiting) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.waits == nil {
@@ -48,7 +48,7 @@ func (c *countdown) left() (n int, longest time.Duration, over <-chan struct{}) 
 
 // CountDown shows the countdown until w and all concurrent waits are over. It returns
 // immediately.
-func (t *Terminal) CountDown(w guard.Waiting) {
+func (t *Terminal) CountDown(w engine.Waiting) {
 	if t == nil || !t.waits.add(w) {
 		return
 	}

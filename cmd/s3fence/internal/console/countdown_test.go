@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A terminal shows the remaining wait time.
@@ -16,7 +16,7 @@ func TestCountdown(t *testing.T) {
 		var term bytes.Buffer
 		wait := func(a *Terminal, d time.Duration) (over chan struct{}) {
 			over = make(chan struct{})
-			a.CountDown(guard.Waiting{URL: "s3://b/k", For: d, Why: "the object had identical content a few minutes ago", Over: over})
+			a.CountDown(engine.Waiting{URL: "s3://b/k", For: d, Why: "the object had identical content a few minutes ago", Over: over})
 			return over
 		}
 		a := &Terminal{w: &term}

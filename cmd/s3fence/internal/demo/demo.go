@@ -13,7 +13,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/prove"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -21,7 +21,7 @@ import (
 // Options say where the demo runs, and how it reports its steps.
 type Options struct {
 	// Store gets a new prefix under Prefix, which is empty or ends in a slash. Default: an embedded store.
-	Store  guard.Store
+	Store  engine.Store
 	Prefix string
 	// Show gets each step, and its results with s3fence and with plain PUTs.
 	Show func(what, guarded, plain string) error
@@ -32,7 +32,7 @@ type Options struct {
 
 // A heldStore is the demo's own prefix in a store. Its writes can be held.
 type heldStore struct {
-	guard.Store
+	engine.Store
 	written *sync.Map // keys
 	// reached is closed when a write is held. The write continues when release is closed.
 	// By default no write is held.
@@ -40,27 +40,27 @@ type heldStore struct {
 	once             sync.Once
 }
 
-// Put implements guard.Store. A write is held when the writer has observed the object and
+// Put implements engine.Store. A write is held when the writer has observed the object and
 // decided, and is about to send its request.
-func (s *heldStore) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+func (s *heldStore) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	if s.reached != nil {
 		s.once.Do(func() { close(s.reached) })
 		select {
 		case <-s.release:
 		case <-ctx.Done():
-			return guard.PutResult{}, errors.Join(guard.ErrNotSent, ctx.Err())
+			return engine.PutResult{}, errors.Join(engine.ErrNotSent, ctx.Err())
 		}
 	}
 	s.written.Store(key, true)
 	return s.Store.Put(ctx, key, req)
 }
 
-// Head implements guard.Store. S3 returns 403 instead of 404 to callers without list permission. A new
+// Head implements engine.Store. S3 returns 403 instead of 404 to callers without list permission. A new
 // prefix contains only what the demo wrote.
-func (s *heldStore) Head(ctx context.Context, key string, opts guard.HeadOptions) (guard.Object, error) {
+func (s *heldStore) Head(ctx context.Context, key string, opts engine.HeadOptions) (engine.Object, error) {
 	obj, err := s.Store.Head(ctx, key, opts)
-	if _, ours := s.written.Load(key); !ours && errors.Is(err, guard.ErrDenied) {
-		return obj, guard.ErrNotFound
+	if _, ours := s.written.Load(key); !ours && errors.Is(err, engine.ErrDenied) {
+		return obj, engine.ErrNotFound
 	}
 	return obj, err
 }
@@ -75,7 +75,7 @@ func remove(ctx context.Context, s *heldStore, folder string, left func(url stri
 		return errors.Join(errs...)
 	})
 	switch {
-	case errors.Is(err, guard.ErrDenied):
+	case errors.Is(err, engine.ErrDenied):
 		left(s.URL(folder))
 	case err != nil:
 		return fmt.Errorf("small objects may be left under %s: %w", s.URL(folder), err)
@@ -107,7 +107,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	now := &heldStore{Store: store, written: new(sync.Map)}
 	paused := &heldStore{Store: store, written: now.written, reached: make(chan struct{}), release: make(chan struct{})}
 	// By default, the scope's fence would be at the top level of the bucket, which the user may not be allowed to access.
-	opts := &guard.Options{Root: strings.TrimSuffix(folder, "/"), Logger: o.Log}
+	opts := &engine.Options{Root: strings.TrimSuffix(folder, "/"), Logger: o.Log}
 
 	const scope = "nightly/report"
 	const oldData, newData = "totals of the OLD owner", "totals of the NEW owner"
@@ -130,7 +130,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	late := make(chan error, 1)
 	go func() {
 		defer close(late)
-		_, err := guard.New(paused, opts).Put(writing, first, key, guard.Bytes([]byte(oldData)), nil)
+		_, err := engine.New(paused, opts).Put(writing, first, key, engine.Bytes([]byte(oldData)), nil)
 		late <- err
 	}()
 	defer func() { // before anything is removed
@@ -153,11 +153,11 @@ func Run(ctx context.Context, o Options) (err error) {
 	if err != nil {
 		return err
 	}
-	g := guard.New(now, opts)
-	if _, err := g.Put(ctx, second, key, guard.Bytes([]byte(newData)), nil); err != nil {
+	g := engine.New(now, opts)
+	if _, err := g.Put(ctx, second, key, engine.Bytes([]byte(newData)), nil); err != nil {
 		return err
 	}
-	plain, err := now.Put(ctx, plainKey, guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte(newData))})
+	plain, err := now.Put(ctx, plainKey, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte(newData))})
 	if err != nil {
 		return err
 	}
@@ -170,10 +170,10 @@ func Run(ctx context.Context, o Options) (err error) {
 	lateErr := <-late
 	// A plain PUT overwrites any object. This one uses If-Match, because some buckets
 	// accept only conditional writes.
-	if _, err := now.Put(ctx, plainKey, guard.PutRequest{Condition: guard.IfMatch(plain.ETag), Body: guard.Bytes([]byte(oldData))}); err != nil {
+	if _, err := now.Put(ctx, plainKey, engine.PutRequest{Condition: engine.IfMatch(plain.ETag), Body: engine.Bytes([]byte(oldData))}); err != nil {
 		return err
 	}
-	if !errors.Is(lateErr, guard.ErrStale) {
+	if !errors.Is(lateErr, engine.ErrStale) {
 		return fmt.Errorf("the delayed write was not refused as stale: %w", lateErr)
 	}
 	if err := o.Show("The first owner wakes up and finishes its write.", "refused: "+lateErr.Error(), "200 OK"); err != nil {
@@ -188,7 +188,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	if err != nil {
 		return err
 	}
-	_, body, err = now.Get(ctx, plainKey, guard.ReadOptions{})
+	_, body, err = now.Get(ctx, plainKey, engine.ReadOptions{})
 	if err != nil {
 		return err
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/s3store"
@@ -16,15 +16,15 @@ import (
 // A publicForwarder lets a gateway pass unsigned reads on, as programs send them to public buckets.
 type publicForwarder struct {
 	*s3store.Forwarder
-	anonymous func() (http.RoundTripper, guard.Store)
+	anonymous func() (http.RoundTripper, engine.Store)
 }
 
 func newPublicForwarder(b site.Bucket, name string) publicForwarder {
-	return publicForwarder{s3store.NewForwarder(b.Client, name, b.Options), sync.OnceValues(func() (http.RoundTripper, guard.Store) {
+	return publicForwarder{s3store.NewForwarder(b.Client, name, b.Options), sync.OnceValues(func() (http.RoundTripper, engine.Store) {
 		client := address.Clone(b.Client, func(o *s3.Options) { o.Credentials = aws.AnonymousCredentials{} })
 		return s3store.NewForwarder(client, name, b.Options), s3store.New(client, name, b.Options)
 	})}
 }
 
 // Anonymous returns the bucket as somebody without credentials reaches it.
-func (f publicForwarder) Anonymous() (http.RoundTripper, guard.Store) { return f.anonymous() }
+func (f publicForwarder) Anonymous() (http.RoundTripper, engine.Store) { return f.anonymous() }

@@ -12,7 +12,7 @@ import (
 	"github.com/gofrs/flock"
 
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A Binding ties a credentials file to one token of a scope. The programs that hold the
@@ -23,7 +23,7 @@ import (
 // a hash of the access key, and the token. Other credentials are not bound.
 type Binding struct {
 	// Token is zero until the credentials are bound.
-	Token guard.Token
+	Token engine.Token
 
 	scope       string
 	credentials string // the name of their file
@@ -52,7 +52,7 @@ func (b *Binding) Hold() error {
 	case err != nil:
 		return fmt.Errorf("--credentials-file: %w", err)
 	case !held:
-		return fmt.Errorf("%w: another serve of scope %s is using %s: give each owner a --credentials-file of its own", guard.ErrLeaseHeld, b.scope, b.credentials)
+		return fmt.Errorf("%w: another serve of scope %s is using %s: give each owner a --credentials-file of its own", engine.ErrLeaseHeld, b.scope, b.credentials)
 	}
 	return nil
 }
@@ -77,7 +77,7 @@ func (b *Binding) Read() error {
 		if f[1] != b.key {
 			return nil
 		}
-		if b.Token, err = guard.ParseToken(f[2]); err == nil {
+		if b.Token, err = engine.ParseToken(f[2]); err == nil {
 			return nil
 		}
 	}
@@ -85,7 +85,7 @@ func (b *Binding) Read() error {
 }
 
 // Write binds the credentials to tok, unless they are bound.
-func (b *Binding) Write(tok guard.Token) error {
+func (b *Binding) Write(tok engine.Token) error {
 	if !b.Token.IsZero() {
 		return nil
 	}

@@ -7,9 +7,9 @@ import (
 	"sync"
 
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/bounded"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
@@ -17,7 +17,7 @@ import (
 // Buckets opens the buckets of a gateway.
 type Buckets struct {
 	Open  func(ctx context.Context, name string) (site.Bucket, error)
-	Guard func(ctx context.Context, name string) (*guard.Guard, error)
+	Guard func(ctx context.Context, name string) (*engine.Guard, error)
 }
 
 func forwarder(b site.Bucket, name string) http.RoundTripper {
@@ -93,7 +93,7 @@ func (bs Buckets) Others() func(context.Context, string) (gateway.Bucket, error)
 		if err != nil {
 			return b, err
 		}
-		b = gateway.Bucket{Guard: guard.New(at.Store, nil), Forward: forwarder(at, name)}
+		b = gateway.Bucket{Guard: engine.New(at.Store, nil), Forward: forwarder(at, name)}
 		mu.Lock()
 		defer mu.Unlock()
 		open.Put(name, b, maxOtherBuckets)

@@ -16,8 +16,8 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/nested"
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A BypassCheck finds the objects that were written bypassing a gateway: those under its prefixes that the
@@ -52,9 +52,9 @@ const maxTime = 30 * time.Second
 var errTimeLimit = fmt.Errorf("its time limit is %v, which --check-bypass lifts", maxTime)
 
 type guardedPrefix struct {
-	guard  *guard.Guard
+	guard  *engine.Guard
 	prefix string
-	token  guard.Token
+	token  engine.Token
 	// since is the earliest time, by the store's clock, that is certainly part of the run.
 	since time.Time
 	// begunBy is a time by which the check had certainly begun, and so the wait for previous owners was over.
@@ -125,13 +125,13 @@ func (c *BypassCheck) begin(ctx context.Context, o gateway.Options) error {
 // store's time, rounded down to a second.
 func (p *guardedPrefix) readClock(ctx context.Context, start time.Time) (date time.Time) {
 	key := p.prefix + "s3fence-clock"
-	key = key[:min(len(key), guard.MaxKey)] // the prefix of a file may leave no room
+	key = key[:min(len(key), engine.MaxKey)] // the prefix of a file may leave no room
 	var asked time.Duration
 	p.err = p.guard.Retry(ctx, func(ctx context.Context) error {
 		asked = time.Since(start)
-		obj, err := p.guard.Store().Head(ctx, key, guard.HeadOptions{})
+		obj, err := p.guard.Store().Head(ctx, key, engine.HeadOptions{})
 		date = cmp.Or(obj.Date, time.Now()).Truncate(time.Second)
-		if errors.Is(err, guard.ErrNotFound) {
+		if errors.Is(err, engine.ErrNotFound) {
 			return nil
 		}
 		return err
@@ -147,10 +147,10 @@ func (p *guardedPrefix) readClock(ctx context.Context, start time.Time) (date ti
 
 // fenceTime returns when the fence of an exclusive scope was last changed, or zero if that is not known.
 // The list of owners would not do, because a claim writes it in the background.
-func fenceTime(ctx context.Context, o gateway.Options, tok guard.Token) time.Time {
+func fenceTime(ctx context.Context, o gateway.Options, tok engine.Token) time.Time {
 	for _, b := range o.Buckets {
 		if root, ok := strings.CutPrefix(tok.Home(), b.Guard.Store().URL("")); ok {
-			return listedTime(ctx, b.Guard, guard.ScopeFenceKey(root, tok.Scope()))
+			return listedTime(ctx, b.Guard, engine.ScopeFenceKey(root, tok.Scope()))
 		}
 	}
 	return time.Time{}
@@ -158,8 +158,8 @@ func fenceTime(ctx context.Context, o gateway.Options, tok guard.Token) time.Tim
 
 // listedTime returns the time of an object, or zero if it can't be listed. Unlike a HEAD response, a
 // listing may have fractions of a second.
-func listedTime(ctx context.Context, g *guard.Guard, key string) time.Time {
-	for l, err := range g.Store().List(ctx, guard.ListOptions{Prefix: key, Delimiter: "/"}) {
+func listedTime(ctx context.Context, g *engine.Guard, key string) time.Time {
+	for l, err := range g.Store().List(ctx, engine.ListOptions{Prefix: key, Delimiter: "/"}) {
 		if err == nil && l.Key == key {
 			return l.LastModified
 		}
@@ -219,7 +219,7 @@ func (c *BypassCheck) Find(ctx context.Context, limit int) (n int64, urls []stri
 // bypassed reports whether the object at key, with this record, which may be nil, and this time was written without
 // s3fence since the start. In an exclusive scope, no previous owner can write after the start. An object with such an
 // owner's record was therefore rewritten by a client that keeps metadata, as s3fs-fuse does.
-func (c *BypassCheck) bypassed(p *guardedPrefix, key string, r *guard.Record, modified time.Time) bool {
+func (c *BypassCheck) bypassed(p *guardedPrefix, key string, r *engine.Record, modified time.Time) bool {
 	if modified.Before(p.since) || c.changes.retagged(p.guard.Store().URL(key)) {
 		return false
 	}
@@ -238,7 +238,7 @@ func (c *BypassCheck) findFolderName(ctx context.Context, p *guardedPrefix, foun
 		return nil
 	}
 	info, exists, err := p.stat(ctx, key)
-	if errors.Is(err, guard.ErrDenied) { // as for a role that is limited to out/*, which can't write it either
+	if errors.Is(err, engine.ErrDenied) { // as for a role that is limited to out/*, which can't write it either
 		return nil
 	}
 	latest := info.LastModified.Truncate(time.Second).Add(time.Second - 1) // the time in a HEAD response is rounded down
@@ -252,9 +252,9 @@ func (c *BypassCheck) findFolderName(ctx context.Context, p *guardedPrefix, foun
 }
 
 // stat reports whether there is an object at key. One with a damaged record is audit's business, and does not count.
-func (p *guardedPrefix) stat(ctx context.Context, key string) (info guard.Info, exists bool, err error) {
+func (p *guardedPrefix) stat(ctx context.Context, key string) (info engine.Info, exists bool, err error) {
 	info, err = p.guard.Stat(ctx, key)
-	if errors.Is(err, guard.ErrNotFound) || errors.Is(err, guard.ErrCorruptRecord) {
+	if errors.Is(err, engine.ErrNotFound) || errors.Is(err, engine.ErrCorruptRecord) {
 		return info, false, nil
 	}
 	return info, err == nil, err
@@ -264,8 +264,8 @@ func (p *guardedPrefix) stat(ctx context.Context, key string) (info guard.Info, 
 func (c *BypassCheck) find(ctx context.Context, p *guardedPrefix, found func(url string)) (stopped error) {
 	heads, hctx := errgroup.WithContext(ctx)
 	heads.SetLimit(16)
-	for info, err := range p.guard.Walk(hctx, p.prefix, &guard.WalkOptions{Listed: true, Tombstones: true}) {
-		if err != nil && !errors.Is(err, guard.ErrCorruptRecord) {
+	for info, err := range p.guard.Walk(hctx, p.prefix, &engine.WalkOptions{Listed: true, Tombstones: true}) {
+		if err != nil && !errors.Is(err, engine.ErrCorruptRecord) {
 			stopped = err
 			break
 		}

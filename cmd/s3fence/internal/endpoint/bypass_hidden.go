@@ -9,7 +9,7 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/nested"
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // MinIO lists nothing under "out/" while the key "out" has an object, a tombstone or a delete marker. An
@@ -70,11 +70,11 @@ func (c *BypassCheck) checkHidden(ctx context.Context, p *guardedPrefix) error {
 	switch {
 	case info.DeleteMarker:
 		what = "delete marker"
-	case errors.Is(err, guard.ErrNotFound), errors.Is(err, guard.ErrDenied): // a role may be limited to out/*
+	case errors.Is(err, engine.ErrNotFound), errors.Is(err, engine.ErrDenied): // a role may be limited to out/*
 		return nil
-	case err != nil && !errors.Is(err, guard.ErrCorruptRecord):
+	case err != nil && !errors.Is(err, engine.ErrCorruptRecord):
 		return err
-	case info.Record != nil && info.Record.State == guard.Deleted:
+	case info.Record != nil && info.Record.State == engine.Deleted:
 		what = "tombstone"
 	}
 	if c.wroteOnly(p, info) {
@@ -98,7 +98,7 @@ func (c *BypassCheck) wroteUnder(p *guardedPrefix) bool {
 }
 
 // wroteOnly reports whether the job has made a guarded write to the key that equals p, and none under p.
-func (c *BypassCheck) wroteOnly(p *guardedPrefix, key guard.Info) bool {
+func (c *BypassCheck) wroteOnly(p *guardedPrefix, key engine.Info) bool {
 	if c.wroteUnder(p) {
 		return false
 	}

@@ -8,38 +8,38 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A oneObjectStore holds one object with a fence record.
 type oneObjectStore struct {
-	guard.Store
+	engine.Store
 	key           string
-	record        guard.Record
+	record        engine.Record
 	modified      time.Time
 	listsMetadata bool
 }
 
 func (s *oneObjectStore) URL(key string) string { return "s3://b/" + key }
 
-func (s *oneObjectStore) Head(_ context.Context, key string, _ guard.HeadOptions) (guard.Object, error) {
-	obj := guard.Object{Date: storeTime().Truncate(time.Second)}
+func (s *oneObjectStore) Head(_ context.Context, key string, _ engine.HeadOptions) (engine.Object, error) {
+	obj := engine.Object{Date: storeTime().Truncate(time.Second)}
 	if key != s.key {
-		return obj, guard.ErrNotFound
+		return obj, engine.ErrNotFound
 	}
 	obj.LastModified = s.modified.Truncate(time.Second)
-	obj.Metadata = map[string]string{guard.RecordKey: s.record.String()}
+	obj.Metadata = map[string]string{engine.RecordKey: s.record.String()}
 	return obj, nil
 }
 
-func (s *oneObjectStore) List(_ context.Context, o guard.ListOptions) iter.Seq2[guard.Listed, error] {
-	return func(yield func(guard.Listed, error) bool) {
+func (s *oneObjectStore) List(_ context.Context, o engine.ListOptions) iter.Seq2[engine.Listed, error] {
+	return func(yield func(engine.Listed, error) bool) {
 		if o.Prefix != s.key && o.Prefix+"k" != s.key {
 			return
 		}
-		l := guard.Listed{Key: s.key, Version: guard.Version{LastModified: s.modified}}
+		l := engine.Listed{Key: s.key, Version: engine.Version{LastModified: s.modified}}
 		if s.listsMetadata {
-			l.Metadata = map[string]string{guard.RecordKey: s.record.String()}
+			l.Metadata = map[string]string{engine.RecordKey: s.record.String()}
 		}
 		yield(l, nil)
 	}
@@ -71,7 +71,7 @@ func TestBypassCheckFindsARewriteWithOldMetadata(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					time.Sleep(time.Second / 2)
 					store.modified = storeTime().Add(tt.after)
-					store.record = guard.Record{Issuer: guard.IssuerID{1}, Scope: "job", Number: tt.number, Sequence: 1, State: guard.Live}
+					store.record = engine.Record{Issuer: engine.IssuerID{1}, Scope: "job", Number: tt.number, Sequence: 1, State: engine.Live}
 					if tt.otherScope {
 						store.record.Scope = "other"
 					}
@@ -100,13 +100,13 @@ func TestBypassCheckFindsARewriteWithOldMetadata(t *testing.T) {
 }
 
 // jobOptions returns the gateway of a job that writes under out/ with token 5.
-func jobOptions(t *testing.T, store guard.Store) gateway.Options {
-	g := guard.New(store, nil)
-	tok, err := guard.NewToken(guard.IssuerID{1}, "job", 5)
+func jobOptions(t *testing.T, store engine.Store) gateway.Options {
+	g := engine.New(store, nil)
+	tok, err := engine.NewToken(engine.IssuerID{1}, "job", 5)
 	if err != nil {
 		t.Fatal(err)
 	}
-	session, err := g.ResumeSession(t.Context(), tok, &guard.SessionOptions{NoClaim: true})
+	session, err := g.ResumeSession(t.Context(), tok, &engine.SessionOptions{NoClaim: true})
 	if err != nil {
 		t.Fatal(err)
 	}

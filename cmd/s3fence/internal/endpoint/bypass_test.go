@@ -11,13 +11,13 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A crowdedStore has many objects without a record, all of one age. Its clock is an hour behind, and
 // its listing has no metadata.
 type crowdedStore struct {
-	guard.Store
+	engine.Store
 	objects  int
 	modified time.Time
 	suffix   string // of each key
@@ -30,26 +30,26 @@ func storeTime() time.Time { return time.Now().Add(-time.Hour) }
 
 func (s *crowdedStore) URL(key string) string { return "s3://b/" + key }
 
-func (s *crowdedStore) Head(ctx context.Context, key string, _ guard.HeadOptions) (guard.Object, error) {
+func (s *crowdedStore) Head(ctx context.Context, key string, _ engine.HeadOptions) (engine.Object, error) {
 	if !strings.HasSuffix(key, "s3fence-clock") {
 		s.heads.Add(1)
-		return guard.Object{LastModified: s.modified}, nil
+		return engine.Object{LastModified: s.modified}, nil
 	}
 	select {
 	case <-time.After(s.delay):
-		return guard.Object{Date: storeTime().Truncate(time.Second)}, guard.ErrNotFound
+		return engine.Object{Date: storeTime().Truncate(time.Second)}, engine.ErrNotFound
 	case <-ctx.Done():
-		return guard.Object{}, ctx.Err()
+		return engine.Object{}, ctx.Err()
 	}
 }
 
-func (s *crowdedStore) List(ctx context.Context, o guard.ListOptions) iter.Seq2[guard.Listed, error] {
-	return func(yield func(guard.Listed, error) bool) {
+func (s *crowdedStore) List(ctx context.Context, o engine.ListOptions) iter.Seq2[engine.Listed, error] {
+	return func(yield func(engine.Listed, error) bool) {
 		for i := range s.objects {
 			if i%1000 == 999 {
 				time.Sleep(s.perPage)
 			}
-			l := guard.Listed{Key: fmt.Sprintf("%s%05d%s", o.Prefix, i, s.suffix), Version: guard.Version{ETag: `"listed"`, LastModified: s.modified}}
+			l := engine.Listed{Key: fmt.Sprintf("%s%05d%s", o.Prefix, i, s.suffix), Version: engine.Version{ETag: `"listed"`, LastModified: s.modified}}
 			if !yield(l, ctx.Err()) {
 				return
 			}

@@ -13,8 +13,8 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/awsenv"
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // Keys returns the keys that programs may sign with: that of a credentials file, if one is named,
@@ -31,7 +31,7 @@ func Keys(ctx context.Context, file string, own aws.CredentialsProvider) (keys [
 		if c, err := own.Retrieve(ctx); err == nil {
 			keys = append(keys, gateway.Key{Access: c.AccessKeyID, Secret: c.SecretAccessKey, Session: c.SessionToken})
 		} else if file == "" {
-			return nil, fmt.Errorf("%w: read the credentials: %w", guard.ErrNotSent, err)
+			return nil, fmt.Errorf("%w: read the credentials: %w", engine.ErrNotSent, err)
 		}
 	}
 	if len(keys) == 0 {

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // tokenFromFile puts the missing @ before the value of --token. c.URL is the file's name.
-func (cmd Command) tokenFromFile(c guard.Cure) []string {
+func (cmd Command) tokenFromFile(c engine.Cure) []string {
 	if !cmd.Token.Flag {
 		return nil
 	}
@@ -19,7 +19,7 @@ func (cmd Command) tokenFromFile(c guard.Cure) []string {
 }
 
 // leaveShared repeats a leave in the shared scope that has written under its prefix.
-func (cmd Command) leaveShared(c guard.Cure) []string {
+func (cmd Command) leaveShared(c engine.Cure) []string {
 	add := []string{"--scope", c.Scope}
 	if !cmd.Root.Given {
 		add = append(add, "--root", "s3://"+cmd.bucket())
@@ -31,7 +31,7 @@ func (cmd Command) leaveShared(c guard.Cure) []string {
 const maxListed = 20
 
 // asFolderUpload returns the put -r for a put of several files, if they are in one directory.
-func (cmd Command) asFolderUpload(guard.Cure) []string {
+func (cmd Command) asFolderUpload(engine.Cure) []string {
 	if cmd.changed("include") { // a second --include would select more files, not fewer
 		return nil
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 )
 
@@ -30,7 +30,7 @@ func TestHintList(t *testing.T) {
 	const name, anything = "../../../../dev/e2e/testdata/hints.tsv", "\x00"
 	open := strings.NewReplacer(anything, `\S+`, "0000000000000000", "[0-9a-f]{16}", "1ns", "[0-9a-z.]+", "1234567", `[0-9.]+`)
 	var lines []string
-	add := func(kind guard.CureKind, words string) {
+	add := func(kind engine.CureKind, words string) {
 		lines = append(lines, strings.TrimSpace(fmt.Sprintf("%s\t%s\t%s", kind, open.Replace(regexp.QuoteMeta(words)), templates[kind].flags))+"\n")
 	}
 	add("(before)", insideRun)
@@ -38,15 +38,15 @@ func TestHintList(t *testing.T) {
 	add("(preview)", scope.Preview)
 	add(afterwards, thenWords)
 	add(afterwards, thenCompare)
-	add(guard.CureAdopt, adoptAll)
-	add(guard.CureRebuildFence, renumber)
-	add(guard.CureAdopt, overwrite)
-	add(guard.CureAdoptOnWrite, adoptInGateway)
+	add(engine.CureAdopt, adoptAll)
+	add(engine.CureRebuildFence, renumber)
+	add(engine.CureAdopt, overwrite)
+	add(engine.CureAdoptOnWrite, adoptInGateway)
 	for kind := range templates {
-		c := guard.Cure{Kind: kind, URL: anything, Root: anything, Scope: anything, Table: anything, Region: anything, TTL: time.Nanosecond}
+		c := engine.Cure{Kind: kind, URL: anything, Root: anything, Scope: anything, Table: anything, Region: anything, TTL: time.Nanosecond}
 		plain := wordsOf(c)
 		add(kind, plain)
-		c.Fence = guard.Fence{Number: 1234567, Sequence: 1}
+		c.Fence = engine.Fence{Number: 1234567, Sequence: 1}
 		if strings.ReplaceAll(wordsOf(c), "1234567", "0") != plain {
 			add(kind, wordsOf(c))
 		}
@@ -101,14 +101,14 @@ func TestEveryHintIsRun(t *testing.T) {
 		if r.command == nil && !r.omitted && !run["advice "+string(kind)] {
 			t.Errorf("no test follows the advice %s", kind)
 		}
-		if r.words == "" && !slices.Contains(guard.CureKinds(), kind) {
+		if r.words == "" && !slices.Contains(engine.CureKinds(), kind) {
 			t.Errorf("%s has no words", kind)
 		}
 	}
 	if !run["command "+afterwards] {
 		t.Error("no test runs what follows an adoption")
 	}
-	for _, kind := range guard.CureKinds() {
+	for _, kind := range engine.CureKinds() {
 		if _, ok := templates[kind]; !ok {
 			t.Errorf("%s has no remedy", kind)
 		}

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // The advice for those who expect cp and rm to work as in other tools.
@@ -29,5 +29,5 @@ func (cmd Command) wantsRecursiveDelete(err error) bool {
 	if !cmd.Traits.Deletes || cmd.moves() || cmd.many() || !strings.HasSuffix(cmd.target(), "/") {
 		return false
 	}
-	return errors.Is(err, guard.ErrNotFound) || errors.Is(err, guard.ErrMissingToken) || mayBeWrongScope(err)
+	return errors.Is(err, engine.ErrNotFound) || errors.Is(err, engine.ErrMissingToken) || mayBeWrongScope(err)
 }

@@ -6,13 +6,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/s3store"
 )
 
 func TestLostLeaseHasTheAdviceOfItsCause(t *testing.T) {
-	lost := &issuer.LeaseError{Reason: guard.ErrLeaseLost, Cures: []guard.Cure{{Kind: guard.CureNewLease}}, Err: &s3store.Cause{Advice: []string{"raise the quota"}}}
+	lost := &issuer.LeaseError{Reason: engine.ErrLeaseLost, Cures: []engine.Cure{{Kind: engine.CureNewLease}}, Err: &s3store.Cause{Advice: []string{"raise the quota"}}}
 	cmd := Command{Cobra: &cobra.Command{Use: "s3fence"}}
 	var l List
 	l.AddError(cmd, lost)

@@ -10,10 +10,10 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/redact"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 )
 
@@ -22,8 +22,8 @@ func (cmd Command) isJob() bool { return cmd.Traits.Scope == traits.TakesToken }
 
 // ofWrongScope are the errors that a wrong --scope or --issuer can cause.
 var ofWrongScope = []error{
-	guard.ErrIssuerRefuses, guard.ErrScopeMismatch, guard.ErrIssuerMismatch, guard.ErrUnfenced, guard.ErrFenceLost,
-	guard.ErrRepeatableETag, guard.ErrStoreUnsafe,
+	engine.ErrIssuerRefuses, engine.ErrScopeMismatch, engine.ErrIssuerMismatch, engine.ErrUnfenced, engine.ErrFenceLost,
+	engine.ErrRepeatableETag, engine.ErrStoreUnsafe,
 }
 
 func mayBeWrongScope(err error) bool {
@@ -43,7 +43,7 @@ func (cmd Command) mistake(err error) *scope.Mistake {
 		}
 		w = s.Writer()
 	}
-	if url == "" || guard.CheckScope(w.Scope) != nil {
+	if url == "" || engine.CheckScope(w.Scope) != nil {
 		return nil
 	}
 	w.Numbered = cmd.changed("number")
@@ -61,8 +61,8 @@ func (cmd Command) Explain(err error) error {
 	if !cmd.Claimed.IsZero() && cmd.invitesRetry(err) {
 		return fmt.Errorf("%w; number %s is used up, so a retry needs a higher number, such as the next attempt", err, cmd.Claimed.Label())
 	}
-	r, ok := errors.AsType[*guard.Refusal](err)
-	if ok && r.Reason == guard.ErrIssuerMismatch && r.Held != nil && !guard.IsOwn(r.URL) && cmd.Found != nil && cmd.writer() == byScope {
+	r, ok := errors.AsType[*engine.Refusal](err)
+	if ok && r.Reason == engine.ErrIssuerMismatch && r.Held != nil && !engine.IsOwn(r.URL) && cmd.Found != nil && cmd.writer() == byScope {
 		if table := cmd.Found.Site.OpenedTable().String(); table != "" {
 			return fmt.Errorf("%w; the token is from %s", err, table)
 		}
@@ -73,9 +73,9 @@ func (cmd Command) Explain(err error) error {
 // invitesRetry reports whether err says that the command may succeed later, and no hint repeats the command with
 // its token. Hints for Python never do.
 func (cmd Command) invitesRetry(err error) bool {
-	tooEarly := errors.Is(err, guard.ErrLeaseHeld)
+	tooEarly := errors.Is(err, engine.ErrLeaseHeld)
 	outOfTime := errors.Is(err, context.Canceled) || errors.Is(err, sentinel.ErrCutOff)
-	return errors.As(err, new(*guard.WaitError)) || (cmd.inPython() && (tooEarly || outOfTime))
+	return errors.As(err, new(*engine.WaitError)) || (cmd.inPython() && (tooEarly || outOfTime))
 }
 
 // workFolder returns the prefix that the command or its job writes under, or "" if that is unknown.
@@ -104,7 +104,7 @@ func (cmd Command) earlierWriter() string {
 		return ""
 	}
 	name := cmd.sharedAt(folder)
-	if name == "" || guard.ParentScope(name) != "" || cmd.scopeAt(folder) != nil || cmd.wasLeft(name, folder) {
+	if name == "" || engine.ParentScope(name) != "" || cmd.scopeAt(folder) != nil || cmd.wasLeft(name, folder) {
 		return ""
 	}
 	return name
@@ -112,8 +112,8 @@ func (cmd Command) earlierWriter() string {
 
 // likelyScope returns the step that repeats a job in the scope of [Command.earlierWriter], if cures would
 // create another scope.
-func (cmd Command) likelyScope(cures []guard.Cure) []scope.Step {
-	if !cmd.isJob() || !slices.ContainsFunc(cures, func(c guard.Cure) bool { return creates(c.Kind) }) {
+func (cmd Command) likelyScope(cures []engine.Cure) []scope.Step {
+	if !cmd.isJob() || !slices.ContainsFunc(cures, func(c engine.Cure) bool { return creates(c.Kind) }) {
 		return nil
 	}
 	name := cmd.earlierWriter()
@@ -129,13 +129,13 @@ func asEarlierWriter(name string) scope.Step {
 
 // firstAdvice returns the correction that precedes the hint for c, or "". A job with the wrong root could write
 // without seeing its scope's fence, once the store has been tested under that root.
-func (cmd Command) firstAdvice(c guard.Cure) string {
+func (cmd Command) firstAdvice(c engine.Cure) string {
 	switch {
-	case c.Kind == guard.CureOwnPrefix && cmd.moves():
+	case c.Kind == engine.CureOwnPrefix && cmd.moves():
 		return "the scope must own both keys of a move; to copy from outside the scope, use cp"
-	case c.Kind == guard.CureOwnPrefix:
+	case c.Kind == engine.CureOwnPrefix:
 		return scope.CorrectKey
-	case c.Kind != guard.CureProve || !cmd.Root.Given:
+	case c.Kind != engine.CureProve || !cmd.Root.Given:
 		return ""
 	case cmd.Root.Flag:
 		return "check --root first" + sameRoot
@@ -157,15 +157,15 @@ func (cmd Command) checkEndpoint(err error) string {
 }
 
 // creates reports whether a fix belongs to the first use of a named scope.
-func creates(kind guard.CureKind) bool {
-	return kind == guard.CureMakeScope || kind == guard.CureMakeTable
+func creates(kind engine.CureKind) bool {
+	return kind == engine.CureMakeScope || kind == engine.CureMakeTable
 }
 
 // permanent reports whether a fix can harm a working scope if the refused command was wrong.
-func permanent(kind guard.CureKind) bool {
+func permanent(kind engine.CureKind) bool {
 	switch kind {
-	case guard.CureReconcile, guard.CureReconcileGone, guard.CureReconcileNew, guard.CureReconcileID, guard.CureReconcileDeleted, CounterBack,
-		guard.CureRemoveCounter, guard.CureRebuildFence, guard.CureMakeExclusive, guard.CureTakeOver:
+	case engine.CureReconcile, engine.CureReconcileGone, engine.CureReconcileNew, engine.CureReconcileID, engine.CureReconcileDeleted, CounterBack,
+		engine.CureRemoveCounter, engine.CureRebuildFence, engine.CureMakeExclusive, engine.CureTakeOver:
 		return true
 	}
 	return false

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 func TestPythonIsToldThatItsNumberIsUsed(t *testing.T) {
@@ -17,16 +17,16 @@ func TestPythonIsToldThatItsNumberIsUsed(t *testing.T) {
 	if err := serve.ParseFlags([]string{"--attached"}); err != nil {
 		t.Fatal(err)
 	}
-	claimed, err := guard.Number{Run: 7}.Token("site", "")
+	claimed, err := engine.Number{Run: 7}.Token("site", "")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for cause, want := range map[error]bool{
-		&guard.WaitError{Err: context.Canceled}: true,
-		context.Canceled:                        true,
-		sentinel.ErrCutOff:                      true,
-		guard.ErrLeaseHeld:                      true,
-		guard.ErrStale:                          false,
+		&engine.WaitError{Err: context.Canceled}: true,
+		context.Canceled:                         true,
+		sentinel.ErrCutOff:                       true,
+		engine.ErrLeaseHeld:                      true,
+		engine.ErrStale:                          false,
 	} {
 		if said := (Command{Cobra: serve, Claimed: claimed}).Explain(cause).Error(); strings.Contains(said, "number 7 is used up") != want {
 			t.Error(said)

@@ -3,7 +3,7 @@ package hint
 import (
 	"slices"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
@@ -17,7 +17,7 @@ func (cmd Command) NotClaimed() []string {
 	put := cmd.line()
 	put.arguments[slices.IndexFunc(put.arguments, func(arg argument) bool { return arg.path })].texts = []string{"put"}
 	args := put.edited(onlySync, "-r")
-	lines := []string{cmd.render(cmd.withNeeds("to upload every file and delete nothing", guard.Cure{}, args), args)}
+	lines := []string{cmd.render(cmd.withNeeds("to upload every file and delete nothing", engine.Cure{}, args), args)}
 	if url := ownableFolder(s3text.Folder(cmd.target())); url != "" && cmd.mayChangeScope() {
 		lines = append(lines, cmd.render("if "+url+" is new and can be its own scope", cmd.rerun(aboutToken, "--scope", url)))
 	}

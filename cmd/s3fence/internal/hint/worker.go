@@ -5,8 +5,8 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 	"github.com/s3fence/s3fence/s3store"
@@ -50,34 +50,34 @@ func (cmd Command) ForWorker(err error) (hints []string) {
 }
 
 // workerVariables are the environment variables that apply a fix.
-var workerVariables = map[guard.CureKind]string{
-	guard.CureOwnCounter:   "S3FENCE_ISSUER",
-	guard.CureOtherTable:   "S3FENCE_ISSUER=dynamodb://TABLE",
-	guard.CureEndpoint:     "AWS_ENDPOINT_URL_DYNAMODB",
-	guard.CureBucketRegion: "AWS_REGION",
-	guard.CureVirtualHost:  "S3FENCE_ADDRESSING=virtual",
-	guard.CureTrust:        "AWS_CA_BUNDLE",
-	guard.CureCredentials:  "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE",
-	guard.CureWriteHeaders: "S3FENCE_WRITE_HEADERS, for example to sse=aws:kms",
+var workerVariables = map[engine.CureKind]string{
+	engine.CureOwnCounter:   "S3FENCE_ISSUER",
+	engine.CureOtherTable:   "S3FENCE_ISSUER=dynamodb://TABLE",
+	engine.CureEndpoint:     "AWS_ENDPOINT_URL_DYNAMODB",
+	engine.CureBucketRegion: "AWS_REGION",
+	engine.CureVirtualHost:  "S3FENCE_ADDRESSING=virtual",
+	engine.CureTrust:        "AWS_CA_BUNDLE",
+	engine.CureCredentials:  "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE",
+	engine.CureWriteHeaders: "S3FENCE_WRITE_HEADERS, for example to sse=aws:kms",
 }
 
 // workerHint returns the text of a fix, or "" if a Worker cannot apply it.
-func (cmd Command) workerHint(c guard.Cure) string {
+func (cmd Command) workerHint(c engine.Cure) string {
 	switch c.Kind {
-	case guard.CureOtherIssuer:
+	case engine.CureOtherIssuer:
 		return withFlags(wordsOf(c), "set S3FENCE_ISSUER to dynamodb://TABLE, with the table's name or ARN")
 	case NameIssuer:
 		return "check that DynamoDB is reachable; outside AWS, set AWS_ENDPOINT_URL_DYNAMODB"
 	case Region:
 		return "set AWS_REGION"
-	case guard.CureRunAgain:
+	case engine.CureRunAgain:
 		return "let the event be retried, which is safe even if the write was applied"
-	case guard.CureMakeScope:
+	case engine.CureMakeScope:
 		return cmd.render(wordsOf(c), cmd.makeShared(c))
-	case guard.CureProve:
+	case engine.CureProve:
 		return cmd.render(wordsOf(c), cmd.retestCommand(c))
-	case ProveHere, guard.CureOtherStore, guard.CureAudit, guard.CureMakeTable,
-		guard.CureReconcile, guard.CureReconcileGone, guard.CureReconcileNew, guard.CureReconcileID, guard.CureReconcileDeleted:
+	case ProveHere, engine.CureOtherStore, engine.CureAudit, engine.CureMakeTable,
+		engine.CureReconcile, engine.CureReconcileGone, engine.CureReconcileNew, engine.CureReconcileID, engine.CureReconcileDeleted:
 		line, _ := cmd.hint(c)
 		return line
 	}

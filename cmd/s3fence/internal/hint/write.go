@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -45,19 +45,19 @@ func (cmd Command) sequence() int64 {
 	return 1
 }
 
-func (cmd Command) nextSequence(c guard.Cure) []string {
+func (cmd Command) nextSequence(c engine.Cure) []string {
 	switch cmd.writer() {
 	case byRun, byScope:
 		return cmd.rerun([]string{"write-id"})
 	}
 	next := max(c.Fence.Sequence, cmd.sequence()) + 1
-	if next > guard.MaxSequence {
+	if next > engine.MaxSequence {
 		return nil
 	}
 	return cmd.with([]string{"sequence", "write-id"}, "--sequence", strconv.FormatInt(next, 10))
 }
 
-func (cmd Command) sameWriteID(c guard.Cure) []string {
+func (cmd Command) sameWriteID(c engine.Cure) []string {
 	if cmd.many() || strings.HasSuffix(strings.Join(cmd.given("write-id"), " "), c.WriteID.String()) { // the id was already given, so the content differs
 		return nil
 	}
@@ -65,7 +65,7 @@ func (cmd Command) sameWriteID(c guard.Cure) []string {
 }
 
 // runAgain repeats the same write. A write that was one of many gets a separate command.
-func (cmd Command) runAgain(c guard.Cure) []string {
+func (cmd Command) runAgain(c engine.Cure) []string {
 	if cmd.flag("write-id") == nil && !cmd.many() {
 		return cmd.rerun(nil)
 	}
@@ -111,7 +111,7 @@ func (cmd Command) retry(drop []string, add ...string) []string {
 }
 
 // underOwnScope repeats the command under the scope of the object.
-func (cmd Command) underOwnScope(c guard.Cure) []string {
+func (cmd Command) underOwnScope(c engine.Cure) []string {
 	if cmd.InRun {
 		return nil // a fresh token would bypass the lease
 	}
@@ -121,7 +121,7 @@ func (cmd Command) underOwnScope(c guard.Cure) []string {
 // adopt returns the command that adopts the object, or all objects that this command writes.
 // For an upload, those are the objects with a source file. Any other object under the prefix
 // must stay as it is, or the next sync --delete would delete it.
-func (cmd Command) adopt(c guard.Cure, flags ...string) []string {
+func (cmd Command) adopt(c engine.Cure, flags ...string) []string {
 	target := []string{c.URL}
 	if cmd.many() && !cmd.downloads() {
 		source := cmd.given("source")
@@ -135,8 +135,8 @@ func (cmd Command) adopt(c guard.Cure, flags ...string) []string {
 
 // putWithAdopt returns the line that repeats a put with --adopt, if err refuses an unfenced object. Otherwise, or if
 // an exclusive scope owns any key that the put may write, it returns "".
-func (cmd Command) putWithAdopt(err error, cures []guard.Cure) string {
-	adoptable := guard.ReasonOf(err) == guard.ErrUnfenced && slices.ContainsFunc(cures, func(c guard.Cure) bool { return c.Kind == guard.CureAdopt })
+func (cmd Command) putWithAdopt(err error, cures []engine.Cure) string {
+	adoptable := engine.ReasonOf(err) == engine.ErrUnfenced && slices.ContainsFunc(cures, func(c engine.Cure) bool { return c.Kind == engine.CureAdopt })
 	if !adoptable || !cmd.Traits.Writes || cmd.flag("adopt") == nil {
 		return ""
 	}
@@ -147,27 +147,27 @@ func (cmd Command) putWithAdopt(err error, cures []guard.Cure) string {
 		return ""
 	}
 	args := cmd.retry([]string{"adopt"}, "--adopt")
-	return cmd.render(cmd.withNeeds(overwrite, guard.Cure{}, args), args)
+	return cmd.render(cmd.withNeeds(overwrite, engine.Cure{}, args), args)
 }
 
 // Kept returns the hints that let a sync --delete remove the objects of these issuers, which it had to
 // keep. A zero id stands for unfenced objects.
-func (cmd Command) Kept(issuers []guard.IssuerID) (lines []string) {
+func (cmd Command) Kept(issuers []engine.IssuerID) (lines []string) {
 	for _, id := range issuers {
 		words := "to adopt all unfenced objects there, so that they can be deleted"
 		var flags []string
-		if id != (guard.IssuerID{}) {
+		if id != (engine.IssuerID{}) {
 			words = "to move the objects of issuer " + id.String() + " to your scope permanently, if their old scope will never write them again"
 			flags = []string{"--from-issuer", id.String()}
 		} else if len(issuers) > 1 {
 			continue // each of the others adopts those too
 		}
 		args := cmd.adoption([]string{"-r", cmd.target()}, flags...)
-		lines = append(lines, cmd.render(cmd.withNeeds(words, guard.Cure{}, args), args))
+		lines = append(lines, cmd.render(cmd.withNeeds(words, engine.Cure{}, args), args))
 	}
 	if lines != nil {
 		args := cmd.retry(nil)
-		lines = append(lines, cmd.render(cmd.withNeeds("then, to delete them", guard.Cure{}, args), args))
+		lines = append(lines, cmd.render(cmd.withNeeds("then, to delete them", engine.Cure{}, args), args))
 	}
 	return lines
 }
@@ -201,7 +201,7 @@ func (cmd Command) afterAdoption() (words string, args []string) {
 }
 
 // asUpload returns the put for a cp or mv from a local path, or for a put whose arguments are swapped.
-func (cmd Command) asUpload(guard.Cure) []string {
+func (cmd Command) asUpload(engine.Cure) []string {
 	if args := cmd.Operands(); s3text.IsURL(args[0]) {
 		swapped := cmd.path()
 		for _, arg := range cmd.line().arguments {
@@ -227,7 +227,7 @@ func isDirectory(path string) bool {
 }
 
 // asDownload returns the get for a command whose destination is a local path.
-func (cmd Command) asDownload(guard.Cure) []string {
+func (cmd Command) asDownload(engine.Cure) []string {
 	args := cmd.Operands()
 	flags := cmd.writeFlagsFor("get")
 	if _, key, _ := s3text.ParseURL(args[0]); key == s3text.Folder(key) {

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/transfer"
 )
@@ -89,7 +89,7 @@ func walk(t *testing.T, src transfer.Source, rules transfer.Rules) (sent map[str
 	t.Helper()
 	sent = map[string]bool{}
 	for file, err := range src.Files(t.Context(), transfer.Walk{Rules: rules}) {
-		if errors.Is(err, guard.ErrInvalid) && len(sent) == 0 {
+		if errors.Is(err, engine.ErrInvalid) && len(sent) == 0 {
 			return nil, true
 		}
 		if err != nil {

@@ -12,9 +12,9 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A Range is some bytes of an object. The zero Range is all of them.
@@ -44,7 +44,7 @@ func ParseRange(text string) (Range, error) {
 
 // Copy writes a range of an object to w. It calls found before the first byte. Only a whole object is
 // verified, and continued after an interruption.
-func Copy(ctx context.Context, w io.Writer, g *guard.Guard, key string, r Range, floor guard.Floor, found func(guard.Info)) error {
+func Copy(ctx context.Context, w io.Writer, g *engine.Guard, key string, r Range, floor engine.Floor, found func(engine.Info)) error {
 	info, body, whole, err := r.open(ctx, g, key, floor)
 	if err != nil {
 		return err
@@ -66,18 +66,18 @@ func Copy(ctx context.Context, w io.Writer, g *guard.Guard, key string, r Range,
 }
 
 // open begins to read the range. whole reports whether that is the whole object.
-func (r Range) open(ctx context.Context, g *guard.Guard, key string, floor guard.Floor) (info guard.Info, body io.ReadCloser, whole bool, err error) {
+func (r Range) open(ctx context.Context, g *engine.Guard, key string, floor engine.Floor) (info engine.Info, body io.ReadCloser, whole bool, err error) {
 	if r.last {
 		return openEnd(ctx, g, key, r.size, floor)
 	}
 	whole = r == Range{}
-	info, body, err = g.Get(ctx, key, &guard.GetOptions{Floor: floor, Offset: r.offset, Size: r.size, Resume: whole})
+	info, body, err = g.Get(ctx, key, &engine.GetOptions{Floor: floor, Offset: r.offset, Size: r.size, Resume: whole})
 	return info, body, whole, err
 }
 
 // openEnd opens the last size bytes. Their offset comes from a HEAD, so it starts again if an object of
 // another size has replaced the key since.
-func openEnd(ctx context.Context, g *guard.Guard, key string, size int64, floor guard.Floor) (guard.Info, io.ReadCloser, bool, error) {
+func openEnd(ctx context.Context, g *engine.Guard, key string, size int64, floor engine.Floor) (engine.Info, io.ReadCloser, bool, error) {
 	for attempt := 1; ; attempt++ {
 		head, err := g.Stat(ctx, key)
 		if err != nil {
@@ -94,7 +94,7 @@ func openEnd(ctx context.Context, g *guard.Guard, key string, size int64, floor 
 			}
 			_ = body.Close()
 		}
-		if err := g.Pause(ctx, attempt, fmt.Errorf("%w: %s was replaced before its end could be read", guard.ErrConflict, head.URL)); err != nil {
+		if err := g.Pause(ctx, attempt, fmt.Errorf("%w: %s was replaced before its end could be read", engine.ErrConflict, head.URL)); err != nil {
 			return info, nil, false, err
 		}
 	}

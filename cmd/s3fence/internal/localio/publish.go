@@ -12,10 +12,10 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/transfer"
 )
 
@@ -75,7 +75,7 @@ func (s *Set) Close() { s.dir.Stop() }
 
 // Open opens the i-th file, and may be called concurrently for different files. Open and done fail if the file has
 // changed since the walk, or the directory is no longer the same. progress, if not nil, counts the bytes that are sent.
-func (s *Set) Open(i int, progress func(n int64)) (body guard.Body, done func() error, err error) {
+func (s *Set) Open(i int, progress func(n int64)) (body engine.Body, done func() error, err error) {
 	file := &s.Files[i]
 	f, err := transfer.OpenFile(file.Path)
 	if err != nil {
@@ -94,7 +94,7 @@ func (s *Set) Open(i int, progress func(n int64)) (body guard.Body, done func() 
 	if progress != nil {
 		r = &summedFirst{r: r, then: transfer.Counted(r, f.Size(), progress), size: f.Size()}
 	}
-	return guard.ReaderAt(r, f.Size()), func() error {
+	return engine.ReaderAt(r, f.Size()), func() error {
 		err := f.Unchanged()
 		if errors.Is(err, transfer.ErrChanged) {
 			err = whenIdle(err)

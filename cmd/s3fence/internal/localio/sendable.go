@@ -11,8 +11,8 @@ import (
 	humanize "github.com/dustin/go-humanize"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 	"github.com/s3fence/s3fence/transfer"
 )
@@ -40,11 +40,11 @@ func checkSendable(f transfer.Entry, key string) error {
 	if err := checkReadable(f); err != nil {
 		return sdkerr.Worded(err.Error(), errors.Join(transfer.ErrUnreadable, err))
 	}
-	if err := guard.CheckKey(key); err != nil {
+	if err := engine.CheckKey(key); err != nil {
 		return fmt.Errorf("%s: %w", f.Path, err)
 	}
 	if err := checkSize(f.Path, f.Size); err != nil {
-		return sdkerr.Worded(err.Error(), guard.ErrInvalid) // the upload's reason
+		return sdkerr.Worded(err.Error(), engine.ErrInvalid) // the upload's reason
 	}
 	return nil
 }
@@ -65,7 +65,7 @@ func checkReadable(f transfer.Entry) error {
 }
 
 func checkSize(path string, size int64) error {
-	if size <= guard.MaxObject {
+	if size <= engine.MaxObject {
 		return nil
 	}
 	return usage.Errorf("%s has %s; s3fence writes objects of at most 5 TiB: split the file, or leave it out",

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/rundir"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/storefault"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/storecheck"
 )
 
@@ -35,7 +35,7 @@ const (
 	changed = "-changed"
 )
 
-func late(tok guard.Token) string {
+func late(tok engine.Token) string {
 	return fmt.Sprintf("late-%.8x", sha256.Sum256([]byte(tok.String())))
 }
 
@@ -57,7 +57,7 @@ func (r Run) noted(name string) bool {
 // Open prepares the directory before the run's command starts. other is the run whose command has
 // started this one, if any. Files that several commands change are created now, since the commands may
 // run as different users, and since only what exists now is restored if the directory is cleaned.
-func (r Run) Open(other Run, tok guard.Token) error {
+func (r Run) Open(other Run, tok engine.Token) error {
 	other.note(inner)
 	text, _ := json.Marshal(other.withOuter()) // they are strings
 	errs := []error{
@@ -97,7 +97,7 @@ func (r Run) note(name string) {
 
 // Observer returns the observer for the guards of a command in the run, nil outside of one. store returns
 // the command's store.
-func (r Run) Observer(store func() Store) guard.Observer {
+func (r Run) Observer(store func() Store) engine.Observer {
 	if r == "" {
 		return nil
 	}
@@ -111,14 +111,14 @@ type observer struct {
 	wrote func()
 }
 
-// Begin implements guard.Observer.
-func (o observer) Begin(ctx context.Context, op guard.Operation) (context.Context, func(guard.Completion)) {
-	writes := op.URL != "" && op.Op != guard.OpClaim
+// Begin implements engine.Observer.
+func (o observer) Begin(ctx context.Context, op engine.Operation) (context.Context, func(engine.Completion)) {
+	writes := op.URL != "" && op.Op != engine.OpClaim
 	end := func() {}
 	if writes {
 		end = o.run.BeginWrite(ctx, op.Token)
 	}
-	return ctx, func(c guard.Completion) {
+	return ctx, func(c engine.Completion) {
 		defer end()
 		switch {
 		case c.Err == nil && writes:
@@ -126,13 +126,13 @@ func (o observer) Begin(ctx context.Context, op guard.Operation) (context.Contex
 			for _, run := range o.all {
 				run.Forgive(o.store(), op.URL)
 				run.noteWriteAt(op.URL)
-				if op.Op == guard.OpPut || op.Op == guard.OpDelete {
+				if op.Op == engine.OpPut || op.Op == engine.OpDelete {
 					run.noteFallback(o.store(), op.URL)
 				}
 			}
-		case errors.Is(c.Err, guard.ErrStale) && c.Held != nil && c.Held.Number > op.Token.Number():
+		case errors.Is(c.Err, engine.ErrStale) && c.Held != nil && c.Held.Number > op.Token.Number():
 			o.run.NoteLate(op.Token)
-		case errors.Is(c.Err, guard.ErrFenceLost) && op.Token.Home() != "":
+		case errors.Is(c.Err, engine.ErrFenceLost) && op.Token.Home() != "":
 			o.run.note(late(op.Token) + lost)
 		case storecheck.IsFault(c.Err):
 			o.run.note(late(op.Token) + changed)
@@ -141,7 +141,7 @@ func (o observer) Begin(ctx context.Context, op guard.Operation) (context.Contex
 }
 
 // NoteLate tells the run with this token that its scope has a newer owner.
-func (r Run) NoteLate(tok guard.Token) { r.note(late(tok)) }
+func (r Run) NoteLate(tok engine.Token) { r.note(late(tok)) }
 
 // Wrote reports whether a command in the run has made a guarded write.
 func (r Run) Wrote() bool { return r.noted(wrote) }
@@ -158,24 +158,24 @@ func (r Run) NoteAttempt() { r.note(tried) }
 // Attempted reports whether a command in the run has called [Run.NoteAttempt].
 func (r Run) Attempted() bool { return r.noted(tried) }
 
-// Late returns [guard.ErrStale] if a newer owner has made a command's write under tok fail,
-// [guard.ErrStoreUnsafe] if a change of the store has, and [guard.ErrFenceLost] if the fence of its
+// Late returns [engine.ErrStale] if a newer owner has made a command's write under tok fail,
+// [engine.ErrStoreUnsafe] if a change of the store has, and [engine.ErrFenceLost] if the fence of its
 // exclusive scope was missing or had a lower number than an object.
-func (r Run) Late(tok guard.Token) error {
+func (r Run) Late(tok engine.Token) error {
 	if r.noted(late(tok)) {
-		return fmt.Errorf("%w %s: a write of the command was refused, because scope %s has a newer owner", guard.ErrStale, tok.Label(), tok.Scope())
+		return fmt.Errorf("%w %s: a write of the command was refused, because scope %s has a newer owner", engine.ErrStale, tok.Label(), tok.Scope())
 	}
 	if r.noted(late(tok) + changed) {
-		return fmt.Errorf("%w: a write of the command was refused, because the store no longer honours conditions; %s", guard.ErrStoreUnsafe, storefault.Races)
+		return fmt.Errorf("%w: a write of the command was refused, because the store no longer honours conditions; %s", engine.ErrStoreUnsafe, storefault.Races)
 	}
 	if r.noted(late(tok) + lost) {
-		return fmt.Errorf("%w: a write of the command was refused, because the fence of scope %s is missing or below an object", guard.ErrFenceLost, tok.Scope())
+		return fmt.Errorf("%w: a write of the command was refused, because the fence of scope %s is missing or below an object", engine.ErrFenceLost, tok.Scope())
 	}
 	return nil
 }
 
 // AwaitLate returns the first error of [Run.Late], or nil when ctx ends.
-func (r Run) AwaitLate(ctx context.Context, tok guard.Token) (err error) {
+func (r Run) AwaitLate(ctx context.Context, tok engine.Token) (err error) {
 	const interval = 500 * time.Millisecond
 	// A note is reported one poll after it is found, so that a run that has just resumed first notices
 	// that its lease is lost.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/gofrs/flock"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A State is something that a command shows to the runs with its token, by a shared lock on a file. The
@@ -25,7 +25,7 @@ const (
 	Connected State = "clients"
 )
 
-func (s State) file(tok guard.Token) string {
+func (s State) file(tok engine.Token) string {
 	return fmt.Sprintf("%s-%.8x", s, sha256.Sum256([]byte(tok.String())))
 }
 
@@ -36,12 +36,12 @@ const (
 )
 
 // stateLock creates no file, so it can't be taken in the run of another token.
-func (r Run) stateLock(tok guard.Token, s State) *flock.Flock {
+func (r Run) stateLock(tok engine.Token, s State) *flock.Flock {
 	return flock.New(r.file(s.file(tok)), flock.SetFlag(os.O_RDWR))
 }
 
 // hold takes the lock of a state in each run with this token.
-func (r Run) hold(ctx context.Context, tok guard.Token, s State) map[Run]*flock.Flock {
+func (r Run) hold(ctx context.Context, tok engine.Token, s State) map[Run]*flock.Flock {
 	// A run holds the lock for an instant, unless it is paused just then.
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -56,7 +56,7 @@ func (r Run) hold(ctx context.Context, tok guard.Token, s State) map[Run]*flock.
 }
 
 // HoldState tells the runs with this token of a state that lasts until end is called.
-func (r Run) HoldState(ctx context.Context, tok guard.Token, s State) (end func()) {
+func (r Run) HoldState(ctx context.Context, tok engine.Token, s State) (end func()) {
 	locks := r.hold(ctx, tok, s)
 	return func() {
 		for _, lock := range locks {
@@ -66,7 +66,7 @@ func (r Run) HoldState(ctx context.Context, tok guard.Token, s State) (end func(
 }
 
 // Sees reports whether a command shows a state under tok.
-func (r Run) Sees(tok guard.Token, s State) bool {
+func (r Run) Sees(tok engine.Token, s State) bool {
 	lock := r.stateLock(tok, s)
 	free, err := lock.TryLock()
 	lock.Unlock()
@@ -75,7 +75,7 @@ func (r Run) Sees(tok guard.Token, s State) bool {
 
 // BeginWrite tells the runs with this token of a write that lasts until end is called. The write counts as
 // interrupted if ctx has ended by then.
-func (r Run) BeginWrite(ctx context.Context, tok guard.Token) (end func()) {
+func (r Run) BeginWrite(ctx context.Context, tok engine.Token) (end func()) {
 	locks := r.hold(ctx, tok, writing)
 	return func() {
 		for run, lock := range locks {
@@ -90,6 +90,6 @@ func (r Run) BeginWrite(ctx context.Context, tok guard.Token) (end func()) {
 
 // Writes reports whether a command is writing under tok, how many writes have ended, and how many of those
 // were interrupted.
-func (r Run) Writes(tok guard.Token) (busy bool, ended, interrupted int64) {
+func (r Run) Writes(tok engine.Token) (busy bool, ended, interrupted int64) {
 	return r.Sees(tok, writing), r.counted(writesEnded), r.counted(writesInterrupted)
 }

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/dynamo"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/own/storeprofile"
 	"github.com/s3fence/s3fence/internal/store/s3text"
@@ -128,7 +128,7 @@ func (in *Init) DespiteStoreTest(url string, onAWS bool) (notes []string) {
 }
 
 // AddScope adds the scope, and says what kind it is. above is the number that it was given, if any.
-func (in *Init) AddScope(m scope.Made, above guard.Number) {
+func (in *Init) AddScope(m scope.Made, above engine.Number) {
 	in.Scope = m.Name
 	in.IssuerID = m.Issuer.String()
 	in.CreatedScope = m.Created
@@ -145,7 +145,7 @@ func (in *Init) AddScope(m scope.Made, above guard.Number) {
 	if in.Numbered {
 		in.Add("scope %s: %s, with its fence under %s", name(m.Name, m.Owns), state, console.Printable(m.Root))
 		in.Add("it is numbered: it has no counter, and each owner gives its own --number")
-		if above != (guard.Number{}) {
+		if above != (engine.Number{}) {
 			in.lines[len(in.lines)-1] += ", above " + above.String()
 		}
 	} else {
@@ -169,7 +169,7 @@ func (in *Init) AddScope(m scope.Made, above guard.Number) {
 		in.Add("it follows a scope that was left, whose tokens stay refused; every job that names %s becomes an owner again, even a forgotten one",
 			console.Printable(m.Owns[0]))
 	}
-	if m.Last != nil && above == (guard.Number{}) {
+	if m.Last != nil && above == (engine.Number{}) {
 		in.Add("it takes only numbers above %s, the last one of scope %s; for builds with lower numbers, leave it, and give the next init a lower --number",
 			m.Last.Issuer.Label(m.Last.Number), name(m.Last.Scope, m.Owns))
 	}

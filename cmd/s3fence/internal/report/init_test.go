@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 )
 
@@ -21,8 +21,8 @@ func TestDespiteProof(t *testing.T) {
 	const aws = "writers on AWS need no store test, and don't depend on this result"
 	says(false, "")
 	says(true, aws+"; to create the scope without it, leave out the argument s3://bucket")
-	j.AddScope(scope.Made{Name: "events", Issuer: guard.IssuerID{1}, Created: true}, guard.Number{})
+	j.AddScope(scope.Made{Name: "events", Issuer: engine.IssuerID{1}, Created: true}, engine.Number{})
 	says(true, "scope events was created before the store test, and remains. "+aws)
-	j.AddScope(scope.Made{Name: "events", Issuer: guard.IssuerID{1}}, guard.Number{})
+	j.AddScope(scope.Made{Name: "events", Issuer: engine.IssuerID{1}}, engine.Number{})
 	says(false, "scope events exists already, and stays")
 }

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/admin"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/store/pointer"
 	"github.com/s3fence/s3fence/internal/store/storecheck"
@@ -19,7 +19,7 @@ const unseenBuilds = "\na build with a --number holds no lease, and is seen only
 
 // Departure says what leaving a scope did, or would do.
 func Departure(scope string, d admin.Departure, would bool) string {
-	wasLeft := guard.IsLeft(d.Fence.Claim)
+	wasLeft := engine.IsLeft(d.Fence.Claim)
 	_, ofURL := scopename.Bucket(scope)
 	scope = name(scope, []string{d.Folder})
 	end := "scope " + scope + " was left: it takes no more writes"
@@ -68,12 +68,12 @@ func Departures(d scope.Departure, would bool) string {
 		text += fmt.Sprintf("\n  and %d more, which --json lists", more)
 	}
 	create := "init"
-	if slices.ContainsFunc(d.Ended, func(f *guard.ExclusiveScope) bool { return f.Issuer.Numbered() }) {
+	if slices.ContainsFunc(d.Ended, func(f *engine.ExclusiveScope) bool { return f.Issuer.Numbered() }) {
 		create += " --numbered"
 		text += unseenBuilds
 	}
 	text += "\njobs that name them are refused; after " + create + " --scope " + folder + ", a job can name that URL instead"
-	if slices.ContainsFunc(d.Ended, func(f *guard.ExclusiveScope) bool {
+	if slices.ContainsFunc(d.Ended, func(f *engine.ExclusiveScope) bool {
 		_, ofURL := scope.Bucket(f.Scope)
 		return pointer.IsID(f.Issuer) || (!ofURL && !f.Issuer.Numbered())
 	}) {
@@ -101,7 +101,7 @@ func Remains(d admin.Departure) (all []string) {
 	if d.Counter {
 		add("the counter in %s", d.IssuerName)
 	}
-	add("the metadata %s and fence-recent on live objects, which other clients ignore", guard.RecordKey)
+	add("the metadata %s and fence-recent on live objects, which other clients ignore", engine.RecordKey)
 	if d.Fence.Exclusive == nil {
 		add("tombstones under other prefixes and in other buckets, if the scope wrote there: repeat this for each")
 	}
@@ -111,7 +111,7 @@ func Remains(d admin.Departure) (all []string) {
 	if d.Uploads > 0 {
 		add("%s of unknown origin: see s3fence audit --abort-uploads", Count(d.Uploads, "unfinished upload"))
 	}
-	add("the store's profile and the test objects in %s, if it has them: all scopes share those", guard.OwnPrefix+storecheck.Folder)
+	add("the store's profile and the test objects in %s, if it has them: all scopes share those", engine.OwnPrefix+storecheck.Folder)
 	add("a bucket policy from s3fence policy, if there is one: it refuses plain writes")
 	return all
 }

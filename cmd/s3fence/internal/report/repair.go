@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/admin"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -70,11 +70,11 @@ func NewRepair(r *admin.Repair, dryRun bool) Repair {
 		j.Before = newCounter(*r.Counter.Before)
 	}
 	counted := r.Counter.After.Issuer
-	if counted != (guard.IssuerID{}) {
+	if counted != (engine.IssuerID{}) {
 		j.After = newCounter(r.Counter.After)
 	}
 	if r.Numbered {
-		counted = guard.NumberedIssuer()
+		counted = engine.NumberedIssuer()
 	}
 	list := func(peaks []admin.Peak) (all []peak) {
 		for _, p := range peaks {
@@ -93,7 +93,7 @@ func NewRepair(r *admin.Repair, dryRun bool) Repair {
 
 func newCounter(c issuer.Counter) *counter {
 	j := &counter{Token: c.Number, Home: c.Home}
-	if c.Issuer != (guard.IssuerID{}) {
+	if c.Issuer != (engine.IssuerID{}) {
 		j.Issuer = c.Issuer.String()
 	}
 	return j

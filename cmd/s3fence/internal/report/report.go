@@ -10,8 +10,8 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // Count writes a number and what it counts.
@@ -20,7 +20,7 @@ func Count(n int64, what string) string {
 }
 
 // Number is the field "number" of a token or a record, which only numbered scopes have.
-func Number(id guard.IssuerID, number int64) string {
+func Number(id engine.IssuerID, number int64) string {
 	if !id.Numbered() {
 		return ""
 	}
@@ -53,7 +53,7 @@ type Owner struct {
 }
 
 // NewOwner returns nil for nil.
-func NewOwner(o *guard.Owner) *Owner {
+func NewOwner(o *engine.Owner) *Owner {
 	if o == nil {
 		return nil
 	}
@@ -71,7 +71,7 @@ type Exclusive struct {
 }
 
 // NewExclusive describes a fence as it was read.
-func NewExclusive(f *guard.ExclusiveScope) Exclusive {
+func NewExclusive(f *engine.ExclusiveScope) Exclusive {
 	j := Exclusive{Owns: f.Owns}
 	for _, p := range f.Permits {
 		j.Writers = append(j.Writers, fmt.Sprintf("%s until %s", cmp.Or(p.Name, p.Holder), p.Until.UTC().Format(time.RFC3339)))

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/admin"
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/owner"
 	"github.com/s3fence/s3fence/issuer"
 )
@@ -68,7 +68,7 @@ type Problem struct {
 // NewScope describes a scope. explain describes each of its problems.
 func NewScope(st admin.ScopeStatus, explain func(error) Problem) Scope {
 	f := st.Fence
-	j := Scope{status: st, Foreign: st.Foreign, Op: "status-scope", Scope: st.Scope, Numbered: f.Issuer.Numbered(), Left: guard.IsLeft(f.Claim)}
+	j := Scope{status: st, Foreign: st.Foreign, Op: "status-scope", Scope: st.Scope, Numbered: f.Issuer.Numbered(), Left: engine.IsLeft(f.Claim)}
 	if len(st.Problems) == 0 { // otherwise something does need doing
 		j.Wait = owner.WaitOf(f, st.Lease)
 		j.Outlook = owner.OutlookOf(f, st.Lease)
@@ -76,7 +76,7 @@ func NewScope(st admin.ScopeStatus, explain func(error) Problem) Scope {
 	if st.Counter != nil {
 		j.Counter = newCounter(*st.Counter)
 	}
-	if f.Issuer != (guard.IssuerID{}) {
+	if f.Issuer != (engine.IssuerID{}) {
 		j.Fence = f.URL
 	}
 	switch {
@@ -143,7 +143,7 @@ func (s Scope) Text(inFull bool) string {
 	for i, o := range st.Owners {
 		switch {
 		case i >= lastOwners && !inFull:
-		case guard.IsLeft(&guard.Record{Number: o.Number}):
+		case engine.IsLeft(&engine.Record{Number: o.Number}):
 			row("left by", o.String())
 		default:
 			row("owner", o.Issuer.Label(o.Number)+": "+o.String())

@@ -11,8 +11,8 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/endpoint"
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/owner"
 )
 
@@ -24,7 +24,7 @@ type Ownership struct {
 	// Hold, unless nil, describes the lease to acquire with the token.
 	Hold *owner.Hold
 	// Token is zero until it is taken, unless it was Given. Next, unless nil, counts its sequence.
-	Token guard.Token
+	Token engine.Token
 	Given bool
 	Next  func(context.Context) (int64, error)
 
@@ -99,7 +99,7 @@ func (o *Ownership) NeedsFreshToken() bool {
 
 // Take gives o its token: the one that it was given, the one that its credentials file
 // belongs to, or a fresh one. g guards its first bucket.
-func (o *Ownership) Take(ctx context.Context, g *guard.Guard) (err error) {
+func (o *Ownership) Take(ctx context.Context, g *engine.Guard) (err error) {
 	var opts owner.Options
 	if o.Hold != nil {
 		if opts, err = o.Found.Plan(ctx, *o.Hold); err != nil {
@@ -136,7 +136,7 @@ func (o *Ownership) Claim(ctx context.Context, opts *gateway.Options) error {
 			return err
 		}
 	}
-	err := owner.OpenSessions(opts, o.Places, func(bucket string) (*guard.Session, error) {
+	err := owner.OpenSessions(opts, o.Places, func(bucket string) (*engine.Session, error) {
 		return o.session(ctx, opts.Buckets[bucket].Guard)
 	})
 	if err != nil || o.Binding == nil {
@@ -155,7 +155,7 @@ func (o *Ownership) bindBeforeWait(ctx context.Context) error {
 		return err
 	}
 	_, err = o.Owner.Session(ctx, g, nil)
-	if onlyWaitLeft := errors.Is(err, guard.ErrLeaseHeld); err != nil && !onlyWaitLeft {
+	if onlyWaitLeft := errors.Is(err, engine.ErrLeaseHeld); err != nil && !onlyWaitLeft {
 		return err
 	}
 	return o.Binding.Write(o.Token)
@@ -163,20 +163,20 @@ func (o *Ownership) bindBeforeWait(ctx context.Context) error {
 
 // session claims the scope at g's root, or joins its claim, and returns the session for writes
 // through g.
-func (o *Ownership) session(ctx context.Context, g *guard.Guard) (*guard.Session, error) {
+func (o *Ownership) session(ctx context.Context, g *engine.Guard) (*engine.Session, error) {
 	if o.FencedOut == nil {
 		s, err := o.Owner.Session(ctx, g, o.Next)
-		if resumed := !o.Given && !o.Owner.Fresh; !resumed || !errors.Is(err, guard.ErrStale) {
+		if resumed := !o.Given && !o.Owner.Fresh; !resumed || !errors.Is(err, engine.ErrStale) {
 			return s, err
 		}
 		o.FencedOut = o.Binding.Spent(err)
 	}
 	// The gateway will refuse every write. Only a token without a home gets a session without a claim.
-	tok, err := guard.NewToken(o.Token.Issuer(), o.Scope, o.Token.Number())
+	tok, err := engine.NewToken(o.Token.Issuer(), o.Scope, o.Token.Number())
 	if err != nil {
 		return nil, err
 	}
-	return g.ResumeSession(ctx, tok, &guard.SessionOptions{NoClaim: true, Next: o.Next})
+	return g.ResumeSession(ctx, tok, &engine.SessionOptions{NoClaim: true, Next: o.Next})
 }
 
 // Close releases what the gateway holds. Its error is that of [owner.Owner.Close].

@@ -14,7 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -44,7 +44,7 @@ func (a account) removeObjects(ctx context.Context) error {
 		if err == nil && strings.HasPrefix(up.Key, a.prefix) {
 			err = store.AbortUpload(ctx, up)
 		}
-		if err != nil && !errors.Is(err, guard.ErrNotFound) {
+		if err != nil && !errors.Is(err, engine.ErrNotFound) {
 			return err
 		}
 	}
@@ -53,7 +53,7 @@ func (a account) removeObjects(ctx context.Context) error {
 		found = false
 		var all errgroup.Group
 		all.SetLimit(16)
-		for v, err := range store.List(ctx, guard.ListOptions{Prefix: a.prefix, Versions: true}) {
+		for v, err := range store.List(ctx, engine.ListOptions{Prefix: a.prefix, Versions: true}) {
 			if err != nil {
 				return errors.Join(err, all.Wait())
 			}

@@ -1,0 +1,62 @@
+package engine
+
+import "context"
+
+// AdoptOptions configure an Adopt. The zero value of each field means its default.
+type AdoptOptions struct {
+	// From takes over an object written under this counter, whatever its number. The counter
+	// belongs to another scope or to a retired issuer. The caller must ensure that its tokens
+	// are no longer used for writes.
+	From IssuerID
+	// Recover adopts an object in a versioned bucket that was deleted or rolled back by a request that
+	// bypassed s3fence. The token must be higher than the highest number in any version. A deleted
+	// object is restored from its newest version.
+	Recover bool
+	// Sequence and WriteID are as in [PutOptions]. With a WriteID, the object also gets the
+	// metadata fence-adopted.
+	Sequence int64
+	WriteID  WriteID
+	// SSE and SSEKMSKeyID re-encrypt the object. Default: keep its encryption.
+	SSE, SSEKMSKeyID string
+	// AcceptRepeatableETag waives the ETag rule, which applies to an object written under
+	// another counter; see [PutOptions].
+	AcceptRepeatableETag bool
+	// StrictETag and Wait are as in [PutOptions].
+	StrictETag bool
+	Wait       func(Waiting)
+	// DryRun reports what would happen, without writing.
+	DryRun bool
+}
+
+// Adopt adds a fence record to an object that has none, so that s3fence protects it. It keeps the
+// content, content headers, user metadata, tags and storage class. The copy is server-side, except for
+// a small object (less than 6 MiB) whose ETag such a copy would not change: its content passes through
+// this process. An object already fenced by the token's counter is left alone, with the outcome
+// [AlreadyFenced]. If the old ETag was the MD5 of the content, it is kept as the metadata [MD5Key].
+//
+// An adoption is an ordinary guarded write. Both the write and the copy are conditional on the
+// observed ETag. The ETag changes, so a writer that saw the object earlier can't mistake it
+// for unchanged. The condition does not cover tags: tags set during the adoption are lost.
+// ACLs, legal holds and retention are set as for a new object. An object with annotations is
+// refused with [ErrInvalid].
+//
+// Errors are those of [Guard.Put], and ErrNotFound.
+func (g *Guard) Adopt(ctx context.Context, tok Token, key string, opts *AdoptOptions) (Result, error) {
+	var o AdoptOptions
+	if opts != nil {
+		o = *opts
+	}
+	return g.write(ctx, tok, key, adoptSpec(o), Body{}, PutOptions{
+		Sequence: o.Sequence, WriteID: o.WriteID, SSE: o.SSE, SSEKMSKeyID: o.SSEKMSKeyID,
+		AcceptRepeatableETag: o.AcceptRepeatableETag, StrictETag: o.StrictETag, Wait: o.Wait, DryRun: o.DryRun,
+	})
+}
+
+// adoptSpec describes an adoption, which rewrites the object with its own content.
+func adoptSpec(o AdoptOptions) writeSpec {
+	return writeSpec{
+		op: OpAdopt, verb: "adopt", outcome: Adopted,
+		wants:  proposal{intent: intentAdopt, from: o.From, recover: o.Recover},
+		sender: &copySender{},
+	}
+}

@@ -1,0 +1,84 @@
+package engine_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/issuer"
+	"github.com/s3fence/s3fence/localstack"
+)
+
+// A nightly job in an exclusive scope. The owner of the first night wakes up after the second.
+func Example() {
+	check := func(err error) {
+		if err != nil {
+			panic(err)
+		}
+	}
+	dir, err := os.MkdirTemp("", "s3fence-example-*")
+	check(err)
+	defer os.RemoveAll(dir)
+	local, err := localstack.Open(dir, nil) // the embedded store, which is an issuer too
+	check(err)
+	defer local.Close()
+
+	ctx := context.Background()
+	g := engine.New(local.Store("bucket"), nil) // on S3: s3store.New(client, "bucket", nil).Guard(nil)
+	defer g.Release(ctx)                        // or the next owner waits
+
+	// Once, as s3fence init does.
+	_, err = issuer.InitExclusive(ctx, g, local, "nightly/report", issuer.ExclusiveOptions{Owns: []string{"s3://bucket/reports/"}})
+	check(err)
+
+	monday, err := g.OpenSession(ctx, local, "nightly/report", nil)
+	check(err)
+	_, err = monday.Put(ctx, "reports/monday.csv", engine.Bytes([]byte("old")), nil)
+	check(err)
+
+	tuesday, err := g.OpenSession(ctx, local, "nightly/report", nil)
+	check(err)
+	_, err = tuesday.Delete(ctx, "reports/monday.csv", nil)
+	check(err)
+	_, err = local.Store("bucket").Head(ctx, "reports/monday.csv", engine.HeadOptions{})
+	fmt.Println("really deleted:", errors.Is(err, engine.ErrNotFound))
+
+	_, err = monday.Put(ctx, "reports/_SUCCESS", engine.Bytes(nil), nil)
+	fmt.Println(err)
+	// Output:
+	// really deleted: true
+	// stale token 1.2 for s3://bucket/reports/_SUCCESS: scope nightly/report is claimed with 2
+}
+
+// The paused writer in a shared scope: it took its token first but writes last.
+func Example_sharedScope() {
+	dir, err := os.MkdirTemp("", "s3fence-example-*")
+	if err != nil {
+		panic(err)
+	}
+	defer os.RemoveAll(dir)
+	local, err := localstack.Open(dir, nil)
+	if err != nil {
+		panic(err)
+	}
+	defer local.Close()
+
+	ctx := context.Background()
+	g := engine.New(local.Store("reports"), nil)
+	defer g.Release(ctx)                            // in an exclusive scope, the next run would otherwise wait for minutes
+	paused, _ := local.Issue(ctx, "nightly/report") // the lease's holder, about to pause
+	newer, _ := local.Issue(ctx, "nightly/report")  // whoever took over
+
+	res, err := g.Put(ctx, newer, "today.csv", engine.Bytes([]byte("new")), nil)
+	fmt.Println(res.Outcome, err)
+
+	_, err = g.Put(ctx, paused, "today.csv", engine.Bytes([]byte("old")), nil)
+	fmt.Println(errors.Is(err, engine.ErrStale))
+	fmt.Println(err)
+	// Output:
+	// created <nil>
+	// true
+	// stale token 1 for s3://reports/today.csv: already written with 2 (scope nightly/report)
+}

@@ -1,0 +1,172 @@
+package engine_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/localstack"
+)
+
+// A write can be repeated with its write id, for example after a crash.
+func ExampleGuard_Put() {
+	local, remove := embedded()
+	defer remove()
+	ctx := context.Background()
+	g := engine.New(local.Store("bucket"), nil)
+	defer g.Release(ctx) // in an exclusive scope, the next run would otherwise wait for minutes
+	tok, _ := g.Issue(ctx, local, "report")
+	id, _ := g.NewWriteID()
+	opts := &engine.PutOptions{WriteID: id, Headers: engine.Headers{ContentType: "text/csv"}}
+
+	for range 2 {
+		res, err := g.Put(ctx, tok, "today.csv", engine.Bytes([]byte("berlin,3")), opts)
+		fmt.Println(res.Outcome, err)
+	}
+	// Another write to the key needs a higher number or sequence, which a Session supplies.
+	_, err := g.Put(ctx, tok, "today.csv", engine.Bytes([]byte("berlin,4")), nil)
+	fmt.Println(errors.Is(err, engine.ErrReplayed))
+	// Output:
+	// created <nil>
+	// already-applied <nil>
+	// true
+}
+
+func ExampleGuard_PutStream() {
+	local, remove := embedded()
+	defer remove()
+	ctx := context.Background()
+	g := engine.New(local.Store("bucket"), nil)
+	defer g.Release(ctx) // in an exclusive scope, the next run would otherwise wait for minutes
+	tok, _ := g.Issue(ctx, local, "backup")
+
+	res, err := g.PutStream(ctx, tok, "dump.sql", strings.NewReader("of any length"), nil)
+	fmt.Println(res.Outcome, res.Bytes, err)
+	// Output: created 13 <nil>
+}
+
+// In a shared scope, a tombstone keeps a late writer from bringing the object back.
+func ExampleGuard_Delete() {
+	local, remove := embedded()
+	defer remove()
+	ctx := context.Background()
+	g := engine.New(local.Store("bucket"), nil)
+	late, _ := g.Issue(ctx, local, "report")
+	newer, _ := g.Issue(ctx, local, "report")
+
+	res, err := g.Delete(ctx, newer, "today.csv", &engine.DeleteOptions{Absent: true})
+	fmt.Println(res.Outcome, err)
+	_, err = g.Put(ctx, late, "today.csv", engine.Bytes([]byte("old")), nil)
+	fmt.Println(engine.ReasonOf(err))
+	// Output:
+	// deleted <nil>
+	// stale token
+}
+
+func ExampleGuard_Copy() {
+	local, remove := embedded()
+	defer remove()
+	ctx := context.Background()
+	g := engine.New(local.Store("bucket"), nil)
+	tok, _ := g.Issue(ctx, local, "report")
+	_, _ = g.Put(ctx, tok, "today.csv", engine.Bytes([]byte("berlin,3")), nil)
+
+	res, err := g.Copy(ctx, tok, "archive/monday.csv", engine.CopyFrom{Key: "today.csv"}, nil)
+	fmt.Println(res.Outcome, res.URL, err)
+	// Output: created s3://bucket/archive/monday.csv <nil>
+}
+
+func ExampleGuard_Move() {
+	local, remove := embedded()
+	defer remove()
+	ctx := context.Background()
+	g := engine.New(local.Store("bucket"), nil)
+	monday, _ := g.Issue(ctx, local, "report")
+	_, _ = g.Put(ctx, monday, "today.csv", engine.Bytes([]byte("berlin,3")), nil)
+
+	tuesday, _ := g.Issue(ctx, local, "report")
+	copied, deleted, err := g.Move(ctx, tuesday, "archive/monday.csv", "today.csv", nil)
+	fmt.Println(copied.Outcome, copied.Key, deleted.Outcome, deleted.Key, err)
+	// Output: created archive/monday.csv deleted today.csv <nil>
+}
+
+// In a shared scope, an object from before the guard must be adopted before it is replaced.
+func ExampleGuard_Adopt() {
+	local, remove := embedded()
+	defer remove()
+	ctx := context.Background()
+	g := engine.New(local.Store("bucket"), nil)
+	_, _ = g.Store().Put(ctx, "old.csv", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("plain"))})
+	tok, _ := g.Issue(ctx, local, "report")
+
+	_, err := g.Put(ctx, tok, "old.csv", engine.Bytes([]byte("new")), nil)
+	fmt.Println(engine.ReasonOf(err))
+	res, err := g.Adopt(ctx, tok, "old.csv", nil)
+	fmt.Println(res.Outcome, err)
+	// Output:
+	// object is not fenced
+	// adopted <nil>
+}
+
+// Append a line. If another write comes between, the function is called again.
+func ExampleGuard_Edit() {
+	local, remove := embedded()
+	defer remove()
+	ctx := context.Background()
+	g := engine.New(local.Store("bucket"), nil)
+	for _, line := range []string{"monday\n", "tuesday\n"} {
+		tok, _ := g.Issue(ctx, local, "report")
+		res, err := g.Edit(ctx, tok, "days.txt", func(ctx context.Context, e *engine.Editing) ([]byte, error) {
+			if e.Replaces == nil {
+				return []byte(line), nil
+			}
+			_, r, err := e.Open(ctx)
+			if err != nil {
+				return nil, err
+			}
+			defer r.Close()
+			old, err := io.ReadAll(r)
+			return append(old, line...), err
+		}, nil)
+		fmt.Println(res.Outcome, res.Bytes, err)
+	}
+	// Output:
+	// created 7 <nil>
+	// replaced 15 <nil>
+}
+
+// One process begins a multipart write, and another sends the parts and completes it.
+func ExampleGuard_NewParts() {
+	local, remove := embedded()
+	defer remove()
+	ctx := context.Background()
+	g := engine.New(local.Store("bucket"), nil)
+	tok, _ := g.Issue(ctx, local, "backup")
+	begun, _ := g.NewParts(ctx, tok, "dump.sql", nil)
+
+	parts, _ := g.OpenParts("dump.sql", begun.ID())
+	only, _ := parts.SendPart(ctx, 1, strings.NewReader("the last part"), 13)
+	res, err := parts.Complete(ctx, []engine.Part{only}, nil)
+	fmt.Println(res.Outcome, err)
+	// Output: created <nil>
+}
+
+// embedded opens the embedded store, which is an issuer too, in a temporary folder. The examples
+// leave out the errors of their preparation.
+func embedded() (local *localstack.Local, remove func()) {
+	dir, err := os.MkdirTemp("", "s3fence-example-*")
+	if err == nil {
+		local, err = localstack.Open(dir, nil)
+	}
+	if err != nil {
+		panic(err)
+	}
+	return local, func() {
+		local.Close()
+		os.RemoveAll(dir)
+	}
+}

@@ -1,0 +1,172 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/s3fence/s3fence/internal/base/scopename"
+)
+
+// An orphan is an object whose fence record belongs to a scope that can't write its key. Either that scope
+// was left and its wait is over, or it is exclusive and owns other prefixes, as after a copy. No owner's
+// work is at stake, so the owner of an exclusive scope treats an orphan like an unfenced object.
+//
+// A record does not say where its scope's fence is. In any doubt, the object is not an orphan.
+
+// How long the lookup of another scope is cached for that scope's other objects. A result that causes
+// a refusal expires sooner, because somebody may be leaving that scope. Lookups are cached per token,
+// so a new token reads the fences again.
+const (
+	orphanMaxAge  = time.Minute
+	refusalMaxAge = 5 * time.Second
+)
+
+// isOrphan reports whether obj, the object at key, is an orphan for tok. It fails only if ctx ends.
+func (g *Guard) isOrphan(ctx context.Context, tok Token, key string, obj Object) (bool, error) {
+	r, err := ParseRecord(obj.Metadata[RecordKey])
+	if foreign := err == nil && !r.sameCounter(tok.record()); !foreign {
+		return false, nil
+	}
+	scope := otherScope{r.Scope, r.Issuer, tok}
+	cached := g.otherScopes.entry(scope)
+	unlock, err := cached.inProgress.lock(ctx)
+	if err != nil {
+		return false, err
+	}
+	defer unlock()
+	shared := obj.Metadata[RecentKey] != "" || r.State == Deleted // no exclusive scope writes a ledger or a tombstone
+	lookup := cached.last
+	orphan := lookup.orphans(r, key, shared)
+	if age(lookup.at) < refusalMaxAge || (orphan && age(lookup.at) < orphanMaxAge) {
+		return orphan, nil
+	}
+	lookup = g.searchOtherScope(ctx, scope)
+	if err := ctx.Err(); err != nil {
+		return false, err
+	}
+	cached.last = lookup
+	return lookup.orphans(r, key, shared), nil
+}
+
+// searchOtherScope searches for the fence of a scope: in the bucket that the scope's name contains, or else
+// under the token's root and at the top level of the Guard's bucket. For an ambiguous scope it also
+// follows signs, and returns no fences if any read fails.
+func (g *Guard) searchOtherScope(ctx context.Context, scope otherScope) lookupResult {
+	homes := []string{scope.by.home, g.store.URL("")}
+	if bucket, ofURL := scopename.Bucket(scope.name); ofURL {
+		homes = []string{"s3://" + bucket + "/"}
+	}
+	var unread error
+	if scope.ambiguous() {
+		var signed []string
+		signed, unread = g.signedHomes(ctx, scope)
+		homes = append(homes, signed...)
+	}
+	var fences []otherFence
+	for _, home := range slices.Compact(slices.Sorted(slices.Values(homes))) {
+		f, err := g.readOther(ctx, scope, home)
+		unread = errors.Join(unread, err)
+		if f != nil {
+			fences = append(fences, *f)
+		}
+	}
+	if unread != nil {
+		g.log.DebugContext(ctx, "the fence of another scope can't be read", "scope", scope.name, "error", unread)
+		if scope.ambiguous() {
+			fences = nil
+		}
+	}
+	return lookupResult{time.Now(), fences}
+}
+
+// signedHomes returns the roots of the scopes with this name that have a sign for a part of the token's prefixes.
+func (g *Guard) signedHomes(ctx context.Context, scope otherScope) (homes []string, err error) {
+	h, err := g.holderOf(scope.by.home, scope.by.scope)
+	if err != nil {
+		return nil, err
+	}
+	top, err := g.under(ctx, g.store.URL(""))
+	if err != nil {
+		return nil, err
+	}
+	for sign, err := range top.readSigns(ctx, h.last().Owns) { // the token has entered, so the fence was read
+		if err != nil {
+			return nil, err
+		}
+		if sign.Scope == scope.name {
+			homes = append(homes, sign.Home)
+		}
+	}
+	return homes, nil
+}
+
+// readOther reads the fence under home. If the fence may belong to scope, it returns which keys that
+// scope can write.
+func (g *Guard) readOther(ctx context.Context, scope otherScope, home string) (*otherFence, error) {
+	there, err := g.under(ctx, home)
+	if err != nil {
+		return nil, err
+	}
+	s, err := there.ScopeState(ctx, "", scope.name)
+	if err != nil || s.Issuer != scope.issuer {
+		return nil, err
+	}
+	f := &otherFence{ambiguous: scope.ambiguous(), exclusive: s.Exclusive != nil}
+	ended := IsLeft(s.Claim) && s.Waiting == nil
+	// A shared scope without a root has a fence in each bucket, which stops its writes to that bucket only.
+	ofOtherBucket := home == scopename.Top(home) && home != g.store.URL("")
+	switch {
+	case s.Exclusive == nil && (!ended || ofOtherBucket):
+		f.prefixes = []string{""}
+	case !ended:
+		f.prefixes = g.prefixesHere(ctx, s.Exclusive, home, scope.by)
+	}
+	if f.ambiguous {
+		owners, err := there.Owners(ctx, "", scope.name)
+		if err != nil {
+			return nil, err
+		}
+		for _, o := range owners {
+			f.owners = append(f.owners, o.Number)
+		}
+	}
+	return f, nil
+}
+
+// prefixesHere returns the key prefixes that f, a fence under home, may own in the Guard's bucket. A
+// bucket can have a second name, such as an access point's alias, so a prefix in another bucket counts
+// unless that bucket is known to be a different one.
+func (g *Guard) prefixesHere(ctx context.Context, f *ExclusiveScope, home string, tok Token) (prefixes []string) {
+	keyOf := func(url string) string { return strings.TrimPrefix(url, scopename.Top(url)) }
+	apart := map[string]bool{g.store.URL(""): false}
+	for _, url := range f.Owns {
+		top := scopename.Top(url)
+		if _, known := apart[top]; !known {
+			apart[top] = g.isApart(ctx, top, keyOf(f.URL), keyOf(tok.home)+ScopeFenceKey("", tok.scope), signpost{Scope: f.Scope, Home: home, Prefix: url}.key())
+		}
+		if !apart[top] {
+			prefixes = append(prefixes, keyOf(url))
+		}
+	}
+	return prefixes
+}
+
+// isApart reports whether the bucket at top is certainly not the Guard's, because only one of the two
+// has one of the keys. They must be keys whose objects stay once they exist.
+func (g *Guard) isApart(ctx context.Context, top string, keys ...string) bool {
+	other, err := g.under(ctx, top)
+	if err != nil {
+		return false
+	}
+	for _, key := range keys {
+		_, there := (&call{g: other}).head(ctx, key, HeadOptions{})
+		_, here := (&call{g: g}).head(ctx, key, HeadOptions{})
+		if (there == nil && errors.Is(here, ErrNotFound)) || (here == nil && errors.Is(there, ErrNotFound)) {
+			return true
+		}
+	}
+	return false
+}

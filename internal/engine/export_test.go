@@ -1,0 +1,21 @@
+package engine
+
+import "github.com/s3fence/s3fence/internal/base/rules"
+
+// The rule's time bounds, for external tests.
+var (
+	H = rules.StandardBounds().Quarantine()
+	Q = rules.StandardBounds().RequestLifetime()
+)
+
+// Exported returns what a user can see of r.
+func Exported(r Refusal) Refusal {
+	r.sentinel = nil
+	return r
+}
+
+// ForgetSiblings resets the cache of deep siblings to that of a new process.
+func ForgetSiblings() { deepSiblings = new(siblingCache) }
+
+// StampOf returns a Stamp with this text.
+func StampOf(text string) *Stamp { return &Stamp{text: text} }

@@ -1,0 +1,72 @@
+package engine
+
+// The three models explore every order of a few writers' steps. docs/internals/verification.md has their
+// commands and results; this comment says how they work and what they leave out.
+//
+// # The write rule (model_test.go)
+//
+// Writers run the real engine, including tombstones, claims and the reading of the scope fence,
+// which they read before each PUT. At each request the engine stops, and the model tries every
+// response that the store could give. A configuration has:
+//
+//   - up to 4 calls with their own numbers, in any order; two sequences under one token, by one
+//     process or two; one write run again, by the same process or by another at the same time;
+//     or two writes with one fencing number;
+//   - one of the 15 ways in which four writers' bytes can be equal or differ;
+//   - ETags that are MD5s, unique, or mixed, with any subset of the writers asking for SSE-KMS;
+//   - writes that only create, that delete, and that start with their PUT;
+//   - a job that writes its stamped bytes twice, under two tokens, among writers without a stamp;
+//   - writers that pause for any time, or for ever, at any step;
+//   - a budget of faults: up to 4 lost responses, 3 copies of requests, 3 errors (409, 403, and
+//     500 to a HEAD) and one ended context. MaxAttempts is 3.
+//
+// Every state must keep these promises:
+//
+//  1. Once a write with fence N was the object, no write with N or less becomes the object.
+//  2. A write that reported success was the object, and a reader sees it or a newer write.
+//  3. A write that failed, or was refused without "may have been applied", never was the object
+//     and never will be.
+//  4. A write that reported "stale, may have been applied" is not applied after that.
+//
+// States are compared in full, not by a hash. Two histories of a process are merged if nothing
+// that follows can differ; TestModelMerges gets the same results without merging. The search is
+// breadth first, so a counterexample is a shortest one. A run fails if it visits too few states,
+// or if some kind of result never occurs.
+//
+// It does not model multipart uploads (a completion follows the rule of a PUT), adoption,
+// publishing, sessions, leases, issuers, versioned buckets, writes that bypass the guard, the age
+// of a reading of the scope fence, the comparison of bytes under a caller's write id, or time.
+// Nor does it ask whether a result is as precise as possible: "outcome unknown" is always allowed.
+//
+// Three tests must find a flaw, and print the shortest path to it: TestModelETagRuleOff (ABA),
+// TestModelScopeFence (a create between a reading of the fence and a claim) and
+// TestModelRepeatingProxy (a refusal reported for a write that was applied).
+//
+// # Time-limited replacement (model_time_test.go)
+//
+// T, B and S are one unit each. Three writers with bodies that repeat use the real decision and
+// the real text of the ledger. The store reads an object, dates the response up to B later by a
+// clock that is up to S ahead, accepts a request within its limit, and commits it up to B later
+// if the ETag still matches.
+//
+// In some configurations, writers have stamps, and requests arrive again. Another writer may copy stamped
+// bytes to the key as soon as they have been sent, there or to another key. The ledger may have no
+// room for entries.
+//
+// # Permits (model_exclusive_test.go)
+//
+// T, B and S are one unit each. Up to three processes claim, wait, take their own permit or the
+// shared one, write one object, and release, before or after they are fenced out. Some run the release
+// that knows no hand-over, whose changes of the fence are modelled. A swap of the fence may be slow,
+// and its sender may give up on it. A request may stay on the network for any time, go unanswered,
+// be retried, and be answered after its write has ended.
+// Creates and replacements have conditions on ETags that come back; a delete has none. The
+// promises are:
+//
+//  1. No request of a lower number is committed after a higher one has stopped waiting.
+//  2. No unanswered attempt of a holder undoes its later write, in all 27 programs of three puts
+//     and deletes.
+//
+// The guard's own code computes a claim, a release and the end of a wait, and decides which
+// attempts can undo a write. The renewal of a permit and the loop of a write are modelled. Long
+// completions, rebuilt fences and conversions are not.

@@ -1,0 +1,126 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"io"
+)
+
+// MoveOptions configure a Move. The zero value of each field means its default.
+type MoveOptions struct {
+	// CopyOptions are those of the copy. Sequence, DryRun and the encryption apply to the delete too.
+	CopyOptions
+	// From guards the bucket of the source. Default: the source is in the Guard's own bucket.
+	From *Guard
+}
+
+// Move copies the object source to key, then deletes source, both under tok. It returns the
+// results of [Guard.Copy] and [Guard.Delete]. The two writes are not atomic, but no bytes are
+// lost: nothing is copied unless tok may delete source, and source is deleted only if it is still
+// the object that was copied. Within a bucket, the copy keeps the source's KMS key unless opts
+// names an encryption.
+//
+// If there is an error and copied has an Outcome, only the delete failed, and both objects exist. To
+// finish such a move, repeat it with the same WriteID. That fails with [ErrReplayed] if source has
+// different content by then. After a newer claim it fails with [ErrStale], and [Refusal.MayHaveApplied] is
+// set if key holds the copy.
+func (g *Guard) Move(ctx context.Context, tok Token, key, source string, opts *MoveOptions) (copied, deleted Result, err error) {
+	var o MoveOptions
+	if opts != nil {
+		o = *opts
+	}
+	from := cmp.Or(o.From, g)
+	info, err := g.sourceOfMove(ctx, tok, key, from, source, o.DryRun)
+	if err != nil {
+		g.noteRepeat(ctx, tok, key, o.PutOptions, err)
+		return copied, deleted, err
+	}
+	if err := (&call{g: from}).unannotated(ctx, source, ""); err != nil {
+		return copied, deleted, err
+	}
+	remove := DeleteOptions{Sequence: o.Sequence, IfETag: info.ETag, SSE: o.SSE, SSEKMSKeyID: o.SSEKMSKeyID, DryRun: true}
+	if _, err := from.Delete(ctx, tok, source, &remove); ReasonOf(err) != "" {
+		g.noteRepeat(ctx, tok, key, o.PutOptions, err)
+		return copied, deleted, err
+	}
+	origin := CopyFrom{Key: source, ETag: info.ETag}
+	if from != g { // the KMS key may not be usable in another bucket
+		origin.Store = from.store
+	} else {
+		o.keepKMSKey(info.Object)
+	}
+	if copied, err = g.copyObject(ctx, tok, key, origin, o.CopyOptions, false); err != nil {
+		return copied, deleted, err
+	}
+	if copied.Outcome == AlreadyApplied && !o.WriteID.IsZero() {
+		if err := g.checkCopied(ctx, key, from, info); err != nil {
+			copied.Outcome = ""
+			return copied, deleted, err
+		}
+	}
+	remove.DryRun = o.DryRun
+	deleted, err = from.Delete(ctx, tok, source, &remove)
+	return copied, deleted, err
+}
+
+// sourceOfMove observes the source. In an exclusive scope it first waits for the previous owner, which
+// may still write it.
+func (g *Guard) sourceOfMove(ctx context.Context, tok Token, key string, from *Guard, source string, dryRun bool) (Info, error) {
+	url := g.store.URL(key)
+	sourceURL := from.store.URL(source)
+	if err := cmp.Or(CheckKey(key), CheckKey(source)); err != nil {
+		return Info{}, naming("move", sourceURL, err)
+	}
+	if url == sourceURL {
+		return Info{}, invalid("%s and its copy are the same object", url)
+	}
+	if err := cmp.Or(g.CheckPath(ctx, key), from.CheckPath(ctx, source), g.checkDistinct(ctx, url, sourceURL)); err != nil {
+		return Info{}, err
+	}
+	if tok.home != "" && !dryRun {
+		// A source outside the scope is refused before the claim, which would fence out the current owner.
+		if _, _, err := from.enterScope(ctx, tok, sourceURL, true); err != nil {
+			return Info{}, err
+		}
+		if _, _, err := g.enterScope(ctx, tok, url, false); err != nil {
+			return Info{}, err
+		}
+	}
+	return from.Stat(ctx, source)
+}
+
+// checkCopied refuses to finish a repeated move unless the copy at key has the bytes of the
+// source. A write id proves that a copy was made, but the source may have been rewritten since.
+func (g *Guard) checkCopied(ctx context.Context, key string, from *Guard, source Info) error {
+	c, err := g.Stat(ctx, key)
+	if err != nil || c.ETag == source.ETag {
+		return err
+	}
+	if c.Size == source.Size {
+		theirs, err := from.digest(ctx, source)
+		if err != nil {
+			return err
+		}
+		if ours, err := g.digest(ctx, c); err != nil || ours == theirs {
+			return err
+		}
+	}
+	return fmt.Errorf("%w write id for %s: it holds that write, and %s has other bytes by now; both were kept", ErrReplayed, c.URL, source.URL)
+}
+
+// digest reads an object, which must not have changed, and returns its hash.
+func (g *Guard) digest(ctx context.Context, o Info) (string, error) {
+	got, r, err := g.Get(ctx, o.Key, &GetOptions{Resume: true})
+	if err != nil {
+		return "", err
+	}
+	defer r.Close()
+	if got.ETag != o.ETag {
+		return "", fmt.Errorf("%s changed while it was compared: %w", o.URL, ErrPreconditionFailed)
+	}
+	h := sha256.New()
+	_, err = io.Copy(h, r)
+	return string(h.Sum(nil)), err
+}

@@ -1,0 +1,142 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+)
+
+// MakeNumbered writes the fence of a numbered scope under the Guard's root, and reports whether the
+// scope is new. The fence is all of the scope's state: it has no counter and no lease. With owns,
+// which are as in [ExclusiveOptions], the scope is exclusive. Repeating the call changes nothing,
+// except that it adds prefixes. If a scope has no fence but has traces of earlier use, the error is
+// [ErrFenceLost]: rebuild the fence with [Number.Token], and [Guard.RebuildFence] or [Guard.Claim].
+//
+// If the scope was claimed with a counter's token, the error is [ErrIssuerMismatch]. A shared scope can't
+// be given prefixes ([ErrInvalid]). Other errors are those of [Guard.MakeExclusive] and [Guard.Claim].
+func (g *Guard) MakeNumbered(ctx context.Context, scope string, owns ...string) (created bool, err error) {
+	s, err := g.numberedState(ctx, scope)
+	if err != nil {
+		return false, err
+	}
+	created = !s.Issuer.Numbered()
+	switch {
+	case len(owns) > 0 && !created && s.Exclusive == nil:
+		err = invalid("numbered scope %s is shared, and can't become exclusive: make a scope with another name", scope)
+	case len(owns) > 0:
+		_, err = g.MakeExclusive(ctx, scope, ExclusiveOptions{Issuer: NumberedIssuer(), Owns: owns})
+	case created:
+		if err := g.checkNew(ctx, scope, nil); err != nil {
+			return false, err
+		}
+		_, err = g.rootGuard.write(ctx, Token{issuer: NumberedIssuer(), scope: scope, number: unclaimed},
+			ScopeFenceKey(g.options.Root, scope), claimSpec(g, scope), Body{}, PutOptions{Headers: reservedHeaders})
+		if errors.Is(err, ErrReplayed) || errors.Is(err, ErrStale) { // another call was first
+			return false, nil
+		}
+	}
+	return created && err == nil, err
+}
+
+// Token returns the token that [Guard.ClaimNumber] returns for n, without claiming anything. home
+// is that of an exclusive scope, or "". A Number out of range is [ErrMalformedToken].
+func (n Number) Token(scope, home string) (Token, error) {
+	stored, err := n.stored()
+	if err != nil {
+		return Token{}, fmt.Errorf("%w: number %s: %w", ErrMalformedToken, n, err)
+	}
+	tok, err := NewToken(NumberedIssuer(), scope, stored)
+	if err != nil {
+		return Token{}, err
+	}
+	return tok.Exclusive(home)
+}
+
+// ClaimNumber makes the caller the owner of a numbered scope, whose fence is under the Guard's root,
+// and returns the token to write with. A number below the current owner's is refused with [ErrStale],
+// and changes nothing. An equal number is refused with [ErrReplayed], because each number can be
+// claimed only once. Other processes of the same owner must share its token. To start a [Session] with
+// the token, set SessionOptions.NoClaim.
+//
+// The error is [ErrIssuerRefuses] if the scope has no fence or was left, and [ErrIssuerMismatch] if it
+// uses a counter. Other errors are those of [Guard.Claim]. If only the wait for a previous owner was
+// refused or interrupted, n has been claimed, and the token is returned with the error.
+func (g *Guard) ClaimNumber(ctx context.Context, scope string, n Number, opts *ClaimOptions) (tok Token, res Result, err error) {
+	if tok, err = n.Token(scope, ""); err != nil {
+		return Token{}, res, err
+	}
+	s, err := g.numberedState(ctx, scope)
+	res = Result{Key: ScopeFenceKey(g.options.Root, scope), URL: s.URL, Record: tok.record()}
+	if s.Exclusive != nil {
+		tok.home = g.Home()
+	}
+	switch {
+	case err != nil:
+	case !s.Issuer.Numbered():
+		err = &Refusal{Reason: ErrIssuerRefuses, Key: res.Key, URL: s.URL, Detail: "there is no numbered scope " + scope + " under this root"}
+	case s.Exclusive != nil && s.Exclusive.Number == tok.number: // Claim would join the owner
+		err = ErrReplayed
+	default:
+		res, err = g.Claim(ctx, tok, opts)
+	}
+	switch {
+	case errors.Is(err, ErrReplayed), errors.As(err, new(joinError)), err == nil && s.Exclusive != nil && res.Outcome == AlreadyApplied:
+		claim := tok.record()
+		next := Number{Run: n.Run, Attempt: max(n.Attempt, 1) + 1} // a number without an attempt is the first
+		res.Outcome = ""
+		return Token{}, res, &Refusal{
+			Reason: ErrReplayed, Key: res.Key, URL: res.URL, Offered: res.Record, Held: &claim,
+			Detail: "each number can be claimed only once, so retry with a higher attempt, such as " + next.String(),
+		}
+	case err == nil, errors.Is(err, ErrLeaseHeld), errors.As(err, new(*WaitError)):
+		return tok, res, err
+	}
+	return Token{}, res, err
+}
+
+// numberedState reads the fence of a scope, and refuses it unless it is numbered or missing.
+func (g *Guard) numberedState(ctx context.Context, scope string) (ScopeState, error) {
+	s, err := g.ScopeState(ctx, "", scope)
+	if err == nil {
+		err = CheckLeft(s.Claim)
+	}
+	if err == nil && s.Issuer != (IssuerID{}) && !s.Issuer.Numbered() {
+		err = &Refusal{
+			Reason: ErrIssuerMismatch, Key: ScopeFenceKey(g.options.Root, scope), URL: s.URL,
+			Detail: "scope " + scope + " takes its numbers from a counter, so it can't be given any",
+		}
+	}
+	return s, err
+}
+
+// refuseNumbered refuses to ask a counter for a numbered scope. claim was just read from the scope's fence.
+func (g *Guard) refuseNumbered(scope string, claim *Record) error {
+	key := ScopeFenceKey(g.options.Root, scope)
+	if g.knownExclusive(scope) { // it may never have been claimed
+		h, _ := g.holders.Load(key)
+		claim = &Record{Issuer: h.(*holder).last().Issuer}
+	}
+	if claim == nil || !claim.Issuer.Numbered() {
+		return nil
+	}
+	return &Refusal{
+		Reason: ErrMissingToken, Key: key, URL: g.rootGuard.store.URL(key),
+		Detail: "scope " + scope + " is numbered: it has no counter, and each owner must pass its own number",
+	}
+}
+
+// ProfileToken returns a token for [Guard.SaveProfile] that needs no counter. Its number is one above
+// that of the profile under root. saved reports whether there is a profile. If a counter's token saved
+// it, only that counter can replace it, and the token is zero.
+func (g *Guard) ProfileToken(ctx context.Context, root string) (tok Token, saved bool, err error) {
+	obj, err := (&call{g: g}).head(ctx, RootKey(root, profileName), HeadOptions{})
+	if saved = err == nil; !saved && !errors.Is(err, ErrNotFound) {
+		return Token{}, false, fmt.Errorf("read the existing profile: %w", err)
+	}
+	held, err := ParseRecord(obj.Metadata[RecordKey])
+	if err == nil && !held.Issuer.Numbered() {
+		return Token{}, true, nil
+	}
+	tok, err = Number{Run: numberOf(held.Number).Run + 1}.Token(ProfileScope, "") // the write refuses a damaged record
+	return tok, saved, err
+}

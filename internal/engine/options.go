@@ -1,0 +1,219 @@
+package engine
+
+import (
+	"time"
+
+	"github.com/s3fence/s3fence/internal/base/pool"
+)
+
+const (
+	// DefaultPartSize is the approximate size of a part, in bytes.
+	DefaultPartSize = 8 << 20
+	// DefaultConcurrency is how many parts are sent concurrently.
+	DefaultConcurrency = 8
+)
+
+// PutOptions configure a Put. The zero value of each field means its default.
+type PutOptions struct {
+	Headers
+	Tags map[string]string
+	// SSE requests encryption: AES256, aws:kms or aws:kms:dsse. Default: the bucket's. SSEKMSKeyID
+	// selects a key for the last two.
+	SSE, SSEKMSKeyID string
+	// Sequence numbers the writes under one token: 1, 2, 3, counted by the
+	// token's holder. Default: 1.
+	Sequence int64
+	// WriteID is the write's idempotency key. Repeating a write with the same id, token and sequence
+	// gives [AlreadyApplied] instead of [ErrReplayed]. Default: random.
+	WriteID WriteID
+	// CreateOnly refuses with ErrExists if there is a live object.
+	CreateOnly bool
+	// IfETag, if set, replaces the object only if it has this ETag, as the caller saw it. If the
+	// object is different or missing, the error is [ErrPreconditionFailed].
+	IfETag string
+	// Read lets a write with IfETag skip its HEAD request, in a shared scope. Pass the Info that this Guard's
+	// Get of the key returned within the last second, with [GetOptions.ToReplace]. Any other Info is ignored.
+	Read *Info
+	// Adopt allows overwriting an unfenced object without adopting it first, so a writer that bypasses
+	// s3fence goes unnoticed. In a bucket that keeps versions, it also allows creating a key again
+	// that has expired or was deleted without s3fence, even with CreateOnly. That may have to wait,
+	// like a replacement. In both cases the token must be higher than that of every version. Default:
+	// such keys are refused with [ErrUnfenced] and [ErrFenceLost].
+	Adopt bool
+	// ExpectAbsent is a hint that the key does not exist, and does no harm if wrong. In a bucket
+	// without versions, the first request is the write itself, so that a new key takes one request.
+	ExpectAbsent bool
+	// Overtake sends the write even if an earlier request of this Guard for the key got no final
+	// response. That request could still be applied and undo the write, as it could without s3fence.
+	// The next owner waits for that request regardless. Default: in an exclusive scope, the write
+	// waits until that request can no longer be applied.
+	Overtake bool
+	// KnownMD5 is the MD5 of the bytes in base64, if the caller is sure of it. It is not verified. An
+	// object that is written in parts gets it as the metadata [MD5Key], if there is room.
+	KnownMD5 string
+	// PartSize is the approximate part size for a large body, in bytes. To make the ETag unique, the
+	// actual size is random: up to a quarter smaller, or up to 1 MiB larger than [MinPart]. Default:
+	// [DefaultPartSize], and twice that for a Body of 256 MiB or more. It grows if more than
+	// [MaxParts] parts would be needed.
+	PartSize int64
+	// Concurrency is how many parts are sent concurrently, at most 4,096. Default: [DefaultConcurrency].
+	Concurrency int
+	// Stage sends a body in parts to a key under .s3fence/staging/ first, and then has the
+	// store copy it, so that the upload at the key itself begins and ends within moments. AWS
+	// does not complete an upload over an object that was written after the upload began. A
+	// body that can be read again is then resent through staging; a stream can't be. Default:
+	// a stream is staged if the object was written by another owner less than a minute ago.
+	Stage bool
+	// AcceptRepeatableETag disables the ETag rule for this write. An older writer that was paused can
+	// then overwrite it, if the content is identical to what that writer saw. This is logged, and the
+	// result's ETagKind is [ETagRepeatable]. The option has no effect on a store that rejects expired
+	// requests, except for a folder marker: an empty object whose key ends in a slash.
+	AcceptRepeatableETag bool
+	// StrictETag requires an ETag that can't recur, even if the store rejects expired requests. A
+	// replacement that can't get such an ETag is refused with ErrRepeatableETag.
+	StrictETag bool
+	// Wait, if set, allows the write to wait for up to about 7.5 minutes when the object recently had, or may
+	// have had, identical content. It is called before the wait, and should inform the user and return
+	// immediately. While it waits, the write checks the object every 30 seconds, with one HEAD, so that it
+	// ends soon if a newer owner has written. If ctx ends meanwhile, the error is a [*WaitError]. Default: the
+	// write does not wait, and is refused as ErrRepeatableETag, with the time in [Refusal.PossibleFrom].
+	// For the waits of an exclusive scope, see [Options.Waiting].
+	Wait func(Waiting)
+	// Stamp lets a small body avoid that wait or refusal, if the body contains the stamp's text. The
+	// Guard searches the body, and ignores the Stamp if the text is missing. It has no effect with
+	// StrictETag, or on [Guard.NewParts]. An exclusive scope does not need it.
+	Stamp *Stamp
+	// DryRun runs the checks, but does not write: the result has the outcome that the write would have had.
+	DryRun bool
+	// Hook, if set, can add metadata to the write and veto it. It is refused with [ErrInvalid] in an
+	// exclusive scope, and for [Guard.NewParts].
+	Hook *WriteHook
+}
+
+// A WriteHook adds an entry to the metadata of a write, and may refuse that write because of the
+// metadata that it would replace. It can't allow a write that the stored fencing numbers refuse.
+// Package worker uses it to keep the order of a stream.
+type WriteHook struct {
+	// Name and Value are the metadata entry. If it does not fit, the write is refused with [ErrInvalid].
+	Name, Value string
+	// Allows is called with the object's metadata each time the write is decided. The metadata is
+	// empty if there is no object. Under a delete marker, it is that of a hidden version. If Allows
+	// returns false, the write is refused with [ErrStale]. It may be called from any goroutine. It
+	// must be set, unless the hook has only Forgets.
+	Allows func(metadata map[string]string) bool
+	// Forgets, if set, relaxes the refusals that are based on the Guard's [Memory], at a key that was deleted
+	// or rolled back without s3fence. A write with a higher fencing number than the remembered one is allowed,
+	// even in a versioned bucket. For any other write, Forgets is called with the remembered record. If it
+	// returns true, the write is decided as if nothing were remembered. If it returns false, a write that only
+	// the Memory refuses fails with [ErrFenceLost], even with Adopt. Forgets may be called from any goroutine.
+	Forgets func(remembered Record) bool
+}
+
+func (o PutOptions) partSize() int64 {
+	if o.PartSize == 0 {
+		return DefaultPartSize
+	}
+	return o.PartSize
+}
+
+// partSizeOf is partSize for a body of known size. Its parts take no memory, so a large one
+// gets larger parts, for half the requests.
+func (o PutOptions) partSizeOf(body int64) int64 {
+	if o.PartSize == 0 && body >= 256<<20 {
+		return 2 * DefaultPartSize
+	}
+	return o.partSize()
+}
+
+func (o PutOptions) concurrency() int {
+	if o.Concurrency == 0 {
+		return DefaultConcurrency
+	}
+	return min(o.Concurrency, pool.MaxConcurrency)
+}
+
+// A Waiting describes a wait for earlier requests that may still be in flight. In a shared scope, a
+// write waits if the object recently had, or may have had, identical content, because an older
+// writer's If-Match could then match the new object. For exclusive scopes, see [Options.Waiting].
+type Waiting struct {
+	Key, URL string
+	// For is how long it waits; Until is when that ends, by the store's clock.
+	For   time.Duration
+	Until time.Time
+	// Why explains the wait.
+	Why string
+	// Over is closed when the write no longer waits, for whatever reason.
+	Over <-chan struct{}
+}
+
+// A WaitError is the error of a write whose context ended while it waited ([Waiting]), and
+// which changed nothing. It wraps the context's error.
+type WaitError struct {
+	// PossibleFrom is when the write becomes possible, by the store's clock.
+	PossibleFrom time.Time
+	Err          error
+}
+
+func (e *WaitError) Error() string {
+	return "interrupted while waiting; nothing was written. Possible from " + e.PossibleFrom.UTC().Format("15:04:05Z")
+}
+
+func (e *WaitError) Unwrap() error { return e.Err }
+
+// An Outcome is the result of a write that did not fail.
+type Outcome string
+
+// The outcomes.
+const (
+	Created        Outcome = "created"
+	Replaced       Outcome = "replaced"
+	AlreadyApplied Outcome = "already-applied"
+	// Removed: the object was deleted. In a shared scope, a tombstone has replaced it.
+	Removed Outcome = "deleted"
+	// Adopted: the object now has a fence record.
+	Adopted Outcome = "adopted"
+	// AlreadyFenced: the object to adopt already had a fence record of the token's counter.
+	AlreadyFenced Outcome = "already-fenced"
+	// Claimed: the token now owns the scope.
+	Claimed Outcome = "claimed"
+)
+
+// A Result is the result of a write. After an error it holds what is known: the offered record and the
+// number of requests.
+type Result struct {
+	Key, URL string
+	Outcome  Outcome
+	// Record is the fence record of the write.
+	Record Record
+	// Previous is the record that it replaced.
+	Previous  *Record
+	ETag      string
+	ETagKind  ETagKind
+	VersionID string
+	// SSE is the encryption that the store reported in its response to the write, if any.
+	SSE string
+	// SSESimulated: the store only simulated the encryption that it reported.
+	SSESimulated bool
+	// Waiting is set by a dry run if the write would begin with a wait.
+	Waiting *Waiting
+	// NearWait, if set, says why more writes like this one would soon have to wait: see [PutOptions.Wait].
+	// It is never set for a body with a [Stamp], or under KMS.
+	NearWait string
+	Bytes    int64
+	// Requests made to the store, including failed ones, but not those for the scope fence or the
+	// store's profile, which many writes share, or those by which an adapter finds out why the store
+	// rejected a request.
+	Requests int
+}
+
+// A CopyFrom names the object that [Guard.Copy] copies.
+type CopyFrom struct {
+	Key string
+	// VersionID, if set, is the version to copy instead of the newest.
+	VersionID string
+	// ETag, if set, is the ETag that the source must have.
+	ETag string
+	// Store is the source bucket. Default: the guarded one. Bytes from another bucket go
+	// through this process.
+	Store Store
+}

@@ -1,0 +1,371 @@
+package engine
+
+import (
+	"context"
+	"crypto/md5"
+	"fmt"
+	"io"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
+)
+
+const (
+	// recheckEvery is the number of parts between checks of the object, which end a stale upload early.
+	recheckEvery = 32
+	// growEvery is the number of parts after which a stream's part size doubles, so that
+	// MaxObject fits into MaxParts whatever the initial size.
+	growEvery = 900
+)
+
+// A bodySender sends the body: in one PUT if it is small, in parts if it is not.
+type bodySender struct {
+	multipart
+	// stream is where the bytes come from; nil when they are the write's body.
+	stream *stream
+	// copied builds the object from the staged bytes; nil if nothing was staged.
+	copied *copySender
+	// assembled is the key at which there may be a staged object, or "".
+	assembled string
+}
+
+// plannedFactors has random parts if the body is large enough, unless the store can't be trusted with parts. A
+// stream's size is unknown until it is read.
+func (s *bodySender) plannedFactors(w *write, seen observation) etagFactors {
+	if s.copied != nil {
+		return s.copied.plannedFactors(w, seen)
+	}
+	large := s.stream != nil || w.body.Size() >= rules.MinRandomPartsSize
+	return etagFactors{sse: w.opts.SSE, randomParts: large && w.g.multipartDefect() == ""}
+}
+
+func (s *bodySender) candidateETags(ctx context.Context, w *write, _ observation) ([]string, error) {
+	if s.stream != nil || w.body.Size() >= rules.MinRandomPartsSize {
+		return nil, nil // such a request could stay too long inside the store
+	}
+	sum := md5.New()
+	if err := hashBody(ctx, sum, w.body); err != nil {
+		return nil, bodyError{err}
+	}
+	forms := repeatableETags([md5.Size]byte(sum.Sum(nil)))
+	if w.g.multipartDefect() != "" || strings.HasSuffix(w.key, "/") { // MinIO accepts no uploads at such a key
+		forms = forms[:onePartForm]
+	}
+	return forms, nil
+}
+
+func (s *bodySender) sentFactors(w *write) etagFactors {
+	if s.copied != nil {
+		return s.copied.sentFactors(w)
+	}
+	return etagFactors{sse: w.opts.SSE, randomParts: s.randomParts}
+}
+
+// inParts reports whether the body is to be sent in parts.
+func (s *bodySender) inParts(ctx context.Context, w *write, v verdict) (bool, error) {
+	size := w.body.Size()
+	switch {
+	case size < rules.MinRandomPartsSize:
+		return false, nil
+	case size > MaxSinglePart, size >= 2*w.opts.partSize() && w.g.multipartDefect() == "":
+		return true, w.multipartSafe()
+	case v.limited():
+		return true, w.multipartSafe() // one request of that size could stay too long inside the store
+	case !v.followsObject() || v.accepted || w.g.multipartDefect() != "":
+		return false, nil
+	}
+	kind, err := w.etagKind(ctx, etagFactors{sse: w.opts.SSE})
+	return kind == ETagRepeatable, err
+}
+
+// dryRun leaves a stream unread.
+func (s *bodySender) dryRun(ctx context.Context, w *write, v verdict, _ observation) error {
+	if s.stream != nil {
+		return nil
+	}
+	_, err := s.inParts(ctx, w, v)
+	return err
+}
+
+func (s *bodySender) prepare(ctx context.Context, w *write, v verdict, seen observation, recheck func(context.Context) error) (prepared, error) {
+	switch {
+	case s.copied != nil:
+		return s.copied.prepare(ctx, w, v, seen, recheck)
+	case s.up == nil:
+	case s.outdated(v, seen) && s.stream != nil:
+		return ready, fmt.Errorf("%w: the upload took %s, longer than its time limit of %s, and the stream can't be read again: upload a file instead",
+			ErrRejected, seen.date.Sub(s.begun), s.until.Sub(s.begun))
+	case s.outdated(v, seen):
+		s.restart(ctx, w, seen)
+	default:
+		return ready, nil
+	}
+	if err := s.choose(ctx, w, seen); err != nil {
+		return ready, err
+	}
+	if s.stream != nil {
+		s.inPartsOf(v, seen, s.stream.size())
+		return s.prepareStream(ctx, w, recheck)
+	}
+	if w.opts.doubtsMD5() {
+		if err := w.learnMD5(ctx); err != nil {
+			return ready, err
+		}
+	}
+	slow := v.permitted && w.body.Size() < rules.MinRandomPartsSize && w.g.sendLimiter.outlasts(w.body.Size()) && w.g.multipartDefect() == ""
+	if (v.writes != "" && v.candidate == onePartForm) || (slow && !strings.HasSuffix(w.key, "/")) {
+		return ready, s.onePart(ctx, w, v)
+	}
+	inParts, err := s.inParts(ctx, w, v)
+	if !inParts || err != nil {
+		return ready, err
+	}
+	cuts, err := w.cuts(v, w.body.Size(), w.opts.partSizeOf(w.body.Size()))
+	if err != nil {
+		return ready, err
+	}
+	s.inPartsOf(v, seen, w.body.Size())
+	next := 0
+	body := cutBody{body: w.body}
+	then, err := s.sendAll(ctx, w, recheck, func(context.Context) (Body, func(), error) {
+		if next == len(cuts) {
+			return Body{}, nil, io.EOF
+		}
+		part := body.next(cuts[next])
+		next++
+		return part, func() {}, nil
+	})
+	if err != nil {
+		return then, err
+	}
+	if err := body.checkSent(); err != nil {
+		s.close(ctx, w)
+		return ready, err
+	}
+	return then, nil
+}
+
+// onePart sends the body as the one part of an upload.
+func (s *bodySender) onePart(ctx context.Context, w *write, v verdict) error {
+	s.aside = ""
+	s.inOne(v)
+	err := s.begin(ctx, w, w.uploadRequest())
+	if err == nil {
+		err = s.part(ctx, w, 1, "send", func(ctx context.Context, up Upload) (Part, error) { return w.sendPart(ctx, up, 1, w.body) })
+	}
+	if err != nil {
+		s.close(ctx, w)
+	}
+	return unsent(err)
+}
+
+// sendAll sends the parts that next returns, up to io.EOF. There are enough of them to take a while.
+func (s *bodySender) sendAll(
+	ctx context.Context, w *write, recheck func(context.Context) error,
+	next func(context.Context) (part Body, done func(), err error),
+) (prepared, error) {
+	req := w.uploadRequest()
+	if s.aside != "" {
+		req = staged(req)
+	}
+	if err := s.begin(ctx, w, req); err != nil {
+		return ready, err
+	}
+	s.randomParts = true
+	n := 0
+	rechecked := 0
+	var rechecking sync.Mutex
+	err := w.makeParts(ctx, w.opts.concurrency(), func(ctx context.Context) (func(context.Context) error, error) {
+		if n%recheckEvery == 0 && n > rechecked {
+			rechecked = n
+			return func(ctx context.Context) error { // runs alongside the parts without blocking them
+				rechecking.Lock()
+				defer rechecking.Unlock()
+				return recheck(ctx)
+			}, nil
+		}
+		body, done, err := next(ctx)
+		if err != nil {
+			return nil, err
+		}
+		n++
+		n := n
+		return func(ctx context.Context) error {
+			defer done()
+			return s.part(ctx, w, n, "send", func(ctx context.Context, up Upload) (Part, error) { return w.sendPart(ctx, up, n, body) })
+		}, nil
+	})
+	if err == nil && s.aside != "" {
+		s.assembled = s.aside
+		s.copied, err = s.assemble(ctx, w)
+	}
+	if err == nil {
+		return observeAgain, nil
+	}
+	s.close(ctx, w)
+	if r := refusalOf(err); r != nil {
+		return ready, r // from recheck
+	}
+	return ready, unsent(err)
+}
+
+// sendPart sends one part. A body that can't be read is not sent again.
+func (w *write) sendPart(ctx context.Context, up Upload, n int, body Body) (Part, error) {
+	source := &watchedBody{r: body.Reader(), size: body.Size(), sha256: body.SHA256()}
+	p, err := w.g.store.UploadPart(ctx, up, n, ReaderAt(source, body.Size()))
+	if _, bad := source.seal(); err != nil && bad != nil {
+		err = bodyError{bad}
+	}
+	return p, err
+}
+
+func (s *bodySender) send(ctx context.Context, w *write, v verdict, seen observation) (PutResult, error) {
+	if s.copied != nil {
+		return s.copied.send(ctx, w, v, seen)
+	}
+	if s.up == nil {
+		return w.putOnce(ctx, v, w.putRequest())
+	}
+	res, err := s.complete(ctx, w, v)
+	if err == nil || !s.stuck() {
+		return res, err
+	}
+	if s.stream != nil {
+		return res, noRetry(fmt.Errorf("%w: the object was written after the upload began, so the store will not complete it, "+
+			"and a stream can't be sent again; have it staged (PutOptions.Stage): %w", ErrConflict, err))
+	}
+	w.g.log.WarnContext(ctx, "the object was written after the upload began, so the store will not complete it; "+
+		"the parts are sent again, to be copied inside the store", "url", w.res.URL)
+	s.close(ctx, w)
+	return res, err
+}
+
+// contested is how recently another owner must have written the object for a stream to be
+// staged.
+const contested = time.Minute
+
+// choose decides whether the parts are staged.
+func (s *bodySender) choose(ctx context.Context, w *write, seen observation) error {
+	s.aside = ""
+	stage := w.opts.Stage || s.conflicts > 1 || (s.stream != nil && w.opts.doubtsMD5())
+	if s.stream != nil && !stage && seen.exists && !seen.date.IsZero() && seen.date.Sub(seen.object.LastModified) < contested {
+		if r, err := ParseRecord(seen.record); err == nil && r.Number != w.res.Record.Number {
+			complete, err := w.completesAfterChange(ctx)
+			if err != nil {
+				return err
+			}
+			stage = !complete
+		}
+	}
+	if stage {
+		s.aside = w.newStagingKey()
+	}
+	return nil
+}
+
+// close discards what did not become the object, and what was staged for it.
+func (s *bodySender) close(ctx context.Context, w *write) {
+	s.multipart.close(ctx, w)
+	if s.copied != nil {
+		s.copied.close(ctx, w)
+	}
+	at := s.assembled
+	s.assembled = ""
+	if at == "" {
+		return
+	}
+	ctx, cancel := cleaningUp(ctx)
+	defer cancel()
+	if err := w.unstage(ctx, at); err != nil {
+		w.g.leftStaged(ctx, at, err)
+	}
+}
+
+// prepareStream reads the stream and sends it in parts. A short stream becomes the body
+// instead, and the write must be decided again.
+func (s *bodySender) prepareStream(ctx context.Context, w *write, recheck func(context.Context) error) (prepared, error) {
+	src := s.stream
+	if src.spent {
+		return ready, fmt.Errorf("%w: %w", ErrRejected, errSpent)
+	}
+	src.spent = true
+	learnMD5 := w.hashStream(src)
+	first, err := src.upTo(ctx, max(w.opts.partSize(), rules.MinRandomPartsSize))
+	if err != nil && err != io.EOF {
+		return ready, err
+	}
+	if err == io.EOF {
+		// It fits into one part: a body like any other. Whether that may replace the
+		// object depends on its size.
+		w.body = Bytes(first)
+		s.stream = nil
+		w.res.Bytes = src.read
+		return decideAgain, nil
+	}
+	if err := w.multipartSafe(); err != nil {
+		return ready, err
+	}
+	size, err := w.randomPartSize(int64(len(first)), w.opts.partSize(), MaxParts)
+	if err != nil {
+		return ready, err
+	}
+	buffers := make(chan []byte, w.opts.concurrency()+1)
+	for range cap(buffers) {
+		buffers <- nil
+	}
+	var rest []byte // read and not sent
+	parts := 0
+	ended := false
+	next, err := s.sendAll(ctx, w, recheck, func(ctx context.Context) (Body, func(), error) {
+		if ended {
+			return Body{}, nil, io.EOF
+		}
+		if parts == MaxParts {
+			return Body{}, nil, fmt.Errorf("%w: the stream does not end within %d parts, of %d bytes in all", ErrRejected, MaxParts, src.read)
+		}
+		if parts == 0 {
+			rest = first[size:]
+			parts++
+			return Bytes(first[:size]), func() {}, nil
+		}
+		if parts > 0 && parts%growEvery == 0 && size < MaxSinglePart/2 {
+			size *= 2
+			if cap(buffers) > 2 { // keep memory use about constant
+				buffers = shrink(ctx, buffers, max(2, cap(buffers)/2))
+			}
+		}
+		var b []byte
+		select {
+		case b = <-buffers:
+		case <-ctx.Done():
+			return Body{}, nil, ctx.Err()
+		}
+		back := buffers
+		if int64(cap(b)) < size {
+			b = make([]byte, size)
+		}
+		b = b[:size]
+		n := copy(b, rest)
+		rest = rest[n:]
+		m, err := src.fill(ctx, b[n:])
+		if err != nil && err != io.EOF {
+			return Body{}, nil, err
+		}
+		ended = err == io.EOF
+		if n+m == 0 {
+			return Body{}, nil, io.EOF
+		}
+		if src.read > MaxObject {
+			return Body{}, nil, fmt.Errorf("%w: the stream is longer than the %d bytes that s3fence writes to one object", ErrRejected, int64(MaxObject))
+		}
+		parts++
+		return Bytes(b[:n+m]), func() { back <- b }, nil
+	})
+	w.res.Bytes = src.read
+	if err == nil {
+		learnMD5()
+	}
+	return next, err
+}

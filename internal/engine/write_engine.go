@@ -1,0 +1,215 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
+	"github.com/s3fence/s3fence/internal/base/storefault"
+)
+
+// run is the engine. It takes steps until the write has an outcome or an error. Every guarded write
+// of every kind goes through here.
+func (w *write) run(ctx context.Context) error {
+	defer func() { w.res.Requests += w.requests }()
+	if err := w.requireProven(ctx); err != nil {
+		return err
+	}
+	if !w.spec.reserved {
+		if err := w.g.CheckPath(ctx, w.key); err != nil {
+			return err
+		}
+	}
+	leave, err := w.protocol.enter(ctx)
+	defer leave()
+	if err != nil || w.res.Outcome != "" {
+		return w.confirm(ctx, err)
+	}
+	defer w.sender.close(ctx, w)
+	defer w.slot.release()
+	seen, err := w.protocol.assume(ctx)
+	for err == nil && w.res.Outcome == "" {
+		seen, err = w.step(ctx, seen)
+	}
+	return w.settle(w.confirm(ctx, err))
+}
+
+// confirm returns the error of a write that has ended with err, after the spec's check of a repeated write.
+func (w *write) confirm(ctx context.Context, err error) error {
+	if err != nil || w.res.Outcome != AlreadyApplied || w.spec.confirmRepeat == nil {
+		return err
+	}
+	if err = w.spec.confirmRepeat(ctx, w); err != nil {
+		w.res.Outcome = ""
+		w.res.ETag = ""
+	}
+	return err
+}
+
+// step decides on one observation and acts on the verdict. Unless that ends the write, it returns
+// the next observation.
+func (w *write) step(ctx context.Context, seen observation) (observation, error) {
+	v, err := w.protocol.decide(ctx, seen)
+	if err != nil {
+		return seen, err
+	}
+	switch v.action {
+	case create, replace:
+		return w.attempt(ctx, v, seen)
+	case wait:
+		w.slot.release()
+		return w.protocol.wait(ctx, v, seen)
+	case alreadyApplied, alreadyFenced:
+		w.nothingToDo(ctx, v, seen)
+		return seen, nil
+	case missing:
+		return seen, w.missing(v)
+	case refuse:
+	}
+	return seen, w.refused(v)
+}
+
+// attempt tries to create or replace the object.
+func (w *write) attempt(ctx context.Context, v verdict, seen observation) (observation, error) {
+	queued, err := w.slot.acquire(ctx, w.limitedBytes(v))
+	if err != nil {
+		return seen, err
+	}
+	if queued && !v.timeLimit.IsZero() { // that limit counts from the observation
+		return w.protocol.observe(ctx)
+	}
+	begun := time.Now()
+	next, answer, err := w.send(ctx, v, seen)
+	if !v.timeLimit.IsZero() {
+		w.sendTook = time.Since(begun)
+	}
+	w.slot.finish(err == nil && next == ready)
+	switch {
+	case err != nil:
+		return w.afterFailure(ctx, seen, err)
+	case next == observeAgain:
+		return w.protocol.observe(ctx)
+	case next == decideAgain && !v.permitted:
+		return w.afterBytes(ctx, seen)
+	case next == ready:
+		w.done(ctx, v, seen, answer)
+	}
+	return seen, nil
+}
+
+// afterBytes returns the observation for a write whose caller has just produced the content. Meanwhile
+// the key may have been written and deleted, or deleted and created with its previous ETag. The
+// request's condition would detect neither.
+func (w *write) afterBytes(ctx context.Context, seen observation) (observation, error) {
+	switch {
+	case w.lastHeadAt.IsZero(): // check that the assumed state is still usable
+		return w.protocol.assume(ctx)
+	case !seen.exists, !seen.uniqueETag && age(w.lastHeadAt) > readingMaxAge:
+		return w.protocol.observe(ctx)
+	}
+	return seen, nil
+}
+
+// limitedBytes returns the size of the body that v would have sent within a time limit, or 0.
+func (w *write) limitedBytes(v verdict) int64 {
+	if size := w.body.Size(); v.limited() && size < rules.MinRandomPartsSize && !w.opts.DryRun {
+		return size
+	}
+	return 0
+}
+
+// send makes the requests that v asks for. If next is not ready, the committing request has
+// not been sent yet.
+func (w *write) send(ctx context.Context, v verdict, seen observation) (next prepared, answer PutResult, err error) {
+	if w.opts.DryRun {
+		return ready, answer, w.sender.dryRun(ctx, w, v, seen)
+	}
+	if next, err = w.sender.prepare(ctx, w, v, seen, w.recheck); err != nil || next != ready {
+		return next, answer, err
+	}
+	if err := ctx.Err(); err != nil { // in an exclusive scope, ctx can't cancel the request once it has begun
+		return next, answer, cmp.Or(w.protocol.checkFencedOut(), unsent(err))
+	}
+	answer, err = w.sender.send(ctx, w, v, seen)
+	return next, answer, err
+}
+
+// afterFailure follows a failed request: it waits if that helps, then observes the object. Its
+// error is final.
+func (w *write) afterFailure(ctx context.Context, before observation, cause error) (observation, error) {
+	class := classify(cause)
+	if class == unknown {
+		w.unanswered = cause
+	}
+	failures := w.failures
+	fromCaller := errors.As(cause, new(callerError))
+	switch goOn := w.protocol.failed(ctx, before, cause); {
+	case goOn:
+	case errors.Is(cause, ErrUnsupported) && !fromCaller:
+		return before, w.refusal(ErrStoreUnsafe, nil, cause)
+	case class == final:
+		return before, cause
+	case class != moved:
+		if err := w.pause(ctx, cause); err != nil {
+			return before, w.blameTime(err)
+		}
+	}
+	seen, err := w.protocol.observe(ctx)
+	changed := seen.etag != before.etag
+	if changed && errors.As(cause, new(racedPut)) { // a lost race, for which other stores return 412
+		w.failures = failures
+	}
+	if err != nil || class != moved || changed {
+		return seen, err
+	}
+	// A failed precondition on an unchanged object is not contention. The store contradicts
+	// itself, so the retries are bounded.
+	switch err = w.pause(ctx, cause); {
+	case err == nil || ctx.Err() != nil || fromCaller:
+		return seen, err
+	case errors.Is(cause, ErrExpired):
+		return seen, w.blameTime(err)
+	}
+	r := w.refusal(ErrStoreUnsafe, nil, fmt.Errorf("%s: %w", storefault.RefusesDetail, err))
+	r.Cures = w.g.curesForRefusedCondition(w.key, seen.etag, seen.exists && errors.Is(cause, ErrNotFound))
+	return seen, r
+}
+
+// recheck checks whether the write should continue. It returns the refusal if not, or an error
+// if the check fails.
+func (w *write) recheck(ctx context.Context) error {
+	seen, err := w.protocol.observe(ctx)
+	if err != nil {
+		return err
+	}
+	v, err := w.protocol.decide(ctx, seen)
+	if err == nil && v.action == refuse {
+		err = w.refused(v)
+	}
+	return err
+}
+
+// requireProven refuses to write to a store unless its profile source, if there is one, returns a
+// passing profile.
+func (w *write) requireProven(ctx context.Context) error {
+	g := w.g
+	if w.spec.reserved {
+		g = w.spec.claimant
+	}
+	if g == nil {
+		return nil
+	}
+	err := g.requireProven(ctx, &w.call)
+	var r *Refusal
+	if errors.As(err, &r) {
+		about := *r
+		about.Key = w.key
+		about.URL = w.res.URL
+		about.Offered = w.res.Record
+		return &about
+	}
+	return err
+}

@@ -1,0 +1,106 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"time"
+)
+
+// refused is the error of a verdict that refuses.
+func (w *write) refused(v verdict) *Refusal {
+	r := w.refusal(v.reason, v.held, nil)
+	r.Claim = v.scopeFence
+	switch {
+	case r.byLeaving():
+		r.Cures = nil
+	case v.reason == ErrStoreUnsafe:
+		r.Detail = "its responses have no Date, which limits are counted from"
+	case v.scopeFence != nil && v.reason == ErrIssuerMismatch:
+		r.Cures = otherCounter(*v.scopeFence)
+	}
+	return r
+}
+
+// missing returns the error for a write that has no object to act on.
+func (w *write) missing(v verdict) error {
+	if v.held != nil {
+		return fmt.Errorf("%w: already deleted with token %s (scope %s)", ErrNotFound, v.held.Label(), v.held.Scope)
+	}
+	return ErrNotFound
+}
+
+// refusal is the error for reason, with its fixes.
+func (w *write) refusal(reason Reason, held *Record, err error) *Refusal {
+	r := &Refusal{Reason: reason, Key: w.key, URL: w.res.URL, Offered: w.res.Record, Held: held, Err: err}
+	switch reason {
+	case ErrStale:
+		r.Cures = overtaken(r.Offered, Fence{})
+		if held != nil && held.sameCounter(r.Offered) && held.Number == r.Offered.Number {
+			r.Cures = []Cure{{Kind: CureWritten}, {Kind: CureSequence, Fence: held.Fence()}}
+		}
+	case ErrReplayed: // held is what was written
+		r.Cures = []Cure{{Kind: CureSequence, Fence: held.Fence()}}
+		if held.State == r.Offered.State { // a delete can't repeat a put
+			r.Cures = append(r.Cures, Cure{Kind: CureSameWriteID, WriteID: held.WriteID})
+		}
+	case ErrUnfenced:
+		r.Detail = "it was written without s3fence, or before s3fence was in use"
+		r.Cures = []Cure{{Kind: CureAdopt, URL: w.res.URL}}
+	case ErrCorruptRecord:
+		r.Detail = "metadata " + RecordKey + " was edited or truncated"
+		r.Cures = []Cure{{Kind: CureAudit, URL: w.res.URL}, {Kind: CureStripRecord, URL: w.res.URL}, {Kind: CureAdopt, URL: w.res.URL}}
+	case ErrScopeMismatch:
+		r.Cures = []Cure{{Kind: CureOwnScope, Scope: held.Scope}, w.takeOver(*held)}
+	case ErrIssuerMismatch:
+		if held != nil { // otherwise the scope fence caused the refusal
+			r.Cures = []Cure{counterOf(*held), w.takeOver(*held)}
+		}
+	case ErrFenceLost:
+		r.Detail = "it was deleted or reverted without s3fence"
+		r.Cures = []Cure{{Kind: CureRecover, URL: w.res.URL}}
+	case ErrStoreUnsafe:
+		r.Detail = "nothing was written, because it lacks a feature that this write needs"
+	case ErrOutcomeUnknown:
+		r.SettledFrom = w.unansweredDeadAt
+		if !w.unansweredDeadAt.IsZero() {
+			r.Detail = "if it is not in the object at " + formatDate(w.unansweredDeadAt) + ", by the store's clock, it never will be, " +
+				"unless the store holds a request for longer than s3fence assumes, as it may when a disk hangs"
+		}
+		o := r.Offered
+		r.Cures = []Cure{{
+			Kind: CureRunAgain, URL: w.res.URL, Issuer: o.Issuer, Scope: o.Scope, Fence: o.Fence(),
+			WriteID: o.WriteID, ETag: w.opts.IfETag, Root: w.tok.home,
+		}}
+	}
+	if !w.spec.reserved {
+		return r
+	}
+	switch reason { // Internal objects can't be adopted.
+	case ErrUnfenced, ErrCorruptRecord, ErrFenceLost, ErrScopeMismatch:
+		r.Cures = undo(r.URL)
+	case ErrIssuerMismatch:
+		r.Cures = otherCounter(*held)
+	}
+	return r
+}
+
+// takeOver returns the fix that adopts an object from another counter.
+func (w *write) takeOver(held Record) Cure {
+	return Cure{Kind: CureTakeOver, URL: w.res.URL, Issuer: held.Issuer, Scope: w.res.Record.Scope}
+}
+
+// blameTime names the cause if a write gave up because its time limits were rejected: a slow link, or else the
+// store's Date, which they are counted from.
+func (w *write) blameTime(err error) error {
+	outsideLimit := errors.Is(err, ErrExpired) || errors.Is(err, ErrNotYetValid)
+	if !outsideLimit || !errors.As(err, new(*gaveUp)) {
+		return err
+	}
+	r := w.refusal(ErrStoreUnsafe, nil, err)
+	r.Detail = "its Date header disagrees with the clock that it checks time limits by; check the clocks of its servers and of any proxy"
+	if t := w.g.bounds; errors.Is(err, ErrExpired) && w.sendTook > t.T-t.S {
+		r.Detail = fmt.Sprintf("the link to it is too slow: the upload took %s, and this write has a time limit of %s; use a faster link or an exclusive scope",
+			w.sendTook.Round(time.Second), t.T)
+	}
+	return r
+}
