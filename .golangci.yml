@@ -97,9 +97,9 @@ linters:
             - github.com/s3fence/s3fence/issuer/position
             - github.com/aws/aws-lambda-go
         # Folders, on top of the guard alone: the caller chooses the store.
-        transfer:
+        dirsync:
           list-mode: strict
-          files: ["**/transfer/*.go", "!$test"]
+          files: ["**/internal/dirsync/*.go", "!$test"]
           allow:
             - $gostd
             - github.com/s3fence/s3fence/internal/base/

@@ -16,9 +16,9 @@ import (
 
 	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
-	"github.com/s3fence/s3fence/transfer"
 )
 
 // everyCall returns the errors of the calls that a program can make with o and ctx. g is another Guard of the bucket.
@@ -36,7 +36,7 @@ func everyCall(ctx context.Context, o *s3fence.Owner, g *engine.Guard) map[strin
 	_, _, errs["Get"] = g.Get(ctx, key, nil)
 	for _, errs["Walk"] = range g.Walk(ctx, "reports/", nil) {
 	}
-	for _, errs["Upload"] = range transfer.Upload(ctx, g, s.Token(), transfer.FS(fstest.MapFS{"b": {}}), "reports/", nil) {
+	for _, errs["Upload"] = range dirsync.Upload(ctx, g, s.Token(), dirsync.FS(fstest.MapFS{"b": {}}), "reports/", nil) {
 	}
 	_, errs["PutObject"] = o.Client().PutObject(ctx, &s3.PutObjectInput{Bucket: bucket, Key: new(key), Body: bytes.NewReader(nil)})
 	_, errs["GetObject"] = o.Client().GetObject(ctx, &s3.GetObjectInput{Bucket: bucket, Key: new(key)})

@@ -13,16 +13,16 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
-	"github.com/s3fence/s3fence/transfer"
 )
 
 func newAdoptCommand(a *app) *command {
 	var o engine.AdoptOptions
 	var m manyFlags
 	var source string
-	var walk transfer.Walk
+	var walk dirsync.Walk
 	c := a.declare(traits.Command{Destination: traits.Argument(0), Scope: traits.TakesToken, NeedsExistingStore: true}, &cobra.Command{
 		Use:   "adopt URL",
 		Short: "Add token metadata to existing objects, keeping their content and headers",
@@ -93,7 +93,7 @@ read, adopt handles the rest and exits with code 20.`,
 		}
 		if source != "" {
 			var err error
-			if walk.Rules, err = walk.CheckRules(c.Context(), transfer.Dir(source), args[0], nil); err != nil {
+			if walk.Rules, err = walk.CheckRules(c.Context(), dirsync.Dir(source), args[0], nil); err != nil {
 				return err
 			}
 		}
@@ -109,7 +109,7 @@ read, adopt handles the rest and exits with code 20.`,
 				}
 				// Tombstones of another counter and reverted ones are adopted too.
 				w := engine.WalkOptions{Concurrency: m.concurrency, Tombstones: o.Recover || o.From != engine.IssuerID{}}
-				return atLeastOne("adopt", args[0], transfer.Keys(ctx, g, key, w, o.Recover))
+				return atLeastOne("adopt", args[0], dirsync.Keys(ctx, g, key, w, o.Recover))
 			},
 			outcomes: []string{string(engine.Adopted), string(engine.AlreadyFenced)}, gone: "not-found", needsKeys: true, recovers: o.Recover,
 		}, args[0], m)
@@ -119,12 +119,12 @@ read, adopt handles the rest and exits with code 20.`,
 }
 
 // sourceKeys yields the keys that an upload of dir to prefix would write. If part of dir can't be read, it ends
-// with [transfer.ErrUnreadable] after the other keys.
-func sourceKeys(ctx context.Context, dir string, w transfer.Walk, prefix string) iter.Seq2[string, error] {
+// with [dirsync.ErrUnreadable] after the other keys.
+func sourceKeys(ctx context.Context, dir string, w dirsync.Walk, prefix string) iter.Seq2[string, error] {
 	prefix = s3text.Folder(prefix)
 	return func(yield func(string, error) bool) {
 		var unreadable []error
-		for e, err := range transfer.Dir(dir).Files(ctx, w) {
+		for e, err := range dirsync.Dir(dir).Files(ctx, w) {
 			if e.Err != nil {
 				unreadable = append(unreadable, e.Err)
 			} else if !yield(prefix+e.Name, err) || err != nil {
@@ -132,7 +132,7 @@ func sourceKeys(ctx context.Context, dir string, w transfer.Walk, prefix string)
 			}
 		}
 		if len(unreadable) > 0 {
-			yield("", fmt.Errorf("%w, so some objects may not have been adopted: %w", transfer.ErrUnreadable, errors.Join(unreadable...)))
+			yield("", fmt.Errorf("%w, so some objects may not have been adopted: %w", dirsync.ErrUnreadable, errors.Join(unreadable...)))
 		}
 	}
 }

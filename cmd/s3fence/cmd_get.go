@@ -19,9 +19,9 @@ import (
 	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/base/minattempt"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
-	"github.com/s3fence/s3fence/transfer"
 )
 
 type getJSON struct {
@@ -38,13 +38,13 @@ type getJSON struct {
 	Requests int    `json:"requests,omitempty"`
 }
 
-const fetched = string(transfer.Fetched)
+const fetched = string(dirsync.Fetched)
 
 // getFlags are the flags of get.
 type getFlags struct {
 	engine.DownloadOptions
 	manyFlags
-	rules  transfer.Rules
+	rules  dirsync.Rules
 	dryRun bool
 }
 
@@ -261,7 +261,7 @@ func getFile(ctx context.Context, a *app, url, dst string, o engine.DownloadOpti
 	bar := a.terminal.Progress("fetching", size, console.Bytes)
 	defer bar.End()
 	o.Progress = bar.Count()
-	if info, err = transfer.DownloadFile(ctx, g, at.key, dir, filepath.Base(name), &o); err == nil {
+	if info, err = dirsync.DownloadFile(ctx, g, at.key, dir, filepath.Base(name), &o); err == nil {
 		a.warnUnfenced(ctx, info)
 	}
 	return info, name, err

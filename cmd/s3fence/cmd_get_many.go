@@ -10,8 +10,8 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/batch"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/transfer"
 )
 
 // getMany downloads all objects under url into the directory dst.
@@ -32,13 +32,13 @@ func getMany(ctx context.Context, a *app, url, dst string, p getFlags) error {
 	}
 	bar := a.terminal.Progress("fetching", console.Unknown, console.Bytes)
 	t := newTally(a, "get", url, bar)
-	t.Outcomes = []string{string(transfer.Fetched), string(transfer.NotFound)}
+	t.Outcomes = []string{string(dirsync.Fetched), string(dirsync.NotFound)}
 	t.Always = 1
 	t.DryRun = p.dryRun
 	t.Sizes = true
 	p.Progress = bar.Count()
-	o := &transfer.DownloadOptions{Rules: p.rules, Get: p.DownloadOptions, Concurrency: p.concurrency, FailFast: p.failFast, DryRun: p.dryRun}
-	for res, err := range transfer.Download(ctx, g, at.key, dst, o) {
+	o := &dirsync.DownloadOptions{Rules: p.rules, Get: p.DownloadOptions, Concurrency: p.concurrency, FailFast: p.failFast, DryRun: p.dryRun}
+	for res, err := range dirsync.Download(ctx, g, at.key, dst, o) {
 		if errors.Is(err, engine.ErrNotFound) && res.Key == "" {
 			err = fmt.Errorf("get %s: %w", url, err)
 		}
@@ -51,9 +51,9 @@ func getMany(ctx context.Context, a *app, url, dst string, p getFlags) error {
 }
 
 // downloadResult returns the result of downloading one object.
-func downloadResult(ctx context.Context, a *app, bucket string, res transfer.Result, err error, dryRun bool) batch.Result {
+func downloadResult(ctx context.Context, a *app, bucket string, res dirsync.Result, err error, dryRun bool) batch.Result {
 	url := "s3://" + bucket + "/" + res.Key
-	if res.Outcome == transfer.NotFound {
+	if res.Outcome == dirsync.NotFound {
 		j := getJSON{Op: "get", URL: url, DryRun: dryRun, Requests: res.Info.Requests}
 		j.Outcome = string(res.Outcome)
 		return batch.Result{JSON: j, Outcome: j.Outcome, Text: batch.OutcomeText(j.Outcome, false) + " " + console.Printable(url)}

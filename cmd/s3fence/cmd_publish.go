@@ -18,15 +18,15 @@ import (
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
-	"github.com/s3fence/s3fence/transfer"
 )
 
 // publishFlags are the flags of publish.
 type publishFlags struct {
 	publish.Options
-	transfer.Walk
+	dirsync.Walk
 	waitFlags
 }
 
@@ -124,7 +124,7 @@ func runPublish(ctx context.Context, a *app, dir, url string, p publishFlags) er
 	if p.Walk, err = a.walk(ctx, dir, p.Walk, stateFlags{}, "s3fence put uploads one file"); err != nil {
 		return err
 	}
-	if p.Rules, err = p.CheckRules(ctx, transfer.Dir(dir), at.url, nil); err != nil {
+	if p.Rules, err = p.CheckRules(ctx, dirsync.Dir(dir), at.url, nil); err != nil {
 		return err
 	}
 	source, err := localio.ReadSet(ctx, dir, p.Walk)

@@ -14,9 +14,9 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/state"
-	"github.com/s3fence/s3fence/transfer"
 )
 
 // putFileJSON is the line of one file of many.
@@ -57,11 +57,11 @@ func putMany(ctx context.Context, a *app, dir, dst string, p putFlags) error {
 	uploading := ctx
 	who, j, err := a.begin(ctx, journal, p, run, func() (heldToken, error) {
 		taken, err := a.takeFor(ctx, g, at, p.DryRun, func(scope string) (err error) {
-			o := &transfer.UploadOptions{Walk: p.Walk, Put: p.PutOptions}
+			o := &dirsync.UploadOptions{Walk: p.Walk, Put: p.PutOptions}
 			if err := o.Check(scope, at.key); err != nil {
 				return err
 			}
-			if p.Rules, err = p.CheckRules(ctx, transfer.Dir(dir), at.url, nil); err != nil {
+			if p.Rules, err = p.CheckRules(ctx, dirsync.Dir(dir), at.url, nil); err != nil {
 				return err
 			}
 			if err := anySendable(ctx, dir, p.Walk, at.key); err != nil {
@@ -79,17 +79,17 @@ func putMany(ctx context.Context, a *app, dir, dst string, p putFlags) error {
 	}
 	bar := a.terminal.Progress("sending", console.Unknown, console.Bytes)
 	t := newTally(a, "put", at.url, bar)
-	t.Outcomes = []string{string(engine.Created), string(engine.Replaced), string(engine.AlreadyApplied), string(transfer.Vanished)}
+	t.Outcomes = []string{string(engine.Created), string(engine.Replaced), string(engine.AlreadyApplied), string(dirsync.Vanished)}
 	t.Always = 3
 	t.DryRun = p.DryRun
 	t.Sizes = true
-	result := func(res transfer.Result, err error) batch.Result {
+	result := func(res dirsync.Result, err error) batch.Result {
 		return uploadResult(a, at.bucket, res, err, p.DryRun)
 	}
 	if t.unsendable(ctx, err, p.failFast, result) || !t.begin(who, err) {
 		return t.end()
 	}
-	for res, err := range transfer.Upload(uploading, g, who.tok, transfer.Dir(dir), at.key, uploadOptions(p, j, bar)) {
+	for res, err := range dirsync.Upload(uploading, g, who.tok, dirsync.Dir(dir), at.key, uploadOptions(p, j, bar)) {
 		if !t.Transferred(ctx, res, err, result(res, err)) {
 			break
 		}
@@ -102,7 +102,7 @@ func putMany(ctx context.Context, a *app, dir, dst string, p putFlags) error {
 
 // walk checks that dir is a directory to upload, and completes the walk that the flags describe. orElse
 // says what to do with a file.
-func (a *app) walk(ctx context.Context, dir string, w transfer.Walk, own stateFlags, orElse string) (_ transfer.Walk, err error) {
+func (a *app) walk(ctx context.Context, dir string, w dirsync.Walk, own stateFlags, orElse string) (_ dirsync.Walk, err error) {
 	switch fi, err := os.Stat(dir); {
 	case err != nil:
 		return w, fmt.Errorf("read the source: %w", err)
@@ -117,8 +117,8 @@ func (a *app) walk(ctx context.Context, dir string, w transfer.Walk, own stateFl
 }
 
 // uploadOptions builds the upload options from the flags.
-func uploadOptions(p putFlags, j *state.Journal, bar *console.Progress) *transfer.UploadOptions {
-	o := &transfer.UploadOptions{Walk: p.Walk, Put: p.PutOptions, Concurrency: p.concurrency, FailFast: p.failFast, Journal: j}
+func uploadOptions(p putFlags, j *state.Journal, bar *console.Progress) *dirsync.UploadOptions {
+	o := &dirsync.UploadOptions{Walk: p.Walk, Put: p.PutOptions, Concurrency: p.concurrency, FailFast: p.failFast, Journal: j}
 	if bar != nil { // it shows the total
 		o.Progress = bar.Add
 		o.Total = bar.Expect
@@ -127,14 +127,14 @@ func uploadOptions(p putFlags, j *state.Journal, bar *console.Progress) *transfe
 }
 
 // uploadResult returns the result of uploading one file.
-func uploadResult(a *app, bucket string, res transfer.Result, err error, dryRun bool) batch.Result {
+func uploadResult(a *app, bucket string, res dirsync.Result, err error, dryRun bool) batch.Result {
 	w := res.Write
 	if w.URL == "" {
 		w.URL = "s3://" + bucket + "/" + res.Key
 	}
 	j := putFileJSON{writeJSON: writeJSON{Op: "put", URL: w.URL, DryRun: dryRun}, File: res.File}
 	j.fill(w, err)
-	if res.Outcome == transfer.Vanished {
+	if res.Outcome == dirsync.Vanished {
 		j.Outcome = string(res.Outcome)
 		a.log.Warn("the file or directory was removed before it could be read", "file", res.File)
 		return batch.Result{JSON: j, Outcome: j.Outcome, Text: batch.OutcomeText(j.Outcome, false) + " " + console.Printable(res.File)}

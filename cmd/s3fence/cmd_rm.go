@@ -11,10 +11,10 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/endpoint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/hidden"
 	"github.com/s3fence/s3fence/internal/store/s3text"
-	"github.com/s3fence/s3fence/transfer"
 )
 
 func newRmCommand(a *app) *command {
@@ -99,7 +99,7 @@ URL is not a pattern. If it contains * or ? and names no object, -r and --absent
 			},
 			keys: func(ctx context.Context, g *engine.Guard, key string) iter.Seq2[string, error] {
 				removal = hidden.Removal{Guard: g, Prefix: s3text.Folder(key)}
-				return removal.Keys(transfer.Keys(ctx, g, key, engine.WalkOptions{Concurrency: m.concurrency}, false))
+				return removal.Keys(dirsync.Keys(ctx, g, key, engine.WalkOptions{Concurrency: m.concurrency}, false))
 			},
 			after: func(ctx context.Context, at location) error {
 				return checkNothingRemains(ctx, a, &removal, at, o.DryRun)
@@ -116,7 +116,7 @@ func checkNoPattern(ctx context.Context, g *engine.Guard, at location) error {
 	if !strings.ContainsAny(at.key, "*?") {
 		return nil
 	}
-	for _, err := range transfer.Keys(ctx, g, at.key, engine.WalkOptions{Listed: true, Tombstones: true}, false) {
+	for _, err := range dirsync.Keys(ctx, g, at.key, engine.WalkOptions{Listed: true, Tombstones: true}, false) {
 		return err
 	}
 	return usage.Errorf("%s names no object, and rm does not expand wildcards: pass the URL of an object, or that of a prefix with -r", at.url)

@@ -19,16 +19,16 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
-	"github.com/s3fence/s3fence/transfer"
 )
 
 // syncFlags are the flags of sync. put's flags about how objects are written apply
 // only to uploads.
 type syncFlags struct {
 	putFlags
-	transfer.SyncOptions
+	dirsync.SyncOptions
 	maxDelete int
 }
 
@@ -136,7 +136,7 @@ an interrupted sync, run it again.`,
 		case f.Changed("max-delete") && !p.Delete:
 			return usage.Errorf("--max-delete requires --delete")
 		case f.Changed("max-delete") && p.maxDelete == 0:
-			p.MaxDelete = transfer.NoDeletions
+			p.MaxDelete = dirsync.NoDeletions
 		}
 		if p.Checksum && p.SizeOnly {
 			return usage.Errorf("--checksum and --size-only are mutually exclusive")
@@ -227,11 +227,11 @@ func syncUp(ctx context.Context, a *app, dir, dst string, p syncFlags) error {
 		if p.Delete {
 			deleting = g
 		}
-		if p.Rules, err = p.CheckRules(ctx, transfer.Dir(dir), at.folder().url, deleting); err != nil {
+		if p.Rules, err = p.CheckRules(ctx, dirsync.Dir(dir), at.folder().url, deleting); err != nil {
 			return err
 		}
-		o := &transfer.SyncUpOptions{UploadOptions: transfer.UploadOptions{Walk: p.Walk, Put: p.PutOptions}, SyncOptions: p.SyncOptions}
-		if err := o.Check(ctx, scope, transfer.Dir(dir), at.key); err != nil {
+		o := &dirsync.SyncUpOptions{UploadOptions: dirsync.UploadOptions{Walk: p.Walk, Put: p.PutOptions}, SyncOptions: p.SyncOptions}
+		if err := o.Check(ctx, scope, dirsync.Dir(dir), at.key); err != nil {
 			return err
 		}
 		if p.SizeOnly { // a file that can't be read may count as unchanged
@@ -243,13 +243,13 @@ func syncUp(ctx context.Context, a *app, dir, dst string, p syncFlags) error {
 		return err
 	}
 	if err == nil && unclaimed {
-		err = transfer.ErrNotClaimed
+		err = dirsync.ErrNotClaimed
 	}
 	bar := a.terminal.Progress("sending", console.Unknown, console.Bytes)
 	t := syncTally(a, dst, bar, p)
-	t.Outcomes = []string{string(engine.Created), string(engine.Replaced), string(transfer.Unchanged), string(engine.Removed),
-		string(transfer.Kept), string(engine.AlreadyApplied), string(transfer.Vanished), string(transfer.NotFound)}
-	result := func(res transfer.Result, err error) batch.Result {
+	t.Outcomes = []string{string(engine.Created), string(engine.Replaced), string(dirsync.Unchanged), string(engine.Removed),
+		string(dirsync.Kept), string(engine.AlreadyApplied), string(dirsync.Vanished), string(dirsync.NotFound)}
+	result := func(res dirsync.Result, err error) batch.Result {
 		return sentUp(a, at.bucket, res, err, p.DryRun)
 	}
 	var stayed kept
@@ -263,8 +263,8 @@ func syncUp(ctx context.Context, a *app, dir, dst string, p syncFlags) error {
 	up := uploadOptions(p.putFlags, nil, bar)
 	up.Total = nil // how much has changed is unknown
 	shared := who.tok.Home() == "" && !p.DryRun
-	o := &transfer.SyncUpOptions{UploadOptions: *up, SyncOptions: p.SyncOptions}
-	for res, err := range transfer.SyncUp(ctx, g, who.tok, transfer.Dir(dir), at.key, o) {
+	o := &dirsync.SyncUpOptions{UploadOptions: *up, SyncOptions: p.SyncOptions}
+	for res, err := range dirsync.SyncUp(ctx, g, who.tok, dirsync.Dir(dir), at.key, o) {
 		stayed.add(res)
 		if shared && res.Outcome == engine.Removed {
 			a.suggestExclusive(ctx, leftTombstone)
@@ -305,20 +305,20 @@ func syncDown(ctx context.Context, a *app, src, dir string, p syncFlags) error {
 	}
 	bar := a.terminal.Progress("fetching", console.Unknown, console.Bytes)
 	t := syncTally(a, src, bar, p)
-	t.Outcomes = []string{fetched, string(transfer.Unchanged), string(engine.Removed), string(transfer.Kept)}
-	o := &transfer.SyncDownOptions{SyncOptions: p.SyncOptions, Leave: own}
+	t.Outcomes = []string{fetched, string(dirsync.Unchanged), string(engine.Removed), string(dirsync.Kept)}
+	o := &dirsync.SyncDownOptions{SyncOptions: p.SyncOptions, Leave: own}
 	o.Rules = p.Rules
 	o.Concurrency = p.concurrency
 	o.FailFast = p.failFast
 	o.DryRun = p.DryRun
 	o.Get = engine.DownloadOptions{PartSize: p.PartSize, Progress: bar.Count()}
-	for res, err := range transfer.SyncDown(ctx, g, at.key, dir, o) {
+	for res, err := range dirsync.SyncDown(ctx, g, at.key, dir, o) {
 		emptyPrefix := errors.Is(err, engine.ErrNotFound) && res.Key == "" && res.File == ""
 		if emptyPrefix {
 			err = hint.WithCure(fmt.Errorf("sync %s: %w", src, err), engine.Cure{Kind: hint.AllowEmptySource})
 		}
 		// For a wildcard, as in s5cmd, --allow-empty-source would empty the directory.
-		if (emptyPrefix || errors.Is(err, transfer.ErrEmptySource)) && strings.Contains(at.key, "*") {
+		if (emptyPrefix || errors.Is(err, dirsync.ErrEmptySource)) && strings.Contains(at.key, "*") {
 			err = hint.WithCure(err, engine.Cure{Kind: hint.NoWildcard})
 		}
 		e := sentDown(ctx, a, at.bucket, res, err, p.DryRun)
@@ -335,7 +335,7 @@ func syncTally(a *app, url string, bar *console.Progress, p syncFlags) *tally {
 	t.Always = 4
 	t.DryRun = p.DryRun
 	t.Sizes = true
-	t.Facts = []string{string(transfer.Unchanged), string(transfer.Kept), string(transfer.Vanished), string(transfer.NotFound)}
+	t.Facts = []string{string(dirsync.Unchanged), string(dirsync.Kept), string(dirsync.Vanished), string(dirsync.NotFound)}
 	if !p.Delete {
 		t.Always = 3
 	}
@@ -354,11 +354,11 @@ type syncJSON struct {
 }
 
 // sentUp returns the result of uploading a file or deleting an object.
-func sentUp(a *app, bucket string, res transfer.Result, err error, dryRun bool) batch.Result {
+func sentUp(a *app, bucket string, res dirsync.Result, err error, dryRun bool) batch.Result {
 	switch res.Outcome {
-	case transfer.Unchanged:
+	case dirsync.Unchanged:
 		return batch.Result{Outcome: string(res.Outcome)}
-	case transfer.Kept, transfer.NotFound:
+	case dirsync.Kept, dirsync.NotFound:
 		url := "s3://" + bucket + "/" + res.Key
 		return stays(syncJSON{Op: "sync", URL: url, DryRun: dryRun}, res, url)
 	}
@@ -375,12 +375,12 @@ func sentUp(a *app, bucket string, res transfer.Result, err error, dryRun bool) 
 }
 
 // sentDown returns the result of downloading an object or deleting a file.
-func sentDown(ctx context.Context, a *app, bucket string, res transfer.Result, err error, dryRun bool) batch.Result {
+func sentDown(ctx context.Context, a *app, bucket string, res dirsync.Result, err error, dryRun bool) batch.Result {
 	j := syncJSON{Op: "sync", DryRun: dryRun, File: res.File}
 	switch {
-	case res.Outcome == transfer.Unchanged:
+	case res.Outcome == dirsync.Unchanged:
 		return batch.Result{Outcome: string(res.Outcome)}
-	case res.Outcome == transfer.Kept:
+	case res.Outcome == dirsync.Kept:
 		return stays(j, res, res.File)
 	case res.Key == "" && err != nil:
 		j.failure = newFailure(err)
@@ -397,7 +397,7 @@ func sentDown(ctx context.Context, a *app, bucket string, res transfer.Result, e
 }
 
 // stays returns the result for something that was not deleted.
-func stays(j syncJSON, res transfer.Result, name string) batch.Result {
+func stays(j syncJSON, res dirsync.Result, name string) batch.Result {
 	j.Outcome = string(res.Outcome)
 	text := batch.OutcomeText(j.Outcome, false) + " " + console.Printable(name)
 	switch {

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/transfer"
 )
 
 // kept describes the objects that a sync --delete could not delete.
@@ -19,8 +19,8 @@ type kept struct {
 // maxKeptIssuers limits the number of hints, since each issuer gets one.
 const maxKeptIssuers = 5
 
-func (k *kept) add(res transfer.Result) {
-	if res.Outcome != transfer.Kept {
+func (k *kept) add(res dirsync.Result) {
+	if res.Outcome != dirsync.Kept {
 		return
 	}
 	var id engine.IssuerID
@@ -39,7 +39,7 @@ func (k *kept) add(res transfer.Result) {
 
 // hintSync prints the hints for an upward sync with tok that has ended with err.
 func (a *app) hintSync(err error, k *kept, tok engine.Token, folder string) {
-	if errors.Is(err, transfer.ErrNotClaimed) {
+	if errors.Is(err, dirsync.ErrNotClaimed) {
 		for _, line := range a.invocation("").NotClaimed() {
 			a.printHint(line)
 		}

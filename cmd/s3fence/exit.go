@@ -12,9 +12,9 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
-	"github.com/s3fence/s3fence/transfer"
 )
 
 // exitCodes is the table of all exit codes. The first match wins. Scripts depend on it.
@@ -46,9 +46,9 @@ var exitCodes = []struct {
 	{errViolation, 1, "violation"},
 	{connect.ErrRegion, 1, "no-region"},
 	{localio.ErrEmpty, 1, "empty-input"},
-	{transfer.ErrEmptySource, 1, "empty-source"},
-	{transfer.ErrTooManyDeletions, 1, "max-delete"},
-	{transfer.ErrUnreadable, 20, "unreadable"},
+	{dirsync.ErrEmptySource, 1, "empty-source"},
+	{dirsync.ErrTooManyDeletions, 1, "max-delete"},
+	{dirsync.ErrUnreadable, 20, "unreadable"},
 	{context.Canceled, exitInterrupted, ""},
 }
 
@@ -130,7 +130,7 @@ func badness(err error) int {
 		return 4
 	case exitCode(engine.ErrStale):
 		return 3
-	case exitCode(transfer.ErrUnreadable):
+	case exitCode(dirsync.ErrUnreadable):
 		return 1
 	}
 	return 2

@@ -7,31 +7,31 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/localio"
 	"github.com/s3fence/s3fence/internal/base/usage"
-	"github.com/s3fence/s3fence/transfer"
+	"github.com/s3fence/s3fence/internal/dirsync"
 )
 
 // globFlags adds --include, --exclude and --exclude-from, whose order on the command line matters.
-func globFlags(f *pflag.FlagSet, rules *transfer.Rules) {
+func globFlags(f *pflag.FlagSet, rules *dirsync.Rules) {
 	for _, r := range []struct {
 		name, usage string
-		rule        func(pattern string) (transfer.Rule, error)
+		rule        func(pattern string) (dirsync.Rule, error)
 	}{
-		{"include", "with -r: include paths that match `GLOB`; the last matching pattern wins", transfer.Include},
-		{"exclude", "with -r: skip the files and directories that match `GLOB`", transfer.Exclude},
+		{"include", "with -r: include paths that match `GLOB`; the last matching pattern wins", dirsync.Include},
+		{"exclude", "with -r: skip the files and directories that match `GLOB`", dirsync.Exclude},
 	} {
-		f.Var(&parsed[transfer.Rules]{value: rules, kind: "glob", parse: func(s string) (transfer.Rules, error) {
+		f.Var(&parsed[dirsync.Rules]{value: rules, kind: "glob", parse: func(s string) (dirsync.Rules, error) {
 			rule, err := r.rule(s)
 			return append(*rules, rule), err
 		}}, r.name, r.usage)
 	}
-	f.Var(&parsed[transfer.Rules]{value: rules, kind: "file", parse: func(name string) (transfer.Rules, error) {
+	f.Var(&parsed[dirsync.Rules]{value: rules, kind: "file", parse: func(name string) (dirsync.Rules, error) {
 		more, err := readExcludes(usage.Trim(name))
 		return append(*rules, more...), err
 	}}, "exclude-from", "with -r: read --exclude patterns from `FILE`, one per line, ignoring # comments; a file named .gitignore excludes .git and what git ignores")
 }
 
 // readExcludes reads the file of --exclude-from.
-func readExcludes(name string) (transfer.Rules, error) {
+func readExcludes(name string) (dirsync.Rules, error) {
 	f, err := openFile(name, "read the patterns")
 	if err != nil {
 		return nil, err
@@ -46,7 +46,7 @@ func warnOfGlobs(f *pflag.FlagSet, log *slog.Logger) {
 	if flag == nil || log == nil {
 		return
 	}
-	rules, ok := flag.Value.(*parsed[transfer.Rules])
+	rules, ok := flag.Value.(*parsed[dirsync.Rules])
 	if !ok {
 		return
 	}

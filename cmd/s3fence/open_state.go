@@ -10,11 +10,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/s3fence/s3fence/internal/base/fspath"
+	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/localstack"
-	"github.com/s3fence/s3fence/transfer"
 )
 
 // stateFlags name the files that keep a command's state from run to run.
@@ -137,9 +137,9 @@ func (a *app) begin(
 		who, err = take()
 		return who, nil, err
 	}
-	b := transfer.BeginOptions{
+	b := dirsync.BeginOptions{
 		File: file, Run: run, DryRun: p.DryRun,
-		Counter: func(ctx context.Context) (transfer.Counter, error) { return a.site.ProvenIssuer(ctx) },
+		Counter: func(ctx context.Context) (dirsync.Counter, error) { return a.site.ProvenIssuer(ctx) },
 		Take: func(context.Context) (_ engine.Token, err error) {
 			who, err = take()
 			return who.tok, err
@@ -157,7 +157,7 @@ func (a *app) begin(
 	if err != nil {
 		return who, nil, err
 	}
-	tok, j, why, err := transfer.Begin(ctx, b)
+	tok, j, why, err := dirsync.Begin(ctx, b)
 	who.tok = tok
 	if why != "" {
 		a.log.WarnContext(ctx, why+", so all files are written again", "file", p.resume)
@@ -174,9 +174,9 @@ func (set *settings) givenToken() (text string, given bool) {
 
 // endJournal closes the journal of a run, if there is one.
 func (a *app) endJournal(ctx context.Context, j *state.Journal, t *tally, file string) error {
-	e := transfer.EndOptions{Err: errors.Join(t.Reasons(), ctx.Err()), DryRun: t.DryRun}
+	e := dirsync.EndOptions{Err: errors.Join(t.Reasons(), ctx.Err()), DryRun: t.DryRun}
 	_, e.TokenGiven = a.givenToken()
-	abandoned, err := transfer.End(j, e)
+	abandoned, err := dirsync.End(j, e)
 	if abandoned {
 		a.log.WarnContext(ctx, "the token was refused, so the next run takes a fresh one and writes all files again", "file", file, "token", j.Token().Number())
 	}

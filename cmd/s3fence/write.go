@@ -13,8 +13,8 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/transfer"
 )
 
 // writeJSON is the JSON of the commands that write, one for each object. It is a
@@ -208,7 +208,7 @@ func (a *app) interrupted(ctx context.Context, bucket, key string, res *engine.R
 		return err
 	}
 	res.Key = key
-	return transfer.Settle(ctx, g, res, err)
+	return dirsync.Settle(ctx, g, res, err)
 }
 
 // atLeastOne yields keys, or an error if there are none: a wrong prefix must not look

@@ -9,11 +9,11 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/localio"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/store/hidden"
-	"github.com/s3fence/s3fence/transfer"
 )
 
 // meantAsPrefix reports whether the user may have meant url, a prefix of the scope, to have objects under it. The scope
@@ -72,7 +72,7 @@ func (a *app) checkDestination(ctx context.Context, g *engine.Guard, at location
 }
 
 // checkTreeHidesNothing refuses a directory if the object of one of its files would hide a prefix.
-func (a *app) checkTreeHidesNothing(ctx context.Context, g *engine.Guard, dir string, w transfer.Walk, at location) error {
+func (a *app) checkTreeHidesNothing(ctx context.Context, g *engine.Guard, dir string, w dirsync.Walk, at location) error {
 	if !a.storeMayHide(ctx, at.bucket) {
 		return nil
 	}

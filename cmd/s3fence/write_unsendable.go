@@ -8,20 +8,20 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/batch"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/localio"
-	"github.com/s3fence/s3fence/transfer"
+	"github.com/s3fence/s3fence/internal/dirsync"
 )
 
 // An unsendableError is the first error of a directory that has files, but none that can be uploaded.
 type unsendableError struct {
 	error
-	files iter.Seq2[transfer.Result, error] // walks the directory again
+	files iter.Seq2[dirsync.Result, error] // walks the directory again
 }
 
 func (e unsendableError) Unwrap() error { return e.error }
 
 // anySendable returns an [unsendableError] or nil. Call it before the claim, which would stop the
 // previous owner for nothing.
-func anySendable(ctx context.Context, dir string, w transfer.Walk, prefix string) error {
+func anySendable(ctx context.Context, dir string, w dirsync.Walk, prefix string) error {
 	var first error
 	for _, err := range localio.Rehearse(ctx, dir, withoutWarnings(w), prefix) {
 		if err == nil {
@@ -36,13 +36,13 @@ func anySendable(ctx context.Context, dir string, w transfer.Walk, prefix string
 }
 
 // withoutWarnings returns w for a walk that precedes the upload's own, which warns.
-func withoutWarnings(w transfer.Walk) transfer.Walk {
+func withoutWarnings(w dirsync.Walk) dirsync.Walk {
 	w.LeftOut = nil
 	return w
 }
 
 // unsendable counts each file of an [unsendableError] as its upload would, and reports whether any has failed.
-func (t *tally) unsendable(ctx context.Context, err error, failFast bool, result func(transfer.Result, error) batch.Result) bool {
+func (t *tally) unsendable(ctx context.Context, err error, failFast bool, result func(dirsync.Result, error) batch.Result) bool {
 	folder, ok := errors.AsType[unsendableError](err)
 	if !ok {
 		return false

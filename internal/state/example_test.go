@@ -38,7 +38,7 @@ func ExampleFile_Memory() {
 	// tuesday replaced 1 <nil>
 }
 
-// A run is interrupted after its first file, and continues with the second. Package transfer does this
+// A run is interrupted after its first file, and continues with the second. Package dirsync does this
 // for directories.
 func ExampleFile_Resume() {
 	local, remove := embedded()

@@ -1,4 +1,4 @@
-// Package preclaim lets the command claim an exclusive scope just before transfer.Upload, without repeating requests.
+// Package preclaim lets the command claim an exclusive scope just before dirsync.Upload, without repeating requests.
 // Programs have no such option, because a permit delays the next owner unless it is released.
 package preclaim
 
@@ -18,7 +18,7 @@ func WithPermit(ctx context.Context) context.Context {
 // TakesPermit reports whether ctx comes from [WithPermit].
 func TakesPermit(ctx context.Context) bool { return ctx.Value(permitKey{}) != nil }
 
-// Done returns the context for a transfer.Upload whose caller has just checked the prefix and claimed the scope,
+// Done returns the context for a dirsync.Upload whose caller has just checked the prefix and claimed the scope,
 // with the same Guard and token. The upload then does not read the fence before its first write.
 func Done(ctx context.Context) context.Context { return context.WithValue(ctx, doneKey{}, true) }
 

@@ -23,11 +23,11 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 	"github.com/s3fence/s3fence/internal/testhelp/noise"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
-	"github.com/s3fence/s3fence/transfer"
 	"github.com/s3fence/s3fence/worker"
 )
 
@@ -168,17 +168,17 @@ var byteCalls = map[string]func(*byteAttempt) ([]byte, error){
 		return a.stored(p.Complete(a.ctx, []engine.Part{part}, nil))
 	},
 	"Upload": func(a *byteAttempt) ([]byte, error) {
-		o := &transfer.UploadOptions{Put: a.opts, Progress: a.progress}
-		return a.transferred(transfer.Upload(a.ctx, a.g, a.tok, transfer.FS(archive{a}), "", o))
+		o := &dirsync.UploadOptions{Put: a.opts, Progress: a.progress}
+		return a.transferred(dirsync.Upload(a.ctx, a.g, a.tok, dirsync.FS(archive{a}), "", o))
 	},
 	"SyncUp": func(a *byteAttempt) ([]byte, error) {
 		if _, err := a.g.Claim(a.t.Context(), a.tok, nil); err != nil {
 			return nil, err
 		}
-		o := new(transfer.SyncUpOptions)
+		o := new(dirsync.SyncUpOptions)
 		o.Put = a.opts
 		o.Progress = a.progress
-		return a.transferred(transfer.SyncUp(a.ctx, a.g, a.tok, transfer.FS(archive{a}), "", o))
+		return a.transferred(dirsync.SyncUp(a.ctx, a.g, a.tok, dirsync.FS(archive{a}), "", o))
 	},
 	"Compare": func(a *byteAttempt) ([]byte, error) {
 		a.write("compared", a.tok.Number(), a.content)
@@ -213,7 +213,7 @@ var byteCalls = map[string]func(*byteAttempt) ([]byte, error){
 			return nil, err
 		}
 		defer dir.Close()
-		if _, err := transfer.DownloadFile(a.ctx, a.reader(), "k", dir, "k", a.downloadOptions()); err != nil {
+		if _, err := dirsync.DownloadFile(a.ctx, a.reader(), "k", dir, "k", a.downloadOptions()); err != nil {
 			return nil, err
 		}
 		return dir.ReadFile("k")
@@ -425,7 +425,7 @@ func (s shortResponses) Get(ctx context.Context, key string, o engine.ReadOption
 	return obj, body, err
 }
 
-func (a *byteAttempt) transferred(results func(func(transfer.Result, error) bool)) ([]byte, error) {
+func (a *byteAttempt) transferred(results func(func(dirsync.Result, error) bool)) ([]byte, error) {
 	var errs []error
 	for _, err := range results {
 		errs = append(errs, err)
@@ -498,7 +498,7 @@ func TestUnlimitedConcurrency(t *testing.T) {
 		_, putErr := g.Put(ctx, token(t, 1), "a", engine.Bytes(large), o)
 		_, streamErr := g.PutStream(ctx, token(t, 1), "b", bytes.NewReader(large), o)
 		errs := []error{putErr, streamErr}
-		for _, err := range transfer.Upload(ctx, g, token(t, 1), transfer.FS(fstest.MapFS{"c": {}}), "", &transfer.UploadOptions{Concurrency: math.MaxInt}) {
+		for _, err := range dirsync.Upload(ctx, g, token(t, 1), dirsync.FS(fstest.MapFS{"c": {}}), "", &dirsync.UploadOptions{Concurrency: math.MaxInt}) {
 			errs = append(errs, err)
 		}
 		keys := ""

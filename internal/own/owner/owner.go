@@ -55,7 +55,7 @@ func (o *Owner) Claim(ctx context.Context) error {
 	})
 }
 
-// ClaimForUpload is [Owner.Claim] in an exclusive scope, for a caller whose next step is a transfer.Upload to
+// ClaimForUpload is [Owner.Claim] in an exclusive scope, for a caller whose next step is a dirsync.Upload to
 // [Options.Writes]. It returns the context for that upload, which is derived from ctx. If [Scope.Take] saw the token
 // as the owner, there is no claim, and the upload reads the fence again instead.
 func (o *Owner) ClaimForUpload(ctx context.Context) (context.Context, error) {

@@ -16,9 +16,9 @@ import (
 	humanize "github.com/dustin/go-humanize"
 
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/state"
-	"github.com/s3fence/s3fence/transfer"
 )
 
 // A Result is the result for one object.
@@ -124,7 +124,7 @@ func (t *Tally) failed(n int, r Result) {
 	t.note(n, r.Err)
 	givenUp := errors.Is(r.Err, state.ErrGivenUp)
 	switch {
-	case errors.Is(r.Err, transfer.ErrUnreadable): // printed at the end, where people look
+	case errors.Is(r.Err, dirsync.ErrUnreadable): // printed at the end, where people look
 		t.Out.Hint(r.File, r.Err)
 		t.unreadable++
 		if t.unreadable <= maxUnreadable {
@@ -139,10 +139,10 @@ func (t *Tally) failed(n int, r Result) {
 	t.fencedOut = t.fencedOut || (refused && refusal.Claim != nil)
 }
 
-// Transferred counts a result of package transfer, which r shows. It reports whether to continue.
-func (t *Tally) Transferred(ctx context.Context, res transfer.Result, err error, r Result) bool {
+// Transferred counts a result of package dirsync, which r shows. It reports whether to continue.
+func (t *Tally) Transferred(ctx context.Context, res dirsync.Result, err error, r Result) bool {
 	switch {
-	case errors.Is(err, transfer.ErrNotDeleted): // the reasons were already reported
+	case errors.Is(err, dirsync.ErrNotDeleted): // the reasons were already reported
 		t.Out.Report(err)
 	case err != nil && res.Key == "" && res.File == "":
 		t.ended(ctx, err)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/base/usage"
-	"github.com/s3fence/s3fence/transfer"
+	"github.com/s3fence/s3fence/internal/dirsync"
 )
 
 // maxBytes limits the size of a file.
@@ -27,7 +27,7 @@ var foreign = []struct {
 }
 
 // ReadExcludes returns the rules for a file's lines, except empty ones and those that begin with #. name is the file's.
-func ReadExcludes(r io.Reader, name string) (rules transfer.Rules, err error) {
+func ReadExcludes(r io.Reader, name string) (rules dirsync.Rules, err error) {
 	b, err := io.ReadAll(io.LimitReader(usage.Text(r), maxBytes+1))
 	switch {
 	case err != nil:
@@ -59,24 +59,24 @@ func ReadExcludes(r io.Reader, name string) (rules transfer.Rules, err error) {
 	return rules.FromFile(name), nil
 }
 
-// gitLines returns the lines of a .gitignore as they are, for [transfer.Rules.FromFile].
-func gitLines(text string) (rules transfer.Rules) {
+// gitLines returns the lines of a .gitignore as they are, for [dirsync.Rules.FromFile].
+func gitLines(text string) (rules dirsync.Rules) {
 	end := "\n"
 	if !strings.Contains(text, end) {
 		end = "\r"
 	}
 	for line := range strings.SplitSeq(text, end) {
-		rule, _ := transfer.Exclude(line) // git rejects no line
+		rule, _ := dirsync.Exclude(line) // git rejects no line
 		rules = append(rules, rule)
 	}
 	return rules
 }
 
-func parseExclude(pattern string) (transfer.Rule, error) {
+func parseExclude(pattern string) (dirsync.Rule, error) {
 	for _, f := range foreign {
 		if f.line.MatchString(pattern) {
-			return transfer.Rule{}, fmt.Errorf(`%s is the syntax of another tool: %s; in a name, \ quotes the next character`, pattern, f.cure)
+			return dirsync.Rule{}, fmt.Errorf(`%s is the syntax of another tool: %s; in a name, \ quotes the next character`, pattern, f.cure)
 		}
 	}
-	return transfer.Exclude(pattern)
+	return dirsync.Exclude(pattern)
 }

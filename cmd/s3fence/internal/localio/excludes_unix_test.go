@@ -15,9 +15,9 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
-	"github.com/s3fence/s3fence/transfer"
 )
 
 var gitSeeds = flag.Uint64("gitignore.seeds", 300, "how many random files to compare with git")
@@ -85,10 +85,10 @@ func askGit(t *testing.T, repository, command, input string) map[string]bool {
 }
 
 // walk returns the names that rules select in src, or else reports that they are refused.
-func walk(t *testing.T, src transfer.Source, rules transfer.Rules) (sent map[string]bool, refused bool) {
+func walk(t *testing.T, src dirsync.Source, rules dirsync.Rules) (sent map[string]bool, refused bool) {
 	t.Helper()
 	sent = map[string]bool{}
-	for file, err := range src.Files(t.Context(), transfer.Walk{Rules: rules}) {
+	for file, err := range src.Files(t.Context(), dirsync.Walk{Rules: rules}) {
 		if errors.Is(err, engine.ErrInvalid) && len(sent) == 0 {
 			return nil, true
 		}
@@ -114,7 +114,7 @@ func TestGitignoreAgreesWithGit(t *testing.T) {
 		if err == nil && plain.String() != rules.String() {
 			t.Errorf("seed %d: a journal of %s is not continued by %s", seed, plain, rules)
 		}
-		sent, refused := walk(t, transfer.FS(tree), rules)
+		sent, refused := walk(t, dirsync.FS(tree), rules)
 		anchored := slices.ContainsFunc(lines, func(line string) bool { return strings.HasPrefix(strings.TrimSpace(line), "/") })
 		wider := false
 		for name := range tree {
@@ -178,7 +178,7 @@ func TestNestedGitignoresAgreeWithGit(t *testing.T) {
 	accepted := 0
 	for seed, tree := range trees {
 		dir := filepath.Join(repository, fmt.Sprint(seed))
-		var rules transfer.Rules
+		var rules dirsync.Rules
 		for _, home := range homes[:1+seed%2] {
 			more, err := ReadExcludes(strings.NewReader(tree[home+".gitignore"]), filepath.Join(dir, home, ".gitignore"))
 			if err != nil {
@@ -186,7 +186,7 @@ func TestNestedGitignoresAgreeWithGit(t *testing.T) {
 			}
 			rules = append(rules, more...)
 		}
-		sent, refused := walk(t, transfer.Dir(dir), rules)
+		sent, refused := walk(t, dirsync.Dir(dir), rules)
 		wider := false
 		for name := range tree {
 			byGit := added[fmt.Sprintf("%d/%s", seed, name)]

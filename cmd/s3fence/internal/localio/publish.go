@@ -15,8 +15,8 @@ import (
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/transfer"
 )
 
 // A Set is the files of a directory that is to be published.
@@ -36,7 +36,7 @@ type SetFile struct {
 }
 
 // ReadSet walks a directory. The caller must close the Set.
-func ReadSet(ctx context.Context, dir string, w transfer.Walk) (*Set, error) {
+func ReadSet(ctx context.Context, dir string, w dirsync.Walk) (*Set, error) {
 	s := &Set{dir: fspath.WatchDir(dir)}
 	if err := s.walk(ctx, dir, w); err != nil {
 		s.Close()
@@ -46,8 +46,8 @@ func ReadSet(ctx context.Context, dir string, w transfer.Walk) (*Set, error) {
 	return s, nil
 }
 
-func (s *Set) walk(ctx context.Context, dir string, w transfer.Walk) error {
-	for f, err := range transfer.Dir(dir).Files(ctx, w) {
+func (s *Set) walk(ctx context.Context, dir string, w dirsync.Walk) error {
+	for f, err := range dirsync.Dir(dir).Files(ctx, w) {
 		if err == nil {
 			err = checkReadable(f)
 		}
@@ -77,7 +77,7 @@ func (s *Set) Close() { s.dir.Stop() }
 // changed since the walk, or the directory is no longer the same. progress, if not nil, counts the bytes that are sent.
 func (s *Set) Open(i int, progress func(n int64)) (body engine.Body, done func() error, err error) {
 	file := &s.Files[i]
-	f, err := transfer.OpenFile(file.Path)
+	f, err := dirsync.OpenFile(file.Path)
 	if err != nil {
 		return body, nil, cmp.Or(s.checkDir(), err)
 	}
@@ -89,14 +89,14 @@ func (s *Set) Open(i int, progress func(n int64)) (body engine.Body, done func()
 		return body, nil, errors.Join(usage.Errorf("%s is not a regular file: publish needs the size before it reads a file", file.Path), f.Close())
 	}
 	if !file.isAsWalked() {
-		return body, nil, errors.Join(whenIdle(fmt.Errorf("the directory %w, at %s", transfer.ErrChanged, file.Path)), f.Close())
+		return body, nil, errors.Join(whenIdle(fmt.Errorf("the directory %w, at %s", dirsync.ErrChanged, file.Path)), f.Close())
 	}
 	if progress != nil {
-		r = &summedFirst{r: r, then: transfer.Counted(r, f.Size(), progress), size: f.Size()}
+		r = &summedFirst{r: r, then: dirsync.Counted(r, f.Size(), progress), size: f.Size()}
 	}
 	return engine.ReaderAt(r, f.Size()), func() error {
 		err := f.Unchanged()
-		if errors.Is(err, transfer.ErrChanged) {
+		if errors.Is(err, dirsync.ErrChanged) {
 			err = whenIdle(err)
 		}
 		return errors.Join(cmp.Or(s.checkDir(), err), f.Close())

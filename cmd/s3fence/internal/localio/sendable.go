@@ -12,22 +12,22 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
-	"github.com/s3fence/s3fence/transfer"
 )
 
 // Rehearse yields each file of a directory, with the error that its upload under prefix would have with any
 // token. An error without a file ends it.
-func Rehearse(ctx context.Context, dir string, w transfer.Walk, prefix string) iter.Seq2[transfer.Result, error] {
-	return func(yield func(transfer.Result, error) bool) {
+func Rehearse(ctx context.Context, dir string, w dirsync.Walk, prefix string) iter.Seq2[dirsync.Result, error] {
+	return func(yield func(dirsync.Result, error) bool) {
 		nth := 0
-		for f, err := range transfer.Dir(dir).Files(ctx, w) {
+		for f, err := range dirsync.Dir(dir).Files(ctx, w) {
 			if err != nil {
-				yield(transfer.Result{}, err)
+				yield(dirsync.Result{}, err)
 				return
 			}
-			res := transfer.Result{Name: f.Name, File: f.Path, Key: prefix + f.Name, Nth: nth}
+			res := dirsync.Result{Name: f.Name, File: f.Path, Key: prefix + f.Name, Nth: nth}
 			if !yield(res, checkSendable(f, res.Key)) {
 				return
 			}
@@ -36,9 +36,9 @@ func Rehearse(ctx context.Context, dir string, w transfer.Walk, prefix string) i
 	}
 }
 
-func checkSendable(f transfer.Entry, key string) error {
+func checkSendable(f dirsync.Entry, key string) error {
 	if err := checkReadable(f); err != nil {
-		return sdkerr.Worded(err.Error(), errors.Join(transfer.ErrUnreadable, err))
+		return sdkerr.Worded(err.Error(), errors.Join(dirsync.ErrUnreadable, err))
 	}
 	if err := engine.CheckKey(key); err != nil {
 		return fmt.Errorf("%s: %w", f.Path, err)
@@ -50,7 +50,7 @@ func checkSendable(f transfer.Entry, key string) error {
 }
 
 // checkReadable tries to open a file. One that has vanished is left for the upload to report.
-func checkReadable(f transfer.Entry) error {
+func checkReadable(f dirsync.Entry) error {
 	if f.Err != nil {
 		return f.Err
 	}
