@@ -55,12 +55,20 @@ linters:
             - github.com/s3fence/s3fence/internal/store/
           deny:
             - {pkg: github.com/s3fence/s3fence, desc: internal/store imports only the engine and internal/base}
+        front:
+          list-mode: strict
+          files: ["**/guard/*.go", "**/internal/front/*.go", "!$test"]
+          allow:
+            - $gostd
+            - github.com/s3fence/s3fence/internal/engine$
+            - github.com/s3fence/s3fence/internal/front$
         adapters:
           list-mode: lax
           files:
             - "**/s3store/**"
             - "**/issuer/**"
             - "**/gateway/**"
+            - "**/transfer/**"
             - "**/guard/*/**"
             - "**/internal/policy/**"
             - "**/internal/probe/**"
@@ -94,6 +102,7 @@ linters:
             - github.com/s3fence/s3fence/guard/publish
             - github.com/s3fence/s3fence/internal/base/
             - github.com/s3fence/s3fence/internal/engine
+            - github.com/s3fence/s3fence/internal/front
             - github.com/s3fence/s3fence/issuer/position
             - github.com/aws/aws-lambda-go
         # Folders, on top of the guard alone: the caller chooses the store.
@@ -122,6 +131,7 @@ linters:
             - github.com/s3fence/s3fence/guard
             - github.com/s3fence/s3fence/internal/base/
             - github.com/s3fence/s3fence/internal/engine
+            - github.com/s3fence/s3fence/internal/front
         # Only the command line reads the environment's AWS configuration.
         configuration:
           list-mode: lax

@@ -10,6 +10,7 @@ import (
 
 	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 	"github.com/s3fence/s3fence/issuer"
 )
@@ -46,8 +47,8 @@ func TestInterruptedWaitSaysHowToTryAgain(t *testing.T) {
 }
 
 func TestMissingCounterNamesItsFix(t *testing.T) {
-	store := open(t).Store("bucket")
-	counters := issuer.NewS3(store, "")
+	store := front.Unseal(open(t).Store("bucket"))
+	counters := issuer.NewS3(front.Seal(store), "")
 	g := engine.New(store, nil)
 	_, err := g.Issue(t.Context(), counters, "uploads")
 	if !errors.As(err, new(*issuer.Error)) || !strings.Contains(err.Error(), "CreateScope") || !strings.Contains(err.Error(), "Reconcile") {
@@ -66,7 +67,7 @@ func TestMissingCounterNamesItsFix(t *testing.T) {
 
 func TestUnfencedObjectNamesItsFix(t *testing.T) {
 	l := open(t)
-	g := engine.New(l.Store("bucket"), nil)
+	g := engine.New(front.Unseal(l.Store("bucket")), nil)
 	_, putErr := g.Store().Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("old"))})
 	tok, err := g.Issue(t.Context(), l, "uploads")
 	if err := errors.Join(putErr, err); err != nil {

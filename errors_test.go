@@ -15,6 +15,7 @@ import (
 	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -94,7 +95,7 @@ func (s *mortal) Put(ctx context.Context, key string, r engine.PutRequest) (engi
 // killWriter leaves the permit in the fence of reports, as an owner does that is killed while it writes.
 func killWriter(t *testing.T, l *localstack.Local, number engine.Number) {
 	first := own(t, s3fence.Options{Embedded: l, Number: number})
-	store := &mortal{Store: l.Store("bucket"), LimitedDeleter: l.Store("bucket").(engine.LimitedDeleter)}
+	store := &mortal{Store: front.Unseal(l.Store("bucket")), LimitedDeleter: front.Unseal(l.Store("bucket")).(engine.LimitedDeleter)}
 	g := engine.New(store, &engine.Options{Holder: "the killed one"})
 	_, err := g.Put(t.Context(), first.Session().Token(), "reports/a", engine.Bytes(nil), nil)
 	store.dead.Store(true)

@@ -18,6 +18,7 @@ import (
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
 )
 
@@ -30,7 +31,7 @@ func everyCall(ctx context.Context, o *s3fence.Owner, g *engine.Guard) map[strin
 	_, errs["Put"] = s.Put(ctx, key, engine.Bytes([]byte("x")), nil)
 	_, errs["Put in parts"] = s.Put(ctx, key, engine.Bytes(make([]byte, 20<<20)), nil)
 	_, errs["Delete"] = s.Delete(ctx, key, nil)
-	_, errs["Adopt"] = s.Adopt(ctx, key, nil)
+	_, errs["Adopt"] = (*engine.Session)(s).Adopt(ctx, key, nil)
 	_, errs["a Guard's Put"] = g.Put(ctx, s.Token(), key, engine.Bytes(nil), nil)
 	_, errs["Stat"] = g.Stat(ctx, key)
 	_, _, errs["Get"] = g.Get(ctx, key, nil)
@@ -58,7 +59,7 @@ func TestCallsOfAFencedOutOwnerAreStale(t *testing.T) {
 			<-old.Context().Done()
 			derived, cancel := context.WithCancel(old.Context())
 			defer cancel()
-			for call, err := range everyCall(derived, old, engine.New(l.Store("bucket"), nil)) {
+			for call, err := range everyCall(derived, old, engine.New(front.Unseal(l.Store("bucket")), nil)) {
 				if !errors.Is(err, s3fence.ErrStale) {
 					t.Errorf("after %s, %s: %v", name, call, err)
 				}
@@ -77,7 +78,7 @@ func TestCallsIgnoreAnotherCause(t *testing.T) {
 		o := own(t, s3fence.Options{Embedded: l})
 		ctx, cancel := context.WithCancelCause(o.Context())
 		cancel(s3fence.ErrStale)
-		for call, err := range everyCall(ctx, o, engine.New(l.Store("bucket"), nil)) {
+		for call, err := range everyCall(ctx, o, engine.New(front.Unseal(l.Store("bucket")), nil)) {
 			if errors.Is(err, s3fence.ErrStale) || !errors.Is(err, context.Canceled) {
 				t.Errorf("%s: %v", call, err)
 			}

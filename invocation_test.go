@@ -16,8 +16,10 @@ import (
 	"github.com/aws/smithy-go"
 
 	"github.com/s3fence/s3fence"
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/locked"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -43,9 +45,9 @@ func withFunction(t *testing.T, test func(*testing.T, *function)) {
 	})
 }
 
-func (f *function) Store(bucket string) engine.Store {
-	s := f.Local.Store(bucket)
-	return slowPuts{s, s.(engine.LimitedDeleter), f.putTime}
+func (f *function) Store(bucket string) guard.Store {
+	s := front.Unseal(f.Local.Store(bucket))
+	return front.Seal(slowPuts{s, s.(engine.LimitedDeleter), f.putTime})
 }
 
 type slowPuts struct {
@@ -89,7 +91,7 @@ func write(text string) work {
 
 // output returns the content of the output file, or "" if it does not exist.
 func (f *function) output() string {
-	_, body, err := f.Local.Store("bucket").Get(f.t.Context(), outputKey, engine.ReadOptions{})
+	_, body, err := front.Unseal(f.Local.Store("bucket")).Get(f.t.Context(), outputKey, engine.ReadOptions{})
 	if errors.Is(err, engine.ErrNotFound) {
 		return ""
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 )
 
 func putInput(key string) *s3.PutObjectInput {
@@ -129,7 +130,7 @@ func TestWritesAfterClose(t *testing.T) {
 			t.Errorf("write %d: %v", i, err)
 		}
 	}
-	if _, err := l.Store("bucket").Head(ctx, "reports/late", engine.HeadOptions{}); !errors.Is(err, engine.ErrNotFound) {
+	if _, err := front.Unseal(l.Store("bucket")).Head(ctx, "reports/late", engine.HeadOptions{}); !errors.Is(err, engine.ErrNotFound) {
 		t.Errorf("the late key: %v", err)
 	}
 	if err := o.Close(); err != nil {
@@ -191,7 +192,7 @@ func TestCallWithAnotherEndpoint(t *testing.T) {
 			t.Errorf("%s: %v; %v", name, write, read)
 		}
 	}
-	if _, err := l.Store("bucket").Head(ctx, "reports/k", engine.HeadOptions{}); !errors.Is(err, engine.ErrNotFound) {
+	if _, err := front.Unseal(l.Store("bucket")).Head(ctx, "reports/k", engine.HeadOptions{}); !errors.Is(err, engine.ErrNotFound) {
 		t.Errorf("the owner's store: %v", err)
 	}
 	if _, err := o.Client().PutObject(ctx, putInput("reports/k"), func(o *s3.Options) { o.UsePathStyle = false }); err != nil {
@@ -201,7 +202,7 @@ func TestCallWithAnotherEndpoint(t *testing.T) {
 
 func TestClientListsEveryBucket(t *testing.T) {
 	l := open(t)
-	if _, err := l.Store("input").Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil)}); err != nil {
+	if _, err := front.Unseal(l.Store("input")).Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil)}); err != nil {
 		t.Fatal(err)
 	}
 	out, err := own(t, s3fence.Options{Embedded: l}).Client().ListBuckets(t.Context(), nil)

@@ -22,6 +22,7 @@ import (
 
 	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/localstack"
 )
 
@@ -73,7 +74,7 @@ func get(t *testing.T, o *s3fence.Owner, bucket, key string) string {
 
 func TestClient(t *testing.T) {
 	ctx, l := t.Context(), open(t)
-	if _, err := l.Store("input").Put(ctx, "k", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("input"))}); err != nil {
+	if _, err := front.Unseal(l.Store("input")).Put(ctx, "k", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("input"))}); err != nil {
 		t.Fatal(err)
 	}
 	o := own(t, s3fence.Options{Embedded: l})
@@ -142,7 +143,7 @@ func TestCloseReportsAStaleSessionWrite(t *testing.T) {
 			if c.lost {
 				own(t, s3fence.Options{Embedded: l, TakeOver: true})
 			}
-			if err := c.write(t.Context(), old.Session(), engine.New(l.Store("bucket"), nil)); !errors.Is(err, s3fence.ErrStale) {
+			if err := c.write(t.Context(), (*engine.Session)(old.Session()), engine.New(front.Unseal(l.Store("bucket")), nil)); !errors.Is(err, s3fence.ErrStale) {
 				t.Errorf("%s: %v", name, err)
 			}
 			err := old.Close()
@@ -272,7 +273,7 @@ func ownFile(t *testing.T, l *localstack.Local, url string) (*s3fence.Owner, err
 func putPlain(t *testing.T, l *localstack.Local, keys ...string) {
 	t.Helper()
 	for _, key := range keys {
-		if _, err := l.Store("bucket").Put(t.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil)}); err != nil {
+		if _, err := front.Unseal(l.Store("bucket")).Put(t.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil)}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -281,7 +282,7 @@ func putPlain(t *testing.T, l *localstack.Local, keys ...string) {
 // contents returns the key and the ETag of every object, with those of s3fence.
 func contents(t *testing.T, l *localstack.Local) (all []string) {
 	t.Helper()
-	for obj, err := range l.Store("bucket").List(t.Context(), engine.ListOptions{}) {
+	for obj, err := range front.Unseal(l.Store("bucket")).List(t.Context(), engine.ListOptions{}) {
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -427,7 +428,7 @@ func TestFirstOwnersOfAFileTakeTurns(t *testing.T) {
 			})
 		}
 		racing.Wait()
-		if obj, err := l.Store("bucket").Head(t.Context(), key, engine.HeadOptions{}); err != nil || obj.Size != owners {
+		if obj, err := front.Unseal(l.Store("bucket")).Head(t.Context(), key, engine.HeadOptions{}); err != nil || obj.Size != owners {
 			t.Errorf("the tally is %d: %v", obj.Size, err)
 		}
 	})
@@ -495,7 +496,7 @@ func TestMissingPathStyle(t *testing.T) {
 func TestOwnLooksForRivalsInItsOwnStore(t *testing.T) {
 	elsewhere := own(t, s3fence.Options{Embedded: open(t)})
 	l := open(t)
-	g := engine.New(l.Store("bucket"), &engine.Options{RootStore: l.Store("state")})
+	g := engine.New(front.Unseal(l.Store("bucket")), &engine.Options{RootStore: front.Unseal(l.Store("state"))})
 	if _, err := g.MakeNumbered(t.Context(), "site", "s3://bucket/www/"); err != nil {
 		t.Fatal(err)
 	}
@@ -506,7 +507,7 @@ func TestOwnLooksForRivalsInItsOwnStore(t *testing.T) {
 	if !errors.Is(err, engine.ErrScopeMismatch) {
 		t.Errorf("Own of a folder that has an owner: %v", err)
 	}
-	_, err = engine.New(l.Store("bucket"), nil).MakeNumbered(elsewhere.Context(), "blog", "s3://bucket/www/blog/")
+	_, err = engine.New(front.Unseal(l.Store("bucket")), nil).MakeNumbered(elsewhere.Context(), "blog", "s3://bucket/www/blog/")
 	if !errors.Is(err, engine.ErrScopeMismatch) {
 		t.Errorf("MakeNumbered for a folder that has an owner: %v", err)
 	}
@@ -526,7 +527,7 @@ func TestWrongTTL(t *testing.T) {
 			}
 		}
 	}
-	for obj, err := range l.Store("bucket").List(t.Context(), engine.ListOptions{}) {
+	for obj, err := range front.Unseal(l.Store("bucket")).List(t.Context(), engine.ListOptions{}) {
 		t.Errorf("the bucket has %s, %v", obj.Key, err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -118,7 +119,7 @@ func TestOwnWithATable(t *testing.T) {
 	t.Run("a named scope finds only the default table", func(t *testing.T) {
 		store := s3store.New(plain, "tables", nil)
 		for name, table := range tables {
-			_, err := issuer.InitExclusive(ctx, vouched.Guard(store, nil), table, "in-"+name, issuer.ExclusiveOptions{Owns: []string{store.URL(name + "/")}})
+			_, err := issuer.InitExclusive(ctx, (*guard.Guard)(vouched.Guard(front.Unseal(store), nil)), table, "in-"+name, issuer.ExclusiveOptions{Owns: []string{front.Unseal(store).URL(name + "/")}})
 			if err != nil {
 				t.Fatal(err)
 			}

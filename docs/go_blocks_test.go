@@ -76,7 +76,7 @@ type blockChecker struct {
 func newBlockChecker(t *testing.T) blockChecker {
 	t.Helper()
 	list := exec.CommandContext(t.Context(), "go", "list", "-deps", "-export", "-f", "{{.ImportPath}} {{.Export}}",
-		"./cmd/s3fence", "./examples/...", "./localstack/fencetest", "./s3store", ".")
+		"./cmd/s3fence", "./examples/...", "./localstack/fencetest", "./s3store", "./transfer", ".")
 	list.Dir = ".."
 	list.Stderr = t.Output()
 	out, err := list.Output()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -39,7 +38,7 @@ func newBackend(b Bucket) backend {
 // A limitedForwarder signs a request so that the store rejects it after its time limit. Every
 // unsuccessful response comes with an error, as from an [engine.Store].
 type limitedForwarder interface {
-	Within(*http.Request, guard.Limit) (*http.Response, error)
+	Within(*http.Request, engine.Limit) (*http.Response, error)
 }
 
 // An anonymousForwarder is a [Bucket.Forward] that can also reach its bucket without credentials.

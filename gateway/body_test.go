@@ -13,13 +13,14 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/gateway"
+	"github.com/s3fence/s3fence/internal/front"
 )
 
 // The timeout cancels the request before the read returns. The answer is the same if the guard
 // notices the cancellation first.
 func TestSilentBodyCancelsFirst(t *testing.T) {
 	l := openLocal(t)
-	o := (&gatewayFixture{store: l.Store("bucket"), bucket: "bucket", forward: gateway.FromStore(l.Store("bucket")), issuer: l}).unserved(t)
+	o := (&gatewayFixture{store: front.Unseal(l.Store("bucket")), bucket: "bucket", forward: gateway.FromStore(l.Store("bucket")), issuer: l}).unserved(t)
 	o.gateway.SetTimes(0, time.Millisecond)
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		answered := make(chan struct{})
@@ -58,8 +59,8 @@ func (h *heldError) Read(p []byte) (int, error) {
 func TestSilentBody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := openLocal(t)
-		s := l.Store("bucket")
-		w := &gatewayFixture{store: s, bucket: "bucket", forward: gateway.FromStore(s), issuer: l}
+		s := front.Unseal(l.Store("bucket"))
+		w := &gatewayFixture{store: s, bucket: "bucket", forward: gateway.FromStore(front.Seal(s)), issuer: l}
 		o := w.inBubble(t)
 		o.gateway.SetTimes(0, 300*time.Millisecond)
 		for _, size := range []int64{1 << 20, 20 << 20} {

@@ -8,7 +8,7 @@ func (g *Gateway) checkUntagged(req *request, src *source) error {
 		return forbidden("the copy would lose the tags of s3://%s/%s, which this role may not read: "+
 			"grant s3:GetObjectTagging, or set the copy's tags with the tagging directive REPLACE", src.name, src.key)
 	}
-	if address.OnAWS(req.Context(), src.bucket.Guard.Store()) { // it hides their number too
+	if address.OnAWS(req.Context(), src.bucket.engine().Store()) { // it hides their number too
 		g.warnings.tags.Do(func() {
 			g.log.WarnContext(req.Context(), "this role can't see whether the source of a copy has tags; to copy tags, grant s3:GetObjectTagging")
 		})

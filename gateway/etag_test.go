@@ -14,7 +14,9 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/gateway"
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -51,7 +53,7 @@ func TestObjectInPartsKeepsItsMD5(t *testing.T) {
 	encrypted := kmsFixture(t, m)
 	o := w.owner(t, func(o *gateway.Options) {
 		for _, b := range []*gatewayFixture{other, encrypted} {
-			o.Buckets[b.bucket] = gateway.Bucket{Guard: engine.New(b.store, nil), Forward: b.forward, ReadOnly: true}
+			o.Buckets[b.bucket] = gateway.Bucket{Guard: (*guard.Guard)(engine.New(b.store, nil)), Forward: b.forward, ReadOnly: true}
 		}
 	})
 	for _, size := range []int{6<<20 - 1, 6 << 20, 8<<20 + 1} {
@@ -94,7 +96,7 @@ func TestUniqueETagIsNoMD5(t *testing.T) {
 	md5s, err := localstack.Open(t.TempDir(), &localstack.Options{MD5ETags: true})
 	must(t, err)
 	defer md5s.Close()
-	for _, store := range []engine.Store{localFixture(t).store, md5s.Store("fast--use1-az4--x-s3")} {
+	for _, store := range []engine.Store{localFixture(t).store, front.Unseal(md5s.Store("fast--use1-az4--x-s3"))} {
 		g := engine.New(store, nil)
 		var o engine.PutOptions
 		if err := g.CarryMD5(t.Context(), engine.Object{ETag: strings.Repeat("a", 32)}, &o); o.KnownMD5 != "" || err != nil {
@@ -109,22 +111,22 @@ func TestRandomETagInAnotherBucketIsNoMD5(t *testing.T) {
 	must(t, err)
 	defer l.Close()
 	body := strings.Repeat("A", 8<<20) + "93" // its MD5 has the form of a UUID, and the gateway does not hash so large a body
-	source := &gatewayFixture{store: l.Store("source")}
+	source := &gatewayFixture{store: front.Unseal(l.Store("source"))}
 	source.plain(t, "k", body)
 	from := engine.New(source.store, &engine.Options{Profile: func(context.Context) (engine.Profile, error) {
 		t.Error("the source's profile was requested, which may write to its bucket")
 		return engine.Profile{Pass: true}, nil
 	}})
 	for kind, want := range map[engine.ETagKind]string{engine.ETagUnique: "", engine.ETagRepeatable: md5Of(body)} {
-		store := l.Store(string(kind))
-		w := &gatewayFixture{store: store, bucket: string(kind), forward: gateway.FromStore(store), issuer: openLocal(t)}
+		store := front.Unseal(l.Store(string(kind)))
+		w := &gatewayFixture{store: store, bucket: string(kind), forward: gateway.FromStore(front.Seal(store)), issuer: openLocal(t)}
 		w.profile = func(context.Context) (engine.Profile, error) {
 			return engine.Profile{Pass: true, TimeLimited: true, UniqueETags: kind == engine.ETagUnique}, nil
 		}
 		o := w.owner(t, func(o *gateway.Options) {
 			unused := engine.New(store, &engine.Options{Profile: w.profile}) // it has not read the profile yet
-			o.Buckets[w.bucket] = gateway.Bucket{Guard: unused, Forward: w.forward}
-			o.Buckets["source"] = gateway.Bucket{Guard: from, Forward: gateway.FromStore(source.store), ReadOnly: true}
+			o.Buckets[w.bucket] = gateway.Bucket{Guard: (*guard.Guard)(unused), Forward: w.forward}
+			o.Buckets["source"] = gateway.Bucket{Guard: (*guard.Guard)(from), Forward: gateway.FromStore(front.Seal(source.store)), ReadOnly: true}
 		})
 		must(t, o.copyWith("source/k", "copy", nil))
 		w.hasMD5(t, "copy", want)

@@ -29,7 +29,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/s3fence/s3fence/gateway"
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
@@ -134,8 +136,8 @@ func onEachStore(t *testing.T, test func(t *testing.T, w *gatewayFixture)) {
 func localFixture(t testing.TB) *gatewayFixture {
 	t.Helper()
 	l := openLocal(t)
-	s := l.Store("bucket")
-	return &gatewayFixture{store: s, bucket: "bucket", forward: gateway.FromStore(s), issuer: l}
+	s := front.Unseal(l.Store("bucket"))
+	return &gatewayFixture{store: s, bucket: "bucket", forward: gateway.FromStore(front.Seal(s)), issuer: l}
 }
 
 // openLocal opens an embedded store, sometimes only for its issuer.
@@ -160,7 +162,7 @@ func minioFixture(t testing.TB, m *servers.Server, l *localstack.Local, direct b
 	if _, err := c.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &w.bucket}); err != nil {
 		t.Fatal(err)
 	}
-	w.store, w.forward = s3store.New(c, w.bucket, nil), s3store.NewForwarder(c, w.bucket, nil)
+	w.store, w.forward = front.Unseal(s3store.New(c, w.bucket, nil)), s3store.NewForwarder(c, w.bucket, nil)
 	w.profile = func(context.Context) (engine.Profile, error) {
 		return engine.Profile{Pass: true, TimeLimited: true, CompletesAfterChange: direct}, nil
 	}
@@ -242,9 +244,9 @@ func (w *gatewayFixture) unserved(t testing.TB, change ...func(*gateway.Options)
 		t.Fatal(err)
 	}
 	opts := gateway.Options{
-		Buckets: map[string]gateway.Bucket{w.bucket: {Guard: o.guard, Forward: w.forward}},
+		Buckets: map[string]gateway.Bucket{w.bucket: {Guard: (*guard.Guard)(o.guard), Forward: w.forward}},
 		Keys:    []gateway.Key{o.key},
-		Scopes:  []gateway.Scope{{Bucket: w.bucket, Session: s}},
+		Scopes:  []gateway.Scope{{Bucket: w.bucket, Session: (*guard.Session)(s)}},
 		Observe: func(e gateway.Event) {
 			o.mu.Lock()
 			defer o.mu.Unlock()
@@ -499,20 +501,20 @@ func (w *gatewayFixture) reach(t *testing.T, m *servers.Server, network *faultpr
 		}
 	})
 	client := s3.New(options)
-	w.store = s3store.New(client, w.bucket, nil)
+	w.store = front.Unseal(s3store.New(client, w.bucket, nil))
 	w.forward = s3store.NewForwarder(client, w.bucket, nil)
 }
 
 // An endingStore is minio-go's store until its test ends, for the reason that [gatewayFixture.reach] gives.
 // minio-go's PUT also reads os.Stdout, which the examples replace once the tests have ended.
 type endingStore struct {
-	*s3store.MinIOStore
+	front.Adapter
 	mu    sync.RWMutex
 	ended bool
 }
 
 func untilTestEnds(t *testing.T, store *s3store.MinIOStore) *endingStore {
-	s := &endingStore{MinIOStore: store}
+	s := &endingStore{Adapter: front.Unseal(store).(front.Adapter)}
 	t.Cleanup(func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -527,7 +529,7 @@ func (s *endingStore) Put(ctx context.Context, key string, r engine.PutRequest) 
 	if s.ended {
 		return engine.PutResult{}, engine.ErrDenied
 	}
-	return s.MinIOStore.Put(ctx, key, r)
+	return s.Adapter.Put(ctx, key, r)
 }
 
 func (s *endingStore) Get(ctx context.Context, key string, o engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
@@ -536,7 +538,7 @@ func (s *endingStore) Get(ctx context.Context, key string, o engine.ReadOptions)
 	if s.ended {
 		return engine.Object{}, nil, engine.ErrDenied
 	}
-	return s.MinIOStore.Get(ctx, key, o)
+	return s.Adapter.Get(ctx, key, o)
 }
 
 // writes puts each key, or deletes it if it begins with a minus. It returns the last error.
@@ -738,7 +740,7 @@ func (w *gatewayFixture) exclusive(t testing.TB, prefix string) *gatewayFixture 
 func readsAllOf(store *s3.Client) func(*gateway.Options) {
 	return func(o *gateway.Options) {
 		o.OtherBucket = func(_ context.Context, name string) (gateway.Bucket, error) {
-			return gateway.Bucket{Guard: vouched.Guard(s3store.New(store, name, nil), nil), Forward: s3store.NewForwarder(store, name, nil)}, nil
+			return gateway.Bucket{Guard: (*guard.Guard)(vouched.Guard(front.Unseal(s3store.New(store, name, nil)), nil)), Forward: s3store.NewForwarder(store, name, nil)}, nil
 		}
 	}
 }

@@ -25,7 +25,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/s3fence/s3fence/gateway"
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/policy"
 	"github.com/s3fence/s3fence/internal/testhelp/policytest"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -374,8 +376,8 @@ func TestExclusiveCreateLost(t *testing.T) {
 func TestBucketsForReading(t *testing.T) {
 	w := localFixture(t)
 	open := func(_ context.Context, name string) (gateway.Bucket, error) {
-		s := w.issuer.Store(name)
-		return gateway.Bucket{Guard: engine.New(s, nil), Forward: gateway.FromStore(s)}, nil
+		s := front.Unseal(w.issuer.Store(name))
+		return gateway.Bucket{Guard: (*guard.Guard)(engine.New(s, nil)), Forward: gateway.FromStore(front.Seal(s))}, nil
 	}
 	o := w.owner(t, func(o *gateway.Options) {
 		named, _ := open(t.Context(), "named")
@@ -383,7 +385,7 @@ func TestBucketsForReading(t *testing.T) {
 		o.Buckets["named"], o.OtherBucket, o.AllowBucketChanges = named, open, true
 	})
 	for _, name := range []string{"named", "other"} {
-		(&gatewayFixture{store: w.issuer.Store(name)}).plain(t, "in/k", name)
+		(&gatewayFixture{store: front.Unseal(w.issuer.Store(name))}).plain(t, "in/k", name)
 		reader := &owner{Client: o.Client, t: t, bucket: &name}
 		reader.holds("in/k", name)
 		// DuckDB names the bucket in the host.
@@ -482,7 +484,7 @@ func TestPolicyAllowsGateway(t *testing.T) {
 			o := client.Options()
 			o.Credentials = credentials.NewStaticCredentialsProvider(v.AccessKeyID, v.SecretAccessKey, v.SessionToken)
 			client = s3.New(o)
-			w.store, w.forward = s3store.New(client, w.bucket, nil), s3store.NewForwarder(client, w.bucket, nil)
+			w.store, w.forward = front.Unseal(s3store.New(client, w.bucket, nil)), s3store.NewForwarder(client, w.bucket, nil)
 
 			program := w.owner(t, func(o *gateway.Options) { o.Scopes[0].Prefix = prefix })
 			large := strings.Repeat("large ", 2<<20)

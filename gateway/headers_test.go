@@ -8,7 +8,9 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/gateway"
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 )
 
 // TestOptionsInQuery: signers move x-amz-* headers into the query of a presigned URL.
@@ -99,10 +101,10 @@ func TestExpectedBucketOwner(t *testing.T) {
 	const ours, theirs = "111111111111", "222222222222"
 	w := localFixture(t)
 	w.forward = account{w.forward, ours}
-	input := w.issuer.Store("input")
+	input := front.Unseal(w.issuer.Store("input"))
 	(&gatewayFixture{store: input}).plain(t, "k", "input")
 	o := w.owner(t, func(o *gateway.Options) {
-		o.Buckets["input"] = gateway.Bucket{Guard: engine.New(input, nil), Forward: account{gateway.FromStore(input), theirs}}
+		o.Buckets["input"] = gateway.Bucket{Guard: (*guard.Guard)(engine.New(input, nil)), Forward: account{gateway.FromStore(front.Seal(input)), theirs}}
 	})
 	put := func(body, owner string) error {
 		return ok(o.put("k", body, func(in *s3.PutObjectInput) { in.ExpectedBucketOwner = &owner }))

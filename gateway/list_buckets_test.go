@@ -9,6 +9,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/gateway"
+	"github.com/s3fence/s3fence/internal/front"
 )
 
 // bucketsOf returns the name and the date of each bucket that c lists.
@@ -48,7 +49,7 @@ func TestListOfBucketsThatTheStoreRefuses(t *testing.T) {
 
 func TestListOfEmbeddedBuckets(t *testing.T) {
 	w := localFixture(t)
-	(&gatewayFixture{store: w.issuer.Store("input")}).plain(t, "k", "bytes")
+	(&gatewayFixture{store: front.Unseal(w.issuer.Store("input"))}).plain(t, "k", "bytes")
 	if got := bucketsOf(t, w.owner(t, readsAllOf(nil)).Client); len(got) != 2 || got["input"] == "" {
 		t.Errorf("it lists %v", got)
 	}

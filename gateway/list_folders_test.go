@@ -12,6 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -40,7 +41,7 @@ func (w *gatewayFixture) countListings(t *testing.T) *listingCounts {
 		return resp, err
 	})
 	client := s3.New(options)
-	w.store = s3store.New(client, w.bucket, nil)
+	w.store = front.Unseal(s3store.New(client, w.bucket, nil))
 	w.forward = s3store.NewForwarder(client, w.bucket, nil)
 	return counts
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 )
 
 // A rewrittenStore replaces an object just before it is read, as long as it has rewrites left.
@@ -33,7 +34,7 @@ func (s *rewrittenStore) Get(ctx context.Context, key string, o engine.ReadOptio
 func TestReadOfAnObjectThatIsBeingReplaced(t *testing.T) {
 	w := localFixture(t)
 	s := &rewrittenStore{Store: w.store}
-	w.forward = gateway.FromStore(s)
+	w.forward = gateway.FromStore(front.Seal(s))
 	o := w.owner(t)
 	w.plain(t, "k", "first")
 	first, err := w.store.Head(t.Context(), "k", engine.HeadOptions{})

@@ -9,6 +9,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -29,7 +30,7 @@ func TestLargePartWithARandomETag(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := minioFixture(t, m, openLocal(t), true)
-			w.store = s3store.New(serverstest.S3Client(m), w.bucket, &c.options)
+			w.store = front.Unseal(s3store.New(serverstest.S3Client(m), w.bucket, &c.options))
 			c.profile.Pass = true
 			c.profile.TimeLimited = true
 			w.profile = func(context.Context) (engine.Profile, error) { return c.profile, nil }

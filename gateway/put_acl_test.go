@@ -10,6 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -27,7 +28,7 @@ func TestPrivateACLBeatsTheDefault(t *testing.T) {
 			}
 			return next.Do(r)
 		})
-		w.store = s3store.New(s3.New(options), w.bucket, &s3store.Options{ACL: usual})
+		w.store = front.Unseal(s3store.New(s3.New(options), w.bucket, &s3store.Options{ACL: usual}))
 		o := w.exclusive(t, "").owner(t)
 		must(t, ok(o.put("k", "A", func(in *s3.PutObjectInput) { in.ACL = types.ObjectCannedACLPrivate })))
 		if got := sent.Load(); got != want {

@@ -7,13 +7,14 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/gateway"
+	"github.com/s3fence/s3fence/internal/front"
 )
 
 // TestBadRequests: malformed or misdirected requests are refused.
 func TestBadRequests(t *testing.T) {
 	l := openLocal(t)
-	s := l.Store("bucket")
-	w := &gatewayFixture{store: s, bucket: "bucket", forward: gateway.FromStore(s), issuer: l}
+	s := front.Unseal(l.Store("bucket"))
+	w := &gatewayFixture{store: s, bucket: "bucket", forward: gateway.FromStore(front.Seal(s)), issuer: l}
 	o := w.owner(t)
 	send := func(method, path, body string) (int, string) {
 		resp := o.raw(t, method, path, strings.NewReader(body), int64(len(body)))

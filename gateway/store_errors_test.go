@@ -17,6 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -28,7 +29,7 @@ func failingFixture(t *testing.T, status int, code string, fails func(path strin
 	target, err := url.Parse(m.URL)
 	must(t, err)
 	store := httputil.NewSingleHostReverseProxy(target)
-	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodPut || !fails(r.URL.Path) {
 			store.ServeHTTP(w, r)
 			return
@@ -37,8 +38,8 @@ func failingFixture(t *testing.T, status int, code string, fails func(path strin
 		w.WriteHeader(status)
 		fmt.Fprintf(w, "<Error><Code>%s</Code><Message>the store's words</Message></Error>", code)
 	}))
-	t.Cleanup(front.Close)
-	w.store = s3store.New(serverstest.S3Client(serverstest.At(m, front.URL)), w.bucket, nil)
+	t.Cleanup(proxy.Close)
+	w.store = front.Unseal(s3store.New(serverstest.S3Client(serverstest.At(m, proxy.URL)), w.bucket, nil))
 	w.guard.Backoff = func(int) time.Duration { return 0 }
 	w.guard.MaxAttempts = 2
 	return w

@@ -19,6 +19,7 @@ import (
 
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -480,7 +481,7 @@ func TestWaitWithClockSkew(t *testing.T) {
 				l, err := localstack.Open(t.TempDir(), &localstack.Options{MD5ETags: true, Now: func() time.Time { return time.Now().Add(skew) }})
 				must(t, err)
 				defer l.Close()
-				w := &gatewayFixture{store: l.Store("bucket"), bucket: "bucket", issuer: l}
+				w := &gatewayFixture{store: front.Unseal(l.Store("bucket")), bucket: "bucket", issuer: l}
 				w.profile = func(context.Context) (engine.Profile, error) {
 					return engine.Profile{Pass: true, TimeLimited: true}, nil
 				}

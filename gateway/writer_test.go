@@ -12,14 +12,15 @@ import (
 
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 )
 
 // TestSlowAnswer: a slow operation sends its status early, and any error is then in the body.
 func TestSlowAnswer(t *testing.T) {
 	l := openLocal(t)
-	s := &slowStore{Store: l.Store("bucket")}
-	w := &gatewayFixture{store: s, bucket: "bucket", forward: gateway.FromStore(s.Store), issuer: l}
+	s := &slowStore{Store: front.Unseal(l.Store("bucket"))}
+	w := &gatewayFixture{store: s, bucket: "bucket", forward: gateway.FromStore(front.Seal(s.Store)), issuer: l}
 	old := w.owner(t)
 	old.gateway.SetTimes(10*time.Millisecond, 0)
 	if _, err := old.put("src", "source"); err != nil {

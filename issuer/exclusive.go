@@ -47,7 +47,8 @@ var (
 type ExclusiveOptions struct {
 	// Owns are the URLs of the prefixes that the scope may write, such as s3://bucket/reports/.
 	Owns []string
-	// AfterLostFence is as in [engine.ExclusiveOptions].
+	// AfterLostFence says that a scope which has lost its fence may have owned one of the new prefixes. That
+	// fence may have held permits, so the next owner goes through the request-expiry wait.
 	AfterLostFence bool
 	// Confirm is called before a shared scope that has issued tokens is converted. It returns nil
 	// if all writers of the scope have been stopped permanently: their creates have no time
@@ -56,7 +57,7 @@ type ExclusiveOptions struct {
 	Confirm func(context.Context) error
 	// Guard returns a Guard for a URL in another bucket, with the same root: an owned prefix, or the
 	// location of a scope that may overlap. Default: such a prefix is [guard.ErrInvalid].
-	Guard func(ctx context.Context, url string) (*engine.Guard, error)
+	Guard func(ctx context.Context, url string) (*guard.Guard, error)
 	// Owner names this process while it holds the lease to remove tombstones. Default: "init".
 	Owner string
 }
@@ -83,10 +84,15 @@ type Initialized struct {
 //
 // The counter of a new scope is exclusive from the start, so an unfinished scope admits no writer.
 //
-// A counter that is lost or was rolled back is [guard.ErrIssuerRefuses]. Other errors are
-// those of [engine.Guard.MakeExclusive], [engine.Guard.ExclusiveScope] and
-// [engine.Guard.Delete].
-func InitExclusive(ctx context.Context, g *engine.Guard, iss ExclusiveIssuer, scope string, o ExclusiveOptions) (r Initialized, err error) {
+// A counter that is lost or was rolled back is [guard.ErrIssuerRefuses]. A prefix that overlaps another
+// exclusive scope is [guard.ErrScopeMismatch], and one with traces of a scope that has lost its fence is
+// [guard.ErrFenceLost]. A store that is not known to reject expired requests is [guard.ErrStoreUnsafe]. Other
+// errors are those of [guard.Guard.ExclusiveScope] and [guard.Guard.Delete].
+func InitExclusive(ctx context.Context, g *guard.Guard, iss ExclusiveIssuer, scope string, o ExclusiveOptions) (Initialized, error) {
+	return initExclusive(ctx, (*engine.Guard)(g), iss, scope, o)
+}
+
+func initExclusive(ctx context.Context, g *engine.Guard, iss ExclusiveIssuer, scope string, o ExclusiveOptions) (r Initialized, err error) {
 	places, err := o.places(ctx, g)
 	if err != nil {
 		return r, err
@@ -155,7 +161,7 @@ func (o ExclusiveOptions) guardWithBuckets(g *engine.Guard) *engine.Guard {
 		if err != nil {
 			return nil, err
 		}
-		return other.Store(), nil
+		return (*engine.Guard)(other).Store(), nil
 	})
 }
 
@@ -325,7 +331,7 @@ func (o ExclusiveOptions) places(ctx context.Context, g *engine.Guard) (places [
 			if err != nil {
 				return nil, err
 			}
-			guards = append(guards, other)
+			guards = append(guards, (*engine.Guard)(other))
 		}
 		if !find(url) {
 			return nil, fmt.Errorf("%w: %q is not a prefix in %s: ExclusiveOptions.Guard must open other buckets", guard.ErrInvalid, redact.URL(url), g.Store().URL(""))

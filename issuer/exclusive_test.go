@@ -10,7 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/issuertest"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
@@ -41,7 +43,7 @@ func usedScope(t *testing.T) (*localstack.Local, issuer.ExclusiveOptions) {
 		{"job", "one", "out/live", false}, {"job", "one", "out/gone", true}, {"job", "one", "outside/gone", true},
 		{"other", "one", "out/foreign", true}, {"job", "two", "gone", true}, {"job", "one", "out", true},
 	} {
-		g := engine.New(l.Store(o.bucket+"-bucket"), nil)
+		g := engine.New(front.Unseal(l.Store(o.bucket+"-bucket")), nil)
 		tok, err := l.Issue(t.Context(), o.scope)
 		switch {
 		case err != nil:
@@ -57,14 +59,14 @@ func usedScope(t *testing.T) (*localstack.Local, issuer.ExclusiveOptions) {
 	return l, issuer.ExclusiveOptions{
 		Owns:    []string{"s3://one-bucket/out", "s3://two-bucket"},
 		Confirm: func(context.Context) error { return nil },
-		Guard: func(context.Context, string) (*engine.Guard, error) {
-			return engine.New(l.Store("two-bucket"), &engine.Options{RootStore: l.Store("one-bucket")}), nil
+		Guard: func(context.Context, string) (*guard.Guard, error) {
+			return guard.New(l.Store("two-bucket"), &guard.Options{RootStore: l.Store("one-bucket")}), nil
 		},
 	}
 }
 
 func initExclusive(ctx context.Context, l *localstack.Local, iss issuer.ExclusiveIssuer, o issuer.ExclusiveOptions) (issuer.Initialized, error) {
-	return issuer.InitExclusive(ctx, engine.New(l.Store("one-bucket"), nil), iss, "job", o)
+	return issuer.InitExclusive(ctx, (*guard.Guard)(engine.New(front.Unseal(l.Store("one-bucket")), nil)), iss, "job", o)
 }
 
 // wantSwept checks what a plain reader finds, and that the next owner need not wait.
@@ -72,7 +74,7 @@ func wantSwept(t *testing.T, l *localstack.Local) {
 	t.Helper()
 	var keys []string
 	for _, bucket := range []string{"one-bucket", "two-bucket"} {
-		for o, err := range l.Store(bucket).List(t.Context(), engine.ListOptions{}) {
+		for o, err := range front.Unseal(l.Store(bucket)).List(t.Context(), engine.ListOptions{}) {
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -84,7 +86,7 @@ func wantSwept(t *testing.T, l *localstack.Local) {
 		t.Errorf("the buckets hold %q, want %q", keys, want)
 	}
 	begun := time.Now()
-	if _, err := engine.New(l.Store("one-bucket"), nil).OpenSession(t.Context(), l, "job", nil); err != nil || time.Since(begun) > 0 {
+	if _, err := engine.New(front.Unseal(l.Store("one-bucket")), nil).OpenSession(t.Context(), l, "job", nil); err != nil || time.Since(begun) > 0 {
 		t.Errorf("the next owner: %v after %v", err, time.Since(begun))
 	}
 }
@@ -99,7 +101,7 @@ func TestInitExclusiveConverts(t *testing.T) {
 				t.Errorf("%+v: %v", bad, err)
 			}
 		}
-		if claim, err := engine.New(l.Store("one-bucket"), nil).Claimed(t.Context(), "job"); claim != nil || err != nil {
+		if claim, err := engine.New(front.Unseal(l.Store("one-bucket")), nil).Claimed(t.Context(), "job"); claim != nil || err != nil {
 			t.Fatalf("a refused call left the fence %v, %v", claim, err)
 		}
 		begun := time.Now()
@@ -137,7 +139,7 @@ func TestInitExclusiveResumes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := engine.New(l.Store("one-bucket"), nil).Put(t.Context(), tok, "out/new", engine.Bytes(nil), nil); !errors.Is(err, engine.ErrMalformedToken) {
+		if _, err := engine.New(front.Unseal(l.Store("one-bucket")), nil).Put(t.Context(), tok, "out/new", engine.Bytes(nil), nil); !errors.Is(err, engine.ErrMalformedToken) {
 			t.Errorf("a write in between: %v", err)
 		}
 		o.Confirm = func(context.Context) error { return fmt.Errorf("asked again: %w", errDown) }
@@ -161,7 +163,7 @@ func TestInitExclusiveRefusesACounterThatWentBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	tok, _ := engine.NewToken(id, "job", last+1)
-	if _, err := engine.New(l.Store("one-bucket"), nil).Claim(t.Context(), tok, nil); err != nil {
+	if _, err := engine.New(front.Unseal(l.Store("one-bucket")), nil).Claim(t.Context(), tok, nil); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := initExclusive(t.Context(), l, l, o); !errors.Is(err, engine.ErrIssuerRefuses) {
@@ -227,8 +229,8 @@ func (s readOnlyTop) Put(ctx context.Context, key string, r engine.PutRequest) (
 func TestUnfinishedCreationIssuesNothing(t *testing.T) {
 	for _, root := range []string{"", "team"} { // of the second attempt
 		l := openLocal(t, nil)
-		store, o := l.Store("data"), issuer.ExclusiveOptions{Owns: []string{"s3://data/out"}}
-		_, err := issuer.InitExclusive(t.Context(), engine.New(readOnlyTop{store, store.(engine.LimitedDeleter)}, nil), l, "job", o)
+		store, o := front.Unseal(l.Store("data")), issuer.ExclusiveOptions{Owns: []string{"s3://data/out"}}
+		_, err := issuer.InitExclusive(t.Context(), (*guard.Guard)(engine.New(readOnlyTop{store, store.(engine.LimitedDeleter)}, nil)), l, "job", o)
 		if !errors.Is(err, engine.ErrDenied) {
 			t.Fatal(err)
 		}
@@ -236,7 +238,7 @@ func TestUnfinishedCreationIssuesNothing(t *testing.T) {
 			t.Fatalf("the unfinished scope is a shared one: %v", err)
 		}
 		g := engine.New(store, &engine.Options{Root: root})
-		r, err := issuer.InitExclusive(t.Context(), g, l, "job", o)
+		r, err := issuer.InitExclusive(t.Context(), (*guard.Guard)(g), l, "job", o)
 		if err != nil || !r.Created || r.Converted || !r.Fence.Quiet.IsZero() {
 			t.Fatalf("repeated under %q: %+v, %v", root, r, err)
 		}
@@ -253,14 +255,14 @@ func TestConversionStopsOldTokensInEveryBucket(t *testing.T) {
 		ctx := t.Context()
 		old, err := l.Issue(ctx, "job")
 		if err == nil {
-			_, err = engine.New(l.Store("two-bucket"), nil).Claim(ctx, old, nil)
+			_, err = engine.New(front.Unseal(l.Store("two-bucket")), nil).Claim(ctx, old, nil)
 		}
 		if err == nil {
 			_, err = initExclusive(ctx, l, l, o)
 		}
-		later := func(_ context.Context, url string) (*engine.Guard, error) {
+		later := func(_ context.Context, url string) (*guard.Guard, error) {
 			bucket, _, _ := strings.Cut(strings.TrimPrefix(url, "s3://"), "/")
-			return engine.New(l.Store(bucket), &engine.Options{RootStore: l.Store("one-bucket")}), nil
+			return guard.New(l.Store(bucket), &guard.Options{RootStore: l.Store("one-bucket")}), nil
 		}
 		if err == nil {
 			_, err = initExclusive(ctx, l, l, issuer.ExclusiveOptions{Owns: []string{"s3://three-bucket/out"}, Guard: later})
@@ -269,7 +271,7 @@ func TestConversionStopsOldTokensInEveryBucket(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, bucket := range []string{"one-bucket", "two-bucket", "three-bucket"} {
-			g := engine.New(l.Store(bucket), nil)
+			g := engine.New(front.Unseal(l.Store(bucket)), nil)
 			if _, err := g.Put(ctx, old, "out/new", engine.Bytes(nil), nil); !errors.Is(err, engine.ErrMalformedToken) {
 				t.Errorf("a create in %s: %v", bucket, err)
 			}

@@ -53,7 +53,7 @@ type LeaseOptions struct {
 	// inform the user and return immediately. Default: none.
 	Waiting func(held LeaseRecord)
 	// Claimed returns the record of the scope's fence, nil if it was never claimed, like
-	// [engine.Guard.Claimed]. It is called right before each attempt to take the lease. A
+	// [guard.Guard.Claimed]. It is called right before each attempt to take the lease. A
 	// counter that is lower than the record has been rolled back and issues no number,
 	// however often it is asked. Default: Guard.Claimed; without a Guard, the fence is
 	// not read.
@@ -61,7 +61,7 @@ type LeaseOptions struct {
 	// Guard is the Guard that claims the scope. Its root is recorded with the lease, and the
 	// fence there is read once per heartbeat: a higher claim ends the lease, and so does the loss
 	// of an exclusive fence. Default: none.
-	Guard *engine.Guard
+	Guard *guard.Guard
 	// TakeOver, if set, is the token of a holder to displace immediately, even if it is alive.
 	// Any other holder is waited for as usual. The displaced holder keeps working until its
 	// next heartbeat, so claim the scope before anything else.
@@ -80,7 +80,7 @@ type LeaseOptions struct {
 	// Logger logs waits, and failed heartbeats as warnings. Default: none.
 	Logger *slog.Logger
 	// Observer observes the acquisition, each heartbeat and the release. Default: none.
-	Observer engine.Observer
+	Observer guard.Observer
 	// Rand is the source of record versions. Default: crypto/rand.
 	Rand io.Reader
 }
@@ -133,7 +133,11 @@ type Lease struct {
 }
 
 func (o *LeaseOptions) observe(ctx context.Context, op guard.Op, scope string, tok guard.Token) (context.Context, func(engine.Completion)) {
-	return engine.Observe(ctx, o.Observer, o.Logger, engine.Operation{Op: op, Scope: scope, Token: tok})
+	var observer engine.Observer
+	if o.Observer != nil {
+		observer = leaseObserver{o.Observer}
+	}
+	return engine.Observe(ctx, observer, o.Logger, engine.Operation{Op: op, Scope: scope, Token: tok})
 }
 
 // Token returns the token that was taken with the lease.
@@ -158,7 +162,7 @@ func (l *Lease) validFor() time.Duration { return l.opts.TTL - l.opts.TTL/10 }
 func (l *Lease) watch(ctx context.Context) { l.watchEvery(ctx, l.heartbeatInterval()) }
 
 func (l *Lease) watchEvery(ctx context.Context, interval time.Duration) {
-	r, ok := errors.AsType[*guard.Refusal](l.opts.Guard.WatchClaim(ctx, l.token, interval))
+	r, ok := errors.AsType[*guard.Refusal]((*engine.Guard)(l.opts.Guard).WatchClaim(ctx, l.token, interval))
 	if !ok || ctx.Err() != nil {
 		return
 	}

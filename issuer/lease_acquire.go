@@ -22,7 +22,7 @@ import (
 // seconds for clock error. A damaged counter that alternates between two versions counts as
 // unchanged.
 //
-// With [LeaseOptions].Guard, Acquire also claims an exclusive scope, as [engine.Guard.Issue] does.
+// With [LeaseOptions].Guard, Acquire also claims an exclusive scope, as [guard.Guard.Issue] does.
 //
 // ctx limits the acquisition and is the parent of [Lease.Context]. The heartbeats continue
 // after it is cancelled, since work that is shutting down still owns the scope: every
@@ -188,7 +188,7 @@ func (a *acquisition) try(ctx context.Context) (LeaseRecord, time.Time, error) {
 		a.tried[version] = now
 		next := LeaseRecord{Owner: a.opts.Owner, Token: resume, Version: version, TTL: a.opts.TTL, Since: now, Beat: now}
 		if g := a.opts.Guard; g != nil {
-			next.Root = g.Home()
+			next.Root = (*engine.Guard)(g).Home()
 		}
 		standing, err := a.swap(ctx, a.store, a.scope, next, claim)
 		if err != nil {

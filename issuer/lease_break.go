@@ -8,6 +8,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/claimlater"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A BrokenLease is what [BreakLease] did.
@@ -37,7 +38,7 @@ func BreakLease(ctx context.Context, store LeaseStore, holder guard.Token, opts 
 		return b, err
 	}
 	if opts.Guard != nil && holder.Home() == "" {
-		if err := guard.CheckNoEvents(ctx, store, holder.Scope()); err != nil {
+		if err := engine.CheckNoEvents(ctx, store, holder.Scope()); err != nil {
 			return b, err
 		}
 	}

@@ -10,7 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -60,10 +62,10 @@ func withLapse(t *testing.T, f func(j *cutOffJob)) {
 	withHungJob(t, func(h *hungJob) {
 		h.is(errors.Join(h.guard.Release(h.Context()), h.lease.Release(h.Context())), nil)
 		j := &cutOffJob{hungJob: h}
-		store := j.local.Store("bucket")
+		store := front.Unseal(j.local.Store("bucket"))
 		j.guard = engine.New(cutOffStore{store, store.(engine.LimitedDeleter), &j.noFence}, &engine.Options{Root: "team"})
 		var err error
-		j.lease, err = issuer.Acquire(j.Context(), cutOffLeases{j.leases, &j.noCounter}, "job", issuer.LeaseOptions{Owner: "ann", Guard: j.guard, OnLapse: j.onLapse})
+		j.lease, err = issuer.Acquire(j.Context(), cutOffLeases{j.leases, &j.noCounter}, "job", issuer.LeaseOptions{Owner: "ann", Guard: (*guard.Guard)(j.guard), OnLapse: j.onLapse})
 		j.is(err, nil)
 		_, err = j.guard.Claim(j.Context(), j.lease.Token(), nil)
 		j.is(err, nil)

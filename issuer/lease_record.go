@@ -12,8 +12,7 @@ import (
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
-// A LeaseStore keeps a scope's lease beside its counter. [DynamoDB] implements it. The suite
-// that every implementation must pass is in issuertest.
+// A LeaseStore keeps a scope's lease beside its counter. [DynamoDB] implements it.
 type LeaseStore interface {
 	// Lease returns the scope's current lease, the zero LeaseRecord if there never was
 	// one. A scope without a counter is [guard.ErrIssuerRefuses], unless the counter is

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -70,7 +71,7 @@ func TestPositionIssuer(t *testing.T) {
 // How the guard treats numbers from a log: a record read again, older ones, a recreated topic
 // and a partition that is not the key's.
 func TestPositionWrites(t *testing.T) {
-	g := engine.New(openLocal(t, nil).Store("bucket"), nil)
+	g := engine.New(front.Unseal(openLocal(t, nil).Store("bucket")), nil)
 	old, recreated := issuer.NewPosition("c", "orders", "first"), issuer.NewPosition("c", "orders", "second")
 	for i, tt := range []struct {
 		p      issuer.Position

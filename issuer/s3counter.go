@@ -15,6 +15,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/storefault"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/store/pointer"
 )
 
@@ -28,7 +29,7 @@ import (
 // DynamoDB.
 //
 // The store must honour If-Match and If-None-Match. This type does not check this;
-// package internal/probe does.
+// s3fence doctor does.
 type S3 struct {
 	store   engine.Store
 	prefix  string
@@ -43,8 +44,8 @@ type S3 struct {
 
 // NewS3 returns an issuer whose counters are the objects
 // <prefix>/.s3fence/counters/<scope>.json of store. It makes no request.
-func NewS3(store engine.Store, prefix string) *S3 {
-	return &S3{store: store, prefix: prefix, rand: rand.Reader, backoff: jitter, scopes: make(map[string]*s3Scope)}
+func NewS3(store guard.Store, prefix string) *S3 {
+	return &S3{store: front.Unseal(store), prefix: prefix, rand: rand.Reader, backoff: jitter, scopes: make(map[string]*s3Scope)}
 }
 
 // jitter returns a random part of the delay, so that contenders do not keep colliding.
@@ -113,7 +114,7 @@ func (s *S3) Issue(ctx context.Context, scope string) (guard.Token, error) {
 	return s.issue(ctx, scope, guard.Record{})
 }
 
-// IssueAfter implements [engine.ClaimedIssuer], with the same requests.
+// IssueAfter is like [DynamoDB.IssueAfter], with the requests of Issue.
 func (s *S3) IssueAfter(ctx context.Context, claim guard.Record) (guard.Token, error) {
 	return s.issue(ctx, claim.Scope, claim)
 }

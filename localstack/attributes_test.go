@@ -7,10 +7,11 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 )
 
 func TestAttributesThatS3Rejects(t *testing.T) {
-	s := open(t, t.TempDir(), nil).Store("bucket")
+	s := front.Unseal(open(t, t.TempDir(), nil).Store("bucket"))
 	eleven := map[string]string{}
 	for i := range 11 {
 		eleven[fmt.Sprint(i)] = ""

@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 )
 
 func BenchmarkPut4KiB(b *testing.B) {
 	body := engine.Bytes(make([]byte, 4<<10))
 	b.Run("create", func(b *testing.B) {
-		s := open(b, b.TempDir(), nil).Store("bucket")
+		s := front.Unseal(open(b, b.TempDir(), nil).Store("bucket"))
 		n := 0
 		for b.Loop() {
 			n++
@@ -21,7 +22,7 @@ func BenchmarkPut4KiB(b *testing.B) {
 		}
 	})
 	b.Run("overwrite", func(b *testing.B) {
-		s := open(b, b.TempDir(), nil).Store("bucket")
+		s := front.Unseal(open(b, b.TempDir(), nil).Store("bucket"))
 		c := engine.IfAbsent()
 		for b.Loop() {
 			res, err := s.Put(b.Context(), "key", engine.PutRequest{Condition: c, Body: body})
@@ -32,7 +33,7 @@ func BenchmarkPut4KiB(b *testing.B) {
 		}
 	})
 	b.Run("create 16 at once", func(b *testing.B) {
-		s := open(b, b.TempDir(), nil).Store("bucket")
+		s := front.Unseal(open(b, b.TempDir(), nil).Store("bucket"))
 		var n atomic.Int64
 		b.SetParallelism(16)
 		b.RunParallel(func(pb *testing.PB) {
@@ -53,7 +54,7 @@ func BenchmarkIssue(b *testing.B) {
 }
 
 func BenchmarkHead(b *testing.B) {
-	s := open(b, b.TempDir(), nil).Store("bucket")
+	s := front.Unseal(open(b, b.TempDir(), nil).Store("bucket"))
 	mustPut(b, s, "key", engine.IfAbsent(), "body")
 	for b.Loop() {
 		if _, err := s.Head(b.Context(), "key", engine.HeadOptions{}); err != nil {

@@ -14,7 +14,6 @@ import (
 	"io"
 	"os"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -53,7 +52,7 @@ func (s *store) completeUpload(ctx context.Context, up engine.Upload, req engine
 	for _, p := range parts {
 		w.size += p.size
 	}
-	kept := guard.Checksum{Algorithm: u.checksum}.NewHash()
+	kept := engine.Checksum{Algorithm: u.checksum}.NewHash()
 	var also []io.Writer
 	for _, h := range []hash.Hash{whole.h, kept} {
 		if h != nil {
@@ -198,11 +197,11 @@ func endUpload(ctx context.Context, tx *sql.Conn, up engine.Upload) (blobs []str
 
 // A comparison compares an expected checksum with the actual one.
 type comparison struct {
-	want guard.Checksum
+	want engine.Checksum
 	h    hash.Hash // gets the bytes; nil when no checksum is wanted
 }
 
-func compare(want guard.Checksum) (comparison, error) {
+func compare(want engine.Checksum) (comparison, error) {
 	if want.Value == "" {
 		return comparison{}, nil
 	}

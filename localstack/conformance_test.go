@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/issuertest"
 	"github.com/s3fence/s3fence/internal/testhelp/storetest"
 	"github.com/s3fence/s3fence/localstack"
@@ -38,9 +39,9 @@ func TestStoreConformance(t *testing.T) {
 					buckets++
 					name := fmt.Sprintf("suite-%d", buckets)
 					if md5 { // in one bucket, beside all others
-						return storetest.Below(l.Store("suites"), name+"/")
+						return storetest.Below(front.Unseal(l.Store("suites")), name+"/")
 					}
-					return l.Store(name)
+					return front.Unseal(l.Store(name))
 				},
 				UniqueETags:       !md5,
 				SSE:               "aws:kms",

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 )
 
 // TestEncryption: the requested encryption stays with the object, for another process that has
@@ -45,7 +46,7 @@ func TestEncryption(t *testing.T) {
 			}
 			req := request(engine.IfAbsent(), body)
 			req.SSE, req.SSEKMSKeyID = c.sse, c.kmsKey
-			put, err := one.Store("bucket").Put(t.Context(), "put", req)
+			put, err := front.Unseal(one.Store("bucket")).Put(t.Context(), "put", req)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -53,16 +54,16 @@ func TestEncryption(t *testing.T) {
 				t.Errorf("the answer says %q, simulated: %t", put.SSE, put.SSESimulated)
 			}
 			check(put.ETag, c.one, plain)
-			up, err := one.Store("bucket").CreateUpload(t.Context(), "parts", engine.UploadRequest{SSE: c.sse, SSEKMSKeyID: c.kmsKey})
+			up, err := front.Unseal(one.Store("bucket")).CreateUpload(t.Context(), "parts", engine.UploadRequest{SSE: c.sse, SSEKMSKeyID: c.kmsKey})
 			if err != nil {
 				t.Fatal(err)
 			}
-			part, err := two.Store("bucket").UploadPart(t.Context(), up, 1, engine.Bytes([]byte(body)))
+			part, err := front.Unseal(two.Store("bucket")).UploadPart(t.Context(), up, 1, engine.Bytes([]byte(body)))
 			if err != nil {
 				t.Fatal(err)
 			}
 			check(part.ETag, c.one, plain)
-			done, err := two.Store("bucket").CompleteUpload(t.Context(), up, engine.CompleteRequest{Condition: engine.IfAbsent(), Parts: []engine.Part{part}})
+			done, err := front.Unseal(two.Store("bucket")).CompleteUpload(t.Context(), up, engine.CompleteRequest{Condition: engine.IfAbsent(), Parts: []engine.Part{part}})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -75,7 +76,7 @@ func TestEncryption(t *testing.T) {
 			defer later.Close()
 			for who, l := range map[string]*Local{"another process": two, "later": later} {
 				for _, key := range []string{"put", "parts"} {
-					o, err := l.Store("bucket").Head(t.Context(), key, engine.HeadOptions{})
+					o, err := front.Unseal(l.Store("bucket")).Head(t.Context(), key, engine.HeadOptions{})
 					if err != nil || o.SSE != c.sse || o.SSEKMSKeyID != c.kmsKey || o.SSESimulated != (c.sse != "") {
 						t.Errorf("%s, %s: %q with key %q, simulated: %t; %v", who, key, o.SSE, o.SSEKMSKeyID, o.SSESimulated, err)
 					}

@@ -31,15 +31,11 @@ func Example() {
 	}
 	fmt.Println("token", token.Number(), "of", token.Scope())
 
-	store := local.Store("reports")
-	put := guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes([]byte("all is well"))}
-	if _, err := store.Put(ctx, "today", put); err != nil {
+	g := guard.New(local.Store("reports"), nil)
+	if _, err := g.Put(ctx, token, "today", guard.Bytes([]byte("all is well")), nil); err != nil {
 		log.Fatal(err)
 	}
-	_, err = store.Put(ctx, "today", put)
-	fmt.Println(err)
-
-	_, body, err := store.Get(ctx, "today", guard.ReadOptions{})
+	_, body, err := g.Get(ctx, "today", nil)
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -48,7 +44,6 @@ func Example() {
 	fmt.Println(string(text), err)
 	// Output:
 	// token 1 of nightly/report
-	// put s3://reports/today: precondition failed: the object exists
 	// all is well <nil>
 }
 

@@ -26,7 +26,7 @@ func (l *Local) Issue(ctx context.Context, scope string) (guard.Token, error) {
 	return l.issue(ctx, scope, guard.Record{})
 }
 
-// IssueAfter implements [engine.ClaimedIssuer].
+// IssueAfter is like [issuer.DynamoDB.IssueAfter].
 func (l *Local) IssueAfter(ctx context.Context, claim guard.Record) (guard.Token, error) {
 	return l.issue(ctx, claim.Scope, claim)
 }

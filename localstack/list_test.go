@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 )
 
 // listed returns a listing's keys, with " ..." after a common prefix.
@@ -57,13 +58,13 @@ func numberedKeys(prefix string, n int) []string {
 // A prefix is plain bytes, with no patterns and no notion of case or characters.
 func TestListPrefixes(t *testing.T) {
 	l := open(t, t.TempDir(), nil)
-	s := l.Store("bucket")
+	s := front.Unseal(l.Store("bucket"))
 	keys := []string{"%", "%a", "A%B", "[a]", "_", "a%", "a%b", "a*", "aXb", "a\\", "a\\%b", "a_b", "è", "é", "é_", "\U0010FFFF", "\U0010FFFFx"}
 	slices.Sort(keys)
 	for _, key := range keys {
 		mustPut(t, s, key, engine.IfAbsent(), key)
 	}
-	mustPut(t, l.Store("bucket-2"), "a%", engine.IfAbsent(), "other bucket")
+	mustPut(t, front.Unseal(l.Store("bucket-2")), "a%", engine.IfAbsent(), "other bucket")
 	for _, prefix := range append([]string{
 		"", "a", "A", "a%b", "a_", "[", "a\\%", "\xc3", "\xc3\xa9", "\xf4", "\xf4\x8f\xbf\xbf", "\xff", "\xff\xff", "a\xff", "none", strings.Repeat("k", 2000),
 	}, keys...) {
@@ -84,7 +85,7 @@ func TestListPrefixes(t *testing.T) {
 func TestListPageEnds(t *testing.T) {
 	for _, n := range []int{pageRows - 1, pageRows, pageRows + 1, 2 * pageRows, 2*pageRows + 1} {
 		l := open(t, t.TempDir(), nil)
-		s := l.Store("bucket")
+		s := front.Unseal(l.Store("bucket"))
 		keys := numberedKeys("a", n)
 		fill(t, l, keys...)
 		fill(t, l, "b/1", "b/2", "b/3", "c")
@@ -101,7 +102,7 @@ func TestListPageEnds(t *testing.T) {
 
 func TestListDelimiter(t *testing.T) {
 	l := open(t, t.TempDir(), nil)
-	s := l.Store("bucket")
+	s := front.Unseal(l.Store("bucket"))
 	fill(t, l, "a", "a/", "a/b", "a/b/c", "a0", "x--1", "x--2", "x-3", "é/é")
 	for _, c := range []struct {
 		opts engine.ListOptions
@@ -154,7 +155,7 @@ func TestListSeeksOverFolders(t *testing.T) {
 }
 
 func TestListSaysWhatHeadSays(t *testing.T) {
-	s := open(t, t.TempDir(), nil).Store("bucket")
+	s := front.Unseal(open(t, t.TempDir(), nil).Store("bucket"))
 	req := request(engine.IfAbsent(), "body")
 	req.Headers = engine.Headers{StorageClass: "GLACIER", Metadata: map[string]string{"a": "1"}}
 	if _, err := s.Put(t.Context(), "full", req); err != nil {
@@ -186,7 +187,7 @@ func TestListSaysWhatHeadSays(t *testing.T) {
 func TestListDuringWrites(t *testing.T) {
 	dir := t.TempDir()
 	l, other := open(t, dir, nil), open(t, dir, nil)
-	s := l.Store("bucket")
+	s := front.Unseal(l.Store("bucket"))
 	keys := numberedKeys("k", 3*pageRows)
 	fill(t, l, keys...)
 	var got []string
@@ -200,7 +201,7 @@ func TestListDuringWrites(t *testing.T) {
 		switch got = append(got, e.Key); len(got) {
 		case 1:
 			mustPut(t, s, "a before it", engine.IfAbsent(), "x")
-			mustPut(t, other.Store("bucket"), "z after it", engine.IfAbsent(), "x")
+			mustPut(t, front.Unseal(other.Store("bucket")), "z after it", engine.IfAbsent(), "x")
 		case pageRows: // the last of a page, and the next one
 			for _, key := range keys[pageRows-1 : pageRows+1] {
 				exec(t, l, "DELETE FROM objects WHERE key = ?", []byte(key))
@@ -219,7 +220,7 @@ func TestCloseDuringList(t *testing.T) {
 	fill(t, l, numberedKeys("k", 2*pageRows)...)
 	n := 0
 	var last error
-	for _, err := range l.Store("bucket").List(t.Context(), engine.ListOptions{}) {
+	for _, err := range front.Unseal(l.Store("bucket")).List(t.Context(), engine.ListOptions{}) {
 		if n == 0 {
 			mustClose(t, l)
 		}
@@ -232,7 +233,7 @@ func TestCloseDuringList(t *testing.T) {
 
 func TestUploadsPages(t *testing.T) {
 	l := open(t, t.TempDir(), nil)
-	s := l.Store("bucket")
+	s := front.Unseal(l.Store("bucket"))
 	var want []engine.Upload
 	for _, key := range []string{"a%", "a%b"} {
 		for range pageRows/2 + 10 {
@@ -242,7 +243,7 @@ func TestUploadsPages(t *testing.T) {
 	for _, key := range []string{"A%", "aXb", "a", "b"} {
 		mustCreate(t, s, key, engine.UploadRequest{})
 	}
-	mustCreate(t, l.Store("bucket-2"), "a%", engine.UploadRequest{})
+	mustCreate(t, front.Unseal(l.Store("bucket-2")), "a%", engine.UploadRequest{})
 	var got []engine.Upload
 	for up, err := range s.Uploads(t.Context(), "a%") {
 		if err != nil {

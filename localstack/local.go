@@ -1,4 +1,4 @@
-// Package localstack is the embedded object store and issuer: an [engine.Store] and a [guard.Issuer] in
+// Package localstack is the embedded object store and issuer: a [guard.Store] and a [guard.Issuer] in
 // one directory, without a server or a network. It is for getting started, tests, and machines without
 // an object store. It is unrelated to the LocalStack product. To test your code against LocalStack, MinIO
 // or another local server, use [github.com/s3fence/s3fence/localstack/fencetest].
@@ -95,7 +95,7 @@ type Options struct {
 	// identical content gets the same ETag. By default, every write gets a unique ETag.
 	MD5ETags bool
 	// ConflictAsAWS makes a write or delete invalidate the open multipart uploads of its key,
-	// as on AWS: completing them always returns [engine.ErrConflict]. The default is false: they
+	// as on AWS: completing them always fails with a conflict. The default is false: they
 	// can be completed under a condition that holds, as on MinIO.
 	ConflictAsAWS bool
 	// Now is the clock for dates and time limits. Default: the machine's.

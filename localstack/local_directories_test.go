@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 )
 
 // git does not keep empty directories.
@@ -15,7 +16,7 @@ func TestOpenWithoutEmptyDirectories(t *testing.T) {
 	dir := t.TempDir()
 	for _, key := range []string{"before", "after"} {
 		l := open(t, dir, nil)
-		s := l.Store("bucket")
+		s := front.Unseal(l.Store("bucket"))
 		if _, err := s.Put(t.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte(key))}); err != nil {
 			t.Fatal(err)
 		}

@@ -19,6 +19,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/disk"
 )
 
@@ -32,7 +33,7 @@ func TestOneCreatorWins(t *testing.T) {
 		won := make([]string, creators)
 		for i := range creators {
 			all.Go(func() {
-				res, err := locals[i%2].Store("bucket").Put(t.Context(), key, request(engine.IfAbsent(), fmt.Sprint(i)))
+				res, err := front.Unseal(locals[i%2].Store("bucket")).Put(t.Context(), key, request(engine.IfAbsent(), fmt.Sprint(i)))
 				if err != nil && !errors.Is(err, engine.ErrPreconditionFailed) {
 					t.Error(err)
 				}
@@ -47,7 +48,7 @@ func TestOneCreatorWins(t *testing.T) {
 			}
 			winners++
 			for _, l := range locals {
-				if o, body := mustRead(t, l.Store("bucket"), key); o.ETag != etag || body != fmt.Sprint(i) {
+				if o, body := mustRead(t, front.Unseal(l.Store("bucket")), key); o.ETag != etag || body != fmt.Sprint(i) {
 					t.Errorf("creator %d won with %s, the object is %q with %s", i, etag, body, o.ETag)
 				}
 			}
@@ -67,7 +68,7 @@ func TestOneCreatorWins(t *testing.T) {
 func TestLeftoversOfTheDead(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
-	s := l.Store("bucket")
+	s := front.Unseal(l.Store("bucket"))
 	mustPut(t, s, "settled", engine.IfAbsent(), "settled")
 	mustPut(t, s, "arriving", engine.IfAbsent(), "arriving")
 
@@ -106,7 +107,7 @@ func TestLeftoversOfTheDead(t *testing.T) {
 	}
 	next := open(t, dir, nil)
 	for key := range map[string]bool{"settled": true, "arriving": true} {
-		for _, s := range []engine.Store{s, next.Store("bucket")} {
+		for _, s := range []engine.Store{s, front.Unseal(next.Store("bucket"))} {
 			if _, body := mustRead(t, s, key); body != key {
 				t.Errorf("after the sweep: %s is %q", key, body)
 			}
@@ -142,11 +143,11 @@ func TestSweepSparesTheLiving(t *testing.T) {
 		}
 		return nil
 	}}
-	_, err := l.Store("bucket").Put(t.Context(), "key", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.ReaderAt(body, 4)})
+	_, err := front.Unseal(l.Store("bucket")).Put(t.Context(), "key", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.ReaderAt(body, 4)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, got := mustRead(t, l.Store("bucket"), "key"); got != "slow" {
+	if _, got := mustRead(t, front.Unseal(l.Store("bucket")), "key"); got != "slow" {
 		t.Errorf("body is %q", got)
 	}
 	mustClose(t, l)
@@ -180,7 +181,7 @@ func TestOpenDuringWrites(t *testing.T) {
 	}
 	for i := range 4 {
 		writing.Go(func() {
-			s, key := l.Store("bucket"), fmt.Sprint("key", i)
+			s, key := front.Unseal(l.Store("bucket")), fmt.Sprint("key", i)
 			c := engine.IfAbsent()
 			for seq := range 40 {
 				res, err := s.Put(t.Context(), key, numbered(c, key, seq))
@@ -210,7 +211,7 @@ func TestOpenDuringWrites(t *testing.T) {
 func TestRemovedBodiesAreForgotten(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
-	s := l.Store("bucket")
+	s := front.Unseal(l.Store("bucket"))
 	etag := mustPut(t, s, "key", engine.IfAbsent(), "body")
 	for range flushAt + 10 {
 		etag = mustPut(t, s, "key", engine.IfMatch(etag), "body")
@@ -240,7 +241,7 @@ func writeUntilKilled(dir string) error {
 	failed := make(chan error)
 	for i := range 4 {
 		go func() {
-			s, key := l.Store("bucket"), fmt.Sprint("key", i)
+			s, key := front.Unseal(l.Store("bucket")), fmt.Sprint("key", i)
 			for {
 				c, seq := engine.IfAbsent(), 0
 				o, body, err := read(ctx, s, key)
@@ -342,7 +343,7 @@ func TestKilledProcess(t *testing.T) {
 			others = append(others, open(t, dir, nil))
 		}
 		for _, l := range append(others, witness) {
-			s = l.Store("bucket")
+			s = front.Unseal(l.Store("bucket"))
 			for i := range 4 {
 				key := fmt.Sprint("key", i)
 				o, body, err := read(t.Context(), s, key)
@@ -371,7 +372,7 @@ func TestKilledProcess(t *testing.T) {
 
 	// The killed processes left unfinished uploads, which stay with their parts.
 	left := 0
-	s = witness.Store("bucket")
+	s = front.Unseal(witness.Store("bucket"))
 	for up, err := range s.Uploads(t.Context(), "key") {
 		if err != nil {
 			t.Fatal(err)
@@ -490,7 +491,7 @@ func TestOldFolder(t *testing.T) {
 
 	for range 2 { // the second time there is nothing to do
 		l := open(t, dir, nil)
-		s := l.Store("bucket")
+		s := front.Unseal(l.Store("bucket"))
 		if v := texts(t, l, "PRAGMA user_version"); !v[fmt.Sprint(format)] {
 			t.Errorf("format is %v, want %d", v, format)
 		}
@@ -517,7 +518,7 @@ func TestOldFolder(t *testing.T) {
 		mustClose(t, l)
 		checkTidy(t, dir)
 	}
-	if got := listed(t, open(t, dir, nil).Store("bucket"), engine.ListOptions{}); !slices.Equal(got, []string{"old", "x42", "x43"}) {
+	if got := listed(t, front.Unseal(open(t, dir, nil).Store("bucket")), engine.ListOptions{}); !slices.Equal(got, []string{"old", "x42", "x43"}) {
 		t.Errorf("listed: %q", got)
 	}
 }
@@ -551,7 +552,7 @@ func TestFirstOpenTogether(t *testing.T) {
 				return
 			}
 			defer l.Close()
-			if _, err := l.Store("bucket").Put(t.Context(), fmt.Sprint(i), request(engine.IfAbsent(), "body")); err != nil {
+			if _, err := front.Unseal(l.Store("bucket")).Put(t.Context(), fmt.Sprint(i), request(engine.IfAbsent(), "body")); err != nil {
 				t.Error(err)
 			}
 		})
@@ -563,7 +564,7 @@ func TestFirstOpenTogether(t *testing.T) {
 func TestClose(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
-	s := l.Store("bucket")
+	s := front.Unseal(l.Store("bucket"))
 	mustPut(t, s, "key", engine.IfAbsent(), "body")
 	_, r, err := s.Get(t.Context(), "key", engine.ReadOptions{})
 	if err != nil {
@@ -612,7 +613,7 @@ func TestClose(t *testing.T) {
 		t.Errorf("the open body gives %q, %v", b[:n], err)
 	}
 	checkTidy(t, dir)
-	if _, got := mustRead(t, open(t, dir, nil).Store("bucket"), "last"); got != "last" {
+	if _, got := mustRead(t, front.Unseal(open(t, dir, nil).Store("bucket")), "last"); got != "last" {
 		t.Errorf("body is %q", got)
 	}
 }
@@ -629,7 +630,7 @@ func TestFullDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	s := l.Store("bucket")
+	s := front.Unseal(l.Store("bucket"))
 	req := engine.PutRequest{Condition: engine.IfAbsent(), Headers: engine.Headers{Metadata: map[string]string{"m": strings.Repeat("x", 64<<10)}}}
 	room("1") // SQLite keeps the pages that it has
 	if _, err := s.Put(t.Context(), "k", req); !errors.Is(err, engine.ErrRejected) || !strings.Contains(err.Error(), "the disk under "+l.dir+" is full: free some space") {

@@ -205,7 +205,7 @@ func (s *store) uploadPart(ctx context.Context, up engine.Upload, number int, so
 		defer from.file.Close()
 	}
 
-	sum := guard.Checksum{Algorithm: u.checksum}
+	sum := engine.Checksum{Algorithm: u.checksum}
 	h := sum.NewHash() // nil for none
 	p := storedPart{number: number, blob: newBlobName(s.l.id), size: from.size}
 	if p.etag, p.crc32c, err = s.receive(ctx, p.blob, from.body, from.size, u.object.encryption, h); err != nil {

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 )
 
 func mustCreate(t testing.TB, s engine.Store, key string, req engine.UploadRequest) engine.Upload {
@@ -59,7 +60,7 @@ func partBlob(t testing.TB, l *Local, up engine.Upload, number int) string {
 
 // The values are Python's: md5(md5(first) + md5(second)).
 func TestMultipartETags(t *testing.T) {
-	s := open(t, t.TempDir(), &Options{MD5ETags: true}).Store("bucket")
+	s := front.Unseal(open(t, t.TempDir(), &Options{MD5ETags: true}).Store("bucket"))
 	for _, c := range []struct {
 		parts []string
 		want  string
@@ -82,24 +83,24 @@ func TestMultipartETags(t *testing.T) {
 	// A Local can finish an upload that was begun with different options.
 	dir := t.TempDir()
 	unique, repeatable := open(t, dir, nil), open(t, dir, &Options{MD5ETags: true})
-	up := mustCreate(t, unique.Store("bucket"), "key", engine.UploadRequest{})
-	p := mustSend(t, unique.Store("bucket"), up, 1, "123456789")
+	up := mustCreate(t, front.Unseal(unique.Store("bucket")), "key", engine.UploadRequest{})
+	p := mustSend(t, front.Unseal(unique.Store("bucket")), up, 1, "123456789")
 	if len(p.ETag) != 2*etagBytes {
 		t.Errorf("the part's ETag is %q, want a random one", p.ETag)
 	}
-	if etag := mustComplete(t, repeatable.Store("bucket"), up, engine.IfAbsent(), p); etag != "5927c5d64d94a5786f90003aa26d0159-1" {
+	if etag := mustComplete(t, front.Unseal(repeatable.Store("bucket")), up, engine.IfAbsent(), p); etag != "5927c5d64d94a5786f90003aa26d0159-1" {
 		t.Errorf("ETag is %q", etag)
 	}
-	up = mustCreate(t, repeatable.Store("bucket"), "key", engine.UploadRequest{})
-	p = mustSend(t, repeatable.Store("bucket"), up, 1, "123456789")
-	if etag := mustComplete(t, unique.Store("bucket"), up, engine.IfMatch("5927c5d64d94a5786f90003aa26d0159-1"), p); len(etag) != 2*etagBytes {
+	up = mustCreate(t, front.Unseal(repeatable.Store("bucket")), "key", engine.UploadRequest{})
+	p = mustSend(t, front.Unseal(repeatable.Store("bucket")), up, 1, "123456789")
+	if etag := mustComplete(t, front.Unseal(unique.Store("bucket")), up, engine.IfMatch("5927c5d64d94a5786f90003aa26d0159-1"), p); len(etag) != 2*etagBytes {
 		t.Errorf("ETag is %q, want a random one", etag)
 	}
 }
 
 // The object's checksum uses the algorithm that its last write asked for.
 func TestMultipartChecksum(t *testing.T) {
-	s := open(t, t.TempDir(), nil).Store("bucket")
+	s := front.Unseal(open(t, t.TempDir(), nil).Store("bucket"))
 	headers := engine.Headers{ContentType: "text/plain", Metadata: map[string]string{"a": "1"}}
 	c := engine.IfAbsent()
 	for _, want := range []engine.Checksum{
@@ -129,7 +130,7 @@ func TestMultipartChecksum(t *testing.T) {
 func TestMultipartRefusals(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
-	s := l.Store("bucket")
+	s := front.Unseal(l.Store("bucket"))
 	up := mustCreate(t, s, "key", engine.UploadRequest{})
 	one, small, last := mustSend(t, s, up, 1, zeros), mustSend(t, s, up, 2, "small"), mustSend(t, s, up, 10_000, "last")
 	old := mustSend(t, s, up, 3, "old")
@@ -193,7 +194,7 @@ func TestMultipartRefusals(t *testing.T) {
 func TestUploadRefusals(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
-	s := l.Store("bucket")
+	s := front.Unseal(l.Store("bucket"))
 	for _, c := range []struct {
 		name, bucket, key string
 		req               engine.UploadRequest
@@ -208,7 +209,7 @@ func TestUploadRefusals(t *testing.T) {
 		{"bad bucket", "Bucket", "key", engine.UploadRequest{}, engine.ErrNoBucket, "lower-case"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			if _, err := l.Store(c.bucket).CreateUpload(t.Context(), c.key, c.req); !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.words) {
+			if _, err := front.Unseal(l.Store(c.bucket)).CreateUpload(t.Context(), c.key, c.req); !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.words) {
 				t.Errorf("got %v, want %v with %q", err, c.want, c.words)
 			}
 		})
@@ -237,9 +238,9 @@ func TestUploadRefusals(t *testing.T) {
 	}{
 		{"part 0", send(s, 0, unread), engine.ErrRejected, "from 1 to 10000"},
 		{"part 10001", send(s, 10_001, unread), engine.ErrRejected, "from 1 to 10000"},
-		{"other bucket", send(l.Store("bucket-2"), 1, unread), engine.ErrNoUpload, "no such multipart upload"},
+		{"other bucket", send(front.Unseal(l.Store("bucket-2")), 1, unread), engine.ErrNoUpload, "no such multipart upload"},
 		{"short body", send(s, 1, engine.ReaderAt(strings.NewReader("short"), 6)), engine.ErrRejected, "5 of 6 bytes"},
-		{"abort in other bucket", l.Store("bucket-2").AbortUpload(t.Context(), up), engine.ErrNoUpload, ""},
+		{"abort in other bucket", front.Unseal(l.Store("bucket-2")).AbortUpload(t.Context(), up), engine.ErrNoUpload, ""},
 		{"copy of nothing", copies(engine.CopySource{Key: "missing", ETag: etag}), engine.ErrNotFound, "missing"},
 		{"copy of no key", copies(engine.CopySource{ETag: etag}), engine.ErrRejected, "empty"},
 		{"copy of a version", copies(engine.CopySource{Key: "source", ETag: etag, VersionID: "v1"}), engine.ErrNotFound, "no versions"},
@@ -278,7 +279,7 @@ func TestDamagedParts(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			l := open(t, dir, nil)
-			s := l.Store("bucket")
+			s := front.Unseal(l.Store("bucket"))
 			etag := mustPut(t, s, "source", engine.IfAbsent(), "body")
 			up := mustCreate(t, s, "key", engine.UploadRequest{})
 			p := mustSend(t, s, up, 1, "body")
@@ -359,7 +360,7 @@ func (c endAt) Err() error {
 func TestCancelledCompletion(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
-	s := l.Store("bucket")
+	s := front.Unseal(l.Store("bucket"))
 	up := mustCreate(t, s, "key", engine.UploadRequest{})
 	parts := []engine.Part{mustSend(t, s, up, 1, zeros), mustSend(t, s, up, 2, "last")}
 	stops := 0
@@ -395,7 +396,7 @@ func TestCancelledCompletion(t *testing.T) {
 func TestFailedCommitOfCompletion(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
-	s := l.Store("bucket")
+	s := front.Unseal(l.Store("bucket"))
 	up := mustCreate(t, s, "key", engine.UploadRequest{})
 	p := mustSend(t, s, up, 1, "body")
 	exec(t, l, `PRAGMA foreign_keys = ON;
@@ -416,7 +417,7 @@ func TestFailedCommitOfCompletion(t *testing.T) {
 func TestUploadsOfTheDead(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
-	s := l.Store("bucket")
+	s := front.Unseal(l.Store("bucket"))
 	up := mustCreate(t, s, "key", engine.UploadRequest{})
 	parts := []engine.Part{mustSend(t, s, up, 1, zeros), mustSend(t, s, up, 2, "arriving")}
 
@@ -441,7 +442,7 @@ func TestUploadsOfTheDead(t *testing.T) {
 
 	checkTidy(t, dir)
 	l = open(t, dir, nil)
-	s = l.Store("bucket")
+	s = front.Unseal(l.Store("bucket"))
 	mustComplete(t, s, up, engine.IfAbsent(), parts...)
 	if _, body := mustRead(t, s, "key"); body != zeros+"arriving" {
 		t.Errorf("%d bytes", len(body))
@@ -454,7 +455,7 @@ func TestUploadsOfTheDead(t *testing.T) {
 func TestSweepSparesParts(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
-	s := l.Store("bucket")
+	s := front.Unseal(l.Store("bucket"))
 	up := mustCreate(t, s, "key", engine.UploadRequest{})
 	body := at{bytes: []byte("slow"), before: func(int64) error {
 		other, err := Open(dir, nil)
@@ -479,7 +480,7 @@ func TestSweepSparesParts(t *testing.T) {
 func TestManyParts(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
-	s := l.Store("bucket")
+	s := front.Unseal(l.Store("bucket"))
 	up := mustCreate(t, s, "key", engine.UploadRequest{})
 	for number := range flushAt + 10 {
 		mustSend(t, s, up, number+1, fmt.Sprint(number))
@@ -512,7 +513,7 @@ func TestManyParts(t *testing.T) {
 
 func TestConflictAsAWS(t *testing.T) {
 	for asAWS, want := range map[bool]error{true: engine.ErrConflict, false: nil} {
-		s := open(t, t.TempDir(), &Options{ConflictAsAWS: asAWS}).Store("bucket")
+		s := front.Unseal(open(t, t.TempDir(), &Options{ConflictAsAWS: asAWS}).Store("bucket"))
 		if got, err := s.Settings(t.Context()); err != nil || got.CompletesAfterChange == asAWS {
 			t.Errorf("as AWS %v: settings are %+v, %v", asAWS, got, err)
 		}

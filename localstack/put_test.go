@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/localstack"
 )
 
@@ -47,7 +48,7 @@ func (b slowBody) ReadAt(p []byte, off int64) (int, error) {
 func TestLimitHoldsAtCommit(t *testing.T) {
 	c := &clock{now: time.Date(2026, 12, 9, 10, 0, 0, 999, time.UTC)}
 	l := openLocal(t, t.TempDir(), &localstack.Options{MD5ETags: true, Now: c.Now})
-	s := l.Store("bucket")
+	s := front.Unseal(l.Store("bucket"))
 	res, err := s.Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("A"))})
 	if want := time.Date(2026, 12, 9, 10, 0, 0, 0, time.UTC); err != nil || !res.Date.Equal(want) {
 		t.Fatalf("%+v %v, want the date %v", res, err, want)

@@ -39,14 +39,14 @@ func (r row) object(withChecksum bool) (engine.Object, error) {
 	if withChecksum {
 		o.Checksum = checksum(r.crc32c)
 		if h.Checksum != nil {
-			o.Checksum = guard.Checksum(*h.Checksum)
+			o.Checksum = engine.Checksum(*h.Checksum)
 		}
 	}
 	return o, nil
 }
 
-func checksum(crc32c uint32) guard.Checksum {
-	return guard.Checksum{Algorithm: "CRC32C", Value: base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, crc32c))}
+func checksum(crc32c uint32) engine.Checksum {
+	return engine.Checksum{Algorithm: "CRC32C", Value: base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, crc32c))}
 }
 
 // A storedObject is the content of the headers column.

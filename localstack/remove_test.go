@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 )
 
 // Remove deletes the object, its file and its garbage row, and a key that was removed can be
@@ -12,7 +13,7 @@ import (
 func TestRemove(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
-	s := l.Store("bucket")
+	s := front.Unseal(l.Store("bucket"))
 	if err := l.Remove(t.Context(), "bucket", "k"); !errors.Is(err, engine.ErrNotFound) {
 		t.Errorf("nothing there: %v", err)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 )
 
 const (
@@ -22,24 +23,23 @@ const (
 )
 
 // Store returns a bucket of the embedded store. The bucket exists from its first use, so reading from
-// it returns [guard.ErrNotFound] at worst. If S3 does not allow the name, every call of the Store fails
+// it returns [guard.ErrNotFound] at worst. If S3 does not allow the name, every request fails
 // with [guard.ErrNoBucket].
 //
-// It follows the contract of [engine.Store], with these particulars:
-//   - Put and CreateUpload accept S3's encryption settings and only simulate them: the object reports
+// It behaves like a bucket of S3, with these particulars:
+//   - Writes accept S3's encryption settings and only simulate them: the object reports
 //     the requested encryption, and with SSE-KMS its ETag is random and looks like an MD5, but the
 //     bytes in the directory are unencrypted. Results say so (SSESimulated).
 //   - A write that fails before its commit changed nothing and says so: with [guard.ErrNotSent] when
-//     its context ended, [engine.ErrConflict] when another process held the directory for 30 seconds,
-//     [guard.ErrDenied] when the directory can't be written, and [engine.ErrRejected] otherwise, such as
-//     a full disk or a body that can't be read.
+//     its context ended, and [guard.ErrDenied] when the directory can't be written. It also fails when
+//     another process holds the directory for 30 seconds, the disk is full, or the body can't be read.
 //   - Only a failed commit has an unknown outcome.
 //
 // The ETag is 40 random hex digits, generated for every write, or with [Options].MD5ETags the
 // MD5 of the bytes. The CRC-32C of every body is kept, and checked whenever the whole body is
 // read. There are no versions.
 //
-// A [guard.Limit] needs no signature here: the transaction that decides the condition and commits also
+// A time limit needs no signature here: the transaction that decides the condition and commits also
 // reads the machine's clock, and excludes other writers. So a paused write is rejected based on the
 // time when it resumes, whatever the state of its request. Every process that uses the directory reads
 // this clock, which must not be set back.
@@ -47,7 +47,7 @@ const (
 // A multipart upload stays until it is completed or aborted, even if the directory is closed and opened
 // again. Its completion copies the parts into one body, so it takes the time and, temporarily, the
 // space of a second copy. After a rejected completion, the upload can be completed again.
-func (l *Local) Store(bucket string) engine.Store { return &store{l, bucket} }
+func (l *Local) Store(bucket string) guard.Store { return front.Seal(&store{l, bucket}) }
 
 type store struct {
 	l      *Local

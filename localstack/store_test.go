@@ -20,11 +20,12 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"pgregory.net/rapid"
 )
 
 func TestConditions(t *testing.T) {
-	s := open(t, t.TempDir(), nil).Store("bucket")
+	s := front.Unseal(open(t, t.TempDir(), nil).Store("bucket"))
 	first := mustPut(t, s, "there", engine.IfAbsent(), "old")
 	current := mustPut(t, s, "there", engine.IfMatch(first), "body")
 	for _, c := range []struct {
@@ -60,7 +61,7 @@ func TestConditions(t *testing.T) {
 func TestConditionIsDecidedAtTheCommit(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
-	s := l.Store("bucket")
+	s := front.Unseal(l.Store("bucket"))
 	slow := at{bytes: []byte("slow"), before: func(int64) error {
 		_, err := s.Put(t.Context(), "key", request(engine.IfAbsent(), "fast"))
 		return err
@@ -77,7 +78,7 @@ func TestConditionIsDecidedAtTheCommit(t *testing.T) {
 }
 
 func TestDoomedWriteReadsNoBody(t *testing.T) {
-	s := open(t, t.TempDir(), nil).Store("bucket")
+	s := front.Unseal(open(t, t.TempDir(), nil).Store("bucket"))
 	mustPut(t, s, "key", engine.IfAbsent(), "body")
 	body := at{before: func(int64) error { t.Error("the body was read"); return io.ErrUnexpectedEOF }}
 	_, err := s.Put(t.Context(), "key", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.ReaderAt(body, 1<<40)})
@@ -98,7 +99,7 @@ func TestRoundTrip(t *testing.T) {
 	keys := []string{"plain", "a/b/../../../c", "né", strings.Repeat("k", engine.MaxKey), "."}
 	for _, key := range keys {
 		for _, bucket := range []string{"bucket-1", "bucket.2"} {
-			_, err := l.Store(bucket).Put(t.Context(), key, engine.PutRequest{
+			_, err := front.Unseal(l.Store(bucket)).Put(t.Context(), key, engine.PutRequest{
 				Condition: engine.IfAbsent(), Body: engine.Bytes([]byte(bucket + key)), Headers: want,
 				Tags: map[string]string{"team": "data"},
 			})
@@ -111,7 +112,7 @@ func TestRoundTrip(t *testing.T) {
 	l = open(t, dir, nil)
 	for _, key := range keys {
 		for _, bucket := range []string{"bucket-1", "bucket.2"} {
-			s := l.Store(bucket)
+			s := front.Unseal(l.Store(bucket))
 			got, body := mustRead(t, s, key)
 			if body != bucket+key || got.Size != int64(len(body)) {
 				t.Errorf("%s: body %q", s.URL(key), body)
@@ -129,14 +130,14 @@ func TestRoundTrip(t *testing.T) {
 	if got := texts(t, l, "SELECT tags FROM objects"); len(got) != 1 || !got[`{"team":"data"}`] {
 		t.Errorf("tags are stored as %v", got)
 	}
-	if got, err := l.Store("bucket-1").Tags(t.Context(), "né", "null"); err != nil || !maps.Equal(got, map[string]string{"team": "data"}) {
+	if got, err := front.Unseal(l.Store("bucket-1")).Tags(t.Context(), "né", "null"); err != nil || !maps.Equal(got, map[string]string{"team": "data"}) {
 		t.Errorf("tags are %v, %v", got, err)
 	}
 }
 
 // Headers of an older write never show through those of a newer one.
 func TestOverwriteReplacesHeaders(t *testing.T) {
-	s := open(t, t.TempDir(), nil).Store("bucket")
+	s := front.Unseal(open(t, t.TempDir(), nil).Store("bucket"))
 	req := request(engine.IfAbsent(), "a")
 	req.Headers = engine.Headers{ContentType: "text/plain", Metadata: map[string]string{"a": "1"}}
 	res, err := s.Put(t.Context(), "key", req)
@@ -151,7 +152,7 @@ func TestOverwriteReplacesHeaders(t *testing.T) {
 
 func TestETags(t *testing.T) {
 	unique := open(t, t.TempDir(), nil)
-	s := unique.Store("bucket")
+	s := front.Unseal(unique.Store("bucket"))
 	seen := map[string]bool{}
 	etag := mustPut(t, s, "key", engine.IfAbsent(), "same")
 	for range 20 {
@@ -163,7 +164,7 @@ func TestETags(t *testing.T) {
 	}
 
 	repeatable := open(t, t.TempDir(), &Options{MD5ETags: true})
-	m := repeatable.Store("bucket")
+	m := front.Unseal(repeatable.Store("bucket"))
 	for _, body := range []string{"", "same", strings.Repeat("long", copyChunk)} {
 		key, want := fmt.Sprint(len(body)), fmt.Sprintf("%x", md5.Sum([]byte(body)))
 		if got := mustPut(t, m, key, engine.IfAbsent(), body); got != want {
@@ -191,7 +192,7 @@ func TestETags(t *testing.T) {
 }
 
 func TestChecksum(t *testing.T) {
-	s := open(t, t.TempDir(), nil).Store("bucket")
+	s := front.Unseal(open(t, t.TempDir(), nil).Store("bucket"))
 	mustPut(t, s, "key", engine.IfAbsent(), "123456789")
 	o, err := s.Head(t.Context(), "key", engine.HeadOptions{Checksum: true})
 	// The check value of CRC-32C is e3069283.
@@ -204,7 +205,7 @@ func TestChecksum(t *testing.T) {
 }
 
 func TestNoVersions(t *testing.T) {
-	s := open(t, t.TempDir(), nil).Store("bucket")
+	s := front.Unseal(open(t, t.TempDir(), nil).Store("bucket"))
 	mustPut(t, s, "key", engine.IfAbsent(), "body")
 	for v, err := range engine.Versions(t.Context(), s, "missing") {
 		t.Errorf("got %v, %v", v, err)
@@ -273,7 +274,7 @@ func TestRefusals(t *testing.T) {
 		{"two dots", "buc..ket", "key", good(), engine.ErrNoBucket, "two dots"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			s := l.Store(c.bucket)
+			s := front.Unseal(l.Store(c.bucket))
 			_, err := s.Put(t.Context(), c.key, c.req)
 			if !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.words) {
 				t.Errorf("got %v, want %v with %q", err, c.want, c.words)
@@ -302,7 +303,7 @@ func TestRefusals(t *testing.T) {
 func TestCancelled(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
-	s := l.Store("bucket")
+	s := front.Unseal(l.Store("bucket"))
 	mustPut(t, s, "key", engine.IfAbsent(), "body")
 	done, cancel := context.WithCancel(t.Context())
 	_, r, err := s.Get(done, "key", engine.ReadOptions{})
@@ -410,7 +411,7 @@ func hold(t *testing.T, l *Local, fn func()) {
 func TestBusyIsConflict(t *testing.T) {
 	dir := t.TempDir()
 	l, other := open(t, dir, nil), open(t, dir, nil)
-	s := l.Store("bucket")
+	s := front.Unseal(l.Store("bucket"))
 	hold(t, other, func() {
 		exec(t, l, "PRAGMA busy_timeout = 0")
 		if _, err := s.Put(t.Context(), "key", request(engine.IfAbsent(), "body")); !errors.Is(err, engine.ErrConflict) {
@@ -430,7 +431,7 @@ func TestBusyIsConflict(t *testing.T) {
 func TestFailedCommitIsUnknown(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, dir, nil)
-	s := l.Store("bucket")
+	s := front.Unseal(l.Store("bucket"))
 	mustPut(t, s, "old", engine.IfAbsent(), "body")
 	exec(t, l, `PRAGMA foreign_keys = ON;
 		CREATE TABLE bad (n INTEGER REFERENCES scopes (scope) DEFERRABLE INITIALLY DEFERRED);
@@ -463,7 +464,7 @@ func TestDamagedBody(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := open(t, t.TempDir(), nil)
-			s := l.Store("bucket")
+			s := front.Unseal(l.Store("bucket"))
 			etag := mustPut(t, s, "key", engine.IfAbsent(), body)
 			if err := damage(l.blobs.settled(blobOf(t, l, "key"))); err != nil {
 				t.Fatal(err)
@@ -496,7 +497,7 @@ func TestReadersAreNeverTorn(t *testing.T) {
 	const writes, writers, readers = 60, 3, 4
 	dir := t.TempDir()
 	locals := []*Local{open(t, dir, nil), open(t, dir, nil)}
-	s := locals[0].Store("bucket")
+	s := front.Unseal(locals[0].Store("bucket"))
 	var etags sync.Map // ETag to seq
 	put := func(s engine.Store, c engine.Condition, seq int) error {
 		res, err := s.Put(t.Context(), "key", numbered(c, "key", seq))
@@ -519,7 +520,7 @@ func TestReadersAreNeverTorn(t *testing.T) {
 	sights := make([]map[sight]bool, readers)
 	for i := range writers {
 		writing.Go(func() {
-			s := locals[i%2].Store("bucket")
+			s := front.Unseal(locals[i%2].Store("bucket"))
 			for range writes {
 				o, err := s.Head(t.Context(), "key", engine.HeadOptions{})
 				if err == nil {
@@ -534,7 +535,7 @@ func TestReadersAreNeverTorn(t *testing.T) {
 	for i := range readers {
 		sights[i] = map[sight]bool{}
 		reading.Go(func() {
-			s := locals[i%2].Store("bucket")
+			s := front.Unseal(locals[i%2].Store("bucket"))
 			for {
 				o, body, err := read(t.Context(), s, "key")
 				if err != nil {
@@ -601,7 +602,7 @@ func TestModel(t *testing.T) {
 					}
 					cond, ok = engine.IfMatch(etag), there && etag == held.etag
 				}
-				res, err := locals[which.Draw(rt, "local")].Store(bucket).Put(rt.Context(), key, request(cond, body))
+				res, err := front.Unseal(locals[which.Draw(rt, "local")].Store(bucket)).Put(rt.Context(), key, request(cond, body))
 				switch {
 				case ok && err == nil:
 					model[key] = object{res.ETag, body}
@@ -614,7 +615,7 @@ func TestModel(t *testing.T) {
 			},
 			"get": func(rt *rapid.T) {
 				key := keys.Draw(rt, "key")
-				o, body, err := read(rt.Context(), locals[which.Draw(rt, "local")].Store(bucket), key)
+				o, body, err := read(rt.Context(), front.Unseal(locals[which.Draw(rt, "local")].Store(bucket)), key)
 				held, there := model[key]
 				if there && (err != nil || o.ETag != held.etag || string(body) != held.body) || !there && !errors.Is(err, engine.ErrNotFound) {
 					rt.Fatalf("get: %v %q %v, want %v %v", o, body, err, held, there)

@@ -23,6 +23,8 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/otels3fence"
@@ -144,17 +146,17 @@ func open(t *testing.T) *localstack.Local {
 var errDown = errors.New("the network is down")
 
 // down is a store that can't be reached.
-type down struct{ guard.Store }
+type down struct{ engine.Store }
 
-func (down) Head(context.Context, string, guard.HeadOptions) (guard.Object, error) {
-	return guard.Object{}, errDown
+func (down) Head(context.Context, string, engine.HeadOptions) (engine.Object, error) {
+	return engine.Object{}, errDown
 }
 
 func TestOperations(t *testing.T) {
 	l, tel := open(t), listen(t, otels3fence.Options{})
 	store := l.Store("bucket")
 	opts := guard.Options{Observer: tel, MaxAttempts: 1, RootStore: store}
-	g, unreachable := guard.New(store, &opts), guard.New(down{store}, &opts)
+	g, unreachable := guard.New(store, &opts), guard.New(front.Seal(down{front.Unseal(store)}), &opts)
 	late, err := g.OpenSession(t.Context(), l, scope, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -281,11 +283,11 @@ func TestLeases(t *testing.T) {
 
 // traced is a store whose requests create spans, as the SDK's instrumentation does.
 type traced struct {
-	guard.Store
+	engine.Store
 	tracer trace.Tracer
 }
 
-func (s traced) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
+func (s traced) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	ctx, span := s.tracer.Start(ctx, "PutObject")
 	defer span.End()
 	return s.Store.Put(ctx, key, req)
@@ -303,7 +305,7 @@ func TestSpansNest(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g := guard.New(traced{l.Store("bucket"), tracer}, &guard.Options{Observer: observer, RootStore: l.Store("bucket")})
+	g := guard.New(front.Seal(traced{front.Unseal(l.Store("bucket")), tracer}), &guard.Options{Observer: observer, RootStore: l.Store("bucket")})
 	tok, err := l.Issue(t.Context(), scope)
 	if err != nil {
 		t.Fatal(err)

@@ -17,7 +17,7 @@ var opAnnotations = op{"list the annotations of", "s3:ListObjectAnnotations is n
 // Annotated reports whether an object has annotations, so that a Guard does not drop them by
 // adopting or moving it. It queries only AWS, because other stores would return the object's
 // content.
-func (s *Store) Annotated(ctx context.Context, key, versionID string) (bool, error) {
+func (s *awsAdapter) Annotated(ctx context.Context, key, versionID string) (bool, error) {
 	if at, err := s.endpoint(ctx); err != nil || at != rules.AWSEndpoint || isDirectory(s.name) {
 		return false, ctx.Err()
 	}

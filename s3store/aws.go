@@ -14,34 +14,28 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/store/address"
 )
 
-// A Store is a bucket accessed through an aws-sdk-go-v2 client. It implements
+// An awsAdapter is a bucket accessed through an aws-sdk-go-v2 client. It implements
 // [engine.Store] and is safe for concurrent use.
-type Store struct {
+type awsAdapter struct {
 	bucket
 	*origin
 	client *s3.Client
 	// head and put are the endpoints of the two requests of a small write.
 	head, put *endpoint
-	forMany   *func() s3.HTTPClient // see keepingConnections; a pointer keeps Store comparable
+	forMany   *func() s3.HTTPClient // see keepingConnections; a pointer keeps the adapter comparable
 }
 
 // origin is an alias, so that the embedded field is unexported.
 type origin = address.Origin
 
-var (
-	_ engine.Store          = (*Store)(nil)
-	_ engine.VersionDeleter = (*Store)(nil)
-)
+var _ front.Adapter = (*awsAdapter)(nil)
 
-// New returns a store for bucket that uses the caller's client. It sends nothing. opts may be nil.
-//
-// The client's retry settings are ignored: each call tells the SDK not to retry. To add headers, logs or
-// traces, give the client middleware.
-func New(client *s3.Client, bucket string, opts *Options) *Store {
-	s := &Store{bucket: newBucket(bucket, opts), client: client, head: fixedEndpoint(client), put: fixedEndpoint(client)}
+func newAWSAdapter(client *s3.Client, bucket string, opts *Options) *awsAdapter {
+	s := &awsAdapter{bucket: newBucket(bucket, opts), client: client, head: fixedEndpoint(client), put: fixedEndpoint(client)}
 	s.origin = address.NewOrigin(s.endpoint)
 	s.forMany = new(sync.OnceValue(func() s3.HTTPClient { return keepingConnections(client) }))
 	return s
@@ -68,7 +62,7 @@ func deleteMarker(h http.Header, err error) (engine.Object, error) {
 // Head reads an object's metadata, as specified by [engine.Store]. Its errors are the
 // sentinels of package guard. It returns [engine.ErrNoBucket] only if the store reports
 // the missing bucket in a header, since the response to HEAD has no body.
-func (s *Store) Head(ctx context.Context, key string, opts engine.HeadOptions) (engine.Object, error) {
+func (s *awsAdapter) Head(ctx context.Context, key string, opts engine.HeadOptions) (engine.Object, error) {
 	s.answerLockWait(ctx, s)
 	if err := s.checkKey(ctx, opHead, key); err != nil {
 		return engine.Object{}, err
@@ -142,7 +136,7 @@ func size(n *int64) int64 {
 // Get reads an object, as specified by [engine.Store]. The SDK compares the bytes with the
 // store's full-object checksum, unless the client's ResponseChecksumValidation is "when
 // required".
-func (s *Store) Get(ctx context.Context, key string, opts engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
+func (s *awsAdapter) Get(ctx context.Context, key string, opts engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	s.answerLockWait(ctx, s)
 	if err := s.checkRead(ctx, key, opts); err != nil {
 		return engine.Object{}, nil, err
@@ -193,7 +187,7 @@ func (s *Store) Get(ctx context.Context, key string, opts engine.ReadOptions) (e
 
 // Tags reads an object's tags, as specified by [engine.Store]. A delete marker
 // is [engine.ErrNotFound].
-func (s *Store) Tags(ctx context.Context, key, versionID string) (map[string]string, error) {
+func (s *awsAdapter) Tags(ctx context.Context, key, versionID string) (map[string]string, error) {
 	if err := s.checkKey(ctx, opTags, key); err != nil {
 		return nil, err
 	}
@@ -216,7 +210,7 @@ func (s *Store) Tags(ctx context.Context, key, versionID string) (map[string]str
 // encryption. A setting that it may not read, or that the store does not support, stays
 // unknown. Errors are temporary (no response, an ended context, 5xx) or
 // [engine.ErrNoBucket].
-func (s *Store) Settings(ctx context.Context) (engine.Settings, error) {
+func (s *awsAdapter) Settings(ctx context.Context) (engine.Settings, error) {
 	readVersioning := func(set *engine.Settings) error {
 		call := s.newCall(ctx)
 		v, err := s.client.GetBucketVersioning(ctx, &s3.GetBucketVersioningInput{Bucket: &s.name}, call.options)

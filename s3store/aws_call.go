@@ -43,7 +43,7 @@ type awsCall struct {
 	unsignedBody bool           // see answer.unsignedBody
 }
 
-func (s *Store) newCall(ctx context.Context) *awsCall {
+func (s *awsAdapter) newCall(ctx context.Context) *awsCall {
 	c := &awsCall{requestTracker: requestTracker{host: s.host}, signatures: s.signatures, owner: s.opts.ExpectedBucketOwner, ended: ctx.Err}
 	if pool.Runs(ctx) {
 		c.client = (*s.forMany)()
@@ -52,7 +52,7 @@ func (s *Store) newCall(ctx context.Context) *awsCall {
 }
 
 // newLimitedCall is newCall for a request that may have a time limit.
-func (s *Store) newLimitedCall(ctx context.Context, l engine.Limit, form *payloadForm) *awsCall {
+func (s *awsAdapter) newLimitedCall(ctx context.Context, l engine.Limit, form *payloadForm) *awsCall {
 	c := s.newCall(ctx)
 	c.limit = l
 	c.form = form
@@ -118,14 +118,14 @@ func (c *awsCall) source() string {
 }
 
 // fail returns the response to a request that has failed with err, and the error for the caller. Call it once for
-// each request, because it also acts on the failure: see [Store.failWith].
-func (s *Store) fail(o op, key string, err error, c *awsCall, features string) (answer, error) {
+// each request, because it also acts on the failure: see [awsAdapter.failWith].
+func (s *awsAdapter) fail(o op, key string, err error, c *awsCall, features string) (answer, error) {
 	a := s.readAnswer(o, err, c)
 	return a, s.failWith(o, key, err, c, a, features)
 }
 
 // readAnswer returns what is known about the response to a request that has failed with err.
-func (s *Store) readAnswer(o op, err error, c *awsCall) answer {
+func (s *awsAdapter) readAnswer(o op, err error, c *awsCall) answer {
 	a := answer{limited: !c.limit.IsZero(), lookupFailed: c.lookupFailed, sent: signedAt(c.sent), unsignedBody: c.unsignedBody, owner: s.opts.ExpectedBucketOwner}
 	a.signedAgain = a.limited && storefault.SignedAgain(c.response)
 	_, a.signedRegion, _ = parseAuthorization(c.sent.Get("Authorization"))
@@ -160,7 +160,7 @@ func (s *Store) readAnswer(o op, err error, c *awsCall) answer {
 // failWith returns the error for a request that has failed with err and the response a. It also acts on the
 // failure: it slows a throttled transfer down, drops credentials that were read from a half-written file, and
 // lets [bucket.fail] record a quirk or a failed host lookup.
-func (s *Store) failWith(o op, key string, err error, c *awsCall, a answer, features string) error {
+func (s *awsAdapter) failWith(o op, key string, err error, c *awsCall, a answer, features string) error {
 	if errors.As(err, new(smithy.InvalidParamsError)) || errors.Is(err, sdkcall.ErrChanged) {
 		return s.reject(o, key, err)
 	}
@@ -196,7 +196,7 @@ var errNoRegion = fmt.Errorf("%w: the client has no region: "+
 
 // failLimited is fail for a write that may have a time limit. After a denial, it may send HEADs to find out
 // whether the store refuses signatures in the query.
-func (s *Store) failLimited(ctx context.Context, o op, key string, err error, c *awsCall, features string) (answer, error) {
+func (s *awsAdapter) failLimited(ctx context.Context, o op, key string, err error, c *awsCall, features string) (answer, error) {
 	a := s.readAnswer(o, err, c)
 	a.queryRefused = a.refusesQuery(c.limit, func(l engine.Limit) answer {
 		head := s.newLimitedCall(ctx, l, c.form)
@@ -211,7 +211,7 @@ func (s *Store) failLimited(ctx context.Context, o op, key string, err error, c 
 }
 
 // failHead is failRead for Head. It gets the cause from the response to a GET.
-func (s *Store) failHead(ctx context.Context, key string, opts engine.HeadOptions, err error, c *awsCall) (engine.Object, error) {
+func (s *awsAdapter) failHead(ctx context.Context, key string, opts engine.HeadOptions, err error, c *awsCall) (engine.Object, error) {
 	a, err := s.fail(opHead, key, err, c, "")
 	obj, err := deleteMarker(a.header, err)
 	return obj, s.whyHead(a, err, func() (answer, error) {
@@ -227,7 +227,7 @@ func (s *Store) failHead(ctx context.Context, key string, opts engine.HeadOption
 }
 
 // checkLimits refuses a write whose time limit l the client's transport would spoil.
-func (s *Store) checkLimits(ctx context.Context, o op, key string, l engine.Limit) error {
+func (s *awsAdapter) checkLimits(ctx context.Context, o op, key string, l engine.Limit) error {
 	return s.checkSignature(o, key, l, func() error {
 		head := s.newLimitedCall(ctx, l, new(payloadForm))
 		_, err := s.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &s.name, Key: &key, RequestPayer: s.payer()}, head.options)
@@ -235,7 +235,7 @@ func (s *Store) checkLimits(ctx context.Context, o op, key string, l engine.Limi
 	})
 }
 
-func (s *Store) payer() types.RequestPayer {
+func (s *awsAdapter) payer() types.RequestPayer {
 	if s.opts.RequestPayer {
 		return types.RequestPayerRequester
 	}
@@ -243,7 +243,7 @@ func (s *Store) payer() types.RequestPayer {
 }
 
 // failRead is fail for a read, with what the error says about the object.
-func (s *Store) failRead(o op, key string, err error, c *awsCall) (engine.Object, error) {
+func (s *awsAdapter) failRead(o op, key string, err error, c *awsCall) (engine.Object, error) {
 	a, err := s.fail(o, key, err, c, "")
 	return deleteMarker(a.header, err)
 }

@@ -31,7 +31,7 @@ func awsFailure(c *awsCall, err error) error {
 }
 
 func awsAnswer(c *awsCall, err error) (answer, error) {
-	s := &Store{bucket: newBucket("b", nil)}
+	s := &awsAdapter{bucket: newBucket("b", nil)}
 	return s.failLimited(context.Background(), opPut, "k", err, c, "")
 }
 
@@ -125,7 +125,7 @@ func TestOnlyTransfersGetTheirOwnHTTPClient(t *testing.T) {
 	named := func(name string) s3.HTTPClient {
 		return smithyhttp.ClientDoFunc(func(*http.Request) (*http.Response, error) { return nil, errors.New(name) })
 	}
-	s := &Store{forMany: new(func() s3.HTTPClient { return named("many") })}
+	s := &awsAdapter{forMany: new(func() s3.HTTPClient { return named("many") })}
 	used := func(ctx context.Context, _, _ int) string {
 		o := s3.Options{HTTPClient: named("the caller's")}
 		s.newCall(ctx).options(&o)

@@ -37,7 +37,7 @@ func lastStep(see func(*smithyhttp.Request) error) func(*middleware.Stack) error
 
 func TestStoppedByMiddlewareIsNotSent(t *testing.T) {
 	c := scriptedClient(script(stored), lastStep(func(*smithyhttp.Request) error { return errors.New("over the quota") }))
-	if err := create(t.Context(), s3store.New(c, "bucket", nil)); !errors.Is(err, engine.ErrNotSent) {
+	if err := create(t.Context(), s3store.NewAWSAdapter(c, "bucket", nil)); !errors.Is(err, engine.ErrNotSent) {
 		t.Error(err)
 	}
 }
@@ -46,7 +46,7 @@ func TestStoppedByMiddlewareIsNotSent(t *testing.T) {
 func TestSDKComputesNoSignatureOfItsOwn(t *testing.T) {
 	var seen http.Header
 	c := scriptedClient(script(stored), lastStep(func(r *smithyhttp.Request) error { seen = r.Header.Clone(); return nil }))
-	if err := putWithin(t.Context(), s3store.New(c, "bucket", nil)); err != nil {
+	if err := putWithin(t.Context(), s3store.NewAWSAdapter(c, "bucket", nil)); err != nil {
 		t.Fatal(err)
 	}
 	day, _, _ := strings.Cut(seen.Get("X-Amz-Date"), "T")

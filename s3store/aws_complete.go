@@ -16,11 +16,11 @@ import (
 // may return 200 before the outcome is known, and put an error into the body. If its code rejects
 // the condition, the parts or the upload id, it counts as that rejection. Any other such
 // response, or a truncated one, leaves the outcome unknown.
-func (s *Store) CompleteUpload(ctx context.Context, up engine.Upload, req engine.CompleteRequest) (engine.PutResult, error) {
+func (s *awsAdapter) CompleteUpload(ctx context.Context, up engine.Upload, req engine.CompleteRequest) (engine.PutResult, error) {
 	return s.sendComplete(ctx, up, req, s.completeUpload)
 }
 
-func (s *Store) completeUpload(ctx context.Context, up engine.Upload, req engine.CompleteRequest, form *payloadForm) (engine.PutResult, error) {
+func (s *awsAdapter) completeUpload(ctx context.Context, up engine.Upload, req engine.CompleteRequest, form *payloadForm) (engine.PutResult, error) {
 	if err := s.checkComplete(ctx, up, req); err != nil {
 		return engine.PutResult{}, err
 	}

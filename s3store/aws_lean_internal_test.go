@@ -11,7 +11,7 @@ import (
 
 // With the SDK's default client, a small write resolves no endpoint anew, and a transfer keeps its connections.
 func TestDefaultClientIsUsedLeanly(t *testing.T) {
-	s := New(s3.New(s3.Options{Region: "us-east-1"}), "b", nil)
+	s := newAWSAdapter(s3.New(s3.Options{Region: "us-east-1"}), "b", nil)
 	if s.head == nil || s.put == nil {
 		t.Error("an endpoint is not cached")
 	}

@@ -61,7 +61,7 @@ func TestEndpointIsTheSDKs(t *testing.T) {
 			_, _ = c.HeadObject(t.Context(), &s3.HeadObjectInput{Bucket: &bucket, Key: &key})
 			_, _ = c.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: &key, Body: strings.NewReader("x")})
 		})
-		s := s3store.New(c, bucket, nil)
+		s := s3store.NewAWSAdapter(c, bucket, nil)
 		got := requests(func(key string) {
 			_, _ = s.Head(t.Context(), key, engine.HeadOptions{})
 			_, _ = s.Put(t.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("x"))})

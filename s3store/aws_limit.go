@@ -17,10 +17,11 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // limitTo replaces the SDK's signature on the requests of one call with a time-limited one.
-func limitTo(l guard.Limit, form *payloadForm, o *s3.Options) {
+func limitTo(l engine.Limit, form *payloadForm, o *s3.Options) {
 	o.Credentials = pinned(o.Credentials)
 	o.HTTPClient = limitClient{o.HTTPClient, o.Credentials, l, form}
 	o.AuthSchemes = slices.Clone(o.AuthSchemes)
@@ -37,7 +38,7 @@ func limitTo(l guard.Limit, form *payloadForm, o *s3.Options) {
 type limitClient struct {
 	next  aws.HTTPClient
 	creds aws.CredentialsProvider
-	limit guard.Limit
+	limit engine.Limit
 	form  *payloadForm
 }
 

@@ -30,11 +30,11 @@ import (
 //
 // Metadata is a MinIO extension, for objects and versions. Other stores leave it nil, and
 // so does MinIO if the caller may not read it.
-func (s *Store) List(ctx context.Context, opts engine.ListOptions) iter.Seq2[engine.Listed, error] {
+func (s *awsAdapter) List(ctx context.Context, opts engine.ListOptions) iter.Seq2[engine.Listed, error] {
 	return s.ordered(ctx, opts, s.list)
 }
 
-func (s *Store) list(ctx context.Context, opts engine.ListOptions) iter.Seq2[engine.Listed, error] {
+func (s *awsAdapter) list(ctx context.Context, opts engine.ListOptions) iter.Seq2[engine.Listed, error] {
 	return func(yield func(engine.Listed, error) bool) {
 		o := listing(opts)
 		if err := s.checkList(ctx, opts); err != nil {
@@ -97,7 +97,7 @@ type pager func(ctx context.Context, options ...func(*s3.Options)) (page []engin
 // page fetches a page. Metadata is optional: a page that is unreadable because of it is
 // fetched again without metadata, and a store that rejects the request for metadata is
 // not asked again.
-func (s *Store) page(ctx context.Context, o op, prefix string, metadata *bool, next pager) ([]engine.Listed, bool, error) {
+func (s *awsAdapter) page(ctx context.Context, o op, prefix string, metadata *bool, next pager) ([]engine.Listed, bool, error) {
 	c := s.newCall(ctx)
 	tap := &pageTap{metadata: *metadata, known: map[versionName]map[string]string{}}
 	page, more, err := next(ctx, c.options, tap.options)
@@ -122,7 +122,7 @@ var errNoListing = errors.New("the response is not a listing of a bucket: is the
 var errNoMarker = errors.New("the store says that there are more entries, but not where they start")
 
 // objectPages asks for full pages, except that [firstpage.Limit] applies to the first.
-func (s *Store) objectPages(ctx context.Context, opts engine.ListOptions) pager {
+func (s *awsAdapter) objectPages(ctx context.Context, opts engine.ListOptions) pager {
 	firstLimit := firstpage.Limit(ctx)
 	l := miniolist.Listing{Prefix: opts.Prefix, PageSize: listPage}
 	if firstLimit != nil {
@@ -177,7 +177,7 @@ func objectsOf(out *s3.ListObjectsV2Output) []engine.Listed {
 	return merge(inKeyOrder(objects), inKeyOrder(prefixes), func(o, p engine.Listed) bool { return o.Key < p.Key })
 }
 
-func (s *Store) versionPages(ctx context.Context, opts engine.ListOptions) pager {
+func (s *awsAdapter) versionPages(ctx context.Context, opts engine.ListOptions) pager {
 	l := miniolist.Listing{Prefix: opts.Prefix, PageSize: listPage}
 	in := &s3.ListObjectVersionsInput{
 		Bucket: &s.name, Prefix: optional(opts.Prefix), KeyMarker: optional(l.Start(ctx, opts.StartAfter).String()),

@@ -76,7 +76,7 @@ func isSigned(r *http.Request, header string) bool {
 }
 
 // everyWrite makes each kind of write, and calls check with the headers on which that write depends.
-func everyWrite(t *testing.T, s *s3store.Store, check func(name string, want map[string]string)) {
+func everyWrite(t *testing.T, s *s3store.AWSAdapter, check func(name string, want map[string]string)) {
 	t.Helper()
 	ctx := t.Context()
 	done := func(name string, err error, want map[string]string) {
@@ -146,7 +146,7 @@ func TestMiddlewareCannotRemoveTheGuard(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, last := compliant(own...)
-			everyWrite(t, s3store.New(c, "bucket", nil), func(write string, want map[string]string) {
+			everyWrite(t, s3store.NewAWSAdapter(c, "bucket", nil), func(write string, want map[string]string) {
 				r := last()
 				for header, value := range want {
 					got := slices.Concat(r.Header[header], r.Header[strings.ToLower(header)])
@@ -162,35 +162,35 @@ func TestMiddlewareCannotRemoveTheGuard(t *testing.T) {
 func TestMiddlewareCannotChangeTheGuard(t *testing.T) {
 	h := engine.Headers{Metadata: map[string]string{engine.RecordKey: "record"}}
 	other := func(f reflect.Value) { f.Set(reflect.ValueOf(new(`"other"`))) }
-	put := func(s *s3store.Store) error {
+	put := func(s *s3store.AWSAdapter) error {
 		_, err := s.Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfMatch(`"e1"`).Within(longAgo), Headers: h})
 		return err
 	}
 	encode := onInput("Metadata", func(f reflect.Value) { f.Interface().(map[string]string)[engine.RecordKey] = "cmVjb3Jk" })
 	for name, c := range map[string]struct {
 		own   func(*middleware.Stack) error
-		write func(*s3store.Store) error
+		write func(*s3store.AWSAdapter) error
 	}{
 		"an encoded record":    {encode, put},
 		"a second record":      {onHeader(false, func(h http.Header) { h["x-amz-meta-fence-token"] = []string{"other"} }), put},
 		"any ETag":             {smithyhttp.SetHeaderValue("If-Match", "*"), put},
 		"an ETag, once signed": {onHeader(true, func(h http.Header) { h.Set("If-Match", `"other"`) }), put},
-		"an upload's record": {encode, func(s *s3store.Store) error {
+		"an upload's record": {encode, func(s *s3store.AWSAdapter) error {
 			_, err := s.CreateUpload(t.Context(), "k", engine.UploadRequest{Headers: h})
 			return err
 		}},
-		"a completion's ETag": {onInput("IfMatch", other), func(s *s3store.Store) error { return complete(t.Context(), s) }},
-		"a source's ETag": {onInput("CopySourceIfMatch", other), func(s *s3store.Store) error {
+		"a completion's ETag": {onInput("IfMatch", other), func(s *s3store.AWSAdapter) error { return complete(t.Context(), s) }},
+		"a source's ETag": {onInput("CopySourceIfMatch", other), func(s *s3store.AWSAdapter) error {
 			_, err := s.CopyPart(t.Context(), upload, 1, engine.CopySource{Key: "from", ETag: `"e1"`})
 			return err
 		}},
-		"a delete's ETag": {onInput("IfMatch", other), func(s *s3store.Store) error {
+		"a delete's ETag": {onInput("IfMatch", other), func(s *s3store.AWSAdapter) error {
 			_, err := s.DeleteWithin(t.Context(), "k", engine.DeleteRequest{Limit: longAgo, ETag: `"e1"`})
 			return err
 		}},
 	} {
 		store := script(stored)
-		err := c.write(s3store.New(scriptedClient(store, c.own), "bucket", nil))
+		err := c.write(s3store.NewAWSAdapter(scriptedClient(store, c.own), "bucket", nil))
 		only(t, name, err, engine.ErrRejected)
 		if contains(t, err, "middleware has changed"); len(store.requests) > 0 {
 			t.Errorf("%s: sent %s", name, store.methods())
@@ -203,7 +203,7 @@ func TestOtherChangesOfAWriteAreKept(t *testing.T) {
 		onInput("Metadata", func(f reflect.Value) { f.Set(reflect.ValueOf(map[string]string{"team": "a"})) }),
 		onInput("IfMatch", func(f reflect.Value) { f.Set(reflect.ValueOf(new("e1"))) }), // as old versions of Ceph need it
 	)
-	_, err := s3store.New(c, "bucket", nil).Put(t.Context(), "k", engine.PutRequest{
+	_, err := s3store.NewAWSAdapter(c, "bucket", nil).Put(t.Context(), "k", engine.PutRequest{
 		Condition: engine.IfMatch(`"e1"`), Headers: engine.Headers{Metadata: map[string]string{engine.RecordKey: "record", "private": "x"}},
 	})
 	if err != nil {
@@ -220,7 +220,7 @@ func TestOtherChangesOfAWriteAreKept(t *testing.T) {
 func TestMiddlewareAndASecondAttempt(t *testing.T) {
 	store := script(reply{status: 400, code: "InvalidRequest", message: "Content-MD5 is required"}, stored)
 	c := scriptedClient(store, onInput("Metadata", reflect.Value.Clear))
-	_, err := s3store.New(c, "bucket", nil).Put(t.Context(), "k", engine.PutRequest{
+	_, err := s3store.NewAWSAdapter(c, "bucket", nil).Put(t.Context(), "k", engine.PutRequest{
 		Condition: engine.IfAbsent(), Headers: engine.Headers{Metadata: map[string]string{engine.RecordKey: "record"}},
 	})
 	if err != nil || store.methods() != "PUT PUT" || store.requests[1].Header.Get("X-Amz-Meta-Fence-Token") != "record" {

@@ -31,12 +31,12 @@ var errNoUploadID = errors.New("the store responded without an upload id")
 // RequestChecksumCalculation is "when required". Without one, requests carry no
 // checksum, whatever the client's configuration, since either all requests of an upload
 // must have one or none may.
-func (s *Store) CreateUpload(ctx context.Context, key string, req engine.UploadRequest) (engine.Upload, error) {
+func (s *awsAdapter) CreateUpload(ctx context.Context, key string, req engine.UploadRequest) (engine.Upload, error) {
 	s.opts.fill(&req.Headers, &req.SSE, &req.SSEKMSKeyID)
 	return retryOnQuirk(s.bucket, func() (engine.Upload, error) { return s.createUpload(ctx, key, req) })
 }
 
-func (s *Store) createUpload(ctx context.Context, key string, req engine.UploadRequest) (engine.Upload, error) {
+func (s *awsAdapter) createUpload(ctx context.Context, key string, req engine.UploadRequest) (engine.Upload, error) {
 	if err := s.checkUpload(ctx, key, req); err != nil {
 		return engine.Upload{}, err
 	}
@@ -91,11 +91,11 @@ func noDefaultChecksum(o *s3.Options) {
 }
 
 // UploadPart sends one part, as specified by [engine.Store].
-func (s *Store) UploadPart(ctx context.Context, up engine.Upload, number int, body engine.Body) (engine.Part, error) {
+func (s *awsAdapter) UploadPart(ctx context.Context, up engine.Upload, number int, body engine.Body) (engine.Part, error) {
 	return retryOnQuirk(s.bucket, func() (engine.Part, error) { return s.uploadPart(ctx, up, number, body) })
 }
 
-func (s *Store) uploadPart(ctx context.Context, up engine.Upload, number int, body engine.Body) (engine.Part, error) {
+func (s *awsAdapter) uploadPart(ctx context.Context, up engine.Upload, number int, body engine.Body) (engine.Part, error) {
 	if err := s.checkPart(ctx, opPart, up, number); err != nil {
 		return engine.Part{}, err
 	}
@@ -139,14 +139,14 @@ func partChecksum(up engine.Upload, value string) engine.Checksum {
 // source is [engine.ErrNotFound]. The part's Size is the size of the source's range, or 0
 // if the whole source was copied, since the response does not include it. MinIO can't
 // copy into an upload that has a Checksum.
-func (s *Store) CopyPart(ctx context.Context, up engine.Upload, number int, src engine.CopySource) (engine.Part, error) {
+func (s *awsAdapter) CopyPart(ctx context.Context, up engine.Upload, number int, src engine.CopySource) (engine.Part, error) {
 	if err := s.checkCopy(ctx, up, number, src); err != nil {
 		return engine.Part{}, err
 	}
 	return s.sendPartCopy(ctx, s, src, func(ifMatch string) (engine.Part, string, error) { return s.copyPart(ctx, up, number, src, ifMatch) })
 }
 
-func (s *Store) copyPart(ctx context.Context, up engine.Upload, number int, src engine.CopySource, ifMatch string) (engine.Part, string, error) {
+func (s *awsAdapter) copyPart(ctx context.Context, up engine.Upload, number int, src engine.CopySource, ifMatch string) (engine.Part, string, error) {
 	in := &s3.UploadPartCopyInput{
 		Bucket: &s.name, Key: &up.Key, UploadId: &up.ID, PartNumber: aws.Int32(int32(number)),
 		CopySource: aws.String(s3text.CopySource(s.name, src.Key, src.VersionID)), CopySourceIfMatch: optional(ifMatch), RequestPayer: s.payer(),
@@ -171,14 +171,14 @@ func (s *Store) copyPart(ctx context.Context, up engine.Upload, number int, src 
 }
 
 // AbortUpload discards an upload, as specified by [engine.Store].
-func (s *Store) AbortUpload(ctx context.Context, up engine.Upload) error {
+func (s *awsAdapter) AbortUpload(ctx context.Context, up engine.Upload) error {
 	if err := s.checkPart(ctx, opAbort, up, 1); err != nil {
 		return err
 	}
 	return s.sendAbort(ctx, up, s.abort)
 }
 
-func (s *Store) abort(ctx context.Context, up engine.Upload) error {
+func (s *awsAdapter) abort(ctx context.Context, up engine.Upload) error {
 	c := s.newCall(ctx)
 	_, err := s.client.AbortMultipartUpload(ctx, &s3.AbortMultipartUploadInput{
 		Bucket: &s.name, Key: &up.Key, UploadId: &up.ID, RequestPayer: s.payer(),
@@ -192,12 +192,12 @@ func (s *Store) abort(ctx context.Context, up engine.Upload) error {
 // Uploads yields what the store lists, as specified by [engine.Store], in no
 // particular order. Unless an upload's key equals the prefix, MinIO lists it only if
 // it began after the server started.
-func (s *Store) Uploads(ctx context.Context, prefix string) iter.Seq2[engine.Upload, error] {
+func (s *awsAdapter) Uploads(ctx context.Context, prefix string) iter.Seq2[engine.Upload, error] {
 	return s.uploadsUnder(ctx, prefix, s.uploads)
 }
 
 // uploads yields what the store lists under one prefix.
-func (s *Store) uploads(ctx context.Context, prefix string) iter.Seq2[engine.Upload, error] {
+func (s *awsAdapter) uploads(ctx context.Context, prefix string) iter.Seq2[engine.Upload, error] {
 	return func(yield func(engine.Upload, error) bool) {
 		in := &s3.ListMultipartUploadsInput{
 			Bucket: &s.name, Prefix: optional(prefix), EncodingType: types.EncodingTypeUrl, RequestPayer: s.payer(),
@@ -250,7 +250,7 @@ func (s *Store) uploads(ctx context.Context, prefix string) iter.Seq2[engine.Upl
 // If the bucket requires Content-MD5, the store's first rejection is returned as
 // [engine.ErrConflict], so that the caller sends the part again. From then on, StreamPart
 // returns [engine.ErrUnsupported] without reading r.
-func (s *Store) StreamPart(ctx context.Context, up engine.Upload, number int, r io.Reader, size int64) (engine.Part, error) {
+func (s *awsAdapter) StreamPart(ctx context.Context, up engine.Upload, number int, r io.Reader, size int64) (engine.Part, error) {
 	if err := s.checkPart(ctx, opPart, up, number); err != nil {
 		return engine.Part{}, err
 	}

@@ -3,18 +3,19 @@ package s3store
 import (
 	"context"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
-// AWSProfile returns an [engine.ProfileSource] based on AWS's documentation, so that buckets on AWS
+// AWSProfile returns a [guard.ProfileSource] based on AWS's documentation, so that buckets on AWS
 // need no store test. The profile says that conditional writes and deletes work, which kind of
 // ETag each encryption mode gives, that a request is rejected after its signature expires, and
 // that a download does not block writes. AWSProfile does not check that the store is AWS: use
 // [Store.Guard], which does.
 //
 // Directory buckets do not support time-limited requests. Their ETags are unique.
-func AWSProfile(bucket string) engine.ProfileSource {
+func AWSProfile(bucket string) guard.ProfileSource {
 	return func(context.Context) (engine.Profile, error) {
 		directory := isDirectory(bucket)
 		p := engine.Profile{

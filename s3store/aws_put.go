@@ -25,12 +25,12 @@ import (
 // required". Metadata needs lower-case keys; a value that no header can carry is
 // [engine.ErrRejected] and not sent. A store may return metadata outside ASCII encoded, as
 // RFC 2047 describes. It is sent to AWS in that form, as far as 2 KB allow.
-func (s *Store) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
+func (s *awsAdapter) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	s.opts.fill(&req.Headers, &req.SSE, &req.SSEKMSKeyID)
 	return s.sendPut(ctx, key, req, s.putObject)
 }
 
-func (s *Store) putObject(ctx context.Context, key string, req engine.PutRequest, form *payloadForm) (engine.PutResult, error) {
+func (s *awsAdapter) putObject(ctx context.Context, key string, req engine.PutRequest, form *payloadForm) (engine.PutResult, error) {
 	if err := s.checkPut(ctx, key, req); err != nil {
 		return engine.PutResult{}, err
 	}
@@ -91,7 +91,7 @@ func (s *Store) putObject(ctx context.Context, key string, req engine.PutRequest
 }
 
 // inputMetadata returns the metadata for one call's input, as a map that middleware may change.
-func (s *Store) inputMetadata(ctx context.Context, h engine.Headers) map[string]string {
+func (s *awsAdapter) inputMetadata(ctx context.Context, h engine.Headers) map[string]string {
 	metadata := make(map[string]string, len(h.Metadata))
 	maps.Copy(metadata, encodedMetadata(ctx, s, h.Metadata))
 	return metadata

@@ -27,7 +27,7 @@ func TestFailedReadIsDatedOnlyIfAbsent(t *testing.T) {
 		{reply{status: 404, header: marker}, engine.ErrNotFound, scriptedDate},
 		{reply{status: 500, header: marker}, nil, time.Time{}},
 	} {
-		obj, err := s3store.New(scriptedClient(script(c.reply)), "bucket", nil).Head(t.Context(), "k", engine.HeadOptions{})
+		obj, err := s3store.NewAWSAdapter(scriptedClient(script(c.reply)), "bucket", nil).Head(t.Context(), "k", engine.HeadOptions{})
 		if only(t, "head", err, c.err); !obj.Date.Equal(c.date) {
 			t.Errorf("%+v: %+v", c.reply, obj)
 		}
@@ -37,7 +37,7 @@ func TestFailedReadIsDatedOnlyIfAbsent(t *testing.T) {
 func TestHeadReportsEachKindOfChecksum(t *testing.T) {
 	for _, name := range []string{"CRC32", "CRC32C", "CRC64NVME", "SHA1", "SHA256"} {
 		store := script(reply{header: map[string]string{"ETag": `"e"`, "x-amz-checksum-" + name: "c3Vt"}})
-		obj, err := s3store.New(scriptedClient(store), "bucket", nil).Head(t.Context(), "k", engine.HeadOptions{Checksum: true})
+		obj, err := s3store.NewAWSAdapter(scriptedClient(store), "bucket", nil).Head(t.Context(), "k", engine.HeadOptions{Checksum: true})
 		if err != nil || obj.Checksum != (engine.Checksum{Algorithm: name, Value: "c3Vt"}) {
 			t.Errorf("%s: %+v, %v", name, obj.Checksum, err)
 		}
@@ -47,7 +47,7 @@ func TestHeadReportsEachKindOfChecksum(t *testing.T) {
 // A range is read from one version, and comes with the size of the whole object.
 func TestRangeOfOneVersion(t *testing.T) {
 	store := script(reply{status: 206, header: map[string]string{"ETag": `"e"`, "Content-Range": "bytes 2-4/9"}})
-	obj, r, err := s3store.New(scriptedClient(store), "bucket", nil).Get(t.Context(), "k", engine.ReadOptions{VersionID: "v", ETag: `"e"`, Offset: 2, Size: 3})
+	obj, r, err := s3store.NewAWSAdapter(scriptedClient(store), "bucket", nil).Get(t.Context(), "k", engine.ReadOptions{VersionID: "v", ETag: `"e"`, Offset: 2, Size: 3})
 	if err != nil || obj.Size != 9 {
 		t.Fatalf("%+v, %v", obj, err)
 	}
@@ -83,7 +83,7 @@ func TestDefaultEncryptionAmongRules(t *testing.T) {
 func TestSettingsAfterTheContextEnded(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if got, err := s3store.New(scriptedClient(script(stored)), "bucket", nil).Settings(ctx); !errors.Is(err, context.Canceled) || got.Requests != 0 {
+	if got, err := s3store.NewAWSAdapter(scriptedClient(script(stored)), "bucket", nil).Settings(ctx); !errors.Is(err, context.Canceled) || got.Requests != 0 {
 		t.Errorf("%+v, %v", got, err)
 	}
 }
@@ -97,6 +97,6 @@ func TestSecondSettingIsNotSent(t *testing.T) {
 		}
 		return nil
 	})
-	_, err := s3store.New(scriptedClient(store, stop), "bucket", nil).Settings(t.Context())
+	_, err := s3store.NewAWSAdapter(scriptedClient(store, stop), "bucket", nil).Settings(t.Context())
 	only(t, "settings", err, engine.ErrNotSent)
 }

@@ -85,7 +85,7 @@ func BenchmarkSmallPut(b *testing.B) {
 		})
 		return err
 	})
-	for sdk, store := range map[string]engine.Store{"aws": s3store.New(c, "bucket", nil), "minio-go": s3store.NewMinIO(m, "bucket", nil)} {
+	for sdk, store := range map[string]engine.Store{"aws": s3store.NewAWSAdapter(c, "bucket", nil), "minio-go": s3store.NewMinIOAdapter(m, "bucket", nil)} {
 		run("sdk="+sdk+"/store", func(key string) error {
 			_, err := store.Put(b.Context(), key, engine.PutRequest{
 				Condition: engine.IfAbsent(), Body: engine.Bytes(body), Headers: engine.Headers{Metadata: record},

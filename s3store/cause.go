@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/storefault"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
@@ -23,7 +24,7 @@ type Cause struct {
 	// What describes what happened.
 	What string
 	// Cures are suggested fixes to the client's configuration.
-	Cures []engine.Cure
+	Cures []guard.Cure
 	// Advice is what a person can check or change outside the program, one step per entry.
 	Advice []string
 }

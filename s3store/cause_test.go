@@ -212,7 +212,7 @@ func TestNoRegion(t *testing.T) {
 		"":        "s3://bucket/k: not sent: invalid argument: the client has no region: it takes one from s3.Options, or from AWS_REGION",
 		"eu west": "check the region, the credentials and the endpoint",
 	} {
-		store := s3store.New(s3.New(s3.Options{Region: region, Credentials: credentials.NewStaticCredentialsProvider("k", "s", "")}), "bucket", nil)
+		store := s3store.NewAWSAdapter(s3.New(s3.Options{Region: region, Credentials: credentials.NewStaticCredentialsProvider("k", "s", "")}), "bucket", nil)
 		_, head := store.Head(t.Context(), "k", engine.HeadOptions{})
 		_, stat := engine.New(store, &engine.Options{FenceMaxAge: engine.EveryWrite}).Stat(t.Context(), "k")
 		for _, err := range []error{head, stat} {

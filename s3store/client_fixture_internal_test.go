@@ -8,7 +8,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 
-	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // The keys, and the date, of the examples in AWS's documentation of Signature Version 4.
@@ -36,5 +36,5 @@ func exampleRequest(t *testing.T, method, url string, h map[string]string) *http
 
 var (
 	errCause  = errors.New("the cause")
-	someLimit = guard.Limit{From: time.Date(2013, 5, 24, 10, 0, 0, 0, time.UTC), For: 35 * time.Second}
+	someLimit = engine.Limit{From: time.Date(2013, 5, 24, 10, 0, 0, 0, time.UTC), For: 35 * time.Second}
 )

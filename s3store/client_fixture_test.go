@@ -167,10 +167,10 @@ func newBucket(t *testing.T, c *s3.Client, versioned bool) string {
 func bothSDKs(s *servers.Server, opts *s3store.Options) map[string]func(t *testing.T, bucket string) engine.Store {
 	return map[string]func(*testing.T, string) engine.Store{
 		"aws": func(_ *testing.T, bucket string) engine.Store {
-			return s3store.New(serverstest.S3Client(s), bucket, opts)
+			return s3store.NewAWSAdapter(serverstest.S3Client(s), bucket, opts)
 		},
 		"minio-go": func(t *testing.T, bucket string) engine.Store {
-			return s3store.NewMinIO(serverstest.MinIOClient(t, s), bucket, opts)
+			return s3store.NewMinIOAdapter(serverstest.MinIOClient(t, s), bucket, opts)
 		},
 	}
 }
@@ -368,7 +368,7 @@ func (failingCreds) IsExpired() bool { return true }
 
 func (c client) aws(t *testing.T) engine.Store {
 	t.Helper()
-	return s3store.New(c.awsClient(), cmp.Or(c.bucket, "bucket"), c.opts)
+	return s3store.NewAWSAdapter(c.awsClient(), cmp.Or(c.bucket, "bucket"), c.opts)
 }
 
 func (c client) forwarder() *s3store.Forwarder {
@@ -432,7 +432,7 @@ func (c client) minio(t *testing.T) engine.Store {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return s3store.NewMinIO(m, cmp.Or(c.bucket, "bucket"), c.opts)
+	return s3store.NewMinIOAdapter(m, cmp.Or(c.bucket, "bucket"), c.opts)
 }
 
 var sdks = []struct {

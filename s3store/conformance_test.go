@@ -139,7 +139,7 @@ func TestConformanceAccount(t *testing.T) {
 	var n atomic.Int64
 	unused := func() string { return fmt.Sprintf("%sstore-%d/", a.Prefix, n.Add(1)) }
 
-	plain := storetest.Below(s3store.New(admin, a.Bucket, nil), unused())
+	plain := storetest.Below(s3store.NewAWSAdapter(admin, a.Bucket, nil), unused())
 	h := storetest.Harness{Limits: true, ConditionalDelete: a.S3.URL == "", PageSize: 1000, UniqueETags: unique(t, plain, "")}
 	if unique(t, plain, "aws:kms") {
 		h.SSE = "aws:kms"
@@ -253,7 +253,7 @@ func commit(t *testing.T, s engine.Store, how, key, body, sse string, c engine.C
 }
 
 func reliedOn(t *testing.T, c *s3.Client, bucket, prefix string, conditionalDelete bool) {
-	s := s3store.New(c, bucket, nil)
+	s := s3store.NewAWSAdapter(c, bucket, nil)
 	clock, err := s.Head(t.Context(), prefix+"clock", engine.HeadOptions{})
 	if !errors.Is(err, engine.ErrNotFound) {
 		t.Fatal(err)
@@ -294,7 +294,7 @@ func reliedOn(t *testing.T, c *s3.Client, bucket, prefix string, conditionalDele
 		remove("with its ETag", engine.DeleteRequest{Limit: now, ETag: etag}, nil)
 
 		for _, bucketKey := range []string{"false", "true"} {
-			s := s3store.New(s3.New(c.Options(), s3.WithAPIOptions(withBucketKey(bucketKey))), bucket, nil)
+			s := s3store.NewAWSAdapter(s3.New(c.Options(), s3.WithAPIOptions(withBucketKey(bucketKey))), bucket, nil)
 			etags, cond := map[string]bool{}, engine.IfAbsent()
 			for range 3 {
 				res, err := commit(t, s, how, key+"-kms-"+bucketKey, "same", "aws:kms", cond)

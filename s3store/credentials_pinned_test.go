@@ -48,7 +48,7 @@ func TestExpiredTokenRenewsCredentials(t *testing.T) {
 	}
 	for name, send := range map[string]func(*s3.Client) error{
 		"a time-limited PUT": func(c *s3.Client) error {
-			_, err := s3store.New(c, "bucket", nil).Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent().Within(limit)})
+			_, err := s3store.NewAWSAdapter(c, "bucket", nil).Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent().Within(limit)})
 			return err
 		},
 		"a forwarded change": func(c *s3.Client) error {

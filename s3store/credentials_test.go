@@ -151,7 +151,7 @@ func (src source) store(t *testing.T, url string) engine.Store {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return s3store.New(s3.NewFromConfig(cfg, func(o *s3.Options) { o.BaseEndpoint, o.UsePathStyle = aws.String(url), true }), "bucket", nil)
+	return s3store.NewAWSAdapter(s3.NewFromConfig(cfg, func(o *s3.Options) { o.BaseEndpoint, o.UsePathStyle = aws.String(url), true }), "bucket", nil)
 }
 
 // quick returns a guard that retries immediately.
@@ -317,7 +317,7 @@ func TestMinIOSource(t *testing.T) {
 				t.Fatal(err)
 			}
 			var waits atomic.Int32
-			g := vouched.Guard(s3store.NewMinIO(m, "bucket", nil), &engine.Options{MaxAttempts: 3, Backoff: func(int) time.Duration {
+			g := vouched.Guard(s3store.NewMinIOAdapter(m, "bucket", nil), &engine.Options{MaxAttempts: 3, Backoff: func(int) time.Duration {
 				waits.Add(1)
 				down.Store(false)
 				return time.Millisecond

@@ -21,7 +21,7 @@ func TestNewGuardRefusesAnUntestedStore(t *testing.T) {
 			"aws":          engine.New(to.aws(t), nil),
 			"minio-go":     engine.New(to.minio(t), nil),
 			"with options": engine.New(to.aws(t), &engine.Options{Root: "team", RootStore: to.minio(t)}),
-			"a wrapper":    engine.New(&countingStore{Store: to.aws(t).(*s3store.Store)}, nil),
+			"a wrapper":    engine.New(struct{ *s3store.AWSAdapter }{to.aws(t).(*s3store.AWSAdapter)}, nil),
 		} {
 			_, put := g.Put(t.Context(), testToken(t), "k", engine.Bytes(nil), nil)
 			_, claim := g.Claim(t.Context(), testToken(t), nil)

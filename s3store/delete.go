@@ -12,16 +12,16 @@ import (
 )
 
 var (
-	_ engine.LimitedDeleter = (*Store)(nil)
-	_ engine.LimitedDeleter = (*MinIOStore)(nil)
+	_ engine.LimitedDeleter = (*awsAdapter)(nil)
+	_ engine.LimitedDeleter = (*minioAdapter)(nil)
 )
 
 // DeleteWithin implements [engine.LimitedDeleter].
-func (s *Store) DeleteWithin(ctx context.Context, key string, req engine.DeleteRequest) (engine.PutResult, error) {
+func (s *awsAdapter) DeleteWithin(ctx context.Context, key string, req engine.DeleteRequest) (engine.PutResult, error) {
 	return s.sendLimitedDelete(ctx, key, req, s.deleteWithin)
 }
 
-func (s *Store) deleteWithin(ctx context.Context, key string, req engine.DeleteRequest, form *payloadForm) (engine.PutResult, error) {
+func (s *awsAdapter) deleteWithin(ctx context.Context, key string, req engine.DeleteRequest, form *payloadForm) (engine.PutResult, error) {
 	if err := s.checkDelete(ctx, key, req); err != nil {
 		return engine.PutResult{}, err
 	}
@@ -73,19 +73,19 @@ func notDeleted(req engine.DeleteRequest, a answer, err error) (engine.PutResult
 }
 
 // Delete removes an object, as specified by [engine.Store].
-func (s *Store) Delete(ctx context.Context, key string) error {
+func (s *awsAdapter) Delete(ctx context.Context, key string) error {
 	return s.sendDelete(ctx, opDelete, key, func(ctx context.Context) error { return s.remove(ctx, opDelete, key, nil) })
 }
 
 // DeleteVersion implements [engine.VersionDeleter].
-func (s *Store) DeleteVersion(ctx context.Context, key, versionID string) error {
+func (s *awsAdapter) DeleteVersion(ctx context.Context, key, versionID string) error {
 	if err := namesVersion(versionID); err != nil {
 		return err
 	}
 	return s.sendDelete(ctx, opRemove, key, func(ctx context.Context) error { return s.remove(ctx, opRemove, key, &versionID) })
 }
 
-func (s *Store) remove(ctx context.Context, o op, key string, versionID *string) error {
+func (s *awsAdapter) remove(ctx context.Context, o op, key string, versionID *string) error {
 	if err := s.checkKey(ctx, o, key); err != nil {
 		return err
 	}

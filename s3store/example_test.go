@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
-	"sync/atomic"
 
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -28,11 +27,7 @@ func emptyBucket() *httptest.Server {
 			return
 		}
 		_, _ = io.Copy(io.Discard, r.Body)
-		record, err := guard.ParseRecord(r.Header.Get("X-Amz-Meta-Fence-Token"))
-		if err != nil {
-			log.Fatal(err)
-		}
-		fmt.Println("PUT", r.URL.Path, "with token", record.Number, "and If-None-Match:", r.Header.Get("If-None-Match"))
+		fmt.Println("PUT", r.URL.Path, "with If-None-Match:", r.Header.Get("If-None-Match"))
 		w.Header().Set("ETag", `"1"`)
 	}))
 }
@@ -69,33 +64,7 @@ func ExampleStore_Guard() {
 	}
 	// Output:
 	// refused as unproven: true
-	// PUT /bucket/report.csv with token 48 and If-None-Match: *
-}
-
-// countingStore counts the PUTs of a store. It embeds the concrete type, and so keeps its optional methods.
-type countingStore struct {
-	*s3store.Store
-	puts atomic.Int64
-}
-
-func (s *countingStore) Put(ctx context.Context, key string, req guard.PutRequest) (guard.PutResult, error) {
-	s.puts.Add(1)
-	return s.Store.Put(ctx, key, req)
-}
-
-// guard.New finds the result of the store test through the Profile method, which the wrapper has kept.
-func ExampleStore_Profile() {
-	server := emptyBucket()
-	defer server.Close()
-	store := &countingStore{Store: s3store.New(sdkClient(server.URL), "bucket", nil)}
-	g := guard.New(store, nil)
-
-	_, err := g.Put(context.Background(), exampleToken(), "report.csv", guard.Bytes([]byte("all is well")), nil)
-	fmt.Println("refused as untested:", errors.Is(err, guard.ErrStoreUnsafe))
-	fmt.Println("PUTs:", store.puts.Load())
-	// Output:
-	// refused as untested: true
-	// PUTs: 0
+	// PUT /bucket/report.csv with If-None-Match: *
 }
 
 // A minio-go client needs LimitTransport to replace small objects, and in exclusive scopes.
@@ -113,5 +82,5 @@ func ExampleNewMinIO() {
 		log.Fatal(err)
 	}
 	// Output:
-	// PUT /bucket/report.csv with token 48 and If-None-Match: *
+	// PUT /bucket/report.csv with If-None-Match: *
 }

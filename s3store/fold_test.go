@@ -28,7 +28,7 @@ func TestHeadersAreKept(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	store := s3store.New(aws, bucket, nil)
+	store := s3store.NewAWSAdapter(aws, bucket, nil)
 	g := engine.New(store, &engine.Options{Profile: func(context.Context) (engine.Profile, error) {
 		return engine.Profile{Pass: true, TimeLimited: true}, nil
 	}})

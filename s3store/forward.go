@@ -26,11 +26,16 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/storefault"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/internal/store/sdkcall"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 	"github.com/s3fence/s3fence/internal/store/silence"
 )
+
+// A Limit is the time window in which a store accepts a request, by the store's own clock. It begins at the time From,
+// and lasts for the duration For.
+type Limit = engine.Limit
 
 // A Forwarder sends requests created elsewhere to one bucket, with the endpoint, the
 // region and the credentials of a client. It implements [http.RoundTripper]: the path of
@@ -113,12 +118,12 @@ var opChange = op{"change", "s3:PutObjectTagging, s3:DeleteObjectTagging or s3:P
 const maxAnswer = 1 << 20
 
 // Within sends a request that changes an object, such as its tags or its ACL, signed so that
-// the store rejects it outside the time limit l. Its errors are those of [engine.Store]'s Put,
-// as [engine.Guard.Change] expects. If a complete response arrived, Within returns it, even
+// the store rejects it outside the time limit l. It makes one attempt, whose error says
+// whether the request may have been applied. If a complete response arrived, Within returns it, even
 // along with an error. The response's body is held in memory.
 //
 // A change of tags or of the ACL passes through the client's middleware, which can add headers to it.
-func (f *Forwarder) Within(r *http.Request, l guard.Limit) (*http.Response, error) {
+func (f *Forwarder) Within(r *http.Request, l Limit) (*http.Response, error) {
 	key := strings.TrimPrefix(r.URL.Path, "/")
 	if err := f.checkLimit(opChange, key, l); err != nil {
 		return nil, err
@@ -144,7 +149,7 @@ func (f *Forwarder) Within(r *http.Request, l guard.Limit) (*http.Response, erro
 }
 
 // head sends a HEAD with the time limit l for the object of change.
-func (f *Forwarder) head(change *http.Request, l guard.Limit) error {
+func (f *Forwarder) head(change *http.Request, l Limit) error {
 	r := (&http.Request{Method: http.MethodHead, URL: &url.URL{Path: change.URL.Path}}).WithContext(change.Context())
 	o := f.options(r.Context())
 	out, err := f.toStore(r, o)
@@ -159,7 +164,7 @@ func (f *Forwarder) head(change *http.Request, l guard.Limit) error {
 }
 
 // within sends one request for [Forwarder.Within].
-func (f *Forwarder) within(r *http.Request, key string, l guard.Limit, form *payloadForm) (*http.Response, error) {
+func (f *Forwarder) within(r *http.Request, key string, l Limit, form *payloadForm) (*http.Response, error) {
 	o := f.options(r.Context())
 	tracker := &requestTracker{host: f.host}
 	out, err := f.toStore(r.WithContext(tracker.watch(r.Context())), o)

@@ -31,7 +31,7 @@ import (
 func TestForwardWithin(t *testing.T) {
 	c := serverstest.S3Client(serverstest.SharedMinIO(t))
 	bucket := newBucket(t, c, false)
-	s, f := s3store.New(c, bucket, nil), s3store.NewForwarder(c, bucket, nil)
+	s, f := s3store.NewAWSAdapter(c, bucket, nil), s3store.NewForwarder(c, bucket, nil)
 	res, err := s.Put(t.Context(), "a b+é", engine.PutRequest{Condition: engine.IfAbsent(), Tags: map[string]string{"n": "0"}})
 	if err != nil {
 		t.Fatal(err)

@@ -14,7 +14,9 @@ import (
 	smithyendpoints "github.com/aws/smithy-go/endpoints"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -53,10 +55,8 @@ func TestGuardGoesByTheProof(t *testing.T) {
 						objectAnswer(profileOf(t, r.Host, saved == "passed"), nil)(w, r)
 					}
 				})
-				s := sdk.open(client{url: server.URL, retries: 1}, t).(interface {
-					Guard(*engine.Options) *engine.Guard
-				})
-				_, err := s.Guard(&engine.Options{Root: "team"}).Put(t.Context(), testToken(t), "k", engine.Bytes(nil), nil)
+				g := s3store.Guarded(front.Seal(sdk.open(client{url: server.URL, retries: 1}, t)), &guard.Options{Root: "team"})
+				_, err := g.Put(t.Context(), testToken(t), "k", engine.Bytes(nil), nil)
 				wrote := false
 				for _, r := range server.requests() {
 					wrote = wrote || r.Method == http.MethodPut
@@ -84,7 +84,7 @@ func TestProfileKnowsTheEndpoint(t *testing.T) {
 		}
 		objectAnswer(profileOf(t, "store.invalid:9000", true), nil)(w, r)
 	})
-	rootStore := s3store.New(s3.New(s3.Options{Region: "r", BaseEndpoint: &roots.URL, UsePathStyle: true}), "roots", nil)
+	rootStore := s3store.NewAWSAdapter(s3.New(s3.Options{Region: "r", BaseEndpoint: &roots.URL, UsePathStyle: true}), "roots", nil)
 	for name, c := range map[string]struct {
 		s3.Options
 		want string
@@ -108,7 +108,7 @@ func TestProfileKnowsTheEndpoint(t *testing.T) {
 			t.Errorf("%s: sent %s", name, r.URL)
 			return nil, errors.ErrUnsupported
 		})
-		store := s3store.New(s3.New(c.Options), "bucket", nil)
+		store := s3store.NewAWSAdapter(s3.New(c.Options), "bucket", nil)
 		if got := address.OnAWS(t.Context(), store); got != (c.want == "aws") {
 			t.Errorf("%s: OnAWS is %v", name, got)
 		}

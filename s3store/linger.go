@@ -13,11 +13,11 @@ import (
 // sent request does not close its connection. See package linger.
 
 var (
-	_ engine.Drainer = (*Store)(nil)
-	_ engine.Drainer = (*MinIOStore)(nil)
+	_ engine.Drainer = (*awsAdapter)(nil)
+	_ engine.Drainer = (*minioAdapter)(nil)
 )
 
-// Drain implements [engine.Drainer].
+// Drain waits up to three seconds for the responses to cancelled writes that are still in flight.
 func (b bucket) Drain(ctx context.Context) { b.writes.Drain(ctx) }
 
 // sendPut performs a PUT by calling send.

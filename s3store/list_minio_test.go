@@ -12,6 +12,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard/audit"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
@@ -47,10 +48,10 @@ func TestListingBesideAnEarlierSiblingOnMinIO(t *testing.T) {
 		t.Fatal(err)
 	}
 	network := faulty.Proxy(t, m.URL)
-	front := serverstest.At(m, network.URL())
+	proxied := serverstest.At(m, network.URL())
 	for sdk, store := range map[string]engine.Store{
-		"AWS SDK":  s3store.New(serverstest.S3Client(front), bucket, nil),
-		"minio-go": s3store.NewMinIO(serverstest.MinIOClient(t, front), bucket, nil),
+		"AWS SDK":  s3store.NewAWSAdapter(serverstest.S3Client(proxied), bucket, nil),
+		"minio-go": s3store.NewMinIOAdapter(serverstest.MinIOClient(t, proxied), bucket, nil),
 	} {
 		check := func(what string, got, want []string) {
 			t.Helper()
@@ -92,7 +93,7 @@ func TestListingBesideAnEarlierSiblingOnMinIO(t *testing.T) {
 			t.Errorf("%s: no page failed", sdk)
 		}
 
-		sum, err := audit.Run(t.Context(), store, &audit.Options{Prefix: "in/", StartAfter: keys[old+900]}, func(audit.Finding) error { return nil })
+		sum, err := audit.Run(t.Context(), front.Seal(store), &audit.Options{Prefix: "in/", StartAfter: keys[old+900]}, func(audit.Finding) error { return nil })
 		if want := int64(len(keys[old+901:])); err != nil || sum.Objects != want {
 			t.Errorf("%s: an audit after a key saw %d objects, want %d: %v", sdk, sum.Objects, want, err)
 		}

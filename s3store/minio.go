@@ -13,13 +13,14 @@ import (
 	"github.com/minio/minio-go/v7/pkg/tags"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
-// A MinIOStore is a bucket accessed through a minio-go client. It implements
+// A minioAdapter is a bucket accessed through a minio-go client. It implements
 // [engine.Store] and is safe for concurrent use.
-type MinIOStore struct {
+type minioAdapter struct {
 	bucket
 	*origin
 	client *minio.Client
@@ -27,22 +28,10 @@ type MinIOStore struct {
 	ours   atomic.Bool // the client is known to use LimitTransport
 }
 
-var _ engine.Store = (*MinIOStore)(nil)
+var _ front.Adapter = (*minioAdapter)(nil)
 
-// NewMinIO returns a store for bucket that uses the caller's client. It sends nothing.
-// opts may be nil.
-//
-// Create the client with minio.Options{MaxRetries: 1}: minio-go can't turn off read
-// retries for one call (10 attempts by default). Writes always make one attempt, but in a
-// multipart upload a response that minio-go wants to retry is lost unless MaxRetries is
-// 1. Also set Region, or minio-go requests the bucket's region first. Creds must be set;
-// for anonymous access, use static ones with empty keys. Writes with a time limit need
-// [LimitTransport].
-//
-// minio-go can't read an object whose Expires header is not a date, such as "0", so a Guard
-// can't replace it either. Use [New] for such objects.
-func NewMinIO(client *minio.Client, bucket string, opts *Options) *MinIOStore {
-	s := &MinIOStore{bucket: newBucket(bucket, opts), client: client, core: minio.Core{Client: client}}
+func newMinIOAdapter(client *minio.Client, bucket string, opts *Options) *minioAdapter {
+	s := &minioAdapter{bucket: newBucket(bucket, opts), client: client, core: minio.Core{Client: client}}
 	s.origin = address.NewOrigin(s.endpoint)
 	return s
 }
@@ -86,7 +75,7 @@ func headerChecksum(h http.Header) engine.Checksum {
 // Head reads an object's metadata, as specified by [engine.Store]. Its errors are the
 // sentinels of package guard. It returns [engine.ErrNoBucket] only if the store reports
 // the missing bucket in a header, since the response to HEAD has no body.
-func (s *MinIOStore) Head(ctx context.Context, key string, opts engine.HeadOptions) (engine.Object, error) {
+func (s *minioAdapter) Head(ctx context.Context, key string, opts engine.HeadOptions) (engine.Object, error) {
 	s.answerLockWait(ctx, s)
 	if err := s.checkKey(ctx, opHead, key); err != nil {
 		return engine.Object{}, err
@@ -125,7 +114,7 @@ func (s *MinIOStore) Head(ctx context.Context, key string, opts engine.HeadOptio
 // store's full-object checksum. minio-go returns no headers for a failed GET, so a
 // delete marker is just absent here, and reading the marker's own version is
 // [engine.ErrUnsupported]. Head distinguishes both.
-func (s *MinIOStore) Get(ctx context.Context, key string, opts engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
+func (s *minioAdapter) Get(ctx context.Context, key string, opts engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	s.answerLockWait(ctx, s)
 	if err := s.checkRead(ctx, key, opts); err != nil {
 		return engine.Object{}, nil, err
@@ -168,7 +157,7 @@ func (s *MinIOStore) Get(ctx context.Context, key string, opts engine.ReadOption
 
 // Tags reads an object's tags, as specified by [engine.Store]. minio-go can't read
 // tags with characters that MinIO does not accept, such as non-ASCII ones.
-func (s *MinIOStore) Tags(ctx context.Context, key, versionID string) (map[string]string, error) {
+func (s *minioAdapter) Tags(ctx context.Context, key, versionID string) (map[string]string, error) {
 	if err := s.checkKey(ctx, opTags, key); err != nil {
 		return nil, err
 	}
@@ -190,7 +179,7 @@ func (s *MinIOStore) Tags(ctx context.Context, key, versionID string) (map[strin
 // encryption. A setting that it may not read, or that the store does not support, stays
 // unknown. Errors are temporary (no response, an ended context, 5xx) or
 // [engine.ErrNoBucket].
-func (s *MinIOStore) Settings(ctx context.Context) (engine.Settings, error) {
+func (s *minioAdapter) Settings(ctx context.Context) (engine.Settings, error) {
 	var c *minioCall
 	readVersioning := func(set *engine.Settings) error {
 		v, err := s.client.GetBucketVersioning(c.watch(ctx), s.name)

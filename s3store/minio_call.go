@@ -40,12 +40,12 @@ func (c *minioCall) watch(ctx context.Context) context.Context {
 // ready checks names, credentials and the transport first. minio-go rejects invalid
 // ones before it sends anything, with an error that looks like a failure of the
 // request.
-func (s *MinIOStore) ready(ctx context.Context, o op, key string) (*minioCall, error) {
+func (s *minioAdapter) ready(ctx context.Context, o op, key string) (*minioCall, error) {
 	return s.readyFor(ctx, o, key, engine.Limit{}, nil)
 }
 
 // readyFor is ready for a write, which may have a time limit.
-func (s *MinIOStore) readyFor(ctx context.Context, o op, key string, l engine.Limit, form *payloadForm) (*minioCall, error) {
+func (s *minioAdapter) readyFor(ctx context.Context, o op, key string, l engine.Limit, form *payloadForm) (*minioCall, error) {
 	creds, err := s.credentials(ctx, o, key)
 	if err != nil {
 		return nil, err
@@ -70,7 +70,7 @@ func (s *MinIOStore) readyFor(ctx context.Context, o op, key string, l engine.Li
 }
 
 // stat sends a HEAD that may have a time limit, and returns minio-go's error.
-func (s *MinIOStore) stat(ctx context.Context, key string, c *minioCall) error {
+func (s *minioAdapter) stat(ctx context.Context, key string, c *minioCall) error {
 	ctx, cancel := c.withCancel(ctx)
 	defer cancel()
 	_, err := s.client.StatObject(c.watch(ctx), s.name, key, s.getOptions())
@@ -85,7 +85,7 @@ func (c *minioCall) followUp() *minioCall {
 }
 
 // credentials returns the credentials that sign the request.
-func (s *MinIOStore) credentials(ctx context.Context, o op, key string) (creds credentials.Value, err error) {
+func (s *minioAdapter) credentials(ctx context.Context, o op, key string) (creds credentials.Value, err error) {
 	var none credentials.Value
 	if err := s3utils.CheckValidBucketName(s.name); err != nil {
 		return none, s.reject(o, key, err)
@@ -125,8 +125,8 @@ func (s *MinIOStore) credentials(ctx context.Context, o op, key string) (creds c
 }
 
 // fail returns the response to a request that has failed with err, and the error for the caller. Call it once for
-// each request, because it also acts on the failure: see [MinIOStore.failWith].
-func (s *MinIOStore) fail(o op, key string, err error, c *minioCall, features string) (answer, error) {
+// each request, because it also acts on the failure: see [minioAdapter.failWith].
+func (s *minioAdapter) fail(o op, key string, err error, c *minioCall, features string) (answer, error) {
 	a := c.readAnswer(o, err)
 	return a, s.failWith(o, key, err, c, a, features)
 }
@@ -160,7 +160,7 @@ func (c *minioCall) readAnswer(o op, err error) answer {
 
 // failWith returns the error for a request that has failed with err and the response a. It also acts on the
 // failure: it slows a throttled transfer down, and lets [bucket.fail] record a quirk or a failed host lookup.
-func (s *MinIOStore) failWith(o op, key string, err error, c *minioCall, a answer, features string) error {
+func (s *minioAdapter) failWith(o op, key string, err error, c *minioCall, a answer, features string) error {
 	_, err = c.cause(err)
 	c.answered(o, a)
 	return s.bucket.fail(o, key, err, c.notSent(err), a, features)
@@ -168,7 +168,7 @@ func (s *MinIOStore) failWith(o op, key string, err error, c *minioCall, a answe
 
 // failLimited is fail for a write that may have a time limit. After a denial, it may send HEADs to find out
 // whether the store refuses signatures in the query.
-func (s *MinIOStore) failLimited(ctx context.Context, o op, key string, err error, c *minioCall, features string) (answer, error) {
+func (s *minioAdapter) failLimited(ctx context.Context, o op, key string, err error, c *minioCall, features string) (answer, error) {
 	a := c.readAnswer(o, err)
 	a.queryRefused = a.refusesQuery(c.limit, func(l engine.Limit) answer {
 		head := c.followUp()
@@ -184,7 +184,7 @@ func (s *MinIOStore) failLimited(ctx context.Context, o op, key string, err erro
 }
 
 // failHead is fail for Head. It gets the cause from the response to a GET.
-func (s *MinIOStore) failHead(ctx context.Context, key string, opts engine.HeadOptions, err error, c *minioCall) error {
+func (s *minioAdapter) failHead(ctx context.Context, key string, opts engine.HeadOptions, err error, c *minioCall) error {
 	a, err := s.fail(opHead, key, err, c, "")
 	return s.whyHead(a, err, func() (answer, error) {
 		o := s.getOptions()
@@ -200,7 +200,7 @@ func (s *MinIOStore) failHead(ctx context.Context, key string, opts engine.HeadO
 }
 
 // checkTransport makes sure that the client has the transport that state needs.
-func (s *MinIOStore) checkTransport(ctx context.Context, o op, key string, state *transportState) error {
+func (s *minioAdapter) checkTransport(ctx context.Context, o op, key string, state *transportState) error {
 	what := "it can't be signed with an expiry time"
 	switch {
 	case !state.limit.IsZero():
@@ -229,7 +229,7 @@ func (s *MinIOStore) checkTransport(ctx context.Context, o op, key string, state
 }
 
 // failUnpaid is fail for a request to which minio-go can't add the requester-pays header.
-func (s *MinIOStore) failUnpaid(o op, key string, err error, c *minioCall, features string) error {
+func (s *minioAdapter) failUnpaid(o op, key string, err error, c *minioCall, features string) error {
 	_, err = s.fail(o, key, err, c, features)
 	if s.opts.RequestPayer && errors.Is(err, engine.ErrDenied) {
 		err = fmt.Errorf("%w (minio-go can't agree to pay for this request; use aws-sdk-go-v2 on a requester-pays bucket)", err)
@@ -252,7 +252,7 @@ func (a *answered) Unwrap() error { return a.ErrorResponse }
 
 const requestPayer = "x-amz-request-payer"
 
-func (s *MinIOStore) getOptions() minio.GetObjectOptions {
+func (s *minioAdapter) getOptions() minio.GetObjectOptions {
 	var o minio.GetObjectOptions
 	if s.opts.RequestPayer {
 		o.Set(requestPayer, "requester")
@@ -266,7 +266,7 @@ var errRepeat = errors.New("minio-go got a response that it wanted to retry; " +
 // once limits a minio-go call to one request. minio-go silently repeats requests without
 // a body of ours, up to the client's MaxRetries; the second request fails here, unsent,
 // with errRepeat. A request that was definitely not sent may be repeated.
-func (s *MinIOStore) once(ctx context.Context, c *minioCall, send func(context.Context) error) error {
+func (s *minioAdapter) once(ctx context.Context, c *minioCall, send func(context.Context) error) error {
 	// The location lookup must not count as the first request. minio-go caches the location.
 	if _, err := s.client.GetBucketLocation(c.watch(ctx), s.name); err != nil {
 		return err

@@ -23,7 +23,7 @@ type transportFunc func(*http.Request) (*http.Response, error)
 func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
 // unreachedMinIO returns a store whose requests are counted, and fail.
-func unreachedMinIO(t *testing.T, bucket string, o minio.Options) (*MinIOStore, *int) {
+func unreachedMinIO(t *testing.T, bucket string, o minio.Options) (*minioAdapter, *int) {
 	t.Helper()
 	requests := new(0)
 	o.MaxRetries, o.Transport = 1, transportFunc(func(*http.Request) (*http.Response, error) {
@@ -37,7 +37,7 @@ func unreachedMinIO(t *testing.T, bucket string, o minio.Options) (*MinIOStore, 
 	if err != nil {
 		t.Fatal(err)
 	}
-	return NewMinIO(c, bucket, nil), requests
+	return newMinIOAdapter(c, bucket, nil), requests
 }
 
 // minio-go's own error for these would leave the outcome unknown.
@@ -94,7 +94,7 @@ func TestMinIOLooksForTheRegionOnce(t *testing.T) {
 func TestMinIOKnowsWhoseCodeItIs(t *testing.T) {
 	for code, stores := range map[string]bool{"AccessDenied": false, "403 Forbidden": false, "InvalidAccessKeyId": true} {
 		c := &minioCall{transportState: &transportState{}}
-		a, err := (&MinIOStore{bucket: newBucket("b", nil)}).fail(opHead, "k", minio.ErrorResponse{StatusCode: 403, Code: code}, c, "")
+		a, err := (&minioAdapter{bucket: newBucket("b", nil)}).fail(opHead, "k", minio.ErrorResponse{StatusCode: 403, Code: code}, c, "")
 		if resp, _ := errors.AsType[minio.ErrorResponse](err); a.hasCode != stores || resp.Code != code {
 			t.Errorf("%s: from the store: %t; errors.As finds %q", code, a.hasCode, resp.Code)
 		}
@@ -104,7 +104,7 @@ func TestMinIOKnowsWhoseCodeItIs(t *testing.T) {
 func TestMinIOThrottledWriteSlowsDownOnce(t *testing.T) {
 	slowed := 0
 	c := &minioCall{requestTracker: requestTracker{slowDown: func() { slowed++ }}, transportState: &transportState{}}
-	s := &MinIOStore{bucket: newBucket("b", nil)}
+	s := &minioAdapter{bucket: newBucket("b", nil)}
 	if s.failLimited(t.Context(), opPut, "k", minio.ErrorResponse{StatusCode: 503, Code: "SlowDown"}, c, ""); slowed != 1 {
 		t.Errorf("slowed down %d times", slowed)
 	}

@@ -129,7 +129,7 @@ func TestMinIOWithoutRegion(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err := c.call(t.Context(), s3store.NewMinIO(m, "bucket", nil)); err != nil {
+			if err := c.call(t.Context(), s3store.NewMinIOAdapter(m, "bucket", nil)); err != nil {
 				t.Error(err)
 			}
 			if n := len(r.requests()); n != 2 {

@@ -16,11 +16,11 @@ import (
 // the condition, the parts or the upload id, it counts as that rejection. Any other such
 // response, or a truncated one, leaves the outcome unknown. The result's SSE stays empty:
 // minio-go does not return it.
-func (s *MinIOStore) CompleteUpload(ctx context.Context, up engine.Upload, req engine.CompleteRequest) (engine.PutResult, error) {
+func (s *minioAdapter) CompleteUpload(ctx context.Context, up engine.Upload, req engine.CompleteRequest) (engine.PutResult, error) {
 	return s.sendComplete(ctx, up, req, s.completeUpload)
 }
 
-func (s *MinIOStore) completeUpload(ctx context.Context, up engine.Upload, req engine.CompleteRequest, form *payloadForm) (engine.PutResult, error) {
+func (s *minioAdapter) completeUpload(ctx context.Context, up engine.Upload, req engine.CompleteRequest, form *payloadForm) (engine.PutResult, error) {
 	if err := s.checkComplete(ctx, up, req); err != nil {
 		return engine.PutResult{}, err
 	}

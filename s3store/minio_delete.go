@@ -9,11 +9,11 @@ import (
 )
 
 // DeleteWithin implements [engine.LimitedDeleter]. It needs [LimitTransport].
-func (s *MinIOStore) DeleteWithin(ctx context.Context, key string, req engine.DeleteRequest) (engine.PutResult, error) {
+func (s *minioAdapter) DeleteWithin(ctx context.Context, key string, req engine.DeleteRequest) (engine.PutResult, error) {
 	return s.sendLimitedDelete(ctx, key, req, s.deleteWithin)
 }
 
-func (s *MinIOStore) deleteWithin(ctx context.Context, key string, req engine.DeleteRequest, form *payloadForm) (engine.PutResult, error) {
+func (s *minioAdapter) deleteWithin(ctx context.Context, key string, req engine.DeleteRequest, form *payloadForm) (engine.PutResult, error) {
 	if err := s.checkDelete(ctx, key, req); err != nil {
 		return engine.PutResult{}, err
 	}
@@ -41,19 +41,19 @@ func (s *MinIOStore) deleteWithin(ctx context.Context, key string, req engine.De
 }
 
 // Delete removes an object, as specified by [engine.Store].
-func (s *MinIOStore) Delete(ctx context.Context, key string) error {
+func (s *minioAdapter) Delete(ctx context.Context, key string) error {
 	return s.sendDelete(ctx, opDelete, key, func(ctx context.Context) error { return s.remove(ctx, opDelete, key, "") })
 }
 
 // DeleteVersion implements [engine.VersionDeleter].
-func (s *MinIOStore) DeleteVersion(ctx context.Context, key, versionID string) error {
+func (s *minioAdapter) DeleteVersion(ctx context.Context, key, versionID string) error {
 	if err := namesVersion(versionID); err != nil {
 		return err
 	}
 	return s.sendDelete(ctx, opRemove, key, func(ctx context.Context) error { return s.remove(ctx, opRemove, key, versionID) })
 }
 
-func (s *MinIOStore) remove(ctx context.Context, o op, key, versionID string) error {
+func (s *minioAdapter) remove(ctx context.Context, o op, key, versionID string) error {
 	if err := s.checkKey(ctx, o, key); err != nil {
 		return err
 	}

@@ -11,9 +11,9 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/base/storefault"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/silence"
 )
 
@@ -23,7 +23,7 @@ import (
 //	minio.New(host, &minio.Options{Transport: s3store.LimitTransport(base), ...})
 //
 // It passes every request to base, or to minio-go's default transport if base is nil.
-// Requests whose [engine.Condition] has a time limit are signed in the query. A
+// Requests with a time limit are signed in the query. A
 // [MinIOStore] whose client has another transport returns [guard.ErrUnsupported] for
 // these requests, and for all requests if it has an ExpectedBucketOwner. It also
 // returns no Date for a write or a missing object, and relies on that transport's
@@ -87,7 +87,7 @@ func (t limitTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 // A transportState carries data between one minio-go call and the transport, through the context.
 type transportState struct {
 	bucket bucket
-	limit  guard.Limit
+	limit  engine.Limit
 	form   *payloadForm // set if there is a limit
 	owner  string       // the expected bucket owner
 	ours   bool         // the client is known to use LimitTransport

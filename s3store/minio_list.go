@@ -18,7 +18,7 @@ import (
 
 // List yields what the store lists, as specified by [engine.Store]. A bucket that
 // never kept versions lists each object as its only version, with the id "null". The
-// order of keys is checked as in [Store.List].
+// order of keys is checked as in [awsAdapter.List].
 //
 // minio-go supports only the delimiter /: with any other, every key is requested. With /,
 // up to one page more than was yielded is requested, since minio-go lists a page's common
@@ -27,11 +27,11 @@ import (
 // Metadata is a MinIO extension, for objects and versions. Other stores leave it nil, and
 // so does MinIO if the caller may not read it. If a page is unreadable because of
 // metadata, the listing continues without it.
-func (s *MinIOStore) List(ctx context.Context, opts engine.ListOptions) iter.Seq2[engine.Listed, error] {
+func (s *minioAdapter) List(ctx context.Context, opts engine.ListOptions) iter.Seq2[engine.Listed, error] {
 	return s.ordered(ctx, opts, s.list)
 }
 
-func (s *MinIOStore) list(ctx context.Context, opts engine.ListOptions) iter.Seq2[engine.Listed, error] {
+func (s *minioAdapter) list(ctx context.Context, opts engine.ListOptions) iter.Seq2[engine.Listed, error] {
 	return func(yield func(engine.Listed, error) bool) {
 		o := listing(opts)
 		err := s.checkList(ctx, opts)
@@ -117,7 +117,7 @@ const (
 )
 
 // entries yields what minio-go lists, in the store's order. Its errors are already classified.
-func (s *MinIOStore) entries(ctx context.Context, o op, opts engine.ListOptions) iter.Seq2[engine.Listed, error] {
+func (s *minioAdapter) entries(ctx context.Context, o op, opts engine.ListOptions) iter.Seq2[engine.Listed, error] {
 	return func(yield func(engine.Listed, error) bool) {
 		var pages atomic.Int32
 		c, err := s.ready(ctx, o, "")
@@ -278,12 +278,12 @@ func rolledUp(all iter.Seq2[engine.Listed, error], opts engine.ListOptions) iter
 // Uploads yields what the store lists, as specified by [engine.Store], in no
 // particular order. Unless an upload's key equals the prefix, MinIO lists it only if
 // it began after the server started.
-func (s *MinIOStore) Uploads(ctx context.Context, prefix string) iter.Seq2[engine.Upload, error] {
+func (s *minioAdapter) Uploads(ctx context.Context, prefix string) iter.Seq2[engine.Upload, error] {
 	return s.uploadsUnder(ctx, prefix, s.uploads)
 }
 
 // uploads yields what the store lists under one prefix.
-func (s *MinIOStore) uploads(ctx context.Context, prefix string) iter.Seq2[engine.Upload, error] {
+func (s *minioAdapter) uploads(ctx context.Context, prefix string) iter.Seq2[engine.Upload, error] {
 	return func(yield func(engine.Upload, error) bool) {
 		key := ""
 		id := ""

@@ -13,12 +13,12 @@ import (
 // CreateUpload begins a multipart upload, as specified by [engine.Store]. It refuses what
 // Put refuses, before it sends anything. With a Checksum, the object gets a full-object
 // checksum with that algorithm; without one, the parts have the SHA-256 of the signature.
-func (s *MinIOStore) CreateUpload(ctx context.Context, key string, req engine.UploadRequest) (engine.Upload, error) {
+func (s *minioAdapter) CreateUpload(ctx context.Context, key string, req engine.UploadRequest) (engine.Upload, error) {
 	s.opts.fill(&req.Headers, &req.SSE, &req.SSEKMSKeyID)
 	return retryOnQuirk(s.bucket, func() (engine.Upload, error) { return s.createUpload(ctx, key, req) })
 }
 
-func (s *MinIOStore) createUpload(ctx context.Context, key string, req engine.UploadRequest) (engine.Upload, error) {
+func (s *minioAdapter) createUpload(ctx context.Context, key string, req engine.UploadRequest) (engine.Upload, error) {
 	if err := s.checkUpload(ctx, key, req); err != nil {
 		return engine.Upload{}, err
 	}
@@ -51,11 +51,11 @@ func (s *MinIOStore) createUpload(ctx context.Context, key string, req engine.Up
 }
 
 // UploadPart sends one part, as specified by [engine.Store].
-func (s *MinIOStore) UploadPart(ctx context.Context, up engine.Upload, number int, body engine.Body) (engine.Part, error) {
+func (s *minioAdapter) UploadPart(ctx context.Context, up engine.Upload, number int, body engine.Body) (engine.Part, error) {
 	return retryOnQuirk(s.bucket, func() (engine.Part, error) { return s.uploadPart(ctx, up, number, body) })
 }
 
-func (s *MinIOStore) uploadPart(ctx context.Context, up engine.Upload, number int, body engine.Body) (engine.Part, error) {
+func (s *minioAdapter) uploadPart(ctx context.Context, up engine.Upload, number int, body engine.Body) (engine.Part, error) {
 	if err := s.checkPart(ctx, opPart, up, number); err != nil {
 		return engine.Part{}, err
 	}
@@ -94,14 +94,14 @@ func (s *MinIOStore) uploadPart(ctx context.Context, up engine.Upload, number in
 // source is [engine.ErrNotFound]. The part's Size is the size of the source's range, or 0
 // if the whole source was copied, since the response does not include it. MinIO can't
 // copy into an upload that has a Checksum.
-func (s *MinIOStore) CopyPart(ctx context.Context, up engine.Upload, number int, src engine.CopySource) (engine.Part, error) {
+func (s *minioAdapter) CopyPart(ctx context.Context, up engine.Upload, number int, src engine.CopySource) (engine.Part, error) {
 	if err := s.checkCopy(ctx, up, number, src); err != nil {
 		return engine.Part{}, err
 	}
 	return s.sendPartCopy(ctx, s, src, func(ifMatch string) (engine.Part, string, error) { return s.copyPart(ctx, up, number, src, ifMatch) })
 }
 
-func (s *MinIOStore) copyPart(ctx context.Context, up engine.Upload, number int, src engine.CopySource, ifMatch string) (engine.Part, string, error) {
+func (s *minioAdapter) copyPart(ctx context.Context, up engine.Upload, number int, src engine.CopySource, ifMatch string) (engine.Part, string, error) {
 	c, err := s.ready(ctx, opCopy, up.Key)
 	if err != nil {
 		return engine.Part{}, "", err
@@ -136,14 +136,14 @@ func (s *MinIOStore) copyPart(ctx context.Context, up engine.Upload, number int,
 }
 
 // AbortUpload discards an upload, as specified by [engine.Store].
-func (s *MinIOStore) AbortUpload(ctx context.Context, up engine.Upload) error {
+func (s *minioAdapter) AbortUpload(ctx context.Context, up engine.Upload) error {
 	if err := s.checkPart(ctx, opAbort, up, 1); err != nil {
 		return err
 	}
 	return s.sendAbort(ctx, up, s.abort)
 }
 
-func (s *MinIOStore) abort(ctx context.Context, up engine.Upload) error {
+func (s *minioAdapter) abort(ctx context.Context, up engine.Upload) error {
 	c, err := s.ready(ctx, opAbort, up.Key)
 	if err != nil {
 		return err

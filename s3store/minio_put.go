@@ -47,7 +47,7 @@ func (c contextReader) Read(p []byte) (int, error) {
 
 // headerOptions returns the options of a write for everything except the bytes, and a
 // map for setting more headers.
-func (s *MinIOStore) headerOptions(ctx context.Context, h engine.Headers, sse, sseKey string, tagged map[string]string) (minio.PutObjectOptions, setHeaders) {
+func (s *minioAdapter) headerOptions(ctx context.Context, h engine.Headers, sse, sseKey string, tagged map[string]string) (minio.PutObjectOptions, setHeaders) {
 	extra := setHeaders{}
 	opts := minio.PutObjectOptions{
 		ContentType:             h.ContentType,
@@ -93,7 +93,7 @@ func setCondition(opts *minio.PutObjectOptions, c engine.Condition) {
 
 // checkExpires refuses what minio-go could not read back: if Expires is not a time, HEAD
 // and GET of the whole object fail.
-func (s *MinIOStore) checkExpires(o op, key string, h engine.Headers) error {
+func (s *minioAdapter) checkExpires(o op, key string, h engine.Headers) error {
 	if h.Expires == "" {
 		return nil
 	}
@@ -131,7 +131,7 @@ func sums(ctx context.Context, body engine.Body, algorithm string, signed bool) 
 }
 
 // plain reports whether only the signature protects what is sent.
-func (s *MinIOStore) plain() bool { return s.client.EndpointURL().Scheme != "https" }
+func (s *minioAdapter) plain() bool { return s.client.EndpointURL().Scheme != "https" }
 
 // unseekable is a body that minio-go sends only once, whatever the client's MaxRetries,
 // since it can't seek.
@@ -143,12 +143,12 @@ func checksumHeader(algorithm string) string { return "x-amz-checksum-" + string
 // the store checks and keeps. Metadata needs lower-case keys; a value that no header
 // can carry is [engine.ErrRejected] and not sent. The result's SSE stays empty:
 // minio-go does not return it.
-func (s *MinIOStore) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
+func (s *minioAdapter) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	s.opts.fill(&req.Headers, &req.SSE, &req.SSEKMSKeyID)
 	return s.sendPut(ctx, key, req, s.putObject)
 }
 
-func (s *MinIOStore) putObject(ctx context.Context, key string, req engine.PutRequest, form *payloadForm) (engine.PutResult, error) {
+func (s *minioAdapter) putObject(ctx context.Context, key string, req engine.PutRequest, form *payloadForm) (engine.PutResult, error) {
 	if err := s.checkPut(ctx, key, req); err != nil {
 		return engine.PutResult{}, err
 	}

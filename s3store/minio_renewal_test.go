@@ -169,20 +169,20 @@ func noBackoff(t *testing.T) {
 }
 
 // writesTo are the time-limited writes. The PUT has the content type of a request to STS.
-var writesTo = map[string]func(context.Context, *s3store.MinIOStore, string) error{
-	"put": func(ctx context.Context, s *s3store.MinIOStore, key string) error {
+var writesTo = map[string]func(context.Context, *s3store.MinIOAdapter, string) error{
+	"put": func(ctx context.Context, s *s3store.MinIOAdapter, key string) error {
 		_, err := s.Put(ctx, key, engine.PutRequest{Condition: engine.IfAbsent().Within(longAgo), Headers: engine.Headers{
 			ContentType: "application/x-www-form-urlencoded", Metadata: map[string]string{strings.ToLower(miniocreds.TokenRequestTTLHeader): "1"},
 		}})
 		return err
 	},
-	"complete": func(ctx context.Context, s *s3store.MinIOStore, key string) error {
+	"complete": func(ctx context.Context, s *s3store.MinIOAdapter, key string) error {
 		_, err := s.CompleteUpload(ctx, engine.Upload{Key: key, ID: "id&Action=AssumeRole"}, engine.CompleteRequest{
 			Condition: engine.IfAbsent().Within(longAgo), Parts: []engine.Part{{Number: 1, ETag: `"p"`}},
 		})
 		return err
 	},
-	"delete": func(ctx context.Context, s *s3store.MinIOStore, key string) error {
+	"delete": func(ctx context.Context, s *s3store.MinIOAdapter, key string) error {
 		_, err := s.DeleteWithin(ctx, key, engine.DeleteRequest{ETag: `"e"`, Limit: longAgo})
 		return err
 	},
@@ -212,7 +212,7 @@ func TestMinIORenewsDuringAWrite(t *testing.T) {
 			for _, owner := range []string{"", "111122223333"} {
 				t.Run(fmt.Sprintf("%s/%s/owner=%s", name, kind, owner), func(t *testing.T) {
 					o := minio.Options{Creds: miniocreds.New(expiring{provider, always}), Transport: s3store.LimitTransport(toMock(mock))}
-					s := s3store.NewMinIO(minioAt(t, mock.URL, o), "bucket", &s3store.Options{ExpectedBucketOwner: owner})
+					s := s3store.NewMinIOAdapter(minioAt(t, mock.URL, o), "bucket", &s3store.Options{ExpectedBucketOwner: owner})
 					sendsOne := func(when string) {
 						before := len(mock.requests())
 						err := write(t.Context(), s, "k")
@@ -253,7 +253,7 @@ func TestMinIORenewalIsNoAttempt(t *testing.T) {
 	providers := renewingProviders(t, mock)
 	for _, name := range []string{"AssumeRole", "instance", "ECS"} {
 		o := minio.Options{Creds: miniocreds.New(expiring{providers[name], always}), Transport: s3store.LimitTransport(toMock(mock)), MaxRetries: 2}
-		s := s3store.NewMinIO(minioAt(t, mock.URL, o), "bucket", nil)
+		s := s3store.NewMinIOAdapter(minioAt(t, mock.URL, o), "bucket", nil)
 		status.Store(0)
 		for _, c := range repeated {
 			if err := c.call(t.Context(), s); err != nil {
@@ -282,7 +282,7 @@ func TestMinIORenewalAfterAnAttemptLeavesTheOutcomeUnknown(t *testing.T) {
 	providers["a file"] = &localKeys{key: key}
 	for _, name := range []string{"a file", "AssumeRole", "certificate", "ECS"} {
 		o := minio.Options{Creds: miniocreds.New(expiring{providers[name], always}), Transport: s3store.LimitTransport(toMock(mock)), MaxRetries: 3}
-		s := s3store.NewMinIO(minioAt(t, mock.URL, o), "bucket", nil)
+		s := s3store.NewMinIOAdapter(minioAt(t, mock.URL, o), "bucket", nil)
 		for kind, write := range writesTo {
 			before := attempts.Load()
 			only(t, name+", "+kind, write(t.Context(), s, "k"), nil)
@@ -325,7 +325,7 @@ func TestNoRequestToTheStorePassesForARenewal(t *testing.T) {
 						return s3store.LimitTransport(toMock(store)).RoundTrip(r)
 					})
 					c := minioAt(t, store.URL, minio.Options{Creds: creds, Transport: transport, BucketLookup: lookup})
-					s := s3store.NewMinIO(c, bucket, &s3store.Options{ExpectedBucketOwner: "111122223333"})
+					s := s3store.NewMinIOAdapter(c, bucket, &s3store.Options{ExpectedBucketOwner: "111122223333"})
 					what := fmt.Sprintf("%s, %s, %s", bucket, signer, wrapper)
 					before := len(store.requests())
 					for kind, write := range writesTo {
@@ -364,7 +364,7 @@ func TestRenewalDoesNotVouchForTheClientsTransport(t *testing.T) {
 		Client: &http.Client{Transport: s3store.LimitTransport(toMock(mock))},
 	}
 	c := minioAt(t, mock.URL, minio.Options{Creds: miniocreds.New(expiring{provider, always}), Transport: toMock(mock)})
-	only(t, "put", writesTo["put"](t.Context(), s3store.NewMinIO(c, "bucket", nil), "k"), engine.ErrUnsupported)
+	only(t, "put", writesTo["put"](t.Context(), s3store.NewMinIOAdapter(c, "bucket", nil), "k"), engine.ErrUnsupported)
 	for _, r := range mock.requests() {
 		if r.Method != http.MethodHead {
 			t.Errorf("%s was sent without a time limit", r.Method)
@@ -403,7 +403,7 @@ func TestMinIOOwnerSurvivesRenewals(t *testing.T) {
 				return due.Load()
 			}})
 			bucket := newBucket(t, admin, false)
-			store := s3store.NewMinIO(minioAt(t, m.URL, minio.Options{Creds: creds, Transport: transport}), bucket, nil)
+			store := s3store.NewMinIOAdapter(minioAt(t, m.URL, minio.Options{Creds: creds, Transport: transport}), bucket, nil)
 			g := engine.New(store, &engine.Options{Profile: s3store.AWSProfile(bucket)})
 			must := func(_ any, err error) {
 				t.Helper()
@@ -434,7 +434,7 @@ func TestFailedRenewalHidesItsToken(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = s3store.NewMinIO(client, "bucket", nil).Head(t.Context(), "k", engine.HeadOptions{})
+	_, err = s3store.NewMinIOAdapter(client, "bucket", nil).Head(t.Context(), "k", engine.HeadOptions{})
 	if !errors.Is(err, engine.ErrNotSent) || !strings.Contains(err.Error(), "&Token=") || strings.Contains(err.Error(), "hidden") {
 		t.Error(err)
 	}

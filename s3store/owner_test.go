@@ -124,7 +124,7 @@ func TestOwnerSignature(t *testing.T) {
 	opts := &s3store.Options{ExpectedBucketOwner: someAccount}
 	bucket := newBucket(t, serverstest.S3Client(server), false)
 	for name, s := range map[string]engine.Store{
-		"aws": s3store.New(serverstest.S3Client(server), bucket, opts), "minio-go": s3store.NewMinIO(serverstest.MinIOClient(t, server), bucket, opts),
+		"aws": s3store.NewAWSAdapter(serverstest.S3Client(server), bucket, opts), "minio-go": s3store.NewMinIOAdapter(serverstest.MinIOClient(t, server), bucket, opts),
 	} {
 		t.Run(name, func(t *testing.T) {
 			if err := s.Delete(t.Context(), "k"); err != nil {

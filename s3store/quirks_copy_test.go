@@ -95,7 +95,7 @@ func TestAWSIsBelievedAboutACopysSource(t *testing.T) {
 		requests++
 		return http.StatusPreconditionFailed, "<Error><Code>PreconditionFailed</Code></Error>"
 	})
-	_, err := s3store.New(c, "bucket", nil).CopyPart(t.Context(), upload, 1, engine.CopySource{Key: "from", ETag: `"e"`})
+	_, err := s3store.NewAWSAdapter(c, "bucket", nil).CopyPart(t.Context(), upload, 1, engine.CopySource{Key: "from", ETag: `"e"`})
 	if !errors.Is(err, engine.ErrPreconditionFailed) || requests != 1 {
 		t.Errorf("%v after %d requests", err, requests)
 	}

@@ -13,7 +13,7 @@ import (
 // If the source of a part has really changed, the caller gets the store's own error.
 func TestChangedSourceKeepsTheStoresError(t *testing.T) {
 	store := script(reply{status: 412, code: "PreconditionFailed"}, stored)
-	_, err := s3store.New(scriptedClient(store), "bucket", nil).CopyPart(t.Context(), upload, 1, engine.CopySource{Key: "from", ETag: `"earlier"`})
+	_, err := s3store.NewAWSAdapter(scriptedClient(store), "bucket", nil).CopyPart(t.Context(), upload, 1, engine.CopySource{Key: "from", ETag: `"earlier"`})
 	if api, ok := errors.AsType[smithy.APIError](err); !ok || api.ErrorCode() != "PreconditionFailed" || !errors.Is(err, engine.ErrPreconditionFailed) {
 		t.Error(err)
 	}

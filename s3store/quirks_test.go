@@ -155,7 +155,7 @@ func TestIgnoredSourceCondition(t *testing.T) {
 			io.WriteString(w, `<CopyPartResult><ETag>"p"</ETag></CopyPartResult>`)
 		}
 	})
-	s := client{url: server.URL}.aws(t).(*s3store.Store)
+	s := client{url: server.URL}.aws(t).(*s3store.AWSAdapter)
 	if _, err := s.Profile(nil, "")(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -193,7 +193,7 @@ func TestDirectoryBucket(t *testing.T) {
 		}
 		return http.StatusOK, list + "</ListBucketResult>"
 	})
-	s := s3store.New(c, bucket, nil)
+	s := s3store.NewAWSAdapter(c, bucket, nil)
 	var keys []string
 	for l, err := range s.List(t.Context(), engine.ListOptions{Prefix: "d/p", StartAfter: "d/p1"}) {
 		if keys = append(keys, l.Key); err != nil {

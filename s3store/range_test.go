@@ -19,7 +19,7 @@ func TestGetSendsOnlyValidRanges(t *testing.T) {
 		w.WriteHeader(http.StatusNotFound)
 	}))
 	defer server.Close()
-	store := s3store.New(sdkClient(server.URL), "bucket", nil)
+	store := s3store.NewAWSAdapter(sdkClient(server.URL), "bucket", nil)
 	for o, want := range map[engine.ReadOptions]error{
 		{Offset: 5, Size: math.MaxInt64}: engine.ErrNotFound,
 		{Offset: 5, Size: -1}:            engine.ErrNotFound,

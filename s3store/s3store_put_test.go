@@ -218,26 +218,26 @@ func TestKnownHashOnTheWire(t *testing.T) {
 	limit := engine.Limit{From: time.Date(2026, 12, 9, 10, 0, 0, 0, time.UTC), For: 30 * time.Second}
 	for _, tt := range []struct {
 		name        string
-		send        func(*testing.T, *s3store.Store) error
+		send        func(*testing.T, *s3store.AWSAdapter) error
 		signed, tls string
 	}{
-		{"put", func(t *testing.T, s *s3store.Store) error {
+		{"put", func(t *testing.T, s *s3store.AWSAdapter) error {
 			_, err := s.Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent(), Body: body()})
 			return err
 		}, hex.EncodeToString(wrong), "UNSIGNED-PAYLOAD"},
-		{"limited put", func(t *testing.T, s *s3store.Store) error {
+		{"limited put", func(t *testing.T, s *s3store.AWSAdapter) error {
 			_, err := s.Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent().Within(limit), Body: body()})
 			return err
 		}, hex.EncodeToString(wrong), ""}, // no header: unsigned
-		{"part", func(t *testing.T, s *s3store.Store) error {
+		{"part", func(t *testing.T, s *s3store.AWSAdapter) error {
 			_, err := s.UploadPart(t.Context(), up, 1, body())
 			return err
 		}, hex.EncodeToString(wrong), "UNSIGNED-PAYLOAD"},
-		{"streamed part", func(t *testing.T, s *s3store.Store) error {
+		{"streamed part", func(t *testing.T, s *s3store.AWSAdapter) error {
 			_, err := s.StreamPart(t.Context(), up, 1, hashed{bytes.NewReader([]byte("123456789")), wrong}, 9)
 			return err
 		}, hex.EncodeToString(wrong), hex.EncodeToString(wrong)},
-		{"streamed part without", func(t *testing.T, s *s3store.Store) error {
+		{"streamed part without", func(t *testing.T, s *s3store.AWSAdapter) error {
 			_, err := s.StreamPart(t.Context(), up, 1, strings.NewReader("123456789"), 9)
 			return err
 		}, "UNSIGNED-PAYLOAD", "UNSIGNED-PAYLOAD"},
@@ -254,7 +254,7 @@ func TestKnownHashOnTheWire(t *testing.T) {
 				r.Start()
 			}
 			t.Cleanup(r.Close)
-			s := client{url: r.URL, transport: r.Client().Transport}.aws(t).(*s3store.Store)
+			s := client{url: r.URL, transport: r.Client().Transport}.aws(t).(*s3store.AWSAdapter)
 			if err := tt.send(t, s); err != nil {
 				t.Fatal(err)
 			}

@@ -768,8 +768,8 @@ func TestShortErrors(t *testing.T) {
 }
 
 // onAWS returns a store whose client has no endpoint. Its requests go to h, and never to the network.
-func onAWS(bucket string, h http.HandlerFunc) *s3store.Store {
-	return s3store.New(s3.New(s3.Options{
+func onAWS(bucket string, h http.HandlerFunc) *s3store.AWSAdapter {
+	return s3store.NewAWSAdapter(s3.New(s3.Options{
 		Region: "us-west-2", Credentials: credentials.NewStaticCredentialsProvider("AKIATEST", secret, ""),
 		HTTPClient: smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
 			w := httptest.NewRecorder()
@@ -855,7 +855,7 @@ func TestLimitedWritesWithEverNewKeys(t *testing.T) {
 		}),
 	})
 	l := engine.Limit{From: time.Now().Truncate(time.Second), For: time.Minute}
-	if _, err := s3store.New(c, "bucket", nil).Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent().Within(l), Body: engine.Bytes(nil)}); err != nil {
+	if _, err := s3store.NewAWSAdapter(c, "bucket", nil).Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent().Within(l), Body: engine.Bytes(nil)}); err != nil {
 		t.Error(err)
 	}
 	resp, err := s3store.NewForwarder(c, "bucket", nil).Within(httptest.NewRequestWithContext(t.Context(), http.MethodDelete, "/k?tagging", nil), l)

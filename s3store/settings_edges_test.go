@@ -61,7 +61,7 @@ func TestMinIONewKeysWithoutTrace(t *testing.T) {
 		return w.Result(), nil
 	}))
 	keys := miniocreds.New(expiring{&localKeys{key: func() string { return fmt.Sprint("KEY", attempts) }}, always})
-	s := s3store.NewMinIO(minioAt(t, "http://127.0.0.1:1", minio.Options{Creds: keys, Transport: transport, MaxRetries: 3}), "bucket", nil)
+	s := s3store.NewMinIOAdapter(minioAt(t, "http://127.0.0.1:1", minio.Options{Creds: keys, Transport: transport, MaxRetries: 3}), "bucket", nil)
 	for kind, write := range writesTo {
 		only(t, kind, write(t.Context(), s, "k"), nil)
 	}

@@ -17,6 +17,7 @@ import (
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 const (
@@ -88,7 +89,7 @@ func (f *payloadForm) addMD5(r *http.Request) error {
 //
 // Every header that S3 acts on is signed, and stays a header: stores may drop
 // metadata that arrives in the query.
-func limited(s *v4.Signer, r *http.Request, creds aws.Credentials, l guard.Limit, form *payloadForm) (*http.Request, error) {
+func limited(s *v4.Signer, r *http.Request, creds aws.Credentials, l engine.Limit, form *payloadForm) (*http.Request, error) {
 	key, region, err := parseAuthorization(r.Header.Get("Authorization"))
 	if err != nil {
 		return nil, cannotSignLimit("%w", err)
@@ -140,7 +141,7 @@ func limited(s *v4.Signer, r *http.Request, creds aws.Credentials, l guard.Limit
 }
 
 // unsignedBody reports whether r is sent as UNSIGNED-PAYLOAD, once it has the time limit l.
-func unsignedBody(r *http.Request, l guard.Limit) bool {
+func unsignedBody(r *http.Request, l engine.Limit) bool {
 	return r.Header.Get(payloadHeader) == unsignedPayload || (!l.IsZero() && r.URL.Scheme == "https")
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // TestLimitedVector signs AWS's own example of a presigned URL.
@@ -14,7 +15,7 @@ func TestLimitedVector(t *testing.T) {
 	r := exampleRequest(t, "GET", "https://examplebucket.s3.amazonaws.com/test.txt", map[string]string{
 		"User-Agent": "x", "Accept-Encoding": "identity", "Amz-Sdk-Request": "attempt=1; max=1",
 	})
-	out, err := limited(signer(), r, exampleKeys, guard.Limit{From: time.Date(2013, 5, 24, 0, 0, 0, 0, time.UTC), For: 24 * time.Hour}, new(payloadForm))
+	out, err := limited(signer(), r, exampleKeys, engine.Limit{From: time.Date(2013, 5, 24, 0, 0, 0, 0, time.UTC), For: 24 * time.Hour}, new(payloadForm))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +36,7 @@ func TestLimitedVector(t *testing.T) {
 }
 
 func TestLimitedRefuses(t *testing.T) {
-	l := guard.Limit{From: time.Date(2013, 5, 24, 0, 0, 0, 0, time.UTC), For: time.Minute}
+	l := engine.Limit{From: time.Date(2013, 5, 24, 0, 0, 0, 0, time.UTC), For: time.Minute}
 	for name, c := range map[string]struct {
 		header map[string]string
 		want   error

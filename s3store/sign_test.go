@@ -302,7 +302,7 @@ func TestLimitQueryIsSecret(t *testing.T) {
 	var logged bytes.Buffer
 	open := map[string]func(url string) engine.Store{
 		"aws": func(url string) engine.Store {
-			return s3store.New(s3.New(s3.Options{
+			return s3store.NewAWSAdapter(s3.New(s3.Options{
 				Region: "us-east-1", BaseEndpoint: &url, UsePathStyle: true,
 				Credentials:   credentials.NewStaticCredentialsProvider("AKIATEST", secret, "SESSION"),
 				ClientLogMode: aws.LogRequest | aws.LogResponse | aws.LogRetries | aws.LogDeprecatedUsage,
@@ -387,7 +387,7 @@ func limitedStores(t *testing.T, s *servers.Server, bucket string, change tamper
 		Credentials:                credentials.NewStaticCredentialsProvider(s.AccessKey, s.SecretKey, ""),
 		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenSupported,
 	})
-	return map[string]engine.Store{"aws": s3store.New(a, bucket, nil), "minio-go": s3store.NewMinIO(m, bucket, nil)}
+	return map[string]engine.Store{"aws": s3store.NewAWSAdapter(a, bucket, nil), "minio-go": s3store.NewMinIOAdapter(m, bucket, nil)}
 }
 
 func head(t *testing.T, s engine.Store, key string) engine.Object {
@@ -514,5 +514,5 @@ func sessionStores(t *testing.T, s *servers.Server, v miniocreds.Value, bucket s
 	a := s3.New(s3.Options{
 		Region: s.Region, BaseEndpoint: &s.URL, UsePathStyle: true, Credentials: credentials.NewStaticCredentialsProvider(v.AccessKeyID, v.SecretAccessKey, v.SessionToken),
 	})
-	return map[string]engine.Store{"aws": s3store.New(a, bucket, nil), "minio-go": s3store.NewMinIO(m, bucket, nil)}
+	return map[string]engine.Store{"aws": s3store.NewAWSAdapter(a, bucket, nil), "minio-go": s3store.NewMinIOAdapter(m, bucket, nil)}
 }

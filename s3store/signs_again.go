@@ -19,8 +19,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/storefault"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // A signatureWatch records what a client's transport has done to signatures.
@@ -78,7 +78,7 @@ var errSignsAgain = errors.New(storefault.SignsAgainCause + ": " + storefault.Si
 
 // checkSignature refuses a write whose time limit l the transport would spoil. head sends a HEAD with that limit.
 // Only the request matters, and not whether the store accepts it.
-func (b bucket) checkSignature(o op, key string, l guard.Limit, head func() error) error {
+func (b bucket) checkSignature(o op, key string, l engine.Limit, head func() error) error {
 	w := b.signatures
 	if l.IsZero() {
 		return nil

@@ -114,10 +114,10 @@ func (f *flipper) open(t *testing.T, s *servers.Server, bucket string) map[strin
 		t.Fatal(err)
 	}
 	return map[string]engine.Store{
-		"aws": s3store.New(s3.New(serverstest.S3Client(s).Options(), func(o *s3.Options) {
+		"aws": s3store.NewAWSAdapter(s3.New(serverstest.S3Client(s).Options(), func(o *s3.Options) {
 			o.BaseEndpoint, o.HTTPClient = &f.URL, f.Client()
 		}), bucket, nil),
-		"minio-go": s3store.NewMinIO(m, bucket, nil),
+		"minio-go": s3store.NewMinIOAdapter(m, bucket, nil),
 	}
 }
 

@@ -92,7 +92,7 @@ func openPlainBucket(t *testing.T, sdk, host, name string) (exclusiveStore, *pla
 	b := &plainBucket{headers: map[string]http.Header{}, bodies: map[string][]byte{}}
 	transport := &http.Transport{DialContext: bubble.Serve(t, b)}
 	if sdk == "aws" {
-		return s3store.New(s3.New(sdkClient("http://"+host).Options(), func(o *s3.Options) {
+		return s3store.NewAWSAdapter(s3.New(sdkClient("http://"+host).Options(), func(o *s3.Options) {
 			o.HTTPClient = &http.Client{Transport: transport}
 		}), name, nil), b
 	}
@@ -102,7 +102,7 @@ func openPlainBucket(t *testing.T, sdk, host, name string) (exclusiveStore, *pla
 	if err != nil {
 		t.Fatal(err)
 	}
-	return s3store.NewMinIO(client, name, nil), b
+	return s3store.NewMinIOAdapter(client, name, nil), b
 }
 
 var jobOptions = engine.ExclusiveOptions{Issuer: engine.IssuerID{1}, Owns: []string{"s3://bucket/out/"}}

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -33,7 +34,7 @@ func TestServersExistingObjects(t *testing.T) {
 			_, stores := onMinIO(t)
 			iss, _, _ := onDynalite(t)
 			g := vouched.Guard(stores[sdk], nil)
-			firstDay{t, g, iss, worker.New(g, iss, "scope", quiet)}.run()
+			firstDay{t, g, iss, newWorker(g, iss, "scope", quiet)}.run()
 		})
 	}
 }
@@ -98,7 +99,7 @@ func (d firstDay) cure(event, key string) {
 func (d firstDay) run() {
 	t := d.T
 	d.waits("advised", "A")
-	put(t, d.job("A"), "advised", "A", &engine.PutOptions{Adopt: true}, engine.Replaced)
+	put(t, d.job("A"), "advised", "A", &guard.PutOptions{Adopt: true}, engine.Replaced)
 
 	// Events that waited for an adoption fail until the key has newer output.
 	for key, id := range map[string]engine.WriteID{"adopted": {}, "adopted with an id": {0xff}} {
@@ -116,7 +117,7 @@ func (d firstDay) run() {
 	if set, err := d.job("A").Publish(t.Context(), "ds", oneFile("A"), nil); !errors.Is(err, engine.ErrStale) {
 		t.Fatalf("%q, %v", set.Outcome, err)
 	}
-	_, err := publish.New(d.g).Publish(t.Context(), d.token(), "ds", oneFile("as advised"), nil)
+	_, err := publish.New((*guard.Guard)(d.g)).Publish(t.Context(), d.token(), "ds", oneFile("as advised"), nil)
 	check(t, err)
 	if set, err := d.job("A").Publish(t.Context(), "ds", oneFile("A"), nil); err != nil || set.Outcome != worker.Superseded {
 		t.Errorf("after the cure: %q, %v", set.Outcome, err)
@@ -130,7 +131,7 @@ func TestAdopterWrites(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w, g, l := open(t)
 			d := firstDay{t, g, l, w}
-			kms := &engine.PutOptions{SSE: "aws:kms"}
+			kms := &guard.PutOptions{SSE: "aws:kms"}
 			d.waits("key", "A")
 			adopter := d.token()
 			_, err := g.Adopt(t.Context(), adopter, "key", nil)
@@ -141,7 +142,7 @@ func TestAdopterWrites(t *testing.T) {
 				}
 			})
 			if late {
-				w = worker.New(vouched.Guard(&delayed{g.Store(), write}, nil), l, "scope", quiet)
+				w = newWorker(vouched.Guard(&delayed{g.Store(), write}, nil), l, "scope", quiet)
 			}
 			_, err = begin(t, w, "A").Put(t.Context(), "key", engine.Bytes([]byte("older")), kms)
 			write()
@@ -156,7 +157,7 @@ func TestAdopterWrites(t *testing.T) {
 // Release 0.4.0 let event B write under the number of an adoption. The records are that release's.
 func TestStoredStandIn(t *testing.T) {
 	_, g, _ := open(t)
-	w := worker.New(g, nil, "", quiet)
+	w := newWorker(g, nil, "", quiet)
 	store := func(record string) {
 		check(t, g.Store().Delete(t.Context(), "key"))
 		headers := engine.Headers{Metadata: map[string]string{engine.RecordKey: record}}
@@ -190,13 +191,13 @@ func TestStoredStandIn(t *testing.T) {
 		{hundredthOfB, "C", 3, 1, ""},
 	} {
 		store(tt.record)
-		res, err := job(tt.event, tt.number).Put(t.Context(), "key", engine.Bytes([]byte("new")), &engine.PutOptions{Sequence: tt.sequence, SSE: "aws:kms"})
+		res, err := job(tt.event, tt.number).Put(t.Context(), "key", engine.Bytes([]byte("new")), &guard.PutOptions{Sequence: tt.sequence, SSE: "aws:kms"})
 		failed := errors.Is(err, engine.ErrStale) && strings.Contains(err.Error(), "with a fresh token")
 		if res.Outcome != tt.want || failed != (tt.want == "") || read(t, g, "key") != "stored" {
 			t.Errorf("%+v: %q, %v", tt, res.Outcome, err)
 		}
 	}
-	put(t, job("the cure", 5), "key", "as advised", &engine.PutOptions{SSE: "aws:kms"}, engine.Replaced)
+	put(t, job("the cure", 5), "key", "as advised", &guard.PutOptions{SSE: "aws:kms"}, engine.Replaced)
 	put(t, job("C", 3), "key", "of C", nil, worker.Superseded)
 }
 
@@ -208,7 +209,7 @@ func TestServersAdoptionOverLostOutput(t *testing.T) {
 	check(t, serverstest.MinIOClient(t, serverstest.SharedMinIO(t)).EnableVersioning(t.Context(), bucket))
 	_, _, l := open(t)
 	g := vouched.Guard(stores["aws"], nil)
-	d := firstDay{t, g, l, worker.New(g, l, "scope", quiet)}
+	d := firstDay{t, g, l, newWorker(g, l, "scope", quiet)}
 	d.job("A")
 	for key, o := range map[string]engine.AdoptOptions{"deleted": {Recover: true}, "with an id": {Recover: true, WriteID: engine.WriteID{1}}, "overwritten": {}} {
 		put(t, d.job("B"), key, "B", nil, engine.Created)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/worker"
@@ -61,7 +62,7 @@ func TestAggregateDeletesAndPublishes(t *testing.T) {
 			return c.put(ctx, j, name)
 		}, unpacked(1, "a", "delete", "b"))
 		c.holds("out", "b", engine.Created, engine.Removed, engine.Replaced)
-		set, err := publish.New(c.g).Resolve(c.Context(), "ds", nil)
+		set, err := publish.New((*guard.Guard)(c.g)).Resolve(c.Context(), "ds", nil)
 		check(c.T, err)
 		c.holds(set.Files[0].Key("ds"), "b")
 	}, "kinesis")
@@ -115,7 +116,7 @@ func TestAggregateRedeliveredWithCreateOnly(t *testing.T) {
 	consumers(t, func(c *consumer) {
 		var err error
 		create := func(ctx context.Context, j *worker.Job, name string) error {
-			err = c.note(j.Put(ctx, name, engine.Bytes([]byte(name)), &engine.PutOptions{CreateOnly: true}))
+			err = c.note(j.Put(ctx, name, engine.Bytes([]byte(name)), &guard.PutOptions{CreateOnly: true}))
 			return err
 		}
 		c.deliverBatch(create, unpacked(1, "a"))

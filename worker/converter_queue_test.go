@@ -14,7 +14,9 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/s3store"
 	"github.com/s3fence/s3fence/worker"
@@ -27,7 +29,7 @@ type converterQueue struct {
 	dir                 string
 	timeout, visibility time.Duration
 	maxReceiveCount     int
-	options             engine.PutOptions
+	options             guard.PutOptions
 	uploads             int
 	// waiting is in the order in which the messages become visible.
 	waiting, deadLetters []pendingNotification
@@ -66,7 +68,7 @@ func withConverterQueue(t *testing.T, name string, test func(*converterQueue)) {
 				timeout:         time.Duration(numberIn(t, page, `Timeout \| (\d+) seconds`)) * time.Second,
 				visibility:      time.Duration(numberIn(t, page, `Visibility timeout \| (\d+) seconds`)) * time.Second,
 				maxReceiveCount: numberIn(t, page, "`maxReceiveCount` \\| (\\d+)"),
-				options:         engine.PutOptions{Adopt: true},
+				options:         guard.PutOptions{Adopt: true},
 			})
 		})
 	})
@@ -76,7 +78,7 @@ func (q *converterQueue) inNewProcess(do func(*localstack.Local, engine.Store)) 
 	l, err := localstack.Open(q.dir, &localstack.Options{MD5ETags: true})
 	check(q.T, err)
 	defer l.Close()
-	do(l, l.Store("bucket"))
+	do(l, front.Unseal(l.Store("bucket")))
 }
 
 // putPlain writes an object without s3fence, and returns its ETag.
@@ -136,7 +138,7 @@ func (q *converterQueue) receive(m pendingNotification) {
 // invoke runs the converter, with a conversion that copies the input. It reports whether the message has succeeded.
 func (q *converterQueue) invoke(body string) (succeeded bool) {
 	q.inNewProcess(func(l *localstack.Local, store engine.Store) {
-		w := worker.New(engine.New(store, &engine.Options{Profile: s3store.AWSProfile("bucket")}), l, "convert", quiet)
+		w := newWorker(engine.New(store, &engine.Options{Profile: s3store.AWSProfile("bucket")}), l, "convert", quiet)
 		handler := w.S3ViaSQS(func(ctx context.Context, job *worker.Job, r events.S3EventRecord) error {
 			etag, data := q.get(store, "in")
 			if !strings.Contains(etag, r.S3.Object.ETag) {
@@ -325,7 +327,7 @@ func TestTimeoutOfTheManualsBatch(t *testing.T) {
 		batch.Records[n].MessageId = fmt.Sprint(n)
 	}
 	enough := time.Duration(numberIn(t, page, `of \d+ needs a timeout of (\d+)`)) * time.Second
-	handler := worker.New(nil, nil, "", quiet).SQSEach(func(ctx context.Context, _ events.SQSMessage) error {
+	handler := newWorker(nil, nil, "", quiet).SQSEach(func(ctx context.Context, _ events.SQSMessage) error {
 		select {
 		case <-time.After(slowest):
 			return nil

@@ -12,7 +12,9 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/s3store"
 	"github.com/s3fence/s3fence/worker"
@@ -44,14 +46,14 @@ func TestS3ClearsASealedETag(t *testing.T) {
 }
 
 // contentWrites are the methods of a job that take PutOptions.
-var contentWrites = map[string]func(ctx context.Context, j *worker.Job, key, body string, o *engine.PutOptions) (engine.Result, error){
-	"Put": func(ctx context.Context, j *worker.Job, key, body string, o *engine.PutOptions) (engine.Result, error) {
+var contentWrites = map[string]func(ctx context.Context, j *worker.Job, key, body string, o *guard.PutOptions) (guard.Result, error){
+	"Put": func(ctx context.Context, j *worker.Job, key, body string, o *guard.PutOptions) (guard.Result, error) {
 		return j.Put(ctx, key, engine.Bytes([]byte(body)), o)
 	},
-	"PutStream": func(ctx context.Context, j *worker.Job, key, body string, o *engine.PutOptions) (engine.Result, error) {
+	"PutStream": func(ctx context.Context, j *worker.Job, key, body string, o *guard.PutOptions) (guard.Result, error) {
 		return j.PutStream(ctx, key, io.MultiReader(strings.NewReader(body)), o)
 	},
-	"Update": func(ctx context.Context, j *worker.Job, key, body string, o *engine.PutOptions) (engine.Result, error) {
+	"Update": func(ctx context.Context, j *worker.Job, key, body string, o *guard.PutOptions) (guard.Result, error) {
 		return j.Update(ctx, key, func([]byte, string) ([]byte, error) { return []byte(body), nil }, o)
 	},
 }
@@ -71,7 +73,7 @@ func TestOnlyFolderMarkersCanBeRepeated(t *testing.T) {
 		} {
 			var err error
 			for n := 0; n < 4 && err == nil; n++ {
-				_, err = write(t.Context(), begin(t, w, fmt.Sprint(n)), tt.key, tt.body, &engine.PutOptions{StrictETag: tt.strict})
+				_, err = write(t.Context(), begin(t, w, fmt.Sprint(n)), tt.key, tt.body, &guard.PutOptions{StrictETag: tt.strict})
 			}
 			if !errors.Is(err, tt.want) || (tt.want == nil && warnings.Len() > 0) {
 				t.Errorf("%s of %s: got %v, want %v\n%s", method, tt.key, err, tt.want, warnings)
@@ -85,7 +87,7 @@ func TestWritesTakeTheMetadataOfAGuardedInput(t *testing.T) {
 	input := map[string]string{"author": "ada", engine.RecordKey: "r1", "Fence-Token": "r1", engine.RecentKey: "of the input", "fence-position": "1"}
 	for method, write := range contentWrites {
 		given := maps.Clone(input)
-		_, err := write(t.Context(), begin(t, w, "A"), method, "data", &engine.PutOptions{Headers: engine.Headers{Metadata: given}})
+		_, err := write(t.Context(), begin(t, w, "A"), method, "data", &guard.PutOptions{Headers: engine.Headers{Metadata: given}})
 		check(t, err)
 		info, err := g.Stat(t.Context(), method)
 		check(t, err)
@@ -106,8 +108,8 @@ func TestErrorSaysWhenARetrySucceeds(t *testing.T) {
 	check(t, err)
 	defer l.Close()
 	inNewProcess := func(event string) error {
-		g := engine.New(l.Store("bucket"), &engine.Options{Profile: s3store.AWSProfile("bucket")})
-		return putError(t, begin(t, worker.New(g, l, "scope", quiet), event), "cat.png", nil)
+		g := engine.New(front.Unseal(l.Store("bucket")), &engine.Options{Profile: s3store.AWSProfile("bucket")})
+		return putError(t, begin(t, newWorker(g, l, "scope", quiet), event), "cat.png", nil)
 	}
 	check(t, inNewProcess("A"))
 	check(t, inNewProcess("B"))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/worker"
@@ -28,7 +29,7 @@ func TestAnotherCallsRefusalIsNoOutcome(t *testing.T) {
 	for _, key := range []string{"other", "k"} { // the second is a stale read of the output itself
 		stale := &engine.Refusal{Reason: engine.ErrStale, Key: key, Held: &engine.Record{Number: 9}, Offered: engine.Record{Number: 8}}
 		j := begin(t, w, "A")
-		fails := func(res engine.Result, err error) {
+		fails := func(res guard.Result, err error) {
 			t.Helper()
 			if !errors.Is(err, stale) || res.Outcome != "" {
 				t.Errorf("outcome %q, %v", res.Outcome, err)
@@ -69,18 +70,18 @@ func TestIgnoredFailureFailsTheEvent(t *testing.T) {
 		"Put":       {want: "broken disk", handle: func(ctx context.Context, j *worker.Job) { j.Put(ctx, "out", bad, nil) }},
 		"PutStream": {want: "broken disk", handle: func(ctx context.Context, j *worker.Job) { j.PutStream(ctx, "out", bad.Reader(), nil) }},
 		"fresh":     {want: "broken disk", handle: func(ctx context.Context, j *worker.Job) { fresh(t, j).Put(ctx, "out", bad, nil) }},
-		"Delete":    {want: "invalid", handle: func(ctx context.Context, j *worker.Job) { j.Delete(ctx, "out", &engine.DeleteOptions{Sequence: -1}) }},
+		"Delete":    {want: "invalid", handle: func(ctx context.Context, j *worker.Job) { j.Delete(ctx, "out", &guard.DeleteOptions{Sequence: -1}) }},
 		"Publish":   {want: "append", handle: func(ctx context.Context, j *worker.Job) { j.Publish(ctx, "out", nil, &publish.Options{Append: true}) }},
-		"Update":    {want: "condition", handle: func(ctx context.Context, j *worker.Job) { j.Update(ctx, "out", nil, &engine.PutOptions{IfETag: "e"}) }},
+		"Update":    {want: "condition", handle: func(ctx context.Context, j *worker.Job) { j.Update(ctx, "out", nil, &guard.PutOptions{IfETag: "e"}) }},
 		"a retry": {handle: func(ctx context.Context, j *worker.Job) {
 			j.Put(ctx, "retried/"+j.Stamp(), bad, nil)
 			j.Put(ctx, "retried/"+j.Stamp(), good, nil)
 		}},
 		"CreateOnly": {handle: func(ctx context.Context, j *worker.Job) {
-			j.Put(ctx, "old", good, &engine.PutOptions{CreateOnly: true})
+			j.Put(ctx, "old", good, &guard.PutOptions{CreateOnly: true})
 		}},
 		"IfETag": {handle: func(ctx context.Context, j *worker.Job) {
-			fresh(t, j).Put(ctx, "old", good, &engine.PutOptions{IfETag: "e"})
+			fresh(t, j).Put(ctx, "old", good, &guard.PutOptions{IfETag: "e"})
 		}},
 		"another key": {want: "broken disk", handle: func(ctx context.Context, j *worker.Job) {
 			j.Put(ctx, "out", bad, nil)
@@ -88,10 +89,10 @@ func TestIgnoredFailureFailsTheEvent(t *testing.T) {
 		}},
 		"then a failed condition": {want: "broken disk", handle: func(ctx context.Context, j *worker.Job) {
 			j.Put(ctx, "old", bad, nil)
-			j.Put(ctx, "old", good, &engine.PutOptions{CreateOnly: true})
+			j.Put(ctx, "old", good, &guard.PutOptions{CreateOnly: true})
 		}},
 		"then another update": {want: "condition", handle: func(ctx context.Context, j *worker.Job) {
-			j.Update(ctx, "set", nil, &engine.PutOptions{CreateOnly: true})
+			j.Update(ctx, "set", nil, &guard.PutOptions{CreateOnly: true})
 			update(t, j, "set", "another change", nil)
 		}},
 		"accepted": {handle: func(ctx context.Context, j *worker.Job) {
@@ -107,7 +108,7 @@ func TestIgnoredFailureFailsTheEvent(t *testing.T) {
 			j.Accept(broken)
 		}},
 		"a dry run": {handle: func(ctx context.Context, j *worker.Job) {
-			j.Put(ctx, "out", bad, &engine.PutOptions{DryRun: true, Sequence: -1})
+			j.Put(ctx, "out", bad, &guard.PutOptions{DryRun: true, Sequence: -1})
 		}},
 		"a declined update": {handle: func(ctx context.Context, j *worker.Job) {
 			j.Update(ctx, "out", func([]byte, string) ([]byte, error) { return nil, broken }, nil)
@@ -155,7 +156,7 @@ func TestWriteInProgressFailsTheEvent(t *testing.T) {
 // Only the second call of an overtaken record's handler decides the result, even if that call writes nothing.
 func TestOvertakenCallIsForgotten(t *testing.T) {
 	create := func(ctx context.Context, j *worker.Job, name string) error {
-		_, err := j.Put(ctx, "out", engine.Bytes([]byte(name)), &engine.PutOptions{CreateOnly: true})
+		_, err := j.Put(ctx, "out", engine.Bytes([]byte(name)), &guard.PutOptions{CreateOnly: true})
 		if errors.Is(err, engine.ErrExists) {
 			return nil
 		}

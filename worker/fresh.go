@@ -30,7 +30,7 @@ import (
 //
 // Fresh returns [guard.ErrInvalid] if the event's token is not from the worker's counter, and
 // [guard.ErrStale] if the scope was claimed after the event got its token. A fresh job that was created
-// before the claim may still be able to write. Other errors are those of [engine.Guard.Issue].
+// before the claim may still be able to write. Other errors are those of [guard.Guard.Issue].
 func (j *Job) Fresh(ctx context.Context) (*Job, error) {
 	tok, err := j.newToken(ctx, resendCure)
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/worker"
@@ -19,7 +20,7 @@ func fresh(t *testing.T, j *worker.Job) *worker.Job {
 
 func TestFreshConditions(t *testing.T) {
 	w, g, _ := open(t)
-	createOnly := &engine.PutOptions{CreateOnly: true}
+	createOnly := &guard.PutOptions{CreateOnly: true}
 	pausedA := fresh(t, begin(t, w, "A"))
 	pausedB := fresh(t, begin(t, w, "B"))
 	put(t, fresh(t, begin(t, w, "A")), "k", "first", createOnly, engine.Created)
@@ -27,8 +28,8 @@ func TestFreshConditions(t *testing.T) {
 	failsWith(t, putError(t, fresh(t, begin(t, w, "B")), "k", createOnly), engine.ErrExists, "")
 	failsWith(t, putError(t, pausedB, "k", createOnly), engine.ErrExists, "job.Fresh")
 	for _, paused := range []*worker.Job{pausedA, pausedB} {
-		failsWith(t, putError(t, paused, "k", &engine.PutOptions{IfETag: "old"}), engine.ErrPreconditionFailed, "job.Fresh")
-		_, err := paused.Delete(t.Context(), "k", &engine.DeleteOptions{IfETag: "old"})
+		failsWith(t, putError(t, paused, "k", &guard.PutOptions{IfETag: "old"}), engine.ErrPreconditionFailed, "job.Fresh")
+		_, err := paused.Delete(t.Context(), "k", &guard.DeleteOptions{IfETag: "old"})
 		failsWith(t, err, engine.ErrStale, "job.Fresh")
 	}
 	_, err := fresh(t, begin(t, w, "C")).Delete(t.Context(), "deleted", nil)
@@ -54,12 +55,12 @@ func TestNewTokensAreRefused(t *testing.T) {
 		version, err := issuer.NewPosition("shop", "orders", "").Token(scope, 0)
 		check(t, err)
 		refused(w.BeginWith(version, "7@0"), engine.ErrInvalid, "Worker.Begin")
-		refused(worker.New(g, nil, "scope", quiet).BeginWith(version, "7@0"), engine.ErrInvalid, "issuer")
+		refused(newWorker(g, nil, "scope", quiet).BeginWith(version, "7@0"), engine.ErrInvalid, "issuer")
 	}
 
 	old := begin(t, w, "old")
 	repeating := issuerFunc(func(string) (engine.Token, error) { return old.Token(), nil })
-	refused(begin(t, worker.New(g, repeating, "scope", quiet), "old"), engine.ErrIssuerRefuses, "reconcile")
+	refused(begin(t, newWorker(g, repeating, "scope", quiet), "old"), engine.ErrIssuerRefuses, "reconcile")
 
 	owner, err := l.Issue(t.Context(), "scope")
 	check(t, err)
@@ -69,21 +70,21 @@ func TestNewTokensAreRefused(t *testing.T) {
 		check(t, err)
 		return l.Issue(t.Context(), "scope")
 	})
-	refused(worker.New(g, claimsMeanwhile, "scope", quiet).BeginWith(old.Token(), "old"), engine.ErrStale, "as a new event")
+	refused(newWorker(g, claimsMeanwhile, "scope", quiet).BeginWith(old.Token(), "old"), engine.ErrStale, "as a new event")
 	refused(aboveTheClaim, engine.ErrStale, "is claimed")
 	put(t, fresh(t, begin(t, w, "sent again")), "k", "new", nil, engine.Created)
 }
 
 func TestOneKindOfTokenForAKey(t *testing.T) {
 	w, _, _ := open(t)
-	second := &engine.PutOptions{Sequence: 2}
+	second := &guard.PutOptions{Sequence: 2}
 	job := begin(t, w, "A")
 	put(t, job, "own", "1", nil, engine.Created)
 	failsWith(t, putError(t, fresh(t, job), "own", second), engine.ErrInvalid, "or with neither")
 	_, err := job.Update(t.Context(), "own", appending("2"), nil)
 	failsWith(t, err, engine.ErrInvalid, "or with neither")
 
-	put(t, job, "fresh", "1", &engine.PutOptions{DryRun: true}, engine.Created)
+	put(t, job, "fresh", "1", &guard.PutOptions{DryRun: true}, engine.Created)
 	put(t, fresh(t, fresh(t, job)), "fresh", "1", nil, engine.Created)
 	failsWith(t, putError(t, job, "fresh", second), engine.ErrInvalid, "or with neither")
 
@@ -130,7 +131,7 @@ func TestFreshConditionFailsInAStream(t *testing.T) {
 	consumers(t, func(c *consumer) {
 		c.deliver(afterFresh(func(_ context.Context, j *worker.Job, _ string) error {
 			c.deliver(afterFresh(c.put), numbered(1)...)
-			failsWith(c.T, putError(c.T, j, "out", &engine.PutOptions{IfETag: "old"}), engine.ErrPreconditionFailed, "job.Fresh")
+			failsWith(c.T, putError(c.T, j, "out", &guard.PutOptions{IfETag: "old"}), engine.ErrPreconditionFailed, "job.Fresh")
 			return nil
 		}), numbered(2)...)
 	}, "kafka")
@@ -167,7 +168,7 @@ func TestWarningsNameFreshAndUpdate(t *testing.T) {
 		t.Fatalf("it has warned too early: %s", warnings)
 	}
 	for _, key := range []string{"a", "b"} {
-		put(t, old, key, "3", &engine.PutOptions{IfETag: "x"}, worker.Superseded)
+		put(t, old, key, "3", &guard.PutOptions{IfETag: "x"}, worker.Superseded)
 		retry := begin(t, w, "new")
 		put(t, retry, key, "2", nil, worker.Kept)
 		put(t, retry, key+".sum", "of 2", nil, engine.Created)

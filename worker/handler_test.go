@@ -95,7 +95,7 @@ func TestFailedRecordFailsTheInvocation(t *testing.T) {
 			{true, "2", false, 1},
 			{true, "12", true, 0},
 		} {
-			w := worker.New(g, l, "scope", &worker.Options{Logger: quiet.Logger, ReportBatchItemFailures: tt.reportsItems})
+			w := newWorker(g, l, "scope", &worker.Options{Logger: quiet.Logger, ReportBatchItemFailures: tt.reportsItems})
 			response, err := lambdaHandlers(w, func(_ context.Context, _ *worker.Job, text string) error {
 				if strings.Contains(tt.failing, text) {
 					return errHandler

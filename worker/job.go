@@ -8,6 +8,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 )
 
 // A Job writes the output of one delivery of an event. It is safe for concurrent use, except for
@@ -29,8 +30,8 @@ func (j *Job) Token() guard.Token { return j.tok }
 // Event returns the event's id.
 func (j *Job) Event() string { return j.event }
 
-// Put calls [engine.Guard.Put] with the job's token and a write id derived from the event and the key.
-// opts must not set WriteID, Stamp or Hook. [Superseded] and [Kept] are outcomes, not errors, so a
+// Put calls [guard.Guard.Put] with the job's token and a write id derived from the event and the key.
+// opts must not set WriteID or Stamp. [Superseded] and [Kept] are outcomes, not errors, so a
 // handler can continue with its other keys. If events rewrite the key frequently, include [Job.Stamp]
 // in the body. A folder marker needs none, and can be rewritten at any time unless opts set StrictETag.
 // s3fence's own entries in opts.Metadata are ignored, so you can pass on the metadata of an input.
@@ -56,28 +57,30 @@ func (j *Job) Event() string { return j.event }
 // error, and the output is not written. To replace objects that were written without s3fence, set Adopt
 // in opts. An event that got its token before the key was adopted fails with [guard.ErrStale] until the
 // key has been written with a newer token.
-func (j *Job) Put(ctx context.Context, key string, body guard.Body, opts *engine.PutOptions) (engine.Result, error) {
-	return j.write(ctx, key, orZero(opts), func(tok guard.Token, o engine.PutOptions) (engine.Result, error) {
+func (j *Job) Put(ctx context.Context, key string, body guard.Body, opts *guard.PutOptions) (guard.Result, error) {
+	res, err := j.write(ctx, key, front.PutOptions(opts), func(tok guard.Token, o engine.PutOptions) (engine.Result, error) {
 		exemptMarker(&o, key, body.Size())
 		return j.w.putWithWaitHints(ctx, j.stampCure(), o, func(o *engine.PutOptions) (engine.Result, error) {
 			return j.w.g.Put(ctx, tok, key, body, o)
 		})
 	})
+	return guard.Result(res), err
 }
 
-// Delete wraps [engine.Guard.Delete] in the same way that Put wraps [engine.Guard.Put]. It writes a
+// Delete wraps [guard.Guard.Delete] in the same way that Put wraps [guard.Guard.Put]. It writes a
 // tombstone even if the key does not exist, as the Absent option does, because an older event may still
 // try to create the key.
-func (j *Job) Delete(ctx context.Context, key string, opts *engine.DeleteOptions) (engine.Result, error) {
-	o := orZero(opts)
+func (j *Job) Delete(ctx context.Context, key string, opts *guard.DeleteOptions) (guard.Result, error) {
+	o := front.DeleteOptions(opts)
 	o.Absent = true
-	asked := engine.PutOptions{Sequence: o.Sequence, WriteID: o.WriteID, Hook: o.Hook, DryRun: o.DryRun, IfETag: o.IfETag}
-	return j.write(ctx, key, asked, func(tok guard.Token, filled engine.PutOptions) (engine.Result, error) {
+	asked := engine.PutOptions{Sequence: o.Sequence, WriteID: o.WriteID, DryRun: o.DryRun, IfETag: o.IfETag}
+	res, err := j.write(ctx, key, asked, func(tok guard.Token, filled engine.PutOptions) (engine.Result, error) {
 		o.Sequence = filled.Sequence
 		o.WriteID = filled.WriteID
 		o.Hook = filled.Hook
 		return j.w.g.Delete(ctx, tok, key, &o)
 	})
+	return guard.Result(res), err
 }
 
 // Publish calls [publish.Publisher.Publish] with the job's token. The outcome is [Superseded] if a
@@ -85,22 +88,23 @@ func (j *Job) Delete(ctx context.Context, key string, opts *engine.DeleteOptions
 // for [Job.Put], and must not set Append, because the files of a superseded event would be missing.
 func (j *Job) Publish(ctx context.Context, dataset string, files []publish.File, opts *publish.Options) (set publish.Published, err error) {
 	o := orZero(opts)
-	asked := engine.PutOptions{Sequence: o.Sequence, WriteID: o.WriteID, Hook: o.Hook, DryRun: o.DryRun, Stamp: o.Stamp}
+	asked := engine.PutOptions{Sequence: o.Sequence, WriteID: o.WriteID, DryRun: o.DryRun, Stamp: o.Stamp}
 	if o.Append {
 		err = fmt.Errorf("%w: an event can't append to dataset %q, since it may arrive after a newer one: publish the whole set", guard.ErrInvalid, dataset)
 		return set, j.startWrite(ctx, publish.ManifestKey(dataset), asked).end(err)
 	}
-	set.Result, err = j.write(ctx, publish.ManifestKey(dataset), asked, func(tok guard.Token, filled engine.PutOptions) (engine.Result, error) {
+	res, err := j.write(ctx, publish.ManifestKey(dataset), asked, func(tok guard.Token, filled engine.PutOptions) (engine.Result, error) {
 		o.Sequence = filled.Sequence
 		o.WriteID = filled.WriteID
-		o.Hook = filled.Hook
+		front.SetHook(&o, filled.Hook)
 		o.Stamp = filled.Stamp
 		// Each delivery needs its own prefix, because an interrupted delivery may have uploaded different
 		// content.
 		rand.Read(o.WriteID[eventBytes+len(standInMark):])
-		set, err = publish.New(j.w.g).Publish(ctx, tok, dataset, files, &o)
-		return set.Result, err
+		set, err = publish.New((*guard.Guard)(j.w.g)).Publish(ctx, tok, dataset, files, &o)
+		return engine.Result(set.Result), err
 	})
+	set.Result = guard.Result(res)
 	return set, err
 }
 

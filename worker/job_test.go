@@ -5,6 +5,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/worker"
@@ -33,20 +34,6 @@ func TestContextOfAWriteChangesNoOtherWrite(t *testing.T) {
 	}, "kinesis")
 }
 
-func TestJobTakesNoHook(t *testing.T) {
-	w, _, _ := open(t)
-	j := begin(t, w, "A")
-	hook := &engine.WriteHook{Name: "entry", Allows: func(map[string]string) bool { return false }}
-	_, putErr := j.Put(t.Context(), "key", engine.Bytes(nil), &engine.PutOptions{Hook: hook})
-	_, deleteErr := j.Delete(t.Context(), "key", &engine.DeleteOptions{Hook: hook})
-	_, publishErr := j.Publish(t.Context(), "ds", oneFile("a"), &publish.Options{Hook: hook})
-	for i, err := range []error{putErr, deleteErr, publishErr} {
-		if !errors.Is(err, engine.ErrInvalid) {
-			t.Errorf("call %d: %v", i, err)
-		}
-	}
-}
-
 func TestPublish(t *testing.T) {
 	w, g, _ := open(t)
 	broken := errors.New("broken")
@@ -71,7 +58,7 @@ func TestPublish(t *testing.T) {
 			t.Errorf("delivery %d: %q, %v", i, set.Outcome, err)
 		}
 	}
-	if set, err := publish.New(g).Resolve(t.Context(), "ds", nil); err != nil || read(t, g, set.Files[0].Key("ds")) != "of B" {
+	if set, err := publish.New((*guard.Guard)(g)).Resolve(t.Context(), "ds", nil); err != nil || read(t, g, set.Files[0].Key("ds")) != "of B" {
 		t.Errorf("%+v, %v", set, err)
 	}
 	if _, err := begin(t, w, "C").Publish(t.Context(), "ds", nil, &publish.Options{Append: true}); !errors.Is(err, engine.ErrInvalid) {

@@ -17,7 +17,9 @@ import (
 	"github.com/aws/aws-lambda-go/events"
 	"github.com/aws/aws-lambda-go/lambda"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/lambdaapi"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
@@ -135,7 +137,7 @@ func TestSQSFailuresAreLogged(t *testing.T) {
 	var log bytes.Buffer
 	_, g, _ := open(t)
 	down := errors.New("the counter is down")
-	w := worker.New(g, issuerFunc(func(string) (engine.Token, error) { return engine.Token{}, down }), "scope",
+	w := newWorker(g, issuerFunc(func(string) (engine.Token, error) { return engine.Token{}, down }), "scope",
 		&worker.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	h := w.SQS(func(context.Context, *worker.Job, events.SQSMessage) error {
 		t.Error("the handler was run")
@@ -207,7 +209,7 @@ func TestKafka(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w, g, _ := open(t)
 			if token != nil {
-				w = worker.New(g, nil, "", quiet)
+				w = newWorker(g, nil, "", quiet)
 			}
 			r := &recorder{fail: map[string]bool{"0.6": true}}
 			h := w.Kafka(token, func(ctx context.Context, j *worker.Job, rec events.KafkaRecord) error {
@@ -282,7 +284,7 @@ func s3Record(change func(*events.S3EventRecord)) events.S3EventRecord {
 // ids records the events that a handler asked tokens for.
 func ids(t *testing.T, deliver func(w *worker.Worker)) (asked []string) {
 	_, g, l := open(t)
-	w := worker.New(g, issuerFunc(func(event string) (engine.Token, error) {
+	w := newWorker(g, issuerFunc(func(event string) (engine.Token, error) {
 		asked = append(asked, event)
 		return l.IssueFor(t.Context(), "scope", event)
 	}), "scope", quiet)
@@ -396,7 +398,7 @@ func TestOrderBySource(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			_, g, _ := open(t)
 			// No issuer is needed.
-			w := worker.New(g, nil, "scope", &worker.Options{Logger: slog.New(slog.DiscardHandler), Order: worker.OrderBySource})
+			w := newWorker(g, nil, "scope", &worker.Options{Logger: slog.New(slog.DiscardHandler), Order: worker.OrderBySource})
 			for n, order := range permutations(len(sequencers)) {
 				key := fmt.Sprint("out/", n)
 				newest := -1
@@ -433,7 +435,7 @@ func TestOrderBySource(t *testing.T) {
 // write. The source determines the sequence.
 func TestOrderBySourceRefused(t *testing.T) {
 	_, g, _ := open(t)
-	w := worker.New(g, nil, "scope", &worker.Options{Logger: slog.New(slog.DiscardHandler), Order: worker.OrderBySource})
+	w := newWorker(g, nil, "scope", &worker.Options{Logger: slog.New(slog.DiscardHandler), Order: worker.OrderBySource})
 	begin := func(key, sequencer string) (*worker.Job, error) {
 		var r events.S3EventRecord
 		r.S3.Bucket.Name, r.S3.Object.Key, r.S3.Object.Sequencer = "uploads", key, sequencer
@@ -447,7 +449,7 @@ func TestOrderBySourceRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := a.Put(t.Context(), "out", engine.Bytes(nil), &engine.PutOptions{Sequence: 2}); !errors.Is(err, engine.ErrInvalid) {
+	if _, err := a.Put(t.Context(), "out", engine.Bytes(nil), &guard.PutOptions{Sequence: 2}); !errors.Is(err, engine.ErrInvalid) {
 		t.Errorf("a sequence of its own: %v", err)
 	}
 	if _, err := a.Put(t.Context(), "out", engine.Bytes(nil), nil); err != nil {
@@ -469,7 +471,7 @@ func TestOrderBySourceRefused(t *testing.T) {
 // An event with no order of its own gets its number from the issuer, as before.
 func TestOrderBySourceWithout(t *testing.T) {
 	_, g, iss := open(t)
-	w := worker.New(g, iss, "scope", &worker.Options{Logger: slog.New(slog.DiscardHandler), Order: worker.OrderBySource})
+	w := newWorker(g, iss, "scope", &worker.Options{Logger: slog.New(slog.DiscardHandler), Order: worker.OrderBySource})
 	var tags events.S3EventRecord
 	tags.S3.Bucket.Name, tags.S3.Object.Key, tags.EventName = "uploads", "a", "ObjectTagging:Put"
 	tags.ResponseElements = map[string]string{"x-amz-request-id": "1"}
@@ -477,7 +479,7 @@ func TestOrderBySourceWithout(t *testing.T) {
 	if err != nil || j.Token().Scope() != "scope" || j.Token().Number() != 1 {
 		t.Errorf("tags: %v, %v", j, err)
 	}
-	none := worker.New(g, nil, "scope", &worker.Options{Logger: slog.New(slog.DiscardHandler), Order: worker.OrderBySource})
+	none := newWorker(g, nil, "scope", &worker.Options{Logger: slog.New(slog.DiscardHandler), Order: worker.OrderBySource})
 	if _, err := none.BeginS3(t.Context(), tags); !errors.Is(err, engine.ErrInvalid) || !strings.Contains(err.Error(), "no issuer") {
 		t.Errorf("tags, and no issuer: %v", err)
 	}
@@ -507,7 +509,7 @@ func serve(dir string) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-	w := worker.New(engine.New(l.Store("bucket"), nil), l, "scope", nil)
+	w := newWorker(engine.New(front.Unseal(l.Store("bucket")), nil), l, "scope", nil)
 	lambda.Start(w.SQS(func(ctx context.Context, j *worker.Job, m events.SQSMessage) error {
 		key, output, ok := strings.Cut(m.Body, " ")
 		if !ok {
@@ -561,7 +563,7 @@ func TestLambdaRuntime(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	g := engine.New(l.Store("bucket"), nil)
+	g := engine.New(front.Unseal(l.Store("bucket")), nil)
 	for _, step := range []struct{ id, body, answer, want string }{
 		{"A", "key ", done, "of A"},
 		{"B", "key of B", done, "of B"},
@@ -666,7 +668,7 @@ func TestDynamoDBStream(t *testing.T) {
 // The second event of each batch takes all the time that it gets, and then the guard's overtime.
 func TestAnswerBeforeTheDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := worker.New(engine.New(nil, nil), issuerFunc(func(string) (engine.Token, error) { return engine.NewToken(engine.IssuerID{1}, "scope", 1) }), "scope", quiet)
+		w := newWorker(engine.New(nil, nil), issuerFunc(func(string) (engine.Token, error) { return engine.NewToken(engine.IssuerID{1}, "scope", 1) }), "scope", quiet)
 		began := 0
 		handle := func(ctx context.Context) error {
 			if began++; began == 1 {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
@@ -16,21 +17,21 @@ import (
 )
 
 // everyWrite has each way in which a job can write the manifest's key of a dataset.
-var everyWrite = map[string]func(ctx context.Context, j *worker.Job, dataset string) (engine.Result, error){
-	"put": func(ctx context.Context, j *worker.Job, dataset string) (engine.Result, error) {
+var everyWrite = map[string]func(ctx context.Context, j *worker.Job, dataset string) (guard.Result, error){
+	"put": func(ctx context.Context, j *worker.Job, dataset string) (guard.Result, error) {
 		return j.Put(ctx, publish.ManifestKey(dataset), engine.Bytes([]byte(j.Stamp())), nil)
 	},
-	"stream": func(ctx context.Context, j *worker.Job, dataset string) (engine.Result, error) {
+	"stream": func(ctx context.Context, j *worker.Job, dataset string) (guard.Result, error) {
 		return j.PutStream(ctx, publish.ManifestKey(dataset), strings.NewReader(j.Stamp()), nil)
 	},
-	"delete": func(ctx context.Context, j *worker.Job, dataset string) (engine.Result, error) {
+	"delete": func(ctx context.Context, j *worker.Job, dataset string) (guard.Result, error) {
 		return j.Delete(ctx, publish.ManifestKey(dataset), nil)
 	},
-	"publish": func(ctx context.Context, j *worker.Job, dataset string) (engine.Result, error) {
+	"publish": func(ctx context.Context, j *worker.Job, dataset string) (guard.Result, error) {
 		set, err := j.Publish(ctx, dataset, oneFile("a"), nil)
 		return set.Result, err
 	},
-	"update": func(ctx context.Context, j *worker.Job, dataset string) (engine.Result, error) {
+	"update": func(ctx context.Context, j *worker.Job, dataset string) (guard.Result, error) {
 		return j.Update(ctx, publish.ManifestKey(dataset), func(_ []byte, stamp string) ([]byte, error) { return []byte(stamp), nil }, nil)
 	},
 }
@@ -57,7 +58,7 @@ func TestRedeliveryWritesATakenOutputAgain(t *testing.T) {
 	for range 2 {
 		job := begin(t, w, "A")
 		put(t, job, "status", "begun", nil, engine.Created)
-		put(t, job, "status", "done", &engine.PutOptions{Sequence: 2}, engine.Replaced)
+		put(t, job, "status", "done", &guard.PutOptions{Sequence: 2}, engine.Replaced)
 		check(t, g.Store().Delete(t.Context(), "status"))
 	}
 	_, err := g.Put(t.Context(), begin(t, w, "A").Token(), "status", engine.Bytes(nil), nil)
@@ -125,7 +126,7 @@ func TestServersNewEventAfterALateCreate(t *testing.T) {
 	warm := b.process()
 	for kind := range everyWrite {
 		key := publish.ManifestKey(kind)
-		paused := worker.New(ordinaryGuard(&delayed{b.Store, func() {
+		paused := newWorker(ordinaryGuard(&delayed{b.Store, func() {
 			begin(t, warm, kind+" between")
 			put(t, begin(t, warm, kind+" taken"), key, "taken", nil, engine.Created)
 			check(t, b.Delete(t.Context(), key))

@@ -8,25 +8,26 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/worker"
 )
 
 // jobWrites are the ways in which a job writes a key.
-var jobWrites = map[string]func(context.Context, *worker.Job, string) (engine.Result, error){
-	"Put": func(ctx context.Context, j *worker.Job, key string) (engine.Result, error) {
+var jobWrites = map[string]func(context.Context, *worker.Job, string) (guard.Result, error){
+	"Put": func(ctx context.Context, j *worker.Job, key string) (guard.Result, error) {
 		return j.Put(ctx, key, engine.Bytes([]byte("text")), nil)
 	},
-	"PutStream": func(ctx context.Context, j *worker.Job, key string) (engine.Result, error) {
+	"PutStream": func(ctx context.Context, j *worker.Job, key string) (guard.Result, error) {
 		return j.PutStream(ctx, key, strings.NewReader("text"), nil)
 	},
-	"Delete": func(ctx context.Context, j *worker.Job, key string) (engine.Result, error) {
+	"Delete": func(ctx context.Context, j *worker.Job, key string) (guard.Result, error) {
 		return j.Delete(ctx, key, nil)
 	},
-	"Update": func(ctx context.Context, j *worker.Job, key string) (engine.Result, error) {
+	"Update": func(ctx context.Context, j *worker.Job, key string) (guard.Result, error) {
 		return j.Update(ctx, key, appending("text"), nil)
 	},
-	"Publish": func(ctx context.Context, j *worker.Job, key string) (engine.Result, error) {
+	"Publish": func(ctx context.Context, j *worker.Job, key string) (guard.Result, error) {
 		set, err := j.Publish(ctx, key, oneFile("text"), nil)
 		return set.Result, err
 	},
@@ -68,9 +69,9 @@ func TestUpdateThatReturnsNilIsRefused(t *testing.T) {
 func TestIfETagNeedsAnOrderedSource(t *testing.T) {
 	w, _, _ := open(t)
 	writes := func(ctx context.Context, j *worker.Job) []error {
-		_, put := j.Put(ctx, "missing", engine.Bytes(nil), &engine.PutOptions{IfETag: "e"})
-		_, stream := j.PutStream(ctx, "missing", strings.NewReader("text"), &engine.PutOptions{IfETag: "e"})
-		_, deleted := j.Delete(ctx, "missing", &engine.DeleteOptions{IfETag: "e"})
+		_, put := j.Put(ctx, "missing", engine.Bytes(nil), &guard.PutOptions{IfETag: "e"})
+		_, stream := j.PutStream(ctx, "missing", strings.NewReader("text"), &guard.PutOptions{IfETag: "e"})
+		_, deleted := j.Delete(ctx, "missing", &guard.DeleteOptions{IfETag: "e"})
 		return []error{put, stream, deleted}
 	}
 	want := func(ctx context.Context, source string, j *worker.Job, allowed bool) {

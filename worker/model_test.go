@@ -19,6 +19,7 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/worker"
@@ -136,7 +137,7 @@ func plainExport(ctx context.Context, event string) error {
 // checksumAgrees reads the published set, or else the two plain keys.
 func checksumAgrees(b *memoryBucket, _ string) bool {
 	folder := ""
-	if m, err := publish.New(engine.New(b, nil)).Resolve(context.Background(), "export", nil); err == nil {
+	if m, err := publish.New((*guard.Guard)(engine.New(b, nil))).Resolve(context.Background(), "export", nil); err == nil {
 		folder = strings.TrimSuffix(m.Files[0].Key("export"), "data.csv")
 	}
 	return b.text(folder+"data.sha256") == fmt.Sprintf("%x", sha256.Sum256([]byte(b.text(folder+"data.csv"))))
@@ -176,7 +177,7 @@ func (h twins) endsRight(t *testing.T, seed uint64, guarded bool, s schedule) bo
 	handle := h.plain
 	if guarded {
 		handle = func(ctx context.Context, event string) error {
-			w := worker.New(ordinaryGuard(b), b, "scope", quiet)
+			w := newWorker(ordinaryGuard(b), b, "scope", quiet)
 			job, err := w.Begin(ctx, event)
 			if err != nil {
 				return err
@@ -328,7 +329,7 @@ func fifoEndsRight(t *testing.T, seed uint64, guarded bool) bool {
 		if in.fault == diesBeforeTheMessage {
 			return
 		}
-		w := worker.New(ordinaryGuard(b), b, "scope", &worker.Options{Logger: quiet.Logger, ReportBatchItemFailures: reportsItems})
+		w := newWorker(ordinaryGuard(b), b, "scope", &worker.Options{Logger: quiet.Logger, ReportBatchItemFailures: reportsItems})
 		handler := w.SQSEach(plainReport)
 		if guarded {
 			handler = w.SQS(writeReport)

@@ -67,7 +67,7 @@ func TestPutStreamReadsItsBodyOnce(t *testing.T) {
 			if err := c.put(ctx, j, name); err != nil {
 				return err
 			}
-			return c.note(j.PutStream(ctx, "stream", io.MultiReader(strings.NewReader(name), meanwhile), &engine.PutOptions{ExpectAbsent: true}))
+			return c.note(j.PutStream(ctx, "stream", io.MultiReader(strings.NewReader(name), meanwhile), nil))
 		}
 		if c.try(numbered(2)[0], handle) {
 			c.Error("the record was acknowledged")

@@ -7,15 +7,16 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/localstack"
-	"github.com/s3fence/s3fence/worker"
 )
 
 // The ETag of "52" shares its hash in the ledger with an earlier one, so it is written as a single-part upload.
 func TestDifferentContentGetsNoWarning(t *testing.T) {
 	w, warnings := withoutKMS(t)
-	var res engine.Result
+	var res guard.Result
 	for n := range 53 {
 		var err error
 		res, err = begin(t, w, fmt.Sprint(n)).Put(t.Context(), "counter", engine.Bytes(fmt.Append(nil, n)), nil)
@@ -39,7 +40,7 @@ func TestReplacementWithoutTimeLimits(t *testing.T) {
 		check(t, err)
 		t.Cleanup(func() { check(t, l.Close()) })
 		profile := func(context.Context) (engine.Profile, error) { return tt.profile, nil }
-		w := worker.New(engine.New(l.Store("bucket"), &engine.Options{Profile: profile}), l, "scope", quiet)
+		w := newWorker(engine.New(front.Unseal(l.Store("bucket")), &engine.Options{Profile: profile}), l, "scope", quiet)
 		put(t, begin(t, w, "A"), "k", "first", nil, engine.Created)
 		_, err = begin(t, w, "B").Put(t.Context(), "k", engine.Bytes([]byte("second")), nil)
 		if !errors.Is(err, engine.ErrRepeatableETag) || !strings.Contains(err.Error(), tt.want) || strings.Contains(err.Error(), tt.wantNot) {

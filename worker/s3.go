@@ -155,7 +155,7 @@ func notS3(why string) error {
 	return fmt.Errorf("%w: the event is not an S3 notification, since %s", guard.ErrInvalid, why)
 }
 
-// S3Own reports whether a notification is about one of s3fence's own objects ([engine.IsOwn]).
+// S3Own reports whether a notification is about one of s3fence's own objects, under .s3fence/.
 // A handler that reads notifications from a queue or a topic must skip these.
 func S3Own(r events.S3EventRecord) bool { return engine.IsOwn(decodedKey(r)) }
 

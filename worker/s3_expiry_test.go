@@ -27,7 +27,7 @@ func inBothOrders(t *testing.T, test func(*testing.T, *worker.Worker)) {
 	for name, options := range map[string]*worker.Options{"by counter": quiet, "by source": bySource} {
 		t.Run(name, func(t *testing.T) {
 			_, g, l := open(t)
-			test(t, worker.New(g, l, "scope", options))
+			test(t, newWorker(g, l, "scope", options))
 		})
 	}
 }
@@ -57,7 +57,7 @@ func TestExpiryIsNoRedeliveryOfItsUpload(t *testing.T) {
 
 func TestDelayedExpiryInTheOrderOfTheSource(t *testing.T) {
 	_, g, _ := open(t)
-	w := worker.New(g, nil, "scope", bySource)
+	w := newWorker(g, nil, "scope", bySource)
 	put(t, beginS3(t, w, change(uploaded, "2", "")), "out", "next", nil, guard.Created)
 	deleteOutput(t, beginS3(t, w, change(expired, "1", "")), worker.Superseded)
 }

@@ -157,7 +157,7 @@ func TestBeginS3KeepsTheOrderWithoutFailing(t *testing.T) {
 // A process remembers its own last write of the key, which another process has replaced.
 func TestRememberedPositionIsNeverFinal(t *testing.T) {
 	w, g, l := open(t)
-	other := worker.New(engine.New(g.Store(), nil), l, "scope", quiet)
+	other := newWorker(engine.New(g.Store(), nil), l, "scope", quiet)
 	check(t, notify(t.Context(), w, mirror, onAWS(uploaded, 1)))
 	check(t, notify(t.Context(), other, mirror, onAWS(uploaded, 3)))
 	check(t, notify(t.Context(), w, mirror, onAWS(uploaded, 2)))
@@ -195,15 +195,11 @@ func (c *countingIssuer) IssueFor(ctx context.Context, scope, event string) (eng
 
 // MinIO's notifications have no position. With unique ETags, as here, a Guard replaces its own output without a HEAD.
 func TestPositionsCostNoRequests(t *testing.T) {
-	writes := maps.Clone(jobWrites)
-	writes["ExpectAbsent"] = func(ctx context.Context, j *worker.Job, key string) (engine.Result, error) {
-		return j.Put(ctx, key, engine.Bytes([]byte("text")), &engine.PutOptions{ExpectAbsent: true})
-	}
-	for name, write := range writes {
+	for name, write := range jobWrites {
 		count := func(source string) (requests []int) {
 			_, g, l := open(t)
 			iss := &countingIssuer{EventIssuer: l}
-			w := worker.New(g, iss, "scope", quiet)
+			w := newWorker(g, iss, "scope", quiet)
 			put(t, begin(t, w, "first"), "warm-up", "text", nil, engine.Created)
 			for _, n := range []int{1, 2, 2, 3} {
 				r := onAWS(uploaded, n)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/worker"
 )
@@ -76,7 +77,7 @@ func TestOrderOfMinIOsSequencersGetsOneWarning(t *testing.T) {
 		{"ceph:s3", worker.OrderBySource, 0},
 	} {
 		var log bytes.Buffer
-		w := worker.New(g, l, "scope", &worker.Options{Order: c.order, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		w := newWorker(g, l, "scope", &worker.Options{Order: c.order, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		r := s3Record(func(r *events.S3EventRecord) { r.EventSource = c.source })
 		handler := w.S3(func(context.Context, *worker.Job, events.S3EventRecord) error { return nil })
 		check(t, handler(t.Context(), events.S3Event{Records: []events.S3EventRecord{r, r}}))
@@ -103,7 +104,7 @@ func TestEventWithItsOwnSequencerKeepsItsID(t *testing.T) {
 // A restore has the place of its upload. As another event, it would fail there at every delivery.
 func TestRestoreInTheOrderOfTheSource(t *testing.T) {
 	_, g, _ := open(t)
-	w := worker.New(g, nil, "scope", bySource)
+	w := newWorker(g, nil, "scope", bySource)
 	put(t, beginS3(t, w, afterUpload("ObjectCreated:Put", 0)), "status", "uploaded", nil, engine.Created)
 	put(t, beginS3(t, w, afterUpload("ObjectRestore:Completed", 1)), "status", "restored", nil, worker.Kept)
 }
@@ -120,7 +121,7 @@ func cephUpload(n int) events.S3EventRecord {
 
 func TestOrderOfCephsSequencers(t *testing.T) {
 	_, g, _ := open(t)
-	w := worker.New(g, nil, "scope", bySource)
+	w := newWorker(g, nil, "scope", bySource)
 	put(t, notified(t, w, "FFFFFFFFFFFFFFFF"), "out", "the highest place that 0.7.0 could store", nil, engine.Created)
 	for n := range 24 {
 		put(t, beginS3(t, w, cephUpload(n+1)), "out", fmt.Sprint(n), nil, engine.Replaced)
@@ -132,12 +133,12 @@ func TestOrderOfCephsSequencers(t *testing.T) {
 // Release 0.7.0 took Ceph's sequencers as they are, like those of any other source.
 func TestUpgradeWithCephsEventsPending(t *testing.T) {
 	_, g, _ := open(t)
-	w := worker.New(g, nil, "scope", bySource)
+	w := newWorker(g, nil, "scope", bySource)
 	for n := 1; n < 24; n++ {
 		key := fmt.Sprint("out/", n)
 		put(t, notified(t, w, cephUpload(n).S3.Object.Sequencer), key, "by 0.7.0", nil, engine.Created)
 		put(t, beginS3(t, w, cephUpload(n-1)), key, "older", nil, worker.Superseded)
-		put(t, beginS3(t, w, cephUpload(n)), key, "again", &engine.PutOptions{CreateOnly: n%2 == 0}, worker.Kept)
+		put(t, beginS3(t, w, cephUpload(n)), key, "again", &guard.PutOptions{CreateOnly: n%2 == 0}, worker.Kept)
 		put(t, beginS3(t, w, cephUpload(n+1)), key, "newer", nil, engine.Replaced)
 	}
 	_, err := notified(t, w, cephUpload(2).S3.Object.Sequencer).Delete(t.Context(), "deleted", nil)
@@ -154,7 +155,7 @@ func TestS3RefusesOtherPayloads(t *testing.T) {
 	} {
 		var e events.S3Event
 		check(t, json.Unmarshal([]byte(payload), &e))
-		for _, w := range []*worker.Worker{withCounter, worker.New(g, nil, "scope", bySource)} {
+		for _, w := range []*worker.Worker{withCounter, newWorker(g, nil, "scope", bySource)} {
 			err := w.S3(func(context.Context, *worker.Job, events.S3EventRecord) error { return errHandler })(t.Context(), e)
 			if !errors.Is(err, engine.ErrInvalid) || !strings.Contains(err.Error(), "not an S3 notification") || !strings.Contains(err.Error(), cure) {
 				t.Errorf("%s: %v", payload, err)
@@ -170,7 +171,7 @@ func TestRemovalOfAllVersionsIsNoRedelivery(t *testing.T) {
 		"s3:LifecycleDelMarkerExpiration:Delete": "s3:ObjectRemoved:DeleteMarkerCreated",
 	} {
 		withCounter, g, _ := open(t)
-		for key, w := range map[string]*worker.Worker{"by counter": withCounter, "by source": worker.New(g, nil, "scope", bySource)} {
+		for key, w := range map[string]*worker.Worker{"by counter": withCounter, "by source": newWorker(g, nil, "scope", bySource)} {
 			remove := func(want engine.Outcome) {
 				t.Helper()
 				if res, err := beginS3(t, w, afterUpload(removal, 1)).Delete(t.Context(), key, nil); err != nil || res.Outcome != want {
@@ -190,7 +191,7 @@ func TestRemovalOfAllVersionsIsNoRedelivery(t *testing.T) {
 
 func TestS3EventWithoutASequencer(t *testing.T) {
 	withCounter, g, _ := open(t)
-	withoutCounter := worker.New(g, nil, "scope", bySource)
+	withoutCounter := newWorker(g, nil, "scope", bySource)
 	var handMade events.S3EventRecord
 	handMade.S3.Bucket.Name = "in"
 	handMade.S3.Object.Key = "a.jpg"
@@ -220,7 +221,7 @@ func notified(t *testing.T, w *worker.Worker, sequencer string) *worker.Job {
 
 func TestRemovalOvertakesCreate(t *testing.T) {
 	_, g, _ := open(t)
-	w := worker.New(g, nil, "scope", bySource)
+	w := newWorker(g, nil, "scope", bySource)
 	for _, tt := range []struct{ key, removed, created string }{
 		{"never written", "0055AED6DCD90281E2", "0055AED6DCD90281E1"},
 		{"never written", "0055AED6DCD90281E4", "0055AED6DCD90281E3"}, // now over a tombstone
@@ -237,7 +238,7 @@ func TestRemovalOvertakesCreate(t *testing.T) {
 
 func TestSequencersOfDifferentLengths(t *testing.T) {
 	_, g, _ := open(t)
-	w := worker.New(g, nil, "scope", bySource)
+	w := newWorker(g, nil, "scope", bySource)
 	put(t, notified(t, w, "617f08299329d189"), "out", "older", nil, engine.Created)
 	put(t, notified(t, w, "006A00000000000001"), "out", "newer", nil, engine.Replaced)
 	put(t, notified(t, w, "617f08299329d189"), "out", "older", nil, worker.Superseded)
@@ -247,7 +248,7 @@ func TestSequencersOfDifferentLengths(t *testing.T) {
 // Those events must fail, not be dropped.
 func TestOutputOfARightPaddedSequencer(t *testing.T) {
 	_, g, _ := open(t)
-	w := worker.New(g, nil, "scope", bySource)
+	w := newWorker(g, nil, "scope", bySource)
 	put(t, notified(t, w, "17F3A1C2D4E5B6A7"+"00"), "out", "stored", nil, engine.Created)
 	res, err := notified(t, w, "17F3A1C2D4E5B6A8").Put(t.Context(), "out", engine.Bytes([]byte("newer")), nil)
 	if !errors.Is(err, engine.ErrStale) {
@@ -279,7 +280,7 @@ func TestS3SkipsOwnKeys(t *testing.T) {
 // The newer sequencer ends in a zero, as one that was padded on the right does.
 func TestLateShorterSequencer(t *testing.T) {
 	_, g, _ := open(t)
-	w := worker.New(g, nil, "scope", bySource)
+	w := newWorker(g, nil, "scope", bySource)
 	put(t, notified(t, w, "17F3A1C2D4E5B6A710"), "out", "newer", nil, engine.Created)
 	put(t, notified(t, w, "F7F3A1C2D4E5B6A7"), "out", "older", nil, worker.Superseded)
 }

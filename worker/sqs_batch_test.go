@@ -74,7 +74,7 @@ func TestConcurrencyDividesABatch(t *testing.T) {
 		{"q.fifo", "a1 b1? c1 a2", 1, 3600, "b1? c1 a2"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			handler := worker.New(nil, nil, "scope", atOnce(c.concurrency)).SQSEach(func(ctx context.Context, m events.SQSMessage) error {
+			handler := newWorker(nil, nil, "scope", atOnce(c.concurrency)).SQSEach(func(ctx context.Context, m events.SQSMessage) error {
 				time.Sleep(time.Second)
 				switch m.Body[2:] {
 				case "!":
@@ -104,7 +104,7 @@ func TestConcurrencyRaisesAPanicAfterTheOthers(t *testing.T) {
 				t.Errorf("the panic %v, after %d messages, with the log %q", value, ended.Load(), &log)
 			}
 		}()
-		w := worker.New(nil, nil, "scope", &worker.Options{Logger: slog.New(slog.NewTextHandler(&log, nil)), Concurrency: 3})
+		w := newWorker(nil, nil, "scope", &worker.Options{Logger: slog.New(slog.NewTextHandler(&log, nil)), Concurrency: 3})
 		reportedAsFailed(t, w.SQSEach(func(ctx context.Context, m events.SQSMessage) error {
 			if m.Body[0] == 'p' {
 				panic(errHandler)
@@ -119,7 +119,7 @@ func TestConcurrencyRaisesAPanicAfterTheOthers(t *testing.T) {
 // Three groups write a key each, and all add to one object. Then the whole batch is delivered again.
 func writeSideBySide(t *testing.T, g *engine.Guard, iss engine.EventIssuer) {
 	var allBegun sync.WaitGroup
-	handler := worker.New(g, iss, "scope", &worker.Options{Concurrency: 10}).SQS(func(ctx context.Context, j *worker.Job, m events.SQSMessage) error {
+	handler := newWorker(g, iss, "scope", &worker.Options{Concurrency: 10}).SQS(func(ctx context.Context, j *worker.Job, m events.SQSMessage) error {
 		if m.Body[1] == '1' {
 			allBegun.Done()
 			allBegun.Wait()
@@ -155,7 +155,7 @@ func TestServersConcurrency(t *testing.T) {
 // One of five messages is throttled for good. A batch of slow messages may still use all of its time.
 func TestOneMessageLeavesTimeForTheOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := worker.New(engine.New(nil, nil), issuerFunc(func(string) (engine.Token, error) { return engine.NewToken(engine.IssuerID{1}, "scope", 1) }), "scope", quiet)
+		w := newWorker(engine.New(nil, nil), issuerFunc(func(string) (engine.Token, error) { return engine.NewToken(engine.IssuerID{1}, "scope", 1) }), "scope", quiet)
 		for _, tt := range []struct {
 			arn, want string
 			takes     []string

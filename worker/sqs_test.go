@@ -18,7 +18,7 @@ import (
 // The newest version wins in any order, and after a redrive, which gives each message a new id.
 func TestVersionsNeedNoTable(t *testing.T) {
 	_, g, _ := open(t)
-	handler := byVersion(worker.New(g, nil, "reports", quiet))
+	handler := byVersion(newWorker(g, nil, "reports", quiet))
 	states := []string{"placed", "paid", "shipped"}
 	for id, order := range permutations(len(states)) {
 		for n, version := range append(order, order...) {
@@ -55,7 +55,7 @@ func TestScopeMismatchNamesItsCause(t *testing.T) {
 	renamed, err := issuer.NewPosition("shop", "purchases", "").Token(worker.GroupScope("scope", "1"), 2)
 	check(t, err)
 	failsWith(t, putError(t, w.BeginWith(renamed, "1@2"), "by source", nil), engine.ErrIssuerMismatch, "NewPosition")
-	_, err = begin(t, worker.New(g, l, "renamed", quiet), "B").Update(t.Context(), "by counter", appending("B"), nil)
+	_, err = begin(t, newWorker(g, l, "renamed", quiet), "B").Update(t.Context(), "by counter", appending("B"), nil)
 	failsWith(t, err, engine.ErrScopeMismatch, "the worker's scope has changed")
 }
 
@@ -66,7 +66,7 @@ func TestOutputDeletedWithoutTheGuard(t *testing.T) {
 	put(t, begin(t, w, "B"), "out", "B", nil, engine.Created)
 	check(t, g.Store().Delete(t.Context(), "out"))
 	failsWith(t, putError(t, begin(t, w, "A"), "out", nil), engine.ErrFenceLost, "restart this process")
-	restarted := worker.New(engine.New(g.Store(), nil), l, "scope", quiet)
+	restarted := newWorker(engine.New(g.Store(), nil), l, "scope", quiet)
 	put(t, begin(t, restarted, "A"), "out", "A", nil, engine.Created)
 }
 

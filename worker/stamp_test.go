@@ -15,16 +15,18 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/worker"
 )
 
 // smallLedger has so much metadata that only about 25 replacements fit into the ledger.
-func smallLedger() *engine.PutOptions {
-	return &engine.PutOptions{Headers: engine.Headers{Metadata: map[string]string{"m": strings.Repeat("x", 1750)}}}
+func smallLedger() *guard.PutOptions {
+	return &guard.PutOptions{Headers: engine.Headers{Metadata: map[string]string{"m": strings.Repeat("x", 1750)}}}
 }
 
 // fillLedger replaces key with stamped bytes until its ledger has overflowed.
@@ -70,12 +72,12 @@ func TestStampedBytesTwiceInOneJob(t *testing.T) {
 	cryptotest.SetGlobalRandom(t, 1) // with other stamps, two ETags may share their entry in the ledger
 	w, warnings := withoutKMS(t)
 	job := begin(t, w, "A")
-	put(t, job, "k", "busy "+job.Stamp(), &engine.PutOptions{Sequence: 1}, engine.Created)
-	put(t, job, "k", "busy "+job.Stamp(), &engine.PutOptions{Sequence: 2}, engine.Replaced)
-	if _, err := job.Put(t.Context(), "k", engine.Bytes([]byte("busy "+job.Stamp())), &engine.PutOptions{Sequence: 3}); !errors.Is(err, engine.ErrRepeatableETag) {
+	put(t, job, "k", "busy "+job.Stamp(), &guard.PutOptions{Sequence: 1}, engine.Created)
+	put(t, job, "k", "busy "+job.Stamp(), &guard.PutOptions{Sequence: 2}, engine.Replaced)
+	if _, err := job.Put(t.Context(), "k", engine.Bytes([]byte("busy "+job.Stamp())), &guard.PutOptions{Sequence: 3}); !errors.Is(err, engine.ErrRepeatableETag) {
 		t.Errorf("the third time: %v", err)
 	}
-	put(t, job, "k", "done "+job.Stamp(), &engine.PutOptions{Sequence: 3}, engine.Replaced)
+	put(t, job, "k", "done "+job.Stamp(), &guard.PutOptions{Sequence: 3}, engine.Replaced)
 	if warnings.Len() > 0 {
 		t.Errorf("it has warned: %s", warnings)
 	}
@@ -167,7 +169,7 @@ func TestWaitNamesTheCures(t *testing.T) {
 		why = w.Why
 		cancel()
 	}
-	if _, err := begin(t, w, "A").Put(ctx, "k", engine.Bytes([]byte("OK")), &engine.PutOptions{Wait: wait}); !errors.Is(err, context.Canceled) {
+	if _, err := begin(t, w, "A").Put(ctx, "k", engine.Bytes([]byte("OK")), &guard.PutOptions{Wait: wait}); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v, want an interrupted wait", err)
 	}
 	wantCures(t, why)
@@ -176,7 +178,7 @@ func TestWaitNamesTheCures(t *testing.T) {
 func TestStampIsTheJobsOwn(t *testing.T) {
 	w, _ := withoutKMS(t)
 	job := begin(t, w, "A")
-	if _, err := job.Put(t.Context(), "k", engine.Bytes(nil), &engine.PutOptions{Stamp: new(engine.Stamp)}); !errors.Is(err, engine.ErrInvalid) {
+	if _, err := job.Put(t.Context(), "k", engine.Bytes(nil), &guard.PutOptions{Stamp: new(engine.Stamp)}); !errors.Is(err, engine.ErrInvalid) {
 		t.Errorf("put: %v", err)
 	}
 	if _, err := job.Publish(t.Context(), "set", nil, &publish.Options{Stamp: new(engine.Stamp)}); !errors.Is(err, engine.ErrInvalid) || !strings.Contains(err.Error(), "stamp") {
@@ -221,8 +223,8 @@ func TestStampInFileFormats(t *testing.T) {
 	profile := func(context.Context) (engine.Profile, error) {
 		return engine.Profile{Pass: true, TimeLimited: true}, nil
 	}
-	g := engine.New(local.Store("bucket"), &engine.Options{Profile: profile})
-	w := worker.New(g, local, "scope", quiet)
+	g := engine.New(front.Unseal(local.Store("bucket")), &engine.Options{Profile: profile})
+	w := newWorker(g, local, "scope", quiet)
 
 	for _, c := range []struct {
 		key            string
@@ -242,7 +244,7 @@ func TestStampInFileFormats(t *testing.T) {
 		_, err := g.Store().Put(t.Context(), c.key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("old"))})
 		check(t, err)
 		job := begin(t, w, c.key)
-		_, err = job.Put(t.Context(), c.key, engine.Bytes(c.encode(job.Stamp())), &engine.PutOptions{Adopt: true})
+		_, err = job.Put(t.Context(), c.key, engine.Bytes(c.encode(job.Stamp())), &guard.PutOptions{Adopt: true})
 		if c.hidden {
 			if !errors.Is(err, engine.ErrRepeatableETag) {
 				t.Errorf("%s: %v, want a refusal", c.key, err)

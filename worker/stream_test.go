@@ -11,8 +11,10 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/issuer"
@@ -48,7 +50,7 @@ func TestRewindPublishes(t *testing.T) {
 					_, err := j.Publish(ctx, "ds", oneFile(name), nil)
 					return err
 				}, records...)
-				set, err := publish.New(c.g).Resolve(c.Context(), "ds", nil)
+				set, err := publish.New((*guard.Guard)(c.g)).Resolve(c.Context(), "ds", nil)
 				check(c.T, err)
 				c.holds(set.Files[0].Key("ds"), "4")
 			}, "dynamodb")
@@ -286,7 +288,7 @@ func TestPositionCopiedOrDamaged(t *testing.T) {
 
 // Without its position, an earlier record could replace the output.
 func TestNoRoomForAPosition(t *testing.T) {
-	o := engine.PutOptions{Headers: engine.Headers{Metadata: map[string]string{"a": strings.Repeat("x", 1850)}}}
+	o := guard.PutOptions{Headers: engine.Headers{Metadata: map[string]string{"a": strings.Repeat("x", 1850)}}}
 	consumers(t, func(c *consumer) {
 		c.deliver(c.put, numbered(1)...)
 		for _, write := range contentWrites {
@@ -427,7 +429,7 @@ func TestReplayOfTheSameBytes(t *testing.T) {
 	l, err := localstack.Open(t.TempDir(), &localstack.Options{MD5ETags: true})
 	check(t, err)
 	defer l.Close()
-	g := engine.New(l.Store("bucket"), &engine.Options{Profile: s3store.AWSProfile("bucket")})
+	g := engine.New(front.Unseal(l.Store("bucket")), &engine.Options{Profile: s3store.AWSProfile("bucket")})
 	c := &consumer{T: t, g: g, iss: l, source: viaKinesis}
 	for _, c.replay = range []string{"", "fix"} {
 		c.deliver(func(ctx context.Context, j *worker.Job, name string) error {
@@ -441,7 +443,7 @@ func TestReplayLeavesOtherIDsAlone(t *testing.T) {
 	_, g, l := open(t)
 	ctx := t.Context()
 	idsWith := func(replay string) (ids []string) {
-		w := worker.New(g, l, "scope", &worker.Options{Logger: quiet.Logger, Replay: replay})
+		w := newWorker(g, l, "scope", &worker.Options{Logger: quiet.Logger, Replay: replay})
 		note := func(j *worker.Job) error {
 			ids = append(ids, j.Event())
 			return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/s3fence/s3fence/internal/base/advice"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 )
 
 const (
@@ -38,19 +39,19 @@ const (
 //
 // opts are as for [Job.Put], and must not set IfETag or CreateOnly. With Adopt, change receives the
 // content of an object that was written without s3fence. The key must not also be written with an
-// event's own token. The errors are those of [Job.Fresh] and [engine.Guard.Put], and
+// event's own token. The errors are those of [Job.Fresh] and [guard.Guard.Put], and
 // [guard.ErrIssuerRefuses] if the counter is behind the object's token.
-func (j *Job) Update(ctx context.Context, key string, change func(old []byte, stamp string) ([]byte, error), opts *engine.PutOptions) (engine.Result, error) {
-	u := update{job: j, key: key, change: change, opts: orZero(opts), res: engine.Result{Key: key, URL: j.w.g.Store().URL(key)}}
+func (j *Job) Update(ctx context.Context, key string, change func(old []byte, stamp string) ([]byte, error), opts *guard.PutOptions) (guard.Result, error) {
+	u := update{job: j, key: key, change: change, opts: front.PutOptions(opts), res: engine.Result{Key: key, URL: j.w.g.Store().URL(key)}}
 	watched := j.startWrite(ctx, key, engine.PutOptions{DryRun: u.opts.DryRun})
 	watched.isUpdate = true
 	err := u.run(ctx)
 	u.res.Requests = u.requests
 	if u.declined {
 		watched.abandon()
-		return u.res, err
+		return guard.Result(u.res), err
 	}
-	return u.res, watched.end(err)
+	return guard.Result(u.res), watched.end(err)
 }
 
 // An update is one call of [Job.Update].

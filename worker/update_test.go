@@ -15,7 +15,9 @@ import (
 	"github.com/aws/aws-lambda-go/events"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
 	"github.com/s3fence/s3fence/worker"
@@ -33,8 +35,8 @@ func TestUpdateReadsWhatIsThere(t *testing.T) {
 	_, err = job.Update(t.Context(), "unfenced", appending("+"), nil)
 	failsWith(t, err, engine.ErrUnfenced, "PutOptions.Adopt")
 	for key, want := range map[string]string{"missing": "nil+", "deleted": "nil+", "empty": "+", "unfenced": "plain+"} {
-		update(t, job, key, "dry", &engine.PutOptions{Adopt: true, DryRun: true})
-		update(t, job, key, "+", &engine.PutOptions{Adopt: true})
+		update(t, job, key, "dry", &guard.PutOptions{Adopt: true, DryRun: true})
+		update(t, job, key, "+", &guard.PutOptions{Adopt: true})
 		if got := read(t, g, key); got != want {
 			t.Errorf("%s holds %q, want %q", key, got, want)
 		}
@@ -47,7 +49,7 @@ func TestUpdateStartsAgain(t *testing.T) {
 	lower := fresh(t, begin(t, w, "lower"))
 	otherWriters := []func(){
 		func() { put(t, lower, "k", "1", nil, engine.Created) },
-		func() { put(t, lower, "k", "2", &engine.PutOptions{Sequence: 2}, engine.Replaced) },
+		func() { put(t, lower, "k", "2", &guard.PutOptions{Sequence: 2}, engine.Replaced) },
 		func() { update(t, begin(t, w, "higher"), "k", "3", nil) },
 		func() {},
 	}
@@ -84,7 +86,7 @@ func TestUpdateStopsAtARestoredCounter(t *testing.T) {
 func TestUpdateRefuses(t *testing.T) {
 	w, _ := withoutKMS(t)
 	job := begin(t, w, "A")
-	for _, o := range []engine.PutOptions{{IfETag: "x"}, {CreateOnly: true}, {Stamp: new(engine.Stamp)}, {WriteID: engine.WriteID{1}}} {
+	for _, o := range []guard.PutOptions{{IfETag: "x"}, {CreateOnly: true}, {Stamp: new(engine.Stamp)}, {WriteID: engine.WriteID{1}}} {
 		_, err := job.Update(t.Context(), "k", appending(""), &o)
 		failsWith(t, err, engine.ErrInvalid, "do not set")
 	}
@@ -121,7 +123,7 @@ func TestUpdateEndsAtABadReading(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w, g, l := open(t)
 			update(t, begin(t, w, "A"), "k", "", nil)
-			w = worker.New(engine.New(misreadStore{g.Store(), change}, nil), l, "scope", quiet)
+			w = newWorker(engine.New(misreadStore{g.Store(), change}, nil), l, "scope", quiet)
 			_, err := begin(t, w, "B").Update(t.Context(), "k", appending("B"), nil)
 			if !strings.Contains(fmt.Sprint(err), cure) || read(t, g, "k") != "nil" {
 				t.Errorf("got %v, want %q and no write", err, cure)
@@ -153,7 +155,7 @@ func TestServersUpdate(t *testing.T) {
 	iss, _, _ := onDynalite(t)
 	var workers sync.WaitGroup
 	for i := range 30 {
-		handler := worker.New(ordinaryGuard(s3store.New(client, bucket, nil)), iss, "scope", nil).SQS(addToSet)
+		handler := newWorker(ordinaryGuard(front.Unseal(s3store.New(client, bucket, nil))), iss, "scope", nil).SQS(addToSet)
 		workers.Go(func() {
 			for n := range 10 {
 				id := fmt.Sprint(i, "-", n)
@@ -209,7 +211,7 @@ func TestUpdateTakesTwoRoundTripsToItsKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, g, l := open(t)
 		update(t, begin(t, w, "A"), "k", "A", nil)
-		job := begin(t, worker.New(engine.New(distantStore{g.Store()}, nil), l, "scope", quiet), "B")
+		job := begin(t, newWorker(engine.New(distantStore{g.Store()}, nil), l, "scope", quiet), "B")
 		began := time.Now()
 		update(t, job, "k", "B", nil)
 		if took := time.Since(began); took != 2*time.Second {
@@ -256,7 +258,7 @@ func TestUpdateWithOneConnection(t *testing.T) {
 		w, g, l := open(t)
 		update(t, begin(t, w, "A"), "k", "A", nil)
 		store := oneConnection{g.Store(), make(chan struct{}, 1)}
-		update(t, begin(t, worker.New(engine.New(store, nil), l, "scope", quiet), "B"), "k", "B", nil)
+		update(t, begin(t, newWorker(engine.New(store, nil), l, "scope", quiet), "B"), "k", "B", nil)
 	})
 }
 
@@ -277,7 +279,7 @@ func (s *vanishing) Get(ctx context.Context, key string, o engine.ReadOptions) (
 func TestUpdateOfAnObjectThatVanishes(t *testing.T) {
 	l, remove := embedded()
 	defer remove()
-	w := worker.New(engine.New(&vanishing{Store: l.Store("bucket")}, nil), l, "s", nil)
+	w := newWorker(engine.New(&vanishing{Store: front.Unseal(l.Store("bucket"))}, nil), l, "s", nil)
 	res, err := begin(t, w, "A").Update(t.Context(), "k", func(old []byte, _ string) ([]byte, error) { return append(old, 'x'), nil }, nil)
 	if err != nil || res.Outcome != engine.Created || res.Bytes != 1 {
 		t.Errorf("%+v, %v", res, err)

@@ -90,8 +90,8 @@ type Worker struct {
 
 // New returns a Worker that writes through g with tokens of scope from iss. iss
 // may be nil if each event has its own token ([Worker.BeginWith], [OrderBySource]). opts may be nil.
-func New(g *engine.Guard, iss guard.EventIssuer, scope string, opts *Options) *Worker {
-	w := &Worker{g: g, iss: iss, scope: scope}
+func New(g *guard.Guard, iss guard.EventIssuer, scope string, opts *Options) *Worker {
+	w := &Worker{g: (*engine.Guard)(g), iss: iss, scope: scope}
 	if opts != nil {
 		w.log = opts.Logger
 		w.order = opts.Order
@@ -137,7 +137,7 @@ func (w *Worker) eventToken(ctx context.Context, event string) (guard.Token, err
 }
 
 // BeginWith is like [Worker.Begin], but for an event whose token is already known, for example from its
-// position in a log (issuer.Position). The token must be the same in every delivery.
+// position in a log (package position). The token must be the same in every delivery.
 func (w *Worker) BeginWith(tok guard.Token, event string) *Job {
 	d := &delivery{w: w, eventToken: tok, keys: make(map[string]keyUse)}
 	return d.newJob(tok, event)

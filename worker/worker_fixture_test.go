@@ -18,8 +18,10 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/minio/minio-go/v7/pkg/sse"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
@@ -126,7 +128,7 @@ func consumers(t *testing.T, test func(*consumer), names ...string) {
 }
 
 func (c *consumer) worker() *worker.Worker {
-	return worker.New(c.g, c, "scope", &worker.Options{Logger: quiet.Logger, Replay: c.replay})
+	return newWorker(c.g, c, "scope", &worker.Options{Logger: quiet.Logger, Replay: c.replay})
 }
 
 func (c *consumer) try(r record, h recordHandler) bool {
@@ -148,7 +150,7 @@ func (c *consumer) deliver(h recordHandler, records ...record) {
 	}
 }
 
-func (c *consumer) note(res engine.Result, err error) error {
+func (c *consumer) note(res guard.Result, err error) error {
 	if err == nil {
 		c.outcomes = append(c.outcomes, res.Outcome)
 	}
@@ -156,7 +158,7 @@ func (c *consumer) note(res engine.Result, err error) error {
 }
 
 func (c *consumer) putAt(ctx context.Context, j *worker.Job, key, text string, sequence int64) error {
-	return c.note(j.Put(ctx, key, engine.Bytes([]byte(text)), &engine.PutOptions{SSE: "aws:kms", Sequence: sequence}))
+	return c.note(j.Put(ctx, key, engine.Bytes([]byte(text)), &guard.PutOptions{SSE: "aws:kms", Sequence: sequence}))
 }
 
 // put is a handler that writes the key "out".
@@ -166,7 +168,7 @@ func (c *consumer) put(ctx context.Context, j *worker.Job, name string) error {
 
 // putUnmarked writes "out" as release 0.4.0 does.
 func (c *consumer) putUnmarked(ctx context.Context, j *worker.Job, name string) error {
-	return c.put(ctx, worker.New(c.g, nil, "", quiet).BeginWith(j.Token(), j.Event()), name)
+	return c.put(ctx, newWorker(c.g, nil, "", quiet).BeginWith(j.Token(), j.Event()), name)
 }
 
 func (c *consumer) holds(key, want string, outcomes ...engine.Outcome) {
@@ -249,7 +251,7 @@ func failsWith(t *testing.T, err, want error, cure string) {
 	}
 }
 
-func putError(t *testing.T, j *worker.Job, key string, opts *engine.PutOptions) error {
+func putError(t *testing.T, j *worker.Job, key string, opts *guard.PutOptions) error {
 	_, err := j.Put(t.Context(), key, engine.Bytes([]byte("refused")), opts)
 	return err
 }
@@ -269,7 +271,7 @@ func withoutKMS(t *testing.T) (*worker.Worker, *bytes.Buffer) {
 	}
 	var warnings bytes.Buffer
 	log := slog.New(slog.NewTextHandler(&warnings, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	return worker.New(engine.New(l.Store("bucket"), &engine.Options{Profile: profile}), l, "scope", &worker.Options{Logger: log}), &warnings
+	return newWorker(engine.New(front.Unseal(l.Store("bucket")), &engine.Options{Profile: profile}), l, "scope", &worker.Options{Logger: log}), &warnings
 }
 
 // appending returns a change that adds text. It writes "nil" for an old that is nil.
@@ -282,7 +284,7 @@ func appending(text string) func([]byte, string) ([]byte, error) {
 	}
 }
 
-func update(t *testing.T, j *worker.Job, key, text string, opts *engine.PutOptions) {
+func update(t *testing.T, j *worker.Job, key, text string, opts *guard.PutOptions) {
 	t.Helper()
 	_, err := j.Update(t.Context(), key, appending(text), opts)
 	check(t, err)
@@ -302,8 +304,8 @@ func open(t testing.TB) (*worker.Worker, *engine.Guard, *localstack.Local) {
 			t.Error(err)
 		}
 	})
-	g := engine.New(l.Store("bucket"), nil)
-	return worker.New(g, l, "scope", quiet), g, l
+	g := engine.New(front.Unseal(l.Store("bucket")), nil)
+	return newWorker(g, l, "scope", quiet), g, l
 }
 
 func begin(t testing.TB, w *worker.Worker, event string) *worker.Job {
@@ -316,7 +318,7 @@ func begin(t testing.TB, w *worker.Worker, event string) *worker.Job {
 }
 
 // put writes and checks the outcome.
-func put(t testing.TB, j *worker.Job, key, body string, opts *engine.PutOptions, want engine.Outcome) {
+func put(t testing.TB, j *worker.Job, key, body string, opts *guard.PutOptions, want engine.Outcome) {
 	t.Helper()
 	res, err := j.Put(t.Context(), key, engine.Bytes([]byte(body)), opts)
 	if err != nil || res.Outcome != want {
@@ -361,12 +363,12 @@ func newVersionedBucket(t *testing.T) versionedBucket {
 	check(t, err)
 	serverstest.KeepVersions(t, minio, name)
 	iss, _, _ := onDynalite(t)
-	return versionedBucket{s3store.New(client, name, nil), iss}
+	return versionedBucket{front.Unseal(s3store.New(client, name, nil)), iss}
 }
 
 // process returns a worker that remembers nothing.
 func (b versionedBucket) process() *worker.Worker {
-	return worker.New(ordinaryGuard(b.Store), b.issuer, "scope", quiet)
+	return newWorker(ordinaryGuard(b.Store), b.issuer, "scope", quiet)
 }
 
 func check(t *testing.T, err error) {
@@ -384,7 +386,7 @@ func onMinIO(t *testing.T) (bucket string, stores map[string]engine.Store) {
 	check(t, err)
 	other := serverstest.MinIOClient(t, s)
 	check(t, other.SetBucketEncryption(t.Context(), bucket, sse.NewConfigurationSSEKMS("s3fence-key")))
-	return bucket, map[string]engine.Store{"aws": s3store.New(client, bucket, nil), "minio": s3store.NewMinIO(other, bucket, nil)}
+	return bucket, map[string]engine.Store{"aws": front.Unseal(s3store.New(client, bucket, nil)), "minio": front.Unseal(s3store.NewMinIO(other, bucket, nil))}
 }
 
 // onDynalite returns an issuer on a new table that has a counter of "scope".
@@ -408,4 +410,9 @@ func (d *delayed) Put(ctx context.Context, key string, req engine.PutRequest) (e
 	d.before = func() {}
 	before()
 	return d.Store.Put(ctx, key, req)
+}
+
+// newWorker is [worker.New] for a Guard over one of the tests' stores.
+func newWorker(g *engine.Guard, iss guard.EventIssuer, scope string, opts *worker.Options) *worker.Worker {
+	return worker.New((*guard.Guard)(g), iss, scope, opts)
 }

@@ -25,9 +25,11 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/smithy-go"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/admin"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -148,14 +150,14 @@ func TestServersWithoutKMS(t *testing.T) {
 			log := slog.New(slog.NewTextHandler(&warnings, &slog.HandlerOptions{Level: slog.LevelWarn}))
 			var processes [2]*worker.Worker
 			for i := range processes {
-				g := engine.New(s3store.New(serverstest.S3Client(objects), guarded, nil), &engine.Options{Profile: profile, Logger: log})
-				processes[i] = worker.New(g, iss, "scope", &worker.Options{Logger: log})
+				g := engine.New(front.Unseal(s3store.New(serverstest.S3Client(objects), guarded, nil)), &engine.Options{Profile: profile, Logger: log})
+				processes[i] = newWorker(g, iss, "scope", &worker.Options{Logger: log})
 			}
 			before := eventRequests(countersProxy)
 
 			for n := range *eventsFlag {
 				key, body := ordinary.output(n)
-				var res engine.Result
+				var res guard.Result
 				failures, err := ordinary.deliver(t.Context(), processes[n%2], n, func(ctx context.Context, job *worker.Job) (err error) {
 					if body == "" {
 						res, err = job.Delete(ctx, key, nil)
@@ -257,11 +259,11 @@ func TestServers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		g = vouched.Guard(s3store.New(serverstest.S3Client(objects), bucket, nil), nil)
+		g = vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(objects), bucket, nil)), nil)
 		var mu sync.Mutex
 		var outcomes []engine.Outcome
-		h := worker.New(g, iss, "scope", quiet).SQS(func(ctx context.Context, j *worker.Job, m events.SQSMessage) error {
-			res, err := j.Put(ctx, "key", engine.Bytes([]byte(m.Body)), &engine.PutOptions{SSE: "aws:kms"})
+		h := newWorker(g, iss, "scope", quiet).SQS(func(ctx context.Context, j *worker.Job, m events.SQSMessage) error {
+			res, err := j.Put(ctx, "key", engine.Bytes([]byte(m.Body)), &guard.PutOptions{SSE: "aws:kms"})
 			mu.Lock()
 			defer mu.Unlock()
 			outcomes = append(outcomes, res.Outcome)
@@ -330,25 +332,25 @@ func TestServersExpiredOutput(t *testing.T) {
 	ctx := t.Context()
 	b := newVersionedBucket(t)
 	for key, c := range map[string]struct {
-		write func(job *worker.Job, key string, adopt bool) (engine.Result, error)
+		write func(job *worker.Job, key string, adopt bool) (guard.Result, error)
 		want  engine.Outcome
 		holds string
 	}{
-		"put": {func(job *worker.Job, key string, adopt bool) (engine.Result, error) {
-			return job.Put(ctx, key, engine.Bytes([]byte(job.Event()+job.Stamp())), &engine.PutOptions{Adopt: adopt})
+		"put": {func(job *worker.Job, key string, adopt bool) (guard.Result, error) {
+			return job.Put(ctx, key, engine.Bytes([]byte(job.Event()+job.Stamp())), &guard.PutOptions{Adopt: adopt})
 		}, engine.Created, "newer"},
-		"create-only": {func(job *worker.Job, key string, adopt bool) (engine.Result, error) {
-			return job.Put(ctx, key, engine.Bytes([]byte(job.Event()+job.Stamp())), &engine.PutOptions{Adopt: adopt, CreateOnly: true})
+		"create-only": {func(job *worker.Job, key string, adopt bool) (guard.Result, error) {
+			return job.Put(ctx, key, engine.Bytes([]byte(job.Event()+job.Stamp())), &guard.PutOptions{Adopt: adopt, CreateOnly: true})
 		}, engine.Created, "newer"},
-		"large": {func(job *worker.Job, key string, adopt bool) (engine.Result, error) {
-			return job.Put(ctx, key, engine.Bytes([]byte(strings.Repeat("same", 7<<18))), &engine.PutOptions{Adopt: adopt})
+		"large": {func(job *worker.Job, key string, adopt bool) (guard.Result, error) {
+			return job.Put(ctx, key, engine.Bytes([]byte(strings.Repeat("same", 7<<18))), &guard.PutOptions{Adopt: adopt})
 		}, engine.Created, "same"},
-		"delete": {func(job *worker.Job, key string, adopt bool) (engine.Result, error) {
-			return job.Delete(ctx, key, &engine.DeleteOptions{Adopt: adopt})
+		"delete": {func(job *worker.Job, key string, adopt bool) (guard.Result, error) {
+			return job.Delete(ctx, key, &guard.DeleteOptions{Adopt: adopt})
 		}, engine.Removed, "s3fence_tombstone"},
 	} {
 		t.Run(key, func(t *testing.T) {
-			deliver := func(w *worker.Worker, event string, adopt bool, want engine.Outcome, wantErr error) engine.Result {
+			deliver := func(w *worker.Worker, event string, adopt bool, want engine.Outcome, wantErr error) guard.Result {
 				t.Helper()
 				job, err := w.Begin(ctx, event)
 				check(t, err)
@@ -394,9 +396,9 @@ func TestServersExpiredOutputOfAStream(t *testing.T) {
 	b := newVersionedBucket(t)
 	deliver := func(offset int64, want engine.Outcome) {
 		t.Helper()
-		var res engine.Result
+		var res guard.Result
 		err := b.process().Kafka(nil, func(ctx context.Context, job *worker.Job, _ events.KafkaRecord) (err error) {
-			res, err = job.Put(ctx, "key", engine.Bytes([]byte(job.Stamp())), &engine.PutOptions{Adopt: true})
+			res, err = job.Put(ctx, "key", engine.Bytes([]byte(job.Stamp())), &guard.PutOptions{Adopt: true})
 			return err
 		})(t.Context(), events.KafkaEvent{Records: map[string][]events.KafkaRecord{"orders-0": {{Topic: "orders", Offset: offset}}}})
 		if err != nil || res.Outcome != want {
@@ -421,7 +423,7 @@ func TestServersExpiredOutputIsUpdated(t *testing.T) {
 				t.Errorf("the deleted bytes are back: %q", old)
 			}
 			return []byte(stamp), nil
-		}, &engine.PutOptions{Adopt: true})
+		}, &guard.PutOptions{Adopt: true})
 		return err
 	}
 	for range 2 {
@@ -458,7 +460,7 @@ func TestServersExpiredManifest(t *testing.T) {
 	_, err = job.Publish(ctx, "set", unreadable, adopt)
 	failsWith(t, err, errHandler, "")
 	// The retry is delivered twice, and one delivery overtakes the other.
-	slow := worker.New(ordinaryGuard(&delayed{b.Store, func() {
+	slow := newWorker(ordinaryGuard(&delayed{b.Store, func() {
 		if set, err := begin(t, b.process(), "B").Publish(ctx, "set", oneFile("B"), adopt); err != nil || set.Outcome != engine.Created {
 			t.Errorf("the retry: %q, %v", set.Outcome, err)
 		}
@@ -467,7 +469,7 @@ func TestServersExpiredManifest(t *testing.T) {
 		t.Errorf("the slower delivery: %q, %v", set.Outcome, err)
 	}
 	g := ordinaryGuard(b.Store)
-	set, err := publish.New(g).Resolve(ctx, "set", nil)
+	set, err := publish.New((*guard.Guard)(g)).Resolve(ctx, "set", nil)
 	check(t, err)
 	if got := read(t, g, set.Files[0].Key("set")); got != "B" {
 		t.Errorf("the dataset holds %q", got)
@@ -484,15 +486,15 @@ func TestServersDefaultEncryptionEnds(t *testing.T) {
 				t.Errorf("%+v, %v", s, err)
 			}
 			g := vouched.Guard(stores[sdk], nil)
-			warm := worker.New(g, iss, "scope", quiet)
+			warm := newWorker(g, iss, "scope", quiet)
 			put(t, begin(t, warm, "1"), "key", "", nil, engine.Created)
 			put(t, begin(t, warm, "2"), "key", "ok", nil, engine.Replaced)
 			check(t, serverstest.MinIOClient(t, serverstest.SharedMinIO(t)).RemoveBucketEncryption(t.Context(), bucket))
 			put(t, begin(t, warm, "3"), "key", "ok", nil, engine.Replaced)
-			slow := worker.New(vouched.Guard(&delayed{stores[sdk], func() {
+			slow := newWorker(vouched.Guard(&delayed{stores[sdk], func() {
 				put(t, begin(t, warm, "5"), "key", "ok", nil, engine.Replaced)
 			}}, nil), iss, "scope", quiet)
-			put(t, begin(t, slow, "4"), "key", "late", &engine.PutOptions{SSE: "aws:kms"}, worker.Superseded)
+			put(t, begin(t, slow, "4"), "key", "late", &guard.PutOptions{SSE: "aws:kms"}, worker.Superseded)
 			if got := read(t, g, "key"); got != "ok" {
 				t.Errorf("it holds %q", got)
 			}
@@ -530,7 +532,7 @@ func TestServersTableRestored(t *testing.T) {
 	start := func() *worker.Worker {
 		iss, err := issuer.OpenDynamoDB(t.Context(), client, table)
 		check(t, err)
-		return worker.New(g, iss, "scope", quiet)
+		return newWorker(g, iss, "scope", quiet)
 	}
 	warm := start()
 	put(t, begin(t, warm, "A"), "key", "of A", nil, engine.Created)
@@ -615,7 +617,7 @@ func TestServersOtherOutputWithoutChecksums(t *testing.T) {
 	client := s3.New(serverstest.S3Client(serverstest.SharedMinIO(t)).Options(), func(o *s3.Options) {
 		o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
 	})
-	w := worker.New(vouched.Guard(s3store.New(client, bucket, nil), nil), l, "scope", quiet)
+	w := newWorker(vouched.Guard(front.Unseal(s3store.New(client, bucket, nil)), nil), l, "scope", quiet)
 	put(t, begin(t, w, "A"), "key", "good", nil, engine.Created)
 	put(t, begin(t, w, "A"), "key", "bad!", nil, worker.Kept)
 	put(t, begin(t, w, "A"), "key", "good", nil, engine.AlreadyApplied)

@@ -8,7 +8,9 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/worker"
@@ -105,14 +107,14 @@ func TestLateRetryWithOtherOutput(t *testing.T) {
 // another one of the same event.
 func TestSequence(t *testing.T) {
 	w, g, _ := open(t)
-	seq := func(n int64) *engine.PutOptions { return &engine.PutOptions{Sequence: n} }
+	seq := func(n int64) *guard.PutOptions { return &guard.PutOptions{Sequence: n} }
 	first, second := begin(t, w, "A"), begin(t, w, "A")
 	put(t, first, "status", "begun", seq(1), engine.Created)
 	put(t, second, "status", "begun", seq(1), engine.AlreadyApplied)
 	put(t, first, "status", "done", seq(2), engine.Replaced)
 	put(t, second, "status", "done", seq(2), engine.AlreadyApplied)
 	put(t, begin(t, w, "A"), "status", "begun", seq(1), worker.Superseded)
-	for _, opts := range []*engine.PutOptions{nil, seq(1), seq(2)} {
+	for _, opts := range []*guard.PutOptions{nil, seq(1), seq(2)} {
 		if res, err := first.Put(t.Context(), "status", engine.Bytes([]byte("again")), opts); !errors.Is(err, engine.ErrInvalid) {
 			t.Errorf("%+v: %q, %v", opts, res.Outcome, err)
 		}
@@ -135,7 +137,7 @@ func TestDelete(t *testing.T) {
 	}
 	put(t, begin(t, w, "A"), "key", "of A", nil, worker.Superseded)
 	put(t, begin(t, w, "C"), "key", "of C", nil, engine.Replaced)
-	if _, err := begin(t, w, "D").Delete(t.Context(), "key", &engine.DeleteOptions{WriteID: engine.WriteID{1}}); !errors.Is(err, engine.ErrInvalid) {
+	if _, err := begin(t, w, "D").Delete(t.Context(), "key", &guard.DeleteOptions{WriteID: engine.WriteID{1}}); !errors.Is(err, engine.ErrInvalid) {
 		t.Errorf("a write id was given: %v", err)
 	}
 }
@@ -146,12 +148,12 @@ func TestErrors(t *testing.T) {
 	w, g, l := open(t)
 	for name, tt := range map[string]struct {
 		before func(j *worker.Job) error
-		opts   *engine.PutOptions
+		opts   *guard.PutOptions
 		want   error
 	}{
-		"write id given": {nil, &engine.PutOptions{WriteID: engine.WriteID{1}}, engine.ErrInvalid},
+		"write id given": {nil, &guard.PutOptions{WriteID: engine.WriteID{1}}, engine.ErrInvalid},
 		"unfenced": {func(*worker.Job) error {
-			_, err := l.Store("bucket").Put(t.Context(), "unfenced", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil)})
+			_, err := front.Unseal(l.Store("bucket")).Put(t.Context(), "unfenced", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil)})
 			return err
 		}, nil, engine.ErrUnfenced},
 		"another write with the event's token": {func(j *worker.Job) error {
@@ -208,7 +210,7 @@ func TestClaimedScope(t *testing.T) {
 func TestDryRun(t *testing.T) {
 	w, g, _ := open(t)
 	j := begin(t, w, "A")
-	put(t, j, "key", "x", &engine.PutOptions{DryRun: true}, engine.Created)
+	put(t, j, "key", "x", &guard.PutOptions{DryRun: true}, engine.Created)
 	if _, err := g.Stat(t.Context(), "key"); !errors.Is(err, engine.ErrNotFound) {
 		t.Errorf("a dry run wrote: %v", err)
 	}
@@ -222,7 +224,7 @@ func TestWriteIDs(t *testing.T) {
 	for _, ek := range [][2]string{{"A", "b c"}, {"A b", "c"}, {"A", "c"}, {"B", "c"}, {"A", "A c"}, {"1:A", "c"}} {
 		var ids [2]engine.WriteID
 		for i := range ids {
-			res, err := begin(t, w, ek[0]).Put(t.Context(), ek[1], engine.Bytes(nil), &engine.PutOptions{DryRun: true})
+			res, err := begin(t, w, ek[0]).Put(t.Context(), ek[1], engine.Bytes(nil), &guard.PutOptions{DryRun: true})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -240,7 +242,7 @@ func TestWriteIDs(t *testing.T) {
 
 func TestExclusiveScopeIsRefused(t *testing.T) {
 	w, g, l := open(t)
-	if _, err := issuer.InitExclusive(t.Context(), g, l, "scope", issuer.ExclusiveOptions{Owns: []string{"s3://bucket/out/"}}); err != nil {
+	if _, err := issuer.InitExclusive(t.Context(), (*guard.Guard)(g), l, "scope", issuer.ExclusiveOptions{Owns: []string{"s3://bucket/out/"}}); err != nil {
 		t.Fatal(err)
 	}
 	const cure = "use a shared scope"

@@ -78,8 +78,6 @@ func (j *Job) checkWrite(key string, o engine.PutOptions) error {
 		return fmt.Errorf("%w: the stamp of %q is the job's own: do not set it, and put Job.Stamp into the bytes", guard.ErrInvalid, key)
 	case !o.WriteID.IsZero():
 		return fmt.Errorf("%w: the write id of %q is derived from the event: do not set it", guard.ErrInvalid, key)
-	case o.Hook != nil:
-		return fmt.Errorf("%w: the hook of %q is the worker's own: do not set it", guard.ErrInvalid, key)
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/s3fence/s3fence/guard/audit"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
@@ -177,7 +178,7 @@ func runAudit(ctx context.Context, a *app, url string, o auditFlags) (err error)
 	if page != nil {
 		opts.History = page.Add
 	}
-	sum, err := audit.Run(ctx, s.Store, opts, func(f audit.Finding) error {
+	sum, err := audit.Run(ctx, front.Seal(s.Store), opts, func(f audit.Finding) error {
 		if page != nil {
 			page.Found(f)
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/probe"
 	"github.com/s3fence/s3fence/localstack"
@@ -89,7 +90,7 @@ func TestDoctorPrevious(t *testing.T) {
 		Endpoint: site.Local, Bucket: "demo", Failed: []string{"create-race"}, Probe: probe.Version, Quick: true,
 		Proven: time.Date(2026, 12, 2, 3, 4, 5, 0, time.UTC),
 	}
-	if _, err := engine.New(l.Store("demo"), nil).SaveProfile(t.Context(), tok, "", failed); err != nil {
+	if _, err := engine.New(front.Unseal(l.Store("demo")), nil).SaveProfile(t.Context(), tok, "", failed); err != nil {
 		t.Fatal(err)
 	}
 	if err := l.Close(); err != nil {

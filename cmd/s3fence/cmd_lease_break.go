@@ -10,6 +10,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/own/owner"
 	"github.com/s3fence/s3fence/issuer"
@@ -99,10 +100,11 @@ func leaseBreak(ctx context.Context, a *app, yes bool) error {
 
 // breakHeld asks for confirmation, unless yes is set, and breaks the lease.
 func breakHeld(ctx context.Context, a *app, held issuer.LeaseRecord, yes bool) (b issuer.BrokenLease, err error) {
-	opts := issuer.LeaseOptions{Owner: owner.LeaseHolder(" (lease break)"), Logger: a.log}
-	if opts.Guard, err = a.scope.RootGuard(ctx); err != nil {
+	g, err := a.scope.RootGuard(ctx)
+	if err != nil {
 		return b, err
 	}
+	opts := issuer.LeaseOptions{Owner: owner.LeaseHolder(" (lease break)"), Logger: a.log, Guard: (*guard.Guard)(g)}
 	if opts.Guard == nil {
 		return b, usage.Errorf("nothing was changed: the holder of scope %s runs without --root, so break can't find the fence that would stop its writes; "+
 			"pass --root s3://BUCKET with the bucket that it writes to", held.Token.Scope())

@@ -15,6 +15,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/localio"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/base/usage"
@@ -162,24 +163,24 @@ func runPublish(ctx context.Context, a *app, dir, url string, p publishFlags) er
 	if who.fresh {
 		t.token = who.tok
 	}
-	p.Sent = func(f publish.SetFile, res engine.Result, err error) {
+	p.Sent = func(f publish.SetFile, res guard.Result, err error) {
 		if res.URL == "" {
 			res.URL = at.withKey(f.Key(at.key)).url
 		}
 		j := putFileJSON{writeJSON: writeJSON{Op: "publish-file", URL: res.URL, DryRun: p.DryRun}, File: paths[f.Name]}
-		j.fill(res, err)
+		j.fill(engine.Result(res), err)
 		if err != nil {
 			t.Add(0, batch.Result{JSON: j, Outcome: j.Outcome}) // its error is reported later
 			return
 		}
-		t.Add(0, batch.Result{JSON: j, Outcome: j.Outcome, Text: describe(res, p.DryRun), Bytes: res.Bytes})
+		t.Add(0, batch.Result{JSON: j, Outcome: j.Outcome, Text: describe(engine.Result(res), p.DryRun), Bytes: res.Bytes})
 	}
-	set, err := publish.New(g).Publish(ctx, who.tok, at.key, files, &p.Options)
+	set, err := publish.New((*guard.Guard)(g)).Publish(ctx, who.tok, at.key, files, &p.Options)
 	switch {
 	case err != nil && ctx.Err() != nil && engine.ReasonOf(err) != engine.ErrOutcomeUnknown && errors.Is(err, ctx.Err()):
 		err = fmt.Errorf("interrupted, nothing was committed to %s: %w", url, ctx.Err())
 	default:
-		err = a.interrupted(ctx, at.bucket, publish.ManifestKey(at.key), &set.Result, err)
+		err = a.interrupted(ctx, at.bucket, publish.ManifestKey(at.key), (*engine.Result)(&set.Result), err)
 	}
 	return sayPublished(a, t, set, err, url, p)
 }
@@ -190,7 +191,7 @@ func sayPublished(a *app, t *tally, set publish.Published, err error, url string
 	if j.URL == "" {
 		j.URL = url
 	}
-	j.fill(set.Result, err)
+	j.fill(engine.Result(set.Result), err)
 	text := "published " + console.Printable(url) + fmt.Sprintf(": token %s (scope %s)", set.Record.Label(), set.Record.Scope)
 	switch {
 	case p.DryRun:

@@ -11,6 +11,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/batch"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
@@ -115,7 +116,7 @@ func publishGC(ctx context.Context, a *app, url string, p gcFlags) error {
 		}
 		var err error
 		if !p.dryRun {
-			j.Requests, err = publish.New(g).Discard(ctx, f)
+			j.Requests, err = publish.New((*guard.Guard)(g)).Discard(ctx, f)
 		}
 		if err != nil {
 			j.failure = newFailure(err)
@@ -139,7 +140,7 @@ func (t *tally) garbage(ctx context.Context, g *engine.Guard, dataset string, ke
 		o.Keep = -1
 	}
 	return func(yield func(publish.Garbage, error) bool) {
-		for f, err := range publish.New(g).Garbage(ctx, dataset, o) {
+		for f, err := range publish.New((*guard.Guard)(g)).Garbage(ctx, dataset, o) {
 			if err == nil && f.Kept > 0 {
 				if end := time.Now().Add(f.Kept); end.After(*until) {
 					*until = end

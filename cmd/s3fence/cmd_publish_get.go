@@ -11,6 +11,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
@@ -98,7 +99,7 @@ func resolveSet(ctx context.Context, a *app, url string, floor engine.Floor) (*e
 	if err != nil {
 		return nil, publish.Manifest{}, err
 	}
-	m, err := publish.New(g).Resolve(ctx, at.key, &engine.GetOptions{Floor: floor})
+	m, err := publish.New((*guard.Guard)(g)).Resolve(ctx, at.key, &guard.GetOptions{Floor: floor})
 	return g, m, err
 }
 
@@ -172,7 +173,7 @@ func publishGet(ctx context.Context, a *app, url, dir string, floor engine.Floor
 	bar := a.terminal.Progress("fetching", setSize(m.Files), console.Bytes)
 	defer bar.End()
 	o.Progress = bar.Add
-	err = publish.New(g).Download(ctx, m, dir, &o)
+	err = publish.New((*guard.Guard)(g)).Download(ctx, m, dir, &o)
 	if err != nil && ctx.Err() != nil {
 		err = fmt.Errorf("interrupted: %w", err)
 	}

@@ -7,11 +7,12 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 )
 
 // backUp returns a copy of an object.
 func (l *scopeSimulation) backUp(bucket, key string) saved {
-	obj, r, err := l.local.Store(bucket).Get(l.Context(), key, engine.ReadOptions{})
+	obj, r, err := front.Unseal(l.local.Store(bucket)).Get(l.Context(), key, engine.ReadOptions{})
 	l.must(err)
 	defer r.Close()
 	body, err := io.ReadAll(r)

@@ -324,7 +324,7 @@ func (s *server) planTakeOver(ctx context.Context) error {
 		return err
 	}
 	theirs := strings.TrimRight(own.Found.Site.Root, "/")
-	if ours := s.options.Buckets[own.Places[0].Bucket].Guard.Home(); theirs != "" && theirs != strings.TrimRight(ours, "/") {
+	if ours := (*engine.Guard)(s.options.Buckets[own.Places[0].Bucket].Guard).Home(); theirs != "" && theirs != strings.TrimRight(ours, "/") {
 		return usage.Errorf("the holder of scope %s has its fence under %s: to take over, set S3FENCE_ROOT to that", own.Scope, theirs)
 	}
 	return nil
@@ -351,7 +351,7 @@ func startServer(ctx context.Context, a *app, s *server) (err error) {
 		if s.fencedOut() != nil && own.NeedsFreshToken() { // it would displace a newer owner, and write nothing
 			continue
 		}
-		g := s.options.Buckets[own.Places[0].Bucket].Guard
+		g := (*engine.Guard)(s.options.Buckets[own.Places[0].Bucket].Guard)
 		a.followKeys(ctx, own.Found.Landmark(g, own.Token)) // the wait for a lease can be long
 		err := own.Take(ctx, g)
 		a.followKeys(ctx, own.Found.Landmark(g, own.Token))

@@ -20,6 +20,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
@@ -290,7 +291,7 @@ func TestPromotionByPlainCopy(t *testing.T) {
 				l.must(os.WriteFile(filepath.Join(files, "index"), nil, 0o600))
 				l.exits(0, "put --scope "+stage+" - "+stage+"withdrawn"+number)
 				bucket, prefix, _ := parseURL(stage)
-				obj, err := l.local.Store(bucket).Head(l.Context(), prefix+"withdrawn", engine.HeadOptions{})
+				obj, err := front.Unseal(l.local.Store(bucket)).Head(l.Context(), prefix+"withdrawn", engine.HeadOptions{})
 				l.must(err)
 				l.around("data", "site/withdrawn", saved{[]byte("bytes"), obj.Headers})
 				sync := "sync --delete --scope " + siteURL + " " + files + " " + siteURL + number
@@ -630,7 +631,7 @@ func TestReconcileAllOverCopies(t *testing.T) {
 	for name, scans := range map[string]string{"the copy": "--scan s3://new", "both buckets": "--scan s3://new --scan s3://data"} {
 		inHistory(t, name, func(l *scopeSimulation) {
 			l.exits(0, "put --scope s3://data/out/ - s3://data/out/a")
-			obj, err := l.local.Store("data").Head(l.Context(), "out/a", engine.HeadOptions{})
+			obj, err := front.Unseal(l.local.Store("data")).Head(l.Context(), "out/a", engine.HeadOptions{})
 			l.must(err)
 			l.around("new", "out/a", saved{[]byte("bytes"), obj.Headers})
 			l.must(l.local.Remove(l.Context(), "data", "out/a"))
@@ -814,7 +815,7 @@ func TestConversionHint(t *testing.T) {
 	inHistory(t, "in place of an adoption", func(l *scopeSimulation) {
 		l.exits(0, "init --scope uploads")
 		l.exits(0, "put --scope uploads - s3://data/in/new")
-		_, err := l.local.Store("data").Put(l.Context(), "in/old", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("x"))})
+		_, err := front.Unseal(l.local.Store("data")).Put(l.Context(), "in/old", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("x"))})
 		l.must(err)
 		const put = "put --scope uploads - s3://data/in/old"
 		l.exits(13, put, "can wait 7.5 minutes")
@@ -828,7 +829,7 @@ func TestConversionHint(t *testing.T) {
 func TestAdoptionHintNamesEveryWait(t *testing.T) {
 	inHistory(t, "identical uploads", func(l *scopeSimulation) {
 		l.exits(0, "init --scope uploads")
-		_, err := l.local.Store("data").Put(l.Context(), "in/old", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("x"))})
+		_, err := front.Unseal(l.local.Store("data")).Put(l.Context(), "in/old", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("x"))})
 		l.must(err)
 		const put = "put --scope uploads - s3://data/in/old"
 		l.obey(l.exits(13, "rm --scope uploads s3://data/in/old", "so do later writes of identical content"))

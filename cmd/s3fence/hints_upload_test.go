@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 )
 
 // uploadDir returns a directory with the files k and sub/k.
@@ -30,7 +31,7 @@ func uploadDir(t *testing.T) string {
 // plain writes objects without s3fence.
 func (l *scopeSimulation) plain(keys ...string) {
 	for _, key := range keys {
-		_, err := l.local.Store("data").Put(l.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("plain"))})
+		_, err := front.Unseal(l.local.Store("data")).Put(l.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("plain"))})
 		l.must(err)
 	}
 }

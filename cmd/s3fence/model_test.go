@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
@@ -121,7 +122,7 @@ func (l *prefixSimulation) sync(j job, m mishap) (ok bool, stderr string) {
 // objects returns the bucket and the key of each object under url.
 func (l *prefixSimulation) objects(url string) (keys [][2]string) {
 	bucket, prefix, _ := parseURL(url)
-	for o, err := range l.local.Store(bucket).List(l.Context(), engine.ListOptions{Prefix: prefix}) {
+	for o, err := range front.Unseal(l.local.Store(bucket)).List(l.Context(), engine.ListOptions{Prefix: prefix}) {
 		l.must(err)
 		keys = append(keys, [2]string{bucket, o.Key})
 	}
@@ -244,7 +245,7 @@ func (l *prefixSimulation) copy() {
 	}
 	l.Logf("copy %s to %s", from, to)
 	for _, key := range l.objects(from) {
-		obj, r, err := l.local.Store(key[0]).Get(l.Context(), key[1], engine.ReadOptions{})
+		obj, r, err := front.Unseal(l.local.Store(key[0])).Get(l.Context(), key[1], engine.ReadOptions{})
 		l.must(err)
 		body, err := io.ReadAll(r)
 		l.must(err)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
@@ -128,7 +129,7 @@ func TestRoundTripsOfPutOnMinIO(t *testing.T) {
 				j := bucketJob{t, client, bubble.Client{Outside: outside}}
 				url := "s3://trips/" + strings.ReplaceAll(name, " ", "-") + "/"
 				j.succeeds("put", "--scope", strings.TrimSuffix(url, "/")+"-other/", file, strings.TrimSuffix(url, "/")+"-other/k")
-				if _, err := scope.Use(t.Context(), vouched.Guard(j.store(), nil), url, scope.UseOptions{}); err != nil {
+				if _, err := scope.Use(t.Context(), vouched.Guard(front.Unseal(j.store()), nil), url, scope.UseOptions{}); err != nil {
 					t.Fatal(err)
 				}
 				test(j, url)

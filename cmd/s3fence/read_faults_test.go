@@ -30,6 +30,7 @@ import (
 
 	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/probe"
 	"github.com/s3fence/s3fence/internal/testhelp/locked"
@@ -174,7 +175,7 @@ func (s *flakyS3) result(t *testing.T, line string, stderr io.Writer) string {
 func busyStore(t *testing.T) *memoryS3 {
 	t.Helper()
 	s := &flakyS3{memoryS3: new(memoryS3).clone(), count: map[string]int{}}
-	g := vouched.Guard(s3store.New(s.client(), "data", nil), nil)
+	g := vouched.Guard(front.Unseal(s3store.New(s.client(), "data", nil)), nil)
 	tok, _, err := g.ProfileToken(t.Context(), "")
 	if err == nil {
 		_, err = g.SaveProfile(t.Context(), tok, "", engine.Profile{

@@ -16,6 +16,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/nested"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/rundir"
 	"github.com/s3fence/s3fence/gateway"
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/owner"
@@ -160,9 +161,9 @@ func openBuckets(ctx context.Context, a *app, own *runOwner, f guardFlags, o *ga
 		}
 		b := o.Buckets[bucket]
 		if bucket != own.bucket { // a run claims only at its root
-			return b.Guard.ResumeSession(ctx, own.token, &engine.SessionOptions{NoClaim: true, Next: rundir.Sequence(own.sequence)})
+			return (*engine.Guard)(b.Guard).ResumeSession(ctx, own.token, &engine.SessionOptions{NoClaim: true, Next: rundir.Sequence(own.sequence)})
 		}
-		b.Guard = own.guard // it knows the fence already
+		b.Guard = (*guard.Guard)(own.guard) // it knows the fence already
 		o.Buckets[bucket] = b
 		return own.session, nil
 	})
@@ -223,7 +224,7 @@ func openEndpoint(ctx context.Context, a *app, own *runOwner, env *awsenv.Env, f
 		return nil, err
 	}
 	if own.guard == nil { // without a root, only the gateway knows a bucket in which to try new keys
-		a.followKeys(ctx, a.scope.Landmark(o.Buckets[o.Scopes[0].Bucket].Guard, own.token))
+		a.followKeys(ctx, a.scope.Landmark((*engine.Guard)(o.Buckets[o.Scopes[0].Bucket].Guard), own.token))
 	}
 	if !f.only {
 		o.OtherBucket = a.gatewayBuckets().Others()

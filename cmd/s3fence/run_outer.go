@@ -10,6 +10,7 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/connect"
 	"github.com/s3fence/s3fence/internal/base/redact"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/own/owner"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/localstack"
@@ -103,6 +104,6 @@ func (a *app) otherStore(at owner.StoreAddress) func(context.Context, string) (s
 			}
 			a.closers = append(a.closers, local.Close)
 		}
-		return site.Bucket{Store: local.Store(bucket), Endpoint: site.Local}, nil
+		return site.Bucket{Store: front.Unseal(local.Store(bucket)), Endpoint: site.Local}, nil
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 )
 
 // damage deletes the fence of a scope in the bucket "data", or restores it from a backup.
@@ -17,7 +18,7 @@ func (l *scopeSimulation) damage(name, how string) {
 		l.must(l.local.Remove(l.Context(), "data", key))
 		return
 	}
-	obj, r, err := l.local.Store("data").Get(l.Context(), key, engine.ReadOptions{})
+	obj, r, err := front.Unseal(l.local.Store("data")).Get(l.Context(), key, engine.ReadOptions{})
 	l.must(err)
 	defer r.Close()
 	body, err := io.ReadAll(r)

@@ -20,6 +20,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/testhelp/locked"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
@@ -295,7 +296,7 @@ func (l *scopeSimulation) reconcileSomehow() {
 
 // own returns s3fence's own objects in a bucket that begin with prefix.
 func (l *scopeSimulation) own(bucket, prefix string) (keys [][2]string) {
-	for o, err := range l.local.Store(bucket).List(l.Context(), engine.ListOptions{Prefix: engine.OwnPrefix + prefix}) {
+	for o, err := range front.Unseal(l.local.Store(bucket)).List(l.Context(), engine.ListOptions{Prefix: engine.OwnPrefix + prefix}) {
 		l.must(err)
 		keys = append(keys, [2]string{bucket, o.Key})
 	}
@@ -330,7 +331,7 @@ func (l *scopeSimulation) save() {
 	}
 	l.backup = make(map[[2]string]saved)
 	for _, key := range append(l.own("data", ""), l.own("table", "")...) {
-		obj, r, err := l.local.Store(key[0]).Get(l.Context(), key[1], engine.ReadOptions{})
+		obj, r, err := front.Unseal(l.local.Store(key[0])).Get(l.Context(), key[1], engine.ReadOptions{})
 		l.must(err)
 		body, err := io.ReadAll(r)
 		l.must(err)
@@ -354,7 +355,7 @@ func (l *scopeSimulation) restore() {
 // around writes an object without the guard.
 func (l *scopeSimulation) around(bucket, key string, o saved) {
 	_ = l.local.Remove(l.Context(), bucket, key) // it may be lost
-	_, err := l.local.Store(bucket).Put(l.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(o.body), Headers: o.headers})
+	_, err := front.Unseal(l.local.Store(bucket)).Put(l.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(o.body), Headers: o.headers})
 	l.must(err)
 }
 
@@ -661,7 +662,7 @@ func (l *scopeSimulation) endOverlapping() {
 	}
 	l.overlapping = nil
 	for _, bucket := range []string{"data", "more", "third", "table"} {
-		for o, err := range l.local.Store(bucket).List(l.Context(), engine.ListOptions{}) {
+		for o, err := range front.Unseal(l.local.Store(bucket)).List(l.Context(), engine.ListOptions{}) {
 			l.must(err)
 			if strings.HasSuffix(o.Key, "/"+r.name+".json") || "s3://"+bucket+"/"+o.Key == r.folder+"key" {
 				l.must(l.local.Remove(l.Context(), bucket, o.Key))

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/locked"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -70,7 +71,7 @@ func TestCommandsOutwaitTheDead(t *testing.T) {
 				}
 				time.AfterFunc(100*time.Second, func() {
 					withStore(func(ctx context.Context, l *localstack.Local) error {
-						_, err := l.Store("demo").Put(ctx, "out/late", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("x"))})
+						_, err := front.Unseal(l.Store("demo")).Put(ctx, "out/late", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("x"))})
 						return err
 					})
 				})
@@ -90,7 +91,7 @@ func TestCommandsOutwaitTheDead(t *testing.T) {
 func dieWriting(ctx context.Context, l *localstack.Local) error {
 	tok, err := l.Issue(ctx, "s")
 	if err == nil {
-		_, err = engine.New(l.Store("demo"), &engine.Options{Holder: "the dead job"}).Put(ctx, tok, "out/dead", engine.Bytes(nil), nil)
+		_, err = engine.New(front.Unseal(l.Store("demo")), &engine.Options{Holder: "the dead job"}).Put(ctx, tok, "out/dead", engine.Bytes(nil), nil)
 	}
 	return err
 }

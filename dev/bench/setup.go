@@ -16,6 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -140,7 +141,7 @@ func (r *runner) saveProfile(ctx context.Context, endpoint string) error {
 	if err != nil {
 		return err
 	}
-	_, err = engine.New(s3store.New(r.client, r.base.bucket, nil), nil).SaveProfile(ctx, tok, "", engine.Profile{
+	_, err = engine.New(front.Unseal(s3store.New(r.client, r.base.bucket, nil)), nil).SaveProfile(ctx, tok, "", engine.Profile{
 		Endpoint: name, Bucket: r.base.bucket, Probe: 1, Pass: true, TimeLimited: true, LimitedWrites: true, CompletesAfterChange: true,
 	})
 	return err
@@ -148,7 +149,7 @@ func (r *runner) saveProfile(ctx context.Context, endpoint string) error {
 
 // setupGuard returns a Guard for the preparations, which don't depend on a saved profile.
 func setupGuard(client *s3.Client, bucket string) *engine.Guard {
-	return engine.New(s3store.New(client, bucket, nil), &engine.Options{Profile: s3store.AWSProfile(bucket)})
+	return engine.New(front.Unseal(s3store.New(client, bucket, nil)), &engine.Options{Profile: s3store.AWSProfile(bucket)})
 }
 
 // makeExclusive makes the scope that owns the whole bucket. Each run claims it anew.

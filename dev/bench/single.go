@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -82,9 +84,9 @@ func (r *runner) prepareSingle(ctx context.Context, table *issuer.DynamoDB) erro
 	if _, _, err := table.CreateScope(ctx, sharedInTable); err != nil {
 		return err
 	}
-	store := s3store.New(r.client, r.base.bucket, nil)
+	store := front.Unseal(s3store.New(r.client, r.base.bucket, nil))
 	owns := []string{store.URL(exclusiveInTable + "/")}
-	if _, err := issuer.InitExclusive(ctx, setupGuard(r.client, r.base.bucket), table, exclusiveInTable, issuer.ExclusiveOptions{Owns: owns}); err != nil {
+	if _, err := issuer.InitExclusive(ctx, (*guard.Guard)(setupGuard(r.client, r.base.bucket)), table, exclusiveInTable, issuer.ExclusiveOptions{Owns: owns}); err != nil {
 		return err
 	}
 	create := []string{r.base.cli, "init", "-q", "--scope", store.URL(urlInTable + "/"), "--issuer", "dynamodb://s3fence"}

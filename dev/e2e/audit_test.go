@@ -27,6 +27,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard/audit"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
@@ -78,7 +79,7 @@ func fillForAudit(t *testing.T, m *servers.Server, tokens []engine.Token, n int)
 	}); err != nil {
 		t.Fatal(err)
 	}
-	a.store = s3store.New(client, a.bucket, nil)
+	a.store = front.Unseal(s3store.New(client, a.bucket, nil))
 	keys := make(chan int)
 	var wg sync.WaitGroup
 	for range 16 {
@@ -325,7 +326,7 @@ func TestAuditMinIO(t *testing.T) {
 // auditHeads reports the rate with one HEAD per object and no proxy.
 func auditHeads(t *testing.T, a audited, iss *issuer.DynamoDB) {
 	t.Helper()
-	sum, err := audit.Run(t.Context(), plainStore{a.store}, &audit.Options{Counter: iss.Peek}, func(audit.Finding) error { return nil })
+	sum, err := audit.Run(t.Context(), front.Seal(plainStore{a.store}), &audit.Options{Counter: iss.Peek}, func(audit.Finding) error { return nil })
 	if err != nil || sum.Violations != 1 || sum.Heads != sum.Versions {
 		t.Errorf("%v, %+v", err, sum)
 	}

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
@@ -72,7 +73,7 @@ func BenchmarkExclusive(tb *testing.B) {
 // serveExclusive starts s3fence serve for an exclusive scope that owns the bucket.
 func (b *bench) serveExclusive() *servers.Server {
 	saveProfileOn(b, b.store, benchBucket, 2, engine.Profile{Pass: true, TimeLimited: true, CompletesAfterChange: true, LimitedWrites: true})
-	g, tok := vouched.Guard(s3store.New(serverstest.S3Client(b.store), benchBucket, nil), nil), nthToken(b, 1)
+	g, tok := vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(b.store), benchBucket, nil)), nil), nthToken(b, 1)
 	_, err := g.MakeExclusive(b.Context(), tok.Scope(), engine.ExclusiveOptions{Issuer: tok.Issuer(), Owns: []string{"s3://" + benchBucket}})
 	if err == nil {
 		tok, err = tok.Exclusive(g.Home())

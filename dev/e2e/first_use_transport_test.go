@@ -14,6 +14,7 @@ import (
 
 	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -30,7 +31,7 @@ func TestFirstUseWithATransportThatSignsAgain(t *testing.T) {
 	if !errors.Is(err, engine.ErrStoreUnsafe) || !strings.Contains(err.Error(), "transport signs requests again") {
 		t.Errorf("Own: %v", err)
 	}
-	store := s3store.New(client, bucket, nil)
+	store := front.Unseal(s3store.New(client, bucket, nil)).(front.Adapter)
 	source := store.Profile(store, "")
 	if p, err := source(ctx); err != nil || len(p.Limits)+len(p.TimeLimitedFailed)+len(p.LimitedWritesFailed) > 0 || p.TimeLimited || p.LimitedWrites {
 		t.Errorf("the profile: %+v, %v", p, err)

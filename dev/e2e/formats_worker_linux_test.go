@@ -10,7 +10,9 @@ import (
 	"github.com/aws/aws-lambda-go/events"
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack"
@@ -35,24 +37,24 @@ func (at sampleServers) consume(ts *testscript.TestScript, _ bool, args []string
 	ts.Check(err)
 	var store engine.Store
 	if at.s3 != nil {
-		store = s3store.New(serverstest.S3Client(at.s3), at.name, nil)
+		store = front.Unseal(s3store.New(serverstest.S3Client(at.s3), at.name, nil))
 	} else {
 		l, err := localstack.Open(ts.MkAbs("store"), nil)
 		ts.Check(err)
 		defer func() { ts.Check(l.Close()) }()
-		store = l.Store(at.name)
+		store = front.Unseal(l.Store(at.name))
 	}
 	n, err := strconv.ParseInt(args[0], 10, 64)
 	ts.Check(err)
 	created := events.SecondsEpochTime{Time: time.Unix(1_780_000_000+n, 0)}
-	w := worker.New(vouched.Guard(store, nil), oneToken{tok}, tok.Scope(), nil)
-	report := func(res engine.Result, err error) error {
+	w := worker.New((*guard.Guard)(vouched.Guard(store, nil)), oneToken{tok}, tok.Scope(), nil)
+	report := func(res guard.Result, err error) error {
 		fmt.Fprintln(ts.Stdout(), res.Key, res.Outcome, err)
 		return err
 	}
 
 	_, err = w.Kinesis(func(ctx context.Context, j *worker.Job, _ events.KinesisEventRecord) error {
-		return report(j.Put(ctx, "kinesis", engine.Bytes([]byte(args[0])), &engine.PutOptions{SSE: "aws:kms"}))
+		return report(j.Put(ctx, "kinesis", engine.Bytes([]byte(args[0])), &guard.PutOptions{SSE: "aws:kms"}))
 	})(at.t.Context(), events.KinesisEvent{Records: []events.KinesisEventRecord{{
 		EventID: "shardId-000000000007:" + args[0], EventSourceArn: "arn:kinesis",
 		Kinesis: events.KinesisRecord{PartitionKey: "key", SequenceNumber: args[0], ApproximateArrivalTimestamp: created},

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -108,7 +109,7 @@ func TestGetReplacedMeanwhile(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "get-replaced"
 	makeBuckets(t, m, bucket)
-	g := vouched.Guard(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
+	g := vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil)), nil)
 	for _, many := range []bool{false, true} {
 		t.Run(fmt.Sprint(many), func(t *testing.T) {
 			key := fmt.Sprintf("%t/k", many)
@@ -161,7 +162,7 @@ func TestGetInterrupted(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "get-interrupted"
 	makeBuckets(t, m, bucket)
-	g := vouched.Guard(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
+	g := vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil)), nil)
 	tok, err := engine.ParseToken(tokenOf48)
 	if err != nil {
 		t.Fatal(err)
@@ -214,7 +215,7 @@ func TestCatCutShort(t *testing.T) {
 	makeBuckets(t, m, bucket)
 	body := make([]byte, 3<<20)
 	_, _ = rand.NewChaCha8([32]byte{3}).Read(body)
-	g := vouched.Guard(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
+	g := vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil)), nil)
 	if _, err := g.Put(t.Context(), nthToken(t, 1), "k", engine.Bytes(body), nil); err != nil {
 		t.Fatal(err)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -37,7 +38,7 @@ func TestKillMany(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	store := s3store.New(client, bucket, nil)
+	store := front.Unseal(s3store.New(client, bucket, nil))
 	g := vouched.Guard(store, nil)
 
 	rng := rand.New(rand.NewPCG(*killSeed, 1))

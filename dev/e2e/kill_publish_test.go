@@ -15,8 +15,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -30,13 +32,13 @@ import (
 // is no set.
 func published(t *testing.T, g *engine.Guard, dataset string) map[string][]byte {
 	t.Helper()
-	m, err := publish.New(g).Resolve(t.Context(), dataset, nil)
+	m, err := publish.New((*guard.Guard)(g)).Resolve(t.Context(), dataset, nil)
 	if errors.Is(err, engine.ErrNotFound) {
 		return nil
 	}
 	dir := t.TempDir()
 	if err == nil {
-		err = publish.New(g).Download(t.Context(), m, dir, nil)
+		err = publish.New((*guard.Guard)(g)).Download(t.Context(), m, dir, nil)
 	}
 	if err != nil {
 		t.Fatalf("the set %s is not whole: %v", dataset, err)
@@ -59,7 +61,7 @@ func mustPublish(t *testing.T, g *engine.Guard, n int64, dataset string, files m
 			return engine.Bytes(body), func() error { return nil }, nil
 		}})
 	}
-	if _, err := publish.New(g).Publish(t.Context(), nthToken(t, n), dataset, all, nil); err != nil {
+	if _, err := publish.New((*guard.Guard)(g)).Publish(t.Context(), nthToken(t, n), dataset, all, nil); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -221,7 +223,7 @@ func killOnMinIO(t *testing.T) publishKiller {
 	m := serverstest.SharedMinIO(t)
 	makeBuckets(t, m, "kill-publish")
 	return publishKiller{
-		store:   s3store.New(serverstest.S3Client(m), "kill-publish", nil),
+		store:   front.Unseal(s3store.New(serverstest.S3Client(m), "kill-publish", nil)),
 		program: func(args ...string) *exec.Cmd { return program(t, m, args...) },
 		kill: func(rng *rand.Rand, dataset string, files int, args []string) func() {
 			t.Helper()
@@ -268,7 +270,7 @@ func killOnLocal(t *testing.T) publishKiller {
 		return cmd
 	}
 	return publishKiller{
-		store:   local.Store("kill-publish"),
+		store:   front.Unseal(local.Store("kill-publish")),
 		program: run,
 		kill: func(rng *rand.Rand, _ string, files int, args []string) func() {
 			t.Helper()

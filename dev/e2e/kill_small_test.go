@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -62,7 +63,7 @@ func TestKillOneObject(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "kill-one"
 	makeBuckets(t, m, bucket)
-	store := s3store.New(serverstest.S3Client(m), bucket, nil)
+	store := front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil))
 	g := vouched.Guard(store, nil)
 	rng := rand.New(rand.NewPCG(*killSeed, 3))
 	file := filepath.Join(folderOf(t, map[string][]byte{"file": []byte("new")}), "file")

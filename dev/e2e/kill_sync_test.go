@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -108,7 +109,7 @@ func TestKillSync(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "kill-sync"
 	makeBuckets(t, m, bucket)
-	g := vouched.Guard(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
+	g := vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil)), nil)
 	rng := rand.New(rand.NewPCG(*killSeed, 2))
 	before, after := trees()
 	objects := func(prefix string) tree {

@@ -24,6 +24,7 @@ import (
 	"github.com/aws/smithy-go"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/noise"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
@@ -131,7 +132,7 @@ func killAt(t *testing.T, s *servers.Server, p *faultproxy.Proxy, held *faultpro
 func nothingLeft(t *testing.T, s *servers.Server, bucket string) {
 	t.Helper()
 	client := serverstest.S3Client(s)
-	for up, err := range s3store.New(client, bucket, nil).Uploads(t.Context(), "") {
+	for up, err := range front.Unseal(s3store.New(client, bucket, nil)).Uploads(t.Context(), "") {
 		if err == nil {
 			_, err = client.ListParts(t.Context(), &s3.ListPartsInput{Bucket: &bucket, Key: &up.Key, UploadId: &up.ID})
 			if e, ok := errors.AsType[smithy.APIError](err); ok && e.ErrorCode() == "NoSuchUpload" {
@@ -152,7 +153,7 @@ func TestKill(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket, size, token = "kill", 64 << 20, "f1:8c1d0f2ab64e97d3:nightly/report:00000000000000000048:422d5fde"
 	makeBuckets(t, m, bucket)
-	store := s3store.New(serverstest.S3Client(m), bucket, nil)
+	store := front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil))
 	g := vouched.Guard(store, nil)
 	tok, err := engine.ParseToken(token)
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/internal/testhelp/lambdaapi"
@@ -94,7 +95,7 @@ func TestLambdaConsumeWithTheRole(t *testing.T) {
 
 	r.assumeRecipesRole(t, submatch(t, "role also needs\\s+`(s3:\\w+)`", readDocs(t, variantsPage)))
 	wantResult(t, f.Invoke(event, processTimeout), rewritten)
-	if left := keysUnder(t, s3store.New(r.direct, r.bucket, nil), "in/"); len(left) > 0 {
+	if left := keysUnder(t, front.Unseal(s3store.New(r.direct, r.bucket, nil)), "in/"); len(left) > 0 {
 		t.Errorf("the inputs %q are left", left)
 	}
 	wantResult(t, f.Invoke(event, processTimeout), rewritten)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
@@ -74,7 +75,7 @@ func (a lambdaAccount) wantRows(t *testing.T, folder, want string) {
 	cmd := exec.CommandContext(t.Context(), installed.Client(t, "duckdb"), "-list", "-noheader", "-c",
 		"SET autoinstall_known_extensions = false; SELECT message FROM '*.json' ORDER BY ALL")
 	cmd.Dir = t.TempDir()
-	for _, key := range keysUnder(t, s3store.New(a.direct, a.bucket, nil), folder) {
+	for _, key := range keysUnder(t, front.Unseal(s3store.New(a.direct, a.bucket, nil)), folder) {
 		object, err := a.direct.GetObject(t.Context(), &s3.GetObjectInput{Bucket: &a.bucket, Key: &key})
 		if err != nil {
 			t.Fatal(err)

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -37,7 +38,7 @@ func TestStoppedBeforePut(t *testing.T) {
 			t.Parallel()
 			bucket := serverstest.Name(t)
 			makeBuckets(t, m, bucket)
-			store := s3store.New(serverstest.S3Client(m), bucket, nil)
+			store := front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil))
 			p, err := faultproxy.New(m.URL)
 			if err != nil {
 				t.Fatal(err)

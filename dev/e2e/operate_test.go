@@ -20,6 +20,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -125,12 +126,12 @@ func (o *operated) age(ts *testscript.TestScript, _ bool, args []string) {
 	l, err := localstack.Open(ts.MkAbs("store"), &localstack.Options{Now: func() time.Time { return time.Now().Add(-aging) }})
 	ts.Check(err)
 	defer l.Close()
-	obj, r, err := l.Store(bucket).Get(context.Background(), key, engine.ReadOptions{})
+	obj, r, err := front.Unseal(l.Store(bucket)).Get(context.Background(), key, engine.ReadOptions{})
 	ts.Check(err)
 	defer r.Close()
 	body, err := io.ReadAll(r)
 	ts.Check(err)
-	_, err = l.Store(bucket).Put(context.Background(), key, engine.PutRequest{Condition: engine.IfMatch(obj.ETag), Body: engine.Bytes(body), Headers: obj.Headers})
+	_, err = front.Unseal(l.Store(bucket)).Put(context.Background(), key, engine.PutRequest{Condition: engine.IfMatch(obj.ETag), Body: engine.Bytes(body), Headers: obj.Headers})
 	ts.Check(err)
 }
 
@@ -150,7 +151,7 @@ func (o *operated) plain(ts *testscript.TestScript, _ bool, args []string) {
 	l, err := localstack.Open(ts.MkAbs("store"), nil)
 	ts.Check(err)
 	defer l.Close()
-	for obj, err := range l.Store(bucket).List(context.Background(), engine.ListOptions{Prefix: prefix}) {
+	for obj, err := range front.Unseal(l.Store(bucket)).List(context.Background(), engine.ListOptions{Prefix: prefix}) {
 		ts.Check(err)
 		fmt.Fprintln(out, obj.Key)
 	}

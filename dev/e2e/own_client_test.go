@@ -17,6 +17,7 @@ import (
 
 	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/probe"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -39,7 +40,7 @@ func TestOwnKeepsCallersClient(t *testing.T) {
 	var mu sync.Mutex
 	var traces []string // of the requests for the program's keys
 	throttle := 0
-	front := listenWith(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	entry := listenWith(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mu.Lock()
 		own := strings.Contains(r.URL.String(), "mine")
 		if own {
@@ -56,7 +57,7 @@ func TestOwnKeepsCallersClient(t *testing.T) {
 	}))
 
 	type traceKey struct{}
-	client := s3.New(serverstest.S3Client(serverstest.At(m, front)).Options(), func(o *s3.Options) {
+	client := s3.New(serverstest.S3Client(serverstest.At(m, entry)).Options(), func(o *s3.Options) {
 		o.Retryer = retry.NewStandard(func(o *retry.StandardOptions) {
 			o.MaxAttempts = 8
 			o.MaxBackoff = time.Millisecond
@@ -73,11 +74,11 @@ func TestOwnKeepsCallersClient(t *testing.T) {
 			}), middleware.After)
 		})
 	})
-	g := vouched.Guard(s3store.New(client, bucket, nil), nil)
+	g := vouched.Guard(front.Unseal(s3store.New(client, bucket, nil)), nil)
 	tok, _, err := g.ProfileToken(t.Context(), "")
 	if err == nil {
 		_, err = g.SaveProfile(t.Context(), tok, "", engine.Profile{
-			Endpoint: strings.TrimPrefix(front, "http://"), Bucket: bucket, Pass: true, Probe: probe.Version, TimeLimited: true, LimitedWrites: true,
+			Endpoint: strings.TrimPrefix(entry, "http://"), Bucket: bucket, Pass: true, Probe: probe.Version, TimeLimited: true, LimitedWrites: true,
 		})
 	}
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack"
@@ -80,13 +81,13 @@ func TestFenceScripts(t *testing.T) {
 func dieWriting(ctx context.Context, l *localstack.Local) error {
 	tok, err := l.Issue(ctx, "s")
 	if err == nil {
-		_, err = engine.New(l.Store("demo"), &engine.Options{Holder: "the dead job"}).Put(ctx, tok, "out/dead", engine.Bytes(nil), nil)
+		_, err = engine.New(front.Unseal(l.Store("demo")), &engine.Options{Holder: "the dead job"}).Put(ctx, tok, "out/dead", engine.Bytes(nil), nil)
 	}
 	return err
 }
 
 func restoreFence(ctx context.Context, l *localstack.Local) error {
-	store, key := l.Store("demo"), engine.ScopeFenceKey("", "s")
+	store, key := front.Unseal(l.Store("demo")), engine.ScopeFenceKey("", "s")
 	o, r, err := store.Get(ctx, key, engine.ReadOptions{})
 	if err != nil {
 		return err

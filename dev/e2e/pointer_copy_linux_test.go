@@ -11,6 +11,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/store/pointer"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
@@ -111,7 +112,7 @@ func (p pointerUser) asOnAWS(table string) site.Site {
 	return site.New(site.Site{
 		Chosen: "dynamodb://" + table,
 		Bucket: func(_ context.Context, name string) (site.Bucket, error) {
-			return site.Bucket{Store: s3store.New(p.client(), name, nil), Endpoint: site.AWS, Client: p.client()}, nil
+			return site.Bucket{Store: front.Unseal(s3store.New(p.client(), name, nil)), Endpoint: site.AWS, Client: p.client()}, nil
 		},
 		Table: func(ctx context.Context) (issuer.ExclusiveIssuer, error) {
 			return issuer.OpenDynamoDB(ctx, serverstest.DynamoDBClient(p.dynamo), table)

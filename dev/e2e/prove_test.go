@@ -11,6 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/probe"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -71,7 +72,7 @@ func TestProveUnderRetention(t *testing.T) {
 func TestProveSaysNotChecked(t *testing.T) {
 	t.Parallel()
 	u := aNewUser(t)
-	g := engine.New(s3store.New(u.client(), u.bucket, nil), nil)
+	g := engine.New(front.Unseal(s3store.New(u.client(), u.bucket, nil)), nil)
 	tok, _, err := g.ProfileToken(t.Context(), "")
 	if err == nil {
 		_, err = g.SaveProfile(t.Context(), tok, "", engine.Profile{

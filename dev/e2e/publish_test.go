@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/policy"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -29,7 +30,7 @@ func TestInterruptPublish(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "interrupt-publish"
 	makeBuckets(t, m, bucket)
-	g := vouched.Guard(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
+	g := vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil)), nil)
 	old := map[string][]byte{"a": []byte("old")}
 	files := map[string][]byte{"a": []byte("new"), "b": []byte("b"), "c/d": nil}
 	dir := folderOf(t, files)
@@ -116,7 +117,7 @@ func TestPublishFileChanges(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "publish-changes"
 	makeBuckets(t, m, bucket)
-	g := vouched.Guard(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
+	g := vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil)), nil)
 	old := map[string][]byte{"a": []byte("old")}
 	for _, tt := range []struct {
 		name   string
@@ -194,7 +195,7 @@ func TestPublishGCDenied(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "publish-denied"
 	makeBuckets(t, m, bucket)
-	g := vouched.Guard(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
+	g := vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil)), nil)
 	docs, _, err := policy.Documents(policy.Config{
 		Bucket: bucket, Table: "s3fence", Scopes: []string{"nightly/report"}, Admins: []string{"arn:aws:iam::111122223333:role/admin"}, Dialect: policy.MinIO,
 	}, policy.Writer)

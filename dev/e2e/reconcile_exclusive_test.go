@@ -10,6 +10,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -51,12 +52,12 @@ func setFence(ts *testscript.TestScript, m *servers.Server, args []string) {
 	ts.Check(err)
 	var store engine.Store
 	if m != nil {
-		store = s3store.New(serverstest.S3Client(m), bucket, nil)
+		store = front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil))
 	} else {
 		l, err := localstack.Open(ts.MkAbs("store"), nil)
 		ts.Check(err)
 		defer l.Close()
-		store = l.Store(bucket)
+		store = front.Unseal(l.Store(bucket))
 	}
 	ctx := context.Background()
 	obj, r, err := store.Get(ctx, key, engine.ReadOptions{})

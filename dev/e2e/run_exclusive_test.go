@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -44,7 +45,7 @@ func newNightlyScope(t *testing.T, bucket string) *nightlyScope {
 	s := &nightlyScope{t, p, []string{
 		"S3FENCE_SCOPE=nightly", "S3FENCE_ISSUER=s3://" + bucket, "S3FENCE_NO_PROFILE=1", "AWS_EC2_METADATA_DISABLED=true",
 		"OUT=s3://" + bucket + "/out", "JOB=env " + clientVariable + "=1 " + testClient(t),
-	}, s3store.New(serverstest.S3Client(m), bucket, nil)}
+	}, front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil))}
 	for k, v := range serverEnv(serverstest.At(m, p.URL()), m) {
 		s.env = append(s.env, k+"="+v)
 	}
@@ -133,7 +134,7 @@ func TestRunAfterKilledOwner(t *testing.T) {
 	first.send(syscall.SIGKILL)
 	killed := time.Now()
 	first.end(-1)
-	expireLease(t, issuer.NewS3(s.direct, ""), "nightly")
+	expireLease(t, issuer.NewS3(front.Seal(s.direct), ""), "nightly")
 	who := fmt.Sprintf("pid %d", first.Process.Pid)
 
 	notStarted := func(r *running, exit int, says string) {

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -99,7 +100,7 @@ func copyFromAhead(t *testing.T, env []string) {
 	defer l.Close()
 	r := engine.Record{Issuer: tok.Issuer(), Scope: tok.Scope(), Number: 99, Sequence: 1, WriteID: engine.WriteID{1}, State: engine.Live}
 	req := engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil), Headers: engine.Headers{Metadata: map[string]string{engine.RecordKey: r.String()}}}
-	if _, err := l.Store("demo").Put(t.Context(), "out/k", req); err != nil {
+	if _, err := front.Unseal(l.Store("demo")).Put(t.Context(), "out/k", req); err != nil {
 		t.Fatal(err)
 	}
 }

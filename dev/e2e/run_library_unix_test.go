@@ -13,6 +13,7 @@ import (
 	miniocredentials "github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -30,16 +31,16 @@ func TestGoJobBehindTheGateway(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			viaAWS := s3store.New(s3.New(s3.Options{
+			viaAWS := front.Unseal(s3store.New(s3.New(s3.Options{
 				BaseEndpoint: &endpoint, UsePathStyle: true, Region: "us-east-1", Credentials: credentials.NewStaticCredentialsProvider(id, secret, ""),
-			}), "demo", nil)
+			}), "demo", nil))
 			client, err := minio.New(strings.TrimPrefix(endpoint, "http://"), &minio.Options{
 				Creds: miniocredentials.NewStaticV4(id, secret, ""), Region: "us-east-1", MaxRetries: 1, Transport: s3store.LimitTransport(nil),
 			})
 			if err != nil {
 				t.Fatal(err)
 			}
-			viaMinIO := s3store.NewMinIO(client, "demo", nil)
+			viaMinIO := front.Unseal(s3store.NewMinIO(client, "demo", nil))
 			for _, store := range []engine.Store{viaAWS, viaMinIO} {
 				_, err := engine.New(store, nil).Put(t.Context(), tok, "out/k", engine.Bytes([]byte("x")), nil)
 				if !strings.Contains(fmt.Sprint(err), "pass --guard-s3=false") {

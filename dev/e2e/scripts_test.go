@@ -17,6 +17,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
@@ -198,10 +199,10 @@ func around(ts *testscript.TestScript, neg bool, args []string) {
 			return
 		}
 		cond := engine.IfAbsent()
-		if o, err := l.Store(bucket).Head(ctx, key, engine.HeadOptions{}); err == nil {
+		if o, err := front.Unseal(l.Store(bucket)).Head(ctx, key, engine.HeadOptions{}); err == nil {
 			cond = engine.IfMatch(o.ETag)
 		}
-		_, err = l.Store(bucket).Put(ctx, key, engine.PutRequest{
+		_, err = front.Unseal(l.Store(bucket)).Put(ctx, key, engine.PutRequest{
 			Condition: cond, Body: engine.Bytes([]byte(body)), Headers: engine.Headers{Metadata: metadata},
 		})
 		ts.Check(err)

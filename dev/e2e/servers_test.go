@@ -15,6 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/policytest"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
@@ -176,7 +177,7 @@ func TestProveInterrupted(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "prove-interrupt"
 	makeBuckets(t, m, bucket)
-	store := s3store.New(serverstest.S3Client(m), bucket, nil)
+	store := front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil))
 	if _, err := store.Put(t.Context(), "p/s3fence-prove-mine", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("x"))}); err != nil {
 		t.Fatal(err)
 	}
@@ -225,7 +226,7 @@ func TestDemoInterrupted(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "demo-interrupt"
 	makeBuckets(t, m, bucket)
-	store := s3store.New(serverstest.S3Client(m), bucket, nil)
+	store := front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil))
 	// The new owner's write, its plain one, the late one, and the plain one over it.
 	for n := 1; n <= 4; n++ {
 		for _, kind := range []faultproxy.Kind{faultproxy.Hold, faultproxy.HoldAnswer} {
@@ -291,7 +292,7 @@ func TestInterruptMany(t *testing.T) {
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	makeBuckets(t, m, "interrupt-many")
-	g := vouched.Guard(s3store.New(serverstest.S3Client(m), "interrupt-many", nil), nil)
+	g := vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(m), "interrupt-many", nil)), nil)
 	id, err := engine.ParseIssuerID("8c1d0f2ab64e97d3")
 	if err != nil {
 		t.Fatal(err)

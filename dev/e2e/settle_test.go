@@ -12,6 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -28,7 +29,7 @@ func TestSettleUnknownOutcome(t *testing.T) {
 	const bucket = "settle"
 	makeBuckets(t, m, bucket)
 	client := serverstest.S3Client(m)
-	g := vouched.Guard(s3store.New(client, bucket, nil), nil)
+	g := vouched.Guard(front.Unseal(s3store.New(client, bucket, nil)), nil)
 	file := filepath.Join(t.TempDir(), "it's a file")
 	if err := os.WriteFile(file, []byte("bytes"), 0o600); err != nil {
 		t.Fatal(err)
@@ -207,7 +208,7 @@ func TestSettleUnderTakenToken(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "settle-taken"
 	makeBuckets(t, m, bucket)
-	g := vouched.Guard(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
+	g := vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil)), nil)
 	dir := folderOf(t, map[string][]byte{"a": []byte("1")})
 	file := filepath.Join(dir, "a")
 	for _, tt := range []struct {

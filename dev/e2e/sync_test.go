@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -110,7 +111,7 @@ func TestSyncListingFails(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "sync-listing-fails"
 	makeBuckets(t, m, bucket)
-	g := vouched.Guard(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
+	g := vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil)), nil)
 	for i := range 3 {
 		if _, err := g.Put(t.Context(), nthToken(t, 1), fmt.Sprintf("m/%d", i), engine.Bytes(nil), nil); err != nil {
 			t.Fatal(err)
@@ -184,7 +185,7 @@ func TestSyncOutdated(t *testing.T) {
 // claimedToken claims a shared scope in a bucket, as a sync requires, and returns the token's text.
 func claimedToken(t *testing.T, m *servers.Server, bucket string, tok engine.Token) string {
 	t.Helper()
-	g := vouched.Guard(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
+	g := vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil)), nil)
 	if _, err := g.Claim(t.Context(), tok, nil); err != nil && !errors.Is(err, engine.ErrReplayed) {
 		t.Fatal(err)
 	}

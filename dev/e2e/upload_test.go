@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -51,7 +52,7 @@ func TestRequestChecksums(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "request-checksums"
 	makeBuckets(t, m, bucket)
-	store := s3store.New(serverstest.S3Client(m), bucket, nil)
+	store := front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil))
 	for _, calculation := range []string{"", "when_supported", "when_required"} {
 		for _, size := range []int{0, 5, 17 << 20} {
 			for _, src := range []string{"file", "-"} {

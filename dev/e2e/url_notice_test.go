@@ -15,6 +15,7 @@ import (
 
 	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/s3store"
@@ -45,7 +46,7 @@ func TestFirstUseSaysWhy(t *testing.T) {
 	if _, err := client.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &u.bucket, Key: new("k"), Body: strings.NewReader("x")}); err != nil {
 		t.Fatal(err)
 	}
-	_, body, err := s3store.New(client, u.bucket, nil).Get(t.Context(), "k", engine.ReadOptions{})
+	_, body, err := front.Unseal(s3store.New(client, u.bucket, nil)).Get(t.Context(), "k", engine.ReadOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,8 +19,10 @@ import (
 	"github.com/aws/smithy-go"
 
 	"github.com/s3fence/s3fence"
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/issuer"
@@ -208,7 +210,7 @@ func TestOwnWithDynamoDB(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer store.Close()
-	if _, err := issuer.InitExclusive(ctx, engine.New(store.Store("bucket"), nil), table, "named", issuer.ExclusiveOptions{Owns: []string{"s3://bucket/out/"}}); err != nil {
+	if _, err := issuer.InitExclusive(ctx, (*guard.Guard)(engine.New(front.Unseal(store.Store("bucket")), nil)), table, "named", issuer.ExclusiveOptions{Owns: []string{"s3://bucket/out/"}}); err != nil {
 		t.Fatal(err)
 	}
 	for i, scope := range []string{"named", "s3://bucket/out/"} {

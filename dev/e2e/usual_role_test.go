@@ -22,6 +22,7 @@ import (
 
 	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/internal/testhelp/policytest"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
@@ -210,7 +211,7 @@ func TestARoleWithOneMorePermission(t *testing.T) {
 	direct := serverstest.S3Client(a.minio)
 	tags := func(key string) map[string]string {
 		t.Helper()
-		got, err := s3store.New(direct, a.bucket, nil).Tags(t.Context(), key, "")
+		got, err := front.Unseal(s3store.New(direct, a.bucket, nil)).Tags(t.Context(), key, "")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -11,7 +11,9 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/worker"
@@ -35,7 +37,7 @@ func storeWithShell(t *testing.T) (*localstack.Local, func(script string)) {
 
 // reportsWorker returns a worker with the manual's bucket and scope.
 func reportsWorker(l *localstack.Local, replay string) *worker.Worker {
-	return worker.New(engine.New(l.Store("reports"), nil), l, "reports", &worker.Options{Logger: slog.New(slog.DiscardHandler), Replay: replay})
+	return worker.New((*guard.Guard)(engine.New(front.Unseal(l.Store("reports")), nil)), l, "reports", &worker.Options{Logger: slog.New(slog.DiscardHandler), Replay: replay})
 }
 
 // workerCure returns the line of a page of the reference that runs command.
@@ -49,7 +51,7 @@ func TestWorkerCureAfterAnAdoption(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	l, shell := storeWithShell(t)
-	store := l.Store("reports")
+	store := front.Unseal(l.Store("reports"))
 	if _, err := store.Put(t.Context(), "today.txt", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("old"))}); err != nil {
 		t.Fatal(err)
 	}
@@ -85,7 +87,7 @@ func TestWorkerCureBeforeAReplay(t *testing.T) {
 	deliver := func(replay string, offset int64, want engine.Outcome) {
 		t.Helper()
 		w := reportsWorker(l, replay)
-		var res engine.Result
+		var res guard.Result
 		err := w.Kafka(nil, func(ctx context.Context, job *worker.Job, _ events.KafkaRecord) (err error) {
 			res, err = job.Put(ctx, "today.txt", engine.Bytes([]byte(job.Event())), nil)
 			return err

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -77,11 +78,11 @@ func TestAdoptAndClaimAreRefusedInAWorkersScope(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer l.Close()
-		check(t, []string{"S3FENCE_LOCAL=" + dir}, l.Store(bucket), l)
+		check(t, []string{"S3FENCE_LOCAL=" + dir}, front.Unseal(l.Store(bucket)), l)
 	})
 	t.Run("dynamodb", func(t *testing.T) {
 		env, table := workersSite(t, bucket)
-		check(t, env, s3store.New(serverstest.S3Client(serverstest.SharedMinIO(t)), bucket, nil), table)
+		check(t, env, front.Unseal(s3store.New(serverstest.S3Client(serverstest.SharedMinIO(t)), bucket, nil)), table)
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
@@ -87,7 +88,7 @@ func inTheFullWait(n *night) func() {
 	releases.Prefix = engine.OwnPrefix + "scopes/"
 	releases.Nth = 2 // the first is the claim
 	stuck := link.Add(releases)
-	former := vouched.Guard(s3store.New(serverstest.S3Client(serverstest.At(n.store, link.URL())), bucket, nil), nil)
+	former := vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(serverstest.At(n.store, link.URL())), bucket, nil)), nil)
 	_, err = former.Put(n.Context(), tok, output+"former", engine.Bytes(nil), nil)
 	n.check(err)
 	_, err = n.s3.DeleteObject(n.Context(), &s3.DeleteObjectInput{Bucket: new(bucket), Key: new(output + "former")})

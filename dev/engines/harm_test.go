@@ -20,6 +20,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -186,7 +187,7 @@ func (n *night) saveProfile() {
 	p.Endpoint = strings.TrimPrefix(n.network.URL(), "http://")
 	tok, err := engine.NewToken(engine.IssuerID{1}, engine.ProfileScope, 1)
 	n.check(err)
-	_, err = engine.New(s3store.New(n.s3, bucket, nil), nil).SaveProfile(n.Context(), tok, "", p)
+	_, err = engine.New(front.Unseal(s3store.New(n.s3, bucket, nil)), nil).SaveProfile(n.Context(), tok, "", p)
 	n.check(err)
 }
 

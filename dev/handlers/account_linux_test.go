@@ -18,8 +18,10 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
 	"github.com/s3fence/s3fence/internal/testhelp/lambdaapi"
@@ -111,11 +113,11 @@ func (a *account) wantOutput(after string, want map[string]string) {
 // displace takes a file's lease from an owner that is paused.
 func (a *account) displace(key string) {
 	a.t.Helper()
-	store := s3store.New(a.direct, a.bucket, nil)
-	leases := issuer.NewS3(store, "")
+	store := front.Unseal(s3store.New(a.direct, a.bucket, nil))
+	leases := issuer.NewS3(front.Seal(store), "")
 	held, err := leases.Lease(a.t.Context(), scopename.Of("s3://"+a.bucket+"/"+key+"/"))
 	check(a.t, err)
-	_, err = issuer.BreakLease(a.t.Context(), leases, held.Token, issuer.LeaseOptions{Owner: "test", Guard: vouched.Guard(store, nil)})
+	_, err = issuer.BreakLease(a.t.Context(), leases, held.Token, issuer.LeaseOptions{Owner: "test", Guard: (*guard.Guard)(vouched.Guard(store, nil))})
 	check(a.t, err)
 }
 

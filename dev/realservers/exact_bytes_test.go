@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -39,10 +40,10 @@ func TestPublishOfAnEditedFile(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	for sdk, open := range sdks {
 		store, tok := open(t, m, newBucket(t, m)), take(t, local(t), "edited", 1)[0]
-		p := publish.New(vouched.Guard(store, &engine.Options{Backoff: func(int) time.Duration {
+		p := publish.New((*guard.Guard)(vouched.Guard(store, &engine.Options{Backoff: func(int) time.Duration {
 			t.Errorf("%s: a request was retried", sdk)
 			return 0
-		}}))
+		}})))
 		for _, size := range []int64{100, 2 * engine.MinPart} {
 			f := &editedFile{size: size}
 			files := []publish.File{{Name: "a", Open: func() (engine.Body, func() error, error) { return engine.ReaderAt(f, size), nil, nil }}}

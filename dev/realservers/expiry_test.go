@@ -22,6 +22,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard/audit"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
@@ -143,7 +144,7 @@ func TestCredentialsExpire(t *testing.T) {
 		"aws": func(t *testing.T, s *shortLived, bucket string) engine.Store {
 			o := serverstest.S3Client(serverstest.At(m, s.before(t, m))).Options()
 			o.Credentials = s
-			return s3store.New(s3.New(o), bucket, nil)
+			return front.Unseal(s3store.New(s3.New(o), bucket, nil))
 		},
 		"minio-go": func(t *testing.T, s *shortLived, bucket string) engine.Store {
 			c, err := minio.New(strings.TrimPrefix(s.before(t, m), "http://"), &minio.Options{
@@ -152,7 +153,7 @@ func TestCredentialsExpire(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			return s3store.NewMinIO(c, bucket, nil)
+			return front.Unseal(s3store.NewMinIO(c, bucket, nil))
 		},
 	} {
 		for _, form := range []string{"file", "stream"} {
@@ -215,7 +216,7 @@ func TestCredentialsExpire(t *testing.T) {
 					if len(left) != 1 || !strings.Contains(logged.String(), "a multipart upload was left behind") || !strings.Contains(logged.String(), left[0].ID) {
 						t.Fatalf("left behind %v, told %s", left, &logged)
 					}
-					sum, err := audit.Run(t.Context(), direct, &audit.Options{AbortUploads: true, OlderThan: -1}, func(audit.Finding) error { return nil })
+					sum, err := audit.Run(t.Context(), front.Seal(direct), &audit.Options{AbortUploads: true, OlderThan: -1}, func(audit.Finding) error { return nil })
 					if err != nil || sum.Aborted != 1 {
 						t.Errorf("audit: %+v, %v", sum, err)
 					}

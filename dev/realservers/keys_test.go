@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 )
@@ -34,7 +35,7 @@ var oddKeys = map[string]string{
 func TestKeys(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	stores := map[string]func(*testing.T) engine.Store{
-		"embedded": func(t *testing.T) engine.Store { return local(t).Store("bucket") },
+		"embedded": func(t *testing.T) engine.Store { return front.Unseal(local(t).Store("bucket")) },
 	}
 	for sdk, open := range sdks {
 		stores[sdk] = func(t *testing.T) engine.Store { return open(t, m, newBucket(t, m)) }

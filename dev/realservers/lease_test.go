@@ -15,7 +15,9 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/issuertest"
@@ -164,7 +166,7 @@ func TestLeaseVersions(t *testing.T) {
 				var heartbeats renewals
 				var token engine.Token
 				synctest.Test(t, func(t *testing.T) {
-					leases := issuer.NewS3(outside, "")
+					leases := issuer.NewS3(front.Seal(outside), "")
 					if _, _, err := leases.CreateScope(t.Context(), "s"); err != nil {
 						t.Fatal(err)
 					}
@@ -195,7 +197,7 @@ func TestLeaseVersions(t *testing.T) {
 				if versions != want {
 					t.Errorf("%d versions left, want %d", versions, want)
 				}
-				if r, err := issuer.NewS3(store, "").Lease(t.Context(), "s"); err != nil || !r.Released || r.Token != token {
+				if r, err := issuer.NewS3(front.Seal(store), "").Lease(t.Context(), "s"); err != nil || !r.Released || r.Token != token {
 					t.Errorf("the lease is now %+v, %v", r, err)
 				}
 			})
@@ -209,8 +211,8 @@ type renewals struct {
 	last atomic.Int64
 }
 
-func (n *renewals) Begin(ctx context.Context, _ engine.Operation) (context.Context, func(engine.Completion)) {
-	return ctx, func(c engine.Completion) {
+func (n *renewals) Begin(ctx context.Context, _ guard.Operation) (context.Context, func(guard.Completion)) {
+	return ctx, func(c guard.Completion) {
 		if c.Outcome == engine.Renewed {
 			n.last.Store(int64(c.Requests))
 			n.Add(1)

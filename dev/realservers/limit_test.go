@@ -14,6 +14,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -23,10 +24,10 @@ import (
 // throughSDKs open a store at url with credentials.
 var throughSDKs = map[string]func(t *testing.T, url, region, bucket string, v credentials.Value) engine.Store{
 	"aws": func(_ *testing.T, url, region, bucket string, v credentials.Value) engine.Store {
-		return s3store.New(s3.New(s3.Options{
+		return front.Unseal(s3store.New(s3.New(s3.Options{
 			BaseEndpoint: &url, Region: region, UsePathStyle: true,
 			Credentials: awscreds.NewStaticCredentialsProvider(v.AccessKeyID, v.SecretAccessKey, v.SessionToken),
-		}), bucket, nil)
+		}), bucket, nil))
 	},
 	"minio-go": func(t *testing.T, url, region, bucket string, v credentials.Value) engine.Store {
 		t.Helper()
@@ -41,7 +42,7 @@ var throughSDKs = map[string]func(t *testing.T, url, region, bucket string, v cr
 		if err != nil {
 			t.Fatal(err)
 		}
-		return s3store.NewMinIO(c, bucket, nil)
+		return front.Unseal(s3store.NewMinIO(c, bucket, nil))
 	},
 }
 

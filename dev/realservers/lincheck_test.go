@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/lincheck"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
@@ -60,7 +61,7 @@ func linearizable(t *testing.T, m *servers.Server, opts *engine.Options, change 
 		w := &lincheck.Workload{
 			Key: fmt.Sprintf("lin/%d/key", seed), Readers: 2, Ops: 2, Options: change,
 			Issue:  func(ctx context.Context) (engine.Token, error) { return iss.Issue(ctx, scope) },
-			Reader: engine.New(s3store.New(direct, buckets[seed%2], nil), nil),
+			Reader: engine.New(front.Unseal(s3store.New(direct, buckets[seed%2], nil)), nil),
 			// Pauses are real, as the server has no fake clock. A one-second pause takes 50 ms.
 			Sleep: func(d time.Duration) { time.Sleep(d / 20) },
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/issuertest"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -100,7 +101,7 @@ func TestLocalStackIssuer(t *testing.T) {
 			t.Run(sdk+"/"+name, func(t *testing.T) {
 				bucket := uniqueBucket(t, s)
 				suite(t, issuertest.Harness{
-					Open:    func(t *testing.T) issuertest.Issuer { return issuer.NewS3(open(t, s, bucket), "team") },
+					Open:    func(t *testing.T) issuertest.Issuer { return issuer.NewS3(front.Seal(open(t, s, bucket)), "team") },
 					Callers: 16, Each: 10,
 				})
 			})
@@ -128,7 +129,7 @@ func TestOvertakenUploadImitated(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer l.Close()
-		overtakenUploads(t, l.Store("bucket"))
+		overtakenUploads(t, front.Unseal(l.Store("bucket")))
 	})
 }
 

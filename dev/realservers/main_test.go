@@ -15,6 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	_ "github.com/s3fence/s3fence/internal/testhelp/keepalive"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -41,10 +42,10 @@ func newBucket(t *testing.T, s *servers.Server) string {
 // sdks are the two ways to reach the same server.
 var sdks = map[string]func(t *testing.T, s *servers.Server, bucket string) engine.Store{
 	"aws": func(_ *testing.T, s *servers.Server, bucket string) engine.Store {
-		return s3store.New(serverstest.S3Client(s), bucket, nil)
+		return front.Unseal(s3store.New(serverstest.S3Client(s), bucket, nil))
 	},
 	"minio-go": func(t *testing.T, s *servers.Server, bucket string) engine.Store {
-		return s3store.NewMinIO(serverstest.MinIOClient(t, s), bucket, nil)
+		return front.Unseal(s3store.NewMinIO(serverstest.MinIOClient(t, s), bucket, nil))
 	},
 }
 

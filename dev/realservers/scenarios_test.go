@@ -17,6 +17,7 @@ import (
 	s3types "github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -234,10 +235,10 @@ func TestRequesterPays(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	for sdk, open := range map[string]func(s *servers.Server, bucket string) engine.Store{
 		"aws": func(s *servers.Server, bucket string) engine.Store {
-			return s3store.New(serverstest.S3Client(s), bucket, &s3store.Options{RequestPayer: true})
+			return front.Unseal(s3store.New(serverstest.S3Client(s), bucket, &s3store.Options{RequestPayer: true}))
 		},
 		"minio-go": func(s *servers.Server, bucket string) engine.Store {
-			return s3store.NewMinIO(serverstest.MinIOClient(t, s), bucket, &s3store.Options{RequestPayer: true})
+			return front.Unseal(s3store.NewMinIO(serverstest.MinIOClient(t, s), bucket, &s3store.Options{RequestPayer: true}))
 		},
 	} {
 		t.Run(sdk, func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
 	"github.com/s3fence/s3fence/issuer"
 )
@@ -47,7 +48,7 @@ func (m *minio) testHealCounter(t *testing.T) {
 	counter := b.onlyKey(t, ".s3fence/counters/")
 	scope := find(t, `counters/(.*)\.json`, counter)
 	m.split(t, b, counter, func() {
-		_, err := issuer.NewS3(sdks["aws"](t, b), "").Issue(t.Context(), scope)
+		_, err := issuer.NewS3(front.Seal(sdks["aws"](t, b)), "").Issue(t.Context(), scope)
 		check(t, err)
 	})
 	m.healScope(t, b, counter, put)

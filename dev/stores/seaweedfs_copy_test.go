@@ -13,6 +13,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/noise"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
@@ -56,7 +57,7 @@ func TestSeaweedFSPartCopy(t *testing.T) {
 		}
 	}
 	for sdk, store := range map[string]engine.Store{
-		"aws": s3store.New(b.s3, b.name, nil), "minio-go": s3store.NewMinIO(serverstest.MinIOClient(t, s.node(0)), b.name, nil),
+		"aws": front.Unseal(s3store.New(b.s3, b.name, nil)), "minio-go": front.Unseal(s3store.NewMinIO(serverstest.MinIOClient(t, s.node(0)), b.name, nil)),
 	} {
 		g := vouched.Guard(store, nil)
 		source := sdk + "/source"
@@ -86,7 +87,7 @@ func TestSeaweedFSPartCopy(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			etag := b.putInParts(t, "changing", content)
 			replaced := false
-			store := s3store.New(s3.New(b.s3.Options(), func(o *s3.Options) {
+			store := front.Unseal(s3store.New(s3.New(b.s3.Options(), func(o *s3.Options) {
 				next := o.HTTPClient
 				o.HTTPClient = smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
 					if r.Header.Get("X-Amz-Copy-Source") != "" && (r.Header.Get("X-Amz-Copy-Source-If-Match") != "") == conditional {
@@ -95,7 +96,7 @@ func TestSeaweedFSPartCopy(t *testing.T) {
 					}
 					return next.Do(r)
 				})
-			}), b.name, nil)
+			}), b.name, nil))
 			_, err := vouched.Guard(store, nil).Copy(t.Context(), tok, "refused", engine.CopyFrom{Key: "changing", ETag: etag}, nil)
 			_, absent := store.Head(t.Context(), "refused", engine.HeadOptions{})
 			if !replaced || !errors.Is(err, engine.ErrPreconditionFailed) || !errors.Is(absent, engine.ErrNotFound) {

@@ -19,6 +19,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/prove"
 	"github.com/s3fence/s3fence/internal/testhelp/corrupt"
 	"github.com/s3fence/s3fence/internal/testhelp/issuertest"
@@ -81,9 +82,9 @@ func (s suite) apart(t *testing.T) *store {
 
 // sdks are the two ways to reach a bucket.
 var sdks = map[string]func(*testing.T, bucket) engine.Store{
-	"aws": func(_ *testing.T, b bucket) engine.Store { return s3store.New(b.s3, b.name, nil) },
+	"aws": func(_ *testing.T, b bucket) engine.Store { return front.Unseal(s3store.New(b.s3, b.name, nil)) },
 	"minio-go": func(t *testing.T, b bucket) engine.Store {
-		return s3store.NewMinIO(serverstest.MinIOClient(t, serverstest.At(b.store.node(0), b.endpoint)), b.name, nil)
+		return front.Unseal(s3store.NewMinIO(serverstest.MinIOClient(t, serverstest.At(b.store.node(0), b.endpoint)), b.name, nil))
 	},
 }
 
@@ -130,7 +131,7 @@ func (s suite) testIssuer(t *testing.T) {
 			b := s.apart(t).newBucket(t)
 			var clients atomic.Int32
 			run(t, issuertest.Harness{Callers: 8, Each: 5, Open: func(t *testing.T) issuertest.Issuer {
-				return issuer.NewS3(sdks["aws"](t, b.through(int(clients.Add(1)))), "team")
+				return issuer.NewS3(front.Seal(sdks["aws"](t, b.through(int(clients.Add(1))))), "team")
 			}})
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -36,7 +37,7 @@ func TestReadOnMinIO(t *testing.T) {
 	if _, err := c.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket}); err != nil {
 		t.Fatal(err)
 	}
-	store := s3store.New(c, bucket, nil)
+	store := front.Unseal(s3store.New(c, bucket, nil))
 	g := engine.New(store, &engine.Options{Profile: s3store.AWSProfile(bucket)})
 	put := func(n int64, body string) {
 		tok, err := engine.NewToken(engine.IssuerID{1}, "read/it", n)

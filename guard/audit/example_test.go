@@ -11,7 +11,7 @@ import (
 	"github.com/s3fence/s3fence/localstack"
 )
 
-// An audit finds an object that was written without s3fence.
+// An audit finds the tombstone of a deleted object, and no violation.
 func ExampleRun() {
 	local, remove := embedded()
 	defer remove()
@@ -19,16 +19,17 @@ func ExampleRun() {
 	g := guard.New(local.Store("bucket"), nil)
 	tok, _ := g.Issue(ctx, local, "report")
 	_, _ = g.Put(ctx, tok, "guarded.csv", guard.Bytes(nil), nil)
-	_, _ = g.Store().Put(ctx, "plain.csv", guard.PutRequest{Condition: guard.IfAbsent(), Body: guard.Bytes(nil)})
+	_, _ = g.Put(ctx, tok, "old.csv", guard.Bytes(nil), nil)
+	_, _ = g.Delete(ctx, tok, "old.csv", &guard.DeleteOptions{Sequence: 2})
 
-	sum, err := audit.Run(ctx, g.Store(), nil, func(f audit.Finding) error {
+	sum, err := audit.Run(ctx, local.Store("bucket"), nil, func(f audit.Finding) error {
 		fmt.Println(f.Kind, f.Key)
 		return nil
 	})
-	fmt.Println(sum.Objects, "objects,", err)
+	fmt.Println(sum.Objects, "objects,", sum.Violations, "violations,", err)
 	// Output:
-	// unfenced plain.csv
-	// 2 objects, <nil>
+	// tombstone old.csv
+	// 2 objects, 0 violations, <nil>
 }
 
 // The keys' histories and the findings as one HTML page.
@@ -41,7 +42,7 @@ func ExampleNewPage() {
 	_, _ = g.Put(ctx, tok, "today.csv", guard.Bytes(nil), nil)
 
 	page := audit.NewPage("s3://bucket/", nil)
-	sum, _ := audit.Run(ctx, g.Store(), &audit.Options{History: page.Add}, func(f audit.Finding) error {
+	sum, _ := audit.Run(ctx, local.Store("bucket"), &audit.Options{History: page.Add}, func(f audit.Finding) error {
 		page.Found(f)
 		return nil
 	})

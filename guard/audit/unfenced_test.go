@@ -9,6 +9,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard/audit"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/localstack"
 )
 
@@ -37,7 +38,7 @@ func TestOverwriteInExclusiveScope(t *testing.T) {
 				l, err := localstack.Open(t.TempDir(), nil)
 				check(nil, err)
 				defer l.Close()
-				store := l.Store("bucket")
+				store := front.Unseal(l.Store("bucket"))
 				g := engine.New(store, &engine.Options{Owner: tt.owner})
 				plain := func(key string) {
 					check(store.Put(t.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil)}))
@@ -90,7 +91,7 @@ func TestInventoryWithoutAMatch(t *testing.T) {
 			t.Fatal(err)
 		}
 		o := &audit.Options{From: from, Prefix: tt.prefix, StartAfter: tt.after}
-		sum, err := audit.Run(t.Context(), m, o, func(audit.Finding) error { return nil })
+		sum, err := audit.Run(t.Context(), front.Seal(m), o, func(audit.Finding) error { return nil })
 		if !errors.Is(err, tt.want) || sum.Complete != (err == nil) {
 			t.Errorf("%q: %+v, %v, want %v", tt.table, sum, err, tt.want)
 		}

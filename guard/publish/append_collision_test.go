@@ -16,7 +16,7 @@ func TestOvertakenAppendMustRetry(t *testing.T) {
 	g := newGuard(m)
 	mustPublish(t, g, 1, bodies{"winner": "1"}, &publish.Options{Append: true, Sequence: 2})
 	open := func() (guard.Body, func() error, error) { return guard.Bytes([]byte("1")), nil, nil }
-	_, err := publish.New(g).Publish(t.Context(), token(t, 1), "ds", []publish.File{{Name: "loser", Open: open}}, &publish.Options{Append: true, Sequence: 1})
+	_, err := newPublisher(g).Publish(t.Context(), token(t, 1), "ds", []publish.File{{Name: "loser", Open: open}}, &publish.Options{Append: true, Sequence: 1})
 	r, ok := errors.AsType[*guard.Refusal](err)
 	if !ok || !strings.Contains(r.Cures[0].String(), "retry only if this write adds data, as an append does") {
 		t.Fatalf("got %#v", err)

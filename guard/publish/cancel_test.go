@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
@@ -21,7 +20,7 @@ func TestCancelledPublishOmitsTheCause(t *testing.T) {
 		}
 		return nil
 	}
-	_, err := publish.New(newGuard(m)).Publish(ctx, token(t, 1), "ds", toPublish(bodies{"a": "a", "b": "b"}), nil)
+	_, err := newPublisher(newGuard(m)).Publish(ctx, token(t, 1), "ds", toPublish(bodies{"a": "a", "b": "b"}), nil)
 	if !errors.Is(err, context.Canceled) || errors.Is(err, guard.ErrExists) {
 		t.Error(err)
 	}

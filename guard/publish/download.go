@@ -17,11 +17,11 @@ import (
 
 // DownloadOptions configure a Download. The zero value of each field means its default.
 type DownloadOptions struct {
-	// PartSize is as in [engine.DownloadOptions].
+	// PartSize is how many bytes one request reads. Default: 16 MiB.
 	PartSize int64
 	// Concurrency is how many files are read concurrently. Default: 16.
 	Concurrency int
-	// Progress is as in [engine.DownloadOptions], but covers all files together.
+	// Progress, if set, is called with the number of bytes as they arrive, for all files together. It may be called concurrently.
 	Progress func(n int64)
 }
 
@@ -37,7 +37,7 @@ type DownloadOptions struct {
 // If dir has a file or a symbolic link that is not in the set, the result would be a mix. Download then
 // changes nothing, and its error matches [fs.ErrExist].
 //
-// Errors are those of [engine.Guard.Get] and of the file system. ErrNotFound means that the
+// Errors are those of [guard.Guard.Get] and of the file system. ErrNotFound means that the
 // set's files were removed after it was resolved.
 func (p *Publisher) Download(ctx context.Context, m Manifest, dir string, opts *DownloadOptions) (err error) {
 	d := setDownload{g: p.g, m: m}

@@ -65,7 +65,7 @@ func TestDownloadSet(t *testing.T) {
 	var n atomic.Int64
 	o := &publish.DownloadOptions{PartSize: 1 << 20, Progress: func(k int64) { n.Add(k) }}
 	dir := filepath.Join(base, "new", "ds") + string(filepath.Separator)
-	if err := publish.New(g).Download(t.Context(), set, dir, o); err != nil {
+	if err := newPublisher(g).Download(t.Context(), set, dir, o); err != nil {
 		t.Fatal(err)
 	}
 	wantFolder(t, dir, bodies{"a": "1", "d/e/f": large, "d/g": ""})
@@ -77,7 +77,7 @@ func TestDownloadSet(t *testing.T) {
 	// Into an existing folder: other files are refused, links are replaced.
 	mustPublish(t, g, 2, bodies{"a": "2", "new/h": "h"}, nil)
 	set = wantSet(t, m, bodies{"a": "2", "new/h": "h"})
-	if err := publish.New(g).Download(t.Context(), set, dir, nil); !errors.Is(err, os.ErrExist) {
+	if err := newPublisher(g).Download(t.Context(), set, dir, nil); !errors.Is(err, os.ErrExist) {
 		t.Errorf("over the previous set: %v", err)
 	}
 	wantFolder(t, dir, bodies{"a": "1", "d/e/f": large, "d/g": ""})
@@ -86,7 +86,7 @@ func TestDownloadSet(t *testing.T) {
 		os.Symlink(outside, filepath.Join(dir, "a"))); err != nil {
 		t.Fatal(err)
 	}
-	if err := publish.New(g).Download(t.Context(), set, dir, nil); err != nil {
+	if err := newPublisher(g).Download(t.Context(), set, dir, nil); err != nil {
 		t.Fatal(err)
 	}
 	wantFolder(t, dir, bodies{"a": "2", "new/h": "h"})
@@ -111,7 +111,7 @@ func TestDownloadSet(t *testing.T) {
 			t.Fatal(err)
 		}
 		for dir, want := range map[string]bodies{dir: {"a": "2", "new/h": "h"}, fresh: nil} {
-			err := publish.New(g).Download(t.Context(), set, dir, nil)
+			err := newPublisher(g).Download(t.Context(), set, dir, nil)
 			if err == nil || tt.want != nil && !errors.Is(err, tt.want) || !strings.Contains(err.Error(), `"new/h"`) {
 				t.Errorf("%s: %v, want %v", tt.name, err, tt.want)
 			}
@@ -134,7 +134,7 @@ func TestDownloadSetInside(t *testing.T) {
 		set.Files = []publish.SetFile{good.Files[0], good.Files[1]}
 		set.Files[1].Name = name
 		base := t.TempDir()
-		if err := publish.New(g).Download(t.Context(), set, filepath.Join(base, "dir"), nil); err == nil || !strings.Contains(err.Error(), "can't be the name of a file") {
+		if err := newPublisher(g).Download(t.Context(), set, filepath.Join(base, "dir"), nil); err == nil || !strings.Contains(err.Error(), "can't be the name of a file") {
 			t.Errorf("%q: %v", name, err)
 		}
 		noStage(t, base)
@@ -152,7 +152,7 @@ func TestDownloadSetInside(t *testing.T) {
 		if err := put(dir); err != nil {
 			t.Fatal(err)
 		}
-		err := publish.New(g).Download(t.Context(), good, dir, nil)
+		err := newPublisher(g).Download(t.Context(), good, dir, nil)
 		if err == nil {
 			t.Errorf("%s: no error", name)
 		}
@@ -168,7 +168,7 @@ func TestDownloadSetInside(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := publish.New(g).Download(t.Context(), good, file, nil); err == nil || !strings.Contains(err.Error(), "not a directory") {
+	if err := newPublisher(g).Download(t.Context(), good, file, nil); err == nil || !strings.Contains(err.Error(), "not a directory") {
 		t.Errorf("into a file: %v", err)
 	}
 }
@@ -183,12 +183,12 @@ func TestFailedDownloadLeavesNoFolder(t *testing.T) {
 	}
 	blocked := bodies{"a/b/c": "1", "mine": "2"}
 	mustPublish(t, g, 1, blocked, nil)
-	if err := publish.New(g).Download(t.Context(), wantSet(t, m, blocked), dir, nil); err == nil {
+	if err := newPublisher(g).Download(t.Context(), wantSet(t, m, blocked), dir, nil); err == nil {
 		t.Fatal("no error")
 	}
 	later := bodies{"a": "3"}
 	mustPublish(t, g, 2, later, nil)
-	if err := publish.New(g).Download(t.Context(), wantSet(t, m, later), dir, nil); err != nil {
+	if err := newPublisher(g).Download(t.Context(), wantSet(t, m, later), dir, nil); err != nil {
 		t.Fatal(err)
 	}
 	wantFolder(t, dir, later)

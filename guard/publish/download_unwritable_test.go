@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/testhelp/disk"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
@@ -19,7 +18,7 @@ func TestUnwritableDirectoryKeepsTheOldSet(t *testing.T) {
 	dir := t.TempDir()
 	download := func(number int64, files bodies) error {
 		mustPublish(t, g, number, files, nil)
-		return publish.New(g).Download(t.Context(), wantSet(t, m, files), dir, nil)
+		return newPublisher(g).Download(t.Context(), wantSet(t, m, files), dir, nil)
 	}
 	old := bodies{"a": "1", "sub/b": "1"}
 	if err := errors.Join(download(1, old), os.Chmod(filepath.Join(dir, "sub"), 0o500)); err != nil {

@@ -206,7 +206,7 @@ func (p *Publisher) checkGarbageHere(ctx context.Context, dataset string, f Garb
 // rule removes them. Errors come from the store or the context.
 //
 // In an exclusive scope under the Guard's root, Discard deletes under a permit with the current owner's
-// token, so it does not fence out that owner. Call [engine.Guard.Release] after the last file.
+// token, so it does not fence out that owner. Call [guard.Guard.Release] after the last file.
 func (p *Publisher) Discard(ctx context.Context, f Garbage) (requests int, err error) {
 	number, id, ok := DataKey(f.Key)
 	if !ok || number != f.Number {

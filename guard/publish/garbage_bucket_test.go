@@ -21,7 +21,7 @@ func TestDiscardRefusesAnotherBucketsGarbage(t *testing.T) {
 	mustPublish(t, newGuard(other), 1, bodies{"a": "one"}, o)
 	mustPublish(t, newGuard(m), 1, bodies{"a": "one"}, o)
 	mustPublish(t, newGuard(m), 2, bodies{"a": "two"}, nil)
-	p := publish.New(newGuard(m))
+	p := newPublisher(newGuard(m))
 	var f publish.Garbage
 	var err error
 	for f, err = range p.Garbage(t.Context(), "ds", nil) {
@@ -29,7 +29,7 @@ func TestDiscardRefusesAnotherBucketsGarbage(t *testing.T) {
 	if err != nil || f.Key == "" {
 		t.Fatalf("%+v, %v", f, err)
 	}
-	if _, err := publish.New(newGuard(replica{other})).Discard(t.Context(), f); !errors.Is(err, guard.ErrInvalid) {
+	if _, err := newPublisher(newGuard(replica{other})).Discard(t.Context(), f); !errors.Is(err, guard.ErrInvalid) {
 		t.Errorf("in another bucket: %v", err)
 	}
 	wantSet(t, other, bodies{"a": "one"})

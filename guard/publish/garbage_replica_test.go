@@ -21,7 +21,7 @@ func bucketWithGarbage(t *testing.T) (m *mems3.Store, f publish.Garbage) {
 	mustPublish(t, newGuard(m), 1, bodies{"a": "one"}, &publish.Options{WriteID: testWriteID})
 	mustPublish(t, newGuard(m), 2, bodies{"a": "two"}, nil)
 	var err error
-	for f, err = range publish.New(newGuard(m)).Garbage(t.Context(), "ds", nil) {
+	for f, err = range newPublisher(newGuard(m)).Garbage(t.Context(), "ds", nil) {
 	}
 	if err != nil || f.Key == "" {
 		t.Fatalf("%+v, %v", f, err)
@@ -34,7 +34,7 @@ func TestDiscardInAReplica(t *testing.T) {
 	_, f := bucketWithGarbage(t)
 	other, _ := bucketWithGarbage(t)
 	for range 2 {
-		if _, err := publish.New(newGuard(renamed{other})).Discard(t.Context(), f); err != nil || other.Body(f.Key) == "one" {
+		if _, err := newPublisher(newGuard(renamed{other})).Discard(t.Context(), f); err != nil || other.Body(f.Key) == "one" {
 			t.Fatalf("the file has %q: %v", other.Body(f.Key), err)
 		}
 	}
@@ -52,7 +52,7 @@ func TestDiscardKeepsWhatAReplicaMayUse(t *testing.T) {
 		other := mems3.New()
 		mustPublish(t, newGuard(other), 1, bodies{"a": "one"}, &publish.Options{WriteID: testWriteID})
 		change(other)
-		_, err := publish.New(newGuard(renamed{other})).Discard(t.Context(), f)
+		_, err := newPublisher(newGuard(renamed{other})).Discard(t.Context(), f)
 		if !errors.Is(err, guard.ErrInvalid) || other.Body(f.Key) != "one" {
 			t.Errorf("%s: the file has %q: %v", name, other.Body(f.Key), err)
 		}

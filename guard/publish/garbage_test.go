@@ -22,7 +22,7 @@ func oneFile(body engine.Body) []publish.File {
 
 // Each dataset collects its own garbage, and never the files of one below it.
 func TestGarbageOfNestedDatasets(t *testing.T) {
-	p := publish.New(newGuard(mems3.New()))
+	p := newPublisher(newGuard(mems3.New()))
 	datasets := []string{"site/data/sales", "site/data", "site/data/data", "site"}
 	replaced := map[string]string{}
 	for i, dataset := range datasets {
@@ -62,7 +62,7 @@ type unreadable struct{}
 func (unreadable) ReadAt([]byte, int64) (int, error) { return 0, errors.New("it was read") }
 
 func TestTooLargeAFileIsNotRead(t *testing.T) {
-	_, err := publish.New(newGuard(mems3.New())).Publish(t.Context(), token(t, 1), "d", oneFile(engine.ReaderAt(unreadable{}, 6<<40)), nil)
+	_, err := newPublisher(newGuard(mems3.New())).Publish(t.Context(), token(t, 1), "d", oneFile(engine.ReaderAt(unreadable{}, 6<<40)), nil)
 	if !errors.Is(err, engine.ErrInvalid) {
 		t.Error(err)
 	}
@@ -111,7 +111,7 @@ func TestGarbageSparesTheNextOwner(t *testing.T) {
 				}
 				var first string
 				for n := int64(2); n <= 3; n++ {
-					set, err := publish.New(writer).Publish(ctx, tokenOf(former.scope, former.issuer, n, former.owned), "site", oneFile(engine.Bytes([]byte("old"))), nil)
+					set, err := newPublisher(writer).Publish(ctx, tokenOf(former.scope, former.issuer, n, former.owned), "site", oneFile(engine.Bytes([]byte("old"))), nil)
 					must(err)
 					first = cmp.Or(first, set.Files[0].Key("site"))
 				}
@@ -128,9 +128,9 @@ func TestGarbageSparesTheNextOwner(t *testing.T) {
 				must(g.Release(ctx))
 
 				var removed []string
-				for f, err := range publish.New(g).Garbage(ctx, "site", &publish.GarbageOptions{Keep: -1}) {
+				for f, err := range newPublisher(g).Garbage(ctx, "site", &publish.GarbageOptions{Keep: -1}) {
 					must(err)
-					_, err = publish.New(g).Discard(ctx, f)
+					_, err = newPublisher(g).Discard(ctx, f)
 					must(err)
 					removed = append(removed, f.Key)
 				}

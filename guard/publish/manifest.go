@@ -25,6 +25,9 @@ const (
 	MaxManifest = 32 << 20
 )
 
+// A Checksum has the fields Algorithm, such as CRC32C, and Value, in the base64 form of S3's headers.
+type Checksum = engine.Checksum
+
 // A SetFile is one file of a published set.
 type SetFile struct {
 	// Name is the path within the set, with slashes.
@@ -34,7 +37,7 @@ type SetFile struct {
 	Folder string
 	Size   int64
 	// Checksum of the bytes, always CRC32C.
-	Checksum    guard.Checksum
+	Checksum    Checksum
 	ContentType string
 }
 
@@ -216,7 +219,7 @@ func parseManifest(dataset string, b []byte) ([]SetFile, error) {
 		case i > 0 && f.Name <= m.Files[i-1].Name:
 			return nil, fmt.Errorf("file %q is not sorted by name", f.Name)
 		}
-		files[i] = SetFile{f.Name, f.Folder, f.Size, guard.Checksum{Algorithm: "CRC32C", Value: f.CRC32C}, f.Type}
+		files[i] = SetFile{f.Name, f.Folder, f.Size, Checksum{Algorithm: "CRC32C", Value: f.CRC32C}, f.Type}
 	}
 	return files, checkSet(dataset, files)
 }

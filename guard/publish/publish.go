@@ -1,8 +1,7 @@
 // Package publish atomically commits a set of related files: readers find the previous set or the new
 // one, never a mix.
 //
-// Files are put like any others, and the manifest that makes them a set is one guarded write,
-// [engine.Guard.Edit].
+// Files are put like any others, and the manifest that makes them a set is one guarded write.
 package publish
 
 import (
@@ -19,13 +18,14 @@ import (
 	"github.com/s3fence/s3fence/internal/base/lostscope"
 	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 )
 
 // A Publisher publishes through a Guard. It is safe for concurrent use.
 type Publisher struct{ g *engine.Guard }
 
 // New returns a Publisher that writes with g.
-func New(g *engine.Guard) *Publisher { return &Publisher{g} }
+func New(g *guard.Guard) *Publisher { return &Publisher{(*engine.Guard)(g)} }
 
 func (p *Publisher) url(key string) string { return p.g.Store().URL(key) }
 
@@ -57,39 +57,42 @@ type Options struct {
 	// Append keeps the files of the current set, except those whose names are published
 	// again. Default: the new set replaces it.
 	Append bool
-	// Adopt is as in [engine.PutOptions], but applies only to the manifest. Set it to republish a dataset
+	// Adopt is as in [guard.PutOptions], but applies only to the manifest. Set it to republish a dataset
 	// whose manifest has expired or was deleted without s3fence. It also replaces a manifest.json that
 	// has no fence record, whatever its content. Combining Adopt with Append returns [guard.ErrInvalid],
 	// because the files of the previous set would be missing.
 	Adopt bool
-	// SSE, SSEKMSKeyID, Sequence and WriteID are as in [engine.PutOptions], for all files and
+	// SSE, SSEKMSKeyID, Sequence and WriteID are as in [guard.PutOptions], for all files and
 	// the manifest. With the same token, WriteID and files, an interrupted publish sends only the
 	// missing files, whatever its Sequence.
 	SSE, SSEKMSKeyID string
 	Sequence         int64
 	WriteID          guard.WriteID
-	// PartSize is as in [engine.PutOptions].
+	// PartSize is as in [guard.PutOptions].
 	PartSize int64
 	// Concurrency is how many files are sent concurrently, at most 4,096. Default: 16.
 	Concurrency int
 	// Sent is called for each file that is stored, and for the one whose error ends the publish. It is
 	// called concurrently from many goroutines.
-	Sent func(f SetFile, res engine.Result, err error)
+	Sent func(f SetFile, res guard.Result, err error)
 	// DryRun makes the same checks as a real publish, but writes nothing.
 	DryRun bool
-	// Hook is as in [engine.PutOptions], but applies only to the manifest.
-	Hook *engine.WriteHook
-	// Stamp is as in [engine.PutOptions]. Published files never have to wait, but the Stamp must record
+	// Stamp is as in [guard.PutOptions]. Published files never have to wait, but the Stamp must record
 	// which content was sent.
 	Stamp *guard.Stamp
+
+	hooked // a worker's hook, which applies only to the manifest
 }
+
+// hooked is an alias, so that the embedded field is unexported.
+type hooked = front.Hooked
 
 const atOnce = 16
 
 // A Published is the result of a publish.
 type Published struct {
 	// Result describes the manifest write. Its Requests counts all requests of the publish.
-	engine.Result
+	guard.Result
 	// Files lists the current set, sorted by name. It is empty after an error or a dry run.
 	Files []SetFile
 }
@@ -107,10 +110,10 @@ type Published struct {
 // the same publish is repeated with its WriteID, or until they are [Publisher.Garbage]. An
 // append reads the manifest again if it changed since it was read.
 //
-// In an exclusive scope, call [engine.Guard.Release] after the last publish.
+// In an exclusive scope, call [guard.Guard.Release] after the last publish.
 //
 // A set has at most [MaxFiles] files and its manifest less than [MaxManifest] bytes. Errors are those
-// of [engine.Guard.Put]. [guard.ErrOutcomeUnknown] is about the manifest, never about a file. Reusing a
+// of [guard.Guard.Put]. [guard.ErrOutcomeUnknown] is about the manifest, never about a file. Reusing a
 // WriteID with different files returns [guard.ErrReplayed].
 func (p *Publisher) Publish(ctx context.Context, tok guard.Token, dataset string, files []File, opts *Options) (Published, error) {
 	run := publication{Publisher: p, tok: tok, dataset: dataset, files: files}
@@ -126,7 +129,7 @@ func (p *Publisher) Publish(ctx context.Context, tok guard.Token, dataset string
 	}
 	if !run.observed && !run.o.DryRun {
 		_, ended := p.g.Observe(ctx, engine.Operation{Op: engine.OpPublish, Scope: tok.Scope(), URL: p.url(ManifestKey(dataset)), Token: tok})
-		ended(engine.Completion{Outcome: set.Outcome, Result: set.Result, Requests: set.Requests, Err: err})
+		ended(engine.Completion{Outcome: set.Outcome, Result: engine.Result(set.Result), Requests: set.Requests, Err: err})
 	}
 	set.Requests += int(run.requests.Load())
 	return set, err
@@ -169,7 +172,7 @@ func (p *publication) check(scope string, number int64) error {
 
 // PublishIn is like [Publisher.Publish], but uses a session's token and its next sequence. opts must
 // not set Sequence.
-func (p *Publisher) PublishIn(ctx context.Context, s *engine.Session, dataset string, files []File, opts *Options) (set Published, err error) {
+func (p *Publisher) PublishIn(ctx context.Context, s *guard.Session, dataset string, files []File, opts *Options) (set Published, err error) {
 	var o Options
 	if opts != nil {
 		o = *opts
@@ -177,7 +180,7 @@ func (p *Publisher) PublishIn(ctx context.Context, s *engine.Session, dataset st
 	if o.Sequence != 0 {
 		return set, invalid("a session counts the sequence itself: leave it 0, not %d", o.Sequence)
 	}
-	err = s.Do(ctx, ManifestKey(dataset), func(tok guard.Token, sequence int64) error {
+	err = (*engine.Session)(s).Do(ctx, ManifestKey(dataset), func(tok guard.Token, sequence int64) error {
 		o.Sequence = sequence
 		set, err = p.Publish(ctx, tok, dataset, files, &o)
 		return err
@@ -279,7 +282,7 @@ func (p *publication) finish(ctx context.Context) (Published, error) {
 }
 
 // noChecksum is the checksum of no bytes; it is as long as any other.
-var noChecksum = guard.Checksum{Algorithm: crccheck.Algorithm, Value: "AAAAAA=="}
+var noChecksum = engine.Checksum{Algorithm: crccheck.Algorithm, Value: "AAAAAA=="}
 
 // send sends the files.
 func (p *publication) send(ctx context.Context) error {
@@ -290,7 +293,7 @@ func (p *publication) send(ctx context.Context) error {
 		switch {
 		case p.o.Sent == nil:
 		case err == nil, ctx.Err() == nil && failed.CompareAndSwap(false, true):
-			p.o.Sent(p.set[i], res, err)
+			p.o.Sent(p.set[i], guard.Result(res), err)
 		}
 		return err
 	})
@@ -449,7 +452,7 @@ func (p *publication) same(ctx context.Context, set *Published, sent bool) (bool
 	set.Bytes = now.Size
 	if p.o.Sent != nil && !sent {
 		for _, f := range p.set {
-			p.o.Sent(f, engine.Result{Key: f.Key(p.dataset), URL: p.url(f.Key(p.dataset)), Outcome: guard.AlreadyApplied, Record: set.Record, Bytes: f.Size}, nil)
+			p.o.Sent(f, guard.Result{Key: f.Key(p.dataset), URL: p.url(f.Key(p.dataset)), Outcome: guard.AlreadyApplied, Record: set.Record, Bytes: f.Size}, nil)
 		}
 	}
 	return true, nil

@@ -76,9 +76,9 @@ func TestFileChangesAfterItsChecksum(t *testing.T) {
 		for i, at := range []int{0, size - 1} {
 			for _, previews := range []bool{false, true} {
 				m := mems3.New()
-				p := publish.New(newGuard(m))
+				p := newPublisher(newGuard(m))
 				if previews {
-					p = publish.New(newGuard(previewingStore{m}))
+					p = newPublisher(newGuard(previewingStore{m}))
 				}
 				f := &changingFile{content: make([]byte, size)}
 				f.change = func() { f.content[at]++ }
@@ -101,7 +101,7 @@ func TestFileChangesAfterItsChecksum(t *testing.T) {
 // A resumed publish compares the file with its object, which says nothing about an earlier checksum.
 func TestFileChangesBackDuringAResumedPublish(t *testing.T) {
 	m := mems3.New()
-	p := publish.New(newGuard(m))
+	p := newPublisher(newGuard(m))
 	o := &publish.Options{WriteID: testWriteID}
 	m.Before = func(op, key string) error {
 		if op == "put" && key == publish.ManifestKey("ds") {
@@ -137,7 +137,7 @@ func TestFileChangesAfterItsUpload(t *testing.T) {
 			return engine.Bytes(buffer), nil, nil
 		}
 	}
-	if _, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, 1), "ds", files, &publish.Options{Concurrency: 1, SSE: "aws:kms"}); err != nil {
+	if _, err := newPublisher(newGuard(m)).Publish(t.Context(), token(t, 1), "ds", files, &publish.Options{Concurrency: 1, SSE: "aws:kms"}); err != nil {
 		t.Fatal(err)
 	}
 	wantSet(t, m, want)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
@@ -105,7 +106,7 @@ func toPublish(files bodies) []publish.File {
 
 func mustPublish(t *testing.T, g *engine.Guard, n int64, files bodies, opts *publish.Options) publish.Published {
 	t.Helper()
-	set, err := publish.New(g).Publish(t.Context(), token(t, n), "ds", toPublish(files), opts)
+	set, err := newPublisher(g).Publish(t.Context(), token(t, n), "ds", toPublish(files), opts)
 	if err != nil {
 		t.Fatalf("publish %d: %v", n, err)
 	}
@@ -115,7 +116,7 @@ func mustPublish(t *testing.T, g *engine.Guard, n int64, files bodies, opts *pub
 // wantSet resolves the set, which must be these files, each whole.
 func wantSet(t *testing.T, m *mems3.Store, want bodies) publish.Manifest {
 	t.Helper()
-	set, err := publish.New(newGuard(m)).Resolve(t.Context(), "ds", nil)
+	set, err := newPublisher(newGuard(m)).Resolve(t.Context(), "ds", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -137,3 +138,6 @@ func crc(body string) engine.Checksum {
 	m.Overwrite("k", body, nil)
 	return m.Written("k")[0].Checksum
 }
+
+// newPublisher is [publish.New] for a Guard over one of the tests' stores.
+func newPublisher(g *engine.Guard) *publish.Publisher { return publish.New((*guard.Guard)(g)) }

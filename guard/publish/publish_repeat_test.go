@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
@@ -31,7 +32,7 @@ func TestRepeatWithoutChecksums(t *testing.T) {
 	m := mems3.New()
 	m.Bucket.DefaultSSE = "aws:kms" // so the ETag is no MD5 either
 	repeat := func(body string) error {
-		_, err := publish.New(newGuard(unsummed{m})).Publish(t.Context(), token(t, 1), "ds", toPublish(bodies{"a": body}), &publish.Options{WriteID: testWriteID})
+		_, err := newPublisher(newGuard(unsummed{m})).Publish(t.Context(), token(t, 1), "ds", toPublish(bodies{"a": body}), &publish.Options{WriteID: testWriteID})
 		return err
 	}
 	m.Before = denyManifest
@@ -58,9 +59,9 @@ func TestOverlappingPublishes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := mems3.New()
-			set, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, 1), "ds", toPublish(bodies{"a": "1"}), &publish.Options{
+			set, err := newPublisher(newGuard(m)).Publish(t.Context(), token(t, 1), "ds", toPublish(bodies{"a": "1"}), &publish.Options{
 				WriteID: testWriteID,
-				Sent: func(publish.SetFile, engine.Result, error) {
+				Sent: func(publish.SetFile, guard.Result, error) {
 					mustPublish(t, newGuard(m), 1, tt.faster, &publish.Options{WriteID: testWriteID})
 				},
 			})
@@ -80,7 +81,7 @@ func TestSessionResumesAPublish(t *testing.T) {
 		t.Fatal(err)
 	}
 	repeat := func(files bodies) (publish.Published, error) {
-		return publish.New(g).PublishIn(t.Context(), s, "ds", toPublish(files), &publish.Options{WriteID: testWriteID})
+		return newPublisher(g).PublishIn(t.Context(), (*guard.Session)(s), "ds", toPublish(files), &publish.Options{WriteID: testWriteID})
 	}
 	m.Before = denyManifest
 	if _, err := repeat(bodies{"a": "1"}); !errors.Is(err, engine.ErrDenied) {
@@ -101,7 +102,7 @@ func TestSessionResumesAPublish(t *testing.T) {
 
 func TestFileWithoutFunctions(t *testing.T) {
 	m := mems3.New()
-	p, files := publish.New(newGuard(m)), []publish.File{{Name: "a"}}
+	p, files := newPublisher(newGuard(m)), []publish.File{{Name: "a"}}
 	if _, err := p.Publish(t.Context(), token(t, 1), "ds", files, nil); !errors.Is(err, engine.ErrInvalid) || !strings.Contains(err.Error(), `"a" has no Open`) {
 		t.Errorf("without Open: %v", err)
 	}
@@ -124,7 +125,7 @@ func TestAdopt(t *testing.T) {
 		refused := func(n int64, o publish.Options, want error) {
 			t.Helper()
 			m.Puts = 0
-			_, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, n), "ds", toPublish(bodies{"b": "refused"}), &o)
+			_, err := newPublisher(newGuard(m)).Publish(t.Context(), token(t, n), "ds", toPublish(bodies{"b": "refused"}), &o)
 			if !errors.Is(err, want) || m.Puts != 0 {
 				t.Errorf("%v after %d PUTs, want %v", err, m.Puts, want)
 			}
@@ -140,7 +141,7 @@ func TestAdopt(t *testing.T) {
 		// A repeated publish reports no success for a set that is gone.
 		lose(m)
 		repeatable.Sequence = 2
-		if set, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, 6), "ds", toPublish(bodies{"b": "6"}), &repeatable); err == nil {
+		if set, err := newPublisher(newGuard(m)).Publish(t.Context(), token(t, 6), "ds", toPublish(bodies{"b": "6"}), &repeatable); err == nil {
 			t.Errorf("a repeat after %s is %q", without, set.Outcome)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
@@ -32,14 +33,14 @@ func dataKeys(t *testing.T, s engine.Store) (keys []string) {
 // collect removes the expired garbage and returns its keys.
 func collect(t *testing.T, g *engine.Guard, keep time.Duration) (removed []string) {
 	t.Helper()
-	for f, err := range publish.New(g).Garbage(t.Context(), "ds", &publish.GarbageOptions{Keep: keep}) {
+	for f, err := range newPublisher(g).Garbage(t.Context(), "ds", &publish.GarbageOptions{Keep: keep}) {
 		if err != nil {
 			t.Fatal(err)
 		}
 		if f.Kept > 0 {
 			continue
 		}
-		if _, err := publish.New(g).Discard(t.Context(), f); err != nil {
+		if _, err := newPublisher(g).Discard(t.Context(), f); err != nil {
 			t.Fatal(err)
 		}
 		removed = append(removed, f.Key)
@@ -130,10 +131,10 @@ func TestPublishObserved(t *testing.T) {
 
 	// Publishes that end before the manifest is written are reported too.
 	mustPublish(t, g, 2, bodies{"a": "a"}, &publish.Options{WriteID: testWriteID})
-	_, err := publish.New(g).Publish(t.Context(), token(t, 1), "ds", toPublish(bodies{"a": "late"}), nil)
+	_, err := newPublisher(g).Publish(t.Context(), token(t, 1), "ds", toPublish(bodies{"a": "late"}), nil)
 	wantRefusal(t, err, engine.ErrStale)
 	broken := []publish.File{{Name: "a", Open: func() (engine.Body, func() error, error) { return engine.Body{}, nil, errLost }}}
-	if _, err := publish.New(g).Publish(t.Context(), token(t, 3), "ds", broken, nil); !errors.Is(err, errLost) {
+	if _, err := newPublisher(g).Publish(t.Context(), token(t, 3), "ds", broken, nil); !errors.Is(err, errLost) {
 		t.Error(err)
 	}
 	o.Want(t,
@@ -148,13 +149,13 @@ func TestPublishDryRun(t *testing.T) {
 	puts := m.Puts
 	var sent atomic.Int64
 	set := mustPublish(t, newGuard(m), 3, bodies{"a": "new", "b": "b"}, &publish.Options{
-		DryRun: true, Append: true, Sent: func(publish.SetFile, engine.Result, error) { sent.Add(1) },
+		DryRun: true, Append: true, Sent: func(publish.SetFile, guard.Result, error) { sent.Add(1) },
 	})
 	if set.Outcome != engine.Replaced || set.Files != nil || sent.Load() != 2 || m.Puts != puts {
 		t.Errorf("%+v, %d files, %d PUTs", set, sent.Load(), m.Puts-puts)
 	}
 	wantSet(t, m, bodies{"a": "old"})
-	_, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, 1), "ds", nil, &publish.Options{DryRun: true})
+	_, err := newPublisher(newGuard(m)).Publish(t.Context(), token(t, 1), "ds", nil, &publish.Options{DryRun: true})
 	wantRefusal(t, err, engine.ErrStale)
 }
 
@@ -169,14 +170,14 @@ func TestPublishLateOwner(t *testing.T) {
 		mustPublish(t, newGuard(m), 3, bodies{"a": "3", "b": "3"}, nil)
 		return nil
 	})
-	_, err := publish.New(g).Publish(t.Context(), token(t, 2), "ds", toPublish(bodies{"a": "2", "c": "2"}), nil)
+	_, err := newPublisher(g).Publish(t.Context(), token(t, 2), "ds", toPublish(bodies{"a": "2", "c": "2"}), nil)
 	if r := wantRefusal(t, err, engine.ErrStale); r.Held.Number != 3 || r.Key != "ds/manifest.json" {
 		t.Errorf("%+v", r)
 	}
 	wantSet(t, m, bodies{"a": "3", "b": "3"})
 
 	puts := m.Puts
-	_, err = publish.New(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(bodies{"a": "late"}), nil)
+	_, err = newPublisher(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(bodies{"a": "late"}), nil)
 	if wantRefusal(t, err, engine.ErrStale); m.Puts != puts {
 		t.Error("what was sure to be refused was sent")
 	}
@@ -184,7 +185,7 @@ func TestPublishLateOwner(t *testing.T) {
 	// In a claimed scope, even the files are refused.
 	c := claiming(m, engine.EveryWrite)
 	mustClaim(t, claiming(m, 0), 5)
-	_, err = publish.New(c).Publish(t.Context(), token(t, 4), "ds", toPublish(bodies{"a": "late"}), nil)
+	_, err = newPublisher(c).Publish(t.Context(), token(t, 4), "ds", toPublish(bodies{"a": "late"}), nil)
 	if r := wantRefusal(t, err, engine.ErrStale); r.Claim == nil || m.Puts != puts+1 {
 		t.Errorf("%+v, %d PUTs", r, m.Puts-puts)
 	}
@@ -214,7 +215,7 @@ func TestPublishAppend(t *testing.T) {
 
 	// A name can't be both a file and a folder, even across two publishes.
 	puts := m.Puts
-	_, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, 3), "ds", toPublish(bodies{"a/x": "3"}), add)
+	_, err := newPublisher(newGuard(m)).Publish(t.Context(), token(t, 3), "ds", toPublish(bodies{"a/x": "3"}), add)
 	if !errors.Is(err, engine.ErrInvalid) || !strings.Contains(err.Error(), `"a" can't be a file and the directory of "a/x"`) || m.Puts != puts {
 		t.Errorf("%v, %d PUTs", err, m.Puts-puts)
 	}
@@ -246,7 +247,7 @@ func TestPublishAppendRace(t *testing.T) {
 					}
 					return nil
 				})
-				_, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, 3), "ds", toPublish(bodies{"mine": "3"}), add)
+				_, err := newPublisher(newGuard(m)).Publish(t.Context(), token(t, 3), "ds", toPublish(bodies{"mine": "3"}), add)
 				m.Before = nil
 				want := bodies{"a": "1", "other": "o", "mine": "3"}
 				if other > 3 {
@@ -270,7 +271,7 @@ func TestPublishAppendMany(t *testing.T) {
 	for n := range int64(12) {
 		wg.Go(func() {
 			name := fmt.Sprint(n)
-			_, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, n+1), "ds", toPublish(bodies{name: "x"}), &publish.Options{Append: true})
+			_, err := newPublisher(newGuard(m)).Publish(t.Context(), token(t, n+1), "ds", toPublish(bodies{name: "x"}), &publish.Options{Append: true})
 			switch {
 			case err == nil:
 				mu.Lock()
@@ -335,8 +336,8 @@ func TestPublishFails(t *testing.T) {
 			files := toPublish(bodies{"a": "a", "b": "b", "c": "c"})
 			tt.fail(m, &files[1])
 			var told []string
-			set, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", files, &publish.Options{
-				Concurrency: 1, Sent: func(f publish.SetFile, res engine.Result, err error) {
+			set, err := newPublisher(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", files, &publish.Options{
+				Concurrency: 1, Sent: func(f publish.SetFile, res guard.Result, err error) {
 					told = append(told, fmt.Sprint(f.Name, res.Outcome, err != nil))
 				},
 			})
@@ -371,10 +372,10 @@ func TestPublishAgain(t *testing.T) {
 		}
 		return nil
 	}
-	if _, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(files), opts); !errors.Is(err, engine.ErrDenied) {
+	if _, err := newPublisher(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(files), opts); !errors.Is(err, engine.ErrDenied) {
 		t.Fatal(err)
 	}
-	_, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(bodies{"a": "other"}), opts)
+	_, err := newPublisher(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(bodies{"a": "other"}), opts)
 	if r := wantRefusal(t, err, engine.ErrReplayed); !strings.Contains(r.Error(), "other bytes") || r.Cures[0] != (engine.Cure{Kind: engine.CureFreshWriteID, Fence: engine.Fence{Sequence: 1}}) {
 		t.Errorf("%v, %q", r, r.Cures)
 	}
@@ -387,7 +388,7 @@ func TestPublishAgain(t *testing.T) {
 	for _, o := range []*publish.Options{opts, {WriteID: testWriteID, Append: true}} {
 		var told atomic.Int64
 		again := *o
-		again.Sent = func(_ publish.SetFile, res engine.Result, err error) {
+		again.Sent = func(_ publish.SetFile, res guard.Result, err error) {
 			if res.Outcome == engine.AlreadyApplied && err == nil {
 				told.Add(1)
 			}
@@ -398,18 +399,18 @@ func TestPublishAgain(t *testing.T) {
 			t.Errorf("%+v, %d files, %d PUTs", set, told.Load(), puts)
 		}
 		for _, other := range []bodies{{"a": "a", "b": "b"}, {"a": "a", "b": "b", "c": "d"}, {"a": "a", "b": "b", "d": "c"}} {
-			set, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(other), o)
+			set, err := newPublisher(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(other), o)
 			if wantRefusal(t, err, engine.ErrReplayed); set.Outcome != "" || set.Files != nil {
 				t.Errorf("refused, and %+v", set)
 			}
 		}
 	}
 	// Another write id, or another sequence.
-	_, err = publish.New(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(files), nil)
+	_, err = newPublisher(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(files), nil)
 	wantRefusal(t, err, engine.ErrReplayed)
 	wantSet(t, m, files)
 	mustPublish(t, newGuard(m), 2, bodies{"a": "2.2"}, &publish.Options{Sequence: 2})
-	_, err = publish.New(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(files), opts)
+	_, err = newPublisher(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(files), opts)
 	wantRefusal(t, err, engine.ErrStale)
 	wantSet(t, m, bodies{"a": "2.2"})
 	// All files with the same number stay.
@@ -428,7 +429,7 @@ func TestPublishAgainReplaced(t *testing.T) {
 		mustPublish(t, newGuard(m), 3, bodies{"a": "3"}, nil)
 		return nil
 	})
-	_, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(bodies{"a": "2"}), opts)
+	_, err := newPublisher(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(bodies{"a": "2"}), opts)
 	wantRefusal(t, err, engine.ErrStale)
 	wantSet(t, m, bodies{"a": "3"})
 }
@@ -458,7 +459,7 @@ func TestPublishLostAnswer(t *testing.T) {
 			if landed {
 				m.After = lost
 			}
-			set, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(bodies{"a": "2", "b": "2"}), nil)
+			set, err := newPublisher(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(bodies{"a": "2", "b": "2"}), nil)
 			wantRefusal(t, err, engine.ErrOutcomeUnknown)
 			m.Before, m.After = nil, nil
 
@@ -494,7 +495,7 @@ func TestGarbageKeep(t *testing.T) {
 		time.Sleep(time.Hour)
 		// Old as the files are, a reader may have resolved them an hour ago.
 		n := 0
-		for f, err := range publish.New(newGuard(m)).Garbage(t.Context(), "ds", nil) {
+		for f, err := range newPublisher(newGuard(m)).Garbage(t.Context(), "ds", nil) {
 			n++
 			if err != nil || f.Kept != publish.DefaultKeep-time.Hour || f.Number != 1 || f.Size != 1 || f.URL != "s3://mem/"+f.Key {
 				t.Errorf("%+v, %v", f, err)
@@ -528,7 +529,7 @@ func TestGarbage(t *testing.T) {
 	g := newGuard(m)
 	const old = "ds/data/00000000000000000001-00000000000000000000000000000007/"
 	m.Overwrite(old+"x", "x", nil)
-	for _, err := range publish.New(g).Garbage(t.Context(), "ds", &publish.GarbageOptions{Keep: now}) {
+	for _, err := range newPublisher(g).Garbage(t.Context(), "ds", &publish.GarbageOptions{Keep: now}) {
 		if !errors.Is(err, engine.ErrNotFound) {
 			t.Errorf("without a manifest: %v", err)
 		}
@@ -558,7 +559,7 @@ func TestGarbage(t *testing.T) {
 		t.Errorf("%d files are left", n)
 	}
 	for _, f := range []publish.Garbage{{Key: "k"}, {Key: "ds/manifest.json"}, {Key: old + "x", Number: 7}} {
-		if _, err := publish.New(g).Discard(t.Context(), f); !errors.Is(err, engine.ErrInvalid) {
+		if _, err := newPublisher(g).Discard(t.Context(), f); !errors.Is(err, engine.ErrInvalid) {
 			t.Errorf("%+v: %v", f, err)
 		}
 	}
@@ -573,7 +574,7 @@ func TestGarbage(t *testing.T) {
 		func() { m.Remove("ds/manifest.json") },
 	} {
 		spoil()
-		for f, err := range publish.New(g).Garbage(t.Context(), "ds", &publish.GarbageOptions{Keep: now}) {
+		for f, err := range newPublisher(g).Garbage(t.Context(), "ds", &publish.GarbageOptions{Keep: now}) {
 			if err == nil {
 				t.Errorf("%+v is garbage", f)
 			}
@@ -589,7 +590,7 @@ func TestGarbageOfDeleted(t *testing.T) {
 	mustPublish(t, newGuard(m), 1, bodies{"a": "1"}, nil)
 	key := dataKeys(t, m)[0]
 	mustDelete(t, newGuard(m), 2, "ds/manifest.json")
-	if _, err := publish.New(newGuard(m)).Resolve(t.Context(), "ds", nil); !errors.Is(err, engine.ErrNotFound) {
+	if _, err := newPublisher(newGuard(m)).Resolve(t.Context(), "ds", nil); !errors.Is(err, engine.ErrNotFound) {
 		t.Errorf("%v", err)
 	}
 	if removed := collect(t, newGuard(m), now); !slices.Equal(removed, []string{key}) {
@@ -612,10 +613,10 @@ func TestGarbageOfDeleted(t *testing.T) {
 func TestPublishRefuses(t *testing.T) {
 	m := mems3.New()
 	for _, dataset := range []string{"", "/", "/ds", "ds/", ".s3fence/ds", "a/.s3fence", strings.Repeat("d", 1020), "\xff"} {
-		if _, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, 1), dataset, toPublish(bodies{"a": ""}), nil); !errors.Is(err, engine.ErrInvalid) {
+		if _, err := newPublisher(newGuard(m)).Publish(t.Context(), token(t, 1), dataset, toPublish(bodies{"a": ""}), nil); !errors.Is(err, engine.ErrInvalid) {
 			t.Errorf("dataset %q: %v", dataset, err)
 		}
-		if _, err := publish.New(newGuard(m)).Resolve(t.Context(), dataset, nil); !errors.Is(err, engine.ErrInvalid) {
+		if _, err := newPublisher(newGuard(m)).Resolve(t.Context(), dataset, nil); !errors.Is(err, engine.ErrInvalid) {
 			t.Errorf("resolve %q: %v", dataset, err)
 		}
 	}
@@ -632,18 +633,18 @@ func TestPublishRefuses(t *testing.T) {
 		"twice": {{Name: "a"}, {Name: "b"}, {Name: "a"}}, "folder": {{Name: "a"}, {Name: "a-b"}, {Name: "a/b"}},
 		"too many": many(publish.MaxFiles+1, ""), "too large": many(80_000, strings.Repeat("n", 300)),
 	} {
-		if _, err := publish.New(newGuard(m)).Publish(t.Context(), token(t, 1), "ds", files, nil); !errors.Is(err, engine.ErrInvalid) {
+		if _, err := newPublisher(newGuard(m)).Publish(t.Context(), token(t, 1), "ds", files, nil); !errors.Is(err, engine.ErrInvalid) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	_, err := publish.New(newGuard(m)).Publish(t.Context(), engine.Token{}, "ds", nil, nil)
+	_, err := newPublisher(newGuard(m)).Publish(t.Context(), engine.Token{}, "ds", nil, nil)
 	wantRefusal(t, err, engine.ErrMissingToken)
 	if m.Puts != 0 {
 		t.Errorf("%d PUTs", m.Puts)
 	}
 
 	m.Overwrite("ds/manifest.json", "theirs", nil)
-	_, err = publish.New(newGuard(m)).Publish(t.Context(), token(t, 1), "ds", toPublish(bodies{"a": ""}), nil)
+	_, err = newPublisher(newGuard(m)).Publish(t.Context(), token(t, 1), "ds", toPublish(bodies{"a": ""}), nil)
 	wantRefusal(t, err, engine.ErrUnfenced)
 	if m.Puts != 0 {
 		t.Errorf("%d PUTs", m.Puts)
@@ -653,32 +654,32 @@ func TestPublishRefuses(t *testing.T) {
 func TestResolveRefuses(t *testing.T) {
 	m := mems3.New()
 	g := newGuard(m)
-	if _, err := publish.New(g).Resolve(t.Context(), "ds", nil); !errors.Is(err, engine.ErrNotFound) {
+	if _, err := newPublisher(g).Resolve(t.Context(), "ds", nil); !errors.Is(err, engine.ErrNotFound) {
 		t.Errorf("never published: %v", err)
 	}
 	mustPublish(t, g, 2, bodies{"a": "2"}, nil)
-	if _, err := publish.New(g).Resolve(t.Context(), "ds", &engine.GetOptions{Floor: token(t, 3).Floor()}); engine.ReasonOf(err) != engine.ErrStale {
+	if _, err := newPublisher(g).Resolve(t.Context(), "ds", &guard.GetOptions{Floor: token(t, 3).Floor()}); engine.ReasonOf(err) != engine.ErrStale {
 		t.Errorf("below the floor: %v", err)
 	}
 	good := m.Body("ds/manifest.json")
 	meta := stand(t, m, "ds/manifest.json").Metadata
 	for name, body := range map[string]string{"nothing": "", "cut": good[:len(good)-3], "more": good + "{}", "object": "{}", "large": strings.Repeat(" ", publish.MaxManifest)} {
 		m.Overwrite("ds/manifest.json", body, meta)
-		_, err := publish.New(g).Resolve(t.Context(), "ds", nil)
+		_, err := newPublisher(g).Resolve(t.Context(), "ds", nil)
 		if want := engine.ErrCorruptRecord; name != "large" && engine.ReasonOf(err) != want || err == nil {
 			t.Errorf("%s: %v", name, err)
 		}
-		if _, err := publish.New(g).Publish(t.Context(), token(t, 3), "ds", nil, &publish.Options{Append: true}); err == nil {
+		if _, err := newPublisher(g).Publish(t.Context(), token(t, 3), "ds", nil, &publish.Options{Append: true}); err == nil {
 			t.Errorf("%s: it was appended to", name)
 		}
 	}
 	m.Overwrite("ds/manifest.json", good, map[string]string{engine.RecordKey: "r1:edited"})
-	_, err := publish.New(g).Resolve(t.Context(), "ds", nil)
+	_, err := newPublisher(g).Resolve(t.Context(), "ds", nil)
 	if engine.ReasonOf(err) != engine.ErrCorruptRecord {
 		t.Errorf("%v", err)
 	}
 	m.Overwrite("ds/manifest.json", good, nil)
-	_, err = publish.New(g).Resolve(t.Context(), "ds", nil)
+	_, err = newPublisher(g).Resolve(t.Context(), "ds", nil)
 	wantRefusal(t, err, engine.ErrUnfenced)
 
 	// After adoption it is valid again and can be appended to.
@@ -699,7 +700,7 @@ func TestSessionPublish(t *testing.T) {
 	}
 	for i := range 3 {
 		body := fmt.Sprint(i)
-		set, err := publish.New(g).PublishIn(t.Context(), s, "ds", toPublish(bodies{"a": body}), nil)
+		set, err := newPublisher(g).PublishIn(t.Context(), (*guard.Session)(s), "ds", toPublish(bodies{"a": body}), nil)
 		if err != nil || set.Record.Sequence != int64(i+1) {
 			t.Fatalf("%+v, %v", set, err)
 		}
@@ -747,19 +748,19 @@ func TestPublishInAnExclusiveScope(t *testing.T) {
 		var set publish.Published
 		for n := range int64(3) {
 			g := process()
-			set, err = publish.New(g).Publish(ctx, owner(n+1), "site", files, &publish.Options{Append: n == 1})
+			set, err = newPublisher(g).Publish(ctx, owner(n+1), "site", files, &publish.Options{Append: n == 1})
 			must(err)
 			must(g.Release(ctx))
 		}
-		_, err = publish.New(process()).Publish(ctx, owner(2), "site", files, &publish.Options{Sequence: 2})
+		_, err = newPublisher(process()).Publish(ctx, owner(2), "site", files, &publish.Options{Sequence: 2})
 		wantRefusal(t, err, engine.ErrStale)
-		_, err = publish.New(process()).Publish(ctx, owner(9), "elsewhere", files, nil)
+		_, err = newPublisher(process()).Publish(ctx, owner(9), "elsewhere", files, nil)
 		wantRefusal(t, err, engine.ErrScopeMismatch)
 
 		g, removed := process(), 0
-		for f, err := range publish.New(g).Garbage(ctx, "site", &publish.GarbageOptions{Keep: -1}) {
+		for f, err := range newPublisher(g).Garbage(ctx, "site", &publish.GarbageOptions{Keep: -1}) {
 			must(err)
-			_, err = publish.New(g).Discard(ctx, f)
+			_, err = newPublisher(g).Discard(ctx, f)
 			must(err)
 			if s := scope(); s.Number != int64(3+removed) || len(s.Permits) != 1 || m.Body(f.Key) != "(absent)" {
 				t.Errorf("%s holds %q, under %+v", f.Key, m.Body(f.Key), s)

@@ -14,7 +14,7 @@ import (
 type Manifest struct {
 	Dataset string
 	// Info is the manifest's own object. Its Record says who published it.
-	engine.Info
+	guard.Info
 	// Files are sorted by name.
 	Files []SetFile
 }
@@ -22,11 +22,11 @@ type Manifest struct {
 // Resolve reads the manifest of a dataset, which is its current set. The files are complete
 // until they are removed as [Publisher.Garbage].
 //
-// Errors are those of [engine.Guard.Get], with ErrNotFound for a dataset that was never published or was
+// Errors are those of [guard.Guard.Get], with ErrNotFound for a dataset that was never published or was
 // deleted; [guard.ErrUnfenced] for a manifest that was written without s3fence;
 // [guard.ErrCorruptRecord] for an invalid manifest. opts may be nil.
-func (p *Publisher) Resolve(ctx context.Context, dataset string, opts *engine.GetOptions) (Manifest, error) {
-	var o engine.GetOptions
+func (p *Publisher) Resolve(ctx context.Context, dataset string, opts *guard.GetOptions) (Manifest, error) {
+	var o guard.GetOptions
 	if opts != nil {
 		o = *opts
 	}
@@ -39,7 +39,7 @@ func (p *Publisher) Resolve(ctx context.Context, dataset string, opts *engine.Ge
 
 func (p *Publisher) resolve(ctx context.Context, dataset string, floor guard.Floor) (m Manifest, err error) {
 	key := ManifestKey(dataset)
-	m = Manifest{Dataset: dataset, Info: engine.Info{Key: key, URL: p.url(key)}}
+	m = Manifest{Dataset: dataset, Info: guard.Info{Key: key, URL: p.url(key)}}
 	if err := checkDataset(dataset); err != nil {
 		return m, err
 	}
@@ -47,7 +47,7 @@ func (p *Publisher) resolve(ctx context.Context, dataset string, floor guard.Flo
 	var ended error // final: repeating the request can't help
 	err = p.g.Retry(ctx, func(ctx context.Context) error {
 		var body io.ReadCloser
-		m.Info, body, ended = p.g.Get(ctx, key, &engine.GetOptions{Floor: floor})
+		m.Info, body, ended = (*guard.Guard)(p.g).Get(ctx, key, &guard.GetOptions{Floor: floor})
 		requests += m.Requests
 		if ended != nil {
 			if bare := errors.Unwrap(ended); m.Record != nil && bare != nil {

@@ -10,8 +10,10 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/admin"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
@@ -32,13 +34,13 @@ func inFixture(t *testing.T, test func(f *fixture)) {
 		f.local = f.folder()
 		f.Site = admin.Site{Issuer: f.local, IssuerName: "local", Guard: func(_ context.Context, url, home string) (*engine.Guard, error) {
 			bucket, _, _ := strings.Cut(strings.TrimPrefix(url, "s3://"), "/")
-			store, o := f.local.Store(bucket), engine.Options{}
+			store, o := front.Unseal(f.local.Store(bucket)), engine.Options{}
 			if f.wrap != nil {
 				store = f.wrap(store)
 			}
 			if root, prefix, _ := strings.Cut(strings.TrimPrefix(home, "s3://"), "/"); home != "" {
 				if o.Root = prefix; root != bucket {
-					o.RootStore = f.local.Store(root)
+					o.RootStore = front.Unseal(f.local.Store(root))
 				}
 			}
 			return engine.New(store, &o), nil
@@ -63,7 +65,7 @@ func (f *fixture) is(err, want error) {
 
 // guard returns a new process's Guard for the bucket "data".
 func (f *fixture) guard() *engine.Guard {
-	return engine.New(f.local.Store("data"), &engine.Options{Owner: engine.Owner{User: "cron"}})
+	return engine.New(front.Unseal(f.local.Store("data")), &engine.Options{Owner: engine.Owner{User: "cron"}})
 }
 
 // write puts the keys under one fresh token, and deletes those that begin with a minus.
@@ -93,7 +95,7 @@ func (f *fixture) claim(scope string) {
 func (f *fixture) exclusive(scope, home string) {
 	f.Helper()
 	g, _ := f.Guard(f.Context(), home, home)
-	_, err := issuer.InitExclusive(f.Context(), g, f.Issuer, scope, issuer.ExclusiveOptions{Owns: []string{g.Store().URL(scope)}})
+	_, err := issuer.InitExclusive(f.Context(), (*guard.Guard)(g), f.Issuer, scope, issuer.ExclusiveOptions{Owns: []string{g.Store().URL(scope)}})
 	f.is(err, nil)
 }
 
@@ -115,7 +117,7 @@ func (f *fixture) restore(scopes ...string) {
 func (f *fixture) lists(want ...string) {
 	f.Helper()
 	var got []string
-	for l, err := range f.local.Store("data").List(f.Context(), engine.ListOptions{}) {
+	for l, err := range front.Unseal(f.local.Store("data")).List(f.Context(), engine.ListOptions{}) {
 		if f.is(err, nil); !engine.IsOwn(l.Key) || strings.Contains(l.Key, "/staging/") {
 			got = append(got, l.Key)
 		}
@@ -209,7 +211,7 @@ var inData = admin.StatusOptions{URL: "s3://data"}
 
 // wipe removes what is under a prefix of s3fence's folder in the bucket "data".
 func (f *fixture) wipe(prefix string) {
-	for l, err := range f.local.Store("data").List(f.Context(), engine.ListOptions{Prefix: engine.OwnPrefix + prefix}) {
+	for l, err := range front.Unseal(f.local.Store("data")).List(f.Context(), engine.ListOptions{Prefix: engine.OwnPrefix + prefix}) {
 		f.is(err, nil)
 		f.is(f.local.Remove(f.Context(), "data", l.Key), nil)
 	}

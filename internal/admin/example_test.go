@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/admin"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -19,13 +21,13 @@ func demoSite(ctx context.Context) (site admin.Site, g *engine.Guard, done func(
 	if err != nil {
 		panic(err)
 	}
-	g = engine.New(local.Store("demo"), nil)
-	_, _ = issuer.InitExclusive(ctx, g, local, "nightly", issuer.ExclusiveOptions{Owns: []string{"s3://demo/reports/"}})
+	g = engine.New(front.Unseal(local.Store("demo")), nil)
+	_, _ = issuer.InitExclusive(ctx, (*guard.Guard)(g), local, "nightly", issuer.ExclusiveOptions{Owns: []string{"s3://demo/reports/"}})
 	session, _ := g.OpenSession(ctx, local, "nightly", nil)
 	_, _ = session.Put(ctx, "reports/today.csv", engine.Bytes([]byte("1,2\n")), nil)
 	_ = g.Release(ctx)
 	site = admin.Site{Issuer: local, IssuerName: "demo", Guard: func(context.Context, string, string) (*engine.Guard, error) {
-		return engine.New(local.Store("demo"), nil), nil // one bucket, with the default root
+		return engine.New(front.Unseal(local.Store("demo")), nil), nil // one bucket, with the default root
 	}}
 	return site, g, func() {
 		_ = local.Close()
@@ -70,7 +72,7 @@ func ExampleSite_PlanRepairs() {
 	ctx := context.Background()
 	site, g, done := demoSite(ctx)
 	defer done()
-	site.Issuer = issuer.NewS3(g.Store(), "")
+	site.Issuer = issuer.NewS3(front.Seal(g.Store()), "")
 
 	repairs, err := site.PlanRepairs(ctx, admin.RepairOptions{Scan: []string{"s3://demo"}})
 	if err != nil {

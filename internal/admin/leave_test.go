@@ -10,6 +10,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/admin"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -25,7 +26,7 @@ func (f *fixture) stays(scope string) {
 func (f *fixture) stage(key, name string) {
 	info, err := f.guard().Stat(f.Context(), key)
 	f.is(err, nil)
-	_, err = f.local.Store("data").Put(f.Context(), ".s3fence/staging/"+name, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil), Headers: info.Headers})
+	_, err = front.Unseal(f.local.Store("data")).Put(f.Context(), ".s3fence/staging/"+name, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil), Headers: info.Headers})
 	f.is(err, nil)
 }
 
@@ -35,7 +36,7 @@ func TestLeaveASharedScope(t *testing.T) {
 		f.write("other", "out/theirs", "-out/their-tombstone")
 		f.stage("out/live", "ours")
 		f.stage("out/theirs", "theirs")
-		_, err := f.local.Store("data").CreateUpload(f.Context(), "out/big", engine.UploadRequest{})
+		_, err := front.Unseal(f.local.Store("data")).CreateUpload(f.Context(), "out/big", engine.UploadRequest{})
 		f.is(err, nil)
 		before, err := f.guard().Stat(f.Context(), "out/live")
 		f.is(err, nil)
@@ -72,7 +73,7 @@ func TestLeaveASharedScope(t *testing.T) {
 func TestLeaveResumesAndSweepsAfterTheWait(t *testing.T) {
 	inFixture(t, func(f *fixture) {
 		tok := f.write("job", "out/live")
-		late := engine.New(f.local.Store("data"), &engine.Options{FenceMaxAge: time.Hour})
+		late := engine.New(front.Unseal(f.local.Store("data")), &engine.Options{FenceMaxAge: time.Hour})
 		_, err := late.Claimed(f.Context(), "job")
 		f.is(err, nil)
 		ctx, cancel := context.WithTimeout(f.Context(), time.Minute)
@@ -203,7 +204,7 @@ func TestLeaveTakesTheHandOverOfAFormerOwner(t *testing.T) {
 		f.is(err, nil)
 		_, err = s.Put(f.Context(), "job/live", engine.Bytes(nil), nil)
 		f.is(err, nil)
-		_, err = engine.New(f.local.Store("data"), &engine.Options{NoWait: true}).OpenSession(f.Context(), f.Issuer, "job", nil)
+		_, err = engine.New(front.Unseal(f.local.Store("data")), &engine.Options{NoWait: true}).OpenSession(f.Context(), f.Issuer, "job", nil)
 		f.is(err, engine.ErrLeaseHeld)
 
 		begun := time.Now()
@@ -233,7 +234,7 @@ func (s silentStore) Put(ctx context.Context, key string, req engine.PutRequest)
 func TestLeaveSaysWhenAPermitEnds(t *testing.T) {
 	inFixture(t, func(f *fixture) {
 		f.exclusive("job", "s3://data/job/")
-		store := f.local.Store("data")
+		store := front.Unseal(f.local.Store("data"))
 		g := engine.New(silentStore{store, store.(engine.LimitedDeleter)}, &engine.Options{MaxAttempts: 1, Profile: func(context.Context) (engine.Profile, error) {
 			return engine.Profile{Pass: true, LimitedWrites: true}, nil
 		}})

@@ -7,8 +7,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/admin"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -39,7 +41,7 @@ func TestNewScopeOverALostOne(t *testing.T) {
 		f.exclusive("job", "s3://data/")
 		f.write("job", "job/a")
 		f.wipe("scopes/")
-		_, err := issuer.InitExclusive(f.Context(), f.guard(), f.Issuer, "other", issuer.ExclusiveOptions{Owns: []string{"s3://data/job/"}})
+		_, err := issuer.InitExclusive(f.Context(), (*guard.Guard)(f.guard()), f.Issuer, "other", issuer.ExclusiveOptions{Owns: []string{"s3://data/job/"}})
 		f.is(err, engine.ErrFenceLost)
 		_, err = f.guard().MakeNumbered(f.Context(), "other", "s3://data/")
 		f.is(err, engine.ErrFenceLost)
@@ -51,7 +53,7 @@ func TestNewScopeOverALostOne(t *testing.T) {
 func (f *fixture) leaveAndRestore(delay time.Duration) {
 	f.exclusive("job", "s3://data/")
 	old := f.write("job", "job/a")
-	store, key := f.local.Store("data"), engine.ScopeFenceKey("", "job")
+	store, key := front.Unseal(f.local.Store("data")), engine.ScopeFenceKey("", "job")
 	obj, r, err := store.Get(f.Context(), key, engine.ReadOptions{})
 	f.is(err, nil)
 	body, err := io.ReadAll(r)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/admin"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/own/scope"
 )
 
@@ -40,7 +41,7 @@ func TestLostScopesThatOverlap(t *testing.T) {
 		parent, err := scope.Find(f.Context(), f.guard(), "s3://data/days/")
 		f.is(err, nil)
 		r := engine.Record{Issuer: engine.IssuerID{1}, Scope: parent.Name, Number: 1, Sequence: 1, WriteID: engine.WriteID{1}, State: engine.Live}
-		_, err = f.local.Store("data").Put(f.Context(), "days/index", engine.PutRequest{
+		_, err = front.Unseal(f.local.Store("data")).Put(f.Context(), "days/index", engine.PutRequest{
 			Condition: engine.IfAbsent(), Body: engine.Bytes(nil), Headers: engine.Headers{Metadata: map[string]string{engine.RecordKey: r.String()}},
 		})
 		f.is(err, nil)

@@ -13,12 +13,13 @@ import (
 
 	"github.com/s3fence/s3fence/internal/admin"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 )
 
 // restoreFences replaces the fences in the bucket "data" with later copies.
 func (f *fixture) restoreFences() {
 	time.Sleep(time.Hour)
-	store := f.local.Store("data")
+	store := front.Unseal(f.local.Store("data"))
 	for l, err := range store.List(f.Context(), engine.ListOptions{Prefix: engine.OwnPrefix + "scopes/"}) {
 		f.is(err, nil)
 		obj, r, err := store.Get(f.Context(), l.Key, engine.ReadOptions{})
@@ -91,7 +92,7 @@ func TestRepairsSeeAnOverlapThatWasClaimedMeanwhile(t *testing.T) {
 		f.is(err, nil)
 		// Plant a scope inside b, as a race can.
 		fence := engine.ScopeFenceKey("", "b")
-		obj, r, err := f.local.Store("data").Get(f.Context(), fence, engine.ReadOptions{})
+		obj, r, err := front.Unseal(f.local.Store("data")).Get(f.Context(), fence, engine.ReadOptions{})
 		f.is(err, nil)
 		body, err := io.ReadAll(r)
 		f.is(errors.Join(err, r.Close()), nil)
@@ -99,7 +100,7 @@ func TestRepairsSeeAnOverlapThatWasClaimedMeanwhile(t *testing.T) {
 		f.exclusive("b/inner", "s3://data/")
 		f.is(plans[0].Apply(f.Context()), nil)
 		f.write("b/inner", "b/inner/a")
-		_, err = f.local.Store("data").Put(f.Context(), fence, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(body), Headers: obj.Headers})
+		_, err = front.Unseal(f.local.Store("data")).Put(f.Context(), fence, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(body), Headers: obj.Headers})
 		f.is(err, nil)
 		f.is(plans[1].Apply(f.Context()), engine.ErrScopeMismatch)
 	})
@@ -115,7 +116,7 @@ func TestUnrelatedDamageDoesNotChangeARepair(t *testing.T) {
 		f.wipe("claims/")
 		f.restoreFences()
 		damaged := engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil), Headers: engine.Headers{Metadata: map[string]string{"fence-exclusive": "0"}}}
-		_, err = f.local.Store("data").Put(f.Context(), engine.ScopeFenceKey("", "damaged"), damaged)
+		_, err = front.Unseal(f.local.Store("data")).Put(f.Context(), engine.ScopeFenceKey("", "damaged"), damaged)
 		f.is(err, nil)
 
 		if r, err := f.PlanRepair(f.Context(), "left", admin.RepairOptions{Owns: []string{"s3://data/left/"}}); err != nil || !r.Left || r.Needed() {

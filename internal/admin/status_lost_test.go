@@ -8,6 +8,7 @@ import (
 	"github.com/s3fence/s3fence/internal/admin"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -32,7 +33,7 @@ func (f *fixture) plant(key, scope, ledger string) {
 	if ledger != "" {
 		headers.Metadata[engine.RecentKey] = ledger
 	}
-	_, err := f.local.Store("data").Put(f.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil), Headers: headers})
+	_, err := front.Unseal(f.local.Store("data")).Put(f.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil), Headers: headers})
 	f.is(err, nil)
 }
 

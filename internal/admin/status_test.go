@@ -7,6 +7,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/admin"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -118,7 +119,7 @@ func TestStatusFindsAnObjectAboveItsFence(t *testing.T) {
 		f.exclusive("job", "s3://data/")
 		tok := f.write("job", "job/a")
 		r := engine.Record{Issuer: tok.Issuer(), Scope: "job", Number: 9, Sequence: 1, WriteID: engine.WriteID{1}, State: engine.Live}
-		_, err := f.local.Store("data").Put(f.Context(), "job/b", engine.PutRequest{
+		_, err := front.Unseal(f.local.Store("data")).Put(f.Context(), "job/b", engine.PutRequest{
 			Condition: engine.IfAbsent(), Body: engine.Bytes(nil), Headers: engine.Headers{Metadata: map[string]string{engine.RecordKey: r.String()}},
 		})
 		f.is(err, nil)

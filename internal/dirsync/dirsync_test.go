@@ -6,6 +6,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/localstack"
 )
 
@@ -36,7 +37,7 @@ func TestSettleWaitsForTheAnswer(t *testing.T) {
 	}
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
-	g := engine.New(&lateStore{Store: local.Store("late"), interrupt: interrupt}, nil)
+	g := engine.New(&lateStore{Store: front.Unseal(local.Store("late")), interrupt: interrupt}, nil)
 	res, err := g.Put(ctx, tok, "key", engine.Bytes(nil), nil)
 	err = dirsync.Settle(ctx, g, &res, err)
 	if res.Outcome != engine.AlreadyApplied {

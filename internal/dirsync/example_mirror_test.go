@@ -8,8 +8,10 @@ import (
 	"path/filepath"
 	"testing/fstest"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
@@ -36,8 +38,8 @@ func ExampleSyncUp() {
 	_, local, remove := embedded()
 	defer remove()
 	ctx := context.Background()
-	g := engine.New(local.Store("bucket"), nil)
-	_, err := issuer.InitExclusive(ctx, g, local, "site", issuer.ExclusiveOptions{Owns: []string{"s3://bucket/site/"}})
+	g := engine.New(front.Unseal(local.Store("bucket")), nil)
+	_, err := issuer.InitExclusive(ctx, (*guard.Guard)(g), local, "site", issuer.ExclusiveOptions{Owns: []string{"s3://bucket/site/"}})
 	check(err)
 
 	for _, site := range []fstest.MapFS{
@@ -68,7 +70,7 @@ func ExampleSyncDown() {
 	dir, local, remove := embedded()
 	defer remove()
 	ctx := context.Background()
-	g := engine.New(local.Store("bucket"), nil)
+	g := engine.New(front.Unseal(local.Store("bucket")), nil)
 	token, err := local.Issue(ctx, "site")
 	check(err)
 	_, err = g.Put(ctx, token, "site/index.html", engine.Bytes([]byte("hello")), nil)
@@ -90,7 +92,7 @@ func ExampleBegin() {
 	dir, local, remove := embedded()
 	defer remove()
 	ctx := context.Background()
-	g := engine.New(local.Store("bucket"), nil)
+	g := engine.New(front.Unseal(local.Store("bucket")), nil)
 	file, err := state.Open(filepath.Join(dir, "state.db"))
 	check(err)
 	defer file.Close()

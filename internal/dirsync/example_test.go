@@ -9,6 +9,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/localstack"
 )
 
@@ -38,7 +39,7 @@ func Example() {
 	defer local.Close()
 
 	ctx := context.Background()
-	g := engine.New(local.Store("bucket"), nil)
+	g := engine.New(front.Unseal(local.Store("bucket")), nil)
 	defer g.Release(ctx)                             // in an exclusive scope, the next run would otherwise wait for minutes
 	token, err := local.Issue(ctx, "nightly/report") // before the work begins
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
@@ -21,7 +22,7 @@ func TestSyncUpAfterLateOwner(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := newPlace(t)
-			p.g = engine.New(store(p.l.Store("bucket")), nil)
+			p.g = engine.New(store(front.Unseal(p.l.Store("bucket"))), nil)
 			first, second := issue(t, p.l, "s"), issue(t, p.l, "s")
 			sync := func(tok engine.Token, text string) summary {
 				return collect(SyncUp(t.Context(), p.g, tok, Dir(tree(t, map[string]string{"a": text})), "m", nil))
@@ -84,7 +85,7 @@ func TestSyncUpEqualBytes(t *testing.T) {
 		counted := &plain{Store: g.Store()}
 		for range 3 {
 			time.Sleep(time.Second)
-			collect(SyncUp(t.Context(), engine.New(counted, nil), claim(t, engine.New(l.Store("bucket"), nil), issue(t, l, "s")), Dir(dir), "m", nil)).want(t, nil, "a unchanged", "b unchanged")
+			collect(SyncUp(t.Context(), engine.New(counted, nil), claim(t, engine.New(front.Unseal(l.Store("bucket")), nil), issue(t, l, "s")), Dir(dir), "m", nil)).want(t, nil, "a unchanged", "b unchanged")
 		}
 		if n := counted.heads.Load() + counted.gets.Load(); n != 3*2 {
 			t.Errorf("%d requests besides the listings, want only two reads of the fence in each run", n)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/internal/testhelp/disk"
 )
@@ -321,7 +322,7 @@ func TestSyncUpRemembers(t *testing.T) {
 func TestSyncUpRequests(t *testing.T) {
 	l, _ := limited(t)
 	defer l.Close()
-	store := &plain{Store: l.Store("bucket")}
+	store := &plain{Store: front.Unseal(l.Store("bucket"))}
 	p := &place{t, l, store, engine.New(store, nil)}
 	files := map[string]string{}
 	for i := range 300 {

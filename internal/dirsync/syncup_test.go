@@ -14,7 +14,9 @@ import (
 	"testing/fstest"
 	"time"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/internal/testhelp/disk"
 	"github.com/s3fence/s3fence/issuer"
@@ -262,14 +264,14 @@ func (s listings) List(ctx context.Context, o engine.ListOptions) iter.Seq2[engi
 // An exclusive owner lists without metadata. The fence tells it of a newer owner, though no file has changed.
 func TestUnchangedExclusiveMirror(t *testing.T) {
 	l, dir := local(t), tree(t, map[string]string{"a": "1"})
-	g := engine.New(l.Store("bucket"), nil)
-	if _, err := issuer.InitExclusive(t.Context(), g, l, "s", issuer.ExclusiveOptions{Owns: []string{"s3://bucket/m/"}}); err != nil {
+	g := engine.New(front.Unseal(l.Store("bucket")), nil)
+	if _, err := issuer.InitExclusive(t.Context(), (*guard.Guard)(g), l, "s", issuer.ExclusiveOptions{Owns: []string{"s3://bucket/m/"}}); err != nil {
 		t.Fatal(err)
 	}
 	up := collect(SyncUp(t.Context(), g, issue(t, l, "s"), Dir(dir), "m", nil))
 	up.want(t, g.Release(t.Context()), "a created")
 
-	store := l.Store("bucket")
+	store := front.Unseal(l.Store("bucket"))
 	watched := engine.New(listings{store, store.(engine.LimitedDeleter), func(o engine.ListOptions) {
 		if o.Metadata {
 			t.Error("the listing asks for metadata")

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -122,7 +123,7 @@ func limited(t *testing.T) (*localstack.Local, *engine.Guard) {
 		t.Fatal(err)
 	}
 	p := engine.Profile{Endpoint: "local", Bucket: "bucket", Pass: true, TimeLimited: true, Probe: 2}
-	return l, engine.New(l.Store("bucket"), &engine.Options{Profile: func(context.Context) (engine.Profile, error) { return p, nil }})
+	return l, engine.New(front.Unseal(l.Store("bucket")), &engine.Options{Profile: func(context.Context) (engine.Profile, error) { return p, nil }})
 }
 
 // hashes returns the contents of a folder, except for one part, with the hash of each file.
@@ -216,7 +217,7 @@ type place struct {
 
 func newPlace(t *testing.T) *place {
 	l := local(t)
-	p := &plain{Store: l.Store("bucket")}
+	p := &plain{Store: front.Unseal(l.Store("bucket"))}
 	return &place{t, l, p, engine.New(p, nil)}
 }
 

@@ -27,6 +27,7 @@ import (
 	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/internal/testhelp/disk"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
@@ -36,7 +37,7 @@ import (
 // A tree is uploaded under one token and downloads unchanged.
 func TestUploadDownload(t *testing.T) {
 	l := local(t)
-	g := engine.New(l.Store("bucket"), nil)
+	g := engine.New(front.Unseal(l.Store("bucket")), nil)
 	files := map[string]string{}
 	for i := range 60 {
 		files[fmt.Sprintf("d%d/f%02d.csv", i%7, i)] = strings.Repeat("x", i)
@@ -78,7 +79,7 @@ func TestUploadDownload(t *testing.T) {
 // Any fs.FS works, including one whose files can only be streamed.
 func TestUploadFS(t *testing.T) {
 	l := local(t)
-	g := engine.New(l.Store("bucket"), nil)
+	g := engine.New(front.Unseal(l.Store("bucket")), nil)
 	fsys := fstest.MapFS{"a": {Data: []byte("one")}, "sub/b": {Data: []byte("two")}, "sub/empty": {}}
 	for name, fsys := range map[string]fs.FS{"at": fsys, "stream": streamsOnly{fsys}} {
 		up := collect(Upload(t.Context(), g, issue(t, l, "s"), FS(fsys), name, nil))
@@ -118,7 +119,7 @@ func (s streamsOnly) Open(name string) (fs.File, error) {
 func TestUploadUnreadable(t *testing.T) {
 	disk.NeedSymlinks(t)
 	l := local(t)
-	g := engine.New(l.Store("bucket"), nil)
+	g := engine.New(front.Unseal(l.Store("bucket")), nil)
 	dir := tree(t, map[string]string{"a": "1", "locked/x": "2", "shut": "3", "skip/y": "4", "sub/z": "5"})
 	for _, link := range [][2]string{{"nowhere", "broken"}, {".", "loop"}, {"..", "sub/up"}, {"nowhere", "skip/broken"}, {".", "skip/loop"}} {
 		if err := os.Symlink(link[0], filepath.Join(dir, link[1])); err != nil {
@@ -186,7 +187,7 @@ func (v vanishing) Open(name string) (fs.File, error) {
 // A file that is gone when its turn comes is not a failure.
 func TestUploadVanished(t *testing.T) {
 	l := local(t)
-	g := engine.New(l.Store("bucket"), nil)
+	g := engine.New(front.Unseal(l.Store("bucket")), nil)
 	dir := tree(t, map[string]string{"a": "one", "b": "two", "c": "three"})
 	var lines []string
 	for r, err := range Upload(t.Context(), g, issue(t, l, "s"), FS(vanishing{dirFS(dir), "b"}), "in", nil) {
@@ -201,7 +202,7 @@ func TestUploadVanished(t *testing.T) {
 // An interrupted run resumes, and an overtaken run starts over.
 func TestUploadJournal(t *testing.T) {
 	l := local(t)
-	g := engine.New(l.Store("bucket"), nil)
+	g := engine.New(front.Unseal(l.Store("bucket")), nil)
 	src := tree(t, map[string]string{"a": "1", "b": "2", "c": "3"})
 	file, err := state.Open(filepath.Join(t.TempDir(), "state"))
 	if err != nil {
@@ -259,7 +260,7 @@ func TestUploadJournal(t *testing.T) {
 // A dry run reports each file's outcome independently of the others.
 func TestUploadDryRun(t *testing.T) {
 	l := local(t)
-	g := engine.New(l.Store("bucket"), nil)
+	g := engine.New(front.Unseal(l.Store("bucket")), nil)
 	src := tree(t, map[string]string{"a": "1", "b": "2", "c": "3"})
 	if _, err := g.Put(t.Context(), issue(t, l, "s"), "in/b", engine.Bytes(nil), nil); err != nil {
 		t.Fatal(err)
@@ -273,7 +274,7 @@ func TestUploadDryRun(t *testing.T) {
 // FailFast starts no more files. Without it, one file's error does not affect the others.
 func TestUploadFailFast(t *testing.T) {
 	l := local(t)
-	g := engine.New(l.Store("bucket"), nil)
+	g := engine.New(front.Unseal(l.Store("bucket")), nil)
 	other := issue(t, l, "other")
 	if _, err := g.Put(t.Context(), other, "in/a", engine.Bytes(nil), nil); err != nil {
 		t.Fatal(err)
@@ -386,9 +387,9 @@ func TestUploadReusesConnections(t *testing.T) {
 	}
 	aws := func(client s3.HTTPClient) func(string) engine.Store {
 		return func(url string) engine.Store {
-			return s3store.New(s3.New(s3.Options{
+			return front.Unseal(s3store.New(s3.New(s3.Options{
 				BaseEndpoint: &url, Region: "us-east-1", UsePathStyle: true, HTTPClient: client, Credentials: credentials.NewStaticCredentialsProvider("a", "s", ""),
-			}), "bucket", nil)
+			}), "bucket", nil))
 		}
 	}
 	for name, open := range map[string]func(url string) engine.Store{
@@ -399,7 +400,7 @@ func TestUploadReusesConnections(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			return s3store.NewMinIO(client, "bucket", nil)
+			return front.Unseal(s3store.NewMinIO(client, "bucket", nil))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

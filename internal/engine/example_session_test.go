@@ -9,133 +9,16 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/issuer"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/localstack"
 )
-
-// A Session numbers the writes of one token, so that it can write a key many times.
-func ExampleGuard_OpenSession() {
-	local, remove := embedded()
-	defer remove()
-	ctx := context.Background()
-	g := engine.New(local.Store("bucket"), nil)
-	defer g.Release(ctx) // in an exclusive scope, the next run would otherwise wait for minutes
-	s, err := g.OpenSession(ctx, local, "report", nil)
-	if err != nil {
-		panic(err)
-	}
-	for _, status := range []string{"running", "done"} {
-		res, err := s.Put(ctx, "status", engine.Bytes([]byte(status)), nil)
-		fmt.Println(res.Outcome, res.Record.Fence(), err)
-	}
-	// Output:
-	// created 1 <nil>
-	// replaced 1.2 <nil>
-}
-
-// A token is text, so that an owner can hand it to another process.
-func ExampleGuard_ResumeSession() {
-	local, remove := embedded()
-	defer remove()
-	ctx := context.Background()
-	g := engine.New(local.Store("bucket"), nil)
-	owner, _ := g.OpenSession(ctx, local, "report", nil)
-	text := owner.Token().String()
-
-	tok, err := engine.ParseToken(text)
-	if err != nil {
-		panic(err)
-	}
-	other := engine.New(local.Store("bucket"), nil)
-	helper, _ := other.ResumeSession(ctx, tok, &engine.SessionOptions{NoClaim: true}) // the owner has claimed the scope
-	res, err := helper.Put(ctx, "part-7.csv", engine.Bytes([]byte("berlin,3")), nil)
-	fmt.Println(res.Outcome, res.Record.Number, err)
-	// Output: created 1 <nil>
-}
-
-// A claim shuts older owners out of keys that the new one has not written.
-func ExampleGuard_Claim() {
-	local, remove := embedded()
-	defer remove()
-	ctx := context.Background()
-	g := engine.New(local.Store("bucket"), nil)
-	older, _ := g.Issue(ctx, local, "report")
-	newer, _ := g.Issue(ctx, local, "report")
-
-	if _, err := g.Claim(ctx, newer, nil); err != nil {
-		panic(err)
-	}
-	_, err := g.Put(ctx, older, "any.csv", engine.Bytes(nil), nil)
-	fmt.Println(err)
-	// Output: stale token 1 for s3://bucket/any.csv: scope report is claimed with 2
-}
-
-// An owner of an exclusive scope releases its permit, so that the next one need not wait.
-func ExampleGuard_Release() {
-	local, remove := embedded()
-	defer remove()
-	ctx := context.Background()
-	g := engine.New(local.Store("bucket"), nil)
-	_, _ = issuer.InitExclusive(ctx, g, local, "report", issuer.ExclusiveOptions{Owns: []string{"s3://bucket/out/"}})
-	s, _ := g.OpenSession(ctx, local, "report", nil)
-	_, _ = s.Put(ctx, "out/today.csv", engine.Bytes([]byte("berlin,3")), nil)
-
-	scope, _ := g.ExclusiveScope(ctx, "", "report")
-	fmt.Println("permits:", len(scope.Permits))
-	err := g.Release(ctx)
-	scope, _ = g.ExclusiveScope(ctx, "", "report")
-	fmt.Println("permits:", len(scope.Permits), err)
-	// Output:
-	// permits: 1
-	// permits: 0 <nil>
-}
-
-// A refusal has the facts, and the cures in the order to try them.
-func ExampleRefusal() {
-	local, remove := embedded()
-	defer remove()
-	ctx := context.Background()
-	g := engine.New(local.Store("bucket"), nil)
-	older, _ := g.Issue(ctx, local, "report")
-	newer, _ := g.Issue(ctx, local, "report")
-	_, _ = g.Put(ctx, newer, "today.csv", engine.Bytes([]byte("new")), nil)
-
-	_, err := g.Put(ctx, older, "today.csv", engine.Bytes([]byte("old")), nil)
-	if r, ok := errors.AsType[*engine.Refusal](err); ok {
-		fmt.Println(r.Key, "holds", r.Held.Number, "and was offered", r.Offered.Number)
-		fmt.Println(r.Cures[0].Kind == engine.CureStop)
-	}
-	fmt.Println(engine.Explain(err))
-	// Output:
-	// today.csv holds 2 and was offered 1
-	// true
-	// stale true
-}
-
-// printer is an Observer that prints each operation.
-type printer struct{}
-
-func (printer) Begin(ctx context.Context, op engine.Operation) (context.Context, func(engine.Completion)) {
-	return ctx, func(c engine.Completion) { fmt.Println(op.Op, op.URL, c.Outcome, c.Err) }
-}
-
-func ExampleObserver() {
-	local, remove := embedded()
-	defer remove()
-	ctx := context.Background()
-	tok, _ := local.Issue(ctx, "report")
-
-	g := engine.New(local.Store("bucket"), &engine.Options{Observer: printer{}})
-	_, _ = g.Put(ctx, tok, "today.csv", engine.Bytes([]byte("berlin,3")), nil)
-	// Output: put s3://bucket/today.csv created <nil>
-}
 
 // A Guard with a profile source writes only to a store that has passed its store test.
 func ExampleStoredProfile() {
 	local, remove := embedded()
 	defer remove()
 	ctx := context.Background()
-	store := local.Store("bucket")
+	store := front.Unseal(local.Store("bucket"))
 	g := engine.New(store, &engine.Options{Profile: engine.StoredProfile(store, "", "minio:9000", "bucket")})
 	tok, _ := local.Issue(ctx, "report")
 
@@ -158,7 +41,7 @@ func ExampleVouchedProfile() {
 	local, remove := embedded()
 	defer remove()
 	ctx := context.Background()
-	store := local.Store("bucket")
+	store := front.Unseal(local.Store("bucket"))
 	saved := engine.GlanceProfile(store, "", "minio:9000", "bucket")
 	tok, _ := local.Issue(ctx, "report")
 
@@ -184,7 +67,7 @@ func ExampleGuard_Retry() {
 	local, remove := embedded()
 	defer remove()
 	ctx := context.Background()
-	g := engine.New(local.Store("bucket"), nil)
+	g := engine.New(front.Unseal(local.Store("bucket")), nil)
 	answers := []error{engine.ErrThrottled, engine.ErrConflict, engine.ErrDenied, nil}
 
 	attempts := 0
@@ -199,7 +82,7 @@ func ExampleGuard_Retry() {
 func ExampleGuard_Pause() {
 	local, remove := embedded()
 	defer remove()
-	g := engine.New(local.Store("bucket"), &engine.Options{MaxAttempts: 2})
+	g := engine.New(front.Unseal(local.Store("bucket")), &engine.Options{MaxAttempts: 2})
 
 	for failures := 1; failures <= 2; failures++ {
 		fmt.Println(g.Pause(context.Background(), failures, io.ErrUnexpectedEOF))
@@ -223,7 +106,7 @@ func ExampleGuard_ClaimNumber() {
 	defer local.Close()
 
 	ctx := context.Background()
-	g := engine.New(local.Store("www"), nil)
+	g := engine.New(front.Unseal(local.Store("www")), nil)
 	defer g.Release(ctx)
 	if _, err := g.MakeNumbered(ctx, "site", "s3://www/"); err != nil { // once
 		panic(err)
@@ -262,12 +145,12 @@ func ExampleGuard_Owners() {
 
 	ctx := context.Background()
 	for _, label := range []string{"build 41", "build 42"} {
-		g := engine.New(local.Store("www"), &engine.Options{Owner: engine.Owner{User: "ci", Host: "runner", Label: label}})
+		g := engine.New(front.Unseal(local.Store("www")), &engine.Options{Owner: engine.Owner{User: "ci", Host: "runner", Label: label}})
 		session, _ := g.OpenSession(ctx, local, "site", nil)
 		_, _ = session.Put(ctx, "index.html", engine.Bytes([]byte(label)), nil)
 	}
 
-	reader := engine.New(local.Store("www"), nil)
+	reader := engine.New(front.Unseal(local.Store("www")), nil)
 	info, _ := reader.Stat(ctx, "index.html")
 	fmt.Println("written by", reader.OwnerOf(ctx, "", *info.Record).Label)
 	owners, _ := reader.Owners(ctx, "", "site")
@@ -291,7 +174,7 @@ func ExampleGuard_WatchClaim() {
 	defer local.Close()
 
 	ctx := context.Background()
-	g := engine.New(local.Store("www"), nil)
+	g := engine.New(front.Unseal(local.Store("www")), nil)
 	idle, _ := g.OpenSession(ctx, local, "site", nil)
 	_, _ = g.OpenSession(ctx, local, "site", nil)
 

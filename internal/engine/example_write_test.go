@@ -2,76 +2,21 @@ package engine_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
 	"strings"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/localstack"
 )
-
-// A write can be repeated with its write id, for example after a crash.
-func ExampleGuard_Put() {
-	local, remove := embedded()
-	defer remove()
-	ctx := context.Background()
-	g := engine.New(local.Store("bucket"), nil)
-	defer g.Release(ctx) // in an exclusive scope, the next run would otherwise wait for minutes
-	tok, _ := g.Issue(ctx, local, "report")
-	id, _ := g.NewWriteID()
-	opts := &engine.PutOptions{WriteID: id, Headers: engine.Headers{ContentType: "text/csv"}}
-
-	for range 2 {
-		res, err := g.Put(ctx, tok, "today.csv", engine.Bytes([]byte("berlin,3")), opts)
-		fmt.Println(res.Outcome, err)
-	}
-	// Another write to the key needs a higher number or sequence, which a Session supplies.
-	_, err := g.Put(ctx, tok, "today.csv", engine.Bytes([]byte("berlin,4")), nil)
-	fmt.Println(errors.Is(err, engine.ErrReplayed))
-	// Output:
-	// created <nil>
-	// already-applied <nil>
-	// true
-}
-
-func ExampleGuard_PutStream() {
-	local, remove := embedded()
-	defer remove()
-	ctx := context.Background()
-	g := engine.New(local.Store("bucket"), nil)
-	defer g.Release(ctx) // in an exclusive scope, the next run would otherwise wait for minutes
-	tok, _ := g.Issue(ctx, local, "backup")
-
-	res, err := g.PutStream(ctx, tok, "dump.sql", strings.NewReader("of any length"), nil)
-	fmt.Println(res.Outcome, res.Bytes, err)
-	// Output: created 13 <nil>
-}
-
-// In a shared scope, a tombstone keeps a late writer from bringing the object back.
-func ExampleGuard_Delete() {
-	local, remove := embedded()
-	defer remove()
-	ctx := context.Background()
-	g := engine.New(local.Store("bucket"), nil)
-	late, _ := g.Issue(ctx, local, "report")
-	newer, _ := g.Issue(ctx, local, "report")
-
-	res, err := g.Delete(ctx, newer, "today.csv", &engine.DeleteOptions{Absent: true})
-	fmt.Println(res.Outcome, err)
-	_, err = g.Put(ctx, late, "today.csv", engine.Bytes([]byte("old")), nil)
-	fmt.Println(engine.ReasonOf(err))
-	// Output:
-	// deleted <nil>
-	// stale token
-}
 
 func ExampleGuard_Copy() {
 	local, remove := embedded()
 	defer remove()
 	ctx := context.Background()
-	g := engine.New(local.Store("bucket"), nil)
+	g := engine.New(front.Unseal(local.Store("bucket")), nil)
 	tok, _ := g.Issue(ctx, local, "report")
 	_, _ = g.Put(ctx, tok, "today.csv", engine.Bytes([]byte("berlin,3")), nil)
 
@@ -84,7 +29,7 @@ func ExampleGuard_Move() {
 	local, remove := embedded()
 	defer remove()
 	ctx := context.Background()
-	g := engine.New(local.Store("bucket"), nil)
+	g := engine.New(front.Unseal(local.Store("bucket")), nil)
 	monday, _ := g.Issue(ctx, local, "report")
 	_, _ = g.Put(ctx, monday, "today.csv", engine.Bytes([]byte("berlin,3")), nil)
 
@@ -99,7 +44,7 @@ func ExampleGuard_Adopt() {
 	local, remove := embedded()
 	defer remove()
 	ctx := context.Background()
-	g := engine.New(local.Store("bucket"), nil)
+	g := engine.New(front.Unseal(local.Store("bucket")), nil)
 	_, _ = g.Store().Put(ctx, "old.csv", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("plain"))})
 	tok, _ := g.Issue(ctx, local, "report")
 
@@ -117,7 +62,7 @@ func ExampleGuard_Edit() {
 	local, remove := embedded()
 	defer remove()
 	ctx := context.Background()
-	g := engine.New(local.Store("bucket"), nil)
+	g := engine.New(front.Unseal(local.Store("bucket")), nil)
 	for _, line := range []string{"monday\n", "tuesday\n"} {
 		tok, _ := g.Issue(ctx, local, "report")
 		res, err := g.Edit(ctx, tok, "days.txt", func(ctx context.Context, e *engine.Editing) ([]byte, error) {
@@ -144,7 +89,7 @@ func ExampleGuard_NewParts() {
 	local, remove := embedded()
 	defer remove()
 	ctx := context.Background()
-	g := engine.New(local.Store("bucket"), nil)
+	g := engine.New(front.Unseal(local.Store("bucket")), nil)
 	tok, _ := g.Issue(ctx, local, "backup")
 	begun, _ := g.NewParts(ctx, tok, "dump.sql", nil)
 

@@ -15,10 +15,9 @@ import (
 //
 // # Wrappers
 //
-// A wrapper, such as one for metrics, should embed the concrete store, such as *s3store.Store. If it embeds
-// only this interface, it must forward these methods itself:
+// A wrapper, which only this module can write, must forward these methods too:
 //
-//   - Profile, of s3store.Store: otherwise the Guard does not check that the store has passed the store test.
+//   - Profile, of s3store's adapters: otherwise the Guard does not check that the store has passed the store test.
 //   - [LimitedDeleter]: otherwise exclusive scopes are refused with [ErrStoreUnsafe].
 //   - [VersionDeleter]: otherwise a versioned bucket keeps each staged upload a second time, which is logged
 //     as a warning. It also keeps a version for each heartbeat of a lease in S3.
@@ -26,13 +25,11 @@ import (
 //   - [Drainer]: otherwise [Guard.Release] does not wait for cancelled writes, and MinIO may damage their
 //     objects when the program exits.
 //   - [Patience]: otherwise a call gives up after Options.MaxAttempts, even in an outage.
-//   - Annotated, of s3store.Store: otherwise adoptions and moves silently drop an object's annotations on AWS.
+//   - Annotated, of s3store's adapters: otherwise adoptions and moves silently drop an object's annotations on AWS.
 //
 // Each method must pass on its context, or one derived from it, and must keep errors visible to [errors.Is].
 // Through the context, a store from package s3store tells the Guard that its server may be MinIO. Without that,
 // and without a profile, the next owner's wait after a crash is ten minutes too short.
-//
-// Pass a wrapper to [New]. The Guard method of an embedded store bypasses the wrapper.
 type Store interface {
 	// Head observes an object: its ETag and metadata, both from the same write. A missing
 	// object is ErrNotFound; the returned Object still has DeleteMarker set if the newest

@@ -8,6 +8,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/probe"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -58,7 +59,7 @@ func TestSettingsUnreadable(t *testing.T) {
 func TestBucketName(t *testing.T) {
 	c := serverstest.S3Client(serverstest.SharedMinIO(t))
 	for _, b := range []string{"A_b", "buck4?x"} {
-		r, err := probe.Run(t.Context(), probe.Target{Store: s3store.New(c, b, nil), S3: c, Bucket: b}, &probe.Options{Quick: true})
+		r, err := probe.Run(t.Context(), probe.Target{Store: front.Unseal(s3store.New(c, b, nil)), S3: c, Bucket: b}, &probe.Options{Quick: true})
 		if err == nil || !strings.Contains(err.Error(), "s3://"+b) || r.Verdict != "" || len(failing(r, probe.Fail)) > 0 {
 			t.Errorf("%s: %s, %v", b, r.Verdict, err)
 		}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/probe"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -31,7 +32,7 @@ func TestInterruptedUpload(t *testing.T) {
 	}()
 	c := serverstest.S3Client(serverstest.At(m, px.URL()))
 	where := ""
-	r, err := probe.Run(ctx, probe.Target{Store: s3store.New(c, b, nil), S3: c, Bucket: b}, &probe.Options{
+	r, err := probe.Run(ctx, probe.Target{Store: front.Unseal(s3store.New(c, b, nil)), S3: c, Bucket: b}, &probe.Options{
 		Quick: true, Interrupted: func(w string) { where = w },
 	})
 	if !errors.Is(err, context.Canceled) {

@@ -16,6 +16,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/internal/base/storefault"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -24,7 +25,7 @@ func withClient(t *testing.T, s *simulated, option func(*s3.Options), checks ...
 	var log strings.Builder
 	synctest.Test(t, func(t *testing.T) {
 		client := s3.New(s.target().S3.(*s3.Client).Options(), option)
-		p := newProbe(Target{Store: s3store.New(client, "bucket", nil), S3: client, Bucket: "bucket"}, &Options{Quick: true, TimeLimited: true})
+		p := newProbe(Target{Store: front.Unseal(s3store.New(client, "bucket", nil)), S3: client, Bucket: "bucket"}, &Options{Quick: true, TimeLimited: true})
 		props := slices.DeleteFunc(p.properties(), func(p property) bool { return !slices.Contains(checks, p.name) })
 		o.Report, o.err = p.execute(storefault.WithLogger(t.Context(), slog.New(slog.NewTextHandler(&log, nil))), props)
 	})

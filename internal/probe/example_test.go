@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/probe"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -20,7 +21,7 @@ func ExampleReport_Profile() {
 	}
 	defer local.Close()
 
-	ctx, store := context.Background(), local.Store("bucket")
+	ctx, store := context.Background(), front.Unseal(local.Store("bucket"))
 	report, err := probe.Run(ctx, probe.Target{Store: store}, &probe.Options{Quick: true, Overwrites: 10})
 	if err != nil {
 		panic(err)

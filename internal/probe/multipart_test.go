@@ -7,6 +7,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/likeaws"
@@ -27,7 +28,7 @@ func TestThreeParts(t *testing.T) {
 	if _, err := c.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket}); err != nil {
 		t.Fatal(err)
 	}
-	p := &probe{Target: Target{Store: s3store.New(c, bucket, nil), S3: c, Bucket: bucket}, run: "run"}
+	p := &probe{Target: Target{Store: front.Unseal(s3store.New(c, bucket, nil)), S3: c, Bucket: bucket}, run: "run"}
 	if f, err := p.multipartParts(t.Context()); err != nil || f.verdict != Pass {
 		t.Errorf("%+v, %v", f, err)
 	}
@@ -50,7 +51,7 @@ func TestCompletionsRejectedInsideA200(t *testing.T) {
 	if _, err := c.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket}); err != nil {
 		t.Fatal(err)
 	}
-	p := &probe{Target: Target{Store: s3store.New(c, bucket, nil), S3: c, Bucket: bucket}, run: "run"}
+	p := &probe{Target: Target{Store: front.Unseal(s3store.New(c, bucket, nil)), S3: c, Bucket: bucket}, run: "run"}
 	if f, err := p.multipartIfMatch(t.Context()); err != nil || f.verdict != Pass {
 		t.Errorf("%+v, %v", f, err)
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/probe"
 	"github.com/s3fence/s3fence/internal/testhelp/policytest"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -342,7 +343,7 @@ func bucket(t *testing.T, c *s3.Client, versions ...types.BucketVersioningStatus
 
 func run(t *testing.T, c *s3.Client, bucket string, opts *probe.Options) probe.Report {
 	t.Helper()
-	r, err := probe.Run(t.Context(), probe.Target{Store: s3store.New(c, bucket, nil), S3: c, Bucket: bucket}, opts)
+	r, err := probe.Run(t.Context(), probe.Target{Store: front.Unseal(s3store.New(c, bucket, nil)), S3: c, Bucket: bucket}, opts)
 	show(t, r)
 	if err != nil {
 		t.Fatal(err)

@@ -20,6 +20,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/policy"
 	"github.com/s3fence/s3fence/internal/probe"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
@@ -216,7 +217,7 @@ func TestEmbedded(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer l.Close()
-			s := l.Store("bucket")
+			s := front.Unseal(l.Store("bucket"))
 			var calls, checked atomic.Int32
 			r, err := probe.Run(t.Context(), probe.Target{Store: s, Remove: func(ctx context.Context, key string) error {
 				return l.Remove(ctx, "bucket", key)
@@ -338,7 +339,7 @@ func lifecycle(t *testing.T, c *s3.Client, bucket, guarded string) probe.Check {
 	const property = "bucket-lifecycle"
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	r, err := probe.Run(ctx, probe.Target{Store: s3store.New(c, bucket, nil), S3: c, Bucket: bucket, Guarded: guarded}, &probe.Options{
+	r, err := probe.Run(ctx, probe.Target{Store: front.Unseal(s3store.New(c, bucket, nil)), S3: c, Bucket: bucket, Guarded: guarded}, &probe.Options{
 		Quick: true,
 		Checked: func(c probe.Check) {
 			if c.Property == property {
@@ -515,7 +516,7 @@ func TestMinIORetentionStays(t *testing.T) {
 	b := locked(t, c)
 	retain(t, c, b)
 	denied := without(t, b, "s3:PutObjectRetention")
-	target := probe.Target{Store: s3store.New(denied, b, nil), S3: denied, Bucket: b}
+	target := probe.Target{Store: front.Unseal(s3store.New(denied, b, nil)), S3: denied, Bucket: b}
 	if _, err := probe.Run(t.Context(), target, &probe.Options{Quick: true}); !errors.Is(err, probe.ErrRetention) {
 		t.Errorf("%v", err)
 	}

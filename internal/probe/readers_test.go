@@ -16,6 +16,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/probe"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -135,7 +136,7 @@ func TestReadersOnMinIO(t *testing.T) {
 			})
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
-			r, err := probe.Run(ctx, probe.Target{Store: s3store.New(client, b, nil), S3: client, Bucket: b}, &probe.Options{
+			r, err := probe.Run(ctx, probe.Target{Store: front.Unseal(s3store.New(client, b, nil)), S3: client, Bucket: b}, &probe.Options{
 				Quick: true,
 				Checked: func(c probe.Check) {
 					if c.Property == property {

@@ -12,6 +12,7 @@ import (
 	"github.com/aws/smithy-go/middleware"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/internal/store/retention"
 	"github.com/s3fence/s3fence/s3store"
@@ -26,7 +27,7 @@ func (p *probe) over(c *s3.Client) engine.Store {
 	if p.Open != nil {
 		return notedStore{p.Open(c), p}
 	}
-	return notedStore{s3store.New(c, p.Bucket, nil), p}
+	return notedStore{front.Unseal(s3store.New(c, p.Bucket, nil)), p}
 }
 
 // underRetention prepares a run in a bucket whose default retention is d. The last

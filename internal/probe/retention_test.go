@@ -6,6 +6,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/probe"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -17,7 +18,7 @@ func TestRetentionUnreadable(t *testing.T) {
 	b := locked(t, c)
 	retain(t, c, b)
 	denied := without(t, b, readLock, readVersioning)
-	_, err := probe.Run(t.Context(), probe.Target{Store: s3store.New(denied, b, nil), S3: denied, Bucket: b}, nil)
+	_, err := probe.Run(t.Context(), probe.Target{Store: front.Unseal(s3store.New(denied, b, nil)), S3: denied, Bucket: b}, nil)
 	if err == nil || !strings.Contains(err.Error(), "retention") || !strings.Contains(err.Error(), "s3://"+b+"/.s3fence/probe-") {
 		t.Errorf("%v", err)
 	}

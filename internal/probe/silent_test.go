@@ -15,6 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -44,7 +45,7 @@ func probeOfHandler(t *testing.T, silence time.Duration, store http.Handler) *pr
 		HTTPClient:  &http.Client{Transport: &http.Transport{DialContext: dial}},
 	})
 	return &probe{
-		Target: Target{Store: s3store.New(client, "bucket", nil), S3: client, Bucket: "bucket"},
+		Target: Target{Store: front.Unseal(s3store.New(client, "bucket", nil)), S3: client, Bucket: "bucket"},
 		client: client, run: "run", silence: silence,
 	}
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -121,7 +122,7 @@ func (s *simulated) target() Target {
 		Region: "us-east-1", BaseEndpoint: new("http://127.0.0.1"), UsePathStyle: true, HTTPClient: s,
 		Credentials: credentials.NewStaticCredentialsProvider("key", secret, ""),
 	})
-	return Target{Store: s3store.New(client, "bucket", nil), S3: client, Bucket: "bucket"}
+	return Target{Store: front.Unseal(s3store.New(client, "bucket", nil)), S3: client, Bucket: "bucket"}
 }
 
 func (s *simulated) RoundTrip(r *http.Request) (*http.Response, error) { return s.Do(r) }

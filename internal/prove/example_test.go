@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/prove"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -18,7 +19,7 @@ func ExampleRun() {
 	claim := prove.Claims()[0]
 
 	for _, plain := range []bool{false, true} {
-		results, err := prove.Run(ctx, prove.Target{Store: local.Store("bucket"), Plain: plain}, claim.Name)
+		results, err := prove.Run(ctx, prove.Target{Store: front.Unseal(local.Store("bucket")), Plain: plain}, claim.Name)
 		if err != nil {
 			panic(err)
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/prove"
 	"github.com/s3fence/s3fence/internal/testhelp/golden"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
@@ -227,8 +228,8 @@ func TestClaimsOnMinIO(t *testing.T) {
 				t.Fatal(err)
 			}
 			for sdk, target := range map[string]prove.Target{
-				"aws":      {Store: s3store.New(c, bucket, nil)},
-				"minio-go": {Store: s3store.NewMinIO(serverstest.MinIOClient(t, m), bucket, nil)},
+				"aws":      {Store: front.Unseal(s3store.New(c, bucket, nil))},
+				"minio-go": {Store: front.Unseal(s3store.NewMinIO(serverstest.MinIOClient(t, m), bucket, nil))},
 			} {
 				target.Exclusive, target.Profile = true, func(context.Context) (engine.Profile, error) {
 					return engine.Profile{Pass: true, TimeLimited: true, LimitedWrites: true}, nil
@@ -669,7 +670,7 @@ func TestFailuresOnMinIO(t *testing.T) {
 			if _, err := c.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket}); err != nil {
 				t.Fatal(err)
 			}
-			store := s3store.New(c, bucket, &s3store.Options{UniqueETags: unique})
+			store := front.Unseal(s3store.New(c, bucket, &s3store.Options{UniqueETags: unique}))
 			for variant, exists := range variants {
 				want := inMemory(t, exists, unique)
 				have := matrix(t, exists, func(t *testing.T, play func(*testing.T, *matrixCell)) {

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/sequence"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -36,7 +37,7 @@ func Example() {
 	name := filepath.Join(dir, "sequence") // inside s3fence run: os.Getenv("S3FENCE_SEQUENCE")
 	check(sequence.Create(name))
 	for _, status := range []string{"started", "done"} {
-		g := engine.New(local.Store("bucket"), nil)
+		g := engine.New(front.Unseal(local.Store("bucket")), nil)
 		s, err := g.ResumeSession(ctx, tok, &engine.SessionOptions{NoClaim: true, Next: sequence.InFile(name)})
 		check(err)
 		res, err := s.Put(ctx, "status", engine.Bytes([]byte(status)), nil)

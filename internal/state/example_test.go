@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -28,7 +29,7 @@ func ExampleFile_Memory() {
 			panic(err)
 		}
 		memory, _ := file.Memory("local", "bucket")
-		g := engine.New(local.Store("bucket"), &engine.Options{Memory: memory})
+		g := engine.New(front.Unseal(local.Store("bucket")), &engine.Options{Memory: memory})
 		tok, _ := g.Issue(ctx, local, "report")
 		res, err := g.Put(ctx, tok, "today.csv", engine.Bytes([]byte(day)), &engine.PutOptions{SSE: "aws:kms"})
 		fmt.Println(day, res.Outcome, res.Requests, errors.Join(err, file.Close()))
@@ -44,7 +45,7 @@ func ExampleFile_Resume() {
 	local, remove := embedded()
 	defer remove()
 	ctx := context.Background()
-	g := engine.New(local.Store("bucket"), nil)
+	g := engine.New(front.Unseal(local.Store("bucket")), nil)
 	dir, _ := os.MkdirTemp("", "s3fence-example-*")
 	defer os.RemoveAll(dir)
 	file, _ := state.Open(filepath.Join(dir, "state"))

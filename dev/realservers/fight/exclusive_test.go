@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/issuer"
@@ -37,12 +38,12 @@ const pace = 15
 // A hurried store has a clock that runs faster than the server's, which is this machine's. The
 // server still enforces every limit.
 type hurried struct {
-	*s3store.Store
+	front.Adapter
 	since time.Time
 }
 
 func (a *fighterConfig) hurried() hurried {
-	return hurried{s3store.New(serverstest.S3Client(a.S3), a.Bucket, nil), a.Exclusive}
+	return hurried{front.Unseal(s3store.New(serverstest.S3Client(a.S3), a.Bucket, nil)).(front.Adapter), a.Exclusive}
 }
 
 func (h hurried) date(t time.Time) time.Time {
@@ -57,7 +58,7 @@ func (h hurried) limit(l engine.Limit) engine.Limit {
 
 // Head implements engine.Store.
 func (h hurried) Head(ctx context.Context, key string, opts engine.HeadOptions) (engine.Object, error) {
-	o, err := h.Store.Head(ctx, key, opts)
+	o, err := h.Adapter.Head(ctx, key, opts)
 	o.Date = h.date(time.Now())
 	return o, err
 }
@@ -65,7 +66,7 @@ func (h hurried) Head(ctx context.Context, key string, opts engine.HeadOptions) 
 // Get implements engine.Store.
 func (h hurried) Get(ctx context.Context, key string, opts engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	asked := time.Now()
-	o, r, err := h.Store.Get(ctx, key, opts)
+	o, r, err := h.Adapter.Get(ctx, key, opts)
 	o.Date, o.LastModified = h.date(asked), h.date(o.LastModified)
 	return o, r, err
 }
@@ -73,7 +74,7 @@ func (h hurried) Get(ctx context.Context, key string, opts engine.ReadOptions) (
 // Put implements engine.Store.
 func (h hurried) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	req.Condition = req.Condition.Within(h.limit(req.Condition.Limit()))
-	res, err := h.Store.Put(ctx, key, req)
+	res, err := h.Adapter.Put(ctx, key, req)
 	res.Date = h.date(time.Now())
 	return res, err
 }
@@ -81,7 +82,7 @@ func (h hurried) Put(ctx context.Context, key string, req engine.PutRequest) (en
 // DeleteWithin implements engine.LimitedDeleter.
 func (h hurried) DeleteWithin(ctx context.Context, key string, req engine.DeleteRequest) (engine.PutResult, error) {
 	req.Limit = h.limit(req.Limit)
-	res, err := h.Store.DeleteWithin(ctx, key, req)
+	res, err := h.Adapter.DeleteWithin(ctx, key, req)
 	res.Date = h.date(time.Now())
 	return res, err
 }
@@ -148,16 +149,16 @@ func checkExclusive(t *testing.T, a *fighterConfig, h history, made []report) {
 			reported[r.VersionID] = r
 		}
 	}
-	store, owners := a.hurried().Store, make(map[int64]bool)
+	store, owners := a.hurried().Adapter, make(map[int64]bool)
 	versions, markers := 0, 0
-	for l, err := range store.List(t.Context(), engine.ListOptions{Prefix: "k", Versions: true}) {
+	for l, err := range front.Unseal(front.Seal(store)).List(t.Context(), engine.ListOptions{Prefix: "k", Versions: true}) {
 		if err != nil {
 			t.Fatal(err)
 		}
 		number := reported[l.ID].Number
 		delete(reported, l.ID)
 		if !l.DeleteMarker {
-			obj, err := store.Head(t.Context(), l.Key, engine.HeadOptions{VersionID: l.ID})
+			obj, err := front.Unseal(front.Seal(store)).Head(t.Context(), l.Key, engine.HeadOptions{VersionID: l.ID})
 			rec, perr := engine.ParseRecord(obj.Metadata[engine.RecordKey])
 			if err = errors.Join(err, perr); err != nil || rec.State != engine.Live {
 				t.Fatalf("%s, version %s: %v, %v", l.Key, l.ID, rec, err)

@@ -13,6 +13,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/probe"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -31,8 +32,8 @@ func stores[S engine.Store](ctx context.Context, g *engine.Guard, s S, r remover
 	_ = wrapped{}.Put                                     // finds Put
 	_ = engine.LimitedDeleter.DeleteWithin                // finds DeleteWithin
 	_ = g.Store().(engine.VersionDeleter).DeleteVersion   // finds DeleteVersion
-	_ = (*s3store.Store).Put                              // finds Put
-	_ = (*s3store.MinIOStore).Delete                      // finds Delete
+	_ = front.Adapter.Put                                 // finds Put
+	_ = front.Unseal(&s3store.MinIOStore{}).Delete        // finds Delete
 	_ = r.Delete                                          // finds Delete
 	_, _, _, _ = g.Put, g.Delete, s.Head, s.UploadPart
 }

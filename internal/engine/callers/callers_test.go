@@ -22,6 +22,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
@@ -105,31 +106,31 @@ var byteCalls = map[string]func(*byteAttempt) ([]byte, error){
 		return a.stored(p.Complete(a.ctx, []engine.Part{part}, nil))
 	},
 	"Job.Put": func(a *byteAttempt) ([]byte, error) {
-		return a.stored(a.job().Put(a.ctx, "k", a.body(), &a.opts))
+		return a.storedByJob(a.job().Put(a.ctx, "k", a.body(), a.jobOptions()))
 	},
 	"Job.PutStream": func(a *byteAttempt) ([]byte, error) {
-		return a.stored(a.job().PutStream(a.ctx, "k", a, &a.opts))
+		return a.storedByJob(a.job().PutStream(a.ctx, "k", a, a.jobOptions()))
 	},
 	"Job.PutStream at a folder marker": func(a *byteAttempt) ([]byte, error) {
-		return a.stored(a.job().PutStream(a.ctx, "k/", a, &a.opts))
+		return a.storedByJob(a.job().PutStream(a.ctx, "k/", a, a.jobOptions()))
 	},
 	"Job.PutStream that drains": func(a *byteAttempt) ([]byte, error) {
 		a.write("newer", 100+a.tok.Number(), nil)
 		drained := new(bytes.Buffer)
-		if _, err := a.job().PutStream(a.ctx, "newer", io.TeeReader(a, drained), &a.opts); err != nil {
+		if _, err := a.job().PutStream(a.ctx, "newer", io.TeeReader(a, drained), a.jobOptions()); err != nil {
 			return nil, err
 		}
 		return drained.Bytes(), nil
 	},
 	"Publish": func(a *byteAttempt) ([]byte, error) {
-		return a.published(publish.New(a.g).Publish(a.ctx, a.tok, "set", a.files(), nil))
+		return a.published(publish.New((*guard.Guard)(a.g)).Publish(a.ctx, a.tok, "set", a.files(), nil))
 	},
 	"Job.Publish": func(a *byteAttempt) ([]byte, error) {
 		return a.published(a.job().Publish(a.ctx, "set", a.files(), nil))
 	},
 	"Publish of a changing file": func(a *byteAttempt) ([]byte, error) {
 		a.changing = true
-		return a.published(publish.New(a.g).Publish(a.ctx, a.tok, "set", a.files(), &publish.Options{PartSize: a.opts.PartSize, SSE: a.opts.SSE}))
+		return a.published(publish.New((*guard.Guard)(a.g)).Publish(a.ctx, a.tok, "set", a.files(), &publish.Options{PartSize: a.opts.PartSize, SSE: a.opts.SSE}))
 	},
 	"Copy from another store": func(a *byteAttempt) ([]byte, error) {
 		from := engine.CopyFrom{Key: "source", Store: a.otherBucket()}
@@ -370,7 +371,7 @@ func (a *byteAttempt) files() []publish.File {
 }
 
 func (a *byteAttempt) job() *worker.Job {
-	return worker.New(a.g, nil, a.tok.Scope(), &worker.Options{Logger: slog.New(slog.DiscardHandler)}).BeginWith(a.tok, "event")
+	return worker.New((*guard.Guard)(a.g), nil, a.tok.Scope(), &worker.Options{Logger: slog.New(slog.DiscardHandler)}).BeginWith(a.tok, "event")
 }
 
 func (a *byteAttempt) stored(res engine.Result, err error) ([]byte, error) {
@@ -510,4 +511,12 @@ func TestUnlimitedConcurrency(t *testing.T) {
 			t.Errorf("listed %q: %v", keys, err)
 		}
 	})
+}
+
+func (a *byteAttempt) jobOptions() *guard.PutOptions {
+	return &guard.PutOptions{PartSize: a.opts.PartSize, SSE: a.opts.SSE}
+}
+
+func (a *byteAttempt) storedByJob(res guard.Result, err error) ([]byte, error) {
+	return a.stored(engine.Result(res), err)
 }

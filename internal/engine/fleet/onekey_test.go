@@ -15,6 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/golden"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -155,7 +156,7 @@ func BenchmarkOneKey(b *testing.B) {
 	if _, err := client.CreateBucket(b.Context(), &s3.CreateBucketInput{Bucket: &bucket}); err != nil {
 		b.Fatal(err)
 	}
-	store := s3store.New(client, bucket, nil)
+	store := front.Unseal(s3store.New(client, bucket, nil))
 	for _, n := range []int{1, 2, 8} {
 		b.Run(fmt.Sprintf("writers=%d", n), func(b *testing.B) {
 			if err := store.Delete(b.Context(), "latest"); err != nil {

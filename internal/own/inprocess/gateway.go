@@ -20,8 +20,10 @@ import (
 	"github.com/aws/smithy-go/middleware"
 
 	"github.com/s3fence/s3fence/gateway"
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/own/owner"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/store/address"
@@ -161,7 +163,7 @@ func Open(ctx context.Context, like *s3.Client, s *owner.Scope, held *owner.Owne
 		client.APIOptions = append(client.APIOptions, forReads(theirs.APIOptions))
 	}
 	gw.Client = s3.New(client)
-	return gw, o.Scopes[0].Session, nil
+	return gw, (*engine.Session)(o.Scopes[0].Session), nil
 }
 
 // enter opens one of the scope's buckets for the gateway.
@@ -189,9 +191,9 @@ func locate(ctx context.Context, s *owner.Scope, name string) (url.URL, error) {
 
 func served(b site.Bucket, name string, g *engine.Guard) gateway.Bucket {
 	if b.Client == nil {
-		return gateway.Bucket{Guard: g, Forward: gateway.FromStore(b.Store)}
+		return gateway.Bucket{Guard: (*guard.Guard)(g), Forward: gateway.FromStore(front.Seal(b.Store))}
 	}
-	return gateway.Bucket{Guard: g, Forward: forwarderOf(b.Client, name, b.Options)}
+	return gateway.Bucket{Guard: (*guard.Guard)(g), Forward: forwarderOf(b.Client, name, b.Options)}
 }
 
 // Refuse aborts the writes in progress, and refuses later ones.

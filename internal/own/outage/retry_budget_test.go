@@ -17,6 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/own/outage"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
@@ -28,7 +29,7 @@ func guardOver(client aws.HTTPClient, p *outage.RetryBudget) *engine.Guard {
 		Region: "us-east-1", BaseEndpoint: new(bubble.URL), UsePathStyle: true, HTTPClient: client,
 		Credentials: credentials.NewStaticCredentialsProvider("key", "secret", ""),
 	})
-	return vouched.Guard(s3store.New(c, "bucket", &s3store.Options{Patience: p}), &engine.Options{Backoff: func(int) time.Duration { return time.Second }})
+	return vouched.Guard(front.Unseal(s3store.New(c, "bucket", &s3store.Options{Patience: p})), &engine.Options{Backoff: func(int) time.Duration { return time.Second }})
 }
 
 func TestPatience(t *testing.T) {

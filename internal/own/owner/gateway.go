@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/gateway"
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
@@ -42,7 +43,7 @@ func OpenSessions(o *gateway.Options, places []Place, open func(bucket string) (
 			}
 			sessions[p.Bucket] = session
 		}
-		o.Scopes = append(o.Scopes, gateway.Scope{Bucket: p.Bucket, Prefix: p.Prefix, Session: sessions[p.Bucket]})
+		o.Scopes = append(o.Scopes, gateway.Scope{Bucket: p.Bucket, Prefix: p.Prefix, Session: (*guard.Session)(sessions[p.Bucket])})
 	}
 	return nil
 }

@@ -9,7 +9,9 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/own/owner"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/issuer"
@@ -38,7 +40,7 @@ func withOwnerFixture(t *testing.T, name string, test func(w *ownerFixture)) {
 				t.Fatal(err)
 			}
 			t.Cleanup(func() { l.Close() })
-			data := l.Store("data")
+			data := front.Unseal(l.Store("data"))
 			test(&ownerFixture{T: t, local: l, bucket: &bucket{Store: data, LimitedDeleter: data.(engine.LimitedDeleter)}, counter: &counter{Local: l}, configure: func(*site.Site) {}})
 		})
 	})
@@ -135,7 +137,7 @@ func (w *ownerFixture) own(name string) engine.Token {
 // exclusive makes "job" the exclusive scope of reports.
 func (w *ownerFixture) exclusive() {
 	w.Helper()
-	_, err := issuer.InitExclusive(w.Context(), engine.New(w.bucket, nil), w.local, "job", issuer.ExclusiveOptions{Owns: []string{reports}})
+	_, err := issuer.InitExclusive(w.Context(), (*guard.Guard)(engine.New(w.bucket, nil)), w.local, "job", issuer.ExclusiveOptions{Owns: []string{reports}})
 	w.is(err, nil)
 }
 

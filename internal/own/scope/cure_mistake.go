@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/issuer"
 )
@@ -164,7 +165,7 @@ func issuerBeside(ctx context.Context, g *engine.Guard, f *engine.ExclusiveScope
 	if _, ofURL := Bucket(f.Scope); ofURL || !inBucket {
 		return ""
 	}
-	if id, _, err := issuer.NewS3(g.Store(), root).Peek(ctx, f.Scope); err != nil || id != f.Issuer {
+	if id, _, err := issuer.NewS3(front.Seal(g.Store()), root).Peek(ctx, f.Scope); err != nil || id != f.Issuer {
 		return ""
 	}
 	return strings.TrimSuffix(homeOf(f), "/")

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/own/site"
 )
@@ -25,7 +26,7 @@ func TestLookingForAMistakeKeepsNoGuard(t *testing.T) {
 		kept := 0
 		at := site.New(site.Site{
 			Bucket: func(context.Context, string) (site.Bucket, error) {
-				return site.Bucket{Store: drained{w.local.Store("data"), &kept}}, nil
+				return site.Bucket{Store: drained{front.Unseal(w.local.Store("data")), &kept}}, nil
 			},
 			Options: engine.Options{Logger: slog.New(slog.DiscardHandler)},
 		})

@@ -6,6 +6,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/own/scope"
 )
 
@@ -38,7 +39,7 @@ func TestSecondNameOfABucketIsNotOfferedInit(t *testing.T) {
 	} {
 		withScopeFixture(t, name, func(w *scopeFixture) {
 			w.mustOwn(reports, 0)
-			alias := engine.New(renamed{&watched{Store: w.local.Store("data")}, "alias"}, &engine.Options{Root: c.root})
+			alias := engine.New(renamed{&watched{Store: front.Unseal(w.local.Store("data"))}, "alias"}, &engine.Options{Root: c.root})
 			_, err := scope.Use(w.Context(), alias, c.url, c.options)
 			w.says(err, engine.ErrScopeMismatch, "under the name data; use that name")
 			w.equal(strings.Contains(withCure(err).Error(), "init"), false)

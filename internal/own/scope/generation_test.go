@@ -10,6 +10,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/own/scope"
 )
 
@@ -32,7 +33,7 @@ func nth(n int) string { return scopename.Nth(reports, n) }
 // counted creates the counter of a scope, and returns a record with the last of n numbers that it issues.
 func (w *scopeFixture) counted(name string, n int64) *engine.Record {
 	w.Helper()
-	counter := scope.Counter(w.local.Store("data"))
+	counter := scope.Counter(front.Unseal(w.local.Store("data")))
 	id, _, err := counter.CreateScope(w.Context(), name)
 	w.is(err, nil)
 	for range n {
@@ -138,7 +139,7 @@ func TestTracesOfALaterGeneration(t *testing.T) {
 	afterTheFirst("delete markers", func(w *scopeFixture) {
 		fences := []string{engine.ScopeFenceKey("", nth(2)), engine.ScopeFenceKey("", nth(3))}
 		for n, fence := range fences {
-			g := engine.New(marked{&watched{Store: w.local.Store("data")}, fences[:n+1]}, nil)
+			g := engine.New(marked{&watched{Store: front.Unseal(w.local.Store("data"))}, fences[:n+1]}, nil)
 			s, err := scope.Use(w.Context(), g, reports, dryRun)
 			w.refuses(err, lostAt(nil), "s3://data/"+fence+" shows")
 			w.equal(s.Name, nth(n+2))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/own/scope"
 )
 
@@ -52,10 +53,10 @@ func TestFirstUseMakesNoScopeThatRefusesItsNumber(t *testing.T) {
 	withScopeFixture(t, "its fence is in another bucket", func(w *scopeFixture) {
 		o := ofBuild(7)
 		o.OpenBucket = func(_ context.Context, url string) (engine.Store, error) {
-			return w.local.Store(map[string]string{"s3://data/": "data", "s3://locks/": "locks"}[url]), nil
+			return front.Unseal(w.local.Store(map[string]string{"s3://data/": "data", "s3://locks/": "locks"}[url])), nil
 		}
 		options := &engine.Options{OpenBucket: o.OpenBucket, Owner: engine.Owner{User: "cron"}}
-		g := engine.New(w.local.Store("locks"), options)
+		g := engine.New(front.Unseal(w.local.Store("locks")), options)
 		_, err := g.MakeNumbered(w.Context(), "site", day)
 		w.is(err, nil)
 		_, _, err = g.ClaimNumber(w.Context(), "site", o.Number, nil)
@@ -63,6 +64,6 @@ func TestFirstUseMakesNoScopeThatRefusesItsNumber(t *testing.T) {
 		w.is(g.Release(w.Context()), nil)
 		_, err = g.Leave(w.Context(), g.Home(), "site", engine.NumberedIssuer())
 		w.is(err, nil)
-		w.refusesBuild(engine.New(w.local.Store("data"), options), o)
+		w.refusesBuild(engine.New(front.Unseal(w.local.Store("data")), options), o)
 	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/own/storeprofile"
@@ -236,7 +237,7 @@ func TestOwnedAgain(t *testing.T) {
 			key := engine.ScopeFenceKey("", name)
 			w.lose(key)
 			headers := engine.Headers{Metadata: map[string]string{"fence-exclusive": "0"}}
-			_, err := w.local.Store("data").Put(w.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil), Headers: headers})
+			_, err := front.Unseal(w.local.Store("data")).Put(w.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil), Headers: headers})
 			w.is(err, nil)
 		}
 		damage(scopename.Of(days))
@@ -373,7 +374,7 @@ func TestCreationKeepsAConcurrentlyCreatedCounter(t *testing.T) {
 func TestRefusedBackslashLeavesNoCounter(t *testing.T) {
 	withScopeFixture(t, "keys are paths", func(w *scopeFixture) {
 		const url = `s3://data/a\b/`
-		g := engine.New(w.local.Store("data"), &engine.Options{Profile: func(context.Context) (engine.Profile, error) {
+		g := engine.New(front.Unseal(w.local.Store("data")), &engine.Options{Profile: func(context.Context) (engine.Profile, error) {
 			return engine.Profile{Pass: true, LimitedWrites: true, KeysArePaths: true}, nil
 		}})
 		_, err := scope.Use(w.Context(), g, url, scope.UseOptions{})

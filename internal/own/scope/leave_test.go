@@ -5,8 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
 	"github.com/s3fence/s3fence/issuer"
@@ -50,18 +52,18 @@ func TestLeaveAll(t *testing.T) {
 		name := w.mustOwn(days+"1/", 0).Name
 		var lease *issuer.Lease
 		_, err := w.leaveAll(days, func() {
-			lease, _ = issuer.Acquire(w.Context(), scope.Counter(w.local.Store("data")), name, issuer.LeaseOptions{Owner: "cron"})
+			lease, _ = issuer.Acquire(w.Context(), scope.Counter(front.Unseal(w.local.Store("data"))), name, issuer.LeaseOptions{Owner: "cron"})
 		})
 		w.is(err, engine.ErrLeaseHeld)
 		w.is(lease.Release(w.Context()), nil)
 		w.mustOwn(days+"0/", 0)
 	})
 	withScopeFixture(t, "a scope that owns more stays", func(w *scopeFixture) {
-		_, err := issuer.InitExclusive(w.Context(), w.process(nil), w.local, "wide", issuer.ExclusiveOptions{Owns: []string{days + "a/", "s3://data/logs/"}})
+		_, err := issuer.InitExclusive(w.Context(), (*guard.Guard)(w.process(nil)), w.local, "wide", issuer.ExclusiveOptions{Owns: []string{days + "a/", "s3://data/logs/"}})
 		w.is(err, nil)
 		_, err = w.leaveAll(days, nil)
 		w.is(err, engine.ErrScopeMismatch)
-		_, err = issuer.InitExclusive(w.Context(), w.process(nil), w.local, "narrow", issuer.ExclusiveOptions{Owns: []string{days + "b/", days + "c/"}})
+		_, err = issuer.InitExclusive(w.Context(), (*guard.Guard)(w.process(nil)), w.local, "narrow", issuer.ExclusiveOptions{Owns: []string{days + "b/", days + "c/"}})
 		w.is(err, nil)
 		d, err := w.leaveAll(days, nil)
 		w.is(err, nil)

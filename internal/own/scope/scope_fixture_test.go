@@ -16,6 +16,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/own/storeprofile"
@@ -117,7 +118,7 @@ func (s *watched) List(ctx context.Context, o engine.ListOptions) iter.Seq2[engi
 
 // process returns a new process's Guard.
 func (w *scopeFixture) process(before func(n int64, verb, key string) error) *engine.Guard {
-	return engine.New(&watched{Store: w.local.Store("data"), before: before}, &engine.Options{Owner: engine.Owner{User: "cron"}})
+	return engine.New(&watched{Store: front.Unseal(w.local.Store("data")), before: before}, &engine.Options{Owner: engine.Owner{User: "cron"}})
 }
 
 // own becomes the owner of url, with a counter's token or with the number run, and writes an object.
@@ -145,7 +146,7 @@ func (w *scopeFixture) mustOwn(url string, run int64) scope.Scope {
 }
 
 func (w *scopeFixture) keys(prefix string) (keys []string) {
-	for l, err := range w.local.Store("data").List(w.Context(), engine.ListOptions{Prefix: prefix}) {
+	for l, err := range front.Unseal(w.local.Store("data")).List(w.Context(), engine.ListOptions{Prefix: prefix}) {
 		w.is(err, nil)
 		keys = append(keys, l.Key)
 	}
@@ -156,14 +157,14 @@ func (w *scopeFixture) keys(prefix string) (keys []string) {
 func (w *scopeFixture) lose(prefixes ...string) {
 	for _, prefix := range prefixes {
 		for _, key := range w.keys(prefix) {
-			w.is(w.local.Store("data").Delete(w.Context(), key), nil)
+			w.is(front.Unseal(w.local.Store("data")).Delete(w.Context(), key), nil)
 		}
 	}
 }
 
 // plain writes an object around the guard.
 func (w *scopeFixture) plain(key string) {
-	_, err := w.local.Store("data").Put(w.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil)})
+	_, err := front.Unseal(w.local.Store("data")).Put(w.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil)})
 	w.is(err, nil)
 }
 
@@ -208,7 +209,7 @@ const reports = "s3://data/reports/"
 
 // site returns a new process's site.
 func (w *scopeFixture) site(before func(n int64, verb, key string) error) site.Site {
-	store := &watched{Store: w.local.Store("data"), before: before}
+	store := &watched{Store: front.Unseal(w.local.Store("data")), before: before}
 	return site.New(site.Site{
 		Bucket: func(context.Context, string) (site.Bucket, error) {
 			return site.Bucket{Store: store, Endpoint: site.Local}, nil
@@ -313,7 +314,7 @@ func (w *scopeFixture) plant(p planted) {
 	if p.state == "owned" || p.state == "just left" {
 		o.Number = 1
 	}
-	apart := w.local.Store(fmt.Sprint("apart-", crc32.ChecksumIEEE([]byte(p.name))))
+	apart := front.Unseal(w.local.Store(fmt.Sprint("apart-", crc32.ChecksumIEEE([]byte(p.name)))))
 	noOtherBucket := func(context.Context, string) (engine.Store, error) { return nil, engine.ErrNoBucket }
 	g := engine.New(renamed{&watched{Store: apart}, "data"}, &engine.Options{NoWait: true, OpenBucket: noOtherBucket})
 	_, err := g.MakeExclusive(w.Context(), p.name, o)
@@ -340,7 +341,7 @@ func (w *scopeFixture) read(s engine.Store, key string) (string, map[string]stri
 // store creates an object around the guard.
 func (w *scopeFixture) store(key, body string, metadata map[string]string) {
 	w.Helper()
-	_, err := w.local.Store("data").Put(w.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte(body)), Headers: engine.Headers{Metadata: metadata}})
+	_, err := front.Unseal(w.local.Store("data")).Put(w.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte(body)), Headers: engine.Headers{Metadata: metadata}})
 	w.is(err, nil)
 }
 
@@ -379,7 +380,7 @@ func (w *scopeFixture) denying(request string) *engine.Guard {
 
 // underRoot returns a Guard with another root. It does not wait.
 func (w *scopeFixture) underRoot(root string) *engine.Guard {
-	return engine.New(&watched{Store: w.local.Store("data")}, &engine.Options{Root: root, NoWait: true})
+	return engine.New(&watched{Store: front.Unseal(w.local.Store("data"))}, &engine.Options{Root: root, NoWait: true})
 }
 
 // failingFirst returns a Guard whose first request that begins so fails with err.

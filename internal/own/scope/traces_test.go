@@ -9,6 +9,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/own/scope"
 )
 
@@ -39,7 +40,7 @@ func TestOwnTracesNameTheLastWriteOfTheHighestNumber(t *testing.T) {
 
 func TestCounterIsATraceOnceItHasIssuedANumber(t *testing.T) {
 	w, own := newScopeFixture(t), scopename.Of(reports)
-	counter := scope.Counter(w.local.Store("data"))
+	counter := scope.Counter(front.Unseal(w.local.Store("data")))
 	id, _, err := counter.CreateScope(t.Context(), own)
 	w.is(err, nil)
 	w.is(w.firstUse(reports, false), nil)
@@ -82,7 +83,7 @@ func TestWayPastALostRival(t *testing.T) {
 	})
 	withScopeFixture(t, "a delete marker is no object to delete", func(w *scopeFixture) {
 		w.ownerList("nightly")
-		store := &watched{Store: w.local.Store("data"), before: func(_ int64, verb, key string) error {
+		store := &watched{Store: front.Unseal(w.local.Store("data")), before: func(_ int64, verb, key string) error {
 			return map[string]error{"HEAD " + engine.ScopeKey("", "claims", "nightly"): engine.ErrNotFound}[verb+" "+key]
 		}}
 		fence := engine.ScopeFenceKey("", "nightly")

@@ -13,8 +13,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/own/scope"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
 	"github.com/s3fence/s3fence/issuer"
@@ -56,7 +58,7 @@ func TestBadURLsCreateNothing(t *testing.T) {
 		_, err := scope.Use(t.Context(), w.process(nil), url, scope.UseOptions{})
 		w.says(err, engine.ErrInvalid, words)
 	}
-	_, err := scope.Use(t.Context(), engine.New(w.local.Store("data"), &engine.Options{Root: "team"}), reports, scope.UseOptions{})
+	_, err := scope.Use(t.Context(), engine.New(front.Unseal(w.local.Store("data")), &engine.Options{Root: "team"}), reports, scope.UseOptions{})
 	w.says(withCure(err), engine.ErrInvalid, "s3fence init --scope NAME --exclusive "+reports)
 	_, err = scope.Use(t.Context(), w.process(nil), "s3://data/", scope.UseOptions{Numbered: true})
 	w.says(withCure(err), engine.ErrInvalid, "it has objects and is a whole bucket")
@@ -86,7 +88,7 @@ func TestURLFindsANamedScope(t *testing.T) {
 	w := newScopeFixture(t)
 	for _, name := range []string{"nightly/report", "s3fence/other", "flat"} {
 		url := "s3://data/" + name + "/"
-		_, err := issuer.InitExclusive(t.Context(), w.process(nil), w.local, name, issuer.ExclusiveOptions{Owns: []string{url, "s3://data/more/" + name}})
+		_, err := issuer.InitExclusive(t.Context(), (*guard.Guard)(w.process(nil)), w.local, name, issuer.ExclusiveOptions{Owns: []string{url, "s3://data/more/" + name}})
 		w.is(err, nil)
 		if s, err := scope.Use(t.Context(), w.process(nil), url, scope.UseOptions{}); err != nil || s.Name != name || s.Created {
 			t.Errorf("%s: %+v, %v", url, s, err)
@@ -105,7 +107,7 @@ func TestOverlapsAreRefused(t *testing.T) {
 		for _, url := range []string{above, owned + "c/d/"} {
 			_, _, err := w.own(w.process(nil), url, 0)
 			w.says(err, engine.ErrScopeMismatch, "overlaps "+owned)
-			_, err = issuer.InitExclusive(t.Context(), w.process(nil), w.local, "named", issuer.ExclusiveOptions{Owns: []string{url}})
+			_, err = issuer.InitExclusive(t.Context(), (*guard.Guard)(w.process(nil)), w.local, "named", issuer.ExclusiveOptions{Owns: []string{url}})
 			w.says(err, engine.ErrScopeMismatch, "overlaps "+owned)
 		}
 		w.mustOwn(above+"b2/", 0)
@@ -194,7 +196,7 @@ func TestFirstUseFailsAtEachRequest(t *testing.T) {
 					if err != nil {
 						w.is(err, engine.ErrDenied)
 					}
-					c, err := scope.Counter(w.local.Store("data")).Reconcile(w.Context(), scopename.Of(url), issuer.ReconcileOptions{DryRun: true})
+					c, err := scope.Counter(front.Unseal(w.local.Store("data"))).Reconcile(w.Context(), scopename.Of(url), issuer.ReconcileOptions{DryRun: true})
 					if err == nil && c.After.Home == "" {
 						w.Fatalf("request %d: the counter is a shared scope's", at)
 					}
@@ -294,7 +296,7 @@ func TestOverlappingFirstUsesNeverBothWrite(t *testing.T) {
 
 func TestUnprovenStoreGetsNothing(t *testing.T) {
 	w := newScopeFixture(t)
-	g := engine.New(w.local.Store("data"), &engine.Options{Profile: func(context.Context) (engine.Profile, error) {
+	g := engine.New(front.Unseal(w.local.Store("data")), &engine.Options{Profile: func(context.Context) (engine.Profile, error) {
 		return engine.Profile{}, &engine.Refusal{Reason: engine.ErrStoreUnsafe}
 	}})
 	_, err := scope.Use(t.Context(), g, reports, scope.UseOptions{})
@@ -355,7 +357,7 @@ func BenchmarkFirstUse(b *testing.B) {
 func (w *scopeFixture) editFence(name, from, to string) {
 	w.Helper()
 	key := engine.ScopeFenceKey("", name)
-	body, metadata := w.read(w.local.Store("data"), key)
+	body, metadata := w.read(front.Unseal(w.local.Store("data")), key)
 	body = strings.Replace(body, from, to, 1)
 	metadata["fence-exclusive"] = fmt.Sprintf("%08x", crc32.Checksum([]byte(body), crc32.MakeTable(crc32.Castagnoli)))
 	w.lose(key)
@@ -579,7 +581,7 @@ func TestFindTakesNoFailureForAnAnswer(t *testing.T) {
 // A scope is named after its URL only at the top of a bucket whose name suits a scope.
 func TestURLThatCannotNameAScope(t *testing.T) {
 	w := newScopeFixture(t)
-	_, err := scope.Use(t.Context(), engine.New(renamed{&watched{Store: w.local.Store("data")}, "a+b"}, nil), "s3://a+b/reports", scope.UseOptions{Numbered: true})
+	_, err := scope.Use(t.Context(), engine.New(renamed{&watched{Store: front.Unseal(w.local.Store("data"))}, "a+b"}, nil), "s3://a+b/reports", scope.UseOptions{Numbered: true})
 	w.says(err, engine.ErrInvalid, "can't be named after the bucket")
 	w.says(withCure(err), engine.ErrInvalid, "s3fence init --numbered --scope NAME --exclusive s3://a+b/reports/")
 	underRoot := engine.New(w.denying("GET").Store(), &engine.Options{Root: "team"})
@@ -673,7 +675,7 @@ func TestFirstUseProvesOnlyAnUnprovenStore(t *testing.T) {
 	} {
 		withScopeFixture(t, name, func(w *scopeFixture) {
 			storeTests := 0
-			g := engine.New(w.local.Store("data"), &engine.Options{Profile: func(context.Context) (engine.Profile, error) { return c.profile, c.unread }})
+			g := engine.New(front.Unseal(w.local.Store("data")), &engine.Options{Profile: func(context.Context) (engine.Profile, error) { return c.profile, c.unread }})
 			s, err := scope.Use(w.Context(), g, reports, scope.UseOptions{RunStoreTest: func(context.Context) error {
 				storeTests, c.profile = storeTests+1, proven
 				return c.testErr

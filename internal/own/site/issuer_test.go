@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
@@ -36,7 +37,7 @@ func TestCounterAtHomeIsFoundDespiteOne404(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	store := &missingOnce{Store: l.Store("bucket")}
+	store := &missingOnce{Store: front.Unseal(l.Store("bucket"))}
 	at := site.New(site.Site{
 		IssuerIsImplicit: true,
 		Bucket:           func(context.Context, string) (site.Bucket, error) { return site.Bucket{Store: store}, nil },

@@ -8,7 +8,7 @@ import (
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/own/storeprofile"
 	"github.com/s3fence/s3fence/internal/store/storecheck"
-	"github.com/s3fence/s3fence/s3store"
+	"github.com/s3fence/s3fence/internal/front"
 )
 
 // A profileKey names a bucket and the place of its profile.
@@ -37,7 +37,7 @@ func (s Site) Profile(ctx context.Context, bucket string) (engine.ProfileSource,
 // profile returns a source whose first call may return the site's cached profile. Later calls skip that
 // cache, because a Guard asks again only to refresh its profile.
 func (s Site) profile(p place) engine.ProfileSource {
-	store, remote := p.Store.(*s3store.Store)
+	store, remote := p.Store.(front.Adapter)
 	if !remote {
 		return nil
 	}
@@ -72,7 +72,7 @@ func (s Site) profile(p place) engine.ProfileSource {
 }
 
 // sharedSource returns the one source of a place's profile, so that its Guards share the checks of the store.
-func (s Site) sharedSource(p place, store *s3store.Store) engine.ProfileSource {
+func (s Site) sharedSource(p place, store front.Adapter) engine.ProfileSource {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.sources[p.key()] == nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/aws/smithy-go/middleware"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/internal/store/retention"
 	"github.com/s3fence/s3fence/internal/store/s3text"
@@ -47,7 +48,7 @@ func (s Site) ForScratch(ctx context.Context, bucket, prefix string) (Site, Buck
 // with returns the bucket with a further API option.
 func (b Bucket) with(name string, option func(*middleware.Stack) error) Bucket {
 	b.Client = address.Clone(b.Client, s3.WithAPIOptions(option))
-	b.Store = s3store.New(b.Client, name, b.Options)
+	b.Store = front.Unseal(s3store.New(b.Client, name, b.Options))
 	return b
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/base/storefault"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/probe"
 	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/s3store"
@@ -27,7 +28,7 @@ func (s Store) run(ctx context.Context, guarded string, how probe.Options) (prob
 		return probe.Run(ctx, t, &how)
 	}
 	client := address.Clone(s.Client, s3.WithAPIOptions(s.logRequests, s.addHeaders))
-	t.Open = func(c *s3.Client) engine.Store { return s3store.New(c, s.Bucket, s.Options) }
+	t.Open = func(c *s3.Client) engine.Store { return front.Unseal(s3store.New(c, s.Bucket, s.Options)) }
 	t.Store = t.Open(client)
 	t.S3 = client
 	r, err := probe.Run(ctx, t, &how)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/probe"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/s3store"
@@ -25,7 +26,7 @@ func TestEnsureUnderKMS(t *testing.T) {
 		}
 		defer l.Close()
 		s := Store{
-			Bucket: "bucket", Endpoint: "host", Store: l.Store("bucket"), Options: &s3store.Options{SSE: c.sse},
+			Bucket: "bucket", Endpoint: "host", Store: front.Unseal(l.Store("bucket")), Options: &s3store.Options{SSE: c.sse},
 			Issuer: func(context.Context) (Issuer, error) { return l, nil },
 		}
 		if _, err := s.write(t.Context(), engine.Profile{
@@ -49,7 +50,7 @@ func TestAssumedProfile(t *testing.T) {
 	}
 	defer l.Close()
 	var log strings.Builder
-	s := Store{Bucket: "bucket", Endpoint: "host", Store: l.Store("bucket"), Numbered: true, Log: slog.New(slog.NewTextHandler(&log, nil))}
+	s := Store{Bucket: "bucket", Endpoint: "host", Store: front.Unseal(l.Store("bucket")), Numbered: true, Log: slog.New(slog.NewTextHandler(&log, nil))}
 	p := engine.Profile{Endpoint: s.Endpoint, Bucket: s.Bucket, Pass: true, Probe: probe.Version, TimeLimited: true, LimitedWrites: true}
 	if _, err := s.write(t.Context(), p); err != nil {
 		t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/minio/minio-go/v7"
 
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -36,7 +37,7 @@ func TestOnAWSInEachPartition(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, store := range []any{s3store.New(sdk, "bucket", nil), s3store.NewMinIO(minioGo, "bucket", nil)} {
+		for _, store := range []any{front.Unseal(s3store.New(sdk, "bucket", nil)), front.Unseal(s3store.NewMinIO(minioGo, "bucket", nil))} {
 			if got := address.OnAWS(t.Context(), store); got != want {
 				t.Errorf("%T at %s: got %t, want %t", store, host, got, want)
 			}

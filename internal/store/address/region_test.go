@@ -14,6 +14,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -69,7 +70,7 @@ func TestRegions(t *testing.T) {
 			})
 			base := s3.New(s3.Options{Region: here, Credentials: credentials.NewStaticCredentialsProvider("k", "s", ""), HTTPClient: store})
 			var regions address.Regions
-			s := s3store.New(regions.Client(base, "bucket"), "bucket", nil)
+			s := front.Unseal(s3store.New(regions.Client(base, "bucket"), "bucket", nil))
 			for call := range strings.FieldsSeq(tt.calls) { // the requests show how each has ended
 				switch call {
 				case "head":
@@ -128,8 +129,8 @@ func TestRegionOfANewBucket(t *testing.T) {
 			}
 			for _, region := range []string{"", "us-east-1"} {
 				base := s3.New(s3.Options{Region: region, Credentials: credentials.NewStaticCredentialsProvider("k", "s", ""), HTTPClient: client})
-				read := s3store.New(new(address.Regions).Client(base, "bucket"), "bucket", nil)
-				unread := s3store.New(new(address.Regions).Client(base, "bucket"), "bucket", nil)
+				read := front.Unseal(s3store.New(new(address.Regions).Client(base, "bucket"), "bucket", nil))
+				unread := front.Unseal(s3store.New(new(address.Regions).Client(base, "bucket"), "bucket", nil))
 				if _, err := read.Head(t.Context(), "k", engine.HeadOptions{}); err != nil {
 					t.Errorf("from %q: %v", region, err)
 				}

@@ -18,6 +18,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -66,9 +67,9 @@ func Run(t *testing.T, server *servers.Server, bucket string, form Form) {
 	withoutCRC := serverstest.S3Client(through).Options()
 	withoutCRC.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
 	for sdk, store := range map[string]engine.Store{
-		"aws":             s3store.New(serverstest.S3Client(through), bucket, nil),
-		"aws-without-crc": s3store.New(s3.New(withoutCRC), bucket, nil),
-		"minio-go":        s3store.NewMinIO(serverstest.MinIOClient(t, through), bucket, nil),
+		"aws":             front.Unseal(s3store.New(serverstest.S3Client(through), bucket, nil)),
+		"aws-without-crc": front.Unseal(s3store.New(s3.New(withoutCRC), bucket, nil)),
+		"minio-go":        front.Unseal(s3store.NewMinIO(serverstest.MinIOClient(t, through), bucket, nil)),
 	} {
 		key := string(form) + "-" + sdk
 		t.Run(key, func(t *testing.T) { l.testWrites(t, store, key) })

@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/lincheck"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
@@ -87,7 +88,7 @@ func runStamps(t *testing.T, seed uint64, onTheWay func(*lateRequest), told map[
 			}
 			backoff := func(n int) time.Duration { return lincheck.Pause(lincheck.Rand(seed, process, n)) }
 			g := engine.New(net, &engine.Options{Profile: profile, Backoff: backoff, RootStore: mems3.New()})
-			w := worker.New(g, nil, "s", &worker.Options{Logger: slog.New(slog.DiscardHandler)})
+			w := worker.New((*guard.Guard)(g), nil, "s", &worker.Options{Logger: slog.New(slog.DiscardHandler)})
 			wg.Go(func() {
 				for event := range 4 {
 					r := lincheck.Rand(seed, -4, process, event)
@@ -141,10 +142,10 @@ func (run *stampRun) handle(ctx context.Context, r *rand.Rand, job *worker.Job, 
 		case "plain":
 			body = oneOf(r, "OK", "FAIL")
 		case "delete":
-			_, _ = job.Delete(ctx, key, &engine.DeleteOptions{Sequence: sequence}) // the key's history shows what it did
+			_, _ = job.Delete(ctx, key, &guard.DeleteOptions{Sequence: sequence}) // the key's history shows what it did
 			continue
 		}
-		res, err := job.Put(ctx, key, engine.Bytes([]byte(body)), &engine.PutOptions{Sequence: sequence, Headers: engine.Headers{Metadata: run.metadata}})
+		res, err := job.Put(ctx, key, engine.Bytes([]byte(body)), &guard.PutOptions{Sequence: sequence, Headers: engine.Headers{Metadata: run.metadata}})
 		result := string(res.Outcome)
 		if errors.Is(err, engine.ErrRepeatableETag) {
 			result = "waits"

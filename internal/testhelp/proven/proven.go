@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/probe"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -16,7 +17,7 @@ import (
 // At saves a passing profile for a bucket of m, as reached at the URL endpoint.
 func At(t *testing.T, m *servers.Server, bucket, endpoint string) {
 	t.Helper()
-	g := engine.New(s3store.New(serverstest.S3Client(m), bucket, nil), nil)
+	g := engine.New(front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil)), nil)
 	tok, _, err := g.ProfileToken(t.Context(), "")
 	if err == nil {
 		_, err = g.SaveProfile(t.Context(), tok, "", engine.Profile{

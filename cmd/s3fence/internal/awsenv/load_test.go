@@ -23,6 +23,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/s3store"
@@ -252,7 +253,7 @@ func TestErrorsLeaveOutWhatAProcessPrints(t *testing.T) {
 	}
 	_, ofSDK := cfg.Credentials.Retrieve(t.Context())
 	_, ofLender := (&lender{source: cfg.Credentials}).current(t.Context())
-	_, ofStore := s3store.New(s3.NewFromConfig(cfg), "bucket", nil).Head(t.Context(), "k", engine.HeadOptions{})
+	_, ofStore := front.Unseal(s3store.New(s3.NewFromConfig(cfg), "bucket", nil)).Head(t.Context(), "k", engine.HeadOptions{})
 	for _, err := range []error{sdkerr.Brief(ofSDK), ofLender, ofStore} {
 		if !errors.As(err, new(*json.SyntaxError)) || strings.Contains(err.Error(), "SecretAccessKey") {
 			t.Error(err)

@@ -12,7 +12,9 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/worker"
 )
@@ -80,7 +82,7 @@ func startProgram(t *testing.T) program {
 	out, replies := io.Pipe()
 	s := New(replies, func(err error) (string, string) { return "failed", err.Error() })
 	iss := &slowIssuer{EventIssuer: local}
-	w := worker.New(engine.New(slowStore{local.Store("bucket")}, nil), iss, "scope", &worker.Options{Logger: s.Logger(), ReportBatchItemFailures: true})
+	w := worker.New((*guard.Guard)(engine.New(slowStore{front.Unseal(local.Store("bucket"))}, nil)), iss, "scope", &worker.Options{Logger: s.Logger(), ReportBatchItemFailures: true})
 	ended := make(chan error)
 	go func() { ended <- s.Serve(context.WithoutCancel(t.Context()), w, requests) }()
 	t.Cleanup(func() {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/trigger"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
@@ -32,7 +33,7 @@ func (in *invocation) runJob(ctx context.Context, job *worker.Job, record reply)
 		case !ok:
 			return errEnded
 		case r.Op == "put":
-			var res engine.Result
+			var res guard.Result
 			err := in.budget.limitPut(ctx, len(results), func(ctx context.Context) (err error) {
 				res, err = in.put(ctx, job, r)
 				return err
@@ -75,12 +76,12 @@ type unsentError struct{ error }
 
 func (e unsentError) Unwrap() error { return e.error }
 
-func (s *Session) put(ctx context.Context, job *worker.Job, r request) (engine.Result, error) {
+func (s *Session) put(ctx context.Context, job *worker.Job, r request) (guard.Result, error) {
 	var args putArguments
 	if err := trigger.Unmarshal(r.Put, &args); err != nil {
-		return engine.Result{}, unsentError{usage.Errorf("%w: see help(s3fence.Job.put)", err)}
+		return guard.Result{}, unsentError{usage.Errorf("%w: see help(s3fence.Job.put)", err)}
 	}
-	o := &engine.PutOptions{Adopt: args.Adopt, Tags: args.Tags, Headers: engine.Headers{
+	o := &guard.PutOptions{Adopt: args.Adopt, Tags: args.Tags, Headers: guard.Headers{
 		ContentType: args.ContentType, ContentEncoding: args.ContentEncoding, CacheControl: args.CacheControl,
 		ContentDisposition: args.ContentDisposition, ACL: args.ACL, StorageClass: args.StorageClass,
 		Metadata: make(map[string]string),
@@ -100,7 +101,7 @@ func (s *Session) put(ctx context.Context, job *worker.Job, r request) (engine.R
 	}
 	f, size, err := openFile(args.Path)
 	if err != nil {
-		return engine.Result{}, unsentError{err}
+		return guard.Result{}, unsentError{err}
 	}
 	defer f.Close()
 	return job.Put(ctx, args.Key, engine.ReaderAt(f, size), o)

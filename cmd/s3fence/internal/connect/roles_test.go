@@ -15,6 +15,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -55,7 +56,7 @@ func TestRolesUseTheEndpoint(t *testing.T) {
 				t.Fatal(err)
 			}
 			cfg.Region = "eu-west-1" // for S3 alone
-			_, err = s3store.New(s3.NewFromConfig(cfg), "bucket", nil).Head(t.Context(), "k", engine.HeadOptions{})
+			_, err = front.Unseal(s3store.New(s3.NewFromConfig(cfg), "bucket", nil)).Head(t.Context(), "k", engine.HeadOptions{})
 			if !slices.Equal(slices.Compact(hosts), []string{c.host}) {
 				t.Errorf("asked %v, want %s", hosts, c.host)
 			}

@@ -16,6 +16,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -43,7 +44,7 @@ func TestANewSecretUnderTheSameID(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		store := s3store.New(client, "bucket", nil)
+		store := front.Unseal(s3store.New(client, "bucket", nil)).(front.Adapter)
 		forwarder := s3store.NewForwarder(client, "bucket", nil)
 		limit := engine.Limit{From: time.Now(), For: time.Minute}
 		for name, send := range map[string]func(){

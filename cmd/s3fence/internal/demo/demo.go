@@ -14,6 +14,7 @@ import (
 	"sync"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/prove"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -96,7 +97,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	}
 	defer func() { err = errors.Join(err, l.Close()) }()
 
-	store := l.Store("demo")
+	store := front.Unseal(l.Store("demo"))
 	folder := ""
 	if o.Store != nil {
 		store = o.Store

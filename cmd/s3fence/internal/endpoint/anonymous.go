@@ -8,6 +8,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/s3store"
@@ -22,7 +23,7 @@ type publicForwarder struct {
 func newPublicForwarder(b site.Bucket, name string) publicForwarder {
 	return publicForwarder{s3store.NewForwarder(b.Client, name, b.Options), sync.OnceValues(func() (http.RoundTripper, engine.Store) {
 		client := address.Clone(b.Client, func(o *s3.Options) { o.Credentials = aws.AnonymousCredentials{} })
-		return s3store.NewForwarder(client, name, b.Options), s3store.New(client, name, b.Options)
+		return s3store.NewForwarder(client, name, b.Options), front.Unseal(s3store.New(client, name, b.Options))
 	})}
 }
 

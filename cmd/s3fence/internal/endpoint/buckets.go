@@ -7,9 +7,11 @@ import (
 	"sync"
 
 	"github.com/s3fence/s3fence/gateway"
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/bounded"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/own/site"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
@@ -22,7 +24,7 @@ type Buckets struct {
 
 func forwarder(b site.Bucket, name string) http.RoundTripper {
 	if b.Client == nil {
-		return gateway.FromStore(b.Store)
+		return gateway.FromStore(front.Seal(b.Store))
 	}
 	return newPublicForwarder(b, name)
 }
@@ -41,7 +43,7 @@ func (bs Buckets) Add(ctx context.Context, o *gateway.Options, name string, read
 	}
 	g, err := bs.Guard(ctx, name)
 	if err == nil {
-		o.Buckets[name] = gateway.Bucket{Guard: g, Forward: forwarder(b, name), ReadOnly: readOnly}
+		o.Buckets[name] = gateway.Bucket{Guard: (*guard.Guard)(g), Forward: forwarder(b, name), ReadOnly: readOnly}
 	}
 	return err
 }
@@ -93,7 +95,7 @@ func (bs Buckets) Others() func(context.Context, string) (gateway.Bucket, error)
 		if err != nil {
 			return b, err
 		}
-		b = gateway.Bucket{Guard: engine.New(at.Store, nil), Forward: forwarder(at, name)}
+		b = gateway.Bucket{Guard: (*guard.Guard)(engine.New(at.Store, nil)), Forward: forwarder(at, name)}
 		mu.Lock()
 		defer mu.Unlock()
 		open.Put(name, b, maxOtherBuckets)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/gateway"
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -110,5 +111,5 @@ func jobOptions(t *testing.T, store engine.Store) gateway.Options {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return gateway.Options{Buckets: map[string]gateway.Bucket{"b": {Guard: g}}, Scopes: []gateway.Scope{{Bucket: "b", Prefix: "out/", Session: session}}}
+	return gateway.Options{Buckets: map[string]gateway.Bucket{"b": {Guard: (*guard.Guard)(g)}}, Scopes: []gateway.Scope{{Bucket: "b", Prefix: "out/", Session: (*guard.Session)(session)}}}
 }

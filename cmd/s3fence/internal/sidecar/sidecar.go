@@ -137,7 +137,7 @@ func (o *Ownership) Claim(ctx context.Context, opts *gateway.Options) error {
 		}
 	}
 	err := owner.OpenSessions(opts, o.Places, func(bucket string) (*engine.Session, error) {
-		return o.session(ctx, opts.Buckets[bucket].Guard)
+		return o.session(ctx, (*engine.Guard)(opts.Buckets[bucket].Guard))
 	})
 	if err != nil || o.Binding == nil {
 		return err

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -39,7 +40,7 @@ func (a account) remove(ctx context.Context) error {
 
 // removeObjects removes the unfinished uploads and all versions below the prefix.
 func (a account) removeObjects(ctx context.Context) error {
-	store := s3store.New(a.s3, a.bucket, nil)
+	store := front.Unseal(s3store.New(a.s3, a.bucket, nil))
 	for up, err := range store.Uploads(ctx, "") { // MinIO can't list by prefix
 		if err == nil && strings.HasPrefix(up.Key, a.prefix) {
 			err = store.AbortUpload(ctx, up)

@@ -18,23 +18,6 @@ import (
 	"github.com/s3fence/s3fence/internal/store/storecheck"
 )
 
-// Guard returns a Guard over the bucket that writes only if the store is known to be safe, as
-// the command s3fence does: see [Store.Profile]. It sends nothing. opts may be nil; a Profile
-// in it takes precedence.
-func (s *Store) Guard(opts *engine.Options) *engine.Guard { return guarded(s, s.ProfileFor, opts) }
-
-// Guard is [Store.Guard] for a minio-go client.
-func (s *MinIOStore) Guard(opts *engine.Options) *engine.Guard { return guarded(s, s.ProfileFor, opts) }
-
-func guarded(s engine.Store, profile func(engine.Options) engine.ProfileSource, opts *engine.Options) *engine.Guard {
-	var o engine.Options
-	if opts != nil {
-		o = *opts
-	}
-	o.Profile = explained(profile(o))
-	return engine.New(s, &o)
-}
-
 // explained returns source, with [withStoreTestCure] applied to its errors.
 func explained(source engine.ProfileSource) engine.ProfileSource {
 	return func(ctx context.Context) (engine.Profile, error) {
@@ -71,26 +54,28 @@ func withStoreTestCure(err error) error {
 // A store is refused too if it has stopped honouring conditions since it was tested. To detect
 // that, the source writes a few tiny objects under .s3fence/staging/check/. It returns
 // [engine.ErrDenied] if the role may not write them.
-func (s *Store) Profile(rootStore engine.Store, root string) engine.ProfileSource {
+func (s *awsAdapter) Profile(rootStore engine.Store, root string) engine.ProfileSource {
 	return explained(s.ProfileFor(engine.Options{RootStore: rootStore, Root: root}))
 }
 
-// Profile is [Store.Profile] for a minio-go client.
-func (s *MinIOStore) Profile(rootStore engine.Store, root string) engine.ProfileSource {
+// Profile is [awsAdapter.Profile] for a minio-go client.
+func (s *minioAdapter) Profile(rootStore engine.Store, root string) engine.ProfileSource {
 	return explained(s.ProfileFor(engine.Options{RootStore: rootStore, Root: root}))
 }
 
-// ProfileFor is [Store.Profile] for the root of o. It logs a warning if a rate limit keeps it from checking
+// ProfileFor is [awsAdapter.Profile] for the root of o. It logs a warning if a rate limit keeps it from checking
 // whether the store has changed. Without o.Logger, the warning goes where the Guard's own warnings about
 // safety go. A Profile in o takes precedence.
-func (s *Store) ProfileFor(o engine.Options) engine.ProfileSource { return s.profile(s, o, s.endpoint) }
-
-// ProfileFor is [Store.ProfileFor] for a minio-go client.
-func (s *MinIOStore) ProfileFor(o engine.Options) engine.ProfileSource {
+func (s *awsAdapter) ProfileFor(o engine.Options) engine.ProfileSource {
 	return s.profile(s, o, s.endpoint)
 }
 
-func (s *MinIOStore) endpoint(context.Context) (string, error) {
+// ProfileFor is [awsAdapter.ProfileFor] for a minio-go client.
+func (s *minioAdapter) ProfileFor(o engine.Options) engine.ProfileSource {
+	return s.profile(s, o, s.endpoint)
+}
+
+func (s *minioAdapter) endpoint(context.Context) (string, error) {
 	return EndpointName(s.client.EndpointURL().String())
 }
 
@@ -140,7 +125,7 @@ func (b bucket) checkedProfile(s engine.Store, o engine.Options, endpoint func(c
 
 // endpoint returns the name of the client's endpoint. To find it, it builds a request
 // without sending it.
-func (s *Store) endpoint(ctx context.Context) (string, error) {
+func (s *awsAdapter) endpoint(ctx context.Context) (string, error) {
 	base, err := address.Endpoint(ctx, s.client, s.name)
 	switch {
 	case err != nil && ctx.Err() != nil:
@@ -168,7 +153,7 @@ var awsHost = regexp.MustCompile(`^(.+\.)?(` +
 	`vpce-[^.]+\.s3\.` + awsRegion + `\.vpce` +
 	`)\.` + address.AWSDomain + `$`)
 
-// EndpointName returns the name by which an [engine.Profile] identifies the endpoint at a URL:
+// EndpointName returns the name by which a [guard.Profile] identifies the endpoint at a URL:
 // "aws" for the hosts of S3 itself, which need no profile, and otherwise the host with its
 // port.
 func EndpointName(endpoint string) (string, error) {

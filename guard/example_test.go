@@ -1,4 +1,4 @@
-package engine_test
+package guard_test
 
 import (
 	"context"
@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -26,8 +26,8 @@ func Example() {
 	defer local.Close()
 
 	ctx := context.Background()
-	g := engine.New(local.Store("bucket"), nil) // on S3: s3store.New(client, "bucket", nil).Guard(nil)
-	defer g.Release(ctx)                        // or the next owner waits
+	g := guard.New(local.Store("bucket"), nil) // on S3: s3store.New(client, "bucket", nil).Guard(nil)
+	defer g.Release(ctx)                       // or the next owner waits
 
 	// Once, as s3fence init does.
 	_, err = issuer.InitExclusive(ctx, g, local, "nightly/report", issuer.ExclusiveOptions{Owns: []string{"s3://bucket/reports/"}})
@@ -35,17 +35,17 @@ func Example() {
 
 	monday, err := g.OpenSession(ctx, local, "nightly/report", nil)
 	check(err)
-	_, err = monday.Put(ctx, "reports/monday.csv", engine.Bytes([]byte("old")), nil)
+	_, err = monday.Put(ctx, "reports/monday.csv", guard.Bytes([]byte("old")), nil)
 	check(err)
 
 	tuesday, err := g.OpenSession(ctx, local, "nightly/report", nil)
 	check(err)
 	_, err = tuesday.Delete(ctx, "reports/monday.csv", nil)
 	check(err)
-	_, err = local.Store("bucket").Head(ctx, "reports/monday.csv", engine.HeadOptions{})
-	fmt.Println("really deleted:", errors.Is(err, engine.ErrNotFound))
+	_, err = g.Stat(ctx, "reports/monday.csv") // it would find a tombstone
+	fmt.Println("really deleted:", errors.Is(err, guard.ErrNotFound))
 
-	_, err = monday.Put(ctx, "reports/_SUCCESS", engine.Bytes(nil), nil)
+	_, err = monday.Put(ctx, "reports/_SUCCESS", guard.Bytes(nil), nil)
 	fmt.Println(err)
 	// Output:
 	// really deleted: true
@@ -66,19 +66,35 @@ func Example_sharedScope() {
 	defer local.Close()
 
 	ctx := context.Background()
-	g := engine.New(local.Store("reports"), nil)
+	g := guard.New(local.Store("reports"), nil)
 	defer g.Release(ctx)                            // in an exclusive scope, the next run would otherwise wait for minutes
 	paused, _ := local.Issue(ctx, "nightly/report") // the lease's holder, about to pause
 	newer, _ := local.Issue(ctx, "nightly/report")  // whoever took over
 
-	res, err := g.Put(ctx, newer, "today.csv", engine.Bytes([]byte("new")), nil)
+	res, err := g.Put(ctx, newer, "today.csv", guard.Bytes([]byte("new")), nil)
 	fmt.Println(res.Outcome, err)
 
-	_, err = g.Put(ctx, paused, "today.csv", engine.Bytes([]byte("old")), nil)
-	fmt.Println(errors.Is(err, engine.ErrStale))
+	_, err = g.Put(ctx, paused, "today.csv", guard.Bytes([]byte("old")), nil)
+	fmt.Println(errors.Is(err, guard.ErrStale))
 	fmt.Println(err)
 	// Output:
 	// created <nil>
 	// true
 	// stale token 1 for s3://reports/today.csv: already written with 2 (scope nightly/report)
+}
+
+// embedded opens the embedded store, which is an issuer too, in a temporary folder. The examples
+// leave out the errors of their preparation.
+func embedded() (local *localstack.Local, remove func()) {
+	dir, err := os.MkdirTemp("", "s3fence-example-*")
+	if err == nil {
+		local, err = localstack.Open(dir, nil)
+	}
+	if err != nil {
+		panic(err)
+	}
+	return local, func() {
+		local.Close()
+		os.RemoveAll(dir)
+	}
 }

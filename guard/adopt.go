@@ -1,0 +1,40 @@
+package guard
+
+import (
+	"context"
+
+	"github.com/s3fence/s3fence/internal/engine"
+)
+
+// AdoptOptions configure an Adopt. The zero value of each field means its default.
+type AdoptOptions struct {
+	// From takes over an object written under this counter, whatever its number. The counter
+	// belongs to another scope or to a retired issuer. The caller must ensure that its tokens
+	// are no longer used for writes.
+	From IssuerID
+	// Recover adopts an object in a versioned bucket that was deleted or rolled back by a request that
+	// bypassed s3fence. The token must be higher than the highest number in any version. A deleted
+	// object is restored from its newest version.
+	Recover bool
+	// Wait is as in [PutOptions].
+	Wait func(Waiting)
+	// DryRun reports what would happen, without writing.
+	DryRun bool
+}
+
+func (o AdoptOptions) engine() *engine.AdoptOptions {
+	return &engine.AdoptOptions{From: o.From, Recover: o.Recover, Wait: o.Wait, DryRun: o.DryRun}
+}
+
+// Adopt adds a fence record to an object that has none, so that s3fence protects it. It keeps the content, content
+// headers, user metadata, tags, encryption and storage class. An object already fenced by the token's counter is left
+// alone, with the outcome [AlreadyFenced]. opts may be nil.
+//
+// An adoption is an ordinary guarded write, which copies the object onto itself and changes its ETag. Tags that are set
+// during the adoption are lost. ACLs, legal holds and retention are set as for a new object. An object with annotations
+// is refused with [ErrInvalid].
+//
+// Errors are those of [Guard.Put], and [ErrNotFound].
+func (g *Guard) Adopt(ctx context.Context, tok Token, key string, opts *AdoptOptions) (Result, error) {
+	return result(g.engine().Adopt(ctx, tok, key, orZero(opts).engine()))
+}

@@ -1,0 +1,90 @@
+package guard
+
+import (
+	"context"
+
+	"github.com/s3fence/s3fence/internal/engine"
+)
+
+// An Issuer is the source of tokens for its scopes, such as those of package issuer. Each scope's numbers must
+// come from a single durable counter, never from a clock or from process memory.
+//
+// A wrapper should embed the concrete issuer, such as *issuer.DynamoDB, and so keep its other methods. Without
+// IssueAfter, each refused [Guard.Issue] still takes a number from a counter that was rolled back, and after enough retries the
+// counter may issue a number a second time. A wrapper that overrides Issue must override IssueAfter too, which a Guard
+// calls once the scope has been claimed. It must never cache or repeat a token. A lease that is taken through any
+// wrapper of *issuer.S3 does not wait for its cancelled writes.
+type Issuer interface {
+	// Issue takes the next number of scope: higher than every number that the scope ever issued to
+	// anyone, whatever crashed in between. A lost response or a retry leaves a gap in the numbers, but
+	// never repeats one.
+	//
+	// If the scope has no counter, or its counter can't be trusted (rolled back, recreated, counted in
+	// two regions), the error is ErrIssuerRefuses. Any other error is a failure to reach the counter;
+	// any token that was taken is never used.
+	Issue(ctx context.Context, scope string) (Token, error)
+}
+
+// An EventIssuer is an Issuer for workers that get events at least once.
+type EventIssuer interface {
+	Issuer
+	// IssueFor returns the token of an event: a fresh one when the event is first seen, and
+	// the same one on every redelivery, to any worker. A fresh number for an old event would
+	// let its old output overwrite what newer events have written.
+	IssueFor(ctx context.Context, scope, event string) (Token, error)
+}
+
+// Issue takes a token for scope from iss and checks it against the scope fence, which holds a number that the
+// counter issued earlier. The error is [ErrIssuerRefuses] if the token is at or below that number,
+// [ErrIssuerMismatch] if it is from another counter, and [ErrMissingToken] if the scope is numbered. Other errors
+// come from the issuer or from reading the scope fence.
+//
+// In an exclusive scope, Issue also claims the scope, with the wait and the errors of [Guard.Claim]. So no previous
+// owner can change an object that the program reads afterwards. Call [Guard.Release] after the last write, or the
+// next owner waits for minutes. In a shared scope, Issue fences out nobody.
+func (g *Guard) Issue(ctx context.Context, iss Issuer, scope string) (Token, error) {
+	return g.engine().Issue(ctx, iss, scope)
+}
+
+// ClaimOptions configure a Claim.
+type ClaimOptions struct {
+	// WriteID is the claim's idempotency key, as in [PutOptions]. Default: random.
+	WriteID WriteID
+	// DryRun reports what would happen, without writing.
+	DryRun bool
+}
+
+// Claim raises the scope fence to tok's number: from then on a guarded write with a lower number of the scope is
+// refused as [ErrStale], even at keys that the new owner never touched. A claim that is not higher than the last one is
+// refused, with the errors of [Guard.Put]. So is a claim on a store that failed the store test. opts may be nil.
+//
+// In a shared scope, a claim has a limitation. A write reads the scope fence and then sends its request, and S3
+// can't make the two atomic. The read is also cached for up to a second. So a writer that is paused after the
+// read can still write a key that the new owner has not touched. It can never overwrite a key that the new owner has
+// written.
+//
+// Workers that share a scope concurrently must not claim it, because the newest would fence out all the others.
+// If the token is from this Guard's Issue, Claim calls [CheckNoEvents].
+//
+// An exclusive scope has no such limitation. There Claim returns only when no request of a previous owner can be
+// applied any more (see [Options.Waiting]). [Guard.Issue] makes that claim itself. With a token from anywhere else,
+// call Claim before reading or listing. A previous owner that is still running hands over in about a second. A
+// claim with the current owner's number joins that owner, with the outcome [AlreadyApplied].
+func (g *Guard) Claim(ctx context.Context, tok Token, opts *ClaimOptions) (Result, error) {
+	return result(g.engine().Claim(ctx, tok, (*engine.ClaimOptions)(opts)))
+}
+
+// Claimed returns the scope fence's record, or nil if the scope was never claimed. It always reads from the store.
+func (g *Guard) Claimed(ctx context.Context, scope string) (*Record, error) {
+	return g.engine().Claimed(ctx, scope)
+}
+
+// CheckNoEvents refuses a scope in which iss has recorded the token of a worker's event, with [ErrScopeMismatch].
+// Call it before a [Guard.Claim] or a [Guard.Adopt] in a shared scope. An event keeps its token in every delivery,
+// so after either call, the pending events would fail for ever.
+//
+// The check uses the method HasEvents, which *issuer.DynamoDB has, and passes if iss lacks it. Other
+// errors are the issuer's.
+func CheckNoEvents(ctx context.Context, iss Issuer, scope string) error {
+	return engine.CheckNoEvents(ctx, iss, scope)
+}
