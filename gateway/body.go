@@ -10,8 +10,8 @@ import (
 	"github.com/s3fence/s3fence/gateway/internal/wire"
 )
 
-// A Body is a request body, decoded and verified against its signature.
-type Body struct {
+// A requestBody is a request body, decoded and verified against its signature.
+type requestBody struct {
 	*wire.Body
 	req *request
 	// control sets the read deadline.
@@ -25,7 +25,7 @@ var errSilent = s3Error(http.StatusBadRequest, "RequestTimeout", "the client sto
 const idle = time.Minute
 
 // body returns the body of a request.
-func (g *Gateway) body(req *request) (*Body, error) {
+func (g *Gateway) body(req *request) (*requestBody, error) {
 	b, err := req.signed.Body(req.Request, wire.BodyOptions{})
 	if err != nil {
 		return nil, err
@@ -34,16 +34,16 @@ func (g *Gateway) body(req *request) (*Body, error) {
 }
 
 // watched wraps a body with an idle timeout.
-func (g *Gateway) watched(b *wire.Body, req *request) *Body {
+func (g *Gateway) watched(b *wire.Body, req *request) *requestBody {
 	d := idle
 	if g.testIdle > 0 {
 		d = g.testIdle
 	}
-	return &Body{b, req, http.NewResponseController(req.w), d}
+	return &requestBody{b, req, http.NewResponseController(req.w), d}
 }
 
 // Read implements io.Reader.
-func (b *Body) Read(p []byte) (int, error) {
+func (b *requestBody) Read(p []byte) (int, error) {
 	if b.req.silent() {
 		return 0, errSilent
 	}

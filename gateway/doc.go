@@ -5,8 +5,8 @@
 // Every write (PutObject, CopyObject, multipart uploads, DeleteObject and DeleteObjects) becomes a
 // guarded write. Reads go to the store unchanged, and come back without s3fence's metadata. A read
 // whose response has no metadata costs an extra HEAD. A delete is real in an exclusive scope; in a
-// shared one it leaves a tombstone, which appears as a missing object. One table, [Operations],
-// decides whether any other request is refused or forwarded.
+// shared one it leaves a tombstone, which appears as a missing object. Any other request is
+// refused or forwarded, as the table in docs/reference/gateway.md shows.
 //
 // Several Gateways may share a token. Requests through them are ordered as on S3.
 //

@@ -51,7 +51,7 @@ func (g *Gateway) keepAliveInterval() time.Duration {
 
 // reassure keeps the client of a PUT or a part waiting, until stop is called. The caller must not touch
 // the response meanwhile.
-func (b *Body) reassure(keepAliveInterval time.Duration) (stop func()) {
+func (b *requestBody) reassure(keepAliveInterval time.Duration) (stop func()) {
 	var mu sync.Mutex
 	var timer *time.Timer
 	waited := 0 // intervals since the body arrived, or since the last "100 Continue"

@@ -35,7 +35,7 @@ func (g *Gateway) begin(ctx context.Context) (_ context.Context, end func(), err
 }
 
 func (g *Gateway) stopError() error {
-	return fmt.Errorf("%w: %w", ErrStopped, context.Cause(g.stopped))
+	return fmt.Errorf("%w: %w", errStopped, context.Cause(g.stopped))
 }
 
 // withStopError adds the stop error to err if stopping the Gateway caused err.

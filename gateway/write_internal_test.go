@@ -46,13 +46,13 @@ func TestStopCancelsWritesAndWaitsForThem(t *testing.T) {
 		}
 		synctest.Wait()
 		g.is(g.Stop(g.t.Context(), io.EOF), nil)
-		g.is(cause, ErrStopped)
+		g.is(cause, errStopped)
 		synctest.Wait()
 		g.is(succeeded, nil)
 		g.is(failed, context.Canceled)
 		_, later := g.write(g.request(), write{key: "own/later"})
 		for _, err := range []error{failed, later} {
-			g.is(err, ErrStopped)
+			g.is(err, errStopped)
 			g.is(err, io.EOF)
 		}
 	})

@@ -25,37 +25,37 @@ import (
 	"github.com/s3fence/s3fence/guard"
 )
 
-// ScopeName is the instrumentation scope of all spans and metrics.
-const ScopeName = "github.com/s3fence/s3fence/otels3fence"
+// scopeName is the instrumentation scope of all spans and metrics.
+const scopeName = "github.com/s3fence/s3fence/otels3fence"
 
 // The metrics. Dashboards depend on the names: new ones may be added, but existing ones
 // never change.
 const (
-	// MetricOperations counts operations by operation, outcome and reason.
-	MetricOperations = "s3fence.operations"
-	// MetricDuration is a histogram of operation durations in seconds. Like the next two
+	// metricOperations counts operations by operation, outcome and reason.
+	metricOperations = "s3fence.operations"
+	// metricDuration is a histogram of operation durations in seconds. Like the next two
 	// metrics, it is broken down by operation and outcome.
-	MetricDuration = "s3fence.operation.duration"
-	// MetricRequests is a histogram of the requests per operation.
-	MetricRequests = "s3fence.operation.requests"
-	// MetricWritten counts the bytes that became objects, including those that the store copied.
-	MetricWritten = "s3fence.written"
+	metricDuration = "s3fence.operation.duration"
+	// metricRequests is a histogram of the requests per operation.
+	metricRequests = "s3fence.operation.requests"
+	// metricWritten counts the bytes that became objects, including those that the store copied.
+	metricWritten = "s3fence.written"
 )
 
 // The attributes of both spans and metrics, followed by the span-only attributes.
 const (
-	AttrOperation = attribute.Key("s3fence.operation")
-	AttrOutcome   = attribute.Key("s3fence.outcome")
-	AttrReason    = attribute.Key("s3fence.reason")
-	// AttrScope appears on metrics only with Options.ScopeInMetrics.
-	AttrScope = attribute.Key("s3fence.scope")
+	attrOperation = attribute.Key("s3fence.operation")
+	attrOutcome   = attribute.Key("s3fence.outcome")
+	attrReason    = attribute.Key("s3fence.reason")
+	// attrScope appears on metrics only with Options.ScopeInMetrics.
+	attrScope = attribute.Key("s3fence.scope")
 
-	AttrURL       = attribute.Key("s3fence.url")
-	AttrToken     = attribute.Key("s3fence.token")
-	AttrSequence  = attribute.Key("s3fence.sequence")
-	AttrHeldToken = attribute.Key("s3fence.held.token")
-	AttrRequests  = attribute.Key("s3fence.requests")
-	AttrBytes     = attribute.Key("s3fence.bytes")
+	attrURL       = attribute.Key("s3fence.url")
+	attrToken     = attribute.Key("s3fence.token")
+	attrSequence  = attribute.Key("s3fence.sequence")
+	attrHeldToken = attribute.Key("s3fence.held.token")
+	attrRequests  = attribute.Key("s3fence.requests")
+	attrBytes     = attribute.Key("s3fence.bytes")
 )
 
 // Options configure New. The zero value of each field means its default.
@@ -91,22 +91,22 @@ func New(opts *Options) (guard.Observer, error) {
 	if o.MeterProvider == nil {
 		o.MeterProvider = otel.GetMeterProvider()
 	}
-	meter := o.MeterProvider.Meter(ScopeName)
-	ops, err1 := meter.Int64Counter(MetricOperations, metric.WithUnit("{operation}"),
+	meter := o.MeterProvider.Meter(scopeName)
+	ops, err1 := meter.Int64Counter(metricOperations, metric.WithUnit("{operation}"),
 		metric.WithDescription("Operations by outcome. Refusals do not count as failures."))
-	duration, err2 := meter.Float64Histogram(MetricDuration, metric.WithUnit("s"),
+	duration, err2 := meter.Float64Histogram(metricDuration, metric.WithUnit("s"),
 		metric.WithDescription("Duration of operations, including all their requests."),
 		metric.WithExplicitBucketBoundaries(0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300, 1800))
-	requests, err3 := meter.Int64Histogram(MetricRequests, metric.WithUnit("{request}"),
+	requests, err3 := meter.Int64Histogram(metricRequests, metric.WithUnit("{request}"),
 		metric.WithDescription("Requests that operations made, failed ones included."),
 		metric.WithExplicitBucketBoundaries(1, 2, 3, 4, 6, 10, 20, 100, 1000, 10000))
-	written, err4 := meter.Int64Counter(MetricWritten, metric.WithUnit("By"),
+	written, err4 := meter.Int64Counter(metricWritten, metric.WithUnit("By"),
 		metric.WithDescription("Bytes that were written and became objects."))
 	if err := errors.Join(err1, err2, err3, err4); err != nil {
 		return nil, err
 	}
 	return &observer{
-		tracer: o.TracerProvider.Tracer(ScopeName), ops: ops, duration: duration,
+		tracer: o.TracerProvider.Tracer(scopeName), ops: ops, duration: duration,
 		requests: requests, written: written, scoped: o.ScopeInMetrics,
 	}, nil
 }
@@ -114,9 +114,9 @@ func New(opts *Options) (guard.Observer, error) {
 // Begin implements guard.Observer.
 func (o *observer) Begin(ctx context.Context, op guard.Operation) (context.Context, func(guard.Completion)) {
 	begun := time.Now()
-	attrs := []attribute.KeyValue{AttrOperation.String(string(op.Op)), AttrScope.String(op.Scope)}
+	attrs := []attribute.KeyValue{attrOperation.String(string(op.Op)), attrScope.String(op.Scope)}
 	if op.URL != "" {
-		attrs = append(attrs, AttrURL.String(op.URL))
+		attrs = append(attrs, attrURL.String(op.URL))
 	}
 	ctx, span := o.tracer.Start(ctx, "s3fence "+string(op.Op), trace.WithAttributes(attrs...))
 	return ctx, func(c guard.Completion) {
@@ -127,21 +127,21 @@ func (o *observer) Begin(ctx context.Context, op guard.Operation) (context.Conte
 }
 
 func describe(span trace.Span, c guard.Completion) {
-	span.SetAttributes(AttrOutcome.String(string(c.Outcome)), AttrRequests.Int(c.Requests))
+	span.SetAttributes(attrOutcome.String(string(c.Outcome)), attrRequests.Int(c.Requests))
 	if c.Reason != "" {
-		span.SetAttributes(AttrReason.String(c.Reason))
+		span.SetAttributes(attrReason.String(c.Reason))
 	}
 	if !c.Token.IsZero() {
-		span.SetAttributes(AttrToken.Int64(c.Token.Number()))
+		span.SetAttributes(attrToken.Int64(c.Token.Number()))
 	}
 	if s := c.Result.Record.Sequence; s > 0 {
-		span.SetAttributes(AttrSequence.Int64(s))
+		span.SetAttributes(attrSequence.Int64(s))
 	}
 	if c.Held != nil {
-		span.SetAttributes(AttrHeldToken.Int64(c.Held.Number))
+		span.SetAttributes(attrHeldToken.Int64(c.Held.Number))
 	}
 	if wrote(c) {
-		span.SetAttributes(AttrBytes.Int64(c.Result.Bytes))
+		span.SetAttributes(attrBytes.Int64(c.Result.Bytes))
 	}
 	if c.Outcome == guard.Failed {
 		span.SetStatus(codes.Error, fmt.Sprint(c.Err))
@@ -149,9 +149,9 @@ func describe(span trace.Span, c guard.Completion) {
 }
 
 func (o *observer) measure(ctx context.Context, op guard.Operation, c guard.Completion, took time.Duration) {
-	attrs := []attribute.KeyValue{AttrOperation.String(string(op.Op)), AttrOutcome.String(string(c.Outcome))}
+	attrs := []attribute.KeyValue{attrOperation.String(string(op.Op)), attrOutcome.String(string(c.Outcome))}
 	if o.scoped {
-		attrs = append(attrs, AttrScope.String(op.Scope))
+		attrs = append(attrs, attrScope.String(op.Scope))
 	}
 	what := metric.WithAttributes(attrs...)
 	o.duration.Record(ctx, took.Seconds(), what)
@@ -160,7 +160,7 @@ func (o *observer) measure(ctx context.Context, op guard.Operation, c guard.Comp
 		o.written.Add(ctx, c.Result.Bytes, what)
 	}
 	if c.Reason != "" {
-		what = metric.WithAttributes(append(attrs, AttrReason.String(c.Reason))...)
+		what = metric.WithAttributes(append(attrs, attrReason.String(c.Reason))...)
 	}
 	o.ops.Add(ctx, 1, what)
 }

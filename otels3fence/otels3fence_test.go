@@ -58,7 +58,7 @@ func (tel *telemetry) said() []string {
 		text := s.Name()
 		for _, a := range s.Attributes() {
 			v := a.Value.String()
-			if a.Key == otels3fence.AttrURL {
+			if a.Key == "s3fence.url" {
 				v = v[strings.LastIndex(v, "/")+1:]
 			}
 			text += fmt.Sprintf(" %s=%s", strings.TrimPrefix(string(a.Key), "s3fence."), v)
@@ -81,7 +81,7 @@ func (tel *telemetry) counts(t *testing.T, name string) map[string]int64 {
 	}
 	series := map[string]int64{}
 	for _, sm := range all.ScopeMetrics {
-		if sm.Scope.Name != otels3fence.ScopeName {
+		if sm.Scope.Name != "github.com/s3fence/s3fence/otels3fence" {
 			t.Errorf("instrumentation scope %q", sm.Scope.Name)
 		}
 		for _, m := range sm.Metrics {
@@ -196,7 +196,7 @@ func TestOperations(t *testing.T) {
 		"s3fence put operation=put scope=nightly/report url=k outcome=failed requests=0 reason=interrupted token=2 sequence=2 ERROR put s3://bucket/k: context canceled")
 
 	const operation, outcome, reason = "s3fence.operation=", ",s3fence.outcome=", ",s3fence.reason="
-	wantSeries(t, tel.counts(t, otels3fence.MetricOperations), map[string]int64{
+	wantSeries(t, tel.counts(t, "s3fence.operations"), map[string]int64{
 		operation + "issue" + outcome + "issued":                        2,
 		operation + "claim" + outcome + "claimed":                       2,
 		operation + "put" + outcome + "created":                         1,
@@ -205,7 +205,7 @@ func TestOperations(t *testing.T) {
 		operation + "put" + outcome + "failed" + reason + "failed":      1,
 		operation + "put" + outcome + "failed" + reason + "interrupted": 1,
 	})
-	wantSeries(t, tel.counts(t, otels3fence.MetricDuration), map[string]int64{
+	wantSeries(t, tel.counts(t, "s3fence.operation.duration"), map[string]int64{
 		operation + "issue" + outcome + "issued":  2,
 		operation + "claim" + outcome + "claimed": 2,
 		operation + "put" + outcome + "created":   1,
@@ -213,7 +213,7 @@ func TestOperations(t *testing.T) {
 		operation + "put" + outcome + "refused":   1,
 		operation + "put" + outcome + "failed":    2,
 	})
-	wantSeries(t, tel.counts(t, otels3fence.MetricRequests), map[string]int64{
+	wantSeries(t, tel.counts(t, "s3fence.operation.requests"), map[string]int64{
 		operation + "issue" + outcome + "issued":  0,
 		operation + "claim" + outcome + "claimed": 4,
 		operation + "put" + outcome + "created":   2,
@@ -221,7 +221,7 @@ func TestOperations(t *testing.T) {
 		operation + "put" + outcome + "refused":   1,
 		operation + "put" + outcome + "failed":    1,
 	})
-	wantSeries(t, tel.counts(t, otels3fence.MetricWritten), map[string]int64{
+	wantSeries(t, tel.counts(t, "s3fence.written"), map[string]int64{
 		operation + "claim" + outcome + "claimed": int64(2 * fence),
 		operation + "put" + outcome + "created":   5,
 		operation + "put" + outcome + "replaced":  3,
@@ -270,7 +270,7 @@ func TestLeases(t *testing.T) {
 			"s3fence lease.renew operation=lease.renew scope=nightly/report outcome=failed requests=0 reason=lease-lost token=1 ERROR "+lost,
 			"s3fence lease.lost operation=lease.lost scope=nightly/report outcome=failed requests=0 reason=lease-lost token=1 ERROR "+lost,
 			"s3fence lease.release operation=lease.release scope=nightly/report outcome=released requests=0 token=1")
-		wantSeries(t, tel.counts(t, otels3fence.MetricOperations), map[string]int64{
+		wantSeries(t, tel.counts(t, "s3fence.operations"), map[string]int64{
 			"s3fence.operation=lease.acquire,s3fence.outcome=acquired,s3fence.scope=nightly/report":                          1,
 			"s3fence.operation=lease.acquire,s3fence.outcome=refused,s3fence.reason=lease-held,s3fence.scope=nightly/report": 1,
 			"s3fence.operation=lease.renew,s3fence.outcome=renewed,s3fence.scope=nightly/report":                             1,
@@ -344,7 +344,7 @@ func TestConcurrent(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	wantSeries(t, tel.counts(t, otels3fence.MetricOperations), map[string]int64{
+	wantSeries(t, tel.counts(t, "s3fence.operations"), map[string]int64{
 		"s3fence.operation=issue,s3fence.outcome=issued":  1,
 		"s3fence.operation=claim,s3fence.outcome=claimed": 1,
 		"s3fence.operation=put,s3fence.outcome=created":   20,

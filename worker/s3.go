@@ -26,7 +26,7 @@ const (
 )
 
 // S3 returns a Lambda handler that runs handle for each bucket notification in turn. If one record
-// fails, Lambda redelivers all of them. The event is identified by [S3ID], and its token comes from
+// fails, Lambda redelivers all of them. Each event gets its id and its token from
 // [Worker.BeginS3]. Notifications about s3fence's own objects are skipped.
 //
 // On AWS, each output stores the sequencer and the time of its notification, so a late creation or removal
@@ -71,7 +71,7 @@ func (w *Worker) handleS3(ctx context.Context, e events.S3Event, handle func(con
 			r.S3.Object.ETag = ""
 		}
 		begin := func() (*Job, error) { return w.BeginS3(ctx, r) }
-		errs = append(errs, w.run(ctx, S3ID(r), begin, func(ctx context.Context, j *Job) error { return handle(ctx, j, r) }))
+		errs = append(errs, w.run(ctx, s3ID(r), begin, func(ctx context.Context, j *Job) error { return handle(ctx, j, r) }))
 	}
 	return errors.Join(errs...)
 }
@@ -83,7 +83,8 @@ func hasSealedETag(r events.S3EventRecord) bool {
 }
 
 // BeginS3 returns the job for an S3 notification, for a handler that does not use [Worker.S3]. It
-// calls [Worker.Begin] with [S3ID], unless the order is [OrderBySource] and the notification has a
+// calls [Worker.Begin] with an id made of the bucket, key, version and sequencer, unless
+// the order is [OrderBySource] and the notification has a
 // sequencer. In that case the token is derived from the sequencer. A restore event repeats the
 // sequencer of the object's upload, so it then counts as a redelivery of that upload's event.
 //
@@ -91,7 +92,7 @@ func hasSealedETag(r events.S3EventRecord) bool {
 // notification still leaves the output of a later one unchanged. But if the later one got its token
 // first and writes last, its write is [Superseded].
 func (w *Worker) BeginS3(ctx context.Context, r events.S3EventRecord) (*Job, error) {
-	if r.S3.Bucket.Name == "" && S3ID(r) == "" {
+	if r.S3.Bucket.Name == "" && s3ID(r) == "" {
 		return nil, foreignRecord(r.EventSource)
 	}
 	if w.order != OrderBySource || r.S3.Object.Sequencer == "" {
@@ -103,7 +104,7 @@ func (w *Worker) BeginS3(ctx context.Context, r events.S3EventRecord) (*Job, err
 			"bucket", r.S3.Bucket.Name)
 	}
 	pos := position.New("s3", r.S3.Bucket.Name, "")
-	place, err := pos.Sequencer(S3Scope(w.scope, r), risingSequencer(r))
+	place, err := pos.Sequencer(s3Scope(w.scope, r), risingSequencer(r))
 	if err != nil {
 		return nil, err
 	}
@@ -114,7 +115,7 @@ func (w *Worker) BeginS3(ctx context.Context, r events.S3EventRecord) (*Job, err
 		place.Sequence++
 		id += " removed"
 	}
-	j := w.BeginAt(place.Token, place.Sequence, id)
+	j := w.beginAt(place.Token, place.Sequence, id)
 	j.watch = writeWatchOf(ctx)
 	j.sequencer = true
 	j.fromCeph = r.EventSource == cephSource
@@ -123,7 +124,7 @@ func (w *Worker) BeginS3(ctx context.Context, r events.S3EventRecord) (*Job, err
 
 // beginS3ByIssuer is Begin for a notification. Its error says if a missing sequencer is the cause.
 func (w *Worker) beginS3ByIssuer(ctx context.Context, r events.S3EventRecord) (*Job, error) {
-	j, err := w.Begin(ctx, S3ID(r))
+	j, err := w.Begin(ctx, s3ID(r))
 	var why string
 	switch {
 	case errors.Is(err, errNoID):
@@ -159,20 +160,20 @@ func notS3(why string) error {
 // A handler that reads notifications from a queue or a topic must skip these.
 func S3Own(r events.S3EventRecord) bool { return engine.IsOwn(decodedKey(r)) }
 
-// S3Scope returns the scope of an S3 notification under [OrderBySource]: scope/s3-HASH, with a
+// s3Scope returns the scope of an S3 notification under [OrderBySource]: scope/s3-HASH, with a
 // hash of the bucket's name and the object's key as they appear in the notification.
-func S3Scope(scope string, r events.S3EventRecord) string {
+func s3Scope(scope string, r events.S3EventRecord) string {
 	return partScope(scope, "s3", r.S3.Bucket.Name, r.S3.Object.Key)
 }
 
-// S3ID returns the id of an S3 notification, for use with [Worker.Begin]. S3 may send one event in two
-// SQS or SNS messages, and both get the same id. [Worker.BeginS3] calls S3ID for you.
+// s3ID returns the id of an S3 notification, for use with [Worker.Begin]. S3 may send one event in two
+// SQS or SNS messages, and both get the same id.
 //
 // The id consists of the bucket, key, version and sequencer. If there is no sequencer, as in a tagging
 // event, the request id is used instead. The id also includes the event's name and time if the event
 // has no sequencer of its own. Examples are a restore, the expiry of an unversioned object on AWS and, on
 // MinIO, a change of tags or the expiry of all versions.
-func S3ID(r events.S3EventRecord) string {
+func s3ID(r events.S3EventRecord) string {
 	o := r.S3.Object
 	if o.Sequencer != "" && hasOwnSequencer(r.EventName) && !removesAllVersions(r) {
 		return sequencerID(r)

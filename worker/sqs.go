@@ -73,7 +73,7 @@ func (w *Worker) beginSQS(ctx context.Context, m events.SQSMessage) (*Job, error
 	if err != nil {
 		return nil, err
 	}
-	return w.BeginAt(place.Token, place.Sequence, sqsID(m)), nil
+	return w.beginAt(place.Token, place.Sequence, sqsID(m)), nil
 }
 
 // GroupScope returns the scope of a message group of an SQS FIFO queue under

@@ -57,7 +57,7 @@ const (
 	// however late it arrives.
 	//
 	// Such events are ordered per S3 object key, or per message group, and each of these has its own
-	// scope under the worker's ([S3Scope], [GroupScope]). So a key must be written only from the events
+	// scope under the worker's (see [GroupScope]). So a key must be written only from the events
 	// of one object key, or of one group: a write from any other fails with [guard.ErrScopeMismatch]. A
 	// job writes each key once, since the source determines the sequence. It cannot replace an object
 	// that got its token from "s3fence adopt". Running "s3fence leave" for the worker's scope also ends
@@ -143,9 +143,9 @@ func (w *Worker) BeginWith(tok guard.Token, event string) *Job {
 	return d.newJob(tok, event)
 }
 
-// BeginAt is like [Worker.BeginWith], but for an event whose position in its source (issuer.Position)
+// beginAt is like [Worker.BeginWith], but for an event whose position in its source (package position)
 // determines both a token and a sequence. The job's writes use that sequence.
-func (w *Worker) BeginAt(tok guard.Token, sequence int64, event string) *Job {
+func (w *Worker) beginAt(tok guard.Token, sequence int64, event string) *Job {
 	j := w.BeginWith(tok, event)
 	j.sequence = sequence
 	return j

@@ -21,8 +21,8 @@ import (
 const (
 	// MaxFiles is how many files a set may have.
 	MaxFiles = 100_000
-	// MaxManifest is the largest manifest, in bytes.
-	MaxManifest = 32 << 20
+	// maxManifest is the largest manifest, in bytes.
+	maxManifest = 32 << 20
 )
 
 // A Checksum has the fields Algorithm, such as CRC32C, and Value, in the base64 form of S3's headers.
@@ -164,8 +164,8 @@ func formatManifest(r guard.Record, files []SetFile) ([]byte, error) {
 		m.Files[i] = setFileJSON{f.Name, f.Folder, f.Size, f.Checksum.Value, f.ContentType}
 	}
 	b, err := json.Marshal(m)
-	if err == nil && len(b) >= MaxManifest {
-		err = invalid("the manifest of %d files has %d bytes; it must have less than %d", len(files), len(b), MaxManifest)
+	if err == nil && len(b) >= maxManifest {
+		err = invalid("the manifest of %d files has %d bytes; it must have less than %d", len(files), len(b), maxManifest)
 	}
 	return append(b, '\n'), err
 }

@@ -112,7 +112,7 @@ type Published struct {
 //
 // In an exclusive scope, call [guard.Guard.Release] after the last publish.
 //
-// A set has at most [MaxFiles] files and its manifest less than [MaxManifest] bytes. Errors are those
+// A set has at most [MaxFiles] files and its manifest less than 32 MiB. Errors are those
 // of [guard.Guard.Put]. [guard.ErrOutcomeUnknown] is about the manifest, never about a file. Reusing a
 // WriteID with different files returns [guard.ErrReplayed].
 func (p *Publisher) Publish(ctx context.Context, tok guard.Token, dataset string, files []File, opts *Options) (Published, error) {

@@ -86,14 +86,14 @@ func (m *Manifest) read(b []byte) (err error) {
 func readManifest(size int64, body io.ReadCloser) ([]byte, error) {
 	var b []byte
 	var err error
-	if size < MaxManifest {
-		b, err = io.ReadAll(io.LimitReader(body, MaxManifest))
+	if size < maxManifest {
+		b, err = io.ReadAll(io.LimitReader(body, maxManifest))
 	}
 	switch err = errors.Join(err, body.Close()); {
 	case err != nil:
 		return nil, err
-	case size >= MaxManifest || len(b) == MaxManifest:
-		return nil, fmt.Errorf("%w: it has %d bytes or more, which is too large for a manifest", engine.ErrRejected, max(size, MaxManifest))
+	case size >= maxManifest || len(b) == maxManifest:
+		return nil, fmt.Errorf("%w: it has %d bytes or more, which is too large for a manifest", engine.ErrRejected, max(size, maxManifest))
 	}
 	return b, nil
 }

@@ -17,10 +17,10 @@ type Place struct {
 	Sequence int64
 }
 
-// MaxPlaceBits is the width of the widest number that a [Place] holds: 63 bits of the token's number,
+// maxPlaceBits is the width of the widest number that a [Place] holds: 63 bits of the token's number,
 // and 33 of the sequence. Every place of one source is split at the same bit, so that places compare
 // like the numbers that they were made from.
-const MaxPlaceBits = placebits.Number + placebits.Sequence
+const maxPlaceBits = placebits.Number + placebits.Sequence
 
 // Sequencer returns the place of an S3 event notification from its sequencer, a hexadecimal
 // number. S3 orders the events of one object key by it, but not those of different keys. So
@@ -51,7 +51,7 @@ func (p Position) Sequencer(scope, sequencer string) (Place, error) {
 // the remainder plus one.
 //
 // A sequence number that is not a decimal number, is below 2^33, or takes more than
-// [MaxPlaceBits] bits is [guard.ErrInvalid]: it is never truncated. The same error applies to
+// 96 bits is [guard.ErrInvalid]: it is never truncated. The same error applies to
 // an invalid scope and to a Position that names no source.
 //
 // Kinesis sequence numbers are wider and are refused. Take tokens for Kinesis events from a
@@ -72,7 +72,7 @@ func (p Position) place(scope, what string, n *big.Int) (Place, error) {
 	low := new(big.Int).And(n, big.NewInt(1<<placebits.Sequence-1))
 	high := new(big.Int).Rsh(n, placebits.Sequence)
 	if high.Sign() <= 0 || !high.IsInt64() {
-		return Place{}, fmt.Errorf("%w: %s of scope %q is not between 2^%d and 2^%d-1", guard.ErrInvalid, what, scope, placebits.Sequence, MaxPlaceBits)
+		return Place{}, fmt.Errorf("%w: %s of scope %q is not between 2^%d and 2^%d-1", guard.ErrInvalid, what, scope, placebits.Sequence, maxPlaceBits)
 	}
 	tok, err := guard.NewToken(p.Issuer, scope, high.Int64())
 	return Place{Token: tok, Sequence: low.Int64() + 1}, err

@@ -1,0 +1,3 @@
+package worker
+
+var S3ID = s3ID
