@@ -107,7 +107,7 @@ func TestRequestPayer(t *testing.T) {
 		w.WriteHeader(http.StatusNotFound)
 	}))
 	defer s.Close()
-	env := map[string]string{"S3FENCE_NO_PROFILE": "1"}
+	env := map[string]string{"S3FENCE_NO_PROOF": "1"}
 	for k, v := range map[string]string{
 		"AWS_ACCESS_KEY_ID": "k", "AWS_SECRET_ACCESS_KEY": "s", "AWS_REGION": "us-east-1",
 		"AWS_CONFIG_FILE": "nofile", "AWS_SHARED_CREDENTIALS_FILE": "nofile", "AWS_EC2_METADATA_DISABLED": "true",

@@ -165,26 +165,22 @@ func (set *settings) bind(f *pflag.FlagSet) {
 	text(&g.owner, "owner", "S3FENCE_OWNER",
 		"`LABEL` to record when this command claims a scope, such as a CI job's URL; stat and refusals show it [S3FENCE_OWNER]")
 	g.noProof.add(f, "no-proof",
-		"write to a store other than AWS without first running the store test; alias: --no-profile [S3FENCE_NO_PROOF, S3FENCE_NO_PROFILE]")
+		"write to a store other than AWS without first running the store test [S3FENCE_NO_PROOF]")
 	g.noVerify.add(f, "no-verify-ssl", "do not verify TLS certificates, which lets anyone on the network path read and change all traffic [S3FENCE_NO_VERIFY_SSL]")
 	f.BoolVar(&g.noSign, "no-sign-request", false, "send unsigned requests, to read public objects without credentials")
 	f.DurationVar(&g.fenceMaxAge, "fence-max-age", engine.DefaultFenceMaxAge, "how long a writer may cache the scope fence; 0 reads it for every write")
 }
 
-// readNoProof reads the two variables of --no-proof. A 0 in either wins.
-func readNoProof(get func(string) string) (t toggle) {
-	for _, name := range []string{"S3FENCE_NO_PROOF", "S3FENCE_NO_PROFILE"} {
-		switch v := get(name); strings.ToLower(v) {
-		case "":
-		case "0", "false":
-			return toggle{}
-		case "1", "true":
-			t.on = true
-		default:
-			return toggle{invalid: usage.Errorf("%s is %q; it must be 1 or 0", name, v)}
-		}
+// readNoProof reads the variable of --no-proof.
+func readNoProof(get func(string) string) toggle {
+	switch v := get("S3FENCE_NO_PROOF"); strings.ToLower(v) {
+	case "", "0", "false":
+		return toggle{}
+	case "1", "true":
+		return toggle{on: true}
+	default:
+		return toggle{invalid: usage.Errorf("S3FENCE_NO_PROOF is %q; it must be 1 or 0", v)}
 	}
-	return t
 }
 
 // trimEnvironment trims our variables and the SDK's. A file of variables from Windows leaves a

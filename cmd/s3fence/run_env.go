@@ -60,15 +60,12 @@ func childEnv(ctx context.Context, a *app, o *runOwner) (awsenv.Env, error) {
 	if g.endpoint.fromFlag {
 		env.Unset("S3FENCE_STORE_ENDPOINT") // a surrounding run's
 	}
-	for t, names := range map[*toggle][]string{
-		&g.noProof:  {"S3FENCE_NO_PROOF", "S3FENCE_NO_PROFILE"}, // the command may use an older s3fence
-		&g.noVerify: {"S3FENCE_NO_VERIFY_SSL"},
-	} {
+	for t, name := range map[*toggle]string{&g.noProof: "S3FENCE_NO_PROOF", &g.noVerify: "S3FENCE_NO_VERIFY_SSL"} {
 		switch {
 		case t.fromFlag && t.on:
-			env.Set("1", names...)
+			env.Set("1", name)
 		case t.fromFlag:
-			env.Unset(names...)
+			env.Unset(name)
 		}
 	}
 	// Not AWS_CA_BUNDLE, which would replace the command's certificates for all other services.

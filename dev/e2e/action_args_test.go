@@ -48,7 +48,7 @@ func TestActionFindsAScriptsScopeByArgs(t *testing.T) {
 		t.Parallel()
 		u := aNewUser(t)
 		r := newRunner(t)
-		for name, value := range u.with("S3FENCE_NO_PROFILE", "", "S3FENCE_NO_PROOF", "", "S3FENCE_LOCAL", "").env {
+		for name, value := range u.with("S3FENCE_NO_PROOF", "", "S3FENCE_LOCAL", "").env {
 			r.env = append(r.env, name+"="+value)
 		}
 		supersedes(t, r, map[string]string{"destination": u.url + "site/", "args": "--no-proof --endpoint-url " + u.minio.URL})

@@ -59,7 +59,7 @@ func TestConnectionFlags(t *testing.T) {
 	run := func(want int, args ...string) (header http.Header, stderr string) {
 		t.Helper()
 		last = nil
-		code, _, stderr := runIn(t, env, append(args, "--no-profile", "--endpoint-url", s.URL)...)
+		code, _, stderr := runIn(t, env, append(args, "--no-proof", "--endpoint-url", s.URL)...)
 		if code != want {
 			t.Errorf("%v: exit code %d, want %d: %s", args, code, want, stderr)
 		}
@@ -117,7 +117,7 @@ func TestHintsOfCauses(t *testing.T) {
 			}
 		}))
 		for _, command := range [][]string{{"put", "--token", someToken, "-"}, {"stat"}, {"put", "-r", "--token", someToken, folder}} {
-			code, stdout, stderr := runIn(t, env, append(command, "s3://bucket/k", "--json", "--no-profile", "--endpoint-url", s.URL)...)
+			code, stdout, stderr := runIn(t, env, append(command, "s3://bucket/k", "--json", "--no-proof", "--endpoint-url", s.URL)...)
 			if code != 1 || !strings.Contains(stdout, `"reason":"`+tt.reason+`"`) || !strings.Contains(stderr, tt.says) || !strings.Contains(stderr, "s3fence: hint: ") || !strings.Contains(stderr, tt.hint) {
 				t.Errorf("%s of %s: exit code %d\n%s%s", command[0], tt.code, code, stdout, stderr)
 			}
@@ -214,7 +214,7 @@ func TestInitInVersionedBucket(t *testing.T) {
 		t.Fatal(err)
 	}
 	init := func() string {
-		code, _, stderr := runIn(t, env, "init", "--no-profile", "--scope", "s", "--issuer", "s3://"+bucket+"/team", "--endpoint-url", m.URL)
+		code, _, stderr := runIn(t, env, "init", "--no-proof", "--scope", "s", "--issuer", "s3://"+bucket+"/team", "--endpoint-url", m.URL)
 		if code != 0 {
 			t.Fatalf("exit code %d: %s", code, stderr)
 		}

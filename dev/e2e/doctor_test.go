@@ -41,7 +41,7 @@ func TestFailingStoreWithCounter(t *testing.T) {
 	store := &servers.Server{URL: s.URL, AccessKey: "k", SecretKey: "s", Region: "us-east-1"}
 	for _, args := range [][]string{{"doctor", "-q", "--quick", "--save", "s3://bucket"}, {"init", "--quick", "--scope", "s", "s3://bucket"}} {
 		var stderr strings.Builder
-		cmd := program(t, store, append(args, "--no-profile=false", "--issuer", "s3://bucket/counters")...)
+		cmd := program(t, store, append(args, "--no-proof=false", "--issuer", "s3://bucket/counters")...)
 		cmd.Stderr = &stderr
 		_ = cmd.Run() // the exit code is checked
 		code, said := cmd.ProcessState.ExitCode(), stderr.String()

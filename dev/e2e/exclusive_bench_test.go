@@ -81,7 +81,7 @@ func (b *bench) serveExclusive() *servers.Server {
 	if err != nil {
 		b.Fatal(err)
 	}
-	cmd := program(b, b.store, "serve", "--no-profile=false", "--listen", "127.0.0.1:0", "--token", tok.String(), "s3://"+benchBucket)
+	cmd := program(b, b.store, "serve", "--no-proof=false", "--listen", "127.0.0.1:0", "--token", tok.String(), "s3://"+benchBucket)
 	out, err := cmd.StdoutPipe()
 	if err := errors.Join(err, cmd.Start()); err != nil {
 		b.Fatal(err)

@@ -125,7 +125,7 @@ func TestNoHangUpOnAWrite(t *testing.T) {
 			return begin(t, nil, slices.Concat(env, more), strings.Fields(command)...)
 		}
 		// Without the profile there is no check, which is thus left to the command that is interrupted.
-		const unchecked = "S3FENCE_NO_PROFILE=1"
+		const unchecked = "S3FENCE_NO_PROOF=1"
 		if i.scope == "shared" {
 			start("init s3://$BUCKET", unchecked).end(0)
 		} else {

@@ -69,7 +69,7 @@ func roundsUntil(enough func() bool) iter.Seq[int] {
 func program(t testing.TB, s *servers.Server, args ...string) *exec.Cmd {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), exe(), args...)
-	cmd.Env = append(os.Environ(), "S3FENCE_LOCAL=", "S3FENCE_NO_PROFILE=1")
+	cmd.Env = append(os.Environ(), "S3FENCE_LOCAL=", "S3FENCE_NO_PROOF=1")
 	for k, v := range serverEnv(s, s) {
 		cmd.Env = append(cmd.Env, k+"="+v)
 	}

@@ -168,7 +168,7 @@ func runIn(t *testing.T, env map[string]string, args ...string) (code int, stdou
 func minioApp(t *testing.T, url string, server map[string]string) func(args ...string) (exitCode int, stdout, stderr string) {
 	env := maps.Clone(server)
 	maps.Copy(env, map[string]string{
-		"AWS_ENDPOINT_URL_S3": url, "AWS_CONFIG_FILE": "nofile", "AWS_SHARED_CREDENTIALS_FILE": "nofile", "S3FENCE_NO_PROFILE": "1",
+		"AWS_ENDPOINT_URL_S3": url, "AWS_CONFIG_FILE": "nofile", "AWS_SHARED_CREDENTIALS_FILE": "nofile", "S3FENCE_NO_PROOF": "1",
 	})
 	return func(args ...string) (int, string, string) {
 		t.Helper()

@@ -31,7 +31,7 @@ func TestOwnerScripts(t *testing.T) {
 			makeBuckets(t, m, bucket, bucket+"-home")
 			env := serverEnv(m, d)
 			env["B"], env["HOME_URL"], env["HIDES"] = "s3://"+bucket, "s3://"+bucket+"-home/team", "0"
-			env["S3FENCE_ISSUER"], env["S3FENCE_NO_PROFILE"] = "s3://"+bucket+"-home/counters", "1"
+			env["S3FENCE_ISSUER"], env["S3FENCE_NO_PROOF"] = "s3://"+bucket+"-home/counters", "1"
 			if bucket == "owner-versioned" {
 				env["S3FENCE_ISSUER"], env["HIDES"] = "dynamodb://"+bucket, "1"
 				if _, err := serverstest.S3Client(m).PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{

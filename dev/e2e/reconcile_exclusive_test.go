@@ -31,7 +31,7 @@ func TestRepairScripts(t *testing.T) {
 				m = serverstest.SharedMinIO(t)
 				makeBuckets(t, m, "repair-"+name, "repair-"+name+"-2")
 				env = serverEnv(m, serverstest.SharedDynalite(t))
-				env["S3FENCE_ISSUER"], env["S3FENCE_NO_PROFILE"] = issuer, "1"
+				env["S3FENCE_ISSUER"], env["S3FENCE_NO_PROOF"] = issuer, "1"
 			}
 			env["B"] = "s3://repair-" + name
 			p := scriptParams(env)

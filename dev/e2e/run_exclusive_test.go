@@ -43,7 +43,7 @@ func newNightlyScope(t *testing.T, bucket string) *nightlyScope {
 	}
 	t.Cleanup(func() { p.Close() })
 	s := &nightlyScope{t, p, []string{
-		"S3FENCE_SCOPE=nightly", "S3FENCE_ISSUER=s3://" + bucket, "S3FENCE_NO_PROFILE=1", "AWS_EC2_METADATA_DISABLED=true",
+		"S3FENCE_SCOPE=nightly", "S3FENCE_ISSUER=s3://" + bucket, "S3FENCE_NO_PROOF=1", "AWS_EC2_METADATA_DISABLED=true",
 		"OUT=s3://" + bucket + "/out", "JOB=env " + clientVariable + "=1 " + testClient(t),
 	}, front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil))}
 	for k, v := range serverEnv(serverstest.At(m, p.URL()), m) {

@@ -271,7 +271,7 @@ func TestDroppedRootAndCleanedFolder(t *testing.T) {
 	s.write(filepath.Join(home, "config"), config)
 	env := []string{
 		"HOME=" + home, "TMPDIR=" + tmp, "AWS_CONFIG_FILE=" + home + "/config", "AWS_PROFILE=job", "AWS_ENDPOINT_URL_S3=" + m.URL,
-		"AWS_EC2_METADATA_DISABLED=true", "S3FENCE_NO_PROFILE=1", "S3FENCE_ISSUER=s3://run-dropped", "S3FENCE_SCOPE=s",
+		"AWS_EC2_METADATA_DISABLED=true", "S3FENCE_NO_PROOF=1", "S3FENCE_ISSUER=s3://run-dropped", "S3FENCE_SCOPE=s",
 	}
 	begin(t, nil, env, "init", "--exclusive", "s3://run-dropped/out/").end(0)
 	// The other user can't enter the folders of the programs, so it gets them as open files.

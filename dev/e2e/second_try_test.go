@@ -47,7 +47,7 @@ func TestIssuerProfileIsRetried(t *testing.T) {
 	s := answering(t, "slow-profile", http.StatusServiceUnavailable, faultproxy.Rule{Key: ".s3fence/profile.json"})
 	saveProfile(t, "slow-profile", 1, engine.Profile{Pass: true, AlsoEndpoints: []string{strings.TrimPrefix(s.URL, "http://")}})
 	succeeds(t, serverstest.SharedMinIO(t), "init", "--quick", "--issuer", "s3://slow-profile", "--scope", "s")
-	succeeds(t, s, "token", "issue", "--no-profile=false", "--issuer", "s3://slow-profile", "--scope", "s")
+	succeeds(t, s, "token", "issue", "--no-proof=false", "--issuer", "s3://slow-profile", "--scope", "s")
 }
 
 func TestStreamHintsAtStage(t *testing.T) {
@@ -130,7 +130,7 @@ func TestUnprovenThenWaiting(t *testing.T) {
 	makeBuckets(t, m, "waiting")
 	ends := func(exit int, says string, args ...string) {
 		t.Helper()
-		cmd := program(t, m, append(args, "--no-profile=false")...)
+		cmd := program(t, m, append(args, "--no-proof=false")...)
 		if out, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != exit || strings.Count(string(out), says) != 1 {
 			t.Errorf("%q: exit code %d: %s", args, cmd.ProcessState.ExitCode(), out)
 		}
@@ -143,7 +143,7 @@ func TestUnprovenThenWaiting(t *testing.T) {
 	ends(130, "--timeout has expired", "put", "--timeout", "2s", "--token", nthToken(t, 3).String(), file, "s3://waiting/k")
 
 	// What it says of the write depends on how far that has come, so this one is stopped in its wait.
-	cmd := program(t, m, "put", "--no-profile=false", "--token", nthToken(t, 3).String(), file, "s3://waiting/k")
+	cmd := program(t, m, "put", "--no-proof=false", "--token", nthToken(t, 3).String(), file, "s3://waiting/k")
 	stderr, err := cmd.StderrPipe()
 	if err != nil || cmd.Start() != nil {
 		t.Fatal("it did not start", err)

@@ -50,7 +50,7 @@ func newBench(b *testing.B) *bench {
 
 // serve starts s3fence serve in front of the store.
 func (b *bench) serve() (*servers.Server, *os.Process) {
-	cmd := program(b, b.store, "serve", "--no-profile=false", "--listen", "127.0.0.1:0",
+	cmd := program(b, b.store, "serve", "--no-proof=false", "--listen", "127.0.0.1:0",
 		"--token", nthToken(b, 1).String(), "--sequence-file", b.file+".sequence", "s3://"+benchBucket)
 	out, err := cmd.StdoutPipe()
 	if err := errors.Join(err, cmd.Start()); err != nil {

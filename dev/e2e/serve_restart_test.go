@@ -91,7 +91,7 @@ func onEachIssuer(t *testing.T, name string, test func(t *testing.T, env []strin
 			}
 			m, d := serverstest.SharedMinIO(t), serverstest.SharedDynalite(t)
 			makeBuckets(t, m, bucket)
-			env := []string{"S3FENCE_NO_PROFILE=1", "S3FENCE_ISSUER=" + kind + "://" + bucket, "AWS_EC2_METADATA_DISABLED=true"}
+			env := []string{"S3FENCE_NO_PROOF=1", "S3FENCE_ISSUER=" + kind + "://" + bucket, "AWS_EC2_METADATA_DISABLED=true"}
 			for k, v := range serverEnv(m, d) {
 				env = append(env, k+"="+v)
 			}

@@ -114,7 +114,7 @@ func TestSettleUnknownOutcome(t *testing.T) {
 				held := p.Hold(faultproxy.Rule{Method: method, Key: key, Nth: nth, Fault: faultproxy.Fault{Kind: faultproxy.Hold}})
 				args := tt.args("s3://" + bucket + "/" + prefix)
 				args = append([]string{args[0], "--json", "--endpoint-url", p.URL(), "--token", tokenOf48}, args[1:]...)
-				env := []string{"S3FENCE_LOCAL=", "S3FENCE_NO_PROFILE=1", "AWS_ENDPOINT_URL_S3=http://127.0.0.1:1",
+				env := []string{"S3FENCE_LOCAL=", "S3FENCE_NO_PROOF=1", "AWS_ENDPOINT_URL_S3=http://127.0.0.1:1",
 					"AWS_ACCESS_KEY_ID=" + m.AccessKey, "AWS_SECRET_ACCESS_KEY=" + m.SecretKey, "AWS_REGION=" + m.Region}
 				stderr := cutShort(t, held, env, tt.stdin, args...)
 				if arrives == "before" {
@@ -167,7 +167,7 @@ func TestSettleByAnotherNumber(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	const bucket = "settle-anew"
 	makeBuckets(t, m, bucket)
-	env := []string{"S3FENCE_LOCAL=", "S3FENCE_NO_PROFILE=1", "S3FENCE_ISSUER=s3://" + bucket + "/counters", "AWS_ENDPOINT_URL_S3=" + m.URL,
+	env := []string{"S3FENCE_LOCAL=", "S3FENCE_NO_PROOF=1", "S3FENCE_ISSUER=s3://" + bucket + "/counters", "AWS_ENDPOINT_URL_S3=" + m.URL,
 		"AWS_ACCESS_KEY_ID=" + m.AccessKey, "AWS_SECRET_ACCESS_KEY=" + m.SecretKey, "AWS_REGION=" + m.Region}
 	cmd := exec.CommandContext(t.Context(), exe(), "init", "--scope", "s")
 	cmd.Env = append(os.Environ(), env...)
@@ -237,7 +237,7 @@ func TestSettleUnderTakenToken(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer p.Close()
-			env := []string{"S3FENCE_LOCAL=", "S3FENCE_NO_PROFILE=1", "S3FENCE_ISSUER=s3://" + bucket + "/counters", "AWS_ENDPOINT_URL_S3=" + p.URL(),
+			env := []string{"S3FENCE_LOCAL=", "S3FENCE_NO_PROOF=1", "S3FENCE_ISSUER=s3://" + bucket + "/counters", "AWS_ENDPOINT_URL_S3=" + p.URL(),
 				"AWS_ACCESS_KEY_ID=" + m.AccessKey, "AWS_SECRET_ACCESS_KEY=" + m.SecretKey, "AWS_REGION=" + m.Region}
 			key := tt.name + "/" + tt.key
 			for _, args := range [][]string{{"init"}, {"put", file, "s3://" + bucket + "/" + tt.name + "/old"}} {

@@ -122,7 +122,7 @@ func (a account) command(ctx context.Context, args []string) *exec.Cmd {
 	}
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.Env = append(os.Environ(), serverstest.GivenStore+"="+url, serverstest.GivenTable+"="+a.table,
-		"S3FENCE_ROOT="+url, "S3FENCE_ISSUER=dynamodb://"+a.table, "S3FENCE_LOCAL=", "S3FENCE_NO_PROFILE=")
+		"S3FENCE_ROOT="+url, "S3FENCE_ISSUER=dynamodb://"+a.table, "S3FENCE_LOCAL=", "S3FENCE_NO_PROOF=")
 	// A separate process group lets us kill all its processes at once, including stopped ones.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
