@@ -89,7 +89,8 @@ func (r *runner) prepareSingle(ctx context.Context, table *issuer.DynamoDB) erro
 	if _, err := issuer.InitExclusive(ctx, (*guard.Guard)(setupGuard(r.client, r.base.bucket)), table, exclusiveInTable, issuer.ExclusiveOptions{Owns: owns}); err != nil {
 		return err
 	}
-	create := []string{r.base.cli, "init", "-q", "--scope", store.URL(urlInTable + "/"), "--issuer", "dynamodb://s3fence"}
+	// A first use creates the scope, because init would test the store again.
+	create := []string{r.base.cli, "token", "issue", "--scope", store.URL(urlInTable + "/"), "--issuer", "dynamodb://s3fence"}
 	if _, err := r.process(ctx, create, r.endpoint, nil, false, nil); err != nil {
 		return err
 	}
