@@ -48,7 +48,7 @@ linters:
             - {pkg: github.com/s3fence/s3fence, desc: the engine imports only internal/base}
         store:
           list-mode: lax
-          files: ["**/internal/store/**", "!$test"]
+          files: ["**/internal/store/**", "**/internal/storetest/storecheck/**", "!$test"]
           allow:
             - github.com/s3fence/s3fence/internal/engine$
             - github.com/s3fence/s3fence/internal/base/
@@ -62,34 +62,18 @@ linters:
             - $gostd
             - github.com/s3fence/s3fence/internal/engine$
             - github.com/s3fence/s3fence/internal/front$
-        adapters:
+        embedded:
           list-mode: lax
           files:
-            - "**/s3store/**"
-            - "**/issuer/**"
             - "**/gateway/**"
             - "**/transfer/**"
-            - "**/guard/*/**"
-            - "**/internal/policy/**"
-            - "**/internal/probe/**"
-            - "**/internal/prove/**"
-            - "**/internal/sequence/**"
-            - "**/internal/state/**"
+            - "**/internal/owner/**"
+            - "**/internal/scope/**"
+            - "**/internal/site/**"
+            - "**/internal/storetest/**"
             - "!**/examples/**"
             - "!$test"
           deny:
-            - {pkg: github.com/s3fence/s3fence$, desc: the root package is on a higher floor}
-            - {pkg: github.com/s3fence/s3fence/internal/admin, desc: admin is on a higher floor}
-            - {pkg: github.com/s3fence/s3fence/cmd, desc: cmd is on top}
-            - {pkg: github.com/s3fence/s3fence/internal/own, desc: internal/own is on a higher floor}
-            - {pkg: github.com/s3fence/s3fence/localstack, desc: localstack is for cmd and tests}
-        own:
-          list-mode: lax
-          files: ["**/internal/own/**", "!$test"]
-          deny:
-            - {pkg: github.com/s3fence/s3fence$, desc: the root package is on a higher floor}
-            - {pkg: github.com/s3fence/s3fence/internal/admin, desc: admin is on a higher floor}
-            - {pkg: github.com/s3fence/s3fence/cmd, desc: cmd is on top}
             - {pkg: github.com/s3fence/s3fence/localstack, desc: localstack is for cmd and tests}
         # A worker is a guard driven by events: the caller chooses the SDK,
         # the issuer and the store.
@@ -174,5 +158,5 @@ linters:
       # A serial test holds back all others, and those of dev/e2e mostly wait.
       - path-except: ^dev/e2e/
         linters: [paralleltest]
-      - path: _test\.go|storetest/
+      - path: _test\.go|storesuite/
         linters: [bodyclose, errcheck, gocritic, unparam, revive]

@@ -15,8 +15,8 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/redact"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
-	"github.com/s3fence/s3fence/internal/own/inprocess"
-	"github.com/s3fence/s3fence/internal/own/owner"
+	"github.com/s3fence/s3fence/internal/owner"
+	"github.com/s3fence/s3fence/internal/owner/inprocess"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"os"
 
-	"github.com/s3fence/s3fence/internal/own/owner"
-	"github.com/s3fence/s3fence/internal/own/site"
+	"github.com/s3fence/s3fence/internal/owner"
+	"github.com/s3fence/s3fence/internal/site"
 )
 
 // ownersKey is the context key for the Owners from whose contexts a context is derived.

@@ -13,7 +13,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
-	"github.com/s3fence/s3fence/internal/testhelp/issuertest"
+	"github.com/s3fence/s3fence/internal/testhelp/issuersuite"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -21,13 +21,13 @@ import (
 func TestExclusiveConformance(t *testing.T) {
 	t.Parallel()
 	l := openLocal(t, nil)
-	for name, open := range map[string]func(*testing.T) issuertest.Issuer{
-		"embedded": func(*testing.T) issuertest.Issuer { return l },
-		"S3":       func(*testing.T) issuertest.Issuer { return issuer.NewS3(l.Store("counters"), "team") },
+	for name, open := range map[string]func(*testing.T) issuersuite.Issuer{
+		"embedded": func(*testing.T) issuersuite.Issuer { return l },
+		"S3":       func(*testing.T) issuersuite.Issuer { return issuer.NewS3(l.Store("counters"), "team") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			issuertest.RunExclusive(t, issuertest.Harness{Open: open})
+			issuersuite.RunExclusive(t, issuersuite.Harness{Open: open})
 		})
 	}
 }

@@ -3,7 +3,7 @@ package issuer_test
 import (
 	"testing"
 
-	"github.com/s3fence/s3fence/internal/testhelp/issuertest"
+	"github.com/s3fence/s3fence/internal/testhelp/issuersuite"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -12,8 +12,8 @@ func TestS3Conformance(t *testing.T) {
 	for name, md5 := range map[string]bool{"unique ETags": false, "MD5 ETags": true} {
 		t.Run(name, func(t *testing.T) {
 			l := openLocal(t, &localstack.Options{MD5ETags: md5})
-			issuertest.Run(t, issuertest.Harness{
-				Open:    func(*testing.T) issuertest.Issuer { return issuer.NewS3(l.Store("counters"), "team") },
+			issuersuite.Run(t, issuersuite.Harness{
+				Open:    func(*testing.T) issuersuite.Issuer { return issuer.NewS3(l.Store("counters"), "team") },
 				Callers: 64, Each: 50,
 			})
 		})

@@ -6,8 +6,8 @@ import (
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
-	"github.com/s3fence/s3fence/internal/testhelp/issuertest"
-	"github.com/s3fence/s3fence/internal/testhelp/storetest"
+	"github.com/s3fence/s3fence/internal/testhelp/issuersuite"
+	"github.com/s3fence/s3fence/internal/testhelp/storesuite"
 	"github.com/s3fence/s3fence/localstack"
 )
 
@@ -34,12 +34,12 @@ func TestStoreConformance(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			l := openLocal(t, t.TempDir(), &localstack.Options{MD5ETags: md5})
 			buckets := 0
-			storetest.Run(t, storetest.Harness{
+			storesuite.Run(t, storesuite.Harness{
 				Open: func(*testing.T) engine.Store {
 					buckets++
 					name := fmt.Sprintf("suite-%d", buckets)
 					if md5 { // in one bucket, beside all others
-						return storetest.Below(front.Unseal(l.Store("suites")), name+"/")
+						return storesuite.Below(front.Unseal(l.Store("suites")), name+"/")
 					}
 					return front.Unseal(l.Store(name))
 				},
@@ -57,8 +57,8 @@ func TestStoreConformance(t *testing.T) {
 
 func TestIssuerConformance(t *testing.T) {
 	dir := t.TempDir()
-	issuertest.Run(t, issuertest.Harness{
-		Open:      func(t *testing.T) issuertest.Issuer { return openLocal(t, dir, nil) },
+	issuersuite.Run(t, issuersuite.Harness{
+		Open:      func(t *testing.T) issuersuite.Issuer { return openLocal(t, dir, nil) },
 		MadeOnUse: true,
 		Callers:   16, Each: 50, // each is on disk before it is returned
 	})
@@ -66,8 +66,8 @@ func TestIssuerConformance(t *testing.T) {
 
 func TestEventConformance(t *testing.T) {
 	dir := t.TempDir()
-	issuertest.RunEvents(t, issuertest.Harness{
-		Open:      func(t *testing.T) issuertest.Issuer { return openLocal(t, dir, nil) },
+	issuersuite.RunEvents(t, issuersuite.Harness{
+		Open:      func(t *testing.T) issuersuite.Issuer { return openLocal(t, dir, nil) },
 		MadeOnUse: true,
 	})
 }

@@ -3,13 +3,13 @@ package localstack_test
 import (
 	"testing"
 
-	"github.com/s3fence/s3fence/internal/testhelp/issuertest"
+	"github.com/s3fence/s3fence/internal/testhelp/issuersuite"
 )
 
 func TestLeaseConformance(t *testing.T) {
 	dir := t.TempDir()
-	issuertest.RunLeases(t, issuertest.Harness{
-		Open:      func(t *testing.T) issuertest.Issuer { return openLocal(t, dir, nil) },
+	issuersuite.RunLeases(t, issuersuite.Harness{
+		Open:      func(t *testing.T) issuersuite.Issuer { return openLocal(t, dir, nil) },
 		MadeOnUse: true,
 	})
 }

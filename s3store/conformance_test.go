@@ -20,7 +20,7 @@ import (
 	_ "github.com/s3fence/s3fence/internal/testhelp/keepalive"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
-	"github.com/s3fence/s3fence/internal/testhelp/storetest"
+	"github.com/s3fence/s3fence/internal/testhelp/storesuite"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/s3store"
@@ -30,7 +30,7 @@ func TestMain(m *testing.M) { os.Exit(serverstest.Main(m)) }
 
 // conformance runs the suite on one server through both SDKs.
 // known lists the server's failures with both SDKs; knownMinIOGo, those with minio-go only.
-func conformance(t *testing.T, s *servers.Server, h storetest.Harness, known, knownMinIOGo map[string]string) {
+func conformance(t *testing.T, s *servers.Server, h storesuite.Harness, known, knownMinIOGo map[string]string) {
 	admin := serverstest.S3Client(s)
 	h.Brief = !testsize.Full()
 	for sdk, open := range bothSDKs(s, &s3store.Options{UniqueETags: h.UniqueETags}) {
@@ -48,7 +48,7 @@ func conformance(t *testing.T, s *servers.Server, h storetest.Harness, known, kn
 		if sdk == "minio-go" {
 			maps.Copy(h.Known, knownMinIOGo)
 		}
-		t.Run(sdk, func(t *testing.T) { storetest.Run(t, h) })
+		t.Run(sdk, func(t *testing.T) { storesuite.Run(t, h) })
 	}
 }
 
@@ -114,21 +114,21 @@ var motoKnownMinIOGo = map[string]string{
 }
 
 func TestConformanceMinIO(t *testing.T) {
-	conformance(t, serverstest.SharedMinIO(t), storetest.Harness{SSE: "aws:kms", PageSize: 1000, Limits: true}, minioKnown, nil)
+	conformance(t, serverstest.SharedMinIO(t), storesuite.Harness{SSE: "aws:kms", PageSize: 1000, Limits: true}, minioKnown, nil)
 }
 
 func TestConformanceMinIONoKMS(t *testing.T) {
-	conformance(t, serverstest.SharedMinIONoKMS(t), storetest.Harness{Limits: true}, minioKnown, nil)
+	conformance(t, serverstest.SharedMinIONoKMS(t), storesuite.Harness{Limits: true}, minioKnown, nil)
 }
 
 func TestConformanceMinIONoCompat(t *testing.T) {
 	tier.Second(t)
-	h := storetest.Harness{SSE: "aws:kms", UniqueETags: true, Limits: true}
+	h := storesuite.Harness{SSE: "aws:kms", UniqueETags: true, Limits: true}
 	conformance(t, serverstest.SharedMinIONoCompat(t), h, minioKnown, nil)
 }
 
 func TestConformanceMoto(t *testing.T) {
-	conformance(t, serverstest.SharedMoto(t), storetest.Harness{Limits: true}, motoKnown, motoKnownMinIOGo)
+	conformance(t, serverstest.SharedMoto(t), storesuite.Harness{Limits: true}, motoKnown, motoKnownMinIOGo)
 }
 
 // Run the suite on a bucket in an account, under the given prefix. What it requires
@@ -139,8 +139,8 @@ func TestConformanceAccount(t *testing.T) {
 	var n atomic.Int64
 	unused := func() string { return fmt.Sprintf("%sstore-%d/", a.Prefix, n.Add(1)) }
 
-	plain := storetest.Below(s3store.NewAWSAdapter(admin, a.Bucket, nil), unused())
-	h := storetest.Harness{Limits: true, ConditionalDelete: a.S3.URL == "", PageSize: 1000, UniqueETags: unique(t, plain, "")}
+	plain := storesuite.Below(s3store.NewAWSAdapter(admin, a.Bucket, nil), unused())
+	h := storesuite.Harness{Limits: true, ConditionalDelete: a.S3.URL == "", PageSize: 1000, UniqueETags: unique(t, plain, "")}
 	if unique(t, plain, "aws:kms") {
 		h.SSE = "aws:kms"
 	}
@@ -156,11 +156,11 @@ func TestConformanceAccount(t *testing.T) {
 		}
 	}
 	for sdk, open := range bothSDKs(a.S3, &s3store.Options{UniqueETags: h.UniqueETags}) {
-		h.Open = func(t *testing.T) engine.Store { return storetest.Below(open(t, a.Bucket), unused()) }
+		h.Open = func(t *testing.T) engine.Store { return storesuite.Below(open(t, a.Bucket), unused()) }
 		if set.Versioning == engine.VersioningOn {
 			h.Versioned = func(t *testing.T) (engine.Store, func(*testing.T, string)) {
 				prefix := unused()
-				return storetest.Below(open(t, a.Bucket), prefix), func(t *testing.T, key string) {
+				return storesuite.Below(open(t, a.Bucket), prefix), func(t *testing.T, key string) {
 					t.Helper()
 					key = prefix + key
 					if _, err := admin.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &a.Bucket, Key: &key}); err != nil {
@@ -173,7 +173,7 @@ func TestConformanceAccount(t *testing.T) {
 		if sdk == "minio-go" {
 			maps.Copy(h.Known, knownMinIOGo)
 		}
-		t.Run(sdk, func(t *testing.T) { storetest.Run(t, h) })
+		t.Run(sdk, func(t *testing.T) { storesuite.Run(t, h) })
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
-	"github.com/s3fence/s3fence/internal/store/storecheck"
+	"github.com/s3fence/s3fence/internal/storetest/storecheck"
 )
 
 // explained returns source, with [withStoreTestCure] applied to its errors.

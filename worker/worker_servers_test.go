@@ -27,9 +27,9 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
-	"github.com/s3fence/s3fence/internal/admin"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
+	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -599,7 +599,7 @@ func TestServersStatusAsAWriter(t *testing.T) {
 	_, client, table := onDynalite(t)
 	iss, err := issuer.OpenDynamoDB(t.Context(), asWriter{client}, table)
 	check(t, err)
-	for st, err := range (admin.Site{Issuer: iss}).Status(t.Context(), admin.StatusOptions{Scope: "scope"}) {
+	for st, err := range (scope.Admin{Issuer: iss}).Status(t.Context(), scope.StatusOptions{Scope: "scope"}) {
 		if err != nil || st.Counter == nil || len(st.Problems) > 0 {
 			t.Errorf("%v, %v", st.Problems, err)
 		}

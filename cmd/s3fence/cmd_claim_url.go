@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/s3fence/s3fence/internal/base/usage"
-	"github.com/s3fence/s3fence/internal/own/scope"
+	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/store/owned"
 )
 

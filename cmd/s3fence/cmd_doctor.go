@@ -11,9 +11,9 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/internal/own/site"
-	"github.com/s3fence/s3fence/internal/own/storeprofile"
-	"github.com/s3fence/s3fence/internal/probe"
+	"github.com/s3fence/s3fence/internal/site"
+	"github.com/s3fence/s3fence/internal/storetest/probe"
+	"github.com/s3fence/s3fence/internal/storetest/storeprofile"
 )
 
 func newDoctorCommand(a *app) *command {

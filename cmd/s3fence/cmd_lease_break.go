@@ -12,7 +12,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/usage"
-	"github.com/s3fence/s3fence/internal/own/owner"
+	"github.com/s3fence/s3fence/internal/owner"
 	"github.com/s3fence/s3fence/issuer"
 )
 

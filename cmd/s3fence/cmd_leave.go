@@ -12,10 +12,9 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/internal/admin"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/own/scope"
+	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -175,7 +174,7 @@ func runLeave(ctx context.Context, a *app, url string, o leaveFlags, j *leaveJSO
 	case a.inRunOf(s.name):
 		return "", usage.Errorf("this is a run of scope %s, whose jobs must be stopped first: leave it outside the run", s.name)
 	}
-	d, err := s.Leave(ctx, j.Scope, at.folder().url, admin.LeaveOptions{DryRun: o.dryRun, Confirm: func(ctx context.Context, d admin.Departure) error {
+	d, err := s.Leave(ctx, j.Scope, at.folder().url, scope.LeaveOptions{DryRun: o.dryRun, Confirm: func(ctx context.Context, d scope.Departure) error {
 		if err := needRoot(a, j.Scope, at, d); err != nil {
 			return err
 		}
@@ -217,7 +216,7 @@ func warnOfLastNumber(ctx context.Context, a *app, fence engine.ScopeState) {
 
 // needRoot refuses to end a scope under the default root if nothing shows that the scope uses that
 // root. The scope's tokens are refused only if leave changes the fence that their writers read.
-func needRoot(a *app, scope string, at location, d admin.Departure) error {
+func needRoot(a *app, scope string, at location, d scope.Departure) error {
 	if a.given.root.value != "" || d.Fence.Issuer != (engine.IssuerID{}) {
 		return nil
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/own/scope"
+	"github.com/s3fence/s3fence/internal/scope"
 )
 
 // runLeaveAll is leave -r.
@@ -19,7 +19,7 @@ func runLeaveAll(ctx context.Context, a *app, url string, o leaveFlags, j *leave
 	if named := a.ownScope(); named.fromFlag && named.value != url {
 		return "", usage.Errorf("-r selects the scopes by the URL: leave out --scope")
 	}
-	d, err := scope.LeaveAll(ctx, a.configured, at.folder().url, scope.LeaveOptions{DryRun: o.dryRun, Confirm: func(ctx context.Context, d scope.Departure) error {
+	d, err := scope.LeaveAll(ctx, a.configured, at.folder().url, scope.LeaveAllOptions{DryRun: o.dryRun, Confirm: func(ctx context.Context, d scope.Departures) error {
 		if o.yes {
 			return nil
 		}

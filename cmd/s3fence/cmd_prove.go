@@ -12,7 +12,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/prove"
+	"github.com/s3fence/s3fence/internal/storetest/prove"
 )
 
 // proveJSON is what prove prints for each claim, and at the end.

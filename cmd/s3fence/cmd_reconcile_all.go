@@ -10,9 +10,9 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
-	"github.com/s3fence/s3fence/internal/admin"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/scope"
 )
 
 // reconcileAllJSON is the last line of token reconcile --all.
@@ -41,13 +41,13 @@ func runReconcileAll(ctx context.Context, a *app, o reconcileFlags) error {
 		return cmp.Or(err, s.noIssuer)
 	}
 	repairs, unlisted := planRepairs(ctx, a, s, o)
-	if s.noIssuer != nil && slices.ContainsFunc(repairs, func(r *admin.Repair) bool { return r.IssuerName == s.IssuerName && !r.Numbered && !r.Left }) {
+	if s.noIssuer != nil && slices.ContainsFunc(repairs, func(r *scope.Repair) bool { return r.IssuerName == s.IssuerName && !r.Numbered && !r.Left }) {
 		return s.noIssuer
 	}
 	if len(repairs) == 0 || ctx.Err() != nil {
 		return cmp.Or(s.noIssuer, unlisted, fmt.Errorf("%w: no counter in %s, and no fence or object of any scope", engine.ErrNotFound, s.IssuerName))
 	}
-	asked := !o.yes && !o.dryRun && slices.ContainsFunc(repairs, (*admin.Repair).Needed)
+	asked := !o.yes && !o.dryRun && slices.ContainsFunc(repairs, (*scope.Repair).Needed)
 	if asked {
 		if err := a.confirm(ctx, plansText(repairs), dryRunThenYes); err != nil {
 			return err
@@ -91,7 +91,7 @@ func runReconcileAll(ctx context.Context, a *app, o reconcileFlags) error {
 	return sum.end(a, cmp.Or(ctx.Err(), errors.Join(unlisted, err)))
 }
 
-func planRepairs(ctx context.Context, a *app, s adminSite, o reconcileFlags) ([]*admin.Repair, error) {
+func planRepairs(ctx context.Context, a *app, s adminSite, o reconcileFlags) ([]*scope.Repair, error) {
 	opts, err := o.options(a, "")
 	if err != nil {
 		return nil, err
@@ -106,7 +106,7 @@ func planRepairs(ctx context.Context, a *app, s adminSite, o reconcileFlags) ([]
 }
 
 // plansText describes the repairs that would change something.
-func plansText(repairs []*admin.Repair) string {
+func plansText(repairs []*scope.Repair) string {
 	var b strings.Builder
 	for _, r := range repairs {
 		j := report.NewRepair(r, true)
@@ -118,14 +118,14 @@ func plansText(repairs []*admin.Repair) string {
 }
 
 // skipError adds instructions to the error of a scope that --all skips.
-func skipError(scope string, err error) error {
+func skipError(name string, err error) error {
 	switch {
-	case errors.Is(err, admin.ErrNoPrefixes):
-		return fmt.Errorf("%w: reconcile it with --scope %s, and --exclusive URL for each prefix", err, scope)
-	case errors.Is(err, admin.ErrUnknownKind):
-		return fmt.Errorf("%w: reconcile it with --scope %s, and --exclusive URL for each prefix; if all such scopes were shared, add --shared", err, scope)
-	case errors.Is(err, admin.ErrNoEvidence):
-		return fmt.Errorf("%w: add a --scan for its bucket; if it never wrote, reconcile it with --scope %s", err, scope)
+	case errors.Is(err, scope.ErrNoPrefixes):
+		return fmt.Errorf("%w: reconcile it with --scope %s, and --exclusive URL for each prefix", err, name)
+	case errors.Is(err, scope.ErrUnknownKind):
+		return fmt.Errorf("%w: reconcile it with --scope %s, and --exclusive URL for each prefix; if all such scopes were shared, add --shared", err, name)
+	case errors.Is(err, scope.ErrNoEvidence):
+		return fmt.Errorf("%w: add a --scan for its bucket; if it never wrote, reconcile it with --scope %s", err, name)
 	}
 	return err
 }

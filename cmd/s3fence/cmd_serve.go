@@ -20,7 +20,7 @@ import (
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/own/owner"
+	"github.com/s3fence/s3fence/internal/owner"
 	"github.com/s3fence/s3fence/issuer"
 )
 

@@ -45,7 +45,7 @@ func jsonFields(t *testing.T) map[string]bool {
 		t.Fatal(err)
 	}
 	reports, _ := filepath.Glob("internal/report/*.go") // the pattern is valid
-	names = append(append(names, reports...), "../../internal/own/storeprofile/report.go")
+	names = append(append(names, reports...), "../../internal/storetest/storeprofile/report.go")
 	fields := make(map[string]bool)
 	for _, name := range names {
 		if strings.HasSuffix(name, "_test.go") {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/own/owner"
+	"github.com/s3fence/s3fence/internal/owner"
 )
 
 // checkNotNarrowing refuses a --guard-bucket that seems to keep the job out of a part of its exclusive scope.

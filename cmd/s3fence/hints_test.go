@@ -888,17 +888,17 @@ func TestLibraryNamesNoCommand(t *testing.T) {
 	}
 	ours := regexp.MustCompile(`(?:^|[\s("':])--[a-z]|\bs3fence (?:` + names + `)\b`)
 	except := map[string]string{
-		"internal/dirsync/rules.go":         "the text of a rule is in the files of --resume",
-		"internal/state/options.go":         "the names of options in the files of --resume",
-		"internal/engine/send_staging.go":   "a warning has no cures, and is for whoever runs the bucket",
-		"internal/engine/send_multipart.go": "the same",
-		"internal/probe/silent.go":          "the same",
-		"s3store/errors.go":                 "only the flag of run helps a program that run has put behind its gateway",
-		"internal/policy/principal.go":      "the flags of the AWS CLI",
+		"internal/dirsync/rules.go":          "the text of a rule is in the files of --resume",
+		"internal/state/options.go":          "the names of options in the files of --resume",
+		"internal/engine/send_staging.go":    "a warning has no cures, and is for whoever runs the bucket",
+		"internal/engine/send_multipart.go":  "the same",
+		"internal/storetest/probe/silent.go": "the same",
+		"s3store/errors.go":                  "only the flag of run helps a program that run has put behind its gateway",
+		"internal/policy/principal.go":       "the flags of the AWS CLI",
 	}
 	for _, room := range []string{
 		"gateway", "guard", "issuer", "s3store", "transfer", "worker", "localstack",
-		"internal/dirsync", "internal/engine", "internal/policy", "internal/probe", "internal/prove", "internal/sequence", "internal/state",
+		"internal/dirsync", "internal/engine", "internal/policy", "internal/storetest/probe", "internal/storetest/prove", "internal/sequence", "internal/state",
 	} {
 		err := filepath.WalkDir(filepath.Join("..", "..", room), func(path string, _ fs.DirEntry, err error) error {
 			name := strings.TrimPrefix(filepath.ToSlash(path), "../../")

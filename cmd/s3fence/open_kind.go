@@ -7,8 +7,8 @@ import (
 	"fmt"
 
 	"github.com/s3fence/s3fence/internal/base/sentinel"
-	"github.com/s3fence/s3fence/internal/own/owner"
-	"github.com/s3fence/s3fence/internal/own/scope"
+	"github.com/s3fence/s3fence/internal/owner"
+	"github.com/s3fence/s3fence/internal/scope"
 )
 
 // whyNoPrefix returns the error for a gateway that was given no URL, and whose scope is not known to own a prefix.

@@ -6,8 +6,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/awsenv"
-	"github.com/s3fence/s3fence/internal/own/owner"
-	"github.com/s3fence/s3fence/internal/own/site"
+	"github.com/s3fence/s3fence/internal/owner"
+	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/issuer"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/own/owner"
+	"github.com/s3fence/s3fence/internal/owner"
 )
 
 // hintEndedRun prints a hint after the error of a command that has the variables of a run which seems to

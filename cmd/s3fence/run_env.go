@@ -9,7 +9,7 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/awsenv"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/connect"
-	"github.com/s3fence/s3fence/internal/own/owner"
+	"github.com/s3fence/s3fence/internal/owner"
 )
 
 // runVariable holds the innermost run's directory for notes, and so also marks that run's processes.

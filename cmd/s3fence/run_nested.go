@@ -2,7 +2,7 @@ package main
 
 import (
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/own/owner"
+	"github.com/s3fence/s3fence/internal/owner"
 )
 
 // surroundingRuns returns the runs around the command, also in a container that was given only the

@@ -11,8 +11,8 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/connect"
 	"github.com/s3fence/s3fence/internal/base/redact"
 	"github.com/s3fence/s3fence/internal/front"
-	"github.com/s3fence/s3fence/internal/own/owner"
-	"github.com/s3fence/s3fence/internal/own/site"
+	"github.com/s3fence/s3fence/internal/owner"
+	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/localstack"
 )
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/own/outage"
-	"github.com/s3fence/s3fence/internal/own/owner"
+	"github.com/s3fence/s3fence/internal/owner"
+	"github.com/s3fence/s3fence/internal/site/outage"
 	"github.com/s3fence/s3fence/issuer"
 )
 

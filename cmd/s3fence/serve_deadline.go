@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/endpoint"
-	"github.com/s3fence/s3fence/internal/own/owner"
+	"github.com/s3fence/s3fence/internal/owner"
 )
 
 const checkOutOfTime = "it ran out of time; raise the function's timeout"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/s3fence/s3fence/internal/own/site"
+	"github.com/s3fence/s3fence/internal/site"
 )
 
 func TestStoresThatMayHidePrefixes(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/sse"
 
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/store/storecheck"
+	"github.com/s3fence/s3fence/internal/storetest/storecheck"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
 	"github.com/s3fence/s3fence/internal/testhelp/lambdaapi"

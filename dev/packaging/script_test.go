@@ -21,7 +21,7 @@ const tinyTree = `
 		mkdir -p $1
 		echo "package p; import \"testing\"; ${3-} func TestIt(t *testing.T) { ${2-} }" >$1/p_test.go
 	}
-	for dir in dev/engines s3store internal/probe localstack dev/realservers gateway internal/engine examples/batch; do add $dir; done
+	for dir in dev/engines s3store internal/storetest/probe localstack dev/realservers gateway internal/engine examples/batch; do add $dir; done
 	for dir in otels3fence examples/prometheus; do
 		add $dir
 		printf 'module %s\ngo 1.26.0\n' $dir >$dir/go.mod

@@ -12,7 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
-	"github.com/s3fence/s3fence/internal/testhelp/issuertest"
+	"github.com/s3fence/s3fence/internal/testhelp/issuersuite"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
@@ -28,13 +28,13 @@ func TestEventsDynalite(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	issuertest.RunEvents(t, h)
+	issuersuite.RunEvents(t, h)
 }
 
 func TestEventsMoto(t *testing.T) {
 	h := harness(t, serverstest.SharedMoto(t))
 	h.Callers = motoCallers
-	issuertest.RunEvents(t, h)
+	issuersuite.RunEvents(t, h)
 }
 
 // updates counts the UpdateItems sent to the server.
@@ -86,7 +86,7 @@ POST op=UpdateItem nth=1 times=20 drop-answer
 POST op=UpdateItem nth=30 times=10 status=500
 POST op=UpdateItem nth=50 times=10 reset
 POST op=UpdateItem nth=70 times=20 drop-answer`)
-			open := func(s *servers.Server) issuertest.EventIssuer {
+			open := func(s *servers.Server) issuersuite.EventIssuer {
 				client := dynamodb.New(serverstest.DynamoDBClient(s).Options(), func(o *dynamodb.Options) {
 					o.Retryer = retry.NewStandard(func(o *retry.StandardOptions) {
 						o.MaxAttempts, o.MaxBackoff, o.RateLimiter = 20, 50*time.Millisecond, ratelimit.None
@@ -98,7 +98,7 @@ POST op=UpdateItem nth=70 times=20 drop-answer`)
 				}
 				return d
 			}
-			issuertest.DeliverAtOnce(t, open(through), func() issuertest.EventIssuer { return open(through) }, testsize.Pick(16, 64))
+			issuersuite.DeliverAtOnce(t, open(through), func() issuersuite.EventIssuer { return open(through) }, testsize.Pick(16, 64))
 		})
 	}
 }

@@ -6,14 +6,14 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 
-	"github.com/s3fence/s3fence/internal/testhelp/issuertest"
+	"github.com/s3fence/s3fence/internal/testhelp/issuersuite"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/issuer"
 )
 
 func TestExclusiveCounters(t *testing.T) {
 	for name, start := range dynamoServers {
-		t.Run(name, func(t *testing.T) { issuertest.RunExclusive(t, harness(t, start(t))) })
+		t.Run(name, func(t *testing.T) { issuersuite.RunExclusive(t, harness(t, start(t))) })
 	}
 }
 

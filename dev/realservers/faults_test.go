@@ -16,7 +16,7 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
-	"github.com/s3fence/s3fence/internal/testhelp/storetest"
+	"github.com/s3fence/s3fence/internal/testhelp/storesuite"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 )
 
@@ -247,7 +247,7 @@ func TestDeletedBetweenLookAndPut(t *testing.T) {
 			if _, err := vouched.Guard(store, nil).Put(t.Context(), toks[0], "k", engine.Bytes([]byte("old")), kms); err != nil {
 				t.Fatal(err)
 			}
-			paused := storetest.Pause(store)
+			paused := storesuite.Pause(store)
 			type end struct {
 				res engine.Result
 				err error

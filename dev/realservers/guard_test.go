@@ -10,16 +10,16 @@ import (
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
-	"github.com/s3fence/s3fence/internal/testhelp/issuertest"
+	"github.com/s3fence/s3fence/internal/testhelp/issuersuite"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
-	"github.com/s3fence/s3fence/internal/testhelp/storetest"
+	"github.com/s3fence/s3fence/internal/testhelp/storesuite"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 )
 
 var kms = &engine.PutOptions{SSE: "aws:kms"}
 
 // take takes n tokens of a scope from a real issuer.
-func take(t *testing.T, iss issuertest.Issuer, scope string, n int) []engine.Token {
+func take(t *testing.T, iss issuersuite.Issuer, scope string, n int) []engine.Token {
 	t.Helper()
 	if _, _, err := iss.CreateScope(t.Context(), scope); err != nil {
 		t.Fatal(err)
@@ -42,7 +42,7 @@ func TestPausedWriter(t *testing.T) {
 		t.Run(sdk, func(t *testing.T) {
 			store := open(t, m, newBucket(t, m))
 			toks := take(t, iss, "story/"+sdk, 2)
-			paused := storetest.Pause(store)
+			paused := storesuite.Pause(store)
 			end := make(chan error, 1)
 			go func() {
 				_, err := vouched.Guard(paused, nil).Put(t.Context(), toks[0], "report.csv", engine.Bytes([]byte("old")), kms)

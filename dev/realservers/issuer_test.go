@@ -13,7 +13,7 @@ import (
 	"github.com/aws/smithy-go/middleware"
 
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/testhelp/issuertest"
+	"github.com/s3fence/s3fence/internal/testhelp/issuersuite"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
@@ -48,9 +48,9 @@ func (c noIdleTimeoutClient) UpdateItem(ctx context.Context, in *dynamodb.Update
 	return c.Client.UpdateItem(ctx, in)
 }
 
-func harness(t *testing.T, s *servers.Server) issuertest.Harness {
+func harness(t *testing.T, s *servers.Server) issuersuite.Harness {
 	table := newTable(t, s)
-	return issuertest.Harness{Open: func(t *testing.T) issuertest.Issuer {
+	return issuersuite.Harness{Open: func(t *testing.T) issuersuite.Issuer {
 		d, err := issuer.OpenDynamoDB(t.Context(), noIdleTimeoutClient{serverstest.DynamoDBClient(s)}, table)
 		if err != nil {
 			t.Fatal(err)
@@ -68,7 +68,7 @@ func TestIssuerDynalite(t *testing.T) {
 		}
 	}
 	h.Callers, h.Each = 64, testsize.Pick(10, 200)
-	issuertest.Run(t, h)
+	issuersuite.Run(t, h)
 }
 
 // motoCallers is the number of concurrent callers on moto, which answers one request at a time.
@@ -77,20 +77,20 @@ var motoCallers = testsize.Pick(8, 64)
 func TestIssuerMoto(t *testing.T) {
 	h := harness(t, serverstest.SharedMoto(t))
 	h.Callers, h.Each = motoCallers, 5
-	issuertest.Run(t, h)
+	issuersuite.Run(t, h)
 }
 
 // All four suites in the table of an account; see ./test aws.
 func TestIssuerAccount(t *testing.T) {
 	a := serverstest.Account(t)
-	h := issuertest.Harness{
-		Open:    func(t *testing.T) issuertest.Issuer { return openIssuer(t, a.DynamoDB, a.Table) },
+	h := issuersuite.Harness{
+		Open:    func(t *testing.T) issuersuite.Issuer { return openIssuer(t, a.DynamoDB, a.Table) },
 		Callers: 8, Each: 25, // one item takes 1,000 updates a second
 	}
-	t.Run("counters", func(t *testing.T) { issuertest.Run(t, h) })
-	t.Run("events", func(t *testing.T) { issuertest.RunEvents(t, h) })
-	t.Run("exclusive", func(t *testing.T) { issuertest.RunExclusive(t, h) })
-	t.Run("leases", func(t *testing.T) { issuertest.RunLeases(t, h) })
+	t.Run("counters", func(t *testing.T) { issuersuite.Run(t, h) })
+	t.Run("events", func(t *testing.T) { issuersuite.RunEvents(t, h) })
+	t.Run("exclusive", func(t *testing.T) { issuersuite.RunExclusive(t, h) })
+	t.Run("leases", func(t *testing.T) { issuersuite.RunLeases(t, h) })
 }
 
 // dynamoServers are the servers that the tests below run on.

@@ -20,7 +20,7 @@ import (
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
-	"github.com/s3fence/s3fence/internal/testhelp/issuertest"
+	"github.com/s3fence/s3fence/internal/testhelp/issuersuite"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -30,14 +30,14 @@ import (
 
 func TestLeasesDynamoDB(t *testing.T) {
 	for name, start := range dynamoServers {
-		t.Run(name, func(t *testing.T) { issuertest.RunLeases(t, harness(t, start(t))) })
+		t.Run(name, func(t *testing.T) { issuersuite.RunLeases(t, harness(t, start(t))) })
 	}
 }
 
 func TestLeasesS3(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	bucket := newBucket(t, m)
-	issuertest.RunLeases(t, issuertest.Harness{Open: func(*testing.T) issuertest.Issuer {
+	issuersuite.RunLeases(t, issuersuite.Harness{Open: func(*testing.T) issuersuite.Issuer {
 		return issuer.NewS3(s3store.New(serverstest.S3Client(m), bucket, nil), "team")
 	}})
 }

@@ -20,7 +20,7 @@ import (
 )
 
 // limitedOptions returns the options for a Guard over a store that is proven to refuse late
-// requests, as MinIO is (internal/probe).
+// requests, as MinIO is (internal/storetest/probe).
 func limitedOptions() *engine.Options {
 	return &engine.Options{Profile: func(context.Context) (engine.Profile, error) {
 		return engine.Profile{Pass: true, TimeLimited: true}, nil

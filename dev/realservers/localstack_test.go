@@ -10,10 +10,10 @@ import (
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
-	"github.com/s3fence/s3fence/internal/testhelp/issuertest"
+	"github.com/s3fence/s3fence/internal/testhelp/issuersuite"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
-	"github.com/s3fence/s3fence/internal/testhelp/storetest"
+	"github.com/s3fence/s3fence/internal/testhelp/storesuite"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -71,7 +71,7 @@ func TestLocalStackStore(t *testing.T) {
 			maps.Copy(known, localStackKnownMinIOGo)
 		}
 		t.Run(sdk, func(t *testing.T) {
-			storetest.Run(t, storetest.Harness{
+			storesuite.Run(t, storesuite.Harness{
 				Limits: true, PageSize: 1000, Brief: true, Known: known,
 				Open: func(t *testing.T) engine.Store { return open(t, s, uniqueBucket(t, s)) },
 				Versioned: func(t *testing.T) (engine.Store, func(*testing.T, string)) {
@@ -95,13 +95,13 @@ func TestLocalStackStore(t *testing.T) {
 func TestLocalStackIssuer(t *testing.T) {
 	s := serverstest.SharedLocalStack(t)
 	for sdk, open := range sdks {
-		for name, suite := range map[string]func(*testing.T, issuertest.Harness){
-			"counters": issuertest.Run, "leases": issuertest.RunLeases, "exclusive": issuertest.RunExclusive,
+		for name, suite := range map[string]func(*testing.T, issuersuite.Harness){
+			"counters": issuersuite.Run, "leases": issuersuite.RunLeases, "exclusive": issuersuite.RunExclusive,
 		} {
 			t.Run(sdk+"/"+name, func(t *testing.T) {
 				bucket := uniqueBucket(t, s)
-				suite(t, issuertest.Harness{
-					Open:    func(t *testing.T) issuertest.Issuer { return issuer.NewS3(front.Seal(open(t, s, bucket)), "team") },
+				suite(t, issuersuite.Harness{
+					Open:    func(t *testing.T) issuersuite.Issuer { return issuer.NewS3(front.Seal(open(t, s, bucket)), "team") },
 					Callers: 16, Each: 10,
 				})
 			})

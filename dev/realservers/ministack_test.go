@@ -12,7 +12,7 @@ import (
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/corrupt"
 	"github.com/s3fence/s3fence/internal/testhelp/daemon"
-	"github.com/s3fence/s3fence/internal/testhelp/issuertest"
+	"github.com/s3fence/s3fence/internal/testhelp/issuersuite"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 )
@@ -55,8 +55,8 @@ func startMiniStack(t *testing.T) *servers.Server {
 
 func TestMiniStackIssuer(t *testing.T) {
 	s := startMiniStack(t)
-	for name, suite := range map[string]func(*testing.T, issuertest.Harness){
-		"counters": issuertest.Run, "leases": issuertest.RunLeases, "exclusive": issuertest.RunExclusive, "events": issuertest.RunEvents,
+	for name, suite := range map[string]func(*testing.T, issuersuite.Harness){
+		"counters": issuersuite.Run, "leases": issuersuite.RunLeases, "exclusive": issuersuite.RunExclusive, "events": issuersuite.RunEvents,
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := harness(t, s)

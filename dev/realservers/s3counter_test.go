@@ -12,7 +12,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
-	"github.com/s3fence/s3fence/internal/testhelp/issuertest"
+	"github.com/s3fence/s3fence/internal/testhelp/issuersuite"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
 	"github.com/s3fence/s3fence/issuer"
@@ -24,8 +24,8 @@ func TestS3CounterConformance(t *testing.T) {
 		t.Run(sdk, func(t *testing.T) {
 			m := serverstest.MinIO(t, nil) // not shared, since it is killed
 			bucket := newBucket(t, m)
-			issuertest.Run(t, issuertest.Harness{
-				Open:    func(t *testing.T) issuertest.Issuer { return issuer.NewS3(front.Seal(open(t, m, bucket)), "team") },
+			issuersuite.Run(t, issuersuite.Harness{
+				Open:    func(t *testing.T) issuersuite.Issuer { return issuer.NewS3(front.Seal(open(t, m, bucket)), "team") },
 				Callers: 64, Each: testsize.Pick(10, 50),
 				Crash: func(t *testing.T) {
 					if err := errors.Join(m.Kill(), m.Restart(t.Context())); err != nil {

@@ -20,11 +20,11 @@ import (
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
-	"github.com/s3fence/s3fence/internal/prove"
+	"github.com/s3fence/s3fence/internal/storetest/prove"
 	"github.com/s3fence/s3fence/internal/testhelp/corrupt"
-	"github.com/s3fence/s3fence/internal/testhelp/issuertest"
+	"github.com/s3fence/s3fence/internal/testhelp/issuersuite"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
-	"github.com/s3fence/s3fence/internal/testhelp/storetest"
+	"github.com/s3fence/s3fence/internal/testhelp/storesuite"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/s3store"
@@ -38,7 +38,7 @@ type suite struct {
 	versioned bool
 	// ignoresHashes reports whether the store accepts a body that matches neither its signed hash nor its CRC.
 	ignoresHashes bool
-	// known are the cases of storetest in which the store differs from S3. knownMinIOGo adds those
+	// known are the cases of storesuite in which the store differs from S3. knownMinIOGo adds those
 	// of that SDK.
 	known, knownMinIOGo map[string]string
 	// another, if set, starts an equal store, for tests that would disturb each other on one.
@@ -92,7 +92,7 @@ func (s suite) testStore(t *testing.T) {
 	tests := map[string]func(*testing.T){}
 	for sdk, open := range sdks {
 		on := s.apart(t)
-		h := storetest.Harness{Limits: true, PageSize: 1000, Brief: true, Known: maps.Clone(s.known)}
+		h := storesuite.Harness{Limits: true, PageSize: 1000, Brief: true, Known: maps.Clone(s.known)}
 		if sdk == "minio-go" {
 			maps.Copy(h.Known, s.knownMinIOGo)
 		}
@@ -107,7 +107,7 @@ func (s suite) testStore(t *testing.T) {
 				}
 			}
 		}
-		tests[sdk] = func(t *testing.T) { storetest.Run(t, h) }
+		tests[sdk] = func(t *testing.T) { storesuite.Run(t, h) }
 	}
 	together(t, tests)
 }
@@ -124,13 +124,13 @@ func (s suite) testCorruption(t *testing.T) {
 // testIssuer keeps the counters in the store. Their clients use all nodes in turn.
 func (s suite) testIssuer(t *testing.T) {
 	tests := map[string]func(*testing.T){}
-	for name, run := range map[string]func(*testing.T, issuertest.Harness){
-		"counters": issuertest.Run, "leases": issuertest.RunLeases, "exclusive": issuertest.RunExclusive,
+	for name, run := range map[string]func(*testing.T, issuersuite.Harness){
+		"counters": issuersuite.Run, "leases": issuersuite.RunLeases, "exclusive": issuersuite.RunExclusive,
 	} {
 		tests[name] = func(t *testing.T) {
 			b := s.apart(t).newBucket(t)
 			var clients atomic.Int32
-			run(t, issuertest.Harness{Callers: 8, Each: 5, Open: func(t *testing.T) issuertest.Issuer {
+			run(t, issuersuite.Harness{Callers: 8, Each: 5, Open: func(t *testing.T) issuersuite.Issuer {
 				return issuer.NewS3(front.Seal(sdks["aws"](t, b.through(int(clients.Add(1))))), "team")
 			}})
 		}

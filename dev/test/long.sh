@@ -43,10 +43,10 @@ long() {
 		t ./dev/realservers -run '^Test(UploadRace|AdoptSizes)$' -uploads.full -large
 		;;
 	models) t ./internal/engine -run Model -model.long -model.python '1 1 1' ;;
-	faults) t ./internal/probe -run '^Test(OneFault|FaultAtEveryRequest)$' -faults.every -faults.seeds 10 ;;
+	faults) t ./internal/storetest/probe -run '^Test(OneFault|FaultAtEveryRequest)$' -faults.every -faults.seeds 10 ;;
 	race)
 		./test all -race -count=1 -timeout 4h "${@:2}"
-		S3FENCE_RACE_CHILDREN=1 S3FENCE_PROBE=full t -parallel 8 ./dev/e2e ./s3store ./internal/probe ./internal/policy ./internal/testhelp/policytest
+		S3FENCE_RACE_CHILDREN=1 S3FENCE_PROBE=full t -parallel 8 ./dev/e2e ./s3store ./internal/storetest/probe ./internal/policy ./internal/testhelp/policytest
 		t ./internal/testhelp/servers/account -account.whole
 		;;
 	*) echo "unknown long run $1; see the top of ./test" >&2 && exit 2 ;;

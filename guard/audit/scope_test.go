@@ -9,7 +9,7 @@ import (
 	"github.com/s3fence/s3fence/guard/audit"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/prove"
+	"github.com/s3fence/s3fence/internal/storetest/prove"
 )
 
 // Every restored fence is reported once, however many scopes there are.

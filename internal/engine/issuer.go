@@ -8,7 +8,7 @@ import (
 )
 
 // An Issuer is the source of tokens for its scopes. Each scope's numbers must come from a single
-// durable counter, never from a clock or from process memory. The package issuertest holds the
+// durable counter, never from a clock or from process memory. The package issuersuite holds the
 // conformance suite that every implementation must pass.
 //
 // A wrapper should embed the concrete issuer, such as *issuer.DynamoDB. If it embeds only this interface, it

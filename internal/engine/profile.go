@@ -16,7 +16,7 @@ import (
 )
 
 // A Profile is the saved result of the store test for one bucket at one endpoint, so that a Guard need
-// not trust an unknown store. The test (package internal/probe, or s3fence doctor) produces it,
+// not trust an unknown store. The test (package internal/storetest/probe, or s3fence doctor) produces it,
 // [Guard.SaveProfile] keeps it in the store, and [StoredProfile] reads it back.
 type Profile struct {
 	// Endpoint is the host that the store was reached at, with its port if it has one. Bucket is the

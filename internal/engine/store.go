@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// A Store is one bucket of an object store, as far as the protocol needs it. The package storetest
+// A Store is one bucket of an object store, as far as the protocol needs it. The package storesuite
 // holds the conformance suite that every implementation must pass.
 //
 // Every method makes one attempt per request and never retries: the Guard must see the outcome of each

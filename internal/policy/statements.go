@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/store/storecheck"
+	"github.com/s3fence/s3fence/internal/storetest/storecheck"
 )
 
 // A statement of a policy. An empty list is left out.

@@ -18,7 +18,7 @@ import (
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
-	"github.com/s3fence/s3fence/internal/testhelp/storetest"
+	"github.com/s3fence/s3fence/internal/testhelp/storesuite"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/s3store"
@@ -120,7 +120,7 @@ func (a *fighterConfig) open(ctx context.Context) (engine.Store, *issuer.DynamoD
 	if !a.Exclusive.IsZero() {
 		return a.hurried(), d, err
 	}
-	return storetest.Below(front.Unseal(s3store.New(serverstest.S3Client(a.S3), a.Bucket, nil)), a.Prefix), d, err
+	return storesuite.Below(front.Unseal(s3store.New(serverstest.S3Client(a.S3), a.Bucket, nil)), a.Prefix), d, err
 }
 
 // A report is a write that a fighter saw applied, or refused as stale.

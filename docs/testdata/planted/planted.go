@@ -14,7 +14,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
-	"github.com/s3fence/s3fence/internal/probe"
+	"github.com/s3fence/s3fence/internal/storetest/probe"
 	"github.com/s3fence/s3fence/s3store"
 )
 

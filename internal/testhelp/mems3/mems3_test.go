@@ -8,7 +8,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
-	"github.com/s3fence/s3fence/internal/testhelp/storetest"
+	"github.com/s3fence/s3fence/internal/testhelp/storesuite"
 )
 
 func TestConformance(t *testing.T) {
@@ -22,7 +22,7 @@ func TestConformance(t *testing.T) {
 				s.IdempotentUploads = !unique
 				return s
 			}
-			storetest.Run(t, storetest.Harness{
+			storesuite.Run(t, storesuite.Harness{
 				Open: func(*testing.T) engine.Store { return open() },
 				Versioned: func(*testing.T) (engine.Store, func(*testing.T, string)) {
 					s := open()

@@ -27,7 +27,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/awsenv"
 	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/usage"
-	"github.com/s3fence/s3fence/internal/own/outage"
+	"github.com/s3fence/s3fence/internal/site/outage"
 	"github.com/s3fence/s3fence/internal/store/address"
 )
 

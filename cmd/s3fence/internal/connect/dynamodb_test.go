@@ -15,7 +15,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/internal/base/sentinel"
-	"github.com/s3fence/s3fence/internal/own/outage"
+	"github.com/s3fence/s3fence/internal/site/outage"
 	"github.com/s3fence/s3fence/issuer"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/awsenv"
-	"github.com/s3fence/s3fence/internal/own/outage"
+	"github.com/s3fence/s3fence/internal/site/outage"
 )
 
 // bounded cancels the requests of client when the server stops responding.

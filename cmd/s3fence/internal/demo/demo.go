@@ -15,7 +15,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
-	"github.com/s3fence/s3fence/internal/prove"
+	"github.com/s3fence/s3fence/internal/storetest/prove"
 	"github.com/s3fence/s3fence/localstack"
 )
 

@@ -17,7 +17,7 @@ import (
 
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/internal/base/trickle"
-	"github.com/s3fence/s3fence/internal/own/owner"
+	"github.com/s3fence/s3fence/internal/owner"
 )
 
 // An Endpoint serves requests on a port. It holds S3 requests until it is opened, since a listing must

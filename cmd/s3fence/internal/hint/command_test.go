@@ -16,7 +16,7 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/own/scope"
+	"github.com/s3fence/s3fence/internal/scope"
 )
 
 var update = flag.Bool("update", false, "rewrite hints.tsv")

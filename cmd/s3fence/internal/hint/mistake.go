@@ -14,7 +14,7 @@ import (
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/own/scope"
+	"github.com/s3fence/s3fence/internal/scope"
 )
 
 // isJob reports whether the command is a job or an upload, as opposed to an administrator's command.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/internal/own/scope"
+	"github.com/s3fence/s3fence/internal/scope"
 )
 
 // stepLines returns the text of each step. A job's first hint is never a permanent command.

@@ -9,9 +9,9 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/own/scope"
-	"github.com/s3fence/s3fence/internal/own/storeprofile"
+	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/store/s3text"
+	"github.com/s3fence/s3fence/internal/storetest/storeprofile"
 )
 
 // Fixes for errors that are specific to the command line.

@@ -16,7 +16,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/rundir"
 	"github.com/s3fence/s3fence/internal/base/storefault"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/store/storecheck"
+	"github.com/s3fence/s3fence/internal/storetest/storecheck"
 )
 
 // A Run is the private directory of a run, or "" outside of one. A note for it goes to the runs around it too.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/own/scope"
+	"github.com/s3fence/s3fence/internal/scope"
 )
 
 // A shared scope is made before its bucket is proven, and an exclusive one afterwards. Only writers on

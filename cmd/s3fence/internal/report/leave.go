@@ -6,19 +6,18 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
-	"github.com/s3fence/s3fence/internal/admin"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/own/scope"
+	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/store/pointer"
-	"github.com/s3fence/s3fence/internal/store/storecheck"
+	"github.com/s3fence/s3fence/internal/storetest/storecheck"
 )
 
 // unseenBuilds explains the limit of the check for running jobs.
 const unseenBuilds = "\na build with a --number holds no lease, and is seen only while it writes; one that is still running is refused, and its run ends"
 
 // Departure says what leaving a scope did, or would do.
-func Departure(scope string, d admin.Departure, would bool) string {
+func Departure(scope string, d scope.Departure, would bool) string {
 	wasLeft := engine.IsLeft(d.Fence.Claim)
 	_, ofURL := scopename.Bucket(scope)
 	scope = name(scope, []string{d.Folder})
@@ -51,7 +50,7 @@ func Departure(scope string, d admin.Departure, would bool) string {
 const shownScopes = 20
 
 // Departures says what leaving all scopes under a prefix did, or would do.
-func Departures(d scope.Departure, would bool) string {
+func Departures(d scope.Departures, would bool) string {
 	folder := console.Printable(d.Folder)
 	n := Count(int64(len(d.Ended)), "scope")
 	text := "left " + n + " in " + folder
@@ -87,7 +86,7 @@ func Departures(d scope.Departure, would bool) string {
 }
 
 // Staying lists the scopes that leave -r does not end.
-func Staying(d scope.Departure) (all []string) {
+func Staying(d scope.Departures) (all []string) {
 	for _, f := range d.Staying {
 		all = append(all, console.Printable("scope "+name(f.Scope, f.Owns)+" stays, since it owns more than this prefix: "+strings.Join(f.Owns, ", ")))
 	}
@@ -95,7 +94,7 @@ func Staying(d scope.Departure) (all []string) {
 }
 
 // Remains lists what leave does not remove.
-func Remains(d admin.Departure) (all []string) {
+func Remains(d scope.Departure) (all []string) {
 	add := func(format string, args ...any) { all = append(all, console.Printable(fmt.Sprintf(format, args...))) }
 	add("the fence %s, which refuses the scope's tokens, and the list of its owners", d.Fence.URL)
 	if d.Counter {

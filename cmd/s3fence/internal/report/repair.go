@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
-	"github.com/s3fence/s3fence/internal/admin"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -34,7 +34,7 @@ type Repair struct {
 	Numbered bool `json:"numbered,omitempty"`
 	Left     bool `json:"left,omitempty"`
 
-	plan admin.Repair
+	plan scope.Repair
 }
 
 // rebuilt describes a fence that is rebuilt.
@@ -61,7 +61,7 @@ type peak struct {
 }
 
 // NewRepair describes r, as it is planned or was applied.
-func NewRepair(r *admin.Repair, dryRun bool) Repair {
+func NewRepair(r *scope.Repair, dryRun bool) Repair {
 	j := Repair{
 		plan: *r, DryRun: dryRun, IssuerURL: r.IssuerName, Scope: r.Scope,
 		Moved: r.Counter.Moved, Repointed: r.Repoint, Corrupt: r.Corrupt, Numbered: r.Numbered, Left: r.Left,
@@ -76,7 +76,7 @@ func NewRepair(r *admin.Repair, dryRun bool) Repair {
 	if r.Numbered {
 		counted = engine.NumberedIssuer()
 	}
-	list := func(peaks []admin.Peak) (all []peak) {
+	list := func(peaks []scope.Peak) (all []peak) {
 		for _, p := range peaks {
 			all = append(all, peak{p.Issuer.String(), p.Objects, p.Number, Number(p.Issuer, p.Number), p.URL, p.Issuer == counted})
 		}

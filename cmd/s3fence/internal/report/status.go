@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
-	"github.com/s3fence/s3fence/internal/admin"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/own/owner"
+	"github.com/s3fence/s3fence/internal/owner"
+	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -37,7 +37,7 @@ type Scope struct {
 	// Outlook is nil unless the owner has crashed, or a crash would make the next owner wait.
 	Outlook *owner.Outlook `json:"-"`
 
-	status admin.ScopeStatus
+	status scope.ScopeStatus
 }
 
 // claim is a number that has claimed a scope, with its owner if that is known.
@@ -66,7 +66,7 @@ type Problem struct {
 }
 
 // NewScope describes a scope. explain describes each of its problems.
-func NewScope(st admin.ScopeStatus, explain func(error) Problem) Scope {
+func NewScope(st scope.ScopeStatus, explain func(error) Problem) Scope {
 	f := st.Fence
 	j := Scope{status: st, Foreign: st.Foreign, Op: "status-scope", Scope: st.Scope, Numbered: f.Issuer.Numbered(), Left: engine.IsLeft(f.Claim)}
 	if len(st.Problems) == 0 { // otherwise something does need doing

@@ -13,7 +13,7 @@ import (
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/own/owner"
+	"github.com/s3fence/s3fence/internal/owner"
 )
 
 // An Ownership is a scope that the gateway writes under, and what it writes there.

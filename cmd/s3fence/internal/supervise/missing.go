@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/s3fence/s3fence/internal/own/scope"
+	"github.com/s3fence/s3fence/internal/scope"
 )
 
 // name matches a short flag, or else a long flag, a variable's name or a path, which may have a drive.

@@ -1,0 +1,74 @@
+package owner
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/scope"
+)
+
+// pretend creates the scope in an in-memory draft, so that a dry run can show what its first owner would do.
+func (o *Owner) pretend(ctx context.Context, found scope.Scope) (err error) {
+	s := o.scope
+	if _, ok := s.Site.Options.RootStore.(*draft); !ok {
+		return &engine.Refusal{Reason: engine.ErrFenceLost, URL: s.URL, Detail: "its fence has just disappeared"}
+	}
+	defer func() {
+		if err == nil {
+			s.Site.Notef("%s would become a scope", s.URL)
+		}
+	}()
+	if s.Numbered() {
+		_, err = found.CreateNumbered(ctx, o.Guard)
+		return err
+	}
+	id := engine.IssuerID{1}
+	if _, err = o.Guard.MakeExclusive(ctx, s.Name, engine.ExclusiveOptions{Issuer: id, Owns: []string{s.URL}}); err != nil {
+		return err
+	}
+	if o.Token, err = engine.NewToken(id, s.Name, 1); err == nil {
+		o.Token, err = o.Token.Exclusive(s.Site.Home)
+	}
+	return err
+}
+
+// A draft is a bucket whose writes stay in memory.
+type draft struct {
+	engine.Store
+	written sync.Map // of drafted, by key
+}
+
+type drafted struct {
+	engine.Object
+	body []byte
+}
+
+// Put implements engine.Store. It has one writer, so it checks no condition.
+func (d *draft) Put(_ context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
+	body, err := io.ReadAll(req.Body.Reader())
+	now := time.Now()
+	obj := engine.Object{ETag: rand.Text(), Size: int64(len(body)), LastModified: now, Date: now, Headers: req.Headers}
+	d.written.Store(key, drafted{obj, body})
+	return engine.PutResult{ETag: obj.ETag, Date: now}, err
+}
+
+// Get implements engine.Store.
+func (d *draft) Get(ctx context.Context, key string, opts engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
+	if w, ok := d.written.Load(key); ok {
+		return w.(drafted).Object, io.NopCloser(bytes.NewReader(w.(drafted).body)), nil
+	}
+	return d.Store.Get(ctx, key, opts)
+}
+
+// Head implements engine.Store.
+func (d *draft) Head(ctx context.Context, key string, opts engine.HeadOptions) (engine.Object, error) {
+	if w, ok := d.written.Load(key); ok {
+		return w.(drafted).Object, nil
+	}
+	return d.Store.Head(ctx, key, opts)
+}

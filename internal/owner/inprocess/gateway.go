@@ -1,0 +1,266 @@
+// Package inprocess is the plumbing of s3fence.Owner.Client: an S3 client whose requests go to a gateway in the
+// same process.
+package inprocess
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/credentials"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/smithy-go/middleware"
+
+	"github.com/s3fence/s3fence/gateway"
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
+	"github.com/s3fence/s3fence/internal/owner"
+	"github.com/s3fence/s3fence/internal/site"
+	"github.com/s3fence/s3fence/internal/store/address"
+)
+
+// A Gateway is a gateway, and a client that reaches it through in-memory pipes.
+type Gateway struct {
+	Client *s3.Client
+	// CutOff, unless nil, returns why an invocation may no longer write, or nil if it may. Set it before
+	// the client is used.
+	CutOff func() error
+
+	stopper *owner.Stopper
+	server  *http.Server
+	held    *owner.Owner
+	scope   string // as passed to Own
+	closed  atomic.Bool
+}
+
+// errClosed is the error of a write after [Gateway.Close]. Another owner may have started since.
+var errClosed = fmt.Errorf("%w: %w", engine.ErrLeaseLost, owner.ErrClosed)
+
+// Late returns the reason why the owner may no longer write, or nil.
+func (gw *Gateway) Late() error {
+	if gw.CutOff != nil {
+		if why := gw.CutOff(); why != nil {
+			gw.held.FenceOut(why)
+		}
+	}
+	// The cause of a cut-off can be that an outer owner was closed.
+	cause := context.Cause(gw.held.Context())
+	if errors.Is(cause, sentinel.ErrCutOff) || (cause != nil && !errors.Is(cause, owner.ErrClosed)) {
+		return Cause(cause, gw.scope)
+	}
+	if gw.closed.Load() {
+		return errClosed
+	}
+	return nil
+}
+
+// refuseIfLate runs before each write. It ensures that an invocation's writes are refused by the time
+// its work sees a cancelled context, even if the goroutine that stops the gateway has not run yet.
+func (gw *Gateway) refuseIfLate(ctx context.Context) {
+	if gw.CutOff == nil {
+		return
+	}
+	if why := gw.Late(); why != nil {
+		gw.stopper.Refuse(ctx, why)
+	}
+}
+
+// sequence returns the function that numbers a session's writes. The function fails once the Gateway is closed,
+// which ends the session.
+func (gw *Gateway) sequence() func(context.Context) (int64, error) {
+	var last atomic.Int64
+	return func(context.Context) (int64, error) {
+		if gw.closed.Load() {
+			return 0, gw.Late()
+		}
+		return last.Add(1), nil
+	}
+}
+
+// Open claims the scope, and returns a Gateway for its prefixes and the session for its first prefix.
+func Open(ctx context.Context, like *s3.Client, s *owner.Scope, held *owner.Owner, scope string) (*Gateway, *engine.Session, error) {
+	gw := &Gateway{held: held, scope: scope}
+	c := &calls{gateway: gw, buckets: make(map[string]url.URL)}
+	key := gateway.NewKey()
+	var others sync.Map // the Guards of other buckets, whose clients remember the store's clock
+	var opened atomic.Int64
+	o := gateway.Options{
+		Keys: []gateway.Key{key}, Buckets: make(map[string]gateway.Bucket), Logger: OnlyWarnings(s.Site.Options.Logger),
+		OtherBucket: func(ctx context.Context, name string) (gateway.Bucket, error) {
+			b, err := s.Site.Bucket(ctx, name)
+			if err != nil {
+				return gateway.Bucket{}, err
+			}
+			g, known := others.LoadOrStore(name, engine.New(b.Store, nil))
+			if !known && opened.Add(1)%1024 == 0 { // this bounds the memory
+				others.Clear()
+			}
+			return served(b, name, g.(*engine.Guard)), nil
+		},
+		Observe: func(e gateway.Event) {
+			if why := s.Loss(e); why != nil {
+				held.FenceOut(why)
+			}
+		},
+	}
+	owns, err := s.Owns(ctx, held.Guard)
+	if err != nil {
+		return nil, nil, err
+	}
+	o.Hint = func(c engine.Cure) string {
+		if c.Kind == engine.CureServe { // the caller cannot configure this gateway
+			return outside(held, owns, c.URL)
+		}
+		return c.String()
+	}
+	places, err := owner.Places(owns)
+	if err != nil {
+		return nil, nil, err
+	}
+	err = owner.OpenSessions(&o, places, func(bucket string) (session *engine.Session, err error) {
+		o.Buckets[bucket], session, err = gw.enter(ctx, s, bucket)
+		if err == nil {
+			c.buckets[bucket], err = locate(ctx, s, bucket)
+		}
+		return session, err
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	g, err := gateway.New(o)
+	if err != nil {
+		return nil, nil, err
+	}
+	gw.stopper = owner.NewStopper(g)
+	l := &pipes{conns: make(chan net.Conn), closed: make(chan struct{})}
+	gw.server = &http.Server{Handler: c.contexts.serve(g), ReadHeaderTimeout: time.Minute}
+	go func() { _ = gw.server.Serve(l) }() // it ends only when it is closed
+
+	c.pipes = &http.Transport{DialTLSContext: l.dial, DialContext: dialNothing, DisableCompression: true}
+	// The SDK sends an unseekable body only over TLS, so the pipes pose as an https endpoint.
+	client := s3.Options{
+		Region: "us-east-1", BaseEndpoint: aws.String("https://" + pipeHost), UsePathStyle: true,
+		Credentials: credentials.NewStaticCredentialsProvider(key.Access, key.Secret, ""),
+		HTTPClient:  &http.Client{Transport: c},
+		APIOptions:  []func(*middleware.Stack) error{c.install},
+	}
+	if like != nil {
+		theirs := like.Options()
+		client.Region = cmp.Or(theirs.Region, client.Region)
+		client.RequestChecksumCalculation = theirs.RequestChecksumCalculation
+		client.ResponseChecksumValidation = theirs.ResponseChecksumValidation
+		client.Retryer = theirs.Retryer
+		client.APIOptions = append(client.APIOptions, forReads(theirs.APIOptions))
+	}
+	gw.Client = s3.New(client)
+	return gw, (*engine.Session)(o.Scopes[0].Session), nil
+}
+
+// enter opens one of the scope's buckets for the gateway.
+func (gw *Gateway) enter(ctx context.Context, s *owner.Scope, name string) (gateway.Bucket, *engine.Session, error) {
+	b, err := s.Site.Bucket(ctx, name)
+	g := gw.held.Guard // this Guard watches the fence
+	if err == nil && g.Store().URL("") != b.Store.URL("") {
+		g, err = s.Guard(ctx, name)
+	}
+	if err != nil {
+		return gateway.Bucket{}, nil, err
+	}
+	session, err := gw.held.Session(ctx, g, gw.sequence())
+	return served(b, name, g), session, err
+}
+
+// locate returns the URL of a bucket in its store. The embedded store has only s3:// URLs.
+func locate(ctx context.Context, s *owner.Scope, name string) (url.URL, error) {
+	b, err := s.Site.Bucket(ctx, name)
+	if err != nil || b.Client == nil {
+		return url.URL{Scheme: "s3", Host: name, Path: "/"}, err
+	}
+	return address.Bucket(ctx, b.Client, name)
+}
+
+func served(b site.Bucket, name string, g *engine.Guard) gateway.Bucket {
+	if b.Client == nil {
+		return gateway.Bucket{Guard: (*guard.Guard)(g), Forward: gateway.FromStore(front.Seal(b.Store))}
+	}
+	return gateway.Bucket{Guard: (*guard.Guard)(g), Forward: forwarderOf(b.Client, name, b.Options)}
+}
+
+// Refuse aborts the writes in progress, and refuses later ones.
+func (gw *Gateway) Refuse(ctx context.Context, why error) {
+	_ = gw.stopper.Stop(ctx, why) // closing the owner waits for the remaining requests
+}
+
+// Close refuses all further writes, and closes the client's connections.
+func (gw *Gateway) Close(ctx context.Context) {
+	gw.closed.Store(true)
+	gw.Refuse(ctx, owner.ErrClosed)
+	_ = gw.server.Close() // closing pipes can't fail
+}
+
+// StopAndRelease stops the writes for the reason why, and releases the scope.
+func (gw *Gateway) StopAndRelease(ctx context.Context, why error) error {
+	return gw.stopper.StopAndRelease(ctx, why, gw.held.Close)
+}
+
+// Disconnect is [Gateway.Close] for a caller that does not wait. It ends the owner's context, and leaves the
+// rest to whoever watches that context.
+func (gw *Gateway) Disconnect() {
+	gw.closed.Store(true)
+	gw.held.FenceOut(owner.ErrClosed)
+	_ = gw.server.Close() // closing pipes can't fail
+}
+
+// pipes is a listener whose connections stay in memory.
+type pipes struct {
+	conns   chan net.Conn
+	closed  chan struct{}
+	closing sync.Once
+}
+
+func (p *pipes) dial(context.Context, string, string) (net.Conn, error) {
+	client, server := net.Pipe()
+	select {
+	case p.conns <- server:
+		return client, nil
+	case <-p.closed:
+		return nil, finalError{owner.ErrClosed}
+	}
+}
+
+// A finalError is an error that the SDK must not retry.
+type finalError struct{ error }
+
+func (e finalError) Unwrap() error { return e.error }
+
+// RetryableError tells the SDK not to retry.
+func (finalError) RetryableError() bool { return false }
+
+// Accept implements net.Listener.
+func (p *pipes) Accept() (net.Conn, error) {
+	select {
+	case c := <-p.conns:
+		return c, nil
+	case <-p.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+// Close implements net.Listener.
+func (p *pipes) Close() error {
+	p.closing.Do(func() { close(p.closed) })
+	return nil
+}
+
+// Addr implements net.Listener.
+func (*pipes) Addr() net.Addr { return &net.UnixAddr{Net: "pipe"} }

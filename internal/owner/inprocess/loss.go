@@ -1,0 +1,49 @@
+package inprocess
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+
+	"github.com/s3fence/s3fence/internal/base/lostscope"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/owner"
+	"github.com/s3fence/s3fence/internal/store/sdkerr"
+)
+
+// Cause returns why an owner's context has ended, in the form in which its calls report that. url is the scope as
+// it was passed to Own.
+func Cause(why error, url string) error {
+	why = Show(why, url)
+	if errors.Is(why, owner.ErrClosed) || errors.Is(why, sentinel.ErrCutOff) {
+		return why
+	}
+	return lostscope.Mark(StaleIfReplaced(why))
+}
+
+// StaleIfReplaced lets the error of a lease that was taken over match [engine.ErrStale] too, since an owner may
+// notice either loss first.
+func StaleIfReplaced(err error) error {
+	if errors.Is(err, sentinel.ErrReplaced) {
+		return sdkerr.Worded(err.Error(), errors.Join(err, engine.ErrStale))
+	}
+	return err
+}
+
+// A Loss observes an owner's Guards, and keeps the first refusal that a newer owner has caused in one of
+// their sessions.
+type Loss struct {
+	first atomic.Pointer[engine.Refusal]
+}
+
+// Begin implements [engine.Observer].
+func (*Loss) Begin(ctx context.Context, _ engine.Operation) (context.Context, func(engine.Completion)) {
+	return ctx, func(engine.Completion) {}
+}
+
+// FencedOut is called by an [engine.Session].
+func (l *Loss) FencedOut(r engine.Refusal) { l.first.CompareAndSwap(nil, &r) }
+
+// Refusal returns that refusal, or nil.
+func (l *Loss) Refusal() *engine.Refusal { return l.first.Load() }

@@ -1,0 +1,65 @@
+package scope
+
+import (
+	"context"
+
+	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/site"
+)
+
+// These lookups are used only to choose a hint, so they treat anything that they can't read as absent.
+
+// WasLeft reports whether a scope that has written in bucket is known to have been left.
+func WasLeft(ctx context.Context, at site.Site, bucket, name string) bool {
+	g, err := at.For(name).ReadingGuard(ctx, bucket)
+	if err != nil {
+		return false
+	}
+	state, _ := g.ScopeState(ctx, "", name)
+	return engine.IsLeft(state.Claim)
+}
+
+// OwnerOf returns an exclusive scope that is known to own a prefix or a part of it, or nil.
+func OwnerOf(ctx context.Context, at site.Site, folder string) *engine.ExclusiveScope {
+	g, err := at.ReadingGuard(ctx, bucketOf(folder))
+	if err != nil {
+		return nil
+	}
+	for f, err := range g.Overlapping(ctx, folder) {
+		if err == nil && !engine.IsLeft(f.Claim()) {
+			return f
+		}
+	}
+	return nil
+}
+
+// SharedAt returns a named scope that has written under a prefix which no exclusive scope owns, or "" if it
+// finds none. It looks only at the prefix's [engine.Guard.Traces].
+func SharedAt(ctx context.Context, at site.Site, folder string) string {
+	g, err := at.ReadingGuard(ctx, bucketOf(folder))
+	if err != nil {
+		return ""
+	}
+	for t, err := range g.Traces(ctx, folder) {
+		if err != nil {
+			return ""
+		}
+		if _, ofURL := Bucket(t.Scope); !ofURL && !engine.IsOwn(t.URL) {
+			return t.Scope
+		}
+	}
+	return ""
+}
+
+// StateOf returns what the fence of a named scope shows. Without a root or a home, it looks at the top level of
+// the bucket near. known is false if there is no place to look, or if the fence can't be read.
+func StateOf(ctx context.Context, at site.Site, near, name string) (state engine.ScopeState, known bool) {
+	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
+	defer cancel()
+	g, _ := at.RootGuard(ctx, near)
+	if g == nil {
+		return state, false
+	}
+	state, err := g.ScopeState(ctx, "", name)
+	return state, err == nil
+}

@@ -1,0 +1,73 @@
+package scope
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/s3fence/s3fence/internal/engine"
+)
+
+// readOwners reads the list of owners under h, and compares it with the fence that st has. An owner that only
+// deleted, or found nothing to do, has left its number nowhere else. readOwners returns the highest number that the
+// two show, nil if there is none.
+func (in *inspection) readOwners(ctx context.Context, st *ScopeStatus, h home, scopeHome string) *engine.Record {
+	g := in.reader(h)
+	claim := st.Fence.Claim
+	var owners []engine.Owner
+	var err error
+	if claim != nil {
+		owners, err = g.Owners(ctx, "", st.Scope)
+		st.Owners = owners
+	} else { // the list is only evidence, which a role need not be allowed to read
+		owners, err = ReadOwners(ctx, g, "", st.Scope)
+		err = unlessDenied(err)
+	}
+	st.note(err)
+	if len(owners) == 0 {
+		return claim
+	}
+	last := lastOwner(owners, cmp.Or(st.Fence.Issuer, owners[0].Issuer), st.Scope)
+	if last == nil || (claim != nil && claim.Number >= last.Number) {
+		return claim
+	}
+	if st.Fence.Issuer == (engine.IssuerID{}) || len(st.Problems) > 0 {
+		return last
+	}
+	// That owner may have claimed the scope since the fence was read.
+	now, err := in.reader(h).ScopeState(ctx, scopeHome, st.Scope)
+	st.note(err)
+	if err == nil && (now.Claim == nil || now.Claim.Number < last.Number) {
+		st.note(restoredFence(now, last, g.Home()))
+	}
+	return last
+}
+
+// lastOwner returns the highest claim with this issuer id in the list of owners of a scope, or nil.
+func lastOwner(owners []engine.Owner, id engine.IssuerID, name string) (last *engine.Record) {
+	for _, o := range owners {
+		if o.Issuer == id && (last == nil || o.Number > last.Number) {
+			last = &engine.Record{Issuer: id, Scope: name, Number: o.Number, Sequence: 1, State: engine.Live}
+		}
+	}
+	return last
+}
+
+// restoredFence returns the problem of a fence under root that is below last, a claim in its list of owners.
+func restoredFence(fence engine.ScopeState, last *engine.Record, root string) error {
+	const restored = ", so an older fence was restored, and admits stale tokens"
+	r := &engine.Refusal{
+		Reason: engine.ErrFenceLost, URL: fence.URL,
+		Detail: "its list of owners shows that token " + last.Issuer.Label(last.Number) + " has claimed the scope" + restored,
+	}
+	switch {
+	case engine.IsLeft(last):
+		r.Detail = "its list of owners shows that the scope was left" + restored + "; leave the scope again"
+	case fence.Exclusive != nil:
+		r.Cures = []engine.Cure{{Kind: engine.CureRebuildFence, Scope: last.Scope, Root: root, Issuer: last.Issuer, Fence: last.Fence()}}
+	case last.Issuer.Numbered():
+		r.Detail += "; repeat the scope's init with that number"
+	default:
+		r.Cures = []engine.Cure{{Kind: engine.CureReconcile, Scope: last.Scope}}
+	}
+	return r
+}

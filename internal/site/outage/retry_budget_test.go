@@ -1,0 +1,110 @@
+package outage_test
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"log/slog"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/credentials"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
+	"github.com/s3fence/s3fence/internal/site/outage"
+	"github.com/s3fence/s3fence/internal/testhelp/bubble"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
+	"github.com/s3fence/s3fence/s3store"
+)
+
+func guardOver(client aws.HTTPClient, p *outage.RetryBudget) *engine.Guard {
+	c := s3.New(s3.Options{
+		Region: "us-east-1", BaseEndpoint: new(bubble.URL), UsePathStyle: true, HTTPClient: client,
+		Credentials: credentials.NewStaticCredentialsProvider("key", "secret", ""),
+	})
+	return vouched.Guard(front.Unseal(s3store.New(c, "bucket", &s3store.Options{Patience: p})), &engine.Options{Backoff: func(int) time.Duration { return time.Second }})
+}
+
+func TestPatience(t *testing.T) {
+	const attempts = 9 * time.Second
+	refused := errors.New("connection refused")
+	none := func(*outage.RetryBudget) {}
+	minute := func(p *outage.RetryBudget) { p.Until(time.Now().Add(time.Minute)) }
+	each := func(p *outage.RetryBudget) { p.PerOutage(time.Minute) }
+	hurried := func(p *outage.RetryBudget) {
+		p.Hurry()
+		each(p)
+	}
+	for name, tt := range map[string]struct {
+		set          func(*outage.RetryBudget)
+		fault        error
+		lasts, takes time.Duration
+		warnings     int
+	}{
+		"none":                         {none, refused, time.Hour, attempts, 0},
+		"a deadline before ten tries":  {func(p *outage.RetryBudget) { p.Until(time.Now().Add(time.Second)) }, refused, time.Hour, attempts, 0},
+		"a hiccup":                     {minute, refused, 3 * time.Second, 3 * time.Second, 0},
+		"an outage":                    {minute, refused, 25 * time.Second, 25 * time.Second, 1},
+		"past the deadline":            {minute, refused, time.Hour, time.Minute, 1},
+		"too long":                     {each, refused, time.Hour, attempts + time.Minute, 1},
+		"hurried":                      {hurried, refused, time.Hour, attempts, 0},
+		"a mistyped host":              {none, &net.DNSError{IsNotFound: true}, time.Hour, time.Second, 0},
+		"a host that comes back":       {minute, &net.DNSError{IsNotFound: true}, 25 * time.Second, 25 * time.Second, 1},
+		"a wrong certificate at first": {minute, x509.UnknownAuthorityError{}, time.Hour, 0, 0},
+		"a wrong certificate later":    {each, x509.UnknownAuthorityError{}, 25 * time.Second, 25 * time.Second, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var log strings.Builder
+				p := outage.NewRetryBudget(slog.New(slog.NewTextHandler(&log, nil)))
+				tt.set(p)
+				begun := time.Now()
+				dial := bubble.Serve(t, http.NotFoundHandler())
+				g := guardOver(&http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+					if time.Since(begun) < tt.lasts {
+						return nil, tt.fault
+					}
+					return dial(ctx, network, address)
+				}}}, p)
+				_, err := g.Stat(t.Context(), "key")
+				answered := errors.Is(err, engine.ErrNotFound)
+				if took := time.Since(begun); took != tt.takes || answered != (tt.lasts == tt.takes) {
+					t.Errorf("after %v, want %v: %v", took, tt.takes, err)
+				}
+				if strings.Count(log.String(), "waiting") != tt.warnings {
+					t.Errorf("want %d warnings in %q", tt.warnings, &log)
+				}
+			})
+		})
+	}
+}
+
+func TestEachOutageIsWaitedForOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := outage.NewRetryBudget(slog.New(slog.DiscardHandler))
+		p.PerOutage(10 * time.Minute)
+		waits := func(cause error, want time.Duration) {
+			t.Helper()
+			begun := time.Now()
+			for again := true; again; {
+				again = p.Pause(t.Context(), cause)
+			}
+			if got := time.Since(begun); got != want {
+				t.Errorf("it waited %v for %v, want %v", got, cause, want)
+			}
+		}
+		waits(engine.ErrDenied, 0)
+		waits(engine.ErrNotSent, 10*time.Minute)
+		time.Sleep(2 * outage.MaxSilence) // the next call uses up its attempts
+		waits(engine.ErrNotSent, 0)
+		time.Sleep(time.Hour)
+		waits(engine.ErrNotSent, 10*time.Minute)
+	})
+}

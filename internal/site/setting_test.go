@@ -1,0 +1,50 @@
+package site_test
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/site"
+)
+
+func TestWarningsOutlastAThrottledRequest(t *testing.T) {
+	for _, c := range []struct {
+		warn         func(site.Site, context.Context, string)
+		of, document string
+	}{
+		{site.Site.WarnOfExpiry, "s3://bucket/", "<LifecycleConfiguration><Rule><Status>Enabled</Status><Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>"},
+		{site.Site.WarnOfReplication, "bucket", "<ReplicationConfiguration><Rule><Status>Enabled</Status></Rule></ReplicationConfiguration>"},
+		{site.Site.WarnOfSuspension, "bucket", "<VersioningConfiguration><Status>Suspended</Status></VersioningConfiguration>"},
+	} {
+		for status, retried := range map[int]bool{http.StatusServiceUnavailable: true, http.StatusTooManyRequests: true, http.StatusForbidden: false} {
+			var failed atomic.Bool
+			store := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if r.Method == http.MethodGet && !failed.Swap(true) {
+					w.WriteHeader(status)
+					return
+				}
+				fmt.Fprint(w, c.document)
+			}))
+			t.Cleanup(store.Close)
+			var log strings.Builder
+			c.warn(site.New(site.Site{
+				Options: engine.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))},
+				Bucket: func(_ context.Context, name string) (site.Bucket, error) {
+					return site.Remote(s3.New(s3.Options{Region: "r", BaseEndpoint: &store.URL, UsePathStyle: true}), name, nil)
+				},
+			}), t.Context(), c.of)
+			if (log.Len() > 0) != retried {
+				t.Errorf("%.25s after %d: %q", c.document, status, &log)
+			}
+		}
+	}
+}

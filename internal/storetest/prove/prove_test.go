@@ -1,0 +1,698 @@
+package prove_test
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
+	"github.com/s3fence/s3fence/internal/storetest/prove"
+	"github.com/s3fence/s3fence/internal/testhelp/golden"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
+	"github.com/s3fence/s3fence/internal/testhelp/servers"
+	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
+	"github.com/s3fence/s3fence/internal/testhelp/tier"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
+	"github.com/s3fence/s3fence/s3store"
+)
+
+func limited(context.Context) (engine.Profile, error) {
+	return engine.Profile{Pass: true, TimeLimited: true}, nil
+}
+
+// Every claim holds on a store that does what S3 does, and nothing is left behind.
+func TestClaimsHold(t *testing.T) {
+	for name, profile := range map[string]engine.ProfileSource{"limited": limited, "no time limits": nil} {
+		t.Run(name, func(t *testing.T) {
+			m := mems3.New()
+			if profile == nil {
+				m.Bucket.UniqueETags = true
+			}
+			results, err := prove.Run(t.Context(), prove.Target{Store: m, Profile: profile, Prefix: "p"})
+			if err != nil || len(results) != len(prove.Claims()) {
+				t.Errorf("%d results, %v", len(results), err)
+			}
+			for _, r := range results {
+				if r.Err != nil {
+					t.Errorf("%s: %v", r.Claim.Name, r.Err)
+				}
+			}
+			for l, err := range m.List(t.Context(), engine.ListOptions{}) {
+				t.Errorf("left behind: %s, %v", l.Key, err)
+			}
+		})
+	}
+	if _, err := prove.Run(t.Context(), prove.Target{Store: mems3.New()}, "no such"); !errors.Is(err, engine.ErrInvalid) {
+		t.Error(err)
+	}
+}
+
+// careless is a store with a fault.
+type careless struct {
+	*mems3.Store
+	// conditions are ignored; metadata is lost on the way; reads of an object have the
+	// metadata that it had before its last write.
+	conditions, metadata, torn bool
+	before                     *sync.Map
+}
+
+func (c careless) condition(ctx context.Context, key string, cond engine.Condition) engine.Condition {
+	o, err := c.Head(ctx, key, engine.HeadOptions{})
+	c.before.Store(key, o.Metadata)
+	switch {
+	case !c.conditions:
+		return cond
+	case err == nil:
+		return engine.IfMatch(o.ETag)
+	}
+	return engine.IfAbsent()
+}
+
+func (c careless) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
+	req.Condition = c.condition(ctx, key, req.Condition)
+	if c.metadata {
+		req.Headers.Metadata = nil
+	}
+	return c.Store.Put(ctx, key, req)
+}
+
+func (c careless) CompleteUpload(ctx context.Context, up engine.Upload, req engine.CompleteRequest) (engine.PutResult, error) {
+	req.Condition = c.condition(ctx, up.Key, req.Condition)
+	return c.Store.CompleteUpload(ctx, up, req)
+}
+
+func (c careless) Get(ctx context.Context, key string, opts engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
+	o, r, err := c.Store.Get(ctx, key, opts)
+	if old, ok := c.before.Load(key); ok && c.torn && err == nil && old.(map[string]string) != nil {
+		o.Metadata = old.(map[string]string)
+	}
+	return o, r, err
+}
+
+// Each claim is broken without the guard, or on a store that lacks what the claim rests on.
+func TestClaimsBroken(t *testing.T) {
+	broken := map[string]bool{}
+	for name, tt := range map[string]struct {
+		store careless
+		plain bool
+		wants []string
+	}{
+		"without the guard": {careless{}, true, []string{
+			"older", "equal", "missing", "paused", "same-bytes", "large", "deleted", "new-keys",
+			"other-scope", "twice", "repeated", "lost-answer", "other-counter", "unfenced",
+		}},
+		"conditions are ignored": {careless{conditions: true}, false, []string{"paused", "same-bytes", "large", "twice"}},
+		"metadata is lost":       {careless{metadata: true}, false, []string{"together"}},
+		"reads are torn":         {careless{torn: true}, false, []string{"together"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			tt.store.Store, tt.store.before = mems3.New(), &sync.Map{}
+			tt.store.Bucket.UniqueETags = true
+			results, err := prove.Run(t.Context(), prove.Target{Store: tt.store, Plain: tt.plain})
+			if err != nil || len(results) != len(prove.Claims()) {
+				t.Errorf("%d results, %v", len(results), err)
+			}
+			for _, r := range results {
+				t.Logf("%s: %v", r.Claim.Name, r.Err)
+				is := errors.Is(r.Err, prove.ErrBroken)
+				broken[r.Claim.Name] = broken[r.Claim.Name] || is
+				switch want := slices.Contains(tt.wants, r.Claim.Name); {
+				case want && !is:
+					t.Errorf("%s is not broken: %v", r.Claim.Name, r.Err)
+				case !want && tt.plain && r.Err != nil:
+					t.Errorf("%s does not hold: %v", r.Claim.Name, r.Err)
+				}
+			}
+		})
+	}
+	for _, c := range prove.Claims() {
+		if !broken[c.Name] {
+			t.Errorf("nothing breaks %s, so it shows nothing", c.Name)
+		}
+	}
+}
+
+// The run touches nothing outside of its own folder, and leaves nothing behind wherever it is
+// interrupted.
+func TestClaimsInterrupted(t *testing.T) {
+	run := func(t *testing.T, at int) (requests int) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		m := mems3.New()
+		m.Bucket.UniqueETags = true
+		var mu sync.Mutex
+		m.Before = func(op, key string) error {
+			mu.Lock()
+			defer mu.Unlock()
+			if requests++; requests == at {
+				cancel()
+			}
+			if ok, err := regexp.MatchString("^some/where/s3fence-prove-[0-9a-f]{16}/", key); !ok || err != nil {
+				t.Errorf("%s of %q", op, key)
+			}
+			return nil
+		}
+		before := []string{"some/where/s3fence-prove-", "some/where/x", "some/where"}
+		hook := m.Before
+		m.Before = nil
+		for _, key := range before {
+			if _, err := m.Put(ctx, key, engine.PutRequest{Condition: engine.IfAbsent()}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		m.Before = hook
+		_, err := prove.Run(ctx, prove.Target{Store: m, Prefix: "some/where"})
+		if (ctx.Err() != nil) != errors.Is(err, context.Canceled) {
+			t.Errorf("at %d: %v", at, err)
+		}
+		m.Before = nil
+		for l, err := range m.List(t.Context(), engine.ListOptions{}) {
+			if err != nil || !slices.Contains(before, l.Key) {
+				t.Errorf("at %d: left behind: %s, %v", at, l.Key, err)
+			}
+		}
+		for up, err := range m.Uploads(t.Context(), "") {
+			t.Errorf("at %d: left behind: an upload of %s, %v", at, up.Key, err)
+		}
+		return requests
+	}
+	all := run(t, 0)
+	if all < 100 {
+		t.Fatalf("%d requests", all)
+	}
+	for at := 1; at <= all; at += 1 + all/10 {
+		t.Run(strconv.Itoa(at), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { run(t, at) })
+		})
+	}
+}
+
+const page = "testdata/scenarios.md"
+
+var update = flag.Bool("update", false, "write into the tables in testdata what the code says")
+
+// The table that the page on verification links to lists the claims in the code, each with its scenario.
+func TestClaimsDocumented(t *testing.T) {
+	var b strings.Builder
+	b.WriteString("| guarantee | scenario | what the scenario does |\n|---|---|---|\n")
+	for _, c := range slices.Concat(prove.Claims(), prove.ExclusiveClaims()) {
+		fmt.Fprintf(&b, "| %s | `%s` | %s |\n", c.Says, c.Name, c.Shown)
+	}
+	golden.Section(t, page, "claims", b.String(), *update)
+}
+
+func TestMain(m *testing.M) { os.Exit(serverstest.Main(m)) }
+
+// Every claim holds on MinIO, through both SDKs, on an ordinary bucket and with KMS there.
+func TestClaimsOnMinIO(t *testing.T) {
+	for name, server := range map[string]func(testing.TB) *servers.Server{"kms": serverstest.SharedMinIO, "no kms": serverstest.SharedMinIONoKMS} {
+		t.Run(name, func(t *testing.T) {
+			m := server(t)
+			bucket := serverstest.Name(t)
+			c := serverstest.S3Client(m)
+			if _, err := c.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket}); err != nil {
+				t.Fatal(err)
+			}
+			for sdk, target := range map[string]prove.Target{
+				"aws":      {Store: front.Unseal(s3store.New(c, bucket, nil))},
+				"minio-go": {Store: front.Unseal(s3store.NewMinIO(serverstest.MinIOClient(t, m), bucket, nil))},
+			} {
+				target.Exclusive, target.Profile = true, func(context.Context) (engine.Profile, error) {
+					return engine.Profile{Pass: true, TimeLimited: true, LimitedWrites: true}, nil
+				}
+				results, err := prove.Run(t.Context(), target)
+				if err != nil || len(results) != len(prove.Claims())+len(prove.ExclusiveClaims()) {
+					t.Error(len(results), err)
+				}
+				for _, r := range results {
+					if r.Err != nil {
+						t.Errorf("%s: %s: %v", sdk, r.Claim.Name, r.Err)
+					}
+				}
+			}
+			out, err := c.ListObjectsV2(t.Context(), &s3.ListObjectsV2Input{Bucket: &bucket})
+			if err != nil || len(out.Contents) > 0 {
+				t.Errorf("left behind: %v, %v", out, err)
+			}
+		})
+	}
+}
+
+// A place is where a writer stops.
+type place string
+
+const (
+	beforeHead     place = "before it looks at the object"
+	beforeSend     place = "before its request is sent"
+	inBody         place = "while it sends the body"
+	requestLost    place = "its request is lost"
+	answerLost     place = "its request is applied, and the response is lost"
+	killedBefore   place = "killed before its request is sent; run again with the same write id"
+	killedAfter    place = "killed after its request was applied; run again with the same write id"
+	inParts        place = "multipart upload: between two parts"
+	beforeComplete place = "multipart upload: before the completion request"
+	completionLost place = "multipart upload: the completion is applied, and the response is lost"
+)
+
+var places = []place{
+	beforeHead, beforeSend, inBody, requestLost, answerLost, killedBefore, killedAfter,
+	inParts, beforeComplete, completionLost,
+}
+
+// stopping is the store of a writer that stops once.
+type stopping struct {
+	engine.Store
+	key   string
+	at    place
+	do    func()
+	death func()
+
+	mu      sync.Mutex
+	stopped bool
+	// applied: a request of the writer became the object.
+	applied bool
+}
+
+var errNoAnswer = errors.New("no answer")
+
+// stop lets the others act if this is where the writer stops.
+func (s *stopping) stop(at place) bool {
+	s.mu.Lock()
+	is := s.at == at && !s.stopped
+	s.stopped = s.stopped || is
+	s.mu.Unlock()
+	if is {
+		s.do()
+	}
+	return is
+}
+
+// made records a request that the store accepted, and reports whether its response is lost.
+func (s *stopping) made(err error, lost ...place) error {
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	s.applied = true
+	s.mu.Unlock()
+	for _, at := range lost {
+		if s.stop(at) {
+			if at == killedAfter {
+				s.death()
+			}
+			return errNoAnswer
+		}
+	}
+	return nil
+}
+
+func (s *stopping) Head(ctx context.Context, key string, opts engine.HeadOptions) (engine.Object, error) {
+	if key == s.key {
+		s.stop(beforeHead)
+	}
+	return s.Store.Head(ctx, key, opts)
+}
+
+func (s *stopping) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
+	if key != s.key {
+		return s.Store.Put(ctx, key, req)
+	}
+	s.stop(beforeSend)
+	switch {
+	case s.stop(requestLost):
+		return engine.PutResult{}, errNoAnswer
+	case s.stop(killedBefore):
+		s.death()
+		return engine.PutResult{}, errors.Join(engine.ErrNotSent, ctx.Err())
+	}
+	req.Body = engine.ReaderAt(stoppingBody{req.Body.Reader(), s}, req.Body.Size())
+	res, err := s.Store.Put(ctx, key, req)
+	if err = s.made(err, answerLost, killedAfter); err != nil {
+		res = engine.PutResult{}
+	}
+	return res, err
+}
+
+// stoppingBody is a body whose second half is late.
+type stoppingBody struct {
+	*io.SectionReader
+	s *stopping
+}
+
+func (b stoppingBody) ReadAt(p []byte, off int64) (int, error) {
+	half := b.Size() / 2
+	if off < half && off+int64(len(p)) > half {
+		p = p[:half-off]
+		n, err := b.SectionReader.ReadAt(p, off)
+		return n, err
+	}
+	if off == half {
+		b.s.stop(inBody)
+	}
+	return b.SectionReader.ReadAt(p, off)
+}
+
+func (s *stopping) UploadPart(ctx context.Context, up engine.Upload, number int, body engine.Body) (engine.Part, error) {
+	if number == 2 {
+		s.stop(inParts)
+	}
+	return s.Store.UploadPart(ctx, up, number, body)
+}
+
+func (s *stopping) CompleteUpload(ctx context.Context, up engine.Upload, req engine.CompleteRequest) (engine.PutResult, error) {
+	s.stop(beforeComplete)
+	res, err := s.Store.CompleteUpload(ctx, up, req)
+	if err = s.made(err, completionLost); err != nil {
+		res = engine.PutResult{}
+	}
+	return res, err
+}
+
+// A matrixCell is one combination: the object's store, and who acts.
+type matrixCell struct {
+	store   engine.Store
+	folder  string
+	profile engine.ProfileSource
+	// wait makes the others wait until bytes may be rewritten, on stores where ETags can come
+	// back. That takes some minutes on a simulated clock.
+	wait func(engine.Waiting)
+	body string // the writer's
+}
+
+// errTooLong: the others would have to wait, and can't here.
+var errTooLong = errors.New("it takes minutes")
+
+const (
+	wasBefore = "what was there before"
+	tooLarge  = 2 * engine.MinPart // for one PUT
+)
+
+var large = strings.Repeat("w", tooLarge)
+
+func (s *matrixCell) key() string { return s.folder + "object" }
+
+func (s *matrixCell) guard(store engine.Store) *engine.Guard {
+	return vouched.Guard(store, &engine.Options{
+		Profile: s.profile, Root: s.folder, FenceMaxAge: engine.EveryWrite, Backoff: func(int) time.Duration { return 0 },
+	})
+}
+
+func (s *matrixCell) token(number int64) engine.Token {
+	tok, err := engine.NewToken(engine.IssuerID{7}, "matrix", number)
+	if err != nil {
+		panic(err)
+	}
+	return tok
+}
+
+// The writer has token 2. Token 1 wrote what was there before, and token 3 is newer.
+const former, writer, newer = 1, 2, 3
+
+func (s *matrixCell) put(ctx context.Context, number, sequence int64, body string) error {
+	_, err := s.guard(s.store).Put(ctx, s.token(number), s.key(), engine.Bytes([]byte(body)), &engine.PutOptions{Sequence: sequence, Wait: s.wait})
+	if errors.Is(err, engine.ErrRepeatableETag) && s.wait == nil {
+		return errTooLong
+	}
+	return err
+}
+
+// around writes with no guard.
+func (s *matrixCell) around(ctx context.Context) error {
+	cond := engine.IfAbsent()
+	if o, err := s.store.Head(ctx, s.key(), engine.HeadOptions{}); err == nil {
+		cond = engine.IfMatch(o.ETag)
+	}
+	_, err := s.store.Put(ctx, s.key(), engine.PutRequest{Condition: cond, Body: engine.Bytes([]byte("around"))})
+	return err
+}
+
+// meanwhile is what others do while the writer is stopped. Where guarded is set, it leaves the
+// newer owner's number at the key.
+var meanwhile = []struct {
+	name    string
+	guarded bool
+	do      func(context.Context, *matrixCell) error
+}{
+	{"nothing", false, func(context.Context, *matrixCell) error { return nil }},
+	{"a newer owner wrote", true, func(ctx context.Context, s *matrixCell) error { return s.put(ctx, newer, 1, "newer") }},
+	{"a newer owner wrote the writer's bytes", true, func(ctx context.Context, s *matrixCell) error { return s.put(ctx, newer, 1, s.body) }},
+	{"a newer owner wrote, and then restored the earlier bytes", true, func(ctx context.Context, s *matrixCell) error {
+		if err := s.put(ctx, newer, 1, "newer"); err != nil {
+			return err
+		}
+		return s.put(ctx, newer, 2, wasBefore)
+	}},
+	{"a newer owner deleted", true, func(ctx context.Context, s *matrixCell) error {
+		_, err := s.guard(s.store).Delete(ctx, s.token(newer), s.key(), nil)
+		if errors.Is(err, engine.ErrNotFound) { // a new key: create the object first
+			if err = s.put(ctx, newer, 1, "newer"); err == nil {
+				_, err = s.guard(s.store).Delete(ctx, s.token(newer), s.key(), &engine.DeleteOptions{Sequence: 2})
+			}
+		}
+		return err
+	}},
+	{"a newer owner claimed the scope", false, func(ctx context.Context, s *matrixCell) error {
+		_, err := s.guard(s.store).Claim(ctx, s.token(newer), nil)
+		return err
+	}},
+	{"the same owner wrote, with a higher sequence", false, func(ctx context.Context, s *matrixCell) error {
+		return s.put(ctx, writer, 2, "later")
+	}},
+	{"the object was overwritten without s3fence", false, func(ctx context.Context, s *matrixCell) error { return s.around(ctx) }},
+	{"the object was deleted without s3fence", false, func(ctx context.Context, s *matrixCell) error {
+		return s.store.Delete(ctx, s.key())
+	}},
+}
+
+// play runs one cell, checks the invariants and returns the result, or nothing if the cell
+// would take too long.
+func (s *matrixCell) play(t *testing.T, at place, with int, exists bool) string {
+	t.Helper()
+	ctx := t.Context()
+	if exists {
+		if err := s.put(ctx, former, 1, wasBefore); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.body = "writer's"
+	if strings.HasPrefix(string(at), "multipart") {
+		s.body = large
+	}
+	living, die := context.WithCancel(ctx)
+	defer die()
+	st := &stopping{Store: s.store, key: s.key(), at: at, death: die}
+	tooLong := false
+	st.do = func() {
+		err := meanwhile[with].do(ctx, s)
+		if tooLong = errors.Is(err, errTooLong); err != nil && !tooLong {
+			t.Errorf("%s, %s: the others: %v", at, meanwhile[with].name, err)
+		}
+	}
+	opts := engine.PutOptions{WriteID: engine.WriteID{1}, PartSize: engine.MinPart, Concurrency: 1}
+	write := func(ctx context.Context) (engine.Result, error) {
+		return s.guard(st).Put(ctx, s.token(writer), s.key(), engine.Bytes([]byte(s.body)), &opts)
+	}
+	res, err := write(living)
+	before := false // the next run is not responsible for what a killed run did
+	if living.Err() != nil {
+		before, st.applied = st.applied, false
+		res, err = write(ctx)
+	}
+	if !st.stopped {
+		t.Errorf("%s: it did not stop there", at)
+	}
+	if tooLong {
+		return ""
+	}
+	told := string(res.Outcome)
+	reason := engine.ReasonOf(err)
+	if err != nil {
+		if told = string(reason); told == "" {
+			t.Errorf("%s, %s: %v", at, meanwhile[with].name, err)
+		}
+	}
+	var refusal *engine.Refusal
+	unknown := reason == engine.ErrOutcomeUnknown || errors.As(err, &refusal) && refusal.MayHaveApplied
+	holds, number := s.holds(t, ctx)
+	switch {
+	case meanwhile[with].guarded && number != newer:
+		t.Errorf("%s, %s: the newer write is gone: %s", at, meanwhile[with].name, holds)
+	case err == nil && !st.applied && !before:
+		t.Errorf("%s, %s: told %s, and it never was", at, meanwhile[with].name, told)
+	case err != nil && !unknown && st.applied:
+		t.Errorf("%s, %s: told %s, and it was made", at, meanwhile[with].name, told)
+	}
+	if unknown && reason != engine.ErrOutcomeUnknown {
+		told += ", may have been applied"
+	}
+	return told + ": " + holds
+}
+
+// holds describes the final object and whose number it holds.
+func (s *matrixCell) holds(t *testing.T, ctx context.Context) (string, int64) {
+	t.Helper()
+	info, err := s.guard(s.store).Stat(ctx, s.key())
+	var number int64
+	if info.Record != nil {
+		number = info.Record.Number
+	}
+	switch {
+	case errors.Is(err, engine.ErrNotFound) && info.Record == nil:
+		return "nothing", 0
+	case err != nil && info.Record == nil && engine.ReasonOf(err) == "":
+		t.Errorf("stat: %v", err)
+		return err.Error(), 0
+	case info.Record == nil:
+		return "unfenced", 0
+	case info.Record.State == engine.Deleted:
+		return "a tombstone", number
+	case number == newer:
+		return "the newer owner's", number
+	case number == former:
+		return "as before", number
+	case info.Record.Sequence > 1:
+		return "the writer's later write", number
+	}
+	return "the writer's", number
+}
+
+// memory is the store for the matrix. Either each write gets a new ETag, or ETags can come
+// back and requests are time-limited.
+func memory(unique bool) (engine.Store, engine.ProfileSource) {
+	m := mems3.New()
+	if m.Bucket.UniqueETags = unique; unique {
+		return m, nil
+	}
+	return m, limited
+}
+
+// matrix plays all cells on a store, and returns them by place and what others did.
+func matrix(t *testing.T, exists bool, cell func(t *testing.T, play func(t *testing.T, s *matrixCell))) map[place][]string {
+	all := map[place][]string{}
+	for _, at := range places {
+		for with := range meanwhile {
+			cell(t, func(t *testing.T, s *matrixCell) {
+				s.folder = fmt.Sprintf("%v-%d-%d/", exists, slices.Index(places, at), with)
+				all[at] = append(all[at], s.play(t, at, with, exists))
+			})
+		}
+	}
+	return all
+}
+
+// failures formats the matrix for testdata/failures.md: a row for each result, with the places
+// that have it. A result that differs where ETags can come back says so.
+func failures(unique, repeatable map[place][]string) string {
+	var b strings.Builder
+	b.WriteString("| meanwhile | the writer stops | its result: the object |\n|---|---|---|\n")
+	for with, m := range meanwhile {
+		where := map[string][]string{}
+		var results []string
+		for _, at := range places {
+			result := unique[at][with]
+			if other := repeatable[at][with]; other != result {
+				result += "; if ETags can come back: " + other
+			}
+			if where[result] == nil {
+				results = append(results, result)
+			}
+			where[result] = append(where[result], string(at))
+		}
+		slices.SortStableFunc(results, func(a, b string) int { return len(where[a]) - len(where[b]) })
+		for i, result := range results {
+			at := strings.Join(where[result], "<br>")
+			switch {
+			case len(results) == 1:
+				at = "anywhere"
+			case i == len(results)-1:
+				at = "anywhere else"
+			}
+			fmt.Fprintf(&b, "| %s | %s | %s |\n", m.name, at, result)
+		}
+	}
+	return b.String()
+}
+
+var variants = map[string]bool{"failures over an object": true, "failures of a new key": false}
+
+// inMemory computes the matrix in memory, on a simulated clock.
+func inMemory(t *testing.T, exists, unique bool) map[place][]string {
+	return matrix(t, exists, func(t *testing.T, play func(*testing.T, *matrixCell)) {
+		synctest.Test(t, func(t *testing.T) {
+			store, profile := memory(unique)
+			play(t, &matrixCell{store: store, profile: profile, wait: func(engine.Waiting) {}})
+		})
+	})
+}
+
+// The matrix of failures: wherever a writer stops, and whatever others do meanwhile, the newer
+// write stays, and the writer gets an accurate result. This test generates testdata/failures.md.
+func TestFailures(t *testing.T) {
+	for variant, exists := range variants {
+		if testing.Short() && !exists {
+			continue
+		}
+		t.Run(variant, func(t *testing.T) {
+			table := failures(inMemory(t, exists, true), inMemory(t, exists, false))
+			if !t.Failed() {
+				golden.Section(t, "testdata/failures.md", variant, table, *update)
+			}
+		})
+	}
+}
+
+// The results on MinIO are the same.
+func TestFailuresOnMinIO(t *testing.T) {
+	tier.Second(t)
+	for name, unique := range map[string]bool{"unique": true, "repeatable": false} {
+		t.Run(name, func(t *testing.T) {
+			m := serverstest.SharedMinIONoKMS
+			profile := engine.ProfileSource(limited)
+			if unique {
+				m, profile = serverstest.SharedMinIONoCompat, nil
+			}
+			c := serverstest.S3Client(m(t))
+			bucket := serverstest.Name(t)
+			if _, err := c.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket}); err != nil {
+				t.Fatal(err)
+			}
+			store := front.Unseal(s3store.New(c, bucket, &s3store.Options{UniqueETags: unique}))
+			for variant, exists := range variants {
+				want := inMemory(t, exists, unique)
+				have := matrix(t, exists, func(t *testing.T, play func(*testing.T, *matrixCell)) {
+					play(t, &matrixCell{store: store, profile: profile})
+				})
+				tooLong := 0
+				for _, at := range places {
+					for with, m := range meanwhile {
+						switch have[at][with] {
+						case "":
+							tooLong++
+						case want[at][with]:
+						default:
+							t.Errorf("%s: %s, %s: %s, want %s", variant, at, m.name, have[at][with], want[at][with])
+						}
+					}
+				}
+				t.Logf("%s: %d of %d cells would take minutes", variant, tooLong, len(places)*len(meanwhile))
+				if unique && tooLong > 0 {
+					t.Error("nothing waits where each write has another ETag")
+				}
+			}
+		})
+	}
+}
