@@ -21,11 +21,11 @@
 //	defer g.Release(ctx)
 //	session, err := g.OpenSession(ctx, tokens, "nightly/report", nil)
 //	...
-//	res, err := session.Put(ctx, "reports/today.csv", engine.Bytes(data), nil)
+//	res, err := session.Put(ctx, "reports/today.csv", guard.Bytes(data), nil)
 //	switch {
 //	case err == nil:                              // res.Outcome: created, replaced, already applied
-//	case errors.Is(err, engine.ErrStale):          // a newer owner has taken over: stop
-//	case errors.Is(err, engine.ErrOutcomeUnknown): // it may have been applied
+//	case errors.Is(err, guard.ErrStale):          // a newer owner has taken over: stop
+//	case errors.Is(err, guard.ErrOutcomeUnknown): // it may have been applied
 //	default:                                      // nothing changed
 //	}
 //
