@@ -206,6 +206,16 @@ var pointerRepairs = map[string]func(p pointerUser){
 		p.do(0, "", reconcileScope, "")
 		p.isRepaired(table, old)
 	},
+	"table deleted without a backup": func(p pointerUser) {
+		table := p.newTable()
+		old := p.used(table)
+		p.dropTable(table)
+		p.refuses(18, nameTheTable, reconcileScope, "")
+		p.refuses(18, "(?m)gone for good.* s3fence init --issuer dynamodb://"+table+"$", reconcileScope, table)
+		p.run(p.t, 0, "created", "init", "--issuer", "dynamodb://"+table)
+		p.do(0, "recreated", reconcileScope, table)
+		p.isRepaired(table, old)
+	},
 	"table restored under another name": func(p pointerUser) {
 		table := p.newTable()
 		p.do(0, "", "init", table)

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/s3fence/s3fence/internal/base/dynamo"
 	"github.com/s3fence/s3fence/internal/base/scopename"
@@ -53,11 +54,23 @@ func (s *survey) pointedItem(ctx context.Context, name string, p pointer.Pointer
 func (s *survey) ownItem(ctx context.Context, name string, id engine.IssuerID) (it item, err error) {
 	table, err := s.URLs.For(name).OwnTable(ctx)
 	if err != nil {
-		return it, err
+		return it, ofMissingTable(err)
 	}
 	it = item{issuer: table.ForURLScope(name, id), arn: dynamo.Of(table).ARN}
 	err = it.read(ctx, name)
 	return it, err
+}
+
+// ofMissingTable replaces the fixes for a table that does not exist. They suggest the scope's init, which creates no
+// table for an existing scope, and refers back to the repair.
+func ofMissingTable(err error) error {
+	e, ok := errors.AsType[*issuer.Error](err)
+	if !ok || !slices.ContainsFunc(e.Cures, func(c engine.Cure) bool { return c.Kind == engine.CureMakeTable }) {
+		return err
+	}
+	return WithSteps(&issuer.Error{Source: e.Source, Detail: e.Detail, Err: e.Err},
+		Step{Words: "if the counter is in another table or Region, repeat this with that table's name or ARN as --issuer"},
+		Step{"to create an empty table for this repair, if the old one is gone for good and has no backup", []string{"init", "--issuer", e.Source}})
 }
 
 // findPointed reads the counter that p names into at. The plan reads the item that it chooses again, and reports errors.
