@@ -148,7 +148,7 @@ type server struct {
 	gateway *gateway.Gateway
 	flags   serveFlags
 	owns    []*sidecar.Ownership // the first is that of --scope or --token
-	options gateway.Options
+	parts   *owner.Assembly
 
 	// These are set with --attached.
 	attached context.Context
@@ -268,7 +268,7 @@ func newServer(ctx context.Context, a *app, urls []string, f serveFlags) (_ *ser
 	if err := s.flags.listen.Load(); err != nil {
 		return nil, err
 	}
-	s.options = f.options(accessLog(a, f), func(e gateway.Event) {
+	s.parts = f.newAssembly(a, accessLog(a, f), func(e gateway.Event) {
 		s.Observe(e)
 		switch {
 		case e.Tombstone:
@@ -277,8 +277,8 @@ func newServer(ctx context.Context, a *app, urls []string, f serveFlags) (_ *ser
 			a.suggestExclusive(ctx, hadToWait)
 		}
 	})
-	s.options.Hint = func(c engine.Cure) string { return serveHint(s.owns[0], c) }
-	if err := openPlaces(ctx, a, s.owns, f.gatewayFlags, &s.options); err != nil {
+	s.parts.Options.Hint = func(c engine.Cure) string { return serveHint(s.owns[0], c) }
+	if err := openPlaces(ctx, a, s.owns, f.gatewayFlags, s.parts); err != nil {
 		return nil, err
 	}
 	if err := s.checkRestart(); err != nil {
@@ -288,12 +288,12 @@ func newServer(ctx context.Context, a *app, urls []string, f serveFlags) (_ *ser
 		return nil, err
 	}
 	if f.attached { // as in run
-		s.options.OtherBucket = a.gatewayBuckets().Others()
+		s.parts.ReadOtherBuckets()
 	}
 	if keys := a.rotation(ctx); keys != nil && !f.attached {
-		s.options.LookupKey = keys.LookupKey
+		s.parts.Options.LookupKey = keys.LookupKey
 	}
-	s.options.Keys, err = serveKeys(ctx, a, f)
+	s.parts.Options.Keys, err = serveKeys(ctx, a, f)
 	return s, err
 }
 
@@ -324,7 +324,7 @@ func (s *server) planTakeOver(ctx context.Context) error {
 		return err
 	}
 	theirs := strings.TrimRight(own.Found.Site.Root, "/")
-	if ours := (*engine.Guard)(s.options.Buckets[own.Places[0].Bucket].Guard).Home(); theirs != "" && theirs != strings.TrimRight(ours, "/") {
+	if ours := s.parts.Guard(own.Places[0].Bucket).Home(); theirs != "" && theirs != strings.TrimRight(ours, "/") {
 		return usage.Errorf("the holder of scope %s has its fence under %s: to take over, set S3FENCE_ROOT to that", own.Scope, theirs)
 	}
 	return nil
@@ -343,7 +343,7 @@ func startServer(ctx context.Context, a *app, s *server) (err error) {
 		if s.flags.credentials == "" {
 			break
 		}
-		if err := own.Bind(s.flags.credentials, s.options.Keys[0]); err != nil {
+		if err := own.Bind(s.flags.credentials, s.parts.Options.Keys[0]); err != nil {
 			return err
 		}
 	}
@@ -351,7 +351,7 @@ func startServer(ctx context.Context, a *app, s *server) (err error) {
 		if s.fencedOut() != nil && own.NeedsFreshToken() { // it would displace a newer owner, and write nothing
 			continue
 		}
-		g := (*engine.Guard)(s.options.Buckets[own.Places[0].Bucket].Guard)
+		g := s.parts.Guard(own.Places[0].Bucket)
 		a.followKeys(ctx, own.Found.Landmark(g, own.Token)) // the wait for a lease can be long
 		err := own.Take(ctx, g)
 		a.followKeys(ctx, own.Found.Landmark(g, own.Token))
@@ -371,15 +371,15 @@ func startServer(ctx context.Context, a *app, s *server) (err error) {
 			defer context.AfterFunc(first.Owner.Context(), lost)()
 		}
 		a.phases.tokenTaken(own.Owner)
-		if err := own.Claim(ctx, &s.options); err != nil {
+		if err := own.Claim(ctx, s.parts); err != nil {
 			return cmp.Or(context.Cause(first.Owner.Context()), err)
 		}
 	}
-	if s.gateway, err = gateway.New(s.options); err != nil {
+	if s.gateway, err = s.parts.Build(); err != nil {
 		return usage.Mark(err)
 	}
 	if s.flags.attached {
-		s.bypass, err = beginBypassCheck(ctx, a, s.options, s.flags.checking)
+		s.bypass, err = beginBypassCheck(ctx, a, s.parts.Options, s.flags.checking)
 	}
 	return cmp.Or(err, s.bypass.Follow(s.Endpoint, ""), a.phases.startWork(0))
 }
@@ -394,7 +394,7 @@ func (s *server) fencedOut() (err error) {
 
 // listen starts to accept requests on --listen. S3 requests are held until the endpoint is opened.
 func (s *server) listen(ctx context.Context) error {
-	closed, err := gateway.New(s.options)
+	closed, err := s.parts.Build()
 	if err != nil {
 		return usage.Mark(err)
 	}

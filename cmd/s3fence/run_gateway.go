@@ -16,7 +16,6 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/nested"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/rundir"
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/owner"
@@ -149,22 +148,22 @@ func (o *runOwner) hint(f guardFlags, c engine.Cure) string {
 	return hint.ForClient(c) + "; also pass --guard-bucket " + strings.Join(o.guardedURLs(f), " --guard-bucket ")
 }
 
-// openBuckets gives o the buckets and the scopes. Their writes have the run's token and sequence.
-func openBuckets(ctx context.Context, a *app, own *runOwner, f guardFlags, o *gateway.Options) error {
+// openBuckets gives the gateway its buckets and its scope. Their writes have the run's token and sequence.
+func openBuckets(ctx context.Context, a *app, own *runOwner, f guardFlags, parts *owner.Assembly) error {
 	places, err := owner.Places(own.guardedURLs(f))
 	if err != nil {
 		return usage.Mark(err)
 	}
-	err = owner.OpenSessions(o, places, func(bucket string) (*engine.Session, error) {
-		if err := a.gatewayBuckets().Add(ctx, o, bucket, false); err != nil {
-			return nil, err
+	parts.NewGuard = func(ctx context.Context, bucket string) (*engine.Guard, error) {
+		if bucket == own.bucket {
+			return own.guard, nil // it knows the fence already
 		}
-		b := o.Buckets[bucket]
+		return a.openGuard(ctx, bucket)
+	}
+	err = parts.AddScope(ctx, places, func(bucket string) (*engine.Session, error) {
 		if bucket != own.bucket { // a run claims only at its root
-			return (*engine.Guard)(b.Guard).ResumeSession(ctx, own.token, &engine.SessionOptions{NoClaim: true, Next: rundir.Sequence(own.sequence)})
+			return parts.Guard(bucket).ResumeSession(ctx, own.token, &engine.SessionOptions{NoClaim: true, Next: rundir.Sequence(own.sequence)})
 		}
-		b.Guard = (*guard.Guard)(own.guard) // it knows the fence already
-		o.Buckets[bucket] = b
 		return own.session, nil
 	})
 	if err != nil {
@@ -177,7 +176,7 @@ func openBuckets(ctx context.Context, a *app, own *runOwner, f guardFlags, o *ga
 		}
 		f.reads = append(f.reads, "s3://"+bucket)
 	}
-	return a.gatewayBuckets().AddReads(ctx, o, f.reads)
+	return endpoint.AddReads(ctx, parts, f.reads)
 }
 
 // withoutLate drops the gateway's warnings about stale writes, which a run reports at its end.
@@ -198,7 +197,7 @@ func openEndpoint(ctx context.Context, a *app, own *runOwner, env *awsenv.Env, f
 	f := flags.guard
 	e := &runEndpoint{Endpoint: endpoint.New(a.log, false), stopped: make(chan struct{})}
 	store := a.notedStore()
-	o := f.options(a.log, func(event gateway.Event) {
+	parts := f.newAssembly(a, a.log, func(event gateway.Event) {
 		e.Observe(event)
 		if event.Outcome != "" && event.Code == "" {
 			nested.Run(own.dir.Notes).Forgive(store, "s3://"+event.Bucket+"/"+event.Key)
@@ -217,23 +216,23 @@ func openEndpoint(ctx context.Context, a *app, own *runOwner, env *awsenv.Env, f
 		}
 	})
 	if a.logFmt == "" && !a.verbose {
-		o.Logger = slog.New(withoutLate{a.log.Handler()})
+		parts.Options.Logger = slog.New(withoutLate{a.log.Handler()})
 	}
-	o.Hint = func(c engine.Cure) string { return own.hint(f, c) }
-	if err := openBuckets(ctx, a, own, f, &o); err != nil {
+	parts.Options.Hint = func(c engine.Cure) string { return own.hint(f, c) }
+	if err := openBuckets(ctx, a, own, f, parts); err != nil {
 		return nil, err
 	}
 	if own.guard == nil { // without a root, only the gateway knows a bucket in which to try new keys
-		a.followKeys(ctx, a.scope.Landmark((*engine.Guard)(o.Buckets[o.Scopes[0].Bucket].Guard), own.token))
+		a.followKeys(ctx, a.scope.Landmark(parts.Guard(parts.Options.Scopes[0].Bucket), own.token))
 	}
 	if !f.only {
-		o.OtherBucket = a.gatewayBuckets().Others()
+		parts.ReadOtherBuckets()
 	}
 	// A run that this one has fenced out keeps its port until its command has ended.
 	if err := e.ListenWhenFree(ctx, f.listen, flags.grace+owner.StopTimeout); err != nil {
 		return nil, fmt.Errorf("open the S3 endpoint: %w", err)
 	}
-	if e.bypass, err = beginBypassCheck(ctx, a, o, f.checking); err == nil {
+	if e.bypass, err = beginBypassCheck(ctx, a, parts.Options, f.checking); err == nil {
 		err = e.bypass.Follow(e.Endpoint, nested.Run(own.dir.Notes))
 	}
 	if err != nil {
@@ -244,9 +243,9 @@ func openEndpoint(ctx context.Context, a *app, own *runOwner, env *awsenv.Env, f
 	view, err := pointAt(ctx, a, env, awsenv.Options{URL: f.listen.LocalURL(e.URL), Key: key, Only: f.only, Dir: own.dir.Credentials, Observe: e.Observe})
 	if err == nil {
 		e.view = view
-		o.Keys = []gateway.Key{key}
-		o.LookupKey = view.LookupKey
-		e.gateway, err = gateway.New(o)
+		parts.Options.Keys = []gateway.Key{key}
+		parts.Options.LookupKey = view.LookupKey
+		e.gateway, err = parts.Build()
 	}
 	if err != nil {
 		e.Close(ctx, 0)

@@ -11,7 +11,6 @@ import (
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/usage"
-	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/owner"
 	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
@@ -39,9 +38,9 @@ func (s *server) attachedJSON(ctx context.Context, a *app) (*attachedJSON, error
 	if err != nil {
 		return nil, err
 	}
-	root := cmp.Or(own.Token.Home(), (*engine.Guard)(s.options.Buckets[own.Places[0].Bucket].Guard).Home())
+	root := cmp.Or(own.Token.Home(), s.parts.Guard(own.Places[0].Bucket).Home())
 	block := owner.Runs{}.With(owner.Run{Token: own.Token, Place: &owner.RunPlace{Store: store, Root: root}})
-	key := s.options.Keys[0]
+	key := s.parts.Options.Keys[0]
 	return &attachedJSON{own.Token.String(), credentialsJSON{key.Access, key.Secret}, block.String()}, nil
 }
 

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/endpoint"
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
 	"github.com/s3fence/s3fence/gateway"
+	"github.com/s3fence/s3fence/internal/owner"
 )
 
 // gatewayFlags are the flags of the commands that put a gateway in front of a program.
@@ -37,17 +37,12 @@ func (f *gatewayFlags) addListen(fs *pflag.FlagSet, usual string) {
 	fs.StringVar(&f.listen.KeyFile, "tls-key", "", "`FILE` with the private key for --tls-cert")
 }
 
-// options returns the gateway's options, still without buckets, scopes and keys.
-func (f *gatewayFlags) options(log *slog.Logger, observe func(gateway.Event)) gateway.Options {
-	return gateway.Options{
-		Buckets: make(map[string]gateway.Bucket), Adopt: f.adopt, AllowBucketChanges: f.bucketChanges, MaxWait: f.maxWait,
-		AcceptRepeatableETag: f.repeatable, Logger: log, Observe: observe, Hosts: f.listen.Hosts(), Hint: hint.ForClient,
-	}
-}
-
-// gatewayBuckets opens the buckets of a gateway.
-func (a *app) gatewayBuckets() endpoint.Buckets {
-	return endpoint.Buckets{Open: a.openStore, Guard: a.openGuard}
+// newAssembly begins a gateway, still without buckets, scopes and keys.
+func (f *gatewayFlags) newAssembly(a *app, log *slog.Logger, observe func(gateway.Event)) *owner.Assembly {
+	return &owner.Assembly{Open: a.openStore, NewGuard: a.openGuard, Forward: endpoint.Forwarder, Options: gateway.Options{
+		Adopt: f.adopt, AllowBucketChanges: f.bucketChanges, MaxWait: f.maxWait, AcceptRepeatableETag: f.repeatable,
+		Logger: log, Observe: observe, Hosts: f.listen.Hosts(),
+	}}
 }
 
 // serveKeys returns the keys that programs sign with. The key from --credentials-file is the first.

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/endpoint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/rundir"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/sidecar"
-	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/owner"
@@ -124,8 +124,8 @@ func parseAlso(ctx context.Context, a *app, texts []string) (all []scopeURL, err
 	return all, nil
 }
 
-// openPlaces adds the buckets of all scopes to o, and those that may only be read.
-func openPlaces(ctx context.Context, a *app, owns []*sidecar.Ownership, f gatewayFlags, o *gateway.Options) (err error) {
+// openPlaces adds the buckets of all scopes to the gateway, and those that may only be read.
+func openPlaces(ctx context.Context, a *app, owns []*sidecar.Ownership, f gatewayFlags, parts *owner.Assembly) (err error) {
 	for _, own := range owns {
 		own.Found = owner.Of(a.configured, own.Token)
 		if !own.Given {
@@ -135,11 +135,10 @@ func openPlaces(ctx context.Context, a *app, owns []*sidecar.Ownership, f gatewa
 		}
 	}
 	a.lookups.Served = owns[0].Found
-	buckets := a.gatewayBuckets()
 	// A bucket has one guard, with one root. It must not move the fence of another scope.
 	if !slices.ContainsFunc(owns, func(own *sidecar.Ownership) bool { return own.Found.Site.Home != owns[0].Found.Site.Home }) {
 		a.site = owns[0].Found.Site
-		buckets.Guard = owns[0].Found.Guard // this guard has already read the fence
+		parts.NewGuard = owns[0].Found.Guard // this guard has already read the fence
 	}
 	for _, own := range owns {
 		for _, p := range own.Places {
@@ -155,12 +154,12 @@ func openPlaces(ctx context.Context, a *app, owns []*sidecar.Ownership, f gatewa
 				usage.Errorf("which bucket? Pass the s3://BUCKET/PREFIX that scope %s may write", own.Scope))
 		}
 		for _, p := range own.Places {
-			if err := buckets.Add(ctx, o, p.Bucket, false); err != nil {
+			if err := parts.AddBucket(ctx, p.Bucket, false); err != nil {
 				return err
 			}
 		}
 	}
-	return buckets.AddReads(ctx, o, f.reads)
+	return endpoint.AddReads(ctx, parts, f.reads)
 }
 
 // serveHint returns the text of a fix for serve's clients. Adding a URL does not help outside an

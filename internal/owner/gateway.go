@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -29,23 +27,6 @@ func Places(urls []string) ([]Place, error) {
 		places = append(places, Place{bucket, prefix})
 	}
 	return places, nil
-}
-
-// OpenSessions lets a gateway write to the places of one scope. It calls open once for each bucket,
-// whose places share the session and so its sequence.
-func OpenSessions(o *gateway.Options, places []Place, open func(bucket string) (*engine.Session, error)) error {
-	sessions := make(map[string]*engine.Session)
-	for _, p := range places {
-		if sessions[p.Bucket] == nil {
-			session, err := open(p.Bucket)
-			if err != nil {
-				return err
-			}
-			sessions[p.Bucket] = session
-		}
-		o.Scopes = append(o.Scopes, gateway.Scope{Bucket: p.Bucket, Prefix: p.Prefix, Session: (*guard.Session)(sessions[p.Bucket])})
-	}
-	return nil
 }
 
 // Loss returns why a gateway's event ends the work of the scope's owner, or nil: a write was stale, the store

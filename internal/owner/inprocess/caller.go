@@ -11,6 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/smithy-go/middleware"
 
+	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/store/sdkcall"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -44,12 +45,12 @@ func forReads(options []func(*middleware.Stack) error) func(*middleware.Stack) e
 }
 
 // forwarderOf returns the transport with which the gateway forwards requests to a bucket, using client's settings.
-func forwarderOf(client *s3.Client, bucket string, opts *s3store.Options) http.RoundTripper {
-	f := s3store.NewForwarder(client, bucket, opts)
-	if len(client.Options().APIOptions) == 0 {
+func forwarderOf(b site.Bucket, bucket string) http.RoundTripper {
+	f := s3store.NewForwarder(b.Client, bucket, b.Options)
+	if len(b.Client.Options().APIOptions) == 0 {
 		return f
 	}
-	return withMiddleware{f, client, bucket}
+	return withMiddleware{f, b.Client, bucket}
 }
 
 // withMiddleware forwards only requests that the caller's middleware has seen.

@@ -12,6 +12,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/gateway"
+	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
@@ -33,7 +34,7 @@ func TestListingOfNoKeysWithMiddleware(t *testing.T) {
 	}, s3.WithAPIOptions(smithyhttp.AddHeaderValue("X-Tenant", "ours")))
 	key := gateway.NewKey()
 	g, err := gateway.New(gateway.Options{
-		Keys: []gateway.Key{key}, Buckets: map[string]gateway.Bucket{"bucket": {Forward: forwarderOf(store, "bucket", nil)}},
+		Keys: []gateway.Key{key}, Buckets: map[string]gateway.Bucket{"bucket": {Forward: forwarderOf(site.Bucket{Client: store}, "bucket")}},
 	})
 	if err != nil {
 		t.Fatal(err)

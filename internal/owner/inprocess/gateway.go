@@ -20,12 +20,9 @@ import (
 	"github.com/aws/smithy-go/middleware"
 
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/owner"
-	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/store/address"
 )
 
@@ -92,32 +89,27 @@ func Open(ctx context.Context, like *s3.Client, s *owner.Scope, held *owner.Owne
 	gw := &Gateway{held: held, scope: scope}
 	c := &calls{gateway: gw, buckets: make(map[string]url.URL)}
 	key := gateway.NewKey()
-	var others sync.Map // the Guards of other buckets, whose clients remember the store's clock
-	var opened atomic.Int64
-	o := gateway.Options{
-		Keys: []gateway.Key{key}, Buckets: make(map[string]gateway.Bucket), Logger: OnlyWarnings(s.Site.Options.Logger),
-		OtherBucket: func(ctx context.Context, name string) (gateway.Bucket, error) {
-			b, err := s.Site.Bucket(ctx, name)
-			if err != nil {
-				return gateway.Bucket{}, err
-			}
-			g, known := others.LoadOrStore(name, engine.New(b.Store, nil))
-			if !known && opened.Add(1)%1024 == 0 { // this bounds the memory
-				others.Clear()
-			}
-			return served(b, name, g.(*engine.Guard)), nil
-		},
+	a := owner.Assembly{Open: s.Site.Bucket, Forward: forwarderOf}
+	a.NewGuard = func(ctx context.Context, bucket string) (*engine.Guard, error) {
+		if held.Guard.Store().URL("") == "s3://"+bucket+"/" {
+			return held.Guard, nil // this Guard watches the fence
+		}
+		return s.Guard(ctx, bucket)
+	}
+	a.Options = gateway.Options{
+		Keys: []gateway.Key{key}, Logger: OnlyWarnings(s.Site.Options.Logger),
 		Observe: func(e gateway.Event) {
 			if why := s.Loss(e); why != nil {
 				held.FenceOut(why)
 			}
 		},
 	}
+	a.ReadOtherBuckets()
 	owns, err := s.Owns(ctx, held.Guard)
 	if err != nil {
 		return nil, nil, err
 	}
-	o.Hint = func(c engine.Cure) string {
+	a.Options.Hint = func(c engine.Cure) string {
 		if c.Kind == engine.CureServe { // the caller cannot configure this gateway
 			return outside(held, owns, c.URL)
 		}
@@ -127,8 +119,8 @@ func Open(ctx context.Context, like *s3.Client, s *owner.Scope, held *owner.Owne
 	if err != nil {
 		return nil, nil, err
 	}
-	err = owner.OpenSessions(&o, places, func(bucket string) (session *engine.Session, err error) {
-		o.Buckets[bucket], session, err = gw.enter(ctx, s, bucket)
+	err = a.AddScope(ctx, places, func(bucket string) (session *engine.Session, err error) {
+		session, err = held.Session(ctx, a.Guard(bucket), gw.sequence())
 		if err == nil {
 			c.buckets[bucket], err = locate(ctx, s, bucket)
 		}
@@ -137,7 +129,7 @@ func Open(ctx context.Context, like *s3.Client, s *owner.Scope, held *owner.Owne
 	if err != nil {
 		return nil, nil, err
 	}
-	g, err := gateway.New(o)
+	g, err := a.Build()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -163,21 +155,7 @@ func Open(ctx context.Context, like *s3.Client, s *owner.Scope, held *owner.Owne
 		client.APIOptions = append(client.APIOptions, forReads(theirs.APIOptions))
 	}
 	gw.Client = s3.New(client)
-	return gw, (*engine.Session)(o.Scopes[0].Session), nil
-}
-
-// enter opens one of the scope's buckets for the gateway.
-func (gw *Gateway) enter(ctx context.Context, s *owner.Scope, name string) (gateway.Bucket, *engine.Session, error) {
-	b, err := s.Site.Bucket(ctx, name)
-	g := gw.held.Guard // this Guard watches the fence
-	if err == nil && g.Store().URL("") != b.Store.URL("") {
-		g, err = s.Guard(ctx, name)
-	}
-	if err != nil {
-		return gateway.Bucket{}, nil, err
-	}
-	session, err := gw.held.Session(ctx, g, gw.sequence())
-	return served(b, name, g), session, err
+	return gw, (*engine.Session)(a.Options.Scopes[0].Session), nil
 }
 
 // locate returns the URL of a bucket in its store. The embedded store has only s3:// URLs.
@@ -187,13 +165,6 @@ func locate(ctx context.Context, s *owner.Scope, name string) (url.URL, error) {
 		return url.URL{Scheme: "s3", Host: name, Path: "/"}, err
 	}
 	return address.Bucket(ctx, b.Client, name)
-}
-
-func served(b site.Bucket, name string, g *engine.Guard) gateway.Bucket {
-	if b.Client == nil {
-		return gateway.Bucket{Guard: (*guard.Guard)(g), Forward: gateway.FromStore(front.Seal(b.Store))}
-	}
-	return gateway.Bucket{Guard: (*guard.Guard)(g), Forward: forwarderOf(b.Client, name, b.Options)}
 }
 
 // Refuse aborts the writes in progress, and refuses later ones.

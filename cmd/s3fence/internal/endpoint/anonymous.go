@@ -20,7 +20,8 @@ type publicForwarder struct {
 	anonymous func() (http.RoundTripper, engine.Store)
 }
 
-func newPublicForwarder(b site.Bucket, name string) publicForwarder {
+// Forwarder returns the transport to a remote bucket, for [owner.Assembly].
+func Forwarder(b site.Bucket, name string) http.RoundTripper {
 	return publicForwarder{s3store.NewForwarder(b.Client, name, b.Options), sync.OnceValues(func() (http.RoundTripper, engine.Store) {
 		client := address.Clone(b.Client, func(o *s3.Options) { o.Credentials = aws.AnonymousCredentials{} })
 		return s3store.NewForwarder(client, name, b.Options), front.Unseal(s3store.New(client, name, b.Options))

@@ -10,6 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/s3fence/s3fence/internal/owner"
 	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/store/address"
 )
@@ -27,10 +28,11 @@ func TestOtherBucketsRegion(t *testing.T) {
 		Region: "us-east-1", BaseEndpoint: &store.URL, UsePathStyle: true, Credentials: credentials.NewStaticCredentialsProvider("key", "secret", ""),
 	})
 	var regions address.Regions
-	open := Buckets{Open: func(_ context.Context, name string) (site.Bucket, error) {
+	a := owner.Assembly{Forward: Forwarder, Open: func(_ context.Context, name string) (site.Bucket, error) {
 		return site.Remote(regions.Client(client, name), name, nil)
-	}}.Others()
-	b, err := open(t.Context(), "far")
+	}}
+	a.ReadOtherBuckets()
+	b, err := a.Options.OtherBucket(t.Context(), "far")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -128,16 +128,16 @@ func (o *Ownership) Take(ctx context.Context, g *engine.Guard) (err error) {
 	return err
 }
 
-// Claim claims the scope in each of its buckets, and adds its places to the gateway's options.
+// Claim claims the scope in each of its buckets, and adds its places to the gateway.
 // From here on, the previous owner is refused.
-func (o *Ownership) Claim(ctx context.Context, opts *gateway.Options) error {
+func (o *Ownership) Claim(ctx context.Context, a *owner.Assembly) error {
 	if o.Binding != nil && o.Owner.Fresh && o.Found.Exclusive() {
 		if err := o.bindBeforeWait(ctx); err != nil {
 			return err
 		}
 	}
-	err := owner.OpenSessions(opts, o.Places, func(bucket string) (*engine.Session, error) {
-		return o.session(ctx, (*engine.Guard)(opts.Buckets[bucket].Guard))
+	err := a.AddScope(ctx, o.Places, func(bucket string) (*engine.Session, error) {
+		return o.session(ctx, a.Guard(bucket))
 	})
 	if err != nil || o.Binding == nil {
 		return err
