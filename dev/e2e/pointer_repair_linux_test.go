@@ -146,6 +146,19 @@ var pointerRepairs = map[string]func(p pointerUser){
 		p.do(0, "rebuilt", reconcileScope, table)
 		p.isRepaired(table, old)
 	},
+	"deleted state after a move from the default table": func(p pointerUser) {
+		table := p.newTable()
+		p.used("s3fence")
+		p.do(0, "pointed", reconcileScope, table)
+		for range 3 { // more than the outdated item has issued
+			p.unclaimed(table)
+		}
+		old := p.unclaimed(table)
+		p.remove(engine.OwnPrefix)
+		p.saveProfile()
+		p.do(0, "rebuilt", reconcileScope, "") // it finds the outdated item
+		p.isRepaired("s3fence", old)
+	},
 	"deleted state and item of a file": func(p pointerUser) {
 		p = p.in("out/a.csv")
 		table := p.newTable()

@@ -170,8 +170,28 @@ func (s *survey) planInTable(ctx context.Context, r *Repair, p *pointer.Pointer)
 		return nil
 	}
 	r.options.AtLeast = r.Counter.After.Number + skipped
+	if r.Rebuild != "" {
+		floor, err := r.aboveEarlierSkips(ctx)
+		if err != nil {
+			return err
+		}
+		r.options.AtLeast = max(r.options.AtLeast, floor)
+	}
 	r.Counter, err = it.issuer.Reconcile(ctx, r.Scope, r.options)
 	return err
+}
+
+// aboveEarlierSkips returns a number above those that earlier repairs have skipped to, for a scope whose fence no
+// longer records them. It counts one skip for each second of the store's clock.
+func (r *Repair) aboveEarlierSkips(ctx context.Context) (int64, error) {
+	fence, err := r.home.Store().Head(ctx, engine.ScopeFenceKey("", r.Scope), engine.HeadOptions{})
+	if err != nil && !errors.Is(err, engine.ErrNotFound) {
+		return 0, err
+	}
+	if fence.Date.IsZero() {
+		return 0, fmt.Errorf("%w: the store sends no Date header", engine.ErrUnsupported)
+	}
+	return fence.Date.Unix() * skipped, nil
 }
 
 // repoint writes the scope's pointer, if that is planned.
