@@ -52,8 +52,9 @@ lock) and a fencing token, and starts a gateway: a local S3 endpoint that adds t
 to CMD's writes and refuses stale ones. CMD finds the gateway through AWS_ENDPOINT_URL_S3
 or S3FENCE_ENDPOINT. A client that uses another endpoint bypasses s3fence.
 
-With --token or --number, run does not acquire a lease. --owner labels this run in status
-and in refusals.
+To get the tokens from DynamoDB, first run "s3fence init --scope URL --issuer
+dynamodb://TABLE". With --token or --number, run does not acquire a lease. --owner labels
+this run in status and in refusals.
 
 Run normally exits with CMD's exit code. It exits with 17 if CMD did not start because
 another owner holds the lease, with 10 if a newer owner replaced CMD, and with 1 if an
