@@ -1,6 +1,6 @@
 #!/bin/bash
 # Uploads each file of a directory in its own scope. It follows symbolic links.
-# First read docs/reference/file-scopes.md#backfilling
+# First read README.md in this directory.
 #
 # Example: ./backfill.sh ./results bucket out
 set -euo pipefail

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Ends the file scopes under a prefix, and copies the files to another bucket without their tokens.
-# First read docs/reference/file-scopes.md#moving-to-another-bucket
+# First read README.md in this directory.
 #
 # Example: ./move.sh old-bucket new-bucket out
 set -euo pipefail

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Removes the counter, the fence and the list of owners of a file that has been deleted.
-# First read docs/reference/file-scopes.md#removing-a-deleted-files-state
+# First read README.md in this directory.
 #
 # Example: ./remove-state.sh bucket out/a.csv
 set -euo pipefail

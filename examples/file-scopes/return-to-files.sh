@@ -1,6 +1,6 @@
 #!/bin/bash
 # Replaces a prefix's scope with one scope for each file, if the files have had their own scopes before.
-# First read docs/reference/file-scopes.md#returning-to-file-scopes
+# First read README.md in this directory.
 #
 # Example: ./return-to-files.sh bucket out
 set -euo pipefail
