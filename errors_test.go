@@ -81,7 +81,6 @@ func TestOwnWithADeadlineShorterThanTheTTL(t *testing.T) {
 // A mortal store stops answering, as it seems to when its process is killed.
 type mortal struct {
 	engine.Store
-	engine.LimitedDeleter
 	dead atomic.Bool
 }
 
@@ -95,7 +94,7 @@ func (s *mortal) Put(ctx context.Context, key string, r engine.PutRequest) (engi
 // killWriter leaves the permit in the fence of reports, as an owner does that is killed while it writes.
 func killWriter(t *testing.T, l *localstack.Local, number engine.Number) {
 	first := own(t, s3fence.Options{Embedded: l, Number: number})
-	store := &mortal{Store: front.Unseal(l.Store("bucket")), LimitedDeleter: front.Unseal(l.Store("bucket")).(engine.LimitedDeleter)}
+	store := &mortal{Store: front.Unseal(l.Store("bucket"))}
 	g := engine.New(store, &engine.Options{Holder: "the killed one"})
 	_, err := g.Put(t.Context(), first.Session().Token(), "reports/a", engine.Bytes(nil), nil)
 	store.dead.Store(true)

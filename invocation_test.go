@@ -47,12 +47,11 @@ func withFunction(t *testing.T, test func(*testing.T, *function)) {
 
 func (f *function) Store(bucket string) guard.Store {
 	s := front.Unseal(f.Local.Store(bucket))
-	return front.Seal(slowPuts{s, s.(engine.LimitedDeleter), f.putTime})
+	return front.Seal(slowPuts{s, f.putTime})
 }
 
 type slowPuts struct {
 	engine.Store
-	engine.LimitedDeleter
 	putTime func(key string) time.Duration
 }
 

@@ -18,7 +18,6 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
@@ -218,7 +217,7 @@ func (s *source) head(ctx context.Context) (obj engine.Object, err error) {
 // resolvePlus reads each "+" in the source's encoded path as a space, as AWS does and as gocloud.dev expects.
 // An object at the literal key takes precedence, for programs that don't encode the path.
 func (s *source) resolvePlus(ctx context.Context, encoded string) error {
-	if !strings.Contains(encoded, "+") || !address.OnAWS(ctx, s.bucket.engine().Store()) {
+	if !strings.Contains(encoded, "+") || !s.bucket.engine().Store().OnAWS(ctx) {
 		return nil
 	}
 	switch obj, err := s.head(ctx); {

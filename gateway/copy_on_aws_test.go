@@ -8,16 +8,13 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/store/address"
 )
 
 // A taglessAWS is a store that claims to be on AWS, with a role that may not read tags.
-type taglessAWS struct {
-	engine.Store
-	*address.Origin
-}
+type taglessAWS struct{ engine.Store }
+
+func (taglessAWS) OnAWS(context.Context) bool { return true }
 
 func (taglessAWS) Tags(context.Context, string, string) (map[string]string, error) {
 	return nil, engine.ErrDenied
@@ -27,7 +24,7 @@ func (taglessAWS) Tags(context.Context, string, string) (map[string]string, erro
 func TestCopiesOnAWS(t *testing.T) {
 	t.Parallel()
 	w := localFixture(t)
-	w.store = taglessAWS{w.store, address.NewOrigin(func(context.Context) (string, error) { return rules.AWSEndpoint, nil })}
+	w.store = taglessAWS{w.store}
 	var log strings.Builder
 	o := w.owner(t, func(o *gateway.Options) {
 		o.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))

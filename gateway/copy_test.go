@@ -10,8 +10,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 )
 
@@ -65,8 +65,10 @@ func TestCopyOntoItself(t *testing.T) {
 // A locatedStore reports an endpoint, and denies HEAD requests under "no+access/".
 type locatedStore struct {
 	engine.Store
-	*address.Origin
+	onAWS bool
 }
+
+func (s locatedStore) OnAWS(context.Context) bool { return s.onAWS }
 
 func (s locatedStore) Head(ctx context.Context, key string, o engine.HeadOptions) (engine.Object, error) {
 	if strings.HasPrefix(key, "no+access/") {
@@ -94,7 +96,7 @@ func TestPlusInCopySource(t *testing.T) {
 		for _, key := range []string{"only space", "only+plus", "both+keys", "both keys", "c++ code", "deleted key", "no access/k"} {
 			w.plain(t, key, key)
 		}
-		w.store = locatedStore{w.store, address.NewOrigin(func(context.Context) (string, error) { return endpoint, nil })}
+		w.store = locatedStore{w.store, endpoint == rules.AWSEndpoint}
 		o := w.owner(t)
 		must(t, o.writes("deleted+key", "-deleted+key"))
 		for source, want := range wants {

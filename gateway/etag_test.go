@@ -231,7 +231,6 @@ func TestMD5YieldsToOtherMetadata(t *testing.T) {
 // countedReads is a store that counts the bytes which are downloaded from it, and the uploads that are staged.
 type countedReads struct {
 	engine.Store
-	engine.LimitedDeleter
 	bytes, staged atomic.Int64
 }
 
@@ -260,7 +259,7 @@ func (s *countedReads) CreateUpload(ctx context.Context, key string, req engine.
 
 func TestNoObjectIsDownloadedForItsMD5(t *testing.T) {
 	w := localFixture(t).exclusive(t, "")
-	store := &countedReads{Store: w.store, LimitedDeleter: w.store.(engine.LimitedDeleter)}
+	store := &countedReads{Store: w.store}
 	w.store = store
 	o := w.owner(t)
 	body := strings.Repeat("A", 8<<20+1)

@@ -45,7 +45,6 @@ import (
 // A holdingStore calls before, if it is set, ahead of the next completion of an upload.
 type holdingStore struct {
 	engine.Store
-	engine.LimitedDeleter
 	before atomic.Pointer[func()]
 }
 
@@ -60,14 +59,8 @@ func (s *holdingStore) CompleteUpload(ctx context.Context, up engine.Upload, req
 
 // holding prepares an exclusive fixture for [gatewayFixture.handOver].
 func (w *gatewayFixture) holding() {
-	s := &holdingStore{Store: w.store, LimitedDeleter: w.store.(engine.LimitedDeleter)}
+	s := &holdingStore{Store: w.store}
 	w.store, w.guard.NoWait = s, false
-	if streamer, ok := s.Store.(engine.PartStreamer); ok {
-		w.store = struct {
-			*holdingStore
-			engine.PartStreamer
-		}{s, streamer}
-	}
 }
 
 // handOver calls claim, which starts a newer owner, while the completion of an upload to key is on
@@ -508,13 +501,13 @@ func (w *gatewayFixture) reach(t *testing.T, m *servers.Server, network *faultpr
 // An endingStore is minio-go's store until its test ends, for the reason that [gatewayFixture.reach] gives.
 // minio-go's PUT also reads os.Stdout, which the examples replace once the tests have ended.
 type endingStore struct {
-	front.Adapter
+	engine.Store
 	mu    sync.RWMutex
 	ended bool
 }
 
 func untilTestEnds(t *testing.T, store *s3store.MinIOStore) *endingStore {
-	s := &endingStore{Adapter: front.Unseal(store).(front.Adapter)}
+	s := &endingStore{Store: front.Unseal(store)}
 	t.Cleanup(func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -529,7 +522,7 @@ func (s *endingStore) Put(ctx context.Context, key string, r engine.PutRequest) 
 	if s.ended {
 		return engine.PutResult{}, engine.ErrDenied
 	}
-	return s.Adapter.Put(ctx, key, r)
+	return s.Store.Put(ctx, key, r)
 }
 
 func (s *endingStore) Get(ctx context.Context, key string, o engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
@@ -538,7 +531,7 @@ func (s *endingStore) Get(ctx context.Context, key string, o engine.ReadOptions)
 	if s.ended {
 		return engine.Object{}, nil, engine.ErrDenied
 	}
-	return s.Adapter.Get(ctx, key, o)
+	return s.Store.Get(ctx, key, o)
 }
 
 // writes puts each key, or deletes it if it begins with a minus. It returns the last error.
@@ -594,12 +587,11 @@ func ok[T any](_ T, err error) error { return err }
 // A meddling store lets a test act around the next PUT of the key "k".
 type meddling struct {
 	engine.Store
-	engine.LimitedDeleter
 	next atomic.Pointer[func(ctx context.Context, put func() error) error]
 }
 
 func (w *gatewayFixture) meddle() *meddling {
-	m := &meddling{Store: w.store, LimitedDeleter: w.store.(engine.LimitedDeleter)}
+	m := &meddling{Store: w.store}
 	w.store = m
 	return m
 }

@@ -76,7 +76,7 @@ func TestBareListingOfExclusiveScope(t *testing.T) {
 	w := localFixture(t).exclusive(t, "")
 	w.plain(t, "k", tombstoneSized)
 	c := &counting{Store: &bareListing{Store: w.store}}
-	w.store = &meddling{Store: c, LimitedDeleter: w.store.(engine.LimitedDeleter)}
+	w.store = &meddling{Store: c}
 	o := w.owner(t)
 	c.heads.Store(0)
 	if out, err := o.ListObjectsV2(t.Context(), &s3.ListObjectsV2Input{Bucket: o.bucket}); err != nil || len(out.Contents) != 1 || c.heads.Load() > 0 {

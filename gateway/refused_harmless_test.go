@@ -11,7 +11,6 @@ import (
 // An unreadableStore fails each HEAD of a key under prefix with err. If except is set, it spares the keys under that.
 type unreadableStore struct {
 	engine.Store
-	engine.LimitedDeleter
 	prefix, except string
 	err            error
 }
@@ -28,7 +27,7 @@ func (s unreadableStore) Head(ctx context.Context, key string, o engine.HeadOpti
 func TestDeleteOfAParentMarkerIsNoRefusal(t *testing.T) {
 	for _, prefix := range []string{"lake/table/day/", ""} {
 		w := localFixture(t).exclusive(t, "lake/table/day/")
-		w.store = unreadableStore{w.store, w.store.(engine.LimitedDeleter), "lake", "lake/table/day/", engine.ErrDenied}
+		w.store = unreadableStore{w.store, "lake", "lake/table/day/", engine.ErrDenied}
 		o := w.owner(t, onlyPrefix(prefix))
 		refused(t, o.writes("-lake/table/"), "AccessDenied", "")
 		refused(t, ok(o.deleteAll("lake/table/", "lake/")), "AccessDenied", "")

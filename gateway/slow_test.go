@@ -126,7 +126,6 @@ func TestRequestOutlastsItsClient(t *testing.T) {
 // It drops time limits, since a real store checks them before it reads a slow body.
 type delayedStore struct {
 	engine.Store
-	engine.LimitedDeleter
 	delay func(ctx context.Context, key string) error
 }
 
@@ -188,7 +187,7 @@ func (s *delayedStore) DeleteWithin(ctx context.Context, key string, r engine.De
 		return engine.PutResult{}, err
 	}
 	r.Limit = engine.Limit{From: time.Now().Truncate(time.Second), For: time.Minute}
-	return s.LimitedDeleter.DeleteWithin(ctx, key, r)
+	return s.Store.DeleteWithin(ctx, key, r)
 }
 
 // errRefused makes the gateway refuse a write as that of a previous owner. The Guard does not retry it.
@@ -198,7 +197,7 @@ var errRefused = errors.Join(engine.ErrLeaseLost, engine.ErrDenied)
 func delayedOwner(t *testing.T, keys ...string) (*owner, *delayedStore) {
 	t.Helper()
 	w := localFixture(t)
-	store := &delayedStore{Store: w.store, LimitedDeleter: w.store.(engine.LimitedDeleter)}
+	store := &delayedStore{Store: w.store}
 	w.store = store
 	o := w.exclusive(t, "").unserved(t) // a shared scope would stage uploads under other keys
 	o.url = bubble.URL

@@ -216,7 +216,6 @@ func TestInitExclusiveIgnoresAdvice(t *testing.T) {
 // readOnlyTop denies writes to s3fence's folder at the top of the bucket.
 type readOnlyTop struct {
 	engine.Store
-	engine.LimitedDeleter
 }
 
 func (s readOnlyTop) Put(ctx context.Context, key string, r engine.PutRequest) (engine.PutResult, error) {
@@ -230,7 +229,7 @@ func TestUnfinishedCreationIssuesNothing(t *testing.T) {
 	for _, root := range []string{"", "team"} { // of the second attempt
 		l := openLocal(t, nil)
 		store, o := front.Unseal(l.Store("data")), issuer.ExclusiveOptions{Owns: []string{"s3://data/out"}}
-		_, err := issuer.InitExclusive(t.Context(), (*guard.Guard)(engine.New(readOnlyTop{store, store.(engine.LimitedDeleter)}, nil)), l, "job", o)
+		_, err := issuer.InitExclusive(t.Context(), (*guard.Guard)(engine.New(readOnlyTop{store}, nil)), l, "job", o)
 		if !errors.Is(err, engine.ErrDenied) {
 			t.Fatal(err)
 		}

@@ -39,7 +39,6 @@ func (s cutOffLeases) SwapLease(ctx context.Context, scope string, over engine.W
 
 type cutOffStore struct {
 	engine.Store
-	engine.LimitedDeleter
 	down *atomic.Bool
 }
 
@@ -63,7 +62,7 @@ func withLapse(t *testing.T, f func(j *cutOffJob)) {
 		h.is(errors.Join(h.guard.Release(h.Context()), h.lease.Release(h.Context())), nil)
 		j := &cutOffJob{hungJob: h}
 		store := front.Unseal(j.local.Store("bucket"))
-		j.guard = engine.New(cutOffStore{store, store.(engine.LimitedDeleter), &j.noFence}, &engine.Options{Root: "team"})
+		j.guard = engine.New(cutOffStore{store, &j.noFence}, &engine.Options{Root: "team"})
 		var err error
 		j.lease, err = issuer.Acquire(j.Context(), cutOffLeases{j.leases, &j.noCounter}, "job", issuer.LeaseOptions{Owner: "ann", Guard: (*guard.Guard)(j.guard), OnLapse: j.onLapse})
 		j.is(err, nil)

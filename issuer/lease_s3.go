@@ -53,9 +53,8 @@ func (s *S3) readFree(ctx context.Context, scope string) (LeaseRecord, bool) {
 // is the counter. If the store rejects the delete, the versions stay, and this issuer does
 // not try again.
 func (s *S3) tidy(ctx context.Context, scope string) {
-	store, ok := s.store.(engine.VersionDeleter)
 	c := s.scopeState(scope)
-	if !ok || s.keeps.Load() || c.lock(ctx) != nil {
+	if s.keeps.Load() || c.lock(ctx) != nil {
 		return
 	}
 	old := c.kept
@@ -69,19 +68,17 @@ func (s *S3) tidy(ctx context.Context, scope string) {
 		return
 	}
 	engine.CountRequest(ctx)
-	err := store.DeleteVersion(ctx, s.key(scope), old)
+	err := s.store.DeleteVersion(ctx, s.key(scope), old)
 	if errors.Is(err, guard.ErrDenied) || errors.Is(err, engine.ErrRejected) || errors.Is(err, guard.ErrUnsupported) {
 		s.keeps.Store(true)
 	}
 }
 
 // drain waits for lease writes that are still in flight after their callers have
-// returned: see [engine.Drainer].
+// returned: see [engine.Store.Drain].
 func drain(ctx context.Context, leases LeaseStore) {
 	if s, ok := leases.(*S3); ok {
-		if store, ok := s.store.(engine.Drainer); ok {
-			store.Drain(ctx)
-		}
+		s.store.Drain(ctx)
 	}
 }
 

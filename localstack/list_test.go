@@ -136,7 +136,7 @@ func TestListSeeksOverFolders(t *testing.T) {
 	l := open(t, t.TempDir(), nil)
 	fill(t, l, numberedKeys("a/", 10*pageRows)...)
 	fill(t, l, numberedKeys("b/", 10*pageRows)...)
-	li := newListing(&store{l, "bucket"}, engine.ListOptions{Delimiter: "/"})
+	li := newListing(&store{l: l, bucket: "bucket"}, engine.ListOptions{Delimiter: "/"})
 	pages := 0
 	var got []string
 	for more := true; more; pages++ {

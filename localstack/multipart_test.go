@@ -324,7 +324,7 @@ func TestPartsReplacedDuringCompletion(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			l := open(t, t.TempDir(), &Options{MD5ETags: true})
-			s := &store{l, "bucket"}
+			s := &store{l: l, bucket: "bucket"}
 			up := mustCreate(t, s, "key", engine.UploadRequest{})
 			want := []engine.Part{mustSend(t, s, up, 1, "body")}
 			_, parts, err := s.completionNow(t.Context(), up, want)

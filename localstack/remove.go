@@ -18,7 +18,7 @@ func (s *store) Delete(ctx context.Context, key string) error {
 	return nil
 }
 
-// DeleteWithin implements [engine.LimitedDeleter]. It honours req.ETag.
+// DeleteWithin implements [engine.Store]. It honours req.ETag.
 func (s *store) DeleteWithin(ctx context.Context, key string, req engine.DeleteRequest) (engine.PutResult, error) {
 	err := engine.IfAbsent().Within(req.Limit).Check()
 	switch {
@@ -37,7 +37,7 @@ func (s *store) DeleteWithin(ctx context.Context, key string, req engine.DeleteR
 // only for objects that were never guarded, such as those of the store test. It returns
 // [guard.ErrNotFound] if the object does not exist.
 func (l *Local) Remove(ctx context.Context, bucket, key string) error {
-	s := &store{l, bucket}
+	s := &store{l: l, bucket: bucket}
 	return s.fail(ctx, "remove", key, s.remove(ctx, key, engine.DeleteRequest{}))
 }
 

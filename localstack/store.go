@@ -47,9 +47,10 @@ const (
 // A multipart upload stays until it is completed or aborted, even if the directory is closed and opened
 // again. Its completion copies the parts into one body, so it takes the time and, temporarily, the
 // space of a second copy. After a rejected completion, the upload can be completed again.
-func (l *Local) Store(bucket string) guard.Store { return front.Seal(&store{l, bucket}) }
+func (l *Local) Store(bucket string) guard.Store { return front.Seal(&store{l: l, bucket: bucket}) }
 
 type store struct {
+	engine.InProcess
 	l      *Local
 	bucket string
 }

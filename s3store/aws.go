@@ -15,30 +15,29 @@ import (
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
-	"github.com/s3fence/s3fence/internal/store/address"
 )
 
 // An awsAdapter is a bucket accessed through an aws-sdk-go-v2 client. It implements
 // [engine.Store] and is safe for concurrent use.
 type awsAdapter struct {
 	bucket
-	*origin
 	client *s3.Client
 	// head and put are the endpoints of the two requests of a small write.
 	head, put *endpoint
 	forMany   *func() s3.HTTPClient // see keepingConnections; a pointer keeps the adapter comparable
 }
 
-// origin is an alias, so that the embedded field is unexported.
-type origin = address.Origin
-
 var _ front.Adapter = (*awsAdapter)(nil)
 
 func newAWSAdapter(client *s3.Client, bucket string, opts *Options) *awsAdapter {
 	s := &awsAdapter{bucket: newBucket(bucket, opts), client: client, head: fixedEndpoint(client), put: fixedEndpoint(client)}
-	s.origin = address.NewOrigin(s.endpoint)
 	s.forMany = new(sync.OnceValue(func() s3.HTTPClient { return keepingConnections(client) }))
 	return s
+}
+
+// Traits implements [engine.Store].
+func (s *awsAdapter) Traits() engine.Traits {
+	return engine.Traits{Remote: true, StreamsParts: true, DefaultACL: s.opts.ACL}
 }
 
 // deleteMarker reads the date and any delete marker from the response to a failed
@@ -63,7 +62,6 @@ func deleteMarker(h http.Header, err error) (engine.Object, error) {
 // sentinels of package guard. It returns [engine.ErrNoBucket] only if the store reports
 // the missing bucket in a header, since the response to HEAD has no body.
 func (s *awsAdapter) Head(ctx context.Context, key string, opts engine.HeadOptions) (engine.Object, error) {
-	s.answerLockWait(ctx, s)
 	if err := s.checkKey(ctx, opHead, key); err != nil {
 		return engine.Object{}, err
 	}
@@ -137,7 +135,6 @@ func size(n *int64) int64 {
 // store's full-object checksum, unless the client's ResponseChecksumValidation is "when
 // required".
 func (s *awsAdapter) Get(ctx context.Context, key string, opts engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
-	s.answerLockWait(ctx, s)
 	if err := s.checkRead(ctx, key, opts); err != nil {
 		return engine.Object{}, nil, err
 	}

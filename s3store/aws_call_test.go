@@ -73,7 +73,7 @@ func TestMinIOWithoutTheTransport(t *testing.T) {
 			s := client{url: secureURL, transport: store, bare: true, opts: &s3store.Options{ExpectedBucketOwner: c.owner}}.minio(t)
 			var err error
 			if c.owner == "" {
-				_, err = s.(engine.LimitedDeleter).DeleteWithin(t.Context(), "k", engine.DeleteRequest{Limit: longAgo})
+				_, err = s.DeleteWithin(t.Context(), "k", engine.DeleteRequest{Limit: longAgo})
 			} else {
 				err = s.Delete(t.Context(), "k")
 			}

@@ -243,7 +243,7 @@ func (s *awsAdapter) uploads(ctx context.Context, prefix string) iter.Seq2[engin
 }
 
 // StreamPart sends one part from a reader that is read once, as specified by
-// [engine.PartStreamer]. Its payload is signed if the reader knows its hash. Otherwise
+// [engine.Store]. Its payload is signed if the reader knows its hash. Otherwise
 // it is unsigned, since signing would read the bytes twice. Over TLS the connection
 // protects them, and the MD5 is compared with the ETag if the ETag is an MD5.
 //

@@ -11,12 +11,7 @@ import (
 	"github.com/s3fence/s3fence/internal/store/sdkcall"
 )
 
-var (
-	_ engine.LimitedDeleter = (*awsAdapter)(nil)
-	_ engine.LimitedDeleter = (*minioAdapter)(nil)
-)
-
-// DeleteWithin implements [engine.LimitedDeleter].
+// DeleteWithin implements [engine.Store].
 func (s *awsAdapter) DeleteWithin(ctx context.Context, key string, req engine.DeleteRequest) (engine.PutResult, error) {
 	return s.sendLimitedDelete(ctx, key, req, s.deleteWithin)
 }
@@ -77,7 +72,7 @@ func (s *awsAdapter) Delete(ctx context.Context, key string) error {
 	return s.sendDelete(ctx, opDelete, key, func(ctx context.Context) error { return s.remove(ctx, opDelete, key, nil) })
 }
 
-// DeleteVersion implements [engine.VersionDeleter].
+// DeleteVersion implements [engine.Store].
 func (s *awsAdapter) DeleteVersion(ctx context.Context, key, versionID string) error {
 	if err := namesVersion(versionID); err != nil {
 		return err

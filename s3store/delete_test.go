@@ -15,7 +15,7 @@ func TestDeleteWithinOnTheWire(t *testing.T) {
 		for _, c := range []struct{ etag, payer string }{{"", ""}, {`"e1"`, "requester"}} {
 			store := script(removed)
 			s := sdk.open(client{url: secureURL, transport: store, opts: &s3store.Options{RequestPayer: c.payer != ""}}, t)
-			res, err := s.(engine.LimitedDeleter).DeleteWithin(t.Context(), "k", engine.DeleteRequest{ETag: c.etag, Limit: longAgo})
+			res, err := s.DeleteWithin(t.Context(), "k", engine.DeleteRequest{ETag: c.etag, Limit: longAgo})
 			if err != nil || res != (engine.PutResult{VersionID: "marker", Date: scriptedDate}) || store.methods() != "DELETE" {
 				t.Fatalf("%s: %+v, %v after %s", sdk.name, res, err, store.methods())
 			}
@@ -42,7 +42,7 @@ func TestDeleteWithinAnswers(t *testing.T) {
 		{"no conditions", `"e1"`, lacking, engine.ErrUnsupported, true},
 	} {
 		for _, sdk := range sdks {
-			s := sdk.open(client{url: secureURL, transport: script(c.reply)}, t).(engine.LimitedDeleter)
+			s := sdk.open(client{url: secureURL, transport: script(c.reply)}, t)
 			res, err := s.DeleteWithin(t.Context(), "k", engine.DeleteRequest{ETag: c.etag, Limit: longAgo})
 			if !errors.Is(err, c.want) || err == nil && res.Date != scriptedDate ||
 				err != nil && strings.Contains(err.Error(), "the request used") != c.namesHeader {
@@ -66,7 +66,7 @@ func TestDeleteWithinIsNotSent(t *testing.T) {
 	} {
 		for _, sdk := range sdks {
 			store := script(removed)
-			s := sdk.open(client{url: secureURL, transport: store, bucket: c.bucket}, t).(engine.LimitedDeleter)
+			s := sdk.open(client{url: secureURL, transport: store, bucket: c.bucket}, t)
 			_, err := s.DeleteWithin(t.Context(), c.key, c.req)
 			if only(t, sdk.name+": "+c.name, err, c.want); len(store.requests) > 0 {
 				t.Errorf("%s: %s: sent %s", sdk.name, c.name, store.methods())
@@ -100,7 +100,7 @@ func TestDeleteWithoutALimit(t *testing.T) {
 			if c.version == "" {
 				err = s.Delete(t.Context(), c.key)
 			} else {
-				err = s.(engine.VersionDeleter).DeleteVersion(t.Context(), c.key, c.version)
+				err = s.DeleteVersion(t.Context(), c.key, c.version)
 			}
 			if !errors.Is(err, c.want) || store.methods() != c.sent {
 				t.Errorf("%s: %s: %v after %q", sdk.name, c.name, err, store.methods())
@@ -118,7 +118,7 @@ func TestDeleteWithoutALimit(t *testing.T) {
 func TestDeleteVersionNeedsItsID(t *testing.T) {
 	for _, sdk := range sdks {
 		store := script(removed)
-		err := sdk.open(client{url: secureURL, transport: store}, t).(engine.VersionDeleter).DeleteVersion(t.Context(), "k", "")
+		err := sdk.open(client{url: secureURL, transport: store}, t).DeleteVersion(t.Context(), "k", "")
 		if only(t, sdk.name, err, engine.ErrRejected); len(store.requests) > 0 {
 			t.Errorf("%s: sent %s", sdk.name, store.methods())
 		}

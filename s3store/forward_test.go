@@ -85,7 +85,7 @@ func TestDeleteAndACLOnTheWire(t *testing.T) {
 			}
 		})
 		s, h := sdk.open(client{url: server.URL}, t), engine.Headers{ACL: "bucket-owner-full-control"}
-		_, err := s.(engine.LimitedDeleter).DeleteWithin(t.Context(), "k", engine.DeleteRequest{ETag: `"e"`, Limit: engine.Limit{From: time.Now().Truncate(time.Second), For: time.Minute}})
+		_, err := s.DeleteWithin(t.Context(), "k", engine.DeleteRequest{ETag: `"e"`, Limit: engine.Limit{From: time.Now().Truncate(time.Second), For: time.Minute}})
 		only(t, sdk.name, err, engine.ErrPreconditionFailed)
 		if r := server.one(t); r.Header.Get("If-Match") != `"e"` || !strings.Contains(r.URL.Query().Get("X-Amz-SignedHeaders"), "if-match") {
 			t.Errorf("%s: %v %v", sdk.name, r.URL, r.Header)

@@ -17,7 +17,6 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
-	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -109,10 +108,10 @@ func TestProfileKnowsTheEndpoint(t *testing.T) {
 			return nil, errors.ErrUnsupported
 		})
 		store := s3store.NewAWSAdapter(s3.New(c.Options), "bucket", nil)
-		if got := address.OnAWS(t.Context(), store); got != (c.want == "aws") {
+		if got := store.OnAWS(t.Context()); got != (c.want == "aws") {
 			t.Errorf("%s: OnAWS is %v", name, got)
 		}
-		p, err := store.Profile(rootStore, "team")(t.Context())
+		p, err := store.Profile(engine.Options{RootStore: rootStore, Root: "team"})(t.Context())
 		if err != nil || p.Endpoint != c.want {
 			t.Errorf("%s: %q, %v", name, p.Endpoint, err)
 		}

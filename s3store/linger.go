@@ -12,11 +12,6 @@ import (
 // Every request that changes an object goes through this file, so that cancelling a fully
 // sent request does not close its connection. See package linger.
 
-var (
-	_ engine.Drainer = (*awsAdapter)(nil)
-	_ engine.Drainer = (*minioAdapter)(nil)
-)
-
 // Drain waits up to three seconds for the responses to cancelled writes that are still in flight.
 func (b bucket) Drain(ctx context.Context) { b.writes.Drain(ctx) }
 

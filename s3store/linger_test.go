@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"reflect"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -91,22 +92,21 @@ var changingMethods = map[string]func(ctx context.Context, s engine.Store, l eng
 	},
 	"CompleteUpload": completeHeld,
 	"DeleteWithin": func(ctx context.Context, s engine.Store, _ engine.Limit) error {
-		_, err := s.(engine.LimitedDeleter).DeleteWithin(ctx, "k", engine.DeleteRequest{Limit: longAgo})
+		_, err := s.DeleteWithin(ctx, "k", engine.DeleteRequest{Limit: longAgo})
 		return err
 	},
 	"Delete": func(ctx context.Context, s engine.Store, _ engine.Limit) error { return s.Delete(ctx, "k") },
 	"DeleteVersion": func(ctx context.Context, s engine.Store, _ engine.Limit) error {
-		return s.(engine.VersionDeleter).DeleteVersion(ctx, "k", "version")
+		return s.DeleteVersion(ctx, "k", "version")
 	},
 }
 
 func TestEveryMethodIsKnownToChangeObjectsOrNot(t *testing.T) {
-	harmless := []string{"Head", "Get", "List", "Tags", "Uploads", "Settings", "URL", "CreateUpload", "UploadPart", "CopyPart", "AbortUpload"}
-	for _, kind := range []reflect.Type{reflect.TypeFor[engine.Store](), reflect.TypeFor[engine.LimitedDeleter](), reflect.TypeFor[engine.VersionDeleter]()} {
-		for m := range kind.Methods() {
-			if changingMethods[m.Name] == nil && !slices.Contains(harmless, m.Name) {
-				t.Errorf("if %s can change an object, send it through linger.go, and add it to changingMethods", m.Name)
-			}
+	harmless := strings.Fields("Head Get List Tags Annotated Uploads Settings Profile OnAWS Traits URL Drain Outlasts " +
+		"CreateUpload UploadPart StreamPart CopyPart AbortUpload")
+	for m := range reflect.TypeFor[engine.Store]().Methods() {
+		if changingMethods[m.Name] == nil && !slices.Contains(harmless, m.Name) {
+			t.Errorf("if %s can change an object, send it through linger.go, and add it to changingMethods", m.Name)
 		}
 	}
 }

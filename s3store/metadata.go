@@ -9,7 +9,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/store/address"
 )
 
 // encodedMetadata returns user metadata in the form in which it is sent to store. AWS reads a header's
@@ -24,7 +23,7 @@ func encodedMetadata(ctx context.Context, store engine.Store, metadata map[strin
 			names = append(names, name)
 		}
 	}
-	if len(names) == 0 || !address.OnAWS(ctx, store) {
+	if len(names) == 0 || !store.OnAWS(ctx) {
 		return metadata
 	}
 	slices.Sort(names)

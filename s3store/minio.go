@@ -14,7 +14,6 @@ import (
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
-	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -22,7 +21,6 @@ import (
 // [engine.Store] and is safe for concurrent use.
 type minioAdapter struct {
 	bucket
-	*origin
 	client *minio.Client
 	core   minio.Core
 	ours   atomic.Bool // the client is known to use LimitTransport
@@ -31,9 +29,17 @@ type minioAdapter struct {
 var _ front.Adapter = (*minioAdapter)(nil)
 
 func newMinIOAdapter(client *minio.Client, bucket string, opts *Options) *minioAdapter {
-	s := &minioAdapter{bucket: newBucket(bucket, opts), client: client, core: minio.Core{Client: client}}
-	s.origin = address.NewOrigin(s.endpoint)
-	return s
+	return &minioAdapter{bucket: newBucket(bucket, opts), client: client, core: minio.Core{Client: client}}
+}
+
+// Traits implements [engine.Store].
+func (s *minioAdapter) Traits() engine.Traits {
+	return engine.Traits{Remote: true, DefaultACL: s.opts.ACL}
+}
+
+// StreamPart returns [engine.ErrUnsupported].
+func (*minioAdapter) StreamPart(context.Context, engine.Upload, int, io.Reader, int64) (engine.Part, error) {
+	return engine.Part{}, engine.ErrUnsupported
 }
 
 // object reads an object from the headers of a response. It restores the quotes
@@ -76,7 +82,6 @@ func headerChecksum(h http.Header) engine.Checksum {
 // sentinels of package guard. It returns [engine.ErrNoBucket] only if the store reports
 // the missing bucket in a header, since the response to HEAD has no body.
 func (s *minioAdapter) Head(ctx context.Context, key string, opts engine.HeadOptions) (engine.Object, error) {
-	s.answerLockWait(ctx, s)
 	if err := s.checkKey(ctx, opHead, key); err != nil {
 		return engine.Object{}, err
 	}
@@ -115,7 +120,6 @@ func (s *minioAdapter) Head(ctx context.Context, key string, opts engine.HeadOpt
 // delete marker is just absent here, and reading the marker's own version is
 // [engine.ErrUnsupported]. Head distinguishes both.
 func (s *minioAdapter) Get(ctx context.Context, key string, opts engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
-	s.answerLockWait(ctx, s)
 	if err := s.checkRead(ctx, key, opts); err != nil {
 		return engine.Object{}, nil, err
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
-// DeleteWithin implements [engine.LimitedDeleter]. It needs [LimitTransport].
+// DeleteWithin implements [engine.Store]. It needs [LimitTransport].
 func (s *minioAdapter) DeleteWithin(ctx context.Context, key string, req engine.DeleteRequest) (engine.PutResult, error) {
 	return s.sendLimitedDelete(ctx, key, req, s.deleteWithin)
 }
@@ -45,7 +45,7 @@ func (s *minioAdapter) Delete(ctx context.Context, key string) error {
 	return s.sendDelete(ctx, opDelete, key, func(ctx context.Context) error { return s.remove(ctx, opDelete, key, "") })
 }
 
-// DeleteVersion implements [engine.VersionDeleter].
+// DeleteVersion implements [engine.Store].
 func (s *minioAdapter) DeleteVersion(ctx context.Context, key, versionID string) error {
 	if err := namesVersion(versionID); err != nil {
 		return err

@@ -26,7 +26,7 @@ import (
 func eachPresigned(t *testing.T, test func(t *testing.T, open func(client) func() error)) {
 	writes := map[string]func(context.Context, engine.Store, engine.Limit) (engine.PutResult, error){
 		"delete": func(ctx context.Context, s engine.Store, l engine.Limit) (engine.PutResult, error) {
-			return s.(engine.LimitedDeleter).DeleteWithin(ctx, "k", engine.DeleteRequest{Limit: l, ETag: `"e1"`})
+			return s.DeleteWithin(ctx, "k", engine.DeleteRequest{Limit: l, ETag: `"e1"`})
 		},
 		"empty": func(ctx context.Context, s engine.Store, l engine.Limit) (engine.PutResult, error) {
 			return s.Put(ctx, "k", engine.PutRequest{Condition: engine.IfAbsent().Within(l)})

@@ -48,22 +48,21 @@ func withStoreTestCure(err error) error {
 // Profile returns the source of the bucket's profile, which describes how the store at the
 // client's endpoint behaves. AWS needs no store test. Any other store needs the test result
 // that s3fence init or s3fence doctor --save has saved, and is refused with
-// [engine.ErrStoreUnsafe] if there is none or the test failed. rootStore and root are as in
-// [engine.Options]. [engine.New] uses this source by default.
+// [engine.ErrStoreUnsafe] if there is none or the test failed. The profile is under the root of o.
 //
 // A store is refused too if it has stopped honouring conditions since it was tested. To detect
 // that, the source writes a few tiny objects under .s3fence/staging/check/. It returns
 // [engine.ErrDenied] if the role may not write them.
-func (s *awsAdapter) Profile(rootStore engine.Store, root string) engine.ProfileSource {
-	return explained(s.ProfileFor(engine.Options{RootStore: rootStore, Root: root}))
+func (s *awsAdapter) Profile(o engine.Options) engine.ProfileSource {
+	return explained(s.ProfileFor(o))
 }
 
 // Profile is [awsAdapter.Profile] for a minio-go client.
-func (s *minioAdapter) Profile(rootStore engine.Store, root string) engine.ProfileSource {
-	return explained(s.ProfileFor(engine.Options{RootStore: rootStore, Root: root}))
+func (s *minioAdapter) Profile(o engine.Options) engine.ProfileSource {
+	return explained(s.ProfileFor(o))
 }
 
-// ProfileFor is [awsAdapter.Profile] for the root of o. It logs a warning if a rate limit keeps it from checking
+// ProfileFor is [awsAdapter.Profile] without the fix in its errors. It logs a warning if a rate limit keeps it from checking
 // whether the store has changed. Without o.Logger, the warning goes where the Guard's own warnings about
 // safety go. A Profile in o takes precedence.
 func (s *awsAdapter) ProfileFor(o engine.Options) engine.ProfileSource {
@@ -74,6 +73,14 @@ func (s *awsAdapter) ProfileFor(o engine.Options) engine.ProfileSource {
 func (s *minioAdapter) ProfileFor(o engine.Options) engine.ProfileSource {
 	return s.profile(s, o, s.endpoint)
 }
+
+// OnAWS implements [engine.Store].
+func (s *awsAdapter) OnAWS(ctx context.Context) bool { return isAWS(s.endpoint(ctx)) }
+
+// OnAWS implements [engine.Store].
+func (s *minioAdapter) OnAWS(ctx context.Context) bool { return isAWS(s.endpoint(ctx)) }
+
+func isAWS(endpoint string, err error) bool { return err == nil && endpoint == rules.AWSEndpoint }
 
 func (s *minioAdapter) endpoint(context.Context) (string, error) {
 	return EndpointName(s.client.EndpointURL().String())

@@ -14,7 +14,6 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -154,7 +153,7 @@ func (b bucket) sendPartCopy(ctx context.Context, s engine.Store, src engine.Cop
 			return part, err
 		}
 		part, _, rejection := send(src.ETag)
-		if !errors.Is(rejection, engine.ErrPreconditionFailed) || address.OnAWS(ctx, s) {
+		if !errors.Is(rejection, engine.ErrPreconditionFailed) || s.OnAWS(ctx) {
 			return part, rejection
 		}
 		before, err := b.checkSource(ctx, s, src)

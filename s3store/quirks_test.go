@@ -91,11 +91,11 @@ func TestObjectLockNeedsMD5(t *testing.T) {
 			t.Errorf("without Object Lock: %v, %v", p.Requests()[1].Header, err)
 		}
 		p.ObjectLockAsAWS()
-		if streamer, ok := s.(engine.PartStreamer); ok {
-			_, err := streamer.StreamPart(t.Context(), up, 1, strings.NewReader("y"), 1)
+		if s.Traits().StreamsParts {
+			_, err := s.StreamPart(t.Context(), up, 1, strings.NewReader("y"), 1)
 			only(t, "the first stream", err, engine.ErrConflict)
 			r := strings.NewReader("y")
-			if _, err = streamer.StreamPart(t.Context(), up, 1, r, 1); !errors.Is(err, engine.ErrUnsupported) || r.Len() != 1 {
+			if _, err = s.StreamPart(t.Context(), up, 1, r, 1); !errors.Is(err, engine.ErrUnsupported) || r.Len() != 1 {
 				t.Errorf("the next stream: %v, %d bytes left", err, r.Len())
 			}
 		}
@@ -156,7 +156,7 @@ func TestIgnoredSourceCondition(t *testing.T) {
 		}
 	})
 	s := client{url: server.URL}.aws(t).(*s3store.AWSAdapter)
-	if _, err := s.Profile(nil, "")(t.Context()); err != nil {
+	if _, err := s.Profile(engine.Options{})(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	for etag, want := range map[string]error{`"new"`: nil, `"old"`: engine.ErrPreconditionFailed} {

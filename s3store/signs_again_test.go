@@ -85,7 +85,7 @@ func TestTransportThatSignsAgainIsRefusedBeforeAnyWrite(t *testing.T) {
 			return err
 		},
 		"DELETE": func(s engine.Store) error {
-			_, err := s.(engine.LimitedDeleter).DeleteWithin(t.Context(), "k", engine.DeleteRequest{Limit: longAgo})
+			_, err := s.DeleteWithin(t.Context(), "k", engine.DeleteRequest{Limit: longAgo})
 			return err
 		},
 	}

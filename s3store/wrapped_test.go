@@ -60,35 +60,29 @@ func (b *plainBucket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// An exclusiveStore has the least that an exclusive scope needs.
-type exclusiveStore interface {
-	engine.Store
-	engine.LimitedDeleter
-}
-
-type embedding struct{ exclusiveStore }
+type embedding struct{ engine.Store }
 
 // copying passes on only the fields of an Object that it knows.
-type copying struct{ exclusiveStore }
+type copying struct{ engine.Store }
 
 func knownFields(o engine.Object) engine.Object {
 	return engine.Object{ETag: o.ETag, Size: o.Size, Date: o.Date, LastModified: o.LastModified, Headers: o.Headers}
 }
 
 func (c copying) Head(ctx context.Context, key string, opts engine.HeadOptions) (engine.Object, error) {
-	obj, err := c.exclusiveStore.Head(ctx, key, opts)
+	obj, err := c.Store.Head(ctx, key, opts)
 	return knownFields(obj), err
 }
 
 func (c copying) Get(ctx context.Context, key string, opts engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
-	obj, body, err := c.exclusiveStore.Get(ctx, key, opts)
+	obj, body, err := c.Store.Get(ctx, key, opts)
 	return knownFields(obj), body, err
 }
 
 // The two endpoints. Every connection leads to a plainBucket in memory.
 const hostOfAWS, otherHost = "s3.us-east-1.amazonaws.com", "minio.test"
 
-func openPlainBucket(t *testing.T, sdk, host, name string) (exclusiveStore, *plainBucket) {
+func openPlainBucket(t *testing.T, sdk, host, name string) (engine.Store, *plainBucket) {
 	b := &plainBucket{headers: map[string]http.Header{}, bodies: map[string][]byte{}}
 	transport := &http.Transport{DialContext: bubble.Serve(t, b)}
 	if sdk == "aws" {
@@ -165,21 +159,21 @@ var recordedLockWaits = map[string]func(t *testing.T, newGuard func() *engine.Gu
 }
 
 func TestLockWaitOfAWrappedStore(t *testing.T) {
-	embed := func(s exclusiveStore) engine.Store { return embedding{s} }
+	embed := func(s engine.Store) engine.Store { return embedding{s} }
 	for name, c := range map[string]struct {
 		host string
-		wrap func(exclusiveStore) engine.Store
+		wrap func(engine.Store) engine.Store
 		want time.Duration
 	}{
 		"embedded":   {otherHost, embed, 10 * time.Minute},
-		"overridden": {otherHost, func(s exclusiveStore) engine.Store { return embedding{copying{s}} }, 10 * time.Minute},
+		"overridden": {otherHost, func(s engine.Store) engine.Store { return embedding{copying{s}} }, 10 * time.Minute},
 		"on AWS":     {hostOfAWS, embed, 0},
 	} {
 		for _, sdk := range []string{"aws", "minio"} {
 			for operation, recorded := range recordedLockWaits {
 				t.Run(name+"/"+sdk+"/"+operation, func(t *testing.T) {
 					var requests [2]int
-					for i, wrap := range []func(exclusiveStore) engine.Store{c.wrap, func(s exclusiveStore) engine.Store { return s }} {
+					for i, wrap := range []func(engine.Store) engine.Store{c.wrap, func(s engine.Store) engine.Store { return s }} {
 						synctest.Test(t, func(t *testing.T) {
 							store, b := openPlainBucket(t, sdk, c.host, "bucket")
 							got := recorded(t, func() *engine.Guard { return vouched.Guard(wrap(store), nil) })

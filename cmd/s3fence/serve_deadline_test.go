@@ -61,7 +61,6 @@ func sendSlowly[T any](ctx context.Context, takes time.Duration, apply func(cont
 
 type distantStore struct {
 	engine.Store
-	engine.LimitedDeleter
 	latency
 }
 
@@ -130,7 +129,7 @@ func (s blockSite) enter(l latency, flags ...string) *pythonBlock {
 		s.Bucket = func(ctx context.Context, name string) (site.Bucket, error) {
 			b, err := open(ctx, name)
 			if err == nil {
-				b.Store = distantStore{b.Store, b.Store.(engine.LimitedDeleter), l}
+				b.Store = distantStore{b.Store, l}
 			}
 			return b, err
 		}

@@ -584,7 +584,7 @@ func (s faulty) Put(ctx context.Context, key string, r engine.PutRequest) (res e
 func (s faulty) DeleteWithin(ctx context.Context, key string, r engine.DeleteRequest) (res engine.PutResult, err error) {
 	send := func(ctx context.Context) (err error) {
 		r.ETag = "" // MinIO ignores it
-		if res, err = s.Store.(engine.LimitedDeleter).DeleteWithin(ctx, key, r); err == nil {
+		if res, err = s.Store.DeleteWithin(ctx, key, r); err == nil {
 			s.p.sim.landed(s.p.owner, s.URL(key))
 		}
 		return err

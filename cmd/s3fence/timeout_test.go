@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/testhelp/locked"
 )
@@ -43,7 +42,7 @@ func TestTimeoutOnASilentStore(t *testing.T) {
 				a.adapt = func(s *site.Site) {
 					s.Bucket = func(ctx context.Context, name string) (site.Bucket, error) {
 						b, err := a.openStore(ctx, name)
-						b.Store = distantStore{b.Store, b.Store.(engine.LimitedDeleter), func(string, string) time.Duration { return 4 * time.Minute }}
+						b.Store = distantStore{b.Store, func(string, string) time.Duration { return 4 * time.Minute }}
 						return b, err
 					}
 				}
@@ -83,7 +82,7 @@ func TestTimeoutOnAStoreThatFreezesDuringAWrite(t *testing.T) {
 				a.adapt = func(s *site.Site) {
 					s.Bucket = func(ctx context.Context, name string) (site.Bucket, error) {
 						b, err := a.openStore(ctx, name)
-						b.Store = distantStore{b.Store, b.Store.(engine.LimitedDeleter), freezing}
+						b.Store = distantStore{b.Store, freezing}
 						return b, err
 					}
 				}

@@ -31,8 +31,8 @@ func TestFirstUseWithATransportThatSignsAgain(t *testing.T) {
 	if !errors.Is(err, engine.ErrStoreUnsafe) || !strings.Contains(err.Error(), "transport signs requests again") {
 		t.Errorf("Own: %v", err)
 	}
-	store := front.Unseal(s3store.New(client, bucket, nil)).(front.Adapter)
-	source := store.Profile(store, "")
+	store := front.Unseal(s3store.New(client, bucket, nil))
+	source := store.Profile(engine.Options{})
 	if p, err := source(ctx); err != nil || len(p.Limits)+len(p.TimeLimitedFailed)+len(p.LimitedWritesFailed) > 0 || p.TimeLimited || p.LimitedWrites {
 		t.Errorf("the profile: %+v, %v", p, err)
 	}

@@ -29,6 +29,6 @@ func (s outsideStore) Put(ctx context.Context, key string, req engine.PutRequest
 }
 
 func (s outsideStore) DeleteVersion(ctx context.Context, key, version string) (err error) {
-	s.outside(func() { err = s.Store.(engine.VersionDeleter).DeleteVersion(context.WithoutCancel(ctx), key, version) })
+	s.outside(func() { err = s.Store.DeleteVersion(context.WithoutCancel(ctx), key, version) })
 	return err
 }

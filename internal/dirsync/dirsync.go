@@ -68,7 +68,7 @@ type Result struct {
 
 // Settle determines the outcome of a write that was interrupted by the end of ctx. If err is
 // [engine.ErrOutcomeUnknown], it waits up to three seconds for the response to a request that is still
-// in flight (see [engine.Drainer]), and observes the object once more, for at most five seconds. res
+// in flight (see [engine.Store.Drain]), and observes the object once more, for at most five seconds. res
 // must be the write's result; its outcome becomes [engine.AlreadyApplied] if the object holds this
 // write. Any other error, or any error while ctx has not ended, is returned unchanged.
 func Settle(ctx context.Context, g *engine.Guard, res *engine.Result, err error) error {
@@ -82,9 +82,7 @@ func Settle(ctx context.Context, g *engine.Guard, res *engine.Result, err error)
 		return err
 	}
 	ctx = context.WithoutCancel(ctx)
-	if store, ok := g.Store().(engine.Drainer); ok {
-		store.Drain(ctx)
-	}
+	g.Store().Drain(ctx)
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	info, serr := g.Stat(ctx, res.Key)

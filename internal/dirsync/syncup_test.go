@@ -252,7 +252,6 @@ func TestStreamsAreRemembered(t *testing.T) {
 // listings is a store that tells of each listing.
 type listings struct {
 	engine.Store
-	engine.LimitedDeleter
 	begins func(engine.ListOptions)
 }
 
@@ -272,7 +271,7 @@ func TestUnchangedExclusiveMirror(t *testing.T) {
 	up.want(t, g.Release(t.Context()), "a created")
 
 	store := front.Unseal(l.Store("bucket"))
-	watched := engine.New(listings{store, store.(engine.LimitedDeleter), func(o engine.ListOptions) {
+	watched := engine.New(listings{store, func(o engine.ListOptions) {
 		if o.Metadata {
 			t.Error("the listing asks for metadata")
 		}

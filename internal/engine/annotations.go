@@ -3,16 +3,13 @@ package engine
 import (
 	"context"
 	"errors"
-
-	"github.com/s3fence/s3fence/internal/base/storefault"
 )
 
 // unannotated refuses an object that has annotations. S3 adds them to an object only after it was
 // written, so an adoption or a move could not keep them. A caller who may not list them is warned.
 func (c *call) unannotated(ctx context.Context, key, versionID string) error {
-	store := c.g.optional.annotator
-	for store != nil {
-		has, err := store.Annotated(storefault.WithLogger(ctx, c.g.options.Logger), key, versionID)
+	for {
+		has, err := c.g.store.Annotated(ctx, key, versionID)
 		switch {
 		case has:
 			return invalid("%s has annotations, which would be lost: save and delete them first, and put them back afterwards", c.g.store.URL(key))
@@ -27,5 +24,4 @@ func (c *call) unannotated(ctx context.Context, key, versionID string) error {
 			return notSentYet("list the annotations", err)
 		}
 	}
-	return nil
 }

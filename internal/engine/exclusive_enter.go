@@ -76,13 +76,9 @@ func (g *Guard) requireExclusiveProven(ctx context.Context) error {
 	if err := g.requireProven(ctx, &call{g: g}); err != nil {
 		return err
 	}
-	url := strings.TrimSuffix(g.store.URL(""), "/")
-	r := &Refusal{Reason: ErrStoreUnsafe, URL: url}
-	if g.optional.limitedDeleter == nil {
-		r.Detail = "an exclusive scope needs time-limited deletes, and this Store is not a LimitedDeleter"
-		return r
-	}
 	if p := g.profile.known.Load(); p != nil && !p.LimitedWrites {
+		url := strings.TrimSuffix(g.store.URL(""), "/")
+		r := &Refusal{Reason: ErrStoreUnsafe, URL: url}
 		r.Detail = "an exclusive scope needs a store that rejects expired creates and deletes, and its profile does not show that"
 		r.Cures = []Cure{{Kind: CureProve, URL: url}, {Kind: CureVouch, URL: url}}
 		r.sentinel = sentinel.ErrUnproven

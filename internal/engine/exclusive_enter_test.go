@@ -23,7 +23,6 @@ func TestExclusiveClaimNeedsAProvenStore(t *testing.T) {
 			_, err := g.Claim(e.Context(), e.token(1), nil)
 			e.refusesAs(err, engine.Refusal{Reason: engine.ErrStoreUnsafe, URL: url, Detail: detail, Cures: cures})
 		}
-		refused(engine.New(struct{ engine.Store }{e.store}, nil), "LimitedDeleter")
 		refused(e.profiled(engine.Profile{Pass: true}), "its profile does not show",
 			engine.Cure{Kind: engine.CureProve, URL: url}, engine.Cure{Kind: engine.CureVouch, URL: url})
 		refused(e.profiled(engine.Profile{Pass: true, LimitedWritesFailed: []string{"late-delete"}}), "late-delete",

@@ -69,7 +69,7 @@ func (h *holder) get(ctx context.Context) (obj Object, body []byte, err error) {
 	c := call{g: h.at}
 	for {
 		var r io.ReadCloser
-		obj, r, err = h.at.store.Get(h.g.askingLockWait(ctx), h.key, ReadOptions{})
+		obj, r, err = h.at.store.Get(ctx, h.key, ReadOptions{})
 		if err == nil {
 			body, err = io.ReadAll(io.LimitReader(r, maxFence))
 			_ = r.Close()
@@ -259,7 +259,7 @@ func (h *holder) swap(ctx context.Context, f *ExclusiveScope) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, h.bounds.T)
 	defer cancel()
-	res, err := h.at.store.Put(storefault.WithLogger(ctx, h.g.options.Logger), h.key, f.request(h.newLimit(), nonce))
+	res, err := h.at.store.Put(ctx, h.key, f.request(h.newLimit(), nonce))
 	h.g.log.DebugContext(ctx, "swap the fence", "url", h.url, "token", f.Number, "permits", len(f.Permits), "error", err)
 	if err != nil {
 		if classify(err) == unknown {

@@ -160,7 +160,7 @@ func (h *holder) warnOfUnanswered(ctx context.Context, date time.Time) {
 // most a minute, or 16 minutes for the completion of more than 256 parts. Cancelling ctx does not end
 // that wait; only a deadline that had not yet passed at the call does. Releasing then takes at most
 // ten seconds per scope. Finally, in either kind of scope, Release waits up to three seconds for any
-// other writes in flight: see [Drainer].
+// other writes in flight: see [Store.Drain].
 //
 // After an error, or if a request got no final response, the next owner waits as after a crash.
 // Nothing is lost, and after an error another call may still succeed. A Guard releases a permit
@@ -184,10 +184,7 @@ func (g *Guard) Release(ctx context.Context) error {
 			errs = append(errs, fmt.Errorf("release the permit of scope %s: %w", h.scope, err))
 		}
 	}
-	for _, d := range []Drainer{g.optional.drainer, g.rootGuard.optional.drainer} {
-		if d != nil {
-			d.Drain(ctx)
-		}
-	}
+	g.store.Drain(ctx)
+	g.rootGuard.store.Drain(ctx)
 	return errors.Join(errs...)
 }

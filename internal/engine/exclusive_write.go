@@ -57,7 +57,7 @@ func (w *exclusiveWrite) assume(ctx context.Context) (observation, error) {
 }
 
 func (w *exclusiveWrite) observe(ctx context.Context) (observation, error) {
-	seen, err := w.observeWithHead(w.g.askingLockWait(ctx))
+	seen, err := w.observeWithHead(ctx)
 	w.holder.noteDate(seen.date)
 	return seen, err
 }

@@ -36,8 +36,7 @@ type Options struct {
 	// New, and again when its result is a minute old. Unless the profile shows that the store is safe,
 	// writes are refused with [ErrStoreUnsafe]. Its requests are not counted in a Result.
 	//
-	// Default: the store's own source, which every Store from package s3store has. Any other Store counts as safe.
-	// For a wrapper of a Store, see [Store].
+	// Default: the source from [Store.Profile]. A store that has none counts as safe.
 	Profile ProfileSource
 	// Root is the prefix of s3fence's own objects: <root>/.s3fence/. Everyone who writes under one
 	// scope must use the same root. Default: none, the top level of the bucket.
@@ -82,7 +81,6 @@ type Guard struct {
 	// options has the defaults filled in.
 	options     Options
 	store       Store
-	optional    optional
 	log         *slog.Logger
 	ledgers     ledgerCache
 	stamped     stampedWrites
@@ -111,8 +109,6 @@ type Guard struct {
 	// sawMD5 and sawKMSMD5: an ETag that should have been unique was the MD5 of the bytes, or the very
 	// ETag that its write replaced. sawKMSMD5 is used if that write was under KMS.
 	sawMD5, sawKMSMD5 atomic.Bool
-	// mayLock: a store behind a wrapper has reported that it may keep writes waiting. See [Guard.lockWait].
-	mayLock atomic.Bool
 	// keepsStaged: the user was warned that the versions of staged objects stay.
 	keepsStaged atomic.Bool
 
@@ -142,14 +138,12 @@ func New(store Store, opts *Options) *Guard {
 	if o.Memory == nil {
 		o.Memory = &processMemory{}
 	}
-	optional := optionalOf(store)
-	if o.Profile == nil && optional.provable != nil {
-		o.Profile = optional.provable.Profile(o.RootStore, o.Root)
+	if o.Profile == nil {
+		o.Profile = store.Profile(o)
 	}
 	g := &Guard{
 		options:     o,
 		store:       store,
-		optional:    optional,
 		log:         cmp.Or(o.Logger, slog.New(slog.DiscardHandler)),
 		settings:    newFact[Settings](),
 		profile:     newFact[Profile](),

@@ -22,7 +22,7 @@ import (
 //
 // A wrapper that overrides Issue must override the other methods that take a number too, since a Guard
 // calls IssueAfter once the scope has been claimed. It must never cache or repeat a token. A lease that
-// is taken through any wrapper of *issuer.S3 does not wait for its cancelled writes: see [Drainer].
+// is taken through any wrapper of *issuer.S3 does not wait for its cancelled writes: see [Store.Drain].
 type Issuer interface {
 	// Issue takes the next number of scope: higher than every number that the scope ever issued to
 	// anyone, whatever crashed in between. A lost response or a retry leaves a gap in the numbers, but

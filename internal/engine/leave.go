@@ -130,9 +130,9 @@ func (l *LeftScope) leftover(key string, obj Object) bool {
 
 // deleteObserved deletes obj under as many conditions as the store accepts.
 func (g *Guard) deleteObserved(ctx context.Context, key string, obj Object) error {
-	if d := g.optional.limitedDeleter; d != nil && !obj.Date.IsZero() {
+	if !obj.Date.IsZero() {
 		for _, etag := range []string{obj.ETag, ""} {
-			_, err := d.DeleteWithin(ctx, key, DeleteRequest{Limit: observation{date: obj.Date}.timeLimit(g.bounds), ETag: etag})
+			_, err := g.store.DeleteWithin(ctx, key, DeleteRequest{Limit: observation{date: obj.Date}.timeLimit(g.bounds), ETag: etag})
 			if !errors.Is(err, ErrUnsupported) {
 				return err
 			}

@@ -192,8 +192,8 @@ var partBuffers = sync.Pool{New: func() any { return new([DefaultPartSize]byte) 
 
 // SendPart sends one part of size bytes, which r delivers. A part with the same number is
 // replaced. If r fails, the part is not stored. Parts up to [DefaultPartSize] are held in
-// memory and resent after transient errors; larger ones are sent once, if the store is a
-// [PartStreamer], and held in memory if not. r may be [Hashed]. If the error is [ErrUnsupported],
+// memory and resent after transient errors; larger ones are sent once, if the store has
+// Traits.StreamsParts, and held in memory if not. r may be [Hashed]. If the error is [ErrUnsupported],
 // send the part again from a reader with ReadAt and Size, such as an [io.SectionReader]. Once a
 // newer owner has claimed the scope, the error is [ErrStale].
 //
@@ -214,8 +214,8 @@ func (p *Parts) send(ctx context.Context, number int, r io.Reader, size int64) (
 	}); ok && section.Size() == size {
 		return p.sendHeld(ctx, number, section, size, HashOf(r))
 	}
-	if streamer := p.g.optional.partStreamer; streamer != nil && size > DefaultPartSize {
-		part, err := streamer.StreamPart(ctx, p.StoreUpload(), number, r, size)
+	if p.g.store.Traits().StreamsParts && size > DefaultPartSize {
+		part, err := p.g.store.StreamPart(ctx, p.StoreUpload(), number, r, size)
 		notMD5, stored := errors.AsType[sentinel.NotMD5Error](err)
 		if stored && p.g.requireProven(ctx, &call{g: p.g}) == nil && p.g.hasRandomETags() {
 			return Part{Number: number, ETag: notMD5.ETag, Size: size}, nil

@@ -54,7 +54,7 @@ func classify(err error) errorClass {
 	return unknown
 }
 
-// isPutOff reports whether err says that the Store has deferred an abort: see [Drainer].
+// isPutOff reports whether err says that the Store has deferred an abort: see [Store.Drain].
 func isPutOff(err error) bool {
 	_, ok := errors.AsType[*sentinel.AbortPutOff](err)
 	return ok
@@ -104,12 +104,11 @@ func (c *call) pause(ctx context.Context, cause error) error {
 	return nil
 }
 
-// outlasts asks the store's [Patience], if it has one and cause may be an outage.
+// outlasts asks the store whether to try again, if cause may be an outage.
 func (c *call) outlasts(ctx context.Context, cause error) bool {
-	p := c.g.optional.patience
 	class := classify(cause)
 	outage := class == retryable || class == unknown || errors.Is(cause, ErrUnreachable)
-	return p != nil && outage && c.g.options.MaxAttempts >= defaultAttempts && p.Outlasts(ctx, cause)
+	return outage && c.g.options.MaxAttempts >= defaultAttempts && c.g.store.Outlasts(ctx, cause)
 }
 
 // budget returns the counter of failures like cause, and how many are allowed.

@@ -243,7 +243,7 @@ func TestThrottledBudget(t *testing.T) {
 	}
 }
 
-// An outlastingStore has a Patience that always gives the same answer.
+// An outlastingStore always gives the same answer to Outlasts.
 type outlastingStore struct {
 	answeringStore
 	outlasts bool

@@ -36,5 +36,5 @@ func sendDelete(ctx context.Context, w *write, c Condition) (PutResult, error) {
 	if p := w.g.profile.known.Load(); p != nil && p.ConditionalDelete {
 		req.ETag = c.ETag()
 	}
-	return w.g.optional.limitedDeleter.DeleteWithin(ctx, w.key, req)
+	return w.g.store.DeleteWithin(ctx, w.key, req)
 }

@@ -103,13 +103,9 @@ func (g *Guard) lifecycleCommand() string {
 }
 
 func (c *call) deleteVersion(ctx context.Context, key, version string) error {
-	store := c.g.optional.versionDeleter
-	if store == nil {
-		return ErrUnsupported
-	}
 	return c.g.Retry(ctx, func(ctx context.Context) error {
 		c.requests++
-		return store.DeleteVersion(ctx, key, version)
+		return c.g.store.DeleteVersion(ctx, key, version)
 	})
 }
 

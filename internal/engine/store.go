@@ -13,23 +13,8 @@ import (
 // Every method makes one attempt per request and never retries: the Guard must see the outcome of each
 // attempt. A method returns promptly when its context ends. All methods are safe for concurrent use.
 //
-// # Wrappers
-//
-// A wrapper, which only this module can write, must forward these methods too:
-//
-//   - Profile, of s3store's adapters: otherwise the Guard does not check that the store has passed the store test.
-//   - [LimitedDeleter]: otherwise exclusive scopes are refused with [ErrStoreUnsafe].
-//   - [VersionDeleter]: otherwise a versioned bucket keeps each staged upload a second time, which is logged
-//     as a warning. It also keeps a version for each heartbeat of a lease in S3.
-//   - [PartStreamer]: otherwise [Parts.SendPart] holds a whole part in memory, whatever its size.
-//   - [Drainer]: otherwise [Guard.Release] does not wait for cancelled writes, and MinIO may damage their
-//     objects when the program exits.
-//   - [Patience]: otherwise a call gives up after Options.MaxAttempts, even in an outage.
-//   - Annotated, of s3store's adapters: otherwise adoptions and moves silently drop an object's annotations on AWS.
-//
-// Each method must pass on its context, or one derived from it, and must keep errors visible to [errors.Is].
-// Through the context, a store from package s3store tells the Guard that its server may be MinIO. Without that,
-// and without a profile, the next owner's wait after a crash is ten minutes too short.
+// A wrapper, which only this module can write, embeds the Store. It must pass on each context, or one derived from
+// it, and must keep errors visible to [errors.Is].
 type Store interface {
 	// Head observes an object: its ETag and metadata, both from the same write. A missing
 	// object is ErrNotFound; the returned Object still has DeleteMarker set if the newest
@@ -56,12 +41,19 @@ type Store interface {
 	// Tags returns the tags of an object, of its newest version if versionID is "".
 	Tags(ctx context.Context, key, versionID string) (map[string]string, error)
 
+	// Annotated reports whether an object has annotations, which an adoption or a move would drop.
+	Annotated(ctx context.Context, key, versionID string) (bool, error)
+
 	// CreateUpload starts a multipart upload. It changes no object. After any error that is
 	// not in store_errors.go, it is unknown whether an upload was started.
 	CreateUpload(ctx context.Context, key string, req UploadRequest) (Upload, error)
 
 	// UploadPart sends one part. A part with the same number is replaced.
 	UploadPart(ctx context.Context, up Upload, number int, body Body) (Part, error)
+
+	// StreamPart is UploadPart in one pass over r, without buffering. r may be [Hashed]. If the store lacks
+	// Traits.StreamsParts, or the bucket needs a part's digest first, it returns ErrUnsupported and leaves r unread.
+	StreamPart(ctx context.Context, up Upload, number int, r io.Reader, size int64) (Part, error)
 
 	// CopyPart copies a part from another object, inside the store, if the source still
 	// matches src; if not, it is ErrPreconditionFailed.
@@ -87,47 +79,57 @@ type Store interface {
 	// would remove the high-water mark.
 	Delete(ctx context.Context, key string) error
 
+	// DeleteWithin is Delete in one request, which the store rejects outside req.Limit ([ErrExpired],
+	// [ErrNotYetValid]). Errors are those of Put. The result has the Date, and the VersionID of the
+	// delete marker, if any.
+	DeleteWithin(ctx context.Context, key string, req DeleteRequest) (PutResult, error)
+
+	// DeleteVersion permanently removes one version, and leaves no delete marker. A missing version is
+	// not an error. A store without versions returns ErrUnsupported.
+	DeleteVersion(ctx context.Context, key, versionID string) error
+
+	// Drain waits for the responses to the writes that have been sent, so that the program can end.
+	// However often it is called, it waits at most three seconds for each write, and those waits run
+	// concurrently. It then waits for the clean-ups that follow those responses. ctx ends the wait early.
+	//
+	// Such writes exist because a store does not disconnect during a write. If the context of a request that changes
+	// an object ends after the last byte was sent, the method returns, and the request stays in flight. If
+	// that request completes an upload, AbortUpload waits up to three seconds for the response. Without one
+	// its error is [ErrConflict], and the upload is aborted later unless the completion succeeds.
+	Drain(ctx context.Context)
+
+	// Outlasts reports whether a call should try once more during an outage, after Options.Backoff. cause is a
+	// transient error that has used up the call's attempts, or is [ErrUnreachable]. A Guard does not ask if
+	// Options.MaxAttempts is below its default, or if the request that commits a write gets ErrUnreachable.
+	Outlasts(ctx context.Context, cause error) bool
+
 	// Settings reads the bucket's settings, as far as the caller's permissions allow. The Guard calls
 	// it only if a decision depends on it, and caches the result for a minute.
 	Settings(ctx context.Context) (Settings, error)
+
+	// Profile returns the default of Options.Profile for a Guard with these options. It is nil if the store
+	// needs no store test.
+	Profile(o Options) ProfileSource
+
+	// OnAWS reports whether the bucket is known to be on AWS. It sends no request.
+	OnAWS(ctx context.Context) bool
+
+	// Traits returns facts that never change.
+	Traits() Traits
 
 	// URL names an object in messages: s3://bucket/key.
 	URL(key string) string
 }
 
-// A VersionDeleter is a [Store] that can permanently remove one version of an object.
-type VersionDeleter interface {
-	// DeleteVersion removes this version and leaves no delete marker. A missing version is
-	// not an error.
-	DeleteVersion(ctx context.Context, key, versionID string) error
-}
-
-// A LimitedDeleter is a [Store] whose deletes can be time-limited. Exclusive scopes need one.
-type LimitedDeleter interface {
-	// DeleteWithin is Delete in one request, which the store rejects outside req.Limit ([ErrExpired],
-	// [ErrNotYetValid]). Errors are those of Put. The result has the Date, and the VersionID of the
-	// delete marker, if any.
-	DeleteWithin(ctx context.Context, key string, req DeleteRequest) (PutResult, error)
-}
-
-// A Drainer is a [Store] that does not disconnect during a write. If the context of a request that changes
-// an object ends after the last byte was sent, the method returns, and the request stays in flight. If
-// that request completes an upload, AbortUpload waits up to three seconds for the response. Without one
-// its error is [ErrConflict], and the upload is aborted later unless the completion succeeds.
-type Drainer interface {
-	// Drain waits for the responses to the writes that have been sent, so that the program can end.
-	// However often it is called, it waits at most three seconds for each write, and those waits run
-	// concurrently. It then waits for the clean-ups that follow those responses. ctx ends the wait early.
-	Drain(ctx context.Context)
-}
-
-// A Patience lets calls keep retrying through an outage. If a [Store] implements it, every Guard over that
-// store asks it before it gives up, unless Options.MaxAttempts is below its default. It is not asked if
-// the request that commits an object's write gets [ErrUnreachable]: that write fails immediately.
-type Patience interface {
-	// Outlasts reports whether to try once more, after Options.Backoff. cause is a transient error that has
-	// used up a call's attempts, or is [ErrUnreachable]. It must be safe for concurrent use.
-	Outlasts(ctx context.Context, cause error) bool
+// Traits are what a [Store] knows about itself without a request.
+type Traits struct {
+	// Remote is set if the store is a server, which may be any implementation of S3. Unless a profile says
+	// otherwise, a write may then wait for the lock of its key, as on MinIO.
+	Remote bool
+	// StreamsParts is set if StreamPart is supported.
+	StreamsParts bool
+	// DefaultACL is the canned ACL that the store adds to a write that has none.
+	DefaultACL string
 }
 
 // A DeleteRequest is one time-limited delete.

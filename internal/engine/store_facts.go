@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/base/keylock"
 	"github.com/s3fence/s3fence/internal/base/storefault"
 )
 
@@ -32,7 +31,7 @@ func (g *Guard) requireProven(ctx context.Context, c *call) error {
 		return nil
 	}
 	_, err := g.profile.get(ctx, c.pause, func(ctx context.Context) (Profile, error) {
-		p, err := g.options.Profile(storefault.WithLogger(ctx, g.options.Logger))
+		p, err := g.options.Profile(ctx)
 		if err == nil {
 			err = p.passed()
 		}
@@ -60,7 +59,7 @@ const maxLockWait = 10 * time.Minute
 // The wait applies to every key, however small its object. Another process may put a large object
 // there while the write is in flight, and requests other than downloads hold the lock too.
 func (g *Guard) lockWait() time.Duration {
-	mayLock := g.optional.provable != nil || g.mayLock.Load()
+	mayLock := g.store.Traits().Remote || g.rootGuard.store.Traits().Remote
 	if p := g.profile.known.Load(); p != nil {
 		mayLock = !p.WritesPassReaders
 	}
@@ -68,16 +67,6 @@ func (g *Guard) lockWait() time.Duration {
 		return maxLockWait
 	}
 	return 0
-}
-
-// askingLockWait returns the context for a read in an exclusive scope. With it, a store behind a wrapper
-// supplies what [Guard.lockWait] needs. Whatever records the lock wait has read the scope fence before, so
-// the root's bucket answers too.
-func (g *Guard) askingLockWait(ctx context.Context) context.Context {
-	if g.profile.known.Load() != nil || g.lockWait() > 0 {
-		return ctx
-	}
-	return keylock.Ask(ctx, &g.mayLock)
 }
 
 // etagFacts returns what is known so far about the bucket's ETags. It makes no request.

@@ -34,7 +34,9 @@ func mayLock() *engine.Options { return &engine.Options{Profile: provenWith(""),
 // A server has a profile, as the Stores of package s3store do.
 type server struct{ *mems3.Store }
 
-func (server) Profile(engine.Store, string) engine.ProfileSource { return provenWith("") }
+func (server) Profile(engine.Options) engine.ProfileSource { return provenWith("") }
+
+func (server) Traits() engine.Traits { return engine.Traits{Remote: true} }
 
 // takeoverTakes checks how long a newer owner waits.
 func (e *exclusiveFixture) takeoverTakes(want time.Duration) {

@@ -36,8 +36,8 @@ func (g *Guard) ChecksHashes(ctx context.Context) (bool, error) {
 	if _, err := g.store.UploadPart(ctx, up, 1, ReaderAt(fixedHashSource("b"), 1)); !errors.Is(err, ErrRejected) {
 		return false, err
 	}
-	if s := g.optional.partStreamer; s != nil {
-		if _, err := s.StreamPart(ctx, up, 1, struct {
+	if g.store.Traits().StreamsParts {
+		if _, err := g.store.StreamPart(ctx, up, 1, struct {
 			io.Reader
 			Hashed
 		}{strings.NewReader("b"), fixedHashSource("b")}, 1); !errors.Is(err, ErrRejected) {

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/s3fence/s3fence/internal/base/lostscope"
-	"github.com/s3fence/s3fence/internal/base/storefault"
 )
 
 // write performs the write that spec describes: every guarded write goes through here.
@@ -44,7 +43,7 @@ func (g *Guard) newWrite(tok Token, key string, spec writeSpec, body Body, opts 
 func (w *write) do(ctx context.Context) (Result, error) {
 	err := w.begin()
 	if err == nil {
-		err = w.run(storefault.WithLogger(ctx, w.g.options.Logger))
+		err = w.run(ctx)
 	}
 	if refusal := refusalOf(err); refusal != nil {
 		w.g.nameOwner(ctx, w.tok, refusal)

@@ -8,7 +8,7 @@ package front
 import "github.com/s3fence/s3fence/internal/engine"
 
 // A Store is an [engine.Store] whose methods a program can neither call nor override. A program's own
-// implementation could hide a store's optional methods or drop a context's values, and so shorten a safety wait.
+// implementation could misreport a store's traits, and so shorten a safety wait.
 type Store interface {
 	unseal() engine.Store
 }
@@ -32,12 +32,7 @@ func Unseal(s Store) engine.Store {
 // An Adapter is the store inside a store of package s3store, whose server may need the store test.
 type Adapter interface {
 	engine.Store
-	engine.LimitedDeleter
-	engine.VersionDeleter
-	engine.Drainer
-	engine.Patience
-	// Profile returns the source of the bucket's profile under a root.
-	Profile(rootStore engine.Store, root string) engine.ProfileSource
-	// ProfileFor does so for the root of o, unless o has a source. The store learns its quirks from the profiles.
+	// ProfileFor returns the source of the bucket's profile under the root of o, unless o has a source. The store
+	// learns its quirks from the profiles.
 	ProfileFor(o engine.Options) engine.ProfileSource
 }

@@ -48,6 +48,9 @@ type drafted struct {
 	body []byte
 }
 
+// Profile implements engine.Store. The bucket's own source would write, to check the store.
+func (*draft) Profile(engine.Options) engine.ProfileSource { return nil }
+
 // Put implements engine.Store. It has one writer, so it checks no condition.
 func (d *draft) Put(_ context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	body, err := io.ReadAll(req.Body.Reader())

@@ -41,7 +41,7 @@ func withOwnerFixture(t *testing.T, name string, test func(w *ownerFixture)) {
 			}
 			t.Cleanup(func() { l.Close() })
 			data := front.Unseal(l.Store("data"))
-			test(&ownerFixture{T: t, local: l, bucket: &bucket{Store: data, LimitedDeleter: data.(engine.LimitedDeleter)}, counter: &counter{Local: l}, configure: func(*site.Site) {}})
+			test(&ownerFixture{T: t, local: l, bucket: &bucket{Store: data}, counter: &counter{Local: l}, configure: func(*site.Site) {}})
 		})
 	})
 }
@@ -49,7 +49,6 @@ func withOwnerFixture(t *testing.T, name string, test func(w *ownerFixture)) {
 // A bucket counts its readings.
 type bucket struct {
 	engine.Store
-	engine.LimitedDeleter
 	reads atomic.Int64
 }
 

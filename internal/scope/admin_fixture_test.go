@@ -129,7 +129,6 @@ func (f *fixture) lists(want ...string) {
 // noList is a bucket that may not be listed.
 type noList struct {
 	engine.Store
-	engine.LimitedDeleter
 }
 
 func (noList) List(context.Context, engine.ListOptions) iter.Seq2[engine.Listed, error] {

@@ -34,7 +34,6 @@ func (f *fixture) restoreFences() {
 // counted is a bucket that counts its GETs and listings.
 type counted struct {
 	engine.Store
-	engine.LimitedDeleter
 	reads *atomic.Int64
 }
 
@@ -51,7 +50,7 @@ func (c counted) List(ctx context.Context, o engine.ListOptions) iter.Seq2[engin
 // reads returns how many GETs and listings the Admin sends during do.
 func (f *fixture) reads(do func()) int64 {
 	var n atomic.Int64
-	f.wrap = func(s engine.Store) engine.Store { return counted{s, s.(engine.LimitedDeleter), &n} }
+	f.wrap = func(s engine.Store) engine.Store { return counted{s, &n} }
 	defer func() { f.wrap = nil }()
 	do()
 	return n.Load()

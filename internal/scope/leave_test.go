@@ -220,7 +220,6 @@ func TestLeaveTakesTheHandOverOfAFormerOwner(t *testing.T) {
 // A silentStore answers no write of an object.
 type silentStore struct {
 	engine.Store
-	engine.LimitedDeleter
 }
 
 func (s silentStore) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
@@ -235,7 +234,7 @@ func TestLeaveSaysWhenAPermitEnds(t *testing.T) {
 	inFixture(t, func(f *fixture) {
 		f.exclusive("job", "s3://data/job/")
 		store := front.Unseal(f.local.Store("data"))
-		g := engine.New(silentStore{store, store.(engine.LimitedDeleter)}, &engine.Options{MaxAttempts: 1, Profile: func(context.Context) (engine.Profile, error) {
+		g := engine.New(silentStore{store}, &engine.Options{MaxAttempts: 1, Profile: func(context.Context) (engine.Profile, error) {
 			return engine.Profile{Pass: true, LimitedWrites: true}, nil
 		}})
 		s, err := g.OpenSession(f.Context(), f.Issuer, "job", nil)

@@ -156,7 +156,7 @@ func TestRepairLeavesAHealthyFence(t *testing.T) {
 		f.write("job", "job/a")
 		starts := true
 		f.wrap = func(s engine.Store) engine.Store {
-			return afterGet{s, s.(engine.LimitedDeleter), func(string) error {
+			return afterGet{s, func(string) error {
 				if starts { // between the reading of the fence and the scan
 					starts = false
 					f.write("job", "job/a")
@@ -183,7 +183,6 @@ func TestRepairLeavesAHealthyFence(t *testing.T) {
 // afterGet calls do after each Get.
 type afterGet struct {
 	engine.Store
-	engine.LimitedDeleter
 	do func(url string) error
 }
 

@@ -14,7 +14,6 @@ import (
 // unreadable is a bucket in which reads of the keys that contain part fail.
 type unreadable struct {
 	engine.Store
-	engine.LimitedDeleter
 	part string
 	err  error
 }
@@ -34,7 +33,7 @@ func (u unreadable) Get(ctx context.Context, key string, o engine.ReadOptions) (
 }
 
 func (f *fixture) failReads(part string, err error) {
-	f.wrap = func(s engine.Store) engine.Store { return unreadable{s, s.(engine.LimitedDeleter), part, err} }
+	f.wrap = func(s engine.Store) engine.Store { return unreadable{s, part, err} }
 }
 
 // countInBucket gives the exclusive scope "job" a counter beside its fence under root, and then selects the default issuer.

@@ -98,7 +98,7 @@ func (s *watched) DeleteWithin(ctx context.Context, key string, r engine.DeleteR
 	if err := s.request("DELETE", key); err != nil {
 		return engine.PutResult{}, err
 	}
-	return s.Store.(engine.LimitedDeleter).DeleteWithin(ctx, key, r)
+	return s.Store.DeleteWithin(ctx, key, r)
 }
 
 func (s *watched) List(ctx context.Context, o engine.ListOptions) iter.Seq2[engine.Listed, error] {

@@ -40,7 +40,6 @@ func (f *fixture) plant(key, scope, ledger string) {
 // md5ETags is a bucket whose ETags look like those of plain objects in S3.
 type md5ETags struct {
 	engine.Store
-	engine.LimitedDeleter
 }
 
 func (s md5ETags) Head(ctx context.Context, key string, o engine.HeadOptions) (engine.Object, error) {
@@ -57,7 +56,7 @@ func TestStatusTellsALossFromOtherRecords(t *testing.T) {
 	})
 	inFixture(t, func(f *fixture) {
 		f.exclusive("site", "s3://data/")
-		f.wrap = func(s engine.Store) engine.Store { return md5ETags{s, s.(engine.LimitedDeleter)} }
+		f.wrap = func(s engine.Store) engine.Store { return md5ETags{s} }
 		f.plant("theirs/a", "theirs", "l1")
 		f.plant("site/copy", "staging", "")
 		f.plant("copies/a", scopename.Of("s3://gone/copies/"), "")

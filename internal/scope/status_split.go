@@ -8,7 +8,6 @@ import (
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/storefault"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -43,7 +42,7 @@ func (in *inspection) checkSplit(ctx context.Context, st *ScopeStatus, issuerNam
 // not list. It sends no request to AWS, which does not have this fault.
 func (in *inspection) isSplit(ctx context.Context, url string) bool {
 	store, err := in.bucket(ctx, scopename.Top(url))
-	if err != nil || address.OnAWS(ctx, store) {
+	if err != nil || store.OnAWS(ctx) {
 		return false
 	}
 	key := strings.TrimPrefix(url, store.URL(""))

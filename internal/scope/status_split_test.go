@@ -16,7 +16,6 @@ import (
 // key out, and for "denied" it fails.
 type misListing struct {
 	engine.Store
-	engine.LimitedDeleter
 	key   string
 	etags *[]string
 }
@@ -44,7 +43,7 @@ func TestStatusNoticesASplitObject(t *testing.T) {
 			f.exclusive("job", "s3://data/")
 			f.claim("job")
 			var etags []string
-			f.wrap = func(s engine.Store) engine.Store { return misListing{s, s.(engine.LimitedDeleter), key, &etags} }
+			f.wrap = func(s engine.Store) engine.Store { return misListing{s, key, &etags} }
 			job := scope.StatusOptions{URL: "s3://data", Scope: "job"}
 
 			// A writer may replace the object between two requests.

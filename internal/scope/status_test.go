@@ -35,7 +35,7 @@ func TestStatusListsBothSides(t *testing.T) {
 		f.shows(scope.StatusOptions{}, "a-worker", "claimed", "far", "near")
 		f.shows(scope.StatusOptions{URL: "s3://data", Scope: "missing"}, "error: not-found")
 
-		f.wrap = func(s engine.Store) engine.Store { return noList{s, s.(engine.LimitedDeleter)} }
+		f.wrap = func(s engine.Store) engine.Store { return noList{s} }
 		f.shows(inData, "unlisted: access-denied", "a-worker", "claimed", "far", "near")
 		f.Issuer = noLister{f.Issuer}
 		f.shows(scope.StatusOptions{URL: "s3://data", Scope: "claimed"}, "claimed")
@@ -98,7 +98,7 @@ func TestStatusIsNotAboutAnotherTeam(t *testing.T) {
 		f.exclusive("theirs", "s3://other/")
 		denied := "s3://other/"
 		f.wrap = func(s engine.Store) engine.Store {
-			return afterGet{s, s.(engine.LimitedDeleter), func(url string) error {
+			return afterGet{s, func(url string) error {
 				if strings.HasPrefix(url, denied) {
 					return engine.ErrDenied
 				}

@@ -38,12 +38,12 @@ const pace = 15
 // A hurried store has a clock that runs faster than the server's, which is this machine's. The
 // server still enforces every limit.
 type hurried struct {
-	front.Adapter
+	engine.Store
 	since time.Time
 }
 
 func (a *fighterConfig) hurried() hurried {
-	return hurried{front.Unseal(s3store.New(serverstest.S3Client(a.S3), a.Bucket, nil)).(front.Adapter), a.Exclusive}
+	return hurried{front.Unseal(s3store.New(serverstest.S3Client(a.S3), a.Bucket, nil)), a.Exclusive}
 }
 
 func (h hurried) date(t time.Time) time.Time {
@@ -58,7 +58,7 @@ func (h hurried) limit(l engine.Limit) engine.Limit {
 
 // Head implements engine.Store.
 func (h hurried) Head(ctx context.Context, key string, opts engine.HeadOptions) (engine.Object, error) {
-	o, err := h.Adapter.Head(ctx, key, opts)
+	o, err := h.Store.Head(ctx, key, opts)
 	o.Date = h.date(time.Now())
 	return o, err
 }
@@ -66,7 +66,7 @@ func (h hurried) Head(ctx context.Context, key string, opts engine.HeadOptions) 
 // Get implements engine.Store.
 func (h hurried) Get(ctx context.Context, key string, opts engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	asked := time.Now()
-	o, r, err := h.Adapter.Get(ctx, key, opts)
+	o, r, err := h.Store.Get(ctx, key, opts)
 	o.Date, o.LastModified = h.date(asked), h.date(o.LastModified)
 	return o, r, err
 }
@@ -74,15 +74,15 @@ func (h hurried) Get(ctx context.Context, key string, opts engine.ReadOptions) (
 // Put implements engine.Store.
 func (h hurried) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	req.Condition = req.Condition.Within(h.limit(req.Condition.Limit()))
-	res, err := h.Adapter.Put(ctx, key, req)
+	res, err := h.Store.Put(ctx, key, req)
 	res.Date = h.date(time.Now())
 	return res, err
 }
 
-// DeleteWithin implements engine.LimitedDeleter.
+// DeleteWithin implements engine.Store.
 func (h hurried) DeleteWithin(ctx context.Context, key string, req engine.DeleteRequest) (engine.PutResult, error) {
 	req.Limit = h.limit(req.Limit)
-	res, err := h.Adapter.DeleteWithin(ctx, key, req)
+	res, err := h.Store.DeleteWithin(ctx, key, req)
 	res.Date = h.date(time.Now())
 	return res, err
 }
@@ -149,7 +149,7 @@ func checkExclusive(t *testing.T, a *fighterConfig, h history, made []report) {
 			reported[r.VersionID] = r
 		}
 	}
-	store, owners := a.hurried().Adapter, make(map[int64]bool)
+	store, owners := a.hurried().Store, make(map[int64]bool)
 	versions, markers := 0, 0
 	for l, err := range front.Unseal(front.Seal(store)).List(t.Context(), engine.ListOptions{Prefix: "k", Versions: true}) {
 		if err != nil {

@@ -177,10 +177,10 @@ func (s stumbler) CompleteUpload(ctx context.Context, up engine.Upload, req engi
 	})
 }
 
-// DeleteWithin implements engine.LimitedDeleter.
+// DeleteWithin implements engine.Store.
 func (s stumbler) DeleteWithin(ctx context.Context, key string, req engine.DeleteRequest) (engine.PutResult, error) {
 	return s.send(20, event{Key: key, Text: "a delete"}, func() (engine.PutResult, error) {
-		return s.Store.(engine.LimitedDeleter).DeleteWithin(ctx, key, req)
+		return s.Store.DeleteWithin(ctx, key, req)
 	})
 }
 

@@ -30,8 +30,8 @@ func stores[S engine.Store](ctx context.Context, g *engine.Guard, s S, r remover
 	_, _ = g.Store().Put(ctx, "key", engine.PutRequest{}) // finds Put
 	_ = s.CompleteUpload                                  // finds CompleteUpload
 	_ = wrapped{}.Put                                     // finds Put
-	_ = engine.LimitedDeleter.DeleteWithin                // finds DeleteWithin
-	_ = g.Store().(engine.VersionDeleter).DeleteVersion   // finds DeleteVersion
+	_ = engine.Store.DeleteWithin                         // finds DeleteWithin
+	_ = g.Store().DeleteVersion                           // finds DeleteVersion
 	_ = front.Adapter.Put                                 // finds Put
 	_ = front.Unseal(&s3store.MinIOStore{}).Delete        // finds Delete
 	_ = r.Delete                                          // finds Delete

@@ -29,8 +29,6 @@ type RetryBudget struct {
 	hurried   bool
 }
 
-var _ engine.Patience = (*RetryBudget)(nil)
-
 // NewRetryBudget returns a RetryBudget that logs a warning when it begins to wait.
 func NewRetryBudget(log *slog.Logger) *RetryBudget { return &RetryBudget{log: log} }
 
@@ -69,7 +67,7 @@ func (b *RetryBudget) isHurried() bool {
 // use up its attempts on an unresponsive server.
 const recovery = 3*MaxSilence + time.Minute
 
-// Outlasts implements [engine.Patience].
+// Outlasts implements s3store.Options.Patience.
 func (b *RetryBudget) Outlasts(ctx context.Context, cause error) bool {
 	if b == nil || ctx.Err() != nil || !MayPass(cause) {
 		return false

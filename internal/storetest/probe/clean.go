@@ -32,9 +32,7 @@ func (p *probe) clean(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanTime)
 	defer cancel()
 	ctx, _ = repeatOnly(ctx, throttled) // so that an outage does not hold it up, and no control is written
-	if p.drainer != nil {
-		p.drainer.Drain(ctx) // a write that is still in flight would be applied after its key was removed
-	}
+	p.Store.Drain(ctx)                  // a write that is still in flight would be applied after its key was removed
 	clear(p.left.unanswered)
 	var err error
 	switch {

@@ -15,7 +15,6 @@ import (
 	"github.com/aws/smithy-go/middleware"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/internal/base/storefault"
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -26,8 +25,9 @@ func withClient(t *testing.T, s *simulated, option func(*s3.Options), checks ...
 	synctest.Test(t, func(t *testing.T) {
 		client := s3.New(s.target().S3.(*s3.Client).Options(), option)
 		p := newProbe(Target{Store: front.Unseal(s3store.New(client, "bucket", nil)), S3: client, Bucket: "bucket"}, &Options{Quick: true, TimeLimited: true})
+		p.opts.Logger = slog.New(slog.NewTextHandler(&log, nil))
 		props := slices.DeleteFunc(p.properties(), func(p property) bool { return !slices.Contains(checks, p.name) })
-		o.Report, o.err = p.execute(storefault.WithLogger(t.Context(), slog.New(slog.NewTextHandler(&log, nil))), props)
+		o.Report, o.err = p.execute(t.Context(), props)
 	})
 	o.profile = o.Profile("here", "bucket")
 	return o, log.String()

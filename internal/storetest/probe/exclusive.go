@@ -3,7 +3,6 @@ package probe
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/s3fence/s3fence/internal/engine"
 )
@@ -64,7 +63,7 @@ var errNotDeleted = errors.New("a delete has left its object in place")
 // beginDelete prepares a DELETE with the time limit and the ETag of its condition.
 func (p *probe) beginDelete(ctx context.Context, s engine.Store, key string, _ *written) (func(engine.Condition) error, error) {
 	return func(c engine.Condition) error {
-		_, err := s.(engine.LimitedDeleter).DeleteWithin(ctx, key, engine.DeleteRequest{Limit: c.Limit(), ETag: c.ETag()})
+		_, err := s.DeleteWithin(ctx, key, engine.DeleteRequest{Limit: c.Limit(), ETag: c.ETag()})
 		if err != nil || !p.mayRepeat {
 			return err
 		}
@@ -76,8 +75,6 @@ func (p *probe) beginDelete(ctx context.Context, s engine.Store, key string, _ *
 	}, nil
 }
 
-var errNoLimitedDeletes = fmt.Errorf("%w: the Store is not a LimitedDeleter", engine.ErrUnsupported)
-
 func (p *probe) limitDelete(ctx context.Context, key string) (finding, error) {
 	limitedDelete := limitedWay{"DELETE", p.beginDelete}
 	send, err := p.prepare(ctx, trial{way: limitedDelete, s: p.Store, key: key, clock: key, ago: early}, nil)
@@ -88,8 +85,6 @@ func (p *probe) limitDelete(ctx context.Context, key string) (finding, error) {
 	// expired one would show nothing.
 	err = send()
 	switch {
-	case errors.Is(err, errNoLimitedDeletes):
-		return found(Skipped, "not applicable: this store has no time-limited deletes"), nil
 	case denied(err):
 		return found(Skipped, "not allowed to delete: %s", words(err)), nil
 	case err != nil && !answered(err):

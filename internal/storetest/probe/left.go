@@ -109,16 +109,12 @@ func (s notedStore) CompleteUpload(ctx context.Context, up engine.Upload, req en
 	return res, s.p.left.committed(up.Key, req.Condition.Absent(), err)
 }
 
-// DeleteWithin implements engine.LimitedDeleter. A marker that it leaves is a version.
+// DeleteWithin implements engine.Store. A marker that it leaves is a version.
 func (s notedStore) DeleteWithin(ctx context.Context, key string, req engine.DeleteRequest) (engine.PutResult, error) {
-	d, ok := s.Store.(engine.LimitedDeleter)
-	if !ok {
-		return engine.PutResult{}, errNoLimitedDeletes
-	}
 	if err := s.p.left.settled(key); err != nil {
 		return engine.PutResult{}, err
 	}
-	res, err := persist(ctx, s.p, commits, func() (engine.PutResult, error) { return d.DeleteWithin(ctx, key, req) })
+	res, err := persist(ctx, s.p, commits, func() (engine.PutResult, error) { return s.Store.DeleteWithin(ctx, key, req) })
 	s.p.left.exists(key, false, err)
 	s.p.left.wrote(key, res.VersionID, err)
 	return res, err

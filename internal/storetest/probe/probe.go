@@ -27,6 +27,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -112,6 +113,8 @@ type Options struct {
 	// retention, and a shorter one is not possible. Without it, Run returns
 	// [ErrRetention] in that case.
 	Leave bool
+	// Logger receives the warning that a finding is only assumed. Default: [slog.Default].
+	Logger *slog.Logger
 }
 
 // A Verdict is the result of one check or of a whole run.
@@ -213,7 +216,6 @@ func newProbe(target Target, opts *Options) *probe {
 	if opts != nil {
 		p.opts = *opts
 	}
-	p.drainer, _ = p.Store.(engine.Drainer)
 	p.Store = notedStore{p.Store, p}
 	p.client, _ = p.S3.(*s3.Client)
 	if p.S3 != nil {
@@ -294,8 +296,6 @@ type probe struct {
 	// mayRepeat reports whether the current check will be repeated if a fault ends it.
 	mayRepeat bool
 
-	// drainer is Store, if an interrupted write can stay in flight.
-	drainer engine.Drainer
 	// client is S3, if that is the SDK's own client.
 	client *s3.Client
 	// firstDate is the first date that the store returned, at local time firstAt.

@@ -1,10 +1,12 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptrace"
@@ -17,7 +19,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/internal/base/pool"
-	"github.com/s3fence/s3fence/internal/base/storefault"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -345,7 +346,7 @@ func (p *probe) dropped(ctx context.Context, r *silentRun) finding {
 		how = words(r.err)
 	} else if timeout, ok := errors.AsType[net.Error](r.err); ok && timeout.Timeout() {
 		how = "by the client's own timeout, so the store's is not known"
-		storefault.Logger(ctx).WarnContext(ctx, "the client's own timeout has ended the store test's stalled requests, "+
+		cmp.Or(p.opts.Logger, slog.Default()).WarnContext(ctx, "the client's own timeout has ended the store test's stalled requests, "+
 			"so it is only assumed that the store drops them; "+
 			"if it does not, a paused writer can overwrite a newer owner's data: run s3fence doctor --save to test that", "url", p.Store.URL(""))
 	}

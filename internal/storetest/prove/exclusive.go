@@ -22,8 +22,8 @@ var exclusiveClaims = []Claim{
 
 // allowsExclusive reports whether the target can have exclusive scopes.
 func (t Target) allowsExclusive(ctx context.Context) bool {
-	if _, ok := t.Store.(engine.LimitedDeleter); !ok || t.Profile == nil || t.Plain {
-		return ok
+	if t.Profile == nil || t.Plain {
+		return true
 	}
 	p, err := t.Profile(ctx)
 	return err == nil && p.LimitedWrites
@@ -32,7 +32,6 @@ func (t Target) allowsExclusive(ctx context.Context) bool {
 // A withholding store can keep requests from arriving, and send them later.
 type withholding struct {
 	engine.Store
-	engine.LimitedDeleter
 	// on makes the store withhold every request that changes an object other than a fence.
 	on bool
 	// late holds a function for each withheld request, which sends it as if it had been signed the given
@@ -61,14 +60,14 @@ func (w *withholding) Put(ctx context.Context, key string, req engine.PutRequest
 	return engine.PutResult{}, errLost
 }
 
-// DeleteWithin implements [engine.LimitedDeleter].
+// DeleteWithin implements [engine.Store].
 func (w *withholding) DeleteWithin(ctx context.Context, key string, req engine.DeleteRequest) (engine.PutResult, error) {
 	if !w.on {
-		return w.LimitedDeleter.DeleteWithin(ctx, key, req)
+		return w.Store.DeleteWithin(ctx, key, req)
 	}
 	w.late = append(w.late, func(ago time.Duration) error {
 		req.Limit = earlier(req.Limit, ago)
-		_, err := w.LimitedDeleter.DeleteWithin(context.WithoutCancel(ctx), key, req)
+		_, err := w.Store.DeleteWithin(context.WithoutCancel(ctx), key, req)
 		return err
 	})
 	return engine.PutResult{}, errLost
@@ -81,13 +80,9 @@ func inExclusive(ctx context.Context, s *stage, prefix string, scenario func(old
 	if err != nil {
 		return err
 	}
-	deleter, ok := s.store.Store.(engine.LimitedDeleter)
-	w := &withholding{Store: scratch{s.store}, LimitedDeleter: deleter}
-	switch {
-	case s.plain:
+	w := &withholding{Store: scratch{s.store}}
+	if s.plain {
 		return scenario(old, newer, w)
-	case !ok:
-		return errors.New("an exclusive scope needs time-limited deletes, and this Store is not a LimitedDeleter")
 	}
 	o := engine.Options{Profile: s.profile, Root: s.folder, Logger: s.log, NoWait: true}
 	old.guard = engine.New(w, &o)

@@ -25,6 +25,12 @@ type held struct {
 
 var errLost = errors.New("the response was lost")
 
+// Profile implements engine.Store. Without [Target.Profile], an untested store can be tried.
+func (*held) Profile(engine.Options) engine.ProfileSource { return nil }
+
+// Outlasts implements engine.Store. A scenario's lost responses are not an outage.
+func (*held) Outlasts(context.Context, error) bool { return false }
+
 func (h *held) pause() {
 	h.mu.Lock()
 	before := h.before

@@ -35,8 +35,8 @@ func (s scratch) put(ctx context.Context, name string, req engine.PutRequest) (e
 func (s scratch) remove(ctx context.Context, name, version string) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	if versions, ok := s.store.(engine.VersionDeleter); ok && isVersion(version) {
-		err := persist(ctx, func() error { return versions.DeleteVersion(ctx, s.folder+name, version) })
+	if isVersion(version) {
+		err := persist(ctx, func() error { return s.store.DeleteVersion(ctx, s.folder+name, version) })
 		if err == nil {
 			return
 		}

@@ -35,9 +35,10 @@ const purpose = "check whether the store has changed since it was tested"
 // A Checker checks one bucket. It is safe for concurrent use.
 type Checker struct {
 	scratch
-	log    *slog.Logger
-	hasLog bool
-	warned sync.Once
+	log *slog.Logger
+	// safetyLog is for the warning that must be seen even without a logger.
+	safetyLog *slog.Logger
+	warned    sync.Once
 
 	lock  chan struct{} // locks the fields below
 	at    time.Time     // of the last result, zero if there is none
@@ -47,10 +48,10 @@ type Checker struct {
 // New returns a Checker for the bucket whose staging prefix is under root. log may be nil.
 func New(store engine.Store, root string, log *slog.Logger) *Checker {
 	return &Checker{
-		scratch: scratch{store: store, folder: engine.RootKey(root, Folder)},
-		log:     cmp.Or(log, slog.New(slog.DiscardHandler)),
-		hasLog:  log != nil,
-		lock:    make(chan struct{}, 1),
+		scratch:   scratch{store: store, folder: engine.RootKey(root, Folder)},
+		log:       cmp.Or(log, slog.New(slog.DiscardHandler)),
+		safetyLog: cmp.Or(log, slog.Default()),
+		lock:      make(chan struct{}, 1),
 	}
 }
 
@@ -152,12 +153,8 @@ func (c *Checker) conclude(ctx context.Context, p engine.Profile, err error) err
 
 // warnUnchecked warns once that the store can't be checked, even if the Checker has no logger.
 func (c *Checker) warnUnchecked(ctx context.Context, why string, err error) {
-	log := storefault.Logger(ctx)
-	if c.hasLog {
-		log = c.log
-	}
 	c.warned.Do(func() {
-		log.WarnContext(ctx, "can't check whether the store has changed since it was tested: "+why, "prefix", c.store.URL(c.folder), "error", err)
+		c.safetyLog.WarnContext(ctx, "can't check whether the store has changed since it was tested: "+why, "prefix", c.store.URL(c.folder), "error", err)
 	})
 }
 

@@ -8,7 +8,6 @@ import (
 	"github.com/aws/smithy-go/middleware"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/internal/base/storefault"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/store/address"
@@ -21,7 +20,7 @@ func (s Store) run(ctx context.Context, guarded string, how probe.Options) (prob
 	if s.RootStore == nil || s.RootBucket == s.Bucket {
 		how.Prefix = s.Root
 	}
-	ctx = storefault.WithLogger(ctx, s.Log)
+	how.Logger = s.Log
 	t := probe.Target{Store: s.Store, Bucket: s.Bucket, Guarded: guarded, Remove: s.Remove}
 	if s.Client == nil {
 		how.Overwrites = 10 // no write to the embedded store depends on this test

@@ -92,7 +92,7 @@ func (l *link) testWrites(t *testing.T, store engine.Store, key string) {
 		}
 		_, err = write()
 		check(t, err)
-		_, err = store.(engine.LimitedDeleter).DeleteWithin(ctx, key, engine.DeleteRequest{Limit: limit})
+		_, err = store.DeleteWithin(ctx, key, engine.DeleteRequest{Limit: limit})
 		check(t, err)
 	}
 

@@ -21,19 +21,13 @@ func Proxy(t testing.TB, url string) *faultproxy.Proxy {
 }
 
 // Unlimited returns a store that sends its PUTs without their time limit, so that the answer to a
-// late one does not depend on the machine's speed. The store s must be an [engine.LimitedDeleter].
-func Unlimited(s engine.Store) engine.Store { return ignoringLimits{s.(deletingStore)} }
+// late one does not depend on the machine's speed.
+func Unlimited(s engine.Store) engine.Store { return ignoringLimits{s} }
 
-// A deletingStore can hold an exclusive scope.
-type deletingStore interface {
-	engine.Store
-	engine.LimitedDeleter
-}
-
-type ignoringLimits struct{ deletingStore }
+type ignoringLimits struct{ engine.Store }
 
 // Put drops the request's time limit.
 func (s ignoringLimits) Put(ctx context.Context, key string, r engine.PutRequest) (engine.PutResult, error) {
 	r.Condition = r.Condition.Within(engine.Limit{})
-	return s.deletingStore.Put(ctx, key, r)
+	return s.Store.Put(ctx, key, r)
 }

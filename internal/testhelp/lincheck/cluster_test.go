@@ -177,7 +177,7 @@ func (n *node) CompleteUpload(ctx context.Context, up engine.Upload, req engine.
 	return n.commit("put", up.Key, req.Condition.Limit(), func() (engine.PutResult, error) { return n.Store.CompleteUpload(ctx, up, req) })
 }
 
-// DeleteWithin implements [engine.LimitedDeleter].
+// DeleteWithin implements [engine.Store].
 func (n *node) DeleteWithin(ctx context.Context, key string, req engine.DeleteRequest) (engine.PutResult, error) {
 	return n.commit("delete", key, req.Limit, func() (engine.PutResult, error) { return n.Store.DeleteWithin(ctx, key, req) })
 }

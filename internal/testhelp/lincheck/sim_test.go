@@ -283,11 +283,11 @@ func (n *network) CompleteUpload(ctx context.Context, up engine.Upload, req engi
 	return a.put, a.err
 }
 
-// DeleteWithin implements [engine.LimitedDeleter].
+// DeleteWithin implements [engine.Store].
 func (n *network) DeleteWithin(ctx context.Context, key string, req engine.DeleteRequest) (engine.PutResult, error) {
 	what, f, r := n.draw(ctx, n.puts)
 	a := n.send(ctx, f, r, what+" DELETE "+key, func() (a answer) {
-		a.put, a.err = n.Store.(engine.LimitedDeleter).DeleteWithin(context.Background(), key, req)
+		a.put, a.err = n.Store.DeleteWithin(context.Background(), key, req)
 		return a
 	})
 	return a.put, a.err

@@ -26,6 +26,7 @@ import (
 // A Store is one bucket. Create it with [New]. Its methods are safe for concurrent use. Access
 // its fields only from a hook or while no request is in flight.
 type Store struct {
+	engine.InProcess
 	// Bucket is returned by Settings and controls the bucket's behaviour.
 	Bucket engine.Settings
 
@@ -385,7 +386,7 @@ func (s *Store) Delete(ctx context.Context, key string) error {
 	return s.after("delete", key)
 }
 
-// DeleteWithin implements [engine.LimitedDeleter].
+// DeleteWithin implements [engine.Store].
 func (s *Store) DeleteWithin(ctx context.Context, key string, req engine.DeleteRequest) (engine.PutResult, error) {
 	if err := check(ctx, key); err != nil {
 		return engine.PutResult{}, err

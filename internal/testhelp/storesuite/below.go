@@ -12,19 +12,7 @@ import (
 // Below returns a view of the objects below a prefix, with keys relative to the prefix. Use it
 // to run the suite in a bucket that holds other objects: use a new prefix for each call of
 // [Harness].Open.
-func Below(s engine.Store, prefix string) engine.Store {
-	if _, ok := s.(engine.LimitedDeleter); ok {
-		return limitedBelow{below{s, prefix}}
-	}
-	return below{s, prefix}
-}
-
-type limitedBelow struct{ below }
-
-// DeleteWithin implements engine.LimitedDeleter.
-func (b limitedBelow) DeleteWithin(ctx context.Context, key string, req engine.DeleteRequest) (engine.PutResult, error) {
-	return b.Store.(engine.LimitedDeleter).DeleteWithin(ctx, b.key(key), req)
-}
+func Below(s engine.Store, prefix string) engine.Store { return below{s, prefix} }
 
 type below struct {
 	engine.Store
@@ -109,6 +97,29 @@ func (b below) Uploads(ctx context.Context, prefix string) iter.Seq2[engine.Uplo
 func (b below) Delete(ctx context.Context, key string) error {
 	return b.Store.Delete(ctx, b.key(key))
 }
+
+// DeleteWithin implements engine.Store.
+func (b below) DeleteWithin(ctx context.Context, key string, req engine.DeleteRequest) (engine.PutResult, error) {
+	return b.Store.DeleteWithin(ctx, b.key(key), req)
+}
+
+// DeleteVersion implements engine.Store.
+func (b below) DeleteVersion(ctx context.Context, key, versionID string) error {
+	return b.Store.DeleteVersion(ctx, b.key(key), versionID)
+}
+
+// StreamPart implements engine.Store.
+func (b below) StreamPart(ctx context.Context, up engine.Upload, number int, r io.Reader, size int64) (engine.Part, error) {
+	return b.Store.StreamPart(ctx, b.outside(up), number, r, size)
+}
+
+// Annotated implements engine.Store.
+func (b below) Annotated(ctx context.Context, key, versionID string) (bool, error) {
+	return b.Store.Annotated(ctx, b.key(key), versionID)
+}
+
+// Profile implements engine.Store. The bucket's profile is outside the view.
+func (below) Profile(engine.Options) engine.ProfileSource { return nil }
 
 // URL implements engine.Store.
 func (b below) URL(key string) string { return b.Store.URL(b.prefix + key) }

@@ -77,18 +77,17 @@ func (h Harness) versionedDelete(t *testing.T) {
 // deleteVersion: one version is removed permanently, and the others stay as they are.
 func (h Harness) deleteVersion(t *testing.T) {
 	s, _ := h.versioned(t)
-	d, ok := s.(engine.VersionDeleter)
-	if !ok {
+	if errors.Is(s.DeleteVersion(t.Context(), "k", ""), engine.ErrUnsupported) {
 		t.Skip("the store can't delete a version")
 	}
 	old := put(t, s, "k", engine.IfAbsent(), "one", meta("n", "1"))
 	now := put(t, s, "k", engine.IfMatch(old.res.ETag), "two", meta("n", "2"))
 	for range 2 { // a missing version is not an error
-		if err := d.DeleteVersion(t.Context(), "k", old.res.VersionID); err != nil {
+		if err := s.DeleteVersion(t.Context(), "k", old.res.VersionID); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := d.DeleteVersion(t.Context(), "k", ""); !errors.Is(err, engine.ErrRejected) {
+	if err := s.DeleteVersion(t.Context(), "k", ""); !errors.Is(err, engine.ErrRejected) {
 		t.Errorf("no version named: %v, want %v", err, engine.ErrRejected)
 	}
 	obj, err := s.Head(t.Context(), "k", engine.HeadOptions{})

@@ -40,7 +40,7 @@ type Harness struct {
 	// ([engine.Condition.Within]). Default false: then it must return [engine.ErrUnsupported] and change
 	// nothing.
 	Limits bool
-	// ConditionalDelete reports whether an [engine.LimitedDeleter] honours the ETag of a delete.
+	// ConditionalDelete reports whether DeleteWithin honours the ETag of a delete.
 	// Default false: it may ignore it.
 	ConditionalDelete bool
 	// PageSize, if set, is the maximum number of entries in one list response. The suite then

@@ -18,10 +18,7 @@ func Guard(store engine.Store, opts *engine.Options) *engine.Guard {
 	if opts != nil {
 		o = *opts
 	}
-	_, hasOwn := store.(interface {
-		Profile(engine.Store, string) engine.ProfileSource
-	})
-	if hasOwn && o.Profile == nil {
+	if o.Profile == nil && store.Profile(o) != nil {
 		o.Profile = Profile
 	}
 	return engine.New(store, &o)

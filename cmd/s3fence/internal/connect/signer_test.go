@@ -44,7 +44,7 @@ func TestANewSecretUnderTheSameID(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		store := front.Unseal(s3store.New(client, "bucket", nil)).(front.Adapter)
+		store := front.Unseal(s3store.New(client, "bucket", nil))
 		forwarder := s3store.NewForwarder(client, "bucket", nil)
 		limit := engine.Limit{From: time.Now(), For: time.Minute}
 		for name, send := range map[string]func(){

@@ -41,6 +41,9 @@ type heldStore struct {
 	once             sync.Once
 }
 
+// Profile implements engine.Store. The demo also runs on an untested store.
+func (*heldStore) Profile(engine.Options) engine.ProfileSource { return nil }
+
 // Put implements engine.Store. A write is held when the writer has observed the object and
 // decided, and is about to send its request.
 func (s *heldStore) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {

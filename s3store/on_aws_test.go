@@ -1,14 +1,15 @@
-package address_test
+package s3store_test
 
 import (
+	"errors"
 	"net/http"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/minio/minio-go/v7"
 
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
-	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -28,19 +29,23 @@ func TestOnAWSInEachPartition(t *testing.T) {
 		"s3.eusc-de-east-1.amazonaws.eu.example.org":           false,
 		"127.0.0.1:1": false,
 	} {
-		noNetwork := transport(func(r *http.Request) *http.Response {
+		noNetwork := roundTripper(func(r *http.Request) (*http.Response, error) {
 			t.Errorf("a request to %s", r.URL)
-			return nil
+			return nil, errors.ErrUnsupported
 		})
 		sdk := s3.New(s3.Options{Region: "us-east-1", BaseEndpoint: new("https://" + host), HTTPClient: &http.Client{Transport: noNetwork}})
 		minioGo, err := minio.New(host, &minio.Options{Secure: true, Transport: noNetwork})
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, store := range []any{front.Unseal(s3store.New(sdk, "bucket", nil)), front.Unseal(s3store.NewMinIO(minioGo, "bucket", nil))} {
-			if got := address.OnAWS(t.Context(), store); got != want {
+		for _, store := range []engine.Store{front.Unseal(s3store.New(sdk, "bucket", nil)), front.Unseal(s3store.NewMinIO(minioGo, "bucket", nil))} {
+			if got := store.OnAWS(t.Context()); got != want {
 				t.Errorf("%T at %s: got %t, want %t", store, host, got, want)
 			}
 		}
 	}
 }
+
+type roundTripper func(*http.Request) (*http.Response, error)
+
+func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }

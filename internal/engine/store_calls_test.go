@@ -15,7 +15,7 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
-// completeStore adds the remaining optional interfaces to a store in memory, and records their use.
+// completeStore gives a store in memory the abilities of a server, and records their use.
 type completeStore struct {
 	*mems3.Store
 	used map[string]bool
@@ -31,77 +31,13 @@ func (s completeStore) StreamPart(_ context.Context, _ engine.Upload, number int
 	return engine.Part{Number: number, Size: size, ETag: `"streamed"`}, nil
 }
 
+func (completeStore) Traits() engine.Traits { return engine.Traits{StreamsParts: true} }
+
 func (s completeStore) Drain(context.Context) { s.used["Drain"] = true }
 
 func (completeStore) Outlasts(context.Context, error) bool { return true }
 
 func (completeStore) Annotated(context.Context, string, string) (bool, error) { return true, nil }
-
-type annotated interface {
-	Annotated(ctx context.Context, key, versionID string) (bool, error)
-}
-
-// wrapperWithout returns a wrapper that forwards every optional interface of s but one.
-func wrapperWithout(name string, s completeStore) engine.Store {
-	type (
-		store    = engine.Store
-		limited  = engine.LimitedDeleter
-		versions = engine.VersionDeleter
-		streamer = engine.PartStreamer
-		drainer  = engine.Drainer
-		patience = engine.Patience
-	)
-	return map[string]engine.Store{
-		"LimitedDeleter": struct {
-			store
-			versions
-			streamer
-			drainer
-			patience
-			annotated
-		}{s, s, s, s, s, s},
-		"VersionDeleter": struct {
-			store
-			limited
-			streamer
-			drainer
-			patience
-			annotated
-		}{s, s, s, s, s, s},
-		"PartStreamer": struct {
-			store
-			limited
-			versions
-			drainer
-			patience
-			annotated
-		}{s, s, s, s, s, s},
-		"Drainer": struct {
-			store
-			limited
-			versions
-			streamer
-			patience
-			annotated
-		}{s, s, s, s, s, s},
-		"Patience": struct {
-			store
-			limited
-			versions
-			streamer
-			drainer
-			annotated
-		}{s, s, s, s, s, s},
-		"Annotated": struct {
-			store
-			limited
-			versions
-			streamer
-			drainer
-			patience
-		}{s, s, s, s, s, s},
-	}[name]
-}
 
 // godocOf returns the part of a source file before the declaration of an interface.
 func godocOf(t *testing.T, file, name string) string {
@@ -113,7 +49,7 @@ func godocOf(t *testing.T, file, name string) string {
 	return doc
 }
 
-func TestStoreWithoutEachOptionalInterface(t *testing.T) {
+func TestStoreWithAndWithoutEachAbility(t *testing.T) {
 	large := make([]byte, 2*engine.DefaultPartSize)
 	outcome := func(err error) string {
 		if reason := engine.ReasonOf(err); reason != "" {
@@ -126,26 +62,22 @@ func TestStoreWithoutEachOptionalInterface(t *testing.T) {
 		with, without string
 		warns         bool
 	}{
-		"LimitedDeleter": {func(e *exclusiveFixture, g *engine.Guard, _ map[string]bool) string {
-			_, err := g.Claim(e.Context(), e.token(1), nil)
-			return outcome(err)
-		}, "failed: false", string(engine.ErrStoreUnsafe), false},
-		"VersionDeleter": {func(e *exclusiveFixture, g *engine.Guard, used map[string]bool) string {
+		"DeleteVersion": {func(e *exclusiveFixture, g *engine.Guard, used map[string]bool) string {
 			e.store.Configure(func(s *engine.Settings) { s.Versioning = engine.VersioningOn })
 			_, err := g.Put(e.Context(), token(e.T, 1), "k", engine.Bytes(large), &engine.PutOptions{Stage: true})
 			e.is(err, nil)
 			return fmt.Sprint("version deleted: ", used["DeleteVersion"])
 		}, "version deleted: true", "version deleted: false", true},
-		"PartStreamer": {func(e *exclusiveFixture, g *engine.Guard, used map[string]bool) string {
+		"StreamPart": {func(e *exclusiveFixture, g *engine.Guard, used map[string]bool) string {
 			_, err := e.programUpload(g, nil).SendPart(e.Context(), 2, bytes.NewBuffer(large), int64(len(large)))
 			e.is(err, nil)
 			return fmt.Sprint("streamed: ", used["StreamPart"])
 		}, "streamed: true", "streamed: false", false},
-		"Drainer": {func(e *exclusiveFixture, g *engine.Guard, used map[string]bool) string {
+		"Drain": {func(e *exclusiveFixture, g *engine.Guard, used map[string]bool) string {
 			e.is(g.Release(e.Context()), nil)
 			return fmt.Sprint("drained: ", used["Drain"])
 		}, "drained: true", "drained: false", false},
-		"Patience": {func(e *exclusiveFixture, g *engine.Guard, _ map[string]bool) string {
+		"Outlasts": {func(e *exclusiveFixture, g *engine.Guard, _ map[string]bool) string {
 			attempts := 0
 			return outcome(g.Retry(e.Context(), func(context.Context) error {
 				if attempts++; attempts < 20 {
@@ -161,22 +93,19 @@ func TestStoreWithoutEachOptionalInterface(t *testing.T) {
 		}, "annotations protected: true", "annotations protected: false", false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if !strings.Contains(godocOf(t, "store.go", "Store"), name) {
-				t.Error("the godoc of Store does not mention it")
-			}
-			for forwarded, want := range map[bool]string{true: c.with, false: c.without} {
+			for able, want := range map[bool]string{true: c.with, false: c.without} {
 				withExclusiveFixture(t, func(e *exclusiveFixture) {
 					complete := completeStore{e.store, map[string]bool{}}
 					var store engine.Store = complete
-					if !forwarded {
-						store = wrapperWithout(name, complete)
+					if !able {
+						store = e.store
 					}
 					var log strings.Builder
 					g := engine.New(store, &engine.Options{Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))})
 					got := c.use(e, g, complete.used)
 					e.is(g.Release(e.Context()), nil)
-					if warned := log.Len() > 0; got != want || warned != (c.warns && !forwarded) {
-						e.Errorf("forwarded %v: %s, want %s\n%s", forwarded, got, want, &log)
+					if warned := log.Len() > 0; got != want || warned != (c.warns && !able) {
+						e.Errorf("able %v: %s, want %s\n%s", able, got, want, &log)
 					}
 				})
 			}

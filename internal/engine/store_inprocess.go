@@ -1,0 +1,36 @@
+package engine
+
+import (
+	"context"
+	"io"
+)
+
+// InProcess is embedded by a [Store] that has no server, such as the embedded store. It implements the methods
+// that only a server needs.
+type InProcess struct{}
+
+// StreamPart returns [ErrUnsupported].
+func (InProcess) StreamPart(context.Context, Upload, int, io.Reader, int64) (Part, error) {
+	return Part{}, ErrUnsupported
+}
+
+// Annotated returns false.
+func (InProcess) Annotated(context.Context, string, string) (bool, error) { return false, nil }
+
+// DeleteVersion returns [ErrUnsupported].
+func (InProcess) DeleteVersion(context.Context, string, string) error { return ErrUnsupported }
+
+// Drain returns immediately, because no write outlives its call.
+func (InProcess) Drain(context.Context) {}
+
+// Outlasts returns false.
+func (InProcess) Outlasts(context.Context, error) bool { return false }
+
+// Profile returns nil.
+func (InProcess) Profile(Options) ProfileSource { return nil }
+
+// OnAWS returns false.
+func (InProcess) OnAWS(context.Context) bool { return false }
+
+// Traits returns the zero value.
+func (InProcess) Traits() Traits { return Traits{} }
