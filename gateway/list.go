@@ -53,7 +53,7 @@ type xmlPrefix struct{ Prefix string }
 type page struct {
 	prefix, delimiter, after string
 	// scans has the scan that the previous page's marker names, and those that this page starts.
-	scans    *miniolist.Scans
+	scans    *engine.Scans
 	max      int
 	encode   func(string) string
 	encoding string
@@ -61,7 +61,7 @@ type page struct {
 
 func (req *request) page() (page, error) {
 	p := page{prefix: req.query.Get("prefix"), delimiter: req.query.Get("delimiter"), max: maxPage, encode: func(s string) string { return s }}
-	p.scans = new(miniolist.Scans)
+	p.scans = new(engine.Scans)
 	if text := req.query.Get("max-keys"); text != "" {
 		n, err := strconv.ParseInt(text, 10, 32)
 		if err != nil || n < 0 {
@@ -84,7 +84,7 @@ func (req *request) page() (page, error) {
 func (p *page) startAt(marker string) {
 	m := miniolist.Parse(marker)
 	p.after = m.Key
-	p.scans.Note(m.Key, m.Tag)
+	miniolist.Listing{Scans: p.scans}.Note(m.Key, m)
 }
 
 // continueFrom is [page.startAt] for the last entry of the previous page, which may be a common prefix.
@@ -192,7 +192,7 @@ func (g *Gateway) list(req *request, p page, details map[listedWrite]xmlDetails)
 			return page, more, nil
 		}
 	}
-	page, err = g.live(miniolist.WithScans(req.Context(), p.scans), req, p.prefix, engine.WalkOptions{StartAfter: p.after, Delimiter: p.delimiter}, p.max+1)
+	page, err = g.live(req.Context(), req, p.prefix, engine.WalkOptions{StartAfter: p.after, Delimiter: p.delimiter, Scans: p.scans}, p.max+1)
 	if len(page) > p.max {
 		page = page[:p.max]
 		more = true

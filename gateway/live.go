@@ -12,9 +12,7 @@ import (
 
 	"github.com/s3fence/s3fence/gateway/internal/calls"
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/base/firstpage"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/store/miniolist"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
@@ -109,8 +107,7 @@ func (g *Gateway) fence(req *request, s Scope) *guard.ExclusiveScope {
 func (g *Gateway) checkListed(ctx context.Context, req *request, listed engine.Info) (engine.Info, error) {
 	if listed.Prefix {
 		// Walk lists ahead by its concurrency, and would otherwise request the next page.
-		ctx := miniolist.WithScans(firstpage.WithLimit(ctx, fewKeys), nil) // it is another listing
-		below, err := g.live(ctx, req, listed.Key, engine.WalkOptions{Concurrency: 1}, 1)
+		below, err := g.live(ctx, req, listed.Key, engine.WalkOptions{Concurrency: 1, FirstPage: fewKeys}, 1)
 		if (len(below) > 0 && err == nil) || unreadable(err) { // MinIO lists no prefix "."
 			return listed, nil
 		}

@@ -17,7 +17,6 @@ import (
 	"github.com/aws/smithy-go/middleware"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/internal/base/firstpage"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/miniolist"
 )
@@ -45,9 +44,9 @@ func (s *awsAdapter) list(ctx context.Context, opts engine.ListOptions) iter.Seq
 		if !ok {
 			return
 		}
-		next := s.objectPages(ctx, opts)
+		next := s.objectPages(opts)
 		if opts.Versions {
-			next = s.versionPages(ctx, opts)
+			next = s.versionPages(opts)
 		}
 		metadata := opts.Metadata
 		last := ""
@@ -121,14 +120,15 @@ var errNoListing = errors.New("the response is not a listing of a bucket: is the
 
 var errNoMarker = errors.New("the store says that there are more entries, but not where they start")
 
-// objectPages asks for full pages, except that [firstpage.Limit] applies to the first.
-func (s *awsAdapter) objectPages(ctx context.Context, opts engine.ListOptions) pager {
-	firstLimit := firstpage.Limit(ctx)
-	l := miniolist.Listing{Prefix: opts.Prefix, PageSize: listPage}
-	if firstLimit != nil {
-		l.PageSize = int(*firstLimit)
+// objectPages asks for full pages, except that opts.FirstPage applies to the first.
+func (s *awsAdapter) objectPages(opts engine.ListOptions) pager {
+	l := miniolist.Listing{Prefix: opts.Prefix, PageSize: listPage, Scans: opts.Scans}
+	var firstLimit *int32
+	if opts.FirstPage > 0 {
+		firstLimit = &opts.FirstPage
+		l.PageSize = int(opts.FirstPage)
 	}
-	at := l.Start(ctx, opts.StartAfter)
+	at := l.Start(opts.StartAfter)
 	// Keys are url-encoded, since XML can't represent some characters.
 	in := &s3.ListObjectsV2Input{
 		Bucket: &s.name, Prefix: optional(opts.Prefix), StartAfter: optional(at.String()), MaxKeys: firstLimit,
@@ -152,7 +152,7 @@ func (s *awsAdapter) objectPages(ctx context.Context, opts engine.ListOptions) p
 			in.ContinuationToken = new(at.Token())
 			return nil, true, nil
 		}
-		miniolist.ScansOf(ctx).Note(at.Key, next.Tag)
+		l.Note(at.Key, next)
 		at = next
 		l.PageSize = listPage
 		in.ContinuationToken = out.NextContinuationToken
@@ -177,10 +177,10 @@ func objectsOf(out *s3.ListObjectsV2Output) []engine.Listed {
 	return merge(inKeyOrder(objects), inKeyOrder(prefixes), func(o, p engine.Listed) bool { return o.Key < p.Key })
 }
 
-func (s *awsAdapter) versionPages(ctx context.Context, opts engine.ListOptions) pager {
-	l := miniolist.Listing{Prefix: opts.Prefix, PageSize: listPage}
+func (s *awsAdapter) versionPages(opts engine.ListOptions) pager {
+	l := miniolist.Listing{Prefix: opts.Prefix, PageSize: listPage, Scans: opts.Scans}
 	in := &s3.ListObjectVersionsInput{
-		Bucket: &s.name, Prefix: optional(opts.Prefix), KeyMarker: optional(l.Start(ctx, opts.StartAfter).String()),
+		Bucket: &s.name, Prefix: optional(opts.Prefix), KeyMarker: optional(l.Start(opts.StartAfter).String()),
 		EncodingType: types.EncodingTypeUrl, RequestPayer: s.payer(),
 	}
 	return func(ctx context.Context, options ...func(*s3.Options)) ([]engine.Listed, bool, error) {

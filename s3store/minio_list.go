@@ -46,13 +46,12 @@ func (s *minioAdapter) list(ctx context.Context, opts engine.ListOptions) iter.S
 			}
 			opts.StartAfter = ""
 		}
-		// minio-go's tokens are hidden, so a scan that MinIO has forgotten would go unnoticed.
-		ctx := miniolist.WithScans(ctx, nil)
 		// The last key, its versions that were yielded, and the previous key.
 		last := ""
 		seen := map[string]bool{}
 		before := opts.StartAfter
-		// For the same reason, the end of a listing of several pages is confirmed by another listing from there.
+		// minio-go's tokens are hidden, so a scan that MinIO has forgotten would go unnoticed. So opts.Scans is not
+		// used, and the end of a listing of several pages is confirmed by another listing from there.
 		pages := miniolist.Listing{Prefix: opts.Prefix, PageSize: listPage}
 		unconfirmed := 0
 		cuttable := false
@@ -132,7 +131,7 @@ func (s *minioAdapter) entries(ctx context.Context, o op, opts engine.ListOption
 				cancel()
 			}
 		}})
-		start := miniolist.Listing{Prefix: opts.Prefix, PageSize: listPage}.Start(ctx, opts.StartAfter)
+		start := miniolist.Listing{Prefix: opts.Prefix, PageSize: listPage}.Start(opts.StartAfter)
 		lo := minio.ListObjectsOptions{
 			Prefix: opts.Prefix, StartAfter: start.String(), Recursive: opts.Delimiter != "/",
 			WithVersions: opts.Versions, WithMetadata: opts.Metadata, FetchOwner: new(false),

@@ -32,6 +32,9 @@ type WalkOptions struct {
 	// Concurrency is how many HEAD requests run concurrently, if the listing does not have the fence
 	// records. At most 4,096 do. Default: 16.
 	Concurrency int
+	// FirstPage and Scans are as in [ListOptions].
+	FirstPage int32
+	Scans     *Scans
 }
 
 const defaultWalkers = 16
@@ -119,7 +122,10 @@ func (g *Guard) walk(ctx context.Context, prefix string, o WalkOptions, queue ch
 	for {
 		before := from
 		err := func() error {
-			for l, err := range g.store.List(ctx, ListOptions{Prefix: prefix, StartAfter: from, Delimiter: o.Delimiter, Metadata: !o.NoMetadata}) {
+			listing := ListOptions{
+				Prefix: prefix, StartAfter: from, Delimiter: o.Delimiter, Metadata: !o.NoMetadata, FirstPage: o.FirstPage, Scans: o.Scans,
+			}
+			for l, err := range g.store.List(ctx, listing) {
 				if err != nil {
 					return err
 				}

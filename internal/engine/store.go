@@ -242,6 +242,11 @@ type ListOptions struct {
 	Versions bool
 	// Metadata requests user metadata in the listing. Most stores can't provide it.
 	Metadata bool
+	// FirstPage limits the first page to this many entries, for a caller that expects to need no more. It changes
+	// only the cost of the listing, so a store may ignore it. Default: a full page.
+	FirstPage int32
+	// Scans lets the listing continue the scans of earlier ones, and records its own. Default: none.
+	Scans *Scans
 }
 
 // A Listed is one entry of a listing.

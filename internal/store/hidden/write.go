@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/internal/base/firstpage"
 	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
@@ -20,7 +19,7 @@ var ErrHides = errors.New("would hide everything under")
 
 // CheckWrite refuses a new object at key if there are objects under key+"/".
 func CheckWrite(ctx context.Context, g *engine.Guard, key string) error {
-	url, err := first(firstpage.WithLimit(ctx, 2), g, key+"/", nil)
+	url, err := first(ctx, g, key+"/", &engine.WalkOptions{FirstPage: 2})
 	if url == "" {
 		return unlessUnreadable(err)
 	}

@@ -11,7 +11,6 @@
 package miniolist
 
 import (
-	"context"
 	"encoding/base64"
 	"regexp"
 	"strings"
@@ -21,7 +20,7 @@ import (
 )
 
 // NewScan is the tag that starts a scan. A scan reads to the end of the prefix in the background, so a
-// listing must not start one for each page: see [Scans].
+// listing must not start one for each page: see [engine.Scans].
 const NewScan = "[minio_cache:v2,return:]"
 
 var anyTag = regexp.MustCompile(`\[minio_cache:v2,(return:|id:[0-9a-f-]+,p:\d+,s:\d+)\]$`)
@@ -53,6 +52,15 @@ type Listing struct {
 	Prefix string
 	// PageSize is the request's max-keys.
 	PageSize int
+	// Scans, unless nil, has the scans that the listing may continue.
+	Scans *engine.Scans
+}
+
+// Note records the scan that next names, if any. It is the marker that followed the page that starts after from.
+func (l Listing) Note(from string, next Marker) {
+	if next.namesScan() {
+		l.Scans.Note(from, next.Tag)
+	}
 }
 
 // NeedsTag reports whether MinIO may omit entries from a page that starts after a plain key.
@@ -76,8 +84,8 @@ func (l Listing) MustRepeat(sent, next Marker) bool {
 
 // Start returns the marker for a listing after key, on a store that may or may not be MinIO. Other stores read a
 // tag as part of the key, so a marker with a tag sorts before key. The caller must skip the entries up to key.
-func (l Listing) Start(ctx context.Context, key string) Marker {
-	tag := ScansOf(ctx).Tag(key)
+func (l Listing) Start(key string) Marker {
+	tag := l.Scans.Tag(key)
 	if tag == "" && l.NeedsTag(key) {
 		tag = NewScan
 	}

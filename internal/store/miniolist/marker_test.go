@@ -16,14 +16,14 @@ func TestStartSortsBeforeItsKey(t *testing.T) {
 	l := Listing{Prefix: "in/", PageSize: 1000}
 	for _, name := range []string{"a/b", "a/", "a/0", "a/ ", "a/\x01", "a/é", "a/\uE000", "a/\uFFFD", "a/\U0010FFFF", "a/" + strings.Repeat("x", engine.MaxKey-5)} {
 		key := l.Prefix + name
-		m := l.Start(t.Context(), key)
+		m := l.Start(key)
 		text := m.String()
 		if m.Tag != NewScan || text >= key || !strings.HasPrefix(text, "in/a") || !utf8.ValidString(text) || len(text) > engine.MaxKey || Parse(text) != m {
 			t.Errorf("the start after %.20q is %.40q", key, text)
 		}
 	}
 	for _, key := range []string{"", "in/", "in/2026-01-01.csv", "out/a/b"} {
-		if m := l.Start(t.Context(), key); m != (Marker{Key: key}) {
+		if m := l.Start(key); m != (Marker{Key: key}) {
 			t.Errorf("the start after %q is %q", key, m)
 		}
 	}
@@ -31,11 +31,11 @@ func TestStartSortsBeforeItsKey(t *testing.T) {
 
 func TestScanCoversOnlyLaterKeys(t *testing.T) {
 	t.Parallel()
-	s := new(Scans)
-	s.Note("a", NewScan)
-	s.Note("m", scan)
+	l := Listing{Scans: new(engine.Scans)}
+	l.Note("a", Marker{Tag: NewScan})
+	l.Note("m", Marker{Tag: scan})
 	for key, want := range map[string]string{"b": "", "m": scan, "z": scan} {
-		if got := (Listing{}).Start(WithScans(t.Context(), s), key).Tag; got != want {
+		if got := l.Start(key).Tag; got != want {
 			t.Errorf("the tag after %s is %q, want %q", key, got, want)
 		}
 	}
