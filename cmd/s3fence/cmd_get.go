@@ -17,7 +17,6 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/internal/base/fspath"
-	"github.com/s3fence/s3fence/internal/base/minattempt"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
@@ -125,7 +124,7 @@ func floorFlag(c *cobra.Command, floor *string) {
 		"refuse an object that was written with a token older than `N`, which is a number, NUMBER.SEQUENCE, a build's N.A, a token or @FILE")
 }
 
-// readFloor reads the text of --min-token. It adds the attempt to the context of c.
+// readFloor reads the text of --min-token.
 func readFloor(c *cobra.Command, floor string) (engine.Floor, error) {
 	if !c.Flags().Changed("min-token") {
 		return engine.Floor{}, nil
@@ -143,10 +142,10 @@ func readFloor(c *cobra.Command, floor string) (engine.Floor, error) {
 	if err != nil || serr != nil || n < 1 || s < 1 {
 		return engine.Floor{}, usage.Errorf("--min-token %q is neither a number such as 48, nor number.sequence such as 48.2, nor a token", floor)
 	}
-	if found {
-		c.SetContext(minattempt.With(c.Context(), s))
+	if !found {
+		s = 0
 	}
-	return engine.Floor{Fence: engine.Fence{Number: n, Sequence: s}}, nil
+	return engine.FloorAt(n, s), nil
 }
 
 func newCatCommand(a *app) *command {

@@ -151,7 +151,7 @@ func TestGetFloor(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	floor := info.Record.Floor()
+	floor := engine.Floor{Fence: info.Record.Fence(), Issuer: info.Record.Issuer, Scope: info.Record.Scope}
 	other := token(t, 5).Floor()
 	other.Issuer = engine.IssuerID{3}
 	for _, tt := range []struct {

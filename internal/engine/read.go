@@ -9,7 +9,6 @@ import (
 	"math"
 
 	"github.com/s3fence/s3fence/internal/base/lostscope"
-	"github.com/s3fence/s3fence/internal/base/minattempt"
 	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
@@ -122,16 +121,23 @@ type Floor struct {
 	// Issuer and Scope, if set, identify the number's counter.
 	Issuer IssuerID
 	Scope  string
+
+	attempt int64 // of the build, if the object's scope is numbered
 }
 
-// Floor returns the Floor of a reader that has seen r.
-func (r Record) Floor() Floor { return Floor{r.Fence(), r.Issuer, r.Scope} }
+// FloorAt returns the Floor for a minimum that a user has typed, such as 42.2. Whether the part after the dot is a
+// sequence or a build's attempt depends on the object that is read. It is 0 if there is none.
+func FloorAt(number, afterDot int64) Floor {
+	return Floor{Fence: Fence{number, max(afterDot, 1)}, attempt: afterDot}
+}
 
 // Floor returns the Floor that accepts what was written with t, or later.
-func (t Token) Floor() Floor { return Floor{Fence{t.number, 1}, t.issuer, t.scope} }
+func (t Token) Floor() Floor {
+	return Floor{Fence: Fence{t.number, 1}, Issuer: t.issuer, Scope: t.scope}
+}
 
 // least returns the lowest record that the floor accepts in place of held, which may be nil.
-func (f Floor) least(ctx context.Context, held *Record) (Record, error) {
+func (f Floor) least(held *Record) (Record, error) {
 	r := Record{Issuer: f.Issuer, Scope: f.Scope, Number: f.Fence.Number, Sequence: max(f.Fence.Sequence, 1)}
 	if held == nil || !held.Issuer.Numbered() || (f.Issuer != IssuerID{} && f.Issuer != held.Issuer) {
 		return r, nil
@@ -140,7 +146,7 @@ func (f Floor) least(ctx context.Context, held *Record) (Record, error) {
 	if r.Number < 1 || r.Number >= lowAttempts {
 		return r, nil
 	}
-	build := Number{Run: f.Fence.Number, Attempt: minattempt.Of(ctx)}
+	build := Number{Run: f.Fence.Number, Attempt: f.attempt}
 	stored, err := build.stored()
 	if err != nil {
 		return r, invalid("the object's scope is numbered, and the reader's minimum %s is no valid number: %v", build, err)
@@ -156,11 +162,11 @@ func (f Floor) required() string {
 }
 
 // check refuses an object below the floor. The caller handles tombstones at or above it.
-func (f Floor) check(ctx context.Context, info Info) error {
+func (f Floor) check(info Info) error {
 	if f.Fence.Number == 0 {
 		return nil
 	}
-	least, err := f.least(ctx, info.Record)
+	least, err := f.least(info.Record)
 	if err != nil {
 		return err
 	}
@@ -195,14 +201,14 @@ func (c *call) get(ctx context.Context, key string, floor Floor, part ReadOption
 		obj, body, err := c.g.store.Get(ctx, key, part)
 		c.g.log.DebugContext(ctx, "get", "url", info.URL, "etag", obj.ETag, "error", err)
 		if err == nil {
-			if err := info.accept(ctx, obj, floor); err != nil {
+			if err := info.accept(obj, floor); err != nil {
 				return nil, errors.Join(err, body.Close())
 			}
 			return body, nil
 		}
 		if errors.Is(err, ErrRejected) && part.Offset > 0 { // the range may begin after the end of a tombstone
 			if obj, headErr := c.head(ctx, key, HeadOptions{}); headErr == nil {
-				return nil, cmp.Or(info.accept(ctx, obj, floor), err)
+				return nil, cmp.Or(info.accept(obj, floor), err)
 			}
 		}
 		if errors.Is(err, ErrNotFound) {
@@ -220,12 +226,12 @@ func (c *call) get(ctx context.Context, key string, floor Floor, part ReadOption
 }
 
 // accept fills in obj, and returns an error if it is a tombstone or below floor.
-func (i *Info) accept(ctx context.Context, obj Object, floor Floor) error {
+func (i *Info) accept(obj Object, floor Floor) error {
 	i.Object = obj
 	if err := i.fill(); err != nil {
 		return err
 	}
-	if err := floor.check(ctx, *i); err != nil {
+	if err := floor.check(*i); err != nil {
 		return err
 	}
 	if i.Record != nil && i.Record.State == Deleted {

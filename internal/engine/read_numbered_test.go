@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/internal/base/minattempt"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
@@ -38,16 +37,15 @@ func TestFloorOfANumberedScope(t *testing.T) {
 		r := engine.Record{Issuer: tok.Issuer(), Scope: "site", Number: tok.Number(), Sequence: 1, State: engine.Live}
 		m.Overwrite("k", "x", map[string]string{engine.RecordKey: r.String()})
 		g := newGuard(m)
-		floor := engine.Floor{Fence: tt.floor}
-		typed := minattempt.With(t.Context(), tt.floor.Sequence) // as --min-token does
-		_, _, ofGet := g.Get(typed, "k", &engine.GetOptions{Floor: floor})
-		_, ofDownload := g.Download(typed, "k", target(t), &engine.DownloadOptions{Floor: floor})
+		floor := engine.FloorAt(tt.floor.Number, tt.floor.Sequence)
+		_, _, ofGet := g.Get(t.Context(), "k", &engine.GetOptions{Floor: floor})
+		_, ofDownload := g.Download(t.Context(), "k", target(t), &engine.DownloadOptions{Floor: floor})
 		for _, err := range []error{ofGet, ofDownload} {
 			if !errors.Is(err, tt.want) || (err != nil && !strings.Contains(err.Error(), tt.says)) {
 				t.Errorf("build %s, floor %+v: %v, want %v", tt.held, tt.floor, err, tt.want)
 			}
 		}
-		for _, own := range []engine.Floor{tok.Floor(), r.Floor(), {Fence: engine.Fence{Number: tt.held.Run, Sequence: 1}}} {
+		for _, own := range []engine.Floor{tok.Floor(), {Fence: r.Fence(), Issuer: r.Issuer, Scope: r.Scope}, {Fence: engine.Fence{Number: tt.held.Run, Sequence: 1}}} {
 			if _, _, err := g.Get(t.Context(), "k", &engine.GetOptions{Floor: own}); err != nil {
 				t.Errorf("build %s is below its own floor: %v", tt.held, err)
 			}
