@@ -96,7 +96,7 @@ func (j *Job) Publish(ctx context.Context, dataset string, files []publish.File,
 	res, err := j.write(ctx, publish.ManifestKey(dataset), asked, func(tok guard.Token, filled engine.PutOptions) (engine.Result, error) {
 		o.Sequence = filled.Sequence
 		o.WriteID = filled.WriteID
-		front.SetHook(&o, filled.Hook)
+		*front.Field(&o) = filled.Hook
 		o.Stamp = filled.Stamp
 		// Each delivery needs its own prefix, because an interrupted delivery may have uploaded different
 		// content.

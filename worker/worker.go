@@ -11,6 +11,7 @@ import (
 	"github.com/s3fence/s3fence/internal/base/advice"
 	"github.com/s3fence/s3fence/internal/base/borrow"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 )
 
 // Options configure a Worker. The zero value of each field means its default.
@@ -86,12 +87,18 @@ type Worker struct {
 	reportsItems bool
 	// The worker gives each of these warnings once.
 	warnedOfWait, warnedOfIfETag, warnedOfMix, warnedOfMinIO atomic.Bool
+
+	paced
 }
+
+// paced lets the Python binding replace [inHalfTheTime], which assumes that a handler stops when its context ends.
+type paced = front.Private[front.Pace]
 
 // New returns a Worker that writes through g with tokens of scope from iss. iss
 // may be nil if each event has its own token ([Worker.BeginWith], [OrderBySource]). opts may be nil.
 func New(g *guard.Guard, iss guard.EventIssuer, scope string, opts *Options) *Worker {
 	w := &Worker{g: (*engine.Guard)(g), iss: iss, scope: scope}
+	*front.Field(w) = inHalfTheTime
 	if opts != nil {
 		w.log = opts.Logger
 		w.order = opts.Order

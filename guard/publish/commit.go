@@ -22,7 +22,7 @@ func (p *publication) commit(ctx context.Context, dry bool) (Published, error) {
 		Op: engine.OpPublish, UniqueBytes: true,
 		PutOptions: engine.PutOptions{
 			Headers: guard.Headers{ContentType: "application/json"},
-			SSE:     p.o.SSE, SSEKMSKeyID: p.o.SSEKMSKeyID, Sequence: p.o.Sequence, WriteID: p.o.WriteID, DryRun: dry, Hook: front.Hook(&p.o),
+			SSE:     p.o.SSE, SSEKMSKeyID: p.o.SSEKMSKeyID, Sequence: p.o.Sequence, WriteID: p.o.WriteID, DryRun: dry, Hook: *front.Field(&p.o),
 			Adopt: p.o.Adopt,
 		},
 	})

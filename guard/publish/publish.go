@@ -85,7 +85,7 @@ type Options struct {
 }
 
 // hooked is an alias, so that the embedded field is unexported.
-type hooked = front.Hooked
+type hooked = front.Private[*engine.WriteHook]
 
 const atOnce = 16
 

@@ -12,9 +12,9 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
-	"github.com/s3fence/s3fence/internal/base/pacing"
 	"github.com/s3fence/s3fence/internal/base/trigger"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/worker"
 )
 
@@ -36,6 +36,7 @@ func (s *Session) invoke(ctx context.Context, w *worker.Worker, r request) (resp
 		return nil, err
 	}
 	in := &invocation{Session: s, w: w, event: r.body}
+	*front.Field(w) = in.budget.pace // a session runs one invocation at a time
 	switch r.Op {
 	case "s3":
 		return nil, in.s3(ctx)
@@ -86,7 +87,7 @@ func (in *invocation) batch(ctx context.Context, handler worker.BatchHandler[eve
 	for i := range e.Records {
 		e.Records[i].ReceiptHandle = strconv.Itoa(i) // the worker does not use this field
 	}
-	response, err := handler(pacing.With(ctx, in.budget.pace), e)
+	response, err := handler(ctx, e)
 	if response.BatchItemFailures == nil {
 		response.BatchItemFailures = []events.SQSBatchItemFailure{}
 	}

@@ -1,0 +1,16 @@
+package front
+
+import "context"
+
+// Private adds a field that programs can't reach to a public struct, which embeds it under an unexported alias.
+type Private[T any] struct{ value T }
+
+func (p *Private[T]) private() *T { return &p.value }
+
+// Field returns the address of the field that [Private] has added to the struct at s.
+func Field[T any](s interface{ private() *T }) *T { return s.private() }
+
+// A Pace is the private field of a worker.Worker. It divides an invocation's time among the messages of a standard
+// SQS queue: it calls handle for one message, or fails the message without starting it. ctx has the deadline of the
+// whole batch, and last reports whether no other message follows.
+type Pace func(ctx context.Context, last bool, handle func(context.Context) error) error
