@@ -9,11 +9,9 @@ import (
 // An Issuer is the source of tokens for its scopes, such as those of package issuer. Each scope's numbers must
 // come from a single durable counter, never from a clock or from process memory.
 //
-// A wrapper should embed the concrete issuer, such as *issuer.DynamoDB, and so keep its other methods. Without
-// IssueAfter, each refused [Guard.Issue] still takes a number from a counter that was rolled back, and after enough retries the
-// counter may issue a number a second time. A wrapper that overrides Issue must override IssueAfter too, which a Guard
-// calls once the scope has been claimed. It must never cache or repeat a token. A lease that is taken through any
-// wrapper of *issuer.S3 does not wait for its cancelled writes.
+// A wrapper should embed the concrete issuer, such as *issuer.DynamoDB, and so keep its other methods. If it overrides
+// Issue, it must override IssueAfter too, which a Guard calls once the scope has been claimed. It must never cache or
+// repeat a token. A lease that is taken through any wrapper of *issuer.S3 does not wait for its cancelled writes.
 type Issuer interface {
 	// Issue takes the next number of scope: higher than every number that the scope ever issued to
 	// anyone, whatever crashed in between. A lost response or a retry leaves a gap in the numbers, but
@@ -23,6 +21,11 @@ type Issuer interface {
 	// two regions), the error is ErrIssuerRefuses. Any other error is a failure to reach the counter;
 	// any token that was taken is never used.
 	Issue(ctx context.Context, scope string) (Token, error)
+
+	// IssueAfter is Issue for claim's scope, whose counter issued claim's number. It takes no number from a counter
+	// that has claim's issuer id and is below that number. Such a counter was rolled back, and the error is
+	// ErrIssuerRefuses. Repeated requests therefore can't advance it past the claim, and issue a number twice.
+	IssueAfter(ctx context.Context, claim Record) (Token, error)
 }
 
 // An EventIssuer is an Issuer for workers that get events at least once.
@@ -54,6 +57,10 @@ type ClaimOptions struct {
 	DryRun bool
 }
 
+func (o ClaimOptions) engine() *engine.ClaimOptions {
+	return &engine.ClaimOptions{WriteID: o.WriteID, DryRun: o.DryRun}
+}
+
 // Claim raises the scope fence to tok's number: from then on a guarded write with a lower number of the scope is
 // refused as [ErrStale], even at keys that the new owner never touched. A claim that is not higher than the last one is
 // refused, with the errors of [Guard.Put]. So is a claim on a store that failed the store test. opts may be nil.
@@ -71,7 +78,7 @@ type ClaimOptions struct {
 // call Claim before reading or listing. A previous owner that is still running hands over in about a second. A
 // claim with the current owner's number joins that owner, with the outcome [AlreadyApplied].
 func (g *Guard) Claim(ctx context.Context, tok Token, opts *ClaimOptions) (Result, error) {
-	return result(g.engine().Claim(ctx, tok, (*engine.ClaimOptions)(opts)))
+	return result(g.engine().Claim(ctx, tok, orZero(opts).engine()))
 }
 
 // Claimed returns the scope fence's record, or nil if the scope was never claimed. It always reads from the store.

@@ -52,45 +52,26 @@ func (c counted) UpdateItem(ctx context.Context, in *dynamodb.UpdateItemInput, o
 	return out, withPolicy(in.TableName, call.explain(err))
 }
 
-// A fullClient has the optional methods too, as *dynamodb.Client does.
-type fullClient interface {
-	DynamoDBAPI
-	dynamodb.QueryAPIClient
-	dynamodb.ScanAPIClient
-	timeToLive
+// Query implements DynamoDBAPI.
+func (c counted) Query(ctx context.Context, in *dynamodb.QueryInput, opts ...func(*dynamodb.Options)) (*dynamodb.QueryOutput, error) {
+	return c.DynamoDBAPI.Query(ctx, in, append(opts, endSilence, c.setRegion)...)
 }
 
-// withIdleTimeoutExtras gives [endSilence] to the optional methods of a [fullClient]. Any other client stays
-// as it is, because callers test which methods it has.
-func withIdleTimeoutExtras(client DynamoDBAPI) DynamoDBAPI {
-	if full, ok := client.(fullClient); ok {
-		return idleTimeoutExtras{full}
-	}
-	return client
+// Scan implements DynamoDBAPI.
+func (c counted) Scan(ctx context.Context, in *dynamodb.ScanInput, opts ...func(*dynamodb.Options)) (*dynamodb.ScanOutput, error) {
+	return c.DynamoDBAPI.Scan(ctx, in, append(opts, endSilence, c.setRegion)...)
 }
 
-type idleTimeoutExtras struct{ fullClient }
-
-// Query implements fullClient.
-func (e idleTimeoutExtras) Query(ctx context.Context, in *dynamodb.QueryInput, opts ...func(*dynamodb.Options)) (*dynamodb.QueryOutput, error) {
-	return e.fullClient.Query(ctx, in, append(opts, endSilence)...)
-}
-
-// Scan implements fullClient.
-func (e idleTimeoutExtras) Scan(ctx context.Context, in *dynamodb.ScanInput, opts ...func(*dynamodb.Options)) (*dynamodb.ScanOutput, error) {
-	return e.fullClient.Scan(ctx, in, append(opts, endSilence)...)
-}
-
-// DescribeTimeToLive implements fullClient.
-func (e idleTimeoutExtras) DescribeTimeToLive(
+// DescribeTimeToLive implements DynamoDBAPI.
+func (c counted) DescribeTimeToLive(
 	ctx context.Context, in *dynamodb.DescribeTimeToLiveInput, opts ...func(*dynamodb.Options),
 ) (*dynamodb.DescribeTimeToLiveOutput, error) {
-	return e.fullClient.DescribeTimeToLive(ctx, in, append(opts, endSilence)...)
+	return c.DynamoDBAPI.DescribeTimeToLive(ctx, in, append(opts, endSilence, c.setRegion)...)
 }
 
-// UpdateTimeToLive implements fullClient.
-func (e idleTimeoutExtras) UpdateTimeToLive(
+// UpdateTimeToLive implements DynamoDBAPI.
+func (c counted) UpdateTimeToLive(
 	ctx context.Context, in *dynamodb.UpdateTimeToLiveInput, opts ...func(*dynamodb.Options),
 ) (*dynamodb.UpdateTimeToLiveOutput, error) {
-	return e.fullClient.UpdateTimeToLive(ctx, in, append(opts, endSilence)...)
+	return c.DynamoDBAPI.UpdateTimeToLive(ctx, in, append(opts, endSilence, c.setRegion)...)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
+	"github.com/aws/smithy-go"
 )
 
 // fakeTable answers as a table with one counter item would, which is all that
@@ -109,4 +110,16 @@ func (f *fakeTTL) DescribeTimeToLive(context.Context, *dynamodb.DescribeTimeToLi
 func (f *fakeTTL) UpdateTimeToLive(_ context.Context, in *dynamodb.UpdateTimeToLiveInput, _ ...func(*dynamodb.Options)) (*dynamodb.UpdateTimeToLiveOutput, error) {
 	f.updates = append(f.updates, in)
 	return &dynamodb.UpdateTimeToLiveOutput{}, f.updateErr
+}
+
+func (*fakeTable) Options() dynamodb.Options { return dynamodb.Options{} }
+
+// Query finds no events.
+func (*fakeTable) Query(context.Context, *dynamodb.QueryInput, ...func(*dynamodb.Options)) (*dynamodb.QueryOutput, error) {
+	return &dynamodb.QueryOutput{}, nil
+}
+
+// DescribeTimeToLive fails as on an emulator that lacks it.
+func (*fakeTable) DescribeTimeToLive(context.Context, *dynamodb.DescribeTimeToLiveInput, ...func(*dynamodb.Options)) (*dynamodb.DescribeTimeToLiveOutput, error) {
+	return nil, &smithy.GenericAPIError{Code: "UnknownOperationException"}
 }

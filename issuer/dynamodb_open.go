@@ -61,10 +61,10 @@ func InitDynamoDB(ctx context.Context, client DynamoDBAPI, table string) (d *Dyn
 	}
 	// An empty table may be from an attempt that was interrupted, or whose response was lost. It may
 	// also be managed by somebody else, so a rejected change is not an error.
-	err = enableTTL(ctx, withIdleTimeoutExtras(client), table)
+	err = enableTTL(ctx, d.client, table)
 	if isInUse(err) && found.TableStatus == types.TableStatusUpdating {
 		if _, waitErr := d.openWhenActive(ctx); waitErr == nil { // otherwise the table is still usable
-			err = enableTTL(ctx, withIdleTimeoutExtras(client), table)
+			err = enableTTL(ctx, d.client, table)
 		}
 	}
 	rejected := isRefusedRequest(err) || isInUse(err)
@@ -88,13 +88,11 @@ func newDynamoDB(client DynamoDBAPI, table string) (*DynamoDB, error) {
 		return nil, fmt.Errorf("%w: %w", guard.ErrInvalid, err)
 	}
 	d := &DynamoDB{where: where, table: table, rand: rand.Reader, known: make(map[string]counter), describing: make(chan struct{}, 1)}
-	d.client = counted{withIdleTimeoutExtras(client), d.setRegion}
+	d.client = counted{client, d.setRegion}
 	d.location = dynamo.At(&d.where)
-	if c, ok := client.(interface{ Options() dynamodb.Options }); ok {
-		o := c.Options()
-		d.where.Region = cmp.Or(where.Region, o.Region)
-		d.customEndpoint = o.BaseEndpoint != nil
-	}
+	o := client.Options()
+	d.where.Region = cmp.Or(where.Region, o.Region)
+	d.customEndpoint = o.BaseEndpoint != nil
 	return d, nil
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"strconv"
 
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
@@ -43,9 +42,6 @@ func (d *DynamoDB) reconcile(ctx context.Context, scope string, o ReconcileOptio
 		readOnly := o.Create && o.DryRun // it changes no counter, and must work with a writer's permissions
 		if err == nil && r.After.Home == "" && events == nil && !readOnly {
 			events, err = d.highestEvents(ctx, scope)
-			if !o.Create || r.Before == nil { // Create leaves an existing counter's number as it is
-				d.warnIfEventsUnreadable(ctx, scope)
-			}
 		}
 		if n := events[r.After.Issuer]; err == nil && n > r.After.Number {
 			raised := o
@@ -79,18 +75,6 @@ func (d *DynamoDB) reconcile(ctx context.Context, scope string, o ReconcileOptio
 		return r, nil
 	}
 	return Reconciled{}, fmt.Errorf("reconcile the counter of scope %s in table %s: it changed during every attempt: try again", scope, d.table)
-}
-
-// warnIfEventsUnreadable warns, once, if the client has no method that could read the records of events.
-func (d *DynamoDB) warnIfEventsUnreadable(ctx context.Context, scope string) {
-	if _, ok := d.client.(counted).DynamoDBAPI.(dynamodb.QueryAPIClient); ok {
-		return
-	}
-	d.warnedOfEvents.Do(func() {
-		slog.WarnContext(ctx, "s3fence can't read the recorded tokens of events, because the DynamoDB client has no Query method; "+
-			"if a worker uses this scope, a newer event may get a lower token than an older one: reconcile again with a client that has Query",
-			"scope", scope, "table", d.table)
-	})
 }
 
 // maxFailures limits the transient failures of one call.

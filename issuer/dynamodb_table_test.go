@@ -119,12 +119,6 @@ func TestReconcileReadsEvents(t *testing.T) {
 	}
 }
 
-func TestReconcileWithoutQuery(t *testing.T) {
-	if r, err := open(t, newFakeTable()).Reconcile(t.Context(), "nightly", ReconcileOptions{AtLeast: 55, DryRun: true}); err != nil || r.After.Number != 55 {
-		t.Errorf("%+v, %v", r, err)
-	}
-}
-
 // After a lost response, the SDK's second CreateTable finds the table.
 func TestTimeToLiveAfterALostResponse(t *testing.T) {
 	for _, ttlErr := range []error{nil, &smithy.GenericAPIError{Code: "AccessDeniedException"}} {

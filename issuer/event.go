@@ -119,20 +119,15 @@ func (d *DynamoDB) record(ctx context.Context, scope, event string, keep time.Du
 	return tok, nil
 }
 
-// HasEvents reports whether the token of any event of scope is recorded, with one Query. A client without
-// that method is [guard.ErrUnsupported].
+// HasEvents reports whether the token of any event of scope is recorded, with one Query.
 func (d *DynamoDB) HasEvents(ctx context.Context, scope string) (bool, error) {
-	client, ok := d.client.(counted).DynamoDBAPI.(dynamodb.QueryAPIClient)
-	if !ok {
-		return false, fmt.Errorf("%w: the client has no Query", guard.ErrUnsupported)
-	}
-	out, err := client.Query(ctx, &dynamodb.QueryInput{
+	out, err := d.client.Query(ctx, &dynamodb.QueryInput{
 		TableName:                 &d.table,
 		Limit:                     aws.Int32(1),
 		KeyConditionExpression:    aws.String("#scope = :scope AND begins_with(#item, :event)"),
 		ExpressionAttributeNames:  map[string]string{"#scope": attrScope, "#item": attrItem},
 		ExpressionAttributeValues: map[string]types.AttributeValue{":scope": str(scope), ":event": str(itemEvent)},
-	}, d.setRegion)
+	})
 	if err != nil {
 		return false, fmt.Errorf("look for events of scope %s in table %s: %w", scope, d.table, err)
 	}
@@ -140,23 +135,18 @@ func (d *DynamoDB) HasEvents(ctx context.Context, scope string) (bool, error) {
 }
 
 // highestEvents returns, by issuer id, the highest number that is recorded for an event of scope.
-// A client without Query finds none.
 func (d *DynamoDB) highestEvents(ctx context.Context, scope string) (map[guard.IssuerID]int64, error) {
 	highest := make(map[guard.IssuerID]int64)
-	client, ok := d.client.(counted).DynamoDBAPI.(dynamodb.QueryAPIClient)
-	if !ok {
-		return highest, nil
-	}
 	var from map[string]types.AttributeValue
 	for {
-		out, err := client.Query(ctx, &dynamodb.QueryInput{
+		out, err := d.client.Query(ctx, &dynamodb.QueryInput{
 			TableName:                 &d.table,
 			ConsistentRead:            aws.Bool(true),
 			ExclusiveStartKey:         from,
 			KeyConditionExpression:    aws.String("#scope = :scope"),
 			ExpressionAttributeNames:  map[string]string{"#scope": attrScope},
 			ExpressionAttributeValues: map[string]types.AttributeValue{":scope": str(scope)},
-		}, d.setRegion)
+		})
 		if err != nil {
 			return nil, fmt.Errorf("read the events of scope %s in table %s: %w", scope, d.table, err)
 		}
@@ -205,19 +195,9 @@ func CheckEventToken(tok guard.Token, scope string, now guard.IssuerID) error {
 	return nil
 }
 
-// timeToLive holds the extra methods that [enableTTL] needs. *dynamodb.Client implements it.
-type timeToLive interface {
-	DescribeTimeToLive(context.Context, *dynamodb.DescribeTimeToLiveInput, ...func(*dynamodb.Options)) (*dynamodb.DescribeTimeToLiveOutput, error)
-	UpdateTimeToLive(context.Context, *dynamodb.UpdateTimeToLiveInput, ...func(*dynamodb.Options)) (*dynamodb.UpdateTimeToLiveOutput, error)
-}
-
-// enableTTL makes the table remove expired event records. If the client or the server can't,
+// enableTTL makes the table remove expired event records. If the server can't,
 // the records stay and remain valid.
-func enableTTL(ctx context.Context, client DynamoDBAPI, table string) error {
-	c, ok := client.(timeToLive)
-	if !ok {
-		return nil
-	}
+func enableTTL(ctx context.Context, c DynamoDBAPI, table string) error {
 	out, err := c.DescribeTimeToLive(ctx, &dynamodb.DescribeTimeToLiveInput{TableName: &table})
 	// Enabling it twice is an error.
 	if err == nil && !ttlIs(out.TimeToLiveDescription, attrExpires) {

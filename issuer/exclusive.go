@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
@@ -36,6 +37,8 @@ type ExclusiveIssuer interface {
 	// Home returns the home of an exclusive scope, and "" for a scope that is shared or has no
 	// counter. It takes no number.
 	Home(ctx context.Context, scope string) (string, error)
+	// Scopes yields each scope that has a counter, even a damaged one, in no particular order. An error ends it.
+	Scopes(ctx context.Context) iter.Seq2[string, error]
 }
 
 var (

@@ -12,6 +12,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 )
 
 // The errors that a [LeaseError] wraps.
@@ -83,7 +84,12 @@ type LeaseOptions struct {
 	Observer guard.Observer
 	// Rand is the source of record versions. Default: crypto/rand.
 	Rand io.Reader
+
+	unclaimed
 }
+
+// unclaimed is an alias, so that the embedded field is unexported.
+type unclaimed = front.Private[front.Unclaimed]
 
 func (o *LeaseOptions) check() error {
 	if o.TTL == 0 {

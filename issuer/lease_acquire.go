@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/base/claimlater"
 	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 )
 
 // Acquire takes the lease of scope and, in the same step, the scope's next number. The lease of
@@ -55,7 +55,7 @@ func Acquire(ctx context.Context, store LeaseStore, scope string, opts LeaseOpti
 	if opts.Guard != nil {
 		l.ended.Go(func() { l.watch(heartbeatCtx) })
 	}
-	if opts.Guard != nil && l.token.Home() != "" && !claimlater.In(ctx) {
+	if opts.Guard != nil && l.token.Home() != "" && !*front.Field(&opts) {
 		if _, err := opts.Guard.Claim(l.ctx, l.token, nil); err != nil {
 			if lost := context.Cause(l.ctx); errors.Is(lost, ErrLeaseLost) {
 				err = lost

@@ -24,10 +24,8 @@ type Reconciler interface {
 }
 
 var (
-	_ Reconciler           = (*DynamoDB)(nil)
-	_ Reconciler           = (*S3)(nil)
-	_ engine.ClaimedIssuer = (*DynamoDB)(nil)
-	_ engine.ClaimedIssuer = (*S3)(nil)
+	_ Reconciler = (*DynamoDB)(nil)
+	_ Reconciler = (*S3)(nil)
 )
 
 // ReconcileOptions describe the state that a counter must reach.

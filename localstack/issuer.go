@@ -12,7 +12,6 @@ import (
 )
 
 var (
-	_ engine.ClaimedIssuer   = (*Local)(nil)
 	_ issuer.ExclusiveIssuer = (*Local)(nil)
 )
 

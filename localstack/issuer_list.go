@@ -6,13 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-
-	"github.com/s3fence/s3fence/issuer"
 )
 
-var _ issuer.Lister = (*Local)(nil)
-
-// Scopes implements [issuer.Lister], in the order of the names.
+// Scopes implements [issuer.ExclusiveIssuer], in the order of the names.
 func (l *Local) Scopes(ctx context.Context) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		for scope := ""; ; {

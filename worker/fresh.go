@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/base/claimlater"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -52,7 +51,7 @@ func (j *Job) newToken(ctx context.Context, ifClaimed string) (guard.Token, erro
 	if w.iss == nil || own.Scope() != w.scope || own.Home() != "" {
 		return guard.Token{}, j.notFromCounter()
 	}
-	tok, err := w.g.Issue(claimlater.With(ctx), w.iss, w.scope) // the scope may have become exclusive
+	tok, err := w.g.IssueUnclaimed(ctx, w.iss, w.scope) // the scope may have become exclusive
 	switch {
 	case err != nil:
 		return guard.Token{}, err

@@ -44,6 +44,10 @@ func (b *memoryBucket) Issue(_ context.Context, scope string) (engine.Token, err
 	return engine.NewToken(engine.IssuerID{1}, scope, atomic.AddInt64(&b.counter, 1))
 }
 
+func (b *memoryBucket) IssueAfter(ctx context.Context, claim engine.Record) (engine.Token, error) {
+	return b.Issue(ctx, claim.Scope)
+}
+
 func (b *memoryBucket) IssueFor(ctx context.Context, scope, event string) (_ engine.Token, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -188,6 +188,10 @@ func (c *countingIssuer) Issue(ctx context.Context, scope string) (engine.Token,
 	return c.EventIssuer.Issue(ctx, scope)
 }
 
+func (c *countingIssuer) IssueAfter(ctx context.Context, claim engine.Record) (engine.Token, error) {
+	return c.Issue(ctx, claim.Scope)
+}
+
 func (c *countingIssuer) IssueFor(ctx context.Context, scope, event string) (engine.Token, error) {
 	c.asked.Add(1)
 	return c.EventIssuer.IssueFor(ctx, scope, event)

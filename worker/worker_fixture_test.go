@@ -108,6 +108,10 @@ func (c *consumer) Issue(ctx context.Context, scope string) (engine.Token, error
 	return c.iss.Issue(ctx, scope)
 }
 
+func (c *consumer) IssueAfter(ctx context.Context, claim engine.Record) (engine.Token, error) {
+	return c.Issue(ctx, claim.Scope)
+}
+
 func (c *consumer) IssueFor(ctx context.Context, scope, event string) (engine.Token, error) {
 	return c.iss.IssueFor(ctx, scope, c.era+event)
 }
@@ -344,6 +348,10 @@ func read(t testing.TB, g *engine.Guard, key string) string {
 type issuerFunc func(event string) (engine.Token, error)
 
 func (f issuerFunc) Issue(context.Context, string) (engine.Token, error) { return f("") }
+
+func (f issuerFunc) IssueAfter(ctx context.Context, claim engine.Record) (engine.Token, error) {
+	return f.Issue(ctx, claim.Scope)
+}
 func (f issuerFunc) IssueFor(_ context.Context, _, event string) (engine.Token, error) {
 	return f(event)
 }

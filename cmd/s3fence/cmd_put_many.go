@@ -54,7 +54,7 @@ func putMany(ctx context.Context, a *app, dir, dst string, p putFlags) error {
 	if err != nil {
 		return err
 	}
-	uploading := ctx
+	claimed := false
 	who, j, err := a.begin(ctx, journal, p, run, func() (heldToken, error) {
 		taken, err := a.takeFor(ctx, g, at, p.DryRun, func(scope string) (err error) {
 			o := &dirsync.UploadOptions{Walk: p.Walk, Put: p.PutOptions}
@@ -70,7 +70,7 @@ func putMany(ctx context.Context, a *app, dir, dst string, p putFlags) error {
 			return a.checkTreeHidesNothing(ctx, g, dir, p.Walk, at)
 		})
 		if err == nil {
-			uploading, err = taken.ClaimForUpload(ctx)
+			claimed, err = taken.ClaimForUpload(ctx)
 		}
 		return heldToken{taken.Token, taken.Fresh}, err
 	})
@@ -89,7 +89,9 @@ func putMany(ctx context.Context, a *app, dir, dst string, p putFlags) error {
 	if t.unsendable(ctx, err, p.failFast, result) || !t.begin(who, err) {
 		return t.end()
 	}
-	for res, err := range dirsync.Upload(uploading, g, who.tok, dirsync.Dir(dir), at.key, uploadOptions(p, j, bar)) {
+	o := uploadOptions(p, j, bar)
+	o.Claimed = claimed
+	for res, err := range dirsync.Upload(ctx, g, who.tok, dirsync.Dir(dir), at.key, o) {
 		if !t.Transferred(ctx, res, err, result(res, err)) {
 			break
 		}

@@ -25,6 +25,10 @@ type oneToken struct{ engine.Token }
 
 func (o oneToken) Issue(context.Context, string) (engine.Token, error) { return o.Token, nil }
 
+func (o oneToken) IssueAfter(ctx context.Context, claim engine.Record) (engine.Token, error) {
+	return o.Issue(ctx, claim.Scope)
+}
+
 func (o oneToken) IssueFor(context.Context, string, string) (engine.Token, error) {
 	return o.Token, nil
 }

@@ -59,6 +59,10 @@ func (c *counter) Issue(_ context.Context, scope string) (engine.Token, error) {
 	return engine.NewToken(testIssuer, scope, c.last)
 }
 
+func (c *counter) IssueAfter(ctx context.Context, claim engine.Record) (engine.Token, error) {
+	return c.Issue(ctx, claim.Scope)
+}
+
 func mustClaim(t *testing.T, g *engine.Guard, n int64) {
 	t.Helper()
 	if _, err := g.Claim(t.Context(), token(t, n), nil); err != nil {

@@ -13,7 +13,6 @@ import (
 
 	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/base/pool"
-	"github.com/s3fence/s3fence/internal/base/preclaim"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/internal/store/s3text"
@@ -33,6 +32,9 @@ type UploadOptions struct {
 	// FailFast starts no more files after the first that is refused or fails.
 	// Default: the others continue.
 	FailFast bool
+	// Claimed says that the caller has just checked the prefix and claimed the scope, with the same Guard and token.
+	// Upload then does not read the fence before its first write.
+	Claimed bool
 	// Journal is the journal of this run, from [Begin], so that an interrupted run can
 	// continue. Upload records each file in it. Default: none.
 	Journal *state.Journal
@@ -74,7 +76,7 @@ func Upload(ctx context.Context, g *engine.Guard, tok engine.Token, src Source, 
 		if err == nil {
 			err = u.checkRules(ctx, false)
 		}
-		if err == nil && !preclaim.IsDone(ctx) {
+		if err == nil && !u.o.Claimed {
 			err = u.enter(ctx)
 		}
 		if err != nil {

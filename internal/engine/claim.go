@@ -11,6 +11,9 @@ type ClaimOptions struct {
 	WriteID WriteID
 	// DryRun reports what would happen, without writing.
 	DryRun bool
+	// WithPermit says that writes follow. If the claim of an exclusive scope has nothing to wait for, it takes their
+	// permit in the same swap. The permit delays the next owner unless it is released.
+	WithPermit bool
 }
 
 // Claim raises the scope fence to tok's number: from then on a guarded write with a lower number of
@@ -37,7 +40,7 @@ func (g *Guard) Claim(ctx context.Context, tok Token, opts *ClaimOptions) (Resul
 		o = *opts
 	}
 	if tok.home != "" {
-		return g.claimExclusive(ctx, tok, o.DryRun)
+		return g.claimExclusive(ctx, tok, o)
 	}
 	if err := g.checkClaim(ctx, tok); err != nil {
 		return Result{Record: tok.record()}, err
@@ -55,7 +58,7 @@ func (g *Guard) Claim(ctx context.Context, tok Token, opts *ClaimOptions) (Resul
 	return res, nil
 }
 
-func (g *Guard) claimExclusive(ctx context.Context, tok Token, dryRun bool) (res Result, err error) {
+func (g *Guard) claimExclusive(ctx context.Context, tok Token, o ClaimOptions) (res Result, err error) {
 	res = Result{Record: tok.record()}
 	h, err := g.holderOf(tok.home, tok.scope)
 	if err != nil {
@@ -63,13 +66,13 @@ func (g *Guard) claimExclusive(ctx context.Context, tok Token, dryRun bool) (res
 	}
 	res.Key = h.key
 	res.URL = h.url
-	if !dryRun {
+	if !o.DryRun {
 		var ended func(Completion)
 		ctx, ended = g.Observe(ctx, Operation{Op: OpClaim, Scope: tok.scope, URL: res.URL, Token: tok})
 		defer func() { ended(Completion{Outcome: res.Outcome, Result: res, Err: err}) }()
 	}
 	var claimed bool
-	if claimed, res.Waiting, err = g.enterScope(ctx, tok, "", dryRun); err != nil {
+	if claimed, res.Waiting, err = g.enterScope(ctx, tok, "", enterOptions{dryRun: o.DryRun, withPermit: o.WithPermit}); err != nil {
 		g.nameOwner(ctx, tok, err)
 		return res, err
 	}

@@ -55,7 +55,7 @@ func (g *Guard) copyObject(ctx context.Context, tok Token, key string, from Copy
 	err := CheckKey(from.Key)
 	if err == nil && tok.home != "" && !o.DryRun { // a previous owner may still write the source
 		if err = CheckKey(key); err == nil {
-			_, _, err = g.enterScope(ctx, tok, g.store.URL(key), false)
+			_, _, err = g.enterScope(ctx, tok, g.store.URL(key), enterOptions{})
 		}
 	}
 	if err == nil {

@@ -42,6 +42,10 @@ type busyTable struct {
 
 func (b busyTable) Issue(context.Context, string) (engine.Token, error) { return b.tok, nil }
 
+func (b busyTable) IssueAfter(ctx context.Context, claim engine.Record) (engine.Token, error) {
+	return b.Issue(ctx, claim.Scope)
+}
+
 func TestClaimInAScopeWithEvents(t *testing.T) {
 	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g := e.guard(nil)

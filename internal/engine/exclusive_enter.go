@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/base/pool"
-	"github.com/s3fence/s3fence/internal/base/preclaim"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/storefault"
@@ -28,14 +27,15 @@ type enterOptions struct {
 // enterScope makes tok the owner of its exclusive scope, for a write to the object at url, or for a
 // claim if url is "". claimed reports whether this call raised the fence. A dry run changes nothing,
 // and returns the wait that would begin.
-func (g *Guard) enterScope(ctx context.Context, tok Token, url string, dryRun bool) (claimed bool, wait *Waiting, err error) {
+func (g *Guard) enterScope(ctx context.Context, tok Token, url string, o enterOptions) (claimed bool, wait *Waiting, err error) {
 	var background sync.WaitGroup
 	defer background.Wait()
-	_, claimed, wait, err = g.enterWith(ctx, tok, url, enterOptions{dryRun: dryRun, withPermit: preclaim.TakesPermit(ctx), background: &background})
+	o.background = &background
+	_, claimed, wait, err = g.enterWith(ctx, tok, url, o)
 	return claimed, wait, err
 }
 
-// enterWith is [Guard.enterScope] with all options. It also returns the scope's holder.
+// enterWith is [Guard.enterScope] for a caller that waits for o.background itself. It also returns the scope's holder.
 func (g *Guard) enterWith(ctx context.Context, tok Token, url string, o enterOptions) (h *holder, claimed bool, wait *Waiting, err error) {
 	if err = g.requireExclusiveProven(ctx); err != nil {
 		return nil, false, nil, err

@@ -3,26 +3,15 @@ package engine
 import (
 	"context"
 	"fmt"
-
-	"github.com/s3fence/s3fence/internal/base/claimlater"
 )
 
 // An Issuer is the source of tokens for its scopes. Each scope's numbers must come from a single
 // durable counter, never from a clock or from process memory. The package issuersuite holds the
 // conformance suite that every implementation must pass.
 //
-// A wrapper should embed the concrete issuer, such as *issuer.DynamoDB. If it embeds only this interface, it
-// must forward these methods itself:
-//
-//   - [ClaimedIssuer]: otherwise each refused [Guard.Issue] still takes a number from a counter that was rolled
-//     back. After enough retries the counter passes the scope fence, and may issue a number a second time.
-//   - [EventIssuer], and LeaseStore, Reconciler and ExclusiveIssuer of package issuer: the functions that need
-//     them do not accept the wrapper otherwise.
-//   - Lister of package issuer: otherwise package admin can't list the counters, and returns [ErrUnsupported].
-//
-// A wrapper that overrides Issue must override the other methods that take a number too, since a Guard
-// calls IssueAfter once the scope has been claimed. It must never cache or repeat a token. A lease that
-// is taken through any wrapper of *issuer.S3 does not wait for its cancelled writes: see [Store.Drain].
+// A wrapper that overrides Issue must override IssueAfter too, which a Guard calls once the scope has been claimed.
+// It must never cache or repeat a token. A lease that is taken through any wrapper of *issuer.S3 does not wait for
+// its cancelled writes: see [Store.Drain].
 type Issuer interface {
 	// Issue takes the next number of scope: higher than every number that the scope ever issued to
 	// anyone, whatever crashed in between. A lost response or a retry leaves a gap in the numbers, but
@@ -32,6 +21,11 @@ type Issuer interface {
 	// two regions), the error is ErrIssuerRefuses. Any other error is a failure to reach the counter;
 	// any token that was taken is never used.
 	Issue(ctx context.Context, scope string) (Token, error)
+
+	// IssueAfter is Issue for claim's scope, whose counter issued claim's number. It takes no number from a counter
+	// that has claim's issuer id and is below that number. Such a counter was rolled back, and the error is
+	// ErrIssuerRefuses. Repeated requests therefore can't advance it past the claim, and issue a number twice.
+	IssueAfter(ctx context.Context, claim Record) (Token, error)
 }
 
 // An EventIssuer is an Issuer for workers that get events at least once.
@@ -43,16 +37,6 @@ type EventIssuer interface {
 	IssueFor(ctx context.Context, scope, event string) (Token, error)
 }
 
-// A ClaimedIssuer is an Issuer that can check its counter against a claim before it takes a
-// number. Repeated requests then can't advance a rolled-back counter past the claim.
-type ClaimedIssuer interface {
-	Issuer
-	// IssueAfter is Issue for claim's scope, whose counter issued claim's number. It takes no
-	// number from a counter that has claim's issuer id and is below that number. Such a
-	// counter was rolled back, and the error is ErrIssuerRefuses.
-	IssueAfter(ctx context.Context, claim Record) (Token, error)
-}
-
 // Issue takes a token for scope from iss and checks it against the scope fence, which holds a number
 // that the counter issued earlier. The error is [ErrIssuerRefuses] if the token is at or below that
 // number, [ErrIssuerMismatch] if it is from another counter, and [ErrMissingToken] if the scope is
@@ -62,17 +46,36 @@ type ClaimedIssuer interface {
 // previous owner can change an object that the program reads afterwards. Call [Guard.Release] after the last
 // write, or the next owner waits for minutes. In a shared scope, Issue fences out nobody.
 func (g *Guard) Issue(ctx context.Context, iss Issuer, scope string) (Token, error) {
-	tok, err := g.issuing(ctx, scope, func(ctx context.Context) (Token, error) { return g.issue(ctx, iss, scope) })
-	if err == nil && tok.home == "" {
-		g.issuers.Store(scope, iss)
-	}
-	if err != nil || tok.home == "" || claimlater.In(ctx) {
+	tok, err := g.IssueUnclaimed(ctx, iss, scope)
+	if err != nil || tok.home == "" {
 		return tok, err
 	}
 	if _, err := g.Claim(ctx, tok, nil); err != nil {
 		return Token{}, err
 	}
 	return tok, nil
+}
+
+// IssueUnclaimed is [Guard.Issue] without its claim. The caller must claim before it reads, or it can lose an update.
+func (g *Guard) IssueUnclaimed(ctx context.Context, iss Issuer, scope string) (Token, error) {
+	tok, err := g.TakeToken(ctx, scope, func(ctx context.Context, claim *Record) (Token, error) {
+		if claim == nil {
+			return iss.Issue(ctx, scope)
+		}
+		return iss.IssueAfter(ctx, *claim)
+	})
+	if err == nil && tok.home == "" {
+		g.issuers.Store(scope, iss)
+	}
+	return tok, err
+}
+
+// A TokenSource takes one token of a scope. claim is the scope fence's record, or nil if the scope was never claimed.
+type TokenSource func(ctx context.Context, claim *Record) (Token, error)
+
+// TakeToken is [Guard.IssueUnclaimed] for a source that is not an Issuer, such as a lease.
+func (g *Guard) TakeToken(ctx context.Context, scope string, take TokenSource) (Token, error) {
+	return g.issuing(ctx, scope, func(ctx context.Context) (Token, error) { return g.issue(ctx, scope, take) })
 }
 
 // IssueFor takes the token of an event from iss (see [EventIssuer]), without reading the scope
@@ -89,7 +92,7 @@ func (g *Guard) issuing(ctx context.Context, scope string, issue func(context.Co
 	return tok, err
 }
 
-func (g *Guard) issue(ctx context.Context, iss Issuer, scope string) (Token, error) {
+func (g *Guard) issue(ctx context.Context, scope string, take TokenSource) (Token, error) {
 	if err := CheckScope(scope); err != nil {
 		return Token{}, err
 	}
@@ -104,12 +107,7 @@ func (g *Guard) issue(ctx context.Context, iss Issuer, scope string) (Token, err
 	if err := g.refuseNumbered(scope, claim); err != nil {
 		return Token{}, err
 	}
-	var tok Token
-	if c, ok := iss.(ClaimedIssuer); ok && claim != nil {
-		tok, err = c.IssueAfter(ctx, *claim)
-	} else {
-		tok, err = iss.Issue(ctx, scope)
-	}
+	tok, err := take(ctx, claim)
 	if err != nil {
 		return Token{}, err
 	}

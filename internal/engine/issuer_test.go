@@ -13,6 +13,10 @@ type stuckCounter struct{ tok engine.Token }
 
 func (c stuckCounter) Issue(context.Context, string) (engine.Token, error) { return c.tok, nil }
 
+func (c stuckCounter) IssueAfter(ctx context.Context, claim engine.Record) (engine.Token, error) {
+	return c.Issue(ctx, claim.Scope)
+}
+
 // A checkingCounter notes the claim that it is given.
 type checkingCounter struct {
 	stuckCounter

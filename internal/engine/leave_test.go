@@ -18,6 +18,10 @@ func (neverAsked) Issue(context.Context, string) (engine.Token, error) {
 	return engine.Token{}, errNoAnswer
 }
 
+func (i neverAsked) IssueAfter(ctx context.Context, claim engine.Record) (engine.Token, error) {
+	return i.Issue(ctx, claim.Scope)
+}
+
 func TestLeaveRefusesEveryToken(t *testing.T) {
 	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		for _, tok := range []engine.Token{e.sharedToken(1 << 62), e.token(1 << 62)} {

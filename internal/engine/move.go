@@ -81,10 +81,10 @@ func (g *Guard) sourceOfMove(ctx context.Context, tok Token, key string, from *G
 	}
 	if tok.home != "" && !dryRun {
 		// A source outside the scope is refused before the claim, which would fence out the current owner.
-		if _, _, err := from.enterScope(ctx, tok, sourceURL, true); err != nil {
+		if _, _, err := from.enterScope(ctx, tok, sourceURL, enterOptions{dryRun: true}); err != nil {
 			return Info{}, err
 		}
-		if _, _, err := g.enterScope(ctx, tok, url, false); err != nil {
+		if _, _, err := g.enterScope(ctx, tok, url, enterOptions{}); err != nil {
 			return Info{}, err
 		}
 	}

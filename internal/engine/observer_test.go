@@ -42,6 +42,10 @@ func (n *numbers) Issue(ctx context.Context, scope string) (engine.Token, error)
 	return engine.NewToken(testIssuer, scope, n.last)
 }
 
+func (n *numbers) IssueAfter(ctx context.Context, claim engine.Record) (engine.Token, error) {
+	return n.Issue(ctx, claim.Scope)
+}
+
 func (n *numbers) IssueFor(ctx context.Context, scope, _ string) (engine.Token, error) {
 	return n.Issue(ctx, scope)
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/s3fence/s3fence/internal/base/claimlater"
 	"github.com/s3fence/s3fence/internal/base/lostscope"
 )
 
@@ -46,7 +45,7 @@ type Session struct {
 // [ErrIssuerRefuses]. If a newer owner claims first, it is [ErrStale]. Other errors are those of the
 // issuer and of [Guard.Claim].
 func (g *Guard) OpenSession(ctx context.Context, iss Issuer, scope string, opts *SessionOptions) (*Session, error) {
-	tok, err := g.Issue(claimlater.With(ctx), iss, scope) // ResumeSession checks opts first
+	tok, err := g.IssueUnclaimed(ctx, iss, scope) // ResumeSession checks opts first
 	if err != nil {
 		return nil, err
 	}

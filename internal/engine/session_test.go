@@ -28,6 +28,10 @@ func (c *counter) Issue(_ context.Context, scope string) (engine.Token, error) {
 	return engine.NewToken(c.id, scope, c.last)
 }
 
+func (c *counter) IssueAfter(ctx context.Context, claim engine.Record) (engine.Token, error) {
+	return c.Issue(ctx, claim.Scope)
+}
+
 func TestSession(t *testing.T) {
 	m := mems3.New()
 	m.Bucket.UniqueETags = true

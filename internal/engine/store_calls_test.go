@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"os"
 	"strings"
 	"testing"
 
@@ -38,16 +37,6 @@ func (s completeStore) Drain(context.Context) { s.used["Drain"] = true }
 func (completeStore) Outlasts(context.Context, error) bool { return true }
 
 func (completeStore) Annotated(context.Context, string, string) (bool, error) { return true, nil }
-
-// godocOf returns the part of a source file before the declaration of an interface.
-func godocOf(t *testing.T, file, name string) string {
-	source, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	doc, _, _ := strings.Cut(string(source), "type "+name+" interface")
-	return doc
-}
 
 func TestStoreWithAndWithoutEachAbility(t *testing.T) {
 	large := make([]byte, 2*engine.DefaultPartSize)
@@ -128,11 +117,8 @@ func (c *restoredCounter) IssueAfter(ctx context.Context, claim engine.Record) (
 	return c.Issue(ctx, claim.Scope)
 }
 
-// ClaimedIssuer is the only optional interface that a Guard looks for in an Issuer.
-func TestIssuerWithoutIssueAfter(t *testing.T) {
-	if !strings.Contains(godocOf(t, "issuer.go", "Issuer"), "ClaimedIssuer") {
-		t.Error("the godoc of Issuer does not mention ClaimedIssuer")
-	}
+// Repeated calls don't advance a rolled-back counter past the claim.
+func TestRolledBackCounterStaysRefused(t *testing.T) {
 	g := engine.New(mems3.New(), nil)
 	claimed, err := engine.NewToken(jobIssuerID, "shared", 3)
 	if err == nil {
@@ -141,15 +127,10 @@ func TestIssuerWithoutIssueAfter(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for iss, want := range map[engine.Issuer]int{&restoredCounter{1}: 5, struct{ engine.Issuer }{&restoredCounter{1}}: 2} {
-		refusals := 0
-		for range 5 {
-			if _, err := g.Issue(t.Context(), iss, "shared"); errors.Is(err, engine.ErrIssuerRefuses) {
-				refusals++
-			}
-		}
-		if refusals != want {
-			t.Errorf("%T: %d refusals, want %d", iss, refusals, want)
+	iss := &restoredCounter{1}
+	for i := range 5 {
+		if _, err := g.Issue(t.Context(), iss, "shared"); !errors.Is(err, engine.ErrIssuerRefuses) {
+			t.Errorf("call %d: %v", i, err)
 		}
 	}
 }

@@ -14,3 +14,7 @@ func Field[T any](s interface{ private() *T }) *T { return s.private() }
 // SQS queue: it calls handle for one message, or fails the message without starting it. ctx has the deadline of the
 // whole batch, and last reports whether no other message follows.
 type Pace func(ctx context.Context, last bool, handle func(context.Context) error) error
+
+// Unclaimed is the private field of issuer.LeaseOptions. If it is set, Acquire leaves the claim to its caller. Programs
+// have no such option, because a read before the claim can lose an update.
+type Unclaimed bool

@@ -202,7 +202,7 @@ func (s *Scope) unlessNumbered(ctx context.Context, near string, issuerErr error
 	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
 	defer cancel()
 	if g, state, err := s.nearbyFence(ctx, near); err == nil && state.Issuer.Numbered() {
-		_, err = g.Issue(ctx, issued{err: issuerErr}, s.Name)
+		_, err = g.TakeToken(ctx, s.Name, func(context.Context, *engine.Record) (engine.Token, error) { return engine.Token{}, issuerErr })
 		return err
 	}
 	return issuerErr

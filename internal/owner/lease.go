@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/base/claimlater"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/issuer"
 )
@@ -64,7 +64,7 @@ func (o *Owner) takeLease(ctx context.Context) error {
 	case o.Guard == nil || claimedByCounter(fence): // the lease compares the counter with the fence
 		_, err = o.acquire(ctx)
 	default:
-		_, err = o.Guard.Issue(claimlater.With(ctx), issueFunc(o.acquire), s.Name)
+		_, err = o.takeToken(ctx, o.acquire)
 	}
 	return err
 }
@@ -82,6 +82,7 @@ func (o *Owner) acquire(ctx context.Context) (engine.Token, error) {
 		Owner: LeaseHolder(""), TTL: l.TTL, Wait: l.Wait, TakeOver: l.TakeOver, Resume: o.Token, Guard: (*guard.Guard)(o.Guard),
 		OnLapse: l.OnLapse, Logger: s.Site.Options.Logger,
 	}
+	*front.Field(&opts) = true // see [Owner.Claim]
 	if observer := s.Site.Options.Observer; observer != nil {
 		opts.Observer = siteObserver{observer}
 	}
@@ -91,10 +92,10 @@ func (o *Owner) acquire(ctx context.Context) (engine.Token, error) {
 	stop := context.AfterFunc(ctx, func() { o.end(context.Cause(ctx)) })
 	wait := leaseWait{scope: s, timeout: l.Wait}
 	opts.Waiting = func(held issuer.LeaseRecord) { wait.note(ctx, held) }
-	o.lease, err = issuer.Acquire(claimlater.With(o.ctx), leases, s.Name, opts)
+	o.lease, err = issuer.Acquire(o.ctx, leases, s.Name, opts)
 	for l.TakeReleased && wasReleased(err) {
 		opts.Wait = -1
-		o.lease, err = issuer.Acquire(claimlater.With(o.ctx), leases, s.Name, opts)
+		o.lease, err = issuer.Acquire(o.ctx, leases, s.Name, opts)
 	}
 	if err == nil {
 		o.Token = o.lease.Token()

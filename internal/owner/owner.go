@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"github.com/s3fence/s3fence/internal/base/preclaim"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/owned"
 	"github.com/s3fence/s3fence/issuer"
@@ -56,19 +55,18 @@ func (o *Owner) Claim(ctx context.Context) error {
 }
 
 // ClaimForUpload is [Owner.Claim] in an exclusive scope, for a caller whose next step is a dirsync.Upload to
-// [Options.Writes]. It returns the context for that upload, which is derived from ctx. If [Scope.Take] saw the token
+// [Options.Writes]. The result is the option Claimed of that upload. If [Scope.Take] saw the token
 // as the owner, there is no claim, and the upload reads the fence again instead.
-func (o *Owner) ClaimForUpload(ctx context.Context) (context.Context, error) {
+func (o *Owner) ClaimForUpload(ctx context.Context) (claimed bool, err error) {
 	if o.Token.Home() == "" {
-		return ctx, nil
+		return false, nil
 	}
 	if owned.Claimed(o.scope.seen.fence, o.scope.Token) {
-		return ctx, o.Guard.CheckStore(ctx, true)
+		return false, o.Guard.CheckStore(ctx, true)
 	}
-	if err := o.Claim(preclaim.WithPermit(ctx)); err != nil {
-		return ctx, err
-	}
-	return preclaim.Done(ctx), nil
+	o.opts.Claim.WithPermit = true
+	err = o.Claim(ctx)
+	return err == nil, err
 }
 
 // Session claims the scope through g, unless this token has already claimed it, and returns the session for

@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/base/claimlater"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/scope"
@@ -150,28 +149,30 @@ func (o *Owner) issue(ctx context.Context) (err error) {
 		}
 	}
 	o.Counter = counter
-	switch after, ok := counter.(engine.ClaimedIssuer); {
+	switch {
 	case o.opts.Claim.DryRun:
-		o.Token, err = o.issueFrom(ctx, issueFunc(func(ctx context.Context) (engine.Token, error) { return s.next(ctx, counter) }))
-	case ok && claimedByCounter(fence):
-		o.Token, err = o.issueAbove(ctx, after, fence)
+		o.Token, err = o.takeToken(ctx, func(ctx context.Context) (engine.Token, error) { return s.next(ctx, counter) })
+	case claimedByCounter(fence):
+		o.Token, err = o.issueAbove(ctx, counter, fence)
+	case o.Guard == nil:
+		o.Token, err = counter.Issue(ctx, s.Name)
 	default:
-		o.Token, err = o.issueFrom(ctx, counter)
+		o.Token, err = o.Guard.IssueUnclaimed(ctx, counter, s.Name)
 	}
 	return err
 }
 
-// issueFrom takes a token from iss. The Guard, if there is one, reads the fence and checks the token against it.
-func (o *Owner) issueFrom(ctx context.Context, iss engine.Issuer) (engine.Token, error) {
+// takeToken calls take. The Guard, if there is one, reads the fence before that, and checks the token against it.
+func (o *Owner) takeToken(ctx context.Context, take func(context.Context) (engine.Token, error)) (engine.Token, error) {
 	if o.Guard == nil {
-		return iss.Issue(ctx, o.scope.Name)
+		return take(ctx)
 	}
-	return o.Guard.Issue(claimlater.With(ctx), iss, o.scope.Name)
+	return o.Guard.TakeToken(ctx, o.scope.Name, func(ctx context.Context, _ *engine.Record) (engine.Token, error) { return take(ctx) })
 }
 
 // issueAbove takes a token, and compares it with fence, which saves the Guard's read of the fence. Only a token
 // that is not above fence goes to the Guard, which reads the fence again and decides whether to refuse it.
-func (o *Owner) issueAbove(ctx context.Context, iss engine.ClaimedIssuer, fence *engine.ExclusiveScope) (engine.Token, error) {
+func (o *Owner) issueAbove(ctx context.Context, iss engine.Issuer, fence *engine.ExclusiveScope) (engine.Token, error) {
 	tok, err := o.issueAfter(ctx, iss, *fence.Claim())
 	if err != nil {
 		return tok, err
@@ -179,12 +180,12 @@ func (o *Owner) issueAbove(ctx context.Context, iss engine.ClaimedIssuer, fence 
 	if tok.Home() == o.scope.Site.Home && tok.Issuer() == fence.Issuer && tok.Number() > fence.Number {
 		return tok, nil
 	}
-	return o.issueFrom(ctx, issued{token: tok})
+	return o.takeToken(ctx, func(context.Context) (engine.Token, error) { return tok, nil })
 }
 
 // issueAfter takes a number. For a writer whose Guard has not kept the fence, it concurrently reads the fence that
 // the claim starts from. That read need not follow the number: the claim's swap fails if the fence has changed.
-func (o *Owner) issueAfter(ctx context.Context, iss engine.ClaimedIssuer, claim engine.Record) (engine.Token, error) {
+func (o *Owner) issueAfter(ctx context.Context, iss engine.Issuer, claim engine.Record) (engine.Token, error) {
 	var ahead sync.WaitGroup
 	reading, stop := context.WithTimeout(ctx, peekTimeout)
 	defer stop()

@@ -151,10 +151,8 @@ func (s Admin) counters(ctx context.Context, roots ...*engine.Guard) iter.Seq2[s
 				}
 			}
 		}
-		if l, ok := s.Issuer.(issuer.Lister); ok {
-			l.Scopes(ctx)(yield)
-		} else if s.Issuer != nil {
-			yield("", fmt.Errorf("list the counters of %s: %w", s.IssuerName, engine.ErrUnsupported))
+		if s.Issuer != nil {
+			s.Issuer.Scopes(ctx)(yield)
 		}
 	}
 }

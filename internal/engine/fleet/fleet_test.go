@@ -33,6 +33,10 @@ func (c *counter) Issue(_ context.Context, scope string) (engine.Token, error) {
 	return engine.NewToken(engine.IssuerID{1}, scope, c.last.Add(1))
 }
 
+func (c *counter) IssueAfter(ctx context.Context, claim engine.Record) (engine.Token, error) {
+	return c.Issue(ctx, claim.Scope)
+}
+
 // requests counts the requests to the store.
 type requests struct {
 	engine.Store

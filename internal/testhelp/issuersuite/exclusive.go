@@ -106,10 +106,8 @@ func (h Harness) exclusiveRestored(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantExclusive(t, issue(t, h.Open(t), scope), 10)
-	if c, ok := h.Open(t).(engine.ClaimedIssuer); ok {
-		if tok, err := c.IssueAfter(t.Context(), claim); !errors.Is(err, engine.ErrIssuerRefuses) {
-			t.Errorf("below a claim: %s, %v", tok, err)
-		}
+	if tok, err := h.Open(t).IssueAfter(t.Context(), claim); !errors.Is(err, engine.ErrIssuerRefuses) {
+		t.Errorf("below a claim: %s, %v", tok, err)
 	}
 	if _, err := h.exclusives(t).Reconcile(t.Context(), scope, issuer.ReconcileOptions{AtLeast: 20}); err != nil {
 		t.Fatal(err)

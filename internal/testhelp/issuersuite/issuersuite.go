@@ -241,10 +241,7 @@ func (h Harness) peek(t *testing.T) {
 // claimed checks the counter against claims. A claim above the counter means that the counter
 // was rolled back, so no number is taken.
 func (h Harness) claimed(t *testing.T) {
-	iss, ok := h.Open(t).(engine.ClaimedIssuer)
-	if !ok {
-		t.Skip("left out: the issuer is not a ClaimedIssuer")
-	}
+	iss := h.Open(t)
 	other := h.Open(t)
 	scope := h.scope(t, other)
 	first := issue(t, other, scope)
