@@ -68,13 +68,13 @@ func (g *Gateway) change(w *writer, req *request) error {
 	var answer *http.Response
 	_, err = g.write(req, write{key: req.key, do: func(ctx context.Context, a attempt) (engine.Result, error) {
 		defer g.calls.NoteChange()
-		return engine.Result{}, req.backend.engine().ChangeWith(ctx, a.tok, req.key, func(ctx context.Context, l engine.Limit) error {
+		return engine.Result{}, req.backend.engine().Change(ctx, a.tok, req.key, func(ctx context.Context, l engine.Limit) error {
 			r, err := req.forwarded(ctx, req.Method, body)
 			if err == nil {
 				answer, err = req.backend.limited.Within(r, l) //nolint:bodyclose // its body is in memory
 			}
 			return err
-		}, engine.ChangeOptions{Overtake: true})
+		}, &engine.ChangeOptions{Overtake: true})
 	}})
 	// If the store rejected the request, pass on its response, which has the specific error code.
 	if rejected := answer != nil && errors.Is(err, engine.ErrRejected) && engine.ReasonOf(err) == ""; err != nil && !rejected {

@@ -170,24 +170,6 @@ func (p *publication) check(scope string, number int64) error {
 	return checkSet(p.dataset, p.set)
 }
 
-// PublishIn is like [Publisher.Publish], but uses a session's token and its next sequence. opts must
-// not set Sequence.
-func (p *Publisher) PublishIn(ctx context.Context, s *guard.Session, dataset string, files []File, opts *Options) (set Published, err error) {
-	var o Options
-	if opts != nil {
-		o = *opts
-	}
-	if o.Sequence != 0 {
-		return set, invalid("a session counts the sequence itself: leave it 0, not %d", o.Sequence)
-	}
-	err = (*engine.Session)(s).Do(ctx, ManifestKey(dataset), func(tok guard.Token, sequence int64) error {
-		o.Sequence = sequence
-		set, err = p.Publish(ctx, tok, dataset, files, &o)
-		return err
-	})
-	return set, err
-}
-
 // A publication holds the state of one publish.
 type publication struct {
 	*Publisher

@@ -73,22 +73,20 @@ func TestOverlappingPublishes(t *testing.T) {
 	}
 }
 
-func TestSessionResumesAPublish(t *testing.T) {
+func TestLaterSequenceResumesAPublish(t *testing.T) {
 	m := mems3.New()
 	g := newGuard(m)
-	s, err := g.OpenSession(t.Context(), &counter{}, testScope, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	var sequence int64
 	repeat := func(files bodies) (publish.Published, error) {
-		return newPublisher(g).PublishIn(t.Context(), (*guard.Session)(s), "ds", toPublish(files), &publish.Options{WriteID: testWriteID})
+		sequence++
+		return newPublisher(g).Publish(t.Context(), token(t, 1), "ds", toPublish(files), &publish.Options{WriteID: testWriteID, Sequence: sequence})
 	}
 	m.Before = denyManifest
 	if _, err := repeat(bodies{"a": "1"}); !errors.Is(err, engine.ErrDenied) {
 		t.Fatal(err)
 	}
 	m.Before = nil
-	_, err = repeat(bodies{"a": "2"})
+	_, err := repeat(bodies{"a": "2"})
 	wantRefusal(t, err, engine.ErrReplayed)
 	for _, want := range []engine.Outcome{engine.Created, engine.AlreadyApplied} {
 		if set, err := repeat(bodies{"a": "1", "b": "2"}); err != nil || set.Outcome != want {

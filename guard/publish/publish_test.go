@@ -691,23 +691,6 @@ func TestResolveRefuses(t *testing.T) {
 	wantSet(t, m, bodies{"a": "2", "b": "4"})
 }
 
-func TestSessionPublish(t *testing.T) {
-	m := mems3.New()
-	g := claiming(m, 0)
-	s, err := g.OpenSession(t.Context(), &counter{}, testScope, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i := range 3 {
-		body := fmt.Sprint(i)
-		set, err := newPublisher(g).PublishIn(t.Context(), (*guard.Session)(s), "ds", toPublish(bodies{"a": body}), nil)
-		if err != nil || set.Record.Sequence != int64(i+1) {
-			t.Fatalf("%+v, %v", set, err)
-		}
-		wantSet(t, m, bodies{"a": body})
-	}
-}
-
 func TestDataKey(t *testing.T) {
 	const folder = "00000000000000000048-00000000000000000000000000000007"
 	for key, want := range map[string]bool{

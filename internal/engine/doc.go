@@ -6,7 +6,7 @@
 //
 //   - Stores and counters: [Store] with its request types, and [Issuer].
 //   - Other ways to read and write: [Guard.Download], [Guard.Copy], [Guard.Move], [Guard.Edit], [Guard.NewParts],
-//     [Guard.OpenParts], [Guard.ChangeWith], [Guard.Compare], [Guard.CarryMD5].
+//     [Guard.OpenParts], [Guard.Change], [Guard.Compare], [Guard.CarryMD5].
 //   - Other ways to get a token: [Guard.IssueFor], [Guard.ClaimNumber].
 //   - Finding and watching scopes: [Guard.ScopeState], [Guard.Scopes], [Guard.OwnerOf], [Guard.Overlapping],
 //     [Guard.Traces], [Guard.WatchClaim].

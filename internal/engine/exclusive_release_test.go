@@ -267,7 +267,7 @@ func TestHandOverDuringAChange(t *testing.T) {
 			cancel()
 			time.Sleep(20 * time.Second)
 			return ctx.Err()
-		}), nil)
+		}, nil), nil)
 		e.takes(0, 2*time.Second, func() { e.session(e.guard(nil), 2) })
 	})
 }

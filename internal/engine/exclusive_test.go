@@ -272,10 +272,10 @@ func TestExclusiveChange(t *testing.T) {
 			}
 			return l.Check(time.Now())
 		}
-		e.is(g.Change(e.Context(), e.token(1), "out/k", send), nil)
-		e.is(g.Change(e.Context(), e.token(1), "out/none", send), engine.ErrNotFound)
+		e.is(g.Change(e.Context(), e.token(1), "out/k", send, nil), nil)
+		e.is(g.Change(e.Context(), e.token(1), "out/none", send, nil), engine.ErrNotFound)
 		e.session(g, 2)
-		e.is(g.Change(e.Context(), e.token(1), "out/k", send), engine.ErrStale)
+		e.is(g.Change(e.Context(), e.token(1), "out/k", send, nil), engine.ErrStale)
 		if sent != 2 {
 			e.Fatalf("sent %d times", sent)
 		}

@@ -189,8 +189,8 @@ func TestChangeOvertakesOnlyIfAsked(t *testing.T) {
 	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g, _ := e.afterLostDelete(engine.Options{NoWait: true})
 		send := func(context.Context, engine.Limit) error { return nil }
-		e.is(g.Change(e.Context(), e.token(1), "out/k", send), engine.ErrLeaseHeld)
-		e.is(g.ChangeWith(e.Context(), e.token(1), "out/k", send, engine.ChangeOptions{Overtake: true}), nil)
+		e.is(g.Change(e.Context(), e.token(1), "out/k", send, nil), engine.ErrLeaseHeld)
+		e.is(g.Change(e.Context(), e.token(1), "out/k", send, &engine.ChangeOptions{Overtake: true}), nil)
 	})
 }
 
@@ -236,7 +236,7 @@ func TestChangeWaitsForALostReplacement(t *testing.T) {
 			e.overwrite("out/k", "old", nil)
 			g := engine.New(&delayer{Store: e.store, key: "out/k"}, &engine.Options{NoWait: true})
 			e.is(e.put(e.session(g, 1), "out/k", text), nil) // its first request is still in flight
-			e.is(g.Change(e.Context(), e.token(1), "out/k", func(context.Context, engine.Limit) error { return nil }), want)
+			e.is(g.Change(e.Context(), e.token(1), "out/k", func(context.Context, engine.Limit) error { return nil }, nil), want)
 		})
 	}
 }

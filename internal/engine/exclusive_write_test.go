@@ -133,8 +133,8 @@ func TestExclusiveRequestEndsByItself(t *testing.T) {
 	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		g := e.guard(&engine.Options{MaxAttempts: 1})
 		e.putEnds(g, 1, "out/k", nil)
-		e.is(g.Change(e.Context(), e.token(1), "out/k", func(ctx context.Context, _ engine.Limit) error { <-ctx.Done(); return nil }), nil)
-		err := g.Change(e.Context(), e.token(1), "out/k", func(context.Context, engine.Limit) error { return errLost })
+		e.is(g.Change(e.Context(), e.token(1), "out/k", func(ctx context.Context, _ engine.Limit) error { <-ctx.Done(); return nil }, nil), nil)
+		err := g.Change(e.Context(), e.token(1), "out/k", func(context.Context, engine.Limit) error { return errLost }, nil)
 		if e.is(err, engine.ErrOutcomeUnknown); strings.Contains(err.Error(), "within") {
 			t.Error(err)
 		}
@@ -149,7 +149,7 @@ func TestRefusedTimeLimitRenewsThePermit(t *testing.T) {
 		for answer, swaps := range map[error]int64{engine.ErrExpired: 1, engine.ErrNotYetValid: 1, engine.ErrConflict: 0} {
 			first := once("change", 1, answer)
 			e.asksFence(swaps, func() {
-				e.is(g.Change(e.Context(), e.token(1), "out/k", func(context.Context, engine.Limit) error { return first("change", "") }), nil)
+				e.is(g.Change(e.Context(), e.token(1), "out/k", func(context.Context, engine.Limit) error { return first("change", "") }, nil), nil)
 			})
 		}
 	})

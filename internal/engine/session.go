@@ -76,13 +76,6 @@ func (g *Guard) ResumeSession(ctx context.Context, tok Token, opts *SessionOptio
 // Token returns the session's token.
 func (s *Session) Token() Token { return s.tok }
 
-// LastSequence returns the sequence of the write that started last, 0 before the first.
-func (s *Session) LastSequence() int64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.last
-}
-
 // Put is [Guard.Put] with the session's token and its next sequence; opts.Sequence must be 0.
 func (s *Session) Put(ctx context.Context, key string, body Body, opts *PutOptions) (Result, error) {
 	var o PutOptions
@@ -106,20 +99,6 @@ func (s *Session) Delete(ctx context.Context, key string, opts *DeleteOptions) (
 	var res Result
 	err := s.next(ctx, key, &o.Sequence, func() (err error) {
 		res, err = s.g.Delete(ctx, s.tok, key, &o)
-		return err
-	})
-	return res, err
-}
-
-// Adopt is [Guard.Adopt] with the session's token and its next sequence; opts.Sequence must be 0.
-func (s *Session) Adopt(ctx context.Context, key string, opts *AdoptOptions) (Result, error) {
-	var o AdoptOptions
-	if opts != nil {
-		o = *opts
-	}
-	var res Result
-	err := s.next(ctx, key, &o.Sequence, func() (err error) {
-		res, err = s.g.Adopt(ctx, s.tok, key, &o)
 		return err
 	})
 	return res, err
@@ -179,9 +158,6 @@ func (s *Session) take(ctx context.Context) (int64, error) {
 		if err != nil {
 			return 0, fmt.Errorf("take the next sequence: %w", err)
 		}
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.last = max(s.last, n)
 		return n, nil
 	}
 	s.mu.Lock()

@@ -86,8 +86,8 @@ func TestSessionEndsAtTheLastSequence(t *testing.T) {
 func TestSessionTakesItsSequencesFromNext(t *testing.T) {
 	var fails error
 	s := unclaimedSession(t, SessionOptions{Next: func(context.Context) (int64, error) { return 40, fails }})
-	if got := sequenceOfDo(t, s, ErrExists); got != 40 || s.LastSequence() != 40 {
-		t.Errorf("it wrote with %d, and its last is %d", got, s.LastSequence())
+	if got := sequenceOfDo(t, s, ErrExists); got != 40 {
+		t.Errorf("it wrote with %d", got)
 	}
 	fails = errDown
 	if got := sequenceOfDo(t, s, errDown); got != 0 {
@@ -107,15 +107,6 @@ func TestSessionThatCannotOpen(t *testing.T) {
 		_, err := New(&answeringStore{}, nil).ResumeSession(t.Context(), tt.tok, &SessionOptions{NoClaim: true, LastSequence: tt.last})
 		if !errors.Is(err, tt.want) {
 			t.Errorf("got %v, want %v", err, tt.want)
-		}
-	}
-}
-
-func TestSessionAdoptsWithItsNextSequence(t *testing.T) {
-	for _, o := range []*AdoptOptions{nil, {WriteID: WriteID{7}}} {
-		res, err := unclaimedSession(t, SessionOptions{LastSequence: 2}).Adopt(t.Context(), "k", o)
-		if res.Record.Fence() != (Fence{5, 3}) || o != nil && res.Record.WriteID != o.WriteID || !errors.Is(err, ErrDenied) {
-			t.Errorf("%+v: %+v, %v", o, res, err)
 		}
 	}
 }

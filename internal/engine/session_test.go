@@ -40,8 +40,8 @@ func TestSession(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s.Token().Number() != 5 || s.LastSequence() != 0 {
-		t.Errorf("%+v, %d", s.Token(), s.LastSequence())
+	if s.Token().Number() != 5 {
+		t.Errorf("%+v", s.Token())
 	}
 	if r, err := claiming(m, 0).Claimed(t.Context(), testScope); err != nil || r.Number != 5 {
 		t.Errorf("claimed %+v, %v", r, err)
@@ -59,9 +59,6 @@ func TestSession(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	if s.LastSequence() != 40 {
-		t.Errorf("sequence %d", s.LastSequence())
-	}
 	if _, err := s.Delete(t.Context(), "status", nil); err != nil {
 		t.Error(err)
 	}
@@ -77,7 +74,7 @@ func TestSession(t *testing.T) {
 	if _, err := claiming(m, 0).OpenSession(t.Context(), iss, testScope, nil); err != nil {
 		t.Fatal(err)
 	}
-	old, err := claiming(m, 0).ResumeSession(t.Context(), s.Token(), &engine.SessionOptions{NoClaim: true, LastSequence: s.LastSequence()})
+	old, err := claiming(m, 0).ResumeSession(t.Context(), s.Token(), &engine.SessionOptions{NoClaim: true, LastSequence: 42})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -29,7 +29,7 @@ func TestFailedWriteNamesItsCall(t *testing.T) {
 		failed(engine.OpPut, "put s3://mem/out/k: ", err)
 		_, err = g.Delete(e.Context(), tok, "out/k", nil)
 		failed(engine.OpDelete, "delete s3://mem/out/k: ", err)
-		failed(engine.OpChange, "change s3://mem/out/k: ", g.Change(e.Context(), tok, "out/k", nil))
+		failed(engine.OpChange, "change s3://mem/out/k: ", g.Change(e.Context(), tok, "out/k", nil, nil))
 		_, err = g.Claim(e.Context(), e.sharedToken(1), nil)
 		failed(engine.OpClaim, "claim scope many at s3://mem/.s3fence/scopes/many.json: ", err)
 	})
@@ -40,7 +40,7 @@ func TestChangeNeedsAnExclusiveToken(t *testing.T) {
 	g := newGuard(mems3.New())
 	mustPut(t, g, 1, "k", "x", kms)
 	for tok, want := range map[engine.Token]error{{}: engine.ErrMissingToken, token(t, 2): engine.ErrInvalid} {
-		err := g.Change(t.Context(), tok, "k", func(context.Context, engine.Limit) error { t.Error("it was sent"); return nil })
+		err := g.Change(t.Context(), tok, "k", func(context.Context, engine.Limit) error { t.Error("it was sent"); return nil }, nil)
 		if !errors.Is(err, want) {
 			t.Errorf("got %v, want %v", err, want)
 		}

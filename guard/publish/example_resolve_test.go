@@ -11,25 +11,6 @@ import (
 	"github.com/s3fence/s3fence/localstack"
 )
 
-// One owner publishes a dataset twice.
-func ExamplePublisher_PublishIn() {
-	local, remove := embedded()
-	defer remove()
-	ctx := context.Background()
-	g := guard.New(local.Store("bucket"), nil)
-	defer g.Release(ctx) // in an exclusive scope, the next run would otherwise wait for minutes
-	s, _ := g.OpenSession(ctx, local, "report", nil)
-	p := publish.New(g)
-
-	for _, text := range []string{"berlin,3\n", "berlin,3\nboston,4\n"} {
-		set, err := p.PublishIn(ctx, s, "reports", []publish.File{memoryFile("sales.csv", text)}, nil)
-		fmt.Println(set.Outcome, err)
-	}
-	// Output:
-	// created <nil>
-	// replaced <nil>
-}
-
 // A reader resolves the manifest once, and then reads files of that set only.
 func ExamplePublisher_Resolve() {
 	local, remove := embedded()
