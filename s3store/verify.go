@@ -13,7 +13,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
-	"github.com/s3fence/s3fence/internal/base/lostscope"
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -146,7 +146,7 @@ type contextBody struct {
 func (b contextBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	if err != nil && err != io.EOF && b.ctx.Err() != nil && !errors.Is(err, engine.ErrLeaseLost) {
-		err = lostscope.Explain(b.ctx, b.ctx.Err())
+		err = rules.ExplainLoss(b.ctx, b.ctx.Err())
 	}
 	return n, err
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/aws/aws-lambda-go/events"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/base/placebits"
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/trigger"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer/position"
@@ -211,8 +211,8 @@ func removesAllVersions(r events.S3EventRecord) bool {
 
 // storedSequencer is the inverse of [position.Position.Sequencer].
 func storedSequencer(r guard.Record) *big.Int {
-	high := new(big.Int).Lsh(big.NewInt(r.Number), placebits.SequencerLow)
-	low := big.NewInt((r.Sequence - 1) >> placebits.SequencerShift)
+	high := new(big.Int).Lsh(big.NewInt(r.Number), rules.SequencerLowBits)
+	low := big.NewInt((r.Sequence - 1) >> rules.SequencerShift)
 	return high.Add(high, low)
 }
 
@@ -221,11 +221,11 @@ func storedSequencer(r guard.Record) *big.Int {
 // times too high.
 func mayBeRightPadded(held, offered guard.Record) bool {
 	const (
-		paddedDigit = 1 << placebits.HexDigit // the factor by which each zero has multiplied held
+		paddedDigit = 1 << rules.HexDigitBits // the factor by which each zero has multiplied held
 		minRatio    = paddedDigit / 2         // allows for a sequencer that has doubled since
 	)
 	unpadded := storedSequencer(held)
-	zeros := unpadded.TrailingZeroBits() / placebits.HexDigit
-	unpadded.Rsh(unpadded, zeros*placebits.HexDigit)
+	zeros := unpadded.TrailingZeroBits() / rules.HexDigitBits
+	unpadded.Rsh(unpadded, zeros*rules.HexDigitBits)
 	return held.Number/minRatio > offered.Number && unpadded.Cmp(storedSequencer(offered)) < 0
 }

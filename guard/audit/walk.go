@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/base/loud"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -110,7 +109,7 @@ func (a *auditor) checkRows(ctx context.Context) error {
 			guard.ErrNotFound, t.name, a.store.URL(a.o.Prefix))
 	}
 	if a.missing > 0 {
-		loud.Logger(a.o.Logger).WarnContext(ctx, "rows of the table were not checked, because the store has no such key or version; "+
+		engine.Loud(a.o.Logger).WarnContext(ctx, "rows of the table were not checked, because the store has no such key or version; "+
 			"if the keys are URL-encoded, decode them", "count", a.missing, "first", a.firstMissing)
 	}
 	return nil

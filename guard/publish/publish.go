@@ -15,8 +15,8 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/crccheck"
-	"github.com/s3fence/s3fence/internal/base/lostscope"
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 )
@@ -285,7 +285,7 @@ func (p *publication) send(ctx context.Context) error {
 	if cause := context.Cause(ctx); errors.Is(err, ctx.Err()) && p.isLoss(cause) {
 		err = fmt.Errorf("%w: %w", err, cause)
 	}
-	return fmt.Errorf("nothing was committed: %w", lostscope.Explain(ctx, err))
+	return fmt.Errorf("nothing was committed: %w", rules.ExplainLoss(ctx, err))
 }
 
 // isLoss reports whether the cause of a cancellation says that the publisher no longer owns the scope.

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/s3fence/s3fence/internal/base/lostscope"
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/hidden"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
@@ -94,5 +94,5 @@ func forEach[T any](ctx context.Context, concurrency int, items iter.Seq[T], do 
 			return err
 		}
 	}
-	return lostscope.Explain(ctx, ctx.Err())
+	return rules.ExplainLoss(ctx, ctx.Err())
 }

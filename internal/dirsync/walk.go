@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/base/fspath"
-	"github.com/s3fence/s3fence/internal/base/lostscope"
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // A Walk selects the files of a tree. The zero value of each field means its default.
@@ -126,7 +126,7 @@ func (s Source) selected(ctx context.Context, w Walk, selects selector, atOnce i
 		}
 		t.folder(child{}, nil)
 		if err := ctx.Err(); err != nil && !t.over {
-			yield(Entry{}, lostscope.Explain(ctx, err))
+			yield(Entry{}, rules.ExplainLoss(ctx, err))
 		}
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/s3fence/s3fence/internal/base/lostscope"
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // DownloadOptions configure a Download. The zero value of each field means its default.
@@ -190,7 +190,7 @@ func (d *download) whole(ctx context.Context, info *Info, body io.ReadCloser) er
 		}
 		return nil
 	case ctx.Err() != nil:
-		return lostscope.Explain(ctx, err)
+		return rules.ExplainLoss(ctx, err)
 	case classify(err) == final:
 		return err
 	}

@@ -7,8 +7,8 @@ import (
 	"iter"
 	"sync"
 
-	"github.com/s3fence/s3fence/internal/base/lostscope"
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // WalkOptions say what a Guard lists. The zero value of each field means its
@@ -77,7 +77,7 @@ func (g *Guard) Walk(ctx context.Context, prefix string, opts *WalkOptions) iter
 			}
 		}
 		if err := ctx.Err(); err != nil {
-			yield(Info{}, fmt.Errorf("list %s: %w", g.store.URL(prefix), lostscope.Explain(ctx, err)))
+			yield(Info{}, fmt.Errorf("list %s: %w", g.store.URL(prefix), rules.ExplainLoss(ctx, err)))
 		}
 	}
 }

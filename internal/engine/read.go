@@ -8,7 +8,6 @@ import (
 	"io"
 	"math"
 
-	"github.com/s3fence/s3fence/internal/base/lostscope"
 	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
@@ -195,7 +194,7 @@ func (c *call) get(ctx context.Context, key string, floor Floor, part ReadOption
 	}
 	for {
 		if err := ctx.Err(); err != nil {
-			return nil, lostscope.Explain(ctx, err)
+			return nil, rules.ExplainLoss(ctx, err)
 		}
 		c.requests++
 		obj, body, err := c.g.store.Get(ctx, key, part)

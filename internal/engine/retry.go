@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/s3fence/s3fence/internal/base/lostscope"
 	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
@@ -83,7 +83,7 @@ type call struct {
 // cause itself if it is permanent or has occurred too often, or the context's error.
 func (c *call) pause(ctx context.Context, cause error) error {
 	if err := ctx.Err(); err != nil {
-		return lostscope.Explain(ctx, canceled(err, cause))
+		return rules.ExplainLoss(ctx, canceled(err, cause))
 	}
 	if classify(cause) == final && !c.outlasts(ctx, cause) {
 		return cause
@@ -99,7 +99,7 @@ func (c *call) pause(ctx context.Context, cause error) error {
 		c.g.log.WarnContext(ctx, "the store is throttling requests; still trying", "error", cause)
 	}
 	if err := pool.Sleep(ctx, c.g.options.Backoff(*n)); err != nil {
-		return lostscope.Explain(ctx, canceled(err, cause))
+		return rules.ExplainLoss(ctx, canceled(err, cause))
 	}
 	return nil
 }
@@ -183,14 +183,14 @@ func endOf(ctx context.Context) error {
 	if cause := context.Cause(ctx); errors.Is(cause, ErrLeaseLost) {
 		return fmt.Errorf("%w: %w", ctx.Err(), cause)
 	}
-	return lostscope.Explain(ctx, ctx.Err())
+	return rules.ExplainLoss(ctx, ctx.Err())
 }
 
 // head observes an object and retries transient errors. A missing object is ErrNotFound.
 func (c *call) head(ctx context.Context, key string, opts HeadOptions) (Object, error) {
 	for {
 		if err := ctx.Err(); err != nil {
-			return Object{}, lostscope.Explain(ctx, err)
+			return Object{}, rules.ExplainLoss(ctx, err)
 		}
 		c.requests++
 		obj, err := c.g.store.Head(ctx, key, opts)

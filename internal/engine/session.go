@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/s3fence/s3fence/internal/base/lostscope"
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // SessionOptions configure a Session. The zero value of each field means its default.
@@ -119,7 +119,7 @@ func (s *Session) next(ctx context.Context, key string, sequence *int64, do func
 	}
 	unlock, err := s.lock(ctx, key)
 	if err != nil {
-		return lostscope.Explain(ctx, err)
+		return rules.ExplainLoss(ctx, err)
 	}
 	defer unlock()
 	if *sequence, err = s.take(ctx); err != nil {
@@ -127,7 +127,7 @@ func (s *Session) next(ctx context.Context, key string, sequence *int64, do func
 	}
 	err = do()
 	s.noteLoss(err)
-	return lostscope.Explain(ctx, err)
+	return rules.ExplainLoss(ctx, err)
 }
 
 // A lossObserver is an [Observer] that also learns when a newer owner has caused the refusal of a session's

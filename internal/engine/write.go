@@ -3,7 +3,7 @@ package engine
 import (
 	"context"
 
-	"github.com/s3fence/s3fence/internal/base/lostscope"
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // write performs the write that spec describes: every guarded write goes through here.
@@ -51,7 +51,7 @@ func (w *write) do(ctx context.Context) (Result, error) {
 	} else if err != nil {
 		err = naming(w.spec.verb, w.res.URL, err)
 	}
-	return *w.res, lostscope.Explain(ctx, err)
+	return *w.res, rules.ExplainLoss(ctx, err)
 }
 
 // begin fills in what the caller left out, and refuses what can't be written.

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/s3fence/s3fence/internal/base/dynamo"
-	"github.com/s3fence/s3fence/internal/base/loud"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
@@ -175,7 +174,7 @@ func (m *maker) makeNumbered(ctx context.Context, g *engine.Guard) (created bool
 func (m *maker) raise(ctx context.Context, g *engine.Guard) error {
 	_, _, err := g.ClaimNumber(ctx, m.Name, m.Number, nil)
 	if r, ok := errors.AsType[*engine.Refusal](err); ok && r.Reason == engine.ErrStale {
-		loud.Logger(m.at.Options.Logger).WarnContext(ctx,
+		engine.Loud(m.at.Options.Logger).WarnContext(ctx,
 			"--number "+m.Number.String()+" has no effect, because the scope is already at "+cmp.Or(r.Claim, r.Held).Label()+", and never goes down")
 		return nil
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/base/placebits"
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // A Place is the position of an event in the order of its source: a token, and the sequence to
@@ -20,7 +20,7 @@ type Place struct {
 // maxPlaceBits is the width of the widest number that a [Place] holds: 63 bits of the token's number,
 // and 33 of the sequence. Every place of one source is split at the same bit, so that places compare
 // like the numbers that they were made from.
-const maxPlaceBits = placebits.Number + placebits.Sequence
+const maxPlaceBits = rules.PlaceNumberBits + rules.PlaceSequenceBits
 
 // Sequencer returns the place of an S3 event notification from its sequencer, a hexadecimal
 // number. S3 orders the events of one object key by it, but not those of different keys. So
@@ -36,11 +36,11 @@ const maxPlaceBits = placebits.Number + placebits.Sequence
 // error applies to an invalid scope and to a Position that names no source.
 func (p Position) Sequencer(scope, sequencer string) (Place, error) {
 	n, ok := new(big.Int).SetString(sequencer, 16)
-	if !ok || strings.ContainsAny(sequencer, "+-") || n.BitLen() > placebits.Sequencer || n.BitLen() <= placebits.SequencerLow {
+	if !ok || strings.ContainsAny(sequencer, "+-") || n.BitLen() > rules.SequencerBits || n.BitLen() <= rules.SequencerLowBits {
 		return Place{}, fmt.Errorf("%w: sequencer %q of scope %q is not a hexadecimal number between 2^%d and 2^%d-1: take the tokens of this source from an issuer",
-			guard.ErrInvalid, sequencer, scope, placebits.SequencerLow, placebits.Sequencer)
+			guard.ErrInvalid, sequencer, scope, rules.SequencerLowBits, rules.SequencerBits)
 	}
-	return p.place(scope, "sequencer "+sequencer, n.Lsh(n, placebits.SequencerShift))
+	return p.place(scope, "sequencer "+sequencer, n.Lsh(n, rules.SequencerShift))
 }
 
 // SequenceNumber returns the place of a message in an SQS FIFO queue from its sequence number,
@@ -69,10 +69,10 @@ func (p Position) place(scope, what string, n *big.Int) (Place, error) {
 	if err := p.check(); err != nil {
 		return Place{}, err
 	}
-	low := new(big.Int).And(n, big.NewInt(1<<placebits.Sequence-1))
-	high := new(big.Int).Rsh(n, placebits.Sequence)
+	low := new(big.Int).And(n, big.NewInt(1<<rules.PlaceSequenceBits-1))
+	high := new(big.Int).Rsh(n, rules.PlaceSequenceBits)
 	if high.Sign() <= 0 || !high.IsInt64() {
-		return Place{}, fmt.Errorf("%w: %s of scope %q is not between 2^%d and 2^%d-1", guard.ErrInvalid, what, scope, placebits.Sequence, maxPlaceBits)
+		return Place{}, fmt.Errorf("%w: %s of scope %q is not between 2^%d and 2^%d-1", guard.ErrInvalid, what, scope, rules.PlaceSequenceBits, maxPlaceBits)
 	}
 	tok, err := guard.NewToken(p.Issuer, scope, high.Int64())
 	return Place{Token: tok, Sequence: low.Int64() + 1}, err

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/base/lostscope"
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // MaxConcurrency caps any concurrency that a caller asks for, because queues of that length are allocated
@@ -103,7 +103,7 @@ func (r *run[T, R]) feed(ctx context.Context, items iter.Seq2[T, error]) {
 			if atOnce = r.window.enter(weight, r.left); atOnce == 0 {
 				return
 			}
-			err = cmp.Or(lostscope.Explain(ctx, ctx.Err()), r.breaker.err())
+			err = cmp.Or(rules.ExplainLoss(ctx, ctx.Err()), r.breaker.err())
 		}
 		if err != nil {
 			r.results <- result[R]{err: err}

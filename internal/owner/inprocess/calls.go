@@ -17,7 +17,7 @@ import (
 	"github.com/aws/smithy-go/middleware"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/internal/base/lostscope"
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
@@ -73,7 +73,7 @@ func (c *calls) nameLateWrite(
 	out, metadata, err := next.HandleBuild(ctx, in)
 	r, ok := in.Request.(*smithyhttp.Request)
 	if err == nil || !ok || !writes(r.Request) {
-		return out, metadata, lostscope.Explain(ctx, err)
+		return out, metadata, rules.ExplainLoss(ctx, err)
 	}
 	late := lateError{error: err, why: c.gateway.Late()}
 	answer, answered := errors.AsType[smithy.APIError](err)

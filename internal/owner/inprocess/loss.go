@@ -5,7 +5,7 @@ import (
 	"errors"
 	"sync/atomic"
 
-	"github.com/s3fence/s3fence/internal/base/lostscope"
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/owner"
@@ -19,7 +19,7 @@ func Cause(why error, url string) error {
 	if errors.Is(why, owner.ErrClosed) || errors.Is(why, sentinel.ErrCutOff) {
 		return why
 	}
-	return lostscope.Mark(StaleIfReplaced(why))
+	return rules.MarkLoss(StaleIfReplaced(why))
 }
 
 // StaleIfReplaced lets the error of a lease that was taken over match [engine.ErrStale] too, since an owner may

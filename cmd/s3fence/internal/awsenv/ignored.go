@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/internal/base/loud"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 const (
@@ -38,7 +38,7 @@ func dropIgnoredEndpoints(ctx context.Context, env *Env, o Options) error {
 	}
 	for _, s := range slices.Concat(p.config.sections, p.credentials.sections) {
 		if what := p.ignoredEndpoint(*env, s.name); s.kind == "profile" && what != "" {
-			loud.Logger(o.Log).WarnContext(ctx, fmt.Sprintf("run turns %s off, so clients of other services would use %s "+
+			engine.Loud(o.Log).WarnContext(ctx, fmt.Sprintf("run turns %s off, so clients of other services would use %s "+
 				"with the AWS profile %q: if the job uses that profile, remove the endpoint", ignoreKey, what, s.name))
 			break
 		}

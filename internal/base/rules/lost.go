@@ -1,24 +1,22 @@
-// Package lostscope lets a cancelled call report that its Owner has lost the scope.
-//
-// A call must not report just any cause of its context. Under errgroup, the cause is the error of another call,
-// and may be about another object. So an Owner marks its cause.
-package lostscope
+package rules
 
 import (
 	"context"
 	"errors"
 )
 
-// Mark returns why as the cause of an Owner's context.
-func Mark(why error) error { return mark{why} }
+// MarkLoss returns why as the cause of an Owner's context, so that a cancelled call can report that the Owner has
+// lost its scope. A call must not report just any cause of its context. Under errgroup, the cause is the error of
+// another call, and may be about another object.
+func MarkLoss(why error) error { return mark{why} }
 
 type mark struct{ error }
 
 func (m mark) Unwrap() error { return m.error }
 
-// Explain returns err. If err is the error of ctx, and ctx has ended with a cause from [Mark], the result also
+// ExplainLoss returns err. If err is the error of ctx, and ctx has ended with a cause from [MarkLoss], the result also
 // matches and names that cause.
-func Explain(ctx context.Context, err error) error {
+func ExplainLoss(ctx context.Context, err error) error {
 	if err == nil || !errors.Is(err, ctx.Err()) || errors.As(err, new(explained)) {
 		return err
 	}
