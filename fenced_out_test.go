@@ -31,7 +31,6 @@ func everyCall(ctx context.Context, o *s3fence.Owner, g *engine.Guard) map[strin
 	_, errs["Put"] = s.Put(ctx, key, engine.Bytes([]byte("x")), nil)
 	_, errs["Put in parts"] = s.Put(ctx, key, engine.Bytes(make([]byte, 20<<20)), nil)
 	_, errs["Delete"] = s.Delete(ctx, key, nil)
-	_, errs["Adopt"] = (*engine.Session)(s).Adopt(ctx, key, nil)
 	_, errs["a Guard's Put"] = g.Put(ctx, s.Token(), key, engine.Bytes(nil), nil)
 	_, errs["Stat"] = g.Stat(ctx, key)
 	_, _, errs["Get"] = g.Get(ctx, key, nil)

@@ -41,7 +41,7 @@ func TestExcludedFolderMarkers(t *testing.T) {
 		p.put("s", "m/"+key, "")
 	}
 	var o SyncDownOptions
-	o.Rules = rules(t, "-cache/* -logs -tmp")
+	o.Rules = parseRules(t, "-cache/* -logs -tmp")
 	o.Delete = true
 	collect(Download(t.Context(), p.g, "m", tree(t, map[string]string{"cache": ""}), &o.DownloadOptions)).want(t, nil, "empty fetched", "keep fetched")
 	dir := tree(t, map[string]string{"cache": ""})

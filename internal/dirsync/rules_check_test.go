@@ -70,7 +70,7 @@ func TestNearMissHasASpellingForEachMeaning(t *testing.T) {
 		{"-dist/* +*.html", "a"},
 	} {
 		dir := sourceOf(t, tt.name)
-		_, err := selection(t, dir, rules(t, tt.rules))
+		_, err := selection(t, dir, parseRules(t, tt.rules))
 		if !errors.Is(err, engine.ErrInvalid) || !strings.Contains(err.Error(), `"`+tt.name+`"`) || strings.Contains(err.Error(), "--include") {
 			t.Errorf("%s, %s: %v", tt.rules, tt.name, err)
 			continue
@@ -79,7 +79,7 @@ func TestNearMissHasASpellingForEachMeaning(t *testing.T) {
 		includes := strings.Contains(err.Error(), "does not include")
 		for i, spelling := range []string{quoted[1][1], quoted[2][1]} {
 			fixed := strings.Replace(tt.rules, quoted[0][1], spelling, 1)
-			if names, err := selection(t, dir, rules(t, fixed)); err != nil || (len(names) == 1) != (includes == (i == 0)) {
+			if names, err := selection(t, dir, parseRules(t, fixed)); err != nil || (len(names) == 1) != (includes == (i == 0)) {
 				t.Errorf("%s in place of %s: %q, %v", fixed, tt.rules, names, err)
 			}
 		}
@@ -106,7 +106,7 @@ func TestNoNearMiss(t *testing.T) {
 		{"-site/*.log", "a.log site/z.log", "a.log"},
 		{"-dist -dist/* -site/", "a", "a"},
 	} {
-		if names, err := selection(t, sourceOf(t, tt.files), rules(t, tt.rules)); err != nil || strings.Join(names, " ") != tt.want {
+		if names, err := selection(t, sourceOf(t, tt.files), parseRules(t, tt.rules)); err != nil || strings.Join(names, " ") != tt.want {
 			t.Errorf("%s: %q, %v", tt.rules, names, err)
 		}
 	}
@@ -117,7 +117,7 @@ func TestAbsolutePathIsANearMiss(t *testing.T) {
 	dir := sourceOf(t, "a/.env")
 	root := filepath.ToSlash(dir)
 	for _, pattern := range []string{root + "/a/.env", strings.TrimSuffix(root, "dist") + "**/.env"} {
-		if _, err := selection(t, dir, rules(t, "-"+pattern)); !errors.Is(err, engine.ErrInvalid) {
+		if _, err := selection(t, dir, parseRules(t, "-"+pattern)); !errors.Is(err, engine.ErrInvalid) {
 			t.Errorf("%s: %v", pattern, err)
 		}
 	}
@@ -130,7 +130,7 @@ func TestEveryTransferRefusesANearMiss(t *testing.T) {
 		p := newPlace(t)
 		full, few := sourceOf(t, "a z/.env"), sourceOf(t, "a")
 		up, down := deleteUp(), SyncDownOptions{SyncOptions: SyncOptions{Delete: true}}
-		up.Rules = rules(t, patterns)
+		up.Rules = parseRules(t, patterns)
 		down.Rules = up.Rules
 		collect(Upload(t.Context(), p.g, issue(t, p.l, "s"), Dir(full), "m", &up.UploadOptions)).want(t, engine.ErrInvalid)
 		p.mirror(full, *up).want(t, engine.ErrInvalid)
@@ -156,7 +156,7 @@ func TestOnlyLiveNamesAreNearMisses(t *testing.T) {
 	o := deleteUp()
 	o.Leave = []string{filepath.Join(dir, "own")}
 	p.mirror(dir, *o).want(t, nil, "a created", "old/.env deleted")
-	o.Rules = rules(t, "-.env")
+	o.Rules = parseRules(t, "-.env")
 	p.mirror(dir, *o).want(t, nil, "a unchanged")
 }
 

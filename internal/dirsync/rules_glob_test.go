@@ -32,7 +32,7 @@ func TestExcludeInAlternatives(t *testing.T) {
 		{"{/a,b/c}", "a b/c", "b/a"},
 		{`a\/**/x`, "a/x a/b/x", "ax"},
 	} {
-		r := rules(t, "-"+tt.pattern)
+		r := parseRules(t, "-"+tt.pattern)
 		for name := range strings.FieldsSeq(tt.excluded) {
 			if r.Take(name) {
 				t.Errorf("%s does not exclude %s", tt.pattern, name)
@@ -97,7 +97,7 @@ func TestIncludeWarnsOfADirectory(t *testing.T) {
 		{"+*.csv -*/_SUCCESS", "a.csv/_SUCCESS", 0},
 	} {
 		var log strings.Builder
-		r := rules(t, tt.rules).WithWarnings(slog.New(slog.NewTextHandler(&log, nil)))
+		r := parseRules(t, tt.rules).WithWarnings(slog.New(slog.NewTextHandler(&log, nil)))
 		for range 2 {
 			if r.Take(tt.name) {
 				t.Errorf("%s takes %s", tt.rules, tt.name)

@@ -36,7 +36,7 @@ func TestTake(t *testing.T) {
 		{"-{[a-z],[0-9]}.log", "7.log", false},
 		{"-{[a-z],[0-9]}.log", "_.log", true},
 	} {
-		if got := rules(t, tt.rules).Take(tt.name); got != tt.want {
+		if got := parseRules(t, tt.rules).Take(tt.name); got != tt.want {
 			t.Errorf("%s takes %s: %t", tt.rules, tt.name, got)
 		}
 	}
@@ -46,7 +46,7 @@ func TestTake(t *testing.T) {
 	if zero := (Rules{{}}); !zero.Take("a") || !zero.Enter("a") {
 		t.Error("the zero Rule excludes something")
 	}
-	if got := rules(t, "+*.csv -x").String(); got != "--include *.csv --exclude x" {
+	if got := parseRules(t, "+*.csv -x").String(); got != "--include *.csv --exclude x" {
 		t.Error(got)
 	}
 }
@@ -78,7 +78,7 @@ func TestEnter(t *testing.T) {
 		{"+a", "a/b", true},
 		{"+a", "ab", false},
 	} {
-		if got := rules(t, tt.rules).Enter(tt.folder); got != tt.want {
+		if got := parseRules(t, tt.rules).Enter(tt.folder); got != tt.want {
 			t.Errorf("%s enters %s: %t", tt.rules, tt.folder, got)
 		}
 	}
@@ -93,7 +93,7 @@ func TestEnterMissesNothing(t *testing.T) {
 			sign := rapid.SampledFrom([]string{"+", "-"}).Draw(rt, "sign")
 			text = append(text, sign+part.Draw(rt, "part")+part.Draw(rt, "part"))
 		}
-		rs := rules(rt, strings.Join(text, " "))
+		rs := parseRules(rt, strings.Join(text, " "))
 		folder := rapid.StringMatching(`[ab]{1,2}(/[ab])?`).Draw(rt, "folder")
 		name := folder + "/" + rapid.StringMatching(`[ab*]{1,2}(/[ab*]{1,2})?`).Draw(rt, "name")
 		if rs.Take(name) && !rs.Enter(folder) {

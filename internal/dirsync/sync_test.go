@@ -175,7 +175,7 @@ func TestSyncUpRefuses(t *testing.T) {
 		p.mirror(filepath.Join(empty, "missing"), del(SyncOptions{AllowEmptySource: true})).want(t, fs.ErrNotExist)
 		write(t, filepath.Join(empty, "x.tmp"), "")
 		o := del(SyncOptions{})
-		o.Rules = rules(t, "-*.tmp")
+		o.Rules = parseRules(t, "-*.tmp")
 		p.mirror(empty, o).want(t, ErrEmptySource)
 		if p.heads.Load() > heads {
 			t.Errorf("%d looks", p.heads.Load()-heads)
@@ -279,7 +279,7 @@ func TestSyncUpKeepsWhatIsPresent(t *testing.T) {
 		}
 	}
 	o := SyncUpOptions{SyncOptions: SyncOptions{Delete: true}}
-	o.Rules, o.NoFollow, o.Leave = rules(t, "-skip/* -*.tmp"), true, []string{filepath.Join(dir, "own")}
+	o.Rules, o.NoFollow, o.Leave = parseRules(t, "-skip/* -*.tmp"), true, []string{filepath.Join(dir, "own")}
 	p.mirror(dir, o).want(t, nil, "a created", "gone deleted")
 }
 

@@ -36,7 +36,7 @@ func TestSyncDownOfAnotherSpelling(t *testing.T) {
 					want++
 				}
 				down := p.down(dst, SyncDownOptions{
-					DownloadOptions: DownloadOptions{Concurrency: 1, DryRun: dry, Rules: rules(t, tt.rules)},
+					DownloadOptions: DownloadOptions{Concurrency: 1, DryRun: dry, Rules: parseRules(t, tt.rules)},
 					SyncOptions:     SyncOptions{Delete: true, MaxDelete: want},
 				})
 				if down.err != nil || down.count(" deleted") != want || down.count(" kept") != 0 || !slices.Contains(down.lines, "extra deleted") {

@@ -119,7 +119,7 @@ func TestSyncDownBelowDeleteMarker(t *testing.T) {
 			tt.store.Store = p.plain
 			dst := tree(t, map[string]string{"d/e/x": "1"})
 			got := collect(SyncDown(t.Context(), engine.New(tt.store, nil), "m", dst, &SyncDownOptions{
-				DownloadOptions: DownloadOptions{Rules: rules(t, tt.rules)},
+				DownloadOptions: DownloadOptions{Rules: parseRules(t, tt.rules)},
 				SyncOptions:     SyncOptions{Delete: true, AllowEmptySource: true},
 			}))
 			_, err := os.Stat(filepath.Join(dst, "d/e/x"))

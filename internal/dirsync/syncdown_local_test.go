@@ -23,7 +23,7 @@ func TestSyncDownOfExcludedMarkers(t *testing.T) {
 			t.Fatal(err)
 		}
 		o := SyncDownOptions{SyncOptions: SyncOptions{Delete: true}}
-		o.Rules = rules(t, patterns)
+		o.Rules = parseRules(t, patterns)
 		p.down(dir, o).want(t, nil, "a.csv fetched")
 		collect(Download(t.Context(), p.g, "m", dir, &o.DownloadOptions)).want(t, nil, "a.csv fetched")
 		if down := p.down(dir, SyncDownOptions{}); down.count("uploads") != 3 || down.count(": ") != 3 {
@@ -50,7 +50,7 @@ func TestSyncDownBlamesPatterns(t *testing.T) {
 	for _, says := range []string{"there is nothing under", "the patterns include nothing under"} {
 		for deletes, want := range map[bool]error{false: engine.ErrNotFound, true: ErrEmptySource} {
 			o := SyncDownOptions{SyncOptions: SyncOptions{Delete: deletes}}
-			o.Rules = rules(t, "+*.csv")
+			o.Rules = parseRules(t, "+*.csv")
 			if err := p.down(t.TempDir(), o).err; !errors.Is(err, want) || !strings.Contains(err.Error(), says) {
 				t.Errorf("got %v, want %v and %q", err, want, says)
 			}

@@ -87,7 +87,7 @@ func TestSyncDownRefuses(t *testing.T) {
 	p.down(dst, del(SyncOptions{})).want(t, ErrEmptySource) // a tombstone does not count
 	unharmed()
 	p.put("s", "m/a", "1")
-	p.down(dst, SyncDownOptions{DownloadOptions: DownloadOptions{Rules: rules(t, "-*")}, SyncOptions: SyncOptions{Delete: true}}).want(t, ErrEmptySource)
+	p.down(dst, SyncDownOptions{DownloadOptions: DownloadOptions{Rules: parseRules(t, "-*")}, SyncOptions: SyncOptions{Delete: true}}).want(t, ErrEmptySource)
 	for _, most := range []int{NoDeletions, 1} {
 		if down := p.down(dst, del(SyncOptions{MaxDelete: most})); !errors.Is(down.err, ErrTooManyDeletions) || down.count("deleted") != 0 {
 			t.Errorf("%d: %v, %v", most, down.lines, down.err)
@@ -128,12 +128,12 @@ func TestSyncDownKeepsToItself(t *testing.T) {
 		}
 	}
 	o := SyncDownOptions{SyncOptions: SyncOptions{Delete: true}, Leave: []string{filepath.Join(dst, "own")}}
-	o.Rules = rules(t, "-skip/*")
+	o.Rules = parseRules(t, "-skip/*")
 	down := p.down(dst, o)
 	if !errors.Is(down.err, ErrNotDeleted) || down.count("is a symbolic link") != 2 || down.count("fetched") != 2 {
 		t.Errorf("%v, %v", down.lines, down.err)
 	}
-	o.Rules = rules(t, "-skip/* -in/* -out/*")
+	o.Rules = parseRules(t, "-skip/* -in/* -out/*")
 	p.down(dst, o).want(t, nil, "a unchanged", "f unchanged", "gone deleted", "inner/x deleted")
 	for name, want := range map[string]string{"outside/x": "theirs", "dst/skip/y": "1", "dst/own": "1", "dst/" + part: "half", "dst/f": "new"} {
 		if b, err := os.ReadFile(filepath.Join(top, name)); err != nil || string(b) != want {

@@ -92,8 +92,8 @@ func TestSyncUpFailsIfItKeepsObjects(t *testing.T) {
 	if _, err := p.Put(t.Context(), "m/unfenced", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil)}); err != nil {
 		t.Fatal(err)
 	}
-	o.Rules = rules(t, "-theirs")
+	o.Rules = parseRules(t, "-theirs")
 	p.mirror(dir, *o).want(t, engine.ErrUnfenced, "a unchanged", "unfenced kept")
-	o.Rules = rules(t, "-theirs -unfenced")
+	o.Rules = parseRules(t, "-theirs -unfenced")
 	p.mirror(dir, *o).want(t, nil, "a unchanged")
 }

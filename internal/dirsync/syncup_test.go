@@ -136,11 +136,11 @@ func TestSyncUpKeepsWhatIsBehindBrokenLink(t *testing.T) {
 		t.Fatal(err)
 	}
 	o := deleteUp()
-	o.Rules = rules(t, "+*.csv")
+	o.Rules = parseRules(t, "+*.csv")
 	if up := p.mirror(dir, *o); up.count(ErrBadLink.Error()) != 1 || up.count("k.csv created") != 1 || up.count(" deleted") != 0 {
 		t.Errorf("%q, %v", up.lines, up.err)
 	}
-	o.Rules = rules(t, "+*.csv -/disk")
+	o.Rules = parseRules(t, "+*.csv -/disk")
 	p.mirror(dir, *o).want(t, nil, "k.csv unchanged")
 }
 

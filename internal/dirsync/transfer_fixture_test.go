@@ -156,8 +156,8 @@ func hashes(t *testing.T, root, without string) map[string]string {
 	return found
 }
 
-// rules parses "+pattern -pattern ...".
-func rules(t interface{ Fatal(...any) }, text string) (rs Rules) {
+// parseRules parses "+pattern -pattern ...".
+func parseRules(t interface{ Fatal(...any) }, text string) (rs Rules) {
 	for _, f := range strings.Fields(text) {
 		make := Include
 		if f[0] == '-' {

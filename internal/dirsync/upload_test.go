@@ -131,7 +131,7 @@ func TestUploadUnreadable(t *testing.T) {
 		"a": "a created", "sub/z": "sub/z created", "locked": "permission denied", "shut": "permission denied",
 		"broken": "can't follow the symbolic link", "loop": "it leads to a directory that contains it", "sub/up": "it leads to a directory that contains it",
 	}
-	o := &UploadOptions{Walk: Walk{Rules: rules(t, "-skip/*")}}
+	o := &UploadOptions{Walk: Walk{Rules: parseRules(t, "-skip/*")}}
 	for r, err := range Upload(t.Context(), g, issue(t, l, "s"), src, "in", o) {
 		got := fmt.Sprint(r.Name, " ", r.Outcome)
 		if err != nil {
@@ -326,7 +326,7 @@ func TestEntriesSorted(t *testing.T) {
 	write(t, filepath.Join(src, "b", fspath.TempName()), "")
 	for noFollow, want := range map[bool]int{false: 13, true: 14} {
 		var got []string
-		for e, err := range Dir(src).entries(t.Context(), Walk{NoFollow: noFollow, Rules: rules(t, "-z/*")}, sorted) {
+		for e, err := range Dir(src).entries(t.Context(), Walk{NoFollow: noFollow, Rules: parseRules(t, "-z/*")}, sorted) {
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -24,7 +24,7 @@ func TestSpecialFiles(t *testing.T) {
 	}
 	var named []string
 	o := SyncUpOptions{SyncOptions: SyncOptions{Delete: true}}
-	o.Rules = rules(t, "-skipped")
+	o.Rules = parseRules(t, "-skipped")
 	o.LeftOut = func(path string, mode fs.FileMode) {
 		named = append(named, fmt.Sprint(filepath.Base(path), " ", mode&fs.ModeNamedPipe != 0))
 	}
