@@ -167,6 +167,8 @@ func (s *delayedStore) StreamPart(ctx context.Context, up engine.Upload, n int, 
 	return s.Store.UploadPart(ctx, up, n, engine.Bytes(b.Bytes()))
 }
 
+func (*delayedStore) Traits() engine.Traits { return engine.Traits{StreamsParts: true} }
+
 func (s *delayedStore) CopyPart(ctx context.Context, up engine.Upload, n int, src engine.CopySource) (engine.Part, error) {
 	if err := s.before(ctx, up.Key, "part-copy"); err != nil {
 		return engine.Part{}, err

@@ -245,13 +245,13 @@ type item = map[string]types.AttributeValue
 
 // answers is a table that returns canned responses.
 type answers struct {
-	DynamoDBAPI
-	described *types.TableDescription
-	err       error // of DescribeTable
-	item      item  // of GetItem
-	readErr   error
-	updated   item // of UpdateItem
-	writeErr  error
+	*fakeTable // for the methods that need no state
+	described  *types.TableDescription
+	err        error // of DescribeTable
+	item       item  // of GetItem
+	readErr    error
+	updated    item // of UpdateItem
+	writeErr   error
 }
 
 func (a *answers) DescribeTable(context.Context, *dynamodb.DescribeTableInput, ...func(*dynamodb.Options)) (*dynamodb.DescribeTableOutput, error) {

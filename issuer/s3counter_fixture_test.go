@@ -14,6 +14,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 // A scriptedStore is a fakeStore that records each request, and answers the first ones with the
@@ -117,7 +118,7 @@ func scripted(f *scriptedStore) *S3 {
 // fakeStore keeps one object, which is all that these tests need; the real
 // stores are in realservers.
 type fakeStore struct {
-	engine.Store
+	mems3.Stub
 	mu     sync.Mutex
 	body   []byte // nil: there is none
 	etag   int

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 // A request is sent again only after the refusal that shows a quirk, and only once for that quirk.
@@ -55,7 +56,7 @@ func TestChecksumUnderAQuirk(t *testing.T) {
 
 // A sourceStore has the version "v" with the ETag "e", unless it answers with err.
 type sourceStore struct {
-	engine.Store
+	mems3.Stub
 	err error
 }
 

@@ -176,7 +176,11 @@ func TestLockWaitOfAWrappedStore(t *testing.T) {
 					for i, wrap := range []func(engine.Store) engine.Store{c.wrap, func(s engine.Store) engine.Store { return s }} {
 						synctest.Test(t, func(t *testing.T) {
 							store, b := openPlainBucket(t, sdk, c.host, "bucket")
-							got := recorded(t, func() *engine.Guard { return vouched.Guard(wrap(store), nil) })
+							newGuard := vouched.Guard
+							if c.host == hostOfAWS { // it needs no store test
+								newGuard = engine.New
+							}
+							got := recorded(t, func() *engine.Guard { return newGuard(wrap(store), nil) })
 							if i == 0 && got != c.want {
 								t.Errorf("the lock wait is %v, want %v", got, c.want)
 							}
@@ -212,7 +216,9 @@ func TestLockWaitOfAWrappedStoreWithARootElsewhere(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				store, _ := openPlainBucket(t, sdk, otherHost, "bucket")
 				root, _ := openPlainBucket(t, sdk, rootHost, "root")
-				newGuard := func() *engine.Guard { return engine.New(embedding{store}, &engine.Options{RootStore: embedding{root}}) }
+				newGuard := func() *engine.Guard {
+					return vouched.Guard(embedding{store}, &engine.Options{RootStore: embedding{root}})
+				}
 				if got := lockWaitOfAWrite(t, newGuard, nil); got != 10*time.Minute {
 					t.Errorf("%s, root at %s: the lock wait is %v", sdk, rootHost, got)
 				}

@@ -16,12 +16,13 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 // A memoryBucket is a bucket without KMS or versions, and a counter. It is quick enough for thousands of
 // histories on the fake clock. Its writes suffer the faults of the invocation that sends them.
 type memoryBucket struct {
-	engine.Store // the handlers need no other request
+	mems3.Stub // the handlers need no other request
 
 	mu      sync.Mutex
 	objects map[string]memoryObject

@@ -563,7 +563,7 @@ func inBubble(t *testing.T, f func(t *testing.T)) {
 
 // A hugeStore lists objects without storing them.
 type hugeStore struct {
-	engine.Store
+	mems3.Stub
 	keys, versions int
 	record         func(key, version int) string
 }

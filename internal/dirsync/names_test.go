@@ -13,6 +13,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 func TestNames(t *testing.T) {
@@ -92,7 +93,7 @@ func TestFoldsCase(t *testing.T) {
 
 // An onlyObject is a store in which every key is an object of the same bytes.
 type onlyObject struct {
-	engine.Store
+	mems3.Stub
 	body string
 }
 

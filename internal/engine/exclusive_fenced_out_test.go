@@ -43,6 +43,8 @@ func (s trickle) StreamPart(ctx context.Context, _ engine.Upload, number int, r 
 	return engine.Part{Number: number}, s.carry(ctx, r)
 }
 
+func (trickle) Traits() engine.Traits { return engine.Traits{StreamsParts: true} }
+
 func TestDeposedOwnerBreaksOffItsBodies(t *testing.T) {
 	put := func(size int) func(*exclusiveFixture, *engine.Guard, engine.Token) error {
 		return func(e *exclusiveFixture, g *engine.Guard, tok engine.Token) error {

@@ -8,7 +8,7 @@ import (
 )
 
 // A storeOfNameOnly takes no requests.
-type storeOfNameOnly struct{ Store }
+type storeOfNameOnly struct{ stub }
 
 func (storeOfNameOnly) URL(key string) string { return "s3://mem/" + key }
 

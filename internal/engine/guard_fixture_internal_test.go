@@ -11,7 +11,7 @@ import (
 )
 
 // An unaskedStore panics at any request.
-type unaskedStore struct{ Store }
+type unaskedStore struct{ stub }
 
 func (unaskedStore) URL(key string) string { return "s3://b/" + key }
 
@@ -39,7 +39,7 @@ var errDown = errors.New("down")
 
 // An answeringStore answers HEAD and Settings with its errors in turn, then with success.
 type answeringStore struct {
-	Store
+	stub
 	errs  []error
 	asked int
 }
@@ -116,3 +116,11 @@ func sharedOn(s Store, p *Profile) *sharedWrite {
 	w.g.scopeFences.note("s", time.Now(), nil)
 	return w.protocol.(*sharedWrite)
 }
+
+// A stub is mems3.Stub, which this package can't import.
+type stub struct {
+	InProcess
+	unimplemented
+}
+
+type unimplemented struct{ Store }

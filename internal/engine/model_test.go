@@ -216,7 +216,7 @@ func (p *modelProcess) run(answers []modelAnswer) (modelNode, string) {
 
 // A modelStore plays the script to the engine.
 type modelStore struct {
-	Store
+	stub
 	cfg    *modelConfig
 	script []modelAnswer
 	g      *Guard

@@ -449,6 +449,8 @@ func (s partStreamTaker) StreamPart(_ context.Context, _ engine.Upload, _ int, _
 	return engine.Part{ETag: "streamed", Size: size}, s.err
 }
 
+func (partStreamTaker) Traits() engine.Traits { return engine.Traits{StreamsParts: true} }
+
 type hashedPart struct{ io.Reader }
 
 func (hashedPart) SHA256() []byte { return []byte(" with its hash") }

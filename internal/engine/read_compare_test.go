@@ -8,11 +8,12 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 // A described is a store that gives the same answer for every object.
 type described struct {
-	engine.Store
+	mems3.Stub
 	object engine.Object
 	denied bool // the checksum
 }

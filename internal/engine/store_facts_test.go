@@ -60,7 +60,10 @@ func TestLockWaitFollowsTheProfile(t *testing.T) {
 		"vouched for": {func(e *exclusiveFixture) *engine.Guard {
 			return e.guard(&engine.Options{Profile: engine.VouchedProfile(unproven(e))})
 		}, longFullWait},
-		"a server, and no source":      {func(e *exclusiveFixture) *engine.Guard { return engine.New(server{e.store}, nil) }, longFullWait},
+		"a server, and no source": {func(e *exclusiveFixture) *engine.Guard { return engine.New(server{e.store}, nil) }, longFullWait},
+		"only the root is a server": {func(e *exclusiveFixture) *engine.Guard {
+			return engine.New(e.store, &engine.Options{RootStore: server{e.store}})
+		}, longFullWait},
 		"another store, and no source": {func(e *exclusiveFixture) *engine.Guard { return e.guard(nil) }, shortFullWait},
 	} {
 		t.Run(name, func(t *testing.T) {

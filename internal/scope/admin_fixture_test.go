@@ -34,6 +34,13 @@ func inFixture(t *testing.T, test func(f *fixture)) {
 		f.Admin = scope.Admin{Issuer: f.local, IssuerName: "local", Guard: func(_ context.Context, url, home string) (*engine.Guard, error) {
 			bucket, _, _ := strings.Cut(strings.TrimPrefix(url, "s3://"), "/")
 			store, o := front.Unseal(f.local.Store(bucket)), engine.Options{}
+			o.OpenBucket = func(ctx context.Context, url string) (engine.Store, error) {
+				g, err := f.Admin.Guard(ctx, url, "")
+				if err != nil {
+					return nil, err
+				}
+				return g.Store(), nil
+			}
 			if f.wrap != nil {
 				store = f.wrap(store)
 			}
@@ -137,6 +144,10 @@ func (noList) List(context.Context, engine.ListOptions) iter.Seq2[engine.Listed,
 
 // noLister is an issuer that can't list its counters.
 type noLister struct{ issuer.ExclusiveIssuer }
+
+func (noLister) Scopes(context.Context) iter.Seq2[string, error] {
+	return func(yield func(string, error) bool) { yield("", engine.ErrUnsupported) }
+}
 
 // moved is an issuer whose table was restored.
 type moved struct{ *localstack.Local }

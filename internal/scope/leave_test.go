@@ -101,6 +101,10 @@ type noDelete struct{ engine.Store }
 
 func (noDelete) Delete(context.Context, string) error { return engine.ErrDenied }
 
+func (noDelete) DeleteWithin(context.Context, string, engine.DeleteRequest) (engine.PutResult, error) {
+	return engine.PutResult{}, engine.ErrDenied
+}
+
 func TestLeaveWithoutPermissionToDelete(t *testing.T) {
 	inFixture(t, func(f *fixture) {
 		f.write("job", "-out/gone")

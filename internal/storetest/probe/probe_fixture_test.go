@@ -22,6 +22,7 @@ import (
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/storetest/probe"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 	"github.com/s3fence/s3fence/internal/testhelp/policytest"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/s3store"
@@ -34,7 +35,7 @@ const latency = time.Millisecond
 
 // A liar is an in-memory bucket that is honest except for its configured lies.
 type liar struct {
-	engine.Store // nil: what the probe does not call
+	mems3.Stub // nil: what the probe does not call
 	lies
 
 	mu      sync.Mutex

@@ -14,11 +14,12 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 // A downloadStore has one object, and at most one download of it.
 type downloadStore struct {
-	engine.Store // nil: what the check does not call
+	mems3.Stub // nil: what the check does not call
 	// locks keeps a write waiting until the download is closed, or dropped after dropAfter.
 	locks     bool
 	dropAfter time.Duration

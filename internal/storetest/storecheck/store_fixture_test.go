@@ -11,13 +11,14 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 const roundTrip = 10 * time.Millisecond
 
 // A store behaves as MinIO and Ceph were seen to. It runs on a bubble's clock.
 type store struct {
-	engine.Store
+	mems3.Stub
 	t *testing.T
 
 	mu     sync.Mutex

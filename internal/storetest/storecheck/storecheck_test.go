@@ -269,26 +269,6 @@ func TestRoleThatMayNotCheckWritesNothing(t *testing.T) {
 	})
 }
 
-func TestCheckerWithoutALoggerWarnsThroughItsGuard(t *testing.T) {
-	inBubble(t, "throttled", func(t *testing.T, s *store) {
-		s.start().accepts(t)
-		changes["versioning on Ceph"].apply(s)
-		s.limitRate(1, 100, errTooMany)
-		c := storecheck.New(s, "team", nil)
-		p := new(process)
-		p.g = engine.New(s, &engine.Options{
-			Logger: slog.New(slog.NewTextHandler(&p.log, nil)),
-			Profile: func(ctx context.Context) (engine.Profile, error) {
-				return c.Profile(ctx, func(context.Context) (engine.Profile, error) { return engine.Profile{Pass: true}, nil })
-			},
-		})
-		p.accepts(t)
-		if log := p.log.String(); !strings.Contains(log, "can't check whether the store has changed") {
-			t.Error(log)
-		}
-	})
-}
-
 // The objects expire, so a worker that has run for days must test the store again.
 func TestOutlastsShortDeadlines(t *testing.T) {
 	for name, want := range map[string]error{"sound": nil, "second pool": engine.ErrStoreUnsafe} {

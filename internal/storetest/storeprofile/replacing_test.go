@@ -7,11 +7,12 @@ import (
 
 	"github.com/s3fence/s3fence/internal/base/storefault"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 // An encrypting store has only its default encryption.
 type encrypting struct {
-	engine.Store
+	mems3.Stub
 	sse string
 }
 

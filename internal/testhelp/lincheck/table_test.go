@@ -88,3 +88,10 @@ func (d *table) UpdateItem(_ context.Context, in *dynamodb.UpdateItemInput, _ ..
 	d.items[key] = it
 	return &dynamodb.UpdateItemOutput{Attributes: it}, nil
 }
+
+func (*table) Options() dynamodb.Options { return dynamodb.Options{} }
+
+// Query finds no events.
+func (*table) Query(context.Context, *dynamodb.QueryInput, ...func(*dynamodb.Options)) (*dynamodb.QueryOutput, error) {
+	return &dynamodb.QueryOutput{}, nil
+}

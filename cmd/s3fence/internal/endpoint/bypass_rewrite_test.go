@@ -10,11 +10,12 @@ import (
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 // A oneObjectStore holds one object with a fence record.
 type oneObjectStore struct {
-	engine.Store
+	mems3.Stub
 	key           string
 	record        engine.Record
 	modified      time.Time

@@ -12,12 +12,13 @@ import (
 
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 // A crowdedStore has many objects without a record, all of one age. Its clock is an hour behind, and
 // its listing has no metadata.
 type crowdedStore struct {
-	engine.Store
+	mems3.Stub
 	objects  int
 	modified time.Time
 	suffix   string // of each key

@@ -8,11 +8,12 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 // replacedAfterHead has one object, whose content becomes next after a HEAD.
 type replacedAfterHead struct {
-	engine.Store
+	mems3.Stub
 	content, next string
 }
 
