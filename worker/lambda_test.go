@@ -21,6 +21,7 @@ import (
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/lambdaapi"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/worker"
@@ -668,7 +669,7 @@ func TestDynamoDBStream(t *testing.T) {
 // The second event of each batch takes all the time that it gets, and then the guard's overtime.
 func TestAnswerBeforeTheDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorker(engine.New(nil, nil), issuerFunc(func(string) (engine.Token, error) { return engine.NewToken(engine.IssuerID{1}, "scope", 1) }), "scope", quiet)
+		w := newWorker(engine.New(mems3.Stub{}, nil), issuerFunc(func(string) (engine.Token, error) { return engine.NewToken(engine.IssuerID{1}, "scope", 1) }), "scope", quiet)
 		began := 0
 		handle := func(ctx context.Context) error {
 			if began++; began == 1 {

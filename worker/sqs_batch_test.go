@@ -17,6 +17,7 @@ import (
 	"github.com/aws/aws-lambda-go/events"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 	"github.com/s3fence/s3fence/worker"
 )
 
@@ -155,7 +156,7 @@ func TestServersConcurrency(t *testing.T) {
 // One of five messages is throttled for good. A batch of slow messages may still use all of its time.
 func TestOneMessageLeavesTimeForTheOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorker(engine.New(nil, nil), issuerFunc(func(string) (engine.Token, error) { return engine.NewToken(engine.IssuerID{1}, "scope", 1) }), "scope", quiet)
+		w := newWorker(engine.New(mems3.Stub{}, nil), issuerFunc(func(string) (engine.Token, error) { return engine.NewToken(engine.IssuerID{1}, "scope", 1) }), "scope", quiet)
 		for _, tt := range []struct {
 			arn, want string
 			takes     []string

@@ -138,7 +138,7 @@ func New(store Store, opts *Options) *Guard {
 	if o.Memory == nil {
 		o.Memory = &processMemory{}
 	}
-	if o.Profile == nil && store != nil {
+	if o.Profile == nil {
 		o.Profile = store.Profile(o)
 	}
 	g := &Guard{

@@ -155,7 +155,7 @@ type pmPair struct {
 var pmUndoes = sync.OnceValue(func() map[pmPair]bool {
 	undoes := map[pmPair]bool{}
 	for _, bytes := range []byte{'A', 'B', pmAbsent} {
-		w := &write{call: call{g: New(nil, nil)}, spec: writeSpec{comparesBytes: true}, body: Bytes([]byte{bytes})}
+		w := &write{call: call{g: New(stub{}, nil)}, spec: writeSpec{comparesBytes: true}, body: Bytes([]byte{bytes})}
 		if bytes == pmAbsent {
 			w.spec = deleteSpec(DeleteOptions{})
 		}

@@ -211,7 +211,7 @@ func TestAbsent(t *testing.T) {
 func TestPause(t *testing.T) {
 	for cause, want := range map[error]int{errDown: 10, ErrThrottled: 60, ErrDenied: 1} {
 		n := 1
-		g := New(nil, &Options{Backoff: func(got int) time.Duration {
+		g := New(stub{}, &Options{Backoff: func(got int) time.Duration {
 			if got != n {
 				t.Errorf("%v: wait %d after failure %d", cause, got, n)
 			}
@@ -232,7 +232,7 @@ func TestThrottledBudget(t *testing.T) {
 		most, attempts, warnings int
 	}{{ErrThrottled, 0, 60, 1}, {ErrThrottled, 9, 9, 0}, {ErrThrottled, 70, 70, 1}, {errDown, 20, 20, 0}} {
 		var log bytes.Buffer
-		c := call{g: New(nil, &Options{MaxAttempts: tt.most, Backoff: func(int) time.Duration { return 0 }, Logger: slog.New(slog.NewTextHandler(&log, nil))})}
+		c := call{g: New(stub{}, &Options{MaxAttempts: tt.most, Backoff: func(int) time.Duration { return 0 }, Logger: slog.New(slog.NewTextHandler(&log, nil))})}
 		attempts := 1
 		for c.pause(t.Context(), tt.cause) == nil {
 			attempts++

@@ -20,7 +20,7 @@ func writeWithRandom(random ...uint64) *write {
 	for _, s := range random {
 		b = binary.BigEndian.AppendUint64(b, s)
 	}
-	return &write{call: call{g: New(nil, &Options{Rand: bytes.NewReader(b)})}}
+	return &write{call: call{g: New(stub{}, &Options{Rand: bytes.NewReader(b)})}}
 }
 
 func TestMultipartSizes(t *testing.T) {

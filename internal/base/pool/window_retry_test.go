@@ -9,6 +9,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
 
 // A limitedStore serves a fixed number of concurrent requests, and throttles the rest.
@@ -43,7 +44,7 @@ func TestSlowDown(t *testing.T) {
 	const items, capacity, trip = 20_000, 40, 25 * time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
 		store := limitedStore{slots: make(chan struct{}, capacity), trip: trip}
-		g := engine.New(nil, nil) // only for its retry policy
+		g := engine.New(mems3.Stub{}, nil) // only for its retry policy
 		begun := time.Now()
 		// The window opens fully before the first SlowDown arrives, and then needs three halvings.
 		time.AfterFunc(3*time.Second, func() { store.throttled.Store(0) })

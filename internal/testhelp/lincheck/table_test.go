@@ -90,8 +90,3 @@ func (d *table) UpdateItem(_ context.Context, in *dynamodb.UpdateItemInput, _ ..
 }
 
 func (*table) Options() dynamodb.Options { return dynamodb.Options{} }
-
-// Query finds no events.
-func (*table) Query(context.Context, *dynamodb.QueryInput, ...func(*dynamodb.Options)) (*dynamodb.QueryOutput, error) {
-	return &dynamodb.QueryOutput{}, nil
-}
