@@ -111,7 +111,7 @@ func TestProfileKnowsTheEndpoint(t *testing.T) {
 		if got := store.OnAWS(t.Context()); got != (c.want == "aws") {
 			t.Errorf("%s: OnAWS is %v", name, got)
 		}
-		p, err := store.Profile(engine.Options{RootStore: rootStore, Root: "team"})(t.Context())
+		p, err := store.Profile(rootStore, "team", nil)(t.Context())
 		if err != nil || p.Endpoint != c.want {
 			t.Errorf("%s: %q, %v", name, p.Endpoint, err)
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/url"
 	"regexp"
 	"slices"
@@ -48,21 +49,23 @@ func withStoreTestCure(err error) error {
 // Profile returns the source of the bucket's profile, which describes how the store at the
 // client's endpoint behaves. AWS needs no store test. Any other store needs the test result
 // that s3fence init or s3fence doctor --save has saved, and is refused with
-// [engine.ErrStoreUnsafe] if there is none or the test failed. The profile is under the root of o.
+// [engine.ErrStoreUnsafe] if there is none or the test failed. The parameters are as in
+// [engine.Options].
 //
 // A store is refused too if it has stopped honouring conditions since it was tested. To detect
 // that, the source writes a few tiny objects under .s3fence/staging/check/. It returns
 // [engine.ErrDenied] if the role may not write them.
-func (s *awsAdapter) Profile(o engine.Options) engine.ProfileSource {
-	return explained(s.ProfileFor(o))
+func (s *awsAdapter) Profile(rootStore engine.Store, root string, log *slog.Logger) engine.ProfileSource {
+	return explained(s.ProfileFor(engine.Options{RootStore: rootStore, Root: root, Logger: log}))
 }
 
 // Profile is [awsAdapter.Profile] for a minio-go client.
-func (s *minioAdapter) Profile(o engine.Options) engine.ProfileSource {
-	return explained(s.ProfileFor(o))
+func (s *minioAdapter) Profile(rootStore engine.Store, root string, log *slog.Logger) engine.ProfileSource {
+	return explained(s.ProfileFor(engine.Options{RootStore: rootStore, Root: root, Logger: log}))
 }
 
-// ProfileFor is [awsAdapter.Profile] without the fix in its errors. It logs a warning if a rate limit keeps it from checking
+// ProfileFor is [awsAdapter.Profile] for the root of o, without the fix in its errors.
+// It logs a warning if a rate limit keeps it from checking
 // whether the store has changed. Without o.Logger, the warning goes where the Guard's own warnings about
 // safety go. A Profile in o takes precedence.
 func (s *awsAdapter) ProfileFor(o engine.Options) engine.ProfileSource {

@@ -156,7 +156,7 @@ func TestIgnoredSourceCondition(t *testing.T) {
 		}
 	})
 	s := client{url: server.URL}.aws(t).(*s3store.AWSAdapter)
-	if _, err := s.Profile(engine.Options{})(t.Context()); err != nil {
+	if _, err := s.Profile(nil, "", nil)(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	for etag, want := range map[string]error{`"new"`: nil, `"old"`: engine.ErrPreconditionFailed} {

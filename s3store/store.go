@@ -59,6 +59,7 @@ func guarded(s guard.Store, opts *guard.Options) *guard.Guard {
 	if opts != nil {
 		o = *opts
 	}
-	o.Profile = front.Unseal(s).Profile(engine.Options{Profile: o.Profile, RootStore: front.Unseal(o.RootStore), Root: o.Root, Logger: o.Logger})
+	adapter := front.Unseal(s).(front.Adapter)
+	o.Profile = explained(adapter.ProfileFor(engine.Options{Profile: o.Profile, RootStore: front.Unseal(o.RootStore), Root: o.Root, Logger: o.Logger}))
 	return guard.New(s, &o)
 }

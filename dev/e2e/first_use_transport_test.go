@@ -32,7 +32,7 @@ func TestFirstUseWithATransportThatSignsAgain(t *testing.T) {
 		t.Errorf("Own: %v", err)
 	}
 	store := front.Unseal(s3store.New(client, bucket, nil))
-	source := store.Profile(engine.Options{})
+	source := store.Profile(nil, "", nil)
 	if p, err := source(ctx); err != nil || len(p.Limits)+len(p.TimeLimitedFailed)+len(p.LimitedWritesFailed) > 0 || p.TimeLimited || p.LimitedWrites {
 		t.Errorf("the profile: %+v, %v", p, err)
 	}

@@ -360,7 +360,6 @@ func TestExclusiveRefusals(t *testing.T) {
 			return engine.Profile{Pass: true, TimeLimited: true}, nil
 		}
 		e.is(put(e.guard(&engine.Options{Profile: unproven}), e.token(9), "out/new", nil), engine.ErrStoreUnsafe)
-		e.is(put(engine.New(struct{ engine.Store }{e.store}, nil), e.token(9), "out/new", nil), engine.ErrStoreUnsafe)
 		res, err := e.guard(nil).Put(ctx, e.token(9), "out/new", engine.Bytes(nil), &engine.PutOptions{DryRun: true})
 		if err != nil || res.Waiting == nil || res.Outcome != engine.Created {
 			e.Fatal(res, err)
@@ -542,11 +541,11 @@ func (s undatedMisses) Get(ctx context.Context, key string, o engine.ReadOptions
 }
 
 func TestMakeExclusiveOnOtherStores(t *testing.T) {
-	withoutScopes(t, "a store needs limited deletes and dates", func(e *exclusiveFixture) {
+	withoutScopes(t, "a store needs dates", func(e *exclusiveFixture) {
 		undated := mems3.New()
 		undated.Now = func() time.Time { return time.Time{} }
 		for store, want := range map[engine.Store]error{
-			struct{ engine.Store }{mems3.New()}: engine.ErrStoreUnsafe, undated: engine.ErrStoreUnsafe, undatedMisses{e.store}: nil,
+			undated: engine.ErrStoreUnsafe, undatedMisses{e.store}: nil,
 		} {
 			_, err := engine.New(store, nil).MakeExclusive(e.Context(), "job", owningFolders("out/"))
 			e.is(err, want)

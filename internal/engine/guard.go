@@ -139,7 +139,7 @@ func New(store Store, opts *Options) *Guard {
 		o.Memory = &processMemory{}
 	}
 	if o.Profile == nil {
-		o.Profile = store.Profile(o)
+		o.Profile = store.Profile(o.RootStore, o.Root, o.Logger)
 	}
 	g := &Guard{
 		options:     o,

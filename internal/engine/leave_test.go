@@ -256,7 +256,7 @@ func TestLeftScopeReportsWhatItRemoved(t *testing.T) {
 	}
 	withoutScopes(t, "a worker's tombstone, on a store without limited deletes", func(e *exclusiveFixture) {
 		e.tombstone(e.scopeToken(engine.IssuerID{2}, "many/s3-"+strings.Repeat("0", 32), 1, ""), "key")
-		left, err := engine.New(struct{ engine.Store }{e.store}, nil).Leave(e.Context(), "", "many", jobIssuerID)
+		left, err := engine.New(plainDeleter{e.store}, nil).Leave(e.Context(), "", "many", jobIssuerID)
 		e.is(err, nil)
 		_, err = left.Remove(e.Context(), "key")
 		e.is(err, nil)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -34,7 +35,7 @@ func mayLock() *engine.Options { return &engine.Options{Profile: provenWith(""),
 // A server has a profile, as the Stores of package s3store do.
 type server struct{ *mems3.Store }
 
-func (server) Profile(engine.Options) engine.ProfileSource { return provenWith("") }
+func (server) Profile(engine.Store, string, *slog.Logger) engine.ProfileSource { return provenWith("") }
 
 func (server) Traits() engine.Traits { return engine.Traits{Remote: true} }
 

@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"io"
+	"log/slog"
 )
 
 // InProcess is embedded by a [Store] that has no server, such as the embedded store. It implements the methods
@@ -27,7 +28,7 @@ func (InProcess) Drain(context.Context) {}
 func (InProcess) Outlasts(context.Context, error) bool { return false }
 
 // Profile returns nil.
-func (InProcess) Profile(Options) ProfileSource { return nil }
+func (InProcess) Profile(Store, string, *slog.Logger) ProfileSource { return nil }
 
 // OnAWS returns false.
 func (InProcess) OnAWS(context.Context) bool { return false }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"io"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -49,7 +50,7 @@ type drafted struct {
 }
 
 // Profile implements engine.Store. The bucket's own source would write, to check the store.
-func (*draft) Profile(engine.Options) engine.ProfileSource { return nil }
+func (*draft) Profile(engine.Store, string, *slog.Logger) engine.ProfileSource { return nil }
 
 // Put implements engine.Store. It has one writer, so it checks no condition.
 func (d *draft) Put(_ context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {

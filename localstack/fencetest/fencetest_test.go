@@ -137,7 +137,7 @@ func TestProfileIsValidNowhereElse(t *testing.T) {
 			t.Errorf("got %v, want a refusal with %q", err, want)
 		}
 	}
-	if p, err := front.Unseal(s3store.New(client, bucket, nil)).Profile(engine.Options{})(t.Context()); err != nil || !p.Proven.IsZero() {
+	if p, err := front.Unseal(s3store.New(client, bucket, nil)).Profile(nil, "", nil)(t.Context()); err != nil || !p.Proven.IsZero() {
 		t.Errorf("the profile is not assumed: %+v, %v", p, err)
 	}
 }

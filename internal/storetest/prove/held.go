@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"sync"
 
 	"github.com/s3fence/s3fence/internal/engine"
@@ -26,7 +27,7 @@ type held struct {
 var errLost = errors.New("the response was lost")
 
 // Profile implements engine.Store. Without [Target.Profile], an untested store can be tried.
-func (*held) Profile(engine.Options) engine.ProfileSource { return nil }
+func (*held) Profile(engine.Store, string, *slog.Logger) engine.ProfileSource { return nil }
 
 // Outlasts implements engine.Store. A scenario's lost responses are not an outage.
 func (*held) Outlasts(context.Context, error) bool { return false }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"iter"
+	"log/slog"
 	"strings"
 
 	"github.com/s3fence/s3fence/internal/engine"
@@ -119,7 +120,7 @@ func (b below) Annotated(ctx context.Context, key, versionID string) (bool, erro
 }
 
 // Profile implements engine.Store. The bucket's profile is outside the view.
-func (below) Profile(engine.Options) engine.ProfileSource { return nil }
+func (below) Profile(engine.Store, string, *slog.Logger) engine.ProfileSource { return nil }
 
 // URL implements engine.Store.
 func (b below) URL(key string) string { return b.Store.URL(b.prefix + key) }

@@ -18,7 +18,7 @@ func Guard(store engine.Store, opts *engine.Options) *engine.Guard {
 	if opts != nil {
 		o = *opts
 	}
-	if o.Profile == nil && store.Profile(o) != nil {
+	if o.Profile == nil && store.Profile(nil, "", nil) != nil {
 		o.Profile = Profile
 	}
 	return engine.New(store, &o)

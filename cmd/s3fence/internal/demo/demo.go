@@ -42,7 +42,7 @@ type heldStore struct {
 }
 
 // Profile implements engine.Store. The demo also runs on an untested store.
-func (*heldStore) Profile(engine.Options) engine.ProfileSource { return nil }
+func (*heldStore) Profile(engine.Store, string, *slog.Logger) engine.ProfileSource { return nil }
 
 // Put implements engine.Store. A write is held when the writer has observed the object and
 // decided, and is about to send its request.
