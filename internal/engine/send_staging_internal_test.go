@@ -128,7 +128,6 @@ func TestStagedVersionIsDeleted(t *testing.T) {
 	for _, tt := range []struct {
 		version      string
 		answers      []error // to the HEAD, and to the deletes
-		onlyPlain    bool
 		deletes      string
 		warns, fails bool
 	}{
@@ -138,15 +137,11 @@ func TestStagedVersionIsDeleted(t *testing.T) {
 		{version: "v", answers: []error{nil, errDown}, deletes: "v v"},
 		{version: "v", answers: []error{nil, errDown, errDown}, deletes: "v v", fails: true},
 		{version: "v", answers: []error{nil, ErrDenied}, deletes: "v plain", warns: true},
-		{version: "v", onlyPlain: true, deletes: "plain", warns: true},
+		{version: "v", answers: []error{nil, ErrUnsupported}, deletes: "v plain", warns: true},
 	} {
 		s := &versionedStaging{answeringStore: answeringStore{errs: tt.answers}, version: tt.version}
-		var store Store = s
-		if tt.onlyPlain {
-			store = struct{ Store }{s}
-		}
 		var log strings.Builder
-		c := call{g: New(store, &Options{MaxAttempts: 2, Backoff: func(int) time.Duration { return 0 }, Logger: slog.New(slog.NewTextHandler(&log, nil))})}
+		c := call{g: New(s, &Options{MaxAttempts: 2, Backoff: func(int) time.Duration { return 0 }, Logger: slog.New(slog.NewTextHandler(&log, nil))})}
 		err := c.unstage(t.Context(), "staging/aside")
 		warned := strings.Contains(log.String(), "prefix=s3://here/staging/\n")
 		if strings.Join(s.deletes, " ") != tt.deletes || warned != tt.warns || (err != nil) != tt.fails || c.requests != s.asked {

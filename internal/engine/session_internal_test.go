@@ -104,7 +104,8 @@ func TestSessionThatCannotOpen(t *testing.T) {
 		last int64
 		want error
 	}{{Token{}, 0, ErrMissingToken}, {sessionToken, MaxSequence, ErrInvalid}, {exclusive, 0, ErrStoreUnsafe}} {
-		_, err := New(&answeringStore{}, nil).ResumeSession(t.Context(), tt.tok, &SessionOptions{NoClaim: true, LastSequence: tt.last})
+		sharedOnly := func(context.Context) (Profile, error) { return Profile{Pass: true}, nil }
+		_, err := New(&answeringStore{}, &Options{Profile: sharedOnly}).ResumeSession(t.Context(), tt.tok, &SessionOptions{NoClaim: true, LastSequence: tt.last})
 		if !errors.Is(err, tt.want) {
 			t.Errorf("got %v, want %v", err, tt.want)
 		}
