@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
@@ -43,7 +44,7 @@ func TestFirstRunOfTheGuide(t *testing.T) {
 	t.Parallel()
 	const page = "docs/run.md"
 	a := aTableAccount(t)
-	a.assume(t, a.paste(t, strings.ReplaceAll(blockOf(t, page, "Grant the role", "sh"), "s3://bucket/", a.url)))
+	a.setUpAs(t, page)
 	script := []string{`printf '#!/bin/sh\n` + clientVariable + `=1 exec "$CLIENT" put s3://bucket/reports/today.csv 42\n' >python; chmod +x python; PATH=$PWD:$PATH`}
 	var prints []string
 	for _, title := range []string{"Run the job", "Verify that it is guarded"} {
@@ -56,4 +57,39 @@ func TestFirstRunOfTheGuide(t *testing.T) {
 		}
 	}
 	followAs(t, a.with("CLIENT", testClient(t)), script, prints...)
+}
+
+// setUpAs runs a guide's init command, and gives the role only the policy that the guide then prints.
+func (a account) setUpAs(t *testing.T, page string) {
+	t.Helper()
+	commands := submatch(t, "(?s)```sh\n(s3fence init .*?)```", readDocs(t, page))
+	create, policy, _ := strings.Cut(commands, "\n")
+	followAs(t, a.user, []string{create})
+	a.assume(t, a.paste(t, strings.ReplaceAll(policy, "s3://bucket/", a.url)))
+}
+
+// Each guide's set-up allows its kind of job, with tokens from the table.
+func TestSetUpOfEachGuide(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	for page, job := range map[string]func(*testing.T, account, string){
+		"docs/uploads.md": func(t *testing.T, a account, _ string) {
+			followAs(t, a.user, []string{"ln -s /bin/date export.sh", blockOf(t, "docs/uploads.md", "Take the token before the work", "sh")})
+		},
+		"docs/python.md": func(t *testing.T, a account, url string) { a.inPython(t, url, "") },
+		"docs/go.md": func(t *testing.T, a account, url string) {
+			if err := a.own(t, url, &s3fence.Options{Issuer: a.table(t, "s3fence")}); err != nil {
+				t.Fatal(err)
+			}
+		},
+	} {
+		t.Run(page, func(t *testing.T) {
+			t.Parallel()
+			a := aTableAccount(t)
+			a.setUpAs(t, page)
+			job(t, a, a.url+"reports/")
+			a.assume(t, anyRequest)
+			a.urlInTable(t, a.url+"reports/")
+		})
+	}
 }

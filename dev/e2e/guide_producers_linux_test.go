@@ -12,7 +12,6 @@ import (
 // A writingRecipe is a printed command line that stores the output of a program, the producer, at a URL.
 type writingRecipe struct {
 	line, producer, url string
-	silent              bool // the producer fails before its first byte
 }
 
 // eachWritingRecipe runs a subtest for each such recipe of the manual, the help and the notes.
@@ -35,22 +34,21 @@ func eachWritingRecipe(t *testing.T, test func(*testing.T, writingRecipe)) {
 			line:     blockOf(t, "docs/uploads.md", "Take the token before the work", "sh"),
 			producer: "export.sh", url: "s3://bucket/reports/report.csv",
 		},
-		"uploads with a token": {
-			line: `printf '#!/bin/sh\n./export.sh >$1/report.csv\n' >build.$$; chmod +x build.$$; mv build.$$ build.sh; ` +
-				submatch(t, "(?s)```sh\n(TOKEN=.*?)```", readDocs(t, "docs/uploads.md")),
+		"uploads of generated files": {
+			line:     `printf '#!/bin/sh\n./export.sh >$1/report.csv\n' >build.$$; chmod +x build.$$; mv build.$$ build.sh; ` + generatedUpload(t),
 			producer: "export.sh", url: "s3://bucket/reports/report.csv",
 		},
 		"uploads in a shared scope": {
-			line:     strings.Replace(blockOf(t, "docs/uploads.md", "Take the token before the work", "sh"), "s3://bucket/reports/ ", "uploads ", 1),
-			producer: "export.sh", url: "s3://bucket/reports/report.csv",
+			line:     strings.Replace(submatch(t, `(s3fence put .* -- pg_dump db)`, help), "s3://bucket/dumps/ ", "uploads ", 1),
+			producer: "pg_dump", url: "s3://bucket/dumps/db.dump",
 		},
 		"getting started": {
 			line:     submatch(t, `(?s)(cat >report.sh .*? -- ./report.sh)`, readDocs(t, "docs/getting-started.md")),
 			producer: "date", url: "s3://bucket/daily/report.txt",
 		},
 		"README": {
-			line:     submatch(t, `(\./s3fence run --local demo-store .*\\\n.*')`, readDocs(t, "README.md")),
-			producer: "date", url: "s3://demo/job/date", silent: true,
+			line:     submatch(t, `(\./s3fence run --local demo-store .*\\\n.*) &&`, readDocs(t, "README.md")),
+			producer: "date", url: "s3://demo/job/date",
 		},
 		"note of run":       {line: lineInRunsNote(t), producer: "pg_dump", url: "s3://bucket/dumps/shop.gz"},
 		"dump in the guide": dumpOn("docs/run.md"),
@@ -61,6 +59,12 @@ func eachWritingRecipe(t *testing.T, test func(*testing.T, writingRecipe)) {
 			test(t, r)
 		})
 	}
+}
+
+// generatedUpload returns the guide's command that builds a directory and uploads it.
+func generatedUpload(t *testing.T) string {
+	t.Helper()
+	return submatch(t, `(s3fence run .*\\\n.*build.sh.*)`, readDocs(t, "docs/uploads.md"))
 }
 
 // lineInRunsNote returns the command that run offers after a job without writes, filled in for a dump.
@@ -91,14 +95,10 @@ func TestRecipesWithAFailingProducer(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	eachWritingRecipe(t, func(t *testing.T, r writingRecipe) {
-		failure := "echo half; exit 1"
-		if r.silent {
-			failure = "exit 1"
-		}
 		r.try(t, `
 			recipe 'echo good'
 			s3fence ls -r "${URL%/*}/" >before
-			recipe '`+failure+`' && exit 1
+			recipe 'echo half; exit 1' && exit 1
 			test "$(stored)" = good
 			s3fence ls -r "${URL%/*}/" | diff before -`)
 	})

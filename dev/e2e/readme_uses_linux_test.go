@@ -111,12 +111,12 @@ func main() {
 }
 `
 
-// goSamples returns the lines of the README that create ctx and client, those that then create table and g, and the
+// goSamples returns the README's lines that create ctx and client, the Go guide's that then create table and g, and the
 // reference's sample that needs all of them.
 func goSamples(t *testing.T) (client, table, exclusive string) {
 	t.Helper()
 	client, _, _ = strings.Cut(blockOf(t, "README.md", "Guard a Go program", "go"), "owner, err :=")
-	table, _, _ = strings.Cut(blockOf(t, "README.md", "Use tokens directly", "go"), "token, err :=")
+	table, _, _ = strings.Cut(blockOf(t, "docs/go.md", "Use tokens directly", "go"), "token, err :=")
 	return client, table, blockOf(t, "docs/reference/exclusive.md", "Named scopes", "go")
 }
 
@@ -134,7 +134,7 @@ func dynamoSource(t *testing.T, bucket string) string {
 	handler := submatch(t, `(?ms)^(func handler\(.*?^})`, readDocs(t, "docs/workers/convert.md"))
 	byName := strings.NewReplacer(`"s3://bucket/reports/"`, `"weekly"`, `"reports/total"`, `"totals/total"`).Replace(report)
 	source := fmt.Sprintf(dynamoProgram, handler, client, table, report, byName,
-		client, blockOf(t, "README.md", "Use tokens directly", "go"), client+table, exclusive)
+		client, blockOf(t, "docs/go.md", "Use tokens directly", "go"), client+table, exclusive)
 	source = strings.ReplaceAll(source, "s3://bucket", "s3://"+bucket)
 	name := filepath.Join(t.TempDir(), "main.go")
 	if err := os.WriteFile(name, []byte(strings.ReplaceAll(source, `"bucket"`, `"`+bucket+`"`)), 0o600); err != nil {
@@ -214,7 +214,6 @@ func TestUsesInOneBucket(t *testing.T) {
 	}
 	put := blockOf(t, "README.md", "Guard an upload", "sh")
 	script := strings.Join([]string{
-		blockOf(t, "README.md", "Set up DynamoDB", "sh"),
 		`printf '#!/bin/sh\ndate | s3fence put - s3://bucket/reports/date\n' >python; chmod +x python; PATH=$PWD:$PATH`,
 		blockOf(t, "README.md", "Guard a job", "sh"),
 		`printf '#!/bin/sh\ncat report.csv\n' >export.sh; chmod +x export.sh`,
@@ -232,17 +231,18 @@ func TestUsesInOneBucket(t *testing.T) {
 
 		blockOf(t, "README.md", "Guard a Lambda function", "sh"),
 		`AWS_LAMBDA_RUNTIME_API=$RUNTIME "$PROGRAM" work || true`,
+		submatch(t, "(?m)^(s3fence init --scope uploads .*)", readDocs(t, "docs/uploads.md")),
 		`"$PROGRAM" shared`,
 
 		`"$PROGRAM" by-name`,
 		"s3fence stat s3://bucket/totals/total",
 	}, "\n")
 	followWithPath(t, os.Getenv("PATH"), strings.ReplaceAll(script, "s3://bucket", "s3://"+bucket), env,
-		`reports/date: token 1 `, `reports/report.csv: token 3 `, `reports/after-signal: token 6 `,
+		`reports/date: token 1 `, `exports/report.csv: token 2 `, `reports/after-signal: token 4 `,
 		`interrupting report`, `interrupting tokens`, `status code: 410`, `(?m)^token +6\b`)
 
 	for key, want := range map[string]string{
-		"reports/report.csv": "second\n", "reports/total": "42", "totals/count": "7", "out/count": "7", "out/day": "TUESDAY",
+		"exports/report.csv": "second\n", "reports/total": "42", "totals/count": "7", "out/count": "7", "out/day": "TUESDAY",
 	} {
 		obj, err := client.GetObject(t.Context(), &s3.GetObjectInput{Bucket: &bucket, Key: &key})
 		if err != nil {
@@ -255,17 +255,41 @@ func TestUsesInOneBucket(t *testing.T) {
 		}
 	}
 	counters, err := client.ListObjectsV2(t.Context(), &s3.ListObjectsV2Input{Bucket: &bucket, Prefix: new(".s3fence/counters/")})
-	if err != nil || len(counters.Contents) != 1 {
-		t.Fatalf("want only the job's pointer in the bucket: %+v, %v", counters, err)
+	if err != nil || len(counters.Contents) != 2 {
+		t.Fatalf("want only the pointers of the job and the upload in the bucket: %+v, %v", counters, err)
 	}
-	pointer, err := client.GetObject(t.Context(), &s3.GetObjectInput{Bucket: &bucket, Key: counters.Contents[0].Key})
-	if err != nil {
-		t.Fatal(err)
+	for _, counter := range counters.Contents {
+		pointer, err := client.GetObject(t.Context(), &s3.GetObjectInput{Bucket: &bucket, Key: counter.Key})
+		if err != nil {
+			t.Fatal(err)
+		}
+		text, err := io.ReadAll(pointer.Body)
+		pointer.Body.Close()
+		if !strings.Contains(string(text), `:table/s3fence"`) {
+			t.Errorf("the bucket has a counter: %s, %v", text, err)
+		}
 	}
-	defer pointer.Body.Close()
-	if text, err := io.ReadAll(pointer.Body); !strings.Contains(string(text), `:table/s3fence"`) {
-		t.Errorf("the bucket has a counter: %s, %v", text, err)
-	}
+}
+
+// Two machines run the README's upload concurrently, including its set-up. Both succeed, and the later export
+// remains. An export that fails changes nothing.
+func TestREADMEUploadOnTwoMachines(t *testing.T) {
+	t.Parallel()
+	u := anUploader(t).asAdmin()
+	upload := strings.ReplaceAll(blockOf(t, "README.md", "Guard an upload", "sh"), "s3://bucket/", u.url)
+	followWithPath(t, os.Getenv("PATH"), `
+		printf '#!/bin/sh\necho $NAME | tee -a order; until [ -e go ]; do sleep 0.05; done; [ $NAME != broken ]\n' >export.sh
+		chmod +x export.sh
+		NAME=one sh -ec "$UPLOAD" 2>one.log & one=$!
+		NAME=two sh -ec "$UPLOAD" 2>two.log & two=$!
+		trap 'cat one.log two.log' EXIT
+		until [ -s order ] && grep 'waiting.*lease\|lease.*waiting' one.log two.log; do kill -0 $one; kill -0 $two; sleep 0.05; done
+		touch go
+		wait $one
+		wait $two
+		last=$(sed -n 2p order)
+		NAME=broken sh -ec "$UPLOAD" && exit 1
+		test "$(s3fence cat $OBJECT)" = "$last"`, u.with("UPLOAD", upload, "OBJECT", u.url+"exports/report.csv").environ())
 }
 
 // The README's commands that check a bucket work on a new one.

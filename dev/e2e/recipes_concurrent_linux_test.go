@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -44,7 +44,7 @@ func (s *story) wantObject(key, want string) {
 func TestUploadersTakeTurns(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	upload := submatch(t, `(?m)^(s3fence run .*)$`, readDocs(t, "docs/uploads.md"))
+	upload := blockOf(t, "docs/uploads.md", "Upload finished files", "sh")
 	s := newStory(t)
 	uploader := func(name string, paused bool) machine {
 		m := s.steppedMachine(paused)
@@ -71,17 +71,6 @@ func TestUploadersTakeTurns(t *testing.T) {
 	s.steppedMachine(false).start("sh", "-c", upload).end(1)
 	uploader("last", false).start("sh", "-c", upload).end(0)
 	s.wantObject("both", "last")
-}
-
-// arrayRecipes returns the entry point with a prefix for each index, the submission, and its entry point.
-func arrayRecipes(t *testing.T) (ownPrefix, submit, oneToken string) {
-	t.Helper()
-	section := submatch(t, `(?s)\n### Array and indexed jobs\n(.*?)\n## `, readDocs(t, "docs/recipes/README.md"))
-	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1)
-	if len(blocks) != 3 {
-		t.Fatalf("the recipe has %d blocks", len(blocks))
-	}
-	return blocks[0][1], blocks[1][1], blocks[2][1]
 }
 
 // child starts a child of an array job, which writes text to INDEX/part.
@@ -116,7 +105,7 @@ func (s *story) runArray(entryPoint, text string, env ...string) {
 func TestRecipeArrayWithAPrefixForEachIndex(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	entryPoint, _, _ := arrayRecipes(t)
+	entryPoint := recipe(t, "### Array and indexed jobs", "sh")
 	s := newStory(t)
 	s.runArray(entryPoint, "monday")
 	s.steppedMachine(false).child(entryPoint, 1, "broken", "CODE=3").end(3)
@@ -134,13 +123,12 @@ func TestRecipeArrayWithAPrefixForEachIndex(t *testing.T) {
 func TestRecipeArrayWithOneToken(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	_, submission, entryPoint := arrayRecipes(t)
+	deploy, replica := replicaCommands(t)
+	forArray := strings.NewReplacer("/state/", "/reports/", "python service.py", `"$@"`).Replace
+	submission, entryPoint := "set -e\n"+forArray(deploy)+`echo "TOKEN=$TOKEN"`, "#!/bin/sh\n"+forArray(replica)
 	s := newStory(t)
 	submitter := s.steppedMachine(false)
-	s.write(filepath.Join(submitter.dir, "aws"), "#!/bin/sh\necho \"$@\"\n")
-	submit := func() string {
-		return "TOKEN=" + submatch(t, `environment=\[\{name=TOKEN,value=([\w:/.%+-]+)\}\]`, submitter.start("sh", "-c", submission).end(0))
-	}
+	submit := func() string { return strings.TrimSpace(submitter.start("sh", "-c", submission).end(0)) }
 	monday := submit()
 	s.runArray(entryPoint, "monday", monday)
 	s.steppedMachine(false).child(entryPoint, 1, "broken", monday, "CODE=3").end(3)

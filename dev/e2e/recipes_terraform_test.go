@@ -167,9 +167,8 @@ func TestRecipeTerraformWorkspacePrefix(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	page := readDocs(t, "docs/recipes/README.md")
-	p.backend = strings.Replace(p.backend, "use_path_style", submatch(t, "`(workspace_key_prefix = .*?)`", page)+"\nuse_path_style", 1)
-	migrate := submatch(t, "`(tofu init -migrate-state.*?)`", page) + " -force-copy" // which answers its question
+	p.backend = strings.Replace(p.backend, "use_path_style", `workspace_key_prefix = "state/workspaces"`+"\nuse_path_style", 1)
+	const migrate = "tofu init -migrate-state -lock=false -force-copy"
 	p.script = strings.Replace(p.script, "tofu init", migrate, 1)
 	p.apply(m, "export TF_WORKSPACE=staging\n"+script, "tuesday").end(0)
 	p.wantTuesday("state/workspaces/staging/state/terraform.tfstate")

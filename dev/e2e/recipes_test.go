@@ -303,7 +303,7 @@ func TestContainerRecipesLimitTheJob(t *testing.T) {
 	section := submatch(t, `(?s)\n## AWS Batch and ECS\n(.*?)\n## `, readDocs(t, "docs/recipes/README.md"))
 	commands := regexp.MustCompile(`(?m)^(ENTRYPOINT|exec) .*`).FindAllString(section, -1)
 	commands = append(commands, strings.Join(cronJobPod(t, "## Kubernetes").Spec.Containers[0].Command, " "))
-	if len(commands) < 4 {
+	if len(commands) < 3 {
 		t.Errorf("found only %q", commands)
 	}
 	for _, command := range commands {

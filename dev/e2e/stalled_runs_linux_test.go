@@ -37,7 +37,6 @@ program build.sh 'work >"$1/report.csv"'
 program job 'trap "" TERM; text=$(work); ` + clientVariable + `=1 exec "$CLIENT" deaf put s3://bucket/reports/report.csv "$text"'
 program python 'exec job'
 program kubectl 'echo leader $BUILD'
-program aws 'for last; do :; done; echo "$last" | sed "s/.*value=//; s/}]//" >token.$BUILD'
 export PATH="$PWD:$PATH" IDENTITY=leader
 `
 
@@ -156,20 +155,25 @@ func waysToWrite(t *testing.T) map[string]wayToWrite {
 		uploads         = "docs/uploads.md"
 		reports, report = "s3://bucket/reports/", "reports/report.csv"
 		workers         = "docs/workers.md"
+		stallsBefore    = "a script that stalls before this command is not protected"
 		plainPut        = "a script that downloads, changes and uploads an object can undo another run's update"
 		handlers        = "If two handlers read and change the same output, one update can be lost"
 		upload          = `echo $DAY | ` + clientVariable + `=1 "$CLIENT" upload s3://bucket/in/day` + "\n"
 	)
 	line := func(page, pattern string) string { return submatch(t, "(?m)^("+pattern+".*)$", readDocs(t, page)) }
-	fromCommand := blockOf(t, uploads, "Take the token before the work", "sh")
-	_, submission, entryPoint := arrayRecipes(t)
+	help := helpExamples(t, "put")["s3fence put"]
+	fromCommand := strings.NewReplacer("/dumps/", "/reports/", "db.dump", "report.csv").Replace(submatch(t, `(s3fence put .* -- pg_dump db)`, help))
+	plain := strings.Replace(submatch(t, `(s3fence put --scope \S+ report.csv \S+/today.csv)`, help), "today", "report", 1)
+	deploy, replica := replicaCommands(t)
 	container := cronJobPod(t, "## Kubernetes").Spec.Containers[0]
 	var ecs []string
 	if err := json.Unmarshal([]byte(submatch(t, `ENTRYPOINT (.*)`, recipe(t, "## AWS Batch and ECS", "dockerfile"))), &ecs); err != nil {
 		t.Fatal(err)
 	}
 	return map[string]wayToWrite{
-		"put --from-command": {script: blockOf(t, "README.md", "Guard an upload", "sh"), key: report},
+		"the README's upload":          {script: blockOf(t, "README.md", "Guard an upload", "sh"), key: "exports/report.csv", lease: "s3://bucket/exports/"},
+		"an upload of generated files": {script: generatedUpload(t), key: report, lease: reports},
+		"put --from-command":           {script: fromCommand, key: report},
 		"put --from-command in a file's scope": {
 			script: strings.Replace(fromCommand, reports+" ", reports+"report.csv ", 1), key: report,
 		},
@@ -177,18 +181,20 @@ func waysToWrite(t *testing.T) map[string]wayToWrite {
 			setUp: line(uploads, "s3fence init --scope uploads"), script: strings.Replace(fromCommand, reports+" ", "uploads ", 1), key: report,
 			page: uploads, losesUpdates: "If two runs read and change the same object, both can succeed, and one update is lost",
 		},
-		"put --token": {script: submatch(t, "(?s)```sh\n(TOKEN=.*?)```", readDocs(t, uploads)), key: report},
+		"put --token": {
+			script: strings.NewReplacer("python report.py", "work >report.csv", "today", "report").Replace(submatch(t, `(?s)(TOKEN=.*?today.csv)`, help)),
+			key:    report,
+		},
 		"plain put": {
-			script: "mkdir out; work >report.csv; cp report.csv out\n" + blockOf(t, uploads, "Upload finished files", "sh"), key: report,
-			page: uploads, unprotected: "a script that stalls before its upload is not protected", losesUpdates: plainPut,
+			script: "work >report.csv\n" + plain, key: report,
+			page: uploads, unprotected: stallsBefore, losesUpdates: plainPut,
 		},
 		"plain put with an exported token": {
-			script: "S3FENCE_TOKEN=$(s3fence token issue --scope " + reports + "); export S3FENCE_TOKEN; work >report.csv\n" +
-				line(uploads, `s3fence put --scope \S+ report.csv`), key: report,
+			script: "S3FENCE_TOKEN=$(s3fence token issue --scope " + reports + "); export S3FENCE_TOKEN; work >report.csv\n" + plain, key: report,
 		},
 		"uploaders that take turns": {
-			script: "mkdir out; work >out/report.csv\n" + line(uploads, "s3fence run"), key: report,
-			page: uploads, unprotected: "A machine that stalls before this command is not protected", losesUpdates: plainPut,
+			script: "mkdir out; work >out/report.csv\n" + blockOf(t, uploads, "Upload finished files", "sh"), key: report,
+			page: uploads, unprotected: stallsBefore, losesUpdates: plainPut,
 		},
 
 		"run":                    {script: blockOf(t, "README.md", "Guard a job", "sh"), key: report, lease: reports},
@@ -206,8 +212,8 @@ func waysToWrite(t *testing.T) map[string]wayToWrite {
 				AWS_ENDPOINT_URL_S3=$(grep -o -m 1 'http://[0-9.:]*[0-9]' served) AWS_SHARED_CREDENTIALS_FILE=credentials job`,
 			key: report, lease: reports,
 		},
-		"an array job with one token": {script: submission + "TOKEN=$(cat token.$BUILD); set -- job\n" + entryPoint, key: report},
-		"a Kubernetes Lease":          {script: recipe(t, "## A Kubernetes Lease", "sh"), key: report},
+		"replicas with one token": {script: strings.ReplaceAll(deploy+replica, "/state/", "/reports/"), key: report},
+		"a Kubernetes Lease":      {script: recipe(t, "## A Kubernetes Lease", "sh"), key: report},
 		"a deploy": {
 			script: "mkdir dist; work >dist/index.html\n" +
 				strings.NewReplacer("--number 1", "--number $BUILD", "s3://www/", "s3://bucket/www/").Replace(line("docs/pipelines.md", "s3fence sync")),

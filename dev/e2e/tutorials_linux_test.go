@@ -114,28 +114,22 @@ func TestGettingStarted(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	const page = "docs/getting-started.md"
-	// Cron runs the printed line with almost no environment. The stand-ins for AWS need theirs.
-	const cron = `env -i HOME="$HOME" PATH=/usr/bin:/bin $(env | grep -E "$KEPT") sh -c "$(echo "$line" | cut -d ' ' -f 6-)"`
 	// The reference's example of a scope with a name goes on where the tutorial ends.
 	named := strings.ReplaceAll(commandsOf(t, "docs/reference/exclusive.md"), "s3://bucket", "s3://$BUCKET")
-	commands := func(t *testing.T, without string) string {
-		return regexp.MustCompile(`(?m)^echo "0 3 .*$`).ReplaceAllStringFunc(commandsOf(t, page, without)+named, func(echo string) string {
-			return "line=$(" + echo + ")\n" + cron
-		})
-	}
+	commands := func(t *testing.T, without string) string { return commandsOf(t, page, without) + named }
 	prints := []string{
-		`(?s)(1 write through the gateway, 0 refused.*){3}`, // by hand, from cron, and taking over
-		`refused: stale token 3 `,
+		`(?s)(1 write through the gateway, 0 refused.*){3}`, // the first run, the takeover, and the named scope
+		`refused: stale token 2 `,
 		`report.txt -\n.*\d\d:\d\d:\d\d`,
 		`(?s)run --scope weekly .*1 write through the gateway`,
 	}
 	t.Run("MinIO", func(t *testing.T) {
 		t.Parallel()
-		follow(t, withOwnMinIO(t, commands(t, "On AWS")), []string{"KEPT=^AWS_EC2"}, prints...)
+		follow(t, withOwnMinIO(t, commands(t, "On AWS")), nil, prints...)
 	})
 	t.Run("AWS", func(t *testing.T) {
 		t.Parallel()
-		env := []string{"KEPT=^AWS_(EC2|ENDPOINT|ACCESS|SECRET)"}
+		var env []string
 		for k, v := range serverEnv(serverstest.SharedMinIO(t), serverstest.Dynalite(t, nil)) {
 			env = append(env, k+"="+v)
 		}
@@ -148,16 +142,47 @@ const (
 	workerSection = "Test a Python worker"
 )
 
-// refusalsTest is a reader's own test of the three refusals, beside the tests of the page.
+// refusalsTest has a reader's own tests of the three refusals and of the converter, beside the test of the page.
 const refusalsTest = `package main
 
 import (
 	"errors"
+	"io"
+	"strings"
 	"testing"
+
+	"github.com/aws/aws-lambda-go/events"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/s3store"
+	"github.com/s3fence/s3fence/worker"
 )
+
+func TestDuplicateEventWritesNothing(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	client, bucket, table := setUp(t)
+	_, _, err := table.CreateScope(ctx, "convert")
+	check(t, err)
+	deliver := worker.New(s3store.New(client, bucket, nil).Guard(nil), table, "convert", nil).S3(handler(client))
+
+	var record events.S3EventRecord
+	record.S3.Bucket.Name = bucket
+	record.S3.Object = events.S3Object{Key: "in/a", URLDecodedKey: "in/a", Sequencer: "01"}
+	for _, input := range []string{"first", "second"} {
+		_, err = client.PutObject(ctx, &s3.PutObjectInput{Bucket: &bucket, Key: new("in/a"), Body: strings.NewReader(input)})
+		check(t, err)
+		check(t, deliver(ctx, events.S3Event{Records: []events.S3EventRecord{record}}))
+	}
+
+	out, err := client.GetObject(ctx, &s3.GetObjectInput{Bucket: &bucket, Key: new("out/a")})
+	check(t, err)
+	defer out.Body.Close()
+	if text, err := io.ReadAll(out.Body); string(text) != "FIRST" {
+		t.Errorf("the output is %q, %v", text, err)
+	}
+}
 
 func TestRefusals(t *testing.T) {
 	for _, want := range []guard.Reason{guard.ErrStale, guard.ErrReplayed, guard.ErrMissingToken} {

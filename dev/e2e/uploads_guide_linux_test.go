@@ -35,32 +35,37 @@ func TestUploadsGuide(t *testing.T) {
 	for _, m := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(readDocs(t, "docs/uploads.md"), -1) {
 		blocks = append(blocks, m[1])
 	}
-	if len(blocks) != 8 {
+	if len(blocks) != 6 {
 		t.Fatalf("the page has %d blocks of commands", len(blocks))
 	}
-	early, token, folder, turns, file, leave, shared, adopt := blocks[0], blocks[1], blocks[2], blocks[3], blocks[4], blocks[5], blocks[6], blocks[7]
+	setUp, output, generated, finished, file, shared := blocks[0], blocks[1], blocks[2], blocks[3], blocks[4], blocks[5]
 	followAs(t, anUploader(t).asAdmin(), []string{
 		`mkdir out; printf '#!/bin/sh\necho $DAY\n' >export.sh; chmod +x export.sh`,
 		`printf '#!/bin/sh\necho $DAY >$1/built.csv\n' >build.sh; chmod +x build.sh`,
 		"echo before >out/old.csv",
 		"aws s3 cp out/old.csv s3://bucket/up/a.csv",
 		"aws s3 cp out/old.csv s3://bucket/in/old.csv",
-		"for DAY in monday tuesday; do export DAY; ./export.sh | tee report.csv a.csv b.csv",
-		early, token, folder, turns, file, shared, adopt,
+		setUp,
+		"for DAY in monday tuesday; do export DAY; ./export.sh >a.csv",
+		output, generated, finished, file, shared,
 		"done",
 		`for key in reports/report.csv up/a.csv in/a.csv reports/built.csv; do test "$(aws s3 cp s3://bucket/$key -)" = tuesday; done`,
+		"s3fence status --json --scope s3://bucket/up/a.csv | grep :table/s3fence",
+		"s3fence put --scope s3://bucket/up/b.csv a.csv s3://bucket/up/b.csv",
+		"s3fence rm --scope s3://bucket/up/b.csv s3://bucket/up/b.csv",
 		`test "$(aws s3 ls --recursive s3://bucket/.s3fence/ | grep -c /up/b.csv/)" = 3`,
 
 		// Equal bytes wait in the shared scope, and not in a file's.
 		"s3fence put --scope uploads a.csv s3://bucket/in/a.csv",
 		"s3fence put --no-wait --scope uploads a.csv s3://bucket/in/a.csv && exit 1 || test $? = 15",
-		"s3fence put --no-wait --scope uploads a.csv s3://bucket/in/old.csv && exit 1 || test $? = 15",
+		"s3fence put --no-wait --adopt --scope uploads a.csv s3://bucket/in/old.csv && exit 1 || test $? = 15",
 		"for n in 1 2 3; do s3fence put --no-wait --scope s3://bucket/up/a.csv a.csv s3://bucket/up/a.csv; done",
 
 		"s3fence init --scope s3://bucket/up/c.csv",
 		`s3fence put --token "$(s3fence token issue --scope s3://bucket/up/c.csv)" a.csv s3://bucket/up/c.csv`,
 		"s3fence put --scope s3://bucket/up/ a.csv s3://bucket/up/a.csv && exit 1",
-		leave,
+		"s3fence leave --yes -r s3://bucket/up/",
+		"s3fence init --scope s3://bucket/up/",
 		"s3fence put --scope s3://bucket/up/ a.csv s3://bucket/up/a.csv",
 	}, `this bucket does not encrypt with KMS by default: .* third write of identical content`, `anonymous readers`)
 }
