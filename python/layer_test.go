@@ -24,7 +24,7 @@ func TestLayers(t *testing.T) {
 	if !*crossBuild {
 		t.Skip("it compiles the command for another architecture: ./test install")
 	}
-	page, err := os.ReadFile("../docs/workers/python-layer.md")
+	page, err := os.ReadFile("../docs/workers.md")
 	block := regexp.MustCompile("```sh\n([^`]*pip wheel[^`]*)```").FindSubmatch(page)
 	if block == nil {
 		t.Fatalf("the guide has no packaging commands: %v", err)

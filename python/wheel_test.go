@@ -75,7 +75,7 @@ func TestTypes(t *testing.T) {
 
 // layerFlags returns the flags of pip in the workers guide, for this machine.
 func layerFlags(t *testing.T) []string {
-	page, err := os.ReadFile("../docs/workers/python-layer.md")
+	page, err := os.ReadFile("../docs/workers.md")
 	line := regexp.MustCompile(`(?s)pip install --target \S+ (.*?) \S+/s3fence-\*\.whl`).FindSubmatch(page)
 	if line == nil {
 		t.Fatalf("the guide has no line for pip: %v", err)

@@ -56,9 +56,9 @@ func numberIn(t *testing.T, page, pattern string) int {
 	return n
 }
 
-// withConverterQueue runs a subtest on a fake clock, with the settings that the converter's page recommends.
+// withConverterQueue runs a subtest on a fake clock, with the settings that the guide recommends.
 func withConverterQueue(t *testing.T, name string, test func(*converterQueue)) {
-	const page = "docs/workers/convert.md"
+	const page = "docs/workers.md"
 	t.Run(name, func(t *testing.T) {
 		t.Parallel()
 		synctest.Test(t, func(t *testing.T) {
@@ -200,24 +200,21 @@ func (q *converterQueue) want(output string, deadLetters int) {
 	})
 }
 
-// The errors that the page on waits quotes, in its order.
+// The fixes that the page on waits gives.
 const (
 	retryLater = iota
 	waitInside
 )
 
-// wantQuotedError checks that the last error matches this one of the page's quotations, and no other.
+// wantQuotedError checks that the last error has the words that the page quotes only if the write must wait inside
+// the invocation.
 func (q *converterQueue) wantQuotedError(want int) {
 	q.Helper()
 	page, err := os.ReadFile("../docs/workers/waits.md")
 	check(q.T, err)
-	quotations := regexp.MustCompile("```text\n(.*)").FindAllStringSubmatch(string(page), -1)
-	variable := regexp.MustCompile(` ?… ?|\d{4}-\S+Z`)
-	for _, n := range []int{retryLater, waitInside} {
-		pattern := variable.ReplaceAllString(regexp.QuoteMeta(quotations[n][1]), ".*")
-		if regexp.MustCompile(pattern).MatchString(q.lastError.Error()) != (n == want) {
-			q.Errorf("the page sends a reader to the wrong fix for: %v", q.lastError)
-		}
+	words := regexp.MustCompile("If the error says `(.*?)`").FindStringSubmatch(string(page))[1]
+	if strings.Contains(q.lastError.Error(), words) != (want == waitInside) {
+		q.Errorf("the page sends a reader to the wrong fix for: %v", q.lastError)
 	}
 }
 

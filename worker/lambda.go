@@ -27,6 +27,15 @@ import (
 // [guard.ErrStale]. Return that error instead of retrying the write: handle is immediately called again
 // for the same record, and that second call can write the key. Both calls share the record's maps and
 // slices, so handle must not change them.
+//
+// That order has exceptions. It does not apply to records without a partition key. If a record's timestamp
+// is more than 5 seconds before that of an earlier record in its shard, the worker assumes that the stream
+// was recreated, and orders the two records by token alone.
+//
+// Enhanced fan-out has two more. A new consumer has a new ARN, so it may give old records new tokens, and
+// overwrite newer output until it has caught up. And if Lambda splits an aggregated record across two
+// batches, the second batch looks like a redelivery, so a key may keep the first batch's output without
+// an error. To prevent that, write each user record to its own key, or turn off aggregation.
 func (w *Worker) Kinesis(
 	handle func(context.Context, *Job, events.KinesisEventRecord) error,
 ) BatchHandler[events.KinesisEvent, events.KinesisEventResponse] {
@@ -83,6 +92,9 @@ func (w *Worker) DynamoDB(
 //
 // Each record is an event, identified by its cluster, topic, partition, offset and timestamp. A
 // self-managed cluster has no stable name, so the record's key and value are used instead.
+//
+// A producer with a wrong clock can make its partition look recreated: see [Worker.Kinesis]. If you
+// recreate a topic with its old records, give it a new name. Lambda's queue mode is not supported.
 func (w *Worker) Kafka(
 	token func(events.KafkaRecord) (guard.Token, error), handle func(context.Context, *Job, events.KafkaRecord) error,
 ) Handler[events.KafkaEvent] {
@@ -122,9 +134,11 @@ func (w *Worker) Kafka(
 
 // EventBridge returns a Lambda handler for events from a bus or a schedule. Each event is identified by its id.
 // The events "Object Created" and "Object Deleted" keep their order as the notifications of [Worker.S3] do.
+// Unlike that method, this one does not skip the events about s3fence's own objects.
 //
-// Do not give the rule or schedule a constant input, which replaces the event. [Handler.Invoke] refuses a
-// payload that lacks an id, a source, a detail-type or a time.
+// Do not use a constant input, an input transformer or a raw event, which replace the event's id, and do not
+// let the bus send arrays of events. [Handler.Invoke] refuses a payload that lacks an id, a source, a
+// detail-type or a time.
 func (w *Worker) EventBridge(handle func(context.Context, *Job, events.EventBridgeEvent) error) Handler[events.EventBridgeEvent] {
 	return func(ctx context.Context, e events.EventBridgeEvent) error {
 		ctx, cancel := withReserve(ctx)

@@ -27,14 +27,14 @@ func TestManualPrintsTheseHandlers(t *testing.T) {
 		return strings.Join(strings.Fields(string(b)), " ")
 	}
 	var manual string
-	for _, page := range []string{"workers/fifo.md", "workers/versions.md", "workers/update.md", "reference/events.md"} {
+	for _, page := range []string{"workers.md", "workers/versions.md", "workers/update.md", "reference/events.md"} {
 		manual += text("../docs/" + page)
 	}
 	source, err := os.ReadFile("manual_test.go")
 	check(t, err)
 	bodies := regexp.MustCompile(`(?ms)^func [a-z][^\n]*\{$(.*?)^\}`).FindAllSubmatch(source, -1)
-	if len(bodies) != 7 {
-		t.Errorf("found %d handlers, want 7", len(bodies))
+	if len(bodies) != 5 {
+		t.Errorf("found %d handlers, want 5", len(bodies))
 	}
 	for _, body := range bodies {
 		want := strings.TrimSuffix(strings.Join(strings.Fields(string(body[1])), " "), " return handler")
@@ -91,30 +91,6 @@ func writeIndex(ctx context.Context, job *worker.Job, m events.SQSMessage) error
 	return err
 }
 
-func writeStatus(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
-	status := func(text string) error {
-		ctx := context.WithoutCancel(ctx) // work may have timed out
-		for range 3 {
-			job, err := job.Fresh(ctx)
-			if err != nil {
-				return err
-			}
-			res, err := job.Put(ctx, "status/"+m.MessageId, guard.Bytes([]byte(text+"\n# "+job.Stamp())), nil)
-			if text != "DONE" || res.Outcome != worker.Kept {
-				return err
-			}
-		}
-		return errors.New("other deliveries keep writing the status")
-	}
-	if err := status("RUNNING"); err != nil {
-		return err
-	}
-	if err := work(ctx); err != nil { // your code
-		return errors.Join(err, status("FAILED"))
-	}
-	return status("DONE")
-}
-
 func addToSet(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
 	_, err := job.Update(ctx, "seen.json", func(old []byte, stamp string) ([]byte, error) {
 		set := struct {
@@ -141,15 +117,4 @@ func publishExport(ctx context.Context, job *worker.Job, m events.SQSMessage) er
 	sum := fmt.Appendf(nil, "%x", sha256.Sum256(data))
 	_, err := job.Publish(ctx, "export", []publish.File{file("data.csv", data), file("data.sha256", sum)}, nil)
 	return err
-}
-
-func consumeInput(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
-	input, err := readInput(ctx, m.Body) // your code; a redelivery may find nothing
-	if err != nil {
-		return err
-	}
-	if _, err := job.Put(ctx, "done/"+m.Body, guard.Bytes(input), nil); err != nil {
-		return err
-	}
-	return deleteInput(ctx, m.Body)
 }

@@ -68,6 +68,12 @@ const (
 	// derives a sequencer from a timestamp that it takes before it locks the key. The output of the
 	// overwritten upload then remains. The worker logs one warning if it gets an event from MinIO.
 	//
+	// A restore event repeats the sequencer of the object's upload, so it cannot replace that upload's output.
+	// On MinIO, neither can a change of tags or object locks. Ceph derives sequencers from its gateways' clocks,
+	// so keep those synchronised. A recreated bucket or queue may start with lower numbers, so write to new
+	// output keys. Never send the Lambda console's sample S3 event for a real key: its sequencer is higher than
+	// real ones, so all later events for that key would be [Superseded].
+	//
 	// Events of other sources, and events without an order (AWS's notification about tags, a
 	// message of a standard queue), get their numbers from the issuer.
 	OrderBySource

@@ -131,7 +131,7 @@ func dynamoSource(t *testing.T, bucket string) string {
 	t.Helper()
 	report := blockOf(t, "README.md", "Guard a Go program", "go")
 	client, table, exclusive := goSamples(t)
-	handler := submatch(t, `(?ms)^(func handler\(.*?^})`, readDocs(t, "docs/workers/convert.md"))
+	handler := submatch(t, `(?ms)^(func handler\(.*?^})`, readDocs(t, "docs/workers.md"))
 	byName := strings.NewReplacer(`"s3://bucket/reports/"`, `"weekly"`, `"reports/total"`, `"totals/total"`).Replace(report)
 	source := fmt.Sprintf(dynamoProgram, handler, client, table, report, byName,
 		client, blockOf(t, "docs/go.md", "Use tokens directly", "go"), client+table, exclusive)

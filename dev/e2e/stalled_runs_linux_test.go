@@ -127,14 +127,18 @@ func buildStalledPrograms(t *testing.T) string {
 	t.Helper()
 	client, table, exclusive := goSamples(t)
 	functions := submatch(t, `(?ms)^(func Write\(.*?^})`, readDocs(t, "docs/go.md"))
-	for _, page := range []string{"fifo", "versions", "update"} {
+	for name, program := range map[string]string{
+		"fifo":     blockOf(t, "docs/workers.md", "FIFO messages", "go"),
+		"versions": readDocs(t, "docs/workers/versions.md"),
+		"update":   readDocs(t, "docs/workers/update.md"),
+	} {
 		functions += "\n" + strings.NewReplacer(
-			"func main(", "func "+page+"(", `"reports"`, `"bucket"`, "lambda.Start(", "deliver(",
+			"func main(", "func "+name+"(", "lambda.Start(", "deliver(",
 			"job.Stamp()", "afterWork(job.Stamp())", "= stamp", "= afterWork(stamp)",
-		).Replace(submatch(t, `(?ms)^(func main\(.*?^})`, readDocs(t, "docs/workers/"+page+".md")))
+		).Replace(submatch(t, `(?ms)^(func main\(.*?^})`, program))
 	}
 	source := fmt.Sprintf(stalledPrograms, functions,
-		submatch(t, `(?ms)^(func handler\(.*?^})`, readDocs(t, "docs/workers/convert.md"))+"\n"+
+		submatch(t, `(?ms)^(func handler\(.*?^})`, readDocs(t, "docs/workers.md"))+"\n"+
 			submatch(t, `(?ms)^(func process\(.*?^func rewrite\(.*?^})`, readDocs(t, "docs/workers/own-output.md")),
 		client+table,
 		strings.Replace(exclusive, `[]byte("7")`, "work()", 1))

@@ -40,13 +40,7 @@ func reportsWorker(l *localstack.Local, replay string) *worker.Worker {
 	return worker.New((*guard.Guard)(engine.New(front.Unseal(l.Store("reports")), nil)), l, "reports", &worker.Options{Logger: slog.New(slog.DiscardHandler), Replay: replay})
 }
 
-// workerCure returns the line of a page of the reference that runs command.
-func workerCure(t *testing.T, command string) string {
-	t.Helper()
-	return submatch(t, "(?m)^(s3fence "+command+" .*)", readDocs(t, "docs/reference/events.md"))
-}
-
-// An event that is older than an adoption fails, until the manual's command has run.
+// An event that is older than an adoption fails, until the key has been written with a newer token.
 func TestWorkerCureAfterAnAdoption(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
@@ -75,7 +69,7 @@ func TestWorkerCureAfterAnAdoption(t *testing.T) {
 		t.Fatal(err)
 	}
 	deliver("", engine.ErrStale)
-	shell("echo right >today.txt\n" + workerCure(t, "put"))
+	shell("echo right >today.txt\ns3fence put --scope reports today.txt s3://reports/today.txt")
 	deliver(worker.Superseded, nil)
 }
 
@@ -98,6 +92,6 @@ func TestWorkerCureBeforeAReplay(t *testing.T) {
 	}
 	deliver("", 2, engine.Created)
 	deliver("first", 1, worker.Superseded)
-	shell(workerCure(t, "rm"))
+	shell(submatch(t, "`(s3fence rm [^`]*)`", readDocs(t, "docs/reference/events.md")))
 	deliver("second", 1, engine.Replaced)
 }

@@ -17,7 +17,7 @@ import (
 func TestLambdaExampleCompiles(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	source := submatch(t, "(?s)## In Go.*?```go\n(.*?)```", readDocs(t, "docs/workers/fifo.md"))
+	source := submatch(t, "(?s)## FIFO messages.*?```go\n(.*?)```", readDocs(t, "docs/workers.md"))
 	if strings.Contains(source, "SSE") {
 		t.Error("it names an encryption")
 	}
@@ -61,7 +61,7 @@ var handle = map[string]func(context.Context, *worker.Job, events.SQSMessage) er
 func TestManualsHandlerTest(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	page := readDocs(t, "docs/workers/fifo.md")
+	page := readDocs(t, "docs/workers.md")
 	stamped := submatch(t, `(?s)w\.SQS\((func.*?\n\t\})\)\)`, page)
 	unstamped := strings.Replace(stamped, " + job.Stamp()", "", 1)
 	source := fmt.Sprintf(handlerTest, stamped, unstamped, submatch(t, "(?s)```go\n(func Test.*?)```", readDocs(t, "docs/test-your-code.md")))

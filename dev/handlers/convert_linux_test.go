@@ -43,7 +43,7 @@ func (a *account) setUpConvert() *account {
 	a.t.Helper()
 	a.dynalite = serverstest.Dynalite(a.t, nil)
 	a.tables = faulty.Proxy(a.t, a.dynalite.URL)
-	a.shell(example(a.t, convertPage, "init --scope convert"))
+	a.shell(example(a.t, guidePage, "init --scope convert"))
 	a.s3.ClearRequests()
 	a.tables.ClearRequests()
 	return a
@@ -104,8 +104,8 @@ func (a *account) writesOf(key string) (n int) {
 func (a *account) wantAllowed() {
 	a.t.Helper()
 	a.wantAllowedBy("convert",
-		a.shell(example(a.t, convertPage, "--role writer --scope convert")),
-		strings.ReplaceAll(example(a.t, convertPage, `"s3:GetObject"`), ":::bucket", ":::"+a.bucket))
+		a.shell(example(a.t, guidePage, "--role writer --scope convert")),
+		strings.ReplaceAll(example(a.t, guidePage, `"s3:GetObject"`), ":::bucket", ":::"+a.bucket))
 }
 
 // wantAllowedBy is wantAllowed for a role with these policies.

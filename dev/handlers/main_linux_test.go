@@ -19,8 +19,8 @@ import (
 
 // The pages whose examples several tests use.
 const (
-	convertPage  = "docs/workers/convert.md"
-	fifoPage     = "docs/workers/fifo.md"
+	guidePage    = "docs/workers.md"
+	minioPage    = "docs/workers/minio.md"
 	ownPage      = "docs/workers/own-output.md"
 	updatePage   = "docs/workers/update.md"
 	variantsPage = "docs/workers/own-output-variants.md"
@@ -72,7 +72,7 @@ func example(t *testing.T, page, words string) string {
 func sources(t *testing.T) map[string]string {
 	files := map[string]string{
 		"owner.go":   strings.Replace(example(t, ownPage, "func main("), "func main(", "func ownerMain(", 1),
-		"worker.go":  strings.Replace(example(t, fifoPage, "w.SQS("), "func main(", "func workerMain(", 1),
+		"worker.go":  strings.Replace(example(t, guidePage, "w.SQS("), "func main(", "func workerMain(", 1),
 		"version.go": strings.Replace(example(t, versionsPage, "SQSEach"), "func main(", "func versionMain(", 1),
 		"update.go":  strings.Replace(example(t, updatePage, "job.Update"), "func main(", "func updateMain(", 1),
 		"convert.go": convertSource(t),
@@ -107,7 +107,7 @@ func sources(t *testing.T) map[string]string {
 // convertSource returns the guide's function that converts uploads. It adds the handler of the twin, which
 // differs only in sending a plain PUT.
 func convertSource(t *testing.T) string {
-	program := strings.NewReplacer("func main(", "func convertMain(", "convert(", "upper(", "lambda.Start(", "startVariant(w, client)\nlambda.Start(").Replace(example(t, convertPage, "w.S3ViaSQS("))
+	program := strings.NewReplacer("func main(", "func convertMain(", "convert(", "upper(", "lambda.Start(", "startVariant(w, client)\nlambda.Start(").Replace(example(t, guidePage, "w.S3ViaSQS("))
 	twin := regexp.MustCompile(`(?ms)^func handler\(.*?^}`).FindString(program)
 	twin = regexp.MustCompile(`_, err = job\.Put\(.*`).ReplaceAllString(twin, `err = put(ctx, client, "out/"+name, string(data))`)
 	return program + strings.Replace(twin, "func handler(", "func twinHandler(", 1)

@@ -20,12 +20,12 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
-// listItem returns the example of the converter's page that has these words, without the indentation of its list.
+// listItem returns the example of minioPage that has these words, without the indentation of its list.
 func listItem(t *testing.T, words string) string {
-	return regexp.MustCompile(`(?m)^   `).ReplaceAllString(example(t, convertPage, words), "")
+	return regexp.MustCompile(`(?m)^   `).ReplaceAllString(example(t, minioPage, words), "")
 }
 
-// The converter's page is enough to run it on a new MinIO. MinIO repeats a notification whose conversion has failed.
+// The page for MinIO is enough to run the converter on a new MinIO. MinIO repeats a notification whose conversion has failed.
 func TestConvertOnMinIOWithAWebhook(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
@@ -66,7 +66,7 @@ func TestConvertOnMinIOWithAWebhook(t *testing.T) {
 	webhook := strings.NewReplacer("HTTPServer((", "server = HTTPServer((", "8080), Webhook).", "0), Webhook)\nprint(server.server_port, flush=True)\nserver.").
 		Replace(listItem(t, "class Webhook"))
 	check(t, os.WriteFile(filepath.Join(dir, "webhook.py"), []byte(webhook), 0o600))
-	check(t, os.WriteFile(filepath.Join(dir, "function.py"), []byte(example(t, convertPage, "s3fence.Worker(")), 0o600))
+	check(t, os.WriteFile(filepath.Join(dir, "function.py"), []byte(example(t, guidePage, "s3fence.Worker(")), 0o600))
 	logName := filepath.Join(dir, "webhook.log")
 	server := shell(`exec "$@" webhook.py 2>webhook.log`, pythonWithLayer(t)...)
 	stdout, err := server.StdoutPipe()
@@ -89,7 +89,7 @@ func TestConvertOnMinIOWithAWebhook(t *testing.T) {
 	}
 	a.put("in/hello.txt", "hello")
 	converted("hello.txt", "HELLO")
-	if got := run(example(t, convertPage, "s3fence cat")); got != "HELLO" {
+	if got := run(example(t, guidePage, "s3fence cat")); got != "HELLO" {
 		t.Errorf("the page's test prints %q", got)
 	}
 	a.put("in/hello.txt", "again")
@@ -132,7 +132,7 @@ func TestVersionsPage(t *testing.T) {
 	}
 	a.wantIn("orders/17", "shipped")
 	policy := regexp.MustCompile("s3fence policy [^`]*").FindString(read(t, versionsPage))
-	a.wantAllowedBy("order-states", a.shell(strings.ReplaceAll(policy, "reports", a.bucket)))
+	a.wantAllowedBy("order-states", a.shell(policy))
 	if sent := a.tables.Requests(); len(sent) > 0 {
 		t.Errorf("it has sent %d requests to DynamoDB", len(sent))
 	}
@@ -143,7 +143,7 @@ func TestUpdatePage(t *testing.T) {
 	t.Parallel()
 	a := newAccount(t)
 	command := func(words string) string {
-		return strings.NewReplacer("reports", a.bucket, "updates", a.bucket).Replace(example(t, updatePage, words))
+		return strings.ReplaceAll(example(t, updatePage, words), "updates", a.bucket)
 	}
 	a.shell("S3FENCE_ISSUER=dynamodb://" + a.bucket + " " + command("s3fence init"))
 	a.s3.ClearRequests()

@@ -35,9 +35,8 @@ func pythonWithLayer(t *testing.T) []string {
 	dir := filepath.Join(scratch, "task")
 	buildingLayer.Do(func() {
 		check(t, os.Mkdir(dir, 0o700))
-		inAccount := strings.NewReplacer(`"s3://reports"`, `"s3://" + name`, `"messages"`, "name")
 		for name, text := range map[string]string{
-			"printed_convert.py":   example(t, convertPage, "s3fence.Worker("),
+			"printed_convert.py":   example(t, guidePage, "s3fence.Worker("),
 			"printed_bus.py":       busConverter(t),
 			"worker_powertools.py": read(t, "dev/handlers/testdata/worker_powertools.py"),
 			"printed_outputs.py":   example(t, "docs/reference/events.md", "outputs.items()"),
@@ -47,14 +46,14 @@ func pythonWithLayer(t *testing.T) []string {
 				strings.NewReplacer(`"s3://bucket"`, `"s3://" + os.environ["BUCKET"]`, `"bucket", Key`, `os.environ["BUCKET"], Key`).
 					Replace(example(t, "README.md", "@worker.s3")),
 			"worker_messages.py": "import os\nname = os.environ['BUCKET']\nos.environ['S3FENCE_ISSUER'] = 'dynamodb://' + name\n" +
-				inAccount.Replace(example(t, fifoPage, "@worker.sqs")),
+				strings.ReplaceAll(example(t, guidePage, "@worker.sqs"), `"messages"`, "name"),
 		} {
 			check(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 		}
 		source, err := filepath.Abs("../../python")
 		check(t, err)
 		script := strings.NewReplacer("./python", `--no-build-isolation "$SOURCE"`, "pip ", `"$PYTHON" -m pip `, "python -m", `"$PYTHON" -m`).
-			Replace(example(t, "docs/workers/python-layer.md", "pip wheel"))
+			Replace(example(t, guidePage, "pip wheel"))
 		if runtime.GOARCH == "arm64" {
 			script = strings.NewReplacer("amd64", "arm64", "x86_64", "aarch64").Replace(script)
 		}

@@ -16,7 +16,7 @@ import (
 // busConverter returns the guide's converter, with the changes that the reference lists for EventBridge.
 func busConverter(t *testing.T) string {
 	_, section, _ := strings.Cut(read(t, "docs/reference/events.md"), "### S3 events through EventBridge")
-	source := example(t, convertPage, "s3fence.Worker(")
+	source := example(t, guidePage, "s3fence.Worker(")
 	for _, row := range regexp.MustCompile("(?m)^\\| `(.*?)` \\| `(.*?)`").FindAllStringSubmatch(section, -1) {
 		source = strings.ReplaceAll(source, row[1], row[2])
 	}

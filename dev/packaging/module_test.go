@@ -59,3 +59,22 @@ func TestGoFromAClone(t *testing.T) {
 		`+blocks[1]+`
 		go build`)
 }
+
+// TestGoWorkerFromAClone packages the converter of the workers guide in a new module, with that page's commands.
+func TestGoWorkerFromAClone(t *testing.T) {
+	slow(t)
+	blocks := regexp.MustCompile("(?s)```go\n(.*?)```.*?```sh\n(.*?)```").FindStringSubmatch(read(t, "docs/workers.md"))
+	cache := newShell("../..").run(t, "go env GOMODCACHE")
+	user := newShell(t.TempDir(), "CLONE="+clone(t), "EXAMPLE="+blocks[1], "PACKAGE="+blocks[2],
+		"GOPROXY=file://"+cache+"/cache/download", "GOSUMDB=off")
+	user.run(t, `
+		ln -s "$CLONE" s3fence
+		mkdir convert
+		cd convert
+		go mod init example.com/convert
+		echo "not Go" >main.go
+		if sh -c "$PACKAGE" || test -e function.zip; then exit 1; fi
+		printf %s "$EXAMPLE" >main.go
+		sh -c "$PACKAGE"
+		test -s function.zip`)
+}

@@ -259,7 +259,7 @@ def test_command_of_another_version(worker, tmp_path, monkeypatch, greeting, wan
 
 
 def test_manuals_test(tmp_path, monkeypatch):
-    (tmp_path / "function.py").write_text(block("workers/convert.md", "## In Python", "python"))
+    (tmp_path / "function.py").write_text(block("workers.md", "## In Python", "python"))
     (tmp_path / "test_function.py").write_text(block("test-your-code.md", "## Test a Python worker", "python"))
     monkeypatch.setenv("PATH", str(Path(find_binary()).parent), prepend=os.pathsep)
     subprocess.check_call([sys.executable, "-m", "pytest", "--basetemp=tmp", "test_function.py"], cwd=tmp_path)

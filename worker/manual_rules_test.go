@@ -1,0 +1,48 @@
+package worker_test
+
+import (
+	"context"
+	"errors"
+
+	"github.com/aws/aws-lambda-go/events"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/worker"
+)
+
+// The handlers of this file follow the rules in docs/reference/events.md#new-tokens. TestHistories runs them.
+
+func writeStatus(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
+	status := func(text string) error {
+		ctx := context.WithoutCancel(ctx) // work may have timed out
+		for range 3 {
+			job, err := job.Fresh(ctx)
+			if err != nil {
+				return err
+			}
+			res, err := job.Put(ctx, "status/"+m.MessageId, guard.Bytes([]byte(text+"\n# "+job.Stamp())), nil)
+			if text != "DONE" || res.Outcome != worker.Kept {
+				return err
+			}
+		}
+		return errors.New("other deliveries keep writing the status")
+	}
+	if err := status("RUNNING"); err != nil {
+		return err
+	}
+	if err := work(ctx); err != nil {
+		return errors.Join(err, status("FAILED"))
+	}
+	return status("DONE")
+}
+
+func consumeInput(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
+	input, err := readInput(ctx, m.Body) // a redelivery may find nothing
+	if err != nil {
+		return err
+	}
+	if _, err := job.Put(ctx, "done/"+m.Body, guard.Bytes(input), nil); err != nil {
+		return err
+	}
+	return deleteInput(ctx, m.Body)
+}
