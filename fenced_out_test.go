@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"os"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -23,7 +24,7 @@ import (
 )
 
 // everyCall returns the errors of the calls that a program can make with o and ctx. g is another Guard of the bucket.
-func everyCall(ctx context.Context, o *s3fence.Owner, g *engine.Guard) map[string]error {
+func everyCall(ctx context.Context, t *testing.T, o *s3fence.Owner, g *engine.Guard) map[string]error {
 	const key = "reports/a"
 	bucket := new("bucket")
 	s := o.Session()
@@ -36,7 +37,11 @@ func everyCall(ctx context.Context, o *s3fence.Owner, g *engine.Guard) map[strin
 	_, _, errs["Get"] = g.Get(ctx, key, nil)
 	for _, errs["Walk"] = range g.Walk(ctx, "reports/", nil) {
 	}
-	for _, errs["Upload"] = range dirsync.Upload(ctx, g, s.Token(), dirsync.FS(fstest.MapFS{"b": {}}), "reports/", nil) {
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, fstest.MapFS{"b": {}}); err != nil {
+		t.Fatal(err)
+	}
+	for _, errs["Upload"] = range dirsync.Upload(ctx, g, s.Token(), dirsync.Dir(dir), "reports/", nil) {
 	}
 	_, errs["PutObject"] = o.Client().PutObject(ctx, &s3.PutObjectInput{Bucket: bucket, Key: new(key), Body: bytes.NewReader(nil)})
 	_, errs["GetObject"] = o.Client().GetObject(ctx, &s3.GetObjectInput{Bucket: bucket, Key: new(key)})
@@ -58,7 +63,7 @@ func TestCallsOfAFencedOutOwnerAreStale(t *testing.T) {
 			<-old.Context().Done()
 			derived, cancel := context.WithCancel(old.Context())
 			defer cancel()
-			for call, err := range everyCall(derived, old, engine.New(front.Unseal(l.Store("bucket")), nil)) {
+			for call, err := range everyCall(derived, t, old, engine.New(front.Unseal(l.Store("bucket")), nil)) {
 				if !errors.Is(err, s3fence.ErrStale) {
 					t.Errorf("after %s, %s: %v", name, call, err)
 				}
@@ -77,7 +82,7 @@ func TestCallsIgnoreAnotherCause(t *testing.T) {
 		o := own(t, s3fence.Options{Embedded: l})
 		ctx, cancel := context.WithCancelCause(o.Context())
 		cancel(s3fence.ErrStale)
-		for call, err := range everyCall(ctx, o, engine.New(front.Unseal(l.Store("bucket")), nil)) {
+		for call, err := range everyCall(ctx, t, o, engine.New(front.Unseal(l.Store("bucket")), nil)) {
 			if errors.Is(err, s3fence.ErrStale) || !errors.Is(err, context.Canceled) {
 				t.Errorf("%s: %v", call, err)
 			}

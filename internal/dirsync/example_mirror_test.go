@@ -32,10 +32,18 @@ func embedded() (dir string, local *localstack.Local, remove func()) {
 	return dir, local, func() { check(local.Close()); check(os.RemoveAll(dir)) }
 }
 
+// directory writes files into a new directory inside parent.
+func directory(parent string, files fstest.MapFS) dirsync.Source {
+	dir, err := os.MkdirTemp(parent, "files")
+	check(err)
+	check(os.CopyFS(dir, files))
+	return dirsync.Dir(dir)
+}
+
 // A site is mirrored on two nights, in an exclusive scope, where deletes remove objects instead of
 // writing tombstones.
 func ExampleSyncUp() {
-	_, local, remove := embedded()
+	dir, local, remove := embedded()
 	defer remove()
 	ctx := context.Background()
 	g := engine.New(front.Unseal(local.Store("bucket")), nil)
@@ -51,7 +59,7 @@ func ExampleSyncUp() {
 		var o dirsync.SyncUpOptions
 		o.Delete = true
 		o.Concurrency = 1 // only to keep the example's output in order
-		for res, err := range dirsync.SyncUp(ctx, g, token, dirsync.FS(site), "site", &o) {
+		for res, err := range dirsync.SyncUp(ctx, g, token, directory(dir, site), "site", &o) {
 			check(err)
 			fmt.Println(res.Outcome, res.Key)
 		}
@@ -96,7 +104,7 @@ func ExampleBegin() {
 	file, err := state.Open(filepath.Join(dir, "state.db"))
 	check(err)
 	defer file.Close()
-	out := dirsync.FS(fstest.MapFS{"a.csv": {Data: []byte("a")}, "b.csv": {Data: []byte("b")}})
+	out := directory(dir, fstest.MapFS{"a.csv": {Data: []byte("a")}, "b.csv": {Data: []byte("b")}})
 
 	for _, interruption := range []error{context.Canceled, nil} {
 		token, journal, _, err := dirsync.Begin(ctx, dirsync.BeginOptions{

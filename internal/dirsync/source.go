@@ -20,7 +20,7 @@ import (
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
-// A Source is a tree of files to upload: a [Dir] or an [FS].
+// A Source is a tree of files to upload. [Dir] returns one.
 type Source struct {
 	fsys fs.FS
 	dir  string // the local directory, if any
@@ -35,11 +35,6 @@ func Dir(path string) Source {
 	path = fspath.Resolve(path)
 	return Source{dirFS(path), path}
 }
-
-// FS returns the Source for the tree in any file system, such as an embed.FS, a zip archive, or
-// [os.Root.FS], which keeps symbolic links from escaping a directory. Files that cannot be read at an
-// offset are sent as streams, and count as changed whenever content is compared.
-func FS(fsys fs.FS) Source { return Source{fsys: fsys} }
 
 // path is the name of a file in messages.
 func (s Source) path(name string) string {

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"flag"
 	"io"
-	"io/fs"
 	"log/slog"
 	"math"
 	"math/rand/v2"
@@ -167,19 +166,6 @@ var byteCalls = map[string]func(*byteAttempt) ([]byte, error){
 			return nil, err
 		}
 		return a.stored(p.Complete(a.ctx, []engine.Part{part}, nil))
-	},
-	"Upload": func(a *byteAttempt) ([]byte, error) {
-		o := &dirsync.UploadOptions{Put: a.opts, Progress: a.progress}
-		return a.transferred(dirsync.Upload(a.ctx, a.g, a.tok, dirsync.FS(archive{a}), "", o))
-	},
-	"SyncUp": func(a *byteAttempt) ([]byte, error) {
-		if _, err := a.g.Claim(a.t.Context(), a.tok, nil); err != nil {
-			return nil, err
-		}
-		o := new(dirsync.SyncUpOptions)
-		o.Put = a.opts
-		o.Progress = a.progress
-		return a.transferred(dirsync.SyncUp(a.ctx, a.g, a.tok, dirsync.FS(archive{a}), "", o))
 	},
 	"Compare": func(a *byteAttempt) ([]byte, error) {
 		a.write("compared", a.tok.Number(), a.content)
@@ -426,32 +412,6 @@ func (s shortResponses) Get(ctx context.Context, key string, o engine.ReadOption
 	return obj, body, err
 }
 
-func (a *byteAttempt) transferred(results func(func(dirsync.Result, error) bool)) ([]byte, error) {
-	var errs []error
-	for _, err := range results {
-		errs = append(errs, err)
-	}
-	return a.stored(engine.Result{Key: "k"}, errors.Join(errs...))
-}
-
-// An archive has the one file "k", which is a stream, as in a zip.
-type archive struct{ a *byteAttempt }
-
-func (z archive) Open(name string) (fs.File, error) {
-	f, err := fstest.MapFS{"k": {Data: z.a.content}}.Open(name)
-	if name != "k" {
-		return f, err
-	}
-	return archived{f, z.a}, nil
-}
-
-type archived struct {
-	fs.File
-	r io.Reader
-}
-
-func (f archived) Read(p []byte) (int, error) { return f.r.Read(p) }
-
 // reader stores the file, and returns a Guard whose responses meet the fault.
 func (a *byteAttempt) reader() *engine.Guard {
 	if len(a.store.Written("k")) == 0 {
@@ -499,7 +459,11 @@ func TestUnlimitedConcurrency(t *testing.T) {
 		_, putErr := g.Put(ctx, token(t, 1), "a", engine.Bytes(large), o)
 		_, streamErr := g.PutStream(ctx, token(t, 1), "b", bytes.NewReader(large), o)
 		errs := []error{putErr, streamErr}
-		for _, err := range dirsync.Upload(ctx, g, token(t, 1), dirsync.FS(fstest.MapFS{"c": {}}), "", &dirsync.UploadOptions{Concurrency: math.MaxInt}) {
+		dir := t.TempDir()
+		if err := os.CopyFS(dir, fstest.MapFS{"c": {}}); err != nil {
+			t.Fatal(err)
+		}
+		for _, err := range dirsync.Upload(ctx, g, token(t, 1), dirsync.Dir(dir), "", &dirsync.UploadOptions{Concurrency: math.MaxInt}) {
 			errs = append(errs, err)
 		}
 		keys := ""

@@ -114,7 +114,11 @@ func TestGitignoreAgreesWithGit(t *testing.T) {
 		if err == nil && plain.String() != rules.String() {
 			t.Errorf("seed %d: a journal of %s is not continued by %s", seed, plain, rules)
 		}
-		sent, refused := walk(t, dirsync.FS(tree), rules)
+		dir := t.TempDir()
+		if err := os.CopyFS(dir, tree); err != nil {
+			t.Fatal(err)
+		}
+		sent, refused := walk(t, dirsync.Dir(dir), rules)
 		anchored := slices.ContainsFunc(lines, func(line string) bool { return strings.HasPrefix(strings.TrimSpace(line), "/") })
 		wider := false
 		for name := range tree {
