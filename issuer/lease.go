@@ -85,11 +85,11 @@ type LeaseOptions struct {
 	// Rand is the source of record versions. Default: crypto/rand.
 	Rand io.Reader
 
-	unclaimed
+	unclaimed //nolint:unused // front.Field reaches it
 }
 
 // unclaimed is an alias, so that the embedded field is unexported.
-type unclaimed = front.Private[front.Unclaimed]
+type unclaimed = front.Private[front.Unclaimed] //nolint:unused // front.Field reaches it
 
 func (o *LeaseOptions) check() error {
 	if o.TTL == 0 {

@@ -94,11 +94,11 @@ type Worker struct {
 	// The worker gives each of these warnings once.
 	warnedOfWait, warnedOfIfETag, warnedOfMix, warnedOfMinIO atomic.Bool
 
-	paced
+	paced //nolint:unused // front.Field reaches it
 }
 
 // paced lets the Python binding replace [inHalfTheTime], which assumes that a handler stops when its context ends.
-type paced = front.Private[front.Pace]
+type paced = front.Private[front.Pace] //nolint:unused // front.Field reaches it
 
 // New returns a Worker that writes through g with tokens of scope from iss. iss
 // may be nil if each event has its own token ([Worker.BeginWith], [OrderBySource]). opts may be nil.

@@ -81,11 +81,11 @@ type Options struct {
 	// which content was sent.
 	Stamp *guard.Stamp
 
-	hooked // a worker's hook, which applies only to the manifest
+	hooked //nolint:unused // a worker's hook, which applies only to the manifest
 }
 
 // hooked is an alias, so that the embedded field is unexported.
-type hooked = front.Private[*engine.WriteHook]
+type hooked = front.Private[*engine.WriteHook] //nolint:unused // front.Field reaches it
 
 const atOnce = 16
 
