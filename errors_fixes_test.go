@@ -79,7 +79,7 @@ func TestUnfencedObjectNamesItsFix(t *testing.T) {
 		if engine.ReasonOf(err) != engine.ErrUnfenced || !strings.Contains(err.Error(), "set the option Adopt") {
 			t.Fatal(err)
 		}
-		if brief := sdkerr.Brief(err); !strings.HasSuffix(brief.Error(), "before s3fence was in use") {
+		if brief := sdkerr.Brief(err); !strings.HasSuffix(brief.Error(), "written without s3fence") {
 			t.Errorf("the command prints %v", brief)
 		}
 	}

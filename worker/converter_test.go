@@ -117,9 +117,10 @@ func TestErrorSaysWhenARetrySucceeds(t *testing.T) {
 	if !ok {
 		t.Fatal("the third identical output was not refused")
 	}
-	for _, want := range []string{r.PossibleFrom.UTC().Format(time.TimeOnly), "a retry will succeed once that second has passed", "PutOptions.Wait", "never an image or a CSV file"} {
+	for _, want := range []string{r.PossibleFrom.UTC().Format(time.TimeOnly), "a retry will succeed once that second has passed", "docs/workers/waits.md"} {
 		failsWith(t, r, engine.ErrRepeatableETag, want)
 	}
+	failsWith(t, r, engine.ErrRepeatableETag, "cat.png: the object had identical content") // the cause comes first
 	now = r.PossibleFrom.Add(-time.Second)
 	failsWith(t, inNewProcess("C"), engine.ErrRepeatableETag, "a retry will succeed")
 	now = r.PossibleFrom.Add(time.Second)

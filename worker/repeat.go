@@ -7,9 +7,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/advice"
-	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
-	"github.com/s3fence/s3fence/internal/base/storefault"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -26,8 +24,8 @@ var (
 		Go:     "set PutOptions.Wait and give the function a 15-minute timeout; ",
 		Python: "pass wait=True and give the function a 15-minute timeout; ",
 	}
-	useKMS      = advice.Plain("make SSE-KMS the bucket's default encryption (" + storefault.KMSReaders + "), or, ")
-	ifStampable = advice.Plain("if the output has room for a comment or an extra field (never an image or a CSV file), ")
+	ifStampable = advice.Plain("to avoid such waits, if the output has room for a comment (never an image or a CSV file), ")
+	seeWaits    = advice.Plain(", or see docs/workers/waits.md")
 )
 
 // putWithWaitHints calls put with o. If the write must wait, or later writes soon will, it adds hints on how
@@ -35,10 +33,10 @@ var (
 func (w *Worker) putWithWaitHints(
 	ctx context.Context, useStamp advice.Fix, o engine.PutOptions, put func(*engine.PutOptions) (engine.Result, error),
 ) (engine.Result, error) {
-	avoid := advice.Join(useKMS, ifStampable, useStamp)
+	avoid := advice.Join(ifStampable, useStamp, seeWaits)
 	if wait := o.Wait; wait != nil {
 		o.Wait = func(waiting guard.Waiting) {
-			waiting.Why += "; to avoid such waits, " + avoid.Go
+			waiting.Why += "; " + avoid.Go
 			wait(waiting)
 		}
 	}
@@ -54,10 +52,7 @@ func (w *Worker) putWithWaitHints(
 		r.Cures = slices.DeleteFunc(r.Cures, func(c guard.Cure) bool { return c.Kind != engine.CureProve })
 		r.Err = advice.Fix{Go: "test the bucket with the doctor command, and save the result"} // Python prints the whole command, from Cures
 	case r.Reason == guard.ErrRepeatableETag && !o.StrictETag:
-		if errors.Is(r, sentinel.ErrKMSRepeatsETags) || rules.IsKMS(o.SSE) {
-			avoid = advice.Join(ifStampable, useStamp)
-		}
-		r.Err = advice.Join(whenToRetry(r), advice.Plain("to avoid this limit, "), avoid)
+		r.Err = advice.Join(whenToRetry(r), avoid)
 	}
 	return res, err
 }
@@ -71,5 +66,5 @@ func whenToRetry(r *guard.Refusal) advice.Fix {
 	case early.Restarts:
 		return advice.Join(advice.Plain("a retry after a cold start begins the wait again, so "), useWait)
 	}
-	return advice.Join(advice.Plain("a retry will succeed once that second has passed, unless the key is written again; resend the event then, or "), useWait)
+	return advice.Plain("a retry will succeed once that second has passed, unless the key is written again; ")
 }

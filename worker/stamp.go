@@ -21,8 +21,8 @@ func (j *Job) Stamp() string { return j.stamp.String() }
 // stampCure says how to stamp the job's output.
 func (j *Job) stampCure() advice.Fix {
 	fix := advice.Fix{
-		Go:     "put job.Stamp() there, and give each put of a job different content",
-		Python: "put job.stamp there, and give each put of a job different content",
+		Go:     "put job.Stamp() there",
+		Python: "put job.stamp there",
 	}
 	if j.isFresh() {
 		fix.Go += " (a fresh job has a stamp of its own)"

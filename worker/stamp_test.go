@@ -42,7 +42,7 @@ func fillLedger(t *testing.T, w *worker.Worker, key string) {
 
 func wantCures(t *testing.T, text string) {
 	t.Helper()
-	for _, cure := range []string{"job.Stamp()", "KMS", "anonymous readers"} {
+	for _, cure := range []string{"job.Stamp()", "docs/workers/waits.md"} {
 		if !strings.Contains(text, cure) {
 			t.Errorf("%q is missing from %q", cure, text)
 		}

@@ -355,7 +355,10 @@ func testConvertLimits(t *testing.T, convert string) {
 			t.Errorf("%s: the error is wrong about a retry: %s", name, result)
 		}
 		if convert == pythonConvert {
-			wantPythonTerms(t, result+f.Log(), "wait=True", "job.stamp")
+			wantPythonTerms(t, result+f.Log(), "job.stamp")
+			if restartsAtColdStart {
+				wantPythonTerms(t, result, "wait=True")
+			}
 		}
 		if !maps.Equal(a.files("out/"+name), before) {
 			t.Errorf("%s: the output has changed", name)

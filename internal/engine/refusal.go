@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/base/borrow"
+	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
@@ -86,7 +87,7 @@ func (refusalAnnotator) Annotate(err, note error) error {
 // Error names the reason, the key, and both fencing numbers.
 func (r *Refusal) Error() string {
 	if r.byLeaving() {
-		text := fmt.Sprintf("%s for %s: scope %s %s", r.Reason.Error(), r.URL, r.Offered.Scope, wasLeft)
+		text := fmt.Sprintf("%s for %s: scope %s %s", r.Reason.Error(), r.URL, r.Offered.Scope, wasLeft(r.Offered.Scope))
 		if errors.Is(r.sentinel, borrow.ErrStillReading) {
 			text += "; " + borrow.ErrStillReading.Error()
 		}
@@ -123,6 +124,8 @@ func (r *Refusal) Error() string {
 		fmt.Fprintf(&b, "%s for %s, which last held token %s (scope %s)", r.Reason.Error(), r.URL, r.Held.Label(), r.Held.Scope)
 	case r.Reason == ErrLeaseHeld && !r.PossibleFrom.IsZero():
 		fmt.Fprintf(&b, "too early for %s", r.URL)
+	case r.Reason == ErrRepeatableETag && !r.PossibleFrom.IsZero(): // the object's token is not the cause
+		fmt.Fprintf(&b, "%s for %s", r.Reason.Error(), r.URL)
 	case r.Reason == ErrMalformedToken && r.Err != nil && r.Detail != "":
 		fmt.Fprintf(&b, "wrong kind of token for %s", r.URL)
 	case r.Reason == ErrUnfenced:
@@ -227,7 +230,14 @@ func Explain(err error) (word string, refused bool) {
 	return Unexplained, false
 }
 
-const wasLeft = "was left, and takes no more writes; to guard its keys again, create a new scope"
+// wasLeft ends a sentence about a scope that was left. A URL can get a new scope, but a name is used only once.
+func wasLeft(scope string) string {
+	const text = "was left, and takes no more writes; to guard its keys again, create a "
+	if _, ofURL := scopename.Bucket(scope); ofURL {
+		return text + "new scope"
+	}
+	return text + "scope with a new name"
+}
 
 // CheckLeft returns a refusal with [ErrIssuerRefuses] if claim shows that its scope was left, so that
 // no token may be issued.
@@ -235,5 +245,5 @@ func CheckLeft(claim *Record) error {
 	if !IsLeft(claim) {
 		return nil
 	}
-	return &Refusal{Reason: ErrIssuerRefuses, URL: "scope " + claim.Scope, Claim: claim, Detail: "it " + wasLeft}
+	return &Refusal{Reason: ErrIssuerRefuses, URL: "scope " + claim.Scope, Claim: claim, Detail: "it " + wasLeft(claim.Scope)}
 }

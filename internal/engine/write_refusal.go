@@ -44,7 +44,7 @@ func (w *write) refusal(reason Reason, held *Record, err error) *Refusal {
 			r.Cures = append(r.Cures, Cure{Kind: CureSameWriteID, WriteID: held.WriteID})
 		}
 	case ErrUnfenced:
-		r.Detail = "it was written without s3fence, or before s3fence was in use"
+		r.Detail = "it was written without s3fence"
 		r.Cures = []Cure{{Kind: CureAdopt, URL: w.res.URL}}
 	case ErrCorruptRecord:
 		r.Detail = "metadata " + RecordKey + " was edited or truncated"

@@ -22,7 +22,7 @@ import (
 type StatusOptions struct {
 	// URL is a location in the bucket whose root holds the fences. Status compares the
 	// [engine.Guard.Traces] under URL with the fences. If URL is a prefix other than the root, Status omits
-	// the exclusive scopes that are known to own nothing that overlaps it.
+	// the exclusive scopes that are known to own nothing that overlaps it. It always omits those of other buckets.
 	// Default: only the fences of exclusive scopes are read, from the roots that their counters record.
 	URL string
 	// Scope selects one scope, which needs no permission to list. Default: all scopes that have a fence
@@ -286,13 +286,20 @@ func (in *inspection) wanted(scope string) bool {
 		in.folder == in.root.Store().URL("")
 }
 
-// elsewhere reports whether a prefix is selected, and the fence f shows that its scope owns nothing that overlaps
-// that prefix. f may be nil. The URL of the whole bucket or of the root selects no prefix.
+// elsewhere reports whether the fence f, which may be nil, shows that its scope has nothing to do with the selected
+// URL. The URL of the whole bucket or of the root selects all scopes that have their fence or a prefix in the bucket.
 func (in *inspection) elsewhere(f *engine.ExclusiveScope) bool {
-	if f == nil || in.root == nil || in.folder == in.root.Store().URL("") || in.folder == in.root.Home() {
+	if f == nil || in.root == nil {
 		return false
 	}
-	return !slices.ContainsFunc(f.Owns, func(owned string) bool { return scopename.Overlap(owned, in.folder) })
+	selected := in.folder
+	if top := in.root.Store().URL(""); selected == top || selected == in.root.Home() {
+		if strings.HasPrefix(f.URL, top) || strings.HasPrefix(f.URL, in.root.Home()) {
+			return false
+		}
+		selected = top
+	}
+	return !slices.ContainsFunc(f.Owns, func(owned string) bool { return scopename.Overlap(owned, selected) })
 }
 
 // inOrder applies do to 16 scopes at a time, and yields the results in the scopes' order.

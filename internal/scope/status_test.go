@@ -25,18 +25,18 @@ func TestStatusListsBothSides(t *testing.T) {
 		f.is(err, nil)
 		defer lease.Release(f.Context())
 
-		all := f.shows(inData, "claimed", "near", "site", "a-worker", "far")
+		all := f.shows(inData, "claimed", "near", "site", "a-worker") // far is in another bucket
 		if st := all[0]; st.Counter.Number != 2 || st.Fence.Claim.Number != 1 || st.Lease.Owner != "cron" || st.Owners[0].User != "cron" {
 			t.Errorf("%+v", st)
 		}
-		if far := all[4].Fence; far.Exclusive == nil || far.URL != "s3://other/root/.s3fence/scopes/far.json" {
+		all = f.shows(scope.StatusOptions{}, "a-worker", "claimed", "far", "near")
+		if far := all[2].Fence; far.Exclusive == nil || far.URL != "s3://other/root/.s3fence/scopes/far.json" {
 			t.Errorf("%+v", far)
 		}
-		f.shows(scope.StatusOptions{}, "a-worker", "claimed", "far", "near")
 		f.shows(scope.StatusOptions{URL: "s3://data", Scope: "missing"}, "error: not-found")
 
 		f.wrap = func(s engine.Store) engine.Store { return noList{s} }
-		f.shows(inData, "unlisted: access-denied", "a-worker", "claimed", "far", "near")
+		f.shows(inData, "unlisted: access-denied", "a-worker", "claimed", "near")
 		f.Issuer = noLister{f.Issuer}
 		f.shows(scope.StatusOptions{URL: "s3://data", Scope: "claimed"}, "claimed")
 		f.wrap = nil

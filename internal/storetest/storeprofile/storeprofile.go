@@ -124,7 +124,10 @@ func (s Store) RunStoreTest(ctx context.Context, url string, how probe.Options, 
 		return r, err
 	}
 	if save && !s.HoldsCounter { // a counter in this bucket is usable only after the test
-		if _, err := s.tokens(ctx); err != nil {
+		switch _, err := s.tokens(ctx); {
+		case errors.Is(err, engine.ErrNoBucket):
+			return r, err
+		case err != nil:
 			return r, fmt.Errorf("--save takes a number from the issuer (s3fence init creates it, --issuer names another): %w", err)
 		}
 	}
@@ -264,6 +267,9 @@ func (s Store) write(ctx context.Context, p engine.Profile) (string, error) {
 func (s Store) tokens(ctx context.Context) (func() (engine.Token, error), error) {
 	store, root := s.home()
 	tok, saved, unread := engine.New(store, &engine.Options{Logger: s.Log}).ProfileToken(ctx, root)
+	if errors.Is(unread, engine.ErrNoBucket) {
+		return nil, unread
+	}
 	numbered := func() (engine.Token, error) { return tok, nil }
 	if (!tok.IsZero() && saved) || (!saved && s.Numbered) {
 		return numbered, unread

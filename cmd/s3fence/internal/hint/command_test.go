@@ -40,6 +40,7 @@ func TestHintList(t *testing.T) {
 	add(afterwards, thenCompare)
 	add(engine.CureAdopt, adoptAll)
 	add(engine.CureRebuildFence, renumber)
+	add(engine.CureRebuildFence, renumberShared)
 	add(engine.CureAdopt, overwrite)
 	add(engine.CureAdoptOnWrite, adoptInGateway)
 	for kind := range templates {

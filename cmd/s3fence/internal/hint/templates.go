@@ -46,6 +46,8 @@ const (
 	LeaveShared      engine.CureKind = "leave-shared"
 	WhichBucket      engine.CureKind = "which-bucket"
 	Help             engine.CureKind = "help"
+	TakeTurns        engine.CureKind = "take-turns"
+	ScopePerFile     engine.CureKind = "scope-per-file"
 )
 
 // A hintTemplate is the command-line form of a fix.
@@ -129,13 +131,8 @@ var templates = map[engine.CureKind]hintTemplate{
 	}},
 	engine.CureOnePart: {flags: advice},
 	engine.CureProve: {flags: "s3fence init s3://BUCKET", command: func(cmd Command, c engine.Cure) []string {
-		// These commands may be about a scope that was left, which its init would replace. If the user has
-		// named no issuer, none may exist.
-		if cmd.Traits.Scope == traits.Inspects && !cmd.Scope.Variable {
-			if cmd.changed("issuer") {
-				return cmd.other("init", c.URL)
-			}
-			return cmd.other("init", "--numbered", c.URL)
+		if cmd.Traits.Scope == traits.Inspects { // it may be about a scope that was left, which init would replace
+			return cmd.retestCommand(c)
 		}
 		args := cmd.given("scope")
 		if cmd.changed("number") { // or init would look for an issuer, and give a new scope a counter
@@ -295,7 +292,14 @@ var templates = map[engine.CureKind]hintTemplate{
 		words:   "a shared scope has written there; to end that whole scope permanently (use the --root of its writers)",
 		command: Command.leaveShared,
 	},
-	WhichBucket: {words: "if your scopes are URLs, which need no table", flags: "s3fence status s3://BUCKET"},
+	TakeTurns: {
+		words: "if the newer owner writes only other files, to take turns with it (CMD is each job's upload)",
+		command: func(cmd Command, c engine.Cure) []string {
+			return append(cmd.other("run", "--scope", c.Scope, "--wait", "1h"), job.texts...)
+		},
+	},
+	ScopePerFile: {words: "to upload concurrently, give each file its own scope", flags: "as in docs/troubleshooting.md#stale-token"},
+	WhichBucket:  {words: "if your scopes are URLs, which need no table", flags: "s3fence status s3://BUCKET"},
 	Help: {words: "to see the arguments and examples", command: func(cmd Command, _ engine.Cure) []string {
 		return append([]string{"help"}, cmd.path()...)
 	}},
