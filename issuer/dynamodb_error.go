@@ -88,7 +88,7 @@ func withPolicy(table *string, err error) error {
 	if !sdkerr.IsTableDenial(err) {
 		return err
 	}
-	return sdkerr.WithCure(sdkerr.TableDenial{Err: err, Table: *table}, sdkerr.TableDenialCure(err, *table))
+	return sdkerr.WithCure(sdkerr.TableDenial{Err: err, Table: *table}, sdkerr.DenialCure(err).String())
 }
 
 // errorCode returns the code of an error response, "" for any other error.

@@ -69,7 +69,7 @@ func TestOtherServer(t *testing.T) {
 				t.Errorf("%s: %d %s: %v", what, answer.code, answer.text, err)
 			}
 		}
-		if denied := strings.Contains(answer.text, "AccessDenied"); strings.Contains(fmt.Sprint(openErr), "s3fence policy") != denied {
+		if denied := strings.Contains(answer.text, "AccessDenied"); strings.Contains(fmt.Sprint(openErr), "the policy that the role needs") != denied {
 			t.Errorf("only a denial calls for a policy, but %d %s gives: %v", answer.code, answer.text, openErr)
 		}
 	}

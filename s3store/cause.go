@@ -211,7 +211,7 @@ var causes = []known{
 	{
 		codes: accessDenied, when: func(a answer) bool { return strings.HasPrefix(a.action(), "kms:") && a.explicit() != "" }, is: engine.ErrDenied,
 		what:   "{action} is not allowed on the encryption key{kms} (explicit deny by {deny})",
-		advice: []string{sdkerr.ExplicitDenyCure},
+		advice: []string{engine.Cure{Kind: engine.CureExplicitDeny}.String()},
 	},
 	{
 		codes: accessDenied, when: func(a answer) bool { return strings.HasPrefix(a.action(), "kms:") }, is: engine.ErrDenied,
@@ -235,7 +235,7 @@ var causes = []known{
 	{
 		codes: []string{"AccessDenied", "Forbidden"}, when: func(a answer) bool { return a.explicit() != "" }, is: engine.ErrDenied,
 		what:   "{action} is denied explicitly by {deny}",
-		advice: []string{sdkerr.ExplicitDenyCure},
+		advice: []string{engine.Cure{Kind: engine.CureExplicitDeny}.String()},
 	},
 	{
 		codes: []string{"AccessDenied", "Forbidden"}, when: func(a answer) bool { return a.action() == "s3:ListBucket" }, is: engine.ErrDenied,

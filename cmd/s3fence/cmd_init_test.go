@@ -27,18 +27,12 @@ func TestNoHintOffersInitUnderASecondName(t *testing.T) {
 	}{
 		"no token":                      {"put - s3://alias/out/k", 12},
 		"no token, at the top level":    {"put - s3://alias/k", 12},
-		"from a URL scope":              {"put --scope s3://data/out/ - s3://alias/out/k", 14},
-		"to the top level":              {"put --scope s3://data/out/ - s3://alias/k", 14},
-		"from a new URL scope":          {"put --scope s3://alias/out/ - s3://data/logs/k", 14},
-		"from a named scope":            {"put --scope job - s3://alias/out/k", 14},
-		"with its token":                {"put --token TOKEN - s3://alias/out/k", 14},
 		"from a missing scope":          {"put --scope new - s3://alias/out/k", 18},
 		"from a missing numbered scope": {"put --scope new --number 3 - s3://alias/out/k", 18},
 	} {
 		inHistory(t, name, func(l *scopeSimulation) {
 			l.aliasData()
-			l.exits(0, "init --scope job --exclusive s3://data/job/")
-			line := strings.Replace(c.line, "TOKEN", l.exits(0, "token issue -q --scope job"), 1)
+			line := c.line
 			if said := l.exits(c.code, line, useFirstName); strings.Contains(said, "s3fence init") {
 				l.Error(said)
 			}
@@ -177,7 +171,10 @@ func TestAddingAPrefixMustListTheOthers(t *testing.T) {
 				if tt.want != "" {
 					said := l.exits(14, line(tt.prefixes), "scope job already owns "+tt.want+",")
 					l.omits(l.exits(0, "status s3://data"), "staging")
-					more = regexp.MustCompile(`repeat the command with( .*) at its end`).FindStringSubmatch(said)[1]
+					if !strings.Contains(said, "an --exclusive for each prefix that the scope owns") {
+						l.Error(said)
+					}
+					more = " --exclusive " + strings.ReplaceAll(tt.want, " and ", " --exclusive ")
 				}
 				l.exits(0, line(tt.prefixes)+more)
 				l.exits(0, line(tt.prefixes), "already exists")

@@ -12,15 +12,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
+	"github.com/s3fence/s3fence/internal/base/advice"
 )
 
 // Users have to learn each exported name and kind of cure, so adding one takes a second step.
 func TestSurface(t *testing.T) {
 	const name = "../../.ci/surface.txt"
 	have := exportedNames(t)
-	for _, kind := range hint.Kinds() {
-		have = append(have, "cure "+string(kind))
+	for _, kind := range advice.Kinds() {
+		have = append(have, "cure "+string(kind.Main()))
 	}
 	slices.Sort(have)
 	have = slices.Compact(have) // a name may have a file for each system

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -93,13 +94,6 @@ func TestDenialsInACompany(t *testing.T) {
 		_, err := a.table(t, "s3fence").IssueFor(t.Context(), "events", "e")
 		return err
 	}
-	// The gateway does not know all flags of a named scope's policy, so the reader supplies them.
-	inNamedScope := func(t *testing.T, a account) error {
-		if err := ownNamed(t, a); err != nil {
-			return errors.New(strings.NewReplacer("with the flags of the scope's init", "--scope reports --exclusive URL").Replace(err.Error()))
-		}
-		return nil
-	}
 	const named, shared = "--scope reports --exclusive URL", "--scope events"
 	for name, c := range map[string]struct {
 		scope, prefix string
@@ -110,7 +104,7 @@ func TestDenialsInACompany(t *testing.T) {
 		"Own/bucket":     {"", ".s3fence/", own},
 		"Own/table":      {named, "", ownNamed},
 		"gateway":        {"", "reports/", own},
-		"gateway/named":  {named, "reports/", inNamedScope},
+		"gateway/named":  {named, "reports/", ownNamed},
 		"issuer":         {shared, "", issue},
 		"worker/bucket":  {shared, "reports/", worker},
 		"worker/table":   {shared, "", worker},
@@ -118,7 +112,7 @@ func TestDenialsInACompany(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			a := aTableAccount(t)
-			filled := strings.NewReplacer("NAME --exclusive", "events", "URL", a.url+"reports/")
+			filled := strings.NewReplacer("URL", a.url+"reports/")
 			if c.scope != "" {
 				a.paste(t, "s3fence init "+filled.Replace(c.scope))
 			}
@@ -130,12 +124,20 @@ func TestDenialsInACompany(t *testing.T) {
 				}
 			}
 			unnamed := c.try(t, a.needingKey(t, c.prefix, denied+"kms:Decrypt on the resource associated with this ciphertext"))
-			if !strings.Contains(offered(t, unnamed, 1)[0], " --kms-key KEY_ARN") {
+			// A Go program gets no command, so its user takes that from the manual.
+			policy := func(said error) string {
+				if key := regexp.MustCompile(`for the KMS key (\S+), ` + seePolicy).FindStringSubmatch(fmt.Sprint(said)); key != nil {
+					flags := map[string]string{"": "--scope URL", named: named, shared: shared + " URL"}[c.scope]
+					return "s3fence policy --role writer " + flags + " --kms-key " + key[1]
+				}
+				return offered(t, said, 1)[0]
+			}
+			if !strings.Contains(policy(unnamed), " --kms-key KEY_ARN") {
 				t.Error(unnamed)
 			}
 
 			a = a.needingKey(t, c.prefix, keyDenied+" because no identity-based policy allows the kms:Decrypt action")
-			a.assume(t, a.paste(t, filled.Replace(offered(t, c.try(t, a), 1)[0])))
+			a.assume(t, a.paste(t, filled.Replace(policy(c.try(t, a)))))
 			if err := c.try(t, a); err != nil {
 				t.Errorf("with the offered policy: %v", err)
 			}

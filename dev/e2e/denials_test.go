@@ -32,6 +32,9 @@ func writeInFileScope(t *testing.T, a account, client *s3.Client) error {
 	})
 }
 
+// seePolicy ends the error of a Go program that was denied. That section shows the command for its policy.
+const seePolicy = "see docs/stores.md#the-role-that-a-job-needs"
+
 func TestDeniedFileOwnerGetsAPolicyThatWorks(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
@@ -45,7 +48,7 @@ func TestDeniedFileOwnerGetsAPolicyThatWorks(t *testing.T) {
 	}
 	for _, only := range []string{".s3fence/", "out/"} { // the write is denied, and then taking ownership
 		a.assume(t, a.usualRole([]string{only}))
-		if err := handler(); !strings.Contains(fmt.Sprint(err), advice) {
+		if err := handler(); !strings.Contains(fmt.Sprint(err), seePolicy) {
 			t.Errorf("with access only to %s: %v", only, err)
 		}
 	}

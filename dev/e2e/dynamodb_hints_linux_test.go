@@ -242,13 +242,14 @@ func TestDynamoDBDenies(t *testing.T) {
 
 	a.assume(t, onlyS3)
 	_, err := issuer.OpenDynamoDB(t.Context(), tablesAt(a.env["AWS_ENDPOINT_URL_DYNAMODB"]), "s3fence")
-	general := filled.Replace(offered(t, err, 1)[0])
-	exact := offered(t, a.own(t, url, &s3fence.Options{Issuer: table}), 1)[0]
-	for _, line := range []string{general, exact} {
-		a.assume(t, a.paste(t, line))
-		if err := a.own(t, url, &s3fence.Options{Issuer: a.table(t, "s3fence")}); err != nil {
-			t.Errorf("after %s: %v", line, err)
+	for _, err := range []error{err, a.own(t, url, &s3fence.Options{Issuer: table})} {
+		if !strings.HasSuffix(fmt.Sprint(err), seePolicy) {
+			t.Error(err)
 		}
+	}
+	a.assume(t, a.paste(t, "s3fence policy --role writer --scope reports --exclusive "+url))
+	if err := a.own(t, url, &s3fence.Options{Issuer: a.table(t, "s3fence")}); err != nil {
+		t.Error(err)
 	}
 }
 
@@ -264,8 +265,11 @@ func TestPolicyOfTheURLAtANamedScope(t *testing.T) {
 	for _, role := range []string{ofURL, withTable} {
 		for _, scope := range []string{url, "reports"} {
 			a.assume(t, role)
-			line := offered(t, a.own(t, scope, o), 1)[0]
-			a.assume(t, a.paste(t, strings.Replace(line, " URL", " "+url, 1)))
+			if err := a.own(t, scope, o); !strings.Contains(fmt.Sprint(err), seePolicy) {
+				t.Errorf("%s: %v", scope, err)
+			}
+			line := "s3fence policy --role writer --scope reports --exclusive " + url
+			a.assume(t, a.paste(t, line))
 			if err := a.own(t, scope, o); err != nil {
 				t.Errorf("after %s: %v", line, err)
 			}
@@ -305,9 +309,8 @@ func TestFenceWithTheWrongTable(t *testing.T) {
 	lacks(t, wrong.inPython(t, url, "(?s)another table or Region.*reconcile"), asNew)
 	for _, scope := range []string{url, "reports"} {
 		err := a.own(t, scope, &s3fence.Options{Issuer: a.table(t, "other"), Root: a.url})
-		lacks(t, offered(t, err, 1)[0], "init")
-		if e, ok := errors.AsType[*issuer.Error](err); ok && slices.ContainsFunc(e.Cures, func(c engine.Cure) bool { return c.Kind == engine.CureMakeScope }) {
-			t.Errorf("%s: the fixes are %v", scope, e.Cures)
+		if !strings.Contains(fmt.Sprint(err), "set Options.Issuer") {
+			t.Errorf("%s: %v", scope, err)
 		}
 	}
 	a.inTable(t, url, "reports") // the first fix
@@ -317,13 +320,15 @@ func TestFenceWithTheWrongTable(t *testing.T) {
 	wrong.run(t, 0, "replaced", commands[0]...)
 	a.run(t, 0, "", "init", "--issuer", "dynamodb://third")
 	third := &s3fence.Options{Issuer: a.table(t, "third")}
-	a.pasteAll(t, a.own(t, url, third), 1)
+	submatch(t, "(#the-table-does-not-exist)", fmt.Sprint(a.own(t, url, third)))
+	a.paste(t, "s3fence token reconcile --issuer dynamodb://third --scope reports --scan "+url)
 	if err := a.own(t, url, third); err != nil {
 		t.Error(err)
 	}
 
 	a.run(t, 18, "is new", upload("never-made", a.url+"in/k")...)
-	a.paste(t, strings.Replace(offered(t, a.own(t, "never-made", third), 1)[0], " URL", " "+a.url+"in/", 1))
+	submatch(t, "(if the scope is new)", fmt.Sprint(a.own(t, "never-made", third)))
+	a.paste(t, "s3fence init --issuer dynamodb://third --scope never-made --exclusive "+a.url+"in/")
 	a.run(t, 0, "scope never-made", upload(a.url+"in/", a.url+"in/k", "--issuer", "dynamodb://third")...)
 }
 
@@ -356,7 +361,7 @@ func TestIssuerWithAURLScope(t *testing.T) {
 	a.run(t, 0, "", upload(url, url+"k")...)
 	initInTable := []string{"init", "--issuer", "dynamodb://s3fence", "--scope", url}
 	reconcile := []string{"token", "reconcile", "--yes", "--issuer", "dynamodb://s3fence", "--scope", url}
-	a.run(t, 2, "keeps its counter in its bucket(?s:.*)s3fence leave", initInTable...)
+	a.run(t, 2, "keeps its counter in its bucket(?s:.*)#the-given-issuer-is-ignored", initInTable...)
 	a.moveToTable(t, a.run(t, 0, ignored, reconcile...), url)
 	lacks(t, a.run(t, 0, "", initInTable...), ignored)
 	lacks(t, a.run(t, 0, "", reconcile...), ignored)
@@ -540,7 +545,7 @@ func TestDeniedWriteInANamedScope(t *testing.T) {
 	a, url := withReports(t)
 	o := &s3fence.Options{Issuer: a.table(t, "s3fence")}
 	a.assume(t, strings.Replace(a.usualRole([]string{".s3fence/"}), "[", `[{"Effect": "Allow", "Action": ["dynamodb:*"], "Resource": ["*"]},`, 1))
-	if err := a.own(t, url, o); !strings.Contains(fmt.Sprint(err), "in scope reports, run: s3fence policy --role writer with the flags of the scope's init") {
+	if err := a.own(t, url, o); !strings.Contains(fmt.Sprint(err), seePolicy) {
 		t.Fatal(err)
 	}
 	a.assume(t, a.paste(t, "s3fence policy --role writer --scope reports --exclusive "+url))

@@ -85,7 +85,7 @@ func mistakes() []mistake {
 	}, {
 		name: "a mistyped URL", working: nightly,
 		wrong: task{scope: "PROD/nigthly/", key: nightly.key}, //nolint:misspell // the mistake
-		want:  `k\d+ belongs to the scope of PROD/nightly/|PROD/nightly/ has a scope of its own`, ruledOut: `s3fence leave .*nightly`,
+		want:  `k\d+ belongs to the scope of PROD/nightly/|PROD/nightly/ has a scope of its own|this Owner owns only .*correct the key or the scope`, ruledOut: `s3fence leave .*nightly`,
 	}, {
 		name: "a mistyped key", setUp: []string{initReports}, working: reports,
 		wrong: task{scope: reports.scope, key: "PROD/reprots/k"},
@@ -108,7 +108,7 @@ func mistakes() []mistake {
 		working: task{scope: "reports", key: reports.key, issuer: defaultTable},
 		wrong:   task{scope: "reports", key: "STAGE/reports/k", issuer: defaultTable},
 		right:   task{scope: "reports", key: "STAGE/reports/k"},
-		want:    `(?s)also named reports.* dynamodb://s3fence in Region us-east-1.*check the URL; if you meant that scope`, ruledOut: anyChange,
+		want:    `(?s)also named reports.* dynamodb://s3fence in Region us-east-1.*check the URL; if you meant that scope|this Owner owns only PROD/reports/`, ruledOut: anyChange,
 	}, {
 		name: "the counter is in the bucket", setUp: []string{"init --issuer PROD/ --scope reports --exclusive PROD/reports/"}, only: []string{"put", "run", "Python"},
 		working: task{scope: reports.scope, key: reports.key, issuer: "PROD/"},

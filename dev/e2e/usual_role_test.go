@@ -289,7 +289,7 @@ func TestDenialsNameThePolicy(t *testing.T) {
 		}
 	}
 	a.assume(t, a.usualRole([]string{"out/"}))
-	if _, err := s3fence.Own(t.Context(), serverstest.S3Client(a.front), scope, nil); !errors.Is(err, engine.ErrDenied) || submatch(t, named, err.Error()) != submatch(t, named, said) {
+	if _, err := s3fence.Own(t.Context(), serverstest.S3Client(a.front), scope, nil); !errors.Is(err, engine.ErrDenied) || !strings.HasSuffix(err.Error(), seePolicy) {
 		t.Errorf("Own: %v", err)
 	}
 

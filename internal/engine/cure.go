@@ -1,12 +1,12 @@
 package engine
 
 import (
-	"maps"
-	"slices"
+	"errors"
+	"strconv"
 	"strings"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/base/storefault"
+	"github.com/s3fence/s3fence/internal/base/advice"
 )
 
 // A Cure is one suggested fix for an error. It is structured data, so that each program can present it
@@ -23,8 +23,12 @@ type Cure struct {
 	Root string
 	// Region is the bucket's region.
 	Region string
-	// Table is the DynamoDB table that holds the issuer's counters.
+	// Table is the DynamoDB table that holds the issuer's counters, or the URL of the issuer to use.
 	Table string
+	// Bucket is the name under which the bucket has its scopes.
+	Bucket string
+	// KMSKey is the key whose use was denied.
+	KMSKey string
 	// Scope, Issuer, Fence and WriteID identify the record or counter to use, restore or look for.
 	Scope   string
 	Issuer  IssuerID
@@ -41,13 +45,15 @@ type Cure struct {
 	Advice string
 }
 
-// A CureKind identifies the fix that a [Cure] suggests. Its values never change.
-type CureKind string
+// A CureKind identifies the fix that a [Cure] suggests. Package advice has the words for each.
+type CureKind = advice.Kind
 
 // The kinds of fix. An error lists its fixes in the order in which to try them.
 const (
 	// CureStop: a newer owner has written, or claimed the scope with Fence.
 	CureStop CureKind = "stop"
+	// cureStopClaimed is the wording of CureStop for a claim.
+	cureStopClaimed CureKind = "stop/claimed"
 	// CureFreshToken: start over under a fresh token of Scope.
 	CureFreshToken CureKind = "fresh-token"
 	// CureWritten: a later write under the same token has already been applied.
@@ -173,6 +179,10 @@ const (
 	CureCredentials CureKind = "credentials"
 	// CureWriteHeaders: give every write the headers that a policy demands.
 	CureWriteHeaders CureKind = "write-headers"
+	// CurePolicy: give the role the policy of Scope.
+	CurePolicy CureKind = "policy"
+	// CureExplicitDeny: change the policy that denies the request explicitly.
+	CureExplicitDeny CureKind = "explicit-deny"
 
 	// CureServe: add URL to what a gateway serves.
 	CureServe CureKind = "serve"
@@ -187,103 +197,56 @@ const (
 	CureFreshWriteID CureKind = "fresh-write-id"
 )
 
-// cureWords holds the text of every kind of fix. Braces mark a field of the Cure.
-var cureWords = map[CureKind]string{
-	CureStop:        "a newer owner has written, so do not retry with the same data",
-	CureFreshToken:  "to do the work again, start over with a new token",
-	CureWritten:     "a later write with this token was already applied, so retry only if this write adds data, as an append does",
-	CureSequence:    "write the key again with a higher sequence number",
-	CureSameWriteID: "retry the stored write with its write id",
-	CureRunAgain:    "repeat the write with the same token, sequence and write id, which is safe even if it was applied",
-	CureGiveToken:   "pass the token that you already have",
-	CureTakeToken:   "take a new token from an issuer",
-	CureAdopt:       "adopt the object, which keeps its content and headers",
-	CureRecover:     "recover the object with a token",
-	CureTakeOver:    "move the object to your scope permanently, if nothing writes it with tokens of issuer {issuer} any more",
-	CureAudit:       "find out what changed the object",
-	CureStripRecord: "before you adopt the object, copy it onto itself without the metadata " + RecordKey +
-		", and delete any older versions that have that metadata",
-	CureOwnScope:   "write the object in its own scope, {scope}",
-	CureOwnCounter: "use the issuer of token {fence} (id {issuer})",
-	CureUndo:       "undo the change: delete the new version or delete marker, or in an unversioned bucket, delete the object",
-	CureReadAgain:  "read the object again later",
-
-	CureEncrypt:          "encrypt with SSE-KMS (" + storefault.KMSReaders + ")",
-	CureGiveKMS:          "configure KMS on the store, test it again, and encrypt with SSE-KMS (" + storefault.KMSReaders + ")",
-	CureUniqueETags:      "use a store whose ETags are unique",
-	CureNewKey:           "write to a key that does not exist yet",
-	CureAcceptRepeatable: "accept the repeatable ETag for this write",
-	CureNotStrict:        "replace the object with a time-limited request instead of requiring a unique ETag",
-	CureWriteLater:       "let the write wait until {until}, or add a new Stamp to its content",
-	CureOnePart:          "upload a file of less than 5 GiB instead of a stream, so that it can be sent in one part",
-	CureProve:            "test the store once",
-	CureOtherStore:       "use another store, or repair this store or its proxy and test it again",
-	CureVouch:            "skip the store test at your own risk",
-
-	CureReconcile:        "raise the counter of scope {scope} above every number that it has issued",
-	CureReconcileGone:    "if no issuer has the counter of scope {scope} any more, rebuild it from the scope's objects",
-	CureReconcileNew:     "if the original counter of scope {scope} is gone for good, restore its id and number from the scope's objects",
-	CureReconcileID:      "restore the issuer id of scope {scope} from the scope's objects",
-	CureReconcileDeleted: "delete {url} with another S3 tool, and then rebuild the counter from the objects of scope {scope}",
-	CureRestoreCounter:   "restore the newest intact version of {url}, and then raise the counter above every number that it has issued",
-	CureRemoveMarker:     "to restore the counter, remove the delete marker of {url}",
-	CureRemoveCounter:    "if scope {scope} has never written anything, delete its counter and any delete markers, and create a new counter",
-	CureOtherIssuer:      "if the counter is in another table or Region, use that issuer",
-	CureMakeScope:        "if scope {scope} is new, create its counter",
-	CureMakeTable:        "if no Region has the table {table}, create it",
-	CureOtherTable:       "use another table",
-	CureOneRegion:        "use a single-Region table",
-	CureOtherScope:       "write new keys in another scope",
-	CureEndpoint:         "set the endpoint of DynamoDB separately from that of S3",
-	CureCountInStore:     "keep the counter in the object store",
-	CureNewerVersion:     "use a newer version of s3fence",
-
-	CureWait:       "wait for the lease",
-	CureWatch:      "check whether the owner is alive (a dead owner's lease expires after {ttl})",
-	CureOwnerLives: "the owner is still renewing the lease, so break the lease only if the owner hangs",
-	CureNewLease:   "start over with a new lease and token",
-	CureDropLease:  "when no job holds the lease, remove the fields whose names start with \"lease\" from the counter of scope {scope}",
-
-	CureMakeExclusive: "finish making scope {scope} exclusive",
-	CureOwnPrefix:     "write under a prefix that scope {scope} owns",
-	CureScopeRoot:     "use the scope's own root ({root})",
-	CureRebuildFence:  "rebuild the fence of scope {scope} (its next owner then waits up to 13 minutes)",
-	CureWaitQuiet:     "wait until {until}",
-
-	CureBucketRegion: "use the bucket's Region ({region})",
-	CureVirtualHost:  "use virtual-hosted addressing",
-	CureTrust:        "trust a private certificate authority",
-	CureCredentials:  "provide AWS credentials",
-	CureWriteHeaders: "send an encryption or ACL header that a bucket policy requires",
-
-	CureServe:              "let the gateway guard this location",
-	CureAdoptOnWrite:       "let the gateway overwrite objects that have no token",
-	CureAllowBucketChanges: "let the gateway forward such changes",
-
-	CurePublish:      "publish the set again",
-	CureFreshWriteID: "publish with a new write id and sequence number",
-}
-
-// CureKinds returns all kinds, sorted.
-func CureKinds() []CureKind { return slices.Sorted(maps.Keys(cureWords)) }
-
 // String describes the fix.
 func (c Cure) String() string {
-	words, ok := cureWords[c.Kind]
-	if !ok {
+	words := advice.Of(c.Kind).Text
+	if c.Kind == CureStop && c.Fence != (Fence{}) {
+		words = advice.Of(cureStopClaimed).Text
+	}
+	if words == "" {
 		return string(c.Kind)
 	}
-	if c.Kind == CureStop && c.Fence != (Fence{}) {
-		words = "a newer owner has claimed the scope with {fence}, so do not retry with the same data"
-	}
+	words = Fill(words, c)
 	if c.Advice != "" {
-		words = c.Advice + "; in any case, " + words
+		return c.Advice + "; in any case, " + words
 	}
-	return strings.NewReplacer(
-		"{url}", c.URL, "{root}", c.Root, "{region}", c.Region, "{table}", c.Table, "{scope}", c.Scope, "{issuer}", c.Issuer.String(),
-		"{fence}", Record{Issuer: c.Issuer, Number: c.Fence.Number, Sequence: c.Fence.Sequence}.Label(),
-		"{ttl}", c.TTL.String(), "{until}", formatDate(c.Until),
-	).Replace(words)
+	return words
+}
+
+// Join describes several fixes in one line.
+func Join(cures []Cure) string {
+	texts := make([]string, len(cures))
+	for i, c := range cures {
+		texts[i] = c.String()
+	}
+	return strings.Join(texts, "; ")
+}
+
+// Fill puts the facts of c into a text of package advice.
+func Fill(text string, c Cure) string {
+	return advice.Fill(text, map[string]string{
+		"{url}": c.URL, "{root}": c.Root, "{region}": c.Region, "{table}": c.Table, "{bucket}": c.Bucket, "{key}": c.KMSKey,
+		"{scope}": c.Scope, "{issuer}": c.Issuer.String(),
+		"{fence}":  Record{Issuer: c.Issuer, Number: c.Fence.Number, Sequence: c.Fence.Sequence}.Label(),
+		"{number}": c.Issuer.Label(c.Fence.Number), "{sequence}": strconv.FormatInt(c.Fence.Sequence, 10),
+		"{ttl}": c.TTL.String(), "{until}": formatDate(c.Until),
+	})
+}
+
+// WithCures attaches fixes to err, and leaves its message as it is. They replace any fixes that err has.
+func WithCures(err error, cures ...Cure) error { return curable{err, cures} }
+
+type curable struct {
+	error
+	cures []Cure
+}
+
+func (c curable) Unwrap() error { return c.error }
+
+// AttachedCures returns the fixes that [WithCures] has last attached to err, if any.
+func AttachedCures(err error) []Cure {
+	c, _ := errors.AsType[curable](err)
+	return c.cures
 }
 
 // Token returns the token that a [CureRunAgain] names.

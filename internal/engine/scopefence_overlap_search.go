@@ -203,8 +203,18 @@ func (h *holder) checkOverlaps(ctx context.Context, owns []string, counts overla
 		}
 		return &Refusal{
 			Reason: ErrScopeMismatch, URL: ours,
-			Detail: detail + "; use that scope, or choose another prefix",
+			Detail:   detail + "; use that scope, or choose another prefix",
+			sentinel: OverlapError{URL: ours, Home: h.home(), Other: other},
 		}
 	}
 	return nil
 }
+
+// An OverlapError is part of the refusal of the prefix URL, which the scope Other overlaps. Home is the root of the
+// refused scope.
+type OverlapError struct {
+	URL, Home string
+	Other     *ExclusiveScope
+}
+
+func (e OverlapError) Error() string { return "scope " + e.Other.Scope + " overlaps " + e.URL }

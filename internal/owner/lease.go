@@ -16,7 +16,6 @@ import (
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
-	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -171,10 +170,7 @@ func (s *Scope) NoteLease(ctx context.Context, leases issuer.LeaseStore) error {
 			Cures: []engine.Cure{{Kind: engine.CureWatch, Scope: s.Name, TTL: r.TTL}},
 		}
 		// A table has no dates, so there a lease expires only for a command that watches it.
-		return scope.WithSteps(held, scope.Step{
-			Words: "to end the lease if its owner has crashed, by waiting once without --no-wait",
-			Args:  []string{"--no-wait", ""},
-		})
+		return engine.WithCures(held, engine.Cure{Kind: CureWaitOnce})
 	default:
 		s.Site.Notef("exclusive scope %s is leased by %s: waiting up to %v to see whether it is alive", s.Name, r, r.TTL)
 	}

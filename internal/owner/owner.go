@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync/atomic"
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/owned"
@@ -23,13 +22,12 @@ type Owner struct {
 	// Claimed is the result of the claim, once one was tried.
 	Claimed engine.Result
 
-	scope      *Scope
-	opts       Options
-	lease      *issuer.Lease
-	compared   bool // claimOnFence was called
-	ctx        context.Context
-	end        context.CancelCauseFunc
-	stepsCache atomic.Pointer[stepsCache]
+	scope    *Scope
+	opts     Options
+	lease    *issuer.Lease
+	compared bool // claimOnFence was called
+	ctx      context.Context
+	end      context.CancelCauseFunc
 }
 
 // Context ends when the lease is lost, when [Options.Watch] finds a newer owner or a lost fence, and

@@ -61,8 +61,10 @@ func (o *Owner) take(ctx context.Context) (err error) {
 	if o.opts.Writes != "" {
 		if err := s.Owned(ctx, o.Guard, o.opts.Writes); err != nil {
 			if errors.Is(err, engine.ErrScopeMismatch) {
-				owns, _ := s.Owns(ctx, o.Guard) // Owned has just read them
-				err = scope.WithSteps(err, o.pastOutside(ctx, owns, o.opts.Writes)...)
+				owns, _ := s.Owns(ctx, o.Guard)                                        // Owned has just read them
+				if c := s.CureOutside(owns, o.opts.Writes); c.Kind != CureCorrectKey { // the refusal has that fix already
+					err = engine.WithCures(err, c)
+				}
 			}
 			return OutsideError{err}
 		}
@@ -96,7 +98,7 @@ func (o *Owner) take(ctx context.Context) (err error) {
 	}
 	o.Fresh = err == nil && !o.opts.Claim.DryRun
 	if fence != nil {
-		err = scope.WithOverlapCure(ctx, s.Site, err, fence, true, s.Numbered())
+		err = scope.WithOverlapCure(err, true)
 	}
 	return scope.OtherKind(err, s.URL, fence, s.Numbered())
 }
@@ -122,12 +124,7 @@ func (s *Scope) Owned(ctx context.Context, g *engine.Guard, url string) error {
 func (o *Owner) claimNumber(ctx context.Context) (err error) {
 	o.Token, o.Claimed, err = o.Guard.ClaimNumber(ctx, o.scope.Name, o.scope.Number, &o.opts.Claim)
 	if r, ok := errors.AsType[*engine.Refusal](err); ok && r.Reason == engine.ErrIssuerRefuses && r.Claim == nil {
-		if cure := scope.BucketNameCure(ctx, o.scope.Site, o.Guard.Store().URL("")); cure != "" {
-			return scope.WithSteps(err, scope.Step{Words: cure})
-		}
-		return scope.WithSteps(err,
-			scope.Step{Words: "check --scope and --root, and leave out the number if the scope has a counter"},
-			scope.Step{Words: "to create the scope, or to rebuild its fence, run s3fence init --numbered with a --number above every one used so far"})
+		return engine.WithCures(err, engine.Cure{Kind: CureCheckNumbered}, engine.Cure{Kind: CureMakeNumbered})
 	}
 	return err
 }

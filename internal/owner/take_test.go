@@ -336,7 +336,7 @@ func TestTakeClaimsANumber(t *testing.T) {
 		w.number = engine.Number{Run: 7}
 		for name, want := range map[string]error{"missing": engine.ErrIssuerRefuses, "left": engine.ErrIssuerRefuses, "counted": engine.ErrIssuerMismatch} {
 			_, err := w.take(w.find(name), owner.Options{Writes: reports + "out"})
-			if w.is(err, want); strings.Contains(fmt.Sprint(err, scope.CureSteps(err, true)), "s3fence init --numbered") != (name == "missing") {
+			if w.is(err, want); strings.Contains(fmt.Sprint(err, scope.Cures(err, true)), "to create the scope") != (name == "missing") {
 				w.Errorf("%s: %v", name, err)
 			}
 			if strings.Contains(err.Error(), reports+"out") {

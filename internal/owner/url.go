@@ -196,9 +196,8 @@ func (s *Scope) notFolder() error {
 	if above == "s3://"+s.prefix.bucket+"/" { // a whole bucket would be refused too
 		above = "a prefix"
 	}
-	return scope.WithSteps(fmt.Errorf("%w: %s looks like a file, but a scope owns a prefix", engine.ErrInvalid, given),
-		scope.Step{Words: "use " + above + " as the scope, or end the URL with a slash if it is a prefix"},
-		scope.Step{Words: "to give only this file a scope", Args: []string{"init", "--scope", given}})
+	return engine.WithCures(fmt.Errorf("%w: %s looks like a file, but a scope owns a prefix", engine.ErrInvalid, given),
+		engine.Cure{Kind: scope.CureUseParent, URL: above}, engine.Cure{Kind: scope.CureOwnFile, URL: given})
 }
 
 // testStore runs the store test on the scope's bucket, unless the bucket is known to fail it. It returns

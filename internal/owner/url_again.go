@@ -3,10 +3,8 @@ package owner
 import (
 	"context"
 	"errors"
-	"strings"
 	"sync"
 
-	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/scope"
@@ -84,72 +82,6 @@ func (s *Scope) readCounter(ctx context.Context) {
 	if !s.Numbered() {
 		s.Site.PrefetchCounter(ctx, s.Name)
 	}
-}
-
-// PastOutside returns the fix for a write to the URL outside, which is under none of the prefixes in owns. It
-// returns nil if it knows of no particular mistake, and for a nil Owner.
-func (o *Owner) PastOutside(owns []string, outside string) []scope.Step {
-	if o == nil {
-		return nil
-	}
-	return o.pastOutside(o.ctx, owns, outside)
-}
-
-// A stepsCache caches the last result of [Owner.PastOutside]. Computing it costs requests, and a job may try
-// many writes under one prefix.
-type stepsCache struct {
-	parent string // the parent prefix of the refused write
-	steps  []scope.Step
-}
-
-// maxHintDepth is the number of slashes up to which a URL gets a specific fix. The search for one reads a fence
-// for each parent prefix.
-const maxHintDepth = 16
-
-// pastOutside is [Owner.PastOutside] with a context.
-func (o *Owner) pastOutside(ctx context.Context, owns []string, outside string) []scope.Step {
-	for _, url := range owns { // a client with virtual-hosted addressing sends only the key, whose first segment looks like a bucket
-		top := scopename.Top(url)
-		if whole := top + strings.TrimPrefix(outside, "s3://"); url != top && scopename.Top(outside) != top && strings.HasPrefix(whole, url) {
-			return []scope.Step{{Words: "if the bucket's name is missing, the URL should be " + whole + " (an S3 client must use path-style addressing)"}}
-		}
-	}
-	if steps := scope.PastUnownable(outside); steps != nil {
-		return steps
-	}
-	parent := outside[:strings.LastIndex(outside, "/")+1]
-	if strings.Count(parent, "/") > maxHintDepth {
-		return nil
-	}
-	cached := o.stepsCache.Load()
-	if cached == nil || cached.parent != parent {
-		cached = &stepsCache{parent, o.scope.stepsToWrite(ctx, outside)}
-		o.stepsCache.Store(cached)
-	}
-	return cached.steps
-}
-
-// Writer describes the program for the choice of a fix.
-func (s *Scope) Writer() scope.Writer {
-	return scope.Writer{Scope: s.Name, ByURL: s.URL != "", Numbered: s.Numbered(), Configured: s.prefix.configured, Site: s.Site}
-}
-
-// stepsToWrite computes the result of [Owner.pastOutside].
-func (s *Scope) stepsToWrite(ctx context.Context, outside string) []scope.Step {
-	cure := scope.BucketNameCure(ctx, s.Site, outside)
-	if cure == "" && s.prefix.missing {
-		cure = scope.BucketNameCure(ctx, s.Site, s.URL)
-	}
-	if cure != "" {
-		return []scope.Step{{Words: cure}}
-	}
-	if s.prefix.file {
-		return []scope.Step{{Words: "this scope owns only one file, so correct the key, or give each file its own scope"}}
-	}
-	if m := s.Writer().Mistake(ctx, outside[:strings.LastIndex(outside, "/")+1]); m != nil {
-		return []scope.Step{{Words: m.Fact + "; " + m.Fix.Words, Args: m.Fix.Args}}
-	}
-	return nil
 }
 
 // NoLease returns err, an error from the counter that would hold the scope's lease. If the scope is numbered,

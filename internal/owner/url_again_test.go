@@ -17,17 +17,17 @@ import (
 func (w *ownerFixture) cureHas(err, want error, words string) {
 	w.Helper()
 	w.is(err, want)
-	if got := scope.CureSteps(err, false); !strings.Contains(fmt.Sprint(got), words) || (len(got) == 0) != (words == "") {
+	if got := scope.Cures(err, false); !strings.Contains(fmt.Sprint(got), words) || (len(got) == 0) != (words == "") {
 		w.Errorf("the way out of %q is %q, want %q", err, got, words)
 	}
 }
 
 func TestWayOutOfAWriteOutsideAURL(t *testing.T) {
 	outside := owner.Options{Writes: top + "logs/today"}
-	withOwnerFixture(t, "the scope of the other prefix", func(w *ownerFixture) {
+	withOwnerFixture(t, "no other scope is looked up", func(w *ownerFixture) {
 		w.own(top + "logs/")
 		_, err := w.take(w.find(reports), outside)
-		w.cureHas(err, engine.ErrScopeMismatch, "if you meant scope "+top+"logs/")
+		w.cureHas(err, engine.ErrScopeMismatch, "")
 	})
 	withOwnerFixture(t, "none, if the fence was lost", func(w *ownerFixture) {
 		name := w.own(reports).Scope()
@@ -40,7 +40,7 @@ func TestWayOutOfAWriteOutsideAURL(t *testing.T) {
 }
 
 func TestWayOutOfTheOtherKindOfScope(t *testing.T) {
-	for words, runs := range map[string][2]int64{"leave out --number": {0, 7}, "set --number to N": {7, 0}} {
+	for words, runs := range map[string][2]int64{"leave out Options.Number": {0, 7}, "set Options.Number to N": {7, 0}} {
 		withOwnerFixture(t, words, func(w *ownerFixture) {
 			w.number.Run = runs[0]
 			w.own(reports)
@@ -69,7 +69,10 @@ func (w *ownerFixture) withOverlap(create func()) {
 
 func TestWayOutOfAnOverlap(t *testing.T) {
 	inside := owner.Options{Writes: reports + "out"}
-	overlap := func() (engine.Token, error) { return engine.Token{}, &engine.Refusal{Reason: engine.ErrScopeMismatch} }
+	overlap := func() (engine.Token, error) {
+		rival := &engine.ExclusiveScope{Scope: "rival", URL: top + engine.ScopeFenceKey("", "rival"), Number: 1, Owns: []string{top}}
+		return engine.Token{}, &engine.Refusal{Reason: engine.ErrScopeMismatch, Err: engine.OverlapError{URL: reports, Home: top, Other: rival}}
+	}
 	withOwnerFixture(t, "with a number", func(w *ownerFixture) {
 		w.withOverlap(func() {
 			_, err := engine.New(w.bucket, nil).MakeNumbered(w.Context(), "job", reports)
@@ -77,7 +80,7 @@ func TestWayOutOfAnOverlap(t *testing.T) {
 		})
 		w.number.Run = 7
 		_, err := w.take(w.find("job"), inside)
-		w.cureHas(err, engine.ErrScopeMismatch, "s3fence leave --dryrun --scope rival "+top)
+		w.cureHas(err, engine.ErrScopeMismatch, "to end scope rival")
 	})
 	withOwnerFixture(t, "with a counter", func(w *ownerFixture) {
 		w.withOverlap(w.exclusive)

@@ -1,7 +1,6 @@
 package scope_test
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/base/scopename"
@@ -10,16 +9,14 @@ import (
 	"github.com/s3fence/s3fence/internal/scope"
 )
 
-// onlyAdvice is how cureIs shows a step without a command.
-const onlyAdvice = ""
-
 func TestNoHintEndsTheScopesBelow(t *testing.T) {
 	withScopeFixture(t, "first use and init", func(w *scopeFixture) {
 		w.plant(planted{"", "owned", reports + "a.csv/"})
 		w.plant(planted{"", "owned", reports + "b.csv/"})
 		_, ofInit := w.initAt(w.site(nil), reports, false)
 		for _, err := range []error{w.firstUse(reports, false), ofInit} {
-			w.cureIs(err, onlyAdvice, onlyAdvice)
+			w.equal(len(scope.Cures(err, false)), 2)
+			w.equal(scope.Cures(err, false)[0].Kind, scope.CureInnerURL)
 			w.says(withCure(err), engine.ErrScopeMismatch, "backfill scopes, see docs/troubleshooting.md#it-overlaps")
 		}
 	})
@@ -42,7 +39,7 @@ func TestSecondNameOfABucketIsNotOfferedInit(t *testing.T) {
 			alias := engine.New(renamed{&watched{Store: front.Unseal(w.local.Store("data"))}, "alias"}, &engine.Options{Root: c.root})
 			_, err := scope.Use(w.Context(), alias, c.url, c.options)
 			w.says(err, engine.ErrScopeMismatch, "under the name data; use that name")
-			w.equal(strings.Contains(withCure(err).Error(), "init"), false)
+			w.cureIs(err)
 		})
 	}
 }
@@ -86,5 +83,5 @@ func TestSearchEndsAtADecisiveRival(t *testing.T) {
 
 func TestWayToAWholeBucket(t *testing.T) {
 	w := newScopeFixture(t)
-	w.cureIs(w.firstUse("s3://data/", false), onlyAdvice, "init --scope s3://data/")
+	w.cureIs(w.firstUse("s3://data/", false), "add-prefix", "own-bucket s3://data/")
 }

@@ -2,7 +2,6 @@ package scope_test
 
 import (
 	"errors"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -83,13 +82,10 @@ func TestURLOfAnObjectLeadsToTheScopeOfThatFile(t *testing.T) {
 	withScopeFixture(t, "with a counter or with numbers", func(w *scopeFixture) {
 		w.plain("up/a.csv")
 		for numbered, want := range map[bool]string{
-			false: "init --scope s3://data/up/a.csv",
-			true:  "init --numbered --scope s3://data/up/a.csv",
+			false: "own-file s3://data/up/a.csv",
+			true:  "own-file s3://data/up/a.csv numbered",
 		} {
-			steps := scope.CureSteps(w.firstUse("s3://data/up/a.csv", numbered), numbered)
-			if len(steps) != 2 || strings.Join(steps[1].Args, " ") != want {
-				w.Errorf("got %q, want %s", steps, want)
-			}
+			w.cureIs(w.firstUse("s3://data/up/a.csv", numbered), "use-prefix", want)
 		}
 	})
 }

@@ -142,7 +142,7 @@ func initOnce(ctx context.Context, at site.Site, s Setup) (raced bool, err error
 	now := m.existingFence(ctx).Exclusive
 	wasNew := before.Exclusive == nil || (IsURL(s.Name) && m.found.Fence == nil)
 	raced = (wasNew && now != nil && now.Issuer.Numbered() != m.Numbered) || errors.As(err, new(*pointer.Pointer))
-	return raced, WithOverlapCure(ctx, at, m.withRepair(err), &engine.ExclusiveScope{Scope: m.Name, Owns: m.Owns}, now != nil, m.Numbered)
+	return raced, WithOverlapCure(m.withRepair(err), now != nil)
 }
 
 func bucketOf(url string) string {

@@ -132,7 +132,7 @@ func (p *past) formerNumbered(ctx context.Context, g *engine.Guard, name, url st
 		case engine.IsLeft(f.Claim()):
 			p.left = true
 			if f.Issuer.Numbered() {
-				former[formerScope{f.Scope, homeOf(f)}] = true
+				former[formerScope{f.Scope, HomeOf(f)}] = true
 			}
 		case f.Issuer.Numbered() && f.Number > 0 && f.Scope != name: // this scope blocks the new one, unless it is being left right now
 			p.last = higher(p.last, &engine.Trace{Record: *f.Claim(), URL: f.URL})
@@ -171,15 +171,12 @@ func (s *Scope) checkAbove(p past) error {
 		return err
 	}
 	last := p.last.Issuer.Label(p.last.Number)
-	return WithSteps(
+	return engine.WithCures(
 		&engine.Refusal{
 			Reason: engine.ErrScopeMismatch, URL: s.URL,
 			Detail: "an earlier scope there has used number " + last + ", and " + s.asked.number.String() + " is not above that, so no scope was made",
 		},
-		Step{
-			"to restart the numbering, if no build of the old pipeline is queued",
-			append(s.initArgs(true), "--number", "0", "--yes"),
-		})
+		engine.Cure{Kind: CureRestartNumbers, URL: s.URL, Issuer: engine.NumberedIssuer()})
 }
 
 // makeNumbered creates a numbered scope, or adds prefixes to it. The fence has o's number and wait from the start,

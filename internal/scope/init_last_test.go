@@ -19,7 +19,7 @@ func (w *scopeFixture) refusesBuild(g *engine.Guard, o scope.UseOptions) {
 	w.Helper()
 	s, err := scope.Use(w.Context(), g, reports, o)
 	w.says(err, engine.ErrScopeMismatch, "has used number 7")
-	w.cureIs(err, initOf[true]+" --number 0 --yes")
+	w.cureIs(err, "restart-numbers "+reports+" numbered")
 	w.equal(s.Created, false)
 	w.equal(len(w.keys(engine.ScopeFenceKey("", scopename.Of(reports)))), 0)
 }
@@ -39,7 +39,7 @@ func TestFirstUseMakesNoScopeThatRefusesItsNumber(t *testing.T) {
 		w.mustLeaveAll(day, 1)
 		w.refusesBuild(w.process(nil), ofBuild(7))
 		_, err := scope.Use(w.Context(), w.process(nil), reports, ofBuild(8))
-		w.cureIs(err, initOf[true])
+		w.cureIs(err, "start-over "+reports+" numbered")
 	})
 	withScopeFixture(t, "its owners can't be read", func(w *scopeFixture) {
 		w.mustOwn(day, 7)
@@ -48,7 +48,7 @@ func TestFirstUseMakesNoScopeThatRefusesItsNumber(t *testing.T) {
 		_, err := scope.Use(w.Context(), w.denying(owners), reports, ofBuild(8))
 		w.is(err, engine.ErrDenied)
 		_, err = scope.Use(w.Context(), w.denying(owners), reports, scope.UseOptions{})
-		w.cureIs(err, initOf[false]) // a counter inherits no number
+		w.cureIs(err, "start-over "+reports) // a counter inherits no number
 	})
 	withScopeFixture(t, "its fence is in another bucket", func(w *scopeFixture) {
 		o := ofBuild(7)

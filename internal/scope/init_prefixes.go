@@ -37,17 +37,12 @@ func (m *maker) newPrefixes(ctx context.Context) ([]string, error) {
 	if len(gained) == 0 || len(omitted) == 0 {
 		return gained, nil
 	}
-	var flags []string
-	for _, word := range exclusiveFlags(omitted) {
-		flags = append(flags, s3text.ShellWord(word))
-	}
-	return nil, WithSteps(
+	return nil, engine.WithCures(
 		&engine.Refusal{
 			Reason: engine.ErrScopeMismatch, URL: gained[0],
 			Detail: "scope " + m.Name + " already owns " + strings.Join(omitted, " and ") + ", which this command does not list",
 		},
-		Step{Words: "if this is another job or environment, give it its own name with --scope"},
-		Step{Words: "to add the prefix to that scope permanently, repeat the command with " + strings.Join(flags, " ") + " at its end"})
+		engine.Cure{Kind: CureRenameScope}, engine.Cure{Kind: CureListPrefixes})
 }
 
 // ownedPrefixes returns the prefixes that the scope's fence lists, if it has one.
@@ -84,9 +79,9 @@ func (m *maker) warnOfUnownedPrefix(ctx context.Context, made Made) {
 		return
 	}
 	url := "s3://" + bucket + "/" + s3text.Folder(prefix)
-	fix := Step{Words: "to write in this scope, pass --scope " + made.Name}
+	fix := engine.Cure{Kind: CureUseShared, Scope: made.Name, URL: url}
 	if made.Created && !made.Issuer.Numbered() { // any other scope may be in use, or can't be converted
-		fix = Step{"if one job at a time writes there", initWith(false, "--scope", made.Name, "--exclusive", url)}
+		fix.Kind = CureConvert
 	}
 	warn(ctx, m.configured, "scope "+made.Name+` is shared and owns no prefix, so "s3fence run `+s3text.ShellWord(url)+`" won't use it or its token issuer`, fix)
 }

@@ -132,7 +132,7 @@ func (l *leavingAll) find(ctx context.Context) error {
 		return l.nothing(g.Home())
 	}
 	for _, m := range l.members {
-		if m.root, err = l.root(ctx, homeOf(m.fence)); err != nil {
+		if m.root, err = l.root(ctx, HomeOf(m.fence)); err != nil {
 			return err
 		}
 		if m.wasLeft() {
@@ -151,7 +151,7 @@ func (l *leavingAll) nothing(home string) error {
 	}
 	f := l.Staying[0]
 	refusal := &engine.Refusal{Reason: engine.ErrScopeMismatch, URL: l.Folder, Detail: "no scope lies wholly inside it, so nothing was changed"}
-	return WithSteps(refusal, Step{"to permanently end all of " + title(f), leaveArgs(f, touching(f, l.Folder), home)})
+	return engine.WithCures(refusal, ending(CureEndScope, f, Touching(f, l.Folder), home))
 }
 
 // root opens the root at home, once.
@@ -181,7 +181,7 @@ func (l *leavingAll) checkIdle(ctx context.Context, m *member) error {
 	if err := m.checkLease(ctx); err != nil || m.broken {
 		return err
 	}
-	f, err := m.noWait.ExclusiveScope(ctx, homeOf(m.fence), m.fence.Scope)
+	f, err := m.noWait.ExclusiveScope(ctx, HomeOf(m.fence), m.fence.Scope)
 	switch {
 	case errors.Is(err, sentinel.ErrBrokenFence):
 		m.broken = true
@@ -208,7 +208,7 @@ func (m *member) checkLease(ctx context.Context) error {
 	_, ofURL := Bucket(f.Scope)
 	if ofURL {
 		leases, id, _, err = m.site.Peek(ctx, f.Scope)
-	} else if leases, err = m.site.For(f.Scope).WithCounterAtHome(ctx, homeOf(f), f.Scope, f.Issuer).Issuer(ctx); err == nil {
+	} else if leases, err = m.site.For(f.Scope).WithCounterAtHome(ctx, HomeOf(f), f.Scope, f.Issuer).Issuer(ctx); err == nil {
 		id, _, err = leases.Peek(ctx, f.Scope)
 	}
 	switch {
@@ -264,7 +264,7 @@ func (m *member) claim(ctx context.Context) error {
 }
 
 func (m *member) leave(ctx context.Context, g *engine.Guard) (err error) {
-	m.left, err = g.Leave(ctx, homeOf(m.fence), m.fence.Scope, m.fence.Issuer)
+	m.left, err = g.Leave(ctx, HomeOf(m.fence), m.fence.Scope, m.fence.Issuer)
 	return err
 }
 
@@ -274,7 +274,7 @@ func (l *leavingAll) clear(ctx context.Context) error {
 		left := make(map[string]*engine.LeftScope)
 		named := false
 		for _, m := range l.members {
-			if m.left != nil && homeOf(m.fence) == home {
+			if m.left != nil && HomeOf(m.fence) == home {
 				_, ofURL := Bucket(m.fence.Scope)
 				named = named || !ofURL
 				left[m.fence.Scope] = m.left

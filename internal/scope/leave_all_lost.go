@@ -81,7 +81,7 @@ func (l *leavingAll) findLost(ctx context.Context, fenced map[string]bool) (memb
 func (m *member) rebuild(ctx context.Context) error {
 	last, err := engine.NewToken(m.fence.Issuer, m.fence.Scope, math.MaxInt64)
 	if err == nil {
-		last, err = last.Exclusive(homeOf(m.fence))
+		last, err = last.Exclusive(HomeOf(m.fence))
 	}
 	if err == nil {
 		_, err = m.noWait.RebuildFence(ctx, last, m.fence.Owns)

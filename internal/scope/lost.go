@@ -51,40 +51,41 @@ func lostInUse(t *engine.Trace, url string) *sentinel.LostWriter {
 	return &sentinel.LostWriter{Scope: t.Scope, Home: home, Object: url, Numbered: t.Issuer.Numbered()}
 }
 
-// repairStep returns the step that rebuilds the fence of a scope, for a user who has configured root, if any.
-func repairStep(lost sentinel.LostWriter, root string) Step {
-	args := []string{"token", "reconcile"}
-	if lost.Numbered { // init says which number the fence needs
-		args = initWith(true)
+// repairCure returns the fix that rebuilds the fence of a scope, for a user who has configured root, if any.
+func repairCure(lost sentinel.LostWriter, root string) engine.Cure {
+	c := engine.Cure{Kind: CureRebuildNamed, Scope: lost.Scope}
+	if lost.Numbered {
+		c.Issuer = engine.NumberedIssuer()
 	}
 	if home := cmp.Or(root, scopename.Top(lost.Object)); lost.Home != strings.TrimSuffix(home, "/")+"/" {
-		args = append(args, "--root", lost.Home)
+		c.Root = lost.Home
 	}
 	if url, ok := scopename.URL(lost.Scope, lost.Object); ok {
-		return Step{"to rebuild the fence of " + url, append(args, "--scope", url)}
+		c.Kind = CureRebuildURL
+		c.Scope = url
 	}
-	return Step{"to rebuild the fence of scope " + lost.Scope + " with each prefix that it owned", append(args, "--scope", lost.Scope, "--exclusive", "URL")}
+	return c
 }
 
 // withRepair attaches a fix to err, if err refuses a prefix because of a scope that has lost its fence.
 func (m *maker) withRepair(err error) error {
 	if lost, ok := errors.AsType[sentinel.LostWriter](err); ok {
-		steps := []Step{repairStep(lost, m.configured.Root)}
+		cures := []engine.Cure{repairCure(lost, m.configured.Root)}
 		if _, ofURL := scopename.Bucket(lost.Scope); !ofURL {
-			steps = append(steps, Step{Words: "if that scope is shared, claim it again instead"})
+			cures = append(cures, engine.Cure{Kind: CureClaimAgain})
 		}
-		return WithSteps(err, steps...)
+		return engine.WithCures(err, cures...)
 	}
 	return err
 }
 
 // lostSuccessor returns a sentence and its fix if the URL's scope was left, but [Scope.FindLost] has found that it
 // may have been replaced. Otherwise the sentence is "".
-func (s *Scope) lostSuccessor() (text string, fix Step) {
+func (s *Scope) lostSuccessor() (text string, fix engine.Cure) {
 	if s.lostOther == nil || s.Fence == nil || !engine.IsLeft(s.Fence.Claim()) {
-		return "", Step{}
+		return "", engine.Cure{}
 	}
-	return "scope " + s.lostOther.Scope + " has lost its fence, and may have taken over " + s.URL, repairStep(*s.lostOther, s.Home)
+	return "scope " + s.lostOther.Scope + " has lost its fence, and may have taken over " + s.URL, repairCure(*s.lostOther, s.Home)
 }
 
 // WarnOfLostSuccessor warns if [Scope.FindLost] has found that the URL's scope, which was left, may have been replaced.

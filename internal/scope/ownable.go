@@ -6,7 +6,6 @@ import (
 
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // Ownable refuses a prefix that no scope can own. A hint must not suggest such a prefix.
@@ -32,22 +31,4 @@ func ownable(url string) error {
 	default:
 		return engine.CheckKey(prefix)
 	}
-}
-
-// PastUnownable returns the only fix if url is, or is under, a prefix that no scope can own.
-// Otherwise it returns nil.
-func PastUnownable(url string) []Step {
-	_, key, _ := s3text.ParseURL(url)
-	if !strings.Contains(key, "/") {
-		return nil
-	}
-	return pastUnownable(Ownable(url[:strings.LastIndex(url, "/")+1]))
-}
-
-// pastUnownable returns the fix for an error of [Ownable], which may be nil.
-func pastUnownable(err error) []Step {
-	if err == nil {
-		return nil
-	}
-	return []Step{{Words: "no scope can own that prefix; " + strings.TrimPrefix(err.Error(), engine.ErrInvalid.Error()+": ")}}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/s3fence/s3fence/internal/site"
 )
 
-// These lookups are used only to choose a hint, so they treat anything that they can't read as absent.
+// The command uses these lookups to choose a hint, so they treat anything that they can't read as absent.
 
 // WasLeft reports whether a scope that has written in bucket is known to have been left.
 func WasLeft(ctx context.Context, at site.Site, bucket, name string) bool {
@@ -62,4 +62,13 @@ func StateOf(ctx context.Context, at site.Site, near, name string) (state engine
 	}
 	state, err := g.ScopeState(ctx, "", name)
 	return state, err == nil
+}
+
+// OtherName returns a name under which the bucket of url has scopes, other than its own, or "" if it finds none.
+// fences is the URL of the prefix that holds their fences.
+func OtherName(ctx context.Context, at site.Site, url string) (name, fences string) {
+	if store, err := at.Store(ctx, url); err == nil {
+		name, fences, _ = otherName(ctx, engine.New(store, &engine.Options{Logger: at.Options.Logger}))
+	}
+	return name, fences
 }

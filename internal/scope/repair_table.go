@@ -68,9 +68,8 @@ func ofMissingTable(err error) error {
 	if !ok || !slices.ContainsFunc(e.Cures, func(c engine.Cure) bool { return c.Kind == engine.CureMakeTable }) {
 		return err
 	}
-	return WithSteps(&issuer.Error{Source: e.Source, Detail: e.Detail, Err: e.Err},
-		Step{Words: "if the counter is in another table or Region, repeat this with that table's name or ARN as --issuer"},
-		Step{"to create an empty table for this repair, if the old one is gone for good and has no backup", []string{"init", "--issuer", e.Source}})
+	return engine.WithCures(&issuer.Error{Source: e.Source, Detail: e.Detail, Err: e.Err},
+		engine.Cure{Kind: engine.CureOtherIssuer}, engine.Cure{Kind: CureEmptyTable, Table: e.Source})
 }
 
 // findPointed reads the counter that p names into at. The plan reads the item that it chooses again, and reports errors.
@@ -122,8 +121,8 @@ func (s *survey) itemOfAll(ctx context.Context, name string, p pointer.Pointer, 
 }
 
 func (s *survey) unnamedTable(name, found string) error {
-	return WithSteps(s.refuse(name, found+", so nothing was changed"),
-		Step{Words: "repeat this with --issuer dynamodb://TABLE, for the table that has the counter, or in which it is to be recreated"})
+	return engine.WithCures(s.refuse(name, found+", so nothing was changed"),
+		engine.Cure{Kind: CureNameTable})
 }
 
 // isInTable reports whether the counter of a scope belongs in a table. id is that of its fence or its objects.
@@ -140,8 +139,8 @@ func (s *survey) checkFreeKey(ctx context.Context, r *Repair) error {
 		return err
 	}
 	url := r.options.Home + engine.ScopeKey("", "counters", r.Scope)
-	return WithSteps(s.refuse(r.Scope, "its tokens come from a DynamoDB table, but a counter has replaced the pointer to that table, so nothing was changed"),
-		Step{Words: "delete " + url + " with another tool, and repeat this"})
+	return engine.WithCures(s.refuse(r.Scope, "its tokens come from a DynamoDB table, but a counter has replaced the pointer to that table, so nothing was changed"),
+		engine.Cure{Kind: CureRemoveObject, URL: url})
 }
 
 // planInTable completes the plan r, whose options are set. p is the scope's pointer, or nil if that is lost.

@@ -192,18 +192,19 @@ func (w *scopeFixture) firstUse(url string, numbered bool) error {
 	return err
 }
 
-// cureIs checks the commands that lead past err.
+// cureIs checks the fixes for err. Each is written as its kind, followed by the facts that it has.
 func (w *scopeFixture) cureIs(err error, want ...string) {
 	w.Helper()
 	var got []string
-	for _, step := range scope.CureSteps(err, false) {
-		got = append(got, strings.Join(step.Args, " "))
+	for _, c := range scope.Cures(err, false) {
+		facts := []string{string(c.Kind), c.Scope, c.Root, c.URL}
+		if c.Issuer.Numbered() {
+			facts = append(facts, "numbered")
+		}
+		got = append(got, strings.Join(strings.Fields(strings.Join(facts, " ")), " "))
 	}
 	w.equal(strings.Join(got, "; "), strings.Join(want, "; "))
 }
-
-// initOf has the command that makes a scope for reports, by whether it is numbered.
-var initOf = map[bool]string{false: "init --scope " + reports, true: "init --numbered --scope " + reports}
 
 const reports = "s3://data/reports/"
 
@@ -362,8 +363,8 @@ func (w *scopeFixture) refuses(err error, want engine.Refusal, words ...string) 
 
 // withCure adds the fix of err for a job without numbers.
 func withCure(err error) error {
-	for _, step := range scope.CureSteps(err, false) {
-		err = fmt.Errorf("%w; %s", err, step)
+	for _, c := range scope.Cures(err, false) {
+		err = fmt.Errorf("%w; %s", err, c)
 	}
 	return err
 }

@@ -17,10 +17,10 @@ func (s *Scope) checkURL(g *engine.Guard) error {
 	top := g.Store().URL("")
 	switch {
 	case s.Home != top:
-		return WithSteps(invalid("no scope under the root %s owns %s", s.Home, s.URL),
-			Step{Words: "leave out the root, so that the first use can create a scope"}, Step{"to create a scope NAME under this root", s.namedInit(s.asked.numbered)})
+		return engine.WithCures(invalid("no scope under the root %s owns %s", s.Home, s.URL),
+			engine.Cure{Kind: CureDropRoot}, s.creating(CureMakeNamed))
 	case !s.mayBeNamedAfterURL(g):
-		return WithSteps(invalid("a scope can't be named after the bucket of %s", s.URL), Step{"to create a scope NAME instead", s.namedInit(s.asked.numbered)})
+		return engine.WithCures(invalid("a scope can't be named after the bucket of %s", s.URL), s.creating(CureMakeNamed))
 	case s.URL == top && !s.asked.numbered:
 		return s.wholeBucket("it is a whole bucket")
 	}
@@ -46,11 +46,8 @@ func (s *Scope) checkEmptyBucket(ctx context.Context, g *engine.Guard) error {
 
 // wholeBucket refuses the first use of a whole bucket.
 func (s *Scope) wholeBucket(found string) error {
-	r := &engine.Refusal{
-		Reason: engine.ErrInvalid, URL: s.URL, Cures: []engine.Cure{{Kind: engine.CureMakeExclusive, URL: s.URL}},
-		Detail: found + ", perhaps because a variable is not set",
-	}
-	return WithSteps(r, Step{Words: "add a prefix to the URL"}, Step{"to make the whole bucket one scope", s.initArgs(s.asked.numbered)})
+	r := &engine.Refusal{Reason: engine.ErrInvalid, URL: s.URL, Detail: found + ", perhaps because a variable is not set"}
+	return engine.WithCures(r, engine.Cure{Kind: CureAddPrefix}, s.creating(CureOwnBucket))
 }
 
 // checkFirstUse refuses to create a scope for a URL that is a likely mistake, or that is not new.
@@ -125,21 +122,17 @@ func (s *Scope) checkTraces(ctx context.Context, g *engine.Guard) error {
 	if s.asked.file {
 		notNew = "so the file is not new"
 	}
-	return WithSteps(
+	return engine.WithCures(
 		&engine.Refusal{Reason: engine.ErrScopeMismatch, URL: s.URL, Detail: other.URL + " was written in scope " + whose + ", " + notNew},
-		s.pastEarlierScope(ctx, g, other)...)
+		s.pastEarlierScope(other))
 }
 
-// pastEarlierScope returns the fixes for a first use of a URL, although another scope has written the object of t.
-func (s *Scope) pastEarlierScope(ctx context.Context, g *engine.Guard, t *engine.Trace) []Step {
+// pastEarlierScope returns the fix for a first use of a URL, although another scope has written the object of t.
+func (s *Scope) pastEarlierScope(t *engine.Trace) engine.Cure {
 	if _, ofURL := Bucket(t.Scope); ofURL || t.Issuer.Numbered() { // there is no counter in a table to keep
-		return []Step{{"if that scope has ended, or the object is a copy", s.initArgs(s.asked.numbered)}}
+		return s.creating(CureStartOver)
 	}
-	if engine.ParentScope(t.Scope) != "" || wasLeft(ctx, g, t.Scope) {
-		return []Step{seeEarlierScope}
-	}
-	// The hint has no command, because run and serve would fence out the pending events of a worker.
-	return []Step{{Words: "if this job belongs in scope " + t.Scope + ", use that scope (but never share a scope with an event worker)"}, seeEarlierScope}
+	return engine.Cure{Kind: CureSeeEarlierScope}
 }
 
 // wasLeft reports whether a scope is known to have been left.
@@ -155,10 +148,10 @@ func (s *Scope) lostOverlap(t *engine.Trace) error {
 		Detail: "scope " + t.Scope + " may own a part of it, and has lost its fence, as " + t.URL + " shows",
 	}
 	if scopename.Inside(t.Scope, s.URL) {
-		return WithSteps(r, EndLost(s.URL))
+		return engine.WithCures(r, engine.Cure{Kind: CureEndLost, URL: s.URL})
 	}
 	if url, ok := scopename.URL(t.Scope, s.URL); ok {
-		return WithSteps(r, EndLost(url))
+		return engine.WithCures(r, engine.Cure{Kind: CureEndLost, URL: url})
 	}
 	if !strings.HasSuffix(t.URL, engine.ScopeFenceKey("", t.Scope)) { // a trace at the fence's key is a delete marker
 		r.Detail += "; repair that scope, or if it has ended, delete that object"
@@ -184,7 +177,7 @@ func (s *Scope) checkLostOverlaps(ctx context.Context, g *engine.Guard) error {
 func (s *Scope) lost(r engine.Record, evidence string) error {
 	if engine.IsLeft(&r) {
 		r := &engine.Refusal{Reason: engine.ErrFenceLost, URL: s.URL, Detail: "its scope has no fence, but it was left, as " + evidence}
-		return WithSteps(r, EndLost(s.URL))
+		return engine.WithCures(r, engine.Cure{Kind: CureEndLost, URL: s.URL})
 	}
 	if r.Issuer == (engine.IssuerID{}) && s.asked.numbered { // nothing shows what kind it was
 		r.Issuer = engine.NumberedIssuer()
@@ -266,7 +259,7 @@ func (s *Scope) checkFolder(ctx context.Context, g *engine.Guard) error {
 	}
 	file := *s
 	file.URL = info.URL
-	return WithSteps(
+	return engine.WithCures(
 		FileError{invalid("%s is an object, and has no scope of its own", info.URL)},
-		Step{Words: "use the prefix that contains the object as the scope"}, Step{"to give only this file a scope", file.initArgs(s.asked.numbered)})
+		engine.Cure{Kind: CureUsePrefix}, file.creating(CureOwnFile))
 }

@@ -55,7 +55,7 @@ func TestCounterIsATraceOnceItHasIssuedANumber(t *testing.T) {
 func TestTracesOfOtherScopes(t *testing.T) {
 	w, mismatch := newScopeFixture(t), engine.Refusal{Reason: engine.ErrScopeMismatch, URL: reports}
 	w.written("reports/day/out", scopename.Of(day), 1)
-	w.refuses(w.firstUse(reports, false), mismatch, day+"out was written in scope "+day+",", "s3fence init --scope "+reports)
+	w.refuses(w.firstUse(reports, false), mismatch, day+"out was written in scope "+day+",", "if that scope has ended")
 	w.lose("reports/")
 	w.written("reports/out", "nightly", 1)
 	w.refuses(w.firstUse(reports, true), mismatch, "written in scope nightly,", "#was-written-in-scope")
@@ -68,10 +68,10 @@ func TestWayPastALostRival(t *testing.T) {
 	for other, ended := range map[string]string{day: reports, "s3://data/": "s3://data/"} {
 		withScopeFixture(t, other, func(w *scopeFixture) {
 			list := w.ownerList(scopename.Of(other))
-			for numbered := range initOf {
+			for _, numbered := range []bool{false, true} {
 				err := w.firstUse(reports, numbered)
 				w.refuses(err, lost, list)
-				w.cureIs(err, "leave -r "+ended)
+				w.cureIs(err, "end-lost "+ended)
 			}
 		})
 	}
@@ -97,10 +97,10 @@ func TestWayPastALostRival(t *testing.T) {
 func TestLostScopeThatWasLeftIsNotRebuilt(t *testing.T) {
 	w := newScopeFixture(t)
 	w.written("reports/a", scopename.Of(reports), math.MaxInt64)
-	for numbered := range initOf {
+	for _, numbered := range []bool{false, true} {
 		err := w.firstUse(reports, numbered)
 		w.refuses(err, engine.Refusal{Reason: engine.ErrFenceLost, URL: reports}, "it was left, as "+reports+"a shows")
-		w.cureIs(err, "leave -r "+reports)
+		w.cureIs(err, "end-lost "+reports)
 	}
 }
 
@@ -167,7 +167,7 @@ func TestDenialIsNotTakenForNoTrace(t *testing.T) {
 func TestDryRunChecksTheURL(t *testing.T) {
 	const top = "s3://data/"
 	w := newScopeFixture(t)
-	w.refuses(w.firstUse(top, false), engine.Refusal{Reason: engine.ErrInvalid, URL: top, Cures: []engine.Cure{{Kind: engine.CureMakeExclusive, URL: top}}}, "whole bucket")
+	w.refuses(w.firstUse(top, false), engine.Refusal{Reason: engine.ErrInvalid, URL: top}, "whole bucket")
 	w.is(w.firstUse(top, true), nil)
 	w.says(w.firstUse(top+".s3fence/x", false), engine.ErrInvalid, "reserved")
 	for _, prefix := range []string{"/", "a//b", "a/./b", "a/../b"} {

@@ -183,12 +183,12 @@ func (s *Scope) search(ctx context.Context, g *engine.Guard) error {
 			return err
 		}
 		var generation int
-		if homeOf(f) == s.Home {
+		if HomeOf(f) == s.Home {
 			generation = scopename.Generation(f.Scope, s.URL)
 		}
 		left := engine.IsLeft(f.Claim())
 		// A scope that was left after it had lost its fence may list a parent of its real prefix.
-		exact := (slices.Contains(f.Owns, s.URL) && homeOf(f) == s.Home) || (left && generation > 0)
+		exact := (slices.Contains(f.Owns, s.URL) && HomeOf(f) == s.Home) || (left && generation > 0)
 		newest := generation > 0 && generation >= s.generation
 		s.generation = max(s.generation, generation)
 		s.follows = s.follows || left
@@ -221,7 +221,7 @@ func (s *Scope) search(ctx context.Context, g *engine.Guard) error {
 
 // overlaps returns the refusal for a URL that overlaps s.overlap.
 func (s *Scope) overlaps() error {
-	theirs := touching(s.overlap, s.URL)
+	theirs := Touching(s.overlap, s.URL)
 	var detail string
 	switch _, ofURL := Bucket(s.overlap.Scope); {
 	case theirs == s.URL && ofURL:
@@ -233,7 +233,7 @@ func (s *Scope) overlaps() error {
 	default:
 		detail = "it overlaps " + theirs + ", which exclusive scope " + s.overlap.Scope + " owns"
 	}
-	if home := homeOf(s.overlap); home != s.Home {
+	if home := HomeOf(s.overlap); home != s.Home {
 		detail += ", with its state under " + home
 	}
 	switch {
@@ -245,8 +245,8 @@ func (s *Scope) overlaps() error {
 	return s.pastOverlap(&engine.Refusal{Reason: engine.ErrScopeMismatch, URL: s.URL, Detail: detail})
 }
 
-// homeOf returns the root that has the fence f.
-func homeOf(f *engine.ExclusiveScope) string {
+// HomeOf returns the root that has the fence f.
+func HomeOf(f *engine.ExclusiveScope) string {
 	return strings.TrimSuffix(f.URL, engine.ScopeFenceKey("", f.Scope))
 }
 
@@ -336,7 +336,7 @@ func (s *Scope) unlessLost(ctx context.Context, g *engine.Guard, err error) erro
 	if text, fix := s.lostSuccessor(); text != "" {
 		r := s.left()
 		r.Detail += "; " + text
-		return WithSteps(r, fix)
+		return engine.WithCures(r, fix)
 	}
 	if s.trace == nil || s.generation == 1 {
 		return err

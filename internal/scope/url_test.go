@@ -59,7 +59,8 @@ func TestBadURLsCreateNothing(t *testing.T) {
 		w.says(err, engine.ErrInvalid, words)
 	}
 	_, err := scope.Use(t.Context(), engine.New(front.Unseal(w.local.Store("data")), &engine.Options{Root: "team"}), reports, scope.UseOptions{})
-	w.says(withCure(err), engine.ErrInvalid, "s3fence init --scope NAME --exclusive "+reports)
+	w.is(err, engine.ErrInvalid)
+	w.cureIs(err, "drop-root", "make-named "+reports)
 	_, err = scope.Use(t.Context(), w.process(nil), "s3://data/", scope.UseOptions{Numbered: true})
 	w.says(withCure(err), engine.ErrInvalid, "it has objects and is a whole bucket")
 	if keys := w.keys(""); len(keys) != 1 {
@@ -279,7 +280,7 @@ func TestOverlappingFirstUsesNeverBothWrite(t *testing.T) {
 		}), reports, scope.UseOptions{})
 		w.is(err, engine.ErrScopeMismatch)
 		_, _, err = w.own(w.process(nil), reports, 0)
-		w.says(withCure(err), engine.ErrScopeMismatch, "s3fence leave --dryrun "+day)
+		w.says(withCure(err), engine.ErrScopeMismatch, "to end scope "+day)
 
 		// A caller that has the name, and so looks for nothing, is refused at its claim.
 		g := w.process(nil)
@@ -393,13 +394,13 @@ func TestURLFindsItsOneScope(t *testing.T) {
 		"unclaimed before left":       {scopes: []planted{{"a", "unclaimed", reports}, {"b", "left", reports}}, finds: "a"},
 		"none, and one left":          {scopes: []planted{{"a", "left", day}}, finds: scopename.Of(reports)},
 		"two unclaimed":               {[]planted{{"a", "unclaimed", reports}, {"b", "unclaimed", reports}}, "a", "it belongs to scope b; that scope has had no owner"},
-		"unclaimed, with a rival":     {[]planted{{"a", "unclaimed", reports}, {"b", "owned", day}}, "a", "which has had no owner" + scope.Preview + ", run: s3fence leave --dryrun " + reports},
+		"unclaimed, with a rival":     {[]planted{{"a", "unclaimed", reports}, {"b", "owned", day}}, "a", "to end scope " + reports},
 		"inside a scope":              {[]planted{{"a", "owned", "s3://data/"}}, "", "overlaps s3://data/, which exclusive scope a owns; to take turns with the jobs of scope s3://data/, use that scope"},
 		"around a URL's scope":        {[]planted{{"", "owned", day}}, "", "overlaps " + day + ", which is a scope of its own; if the job writes only under " + day},
 		"around two scopes":           {[]planted{{"a", "owned", day}, {"b", "unclaimed", odd}}, "", "overlaps " + day},
 		"around an unclaimed one":     {[]planted{{"a", "unclaimed", odd}}, "", "it may be a mistake"},
 		"one just left after a rival": {[]planted{{"a", "unclaimed", day}, {"b", "just left", odd}}, "", "overlaps " + day},
-		"around one just left":        {[]planted{{"a", "just left", day}}, "", "has just ended; to wait until"},
+		"around one just left":        {[]planted{{"a", "just left", day}}, "", "has just ended; try again when"},
 	} {
 		withScopeFixture(t, name, func(w *scopeFixture) {
 			for _, p := range c.scopes {
@@ -415,7 +416,6 @@ func TestURLFindsItsOneScope(t *testing.T) {
 				w.is(err, nil)
 			} else {
 				w.refuses(err, engine.Refusal{Reason: engine.ErrScopeMismatch, URL: reports}, c.overlaps)
-				w.equal(strings.Contains(err.Error(), "s3fence leave"), false) // only a step gets the flags that name the store
 			}
 		})
 	}
@@ -426,13 +426,13 @@ func TestWayPastARivalInUse(t *testing.T) {
 	withScopeFixture(t, "unclaimed", func(w *scopeFixture) {
 		w.plant(planted{"", "unclaimed", reports})
 		w.plant(planted{"", "owned", day})
-		w.cureIs(w.firstUse(reports, false), "leave "+reports, onlyAdvice)
+		w.cureIs(w.firstUse(reports, false), "end-scope "+reports+" "+reports, "see-overlap")
 	})
 	withScopeFixture(t, "left", func(w *scopeFixture) {
 		w.plant(planted{"", "left", reports})
 		w.plant(planted{"", "owned", day})
 		_, err := w.initAt(w.site(nil), reports, false)
-		w.cureIs(err, onlyAdvice, onlyAdvice)
+		w.cureIs(err, "inner-url "+day+" "+day, "see-overlap")
 	})
 }
 
@@ -511,7 +511,7 @@ func TestScopeOfAURLIsNotUsedUnderARoot(t *testing.T) {
 				w.Errorf("found %+v", s.Fence)
 			}
 			if want != nil {
-				w.cureIs(err, "--scope "+reports+" --root s3://data/", onlyAdvice)
+				w.cureIs(err, "join-scope "+reports+" s3://data/", "see-overlap")
 			}
 		})
 	}
@@ -525,10 +525,10 @@ func TestOverlapWithAScopeUnderAnotherRoot(t *testing.T) {
 		left   bool
 		cures  []string
 	}{
-		"owned":     {url: reports, number: 1, cures: []string{"--scope a --root s3://data/team/", onlyAdvice}},
-		"a part":    {url: day, number: 1, cures: []string{onlyAdvice, onlyAdvice}},
-		"unclaimed": {url: reports, cures: []string{"--scope a --root s3://data/team/", onlyAdvice}},
-		"just left": {url: reports, number: 1, left: true, cures: []string{"leave --scope a --root s3://data/team/ " + reports}},
+		"owned":     {url: reports, number: 1, cures: []string{"join-scope a s3://data/team/", "see-environments"}},
+		"a part":    {url: day, number: 1, cures: []string{"inner-url " + day + " " + day, "see-overlap"}},
+		"unclaimed": {url: reports, cures: []string{"join-scope a s3://data/team/", "see-environments"}},
+		"just left": {url: reports, number: 1, left: true, cures: []string{"await-left a s3://data/team/ " + reports}},
 	} {
 		withScopeFixture(t, name, func(w *scopeFixture) {
 			g := w.underRoot("team")
@@ -551,7 +551,7 @@ func TestInitDoesNotAskToEndAScopeThatWasLeft(t *testing.T) {
 	w.plant(planted{"a", "owned", day})
 	_, err := w.initAt(w.site(nil), reports, false)
 	w.says(err, engine.ErrScopeMismatch, "overlaps "+day)
-	if strings.Contains(withCure(err).Error(), "s3fence leave") {
+	if strings.Contains(withCure(err).Error(), "to end scope") {
 		t.Error(err)
 	}
 }
@@ -583,7 +583,7 @@ func TestURLThatCannotNameAScope(t *testing.T) {
 	w := newScopeFixture(t)
 	_, err := scope.Use(t.Context(), engine.New(renamed{&watched{Store: front.Unseal(w.local.Store("data"))}, "a+b"}, nil), "s3://a+b/reports", scope.UseOptions{Numbered: true})
 	w.says(err, engine.ErrInvalid, "can't be named after the bucket")
-	w.says(withCure(err), engine.ErrInvalid, "s3fence init --numbered --scope NAME --exclusive s3://a+b/reports/")
+	w.cureIs(err, "make-named s3://a+b/reports/ numbered")
 	underRoot := engine.New(w.denying("GET").Store(), &engine.Options{Root: "team"})
 	_, err = scope.Use(t.Context(), underRoot, reports, dryRun)
 	w.says(withCure(err), engine.ErrInvalid, "leave out the root")

@@ -60,9 +60,8 @@ type Site struct {
 	Memory func(endpoint, bucket string) (engine.Memory, error)
 	// Note, unless nil, tells the user about a step that takes time, or that creates something.
 	Note func(line string)
-	// Offer, unless nil, returns words followed by the s3fence command with these arguments. It adds the flags
-	// that select the program's own issuer and store.
-	Offer func(words string, args []string) string
+	// Hint, unless nil, words a fix for the user. The default is [engine.Cure.String].
+	Hint func(engine.Cure) string
 	// RetryBudget, unless nil, is the buckets' time budget for outages. While it lasts, a store test or a
 	// release that failed in an outage is restarted.
 	RetryBudget *outage.RetryBudget
@@ -79,9 +78,6 @@ type opened struct {
 	sources  map[profileKey]engine.ProfileSource
 	// releaseFailedAt is when [Site.Release] first failed, zero if it has succeeded since.
 	releaseFailedAt time.Time
-
-	// OtherNames caches, for package scope, whether a bucket has scopes under another name.
-	OtherNames sync.Map
 
 	pointers sync.Map // by scope; nil if the counter is in the bucket
 	followed sync.Map // issuers, by pointer

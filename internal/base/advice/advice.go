@@ -1,5 +1,3 @@
-// Package advice keeps the fixes of package worker apart from their causes, because a handler may be written in Go
-// or in Python, and each language has its own names and options.
 package advice
 
 import (

@@ -7,7 +7,6 @@ import (
 
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/owner"
-	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
@@ -36,5 +35,5 @@ func Show(err error, url string) error {
 
 // outside returns the hint for a write to url, which is under none of the prefixes in owns.
 func outside(held *owner.Owner, owns []string, url string) string {
-	return "this Owner owns only " + strings.Join(owns, ", ") + "; " + scope.Correction(held.PastOutside(owns, url)).InGo() + ", or write the object through a second Owner"
+	return "this Owner owns only " + strings.Join(owns, ", ") + "; " + held.Scope().CureOutside(owns, url).String() + ", or write the object through a second Owner"
 }

@@ -15,14 +15,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
+	"github.com/s3fence/s3fence/internal/base/advice"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/scope"
 )
 
 var update = flag.Bool("update", false, "rewrite hints.tsv")
-
-// afterwards is what the hint scripts call the command that follows an adoption.
-const afterwards = "then"
 
 // The end-to-end tests recognise a hint by its words, which they read from hints.tsv: the kind,
 // a regular expression, and the flags that the hint names if it has no command.
@@ -31,26 +28,17 @@ func TestHintList(t *testing.T) {
 	open := strings.NewReplacer(anything, `\S+`, "0000000000000000", "[0-9a-f]{16}", "1ns", "[0-9a-z.]+", "1234567", `[0-9.]+`)
 	var lines []string
 	add := func(kind engine.CureKind, words string) {
-		lines = append(lines, strings.TrimSpace(fmt.Sprintf("%s\t%s\t%s", kind, open.Replace(regexp.QuoteMeta(words)), templates[kind].flags))+"\n")
+		lines = append(lines, strings.TrimSpace(fmt.Sprintf("%s\t%s\t%s", kind, open.Replace(regexp.QuoteMeta(words)), advice.Of(kind).Flags))+"\n")
 	}
 	add("(before)", insideRun)
 	add("(after)", sameBytes)
-	add("(preview)", scope.Preview)
-	add(afterwards, thenWords)
-	add(afterwards, thenCompare)
-	add(engine.CureAdopt, adoptAll)
-	add(engine.CureRebuildFence, renumber)
-	add(engine.CureRebuildFence, renumberShared)
-	add(engine.CureAdopt, overwrite)
-	add(engine.CureAdoptOnWrite, adoptInGateway)
-	for kind := range templates {
-		c := engine.Cure{Kind: kind, URL: anything, Root: anything, Scope: anything, Table: anything, Region: anything, TTL: time.Nanosecond}
-		plain := wordsOf(c)
-		add(kind, plain)
-		c.Fence = engine.Fence{Number: 1234567, Sequence: 1}
-		if strings.ReplaceAll(wordsOf(c), "1234567", "0") != plain {
-			add(kind, wordsOf(c))
+	add("(preview)", previewWords)
+	for _, kind := range advice.Kinds() {
+		c := engine.Cure{Kind: kind, URL: anything, Root: anything, Scope: anything, Table: anything, Bucket: anything, Region: anything, TTL: time.Nanosecond}
+		if kind != engine.CureStop { // with a number, that has another wording
+			c.Fence = engine.Fence{Number: 1234567, Sequence: 1}
 		}
+		add(kind.Main(), wordsOf(c))
 	}
 	slices.Sort(lines)
 	want := strings.Join(lines, "")
@@ -64,10 +52,40 @@ func TestHintList(t *testing.T) {
 	}
 }
 
-// Tests run every hint as printed and follow every piece of advice. Scripts use hint KIND
-// or advice KIND, and other tests use runHint(t, "KIND", ...).
+// Tests run every hint of a write, a counter, a lease or a store as printed, and follow every piece of such advice.
+// The tests of the other kinds, which are about scopes or only for Go or Python, find a hint by its words.
 func TestEveryHintIsRun(t *testing.T) {
-	run := make(map[string]bool)
+	run := runByName(t)
+	for _, name := range []string{"../../../../internal/engine/cure.go", "kinds.go"} {
+		source, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		firstBlock := regexp.MustCompile(`(?s)\nconst \(.*?\n\)`).Find(source)
+		for _, m := range regexp.MustCompile(`CureKind += "([a-z-]+)"`).FindAllSubmatch(firstBlock, -1) {
+			switch kind := engine.CureKind(m[1]); {
+			case kind == engine.CureFreshToken: // it is never printed
+			case kind == engine.CurePolicy, kind == engine.CureExplicitDeny: // see TestDenialsInACompany
+			case commands[kind] != nil && !run[kind].command:
+				t.Errorf("no test runs the hint %s", kind)
+			case commands[kind] == nil && !run[kind].advice:
+				t.Errorf("no test follows the advice %s", kind)
+			}
+		}
+	}
+	if !run[thenRepeat].command {
+		t.Error("no test runs what follows an adoption")
+	}
+}
+
+// A use says how the end-to-end tests use a kind of hint.
+type use struct{ command, advice bool }
+
+// runByName returns the kinds that the end-to-end tests name. Scripts use hint KIND or advice KIND, and other tests
+// use runHint(t, "KIND", ...).
+func runByName(t *testing.T) map[engine.CureKind]use {
+	t.Helper()
+	run := make(map[engine.CureKind]use)
 	scripts, err := filepath.Glob("../../../../dev/e2e/testdata/*/*.txtar")
 	if err != nil {
 		t.Fatal(err)
@@ -88,30 +106,26 @@ func TestEveryHintIsRun(t *testing.T) {
 			re = inTest
 		}
 		for _, m := range re.FindAllStringSubmatch(string(b), -1) {
-			what := "advice"
+			u := run[engine.CureKind(m[2])]
 			if strings.HasPrefix(m[1], "hint") || m[1] == "runHint" {
-				what = "command"
+				u.command = true
+			} else {
+				u.advice = true
 			}
-			run[what+" "+m[2]] = true
+			run[engine.CureKind(m[2])] = u
 		}
 	}
-	for kind, r := range templates {
-		if r.command != nil && !run["command "+string(kind)] {
-			t.Errorf("no test runs the hint %s", kind)
-		}
-		if r.command == nil && !r.omitted && !run["advice "+string(kind)] {
-			t.Errorf("no test follows the advice %s", kind)
-		}
-		if r.words == "" && !slices.Contains(engine.CureKinds(), kind) {
-			t.Errorf("%s has no words", kind)
-		}
-	}
-	if !run["command "+afterwards] {
-		t.Error("no test runs what follows an adoption")
-	}
-	for _, kind := range engine.CureKinds() {
-		if _, ok := templates[kind]; !ok {
-			t.Errorf("%s has no remedy", kind)
+	return run
+}
+
+func TestPolicyForAGatewaysClient(t *testing.T) {
+	for want, c := range map[string]engine.Cure{
+		"run: s3fence policy --scope s3://b/p/ --role writer --issuer dynamodb://TABLE":    {Scope: "s3://b/p/", Table: "dynamodb://TABLE"},
+		"run: s3fence policy --role writer --kms-key K with the flags of the scope's init": {Scope: "reports", KMSKey: "K"},
+	} {
+		c.Kind = engine.CurePolicy
+		if got := ForClient(c); !strings.HasSuffix(got, want) {
+			t.Errorf("got %s, want %s", got, want)
 		}
 	}
 }
@@ -144,7 +158,7 @@ func TestAgain(t *testing.T) {
 		{[]string{"run", "-q", "cmd", "-qr"}, []string{"quiet"}, `s, run: s3fence run --add -- CMD`},
 		{[]string{"put", "x", "s3://b/a!b"}, nil, `s, run: s3fence put --add x 's3://b/a!b'`},
 	} {
-		c, rest, err := commands().Find(tt.args)
+		c, rest, err := someCommands().Find(tt.args)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -164,8 +178,8 @@ func TestAgain(t *testing.T) {
 	}
 }
 
-// commands returns some of the program's commands and flags.
-func commands() *cobra.Command {
+// someCommands returns some of the program's commands and flags.
+func someCommands() *cobra.Command {
 	root := &cobra.Command{Use: "s3fence"}
 	root.PersistentFlags().Bool("add", false, "")
 	root.PersistentFlags().Bool("json", false, "")

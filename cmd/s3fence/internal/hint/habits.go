@@ -12,12 +12,7 @@ import (
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
-// The advice for those who expect cp and rm to work as in other tools.
-const (
-	copiesOneObject = "to upload a directory, use put -r or sync; to download a prefix, use get -r or sync"
-	copiesOneURL    = "cp and mv take one object; to copy a prefix, use get -r and then put -r"
-	removesMarker   = "this URL names only a folder marker; to delete all objects under it, pass -r, at first with --dryrun"
-)
+// This file recognises users who expect cp and rm to work as in other tools.
 
 // wantsRecursiveCopy reports whether err refuses a flag with which other tools copy many files.
 func (cmd Command) wantsRecursiveCopy(err error) bool {
@@ -27,11 +22,11 @@ func (cmd Command) wantsRecursiveCopy(err error) bool {
 }
 
 // copyAdvice returns the advice for [Command.wantsRecursiveCopy]. The command line has not been parsed.
-func (cmd Command) copyAdvice() string {
+func (cmd Command) copyAdvice() engine.CureKind {
 	if paths := cmd.line().operands(); len(paths) == 2 && s3text.IsURL(paths[0]) && s3text.IsURL(paths[1]) {
-		return copiesOneURL
+		return copyPrefix
 	}
-	return copiesOneObject
+	return copyDirectory
 }
 
 // wantsRecursiveDelete reports whether the command has failed to delete the one key that is named like a prefix.

@@ -14,6 +14,7 @@ import (
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/owner"
 	"github.com/s3fence/s3fence/internal/scope"
 )
 
@@ -31,24 +32,23 @@ func mayBeWrongScope(err error) bool {
 }
 
 // mistake returns the evidence that a wrong scope or issuer has caused err, or nil.
-func (cmd Command) mistake(err error) *scope.Mistake {
+func (cmd Command) mistake(err error) *mistake {
 	if !cmd.isJob() || cmd.downloads() || !mayBeWrongScope(err) {
 		return nil
 	}
-	w := scope.Writer{Scope: cmd.ScopeName, Configured: cmd.Site, Site: cmd.Site}
+	w := refusedWriter{scope: cmd.ScopeName, site: cmd.Site}
 	url := cmp.Or(cmd.WrittenFile(), cmd.workFolder())
 	if s := cmd.scope(); s != nil {
-		if s.URL != "" && scopename.Overlap(s.URL, url+"/") && scope.CureSteps(err, false) != nil {
+		if s.URL != "" && scopename.Overlap(s.URL, url+"/") && engine.AttachedCures(err) != nil {
 			return nil // the search for the URL's scope has already found the other scopes
 		}
-		w = s.Writer()
+		w = writerIn(s)
 	}
-	if url == "" || engine.CheckScope(w.Scope) != nil {
+	if url == "" || engine.CheckScope(w.scope) != nil {
 		return nil
 	}
-	w.Numbered = cmd.changed("number")
-	cmd.compared.Do(func() { cmd.mistaken = w.Mistake(context.Background(), url) })
-	return cmd.mistaken
+	w.numbered = cmd.changed("number")
+	return ask(cmd.Lookups, question{"mistake", url}, func(ctx context.Context) *mistake { return w.compare(ctx, cmd.Site, url) })
 }
 
 // Explain adds to the message of err which scope owns what the command writes, if that is not the command's scope.
@@ -56,7 +56,7 @@ func (cmd Command) mistake(err error) *scope.Mistake {
 // command's --number would fail, it says so.
 func (cmd Command) Explain(err error) error {
 	if m := cmd.mistake(err); m != nil {
-		return fmt.Errorf("%w; %s", err, m.Fact)
+		return fmt.Errorf("%w; %s", err, m.fact)
 	}
 	if !cmd.Claimed.IsZero() && cmd.invitesRetry(err) {
 		return fmt.Errorf("%w; number %s is used up, so a retry needs a higher number, such as the next attempt", err, cmd.Claimed.Label())
@@ -110,21 +110,15 @@ func (cmd Command) earlierWriter() string {
 	return name
 }
 
-// likelyScope returns the step that repeats a job in the scope of [Command.earlierWriter], if cures would
+// likelyScope returns the fix that repeats a job in the scope of [Command.earlierWriter], if cures would
 // create another scope.
-func (cmd Command) likelyScope(cures []engine.Cure) []scope.Step {
+func (cmd Command) likelyScope(cures []engine.Cure) (c engine.Cure, found bool) {
 	if !cmd.isJob() || !slices.ContainsFunc(cures, func(c engine.Cure) bool { return creates(c.Kind) }) {
-		return nil
+		return c, false
 	}
 	name := cmd.earlierWriter()
-	if own, _, _ := cmd.namedScope(); name == "" || name == own {
-		return nil
-	}
-	return []scope.Step{asEarlierWriter(name)}
-}
-
-func asEarlierWriter(name string) scope.Step {
-	return scope.Step{Words: "if you meant scope " + name + ", which has written under this prefix", Args: []string{"--scope", name}}
+	own, _, _ := cmd.namedScope()
+	return engine.Cure{Kind: earlierWriter, Scope: name}, name != "" && name != own
 }
 
 // firstAdvice returns the correction that precedes the hint for c, or "". A job with the wrong root could write
@@ -132,9 +126,9 @@ func asEarlierWriter(name string) scope.Step {
 func (cmd Command) firstAdvice(c engine.Cure) string {
 	switch {
 	case c.Kind == engine.CureOwnPrefix && cmd.moves():
-		return "the scope must own both keys of a move; to copy from outside the scope, use cp"
+		return Words(ownBothKeys)
 	case c.Kind == engine.CureOwnPrefix:
-		return scope.CorrectKey
+		return Words(owner.CureCorrectKey)
 	case c.Kind != engine.CureProve || !cmd.Root.Given:
 		return ""
 	case cmd.Root.Flag:
@@ -165,7 +159,9 @@ func creates(kind engine.CureKind) bool {
 func permanent(kind engine.CureKind) bool {
 	switch kind {
 	case engine.CureReconcile, engine.CureReconcileGone, engine.CureReconcileNew, engine.CureReconcileID, engine.CureReconcileDeleted, CounterBack,
-		engine.CureRemoveCounter, engine.CureRebuildFence, engine.CureMakeExclusive, engine.CureTakeOver:
+		engine.CureRemoveCounter, engine.CureRebuildFence, engine.CureMakeExclusive, engine.CureTakeOver,
+		scope.CureOwnBucket, scope.CureOwnFile, scope.CureMakeNamed, scope.CureStartOver, scope.CureRestartNumbers,
+		scope.CureAwaitLeft, scope.CureEndScope, scope.CureEndLost, scope.CureRebuildURL, scope.CureRebuildNamed, scope.CureClaimAgain:
 		return true
 	}
 	return false

@@ -30,7 +30,7 @@ func (cmd Command) callGuard(words string, flags []string) string {
 
 var issuerFlag = regexp.MustCompile(`--issuer(?: (\w+://\S+))?`)
 
-// flagAdvice returns the flags of a template for the command's audience. Python passes the issuer as an argument of guard.
+// flagAdvice returns the flags of a wording for the command's audience. Python passes the issuer as an argument of guard.
 func (cmd Command) flagAdvice(flags string) string {
 	if !cmd.inPython() || strings.HasPrefix(flags, "s3fence ") {
 		return flags
@@ -51,7 +51,7 @@ func pythonArguments(flags []string) string {
 			named = append(named, "number="+cmp.Or(flags[i], "None"))
 		case "--wait":
 			i++
-			wait, _ := time.ParseDuration(flags[i]) // it comes from a template
+			wait, _ := time.ParseDuration(flags[i]) // it comes from a builder
 			named = append(named, fmt.Sprint("wait=", wait.Seconds()))
 		default:
 			options = append(options, strconv.Quote(flags[i]))

@@ -6,9 +6,11 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/internal/base/redact"
-	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
+
+// previewWords end the words of a hint whose command would delete something, and therefore has --dryrun.
+const previewWords = " (this command deletes, so --dryrun makes it a preview)"
 
 // render returns words followed by the command with these arguments. Every hint prints its command here, so that
 // it is safe to paste and to log:
@@ -31,7 +33,7 @@ func (cmd Command) render(words string, args []string) string {
 	}
 	preview := next.deletes() && !cmd.hasChosen(next) && !cmd.settles
 	if preview {
-		words += scope.Preview
+		words += previewWords
 	}
 	if preview || (cmd.line().isOn("dryrun") && !next.isOn("dryrun") && c.Flags().Lookup("dryrun") != nil) {
 		return pasteable(words, next.edited([]string{"dryrun", "yes", "quiet", "only-show-errors"}, "--dryrun"))

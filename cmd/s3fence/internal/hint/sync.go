@@ -21,5 +21,5 @@ func (cmd Command) NotClaimed() []string {
 	if url := ownableFolder(s3text.Folder(cmd.target())); url != "" && cmd.mayChangeScope() {
 		lines = append(lines, cmd.render("if "+url+" is new and can be its own scope", cmd.rerun(aboutToken, "--scope", url)))
 	}
-	return append(lines, scope.SeeConversion.Words)
+	return append(lines, Words(scope.CureSeeConversion))
 }

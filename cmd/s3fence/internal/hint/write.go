@@ -140,14 +140,11 @@ func (cmd Command) putWithAdopt(err error, cures []engine.Cure) string {
 	if !adoptable || !cmd.Traits.Writes || cmd.flag("adopt") == nil {
 		return ""
 	}
-	cmd.searched.Do(func() {
-		cmd.owned = cmd.scopeAt(s3text.Folder(cmp.Or(cmd.WrittenFile(), cmd.writtenFolder()))) != nil
-	})
-	if cmd.owned {
+	if cmd.scopeAt(s3text.Folder(cmp.Or(cmd.WrittenFile(), cmd.writtenFolder()))) != nil {
 		return ""
 	}
 	args := cmd.retry([]string{"adopt"}, "--adopt")
-	return cmd.render(cmd.withNeeds(overwrite, engine.Cure{}, args), args)
+	return cmd.render(cmd.withNeeds(Words(overwrite), engine.Cure{}, args), args)
 }
 
 // Kept returns the hints that let a sync --delete remove the objects of these issuers, which it had to
@@ -189,13 +186,13 @@ func (cmd Command) adoption(target []string, flags ...string) []string {
 // afterAdoption returns the follow-up to an adoption, if repeating the command won't do. The
 // adoption uses up the write's sequence. It also makes the objects newer than their files, so
 // sync would skip a changed file of the same size.
-func (cmd Command) afterAdoption() (words string, args []string) {
+func (cmd Command) afterAdoption() (kind engine.CureKind, args []string) {
 	switch {
 	case cmd.changed("dryrun"):
 	case cmd.mirrors() && !cmd.downloads() && !cmd.changed("size-only"):
 		return thenCompare, cmd.retry([]string{"checksum"}, "--checksum")
 	case cmd.writer() == byToken && cmd.flag("sequence") != nil:
-		return thenWords, cmd.with([]string{"sequence", "write-id"}, "--sequence", strconv.FormatInt(cmd.sequence()+1, 10))
+		return thenRepeat, cmd.with([]string{"sequence", "write-id"}, "--sequence", strconv.FormatInt(cmd.sequence()+1, 10))
 	}
 	return "", nil
 }
@@ -215,7 +212,7 @@ func (cmd Command) asUpload(engine.Cure) []string {
 	if cmd.fromDirectory() {
 		flags = append([]string{"-r"}, cmd.given("token", "scope", "number", "sequence")...)
 	}
-	return cmd.other("put", slices.Concat(cmd.uploadOwner().Args, flags, cmd.writeFlagsFor("put"), cmd.Operands())...)
+	return cmd.other("put", slices.Concat(cmd.scopeFlags(cmd.uploadOwner()), flags, cmd.writeFlagsFor("put"), cmd.Operands())...)
 }
 
 // fromDirectory reports whether the command's first argument is a local directory.

@@ -1,0 +1,241 @@
+package hint
+
+import (
+	"cmp"
+	"strconv"
+
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
+	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/owner"
+	"github.com/s3fence/s3fence/internal/scope"
+	"github.com/s3fence/s3fence/internal/store/s3text"
+	"github.com/s3fence/s3fence/internal/storetest/storeprofile"
+)
+
+// A builder returns the arguments of the command that applies a fix, or nil if no command applies. The hint then
+// ends with the Flags of its wording, or is left out if that has none.
+type builder func(cmd Command, c engine.Cure) []string
+
+// commands has the builder of each fix that a command can apply. The other fixes are advice.
+var commands = map[engine.CureKind]builder{
+	engine.CureSequence:     Command.nextSequence,
+	engine.CureFreshWriteID: Command.nextSequence,
+	engine.CureSameWriteID:  Command.sameWriteID,
+	engine.CureRunAgain:     Command.runAgain,
+	engine.CureAdopt:        func(cmd Command, c engine.Cure) []string { return cmd.adopt(c) },
+	engine.CureRecover:      func(cmd Command, c engine.Cure) []string { return cmd.adopt(c, "--recover") },
+	engine.CureTakeOver:     func(cmd Command, c engine.Cure) []string { return cmd.adopt(c, "--from-issuer", c.Issuer.String()) },
+	engine.CureAudit:        func(cmd Command, c engine.Cure) []string { return cmd.other("audit", c.URL) },
+	engine.CureOwnScope:     Command.underOwnScope,
+
+	engine.CureEncrypt: retrying([]string{"sse", "sse-kms-key-id"}, "--sse", "aws:kms"),
+	engine.CureAcceptRepeatable: func(cmd Command, _ engine.Cure) []string {
+		if cmd.changed("if-absent") { // the two are mutually exclusive
+			return nil
+		}
+		return cmd.retry([]string{"strict-etag"}, "--accept-repeatable-etag")
+	},
+	engine.CureNotStrict:  retrying([]string{"strict-etag"}),
+	engine.CureWriteLater: retrying([]string{"no-wait"}),
+	engine.CureWaitQuiet:  retrying([]string{"no-wait"}),
+	engine.CureProve:      Command.firstTest,
+	engine.CureOtherStore: Command.retestCommand,
+	ProveHere:             Command.retestCommand,
+	engine.CureVouch:      adding("--no-proof"),
+
+	engine.CureReconcile:        Command.reconcile,
+	engine.CureReconcileGone:    Command.reconcile,
+	engine.CureReconcileNew:     Command.reconcile,
+	engine.CureReconcileID:      Command.reconcile,
+	engine.CureReconcileDeleted: Command.reconcile,
+	CounterBack:                 Command.reconcile,
+	engine.CureMakeScope:        Command.makeScope,
+	engine.CureMakeTable:        Command.makeTable,
+
+	engine.CureWait: func(cmd Command, _ engine.Cure) []string { return cmd.with([]string{"wait"}, "--wait", "1h") },
+	engine.CureWatch: func(cmd Command, c engine.Cure) []string {
+		return cmd.other("lease show", "--scope", c.Scope, "--watch")
+	},
+	engine.CureOwnerLives: func(cmd Command, c engine.Cure) []string { return cmd.other("lease break", "--scope", c.Scope) },
+	engine.CureNewLease: func(cmd Command, _ engine.Cure) []string {
+		if cmd.Traits.Hosts == traits.Clients { // its programs are still running, and would get the new token
+			return nil
+		}
+		return cmd.rerun(nil)
+	},
+	owner.CureWaitOnce: func(cmd Command, _ engine.Cure) []string { return cmd.rerun([]string{"no-wait", "take-over"}) },
+
+	engine.CureScopeRoot:    func(cmd Command, c engine.Cure) []string { return cmd.rerun([]string{"root"}, "--root", c.Root) },
+	engine.CureRebuildFence: func(cmd Command, c engine.Cure) []string { return cmd.other("token reconcile", "--scope", c.Scope) },
+	engine.CureBucketRegion: func(cmd Command, c engine.Cure) []string { return cmd.with([]string{"region"}, "--region", c.Region) },
+	engine.CureVirtualHost: func(cmd Command, _ engine.Cure) []string {
+		return cmd.with([]string{"addressing"}, "--addressing", "virtual")
+	},
+
+	scope.CureOwnBucket:      Command.initURL,
+	scope.CureOwnFile:        Command.initURL,
+	scope.CureStartOver:      Command.initURL,
+	scope.CureRestartNumbers: func(cmd Command, c engine.Cure) []string { return append(cmd.initURL(c), "--number", "0", "--yes") },
+	scope.CureMakeNamed:      Command.initNamed,
+	scope.CureConvert:        Command.initNamed,
+	scope.CureAwaitLeft:      Command.leave,
+	scope.CureEndScope:       Command.leave,
+	scope.CureEndLost:        func(cmd Command, c engine.Cure) []string { return cmd.other("leave", "-r", c.URL) },
+	scope.CureRebuildURL:     Command.rebuild,
+	scope.CureRebuildNamed:   func(cmd Command, c engine.Cure) []string { return append(cmd.rebuild(c), "--exclusive", "URL") },
+	scope.CureFindNamed: func(cmd Command, c engine.Cure) []string {
+		return cmd.other("token reconcile", "--scope", "NAME", "--exclusive", c.URL)
+	},
+	scope.CureEmptyTable: func(cmd Command, c engine.Cure) []string { return cmd.other("init", "--issuer", c.Table) },
+	scope.CureRestoreSign: func(cmd Command, c engine.Cure) []string {
+		return cmd.other("init", "--scope", c.URL, "--root", c.Root)
+	},
+
+	scope.CureJoinScope:  Command.inScope,
+	scope.CureAsBuild:    Command.inScope,
+	scope.CureDropNumber: Command.inScope,
+	FileScope:            Command.inScope,
+	meantScope:           Command.inScope,
+	meantNamesake:        Command.inScope,
+	earlierWriter:        Command.inScope,
+	nextOwner:            Command.inScope,
+	asPipeline:           Command.inScope,
+	lastBuild:            Command.inScope,
+	newPipeline:          Command.inScope,
+	newPrefixScope:       Command.inScope,
+	newFileScope:         Command.inScope,
+	listScopes: func(cmd Command, c engine.Cure) []string {
+		if bucket, _, _ := s3text.ParseURL(c.URL); bucket != "" {
+			return cmd.other("status", "s3://"+bucket)
+		}
+		return cmd.other("status")
+	},
+	TakeTurns: func(cmd Command, c engine.Cure) []string {
+		return append(cmd.other("run", "--scope", c.Scope, "--wait", "1h"), job.texts...)
+	},
+
+	AllowEmpty:       adding("--allow-empty"),
+	AllowEmptySource: adding("--allow-empty-source"),
+	LeaveProbe:       adding("--leave-probe"),
+	Save:             adding("--save"),
+	Stage:            adding("--stage"),
+	Compare:          retrying([]string{"checksum", "size-only"}, "--checksum"),
+	ShowDeletions: func(cmd Command, _ engine.Cure) []string {
+		return cmd.retry([]string{"max-delete", "dryrun", "quiet"}, "--dryrun", "--max-delete", strconv.Itoa(cmd.deletions))
+	},
+	MoreDeletions: func(cmd Command, _ engine.Cure) []string {
+		return cmd.retry([]string{"max-delete"}, "--max-delete", strconv.Itoa(cmd.deletions))
+	},
+	ResumePublish:              Command.runAgain,
+	storeprofile.CureSaveAgain: func(cmd Command, _ engine.Cure) []string { return cmd.rerun(nil) },
+	CountInBucket: func(cmd Command, _ engine.Cure) []string {
+		bucket, _, err := s3text.ParseURL(cmd.target())
+		if err != nil {
+			return nil
+		}
+		return cmd.with([]string{"issuer"}, "--issuer", "s3://"+bucket)
+	},
+	Scan: func(cmd Command, _ engine.Cure) []string {
+		if b := cmd.bucket(); b != "" {
+			return cmd.rerun(nil, "--scan", "s3://"+b)
+		}
+		return nil
+	},
+	Upload:   Command.asUpload,
+	Download: Command.asDownload,
+	SkipLinks: func(cmd Command, _ engine.Cure) []string {
+		if !cmd.many() { // a published set would lose the files behind the other links
+			return nil
+		}
+		// A run can't be resumed with another selection of files.
+		return cmd.retry([]string{"follow-symlinks", "no-follow-symlinks", "resume"}, "--no-follow-symlinks")
+	},
+	WriterScope: func(cmd Command, _ engine.Cure) []string {
+		if _, prefix, _ := s3text.ParseURL(cmd.target()); prefix == "" {
+			return nil
+		}
+		return cmd.with(nil, "--scope", cmd.target())
+	},
+	TokenFile:    Command.tokenFromFile,
+	SeveralFiles: Command.asFolderUpload,
+	LeaveShared:  Command.leaveShared,
+	Help:         func(cmd Command, _ engine.Cure) []string { return append([]string{"help"}, cmd.path()...) },
+}
+
+// adding repeats the command with a flag, if it has that flag.
+func adding(flag string) builder {
+	return func(cmd Command, _ engine.Cure) []string { return cmd.with(nil, flag) }
+}
+
+// retrying is the builder for [Command.retry].
+func retrying(drop []string, add ...string) builder {
+	return func(cmd Command, _ engine.Cure) []string { return cmd.retry(drop, add...) }
+}
+
+// aboutToken lists the flags that select the token and identify the write under it.
+var aboutToken = []string{"token", "scope", "number", "sequence", "write-id"}
+
+// WalkFlags lists the flags that select the files of a directory.
+var WalkFlags = []string{"include", "exclude", "exclude-from", "follow-symlinks", "no-follow-symlinks"}
+
+// firstTest returns the command that tests a store which has no profile.
+func (cmd Command) firstTest(c engine.Cure) []string {
+	if cmd.Traits.Scope == traits.Inspects { // it may be about a scope that was left, which init would replace
+		return cmd.retestCommand(c)
+	}
+	args := cmd.given("scope")
+	if cmd.changed("number") { // or init would look for an issuer, and give a new scope a counter
+		args = append(args, "--numbered")
+	}
+	return cmd.other("init", append(args, c.URL)...)
+}
+
+// retestCommand returns the command that tests the store again, and saves its profile where this command
+// has looked for it.
+func (cmd Command) retestCommand(c engine.Cure) []string {
+	if c.Root != "" && len(cmd.given("root")) == 0 { // the home of an exclusive scope
+		return cmd.other("doctor", "--save", "--root", c.Root, c.URL)
+	}
+	return cmd.other("doctor", "--save", c.URL)
+}
+
+// initURL returns the command that creates the scope of a URL.
+func (cmd Command) initURL(c engine.Cure) []string {
+	return cmd.other("init", append(numberedFlag(c), "--scope", c.URL)...)
+}
+
+// initNamed returns the command that gives a URL to a named scope.
+func (cmd Command) initNamed(c engine.Cure) []string {
+	return cmd.other("init", append(numberedFlag(c), "--scope", cmp.Or(c.Scope, "NAME"), "--exclusive", c.URL)...)
+}
+
+func (cmd Command) leave(c engine.Cure) []string {
+	var args []string
+	if !scope.IsURL(c.Scope) {
+		args = append(args, "--scope", c.Scope)
+	}
+	return cmd.other("leave", append(append(args, rootFlag(c)...), c.URL)...)
+}
+
+// rebuild returns the command that rebuilds the lost fence of another scope than the command's.
+func (cmd Command) rebuild(c engine.Cure) []string {
+	name := "token reconcile"
+	if c.Issuer.Numbered() { // init says which number the fence needs
+		name = "init"
+	}
+	return cmd.other(name, append(append(numberedFlag(c), rootFlag(c)...), "--scope", c.Scope)...)
+}
+
+func numberedFlag(c engine.Cure) []string {
+	if c.Issuer.Numbered() {
+		return []string{"--numbered"}
+	}
+	return nil
+}
+
+func rootFlag(c engine.Cure) []string {
+	if c.Root != "" {
+		return []string{"--root", c.Root}
+	}
+	return nil
+}

@@ -1,0 +1,80 @@
+package hint
+
+import "github.com/s3fence/s3fence/internal/engine"
+
+// Fixes for errors that are specific to the command line. Package advice has their words.
+const (
+	AllowEmpty       engine.CureKind = "allow-empty"
+	AllowEmptySource engine.CureKind = "allow-empty-source"
+	NoWildcard       engine.CureKind = "no-wildcard"
+	Compare          engine.CureKind = "compare"
+	ShowDeletions    engine.CureKind = "show-deletions"
+	MoreDeletions    engine.CureKind = "more-deletions"
+	ResumePublish    engine.CureKind = "resume-publish"
+	LeaveProbe       engine.CureKind = "leave-probe"
+	ProveHere        engine.CureKind = "prove-here"
+	Save             engine.CureKind = "save"
+	CountInBucket    engine.CureKind = "count-in-bucket"
+	NarrowScan       engine.CureKind = "narrow-scan"
+	Scan             engine.CureKind = "scan"
+	Region           engine.CureKind = "region"
+	CounterBack      engine.CureKind = "counter-back"
+	Stage            engine.CureKind = "stage"
+	Upload           engine.CureKind = "upload"
+	Download         engine.CureKind = "download"
+	SkipLinks        engine.CureKind = "skip-links"
+	RealCredentials  engine.CureKind = "real-credentials"
+	NameIssuer       engine.CureKind = "name-issuer"
+	WriterScope      engine.CureKind = "writer-scope"
+	Admin            engine.CureKind = "admin"
+	TableARN         engine.CureKind = "table-arn"
+	StartAnew        engine.CureKind = "start-anew"
+	TokenFile        engine.CureKind = "token-file"
+	SeveralFiles     engine.CureKind = "several-files"
+	LeaveShared      engine.CureKind = "leave-shared"
+	WhichBucket      engine.CureKind = "which-bucket"
+	Help             engine.CureKind = "help"
+	TakeTurns        engine.CureKind = "take-turns"
+	ScopePerFile     engine.CureKind = "scope-per-file"
+)
+
+// Fixes for the habits of other tools, and for typing mistakes.
+const (
+	AddSlash engine.CureKind = "add-slash"
+	NeedNoLeave engine.CureKind = "need-no-leave"
+	WholeLine engine.CureKind = "whole-line"
+	FileScope engine.CureKind = "file-scope"
+	copyDirectory engine.CureKind = "copy-directory"
+	copyPrefix engine.CureKind = "copy-prefix"
+	deletePrefix engine.CureKind = "delete-prefix"
+	listScopes engine.CureKind = "list-scopes"
+)
+
+// Fixes that repeat a write in another scope. [Command.scopeFlags] turns their facts into flags.
+const (
+	meantScope engine.CureKind = "meant-scope"
+	meantNamesake engine.CureKind = "meant-namesake"
+	earlierWriter engine.CureKind = "earlier-writer"
+	nextOwner engine.CureKind = "next-owner"
+	asPipeline engine.CureKind = "as-pipeline"
+	lastBuild engine.CureKind = "last-build"
+	newPipeline engine.CureKind = "new-pipeline"
+	newPrefixScope engine.CureKind = "new-prefix-scope"
+	newFileScope engine.CureKind = "new-file-scope"
+)
+
+// Other wordings of a fix, and the lines that follow one.
+const (
+	adoptAll engine.CureKind = "adopt/all"
+	overwrite engine.CureKind = "adopt/overwrite"
+	waitOnAdoption engine.CureKind = "wait-on-adoption"
+	waitAfterAdoption engine.CureKind = "wait-after-adoption"
+	adoptInGateway engine.CureKind = "adopt-on-write/client"
+	renumber engine.CureKind = "rebuild-fence/numbered"
+	renumberShared engine.CureKind = "rebuild-fence/shared"
+	ownBothKeys engine.CureKind = "own-both-keys"
+	policyOfEitherKind engine.CureKind = "policy/either-kind"
+	policyOfName engine.CureKind = "policy/named"
+	thenRepeat engine.CureKind = "then"
+	thenCompare engine.CureKind = "then/compare"
+)

@@ -1,0 +1,163 @@
+package hint
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
+	"github.com/s3fence/s3fence/internal/owner"
+	"github.com/s3fence/s3fence/internal/scope"
+	"github.com/s3fence/s3fence/internal/site"
+	"github.com/s3fence/s3fence/internal/store/s3text"
+	"github.com/s3fence/s3fence/issuer"
+)
+
+// A mistake is evidence that a writer has named the wrong scope or issuer. It rules out every fix but its own.
+type mistake struct {
+	fact string
+	fix  engine.Cure
+}
+
+// A refusedWriter is a job or an upload that was refused.
+type refusedWriter struct {
+	scope    string    // its name
+	byURL    bool      // the scope was given as a URL
+	numbered bool      // the writer supplies a number
+	site     site.Site // the scope's, as far as that is known
+}
+
+func writerIn(s *owner.Scope) refusedWriter {
+	return refusedWriter{scope: s.Name, byURL: s.URL != "", numbered: s.Numbered(), site: s.Site}
+}
+
+// compare compares the writer's scope with the exclusive scope that owns the object or the whole prefix at url.
+// It returns nil if it finds no such scope, or no difference.
+func (w refusedWriter) compare(ctx context.Context, configured site.Site, url string) *mistake {
+	bucket, _, _ := s3text.ParseURL(url)
+	g, err := configured.ReadingGuard(ctx, bucket)
+	if err != nil {
+		return nil
+	}
+	folder := strings.TrimSuffix(url, "/") + "/"
+	f := scope.OwnerOf(ctx, configured, folder)
+	switch {
+	case f == nil || !f.Covers(folder):
+		return nil
+	case f.Scope != w.scope:
+		theirs := scope.Touching(f, folder)
+		if theirs == folder {
+			theirs = url // the scope of a file is given without a slash
+		}
+		return &mistake{belongsTo(url, f), w.inScope(ctx, g, f, theirs)}
+	case f.Issuer.Numbered() && !w.numbered && w.site.Home == "":
+		return needsNumber(f.Scope, scope.HomeOf(f))
+	}
+	namesake := engine.Cure{Kind: meantNamesake, Root: otherRoot(g, f), Table: issuerBeside(ctx, g, f)}
+	switch {
+	case namesake.Table != "" && namesake.Table != strings.TrimSuffix(w.site.Counters, "/"):
+		return &mistake{url + " belongs to a scope " + f.Scope + " whose counter is in " + namesake.Table, namesake}
+	case w.site.Home == "" || w.site.Home == scope.HomeOf(f):
+		return nil
+	}
+	fact := url + " belongs to another scope that is also named " + f.Scope
+	if f.Issuer.Numbered() {
+		return &mistake{fact, engine.Cure{Kind: asPipeline, Scope: scope.Touching(f, folder), Root: scope.HomeOf(f)}}
+	}
+	if table := w.site.OpenedTable().String(); table != "" {
+		fact += ", and not to the one in " + table
+	}
+	namesake.Table = "dynamodb://TABLE"
+	return &mistake{fact, namesake}
+}
+
+// otherRoot returns the root of the scope f, or "" if that is g's.
+func otherRoot(g *engine.Guard, f *engine.ExclusiveScope) string {
+	if home := scope.HomeOf(f); home != g.Home() {
+		return home
+	}
+	return ""
+}
+
+func needsNumber(name, root string) *mistake {
+	return &mistake{"scope " + name + " is numbered, and needs no counter", engine.Cure{Kind: asPipeline, Scope: name, Root: root}}
+}
+
+// NeedsNumber explains err, the error of a writer that has looked for the counter of a numbered scope. The scope's
+// fence is under root.
+func NeedsNumber(err error, name, root string) error {
+	m := needsNumber(name, root)
+	return engine.WithCures(fmt.Errorf("%w; %s", err, m.fact), m.fix)
+}
+
+// belongsTo says that the scope f owns url, without repeating that URL.
+func belongsTo(url string, f *engine.ExclusiveScope) string {
+	whole := slices.Contains(f.Owns, strings.TrimSuffix(url, "/")+"/")
+	switch _, ofURL := scope.Bucket(f.Scope); {
+	case whole && ofURL:
+		return url + " has a scope of its own"
+	case whole:
+		return url + " belongs to scope " + f.Scope
+	case ofURL:
+		return url + " belongs to the scope of " + f.Owns[0]
+	}
+	return url + " belongs to scope " + f.Scope + ", which owns " + strings.Join(f.Owns, " and ")
+}
+
+// inScope returns the fix that repeats the writer's command in the scope f, which owns the prefix theirs.
+func (w refusedWriter) inScope(ctx context.Context, g *engine.Guard, f *engine.ExclusiveScope, theirs string) engine.Cure {
+	c := engine.Cure{Kind: meantScope, Scope: f.Scope, Root: otherRoot(g, f), Table: issuerBeside(ctx, g, f)}
+	if _, ofURL := scope.Bucket(f.Scope); ofURL || w.byURL || f.Issuer.Numbered() {
+		c.Scope = theirs
+	}
+	if f.Issuer.Numbered() { // another pipeline's number could fence that pipeline out
+		c.Kind = asPipeline
+	}
+	return c
+}
+
+// issuerBeside returns the issuer of a named scope whose counter is known to be next to its fence f, or else "".
+func issuerBeside(ctx context.Context, g *engine.Guard, f *engine.ExclusiveScope) string {
+	root, inBucket := strings.CutPrefix(scope.HomeOf(f), g.Store().URL(""))
+	if _, ofURL := scope.Bucket(f.Scope); ofURL || !inBucket {
+		return ""
+	}
+	if id, _, err := issuer.NewS3(front.Seal(g.Store()), root).Peek(ctx, f.Scope); err != nil || id != f.Issuer {
+		return ""
+	}
+	return strings.TrimSuffix(scope.HomeOf(f), "/")
+}
+
+// An outsideWrite is the last write that a gateway has refused because it is outside the scope. A job may try many
+// under one prefix, and a gateway may run for months, so only the last is remembered.
+type outsideWrite struct {
+	parent  string
+	mistake *mistake
+}
+
+// maxHintDepth is the number of slashes up to which a URL is compared with other scopes. That reads a fence for each
+// parent prefix.
+const maxHintDepth = 16
+
+// outside returns the fix for a write to url, which is under none of the prefixes of the scope s. s may be nil. fact
+// is empty, or begins a sentence.
+func (l *Lookups) outside(s *owner.Scope, owns []string, url string) (c engine.Cure, fact string) {
+	c = s.CureOutside(owns, url)
+	parent := url[:strings.LastIndex(url, "/")+1]
+	if s == nil || c.Kind != owner.CureCorrectKey || strings.Count(parent, "/") > maxHintDepth {
+		return c, ""
+	}
+	last := l.lastOutside.Load()
+	if last == nil || last.parent != parent {
+		ctx, cancel := lookupContext()
+		defer cancel()
+		last = &outsideWrite{parent, writerIn(s).compare(ctx, l.Site, parent)}
+		l.lastOutside.Store(last)
+	}
+	if last.mistake == nil {
+		return c, ""
+	}
+	return last.mistake.fix, last.mistake.fact + "; "
+}
