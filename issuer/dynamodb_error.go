@@ -45,7 +45,7 @@ func (e *Error) Error() string {
 		s += ": " + e.Err.Error()
 	}
 	if hasFix := strings.Contains(e.Detail, "; "); !hasFix && errors.Is(e.sentinel, sentinel.ErrNoCounter) {
-		s += sentinel.CreateCounter
+		s += "; " + guard.Cure{Kind: engine.CureCreateCounter}.String()
 	}
 	return s
 }
@@ -68,6 +68,9 @@ var transientStatuses = []int{
 	http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout,
 }
 
+// cureGeneralEndpoint is the fix for requests to DynamoDB that have reached the store.
+const cureGeneralEndpoint engine.CureKind = "general-endpoint"
+
 // otherServer returns err, or a refusal if the response did not come from DynamoDB.
 func otherServer(table string, err error) error {
 	if !errors.As(err, new(*smithy.DeserializationError)) || errors.Is(err, io.ErrUnexpectedEOF) { // a truncated response
@@ -76,7 +79,7 @@ func otherServer(table string, err error) error {
 	if r, ok := errors.AsType[*awshttp.ResponseError](err); ok && slices.Contains(transientStatuses, r.HTTPStatusCode()) {
 		return err
 	}
-	err = sdkerr.WithCure(sdkerr.Worded("it does not respond in JSON", err), "set AWS_ENDPOINT_URL_DYNAMODB, because AWS_ENDPOINT_URL applies to every service")
+	err = engine.Advise(sdkerr.Worded("it does not respond in JSON", err), guard.Cure{Kind: cureGeneralEndpoint})
 	return &Error{
 		Source: "dynamodb://" + table, Detail: "the server at its endpoint is not DynamoDB", Err: err, sentinel: sentinel.ErrNotDynamoDB, own: true,
 		Cures: []guard.Cure{{Kind: engine.CureEndpoint}, {Kind: engine.CureCountInStore}},
@@ -88,7 +91,7 @@ func withPolicy(table *string, err error) error {
 	if !sdkerr.IsTableDenial(err) {
 		return err
 	}
-	return sdkerr.WithCure(sdkerr.TableDenial{Err: err, Table: *table}, sdkerr.DenialCure(err).String())
+	return engine.Advise(sdkerr.TableDenial{Err: err, Table: *table}, sdkerr.DenialCure(err))
 }
 
 // errorCode returns the code of an error response, "" for any other error.

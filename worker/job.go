@@ -60,7 +60,7 @@ func (j *Job) Event() string { return j.event }
 func (j *Job) Put(ctx context.Context, key string, body guard.Body, opts *guard.PutOptions) (guard.Result, error) {
 	res, err := j.write(ctx, key, front.PutOptions(opts), func(tok guard.Token, o engine.PutOptions) (engine.Result, error) {
 		exemptMarker(&o, key, body.Size())
-		return j.w.putWithWaitHints(ctx, j.stampCure(), o, func(o *engine.PutOptions) (engine.Result, error) {
+		return j.w.putWithWaitHints(ctx, cureStamp, o, func(o *engine.PutOptions) (engine.Result, error) {
 			return j.w.g.Put(ctx, tok, key, body, o)
 		})
 	})

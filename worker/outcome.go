@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/base/advice"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 )
@@ -123,42 +122,32 @@ func explain(key string, err error) error {
 	switch {
 	case !ok || r.Key != key:
 	case r.Reason == guard.ErrUnfenced:
-		r.Err = advice.Fix{
-			Go:     "set PutOptions.Adopt, DeleteOptions.Adopt or publish.Options.Adopt to let events replace it",
-			Python: "pass adopt=True to let events replace it",
-		}
+		r.Err = fixes(cureSetAdopt)
 		r.Cures = nil // adopting the key would fence out pending events
 	case errors.Is(r, sentinel.ErrUnderMarker):
-		r.Err = advice.Fix{Go: "set Adopt in PutOptions, DeleteOptions or publish.Options", Python: "pass adopt=True"}
+		r.Err = fixes(cureSetAdopt)
 		r.Cures = nil // recovering the key would restore the deleted content
 	case r.Reason == guard.ErrFenceLost && r.Held != nil:
-		const restart = "if the event should write the key, restart this process, because only it remembers that number"
-		r.Err = advice.Fix{Go: restart + "; delete outputs only through s3fence, as job.Delete does", Python: restart}
+		r.Err = fixes(cureRestart)
 	case r.Reason == guard.ErrScopeMismatch && r.Held != nil:
-		r.Err = advice.Fix{
-			Go:     otherScope(r.Held.Scope, r.Offered.Scope),
-			Python: "if you have changed the Worker's scope, restore the previous one; if another program writes this key, write to other keys",
-		}
+		r.Err = fixes(otherScope(r.Held.Scope, r.Offered.Scope))
 	case r.Reason == guard.ErrIssuerMismatch && r.Claim == nil && engine.ParentScope(r.Offered.Scope) != "":
 		r.Detail = "the queue or the names in NewPosition have changed: go back to the previous ones, or write to other keys"
 	}
 	return err
 }
 
-// otherScope explains why a key's token belongs to a different scope than the write's token, and what
-// to do.
-func otherScope(held, offered string) string {
+// otherScope returns the fix for a key whose token belongs to a different scope than the write's token.
+func otherScope(held, offered string) engine.CureKind {
 	heldParent := engine.ParentScope(held)
 	offeredParent := engine.ParentScope(offered)
 	switch {
 	case heldParent == offered, offeredParent == held:
-		return "one token is from the counter and the other from an event's source or version, as after a change of Options.Order or to BeginWith: " +
-			"go back to the previous order, or write to other keys"
+		return curePreviousOrder
 	case heldParent != "" && heldParent == offeredParent:
-		return "the events of another object key, message group or entity have written it: let each of them write to separate keys"
+		return cureSeparateKeys
 	}
-	return "the worker's scope has changed, or another program writes this key: " +
-		"if it has changed, pass the previous scope to worker.New, and otherwise write to other keys"
+	return curePreviousScope
 }
 
 // warnOfLoss warns, once per worker, about outcomes which indicate that the handler should use Fresh or
@@ -179,9 +168,6 @@ func (j *Job) warnOfLoss(ctx context.Context, o engine.PutOptions, res engine.Re
 		j.changedKey.Store(true)
 	}
 	if j.keptKey.Load() && j.changedKey.Load() && w.warnedOfMix.CompareAndSwap(false, true) {
-		w.log.WarnContext(ctx, "the event's outputs are from two deliveries, and may not agree", "url", res.URL, "event", j.event, "hint", advice.Fix{
-			Go:     "use job.Fresh if a retry should replace them, or job.Publish to commit them together",
-			Python: "if they must agree, make every delivery produce identical content, or write them as one object",
-		})
+		w.log.WarnContext(ctx, "the event's outputs are from two deliveries, and may not agree", "url", res.URL, "event", j.event, "hint", fixes(cureAgree))
 	}
 }

@@ -33,8 +33,8 @@ func TestReplacementWithoutTimeLimits(t *testing.T) {
 		profile       engine.Profile
 		want, wantNot string
 	}{
-		{engine.Profile{Pass: true}, "store test: test the bucket with the doctor command", "KMS"},
-		{engine.Profile{Pass: true, TimeLimitedFailed: []string{"expiry"}}, "job.Stamp()", "doctor"},
+		{engine.Profile{Pass: true}, "store test: test the bucket", "KMS"},
+		{engine.Profile{Pass: true, TimeLimitedFailed: []string{"expiry"}}, "job.Stamp()", "test the bucket"},
 	} {
 		l, err := localstack.Open(t.TempDir(), &localstack.Options{MD5ETags: true})
 		check(t, err)

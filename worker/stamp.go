@@ -1,7 +1,5 @@
 package worker
 
-import "github.com/s3fence/s3fence/internal/base/advice"
-
 // Stamp returns a short random string that gives the output a unique ETag. Include it in the content,
 // for example as a JSON field, in a comment, or in the file format's own metadata. Each job has a new
 // stamp, and it is safe to publish.
@@ -18,14 +16,3 @@ import "github.com/s3fence/s3fence/internal/base/advice"
 // content to another writer before the job has put it.
 func (j *Job) Stamp() string { return j.stamp.String() }
 
-// stampCure says how to stamp the job's output.
-func (j *Job) stampCure() advice.Fix {
-	fix := advice.Fix{
-		Go:     "put job.Stamp() there",
-		Python: "put job.stamp there",
-	}
-	if j.isFresh() {
-		fix.Go += " (a fresh job has a stamp of its own)"
-	}
-	return fix
-}

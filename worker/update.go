@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/base/advice"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
@@ -155,8 +154,7 @@ func (u *update) attempt(ctx context.Context) (raced bool, err error) {
 		return false, u.tooLarge()
 	}
 	exemptMarker(&o, u.key, int64(len(body)))
-	useStamp := advice.Fix{Go: "add the stamp that Update passes to your function"}
-	u.res, err = j.w.putWithWaitHints(ctx, useStamp, o, func(o *engine.PutOptions) (engine.Result, error) {
+	u.res, err = j.w.putWithWaitHints(ctx, cureStampUpdate, o, func(o *engine.PutOptions) (engine.Result, error) {
 		return j.w.g.Put(ctx, tok, u.key, guard.Bytes(body), o)
 	})
 	u.requests += u.res.Requests

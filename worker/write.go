@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/base/advice"
 	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/engine"
 )
@@ -72,8 +71,7 @@ func (j *Job) checkWrite(key string, o engine.PutOptions) error {
 		return fmt.Errorf("%w: scope %s is exclusive, so it has one owner at a time, but events are handled concurrently: use a shared scope for them",
 			guard.ErrInvalid, j.tok.Scope())
 	case strings.HasPrefix(strings.ToLower(key), "s3://"):
-		return fmt.Errorf("%w: the key %q is a URL: %w", guard.ErrInvalid, key,
-			advice.Plain("a job writes only to its worker's bucket, and takes a key instead of a URL, so remove s3://BUCKET/"))
+		return fmt.Errorf("%w: the key %q is a URL: %w", guard.ErrInvalid, key, fixes(cureKeyNotURL))
 	case o.Stamp != nil:
 		return fmt.Errorf("%w: the stamp of %q is the job's own: do not set it, and put Job.Stamp into the bytes", guard.ErrInvalid, key)
 	case !o.WriteID.IsZero():
@@ -97,10 +95,8 @@ func (j *Job) nextSequence(key string, sequence int64) (int64, error) {
 	}
 	if last := j.lastSequence(key); sequence <= last {
 		// The same write in another delivery would be mistaken for this one.
-		return 0, fmt.Errorf("%w: the event has already written %q: %w", guard.ErrInvalid, key, advice.Fix{
-			Go:     fmt.Sprintf("that write had sequence %d, so give each write of a key a higher sequence", last),
-			Python: "put each key only once for each record, with its final content",
-		})
+		return 0, fmt.Errorf("%w: the event has already written %q: %w", guard.ErrInvalid, key,
+			engine.GoAdvice{{Kind: cureWriteOnce, Fence: engine.Fence{Sequence: last}}})
 	}
 	return sequence, nil
 }

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"errors"
+	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -197,6 +198,15 @@ const (
 	CureFreshWriteID CureKind = "fresh-write-id"
 )
 
+// The fixes that only a Go program can apply. They end the messages of their errors.
+const (
+	cureSetWait CureKind = "set-wait"
+	// CureAllowAdoption: write with the option Adopt.
+	CureAllowAdoption CureKind = "allow-adoption"
+	// CureCreateCounter: create or rebuild the counter with the issuer's methods.
+	CureCreateCounter CureKind = "create-counter"
+)
+
 // String describes the fix.
 func (c Cure) String() string {
 	words := advice.Of(c.Kind).Text
@@ -213,14 +223,20 @@ func (c Cure) String() string {
 	return words
 }
 
-// Join describes several fixes in one line.
-func Join(cures []Cure) string {
-	texts := make([]string, len(cures))
-	for i, c := range cures {
+// GoAdvice is the fixes that end the message of an error, in the words for a Go program. Callers with another
+// audience remove them from the message, and word them for that audience.
+type GoAdvice []Cure //nolint:errname // it is only a part of an error
+
+func (a GoAdvice) Error() string {
+	texts := make([]string, len(a))
+	for i, c := range a {
 		texts[i] = c.String()
 	}
 	return strings.Join(texts, "; ")
 }
+
+// Advise appends a fix for a Go program to the message of err.
+func Advise(err error, cures ...Cure) error { return fmt.Errorf("%w; %w", err, GoAdvice(cures)) }
 
 // Fill puts the facts of c into a text of package advice.
 func Fill(text string, c Cure) string {

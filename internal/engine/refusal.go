@@ -10,7 +10,6 @@ import (
 
 	"github.com/s3fence/s3fence/internal/base/borrow"
 	"github.com/s3fence/s3fence/internal/base/scopename"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
 // A Refusal is the error of a write that the Guard declined, or whose outcome it could not determine.
@@ -149,7 +148,7 @@ func (r *Refusal) Error() string {
 		fmt.Fprintf(&b, ": %v", r.Err)
 	}
 	if r.mayAdopt() {
-		b.WriteString(sentinel.SetAdopt)
+		b.WriteString("; " + Cure{Kind: CureAllowAdoption}.String())
 	}
 	return b.String()
 }

@@ -3,8 +3,6 @@ package engine
 import (
 	"context"
 	"time"
-
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
 // mayWait returns the write's error if waiting would not help, or if the caller does not allow it.
@@ -17,7 +15,7 @@ func (w *sharedWrite) mayWait(ctx context.Context, v verdict, seen observation) 
 	}
 	if w.opts.Wait == nil {
 		r := w.tooEarly(v, seen)
-		r.Err = sentinel.ErrSetWait
+		r.Err = GoAdvice{{Kind: cureSetWait}}
 		return r
 	}
 	return nil

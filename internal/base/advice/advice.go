@@ -1,33 +1,58 @@
+// Package advice has the one table that words every suggested fix, for Go programs, the command, a gateway's clients
+// and Python. The code that finds a problem only records the fix's [Kind] and its facts, in an engine.Cure.
 package advice
 
 import (
-	"errors"
+	"maps"
+	"regexp"
+	"slices"
 	"strings"
 )
 
-// ResendPayload is the fix for a failed event that was resent inside the record in which Lambda had stored it.
-const ResendPayload = "to resend a record from an on-failure destination, send only its requestPayload, which is the original event"
+// A Kind is the code of a fix. A kind such as "adopt/all" is another wording of the fix before its slash.
+type Kind string
 
-// A Fix is a suggestion in the terms of each language. It is either the innermost part of an error, after a colon,
-// or the value of a log attribute. It prints as its text for Go.
-type Fix struct{ Go, Python string }
-
-// Plain returns a fix that is the same in both languages.
-func Plain(text string) Fix { return Fix{text, text} }
-
-// Join concatenates the parts of a fix.
-func Join(parts ...Fix) (f Fix) {
-	for _, part := range parts {
-		f.Go += part.Go
-		f.Python += part.Python
-	}
-	return f
+// A Wording is one fix, for each audience. Braces mark a fact, as in {scope}. A part in brackets is left out unless
+// its fact is known.
+type Wording struct {
+	// Text is the fix for a Go program, and names no command or flag. It is empty if only the command can find the
+	// problem.
+	Text string
+	// Lead begins a hint of the command or of its gateway with a purpose or a condition. By default it is Text, after
+	// "to" if a command or Flags follow.
+	Lead string
+	// Flags ends that hint if no exact command is known. It names settings, or is a command with placeholders.
+	Flags string
+	// Variable is the environment variable that takes the place of Flags for a Python Worker.
+	Variable string
+	// Python is the whole hint for a Python Worker.
+	Python string
 }
 
-func (f Fix) Error() string { return f.Go }
+// Of returns the wording of a kind, which is zero if the table lacks it.
+func Of(kind Kind) Wording { return table[kind] }
 
-// Cut returns the message of err without its fix, and the fix, which is zero if err has none.
-func Cut(err error) (cause string, f Fix) {
-	f, _ = errors.AsType[Fix](err)
-	return strings.TrimSuffix(err.Error(), ": "+f.Go), f
+// Kinds returns the kinds in the table, sorted.
+func Kinds() []Kind { return slices.Sorted(maps.Keys(table)) }
+
+// Main returns the kind of which k is a wording.
+func (k Kind) Main() Kind {
+	main, _, _ := strings.Cut(string(k), "/")
+	return Kind(main)
+}
+
+var (
+	optional = regexp.MustCompile(`\[[^]]*]`)
+	fact     = regexp.MustCompile(`{\w+}`)
+)
+
+// Fill puts the facts into a text of the table. Their keys include the braces.
+func Fill(text string, facts map[string]string) string {
+	text = optional.ReplaceAllStringFunc(text, func(part string) string {
+		if facts[fact.FindString(part)] == "" {
+			return ""
+		}
+		return part[1 : len(part)-1]
+	})
+	return fact.ReplaceAllStringFunc(text, func(name string) string { return facts[name] })
 }

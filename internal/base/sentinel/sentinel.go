@@ -75,18 +75,6 @@ type TooEarlyError struct {
 
 func (e TooEarlyError) Error() string { return "too early by " + e.By.String() }
 
-// ErrSetWait ends the message of a write that could have waited. It is the fix for a Go program, so callers with
-// another audience omit or replace it.
-var ErrSetWait = errors.New("to wait, set PutOptions.Wait")
-
-// Like [ErrSetWait], these end a message with the fix for a Go program.
-const (
-	// SetAdopt follows the refusal to replace an unfenced object.
-	SetAdopt = "; to replace it anyway, set the option Adopt, or adopt the object first"
-	// CreateCounter follows the refusal for a missing counter.
-	CreateCounter = "; check the scope's name and the issuer; if the scope is new, call CreateScope once; if its counter is lost, call Reconcile"
-)
-
 // An AbortPutOff is part of the error of an abort that was deferred because the upload's completion has no
 // response yet. The abort follows that response automatically, so the caller need not retry it.
 type AbortPutOff struct {

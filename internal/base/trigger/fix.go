@@ -10,58 +10,48 @@ import (
 	"github.com/s3fence/s3fence/internal/base/advice"
 )
 
+// The fixes for a payload. Package advice has their words.
+const (
+	// ResendPayload is for a failed event that was resent inside the record in which Lambda had stored it.
+	ResendPayload advice.Kind = "resend-payload"
+
+	encodeKey      advice.Kind = "encode-key"
+	timeZone       advice.Kind = "time-zone"
+	constantInput  advice.Kind = "constant-input"
+	arrayOfEvents  advice.Kind = "one-event"
+	throughAQueue  advice.Kind = "through-a-queue"
+	anotherQueue   advice.Kind = "another-queue"
+	otherTriggers  advice.Kind = "handler"
+	useS3          advice.Kind = "handler/s3"
+	useS3ViaSQS    advice.Kind = "handler/s3-via-sqs"
+	useSQS         advice.Kind = "handler/sqs"
+	useEventBridge advice.Kind = "handler/eventbridge"
+	useKinesis     advice.Kind = "handler/kinesis"
+	useDynamoDB    advice.Kind = "handler/dynamodb"
+	useKafka       advice.Kind = "handler/kafka"
+)
+
 // A Mismatch says why a handler can't take a payload, and what to do.
 type Mismatch struct {
 	Problem string
-	Fix     advice.Fix
+	Fix     advice.Kind
 }
 
-func (m *Mismatch) Error() string { return m.Problem + "; " + m.Fix.Go }
+func (m *Mismatch) Error() string { return m.Problem + "; " + advice.Of(m.Fix).Text }
 
 // mismatch uses problem and fix unless cause shows a common mistake in a handmade event.
-func mismatch(problem string, cause error, fix advice.Fix) *Mismatch {
+func mismatch(problem string, cause error, fix advice.Kind) *Mismatch {
 	switch {
 	case errors.As(cause, new(url.EscapeError)):
-		return &Mismatch{"a record's key has an " + cause.Error(), advice.Fix{
-			Go:     "encode the key with url.QueryEscape, as S3 does",
-			Python: "encode the key with urllib.parse.quote_plus, as S3 does",
-		}}
+		return &Mismatch{"a record's key has an " + cause.Error(), encodeKey}
 	case errors.As(cause, new(*time.ParseError)):
-		return &Mismatch{"a record has an invalid time", advice.Plain("write it with a time zone, as in 2030-01-31T12:00:00Z")}
+		return &Mismatch{"a record has an invalid time", timeZone}
 	}
 	return &Mismatch{problem + ": " + cause.Error(), fix}
 }
 
-var (
-	otherTriggers = advice.Fix{
-		Go:     "for a payload of your own, write an ordinary Lambda handler that calls Worker.Begin",
-		Python: "a Worker handles only the triggers of @worker.s3, @worker.s3_via_sqs, @worker.sqs and @worker.eventbridge",
-	}
-	constantInput = advice.Plain("the usual cause is a constant input or an input transformer on the rule or schedule: " +
-		"remove it, because s3fence needs the event's own id to tell a new event from a redelivery")
-	arrayOfEvents = advice.Fix{
-		Go:     "Worker.EventBridge takes one event at a time, but the bus has sent an array: set its MaxBatchSize to 1",
-		Python: "@worker.eventbridge takes one event at a time, but the bus has sent an array: set its MaxBatchSize to 1",
-	}
-	throughAQueue = advice.Fix{
-		Go: "subscribe a queue to the SNS topic, and use Worker.S3ViaSQS for a bucket's notifications, or Worker.SQS for other messages; " +
-			"without a queue, pass each notification's Message to the Invoke method of a handler from Worker.S3",
-		Python: "subscribe a queue to the SNS topic, and use @worker.s3_via_sqs for a bucket's notifications, or @worker.sqs for other messages; " +
-			"without a queue, pass json.loads of each notification's Message to a handler from @worker.s3",
-	}
-)
-
-// use recommends a method of Go's Worker, or a decorator of Python's. The decorator is "" if Python has none.
-func use(method, decorator, purpose string) advice.Fix {
-	fix := advice.Fix{Go: "use Worker." + method + " for " + purpose, Python: otherTriggers.Python}
-	if decorator != "" {
-		fix.Python = "use @worker." + decorator + " for " + purpose
-	}
-	return fix
-}
-
 // fixFor returns the fix for a payload that a handler of this kind does not take.
-func (k Kind) fixFor(payload []byte) advice.Fix {
+func (k Kind) fixFor(payload []byte) advice.Kind {
 	var array []json.RawMessage
 	if json.Unmarshal(payload, &array) == nil && len(array) > 0 && EventBridge.check(array[0]) == nil {
 		return arrayOfEvents
@@ -71,21 +61,21 @@ func (k Kind) fixFor(payload []byte) advice.Fix {
 	hasRecordsOf := func(other Kind) bool { return other != k && len(records) > 0 && other.check(payload) == nil }
 	switch {
 	case o.isOnFailureRecord():
-		return advice.Plain(advice.ResendPayload)
+		return ResendPayload
 	case hasRecordsOf(S3), o.isS3Test():
-		return use("S3", "s3", "a bucket's notifications")
+		return useS3
 	case hasRecordsOf(SQS) && slices.ContainsFunc(records, carriesNotification):
-		return use("S3ViaSQS", "s3_via_sqs", "notifications that arrive through a queue")
+		return useS3ViaSQS
 	case hasRecordsOf(SQS):
-		return use("SQS", "sqs", "a queue's messages")
+		return useSQS
 	case hasRecordsOf(Kinesis):
-		return use("Kinesis", "", "the records of a Kinesis stream")
+		return useKinesis
 	case hasRecordsOf(DynamoDB):
-		return use("DynamoDB", "", "the records of a DynamoDB stream")
+		return useDynamoDB
 	case k != Kafka && parse(o["records"]) != nil:
-		return use("Kafka", "", "the records of a Kafka topic")
+		return useKafka
 	case k != EventBridge && o.checkEventBridge() == nil:
-		return use("EventBridge", "eventbridge", "the events of a bus or a schedule")
+		return useEventBridge
 	case len(records) > 0 && records[0].SNS != nil:
 		return throughAQueue
 	case k == EventBridge:
@@ -95,14 +85,11 @@ func (k Kind) fixFor(payload []byte) advice.Fix {
 }
 
 // fixForMessage returns the fix for the content of a message that is not an S3 notification.
-func fixForMessage(payload []byte) advice.Fix {
+func fixForMessage(payload []byte) advice.Kind {
 	if parse(payload).isOnFailureRecord() {
-		return advice.Plain(advice.ResendPayload)
+		return ResendPayload
 	}
-	return advice.Fix{
-		Go:     "send other messages to another queue, and handle them with Worker.SQS",
-		Python: "send other messages to another queue, and handle them with @worker.sqs",
-	}
+	return anotherQueue
 }
 
 func (o object) isOnFailureRecord() bool { return o["requestPayload"] != nil }

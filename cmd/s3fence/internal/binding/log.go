@@ -2,12 +2,14 @@ package binding
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
 
 	"github.com/s3fence/s3fence/internal/base/advice"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // Logger returns a logger whose records go to the program, in Python's terms.
@@ -35,8 +37,8 @@ func (h logHandler) Handle(_ context.Context, r slog.Record) error {
 	for _, attr := range slices.AppendSeq(slices.Clone(h.attrs), r.Attrs) {
 		value := attr.Value.Resolve().Any()
 		switch v := value.(type) {
-		case advice.Fix:
-			value = v.Python
+		case engine.GoAdvice:
+			value = strings.Join(InPython(v), "; ")
 		case error:
 			_, value = h.session.describe(v)
 		}
@@ -44,4 +46,15 @@ func (h logHandler) Handle(_ context.Context, r slog.Record) error {
 	}
 	h.session.send(reply{"log": strings.Join(parts, "; "), "level": r.Level})
 	return nil
+}
+
+// InPython returns those fixes of a worker's error that have words for Python.
+func InPython(err error) (hints []string) {
+	fixes, _ := errors.AsType[engine.GoAdvice](err)
+	for _, c := range fixes {
+		if words := advice.Of(c.Kind).Python; words != "" {
+			hints = append(hints, engine.Fill(words, c))
+		}
+	}
+	return hints
 }
