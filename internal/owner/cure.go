@@ -14,6 +14,7 @@ const (
 	CureOneFile       engine.CureKind = "one-file"
 	CureCheckNumbered engine.CureKind = "check-numbered"
 	CureMakeNumbered  engine.CureKind = "make-numbered"
+	cureHoldersRoot   engine.CureKind = "holders-root"
 	CureWaitOnce      engine.CureKind = "wait-once"
 )
 

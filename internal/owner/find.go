@@ -175,7 +175,8 @@ func (s *Scope) findNumbered(ctx context.Context, near string) error {
 	damaged := errors.Is(err, sentinel.ErrBrokenFence) || errors.Is(err, sentinel.ErrChangedFence)
 	if r, ok := errors.AsType[*engine.Refusal](err); ok && damaged {
 		r.Cures = nil // the refusal's fixes need a counter
-		r.Detail += "; if the scope is shared, undo that or remove the fence; " + rebuildNumbered
+		r.Detail += "; if the scope is shared, undo that or remove the fence"
+		err = engine.WithCures(err, engine.Cure{Kind: CureMakeNumbered})
 	}
 	switch {
 	case err != nil:
@@ -190,8 +191,6 @@ func (s *Scope) findNumbered(ctx context.Context, near string) error {
 	}
 	return err
 }
-
-const rebuildNumbered = "to rebuild a lost fence, repeat the scope's init --numbered with a --number above every one used so far"
 
 // unlessNumbered returns issuerErr, the error of an unreachable issuer. If the scope is numbered and so needs
 // no issuer, it returns the Guard's refusal instead.

@@ -191,7 +191,7 @@ func (s *Scope) Holder(ctx context.Context) (issuer.LeaseRecord, error) {
 	case ours == "":
 		s.Site.Root = theirs
 	case strings.TrimRight(ours, "/") != theirs:
-		err = usage.Errorf("the holder of scope %s has its fence under %s, not %s: leave out --root and S3FENCE_ROOT", s.Name, theirs, ours)
+		err = engine.WithCures(usage.Errorf("the holder of scope %s has its fence under %s, not %s", s.Name, theirs, ours), engine.Cure{Kind: cureHoldersRoot})
 	}
 	return r, err
 }
