@@ -89,9 +89,9 @@ func notFile(src, dst string) error {
 	case s3text.IsURL(src) && s3text.IsURL(dst):
 		return nil
 	case s3text.IsURL(dst):
-		return hint.WithCure(usage.Errorf("%s is not an S3 URL", src), engine.Cure{Kind: hint.Upload})
+		return engine.WithCures(usage.Errorf("%s is not an S3 URL", src), engine.Cure{Kind: hint.Upload})
 	case s3text.IsURL(src):
-		return hint.WithCure(usage.Errorf("%s is not an S3 URL", dst), engine.Cure{Kind: hint.Download})
+		return engine.WithCures(usage.Errorf("%s is not an S3 URL", dst), engine.Cure{Kind: hint.Download})
 	}
 	return usage.Errorf("neither %s nor %s is an object URL, s3://BUCKET/KEY", src, dst)
 }

@@ -166,7 +166,7 @@ func runLeave(ctx context.Context, a *app, url string, o leaveFlags, j *leaveJSO
 	case name == "" && errors.Is(err, engine.ErrNotFound):
 		err = usage.Errorf("which scope? none owns exactly %s: pass --scope or set S3FENCE_SCOPE", url)
 		if shared := scope.SharedAt(ctx, a.configured, at.folder().url); shared != "" {
-			err = hint.WithCure(err, engine.Cure{Kind: hint.LeaveShared, Scope: shared})
+			err = engine.WithCures(err, engine.Cure{Kind: hint.LeaveShared, Scope: shared})
 		}
 		return "", err
 	case err != nil:
@@ -193,7 +193,7 @@ func runLeave(ctx context.Context, a *app, url string, o leaveFlags, j *leaveJSO
 			err = s.noIssuer
 		}
 		if engine.ReasonOf(err) == engine.ErrScopeMismatch && d.Counter && d.Fence.Exclusive == nil {
-			err = scope.WithSteps(err, scope.Step{Words: "a shared scope that has written nothing blocks no prefix, so you don't need to end it"}, scope.SeeConversion)
+			err = engine.WithCures(err, engine.Cure{Kind: hint.NeedNoLeave}, engine.Cure{Kind: scope.CureSeeConversion})
 		}
 		return "", err
 	}

@@ -277,7 +277,7 @@ func newServer(ctx context.Context, a *app, urls []string, f serveFlags) (_ *ser
 			a.suggestExclusive(ctx, hadToWait)
 		}
 	})
-	s.parts.Options.Hint = func(c engine.Cure) string { return serveHint(s.owns[0], c) }
+	s.parts.Options.Hint = func(c engine.Cure) string { return serveHint(&a.lookups, s.owns[0], c) }
 	if err := openPlaces(ctx, a, s.owns, f.gatewayFlags, s.parts); err != nil {
 		return nil, err
 	}

@@ -315,11 +315,11 @@ func syncDown(ctx context.Context, a *app, src, dir string, p syncFlags) error {
 	for res, err := range dirsync.SyncDown(ctx, g, at.key, dir, o) {
 		emptyPrefix := errors.Is(err, engine.ErrNotFound) && res.Key == "" && res.File == ""
 		if emptyPrefix {
-			err = hint.WithCure(fmt.Errorf("sync %s: %w", src, err), engine.Cure{Kind: hint.AllowEmptySource})
+			err = engine.WithCures(fmt.Errorf("sync %s: %w", src, err), engine.Cure{Kind: hint.AllowEmptySource})
 		}
 		// For a wildcard, as in s5cmd, --allow-empty-source would empty the directory.
 		if (emptyPrefix || errors.Is(err, dirsync.ErrEmptySource)) && strings.Contains(at.key, "*") {
-			err = hint.WithCure(err, engine.Cure{Kind: hint.NoWildcard})
+			err = engine.WithCures(err, engine.Cure{Kind: hint.NoWildcard})
 		}
 		e := sentDown(ctx, a, at.bucket, res, err, p.DryRun)
 		if !t.Transferred(ctx, res, e.Err, e) {

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/owner"
 	"github.com/s3fence/s3fence/internal/scope"
 )
@@ -23,7 +25,7 @@ func (a *app) whyNoPrefix(ctx context.Context, s *owner.Scope, shared error) err
 	}
 	switch {
 	case err == nil:
-		return scope.WithSteps(shared, scope.SeeConversion)
+		return engine.WithCures(shared, engine.Cure{Kind: scope.CureSeeConversion})
 	case s.Site.Embedded: // it creates a missing counter
 		return shared
 	case !errors.Is(err, sentinel.ErrNoCounter):
@@ -32,8 +34,7 @@ func (a *app) whyNoPrefix(ctx context.Context, s *owner.Scope, shared error) err
 	near, _, _ := s.Site.CounterBucket() // the issuer was opened
 	switch state, _ := scope.StateOf(ctx, s.Site, near, s.Name); {
 	case state.Issuer.Numbered():
-		m := scope.NeedsNumber(s.Name, cmp.Or(s.Site.Root, "s3://"+near))
-		return scope.WithSteps(fmt.Errorf("%w; %s", err, m.Fact), m.Fix)
+		return hint.NeedsNumber(err, s.Name, cmp.Or(s.Site.Root, "s3://"+near))
 	case s.Site.Root == "": // its fence may be in any bucket
 		return fmt.Errorf("%w; if the scope is numbered, pass its URL and --number instead", err)
 	}

@@ -160,7 +160,7 @@ func readToken(text string) (engine.Token, error) {
 	}
 	tok, err := engine.ParseToken(usage.Assigned(text, "S3FENCE_TOKEN"))
 	if _, missing := os.Stat(text); err != nil && missing == nil && !isFile {
-		err = hint.WithCure(err, engine.Cure{Kind: hint.TokenFile, URL: text})
+		err = engine.WithCures(err, engine.Cure{Kind: hint.TokenFile, URL: text})
 	}
 	return tok, err
 }

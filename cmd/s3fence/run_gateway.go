@@ -138,12 +138,12 @@ func (g *guardFlags) narrows(owns []string) bool {
 }
 
 // hint returns the text of a fix for the command. The fix for an unguarded key depends on which prefixes are guarded.
-func (o *runOwner) hint(f guardFlags, c engine.Cure) string {
+func (o *runOwner) hint(lookups *hint.Lookups, f guardFlags, c engine.Cure) string {
 	switch {
 	case c.Kind != engine.CureServe:
 		return hint.ForClient(c)
 	case o.owns != nil:
-		return hint.Outside(o.owns, o.owner.PastOutside(o.owns, c.URL))
+		return lookups.Outside(o.owner.Scope(), o.owns, c.URL)
 	}
 	return hint.ForClient(c) + "; also pass --guard-bucket " + strings.Join(o.guardedURLs(f), " --guard-bucket ")
 }
@@ -218,7 +218,7 @@ func openEndpoint(ctx context.Context, a *app, own *runOwner, env *awsenv.Env, f
 	if a.logFmt == "" && !a.verbose {
 		parts.Options.Logger = slog.New(withoutLate{a.log.Handler()})
 	}
-	parts.Options.Hint = func(c engine.Cure) string { return own.hint(f, c) }
+	parts.Options.Hint = func(c engine.Cure) string { return own.hint(&a.lookups, f, c) }
 	if err := openBuckets(ctx, a, own, f, parts); err != nil {
 		return nil, err
 	}

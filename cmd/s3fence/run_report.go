@@ -8,12 +8,12 @@ import (
 	"syscall"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/endpoint"
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/nested"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/supervise"
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/store/owned"
 )
 
@@ -107,7 +107,7 @@ func reportGuarded(ctx context.Context, a *app, own *runOwner, e *runEndpoint, f
 	mayBeOutside := found.noAttempt && succeeded && exclusive && !usedCommands && found.bypassed == nil
 	if err := found.verdict(f); err != nil && succeeded {
 		if mayBeOutside && errors.Is(err, found.idle) {
-			return scope.WithSteps(err, scope.Step{Words: outsideTheRun})
+			return engine.WithCures(err, engine.Cure{Kind: hint.WholeLine})
 		}
 		return err
 	}
@@ -118,8 +118,8 @@ func reportGuarded(ctx context.Context, a *app, own *runOwner, e *runEndpoint, f
 	if found.idle != nil && (succeeded || exclusive) && !terminated && !usedCommands && !answered {
 		a.log.WarnContext(ctx, found.idle.Error())
 	}
-	if mayBeOutside {
-		a.site.Notef("%s", outsideTheRun)
+	if mayBeOutside { // no check can find the writes of such commands, because they may come after the run has ended
+		a.site.Notef("%s", hint.Words(hint.WholeLine))
 	}
 	return nil
 }
@@ -130,7 +130,9 @@ func hintAtOutside(a *app, own *runOwner, e *runEndpoint) {
 	for _, w := range writes {
 		url := refusalOf(w).URL
 		if err := owned.Check(own.scope, own.token.Home(), own.owns, url); err != nil && w.Key != "" {
-			a.hint(scope.WithSteps(err, own.owner.PastOutside(own.owns, url)...))
+			var l hint.List
+			l.AddOutside(a.invocation(""), err, own.owner.Scope(), own.owns, url)
+			a.printHints(&l, false)
 			return
 		}
 	}
@@ -212,8 +214,3 @@ func refusedWritesError(n int64, named []nested.Refusal) error {
 }
 
 const whichEndpoint = "did the command use another endpoint or another S3 client? See AWS_ENDPOINT_URL_S3 and S3FENCE_ENDPOINT in its environment"
-
-// outsideTheRun is printed after a command that has succeeded without any write. No check can find the
-// writes of such commands, because they may come after the run has ended.
-const outsideTheRun = "commands after | or && are outside the run; to guard them, pass the whole line to run as bash -o pipefail -c 'LINE'; " +
-	"to store the line's output only if it succeeds, run: s3fence run PREFIX_URL -- s3fence put --from-command FILE_URL -- bash -o pipefail -c 'LINE'"

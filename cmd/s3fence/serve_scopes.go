@@ -164,9 +164,9 @@ func openPlaces(ctx context.Context, a *app, owns []*sidecar.Ownership, f gatewa
 
 // serveHint returns the text of a fix for serve's clients. Adding a URL does not help outside an
 // exclusive scope's prefixes.
-func serveHint(o *sidecar.Ownership, c engine.Cure) string {
+func serveHint(lookups *hint.Lookups, o *sidecar.Ownership, c engine.Cure) string {
 	if c.Kind == engine.CureServe && o.Owns != nil && !owned.Covers(o.Owns, c.URL) {
-		return hint.Outside(o.Owns, o.Owner.PastOutside(o.Owns, c.URL))
+		return lookups.Outside(o.Owner.Scope(), o.Owns, c.URL)
 	}
 	return hint.ForClient(c)
 }

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/localio"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/store/hidden"
 )
@@ -66,7 +66,7 @@ func (a *app) checkHidesNothing(ctx context.Context, g *engine.Guard, at locatio
 func (a *app) checkDestination(ctx context.Context, g *engine.Guard, at location) error {
 	err := a.checkHidesNothing(ctx, g, at)
 	if errors.Is(err, hidden.ErrHides) {
-		err = scope.WithSteps(err, scope.Step{Words: "to write into that prefix, add a slash: " + at.folder().url + " or " + at.folder().url + "NAME"})
+		err = engine.WithCures(err, engine.Cure{Kind: hint.AddSlash, URL: at.folder().url})
 	}
 	return err
 }

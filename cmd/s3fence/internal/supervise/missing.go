@@ -7,7 +7,13 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/s3fence/s3fence/internal/scope"
+	"github.com/s3fence/s3fence/internal/engine"
+)
+
+// The fixes for a job that is written as for a shell.
+const (
+	cureUseShell engine.CureKind = "use-shell"
+	cureUseEnv   engine.CureKind = "use-env"
 )
 
 // name matches a short flag, or else a long flag, a variable's name or a path, which may have a drive.
@@ -37,9 +43,9 @@ func cannotRun(program string, cause error) error {
 	switch {
 	case errors.Is(cause, fs.ErrPermission): // the file exists
 	case strings.ContainsAny(program, " \t\n|;&<>"):
-		return scope.WithSteps(err, scope.Step{Words: "to run a quoted command line, put sh -c before it"})
+		return engine.WithCures(err, engine.Cure{Kind: cureUseShell})
 	case strings.Contains(program, "="):
-		return scope.WithSteps(err, scope.Step{Words: "to set a variable for the command, put env before it"})
+		return engine.WithCures(err, engine.Cure{Kind: cureUseEnv})
 	}
 	return err
 }
