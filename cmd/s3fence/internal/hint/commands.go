@@ -100,6 +100,7 @@ var commands = map[engine.CureKind]builder{
 	earlierWriter:        Command.inScope,
 	nextOwner:            Command.inScope,
 	asPipeline:           Command.inScope,
+	namesakePipeline:     Command.inScope,
 	lastBuild:            Command.inScope,
 	newPipeline:          Command.inScope,
 	newPrefixScope:       Command.inScope,

@@ -57,6 +57,7 @@ const (
 	earlierWriter engine.CureKind = "earlier-writer"
 	nextOwner engine.CureKind = "next-owner"
 	asPipeline engine.CureKind = "as-pipeline"
+	namesakePipeline engine.CureKind = "as-pipeline/namesake"
 	lastBuild engine.CureKind = "last-build"
 	newPipeline engine.CureKind = "new-pipeline"
 	newPrefixScope engine.CureKind = "new-prefix-scope"

@@ -58,7 +58,9 @@ func (cmd Command) scopeFlags(c engine.Cure) (flags []string) {
 }
 
 // needsBuild reports whether a fix asks the user for the number of a build in an existing scope.
-func needsBuild(kind engine.CureKind) bool { return kind == scope.CureAsBuild || kind == asPipeline }
+func needsBuild(kind engine.CureKind) bool {
+	return kind == scope.CureAsBuild || kind.Main() == asPipeline
+}
 
 // byHand finds the build number for an upload or a delete that has none, if c asks for one. It is the last
 // build's next attempt, because the next build's number would get that build refused.

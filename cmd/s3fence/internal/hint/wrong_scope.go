@@ -64,7 +64,7 @@ func (w refusedWriter) compare(ctx context.Context, configured site.Site, url st
 	}
 	fact := url + " belongs to another scope that is also named " + f.Scope
 	if f.Issuer.Numbered() {
-		return &mistake{fact, engine.Cure{Kind: asPipeline, Scope: scope.Touching(f, folder), Root: scope.HomeOf(f)}}
+		return &mistake{fact, engine.Cure{Kind: namesakePipeline, URL: scope.Touching(f, folder), Root: scope.HomeOf(f)}}
 	}
 	if table := w.site.OpenedTable().String(); table != "" {
 		fact += ", and not to the one in " + table
