@@ -358,7 +358,7 @@ func TestServersExpiredOutput(t *testing.T) {
 				if res.Outcome != want || !errors.Is(err, wantErr) {
 					t.Fatalf("event %s: %q, %v; want %q, %v", event, res.Outcome, err, want, wantErr)
 				}
-				if err != nil && !strings.Contains(err.Error(), "set Adopt") {
+				if err != nil && !strings.Contains(err.Error(), "set PutOptions.Adopt") {
 					t.Errorf("no cure in %v", err)
 				}
 				return res

@@ -323,7 +323,7 @@ func TestSiteAtTheTopOfABucket(t *testing.T) {
 	for _, urls := range [][2]string{{"s3://data/", "s3://data/docs/"}, {"s3://data/docs/", "s3://data/"}} {
 		inHistory(t, "first "+urls[0], func(l *scopeSimulation) {
 			l.exits(0, deploy(urls[0], 1))
-			said := l.exits(14, deploy(urls[1], 2), "use a prefix that does not overlap", "sync --delete")
+			said := l.exits(14, deploy(urls[1], 2), "use a prefix that does not overlap", "a sync that deletes")
 			if strings.Contains(said, "that URL") || hintedCommand.MatchString(said) {
 				l.Error(said)
 			}

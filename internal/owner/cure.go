@@ -5,6 +5,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/scope"
 )
 
 // The fixes for an owner's errors. Package advice has their words.
@@ -33,6 +34,10 @@ func (s *Scope) CureOutside(owns []string, outside string) engine.Cure {
 		if whole := top + strings.TrimPrefix(outside, "s3://"); url != top && scopename.Top(outside) != top && strings.HasPrefix(whole, url) {
 			return engine.Cure{Kind: CurePathStyle, URL: whole}
 		}
+	}
+	parent := outside[:strings.LastIndex(outside, "/")+1]
+	if parent != scopename.Top(outside) && scope.Ownable(parent) != nil {
+		return engine.Cure{Kind: scope.CureUnownable}
 	}
 	if s != nil && s.prefix.file {
 		return engine.Cure{Kind: CureOneFile}

@@ -112,6 +112,9 @@ func inTheWay(f *engine.ExclusiveScope) bool {
 
 // pastOverlap attaches a fix to err, a refusal caused by s.overlap.
 func (s *Scope) pastOverlap(err error) error {
+	if ownable(s.URL) != nil { // the URL is mistyped, so it need not belong in the other scope
+		return engine.WithCures(err, engine.Cure{Kind: CureUnownable})
+	}
 	made := s.Fence != nil && !engine.IsLeft(s.Fence.Claim())
 	if made && active(s.overlap) { // the URL's own scope has had no owner
 		return engine.WithCures(err, engine.Cure{Kind: CureEndScope, Scope: s.URL, URL: s.URL}, engine.Cure{Kind: CureSeeOverlap})

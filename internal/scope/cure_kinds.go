@@ -7,6 +7,7 @@ import "github.com/s3fence/s3fence/internal/engine"
 const (
 	CureAddPrefix engine.CureKind = "add-prefix" // URL, if that overlaps
 	CureOwnBucket engine.CureKind = "own-bucket" // URL
+	CureUnownable engine.CureKind = "unownable"
 	CureUsePrefix engine.CureKind = "use-prefix"
 	CureUseParent engine.CureKind = "use-parent" // URL
 	CureOwnFile engine.CureKind = "own-file" // URL
