@@ -125,7 +125,7 @@ func TestAnARNOpensNoOtherTable(t *testing.T) {
 		"an emulator ignores the account":     {tableService{arn: own}, emulator, "not in account 111122223333"},
 		"an emulator reports no account":      {tableService{namesOnly: true}, emulator, "not in account 111122223333"},
 		"AWS rejects the ARN":                 {tableService{arn: fencesARN, namesOnly: true}, nil, "ValidationException"},
-		"the other account denies access":     {tableService{rejects: map[string]string{"DescribeTable": "AccessDeniedException"}}, nil, "policy --issuer dynamodb://" + fencesARN},
+		"the other account denies access":     {tableService{rejects: map[string]string{"DescribeTable": "AccessDeniedException"}}, nil, "to print the policy that the role needs"},
 		"the other account has no such table": {tableService{rejects: map[string]string{"DescribeTable": "ResourceNotFoundException"}}, nil, "does not exist in Region eu-west-1 (check the ARN"},
 	} {
 		_, _, err := issuer.InitDynamoDB(t.Context(), tt.service.client(tt.endpoint), fencesARN)

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"net/http"
-	"strings"
 	"syscall"
 	"testing"
 
@@ -71,16 +70,15 @@ func TestPointerGenerations(t *testing.T) {
 				})
 				p.do(1, "", "put", "")
 				denied.Remove()
-				lacks(t, p.do(2, "first finish creating the scope", "init", table), "s3fence leave")
+				lacks(t, p.do(2, "leave out --issuer", "init", table), "s3fence leave")
 				p.do(0, "created", "init", "")
 			} else {
 				p.do(0, "", "put", "")
 				p.do(0, "", "put", table)
 				p.exporting("S3FENCE_ISSUER", "dynamodb://"+table).do(0, "already exists", "init", "")
 			}
-			hint := submatch(t, `run: s3fence (leave .*)`, p.do(2, "can't be moved", "init", table))
-			p.run(t, 0, "", strings.Fields(hint)...)
-			p.run(t, 0, "", strings.Fields(strings.Replace(hint, "--dryrun", "--yes", 1))...)
+			p.do(2, "can't be moved(?s:.*)#the-given-issuer-is-ignored", "init", table)
+			p.do(0, "left", "leave --yes", "")
 
 			for _, next := range []string{table, "", p.newTable()} {
 				p.do(0, "created", "init", next)
