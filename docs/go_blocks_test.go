@@ -26,7 +26,7 @@ var goBlock = regexp.MustCompile("(?ms)^ *```go\n(.*?)^ *```")
 
 // excerptImports are the packages that a block without a package clause can use.
 const excerptImports = `import (
-	"bytes"; "context"; "crypto/sha256"; "errors"; "fmt"; "io"; "log"; "os"; "os/signal"; "strings"; "syscall"; "testing"
+	"bytes"; "context"; "crypto/sha256"; "errors"; "fmt"; "io"; "log"; "os"; "os/signal"; "strings"; "syscall"; "testing"; "time"
 
 	"github.com/aws/aws-lambda-go/events"
 	"github.com/aws/aws-lambda-go/lambda"

@@ -10,7 +10,7 @@
 //
 // To convert an uploaded object, use [Worker.S3ViaSQS] and [Job.Put]. Read the object's current content inside
 // the handler, and skip the event if its ETag differs, because a newer upload has its own event.
-// docs/workers.md has the complete function.
+// docs/workers/go.md has the complete function.
 //
 // If your handler reads other current state from S3, a database or an API, use
 // [github.com/s3fence/s3fence.OwnForInvocation] instead of this package, and read inside its callback. Do

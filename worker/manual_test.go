@@ -27,7 +27,7 @@ func TestManualPrintsTheseHandlers(t *testing.T) {
 		return strings.Join(strings.Fields(string(b)), " ")
 	}
 	var manual string
-	for _, page := range []string{"workers.md", "workers/versions.md", "workers/update.md", "reference/events.md"} {
+	for _, page := range []string{"workers/go.md", "workers/versions.md", "workers/update.md", "reference/events.md"} {
 		manual += text("../docs/" + page)
 	}
 	source, err := os.ReadFile("manual_test.go")

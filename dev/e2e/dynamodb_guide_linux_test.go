@@ -9,16 +9,11 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
-// dynamoDBGuide returns the blocks of commands in the section "Tokens from DynamoDB", and the reference's for moving there.
+// dynamoDBGuide returns the commands that set up and run a job with a table, and the reference's for moving there.
 func dynamoDBGuide(t *testing.T) (setUp, jobs, policy, move string) {
 	t.Helper()
-	_, section, _ := strings.Cut(readDocs(t, "docs/stores.md"), "\n## Tokens from DynamoDB\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1)
-	if len(blocks) != 3 {
-		t.Fatalf("the section has %d blocks of commands", len(blocks))
-	}
-	return blocks[0][1], blocks[2][1], blocks[1][1], blockOf(t, "docs/reference/issuers.md", "DynamoDB", "sh")
+	setUp, policy, _ = strings.Cut(blockOf(t, "docs/run.md", "Set up", "sh"), "\n")
+	return setUp + "\n", "s3fence run s3://bucket/reports/ -- ./job.sh\n", policy, blockOf(t, "docs/reference/issuers.md", "DynamoDB", "sh")
 }
 
 // urlInTable checks that an upload succeeds in the scope of url, and that its counter is in the table s3fence.

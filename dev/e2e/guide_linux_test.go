@@ -9,17 +9,16 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
-// The guide's ways to own a bucket and to stop work as printed, in the usual role and without DynamoDB.
+// The reference's ways to own a bucket and to stop work as printed, in the usual role and without DynamoDB.
 func TestWholeBucketAndStopping(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	const page = "docs/run.md"
 	u := aNewUser(t)
 	env := append(u.environ(), "S3FENCE_NO_PROOF=1")
 	script := strings.Join([]string{
 		`printf '#!/bin/sh\necho $DAY | aws s3 cp - s3://bucket/reports/k\n' >job.sh; chmod +x job.sh`,
 		"DAY=monday s3fence run s3://bucket/reports/ -- ./job.sh",
-		blockOf(t, page, "Stop using s3fence", "sh"),
+		blockOf(t, "docs/reference/run.md", "Stop using s3fence", "sh"),
 		"DAY=late s3fence run s3://bucket/reports/ -- ./job.sh && exit 1",
 		`test "$(aws s3 cp s3://bucket/reports/k -)" = monday`,
 		"DAY=tuesday ./job.sh",

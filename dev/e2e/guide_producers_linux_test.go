@@ -50,9 +50,8 @@ func eachWritingRecipe(t *testing.T, test func(*testing.T, writingRecipe)) {
 			line:     submatch(t, `(\./s3fence run --local demo-store .*\\\n.*) &&`, readDocs(t, "README.md")),
 			producer: "date", url: "s3://demo/job/date",
 		},
-		"note of run":       {line: lineInRunsNote(t), producer: "pg_dump", url: "s3://bucket/dumps/shop.gz"},
-		"dump in the guide": dumpOn("docs/run.md"),
-		"dump from cron":    dumpOn("docs/recipes/README.md"),
+		"note of run":    {line: lineInRunsNote(t), producer: "pg_dump", url: "s3://bucket/dumps/shop.gz"},
+		"dump from cron": dumpOn("docs/recipes/README.md"),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

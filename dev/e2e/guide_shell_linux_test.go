@@ -13,31 +13,26 @@ import (
 func TestPipeInsideBash(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	for _, page := range []string{"docs/run.md", "docs/recipes/README.md"} {
-		t.Run(page, func(t *testing.T) {
-			t.Parallel()
-			backup := submatch(t, `(?m)(s3fence run .* -- bash .*pg_dump.*)$`, readDocs(t, page))
-			script := strings.Join([]string{
-				`printf '#!/bin/sh\necho "$DAY"; [ "$DAY" != broken ]\n' >pg_dump; chmod +x pg_dump`,
-				`export PATH="$PWD:$PATH" S3FENCE_LOCAL="$PWD/store"`,
-				"DAY=monday " + backup,
-				`s3fence stat --json s3://bucket/dumps/shop.gz | grep '"token":1,'`,
-				"DAY=broken " + backup + " && exit 1",
+	backup := submatch(t, `(?m)(s3fence run .* -- bash .*pg_dump.*)$`, readDocs(t, "docs/recipes/README.md"))
+	script := strings.Join([]string{
+		`printf '#!/bin/sh\necho "$DAY"; [ "$DAY" != broken ]\n' >pg_dump; chmod +x pg_dump`,
+		`export PATH="$PWD:$PATH" S3FENCE_LOCAL="$PWD/store"`,
+		"DAY=monday " + backup,
+		`s3fence stat --json s3://bucket/dumps/shop.gz | grep '"token":1,'`,
+		"DAY=broken " + backup + " && exit 1",
 
-				"mkfifo begun",
-				"s3fence run s3://bucket/dumps/ --ttl 1h -- sh -c 'echo >begun; exec sleep 3600' &",
-				"read -r line <begun",
-				"DAY=tuesday " + strings.Replace(backup, " -- ", " --wait -1s -- ", 1) + " && false || test $? = 17",
-				`test "$(s3fence cat s3://bucket/dumps/shop.gz | gunzip)" = monday`,
-				"kill $!; wait $! || true",
-			}, "\n")
-			var prints []string
-			if !strings.Contains(backup, " -q ") {
-				prints = []string{`created s3://bucket/dumps/shop.gz: token 1 `}
-			}
-			follow(t, script, nil, prints...)
-		})
+		"mkfifo begun",
+		"s3fence run s3://bucket/dumps/ --ttl 1h -- sh -c 'echo >begun; exec sleep 3600' &",
+		"read -r line <begun",
+		"DAY=tuesday " + strings.Replace(backup, " -- ", " --wait -1s -- ", 1) + " && false || test $? = 17",
+		`test "$(s3fence cat s3://bucket/dumps/shop.gz | gunzip)" = monday`,
+		"kill $!; wait $! || true",
+	}, "\n")
+	var prints []string
+	if !strings.Contains(backup, " -q ") {
+		prints = []string{`created s3://bucket/dumps/shop.gz: token 1 `}
 	}
+	follow(t, script, nil, prints...)
 }
 
 // The reference's commands remove the table that init has made. Of our servers, only moto has

@@ -111,12 +111,18 @@ func main() {
 }
 `
 
-// goSamples returns the README's lines that create ctx and client, the Go guide's that then create table and g, and the
-// reference's sample that needs all of them.
+// tokenSample returns the body of the reference's function that takes a token in a shared scope.
+func tokenSample(t *testing.T) string {
+	t.Helper()
+	return submatch(t, `(?ms)^func Write\([^\n]*\n(.*?)^}`, readDocs(t, "docs/reference/go-tokens.md"))
+}
+
+// goSamples returns the README's lines that create ctx and client, those of tokenSample that then create table and g,
+// and the reference's sample that needs all of them.
 func goSamples(t *testing.T) (client, table, exclusive string) {
 	t.Helper()
 	client, _, _ = strings.Cut(blockOf(t, "README.md", "Guard a Go program", "go"), "owner, err :=")
-	table, _, _ = strings.Cut(blockOf(t, "docs/go.md", "Use tokens directly", "go"), "token, err :=")
+	table, _, _ = strings.Cut(tokenSample(t), "token, err :=")
 	return client, table, blockOf(t, "docs/reference/exclusive.md", "Named scopes", "go")
 }
 
@@ -131,10 +137,10 @@ func dynamoSource(t *testing.T, bucket string) string {
 	t.Helper()
 	report := blockOf(t, "README.md", "Guard a Go program", "go")
 	client, table, exclusive := goSamples(t)
-	handler := submatch(t, `(?ms)^(func handler\(.*?^})`, readDocs(t, "docs/workers.md"))
+	handler := submatch(t, `(?ms)^(func handler\(.*?^})`, readDocs(t, "docs/workers/go.md"))
 	byName := strings.NewReplacer(`"s3://bucket/reports/"`, `"weekly"`, `"reports/total"`, `"totals/total"`).Replace(report)
 	source := fmt.Sprintf(dynamoProgram, handler, client, table, report, byName,
-		client, blockOf(t, "docs/go.md", "Use tokens directly", "go"), client+table, exclusive)
+		client, tokenSample(t), client+table, exclusive)
 	source = strings.ReplaceAll(source, "s3://bucket", "s3://"+bucket)
 	name := filepath.Join(t.TempDir(), "main.go")
 	if err := os.WriteFile(name, []byte(strings.ReplaceAll(source, `"bucket"`, `"`+bucket+`"`)), 0o600); err != nil {
@@ -231,7 +237,7 @@ func TestUsesInOneBucket(t *testing.T) {
 
 		blockOf(t, "README.md", "Guard a Lambda function", "sh"),
 		`AWS_LAMBDA_RUNTIME_API=$RUNTIME "$PROGRAM" work || true`,
-		submatch(t, "(?m)^(s3fence init --scope uploads .*)", readDocs(t, "docs/uploads.md")),
+		submatch(t, "(?m)^(s3fence init --scope uploads .*)", readDocs(t, "docs/reference/uploads.md")),
 		`"$PROGRAM" shared`,
 
 		`"$PROGRAM" by-name`,
@@ -292,13 +298,13 @@ func TestREADMEUploadOnTwoMachines(t *testing.T) {
 		test "$(s3fence cat $OBJECT)" = "$last"`, u.with("UPLOAD", upload, "OBJECT", u.url+"exports/report.csv").environ())
 }
 
-// The README's commands that check a bucket work on a new one.
-func TestREADMEChecksANewBucket(t *testing.T) {
+// The manual's commands that check a bucket work on a new one.
+func TestGuaranteesChecksANewBucket(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	u := aNewUser(t).asAdmin()
 	u = u.with("AWS_ENDPOINT_URL_DYNAMODB", u.minio.URL) // as with only AWS_ENDPOINT_URL
-	readme := strings.ReplaceAll(readDocs(t, "README.md"), "s3://bucket", "s3://"+u.bucket)
-	u.run(t, 0, "", strings.Fields(submatch(t, "`s3fence (doctor [^`]+)`", readme))...)
-	u.run(t, 0, "(?m)^holds +takeover ", strings.Fields(submatch(t, "`s3fence (prove [^`]+)`", readme))...)
+	page := strings.ReplaceAll(readDocs(t, "docs/guarantees.md"), "s3://bucket", "s3://"+u.bucket)
+	u.run(t, 0, "", strings.Fields(submatch(t, "`s3fence (doctor [^`]+)`", page))...)
+	u.run(t, 0, "(?m)^holds +takeover ", strings.Fields(submatch(t, "`s3fence (prove [^`]+)`", page))...)
 }

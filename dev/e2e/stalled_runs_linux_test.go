@@ -128,7 +128,7 @@ func buildStalledPrograms(t *testing.T) string {
 	client, table, exclusive := goSamples(t)
 	functions := submatch(t, `(?ms)^(func Write\(.*?^})`, readDocs(t, "docs/go.md"))
 	for name, program := range map[string]string{
-		"fifo":     blockOf(t, "docs/workers.md", "FIFO messages", "go"),
+		"fifo":     blockOf(t, "docs/workers/go.md", "FIFO messages", "go"),
 		"versions": readDocs(t, "docs/workers/versions.md"),
 		"update":   readDocs(t, "docs/workers/update.md"),
 	} {
@@ -138,7 +138,7 @@ func buildStalledPrograms(t *testing.T) string {
 		).Replace(submatch(t, `(?ms)^(func main\(.*?^})`, program))
 	}
 	source := fmt.Sprintf(stalledPrograms, functions,
-		submatch(t, `(?ms)^(func handler\(.*?^})`, readDocs(t, "docs/workers.md"))+"\n"+
+		submatch(t, `(?ms)^(func handler\(.*?^})`, readDocs(t, "docs/workers/go.md"))+"\n"+
 			submatch(t, `(?ms)^(func process\(.*?^func rewrite\(.*?^})`, readDocs(t, "docs/workers/own-output.md")),
 		client+table,
 		strings.Replace(exclusive, `[]byte("7")`, "work()", 1))
@@ -158,6 +158,7 @@ func waysToWrite(t *testing.T) map[string]wayToWrite {
 	const (
 		uploads         = "docs/uploads.md"
 		reports, report = "s3://bucket/reports/", "reports/report.csv"
+		concurrent      = "docs/reference/uploads.md"
 		workers         = "docs/workers.md"
 		stallsBefore    = "a script that stalls before this command is not protected"
 		plainPut        = "a script that downloads, changes and uploads an object can undo another run's update"
@@ -182,8 +183,8 @@ func waysToWrite(t *testing.T) map[string]wayToWrite {
 			script: strings.Replace(fromCommand, reports+" ", reports+"report.csv ", 1), key: report,
 		},
 		"put --from-command in a shared scope": {
-			setUp: line(uploads, "s3fence init --scope uploads"), script: strings.Replace(fromCommand, reports+" ", "uploads ", 1), key: report,
-			page: uploads, losesUpdates: "If two runs read and change the same object, both can succeed, and one update is lost",
+			setUp: line(concurrent, "s3fence init --scope uploads"), script: strings.Replace(fromCommand, reports+" ", "uploads ", 1), key: report,
+			page: concurrent, losesUpdates: "If two runs read and change the same object, both can succeed, and one update is lost",
 		},
 		"put --token": {
 			script: strings.NewReplacer("python report.py", "work >report.csv", "today", "report").Replace(submatch(t, `(?s)(TOKEN=.*?today.csv)`, help)),
@@ -202,7 +203,7 @@ func waysToWrite(t *testing.T) map[string]wayToWrite {
 		},
 
 		"run":                    {script: blockOf(t, "README.md", "Guard a job", "sh"), key: report, lease: reports},
-		"run with put inside":    {script: line("docs/run.md", "s3fence run .*pg_dump"), key: "dumps/shop.gz", lease: "s3://bucket/dumps/"},
+		"run with put inside":    {script: "s3fence run s3://bucket/dumps/ -- s3fence put --from-command s3://bucket/dumps/shop.gz -- bash -o pipefail -c 'pg_dump shop | gzip'", key: "dumps/shop.gz", lease: "s3://bucket/dumps/"},
 		"an image's entry point": {script: strings.Join(ecs, " ") + " job", key: report, lease: reports},
 		"a Kubernetes command": {
 			script: strings.Join(append(container.Command, container.Args...), " "), key: report, lease: reports,
@@ -221,7 +222,12 @@ func waysToWrite(t *testing.T) map[string]wayToWrite {
 		"a deploy": {
 			script: "mkdir dist; work >dist/index.html\n" +
 				strings.NewReplacer("--number 1", "--number $BUILD", "s3://www/", "s3://bucket/www/").Replace(line("docs/pipelines.md", "s3fence sync")),
-			key: "www/index.html", page: "docs/pipelines.md", losesUpdates: "can therefore lose another build's changes",
+			key: "www/index.html", page: "docs/pipelines.md", losesUpdates: "the second deploy removes the first one's entry",
+		},
+		"a deploy that reads the deployed files": {
+			script: "ln -s job deploy.sh\n" +
+				strings.NewReplacer("--number 1", "--number $BUILD", "s3://www/", reports).Replace(line("docs/pipelines.md", "s3fence run")),
+			key: report,
 		},
 
 		"Own": {script: `"$SAMPLES" own`, key: "reports/today.csv", lease: reports},
@@ -244,8 +250,8 @@ func waysToWrite(t *testing.T) map[string]wayToWrite {
 		"a function that owns its output": {script: upload + `"$SAMPLES" invocation`, key: "out/day", lease: "s3://bucket/out/day"},
 		"a Python block": {
 			script: inPython(line("docs/python.md", "with s3fence.guard") + "\n" +
-				strings.Replace(line("docs/python.md", ` +owner\.client`), `b""`, "work()", 1)),
-			key: "reports/_SUCCESS", lease: reports,
+				strings.Replace(line("docs/python.md", ` +owner\.client`), `b"total,42"`, "work()", 1)),
+			key: "reports/today.csv", lease: reports,
 		},
 		"a Python worker": {
 			setUp: blockOf(t, "README.md", "Guard a Lambda function", "sh"),

@@ -222,7 +222,7 @@ func buildReadersTests(t *testing.T) string {
 		"go.mod": strings.Replace(readDocs(t, "go.mod"), module, "example.com/reader", 1) +
 			fmt.Sprintf("require %s v0.0.0\nreplace %[1]s => %q\n", module, repository),
 		"go.sum":           readDocs(t, "go.sum"),
-		"main.go":          blockOf(t, "docs/workers.md", "In Go", "go"),
+		"main.go":          blockOf(t, "docs/workers/go.md", "The converter", "go"),
 		"main_test.go":     blockOf(t, testingPage, "Test Go code", "go"),
 		"refusals_test.go": refusalsTest,
 	} {
@@ -331,7 +331,7 @@ func TestLocalWorkerTesting(t *testing.T) {
 		t.Fatal(err)
 	}
 	env := []string{"PYTHONDONTWRITEBYTECODE=1", "PYTHONPATH=.:" + repository + "/python/src", "AWS_DEFAULT_REGION=us-east-1"}
-	function := "cat >function.py <<'EOF'\n" + blockOf(t, "docs/workers.md", "In Python", "python") + "EOF\n"
+	function := "cat >function.py <<'EOF'\n" + blockOf(t, "docs/workers.md", "Write the function", "python") + "EOF\n"
 	deliver := func(python, args string) string {
 		return fmt.Sprintf("'%s' '%s/dev/e2e/testdata/lambda/local_worker.py' %s\n", python, repository, args)
 	}

@@ -32,11 +32,11 @@ func TestUploadsGuide(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	var blocks []string
-	for _, m := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(readDocs(t, "docs/uploads.md"), -1) {
+	for _, m := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(readDocs(t, "docs/uploads.md", "docs/reference/uploads.md"), -1) {
 		blocks = append(blocks, m[1])
 	}
 	if len(blocks) != 6 {
-		t.Fatalf("the page has %d blocks of commands", len(blocks))
+		t.Fatalf("the pages have %d blocks of commands", len(blocks))
 	}
 	setUp, output, generated, finished, file, shared := blocks[0], blocks[1], blocks[2], blocks[3], blocks[4], blocks[5]
 	followAs(t, anUploader(t).asAdmin(), []string{
@@ -105,7 +105,7 @@ func TestPolicyForTheScopeOfAFile(t *testing.T) {
 	allowed.run(t, 0, "deleted", "rm", "--scope", file, file)
 }
 
-// A program that follows go.md, with either client, writes one key in turns with the command.
+// A program that follows go-tokens.md, with either client, writes one key in turns with the command.
 func TestUploadPrograms(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
@@ -113,7 +113,7 @@ func TestUploadPrograms(t *testing.T) {
 	dir := t.TempDir()
 	withSDK := readDocs(t, "dev/e2e/testdata/upload/main.go")
 	address := submatch(t, `minio server --address (\S+)`, readDocs(t, "docs/test-your-code.md"))
-	minioLines := strings.Replace(blockOf(t, "docs/go.md", "Upload with minio-go", "go"), address, strings.TrimPrefix(u.minio.URL, "http://"), 1)
+	minioLines := strings.Replace(blockOf(t, "docs/reference/go-tokens.md", "Upload with minio-go", "go"), address, strings.TrimPrefix(u.minio.URL, "http://"), 1)
 	withMinIO := strings.NewReplacer(
 		submatch(t, `(client := .*\n\tg := .*)`, withSDK), minioLines,
 		`"github.com/aws/aws-sdk-go-v2/service/s3"`, `"github.com/minio/minio-go/v7"; "github.com/minio/minio-go/v7/pkg/credentials"`,
@@ -130,7 +130,7 @@ func TestUploadPrograms(t *testing.T) {
 		u = u.with(name, program)
 	}
 	followAs(t, u, []string{
-		submatch(t, "(?m)^(s3fence init --scope uploads .*)", readDocs(t, "docs/uploads.md")),
+		submatch(t, "(?m)^(s3fence init --scope uploads .*)", readDocs(t, "docs/reference/uploads.md")),
 		`for program in "$SDK" "$MINIO" "$SDK" "$MINIO"; do n=$((n+1)); echo $n >f; "$program" f in/k; test "$(aws s3 cp s3://bucket/in/k -)" = $n; done`,
 		"echo command >f; s3fence put --scope uploads f s3://bucket/in/k",
 		`head -c 20000000 /dev/urandom >large; "$MINIO" large in/large; aws s3 cp s3://bucket/in/large - | cmp - large`,

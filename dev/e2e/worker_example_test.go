@@ -17,7 +17,7 @@ import (
 func TestLambdaExampleCompiles(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	source := submatch(t, "(?s)## FIFO messages.*?```go\n(.*?)```", readDocs(t, "docs/workers.md"))
+	source := submatch(t, "(?s)## FIFO messages.*?```go\n(.*?)```", readDocs(t, "docs/workers/go.md"))
 	if strings.Contains(source, "SSE") {
 		t.Error("it names an encryption")
 	}
@@ -31,7 +31,7 @@ func TestLambdaExampleCompiles(t *testing.T) {
 	}
 }
 
-// handlerTest is what a reader adds to the test in the workers' manual. Its handler is the manual's.
+// handlerTest sends identical messages to the manual's handler, in a store whose ETags repeat.
 const handlerTest = `package handler
 
 import (
@@ -55,16 +55,32 @@ var unstamped = %s
 
 var handle = map[string]func(context.Context, *worker.Job, events.SQSMessage) error{"stamped": stamped, "unstamped": unstamped}[os.Getenv("HANDLER")]
 
-%s`
+func TestEqualMessages(t *testing.T) {
+	local, err := localstack.Open(t.TempDir(), &localstack.Options{MD5ETags: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer local.Close()
+	g := guard.New(local.Store("reports"), &guard.Options{Profile: s3store.AWSProfile("reports")})
+	deliver := worker.New(g, local, "reports", nil).SQS(handle)
+	for n := range 300 {
+		fifo := map[string]string{"MessageGroupId": "sales", "SequenceNumber": fmt.Sprint(n + 1)}
+		batch := events.SQSEvent{Records: []events.SQSMessage{{MessageId: fmt.Sprint(n), Body: "OK", Attributes: fifo}}}
+		if response, err := deliver(t.Context(), batch); err != nil || len(response.BatchItemFailures) > 0 {
+			t.Fatalf("message %%d has failed: %%v", n, err)
+		}
+	}
+}
+`
 
-// The manual's test passes with the manual's handler, and fails at the third message without the stamp.
+// That test passes with the manual's handler, and fails at the third message without the stamp.
 func TestManualsHandlerTest(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	page := readDocs(t, "docs/workers.md")
+	page := readDocs(t, "docs/workers/go.md")
 	stamped := submatch(t, `(?s)w\.SQS\((func.*?\n\t\})\)\)`, page)
 	unstamped := strings.Replace(stamped, " + job.Stamp()", "", 1)
-	source := fmt.Sprintf(handlerTest, stamped, unstamped, submatch(t, "(?s)```go\n(func Test.*?)```", readDocs(t, "docs/test-your-code.md")))
+	source := fmt.Sprintf(handlerTest, stamped, unstamped)
 	dir := t.TempDir()
 	name := filepath.Join(dir, "handler_test.go")
 	if err := os.WriteFile(name, []byte(source), 0o600); err != nil {

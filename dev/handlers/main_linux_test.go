@@ -20,8 +20,10 @@ import (
 // The pages whose examples several tests use.
 const (
 	guidePage    = "docs/workers.md"
+	goPage       = "docs/workers/go.md"
 	minioPage    = "docs/workers/minio.md"
 	ownPage      = "docs/workers/own-output.md"
+	patternsPage = "docs/workers/patterns.md"
 	updatePage   = "docs/workers/update.md"
 	variantsPage = "docs/workers/own-output-variants.md"
 	versionsPage = "docs/workers/versions.md"
@@ -68,17 +70,25 @@ func example(t *testing.T, page, words string) string {
 	return ""
 }
 
+// smallestOwner is the Python handler whose price ownPage states.
+const smallestOwner = `def handler(event, context):
+    with s3fence.guard("s3://bucket/out/cat.jpg", file=True, deadline=context) as owner:
+        s3 = owner.client()
+        photo = s3.get_object(Bucket="bucket", Key="in/cat.jpg")["Body"].read()
+        s3.put_object(Bucket="bucket", Key="out/cat.jpg", Body=convert(photo))
+`
+
 // sources returns the files of the functions, by their names.
 func sources(t *testing.T) map[string]string {
 	files := map[string]string{
 		"owner.go":   strings.Replace(example(t, ownPage, "func main("), "func main(", "func ownerMain(", 1),
-		"worker.go":  strings.Replace(example(t, guidePage, "w.SQS("), "func main(", "func workerMain(", 1),
+		"worker.go":  strings.Replace(example(t, goPage, "w.SQS("), "func main(", "func workerMain(", 1),
 		"version.go": strings.Replace(example(t, versionsPage, "SQSEach"), "func main(", "func versionMain(", 1),
 		"update.go":  strings.Replace(example(t, updatePage, "job.Update"), "func main(", "func updateMain(", 1),
 		"convert.go": convertSource(t),
 		"parquet.py": example(t, ownPage, "from job import"),
 		"block.py": fmt.Sprintf("import os, s3fence\nfrom job import convert\nexec(%q.replace('bucket', os.environ['BUCKET']))",
-			example(t, ownPage, "s3fence.guard(")),
+			smallestOwner),
 		"printed_job.py": example(t, ownPage, "def rewrite("),
 	}
 	files["printed_owner.py"] = strings.Replace(files["parquet.py"], "from job import", "from printed_job import", 1)
@@ -107,7 +117,7 @@ func sources(t *testing.T) map[string]string {
 // convertSource returns the guide's function that converts uploads. It adds the handler of the twin, which
 // differs only in sending a plain PUT.
 func convertSource(t *testing.T) string {
-	program := strings.NewReplacer("func main(", "func convertMain(", "convert(", "upper(", "lambda.Start(", "startVariant(w, client)\nlambda.Start(").Replace(example(t, guidePage, "w.S3ViaSQS("))
+	program := strings.NewReplacer("func main(", "func convertMain(", "convert(", "upper(", "lambda.Start(", "startVariant(w, client)\nlambda.Start(").Replace(example(t, goPage, "w.S3ViaSQS("))
 	twin := regexp.MustCompile(`(?ms)^func handler\(.*?^}`).FindString(program)
 	twin = regexp.MustCompile(`_, err = job\.Put\(.*`).ReplaceAllString(twin, `err = put(ctx, client, "out/"+name, string(data))`)
 	return program + strings.Replace(twin, "func handler(", "func twinHandler(", 1)

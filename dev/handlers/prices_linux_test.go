@@ -108,14 +108,14 @@ func TestPrices(t *testing.T) {
 		page, pattern string
 		counted       []float64
 	}{
-		{guidePage, `unique name` + row, []float64{1, prices["PUT"]}},
-		{guidePage, `This guide` + row, []float64{convertTrips, convertDollars}},
-		{guidePage, `(\d+) for a file's first event, (\d+) .* \| \$(\d+) for first events, \$(\d+)`, []float64{trips[0], trips[1], dollars[0], dollars[1]}},
-		{guidePage, `This guide` + row, []float64{trips[2], dollars[2]}},
-		{guidePage, `This guide` + row, []float64{messageTrips, messageDollars}},
+		{patternsPage, `unique name` + row, []float64{1, prices["PUT"]}},
+		{patternsPage, `The workers guide` + row, []float64{convertTrips, convertDollars}},
+		{patternsPage, `(\d+) for a file's first event, (\d+) .* \| \$(\d+) for first events, \$(\d+)`, []float64{trips[0], trips[1], dollars[0], dollars[1]}},
+		{patternsPage, `The workers guide` + row, []float64{trips[2], dollars[2]}},
+		{patternsPage, `The workers guide` + row, []float64{messageTrips, messageDollars}},
 		{ownPage, `one more round\s+trip, and costs \$(\d+) for a million new files and \$(\d+)`, pricesOfABlock(t)},
-		{guidePage, `Store versioned messages` + row, priceOfAVersion(t)},
-		{guidePage, `Update one object` + row, []float64{trips[3], dollars[3]}},
+		{patternsPage, `Store versioned messages` + row, priceOfAVersion(t)},
+		{patternsPage, `Update one object` + row, []float64{trips[3], dollars[3]}},
 	} {
 		printed := regexp.MustCompile(tt.pattern).FindStringSubmatch(read(t, tt.page))
 		if printed == nil {

@@ -117,13 +117,12 @@ func TestREADMEConverter(t *testing.T) {
 	t.Parallel()
 	a := newAccount(t).setUpConvert()
 	f := a.instance("worker_readme.handler")
-	replaced := a.upload("in/a b", "first")
 	e := a.upload("in/a b", "second")
-	for n, body := range []string{e, e, replaced, a.created("out/a b", ""), a.upload("in/marker/", ""), a.created("in/deleted", "")} {
+	for n, body := range []string{e, e, a.created("out/a b", "")} {
 		f.succeeds(lambdaapi.Message(fmt.Sprint(n), body))
 	}
 	a.wantIn("out/a b", "SECOND")
-	if writes := a.writesOf("out/a b") + a.writesOf("out/out/a b") + a.writesOf("out/marker/"); writes != 1 {
+	if writes := a.writesOf("out/a b") + a.writesOf("out/out/a b"); writes != 1 {
 		t.Errorf("one current upload has caused %d writes", writes)
 	}
 

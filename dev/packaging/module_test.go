@@ -63,7 +63,7 @@ func TestGoFromAClone(t *testing.T) {
 // TestGoWorkerFromAClone packages the converter of the workers guide in a new module, with that page's commands.
 func TestGoWorkerFromAClone(t *testing.T) {
 	slow(t)
-	blocks := regexp.MustCompile("(?s)```go\n(.*?)```.*?```sh\n(.*?)```").FindStringSubmatch(read(t, "docs/workers.md"))
+	blocks := regexp.MustCompile("(?s)```go\n(.*?)```.*?```sh\n(.*?)```").FindStringSubmatch(read(t, "docs/workers/go.md"))
 	cache := newShell("../..").run(t, "go env GOMODCACHE")
 	user := newShell(t.TempDir(), "CLONE="+clone(t), "EXAMPLE="+blocks[1], "PACKAGE="+blocks[2],
 		"GOPROXY=file://"+cache+"/cache/download", "GOSUMDB=off")

@@ -56,7 +56,7 @@ func TestWorkflows(t *testing.T) {
 	if block == nil {
 		t.Fatal("docs/pipelines.md has no workflow")
 	}
-	workflow := regexp.MustCompile(`s3fence/s3fence@\S+`).ReplaceAllString(block[1], "./")
+	workflow := strings.ReplaceAll(block[1], "./.github/s3fence", "./")
 	newShell(clone(t), onPath(tool(t, "actionlint")), "WORKFLOW="+workflow).run(t, `
 		echo "$WORKFLOW" >.github/workflows/recipe.yml
 		actionlint

@@ -20,10 +20,11 @@ def block(page: str, heading: str, language: str) -> str:
     return re.findall(f"(?s)```{language}\n(.*?)```", section)[0]
 
 
-def test_first_example() -> None:
-    subprocess.check_call([sys.executable, "-c", block("python.md", "# Python", "python")])
+def test_guides_examples() -> None:
+    for heading in ("## Guard a block", "## Use other libraries"):
+        subprocess.check_call([sys.executable, "-c", block("python.md", heading, "python")])
     listing = command("ls", "s3://bucket/reports/")
-    assert re.findall(r"_SUCCESS|today\.parquet", listing) == ["_SUCCESS", "today.parquet"]
+    assert re.findall(r"today\.\w+", listing) == ["today.csv", "today.parquet"]
 
 
 # The user's own module. On Monday its machine freezes while it builds the report.

@@ -258,11 +258,12 @@ def test_command_of_another_version(worker, tmp_path, monkeypatch, greeting, wan
         put(worker, 1, "k", b"")
 
 
-def test_manuals_test(tmp_path, monkeypatch):
-    (tmp_path / "function.py").write_text(block("workers.md", "## In Python", "python"))
-    (tmp_path / "test_function.py").write_text(block("test-your-code.md", "## Test a Python worker", "python"))
+def test_guides_local_trial(tmp_path, monkeypatch):
+    (tmp_path / "function.py").write_text(block("workers.md", "## Write the function", "python"))
+    (tmp_path / "trial.py").write_text(block("workers.md", "## Try it locally", "python"))
     monkeypatch.setenv("PATH", str(Path(find_binary()).parent), prepend=os.pathsep)
-    subprocess.check_call([sys.executable, "-m", "pytest", "--basetemp=tmp", "test_function.py"], cwd=tmp_path)
+    printed = subprocess.check_output([sys.executable, "trial.py"], cwd=tmp_path, text=True)
+    assert printed.split() == ["created", "already-applied", "replaced"]
 
 
 def test_misplaced_body_is_not_logged(worker, caplog):
