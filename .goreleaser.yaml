@@ -35,6 +35,7 @@ archives:
       - docs/*.md
       - docs/*/*.md
       - examples/audit/*.sql
+      - examples/audit/README.md
       - src: dist.pages/man/*.1
         dst: man/man1
         strip_parent: true
