@@ -155,7 +155,7 @@ func runAudit(ctx context.Context, a *app, url string, o auditFlags) (err error)
 	if err != nil {
 		return err
 	}
-	scopes, err := scope.NewLookup(ctx, a.site, g, a.given.issuer.value != "")
+	scopes, err := scope.NewLookup(ctx, a.site(), g, a.given.issuer.value != "")
 	if err != nil {
 		return err
 	}

@@ -67,14 +67,14 @@ With --show, claim prints the current owner of --scope and changes nothing.`,
 	c.dryRunFlag(&o.DryRun)
 	wait.add(c)
 	c.checkFirst = func(args []string) error {
-		if show && (a.ownScope().value != "" || len(args) > 0) { // a missing scope has its own error
+		if show && (a.choice.Scope != "" || len(args) > 0) { // a missing scope has its own error
 			return a.needLocalStore()
 		}
 		return a.needStoreOfToken()
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if show {
-			if err := a.checkTokenFlag(c.Context()); err != nil {
+			if err := a.choice.CheckTokenFlag(c.Context()); err != nil {
 				return err
 			}
 		}
@@ -103,11 +103,11 @@ func claimHome(ctx context.Context, a *app, show, hasURL bool) error {
 	if !show {
 		return a.findScope(ctx, "")
 	}
-	if _, err := a.needScope(); err != nil {
+	if _, err := a.choice.NeedScope(); err != nil {
 		return err
 	}
 	// A reader may have no issuer, so ask it only if nothing else says where to look.
-	if a.resolvedName == "" && (a.given.root.value != "" || hasURL) {
+	if a.choice.Found == nil && (a.given.root.value != "" || hasURL) {
 		return nil
 	}
 	_, err := needExisting(ctx, a)
@@ -120,7 +120,7 @@ func claimBucket(a *app, urls []string) (string, error) {
 		bucket, _, err := parseURL(u)
 		return bucket, err
 	}
-	bucket, _, err := a.site.RootOf("")
+	bucket, _, err := a.site().RootOf("")
 	if err == nil && bucket == "" {
 		err = usage.Errorf("which bucket? pass a URL or --root, or set S3FENCE_ROOT")
 	}
@@ -132,14 +132,14 @@ func runClaim(ctx context.Context, a *app, bucket string, o *engine.ClaimOptions
 	if err != nil {
 		return err
 	}
-	rootBucket, _, err := a.site.RootOf(bucket)
+	rootBucket, _, err := a.site().RootOf(bucket)
 	if err != nil {
 		return err
 	}
-	if err := a.needToken(); err != nil {
+	if err := a.choice.NeedToken(); err != nil {
 		return err
 	}
-	if tok := a.scope.Token; !tok.IsZero() && tok == a.joined.token && o.WriteID.IsZero() { // reuse the write id, so that claiming again is not a replay
+	if tok := a.scope.Token; !tok.IsZero() && tok == a.choice.Joined && o.WriteID.IsZero() { // reuse the write id, so that claiming again is not a replay
 		if r, err := g.Claimed(ctx, tok.Scope()); err == nil && r != nil && r.Number == tok.Number() {
 			o.WriteID = r.WriteID
 		}
@@ -175,7 +175,7 @@ func runClaim(ctx context.Context, a *app, bucket string, o *engine.ClaimOptions
 			text += ": " + console.Printable(res.URL)
 		}
 	}
-	if fresh || (tok == a.joined.token && !tok.IsZero()) {
+	if fresh || (tok == a.choice.Joined && !tok.IsZero()) {
 		j.TokenText = tok.String()
 	}
 	if fresh {
@@ -185,7 +185,7 @@ func runClaim(ctx context.Context, a *app, bucket string, o *engine.ClaimOptions
 }
 
 func showClaim(ctx context.Context, a *app, bucket string) error {
-	scope, err := a.needScope()
+	scope, err := a.choice.NeedScope()
 	if err != nil {
 		return err
 	}
@@ -193,13 +193,13 @@ func showClaim(ctx context.Context, a *app, bucket string) error {
 	if err != nil {
 		return err
 	}
-	rootBucket, root, err := a.site.RootOf(bucket)
+	rootBucket, root, err := a.site().RootOf(bucket)
 	if err != nil {
 		return err
 	}
 	j := claimShowJSON{Op: "claim-show", URL: "s3://" + rootBucket + "/" + engine.ScopeFenceKey(root, scope)}
 	var r *engine.Record
-	f, err := g.ExclusiveScope(ctx, a.site.Home, scope)
+	f, err := g.ExclusiveScope(ctx, a.site().Home, scope)
 	switch {
 	case f != nil:
 		r = f.Claim()
@@ -225,7 +225,7 @@ func showClaim(ctx context.Context, a *app, bucket string) error {
 		j.Outcome = "left"
 		text = "scope " + scope + " was left, and takes no more writes"
 	}
-	if by := g.OwnerOf(ctx, a.site.Home, *r); by != nil {
+	if by := g.OwnerOf(ctx, a.site().Home, *r); by != nil {
 		j.Owner = report.NewOwner(by)
 		text = text + "\nowner " + console.Printable(by.String())
 	}

@@ -15,8 +15,7 @@ func applyClaimURL(ctx context.Context, a *app, show bool, url string) error {
 	if err != nil {
 		return err
 	}
-	_, hasToken := a.givenToken()
-	if a.ownScope().value == "" && (show || !hasToken) {
+	if a.choice.Scope == "" && (show || !a.choice.HasToken()) {
 		if at.key == "" { // a whole bucket needs --scope
 			return nil
 		}
@@ -27,11 +26,11 @@ func applyClaimURL(ctx context.Context, a *app, show bool, url string) error {
 		return err
 	}
 	prefix := at.folder().url
-	byFlag := a.given.scope.fromFlag || a.given.token.fromFlag
+	byFlag := !a.choice.Replaceable()
 	switch {
 	case owns != nil:
-		top := at.key == "" && owned.Within(append([]string{a.site.Home}, owns...), prefix)
-		if top || prefix == a.site.Home || owned.Covers(owns, prefix) {
+		top := at.key == "" && owned.Within(append([]string{a.site().Home}, owns...), prefix)
+		if top || prefix == a.site().Home || owned.Covers(owns, prefix) {
 			return nil
 		}
 	case at.key == "":
@@ -51,7 +50,7 @@ func applyClaimURL(ctx context.Context, a *app, show bool, url string) error {
 // selectedScope returns the scope that the flags or the variables select. owns is nil if it is shared.
 func selectedScope(ctx context.Context, a *app, show bool, bucket string) (name string, owns []string, err error) {
 	if err = claimHome(ctx, a, show, true); err == nil && !show {
-		err = a.needToken()
+		err = a.choice.NeedToken()
 	}
 	if err != nil {
 		return "", nil, err
@@ -64,8 +63,8 @@ func selectedScope(ctx context.Context, a *app, show bool, bucket string) (name 
 		owns, err = a.scope.Owns(ctx, g)
 		return a.scope.Name, owns, err
 	}
-	name = a.ownScope().value
-	f, err := g.ExclusiveScope(ctx, a.site.Home, name)
+	name = a.choice.Scope
+	f, err := g.ExclusiveScope(ctx, a.site().Home, name)
 	if f != nil {
 		owns = f.Owns
 	}

@@ -155,12 +155,12 @@ func runCopy(ctx context.Context, a *app, src, dst string, o copyFlags) error {
 		if err == nil {
 			err = a.checkDestination(ctx, to, at)
 		}
-		switch _, given := a.givenToken(); {
+		switch {
 		case err != nil:
 			return err
 		case o.move:
 			return a.scope.Owned(ctx, to, from.Store().URL(source.key))
-		case !given && o.version == "" && errors.Is(statErr, engine.ErrNotFound):
+		case !a.choice.HasToken() && o.version == "" && errors.Is(statErr, engine.ErrNotFound):
 			return statErr // a mistyped source must not use up a number
 		}
 		return nil

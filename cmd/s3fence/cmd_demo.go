@@ -64,7 +64,7 @@ func runDemo(ctx context.Context, a *app, args []string) error {
 		if err != nil {
 			return err
 		}
-		_, b, err := a.site.ForScratch(ctx, at.bucket, at.key)
+		_, b, err := a.configured.ForScratch(ctx, at.bucket, at.key)
 		if err != nil {
 			return err
 		}

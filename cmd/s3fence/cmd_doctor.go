@@ -126,7 +126,7 @@ func runDoctor(ctx context.Context, a *app, target string, how probe.Options, sa
 		j.failure = newFailure(err)
 		return a.sayEnd(j, "", err)
 	}
-	a.site.WarnOfSuspension(ctx, s.Bucket)
+	a.site().WarnOfSuspension(ctx, s.Bucket)
 	if a.json {
 		return a.say(j, "")
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/localio"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/resolve"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/base/usage"
@@ -130,7 +131,7 @@ func readFloor(c *cobra.Command, floor string) (engine.Floor, error) {
 		return engine.Floor{}, nil
 	}
 	if strings.Contains(floor, ":") || strings.HasPrefix(floor, "@") {
-		t, err := readToken(floor)
+		t, err := resolve.ReadToken(floor)
 		return t.Floor(), err
 	}
 	number, sequence, found := strings.Cut(floor, ".")

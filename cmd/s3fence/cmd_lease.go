@@ -45,7 +45,7 @@ func newLeaseJSON(op string, r issuer.LeaseRecord) leaseJSON {
 
 // needExisting finds the scope of a command that does not create it.
 func needExisting(ctx context.Context, a *app) (scope string, err error) {
-	if scope, err = a.needScope(); err == nil {
+	if scope, err = a.choice.NeedScope(); err == nil {
 		err = a.followScope(ctx, scope)
 	}
 	if err == nil {
@@ -113,7 +113,7 @@ func leaseShow(ctx context.Context, a *app, watch bool) error {
 	if err != nil {
 		return err
 	}
-	leases, err := a.site.ProvenIssuer(ctx)
+	leases, err := a.site().ProvenIssuer(ctx)
 	if err != nil {
 		return err
 	}

@@ -94,7 +94,7 @@ different kind of numbering, run "s3fence init --scope URL".`,
 	c.dryRunFlag(&o.dryRun)
 	o.wait.add(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if url := a.ownScope().value; len(args) == 0 && scope.IsURL(url) {
+		if url := a.choice.Scope; len(args) == 0 && scope.IsURL(url) {
 			args = []string{url}
 		}
 		if err := nargs("URL")(c, args); err != nil {
@@ -122,20 +122,20 @@ different kind of numbering, run "s3fence init --scope URL".`,
 // checkUntrimmedScope refuses a --scope that may mean either of two scopes. The flag is trimmed, but a key can end
 // in white space, and leaving the wrong scope can't be undone.
 func checkUntrimmedScope(ctx context.Context, a *app, recursive bool) error {
-	given := a.given.scope
-	_, space, _ := strings.Cut(given.typed, given.value)
-	if space == "" || !scope.IsURL(given.value) {
+	_, given := a.choice.Spelling()
+	_, space, _ := strings.Cut(given.Typed, given.Value)
+	if space == "" || !scope.IsURL(given.Value) {
 		return nil
 	}
-	at, err := parseLocation(given.value)
-	if err != nil || given.value == "s3://"+at.bucket { // a bucket's name has no white space
+	at, err := parseLocation(given.Value)
+	if err != nil || given.Value == "s3://"+at.bucket { // a bucket's name has no white space
 		return err
 	}
 	g, err := a.configured.At("").Guard(ctx, at.bucket)
 	if err != nil {
 		return err
 	}
-	untrimmed := given.value + space + "/"
+	untrimmed := given.Value + space + "/"
 	meant := func(owned string) bool {
 		return owned == untrimmed || (recursive && strings.HasPrefix(owned, untrimmed))
 	}
@@ -145,7 +145,7 @@ func checkUntrimmedScope(ctx context.Context, a *app, recursive bool) error {
 		}
 		if slices.ContainsFunc(f.Owns, meant) {
 			return usage.Errorf("the scope %q is ambiguous, because s3fence trims white space, but the untrimmed URL has a scope: "+
-				"add a trailing slash, as in --scope %s, or remove the white space", given.typed, s3text.ShellWord(untrimmed))
+				"add a trailing slash, as in --scope %s, or remove the white space", given.Typed, s3text.ShellWord(untrimmed))
 		}
 	}
 	return nil
@@ -156,7 +156,7 @@ func runLeave(ctx context.Context, a *app, url string, o leaveFlags, j *leaveJSO
 	if err != nil {
 		return "", err
 	}
-	name := a.ownScope().value
+	name := a.choice.Scope
 	s, err := a.openAdmin(ctx, cmp.Or(name, url))
 	if err == nil && s.url != "" {
 		err = a.scope.Exists(ctx)
@@ -171,7 +171,7 @@ func runLeave(ctx context.Context, a *app, url string, o leaveFlags, j *leaveJSO
 		return "", err
 	case err != nil:
 		return "", err
-	case a.inRunOf(s.name):
+	case a.choice.InRunOf(s.name):
 		return "", usage.Errorf("this is a run of scope %s, whose jobs must be stopped first: leave it outside the run", s.name)
 	}
 	d, err := s.Leave(ctx, j.Scope, at.folder().url, scope.LeaveOptions{DryRun: o.dryRun, Confirm: func(ctx context.Context, d scope.Departure) error {

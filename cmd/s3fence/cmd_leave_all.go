@@ -16,7 +16,7 @@ func runLeaveAll(ctx context.Context, a *app, url string, o leaveFlags, j *leave
 	if err != nil {
 		return "", err
 	}
-	if named := a.ownScope(); named.fromFlag && named.value != url {
+	if a.choice.RulesOut(url) {
 		return "", usage.Errorf("-r selects the scopes by the URL: leave out --scope")
 	}
 	d, err := scope.LeaveAll(ctx, a.configured, at.folder().url, scope.LeaveAllOptions{DryRun: o.dryRun, Confirm: func(ctx context.Context, d scope.Departures) error {

@@ -92,7 +92,7 @@ func proveClaims(ctx context.Context, a *app, url string, names []string, plain 
 	if err != nil {
 		return err
 	}
-	scratch, s, err := a.site.ForScratch(ctx, bucket, prefix)
+	scratch, s, err := a.configured.ForScratch(ctx, bucket, prefix)
 	if err != nil {
 		return err
 	}
@@ -104,7 +104,7 @@ func proveClaims(ctx context.Context, a *app, url string, names []string, plain 
 		if err := engine.New(s.Store, &engine.Options{Profile: source}).CheckStore(ctx, false); err != nil {
 			return err
 		}
-		a.site.WarnOfSuspension(ctx, bucket)
+		a.site().WarnOfSuspension(ctx, bucket)
 	}
 	var saying error
 	results, err := prove.Run(ctx, prove.Target{

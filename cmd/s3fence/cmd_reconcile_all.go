@@ -28,14 +28,14 @@ type reconcileAllJSON struct {
 
 func runReconcileAll(ctx context.Context, a *app, o reconcileFlags) error {
 	switch {
-	case a.ownScope().fromFlag || len(o.owns) > 0:
+	case a.choice.RulesOut("") || len(o.owns) > 0:
 		return usage.Errorf("--all takes neither --scope nor --exclusive: those are for one scope")
-	case !a.joined.token.IsZero():
-		return usage.Errorf("this is a run of scope %s, whose writers must be stopped first: reconcile outside the run", a.joined.token.Scope())
+	case !a.choice.Joined.IsZero():
+		return usage.Errorf("this is a run of scope %s, whose writers must be stopped first: reconcile outside the run", a.choice.Joined.Scope())
 	}
 	s, err := a.openAdmin(ctx, "")
 	if err == nil && s.Issuer != nil {
-		_, err = a.site.ProvenIssuer(ctx)
+		_, err = s.at.ProvenIssuer(ctx)
 	}
 	if err != nil || (s.noIssuer != nil && !s.DefaultIssuer) { // URL scopes need no table
 		return cmp.Or(err, s.noIssuer)
@@ -92,7 +92,7 @@ func runReconcileAll(ctx context.Context, a *app, o reconcileFlags) error {
 }
 
 func planRepairs(ctx context.Context, a *app, s adminSite, o reconcileFlags) ([]*scope.Repair, error) {
-	opts, err := o.options(a, "")
+	opts, err := o.options(a, s.at, "")
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/resolve"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/supervise"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/internal/base/usage"
@@ -109,7 +110,7 @@ func runJob(ctx context.Context, a *app, args []string, f runFlags) error {
 		return usage.Errorf("--timeout %v is negative", f.timeout)
 	case f.maxRuntime < 0:
 		return usage.Errorf("--max-runtime %v is negative", f.maxRuntime)
-	case f.takeOver && a.given.token.fromFlag:
+	case f.takeOver && a.choice.Source == resolve.TokenFlag:
 		return usage.Errorf("--take-over and --token are mutually exclusive: a run that joins an owner takes no lease")
 	case f.ttl == 0:
 		return errZeroTTL
@@ -126,7 +127,7 @@ func runJob(ctx context.Context, a *app, args []string, f runFlags) error {
 		missing = sdkerr.Worded("the URL follows the --, so it is taken for the command; "+
 			"put it first: s3fence run "+s3text.ShellWord(args[0])+" -- CMD ARG...", missing)
 	}
-	switch scopeless := errors.Is(err, usage.Err) && a.ownScope().value == "" && missing != nil; {
+	switch scopeless := errors.Is(err, usage.Err) && a.choice.Scope == "" && missing != nil; {
 	case scopeless && s3text.IsURL(args[0]):
 		return usage.Mark(missing)
 	case scopeless && slices.Contains(args[1:], "--"):

@@ -262,8 +262,8 @@ func newServer(ctx context.Context, a *app, urls []string, f serveFlags) (_ *ser
 			return nil, err
 		}
 	}
-	if scope := a.ownScope(); scope.fromFlag && scope.value != s.owns[0].Scope {
-		return nil, usage.Errorf("--token is of scope %s, but --scope is %s", s.owns[0].Scope, a.given.scope.value)
+	if a.choice.RulesOut(s.owns[0].Scope) {
+		return nil, usage.Errorf("--token is of scope %s, but --scope is %s", s.owns[0].Scope, a.choice.Title())
 	}
 	if err := s.flags.listen.Load(); err != nil {
 		return nil, err

@@ -95,7 +95,7 @@ an interrupted sync, run it again.`,
 		Args: nargs("SRC", "DST"),
 	})
 	c.scopeArgument = func(args []string) string {
-		if !a.given.number.fromFlag || !s3text.IsURL(args[1]) {
+		if !c.Flags().Changed("number") || !s3text.IsURL(args[1]) {
 			return ""
 		}
 		return s3text.Folder(args[1]) // DST is a prefix, even if it is named like a file

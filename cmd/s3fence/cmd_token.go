@@ -8,8 +8,8 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/resolve"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/owner"
 )
@@ -79,7 +79,7 @@ issuer.`,
   s3fence token show "$S3FENCE_TOKEN"`,
 		Args: nargs("TOKEN"),
 		RunE: func(_ *cobra.Command, args []string) error {
-			t, err := readToken(args[0])
+			t, err := resolve.ReadToken(args[0])
 			if err != nil {
 				return err
 			}
@@ -94,11 +94,11 @@ issuer.`,
 }
 
 func tokenIssue(ctx context.Context, a *app) error {
-	scope, err := a.needScope()
+	scope, err := a.choice.NeedScope()
 	if err != nil {
 		return err
 	}
-	if t := a.joined.token; t.Scope() == scope {
+	if t := a.choice.Joined; t.Scope() == scope {
 		return a.answer(newTokenJSON("token-issue", t), t.String())
 	}
 	if err := a.followScope(ctx, scope); err != nil {
@@ -116,12 +116,4 @@ func tokenIssue(ctx context.Context, a *app) error {
 		return err
 	}
 	return a.answer(newTokenJSON("token-issue", o.Token), o.Token.String())
-}
-
-func (set *settings) needScope() (string, error) {
-	scope := set.ownScope().value
-	if scope == "" {
-		return "", usage.Errorf("which scope? pass --scope or set S3FENCE_SCOPE")
-	}
-	return scope, engine.CheckScope(scope)
 }

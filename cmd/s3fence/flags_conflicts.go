@@ -3,17 +3,12 @@ package main
 // This file refuses the arguments that would be ignored, or would select something that the user did not mean.
 
 import (
-	"context"
 	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
 
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/usage"
-	"github.com/s3fence/s3fence/internal/scope"
-	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // mayBeEmpty lists the flags for which an empty value selects nothing else: it is no header, or the start of a
@@ -66,35 +61,4 @@ func (a *app) refuseCarriageReturn() error {
 		return usage.Errorf("the destination %q ends in a carriage return: save the script with Unix line ends", dst)
 	}
 	return nil
-}
-
-// preferURLToVariable forgets a URL in S3FENCE_SCOPE if the command's one argument selects another scope.
-func (a *app) preferURLToVariable() {
-	t := a.cmd.traits
-	args := a.operands()
-	given := &a.given.scope
-	selects := t.Scope == traits.Inspects || (t.Scope == traits.TakesToken && t.Destination == nil)
-	if !selects || len(args) != 1 || given.fromFlag || !scope.IsURL(given.value) {
-		return
-	}
-	typed := s3text.Folder(args[0])
-	exported := s3text.Folder(given.value)
-	// claim and serve also take the URL of the scope's bucket.
-	if !strings.HasPrefix(typed, exported) && (t.Scope == traits.Inspects || !strings.HasPrefix(exported, typed)) {
-		given.value = ""
-	}
-}
-
-// checkTokenFlag is for a command that takes its scope from --scope or its variable, even if it has --token.
-func (a *app) checkTokenFlag(ctx context.Context) error {
-	name := a.ownScope().value
-	if !a.given.token.fromFlag || name == "" {
-		return nil
-	}
-	tok, err := a.awaitGiven(ctx)
-	if err == nil && tok.Scope() != name && scopename.Generation(tok.Scope(), s3text.Folder(name)) == 0 {
-		err = usage.Errorf("--token is of scope %s, but this command's scope is %s: leave out --token, and pass the scope that you mean",
-			tok.Scope(), scopename.Title(name, a.urls...))
-	}
-	return err
 }

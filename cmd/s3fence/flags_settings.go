@@ -18,6 +18,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/nested"
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/resolve"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/owner"
@@ -26,18 +27,14 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// settings are what the global flags and the environment say, and what the start-up derives from that.
+// settings are what the global flags and the environment say.
 type settings struct {
 	getenv func(string) string // nil for an empty environment
 	flags  *pflag.FlagSet      // the global ones
 	given  globalFlags
 	env    environment
 
-	headers      s3store.Options // of --write-headers and --sse
-	impliedURL   string          // the argument that stands for --scope
-	resolvedName string          // of a scope that was given as a URL
-	joined       joinedRun
-	usesExported bool // S3FENCE_TOKEN has a token of the command's scope
+	headers s3store.Options // of --write-headers and --sse
 }
 
 // globalFlags are the flags of all commands, except those of [streams].
@@ -93,8 +90,12 @@ func (s *setting) String() string { return s.value }
 // Type implements pflag.Value.
 func (s *setting) Type() string { return "string" }
 
-func (s setting) forHint() hint.Setting {
-	return hint.Setting{Given: s.value != "", Flag: s.fromFlag, Variable: s.variable != ""}
+func (s setting) forResolve() resolve.Setting {
+	return resolve.Setting{Value: s.value, FromFlag: s.fromFlag, Variable: s.variable, Typed: s.typed}
+}
+
+func forHint(s resolve.Setting) hint.Setting {
+	return hint.Setting{Given: s.Value != "", Flag: s.FromFlag, Variable: s.Variable != ""}
 }
 
 // A toggle is a global flag that takes no value, and its variable.

@@ -12,17 +12,18 @@ import (
 
 // invocation describes the command to package hint. file is the source of one write of many.
 func (a *app) invocation(file string) hint.Command {
-	bucket, _, _ := a.site.RootOf("") // a malformed root has its own error
+	bucket, _, _ := a.site().RootOf("") // a malformed root has its own error
+	token, scope := a.choice.Spelling()
 	h := hint.Command{
 		Cobra: a.cmd.Command, Traits: a.cmd.traits, TraitsOf: a.traitsOf, Args: a.args, File: file, URLs: a.urls,
-		Token: a.ownToken().forHint(), Scope: a.ownScope().forHint(), Root: a.given.root.forHint(), RootBucket: bucket,
-		ScopeName: a.ownScope().value, OwnsFile: a.cmd.host.file, IssuerGiven: a.given.issuer.value != "",
-		Claimed: a.issuing.claimed, InRun: a.sequenceFile() != "", OnlyS3: a.env.onlyS3,
+		Token: forHint(token), Scope: forHint(scope), Root: forHint(a.given.root.forResolve()), RootBucket: bucket,
+		ScopeName: a.choice.Scope, OwnsFile: a.cmd.host.file, IssuerGiven: a.given.issuer.value != "",
+		Claimed: a.claimed, InRun: a.choice.Sequence != "", OnlyS3: a.env.onlyS3,
 		OtherStore: a.given.endpoint.value+a.env.storeEndpoint+a.env.s3Endpoint != "",
 		Found:      a.scope, Resolved: a.resolved, Lookups: &a.lookups, Clients: a.clients,
 	}
-	if text, given := a.givenToken(); given {
-		h.GivenToken, _ = engine.ParseToken(text)
+	if a.choice.HasToken() {
+		h.GivenToken, _ = engine.ParseToken(token.Value)
 	}
 	return h
 }

@@ -139,20 +139,19 @@ func (a *app) begin(
 	}
 	b := dirsync.BeginOptions{
 		File: file, Run: run, DryRun: p.DryRun,
-		Counter: func(ctx context.Context) (dirsync.Counter, error) { return a.site.ProvenIssuer(ctx) },
+		Counter: func(ctx context.Context) (dirsync.Counter, error) { return a.site().ProvenIssuer(ctx) },
 		Take: func(context.Context) (_ engine.Token, err error) {
 			who, err = take()
 			return who.tok, err
 		},
 	}
-	scope := a.ownScope().value
-	switch text, insists := a.givenToken(); {
-	case insists:
-		b.Token, err = a.readGiven(text)
-	case scope != "" && a.bringsNumber(scope): // only the run of this number continues
-		b.Token, err = a.issuing.number.Token(scope, a.site.Home)
+	switch c := a.choice; {
+	case c.HasToken():
+		b.Token, err = c.Token()
+	case c.Scope != "" && c.BringsNumber(c.Scope): // only the run of this number continues
+		b.Token, err = c.Number.Token(c.Scope, a.site().Home)
 	default:
-		b.Scope = scope
+		b.Scope = c.Scope
 	}
 	if err != nil {
 		return who, nil, err
@@ -165,17 +164,9 @@ func (a *app) begin(
 	return who, j, err
 }
 
-// givenToken returns the token that the user gave, if it takes precedence over the
-// scope.
-func (set *settings) givenToken() (text string, given bool) {
-	tok := set.ownToken()
-	return tok.value, (tok.value != "" && !set.ownScope().fromFlag) || tok.fromFlag
-}
-
 // endJournal closes the journal of a run, if there is one.
 func (a *app) endJournal(ctx context.Context, j *state.Journal, t *tally, file string) error {
-	e := dirsync.EndOptions{Err: errors.Join(t.Reasons(), ctx.Err()), DryRun: t.DryRun}
-	_, e.TokenGiven = a.givenToken()
+	e := dirsync.EndOptions{Err: errors.Join(t.Reasons(), ctx.Err()), DryRun: t.DryRun, TokenGiven: a.choice.HasToken()}
 	abandoned, err := dirsync.End(j, e)
 	if abandoned {
 		a.log.WarnContext(ctx, "the token was refused, so the next run takes a fresh one and writes all files again", "file", file, "token", j.Token().Number())

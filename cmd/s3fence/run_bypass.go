@@ -30,13 +30,12 @@ func beginBypassCheck(ctx context.Context, a *app, o gateway.Options, complete b
 	if turnedOff || len(o.Scopes) == 0 {
 		return nil, nil
 	}
-	_, joins := a.givenToken()
-	joins = joins || slices.ContainsFunc(o.Scopes, func(s gateway.Scope) bool { return a.inRunOf(s.Session.Token().Scope()) })
+	joins := a.choice.HasToken() || slices.ContainsFunc(o.Scopes, func(s gateway.Scope) bool { return a.choice.InRunOf(s.Session.Token().Scope()) })
 	check, err := endpoint.NewBypassCheck(ctx, o, endpoint.BypassOptions{Complete: complete, Claimed: !joins})
 	if err != nil {
 		return nil, err
 	}
-	check.SuspectHidden(a.log, func(scope, url string) bool { return a.mayBeHidden(ctx, scope, url) }, a.mayBeFile)
+	check.SuspectHidden(a.log, func(scope, url string) bool { return a.mayBeHidden(ctx, scope, url) }, a.choice.MayBeFile)
 	return check, nil
 }
 

@@ -24,7 +24,7 @@ func runCommand(ctx context.Context, a *app, own *runOwner, cmd *exec.Cmd, f run
 	if err != nil {
 		return 0, err
 	}
-	a.passBucketOwners(&env, slices.Concat(own.owns, f.guard.buckets, []string{"s3://" + own.bucket, a.site.Counters}))
+	a.passBucketOwners(&env, slices.Concat(own.owns, f.guard.buckets, []string{"s3://" + own.bucket, a.site().Counters}))
 	owning, fenceOut := context.WithCancelCause(own.held)
 	defer fenceOut(nil)
 	notes := nested.Run(own.dir.Notes)

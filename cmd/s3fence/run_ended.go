@@ -22,7 +22,7 @@ func (a *app) hintEndedRun(err error) {
 	}
 	_, missing := os.Stat(notes)
 	// A run that was killed leaves its directory behind.
-	joinedTooLate := errors.Is(err, engine.ErrStale) && !a.joined.token.IsZero() && a.cmd.traits.Hosts == traits.Child
+	joinedTooLate := errors.Is(err, engine.ErrStale) && !a.choice.Joined.IsZero() && a.cmd.traits.Hosts == traits.Child
 	if !errors.Is(missing, fs.ErrNotExist) && !joinedTooLate {
 		return
 	}

@@ -20,7 +20,7 @@ func checkJobSettings(a *app, f guardFlags) error {
 	if f.only { // the command gets none of them
 		return nil
 	}
-	job := awsenv.Job{Gateway: f.on, Lends: !a.site.Embedded && !a.given.noSign}
+	job := awsenv.Job{Gateway: f.on, Lends: !a.configured.Embedded && !a.given.noSign}
 	if a.given.profile.fromFlag {
 		job.Profile = a.given.profile.value
 	}
@@ -38,7 +38,7 @@ func childEnv(ctx context.Context, a *app, o *runOwner) (awsenv.Env, error) {
 	env.Set(o.token.Scope(), "S3FENCE_SCOPE")
 	env.Set(o.sequence, "S3FENCE_SEQUENCE")
 	env.Set(o.dir.Notes, runVariable)
-	env.Set(a.surroundingRuns().With(owner.Run{Token: o.token, Sequence: o.sequence, Place: &place}).String(), owner.RunsVariable)
+	env.Set(a.choice.Runs().With(owner.Run{Token: o.token, Sequence: o.sequence, Place: &place}).String(), owner.RunsVariable)
 	g := &a.given
 	for s, names := range map[*setting][]string{
 		&g.issuer: {"S3FENCE_ISSUER"}, &g.root: {"S3FENCE_ROOT"},

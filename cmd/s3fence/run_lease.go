@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/resolve"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/rundir"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/supervise"
-	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/owner"
@@ -38,26 +38,26 @@ type runOwner struct {
 // newRunOwner finds the scope, and the token if the run joins an owner: that of --token, or a
 // surrounding run of the scope. It sends no request.
 func newRunOwner(a *app) (o *runOwner, err error) {
-	o = &runOwner{token: a.joined.token, held: context.Background()}
-	if a.given.token.fromFlag {
-		if o.token, err = a.readGiven(a.given.token.value); err != nil {
+	o = &runOwner{token: a.choice.Joined, held: context.Background()}
+	if a.choice.Source == resolve.TokenFlag {
+		if o.token, err = a.choice.Token(); err != nil {
 			return nil, err
 		}
-		if scope := a.ownScope(); scope.fromFlag && scope.value != o.token.Scope() {
-			return nil, usage.Errorf("--token is of scope %s, but --scope is %s", o.token.Scope(), scopename.Title(scope.value, a.urls...))
+		if a.choice.RulesOut(o.token.Scope()) {
+			return nil, usage.Errorf("--token is of scope %s, but --scope is %s", o.token.Scope(), a.choice.Title())
 		}
 	}
 	o.scope = o.token.Scope()
 	if o.token.IsZero() {
-		if o.scope, err = a.needScope(); err != nil {
+		if o.scope, err = a.choice.NeedScope(); err != nil {
 			return nil, err
 		}
 	}
 	if o.dir, err = rundir.Create(); err != nil {
 		return nil, fmt.Errorf("create the run's private directory, see TMPDIR: %w", err)
 	}
-	if o.sequence = a.env.runs.Sequence(o.token); o.sequence == "" && !a.joined.token.IsZero() {
-		o.sequence = a.sequenceFile()
+	if o.sequence = a.env.runs.Sequence(o.token); o.sequence == "" && !a.choice.Joined.IsZero() {
+		o.sequence = a.choice.Sequence
 	}
 	if o.sequence == "" {
 		if o.sequence, err = o.dir.NewSequence(); err != nil {
@@ -123,7 +123,7 @@ func planOwner(ctx context.Context, a *app, o *runOwner, f runFlags) (opts owner
 		opts, err = planHold(ctx, a, o, f)
 	}
 	if err == nil {
-		o.bucket, _, err = a.site.RootOf("")
+		o.bucket, _, err = a.site().RootOf("")
 	}
 	if err != nil || o.bucket != "" || !f.guard.on || len(f.guard.buckets) > 0 {
 		return opts, err
@@ -143,11 +143,12 @@ func planHold(ctx context.Context, a *app, o *runOwner, f runFlags) (owner.Optio
 		}
 		hold.TTL = owner.NearestTTL(f.ttl) // run accepts any --ttl beside --number
 	}
+	ours := a.scope.Site.Root
 	opts, err := a.scope.Plan(ctx, hold)
-	if err == nil && a.site.Root != a.scope.Site.Root && !a.scope.Exclusive() {
+	if err == nil && ours != a.scope.Site.Root && !a.scope.Exclusive() {
 		o.formerRoot = new(a.scope.Site.Root)
 	}
-	return opts, a.follow(a.scope, err)
+	return opts, err
 }
 
 // releaseOwner releases what the run holds. It may be called again, also concurrently.

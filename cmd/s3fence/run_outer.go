@@ -52,7 +52,7 @@ const blocksVariable = "S3FENCE_BLOCKS"
 // outerRuns returns the owners of the runs and the blocks around a command that takes a token of
 // scope. It sends no request.
 func (a *app) outerRuns(ctx context.Context, scope string) (outer []*owner.Outer) {
-	runs := a.surroundingRuns()
+	runs := a.choice.Runs()
 	for _, block := range a.env.blocks.All() {
 		// A program may compete with itself for one scope, as a test of a takeover does.
 		if block.Token.Scope() != scope || a.isElsewhere(ctx, block.Place) {

@@ -119,7 +119,7 @@ func reportGuarded(ctx context.Context, a *app, own *runOwner, e *runEndpoint, f
 		a.log.WarnContext(ctx, found.idle.Error())
 	}
 	if mayBeOutside { // no check can find the writes of such commands, because they may come after the run has ended
-		a.site.Notef("%s", hint.Words(hint.WholeLine))
+		a.configured.Notef("%s", hint.Words(hint.WholeLine))
 	}
 	return nil
 }
@@ -192,15 +192,15 @@ func (found findings) verdict(f guardFlags) error {
 
 // sayWrites prints the summary and the refusals, except the one that stopped names. Standard output is the command's.
 func (found findings) sayWrites(a *app, stopped error) {
-	a.site.Notef("%s", found.summary)
+	a.configured.Notef("%s", found.summary)
 	late, _ := errors.AsType[*engine.Refusal](stopped)
 	for _, r := range found.refusals[:min(len(found.refusals), shownFindings)] {
 		if late == nil || late.URL != r.URL {
-			a.site.Notef("refused: %s %s: %s", r.Operation, r.URL, r.Code)
+			a.configured.Notef("refused: %s %s: %s", r.Operation, r.URL, r.Code)
 		}
 	}
 	if found.refused > shownFindings {
-		a.site.Notef("and %d more; --json lists up to %d", found.refused-shownFindings, maxFindings)
+		a.configured.Notef("and %d more; --json lists up to %d", found.refused-shownFindings, maxFindings)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/resolve"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/rundir"
 	"github.com/s3fence/s3fence/internal/engine"
 )
@@ -13,12 +14,11 @@ import (
 // openSequence takes the next sequence of the surrounding run, for a write under the run's
 // token. It is 0, the default, outside of a run and with a token from a flag.
 func openSequence(ctx context.Context, a *app) (int64, error) {
-	name := a.sequenceFile()
-	tok := a.ownToken()
-	if name == "" || tok.value == "" || tok.fromFlag || a.ownScope().fromFlag {
+	name := a.choice.Sequence
+	if name == "" || a.choice.Source != resolve.Environment {
 		return 0, nil
 	}
-	a.beginWriting(ctx, tok.value)
+	a.beginWriting(ctx)
 	n, err := rundir.Sequence(name)(ctx)
 	switch {
 	case err == nil:
@@ -35,9 +35,12 @@ func openSequence(ctx context.Context, a *app) (int64, error) {
 
 // beginWriting makes the run with this token wait for the whole command, which may read its input for a
 // long time before it sends anything.
-func (a *app) beginWriting(ctx context.Context, token string) {
-	tok, err := engine.ParseToken(token)
-	if err != nil || a.env.run == "" {
+func (a *app) beginWriting(ctx context.Context) {
+	if a.env.run == "" {
+		return
+	}
+	tok, err := a.choice.Token()
+	if err != nil { // the write reports it
 		return
 	}
 	end := a.env.run.BeginWrite(ctx, tok)

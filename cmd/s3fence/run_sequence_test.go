@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/resolve"
 )
 
 // The processes of a run share its sequence.
@@ -22,6 +24,7 @@ func TestRunSequence(t *testing.T) {
 		if err := a.flags.Parse(args); err != nil {
 			t.Fatal(err)
 		}
+		a.choice = resolve.Given(resolve.Input{Scope: a.given.scope.forResolve(), Token: a.given.token.forResolve(), Sequence: a.env.sequence})
 		return a
 	}
 	for _, args := range [][]string{{"--token", token}, {"--scope", "other"}} {

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/sidecar"
-	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/owner"
@@ -51,13 +50,13 @@ var errSignalled = fmt.Errorf("a signal ended the endpoint while its program was
 // standard input closes, which also happens if the program is killed. A platform sends SIGTERM to both
 // processes, so after a signal the program has --grace to save its work.
 func attach(ctx context.Context, a *app, f serveFlags, main *sidecar.Ownership) (context.Context, error) {
-	switch scope := a.ownScope(); {
+	switch {
 	case !a.json:
 		return nil, usage.Errorf("--attached prints credentials for a program to read: pass --json")
 	case f.credentials != "":
 		return nil, usage.Errorf("--attached makes its own credentials: leave out --credentials-file")
-	case scope.fromFlag && scope.value != main.Scope:
-		return nil, usage.Errorf("the token is of scope %s, not %s", main.Scope, scopename.Title(scope.value, a.urls...))
+	case a.choice.RulesOut(main.Scope):
+		return nil, usage.Errorf("the token is of scope %s, not %s", main.Scope, a.choice.Title())
 	}
 	attached, end := context.WithCancelCause(context.WithoutCancel(ctx))
 	context.AfterFunc(ctx, func() { time.AfterFunc(f.grace, func() { end(errSignalled) }) })

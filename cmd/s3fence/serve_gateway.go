@@ -50,7 +50,7 @@ func serveKeys(ctx context.Context, a *app, f serveFlags) ([]gateway.Key, error)
 	switch {
 	case f.attached:
 		return []gateway.Key{gateway.NewKey()}, nil
-	case a.site.Embedded || a.given.noSign:
+	case a.configured.Embedded || a.given.noSign:
 		return endpoint.Keys(ctx, f.credentials, nil)
 	}
 	cfg, err := a.clients.Config(ctx)

@@ -52,16 +52,16 @@ func ownerships(ctx context.Context, a *app, urls []string, f serveFlags) ([]*si
 
 // mainOwnership returns the ownership of --scope or --token.
 func mainOwnership(a *app, f serveFlags) (*sidecar.Ownership, error) {
-	text, given := a.givenToken()
-	scope := a.ownScope().value
+	given := a.choice.HasToken()
+	scope := a.choice.Scope
 	switch {
-	case !a.joined.token.IsZero() && f.sequences == "":
+	case !a.choice.Joined.IsZero() && f.sequences == "":
 		// The run holds the lease.
-		return &sidecar.Ownership{Scope: scope, Token: a.joined.token, Given: true, Next: rundir.Sequence(a.sequenceFile())}, nil
+		return &sidecar.Ownership{Scope: scope, Token: a.choice.Joined, Given: true, Next: rundir.Sequence(a.choice.Sequence)}, nil
 	case given && f.lease:
 		return nil, usage.Errorf("--lease takes a token of its own: pass --scope without --token")
 	case given:
-		tok, err := a.readGiven(text)
+		tok, err := a.choice.Token()
 		o := &sidecar.Ownership{Scope: tok.Scope(), Token: tok, Given: true}
 		if err == nil && f.sequences != "" {
 			if err := sequence.Create(f.sequences); err != nil {
@@ -76,7 +76,7 @@ func mainOwnership(a *app, f serveFlags) (*sidecar.Ownership, error) {
 		return nil, usage.Errorf("--lease needs --scope")
 	case scope == "":
 		return nil, usage.Errorf("serve needs --scope or --token")
-	case f.lease && a.bringsNumber(scope):
+	case f.lease && a.choice.BringsNumber(scope):
 		return nil, usage.Errorf("a numbered scope has no lease: leave out --lease")
 	case f.lease && f.ttl == 0:
 		return nil, errZeroTTL
@@ -88,15 +88,14 @@ func mainOwnership(a *app, f serveFlags) (*sidecar.Ownership, error) {
 	return o, engine.CheckScope(scope)
 }
 
-// scopeOwnership returns the ownership of a scope. It has the token of a run of that scope, or else the exported one.
+// scopeOwnership returns the ownership of a scope, with the environment's token of that scope if there is one.
 func scopeOwnership(a *app, scope string) *sidecar.Ownership {
-	if run := a.env.runs.Of(scope); !run.Token.IsZero() {
-		return &sidecar.Ownership{Scope: scope, Token: run.Token, Given: true, Next: rundir.Sequence(run.Sequence)}
+	run, inRun := a.choice.Inherited(scope)
+	o := &sidecar.Ownership{Scope: scope, Token: run.Token, Given: !run.Token.IsZero()}
+	if inRun {
+		o.Next = rundir.Sequence(run.Sequence)
 	}
-	if tok, _ := a.exportedToken(); tok.Scope() == scope && !a.bringsNumber(scope) { // an invalid token has no scope
-		return &sidecar.Ownership{Scope: scope, Token: tok, Given: true}
-	}
-	return &sidecar.Ownership{Scope: scope}
+	return o
 }
 
 // A scopeURL is one --also value.
@@ -106,9 +105,11 @@ func parseAlso(ctx context.Context, a *app, texts []string) (all []scopeURL, err
 	for _, text := range texts {
 		scope, url, ok := strings.Cut(text, "=")
 		if s3text.IsURL(text) { // it is its own scope, and may have = in it
-			if scope, err = a.resolve(ctx, text, true); err != nil {
+			found, err := a.findURL(ctx, a.choice.Query(text))
+			if err != nil {
 				return nil, fmt.Errorf("--also: %w", err)
 			}
+			scope = found.Name
 			url = text
 		} else if !ok {
 			return nil, usage.Errorf("--also %q is not SCOPE=s3://BUCKET/PREFIX", text)
@@ -137,7 +138,6 @@ func openPlaces(ctx context.Context, a *app, owns []*sidecar.Ownership, f gatewa
 	a.lookups.Served = owns[0].Found
 	// A bucket has one guard, with one root. It must not move the fence of another scope.
 	if !slices.ContainsFunc(owns, func(own *sidecar.Ownership) bool { return own.Found.Site.Home != owns[0].Found.Site.Home }) {
-		a.site = owns[0].Found.Site
 		parts.NewGuard = owns[0].Found.Guard // this guard has already read the fence
 	}
 	for _, own := range owns {

@@ -251,7 +251,7 @@ func writeMany(ctx context.Context, a *app, v verb, url string, m manyFlags) err
 	if err != nil {
 		return err
 	}
-	if v.recovers && a.site.Home != "" {
+	if v.recovers && a.site().Home != "" {
 		return usage.Errorf("in an exclusive scope, --recover can't tell the owner's deletes from others: leave out -r, and name each object")
 	}
 	o, err := a.owner(ctx, g, at.folder(), v.dryRun, func(scope string) error {

@@ -4,36 +4,21 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/localio"
-	"github.com/s3fence/s3fence/internal/base/scopename"
-	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/store/hidden"
 )
 
-// meantAsPrefix reports whether the user may have meant url, a prefix of the scope, to have objects under it. The scope
-// of one file is stored in the same way, so only the slash that the user wrote distinguishes them.
+// meantAsPrefix reports whether the user may have meant url, a prefix of the scope, to have objects under it.
 func (a *app) meantAsPrefix(scope, url string) bool {
-	if _, ofURL := scopename.Bucket(scope); !ofURL {
-		return !a.cmd.host.file
-	}
-	if scope == a.resolvedName {
-		name, slash := strings.CutSuffix(a.given.scope.value, "/")
-		return !a.cmd.host.file && slash && name == usage.Trim(name) // after white space, the slash only prevents trimming
+	if prefix, known := a.choice.MeansPrefix(scope); known {
+		return prefix
 	}
 	return a.env.run.Watches(url) // the URL was given to a surrounding run, if at all
-}
-
-// mayBeFile reports whether only the fence of a named scope says that url is a prefix. The fence does not record
-// whether init was given a file.
-func (a *app) mayBeFile(scope, url string) bool {
-	_, ofURL := scopename.Bucket(scope)
-	return !ofURL && url != a.given.scope.value
 }
 
 // mayBeHidden reports whether an object whose key equals the prefix at url may hide the scope's objects from listings.
@@ -44,7 +29,7 @@ func (a *app) mayBeHidden(ctx context.Context, scope, url string) bool {
 
 // storeMayHide reports false if the bucket's store is known to list every object.
 func (a *app) storeMayHide(ctx context.Context, bucket string) bool {
-	b, err := a.site.Bucket(ctx, bucket)
+	b, err := a.configured.Bucket(ctx, bucket)
 	return err != nil || (b.Endpoint != site.AWS && b.Endpoint != site.Local)
 }
 
@@ -54,7 +39,7 @@ func (a *app) checkHidesNothing(ctx context.Context, g *engine.Guard, at locatio
 	if !a.storeMayHide(ctx, at.bucket) {
 		return nil
 	}
-	if prefix := g.Store().URL(at.key + "/"); a.meantAsPrefix(a.scope.Name, prefix) && !a.mayBeFile(a.scope.Name, prefix) {
+	if prefix := g.Store().URL(at.key + "/"); a.meantAsPrefix(a.scope.Name, prefix) && !a.choice.MayBeFile(a.scope.Name, prefix) {
 		if owns, _ := a.scope.Owns(ctx, g); slices.Contains(owns, prefix) { // taking the token reports an error
 			return hidden.CheckNew(ctx, g, at.key)
 		}

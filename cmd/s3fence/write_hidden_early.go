@@ -25,7 +25,7 @@ func (a *app) checkEarly(ctx context.Context) {
 	if !ok || !a.storeMayHide(ctx, at.bucket) {
 		return
 	}
-	g, err := a.site.ReadingGuard(ctx, at.bucket)
+	g, err := a.configured.ReadingGuard(ctx, at.bucket)
 	if err != nil { // opening the writer reports it
 		return
 	}
