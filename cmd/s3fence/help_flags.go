@@ -6,14 +6,16 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 )
 
 // usualFlags are the global flags that every command's help shows.
 var usualFlags = []string{"endpoint-url", "json", "local", "profile", "quiet", "scope", "verbose"}
 
 // flagsTopic lists all global flags under a help topic. A command's help then shows only the usual
-// ones, and those that its text or examples mention.
-func flagsTopic(root *cobra.Command) {
+// ones, those that its text or examples mention, and --token if it can use one.
+func flagsTopic(root *cobra.Command, traitsOf func(*cobra.Command) traits.Command) {
 	global := root.PersistentFlags()
 	root.AddCommand(&cobra.Command{
 		Use:   "flags",
@@ -23,9 +25,13 @@ func flagsTopic(root *cobra.Command) {
 	examplesFirst(root)
 	printUsage := root.UsageFunc()
 	root.SetUsageFunc(func(c *cobra.Command) error {
+		text := c.Long + c.Example
+		if t := traitsOf(c); t.Scope == traits.TakesToken && !t.IssuesToken {
+			text += " --token"
+		}
 		// Completion and the man pages also leave out hidden flags, so they are hidden only here.
 		global.VisitAll(func(f *pflag.Flag) {
-			f.Hidden = !slices.Contains(usualFlags, f.Name) && !strings.Contains(c.Long+c.Example, "--"+f.Name)
+			f.Hidden = !slices.Contains(usualFlags, f.Name) && !strings.Contains(text, "--"+f.Name)
 		})
 		defer global.VisitAll(func(f *pflag.Flag) { f.Hidden = false })
 		var usage strings.Builder

@@ -42,6 +42,14 @@ func TestHelpShowsFewFlags(t *testing.T) {
 	}
 }
 
+func TestHelpOfAWriteShowsToken(t *testing.T) {
+	for _, name := range []string{"put", "sync", "cp", "mv", "rm", "adopt", "publish", "claim", "run", "serve"} {
+		if help := outputOf(t, name, "--help"); !strings.Contains(help, "[S3FENCE_TOKEN]") {
+			t.Errorf("%s does not describe --token:\n%s", name, help)
+		}
+	}
+}
+
 func TestEveryGlobalFlagCanBeFound(t *testing.T) {
 	dir := t.TempDir()
 	outputOf(t, "man", dir)
