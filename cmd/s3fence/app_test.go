@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -11,45 +10,9 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/batch"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
-	"github.com/s3fence/s3fence/internal/engine"
 	_ "github.com/s3fence/s3fence/internal/testhelp/keepalive"
 )
-
-// The exit code of several objects: 16, then 10, then the first.
-func TestWorst(t *testing.T) {
-	first, second := errors.New("first"), fmt.Errorf("second: %w", engine.ErrUnfenced)
-	stale := &engine.Refusal{Reason: engine.ErrStale}
-	unknown := &engine.Refusal{Reason: engine.ErrOutcomeUnknown}
-	for _, tt := range []struct {
-		name string
-		errs []error // of the objects 0, 1, ...
-		want error
-	}{
-		{"the first", []error{nil, first, second}, first},
-		{"stale", []error{first, stale, second}, stale},
-		{"unknown", []error{stale, unknown, first}, unknown},
-		{"none", []error{nil, nil}, nil},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			for _, backwards := range []bool{false, true} { // objects end in any order
-				got := batch.Tally{Out: silent{}, Badness: badness}
-				for i := range tt.errs {
-					if backwards {
-						i = len(tt.errs) - 1 - i
-					}
-					if err := tt.errs[i]; err != nil {
-						got.Fail(i, err)
-					}
-				}
-				if got.Worst() != tt.want {
-					t.Errorf("backwards=%v: %v, want %v", backwards, got.Worst(), tt.want)
-				}
-			}
-		})
-	}
-}
 
 func TestPrintable(t *testing.T) {
 	for _, tt := range []struct{ in, want string }{
@@ -116,7 +79,7 @@ func TestRequestPayer(t *testing.T) {
 	}
 	run := func(args ...string) int {
 		var stderr strings.Builder
-		a := &app{streams: streams{stdin: strings.NewReader("x"), stdout: io.Discard, stderr: &stderr}, settings: settings{getenv: func(k string) string { return env[k] }}}
+		a := newApp(strings.NewReader("x"), io.Discard, &stderr, func(k string) string { return env[k] })
 		code := a.main(ctx, append(args, "--endpoint-url", s.URL, "--request-payer", "requester", "--expected-bucket-owner", "123456789012"))
 		t.Logf("%v: %d %s", args, code, &stderr)
 		return code
@@ -141,7 +104,7 @@ func TestRequestPayer(t *testing.T) {
 		t.Errorf("of %d requests, %d before doctor, these lack the header: %v", len(all), before, without)
 	}
 	env["S3FENCE_LOCAL"] = t.TempDir()
-	a := &app{streams: streams{stdout: io.Discard, stderr: io.Discard}, settings: settings{getenv: func(k string) string { return env[k] }}}
+	a := newApp(nil, io.Discard, io.Discard, func(k string) string { return env[k] })
 	for _, owner := range []string{"me", "12345678901", "arn:aws:iam::123456789012:root"} {
 		if code := a.main(context.Background(), []string{"ls", "s3://bucket", "--expected-bucket-owner", owner}); code != 2 {
 			t.Errorf("owner %s: exit code %d", owner, code)
@@ -151,10 +114,3 @@ func TestRequestPayer(t *testing.T) {
 		t.Errorf("an unknown payer: exit code %d, want 2", code)
 	}
 }
-
-// silent is an output that shows nothing.
-type silent struct{}
-
-func (silent) Show(batch.Result) error { return nil }
-func (silent) Report(error)            {}
-func (silent) Hint(string, error)      {}

@@ -18,12 +18,12 @@ import (
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
-func newAdoptCommand(a *app) *command {
+func (a *uploader) adoptCommand() *command {
 	var o engine.AdoptOptions
 	var m manyFlags
 	var source string
 	var walk dirsync.Walk
-	c := a.declare(traits.Command{Destination: traits.Argument(0), Scope: traits.TakesToken, NeedsExistingStore: true}, &cobra.Command{
+	c := declare(traits.Command{Destination: traits.Argument(0), Scope: traits.TakesToken, NeedsExistingStore: true}, &cobra.Command{
 		Use:   "adopt URL",
 		Short: "Add token metadata to existing objects, keeping their content and headers",
 		Long: `Adopt adds a fence record (the metadata that holds a fencing token) to an object that was

@@ -55,9 +55,9 @@ type auditFlags struct {
 	concurrency, maxKeys int
 }
 
-func newAuditCommand(a *app) *command {
+func (a *operator) auditCommand() *command {
 	var o auditFlags
-	c := a.declare(traits.Command{NeedsExistingStore: true}, &cobra.Command{
+	c := declare(traits.Command{NeedsExistingStore: true}, &cobra.Command{
 		Use:   "audit URL",
 		Short: "Find writes and deletes that bypassed s3fence",
 		Long: `Audit checks the fence record (the token metadata) of every object whose key begins with
@@ -123,10 +123,7 @@ it.`,
 	return c
 }
 
-// errViolation ends an audit that found a violation.
-var errViolation = errors.New("violation")
-
-func runAudit(ctx context.Context, a *app, url string, o auditFlags) (err error) {
+func runAudit(ctx context.Context, a *operator, url string, o auditFlags) (err error) {
 	if err := cmp.Or(checkConcurrency(o.concurrency), notURL(o.html), notURL(o.from)); err != nil {
 		return err
 	}
@@ -215,7 +212,7 @@ func runAudit(ctx context.Context, a *app, url string, o auditFlags) (err error)
 }
 
 // auditFrom opens the --from file.
-func auditFrom(a *app, name, bucket string) (t *audit.Table, done func(), err error) {
+func auditFrom(a *operator, name, bucket string) (t *audit.Table, done func(), err error) {
 	done = func() {}
 	in := a.stdin
 	what := "standard input"

@@ -27,11 +27,11 @@ type claimShowJSON struct {
 	report.Exclusive
 }
 
-func newClaimCommand(a *app) *command {
+func (a *operator) claimCommand() *command {
 	var o engine.ClaimOptions
 	var show bool
 	var wait waitFlags
-	c := a.declare(traits.Command{Scope: traits.TakesToken}, &cobra.Command{
+	c := declare(traits.Command{Scope: traits.TakesToken}, &cobra.Command{
 		Use:   "claim [URL]",
 		Short: "Claim a scope, so that writes with older tokens are refused for every key",
 		Long: `Claim writes the token's number to the scope's fence, the object that records the highest
@@ -99,7 +99,7 @@ With --show, claim prints the current owner of --scope and changes nothing.`,
 }
 
 // claimHome finds the root of an exclusive scope.
-func claimHome(ctx context.Context, a *app, show, hasURL bool) error {
+func claimHome(ctx context.Context, a *operator, show, hasURL bool) error {
 	if !show {
 		return a.findScope(ctx, "")
 	}
@@ -115,7 +115,7 @@ func claimHome(ctx context.Context, a *app, show, hasURL bool) error {
 }
 
 // claimBucket returns the bucket whose root to use.
-func claimBucket(a *app, urls []string) (string, error) {
+func claimBucket(a *operator, urls []string) (string, error) {
 	for _, u := range urls {
 		bucket, _, err := parseURL(u)
 		return bucket, err
@@ -127,7 +127,7 @@ func claimBucket(a *app, urls []string) (string, error) {
 	return bucket, err
 }
 
-func runClaim(ctx context.Context, a *app, bucket string, o *engine.ClaimOptions) error {
+func runClaim(ctx context.Context, a *operator, bucket string, o *engine.ClaimOptions) error {
 	g, err := a.openGuard(ctx, bucket)
 	if err != nil {
 		return err
@@ -184,7 +184,7 @@ func runClaim(ctx context.Context, a *app, bucket string, o *engine.ClaimOptions
 	return a.sayEnd(j, text, err)
 }
 
-func showClaim(ctx context.Context, a *app, bucket string) error {
+func showClaim(ctx context.Context, a *operator, bucket string) error {
 	scope, err := a.choice.NeedScope()
 	if err != nil {
 		return err

@@ -10,7 +10,7 @@ import (
 
 // applyClaimURL makes the URL argument the scope to claim, unless the URL goes with the scope that is already selected.
 // It refuses a URL that would be ignored.
-func applyClaimURL(ctx context.Context, a *app, show bool, url string) error {
+func applyClaimURL(ctx context.Context, a *operator, show bool, url string) error {
 	at, err := parseLocation(url)
 	if err != nil {
 		return err
@@ -48,7 +48,7 @@ func applyClaimURL(ctx context.Context, a *app, show bool, url string) error {
 }
 
 // selectedScope returns the scope that the flags or the variables select. owns is nil if it is shared.
-func selectedScope(ctx context.Context, a *app, show bool, bucket string) (name string, owns []string, err error) {
+func selectedScope(ctx context.Context, a *operator, show bool, bucket string) (name string, owns []string, err error) {
 	if err = claimHome(ctx, a, show, true); err == nil && !show {
 		err = a.choice.NeedToken()
 	}

@@ -25,8 +25,8 @@ type copyFlags struct {
 	move    bool
 }
 
-func newCpCommand(a *app) *command {
-	return newCopyCommand(a, false, &cobra.Command{
+func (a *uploader) cpCommand() *command {
+	return a.copyCommand(false, &cobra.Command{
 		Use:   "cp SRC DST",
 		Short: "Copy an object within the store, using a fencing token",
 		Long: `Cp copies the content, headers, metadata and tags of the object SRC to DST. As with put,
@@ -49,8 +49,8 @@ Otherwise it creates the copy without tags, and prints a warning.`,
 	})
 }
 
-func newCopyCommand(a *app, move bool, help *cobra.Command) *command {
-	c := a.declare(traits.Command{Writes: true, Deletes: move, Destination: traits.Argument(1), Scope: traits.TakesToken}, help)
+func (a *uploader) copyCommand(move bool, help *cobra.Command) *command {
+	c := declare(traits.Command{Writes: true, Deletes: move, Destination: traits.Argument(1), Scope: traits.TakesToken}, help)
 	o := copyFlags{move: move}
 	c.Args = nargs("SRC", "DST")
 	c.ValidArgsFunction = cobra.NoFileCompletions
@@ -97,7 +97,7 @@ func notFile(src, dst string) error {
 }
 
 // checkCopy refuses arguments that name no object to copy.
-func checkCopy(a *app, src, dst string, o copyFlags) error {
+func checkCopy(a *uploader, src, dst string, o copyFlags) error {
 	if o.version != "" && (!s3text.IsURL(src) || !s3text.IsURL(dst)) { // get would fetch the newest version
 		return usage.Errorf("--version-id needs two S3 URLs: copy the version to another key, and get that")
 	}
@@ -112,7 +112,7 @@ func checkCopy(a *app, src, dst string, o copyFlags) error {
 	return cmp.Or(err, missing)
 }
 
-func runCopy(ctx context.Context, a *app, src, dst string, o copyFlags) error {
+func runCopy(ctx context.Context, a *uploader, src, dst string, o copyFlags) error {
 	source, err := parseObject(src)
 	if err != nil {
 		return err
@@ -186,7 +186,7 @@ func runCopy(ctx context.Context, a *app, src, dst string, o copyFlags) error {
 }
 
 // warnEncryption warns if a copy in another bucket has another encryption than its source.
-func warnEncryption(ctx context.Context, a *app, to *engine.Guard, key string, source engine.Info, o engine.CopyOptions) {
+func warnEncryption(ctx context.Context, a *uploader, to *engine.Guard, key string, source engine.Info, o engine.CopyOptions) {
 	if o.SSE != "" || o.DryRun || !rules.IsAnyKMS(source.SSE) {
 		return
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
-func newDemoCommand(a *app) *command {
-	return a.declare(traits.Command{}, &cobra.Command{
+func (a *operator) demoCommand() *command {
+	return declare(traits.Command{}, &cobra.Command{
 		Use:   "demo [DST]",
 		Short: "Show what happens to a paused writer, with and without s3fence",
 		Long: `Demo shows the problem that s3fence solves: a job pauses in the middle of a write, a newer
@@ -47,7 +47,7 @@ type stepJSON struct {
 	Plain   string `json:"plain"`
 }
 
-func runDemo(ctx context.Context, a *app, args []string) error {
+func runDemo(ctx context.Context, a *operator, args []string) error {
 	step := 0
 	o := demo.Options{Log: a.log, Show: func(what, guarded, plain string) error {
 		step++

@@ -16,10 +16,10 @@ import (
 	"github.com/s3fence/s3fence/internal/storetest/storeprofile"
 )
 
-func newDoctorCommand(a *app) *command {
+func (a *operator) doctorCommand() *command {
 	var how probe.Options
 	var save, wide bool
-	c := a.declare(traits.Command{Scope: traits.Reads}, &cobra.Command{
+	c := declare(traits.Command{Scope: traits.Reads}, &cobra.Command{
 		Use:   "doctor URL",
 		Short: "Test with real requests whether a store is safe to use with s3fence",
 		Long: `Doctor runs the store test, which checks that a store handles conditional writes and other
@@ -95,7 +95,7 @@ type doctorJSON struct {
 	storeprofile.Result
 }
 
-func runDoctor(ctx context.Context, a *app, target string, how probe.Options, save, wide bool) error {
+func runDoctor(ctx context.Context, a *operator, target string, how probe.Options, save, wide bool) error {
 	if save { // save the profile where the writers of an exclusive --scope look for it
 		_ = a.findScope(ctx, "") // an issuer that fails here is reported when the number is taken
 	}
@@ -140,7 +140,7 @@ const lineEvery = 15 * time.Second
 
 // showStoreTest makes the store test of target show its progress. If there is no terminal for a progress
 // bar, the test of a remote store prints a line periodically.
-func (s *streams) showStoreTest(how *probe.Options, target string, remote bool) {
+func (s *operator) showStoreTest(how *probe.Options, target string, remote bool) {
 	lines := remote && s.terminal == nil && !s.quiet && !s.json
 	quick := how.Quick
 	var said time.Time
@@ -166,4 +166,12 @@ func (s *streams) showStoreTest(how *probe.Options, target string, remote bool) 
 			fmt.Fprintf(s.stderr, "s3fence: interrupted: removing what was written under %s; a second interrupt leaves it there\n", where)
 		}
 	}
+}
+
+// storeToTest opens the bucket of url for the store test.
+func (a *operator) storeToTest(ctx context.Context, url string) (p storeprofile.Store, err error) {
+	if p.Bucket, _, err = parseURL(url); err == nil {
+		p, err = a.site().StoreToTest(ctx, p.Bucket)
+	}
+	return p, err
 }

@@ -68,7 +68,7 @@ func TestDoctorPrevious(t *testing.T) {
 	doctor := func(args ...string) string {
 		t.Helper()
 		var stdout, stderr strings.Builder
-		a := &app{streams: streams{stdout: &stdout, stderr: &stderr}, settings: settings{getenv: func(string) string { return "" }}}
+		a := newApp(nil, &stdout, &stderr, nil)
 		if code := a.main(t.Context(), append([]string{"doctor", "--local", dir, "--quick", "--save", "s3://demo"}, args...)); code != 0 {
 			t.Fatalf("exit code %d: %s", code, &stderr)
 		}

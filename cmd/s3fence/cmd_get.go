@@ -48,10 +48,10 @@ type getFlags struct {
 	dryRun bool
 }
 
-func newGetCommand(a *app) *command {
+func (a *reader) getCommand() *command {
 	var p getFlags
 	var floor string
-	c := a.declare(traits.Command{Downloads: true, NeedsExistingStore: true}, &cobra.Command{
+	c := declare(traits.Command{Downloads: true, NeedsExistingStore: true}, &cobra.Command{
 		Use:   "get URL DST",
 		Short: "Download an object, or all objects under a prefix",
 		Long: `Get downloads the object at URL to the file DST, into the directory DST, or to standard
@@ -149,9 +149,9 @@ func readFloor(c *cobra.Command, floor string) (engine.Floor, error) {
 	return engine.FloorAt(n, s), nil
 }
 
-func newCatCommand(a *app) *command {
+func (a *reader) catCommand() *command {
 	var floor, part string
-	c := a.declare(traits.Command{NeedsExistingStore: true}, &cobra.Command{
+	c := declare(traits.Command{NeedsExistingStore: true}, &cobra.Command{
 		Use:   "cat URL",
 		Short: "Write an object to standard output",
 		Long: `Cat streams the object at URL to standard output. If the connection breaks, the download
@@ -192,21 +192,15 @@ type writerFunc func([]byte) (int, error)
 func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 
 // runCat prints only the bytes: a line of JSON after them would corrupt them.
-func runCat(ctx context.Context, a *app, url string, part localio.Range, floor engine.Floor) error {
+func runCat(ctx context.Context, a *reader, url string, part localio.Range, floor engine.Floor) error {
 	g, at, err := a.openObject(ctx, url)
 	if err != nil {
 		return err
 	}
-	return localio.Copy(ctx, writerFunc(a.print), g, at.key, part, floor, func(info engine.Info) { a.warnUnfenced(ctx, info) })
+	return localio.Copy(ctx, writerFunc(a.print), g, at.key, part, floor, func(info engine.Info) { warnUnfenced(ctx, a.log, info) })
 }
 
-func (s *streams) warnUnfenced(ctx context.Context, info engine.Info) {
-	if info.Record == nil {
-		s.log.WarnContext(ctx, "the object is not fenced", "url", info.URL)
-	}
-}
-
-func runGet(ctx context.Context, a *app, url, dst string, o engine.DownloadOptions) error {
+func runGet(ctx context.Context, a *reader, url, dst string, o engine.DownloadOptions) error {
 	if dst == "-" {
 		return runCat(ctx, a, url, localio.Range{}, o.Floor)
 	}
@@ -239,7 +233,7 @@ func fenceText(r *engine.Record) string {
 	return fmt.Sprintf("token %s (scope %s)", r.Label(), r.Scope)
 }
 
-func getFile(ctx context.Context, a *app, url, dst string, o engine.DownloadOptions) (info engine.Info, name string, err error) {
+func getFile(ctx context.Context, a *reader, url, dst string, o engine.DownloadOptions) (info engine.Info, name string, err error) {
 	g, at, err := a.openObject(ctx, url)
 	if err != nil {
 		return info, "", orRecursive(err)
@@ -262,7 +256,7 @@ func getFile(ctx context.Context, a *app, url, dst string, o engine.DownloadOpti
 	defer bar.End()
 	o.Progress = bar.Count()
 	if info, err = dirsync.DownloadFile(ctx, g, at.key, dir, filepath.Base(name), &o); err == nil {
-		a.warnUnfenced(ctx, info)
+		warnUnfenced(ctx, a.log, info)
 	}
 	return info, name, err
 }

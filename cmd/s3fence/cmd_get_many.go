@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"strings"
 
@@ -15,7 +16,7 @@ import (
 )
 
 // getMany downloads all objects under url into the directory dst.
-func getMany(ctx context.Context, a *app, url, dst string, p getFlags) error {
+func getMany(ctx context.Context, a *reader, url, dst string, p getFlags) error {
 	at, err := parseTree(url)
 	if err != nil {
 		return err
@@ -26,12 +27,12 @@ func getMany(ctx context.Context, a *app, url, dst string, p getFlags) error {
 	if _, err := os.Stat(dst); err == nil && !isDir(dst) {
 		return usage.Errorf("%s is not a directory; omit -r to download one object", dst)
 	}
-	g, err := a.openGuard(ctx, at.bucket)
+	g, err := a.configured.Guard(ctx, at.bucket)
 	if err != nil {
 		return err
 	}
 	bar := a.terminal.Progress("fetching", console.Unknown, console.Bytes)
-	t := newTally(a, "get", url, bar)
+	t := newTally(a.reporter, "get", url, bar)
 	t.Outcomes = []string{string(dirsync.Fetched), string(dirsync.NotFound)}
 	t.Always = 1
 	t.DryRun = p.dryRun
@@ -42,7 +43,7 @@ func getMany(ctx context.Context, a *app, url, dst string, p getFlags) error {
 		if errors.Is(err, engine.ErrNotFound) && res.Key == "" {
 			err = fmt.Errorf("get %s: %w", url, err)
 		}
-		e := downloadResult(ctx, a, at.bucket, res, err, p.dryRun)
+		e := downloadResult(ctx, a.log, at.bucket, res, err, p.dryRun)
 		if !t.Transferred(ctx, res, e.Err, e) {
 			break
 		}
@@ -51,7 +52,7 @@ func getMany(ctx context.Context, a *app, url, dst string, p getFlags) error {
 }
 
 // downloadResult returns the result of downloading one object.
-func downloadResult(ctx context.Context, a *app, bucket string, res dirsync.Result, err error, dryRun bool) batch.Result {
+func downloadResult(ctx context.Context, log *slog.Logger, bucket string, res dirsync.Result, err error, dryRun bool) batch.Result {
 	url := "s3://" + bucket + "/" + res.Key
 	if res.Outcome == dirsync.NotFound {
 		j := getJSON{Op: "get", URL: url, DryRun: dryRun, Requests: res.Info.Requests}
@@ -60,7 +61,7 @@ func downloadResult(ctx context.Context, a *app, bucket string, res dirsync.Resu
 	}
 	switch {
 	case err == nil:
-		a.warnUnfenced(ctx, res.Info)
+		warnUnfenced(ctx, log, res.Info)
 	case res.Key != "" && !strings.Contains(err.Error(), url):
 		err = fmt.Errorf("get %s: %w", url, err)
 	}

@@ -44,7 +44,7 @@ func newLeaseJSON(op string, r issuer.LeaseRecord) leaseJSON {
 }
 
 // needExisting finds the scope of a command that does not create it.
-func needExisting(ctx context.Context, a *app) (scope string, err error) {
+func needExisting(ctx context.Context, a *operator) (scope string, err error) {
 	if scope, err = a.choice.NeedScope(); err == nil {
 		err = a.followScope(ctx, scope)
 	}
@@ -55,7 +55,7 @@ func needExisting(ctx context.Context, a *app) (scope string, err error) {
 }
 
 // unlessNumbered returns err, the error of a lease command, unless the scope is numbered and so can't have a lease.
-func (a *app) unlessNumbered(ctx context.Context, err error) error {
+func (a *operator) unlessNumbered(ctx context.Context, err error) error {
 	if a.scope == nil {
 		return err
 	}
@@ -66,8 +66,8 @@ func neverLeased(scope string) error {
 	return fmt.Errorf("scope %s was never leased: %w", scope, engine.ErrNotFound)
 }
 
-func newLeaseCommand(a *app) *command {
-	c := a.declare(traits.Command{}, &cobra.Command{
+func (a *operator) leaseCommand() *command {
+	c := declare(traits.Command{}, &cobra.Command{
 		Use:   "lease",
 		Short: "Show who holds a scope's lease, or break the lease",
 		Long: `A lease is an expiring lock that lets one job at a time work in a scope. "s3fence run"
@@ -82,7 +82,7 @@ previous owner's writes are refused because they carry an older fencing token.`,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	})
 	var watch bool
-	show := a.declare(traits.Command{Scope: traits.UsesLease, NeedsExistingStore: true}, &cobra.Command{
+	show := declare(traits.Command{Scope: traits.UsesLease, NeedsExistingStore: true}, &cobra.Command{
 		Use:   "show [URL]",
 		Short: "Print who holds the lease of a scope",
 		Long: `Show prints the current or last holder of the lease for URL or --scope, with its token,
@@ -104,11 +104,11 @@ it.`,
 		},
 	})
 	show.Flags().BoolVar(&watch, "watch", false, "wait for up to one TTL to see whether the lease is renewed")
-	c.add("", show, newLeaseBreakCommand(a))
+	c.add("", show, a.leaseBreakCommand())
 	return c
 }
 
-func leaseShow(ctx context.Context, a *app, watch bool) error {
+func leaseShow(ctx context.Context, a *operator, watch bool) error {
 	scope, err := needExisting(ctx, a)
 	if err != nil {
 		return err

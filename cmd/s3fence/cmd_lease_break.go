@@ -24,10 +24,10 @@ type leaseBreakJSON struct {
 	Possible *time.Time `json:"possible_from,omitempty"`
 }
 
-func newLeaseBreakCommand(a *app) *command {
+func (a *operator) leaseBreakCommand() *command {
 	var yes bool
 	var wait waitFlags
-	c := a.declare(traits.Command{Scope: traits.UsesLease, NeedsExistingStore: true}, &cobra.Command{
+	c := declare(traits.Command{Scope: traits.UsesLease, NeedsExistingStore: true}, &cobra.Command{
 		Use:   "break [URL]",
 		Short: "Fence out the holder of a scope's lease, and release the lease",
 		Long: `Break stops a job that hangs but still renews the lease for URL or --scope. It shows the
@@ -64,7 +64,7 @@ A numbered scope has no lease. To replace its owner, run a command with a higher
 	return c
 }
 
-func leaseBreak(ctx context.Context, a *app, yes bool) error {
+func leaseBreak(ctx context.Context, a *operator, yes bool) error {
 	scope, err := needExisting(ctx, a)
 	if err != nil {
 		return err
@@ -99,7 +99,7 @@ func leaseBreak(ctx context.Context, a *app, yes bool) error {
 }
 
 // breakHeld asks for confirmation, unless yes is set, and breaks the lease.
-func breakHeld(ctx context.Context, a *app, held issuer.LeaseRecord, yes bool) (b issuer.BrokenLease, err error) {
+func breakHeld(ctx context.Context, a *operator, held issuer.LeaseRecord, yes bool) (b issuer.BrokenLease, err error) {
 	g, err := a.scope.RootGuard(ctx)
 	if err != nil {
 		return b, err
@@ -124,7 +124,7 @@ func breakHeld(ctx context.Context, a *app, held issuer.LeaseRecord, yes bool) (
 
 // confirmBreak asks for confirmation, unless yes is set. It points out a holder that only appears to
 // hang because it is waiting for a previous owner.
-func (a *app) confirmBreak(ctx context.Context, held issuer.LeaseRecord, yes bool) error {
+func (a *operator) confirmBreak(ctx context.Context, held issuer.LeaseRecord, yes bool) error {
 	if yes {
 		return nil
 	}

@@ -40,9 +40,9 @@ type leaveFlags struct {
 	wait                   waitFlags
 }
 
-func newLeaveCommand(a *app) *command {
+func (a *operator) leaveCommand() *command {
 	var o leaveFlags
-	c := a.declare(traits.Command{EndsScope: true, Scope: traits.Inspects, NeedsExistingStore: true}, &cobra.Command{
+	c := declare(traits.Command{EndsScope: true, Scope: traits.Inspects, NeedsExistingStore: true}, &cobra.Command{
 		Use:   "leave URL",
 		Short: "End a scope permanently, and remove its tombstones",
 		Long: `Leave ends the scope that owns URL, or the scope given by --scope, so that the prefix at
@@ -121,7 +121,7 @@ different kind of numbering, run "s3fence init --scope URL".`,
 
 // checkUntrimmedScope refuses a --scope that may mean either of two scopes. The flag is trimmed, but a key can end
 // in white space, and leaving the wrong scope can't be undone.
-func checkUntrimmedScope(ctx context.Context, a *app, recursive bool) error {
+func checkUntrimmedScope(ctx context.Context, a *operator, recursive bool) error {
 	_, given := a.choice.Spelling()
 	_, space, _ := strings.Cut(given.Typed, given.Value)
 	if space == "" || !scope.IsURL(given.Value) {
@@ -151,13 +151,13 @@ func checkUntrimmedScope(ctx context.Context, a *app, recursive bool) error {
 	return nil
 }
 
-func runLeave(ctx context.Context, a *app, url string, o leaveFlags, j *leaveJSON) (text string, err error) {
+func runLeave(ctx context.Context, a *operator, url string, o leaveFlags, j *leaveJSON) (text string, err error) {
 	at, err := parseLocation(url)
 	if err != nil {
 		return "", err
 	}
 	name := a.choice.Scope
-	s, err := a.openAdmin(ctx, cmp.Or(name, url))
+	s, err := a.openAdmin(ctx, cmp.Or(name, url), traits.Inspects)
 	if err == nil && s.url != "" {
 		err = a.scope.Exists(ctx)
 	}
@@ -205,7 +205,7 @@ func runLeave(ctx context.Context, a *app, url string, o leaveFlags, j *leaveJSO
 
 // warnOfLastNumber prints the last number of a shared numbered scope, before leaving erases it from the fence.
 // A later scope can find that number only through this scope's objects, and there may be none.
-func warnOfLastNumber(ctx context.Context, a *app, fence engine.ScopeState) {
+func warnOfLastNumber(ctx context.Context, a *operator, fence engine.ScopeState) {
 	if fence.Exclusive != nil || !fence.Issuer.Numbered() || fence.Claim == nil || fence.Claim.Number == 0 {
 		return
 	}
@@ -216,10 +216,12 @@ func warnOfLastNumber(ctx context.Context, a *app, fence engine.ScopeState) {
 
 // needRoot refuses to end a scope under the default root if nothing shows that the scope uses that
 // root. The scope's tokens are refused only if leave changes the fence that their writers read.
-func needRoot(a *app, scope string, at location, d scope.Departure) error {
+func needRoot(a *operator, scope string, at location, d scope.Departure) error {
 	if a.given.root.value != "" || d.Fence.Issuer != (engine.IssuerID{}) {
 		return nil
 	}
 	return usage.Errorf("scope %s has no fence at the top of the bucket, so nothing was changed: "+
 		"pass the --root that its writers use, or their tokens stay valid; if they use none, that is --root s3://%s", scope, at.bucket)
 }
+
+const dryRunThenYes = "check with --dryrun, then run it with --yes"

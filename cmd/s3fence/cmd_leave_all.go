@@ -11,7 +11,7 @@ import (
 )
 
 // runLeaveAll is leave -r.
-func runLeaveAll(ctx context.Context, a *app, url string, o leaveFlags, j *leaveJSON) (text string, err error) {
+func runLeaveAll(ctx context.Context, a *operator, url string, o leaveFlags, j *leaveJSON) (text string, err error) {
 	at, err := parseLocation(url)
 	if err != nil {
 		return "", err

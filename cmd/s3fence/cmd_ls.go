@@ -15,9 +15,9 @@ import (
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
-func newLsCommand(a *app) *command {
+func (a *reader) lsCommand() *command {
 	var recursive, all bool
-	c := a.declare(traits.Command{NeedsExistingStore: true}, &cobra.Command{
+	c := declare(traits.Command{NeedsExistingStore: true}, &cobra.Command{
 		Use:   "ls URL",
 		Short: "List objects with their tokens",
 		Long: `Ls lists the objects whose keys begin with the prefix in URL, one level deep, like aws s3
@@ -55,12 +55,12 @@ object.`,
 	return c
 }
 
-func runLs(ctx context.Context, a *app, url string, recursive, all bool) error {
+func runLs(ctx context.Context, a *reader, url string, recursive, all bool) error {
 	bucket, prefix, err := parseURL(url)
 	if err != nil {
 		return err
 	}
-	g, err := a.openGuard(ctx, bucket)
+	g, err := a.configured.Guard(ctx, bucket)
 	if err != nil {
 		return err
 	}

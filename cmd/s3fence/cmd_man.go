@@ -10,8 +10,8 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 )
 
-func newManCommand(a *app) *command {
-	return a.declare(traits.Command{}, &cobra.Command{
+func manCommand() *command {
+	return declare(traits.Command{}, &cobra.Command{
 		Use:   "man DIR",
 		Short: "Write the manual pages into a directory",
 		Long: `Man writes a manual page for each command into DIR: s3fence.1, s3fence-put.1 and so

@@ -11,8 +11,8 @@ import (
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
-func newMvCommand(a *app) *command {
-	return newCopyCommand(a, true, &cobra.Command{
+func (a *uploader) mvCommand() *command {
+	return a.copyCommand(true, &cobra.Command{
 		Use:   "mv SRC DST",
 		Short: "Move an object to another key, using a fencing token",
 		Long: `Mv copies SRC to DST as cp does, and then deletes SRC with the same token. SRC is deleted
@@ -33,7 +33,7 @@ type movedObject struct {
 }
 
 // runMove moves the object that source describes, and reports the copy as j, then the delete.
-func runMove(ctx context.Context, a *app, j writeJSON, who heldToken, from, to movedObject, source engine.Info, o engine.CopyOptions) error {
+func runMove(ctx context.Context, a *uploader, j writeJSON, who heldToken, from, to movedObject, source engine.Info, o engine.CopyOptions) error {
 	copied, deleted, err := to.guard.Move(ctx, who.tok, to.key, from.key, &engine.MoveOptions{CopyOptions: o, From: from.guard})
 	if copied.Outcome == "" {
 		switch r, ok := errors.AsType[*engine.Refusal](err); {

@@ -28,9 +28,9 @@ type presignJSON struct {
 // maxPresign is the longest time that a signature is valid.
 const maxPresign = 7 * 24 * time.Hour
 
-func newPresignCommand(a *app) *command {
+func (a *reader) presignCommand() *command {
 	var expires time.Duration
-	c := a.declare(traits.Command{NeedsExistingStore: true}, &cobra.Command{
+	c := declare(traits.Command{NeedsExistingStore: true}, &cobra.Command{
 		Use:   "presign URL",
 		Short: "Print an HTTPS URL for temporary read access to an object without credentials",
 		Long: `Presign prints a URL that lets anyone read the object until --expires has elapsed or the
@@ -50,7 +50,7 @@ URL is used, which may be a newer version or a tombstone.`,
 	return c
 }
 
-func runPresign(ctx context.Context, a *app, url string, expires time.Duration) error {
+func runPresign(ctx context.Context, a *reader, url string, expires time.Duration) error {
 	if expires < time.Second || expires > maxPresign {
 		return usage.Errorf("--expires %v is not between 1s and %v", expires, maxPresign)
 	}
@@ -68,7 +68,7 @@ func runPresign(ctx context.Context, a *app, url string, expires time.Duration) 
 	if err != nil {
 		return err
 	}
-	a.warnUnfenced(ctx, info)
+	warnUnfenced(ctx, a.log, info)
 	client, err := a.clients.Bucket(ctx, at.bucket)
 	if err != nil {
 		return err

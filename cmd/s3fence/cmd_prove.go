@@ -30,9 +30,9 @@ type proveJSON struct {
 // errNotProven is the error of prove if a claim does not hold, or could not be checked.
 var errNotProven = errors.New("not proven")
 
-func newProveCommand(a *app) *command {
+func (a *operator) proveCommand() *command {
 	var plain, all bool
-	c := a.declare(traits.Command{}, &cobra.Command{
+	c := declare(traits.Command{}, &cobra.Command{
 		Use:   "prove URL [CLAIM...]",
 		Short: "Check s3fence's guarantees on your own store, within a minute",
 		Long: `Prove runs the scenarios in docs/internals/verification.md, or only those that you name.
@@ -87,7 +87,7 @@ The exit code is 0 if all guarantees hold, and 1 if any fails or could not be ch
 	return c
 }
 
-func proveClaims(ctx context.Context, a *app, url string, names []string, plain bool) error {
+func proveClaims(ctx context.Context, a *operator, url string, names []string, plain bool) error {
 	bucket, prefix, err := parseURL(url)
 	if err != nil {
 		return err

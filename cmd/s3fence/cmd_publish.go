@@ -18,7 +18,6 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/base/fspath"
-	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
@@ -31,9 +30,9 @@ type publishFlags struct {
 	waitFlags
 }
 
-func newPublishCommand(a *app) *command {
+func (a *uploader) publishCommand() *command {
 	var p publishFlags
-	c := a.declare(traits.Command{Writes: true, Destination: traits.Argument(1), Shape: traits.Dataset, Scope: traits.TakesToken}, &cobra.Command{
+	c := declare(traits.Command{Writes: true, Destination: traits.Argument(1), Shape: traits.Dataset, Scope: traits.TakesToken}, &cobra.Command{
 		Use:   "publish DIR DATASET",
 		Short: "Publish a directory as a set of files in one atomic commit",
 		Long: `Publish atomically replaces the set of files in DATASET (s3://BUCKET/PREFIX) with the
@@ -95,7 +94,7 @@ in put -r. If DIR has the same name as a subcommand, write it as a path, such as
 		}
 		return runPublish(c.Context(), a, args[0], args[1], p)
 	}
-	c.add("", newPublishResolveCommand(a), newPublishGetCommand(a), newPublishGCCommand(a))
+	c.add("", a.publishGCCommand())
 	c.everydayFlags("append", "dryrun", "exclude", "include")
 	return c
 }
@@ -107,17 +106,7 @@ type publishJSON struct {
 	Files   *int   `json:"files,omitempty"` // in the set
 }
 
-// parseDataset parses s3://BUCKET/PREFIX. The key is the name of the dataset.
-func parseDataset(url string) (location, error) {
-	at, err := parseLocation(url)
-	at.key = strings.TrimSuffix(at.key, "/")
-	if err == nil && at.key == "" {
-		err = usage.Errorf("%s names no dataset: a dataset needs a prefix of its own, s3://%s/PREFIX", url, at.bucket)
-	}
-	return at, err
-}
-
-func runPublish(ctx context.Context, a *app, dir, url string, p publishFlags) error {
+func runPublish(ctx context.Context, a *uploader, dir, url string, p publishFlags) error {
 	at, err := parseDataset(url)
 	if err != nil {
 		return err
@@ -152,7 +141,7 @@ func runPublish(ctx context.Context, a *app, dir, url string, p publishFlags) er
 	}
 	bar = a.terminal.Progress("sending", source.Size, console.Bytes)
 	bar.Expect(int64(len(files)), source.Size)
-	t := newTally(a, "publish", url, bar)
+	t := newTally(a.reporter, "publish", url, bar)
 	t.Outcomes = []string{string(engine.Created), string(engine.AlreadyApplied)}
 	t.Always = 2
 	t.DryRun = p.DryRun
@@ -186,7 +175,7 @@ func runPublish(ctx context.Context, a *app, dir, url string, p publishFlags) er
 }
 
 // sayPublished prints the result of a publish.
-func sayPublished(a *app, t *tally, set publish.Published, err error, url string, p publishFlags) error {
+func sayPublished(a *uploader, t *tally, set publish.Published, err error, url string, p publishFlags) error {
 	j := publishJSON{writeJSON: writeJSON{Op: "publish", URL: set.URL, DryRun: p.DryRun}, Dataset: url}
 	if j.URL == "" {
 		j.URL = url

@@ -17,7 +17,7 @@ func runLocal(t *testing.T, want int, line string, meanwhile func() error) strin
 	t.Helper()
 	var stdout, stderr strings.Builder
 	var once sync.Once
-	out := writerFunc(func(b []byte) (int, error) {
+	out := writeFunc(func(b []byte) (int, error) {
 		var err error
 		if meanwhile != nil {
 			once.Do(func() { err = meanwhile() })
@@ -25,10 +25,7 @@ func runLocal(t *testing.T, want int, line string, meanwhile func() error) strin
 		stdout.Write(b)
 		return len(b), err
 	})
-	a := &app{
-		streams:  streams{stdin: strings.NewReader(""), stdout: out, stderr: &stderr},
-		settings: settings{getenv: func(name string) string { return map[string]string{"S3FENCE_LOCAL": "store"}[name] }},
-	}
+	a := newApp(strings.NewReader(""), out, &stderr, func(name string) string { return map[string]string{"S3FENCE_LOCAL": "store"}[name] })
 	if code := a.main(t.Context(), strings.Fields(line)); code != want {
 		t.Fatalf("s3fence %s: exit code %d, want %d\n%s%s", line, code, want, &stdout, &stderr)
 	}

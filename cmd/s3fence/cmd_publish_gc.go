@@ -41,10 +41,10 @@ type gcFlags struct {
 	dryRun bool
 }
 
-func newPublishGCCommand(a *app) *command {
+func (a *uploader) publishGCCommand() *command {
 	p := gcFlags{manyFlags: manyFlags{recursive: true}}
 	var waits waitFlags
-	c := a.declare(traits.Command{Scope: traits.Reads, NeedsExistingStore: true}, &cobra.Command{
+	c := declare(traits.Command{Scope: traits.Reads, NeedsExistingStore: true}, &cobra.Command{
 		Use:   "gc DATASET",
 		Short: "Remove files that no set refers to any more",
 		Long: `Gc removes the files in DATASET that are not in the current set and were uploaded with a
@@ -92,7 +92,7 @@ versioned bucket, the data remains until a lifecycle rule expires the noncurrent
 	return c
 }
 
-func publishGC(ctx context.Context, a *app, url string, p gcFlags) error {
+func publishGC(ctx context.Context, a *uploader, url string, p gcFlags) error {
 	at, err := parseDataset(url)
 	if err != nil {
 		return err
@@ -101,13 +101,13 @@ func publishGC(ctx context.Context, a *app, url string, p gcFlags) error {
 	if err != nil {
 		return err
 	}
-	t := newTally(a, "publish-gc", url, a.terminal.Progress("removing", console.Unknown, console.Objects))
+	t := newTally(a.reporter, "publish-gc", url, a.terminal.Progress("removing", console.Unknown, console.Objects))
 	t.Outcomes = []string{garbageRemoved, garbageKept}
 	t.Always = 2
 	t.DryRun = p.dryRun
 	t.Sizes = true
 	var until time.Time
-	batch.Run(ctx, &t.Tally, p.concurrency, p.failFast, t.garbage(ctx, g, at.key, p.keep, &until), func(ctx context.Context, f publish.Garbage) batch.Result {
+	batch.Run(ctx, &t.Tally, p.concurrency, p.failFast, garbage(ctx, t, g, at.key, p.keep, &until), func(ctx context.Context, f publish.Garbage) batch.Result {
 		j := garbageJSON{Op: "publish-gc", URL: f.URL, DryRun: p.dryRun, Token: f.Number, Bytes: f.Size}
 		j.Outcome = garbageRemoved
 		if !f.LastModified.IsZero() {
@@ -134,7 +134,7 @@ func publishGC(ctx context.Context, a *app, url string, p gcFlags) error {
 
 // garbage yields the files that may be removed, and counts those that are kept.
 // It sets until to when all of those may be removed, unless another publish comes first.
-func (t *tally) garbage(ctx context.Context, g *engine.Guard, dataset string, keep time.Duration, until *time.Time) iter.Seq2[publish.Garbage, error] {
+func garbage(ctx context.Context, t *tally, g *engine.Guard, dataset string, keep time.Duration, until *time.Time) iter.Seq2[publish.Garbage, error] {
 	o := &publish.GarbageOptions{Keep: keep}
 	if keep == 0 {
 		o.Keep = -1

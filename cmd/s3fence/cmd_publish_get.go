@@ -54,16 +54,9 @@ func newSetJSON(op, outcome string, m publish.Manifest, err error) setJSON {
 	return j
 }
 
-func setSize(files []publish.SetFile) (size int64) {
-	for _, f := range files {
-		size += f.Size
-	}
-	return size
-}
-
-func newPublishResolveCommand(a *app) *command {
+func (a *reader) publishResolveCommand() *command {
 	var floor string
-	c := a.declare(traits.Command{NeedsExistingStore: true}, &cobra.Command{
+	c := declare(traits.Command{NeedsExistingStore: true}, &cobra.Command{
 		Use:   "resolve DATASET",
 		Short: "List the files of the current set",
 		Long: `Resolve prints the size and name of each file in the current set, sorted by name. With
@@ -90,12 +83,12 @@ set. A dataset that was never published or was deleted is reported as not found.
 }
 
 // resolveSet resolves the set that url names.
-func resolveSet(ctx context.Context, a *app, url string, floor engine.Floor) (*engine.Guard, publish.Manifest, error) {
+func resolveSet(ctx context.Context, a *reader, url string, floor engine.Floor) (*engine.Guard, publish.Manifest, error) {
 	at, err := parseDataset(url)
 	if err != nil {
 		return nil, publish.Manifest{}, err
 	}
-	g, err := a.openGuard(ctx, at.bucket)
+	g, err := a.configured.Guard(ctx, at.bucket)
 	if err != nil {
 		return nil, publish.Manifest{}, err
 	}
@@ -103,7 +96,7 @@ func resolveSet(ctx context.Context, a *app, url string, floor engine.Floor) (*e
 	return g, m, err
 }
 
-func publishResolve(ctx context.Context, a *app, url string, floor engine.Floor) error {
+func publishResolve(ctx context.Context, a *reader, url string, floor engine.Floor) error {
 	g, m, err := resolveSet(ctx, a, url, floor)
 	if err != nil {
 		return err
@@ -120,10 +113,10 @@ func publishResolve(ctx context.Context, a *app, url string, floor engine.Floor)
 	return a.answer(newSetJSON("publish-resolve-summary", "resolved", m, nil), "")
 }
 
-func newPublishGetCommand(a *app) *command {
+func (a *reader) publishGetCommand() *command {
 	var floor string
 	o := publish.DownloadOptions{Concurrency: defaultConcurrency}
-	c := a.declare(traits.Command{NeedsExistingStore: true}, &cobra.Command{
+	c := declare(traits.Command{NeedsExistingStore: true}, &cobra.Command{
 		Use:   "get DATASET DIR",
 		Short: "Download the current set",
 		Long: `Get downloads the files of the current set into the directory DIR, and verifies each file
@@ -161,7 +154,7 @@ that has a file or a symbolic link that is not in the set, such as a file of an 
 	return c
 }
 
-func publishGet(ctx context.Context, a *app, url, dir string, floor engine.Floor, o publish.DownloadOptions) error {
+func publishGet(ctx context.Context, a *reader, url, dir string, floor engine.Floor, o publish.DownloadOptions) error {
 	if dir == "" {
 		return usage.Errorf("DIR is empty")
 	}

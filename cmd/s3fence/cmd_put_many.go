@@ -27,7 +27,7 @@ type putFileJSON struct {
 
 // putMany uploads all files under dir with one token and one sequence, since each write is
 // compared only with its own object's record.
-func putMany(ctx context.Context, a *app, dir, dst string, p putFlags) error {
+func putMany(ctx context.Context, a *uploader, dir, dst string, p putFlags) error {
 	at, err := parseLocation(dst)
 	if err != nil {
 		return err
@@ -78,7 +78,7 @@ func putMany(ctx context.Context, a *app, dir, dst string, p putFlags) error {
 		return err
 	}
 	bar := a.terminal.Progress("sending", console.Unknown, console.Bytes)
-	t := newTally(a, "put", at.url, bar)
+	t := newTally(a.reporter, "put", at.url, bar)
 	t.Outcomes = []string{string(engine.Created), string(engine.Replaced), string(engine.AlreadyApplied), string(dirsync.Vanished)}
 	t.Always = 3
 	t.DryRun = p.DryRun
@@ -86,7 +86,7 @@ func putMany(ctx context.Context, a *app, dir, dst string, p putFlags) error {
 	result := func(res dirsync.Result, err error) batch.Result {
 		return uploadResult(a, at.bucket, res, err, p.DryRun)
 	}
-	if t.unsendable(ctx, err, p.failFast, result) || !t.begin(who, err) {
+	if countUnsendable(ctx, t, err, p.failFast, result) || !beginTally(t, who, err) {
 		return t.end()
 	}
 	o := uploadOptions(p, j, bar)
@@ -104,7 +104,7 @@ func putMany(ctx context.Context, a *app, dir, dst string, p putFlags) error {
 
 // walk checks that dir is a directory to upload, and completes the walk that the flags describe. orElse
 // says what to do with a file.
-func (a *app) walk(ctx context.Context, dir string, w dirsync.Walk, own stateFlags, orElse string) (_ dirsync.Walk, err error) {
+func (a *uploader) walk(ctx context.Context, dir string, w dirsync.Walk, own stateFlags, orElse string) (_ dirsync.Walk, err error) {
 	switch fi, err := os.Stat(dir); {
 	case err != nil:
 		return w, fmt.Errorf("read the source: %w", err)
@@ -129,7 +129,7 @@ func uploadOptions(p putFlags, j *state.Journal, bar *console.Progress) *dirsync
 }
 
 // uploadResult returns the result of uploading one file.
-func uploadResult(a *app, bucket string, res dirsync.Result, err error, dryRun bool) batch.Result {
+func uploadResult(a *uploader, bucket string, res dirsync.Result, err error, dryRun bool) batch.Result {
 	w := res.Write
 	if w.URL == "" {
 		w.URL = "s3://" + bucket + "/" + res.Key

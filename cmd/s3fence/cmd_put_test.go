@@ -21,11 +21,11 @@ func TestAnswerNotPrinted(t *testing.T) {
 	}
 	run := func(stdout io.Writer, args ...string) (exit int, stderr string) {
 		var errs bytes.Buffer
-		a := &app{streams: streams{stdin: strings.NewReader(""), stdout: stdout, stderr: &errs}}
+		a := newApp(strings.NewReader(""), stdout, &errs, nil)
 		exit = a.main(t.Context(), append(args, "--local", local))
 		return exit, errs.String()
 	}
-	full := writerFunc(func([]byte) (int, error) {
+	full := writeFunc(func([]byte) (int, error) {
 		return 0, &os.PathError{Op: "write", Path: "/dev/stdout", Err: syscall.ENOSPC}
 	})
 	const says = "write to standard output: no space left on device\n"
@@ -41,17 +41,5 @@ func TestAnswerNotPrinted(t *testing.T) {
 		if exit, stderr := run(full, "put", "-r", "--scope", "s", flag, src, "s3://demo/many"); exit != 1 || stderr != "s3fence: "+says {
 			t.Errorf("%s: exit code %d, said %q", flag, exit, stderr)
 		}
-	}
-}
-
-func TestHTTPDate(t *testing.T) {
-	const want = "Wed, 02 Dec 2026 10:00:00 GMT"
-	for _, s := range []string{want, "2026-12-02T10:00:00Z", "2026-12-02T12:00:00+02:00", "Wednesday, 02-Dec-26 10:00:00 GMT"} {
-		if got, err := httpDate(s); got != want || err != nil {
-			t.Errorf("%s: %q, %v", s, got, err)
-		}
-	}
-	if got, err := httpDate("2026-12-02"); got != "Wed, 02 Dec 2026 00:00:00 GMT" || err != nil {
-		t.Errorf("%q, %v", got, err)
 	}
 }

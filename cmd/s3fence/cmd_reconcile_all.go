@@ -10,6 +10,7 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/scope"
@@ -26,14 +27,14 @@ type reconcileAllJSON struct {
 	Skipped    int64  `json:"skipped"`
 }
 
-func runReconcileAll(ctx context.Context, a *app, o reconcileFlags) error {
+func runReconcileAll(ctx context.Context, a *operator, o reconcileFlags) error {
 	switch {
 	case a.choice.RulesOut("") || len(o.owns) > 0:
 		return usage.Errorf("--all takes neither --scope nor --exclusive: those are for one scope")
 	case !a.choice.Joined.IsZero():
 		return usage.Errorf("this is a run of scope %s, whose writers must be stopped first: reconcile outside the run", a.choice.Joined.Scope())
 	}
-	s, err := a.openAdmin(ctx, "")
+	s, err := a.openAdmin(ctx, "", traits.Repairs)
 	if err == nil && s.Issuer != nil {
 		_, err = s.at.ProvenIssuer(ctx)
 	}
@@ -64,7 +65,7 @@ func runReconcileAll(ctx context.Context, a *app, o reconcileFlags) error {
 			fmt.Fprint(a.stderr, plan.Warnings())
 		}
 		if r.Needed() && !o.dryRun {
-			err = applyRepair(ctx, a, s, r)
+			err = applyRepair(ctx, s, r)
 		}
 		err = skipError(r.Scope, err)
 		j := newReconcileJSON(r, o.dryRun, err)
@@ -91,7 +92,7 @@ func runReconcileAll(ctx context.Context, a *app, o reconcileFlags) error {
 	return sum.end(a, cmp.Or(ctx.Err(), errors.Join(unlisted, err)))
 }
 
-func planRepairs(ctx context.Context, a *app, s adminSite, o reconcileFlags) ([]*scope.Repair, error) {
+func planRepairs(ctx context.Context, a *operator, s adminSite, o reconcileFlags) ([]*scope.Repair, error) {
 	opts, err := o.options(a, s.at, "")
 	if err != nil {
 		return nil, err
@@ -130,7 +131,7 @@ func skipError(name string, err error) error {
 	return err
 }
 
-func (j reconcileAllJSON) end(a *app, err error) error {
+func (j reconcileAllJSON) end(a *operator, err error) error {
 	j.Outcome = "nothing-to-do"
 	if j.Reconciled > 0 {
 		j.Outcome = "reconciled"

@@ -17,11 +17,11 @@ import (
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
-func newRmCommand(a *app) *command {
+func (a *uploader) rmCommand() *command {
 	var o engine.DeleteOptions
 	var m manyFlags
 	var wait waitFlags
-	c := a.declare(traits.Command{Deletes: true, Destination: traits.Argument(0), Scope: traits.TakesToken}, &cobra.Command{
+	c := declare(traits.Command{Deletes: true, Destination: traits.Argument(0), Scope: traits.TakesToken}, &cobra.Command{
 		Use:   "rm URL",
 		Short: "Delete objects, using a fencing token",
 		Long: `Rm deletes the object at URL, unless a newer owner has taken over. In an exclusive scope,
@@ -123,7 +123,7 @@ func checkNoPattern(ctx context.Context, g *engine.Guard, at location) error {
 }
 
 // checkNothingRemains fails if a recursive delete has missed hidden objects, or could not list its prefix.
-func checkNothingRemains(ctx context.Context, a *app, r *hidden.Removal, at location, dryRun bool) error {
+func checkNothingRemains(ctx context.Context, a *uploader, r *hidden.Removal, at location, dryRun bool) error {
 	if !a.storeMayHide(ctx, at.bucket) {
 		return nil
 	}

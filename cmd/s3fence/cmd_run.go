@@ -41,9 +41,9 @@ type runFlags struct {
 	hostFlags
 }
 
-func newRunCommand(a *app) *command {
+func (a *jobHost) runCommand() *command {
 	var r runFlags
-	c := a.declare(traits.Command{Hosts: traits.Child, Scope: traits.TakesToken}, &cobra.Command{
+	c := declare(traits.Command{Hosts: traits.Child, Scope: traits.TakesToken}, &cobra.Command{
 		DisableFlagsInUseLine: true, // flags after CMD would be its own
 
 		Use:   "run URL [FLAGS] -- CMD ARG...",
@@ -76,7 +76,7 @@ s3fence, and with 22 if a write was refused. See docs/run.md and docs/reference/
 			return nil
 		},
 	})
-	c.host = &r.hostFlags
+	a.drive(c, &r.hostFlags)
 	f := c.Flags()
 	f.SetInterspersed(false) // what follows CMD is CMD's
 	f.DurationVar(&r.ttl, "ttl", issuer.DefaultLeaseTTL, "how long the lease remains valid after its last heartbeat")
@@ -102,7 +102,7 @@ s3fence, and with 22 if a write was refused. See docs/run.md and docs/reference/
 // errZeroTTL refuses a --ttl that the library would replace with its default.
 var errZeroTTL = usage.Errorf("--ttl 0 is not between %v and %v", issuer.MinLeaseTTL, issuer.MaxLeaseTTL)
 
-func runJob(ctx context.Context, a *app, args []string, f runFlags) error {
+func runJob(ctx context.Context, a *jobHost, args []string, f runFlags) error {
 	switch {
 	case f.grace < 0:
 		return usage.Errorf("--grace %v is negative", f.grace)
@@ -169,15 +169,6 @@ func runJob(ctx context.Context, a *app, args []string, f runFlags) error {
 	}
 	if a.json {
 		err = errors.Join(a.answer(j, ""), err)
-	}
-	return err
-}
-
-// fromRun sets the sequence to the next one of the surrounding run, unless a flag
-// sets it.
-func (a *app) fromRun(c *cobra.Command, sequence *int64) (err error) {
-	if !c.Flags().Changed("sequence") {
-		*sequence, err = openSequence(c.Context(), a)
 	}
 	return err
 }

@@ -50,9 +50,9 @@ type serveFlags struct {
 	gatewayFlags
 }
 
-func newServeCommand(a *app) *command {
+func (a *jobHost) serveCommand() *command {
 	var f serveFlags
-	c := a.declare(traits.Command{Hosts: traits.Clients, Scope: traits.TakesToken}, &cobra.Command{
+	c := declare(traits.Command{Hosts: traits.Clients, Scope: traits.TakesToken}, &cobra.Command{
 		Use:   "serve [URL...]",
 		Short: "Run a local S3 gateway that guards other programs' writes",
 		Long: `Serve runs a gateway: a local S3 endpoint that adds a fencing token to every write under
@@ -107,7 +107,7 @@ period to finish.`,
   s3fence serve --local ./demo --credentials-file ./demo-credentials s3://demo/nightly/`,
 		RunE: func(c *cobra.Command, args []string) error { return runServe(c.Context(), a, args, f) },
 	})
-	c.host = &f.hostFlags
+	a.drive(c, &f.hostFlags)
 	c.scopeArgument = func(args []string) string {
 		if len(args) != 1 {
 			return ""
@@ -160,10 +160,10 @@ type server struct {
 // catchSignals is replaced by a test on the fake clock, where no signal can be caught.
 var catchSignals = supervise.Interruptible
 
-func runServe(ctx context.Context, a *app, urls []string, f serveFlags) error {
+func runServe(ctx context.Context, a *jobHost, urls []string, f serveFlags) error {
 	s, err := newServer(ctx, a, urls, f)
 	if err != nil {
-		return a.attachedStartError(err)
+		return a.StartError(err)
 	}
 	defer func() { disown(ctx, a, s.owns) }()
 	defer s.releasing.Wait()
@@ -174,7 +174,7 @@ func runServe(ctx context.Context, a *app, urls []string, f serveFlags) error {
 	if err != nil {
 		a.phases.end(false)
 		s.Close(ctx, 0)
-		return a.attachedStartError(err)
+		return a.StartError(err)
 	}
 	first := s.owns[0]
 	j := serveJSON{Op: "serve", Endpoint: s.URL, Scope: first.Scope, Token: first.Token.Number(), failure: failure{Outcome: "ready"}}
@@ -184,7 +184,7 @@ func runServe(ctx context.Context, a *app, urls []string, f serveFlags) error {
 	fencedOut := s.fencedOut()
 	if fencedOut != nil {
 		a.report(fencedOut)
-		fencedOut = reportedError{fencedOut}
+		fencedOut = reported(fencedOut)
 		j.failure = newFailure(fencedOut)
 		text += ", refusing every write"
 	}
@@ -228,13 +228,13 @@ func runServe(ctx context.Context, a *app, urls []string, f serveFlags) error {
 	}
 	if err != nil && f.attached {
 		j.Hints = a.report(err)
-		err = reportedError{err}
+		err = reported(err)
 	}
 	return a.sayEnd(j, "served "+j.Guarded.String(), err)
 }
 
 // newServer checks the command line and opens the buckets. It takes no token.
-func newServer(ctx context.Context, a *app, urls []string, f serveFlags) (_ *server, err error) {
+func newServer(ctx context.Context, a *jobHost, urls []string, f serveFlags) (_ *server, err error) {
 	if f.timeout < 0 {
 		return nil, usage.Errorf("--timeout %v is negative", f.timeout)
 	}
@@ -332,7 +332,7 @@ func (s *server) planTakeOver(ctx context.Context) error {
 
 // startServer listens, takes the tokens, claims the scopes and creates the gateway. In an exclusive
 // scope it returns when no request of a previous owner can still be applied.
-func startServer(ctx context.Context, a *app, s *server) (err error) {
+func startServer(ctx context.Context, a *jobHost, s *server) (err error) {
 	first := s.owns[0]
 	if first.Hold == nil { // a standby may want the port of the owner that it waits for
 		if err := s.listen(ctx); err != nil {
@@ -402,7 +402,7 @@ func (s *server) listen(ctx context.Context) error {
 }
 
 // serveUntilDone blocks until serve must stop, and then shuts it down.
-func serveUntilDone(ctx context.Context, a *app, s *server) (err error) {
+func serveUntilDone(ctx context.Context, a *jobHost, s *server) (err error) {
 	own := s.owns[0]
 	f := s.flags
 	select {

@@ -42,8 +42,8 @@ type statJSON struct {
 	report.Exclusive
 }
 
-func newStatCommand(a *app) *command {
-	return a.declare(traits.Command{NeedsExistingStore: true}, &cobra.Command{
+func (a *reader) statCommand(sc *scopes) *command {
+	return declare(traits.Command{NeedsExistingStore: true}, &cobra.Command{
 		Use:   "stat URL",
 		Short: "Show an object's fencing token, writer and headers",
 		Long: `Stat shows an object's headers and its fence record, the metadata that says which token
@@ -61,11 +61,11 @@ writer's requests expire), and any wait for those requests.`,
   # 2. print only the token's number
   s3fence stat --json s3://bucket/reports/today.csv | jq .token`,
 		Args: nargs("URL"),
-		RunE: func(c *cobra.Command, args []string) error { return runStat(c.Context(), a, args[0]) },
+		RunE: func(c *cobra.Command, args []string) error { return runStat(c.Context(), a, sc, args[0]) },
 	})
 }
 
-func runStat(ctx context.Context, a *app, url string) error {
+func runStat(ctx context.Context, a *reader, sc *scopes, url string) error {
 	g, at, err := a.openObject(ctx, url)
 	if err != nil {
 		return err
@@ -92,7 +92,7 @@ func runStat(ctx context.Context, a *app, url string) error {
 		}
 		return a.sayEnd(j, "", err)
 	}
-	by := findOwner(ctx, a, g, at.bucket, *info.Record)
+	by := sc.findOwner(ctx, g, at.bucket, *info.Record)
 	j.Owner = report.NewOwner(by)
 	return a.answer(j, j.text(by))
 }
@@ -177,4 +177,26 @@ func (j statJSON) text(by *engine.Owner) string {
 	j.Rows(row)
 	_ = w.Flush() // a strings.Builder never fails
 	return strings.TrimRight(b.String(), "\n")
+}
+
+// fillInOwner puts the owner's number into info if the object is an exclusive scope's fence. The number
+// in the fence's own record only serves to fence out older releases. fillInOwner returns the fence, or
+// nil for any other object.
+func fillInOwner(ctx context.Context, g *engine.Guard, info *engine.Info) (*engine.ExclusiveScope, error) {
+	r := info.Record
+	if r == nil || !engine.IsExclusiveFence(info.Metadata) {
+		return nil, nil
+	}
+	root, ok := strings.CutSuffix(info.Key, engine.ScopeFenceKey("", r.Scope))
+	if !ok { // a copy of a fence
+		return nil, nil
+	}
+	f, err := engine.New(g.Store(), nil).ExclusiveScope(ctx, g.Store().URL(root), r.Scope) // whatever --root says
+	if err != nil {
+		return nil, err
+	}
+	owner := *r
+	owner.Number = f.Number
+	info.Record = &owner
+	return f, nil
 }

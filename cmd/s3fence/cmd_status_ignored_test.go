@@ -10,11 +10,8 @@ func TestStatusPrefersItsURLToTheVariable(t *testing.T) {
 		run := func(scope, line string) string {
 			var out strings.Builder
 			env := map[string]string{"S3FENCE_LOCAL": l.dir, "S3FENCE_SCOPE": scope}
-			a := &app{
-				streams:  streams{stdin: strings.NewReader(""), stdout: &out, stderr: &out},
-				settings: settings{getenv: func(name string) string { return env[name] }},
-				local:    l.local,
-			}
+			a := newApp(strings.NewReader(""), &out, &out, func(name string) string { return env[name] })
+			a.local = l.local
 			if code := a.main(l.Context(), strings.Fields(line)); code != 0 {
 				l.Fatalf("s3fence %s: exit %d\n%s", line, code, &out)
 			}

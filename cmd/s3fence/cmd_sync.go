@@ -32,10 +32,10 @@ type syncFlags struct {
 	maxDelete int
 }
 
-func newSyncCommand(a *app) *command {
+func (a *uploader) syncCommand() *command {
 	p := syncFlags{putFlags: putFlags{manyFlags: manyFlags{recursive: true}}}
 	var metadata, tags pairsFlag
-	c := a.declare(traits.Command{Writes: true, Destination: traits.Argument(1), Shape: traits.Mirror, Scope: traits.TakesToken}, &cobra.Command{
+	c := declare(traits.Command{Writes: true, Destination: traits.Argument(1), Shape: traits.Mirror, Scope: traits.TakesToken}, &cobra.Command{
 		Use:   "sync SRC DST",
 		Short: "Mirror a directory to a prefix using one token, or a prefix to a directory",
 		Long: `Sync makes DST match SRC. One of them must be a local directory, and the other
@@ -175,7 +175,7 @@ func flagNames(f *pflag.FlagSet) (names []string) {
 
 // openMirror opens --state and its cache for this directory and bucket. The caller must call done
 // before the command ends.
-func openMirror(ctx context.Context, a *app, bucket, dir string, p *syncFlags) (done func(), err error) {
+func openMirror(ctx context.Context, a *uploader, bucket, dir string, p *syncFlags) (done func(), err error) {
 	done = func() {}
 	if _, err := a.openState(p.stateFlags, p.DryRun); err != nil || a.remembered == nil {
 		return done, err
@@ -203,7 +203,7 @@ func openMirror(ctx context.Context, a *app, bucket, dir string, p *syncFlags) (
 	}, nil
 }
 
-func syncUp(ctx context.Context, a *app, dir, dst string, p syncFlags) error {
+func syncUp(ctx context.Context, a *uploader, dir, dst string, p syncFlags) error {
 	at, err := parseLocation(dst)
 	if err != nil {
 		return err
@@ -254,7 +254,7 @@ func syncUp(ctx context.Context, a *app, dir, dst string, p syncFlags) error {
 	}
 	var stayed kept
 	defer func() { a.hintSync(t.Worst(), &stayed, who.tok, at.folder().url) }() // after the summary
-	if t.unsendable(ctx, err, p.failFast, result) || !t.begin(who, err) {
+	if countUnsendable(ctx, t, err, p.failFast, result) || !beginTally(t, who, err) {
 		return t.end()
 	}
 	if !p.DryRun {
@@ -276,7 +276,7 @@ func syncUp(ctx context.Context, a *app, dir, dst string, p syncFlags) error {
 	return t.end()
 }
 
-func syncDown(ctx context.Context, a *app, src, dir string, p syncFlags) error {
+func syncDown(ctx context.Context, a *uploader, src, dir string, p syncFlags) error {
 	at, err := parseLocation(src)
 	if err != nil {
 		return err
@@ -305,7 +305,7 @@ func syncDown(ctx context.Context, a *app, src, dir string, p syncFlags) error {
 	}
 	bar := a.terminal.Progress("fetching", console.Unknown, console.Bytes)
 	t := syncTally(a, src, bar, p)
-	t.Outcomes = []string{fetched, string(dirsync.Unchanged), string(engine.Removed), string(dirsync.Kept)}
+	t.Outcomes = []string{string(dirsync.Fetched), string(dirsync.Unchanged), string(engine.Removed), string(dirsync.Kept)}
 	o := &dirsync.SyncDownOptions{SyncOptions: p.SyncOptions, Leave: own}
 	o.Rules = p.Rules
 	o.Concurrency = p.concurrency
@@ -330,8 +330,8 @@ func syncDown(ctx context.Context, a *app, src, dir string, p syncFlags) error {
 }
 
 // syncTally starts the tally for a sync.
-func syncTally(a *app, url string, bar *console.Progress, p syncFlags) *tally {
-	t := newTally(a, "sync", url, bar)
+func syncTally(a *uploader, url string, bar *console.Progress, p syncFlags) *tally {
+	t := newTally(a.reporter, "sync", url, bar)
 	t.Always = 4
 	t.DryRun = p.DryRun
 	t.Sizes = true
@@ -354,7 +354,7 @@ type syncJSON struct {
 }
 
 // sentUp returns the result of uploading a file or deleting an object.
-func sentUp(a *app, bucket string, res dirsync.Result, err error, dryRun bool) batch.Result {
+func sentUp(a *uploader, bucket string, res dirsync.Result, err error, dryRun bool) batch.Result {
 	switch res.Outcome {
 	case dirsync.Unchanged:
 		return batch.Result{Outcome: string(res.Outcome)}
@@ -375,7 +375,7 @@ func sentUp(a *app, bucket string, res dirsync.Result, err error, dryRun bool) b
 }
 
 // sentDown returns the result of downloading an object or deleting a file.
-func sentDown(ctx context.Context, a *app, bucket string, res dirsync.Result, err error, dryRun bool) batch.Result {
+func sentDown(ctx context.Context, a *uploader, bucket string, res dirsync.Result, err error, dryRun bool) batch.Result {
 	j := syncJSON{Op: "sync", DryRun: dryRun, File: res.File}
 	switch {
 	case res.Outcome == dirsync.Unchanged:
@@ -389,7 +389,7 @@ func sentDown(ctx context.Context, a *app, bucket string, res dirsync.Result, er
 		j.Outcome = string(res.Outcome)
 		return batch.Result{JSON: j, Outcome: j.Outcome, Text: batch.OutcomeText(j.Outcome, dryRun) + " " + console.Printable(res.File)}
 	}
-	e := downloadResult(ctx, a, bucket, res, err, dryRun)
+	e := downloadResult(ctx, a.log, bucket, res, err, dryRun)
 	get := e.JSON.(getJSON)
 	get.Op = "sync"
 	e.JSON = get

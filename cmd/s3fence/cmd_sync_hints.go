@@ -38,7 +38,7 @@ func (k *kept) add(res dirsync.Result) {
 }
 
 // hintSync prints the hints for an upward sync with tok that has ended with err.
-func (a *app) hintSync(err error, k *kept, tok engine.Token, folder string) {
+func (a *uploader) hintSync(err error, k *kept, tok engine.Token, folder string) {
 	if errors.Is(err, dirsync.ErrNotClaimed) {
 		for _, line := range a.invocation("").NotClaimed() {
 			a.printHint(line)

@@ -31,8 +31,8 @@ func newTokenJSON(op string, t engine.Token) tokenJSON {
 	}
 }
 
-func newTokenCommand(a *app) *command {
-	c := a.declare(traits.Command{}, &cobra.Command{
+func (a *operator) tokenCommand() *command {
+	c := declare(traits.Command{}, &cobra.Command{
 		Use:   "token",
 		Short: "Issue or inspect a fencing token, or repair a counter",
 		Long: `A fencing token belongs to one scope, and has a higher number than every token issued for
@@ -45,7 +45,7 @@ writes of jobs that started earlier.`,
 		Args: onlySubcommands,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	})
-	c.add("", a.declare(traits.Command{Scope: traits.TakesToken, IssuesToken: true}, &cobra.Command{
+	c.add("", declare(traits.Command{Scope: traits.TakesToken, IssuesToken: true}, &cobra.Command{
 		Use:   "issue",
 		Short: "Issue a new token for --scope and print it",
 		Long: `Issue prints a token with the next number from the counter of --scope. If the scope is
@@ -70,7 +70,7 @@ the counter was rolled back.`,
   s3fence token issue --scope nightly/logs`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return tokenIssue(c.Context(), a) },
-	}), a.declare(traits.Command{}, &cobra.Command{
+	}), declare(traits.Command{}, &cobra.Command{
 		Use:   "show TOKEN",
 		Short: "Print the number, scope and issuer of a token",
 		Long: `Show validates a token, given directly or as @FILE, and prints its number, scope and
@@ -89,11 +89,11 @@ issuer.`,
 			}
 			return a.answer(newTokenJSON("token-show", t), text)
 		},
-	}), newReconcileCommand(a))
+	}), a.reconcileCommand())
 	return c
 }
 
-func tokenIssue(ctx context.Context, a *app) error {
+func tokenIssue(ctx context.Context, a *operator) error {
 	scope, err := a.choice.NeedScope()
 	if err != nil {
 		return err

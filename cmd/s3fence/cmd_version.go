@@ -77,8 +77,8 @@ func (v versionJSON) text() string {
 	return s + fmt.Sprintf("\n%s %s", v.Go, v.Platform)
 }
 
-func newVersionCommand(a *app) *command {
-	return a.declare(traits.Command{}, &cobra.Command{
+func versionCommand(out *streams) *command {
+	return declare(traits.Command{}, &cobra.Command{
 		Use:   "version",
 		Short: "Print the version, the revision it was built from, and the platform",
 		Long: `Version prints the version, the revision of the source and whether it was modified,
@@ -92,7 +92,7 @@ module instead of a checkout, has no revision.`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			v := buildVersion()
-			return a.answer(v, v.text())
+			return out.answer(v, v.text())
 		},
 	})
 }

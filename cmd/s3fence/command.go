@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"strings"
 	"time"
 
@@ -19,39 +20,54 @@ type command struct {
 	// checkFirst refuses a call before anything opens the store, which would create a store for a mistyped
 	// --local. It may be nil.
 	checkFirst func(args []string) error
-	// object returns the one object that the call writes, if the arguments name a valid one. It may be nil.
-	object func(args []string) (at location, ok bool)
+	// beforeLookup starts the requests that can run concurrently with the lookup of the scope. It may be nil.
+	beforeLookup func(context.Context)
+	host         commandHost // nil except for run and serve
 
 	// These point to the values of the command's own flags, or to zeros if it lacks the flag.
 	dryRun, noWait *bool
-	timeout        *time.Duration // that of run and serve is in host
+	attached, file *bool
+	timeout        *time.Duration // run and serve handle theirs
 	sse, sseKey    *string
 	writeID        *engine.WriteID
-	host           *hostFlags
+
+	subcommands []*command
+}
+
+// A commandHost is a command that guards the writes of other programs. The start-up and the exit call these methods.
+type commandHost interface {
+	// QueueOutput replaces the output's streams with ones that never block.
+	QueueOutput()
+	// Begin starts the command's clocks, before any request is sent.
+	Begin()
+	// StartError adds what the host knows to an error that keeps it from starting.
+	StartError(error) error
+	// FenceRead notes that the store has returned the scope's fence.
+	FenceRead()
+	// FlushOutput waits for the readers of the output, and returns the exit code that replaces code.
+	FlushOutput(ctx context.Context, code int) int
 }
 
 // declare returns c in the form in which it can be registered.
-func (a *app) declare(t traits.Command, c *cobra.Command) *command {
-	a.commands[c] = &command{
-		Command: c, traits: t, dryRun: new(bool), noWait: new(bool), sse: new(string), sseKey: new(string),
-		writeID: new(engine.WriteID), timeout: new(time.Duration), host: new(hostFlags),
-	}
-	return a.commands[c]
-}
-
-// choose makes c the command that runs. Cobra's own commands, such as help, have no traits.
-func (a *app) choose(c *cobra.Command) {
-	if a.cmd = a.commands[c]; a.cmd == nil {
-		a.cmd = a.declare(traits.Command{}, c)
+func declare(t traits.Command, c *cobra.Command) *command {
+	return &command{
+		Command: c, traits: t, dryRun: new(bool), noWait: new(bool), attached: new(bool), file: new(bool),
+		timeout: new(time.Duration), sse: new(string), sseKey: new(string), writeID: new(engine.WriteID),
 	}
 }
 
-// traitsOf returns the traits that c has declared. Cobra's own commands have none.
-func (a *app) traitsOf(c *cobra.Command) traits.Command {
-	if declared := a.commands[c]; declared != nil {
-		return declared.traits
+// declared returns the command of target, which is c or below it. Cobra's own commands, such as help, have no traits.
+func (c *command) declared(target *cobra.Command) *command {
+	if target.HasParent() {
+		for _, sub := range c.declared(target.Parent()).subcommands {
+			if sub.Command == target {
+				return sub
+			}
+		}
+	} else if target == c.Command {
+		return c
 	}
-	return traits.Command{}
+	return declare(traits.Command{}, target)
 }
 
 // add registers subcommands. The help lists them under title, unless that is empty.
@@ -63,7 +79,27 @@ func (c *command) add(title string, subcommands ...*command) {
 		sub.GroupID = title
 		c.AddCommand(sub.Command)
 	}
+	c.subcommands = append(c.subcommands, subcommands...)
 }
 
 // commandName is for messages and JSON. Nothing else may depend on a command's name.
 func commandName(c *cobra.Command) string { return strings.TrimPrefix(c.CommandPath(), "s3fence ") }
+
+// everydayAnnotation marks the flags that a long help page lists first.
+const everydayAnnotation = "everyday"
+
+// everydayFlags makes the help list these flags first, and the command's other flags under their own heading.
+func (c *command) everydayFlags(names ...string) {
+	for _, name := range names {
+		if err := c.Flags().SetAnnotation(name, everydayAnnotation, nil); err != nil {
+			panic(err) // the caller has just added the flag
+		}
+	}
+}
+
+// startEarly calls beforeLookup, if the command has one.
+func (c *command) startEarly(ctx context.Context) {
+	if c.beforeLookup != nil {
+		c.beforeLookup(ctx)
+	}
+}

@@ -18,15 +18,15 @@ import (
 )
 
 // call runs a command line with only these variables. It also registers the command of second as "twin".
-func call(t *testing.T, env map[string]string, second func(*app) *command, args ...string) (code int, output string) {
+func call(t *testing.T, env map[string]string, second func(*uploader) *command, args ...string) (code int, output string) {
 	var out strings.Builder
-	a := &app{streams: streams{stdin: strings.NewReader(""), stdout: &out, stderr: &out}}
+	a := newApp(strings.NewReader(""), &out, &out, nil)
 	a.getenv = func(name string) string { return env[name] }
 	root := newRootCommand(a)
 	if second != nil {
-		c := second(a)
+		c := second(newUploader(a.settings, a.streams, a.oneCall, a.stores, a.scopes, a.reporter))
 		c.Use = "twin"
-		a.commands[root].add("", c)
+		a.root.add("", c)
 	}
 	code = a.execute(t.Context(), root, args)
 	return code, out.String()
@@ -46,16 +46,16 @@ func TestWritingCommandsUnderASecondName(t *testing.T) {
 	}
 	hintLine := regexp.MustCompile(`(?m)^s3fence: hint: .*`)
 	for name, tt := range map[string]struct {
-		make func(*app) *command
+		make func(*uploader) *command
 		args []string
 	}{
-		"put":     {newPutCommand, []string{file, object}},
-		"rm":      {newRmCommand, []string{object}},
-		"cp":      {newCpCommand, []string{object, folder + "b"}},
-		"mv":      {newMvCommand, []string{object, folder + "b"}},
-		"sync":    {newSyncCommand, []string{"--checksum", source, folder + "mirror/"}},
-		"adopt":   {newAdoptCommand, []string{object}},
-		"publish": {newPublishCommand, []string{source, folder + "set"}},
+		"put":     {(*uploader).putCommand, []string{file, object}},
+		"rm":      {(*uploader).rmCommand, []string{object}},
+		"cp":      {(*uploader).cpCommand, []string{object, folder + "b"}},
+		"mv":      {(*uploader).mvCommand, []string{object, folder + "b"}},
+		"sync":    {(*uploader).syncCommand, []string{"--checksum", source, folder + "mirror/"}},
+		"adopt":   {(*uploader).adoptCommand, []string{object}},
+		"publish": {(*uploader).publishCommand, []string{source, folder + "set"}},
 	} {
 		// play calls the command as word in four situations, on a store of its own.
 		play := func(t *testing.T, word string) (all []outcome) {
@@ -130,8 +130,8 @@ func TestNewLocalFolder(t *testing.T) {
 }
 
 func TestHintsKnowAWriteByItsTraits(t *testing.T) {
-	withoutFlags := func(a *app) *command {
-		return a.declare(traits.Command{Writes: true, Destination: traits.Argument(1)}, &cobra.Command{
+	withoutFlags := func(*uploader) *command {
+		return declare(traits.Command{Writes: true, Destination: traits.Argument(1)}, &cobra.Command{
 			RunE: func(*cobra.Command, []string) error {
 				return &engine.Refusal{Reason: engine.ErrStoreUnsafe, Cures: []engine.Cure{{Kind: engine.CureVouch}}}
 			},

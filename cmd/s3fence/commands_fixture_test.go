@@ -9,7 +9,7 @@ import (
 
 // newRoot returns the command tree that a run uses.
 func newRoot() *cobra.Command {
-	a := &app{streams: streams{stdout: io.Discard, stderr: io.Discard}, settings: settings{getenv: func(string) string { return "" }}}
+	a := newApp(nil, io.Discard, io.Discard, nil)
 	return newRootCommand(a)
 }
 
@@ -36,3 +36,8 @@ func roffText(page string) string {
 	plain := strings.NewReplacer(`\fB`, "", `\fI`, "", `\fR`, "", `\fP`, "", `\fC`, "", `\-`, "-", `\&`, "", `\(aq`, "'", `\[aq]`, "'", `\(rs`, `\`, `\e`, `\`, `\\`, `\`).Replace(strings.Join(lines, " "))
 	return strings.Join(strings.Fields(plain), " ")
 }
+
+// A writeFunc is an io.Writer.
+type writeFunc func([]byte) (int, error)
+
+func (f writeFunc) Write(p []byte) (int, error) { return f(p) }

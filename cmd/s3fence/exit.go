@@ -7,14 +7,11 @@ import (
 	"net"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/connect"
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/localio"
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
 // exitCodes is the table of all exit codes. The first match wins. Scripts depend on it.
@@ -146,48 +143,17 @@ func refused(err error) bool {
 	return r
 }
 
-// failure is the part of every command's JSON that says how it failed.
-type failure struct {
-	Outcome string `json:"outcome"` // refused, failed or interrupted; each command has its own words for success
-	Reason  string `json:"reason,omitempty"`
-	Error   string `json:"error,omitempty"`
-	// Owner is the newer owner that made the token stale.
-	Owner *report.Owner `json:"owner,omitempty"`
-	// Hints are set only by an attached serve, whose program shows them.
-	Hints []string `json:"hints,omitempty"`
-}
+// exitInterrupted is the exit code that shells report for a program killed by SIGINT.
+const exitInterrupted = 128 + 2
 
-func newFailure(err error) failure {
-	reason, _, isRefusal := outcomeOf(err)
-	f := failure{Outcome: "failed", Reason: reason, Error: console.OneLine(sdkerr.Brief(err).Error()), Owner: newerOwner(err)}
-	switch {
-	case isRefusal:
-		f.Outcome = "refused"
-	case errors.As(err, new(*engine.WaitError)):
-		f.Outcome = "interrupted"
-	}
-	return f
-}
+// errViolation ends an audit that found a violation.
+var errViolation = errors.New("violation")
 
-// failureJSON is the JSON of a command that failed before it did anything.
-type failureJSON struct {
-	Op string `json:"op"`
-	failure
-}
+// withExitCode returns err with an exit code of its own.
+func withExitCode(err error, code int) error { return &exitError{err, code} }
 
-// fenceJSON is the part of a command's JSON that shows a fence record.
-type fenceJSON struct {
-	Token    int64  `json:"token,omitempty"`
-	Number   string `json:"number,omitempty"`
-	Sequence int64  `json:"sequence,omitempty"`
-	Scope    string `json:"scope,omitempty"`
-	Issuer   string `json:"issuer,omitempty"`
-	WriteID  string `json:"write_id,omitempty"`
-}
+// reported marks an error that is already on standard error.
+func reported(err error) error { return reportedError{err} }
 
-func newFenceJSON(r *engine.Record) fenceJSON {
-	if r == nil || r.Number == 0 {
-		return fenceJSON{}
-	}
-	return fenceJSON{r.Number, report.Number(r.Issuer, r.Number), r.Sequence, r.Scope, r.Issuer.String(), r.WriteID.String()}
-}
+// isReported reports whether err has the mark of [reported].
+func isReported(err error) bool { return errors.As(err, new(reportedError)) }

@@ -2,14 +2,14 @@ package main
 
 import (
 	"fmt"
-	"net/http"
-	"strconv"
 	"strings"
+	"time"
 
 	humanize "github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
 )
@@ -37,20 +37,6 @@ func (p *parsed[T]) String() string { return p.text }
 
 // Type implements pflag.Value.
 func (p *parsed[T]) Type() string { return p.kind }
-
-// httpDate returns a date in HTTP format, because readers treat any other value as a date
-// in the past. The AWS CLI accepts ISO 8601. 0 is common for "now".
-func httpDate(s string) (string, error) {
-	s = usage.Trim(s)
-	if t, err := http.ParseTime(s); err == nil {
-		return t.UTC().Format(http.TimeFormat), nil
-	}
-	if s == "" || s == "0" {
-		return s, nil
-	}
-	t, err := usage.ParseTime(s)
-	return t.Format(http.TimeFormat), err
-}
 
 // eachFlag visits the flags of c and its subcommands, each with a command that has it.
 func eachFlag(c *cobra.Command, visit func(*cobra.Command, *pflag.Flag)) {
@@ -96,16 +82,6 @@ func (c *command) writeIDFlag(id *engine.WriteID) {
 		}
 		return id, err
 	}}, "write-id", "idempotency key for this write (32 `hex` digits); a retry with the same id is not applied twice")
-}
-
-func sequenceFlag(f *pflag.FlagSet, n *int64) {
-	f.Var(&parsed[int64]{value: n, kind: "int", text: "1", parse: func(s string) (int64, error) {
-		n, err := strconv.ParseInt(s, 10, 64)
-		if err != nil || n < 1 || n > engine.MaxSequence {
-			return 0, fmt.Errorf("writes are numbered from 1 to %d", int64(engine.MaxSequence))
-		}
-		return n, nil
-	}}, "sequence", "sequence number of this write; increase it to write the same key again with the same token")
 }
 
 func (c *command) dryRunFlag(dry *bool) {
@@ -193,4 +169,34 @@ func partSizeFlag(f *pflag.FlagSet, n *int64, least uint64, help, byDefault stri
 		}
 		return int64(n), nil
 	}}, "part-size", fmt.Sprintf("%s, %s (default %s)", help, limits, byDefault))
+}
+
+// adaptiveConcurrency gives --concurrency its usage in a command that leaves the default to package
+// transfer.
+func adaptiveConcurrency(f *pflag.FlagSet, usage string) {
+	flag := f.Lookup("concurrency")
+	flag.Usage = fmt.Sprintf("%s (default: %d, up to %d if they are small, fewer if the store throttles)", usage, pool.Start, pool.Most)
+	flag.DefValue = "0" // which the help does not show
+}
+
+// givenConcurrency returns the value of --concurrency, or 0 if it was not given.
+func (m manyFlags) givenConcurrency(f *pflag.FlagSet) int {
+	if f.Changed("concurrency") {
+		return m.concurrency
+	}
+	return 0
+}
+
+// waitFlags limit the waits of a command.
+type waitFlags struct {
+	noWait  bool
+	timeout time.Duration
+}
+
+// add adds --no-wait and --timeout.
+func (w *waitFlags) add(c *command) {
+	c.noWait = &w.noWait
+	c.timeout = &w.timeout
+	c.Flags().BoolVar(&w.noWait, "no-wait", false, "instead of waiting for older requests to expire, refuse the write and print when it will be possible")
+	c.Flags().DurationVar(&w.timeout, "timeout", 0, "stop after this long, including any waits, as if interrupted by Ctrl-C (default: no limit)")
 }

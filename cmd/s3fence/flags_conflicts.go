@@ -1,14 +1,21 @@
 package main
 
-// This file refuses the arguments that would be ignored, or would select something that the user did not mean.
-
 import (
+	"cmp"
+	"fmt"
+	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/spf13/pflag"
 
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
+	"github.com/s3fence/s3fence/internal/base/redact"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/site"
+	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // mayBeEmpty lists the flags for which an empty value selects nothing else: it is no header, or the start of a
@@ -43,22 +50,58 @@ func (g *globalFlags) checkNoneReplaced() error {
 	return nil
 }
 
-// refuseCarriageReturn refuses a destination that ends in a carriage return, as the lines of a script from Windows do. An
-// existing object with such a key can still be read and deleted.
-func (a *app) refuseCarriageReturn() error {
-	t := a.cmd.traits
-	args := a.operands()
-	recursive, _ := a.cmd.Flags().GetBool("recursive") // a missing flag is false
-	absent, _ := a.cmd.Flags().GetBool("absent")
-	var dst string
-	switch {
-	case t.Writes, t.Deletes && (recursive || absent):
-		dst = t.Destination(args)
-	case len(args) == 2 && t.Hosts == 0: // a download
-		dst = args[1]
+// anyURLFlags take an endpoint, a key, a pattern or a text to store, so their values may have a user or a query.
+var anyURLFlags = []string{
+	"endpoint-url", "dynamodb-endpoint-url", "start-after", "include", "exclude",
+	"owner", "metadata", "tags", "website-redirect", "content-disposition",
+}
+
+// checkNoSecret refuses an argument or a setting that has a URL with credentials or a query.
+func checkNoSecret(flag, text string) error {
+	if shown := redact.Argument(text); shown != text && !slices.Contains(anyURLFlags, flag) {
+		return usage.Errorf("%s: %w", shown, s3text.ErrCredentials)
 	}
-	if strings.HasSuffix(dst, "\r") {
-		return usage.Errorf("the destination %q ends in a carriage return: save the script with Unix line ends", dst)
+	return nil
+}
+
+// account matches an AWS account ID.
+var account = regexp.MustCompile(`^[0-9]{12}$`)
+
+// checkSettings refuses settings that no command can use.
+func (set *settings) checkSettings(c *command) (err error) {
+	g := &set.given
+	for _, s := range g.texts {
+		if v, ok := strings.CutPrefix(s.value, "--"); ok && s.fromFlag && c.Flags().Lookup(v) != nil {
+			return usage.Errorf("--%s has no value before --%s: is its variable set?", s.flag, v)
+		}
+		if err := checkNoSecret(s.flag, s.value); err != nil {
+			return fmt.Errorf("the %s %w", s.flag, err)
+		}
+	}
+	if err := cmp.Or(checkNoneEmpty(c.Flags()), g.checkNoneReplaced()); err != nil {
+		return err
+	}
+	set.headers, err = site.WriteHeaders(g.writeHeaders.value, *c.sse, *c.sseKey)
+	switch {
+	case err != nil:
+		return err
+	case g.payer.value != "" && g.payer.value != "requester":
+		return usage.Errorf("--request-payer %q is not requester; it may come from S3FENCE_REQUEST_PAYER", g.payer.value)
+	case g.bucketOwner.fromFlag && !account.MatchString(g.bucketOwner.value):
+		return usage.Errorf("--expected-bucket-owner %q is not a 12-digit account ID", g.bucketOwner.value)
+	case len(g.owner.value) > engine.MaxOwnerLabel:
+		return usage.Errorf("the label of --owner or S3FENCE_OWNER has %d bytes: shorten it to %d", len(g.owner.value), engine.MaxOwnerLabel)
+	case notURL(g.local.value) != nil:
+		return usage.Errorf("--local needs a directory, but got the URL %s; use --endpoint-url to connect to a server", g.local.value)
+	}
+	// Any prefix is valid, so a stray character would silently select another fence or counter.
+	for _, s := range []setting{g.root, g.issuer} {
+		switch {
+		case strings.ContainsFunc(s.value, console.Unprintable) || !utf8.ValidString(s.value):
+			return usage.Errorf("the %s %+q has an invisible character: type it again", s.flag, s.value)
+		case !s.fromFlag && strings.Contains(s.value, " #"):
+			return usage.Errorf("the %s %q ends in a comment: move that to a line of its own, or pass --%[1]s", s.flag, s.value)
+		}
 	}
 	return nil
 }

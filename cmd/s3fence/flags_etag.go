@@ -2,13 +2,9 @@ package main
 
 import (
 	"context"
-	"fmt"
-	"time"
 
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/owner"
 )
 
 // etagFlags select what to do if identical content gets the same ETag again.
@@ -26,7 +22,7 @@ func (e *etagFlags) add(c *command, accept *bool) {
 }
 
 // check validates the flags and sets the corresponding options.
-func (e *etagFlags) check(a *app, accept, strict *bool, wait *func(engine.Waiting)) error {
+func (e *etagFlags) check(a *uploader, accept, strict *bool, wait *func(engine.Waiting)) error {
 	if e.strict && *accept {
 		return usage.Errorf("--strict-etag and --accept-repeatable-etag are mutually exclusive")
 	}
@@ -38,25 +34,4 @@ func (e *etagFlags) check(a *app, accept, strict *bool, wait *func(engine.Waitin
 		}
 	}
 	return nil
-}
-
-// waiting explains why a write takes minutes, and shows the remaining time on a terminal.
-func (s *streams) waiting(w engine.Waiting) {
-	if !s.quiet {
-		s.sayWaiting(w)
-		s.terminal.CountDown(w)
-	}
-}
-
-func (s *streams) sayWaiting(w engine.Waiting) {
-	verdict := "so nothing needs doing"
-	if left := time.Until(s.timeoutAt); 0 < left && left < w.For {
-		verdict = "but --timeout may stop this command first"
-	}
-	end := ""
-	if !w.Until.IsZero() {
-		end = "; this ends by itself at " + owner.TimeOfDay(w.Until) + " at the latest, " + verdict
-	}
-	fmt.Fprintf(s.stderr, "s3fence: %s: %s: waiting up to %s, until every older request has expired (--no-wait refuses instead)%s\n",
-		console.Printable(w.URL), w.Why, w.For.Round(time.Second), end)
 }

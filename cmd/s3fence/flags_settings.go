@@ -2,28 +2,18 @@ package main
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
-	"io/fs"
-	"os"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 
-	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/nested"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/resolve"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/owner"
-	"github.com/s3fence/s3fence/internal/site"
-	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -184,106 +174,12 @@ func readNoProof(get func(string) string) toggle {
 	}
 }
 
-// trimEnvironment trims our variables and the SDK's. A file of variables from Windows leaves a
-// carriage return after each value, which would name another root, and so another fence.
-func trimEnvironment() error {
-	for _, kv := range os.Environ() { // the SDK and the command of run read these
-		name, value, _ := strings.Cut(kv, "=")
-		if trimmed := usage.Trim(value); trimmed != value && (strings.HasPrefix(name, "AWS_") || strings.HasPrefix(name, "S3FENCE_")) {
-			if err := os.Setenv(name, trimmed); err != nil {
-				return fmt.Errorf("trim %s: %w", name, err)
-			}
-		}
-	}
-	return nil
-}
+// bucketOwnersVariable has the --expected-bucket-owner of the surrounding runs for each bucket of their scopes, as a
+// query string. The job may use other accounts' buckets too, so the flag can't apply to all that it does.
+const bucketOwnersVariable = "S3FENCE_BUCKET_OWNERS"
 
-// exactFlags take a key, or a part of one. They are never trimmed.
-var exactFlags = []string{"start-after"}
+// runVariable holds the innermost run's directory for notes, and so also marks that run's processes.
+const runVariable = "S3FENCE_RUN"
 
-// trimFlags trims the flags that take any text. All others refuse what they can't parse.
-func trimFlags(flags *pflag.FlagSet) (err error) {
-	flags.Visit(func(f *pflag.Flag) {
-		if _, ok := f.Value.(*setting); ok {
-			return // it has trimmed itself
-		}
-		if list, ok := f.Value.(pflag.SliceValue); ok {
-			values := list.GetSlice()
-			for i, v := range values {
-				values[i] = usage.Trim(v)
-			}
-			err = errors.Join(err, list.Replace(values))
-		} else if f.Value.Type() == "string" && !slices.Contains(exactFlags, f.Name) {
-			err = errors.Join(err, f.Value.Set(usage.Trim(f.Value.String())))
-		}
-	})
-	return err
-}
-
-// checkSettings refuses settings that no command can use.
-func (set *settings) checkSettings(c *command) (err error) {
-	g := &set.given
-	for _, s := range g.texts {
-		if v, ok := strings.CutPrefix(s.value, "--"); ok && s.fromFlag && c.Flags().Lookup(v) != nil {
-			return usage.Errorf("--%s has no value before --%s: is its variable set?", s.flag, v)
-		}
-		if err := checkNoSecret(s.flag, s.value); err != nil {
-			return fmt.Errorf("the %s %w", s.flag, err)
-		}
-	}
-	if err := cmp.Or(checkNoneEmpty(c.Flags()), g.checkNoneReplaced()); err != nil {
-		return err
-	}
-	set.headers, err = site.WriteHeaders(g.writeHeaders.value, *c.sse, *c.sseKey)
-	switch {
-	case err != nil:
-		return err
-	case g.payer.value != "" && g.payer.value != "requester":
-		return usage.Errorf("--request-payer %q is not requester; it may come from S3FENCE_REQUEST_PAYER", g.payer.value)
-	case g.bucketOwner.fromFlag && !account.MatchString(g.bucketOwner.value):
-		return usage.Errorf("--expected-bucket-owner %q is not a 12-digit account ID", g.bucketOwner.value)
-	case len(g.owner.value) > engine.MaxOwnerLabel:
-		return usage.Errorf("the label of --owner or S3FENCE_OWNER has %d bytes: shorten it to %d", len(g.owner.value), engine.MaxOwnerLabel)
-	case notURL(g.local.value) != nil:
-		return usage.Errorf("--local needs a directory, but got the URL %s; use --endpoint-url to connect to a server", g.local.value)
-	}
-	// Any prefix is valid, so a stray character would silently select another fence or counter.
-	for _, s := range []setting{g.root, g.issuer} {
-		switch {
-		case strings.ContainsFunc(s.value, console.Unprintable) || !utf8.ValidString(s.value):
-			return usage.Errorf("the %s %+q has an invisible character: type it again", s.flag, s.value)
-		case !s.fromFlag && strings.Contains(s.value, " #"):
-			return usage.Errorf("the %s %q ends in a comment: move that to a line of its own, or pass --%[1]s", s.flag, s.value)
-		}
-	}
-	return nil
-}
-
-// warnOfCarriageReturns warns of URLs that end in white space, as in a script from Windows. Keys are never trimmed.
-// Only the first own arguments are shown, because the others are a job's.
-func (s *streams) warnOfCarriageReturns(c *cobra.Command, own int) {
-	for i, arg := range c.Flags().Args() {
-		shown := arg
-		if i >= own {
-			shown = "CMD"
-		}
-		if strings.HasPrefix(arg, "s3://") && strings.HasSuffix(arg, "\r") {
-			s.log.WarnContext(c.Context(), "the URL ends in a carriage return, which is part of its key; "+
-				"if that is not meant, save the script with Unix line ends", "url", shown)
-		} else if strings.HasPrefix(arg, "s3://") && arg != usage.Trim(arg) {
-			s.log.WarnContext(c.Context(), "the URL ends in white space, which is part of its key", "url", shown)
-		}
-	}
-}
-
-// needLocalStore refuses a --local directory that has no store, so that a typo creates none.
-func (set *settings) needLocalStore() error {
-	dir, err := set.localDir()
-	if dir == "" || err != nil {
-		return err
-	}
-	if _, err := os.Stat(localstack.Paths(dir)[0]); errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("the embedded store in %s: %w: check --local and S3FENCE_LOCAL; the first write creates a store", dir, engine.ErrNotFound)
-	}
-	return nil
-}
+// blocksVariable is like [owner.RunsVariable], for the Python blocks around the one that has started serve.
+const blocksVariable = "S3FENCE_BLOCKS"

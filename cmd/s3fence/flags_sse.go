@@ -32,7 +32,7 @@ func (c *command) explainBareSSE() {
 		if missing, ok := errors.AsType[*pflag.ValueRequiredError](err); ok && missing.GetSpecifiedName() == "sse" {
 			return bare
 		}
-		return flagError(cmd, err)
+		return cmd.Root().FlagErrorFunc()(cmd, err)
 	})
 	checkArgs := c.Args
 	c.Args = func(cmd *cobra.Command, args []string) error {

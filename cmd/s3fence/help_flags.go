@@ -48,18 +48,6 @@ func flagsTopic(root *cobra.Command, traitsOf func(*cobra.Command) traits.Comman
 // helpWidth is the column at which the descriptions of flags are wrapped.
 const helpWidth = 100
 
-// everydayAnnotation marks the flags that a long help page lists first.
-const everydayAnnotation = "everyday"
-
-// everydayFlags makes the help list these flags first, and the command's other flags under their own heading.
-func (c *command) everydayFlags(names ...string) {
-	for _, name := range names {
-		if err := c.Flags().SetAnnotation(name, everydayAnnotation, nil); err != nil {
-			panic(err) // the caller has just added the flag
-		}
-	}
-}
-
 // layOutFlags replaces the lists of flags in cobra's usage text with wrapped ones, and divides the command's own
 // list if it has everyday flags.
 func layOutFlags(c *cobra.Command, usage string) string {

@@ -17,7 +17,7 @@ var flagInHelp = regexp.MustCompile(`(?m)^ {2,6}(-\w, )?--[\w-]+( \S+)?  +.*$`)
 func outputOf(t *testing.T, args ...string) string {
 	t.Helper()
 	var out strings.Builder
-	a := &app{streams: streams{stdout: &out, stderr: t.Output()}, settings: settings{getenv: func(string) string { return "" }}}
+	a := newApp(nil, &out, t.Output(), nil)
 	if code := a.main(t.Context(), args); code != 0 {
 		t.Fatalf("%q: exit code %d", args, code)
 	}

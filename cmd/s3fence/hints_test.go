@@ -883,7 +883,7 @@ var update = flag.Bool("update", false, "rewrite the lists that the tests compar
 // programs use the library too.
 func TestLibraryNamesNoCommand(t *testing.T) {
 	names := "help|completion"
-	for _, c := range newRootCommand(&app{}).Commands() {
+	for _, c := range newRootCommand(newApp(nil, nil, nil, nil)).Commands() {
 		names += "|" + c.Name()
 	}
 	ours := regexp.MustCompile(`(?:^|[\s("':])--[a-z]|\bs3fence (?:` + names + `)\b`)
@@ -930,7 +930,7 @@ func TestLibraryNamesNoCommand(t *testing.T) {
 
 // Package hint relies on this when it splits a command line.
 func TestShortFlagsTakeNoValue(t *testing.T) {
-	root := newRootCommand(&app{})
+	root := newRootCommand(newApp(nil, nil, nil, nil))
 	for _, c := range append(root.Commands(), root) {
 		c.Flags().VisitAll(func(f *pflag.Flag) {
 			if f.Shorthand != "" && f.NoOptDefVal == "" {

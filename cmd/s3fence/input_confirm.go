@@ -13,8 +13,6 @@ import (
 	"github.com/s3fence/s3fence/internal/base/usage"
 )
 
-const dryRunThenYes = "check with --dryrun, then run it with --yes"
-
 // confirm shows what would be done and asks for confirmation. otherwise says how to proceed without a terminal.
 func (s *streams) confirm(ctx context.Context, text, otherwise string) error {
 	in, ok := s.stdin.(*os.File)

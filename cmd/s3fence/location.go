@@ -3,7 +3,9 @@ package main
 import (
 	"errors"
 	"fmt"
+	"os"
 	"regexp"
+	"strings"
 
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
@@ -95,3 +97,37 @@ func notURL(path string) error {
 func isLocation(arg string) bool { return s3Scheme.MatchString(usage.Trim(arg)) }
 
 var s3Scheme = regexp.MustCompile(`(?i)^s3[an]?:`)
+
+// openFile is os.Open with an error that says what the file was for.
+func openFile(name, what string) (*os.File, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", what, err)
+	}
+	return f, nil
+}
+
+// isDir reports whether name is an existing directory.
+func isDir(name string) bool {
+	fi, err := os.Stat(name)
+	return err == nil && fi.IsDir()
+}
+
+// bucketsOf returns the bucket of each URL, "" for one that is invalid.
+func bucketsOf(urls []string) (buckets []string) {
+	for _, url := range urls {
+		at, _ := parseLocation(url)
+		buckets = append(buckets, at.bucket)
+	}
+	return buckets
+}
+
+// parseDataset parses s3://BUCKET/PREFIX. The key is the name of the dataset.
+func parseDataset(url string) (location, error) {
+	at, err := parseLocation(url)
+	at.key = strings.TrimSuffix(at.key, "/")
+	if err == nil && at.key == "" {
+		err = usage.Errorf("%s names no dataset: a dataset needs a prefix of its own, s3://%s/PREFIX", url, at.bucket)
+	}
+	return at, err
+}

@@ -12,9 +12,6 @@ import (
 	"github.com/s3fence/s3fence/internal/store/linger"
 )
 
-// exitInterrupted is the exit code that shells report for a program killed by SIGINT.
-const exitInterrupted = 128 + 2
-
 func main() { os.Exit(run()) }
 
 func run() int {
@@ -23,7 +20,7 @@ func run() int {
 	}
 	ctx, stop := supervise.Interruptible(context.Background())
 	defer stop()
-	a := &app{streams: streams{stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr}, settings: settings{getenv: os.Getenv}}
+	a := newApp(os.Stdin, os.Stdout, os.Stderr, os.Getenv)
 	code := a.main(ctx, os.Args[1:])
 	linger.Exit()
 	if code == exitInterrupted && ctx.Err() != nil {
@@ -34,7 +31,7 @@ func run() int {
 
 // startsJob reports whether args select a command that runs a job.
 func startsJob(args []string) bool {
-	a := new(app)
+	a := newApp(nil, nil, nil, nil)
 	c, _, _ := newRootCommand(a).Find(args) // after an error, the nearest command
 	return a.traitsOf(c).Hosts == traits.Child
 }

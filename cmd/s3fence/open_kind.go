@@ -15,7 +15,7 @@ import (
 
 // whyNoPrefix returns the error for a gateway that was given no URL, and whose scope is not known to own a prefix.
 // That is shared if the scope is shared. Otherwise the name or the issuer is wrong, or the scope is numbered.
-func (a *app) whyNoPrefix(ctx context.Context, s *owner.Scope, shared error) error {
+func (a *jobHost) whyNoPrefix(ctx context.Context, s *owner.Scope, shared error) error {
 	if !s.Token.IsZero() || s.Numbered() {
 		return shared
 	}

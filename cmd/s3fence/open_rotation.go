@@ -12,7 +12,7 @@ import (
 )
 
 // rotation returns our credentials if they derive from keys in a file, and otherwise nil.
-func (a *app) rotation(ctx context.Context) *awsenv.Rotation {
+func (a *stores) rotation(ctx context.Context) *awsenv.Rotation {
 	if a.configured.Embedded {
 		return nil
 	}
@@ -23,7 +23,7 @@ func (a *app) rotation(ctx context.Context) *awsenv.Rotation {
 
 // followKeys makes the command switch to new access keys in its AWS profile, after checking that they
 // can find the landmark.
-func (a *app) followKeys(ctx context.Context, landmark owner.Landmark) {
+func (a *stores) followKeys(ctx context.Context, landmark owner.Landmark) {
 	keys := a.rotation(ctx)
 	if keys == nil {
 		return

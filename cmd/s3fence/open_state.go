@@ -12,7 +12,6 @@ import (
 	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -30,7 +29,7 @@ func (s *stateFlags) add(f *pflag.FlagSet) {
 
 // openState opens the files and returns the one with the journal, or nil. They are
 // closed when the command ends. A dry run does without a file that it would have to create.
-func (a *app) openState(l stateFlags, dryRun bool) (*state.File, error) {
+func (a *uploader) openState(l stateFlags, dryRun bool) (*state.File, error) {
 	open := func(path string, closed func(*state.File, error) error) (*state.File, error) {
 		if err := notURL(path); err != nil {
 			return nil, err
@@ -40,7 +39,7 @@ func (a *app) openState(l stateFlags, dryRun bool) (*state.File, error) {
 		}
 		f, err := state.Open(path)
 		if err == nil {
-			a.closers = append(a.closers, func() error { return closed(f, f.Close()) })
+			a.atExit(func() error { return closed(f, f.Close()) })
 		}
 		return f, err
 	}
@@ -78,7 +77,7 @@ func (a *app) openState(l stateFlags, dryRun bool) (*state.File, error) {
 
 // ownPaths returns the paths that are excluded from every tree: the embedded store, the
 // files that the flags name, and their companion files while they are open.
-func (set *settings) ownPaths(l stateFlags) (all []string, err error) {
+func (set *uploader) ownPaths(l stateFlags) (all []string, err error) {
 	dir, err := set.localDir()
 	if err != nil {
 		return nil, err
@@ -103,34 +102,10 @@ func (set *settings) ownPaths(l stateFlags) (all []string, err error) {
 
 func samePath(a, b string) bool { return fspath.Real(a) == fspath.Real(b) }
 
-// memoryOf returns what earlier runs know about bucket; nil without --state.
-func (a *app) memoryOf(endpoint, bucket string) (engine.Memory, error) {
-	if a.remembered == nil {
-		return nil, nil
-	}
-	endpoint, err := a.memoryEndpoint(endpoint)
-	if err != nil {
-		return nil, err
-	}
-	return a.remembered.Memory(endpoint, bucket)
-}
-
-// memoryEndpoint is the name of an endpoint in the --state file.
-func (set *settings) memoryEndpoint(endpoint string) (string, error) {
-	if endpoint != site.Local {
-		return endpoint, nil
-	}
-	dir, err := set.localDir()
-	if err == nil {
-		dir, err = filepath.Abs(dir)
-	}
-	return endpoint + ":" + dir, err
-}
-
 // begin opens the journal of a run in file (--resume), and returns the token to write
 // with: the unfinished run's token, or the one that take returns. Without a file there is
 // no journal.
-func (a *app) begin(
+func (a *uploader) begin(
 	ctx context.Context, file *state.File, p putFlags, run state.Run, take func() (heldToken, error),
 ) (who heldToken, j *state.Journal, err error) {
 	if file == nil {
@@ -165,7 +140,7 @@ func (a *app) begin(
 }
 
 // endJournal closes the journal of a run, if there is one.
-func (a *app) endJournal(ctx context.Context, j *state.Journal, t *tally, file string) error {
+func (a *uploader) endJournal(ctx context.Context, j *state.Journal, t *tally, file string) error {
 	e := dirsync.EndOptions{Err: errors.Join(t.Reasons(), ctx.Err()), DryRun: t.DryRun, TokenGiven: a.choice.HasToken()}
 	abandoned, err := dirsync.End(j, e)
 	if abandoned {

@@ -45,7 +45,7 @@ func (j bucketJob) store() *s3store.Store { return s3store.New(j.delayed(), "tri
 // run returns the command's output and its exit code.
 func (j bucketJob) run(args ...string) (string, int) {
 	var out bytes.Buffer
-	a := &app{streams: streams{stdin: strings.NewReader(""), stdout: &out, stderr: j.Output()}, settings: settings{getenv: func(string) string { return "" }}}
+	a := newApp(strings.NewReader(""), &out, j.Output(), nil)
 	a.adapt = func(s *site.Site) {
 		s.Bucket = func(_ context.Context, name string) (site.Bucket, error) { return site.Remote(j.delayed(), name, nil) }
 	}

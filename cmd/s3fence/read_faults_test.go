@@ -107,7 +107,7 @@ func (s *flakyS3) client() *s3.Client {
 // command runs a command line, and returns its exit code and its standard output.
 func (s *flakyS3) command(ctx context.Context, line string, stderr io.Writer) string {
 	var stdout locked.Buffer
-	a := &app{streams: streams{stdin: strings.NewReader("piped"), stdout: &stdout, stderr: stderr}, settings: settings{getenv: func(string) string { return "" }}}
+	a := newApp(strings.NewReader("piped"), &stdout, stderr, nil)
 	a.adapt = func(*site.Site) { a.clients.HTTP = s }
 	code := a.main(ctx, append(strings.Fields(line), "--endpoint-url", memoryEndpoint))
 	lines := strings.Split(varying.ReplaceAllString(stdout.String(), "*"), "\n")

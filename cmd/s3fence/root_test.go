@@ -18,7 +18,7 @@ func TestCompletions(t *testing.T) {
 	} {
 		t.Run(shell, func(t *testing.T) {
 			var script bytes.Buffer
-			a := &app{streams: streams{stdout: &script, stderr: io.Discard}, settings: settings{getenv: func(string) string { return "" }}}
+			a := newApp(nil, &script, io.Discard, nil)
 			if code := a.main(t.Context(), []string{"completion", shell}); code != 0 {
 				t.Fatalf("exit code %d", code)
 			}
@@ -53,7 +53,7 @@ func TestCompletes(t *testing.T) {
 		{[]string{"sync", "--sse", ""}, "aws:kms\n"},
 	} {
 		var out strings.Builder
-		a := &app{streams: streams{stdout: &out, stderr: io.Discard}, settings: settings{getenv: func(string) string { return "" }}}
+		a := newApp(nil, &out, io.Discard, nil)
 		if code := a.main(t.Context(), append([]string{"__complete"}, tt.line...)); code != 0 || !strings.Contains("\n"+out.String(), "\n"+tt.want) {
 			t.Errorf("%q: exit code %d, %s", tt.line, code, out.String())
 		}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,15 +13,6 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
-
-// onlySubcommands is [cobra.NoArgs] with a suggestion for a mistyped subcommand.
-func onlySubcommands(c *cobra.Command, args []string) error {
-	if len(args) == 0 {
-		return nil
-	}
-	name := supervise.Name(args[0]) // the user may have forgotten run
-	return fmt.Errorf("%w%s", cobra.NoArgs(c, []string{name}), didYouMean(c, args[0]))
-}
 
 // notAJob refuses an argument that is not meant as an S3 URL. The error omits what may be secret, because the
 // user may have passed a job, as for run.
@@ -66,26 +56,8 @@ func withoutJob(c *cobra.Command, err error) error {
 	}
 }
 
-// didYouMean returns the end of a message that names the subcommands of c that resemble name, or "".
-func didYouMean(c *cobra.Command, name string) string {
-	for distance := 1; distance <= 2 && name != ""; distance++ {
-		c.SuggestionsMinimumDistance = distance
-		if names := c.SuggestionsFor(name); len(names) > 0 {
-			// Two swapped letters count as two edits, but are the likeliest mistake.
-			if i := slices.IndexFunc(names, func(n string) bool { return letters(n) == letters(name) }); i >= 0 {
-				names = names[i : i+1]
-			}
-			return `; did you mean "` + strings.Join(names, `" or "`) + `"?`
-		}
-	}
-	return ""
-}
-
-// letters returns the bytes of s in sorted order.
-func letters(s string) string { return string(slices.Sorted(slices.Values([]byte(s)))) }
-
 // asksForJSON reports whether a command line that could not be parsed has --json among s3fence's own arguments.
-func (c *command) asksForJSON(args []string) bool {
+func asksForJSON(c *command, args []string) bool {
 	if end := slices.Index(args, "--"); end >= 0 {
 		return slices.Contains(args[:end], "--json")
 	}

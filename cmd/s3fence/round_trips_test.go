@@ -111,7 +111,7 @@ func putRoundTrips(t *testing.T, checked bool) {
 	command := func(t *testing.T, says string, args ...string) {
 		t.Helper()
 		var out, errs strings.Builder
-		a := &app{streams: streams{stdin: strings.NewReader(""), stdout: &out, stderr: &errs}, settings: settings{getenv: os.Getenv}}
+		a := newApp(strings.NewReader(""), &out, &errs, os.Getenv)
 		if code := a.main(t.Context(), args); code != 0 || !strings.Contains(out.String(), says) {
 			t.Fatalf("%q: exit code %d\n%s%s", args, code, &out, &errs)
 		}
@@ -226,7 +226,7 @@ func (m *meter) handle(key string, work time.Duration) {
 func (m *meter) command(endpoint *string, args ...string) {
 	m.Helper()
 	var out, errs strings.Builder
-	a := &app{streams: streams{stdin: strings.NewReader(""), stdout: &out, stderr: &errs}, settings: settings{getenv: func(string) string { return "" }}}
+	a := newApp(strings.NewReader(""), &out, &errs, nil)
 	a.adapt = func(s *site.Site) {
 		s.Bucket = func(_ context.Context, name string) (site.Bucket, error) {
 			return site.Remote(m.client(endpoint), name, nil)
@@ -324,7 +324,8 @@ func TestPutManyReadsItsFenceTwice(t *testing.T) {
 		token = "--token=" + strings.TrimSpace(token)
 		for _, tt := range [][2]string{{token, "claims/"}, {token, "joins/"}, {"--scope=" + simulatedPrefix, "fresh/"}} {
 			var readings atomic.Int64
-			a := &app{streams: streams{stdout: io.Discard, stderr: l.Output()}, settings: settings{getenv: func(string) string { return "" }}, local: l.local}
+			a := newApp(nil, io.Discard, l.Output(), nil)
+			a.local = l.local
 			a.adapt = func(s *site.Site) {
 				s.Bucket = func(ctx context.Context, name string) (site.Bucket, error) {
 					b, err := a.openStore(ctx, name)
@@ -414,7 +415,7 @@ func putInBlock(t *testing.T, store *s3.Client, folder string) {
 
 	stdin, block := io.Pipe()
 	lines, stdout := io.Pipe()
-	a := &app{streams: streams{stdin: stdin, stdout: stdout, stderr: t.Output()}, settings: settings{getenv: func(string) string { return "" }}}
+	a := newApp(stdin, stdout, t.Output(), nil)
 	a.adapt = func(s *site.Site) {
 		s.Bucket = func(_ context.Context, name string) (site.Bucket, error) { return site.Remote(store, name, nil) }
 	}

@@ -22,7 +22,7 @@ type bypassJSON struct {
 
 // beginBypassCheck begins the check. complete is the value of --check-bypass. Without that flag only exclusive
 // scopes are checked, since other programs may write beside a shared one. The result is nil if there is no check.
-func beginBypassCheck(ctx context.Context, a *app, o gateway.Options, complete bool) (*endpoint.BypassCheck, error) {
+func beginBypassCheck(ctx context.Context, a *jobHost, o gateway.Options, complete bool) (*endpoint.BypassCheck, error) {
 	if !complete {
 		o.Scopes = slices.DeleteFunc(slices.Clone(o.Scopes), func(s gateway.Scope) bool { return s.Session.Token().Home() == "" })
 	}
@@ -58,7 +58,7 @@ func endBypassCheck(ctx context.Context, check *endpoint.BypassCheck, stopped bo
 
 // sayBypassed names the objects even under -q, since nothing else shows that they are not protected.
 // For the same reason it says if there may be more.
-func sayBypassed(a *app, j bypassJSON) {
+func sayBypassed(a *jobHost, j bypassJSON) {
 	if a.json {
 		return
 	}
@@ -78,5 +78,11 @@ func (j bypassJSON) err() error {
 	if j.Bypassed == 0 {
 		return nil
 	}
-	return &exitError{fmt.Errorf("%s written without s3fence: %s", report.Count(j.Bypassed, "object"), whichEndpoint), exitUnguarded}
+	return withExitCode(fmt.Errorf("%s written without s3fence: %s", report.Count(j.Bypassed, "object"), whichEndpoint), exitUnguarded)
+}
+
+// mayBeHidden reports whether an object whose key equals the prefix at url may hide the scope's objects from listings.
+func (a *jobHost) mayBeHidden(ctx context.Context, scope, url string) bool {
+	bucket, _, err := parseURL(url)
+	return err == nil && a.meantAsPrefix(scope, url) && a.storeMayHide(ctx, bucket)
 }

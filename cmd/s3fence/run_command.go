@@ -19,7 +19,7 @@ import (
 
 // runCommand runs the command while the run owns its scope. It returns the command's exit code, or an
 // error if the run was fenced out or the command's time was up.
-func runCommand(ctx context.Context, a *app, own *runOwner, cmd *exec.Cmd, f runFlags, j *runJSON) (code int, err error) {
+func runCommand(ctx context.Context, a *jobHost, own *runOwner, cmd *exec.Cmd, f runFlags, j *runJSON) (code int, err error) {
 	env, err := childEnv(ctx, a, own)
 	if err != nil {
 		return 0, err
@@ -60,7 +60,7 @@ func runCommand(ctx context.Context, a *app, own *runOwner, cmd *exec.Cmd, f run
 	cmd.Env = env
 	code, err = supervise.Run(ctx, cmd, supervise.Options{
 		Mark: runVariable + "=" + own.dir.Notes, Grace: f.grace, SingleChild: f.singleChild,
-		MaxRuntime: f.maxRuntime, Overdue: &exitError{overdue, exitOverdue},
+		MaxRuntime: f.maxRuntime, Overdue: withExitCode(overdue, exitOverdue),
 		Log: a.log, Owning: owning, Lapse: &own.lapse,
 		Writes: func() supervise.Writes { return writesOf(own, e) },
 		Stopping: func(cause error, target string) {
@@ -96,7 +96,7 @@ func runCommand(ctx context.Context, a *app, own *runOwner, cmd *exec.Cmd, f run
 		err = cmp.Or(err, loss)
 	}
 	if err = cmp.Or(err, notes.Late(own.token)); errors.Is(err, engine.ErrStale) {
-		err = &exitError{err, exitCode(engine.ErrStale)} // even if the write may have been applied in time
+		err = withExitCode(err, exitCode(engine.ErrStale)) // even if the write may have been applied in time
 	}
 	if cmd.Process == nil {
 		return 0, notStarted(cmd, err)
@@ -137,7 +137,7 @@ func exited(name string, code int) error {
 	if code == 0 {
 		return nil
 	}
-	return reportedError{&exitError{fmt.Errorf("%s: exit code %d", name, code), code}}
+	return reported(withExitCode(fmt.Errorf("%s: exit code %d", name, code), code))
 }
 
 // notRun is the error of a command that can't be run, with the exit codes of shells.
@@ -146,7 +146,7 @@ func notRun(err error) error {
 	if errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, exec.ErrDot) {
 		code = 127
 	}
-	return &exitError{fmt.Errorf("run: %w", err), code}
+	return withExitCode(fmt.Errorf("run: %w", err), code)
 }
 
 // notStarted describes an error that kept the command from starting.
@@ -155,7 +155,7 @@ func notStarted(cmd *exec.Cmd, err error) error {
 	case errors.Is(err, context.Canceled):
 		return fmt.Errorf("interrupted before the command %q started: %w", cmd.Args[0], err)
 	case errors.Is(err, sentinel.ErrReplaced): // no work was cut short, and another owner has the lease
-		return &exitError{err, exitCode(engine.ErrLeaseHeld)}
+		return withExitCode(err, exitCode(engine.ErrLeaseHeld))
 	}
 	return err
 }

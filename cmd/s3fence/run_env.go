@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"net/url"
 	"path/filepath"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -10,13 +11,11 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/awsenv"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/connect"
 	"github.com/s3fence/s3fence/internal/owner"
+	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
-// runVariable holds the innermost run's directory for notes, and so also marks that run's processes.
-const runVariable = "S3FENCE_RUN"
-
 // checkJobSettings refuses the AWS settings that would mean something else to the command than they do without run.
-func checkJobSettings(a *app, f guardFlags) error {
+func checkJobSettings(a *jobHost, f guardFlags) error {
 	if f.only { // the command gets none of them
 		return nil
 	}
@@ -28,7 +27,7 @@ func checkJobSettings(a *app, f guardFlags) error {
 }
 
 // childEnv is the environment of the command: our own, and our flags as variables.
-func childEnv(ctx context.Context, a *app, o *runOwner) (awsenv.Env, error) {
+func childEnv(ctx context.Context, a *jobHost, o *runOwner) (awsenv.Env, error) {
 	place, err := o.place(ctx, a)
 	if err != nil {
 		return nil, err
@@ -86,7 +85,7 @@ func childEnv(ctx context.Context, a *app, o *runOwner) (awsenv.Env, error) {
 }
 
 // pointAt completes o with our own view of AWS, and makes the command use the gateway.
-func pointAt(ctx context.Context, a *app, env *awsenv.Env, o awsenv.Options) (*awsenv.View, error) {
+func pointAt(ctx context.Context, a *jobHost, env *awsenv.Env, o awsenv.Options) (*awsenv.View, error) {
 	o.Store = connect.OwnEndpoint
 	o.Embedded = a.local != nil
 	o.Log = a.log
@@ -109,8 +108,34 @@ func pointAt(ctx context.Context, a *app, env *awsenv.Env, o awsenv.Options) (*a
 }
 
 // warnWithoutGateway warns of the settings that defeat our flags in a command that gets no gateway.
-func warnWithoutGateway(ctx context.Context, a *app, env awsenv.Env) {
+func warnWithoutGateway(ctx context.Context, a *jobHost, env awsenv.Env) {
 	if a.given.endpoint.fromFlag {
 		awsenv.WarnOfOtherStores(ctx, env, a.log)
 	}
+}
+
+// passBucketOwners makes --expected-bucket-owner apply to the job's commands, for the buckets of these URLs.
+func (set *jobHost) passBucketOwners(env *awsenv.Env, urls []string) {
+	account := set.given.bucketOwner.value
+	if account == "" {
+		return
+	}
+	owners, _ := url.ParseQuery(set.env.bucketOwners) // it keeps what it can parse
+	for _, u := range urls {
+		if bucket, _, err := s3text.ParseURL(u); err == nil {
+			owners.Set(bucket, account)
+		}
+	}
+	env.Set(owners.Encode(), bucketOwnersVariable)
+}
+
+// place returns where the run has claimed its scope.
+func (o *runOwner) place(ctx context.Context, a *jobHost) (p owner.RunPlace, err error) {
+	if o.guard == nil {
+		return p, nil
+	}
+	p.Root = o.guard.Home()
+	p.URL = a.scope.URL
+	p.Store, err = a.storeAddress(ctx)
+	return p, err
 }

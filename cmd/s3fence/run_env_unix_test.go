@@ -55,7 +55,7 @@ func TestNoRegionOnAWS(t *testing.T) {
 		{"init", "--issuer", "s3://paris/"},
 	} {
 		var out, errs strings.Builder
-		a := &app{streams: streams{stdin: strings.NewReader(""), stdout: &out, stderr: &errs}, settings: settings{getenv: os.Getenv}}
+		a := newApp(strings.NewReader(""), &out, &errs, os.Getenv)
 		a.adapt = func(*site.Site) { a.clients.HTTP = standIn }
 		if code := a.main(t.Context(), args); code != 0 {
 			t.Errorf("%q: exit code %d\n%s%s", args, code, &out, &errs)

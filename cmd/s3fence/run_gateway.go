@@ -87,9 +87,9 @@ type runEndpoint struct {
 	stopped chan struct{}         // closed once a run that was fenced out refuses all writes
 }
 
-// countingWrites counts the write requests to h as the activity of e. The surrounding runs with this token
+// countingWrites counts the write requests to next as the activity of e. The surrounding runs with this token
 // treat those and e's open uploads as their own, since an upload can't be completed once the runs have ended.
-func (a *app) countingWrites(ctx context.Context, e *endpoint.Endpoint, tok engine.Token, h http.Handler) http.Handler {
+func (a *jobHost) countingWrites(ctx context.Context, e *endpoint.Endpoint, tok engine.Token, next http.Handler) http.Handler {
 	outer := a.env.run
 	ctx = context.WithoutCancel(ctx)
 	connected := func(now endpoint.Activity) bool { return now.Uploading() && now.Connections > 0 }
@@ -100,7 +100,7 @@ func (a *app) countingWrites(ctx context.Context, e *endpoint.Endpoint, tok engi
 		if awsenv.IsWrite(r) {
 			defer e.BeginWrite()()
 		}
-		h.ServeHTTP(w, r)
+		next.ServeHTTP(w, r)
 	})
 }
 
@@ -149,7 +149,7 @@ func (o *runOwner) hint(lookups *hint.Lookups, f guardFlags, c engine.Cure) stri
 }
 
 // openBuckets gives the gateway its buckets and its scope. Their writes have the run's token and sequence.
-func openBuckets(ctx context.Context, a *app, own *runOwner, f guardFlags, parts *owner.Assembly) error {
+func openBuckets(ctx context.Context, a *jobHost, own *runOwner, f guardFlags, parts *owner.Assembly) error {
 	places, err := owner.Places(own.guardedURLs(f))
 	if err != nil {
 		return usage.Mark(err)
@@ -193,7 +193,7 @@ func (w withoutLate) Handle(ctx context.Context, r slog.Record) error {
 }
 
 // openEndpoint opens the gateway of a run, and points env at it. fenceOut gets the error of a stale write.
-func openEndpoint(ctx context.Context, a *app, own *runOwner, env *awsenv.Env, flags runFlags, fenceOut func(error)) (_ *runEndpoint, err error) {
+func openEndpoint(ctx context.Context, a *jobHost, own *runOwner, env *awsenv.Env, flags runFlags, fenceOut func(error)) (_ *runEndpoint, err error) {
 	f := flags.guard
 	e := &runEndpoint{Endpoint: endpoint.New(a.log, false), stopped: make(chan struct{})}
 	store := a.notedStore()
@@ -254,4 +254,16 @@ func openEndpoint(ctx context.Context, a *app, own *runOwner, env *awsenv.Env, f
 	holding := e.holdingWrites(own, view.Before(e.gateway))
 	e.Open(e.gateway, a.countingWrites(ctx, e.Endpoint, own.token, holding), nil) // a held write is in progress
 	return e, nil
+}
+
+// checkNotNarrowing refuses a --guard-bucket that seems to keep the job out of a part of its exclusive scope.
+func (g *guardFlags) checkNotNarrowing(ctx context.Context, s *owner.Scope, root *engine.Guard) error {
+	if len(g.buckets) == 0 {
+		return nil
+	}
+	owns, err := s.Owns(ctx, root)
+	if err == nil && g.narrows(owns) {
+		err = usage.Errorf("--guard-bucket can't narrow an exclusive scope, whose job may write to all of %s: leave it out", strings.Join(owns, " and "))
+	}
+	return err
 }

@@ -37,7 +37,7 @@ type runOwner struct {
 
 // newRunOwner finds the scope, and the token if the run joins an owner: that of --token, or a
 // surrounding run of the scope. It sends no request.
-func newRunOwner(a *app) (o *runOwner, err error) {
+func newRunOwner(a *jobHost) (o *runOwner, err error) {
 	o = &runOwner{token: a.choice.Joined, held: context.Background()}
 	if a.choice.Source == resolve.TokenFlag {
 		if o.token, err = a.choice.Token(); err != nil {
@@ -70,7 +70,7 @@ func newRunOwner(a *app) (o *runOwner, err error) {
 
 // becomeOwner acquires the lease, unless the run joins an owner, and claims the scope with the token.
 // In an exclusive scope it returns when no request of a previous owner can still be applied.
-func becomeOwner(ctx context.Context, a *app, o *runOwner, f runFlags) (err error) {
+func becomeOwner(ctx context.Context, a *jobHost, o *runOwner, f runFlags) (err error) {
 	opts, err := planOwner(ctx, a, o, f)
 	if err != nil {
 		return err
@@ -103,17 +103,17 @@ func becomeOwner(ctx context.Context, a *app, o *runOwner, f runFlags) (err erro
 
 // beginWork returns when the command may start. The steps before it may have waited through an outage,
 // so the lease may have to be confirmed first.
-func beginWork(ctx context.Context, a *app, o *runOwner, f runFlags) error {
+func beginWork(ctx context.Context, a *jobHost, o *runOwner, f runFlags) error {
 	err := o.lapse.Await(ctx, o.held.Done())
 	err = cmp.Or(err, context.Cause(o.held), a.phases.startWork(f.maxRuntime))
-	if err == nil && a.phases.waited.Load() {
+	if err == nil && a.waited.Load() {
 		fmt.Fprintf(a.stderr, "s3fence: the wait is over, and the job starts at %s\n", owner.TimeOfDay(time.Now()))
 	}
 	return err
 }
 
 // planOwner finds the scope, and says how to take it.
-func planOwner(ctx context.Context, a *app, o *runOwner, f runFlags) (opts owner.Options, err error) {
+func planOwner(ctx context.Context, a *jobHost, o *runOwner, f runFlags) (opts owner.Options, err error) {
 	if o.token.IsZero() {
 		err = a.followScope(ctx, o.scope)
 	} else {
@@ -135,7 +135,7 @@ func planOwner(ctx context.Context, a *app, o *runOwner, f runFlags) (opts owner
 
 // planHold says how the run holds the scope that it has found. After a takeover, the command gets the
 // root of the previous holder.
-func planHold(ctx context.Context, a *app, o *runOwner, f runFlags) (owner.Options, error) {
+func planHold(ctx context.Context, a *jobHost, o *runOwner, f runFlags) (owner.Options, error) {
 	hold := owner.Hold{TTL: f.ttl, Wait: f.wait, TakeOver: f.takeOver}
 	if a.scope.Numbered() {
 		if f.takeOver {
@@ -152,7 +152,7 @@ func planHold(ctx context.Context, a *app, o *runOwner, f runFlags) (owner.Optio
 }
 
 // releaseOwner releases what the run holds. It may be called again, also concurrently.
-func releaseOwner(ctx context.Context, a *app, o *runOwner) {
+func releaseOwner(ctx context.Context, a *jobHost, o *runOwner) {
 	if o.owner != nil {
 		a.released(ctx, o.owner.Close(ctx))
 	}

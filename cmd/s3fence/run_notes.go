@@ -2,41 +2,22 @@ package main
 
 import (
 	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/awsenv"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/nested"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/owner"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
-// destination returns the URL that the command writes to, as it was given. It is "" for a dry run,
-// and for a command that writes no object.
-func (a *app) destination() string {
-	if a.cmd.traits.Destination == nil || *a.cmd.dryRun {
-		return ""
-	}
-	if url := a.cmd.traits.Destination(a.cmd.Flags().Args()); s3text.IsURL(url) {
-		return url
-	}
-	return ""
-}
-
-// notedStore identifies the command's store in the notes of a run. It is empty if the settings select none.
-func (a *app) notedStore() nested.Store {
-	if a.clients == nil {
-		return ""
-	}
-	at, _ := a.storeAddress(a.cmd.Context()) // whatever opens the store reports the error
-	return nested.Store(at.Local + strings.TrimRight(at.Endpoint, "/"))
-}
-
 // noteError tells the surrounding runs of an error that the command reports, if their gateways would
 // have counted it as a refusal. The failure of the command's own precondition does not count.
-func (a *app) noteError(err error) {
+func (a *reporter) noteError(err error) {
 	run := a.env.run
 	if replaced, ok := errors.AsType[owner.ReplacedError](err); ok {
 		run.NoteLate(replaced.Token)
@@ -58,7 +39,7 @@ func (a *app) noteError(err error) {
 }
 
 // noteEnd tells the surrounding runs how the command has ended.
-func (a *app) noteEnd(err error) {
+func (a *reporter) noteEnd(err error) {
 	url := a.destination()
 	if url != "" {
 		a.env.run.NoteAttempt()
@@ -67,18 +48,37 @@ func (a *app) noteEnd(err error) {
 	case a.env.run == "":
 	case err == nil && url != "":
 		a.env.run.NoteSuccess(a.notedStore(), commandName(a.cmd.Command), url)
-	case err != nil && !errors.As(err, new(reportedError)): // that was noted when it was reported
+	case err != nil && !isReported(err): // that was noted when it was reported
 		a.noteError(err)
 	}
 }
 
-// passOnRefusals tells the surrounding runs of the writes that the command's gateway has refused.
-func (a *app) passOnRefusals(writes []gateway.RefusedWrite) {
-	for _, w := range writes {
-		a.env.run.NoteRefusal(a.notedStore(), refusalOf(w))
+// hintEndedRun prints a hint after the error of a command that has the variables of a run which seems to
+// have ended. A daemon that the run's job has started, such as tmux, passes them on for as long as it
+// lives.
+func (a *reporter) hintEndedRun(err error) {
+	notes := string(a.env.run)
+	if notes == "" || onlyClosed(err) {
+		return
 	}
-}
-
-func refusalOf(w gateway.RefusedWrite) nested.Refusal {
-	return nested.Refusal{URL: "s3://" + w.Bucket + "/" + w.Key, Operation: w.Operation, Code: w.Code, Error: w.Message}
+	_, missing := os.Stat(notes)
+	// A run that was killed leaves its directory behind.
+	joinedTooLate := errors.Is(err, engine.ErrStale) && !a.choice.Joined.IsZero() && a.cmd.traits.Hosts == traits.Child
+	if !errors.Is(missing, fs.ErrNotExist) && !joinedTooLate {
+		return
+	}
+	names := owner.RunVariables
+	isGone := func(name string) bool { return strings.HasPrefix(a.env.awsFiles[name], filepath.Dir(notes)) }
+	for _, name := range []string{"AWS_CONFIG_FILE", "AWS_SHARED_CREDENTIALS_FILE"} {
+		if isGone(name) {
+			names += " " + name
+		}
+	}
+	if isGone("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE") {
+		names += " AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE AWS_CONTAINER_AUTHORIZATION_TOKEN AWS_CONTAINER_CREDENTIALS_FULL_URI"
+	}
+	if names == owner.RunVariables && errors.As(err, new(owner.ReplacedError)) {
+		return // its message names them
+	}
+	a.printHint("this command has the variables of a run that seems to have ended; if it is not part of that job (for example, inside tmux), run: unset " + names)
 }

@@ -5,10 +5,12 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/connect"
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/nested"
 	"github.com/s3fence/s3fence/internal/base/redact"
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/owner"
@@ -16,19 +18,8 @@ import (
 	"github.com/s3fence/s3fence/localstack"
 )
 
-// place returns where the run has claimed its scope.
-func (o *runOwner) place(ctx context.Context, a *app) (p owner.RunPlace, err error) {
-	if o.guard == nil {
-		return p, nil
-	}
-	p.Root = o.guard.Home()
-	p.URL = a.scope.URL
-	p.Store, err = a.storeAddress(ctx)
-	return p, err
-}
-
 // storeAddress returns the address of the store that the command uses.
-func (a *app) storeAddress(ctx context.Context) (at owner.StoreAddress, err error) {
+func (a *stores) storeAddress(ctx context.Context) (at owner.StoreAddress, err error) {
 	dir, err := a.localDir()
 	if err != nil {
 		return at, err
@@ -46,42 +37,15 @@ func (a *app) storeAddress(ctx context.Context) (at owner.StoreAddress, err erro
 	return at, nil
 }
 
-// blocksVariable is like [owner.RunsVariable], for the Python blocks around the one that has started serve.
-const blocksVariable = "S3FENCE_BLOCKS"
-
-// outerRuns returns the owners of the runs and the blocks around a command that takes a token of
-// scope. It sends no request.
-func (a *app) outerRuns(ctx context.Context, scope string) (outer []*owner.Outer) {
-	runs := a.choice.Runs()
-	for _, block := range a.env.blocks.All() {
-		// A program may compete with itself for one scope, as a test of a takeover does.
-		if block.Token.Scope() != scope || a.isElsewhere(ctx, block.Place) {
-			runs = runs.With(block)
-		}
-	}
-	for _, run := range runs.All() {
-		o := owner.ForeignRun(run.Token, a.given.root.variable, a.configured)
-		if run.Place != nil {
-			o.Site.Root = run.Place.Root
-			o.Foreign = a.isElsewhere(ctx, run.Place)
-			if o.Foreign {
-				o.Site.Bucket = a.otherStore(run.Place.Store)
-			}
-		}
-		outer = append(outer, o)
-	}
-	return outer
-}
-
 // isElsewhere reports whether the store of a run or a block may not be the command's.
-func (a *app) isElsewhere(ctx context.Context, place *owner.RunPlace) bool {
+func (a *stores) isElsewhere(ctx context.Context, place *owner.RunPlace) bool {
 	ours, err := a.storeAddress(ctx)
 	return err != nil || place == nil || ours != place.Store
 }
 
 // otherStore opens the buckets of a surrounding run's store. It ignores the command's flags, which are
 // about another store. The run has left its own settings in the environment.
-func (a *app) otherStore(at owner.StoreAddress) func(context.Context, string) (site.Bucket, error) {
+func (a *stores) otherStore(at owner.StoreAddress) func(context.Context, string) (site.Bucket, error) {
 	clients := &connect.Clients{
 		Endpoint: at.Endpoint, Region: at.Region, Addressing: a.given.addressing.variable, Log: a.log,
 		CABundle: cmp.Or(a.given.caBundle.variable, a.env.caBundle), NoVerify: a.env.noVerify,
@@ -102,8 +66,17 @@ func (a *app) otherStore(at owner.StoreAddress) func(context.Context, string) (s
 			if local, err = localstack.Open(at.Local, nil); err != nil {
 				return b, err
 			}
-			a.closers = append(a.closers, local.Close)
+			a.atExit(local.Close)
 		}
 		return site.Bucket{Store: front.Unseal(local.Store(bucket)), Endpoint: site.Local}, nil
 	}
+}
+
+// notedStore identifies the command's store in the notes of a run. It is empty if the settings select none.
+func (a *stores) notedStore() nested.Store {
+	if a.clients == nil {
+		return ""
+	}
+	at, _ := a.storeAddress(a.cmd.Context()) // whatever opens the store reports the error
+	return nested.Store(at.Local + strings.TrimRight(at.Endpoint, "/"))
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 )
 
-// queueOutput keeps a reader that has stalled from blocking run or serve, which must still renew its lease, stop its
+// QueueOutput keeps a reader that has stalled from blocking run or serve, which must still renew its lease, stop its
 // job and release the lease.
-func (a *app) queueOutput() {
+func (a *jobHost) QueueOutput() {
 	switch a.cmd.traits.Hosts {
 	case traits.Clients:
 		a.queueServeOutput()
@@ -24,9 +24,9 @@ func (a *app) queueOutput() {
 	}
 }
 
-// flushOutput waits for the readers of the queued output. It returns the exit code, which is not 0 if the result was
+// FlushOutput waits for the readers of the queued output. It returns the exit code, which is not 0 if the result was
 // not delivered.
-func (a *app) flushOutput(ctx context.Context, code int) int {
+func (a *jobHost) FlushOutput(ctx context.Context, code int) int {
 	if a.queues == nil {
 		return code
 	}
@@ -44,9 +44,9 @@ func (a *app) flushOutput(ctx context.Context, code int) int {
 
 // flushRunOutput reports whether the result was delivered. It waits neither after a signal nor after --max-runtime,
 // except that the result of a success is worth any wait.
-func (a *app) flushRunOutput(ctx context.Context, succeeded bool) bool {
+func (a *jobHost) flushRunOutput(ctx context.Context, succeeded bool) bool {
 	inTime := ctx
-	if limit := a.cmd.host.maxRuntime; limit > 0 {
+	if limit := a.limits().maxRuntime; limit > 0 {
 		var cancel context.CancelFunc
 		inTime, cancel = context.WithDeadline(ctx, cmp.Or(a.phases.overdueAt, time.Now().Add(limit))) // the job may not have started
 		defer cancel()

@@ -16,8 +16,8 @@ func TestFlushOutputAfterASuccess(t *testing.T) {
 	for name, want := range map[string]int{"late reader": 0, "reader leaves": exitPipe, "signal": exitPipe} {
 		synctest.Test(t, func(t *testing.T) {
 			r, w := io.Pipe()
-			a := &app{streams: streams{queues: []*console.Queue{console.NewQueue(w), console.NewQueue(io.Discard)}}}
-			a.cmd = &command{host: &hostFlags{maxRuntime: time.Second}}
+			a := &jobHost{oneCall: &oneCall{cmd: new(command)}, queues: []*console.Queue{console.NewQueue(w), console.NewQueue(io.Discard)}}
+			a.flagsOf = map[*command]*hostFlags{a.cmd: &hostFlags{maxRuntime: time.Second}}
 			a.phases.overdueAt = time.Now().Add(time.Second)
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
@@ -35,7 +35,7 @@ func TestFlushOutputAfterASuccess(t *testing.T) {
 				got <- n
 			}()
 			fmt.Fprint(a.queues[0], "{}")
-			code := a.flushOutput(ctx, 0)
+			code := a.FlushOutput(ctx, 0)
 			w.Close() // as the exit does
 			if n := <-got; code != want || (code == 0) != (n == 2) {
 				t.Errorf("%s: exit code %d, and %d bytes were read", name, code, n)
@@ -50,13 +50,13 @@ func TestFlushOutputEndsAtMaxRuntime(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			r, w := io.Pipe()
 			defer r.Close()
-			a := &app{streams: streams{queues: []*console.Queue{console.NewQueue(io.Discard), console.NewQueue(w)}}}
-			a.cmd = &command{host: &hostFlags{maxRuntime: time.Minute}}
+			a := &jobHost{oneCall: &oneCall{cmd: new(command)}, queues: []*console.Queue{console.NewQueue(io.Discard), console.NewQueue(w)}}
+			a.flagsOf = map[*command]*hostFlags{a.cmd: &hostFlags{maxRuntime: time.Minute}}
 			if code != 17 {
 				a.phases.overdueAt = time.Now().Add(time.Minute)
 			}
 			fmt.Fprintln(a.queues[1], "message")
-			if got := a.flushOutput(t.Context(), code); got != code { // a wait without end is a deadlock of the bubble
+			if got := a.FlushOutput(t.Context(), code); got != code { // a wait without end is a deadlock of the bubble
 				t.Errorf("exit code %d, want %d", got, code)
 			}
 		})

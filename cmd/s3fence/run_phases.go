@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/owner"
 	"github.com/s3fence/s3fence/internal/site/outage"
 	"github.com/s3fence/s3fence/issuer"
@@ -16,7 +15,6 @@ import (
 type phases struct {
 	retryBudget *outage.RetryBudget
 	starting    atomic.Bool
-	waited      atomic.Bool // a wait for a previous owner was announced
 	timeout     *time.Timer // of --timeout, or nil
 	cutOff      *time.Timer // interrupts the start of an attached serve at its cut-off
 	overdueAt   time.Time   // when --max-runtime expires, or zero
@@ -32,19 +30,17 @@ type hostFlags struct {
 	deadline       deadlineFlag
 }
 
-// start begins the first phase, before any request is sent. The endpoint may be mistyped, so an outage
+// Begin implements [commandHost]. It begins the first phase. The endpoint may be mistyped, so an outage
 // is waited for only as long as --wait says.
-func (p *phases) start(a *app) {
-	p.retryBudget = outage.NewRetryBudget(a.log)
-	if a.cmd.traits.Hosts == 0 {
-		return
-	}
+func (a *jobHost) Begin() {
+	p := &a.phases
+	p.retryBudget = a.retryBudget
 	p.starting.Store(true)
-	a.cmd.host.defaultWait(a.cmd.Flags().Changed("wait"))
-	p.retryBudget.Until(time.Now().Add(a.cmd.host.wait))
-	p.timeout = a.interruptAfter(a.cmd.host.timeout)
-	if a.cmd.host.attached {
-		p.cutOff = time.AfterFunc(a.cmd.host.deadline.remaining(), a.interrupt)
+	a.limits().defaultWait(a.cmd.Flags().Changed("wait"))
+	p.retryBudget.Until(time.Now().Add(a.limits().wait))
+	p.timeout = a.interruptAfter(a.limits().timeout)
+	if a.limits().attached {
+		p.cutOff = time.AfterFunc(a.limits().deadline.remaining(), a.interrupt)
 		p.detached = make(chan struct{})
 		go p.awaitProgram(a.stdin)
 	}
@@ -67,6 +63,9 @@ func (p *phases) tokenTaken(o *owner.Owner) {
 		p.fenceRead()
 	}
 }
+
+// FenceRead implements [commandHost].
+func (a *jobHost) FenceRead() { a.phases.fenceRead() }
 
 // fenceRead notes that the store has returned the scope's fence. The command now waits out an outage for as
 // long as a lease may lapse.
@@ -100,26 +99,4 @@ func (p *phases) end(succeeded bool) {
 	} else {
 		p.retryBudget.Hurry()
 	}
-}
-
-// handOverTime is how long a previous owner that is alive usually takes to hand over, with a margin.
-const handOverTime = 3 * time.Second
-
-// waitingForOwner announces the wait for a previous owner's requests, which follows the claim. It does
-// so even under -q, unless the wait is soon over, since nothing else explains those minutes.
-func (a *app) waitingForOwner(w engine.Waiting) {
-	a.phases.fenceRead()
-	if !a.quiet {
-		a.phases.waited.Store(true)
-		a.waiting(w)
-		return
-	}
-	go func() {
-		select {
-		case <-w.Over:
-		case <-time.After(handOverTime):
-			a.phases.waited.Store(true)
-			a.sayWaiting(w)
-		}
-	}()
 }

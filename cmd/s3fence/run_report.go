@@ -72,7 +72,7 @@ type findings struct {
 // reportGuarded reports at the end of a run what went through the gateway, and what did not. It
 // returns an error if a finding decides the exit code, which happens only if the command
 // succeeded. stopped is why the run has stopped the command, if it has. e is nil with --guard-s3=false.
-func reportGuarded(ctx context.Context, a *app, own *runOwner, e *runEndpoint, f guardFlags, code int, stopped error, j *runJSON) error {
+func reportGuarded(ctx context.Context, a *jobHost, own *runOwner, e *runEndpoint, f guardFlags, code int, stopped error, j *runJSON) error {
 	succeeded := stopped == nil && code == 0
 	a.phases.end(succeeded && ctx.Err() == nil) // whoever has sent a signal is waiting too
 	if e == nil {
@@ -125,7 +125,7 @@ func reportGuarded(ctx context.Context, a *app, own *runOwner, e *runEndpoint, f
 }
 
 // hintAtOutside prints the fixes for the first write that the gateway has refused because it is outside the scope.
-func hintAtOutside(a *app, own *runOwner, e *runEndpoint) {
+func hintAtOutside(a *jobHost, own *runOwner, e *runEndpoint) {
 	writes, _ := e.gateway.Refused()
 	for _, w := range writes {
 		url := refusalOf(w).URL
@@ -139,7 +139,7 @@ func hintAtOutside(a *app, own *runOwner, e *runEndpoint) {
 }
 
 // findWrites collects the counts and the refusals of the gateway and of the run's s3fence commands, also in j.
-func findWrites(a *app, own *runOwner, e *runEndpoint, j *runJSON) (found findings) {
+func findWrites(a *jobHost, own *runOwner, e *runEndpoint, j *runJSON) (found findings) {
 	notes := nested.Run(own.dir.Notes)
 	wrote := notes.Wrote()
 	ofCommands, unnamed, total := notes.Refusals()
@@ -185,13 +185,13 @@ func (found findings) verdict(f guardFlags) error {
 	case found.incomplete != nil && f.checking:
 		return found.incomplete
 	case found.idle != nil && f.require:
-		return &exitError{found.idle, exitUnguarded}
+		return withExitCode(found.idle, exitUnguarded)
 	}
 	return nil
 }
 
 // sayWrites prints the summary and the refusals, except the one that stopped names. Standard output is the command's.
-func (found findings) sayWrites(a *app, stopped error) {
+func (found findings) sayWrites(a *jobHost, stopped error) {
 	a.configured.Notef("%s", found.summary)
 	late, _ := errors.AsType[*engine.Refusal](stopped)
 	for _, r := range found.refusals[:min(len(found.refusals), shownFindings)] {
@@ -210,7 +210,18 @@ func refusedWritesError(n int64, named []nested.Refusal) error {
 	if len(named) > 0 {
 		text += ", first: " + named[0].Error
 	}
-	return &exitError{errors.New(text), exitRefused}
+	return withExitCode(errors.New(text), exitRefused)
 }
 
 const whichEndpoint = "did the command use another endpoint or another S3 client? See AWS_ENDPOINT_URL_S3 and S3FENCE_ENDPOINT in its environment"
+
+// passOnRefusals tells the surrounding runs of the writes that the command's gateway has refused.
+func (a *jobHost) passOnRefusals(writes []gateway.RefusedWrite) {
+	for _, w := range writes {
+		a.env.run.NoteRefusal(a.notedStore(), refusalOf(w))
+	}
+}
+
+func refusalOf(w gateway.RefusedWrite) nested.Refusal {
+	return nested.Refusal{URL: "s3://" + w.Bucket + "/" + w.Key, Operation: w.Operation, Code: w.Code, Error: w.Message}
+}

@@ -5,6 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"strconv"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/resolve"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/rundir"
@@ -13,7 +17,7 @@ import (
 
 // openSequence takes the next sequence of the surrounding run, for a write under the run's
 // token. It is 0, the default, outside of a run and with a token from a flag.
-func openSequence(ctx context.Context, a *app) (int64, error) {
+func openSequence(ctx context.Context, a *uploader) (int64, error) {
 	name := a.choice.Sequence
 	if name == "" || a.choice.Source != resolve.Environment {
 		return 0, nil
@@ -35,7 +39,7 @@ func openSequence(ctx context.Context, a *app) (int64, error) {
 
 // beginWriting makes the run with this token wait for the whole command, which may read its input for a
 // long time before it sends anything.
-func (a *app) beginWriting(ctx context.Context) {
+func (a *uploader) beginWriting(ctx context.Context) {
 	if a.env.run == "" {
 		return
 	}
@@ -44,8 +48,27 @@ func (a *app) beginWriting(ctx context.Context) {
 		return
 	}
 	end := a.env.run.BeginWrite(ctx, tok)
-	a.closers = append(a.closers, func() error {
+	a.atExit(func() error {
 		end()
 		return nil
 	})
+}
+
+// fromRun sets the sequence to the next one of the surrounding run, unless a flag
+// sets it.
+func (a *uploader) fromRun(c *cobra.Command, sequence *int64) (err error) {
+	if !c.Flags().Changed("sequence") {
+		*sequence, err = openSequence(c.Context(), a)
+	}
+	return err
+}
+
+func sequenceFlag(f *pflag.FlagSet, n *int64) {
+	f.Var(&parsed[int64]{value: n, kind: "int", text: "1", parse: func(s string) (int64, error) {
+		n, err := strconv.ParseInt(s, 10, 64)
+		if err != nil || n < 1 || n > engine.MaxSequence {
+			return 0, fmt.Errorf("writes are numbered from 1 to %d", int64(engine.MaxSequence))
+		}
+		return n, nil
+	}}, "sequence", "sequence number of this write; increase it to write the same key again with the same token")
 }

@@ -16,20 +16,16 @@ func TestRunSequence(t *testing.T) {
 		t.Fatal(err)
 	}
 	const token = "f1:8c1d0f2ab64e97d3:nightly/report:00000000000000000048:422d5fde"
-	newApp := func(args ...string) *app {
-		a := &app{settings: settings{getenv: func(k string) string {
-			return map[string]string{"S3FENCE_SEQUENCE": name, "S3FENCE_TOKEN": token, "S3FENCE_SCOPE": "nightly/report"}[k]
-		}}}
-		newRootCommand(a)
-		if err := a.flags.Parse(args); err != nil {
-			t.Fatal(err)
-		}
-		a.choice = resolve.Given(resolve.Input{Scope: a.given.scope.forResolve(), Token: a.given.token.forResolve(), Sequence: a.env.sequence})
-		return a
+	inRun := resolve.Input{Token: resolve.Setting{Value: token}, Scope: resolve.Setting{Value: "nightly/report"}, Sequence: name}
+	given := func(in resolve.Input) *uploader {
+		return &uploader{settings: new(settings), scopes: &scopes{choice: resolve.Given(in)}}
 	}
-	for _, args := range [][]string{{"--token", token}, {"--scope", "other"}} {
-		if n, err := openSequence(t.Context(), newApp(args...)); n != 0 || err != nil {
-			t.Errorf("%v: %d, %v", args, n, err)
+	for _, in := range []resolve.Input{
+		{Token: resolve.Setting{Value: token, FromFlag: true}, Scope: inRun.Scope, Sequence: name},
+		{Token: inRun.Token, Scope: resolve.Setting{Value: "other", FromFlag: true}, Sequence: name},
+	} {
+		if n, err := openSequence(t.Context(), given(in)); n != 0 || err != nil {
+			t.Errorf("%+v: %d, %v", in, n, err)
 		}
 	}
 	const callers, each = 8, 50
@@ -38,7 +34,7 @@ func TestRunSequence(t *testing.T) {
 	var wg sync.WaitGroup
 	for range callers {
 		wg.Go(func() {
-			a := newApp()
+			a := given(inRun)
 			last := int64(0)
 			for range each {
 				n, err := openSequence(t.Context(), a)
@@ -53,14 +49,14 @@ func TestRunSequence(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	if n, err := openSequence(t.Context(), newApp()); len(seen) != callers*each || n != callers*each+1 || err != nil {
+	if n, err := openSequence(t.Context(), given(inRun)); len(seen) != callers*each || n != callers*each+1 || err != nil {
 		t.Errorf("%d sequences, then %d, %v", len(seen), n, err)
 	}
 	for _, bad := range []string{"", "x\n", "0000000001", "-000000001\n", "9999999999\n", "0000000001\n2"} {
 		if err := os.WriteFile(name, []byte(bad), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if n, err := openSequence(t.Context(), newApp()); err == nil || n != 0 {
+		if n, err := openSequence(t.Context(), given(inRun)); err == nil || n != 0 {
 			t.Errorf("%q: %d", bad, n)
 		}
 	}

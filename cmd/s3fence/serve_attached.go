@@ -28,7 +28,7 @@ type credentialsJSON struct {
 	SecretAccessKey string `json:"secret_access_key"`
 }
 
-func (s *server) attachedJSON(ctx context.Context, a *app) (*attachedJSON, error) {
+func (s *server) attachedJSON(ctx context.Context, a *jobHost) (*attachedJSON, error) {
 	if !s.flags.attached {
 		return nil, nil
 	}
@@ -49,7 +49,7 @@ var errSignalled = fmt.Errorf("a signal ended the endpoint while its program was
 // attach returns the context in which serve handles its program's requests. The context ends when
 // standard input closes, which also happens if the program is killed. A platform sends SIGTERM to both
 // processes, so after a signal the program has --grace to save its work.
-func attach(ctx context.Context, a *app, f serveFlags, main *sidecar.Ownership) (context.Context, error) {
+func attach(ctx context.Context, a *jobHost, f serveFlags, main *sidecar.Ownership) (context.Context, error) {
 	switch {
 	case !a.json:
 		return nil, usage.Errorf("--attached prints credentials for a program to read: pass --json")
@@ -68,19 +68,19 @@ func attach(ctx context.Context, a *app, f serveFlags, main *sidecar.Ownership) 
 	return attached, nil
 }
 
-// attachedStartError adds the cause and the fix to an error that keeps an attached serve from becoming
+// StartError adds the cause and the fix to an error that keeps an attached serve from becoming
 // ready. Its program shows only that error, and not the log.
-func (a *app) attachedStartError(err error) error {
+func (a *jobHost) StartError(err error) error {
 	expired := !a.timeoutAt.IsZero() && !time.Now().Before(a.timeoutAt)
-	cutOff := a.cmd.host.deadline.err()
+	cutOff := a.limits().deadline.err()
 	switch {
-	case err == nil || !a.cmd.host.attached:
+	case err == nil || !a.limits().attached:
 	case errors.As(err, new(scope.FileError)):
 		return fmt.Errorf("%w; to own only this file in Python, pass file=True", err)
 	case cutOff != nil && !errors.Is(err, sentinel.ErrCutOff):
 		return fmt.Errorf("take ownership: %s; %w", sdkerr.Brief(err).Error(), cutOff)
 	case expired && errors.Is(err, context.Canceled):
-		return fmt.Errorf("the --timeout of %v expired before the work could begin, so try again later, or allow more time: %w", a.cmd.host.timeout, err)
+		return fmt.Errorf("the --timeout of %v expired before the work could begin, so try again later, or allow more time: %w", a.limits().timeout, err)
 	}
 	return err
 }

@@ -95,7 +95,7 @@ func (s *server) refusingAfterCutOff(h http.Handler) http.Handler {
 
 // cutOff refuses writes and starts to release the scopes, whatever the program is doing. The port stays
 // open, because clients would retry on a closed one.
-func (s *server) cutOff(ctx context.Context, a *app, why error) {
+func (s *server) cutOff(ctx context.Context, a *jobHost, why error) {
 	ctx = context.WithoutCancel(ctx)
 	s.Refuse(ctx, why)
 	s.releasing.Go(func() {

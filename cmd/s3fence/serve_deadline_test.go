@@ -123,7 +123,7 @@ func (s blockSite) enter(l latency, flags ...string) *pythonBlock {
 	replaceDuring(s.t, &endpoint.OpenListener, func(context.Context, string, bool) (net.Listener, string, error) { return listener, bubble.URL, nil })
 	stdin, input := io.Pipe()
 	lines, stdout := io.Pipe()
-	a := &app{streams: streams{stdin: stdin, stdout: stdout, stderr: s.t.Output()}, settings: settings{getenv: func(string) string { return "" }}}
+	a := newApp(stdin, stdout, s.t.Output(), nil)
 	a.adapt = func(s *site.Site) {
 		open := s.Bucket
 		s.Bucket = func(ctx context.Context, name string) (site.Bucket, error) {

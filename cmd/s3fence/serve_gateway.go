@@ -38,7 +38,7 @@ func (f *gatewayFlags) addListen(fs *pflag.FlagSet, usual string) {
 }
 
 // newAssembly begins a gateway, still without buckets, scopes and keys.
-func (f *gatewayFlags) newAssembly(a *app, log *slog.Logger, observe func(gateway.Event)) *owner.Assembly {
+func (f *gatewayFlags) newAssembly(a *jobHost, log *slog.Logger, observe func(gateway.Event)) *owner.Assembly {
 	return &owner.Assembly{Open: a.openStore, NewGuard: a.openGuard, Forward: endpoint.Forwarder, Options: gateway.Options{
 		Adopt: f.adopt, AllowBucketChanges: f.bucketChanges, MaxWait: f.maxWait, AcceptRepeatableETag: f.repeatable,
 		Logger: log, Observe: observe, Hosts: f.listen.Hosts(),
@@ -46,7 +46,7 @@ func (f *gatewayFlags) newAssembly(a *app, log *slog.Logger, observe func(gatewa
 }
 
 // serveKeys returns the keys that programs sign with. The key from --credentials-file is the first.
-func serveKeys(ctx context.Context, a *app, f serveFlags) ([]gateway.Key, error) {
+func serveKeys(ctx context.Context, a *jobHost, f serveFlags) ([]gateway.Key, error) {
 	switch {
 	case f.attached:
 		return []gateway.Key{gateway.NewKey()}, nil

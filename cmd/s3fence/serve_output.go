@@ -10,7 +10,7 @@ import (
 )
 
 // queueServeOutput keeps a reader that has stalled from blocking serve. Only lines of the access log may be dropped.
-func (a *app) queueServeOutput() {
+func (a *jobHost) queueServeOutput() {
 	stdout := console.NewQueue(a.stdout)
 	stderr := stdout // one reader gets the lines in their order, and the result last
 	if !console.SameFile(a.stdout, a.stderr) {
@@ -28,7 +28,7 @@ func (a *app) queueServeOutput() {
 
 // flushServeOutput waits for the readers, and reports whether the result was delivered. A signal is the usual end of
 // serve, so only a further one ends the wait.
-func (a *app) flushServeOutput(ctx context.Context) bool {
+func (a *jobHost) flushServeOutput(ctx context.Context) bool {
 	ctx, cancel := catchSignals(context.WithoutCancel(ctx))
 	defer cancel()
 	delivered := a.queues[0].FlushLossless(ctx)
@@ -39,7 +39,7 @@ func (a *app) flushServeOutput(ctx context.Context) bool {
 }
 
 // recordsTo returns a handler that writes each record as JSON or text.
-func (a *app) recordsTo(w io.Writer) slog.Handler {
+func (a *jobHost) recordsTo(w io.Writer) slog.Handler {
 	if a.logFmt == "json" {
 		return slog.NewJSONHandler(w, nil)
 	}
@@ -48,7 +48,7 @@ func (a *app) recordsTo(w io.Writer) slog.Handler {
 
 // accessLog returns the gateway's logger, which logs each request unless -q is given. An attached serve shares
 // the log of its program, so it does that only with -v.
-func accessLog(a *app, f serveFlags) *slog.Logger {
+func accessLog(a *jobHost, f serveFlags) *slog.Logger {
 	if a.quiet {
 		return slog.New(slog.DiscardHandler)
 	}

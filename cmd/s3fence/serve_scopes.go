@@ -19,7 +19,7 @@ import (
 )
 
 // ownerships returns the scopes that the command line names, the main one first.
-func ownerships(ctx context.Context, a *app, urls []string, f serveFlags) ([]*sidecar.Ownership, error) {
+func ownerships(ctx context.Context, a *jobHost, urls []string, f serveFlags) ([]*sidecar.Ownership, error) {
 	main, err := mainOwnership(a, f)
 	if err != nil {
 		return nil, err
@@ -51,7 +51,7 @@ func ownerships(ctx context.Context, a *app, urls []string, f serveFlags) ([]*si
 }
 
 // mainOwnership returns the ownership of --scope or --token.
-func mainOwnership(a *app, f serveFlags) (*sidecar.Ownership, error) {
+func mainOwnership(a *jobHost, f serveFlags) (*sidecar.Ownership, error) {
 	given := a.choice.HasToken()
 	scope := a.choice.Scope
 	switch {
@@ -89,7 +89,7 @@ func mainOwnership(a *app, f serveFlags) (*sidecar.Ownership, error) {
 }
 
 // scopeOwnership returns the ownership of a scope, with the environment's token of that scope if there is one.
-func scopeOwnership(a *app, scope string) *sidecar.Ownership {
+func scopeOwnership(a *jobHost, scope string) *sidecar.Ownership {
 	run, inRun := a.choice.Inherited(scope)
 	o := &sidecar.Ownership{Scope: scope, Token: run.Token, Given: !run.Token.IsZero()}
 	if inRun {
@@ -101,7 +101,7 @@ func scopeOwnership(a *app, scope string) *sidecar.Ownership {
 // A scopeURL is one --also value.
 type scopeURL struct{ scope, url string }
 
-func parseAlso(ctx context.Context, a *app, texts []string) (all []scopeURL, err error) {
+func parseAlso(ctx context.Context, a *jobHost, texts []string) (all []scopeURL, err error) {
 	for _, text := range texts {
 		scope, url, ok := strings.Cut(text, "=")
 		if s3text.IsURL(text) { // it is its own scope, and may have = in it
@@ -126,7 +126,7 @@ func parseAlso(ctx context.Context, a *app, texts []string) (all []scopeURL, err
 }
 
 // openPlaces adds the buckets of all scopes to the gateway, and those that may only be read.
-func openPlaces(ctx context.Context, a *app, owns []*sidecar.Ownership, f gatewayFlags, parts *owner.Assembly) (err error) {
+func openPlaces(ctx context.Context, a *jobHost, owns []*sidecar.Ownership, f gatewayFlags, parts *owner.Assembly) (err error) {
 	for _, own := range owns {
 		own.Found = owner.Of(a.configured, own.Token)
 		if !own.Given {
@@ -172,7 +172,7 @@ func serveHint(lookups *hint.Lookups, o *sidecar.Ownership, c engine.Cure) strin
 }
 
 // disown releases what serve holds.
-func disown(ctx context.Context, a *app, owns []*sidecar.Ownership) {
+func disown(ctx context.Context, a *jobHost, owns []*sidecar.Ownership) {
 	for _, o := range owns {
 		a.released(ctx, o.Close(ctx))
 	}

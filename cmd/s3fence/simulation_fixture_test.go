@@ -478,11 +478,8 @@ func (p *process) run(args ...string) (code int, stdout, stderr string) {
 	if slices.Contains(args, "--issuer") { // that flag conflicts with the variable, and the store is open already
 		clear(env)
 	}
-	a := &app{
-		streams:  streams{stdin: strings.NewReader("bytes"), stdout: &out, stderr: &errs},
-		settings: settings{getenv: func(name string) string { return env[name] }},
-		local:    l.local,
-	}
+	a := newApp(strings.NewReader("bytes"), &out, &errs, func(name string) string { return env[name] })
+	a.local = l.local
 	a.adapt = func(s *site.Site) {
 		s.Counters, s.IssuerIsImplicit = l.counters, false
 		s.Bucket = func(ctx context.Context, name string) (site.Bucket, error) {

@@ -37,7 +37,7 @@ func TestTimeoutOnASilentStore(t *testing.T) {
 					t.Fatal(said)
 				}
 				var said locked.Buffer
-				a := &app{streams: streams{stdin: strings.NewReader("x"), stdout: &said, stderr: &said}}
+				a := newApp(strings.NewReader("x"), &said, &said, nil)
 				a.getenv = func(name string) string { return env[name] }
 				a.adapt = func(s *site.Site) {
 					s.Bucket = func(ctx context.Context, name string) (site.Bucket, error) {
@@ -77,7 +77,7 @@ func TestTimeoutOnAStoreThatFreezesDuringAWrite(t *testing.T) {
 					return 0
 				}
 				var said locked.Buffer
-				a := &app{streams: streams{stdin: strings.NewReader("x"), stdout: &said, stderr: &said}}
+				a := newApp(strings.NewReader("x"), &said, &said, nil)
 				a.getenv = func(name string) string { return env[name] }
 				a.adapt = func(s *site.Site) {
 					s.Bucket = func(ctx context.Context, name string) (site.Bucket, error) {

@@ -17,7 +17,7 @@ func TestUnknownFlagIsAUsageError(t *testing.T) {
 		for _, before := range []string{"", "file", "s3://demo/a", "s3://demo/a/", "s3://demo/a s3://demo/b/"} {
 			args := slices.Concat(strings.Fields(c.CommandPath())[1:], strings.Fields(before), []string{"--no-such-flag", "s3://demo/c"})
 			var stderr strings.Builder
-			a := &app{streams: streams{stdout: t.Output(), stderr: &stderr}, settings: settings{getenv: func(name string) string { return env[name] }}}
+			a := newApp(nil, t.Output(), &stderr, func(name string) string { return env[name] })
 			if code := a.main(t.Context(), args); code != 2 || !strings.Contains(stderr.String(), "--no-such-flag") {
 				t.Errorf("%q: exit code %d: %s", args, code, &stderr)
 			}

@@ -16,13 +16,9 @@ type earlyCheck struct {
 }
 
 // checkEarly starts the check of the command's one object, if the store needs it. [app.checkWrite] has the result.
-func (a *app) checkEarly(ctx context.Context) {
+func (a *uploader) checkEarly(ctx context.Context, at location) {
 	c := &a.early
-	if a.cmd.object == nil || c.at != (location{}) {
-		return
-	}
-	at, ok := a.cmd.object(a.cmd.Flags().Args())
-	if !ok || !a.storeMayHide(ctx, at.bucket) {
+	if c.at != (location{}) || !a.storeMayHide(ctx, at.bucket) {
 		return
 	}
 	g, err := a.configured.ReadingGuard(ctx, at.bucket)
@@ -32,7 +28,7 @@ func (a *app) checkEarly(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	c.at = at
 	c.running.Go(func() { c.err = hidden.CheckWrite(ctx, g, at.key) })
-	a.closers = append(a.closers, func() error {
+	a.atExit(func() error {
 		cancel()
 		c.running.Wait()
 		return nil
@@ -40,7 +36,7 @@ func (a *app) checkEarly(ctx context.Context) {
 }
 
 // checkWrite is [hidden.CheckWrite]. It uses the result of [app.checkEarly], if that is about the same object.
-func (a *app) checkWrite(ctx context.Context, g *engine.Guard, at location) error {
+func (a *uploader) checkWrite(ctx context.Context, g *engine.Guard, at location) error {
 	if a.early.at != at {
 		return hidden.CheckWrite(ctx, g, at.key)
 	}

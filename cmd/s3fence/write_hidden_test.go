@@ -9,7 +9,7 @@ import (
 
 func TestStoresThatMayHidePrefixes(t *testing.T) {
 	for endpoint, want := range map[string]bool{site.AWS: false, site.Local: false, "minio:9000": true} {
-		a := &app{cmd: &command{host: new(hostFlags)}}
+		a := &jobHost{stores: new(stores), scopes: new(scopes)}
 		a.configured.Bucket = func(context.Context, string) (site.Bucket, error) { return site.Bucket{Endpoint: endpoint}, nil }
 		if got := a.mayBeHidden(t.Context(), "job", "s3://bucket/out/"); got != want {
 			t.Errorf("%s: got %t, want %t", endpoint, got, want)

@@ -43,7 +43,7 @@ func TestCommandsOutwaitTheDead(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				run := func(ctx context.Context, line string, want int) (output string, took time.Duration) {
 					var out locked.Buffer
-					a := &app{streams: streams{stdin: strings.NewReader(""), stdout: &out, stderr: &out}, settings: settings{getenv: func(string) string { return "" }}}
+					a := newApp(strings.NewReader(""), &out, &out, nil)
 					args, began := strings.Fields(line), time.Now()
 					for i := range args {
 						args[i] = strings.Replace(args[i], "DIR", dir, 1)
@@ -94,20 +94,4 @@ func dieWriting(ctx context.Context, l *localstack.Local) error {
 		_, err = engine.New(front.Unseal(l.Store("demo")), &engine.Options{Holder: "the dead job"}).Put(ctx, tok, "out/dead", engine.Bytes(nil), nil)
 	}
 	return err
-}
-
-// The next owner's long wait would otherwise come without any sign of its cause.
-func TestFailedReleaseIsShownUnderQuiet(t *testing.T) {
-	var out strings.Builder
-	a := &app{streams: streams{stderr: &out, quiet: true}}
-	if err := a.openLog(); err != nil {
-		t.Fatal(err)
-	}
-	a.released(t.Context(), nil)
-	for range 2 {
-		a.released(t.Context(), errors.New("the next owner has to wait"))
-	}
-	if want := "s3fence: warning: the next owner has to wait\n"; out.String() != want {
-		t.Errorf("it printed %q, want %q", out.String(), want)
-	}
 }

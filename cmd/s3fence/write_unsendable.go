@@ -41,8 +41,8 @@ func withoutWarnings(w dirsync.Walk) dirsync.Walk {
 	return w
 }
 
-// unsendable counts each file of an [unsendableError] as its upload would, and reports whether any has failed.
-func (t *tally) unsendable(ctx context.Context, err error, failFast bool, result func(dirsync.Result, error) batch.Result) bool {
+// countUnsendable counts each file of an [unsendableError] as its upload would, and reports whether any has failed.
+func countUnsendable(ctx context.Context, t *tally, err error, failFast bool, result func(dirsync.Result, error) batch.Result) bool {
 	folder, ok := errors.AsType[unsendableError](err)
 	if !ok {
 		return false
