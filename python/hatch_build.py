@@ -30,7 +30,7 @@ PLATFORMS = {
 
 
 def source_version() -> str:
-    source = REPOSITORY / "cmd/s3fence/cmd_version.go"
+    source = REPOSITORY / "cmd/s3fence/version.go"
     if not source.exists():
         raise RuntimeError(NEEDS)
     found = re.search(r'^const sourceVersion = "(.+)"$', source.read_text(encoding="utf-8"), re.MULTILINE)

@@ -12,21 +12,23 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/nested"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/uploads"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // call runs a command line with only these variables. It also registers the command of second as "twin".
-func call(t *testing.T, env map[string]string, second func(*uploader) *command, args ...string) (code int, output string) {
+func call(t *testing.T, env map[string]string, second func(*uploads.Uploader) *cli.Command, args ...string) (code int, output string) {
 	var out strings.Builder
 	a := newApp(strings.NewReader(""), &out, &out, nil)
-	a.getenv = func(name string) string { return env[name] }
+	a.settings.Getenv = func(name string) string { return env[name] }
 	root := newRootCommand(a)
 	if second != nil {
-		c := second(newUploader(a.settings, a.streams, a.oneCall, a.stores, a.scopes, a.reporter))
+		c := second(uploads.New(a.settings, a.out, a.proc, a.stores, a.scopes, a.reporter))
 		c.Use = "twin"
-		a.root.add("", c)
+		a.proc.Root.Add("", c)
 	}
 	code = a.execute(t.Context(), root, args)
 	return code, out.String()
@@ -46,16 +48,16 @@ func TestWritingCommandsUnderASecondName(t *testing.T) {
 	}
 	hintLine := regexp.MustCompile(`(?m)^s3fence: hint: .*`)
 	for name, tt := range map[string]struct {
-		make func(*uploader) *command
+		make func(*uploads.Uploader) *cli.Command
 		args []string
 	}{
-		"put":     {(*uploader).putCommand, []string{file, object}},
-		"rm":      {(*uploader).rmCommand, []string{object}},
-		"cp":      {(*uploader).cpCommand, []string{object, folder + "b"}},
-		"mv":      {(*uploader).mvCommand, []string{object, folder + "b"}},
-		"sync":    {(*uploader).syncCommand, []string{"--checksum", source, folder + "mirror/"}},
-		"adopt":   {(*uploader).adoptCommand, []string{object}},
-		"publish": {(*uploader).publishCommand, []string{source, folder + "set"}},
+		"put":     {(*uploads.Uploader).PutCommand, []string{file, object}},
+		"rm":      {(*uploads.Uploader).RmCommand, []string{object}},
+		"cp":      {(*uploads.Uploader).CpCommand, []string{object, folder + "b"}},
+		"mv":      {(*uploads.Uploader).MvCommand, []string{object, folder + "b"}},
+		"sync":    {(*uploads.Uploader).SyncCommand, []string{"--checksum", source, folder + "mirror/"}},
+		"adopt":   {(*uploads.Uploader).AdoptCommand, []string{object}},
+		"publish": {(*uploads.Uploader).PublishCommand, []string{source, folder + "set"}},
 	} {
 		// play calls the command as word in four situations, on a store of its own.
 		play := func(t *testing.T, word string) (all []outcome) {
@@ -78,7 +80,7 @@ func TestWritingCommandsUnderASecondName(t *testing.T) {
 				if err := run.Open("", tok); err != nil {
 					t.Fatal(err)
 				}
-				env[runVariable] = string(run)
+				env[cli.RunVariable] = string(run)
 				code, out := call(t, env, tt.make, slices.Concat([]string{word}, flags, tt.args)...)
 				_, _, refusals := run.Refusals()
 				hints := strings.Join(hintLine.FindAllString(out, -1), "\n")
@@ -123,15 +125,15 @@ func TestNewLocalFolder(t *testing.T) {
 	} {
 		dir := filepath.Join(t.TempDir(), "new")
 		code, out := call(t, nil, nil, append(strings.Fields(line), "--scope", "s3://demo/a/", "--local", dir)...)
-		if code != want || isDir(dir) != (want == 0) {
-			t.Errorf("%s: exit code %d, a store: %v\n%s", line, code, isDir(dir), out)
+		if code != want || cli.IsDir(dir) != (want == 0) {
+			t.Errorf("%s: exit code %d, a store: %v\n%s", line, code, cli.IsDir(dir), out)
 		}
 	}
 }
 
 func TestHintsKnowAWriteByItsTraits(t *testing.T) {
-	withoutFlags := func(*uploader) *command {
-		return declare(traits.Command{Writes: true, Destination: traits.Argument(1)}, &cobra.Command{
+	withoutFlags := func(*uploads.Uploader) *cli.Command {
+		return cli.Declare(traits.Command{Writes: true, Destination: traits.Argument(1)}, &cobra.Command{
 			RunE: func(*cobra.Command, []string) error {
 				return &engine.Refusal{Reason: engine.ErrStoreUnsafe, Cures: []engine.Cure{{Kind: engine.CureVouch}}}
 			},

@@ -21,6 +21,7 @@ import (
 	"github.com/spf13/pflag"
 	"mvdan.cc/sh/v3/syntax"
 
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -44,8 +45,11 @@ func jsonFields(t *testing.T) map[string]bool {
 	if err != nil {
 		t.Fatal(err)
 	}
-	reports, _ := filepath.Glob("internal/report/*.go") // the pattern is valid
-	names = append(append(names, reports...), "../../internal/storetest/storeprofile/report.go")
+	for _, pkg := range []string{"cli", "jobs", "ops", "reads", "report", "uploads"} {
+		files, _ := filepath.Glob("internal/" + pkg + "/*.go") // the pattern is valid
+		names = append(names, files...)
+	}
+	names = append(names, "../../internal/storetest/storeprofile/report.go")
 	fields := make(map[string]bool)
 	for _, name := range names {
 		if strings.HasSuffix(name, "_test.go") {
@@ -124,11 +128,11 @@ func TestDocumentedReasons(t *testing.T) {
 		engine.ErrNoBucket, engine.ErrNotFound, engine.ErrDenied, engine.ErrConflict, engine.ErrUnsupported, engine.ErrRejected, engine.ErrNotSent,
 		os.ErrNotExist, os.ErrDeadlineExceeded,
 	}
-	for _, e := range exitCodes {
-		errs = append(errs, e.err)
+	for _, e := range cli.ExitCodes {
+		errs = append(errs, e.Err)
 	}
 	for _, err := range errs {
-		word, exit, _ := outcomeOf(err)
+		word, exit, _ := cli.OutcomeOf(err)
 		if !regexp.MustCompile(`(?m)^\| ` + strconv.Itoa(exit) + ` \| [^|]* \| .*` + "`" + word + "`").MatchString(page) {
 			t.Errorf("%s (%v) exits with %d, which docs/reference/errors.md does not say", word, err, exit)
 		}
@@ -204,7 +208,7 @@ var flagName = regexp.MustCompile(`--[a-z][a-z0-9-]*`)
 // The manual's table of exit codes has the same rows as the help.
 func TestExitCodesInHelp(t *testing.T) {
 	var want []string
-	for _, m := range regexp.MustCompile(`(?m)^ +(\d+)  (.*)$`).FindAllStringSubmatch(exitCodesHelp, -1) {
+	for _, m := range regexp.MustCompile(`(?m)^ +(\d+)  (.*)$`).FindAllStringSubmatch(cli.ExitCodesHelp, -1) {
 		want = append(want, "| "+m[1]+" | "+flagName.ReplaceAllString(m[2], "`$0`")+" |")
 	}
 	got := regexp.MustCompile(`(?m)^\| \d+ \| [^|]* \|`).FindAllString(readDocs(t, "docs/reference/errors.md"), -1)

@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/jobs"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
@@ -64,10 +66,10 @@ func TestExitCodeOfALostLease(t *testing.T) {
 				}
 				<-lease.Context().Done()
 				loss := context.Cause(lease.Context())
-				if !errors.Is(loss, engine.ErrLeaseLost) || newFailure(loss).Reason != "lease-lost" || exitCode(loss) != tt.started {
-					t.Errorf("exit code %d: %v", exitCode(loss), loss)
+				if !errors.Is(loss, engine.ErrLeaseLost) || cli.NewFailure(loss).Reason != "lease-lost" || cli.ExitCode(loss) != tt.started {
+					t.Errorf("exit code %d: %v", cli.ExitCode(loss), loss)
 				}
-				if code := exitCode(notStarted(&exec.Cmd{Args: []string{"job"}}, loss)); code != tt.notStarted {
+				if code := cli.ExitCode(jobs.NotStarted(&exec.Cmd{Args: []string{"job"}}, loss)); code != tt.notStarted {
 					t.Errorf("before the job, the exit code is %d", code)
 				}
 			})

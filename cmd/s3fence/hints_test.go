@@ -19,6 +19,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
@@ -290,7 +291,7 @@ func TestPromotionByPlainCopy(t *testing.T) {
 				files := l.TempDir()
 				l.must(os.WriteFile(filepath.Join(files, "index"), nil, 0o600))
 				l.exits(0, "put --scope "+stage+" - "+stage+"withdrawn"+number)
-				bucket, prefix, _ := parseURL(stage)
+				bucket, prefix, _ := cli.ParseURL(stage)
 				obj, err := front.Unseal(l.local.Store(bucket)).Head(l.Context(), prefix+"withdrawn", engine.HeadOptions{})
 				l.must(err)
 				l.around("data", "site/withdrawn", saved{[]byte("bytes"), obj.Headers})

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 )
@@ -174,7 +175,7 @@ func TestInterruptedWaitHasUsedItsNumber(t *testing.T) {
 			waits = strings.Contains(said, "would wait")
 		}
 		claim := "claim --scope " + siteURL + " --number "
-		l.exits(exitInterrupted, claim+"100 --timeout 1s", "number 100 is used up")
+		l.exits(cli.ExitInterrupted, claim+"100 --timeout 1s", "number 100 is used up")
 		l.exits(11, claim+"100")
 		l.exits(0, claim+"100.2")
 	})

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/supervise"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/internal/store/linger"
@@ -23,7 +24,7 @@ func run() int {
 	a := newApp(os.Stdin, os.Stdout, os.Stderr, os.Getenv)
 	code := a.main(ctx, os.Args[1:])
 	linger.Exit()
-	if code == exitInterrupted && ctx.Err() != nil {
+	if code == cli.ExitInterrupted && ctx.Err() != nil {
 		supervise.DieInterrupted()
 	}
 	return code
@@ -33,7 +34,7 @@ func run() int {
 func startsJob(args []string) bool {
 	a := newApp(nil, nil, nil, nil)
 	c, _, _ := newRootCommand(a).Find(args) // after an error, the nearest command
-	return a.traitsOf(c).Hosts == traits.Child
+	return a.proc.TraitsOf(c).Hosts == traits.Child
 }
 
 // reap is all that a container's first process does for such a command. A second process does the rest.
@@ -41,7 +42,7 @@ func reap() int {
 	code, err := supervise.Reap(os.Args[1:])
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "s3fence:", err)
-		return exitCode(err)
+		return cli.ExitCode(err)
 	}
 	return code
 }

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -108,7 +109,7 @@ func (l *prefixSimulation) sync(j job, m mishap) (ok bool, stderr string) {
 	if code != 0 {
 		return false, stderr
 	}
-	var summary summaryJSON
+	var summary cli.SummaryJSON
 	l.must(json.Unmarshal([]byte(stdout[strings.LastIndex(strings.TrimSpace(stdout), "\n")+1:]), &summary))
 	j.token = summary.TokenText
 	l.jobs = append(l.jobs, &j)
@@ -121,7 +122,7 @@ func (l *prefixSimulation) sync(j job, m mishap) (ok bool, stderr string) {
 
 // objects returns the bucket and the key of each object under url.
 func (l *prefixSimulation) objects(url string) (keys [][2]string) {
-	bucket, prefix, _ := parseURL(url)
+	bucket, prefix, _ := cli.ParseURL(url)
 	for o, err := range front.Unseal(l.local.Store(bucket)).List(l.Context(), engine.ListOptions{Prefix: prefix}) {
 		l.must(err)
 		keys = append(keys, [2]string{bucket, o.Key})
@@ -250,7 +251,7 @@ func (l *prefixSimulation) copy() {
 		body, err := io.ReadAll(r)
 		l.must(err)
 		r.Close()
-		bucket, copied, _ := parseURL(to + strings.TrimPrefix("s3://"+key[0]+"/"+key[1], from))
+		bucket, copied, _ := cli.ParseURL(to + strings.TrimPrefix("s3://"+key[0]+"/"+key[1], from))
 		l.around(bucket, copied, saved{body, obj.Headers})
 	}
 }

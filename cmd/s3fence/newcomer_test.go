@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/issuer"
@@ -97,7 +98,7 @@ func TestOwnerGetsAKeyBack(t *testing.T) {
 			l.obey(said)
 			l.exits(0, sync)
 			l.exits(0, "put --scope uploads - s3://data/elsewhere")
-			l.exits(exitCode(engine.ErrScopeMismatch), "put --scope uploads - "+siteURL+"index")
+			l.exits(cli.ExitCode(engine.ErrScopeMismatch), "put --scope uploads - "+siteURL+"index")
 		})
 	}
 }

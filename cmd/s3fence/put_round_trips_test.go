@@ -15,6 +15,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
@@ -153,7 +154,7 @@ func TestRoundTripsOfPutOnMinIO(t *testing.T) {
 				j.Error("the older owner has written")
 			}
 		}
-		if _, code := j.run("put", "-r", "--token", token, dir, url); code != exitCode(engine.ErrStale) {
+		if _, code := j.run("put", "-r", "--token", token, dir, url); code != cli.ExitCode(engine.ErrStale) {
 			j.Errorf("exit code %d", code)
 		}
 	})
@@ -168,7 +169,7 @@ func TestRoundTripsOfPutOnMinIO(t *testing.T) {
 			}
 		}
 		j.run("put", "-r", "--token", token, dir, url) // it may finish under its permit
-		if code != exitCode(engine.ErrLeaseHeld) {
+		if code != cli.ExitCode(engine.ErrLeaseHeld) {
 			j.Errorf("the newer owner must wait for the permit, but has exit code %d", code)
 		}
 		newer.succeeds("claim", "--no-wait", "--scope", url)
@@ -191,7 +192,7 @@ func TestRoundTripsOfPutOnMinIO(t *testing.T) {
 				j.Errorf("%s was written", r.URL.Path)
 			}
 		}
-		if _, code := j.run("put", "--scope", url, file, url); code != exitCode(engine.ErrInvalid) {
+		if _, code := j.run("put", "--scope", url, file, url); code != cli.ExitCode(engine.ErrInvalid) {
 			j.Errorf("exit code %d", code)
 		}
 	})

@@ -108,7 +108,7 @@ func (s *flakyS3) client() *s3.Client {
 func (s *flakyS3) command(ctx context.Context, line string, stderr io.Writer) string {
 	var stdout locked.Buffer
 	a := newApp(strings.NewReader("piped"), &stdout, stderr, nil)
-	a.adapt = func(*site.Site) { a.clients.HTTP = s }
+	a.adapt = func(*site.Site) { a.stores.Clients.HTTP = s }
 	code := a.main(ctx, append(strings.Fields(line), "--endpoint-url", memoryEndpoint))
 	lines := strings.Split(varying.ReplaceAllString(stdout.String(), "*"), "\n")
 	slices.Sort(lines) // objects finish in any order

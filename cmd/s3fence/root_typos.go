@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/supervise"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
@@ -18,13 +19,13 @@ import (
 // user may have passed a job, as for run.
 func notAJob(args []string) error {
 	for _, arg := range args {
-		if isLocation(arg) {
+		if cli.IsLocation(arg) {
 			continue
 		}
 		if !unexpanded.MatchString(arg) {
 			arg = supervise.Name(arg)
 		}
-		_, _, err := parseURL(arg)
+		_, _, err := cli.ParseURL(arg)
 		return err
 	}
 	return nil
@@ -57,21 +58,21 @@ func withoutJob(c *cobra.Command, err error) error {
 }
 
 // asksForJSON reports whether a command line that could not be parsed has --json among s3fence's own arguments.
-func asksForJSON(c *command, args []string) bool {
+func asksForJSON(c *cli.Command, args []string) bool {
 	if end := slices.Index(args, "--"); end >= 0 {
 		return slices.Contains(args[:end], "--json")
 	}
-	url := slices.IndexFunc(args, scheme.MatchString) // an earlier word may be the value of an unknown flag
+	url := slices.IndexFunc(args, cli.URLScheme.MatchString) // an earlier word may be the value of an unknown flag
 	for i := 0; i < len(args); i++ {
 		switch arg := args[i]; {
 		case arg == "--json":
 			return true
-		case c.traits.Hosts != traits.Child:
+		case c.Traits.Hosts != traits.Child:
 		case strings.HasPrefix(arg, "-"):
 			if f := c.Flags().Lookup(strings.TrimPrefix(arg, "--")); f != nil && f.NoOptDefVal == "" {
 				i++ // its value
 			}
-		case arg != c.Name() && i > url && !scheme.MatchString(arg): // the child's command line begins
+		case arg != c.Name() && i > url && !cli.URLScheme.MatchString(arg): // the child's command line begins
 			return false
 		}
 	}

@@ -27,6 +27,7 @@ import (
 
 	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/endpoint"
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/jobs"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
@@ -252,7 +253,7 @@ func TestCostsOfFileScopes(t *testing.T) {
 	} {
 		t.Setenv(name, value)
 	}
-	replaceDuring(t, &catchSignals, context.WithCancel)
+	replaceDuring(t, &jobs.CatchSignals, context.WithCancel)
 	metered := func(name string, test func(m *meter)) {
 		t.Run(name, func(t *testing.T) {
 			outside := bubble.Outside(t)
@@ -325,10 +326,10 @@ func TestPutManyReadsItsFenceTwice(t *testing.T) {
 		for _, tt := range [][2]string{{token, "claims/"}, {token, "joins/"}, {"--scope=" + simulatedPrefix, "fresh/"}} {
 			var readings atomic.Int64
 			a := newApp(nil, io.Discard, l.Output(), nil)
-			a.local = l.local
+			a.stores.Local = l.local
 			a.adapt = func(s *site.Site) {
 				s.Bucket = func(ctx context.Context, name string) (site.Bucket, error) {
-					b, err := a.openStore(ctx, name)
+					b, err := a.stores.Bucket(ctx, name)
 					b.Store = fenceReadings{faulty{b.Store, &process{sim: l}, name}, &readings}
 					return b, err
 				}
@@ -411,7 +412,7 @@ func replaceDuring[T any](t *testing.T, variable *T, with T) {
 func putInBlock(t *testing.T, store *s3.Client, folder string) {
 	listener, dial := bubble.Listen()
 	replaceDuring(t, &endpoint.OpenListener, func(context.Context, string, bool) (net.Listener, string, error) { return listener, bubble.URL, nil })
-	replaceDuring(t, &catchSignals, context.WithCancel)
+	replaceDuring(t, &jobs.CatchSignals, context.WithCancel)
 
 	stdin, block := io.Pipe()
 	lines, stdout := io.Pipe()
@@ -428,7 +429,7 @@ func putInBlock(t *testing.T, store *s3.Client, folder string) {
 	defer io.Copy(io.Discard, lines)
 	defer block.Close()
 
-	var ready attachedJSON
+	var ready jobs.AttachedJSON
 	if err := json.NewDecoder(lines).Decode(&ready); err != nil {
 		t.Fatal(err)
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/endpoint"
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/jobs"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
@@ -89,7 +90,7 @@ type blockSite struct {
 func withBlockSite(t *testing.T, name string, test func(*testing.T, blockSite)) {
 	t.Run(name, func(t *testing.T) {
 		t.Setenv("GOMEMLIMIT", "off")
-		replaceDuring(t, &catchSignals, context.WithCancel)
+		replaceDuring(t, &jobs.CatchSignals, context.WithCancel)
 		synctest.Test(t, func(t *testing.T) {
 			defer time.Sleep(time.Hour) // a bubble must end empty
 			test(t, blockSite{t, t.TempDir()})
@@ -112,8 +113,8 @@ type pythonBlock struct {
 	client *s3.Client
 	last   struct {
 		Outcome, Reason, Error string
-		attachedJSON
-		bypassJSON
+		jobs.AttachedJSON
+		jobs.BypassJSON
 	}
 }
 

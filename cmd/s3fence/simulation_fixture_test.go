@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
@@ -136,7 +137,7 @@ func (l *scopeSimulation) landed(owner int, url string) {
 	if l.wrote != nil {
 		l.wrote(owner, url)
 	}
-	_, key, _ := parseURL(url)
+	_, key, _ := cli.ParseURL(url)
 	protected := l.exclusive && !l.converting || strings.HasSuffix(latest, key)
 	if protected && !engine.IsOwn(key) && 0 < owner && owner < l.started {
 		l.Errorf("owner %d has written %s after owner %d had started", owner, key, l.started)
@@ -204,13 +205,13 @@ func (l *scopeSimulation) newOwner(m mishap) (code int, stderr string) {
 	p := &process{sim: l, mishap: m, owner: l.tried}
 	code, stdout, stderr := p.run(append(l.as(p.owner, 1), "put", "--json", "-", latest)...)
 	// Without a claim, a shared scope's counter that went back shows only at an object.
-	if wentBack := !l.exclusive && strings.Contains(stderr, "the counter was rolled back"); code == exitCode(engine.ErrStale) && !wentBack {
+	if wentBack := !l.exclusive && strings.Contains(stderr, "the counter was rolled back"); code == cli.ExitCode(engine.ErrStale) && !wentBack {
 		l.Errorf("the newest owner was told that it is stale")
 	}
 	if code != 0 {
 		return code, stderr
 	}
-	var result writeJSON
+	var result cli.WriteJSON
 	l.must(json.Unmarshal([]byte(stdout), &result))
 	tok, err := engine.ParseToken(result.TokenText)
 	l.must(err)
@@ -243,7 +244,7 @@ func (l *scopeSimulation) oldOwner() {
 		url = latest
 	}
 	code, _, _ := (&process{sim: l, mishap: l.somehow(), owner: owner}).run(append(as, "put", "-", url)...)
-	if code == exitCode(engine.ErrStale) && owner == l.tried {
+	if code == cli.ExitCode(engine.ErrStale) && owner == l.tried {
 		l.Errorf("owner %d was told that it is stale, and there is no newer one", owner)
 	}
 }
@@ -378,7 +379,7 @@ func (l *scopeSimulation) check() {
 	one, _, _ := (&process{sim: l}).run("status", "--scope", l.scope, "s3://data")
 	all, _, _ := (&process{sim: l}).run("status", "s3://data")
 	code, stderr := l.newOwner(mishap{})
-	if l.renewed && code == exitCode(engine.ErrIssuerMismatch) { // status does not compare objects with a counter
+	if l.renewed && code == cli.ExitCode(engine.ErrIssuerMismatch) { // status does not compare objects with a counter
 		settled = false
 	}
 	if settled && ((one == 0) != (code == 0) || (all == 0) != (code == 0)) {
@@ -479,11 +480,11 @@ func (p *process) run(args ...string) (code int, stdout, stderr string) {
 		clear(env)
 	}
 	a := newApp(strings.NewReader("bytes"), &out, &errs, func(name string) string { return env[name] })
-	a.local = l.local
+	a.stores.Local = l.local
 	a.adapt = func(s *site.Site) {
 		s.Counters, s.IssuerIsImplicit = l.counters, false
 		s.Bucket = func(ctx context.Context, name string) (site.Bucket, error) {
-			b, err := a.openStore(ctx, cmp.Or(l.aliases[name], name))
+			b, err := a.stores.Bucket(ctx, cmp.Or(l.aliases[name], name))
 			b.Store = faulty{b.Store, p, name}
 			return b, err
 		}

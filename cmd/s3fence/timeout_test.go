@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
 	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/testhelp/locked"
 )
@@ -38,17 +39,17 @@ func TestTimeoutOnASilentStore(t *testing.T) {
 				}
 				var said locked.Buffer
 				a := newApp(strings.NewReader("x"), &said, &said, nil)
-				a.getenv = func(name string) string { return env[name] }
+				a.settings.Getenv = func(name string) string { return env[name] }
 				a.adapt = func(s *site.Site) {
 					s.Bucket = func(ctx context.Context, name string) (site.Bucket, error) {
-						b, err := a.openStore(ctx, name)
+						b, err := a.stores.Bucket(ctx, name)
 						b.Store = distantStore{b.Store, func(string, string) time.Duration { return 4 * time.Minute }}
 						return b, err
 					}
 				}
 				begun := time.Now()
 				code := a.main(t.Context(), strings.Fields(line+" --timeout 2s"))
-				if took := time.Since(begun); code != exitInterrupted || took != 2*time.Second || !strings.Contains(said.String(), "--timeout has expired") {
+				if took := time.Since(begun); code != cli.ExitInterrupted || took != 2*time.Second || !strings.Contains(said.String(), "--timeout has expired") {
 					t.Errorf("exit code %d after %v: %s", code, took, &said)
 				}
 			})
@@ -78,10 +79,10 @@ func TestTimeoutOnAStoreThatFreezesDuringAWrite(t *testing.T) {
 				}
 				var said locked.Buffer
 				a := newApp(strings.NewReader("x"), &said, &said, nil)
-				a.getenv = func(name string) string { return env[name] }
+				a.settings.Getenv = func(name string) string { return env[name] }
 				a.adapt = func(s *site.Site) {
 					s.Bucket = func(ctx context.Context, name string) (site.Bucket, error) {
-						b, err := a.openStore(ctx, name)
+						b, err := a.stores.Bucket(ctx, name)
 						b.Store = distantStore{b.Store, freezing}
 						return b, err
 					}

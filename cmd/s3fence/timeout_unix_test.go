@@ -8,6 +8,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
 )
 
 func TestTimeoutOnANamedPipe(t *testing.T) {
@@ -19,7 +21,7 @@ func TestTimeoutOnANamedPipe(t *testing.T) {
 			t.Skip("this disk has no named pipes:", err)
 		}
 		code, said := call(t, env, nil, strings.Fields(strings.Replace(line, "PIPE", pipe, 1)+" --timeout 1ms")...)
-		if code != exitInterrupted || !strings.Contains(said, "nothing was written") {
+		if code != cli.ExitInterrupted || !strings.Contains(said, "nothing was written") {
 			t.Errorf("%s: exit code %d: %s", line, code, said)
 		}
 		if w, err := os.OpenFile(pipe, os.O_RDWR, 0); err == nil { // lets the abandoned call return

@@ -1,0 +1,102 @@
+package jobs
+
+import (
+	"context"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"github.com/s3fence/s3fence/internal/owner"
+	"github.com/s3fence/s3fence/internal/site/outage"
+	"github.com/s3fence/s3fence/issuer"
+)
+
+// phases sets how long run and serve wait out an outage in each of their phases. Other commands don't wait.
+type phases struct {
+	retryBudget *outage.RetryBudget
+	starting    atomic.Bool
+	timeout     *time.Timer // of --timeout, or nil
+	cutOff      *time.Timer // interrupts the start of an attached serve at its cut-off
+	overdueAt   time.Time   // when --max-runtime expires, or zero
+	// detached is closed when the program of an attached serve has closed its standard input.
+	detached chan struct{}
+}
+
+// hostFlags are the flags of run and serve that limit their phases.
+type hostFlags struct {
+	wait, timeout  time.Duration
+	maxRuntime     time.Duration
+	attached, file bool
+	deadline       deadlineFlag
+}
+
+// Begin implements [cli.Host]. It begins the first phase. The endpoint may be mistyped, so an outage
+// is waited for only as long as --wait says.
+func (h *Host) Begin() {
+	p := &h.phases
+	p.retryBudget = h.stores.RetryBudget
+	p.starting.Store(true)
+	h.limits().defaultWait(h.proc.Cmd.Flags().Changed("wait"))
+	p.retryBudget.Until(time.Now().Add(h.limits().wait))
+	p.timeout = h.proc.InterruptAfter(h.limits().timeout)
+	if h.limits().attached {
+		p.cutOff = time.AfterFunc(h.limits().deadline.remaining(), h.proc.Interrupt)
+		p.detached = make(chan struct{})
+		go p.awaitProgram(h.out.Stdin)
+	}
+}
+
+// awaitProgram waits for the end of an attached serve's input. A program that closed the input before
+// its work began is waiting for serve to end.
+func (p *phases) awaitProgram(input io.Reader) {
+	_, _ = io.Copy(io.Discard, input) // an error ends the input too
+	if p.starting.Load() {
+		p.retryBudget.Hurry()
+	}
+	close(p.detached)
+}
+
+// tokenTaken notes that the command has its token. A command that joins the owner of a shared scope has sent
+// no request yet.
+func (p *phases) tokenTaken(o *owner.Owner) {
+	if o.Fresh || o.Token.Home() != "" {
+		p.fenceRead()
+	}
+}
+
+// FenceRead implements [cli.Host].
+func (h *Host) FenceRead() { h.phases.fenceRead() }
+
+// fenceRead notes that the store has returned the scope's fence. The command now waits out an outage for as
+// long as a lease may lapse.
+func (p *phases) fenceRead() {
+	if p.starting.Load() {
+		p.retryBudget.PerOutage(issuer.MaxLeaseLapse)
+	}
+}
+
+// startWork notes that the job begins, unless --timeout has expired. The requests are now the job's, which
+// decides for itself how long to retry them. After maxRuntime, unless that is zero, outages are no longer
+// waited out.
+func (p *phases) startWork(maxRuntime time.Duration) error {
+	p.starting.Store(false)
+	p.retryBudget.PerOutage(0)
+	if p.timeout != nil && !p.timeout.Stop() {
+		return context.Canceled
+	}
+	if maxRuntime > 0 {
+		p.overdueAt = time.Now().Add(maxRuntime)
+		time.AfterFunc(maxRuntime, p.retryBudget.Hurry)
+	}
+	return nil
+}
+
+// end notes that the job is over. An outage must not turn a success into a failure, nor delay the
+// report of a failure.
+func (p *phases) end(succeeded bool) {
+	if succeeded {
+		p.retryBudget.PerOutage(issuer.MaxLeaseLapse)
+	} else {
+		p.retryBudget.Hurry()
+	}
+}

@@ -1,0 +1,159 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/resolve"
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/rundir"
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/supervise"
+	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/owner"
+)
+
+// A runOwner is what a run holds in its scope: a token, and the lease unless it joins an owner or the
+// scope is numbered.
+type runOwner struct {
+	scope    string
+	token    engine.Token
+	dir      *rundir.Dir
+	sequence string // the file that counts the writes under the token
+
+	owner *owner.Owner
+	held  context.Context // ends when the lease or the fence is lost, or a higher number claims the scope
+	lapse supervise.Lapse // of the lease
+
+	// With a root, the scope is claimed through this bucket, guard and session.
+	bucket  string
+	guard   *engine.Guard
+	session *engine.Session
+	owns    []string // the prefixes of an exclusive scope
+
+	formerRoot *string // after a takeover, the previous holder's root if it differs from ours
+}
+
+// newRunOwner finds the scope, and the token if the run joins an owner: that of --token, or a
+// surrounding run of the scope. It sends no request.
+func newRunOwner(h *Host) (o *runOwner, err error) {
+	o = &runOwner{token: h.scopes.Choice.Joined, held: context.Background()}
+	if h.scopes.Choice.Source == resolve.TokenFlag {
+		if o.token, err = h.scopes.Choice.Token(); err != nil {
+			return nil, err
+		}
+		if h.scopes.Choice.RulesOut(o.token.Scope()) {
+			return nil, usage.Errorf("--token is of scope %s, but --scope is %s", o.token.Scope(), h.scopes.Choice.Title())
+		}
+	}
+	o.scope = o.token.Scope()
+	if o.token.IsZero() {
+		if o.scope, err = h.scopes.Choice.NeedScope(); err != nil {
+			return nil, err
+		}
+	}
+	if o.dir, err = rundir.Create(); err != nil {
+		return nil, fmt.Errorf("create the run's private directory, see TMPDIR: %w", err)
+	}
+	if o.sequence = h.settings.Env.Runs.Sequence(o.token); o.sequence == "" && !h.scopes.Choice.Joined.IsZero() {
+		o.sequence = h.scopes.Choice.Sequence
+	}
+	if o.sequence == "" {
+		if o.sequence, err = o.dir.NewSequence(); err != nil {
+			o.dir.Remove()
+			return nil, err
+		}
+	}
+	return o, nil
+}
+
+// becomeOwner acquires the lease, unless the run joins an owner, and claims the scope with the token.
+// In an exclusive scope it returns when no request of a previous owner can still be applied.
+func becomeOwner(ctx context.Context, h *Host, o *runOwner, f runFlags) (err error) {
+	opts, err := planOwner(ctx, h, o, f)
+	if err != nil {
+		return err
+	}
+	if o.guard, err = h.scopes.Current.RootGuard(ctx); err != nil {
+		return err
+	}
+	if err := f.guard.checkNotNarrowing(ctx, h.scopes.Current, o.guard); err != nil {
+		return err
+	}
+	if opts.Lease != nil && supervise.CanSuspend {
+		opts.Lease.OnLapse = o.lapse.Set
+	}
+	o.owner, err = h.scopes.Take(ctx, h.scopes.Current, o.guard, opts)
+	o.token = o.owner.Token
+	o.held = o.owner.Context()
+	if err != nil {
+		return err
+	}
+	if o.guard != nil {
+		if o.owns, err = h.scopes.Current.Owns(ctx, o.guard); err == nil {
+			h.phases.tokenTaken(o.owner)
+			o.session, err = o.owner.Session(ctx, o.guard, rundir.Sequence(o.sequence))
+		}
+	} else if o.owner.Fresh {
+		h.out.Log.WarnContext(ctx, "the scope is not claimed: an older owner can still write keys that this one does not write; pass --root", "scope", o.scope)
+	}
+	return cmp.Or(err, ctx.Err())
+}
+
+// beginWork returns when the command may start. The steps before it may have waited through an outage,
+// so the lease may have to be confirmed first.
+func beginWork(ctx context.Context, h *Host, o *runOwner, f runFlags) error {
+	err := o.lapse.Await(ctx, o.held.Done())
+	err = cmp.Or(err, context.Cause(o.held), h.phases.startWork(f.maxRuntime))
+	if err == nil && h.out.Waited.Load() {
+		fmt.Fprintf(h.out.Stderr, "s3fence: the wait is over, and the job starts at %s\n", owner.TimeOfDay(time.Now()))
+	}
+	return err
+}
+
+// planOwner finds the scope, and says how to take it.
+func planOwner(ctx context.Context, h *Host, o *runOwner, f runFlags) (opts owner.Options, err error) {
+	if o.token.IsZero() {
+		err = h.scopes.FollowName(ctx, o.scope)
+	} else {
+		err = h.scopes.Follow(owner.Of(h.stores.Site, o.token), nil)
+	}
+	if err == nil {
+		opts, err = planHold(ctx, h, o, f)
+	}
+	if err == nil {
+		o.bucket, _, err = h.scopes.Site().RootOf("")
+	}
+	if err != nil || o.bucket != "" || !f.guard.on || len(f.guard.buckets) > 0 {
+		return opts, err
+	}
+	return opts, h.whyNoPrefix(ctx, h.scopes.Current, usage.Errorf("scope %s is not exclusive, so run needs to know where the command may write: "+
+		"pass --guard-bucket s3://BUCKET/PREFIX, or --guard-s3=false if the command writes only with s3fence; "+
+		"--root s3://BUCKET also fences out the scope's other writers", o.scope))
+}
+
+// planHold says how the run holds the scope that it has found. After a takeover, the command gets the
+// root of the previous holder.
+func planHold(ctx context.Context, h *Host, o *runOwner, f runFlags) (owner.Options, error) {
+	hold := owner.Hold{TTL: f.ttl, Wait: f.wait, TakeOver: f.takeOver}
+	if h.scopes.Current.Numbered() {
+		if f.takeOver {
+			return owner.Options{}, usage.Errorf("--take-over needs a lease, and a numbered scope has none: a higher --number takes over")
+		}
+		hold.TTL = owner.NearestTTL(f.ttl) // run accepts any --ttl beside --number
+	}
+	ours := h.scopes.Current.Site.Root
+	opts, err := h.scopes.Current.Plan(ctx, hold)
+	if err == nil && ours != h.scopes.Current.Site.Root && !h.scopes.Current.Exclusive() {
+		o.formerRoot = new(h.scopes.Current.Site.Root)
+	}
+	return opts, err
+}
+
+// releaseOwner releases what the run holds. It may be called again, also concurrently.
+func releaseOwner(ctx context.Context, h *Host, o *runOwner) {
+	if o.owner != nil {
+		h.out.WarnUnreleased(ctx, o.owner.Close(ctx))
+	}
+}

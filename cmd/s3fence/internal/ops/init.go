@@ -1,0 +1,286 @@
+package ops
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
+	"github.com/s3fence/s3fence/internal/base/dynamo"
+	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/owner"
+	"github.com/s3fence/s3fence/internal/scope"
+	"github.com/s3fence/s3fence/internal/site"
+	"github.com/s3fence/s3fence/internal/store/address"
+	"github.com/s3fence/s3fence/internal/store/owned"
+	"github.com/s3fence/s3fence/internal/store/s3text"
+	"github.com/s3fence/s3fence/internal/storetest/probe"
+	"github.com/s3fence/s3fence/internal/storetest/storeprofile"
+	"github.com/s3fence/s3fence/issuer"
+)
+
+// initFlags are the flags of init.
+type initFlags struct {
+	how      probe.Options
+	owns     []string
+	yes      bool
+	numbered bool
+}
+
+// InitCommand returns the init command.
+func (op *Operator) InitCommand() *cli.Command {
+	var f initFlags
+	c := cli.Declare(traits.Command{Scope: traits.Makes}, &cobra.Command{
+		Use:   "init [URL]",
+		Short: "Create a scope before its first use, or test a store",
+		Long: `Init creates a scope: a protected resource with its own series of fencing tokens. It can
+also test a store. A job that uses a URL as its scope doesn't need init, because that
+scope is created on first use.
+
+A job's scope is its URL. With a URL as --scope, init creates that exclusive scope, even
+if a first use is refused because the prefix contains another scope's objects. The token
+counter is stored in the table of --issuer dynamodb://TABLE, or else in the bucket. Later
+commands need only the URL. After "s3fence leave", init creates a new scope for the URL,
+with or without --numbered. Old tokens are still refused, but every job that uses the URL
+can become the owner again.
+
+Workers share a name. With a name as --scope, init creates a shared scope, with its
+counter at --issuer. Init creates a missing table, unless it is given by its ARN, and
+never resets a counter. With the embedded store (--local), init is optional.
+
+To give one owner several prefixes, pass a name, and list the prefixes with --exclusive.
+The scope's fence (the object that records the highest claimed token) is stored under
+--root, which defaults to the top level of the first prefix's bucket. Later commands don't
+need --root, except that run and token issue need it for a named numbered scope. Init runs
+the store test on each bucket that needs it. Repeat the command to finish an interrupted
+attempt. To add a prefix, repeat it with all of the scope's prefixes and the new one. If a
+scope that has lost its fence may have owned a new prefix, the next owner waits for up to
+13 minutes.
+
+--exclusive also converts an existing shared scope, and removes its tombstones under the
+prefixes. First stop all of its writers, and pass the --root that they use. Init asks for
+confirmation unless you pass --yes. The first owner then waits 5 minutes (15 on MinIO) for
+earlier requests to expire. If there are tombstones to remove, init does that waiting
+itself.
+
+With --numbered, the scope has no counter and init creates no table. Instead, each owner
+passes its own --number, such as a build number. The fence is stored under --root, which
+defaults to the top level of the bucket.
+
+If earlier scopes used the same prefixes and were ended with "s3fence leave", an exclusive
+numbered scope starts at their last number, even under a new name, so that older builds
+are still refused. Init can find an earlier shared scope only through its live objects, so
+in that case pass the number that leave printed. With --number N, the scope instead
+refuses all builds up to N, and with --number 0 it refuses none. If N is below the last
+number, init asks for confirmation unless you pass --yes or both scopes are named.
+
+--number also rebuilds a lost or damaged fence. The number must be above the highest one
+in use, which init prints. The next owner of an exclusive scope then waits for up to 13
+minutes.
+
+With a URL argument, init also runs the store test and saves the result for all writers. A
+store other than AWS needs this once, before the first write. The test takes up to two
+minutes, mostly to check request expiry, which exclusive scopes and time-limited
+replacement (overwriting small objects safely without SSE-KMS) depend on. --quick skips
+that check and takes a few seconds. In both cases, init runs the short concurrency tests
+of doctor --quick.
+
+Init does not test a store again if the same version of the test has passed, unless the
+saved result lacks a check that is needed. To repeat the test, for example after upgrading
+the store, run doctor --save. Init refuses an endpoint that the saved result does not
+list, because it may be a replica. If it is the same store, doctor --save adds it. If an
+identical result was saved using another issuer, init keeps it.`,
+		Example: `  # 1. create a scope after leave, or for a job whose role may not run the store test
+  s3fence init --scope s3://bucket/nightly/
+
+  # 2. do the same for a pipeline that uses build numbers as tokens
+  s3fence init --scope s3://www/ --numbered
+
+  # 3. create a named scope for a job that writes under two prefixes
+  s3fence init --scope nightly/sales --exclusive s3://bucket/sales/ --exclusive s3://bucket/totals/
+
+  # 4. create a shared scope for workers, and test a MinIO server before the first write
+  s3fence init --scope nightly/logs s3://bucket
+
+  # 5. let a job get its tokens from DynamoDB
+  s3fence init --scope s3://bucket/reports/ --issuer dynamodb://s3fence`,
+		Args: cli.AtMostOneURL,
+		RunE: func(c *cobra.Command, args []string) error { return runInit(c.Context(), op, args, f) },
+	})
+	c.Flags().BoolVar(&f.how.Quick, "quick", false, "run a store test of a few seconds, which does not enable time-limited replacement")
+	c.Flags().StringArrayVar(&f.owns, "exclusive", nil, "make the scope exclusive, and let it own the prefix at `URL`; may be repeated")
+	c.Flags().BoolVar(&f.yes, "yes", false, "do not ask for confirmation before converting a shared scope, or starting below an earlier scope's number")
+	c.Flags().BoolVar(&f.numbered, "numbered", false, "create a scope without a counter, whose owners pass --number")
+	leaveProbe(c.Command, &f.how)
+	return c
+}
+
+func runInit(ctx context.Context, op *Operator, urls []string, f initFlags) (err error) {
+	for _, u := range slices.Concat(urls, f.owns) { // before anything is created
+		if _, _, err := cli.ParseURL(u); err != nil {
+			return err
+		}
+	}
+	for _, u := range urls {
+		owns, err := scope.Folders(f.owns)
+		if _, prefix, _ := cli.ParseURL(u); err == nil && prefix != "" && len(owns) > 0 && !owned.Reaches(owns, s3text.Folder(u)) {
+			return usage.Errorf("the scope would not own %s: pass it with its own --exclusive, or pass only its bucket to test that", u)
+		}
+	}
+	s := scope.Setup{
+		Owns: f.owns, Stores: urls, Numbered: f.numbered, Number: op.scopes.Choice.Number, FromZero: op.scopes.Choice.FromZero,
+		Holder: owner.LeaseHolder(""), MayHaveIssuer: op.mayHaveIssuer, TableIsDefault: !op.settings.Given.Issuer.FromFlag,
+	}
+	if s.Name = op.scopes.Choice.Scope; s.Name != "" || len(f.owns) > 0 || op.scopes.Choice.BringsNumber("") || s.FromZero {
+		if _, err := op.scopes.Choice.NeedScopeOrURL(); err != nil {
+			return err
+		}
+	}
+	if f.how.Quick && (len(f.owns) > 0 || scope.IsURL(s.Name)) {
+		return usage.Errorf("--quick and --exclusive are mutually exclusive: an exclusive scope needs the test of request expiry")
+	}
+	if s.IssuerName, err = op.settings.IssuerURL(); err != nil {
+		return err
+	}
+	j := report.Init{Op: "init", Scope: s.Name, Numbered: f.numbered}
+	var unsafe error // a verdict, which is reported with the rest
+	s.MakeIssuer = func(ctx context.Context, at site.Site) error { return op.makeIssuer(ctx, at, &j) }
+	s.Made = func(m scope.Made) { j.AddScope(m, s.Number) }
+	s.RunStoreTest = func(ctx context.Context, at site.Site, store storeprofile.Store, url string, exclusive bool) (bool, error) {
+		how := f.how
+		op.showStoreTest(&how, url, store.Client != nil)
+		r, err := store.Ensure(ctx, url, how, exclusive)
+		op.out.Terminal.Clear()
+		if err != nil && ctx.Err() == nil {
+			for _, note := range j.DespiteStoreTest(url, store.Endpoint == site.AWS) {
+				op.stores.Site.Notef("%s", note)
+			}
+		}
+		if r.Verdict == "" {
+			return false, err
+		}
+		if !exclusive && at.Home == "" {
+			r = store.ForSharedScope(ctx, r)
+		}
+		j.AddStoreTest(url, r)
+		if r.Reused {
+			args := []string{"--save", url}
+			if at.Root == "" && at.Home != "" {
+				args = append([]string{"--root", at.Home}, args...)
+			}
+			purpose := "to test it again"
+			if r.Assumed {
+				purpose = "to test it"
+			}
+			j.Add("%s", op.reporter.Invocation("").Offer(purpose, "doctor", args...))
+		}
+		unsafe = err
+		return true, err
+	}
+	s.Confirm = func(ctx context.Context, name string) error {
+		if f.yes {
+			return nil
+		}
+		return op.out.Confirm(ctx, "scope "+name+" is shared and in use. Converting it can't be undone, and is safe only if all its writers are stopped.\n",
+			"scope "+name+" is shared and in use; stop all its writers, then convert it with --yes")
+	}
+	s.ConfirmLower = func(ctx context.Context, last *engine.Trace) error {
+		if f.yes {
+			return nil
+		}
+		number := last.Issuer.Label(last.Number)
+		risk := "an earlier scope there has used number " + number + ", so an older build that is still queued could win"
+		return op.out.Confirm(ctx, risk+".\nTo refuse those builds, answer no, and repeat this with --number "+number+".\n",
+			risk+"; refuse those builds with --number "+number+", or if none is queued, allow lower numbers with --yes")
+	}
+	if err = scope.Init(ctx, op.stores.Site, s); err != nil && unsafe == nil {
+		if j.Saved != "" {
+			op.stores.Site.Notef("the store test of %s was saved, and need not be repeated", j.URL)
+		}
+		return err
+	}
+	op.noteRegions(ctx, &j, slices.Concat(j.Owns, urls))
+	op.noteVersions(ctx, &j)
+	return errors.Join(op.out.Say(j, j.Text()), err)
+}
+
+// makeIssuer creates the issuer's table or directory, if it needs one.
+func (op *Operator) makeIssuer(ctx context.Context, at site.Site, j *report.Init) error {
+	switch p, err := at.ReadPointer(ctx); {
+	case err != nil:
+		return err
+	case p != nil:
+		j.AddIssuer(p.URL())
+		return nil
+	}
+	url, err := op.settings.IssuerName(at)
+	if err != nil {
+		return err
+	}
+	if !strings.HasPrefix(url, dynamo.Scheme) {
+		j.AddIssuer(url)
+		_, err = op.stores.OpenLocal()
+		return err
+	}
+	client, name, err := op.stores.DynamoDB(ctx)
+	if err != nil {
+		return err
+	}
+	table, created, err := issuer.InitDynamoDB(ctx, client, name)
+	if err == nil {
+		j.AddTable(dynamo.Of(table), created)
+	}
+	return err
+}
+
+// noteRegions prints a note for each bucket of these URLs that is in another Region than the table.
+func (op *Operator) noteRegions(ctx context.Context, j *report.Init, urls []string) {
+	if j.TableRegion == "" {
+		return
+	}
+	for _, bucket := range slices.Compact(slices.Sorted(slices.Values(cli.BucketsOf(urls)))) {
+		client, err := op.stores.Clients.Bucket(ctx, bucket)
+		if err != nil {
+			continue
+		}
+		if region := address.Options(ctx, client).Region; region != j.TableRegion {
+			op.stores.Site.Notef("note: %s", j.NoteRegion(bucket, region))
+		}
+	}
+}
+
+// mayHaveIssuer reports false if the store is not AWS and no setting names an issuer. The default
+// table is then in an account that the user may not have.
+func (op *Operator) mayHaveIssuer(ctx context.Context) bool {
+	if op.settings.Given.Issuer.Value != "" || op.stores.Local != nil {
+		return true
+	}
+	store, err := op.stores.Clients.S3(ctx)
+	if err != nil {
+		return false
+	}
+	tables, _, err := op.stores.DynamoDB(ctx)
+	return err == nil && (store.Options().BaseEndpoint == nil || tables.Options().BaseEndpoint != nil)
+}
+
+// noteVersions prints a note for the issuer's bucket and for the tested bucket if they keep versions.
+func (op *Operator) noteVersions(ctx context.Context, j *report.Init) {
+	buckets := cli.BucketsOf([]string{j.Issuer, j.URL})
+	for _, bucket := range slices.Compact(slices.Clone(buckets)) {
+		if bucket == "" {
+			continue
+		}
+		if b, err := op.stores.Bucket(ctx, bucket); err == nil {
+			if set, _ := b.Store.Settings(ctx); set.Versioning == engine.VersioningOn { // unreadable settings are not an error
+				j.NoteVersions(bucket, bucket == buckets[0])
+				op.stores.Site.Notef("note: %s", j.Notes[len(j.Notes)-1])
+			}
+		}
+	}
+}

@@ -1,0 +1,300 @@
+package ops
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
+	"github.com/s3fence/s3fence/internal/base/dynamo"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/scope"
+	"github.com/s3fence/s3fence/internal/store/s3text"
+	"github.com/s3fence/s3fence/internal/store/sdkerr"
+	"github.com/s3fence/s3fence/s3store"
+)
+
+// statusJSON is the last line of status.
+type statusJSON struct {
+	Op string `json:"op"` // status
+	cli.Failure
+	Root      string `json:"root,omitempty"`
+	IssuerURL string `json:"issuer_url"`
+	Scopes    int64  `json:"scopes"`
+	// Complete reports whether both the fences and the counters were listed, as far as asked for.
+	Complete bool `json:"complete"`
+	// Problems are those that belong to no one scope.
+	Problems []report.Problem `json:"problems,omitempty"`
+	Note     string           `json:"note,omitempty"`
+
+	digest report.Digest
+	table  dynamo.Table
+	places []string // the issuers that have the scopes' counters
+	found  int64    // all problems
+	waits  int64    // lease holders that are waiting for a previous owner
+	// stopped counts the owners whose heartbeats have stopped, and unleased those with a permit but no lease.
+	stopped, unleased int64
+
+	causes report.Causes
+	unread int64 // scopes that the text omits, because their errors repeat an earlier one
+}
+
+// StatusCommand returns the status command.
+func (op *Operator) StatusCommand() *cli.Command {
+	return cli.Declare(traits.Command{Scope: traits.Inspects, NeedsExistingStore: true}, &cobra.Command{
+		Use:   "status [URL]",
+		Short: "List scopes, their owners and any problems",
+		Long: `Status prints each scope's kind, counter, claim, lease and recent owners, and any wait in
+progress. After a crash, it says when the next owner can start. It also reports problems
+that block writers. It exits with code 1 if it finds a problem or can't read something. It
+can't tell whether a job has failed or hangs, so also monitor the job's exit code.
+
+These problems include a damaged fence (the object that records the highest claimed
+token), a counter that is missing, restored or behind the fence, and a store that has not
+passed the store test. Status also compares the tokens of up to 1,000 objects under URL
+with the scopes, to detect a scope that has lost both its fence and its counter. To check
+every object, use "s3fence audit". Like a writer, status checks whether the store has
+changed since it was tested. The tiny objects for that check are all that it writes.
+
+Status lists the token issuer's counters and the fences under --root, which defaults to
+the top level of the bucket in URL. Without URL or --root, the only fences that it reads
+are those of exclusive scopes with a counter, and it omits the URL scopes of a table. If
+it can read only the counters or only the fences, it shows those and says so. With
+--scope, it needs no list permission, prints all known owners instead of the last three,
+and always prints the fence's key.
+
+Status omits each exclusive scope that has neither its fence nor a prefix in the bucket of
+URL. If URL is a prefix other than the root, it also omits those that own nothing above or
+under it. If a scope has no fence under this root and your role may not read it, status
+assumes that it belongs to another team. Idle scopes and scopes that were ended with leave
+come last. If there are more than 20 of either kind, status prints only their count unless
+you pass --json.`,
+		Example: `  # 1. show all scopes
+  s3fence status s3://bucket
+
+  # 2. show one scope, with its last 100 owners
+  s3fence status --scope s3://bucket/reports/
+
+  # 3. list the current lease holders
+  s3fence status --json s3://bucket | jq -r 'select(.lease.held) | "\(.scope) \(.lease.owner)"'`,
+		Args:              cli.AtMostOneURL,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE:              func(c *cobra.Command, args []string) error { return runStatus(c.Context(), op, args) },
+	})
+}
+
+func runStatus(ctx context.Context, op *Operator, args []string) error {
+	name := op.scopes.Choice.Scope
+	if _, err := op.scopes.Choice.NeedScopeOrURL(); err != nil && name != "" {
+		return err
+	}
+	s, err := op.openAdmin(ctx, name, traits.Inspects)
+	if err != nil {
+		return err
+	}
+	o, root, err := statusOptions(s, args)
+	if err == nil && root == "" {
+		// Without a root, only the issuer can be read. Most users have no table, and need none.
+		err = s.noIssuer
+		if err != nil && name == "" && s.at.IssuerIsImplicit {
+			err = engine.WithCures(err, engine.Cure{Kind: hint.WhichBucket})
+		}
+	}
+	if err != nil {
+		return err
+	}
+	j := statusJSON{Op: "status", Root: root, IssuerURL: s.IssuerName, Complete: true, digest: report.Digest{URL: o.URL}}
+	j.causes = report.Causes{}
+	j.table = dynamo.Of(s.Issuer)
+	if root == "" {
+		j.Note = "the fences of shared and numbered scopes were not read: pass a URL or --root"
+	}
+	if counters, _, _ := s.at.CounterBucket(); s.Issuer != nil && counters != cli.BucketsOf([]string{o.URL})[0] {
+		_, err := s.at.ProvenIssuer(ctx) // a counter's bucket must have passed the store test too
+		j.problem(op, err)
+	}
+	if root != "" {
+		s.at.WarnOfExpiry(ctx, root)
+		s.at.WarnOfSuspension(ctx, cli.BucketsOf([]string{o.URL})[0])
+	}
+	var complete int64 // scopes that need no table
+	for st, err := range s.Status(ctx, o) {
+		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case errors.Is(err, usage.Err), errors.Is(err, engine.ErrNotFound) && s.noIssuer == nil && j.found == 0:
+			return err
+		case err != nil:
+			j.problem(op, err)
+			continue
+		}
+		if _, ofURL := scope.Bucket(st.Scope); ofURL || st.Fence.Issuer.Numbered() || st.Counter != nil {
+			complete++
+		}
+		if o.Scope != "" && len(args) > 0 && op.isUnrelated(ctx, s, args[0], st.Fence.Exclusive) {
+			return op.statusOfURL(ctx, args[0])
+		}
+		j.Scopes++
+		j.found += int64(len(st.Problems))
+		line := report.NewScope(st, newProblem)
+		if st.Counter != nil {
+			line.IssuerURL = st.IssuerName
+			j.addPlace(line.IssuerURL)
+		}
+		j.countOwner(line)
+		repeats := j.causes.Repeats(st.Problems...)
+		if repeats && !op.out.JSON {
+			j.unread++
+			continue
+		}
+		if !op.out.JSON && o.Scope == "" && j.digest.Hold(line) {
+			continue
+		}
+		if err := op.out.Answer(line, line.Text(o.Scope != "")); err != nil {
+			return err
+		}
+		if repeats {
+			continue
+		}
+		for _, err := range st.Problems {
+			op.reporter.Hint(scope.PastLostSign(err, st.Fence.Exclusive))
+		}
+	}
+	// A user whose scopes need no table has no table, and names no issuer.
+	switch needless := op.settings.Given.Issuer.Value == "" && complete == j.Scopes; {
+	case s.noIssuer == nil:
+	case needless && (errors.Is(s.noIssuer, sentinel.ErrNotDynamoDB) || op.reporter.Invocation("").KeysOfOtherStore(s.noIssuer)):
+		j.IssuerURL = strings.TrimSuffix(root, "/") // there is no DynamoDB here
+	case needless && complete > 0:
+		j.IssuerURL = strings.TrimSuffix(root, "/")
+		j.Note = "the default table of counters was not read, and these scopes don't need it"
+	default:
+		j.Complete = false
+		j.problem(op, fmt.Errorf("counters and leases were not read: %w", s.noIssuer))
+	}
+	return j.end(op)
+}
+
+// statusOptions also returns the URL of the root, "" if there is none.
+func statusOptions(s adminSite, args []string) (o scope.StatusOptions, root string, err error) {
+	o.Scope = s.name
+	var at cli.Location
+	if s.url != "" {
+		args = []string{s.url}
+	}
+	if len(args) > 0 {
+		if at, err = cli.ParseLocation(args[0]); err != nil {
+			return o, "", err
+		}
+	}
+	bucket, prefix, err := s.at.RootOf(at.Bucket)
+	if err != nil || bucket == "" {
+		return o, "", err
+	}
+	if at.Bucket == "" {
+		at.Bucket = bucket
+	}
+	o.URL = at.WithKey(s3text.Folder(at.Key)).URL
+	return o, cli.Location{Bucket: bucket}.WithKey(s3text.Folder(prefix)).URL, nil
+}
+
+func newProblem(err error) report.Problem {
+	f := cli.NewFailure(err)
+	return report.Problem{Reason: f.Reason, Error: f.Error}
+}
+
+// problem reports err, unless it is nil, as a problem that belongs to no particular scope.
+func (j *statusJSON) problem(op *Operator, err error) {
+	if err == nil {
+		return
+	}
+	j.Problems = append(j.Problems, newProblem(err))
+	j.found++
+	if !j.causes.Repeats(err) {
+		op.reporter.Report(err)
+	}
+	if errors.Is(err, scope.ErrUnlisted) {
+		j.Complete = false
+		otherCause := s3store.CauseOf(err) != nil && !sdkerr.IsDenial(err)
+		if !otherCause && !errors.Is(err, engine.ErrNoBucket) {
+			op.out.PrintHint("listing scopes needs s3:ListBucket on .s3fence/ and dynamodb:Scan on the table; to check one scope without those permissions, pass --scope")
+		}
+	}
+}
+
+// countOwner counts the scope's owner, if it is waiting or may have crashed.
+func (j *statusJSON) countOwner(s report.Scope) {
+	switch {
+	case s.Wait != nil && s.Wait.Holder != "":
+		j.waits++
+	case s.Outlook == nil || s.Outlook.Beating:
+	case s.Outlook.Stopped:
+		j.stopped++
+	default:
+		j.unleased++
+	}
+}
+
+// owners sums up the state of the owners, for a site without problems.
+func (j *statusJSON) owners() string {
+	switch {
+	case j.stopped > 0:
+		return "the heartbeat of " + report.Count(j.stopped, "owner") + " has stopped"
+	case j.unleased > 0:
+		return report.Count(j.unleased, "owner") + " may be writing, or may have crashed"
+	case j.waits > 0:
+		return report.Count(j.waits, "run") + " waiting, and nothing needs doing"
+	}
+	return "nothing is wrong"
+}
+
+// addPlace adds an issuer to the last line of the text.
+func (j *statusJSON) addPlace(url string) {
+	if url == j.table.URL() {
+		url = j.table.String()
+	}
+	if !slices.Contains(j.places, url) {
+		j.places = append(j.places, url)
+	}
+}
+
+func (j *statusJSON) end(op *Operator) (err error) {
+	if len(j.places) == 0 && (j.Scopes == 0 || j.Root == "") { // say where we looked
+		j.addPlace(j.IssuerURL)
+	}
+	var where []string
+	if len(j.places) > 0 {
+		where = append(where, "counters in "+strings.Join(j.places, " and "))
+	}
+	verdict := j.owners()
+	if j.Root != "" {
+		where = append(where, "fences under "+j.Root)
+	}
+	j.Outcome = "ok"
+	if j.found > 0 {
+		verdict = report.Count(j.found, "problem")
+		err = cli.Reported(errors.New(verdict))
+		j.Failure = cli.Failure{Outcome: "problems", Error: verdict}
+	}
+	text := fmt.Sprintf("%s (%s): %s", report.Count(j.Scopes, "scope"), console.Printable(strings.Join(where, ", ")), verdict)
+	if j.unread > 0 {
+		text += "; " + report.Count(j.unread, "scope") + " with the same error not shown"
+	}
+	if !j.Complete {
+		text += "; there may be more scopes"
+	}
+	if j.Note != "" {
+		text += "\n" + j.Note
+	}
+	return errors.Join(op.out.Answer(j, j.digest.Text()+text), err)
+}

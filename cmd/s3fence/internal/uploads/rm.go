@@ -1,0 +1,150 @@
+package uploads
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/endpoint"
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
+	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/dirsync"
+	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/store/hidden"
+	"github.com/s3fence/s3fence/internal/store/s3text"
+)
+
+// RmCommand returns the rm command.
+func (u *Uploader) RmCommand() *cli.Command {
+	var o engine.DeleteOptions
+	var m cli.ManyFlags
+	var wait cli.WaitFlags
+	c := cli.Declare(traits.Command{Deletes: true, Destination: traits.Argument(0), Scope: traits.TakesToken}, &cobra.Command{
+		Use:   "rm URL",
+		Short: "Delete objects, using a fencing token",
+		Long: `Rm deletes the object at URL, unless a newer owner has taken over. In an exclusive scope,
+such as one given as a URL, this is a real S3 delete, whether or not s3fence wrote the
+object. In a versioned bucket, older versions remain.
+
+In a shared scope, a real delete would also remove the object's token, so an older owner
+could recreate the object. Instead, if your token is higher than the object's, rm replaces
+the object with a tombstone: a small placeholder that holds the token. Readers that use
+s3fence treat a tombstone as not found. In a shared scope, rm refuses an object that has
+no token metadata, so run "s3fence adopt" on it first.
+
+With -r, rm deletes the object at URL and all objects under URL/. For example, s3://b/dir
+covers dir and dir/x, but not dir2. A URL that ends in a slash covers only the objects
+under it, and a bucket URL covers the whole bucket. s3fence's own objects under .s3fence/
+are never deleted. All deletes use one token and one --sequence, and run in no particular
+order. If one is refused or fails, rm continues with the others. --dryrun shows what would
+be deleted.
+
+URL is not a pattern. If it contains * or ? and names no object, -r and --absent refuse it.`,
+		Example: `  # 1. delete one object
+  s3fence rm --scope s3://bucket/reports/ s3://bucket/reports/today.csv
+
+  # 2. delete with a token that was issued earlier, even if the object does not exist yet
+  s3fence rm --absent --token "$TOKEN" s3://bucket/reports/today.csv
+
+  # 3. delete everything under reports/2024/, after a dry run
+  s3fence rm -r --dryrun --scope s3://bucket/reports/ s3://bucket/reports/2024/
+  s3fence rm -r --scope s3://bucket/reports/ s3://bucket/reports/2024/`,
+		Args:              cli.NamedArgs("URL"),
+		ValidArgsFunction: cobra.NoFileCompletions,
+	})
+	f := c.Flags()
+	m.Add(f)
+	wait.Add(c)
+	f.BoolVar(&o.Absent, "absent", false, "succeed even if there is no object; in a shared scope, leave a tombstone")
+	f.StringVar(&o.IfETag, "if-match", "", "delete only if the object still has this `ETAG`")
+	c.SSEFlags(&o.SSE, &o.SSEKMSKeyID)
+	c.WriteIDFlag(&o.WriteID)
+	sequenceFlag(f, &o.Sequence)
+	c.DryRunFlag(&o.DryRun)
+	c.CheckFirst = func([]string) error {
+		if err := m.Check(f); err != nil {
+			return err
+		}
+		if o.Absent && m.Recursive {
+			return usage.Errorf("--absent and -r are mutually exclusive; s3fence claim refuses an older owner at every key")
+		}
+		if f.Changed("if-match") && (o.IfETag == "" || o.Absent || m.Recursive) {
+			return usage.Errorf("--if-match needs the ETag of one object, without -r or --absent")
+		}
+		if o.Absent {
+			return u.scopes.NeedStoreOfToken()
+		}
+		return u.settings.NeedLocalStore()
+	}
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if err := u.fromRun(c, &o.Sequence); err != nil {
+			return err
+		}
+		var removal hidden.Removal
+		return runVerb(c.Context(), u, verb{
+			op: "rm", doing: "deleting", dryRun: o.DryRun, opts: engine.PutOptions{SSE: o.SSE, SSEKMSKeyID: o.SSEKMSKeyID},
+			check: func(ctx context.Context, g *engine.Guard, at cli.Location) error {
+				if !m.Recursive && !o.Absent { // a missing object is an error anyway
+					return nil
+				}
+				if err := checkNoPattern(ctx, g, at); err != nil || m.Recursive || at.IsFolder() {
+					return err
+				}
+				return u.checkHidesNothing(ctx, g, at) // a tombstone or a delete marker hides a prefix too
+			},
+			write: func(ctx context.Context, g *engine.Guard, tok engine.Token, key string) (engine.Result, error) {
+				return g.Delete(ctx, tok, key, &o)
+			},
+			keys: func(ctx context.Context, g *engine.Guard, key string) iter.Seq2[string, error] {
+				removal = hidden.Removal{Guard: g, Prefix: s3text.Folder(key)}
+				return removal.Keys(dirsync.Keys(ctx, g, key, engine.WalkOptions{Concurrency: m.Parallel}, false))
+			},
+			after: func(ctx context.Context, at cli.Location) error {
+				return checkNothingRemains(ctx, u, &removal, at, o.DryRun)
+			},
+			outcomes: []string{string(engine.Removed), alreadyDeleted}, gone: alreadyDeleted,
+		}, args[0], m)
+	}
+	c.EverydayFlags("dryrun", "recursive")
+	return c
+}
+
+// checkNoPattern refuses a URL with a wildcard, unless the store has a key with that very name.
+func checkNoPattern(ctx context.Context, g *engine.Guard, at cli.Location) error {
+	if !strings.ContainsAny(at.Key, "*?") {
+		return nil
+	}
+	for _, err := range dirsync.Keys(ctx, g, at.Key, engine.WalkOptions{Listed: true, Tombstones: true}, false) {
+		return err
+	}
+	return usage.Errorf("%s names no object, and rm does not expand wildcards: pass the URL of an object, or that of a prefix with -r", at.URL)
+}
+
+// checkNothingRemains fails if a recursive delete has missed hidden objects, or could not list its prefix.
+func checkNothingRemains(ctx context.Context, u *Uploader, r *hidden.Removal, at cli.Location, dryRun bool) error {
+	if !u.stores.StoreMayHide(ctx, at.Bucket) {
+		return nil
+	}
+	prefix := at.Folder().URL
+	if !dryRun && u.scopes.Current.Exclusive() { // a shared scope's tombstones reveal nothing
+		switch url, err := r.Revealed(ctx); {
+		case err != nil:
+			return fmt.Errorf("check that nothing remains under %s: %w", prefix, err)
+		case url != "":
+			return fmt.Errorf("objects remain under %s, such as %s: they are new, or a deleted object hid them, as it does on MinIO; "+
+				"to see them, repeat this command with --dryrun", prefix, url)
+		}
+	}
+	if at.IsFolder() && r.StillHidden(ctx) { // without the slash, the key is what the user has asked to delete
+		return fmt.Errorf("nothing is listed under %s, but the same key without the slash may hide objects there, as it does on MinIO; %s",
+			prefix, endpoint.HiddenPrefixHelp)
+	}
+	return nil
+}
+
+// alreadyDeleted is the outcome of an object that was deleted after it was listed.
+const alreadyDeleted = "already-deleted"
