@@ -74,7 +74,7 @@ var exceptions = []exception{
 	{"internal/storetest/storecheck/scratch.go", "Put Delete DeleteVersion", "scratch keys under .s3fence/staging/"},
 	{"internal/site/retention.go", "Put Delete", "one scratch key with a random name"},
 	{"internal/storetest/prove/", "Put CompleteUpload Delete DeleteWithin", "scratch keys in a random folder"},
-	{"cmd/s3fence/internal/demo/demo.go", "Put Delete", "scratch keys in a random folder"},
+	{"cmd/s3fence/internal/ops/demo_steps.go", "Put Delete", "scratch keys in a random folder"},
 
 	{"gateway/list_buckets.go", "ListBuckets", "a listing"},
 	{"s3store/forward_buckets.go", "send", "a GET of the list of buckets"},

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/batch"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/guard/publish"
@@ -137,11 +136,11 @@ func (j *WriteJSON) Fill(res engine.Result, err error) {
 
 // DescribeWrite describes the result of a write.
 func DescribeWrite(res engine.Result, dry bool) string {
-	outcome := batch.OutcomeText(string(res.Outcome), dry)
+	outcome := OutcomeText(string(res.Outcome), dry)
 	if held := res.Previous; res.Outcome == engine.AlreadyFenced && held != nil { // the object keeps its own record
 		res.Record = *held
 		res.Previous = nil
-		outcome = batch.OutcomeText(string(res.Outcome), false)
+		outcome = OutcomeText(string(res.Outcome), false)
 	}
 	if w := res.Waiting; w != nil {
 		then := cmp.Or(map[engine.Outcome]string{engine.Created: "create", engine.Removed: "delete", engine.Adopted: "adopt"}[res.Outcome], "replace")

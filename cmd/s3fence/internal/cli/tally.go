@@ -1,90 +1,201 @@
 package cli
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"iter"
+	"math"
+	"slices"
+	"sync"
 	"time"
 
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/batch"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
+	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/state"
 )
 
-// A Tally prints the results of one command's objects. It is the batch.Output of the Tally that it embeds.
+// A Result is the result for one object.
+type Result struct {
+	JSON    any    // its JSON line, nil for none
+	Text    string // its line of text; an error's text is the error itself
+	Outcome string // counted under this name
+	Bytes   int64
+	Err     error
+	File    string // the file to upload
+}
+
+// StoreResult implements [pool.StoreResult].
+func (r Result) StoreResult() (bool, error) { return r.Err == nil, r.Err }
+
+// A Tally counts and prints the results of one command's objects. It decides when the command stops early, and which of
+// the errors it ends with. It is safe for concurrent use.
 type Tally struct {
-	batch.Tally
-	reporter *Reporter
-	op       string
-	bar      *console.Progress
-	begun    time.Time
+	// Outcomes lists the successful outcomes, in the order in which they are printed. The
+	// first few (Always) are printed even if their count is 0.
+	Outcomes []string
+	Always   int
+	Facts    []string // outcomes that change nothing, so a dry run has them too
+	DryRun   bool
+	Sizes    bool         // print the bytes too
 	Token    engine.Token // taken by this command
 	Hints    hint.List    // printed at the end, without duplicates
+
+	reporter *Reporter
+	op, url  string
+	bar      *console.Progress
+	begun    time.Time
+
+	mu        sync.Mutex
+	counts    map[string]int
+	bytes     int64
+	worst     error // by badness; in a tie, that of the object listed first
+	nth       int   // the position in the listing of the object with the worst error
+	refusals  map[engine.Reason]bool
+	broken    bool // show has failed
+	givenUp   bool // the journal can't be written any more
+	fencedOut bool // a newer owner has claimed the scope
+
+	unreadable  int     // how many files and directories can't be read
+	unreadables []error // the first of their errors
 }
 
-// NewTally starts to count. The caller must call end.
+// NewTally starts to count. The caller must call [Tally.Finish].
 func NewTally(rep *Reporter, op, url string, bar *console.Progress) *Tally {
-	t := &Tally{reporter: rep, op: op, bar: bar, begun: time.Now()}
-	t.Out = t
-	t.URL = url
-	t.Badness = badness
-	return t
+	return &Tally{reporter: rep, op: op, url: url, bar: bar, begun: time.Now(), counts: make(map[string]int)}
 }
 
-// Show implements batch.Output.
-func (t *Tally) Show(r batch.Result) error {
-	t.bar.Object()
-	if r.JSON == nil || (!t.reporter.out.JSON && (r.Err != nil || r.Text == "")) {
-		return nil //nolint:nilerr // Report prints the error
+// maxUnreadable limits how many are named at the end.
+const maxUnreadable = 1000
+
+// ForEach calls do for all items concurrently. An item that is refused or fails does not stop the others,
+// unless failFast is set. An error from items ends it, and so does an outage of the store.
+func ForEach[T any](ctx context.Context, t *Tally, concurrency int, failFast bool, items iter.Seq2[T, error], do func(context.Context, T) Result) {
+	type numbered struct {
+		Result
+		nth int
 	}
-	return t.reporter.out.Say(r.JSON, r.Text)
+	more := func() bool {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		return !t.broken && !t.givenUp && !t.fencedOut && (!failFast || t.worst == nil)
+	}
+	for r, err := range pool.Run(ctx, concurrency, items, more, func(ctx context.Context, nth int, item T) numbered {
+		return numbered{do(ctx, item), nth}
+	}) {
+		if err != nil {
+			t.ended(ctx, err)
+			continue
+		}
+		t.Add(r.nth, r.Result)
+	}
 }
 
-// Report implements batch.Output.
-func (t *Tally) Report(err error) {
-	t.reporter.NoteError(err)
-	t.reporter.reportLine(err)
+// Add counts the n-th object and shows its result. It reports whether results can still be shown.
+func (t *Tally) Add(n int, r Result) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.counts[r.Outcome]++
+	t.bytes += r.Bytes
+	if r.Err != nil {
+		t.failed(n, r)
+	}
+	if !t.broken {
+		if err := t.show(r); err != nil {
+			t.broken = true
+			t.note(n, err)
+			t.report(err)
+		}
+	}
+	return !t.broken
 }
 
-// Hint implements batch.Output.
-func (t *Tally) Hint(file string, err error) {
-	t.Hints.AddError(t.reporter.Invocation(file), err)
+func (t *Tally) failed(n int, r Result) {
+	t.note(n, r.Err)
+	givenUp := errors.Is(r.Err, state.ErrGivenUp)
+	switch {
+	case errors.Is(r.Err, dirsync.ErrUnreadable): // printed at the end, where people look
+		t.hint(r.File, r.Err)
+		t.unreadable++
+		if t.unreadable <= maxUnreadable {
+			t.unreadables = append(t.unreadables, r.Err)
+		}
+	case !givenUp || !t.givenUp: // once, although all pending objects have this error
+		t.report(r.Err)
+		t.hint(r.File, r.Err)
+	}
+	refusal, refused := errors.AsType[*engine.Refusal](r.Err)
+	t.givenUp = t.givenUp || givenUp
+	t.fencedOut = t.fencedOut || (refused && refusal.Claim != nil)
 }
 
-// Finish prints the summary and returns the error to exit with.
-func (t *Tally) Finish() error {
-	t.bar.End()
-	t.bar = nil
-	took := time.Since(t.begun)
-	counts, bytes := t.Counts()
-	j := SummaryJSON{Op: t.op + "-summary", URL: t.URL, DryRun: t.DryRun, Counts: counts, Millis: took.Milliseconds()}
-	j.Outcome = "done"
-	if err := t.Worst(); err != nil {
-		j.Failure = NewFailure(err)
+// Transferred counts a result of package dirsync, which r shows. It reports whether to continue.
+func (t *Tally) Transferred(ctx context.Context, res dirsync.Result, err error, r Result) bool {
+	switch {
+	case errors.Is(err, dirsync.ErrNotDeleted): // the reasons were already reported
+		t.report(err)
+	case err != nil && res.Key == "" && res.File == "":
+		t.ended(ctx, err)
+	default:
+		return t.Add(res.Nth, r)
 	}
-	if t.Sizes {
-		j.Bytes = &bytes
-	}
-	text := fmt.Sprintf("%s: %s in %.1f s", console.Printable(t.URL), t, took.Seconds())
-	if !t.Token.IsZero() {
-		j.TokenText = t.Token.String()
-		text += "\ntoken " + j.TokenText
-	}
-	t.End(batch.Result{JSON: j, Text: text})
-	t.reporter.PrintHints(&t.Hints, t.Wrote())
-	if err := t.Worst(); err != nil {
-		return Reported(err)
-	}
-	return nil
+	return true
 }
 
-// SummaryJSON is the last line of a command for many objects.
-type SummaryJSON struct {
-	Op  string `json:"op"` // the command and "-summary", such as rm-summary
-	URL string `json:"url"`
-	Failure
-	DryRun    bool           `json:"dryrun,omitempty"`
-	Counts    map[string]int `json:"counts"` // of objects, by outcome
-	Bytes     *int64         `json:"bytes,omitempty"`
-	TokenText string         `json:"token_text,omitempty"`
-	Millis    int64          `json:"ms"`
+// ended records the error that ended the listing.
+func (t *Tally) ended(ctx context.Context, err error) {
+	if ctx.Err() != nil {
+		err = fmt.Errorf("interrupted before all of %s was listed: %w", t.url, err)
+	}
+	t.Fail(math.MaxInt-1, err)
+}
+
+// Fail reports an error of the whole command, after n objects.
+func (t *Tally) Fail(n int, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.givenUp || !errors.Is(err, state.ErrGivenUp) {
+		t.note(n, err)
+		t.report(err)
+		t.hint("", err)
+	}
+}
+
+// note keeps the worst error, and the reasons of all.
+func (t *Tally) note(n int, err error) {
+	was := badness(t.worst)
+	is := badness(err)
+	if is > was || (is == was && n < t.nth) {
+		t.worst = err
+		t.nth = n
+	}
+	if reason := engine.ReasonOf(err); reason != "" {
+		if t.refusals == nil {
+			t.refusals = map[engine.Reason]bool{}
+		}
+		t.refusals[reason] = true
+	}
+}
+
+// The methods below are for the end, when no more results come.
+
+// Worst returns the error to end with, or nil if everything was done.
+func (t *Tally) Worst() error { return t.worst }
+
+// Reasons returns nil if everything was done, and otherwise an error that matches every refusal's reason.
+func (t *Tally) Reasons() error {
+	err := t.worst
+	for reason := range t.refusals {
+		err = errors.Join(err, reason)
+	}
+	return err
+}
+
+// Wrote reports whether any object was written.
+func (t *Tally) Wrote() bool {
+	return slices.ContainsFunc([]engine.Outcome{engine.Created, engine.Replaced, engine.Removed, engine.Adopted, engine.AlreadyApplied},
+		func(o engine.Outcome) bool { return t.counts[string(o)] > 0 })
 }

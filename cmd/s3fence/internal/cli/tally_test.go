@@ -1,13 +1,29 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
+	"slices"
 	"testing"
 
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/batch"
+	"github.com/spf13/cobra"
+
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
+	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 )
+
+// newSilentTally returns a Tally whose output is discarded.
+func newSilentTally() *Tally {
+	out := &Output{Stdout: io.Discard, Stderr: io.Discard}
+	proc := NewProcess(out)
+	proc.Root = Declare(traits.Command{}, new(cobra.Command))
+	proc.Cmd = proc.Root
+	return NewTally(NewReporter(NewScopes(NewStores(new(Settings), out, proc))), "rm", "s3://bucket/", nil)
+}
 
 // The exit code of several objects: 16, then 10, then the first.
 func TestWorst(t *testing.T) {
@@ -26,7 +42,7 @@ func TestWorst(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			for _, backwards := range []bool{false, true} { // objects end in any order
-				got := batch.Tally{Out: silent{}, Badness: badness}
+				got := newSilentTally()
 				for i := range tt.errs {
 					if backwards {
 						i = len(tt.errs) - 1 - i
@@ -43,11 +59,13 @@ func TestWorst(t *testing.T) {
 	}
 }
 
-// silent is an output that shows nothing.
-type silent struct{}
-
-func (silent) Show(batch.Result) error { return nil }
-
-func (silent) Report(error) {}
-
-func (silent) Hint(string, error) {}
+func TestOutageEndsABatch(t *testing.T) {
+	t.Parallel()
+	tally := newSilentTally()
+	ForEach(t.Context(), tally, 1, false, pool.Items(slices.Values(make([]int, 100))), func(context.Context, int) Result {
+		return Result{Outcome: "failed", Err: sentinel.ErrGaveUp}
+	})
+	if counts := tally.counts; counts["failed"] != 8 || tally.Worst() == nil {
+		t.Errorf("%v, %v", counts, tally.Worst())
+	}
+}

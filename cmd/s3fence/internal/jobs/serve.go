@@ -14,7 +14,6 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/endpoint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/sidecar"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/supervise"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/gateway"
@@ -149,7 +148,7 @@ type server struct {
 	*endpoint.Endpoint
 	gateway *gateway.Gateway
 	flags   serveFlags
-	owns    []*sidecar.Ownership // the first is that of --scope or --token
+	owns    []*ownership // the first is that of --scope or --token
 	parts   *owner.Assembly
 
 	// These are set with --attached.

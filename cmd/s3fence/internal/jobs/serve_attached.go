@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/sidecar"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/owner"
@@ -49,7 +48,7 @@ var errSignalled = fmt.Errorf("a signal ended the endpoint while its program was
 // attach returns the context in which serve handles its program's requests. The context ends when
 // standard input closes, which also happens if the program is killed. A platform sends SIGTERM to both
 // processes, so after a signal the program has --grace to save its work.
-func attach(ctx context.Context, h *Host, f serveFlags, main *sidecar.Ownership) (context.Context, error) {
+func attach(ctx context.Context, h *Host, f serveFlags, main *ownership) (context.Context, error) {
 	switch {
 	case !h.out.JSON:
 		return nil, usage.Errorf("--attached prints credentials for a program to read: pass --json")

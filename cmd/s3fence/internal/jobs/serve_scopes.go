@@ -10,7 +10,6 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/endpoint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/rundir"
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/sidecar"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/owner"
@@ -20,7 +19,7 @@ import (
 )
 
 // ownerships returns the scopes that the command line names, the main one first.
-func ownerships(ctx context.Context, h *Host, urls []string, f serveFlags) ([]*sidecar.Ownership, error) {
+func ownerships(ctx context.Context, h *Host, urls []string, f serveFlags) ([]*ownership, error) {
 	main, err := mainOwnership(h, f)
 	if err != nil {
 		return nil, err
@@ -33,8 +32,8 @@ func ownerships(ctx context.Context, h *Host, urls []string, f serveFlags) ([]*s
 	for _, url := range urls {
 		named = append(named, scopeURL{main.Scope, url})
 	}
-	all := []*sidecar.Ownership{main}
-	byScope := map[string]*sidecar.Ownership{main.Scope: main}
+	all := []*ownership{main}
+	byScope := map[string]*ownership{main.Scope: main}
 	for _, s := range append(named, also...) {
 		bucket, prefix, err := cli.ParseURL(s.url)
 		if err != nil {
@@ -52,18 +51,18 @@ func ownerships(ctx context.Context, h *Host, urls []string, f serveFlags) ([]*s
 }
 
 // mainOwnership returns the ownership of --scope or --token.
-func mainOwnership(h *Host, f serveFlags) (*sidecar.Ownership, error) {
+func mainOwnership(h *Host, f serveFlags) (*ownership, error) {
 	given := h.scopes.Choice.HasToken()
 	scope := h.scopes.Choice.Scope
 	switch {
 	case !h.scopes.Choice.Joined.IsZero() && f.sequences == "":
 		// The run holds the lease.
-		return &sidecar.Ownership{Scope: scope, Token: h.scopes.Choice.Joined, Given: true, Next: rundir.Sequence(h.scopes.Choice.Sequence)}, nil
+		return &ownership{Scope: scope, Token: h.scopes.Choice.Joined, Given: true, Next: rundir.Sequence(h.scopes.Choice.Sequence)}, nil
 	case given && f.lease:
 		return nil, usage.Errorf("--lease takes a token of its own: pass --scope without --token")
 	case given:
 		tok, err := h.scopes.Choice.Token()
-		o := &sidecar.Ownership{Scope: tok.Scope(), Token: tok, Given: true}
+		o := &ownership{Scope: tok.Scope(), Token: tok, Given: true}
 		if err == nil && f.sequences != "" {
 			if err := sequence.Create(f.sequences); err != nil {
 				return nil, fmt.Errorf("create --sequence-file: %w", err)
@@ -90,9 +89,9 @@ func mainOwnership(h *Host, f serveFlags) (*sidecar.Ownership, error) {
 }
 
 // scopeOwnership returns the ownership of a scope, with the environment's token of that scope if there is one.
-func scopeOwnership(h *Host, scope string) *sidecar.Ownership {
+func scopeOwnership(h *Host, scope string) *ownership {
 	run, inRun := h.scopes.Choice.Inherited(scope)
-	o := &sidecar.Ownership{Scope: scope, Token: run.Token, Given: !run.Token.IsZero()}
+	o := &ownership{Scope: scope, Token: run.Token, Given: !run.Token.IsZero()}
 	if inRun {
 		o.Next = rundir.Sequence(run.Sequence)
 	}
@@ -127,7 +126,7 @@ func parseAlso(ctx context.Context, h *Host, texts []string) (all []scopeURL, er
 }
 
 // openPlaces adds the buckets of all scopes to the gateway, and those that may only be read.
-func openPlaces(ctx context.Context, h *Host, owns []*sidecar.Ownership, f gatewayFlags, parts *owner.Assembly) (err error) {
+func openPlaces(ctx context.Context, h *Host, owns []*ownership, f gatewayFlags, parts *owner.Assembly) (err error) {
 	for _, own := range owns {
 		own.Found = owner.Of(h.stores.Site, own.Token)
 		if !own.Given {
@@ -138,7 +137,7 @@ func openPlaces(ctx context.Context, h *Host, owns []*sidecar.Ownership, f gatew
 	}
 	h.scopes.Lookups.Served = owns[0].Found
 	// A bucket has one guard, with one root. It must not move the fence of another scope.
-	if !slices.ContainsFunc(owns, func(own *sidecar.Ownership) bool { return own.Found.Site.Home != owns[0].Found.Site.Home }) {
+	if !slices.ContainsFunc(owns, func(own *ownership) bool { return own.Found.Site.Home != owns[0].Found.Site.Home }) {
 		parts.NewGuard = owns[0].Found.Guard // this guard has already read the fence
 	}
 	for _, own := range owns {
@@ -165,7 +164,7 @@ func openPlaces(ctx context.Context, h *Host, owns []*sidecar.Ownership, f gatew
 
 // serveHint returns the text of a fix for serve's clients. Adding a URL does not help outside an
 // exclusive scope's prefixes.
-func serveHint(lookups *hint.Lookups, o *sidecar.Ownership, c engine.Cure) string {
+func serveHint(lookups *hint.Lookups, o *ownership, c engine.Cure) string {
 	if c.Kind == engine.CureServe && o.Owns != nil && !owned.Covers(o.Owns, c.URL) {
 		return lookups.Outside(o.Owner.Scope(), o.Owns, c.URL)
 	}
@@ -173,7 +172,7 @@ func serveHint(lookups *hint.Lookups, o *sidecar.Ownership, c engine.Cure) strin
 }
 
 // disown releases what serve holds.
-func disown(ctx context.Context, h *Host, owns []*sidecar.Ownership) {
+func disown(ctx context.Context, h *Host, owns []*ownership) {
 	for _, o := range owns {
 		h.out.WarnUnreleased(ctx, o.Close(ctx))
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/batch"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
@@ -163,7 +162,7 @@ func runClaim(ctx context.Context, op *Operator, bucket string, o *engine.ClaimO
 	j.Fill(res, err)
 	text := ""
 	if err == nil {
-		text = fmt.Sprintf("%s scope %s with token %s", batch.OutcomeText(string(res.Outcome), false), tok.Scope(), tok.Label())
+		text = fmt.Sprintf("%s scope %s with token %s", cli.OutcomeText(string(res.Outcome), false), tok.Scope(), tok.Label())
 		if o.DryRun {
 			text = fmt.Sprintf("would claim scope %s with token %s", tok.Scope(), tok.Label())
 		}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/demo"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
@@ -51,7 +50,7 @@ type stepJSON struct {
 
 func runDemo(ctx context.Context, op *Operator, args []string) error {
 	step := 0
-	o := demo.Options{Log: op.out.Log, Show: func(what, guarded, plain string) error {
+	o := demoOptions{Log: op.out.Log, Show: func(what, guarded, plain string) error {
 		step++
 		return op.out.Say(stepJSON{"demo", step, what, guarded, plain},
 			fmt.Sprintf("%d. %s\n     with s3fence:  %s\n     plain PUTs:    %s", step, what, guarded, plain))
@@ -73,5 +72,5 @@ func runDemo(ctx context.Context, op *Operator, args []string) error {
 		o.Store = b.Store
 		o.Prefix = s3text.Folder(at.Key)
 	}
-	return demo.Run(ctx, o)
+	return playDemo(ctx, o)
 }

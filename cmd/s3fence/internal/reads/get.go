@@ -11,7 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/batch"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/localio"
@@ -226,7 +225,7 @@ func newGetJSON(url, file string, dry bool, info engine.Info, err error) (GetJSO
 	j.Bytes = &info.Size
 	j.ETag = s3text.Unquote(info.ETag)
 	j.Version = info.VersionID
-	return j, fmt.Sprintf("%s %s to %s: %s, %s", batch.OutcomeText(fetched, dry), console.Printable(url), console.Printable(file),
+	return j, fmt.Sprintf("%s %s to %s: %s, %s", cli.OutcomeText(fetched, dry), console.Printable(url), console.Printable(file),
 		fenceText(info.Record), report.Count(info.Size, "byte"))
 }
 

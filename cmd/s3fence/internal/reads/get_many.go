@@ -8,7 +8,6 @@ import (
 	"os"
 	"strings"
 
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/batch"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/internal/base/usage"
@@ -53,12 +52,12 @@ func getMany(ctx context.Context, rd *Reader, url, dst string, p getFlags) error
 }
 
 // DownloadResult returns the result of downloading one object.
-func DownloadResult(ctx context.Context, log *slog.Logger, bucket string, res dirsync.Result, err error, dryRun bool) batch.Result {
+func DownloadResult(ctx context.Context, log *slog.Logger, bucket string, res dirsync.Result, err error, dryRun bool) cli.Result {
 	url := "s3://" + bucket + "/" + res.Key
 	if res.Outcome == dirsync.NotFound {
 		j := GetJSON{Op: "get", URL: url, DryRun: dryRun, Requests: res.Info.Requests}
 		j.Outcome = string(res.Outcome)
-		return batch.Result{JSON: j, Outcome: j.Outcome, Text: batch.OutcomeText(j.Outcome, false) + " " + console.Printable(url)}
+		return cli.Result{JSON: j, Outcome: j.Outcome, Text: cli.OutcomeText(j.Outcome, false) + " " + console.Printable(url)}
 	}
 	switch {
 	case err == nil:
@@ -67,5 +66,5 @@ func DownloadResult(ctx context.Context, log *slog.Logger, bucket string, res di
 		err = fmt.Errorf("get %s: %w", url, err)
 	}
 	j, text := newGetJSON(url, res.File, dryRun, res.Info, err)
-	return batch.Result{JSON: j, Text: text, Outcome: j.Outcome, Err: err, Bytes: res.Bytes}
+	return cli.Result{JSON: j, Text: text, Outcome: j.Outcome, Err: err, Bytes: res.Bytes}
 }

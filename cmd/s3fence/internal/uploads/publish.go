@@ -9,7 +9,6 @@ import (
 	humanize "github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/batch"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
@@ -161,10 +160,10 @@ func runPublish(ctx context.Context, u *Uploader, dir, url string, p publishFlag
 		j := putFileJSON{WriteJSON: cli.WriteJSON{Op: "publish-file", URL: res.URL, DryRun: p.DryRun}, File: paths[f.Name]}
 		j.Fill(engine.Result(res), err)
 		if err != nil {
-			t.Add(0, batch.Result{JSON: j, Outcome: j.Outcome}) // its error is reported later
+			t.Add(0, cli.Result{JSON: j, Outcome: j.Outcome}) // its error is reported later
 			return
 		}
-		t.Add(0, batch.Result{JSON: j, Outcome: j.Outcome, Text: cli.DescribeWrite(engine.Result(res), p.DryRun), Bytes: res.Bytes})
+		t.Add(0, cli.Result{JSON: j, Outcome: j.Outcome, Text: cli.DescribeWrite(engine.Result(res), p.DryRun), Bytes: res.Bytes})
 	}
 	set, err := publish.New((*guard.Guard)(g)).Publish(ctx, who.tok, at.Key, files, &p.Options)
 	switch {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/batch"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
@@ -108,7 +107,7 @@ func publishGC(ctx context.Context, u *Uploader, url string, p gcFlags) error {
 	t.DryRun = p.dryRun
 	t.Sizes = true
 	var until time.Time
-	batch.Run(ctx, &t.Tally, p.Parallel, p.FailFast, garbage(ctx, t, g, at.Key, p.keep, &until), func(ctx context.Context, f publish.Garbage) batch.Result {
+	cli.ForEach(ctx, t, p.Parallel, p.FailFast, garbage(ctx, t, g, at.Key, p.keep, &until), func(ctx context.Context, f publish.Garbage) cli.Result {
 		j := garbageJSON{Op: "publish-gc", URL: f.URL, DryRun: p.dryRun, Token: f.Number, Bytes: f.Size}
 		j.Outcome = garbageRemoved
 		if !f.LastModified.IsZero() {
@@ -121,9 +120,9 @@ func publishGC(ctx context.Context, u *Uploader, url string, p gcFlags) error {
 		}
 		if err != nil {
 			j.Failure = cli.NewFailure(err)
-			return batch.Result{JSON: j, Outcome: j.Outcome, Err: err}
+			return cli.Result{JSON: j, Outcome: j.Outcome, Err: err}
 		}
-		return batch.Result{JSON: j, Text: batch.OutcomeText(garbageRemoved, p.dryRun) + " " + console.Printable(f.URL), Outcome: garbageRemoved, Bytes: f.Size}
+		return cli.Result{JSON: j, Text: cli.OutcomeText(garbageRemoved, p.dryRun) + " " + console.Printable(f.URL), Outcome: garbageRemoved, Bytes: f.Size}
 	})
 	if !until.IsZero() && !u.out.JSON && !u.out.Quiet {
 		fmt.Fprintf(u.out.Stderr, "s3fence: note: some files are kept for readers of an older set, until %s (--keep %s)\n",
@@ -146,7 +145,7 @@ func garbage(ctx context.Context, t *cli.Tally, g *engine.Guard, dataset string,
 				if end := time.Now().Add(f.Kept); end.After(*until) {
 					*until = end
 				}
-				t.Add(0, batch.Result{Outcome: garbageKept})
+				t.Add(0, cli.Result{Outcome: garbageKept})
 				continue
 			}
 			if !yield(f, err) {

@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/batch"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/internal/base/fspath"
@@ -84,7 +83,7 @@ func putMany(ctx context.Context, u *Uploader, dir, dst string, p putFlags) erro
 	t.Always = 3
 	t.DryRun = p.DryRun
 	t.Sizes = true
-	result := func(res dirsync.Result, err error) batch.Result {
+	result := func(res dirsync.Result, err error) cli.Result {
 		return uploadResult(u, at.Bucket, res, err, p.DryRun)
 	}
 	if countUnsendable(ctx, t, err, p.FailFast, result) || !beginTally(t, who, err) {
@@ -130,7 +129,7 @@ func uploadOptions(p putFlags, j *state.Journal, bar *console.Progress) *dirsync
 }
 
 // uploadResult returns the result of uploading one file.
-func uploadResult(u *Uploader, bucket string, res dirsync.Result, err error, dryRun bool) batch.Result {
+func uploadResult(u *Uploader, bucket string, res dirsync.Result, err error, dryRun bool) cli.Result {
 	w := res.Write
 	if w.URL == "" {
 		w.URL = "s3://" + bucket + "/" + res.Key
@@ -140,9 +139,9 @@ func uploadResult(u *Uploader, bucket string, res dirsync.Result, err error, dry
 	if res.Outcome == dirsync.Vanished {
 		j.Outcome = string(res.Outcome)
 		u.out.Log.Warn("the file or directory was removed before it could be read", "file", res.File)
-		return batch.Result{JSON: j, Outcome: j.Outcome, Text: batch.OutcomeText(j.Outcome, false) + " " + console.Printable(res.File)}
+		return cli.Result{JSON: j, Outcome: j.Outcome, Text: cli.OutcomeText(j.Outcome, false) + " " + console.Printable(res.File)}
 	}
-	e := batch.Result{JSON: j, Outcome: j.Outcome, Err: err, File: res.File}
+	e := cli.Result{JSON: j, Outcome: j.Outcome, Err: err, File: res.File}
 	if err == nil {
 		e.Text = cli.DescribeWrite(w, dryRun)
 		e.Bytes = w.Bytes

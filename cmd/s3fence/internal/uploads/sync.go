@@ -13,7 +13,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/batch"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
@@ -252,7 +251,7 @@ func syncUp(ctx context.Context, u *Uploader, dir, dst string, p syncFlags) erro
 	t := syncTally(u, dst, bar, p)
 	t.Outcomes = []string{string(engine.Created), string(engine.Replaced), string(dirsync.Unchanged), string(engine.Removed),
 		string(dirsync.Kept), string(engine.AlreadyApplied), string(dirsync.Vanished), string(dirsync.NotFound)}
-	result := func(res dirsync.Result, err error) batch.Result {
+	result := func(res dirsync.Result, err error) cli.Result {
 		return sentUp(u, at.Bucket, res, err, p.DryRun)
 	}
 	var stayed kept
@@ -357,10 +356,10 @@ type syncJSON struct {
 }
 
 // sentUp returns the result of uploading a file or deleting an object.
-func sentUp(u *Uploader, bucket string, res dirsync.Result, err error, dryRun bool) batch.Result {
+func sentUp(u *Uploader, bucket string, res dirsync.Result, err error, dryRun bool) cli.Result {
 	switch res.Outcome {
 	case dirsync.Unchanged:
-		return batch.Result{Outcome: string(res.Outcome)}
+		return cli.Result{Outcome: string(res.Outcome)}
 	case dirsync.Kept, dirsync.NotFound:
 		url := "s3://" + bucket + "/" + res.Key
 		return stays(syncJSON{Op: "sync", URL: url, DryRun: dryRun}, res, url)
@@ -378,19 +377,19 @@ func sentUp(u *Uploader, bucket string, res dirsync.Result, err error, dryRun bo
 }
 
 // sentDown returns the result of downloading an object or deleting a file.
-func sentDown(ctx context.Context, u *Uploader, bucket string, res dirsync.Result, err error, dryRun bool) batch.Result {
+func sentDown(ctx context.Context, u *Uploader, bucket string, res dirsync.Result, err error, dryRun bool) cli.Result {
 	j := syncJSON{Op: "sync", DryRun: dryRun, File: res.File}
 	switch {
 	case res.Outcome == dirsync.Unchanged:
-		return batch.Result{Outcome: string(res.Outcome)}
+		return cli.Result{Outcome: string(res.Outcome)}
 	case res.Outcome == dirsync.Kept:
 		return stays(j, res, res.File)
 	case res.Key == "" && err != nil:
 		j.Failure = cli.NewFailure(err)
-		return batch.Result{JSON: j, Outcome: j.Outcome, Err: err}
+		return cli.Result{JSON: j, Outcome: j.Outcome, Err: err}
 	case res.Key == "":
 		j.Outcome = string(res.Outcome)
-		return batch.Result{JSON: j, Outcome: j.Outcome, Text: batch.OutcomeText(j.Outcome, dryRun) + " " + console.Printable(res.File)}
+		return cli.Result{JSON: j, Outcome: j.Outcome, Text: cli.OutcomeText(j.Outcome, dryRun) + " " + console.Printable(res.File)}
 	}
 	e := reads.DownloadResult(ctx, u.out.Log, bucket, res, err, dryRun)
 	get := e.JSON.(reads.GetJSON)
@@ -400,9 +399,9 @@ func sentDown(ctx context.Context, u *Uploader, bucket string, res dirsync.Resul
 }
 
 // stays returns the result for something that was not deleted.
-func stays(j syncJSON, res dirsync.Result, name string) batch.Result {
+func stays(j syncJSON, res dirsync.Result, name string) cli.Result {
 	j.Outcome = string(res.Outcome)
-	text := batch.OutcomeText(j.Outcome, false) + " " + console.Printable(name)
+	text := cli.OutcomeText(j.Outcome, false) + " " + console.Printable(name)
 	switch {
 	case res.Why == nil:
 	case errors.Is(res.Why, engine.ErrPreconditionFailed):
@@ -412,5 +411,5 @@ func stays(j syncJSON, res dirsync.Result, name string) batch.Result {
 		j.Kept, _ = engine.Explain(res.Why)
 		text += ": " + res.Why.Error()
 	}
-	return batch.Result{JSON: j, Outcome: j.Outcome, Text: text}
+	return cli.Result{JSON: j, Outcome: j.Outcome, Text: text}
 }

@@ -7,7 +7,6 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/batch"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/internal/base/usage"
@@ -150,7 +149,7 @@ func writeMany(ctx context.Context, u *Uploader, v verb, url string, m cli.ManyF
 	if !beginTally(t, o, err) {
 		return t.Finish()
 	}
-	batch.Run(ctx, &t.Tally, m.Parallel, m.FailFast, v.keys(ctx, g, at.Key), func(ctx context.Context, key string) batch.Result {
+	cli.ForEach(ctx, t, m.Parallel, m.FailFast, v.keys(ctx, g, at.Key), func(ctx context.Context, key string) cli.Result {
 		res, err := v.write(ctx, g, o.tok, key)
 		err = u.scopes.SettleInterrupted(ctx, at.Bucket, key, &res, err)
 		return v.result(res, err)
@@ -163,16 +162,16 @@ func writeMany(ctx context.Context, u *Uploader, v verb, url string, m cli.ManyF
 	return t.Finish()
 }
 
-func (v verb) result(res engine.Result, err error) batch.Result {
+func (v verb) result(res engine.Result, err error) cli.Result {
 	j := cli.WriteJSON{Op: v.op, URL: res.URL, DryRun: v.dryRun}
 	if errors.Is(err, engine.ErrNotFound) && !cli.IsRefusal(err) {
 		j.Fill(res, nil)
 		j.Outcome = v.gone
 		j.Bytes = nil
-		return batch.Result{JSON: j, Outcome: v.gone, Text: batch.OutcomeText(v.gone, false) + " " + console.Printable(res.URL)}
+		return cli.Result{JSON: j, Outcome: v.gone, Text: cli.OutcomeText(v.gone, false) + " " + console.Printable(res.URL)}
 	}
 	j.Fill(res, err)
-	e := batch.Result{JSON: j, Outcome: j.Outcome, Err: err}
+	e := cli.Result{JSON: j, Outcome: j.Outcome, Err: err}
 	if err == nil {
 		e.Text = cli.DescribeWrite(res, v.dryRun)
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"iter"
 
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/batch"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/localio"
 	"github.com/s3fence/s3fence/internal/dirsync"
@@ -43,7 +42,7 @@ func withoutWarnings(w dirsync.Walk) dirsync.Walk {
 }
 
 // countUnsendable counts each file of an [unsendableError] as its upload would, and reports whether any has failed.
-func countUnsendable(ctx context.Context, t *cli.Tally, err error, failFast bool, result func(dirsync.Result, error) batch.Result) bool {
+func countUnsendable(ctx context.Context, t *cli.Tally, err error, failFast bool, result func(dirsync.Result, error) cli.Result) bool {
 	folder, ok := errors.AsType[unsendableError](err)
 	if !ok {
 		return false

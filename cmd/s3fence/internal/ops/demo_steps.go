@@ -1,5 +1,4 @@
-// Package demo shows what happens to a paused writer, with and without s3fence.
-package demo
+package ops
 
 import (
 	"context"
@@ -19,8 +18,8 @@ import (
 	"github.com/s3fence/s3fence/localstack"
 )
 
-// Options say where the demo runs, and how it reports its steps.
-type Options struct {
+// demoOptions say where the demo runs, and how it reports its steps.
+type demoOptions struct {
 	// Store gets a new prefix under Prefix, which is empty or ends in a slash. Default: an embedded store.
 	Store  engine.Store
 	Prefix string
@@ -69,8 +68,8 @@ func (s *heldStore) Head(ctx context.Context, key string, opts engine.HeadOption
 	return obj, err
 }
 
-// remove removes the demo's objects.
-func remove(ctx context.Context, s *heldStore, folder string, left func(url string)) error {
+// removeDemo removes the demo's objects.
+func removeDemo(ctx context.Context, s *heldStore, folder string, left func(url string)) error {
 	err := prove.CleanUp(ctx, func(ctx context.Context) error {
 		var errs []error
 		for key := range s.written.Range {
@@ -87,8 +86,8 @@ func remove(ctx context.Context, s *heldStore, folder string, left func(url stri
 	return nil
 }
 
-// Run runs the demo, and removes what it wrote.
-func Run(ctx context.Context, o Options) (err error) {
+// playDemo runs the demo, and removes what it wrote.
+func playDemo(ctx context.Context, o demoOptions) (err error) {
 	dir, err := os.MkdirTemp("", "s3fence-demo-*")
 	if err != nil {
 		return err
@@ -128,7 +127,7 @@ func Run(ctx context.Context, o Options) (err error) {
 		if ctx.Err() != nil { // a write's outcome does not matter: the object is removed
 			err = ctx.Err()
 		}
-		err = errors.Join(err, remove(ctx, now, folder, o.Left))
+		err = errors.Join(err, removeDemo(ctx, now, folder, o.Left))
 	}()
 	writing, stop := context.WithCancel(ctx)
 	late := make(chan error, 1)

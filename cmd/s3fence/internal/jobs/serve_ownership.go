@@ -1,6 +1,4 @@
-// Package sidecar keeps the scopes that a long-lived gateway writes under: where it may write, and the
-// token that it resumes after a restart.
-package sidecar
+package jobs
 
 import (
 	"context"
@@ -16,8 +14,8 @@ import (
 	"github.com/s3fence/s3fence/internal/owner"
 )
 
-// An Ownership is a scope that the gateway writes under, and what it writes there.
-type Ownership struct {
+// An ownership is a scope that the gateway writes under, and what it writes there.
+type ownership struct {
 	Scope  string
 	Places []owner.Place
 	Found  *owner.Scope
@@ -28,11 +26,11 @@ type Ownership struct {
 	Given bool
 	Next  func(context.Context) (int64, error)
 
-	// Owns are the prefixes of an exclusive scope, as [Ownership.KeepOwned] found them.
+	// Owns are the prefixes of an exclusive scope, as [ownership.KeepOwned] found them.
 	Owns []string
 	// Binding is nil without a credentials file that can keep the token.
 	Binding *endpoint.Binding
-	// Owner is set by [Ownership.Take].
+	// Owner is set by [ownership.Take].
 	Owner *owner.Owner
 	// FencedOut is why a restarted gateway can't resume its token.
 	FencedOut error
@@ -40,7 +38,7 @@ type Ownership struct {
 
 // KeepOwned reduces the places of an exclusive scope to what it owns there. Without places, it
 // is all that the scope owns.
-func (o *Ownership) KeepOwned(ctx context.Context) error {
+func (o *ownership) KeepOwned(ctx context.Context) error {
 	g, err := o.Found.RootGuard(ctx)
 	if err != nil {
 		return err
@@ -74,7 +72,7 @@ func (o *Ownership) KeepOwned(ctx context.Context) error {
 
 // Bind reads the binding of a credentials file, which has key. A restart must not take a fresh token, because the
 // programs that are still running could then overwrite a newer owner's work. So only a given token needs no binding.
-func (o *Ownership) Bind(credentials string, key gateway.Key) error {
+func (o *ownership) Bind(credentials string, key gateway.Key) error {
 	b, err := endpoint.Bind(credentials, key, o.Scope)
 	switch {
 	case err != nil && o.Given:
@@ -92,14 +90,14 @@ func (o *Ownership) Bind(credentials string, key gateway.Key) error {
 	return b.Read()
 }
 
-// NeedsFreshToken reports whether [Ownership.Take] would take a fresh token.
-func (o *Ownership) NeedsFreshToken() bool {
+// NeedsFreshToken reports whether [ownership.Take] would take a fresh token.
+func (o *ownership) NeedsFreshToken() bool {
 	return !o.Given && (o.Binding == nil || o.Binding.Token.IsZero())
 }
 
 // Take gives o its token: the one that it was given, the one that its credentials file
 // belongs to, or a fresh one. g guards its first bucket.
-func (o *Ownership) Take(ctx context.Context, g *engine.Guard) (err error) {
+func (o *ownership) Take(ctx context.Context, g *engine.Guard) (err error) {
 	var opts owner.Options
 	if o.Hold != nil {
 		if opts, err = o.Found.Plan(ctx, *o.Hold); err != nil {
@@ -130,7 +128,7 @@ func (o *Ownership) Take(ctx context.Context, g *engine.Guard) (err error) {
 
 // Claim claims the scope in each of its buckets, and adds its places to the gateway.
 // From here on, the previous owner is refused.
-func (o *Ownership) Claim(ctx context.Context, a *owner.Assembly) error {
+func (o *ownership) Claim(ctx context.Context, a *owner.Assembly) error {
 	if o.Binding != nil && o.Owner.Fresh && o.Found.Exclusive() {
 		if err := o.bindBeforeWait(ctx); err != nil {
 			return err
@@ -147,7 +145,7 @@ func (o *Ownership) Claim(ctx context.Context, a *owner.Assembly) error {
 
 // bindBeforeWait claims an exclusive scope without the request-expiry wait, and saves the token, so that a restart
 // during that wait takes no fresh one. A token that was saved before its claim could never be resumed.
-func (o *Ownership) bindBeforeWait(ctx context.Context) error {
+func (o *ownership) bindBeforeWait(ctx context.Context) error {
 	at := o.Found.Site
 	at.Options.NoWait = true
 	g, err := at.Guard(ctx, o.Places[0].Bucket)
@@ -163,7 +161,7 @@ func (o *Ownership) bindBeforeWait(ctx context.Context) error {
 
 // session claims the scope at g's root, or joins its claim, and returns the session for writes
 // through g.
-func (o *Ownership) session(ctx context.Context, g *engine.Guard) (*engine.Session, error) {
+func (o *ownership) session(ctx context.Context, g *engine.Guard) (*engine.Session, error) {
 	if o.FencedOut == nil {
 		s, err := o.Owner.Session(ctx, g, o.Next)
 		if resumed := !o.Given && !o.Owner.Fresh; !resumed || !errors.Is(err, engine.ErrStale) {
@@ -180,7 +178,7 @@ func (o *Ownership) session(ctx context.Context, g *engine.Guard) (*engine.Sessi
 }
 
 // Close releases what the gateway holds. Its error is that of [owner.Owner.Close].
-func (o *Ownership) Close(ctx context.Context) (err error) {
+func (o *ownership) Close(ctx context.Context) (err error) {
 	if o.Owner != nil {
 		err = o.Owner.Close(ctx)
 	}
