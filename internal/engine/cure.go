@@ -55,8 +55,6 @@ const (
 	CureStop CureKind = "stop"
 	// cureStopClaimed is the wording of CureStop for a claim.
 	cureStopClaimed CureKind = "stop/claimed"
-	// CureFreshToken: start over under a fresh token of Scope.
-	CureFreshToken CureKind = "fresh-token"
 	// CureWritten: a later write under the same token has already been applied.
 	CureWritten CureKind = "written"
 	// CureSequence: give the write a sequence above Fence's.
@@ -275,12 +273,13 @@ func (c Cure) Token() (Token, error) {
 }
 
 // overtaken returns the fixes for when a newer owner has written, or has claimed the scope with claim.
-// In a numbered scope the newer owner's data is newer too, so starting over is not suggested.
+// A new token is not suggested, because the same write would then replace the newer data.
 func overtaken(offered Record, claim Fence) []Cure {
-	if offered.Issuer.Numbered() {
-		return []Cure{{Kind: CureStop, Issuer: offered.Issuer, Fence: claim}}
+	stop := Cure{Kind: CureStop, Fence: claim}
+	if offered.Issuer.Numbered() { // the claim is shown as a build number
+		stop.Issuer = offered.Issuer
 	}
-	return []Cure{{Kind: CureStop, Fence: claim}, {Kind: CureFreshToken, Scope: offered.Scope}}
+	return []Cure{stop}
 }
 
 // undo returns the fixes for one of s3fence's own objects that another tool has changed. A deleted

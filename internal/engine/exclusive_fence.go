@@ -309,6 +309,6 @@ func sharedToken(scope, key, url string) *Refusal {
 	return &Refusal{
 		Reason: ErrMalformedToken, Key: key, URL: url, Err: errExclusive,
 		Detail: "scope " + scope + " is exclusive, and the token is that of a shared scope",
-		Cures:  []Cure{{Kind: CureFreshToken, Scope: scope}},
+		Cures:  []Cure{{Kind: CureTakeToken, Scope: scope}},
 	}
 }

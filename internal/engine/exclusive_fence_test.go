@@ -224,7 +224,7 @@ func TestSharedTokenIsToldThatTheScopeIsExclusive(t *testing.T) {
 		shared, _ := engine.NewToken(jobIssuerID, "job", 7)
 		_, err := e.guard(nil).Claim(e.Context(), shared, nil)
 		e.refusedAtFence(err, engine.Refusal{
-			Reason: engine.ErrMalformedToken, Detail: "scope job is exclusive", Cures: []engine.Cure{{Kind: engine.CureFreshToken, Scope: "job"}},
+			Reason: engine.ErrMalformedToken, Detail: "scope job is exclusive", Cures: []engine.Cure{{Kind: engine.CureTakeToken, Scope: "job"}},
 		})
 	})
 }

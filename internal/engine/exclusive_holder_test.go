@@ -91,7 +91,7 @@ func TestTokensThatShareAGuard(t *testing.T) {
 		owner := claimRecord(e.token(2))
 		e.refusedAtFence(p.claim(1), engine.Refusal{
 			Reason: engine.ErrStale, Offered: *claimRecord(e.token(1)), Claim: owner,
-			Cures: []engine.Cure{{Kind: engine.CureStop, Fence: owner.Fence()}, {Kind: engine.CureFreshToken, Scope: "job"}},
+			Cures: []engine.Cure{{Kind: engine.CureStop, Fence: owner.Fence()}},
 		})
 		e.is(errors.Join(p.claim(2), p.write(2)), nil)
 		p.sent("0s read write(30s)")

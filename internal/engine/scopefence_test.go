@@ -293,7 +293,7 @@ func TestReplayedAfterAClaim(t *testing.T) {
 	if _, err := g.Claimed(t.Context(), testScope); err != nil {
 		t.Fatal(err)
 	}
-	if cures := replay(); len(cures) != 2 || cures[0].String() != "a newer owner has claimed the scope with 6, so do not retry with the same data" || cures[1] != (engine.Cure{Kind: engine.CureFreshToken, Scope: testScope}) {
+	if cures := replay(); len(cures) != 1 || cures[0].String() != "a newer owner has claimed the scope with 6, so do not retry with the same data" {
 		t.Errorf("%s", cures)
 	}
 	// The owner of the claim may well write again.
@@ -382,7 +382,7 @@ func TestScopeFenceRefusals(t *testing.T) {
 	}{
 		"":                {engine.ErrUnfenced, "overwritten without s3fence", false, undo},
 		"48":              {engine.ErrCorruptRecord, "edited without s3fence", true, undo},
-		signpost.String(): {engine.ErrMalformedToken, "under another root", true, engine.Cure{Kind: engine.CureFreshToken, Scope: testScope}},
+		signpost.String(): {engine.ErrMalformedToken, "under another root", true, engine.Cure{Kind: engine.CureTakeToken, Scope: testScope}},
 	} {
 		m := mems3.New()
 		m.Overwrite(key, "{}", map[string]string{engine.RecordKey: record})

@@ -64,7 +64,6 @@ func TestEveryHintIsRun(t *testing.T) {
 		firstBlock := regexp.MustCompile(`(?s)\nconst \(.*?\n\)`).Find(source)
 		for _, m := range regexp.MustCompile(`CureKind += "([a-z-]+)"`).FindAllSubmatch(firstBlock, -1) {
 			switch kind := engine.CureKind(m[1]); {
-			case kind == engine.CureFreshToken: // it is never printed
 			case kind == engine.CurePolicy, kind == engine.CureExplicitDeny: // see TestDenialsInACompany
 			case commands[kind] != nil && !run[kind].command:
 				t.Errorf("no test runs the hint %s", kind)

@@ -63,7 +63,7 @@ func (cmd Command) workerHint(c engine.Cure) string {
 		return engine.Fill(w.Python, c)
 	case w.Variable != "":
 		return withFlags(wordsOf(c), "set "+w.Variable)
-	case isAdvice(c.Kind) && c.Kind != engine.CureFreshToken:
+	case isAdvice(c.Kind):
 		return c.String()
 	}
 	return ""
