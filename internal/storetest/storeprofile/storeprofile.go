@@ -107,7 +107,7 @@ func (s Store) Ensure(ctx context.Context, url string, how probe.Options, exclus
 	case perr != nil && engine.ReasonOf(perr) != engine.ErrStoreUnsafe:
 		return Result{}, errors.Join(perr, err)
 	case exclusive && r.LimitedWrites && !p.LimitedWrites:
-		err = fmt.Errorf("the saved profile allows no exclusive scope, so run doctor --save with the issuer that saved it: %w", err)
+		err = engine.WithCures(fmt.Errorf("the saved profile allows no exclusive scope: %w", err), engine.Cure{Kind: cureSaveWithIssuer})
 	case perr == nil && p.UniqueETags == r.UniqueETags && maps.Equal(p.ETagKinds, r.ETagKinds):
 		r.keptOthers = true
 		err = nil
@@ -291,6 +291,9 @@ func (s Store) tokens(ctx context.Context) (func() (engine.Token, error), error)
 
 // CureSaveAgain is the fix for a profile that another run has saved concurrently.
 const CureSaveAgain engine.CureKind = "save-again"
+
+// cureSaveWithIssuer is the fix for a profile that only another issuer can replace.
+const cureSaveWithIssuer engine.CureKind = "save-with-issuer"
 
 // cure sets the fixes for a refused write of the profile. They concern the profile's counter, whose scope is
 // never claimed. own is the URL of the .s3fence/ prefix.

@@ -79,3 +79,13 @@ const (
 	thenRepeat engine.CureKind = "then"
 	thenCompare engine.CureKind = "then/compare"
 )
+
+// The fixes for a sync that is refused or has kept objects, and for a Worker that has run out of time.
+const (
+	uploadOnly engine.CureKind = "upload-only"
+	syncNewScope engine.CureKind = "sync-new-scope"
+	adoptKept engine.CureKind = "adopt-kept"
+	takeOverKept engine.CureKind = "take-over-kept"
+	deleteKept engine.CureKind = "delete-kept"
+	raiseTimeout engine.CureKind = "raise-timeout"
+)

@@ -17,9 +17,9 @@ func (cmd Command) NotClaimed() []string {
 	put := cmd.line()
 	put.arguments[slices.IndexFunc(put.arguments, func(arg argument) bool { return arg.path })].texts = []string{"put"}
 	args := put.edited(onlySync, "-r")
-	lines := []string{cmd.render(cmd.withNeeds("to upload every file and delete nothing", engine.Cure{}, args), args)}
+	lines := []string{cmd.render(cmd.withNeeds(Words(uploadOnly), engine.Cure{}, args), args)}
 	if url := ownableFolder(s3text.Folder(cmd.target())); url != "" && cmd.mayChangeScope() {
-		lines = append(lines, cmd.render("if "+url+" is new and can be its own scope", cmd.rerun(aboutToken, "--scope", url)))
+		lines = append(lines, cmd.render(wordsOf(engine.Cure{Kind: syncNewScope, URL: url}), cmd.rerun(aboutToken, "--scope", url)))
 	}
 	return append(lines, Words(scope.CureSeeConversion))
 }

@@ -42,7 +42,7 @@ func (cmd Command) ForWorker(err error) (hints []string) {
 		hints = slices.Insert(hints, 0, cmd.Hint(engine.Cure{Kind: listScopes, URL: cmd.target()}))
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		hints = append(hints, "if this recurs, raise the function's timeout")
+		hints = append(hints, Words(raiseTimeout))
 	}
 	return slices.Concat(hints, ofStore, creations, repairs)
 }

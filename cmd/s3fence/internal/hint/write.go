@@ -151,10 +151,10 @@ func (cmd Command) putWithAdopt(err error, cures []engine.Cure) string {
 // keep. A zero id stands for unfenced objects.
 func (cmd Command) Kept(issuers []engine.IssuerID) (lines []string) {
 	for _, id := range issuers {
-		words := "to adopt all unfenced objects there, so that they can be deleted"
+		words := Words(adoptKept)
 		var flags []string
 		if id != (engine.IssuerID{}) {
-			words = "to move the objects of issuer " + id.String() + " to your scope permanently, if their old scope will never write them again"
+			words = wordsOf(engine.Cure{Kind: takeOverKept, Issuer: id})
 			flags = []string{"--from-issuer", id.String()}
 		} else if len(issuers) > 1 {
 			continue // each of the others adopts those too
@@ -164,7 +164,7 @@ func (cmd Command) Kept(issuers []engine.IssuerID) (lines []string) {
 	}
 	if lines != nil {
 		args := cmd.retry(nil)
-		lines = append(lines, cmd.render(cmd.withNeeds("then, to delete them", engine.Cure{}, args), args))
+		lines = append(lines, cmd.render(cmd.withNeeds(Words(deleteKept), engine.Cure{}, args), args))
 	}
 	return lines
 }
