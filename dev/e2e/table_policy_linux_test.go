@@ -83,8 +83,13 @@ func TestDenialsKeepTheTableOfAURL(t *testing.T) {
 	a.inPython(t, url, "")
 
 	o := &s3fence.Options{Issuer: table}
+	followInGo := func() {
+		t.Helper()
+		submatch(t, "("+seePolicy+")", fmt.Sprint(a.own(t, url, o)))
+		a.assume(t, a.paste(t, "s3fence policy --role writer --scope "+url+" --issuer "+fences))
+	}
 	a.assume(t, onlyS3)
-	follow(a.own(t, url, o))
+	followInGo()
 	if err := a.own(t, url, o); err != nil {
 		t.Error(err)
 	}
@@ -98,7 +103,7 @@ func TestDenialsKeepTheTableOfAURL(t *testing.T) {
 		a.run(t, 0, "", upload(url, url+"k")...)
 	}
 	a.assume(t, noData)
-	follow(strings.Replace(fmt.Sprint(a.own(t, url, o)), "dynamodb://TABLE", fences, 1)) // the gateway does not know the table
+	followInGo()
 	if err := a.own(t, url, o); err != nil {
 		t.Error(err)
 	}
