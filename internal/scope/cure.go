@@ -105,11 +105,6 @@ func WithOverlapCure(err error, made bool) error {
 	return err
 }
 
-// inTheWay reports whether f keeps other scopes from owning its prefixes.
-func inTheWay(f *engine.ExclusiveScope) bool {
-	return !engine.IsLeft(f.Claim()) || !f.Date.After(f.Quiet)
-}
-
 // pastOverlap attaches a fix to err, a refusal caused by s.overlap.
 func (s *Scope) pastOverlap(err error) error {
 	if ownable(s.URL) != nil { // the URL is mistyped, so it need not belong in the other scope
