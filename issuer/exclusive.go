@@ -58,8 +58,8 @@ type ExclusiveOptions struct {
 	// limit, so nothing can fence them out. They must also have used the Guard's root, or their
 	// tokens stay valid. Default: such a scope is refused as [guard.ErrInvalid].
 	Confirm func(context.Context) error
-	// Guard returns a Guard for a URL in another bucket, with the same root. To find overlapping scopes
-	// there, each Guard needs its option OpenBucket. Default: an owned prefix there is [guard.ErrInvalid].
+	// Guard returns a Guard for a URL in another bucket, with the same root: an owned prefix, or the
+	// location of a scope that may overlap. Default: such a prefix is [guard.ErrInvalid].
 	Guard func(ctx context.Context, url string) (*guard.Guard, error)
 	// Owner names this process while it holds the lease to remove tombstones. Default: "init".
 	Owner string
@@ -156,16 +156,18 @@ func initExclusive(ctx context.Context, g *engine.Guard, iss ExclusiveIssuer, sc
 
 // guardWithBuckets returns a Guard like g, which looks for other scopes in every bucket that the caller opens.
 func (o ExclusiveOptions) guardWithBuckets(g *engine.Guard) *engine.Guard {
-	if o.Guard == nil {
+	opts := g.Options()
+	if o.Guard == nil || opts.OpenBucket != nil {
 		return g
 	}
-	return g.WithBuckets(func(ctx context.Context, top string) (engine.Store, error) {
+	opts.OpenBucket = func(ctx context.Context, top string) (engine.Store, error) {
 		other, err := o.Guard(ctx, top)
 		if err != nil {
 			return nil, err
 		}
 		return (*engine.Guard)(other).Store(), nil
-	})
+	}
+	return engine.New(g.Store(), &opts)
 }
 
 // peek reads the scope's counter. A missing one is zero.

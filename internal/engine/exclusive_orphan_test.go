@@ -41,7 +41,7 @@ func (h *heir) other(g *engine.Guard, scope string, id engine.IssuerID, url stri
 	h.Helper()
 	tok := h.scopeToken(id, scope, 5, g.Home())
 	h.blindly(g.Home(), func() {
-		_, err := g.WithBuckets(noOtherBucket).MakeExclusive(h.ctx, scope, engine.ExclusiveOptions{Issuer: id, Owns: []string{url}})
+		_, err := opening(g, noOtherBucket).MakeExclusive(h.ctx, scope, engine.ExclusiveOptions{Issuer: id, Owns: []string{url}})
 		h.is(err, nil)
 		_, err = g.Claim(h.ctx, tok, nil)
 		h.is(err, nil)

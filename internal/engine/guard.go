@@ -24,6 +24,9 @@ type Options struct {
 	Logger *slog.Logger
 	// Observer is notified of each operation. Default: none.
 	Observer Observer
+	// FencedOut is called when a newer owner has caused the refusal of a session's write. An Observer would miss
+	// some, because the write of [Session.Do] may use another Guard. Default: none.
+	FencedOut func(Refusal)
 	// MaxAttempts is the number of transient errors (no response, 5xx, conflict) after which a call
 	// gives up. Default: 10. [ErrThrottled] has a separate retry budget.
 	MaxAttempts int
@@ -48,6 +51,8 @@ type Options struct {
 	// [Guard.MakeExclusive]. It may be called concurrently. Default: the Guard reaches only the
 	// guarded bucket and that of Root.
 	OpenBucket func(ctx context.Context, url string) (Store, error)
+	// FenceIndex is shared by the overlap checks of several Guards. Default: none.
+	FenceIndex *FenceIndex
 	// FenceMaxAge is how long writes may rely on a cached read of the scope fence. Default:
 	// [DefaultFenceMaxAge]. [EveryWrite] reads the fence before each write.
 	FenceMaxAge time.Duration
@@ -162,16 +167,8 @@ func New(store Store, opts *Options) *Guard {
 	return g
 }
 
-// WithBuckets returns g if it has an Options.OpenBucket. Otherwise it returns a new Guard that has g's
-// options and open, and none of g's permits.
-func (g *Guard) WithBuckets(open func(ctx context.Context, url string) (Store, error)) *Guard {
-	if g.options.OpenBucket != nil {
-		return g
-	}
-	o := g.options
-	o.OpenBucket = open
-	return New(g.store, &o)
-}
+// Options returns the Guard's options, with the defaults filled in.
+func (g *Guard) Options() Options { return g.options }
 
 // Store returns the store that the Guard writes to.
 func (g *Guard) Store() Store { return g.store }

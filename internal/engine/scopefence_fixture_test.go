@@ -50,7 +50,7 @@ func withTwoBuckets(t *testing.T, name string, f func(n *twoBucketFixture)) {
 
 // guard returns a new process's Guard for the bucket mem.
 func (n *twoBucketFixture) guard(o *engine.Options) *engine.Guard {
-	return n.exclusiveFixture.guard(o).WithBuckets(n.open)
+	return opening(n.exclusiveFixture.guard(o), n.open)
 }
 
 // blindly runs f without signs, and without a view of the scopes outside the root at home. Releases
@@ -162,4 +162,14 @@ func (n *twoBucketFixture) makeTeam() {
 // overlappingOut returns what a Guard at the top of mem finds for out/.
 func (n *twoBucketFixture) overlappingOut() []string {
 	return namesOrReasons(n.guard(nil).Overlapping(n.ctx, memHome+"out/"), func(f *engine.ExclusiveScope) string { return f.Scope })
+}
+
+// opening returns a Guard like g that opens other buckets with open, unless g has its own function for that.
+func opening(g *engine.Guard, open func(context.Context, string) (engine.Store, error)) *engine.Guard {
+	o := g.Options()
+	if o.OpenBucket != nil {
+		return g
+	}
+	o.OpenBucket = open
+	return engine.New(g.Store(), &o)
 }

@@ -10,7 +10,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/s3fence/s3fence/internal/base/fenceindex"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 )
 
@@ -68,7 +67,7 @@ func (g *Guard) scopesNear(ctx context.Context, root, folder string, urls []stri
 			}
 		}
 		named := func(dir, skip string) finder[string] {
-			if index := fenceindex.From(ctx); index != nil && folder == "scopes" {
+			if index := g.options.FenceIndex; index != nil && folder == "scopes" {
 				return g.indexedNear(index, root, dir, skip, urls)
 			}
 			return func(ctx context.Context, yield func(string, error) bool) {
@@ -100,9 +99,9 @@ func (g *Guard) scopesNear(ctx context.Context, root, folder string, urls []stri
 
 // indexedNear finds those of the scopes that [Guard.listScopes] would yield whose fences may overlap the prefixes at
 // urls, according to index.
-func (g *Guard) indexedNear(index *fenceindex.Index, root, dir, skip string, urls []string) finder[string] {
+func (g *Guard) indexedNear(index *FenceIndex, root, dir, skip string, urls []string) finder[string] {
 	return func(ctx context.Context, yield func(string, error) bool) {
-		entries, err := index.Load(ctx, g.rootGuard.store.URL(RootKey(root, "scopes/"+dir)), func() ([]fenceindex.Entry, error) {
+		entries, err := index.load(ctx, g.rootGuard.store.URL(RootKey(root, "scopes/"+dir)), func() ([]indexEntry, error) {
 			return g.indexEntries(ctx, root, dir, skip)
 		})
 		if err != nil {
@@ -118,11 +117,11 @@ func (g *Guard) indexedNear(index *fenceindex.Index, root, dir, skip string, url
 }
 
 // indexEntries reads the fences of the scopes that [Guard.listScopes] yields.
-func (g *Guard) indexEntries(ctx context.Context, root, dir, skip string) (entries []fenceindex.Entry, err error) {
+func (g *Guard) indexEntries(ctx context.Context, root, dir, skip string) (entries []indexEntry, err error) {
 	scopes := func(yield func(string, error) bool) { g.listScopes(ctx, root, "scopes", dir, skip, yield) }
-	for e, err := range eachScope(scopes, func(scope string) (*fenceindex.Entry, error) {
+	for e, err := range eachScope(scopes, func(scope string) (*indexEntry, error) {
 		f, err := g.neighbour(ctx, root, scope, false)
-		e := &fenceindex.Entry{Scope: scope, Unknown: err != nil}
+		e := &indexEntry{Scope: scope, Unknown: err != nil}
 		if f != nil {
 			e.Owns = f.Owns
 		}

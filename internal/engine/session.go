@@ -130,15 +130,10 @@ func (s *Session) next(ctx context.Context, key string, sequence *int64, do func
 	return rules.ExplainLoss(ctx, err)
 }
 
-// A lossObserver is an [Observer] that also learns when a newer owner has caused the refusal of a session's
-// write. Operations alone would not show that, because the write of [Session.Do] may use another Guard.
-type lossObserver interface{ FencedOut(Refusal) }
-
-// noteLoss tells a lossObserver if err refuses the session's token because of a higher one.
+// noteLoss calls Options.FencedOut if err refuses the session's token because of a higher one.
 func (s *Session) noteLoss(err error) {
-	observer, ok := s.g.options.Observer.(lossObserver)
 	r := refusalOf(err)
-	if !ok || r == nil {
+	if r == nil || s.g.options.FencedOut == nil {
 		return
 	}
 	if r.Reason == ErrOutcomeUnknown { // an earlier attempt got no response
@@ -147,7 +142,7 @@ func (s *Session) noteLoss(err error) {
 	}
 	newer := cmp.Or(r.Claim, r.Held)
 	if r.Reason == ErrStale && newer != nil && shutsOut(*newer, s.tok.record()) == ErrStale && newer.Scope == s.tok.scope {
-		observer.FencedOut(*r)
+		s.g.options.FencedOut(*r)
 	}
 }
 

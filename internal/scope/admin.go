@@ -30,9 +30,16 @@ type Admin struct {
 	// URLs opens the tables that have the counters of URL scopes. If it is nil, such scopes are refused.
 	URLs *site.Site
 	// Guard returns a Guard for the bucket of url, with the root that the writers use. home, unless it is
-	// empty, is the root of the exclusive scope that the Guard is for. The function is never called
-	// concurrently.
+	// empty, is the root of the exclusive scope that the Guard is for. The Guard needs the option OpenBucket.
+	// The function is never called concurrently.
 	Guard func(ctx context.Context, url, home string) (*engine.Guard, error)
+}
+
+// indexed returns a Guard like g whose overlap checks use index. It must take no permit, since nobody would release it.
+func indexed(g *engine.Guard, index *engine.FenceIndex) *engine.Guard {
+	o := g.Options()
+	o.FenceIndex = index
+	return engine.New(g.Store(), &o)
 }
 
 // open returns a Guard for url, and the key in url.

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/base/fenceindex"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
@@ -102,7 +101,7 @@ type Repair struct {
 	// lowered has the Guard for the root of each fence in Raise.
 	lowered []*engine.Guard
 	// index is shared by the plans of [Admin.PlanRepairs]. It is nil for a single plan.
-	index *fenceindex.Index
+	index *engine.FenceIndex
 }
 
 // Needed reports whether the plan changes anything.
@@ -446,7 +445,9 @@ func (r *Repair) Apply(ctx context.Context) error {
 	if err := cmp.Or(r.Err, r.failure); err != nil || !r.Needed() {
 		return err
 	}
-	ctx = fenceindex.With(ctx, r.index)
+	if r.index != nil && r.Rebuild != "" {
+		r.home = indexed(r.home, r.index)
+	}
 	if err := r.rehearse(ctx); err != nil {
 		return err
 	}
@@ -475,7 +476,7 @@ func (r *Repair) Apply(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	f, err := r.home.WithBuckets(r.site.store).RebuildFence(ctx, tok, r.Owns)
+	f, err := r.home.RebuildFence(ctx, tok, r.Owns)
 	if err == nil {
 		r.Quiet = f.Quiet.UTC()
 	}
@@ -499,7 +500,7 @@ func (r *Repair) rehearse(ctx context.Context) error {
 		tok, err = tok.Exclusive(r.home.Home())
 	}
 	if err == nil {
-		err = r.home.WithBuckets(r.site.store).CheckRebuild(ctx, tok, r.Owns)
+		err = r.home.CheckRebuild(ctx, tok, r.Owns)
 	}
 	if errors.Is(err, engine.ErrStale) { // somebody else has rebuilt it
 		return nil

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/internal/base/fenceindex"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
 )
@@ -61,7 +60,7 @@ func (s Admin) PlanRepairs(ctx context.Context, o RepairOptions) (repairs []*Rep
 		return nil, err
 	}
 	newest := make(generations)
-	index := fenceindex.New()
+	index := engine.NewFenceIndex()
 	for scope := range found.scopes {
 		newest.note(scope)
 	}

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/s3fence/s3fence/internal/base/fenceindex"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
@@ -65,10 +64,9 @@ var ErrUnlisted = errors.New("scopes may be missing")
 // still read.
 func (s Admin) Status(ctx context.Context, o StatusOptions) iter.Seq2[ScopeStatus, error] {
 	return func(yield func(ScopeStatus, error) bool) {
-		ctx := fenceindex.With(ctx, fenceindex.New())
 		in := &inspection{
 			Admin: s, StatusOptions: o, homes: make(map[string]home), buckets: make(map[string]engine.Store),
-			traces: make(map[string]traces), copied: make(map[string]bool), newest: make(generations),
+			traces: make(map[string]traces), copied: make(map[string]bool), newest: make(generations), index: engine.NewFenceIndex(),
 		}
 		if err := in.begin(ctx); err != nil {
 			yield(ScopeStatus{}, err)
@@ -95,6 +93,7 @@ type inspection struct {
 	traces   map[string]traces
 	copied   map[string]bool // the scopes whose traces are copies
 	newest   generations
+	index    *engine.FenceIndex
 
 	mu      sync.Mutex
 	homes   map[string]home
@@ -117,7 +116,7 @@ func (in *inspection) reader(h home) *engine.Guard {
 	accept := func(context.Context) (engine.Profile, error) {
 		return engine.Profile{Pass: true, LimitedWrites: true}, nil
 	}
-	return engine.New(h.store, &engine.Options{Root: h.prefix, OpenBucket: in.bucket, Profile: accept})
+	return engine.New(h.store, &engine.Options{Root: h.prefix, OpenBucket: in.bucket, FenceIndex: in.index, Profile: accept})
 }
 
 // bucket opens the bucket whose URL is top, and caches it.
@@ -144,6 +143,7 @@ func (in *inspection) begin(ctx context.Context) (err error) {
 	if in.root, _, err = in.open(ctx, in.URL, ""); err != nil {
 		return err
 	}
+	in.root = indexed(in.root, in.index)
 	in.unproven = in.root.CheckStore(ctx, false)
 	in.folder = strings.TrimSuffix(in.URL, "/") + "/"
 	// Read the traces before the fences, so that an intact fence cannot be below them. Errors are
@@ -268,7 +268,7 @@ func (in *inspection) fencedElsewhere(ctx context.Context, of traces) bool {
 	if of.owners != nil || t == nil {
 		return false
 	}
-	for f, err := range in.root.WithBuckets(in.bucket).Overlapping(ctx, t.URL[:strings.LastIndex(t.URL, "/")+1]) {
+	for f, err := range in.root.Overlapping(ctx, t.URL[:strings.LastIndex(t.URL, "/")+1]) {
 		if err == nil && f.Scope == t.Scope && f.Issuer == t.Issuer {
 			return true
 		}

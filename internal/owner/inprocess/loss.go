@@ -1,7 +1,6 @@
 package inprocess
 
 import (
-	"context"
 	"errors"
 	"sync/atomic"
 
@@ -31,18 +30,12 @@ func StaleIfReplaced(err error) error {
 	return err
 }
 
-// A Loss observes an owner's Guards, and keeps the first refusal that a newer owner has caused in one of
-// their sessions.
+// A Loss keeps the first refusal that a newer owner has caused in one of an owner's sessions.
 type Loss struct {
 	first atomic.Pointer[engine.Refusal]
 }
 
-// Begin implements [engine.Observer].
-func (*Loss) Begin(ctx context.Context, _ engine.Operation) (context.Context, func(engine.Completion)) {
-	return ctx, func(engine.Completion) {}
-}
-
-// FencedOut is called by an [engine.Session].
+// FencedOut is the Guards' option of that name.
 func (l *Loss) FencedOut(r engine.Refusal) { l.first.CompareAndSwap(nil, &r) }
 
 // Refusal returns that refusal, or nil.
