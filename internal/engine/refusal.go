@@ -53,25 +53,13 @@ type Refusal struct {
 	// Err is the error behind the refusal, if any.
 	Err error
 
-	sentinel  error // of package sentinel, if any
-	keepsType       //nolint:unused // package borrow calls its method
+	sentinel error // of package sentinel, if any
 }
 
-// Programs assert that the error of a refused stream is a *Refusal, so package borrow must put its note
-// inside the refusal. The alias keeps the embedded field unexported.
-type keepsType = borrow.AnnotatedBy[refusalAnnotator] //nolint:unused // embedded in Refusal
-
-type refusalAnnotator struct{}
-
-var (
-	_ borrow.Annotated = (*Refusal)(nil)
-	_ borrow.Annotator = refusalAnnotator{}
-)
-
-// Annotate implements [borrow.Annotator].
-func (refusalAnnotator) Annotate(err, note error) error {
-	r, ok := err.(*Refusal) //nolint:errorlint // a wrapped refusal can be wrapped again
-	if !ok {
+// WithNote returns a copy of the refusal err that includes note, or nil if err only embeds the refusal. Programs
+// assert that the error of a refused stream is a *Refusal, so package borrow must not wrap it.
+func (r *Refusal) WithNote(err, note error) error {
+	if err != r { //nolint:errorlint // the outermost type must be kept
 		return nil
 	}
 	noted := *r

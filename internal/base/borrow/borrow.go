@@ -27,29 +27,10 @@ var (
 	errReturned = errors.New("the call that read this stream has ended")
 )
 
-// An Annotator adds a note to an error without changing the error's type.
-type Annotator interface {
-	// Annotate returns a copy of err that includes note. It returns nil if err is not of its type.
-	Annotate(err, note error) error
-}
-
-// AnnotatedBy is embedded by an error type that [Reader.Return] must not wrap. Return then lets the zero
-// value of A add the note. The error type does not implement [Annotator] itself, because the method would
-// become part of its public API.
-type AnnotatedBy[A Annotator] struct{}
-
-func (AnnotatedBy[A]) annotator() Annotator {
-	var a A
-	return a
-}
-
-// Annotated is implemented by an error type that embeds [AnnotatedBy].
-type Annotated interface{ annotator() Annotator }
-
-// addNote returns err with note added.
+// addNote returns err with note added. An error that must keep its type does that itself.
 func addNote(err, note error) error {
-	if e, ok := err.(Annotated); ok { //nolint:errorlint // only the outermost type must be kept
-		if noted := e.annotator().Annotate(err, note); noted != nil {
+	if e, ok := err.(interface{ WithNote(err, note error) error }); ok { //nolint:errorlint // only the outermost type must be kept
+		if noted := e.WithNote(err, note); noted != nil {
 			return noted
 		}
 	}
