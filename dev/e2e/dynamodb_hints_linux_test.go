@@ -380,11 +380,8 @@ func TestReconcileTheURLOfALostNamedScope(t *testing.T) {
 		}
 	}
 	a.run(t, 14, `was written in scope reports(?s:.*)#was-written-in-scope`, upload(url, url+"k")...)
-	fixes := func(url string) []string {
-		return offered(t, a.run(t, 1, "issuer is ignored", "token", "reconcile", "--yes", "--issuer", "dynamodb://s3fence", "--scope", url), 1)
-	}
-	a.paste(t, strings.Replace(fixes(url)[0], "NAME", "reports", 1))
-	a.run(t, 0, `(?s)^reports: exclusive.*nothing`, "status", url) // its next owner waits for minutes
+	a.paste(t, "s3fence token reconcile --scope reports --exclusive "+url) // as that section says
+	a.run(t, 0, `(?s)^reports: exclusive.*nothing`, "status", url)         // its next owner waits for minutes
 }
 
 func TestSetUpRepeatedForStaging(t *testing.T) {

@@ -161,17 +161,8 @@ func warn(ctx context.Context, at site.Site, text string, fix engine.Cure) {
 // WarnOfUnusedIssuer warns a user who has passed an issuer that the scope which is named after url keeps its
 // counter in the bucket. at is the scope's site.
 func WarnOfUnusedIssuer(ctx context.Context, at site.Site, url string) {
-	warnOfUnusedIssuer(ctx, at, url, engine.Cure{Kind: CureSeeIssuer})
-}
-
-// WarnOfUnaskedIssuer is [WarnOfUnusedIssuer] for a repair that has found no scope for url.
-func WarnOfUnaskedIssuer(ctx context.Context, at site.Site, url string) {
-	warnOfUnusedIssuer(ctx, at, url, engine.Cure{Kind: CureFindNamed, URL: url})
-}
-
-func warnOfUnusedIssuer(ctx context.Context, at site.Site, url string, fix engine.Cure) {
 	if at.Chosen == "" || at.KnownPointer() != nil || strings.TrimSuffix(at.Chosen, "/")+"/" == scopename.Top(url) {
 		return
 	}
-	warn(ctx, at, "the given issuer is ignored: the scope of "+url+" keeps its counter in the bucket", fix)
+	warn(ctx, at, "the given issuer is ignored: the scope of "+url+" keeps its counter in the bucket", engine.Cure{Kind: CureSeeIssuer})
 }

@@ -50,7 +50,6 @@ const (
 const (
 	CureRebuildURL engine.CureKind = "rebuild-url" // Scope, Root, Issuer
 	CureRebuildNamed engine.CureKind = "rebuild-named" // Scope, Root, Issuer
-	CureFindNamed engine.CureKind = "find-named" // URL
 	CureClaimAgain engine.CureKind = "claim-again"
 	CureEndLost engine.CureKind = "end-lost" // URL
 	CureRestoreSign engine.CureKind = "restore-sign" // URL, Root

@@ -83,10 +83,7 @@ var commands = map[engine.CureKind]builder{
 	scope.CureEndLost:        func(cmd Command, c engine.Cure) []string { return cmd.other("leave", "-r", c.URL) },
 	scope.CureRebuildURL:     Command.rebuild,
 	scope.CureRebuildNamed:   func(cmd Command, c engine.Cure) []string { return append(cmd.rebuild(c), "--exclusive", "URL") },
-	scope.CureFindNamed: func(cmd Command, c engine.Cure) []string {
-		return cmd.other("token reconcile", "--scope", "NAME", "--exclusive", c.URL)
-	},
-	scope.CureEmptyTable: func(cmd Command, c engine.Cure) []string { return cmd.other("init", "--issuer", c.Table) },
+	scope.CureEmptyTable:     func(cmd Command, c engine.Cure) []string { return cmd.other("init", "--issuer", c.Table) },
 	scope.CureRestoreSign: func(cmd Command, c engine.Cure) []string {
 		return cmd.other("init", "--scope", c.URL, "--root", c.Root)
 	},

@@ -80,8 +80,10 @@ const (
 	thenCompare engine.CureKind = "then/compare"
 )
 
-// The fixes for a sync that is refused or has kept objects, and for a Worker that has run out of time.
+// The fixes for a sync that is refused or has kept objects, for a status that may not list, and for a Worker that has run out of time.
 const (
+	OneScope engine.CureKind = "one-scope"
+	ExcludeKept engine.CureKind = "exclude-kept"
 	uploadOnly engine.CureKind = "upload-only"
 	syncNewScope engine.CureKind = "sync-new-scope"
 	adoptKept engine.CureKind = "adopt-kept"

@@ -137,11 +137,8 @@ func runReconcile(ctx context.Context, op *Operator, o reconcileFlags) error {
 // reconcileScope always returns a Repair, with what was found.
 func reconcileScope(ctx context.Context, op *Operator, o reconcileFlags) (r *scope.Repair, text string, err error) {
 	s, r, err := planRepair(ctx, op, o)
-	switch _, ofURL := scope.Bucket(s.name); {
-	case !ofURL || s.url == "" || r.Numbered || r.Left || r.InTable:
-	case errors.Is(err, engine.ErrNotFound):
-		scope.WarnOfUnaskedIssuer(ctx, op.stores.Site, s.url)
-	case err == nil:
+	_, ofURL := scope.Bucket(s.name)
+	if err == nil && ofURL && s.url != "" && !r.Numbered && !r.Left && !r.InTable {
 		scope.WarnOfUnusedIssuer(ctx, op.stores.Site, s.url)
 	}
 	switch {

@@ -227,7 +227,7 @@ func (j *statusJSON) problem(op *Operator, err error) {
 		j.Complete = false
 		otherCause := s3store.CauseOf(err) != nil && !sdkerr.IsDenial(err)
 		if !otherCause && !errors.Is(err, engine.ErrNoBucket) {
-			op.out.PrintHint("listing scopes needs s3:ListBucket on .s3fence/ and dynamodb:Scan on the table; to check one scope without those permissions, pass --scope")
+			op.out.PrintHint(hint.Words(hint.OneScope))
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
 	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
 )
@@ -48,7 +49,7 @@ func (u *Uploader) hintSync(err error, k *kept, tok engine.Token, folder string)
 	if !failed || (k.issuers == nil && !k.outside) {
 		return
 	}
-	u.out.PrintHint("if the kept objects should stay, pass their names to --exclude")
+	u.out.PrintHint(hint.Words(hint.ExcludeKept))
 	for _, line := range u.reporter.Invocation("").Kept(k.issuers) {
 		u.out.PrintHint(line)
 	}
