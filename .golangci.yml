@@ -27,7 +27,7 @@ linters:
   settings:
     depguard:
       rules:
-        # The floors of docs/internals/architecture.md, from the bottom up.
+        # The lowest layers of docs/internals/architecture.md, from the bottom up.
         base:
           list-mode: lax
           files: ["**/internal/base/**", "!$test"]
@@ -36,7 +36,7 @@ linters:
           deny:
             - {pkg: github.com/aws, desc: internal/base imports no SDK}
             - {pkg: github.com/minio, desc: internal/base imports no SDK}
-            - {pkg: github.com/s3fence/s3fence, desc: internal/base is the lowest floor}
+            - {pkg: github.com/s3fence/s3fence, desc: internal/base is the lowest layer}
         engine:
           list-mode: lax
           files: ["**/internal/engine/*.go", "!$test"]

@@ -162,11 +162,12 @@ func documentedTree(t *testing.T) map[string]int {
 	return rowOf
 }
 
-// The architecture names every package that others may import, the command, and the packages of the floors.
+// The architecture names every package that others may import, and every internal package except the helpers,
+// whose imports depguard checks.
 func TestDocumentedPackages(t *testing.T) {
 	page := readDocs(t, "docs/internals/architecture.md")
 	tree := documentedTree(t)
-	unlisted := regexp.MustCompile(`/internal/|^internal/(engine|testhelp)/|^examples/|^dev/realservers/`)
+	unlisted := regexp.MustCompile(`/internal/|^internal/(base|store|engine|testhelp)/|^examples/|^dev/`)
 	cmd := exec.Command("go", "list", "./...")
 	cmd.Dir = "../.."
 	out, err := cmd.Output()
