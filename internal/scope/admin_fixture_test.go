@@ -35,7 +35,7 @@ func inFixture(t *testing.T, test func(f *fixture)) {
 			bucket, _, _ := strings.Cut(strings.TrimPrefix(url, "s3://"), "/")
 			store, o := front.Unseal(f.local.Store(bucket)), engine.Options{}
 			o.OpenBucket = func(ctx context.Context, url string) (engine.Store, error) {
-				g, err := f.Admin.Guard(ctx, url, "")
+				g, err := f.Guard(ctx, url, "")
 				if err != nil {
 					return nil, err
 				}
