@@ -16,7 +16,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
@@ -119,7 +118,7 @@ func TestOwnGivesUpOnASilentStore(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 		defer cancel()
 		_, err := s3fence.Own(ctx, client, reports, nil)
-		if !errors.Is(err, sentinel.ErrSilent) || ctx.Err() != nil || !strings.Contains(err.Error(), "silent for 2m") {
+		if !errors.Is(err, engine.ErrSilent) || ctx.Err() != nil || !strings.Contains(err.Error(), "silent for 2m") {
 			t.Error(err)
 		}
 	})

@@ -14,7 +14,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/redact"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/owner"
 	"github.com/s3fence/s3fence/internal/owner/inprocess"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
@@ -137,14 +137,14 @@ func (inv invocation) cutOff() error {
 		ctx = inv.caller // a context ends slightly earlier than those derived from it
 	}
 	switch cause := context.Cause(ctx); {
-	case cause == nil || errors.Is(cause, sentinel.ErrCutOff):
+	case cause == nil || errors.Is(cause, engine.ErrCutOff):
 		return cause
 	case inv.timeout != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return inv.timeout
 	case errors.Is(cause, ctx.Err()):
-		return fmt.Errorf("%w: %w", sentinel.ErrCutOff, cause)
+		return fmt.Errorf("%w: %w", engine.ErrCutOff, cause)
 	default:
-		return fmt.Errorf("%w: %w: %w", sentinel.ErrCutOff, ctx.Err(), cause)
+		return fmt.Errorf("%w: %w: %w", engine.ErrCutOff, ctx.Err(), cause)
 	}
 }
 
@@ -220,7 +220,7 @@ func stoppedError(url string, why, err error) error {
 		text = fmt.Sprintf("%v; %v", err, why)
 	}
 	// After a cut-off, our own release lets the next owner in, which may be handling another event.
-	if errors.Is(why, sentinel.ErrCutOff) && (errors.Is(err, ErrStale) || errors.Is(err, ErrLeaseLost)) {
+	if errors.Is(why, engine.ErrCutOff) && (errors.Is(err, ErrStale) || errors.Is(err, ErrLeaseLost)) {
 		return sdkerr.Worded(text, why)
 	}
 	return sdkerr.Worded(text, errors.Join(why, err))

@@ -12,7 +12,6 @@ import (
 
 	"github.com/s3fence/s3fence/gateway/internal/calls"
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -165,7 +164,7 @@ func (g *Gateway) try(ctx context.Context, req *request, w write, a *attempt) (r
 // remainingWait returns how long it takes until a refused write is possible. PossibleFrom is on the store's
 // clock, so ours is only an estimate for a refusal that no Guard has made.
 func remainingWait(why *guard.Refusal) time.Duration {
-	if early, ok := errors.AsType[sentinel.TooEarlyError](why); ok {
+	if early, ok := errors.AsType[engine.TooEarlyError](why); ok {
 		return early.By
 	}
 	return time.Until(why.PossibleFrom)

@@ -15,7 +15,6 @@ import (
 	"github.com/aws/smithy-go"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
@@ -30,7 +29,7 @@ type Error struct {
 	Cures  []guard.Cure
 	Err    error
 
-	sentinel error // of package sentinel, if any
+	sentinel error // of error_causes.go, if any
 	own      bool  // the error is from an issuer of this package, which sets sentinel for a missing counter
 }
 
@@ -44,7 +43,7 @@ func (e *Error) Error() string {
 	if e.Err != nil {
 		s += ": " + e.Err.Error()
 	}
-	if hasFix := strings.Contains(e.Detail, "; "); !hasFix && errors.Is(e.sentinel, sentinel.ErrNoCounter) {
+	if hasFix := strings.Contains(e.Detail, "; "); !hasFix && errors.Is(e.sentinel, engine.ErrNoCounter) {
 		s += "; " + guard.Cure{Kind: engine.CureCreateCounter}.String()
 	}
 	return s
@@ -81,7 +80,7 @@ func otherServer(table string, err error) error {
 	}
 	err = engine.Advise(sdkerr.Worded("it does not respond in JSON", err), guard.Cure{Kind: cureGeneralEndpoint})
 	return &Error{
-		Source: "dynamodb://" + table, Detail: "the server at its endpoint is not DynamoDB", Err: err, sentinel: sentinel.ErrNotDynamoDB, own: true,
+		Source: "dynamodb://" + table, Detail: "the server at its endpoint is not DynamoDB", Err: err, sentinel: engine.ErrNotDynamoDB, own: true,
 		Cures: []guard.Cure{{Kind: engine.CureEndpoint}, {Kind: engine.CureCountInStore}},
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 const (
@@ -51,7 +51,7 @@ type idleTimeoutClient struct {
 func (c *idleTimeoutClient) Do(r *http.Request) (*http.Response, error) {
 	ctx, cancel := context.WithCancelCause(r.Context())
 	defer cancel(nil)
-	timer := time.AfterFunc(c.silence, func() { cancel(sentinel.ErrSilent) })
+	timer := time.AfterFunc(c.silence, func() { cancel(engine.ErrSilent) })
 	defer timer.Stop()
 	resp, err := c.next.Do(r.WithContext(ctx))
 	if err == nil {
@@ -60,8 +60,8 @@ func (c *idleTimeoutClient) Do(r *http.Request) (*http.Response, error) {
 	if err == nil {
 		return resp, nil
 	}
-	if errors.Is(context.Cause(ctx), sentinel.ErrSilent) {
-		err = fmt.Errorf("%s: %w for %v", r.URL.Host, sentinel.ErrSilent, c.silence)
+	if errors.Is(context.Cause(ctx), engine.ErrSilent) {
+		err = fmt.Errorf("%s: %w for %v", r.URL.Host, engine.ErrSilent, c.silence)
 		c.silence = min(2*c.silence, longestSilence)
 	}
 	return nil, err
@@ -107,7 +107,7 @@ func (c *contact) watch(o *dynamodb.Options) {
 
 // explain adds the likely cause to err, if the call has timed out without any response.
 func (c *contact) explain(err error) error {
-	timedOut := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, sentinel.ErrSilent)
+	timedOut := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, engine.ErrSilent)
 	if !timedOut || !c.tried.Load() || c.answered.Load() {
 		return err
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
 	"github.com/s3fence/s3fence/issuer"
 )
@@ -103,7 +103,7 @@ func TestDynamoDBRetriesASilentAttempt(t *testing.T) {
 func TestDynamoDBStaysSilent(t *testing.T) {
 	for name, silence := range silences {
 		synctest.Test(t, func(t *testing.T) {
-			for deadline, want := range map[time.Duration]error{time.Second: context.DeadlineExceeded, 2 * time.Minute: sentinel.ErrSilent} {
+			for deadline, want := range map[time.Duration]error{time.Second: context.DeadlineExceeded, 2 * time.Minute: engine.ErrSilent} {
 				ctx, cancel := context.WithTimeout(t.Context(), deadline)
 				_, err := issuer.OpenDynamoDB(ctx, clientOf(t, silence), "fences")
 				cancel()
@@ -145,7 +145,7 @@ func TestDynamoDBWithoutRetriesWaitsAMinute(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			begun := time.Now()
 			_, err := issuer.OpenDynamoDB(t.Context(), dynamodb.New(clientOf(t, silences["no answer"]).Options(), off), "fences")
-			if took := time.Since(begun); !errors.Is(err, sentinel.ErrSilent) || took != time.Minute {
+			if took := time.Since(begun); !errors.Is(err, engine.ErrSilent) || took != time.Minute {
 				t.Errorf("%s: %v after %v", name, err, took)
 			}
 		})

@@ -21,7 +21,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 	"github.com/aws/smithy-go"
 
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/golden"
 )
@@ -448,7 +447,7 @@ func TestDynamoDBAnswers(t *testing.T) {
 // followed by a second reading.
 func TestDynamoDBRefusalsAreMarkedAsOurs(t *testing.T) {
 	_, other := OpenDynamoDB(t.Context(), &answers{err: &smithy.DeserializationError{Err: io.EOF}}, "fences")
-	if !errors.Is(other, sentinel.ErrNotDynamoDB) {
+	if !errors.Is(other, engine.ErrNotDynamoDB) {
 		t.Errorf("another server: %v", other)
 	}
 	f := newFakeTable()

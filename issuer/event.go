@@ -14,7 +14,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -82,7 +81,7 @@ func (d *DynamoDB) record(ctx context.Context, scope, event string, keep time.Du
 	if errors.Is(err, errOtherLayout) {
 		err = NoEvents(d.source(), scope)
 	}
-	if e, ok := errors.AsType[*Error](err); ok && errors.Is(e, sentinel.ErrNoCounter) { // a worker logs only the text
+	if e, ok := errors.AsType[*Error](err); ok && errors.Is(e, engine.ErrNoCounter) { // a worker logs only the text
 		e.Detail += "; check the names of the table and the scope; a scope that was in use needs token reconcile, and a new one needs init, once"
 	}
 	if err != nil {

@@ -15,7 +15,6 @@ import (
 	"github.com/s3fence/s3fence/internal/base/dynamo"
 	"github.com/s3fence/s3fence/internal/base/redact"
 	"github.com/s3fence/s3fence/internal/base/scopename"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
@@ -178,7 +177,7 @@ func peek(ctx context.Context, iss ExclusiveIssuer, scope string) (c Counter, er
 	switch {
 	case err == nil:
 		c.Home, err = iss.Home(ctx, scope)
-	case errors.Is(err, sentinel.ErrNoCounter):
+	case errors.Is(err, engine.ErrNoCounter):
 		return Counter{}, nil
 	case refused && !e.own:
 		// Other packages' issuers have no sentinel for a missing counter, so ask what creating one would

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -150,7 +149,7 @@ func (e *LeaseError) Unwrap() []error {
 		errs = append(errs, e.Err)
 	}
 	if e.replaced {
-		errs = append(errs, sentinel.ErrReplaced)
+		errs = append(errs, engine.ErrReplaced)
 	}
 	return errs
 }

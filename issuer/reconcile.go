@@ -8,7 +8,6 @@ import (
 	"math"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -188,7 +187,7 @@ func makeScopeCure(scope string) guard.Cure {
 // harm if the scope is in use.
 func noCounter(source, scope string) *Error {
 	return &Error{
-		Source: source, Scope: scope, Detail: "it has no counter", sentinel: sentinel.ErrNoCounter, own: true,
+		Source: source, Scope: scope, Detail: "it has no counter", sentinel: engine.ErrNoCounter, own: true,
 		Cures: []guard.Cure{{Kind: engine.CureOtherIssuer}, recreateCure(scope), makeScopeCure(scope)},
 	}
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/internal/store/sdkcall"
@@ -283,7 +282,7 @@ func (s *awsAdapter) StreamPart(ctx context.Context, up engine.Upload, number in
 		return engine.Part{}, err
 	}
 	if got := strings.Trim(*out.ETag, `"`); body.sum != nil && out.SSEKMSKeyId == nil && len(got) == 2*md5.Size && got != hex.EncodeToString(body.sum.Sum(nil)) {
-		return engine.Part{}, fmt.Errorf("part %d of %s: %w: %w", number, s.URL(up.Key), engine.ErrConflict, sentinel.NotMD5Error{ETag: *out.ETag})
+		return engine.Part{}, fmt.Errorf("part %d of %s: %w: %w", number, s.URL(up.Key), engine.ErrConflict, engine.NotMD5Error{ETag: *out.ETag})
 	}
 	return engine.Part{Number: number, ETag: *out.ETag, Size: size, SSE: string(out.ServerSideEncryption)}, nil
 }

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
@@ -48,7 +47,7 @@ func (b bucket) fail(o op, key string, err error, notSent bool, a answer, featur
 		err = quirkError{err, q}
 	}
 	if slices.Contains(invalidKeyCodes, a.code) {
-		err = sdkerr.Worded(err.Error(), errors.Join(err, sentinel.ErrInvalidKey))
+		err = sdkerr.Worded(err.Error(), errors.Join(err, engine.ErrInvalidKey))
 	}
 	if a.throttled(o) {
 		return fmt.Errorf("%s: %w: %w", at, throttled{a.status, a.code}, err)

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -23,5 +22,5 @@ func inKeyOrder(page []engine.Listed) []engine.Listed {
 }
 
 func (b bucket) outOfOrder(o op, prefix, key, last string) error {
-	return fmt.Errorf("%s %s: %w, %q after %q: name a narrower prefix, or rename one of the two", o.verb, b.URL(prefix), sentinel.ErrOutOfOrder, key, last)
+	return fmt.Errorf("%s %s: %w, %q after %q: name a narrower prefix, or rename one of the two", o.verb, b.URL(prefix), engine.ErrOutOfOrder, key, last)
 }

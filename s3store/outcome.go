@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 
 	"github.com/s3fence/s3fence/internal/base/pool"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/linger"
 )
@@ -89,7 +88,7 @@ func (t throttled) Is(target error) bool {
 	switch target {
 	case engine.ErrNotSent:
 		return t.status/100 == 4
-	case sentinel.ErrAnswered:
+	case engine.ErrAnswered:
 		// We assume that 503 SlowDown is a final response, after which the store cannot apply the
 		// request. Any other 5xx may come from a proxy, or from a node whose peers are still writing, as
 		// MinIO's SlowDownWrite does.

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/base/pool"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -69,7 +68,7 @@ func TestThrottledAnswers(t *testing.T) {
 		if errors.Is(err, engine.ErrThrottled) != c.throttled || slowed != c.throttled || errors.Is(err, engine.ErrNotSent) != c.notSent {
 			t.Errorf("%+v: %v, slowed down: %t", c, err, slowed)
 		}
-		if errors.Is(err, sentinel.ErrAnswered) != c.answered {
+		if errors.Is(err, engine.ErrAnswered) != c.answered {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}

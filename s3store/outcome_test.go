@@ -16,7 +16,6 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/base/pool"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 )
@@ -143,7 +142,7 @@ func TestOnlySlowDownIsAnAnswer(t *testing.T) {
 			_, put := s.Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("x"))})
 			_, complete := s.CompleteUpload(t.Context(), engine.Upload{Key: "k", ID: "id"}, engine.CompleteRequest{Condition: engine.IfAbsent(), Parts: []engine.Part{{Number: 1, ETag: "e"}}})
 			for _, err := range []error{put, complete} {
-				if err == nil || errors.Is(err, sentinel.ErrAnswered) != c.answered || errors.Is(err, engine.ErrNotSent) {
+				if err == nil || errors.Is(err, engine.ErrAnswered) != c.answered || errors.Is(err, engine.ErrNotSent) {
 					t.Errorf("%s, %s: %v", name, sdk, err)
 				}
 			}

@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/internal/base/rules"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
@@ -36,9 +35,9 @@ func withStoreTestCure(err error) error {
 	}
 	cured := *r
 	switch {
-	case errors.Is(r, sentinel.ErrOtherEndpoint):
+	case errors.Is(r, engine.ErrOtherEndpoint):
 		cured.Detail += "; use the profile's endpoint, or test the store under this name too if it is not a replica"
-	case errors.Is(r, sentinel.ErrUnproven):
+	case errors.Is(r, engine.ErrUnproven):
 		cured.Detail += "; to test the store, run init with the bucket's URL and this program's root"
 	default:
 		return err

@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/silence"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
@@ -63,7 +62,7 @@ func TestSilentStore(t *testing.T) {
 				withServer(t, c.server, func(t *testing.T, to client) {
 					begun := time.Now()
 					err := c.call(t, sdk.open(to, t))
-					if took := time.Since(begun); !errors.Is(err, sentinel.ErrSilent) || (took-silence.Max).Abs() > time.Second {
+					if took := time.Since(begun); !errors.Is(err, engine.ErrSilent) || (took-silence.Max).Abs() > time.Second {
 						t.Errorf("after %v: %v", took, err)
 					}
 					only(t, "the outcome", err, nil)
@@ -73,7 +72,7 @@ func TestSilentStore(t *testing.T) {
 	}
 	withServer(t, deaf, func(t *testing.T, to client) {
 		read, _ := http.NewRequestWithContext(t.Context(), http.MethodHead, "/k", nil)
-		if _, err := to.forwarder().RoundTrip(read); !errors.Is(err, sentinel.ErrSilent) {
+		if _, err := to.forwarder().RoundTrip(read); !errors.Is(err, engine.ErrSilent) {
 			t.Errorf("a forwarded read: %v", err)
 		}
 	})

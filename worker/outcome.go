@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -124,7 +123,7 @@ func explain(key string, err error) error {
 	case r.Reason == guard.ErrUnfenced:
 		r.Err = fixes(cureSetAdopt)
 		r.Cures = nil // adopting the key would fence out pending events
-	case errors.Is(r, sentinel.ErrUnderMarker):
+	case errors.Is(r, engine.ErrUnderMarker):
 		r.Err = fixes(cureSetAdopt)
 		r.Cures = nil // recovering the key would restore the deleted content
 	case r.Reason == guard.ErrFenceLost && r.Held != nil:

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -36,7 +35,7 @@ func (w *Worker) putWithWaitHints(
 	r, refused := errors.AsType[*guard.Refusal](err)
 	switch {
 	case !refused:
-	case errors.Is(r, sentinel.ErrExpiryUntested):
+	case errors.Is(r, engine.ErrExpiryUntested):
 		r.Detail += ", so the worker cannot replace a small object until it is restarted after a full store test"
 		r.Cures = slices.DeleteFunc(r.Cures, func(c guard.Cure) bool { return c.Kind != engine.CureProve })
 		r.Err = fixes(cureTestInFull) // Python prints the whole command, from Cures
@@ -49,7 +48,7 @@ func (w *Worker) putWithWaitHints(
 // whenToRetry says how the refused event can still succeed. It follows the date in r's message. The ledger
 // rounds its dates up, so a new process may still be refused during that very second.
 func whenToRetry(r *guard.Refusal) engine.CureKind {
-	switch early, waitHelps := errors.AsType[sentinel.TooEarlyError](r); {
+	switch early, waitHelps := errors.AsType[engine.TooEarlyError](r); {
 	case !waitHelps:
 		return cureRetryFails
 	case early.Restarts:

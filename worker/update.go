@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 )
@@ -218,6 +217,6 @@ func isRace(err error) bool {
 // isOutranked reports whether r is due to a higher number: one in the store, or that of a deleted
 // output which only this process remembers. A new token exceeds both.
 func isOutranked(r *guard.Refusal) bool {
-	remembered := r.Reason == guard.ErrFenceLost && r.Held != nil && !errors.Is(r, sentinel.ErrUnderMarker)
+	remembered := r.Reason == guard.ErrFenceLost && r.Held != nil && !errors.Is(r, engine.ErrUnderMarker)
 	return r.Reason == guard.ErrStale || remembered
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/site"
@@ -127,7 +126,7 @@ func TestPointerCopiedToAWS(t *testing.T) {
 	p.do(0, "", "put", table)
 	refused := func(when string) {
 		t.Helper()
-		if _, err := p.asOnAWS(table).Issuer(t.Context()); !errors.Is(err, sentinel.ErrOtherEndpoint) {
+		if _, err := p.asOnAWS(table).Issuer(t.Context()); !errors.Is(err, engine.ErrOtherEndpoint) {
 			t.Errorf("%s: %v", when, err)
 		}
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/base/scopename"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/storefault"
 )
 
@@ -81,7 +80,7 @@ func (g *Guard) requireExclusiveProven(ctx context.Context) error {
 		r := &Refusal{Reason: ErrStoreUnsafe, URL: url}
 		r.Detail = "an exclusive scope needs a store that rejects expired creates and deletes, and its profile does not show that"
 		r.Cures = []Cure{{Kind: CureProve, URL: url}, {Kind: CureVouch, URL: url}}
-		r.sentinel = sentinel.ErrUnproven
+		r.sentinel = ErrUnproven
 		if len(p.LimitedWritesFailed) > 0 {
 			r.Detail += ": it fails " + strings.Join(p.LimitedWritesFailed, ", ") + "; a shared scope does not need that"
 			r.Cures = []Cure{{Kind: CureOtherStore, URL: url, Advice: storefault.Advice(p.LimitedWritesFailed)}}
@@ -99,7 +98,7 @@ func checkOwned(f *ExclusiveScope, tok Token, url string) error {
 	}
 	return &Refusal{
 		Reason: ErrScopeMismatch, URL: url, Cures: []Cure{{Kind: CureOwnPrefix, Scope: tok.scope, URL: url, Root: tok.home}},
-		Detail: "exclusive scope " + tok.scope + " owns only " + strings.Join(f.Owns, ", "), sentinel: sentinel.ErrNotOwned,
+		Detail: "exclusive scope " + tok.scope + " owns only " + strings.Join(f.Owns, ", "), sentinel: ErrNotOwned,
 	}
 }
 
@@ -391,7 +390,7 @@ func (h *holder) wait(ctx context.Context, w *Waiting, pause func() time.Duratio
 	}
 	if h.g.options.NoWait {
 		return &Refusal{
-			Reason: ErrLeaseHeld, Key: w.Key, URL: w.URL, PossibleFrom: w.Until, sentinel: sentinel.TooEarlyError{By: w.For},
+			Reason: ErrLeaseHeld, Key: w.Key, URL: w.URL, PossibleFrom: w.Until, sentinel: TooEarlyError{By: w.For},
 			Detail: w.Why + "; possible from " + formatDate(w.Until) + " on, by the store's clock",
 			Cures:  []Cure{{Kind: CureWaitQuiet, Scope: h.scope, Until: w.Until}},
 		}

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -105,12 +104,12 @@ func TestEntrySentinels(t *testing.T) {
 		e.is(e.makeScope("job", "out/"), nil)
 		tok := e.scopeToken(jobIssuerID, "job", 1, "s3://mem/")
 		_, err := e.profiled(engine.Profile{Pass: true}).Claim(e.Context(), tok, nil)
-		e.is(err, sentinel.ErrUnproven)
+		e.is(err, engine.ErrUnproven)
 		_, err = e.profiled(engine.Profile{Pass: true, LimitedWritesFailed: []string{"late-delete"}}).Claim(e.Context(), tok, nil)
 		e.is(err, engine.ErrStoreUnsafe)
-		e.deeplyEqual(errors.Is(err, sentinel.ErrUnproven), false)
+		e.deeplyEqual(errors.Is(err, engine.ErrUnproven), false)
 		_, err = e.guard(nil).Put(e.Context(), tok, "elsewhere", engine.Bytes(nil), nil)
-		e.is(err, sentinel.ErrNotOwned)
+		e.is(err, engine.ErrNotOwned)
 	})
 }
 

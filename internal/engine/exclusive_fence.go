@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/base/pool"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/storefault"
 )
 
@@ -142,7 +141,7 @@ func (h *holder) accept(before *ExclusiveScope, obj Object, body []byte) (*Exclu
 		r := h.broken(ErrCorruptRecord, err.Error())
 		if f != nil {
 			f.URL = h.url
-			r.sentinel = sentinel.MisdatedFence[*ExclusiveScope]{Fence: f}
+			r.sentinel = MisdatedFence{Fence: f}
 		}
 		return nil, r
 	case before != nil && before.Issuer == f.Issuer && before.Number > f.Number:
@@ -159,7 +158,7 @@ func (h *holder) broken(reason Reason, how string) *Refusal {
 	h.stopSigning()
 	return &Refusal{
 		Reason: reason, Key: h.key, URL: h.url, Detail: "the fence of exclusive scope " + h.scope + " " + how,
-		Cures: []Cure{{Kind: CureRebuildFence, Scope: h.scope, URL: h.url}}, sentinel: sentinel.ErrBrokenFence,
+		Cures: []Cure{{Kind: CureRebuildFence, Scope: h.scope, URL: h.url}}, sentinel: ErrBrokenFence,
 	}
 }
 
@@ -312,3 +311,11 @@ func sharedToken(scope, key, url string) *Refusal {
 		Cures:  []Cure{{Kind: CureTakeToken, Scope: scope}},
 	}
 }
+
+// A MisdatedFence is the [ErrBrokenFence] of a fence of which only the dates are wrong, as after a restore.
+type MisdatedFence struct{ Fence *ExclusiveScope }
+
+func (MisdatedFence) Error() string { return ErrBrokenFence.Error() }
+
+// Unwrap returns [ErrBrokenFence].
+func (MisdatedFence) Unwrap() error { return ErrBrokenFence }

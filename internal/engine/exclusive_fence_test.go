@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
@@ -259,9 +258,9 @@ func TestPartsShareAReadingOfTheFence(t *testing.T) {
 func TestBrokenFenceSentinel(t *testing.T) {
 	withoutScopes(t, "missing, then damaged", func(e *exclusiveFixture) {
 		_, err := e.guard(nil).ExclusiveScope(e.Context(), "s3://mem/", "job")
-		e.is(err, sentinel.ErrBrokenFence)
+		e.is(err, engine.ErrBrokenFence)
 		e.plantDamagedScope("job")
 		_, err = e.guard(nil).ExclusiveScope(e.Context(), "s3://mem/", "job")
-		e.is(err, sentinel.ErrBrokenFence)
+		e.is(err, engine.ErrBrokenFence)
 	})
 }

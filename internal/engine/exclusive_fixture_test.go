@@ -19,7 +19,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
@@ -252,7 +251,7 @@ func (e *exclusiveFixture) refusedAtFence(err error, want engine.Refusal) {
 		e.Fatalf("got %v\n%#v\nwant\n%#v", err, r, want)
 	}
 	rebuild := engine.Cure{Kind: engine.CureRebuildFence, Scope: "job", URL: jobFenceURL}
-	if broken := errors.Is(err, sentinel.ErrBrokenFence); broken != slices.Contains(want.Cures, rebuild) {
+	if broken := errors.Is(err, engine.ErrBrokenFence); broken != slices.Contains(want.Cures, rebuild) {
 		e.Fatalf("%v: counts as a broken fence: %t", err, broken)
 	}
 }

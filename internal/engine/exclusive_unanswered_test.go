@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -92,7 +91,7 @@ func TestConcurrentRequestIsNotWaitedFor(t *testing.T) {
 	})
 }
 
-var errSlowDown = errors.Join(engine.ErrThrottled, sentinel.ErrAnswered)
+var errSlowDown = errors.Join(engine.ErrThrottled, engine.ErrAnswered)
 
 // slowDownOnce has the store apply the next write of key, and then answer with SlowDown.
 func (e *exclusiveFixture) slowDownOnce(key string) {

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"sync"
 	"time"
-
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
 // An exclusiveWrite is the [protocol] of an exclusive scope. The scope fence is the high-water mark,
@@ -170,7 +168,7 @@ func (h *holder) send(ctx context.Context, a *attempt, c Condition, do committer
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	res, err := do(ctx, c)
-	answered := err == nil || classify(err) != unknown || errors.Is(err, sentinel.ErrAnswered)
+	answered := err == nil || classify(err) != unknown || errors.Is(err, ErrAnswered)
 	h.noteDate(res.Date)
 	switch {
 	case errors.Is(err, ErrExpired), errors.Is(err, ErrNotYetValid):
@@ -191,7 +189,7 @@ func (w *exclusiveWrite) checkFencedOut() error {
 func (w *exclusiveWrite) failed(_ context.Context, _ observation, cause error) (goOn bool) {
 	if classify(cause) == unknown {
 		until := latestExpiry(w.holder.openAttempts(func(a attempt) bool { return a.write == w.res.Record }))
-		if until.IsZero() && errors.Is(cause, sentinel.ErrAnswered) { // the store has finished with the request
+		if until.IsZero() && errors.Is(cause, ErrAnswered) { // the store has finished with the request
 			until = w.holder.estimate()
 		}
 		w.unansweredDeadAt = until

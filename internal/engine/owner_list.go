@@ -11,8 +11,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
 const (
@@ -85,7 +83,7 @@ func (g *Guard) readOwners(ctx context.Context, key string) (list ownersJSON, ob
 	case list.Format > ownersFormat:
 		return ownersJSON{}, obj, fmt.Errorf("%w: %s %w", ErrUnsupported, g.rootGuard.store.URL(key), errNewerFence)
 	case err != nil || list.Format != ownersFormat:
-		return ownersJSON{}, obj, fmt.Errorf("%w: %s: %w", ErrRejected, g.rootGuard.store.URL(key), sentinel.ErrDamagedOwners)
+		return ownersJSON{}, obj, fmt.Errorf("%w: %s: %w", ErrRejected, g.rootGuard.store.URL(key), ErrDamagedOwners)
 	}
 	// A scope that has had an owner since it was left is in use again, as after a repair by an earlier release.
 	if o := list.Owners; len(o) > 1 && o[0].Token == leftNumber && o[1].Start.After(o[0].Start) && !o[0].Start.IsZero() {
@@ -203,7 +201,7 @@ func (g *Guard) keepLastNumber(ctx context.Context, home string, claim *Record) 
 // addOwner makes one attempt to add the owner of tok, by compare-and-swap.
 func (g *Guard) addOwner(ctx context.Context, key string, tok Token, who Owner, read ownersReader) error {
 	list, obj, err := read(ctx, key)
-	if err != nil && !errors.Is(err, sentinel.ErrDamagedOwners) {
+	if err != nil && !errors.Is(err, ErrDamagedOwners) {
 		return err
 	}
 	if obj.Date.IsZero() { // the error response to a GET may have no Date

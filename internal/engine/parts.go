@@ -20,7 +20,6 @@ import (
 	"unicode"
 
 	"github.com/s3fence/s3fence/internal/base/rules"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
 // Parts is a write whose parts are chosen and sent by another program, which uploads through a
@@ -216,7 +215,7 @@ func (p *Parts) send(ctx context.Context, number int, r io.Reader, size int64) (
 	}
 	if p.g.store.Traits().StreamsParts && size > DefaultPartSize {
 		part, err := p.g.store.StreamPart(ctx, p.StoreUpload(), number, r, size)
-		notMD5, stored := errors.AsType[sentinel.NotMD5Error](err)
+		notMD5, stored := errors.AsType[NotMD5Error](err)
 		if stored && p.g.requireProven(ctx, &call{g: p.g}) == nil && p.g.hasRandomETags() {
 			return Part{Number: number, ETag: notMD5.ETag, Size: size}, nil
 		}

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/storefault"
 )
 
@@ -123,7 +122,7 @@ func (p Profile) Check(endpoint, bucket string) error {
 	switch {
 	case !p.at(endpoint):
 		r := unproven(bucket, fmt.Sprintf("its profile was made at the endpoint %s, but this one is %s", strings.Join(p.endpoints(), " and "), endpoint))
-		r.sentinel = sentinel.ErrOtherEndpoint
+		r.sentinel = ErrOtherEndpoint
 		return r
 	case p.Bucket != bucket:
 		return unproven(bucket, fmt.Sprintf("its profile is for the bucket %s", p.Bucket))
@@ -211,7 +210,7 @@ func (p Profile) WhyUnlimited() string {
 func unproven(bucket, detail string) *Refusal {
 	url := "s3://" + bucket
 	return &Refusal{
-		Reason: ErrStoreUnsafe, URL: url, Detail: detail, sentinel: sentinel.ErrUnproven,
+		Reason: ErrStoreUnsafe, URL: url, Detail: detail, sentinel: ErrUnproven,
 		Cures: []Cure{{Kind: CureProve, URL: url}, {Kind: CureVouch, URL: url}},
 	}
 }
@@ -257,7 +256,7 @@ func VouchedProfile(saved ProfileSource) ProfileSource {
 		if err != nil && ReasonOf(err) == "" && !errors.Is(err, ErrDenied) {
 			return p, err // it may be temporary
 		}
-		if errors.Is(err, sentinel.ErrUnproven) {
+		if errors.Is(err, ErrUnproven) {
 			p = p.defects()
 		}
 		p.Pass = true

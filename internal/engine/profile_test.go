@@ -16,7 +16,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
@@ -619,7 +618,7 @@ func TestProfileSentinels(t *testing.T) {
 		"failed":           {engine.Profile{Endpoint: "here", Bucket: "data"}, false, false},
 	} {
 		err := tt.profile.Check("here", "data")
-		if engine.ReasonOf(err) != engine.ErrStoreUnsafe || errors.Is(err, sentinel.ErrUnproven) != tt.unproven || errors.Is(err, sentinel.ErrOtherEndpoint) != tt.otherEndpoint {
+		if engine.ReasonOf(err) != engine.ErrStoreUnsafe || errors.Is(err, engine.ErrUnproven) != tt.unproven || errors.Is(err, engine.ErrOtherEndpoint) != tt.otherEndpoint {
 			t.Errorf("%s: got %#v", name, err)
 		}
 	}

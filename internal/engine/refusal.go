@@ -53,7 +53,7 @@ type Refusal struct {
 	// Err is the error behind the refusal, if any.
 	Err error
 
-	sentinel error // of package sentinel, if any
+	sentinel error // of error_causes.go, if any
 }
 
 // WithNote returns a copy of the refusal err that includes note, or nil if err only embeds the refusal. Programs

@@ -8,7 +8,6 @@ import (
 
 	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/base/rules"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
 // ErrThrottled is part of a [Store]'s error if the store asks for fewer requests. It does not say
@@ -40,7 +39,7 @@ func classify(err error) errorClass {
 	var refusal *Refusal
 	var over *gaveUp
 	switch {
-	case errors.As(err, &refusal), errors.As(err, &over), errors.Is(err, sentinel.ErrOutOfOrder), isPutOff(err):
+	case errors.As(err, &refusal), errors.As(err, &over), errors.Is(err, ErrOutOfOrder), isPutOff(err):
 		return final
 	case errors.Is(err, ErrNoBucket), errors.Is(err, ErrDenied),
 		errors.Is(err, ErrUnsupported), errors.Is(err, ErrRejected), errors.Is(err, ErrInvalid), errors.Is(err, ErrUnreachable):
@@ -56,7 +55,7 @@ func classify(err error) errorClass {
 
 // isPutOff reports whether err says that the Store has deferred an abort: see [Store.Drain].
 func isPutOff(err error) bool {
-	_, ok := errors.AsType[*sentinel.AbortPutOff](err)
+	_, ok := errors.AsType[*AbortPutOff](err)
 	return ok
 }
 
@@ -113,7 +112,7 @@ func (c *call) outlasts(ctx context.Context, cause error) bool {
 
 // budget returns the counter of failures like cause, and how many are allowed.
 func (c *call) budget(cause error) (n *int, most int) {
-	if errors.Is(cause, sentinel.ErrSilent) {
+	if errors.Is(cause, ErrSilent) {
 		return &c.silences, min(c.g.options.MaxAttempts, silentAttempts)
 	}
 	if errors.Is(cause, ErrThrottled) && c.g.options.MaxAttempts >= defaultAttempts {
@@ -167,7 +166,7 @@ func (g *gaveUp) Error() string {
 func (g *gaveUp) Unwrap() error { return g.err }
 
 // Is leaves out the errors of [noRetry].
-func (g *gaveUp) Is(target error) bool { return target == sentinel.ErrGaveUp && g.attempts > 1 }
+func (g *gaveUp) Is(target error) bool { return target == pool.ErrGaveUp && g.attempts > 1 }
 
 // canceled adds the store's last error to the context's error, unless it is the same error.
 func canceled(err, cause error) error {

@@ -12,8 +12,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
 // TestClassify checks the class of each store error, however deeply it is wrapped.
@@ -262,12 +260,12 @@ func TestWhichOutagesAreOutlasted(t *testing.T) {
 		"not sent":            {cause: ErrNotSent, failures: long, outlasts: true, succeeds: true},
 		"unreachable":         {cause: ErrUnreachable, failures: long, outlasts: true, succeeds: true},
 		"denied":              {cause: ErrDenied, failures: 1, outlasts: true},
-		"out of order":        {cause: sentinel.ErrOutOfOrder, failures: 1, outlasts: true},
+		"out of order":        {cause: ErrOutOfOrder, failures: 1, outlasts: true},
 		"patience at its end": {cause: errDown, failures: long},
 		"few attempts":        {cause: errDown, failures: long, maxAttempts: defaultAttempts - 1, outlasts: true},
-		"silent once":         {cause: sentinel.ErrSilent, failures: 1, succeeds: true},
-		"silent twice":        {cause: sentinel.ErrSilent, failures: 2},
-		"silent, one attempt": {cause: sentinel.ErrSilent, failures: 1, maxAttempts: 1},
+		"silent once":         {cause: ErrSilent, failures: 1, succeeds: true},
+		"silent twice":        {cause: ErrSilent, failures: 2},
+		"silent, one attempt": {cause: ErrSilent, failures: 1, maxAttempts: 1},
 	} {
 		s := &outlastingStore{answeringStore{errs: slices.Repeat([]error{tt.cause}, tt.failures)}, tt.outlasts}
 		g := New(s, &Options{MaxAttempts: tt.maxAttempts, Backoff: func(int) time.Duration { return 0 }})

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/base/scopename"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
 // latestScopeFence reads the scope fence from the store, bypassing the cache.
@@ -61,7 +60,7 @@ func (g *Guard) readScopeFence(ctx context.Context, c *call, scope string) (*Rec
 	key := ScopeFenceKey(g.options.Root, scope)
 	url := g.rootGuard.store.URL(key)
 	refuse := func(reason Reason, err error, detail string) error {
-		return &Refusal{Reason: reason, Key: key, URL: url, Err: err, Detail: detail, Cures: undo(url), sentinel: sentinel.ErrChangedFence}
+		return &Refusal{Reason: reason, Key: key, URL: url, Err: err, Detail: detail, Cures: undo(url), sentinel: ErrChangedFence}
 	}
 	reader := call{g: g.rootGuard, failures: c.failures}
 	obj, err := reader.head(ctx, key, HeadOptions{})

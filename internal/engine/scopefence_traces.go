@@ -11,7 +11,6 @@ import (
 	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/base/redact"
 	"github.com/s3fence/s3fence/internal/base/scopename"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
 // A Trace is evidence that a scope was used, which remains even if the scope's fence is lost.
@@ -271,7 +270,7 @@ func (g *Guard) lostWriter(ctx context.Context, t *Trace) (*Refusal, error) {
 				Reason: ErrFenceLost, URL: t.URL,
 				Detail: "scope " + t.Scope + " wrote this object and has lost its fence, so its owner may still be writing; " +
 					"rebuild that fence, or if the scope has ended, delete " + list,
-				sentinel: sentinel.LostWriter{Scope: t.Scope, Home: home, Object: t.URL, Numbered: t.Issuer.Numbered()},
+				sentinel: LostWriter{Scope: t.Scope, Home: home, Object: t.URL, Numbered: t.Issuer.Numbered()},
 			}, nil
 		}
 	}

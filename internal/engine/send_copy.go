@@ -13,7 +13,6 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/internal/base/rules"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
 // A copySender builds the object from bytes already in the store: its own, or origin's.
@@ -293,7 +292,7 @@ func (s *copySender) copy(ctx context.Context, w *write, v verdict, seen observa
 		s.inOne(v)
 	}
 	err = s.begin(ctx, w, s.request)
-	if errors.Is(err, sentinel.ErrInvalidKey) && IsFolderMarker(w.key, src.Size) {
+	if errors.Is(err, ErrInvalidKey) && IsFolderMarker(w.key, src.Size) {
 		return fmt.Errorf("%w: a folder marker can't be adopted here, because the store accepts no multipart upload at its key; "+
 			"it has no content, so leave it as it is, or delete it with another S3 client", ErrRejected)
 	}
@@ -445,7 +444,7 @@ func (o *copyOrigin) tags(ctx context.Context, g *Guard) (map[string]string, err
 		case o.object.TagCount > 0:
 			err = fmt.Errorf("the source has tags, and a copy needs s3:GetObjectTagging to keep them: %w", err)
 		default:
-			err = fmt.Errorf("%w: %w", sentinel.ErrTagsDenied, err)
+			err = fmt.Errorf("%w: %w", ErrTagsDenied, err)
 		}
 		if err := c.pause(ctx, err); err != nil {
 			return nil, notSentYet("read the tags", err)

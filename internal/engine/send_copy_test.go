@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
@@ -57,7 +56,7 @@ func TestCopyOfWhatChanges(t *testing.T) {
 
 func TestFolderMarkerThatCannotBeAdopted(t *testing.T) {
 	m := mems3.New()
-	m.Before = always("create-upload", errors.Join(engine.ErrRejected, sentinel.ErrInvalidKey))
+	m.Before = always("create-upload", errors.Join(engine.ErrRejected, engine.ErrInvalidKey))
 	for key, explained := range map[string]bool{"dir/": true, "a//b": false} {
 		m.Overwrite(key, "", nil)
 		_, err := newGuard(m).Adopt(t.Context(), token(t, 1), key, nil)

@@ -8,7 +8,6 @@ import (
 	"path"
 
 	"github.com/s3fence/s3fence/internal/base/rules"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
 // stagingKey is where the bytes of the write are kept until they are copied to its key.
@@ -85,7 +84,7 @@ func (c *call) unstage(ctx context.Context, key string) error {
 // unstageLater reports whether abortErr says that the completion of a staged upload is still in
 // flight. If so, the staged object is deleted after the response. An earlier delete would miss it.
 func (g *Guard) unstageLater(up Upload, abortErr error) bool {
-	putOff, ok := errors.AsType[*sentinel.AbortPutOff](abortErr)
+	putOff, ok := errors.AsType[*AbortPutOff](abortErr)
 	return ok && putOff.Then(func(ctx context.Context) {
 		if err := (&call{g: g}).unstage(ctx, up.Key); err != nil {
 			g.leftStaged(ctx, up.Key, err)

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/base/rules"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
 // A key has expired if a delete marker hides a fenced version, whether a lifecycle rule or a plain delete
@@ -67,7 +66,7 @@ func (w *sharedWrite) couldAdopt(seen observation) bool {
 // expiredRefusal refuses a write that does not adopt an expired key.
 func (w *sharedWrite) expiredRefusal(v verdict) *Refusal {
 	r := w.refused(v)
-	r.sentinel = sentinel.ErrUnderMarker
+	r.sentinel = ErrUnderMarker
 	r.Detail = "it has expired, or was deleted without s3fence; a write that adopts can create it again, without the deleted bytes"
 	r.Cures = append([]Cure{{Kind: CureAdoptOnWrite, URL: r.URL}}, r.Cures...)
 	return r

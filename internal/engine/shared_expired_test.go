@@ -13,7 +13,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
@@ -173,7 +172,7 @@ func TestExpiredKeyIsDeleted(t *testing.T) {
 			opts   engine.DeleteOptions
 			want   error
 		}{
-			{7, engine.DeleteOptions{Absent: true}, sentinel.ErrUnderMarker},
+			{7, engine.DeleteOptions{Absent: true}, engine.ErrUnderMarker},
 			{4, engine.DeleteOptions{Adopt: true, Absent: true}, engine.ErrStale},
 			{7, engine.DeleteOptions{Adopt: true}, nil},
 		} {
@@ -297,7 +296,7 @@ func TestOtherLossesDoNotOfferToAdopt(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := wantRefusal(t, write(t), engine.ErrFenceLost)
 				offered := slices.ContainsFunc(r.Cures, func(c engine.Cure) bool { return c.Kind == engine.CureAdoptOnWrite })
-				if offered || errors.Is(r, sentinel.ErrUnderMarker) {
+				if offered || errors.Is(r, engine.ErrUnderMarker) {
 					t.Errorf("%v, with the cures %+v", r, r.Cures)
 				}
 			})

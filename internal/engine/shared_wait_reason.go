@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"strings"
 	"time"
-
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
 
 // waiting describes the wait that v asks for.
@@ -35,7 +33,7 @@ func (w *sharedWrite) tooEarly(v verdict, seen observation) *Refusal {
 	if kms := w.kmsCure(); kms != CureUniqueETags {
 		r.Cures = append(r.Cures, Cure{Kind: kms})
 	}
-	early := sentinel.TooEarlyError{By: v.until.Sub(seen.date)}
+	early := TooEarlyError{By: v.until.Sub(seen.date)}
 	// A wait that counts from this process's first observation restarts in the next process.
 	never := seen.date.AddDate(1, 0, 0)
 	seen.cachedLedger = nil
@@ -146,7 +144,7 @@ func (w *sharedWrite) repeatable(held *Record) *Refusal {
 	kms := w.kmsCure()
 	if kms == CureUniqueETags {
 		r.Detail = "according to its profile, the store repeats ETags under SSE-KMS, too; " + r.Detail
-		r.sentinel = sentinel.ErrKMSRepeatsETags
+		r.sentinel = ErrKMSRepeatsETags
 	}
 	r.Cures = []Cure{{Kind: kms}, {Kind: CureNewKey}}
 	switch {
@@ -158,7 +156,7 @@ func (w *sharedWrite) repeatable(held *Record) *Refusal {
 	if p != nil && !p.TimeLimited && len(p.TimeLimitedFailed) == 0 && !w.opts.StrictETag {
 		// If the caller assumes that the store is safe, p names no bucket.
 		r.Cures = append([]Cure{{Kind: CureProve, URL: strings.TrimSuffix(w.g.store.URL(""), "/")}}, r.Cures...)
-		r.sentinel = sentinel.ErrExpiryUntested
+		r.sentinel = ErrExpiryUntested
 	}
 	return r
 }

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 const (
@@ -33,11 +33,11 @@ func (b Budget) Wait() time.Duration {
 	return max(time.Until(b.CutOff())/2, 0).Round(time.Millisecond)
 }
 
-// Err returns the error of work that has not finished by the cut-off. It matches [sentinel.ErrCutOff]
+// Err returns the error of work that has not finished by the cut-off. It matches [engine.ErrCutOff]
 // and [context.DeadlineExceeded].
 func (b Budget) Err() error {
 	const precision = 10 * time.Millisecond
 	remaining := max(b.Deadline.Sub(b.Start), 0)
 	return fmt.Errorf("%w (%w): the invocation had %v left, and s3fence reserves the last %v to release the scope; if this recurs, raise the function's timeout",
-		sentinel.ErrCutOff, context.DeadlineExceeded, remaining.Round(precision), b.Reserve().Round(precision))
+		engine.ErrCutOff, context.DeadlineExceeded, remaining.Round(precision), b.Reserve().Round(precision))
 }

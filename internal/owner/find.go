@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/scope"
@@ -172,7 +171,7 @@ func peekLease(ctx context.Context, leases issuer.LeaseStore, scope string) *iss
 // findNumbered reads the fence of a scope that has no counter to ask.
 func (s *Scope) findNumbered(ctx context.Context, near string) error {
 	g, state, err := s.nearbyFence(ctx, near)
-	damaged := errors.Is(err, sentinel.ErrBrokenFence) || errors.Is(err, sentinel.ErrChangedFence)
+	damaged := errors.Is(err, engine.ErrBrokenFence) || errors.Is(err, engine.ErrChangedFence)
 	if r, ok := errors.AsType[*engine.Refusal](err); ok && damaged {
 		r.Cures = nil // the refusal's fixes need a counter
 		r.Detail += "; if the scope is shared, undo that or remove the fence"

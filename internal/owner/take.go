@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/store/owned"
@@ -217,7 +216,7 @@ func (s *Scope) counter(ctx context.Context) (issuer.ExclusiveIssuer, error) {
 
 // provable reports whether r refuses a store that may become usable by passing the store test.
 func provable(r *engine.Refusal) bool {
-	return errors.Is(r, sentinel.ErrUnproven)
+	return errors.Is(r, engine.ErrUnproven)
 }
 
 // claimedByCounter reports whether a counter's token has claimed the fence.
@@ -268,7 +267,7 @@ func (o *Owner) resume(ctx context.Context) error {
 	case claim.Number > tok.Number():
 		var reason error = engine.ErrStale
 		if o.opts.Lease != nil {
-			reason = sdkerr.Worded(engine.ErrLeaseLost.Error(), errors.Join(engine.ErrLeaseLost, sentinel.ErrReplaced))
+			reason = sdkerr.Worded(engine.ErrLeaseLost.Error(), errors.Join(engine.ErrLeaseLost, engine.ErrReplaced))
 		}
 		if engine.IsLeft(claim) {
 			return FencedOutError{fmt.Errorf("%w: the scope was left, and takes no more writes", reason)}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/base/scopename"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/site"
@@ -210,7 +209,7 @@ func (s *Scope) testStore(ctx context.Context) error {
 		return errProven
 	}
 	r, ok := errors.AsType[*engine.Refusal](unproven)
-	if !ok || !provable(r) || errors.Is(r, sentinel.ErrOtherEndpoint) { // another endpoint may be a replica
+	if !ok || !provable(r) || errors.Is(r, engine.ErrOtherEndpoint) { // another endpoint may be a replica
 		return unproven
 	}
 	if err := s.Site.CheckNotCopied(ctx); err != nil {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/scope"
 )
@@ -50,7 +49,7 @@ func (o *Owner) prepare(ctx context.Context) error {
 	}
 	// The Guard caches the result for its first write, which reports any other error.
 	err := o.Guard.CheckStore(ctx, true)
-	if !errors.Is(err, sentinel.ErrUnproven) || errors.Is(err, sentinel.ErrOtherEndpoint) {
+	if !errors.Is(err, engine.ErrUnproven) || errors.Is(err, engine.ErrOtherEndpoint) {
 		return nil
 	}
 	if err := s.testStore(ctx); !errors.Is(err, errProven) {

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/internal/base/scopename"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/site"
 )
@@ -142,7 +141,7 @@ func OtherKind(err error, url string, f *engine.ExclusiveScope, numbered bool) e
 // PastLostSign attaches a fix to err, if err says that the scope with the fence f lacks a sign.
 func PastLostSign(err error, f *engine.ExclusiveScope) error {
 	r, ok := errors.AsType[*engine.Refusal](err)
-	if !ok || !errors.Is(r, sentinel.ErrNoSign) {
+	if !ok || !errors.Is(r, engine.ErrNoSign) {
 		return err
 	}
 	return engine.WithCures(err, engine.Cure{Kind: CureRestoreSign, URL: r.URL, Root: HomeOf(f)})

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/s3fence/s3fence/internal/base/dynamo"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
 )
@@ -143,7 +142,7 @@ func (m *maker) makeNumbered(ctx context.Context, g *engine.Guard) (created bool
 	wentBack := intact && top != nil && (state.Claim == nil || top.Number > state.Claim.Number)
 	if lost && top == nil && broken == nil { // the scope may be new after all, and a rebuild ignores other lost scopes
 		_, err := g.MakeExclusive(ctx, m.Name, engine.ExclusiveOptions{Issuer: engine.NumberedIssuer(), Owns: owns, DryRun: true})
-		if errors.As(err, new(sentinel.LostWriter)) || (err != nil && engine.ReasonOf(err) == "") {
+		if errors.As(err, new(engine.LostWriter)) || (err != nil && engine.ReasonOf(err) == "") {
 			return false, err
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/owned"
 	"github.com/s3fence/s3fence/internal/store/s3text"
@@ -52,7 +51,7 @@ func (m *maker) ownedPrefixes(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 	state, err := g.ScopeState(ctx, "", m.Name)
-	if restored, ok := errors.AsType[sentinel.MisdatedFence[*engine.ExclusiveScope]](err); ok {
+	if restored, ok := errors.AsType[engine.MisdatedFence](err); ok {
 		return restored.Fence.Owns, nil
 	}
 	switch {

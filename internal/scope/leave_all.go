@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/store/pointer"
@@ -183,7 +182,7 @@ func (l *leavingAll) checkIdle(ctx context.Context, m *member) error {
 	}
 	f, err := m.noWait.ExclusiveScope(ctx, HomeOf(m.fence), m.fence.Scope)
 	switch {
-	case errors.Is(err, sentinel.ErrBrokenFence):
+	case errors.Is(err, engine.ErrBrokenFence):
 		m.broken = true
 		return nil
 	case err != nil:
@@ -257,7 +256,7 @@ func (m *member) claim(ctx context.Context) error {
 		m.quiet = r.PossibleFrom
 		return nil
 	}
-	if m.wasLeft() && errors.Is(err, sentinel.ErrBrokenFence) { // even a restored copy of such a fence refuses every token
+	if m.wasLeft() && errors.Is(err, engine.ErrBrokenFence) { // even a restored copy of such a fence refuses every token
 		return nil
 	}
 	return err

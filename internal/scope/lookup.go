@@ -5,7 +5,6 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/issuer"
@@ -83,7 +82,7 @@ func (l Lookup) Exclusive(ctx context.Context, name string) (*engine.ExclusiveSc
 		}
 	}
 	if home == "" {
-		if errors.Is(nearErr, sentinel.ErrBrokenFence) {
+		if errors.Is(nearErr, engine.ErrBrokenFence) {
 			return nil, nearErr
 		}
 		return near.Exclusive, ctx.Err()

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/internal/base/scopename"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/site"
 )
@@ -18,7 +17,7 @@ import (
 // the next claim replaces it, so it counts as empty.
 func ReadOwners(ctx context.Context, g *engine.Guard, home, name string) ([]engine.Owner, error) {
 	owners, err := g.Owners(ctx, home, name)
-	if errors.Is(err, sentinel.ErrDamagedOwners) {
+	if errors.Is(err, engine.ErrDamagedOwners) {
 		return nil, nil
 	}
 	return owners, err
@@ -43,16 +42,16 @@ func RecordedLeave(ctx context.Context, g *engine.Guard, home, name string) (*en
 
 // lostInUse returns the scope of t, if t is the list of owners of a scope that lost its fence before it was left.
 // url is the prefix whose traces t is among.
-func lostInUse(t *engine.Trace, url string) *sentinel.LostWriter {
+func lostInUse(t *engine.Trace, url string) *engine.LostWriter {
 	home, isList := strings.CutSuffix(t.URL, engine.ScopeKey("", "claims", t.Scope))
 	if !isList || engine.IsLeft(&t.Record) || scopename.Generation(t.Scope, url) > 0 {
 		return nil
 	}
-	return &sentinel.LostWriter{Scope: t.Scope, Home: home, Object: url, Numbered: t.Issuer.Numbered()}
+	return &engine.LostWriter{Scope: t.Scope, Home: home, Object: url, Numbered: t.Issuer.Numbered()}
 }
 
 // repairCure returns the fix that rebuilds the fence of a scope, for a user who has configured root, if any.
-func repairCure(lost sentinel.LostWriter, root string) engine.Cure {
+func repairCure(lost engine.LostWriter, root string) engine.Cure {
 	c := engine.Cure{Kind: CureRebuildNamed, Scope: lost.Scope}
 	if lost.Numbered {
 		c.Issuer = engine.NumberedIssuer()
@@ -69,7 +68,7 @@ func repairCure(lost sentinel.LostWriter, root string) engine.Cure {
 
 // withRepair attaches a fix to err, if err refuses a prefix because of a scope that has lost its fence.
 func (m *maker) withRepair(err error) error {
-	if lost, ok := errors.AsType[sentinel.LostWriter](err); ok {
+	if lost, ok := errors.AsType[engine.LostWriter](err); ok {
 		cures := []engine.Cure{repairCure(lost, m.configured.Root)}
 		if _, ofURL := scopename.Bucket(lost.Scope); !ofURL {
 			cures = append(cures, engine.Cure{Kind: CureClaimAgain})

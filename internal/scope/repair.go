@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/base/scopename"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/pointer"
 	"github.com/s3fence/s3fence/issuer"
@@ -314,7 +313,7 @@ func (s *survey) readFences(ctx context.Context, r *Repair, roots []*engine.Guar
 	for _, g := range roots {
 		state, err := g.ScopeState(ctx, home, r.Scope)
 		f := state.Exclusive
-		if misdated, ok := errors.AsType[sentinel.MisdatedFence[*engine.ExclusiveScope]](err); ok {
+		if misdated, ok := errors.AsType[engine.MisdatedFence](err); ok {
 			f = misdated.Fence
 			state.Claim = f.Claim()
 		}
@@ -400,7 +399,7 @@ func strayFence(ctx context.Context, g *engine.Guard, name, url string) error {
 
 // needsRebuild returns what is wrong with an exclusive fence, if err is about that.
 func needsRebuild(err error) string {
-	if r, ok := errors.AsType[*engine.Refusal](err); ok && errors.Is(r, sentinel.ErrBrokenFence) {
+	if r, ok := errors.AsType[*engine.Refusal](err); ok && errors.Is(r, engine.ErrBrokenFence) {
 		return r.Detail
 	}
 	return ""

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/internal/base/scopename"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -39,7 +38,7 @@ func (in *inspection) checkSign(ctx context.Context, prefix, home, scope string)
 		return err
 	}
 	return &engine.Refusal{
-		Reason: engine.ErrScopeMismatch, URL: prefix, Key: signKey(prefix, home, scope), Err: sentinel.ErrNoSign,
+		Reason: engine.ErrScopeMismatch, URL: prefix, Key: signKey(prefix, home, scope), Err: engine.ErrNoSign,
 		Detail: "it can get a second owner until the init of scope " + scope + " is repeated",
 	}
 }

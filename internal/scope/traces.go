@@ -8,7 +8,6 @@ import (
 	"sync"
 
 	"github.com/s3fence/s3fence/internal/base/scopename"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -196,7 +195,7 @@ func (s *Scope) lost(r engine.Record, evidence string) error {
 // allowed, because it comes from an unfinished creation.
 func (s *Scope) checkCounter(ctx context.Context, g *engine.Guard) error {
 	id, last, err := s.peek(ctx, g, s.Name)
-	if errors.Is(err, sentinel.ErrNoCounter) {
+	if errors.Is(err, engine.ErrNoCounter) {
 		return nil
 	}
 	if last > 0 {

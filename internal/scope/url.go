@@ -11,7 +11,6 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/scopename"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/site"
@@ -106,7 +105,7 @@ type findings struct {
 	generation int
 	trace      *engine.Trace
 	// lostOther is another scope that has lost its fence, and may own a part of the URL.
-	lostOther *sentinel.LostWriter
+	lostOther *engine.LostWriter
 }
 
 // Find returns the scope under g's root that owns exactly the prefix at url, whatever its name. It changes

@@ -7,7 +7,6 @@ import (
 	"errors"
 
 	"github.com/s3fence/s3fence/internal/base/scopename"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/store/pointer"
@@ -38,7 +37,7 @@ func (s Site) CheckBucketNotCopied(ctx context.Context, bucket string) error {
 	if err != nil || s.SkipStoreTest || !at.NeedsStoreTest() || at.rootBucket != bucket || at.root != "" {
 		return err
 	}
-	if !errors.Is(s.listsEndpoint(ctx, at), sentinel.ErrUnproven) {
+	if !errors.Is(s.listsEndpoint(ctx, at), engine.ErrUnproven) {
 		return nil
 	}
 	counters := issuer.NewS3(front.Seal(at.Store), "")
@@ -68,14 +67,14 @@ func (s Site) checkStoreOf(ctx context.Context, p *pointer.Pointer) error {
 		return err
 	}
 	err = s.listsEndpoint(ctx, at)
-	if !errors.Is(err, sentinel.ErrUnproven) || errors.Is(err, sentinel.ErrOtherEndpoint) {
+	if !errors.Is(err, engine.ErrUnproven) || errors.Is(err, engine.ErrOtherEndpoint) {
 		return err
 	}
 	url := "s3://" + bucket
 	return &engine.Refusal{
 		Reason: engine.ErrStoreUnsafe, URL: url, Cures: []engine.Cure{{Kind: engine.CureProve, URL: url}},
 		Detail: "scope " + s.urlScope + " was created at another endpoint",
-		Err:    sdkerr.Worded("this bucket may be a copy, which would share that scope's counter and lease", sentinel.ErrOtherEndpoint),
+		Err:    sdkerr.Worded("this bucket may be a copy, which would share that scope's counter and lease", engine.ErrOtherEndpoint),
 	}
 }
 

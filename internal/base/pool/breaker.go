@@ -4,9 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
-
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 )
+
+// ErrGaveUp is part of the error of a call that has used up its attempts.
+var ErrGaveUp = errors.New("gave up")
 
 // A StoreResult is the result of an item that sends requests to a store. [Run] uses such results to detect an
 // outage, in which every remaining item would use up its own attempts.
@@ -35,7 +36,7 @@ func (b *breaker) note(result any) {
 	switch done, err := r.StoreResult(); {
 	case done:
 		b.giveUps.Store(0)
-	case errors.Is(err, sentinel.ErrGaveUp) && b.giveUps.Add(1) >= maxGiveUps:
+	case errors.Is(err, ErrGaveUp) && b.giveUps.Add(1) >= maxGiveUps:
 		b.open.Store(true)
 	}
 }

@@ -20,7 +20,6 @@ import (
 	"github.com/aws/smithy-go/middleware"
 
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/owner"
 	"github.com/s3fence/s3fence/internal/store/address"
@@ -52,7 +51,7 @@ func (gw *Gateway) Late() error {
 	}
 	// The cause of a cut-off can be that an outer owner was closed.
 	cause := context.Cause(gw.held.Context())
-	if errors.Is(cause, sentinel.ErrCutOff) || (cause != nil && !errors.Is(cause, owner.ErrClosed)) {
+	if errors.Is(cause, engine.ErrCutOff) || (cause != nil && !errors.Is(cause, owner.ErrClosed)) {
 		return Cause(cause, gw.scope)
 	}
 	if gw.closed.Load() {

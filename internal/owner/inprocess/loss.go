@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 
 	"github.com/s3fence/s3fence/internal/base/rules"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/owner"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
@@ -15,7 +14,7 @@ import (
 // it was passed to Own.
 func Cause(why error, url string) error {
 	why = Show(why, url)
-	if errors.Is(why, owner.ErrClosed) || errors.Is(why, sentinel.ErrCutOff) {
+	if errors.Is(why, owner.ErrClosed) || errors.Is(why, engine.ErrCutOff) {
 		return why
 	}
 	return rules.MarkLoss(StaleIfReplaced(why))
@@ -24,7 +23,7 @@ func Cause(why error, url string) error {
 // StaleIfReplaced lets the error of a lease that was taken over match [engine.ErrStale] too, since an owner may
 // notice either loss first.
 func StaleIfReplaced(err error) error {
-	if errors.Is(err, sentinel.ErrReplaced) {
+	if errors.Is(err, engine.ErrReplaced) {
 		return sdkerr.Worded(err.Error(), errors.Join(err, engine.ErrStale))
 	}
 	return err

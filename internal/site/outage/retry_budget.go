@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 	"github.com/s3fence/s3fence/s3store"
@@ -113,7 +112,7 @@ func (b *RetryBudget) Pause(ctx context.Context, cause error) bool {
 func MayPass(err error) bool {
 	answers := []error{
 		engine.ErrDenied, engine.ErrNoBucket, engine.ErrRejected, engine.ErrUnsupported,
-		engine.ErrInvalid, engine.ErrIssuerRefuses, sentinel.ErrOutOfOrder,
+		engine.ErrInvalid, engine.ErrIssuerRefuses, engine.ErrOutOfOrder,
 	}
 	if err == nil || errors.As(err, new(*engine.Refusal)) {
 		return false

@@ -13,7 +13,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/site/outage"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
@@ -101,7 +100,7 @@ func TestSilence(t *testing.T) {
 				if tt.failsAfter == 0 && err != nil {
 					t.Errorf("after %v: %v", took, err)
 				}
-				if tt.failsAfter != 0 && (took != tt.failsAfter || !errors.Is(err, sentinel.ErrSilent)) {
+				if tt.failsAfter != 0 && (took != tt.failsAfter || !errors.Is(err, engine.ErrSilent)) {
 					t.Errorf("after %v, want %v: %v", took, tt.failsAfter, err)
 				}
 			})
@@ -117,7 +116,7 @@ func TestSilentListingIsTriedTwice(t *testing.T) {
 			for _, err := range guardOver(s.client(t, false), nil).Walk(t.Context(), "", nil) {
 				last = err
 			}
-			if took := time.Since(begun); took != 2*outage.MaxSilence+time.Second || !errors.Is(last, sentinel.ErrSilent) {
+			if took := time.Since(begun); took != 2*outage.MaxSilence+time.Second || !errors.Is(last, engine.ErrSilent) {
 				t.Errorf("after %v: %v", took, last)
 			}
 		})
@@ -159,7 +158,7 @@ func TestListingOutlastsSilencesWhileItAdvances(t *testing.T) {
 		want error
 	}{
 		"it advances":       {func(after string) string { return after + "k" }, nil},
-		"it repeats itself": {func(string) string { return "k" }, sentinel.ErrSilent},
+		"it repeats itself": {func(string) string { return "k" }, engine.ErrSilent},
 	} {
 		firstPageOnly := server(func(w http.ResponseWriter, r *http.Request, over <-chan struct{}) {
 			if r.URL.Query().Has("continuation-token") {

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -20,7 +19,7 @@ func MayHidePrefix(ctx context.Context, g *engine.Guard, key string) bool {
 
 // IsAbsent reports whether the error of a HEAD shows that the key has no object.
 func IsAbsent(err error) bool {
-	return errors.Is(err, engine.ErrNotFound) || errors.Is(err, sentinel.ErrInvalidKey)
+	return errors.Is(err, engine.ErrNotFound) || errors.Is(err, engine.ErrInvalidKey)
 }
 
 // Lists reports whether the store is known to list an object or a tombstone under prefix. The prefix's folder

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/internal/base/pool"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -41,7 +40,7 @@ func CheckNew(ctx context.Context, g *engine.Guard, key string) error {
 // unlessUnreadable drops the error of a listing that the store never permits. A role that may only write needs
 // no listing, and the write itself reports a wrong bucket or key.
 func unlessUnreadable(err error) error {
-	permanent := []error{engine.ErrDenied, engine.ErrNoBucket, engine.ErrRejected, engine.ErrUnsupported, sentinel.ErrInvalidKey}
+	permanent := []error{engine.ErrDenied, engine.ErrNoBucket, engine.ErrRejected, engine.ErrUnsupported, engine.ErrInvalidKey}
 	if slices.ContainsFunc(permanent, func(p error) bool { return errors.Is(err, p) }) {
 		return nil
 	}

@@ -23,7 +23,6 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/base/rules"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -120,7 +119,7 @@ func (s *Set) PutOffAbort(ctx context.Context, upload string, abort func(context
 
 // Abort calls abort, and returns its error. If completions of the upload are running in the background, it
 // first waits up to three seconds for their responses, and returns [engine.ErrNoUpload] if one succeeds. If a
-// response is still outstanding, the abort is deferred, and the error wraps a [sentinel.AbortPutOff]. name is
+// response is still outstanding, the abort is deferred, and the error wraps a [engine.AbortPutOff]. name is
 // the prefix of Abort's own errors.
 func (s *Set) Abort(ctx context.Context, name, upload string, abort func(context.Context) error) error {
 	completed := s.awaitCompletions(ctx, upload)
@@ -142,7 +141,7 @@ func (s *Set) Abort(ctx context.Context, name, upload string, abort func(context
 	then := func(cleanUp func(context.Context)) bool {
 		return s.follow(upload, func(r *request) { r.cleanUp = followUp(ctx, cleanUp) })
 	}
-	err := fmt.Errorf("%s: %w: %w", name, engine.ErrConflict, &sentinel.AbortPutOff{Then: then})
+	err := fmt.Errorf("%s: %w: %w", name, engine.ErrConflict, &engine.AbortPutOff{Then: then})
 	if ctx.Err() != nil {
 		return fmt.Errorf("%w (%w)", err, ctx.Err())
 	}

@@ -11,7 +11,6 @@ import (
 	"time"
 	"weak"
 
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -322,7 +321,7 @@ func TestCloseLetsACleanUpWrite(t *testing.T) {
 		var s Set
 		_ = abandon(t, &s, Write{Upload: "ours"}, unanswered)
 		err := s.Abort(t.Context(), "abort", "ours", func(context.Context) error { return nil })
-		putOff, ok := errors.AsType[*sentinel.AbortPutOff](err)
+		putOff, ok := errors.AsType[*engine.AbortPutOff](err)
 		if !ok {
 			t.Fatalf("the abort was not put off: %v", err)
 		}

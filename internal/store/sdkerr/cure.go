@@ -4,7 +4,6 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -15,7 +14,7 @@ func WithoutCure(err error) error {
 	case ok:
 	case errors.Is(err, engine.ErrUnfenced):
 		fixes = engine.GoAdvice{{Kind: engine.CureAllowAdoption}}
-	case errors.Is(err, sentinel.ErrNoCounter):
+	case errors.Is(err, engine.ErrNoCounter):
 		fixes = engine.GoAdvice{{Kind: engine.CureCreateCounter}}
 	default:
 		return err

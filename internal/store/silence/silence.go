@@ -15,7 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // Max is how long a server may keep a request waiting without accepting or sending a byte. It is
@@ -26,7 +26,7 @@ const Max = 2 * time.Minute
 const Tick = 15 * time.Second
 
 // Error returns the error of a request that has waited for d.
-func Error(d time.Duration) error { return fmt.Errorf("%w for %v", sentinel.ErrSilent, d) }
+func Error(d time.Duration) error { return fmt.Errorf("%w for %v", engine.ErrSilent, d) }
 
 // Option applies the zero [Limit] to a call of the AWS SDK.
 func Option(o *s3.Options) { o.HTTPClient = Client(o.HTTPClient) }
@@ -83,10 +83,10 @@ func (l Limit) Send(r *http.Request, send func(*http.Request) (*http.Response, e
 
 // explain replaces the error of a transport that does not report why ctx has ended, if silence has ended it.
 func explain(ctx context.Context, err error) error {
-	if err == nil || err == io.EOF || errors.Is(err, sentinel.ErrSilent) {
+	if err == nil || err == io.EOF || errors.Is(err, engine.ErrSilent) {
 		return err
 	}
-	if cause := context.Cause(ctx); errors.Is(cause, sentinel.ErrSilent) {
+	if cause := context.Cause(ctx); errors.Is(cause, engine.ErrSilent) {
 		return cause
 	}
 	return err

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/base/pool"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
@@ -31,7 +30,7 @@ func isFault(err error) bool {
 		return !lasting && judge(err) != unsupported
 	}
 	// A silent server has had its two minutes.
-	return (inconclusive(err) || serverError(err)) && !errors.Is(err, sentinel.ErrSilent)
+	return (inconclusive(err) || serverError(err)) && !errors.Is(err, engine.ErrSilent)
 }
 
 // repeats reports whether a check that returns err will be repeated. If not, a check that has a safe

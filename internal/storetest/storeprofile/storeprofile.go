@@ -15,7 +15,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/internal/base/rules"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/storefault"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
@@ -73,7 +72,7 @@ func (s Store) Ensure(ctx context.Context, url string, how probe.Options, exclus
 	how.Quick = true
 	// An error counts as no profile, because the store test will hit the same error.
 	p, err := s.read(ctx, engine.GlanceProfile)
-	if errors.Is(err, sentinel.ErrOtherEndpoint) && s.Client != nil && s.Endpoint != rules.AWSEndpoint { // AWS needs no profile
+	if errors.Is(err, engine.ErrOtherEndpoint) && s.Client != nil && s.Endpoint != rules.AWSEndpoint { // AWS needs no profile
 		return Result{}, err
 	}
 	// With SSE-KMS no ETag repeats, so the replacement of small objects can't be tested.

@@ -14,7 +14,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/lincheck"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
@@ -46,7 +45,7 @@ const (
 var (
 	errReset    = errors.New("connection reset by peer")
 	err5xx      = errors.New("500 InternalError")
-	errSlowDown = fmt.Errorf("503 SlowDown: %w", sentinel.ErrAnswered)
+	errSlowDown = fmt.Errorf("503 SlowDown: %w", engine.ErrAnswered)
 )
 
 // The weights of the faults. A third of the runs are calm, so that clients get

@@ -8,7 +8,6 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/connect"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/localio"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
@@ -33,13 +32,13 @@ var ExitCodes = []struct {
 	{engine.ErrStoreUnsafe, 15, ""},
 	{engine.ErrRepeatableETag, 15, ""},
 	{engine.ErrLeaseHeld, 17, ""},
-	{sentinel.ErrReplaced, 10, string(engine.ErrLeaseLost)},
+	{engine.ErrReplaced, 10, string(engine.ErrLeaseLost)},
 	{engine.ErrLeaseLost, 1, ""},
 	{engine.ErrIssuerRefuses, 18, ""},
 	{engine.ErrExists, 19, ""},
 	{engine.ErrInvalid, 2, ""},
 	{usage.Err, 2, "usage"},
-	{sentinel.ErrCutOff, 1, "out-of-time"},
+	{engine.ErrCutOff, 1, "out-of-time"},
 	{ErrViolation, 1, "violation"},
 	{connect.ErrRegion, 1, "no-region"},
 	{localio.ErrEmpty, 1, "empty-input"},

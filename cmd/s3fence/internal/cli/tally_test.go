@@ -12,7 +12,6 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/internal/base/pool"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -63,7 +62,7 @@ func TestOutageEndsABatch(t *testing.T) {
 	t.Parallel()
 	tally := newSilentTally()
 	ForEach(t.Context(), tally, 1, false, pool.Items(slices.Values(make([]int, 100))), func(context.Context, int) Result {
-		return Result{Outcome: "failed", Err: sentinel.ErrGaveUp}
+		return Result{Outcome: "failed", Err: pool.ErrGaveUp}
 	})
 	if counts := tally.counts; counts["failed"] != 8 || tally.Worst() == nil {
 		t.Errorf("%v, %v", counts, tally.Worst())

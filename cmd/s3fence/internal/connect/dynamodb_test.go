@@ -14,7 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/internal/base/sentinel"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/site/outage"
 	"github.com/s3fence/s3fence/issuer"
 )
@@ -27,9 +27,9 @@ func TestASilentDynamoDBIsOutlasted(t *testing.T) {
 		want                 error
 	}{
 		{8 * time.Minute, 0, nil},
-		{15 * time.Minute, 0, sentinel.ErrSilent},
+		{15 * time.Minute, 0, engine.ErrSilent},
 		{15 * time.Minute, 10 * time.Minute, nil},
-		{time.Hour, 10 * time.Minute, sentinel.ErrSilent},
+		{time.Hour, 10 * time.Minute, engine.ErrSilent},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			log := slog.New(slog.DiscardHandler)

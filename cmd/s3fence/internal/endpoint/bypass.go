@@ -16,7 +16,6 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/nested"
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -202,7 +201,7 @@ func (c *BypassCheck) Find(ctx context.Context, limit int) (n int64, urls []stri
 		if err == nil {
 			err = c.checkHidden(ctx, p)
 		}
-		if errors.Is(err, sentinel.ErrSilent) { // each further request would take as long
+		if errors.Is(err, engine.ErrSilent) { // each further request would take as long
 			break
 		}
 	}

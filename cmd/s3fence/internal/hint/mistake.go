@@ -12,7 +12,6 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/internal/base/redact"
 	"github.com/s3fence/s3fence/internal/base/scopename"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/owner"
 	"github.com/s3fence/s3fence/internal/scope"
@@ -74,7 +73,7 @@ func (cmd Command) Explain(err error) error {
 // its token. Hints for Python never do.
 func (cmd Command) invitesRetry(err error) bool {
 	tooEarly := errors.Is(err, engine.ErrLeaseHeld)
-	outOfTime := errors.Is(err, context.Canceled) || errors.Is(err, sentinel.ErrCutOff)
+	outOfTime := errors.Is(err, context.Canceled) || errors.Is(err, engine.ErrCutOff)
 	return errors.As(err, new(*engine.WaitError)) || (cmd.inPython() && (tooEarly || outOfTime))
 }
 

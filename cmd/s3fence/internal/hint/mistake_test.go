@@ -7,7 +7,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -24,7 +23,7 @@ func TestPythonIsToldThatItsNumberIsUsed(t *testing.T) {
 	for cause, want := range map[error]bool{
 		&engine.WaitError{Err: context.Canceled}: true,
 		context.Canceled:                         true,
-		sentinel.ErrCutOff:                       true,
+		engine.ErrCutOff:                         true,
 		engine.ErrLeaseHeld:                      true,
 		engine.ErrStale:                          false,
 	} {

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/s3fence/s3fence/internal/base/advice"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 	"github.com/s3fence/s3fence/s3store"
@@ -38,7 +37,7 @@ func (cmd Command) ForWorker(err error) (hints []string) {
 			hints = withAdvice(hints, line)
 		}
 	}
-	if repairs != nil || errors.Is(err, sentinel.ErrNoCounter) {
+	if repairs != nil || errors.Is(err, engine.ErrNoCounter) {
 		hints = slices.Insert(hints, 0, cmd.Hint(engine.Cure{Kind: listScopes, URL: cmd.target()}))
 	}
 	if errors.Is(err, context.DeadlineExceeded) {

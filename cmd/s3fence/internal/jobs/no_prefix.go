@@ -7,7 +7,6 @@ import (
 	"fmt"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/owner"
 	"github.com/s3fence/s3fence/internal/scope"
@@ -28,7 +27,7 @@ func (h *Host) whyNoPrefix(ctx context.Context, s *owner.Scope, shared error) er
 		return engine.WithCures(shared, engine.Cure{Kind: scope.CureSeeConversion})
 	case s.Site.Embedded: // it creates a missing counter
 		return shared
-	case !errors.Is(err, sentinel.ErrNoCounter):
+	case !errors.Is(err, engine.ErrNoCounter):
 		return err
 	}
 	near, _, _ := s.Site.CounterBucket() // the issuer was opened

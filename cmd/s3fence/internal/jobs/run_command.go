@@ -13,7 +13,6 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/nested"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/supervise"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/owner"
 )
@@ -155,7 +154,7 @@ func NotStarted(cmd *exec.Cmd, err error) error {
 	switch {
 	case errors.Is(err, context.Canceled):
 		return fmt.Errorf("interrupted before the command %q started: %w", cmd.Args[0], err)
-	case errors.Is(err, sentinel.ErrReplaced): // no work was cut short, and another owner has the lease
+	case errors.Is(err, engine.ErrReplaced): // no work was cut short, and another owner has the lease
 		return cli.WithExitCode(err, cli.ExitCode(engine.ErrLeaseHeld))
 	}
 	return err

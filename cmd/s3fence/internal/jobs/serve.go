@@ -17,7 +17,6 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/supervise"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/gateway"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/owner"
@@ -209,7 +208,7 @@ func runServe(ctx context.Context, h *Host, urls []string, f serveFlags) error {
 		h.phases.end(err == nil)
 		ctx, _ = CatchSignals(context.WithoutCancel(ctx)) // the old context ended with the program's work
 	}
-	if s.bypass != nil && !errors.Is(err, sentinel.ErrCutOff) {
+	if s.bypass != nil && !errors.Is(err, engine.ErrCutOff) {
 		// The program reports what was found, and decides whether to fail.
 		j.BypassJSON = f.deadline.endBypassCheck(ctx, s.bypass, err != nil)
 	}

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/owner"
 	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
@@ -76,7 +76,7 @@ func (h *Host) StartError(err error) error {
 	case err == nil || !h.limits().attached:
 	case errors.As(err, new(scope.FileError)):
 		return fmt.Errorf("%w; to own only this file in Python, pass file=True", err)
-	case cutOff != nil && !errors.Is(err, sentinel.ErrCutOff):
+	case cutOff != nil && !errors.Is(err, engine.ErrCutOff):
 		return fmt.Errorf("take ownership: %s; %w", sdkerr.Brief(err).Error(), cutOff)
 	case expired && errors.Is(err, context.Canceled):
 		return fmt.Errorf("the --timeout of %v expired before the work could begin, so try again later, or allow more time: %w", h.limits().timeout, err)

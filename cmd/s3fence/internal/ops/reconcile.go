@@ -14,7 +14,6 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/owner"
@@ -186,7 +185,7 @@ func planRepair(ctx context.Context, op *Operator, o reconcileFlags) (s adminSit
 	if err == nil && s.Issuer != nil {
 		_, err = s.at.ProvenIssuer(ctx) // a counter's bucket must have passed the store test
 	}
-	lostProfile := errors.Is(err, sentinel.ErrUnproven) && !errors.Is(err, sentinel.ErrOtherEndpoint)
+	lostProfile := errors.Is(err, engine.ErrUnproven) && !errors.Is(err, engine.ErrOtherEndpoint)
 	if _, ofURL := scope.Bucket(s.name); ofURL && lostProfile {
 		err = op.stores.Site.For(s.name).CheckNotCopied(ctx)
 		if err == nil && !o.dryRun {

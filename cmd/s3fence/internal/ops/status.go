@@ -15,7 +15,6 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/internal/base/dynamo"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/scope"
@@ -173,7 +172,7 @@ func runStatus(ctx context.Context, op *Operator, args []string) error {
 	// A user whose scopes need no table has no table, and names no issuer.
 	switch needless := op.settings.Given.Issuer.Value == "" && complete == j.Scopes; {
 	case s.noIssuer == nil:
-	case needless && (errors.Is(s.noIssuer, sentinel.ErrNotDynamoDB) || op.reporter.Invocation("").KeysOfOtherStore(s.noIssuer)):
+	case needless && (errors.Is(s.noIssuer, engine.ErrNotDynamoDB) || op.reporter.Invocation("").KeysOfOtherStore(s.noIssuer)):
 		j.IssuerURL = strings.TrimSuffix(root, "/") // there is no DynamoDB here
 	case needless && complete > 0:
 		j.IssuerURL = strings.TrimSuffix(root, "/")

@@ -12,7 +12,6 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/internal/base/rules"
-	"github.com/s3fence/s3fence/internal/base/sentinel"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/site"
@@ -174,7 +173,7 @@ func runCopy(ctx context.Context, u *Uploader, src, dst string, o copyFlags) err
 		return runMove(ctx, u, j, who, movedObject{from, source}, movedObject{to, at}, info, o.CopyOptions)
 	default:
 		res, err = to.Copy(ctx, who.tok, at.Key, version, &o.CopyOptions)
-		if errors.Is(err, sentinel.ErrTagsDenied) { // unlike a move, a copy leaves any tags on the source
+		if errors.Is(err, engine.ErrTagsDenied) { // unlike a move, a copy leaves any tags on the source
 			u.out.Log.WarnContext(ctx, "the copy gets no tags, because reading the source's tags needs the s3:GetObjectTagging permission", "url", at.URL)
 			o.ReplaceTags = true
 			res, err = to.Copy(ctx, who.tok, at.Key, version, &o.CopyOptions)

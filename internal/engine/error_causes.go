@@ -1,7 +1,7 @@
-// Package sentinel has the errors by which this module's packages learn what an error means, where its
-// exported reason is too coarse. Test for them with [errors.Is]. An error's fixes and its text are advice for
-// people, and code must not depend on them.
-package sentinel
+package engine
+
+// This file has the errors by which this module's packages learn what an error means, where its reason is too
+// coarse. Programs don't see them.
 
 import (
 	"context"
@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// An *engine.Refusal or an *issuer.Error carries at most one of these. It never prints their text.
+// A *Refusal or an *issuer.Error carries at most one of these. It never prints their text.
 var (
 	// ErrUnproven: the store is refused, but has not failed the store test, so running the test may
 	// make it usable.
@@ -64,7 +64,7 @@ var ErrNoSign = errors.New("its sign is missing")
 // Unlike a stale token or a lost lease, it does not mean that another owner will do the work.
 var ErrCutOff = errors.New("the work was cut off")
 
-// A TooEarlyError is the sentinel of an *engine.Refusal that has a PossibleFrom.
+// A TooEarlyError is the sentinel of a *Refusal that has a PossibleFrom.
 type TooEarlyError struct {
 	// By is the time from the refusal until PossibleFrom, both on the store's clock.
 	By time.Duration
@@ -86,3 +86,25 @@ type AbortPutOff struct {
 func (*AbortPutOff) Error() string {
 	return "the upload's completion has no response yet, and may still be applied; if it fails, the upload is aborted then"
 }
+
+// A NotMD5Error is part of the error for a streamed part that the store has accepted, but whose ETag is not the
+// MD5 of what was sent. The part is intact if the store's ETags are random, which only a Guard's profile shows.
+type NotMD5Error struct{ ETag string }
+
+func (e NotMD5Error) Error() string { return "its ETag " + e.ETag + " is not the MD5 of what was sent" }
+
+// ErrDamagedOwners is part of the error for a list of owners that was read, but does not parse.
+var ErrDamagedOwners = errors.New("it is damaged; the next claim replaces it")
+
+// A LostWriter is the sentinel of a prefix that is refused because another scope has written there, and has lost
+// its fence.
+type LostWriter struct {
+	// Scope is that scope, Home the root that had its fence, and Object a URL where it has or may have written.
+	Scope, Home, Object string
+	Numbered            bool
+}
+
+func (e LostWriter) Error() string { return "scope " + e.Scope + " has lost its fence" }
+
+// ErrReplaced is part of the error of a lease that was lost to another owner, and not to an outage or to damage.
+var ErrReplaced = errors.New("another owner has taken over")
