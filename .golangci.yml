@@ -98,7 +98,7 @@ linters:
             - github.com/s3fence/s3fence/internal/base/
             - github.com/s3fence/s3fence/internal/engine
             - github.com/s3fence/s3fence/internal/state
-            - github.com/s3fence/s3fence/internal/store/hidden
+            - github.com/s3fence/s3fence/internal/store/miniolist
             - github.com/s3fence/s3fence/internal/store/owned
             - github.com/s3fence/s3fence/internal/store/s3text
             - github.com/s3fence/s3fence/internal/store/tombstone

@@ -14,7 +14,6 @@ import (
 	"sync/atomic"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/base/crccheck"
 	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/engine"
@@ -264,7 +263,7 @@ func (p *publication) finish(ctx context.Context) (Published, error) {
 }
 
 // noChecksum is the checksum of no bytes; it is as long as any other.
-var noChecksum = engine.Checksum{Algorithm: crccheck.Algorithm, Value: "AAAAAA=="}
+var noChecksum = engine.Checksum{Algorithm: engine.CRCAlgorithm, Value: "AAAAAA=="}
 
 // send sends the files.
 func (p *publication) send(ctx context.Context) error {
@@ -330,7 +329,7 @@ func (p *publication) put(ctx context.Context, i int) (res engine.Result, err er
 		}
 		return nil
 	}
-	body = guard.ReaderAt(crccheck.New(body.Reader(), body.SHA256(), unchanged), body.Size())
+	body = guard.ReaderAt(engine.NewCRCReader(body.Reader(), body.SHA256(), unchanged), body.Size())
 	put := func(sequence int64) (engine.Result, error) {
 		return p.g.Put(ctx, p.tok, p.set[i].Key(p.dataset), body, &engine.PutOptions{
 			Headers: guard.Headers{ContentType: p.set[i].ContentType},

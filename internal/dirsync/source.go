@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/base/borrow"
-	"github.com/s3fence/s3fence/internal/base/crccheck"
 	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
@@ -192,7 +191,7 @@ func (f *File) Put(ctx context.Context, g *engine.Guard, tok engine.Token, key s
 		return f.putStream(ctx, g, tok, key, progress, o)
 	}
 	sent := io.NewSectionReader(Counted(unchanging{f}, f.size, progress), 0, f.size)
-	res, err := g.Put(ctx, tok, key, engine.ReaderAt(crccheck.New(sent, nil, f.checkSent(ctx)), f.size), &o)
+	res, err := g.Put(ctx, tok, key, engine.ReaderAt(engine.NewCRCReader(sent, nil, f.checkSent(ctx)), f.size), &o)
 	switch {
 	case f.changed.Load() && err != nil && !errors.Is(err, engine.ErrOutcomeUnknown):
 		return res, fmt.Errorf("%s %w; nothing was written: send it again", f.path, ErrChanged)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/base/crccheck"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -60,7 +59,7 @@ func (f *File) checkSent(ctx context.Context) func(crc string) error {
 		case !bytes.Equal(f.readEnds(), f.ends):
 			return f.markChanged()
 		default:
-			again, err := engine.Checksum{Algorithm: crccheck.Algorithm}.Of(ctx, engine.ReaderAt(unchanging{f}, f.size))
+			again, err := engine.Checksum{Algorithm: engine.CRCAlgorithm}.Of(ctx, engine.ReaderAt(unchanging{f}, f.size))
 			if err != nil {
 				return err
 			}

@@ -12,7 +12,7 @@ import (
 	"github.com/s3fence/s3fence/internal/base/pool"
 	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/store/hidden"
+	"github.com/s3fence/s3fence/internal/store/miniolist"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
@@ -30,13 +30,13 @@ func (s *syncDown) findHidden(ctx context.Context, extras []extra) error {
 	for _, e := range extras {
 		for _, key := range s.keysAbove(e) {
 			if ancestors[key] == nil {
-				ancestors[key] = &ancestor{key: key, lists: sync.OnceValue(func() bool { return hidden.Lists(ctx, s.g, key+"/") })}
+				ancestors[key] = &ancestor{key: key, lists: sync.OnceValue(func() bool { return miniolist.Lists(ctx, s.g, key+"/") })}
 			}
 		}
 	}
 	err := forEach(ctx, s.o.Concurrency, maps.Values(ancestors), func(ctx context.Context, a *ancestor) {
 		_, covered := slices.BinarySearch(s.covered, a.key)
-		a.mayHide = covered || hidden.MayHidePrefix(ctx, s.g, a.key)
+		a.mayHide = covered || miniolist.MayHidePrefix(ctx, s.g, a.key)
 	})
 	if err != nil {
 		return err
@@ -70,7 +70,7 @@ func (s *syncDown) keysAbove(e extra) (keys []string) {
 // checkSuspect looks for the object of a file below keys that may hide it.
 func (s *syncDown) checkSuspect(ctx context.Context, e *extra, hiders []*ancestor) {
 	info, err := s.g.Stat(ctx, s.names.prefix+e.Name)
-	if hidden.IsAbsent(err) || (err == nil && tombstone.Is(info.Record)) {
+	if miniolist.IsAbsent(err) || (err == nil && tombstone.Is(info.Record)) {
 		return
 	}
 	switch i := slices.IndexFunc(hiders, func(a *ancestor) bool { return !a.lists() }); {

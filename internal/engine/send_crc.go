@@ -2,8 +2,6 @@ package engine
 
 import (
 	"io"
-
-	"github.com/s3fence/s3fence/internal/base/crccheck"
 )
 
 // A cutBody is a body that is being cut into the parts of an upload.
@@ -11,7 +9,7 @@ type cutBody struct {
 	body   Body
 	offset int64
 	// parts and their ends are kept if the body checks its CRC.
-	parts []*crccheck.Reader
+	parts []*CRCReader
 	ends  []int64
 }
 
@@ -19,7 +17,7 @@ type cutBody struct {
 func (c *cutBody) next(size int64) Body {
 	offset := c.offset
 	c.offset += size
-	whole, ok := c.body.r.(*crccheck.Reader)
+	whole, ok := c.body.r.(*CRCReader)
 	if !ok {
 		return ReaderAt(io.NewSectionReader(c.body.r, offset, size), size)
 	}
@@ -31,11 +29,11 @@ func (c *cutBody) next(size int64) Body {
 
 // checkSent returns an error if the body checks its CRC, and rejects that of the parts that were sent.
 func (c *cutBody) checkSent() error {
-	whole, ok := c.body.r.(*crccheck.Reader)
+	whole, ok := c.body.r.(*CRCReader)
 	if !ok {
 		return nil
 	}
-	crc := newPartsCRC(crccheck.Algorithm, c.body.Size())
+	crc := newPartsCRC(CRCAlgorithm, c.body.Size())
 	for i, part := range c.parts {
 		sum, err := part.Sum()
 		if err != nil {

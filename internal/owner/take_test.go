@@ -22,7 +22,6 @@ import (
 	"github.com/s3fence/s3fence/internal/owner"
 	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/site"
-	"github.com/s3fence/s3fence/internal/site/outage"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
 	"github.com/s3fence/s3fence/issuer"
 )
@@ -417,7 +416,7 @@ func TestDryRunOfAFirstUseNeedsNoCounter(t *testing.T) {
 // An interrupted is a bucket that is away for two minutes, from one of its requests on.
 type interrupted struct {
 	*bucket
-	*outage.RetryBudget
+	*site.RetryBudget
 
 	mu     sync.Mutex
 	before int // requests that are left until then
@@ -481,7 +480,7 @@ func TestOutageAtEveryRequest(t *testing.T) {
 					w.number.Run = 1
 				}
 				retrying := w.site()
-				retrying.RetryBudget = outage.NewRetryBudget(retrying.Options.Logger)
+				retrying.RetryBudget = site.NewRetryBudget(retrying.Options.Logger)
 				retrying.RetryBudget.PerOutage(10 * time.Minute)
 				store := &interrupted{bucket: w.bucket, RetryBudget: retrying.RetryBudget, before: at}
 				defer func() { met = store.wasAway() }()

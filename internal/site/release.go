@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"time"
-
-	"github.com/s3fence/s3fence/internal/site/outage"
 )
 
 const (
@@ -33,7 +31,7 @@ func (s Site) Release(ctx context.Context) error {
 		}
 		late := failing >= repeatReleaseFor
 		expires := limited && time.Until(deadline) <= releasePause
-		if expires || !outage.MayPass(err) || (late && !s.RetryBudget.Outlasts(ctx, err)) {
+		if expires || !MayPass(err) || (late && !s.RetryBudget.Outlasts(ctx, err)) {
 			return fmt.Errorf("the next owner has to wait: %w", err)
 		}
 		s.Options.Logger.WarnContext(ctx, "the permit is not released yet; still trying, so that the next owner need not wait")

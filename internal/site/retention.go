@@ -13,10 +13,10 @@ import (
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/store/address"
-	"github.com/s3fence/s3fence/internal/store/retention"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 	"github.com/s3fence/s3fence/internal/store/silence"
+	"github.com/s3fence/s3fence/internal/storetest/probe"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -28,7 +28,7 @@ func (s Site) ForScratch(ctx context.Context, bucket, prefix string) (Site, Buck
 	if err != nil || b.Client == nil {
 		return s, b, err
 	}
-	brief := sync.OnceValue(func() *retention.Brief { return s.briefRetention(ctx, b, bucket, prefix) })
+	brief := sync.OnceValue(func() *probe.BriefRetention { return s.briefRetention(ctx, b, bucket, prefix) })
 	scratch := b.with(bucket, func(stack *middleware.Stack) error {
 		if (stack.ID() == "PutObject" || stack.ID() == "CreateMultipartUpload") && brief() != nil {
 			return brief().Ask(stack)
@@ -53,18 +53,18 @@ func (b Bucket) with(name string, option func(*middleware.Stack) error) Bucket {
 }
 
 // briefRetention returns the retention to request, or nil if none is needed or possible.
-func (s Site) briefRetention(ctx context.Context, b Bucket, bucket, prefix string) *retention.Brief {
+func (s Site) briefRetention(ctx context.Context, b Bucket, bucket, prefix string) *probe.BriefRetention {
 	reading, cancel := context.WithTimeout(ctx, settingTimeout)
 	defer cancel()
-	usual, ahead, err := retention.Default(reading, b.Client, bucket)
+	usual, ahead, err := probe.DefaultRetention(reading, b.Client, bucket)
 	if usual == nil && err == nil {
 		return nil
 	}
-	brief := &retention.Brief{Mode: types.ObjectLockRetentionModeGovernance, Ahead: ahead}
+	brief := &probe.BriefRetention{Mode: types.ObjectLockRetentionModeGovernance, Ahead: ahead}
 	warning := "if the bucket has a default retention, the test objects can't be deleted until it ends"
 	if usual != nil {
 		brief.Mode = usual.Mode
-		warning = "because of the bucket's default retention, the test objects can't be deleted for " + retention.Period(*usual)
+		warning = "because of the bucket's default retention, the test objects can't be deleted for " + probe.RetentionPeriod(*usual)
 	}
 	switch err := tryRetention(ctx, b, bucket, prefix, brief); {
 	case err == nil:
@@ -80,7 +80,7 @@ func (s Site) briefRetention(ctx context.Context, b Bucket, bucket, prefix strin
 }
 
 // tryRetention writes an empty object with a brief retention, and checks the result if the role may read it.
-func tryRetention(ctx context.Context, b Bucket, bucket, prefix string, brief *retention.Brief) error {
+func tryRetention(ctx context.Context, b Bucket, bucket, prefix string, brief *probe.BriefRetention) error {
 	store := b.with(bucket, brief.Ask).Store
 	key := s3text.Folder(prefix) + "s3fence-retention-" + rand.Text()
 	err := engine.New(store, nil).Retry(ctx, func(ctx context.Context) error {

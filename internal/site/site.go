@@ -19,7 +19,6 @@ import (
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
-	"github.com/s3fence/s3fence/internal/site/outage"
 	"github.com/s3fence/s3fence/internal/store/address"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/issuer"
@@ -64,7 +63,7 @@ type Site struct {
 	Hint func(engine.Cure) string
 	// RetryBudget, unless nil, is the buckets' time budget for outages. While it lasts, a store test or a
 	// release that failed in an outage is restarted.
-	RetryBudget *outage.RetryBudget
+	RetryBudget *RetryBudget
 
 	urlScope string // the URL scope that [Site.For] has selected, if any
 	*opened

@@ -11,6 +11,8 @@
 // The file must be on a local disk, as SQLite's log and the locks used here don't work over
 // network file systems. While it is open, there are two more SQLite files and the journal's
 // lock file next to it.
+//
+// The sequence file of [SequenceInFile] is a separate file, and is not a cache.
 package state
 
 import (

@@ -1,4 +1,5 @@
-// Package miniolist continues a listing so that MinIO omits nothing.
+// Package miniolist works around the gaps in MinIO's listings. It detects hidden objects, and continues a listing so
+// that MinIO omits nothing.
 //
 // Given a plain key to start after, MinIO reads only a little more than one page from each drive. Keys that sort
 // before the start count towards that limit: a start inside data/ also reads all of data-old/. The page is then

@@ -36,7 +36,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/store/retention"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -279,7 +278,7 @@ type probe struct {
 	// first is the trial write made when a setting can't be read.
 	first *firstWrite
 	// retention is what the probe's objects ask for, if the bucket has a default retention.
-	retention *retention.Brief
+	retention *BriefRetention
 	// stays reports whether the objects must stay until the default retention ends.
 	stays bool
 	// changed are the rejected writes after which the object had changed.

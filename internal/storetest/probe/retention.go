@@ -14,7 +14,6 @@ import (
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/store/address"
-	"github.com/s3fence/s3fence/internal/store/retention"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -33,7 +32,7 @@ func (p *probe) over(c *s3.Client) engine.Store {
 // underRetention prepares a run in a bucket whose default retention is d. The last
 // argument is the metadata of the response that reported it.
 func (p *probe) underRetention(ctx context.Context, d types.DefaultRetention, answer middleware.Metadata) (finding, error) {
-	r := &retention.Brief{Mode: d.Mode}
+	r := &BriefRetention{Mode: d.Mode}
 	r.Ahead, _ = awsmiddleware.GetAttemptSkew(answer)
 	s := p.S3
 	store := p.Store
@@ -42,19 +41,19 @@ func (p *probe) underRetention(ctx context.Context, d types.DefaultRetention, an
 	case err != nil:
 		return finding{}, err
 	case why == "":
-		return found(Info, "every object is kept for %s; the probe's objects ask for %d s", retention.Period(d), retention.Seconds), nil
+		return found(Info, "every object is kept for %s; the probe's objects ask for %d s", RetentionPeriod(d), RetentionSeconds), nil
 	case !p.opts.Leave:
-		return finding{}, fmt.Errorf("%w: a retention of %d s was not possible: %s", ErrRetention, retention.Seconds, why)
+		return finding{}, fmt.Errorf("%w: a retention of %d s was not possible: %s", ErrRetention, RetentionSeconds, why)
 	}
 	p.S3 = s
 	p.Store = store
 	p.stays = true
-	return found(Info, "every object is kept for %s, the probe's too: %s", retention.Period(d), why), nil
+	return found(Info, "every object is kept for %s, the probe's too: %s", RetentionPeriod(d), why), nil
 }
 
 // retainBriefly makes all further objects request r, and writes one to verify that the
 // store applies it. If not, why gives the reason.
-func (p *probe) retainBriefly(ctx context.Context, r *retention.Brief) (why string, err error) {
+func (p *probe) retainBriefly(ctx context.Context, r *BriefRetention) (why string, err error) {
 	if p.client == nil {
 		return "it requires the SDK's own client", nil
 	}

@@ -17,7 +17,6 @@ import (
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/owner"
 	"github.com/s3fence/s3fence/internal/site"
-	"github.com/s3fence/s3fence/internal/site/outage"
 	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/issuer"
@@ -28,7 +27,7 @@ import (
 type Stores struct {
 	Clients     *connect.Clients
 	Site        site.Site // the site that the settings describe
-	RetryBudget *outage.RetryBudget
+	RetryBudget *site.RetryBudget
 	Local       *localstack.Local // nil unless the embedded store is open
 	Remembered  *state.File       // --state, once it is open
 
@@ -45,7 +44,7 @@ func NewStores(set *Settings, out *Output, proc *Process) *Stores {
 // Configure creates the clients and the site, which adapt may change before its first use. It opens nothing.
 func (st *Stores) Configure(adapt func(*site.Site)) {
 	g := &st.settings.Given
-	st.RetryBudget = outage.NewRetryBudget(st.out.Log)
+	st.RetryBudget = site.NewRetryBudget(st.out.Log)
 	st.Clients = &connect.Clients{
 		Endpoint: cmp.Or(g.Endpoint.Value, st.settings.Env.storeEndpoint), DynamoDBEndpoint: g.TableEndpoint.Value,
 		Region: g.Region.Value, Profile: g.Profile.Value, CABundle: cmp.Or(g.CABundle.Value, st.settings.Env.caBundle),

@@ -27,7 +27,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/awsenv"
 	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/usage"
-	"github.com/s3fence/s3fence/internal/site/outage"
+	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/store/address"
 )
 
@@ -54,7 +54,7 @@ type Clients struct {
 	// HTTP, unless nil, takes the place of the network. It is for tests.
 	HTTP aws.HTTPClient
 	// RetryBudget, unless nil, is the command's.
-	RetryBudget *outage.RetryBudget
+	RetryBudget *site.RetryBudget
 
 	mu  sync.Mutex
 	cfg *aws.Config

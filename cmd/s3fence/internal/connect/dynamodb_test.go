@@ -15,7 +15,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/site/outage"
+	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -34,7 +34,7 @@ func TestASilentDynamoDBIsOutlasted(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			log := slog.New(slog.DiscardHandler)
 			back := time.Now().Add(tt.silence)
-			c := &Clients{Log: log, RetryBudget: outage.NewRetryBudget(log), cfg: &aws.Config{
+			c := &Clients{Log: log, RetryBudget: site.NewRetryBudget(log), cfg: &aws.Config{
 				Region: "us-east-1", BaseEndpoint: new("http://127.0.0.1:1"), Credentials: aws.AnonymousCredentials{},
 				HTTPClient: smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
 					select {

@@ -11,12 +11,12 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/awsenv"
-	"github.com/s3fence/s3fence/internal/site/outage"
+	"github.com/s3fence/s3fence/internal/site"
 )
 
 // bounded cancels the requests of client when the server stops responding.
 func (c *Clients) bounded(client aws.HTTPClient) aws.HTTPClient {
-	return outage.Client{Next: client, RetryBudget: c.RetryBudget, Log: c.Log}
+	return site.TimeoutClient{Next: client, RetryBudget: c.RetryBudget, Log: c.Log}
 }
 
 // rotating lets the requests of client outlast their keys, if those come from a file that has newer ones.
@@ -29,7 +29,7 @@ func rotating(client aws.HTTPClient, credentials aws.CredentialsProvider) aws.HT
 
 // answerTimeout is how long other services may take to respond, such as a source of credentials. For
 // S3 and DynamoDB, [Clients.bounded] times out first.
-const answerTimeout = outage.MaxSilence + 10*time.Second
+const answerTimeout = site.MaxSilence + 10*time.Second
 
 // idleConns is how many idle connections are kept: more than any concurrency in use,
 // since a new connection costs a handshake.
@@ -52,7 +52,7 @@ func tune(t *http.Transport) {
 		if err != nil {
 			return nil, err
 		}
-		return wideConn{&outage.Conn{Conn: c}}, nil
+		return wideConn{&site.TimeoutConn{Conn: c}}, nil
 	}
 }
 

@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/owner"
-	"github.com/s3fence/s3fence/internal/site/outage"
+	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/issuer"
 )
 
 // phases sets how long run and serve wait out an outage in each of their phases. Other commands don't wait.
 type phases struct {
-	retryBudget *outage.RetryBudget
+	retryBudget *site.RetryBudget
 	starting    atomic.Bool
 	timeout     *time.Timer // of --timeout, or nil
 	cutOff      *time.Timer // interrupts the start of an attached serve at its cut-off

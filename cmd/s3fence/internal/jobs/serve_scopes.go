@@ -13,7 +13,7 @@ import (
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/owner"
-	"github.com/s3fence/s3fence/internal/sequence"
+	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/internal/store/owned"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
@@ -64,10 +64,10 @@ func mainOwnership(h *Host, f serveFlags) (*ownership, error) {
 		tok, err := h.scopes.Choice.Token()
 		o := &ownership{Scope: tok.Scope(), Token: tok, Given: true}
 		if err == nil && f.sequences != "" {
-			if err := sequence.Create(f.sequences); err != nil {
+			if err := state.CreateSequence(f.sequences); err != nil {
 				return nil, fmt.Errorf("create --sequence-file: %w", err)
 			}
-			o.Next = sequence.InFile(f.sequences)
+			o.Next = state.SequenceInFile(f.sequences)
 		}
 		return o, err
 	case f.sequences != "":

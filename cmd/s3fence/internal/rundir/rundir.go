@@ -21,7 +21,7 @@ import (
 
 	"github.com/gofrs/flock"
 
-	"github.com/s3fence/s3fence/internal/sequence"
+	"github.com/s3fence/s3fence/internal/state"
 )
 
 // A Dir is the temporary directory of a run. It is safe for concurrent use.
@@ -100,7 +100,7 @@ func MakeReadable(name string) error {
 func (d *Dir) NewSequence() (string, error) {
 	name := filepath.Join(d.Notes, "sequence")
 	lock := name + ".lock" // otherwise it would be private to its first user
-	return name, errors.Join(sequence.Create(name), os.WriteFile(lock, nil, 0o600), Share(name), Share(lock))
+	return name, errors.Join(state.CreateSequence(name), os.WriteFile(lock, nil, 0o600), Share(name), Share(lock))
 }
 
 // pollInterval is how often a directory that is kept is checked.
@@ -228,10 +228,10 @@ func (d *Dir) Remove() {
 // restoreTimeout is how long a file's run gets to restore it. The run may have ended instead.
 const restoreTimeout = 5 * time.Second
 
-// Sequence is [sequence.InFile] for the file of a run. If that is missing, it waits for the run to
+// Sequence is [state.SequenceInFile] for the file of a run. If that is missing, it waits for the run to
 // restore it.
 func Sequence(name string) func(context.Context) (int64, error) {
-	next := sequence.InFile(name)
+	next := state.SequenceInFile(name)
 	return func(ctx context.Context) (n int64, err error) {
 		for range restoreTimeout / pollInterval {
 			if _, err = os.Stat(name); err == nil { // otherwise next would create a lock that only this user can take

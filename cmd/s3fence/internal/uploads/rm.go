@@ -14,7 +14,7 @@ import (
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/store/hidden"
+	"github.com/s3fence/s3fence/internal/store/miniolist"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -84,7 +84,7 @@ URL is not a pattern. If it contains * or ? and names no object, -r and --absent
 		if err := u.fromRun(c, &o.Sequence); err != nil {
 			return err
 		}
-		var removal hidden.Removal
+		var removal miniolist.Removal
 		return runVerb(c.Context(), u, verb{
 			op: "rm", doing: "deleting", dryRun: o.DryRun, opts: engine.PutOptions{SSE: o.SSE, SSEKMSKeyID: o.SSEKMSKeyID},
 			check: func(ctx context.Context, g *engine.Guard, at cli.Location) error {
@@ -100,7 +100,7 @@ URL is not a pattern. If it contains * or ? and names no object, -r and --absent
 				return g.Delete(ctx, tok, key, &o)
 			},
 			keys: func(ctx context.Context, g *engine.Guard, key string) iter.Seq2[string, error] {
-				removal = hidden.Removal{Guard: g, Prefix: s3text.Folder(key)}
+				removal = miniolist.Removal{Guard: g, Prefix: s3text.Folder(key)}
 				return removal.Keys(dirsync.Keys(ctx, g, key, engine.WalkOptions{Concurrency: m.Parallel}, false))
 			},
 			after: func(ctx context.Context, at cli.Location) error {
@@ -125,7 +125,7 @@ func checkNoPattern(ctx context.Context, g *engine.Guard, at cli.Location) error
 }
 
 // checkNothingRemains fails if a recursive delete has missed hidden objects, or could not list its prefix.
-func checkNothingRemains(ctx context.Context, u *Uploader, r *hidden.Removal, at cli.Location, dryRun bool) error {
+func checkNothingRemains(ctx context.Context, u *Uploader, r *miniolist.Removal, at cli.Location, dryRun bool) error {
 	if !u.stores.StoreMayHide(ctx, at.Bucket) {
 		return nil
 	}

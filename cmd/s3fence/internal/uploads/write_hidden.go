@@ -10,7 +10,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/localio"
 	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/store/hidden"
+	"github.com/s3fence/s3fence/internal/store/miniolist"
 )
 
 // checkHidesNothing refuses a new object that would hide a prefix: one that has objects, or that the user has
@@ -21,7 +21,7 @@ func (u *Uploader) checkHidesNothing(ctx context.Context, g *engine.Guard, at cl
 	}
 	if prefix := g.Store().URL(at.Key + "/"); u.scopes.MeantAsPrefix(u.scopes.Current.Name, prefix) && !u.scopes.Choice.MayBeFile(u.scopes.Current.Name, prefix) {
 		if owns, _ := u.scopes.Current.Owns(ctx, g); slices.Contains(owns, prefix) { // taking the token reports an error
-			return hidden.CheckNew(ctx, g, at.Key)
+			return miniolist.CheckNew(ctx, g, at.Key)
 		}
 	}
 	return u.scopes.Current.PrefetchDuring(ctx, g, at.Bucket, func() error { return u.checkWrite(ctx, g, at) })
@@ -30,7 +30,7 @@ func (u *Uploader) checkHidesNothing(ctx context.Context, g *engine.Guard, at cl
 // checkDestination is [Uploader.checkHidesNothing] for a command that also accepts a prefix as its destination.
 func (u *Uploader) checkDestination(ctx context.Context, g *engine.Guard, at cli.Location) error {
 	err := u.checkHidesNothing(ctx, g, at)
-	if errors.Is(err, hidden.ErrHides) {
+	if errors.Is(err, miniolist.ErrHides) {
 		err = engine.WithCures(err, engine.Cure{Kind: hint.AddSlash, URL: at.Folder().URL})
 	}
 	return err
@@ -48,5 +48,5 @@ func (u *Uploader) checkTreeHidesNothing(ctx context.Context, g *engine.Guard, d
 			}
 		}
 	}
-	return u.scopes.Current.PrefetchDuring(ctx, g, at.Bucket, func() error { return hidden.CheckWrites(ctx, g, keys) })
+	return u.scopes.Current.PrefetchDuring(ctx, g, at.Bucket, func() error { return miniolist.CheckWrites(ctx, g, keys) })
 }

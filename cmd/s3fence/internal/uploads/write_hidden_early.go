@@ -6,10 +6,10 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/store/hidden"
+	"github.com/s3fence/s3fence/internal/store/miniolist"
 )
 
-// An earlyCheck is a [hidden.CheckWrite] that runs while the command looks up its scope.
+// An earlyCheck is a [miniolist.CheckWrite] that runs while the command looks up its scope.
 type earlyCheck struct {
 	at      cli.Location // zero if none was started
 	running sync.WaitGroup
@@ -28,7 +28,7 @@ func (u *Uploader) checkEarly(ctx context.Context, at cli.Location) {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	c.at = at
-	c.running.Go(func() { c.err = hidden.CheckWrite(ctx, g, at.Key) })
+	c.running.Go(func() { c.err = miniolist.CheckWrite(ctx, g, at.Key) })
 	u.proc.AtExit(func() error {
 		cancel()
 		c.running.Wait()
@@ -36,10 +36,10 @@ func (u *Uploader) checkEarly(ctx context.Context, at cli.Location) {
 	})
 }
 
-// checkWrite is [hidden.CheckWrite]. It uses the result of [Uploader.checkEarly], if that is about the same object.
+// checkWrite is [miniolist.CheckWrite]. It uses the result of [Uploader.checkEarly], if that is about the same object.
 func (u *Uploader) checkWrite(ctx context.Context, g *engine.Guard, at cli.Location) error {
 	if u.early.at != at {
-		return hidden.CheckWrite(ctx, g, at.Key)
+		return miniolist.CheckWrite(ctx, g, at.Key)
 	}
 	u.early.running.Wait()
 	return u.early.err

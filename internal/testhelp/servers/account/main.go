@@ -22,7 +22,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"golang.org/x/term"
 
-	"github.com/s3fence/s3fence/internal/store/retention"
+	"github.com/s3fence/s3fence/internal/storetest/probe"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/issuer"
 )
@@ -74,11 +74,11 @@ func run(ctx context.Context, bucket string) error {
 	if _, err := a.s3.HeadBucket(ctx, &s3.HeadBucketInput{Bucket: &bucket}); err != nil {
 		return fmt.Errorf("the bucket must exist, in the region of AWS_REGION: %w", err)
 	}
-	switch d, _, err := retention.Default(ctx, a.s3, bucket); {
+	switch d, _, err := probe.DefaultRetention(ctx, a.s3, bucket); {
 	case err != nil:
 		return fmt.Errorf("can't tell whether Object Lock would keep the test objects; the role needs s3:GetBucketObjectLockConfiguration: %w", err)
 	case d != nil:
-		return fmt.Errorf("the bucket's default retention would lock thousands of test objects for %s: use a bucket without one", retention.Period(*d))
+		return fmt.Errorf("the bucket's default retention would lock thousands of test objects for %s: use a bucket without one", probe.RetentionPeriod(*d))
 	}
 	fmt.Fprintf(os.Stderr, plan, bucket, cfg.Region, a.prefix, a.table)
 	if term.IsTerminal(int(os.Stdin.Fd())) {

@@ -1,4 +1,4 @@
-package retention
+package probe
 
 import (
 	"testing"
@@ -14,14 +14,14 @@ func TestPeriod(t *testing.T) {
 		"30 days after the release of an event hold":                 {DefaultEventHold: hold},
 		"a year, and for 30 days after the release of an event hold": {Years: aws.Int32(1), DefaultEventHold: hold},
 	} {
-		if got := Period(d); got != want {
+		if got := RetentionPeriod(d); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }
 
 func TestEventHoldIsNotBrief(t *testing.T) {
-	var b Brief
+	var b BriefRetention
 	got := types.ObjectLockRetention{RetainUntilDate: b.until()}
 	if !b.Applied(&got) {
 		t.Error("the requested date does not count as applied")

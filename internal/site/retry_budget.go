@@ -1,6 +1,7 @@
-// Package outage decides how long a program waits for an unavailable server. A [RetryBudget] says how long
-// failed requests are retried, and a [Client] times out a request to an unresponsive server.
-package outage
+package site
+
+// This file decides how long a program waits for an unavailable server. A [RetryBudget] says how long
+// failed requests are retried, and a [TimeoutClient] times out a request to an unresponsive server.
 
 import (
 	"context"

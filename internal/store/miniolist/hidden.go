@@ -1,6 +1,7 @@
-// Package hidden deals with objects that no listing shows. MinIO lists nothing under "d/" while the key "d" has
+package miniolist
+
+// The files named hidden deal with objects that no listing shows. MinIO lists nothing under "d/" while the key "d" has
 // an object, a tombstone or a delete marker.
-package hidden
 
 import (
 	"context"

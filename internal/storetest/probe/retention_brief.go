@@ -1,5 +1,6 @@
-// Package retention keeps a bucket's default Object Lock retention from locking the objects of a test.
-package retention
+package probe
+
+// This file keeps a bucket's default Object Lock retention from locking the objects of a test.
 
 import (
 	"context"
@@ -17,12 +18,12 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 )
 
-// Seconds is how long a test's objects are under retention. It is longer than a request takes, since the
+// RetentionSeconds is how long a test's objects are under retention. It is longer than a request takes, since the
 // store rejects a date that has passed.
-const Seconds = 20
+const RetentionSeconds = 20
 
-// A Brief gives each object a short retention period, which overrides the bucket's default.
-type Brief struct {
+// A BriefRetention gives each object a short retention period, which overrides the bucket's default.
+type BriefRetention struct {
 	Mode types.ObjectLockRetentionMode
 	// Ahead is how far the store's clock is ahead of this machine's.
 	Ahead time.Duration
@@ -32,7 +33,7 @@ type Brief struct {
 }
 
 // Ends returns when the last retention period ends, by this machine's clock.
-func (b *Brief) Ends() time.Time {
+func (b *BriefRetention) Ends() time.Time {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.ends
@@ -40,7 +41,7 @@ func (b *Brief) Ends() time.Time {
 
 // Applied reports whether an object's retention, which may be nil, is no longer than was requested. An event
 // hold keeps the object until somebody releases it, whatever its date.
-func (b *Brief) Applied(got *types.ObjectLockRetention) bool {
+func (b *BriefRetention) Applied(got *types.ObjectLockRetention) bool {
 	if got == nil || got.RetainUntilDate == nil || got.EventHold == types.ObjectLockEventHoldOn {
 		return false
 	}
@@ -48,15 +49,15 @@ func (b *Brief) Applied(got *types.ObjectLockRetention) bool {
 }
 
 // until returns the retain-until date for the next object.
-func (b *Brief) until() *time.Time {
+func (b *BriefRetention) until() *time.Time {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.ends = time.Now().Add(Seconds * time.Second)
+	b.ends = time.Now().Add(RetentionSeconds * time.Second)
 	return aws.Time(b.ends.Add(b.Ahead).UTC().Truncate(time.Second))
 }
 
 // Ask is a client option that makes writes request the retention.
-func (b *Brief) Ask(stack *middleware.Stack) error {
+func (b *BriefRetention) Ask(stack *middleware.Stack) error {
 	return stack.Initialize.Add(middleware.InitializeMiddlewareFunc("s3fence:retention", func(
 		ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler,
 	) (middleware.InitializeOutput, middleware.Metadata, error) {
@@ -82,9 +83,9 @@ func (b *Brief) Ask(stack *middleware.Stack) error {
 	}), middleware.Before)
 }
 
-// Default returns a bucket's default retention, or nil if it has none. ahead is as in [Brief], and is
+// DefaultRetention returns a bucket's default retention, or nil if it has none. ahead is as in [BriefRetention], and is
 // known even if the store denies the request.
-func Default(ctx context.Context, c *s3.Client, bucket string) (d *types.DefaultRetention, ahead time.Duration, err error) {
+func DefaultRetention(ctx context.Context, c *s3.Client, bucket string) (d *types.DefaultRetention, ahead time.Duration, err error) {
 	out, err := c.GetObjectLockConfiguration(ctx, &s3.GetObjectLockConfigurationInput{Bucket: &bucket})
 	if failed, ok := errors.AsType[*smithyhttp.ResponseError](err); ok {
 		switch failed.HTTPStatusCode() {
@@ -106,8 +107,8 @@ func Default(ctx context.Context, c *s3.Client, bucket string) (d *types.Default
 	return lock.Rule.DefaultRetention, ahead, nil
 }
 
-// Period is a default retention in words.
-func Period(d types.DefaultRetention) string {
+// RetentionPeriod is a default retention in words.
+func RetentionPeriod(d types.DefaultRetention) string {
 	fixed := duration(d.Days, d.Years)
 	if d.DefaultEventHold == nil {
 		return fixed

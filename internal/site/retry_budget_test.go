@@ -1,4 +1,4 @@
-package outage_test
+package site_test
 
 import (
 	"context"
@@ -18,13 +18,13 @@ import (
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
-	"github.com/s3fence/s3fence/internal/site/outage"
+	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/s3store"
 )
 
-func guardOver(client aws.HTTPClient, p *outage.RetryBudget) *engine.Guard {
+func guardOver(client aws.HTTPClient, p *site.RetryBudget) *engine.Guard {
 	c := s3.New(s3.Options{
 		Region: "us-east-1", BaseEndpoint: new(bubble.URL), UsePathStyle: true, HTTPClient: client,
 		Credentials: credentials.NewStaticCredentialsProvider("key", "secret", ""),
@@ -35,21 +35,21 @@ func guardOver(client aws.HTTPClient, p *outage.RetryBudget) *engine.Guard {
 func TestPatience(t *testing.T) {
 	const attempts = 9 * time.Second
 	refused := errors.New("connection refused")
-	none := func(*outage.RetryBudget) {}
-	minute := func(p *outage.RetryBudget) { p.Until(time.Now().Add(time.Minute)) }
-	each := func(p *outage.RetryBudget) { p.PerOutage(time.Minute) }
-	hurried := func(p *outage.RetryBudget) {
+	none := func(*site.RetryBudget) {}
+	minute := func(p *site.RetryBudget) { p.Until(time.Now().Add(time.Minute)) }
+	each := func(p *site.RetryBudget) { p.PerOutage(time.Minute) }
+	hurried := func(p *site.RetryBudget) {
 		p.Hurry()
 		each(p)
 	}
 	for name, tt := range map[string]struct {
-		set          func(*outage.RetryBudget)
+		set          func(*site.RetryBudget)
 		fault        error
 		lasts, takes time.Duration
 		warnings     int
 	}{
 		"none":                         {none, refused, time.Hour, attempts, 0},
-		"a deadline before ten tries":  {func(p *outage.RetryBudget) { p.Until(time.Now().Add(time.Second)) }, refused, time.Hour, attempts, 0},
+		"a deadline before ten tries":  {func(p *site.RetryBudget) { p.Until(time.Now().Add(time.Second)) }, refused, time.Hour, attempts, 0},
 		"a hiccup":                     {minute, refused, 3 * time.Second, 3 * time.Second, 0},
 		"an outage":                    {minute, refused, 25 * time.Second, 25 * time.Second, 1},
 		"past the deadline":            {minute, refused, time.Hour, time.Minute, 1},
@@ -63,7 +63,7 @@ func TestPatience(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var log strings.Builder
-				p := outage.NewRetryBudget(slog.New(slog.NewTextHandler(&log, nil)))
+				p := site.NewRetryBudget(slog.New(slog.NewTextHandler(&log, nil)))
 				tt.set(p)
 				begun := time.Now()
 				dial := bubble.Serve(t, http.NotFoundHandler())
@@ -88,7 +88,7 @@ func TestPatience(t *testing.T) {
 
 func TestEachOutageIsWaitedForOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := outage.NewRetryBudget(slog.New(slog.DiscardHandler))
+		p := site.NewRetryBudget(slog.New(slog.DiscardHandler))
 		p.PerOutage(10 * time.Minute)
 		waits := func(cause error, want time.Duration) {
 			t.Helper()
@@ -102,7 +102,7 @@ func TestEachOutageIsWaitedForOnce(t *testing.T) {
 		}
 		waits(engine.ErrDenied, 0)
 		waits(engine.ErrNotSent, 10*time.Minute)
-		time.Sleep(2 * outage.MaxSilence) // the next call uses up its attempts
+		time.Sleep(2 * site.MaxSilence) // the next call uses up its attempts
 		waits(engine.ErrNotSent, 0)
 		time.Sleep(time.Hour)
 		waits(engine.ErrNotSent, 10*time.Minute)

@@ -1,9 +1,10 @@
-// Package sequence counts the writes under one token in a file, for the processes of one
+package state
+
+// This file counts the writes under one token in a file, for the processes of one
 // machine that share the token. s3fence run names such a file in S3FENCE_SEQUENCE.
 //
 // The file holds the last sequence as ten decimal digits and a line feed. It is changed in
 // place, under a lock on a second file whose name ends in ".lock".
-package sequence
 
 import (
 	"context"
@@ -24,9 +25,9 @@ import (
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
-// Create creates a private file with a count of 0. A file that exists keeps its count. Several
-// processes may call Create concurrently, if the file system has hard links.
-func Create(name string) error {
+// CreateSequence creates a private file with a count of 0. A file that exists keeps its count. Several
+// processes may call CreateSequence concurrently, if the file system has hard links.
+func CreateSequence(name string) error {
 	if _, err := os.Lstat(name); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -52,10 +53,10 @@ func createInPlace(name string) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// InFile returns a function for [engine.SessionOptions.Next] that counts in the named file. It is safe
+// SequenceInFile returns a function for [engine.SessionOptions.Next] that counts in the named file. It is safe
 // for concurrent use. A file that is missing or damaged is an error, since a count that restarted would
 // repeat sequences. After [engine.MaxSequence] the error is [engine.ErrInvalid].
-func InFile(name string) func(context.Context) (int64, error) {
+func SequenceInFile(name string) func(context.Context) (int64, error) {
 	var mu sync.Mutex // the file's lock is polled, which is slow among goroutines
 	return func(ctx context.Context) (int64, error) {
 		mu.Lock()

@@ -1,4 +1,4 @@
-package outage
+package site
 
 import (
 	"errors"
@@ -17,9 +17,9 @@ import (
 // MaxSilence is how long a server may keep a request waiting without accepting or sending a byte.
 const MaxSilence = silence.Max
 
-// A Client cancels a request whose response does not begin, or stalls, for [MaxSilence]. Only the time in
-// which the caller waits for the server counts. [Conn] provides the timeout for sending the request's body.
-type Client struct {
+// A TimeoutClient cancels a request whose response does not begin, or stalls, for [MaxSilence]. Only the time in
+// which the caller waits for the server counts. [TimeoutConn] provides the timeout for sending the request's body.
+type TimeoutClient struct {
 	Next aws.HTTPClient
 	// RetryBudget shortens the timeout of reads to 15 seconds after [RetryBudget.Hurry]. Writes keep the full
 	// timeout, because a write without a final response makes the next owner wait.
@@ -29,7 +29,7 @@ type Client struct {
 }
 
 // Do implements aws.HTTPClient.
-func (c Client) Do(r *http.Request) (*http.Response, error) {
+func (c TimeoutClient) Do(r *http.Request) (*http.Response, error) {
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		return silence.Limit{OnceWritten: true}.Send(r, c.Next.Do)
 	}
@@ -43,22 +43,22 @@ func (c Client) Do(r *http.Request) (*http.Response, error) {
 	return silence.Limit{GivesUp: givesUp}.Send(r, c.Next.Do)
 }
 
-// A Conn fails a write if the server accepts none of its bytes for [MaxSilence]. A higher layer could not
+// A TimeoutConn fails a write if the server accepts none of its bytes for [MaxSilence]. A higher layer could not
 // distinguish a slow link from a broken one, because a body is read in large blocks.
-type Conn struct {
+type TimeoutConn struct {
 	net.Conn
 	hasDeadline atomic.Bool
 }
 
 // SetWriteDeadline implements net.Conn. A deadline, such as the one that TLS sets for closing,
 // replaces the timeout.
-func (c *Conn) SetWriteDeadline(t time.Time) error {
+func (c *TimeoutConn) SetWriteDeadline(t time.Time) error {
 	c.hasDeadline.Store(!t.IsZero())
 	return c.Conn.SetWriteDeadline(t)
 }
 
 // Write implements io.Writer.
-func (c *Conn) Write(p []byte) (written int, _ error) {
+func (c *TimeoutConn) Write(p []byte) (written int, _ error) {
 	if c.hasDeadline.Load() {
 		return c.Conn.Write(p)
 	}

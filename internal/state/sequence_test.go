@@ -1,4 +1,4 @@
-package sequence_test
+package state_test
 
 import (
 	"context"
@@ -13,7 +13,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
-	"github.com/s3fence/s3fence/internal/sequence"
+	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/localstack"
 )
 
@@ -35,10 +35,10 @@ func Example() {
 	check(err)
 
 	name := filepath.Join(dir, "sequence") // inside s3fence run: os.Getenv("S3FENCE_SEQUENCE")
-	check(sequence.Create(name))
+	check(state.CreateSequence(name))
 	for _, status := range []string{"started", "done"} {
 		g := engine.New(front.Unseal(local.Store("bucket")), nil)
-		s, err := g.ResumeSession(ctx, tok, &engine.SessionOptions{NoClaim: true, Next: sequence.InFile(name)})
+		s, err := g.ResumeSession(ctx, tok, &engine.SessionOptions{NoClaim: true, Next: state.SequenceInFile(name)})
 		check(err)
 		res, err := s.Put(ctx, "status", engine.Bytes([]byte(status)), nil)
 		check(err)
@@ -51,14 +51,14 @@ func Example() {
 
 func TestConcurrentCounters(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "sequence")
-	if err := sequence.Create(name); err != nil {
+	if err := state.CreateSequence(name); err != nil {
 		t.Fatal(err)
 	}
 	var taken sync.Map
 	var wg sync.WaitGroup
 	for range 4 {
 		wg.Go(func() {
-			next := sequence.InFile(name)
+			next := state.SequenceInFile(name)
 			for range 25 {
 				n, err := next(t.Context())
 				if _, again := taken.LoadOrStore(n, true); again || err != nil {
@@ -68,7 +68,7 @@ func TestConcurrentCounters(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	err := sequence.Create(name)
+	err := state.CreateSequence(name)
 	if b, _ := os.ReadFile(name); err != nil || string(b) != "0000000100\n" {
 		t.Errorf("the file holds %q, %v", b, err)
 	}
@@ -76,7 +76,7 @@ func TestConcurrentCounters(t *testing.T) {
 
 func TestBadFiles(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "sequence")
-	next := sequence.InFile(name)
+	next := state.SequenceInFile(name)
 	if _, err := next(t.Context()); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("no file: %v", err)
 	}
@@ -101,8 +101,8 @@ func TestConcurrentCreate(t *testing.T) {
 		var wg sync.WaitGroup
 		for range 4 {
 			wg.Go(func() {
-				created := sequence.Create(name)
-				n, err := sequence.InFile(name)(t.Context())
+				created := state.CreateSequence(name)
+				n, err := state.SequenceInFile(name)(t.Context())
 				if err := errors.Join(created, err); err != nil {
 					t.Error(err)
 				}

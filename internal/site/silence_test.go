@@ -1,4 +1,4 @@
-package outage_test
+package site_test
 
 import (
 	"context"
@@ -14,24 +14,24 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/site/outage"
+	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
 )
 
 // A server handles a request until the test is over.
 type server func(w http.ResponseWriter, r *http.Request, over <-chan struct{})
 
-func (s server) client(t *testing.T, hurried bool) outage.Client {
+func (s server) client(t *testing.T, hurried bool) site.TimeoutClient {
 	dial := bubble.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s(w, r, t.Context().Done()) }))
 	log := slog.New(slog.DiscardHandler)
-	p := outage.NewRetryBudget(log)
+	p := site.NewRetryBudget(log)
 	if hurried {
 		p.Hurry()
 	}
-	return outage.Client{Log: log, RetryBudget: p, Next: &http.Client{Transport: &http.Transport{
+	return site.TimeoutClient{Log: log, RetryBudget: p, Next: &http.Client{Transport: &http.Transport{
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 			c, err := dial(ctx, network, address)
-			return &outage.Conn{Conn: c}, err
+			return &site.TimeoutConn{Conn: c}, err
 		},
 	}}}
 }
@@ -51,14 +51,14 @@ func breaksOff(w http.ResponseWriter, _ *http.Request, over <-chan struct{}) {
 
 // slow takes 4 KiB, and then sends a byte, just often enough.
 func slow(w http.ResponseWriter, r *http.Request, _ <-chan struct{}) {
-	const pause = outage.MaxSilence / 3
+	const pause = site.MaxSilence / 3
 	for _, err := io.CopyN(io.Discard, r.Body, 4<<10); err == nil; _, err = io.CopyN(io.Discard, r.Body, 4<<10) {
 		time.Sleep(pause)
 	}
 	for range 100 {
 		io.WriteString(w, " ")
 		w.(http.Flusher).Flush()
-		time.Sleep(outage.MaxSilence - time.Second)
+		time.Sleep(site.MaxSilence - time.Second)
 	}
 }
 
@@ -72,12 +72,12 @@ func TestSilence(t *testing.T) {
 		// The caller dawdles before it reads the response. failsAfter is zero for a success.
 		dawdles, failsAfter time.Duration
 	}{
-		"no answer to a read":      {server: mute, method: "GET", failsAfter: outage.MaxSilence},
-		"no answer to a write":     {server: mute, method: "PUT", failsAfter: outage.MaxSilence},
-		"half an answer":           {server: breaksOff, method: "GET", failsAfter: outage.MaxSilence},
-		"a body that is not taken": {server: deaf, method: "PUT", failsAfter: outage.MaxSilence},
+		"no answer to a read":      {server: mute, method: "GET", failsAfter: site.MaxSilence},
+		"no answer to a write":     {server: mute, method: "PUT", failsAfter: site.MaxSilence},
+		"half an answer":           {server: breaksOff, method: "GET", failsAfter: site.MaxSilence},
+		"a body that is not taken": {server: deaf, method: "PUT", failsAfter: site.MaxSilence},
 		"a read in a hurry":        {server: mute, method: "GET", hurried: true, failsAfter: 15 * time.Second},
-		"a write in a hurry":       {server: mute, method: "PUT", hurried: true, failsAfter: outage.MaxSilence},
+		"a write in a hurry":       {server: mute, method: "PUT", hurried: true, failsAfter: site.MaxSilence},
 		"a slow download":          {server: slow, method: "GET"},
 		"a slow upload":            {server: slow, method: "PUT"},
 		"a slow caller":            {server: quick, method: "GET", hurried: true, dawdles: time.Hour},
@@ -116,7 +116,7 @@ func TestSilentListingIsTriedTwice(t *testing.T) {
 			for _, err := range guardOver(s.client(t, false), nil).Walk(t.Context(), "", nil) {
 				last = err
 			}
-			if took := time.Since(begun); took != 2*outage.MaxSilence+time.Second || !errors.Is(last, engine.ErrSilent) {
+			if took := time.Since(begun); took != 2*site.MaxSilence+time.Second || !errors.Is(last, engine.ErrSilent) {
 				t.Errorf("after %v: %v", took, last)
 			}
 		})
