@@ -1,11 +1,9 @@
 package publish_test
 
 import (
-	"context"
 	"errors"
 	"maps"
 	"slices"
-	"sync"
 	"testing"
 	"time"
 
@@ -44,23 +42,6 @@ func token(t testing.TB, n int64) engine.Token {
 		t.Fatal(err)
 	}
 	return tok
-}
-
-// counter issues 1, 2, 3.
-type counter struct {
-	mu   sync.Mutex
-	last int64
-}
-
-func (c *counter) Issue(_ context.Context, scope string) (engine.Token, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.last++
-	return engine.NewToken(testIssuer, scope, c.last)
-}
-
-func (c *counter) IssueAfter(ctx context.Context, claim engine.Record) (engine.Token, error) {
-	return c.Issue(ctx, claim.Scope)
 }
 
 func mustClaim(t *testing.T, g *engine.Guard, n int64) {
