@@ -86,7 +86,7 @@ var exceptions = []exception{
 	{"internal/owner/inprocess/calls.go", "RoundTrip", "hands the requests of Owner.Client to its gateway, through pipes in memory"},
 	{"cmd/s3fence/internal/awsenv/relay.go", "SetURL", "passes on requests for services other than S3"},
 	{"cmd/s3fence/internal/awsenv/rotation_switch.go", "Do", "passes on the requests of an SDK's client, and repeats only a refused one that has no time limit"},
-	{"internal/site/outage/silence.go", "Do Send", "passes on the requests of an SDK's client unchanged, and times them"},
+	{"internal/site/silence.go", "Do Send", "passes on the requests of an SDK's client unchanged, and times them"},
 	{"internal/store/silence/silence.go", "Do Send", "the same, for the library"},
 	{"cmd/s3fence/internal/connect/dynamodb.go", "Do", "DynamoDB's client"},
 	{"issuer/dynamodb_silence.go", "Do", "DynamoDB's client"},

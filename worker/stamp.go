@@ -15,4 +15,3 @@ package worker
 // or if several processes replace that key more than a dozen times per second. Do not pass stamped
 // content to another writer before the job has put it.
 func (j *Job) Stamp() string { return j.stamp.String() }
-

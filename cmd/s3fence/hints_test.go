@@ -899,7 +899,7 @@ func TestLibraryNamesNoCommand(t *testing.T) {
 	}
 	for _, room := range []string{
 		"gateway", "guard", "issuer", "s3store", "transfer", "worker", "localstack",
-		"internal/dirsync", "internal/engine", "internal/policy", "internal/storetest/probe", "internal/storetest/prove", "internal/sequence", "internal/state",
+		"internal/dirsync", "internal/engine", "internal/policy", "internal/storetest/probe", "internal/storetest/prove", "internal/state",
 	} {
 		err := filepath.WalkDir(filepath.Join("..", "..", room), func(path string, _ fs.DirEntry, err error) error {
 			name := strings.TrimPrefix(filepath.ToSlash(path), "../../")

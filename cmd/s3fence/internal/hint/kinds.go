@@ -40,54 +40,54 @@ const (
 
 // Fixes for the habits of other tools, and for typing mistakes.
 const (
-	AddSlash engine.CureKind = "add-slash"
-	NeedNoLeave engine.CureKind = "need-no-leave"
-	WholeLine engine.CureKind = "whole-line"
-	FileScope engine.CureKind = "file-scope"
+	AddSlash      engine.CureKind = "add-slash"
+	NeedNoLeave   engine.CureKind = "need-no-leave"
+	WholeLine     engine.CureKind = "whole-line"
+	FileScope     engine.CureKind = "file-scope"
 	copyDirectory engine.CureKind = "copy-directory"
-	copyPrefix engine.CureKind = "copy-prefix"
-	deletePrefix engine.CureKind = "delete-prefix"
-	listScopes engine.CureKind = "list-scopes"
+	copyPrefix    engine.CureKind = "copy-prefix"
+	deletePrefix  engine.CureKind = "delete-prefix"
+	listScopes    engine.CureKind = "list-scopes"
 )
 
 // Fixes that repeat a write in another scope. [Command.scopeFlags] turns their facts into flags.
 const (
-	meantScope engine.CureKind = "meant-scope"
-	meantNamesake engine.CureKind = "meant-namesake"
-	earlierWriter engine.CureKind = "earlier-writer"
-	nextOwner engine.CureKind = "next-owner"
-	asPipeline engine.CureKind = "as-pipeline"
+	meantScope       engine.CureKind = "meant-scope"
+	meantNamesake    engine.CureKind = "meant-namesake"
+	earlierWriter    engine.CureKind = "earlier-writer"
+	nextOwner        engine.CureKind = "next-owner"
+	asPipeline       engine.CureKind = "as-pipeline"
 	namesakePipeline engine.CureKind = "as-pipeline/namesake"
-	lastBuild engine.CureKind = "last-build"
-	newPipeline engine.CureKind = "new-pipeline"
-	newPrefixScope engine.CureKind = "new-prefix-scope"
-	newFileScope engine.CureKind = "new-file-scope"
+	lastBuild        engine.CureKind = "last-build"
+	newPipeline      engine.CureKind = "new-pipeline"
+	newPrefixScope   engine.CureKind = "new-prefix-scope"
+	newFileScope     engine.CureKind = "new-file-scope"
 )
 
 // Other wordings of a fix, and the lines that follow one.
 const (
-	adoptAll engine.CureKind = "adopt/all"
-	overwrite engine.CureKind = "adopt/overwrite"
-	waitOnAdoption engine.CureKind = "wait-on-adoption"
-	waitAfterAdoption engine.CureKind = "wait-after-adoption"
-	adoptInGateway engine.CureKind = "adopt-on-write/client"
-	renumber engine.CureKind = "rebuild-fence/numbered"
-	renumberShared engine.CureKind = "rebuild-fence/shared"
-	ownBothKeys engine.CureKind = "own-both-keys"
+	adoptAll           engine.CureKind = "adopt/all"
+	overwrite          engine.CureKind = "adopt/overwrite"
+	waitOnAdoption     engine.CureKind = "wait-on-adoption"
+	waitAfterAdoption  engine.CureKind = "wait-after-adoption"
+	adoptInGateway     engine.CureKind = "adopt-on-write/client"
+	renumber           engine.CureKind = "rebuild-fence/numbered"
+	renumberShared     engine.CureKind = "rebuild-fence/shared"
+	ownBothKeys        engine.CureKind = "own-both-keys"
 	policyOfEitherKind engine.CureKind = "policy/either-kind"
-	policyOfName engine.CureKind = "policy/named"
-	thenRepeat engine.CureKind = "then"
-	thenCompare engine.CureKind = "then/compare"
+	policyOfName       engine.CureKind = "policy/named"
+	thenRepeat         engine.CureKind = "then"
+	thenCompare        engine.CureKind = "then/compare"
 )
 
 // The fixes for a sync that is refused or has kept objects, for a status that may not list, and for a Worker that has run out of time.
 const (
-	OneScope engine.CureKind = "one-scope"
-	ExcludeKept engine.CureKind = "exclude-kept"
-	uploadOnly engine.CureKind = "upload-only"
+	OneScope     engine.CureKind = "one-scope"
+	ExcludeKept  engine.CureKind = "exclude-kept"
+	uploadOnly   engine.CureKind = "upload-only"
 	syncNewScope engine.CureKind = "sync-new-scope"
-	adoptKept engine.CureKind = "adopt-kept"
+	adoptKept    engine.CureKind = "adopt-kept"
 	takeOverKept engine.CureKind = "take-over-kept"
-	deleteKept engine.CureKind = "delete-kept"
+	deleteKept   engine.CureKind = "delete-kept"
 	raiseTimeout engine.CureKind = "raise-timeout"
 )
