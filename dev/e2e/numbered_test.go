@@ -20,7 +20,7 @@ func TestNumberedWithoutDynamoDB(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
-	makeBuckets(t, m, "numbered", "numbered-www")
+	makeBuckets(t, m, "numbered", "numbered-www", "numbered-many")
 	var requests atomic.Int64
 	denies := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		requests.Add(1)

@@ -51,6 +51,7 @@ const (
 	CureRebuildURL   engine.CureKind = "rebuild-url"   // Scope, Root, Issuer
 	CureRebuildNamed engine.CureKind = "rebuild-named" // Scope, Root, Issuer
 	CureClaimAgain   engine.CureKind = "claim-again"
+	CureWasShared    engine.CureKind = "was-shared"
 	CureEndLost      engine.CureKind = "end-lost"     // URL
 	CureRestoreSign  engine.CureKind = "restore-sign" // URL, Root
 	CureEmptyTable   engine.CureKind = "empty-table"  // Table

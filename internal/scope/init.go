@@ -30,6 +30,8 @@ type Setup struct {
 	Number   engine.Number
 	// FromZero means that Number was explicitly zero, so the scope inherits no number from previous scopes.
 	FromZero bool
+	// WasShared rebuilds a lost numbered scope as a shared scope, even if the bucket suggests that it was exclusive.
+	WasShared bool
 	// TableIsDefault means that the site's chosen table comes from a variable. It is then used only for a new scope.
 	TableIsDefault bool
 	// Holder names this process while it holds the scope's lease, and IssuerName the issuer in errors.

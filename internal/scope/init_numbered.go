@@ -147,7 +147,7 @@ func (m *maker) makeNumbered(ctx context.Context, g *engine.Guard) (created bool
 		}
 	}
 	if lost || wentBack {
-		return lost, m.rebuild(ctx, g, owns, top)
+		return lost, m.rebuild(ctx, g, owns, top, lost)
 	}
 	start, err := m.start(ctx, g, state)
 	if err != nil {
@@ -237,8 +237,9 @@ func (m *maker) confirmLower(ctx context.Context) error {
 	return m.ConfirmLower(ctx, m.past.last)
 }
 
-// rebuild replaces the fence, if the given number is above top, which may be nil.
-func (m *maker) rebuild(ctx context.Context, g *engine.Guard, owns []string, top *engine.Trace) error {
+// rebuild replaces the fence, if the given number is above top, which may be nil. The fence is lost, or
+// else it is an older version.
+func (m *maker) rebuild(ctx context.Context, g *engine.Guard, owns []string, top *engine.Trace, lost bool) error {
 	left, err := RecordedLeave(ctx, g, "", m.Name)
 	if err != nil || left != nil {
 		return cmp.Or(err, engine.CheckLeft(left))
@@ -246,6 +247,11 @@ func (m *maker) rebuild(ctx context.Context, g *engine.Guard, owns []string, top
 	home := g.Home()
 	if len(owns) == 0 {
 		home = ""
+	}
+	if lost && home == "" {
+		if err := m.checkWasShared(ctx, g); err != nil {
+			return err
+		}
 	}
 	if m.ofURL && top != nil && top.Number > 0 { // the scope already owned this prefix, and may have started lower on purpose
 		m.past.last = nil

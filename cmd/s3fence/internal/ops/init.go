@@ -82,7 +82,8 @@ number, init asks for confirmation unless you pass --yes or both scopes are name
 
 --number also rebuilds a lost or damaged fence. The number must be above the highest one
 in use, which init prints. The next owner of an exclusive scope then waits for up to 13
-minutes.
+minutes. Pass --exclusive again for such a scope: if the bucket shows that the scope was
+exclusive, init refuses to rebuild it as a shared scope unless you pass --yes.
 
 With a URL argument, init also runs the store test and saves the result for all writers. A
 store other than AWS needs this once, before the first write. The test takes up to two
@@ -115,7 +116,7 @@ identical result was saved using another issuer, init keeps it.`,
 	})
 	c.Flags().BoolVar(&f.how.Quick, "quick", false, "run a store test of a few seconds, which does not enable time-limited replacement")
 	c.Flags().StringArrayVar(&f.owns, "exclusive", nil, "make the scope exclusive, and let it own the prefix at `URL`; may be repeated")
-	c.Flags().BoolVar(&f.yes, "yes", false, "do not ask for confirmation before converting a shared scope, or starting below an earlier scope's number")
+	c.Flags().BoolVar(&f.yes, "yes", false, "do not ask for confirmation before converting a shared scope, rebuilding a scope as shared, or starting below an earlier scope's number")
 	c.Flags().BoolVar(&f.numbered, "numbered", false, "create a scope without a counter, whose owners pass --number")
 	leaveProbe(c.Command, &f.how)
 	return c
@@ -135,7 +136,7 @@ func runInit(ctx context.Context, op *Operator, urls []string, f initFlags) (err
 	}
 	s := scope.Setup{
 		Owns: f.owns, Stores: urls, Numbered: f.numbered, Number: op.scopes.Choice.Number, FromZero: op.scopes.Choice.FromZero,
-		Holder: owner.LeaseHolder(""), MayHaveIssuer: op.mayHaveIssuer, TableIsDefault: !op.settings.Given.Issuer.FromFlag,
+		Holder: owner.LeaseHolder(""), MayHaveIssuer: op.mayHaveIssuer, TableIsDefault: !op.settings.Given.Issuer.FromFlag, WasShared: f.yes,
 	}
 	if s.Name = op.scopes.Choice.Scope; s.Name != "" || len(f.owns) > 0 || op.scopes.Choice.BringsNumber("") || s.FromZero {
 		if _, err := op.scopes.Choice.NeedScopeOrURL(); err != nil {
