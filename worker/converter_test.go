@@ -117,7 +117,7 @@ func TestErrorSaysWhenARetrySucceeds(t *testing.T) {
 	if !ok {
 		t.Fatal("the third identical output was not refused")
 	}
-	for _, want := range []string{r.PossibleFrom.UTC().Format(time.TimeOnly), "a retry will succeed once that second has passed", "docs/workers/waits.md"} {
+	for _, want := range []string{"a retry will succeed once " + r.PossibleFrom.UTC().Format(time.RFC3339) + " has passed", "docs/workers/waits.md"} {
 		failsWith(t, r, engine.ErrRepeatableETag, want)
 	}
 	failsWith(t, r, engine.ErrRepeatableETag, "cat.png: the object had identical content") // the cause comes first
@@ -125,4 +125,26 @@ func TestErrorSaysWhenARetrySucceeds(t *testing.T) {
 	failsWith(t, inNewProcess("C"), engine.ErrRepeatableETag, "a retry will succeed")
 	now = r.PossibleFrom.Add(time.Second)
 	check(t, inNewProcess("C"))
+}
+
+// The wait after an upload in parts is shorter for a write that waits than for the new process of a retry.
+func TestErrorNamesTheTimeForANewProcess(t *testing.T) {
+	now := time.Unix(1_780_000_000, 0)
+	l, err := localstack.Open(t.TempDir(), &localstack.Options{MD5ETags: true, Now: func() time.Time { return now }})
+	check(t, err)
+	defer l.Close()
+	inNewProcess := func(event string, size int) error {
+		g := engine.New(front.Unseal(l.Store("bucket")), &engine.Options{Profile: s3store.AWSProfile("bucket")})
+		_, err := begin(t, newWorker(g, l, "scope", quiet), event).Put(t.Context(), "cat.png", guard.Bytes(make([]byte, size)), nil)
+		return err
+	}
+	check(t, inNewProcess("A", 1))
+	check(t, inNewProcess("B", 20<<20))
+	r, ok := errors.AsType[*engine.Refusal](inNewProcess("C", 2))
+	if !ok || !r.NewProcessFrom.After(r.PossibleFrom) {
+		t.Fatalf("the refusal is %+v", r)
+	}
+	failsWith(t, r, engine.ErrRepeatableETag, "a retry will succeed once "+r.NewProcessFrom.UTC().Format(time.RFC3339))
+	now = r.NewProcessFrom.Add(time.Second)
+	check(t, inNewProcess("C", 2))
 }

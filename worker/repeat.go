@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -40,19 +41,19 @@ func (w *Worker) putWithWaitHints(
 		r.Cures = slices.DeleteFunc(r.Cures, func(c guard.Cure) bool { return c.Kind != engine.CureProve })
 		r.Err = fixes(cureTestInFull) // Python prints the whole command, from Cures
 	case r.Reason == guard.ErrRepeatableETag && !o.StrictETag:
-		r.Err = fixes(whenToRetry(r), useStamp)
+		r.Err = engine.GoAdvice{whenToRetry(r), {Kind: useStamp}}
 	}
 	return res, err
 }
 
-// whenToRetry says how the refused event can still succeed. It follows the date in r's message. The ledger
-// rounds its dates up, so a new process may still be refused during that very second.
-func whenToRetry(r *guard.Refusal) engine.CureKind {
+// whenToRetry says how the refused event can still succeed. A retry may run in a new process, so it names
+// the time for one. The ledger rounds its dates up, so that process may still be refused during that very second.
+func whenToRetry(r *guard.Refusal) engine.Cure {
 	switch early, waitHelps := errors.AsType[engine.TooEarlyError](r); {
 	case !waitHelps:
-		return cureRetryFails
+		return engine.Cure{Kind: cureRetryFails}
 	case early.Restarts:
-		return cureWaitInside
+		return engine.Cure{Kind: cureWaitInside}
 	}
-	return cureRetryLater
+	return engine.Cure{Kind: cureRetryLater, Until: cmp.Or(r.NewProcessFrom, r.PossibleFrom)}
 }
