@@ -135,7 +135,7 @@ func TestErrorNamesTheTimeForANewProcess(t *testing.T) {
 	defer l.Close()
 	inNewProcess := func(event string, size int) error {
 		g := engine.New(front.Unseal(l.Store("bucket")), &engine.Options{Profile: s3store.AWSProfile("bucket")})
-		_, err := begin(t, newWorker(g, l, "scope", quiet), event).Put(t.Context(), "cat.png", guard.Bytes(make([]byte, size)), nil)
+		_, err := begin(t, newWorker(g, l, "scope", quiet), event).Put(t.Context(), "cat.png", engine.Bytes(make([]byte, size)), nil)
 		return err
 	}
 	check(t, inNewProcess("A", 1))

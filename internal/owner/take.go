@@ -52,7 +52,7 @@ func (s *Scope) Take(ctx context.Context, g *engine.Guard, opts Options) (*Owner
 	if err == nil && o.lease == nil && opts.Watch > 0 && g != nil {
 		go func() { o.end(g.WatchClaim(o.ctx, o.Token, opts.Watch)) }()
 	}
-	return o, s.explainHeld(ctx, o.naming(err))
+	return o, o.naming(err)
 }
 
 func (o *Owner) take(ctx context.Context) (err error) {
@@ -196,20 +196,20 @@ func (o *Owner) issueAfter(ctx context.Context, iss engine.Issuer, claim engine.
 	return tok, err
 }
 
-// counter opens the issuer for taking a number. If the issuer's bucket is untested and the scope has no counter
-// there, the refusal carries the fixes for the missing counter, because creating the scope also tests the bucket.
+// An UntestedIssuerError refuses a token because the issuer's bucket has not passed the store test. The scope may
+// then have no counter there either.
+type UntestedIssuerError struct {
+	error
+	Scope *Scope
+}
+
+func (e UntestedIssuerError) Unwrap() error { return e.error }
+
+// counter opens the issuer for taking a number.
 func (s *Scope) counter(ctx context.Context) (issuer.ExclusiveIssuer, error) {
 	proven, err := s.Site.ProvenIssuer(ctx)
 	if r, ok := errors.AsType[*engine.Refusal](err); ok && provable(r) {
-		iss, unopened := s.Site.Issuer(ctx)
-		if unopened != nil { // a pointer is not followed at an unknown endpoint
-			return nil, err
-		}
-		_, _, peekErr := iss.Peek(ctx, s.Name)
-		if missing, ok := errors.AsType[*issuer.Error](peekErr); ok {
-			r.Cures = missing.Cures
-			err = fmt.Errorf("%w; and for scope %s, %s", err, s.Name, missing.Detail)
-		}
+		err = UntestedIssuerError{err, s}
 	}
 	return proven, err
 }

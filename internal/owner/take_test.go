@@ -159,14 +159,11 @@ func TestDryRunFailsWhereTheRunWould(t *testing.T) {
 // A bare store has no objects, and answers the reading of a counter with its own status.
 type bare int
 
-func (status bare) Do(r *http.Request) (*http.Response, error) {
-	if !strings.Contains(r.URL.Path, "/counters/") {
-		status = http.StatusNotFound
-	}
+func (status bare) Do(*http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: int(status), Header: http.Header{}, Body: http.NoBody}, nil
 }
 
-// Making a scope proves the bucket of its counter, so that is the one cure if both are missing.
+// The command looks for the scope's counter only if the issuer's bucket is untested.
 func TestUnusableIssuerHasTheRightCure(t *testing.T) {
 	unproven := func(store bare) func(*site.Site) {
 		return func(s *site.Site) {
@@ -178,8 +175,7 @@ func TestUnusableIssuerHasTheRightCure(t *testing.T) {
 	}
 	withOwnerFixture(t, "shared", func(w *ownerFixture) {
 		for cure, configure := range map[engine.CureKind]func(*site.Site){
-			engine.CureMakeScope:  unproven(http.StatusNotFound),
-			engine.CureProve:      unproven(http.StatusForbidden),
+			engine.CureProve:      unproven(http.StatusNotFound),
 			engine.CureOtherStore: issuerIs(nil, &engine.Refusal{Reason: engine.ErrStoreUnsafe, Cures: []engine.Cure{{Kind: engine.CureOtherStore}}}),
 		} {
 			w.configure = configure
@@ -188,7 +184,7 @@ func TestUnusableIssuerHasTheRightCure(t *testing.T) {
 			if r, _ := errors.AsType[*engine.Refusal](err); !slices.ContainsFunc(r.Cures, func(c engine.Cure) bool { return c.Kind == cure }) {
 				w.Errorf("%v has the cures %v, want %s", err, r.Cures, cure)
 			}
-			if strings.Contains(err.Error(), "; and for scope job, ") != (cure == engine.CureMakeScope) {
+			if errors.As(err, new(owner.UntestedIssuerError)) != (cure == engine.CureProve) {
 				w.Errorf("%s: %v", cure, err)
 			}
 		}

@@ -82,18 +82,3 @@ func (s *Scope) readCounter(ctx context.Context) {
 		s.Site.PrefetchCounter(ctx, s.Name)
 	}
 }
-
-// NoLease returns err, an error from the counter that would hold the scope's lease. If the scope is numbered,
-// it returns a refusal that explains why there is no lease.
-func (s *Scope) NoLease(ctx context.Context, err error) error {
-	if !errors.Is(err, engine.ErrIssuerRefuses) {
-		return err
-	}
-	if _, state, _ := s.nearbyFence(ctx, s.prefix.bucket); !state.Issuer.Numbered() {
-		return err
-	}
-	return &engine.Refusal{
-		Reason: engine.ErrIssuerRefuses, URL: "scope " + s.Name,
-		Detail: "it is numbered, so it has no lease; to fence out its owner, run a command with a higher --number",
-	}
-}

@@ -2,9 +2,7 @@ package owner
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
@@ -40,12 +38,13 @@ func WaitOf(state engine.ScopeState, lease issuer.LeaseRecord) *Wait {
 // only if a run is known to be waiting. Otherwise somebody may have to restart the job.
 func (w *Wait) String() string {
 	if w.Holder == "" {
-		return w.describe("every new owner")
+		return w.Describe("every new owner")
 	}
-	return w.describe(w.Holder) + ", so nothing needs doing"
+	return w.Describe(w.Holder) + ", so nothing needs doing"
 }
 
-func (w *Wait) describe(who string) string {
+// Describe says that who is waiting, and for what.
+func (w *Wait) Describe(who string) string {
 	return fmt.Sprintf("%s waits until %s for the last writes of %s to expire, and then starts by itself", who, TimeOfDay(w.Until), w.For)
 }
 
@@ -75,21 +74,4 @@ func (s *Scope) Wait(ctx context.Context, lease issuer.LeaseRecord) *Wait {
 		return nil
 	}
 	return WaitOf(state, lease)
-}
-
-// explainHeld adds an explanation to ErrLeaseHeld if the lease's holder is in its request-expiry wait. Such a
-// holder only appears to hang, and a takeover would not shorten the wait.
-func (s *Scope) explainHeld(ctx context.Context, err error) error {
-	held, ok := errors.AsType[*issuer.LeaseError](err)
-	if !ok || held.Reason != issuer.ErrLeaseHeld {
-		return err
-	}
-	w := s.Wait(ctx, held.Holder)
-	if w == nil || w.Holder == "" {
-		return err
-	}
-	explained := *held
-	explained.Detail += "; " + w.describe(w.Holder) + "; unless it does your work too, try again when it has finished"
-	explained.Cures = slices.DeleteFunc(slices.Clone(held.Cures), func(c engine.Cure) bool { return c.Kind != engine.CureWait })
-	return &explained
 }

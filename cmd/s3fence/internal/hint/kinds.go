@@ -47,6 +47,7 @@ const (
 	copyDirectory engine.CureKind = "copy-directory"
 	copyPrefix    engine.CureKind = "copy-prefix"
 	deletePrefix  engine.CureKind = "delete-prefix"
+	outnumber     engine.CureKind = "outnumber"
 	listScopes    engine.CureKind = "list-scopes"
 )
 

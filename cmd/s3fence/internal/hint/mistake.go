@@ -54,6 +54,7 @@ func (cmd Command) mistake(err error) *mistake {
 // If an object has the token of another counter, it adds which table was asked. If err invites a retry that the
 // command's --number would fail, it says so.
 func (cmd Command) Explain(err error) error {
+	err = cmd.withIssuerFacts(err)
 	if m := cmd.mistake(err); m != nil {
 		return fmt.Errorf("%w; %s", err, m.fact)
 	}

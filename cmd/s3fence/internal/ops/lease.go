@@ -56,12 +56,7 @@ func needExisting(ctx context.Context, op *Operator) (scope string, err error) {
 }
 
 // unlessNumbered returns err, the error of a lease command, unless the scope is numbered and so can't have a lease.
-func (op *Operator) unlessNumbered(ctx context.Context, err error) error {
-	if op.scopes.Current == nil {
-		return err
-	}
-	return op.scopes.Current.NoLease(ctx, err)
-}
+func (op *Operator) unlessNumbered(err error) error { return op.reporter.Invocation("").NoLease(err) }
 
 func neverLeased(scope string) error {
 	return fmt.Errorf("scope %s was never leased: %w", scope, engine.ErrNotFound)
@@ -102,7 +97,7 @@ it.`,
   s3fence lease show s3://bucket/reports/ --watch --json | jq .moves`,
 		Args: cli.AtMostOneURL,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return op.unlessNumbered(c.Context(), leaseShow(c.Context(), op, watch))
+			return op.unlessNumbered(leaseShow(c.Context(), op, watch))
 		},
 	})
 	show.Flags().BoolVar(&watch, "watch", false, "wait for up to one TTL to see whether the lease is renewed")
