@@ -719,7 +719,7 @@ func TestInitAtZeroLowersNoFence(t *testing.T) {
 	})
 	inHistory(t, "of a shared scope", func(l *scopeSimulation) {
 		const shared = "init --number 0 --scope many s3://data"
-		l.exits(2, shared, "needs --numbered")
+		l.exits(2, shared, "takes no numbers", "pass --numbered")
 		l.exits(0, shared+" --numbered")
 		l.exits(0, shared+" --numbered")
 		l.exits(0, "put --scope many --number 1 - s3://data/k")

@@ -26,7 +26,7 @@ func TestInitOfAClaimedScopeWithoutItsCounter(t *testing.T) {
 }
 
 func TestInitWarnsThatASharedScopeOwnsNoPrefix(t *testing.T) {
-	const warning = `"s3fence run s3://data/out/" won't use it`
+	const warning = "a job whose scope is s3://data/out/ won't use it"
 	inHistory(t, "with a counter", func(l *scopeSimulation) {
 		const fix = "init --scope job --exclusive s3://data/out/"
 		l.exits(0, "init --scope job s3://data/out/", warning, fix)

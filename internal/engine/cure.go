@@ -205,6 +205,14 @@ const (
 	CureCreateCounter CureKind = "create-counter"
 )
 
+// The fixes that a warning suggests. They are the value of its attribute "hint", as a [GoAdvice].
+const (
+	// CureRetest: repeat the store test of the bucket at URL.
+	CureRetest CureKind = "retest"
+	// cureExpireStaged: give the bucket at URL the lifecycle rules for Root.
+	cureExpireStaged CureKind = "expire-staged"
+)
+
 // String describes the fix.
 func (c Cure) String() string {
 	words := advice.Of(c.Kind).Text

@@ -24,7 +24,7 @@ func TestUntestedMultipartWarnsOnce(t *testing.T) {
 		for _, key := range []string{"a", "b"} {
 			mustPut(t, g, 1, key, strings.Repeat("x", 10<<20+1), &engine.PutOptions{PartSize: 5 << 20})
 		}
-		if strings.Count(log.String(), "doctor --save") != want {
+		if strings.Count(log.String(), "repeat the store test") != want {
 			t.Errorf("with the limit %s: %q", limit, &log)
 		}
 	}

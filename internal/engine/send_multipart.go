@@ -346,8 +346,8 @@ func (g *Guard) multipartDefect() string {
 		}
 	}
 	if slices.Contains(p.Limits, limitMultipartUntested) && !g.profile.warned.Swap(true) {
-		g.safetyLog().Warn("the store's profile has the limit multipart: the store test could not check whether multipart uploads are safe; "+
-			"run s3fence doctor --save to repeat it", "url", g.store.URL(""))
+		g.safetyLog().Warn("the store's profile has the limit multipart: the store test could not check whether multipart uploads are safe",
+			"url", g.store.URL(""), "hint", GoAdvice{{Kind: CureRetest, URL: g.store.URL("")}})
 	}
 	return ""
 }

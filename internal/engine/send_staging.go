@@ -71,8 +71,8 @@ func (c *call) unstage(ctx context.Context, key string) error {
 			return err
 		}
 		if !c.g.keepsStaged.Swap(true) {
-			c.g.log.WarnContext(ctx, "each staged upload stays stored a second time, as an old version that can't be deleted: "+
-				"give the bucket a lifecycle rule that expires it, which this prints: "+c.g.lifecycleCommand(), "prefix", c.g.store.URL(path.Dir(key)+"/"))
+			c.g.log.WarnContext(ctx, "each staged upload stays stored a second time, as an old version that can't be deleted",
+				"prefix", c.g.store.URL(path.Dir(key)+"/"), "hint", GoAdvice{c.g.lifecycleCure()})
 		}
 	}
 	return c.g.Retry(ctx, func(ctx context.Context) error {
@@ -92,13 +92,13 @@ func (g *Guard) unstageLater(up Upload, abortErr error) bool {
 	})
 }
 
-// lifecycleCommand returns the command that prints the lifecycle rules that cover the Guard's staging keys.
-func (g *Guard) lifecycleCommand() string {
-	command := "s3fence policy --lifecycle " + g.store.URL("")
+// lifecycleCure returns the fix whose lifecycle rules cover the Guard's staging keys.
+func (g *Guard) lifecycleCure() Cure {
+	c := Cure{Kind: cureExpireStaged, URL: g.store.URL("")}
 	if g.options.Root != "" && g.rootGuard == g {
-		command += " --root " + g.Home()
+		c.Root = g.Home()
 	}
-	return command
+	return c
 }
 
 func (c *call) deleteVersion(ctx context.Context, key, version string) error {

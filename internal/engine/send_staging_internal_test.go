@@ -150,19 +150,19 @@ func TestStagedVersionIsDeleted(t *testing.T) {
 	}
 }
 
-// The warning's command names the root only if the bytes are staged under it.
-func TestLifecycleCommandCoversTheStagingKeys(t *testing.T) {
+// The warning's fix names the root only if the bytes are staged under it.
+func TestLifecycleCureCoversTheStagingKeys(t *testing.T) {
 	for _, tt := range []struct {
 		options Options
-		flags   string
+		root    string
 	}{
 		{Options{}, ""},
-		{Options{Root: "team"}, " --root s3://here/team/"},
+		{Options{Root: "team"}, "s3://here/team/"},
 		{Options{Root: "team", RootStore: &answeringStore{}}, ""},
 	} {
-		want := "s3fence policy --lifecycle s3://here/" + tt.flags
-		if got := New(&answeringStore{}, &tt.options).lifecycleCommand(); got != want {
-			t.Errorf("got %q, want %q", got, want)
+		want := Cure{Kind: cureExpireStaged, URL: "s3://here/", Root: tt.root}
+		if got := New(&answeringStore{}, &tt.options).lifecycleCure(); got != want {
+			t.Errorf("got %#v, want %#v", got, want)
 		}
 	}
 }

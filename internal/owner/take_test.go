@@ -156,7 +156,7 @@ func TestDryRunFailsWhereTheRunWould(t *testing.T) {
 	})
 }
 
-// A bare store has no objects, and answers the reading of a counter with its own status.
+// A bare store responds to every request with its status.
 type bare int
 
 func (status bare) Do(*http.Request) (*http.Response, error) {

@@ -52,9 +52,23 @@ const (
 	CureRebuildNamed engine.CureKind = "rebuild-named" // Scope, Root, Issuer
 	CureClaimAgain   engine.CureKind = "claim-again"
 	CureWasShared    engine.CureKind = "was-shared"
+	CureGuardCopies  engine.CureKind = "guard-copies"
+	CureAdoptCopy    engine.CureKind = "adopt-copy"   // Issuer
+	CureRaiseFence   engine.CureKind = "raise-fence"  // Issuer, Fence
 	CureEndLost      engine.CureKind = "end-lost"     // URL
 	CureRestoreSign  engine.CureKind = "restore-sign" // URL, Root
 	CureEmptyTable   engine.CureKind = "empty-table"  // Table
 	CureNameTable    engine.CureKind = "name-table"
 	CureRemoveObject engine.CureKind = "remove-object" // URL
+)
+
+// The fixes for an administrator's command that lacks an argument, or has one too many.
+const (
+	CureAddNumbered  engine.CureKind = "add-numbered"
+	CureDropPrefixes engine.CureKind = "drop-prefixes"
+	CureNameBucket   engine.CureKind = "name-bucket"
+	CureRaiseNumber  engine.CureKind = "raise-number"
+	CureWasExclusive engine.CureKind = "was-exclusive"
+	CureLeaveByName  engine.CureKind = "leave-by-name"
+	CureRepairOne    engine.CureKind = "repair-one"
 )

@@ -134,7 +134,7 @@ func initOnce(ctx context.Context, at site.Site, s Setup) (raced bool, err error
 		m.Numbered = true
 		err = OtherKind(m.numbered(ctx), m.found.URL, m.found.Fence, true)
 	case m.hasNumber():
-		return false, usage.Errorf("--number needs --numbered: a counter takes no numbers")
+		return false, engine.WithCures(usage.Errorf("a scope with a counter takes no numbers"), engine.Cure{Kind: CureAddNumbered})
 	default:
 		err = m.counted(ctx)
 	}
@@ -163,7 +163,7 @@ func (m *maker) resolve(ctx context.Context) error {
 		return err
 	}
 	if slices.ContainsFunc(m.Owns, func(owned string) bool { return owned != url }) {
-		return usage.Errorf("the scope %s owns only that prefix: leave out --exclusive, or give the scope a name", url)
+		return engine.WithCures(usage.Errorf("the scope %s owns only that prefix", url), engine.Cure{Kind: CureDropPrefixes})
 	}
 	g, err := m.configured.Guard(ctx, bucketOf(url))
 	if err != nil {
@@ -195,7 +195,7 @@ func (m *maker) resolve(ctx context.Context) error {
 func (s *Scope) succeed(ctx context.Context, g *engine.Guard) error {
 	switch {
 	case !s.mayBeNamedAfterURL(g):
-		return usage.Errorf("a scope can't be named after %s under this root; leave out the root, or pass --scope NAME --exclusive %[1]s", s.URL)
+		return engine.WithCures(usage.Errorf("a scope can't be named after %s under this root", s.URL), engine.Cure{Kind: CureDropRoot}, s.creating(CureMakeNamed))
 	case s.broken != nil:
 		return nil //nolint:nilerr // creating the scope reports it, with its fix
 	case s.overlap != nil:

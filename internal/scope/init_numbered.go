@@ -19,7 +19,7 @@ func (m *maker) numbered(ctx context.Context) error {
 	case err != nil:
 		return err
 	case g == nil:
-		return usage.Errorf("a numbered scope is kept in a bucket: pass its URL, --exclusive URL or --root")
+		return engine.WithCures(usage.Errorf("a numbered scope is kept in a bucket"), engine.Cure{Kind: CureNameBucket})
 	case m.Name != "":
 		err = m.checkNumbered(ctx, g) // before the store test, which takes a minute
 	}
@@ -174,7 +174,7 @@ func (m *maker) raise(ctx context.Context, g *engine.Guard) error {
 	_, _, err := g.ClaimNumber(ctx, m.Name, m.Number, nil)
 	if r, ok := errors.AsType[*engine.Refusal](err); ok && r.Reason == engine.ErrStale {
 		engine.Loud(m.at.Options.Logger).WarnContext(ctx,
-			"--number "+m.Number.String()+" has no effect, because the scope is already at "+cmp.Or(r.Claim, r.Held).Label()+", and never goes down")
+			"the number "+m.Number.String()+" has no effect, because the scope is already at "+cmp.Or(r.Claim, r.Held).Label()+", and never goes down")
 		return nil
 	}
 	if errors.Is(err, engine.ErrReplayed) { // the fence has it already
@@ -269,23 +269,24 @@ func (m *maker) rebuild(ctx context.Context, g *engine.Guard, owns []string, top
 		_, err = g.RebuildFence(ctx, tok, owns)
 	}
 	if r, ok := errors.AsType[*engine.Refusal](err); ok && r.Reason == engine.ErrStale {
-		r.Cures = nil
-		r.Detail = "pass a higher --number"
+		r.Cures = []engine.Cure{{Kind: CureRaiseNumber}}
+		r.Detail = ""
 	}
 	return err
 }
 
 func (m *maker) needsNumber(home string, top *engine.Trace) error {
 	cure := engine.Cure{Kind: engine.CureRebuildFence, Scope: m.Name, Issuer: engine.NumberedIssuer()}
-	detail := "it is not new, so its fence must be rebuilt with a --number above all that it has used"
+	detail := "it is not new, so its fence must be rebuilt with a number above all that it has used"
 	if top != nil && top.Number > 0 {
 		cure.Fence = top.Fence()
 		detail += ": the highest is " + top.Issuer.Label(top.Number) + ", in " + top.URL
 	}
+	cures := []engine.Cure{cure}
 	if home == "" {
-		detail += "; if it was exclusive, pass --exclusive again"
+		cures = []engine.Cure{{Kind: CureWasExclusive}, cure}
 	}
-	return &engine.Refusal{Reason: engine.ErrFenceLost, URL: "scope " + m.Name, Detail: detail, Cures: []engine.Cure{cure}}
+	return &engine.Refusal{Reason: engine.ErrFenceLost, URL: "scope " + m.Name, Detail: detail, Cures: cures}
 }
 
 // highest returns the scope's highest number in its list of owners and in all objects under the

@@ -82,5 +82,5 @@ func (m *maker) warnOfUnownedPrefix(ctx context.Context, made Made) {
 	if made.Created && !made.Issuer.Numbered() { // any other scope may be in use, or can't be converted
 		fix.Kind = CureConvert
 	}
-	warn(ctx, m.configured, "scope "+made.Name+` is shared and owns no prefix, so "s3fence run `+s3text.ShellWord(url)+`" won't use it or its token issuer`, fix)
+	warn(ctx, m.configured, "scope "+made.Name+" is shared and owns no prefix, so a job whose scope is "+url+" won't use it or its token issuer", fix)
 }

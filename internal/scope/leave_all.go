@@ -146,7 +146,7 @@ func (l *leavingAll) find(ctx context.Context) error {
 // nothing returns the error for a prefix without members. home is the user's root.
 func (l *leavingAll) nothing(home string) error {
 	if len(l.Staying) == 0 {
-		return fmt.Errorf("%w: no exclusive scope owns a part of %s; to leave a shared scope, pass --scope instead of -r", engine.ErrNotFound, l.Folder)
+		return engine.WithCures(fmt.Errorf("%w: no exclusive scope owns a part of %s", engine.ErrNotFound, l.Folder), engine.Cure{Kind: CureLeaveByName})
 	}
 	f := l.Staying[0]
 	refusal := &engine.Refusal{Reason: engine.ErrScopeMismatch, URL: l.Folder, Detail: "no scope lies wholly inside it, so nothing was changed"}

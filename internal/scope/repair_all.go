@@ -129,7 +129,8 @@ func refuseOverlaps(repairs []*Repair) {
 func lostOverlap(scope, url string) error {
 	return &engine.Refusal{
 		Reason: engine.ErrScopeMismatch, URL: "scope " + scope,
-		Detail: "it overlaps " + url + ", whose scope is lost too, so one of them may have been left: reconcile the one that is in use by itself, with --scope",
+		Detail: "it overlaps " + url + ", whose scope is lost too, so one of them may have been left",
+		Cures:  []engine.Cure{{Kind: CureRepairOne}},
 	}
 }
 
@@ -175,8 +176,8 @@ func (s *survey) ofOtherBucket(scope string) error {
 	return &engine.Refusal{
 		Reason: engine.ErrScopeMismatch, URL: "scope " + name,
 		Detail: "it belongs to the bucket " + bucket + ", from which " + cmp.Or(s.evidenceFor(scope).copy, "its fence or its counter") +
-			" was copied, so nothing of it was changed; " +
-			"to guard the copies, give their prefix a scope with init; if that bucket is gone, also adopt them with --from-issuer",
+			" was copied, so nothing of it was changed",
+		Cures: []engine.Cure{{Kind: CureGuardCopies}},
 	}
 }
 

@@ -428,8 +428,8 @@ func lost(last *engine.Trace, all traces, root string) error {
 	}
 	detail := "it has neither a fence nor a counter here, but it was in use, as " + last.URL + " shows"
 	if !ofURL && all.owners == nil {
-		detail += "; if its fence is under another root, it may have lost its sign, so pass that root; " +
-			"if that object is a copy, delete it, or adopt it with --from-issuer " + last.Issuer.String()
+		detail += "; if its fence is under another root, it may have lost its sign, so pass that root"
+		cures = append(cures, engine.Cure{Kind: CureAdoptCopy, Issuer: last.Issuer})
 	}
 	return &engine.Refusal{Reason: engine.ErrFenceLost, URL: "scope " + cure.Scope, Cures: cures, Detail: detail}
 }
@@ -447,7 +447,7 @@ func (st *ScopeStatus) unfinished(ofURL bool) {
 		st.Problems[i] = &engine.Refusal{
 			Reason: engine.ErrFenceLost, URL: st.Fence.URL, Cures: []engine.Cure{{Kind: engine.CureMakeExclusive, Scope: st.Scope}},
 			Detail: "scope " + st.Scope + " has no fence, and its counter has issued no number, as after an init that did not finish; " +
-				"if another scope now owns its prefix, finish the init with another prefix",
+				"if another scope now owns its prefix, finish creating it with another prefix",
 		}
 	}
 }

@@ -65,7 +65,7 @@ func restoredFence(fence engine.ScopeState, last *engine.Record, root string) er
 	case fence.Exclusive != nil:
 		r.Cures = []engine.Cure{{Kind: engine.CureRebuildFence, Scope: last.Scope, Root: root, Issuer: last.Issuer, Fence: last.Fence()}}
 	case last.Issuer.Numbered():
-		r.Detail += "; repeat the scope's init with that number"
+		r.Cures = []engine.Cure{{Kind: CureRaiseFence, Issuer: last.Issuer, Fence: last.Fence()}}
 	default:
 		r.Cures = []engine.Cure{{Kind: engine.CureReconcile, Scope: last.Scope}}
 	}

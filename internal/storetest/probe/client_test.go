@@ -100,7 +100,7 @@ func TestTimeoutInsideAWrapper(t *testing.T) {
 		got, log := withClient(t, s, func(o *s3.Options) {
 			o.HTTPClient = smithyhttp.ClientDoFunc((&http.Client{Transport: s, Timeout: timeout}).Do)
 		}, limitSilent)
-		if got.err != nil || got.Checks[0].Verdict != Pass || strings.Count(log, "doctor --save") != warnings {
+		if got.err != nil || got.Checks[0].Verdict != Pass || strings.Count(log, "repeat the store test") != warnings {
 			t.Errorf("timeout %s: %v\nlogged %q", timeout, got, log)
 		}
 	}

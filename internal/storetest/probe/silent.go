@@ -348,7 +348,8 @@ func (p *probe) dropped(ctx context.Context, r *silentRun) finding {
 		how = "by the client's own timeout, so the store's is not known"
 		cmp.Or(p.opts.Logger, slog.Default()).WarnContext(ctx, "the client's own timeout has ended the store test's stalled requests, "+
 			"so it is only assumed that the store drops them; "+
-			"if it does not, a paused writer can overwrite a newer owner's data: run s3fence doctor --save to test that", "url", p.Store.URL(""))
+			"if it does not, a paused writer can overwrite a newer owner's data",
+			"url", p.Store.URL(""), "hint", engine.GoAdvice{{Kind: engine.CureRetest, URL: p.Store.URL("")}})
 	}
 	return found(Pass, "dropped after %.1f s: %s", r.took.Seconds(), how)
 }

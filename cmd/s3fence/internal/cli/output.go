@@ -49,7 +49,7 @@ func (out *Output) OpenLog() (err error) {
 	case out.Quiet:
 		level = slog.LevelError
 	}
-	if out.Log, err = console.NewLogger(out.Stderr, out.LogFormat, level); err != nil {
+	if out.Log, err = console.NewLogger(out.Stderr, out.LogFormat, level, hint.InLog); err != nil {
 		return usage.Mark(err)
 	}
 	return nil

@@ -14,9 +14,9 @@ import (
 )
 
 // NewLogger returns a logger in the format "text" or "json". Without a format it is for people:
-// warnings look like the command's errors, and none is repeated.
-func NewLogger(w io.Writer, format string, level slog.Level) (*slog.Logger, error) {
-	opts := &slog.HandlerOptions{Level: level}
+// warnings look like the command's errors, and none is repeated. word is applied to each attribute.
+func NewLogger(w io.Writer, format string, level slog.Level, word func(slog.Attr) slog.Attr) (*slog.Logger, error) {
+	opts := &slog.HandlerOptions{Level: level, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr { return word(a) }}
 	switch format {
 	case "text":
 		return slog.New(slog.NewTextHandler(w, opts)), nil
@@ -24,7 +24,8 @@ func NewLogger(w io.Writer, format string, level slog.Level) (*slog.Logger, erro
 		return slog.New(slog.NewJSONHandler(w, opts)), nil
 	case "":
 		out := &warnings{w: w}
-		return slog.New(plain{slog.NewTextHandler(w, opts), slog.NewTextHandler(&out.attrs, &slog.HandlerOptions{ReplaceAttr: onlyAttrs}), out}), nil
+		attrs := &slog.HandlerOptions{ReplaceAttr: func(groups []string, a slog.Attr) slog.Attr { return onlyAttrs(groups, word(a)) }}
+		return slog.New(plain{slog.NewTextHandler(w, opts), slog.NewTextHandler(&out.attrs, attrs), out}), nil
 	}
 	return nil, fmt.Errorf("log format %q is neither text nor json", format)
 }

@@ -8,10 +8,12 @@ import (
 	"time"
 )
 
+func unchanged(a slog.Attr) slog.Attr { return a }
+
 func TestWarnings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b strings.Builder
-		log, err := NewLogger(&b, "", slog.LevelInfo)
+		log, err := NewLogger(&b, "", slog.LevelInfo, unchanged)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -42,7 +44,7 @@ s3fence: panic
 func TestLogFormats(t *testing.T) {
 	for format, want := range map[string]string{"text": "level=WARN msg=late", "json": `"level":"WARN","msg":"late"`} {
 		var b strings.Builder
-		log, err := NewLogger(&b, format, slog.LevelWarn)
+		log, err := NewLogger(&b, format, slog.LevelWarn, unchanged)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -2,6 +2,7 @@ package hint
 
 import (
 	"cmp"
+	"log/slog"
 	"strings"
 
 	"github.com/s3fence/s3fence/internal/base/advice"
@@ -37,6 +38,25 @@ func flagsOf(c engine.Cure) string {
 func Words(kind engine.CureKind) string {
 	c := engine.Cure{Kind: kind}
 	return withFlags(wordsOf(c), flagsOf(c))
+}
+
+// InLog words the fixes in an attribute of a log record. It returns any other attribute as it is.
+func InLog(a slog.Attr) slog.Attr {
+	if a.Value.Kind() != slog.KindAny {
+		return a
+	}
+	fixes, ok := a.Value.Any().(engine.GoAdvice)
+	if !ok {
+		return a
+	}
+	hints := make([]string, len(fixes))
+	for i, c := range fixes {
+		if c.Root != "" {
+			c.Root = s3text.ShellWord(c.Root)
+		}
+		hints[i] = withFlags(wordsOf(c), flagsOf(c))
+	}
+	return slog.String(a.Key, strings.Join(hints, "; "))
 }
 
 // withFlags ends a hint with the flags of its wording.
