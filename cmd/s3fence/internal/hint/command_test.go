@@ -52,28 +52,36 @@ func TestHintList(t *testing.T) {
 	}
 }
 
-// Tests run every hint of a write, a counter, a lease or a store as printed, and follow every piece of such advice.
-// The tests of the other kinds, which are about scopes or only for Go or Python, find a hint by its words.
+// Tests run every hint as printed, and follow every piece of advice. The exceptions are the kinds in
+// testdata/not_run.txt, a list that may only shrink.
 func TestEveryHintIsRun(t *testing.T) {
-	run := runByName(t)
-	for _, name := range []string{"../../../../internal/engine/cure.go", "kinds.go"} {
-		source, err := os.ReadFile(name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		firstBlock := regexp.MustCompile(`(?s)\nconst \(.*?\n\)`).Find(source)
-		for _, m := range regexp.MustCompile(`CureKind += "([a-z-]+)"`).FindAllSubmatch(firstBlock, -1) {
-			switch kind := engine.CureKind(m[1]); {
-			case kind == engine.CurePolicy, kind == engine.CureExplicitDeny: // see TestDenialsInACompany
-			case commands[kind] != nil && !run[kind].command:
-				t.Errorf("no test runs the hint %s", kind)
-			case commands[kind] == nil && !run[kind].advice:
-				t.Errorf("no test follows the advice %s", kind)
-			}
-		}
+	text, err := os.ReadFile("testdata/not_run.txt")
+	if err != nil {
+		t.Fatal(err)
 	}
-	if !run[thenRepeat].command {
-		t.Error("no test runs what follows an adoption")
+	exempt := make(map[engine.CureKind]bool)
+	for _, kind := range strings.Fields(regexp.MustCompile(`#.*`).ReplaceAllString(string(text), "")) {
+		exempt[engine.CureKind(kind)] = true
+	}
+	run := runByName(t)
+	for _, kind := range advice.Kinds() {
+		if kind != kind.Main() { // the tests know another wording by its main kind
+			continue
+		}
+		isRun := run[kind].advice
+		if commands[kind] != nil || kind == thenRepeat {
+			isRun = run[kind].command
+		}
+		switch {
+		case isRun && exempt[kind]:
+			t.Errorf("a test runs the hint %s, so remove it from not_run.txt", kind)
+		case !isRun && !exempt[kind]:
+			t.Errorf("no test runs or follows the hint %s", kind)
+		}
+		delete(exempt, kind)
+	}
+	for kind := range exempt {
+		t.Errorf("not_run.txt has %s, which is no kind", kind)
 	}
 }
 
