@@ -143,7 +143,7 @@ func TestStagedVersionIsDeleted(t *testing.T) {
 		var log strings.Builder
 		c := call{g: New(s, &Options{MaxAttempts: 2, Backoff: func(int) time.Duration { return 0 }, Logger: slog.New(slog.NewTextHandler(&log, nil))})}
 		err := c.unstage(t.Context(), "staging/aside")
-		warned := strings.Contains(log.String(), "prefix=s3://here/staging/\n")
+		warned := strings.Contains(log.String(), "prefix=s3://here/staging/ hint=")
 		if strings.Join(s.deletes, " ") != tt.deletes || warned != tt.warns || (err != nil) != tt.fails || c.requests != s.asked {
 			t.Errorf("%+v: deleted %v in %d requests: %v\n%s", tt, s.deletes, c.requests, err, &log)
 		}
