@@ -65,7 +65,7 @@ var (
 	ErrUnsupported = engine.ErrUnsupported
 )
 
-// A Refusal, as a pointer, is the error of a write that a Guard declined, or whose outcome it could not determine. errors.Is finds
+// A Refusal (as a pointer) is the error of a write that a Guard declined, or whose outcome it could not determine. errors.Is finds
 // its Reason and, where there is one, the store's own error behind it. Its fields include:
 //
 //	Reason         Reason
@@ -79,7 +79,7 @@ var (
 //	Cures          []Cure     the suggested fixes, in the order in which to try them
 type Refusal = engine.Refusal
 
-// A WaitError, as a pointer, is the error of a write whose context ended while it waited, and which changed nothing. It wraps
+// A WaitError (as a pointer) is the error of a write whose context ended while it waited, and which changed nothing. It wraps
 // the context's error. Its field PossibleFrom is when the write becomes possible, by the store's clock.
 type WaitError = engine.WaitError
 

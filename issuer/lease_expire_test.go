@@ -1,6 +1,7 @@
 package issuer_test
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -9,6 +10,14 @@ import (
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 )
+
+// slowSwaps loses every race for a lease. The watchers in one process see a lease expire at the same instant.
+type slowSwaps struct{ *localstack.Local }
+
+func (s slowSwaps) SwapLease(ctx context.Context, scope string, old guard.WriteID, next issuer.LeaseRecord, claim guard.Record) (issuer.LeaseRecord, error) {
+	time.Sleep(time.Second)
+	return s.Local.SwapLease(ctx, scope, old, next, claim)
+}
 
 // A waiting owner does the work that a crashed holder has left, even if another process ends the lease first.
 func TestAcquireAfterAnotherProcessEndsADeadLease(t *testing.T) {
@@ -26,7 +35,7 @@ func TestAcquireAfterAnotherProcessEndsADeadLease(t *testing.T) {
 		expired := make(chan error, 1)
 		go func() { expired <- issuer.ExpireLease(ctx, local, "dead") }()
 		time.Sleep(30 * time.Second)
-		lease, err := issuer.Acquire(ctx, local, "dead", issuer.LeaseOptions{Owner: "waiting"})
+		lease, err := issuer.Acquire(ctx, slowSwaps{local}, "dead", issuer.LeaseOptions{Owner: "waiting"})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -356,7 +356,8 @@ func testConvertLimits(t *testing.T, convert string) {
 		}
 		if convert == pythonConvert {
 			wantPythonTerms(t, result+f.Log(), "job.stamp")
-			if restartsAtColdStart {
+			wantPythonTerms(t, result, "docs/workers/waits.md")
+			if !strings.Contains(result, "a retry will succeed") {
 				wantPythonTerms(t, result, "wait=True")
 			}
 		}
