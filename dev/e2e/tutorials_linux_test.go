@@ -349,7 +349,7 @@ func TestLocalWorkerTesting(t *testing.T) {
 	t.Run("mock_aws", func(t *testing.T) {
 		t.Parallel()
 		serverstest.Require(t, "moto")
-		follow(t, function+deliver(serverPath(t, "moto"), "mock_aws"), slices.Clone(env), `error: .*no sequencer.*\noutput: FIRST\n.*\noutput: SECOND`)
+		follow(t, function+deliver(serverPath(t, "moto"), "mock_aws"), slices.Clone(env), `error: .*no sequencer.*\ncreated\noutput: FIRST\n.*\nreplaced\noutput: SECOND`)
 	})
 }
 
