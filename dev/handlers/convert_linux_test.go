@@ -357,7 +357,7 @@ func testConvertLimits(t *testing.T, convert string) {
 		if convert == pythonConvert {
 			wantPythonTerms(t, result+f.Log(), "job.stamp")
 			wantPythonTerms(t, result, "docs/workers/waits.md")
-			if !strings.Contains(result, "a retry will succeed") {
+			if restartsAtColdStart {
 				wantPythonTerms(t, result, "wait=True")
 			}
 		}
