@@ -189,7 +189,10 @@ func (w *workload) keeps() bool {
 func (w *workload) isMirror() bool { return w.mode == "synced" || w.mode == "changed" }
 
 func syncCommand(u upload) []string {
-	argv := slices.Concat([]string{u.cli, "sync", "-q", "--delete", "--token", u.token, "--sse", u.sse}, u.atOnce("--concurrency"))
+	argv := slices.Concat([]string{u.cli, "sync", "-q", "--delete", "--token", u.token}, u.atOnce("--concurrency"))
+	if u.sse != "" {
+		argv = append(argv, "--sse", u.sse)
+	}
 	if u.state != "" {
 		argv = append(argv, "--state", u.state)
 	}
