@@ -13,7 +13,7 @@ type Run struct {
 	Token engine.Token
 	// Sequence is the file that counts the writes under the token.
 	Sequence string
-	// Place is nil if the run was started by an older release, which does not say where its fence is.
+	// Place is nil if the program was given only the run's token and sequence file, as a container may be.
 	Place *RunPlace
 }
 

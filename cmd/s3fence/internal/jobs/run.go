@@ -120,12 +120,7 @@ func runJob(ctx context.Context, h *Host, args []string, f runFlags) error {
 	// Before taking the lease, so that a wrong name doesn't use up a number.
 	path, missing := supervise.LookPath(args[0])
 	own, err := newRunOwner(h)
-	switch {
-	case missing == nil || !s3text.IsURL(args[0]):
-	case h.settings.Given.Scope.FromFlag && slices.Contains(args[1:], "--"):
-		missing = sdkerr.Worded("a run has one URL, but "+args[0]+" is a second one; "+
-			"to own several prefixes, create a named scope, as in docs/troubleshooting.md#owns-only", missing)
-	default:
+	if missing != nil && s3text.IsURL(args[0]) {
 		missing = sdkerr.Worded("the URL follows the --, so it is taken for the command; "+
 			"put it first: s3fence run "+s3text.ShellWord(args[0])+" -- CMD ARG...", missing)
 	}

@@ -124,20 +124,18 @@ different kind of numbering, run "s3fence init --scope URL".`,
 // checkUntrimmedScope refuses a --scope that may mean either of two scopes. The flag is trimmed, but a key can end
 // in white space, and leaving the wrong scope can't be undone.
 func checkUntrimmedScope(ctx context.Context, op *Operator, recursive bool) error {
-	_, given := op.scopes.Choice.Spelling()
-	_, space, _ := strings.Cut(given.Typed, given.Value)
-	if space == "" || !scope.IsURL(given.Value) {
+	untrimmed := op.scopes.Choice.Untrimmed
+	if untrimmed == "" {
 		return nil
 	}
-	at, err := cli.ParseLocation(given.Value)
-	if err != nil || given.Value == "s3://"+at.Bucket { // a bucket's name has no white space
+	at, err := cli.ParseLocation(op.scopes.Choice.Scope)
+	if err != nil {
 		return err
 	}
 	g, err := op.stores.Site.At("").Guard(ctx, at.Bucket)
 	if err != nil {
 		return err
 	}
-	untrimmed := given.Value + space + "/"
 	meant := func(owned string) bool {
 		return owned == untrimmed || (recursive && strings.HasPrefix(owned, untrimmed))
 	}
@@ -147,7 +145,7 @@ func checkUntrimmedScope(ctx context.Context, op *Operator, recursive bool) erro
 		}
 		if slices.ContainsFunc(f.Owns, meant) {
 			return usage.Errorf("the scope %q is ambiguous, because s3fence trims white space, but the untrimmed URL has a scope: "+
-				"add a trailing slash, as in --scope %s, or remove the white space", given.Typed, s3text.ShellWord(untrimmed))
+				"add a trailing slash, as in --scope %s, or remove the white space", strings.TrimSuffix(untrimmed, "/"), s3text.ShellWord(untrimmed))
 		}
 	}
 	return nil

@@ -29,6 +29,9 @@ type Choice struct {
 	// Scope is the selected scope, or "". It is a URL only for the commands that look it up themselves. If the command
 	// has a token, the token's scope takes precedence.
 	Scope string
+	// Untrimmed is the prefix that Scope stands for if the white space that was trimmed from its end belongs to the
+	// key. It is "" if nothing was trimmed there.
+	Untrimmed string
 	// Found is the scope of the URL that was resolved, or nil.
 	Found  *owner.Scope
 	Source Source
@@ -179,8 +182,7 @@ func (c Choice) MayBeFile(name, url string) bool {
 	return !ofURL && url != c.in.Scope.Value
 }
 
-// Spelling returns how the token and the scope were given. It is only for the messages that quote the command line,
-// and the hints that rebuild it.
+// Spelling returns how the token and the scope were given. It is only for the hints that rebuild the command line.
 func (c Choice) Spelling() (token, scope Setting) {
-	return c.token, Setting{Value: c.Scope, FromFlag: c.pinned, Variable: c.in.Scope.Variable, Typed: c.in.Scope.Typed}
+	return c.token, Setting{Value: c.Scope, FromFlag: c.pinned, Variable: c.in.Scope.Variable}
 }

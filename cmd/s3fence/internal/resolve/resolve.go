@@ -56,9 +56,18 @@ func Given(in Input) Choice {
 	if in.argumentReplacesVariable() {
 		in.Scope.Value = ""
 	}
-	c := Choice{Scope: in.Scope.Value, Sequence: in.Sequence, in: in, pinned: in.Scope.FromFlag}
+	c := Choice{Scope: in.Scope.Value, Untrimmed: untrimmed(in.Scope), Sequence: in.Sequence, in: in, pinned: in.Scope.FromFlag}
 	c.setToken(in.Token)
 	return c
+}
+
+// untrimmed returns [Choice.Untrimmed]. Only a key can end in white space.
+func untrimmed(s Setting) string {
+	_, space, _ := strings.Cut(s.Typed, s.Value)
+	if space == "" || !scope.IsURL(s.Value) || !strings.Contains(strings.TrimPrefix(s.Value, "s3://"), "/") {
+		return ""
+	}
+	return s.Value + space + "/"
 }
 
 // Resolve completes the choice of [Given]. It calls find at most once, for a scope that was given as a URL. After an
@@ -101,6 +110,7 @@ func (c Choice) WithoutScope(url string) (Choice, error) {
 		return c, usage.Errorf("%s is not in scope %s: leave out the URL or --scope", url, c.in.Scope.Value)
 	}
 	c.Scope = ""
+	c.Untrimmed = ""
 	c.in.Scope.Value = ""
 	return c, nil
 }

@@ -191,3 +191,15 @@ func TestSelect(t *testing.T) {
 		}
 	}
 }
+
+func TestUntrimmed(t *testing.T) {
+	for typed, want := range map[string]string{
+		"s3://b/k ": "s3://b/k /", " s3://b/k\r": "s3://b/k\r/", "s3://b/ ": "s3://b/ /",
+		" s3://b/k": "", "s3://b/k": "", "s3://b ": "", "name ": "",
+	} {
+		in := Input{Scope: Setting{Value: strings.TrimSpace(typed), FromFlag: true, Typed: typed}}
+		if got := Given(in).Untrimmed; got != want {
+			t.Errorf("%q: got %q, want %q", typed, got, want)
+		}
+	}
+}
