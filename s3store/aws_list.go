@@ -17,6 +17,7 @@ import (
 	"github.com/aws/smithy-go/middleware"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/miniolist"
 )
@@ -61,7 +62,7 @@ func (s *awsAdapter) list(ctx context.Context, opts engine.ListOptions) iter.Seq
 					continue
 				}
 				err := s.checkContext(ctx, o, opts.Prefix)
-				if l.Key < last && !isDirectory(s.name) {
+				if l.Key < last && !rules.IsDirectoryBucket(s.name) {
 					err = s.outOfOrder(o, opts.Prefix, l.Key, last)
 				}
 				if err != nil {

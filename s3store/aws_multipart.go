@@ -17,6 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/internal/store/sdkcall"
@@ -260,7 +261,7 @@ func (s *awsAdapter) StreamPart(ctx context.Context, up engine.Upload, number in
 	hash := unsignedPayload
 	if known := engine.HashOf(r); known != nil {
 		hash = hex.EncodeToString(known)
-	} else if !isDirectory(s.name) && !s.opts.UniqueETags { // otherwise the ETag is not an MD5
+	} else if !rules.IsDirectoryBucket(s.name) && !s.opts.UniqueETags { // otherwise the ETag is not an MD5
 		body.sum = md5.New()
 	}
 	c := s.newCall(ctx)

@@ -17,7 +17,7 @@ import (
 // Directory buckets do not support time-limited requests. Their ETags are unique.
 func AWSProfile(bucket string) guard.ProfileSource {
 	return func(context.Context) (engine.Profile, error) {
-		directory := isDirectory(bucket)
+		directory := rules.IsDirectoryBucket(bucket)
 		p := engine.Profile{
 			Endpoint: rules.AWSEndpoint, Bucket: bucket, Pass: true,
 			UniqueETags: directory, TimeLimited: !directory, LimitedWrites: !directory, ConditionalDelete: true, WritesPassReaders: true,

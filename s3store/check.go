@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -51,7 +52,7 @@ func (b bucket) checkCondition(o op, key string, c engine.Condition) error {
 	if err := c.Check(); err != nil {
 		return b.reject(o, key, err)
 	}
-	if !c.Limit().IsZero() && (isDirectory(b.name) || strings.HasSuffix(b.name, ".mrap")) {
+	if !c.Limit().IsZero() && (rules.IsDirectoryBucket(b.name) || strings.HasSuffix(b.name, ".mrap")) {
 		return b.notSent(o, key, cannotSignLimit("directory buckets and multi-region access points use their own signature schemes"))
 	}
 	return b.checkETag(o, key, c.ETag())

@@ -7,20 +7,15 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
-// isDirectory reports whether name is that of a directory bucket (S3 Express One Zone), or of
-// an access point to one.
-func isDirectory(name string) bool {
-	return strings.HasSuffix(name, "--x-s3") || strings.HasSuffix(name, "--xa-s3")
-}
-
 // storageClass returns the storage class to send. A directory bucket has only its own class, and
 // would reject the STANDARD that the copy of an ordinary object asks for.
 func (b bucket) storageClass(h engine.Headers) string {
-	if isDirectory(b.name) {
+	if rules.IsDirectoryBucket(b.name) {
 		return s3text.UnlessStandard(h.StorageClass)
 	}
 	return h.StorageClass
@@ -35,7 +30,7 @@ type lister func(context.Context, engine.ListOptions) iter.Seq2[engine.Listed, e
 // only prefixes that end in a slash, and does not support StartAfter. So the whole enclosing
 // prefix is read and sorted first.
 func (b bucket) ordered(ctx context.Context, opts engine.ListOptions, list lister) iter.Seq2[engine.Listed, error] {
-	if !isDirectory(b.name) || opts.Versions {
+	if !rules.IsDirectoryBucket(b.name) || opts.Versions {
 		return list(ctx, opts)
 	}
 	return func(yield func(engine.Listed, error) bool) {

@@ -25,6 +25,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/storefault"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/address"
@@ -171,7 +172,7 @@ func (f *Forwarder) within(r *http.Request, key string, l Limit, form *payloadFo
 	if err != nil {
 		return nil, err
 	}
-	a := answer{limited: true, unsignedBody: unsignedBody(out, l), lookupFailed: tracker.lookupFailed, owner: f.opts.ExpectedBucketOwner}
+	a := answer{limited: true, lookupFailed: tracker.lookupFailed, owner: f.opts.ExpectedBucketOwner}
 	resp, err := sendSigned(limitClient{f.signatures.client(o.HTTPClient), o.Credentials, l, form}, out, o)
 	if err != nil {
 		return nil, f.fail(opChange, key, err, tracker.notSent(err), a, "")
@@ -214,7 +215,7 @@ func readBody(r *http.Request) ([]byte, error) {
 
 // toStore returns r as a request to the store.
 func (f *Forwarder) toStore(r *http.Request, o s3.Options) (*http.Request, error) {
-	if isDirectory(f.name) {
+	if rules.IsDirectoryBucket(f.name) {
 		return nil, fmt.Errorf("%w: requests to the directory bucket %s need a session, so they can't be forwarded; use a general purpose bucket",
 			guard.ErrUnsupported, f.name)
 	}

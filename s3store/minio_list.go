@@ -11,6 +11,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/miniolist"
 	"github.com/s3fence/s3fence/internal/store/s3text"
@@ -64,7 +65,7 @@ func (s *minioAdapter) list(ctx context.Context, opts engine.ListOptions) iter.S
 				if err == nil {
 					err = s.checkContext(ctx, o, opts.Prefix)
 				}
-				if err == nil && ((l.Key < last && !isDirectory(s.name)) || known) {
+				if err == nil && ((l.Key < last && !rules.IsDirectoryBucket(s.name)) || known) {
 					err = s.outOfOrder(o, opts.Prefix, l.Key, last)
 				}
 				if err != nil {
@@ -93,7 +94,7 @@ func (s *minioAdapter) list(ctx context.Context, opts engine.ListOptions) iter.S
 			case err != nil:
 				yield(engine.Listed{}, err)
 				return
-			case !cuttable, unconfirmed < listPage, isDirectory(s.name):
+			case !cuttable, unconfirmed < listPage, rules.IsDirectoryBucket(s.name):
 				return
 			}
 			opts.StartAfter = before

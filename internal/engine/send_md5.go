@@ -56,8 +56,7 @@ func (g *Guard) hasRandomETags() bool {
 // isDirectoryBucket reports whether AWS gives the store's objects random ETags that look like MD5s. Only its
 // profile says so, and a bucket that is just read has none.
 func isDirectoryBucket(s Store) bool {
-	bucket := strings.TrimSuffix(s.URL(""), "/")
-	return strings.HasSuffix(bucket, "--x-s3") || strings.HasSuffix(bucket, "--xa-s3")
+	return rules.IsDirectoryBucket(strings.TrimSuffix(s.URL(""), "/"))
 }
 
 // learnMD5 sets KnownMD5 to the MD5 of the write's body.

@@ -3,12 +3,12 @@ package owner
 import (
 	"context"
 	"net/http"
-	"strings"
 	"sync"
 
 	"github.com/s3fence/s3fence/gateway"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/bounded"
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
@@ -32,7 +32,7 @@ func (a *Assembly) AddBucket(ctx context.Context, name string, readOnly bool) er
 	if _, ok := a.Options.Buckets[name]; ok {
 		return nil
 	}
-	if strings.HasSuffix(name, "--x-s3") || strings.HasSuffix(name, "--xa-s3") {
+	if rules.IsDirectoryBucket(name) {
 		return usage.Errorf("the gateway can't serve the directory bucket %s: use a general purpose bucket", name)
 	}
 	b, err := a.Open(ctx, name)

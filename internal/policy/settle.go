@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/internal/base/dynamo"
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
@@ -54,7 +55,7 @@ func (c *Config) settle(roles []Role) error {
 		case i == 1 && b == c.Bucket, i == 2 && b == "":
 		case len(b) > 63, !bucketName.MatchString(b):
 			bad("bucket %q is not a valid bucket name", b)
-		case strings.HasSuffix(b, "--x-s3"), strings.HasSuffix(b, "--xa-s3"):
+		case rules.IsDirectoryBucket(b):
 			bad("bucket %q is a directory bucket: it uses session-based access, and no policy can require conditional writes", b)
 		}
 	}
