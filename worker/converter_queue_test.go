@@ -58,7 +58,7 @@ func numberIn(t *testing.T, page, pattern string) int {
 
 // withConverterQueue runs a subtest on a fake clock, with the settings that the guide recommends.
 func withConverterQueue(t *testing.T, name string, test func(*converterQueue)) {
-	const page = "docs/workers.md"
+	const page = "docs/reference/events.md"
 	t.Run(name, func(t *testing.T) {
 		t.Parallel()
 		synctest.Test(t, func(t *testing.T) {

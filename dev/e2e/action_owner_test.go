@@ -26,7 +26,7 @@ func TestExamplesUseTheLowestNumber(t *testing.T) {
 	}
 	r := newRunner(t)
 	r.build(7)
-	r.shell(0, pipelineRecipe(t, "Guarding a deploy"))
+	r.shell(0, pipelineRecipe(t, "Guarding a deploy"), "BUILD=1")
 	r.deploys(true, 1, workflowRun{run: 1})
 }
 

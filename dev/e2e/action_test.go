@@ -155,7 +155,7 @@ func TestGitHubRecipe(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	r := newRunner(t)
-	r.shell(0, submatch(t, "(?m)^(s3fence policy .*)", readDocs(t, "docs/pipelines.md"))+" | grep 'arn:aws:s3:::www/'")
+	r.shell(0, submatch(t, "(?m)^ *(s3fence policy .*)", readDocs(t, "docs/pipelines.md"))+" | grep 'arn:aws:s3:::www/'")
 	r.deploys(true, 100, workflowRun{run: 100})
 	if log := r.deploys(false, 41, workflowRun{run: 41, attempt: 2}); !strings.Contains(log, "https://github.example/team/site/actions/runs/9100") {
 		t.Errorf("the log does not name the newer run:\n%s", log)

@@ -102,6 +102,7 @@ func TestGitLabRecipe(t *testing.T) {
 		r.build(pipeline)
 		r.shell(want, script, fmt.Sprint("CI_PIPELINE_IID=", pipeline), fmt.Sprint("CI_JOB_ID=", id), fmt.Sprint("CI_JOB_URL=https://gitlab.example/jobs/", id))
 	}
+	r.shell(0, pipelineRecipe(t, "Prepare the bucket"))
 	deploy(0, 41)
 	deploy(0, 100)
 	deploy(0, 100) // a retry

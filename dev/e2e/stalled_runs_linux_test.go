@@ -221,12 +221,12 @@ func waysToWrite(t *testing.T) map[string]wayToWrite {
 		"a Kubernetes Lease":      {script: recipe(t, "## A Kubernetes Lease", "sh"), key: report},
 		"a deploy": {
 			script: "mkdir dist; work >dist/index.html\n" +
-				strings.NewReplacer("--number 1", "--number $BUILD", "s3://www/", "s3://bucket/www/").Replace(line("docs/pipelines.md", "s3fence sync")),
+				strings.NewReplacer("s3://www/", "s3://bucket/www/").Replace(line("docs/pipelines.md", "s3fence sync")),
 			key: "www/index.html", page: "docs/pipelines.md", losesUpdates: "the second deploy removes the first one's entry",
 		},
 		"a deploy that reads the deployed files": {
 			script: "ln -s job deploy.sh\n" +
-				strings.NewReplacer("--number 1", "--number $BUILD", "s3://www/", reports).Replace(line("docs/pipelines.md", "s3fence run")),
+				strings.NewReplacer("s3://www/", reports).Replace(line("docs/pipelines.md", "s3fence run")),
 			key: report,
 		},
 

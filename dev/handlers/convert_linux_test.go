@@ -100,12 +100,15 @@ func (a *account) writesOf(key string) (n int) {
 	return n
 }
 
+// lastArgumentOfAWS replaces aws iam create-policy with a function that prints the policy's document.
+const lastArgumentOfAWS = `aws() { for last; do :; done; printf %s "$last"; }` + "\n"
+
 // wantAllowed checks that the guide's role for "convert" allows every request that functions have sent.
 func (a *account) wantAllowed() {
 	a.t.Helper()
 	a.wantAllowedBy("convert",
-		a.shell(example(a.t, guidePage, "--role writer --scope convert")),
-		strings.ReplaceAll(example(a.t, guidePage, `"s3:GetObject"`), ":::bucket", ":::"+a.bucket))
+		a.shell(lastArgumentOfAWS+example(a.t, guidePage, "--role writer --scope convert")+`echo "$policy"`),
+		strings.ReplaceAll(example(a.t, "docs/reference/events.md", `"s3:GetObject"`), ":::bucket", ":::"+a.bucket))
 }
 
 // wantAllowedBy is wantAllowed for a role with these policies.
