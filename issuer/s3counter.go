@@ -193,19 +193,17 @@ func (s *S3) checkNotBehind(st counterState, claim guard.Record) error {
 	if claim.Issuer.String() == st.Issuer && st.Number < claim.Number {
 		refusal := Behind(s.source(), st.Number, claim)
 		if !engine.IsLeft(&claim) {
-			refusal.Cures = []guard.Cure{s.healAndRaise(claim.Scope)}
+			refusal.Cures = s.healAndRaise(claim.Scope)
 		}
 		return refusal
 	}
 	return nil
 }
 
-// healAndRaise returns the fix for a counter that was read at an earlier number, as one that is
+// healAndRaise returns the fixes for a counter that was read at an earlier number, as one that is
 // split over MinIO's drives can be. Such a counter can't be raised until it is healed.
-func (s *S3) healAndRaise(scope string) guard.Cure {
-	cure := reconcileCure(scope)
-	cure.Advice = storefault.Split(s.store.URL(s.key(scope)))
-	return cure
+func (s *S3) healAndRaise(scope string) []guard.Cure {
+	return []guard.Cure{{Kind: storefault.Split, URL: s.store.URL(s.key(scope))}, reconcileCure(scope)}
 }
 
 func (s *s3Scope) wait(w ...*waiter) {

@@ -29,18 +29,17 @@ import (
 // An awsCall tracks one request through the AWS SDK's middleware.
 type awsCall struct {
 	requestTracker
-	limit        engine.Limit
-	form         *payloadForm  // set if there is a limit
-	client       s3.HTTPClient // replaces the caller's HTTP client, if set
-	signatures   *signatureWatch
-	owner        string // the expected bucket owner
-	handed       bool
-	home         string       // the client's region
-	ended        func() error // whether the caller's context is done
-	credentials  aws.CredentialsProvider
-	sent         http.Header    // the request's headers, as the SDK signed them
-	response     *http.Response // nil if none has arrived
-	unsignedBody bool           // see answer.unsignedBody
+	limit       engine.Limit
+	form        *payloadForm  // set if there is a limit
+	client      s3.HTTPClient // replaces the caller's HTTP client, if set
+	signatures  *signatureWatch
+	owner       string // the expected bucket owner
+	handed      bool
+	home        string       // the client's region
+	ended       func() error // whether the caller's context is done
+	credentials aws.CredentialsProvider
+	sent        http.Header    // the request's headers, as the SDK signed them
+	response    *http.Response // nil if none has arrived
 }
 
 func (s *awsAdapter) newCall(ctx context.Context) *awsCall {
@@ -91,7 +90,6 @@ func (c *awsCall) options(o *s3.Options) {
 				c.handed = true
 				if r, ok := in.Request.(*smithyhttp.Request); ok {
 					c.sent = r.Header
-					c.unsignedBody = unsignedBody(r.Request, c.limit)
 				}
 				out, metadata, err := next.HandleDeserialize(c.watch(ctx), in)
 				if r, ok := out.RawResponse.(*smithyhttp.Response); ok {
@@ -126,7 +124,7 @@ func (s *awsAdapter) fail(o op, key string, err error, c *awsCall, features stri
 
 // readAnswer returns what is known about the response to a request that has failed with err.
 func (s *awsAdapter) readAnswer(o op, err error, c *awsCall) answer {
-	a := answer{limited: !c.limit.IsZero(), lookupFailed: c.lookupFailed, sent: signedAt(c.sent), unsignedBody: c.unsignedBody, owner: s.opts.ExpectedBucketOwner}
+	a := answer{limited: !c.limit.IsZero(), lookupFailed: c.lookupFailed, sent: signedAt(c.sent), owner: s.opts.ExpectedBucketOwner}
 	a.signedAgain = a.limited && storefault.SignedAgain(c.response)
 	_, a.signedRegion, _ = parseAuthorization(c.sent.Get("Authorization"))
 	resp, ok := errors.AsType[*smithyhttp.ResponseError](err)

@@ -204,23 +204,6 @@ func TestLimitClientKeepsItsQueryOutOfErrors(t *testing.T) {
 	}
 }
 
-func TestUnsignedBody(t *testing.T) {
-	for _, c := range []struct {
-		scheme, hash string
-		limit        engine.Limit
-		want         bool
-	}{
-		{"https", "abc", engine.Limit{}, false},
-		{"https", "abc", someLimit, true},
-		{"http", "abc", someLimit, false},
-		{"http", unsignedPayload, engine.Limit{}, true},
-	} {
-		if got := unsignedBody(&http.Request{URL: &url.URL{Scheme: c.scheme}, Header: http.Header{payloadHeader: {c.hash}}}, c.limit); got != c.want {
-			t.Errorf("%+v: %t", c, got)
-		}
-	}
-}
-
 // A caller's middleware may write to the map of headers directly.
 func TestHeadersAreSignedInAnyCase(t *testing.T) {
 	if !mustBeSigned("if-match") || !mustBeSigned("x-amz-meta-a") || mustBeSigned("user-agent") {

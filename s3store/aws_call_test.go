@@ -137,7 +137,7 @@ func TestDeniedWriteAsksAboutItsQuery(t *testing.T) {
 		opts := &s3store.Options{RequestPayer: true}
 		err := putWithin(t.Context(), sdk.open(client{url: secureURL, transport: store, opts: opts}, t))
 		contains(t, err, "which time-limited requests use")
-		if cures(t, err, "UNSIGNED-PAYLOAD"); store.methods() != "PUT HEAD HEAD" || store.requests[1].Header.Get("x-amz-request-payer") == "" {
+		if cures(t, err, "REST-QUERY-STRING"); store.methods() != "PUT HEAD HEAD" || store.requests[1].Header.Get("x-amz-request-payer") == "" {
 			t.Errorf("%s: %v", sdk.name, store.requests)
 		}
 	}

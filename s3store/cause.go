@@ -23,10 +23,8 @@ type Cause struct {
 	Code string
 	// What describes what happened.
 	What string
-	// Cures are suggested fixes to the client's configuration.
+	// Cures are the suggested fixes. The method String of each describes it.
 	Cures []guard.Cure
-	// Advice is what a person can check or change outside the program, one step per entry.
-	Advice []string
 }
 
 // Error says what happened.
@@ -57,8 +55,6 @@ type answer struct {
 	// request was allowed with its signature in a header but denied with it in the
 	// query.
 	queryRefused bool
-	// unsignedBody reports whether the request's signature left out its body.
-	unsignedBody bool
 	// signedAgain reports, for a time-limited request, whether the client's transport added a signature of its own.
 	signedAgain bool
 	// wantsTLS reports whether the response seems to come from a TLS port that received plain HTTP.
@@ -80,7 +76,7 @@ type answer struct {
 // maxSkew is how far clocks may differ for S3 to accept a request.
 const maxSkew = 15 * time.Minute
 
-// A known is a row in the table that explains a store's error codes. In its texts,
+// A known is a row in the table that explains a store's error codes. In what,
 // placeholders such as {region} stand for values from the response: see bucket.fill.
 type known struct {
 	// codes are the error codes that the row matches. A code that ends with a dot is a prefix.
@@ -88,11 +84,34 @@ type known struct {
 	// when must hold too, unless nil.
 	when func(answer) bool
 	// is holds a sentinel error of package guard, which decides whether the request is retried.
-	is     error
-	what   string
-	cure   engine.CureKind
-	advice []string
+	is    error
+	what  string
+	cures []engine.CureKind
 }
+
+// The fixes for a store's own errors. Package advice has their words.
+const (
+	cureCreateBucket    engine.CureKind = "create-bucket"
+	cureUseTLS          engine.CureKind = "use-tls"
+	cureCheckKeys       engine.CureKind = "check-keys"
+	cureSetClock        engine.CureKind = "set-clock"
+	cureRaiseProxyLimit engine.CureKind = "raise-proxy-limit"
+	cureRaiseQuota      engine.CureKind = "raise-quota"
+	cureFreeSpace       engine.CureKind = "raise-quota/free-space"
+	cureValidKey        engine.CureKind = "valid-key"
+	cureRestoreObject   engine.CureKind = "restore-object"
+	cureCheckKMSKey     engine.CureKind = "check-kms-key"
+	cureAllow           engine.CureKind = "allow"
+	cureAllowOnKey      engine.CureKind = "allow/kms"
+	cureAllowQuery      engine.CureKind = "allow/query"
+	cureAllowListing    engine.CureKind = "allow/listing"
+	cureEndRetention    engine.CureKind = "end-retention"
+	cureSupport         engine.CureKind = "support"
+	cureSignUp          engine.CureKind = "sign-up"
+	cureAvoidSSEC       engine.CureKind = "avoid-sse-c"
+	cureCheckHost       engine.CureKind = "check-endpoint/host"
+	cureCheckTLS        engine.CureKind = "check-endpoint/tls"
+)
 
 // accessDenied are the codes for a denial that may have any cause.
 var accessDenied = []string{"AccessDenied", "Forbidden", "AllAccessDisabled"}
@@ -105,7 +124,7 @@ const tooLarge = "RequestEntityTooLarge"
 var causes = []known{
 	{
 		codes: []string{"NoSuchBucket"}, is: engine.ErrNoBucket,
-		what: "s3://{bucket} does not exist", advice: []string{"check its name and the endpoint, or create the bucket first"},
+		what: "s3://{bucket} does not exist", cures: []engine.CureKind{cureCreateBucket},
 	},
 	{
 		codes: []string{
@@ -114,13 +133,13 @@ var causes = []known{
 			"301 Moved Permanently", "400 Bad Request",
 		},
 		when: answer.elsewhere, is: engine.ErrRejected,
-		what: "the bucket is in region {region}{signed}",
-		cure: engine.CureBucketRegion,
+		what:  "the bucket is in region {region}{signed}",
+		cures: []engine.CureKind{engine.CureBucketRegion},
 	},
 	{
 		codes: []string{"BadRequest"}, when: func(a answer) bool { return a.wantsTLS }, is: engine.ErrRejected,
-		what:   "the response to plain HTTP is not an S3 response; the port may expect TLS",
-		advice: []string{"start the endpoint with https://, or check its port"},
+		what:  "the response to plain HTTP is not an S3 response; the port may expect TLS",
+		cures: []engine.CureKind{cureUseTLS},
 	},
 	{
 		codes: []string{"ExpiredToken", "ExpiredTokenException", "TokenRefreshRequired"},
@@ -128,17 +147,17 @@ var causes = []known{
 		// with the provider's current credentials: renewing them while parts are in
 		// flight must not fail an upload.
 		is:   engine.ErrNotSent,
-		what: "the session for the credentials{source} has expired", advice: []string{"{renew}"},
+		what: "the session for the credentials{source} has expired", cures: []engine.CureKind{cureRenew},
 	},
 	{
 		codes: []string{"InvalidToken", "InvalidSecurity"}, is: engine.ErrDenied, // S3 sends it with 400
-		what:   "the store does not accept the session token of the credentials{source}",
-		advice: []string{"{renew}", "a session token belongs to one access key and one store: set all values from one session, or none"},
+		what:  "the store does not accept the session token of the credentials{source}",
+		cures: []engine.CureKind{cureRenew, cureOneSession},
 	},
 	{
 		codes: []string{"InvalidAccessKeyId"}, is: engine.ErrDenied,
-		what:   "the store does not know the access key{source}",
-		advice: []string{"{check}", "each store has its own keys: check the endpoint and the profile"},
+		what:  "the store does not know the access key{source}",
+		cures: []engine.CureKind{cureCheckKeys},
 	},
 	{
 		codes: []string{"RequestTimeTooSkewed", "SignatureDoesNotMatch"}, when: func(a answer) bool { return a.signedAgain }, is: engine.ErrDenied,
@@ -152,120 +171,101 @@ var causes = []known{
 		codes: []string{"SignatureDoesNotMatch"}, when: func(a answer) bool { return a.limited }, is: engine.ErrDenied,
 		what: "the signature of a time-limited request, which is in its query, does not match: " +
 			"the secret key does not belong to the access key{source}, or the request was changed in transit",
-		advice: []string{
-			"{check}",
-			"a proxy must leave Host, path, query and the headers x-amz-* and If-* as they are",
-		},
+		cures: []engine.CureKind{cureCheckKeys},
 	},
 	{
 		codes: []string{"SignatureDoesNotMatch"}, is: engine.ErrDenied,
-		what: "the signature does not match: the secret key does not belong to the access key{source}, or the request was changed in transit",
-		advice: []string{
-			"{check}",
-			"a proxy must leave Host, path, query and the headers x-amz-* and If-* as they are",
-		},
+		what:  "the signature does not match: the secret key does not belong to the access key{source}, or the request was changed in transit",
+		cures: []engine.CureKind{cureCheckKeys},
 	},
 	{
 		codes: []string{"RequestTimeTooSkewed", "RequestInTheFuture", "RequestExpired", "ExpiredRequest"},
 		// The request was rejected before it was processed. The AWS SDK learns the clock
 		// offset from the response, so the next request may succeed.
-		is:   engine.ErrNotSent,
-		what: "the clock of this machine is wrong{skew}",
-		advice: []string{
-			"set the clock, and keep it in sync with NTP: timedatectl set-ntp true",
-			"if this clock is right, check the clocks of the store and of any proxy",
-		},
+		is:    engine.ErrNotSent,
+		what:  "the clock of this machine is wrong{skew}",
+		cures: []engine.CureKind{cureSetClock},
 	},
 	{
 		codes: []string{tooLarge}, is: engine.ErrRejected,
-		what:   "a proxy limits the size of requests, as nginx does to 1 MB unless client_max_body_size is set",
-		advice: []string{"raise the proxy's limit, or remove it: client_max_body_size 0"},
+		what:  "a proxy limits the size of requests, as nginx does to 1 MB unless client_max_body_size is set",
+		cures: []engine.CureKind{cureRaiseProxyLimit},
 	},
 	{
 		codes: sdkerr.QuotaCodes, is: engine.ErrRejected, // Ceph sends its code with 403
-		what: "s3://{bucket} is at its quota: raise the quota, or delete objects without s3fence",
-		advice: []string{
-			"even a job that only deletes must write its lease and its fence, so raise the quota until that job has run",
-			"to free space instead, stop the jobs and delete objects with another S3 client, except those under " + engine.OwnPrefix +
-				" or in a shared scope (the quota may take minutes to update)",
-		},
+		what:  "s3://{bucket} is at its quota: raise the quota, or delete objects without s3fence",
+		cures: []engine.CureKind{cureRaiseQuota, cureFreeSpace},
 	},
 	{
 		codes: []string{"XMinioInvalidObjectName", "XMinioInvalidResourceName"}, is: engine.ErrRejected,
-		what:   "MinIO does not accept keys such as a//b or a/../b",
-		advice: []string{"choose a key without two slashes in a row, and with no part that is . or .. or longer than 255 bytes"},
+		what:  "MinIO does not accept keys such as a//b or a/../b",
+		cures: []engine.CureKind{cureValidKey},
 	},
 	{
 		codes: []string{"InvalidObjectState"}, is: engine.ErrRejected,
-		what:   "the object is archived, so its bytes can't be read until it is restored",
-		advice: []string{"restore s3://{bucket}/{key} (RestoreObject), wait until that is done, and run this again"},
+		what:  "the object is archived, so its bytes can't be read until it is restored",
+		cures: []engine.CureKind{cureRestoreObject},
 	},
 	{
 		codes: []string{"KMS."}, when: func(a answer) bool { return !strings.Contains(a.code, "Throttl") }, is: engine.ErrRejected,
-		what: "the encryption key{kms} can't be used: {message}",
-		advice: []string{
-			"check the state of the key {kmsid} (kms:DescribeKey)",
-			"encrypt with a key that can be used, or change the bucket's default encryption",
-		},
+		what:  "the encryption key{kms} can't be used: {message}",
+		cures: []engine.CureKind{cureCheckKMSKey},
 	},
 	{
 		codes: accessDenied, when: func(a answer) bool { return strings.HasPrefix(a.action(), "kms:") && a.explicit() != "" }, is: engine.ErrDenied,
-		what:   "{action} is not allowed on the encryption key{kms} (explicit deny by {deny})",
-		advice: []string{engine.Cure{Kind: engine.CureExplicitDeny}.String()},
+		what:  "{action} is not allowed on the encryption key{kms} (explicit deny by {deny})",
+		cures: []engine.CureKind{engine.CureExplicitDeny},
 	},
 	{
 		codes: accessDenied, when: func(a answer) bool { return strings.HasPrefix(a.action(), "kms:") }, is: engine.ErrDenied,
-		what:   "{action} is not allowed on the encryption key{kms}{policy}",
-		advice: []string{"allow {action} on that key, both in the key's own policy and in the writer's identity policy"},
+		what:  "{action} is not allowed on the encryption key{kms}{policy}",
+		cures: []engine.CureKind{cureAllowOnKey},
 	},
 	{
 		codes: accessDenied, when: func(a answer) bool { return a.queryRefused }, is: engine.ErrDenied,
 		what: "a policy refuses signatures in the query, which time-limited requests use (s3:authType REST-QUERY-STRING, s3:signatureAge), " +
 			"or a proxy changes or drops the query{policy}",
-		advice: []string{
-			"let the policy allow REST-QUERY-STRING for these writes, and an s3:signatureAge as long as the time limit",
-			"a proxy must leave the query as it is",
-		},
+		cures: []engine.CureKind{cureAllowQuery},
 	},
 	{
 		codes: accessDenied, when: func(a answer) bool { return strings.Contains(strings.ToLower(a.message), "object lock") }, is: engine.ErrDenied,
-		what:   "Object Lock protects this version",
-		advice: []string{"wait until its retention ends, or remove its legal hold"},
+		what:  "Object Lock protects this version",
+		cures: []engine.CureKind{cureEndRetention},
 	},
 	{
 		codes: []string{"AccessDenied", "Forbidden"}, when: func(a answer) bool { return a.explicit() != "" }, is: engine.ErrDenied,
-		what:   "{action} is denied explicitly by {deny}",
-		advice: []string{engine.Cure{Kind: engine.CureExplicitDeny}.String()},
+		what:  "{action} is denied explicitly by {deny}",
+		cures: []engine.CureKind{engine.CureExplicitDeny},
 	},
 	{
 		codes: []string{"AccessDenied", "Forbidden"}, when: func(a answer) bool { return a.action() == "s3:ListBucket" }, is: engine.ErrDenied,
-		what:   "s3:ListBucket is not allowed{policy}, and without it S3 returns 403 for a key that does not exist",
-		advice: []string{"allow s3:ListBucket on the bucket"},
+		what:  "s3:ListBucket is not allowed{policy}, and without it S3 returns 403 for a key that does not exist",
+		cures: []engine.CureKind{cureAllowListing},
 	},
 	{
 		codes: []string{"AccessDenied", "Forbidden"}, when: func(a answer) bool { return a.action() != "" }, is: engine.ErrDenied,
-		what:   "{action} is not allowed{policy}",
-		advice: []string{"allow {action}"},
+		what:  "{action} is not allowed{policy}",
+		cures: []engine.CureKind{cureAllow},
 	},
 	{
 		codes: []string{"AllAccessDisabled"}, is: engine.ErrDenied,
-		what: "the store has disabled all access to this bucket or object", advice: []string{"contact the provider's support"},
+		what: "the store has disabled all access to this bucket or object", cures: []engine.CureKind{cureSupport},
 	},
 	{
 		codes: []string{"AccountProblem"}, is: engine.ErrDenied,
-		what: "there is a problem with the account, such as billing", advice: []string{"contact the provider's support"},
+		what: "there is a problem with the account, such as billing", cures: []engine.CureKind{cureSupport},
 	},
 	{
 		codes: []string{"NotSignedUp", "NotEntitled", "OptInRequired"}, is: engine.ErrDenied,
-		what:   "the account has not signed up for the store",
-		advice: []string{"sign up, or check which account the credentials belong to: aws sts get-caller-identity"},
+		what:  "the account has not signed up for the store",
+		cures: []engine.CureKind{cureSignUp},
 	},
 	{
-		codes:  []string{"InvalidRequest"},
-		when:   func(a answer) bool { return strings.Contains(strings.ToLower(a.message), "server side encryption") },
-		is:     engine.ErrRejected,
-		what:   "the object is encrypted with a key that only its writer has (SSE-C)",
-		advice: []string{"write to another key in the bucket: an object under SSE-C can be neither read nor replaced without that key"},
+		codes: []string{"InvalidRequest"},
+		when:  func(a answer) bool { return strings.Contains(strings.ToLower(a.message), "server side encryption") },
+		is:    engine.ErrRejected,
+		what:  "the object is encrypted with a key that only its writer has (SSE-C)",
+		cures: []engine.CureKind{cureAvoidSSEC},
 	},
 }
 
@@ -297,12 +297,20 @@ func (b bucket) cause(key string, a answer) *Cause {
 	if k == nil {
 		return nil
 	}
-	c := &Cause{Code: a.code, What: b.fill(k.what, key, a)}
-	if k.cure != "" {
-		c.Cures = []engine.Cure{{Kind: k.cure, Region: a.region}}
-	}
-	for _, step := range k.advice {
-		c.Advice = append(c.Advice, b.fill(step, key, a))
+	return b.explain(*k, key, a)
+}
+
+// explain fills a row of causes with the facts of the response a.
+func (b bucket) explain(k known, key string, a answer) *Cause {
+	c := &Cause{Code: a.code, What: b.fill(k.what, a)}
+	for _, kind := range k.cures {
+		if kind == cureRenew {
+			kind = renewal(a.source)
+		}
+		c.Cures = append(c.Cures, engine.Cure{
+			Kind: kind, URL: "s3://" + b.name + "/" + cmp.Or(key, "KEY"), Region: a.region,
+			KMSKey: kmsKey.FindString(a.message), Action: a.action(), Source: sourceName(a.source),
+		})
 	}
 	return c
 }
@@ -329,14 +337,10 @@ func (c *Cause) conditions(o op, a answer) {
 	if (o == opPut || o == opCreate) && !a.queryRefused {
 		c.Cures = append(c.Cures, engine.Cure{Kind: engine.CureWriteHeaders})
 	}
-	if a.unsignedBody && a.silent() == "" { // such a policy would be an explicit deny
-		c.Advice = append(c.Advice, "over TLS, s3fence signs its writes with UNSIGNED-PAYLOAD: "+
-			"if a policy denies that (s3:x-amz-content-sha256), exempt this role from it")
-	}
 }
 
 // fill replaces the placeholders in text with values from the response.
-func (b bucket) fill(text, key string, a answer) string {
+func (b bucket) fill(text string, a answer) string {
 	with := func(format, s string) string {
 		if s == "" {
 			return ""
@@ -353,9 +357,9 @@ func (b bucket) fill(text, key string, a answer) string {
 	}
 	return strings.NewReplacer(
 		"{region}", a.region, "{signed}", with(", and the request was signed for %s", a.signedRegion),
-		"{source}", with(" (%s)", sourceName(a.source)), "{renew}", renew(a.source), "{check}", check(a.source),
-		"{skew}", with(" by %s", a.skew()), "{bucket}", b.name, "{key}", cmp.Or(key, "KEY"),
-		"{kms}", with(" %s", kms), "{kmsid}", cmp.Or(kms, "KEY"), "{action}", cmp.Or(a.action(), "the request"),
+		"{source}", with(" (%s)", sourceName(a.source)),
+		"{skew}", with(" by %s", a.skew()), "{bucket}", b.name,
+		"{kms}", with(" %s", kms), "{action}", cmp.Or(a.action(), "the request"),
 		"{policy}", with(" (%s)", policy), "{deny}", deny, "{message}", cmp.Or(a.message, a.code),
 	).Replace(text)
 }

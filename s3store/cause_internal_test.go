@@ -37,7 +37,7 @@ func TestWhichCauseApplies(t *testing.T) {
 		{answer{status: 403, code: "AccessDenied", region: "there"}, ""},
 	} {
 		got := newBucket("b", nil).cause("k", c.a)
-		if (got == nil) != (c.says == "") || got != nil && (!strings.Contains(got.What, c.says) || (got.Cures == nil) != (c.a.region == "")) {
+		if (got == nil) != (c.says == "") || got != nil && (!strings.Contains(got.What, c.says) || (got.Cures[0].Kind == engine.CureBucketRegion) != (c.a.region != "")) {
 			t.Errorf("%+v: %#v, want %q", c.a, got, c.says)
 		}
 	}
@@ -162,18 +162,16 @@ func documented(k known) string {
 		}
 	}
 	var cures []string
-	if k.cure != "" {
-		cures = append(cures, engine.Cure{Kind: k.cure, Region: a.region}.String())
-	}
-	for _, c := range k.advice {
-		cures = append(cures, b.fill(c, "KEY", a))
+	c := b.explain(k, "KEY", a)
+	for _, cure := range c.Cures {
+		cures = append(cures, cure.String())
 	}
 	again := "no"
 	if errors.Is(k.is, engine.ErrNotSent) {
 		again = "yes"
 	}
 	word, _ := engine.Explain(k.is)
-	return "| " + strings.Join([]string{strings.Join(codes, ", "), b.fill(k.what, "KEY", a), strings.Join(cures, "; "), again, "`" + word + "`"}, " | ") + " |"
+	return "| " + strings.Join([]string{strings.Join(codes, ", "), c.What, strings.Join(cures, "; "), again, "`" + word + "`"}, " | ") + " |"
 }
 
 // TestDocumentedCauses: the table that the manual links to matches the code.
@@ -205,8 +203,8 @@ func TestNoAllowIsAdvisedAfterAnExplicitDeny(t *testing.T) {
 		"s3:PutObject with an explicit deny",
 	} {
 		c := bucket{}.cause("k", answer{status: 403, code: "AccessDenied", message: "not authorized to perform: " + message})
-		if len(c.Advice) != 1 || !strings.Contains(c.Advice[0], "overrides every allow") {
-			t.Errorf("%s: %q", message, c.Advice)
+		if len(c.Cures) != 1 || c.Cures[0].Kind != engine.CureExplicitDeny {
+			t.Errorf("%s: %q", message, c.Cures)
 		}
 	}
 }

@@ -109,7 +109,7 @@ func TestCauses(t *testing.T) {
 		{403, "NotSignedUp", "x", engine.ErrDenied, "not signed up", "get-caller-identity"},
 		{403, "AccessDenied", noDecrypt, engine.ErrDenied, "kms:Decrypt is not allowed on the encryption key arn:aws:kms:eu-west-1:123456789012:key/0000-11", "allow kms:Decrypt"},
 		{400, "KMS.DisabledException", "arn:aws:kms:eu-west-1:123456789012:key/0000-11 is disabled.", engine.ErrRejected, "the encryption key arn:aws:kms:eu-west-1:123456789012:key/0000-11 can't be used: arn", "the key arn:aws:kms:eu-west-1:123456789012:key/0000-11"},
-		{400, "KMS.NotFoundException", "Invalid keyId x", engine.ErrRejected, "can't be used: Invalid keyId x", "encrypt with a key"},
+		{400, "KMS.NotFoundException", "Invalid keyId x", engine.ErrRejected, "can't be used: Invalid keyId x", "encrypt with another key"},
 		{400, "KMS.KMSInvalidStateException", "x is pending deletion.", engine.ErrRejected, "pending deletion", "DescribeKey"},
 		{403, "AccessDenied", notGot, engine.ErrDenied, "denied explicitly by a service control policy", "explicit deny"},
 		{403, "AccessDenied", strings.Replace(notGot, "a service control policy", "a permissions boundary", 1), engine.ErrDenied, "by a permissions boundary", "explicit deny"},
@@ -140,7 +140,7 @@ func TestSourceOfTheKey(t *testing.T) {
 	r := serve(t, func(w http.ResponseWriter, req *http.Request) { xmlError(w, req, 403, "ExpiredToken", "x") })
 	for source, cure := range map[string]string{
 		"EnvConfigCredentials":               "AWS_SESSION_TOKEN in the environment",
-		"SharedConfigCredentials: /h/config": "renew the profile in /h/config",
+		"SharedConfigCredentials: /h/config": "renew the credentials, which come from a profile in /h/config",
 		"SSOProvider":                        "aws sso login",
 		"AssumeRoleProvider":                 "the role is assumed with",
 		"EC2RoleProvider":                    "metadata service",

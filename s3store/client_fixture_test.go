@@ -131,7 +131,7 @@ func cures(t *testing.T, err error, want string) {
 		}
 		return
 	}
-	helps := slices.Clone(c.Advice)
+	var helps []string
 	for _, cure := range c.Cures {
 		helps = append(helps, cure.String())
 	}

@@ -23,24 +23,37 @@ import (
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
+// The fixes for credentials. Package advice has their words.
+const (
+	cureRenew            engine.CureKind = "renew"
+	cureRenewEnvironment engine.CureKind = "renew/environment"
+	cureRenewSSO         engine.CureKind = "renew/sso"
+	cureRenewLogin       engine.CureKind = "renew/login"
+	cureRenewRole        engine.CureKind = "renew/role"
+	cureRenewWebIdentity engine.CureKind = "renew/web-identity"
+	cureRenewInstance    engine.CureKind = "renew/instance"
+	cureRenewContainer   engine.CureKind = "renew/container"
+	cureRenewProcess     engine.CureKind = "renew/process"
+	cureOneSession       engine.CureKind = "renew/session"
+	cureReachSource      engine.CureKind = "check-endpoint/credentials"
+	cureReachSTS         engine.CureKind = "check-endpoint/sts"
+)
+
 // sources lists the AWS SDK's credential sources by their SDK names, each with a readable
-// name and advice on renewing the credentials.
-var sources = []struct{ prefix, name, renew string }{
-	{
-		"EnvConfigCredentials", "AWS_ACCESS_KEY_ID in the environment",
-		"renew AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN in the environment, all three",
-	},
-	{"SharedConfigCredentials: ", "a profile in %s", "renew the profile in %s"},
-	{"SSOProvider", "IAM Identity Center", "aws sso login, with the profile that is used here"},
-	{"LoginProvider", "aws login", "aws login, with the profile that is used here"},
-	{
-		"AssumeRoleProvider", "a role assumed through STS",
-		"renew the credentials that the role is assumed with; aws sts get-caller-identity shows whether they work",
-	},
-	{"WebIdentityCredentials", "a role assumed with a web identity token", "renew the token in AWS_WEB_IDENTITY_TOKEN_FILE"},
-	{"EC2RoleProvider", "the instance's role", "check what the instance's metadata service returns"},
-	{"CredentialsEndpointProvider", "the container's credentials endpoint", "check what AWS_CONTAINER_CREDENTIALS_FULL_URI or _RELATIVE_URI returns"},
-	{"ProcessProvider", "a credential_process", "check what the profile's credential_process prints"},
+// name and the fix that renews the credentials.
+var sources = []struct {
+	prefix, name string
+	renew        engine.CureKind
+}{
+	{"EnvConfigCredentials", "AWS_ACCESS_KEY_ID in the environment", cureRenewEnvironment},
+	{"SharedConfigCredentials: ", "a profile in %s", cureRenew},
+	{"SSOProvider", "IAM Identity Center", cureRenewSSO},
+	{"LoginProvider", "aws login", cureRenewLogin},
+	{"AssumeRoleProvider", "a role assumed through STS", cureRenewRole},
+	{"WebIdentityCredentials", "a role assumed with a web identity token", cureRenewWebIdentity},
+	{"EC2RoleProvider", "the instance's role", cureRenewInstance},
+	{"CredentialsEndpointProvider", "the container's credentials endpoint", cureRenewContainer},
+	{"ProcessProvider", "a credential_process", cureRenewProcess},
 }
 
 func sourceName(source string) string {
@@ -52,22 +65,14 @@ func sourceName(source string) string {
 	return source
 }
 
-// renew says how the credentials of a source are renewed.
-func renew(source string) string {
+// renewal returns the fix that renews the credentials of a source.
+func renewal(source string) engine.CureKind {
 	for _, s := range sources {
-		if rest, ok := strings.CutPrefix(source, s.prefix); ok {
-			return strings.Replace(s.renew, "%s", rest, 1)
+		if strings.HasPrefix(source, s.prefix) {
+			return s.renew
 		}
 	}
-	return "renew the credentials: aws sso login, or get new keys from their source"
-}
-
-// check returns advice on where to check the keys.
-func check(source string) string {
-	if n := sourceName(source); n != "" {
-		return "check the keys, which come from " + n
-	}
-	return "check the access key and the secret key"
+	return cureRenew
 }
 
 // credentialsFailed returns the error for a request that could not be prepared, and so was not
@@ -116,25 +121,21 @@ func credentialsCause(err error) *Cause {
 	} {
 		switch {
 		case s.is && notReached(err):
-			c := &Cause{
-				What:   "the source of the credentials, " + sourceName(s.source) + ", can't be reached",
-				Advice: []string{"check the network and the source's address"},
-			}
+			kind := cureReachSource
 			if service == "STS" {
-				c.Advice = append(c.Advice, "if the store has an STS of its own, set AWS_ENDPOINT_URL_STS")
+				kind = cureReachSTS
 			}
-			return c
+			return &Cause{What: "the source of the credentials, " + sourceName(s.source) + ", can't be reached", Cures: []engine.Cure{{Kind: kind}}}
 		case s.is:
-			return &Cause{What: "the credentials could not be fetched from their source, " + sourceName(s.source), Advice: []string{renew(s.source)}}
+			return &Cause{What: "the credentials could not be fetched from their source, " + sourceName(s.source), Cures: []engine.Cure{{Kind: renewal(s.source)}}}
 		}
 	}
 	if !noMetadata(err) {
 		return nil
 	}
 	return &Cause{
-		What:   "no credentials were found: not in the environment, not in a profile, and not from a metadata service",
-		Cures:  []engine.Cure{{Kind: engine.CureCredentials}},
-		Advice: []string{"if the profile uses IAM Identity Center, sign in: aws sso login"},
+		What:  "no credentials were found: not in the environment, not in a profile, and not from a metadata service",
+		Cures: []engine.Cure{{Kind: engine.CureCredentials}},
 	}
 }
 

@@ -1,7 +1,6 @@
 package s3store_test
 
 import (
-	"cmp"
 	"context"
 	"crypto/md5"
 	"crypto/sha256"
@@ -231,16 +230,10 @@ func TestAnswersToAChange(t *testing.T) {
 	}
 }
 
-func TestDeniedChangeNamesWhatApplies(t *testing.T) {
-	for endpoint, unsigned := range map[string]bool{plainURL: false, secureURL: true} {
-		f := forwarder(script(denial), "bucket", &s3store.Options{ExpectedBucketOwner: "1"}, func(o *s3.Options) { o.BaseEndpoint = &endpoint })
-		_, err := f.Within(retag(t), longAgo)
-		contains(t, err, "does not belong to account 1")
-		advice := cmp.Or(s3store.CauseOf(err), &s3store.Cause{}).Advice
-		if strings.Contains(strings.Join(advice, " "), "UNSIGNED-PAYLOAD") != unsigned {
-			t.Errorf("%s: %q", endpoint, advice)
-		}
-	}
+func TestDeniedChangeNamesTheExpectedOwner(t *testing.T) {
+	f := forwarder(script(denial), "bucket", &s3store.Options{ExpectedBucketOwner: "1"})
+	_, err := f.Within(retag(t), longAgo)
+	contains(t, err, "does not belong to account 1")
 }
 
 func TestLookupFailsTwiceForAChange(t *testing.T) {

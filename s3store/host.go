@@ -19,7 +19,7 @@ type host struct{ failedLookups atomic.Int64 }
 // found records that a connection was made, so the name resolves.
 func (h *host) found() { h.failedLookups.Store(0) }
 
-// judge adds [engine.ErrUnreachable] and advice to a connection error if retrying won't
+// judge adds [engine.ErrUnreachable] and a Cause to a connection error if retrying won't
 // help. failedBefore reports whether the previous host lookup failed too.
 func (h *host) judge(err error, failedBefore bool) error {
 	var dns *net.DNSError
@@ -32,9 +32,7 @@ func (h *host) judge(err error, failedBefore bool) error {
 		if !failedBefore {
 			return err
 		}
-		c = &Cause{What: "there is no host " + dns.Name, Advice: []string{
-			"check the endpoint, the region, and the bucket's name, which may be part of the host name",
-		}}
+		c = &Cause{What: "there is no host " + dns.Name, Cures: []engine.Cure{{Kind: cureCheckHost}}}
 	default:
 		return err
 	}
@@ -48,14 +46,11 @@ func Untrusted(err error) *Cause {
 	if !unreachable(err) {
 		return nil
 	}
-	c := &Cause{
-		What:   "no trusted connection to the store can be made",
-		Advice: []string{"check the endpoint: https or http, the port, and the dates and the name in the certificate"},
-	}
+	kind := cureCheckTLS
 	// Trusting the authority does not help if the certificate has a different name or has expired.
 	if errors.As(err, new(*tls.CertificateVerificationError)) &&
 		!errors.As(err, new(x509.HostnameError)) && !errors.As(err, new(x509.CertificateInvalidError)) {
-		c.Cures = []engine.Cure{{Kind: engine.CureTrust}}
+		kind = engine.CureTrust
 	}
-	return c
+	return &Cause{What: "no trusted connection to the store can be made", Cures: []engine.Cure{{Kind: kind}}}
 }

@@ -149,8 +149,8 @@ func (c *minioCall) readAnswer(o op, err error) answer {
 	resp, _ := c.cause(err)
 	a := answer{
 		// minio-go makes up its own code and message for a response without a body.
-		hasCode:      c.hasCode || (resp.Code != "AccessDenied" && !strings.HasPrefix(resp.Code, strconv.Itoa(resp.StatusCode))),
-		unsignedBody: c.unsignedBody, signedAgain: c.signedAgain, server: cmp.Or(c.server, resp.Server),
+		hasCode:     c.hasCode || (resp.Code != "AccessDenied" && !strings.HasPrefix(resp.Code, strconv.Itoa(resp.StatusCode))),
+		signedAgain: c.signedAgain, server: cmp.Or(c.server, resp.Server),
 		status: resp.StatusCode, code: resp.Code, message: resp.Message, limited: !c.limit.IsZero(), lookupFailed: c.lookupFailed,
 		region: cmp.Or(resp.Region, submatch(expecting, resp.Message)), signedRegion: c.region, date: c.date, sent: c.sent, owner: c.owner,
 	}

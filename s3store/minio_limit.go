@@ -103,19 +103,18 @@ type transportState struct {
 
 // A transportRecord holds what the transport records.
 type transportRecord struct {
-	seen         bool
-	handed       bool      // base has been given a request other than a GET
-	region       string    // the region that the last request was signed for
-	sent         time.Time // when it was signed, by this machine's clock
-	date         time.Time // the Date of the last response
-	version      string    // the version id in that response
-	copied       string    // the version id of a copy's source in that response
-	server       string    // its Server header
-	sse          string    // the encryption that it reports
-	hasCode      bool      // that response has the store's error code in a header
-	unsignedBody bool      // see answer.unsignedBody
-	signedAgain  bool      // see answer.signedAgain
-	refused      error
+	seen        bool
+	handed      bool      // base has been given a request other than a GET
+	region      string    // the region that the last request was signed for
+	sent        time.Time // when it was signed, by this machine's clock
+	date        time.Time // the Date of the last response
+	version     string    // the version id in that response
+	copied      string    // the version id of a copy's source in that response
+	server      string    // its Server header
+	sse         string    // the encryption that it reports
+	hasCode     bool      // that response has the store's error code in a header
+	signedAgain bool      // see answer.signedAgain
+	refused     error
 }
 
 type transportStateKey struct{}
@@ -136,7 +135,6 @@ func (s *transportState) sign(r *http.Request) (*http.Request, error) {
 	}
 	_, s.region, _ = parseAuthorization(r.Header.Get("Authorization"))
 	s.sent = signedAt(r.Header)
-	s.unsignedBody = unsignedBody(r, s.limit)
 	if r.Method == http.MethodDelete && len(s.deleteHeaders) > 0 {
 		r = r.Clone(r.Context())
 		s.deleteHeaders.Marshal(r.Header)

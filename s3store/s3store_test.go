@@ -713,36 +713,6 @@ func TestSettingsReportTheEncryptionOfWrites(t *testing.T) {
 	}
 }
 
-func TestDenialOfAnUnsignedPayload(t *testing.T) {
-	const denied = "User: u is not authorized to perform: s3:PutObject with an explicit deny in a resource-based policy"
-	for _, c := range []struct {
-		start   func(http.Handler) *httptest.Server
-		message string
-		named   bool
-	}{
-		{httptest.NewTLSServer, denied, true},
-		{httptest.NewTLSServer, "Access Denied", true},
-		{httptest.NewTLSServer, strings.ReplaceAll(notListed, "s3:ListBucket", "s3:PutObject"), false},
-		{httptest.NewServer, denied, false},
-	} {
-		server := c.start(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { xmlError(w, r, 403, "AccessDenied", c.message) }))
-		t.Cleanup(server.Close)
-		for _, sdk := range sdks {
-			s := sdk.open(client{url: server.URL, transport: server.Client().Transport}, t)
-			errs := []error{create(t.Context(), s)}
-			for _, w := range limitedWrites {
-				_, err := w.write(t.Context(), s, engine.Limit{From: time.Now().Truncate(time.Second), For: time.Minute})
-				errs = append(errs, err)
-			}
-			for _, err := range errs {
-				if advice := strings.Join(s3store.CauseOf(err).Advice, "\n"); strings.Contains(advice, "UNSIGNED-PAYLOAD") != c.named {
-					t.Errorf("%s at %s: %v: %q", sdk.name, server.URL, err, advice)
-				}
-			}
-		}
-	}
-}
-
 // An error has the store's words, and not the SDK's account of how it got them.
 func TestShortErrors(t *testing.T) {
 	for _, sdk := range sdks {

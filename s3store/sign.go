@@ -140,11 +140,6 @@ func limited(s *v4.Signer, r *http.Request, creds aws.Credentials, l engine.Limi
 	return out, nil
 }
 
-// unsignedBody reports whether r is sent as UNSIGNED-PAYLOAD, once it has the time limit l.
-func unsignedBody(r *http.Request, l engine.Limit) bool {
-	return r.Header.Get(payloadHeader) == unsignedPayload || (!l.IsZero() && r.URL.Scheme == "https")
-}
-
 func otherKey() error {
 	return &unsignable{guard.ErrNotSent, errors.New("the credentials changed while the request was being signed")}
 }

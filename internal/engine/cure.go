@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/base/advice"
+	"github.com/s3fence/s3fence/internal/base/storefault"
 )
 
 // A Cure is one suggested fix for an error. It is structured data, so that each program can present it
@@ -30,6 +31,10 @@ type Cure struct {
 	Bucket string
 	// KMSKey is the key whose use was denied.
 	KMSKey string
+	// Action is the permission that is missing, such as s3:PutObject.
+	Action string
+	// Source is where the credentials or a setting came from, such as a flag or variables.
+	Source string
 	// Scope, Issuer, Fence and WriteID identify the record or counter to use, restore or look for.
 	Scope   string
 	Issuer  IssuerID
@@ -41,9 +46,6 @@ type Cure struct {
 	TTL time.Duration
 	// Until is when a wait ends, by the store's clock.
 	Until time.Time
-	// Advice, with [CureOtherStore] or [CureReconcile], names a known fault of stores that may be the
-	// cause, and a configuration that works.
-	Advice string
 }
 
 // A CureKind identifies the fix that a [Cure] suggests. Package advice has the words for each.
@@ -222,11 +224,7 @@ func (c Cure) String() string {
 	if words == "" {
 		return string(c.Kind)
 	}
-	words = Fill(words, c)
-	if c.Advice != "" {
-		return c.Advice + "; in any case, " + words
-	}
-	return words
+	return Fill(words, c)
 }
 
 // GoAdvice is the fixes that end the message of an error, in the words for a Go program. Callers with another
@@ -251,6 +249,7 @@ func Fill(text string, c Cure) string {
 		"{scope}": c.Scope, "{issuer}": c.Issuer.String(),
 		"{fence}":  Record{Issuer: c.Issuer, Number: c.Fence.Number, Sequence: c.Fence.Sequence}.Label(),
 		"{number}": c.Issuer.Label(c.Fence.Number), "{sequence}": strconv.FormatInt(c.Fence.Sequence, 10),
+		"{action}": c.Action, "{source}": c.Source, "{heal}": storefault.HealTarget(c.URL),
 		"{ttl}": c.TTL.String(), "{until}": formatDate(c.Until),
 	})
 }
@@ -288,6 +287,15 @@ func overtaken(offered Record, claim Fence) []Cure {
 		stop.Issuer = offered.Issuer
 	}
 	return []Cure{stop}
+}
+
+// FaultCures returns the fixes for the unsafe store at url: one for each known fault that may be the cause, and then
+// a new store test. object is the URL of the object that showed the fault, or "".
+func FaultCures(url, object string, faults ...CureKind) (cures []Cure) {
+	for _, kind := range faults {
+		cures = append(cures, Cure{Kind: kind, URL: object})
+	}
+	return append(cures, Cure{Kind: CureOtherStore, URL: url})
 }
 
 // undo returns the fixes for one of s3fence's own objects that another tool has changed. A deleted

@@ -83,7 +83,7 @@ func (g *Guard) requireExclusiveProven(ctx context.Context) error {
 		r.sentinel = ErrUnproven
 		if len(p.LimitedWritesFailed) > 0 {
 			r.Detail += ": it fails " + strings.Join(p.LimitedWritesFailed, ", ") + "; a shared scope does not need that"
-			r.Cures = []Cure{{Kind: CureOtherStore, URL: url, Advice: storefault.Advice(p.LimitedWritesFailed)}}
+			r.Cures = FaultCures(url, "", storefault.ForFailed(p.LimitedWritesFailed)...)
 			r.sentinel = nil
 		}
 		return r

@@ -188,7 +188,7 @@ func (p Profile) passed() error {
 	}
 	url := "s3://" + p.Bucket
 	return &Refusal{
-		Reason: ErrStoreUnsafe, URL: url, Cures: []Cure{{Kind: CureOtherStore, URL: url, Advice: storefault.Advice(p.Failed)}},
+		Reason: ErrStoreUnsafe, URL: url, Cures: FaultCures(url, "", storefault.ForFailed(p.Failed)...),
 		Detail: "its profile says that it fails: " + strings.Join(p.Failed, ", "),
 	}
 }

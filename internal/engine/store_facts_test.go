@@ -261,25 +261,25 @@ func TestWritesPassReadersAtEveryEndpoint(t *testing.T) {
 	}
 }
 
-// advises checks that err refuses the store with this advice.
-func (e *exclusiveFixture) advises(err error, advice ...string) *engine.Refusal {
+// advises checks that err refuses the store with the fixes for these faults, which object has shown.
+func (e *exclusiveFixture) advises(err error, object string, faults ...engine.CureKind) *engine.Refusal {
 	e.Helper()
 	r := wantRefusal(e.T, err, engine.ErrStoreUnsafe)
 	var want []engine.Cure
-	for _, line := range advice {
-		want = append(want, engine.Cure{Kind: engine.CureOtherStore, URL: "s3://mem", Advice: line})
+	for _, fault := range faults {
+		want = append(want, engine.Cure{Kind: fault, URL: object})
 	}
-	e.deeplyEqual(r.Cures, want)
+	e.deeplyEqual(r.Cures, append(want, engine.Cure{Kind: engine.CureOtherStore, URL: "s3://mem"}))
 	return r
 }
 
 func TestAdviceAfterAFailedProof(t *testing.T) {
 	withExclusiveFixture(t, func(e *exclusiveFixture) {
 		_, err := e.profiled(engine.Profile{Bucket: "mem", Failed: []string{"create-race"}}).Claim(e.Context(), e.token(1), nil)
-		e.advises(err, storefault.Races)
+		e.advises(err, "", storefault.Races)
 		failed := []string{"limit-silent-body"}
 		_, err = e.profiled(engine.Profile{Pass: true, LimitedWritesFailed: failed}).Claim(e.Context(), e.token(1), nil)
-		e.advises(err, storefault.Advice(failed))
+		e.advises(err, "", "idle-timeout")
 	})
 }
 
@@ -289,7 +289,7 @@ func TestAdviceWhenAnUnchangedFenceIsRefused(t *testing.T) {
 			e.store.Before = always("put", answer)
 			_, err := e.guard(nil).Claim(e.Context(), e.token(1), nil)
 			e.is(err, answer)
-			r := e.advises(err, storefault.ForRefusal(e.store.URL(jobFenceKey), `"e"`, errors.Is(answer, engine.ErrNotFound))...)
+			r := e.advises(err, e.store.URL(jobFenceKey), storefault.ForRefusal(`"e"`, errors.Is(answer, engine.ErrNotFound))...)
 			e.deeplyEqual([]string{r.Key, r.URL, r.Detail}, []string{jobFenceKey, e.store.URL(jobFenceKey), storefault.RefusesDetail})
 		})
 	}
@@ -300,7 +300,7 @@ func TestAdviceWhenAnUnchangedObjectIsRefused(t *testing.T) {
 		withExclusiveFixture(t, func(e *exclusiveFixture) {
 			e.store.Before = always("put", answer)
 			_, err := newGuard(e.store).Put(e.Context(), token(e.T, 1), "k", engine.Bytes(nil), nil)
-			e.advises(err, storefault.ForRefusal("s3://mem/k", `"e"`, false)...)
+			e.advises(err, "s3://mem/k", storefault.Refuses, storefault.Split)
 		})
 	}
 }
@@ -311,7 +311,7 @@ func TestAdviceWhenAReplacementIsRefused(t *testing.T) {
 		mustPut(e.T, newGuard(e.store), 1, "k", "first", nil)
 		e.store.Before = always("put", engine.ErrPreconditionFailed)
 		_, err := newGuard(e.store).Put(e.Context(), token(e.T, 2), "k", engine.Bytes(nil), &engine.PutOptions{AcceptRepeatableETag: true})
-		e.advises(err, storefault.ForRefusal("s3://mem/k", `"e"`, false)...)
+		e.advises(err, "s3://mem/k", storefault.Refuses, storefault.Split)
 	})
 }
 
@@ -367,8 +367,8 @@ func TestAdviceForASplitObject(t *testing.T) {
 		heals := func(err error, key string) {
 			e.Helper()
 			first := wantRefusal(e.T, err, engine.ErrStoreUnsafe).Cures[0]
-			if !strings.HasSuffix(first.Advice, "mc admin heal ALIAS/mem/"+key) {
-				e.Errorf("the first advice for %s is %q", key, first.Advice)
+			if !strings.HasSuffix(first.String(), "mc admin heal ALIAS/mem/"+key) {
+				e.Errorf("the first advice for %s is %q", key, first.String())
 			}
 		}
 		e.is(e.put(e.session(e.guard(nil), 1), "out/k", "first"), nil)

@@ -52,7 +52,7 @@ func TestStatusNoticesASplitObject(t *testing.T) {
 			}
 			for _, etags = range [][]string{{"", ""}, {"other", "other"}} {
 				r, _ := errors.AsType[*engine.Refusal](f.shows(job, "job "+string(engine.ErrStoreUnsafe))[0].Problems[0])
-				if advice := r.Cures[0].Advice; !strings.HasSuffix(advice, "mc admin heal ALIAS/data/"+key) {
+				if advice := r.Cures[0].String(); !strings.HasSuffix(advice, "mc admin heal ALIAS/data/"+key) {
 					t.Error(advice)
 				}
 			}

@@ -18,7 +18,7 @@ func TestGoAndPythonGetNoCommandOrFlag(t *testing.T) {
 }
 
 func TestFactsAreThoseOfACure(t *testing.T) {
-	known := regexp.MustCompile(`{(url|root|region|table|bucket|key|scope|issuer|fence|number|sequence|ttl|until)}`)
+	known := regexp.MustCompile(`{(url|root|region|table|bucket|key|scope|issuer|fence|number|sequence|ttl|until|action|source|heal)}`)
 	for kind, w := range table {
 		if strings.ContainsAny(known.ReplaceAllString(w.Text+w.Lead+w.Flags+w.Python, ""), "{}") {
 			t.Errorf("%s: %+v", kind, w)

@@ -1,7 +1,6 @@
 package storefault
 
 import (
-	"strings"
 	"testing"
 )
 
@@ -12,7 +11,7 @@ func TestSplitNamesWhatHealCanFind(t *testing.T) {
 		"s3://b/out/a key":                  "-r ALIAS/b/out/a",
 		"s3://b/é":                          "-r ALIAS/b/",
 	} {
-		if got := Split(url); !strings.HasSuffix(got, ": mc admin heal "+want) {
+		if got := HealTarget(url); got != want {
 			t.Errorf("%s: %s", url, got)
 		}
 	}

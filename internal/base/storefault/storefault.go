@@ -2,41 +2,64 @@
 // product a store is, so the advice depends on what the store did, and names the product that is known to do that.
 package storefault
 
-import "slices"
+import (
+	"slices"
+	"strings"
 
-// What to do about a store that breaks its conditions.
+	"github.com/s3fence/s3fence/internal/base/advice"
+)
+
+// The known faults of stores. Package advice has the words for each.
 const (
-	// Races is for a store at which two writes have won under one condition.
-	Races = "MinIO does this once it has a second pool, and Ceph once the bucket has versioning: " + whatWorks
+	// Races: two writes have won under one condition.
+	Races advice.Kind = "store-races"
 	// Pools is Races for a bucket that keeps no versions.
-	Pools = "MinIO does this once it has a second pool: use a MinIO with one pool"
-	// Refuses is for a store that keeps rejecting a condition that holds.
-	Refuses = "Ceph does this once the bucket's versioning is suspended, and MinIO once it has a second pool: " + whatWorks
-	// ChangesETags is for a store that returns ETags which no If-Match can match.
-	ChangesETags = "a proxy does this if it compresses responses, which makes their ETags weak (W/): turn off its compression, or use the store's own endpoint"
+	Pools advice.Kind = "store-races/pools"
+	// Refuses: the store keeps rejecting a condition that holds.
+	Refuses advice.Kind = "store-refuses"
+	// ChangesETags: the store returns ETags which no If-Match can match.
+	ChangesETags advice.Kind = "weak-etags"
+	// Split: MinIO's drives may hold different writes of one object. A read uses the first drives that respond, but
+	// a condition is checked against all drives. So the store may serve the object, and yet return 404 or 412 for an
+	// If-Match with its ETag.
+	Split advice.Kind = "heal"
 
-	whatWorks = "use a MinIO with one pool, or a Ceph bucket that never had versioning"
+	oldMinIO     advice.Kind = "old-minio"
+	losesObjects advice.Kind = "enable-versioning"
+	keepsIdle    advice.Kind = "idle-timeout"
 )
 
 // Suspended is the warning for a bucket whose versioning is suspended.
 const Suspended = "versioning is suspended: if this store is Ceph, jobs fail at every object that was written while it was on, " +
 	"so use a bucket that never had versioning"
 
-// Advice returns what to do about a store that has failed these properties of the store test, or "".
-func Advice(failed []string) string {
+// ForFailed returns the known faults, likeliest first, of a store that has failed these properties of the store test.
+func ForFailed(failed []string) []advice.Kind {
 	switch {
 	case slices.Contains(failed, "etag-as-given"): // a second pool and weak ETags can fail the same properties
-		return Races + "; or " + ChangesETags
+		return []advice.Kind{Races, ChangesETags}
 	case slices.Contains(failed, "create-race"), slices.Contains(failed, "replace-race"):
-		return Races
+		return []advice.Kind{Races}
 	case slices.Contains(failed, "if-match-missing-refused"):
-		return "an old MinIO does this: upgrade it to release 2025-09-07 or later"
+		return []advice.Kind{oldMinIO}
 	case slices.Contains(failed, "versioned-drives"):
-		return "a MinIO with several drives can lose objects without versioning: enable the bucket's versioning"
+		return []advice.Kind{losesObjects}
 	case slices.Contains(failed, "limit-silent-body"):
-		return "have the store or its proxy drop an idle request sooner; start SeaweedFS with -s3.idleTimeout=50"
+		return []advice.Kind{keepsIdle}
 	}
-	return ""
+	return nil
+}
+
+// ForRefusal returns the known faults, likeliest first, of a store that keeps rejecting a condition that holds on an
+// object that was read with etag. missing reports whether the store returns 404 for an If-Match.
+func ForRefusal(etag string, missing bool) []advice.Kind {
+	switch {
+	case missing:
+		return []advice.Kind{Split, Refuses}
+	case strings.HasPrefix(strings.TrimPrefix(etag, `"`), "W/"):
+		return []advice.Kind{ChangesETags}
+	}
+	return []advice.Kind{Refuses, Split}
 }
 
 // RefusesDetail is the fault that a [Streak] shows.

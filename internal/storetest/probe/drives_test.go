@@ -3,7 +3,6 @@ package probe
 import (
 	"net/http"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -47,7 +46,7 @@ func TestSeveralDrivesNeedVersioning(t *testing.T) {
 				}
 				return serve(r)
 			}, "bucket-versioning", "versioned-drives")
-			advised := strings.Contains(storefault.Advice(o.profile.Failed), "enable the bucket's versioning")
+			advised := slices.Contains(storefault.ForFailed(o.profile.Failed), "enable-versioning")
 			if o.Verdict != c.want || o.err != nil || advised != (c.want == Fail) {
 				t.Error(o)
 			}

@@ -77,7 +77,7 @@ func (s scratch) race(ctx context.Context) (losers int64, failure error) {
 	})
 	winners := 0
 	throttled := 0
-	advice := storefault.Pools
+	known := storefault.Pools
 	for i, err := range errs {
 		switch {
 		case err == nil:
@@ -92,12 +92,12 @@ func (s scratch) race(ctx context.Context) (losers int64, failure error) {
 			failure = err
 		}
 		if isVersion(results[i].VersionID) {
-			advice = storefault.Races
+			known = storefault.Races
 		}
 	}
 	switch {
 	case winners > 1:
-		return 0, &fault{did: fmt.Sprintf("it has let %d writers create the same object", winners), advice: advice}
+		return 0, &fault{did: fmt.Sprintf("it has let %d writers create the same object", winners), known: []engine.CureKind{known}}
 	case winners == 0:
 		if errors.Is(errors.Join(errs...), engine.ErrPreconditionFailed) { // the winner's response was lost
 			s.remove(ctx, name, "")

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/s3fence/s3fence/internal/base/advice"
 	"github.com/s3fence/s3fence/internal/base/rules"
-	"github.com/s3fence/s3fence/internal/base/storefault"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -37,7 +37,7 @@ const (
 		"or if the key was replaced some 200 times in that time"
 	sharedCures = "to avoid that, put the job's stamp into a worker's output (never an image or a CSV file), " +
 		"or give uploads an exclusive scope with init --exclusive"
-	sharedKMS = "or make KMS the bucket's default encryption; " + storefault.KMSReaders
+	sharedKMS = "or make KMS the bucket's default encryption; " + advice.KMSReaders
 )
 
 // replacing describes how small objects are replaced in a bucket that passes, in one line or several.
@@ -78,5 +78,5 @@ func (r *Result) notReplacing(earlier string) string {
 	if r.ETagKinds["aws:kms"] != engine.ETagUnique {
 		return "small objects cannot be replaced" + why
 	}
-	return "small objects cannot be replaced without --sse aws:kms" + why + "\nif you use KMS, " + storefault.KMSReaders
+	return "small objects cannot be replaced without --sse aws:kms" + why + "\nif you use KMS, " + advice.KMSReaders
 }

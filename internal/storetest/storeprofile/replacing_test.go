@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/internal/base/storefault"
+	"github.com/s3fence/s3fence/internal/base/advice"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
@@ -41,7 +41,7 @@ func TestCaseOfASharedScope(t *testing.T) {
 	} {
 		r := Result{Verdict: "pass", ETagKinds: map[string]engine.ETagKind{"none": c.plain, "aws:kms": c.kms}, TimeLimits: TimeLimits{TimeLimited: c.timeLimited}}
 		r = Store{Bucket: "bucket", Endpoint: c.endpoint, Store: encrypting{sse: c.sse}}.ForSharedScope(t.Context(), r)
-		if text := r.Text(); !strings.Contains(text, c.says) || strings.Contains(text, storefault.KMSReaders) != c.advisesKMS {
+		if text := r.Text(); !strings.Contains(text, c.says) || strings.Contains(text, advice.KMSReaders) != c.advisesKMS {
 			t.Errorf("%s:\n%s", c.name, text)
 		}
 	}

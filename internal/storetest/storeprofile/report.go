@@ -61,15 +61,15 @@ func (r *Result) seen(properties []string) string {
 	return strings.Join(properties, ", ") + " (" + strings.Join(saw, "; ") + ")"
 }
 
-// advice returns what to do about the properties that failed. Unlike a saved profile, the checks show whether
-// the store's ETags are weak.
-func (r *Result) advice() string {
+// faults returns the known faults that explain the properties that failed. Unlike a saved profile, the checks show
+// whether the store's ETags are weak.
+func (r *Result) faults() []engine.CureKind {
 	for _, c := range r.checks {
 		if c.Property == "etag-as-given" && strings.Contains(c.Got, "W/") {
-			return storefault.ChangesETags
+			return []engine.CureKind{storefault.ChangesETags}
 		}
 	}
-	return storefault.Advice(r.Failed)
+	return storefault.ForFailed(r.Failed)
 }
 
 // take copies the findings of p.
@@ -256,8 +256,8 @@ func (r *Result) exclusive() string {
 		return "exclusive scopes are possible, because the store rejects expired creates and deletes"
 	case len(r.LimitedWritesFailed) > 0:
 		text := "exclusive scopes are not possible, because the store fails " + strings.Join(r.LimitedWritesFailed, ", ")
-		if advice := storefault.Advice(r.LimitedWritesFailed); advice != "" {
-			text += ": " + advice
+		for _, fault := range storefault.ForFailed(r.LimitedWritesFailed) {
+			text += ": " + engine.Cure{Kind: fault}.String()
 		}
 		return text
 	}

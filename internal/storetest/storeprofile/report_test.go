@@ -1,11 +1,13 @@
 package storeprofile
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
 
 	"github.com/s3fence/s3fence/internal/base/storefault"
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/storetest/probe"
 )
 
@@ -49,17 +51,17 @@ func TestAdviceForAnETagThatIsNotAccepted(t *testing.T) {
 	failed := []string{"create-race", "etag-as-given", "read-after-write", "get-not-torn"}
 	for name, tt := range map[string]struct {
 		checks []probe.Check
-		want   string
+		want   []engine.CureKind
 	}{
-		"two pools":  {[]probe.Check{{Property: "etag-as-given", Got: `If-Match: "a", as PUT gave it, returned 404`}}, "second pool"},
-		"weak ETags": {[]probe.Check{{Property: "etag-as-given", Got: `PUT said "a", HEAD says W/"a"`}}, "a proxy"},
+		"two pools":  {[]probe.Check{{Property: "etag-as-given", Got: `If-Match: "a", as PUT gave it, returned 404`}}, []engine.CureKind{storefault.Races, storefault.ChangesETags}},
+		"weak ETags": {[]probe.Check{{Property: "etag-as-given", Got: `PUT said "a", HEAD says W/"a"`}}, []engine.CureKind{storefault.ChangesETags}},
 	} {
 		r := Result{Failed: failed, checks: tt.checks}
-		if first, _, _ := strings.Cut(r.advice(), ":"); !strings.Contains(first, tt.want) {
-			t.Errorf("%s: %s", name, r.advice())
+		if got := r.faults(); !slices.Equal(got, tt.want) {
+			t.Errorf("%s: %s", name, got)
 		}
 	}
-	if saved := storefault.Advice(failed); !strings.Contains(saved, "second pool") || !strings.Contains(saved, "a proxy") {
+	if saved := storefault.ForFailed(failed); !slices.Contains(saved, storefault.Races) || !slices.Contains(saved, storefault.ChangesETags) {
 		t.Errorf("a saved profile does not show the cause, but gets: %s", saved)
 	}
 }

@@ -197,7 +197,7 @@ func (r *Result) failure(more string) error {
 	}
 	return &engine.Refusal{
 		Reason: engine.ErrStoreUnsafe, URL: r.URL, Detail: "it fails " + r.seen(r.Failed) + more,
-		Cures: []engine.Cure{{Kind: engine.CureOtherStore, URL: r.URL, Advice: r.advice()}},
+		Cures: engine.FaultCures(r.URL, "", r.faults()...),
 	}
 }
 

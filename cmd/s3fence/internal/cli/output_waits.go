@@ -7,7 +7,7 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
-	"github.com/s3fence/s3fence/internal/base/storefault"
+	"github.com/s3fence/s3fence/internal/base/advice"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/owner"
 	"github.com/s3fence/s3fence/internal/scope"
@@ -75,5 +75,5 @@ func (out *Output) SuggestExclusive(ctx context.Context, what string) {
 const (
 	LeftTombstone = "a delete in a shared scope leaves a tombstone, which readers without s3fence see as data"
 	HadToWait     = "a write in a shared scope waits if its key recently had identical content or was just adopted, " +
-		"unless KMS encrypts it (" + storefault.KMSReaders + ")"
+		"unless KMS encrypts it (" + advice.KMSReaders + ")"
 )

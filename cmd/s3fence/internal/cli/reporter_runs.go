@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/awsenv"
+	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/nested"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/internal/engine"
@@ -80,5 +81,5 @@ func (rep *Reporter) HintEndedRun(err error) {
 	if names == owner.RunVariables && errors.As(err, new(owner.ReplacedError)) {
 		return // its message names them
 	}
-	rep.out.PrintHint("this command has the variables of a run that seems to have ended; if it is not part of that job (for example, inside tmux), run: unset " + names)
+	rep.out.PrintHint(rep.Invocation("").Hint(engine.Cure{Kind: hint.EndedRun, Source: names}))
 }

@@ -25,7 +25,7 @@ var update = flag.Bool("update", false, "rewrite hints.tsv")
 // a regular expression, and the flags that the hint names if it has no command.
 func TestHintList(t *testing.T) {
 	const name, anything = "../../../../dev/e2e/testdata/hints.tsv", "\x00"
-	open := strings.NewReplacer(anything, `\S+`, "0000000000000000", "[0-9a-f]{16}", "1ns", "[0-9a-z.]+", "1234567", `[0-9.]+`)
+	open := strings.NewReplacer(anything, `\S+`, "SOURCE", ".+", "0000000000000000", "[0-9a-f]{16}", "1ns", "[0-9a-z.]+", "1234567", `[0-9.]+`)
 	var lines []string
 	add := func(kind engine.CureKind, words string) {
 		lines = append(lines, strings.TrimSpace(fmt.Sprintf("%s\t%s\t%s", kind, open.Replace(regexp.QuoteMeta(words)), advice.Of(kind).Flags))+"\n")
@@ -35,6 +35,8 @@ func TestHintList(t *testing.T) {
 	add("(preview)", previewWords)
 	for _, kind := range advice.Kinds() {
 		c := engine.Cure{Kind: kind, URL: anything, Root: anything, Scope: anything, Table: anything, Bucket: anything, Region: anything, TTL: time.Nanosecond}
+		c.Action = anything
+		c.Source = "SOURCE"
 		if kind != engine.CureStop { // with a number, that has another wording
 			c.Fence = engine.Fence{Number: 1234567, Sequence: 1}
 		}
@@ -68,10 +70,7 @@ func TestEveryHintIsRun(t *testing.T) {
 		if kind != kind.Main() { // the tests know another wording by its main kind
 			continue
 		}
-		isRun := run[kind].advice
-		if commands[kind] != nil || kind == thenRepeat {
-			isRun = run[kind].command
-		}
+		isRun := run[kind].command || (run[kind].advice && commands[kind] == nil)
 		switch {
 		case isRun && exempt[kind]:
 			t.Errorf("a test runs the hint %s, so remove it from not_run.txt", kind)

@@ -33,6 +33,7 @@ const (
 	SeveralFiles     engine.CureKind = "several-files"
 	LeaveShared      engine.CureKind = "leave-shared"
 	WhichBucket      engine.CureKind = "which-bucket"
+	EndedRun         engine.CureKind = "ended-run"
 	Help             engine.CureKind = "help"
 	TakeTurns        engine.CureKind = "take-turns"
 	ScopePerFile     engine.CureKind = "scope-per-file"
@@ -49,6 +50,8 @@ const (
 	deletePrefix  engine.CureKind = "delete-prefix"
 	outnumber     engine.CureKind = "outnumber"
 	listScopes    engine.CureKind = "list-scopes"
+	checkRoot     engine.CureKind = "check-root"
+	checkEndpoint engine.CureKind = "check-endpoint"
 )
 
 // Fixes that repeat a write in another scope. [Command.scopeFlags] turns their facts into flags.
@@ -74,6 +77,7 @@ const (
 	adoptInGateway     engine.CureKind = "adopt-on-write/client"
 	renumber           engine.CureKind = "rebuild-fence/numbered"
 	renumberShared     engine.CureKind = "rebuild-fence/shared"
+	avoidWaits         engine.CureKind = "see-conversion/waits"
 	ownBothKeys        engine.CureKind = "own-both-keys"
 	policyOfEitherKind engine.CureKind = "policy/either-kind"
 	policyOfName       engine.CureKind = "policy/named"

@@ -12,11 +12,11 @@ import (
 )
 
 func TestLostLeaseHasTheAdviceOfItsCause(t *testing.T) {
-	lost := &issuer.LeaseError{Reason: engine.ErrLeaseLost, Cures: []engine.Cure{{Kind: engine.CureNewLease}}, Err: &s3store.Cause{Advice: []string{"raise the quota"}}}
+	lost := &issuer.LeaseError{Reason: engine.ErrLeaseLost, Cures: []engine.Cure{{Kind: engine.CureNewLease}}, Err: &s3store.Cause{Cures: []engine.Cure{{Kind: "raise-quota"}}}}
 	cmd := Command{Cobra: &cobra.Command{Use: "s3fence"}}
 	var l List
 	l.AddError(cmd, lost)
-	if lines := l.Lines(cmd, false); !slices.Contains(lines, "hint: raise the quota") {
+	if lines := l.Lines(cmd, false); !slices.Contains(lines, Prefix+Words("raise-quota")) {
 		t.Errorf("%q", lines)
 	}
 }

@@ -132,12 +132,10 @@ func (cmd Command) firstAdvice(c engine.Cure) string {
 	case c.Kind != engine.CureProve || !cmd.Root.Given:
 		return ""
 	case cmd.Root.Flag:
-		return "check --root first" + sameRoot
+		return wordsOf(engine.Cure{Kind: checkRoot, Source: "--root"})
 	}
-	return "check S3FENCE_ROOT first" + sameRoot
+	return wordsOf(engine.Cure{Kind: checkRoot, Source: "S3FENCE_ROOT"})
 }
-
-const sameRoot = ", because all writers of a scope must use the root with which it was created"
 
 // checkEndpoint returns the advice for a failed connection to an endpoint that the user has set, or "".
 func (cmd Command) checkEndpoint(err error) string {
@@ -147,7 +145,7 @@ func (cmd Command) checkEndpoint(err error) string {
 	if endpoint == "" {
 		return ""
 	}
-	return "check the endpoint " + redact.URL(endpoint) + ", which comes from " + setting
+	return wordsOf(engine.Cure{Kind: checkEndpoint, URL: redact.URL(endpoint), Source: setting})
 }
 
 // creates reports whether a fix belongs to the first use of a named scope.

@@ -88,9 +88,6 @@ func ForClient(c engine.Cure) string {
 	case flags == "":
 		return c.String()
 	}
-	if c.Advice != "" {
-		return c.Advice + "; " + withFlags(wordsOf(c), flags)
-	}
 	return withFlags(wordsOf(c), flags)
 }
 

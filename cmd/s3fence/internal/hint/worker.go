@@ -16,10 +16,8 @@ import (
 func (cmd Command) ForWorker(err error) (hints []string) {
 	cmd.facts.Clear() // the process handles many invocations
 	cures := cmd.curesOf(err)
-	var ofStore []string
 	if c := s3store.CauseOf(err); c != nil && len(cures) == 0 {
 		cures = c.Cures
-		ofStore = c.Advice
 	}
 	if sdkerr.IsDenial(err) || sdkerr.IsTableDenial(err) {
 		hints = cmd.afterDenial(err, engine.CurePolicy, []string{"--role", "writer", "--scope", cmd.ScopeName, cmd.target()})
@@ -43,7 +41,7 @@ func (cmd Command) ForWorker(err error) (hints []string) {
 	if errors.Is(err, context.DeadlineExceeded) {
 		hints = append(hints, Words(raiseTimeout))
 	}
-	return slices.Concat(hints, ofStore, creations, repairs)
+	return slices.Concat(hints, creations, repairs)
 }
 
 // workerHint returns the text of a fix, or "" if a Worker cannot apply it.

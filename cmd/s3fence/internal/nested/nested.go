@@ -166,7 +166,8 @@ func (r Run) Late(tok engine.Token) error {
 		return fmt.Errorf("%w %s: a write of the command was refused, because scope %s has a newer owner", engine.ErrStale, tok.Label(), tok.Scope())
 	}
 	if r.noted(late(tok) + changed) {
-		return fmt.Errorf("%w: a write of the command was refused, because the store no longer honours conditions; %s", engine.ErrStoreUnsafe, storefault.Races)
+		err := fmt.Errorf("%w: a write of the command was refused, because the store no longer honours conditions", engine.ErrStoreUnsafe)
+		return engine.WithCures(err, engine.Cure{Kind: storefault.Races})
 	}
 	if r.noted(late(tok) + lost) {
 		return fmt.Errorf("%w: a write of the command was refused, because the fence of scope %s is missing or below an object", engine.ErrFenceLost, tok.Scope())
