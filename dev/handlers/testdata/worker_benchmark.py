@@ -53,7 +53,7 @@ def compare():
             for n in range(count):  # each function needs new events
                 s3.put_object(Bucket=os.environ["BUCKET"], Key=f"in/{first + n}", Body=b"x" * 4096)
             out = subprocess.check_output([sys.executable, __file__, str(first), str(count)], env=os.environ | env)
-            for name, value in json.loads(out).items():
+            for name, value in json.loads(out.splitlines()[-1]).items():  # the function prints each outcome
                 results.setdefault(name, ([], [], []))[column].append(value)
             first += count
     print(f"{'':32}{'s3fence':>10}{'release':>10}{'twin':>10}{'added':>10}")
