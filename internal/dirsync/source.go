@@ -110,11 +110,22 @@ func OpenFile(path string) (*File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the source: %w", err)
 	}
-	return newFile(f, filepath.ToSlash(path), path)
+	return forUpload(newFile(f, filepath.ToSlash(path), path))
 }
 
-// open opens a file of the tree.
-func (s Source) open(name string) (*File, error) {
+// open opens a file of the tree for an upload.
+func (s Source) open(name string) (*File, error) { return forUpload(s.openToCompare(name)) }
+
+// forUpload records what [File.Put] needs to tell an append from a rewrite.
+func forUpload(f *File, err error) (*File, error) {
+	if err == nil && f.at != nil {
+		f.ends = f.readEnds()
+	}
+	return f, err
+}
+
+// openToCompare opens a file of the tree that will only be read.
+func (s Source) openToCompare(name string) (*File, error) {
 	f, err := s.fsys.Open(name)
 	if err != nil {
 		return nil, fmt.Errorf("read the source: %w", err)
@@ -149,7 +160,6 @@ func newFile(f fs.File, name, path string) (*File, error) {
 		}
 	}
 	file.at = at
-	file.ends = file.readEnds()
 	return file, nil
 }
 

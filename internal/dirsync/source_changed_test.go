@@ -111,11 +111,11 @@ func (s *scriptedStat) Stat() (fs.FileInfo, error) {
 // An append sets the file's time before its size, so a check can come between the two.
 func TestPutDuringAnAppend(t *testing.T) {
 	p := newPlace(t)
-	f, err := newFile(&scriptedStat{Reader: strings.NewReader("1"), states: []*fstest.MapFile{
+	f, err := forUpload(newFile(&scriptedStat{Reader: strings.NewReader("1"), states: []*fstest.MapFile{
 		{Data: []byte("1"), ModTime: time.Unix(1, 0)},
 		{Data: []byte("1"), ModTime: time.Unix(2, 0)},
 		{Data: []byte("12"), ModTime: time.Unix(2, 0)},
-	}}, "f", "f")
+	}}, "f", "f"))
 	if err != nil {
 		t.Fatal(err)
 	}
