@@ -94,6 +94,7 @@ const (
 	cureCreateBucket    engine.CureKind = "create-bucket"
 	cureUseTLS          engine.CureKind = "use-tls"
 	cureCheckKeys       engine.CureKind = "check-keys"
+	cureCheckProxy      engine.CureKind = "check-keys/proxy"
 	cureSetClock        engine.CureKind = "set-clock"
 	cureRaiseProxyLimit engine.CureKind = "raise-proxy-limit"
 	cureRaiseQuota      engine.CureKind = "raise-quota"
@@ -171,12 +172,12 @@ var causes = []known{
 		codes: []string{"SignatureDoesNotMatch"}, when: func(a answer) bool { return a.limited }, is: engine.ErrDenied,
 		what: "the signature of a time-limited request, which is in its query, does not match: " +
 			"the secret key does not belong to the access key{source}, or the request was changed in transit",
-		cures: []engine.CureKind{cureCheckKeys},
+		cures: []engine.CureKind{cureCheckKeys, cureCheckProxy},
 	},
 	{
 		codes: []string{"SignatureDoesNotMatch"}, is: engine.ErrDenied,
 		what:  "the signature does not match: the secret key does not belong to the access key{source}, or the request was changed in transit",
-		cures: []engine.CureKind{cureCheckKeys},
+		cures: []engine.CureKind{cureCheckKeys, cureCheckProxy},
 	},
 	{
 		codes: []string{"RequestTimeTooSkewed", "RequestInTheFuture", "RequestExpired", "ExpiredRequest"},
