@@ -38,9 +38,9 @@ func TestConverterTemplate(t *testing.T) {
 	}
 
 	guide := readDocs(t, "docs/workers.md")
-	// The guide's commands for FIFO messages run, and give sam only the template's parameters.
+	// The commands for FIFO messages run, and give sam only the template's parameters.
 	const stubs = `aws() { for last; do :; done; grep -q bucket/latest/ <<<"$last" && echo ARN; }; sam() { echo "sam $*"; }` + "\n"
-	deploy := submatch(t, "(?m)^sam (.*)", newRunner(t).shell(0, stubs+blockOf(t, "docs/workers.md", "FIFO messages", "sh")))
+	deploy := submatch(t, "(?m)^sam (.*)", newRunner(t).shell(0, stubs+blockOf(t, "docs/reference/events.md", "Deploying the FIFO function", "sh")))
 	if !strings.Contains(deploy, " WriterPolicy=ARN ") {
 		t.Errorf("sam gets no policy: %s", deploy)
 	}
