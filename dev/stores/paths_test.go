@@ -98,6 +98,12 @@ func (o escaper) command(t *testing.T, code int, name string, args ...string) st
 	return o.run(t, code, slices.Concat([]string{name}, o.flags(), args)...)
 }
 
+// claimedToken returns a new token that has claimed the scope.
+func (o escaper) claimedToken(t *testing.T) string {
+	t.Helper()
+	return find(t, `token=(\S+)`, o.command(t, 0, "run", "--", "sh", "-c", "echo token=$S3FENCE_TOKEN"))
+}
+
 // folderWith returns a local folder that has one file.
 func folderWith(t *testing.T, name string) string {
 	dir := t.TempDir()
@@ -108,7 +114,11 @@ func folderWith(t *testing.T, name string) string {
 func (o escaper) testCommand(t *testing.T) {
 	refused := func(name string, args ...string) {
 		t.Helper()
-		code, said := o.start(t, slices.Concat([]string{name}, o.flags(), args)...).wait(t)
+		flags := o.flags()
+		if name == "sync" && o.folder == "shared/" { // sync refuses any other token of a shared scope
+			flags = []string{"--token", o.claimedToken(t)}
+		}
+		code, said := o.start(t, slices.Concat([]string{name}, flags, args)...).wait(t)
 		if code == 0 || !strings.Contains(said, asPath) {
 			t.Errorf("%s %q: exit code %d\n%s", name, args, code, said)
 		}
@@ -140,7 +150,7 @@ func (o escaper) testCommand(t *testing.T) {
 
 func (o escaper) testLibrary(t *testing.T) {
 	ctx := t.Context()
-	tok, err := engine.ParseToken(find(t, `token=(\S+)`, o.command(t, 0, "run", "--", "sh", "-c", "echo token=$S3FENCE_TOKEN")))
+	tok, err := engine.ParseToken(o.claimedToken(t))
 	check(t, err)
 	small := engine.Bytes([]byte("new"))
 	large := make([]byte, 2*engine.DefaultPartSize)
