@@ -384,6 +384,7 @@ func TestFlagsInText(t *testing.T) {
 		"--exact-timestamps": "aws s3 sync",
 		"--ignore-times":     "rclone",
 		"--no-compat":        "minio server",
+		"--python-version":   "pip install",
 		"--stop-server":      "sccache",
 	}
 	pages := manualPages(t)

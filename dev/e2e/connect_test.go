@@ -105,7 +105,7 @@ func TestHintsOfCauses(t *testing.T) {
 		code, message      string
 		reason, says, hint string
 	}{
-		{403, "InvalidAccessKeyId", "x", "access-denied", "does not know the access key (AWS_ACCESS_KEY_ID in the environment)", "check the keys, which come from AWS_ACCESS_KEY_ID in the environment"},
+		{403, "InvalidAccessKeyId", "x", "access-denied", "does not know the access key (AWS_ACCESS_KEY_ID in the environment)", "check the access key and the secret key, which come from AWS_ACCESS_KEY_ID in the environment"},
 		{403, "InvalidObjectState", "x", "rejected", "is archived", "restore s3://bucket/"},
 		{403, "AccountProblem", "x", "access-denied", "the account", "support"},
 		{400, "AuthorizationHeaderMalformed", "the region 'us-east-1' is wrong; expecting 'eu-west-3'", "rejected", "is in region eu-west-3, and the request was signed for us-east-1", " --region eu-west-3 "},

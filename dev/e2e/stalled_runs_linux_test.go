@@ -160,8 +160,8 @@ func waysToWrite(t *testing.T) map[string]wayToWrite {
 		reports, report = "s3://bucket/reports/", "reports/report.csv"
 		concurrent      = "docs/reference/uploads.md"
 		workers         = "docs/workers.md"
-		stallsBefore    = "a script that stalls before this command is not protected"
-		plainPut        = "a script that downloads, changes and uploads an object can undo another run's update"
+		stallsBefore    = "the last upload to start wins, however old its data is"
+		plainPut        = "a script that downloads, changes and uploads an object, because it can undo another run's update"
 		handlers        = "If two handlers read and change the same output, one update can be lost"
 		upload          = `echo $DAY | ` + clientVariable + `=1 "$CLIENT" upload s3://bucket/in/day` + "\n"
 	)
