@@ -127,7 +127,13 @@ var pointerRepairs = map[string]func(p pointerUser){
 		table := p.newTable()
 		old := p.used(table)
 		held := p.toStore.Hold(faultproxy.Rule{Method: http.MethodPut, Key: "out/k"})
+		// The owner list is written concurrently, and LocalStack can corrupt an object if its writer disconnects.
+		listed := p.toStore.Hold(faultproxy.Rule{
+			Method: http.MethodPut, Key: engine.ScopeKey("", "claims", p.name()), Fault: faultproxy.Fault{Kind: faultproxy.HoldAnswer},
+		})
 		crashing := p.begin(p.t, p.args("put", "")...)
+		reached(p.t, listed)
+		listed.Remove()
 		reached(p.t, held)
 		crashing.send(syscall.SIGKILL)
 		crashing.end(-1)
