@@ -30,6 +30,8 @@ type streamPosition struct {
 	sequence string
 	// oneLane is set if the whole stream is delivered in order. It is not stored.
 	oneLane bool
+	// slack is how far the times may contradict the numbers before the numbers are doubted. It is not stored.
+	slack time.Duration
 }
 
 var (
@@ -104,10 +106,15 @@ func (p *streamPosition) sameLane(q *streamPosition) bool {
 	return p.stream == q.stream && p.shard == q.shard && (p.sameKey(q) || p.oneLane || q.oneLane)
 }
 
-// surelyAfter reports whether p is known to follow q in their lane. The times must not contradict
-// the numbers, which may start again in a recreated stream.
+// numberedAfter reports whether p has the higher number, and the times contradict that by no more than
+// slack, or the slack of either position. The numbers may start again in a recreated stream.
+func (p *streamPosition) numberedAfter(q *streamPosition, slack time.Duration) bool {
+	return p.compareNumbers(q) > 0 && p.millis+max(slack, p.slack, q.slack).Milliseconds() >= q.millis
+}
+
+// surelyAfter reports whether p is known to follow q in their lane.
 func (p *streamPosition) surelyAfter(q *streamPosition) bool {
-	return p.sameLane(q) && p.compareNumbers(q) > 0 && p.millis >= q.millis
+	return p.sameLane(q) && p.numberedAfter(q, 0)
 }
 
 // timeSlack is how far the timestamps in one shard may go backwards. Beyond that, the higher sequence
@@ -121,7 +128,7 @@ func (p *streamPosition) likelyAfter(q *streamPosition) bool {
 	case p.stream != q.stream:
 		return false
 	case p.sameLane(q), p.shard != "" && p.shard == q.shard:
-		return p.compareNumbers(q) > 0 && p.millis+timeSlack.Milliseconds() >= q.millis
+		return p.numberedAfter(q, timeSlack)
 	case p.sameKey(q), p.shard == q.shard: // a child shard, or two items of a table
 		return cmp.Or(cmp.Compare(p.millis, q.millis), p.compareNumbers(q)) > 0
 	}

@@ -5,6 +5,7 @@ import (
 	"math/big"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/aws/aws-lambda-go/events"
 )
@@ -12,6 +13,11 @@ import (
 // awsSource is the only source whose sequencers give a position. MinIO takes a sequencer before it locks the key,
 // and Ceph takes it from the clock of any gateway, so theirs can be inverted.
 const awsSource = "aws:s3"
+
+// sequencerSlack is how far the times of two notifications may contradict their sequencers, which S3 documents as
+// their order. An overtaken multipart upload can end hours later. The times serve only to recognise a recreated
+// bucket, or a handmade event.
+const sequencerSlack = 24 * time.Hour
 
 // s3Position treats the creations and removals of one key as a stream with one lane. It returns nil for any other
 // event, and for a backfill: a handmade creation without an ETag, whose sequencer is arbitrary.
@@ -29,6 +35,7 @@ func s3Position(r events.S3EventRecord) *streamPosition {
 	p := newPosition("s3://"+r.S3.Bucket.Name+"/"+decodedKey(r), "0", "", r.EventTime, number.String())
 	if p != nil {
 		p.oneLane = true
+		p.slack = sequencerSlack
 	}
 	return p
 }

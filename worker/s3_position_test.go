@@ -109,6 +109,27 @@ func TestLastChangeOfAnObjectWins(t *testing.T) {
 	}
 }
 
+// The older upload ends later, as an overtaken multipart upload does. Either event may get its token first.
+func TestSequencerDecidesOverTheTime(t *testing.T) {
+	for route, deliver := range s3Routes {
+		for _, delay := range []time.Duration{time.Millisecond, time.Minute, 23 * time.Hour} {
+			older := onAWS(uploaded, 1)
+			newer := onAWS(uploaded, 2)
+			older.EventTime = newer.EventTime.Add(delay)
+			t.Run(fmt.Sprint(route, "/", delay), func(t *testing.T) {
+				for _, order := range [][]events.S3EventRecord{{newer, older}, {older, newer}} {
+					w, g, _ := open(t)
+					failsWith(t, deliver(t.Context(), w, failing, newer), errHandler, "")
+					for _, r := range order {
+						check(t, deliver(t.Context(), w, mirror, r))
+					}
+					wantMirrored(t, g, "etag2")
+				}
+			})
+		}
+	}
+}
+
 // Each of these is first delivered after the upload with the third sequencer, and must replace its output.
 func TestNotificationsThatOnlyTokensOrder(t *testing.T) {
 	for name, change := range map[string]func(first, late *events.S3EventRecord){
@@ -116,8 +137,12 @@ func TestNotificationsThatOnlyTokensOrder(t *testing.T) {
 		"another key":        func(_, r *events.S3EventRecord) { r.S3.Object.Key = "other" },
 		"another bucket":     func(_, r *events.S3EventRecord) { r.S3.Bucket.Name = "other" },
 		"a restore":          func(_, r *events.S3EventRecord) { r.EventName = "ObjectRestore:Completed" },
-		"a recreated bucket": func(_, r *events.S3EventRecord) { r.EventTime = r.EventTime.Add(time.Hour) },
-		"after a backfill":   func(r, _ *events.S3EventRecord) { r.S3.Object.ETag = "" },
+		"a recreated bucket": func(_, r *events.S3EventRecord) { r.EventTime = r.EventTime.Add(25 * time.Hour) },
+		"after the console's sample event": func(r, _ *events.S3EventRecord) {
+			r.EventTime = time.Unix(0, 0)
+			r.S3.Object.Sequencer = "0A1B2C3D4E5F678901"
+		},
+		"after a backfill": func(r, _ *events.S3EventRecord) { r.S3.Object.ETag = "" },
 		"MinIO": func(first, late *events.S3EventRecord) {
 			first.EventSource = "minio:s3"
 			late.EventSource = "minio:s3"
