@@ -147,6 +147,18 @@ func TestHandlersRefuseOtherTriggers(t *testing.T) {
 	}
 }
 
+func TestTumblingWindowIsRefused(t *testing.T) {
+	w, _, _ := open(t)
+	handlers := lambdaHandlers(w, func(context.Context, *worker.Job, string) error { return errHandler })
+	const window = `{"window": {"start": "2030-01-01T00:00:00Z", "end": "2030-01-01T00:01:00Z"}, "state": {"total": "7"}, `
+	for _, name := range []string{"Kinesis", "DynamoDB"} {
+		for _, rest := range []string{payloads[name][1:], `"Records": [], "isFinalInvokeForWindow": true}`} {
+			_, err := handlers[name].Invoke(t.Context(), []byte(window+rest))
+			failsWith(t, err, guard.ErrInvalid, "TumblingWindowInSeconds")
+		}
+	}
+}
+
 func TestDirectCallWithoutRecords(t *testing.T) {
 	w, _, _ := open(t)
 	ctx := t.Context()

@@ -19,7 +19,7 @@ import (
 //
 // Each record is an event, identified by its stream, shard and sequence number. Records of one batch
 // that share these values, because Lambda has unpacked an aggregated record, share a token too. Each of
-// them replaces the output of those before it. Tumbling windows are not supported.
+// them replaces the output of those before it. [BatchHandler.Invoke] refuses the batch of a tumbling window.
 //
 // Each output stores its record's position in the stream. A key that is written only from one partition
 // key of one shard therefore ends up with the last record's output, even if the event source mapping is

@@ -27,7 +27,7 @@ const (
 )
 
 // Decode decodes a payload of this kind into event. Only an empty warm-up call and S3's test event may lack
-// records. The error is a [*Mismatch].
+// records. The error is a [*Mismatch], unless the payload is that of a tumbling window.
 func (k Kind) Decode(payload []byte, event any) error {
 	if len(bytes.TrimSpace(payload)) == 0 {
 		payload = []byte("{}")
@@ -39,7 +39,20 @@ func (k Kind) Decode(payload []byte, event any) error {
 	if err != nil {
 		return mismatch("the event is not "+string(k), err, k.fixFor(payload))
 	}
+	if k == Kinesis || k == DynamoDB {
+		return checkNoWindow(payload)
+	}
 	return nil
+}
+
+// checkNoWindow refuses the batch of a trigger that has a tumbling window. No handler returns the window's state.
+func checkNoWindow(payload []byte) error {
+	var batch struct{ Window *struct{} }
+	if err := Unmarshal(payload, &batch); err != nil || batch.Window == nil {
+		return err
+	}
+	return errors.New("the batch belongs to a tumbling window, whose state this handler would drop: " +
+		"set the trigger's TumblingWindowInSeconds to 0, or handle the window yourself, and call Worker.Begin")
 }
 
 // DecodeNotification decodes the S3 notification in the body of an SQS message into event. SNS may have put the
