@@ -1,6 +1,7 @@
 package s3store
 
 import (
+	"cmp"
 	"context"
 	"crypto/md5"
 	"encoding/hex"
@@ -45,7 +46,7 @@ func (s *awsAdapter) createUpload(ctx context.Context, key string, req engine.Up
 	in := &s3.CreateMultipartUploadInput{
 		Bucket:                  &s.name,
 		Key:                     &key,
-		ContentType:             optional(h.ContentType),
+		ContentType:             new(cmp.Or(h.ContentType, "application/octet-stream")), // the SDK's default for a PUT
 		ContentEncoding:         optional(h.ContentEncoding),
 		ContentDisposition:      optional(h.ContentDisposition),
 		ContentLanguage:         optional(h.ContentLanguage),

@@ -622,3 +622,17 @@ func TestServersOtherOutputWithoutChecksums(t *testing.T) {
 	put(t, begin(t, w, "A"), "key", "bad!", nil, worker.Kept)
 	put(t, begin(t, w, "A"), "key", "good", nil, engine.AlreadyApplied)
 }
+
+// Identical content is sent in turn as one PUT and as an upload of one part.
+func TestDefaultContentTypeIsTheSameInBothForms(t *testing.T) {
+	b := newVersionedBucket(t)
+	w := b.process()
+	for _, event := range []string{"1", "2"} {
+		_, err := begin(t, w, event).Put(t.Context(), "out", engine.Bytes([]byte("same")), nil)
+		check(t, err)
+		obj, err := b.Head(t.Context(), "out", engine.HeadOptions{})
+		if inParts := strings.Contains(obj.ETag, "-"); err != nil || obj.ContentType != "application/octet-stream" || inParts != (event == "2") {
+			t.Errorf("event %s stores %q with the ETag %s: %v", event, obj.ContentType, obj.ETag, err)
+		}
+	}
+}
