@@ -150,7 +150,12 @@ def forks(job, _):
     assert os.wait()[1] == 0
     job.put("parent", b"of the parent")
 
-deliver("parent", forks)
+try:
+    deliver("parent", forks)
+except s3fence.Error as e:
+    assert "a forked process cannot use the job" in str(e)
+else:
+    sys.exit("the event has succeeded without the write of the fork")
 """
 
 

@@ -5,6 +5,8 @@ The child process follows the puts that reach it. Only the program knows of the 
 
 import contextlib
 import gc
+import mmap
+import os
 import weakref
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -39,6 +41,8 @@ class Puts:
         self._running: set[object] = set()
         self._failures: list[_Failure] = []
         self._tickets: list[weakref.ref[Ticket]] = []
+        self._process = os.getpid()
+        self._used_by_fork = mmap.mmap(-1, 1)  # the only state that a forked process shares with the handler
 
     def expect(self) -> Ticket:
         ticket = Ticket()
@@ -55,6 +59,8 @@ class Puts:
         call = object()
         self._running.add(call)
         ticket.called = True
+        if os.getpid() != self._process:
+            self._used_by_fork[0] = 1
         try:
             yield
         except Exception as e:
@@ -79,6 +85,8 @@ class Puts:
     def end(self) -> str | None:
         """Note that the handler has returned. Return why the event must fail, unless the child process knows that."""
         self.ended = True
+        if self._used_by_fork[0]:
+            return "a forked process cannot use the job, so its write is lost: return its result to the handler"
         if self._has_queued():
             gc.collect()  # garbage can't call it
             if self._has_queued():
