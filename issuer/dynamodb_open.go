@@ -90,6 +90,7 @@ func newDynamoDB(client DynamoDBAPI, table string) (*DynamoDB, error) {
 	d := &DynamoDB{where: where, table: table, rand: rand.Reader, known: make(map[string]counter), describing: make(chan struct{}, 1)}
 	d.client = counted{client, d.setRegion}
 	d.location = dynamo.At(&d.where)
+	d.serveWorkers()
 	o := client.Options()
 	d.where.Region = cmp.Or(where.Region, o.Region)
 	d.customEndpoint = o.BaseEndpoint != nil

@@ -55,6 +55,7 @@ func (d *DynamoDB) ForURLScope(scope string, id guard.IssuerID) *DynamoDB {
 		location: d.location, client: d.client, where: d.where, table: d.table, rand: d.rand, known: make(map[string]counter),
 		url: &urlCounter{table: d.describer(), scope: scope, id: id},
 	}
+	one.serveWorkers()
 	one.exclusive.Store(scope, true) // saves the request that would find that out
 	return one
 }

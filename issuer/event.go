@@ -87,14 +87,11 @@ func (d *DynamoDB) record(ctx context.Context, scope, event string, keep time.Du
 	if err != nil {
 		return guard.Token{}, err
 	}
-	sum := sha256.Sum256([]byte(event))
 	// Use if_not_exists instead of a condition: the update is idempotent, and every server
 	// returns the recorded token.
 	out, err := d.client.UpdateItem(ctx, &dynamodb.UpdateItemInput{
-		TableName: &d.table,
-		Key: map[string]types.AttributeValue{
-			attrScope: str(scope), attrItem: str(itemEvent + hex.EncodeToString(sum[:])),
-		},
+		TableName:                &d.table,
+		Key:                      eventKey(scope, event),
 		UpdateExpression:         aws.String("SET #token = if_not_exists(#token, :token), #expires = :expires"),
 		ExpressionAttributeNames: map[string]string{"#token": attrToken, "#expires": attrExpires},
 		ExpressionAttributeValues: map[string]types.AttributeValue{
@@ -116,6 +113,11 @@ func (d *DynamoDB) record(ctx context.Context, scope, event string, keep time.Du
 		return guard.Token{}, unusable(err, restoreIDCure(scope))
 	}
 	return tok, nil
+}
+
+func eventKey(scope, event string) map[string]types.AttributeValue {
+	sum := sha256.Sum256([]byte(event))
+	return map[string]types.AttributeValue{attrScope: str(scope), attrItem: str(itemEvent + hex.EncodeToString(sum[:]))}
 }
 
 // HasEvents reports whether the token of any event of scope is recorded, with one Query.

@@ -28,6 +28,8 @@ import (
 	"time"
 
 	"github.com/gofrs/flock"
+
+	"github.com/s3fence/s3fence/internal/front"
 )
 
 const (
@@ -105,6 +107,8 @@ type Options struct {
 // A Local is the embedded store and issuer of one directory. It is safe for concurrent use, including
 // by several processes.
 type Local struct {
+	forWorkers //nolint:unused // front.Field reaches it
+
 	dir   string
 	opts  Options
 	id    string // identifies this Local in procs and prefixes its bodies' names
@@ -129,6 +133,7 @@ type Local struct {
 // another process has been opening dir for 30 seconds.
 func Open(dir string, opts *Options) (*Local, error) {
 	l := &Local{}
+	*front.Field(l) = workerTable{l}
 	if opts != nil {
 		l.opts = *opts
 	}

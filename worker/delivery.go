@@ -13,6 +13,8 @@ import (
 type delivery struct {
 	w          *Worker
 	eventToken guard.Token
+	// recorded is set if eventToken is from the worker's counter, which has recorded it for the event.
+	recorded bool
 	// formerEvent is the id that earlier releases gave the event, if it was different.
 	formerEvent string
 	// sequence is the write sequence derived from the event's position in its source, or 0 if there is

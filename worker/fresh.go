@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // Fresh returns a job for the same event with a new token. Call it immediately before you read the
@@ -58,7 +57,7 @@ func (j *Job) newToken(ctx context.Context, ifClaimed string) (guard.Token, erro
 	case tok.Issuer() != own.Issuer():
 		return guard.Token{}, j.notFromCounter()
 	case tok.Number() <= own.Number():
-		return guard.Token{}, counterWentBack(tok, "event "+j.event, own.Number())
+		return guard.Token{}, counterWentBack(tok.Scope(), tok.Number(), "event "+j.event, own.Number())
 	}
 	// A new token must not let the event evade a claim that has fenced out its original token.
 	claim, err := w.g.Claimed(ctx, w.scope)
@@ -75,17 +74,6 @@ func (j *Job) newToken(ctx context.Context, ifClaimed string) (guard.Token, erro
 func (j *Job) notFromCounter() error {
 	return fmt.Errorf("%w: event %s can't take a new token, because its own is not from the worker's counter of a shared scope: "+
 		"give the worker an issuer, and call Fresh or Update on a job from Worker.Begin", guard.ErrInvalid, j.event)
-}
-
-// counterWentBack returns the error for a rolled-back counter: the new token is not above the number
-// that holder already had.
-func counterWentBack(tok guard.Token, holder string, number int64) error {
-	return &guard.Refusal{
-		Reason: guard.ErrIssuerRefuses, URL: "scope " + tok.Scope(),
-		Detail: fmt.Sprintf("it issued %d, but %s already had %d: its counter was rolled back; stop the consumers, and reconcile the scope",
-			tok.Number(), holder, number),
-		Cures: []guard.Cure{{Kind: engine.CureReconcile, Scope: tok.Scope()}},
-	}
 }
 
 // lostRace reports whether r refuses a fresh job because the object has a higher token. The job's next

@@ -158,6 +158,7 @@ func (j *Job) handleAgain(ctx context.Context, handle func(context.Context, *Job
 		return fmt.Errorf("%v; but %w", *j.overtaken.Load(), err)
 	}
 	retry := j.w.BeginWith(j.tok, j.event)
+	retry.recorded = j.recorded
 	retry.inStream = j.inStream
 	retry.unordered = j.unordered
 	retry.repeatable = true

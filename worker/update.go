@@ -114,7 +114,7 @@ func (u *update) attempt(ctx context.Context) (raced bool, err error) {
 		return false, err
 	}
 	if tok.Number() <= u.held { // further attempts would advance a restored counter past the key's number
-		return false, counterWentBack(tok, u.res.URL, u.held)
+		return false, counterWentBack(tok.Scope(), tok.Number(), u.res.URL, u.held)
 	}
 	if _, err := j.useKey(u.key, true, u.opts.DryRun); err != nil {
 		return false, err
@@ -124,7 +124,7 @@ func (u *update) attempt(ctx context.Context) (raced bool, err error) {
 	case err != nil:
 		return isRace(err) || errors.Is(err, guard.ErrNotFound), err // replaced or deleted in mid-read
 	case u.held == tok.Number():
-		return false, counterWentBack(tok, u.res.URL, u.held)
+		return false, counterWentBack(tok.Scope(), tok.Number(), u.res.URL, u.held)
 	case u.held > tok.Number():
 		return true, guard.ErrStale
 	}

@@ -137,6 +137,7 @@ func (w *Worker) Begin(ctx context.Context, event string) (*Job, error) {
 		return nil, err
 	}
 	j := w.BeginWith(tok, event)
+	j.recorded = true
 	j.watch = writeWatchOf(ctx)
 	j.unordered = j.watch == nil || !j.watch.fifo
 	return j, nil

@@ -52,6 +52,9 @@ func (j *Job) attempt(ctx context.Context, key string, o *engine.PutOptions, do 
 	o.Stamp = &j.stamp
 	o.Hook = &engine.WriteHook{Forgets: j.forgets(key)}
 	res, err = j.writeInOrder(key, *o, j.respectingOldCephPlaces(ctx, key, do))
+	if err := j.checkRollback(ctx, key, res, err); err != nil {
+		return res, err
+	}
 	res.Outcome, err = j.outcomeOf(key, *o, res, err)
 	return res, err
 }

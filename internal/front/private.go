@@ -10,6 +10,15 @@ func (p *Private[T]) private() *T { return &p.value }
 // Field returns the address of the field that [Private] has added to the struct at s.
 func Field[T any](s interface{ private() *T }) *T { return s.private() }
 
+// Lookup returns the field that [Private] has added to the struct at s, or to one that it embeds. Without such a
+// field, it returns the zero value.
+func Lookup[T any](s any) (value T) {
+	if has, ok := s.(interface{ private() *T }); ok {
+		value = *has.private()
+	}
+	return value
+}
+
 // A Pace is the private field of a worker.Worker. It divides an invocation's time among the messages of a standard
 // SQS queue: it calls handle for one message, or fails the message without starting it. ctx has the deadline of the
 // whole batch, and last reports whether no other message follows.

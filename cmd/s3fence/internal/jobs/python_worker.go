@@ -13,6 +13,7 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/owner"
 	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/store/s3text"
@@ -84,7 +85,8 @@ func (h *Host) openWorker(ctx context.Context, url string, o *worker.Options) (*
 	}
 	followKeys := func(tok engine.Token) { h.stores.FollowKeys(ctx, shared.Landmark(g, tok)) } // a token identifies the scope's counter
 	followKeys(engine.Token{})
-	return worker.New((*guard.Guard)(g), lazyIssuer{at, checkOuter, followKeys}, scope, o), nil
+	iss := &lazyIssuer{site: at, checkOuter: checkOuter, issued: followKeys}
+	return worker.New((*guard.Guard)(g), iss, scope, o), nil
 }
 
 // describeForWorker returns the reason and the message of the Python exception for err.
@@ -107,39 +109,42 @@ func (h *Host) describeForWorker(err error) (reason, message string) {
 
 // A lazyIssuer opens the site's issuer at its first use, and so within an invocation's deadline.
 type lazyIssuer struct {
+	front.Private[engine.WorkerTable] // that of the issuer, once it is open
+
 	site site.Site
 	// checkOuter refuses if a surrounding run or block has been replaced. [owner.Outer] says when to call it.
 	checkOuter func(context.Context) error
 	issued     func(engine.Token) // is called with each token
 }
 
-func (l lazyIssuer) open(ctx context.Context) (engine.EventIssuer, error) {
+func (l *lazyIssuer) open(ctx context.Context) (engine.EventIssuer, error) {
 	iss, err := l.site.Issuer(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if iss, ok := iss.(engine.EventIssuer); ok {
+		*front.Field(l) = front.Lookup[engine.WorkerTable](iss) // a session runs one invocation at a time
 		return iss, nil
 	}
 	return nil, usage.Errorf("a Worker needs a counter in DynamoDB, but S3FENCE_ISSUER is %s: set it to dynamodb://TABLE", l.site.Counters)
 }
 
 // Issue implements [engine.Issuer].
-func (l lazyIssuer) Issue(ctx context.Context, scope string) (engine.Token, error) {
+func (l *lazyIssuer) Issue(ctx context.Context, scope string) (engine.Token, error) {
 	return l.take(ctx, func(iss engine.EventIssuer) (engine.Token, error) { return iss.Issue(ctx, scope) })
 }
 
 // IssueAfter implements [engine.Issuer].
-func (l lazyIssuer) IssueAfter(ctx context.Context, claim engine.Record) (engine.Token, error) {
+func (l *lazyIssuer) IssueAfter(ctx context.Context, claim engine.Record) (engine.Token, error) {
 	return l.take(ctx, func(iss engine.EventIssuer) (engine.Token, error) { return iss.IssueAfter(ctx, claim) })
 }
 
 // IssueFor implements [engine.EventIssuer].
-func (l lazyIssuer) IssueFor(ctx context.Context, scope, event string) (engine.Token, error) {
+func (l *lazyIssuer) IssueFor(ctx context.Context, scope, event string) (engine.Token, error) {
 	return l.take(ctx, func(iss engine.EventIssuer) (engine.Token, error) { return iss.IssueFor(ctx, scope, event) })
 }
 
-func (l lazyIssuer) take(ctx context.Context, issue func(engine.EventIssuer) (engine.Token, error)) (engine.Token, error) {
+func (l *lazyIssuer) take(ctx context.Context, issue func(engine.EventIssuer) (engine.Token, error)) (engine.Token, error) {
 	if err := l.checkOuter(ctx); err != nil {
 		return engine.Token{}, err
 	}

@@ -1,0 +1,59 @@
+package issuer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
+	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
+)
+
+// forWorkers keeps the embedded field unexported.
+type forWorkers = front.Private[engine.WorkerTable] //nolint:unused // front.Field reaches it
+
+// A workerTable is the [engine.WorkerTable] of a DynamoDB issuer.
+type workerTable struct{ *DynamoDB }
+
+func (d *DynamoDB) serveWorkers() { *front.Field(d) = workerTable{d} }
+
+// LastIssued implements [engine.WorkerTable].
+func (t workerTable) LastIssued(ctx context.Context, held guard.Record) (int64, error) {
+	if known := t.knownCounter(held.Scope); known.issuer == held.Issuer && known.last >= held.Number {
+		return known.last, nil
+	}
+	id, last, err := t.Peek(ctx, held.Scope)
+	if err != nil {
+		return 0, err
+	}
+	if id != held.Issuer {
+		return 0, t.refuse(held.Scope, nil, fmt.Sprintf("the counter was recreated: its issuer id changed from %s to %s", held.Issuer, id), restoreIDCure(held.Scope))
+	}
+	t.noteCounter(held.Scope, counter{id, last})
+	return last, nil
+}
+
+// ForgetEvent implements [engine.WorkerTable].
+func (t workerTable) ForgetEvent(ctx context.Context, tok guard.Token, event string) error {
+	_, err := t.client.UpdateItem(ctx, &dynamodb.UpdateItemInput{
+		TableName:                 &t.table,
+		Key:                       eventKey(tok.Scope(), event),
+		UpdateExpression:          aws.String("REMOVE #token"),
+		ConditionExpression:       aws.String("#token = :token"),
+		ExpressionAttributeNames:  map[string]string{"#token": attrToken},
+		ExpressionAttributeValues: map[string]types.AttributeValue{":token": str(tok.String())},
+	})
+	if err != nil && !isFailedCondition(err) {
+		return fmt.Errorf("remove the token of event %q from table %s: %w", event, t.table, err)
+	}
+	return nil
+}
+
+func isFailedCondition(err error) bool {
+	return errors.As(err, new(*types.ConditionalCheckFailedException))
+}
