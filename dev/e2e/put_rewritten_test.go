@@ -52,3 +52,38 @@ func TestPutOfRewrittenFile(t *testing.T) {
 	}
 	u.run(t, 0, "replaced", put...)
 }
+
+// A file that is still being written does not replace its object, and each hint leads to a success.
+func TestUploadOfGrowingFile(t *testing.T) {
+	t.Parallel()
+	const failure = "changed while it was read; nothing was written"
+	dir := folderOf(t, map[string][]byte{"log": []byte("complete dump"), "other": {1}})
+	file := filepath.Join(dir, "log")
+	var growing atomic.Bool
+	u := aNewUser(t).behind(t, func(r *http.Request) bool {
+		if growing.Load() && r.Method == http.MethodHead && strings.HasSuffix(r.URL.Path, "/in/log") {
+			if err := appendTo(file); err != nil {
+				t.Error(err)
+			}
+		}
+		return false
+	})
+	u = u.with("S3FENCE_NO_PROOF", "1", "S3FENCE_SCOPE", u.url+"in/")
+	object := u.url + "in/log"
+	u.run(t, 0, "created 2,", "sync", dir, u.url+"in/")
+	if err := os.Truncate(file, 0); err != nil {
+		t.Fatal(err)
+	}
+	growing.Store(true)
+
+	said := u.run(t, 1, failure+"\n.*hint: wait until .*\n.*hint: .*put --from-command URL -- cat FILE", "put", file, object)
+	followAdvice(t, "await-writer", said)
+	followAdvice(t, "live-log", said)
+	u.run(t, 1, failure+"(?s:.*)hint: wait until .*\n.*hint: .*--exclude", "sync", dir, u.url+"in/")
+	u.run(t, 0, "^complete dump$", "cat", object)
+
+	u.run(t, 0, "unchanged 1,", "sync", "--exclude", "log", dir, u.url+"in/")
+	u.run(t, 0, "replaced", "put", "--from-command", object, "--", "cat", file)
+	growing.Store(false)
+	u.run(t, 0, "replaced", "put", file, object)
+}

@@ -47,7 +47,7 @@ func appendTo(name string) error {
 	return err
 }
 
-// A file that changes while it is sent is written only if it was appended to. The error names the change as its cause.
+// The upload of a file that changes while it is sent fails. The error names the change as its cause.
 func TestPutChanging(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
@@ -60,8 +60,8 @@ func TestPutChanging(t *testing.T) {
 		json   string
 		says   string
 	}{
-		{"appended to", 10, appendTo, `"outcome":"created","token":`, ""},
-		{"in parts", 17 << 20, appendTo, `"outcome":"created","token":`, ""},
+		{"appended to", 10, appendTo, `"outcome":"created",`, "has the earlier bytes"},
+		{"in parts", 17 << 20, appendTo, `"outcome":"failed",`, "nothing was written"},
 		{"edited", 33 << 20, func(file string) error {
 			longer := make([]byte, 34<<20)
 			longer[1<<20] = 1 // in the part that was sent
@@ -77,8 +77,8 @@ func TestPutChanging(t *testing.T) {
 			}
 			exit, stdout, stderr := whileSent(t, 1, func() error { return tt.change(file) },
 				"put", "--json", "--concurrency", "1", "--token", tokenOf48, file, "s3://"+bucket+"/"+tt.name)
-			changed := strings.Contains(stderr, file+" changed while it was read; "+tt.says)
-			if fails := tt.says != ""; (exit == 1) != fails || changed != fails || !strings.Contains(stdout, tt.json) {
+			changed := strings.Contains(stderr, file+" changed while it was read") && strings.Contains(stderr, tt.says)
+			if exit != 1 || !changed || !strings.Contains(stdout, tt.json) {
 				t.Errorf("exit code %d, %s, said %q, want %s, %s", exit, stdout, stderr, tt.json, tt.says)
 			}
 			if strings.Contains(stderr, "rejected") {
@@ -107,7 +107,7 @@ func TestResumeChanging(t *testing.T) {
 	}
 	args := []string{"put", "-r", "--json", "--concurrency", "1", "--accept-repeatable-etag", "--token", tokenOf48, "--resume", state, src, "s3://" + bucket}
 	exit, stdout, _ := whileSent(t, 2, func() error { return appendTo(filepath.Join(src, "1")) }, args...)
-	if exit != 20 || !strings.Contains(stdout, `"counts":{"created":3,"failed":1}`) {
+	if exit != 1 || !strings.Contains(stdout, `"counts":{"created":3,"failed":1}`) {
 		t.Errorf("exit code %d, %s", exit, stdout)
 	}
 	if err := os.Remove(broken); err != nil {

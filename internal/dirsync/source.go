@@ -98,10 +98,9 @@ type File struct {
 	size        int64       // when it was opened; for a stream, only what the file system claimed
 	time        time.Time
 	fingerprint time.Time
-	ends        []byte      // the first and the last bytes, when it was opened
 	failed      atomic.Bool // a read failed
 	taken       atomic.Bool // a Put is using the stream, or has consumed some of it
-	changed     atomic.Bool // a read found a change that forbids the write
+	changed     atomic.Bool // a check found a change, which forbids the write
 }
 
 // OpenFile opens a local file. For a directory, it returns an error that wraps [engine.ErrInvalid].
@@ -110,22 +109,11 @@ func OpenFile(path string) (*File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the source: %w", err)
 	}
-	return forUpload(newFile(f, filepath.ToSlash(path), path))
+	return newFile(f, filepath.ToSlash(path), path)
 }
 
-// open opens a file of the tree for an upload.
-func (s Source) open(name string) (*File, error) { return forUpload(s.openToCompare(name)) }
-
-// forUpload records what [File.Put] needs to tell an append from a rewrite.
-func forUpload(f *File, err error) (*File, error) {
-	if err == nil && f.at != nil {
-		f.ends = f.readEnds()
-	}
-	return f, err
-}
-
-// openToCompare opens a file of the tree that will only be read.
-func (s Source) openToCompare(name string) (*File, error) {
+// open opens a file of the tree.
+func (s Source) open(name string) (*File, error) {
 	f, err := s.fsys.Open(name)
 	if err != nil {
 		return nil, fmt.Errorf("read the source: %w", err)
@@ -154,13 +142,19 @@ func newFile(f fs.File, name, path string) (*File, error) {
 	}
 	if fi.Size() == 0 { // files in /proc and the like have size 0 until they are read
 		var b [1]byte
-		if n, _ := f.Read(b[:]); n > 0 {
+		if n, _ := f.Read(b[:]); n > 0 && claimsEmpty(f) {
 			file.r = io.MultiReader(bytes.NewReader(b[:]), f)
 			return file, nil
 		}
 	}
 	file.at = at
 	return file, nil
+}
+
+// claimsEmpty reports whether the size of a file that has content is still 0. Otherwise a writer has just begun.
+func claimsEmpty(f fs.File) bool {
+	fi, err := f.Stat()
+	return err == nil && fi.Size() == 0
 }
 
 // Size returns the file's size, or -1 if the size is unknown until the file has been read.
@@ -187,9 +181,8 @@ func (f *File) Close() error { return f.f.Close() }
 // not nil, is called concurrently with the number of bytes read. Bytes that are read again are not counted again. A
 // failed read returns [ErrUnreadable]. Other errors come from [engine.Guard.Put].
 //
-// The object gets the bytes that the file had when it was opened. The file may grow meanwhile, as a log does: Put
-// then reads the uploaded range again before it commits. If that range has changed, or the file has changed without
-// growing, Put writes nothing and returns [ErrChanged].
+// If the file changes or grows after it was opened, Put returns [ErrBeingWritten]. It then writes nothing, unless the
+// change came during the request that commits the object. In that case the error is also [ErrOutdated].
 //
 // A stream can be read only once. If an earlier Put has read from it, a Put that needs the content fails with
 // [engine.ErrInvalid].
@@ -201,14 +194,17 @@ func (f *File) Put(ctx context.Context, g *engine.Guard, tok engine.Token, key s
 		return f.putStream(ctx, g, tok, key, progress, o)
 	}
 	sent := io.NewSectionReader(Counted(unchanging{f}, f.size, progress), 0, f.size)
-	res, err := g.Put(ctx, tok, key, engine.ReaderAt(engine.NewCRCReader(sent, nil, f.checkSent(ctx)), f.size), &o)
+	res, err := g.Put(ctx, tok, key, engine.ReaderAt(engine.NewCRCReader(sent, nil, f.checkSent()), f.size), &o)
 	switch {
 	case f.changed.Load() && err != nil && !errors.Is(err, engine.ErrOutcomeUnknown):
-		return res, fmt.Errorf("%s %w; nothing was written: send it again", f.path, ErrChanged)
+		return res, fmt.Errorf("%s %w; nothing was written", f.path, ErrBeingWritten)
 	case f.failed.Load():
 		return res, f.unreadable(err)
-	case errors.Is(err, engine.ErrRejected) && errors.Is(f.Unchanged(), ErrChanged): // the store may have found a wrong checksum
-		return res, fmt.Errorf("%w: %s %w: put it again when nothing is writing to the file", err, f.path, ErrChanged)
+	case o.DryRun || !errors.Is(f.Unchanged(), ErrChanged):
+	case err == nil:
+		return res, fmt.Errorf("%s %w: %s %w", f.path, ErrBeingWritten, res.URL, ErrOutdated)
+	case errors.Is(err, engine.ErrRejected): // the store may have found a wrong checksum
+		return res, fmt.Errorf("%w: %s %w", err, f.path, ErrBeingWritten)
 	}
 	return res, err
 }

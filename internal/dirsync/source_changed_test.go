@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/fstest"
-	"time"
 
 	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/engine"
@@ -42,7 +41,7 @@ func TestUploadOfChangingFile(t *testing.T) {
 		"edited and appended": {
 			func(path string) error { return errors.Join(writeAt(path, "more", size), writeAt(path, "2", 5000)) }, ErrChanged, "good",
 		},
-		"appended": {func(path string) error { return writeAt(path, "more", size) }, nil, old},
+		"appended": {func(path string) error { return writeAt(path, "more", size) }, ErrChanged, "good"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := newPlace(t)
@@ -85,12 +84,27 @@ func TestPutOfFileRewrittenAfterOpen(t *testing.T) {
 
 func TestSyncUpOfGrowingFile(t *testing.T) {
 	p := newPlace(t)
-	dir := tree(t, map[string]string{"a": "1"})
+	dir := tree(t, map[string]string{"a": "complete"})
+	p.mirror(dir, SyncUpOptions{}).want(t, nil, "a created")
+	write(t, filepath.Join(dir, "a"), "1")
 	var once sync.Once
-	p.mirror(dir, SyncUpOptions{UploadOptions: UploadOptions{Progress: func(int64) {
+	up := p.mirror(dir, SyncUpOptions{UploadOptions: UploadOptions{Progress: func(int64) {
 		once.Do(func() { write(t, filepath.Join(dir, "a"), "12") })
-	}}}).want(t, nil, "a created")
+	}}})
+	if up.count("changed while it was read; nothing was written") != 1 || p.live("m/")["a"] != "complete" {
+		t.Errorf("%q, %v; the prefix has %q", up.lines, up.err, p.live("m/"))
+	}
 	p.mirror(dir, SyncUpOptions{}).want(t, nil, "a replaced")
+}
+
+// The object can't be taken back, but the upload must not count as a success.
+func TestUploadOfFileThatGrowsDuringTheCommit(t *testing.T) {
+	p := newPlace(t)
+	dir := tree(t, map[string]string{"a": "1"})
+	g := engine.New(afterPut{p.plain, func() { write(t, filepath.Join(dir, "a"), "12") }}, nil)
+	if up := collect(Upload(t.Context(), g, issue(t, p.l, "s"), Dir(dir), "m", nil)); up.count(ErrOutdated.Error()) != 1 {
+		t.Errorf("%q, %v", up.lines, up.err)
+	}
 }
 
 // scriptedStat is a file whose Stat reports the given states in turn, and then the last one.
@@ -108,20 +122,21 @@ func (s *scriptedStat) Stat() (fs.FileInfo, error) {
 	return fstest.MapFS{"f": s.states[n-1]}.Stat("f")
 }
 
-// An append sets the file's time before its size, so a check can come between the two.
-func TestPutDuringAnAppend(t *testing.T) {
-	p := newPlace(t)
-	f, err := forUpload(newFile(&scriptedStat{Reader: strings.NewReader("1"), states: []*fstest.MapFile{
-		{Data: []byte("1"), ModTime: time.Unix(1, 0)},
-		{Data: []byte("1"), ModTime: time.Unix(2, 0)},
-		{Data: []byte("12"), ModTime: time.Unix(2, 0)},
-	}}, "f", "f"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	res, err := f.Put(t.Context(), p.g, issue(t, p.l, "s"), "m/log", nil, engine.PutOptions{})
-	if err != nil || res.Outcome != engine.Created || p.live("m/")["log"] != "1" {
-		t.Errorf("%q, %v", res.Outcome, err)
+// A writer has truncated the file, and writes its first bytes just after the file was opened.
+func TestPutOfEmptyFileThatGrows(t *testing.T) {
+	for name, firstRead := range map[string]string{"before the first read": "1", "after the first read": ""} {
+		t.Run(name, func(t *testing.T) {
+			p := newPlace(t)
+			p.put("s", "m/a", "good")
+			f, err := newFile(&scriptedStat{Reader: strings.NewReader(firstRead), states: []*fstest.MapFile{{}, {Data: []byte("1")}}}, "f", "f")
+			if err != nil {
+				t.Fatal(err)
+			}
+			_, err = f.Put(t.Context(), p.g, issue(t, p.l, "s"), "m/a", nil, engine.PutOptions{})
+			if !errors.Is(err, ErrChanged) || p.live("m/")["a"] != "good" {
+				t.Errorf("%v; the prefix has %q", err, p.live("m/"))
+			}
+		})
 	}
 }
 

@@ -35,9 +35,8 @@ var (
 	ErrNotDeleted = errors.New("nothing was deleted, since not everything was transferred")
 )
 
-// ErrOutdated means that a file's content changed, but not its size, just as its upload ended, so the
-// object has the earlier content. The next run uploads the file again, unless SizeOnly is set. The
-// error also matches [ErrChanged].
+// ErrOutdated means that a file changed just as its upload ended, so the object has the earlier content. The next run
+// uploads the file again, unless SizeOnly is set and the size is the same. The error also matches [ErrChanged].
 var ErrOutdated = errors.New("has the earlier bytes")
 
 // A DeletionsError wraps [ErrTooManyDeletions] and adds the counts.

@@ -276,7 +276,7 @@ func (s *syncUp) compare(ctx context.Context, t task) (info engine.Info, same bo
 		}
 		return info, err == nil && !tombstone.Is(info.Record) && info.Size == t.Size, err
 	}
-	f, err := s.src.openToCompare(t.Name)
+	f, err := s.src.open(t.Name)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return info, false, nil // the upload reports it

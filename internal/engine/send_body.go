@@ -109,6 +109,12 @@ func (s *bodySender) prepare(ctx context.Context, w *write, v verdict, seen obse
 		s.inPartsOf(v, seen, s.stream.size())
 		return s.prepareStream(ctx, w, recheck)
 	}
+	if w.body.Size() == 0 { // no read will check it
+		empty := cutBody{body: w.body}
+		if err := empty.checkSent(); err != nil {
+			return ready, err
+		}
+	}
 	if w.opts.doubtsMD5() {
 		if err := w.learnMD5(ctx); err != nil {
 			return ready, err

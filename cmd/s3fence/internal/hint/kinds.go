@@ -8,6 +8,8 @@ const (
 	AllowEmptySource engine.CureKind = "allow-empty-source"
 	NoWildcard       engine.CureKind = "no-wildcard"
 	Compare          engine.CureKind = "compare"
+	awaitWriter      engine.CureKind = "await-writer"
+	liveLog          engine.CureKind = "live-log"
 	ShowDeletions    engine.CureKind = "show-deletions"
 	MoreDeletions    engine.CureKind = "more-deletions"
 	ResumePublish    engine.CureKind = "resume-publish"
@@ -81,6 +83,7 @@ const (
 	ownBothKeys        engine.CureKind = "own-both-keys"
 	policyOfEitherKind engine.CureKind = "policy/either-kind"
 	policyOfName       engine.CureKind = "policy/named"
+	excludeLog         engine.CureKind = "live-log/many"
 	thenRepeat         engine.CureKind = "then"
 	thenCompare        engine.CureKind = "then/compare"
 )

@@ -66,9 +66,8 @@ If DST ends in a slash or names only a bucket, the file's name is appended. Larg
 use a multipart upload, and the object appears complete or not at all. Standard input can
 have any length and is uploaded as it arrives.
 
-A file may grow while it is uploaded, as a log does. The object then gets the bytes that
-the file had when put opened it. If put finds any other change, it fails and writes
-nothing. It looks for changes only if the file's size or modification time has changed.
+If a file's size or modification time changes during its upload, put fails for that file.
+To upload a log that is still growing, use --from-command DST -- cat FILE.
 
 When it reads from a pipe, put can't tell whether the producer finished or crashed, so it
 may upload truncated output. With set -o pipefail, a script sees the failure only after
