@@ -45,6 +45,8 @@ trim offset "$INPUT_OFFSET"
 [[ $destination == s3://* ]] || refuse "The input destination must be s3://BUCKET/PREFIX, without quotes."
 [ -n "$source$script" ] || refuse "Give the input source, or run."
 
+# The payloads of other events, such as deployment_status, can have a workflow_run too.
+[ "$GITHUB_EVENT_NAME" = workflow_run ] || INPUT_TRIGGER='' INPUT_TRIGGER_ID=''
 if [ "$number" = auto ] && [ -n "$INPUT_TRIGGER" ]; then
 	# Runs of this workflow are numbered as the builds finish. A build's own number follows its commit,
 	# and the attempt increases whichever of the two runs is repeated.

@@ -31,6 +31,7 @@ type workflowRun struct {
 	recipe                string // its heading, by default that of the first workflow
 	run, attempt, trigger int
 	id, triggerID         int               // by default, these increase with run and trigger
+	event                 string            // by default workflow_run with a trigger, and else push
 	with                  map[string]string // replaces inputs
 	cache                 string            // the folder that stands in for GitHub's cache
 	// deploy, if set, runs the last step.
@@ -55,7 +56,9 @@ func (r runner) action(want int, w workflowRun) (log, deployed string) {
 	readDocs(t, ".github/action/deploy.sh")
 
 	values := map[string]string{"github.event.workflow_run.run_number": "", "github.event.workflow_run.id": ""}
+	event := "push"
 	if w.trigger != 0 {
+		event = "workflow_run"
 		values["github.event.workflow_run.run_number"] = fmt.Sprint(w.trigger)
 		values["github.event.workflow_run.id"] = fmt.Sprint(cmp.Or(w.triggerID, 8000+w.trigger))
 	}
@@ -87,7 +90,7 @@ func (r runner) action(want int, w workflowRun) (log, deployed string) {
 	job := []string{
 		"GITHUB_ACTION_PATH=" + checkout, "RUNNER_TEMP=" + t.TempDir(), "RUNNER_OS=Linux", "RUNNER_ARCH=X64",
 		"GITHUB_SERVER_URL=https://github.example", "GITHUB_REPOSITORY=team/site", fmt.Sprint("GITHUB_RUN_ID=", cmp.Or(w.id, 9000+w.run)),
-		fmt.Sprint("GITHUB_RUN_NUMBER=", w.run), fmt.Sprint("GITHUB_RUN_ATTEMPT=", max(w.attempt, 1)),
+		fmt.Sprint("GITHUB_RUN_NUMBER=", w.run), fmt.Sprint("GITHUB_RUN_ATTEMPT=", max(w.attempt, 1)), "GITHUB_EVENT_NAME=" + cmp.Or(w.event, event),
 	}
 	for _, s := range action.Runs.Steps {
 		if s.If != "" && slices.ContainsFunc(strings.Split(s.If, " && "), func(condition string) bool {
@@ -258,6 +261,16 @@ func TestActionAfterAnotherWorkflow(t *testing.T) {
 
 	r.isBlocked("42.9001", workflowRun{trigger: 1, triggerID: 8100, run: 10}) // the build was renamed
 	r.deploys(true, 43, workflowRun{trigger: 1, triggerID: 8100, run: 10, attempt: 2, with: map[string]string{"offset": "100"}})
+}
+
+// The payload of deployment_status has the run that created the deployment, which may be of any workflow.
+func TestActionIgnoresTheWorkflowRunOfAnotherEvent(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	r := newRunner(t)
+	r.deploys(true, 1, workflowRun{event: "deployment_status", trigger: 500, run: 7})
+	r.deploys(true, 2, workflowRun{event: "deployment_status", trigger: 3, run: 9})
+	r.deploys(false, 3, workflowRun{event: "deployment_status", trigger: 501, run: 8})
 }
 
 func TestActionRunsTwoPasses(t *testing.T) {
