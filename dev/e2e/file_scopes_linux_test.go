@@ -52,8 +52,13 @@ func TestFileScopesBackfill(t *testing.T) {
 	p.run(t, 0, "", "audit", p.url+"out/")
 
 	fresh := t.TempDir()
-	if err := os.CopyFS(fresh, fstest.MapFS{"new.csv": {}, "new (2)": {}, "résumé": {}}); err != nil {
+	if err := os.CopyFS(fresh, fstest.MapFS{"new.csv": {}, "new (2)": {}, "résumé": {}, "voilà": {}, "表": {}}); err != nil {
 		t.Fatal(err)
+	}
+	for _, space := range "\u00a0\u1680\u2003\u202f\u205f\u3000" {
+		if err := os.WriteFile(fresh+"/copy"+string(space), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
 	}
 	if code, said := p.execute(fresh, p.bucket, "out"); code != 0 || strings.Contains(said, "hides") {
 		t.Errorf("new files: exit code %d\n%s", code, said)
