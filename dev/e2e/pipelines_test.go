@@ -89,9 +89,7 @@ func TestGitLabRecipe(t *testing.T) {
 	r := newRunner(t)
 	var jobs map[string]struct {
 		Script  []string
-		Allowed struct {
-			Code int `yaml:"exit_codes"`
-		} `yaml:"allow_failure"`
+		Allowed any `yaml:"allow_failure"`
 	}
 	unmarshalYAML(t, pipelineRecipe(t, "GitLab"), &jobs)
 	job, id := jobs["deploy"], int64(1_012_345_678_900)
@@ -106,15 +104,19 @@ func TestGitLabRecipe(t *testing.T) {
 	deploy(0, 41)
 	deploy(0, 100)
 	deploy(0, 100) // a retry
-	deploy(job.Allowed.Code, 41)
+	deploy(10, 41)
 	r.serves(100)
 
 	// Downstream, build 99 may be the last to trigger a pipeline.
 	var trigger map[string]struct{ Variables map[string]string }
 	unmarshalYAML(t, pipelineRecipe(t, "Downstream pipelines"), &trigger)
 	passed := "CI_PIPELINE_IID=99; BUILD=" + trigger["trigger-deploy"].Variables["BUILD"] + "; CI_PIPELINE_IID=101\n"
-	r.shell(job.Allowed.Code, passed+strings.Replace(script, "$CI_PIPELINE_IID", "$BUILD", 1), fmt.Sprint("CI_JOB_ID=", id+1), "CI_JOB_URL=https://gitlab.example")
+	r.shell(10, passed+strings.Replace(script, "$CI_PIPELINE_IID", "$BUILD", 1), fmt.Sprint("CI_JOB_ID=", id+1), "CI_JOB_URL=https://gitlab.example")
 
+	deploy(10, 1) // the numbering has restarted
+	if job.Allowed != nil {
+		t.Errorf("with allow_failure: %v, the newest pipeline passes although it has deployed nothing", job.Allowed)
+	}
 	offset := submatch(t, "`(\\$\\(\\(CI_PIPELINE_IID.*?)`", readDocs(t, "docs/pipelines.md"))
 	script = strings.Replace(script, "$CI_PIPELINE_IID", offset, 1)
 	deploy(0, 1)
