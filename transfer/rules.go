@@ -10,7 +10,8 @@ type Rule dirsync.Rule
 //
 // A transfer refuses a near miss with [guard.ErrInvalid], before it writes or deletes anything. That is a file or an
 // object which the transfer would treat differently if a pattern had its other likely meaning. For example, to exclude
-// .env when there is an api/.env, write **/.env for any depth, or /.env for the top level only.
+// .env when there is an api/.env, write **/.env for any depth, or /.env for the top level only. It also refuses
+// a * after a rule of the opposite kind, which the * would override.
 type Rules []Rule
 
 func (r Rules) dirsync() (rules dirsync.Rules) {

@@ -28,10 +28,14 @@ import (
 //     **/.env for any depth, or /.env for the top level only.
 //   - An Exclude that begins with */, or an Include with **/, would match if that stood for no directory.
 //   - A pattern matches nothing, but would without the bucket, the prefix or the local directory that it begins with.
-//   - A line of a .gitignore matches a name that git does not ignore; see [Rules.FromFile].
+//   - An Exclude would match if its brackets or braces were part of the name, as in app/[id]/*.
+//   - An Exclude that is not from a file matches nothing, but a piece between its commas would.
+//   - A .gitignore may be meant to exclude more than it does; see [Rules.FromFile].
 //
 // A name that a later rule matches is no near miss. If a pattern can have one, the check takes an extra walk of the local
 // directory and, for a download or a mirror that deletes, an extra listing.
+//
+// A transfer also refuses a * that overrides an earlier rule of the opposite kind, which is the order of rsync.
 type Rules []Rule
 
 // A Rule includes or excludes names. The zero Rule excludes nothing.
@@ -127,7 +131,7 @@ func canMatch(pattern string) error {
 var noName = regexp.MustCompile(`^/|//|(^|/)\.\.?(/|$)`)
 
 // checkLocal refuses patterns that no local file's name can match, though a key might. In aws-cli and
-// rsync such patterns protect files, which here would be sent or deleted.
+// rsync such patterns protect files, which here would be sent or deleted. It then checks the order.
 func (r Rules) checkLocal() error {
 	for _, rule := range r {
 		text := strings.TrimPrefix(rule.text, "/")
@@ -135,8 +139,37 @@ func (r Rules) checkLocal() error {
 			return fmt.Errorf("%w: the pattern %q matches no file: give the name below the source, such as logs/*", engine.ErrInvalid, rule.text)
 		}
 	}
+	return r.checkOrder()
+}
+
+// checkOrder refuses a * that leaves an earlier rule of the opposite kind without effect. In rsync and rclone, where
+// the first match wins, that order is the usual one. Another * only sets the default, so it may be overridden.
+func (r Rules) checkOrder() error {
+	for i, rule := range r {
+		if rule.file != "" || !rule.matchesAll() {
+			continue
+		}
+		for _, earlier := range slices.Backward(r[:i]) {
+			if earlier.include == rule.include || earlier.seen == nil || earlier.matchesAll() {
+				continue
+			}
+			overridden := fmt.Sprintf("the %s pattern '%s'", earlier.verb(), earlier.given)
+			if earlier.file != "" {
+				overridden = "every line of " + earlier.file
+			}
+			fix := "reverse the order of the patterns"
+			if slices.ContainsFunc(r, func(other Rule) bool { return other.include && other.given == "*/" }) { // rsync needs it
+				fix += ", and remove '*/', which includes everything in every directory"
+			}
+			return fmt.Errorf("%w: the %s pattern '%s' overrides %s, because the last matching pattern wins: %s",
+				engine.ErrInvalid, rule.verb(), rule.given, overridden, fix)
+		}
+	}
 	return nil
 }
+
+// matchesAll reports whether the pattern is a * or another spelling of it, such as **.
+func (r Rule) matchesAll() bool { return onlyStars(r.given) && r.covers("a") && r.covers("a/b/c") }
 
 // endsInQuote reports whether a character after the pattern would be escaped.
 func endsInQuote(pattern string) bool {
@@ -150,10 +183,15 @@ func (r Rule) String() string {
 		return r.git.String()
 	case r.text == "":
 		return ""
-	case r.include:
-		return "--include " + r.text
 	}
-	return "--exclude " + r.text
+	return "--" + r.verb() + " " + r.text
+}
+
+func (r Rule) verb() string {
+	if r.include {
+		return "include"
+	}
+	return "exclude"
 }
 
 // String returns the rules as [Rule.String] does.

@@ -43,6 +43,9 @@ func (u *uploader) checkRules(ctx context.Context, deletes bool) (err error) {
 
 // checkRules checks the rules of a download.
 func (d *downloader) checkRules(ctx context.Context) (err error) {
+	if err := d.o.Rules.checkOrder(); err != nil {
+		return err
+	}
 	s := newSurvey(d.o.Rules, Dir(d.dst), d.g.Store().URL(d.names.prefix))
 	d.o.Rules, err = s.end(ctx, s.objects(ctx, d.g, d.names.prefix))
 	return err
@@ -75,7 +78,8 @@ func newSurvey(rules Rules, local Source, url string) *survey {
 	if !slices.ContainsFunc(rules, func(rule Rule) bool { return !rule.checked }) {
 		return &survey{rules: rules}
 	}
-	s := &survey{rules: rules.in(local), doubts: rules.doubts(local.dir, url), warns: rules[0].log != nil}
+	s := &survey{rules: rules.in(local), warns: rules[0].log != nil}
+	s.doubts = s.rules.doubts(local.dir, url)
 	s.strict = len(s.doubts) > 0 || slices.ContainsFunc(rules, func(rule Rule) bool { return rule.git != nil })
 	return s
 }
@@ -148,26 +152,39 @@ func isLive(ctx context.Context, g *engine.Guard, info engine.Info) (live bool, 
 // Take notes which rules match the name, and selects it if it may be a near miss.
 func (s *survey) Take(name string) bool {
 	s.noteMatches(name)
+	s.noteEvidence(name)
 	take, by := s.rules.decide(name)
 	return s.rules.beyondGit(name, by) || slices.ContainsFunc(s.doubts, func(d *doubt) bool { return s.misses(d, name, take, by) })
 }
 
-// Enter also selects the directories in which only another interpretation includes something.
+// Enter also selects the directories in which only another interpretation includes something, or that may hold evidence.
 func (s *survey) Enter(folder string) bool {
 	s.noteMatches(folder + "/")
 	return s.rules.Enter(folder) || slices.ContainsFunc(s.doubts, func(d *doubt) bool {
-		return d.other.include && d.other.mayMatchBelow(d.above+folder+"/")
+		return (d.reaches != nil && d.reaches(folder)) || (d.lacksEvidence() && d.evidence.mayBeIn(folder))
 	})
 }
 
 // noteMatches drops the doubts that a match of the pattern as it is written settles.
 func (s *survey) noteMatches(name string) {
-	s.doubts = slices.DeleteFunc(s.doubts, func(d *doubt) bool { return d.asWritten != nil && d.asWritten.match(name) })
+	s.doubts = slices.DeleteFunc(s.doubts, func(d *doubt) bool { return Rule{choices: d.asWritten}.covers(name) })
+}
+
+// noteEvidence confirms the doubts for which a file or an object is evidence.
+func (s *survey) noteEvidence(name string) {
+	if name == "" || strings.HasSuffix(name, "/") { // a folder marker
+		return
+	}
+	for _, d := range s.doubts {
+		if d.lacksEvidence() && d.evidence.is(name) {
+			d.evidence.found = name
+		}
+	}
 }
 
 // misses reports whether name is the first near miss of d. take and by are the results of [Rules.decide].
 func (s *survey) misses(d *doubt, name string, take bool, by int) bool {
-	return d.missed == "" && d.rule > by && d.other.include != take && d.other.covers(d.above+name)
+	return d.missed == "" && d.rule > by && s.rules[d.rule].include != take && d.matches(name)
 }
 
 // judge records the near misses of an existing file or object, and returns the error for one that no other name can settle.
@@ -181,8 +198,8 @@ func (s *survey) judge(name string) error {
 			continue
 		}
 		d.missed = name
-		if d.asWritten == nil {
-			return d.refusal(s.rules)
+		if d.asWritten == nil && !d.lacksEvidence() {
+			return d.refusal()
 		}
 	}
 	return nil
@@ -193,8 +210,8 @@ func (s *survey) end(ctx context.Context, err error) (Rules, error) {
 	if err := cmp.Or(s.rules.gitErr(), err); err != nil {
 		return nil, err
 	}
-	if i := slices.IndexFunc(s.doubts, func(d *doubt) bool { return d.missed != "" }); i >= 0 {
-		return nil, s.doubts[i].refusal(s.rules)
+	if i := slices.IndexFunc(s.doubts, func(d *doubt) bool { return d.missed != "" && !d.lacksEvidence() }); i >= 0 {
+		return nil, s.doubts[i].refusal()
 	}
 	if s.warns {
 		s.rules.warnOfIdle(ctx)

@@ -68,6 +68,9 @@ func TestNearMissHasASpellingForEachMeaning(t *testing.T) {
 		{"-* +site/*", "a"},
 		{"+dist/", "a"},
 		{"-dist/* +*.html", "a"},
+		{"-.env,keys", "keys/id"},
+		{"-*.log,*.{tmp,bak},", "a/b.bak"},
+		{"-dist/a,dist/b", "dist/b"},
 	} {
 		dir := sourceOf(t, tt.name)
 		_, err := selection(t, dir, parseRules(t, tt.rules))
@@ -105,10 +108,82 @@ func TestNoNearMiss(t *testing.T) {
 		{"-dist/cache", "cache/a dist/cache/a", "cache/a"},
 		{"-site/*.log", "a.log site/z.log", "a.log"},
 		{"-dist -dist/* -site/", "a", "a"},
+		{"-*.py[cod] -*.{log,tmp} -[Bb]in", "a.py a.pyc a.log [id].js", "[id].js a.py"},
+		{`-\[id\].js`, "[id].js i.js", "i.js"},
+		{"-[id].js +*.js", "[id].js", "[id].js"},
+		{"-a,b", "a a,b", "a"},
+		{"-a,b -/a", "a c", "c"},
+		{`-a\,b -a[,]b -{a,b}c`, "a", "a"},
+		{"-*,v", "a", "a"},
+		{"+a,b +c", "a c", "c"},
+		{"+* -*.log", "a a.log", "a"},
+		{"-*.log -* +a", "a b", "a"},
+		{"-* +*", "a", "a"},
+		{"+*.html -*/*", "a.html b/a.html", "a.html"},
+		{"-a +/*", "a b/c", "a b/c"},
 	} {
 		if names, err := selection(t, sourceOf(t, tt.files), parseRules(t, tt.rules)); err != nil || strings.Join(names, " ") != tt.want {
 			t.Errorf("%s: %q, %v", tt.rules, names, err)
 		}
+	}
+}
+
+func TestOtherSyntaxIsANearMiss(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ pattern, name, fix string }{
+		{"app/[id]/*", "app/[id]/page.js", `app/\[id\]/*`},
+		{"*[1].pdf", "a/report[1].pdf", `*\[1\].pdf`},
+		{"[[...slug]]", "app/[[...slug]]/page.js", `\[\[...slug\]\]`},
+		{"dist/[id].js", "[id].js", `dist/\[id\].js`},
+		{"{{name}}/", "{{name}}/a", `\{\{name\}\}/`},
+		{"[id]/*.{js,map}", "[id]/a.map", `\[id\]/*.{js,map}`},
+		{"{name}/[a-z]", "{name}/a", `\{name\}/[a-z]`},
+		{"[id]/{a,b}", "[id]/{a,b}", `\[id\]/\{a,b\}`},
+		{".env, keys", "keys/id", "{.env,keys}"},
+		{".env,keys", "api/.env", "{.env,keys}"},
+		{"dist/a,dist/b", "b", "{dist/a,dist/b}"},
+	} {
+		rule, err := Exclude(tt.pattern)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = selection(t, sourceOf(t, tt.name), Rules{rule})
+		if !errors.Is(err, engine.ErrInvalid) || !strings.Contains(err.Error(), `"`+tt.name+`"`) || !strings.Contains(err.Error(), "write '"+tt.fix+"'") {
+			t.Errorf("%s, %s: %v", tt.pattern, tt.name, err)
+		}
+	}
+}
+
+func TestLineOfAFileIsNoList(t *testing.T) {
+	t.Parallel()
+	dir := sourceOf(t, "a.py [id].js")
+	for _, rs := range []Rules{parseRules(t, "-*.py,cover").FromFile("list"), ignoring(dir, "*.py,cover")} {
+		if names, err := selection(t, dir, rs); err != nil || len(names) != 2 {
+			t.Errorf("%q, %v", names, err)
+		}
+	}
+	if _, err := selection(t, dir, parseRules(t, "-[id].js").FromFile("list")); !errors.Is(err, engine.ErrInvalid) {
+		t.Errorf("brackets: %v", err)
+	}
+}
+
+func TestEveryTransferRefusesTheOrderOfRsync(t *testing.T) {
+	t.Parallel()
+	p := newPlace(t)
+	p.put("s", "m/a", "2")
+	dir := sourceOf(t, "a .env")
+	all := []Rules{append(ignoring(dir, ".env"), parseRules(t, "+*")...)}
+	for _, patterns := range []string{"+a -*", "+*/ +a -**", "+a -/*", "+a -**/*", "-/.env +*", "-/.env +a +**", "+a -b -* +c"} {
+		all = append(all, parseRules(t, patterns))
+	}
+	for _, rs := range all {
+		up, down := deleteUp(), SyncDownOptions{SyncOptions: SyncOptions{Delete: true}}
+		up.Rules = rs
+		down.Rules = rs
+		collect(Upload(t.Context(), p.g, issue(t, p.l, "s"), Dir(dir), "m", &up.UploadOptions)).want(t, engine.ErrInvalid)
+		p.mirror(dir, *up).want(t, engine.ErrInvalid)
+		p.down(dir, down).want(t, engine.ErrInvalid)
+		collect(Download(t.Context(), p.g, "m", dir, &down.DownloadOptions)).want(t, engine.ErrInvalid)
 	}
 }
 
@@ -126,7 +201,7 @@ func TestAbsolutePathIsANearMiss(t *testing.T) {
 // No transfer needs a logger to refuse, and none writes first.
 func TestEveryTransferRefusesANearMiss(t *testing.T) {
 	t.Parallel()
-	for _, patterns := range []string{"-.env", "-*/z/*", "-m/z/.env", "-bucket/m/z", "-dist/z", "+a +**/z"} {
+	for _, patterns := range []string{"-.env", "-*/z/*", "-m/z/.env", "-bucket/m/z", "-dist/z", "+a +**/z", "-y,z"} {
 		p := newPlace(t)
 		full, few := sourceOf(t, "a z/.env"), sourceOf(t, "a")
 		up, down := deleteUp(), SyncDownOptions{SyncOptions: SyncOptions{Delete: true}}

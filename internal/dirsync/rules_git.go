@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/git-pkgs/gitignore"
-	"github.com/gobwas/glob"
 
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
@@ -50,8 +49,13 @@ func joinForGit(lines Rules) Rules {
 	}
 	f.text = text.String()
 	f.atRoot = gitMatcher(f.text)
-	f.trees = []*gitTree{newGitTree(f.text, ignorePlace{}, Source{})}
+	f.trees = []*gitTree{f.treeAt(lines[0].file, ignorePlace{}, Source{})}
 	return Rules{{git: f, file: lines[0].file, log: lines[0].log, seen: new(seen)}}
+}
+
+// treeAt returns the tree for the file, which has the given path, at one of its locations.
+func (f *ignoreFile) treeAt(path string, at ignorePlace, root Source) *gitTree {
+	return &gitTree{ignorePlace: at, root: root, given: gitText{path: path, lines: f.text, folder: at.folder}}
 }
 
 func newIgnoreLine(pattern string) ignoreLine {
@@ -83,10 +87,10 @@ func (r Rules) in(local Source) Rules {
 		f.placed = true
 		f.trees = nil
 		if local.dir == "" {
-			f.trees = append(f.trees, newGitTree(f.text, ignorePlace{}, local))
+			f.trees = append(f.trees, f.treeAt(rule.file, ignorePlace{}, local))
 		} else {
 			for at, root := range placesOf(rule.file, local.dir) {
-				f.trees = append(f.trees, newGitTree(f.text, at, Dir(root)))
+				f.trees = append(f.trees, f.treeAt(rule.file, at, Dir(root)))
 			}
 		}
 		r[i].git = &f
@@ -190,6 +194,17 @@ func (r Rules) beyondGit(name string, by int) bool {
 	return r.byDefault()
 }
 
+// matchedPart returns the highest directory of name that a line matches from the root of the tree, or else name.
+func matchedPart(line, name string) string {
+	m := gitMatcher(line)
+	for i, c := range name {
+		if c == '/' && m.Match(name[:i+1]) {
+			return name[:i]
+		}
+	}
+	return name
+}
+
 // gitRefusal returns the error for a name that the rule's .gitignore excludes only in its wider interpretation.
 func (r Rule) gitRefusal(name string) error {
 	line, asPattern := r.git.widerLine(name)
@@ -199,9 +214,9 @@ func (r Rule) gitRefusal(name string) error {
 	}
 	exclusion := anywhere
 	if rule, err := Exclude(exclusion); err != nil || !rule.covers(name) {
-		exclusion = "/" + glob.QuoteMeta(name)
+		exclusion = exactly(name)
 	}
-	transfer := `see "Using a .gitignore" in docs/reference/sync.md`
+	transfer := fmt.Sprintf("add --include '%s' after --exclude-from, which overrides every line for that path", exactly(matchedPart(line, name)))
 	if asPattern {
 		transfer = fmt.Sprintf("write the line as '/%s'", anywhere)
 	}

@@ -12,9 +12,6 @@ import (
 	"github.com/s3fence/s3fence/internal/dirsync"
 )
 
-// maxBytes limits the size of a file.
-const maxBytes = 1 << 20
-
 // foreign is the syntax of other tools' files. As a pattern, such a line would match nothing.
 var foreign = []struct {
 	line *regexp.Regexp
@@ -28,17 +25,15 @@ var foreign = []struct {
 
 // ReadExcludes returns the rules for a file's lines, except empty ones and those that begin with #. name is the file's.
 func ReadExcludes(r io.Reader, name string) (rules dirsync.Rules, err error) {
-	b, err := io.ReadAll(io.LimitReader(usage.Text(r), maxBytes+1))
+	text, err := dirsync.ReadPatterns(r, name)
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("read the patterns: %w", err)
-	case len(b) > maxBytes:
-		return nil, fmt.Errorf("%s is larger than 1 MiB: is it a list of patterns?", name)
-	case usage.Trim(string(b)) == "":
+		return nil, err
+	case usage.Trim(text) == "":
 		return nil, fmt.Errorf("%s is empty: check what writes it, or add a # comment if it is meant to have no patterns", name)
 	}
 	ofGit := fspath.IsGitignore(name)
-	lines := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(b))
+	lines := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)
 	for i, line := range strings.Split(lines, "\n") {
 		pattern := usage.Pattern(line)
 		if !utf8.ValidString(pattern) || strings.ContainsRune(pattern, 0) {
@@ -54,7 +49,7 @@ func ReadExcludes(r io.Reader, name string) (rules dirsync.Rules, err error) {
 		rules = append(rules, rule)
 	}
 	if ofGit {
-		rules = gitLines(string(b))
+		rules = gitLines(text)
 	}
 	return rules.FromFile(name), nil
 }
