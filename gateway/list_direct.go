@@ -62,6 +62,15 @@ func (g *Gateway) direct(req *request, p page, details map[listedWrite]xmlDetail
 	if len(doc.CommonPrefixes) > 0 {
 		slices.SortFunc(entries, func(a, b engine.Info) int { return strings.Compare(a.Key, b.Key) })
 	}
+	if !doc.IsTruncated {
+		keys := make([]string, len(entries))
+		for i, e := range entries {
+			keys[i] = e.Key
+		}
+		if g.checkEnd(req, p, keys, false) != nil {
+			return nil, false, false
+		}
+	}
 	hides := slices.ContainsFunc(entries, func(e engine.Info) bool { return engine.IsOwn(e.Key) || e.Key <= p.after || g.doubtful(req, e) })
 	return entries[:min(len(entries), p.max)], doc.IsTruncated || len(entries) > p.max, !hides && (len(entries) >= asked || !doc.IsTruncated)
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/s3fence/s3fence/gateway/internal/calls"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/store/miniolist"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
@@ -74,6 +75,7 @@ func (g *Gateway) listVersions(w *writer, req *request) error {
 	if i := slices.IndexFunc(doc.Entries, func(e xmlEntry) bool { return e.XMLName.Local == "EncodingType" }); i >= 0 {
 		encoding = doc.Entries[i].Inner
 	}
+	var keys []string
 	checks, ctx := errgroup.WithContext(req.Context())
 	checks.SetLimit(concurrentChecks)
 	for i := range doc.Entries {
@@ -82,7 +84,11 @@ func (g *Gateway) listVersions(w *writer, req *request) error {
 		if err := xml.Unmarshal([]byte("<e>"+e.Inner+"</e>"), &v); err != nil {
 			return errors.Join(s3Error(http.StatusBadGateway, "InternalError", "the store's list of versions can't be read"), checks.Wait())
 		}
-		switch v.Key = decoded(encoding, v.Key+v.Prefix); {
+		v.Key = decoded(encoding, v.Key+v.Prefix)
+		if v.Key != "" {
+			keys = append(keys, v.Key)
+		}
+		switch {
 		case engine.IsOwn(v.Key), e.XMLName.Local == "EncodingType" && p.encoding == "":
 			*e = xmlEntry{}
 		case e.XMLName.Local == "KeyMarker" && encoding == "url": // the store may have been sent another tag
@@ -96,6 +102,11 @@ func (g *Gateway) listVersions(w *writer, req *request) error {
 	}
 	if err := checks.Wait(); err != nil {
 		return err
+	}
+	if got.next == (miniolist.Marker{}) {
+		if err := g.checkEnd(req, p, keys, true); err != nil {
+			return err
+		}
 	}
 	var entries strings.Builder
 	for _, e := range doc.Entries {

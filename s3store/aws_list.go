@@ -31,10 +31,17 @@ import (
 // Metadata is a MinIO extension, for objects and versions. Other stores leave it nil, and
 // so does MinIO if the caller may not read it.
 func (s *awsAdapter) List(ctx context.Context, opts engine.ListOptions) iter.Seq2[engine.Listed, error] {
-	return s.ordered(ctx, opts, s.list)
+	return func(yield func(engine.Listed, error) bool) {
+		untagged := false
+		list := func(ctx context.Context, opts engine.ListOptions) iter.Seq2[engine.Listed, error] {
+			return s.list(ctx, opts, &untagged)
+		}
+		s.ordered(ctx, opts, miniolist.ToEnd(list, func() bool { return !untagged && !s.OnAWS(ctx) }))(yield)
+	}
 }
 
-func (s *awsAdapter) list(ctx context.Context, opts engine.ListOptions) iter.Seq2[engine.Listed, error] {
+// list sets untagged if the store returns a marker that is not MinIO's.
+func (s *awsAdapter) list(ctx context.Context, opts engine.ListOptions, untagged *bool) iter.Seq2[engine.Listed, error] {
 	return func(yield func(engine.Listed, error) bool) {
 		o := listing(opts)
 		if err := s.checkList(ctx, opts); err != nil {
@@ -45,9 +52,9 @@ func (s *awsAdapter) list(ctx context.Context, opts engine.ListOptions) iter.Seq
 		if !ok {
 			return
 		}
-		next := s.objectPages(opts)
+		next := s.objectPages(opts, untagged)
 		if opts.Versions {
-			next = s.versionPages(opts)
+			next = s.versionPages(opts, untagged)
 		}
 		metadata := opts.Metadata
 		last := ""
@@ -122,7 +129,7 @@ var errNoListing = errors.New("the response is not a listing of a bucket: is the
 var errNoMarker = errors.New("the store says that there are more entries, but not where they start")
 
 // objectPages asks for full pages, except that opts.FirstPage applies to the first.
-func (s *awsAdapter) objectPages(opts engine.ListOptions) pager {
+func (s *awsAdapter) objectPages(opts engine.ListOptions, untagged *bool) pager {
 	l := miniolist.Listing{Prefix: opts.Prefix, PageSize: listPage, Scans: opts.Scans}
 	var firstLimit *int32
 	if opts.FirstPage > 0 {
@@ -153,6 +160,7 @@ func (s *awsAdapter) objectPages(opts engine.ListOptions) pager {
 			in.ContinuationToken = new(at.Token())
 			return nil, true, nil
 		}
+		*untagged = *untagged || (more && next.Tag == "")
 		l.Note(at.Key, next)
 		at = next
 		l.PageSize = listPage
@@ -178,7 +186,7 @@ func objectsOf(out *s3.ListObjectsV2Output) []engine.Listed {
 	return merge(inKeyOrder(objects), inKeyOrder(prefixes), func(o, p engine.Listed) bool { return o.Key < p.Key })
 }
 
-func (s *awsAdapter) versionPages(opts engine.ListOptions) pager {
+func (s *awsAdapter) versionPages(opts engine.ListOptions, untagged *bool) pager {
 	l := miniolist.Listing{Prefix: opts.Prefix, PageSize: listPage, Scans: opts.Scans}
 	in := &s3.ListObjectVersionsInput{
 		Bucket: &s.name, Prefix: optional(opts.Prefix), KeyMarker: optional(l.Start(opts.StartAfter).String()),
@@ -201,6 +209,7 @@ func (s *awsAdapter) versionPages(opts engine.ListOptions) pager {
 			in.KeyMarker = new(at.Key + miniolist.NewScan)
 			return nil, true, nil
 		}
+		*untagged = *untagged || (more && miniolist.Parse(next).Tag == "")
 		in.KeyMarker = &next
 		in.VersionIdMarker = out.NextVersionIdMarker
 		return versionsOf(out), more, nil

@@ -29,7 +29,7 @@ import (
 // so does MinIO if the caller may not read it. If a page is unreadable because of
 // metadata, the listing continues without it.
 func (s *minioAdapter) List(ctx context.Context, opts engine.ListOptions) iter.Seq2[engine.Listed, error] {
-	return s.ordered(ctx, opts, s.list)
+	return s.ordered(ctx, opts, miniolist.ToEnd(s.list, func() bool { return !s.OnAWS(ctx) }))
 }
 
 func (s *minioAdapter) list(ctx context.Context, opts engine.ListOptions) iter.Seq2[engine.Listed, error] {
@@ -51,11 +51,7 @@ func (s *minioAdapter) list(ctx context.Context, opts engine.ListOptions) iter.S
 		last := ""
 		seen := map[string]bool{}
 		before := opts.StartAfter
-		// minio-go's tokens are hidden, so a scan that MinIO has forgotten would go unnoticed. So opts.Scans is not
-		// used, and the end of a listing of several pages is confirmed by another listing from there.
-		pages := miniolist.Listing{Prefix: opts.Prefix, PageSize: listPage}
-		unconfirmed := 0
-		cuttable := false
+		// minio-go's tokens are hidden, so a scan that MinIO has forgotten would go unnoticed. So opts.Scans is not used.
 		list := func(opts engine.ListOptions, resumed bool) error {
 			for l, err := range s.entries(ctx, o, opts) {
 				known := l.Key == last && seen[l.ID]
@@ -77,24 +73,20 @@ func (s *minioAdapter) list(ctx context.Context, opts engine.ListOptions) iter.S
 					last = l.Key
 				}
 				seen[l.ID] = true
-				unconfirmed++
-				cuttable = cuttable || pages.NeedsTag(l.Key)
 				if !yield(l, nil) {
-					cuttable = false
 					return nil
 				}
 			}
 			return nil
 		}
 		for resumed := false; ; resumed = true {
-			unconfirmed = 0
 			switch err := list(opts, resumed); {
 			case opts.Metadata && unlistable(err):
 				opts.Metadata = false
 			case err != nil:
 				yield(engine.Listed{}, err)
 				return
-			case !cuttable, unconfirmed < listPage, rules.IsDirectoryBucket(s.name):
+			default:
 				return
 			}
 			opts.StartAfter = before

@@ -1,0 +1,172 @@
+package miniolist
+
+// MinIO keeps the scans of a prefix on one node of a cluster. While that node is down, it ignores every tag, and its
+// responses look healthy. So the end of a listing is confirmed with listings whose start needs no tag.
+//
+// A page that was cut can also have a gap before its last entries: when MinIO stops reading inside a directory, it
+// may still add the next object of each parent directory. These strays are listed again too.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/s3fence/s3fence/internal/engine"
+)
+
+// A Lister lists as [engine.Store] does.
+type Lister = func(context.Context, engine.ListOptions) iter.Seq2[engine.Listed, error]
+
+// ToEnd returns a Lister that also yields the entries that MinIO has omitted from the end of a listing. mayBeMinIO is
+// called only for a listing that is in doubt.
+func ToEnd(list Lister, mayBeMinIO func() bool) Lister {
+	return func(ctx context.Context, o engine.ListOptions) iter.Seq2[engine.Listed, error] {
+		return func(yield func(engine.Listed, error) bool) {
+			c := continuation{list: list, yield: yield, mayBeMinIO: mayBeMinIO}
+			doubtful := Listing{Prefix: o.Prefix, PageSize: pageSize}.NeedsTag(o.StartAfter)
+			if err := c.pass(ctx, o, doubtful); err != nil && err != errStopped {
+				yield(engine.Listed{}, err)
+			}
+		}
+	}
+}
+
+// Omits reports whether MinIO has omitted an entry from the last page of a listing. That page starts after
+// o.StartAfter, and has the sorted keys.
+func Omits(ctx context.Context, list Lister, o engine.ListOptions, keys []string) (bool, error) {
+	previous := o.StartAfter
+	for _, key := range keys {
+		if key != previous && !mayBeStray(o, previous, key) {
+			o.StartAfter = key
+		}
+		previous = key
+	}
+	inPage := func(l engine.Listed, _ error) bool {
+		_, found := slices.BinarySearch(keys, l.Key)
+		return found
+	}
+	err := continuation{list: list, yield: inPage, mayBeMinIO: func() bool { return true }}.rest(ctx, o)
+	if err == errStopped {
+		return true, nil
+	}
+	return false, err
+}
+
+// mayBeStray reports whether key is in a directory of less depth than the previous key's.
+func mayBeStray(o engine.ListOptions, previous, key string) bool {
+	return o.Delimiter == "" && key != previous && strings.Count(strings.TrimSuffix(key, "/"), "/") < strings.Count(previous, "/")
+}
+
+// errStopped means that the consumer has left the loop.
+var errStopped = errors.New("stopped")
+
+// A continuation yields several listings as one.
+type continuation struct {
+	list       Lister
+	yield      func(engine.Listed, error) bool
+	mayBeMinIO func() bool
+}
+
+// pass yields one listing to its true end. doubtful says that MinIO may cut even its first page.
+func (c continuation) pass(ctx context.Context, o engine.ListOptions, doubtful bool) error {
+	pages := Listing{Prefix: o.Prefix, PageSize: pageSize}
+	if o.FirstPage > 0 {
+		pages.PageSize = int(o.FirstPage)
+	}
+	n := 0
+	unsafeStart := false // a page may start after a key that needs a tag
+	previous := o.StartAfter
+	var strays []engine.Listed // withheld until another entry follows them
+	for l, err := range c.list(ctx, o) {
+		if err != nil {
+			return cmp.Or(c.emit(&o, strays...), err)
+		}
+		strays = append(strays, l)
+		stray := mayBeStray(o, previous, l.Key) || (len(strays) > 1 && l.Key == previous)
+		if !stray || !doubtful || !c.mayBeMinIO() {
+			if err := c.emit(&o, strays...); err != nil {
+				return err
+			}
+			strays = strays[:0]
+		}
+		previous = l.Key
+		n++
+		unsafeStart = unsafeStart || pages.NeedsTag(l.Key)
+		doubtful = doubtful || (unsafeStart && n >= pages.PageSize)
+	}
+	if !doubtful || !c.mayBeMinIO() {
+		return c.emit(&o, strays...)
+	}
+	return c.rest(ctx, o)
+}
+
+// emit yields entries, and moves the start of o past them.
+func (c continuation) emit(o *engine.ListOptions, entries ...engine.Listed) error {
+	for _, l := range entries {
+		if !c.yield(l, nil) {
+			return errStopped
+		}
+		o.StartAfter = l.Key
+	}
+	return nil
+}
+
+// rest yields the entries after o.StartAfter. It lists the remainder of that key's directory, and then that of each
+// parent up to o.Prefix. No start then has a slash after its listing's prefix.
+func (c continuation) rest(ctx context.Context, o engine.ListOptions) error {
+	if o.Delimiter != "" && o.Delimiter != "/" { // a directory may be part of a common prefix
+		return nil
+	}
+	o.Scans = nil // they belong to one prefix
+	o.FirstPage = 0
+	if name, ok := strings.CutPrefix(o.StartAfter, o.Prefix); ok && o.Delimiter != "" {
+		if i := strings.IndexByte(name, '/'); i >= 0 { // the common prefix stands for everything below it
+			o.StartAfter = o.Prefix + name[:i+1]
+		}
+	}
+	for {
+		inner := o
+		inner.Prefix = o.StartAfter[:strings.LastIndexByte(o.StartAfter, '/')+1]
+		if len(inner.Prefix) <= len(o.Prefix) {
+			return c.pass(ctx, o, false)
+		}
+		if o.Delimiter == "" {
+			if err := unlessNarrow(c.pass(ctx, inner, false)); err != nil {
+				return err
+			}
+		}
+		// '0' is the byte after '/', so this is the first possible key after the directory. A start skips it.
+		o.StartAfter = strings.TrimSuffix(inner.Prefix, "/") + "0"
+		if err := unlessNarrow(c.only(ctx, o, o.StartAfter)); err != nil {
+			return err
+		}
+	}
+}
+
+// only yields the entries of one key.
+func (c continuation) only(ctx context.Context, o engine.ListOptions, key string) error {
+	o.Prefix = key
+	o.StartAfter = ""
+	o.FirstPage = 2 // for one entry, MinIO may not list at all
+	for l, err := range c.list(ctx, o) {
+		if err != nil || l.Key != key {
+			return err
+		}
+		if !c.yield(l, nil) {
+			return errStopped
+		}
+	}
+	return nil
+}
+
+// unlessNarrow drops an error that is due to a prefix which the caller has not chosen. A role may be limited to one
+// exact prefix, and a start may be a key that the store can't hold.
+func unlessNarrow(err error) error {
+	if errors.Is(err, engine.ErrDenied) || errors.Is(err, engine.ErrInvalidKey) {
+		return nil
+	}
+	return err
+}
