@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/store/miniolist"
 	"github.com/s3fence/s3fence/internal/store/owned"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
@@ -61,6 +63,20 @@ func (g *Gateway) checkFolder(ctx context.Context, bucket, name string) error {
 	}
 	g.folders.put(bucket+"/"+name, err == nil || errors.Is(err, guard.ErrNotFound) || errors.Is(err, guard.ErrDenied))
 	return nil
+}
+
+// checkHidesNoScope refuses a new object whose key is the scope's prefix without its slash, if that would hide the
+// objects under the prefix. A scope owns that key so that it can be the scope of one file.
+func checkHidesNoScope(req *request, s Scope) error {
+	gd := req.backend.engine()
+	if req.key+"/" != s.Prefix || req.Method == http.MethodDelete || !miniolist.MayHide(req.Context(), gd) {
+		return nil
+	}
+	err := miniolist.CheckWrite(req.Context(), gd, req.key)
+	if errors.Is(err, miniolist.ErrHides) {
+		err = fmt.Errorf("%w: write to a key under that prefix", err)
+	}
+	return err
 }
 
 // emptyETag is the MD5 of no bytes.

@@ -85,6 +85,9 @@ func (g *Gateway) write(req *request, w write) (engine.Result, error) {
 		return engine.Result{}, err
 	}
 	ctx := req.Context()
+	if err := checkHidesNoScope(req, s); err != nil {
+		return engine.Result{}, err
+	}
 	a := attempt{tok: s.Session.Token()}
 	name := req.callName(w)
 	w.match = g.realETag(w.match, req.bucket, w.key)

@@ -59,7 +59,8 @@ type SyncUpOptions struct {
 // Folder markers are never deleted. Neither is the object of anything that exists in the source but is not uploaded,
 // such as an unreadable file, a link that is not followed, or a file that the rules exclude.
 //
-// The errors of files are those of reading them and of [guard.Guard.Put].
+// The errors of files are those of reading them and of [guard.Guard.Put]. A file also fails if it changes or
+// grows during its upload.
 func SyncUp(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, prefix string, opts *SyncUpOptions) iter.Seq2[Result, error] {
 	if opts == nil {
 		opts = new(SyncUpOptions)

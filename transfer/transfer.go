@@ -73,8 +73,9 @@ const (
 	// Vanished means that the file or directory was removed before it could be read.
 	Vanished guard.Outcome = dirsync.Vanished
 	// Kept means that a file or object is missing from the source, but was not deleted. [Result.Why]
-	// gives the reason: [guard.ErrPreconditionFailed] if it changed after it was listed, or else
-	// [guard.ErrUnfenced] or [guard.ErrScopeMismatch], with which the mirror then fails.
+	// gives the reason. With [guard.ErrUnfenced] or [guard.ErrScopeMismatch], the mirror then fails. It is
+	// [guard.ErrPreconditionFailed] for a change after the listing, and another error for a folder marker, an object
+	// behind a skipped link, or another download's temporary file.
 	Kept guard.Outcome = dirsync.Kept
 )
 

@@ -40,7 +40,8 @@ func TestHiddenPrefix(t *testing.T) {
 			{checked, "true", 0, ""},
 			{"put --scope $OUT/ --from-command $OUT/a -- echo x", "", 0, ""},
 			{mistake, "", 2, refusal},
-			{"run $OUT/", "$JOB put $OUT x", 0, ""},
+			{"run $OUT/", "$JOB put $OUT x", 1, refusal},
+			{"run $OUT/ --check-bypass=false", "$DIRECT put $OUT x", 0, ""},
 			{mistake, "", 0, ""},
 			{checked, bypass, 1, incomplete},
 			{"run $OUT/ -q", bypass, 0, incomplete},
@@ -57,7 +58,7 @@ func TestHiddenPrefix(t *testing.T) {
 		"a mirror keeps the files of hidden objects": {steps: []step{
 			{"put --scope $OUT/ --from-command $OUT/a -- echo x", "", 0, ""},
 			{"sync $OUT/ $DIR", "", 0, ""},
-			{"run $OUT/", "$JOB put $OUT x", 0, ""},
+			{"run $OUT/ --check-bypass=false", "$DIRECT put $OUT x", 0, ""},
 			{"sync --delete --allow-empty-source $OUT/ $DIR", "", 1, "stays, because its object may exist"},
 		}},
 		"a folder marker": {steps: []step{
@@ -127,7 +128,7 @@ func TestHiddenPrefix(t *testing.T) {
 		"a mirror under a delete marker": {versioned: true, steps: []step{
 			{"put --scope $OUT/ --from-command $OUT/data -- echo x", "", 0, ""},
 			{"sync $OUT/ $DIR", "", 0, ""},
-			{"run $OUT/", "$JOB put $OUT x", 0, ""},
+			{"run $OUT/ --check-bypass=false", "$DIRECT put $OUT x", 0, ""},
 			{"rm --scope $OUT/ $OUT", "", 0, ""},
 			{"sync --delete --allow-empty-source $OUT/ $DIR", "", 1, "stays, because its object may exist"},
 		}},

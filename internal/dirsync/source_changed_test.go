@@ -182,7 +182,8 @@ func TestStagingDirectoryIsLeftAlone(t *testing.T) {
 	dir := tree(t, map[string]string{"a": "1", ".s3fence-mine/b": "1", staged: "ha"})
 	collect(Upload(t.Context(), p.g, issue(t, p.l, "s"), Dir(dir), "up", nil)).want(t, nil, "a created", ".s3fence-mine/b created")
 	p.mirror(dir, *deleteUp()).want(t, nil, "a created", ".s3fence-mine/b created")
-	p.down(dir, SyncDownOptions{SyncOptions: SyncOptions{Delete: true, SizeOnly: true}}).want(t, nil, "a unchanged", ".s3fence-mine/b unchanged")
+	p.down(dir, SyncDownOptions{SyncOptions: SyncOptions{Delete: true, SizeOnly: true}}).want(t, nil, "a unchanged", ".s3fence-mine/b unchanged",
+		strings.TrimSuffix(staged, "/deep/half")+" kept")
 	if _, err := os.Stat(filepath.Join(dir, staged)); err != nil {
 		t.Error(err)
 	}

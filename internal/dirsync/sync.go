@@ -19,9 +19,19 @@ const (
 	// Unchanged means that the destination already has the file, so nothing was sent.
 	Unchanged engine.Outcome = "unchanged"
 	// Kept means that a file or object is missing from the source, but was not deleted. [Result.Why]
-	// gives the reason: [engine.ErrPreconditionFailed] if it changed after it was listed, or else
-	// [engine.ErrUnfenced] or [engine.ErrScopeMismatch], with which the mirror then fails.
+	// gives the reason. With [engine.ErrUnfenced] or [engine.ErrScopeMismatch], the mirror then fails. The others are
+	// [engine.ErrPreconditionFailed] if it changed after it was listed, [ErrFolderMarker], [ErrSkipped] and [ErrTemporary].
 	Kept engine.Outcome = "kept"
+)
+
+// Reasons for [Kept] that a mirror only reports.
+var (
+	// ErrFolderMarker is the reason for a folder marker whose directory the source lacks.
+	ErrFolderMarker = errors.New("it is a folder marker")
+	// ErrSkipped is the reason for an object at or below a name that exists in the source, but is not uploaded.
+	ErrSkipped = errors.New("the source has a skipped link or file in its place")
+	// ErrTemporary is the reason for a temporary file or directory that existed before a download began.
+	ErrTemporary = errors.New("it belongs to a download that was killed or is still running")
 )
 
 // Errors that end a mirror before any deletion.

@@ -122,7 +122,7 @@ func TestSyncUpDeletesOnlyItsOwn(t *testing.T) {
 			kept = "rewritten deleted <nil>"
 		}
 		up.want(t, engine.ErrScopeMismatch, "a created <nil>", "b created <nil>", "gone deleted <nil>", kept,
-			"others kept scope mismatch", "unfenced kept object is not fenced")
+			"others kept scope mismatch", "unfenced kept object is not fenced", "folder/ kept it is a folder marker")
 		live := p.live("")
 		for _, key := range []string{"mirror", "m", "m/others", "m/unfenced", "m/folder/"} {
 			if _, ok := live[key]; !ok {
@@ -280,7 +280,7 @@ func TestSyncUpKeepsWhatIsPresent(t *testing.T) {
 	}
 	o := SyncUpOptions{SyncOptions: SyncOptions{Delete: true}}
 	o.Rules, o.NoFollow, o.Leave = parseRules(t, "-skip/* -*.tmp"), true, []string{filepath.Join(dir, "own")}
-	p.mirror(dir, o).want(t, nil, "a created", "gone deleted")
+	p.mirror(dir, o).want(t, nil, "a created", "gone deleted", "link kept", "up/x kept", "own kept", part+" kept")
 }
 
 // Checksum detects a file that was replaced by an older one, and skips a file if only its time

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"time"
 
 	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/base/pool"
@@ -34,7 +35,7 @@ type SyncDownOptions struct {
 //
 // Nothing outside dir is touched, and only regular files are deleted. A file replaces a link of the
 // same name. A key that leads through a link is an error, even if the link leads to a directory in dir.
-// Unfinished downloads, of this or another process, are kept. So are files that the rules exclude,
+// Unfinished downloads of other processes are [Kept]. Also kept are files that the rules exclude,
 // files that appeared or changed during the run, and directories that become empty. If the file
 // system ignores case or Unicode normalization, a file is kept if any object's name resolves to it.
 //
@@ -45,7 +46,8 @@ type SyncDownOptions struct {
 //
 // SyncDown takes one request per thousand listed objects, plus those for the downloads. If the store's
 // listing has no metadata (as in most stores), it takes one more for each tombstone. Each compared file
-// whose MD5 is not the ETag takes one, too, and so does each directory above a file to delete.
+// whose MD5 is not the ETag takes one, too, and so does each file to delete. If that file's object
+// exists although the listing should have shown it, the file has an error, and nothing is deleted.
 //
 // Memory holds the names of all entries of each directory that is being read, and with Delete eight
 // bytes for each file and a few hundred for each file to delete. On a case-insensitive file system, it
@@ -84,6 +86,7 @@ type syncDown struct {
 	leave      []string
 	excluded   []alias  // of the keys that are left out; only the merge appends to it
 	covered    []string // the keys, in order, of listed tombstones that have the name of a directory
+	temporary  []Entry  // of other downloads; the merge removes those that have an object
 	sawObjects bool     // the listing has shown more than a folder marker
 	taken      int      // number of objects included
 	nth        int
@@ -137,6 +140,7 @@ func (s *syncDown) run(ctx context.Context, yield func(Result, error) bool) erro
 	if err != nil {
 		return err
 	}
+	listed := time.Now()
 	failed := false
 	var extras []extra
 	var aliases []alias
@@ -160,10 +164,13 @@ func (s *syncDown) run(ctx context.Context, yield func(Result, error) bool) erro
 			return errStopped
 		}
 	}
+	if !s.reportTemporary(yield) {
+		return errStopped
+	}
 	if extras, err = s.withoutAliased(extras, append(aliases, s.excluded...)); err != nil {
 		return err
 	}
-	if err := s.findHidden(ctx, extras); err != nil {
+	if err := s.findHidden(ctx, extras, listed); err != nil {
 		return err
 	}
 	return s.deleteExtras(ctx, extras, failed, yield)

@@ -20,6 +20,18 @@ type extra struct {
 	hidden    error // why its object may exist unlisted
 }
 
+// reportTemporary yields the temporary files of other downloads that still exist. It reports whether the sequence
+// continues.
+func (s *syncDown) reportTemporary(yield func(Result, error) bool) bool {
+	for _, e := range s.temporary {
+		_, err := s.dir.Lstat(filepath.FromSlash(e.Name))
+		if err == nil && !yield(Result{Name: e.Name, File: e.Path, Outcome: Kept, Why: ErrTemporary, Nth: s.nth}, nil) {
+			return false
+		}
+	}
+	return true
+}
+
 // deleteExtras deletes the extra files that are older than the listing, unless a download has failed or an
 // object may be hidden.
 func (s *syncDown) deleteExtras(ctx context.Context, extras []extra, failed bool, yield func(Result, error) bool) error {

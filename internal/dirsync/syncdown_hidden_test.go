@@ -2,12 +2,14 @@ package dirsync
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -130,6 +132,55 @@ func TestSyncDownBelowDeleteMarker(t *testing.T) {
 	}
 }
 
+// A cutStore ends its first listings before the key "m/b", and says that its objects have a certain age.
+type cutStore struct {
+	engine.Store
+	cuts *atomic.Int64
+	age  time.Duration
+}
+
+func (s cutStore) List(ctx context.Context, o engine.ListOptions) iter.Seq2[engine.Listed, error] {
+	return func(yield func(engine.Listed, error) bool) {
+		cut := s.cuts.Add(-1) >= 0
+		for l, err := range s.Store.List(ctx, o) {
+			if (cut && l.Key >= "m/b") || !yield(l, err) {
+				return
+			}
+		}
+	}
+}
+
+func (s cutStore) Head(ctx context.Context, key string, o engine.HeadOptions) (engine.Object, error) {
+	obj, err := s.Store.Head(ctx, key, o)
+	obj.Date = obj.LastModified.Add(s.age)
+	return obj, err
+}
+
+func TestSyncDownOfListingThatEndsEarly(t *testing.T) {
+	for name, tt := range map[string]struct {
+		cuts int64
+		age  time.Duration
+	}{
+		"an old object, and only one listing is cut": {1, 24 * time.Hour},
+		"a recent object": {2, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newPlace(t)
+			p.put("s", "m/a", "1")
+			p.put("s", "m/b", "1")
+			store := cutStore{p.plain, new(atomic.Int64), tt.age}
+			store.cuts.Store(tt.cuts)
+			p.g = engine.New(store, nil)
+			dst := tree(t, map[string]string{"b": "1", "extra": "1"})
+			o := SyncDownOptions{SyncOptions: SyncOptions{Delete: true, AllowEmptySource: true, SizeOnly: true}}
+			if got := p.down(dst, o); got.count("b stays, because its object exists") != 1 || !errors.Is(got.err, ErrNotDeleted) {
+				t.Errorf("got %q and %v", got.lines, got.err)
+			}
+			p.down(dst, o).want(t, nil, "a unchanged", "b unchanged", "extra deleted")
+		})
+	}
+}
+
 // A slowHeadStore is empty, takes a second for a HEAD, and fails the test at the second HEAD of a key.
 type slowHeadStore struct {
 	engine.Store
@@ -138,17 +189,17 @@ type slowHeadStore struct {
 }
 
 func (s *slowHeadStore) Head(_ context.Context, key string, _ engine.HeadOptions) (engine.Object, error) {
-	if _, again := s.seen.LoadOrStore(key, true); again || strings.HasSuffix(key, ".txt") {
+	if _, again := s.seen.LoadOrStore(key, true); again {
 		s.t.Errorf("a needless HEAD of %s", key)
 	}
 	time.Sleep(time.Second)
 	return engine.Object{}, engine.ErrNotFound
 }
 
-func TestSyncDownChecksDirectoriesConcurrently(t *testing.T) {
+func TestSyncDownChecksFilesConcurrently(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		files := map[string]string{}
-		for i := range 30 {
+		for i := range DefaultConcurrency {
 			files[fmt.Sprintf("top/%d/%d.txt", i%10, i)] = "1"
 		}
 		p := newPlace(t)

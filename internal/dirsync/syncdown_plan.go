@@ -123,6 +123,7 @@ func (m *downMerge) planObject(ctx context.Context, info engine.Info, corrupt bo
 		}
 		if p.err == nil && slices.ContainsFunc(strings.Split(name, "/"), isPart) {
 			p.local = m.unwalked(p.object)
+			m.temporary = slices.DeleteFunc(m.temporary, func(e Entry) bool { return strings.HasPrefix(name+"/", e.Name+"/") })
 		}
 	}
 	if p.local.info == nil && !p.folder && p.err == nil {
@@ -218,7 +219,7 @@ func (s *syncDown) files(ctx context.Context) iter.Seq2[Entry, error] {
 
 // snapshot walks the directory before the listing starts, and returns a function that reports whether a
 // file is unchanged since then. Only those files may be deleted: a newer file may belong to an object
-// that is newer than the listing.
+// that is newer than the listing. It also notes the temporary files, none of which is this mirror's yet.
 func (s *syncDown) snapshot(ctx context.Context) (wasThere func(Entry) bool, err error) {
 	type identity struct {
 		name       string
@@ -233,6 +234,9 @@ func (s *syncDown) snapshot(ctx context.Context) (wasThere func(Entry) bool, err
 				return nil, err
 			}
 			all = append(all, hash(e))
+			if e.skipped && isPartIn(s.dir.FS(), e.Name) {
+				s.temporary = append(s.temporary, e)
+			}
 		}
 	}
 	slices.Sort(all)

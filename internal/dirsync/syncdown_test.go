@@ -134,7 +134,7 @@ func TestSyncDownKeepsToItself(t *testing.T) {
 		t.Errorf("%v, %v", down.lines, down.err)
 	}
 	o.Rules = parseRules(t, "-skip/* -in/* -out/*")
-	p.down(dst, o).want(t, nil, "a unchanged", "f unchanged", "gone deleted", "inner/x deleted")
+	p.down(dst, o).want(t, nil, "a unchanged", "f unchanged", "gone deleted", "inner/x deleted", part+" kept")
 	for name, want := range map[string]string{"outside/x": "theirs", "dst/skip/y": "1", "dst/own": "1", "dst/" + part: "half", "dst/f": "new"} {
 		if b, err := os.ReadFile(filepath.Join(top, name)); err != nil || string(b) != want {
 			t.Errorf("%s: %q, %v", name, b, err)

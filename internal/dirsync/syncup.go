@@ -43,12 +43,15 @@ type SyncUpOptions struct {
 // Only objects of tok's scope are deleted. Objects that have no fence record or belong to another scope
 // are [Kept]. Unless there was another error, the sequence then ends with [engine.ErrUnfenced] or
 // [engine.ErrScopeMismatch]. An object that was written after it was listed is Kept without an error, like
-// any write after the mirror. Folder markers are never deleted. With Delete, if SyncUp sees that a newer
+// any write after the mirror. Folder markers are never deleted, and are Kept if the source lacks their
+// directory. With Delete, if SyncUp sees that a newer
 // owner of the scope has written under prefix, it yields [engine.ErrStale] and starts no more deletions.
 //
 // Anything that exists in the source but is not uploaded counts as present, so its object is not
 // deleted. This covers unreadable files, files that vanish during the run, links that are not followed
-// and anything behind them, sockets, and files that the rules exclude.
+// and anything behind them, sockets, and files that the rules exclude. The objects of skipped links and sockets are Kept.
+//
+// On a store that may be MinIO, a new file fails with [miniolist.ErrHides] if objects would remain under its key.
 //
 // In an exclusive scope, SyncUp claims and waits as [Upload] does, before it lists. Deletions remove
 // objects instead of writing tombstones, and include unfenced objects under the scope's prefixes. With
@@ -73,7 +76,7 @@ func SyncUp(ctx context.Context, g *engine.Guard, tok engine.Token, src Source, 
 		o = *opts
 	}
 	return func(yield func(Result, error) bool) {
-		s := &syncUp{uploader: newUploader(g, tok, src, prefix, &o.UploadOptions), SyncOptions: o.SyncOptions, present: map[string]struct{}{}}
+		s := &syncUp{uploader: newUploader(g, tok, src, prefix, &o.UploadOptions), SyncOptions: o.SyncOptions, present: map[string]bool{}, occupied: directories{}}
 		s.afterWrite = s.written
 		err := o.Check(ctx, tok.Scope(), src, prefix)
 		if err == nil && tok.IsZero() { // even if nothing has changed
@@ -111,13 +114,15 @@ func SyncUp(ctx context.Context, g *engine.Guard, tok engine.Token, src Source, 
 type syncUp struct {
 	*uploader
 	SyncOptions
-	// present are names that exist but are not sent, and neither is anything below them.
-	present map[string]struct{}
-	gone    candidates
-	taken   int // number of files included
-	nth     int
-	made    newFolders
-	last    []task // new files whose names may also be prefixes of existing objects
+	// present are names that exist but are not sent, and neither is anything below them. See [syncUp.findPresent].
+	present map[string]bool
+	// occupied has the directories above the excluded objects and, without Delete, above those that have no file.
+	occupied directories
+	gone     candidates
+	taken    int // number of files included
+	nth      int
+	made     newFolders
+	last     []task // new files whose names may also be prefixes of existing objects
 	// newer is an object that a newer owner wrote, if one was seen.
 	newer atomic.Pointer[listedObject]
 }
@@ -151,6 +156,7 @@ func (s *syncUp) run(ctx context.Context, yield func(Result, error) bool) {
 	failed := false
 	ended := false
 	wrote := false
+	keptAbove := directories{}
 	watch := fspath.WatchDir(s.src.dir)
 	defer watch.Stop()
 	send := func(tasks iter.Seq2[task, error]) bool {
@@ -168,6 +174,9 @@ func (s *syncUp) run(ctx context.Context, yield func(Result, error) bool) {
 			ended = ended || err != nil
 			err = cmp.Or(err, d.err)
 			failed = failed || err != nil
+			if d.Outcome == Kept && !errors.Is(d.Why, ErrFolderMarker) {
+				keptAbove.add(d.Name)
+			}
 			switch {
 			case d.candidate != nil && err == nil:
 				s.gone.add(*d.candidate)
@@ -177,10 +186,17 @@ func (s *syncUp) run(ctx context.Context, yield func(Result, error) bool) {
 		}
 		return true
 	}
-	if !send(s.tasks(ctx)) {
+	if !send(s.tasks(ctx)) || !s.sparePresent(yield) {
 		return
 	}
-	s.sparePresent()
+	if !ended {
+		for r, err := range s.refuseHiding(ctx, keptAbove) {
+			failed = true
+			if !yield(r, err) {
+				return
+			}
+		}
+	}
 	blocked := func() bool { return failed || s.tooMany(s.gone.n) != nil }
 	if len(s.last) > 0 && !ended && !send(s.lastTasks(blocked())) {
 		return

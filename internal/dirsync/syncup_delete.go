@@ -11,15 +11,21 @@ import (
 	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
-// sparePresent drops the candidates whose names turned out to be present later in the walk.
-func (s *syncUp) sparePresent() {
+// sparePresent drops the candidates whose names turned out to be present later in the walk, and yields those that the
+// walk skipped. It reports whether the sequence continues.
+func (s *syncUp) sparePresent(yield func(Result, error) bool) bool {
 	var remaining candidates
 	for l := range s.gone.all {
-		if !s.isPresent(strings.TrimPrefix(l.key, s.prefix)) {
+		name := strings.TrimPrefix(l.key, s.prefix)
+		switch skipped, found := s.findPresent(name); {
+		case !found:
 			remaining.add(l)
+		case skipped && !yield(Result{Name: name, Key: l.key, URL: s.g.Store().URL(l.key), Outcome: Kept, Why: ErrSkipped, Nth: s.nth}, nil):
+			return false
 		}
 	}
 	s.gone = remaining
+	return true
 }
 
 // deleteGone deletes the objects without a file, unless something forbids all deletions. It reports
@@ -95,7 +101,7 @@ func (s *syncUp) saw(info engine.Info) {
 func (s *syncUp) planDeletion(ctx context.Context, nth int, t task) planned {
 	info := t.object
 	p := planned{done: done{Result: Result{Name: t.Name, Key: info.Key, URL: info.URL, Nth: nth}}}
-	if info.Metadata == nil {
+	if info.Metadata == nil && (t.keep == nil || mayBeTombstone(info)) {
 		info, p.err = s.g.Stat(ctx, info.Key)
 		s.saw(info)
 	}
@@ -104,6 +110,10 @@ func (s *syncUp) planDeletion(ctx context.Context, nth int, t task) planned {
 	case errors.Is(p.err, engine.ErrNotFound):
 		p.err = nil
 		p.nothing = true
+	case t.keep != nil && !tombstone.Is(info.Record): // even if it can't be read
+		p.err = nil
+		p.Outcome = Kept
+		p.Why = t.keep
 	case corrupt:
 		p.err = nil
 		p.candidate = &listedObject{t.object.Key, t.object.ETag} // the delete refuses it

@@ -3,12 +3,14 @@ package dirsync
 import (
 	"context"
 	"errors"
+	"fmt"
 	"hash/maphash"
 	"iter"
 	"slices"
 	"strings"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/store/miniolist"
 )
 
 // MinIO lists nothing below a key that has an object, a tombstone or a delete marker, so no later
@@ -19,17 +21,50 @@ import (
 // mayHide reports whether there may be objects below key, judging by the next key of the listing.
 func mayHide(key, next string) bool { return key < next && next < key+"0" } // '0' is the byte after '/'
 
+// directories is a set of names, without their final slash.
+type directories map[string]bool
+
+// add adds the directories above a name.
+func (d directories) add(name string) {
+	for i := strings.LastIndexByte(name, '/'); i >= 0 && !d[name[:i]]; i = strings.LastIndexByte(name[:i], '/') {
+		d[name[:i]] = true
+	}
+}
+
+// refuseHiding yields an error for each waiting file whose object would hide objects that this mirror does not delete,
+// and drops that file. kept has the directories above the objects that are [Kept].
+func (s *syncUp) refuseHiding(ctx context.Context, kept directories) iter.Seq2[Result, error] {
+	return func(yield func(Result, error) bool) {
+		waiting := s.last
+		s.last = nil
+		for _, t := range waiting {
+			key := s.prefix + t.Name
+			var err error
+			if (s.occupied[t.Name] || kept[t.Name]) && miniolist.MayHide(ctx, s.g) {
+				err = miniolist.CheckWrite(ctx, s.g, key)
+			}
+			if err == nil {
+				s.last = append(s.last, t)
+				continue
+			}
+			if errors.Is(err, miniolist.ErrHides) {
+				err = fmt.Errorf("%w: rename %s, or first delete the objects under that prefix", err, t.Path)
+			}
+			s.ended(err)
+			if !yield(Result{Name: t.Name, File: t.Path, Key: key, Nth: s.nth}, err) {
+				return
+			}
+		}
+	}
+}
+
 // lastTasks yields the files that waited for the end of the listing. If the deletions are blocked, it
 // leaves out those that would hide an object from the next mirror.
 func (s *syncUp) lastTasks(blocked bool) iter.Seq2[task, error] {
-	folders := map[string]bool{}
+	folders := directories{}
 	if blocked {
 		for l := range s.gone.all {
-			for i := range len(l.key) {
-				if l.key[i] == '/' {
-					folders[l.key[:i]] = true
-				}
-			}
+			folders.add(l.key)
 		}
 	}
 	return func(yield func(task, error) bool) {
@@ -90,7 +125,7 @@ func (s *syncUp) checkListed(ctx context.Context, yield func(Result, error) bool
 	if s.made.written.n == 0 || s.o.Put.DryRun || s.over.Load() || ctx.Err() != nil {
 		return true
 	}
-	shown, err := s.keysUnder(ctx, s.made.under)
+	shown, err := keysUnder(ctx, s.g, s.made.under)
 	if err != nil {
 		yield(Result{}, err)
 		return false
@@ -120,10 +155,10 @@ func (s *syncUp) checkListed(ctx context.Context, yield func(Result, error) bool
 }
 
 // keysUnder lists a prefix, and returns a function that reports whether a key was in the listing.
-func (s *syncUp) keysUnder(ctx context.Context, folder string) (has func(key string) bool, err error) {
+func keysUnder(ctx context.Context, g *engine.Guard, folder string) (has func(key string) bool, err error) {
 	seed := maphash.MakeSeed()
 	var all []uint64
-	for info, err := range s.g.Walk(ctx, folder, &engine.WalkOptions{Listed: true, Tombstones: true, NoMetadata: true}) {
+	for info, err := range g.Walk(ctx, folder, &engine.WalkOptions{Listed: true, Tombstones: true, NoMetadata: true}) {
 		if err != nil && engine.ReasonOf(err) != engine.ErrCorruptRecord {
 			return nil, err
 		}

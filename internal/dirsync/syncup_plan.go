@@ -2,6 +2,7 @@ package dirsync
 
 import (
 	"context"
+	"io/fs"
 	"iter"
 	"strings"
 
@@ -16,6 +17,8 @@ type task struct {
 	object      engine.Info
 	do          action
 	inNewFolder bool
+	// keep is why an object without a file is not deleted, if the merge knows that.
+	keep error
 }
 
 type action int
@@ -27,21 +30,20 @@ const (
 	deleting
 )
 
-// isPresent reports whether the name, or a directory that may contain it, exists but is not sent.
-func (s *syncUp) isPresent(name string) bool {
-	if len(s.present) == 0 {
-		return false
-	}
-	for {
-		if _, ok := s.present[name]; ok {
-			return true
+// findPresent reports whether the name, or a directory that may contain it, exists but is not sent. skipped is false
+// if that has its own result, as an error has.
+func (s *syncUp) findPresent(name string) (skipped, found bool) {
+	for len(s.present) > 0 {
+		if skipped, found = s.present[name]; found {
+			return skipped, true
 		}
 		i := strings.LastIndexByte(name, '/')
 		if i < 0 {
-			return false
+			break
 		}
 		name = name[:i]
 	}
+	return false, false
 }
 
 // tasks merges the files and the objects, which both come in the order of their names.
@@ -100,11 +102,30 @@ func (m *upMerge) nextObject() (err error) {
 		if err != nil && engine.ReasonOf(err) != engine.ErrCorruptRecord {
 			return err
 		}
-		if name := m.objectName(); name != "" && !strings.HasSuffix(name, "/") && m.o.Rules.Take(name) {
+		switch name := m.objectName(); {
+		case name == "":
+		case strings.HasSuffix(name, "/"):
+			if err := m.passMarker(name); err != nil {
+				return err
+			}
+		case m.o.Rules.Take(name):
 			m.saw(m.object)
 			return nil
+		default:
+			m.occupied.add(name)
 		}
 	}
+}
+
+// passMarker reports a folder marker that Delete keeps although the source has no such directory.
+func (m *upMerge) passMarker(name string) error {
+	if !m.Delete || !m.o.Rules.Take(name) {
+		return nil
+	}
+	if fi, err := fs.Stat(m.src.fsys, strings.TrimSuffix(name, "/")); err == nil && fi.IsDir() {
+		return nil
+	}
+	return m.emit(task{Entry: Entry{Name: name}, object: m.object, do: deleting, keep: ErrFolderMarker})
 }
 
 // planFile emits a file with its object, and with what to do about them. A new file that may hide
@@ -115,10 +136,13 @@ func (m *upMerge) planFile(e Entry) error {
 		return err
 	}
 	if e.skipped || e.Err != nil || e.Size < 0 {
-		m.present[e.Name] = struct{}{}
+		m.present[e.Name] = e.skipped && !e.vanished
 	}
 	if e.vanished {
 		return m.emit(task{Entry: e}) // the upload reports it
+	}
+	if e.skipped && m.Delete && t.expected == there {
+		return m.emit(task{Entry: Entry{Name: e.Name}, object: t.object, do: deleting, keep: ErrSkipped})
 	}
 	if e.skipped {
 		return nil
@@ -126,7 +150,7 @@ func (m *upMerge) planFile(e Entry) error {
 	m.taken++
 	t.inNewFolder = t.expected == absent && m.made.has(m.prefix, m.prefix+e.Name, m.before, m.object.Key)
 	t.do = m.decide(t)
-	if m.Delete && t.expected == absent && mayHide(m.prefix+e.Name, m.object.Key) {
+	if t.expected == absent && (m.occupied[e.Name] || mayHide(m.prefix+e.Name, m.object.Key)) {
 		m.last = append(m.last, t)
 		return nil
 	}
@@ -151,10 +175,10 @@ func (m *upMerge) takeObject(e Entry) (task, error) {
 
 // passObject advances past an object that has no file.
 func (m *upMerge) passObject() error {
-	if m.Delete {
-		if err := m.emit(task{Entry: Entry{Name: m.objectName()}, object: m.object, do: deleting}); err != nil {
-			return err
-		}
+	if !m.Delete {
+		m.occupied.add(m.objectName())
+	} else if err := m.emit(task{Entry: Entry{Name: m.objectName()}, object: m.object, do: deleting}); err != nil {
+		return err
 	}
 	return m.nextObject()
 }

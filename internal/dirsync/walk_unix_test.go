@@ -28,7 +28,7 @@ func TestSpecialFiles(t *testing.T) {
 	o.LeftOut = func(path string, mode fs.FileMode) {
 		named = append(named, fmt.Sprint(filepath.Base(path), " ", mode&fs.ModeNamedPipe != 0))
 	}
-	p.mirror(dir, o).want(t, nil, "a created")
+	p.mirror(dir, o).want(t, nil, "a created", "pipe kept")
 	if want := []string{"pipe true"}; !slices.Equal(named, want) {
 		t.Error(named)
 	}

@@ -10,6 +10,11 @@ import (
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
+// MayHide reports whether the store may be MinIO. A proxy can disguise it as any server but AWS.
+func MayHide(ctx context.Context, g *engine.Guard) bool {
+	return g.Store().Traits().Remote && !g.Store().OnAWS(ctx)
+}
+
 // MayHidePrefix reports whether key may have an object, a tombstone or a delete marker. A denial does not
 // count, because a role that is limited to the prefix gets one in any case.
 func MayHidePrefix(ctx context.Context, g *engine.Guard, key string) bool {

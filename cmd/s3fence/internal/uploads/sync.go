@@ -70,11 +70,12 @@ deleted if a file can't be read, or if there would be more than --max-delete del
 empty SRC may be an unmounted disk, so it is refused unless you pass --allow-empty-source.
 
 --delete never touches excluded files, anything outside DST, or anything that was written
-after sync had listed it. In a directory, it deletes only regular files. In a bucket, it
-can't delete the objects of another scope or, in a shared scope, objects without token
-metadata. Sync then does the rest of its work and exits with code 14 or 13. However, an
-exclusive scope does delete another scope's objects if that scope was ended with leave or
-owns different prefixes, as is the case for copied objects.
+after sync had listed it. It keeps and reports folder markers, objects behind a skipped
+link, and other downloads' temporary files. In a directory, it deletes only regular files.
+In a bucket, it can't delete the objects of another scope or, in a shared scope, objects
+without token metadata. Sync then does the rest of its work and exits with code 14 or 13.
+However, an exclusive scope does delete another scope's objects if that scope was ended
+with leave or owns different prefixes, as is the case for copied objects.
 
 --include and --exclude work as in put -r. Uploads follow symbolic links, but downloads
 never write through one. If a file can't be read, sync continues with the others and lists
@@ -398,6 +399,9 @@ func sentDown(ctx context.Context, u *Uploader, bucket string, res dirsync.Resul
 	return e
 }
 
+// keptReasons has the JSON names of the reasons that are no refusals.
+var keptReasons = map[error]string{dirsync.ErrFolderMarker: "folder-marker", dirsync.ErrSkipped: "skipped", dirsync.ErrTemporary: "temporary"}
+
 // stays returns the result for something that was not deleted.
 func stays(j syncJSON, res dirsync.Result, name string) cli.Result {
 	j.Outcome = string(res.Outcome)
@@ -408,7 +412,8 @@ func stays(j syncJSON, res dirsync.Result, name string) cli.Result {
 		j.Kept = "changed"
 		text += ": it changed after it was listed"
 	default:
-		j.Kept, _ = engine.Explain(res.Why)
+		reason, _ := engine.Explain(res.Why)
+		j.Kept = cmp.Or(keptReasons[res.Why], reason)
 		text += ": " + res.Why.Error()
 	}
 	return cli.Result{JSON: j, Outcome: j.Outcome, Text: text}
