@@ -19,7 +19,7 @@ func (g *Gateway) checkEnd(req *request, p page, keys []string, versions bool) e
 	if !minio || !(miniolist.Listing{Prefix: p.prefix, PageSize: p.max}).NeedsTag(p.after) {
 		return nil
 	}
-	if req.backend.Guard == nil || (versions && p.delimiter != "") { // only a Store confirms, and it can't list these
+	if req.backend.Guard == nil { // such a bucket has no Store
 		return nil
 	}
 	o := engine.ListOptions{Prefix: p.prefix, Delimiter: p.delimiter, StartAfter: p.after, Versions: versions}

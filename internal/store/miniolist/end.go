@@ -5,6 +5,8 @@ package miniolist
 //
 // A page that was cut can also have a gap before its last entries: when MinIO stops reading inside a directory, it
 // may still add the next object of each parent directory. These strays are listed again too.
+//
+// A listing with a delimiter is not confirmed. With "/", MinIO enters no directory, so it rarely cuts a page.
 
 import (
 	"cmp"
@@ -24,6 +26,9 @@ type Lister = func(context.Context, engine.ListOptions) iter.Seq2[engine.Listed,
 // called only for a listing that is in doubt.
 func ToEnd(list Lister, mayBeMinIO func() bool) Lister {
 	return func(ctx context.Context, o engine.ListOptions) iter.Seq2[engine.Listed, error] {
+		if o.Delimiter != "" {
+			return list(ctx, o)
+		}
 		return func(yield func(engine.Listed, error) bool) {
 			c := continuation{list: list, yield: yield, mayBeMinIO: mayBeMinIO}
 			doubtful := Listing{Prefix: o.Prefix, PageSize: pageSize}.NeedsTag(o.StartAfter)
@@ -37,9 +42,12 @@ func ToEnd(list Lister, mayBeMinIO func() bool) Lister {
 // Omits reports whether MinIO has omitted an entry from the last page of a listing. That page starts after
 // o.StartAfter, and has the sorted keys.
 func Omits(ctx context.Context, list Lister, o engine.ListOptions, keys []string) (bool, error) {
+	if o.Delimiter != "" {
+		return false, nil
+	}
 	previous := o.StartAfter
 	for _, key := range keys {
-		if key != previous && !mayBeStray(o, previous, key) {
+		if key != previous && !mayBeStray(previous, key) {
 			o.StartAfter = key
 		}
 		previous = key
@@ -56,8 +64,8 @@ func Omits(ctx context.Context, list Lister, o engine.ListOptions, keys []string
 }
 
 // mayBeStray reports whether key is in a directory of less depth than the previous key's.
-func mayBeStray(o engine.ListOptions, previous, key string) bool {
-	return o.Delimiter == "" && key != previous && strings.Count(strings.TrimSuffix(key, "/"), "/") < strings.Count(previous, "/")
+func mayBeStray(previous, key string) bool {
+	return key != previous && strings.Count(strings.TrimSuffix(key, "/"), "/") < strings.Count(previous, "/")
 }
 
 // errStopped means that the consumer has left the loop.
@@ -85,7 +93,7 @@ func (c continuation) pass(ctx context.Context, o engine.ListOptions, doubtful b
 			return cmp.Or(c.emit(&o, strays...), err)
 		}
 		strays = append(strays, l)
-		stray := mayBeStray(o, previous, l.Key) || (len(strays) > 1 && l.Key == previous)
+		stray := mayBeStray(previous, l.Key) || (len(strays) > 1 && l.Key == previous)
 		if !stray || !doubtful || !c.mayBeMinIO() {
 			if err := c.emit(&o, strays...); err != nil {
 				return err
@@ -117,26 +125,16 @@ func (c continuation) emit(o *engine.ListOptions, entries ...engine.Listed) erro
 // rest yields the entries after o.StartAfter. It lists the remainder of that key's directory, and then that of each
 // parent up to o.Prefix. No start then has a slash after its listing's prefix.
 func (c continuation) rest(ctx context.Context, o engine.ListOptions) error {
-	if o.Delimiter != "" && o.Delimiter != "/" { // a directory may be part of a common prefix
-		return nil
-	}
 	o.Scans = nil // they belong to one prefix
 	o.FirstPage = 0
-	if name, ok := strings.CutPrefix(o.StartAfter, o.Prefix); ok && o.Delimiter != "" {
-		if i := strings.IndexByte(name, '/'); i >= 0 { // the common prefix stands for everything below it
-			o.StartAfter = o.Prefix + name[:i+1]
-		}
-	}
 	for {
 		inner := o
 		inner.Prefix = o.StartAfter[:strings.LastIndexByte(o.StartAfter, '/')+1]
 		if len(inner.Prefix) <= len(o.Prefix) {
 			return c.pass(ctx, o, false)
 		}
-		if o.Delimiter == "" {
-			if err := unlessNarrow(c.pass(ctx, inner, false)); err != nil {
-				return err
-			}
+		if err := unlessNarrow(c.pass(ctx, inner, false)); err != nil {
+			return err
 		}
 		// '0' is the byte after '/', so this is the first possible key after the directory. A start skips it.
 		o.StartAfter = strings.TrimSuffix(inner.Prefix, "/") + "0"

@@ -29,7 +29,7 @@ func (s *cuttingStore) list(_ context.Context, o engine.ListOptions) iter.Seq2[e
 		}
 		for n, key := range s.entries(o) {
 			if n%pageSize == 0 && strings.Contains(strings.TrimPrefix(o.StartAfter, o.Prefix), "/") {
-				if next := path.Dir(o.StartAfter) + "0"; o.Delimiter == "" && slices.Contains(s.keys, next) {
+				if next := path.Dir(o.StartAfter) + "0"; slices.Contains(s.keys, next) {
 					yield(engine.Listed{Key: next}, nil)
 				}
 				return
@@ -45,15 +45,11 @@ func (s *cuttingStore) list(_ context.Context, o engine.ListOptions) iter.Seq2[e
 // entries returns the correct listing.
 func (s *cuttingStore) entries(o engine.ListOptions) (all []string) {
 	for _, key := range s.keys {
-		name, ok := strings.CutPrefix(key, o.Prefix)
-		if dir, _, nested := strings.Cut(name, "/"); nested && o.Delimiter == "/" {
-			key = o.Prefix + dir + "/"
-		}
-		if ok && key > o.StartAfter {
+		if strings.HasPrefix(key, o.Prefix) && key > o.StartAfter {
 			all = append(all, key)
 		}
 	}
-	return slices.Compact(all)
+	return all
 }
 
 func (s *cuttingStore) toEnd(t *testing.T, o engine.ListOptions, minio bool) (got []string) {
@@ -87,9 +83,6 @@ func TestToEnd(t *testing.T) {
 		{Prefix: "p/", StartAfter: "p/d/e/1499"},
 		{Prefix: "p/", StartAfter: "p/missing/key"},
 		{Prefix: "p/", StartAfter: "p/z/y/x"},
-		{Prefix: "p/", StartAfter: "p/d/", Delimiter: "/"},
-		{Prefix: "p/", StartAfter: "p/d/e/0001", Delimiter: "/"},
-		{Prefix: "p/m/", Delimiter: "/"},
 	} {
 		want := s.entries(o)
 		if got := s.toEnd(t, o, true); !slices.Equal(got, want) {
