@@ -16,7 +16,7 @@ var errEndedEarly = s3Error(http.StatusServiceUnavailable, "ServiceUnavailable",
 // page's entries.
 func (g *Gateway) checkEnd(req *request, p page, keys []string, versions bool) error {
 	minio, _ := g.tagsMarkers.get(req.bucket)
-	if !minio || !(miniolist.Listing{Prefix: p.prefix, PageSize: p.max}).NeedsTag(p.after) {
+	if !minio || p.max == 0 || !(miniolist.Listing{Prefix: p.prefix, PageSize: p.max}).NeedsTag(p.after) {
 		return nil
 	}
 	if req.backend.Guard == nil { // such a bucket has no Store
