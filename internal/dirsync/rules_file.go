@@ -1,11 +1,13 @@
 package dirsync
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/base/usage"
@@ -14,7 +16,8 @@ import (
 // maxPatternBytes limits the size of a file of patterns.
 const maxPatternBytes = 1 << 20
 
-// ReadPatterns returns the text of the named file of patterns, which may have at most 1 MiB.
+// ReadPatterns returns the text of the named file of patterns, which may have at most 1 MiB. In a file without
+// line feeds, carriage returns end the lines.
 func ReadPatterns(r io.Reader, name string) (string, error) {
 	b, err := io.ReadAll(io.LimitReader(usage.Text(r), maxPatternBytes+1))
 	switch {
@@ -22,6 +25,8 @@ func ReadPatterns(r io.Reader, name string) (string, error) {
 		return "", fmt.Errorf("read the patterns: %w", err)
 	case len(b) > maxPatternBytes:
 		return "", fmt.Errorf("%s is larger than 1 MiB: is it a list of patterns?", name)
+	case !bytes.Contains(b, []byte("\n")):
+		return strings.ReplaceAll(string(b), "\r", "\n"), nil
 	}
 	return string(b), nil
 }

@@ -64,6 +64,8 @@ func TestInfoExclude(t *testing.T) {
 		want                string
 	}{
 		"at the top":           {"r", "r", "*.log", map[string]string{"r/.git/info/exclude": "secret\n"}, "web/page"},
+		"carriage returns":     {"r", "r", "*.log", map[string]string{"r/.git/info/exclude": "# mine\rsecret\r"}, "web/page"},
+		"UTF-16":               {"r", "r", "*.log", map[string]string{"r/.git/info/exclude": "\xff\xfes\x00*\x00"}, "web/page"},
 		"above the source":     {"r", "r/web", "*.log", map[string]string{"r/.git/info/exclude": "/web/secret\n/page\n"}, "page"},
 		"above the given file": {"r/web", "r/web", "*.log", map[string]string{"r/.git/info/exclude": "/web/secret\n/page\n"}, "page"},
 		"the whole source":     {"r/web", "r/web", "*.log", map[string]string{"r/.git/info/exclude": "web\nweb/*\nsecret\n"}, "page"},
@@ -127,7 +129,7 @@ func TestNestedGitignoreHasASizeLimit(t *testing.T) {
 }
 
 // A nested .gitignore costs the same however long the file above it is, even if it takes back a directory of that file.
-func TestNestedGitignoreCompilesOnlyItsOwnLines(t *testing.T) {
+func TestNestedGitignoreCompilesOnlyItsOwnLines(t *testing.T) { //nolint:paralleltest // AllocsPerRun counts all goroutines
 	const nested, lines = 50, 500
 	dir := t.TempDir()
 	for i := range nested {

@@ -56,11 +56,7 @@ func ReadExcludes(r io.Reader, name string) (rules dirsync.Rules, err error) {
 
 // gitLines returns the lines of a .gitignore as they are, for [dirsync.Rules.FromFile].
 func gitLines(text string) (rules dirsync.Rules) {
-	end := "\n"
-	if !strings.Contains(text, end) {
-		end = "\r"
-	}
-	for line := range strings.SplitSeq(text, end) {
+	for line := range strings.SplitSeq(text, "\n") {
 		rule, _ := dirsync.Exclude(line) // git rejects no line
 		rules = append(rules, rule)
 	}
