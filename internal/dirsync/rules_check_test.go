@@ -230,9 +230,9 @@ func TestOnlyLiveNamesAreNearMisses(t *testing.T) {
 	dir := sourceOf(t, "a own/.env")
 	o := deleteUp()
 	o.Leave = []string{filepath.Join(dir, "own")}
-	p.mirror(dir, *o).want(t, nil, "a created", "old/.env deleted")
+	p.mirror(dir, *o).want(t, nil, "a created", "old/.env deleted", "marker/.env/ kept")
 	o.Rules = parseRules(t, "-.env")
-	p.mirror(dir, *o).want(t, nil, "a unchanged")
+	p.mirror(dir, *o).want(t, nil, "a unchanged", "marker/.env/ kept")
 }
 
 // ignoring returns the rules for a .gitignore whose lines are separated by spaces.

@@ -144,6 +144,7 @@ func (s *syncDown) run(ctx context.Context, yield func(Result, error) bool) erro
 	failed := false
 	var extras []extra
 	var aliases []alias
+	hasRules := s.o.Rules.ownFiles()
 	for d, err := range pool.RunSized(ctx, s.o.Concurrency, s.tasks(ctx), pair.size, s.more, s.one) {
 		s.nth++
 		if err != nil {
@@ -151,7 +152,7 @@ func (s *syncDown) run(ctx context.Context, yield func(Result, error) bool) erro
 		}
 		failed = failed || d.err != nil
 		if d.gone {
-			if e := d.local; e.info != nil && s.Delete {
+			if e := d.local; e.info != nil && s.Delete && !hasRules(e) {
 				extras = append(extras, extra{Entry: e, nth: d.Nth, wasThere: wasThere(e)})
 			}
 			continue
