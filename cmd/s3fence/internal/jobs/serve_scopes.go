@@ -41,7 +41,9 @@ func ownerships(ctx context.Context, h *Host, urls []string, f serveFlags) ([]*o
 		}
 		o := byScope[s.scope]
 		if o == nil {
-			o = scopeOwnership(h, s.scope)
+			if o, err = scopeOwnership(h, s.scope); err != nil {
+				return nil, err
+			}
 			all = append(all, o)
 			byScope[s.scope] = o
 		}
@@ -81,7 +83,10 @@ func mainOwnership(h *Host, f serveFlags) (*ownership, error) {
 	case f.lease && f.ttl == 0:
 		return nil, errZeroTTL
 	}
-	o := scopeOwnership(h, scope)
+	o, err := scopeOwnership(h, scope)
+	if err != nil {
+		return nil, err
+	}
 	if f.lease && !o.Given {
 		o.Hold = &owner.Hold{TTL: f.ttl, Wait: f.wait}
 	}
@@ -89,13 +94,16 @@ func mainOwnership(h *Host, f serveFlags) (*ownership, error) {
 }
 
 // scopeOwnership returns the ownership of a scope, with the environment's token of that scope if there is one.
-func scopeOwnership(h *Host, scope string) *ownership {
-	run, inRun := h.scopes.Choice.Inherited(scope)
+func scopeOwnership(h *Host, scope string) (*ownership, error) {
+	run, inRun, err := h.scopes.Choice.Inherited(scope)
+	if err != nil {
+		return nil, err
+	}
 	o := &ownership{Scope: scope, Token: run.Token, Given: !run.Token.IsZero()}
 	if inRun {
 		o.Next = rundir.Sequence(run.Sequence)
 	}
-	return o
+	return o, nil
 }
 
 // A scopeURL is one --also value.

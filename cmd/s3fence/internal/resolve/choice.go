@@ -151,14 +151,21 @@ func (c Choice) InRunOf(scope string) bool {
 
 // Inherited returns the environment's token of any scope that the command serves, or zero. It is the token of a run of
 // that scope, with the run's sequence file, or else the exported token.
-func (c Choice) Inherited(scope string) (run owner.Run, inRun bool) {
+func (c Choice) Inherited(scope string) (run owner.Run, inRun bool, err error) {
 	if run := c.in.Runs.Of(scope); !run.Token.IsZero() {
-		return run, true
+		return run, true, nil
 	}
-	if tok, _ := c.in.exportedToken(); tok.Scope() == scope && !c.BringsNumber(scope) { // an invalid token has no scope
-		return owner.Run{Token: tok}, false
+	if c.BringsNumber(scope) {
+		return owner.Run{}, false, nil
 	}
-	return owner.Run{}, false
+	tok, err := c.in.exportedToken()
+	if err != nil && c.Source == Environment && c.Joined.IsZero() {
+		tok, err = c.Token() // it may have come from a pipe
+	}
+	if tok.Scope() == scope {
+		run.Token = tok
+	}
+	return run, false, c.in.unusable(err)
 }
 
 // MeansPrefix reports whether the user may have meant a prefix of the scope with this name to have objects under it.

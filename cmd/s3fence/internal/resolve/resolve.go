@@ -226,7 +226,8 @@ func (c *Choice) joinRun() Setting {
 
 // useExportedToken makes a write use the token in S3FENCE_TOKEN if that is of the command's scope. A new token would
 // be higher than those of all jobs that have started since, so old data would win. For the same reason it refuses a
-// command that takes a lease, which comes with a new token, and a write whose token was never issued.
+// command that takes a lease, which comes with a new token, a write whose token was never issued, and a token that
+// can't be read.
 func (c *Choice) useExportedToken() error {
 	in := c.in
 	ordered := in.Token.FromFlag || in.Number.FromFlag || !c.Joined.IsZero()
@@ -237,6 +238,8 @@ func (c *Choice) useExportedToken() error {
 	switch tok, err := in.exportedToken(); {
 	case errors.Is(err, engine.ErrMissingToken) && writes:
 		return usage.Errorf("S3FENCE_TOKEN is set but has no token, as after a failed token issue: set it to a token, or unset it to take a new one")
+	case err != nil && (in.Leases || !c.HasToken()): // otherwise [Choice.Token] reads it, even from a pipe
+		return in.unusable(err)
 	case tok.Scope() != c.Scope && !c.isEarlierGeneration(tok.Scope()):
 	case in.Leases:
 		return usage.Errorf("S3FENCE_TOKEN has a token of scope %s, but a lease comes with a newer one, so earlier work could overwrite newer data: "+

@@ -47,9 +47,18 @@ func (in Input) exportedToken() (engine.Token, error) {
 		return engine.Token{}, nil
 	}
 	if name, isFile := strings.CutPrefix(text, "@"); isFile {
-		if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() {
-			return engine.Token{}, err
+		if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {
+			return engine.Token{}, fmt.Errorf("read the token: %s is not a regular file", name)
 		}
 	}
 	return ReadToken(text)
+}
+
+// unusable returns the refusal for an error of [Input.exportedToken], or nil if the variable is empty. A token that
+// can't be read may be an old one of the command's scope.
+func (in Input) unusable(err error) error {
+	if err == nil || in.Token.Variable == "" {
+		return nil
+	}
+	return fmt.Errorf("S3FENCE_TOKEN: %w; set it to the job's token, or unset it to take a new one", err)
 }
