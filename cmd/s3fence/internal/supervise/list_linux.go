@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
@@ -89,11 +90,18 @@ func argumentsOf(pid int) []string {
 // pipeBuf is the size up to which a write to a pipe is atomic.
 const pipeBuf = 4096
 
+// showsStoppedCall reports whether /proc is known to show the system call in which a thread was stopped. On arm64 it
+// shows -1, as it does outside of a call. A test replaces it.
+var showsStoppedCall = runtime.GOARCH == "amd64"
+
 // mayBeInsideWrite reports whether SIGSTOP may have cut short a process's write to its standard output. No signal
 // interrupts a write to a regular file.
 func mayBeInsideWrite(pid int) bool {
 	if output, err := os.Stat(fmt.Sprintf("/proc/%d/fd/1", pid)); err != nil || output.Mode().IsRegular() {
 		return false
+	}
+	if !showsStoppedCall {
+		return true
 	}
 	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*", pid)) // the pattern is valid
 	for _, thread := range threads {

@@ -25,8 +25,8 @@ func TestSuspensionInsideAWrite(t *testing.T) {
 		`$PYTHON -c ` + large + ` -u`:                                     false,
 		`PYTHONUNBUFFERED=1 $PYTHON -Ec ` + large:                         false,
 		`PYTHONUNBUFFERED=1 head -c 1000000 /dev/zero`:                    false,
-		`$PYTHON -uc 'for i in range(10000): print("x" * 99)'`:            false,
-		`$PYTHON -uc 'import os; os.system("head -c 1000000 /dev/zero")'`: false,
+		`$PYTHON -uc 'for i in range(10000): print("x" * 99)'`:            !showsStoppedCall,
+		`$PYTHON -uc 'import os; os.system("head -c 1000000 /dev/zero")'`: !showsStoppedCall,
 	} {
 		t.Run(script, func(t *testing.T) {
 			cmd, mark, said := scripted(t, script)
@@ -51,5 +51,20 @@ func TestSuspensionInsideAWrite(t *testing.T) {
 				t.Errorf("exit code %d: %v", code, j.cause)
 			}
 		})
+	}
+}
+
+// A process that was stopped outside of a system call shows -1, as every stopped process does on arm64.
+func TestSuspensionInAnUnknownCall(t *testing.T) {
+	t.Setenv("PYTHON", installed.Boto3(t))
+	defer func(was bool) { showsStoppedCall = was }(showsStoppedCall)
+	cmd, mark, said := scripted(t, `exec $PYTHON -uc 'print("ready")`+"\n"+`while True: pass'`)
+	p := started(t, cmd, mark)
+	wantLine(t, said, "ready")
+	p.suspend()
+	for _, showsStoppedCall = range []bool{true, false} {
+		if err := p.lostOutput(); (err == nil) != showsStoppedCall {
+			t.Errorf("the call is shown: %t, and the error is %v", showsStoppedCall, err)
+		}
 	}
 }
