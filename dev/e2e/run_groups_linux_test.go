@@ -120,7 +120,7 @@ func TestGroupIsKilledAfterTheCommand(t *testing.T) {
 	t.Parallel()
 	t.Run("run leads the group", func(t *testing.T) {
 		t.Parallel()
-		r := leaving(t, exclusiveEnv(t), sleeper, "--grace", "10m")
+		r := leaving(t, exclusiveEnv(t), idler, "--grace", "10m")
 		kill(t, -r.Process.Pid, syscall.SIGKILL)
 		r.end(-1)
 		wantSurvivors(t, r.Cmd, "")
@@ -128,7 +128,7 @@ func TestGroupIsKilledAfterTheCommand(t *testing.T) {
 	t.Run("timeout -k", func(t *testing.T) {
 		t.Parallel()
 		s := shape{longGrace: true, script: `TIMEOUT -k 0.1 600 $RUN sh -c 'trap "" TERM
-			(while kill -0 $$ 2>/dev/null; do sleep 0.05; done; echo >ready; exec sleep 600) &' & expire`}
+			(while kill -0 $$ 2>/dev/null; do sleep 0.05; done; echo >ready; exec tail -f /dev/null) &' & expire`}
 		s.check(t, exe(), outcome{exit: 137, said: "unlocked"})
 	})
 }

@@ -27,7 +27,7 @@ const (
 	// putter has begun when it has taken its sequence.
 	putter = `sh -c 'was=$(cat $S3FENCE_SEQUENCE); s3fence put -q - s3://demo/out/k <&3 &
 		while [ "$(cat $S3FENCE_SEQUENCE)" = "$was" ]; do sleep 0.05; done; echo >&4; wait'`
-	sleeper = `sh -c 'echo pid $$; echo >&4; exec sleep 600 >/dev/null'`
+	idler = `sh -c 'echo pid $$; echo >&4; exec tail -f /dev/null >/dev/null'`
 )
 
 // inBlock returns a command that runs script against a serve of its own, as a Python block does.
@@ -97,7 +97,7 @@ func TestWritesExtendTheGrace(t *testing.T) {
 	t.Run("not for the upload that a failed command has abandoned", func(t *testing.T) {
 		t.Parallel()
 		r := begin(t, nil, exclusiveEnv(t), "run", "--guard-s3", "--ttl", "1h", "--grace", "10ms", "--", "sh", "-c",
-			`sleep 600 >/dev/null & $JOB upload s3://demo/out/k <.; exit 3`)
+			`tail -f /dev/null >/dev/null & $JOB upload s3://demo/out/k <.; exit 3`)
 		defer sweep(r.Cmd)
 		r.end(3)
 	})
@@ -105,7 +105,7 @@ func TestWritesExtendTheGrace(t *testing.T) {
 		t.Parallel()
 		abandons := func(then string) *running {
 			r := begin(t, nil, exclusiveEnv(t), "run", "--guard-s3", "--ttl", "1h", "--grace", "10ms", "--", "sh", "-c",
-				`sleep 600 >/dev/null & $JOB upload s3://demo/out/k <.; `+then)
+				`tail -f /dev/null >/dev/null & $JOB upload s3://demo/out/k <.; `+then)
 			t.Cleanup(func() { sweep(r.Cmd) })
 			return r
 		}
@@ -142,8 +142,8 @@ func TestTakeOverFromLeftovers(t *testing.T) {
 		exit          int
 		survivors     string
 	}{
-		"an idle daemon":        {"setsid " + sleeper, liveTTL, 0, "sleep"},
-		"an attached process":   {sleeper, liveTTL, 10, ""},
+		"an idle daemon":        {"setsid " + idler, liveTTL, 0, "tail"},
+		"an attached process":   {idler, liveTTL, 10, ""},
 		"a daemon that uploads": {"setsid " + uploader, liveTTL, 10, ""},
 		"a daemon's late write": {`setsid sh -c 'echo >&4; read go; $JOB put s3://demo/out/k late; exec sleep 600'`, "1h", 10, ""},
 	} {
@@ -288,8 +288,8 @@ func TestIdleLeftovers(t *testing.T) {
 	t.Parallel()
 	const (
 		begun   = `mkfifo $TMPDIR/begun; `
-		sleeps  = `sh -c "echo >$TMPDIR/begun; exec sleep 600" >/dev/null`
-		leaves  = sleeps + ` & read begun <$TMPDIR/begun`
+		awaits  = ` >/dev/null & read begun <$TMPDIR/begun`
+		leaves  = `sh -c "echo >$TMPDIR/begun; exec tail -f /dev/null"` + awaits
 		stopped = "was stopped after it had written nothing for --grace 10ms"
 	)
 	for name, tt := range map[string]struct {
@@ -301,11 +301,14 @@ func TestIdleLeftovers(t *testing.T) {
 		"after a write":             {[]string{"sh", "-c", `$JOB put s3://demo/out/k rows; ` + begun + leaves}, 1, ""},
 		"of a failed command":       {[]string{"sh", "-c", begun + leaves + "; exit 3"}, 3, ""},
 		"in a session, as by su":    {[]string{"sh", "-c", begun + `setsid --fork --wait sh -c '` + leaves + `'`}, 1, ""},
-		"the job under setsid":      {[]string{"setsid", "sleep", "600"}, 1, ""},
+		"the job under setsid":      {[]string{"setsid", "tail", "-f", "/dev/null"}, 1, ""},
 		"setsid waits":              {[]string{"setsid", "--wait", "true"}, 0, ""},
 		"the command ends it":       {[]string{"sh", "-c", begun + leaves + "; kill $!; wait"}, 0, ""},
-		"a daemon":                  {[]string{"sh", "-c", begun + "setsid " + leaves}, 0, "sleep"},
-		"a daemon that forks twice": {[]string{"sh", "-c", begun + `setsid --fork --wait sh -c '` + leaves + `' 2>/dev/null`}, 0, "sleep"},
+		"a daemon":                  {[]string{"sh", "-c", begun + "setsid " + leaves}, 0, "tail"},
+		"a daemon that forks twice": {[]string{"sh", "-c", begun + `setsid --fork --wait sh -c '` + leaves + `' 2>/dev/null`}, 0, "tail"},
+
+		"a sleep whose shell lives": {[]string{"sh", "-c", begun + `(echo >$TMPDIR/begun; sleep 600 && $JOB put s3://demo/out/k rows)` + awaits}, 1, ""},
+		"a script named sleep":      {[]string{"sh", "-c", begun + `cd $TMPDIR; mkfifo never; printf '#!/bin/sh\necho >begun; read x <never' >sleep; chmod +x sleep; ./sleep` + awaits}, 1, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -316,6 +319,50 @@ func TestIdleLeftovers(t *testing.T) {
 				t.Fatalf("%v, and it said:\n%s", r.ProcessState, r.stderr())
 			}
 			wantSurvivors(t, r.Cmd, tt.survivors)
+		})
+	}
+}
+
+// A sleep that has outlived its shell can't write. The run stops it without waiting for the grace period.
+func TestOrphanedSleep(t *testing.T) {
+	t.Parallel()
+	const heartbeat = `mkfifo $TMPDIR/begun; (while :; do sh -c 'echo >$TMPDIR/begun; exec sleep 600'; done) & read begun <$TMPDIR/begun; kill $!`
+	for name, script := range map[string]string{
+		"of a heartbeat loop": heartbeat,
+		"that ignores TERM":   `trap '' TERM; sleep 600 & sleep 600 &`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := begin(t, nil, exclusiveEnv(t), "run", "-q", "--guard-s3", "--ttl", "1h", "--grace", "1h", "--", "sh", "-c", script)
+			defer sweep(r.Cmd)
+			wantEnded(t, r.Process.Pid)
+			if err := r.Wait(); err != nil || r.stderr() != "" {
+				t.Fatalf("%v, and it said:\n%s", err, r.stderr())
+			}
+			wantSurvivors(t, r.Cmd, "")
+		})
+	}
+}
+
+// A process that sets its title loses the job's variables, as one does that clears them. With a terminal, it also
+// shares its group with processes that are not the job's.
+func TestLeftoverWithoutVariables(t *testing.T) {
+	t.Parallel()
+	const orphan = `(env -i sh -c "echo >ready; exec tail -f /dev/null" &)`
+	stopped := outcome{exit: 1, said: "stopped"}
+	for name, tt := range map[string]struct {
+		shape
+		want outcome
+	}{
+		"with a terminal":       {shape{terminal: true, script: `$RUN sh -c '` + orphan + `; read x <ready'; exit`}, stopped},
+		"in a group of its own": {shape{script: `$RUN bash -mc '` + orphan + `; read x <ready'; exit`}, stopped},
+		"of the calling script": {
+			shape{terminal: true, script: `mkfifo begun; (read <begun; ` + orphan + `) & $RUN sh -c 'echo >begun; read x <ready'; exit`}, outcome{},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			tt.check(t, exe(), tt.want)
 		})
 	}
 }

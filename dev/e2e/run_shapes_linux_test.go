@@ -165,7 +165,7 @@ func TestJobsOfAwkwardShapes(t *testing.T) {
 	t.Parallel()
 	const (
 		deaf     = `sh -c 'trap "" TERM; sleep 600 & echo >ready; wait'`
-		leftover = `sh -c "echo >ready; exec sleep 600" & read x <ready`
+		leftover = `sh -c "echo >ready; exec tail -f /dev/null" & read x <ready`
 		daemon   = `setsid ` + leftover
 		write    = `[ -z "$RUN" ] || echo rows | ${RUN%% *} put -q - s3://demo/out/k; `
 		// su makes a session for any user but root. It needs root here, and keeps the environment with -m.
@@ -193,8 +193,8 @@ func TestJobsOfAwkwardShapes(t *testing.T) {
 		},
 		"pipeline":                   {script: `echo rows | $RUN sh -c 'tr a-z A-Z; exit 4' | cat; exit ${PIPESTATUS[1]}`, plain: outcome{exit: 4, said: "ROWS"}},
 		"closed pipe":                {script: `$RUN yes | head -1; exit ${PIPESTATUS[0]}`, plain: outcome{exit: 141, said: "y"}},
-		"daemon":                     {script: `$RUN sh -c '` + write + daemon + `'`, plain: outcome{survivors: "sleep"}},
-		"daemon of a job that fails": {script: `$RUN sh -c '` + write + daemon + `; exit 5'`, plain: outcome{exit: 5, survivors: "sleep"}},
+		"daemon":                     {script: `$RUN sh -c '` + write + daemon + `'`, plain: outcome{survivors: "tail"}},
+		"daemon of a job that fails": {script: `$RUN sh -c '` + write + daemon + `; exit 5'`, plain: outcome{exit: 5, survivors: "tail"}},
 		"daemon with a worker": {
 			script: `$RUN sh -c '` + write + `setsid sh -c "sleep 600 & echo >ready; exec sleep 600" & read x <ready'`,
 			plain:  outcome{survivors: "sleep sleep"},
@@ -202,32 +202,32 @@ func TestJobsOfAwkwardShapes(t *testing.T) {
 		"daemon below su": {
 			needs:  su + "true",
 			script: `$RUN ` + su + `'` + daemon + `'`,
-			plain:  outcome{survivors: "sleep"},
+			plain:  outcome{survivors: "tail"},
 		},
 		"leftover": {
 			script:  `$RUN sh -c '` + leftover + `'`,
-			plain:   outcome{survivors: "sleep"},
+			plain:   outcome{survivors: "tail"},
 			guarded: &difference{outcome{exit: 1, said: "stopped"}, isStopped},
 		},
 		"leftover below su": {
 			needs:   su + "true",
 			script:  `$RUN ` + su + `'` + leftover + `'`,
-			plain:   outcome{survivors: "sleep"},
+			plain:   outcome{survivors: "tail"},
 			guarded: &difference{outcome{exit: 1, said: "stopped"}, isStopped},
 		},
 		"leftover of a step with a session": {
 			script:  `$RUN setsid --fork --wait sh -c '` + write + leftover + `'`,
-			plain:   outcome{survivors: "sleep"},
+			plain:   outcome{survivors: "tail"},
 			guarded: &difference{outcome{exit: 1, said: "stopped"}, isStopped},
 		},
 		"leftover of a script whose step is killed": {
 			script:  `$RUN sh -c '` + leftover + `; exec 2>/dev/null; sh -c "kill -KILL \$\$"; exit'`,
-			plain:   outcome{exit: 137, survivors: "sleep"},
+			plain:   outcome{exit: 137, survivors: "tail"},
 			guarded: &difference{outcome{exit: 137}, isStopped},
 		},
 		"leftover of a script that exits with 143": {
 			script:  `$RUN sh -c '` + leftover + `; exit 143'`,
-			plain:   outcome{exit: 143, survivors: "sleep"},
+			plain:   outcome{exit: 143, survivors: "tail"},
 			guarded: &difference{outcome{exit: 143}, "a job that was told to end must not go on without its lease"},
 		},
 		"first process with a daemon": {

@@ -22,7 +22,7 @@ type listed struct {
 }
 
 // A family is a command's processes. They are distinguished from others by their group, by their
-// ancestors, and by a variable of their environment.
+// ancestors, and by a mark that they inherit.
 type family struct {
 	pid    int
 	leader int            // of the group in which the command began, unless that is ours
@@ -116,7 +116,8 @@ func (f *family) members() (m members) {
 		marked := mark == f.mark || strings.HasPrefix(mark, f.mark+" ")
 		inOwnGroup := !f.shared && (p.group == f.leader || p.group == f.pid)
 		inOurGroup := f.shared && p.group == syscall.Getpgrp()
-		if !visit(p.parent) && !marked && !isChild && f.known[pid] != p.started && !inOwnGroup {
+		recognised := visit(p.parent) || marked || isChild || f.known[pid] == p.started || inOwnGroup
+		if !recognised && !inheritsMark(pid, f.mark) {
 			return false
 		}
 		ours[pid] = p.started

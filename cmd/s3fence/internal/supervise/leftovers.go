@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"time"
 )
 
@@ -57,10 +58,14 @@ const abandonedCure = "if the job has abandoned it, let the job abort it or end 
 // maxExtension is how long after the command's end its leftovers may write, unless there is a MaxRuntime.
 const maxExtension = 10 * time.Minute
 
+// minIdle is how long a process may be idle before it fails the run, even if the grace period is shorter. Some
+// helpers end only when they see that the command has, as the resource tracker of Python's multiprocessing does.
+const minIdle = time.Second
+
 // leftovers is the wait for the processes that a command has left, such as an upload that reads its
 // output, or a daemon. The wait ends when they have not written for a whole grace period. Daemons are
-// meant to go on, so they are stopped only if they are at work when they must not be. Any other process
-// would lose its later writes, so it is stopped, and the run fails.
+// meant to go on, so they are stopped only if they are at work when they must not be. A sleep that has
+// outlived its shell is killed. Any other process would lose its later writes, so it is stopped, and the run fails.
 type leftovers struct {
 	grace  time.Duration
 	since  time.Time // when the command ended
@@ -82,8 +87,11 @@ type leftovers struct {
 
 // remains says what kinds of processes a command has left.
 type remains struct {
-	// alive reports whether any process is left, and attached whether one of them is not a daemon.
+	// alive reports whether any process is left, and attached whether one of them is neither a daemon nor a sleep.
 	alive, attached bool
+	// sleeps are the sleep commands that are not daemons. They are listed only if no process is attached, since
+	// a shell goes on when its sleep ends.
+	sleeps []int
 }
 
 // A sighting is what one check of the leftovers has found.
@@ -152,7 +160,7 @@ func (l *leftovers) isOver(s sighting) (over bool, cause error) {
 		return true, nil
 	case s.loss != nil && !haveWritten:
 		return true, nil
-	case writing, uploading, s.suspended, !l.idle(s.at):
+	case writing, uploading, s.suspended, l.idleFor(s.at) < l.grace, s.attached && l.idleFor(s.at) < minIdle:
 		return false, nil
 	case s.attached:
 		return true, idleLeftover{l.grace}
@@ -160,8 +168,8 @@ func (l *leftovers) isOver(s sighting) (over bool, cause error) {
 	return true, nil
 }
 
-// idle reports whether the leftovers have run for a whole grace period without a write.
-func (l *leftovers) idle(at time.Time) bool { return at.Sub(later(l.wrote, l.awake)) >= l.grace }
+// idleFor returns how long the leftovers have run without a write.
+func (l *leftovers) idleFor(at time.Time) time.Duration { return at.Sub(later(l.wrote, l.awake)) }
 
 // extended reports whether the leftovers have written after their first grace period.
 func (l *leftovers) extended() bool { return l.wrote.After(l.since.Add(l.grace)) }
@@ -195,9 +203,10 @@ func (j *job) linger(ctx context.Context) bool {
 	s.remains = j.process.left()
 	s.Writes = j.Writes()
 	s.loss = context.Cause(j.Owning)
+	killEach(s.sleeps)
 
 	over, cause := j.leftovers.isOver(s)
-	stalled := s.Uploading && !s.Busy && s.loss == nil && j.leftovers.idle(s.at)
+	stalled := s.Uploading && !s.Busy && s.loss == nil && j.leftovers.idleFor(s.at) >= j.Grace
 	switch {
 	case !over:
 		j.explainWait(ctx, stalled)
@@ -214,6 +223,16 @@ func (j *job) linger(ctx context.Context) bool {
 		j.killSuspended(ctx)
 	}
 	return over
+}
+
+// killEach sends KILL, since a process may have inherited an ignored TERM.
+func killEach(pids []int) {
+	for _, pid := range pids {
+		if p, err := os.FindProcess(pid); err == nil {
+			_ = p.Kill() // it may have ended
+			_ = p.Release()
+		}
+	}
 }
 
 // explainWait says why the wait outlasts the first grace period, once for each reason. stalled means that an

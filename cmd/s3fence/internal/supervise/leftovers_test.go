@@ -69,6 +69,21 @@ func TestWaitForLeftovers(t *testing.T) {
 	}
 }
 
+// Without a grace period, a helper still has a second to see that the command has ended.
+func TestShortGrace(t *testing.T) {
+	start := time.Now()
+	l := newLeftovers(Options{Writes: func() Writes { return Writes{} }}, start, start)
+	if over, cause := l.isOver(sighting{at: start, remains: remains{alive: true}}); !over || cause != nil {
+		t.Errorf("a daemon: %v, %v", over, cause)
+	}
+	for after, want := range map[time.Duration]error{time.Second - 1: nil, time.Second: ErrCutOff} {
+		over, cause := l.isOver(sighting{at: start.Add(after), remains: remains{alive: true, attached: true}})
+		if over != (want != nil) || !errors.Is(cause, want) {
+			t.Errorf("an attached process, after %v: %v, %v", after, over, cause)
+		}
+	}
+}
+
 // timeout sends TERM to us and then to our group. That is one request to end, and the wait goes on.
 func TestCopyOfASignalDuringTheWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -75,3 +75,8 @@ func argumentsOf(pid int) []string {
 
 // mayBeInsideWrite is true, because this system does not show where a process has stopped.
 func mayBeInsideWrite(int) bool { return true }
+
+// markChildren does nothing: on this system, only the environment has the mark.
+func markChildren(string) (undo func()) { return func() {} }
+
+func inheritsMark(int, string) bool { return false }

@@ -75,7 +75,10 @@ func start(cmd *exec.Cmd, o Options) (*process, error) {
 	if !commandLeads {
 		p.inside = newWitness(group, p.mark)
 	}
-	if err := cmd.Start(); err != nil {
+	undo := markChildren(p.mark)
+	err := cmd.Start()
+	undo()
+	if err != nil {
 		p.close()
 		if _, serr := os.Stat(cmd.Path); serr == nil && errors.Is(err, syscall.ENOENT) {
 			err = fmt.Errorf("%w: the file exists, so its first line names an interpreter that does not exist; "+
@@ -302,11 +305,33 @@ func (p *process) left() remains {
 		alive := p.members().alive
 		return remains{alive: alive, attached: alive}
 	}
-	if !m.alive { // one list misses a process whose parent starts it and ends while the list is made
-		m = p.members()
+	if r := p.remainsOf(m); r.attached {
+		return r
 	}
-	attached := slices.ContainsFunc(m.each, func(pid int) bool { return p.isAttached(pid, m) })
-	return remains{alive: m.alive, attached: attached}
+	return p.remainsOf(p.members()) // one list misses a process whose parent starts it and ends while the list is made
+}
+
+func (p *process) remainsOf(m members) remains {
+	r := remains{alive: m.alive}
+	for _, pid := range m.each {
+		switch {
+		case !p.isAttached(pid, m):
+		case isSleep(pid):
+			r.sleeps = append(r.sleeps, pid)
+		default:
+			return remains{alive: true, attached: true}
+		}
+	}
+	return r
+}
+
+// sleepPrograms implement sleep. The empty name is that of a program which we may not see.
+var sleepPrograms = []string{"sleep", "gnusleep", "coreutils", "busybox", "toybox", ""}
+
+// isSleep reports whether a process is sleep(1). A script or a title can have that name too.
+func isSleep(pid int) bool {
+	_, program := filepath.Split(programOf(pid))
+	return nameOf(pid) == "sleep" && slices.Contains(sleepPrograms, program)
 }
 
 // isAttached reports whether a member is not a daemon, which detaches itself by leaving the command's session.
