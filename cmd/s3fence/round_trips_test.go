@@ -362,11 +362,14 @@ func TestRoundTripsOfOwning(t *testing.T) {
 		job    func(t *testing.T, store *s3.Client, folder string)
 		folder string
 		most   int
+		// mayWait means that the job waits for a second if its claim happens to be dated at a whole one.
+		mayWait bool
 	}{
-		{"Own, first use", putAsOwner, "go/", 25},
-		{"Own, later use", putAsOwner, "go/", 10},
-		{"block, first use", putInBlock, "python/", 26},
-		{"block, later use", putInBlock, "python/", 11},
+		{"Own, first use", putAsOwner, "go/", 25, false},
+		{"Own, later use", putAsOwner, "go/", 10, false},
+		{"block, first use", putInLambda, "python/", 26, false},
+		{"block, later use", putInLambda, "python/", 11, false},
+		{"block without a deadline", func(t *testing.T, store *s3.Client, folder string) { putInBlock(t, store, folder) }, "python/", 12, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			outside := bubble.Outside(t)
@@ -377,6 +380,9 @@ func TestRoundTripsOfOwning(t *testing.T) {
 				trips := func() int { return int(time.Since(begun) / bubble.RoundTrip) }
 				store := bubble.Client{Outside: outside, Arrives: func(r *http.Request) { t.Log(trips(), r.Method, r.URL.Path, r.URL.Query().Get("prefix")) }}
 				tt.job(t, s3.New(serverstest.S3Client(m).Options(), func(o *s3.Options) { o.HTTPClient = store }), tt.folder)
+				if tt.mayWait && time.Since(begun) > time.Second {
+					begun = begun.Add(time.Second)
+				}
 				if n := trips(); n > tt.most {
 					t.Errorf("%d round trips in a row, want at most %d", n, tt.most)
 				}
@@ -408,8 +414,12 @@ func replaceDuring[T any](t *testing.T, variable *T, with T) {
 	t.Cleanup(func() { *variable = usual })
 }
 
+func putInLambda(t *testing.T, store *s3.Client, folder string) {
+	putInBlock(t, store, folder, killedIn(time.Minute))
+}
+
 // putInBlock does what a Python block does: it starts serve, writes through it, and closes its input.
-func putInBlock(t *testing.T, store *s3.Client, folder string) {
+func putInBlock(t *testing.T, store *s3.Client, folder string, flags ...string) {
 	listener, dial := bubble.Listen()
 	replaceDuring(t, &endpoint.OpenListener, func(context.Context, string, bool) (net.Listener, string, error) { return listener, bubble.URL, nil })
 	replaceDuring(t, &jobs.CatchSignals, context.WithCancel)
@@ -422,7 +432,8 @@ func putInBlock(t *testing.T, store *s3.Client, folder string) {
 	}
 	go func() {
 		defer stdout.Close()
-		if code := a.main(t.Context(), []string{"serve", "--attached", "--json", "--lease", "--scope=s3://events/" + folder}); code != 0 {
+		args := []string{"serve", "--attached", "--json", "--lease", "--scope=s3://events/" + folder}
+		if code := a.main(t.Context(), append(args, flags...)); code != 0 {
 			t.Errorf("serve: exit code %d", code)
 		}
 	}()

@@ -3,8 +3,12 @@
 package e2e
 
 import (
+	"bytes"
+	"io"
 	"net/http"
 	"net/url"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -66,6 +70,30 @@ func TestRunNamesBypassedObjects(t *testing.T) {
 	const hidden = "s3fence: the check .* is incomplete: the listing of .*\n$"
 	run(u, 0, "^"+hidden, "true", "-q")
 	run(u, 21, "^"+named+u.url+"out\ns3fence: the check .* is incomplete", "$AROUND put $OUT y", "-q")
+}
+
+// AWS lists whole seconds. A job's first write is found there too, and no later run is blamed for it.
+func TestBypassInTheFirstSecond(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	u := aNewUser(t).with("S3FENCE_NO_PROOF", "1")
+	fraction := regexp.MustCompile(`\.\d{3}Z</LastModified>`)
+	proxy := proxyTo(t, u.minio.URL)
+	proxy.ModifyResponse = func(r *http.Response) error {
+		if !r.Request.URL.Query().Has("list-type") {
+			return nil
+		}
+		defer r.Body.Close()
+		listing, err := io.ReadAll(r.Body)
+		r.Body = io.NopCloser(bytes.NewReader(fraction.ReplaceAll(listing, []byte(".000Z</LastModified>"))))
+		return err
+	}
+	u = u.with("AWS_ENDPOINT_URL", listenWith(t, proxy))
+	bypass := []string{"env", clientVariable + "=1", "AWS_ENDPOINT_URL_S3=" + u.minio.URL, testClient(t), "put", u.url + "out/k"}
+	for _, content := range []string{"first", "second"} {
+		u.run(t, 21, "written without s3fence: "+u.url+"out/k", slices.Concat([]string{"run", u.url + "out/", "--"}, bypass, []string{content})...)
+		u.run(t, 0, "^$", "run", "-q", u.url+"out/", "--", "true")
+	}
 }
 
 // A step reads the fence of its run at the run's endpoint, and fails if it may not.

@@ -20,17 +20,17 @@ import (
 )
 
 // A BypassCheck finds the objects that were written bypassing a gateway: those under its prefixes that the
-// store certainly dates after the start, and that have no fence record or have kept that of a previous owner.
+// store certainly dates after the start, and that have no fence record, or that of another scope or a previous owner.
 type BypassCheck struct {
 	BypassOptions
 	prefixes []*guardedPrefix
 	start    time.Time
-	// starting reads the stores' clocks, and cancel ends that.
+	// starting reads the stores' clocks, and cancel ends that if it runs in the background.
 	starting sync.WaitGroup
 	cancel   context.CancelFunc
 	changes  changes
 	// listed counts the objects so far, and last is the URL of the latest.
-	listed int
+	listed atomic.Int64
 	last   string
 	// run has the notes of the job's s3fence commands.
 	run nested.Run
@@ -39,16 +39,17 @@ type BypassCheck struct {
 
 // BypassOptions are the options of [NewBypassCheck].
 type BypassOptions struct {
-	// Complete delays the start, so that the check covers the job's first second, and lifts the time limit.
+	// Complete delays the start by a second on any store, and makes it fail if a clock can't be read.
 	Complete bool
+	// Prompt means that only a complete check may delay the start. The check may then miss the job's first second.
+	Prompt bool
 	// Claimed means that this process has claimed the scopes with new tokens, so that a claim is part of the run.
 	Claimed bool
+	// Progress is called every so often during a long [BypassCheck.Find], with the number of objects so far.
+	Progress func(listed int64)
 }
 
-// maxTime limits a check that is not complete. docs/reference/run.md states it.
-const maxTime = 30 * time.Second
-
-var errTimeLimit = fmt.Errorf("its time limit is %v, which --check-bypass lifts", maxTime)
+const progressEvery = 15 * time.Second
 
 type guardedPrefix struct {
 	guard  *engine.Guard
@@ -59,6 +60,9 @@ type guardedPrefix struct {
 	// begunBy is a time by which the check had certainly begun, and so the wait for previous owners was over.
 	begunBy time.Time
 	err     error // why these times are not known
+	// coarse means that listings may have whole seconds, or that a claim was followed by a wait, so that since
+	// comes from the store's clock.
+	coarse bool
 	// mayBeHidden is set by [BypassCheck.SuspectHidden]. listed means that the listing has shown more than a folder marker.
 	mayBeHidden, listed bool
 	// mayBeFile means that the prefix comes from a fence, which adds a slash to a file's URL too.
@@ -77,47 +81,56 @@ func prefixesOf(o gateway.Options) (prefixes []*guardedPrefix) {
 	return prefixes
 }
 
-// NewBypassCheck begins the check of the scopes of a gateway, by reading the clocks of their stores. It does that in
-// the background, unless the check is complete. The clocks show whole seconds, so a complete check also waits for
-// the next second.
+// NewBypassCheck begins the check of the scopes of a gateway, and returns when the job may start. An object that is
+// dated in whole seconds may be older than a run that starts in the same second, so the job may have to wait for the next.
 func NewBypassCheck(ctx context.Context, o gateway.Options, opts BypassOptions) (*BypassCheck, error) {
-	c := &BypassCheck{BypassOptions: opts, prefixes: prefixesOf(o), start: time.Now()}
-	if !c.Complete {
-		ctx, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
-		c.starting.Go(func() { _ = c.begin(ctx, o) }) // Find tries again
+	c := &BypassCheck{BypassOptions: opts, prefixes: prefixesOf(o), start: time.Now(), cancel: func() {}}
+	if c.Prompt && !c.Complete {
+		var background context.Context
+		background, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
+		for _, p := range c.prefixes {
+			c.starting.Go(func() { c.begin(background, o, p) })
+		}
 		return c, nil
 	}
-	if err := c.begin(ctx, o); err != nil {
-		return nil, fmt.Errorf("check for writes that bypassed s3fence: %w", err)
+	for _, p := range c.prefixes {
+		c.starting.Go(func() { c.begin(ctx, o, p) })
 	}
-	select {
-	case <-time.After(time.Second):
-		return c, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	c.starting.Wait()
+	waits := c.Complete
+	for _, p := range c.prefixes {
+		if p.err != nil && c.Complete { // otherwise Find tries again
+			return nil, fmt.Errorf("check for writes that bypassed s3fence: %w", p.err)
+		}
+		waits = waits || p.coarse
 	}
+	if waits {
+		select {
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+		}
+	}
+	return c, ctx.Err()
 }
 
 // maxClaimAge is how long before the start a claim may be, to count as the start. An older one was followed by a wait.
 const maxClaimAge = 2 * time.Second
 
-// begin finds the start of the run for each prefix.
-func (c *BypassCheck) begin(ctx context.Context, o gateway.Options) error {
-	for _, p := range c.prefixes {
-		var claimed time.Time
-		if c.Claimed {
-			claimed = fenceTime(ctx, o, p.token) // first, since the job's writes may change the fence
-		}
-		date := p.readClock(ctx, c.start)
-		if p.err != nil {
-			return p.err
-		}
-		// The store dates the claim as it dates the objects, which may be more precise than its clock.
-		if claimed.After(date.Add(-time.Since(c.start)-maxClaimAge)) && !claimed.After(date.Add(time.Second)) {
-			p.since = claimed.Add(time.Nanosecond)
-		}
+// begin finds the start of the run for a prefix.
+func (c *BypassCheck) begin(ctx context.Context, o gateway.Options, p *guardedPrefix) {
+	var changed time.Time
+	var listing sync.WaitGroup
+	listing.Go(func() { changed = fenceTime(ctx, o, p.token) })
+	date := p.readClock(ctx, c.start)
+	listing.Wait()
+	p.coarse = changed.Nanosecond() == 0
+	switch recent := changed.After(date.Add(-time.Since(c.start)-maxClaimAge)) && !changed.After(date.Add(time.Second)); {
+	case p.err != nil, !c.Claimed:
+	case recent: // the store dates the claim as it dates the objects, which may be more precise than its clock
+		p.since = changed.Add(time.Nanosecond)
+	default:
+		p.coarse = true
 	}
-	return nil
 }
 
 // readClock sets the times of p to the latest that the store's clock may have shown at start. It returns the
@@ -170,13 +183,9 @@ func listedTime(ctx context.Context, g *engine.Guard, key string) time.Time {
 // Find counts the objects that were written bypassing the gateway, and names up to limit. An error
 // says why there may be more.
 func (c *BypassCheck) Find(ctx context.Context, limit int) (n int64, urls []string, err error) {
-	if !c.Complete {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, maxTime, errTimeLimit)
-		defer cancel()
-		context.AfterFunc(ctx, c.cancel)
-		c.starting.Wait()
-	}
+	defer c.showProgress()()
+	defer context.AfterFunc(ctx, c.cancel)()
+	c.starting.Wait()
 	var mu sync.Mutex
 	found := func(url string) {
 		mu.Lock()
@@ -205,28 +214,46 @@ func (c *BypassCheck) Find(ctx context.Context, limit int) (n int64, urls []stri
 			break
 		}
 	}
-	if err != nil && errors.Is(context.Cause(ctx), errTimeLimit) {
-		err = errTimeLimit
-	}
-	if err != nil && ctx.Err() != nil && c.listed > 0 {
-		err = fmt.Errorf("it stopped at object number %d, %s: %w", c.listed, c.last, err)
+	if listed := c.listed.Load(); err != nil && ctx.Err() != nil && listed > 0 {
+		err = fmt.Errorf("it stopped at object number %d, %s: %w", listed, c.last, err)
 	}
 	slices.Sort(urls)
 	return n, urls, err
 }
 
+// showProgress calls Progress in the background, until stop is called.
+func (c *BypassCheck) showProgress() (stop func()) {
+	done := make(chan struct{})
+	go func() {
+		for {
+			select {
+			case <-time.After(progressEvery):
+				c.Progress(c.listed.Load())
+			case <-done:
+				return
+			}
+		}
+	}()
+	return func() { done <- struct{}{} }
+}
+
 // bypassed reports whether the object at key, with this record, which may be nil, and this time was written without
 // s3fence since the start. In an exclusive scope, no previous owner can write after the start. An object with such an
-// owner's record was therefore rewritten by a client that keeps metadata, as s3fs-fuse does.
+// owner's record was therefore rewritten by a client that keeps metadata, as s3fs-fuse does. One with another
+// scope's record was copied there with its metadata.
 func (c *BypassCheck) bypassed(p *guardedPrefix, key string, r *engine.Record, modified time.Time) bool {
 	if modified.Before(p.since) || c.changes.retagged(p.guard.Store().URL(key)) {
 		return false
 	}
-	if r == nil {
+	switch {
+	case r == nil:
+		return true
+	case p.token.Home() == "":
+		return false
+	case r.Issuer != p.token.Issuer() || r.Scope != p.token.Scope():
 		return true
 	}
-	ofPreviousOwner := p.token.Home() != "" && r.Issuer == p.token.Issuer() && r.Scope == p.token.Scope() && r.Number < p.token.Number()
-	return ofPreviousOwner && !modified.Before(p.begunBy)
+	return r.Number < p.token.Number() && !modified.Before(p.begunBy)
 }
 
 // findFolderName checks the key that equals the prefix without its slash, such as "out" for "out/". An
@@ -268,7 +295,7 @@ func (c *BypassCheck) find(ctx context.Context, p *guardedPrefix, found func(url
 			stopped = err
 			break
 		}
-		c.listed++
+		c.listed.Add(1)
 		p.listed = p.listed || info.Key != p.prefix
 		c.last = info.URL
 		isMarker := strings.HasSuffix(info.Key, "/") && info.Size == 0 // it has no data, and some stores keep no metadata for it

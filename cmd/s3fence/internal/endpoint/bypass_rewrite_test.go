@@ -57,16 +57,19 @@ func TestBypassCheckFindsARewriteWithOldMetadata(t *testing.T) {
 		event           gateway.Event
 		found           int64
 	}{
-		"an older token":                {number: 4, after: time.Second, found: 1},
-		"in the default check":          {number: 4, after: time.Second, limited: true, found: 1},
-		"just before the job":           {number: 4, after: -time.Millisecond},
-		"just before the default check": {number: 4, after: -time.Millisecond, limited: true},
-		"the job's token":               {number: 5, after: time.Second},
-		"a newer owner":                 {number: 6, after: time.Second},
-		"a shared scope":                {number: 4, after: time.Second, shared: true},
-		"another scope":                 {number: 4, after: time.Second, otherScope: true},
-		"the job has changed tags":      {number: 4, after: time.Second, event: gateway.Event{Operation: "PutObjectTagging", Write: true}},
-		"the job has only read tags":    {number: 4, after: time.Second, event: gateway.Event{Operation: "GetObjectTagging"}, found: 1},
+		"an older token":                    {number: 4, after: time.Second, found: 1},
+		"in the default check":              {number: 4, after: time.Second, limited: true, found: 1},
+		"just before the job":               {number: 4, after: -time.Millisecond},
+		"just before the default check":     {number: 4, after: -time.Millisecond, limited: true},
+		"the job's token":                   {number: 5, after: time.Second},
+		"a newer owner":                     {number: 6, after: time.Second},
+		"a shared scope":                    {number: 4, after: time.Second, shared: true},
+		"another scope":                     {number: 4, after: time.Second, otherScope: true, found: 1},
+		"another scope's higher token":      {number: 6, after: time.Second, otherScope: true, limited: true, found: 1},
+		"another scope, before the job":     {number: 4, after: -time.Millisecond, otherScope: true},
+		"another scope beside a shared one": {number: 4, after: time.Second, otherScope: true, shared: true},
+		"the job has changed tags":          {number: 4, after: time.Second, event: gateway.Event{Operation: "PutObjectTagging", Write: true}},
+		"the job has only read tags":        {number: 4, after: time.Second, event: gateway.Event{Operation: "GetObjectTagging"}, found: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, store := range []*oneObjectStore{{key: "out/k"}, {key: "out/k", listsMetadata: true}, {key: "out"}} {

@@ -1,6 +1,7 @@
 package endpoint
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -65,6 +66,7 @@ func TestBypassCheck(t *testing.T) {
 		suffix                string
 		gatewayETag           string // of a write of the first object
 		complete              bool
+		limit                 time.Duration // of Find
 		found                 int64
 		incomplete            string
 	}{
@@ -74,9 +76,10 @@ func TestBypassCheck(t *testing.T) {
 		"a folder marker":        {objects: 1, after: time.Second, suffix: "/"},
 		"the gateway's write":    {objects: 2, after: time.Second, gatewayETag: "listed", found: 1},
 		"overwritten afterwards": {objects: 2, after: time.Second, gatewayETag: "other", found: 2},
-		"a slow listing":         {objects: 5000, after: -time.Minute, perPage: 20 * time.Second, incomplete: "number 1999, s3://b/out/01998: its time limit"},
+		"a slow listing":         {objects: 5000, after: time.Second, perPage: 20 * time.Second, found: 5000},
+		"a time limit":           {objects: 5000, after: -time.Minute, perPage: 20 * time.Second, limit: 30 * time.Second, incomplete: "number 1999, s3://b/out/01998: "},
 		"a slow clock":           {objects: 1, after: 11 * time.Second, delay: 10 * time.Second, found: 1},
-		"a clock that hangs":     {objects: 1, delay: time.Hour, incomplete: "its time limit"},
+		"a clock that hangs":     {objects: 1, delay: time.Hour, limit: time.Second, incomplete: "read the store's clock"},
 		"complete, and slow":     {objects: 5000, after: time.Second, perPage: 20 * time.Second, complete: true, found: 5000},
 		"complete, before":       {objects: 1, after: -time.Millisecond, complete: true},
 		"complete, a marker":     {objects: 1, after: time.Second, suffix: "/", complete: true},
@@ -86,12 +89,19 @@ func TestBypassCheck(t *testing.T) {
 				time.Sleep(time.Second / 2)
 				store := &crowdedStore{objects: tt.objects, delay: tt.delay, perPage: tt.perPage, suffix: tt.suffix, modified: storeTime().Add(tt.after)}
 				start := time.Now()
-				check, err := NewBypassCheck(t.Context(), jobOptions(t, store), BypassOptions{Complete: tt.complete})
+				var progress []int64
+				opts := BypassOptions{Complete: tt.complete, Prompt: true, Progress: func(n int64) { progress = append(progress, n) }}
+				check, err := NewBypassCheck(t.Context(), jobOptions(t, store), opts)
 				if err != nil || time.Now().After(start) != tt.complete {
 					t.Fatalf("the start took %v: %v", time.Since(start), err)
 				}
 				check.observe(gateway.Event{Bucket: "b", Key: "out/00000", ETag: tt.gatewayETag})
-				found, urls, err := check.Find(t.Context(), 3)
+				ctx, cancel := context.WithTimeout(t.Context(), cmp.Or(tt.limit, time.Hour))
+				defer cancel()
+				found, urls, err := check.Find(ctx, 3)
+				if (len(progress) > 0) != (tt.perPage > 0) || (tt.perPage > 0 && progress[0] != 999) {
+					t.Errorf("the progress was %v", progress)
+				}
 				if found != tt.found || len(urls) != min(3, int(found)) || store.heads.Load() != found {
 					t.Errorf("found %d objects with %d HEADs, and named %v", found, store.heads.Load(), urls)
 				}

@@ -32,7 +32,10 @@ func beginBypassCheck(ctx context.Context, h *Host, o gateway.Options, complete 
 		return nil, nil
 	}
 	joins := h.scopes.Choice.HasToken() || slices.ContainsFunc(o.Scopes, func(s gateway.Scope) bool { return h.scopes.Choice.InRunOf(s.Session.Token().Scope()) })
-	check, err := endpoint.NewBypassCheck(ctx, o, endpoint.BypassOptions{Complete: complete, Claimed: !joins})
+	check, err := endpoint.NewBypassCheck(ctx, o, endpoint.BypassOptions{
+		Complete: complete, Claimed: !joins, Progress: h.sayChecking,
+		Prompt: h.limits().deadline.budget != nil || h.limits().file, // a second is long for such a job
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -40,8 +43,15 @@ func beginBypassCheck(ctx context.Context, h *Host, o gateway.Options, complete 
 	return check, nil
 }
 
+// sayChecking explains why the run has not ended with its job.
+func (h *Host) sayChecking(listed int64) {
+	if !h.out.Quiet {
+		fmt.Fprintf(h.out.Stderr, "s3fence: still checking for writes that bypassed s3fence: %s so far\n", report.Count(listed, "object"))
+	}
+}
+
 // endBypassCheck looks for objects that were written without s3fence. Its error says why the check is
-// incomplete. A job that was stopped may have bypassed s3fence too, but its default check gets a shorter time
+// incomplete. A job that was stopped may have bypassed s3fence too, but its default check gets a time
 // limit, because someone is waiting for the run to end.
 func endBypassCheck(ctx context.Context, check *endpoint.BypassCheck, stopped bool) (j BypassJSON, err error) {
 	if !check.Complete && (stopped || ctx.Err() != nil) {

@@ -40,8 +40,8 @@ func (g *guardFlags) add(all *pflag.FlagSet) {
 	f.StringArrayVar(&g.buckets, "guard-bucket", nil, "location that CMD may write to, as s3://`BUCKET/PREFIX`; may be repeated")
 	f.BoolVar(&g.only, "only-s3", false, "replace CMD's credentials with ones that only the gateway accepts")
 	f.BoolVar(&g.require, "require-guarded", false, "exit with code 21 if CMD succeeds without making a guarded write")
-	f.BoolVar(&g.checking, "check-bypass", false, "make the check for writes that bypassed s3fence complete: "+
-		"cover CMD's first second and shared scopes, and lift the time limit; =false turns the check off")
+	f.BoolVar(&g.checking, "check-bypass", false, "also check shared scopes for writes that bypassed s3fence, "+
+		"and fail if the check can't finish; =false turns the check off")
 	f.BoolVar(&g.failRefused, "fail-on-refused", true, "exit with code 22 if CMD succeeds although a write was refused")
 	g.gatewayFlags.add(f)
 	g.addListen(f, "127.0.0.1:0")
