@@ -355,7 +355,7 @@ func TestLeftoverWithoutVariables(t *testing.T) {
 		want outcome
 	}{
 		"with a terminal":       {shape{terminal: true, script: `$RUN sh -c '` + orphan + `; read x <ready'; exit`}, stopped},
-		"in a group of its own": {shape{script: `$RUN bash -mc '` + orphan + `; read x <ready'; exit`}, stopped},
+		"in a group of its own": {shape{script: `$RUN bash -c 'set -m; ` + orphan + `; read x <ready'; exit`}, stopped},
 		"of the calling script": {
 			shape{terminal: true, script: `mkfifo begun; (read <begun; ` + orphan + `) & $RUN sh -c 'echo >begun; read x <ready'; exit`}, outcome{},
 		},
