@@ -25,10 +25,10 @@ type BypassCheck struct {
 	BypassOptions
 	prefixes []*guardedPrefix
 	start    time.Time
-	// starting reads the stores' clocks, and cancel ends that if it runs in the background.
-	starting sync.WaitGroup
-	cancel   context.CancelFunc
-	changes  changes
+	// begun is closed when the stores' clocks have been read, and cancel ends that.
+	begun   chan struct{}
+	cancel  context.CancelFunc
+	changes changes
 	// listed counts the objects so far, and last is the URL of the latest.
 	listed atomic.Int64
 	last   string
@@ -84,33 +84,59 @@ func prefixesOf(o gateway.Options) (prefixes []*guardedPrefix) {
 // NewBypassCheck begins the check of the scopes of a gateway, and returns when the job may start. An object that is
 // dated in whole seconds may be older than a run that starts in the same second, so the job may have to wait for the next.
 func NewBypassCheck(ctx context.Context, o gateway.Options, opts BypassOptions) (*BypassCheck, error) {
-	c := &BypassCheck{BypassOptions: opts, prefixes: prefixesOf(o), start: time.Now(), cancel: func() {}}
+	c := &BypassCheck{BypassOptions: opts, prefixes: prefixesOf(o), start: time.Now(), begun: make(chan struct{})}
+	var background context.Context
+	background, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
+	var all sync.WaitGroup
+	for _, p := range c.prefixes {
+		all.Go(func() { c.begin(background, o, p) })
+	}
+	go func() {
+		all.Wait()
+		close(c.begun)
+	}()
 	if c.Prompt && !c.Complete {
-		var background context.Context
-		background, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
-		for _, p := range c.prefixes {
-			c.starting.Go(func() { c.begin(background, o, p) })
-		}
 		return c, nil
 	}
-	for _, p := range c.prefixes {
-		c.starting.Go(func() { c.begin(ctx, o, p) })
+	if err := c.delayJob(ctx); err != nil {
+		c.cancel()
+		return nil, err
 	}
-	c.starting.Wait()
+	return c, nil
+}
+
+// maxBeginTime is how long a job waits for the first requests of a check that is not complete.
+const maxBeginTime = 3 * time.Second
+
+// delayJob returns when the job's writes can be told from earlier ones.
+func (c *BypassCheck) delayJob(ctx context.Context) error {
+	var giveUp <-chan time.Time
+	if !c.Complete {
+		giveUp = time.After(maxBeginTime)
+	}
+	select {
+	case <-c.begun:
+	case <-giveUp:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 	waits := c.Complete
 	for _, p := range c.prefixes {
 		if p.err != nil && c.Complete { // otherwise Find tries again
-			return nil, fmt.Errorf("check for writes that bypassed s3fence: %w", p.err)
+			return fmt.Errorf("check for writes that bypassed s3fence: %w", p.err)
 		}
 		waits = waits || p.coarse
 	}
-	if waits {
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
-		}
+	if !waits {
+		return nil
 	}
-	return c, ctx.Err()
+	select {
+	case <-time.After(time.Second):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // maxClaimAge is how long before the start a claim may be, to count as the start. An older one was followed by a wait.
@@ -185,7 +211,7 @@ func listedTime(ctx context.Context, g *engine.Guard, key string) time.Time {
 func (c *BypassCheck) Find(ctx context.Context, limit int) (n int64, urls []string, err error) {
 	defer c.showProgress()()
 	defer context.AfterFunc(ctx, c.cancel)()
-	c.starting.Wait()
+	<-c.begun
 	var mu sync.Mutex
 	found := func(url string) {
 		mu.Lock()

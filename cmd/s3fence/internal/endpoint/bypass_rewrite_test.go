@@ -87,7 +87,7 @@ func TestBypassCheckFindsARewriteWithOldMetadata(t *testing.T) {
 					}
 					time.Sleep(time.Minute)
 					if p := check.prefixes[0]; !tt.shared { // the store is too simple for an exclusive session
-						check.starting.Wait()
+						<-check.begun
 						if p.token, err = p.token.Exclusive("s3://b/"); err != nil {
 							t.Fatal(err)
 						}

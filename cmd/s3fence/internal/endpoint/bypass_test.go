@@ -112,3 +112,15 @@ func TestBypassCheck(t *testing.T) {
 		})
 	}
 }
+
+// An outage that begins after the claim does not keep the job from starting.
+func TestJobStartsWithoutTheClock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now()
+		check, err := NewBypassCheck(t.Context(), jobOptions(t, &crowdedStore{delay: time.Hour}), BypassOptions{})
+		if err != nil || time.Since(start) != maxBeginTime {
+			t.Fatalf("after %v: %v", time.Since(start), err)
+		}
+		check.cancel()
+	})
+}

@@ -23,7 +23,7 @@ func (p *process) lostOutput() error {
 		setting, _, _ := strings.Cut(member.variable("PYTHONUNBUFFERED"), " ") // ps appends the rest of its line
 		_, value, _ := strings.Cut(setting, "=")
 		if isUnbuffered(argumentsOf(pid), value) && mayBeInsideWrite(pid) {
-			return fmt.Errorf("unbuffered Python (pid %d) may have been suspended in the middle of a write to its standard output, and would drop the rest, "+
+			return fmt.Errorf("unbuffered Python (pid %d) would drop a part of its standard output if it was suspended in the middle of a write, "+
 				"so the job was killed: run it again without PYTHONUNBUFFERED and python -u, or with a longer --ttl", pid)
 		}
 	}
