@@ -90,7 +90,7 @@ func TestOutageOutsideTheJob(t *testing.T) {
 			end := cutOff(s.proxy, faultproxy.Rule{Key: "out/s3fence-clock"})
 			r := s.run("echo begun", "--check-bypass", "--ttl", briefTTL, "-v")
 			r.says("s3fence-clock")
-			s.run("true", "--take-over").end(0)
+			s.run("true", "--take-over", "--check-bypass=false").end(0) // a check would wait for the clock too
 			r.says("lease-lost")
 			end()
 			if said := r.end(17); said != "" || strings.Contains(r.stderr(), "terminating the command") {
