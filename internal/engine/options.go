@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"context"
 	"time"
 
 	"github.com/s3fence/s3fence/internal/base/pool"
@@ -88,6 +89,9 @@ type PutOptions struct {
 	// Hook, if set, can add metadata to the write and veto it. It is refused with [ErrInvalid] in an
 	// exclusive scope, and for [Guard.NewParts].
 	Hook *WriteHook
+	// BeforeSend, if set, is called before each PUT of the content, and before each multipart upload begins. Its
+	// error ends the write.
+	BeforeSend func(ctx context.Context, inParts bool) error
 }
 
 // A WriteHook adds an entry to the metadata of a write, and may refuse that write because of the
@@ -107,6 +111,17 @@ type WriteHook struct {
 	// returns true, the write is decided as if nothing were remembered. If it returns false, a write that only
 	// the Memory refuses fails with [ErrFenceLost], even with Adopt. Forgets may be called from any goroutine.
 	Forgets func(remembered Record) bool
+}
+
+// beforeSend calls BeforeSend, and makes its error final.
+func (o PutOptions) beforeSend(ctx context.Context, inParts bool) error {
+	if o.BeforeSend == nil {
+		return nil
+	}
+	if err := o.BeforeSend(ctx, inParts); err != nil {
+		return noRetry(err)
+	}
+	return nil
 }
 
 func (o PutOptions) partSize() int64 {

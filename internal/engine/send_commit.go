@@ -44,6 +44,9 @@ func (w *write) putOnce(ctx context.Context, v verdict, req PutRequest) (PutResu
 	if v.permitted && req.Body.Size() >= rules.MinRandomPartsSize {
 		return PutResult{}, invalid("a PUT of %d bytes could outlive its permit inside the store: send it in parts", req.Body.Size())
 	}
+	if err := w.opts.beforeSend(ctx, false); err != nil {
+		return PutResult{}, err
+	}
 	source := &watchedBody{r: req.Body.Reader(), size: req.Body.Size(), sha256: req.Body.SHA256(), breakOff: w.protocol.checkFencedOut}
 	req.Body = ReaderAt(source, req.Body.Size())
 	var err error

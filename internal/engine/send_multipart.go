@@ -46,6 +46,9 @@ type multipart struct {
 // begin starts the upload that req describes, without a checksum if the store rejects one. If the
 // response is lost, the upload is left to the bucket's lifecycle rules and the audit.
 func (m *multipart) begin(ctx context.Context, w *write, req UploadRequest) (err error) {
+	if err := w.opts.beforeSend(ctx, true); err != nil {
+		return err
+	}
 	refused := error(nil) // with a checksum
 	if w.g.noUploadChecksum.Load() {
 		req.Checksum = ""
