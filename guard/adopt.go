@@ -31,8 +31,8 @@ func (o AdoptOptions) engine() *engine.AdoptOptions {
 // alone, with the outcome [AlreadyFenced]. opts may be nil.
 //
 // An adoption is an ordinary guarded write, which copies the object onto itself and changes its ETag. Tags that are set
-// during the adoption are lost. ACLs, legal holds and retention are set as for a new object. An object with annotations
-// is refused with [ErrInvalid].
+// during the adoption are lost. Legal holds and retention are set as for a new object. An object with annotations, or
+// whose ACL gives access to others than its owner, is refused with [ErrInvalid].
 //
 // Errors are those of [Guard.Put], and [ErrNotFound].
 func (g *Guard) Adopt(ctx context.Context, tok Token, key string, opts *AdoptOptions) (Result, error) {

@@ -37,8 +37,8 @@ type AdoptOptions struct {
 // An adoption is an ordinary guarded write. Both the write and the copy are conditional on the
 // observed ETag. The ETag changes, so a writer that saw the object earlier can't mistake it
 // for unchanged. The condition does not cover tags: tags set during the adoption are lost.
-// ACLs, legal holds and retention are set as for a new object. An object with annotations is
-// refused with [ErrInvalid].
+// Legal holds and retention are set as for a new object. An object with annotations, or whose
+// ACL gives access to others than its owner, is refused with [ErrInvalid].
 //
 // Errors are those of [Guard.Put], and ErrNotFound.
 func (g *Guard) Adopt(ctx context.Context, tok Token, key string, opts *AdoptOptions) (Result, error) {

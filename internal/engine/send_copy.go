@@ -234,6 +234,9 @@ func (s *copySender) keep(ctx context.Context, w *write, src Object) (UploadRequ
 	if err := w.unannotated(ctx, w.key, s.version); err != nil {
 		return req, err
 	}
+	if err := w.checkACL(ctx, w.key, s.version); err != nil {
+		return req, err
+	}
 	for {
 		w.requests++
 		tags, err := w.g.store.Tags(ctx, w.key, s.version)

@@ -44,6 +44,10 @@ type Store interface {
 	// Annotated reports whether an object has annotations, which an adoption or a move would drop.
 	Annotated(ctx context.Context, key, versionID string) (bool, error)
 
+	// Grants returns what an object's ACL allows to others than the object's owner. A store without ACLs
+	// returns none, or ErrUnsupported.
+	Grants(ctx context.Context, key, versionID string) ([]Grant, error)
+
 	// CreateUpload starts a multipart upload. It changes no object. After any error that is
 	// not in store_errors.go, it is unknown whether an upload was started.
 	CreateUpload(ctx context.Context, key string, req UploadRequest) (Upload, error)
@@ -119,6 +123,15 @@ type Store interface {
 
 	// URL names an object in messages: s3://bucket/key.
 	URL(key string) string
+}
+
+// A Grant is an entry of an object's ACL.
+type Grant struct {
+	// Grantee is an account's ID or a group's URI.
+	Grantee string
+	Group   bool
+	// Permission is S3's name for it, such as READ.
+	Permission string
 }
 
 // Traits are what a [Store] knows about itself without a request.

@@ -18,6 +18,9 @@ func (InProcess) StreamPart(context.Context, Upload, int, io.Reader, int64) (Par
 // Annotated returns false.
 func (InProcess) Annotated(context.Context, string, string) (bool, error) { return false, nil }
 
+// Grants returns none.
+func (InProcess) Grants(context.Context, string, string) ([]Grant, error) { return nil, nil }
+
 // DeleteVersion returns [ErrUnsupported].
 func (InProcess) DeleteVersion(context.Context, string, string) error { return ErrUnsupported }
 

@@ -119,6 +119,11 @@ func (b below) Annotated(ctx context.Context, key, versionID string) (bool, erro
 	return b.Store.Annotated(ctx, b.key(key), versionID)
 }
 
+// Grants implements engine.Store.
+func (b below) Grants(ctx context.Context, key, versionID string) ([]engine.Grant, error) {
+	return b.Store.Grants(ctx, b.key(key), versionID)
+}
+
 // Profile implements engine.Store. The bucket's profile is outside the view.
 func (below) Profile(engine.Store, string, *slog.Logger) engine.ProfileSource { return nil }
 

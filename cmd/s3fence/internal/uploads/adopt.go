@@ -36,10 +36,10 @@ the worker's pending events would fail; let the worker's own writes adopt instea
 
 The content, content headers, metadata, tags and storage class stay the same. The ETag and
 the modification time change. If the old ETag was the object's MD5, it is saved as the
-metadata md5chksum, which rclone reads. ACLs, legal holds and retention are reset to those
-of a new object. If the object is small and s3fence relies on request expiry to replace it
-safely (as it does without SSE-KMS), writes to it wait until about 7.5 minutes after the
-adoption.
+metadata md5chksum, which rclone reads. Legal holds and retention are reset to those of a
+new object. An object whose ACL would be lost, such as public-read, is refused. If the
+object is small and s3fence relies on request expiry to replace it safely (as it does
+without SSE-KMS), writes to it wait until about 7.5 minutes after the adoption.
 
 In a versioned bucket, --recover restores objects that were deleted, or reverted to an
 older version, without s3fence. --from-issuer adopts objects whose tokens came from

@@ -1,0 +1,91 @@
+package s3store_test
+
+import (
+	"errors"
+	"io"
+	"log/slog"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/testhelp/vouched"
+	"github.com/s3fence/s3fence/s3store"
+)
+
+func TestAdoptionThatWouldDropAnACL(t *testing.T) {
+	grant := func(kind, grantee, permission string) string {
+		return `<Grant><Grantee xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type="` + kind + `">` + grantee +
+			"</Grantee><Permission>" + permission + "</Permission></Grant>"
+	}
+	acl := func(more string) string {
+		return "<AccessControlPolicy><Owner><ID>me</ID></Owner><AccessControlList>" + grant("CanonicalUser", "<ID>me</ID>", "FULL_CONTROL") + more +
+			"</AccessControlList></AccessControlPolicy>"
+	}
+	public := acl(grant("Group", "<URI>http://acs.amazonaws.com/groups/global/AllUsers</URI>", "READ"))
+	shared := acl(grant("CanonicalUser", "<ID>you</ID>", "FULL_CONTROL"))
+	const denied = "<Error><Code>AccessDenied</Code></Error>"
+	for name, c := range map[string]struct {
+		status                   int
+		body, server, defaultACL string
+		refusal                  string
+		warns                    bool
+	}{
+		"private":               {status: 200, body: acl("")},
+		"public":                {status: 200, body: public, refusal: "grants READ to http://acs.amazonaws.com/groups/global/AllUsers"},
+		"another account":       {status: 200, body: shared, refusal: "grants FULL_CONTROL to you"},
+		"as for every write":    {status: 200, body: shared, defaultACL: "bucket-owner-full-control"},
+		"more than every write": {status: 200, body: public, defaultACL: "bucket-owner-full-control", refusal: "grants READ"},
+		"denied":                {status: 403, body: denied, warns: true},
+		"denied by MinIO":       {status: 403, body: denied, server: "MinIO"},
+		"not implemented":       {status: 501, body: "<Error><Code>NotImplemented</Code></Error>"},
+		"the content instead":   {status: 200, body: "a,b\n1,2\n"},
+		"other XML instead":     {status: 200, body: "<html><p></html>"},
+	} {
+		for _, sdk := range []string{"aws", "minio-go"} {
+			t.Run(name+"/"+sdk, func(t *testing.T) {
+				server := serve(t, func(w http.ResponseWriter, r *http.Request) {
+					w.Header().Set("Server", c.server)
+					switch q := r.URL.Query(); {
+					case q.Has("acl"):
+						w.WriteHeader(c.status)
+						_, _ = io.WriteString(w, c.body)
+					case q.Has("tagging"):
+						_, _ = io.WriteString(w, "<Tagging><TagSet/></Tagging>")
+					case r.URL.Path == "/bucket/old":
+						w.Header().Set("ETag", `"e"`)
+						w.Header().Set("Last-Modified", time.Now().UTC().Format(http.TimeFormat))
+						w.Header().Set("Content-Length", "7000000")
+					case strings.Contains(r.URL.Path, ".s3fence"):
+						xmlError(w, r, 404, "NoSuchKey", "")
+					default:
+						xmlError(w, r, 403, "AccessDenied", "no settings")
+					}
+				})
+				at := client{url: server.URL, opts: &s3store.Options{ACL: c.defaultACL}}
+				open := at.aws
+				if sdk == "minio-go" {
+					open = at.minio
+				}
+				var log strings.Builder
+				g := vouched.Guard(open(t), &engine.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+				_, err := g.Adopt(t.Context(), testToken(t), "old", &engine.AdoptOptions{DryRun: c.refusal == ""})
+				switch {
+				case c.refusal == "" && err != nil, c.refusal != "" && !errors.Is(err, engine.ErrInvalid):
+					t.Fatalf("the error is %v", err)
+				case c.refusal != "":
+					contains(t, err, c.refusal, "bucket policy")
+				}
+				if warned := strings.Contains(log.String(), "s3:GetObjectAcl"); warned != c.warns {
+					t.Errorf("the log is %q", &log)
+				}
+				for _, r := range server.requests() {
+					if r.Method != http.MethodGet && r.Method != http.MethodHead {
+						t.Errorf("%s %s was sent", r.Method, r.URL)
+					}
+				}
+			})
+		}
+	}
+}
