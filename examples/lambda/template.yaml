@@ -127,6 +127,8 @@ Resources:
                   - "s3:GetObjectVersionAnnotation"
                   - "s3:ListObjectAnnotations"
                   - "s3:ListObjectVersionAnnotations"
+                  - "s3:GetObjectAcl"
+                  - "s3:GetObjectVersionAcl"
                 Resource:
                   - !Sub "arn:${AWS::Partition}:s3:::${Bucket}/reports/*"
                   - !Sub "arn:${AWS::Partition}:s3:::${Bucket}/.s3fence/*"
@@ -160,6 +162,7 @@ Resources:
                   - "s3:GetBucketVersioning"
                   - "s3:GetEncryptionConfiguration"
                   - "s3:ListBucketMultipartUploads"
+                  - "s3:GetBucketNotification"
                 Resource: [!Sub "arn:${AWS::Partition}:s3:::${Bucket}"]
               - Sid: DenyUnconditionalWrites
                 Effect: Deny

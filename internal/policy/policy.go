@@ -95,8 +95,8 @@ type Config struct {
 	// undo the denials.
 	Admins []string
 	// Writers and Readers are ARNs that the bucket's policy grants access to, for roles
-	// and users in other accounts. Those in the bucket's own account need only their
-	// role's policy.
+	// and users in other accounts. The table's policy lets Writers take tokens. Those in
+	// the bucket's own account need only their role's policy.
 	Writers, Readers []string
 	// KMSKeys are the ARNs of the keys that the objects or the table are encrypted with.
 	// None: no customer key.
@@ -135,6 +135,7 @@ const (
 // out. The error lists every problem with c. A document that is larger than AWS accepts
 // is an error as well.
 func Documents(c Config, roles ...Role) (docs []Document, notes []string, err error) {
+	mayUseTable := c.Table != "" // settle drops a table that no scope is known to use
 	if err := c.settle(roles); err != nil {
 		return nil, nil, err
 	}
@@ -162,6 +163,14 @@ func Documents(c Config, roles ...Role) (docs []Document, notes []string, err er
 		notes = append(notes, fmt.Sprintf(
 			"%s holds the counters as well: a writer can roll back the counters of other scopes; "+
 				"guard a prefix, or keep the counters in another bucket, to prevent that", c.url()))
+	}
+	takesTokens := len(c.Writers) > 0 || slices.ContainsFunc(roles, func(r Role) bool { return r == Writer || r == Admin || r == Table })
+	if takesTokens && mayUseTable && len(c.ofURLs) > 0 && !c.URLsInTable {
+		notes = append(notes, "these policies give URL scopes no access to DynamoDB: if their counters are in a table, pass --issuer dynamodb://TABLE")
+	}
+	if len(c.Writers) > 0 && c.Table != "" && !slices.ContainsFunc(docs, func(d Document) bool { return d.Name == string(Table) }) {
+		notes = append(notes, "a writer in another account gets no token without the table's own policy: "+
+			"print it with --role table and the table's ARN in --issuer, and attach it too")
 	}
 	if len(c.Exclusive) > 0 {
 		notes = append(notes, "under the prefixes of exclusive scopes, no policy can tell a guarded delete from another: "+

@@ -111,7 +111,8 @@ func (c *Config) settle(roles []Role) error {
 			bad("scope %q: %s is reserved for the administrator, who tests the store", s, engine.ProfileScope)
 		}
 	}
-	if slices.Contains(roles, Writer) && len(c.Scopes)+len(c.items) == 0 && (c.Table != "" || c.IssuerBucket != "") {
+	takesTokens := slices.Contains(roles, Writer) || (slices.Contains(roles, Table) && len(c.Writers) > 0)
+	if takesTokens && len(c.Scopes)+len(c.items) == 0 && (c.Table != "" || c.IssuerBucket != "") {
 		errs = append(errs, ErrNoScope)
 	}
 	if own := slices.Contains(roles, Bucket) || slices.Contains(roles, Table); own && len(c.Admins) == 0 && c.Dialect == AWS {

@@ -27,10 +27,14 @@ var (
 	readVersionTags = []string{"s3:GetObjectVersionTagging"}
 	// The gateway passes these reads on, and an adoption or a move lists annotations first. MinIO has none.
 	readAnnotations = []string{"s3:GetObjectAnnotation", "s3:GetObjectVersionAnnotation", "s3:ListObjectAnnotations", "s3:ListObjectVersionAnnotations"}
+	// An adoption reads the ACL first. MinIO has none.
+	readACLs = []string{"s3:GetObjectAcl", "s3:GetObjectVersionAcl"}
 	// HEAD of a missing key returns 403 to callers that may not list.
 	listBucket = []string{"s3:ListBucket", "s3:ListBucketVersions"}
 	// What the Guard reads before it writes.
 	readSettings = []string{"s3:GetBucketLocation", "s3:GetBucketObjectLockConfiguration", "s3:GetBucketVersioning", "s3:GetEncryptionConfiguration"}
+	// The gateway reads the notification rules before a write that causes another event than the program's request.
+	readNotifications = []string{"s3:GetBucketNotification"}
 
 	writeObjects = []string{"s3:AbortMultipartUpload", "s3:ListMultipartUploadParts", "s3:PutObject", "s3:PutObjectTagging"}
 	listUploads  = []string{"s3:ListBucketMultipartUploads"}
@@ -172,19 +176,18 @@ func (c *Config) bucketPolicy(bucket string) []statement {
 	for i := range all {
 		all[i].principals = []string{"*"}
 	}
-	for _, who := range []struct {
-		sid  string
-		arns []string
-		role Role
-	}{{"Writers", c.Writers, Writer}, {"Readers", c.Readers, Reader}} {
-		if len(who.arns) == 0 {
-			continue
-		}
-		for _, s := range c.use(bucket, who.role) {
-			s.sid = who.sid + s.sid
-			s.principals = who.arns
-			all = append(all, s)
-		}
+	return slices.Concat(all, grantTo("Writers", c.Writers, c.use(bucket, Writer)), grantTo("Readers", c.Readers, c.use(bucket, Reader)))
+}
+
+// grantTo turns a role's statements into those of a resource policy for arns, if there are any. Their Sids begin with sid.
+func grantTo(sid string, arns []string, ofRole []statement) (all []statement) {
+	if len(arns) == 0 {
+		return nil
+	}
+	for _, s := range ofRole {
+		s.sid = sid + s.sid
+		s.principals = arns
+		all = append(all, s)
 	}
 	return all
 }
@@ -206,9 +209,15 @@ func (c *Config) use(bucket string, r Role) []statement {
 		if bucket == c.Bucket {
 			objects = slices.Concat(objects, readAnnotations)
 		}
+		if bucket == c.Bucket && r != Reader {
+			objects = slices.Concat(objects, readACLs)
+		}
 	}
 	if write {
 		settings = slices.Concat(settings, listUploads)
+	}
+	if r != Reader && bucket == c.Bucket {
+		settings = slices.Concat(settings, readNotifications)
 	}
 	if write && len(c.ofURLs) > 0 && bucket == c.Bucket {
 		settings = slices.Concat(settings, readAllSettings)
@@ -364,8 +373,7 @@ func (c *Config) tableStatements(r Role) []statement {
 		return c.adminOfTable()
 	}
 	table := []string{c.tableARN()}
-	all := slices.Concat(c.allowItems("Tokens", useScope, c.Scopes), c.allowItems("URLTokens", useURLScope, c.items))
-	all = append(all, statement{sid: "Table", effect: allow, actions: []string{"dynamodb:DescribeTable"}, resources: table})
+	all := c.takeTokens()
 	// URLs in several buckets need several policies, which must not deny each other's items.
 	if len(c.Scopes) > 0 {
 		keys := slices.Concat(c.Scopes, c.items)
@@ -375,6 +383,12 @@ func (c *Config) tableStatements(r Role) []statement {
 		})
 	}
 	return append(all, statement{sid: "DenyTable", effect: deny, actions: slices.Concat(changeItems, changeTable, makeTable), resources: table})
+}
+
+// takeTokens lets a writer take the tokens of its scopes from the table.
+func (c *Config) takeTokens() []statement {
+	all := slices.Concat(c.allowItems("Tokens", useScope, c.Scopes), c.allowItems("URLTokens", useURLScope, c.items))
+	return append(all, statement{sid: "Table", effect: allow, actions: []string{"dynamodb:DescribeTable"}, resources: []string{c.tableARN()}})
 }
 
 // adminOfTable returns the administrator's part of [Config.tableStatements]. If all scopes are URLs, it covers only
@@ -429,9 +443,10 @@ func (c *Config) tablePolicy() []statement {
 	for _, role := range tableServices {
 		exempt = append(exempt, "arn:"+c.Partition+":iam::"+c.Account+":role/aws-service-role/"+role)
 	}
-	return []statement{{
+	all := []statement{{
 		sid: "DenyTable", effect: deny, principals: []string{"*"}, resources: []string{c.tableARN()},
 		actions:   slices.Concat(changeItems, changeTable),
 		condition: object{everybodyBut(exempt)},
 	}}
+	return append(all, grantTo("Writers", c.Writers, c.takeTokens())...)
 }

@@ -1,6 +1,7 @@
 package policy_test
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -303,6 +304,70 @@ func TestLookAndSign(t *testing.T) {
 					t.Errorf("%s, root %q: the %s may sign: %t, and remove a sign: %t", dialect, root, role, signs, removes)
 				}
 			}
+		}
+	}
+}
+
+func TestRolesThatWriteReadNotificationsAndACLs(t *testing.T) {
+	docs, _ := documents(t, configs()["plain"], policy.Writer, policy.Reader, policy.Admin)
+	for _, d := range docs {
+		for _, r := range []policytest.Request{bucket("s3:GetBucketNotification"), on("s3:GetObjectAcl", "reports/a"), on("s3:GetObjectVersionAcl", "reports/a")} {
+			if got, _ := policytest.Decide(r, parse(t, d.JSON())); (got == yes) != (d.Name != "reader") {
+				t.Errorf("%s by the %s: %s", r.Action, d.Name, got)
+			}
+		}
+	}
+}
+
+func TestTableAdmitsWritersOfOtherAccounts(t *testing.T) {
+	const foreign = "arn:aws:iam::444455556666:role/job"
+	for name, scope := range map[string]string{"plain": "nightly", "url-table": scopename.Of("s3://bucket/reports/")} {
+		c := configs()[name]
+		c.Writers = []string{foreign}
+		docs, _ := documents(t, c, policy.Table)
+		for _, attempt := range []struct {
+			principal string
+			request   policytest.Request
+			want      policytest.Decision
+		}{
+			{foreign, item("dynamodb:UpdateItem", scope), yes},
+			{foreign, item("dynamodb:GetItem", scope), yes},
+			{foreign, item("dynamodb:DescribeTable"), yes},
+			{foreign, item("dynamodb:UpdateItem", "other"), none},
+			{foreign, item("dynamodb:PutItem", scope), no},
+			{stranger, item("dynamodb:UpdateItem", scope), none},
+		} {
+			attempt.request.Principal = attempt.principal
+			if got, _ := policytest.Decide(attempt.request, parse(t, docs[0].JSON())); got != attempt.want {
+				t.Errorf("%s, %+v: %s, want %s", name, attempt.request, got, attempt.want)
+			}
+		}
+		c.Scopes = nil
+		if _, _, err := policy.Documents(c, policy.Table); !errors.Is(err, policy.ErrNoScope) {
+			t.Errorf("%s, without a scope: %v", name, err)
+		}
+	}
+}
+
+func TestNotesOnMissingAccessToTheTable(t *testing.T) {
+	const noIssuer, noTablePolicy = "pass --issuer dynamodb://TABLE", "gets no token without the table's own policy"
+	for _, c := range []struct {
+		config string
+		role   policy.Role
+		note   string
+		want   bool
+	}{
+		{"url", policy.Writer, noIssuer, true},
+		{"url", policy.Reader, noIssuer, false},
+		{"url-table", policy.Writer, noIssuer, false},
+		{"plain", policy.Writer, noIssuer, false},
+		{"other-root", policy.Bucket, noTablePolicy, true},
+		{"other-root", policy.Table, noTablePolicy, false},
+		{"counters-apart", policy.Bucket, noTablePolicy, false},
+		{"plain", policy.Bucket, noTablePolicy, false},
+	} {
+		if _, notes := documents(t, configs()[c.config], c.role); strings.Contains(strings.Join(notes, "\n"), c.note) != c.want {
+			t.Errorf("%+v: the notes are %q", c, notes)
 		}
 	}
 }

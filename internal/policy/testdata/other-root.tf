@@ -162,6 +162,8 @@ resource "aws_s3_bucket_policy" "s3fence_bucket" {
           "s3:GetObjectVersionAnnotation",
           "s3:ListObjectAnnotations",
           "s3:ListObjectVersionAnnotations",
+          "s3:GetObjectAcl",
+          "s3:GetObjectVersionAcl",
         ]
         Resource = [
           "arn:aws:s3:::bucket/odd $${$}$${*}$${?} \\\"%%{x}$${$}{y}/*",
@@ -228,6 +230,7 @@ resource "aws_s3_bucket_policy" "s3fence_bucket" {
           "s3:GetBucketVersioning",
           "s3:GetEncryptionConfiguration",
           "s3:ListBucketMultipartUploads",
+          "s3:GetBucketNotification",
         ]
         Resource = ["arn:aws:s3:::bucket"]
       },
@@ -737,6 +740,39 @@ resource "aws_dynamodb_resource_policy" "s3fence" {
           }
         }
       },
+      {
+        Sid    = "WritersTokens"
+        Effect = "Allow"
+        Principal = {
+          AWS = ["arn:aws:iam::444455556666:role/job"]
+        }
+        Action = [
+          "dynamodb:GetItem",
+          "dynamodb:Query",
+          "dynamodb:UpdateItem",
+        ]
+        Resource = ["arn:aws:dynamodb:eu-central-1:111122223333:table/s3fence"]
+        Condition = {
+          "ForAllValues:StringEquals" = {
+            "dynamodb:LeadingKeys" = [
+              "nightly",
+              "nightly/report",
+            ]
+          }
+          Null = {
+            "dynamodb:LeadingKeys" = "false"
+          }
+        }
+      },
+      {
+        Sid    = "WritersTable"
+        Effect = "Allow"
+        Principal = {
+          AWS = ["arn:aws:iam::444455556666:role/job"]
+        }
+        Action   = ["dynamodb:DescribeTable"]
+        Resource = ["arn:aws:dynamodb:eu-central-1:111122223333:table/s3fence"]
+      },
     ]
   })
 }
@@ -758,6 +794,8 @@ resource "aws_iam_policy" "s3fence_writer" {
           "s3:GetObjectVersionAnnotation",
           "s3:ListObjectAnnotations",
           "s3:ListObjectVersionAnnotations",
+          "s3:GetObjectAcl",
+          "s3:GetObjectVersionAcl",
         ]
         Resource = [
           "arn:aws:s3:::bucket/odd $${$}$${*}$${?} \\\"%%{x}$${$}{y}/*",
@@ -812,6 +850,7 @@ resource "aws_iam_policy" "s3fence_writer" {
           "s3:GetBucketVersioning",
           "s3:GetEncryptionConfiguration",
           "s3:ListBucketMultipartUploads",
+          "s3:GetBucketNotification",
         ]
         Resource = ["arn:aws:s3:::bucket"]
       },
@@ -1201,6 +1240,8 @@ resource "aws_iam_policy" "s3fence_admin" {
           "s3:GetObjectVersionAnnotation",
           "s3:ListObjectAnnotations",
           "s3:ListObjectVersionAnnotations",
+          "s3:GetObjectAcl",
+          "s3:GetObjectVersionAcl",
         ]
         Resource = [
           "arn:aws:s3:::bucket/odd $${$}$${*}$${?} \\\"%%{x}$${$}{y}/*",
@@ -1234,6 +1275,7 @@ resource "aws_iam_policy" "s3fence_admin" {
           "s3:GetBucketObjectLockConfiguration",
           "s3:GetBucketVersioning",
           "s3:GetEncryptionConfiguration",
+          "s3:GetBucketNotification",
         ]
         Resource = ["arn:aws:s3:::bucket"]
       },

@@ -198,7 +198,7 @@ func verb(r *http.Request) string {
 var settings = map[string]string{
 	"policy": "BucketPolicy", "lifecycle": "LifecycleConfiguration", "replication": "ReplicationConfiguration",
 	"versioning": "BucketVersioning", "encryption": "EncryptionConfiguration", "object-lock": "BucketObjectLockConfiguration",
-	"location": "BucketLocation", "tagging": "BucketTagging",
+	"location": "BucketLocation", "tagging": "BucketTagging", "notification": "BucketNotification",
 }
 
 func bucketRequests(r *http.Request, resource string, q url.Values) []Request {

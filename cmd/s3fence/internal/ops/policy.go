@@ -119,7 +119,7 @@ deletes and changes to settings.`,
 		"let writers get tokens for this `SCOPE`, a name or URL; SCOPE* matches all scopes that begin with SCOPE; may be repeated [S3FENCE_SCOPE]")
 	f.StringArrayVar(&p.exclusive, "exclusive", nil, "`URL` of a prefix that an exclusive scope owns, where writers may delete objects; may be repeated")
 	f.StringArrayVar(&p.admins, "admin-arn", nil, "`ARN` of a role or user who may delete and change settings; may be repeated")
-	f.StringArrayVar(&p.writers, "writer-arn", nil, "`ARN` of a writer in another account to allow in the bucket's policy; may be repeated")
+	f.StringArrayVar(&p.writers, "writer-arn", nil, "`ARN` of a writer in another account to allow in the policies of the bucket and the table; may be repeated")
 	f.StringArrayVar(&p.readers, "reader-arn", nil, "`ARN` of a reader in another account to allow in the bucket's policy; may be repeated")
 	f.StringArrayVar(&p.keys, "kms-key", nil, "`ARN` of a KMS key that encrypts the objects or the table; may be repeated")
 	f.StringVar(&p.account, "account", "", "the 12-digit ID of the table's AWS account, unless --issuer has its ARN (default: any)")
