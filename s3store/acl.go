@@ -6,6 +6,8 @@ import (
 	"encoding/xml"
 	"errors"
 	"io"
+	"net/http"
+	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -74,12 +76,15 @@ func addGrant(grants []engine.Grant, owner, account, group, permission string) [
 	return append(grants, engine.Grant{Grantee: cmp.Or(group, account), Group: group != "", Permission: permission})
 }
 
-// aclError marks the error of a store that has no ACLs. MinIO has none, but still denies most users the request. A
-// store that does not know the request may respond with the object's content.
+// aclError marks the errors which mean that there is no ACL as [engine.ErrUnsupported].
 func aclError(a answer, err error) error {
 	otherDocument := errors.As(err, new(xml.UnmarshalError)) || errors.As(err, new(*xml.SyntaxError))
-	if otherDocument || (a.server == "MinIO" && errors.Is(err, engine.ErrDenied)) {
-		return errors.Join(engine.ErrUnsupported, err)
+	switch {
+	case otherDocument && a.status < http.StatusMultipleChoices: // a store that does not know the request sends the content
+	case a.server == "MinIO" && errors.Is(err, engine.ErrDenied): // it has no ACLs, but denies most users the request
+	case strings.HasPrefix(a.server, "Werkzeug/") && a.status == http.StatusInternalServerError: // moto, for a multipart object without one
+	default:
+		return err
 	}
-	return err
+	return errors.Join(engine.ErrUnsupported, err)
 }

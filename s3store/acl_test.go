@@ -30,7 +30,7 @@ func TestAdoptionThatWouldDropAnACL(t *testing.T) {
 		status                   int
 		body, server, defaultACL string
 		refusal                  string
-		warns                    bool
+		warns, fails             bool
 	}{
 		"private":               {status: 200, body: acl("")},
 		"public":                {status: 200, body: public, refusal: "grants READ to http://acs.amazonaws.com/groups/global/AllUsers"},
@@ -40,6 +40,8 @@ func TestAdoptionThatWouldDropAnACL(t *testing.T) {
 		"denied":                {status: 403, body: denied, warns: true},
 		"denied by MinIO":       {status: 403, body: denied, server: "MinIO"},
 		"not implemented":       {status: 501, body: "<Error><Code>NotImplemented</Code></Error>"},
+		"moto has none":         {status: 500, body: "<html><p></html>", server: "Werkzeug/3.1.3 Python/3.11.7"},
+		"outage":                {status: 502, body: "<html><p></html>", fails: true},
 		"the content instead":   {status: 200, body: "a,b\n1,2\n"},
 		"other XML instead":     {status: 200, body: "<html><p></html>"},
 	} {
@@ -69,9 +71,11 @@ func TestAdoptionThatWouldDropAnACL(t *testing.T) {
 					open = at.minio
 				}
 				var log strings.Builder
-				g := vouched.Guard(open(t), &engine.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+				g := vouched.Guard(open(t), &engine.Options{MaxAttempts: 1, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 				_, err := g.Adopt(t.Context(), testToken(t), "old", &engine.AdoptOptions{DryRun: c.refusal == ""})
 				switch {
+				case c.fails:
+					contains(t, err, "read the ACL")
 				case c.refusal == "" && err != nil, c.refusal != "" && !errors.Is(err, engine.ErrInvalid):
 					t.Fatalf("the error is %v", err)
 				case c.refusal != "":
