@@ -78,6 +78,7 @@ class Owner:
             region_name=_REGION,
             config=(config or Config()).merge(Config(**_config())),
         )
+        self._serve.writes.follow(client.meta.events)
         client.meta.events.register("before-send.s3", lambda **_: self._serve.check())
         client.meta.events.register("after-call.s3", self._raise_if_late)
         return cast("S3Client", client)
@@ -188,8 +189,9 @@ def guard(
         LeaseHeld: On entering the block, if another owner holds the lease.
         Stale: On entering, if a newer owner exists. On leaving, if a write was stale or the lease was lost.
         Error: If s3fence refuses or fails for another reason, or the gateway exits early. On leaving, also if
-            an object was written without s3fence, or if a write was refused and its key was not written later.
-            If your code handles refused writes, pass options=["--fail-on-refused=false"].
+            an object was written without s3fence, if the block's end cut off a write or left an upload open, or if
+            a write was refused and its key was not written later. If your code handles refused writes, pass
+            options=["--fail-on-refused=false"].
     """
     flags = flags_for(
         scope, urls, number, token, local, label, lease, wait, options, check_bypass, take_over, file, deadline, issuer

@@ -19,6 +19,7 @@ from typing import IO, Any, cast
 from s3fence._arguments import deadline_flags, seconds_until, with_names, with_url
 from s3fence._binary import find_binary
 from s3fence._errors import Error, error_for
+from s3fence._writes import WAIT_INSIDE, Writes
 
 log = logging.getLogger("s3fence")
 
@@ -32,6 +33,7 @@ _EXIT_TIME = 0.1  # the shortest wait, in which serve can exit if the release is
 
 _ABORT_TIME = 10.0  # how long serve's clean-up may delay an exception that interrupted a wait
 _SIGNAL_INTERVAL = 0.25
+_SETTLE_TIME = 5.0  # how long a call may take to return once serve has exited
 
 _SHOWN = 10  # how many objects a message lists
 
@@ -77,6 +79,7 @@ class Serve:
     def __init__(self, args: Sequence[str]) -> None:
         self._args, self._parent = args, os.getpid()
         self._spawned = self._begun = self._closed = self._finished = False
+        self.writes = Writes(block_has_ended=lambda: self._closed)
         self._released = mmap.mmap(-1, 1)  # is 1 once the block has ended as the owner; forked children share it
         self._log_tail: collections.deque[str] = collections.deque(maxlen=5)
         self._block = ""  # tells the serve of an inner block where to check that this one still owns its scope
@@ -250,21 +253,36 @@ class Serve:
         return self._begun and self._result.get("reason") == "interrupted"
 
     def report_findings(self, *, may_fail: bool) -> Error | None:
-        """Return the writes that bypassed s3fence or were refused as an error if may_fail is set, or else warn."""
+        """Return the writes that bypassed s3fence or were lost as an error if may_fail is set, or else warn."""
         found = []
         if bypassed := self._result.get("bypassed", 0):
             names = _some(self._result["bypassed_urls"], bypassed)
             found.append(f"written without s3fence: {names}; only the clients of the block's owner are guarded")
         if why := self._result.get("bypass_check_incomplete"):
             found.append(f"the check for writes that bypassed s3fence is incomplete: {why}")
-        refused = self._result.get("refused_keys", 0)
-        if may_fail and refused:  # serve has logged each refusal
-            found.append(_describe_refusals(self._result.get("refused_writes", []), refused))
-        if may_fail and (bypassed or refused or (why and "--check-bypass" in self._args)):
-            return self.error("failed", "\n".join(found))
+        lost = self._lost_writes() if may_fail else []
+        if may_fail and (bypassed or lost or (why and "--check-bypass" in self._args)):
+            return self.error("failed", "\n".join(found + lost))
         for line in found:
             log.warning("%s", line)
         return None
+
+    def _lost_writes(self) -> list[str]:
+        """Describe the writes that were refused, or that had not finished when the block ended."""
+        if os.getpid() != self._parent:  # the block goes on in the parent
+            return []
+        lost = []
+        if refused := self._result.get("refused_keys", 0):
+            lost.append(_describe_refusals(self._result.get("refused_writes", []), refused))
+        call = self.writes.cut_off(wait=min(max(self._time_left(), _EXIT_TIME), _SETTLE_TIME))
+        if call or self._result.get("write_cut_off"):
+            lost.append(f"the end of the block cut off {call or 'a write'}, which may not be stored: {WAIT_INSIDE}")
+        if uploads := self._result.get("open_uploads"):
+            lost.append(
+                f"multipart uploads are still open: {_some(uploads, len(uploads))}; "
+                "close each file, or complete or abort its upload, inside the block that began it"
+            )
+        return lost
 
     def error(self, reason: str, message: str) -> Error:
         """Return the exception for an error from serve, naming the scope as the caller did."""

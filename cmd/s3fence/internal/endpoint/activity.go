@@ -3,6 +3,7 @@ package endpoint
 import (
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 
 	"github.com/s3fence/s3fence/gateway"
@@ -47,6 +48,17 @@ func (e *Endpoint) Activity() Activity {
 	e.activity.mu.Lock()
 	defer e.activity.mu.Unlock()
 	return e.activity.now
+}
+
+// OpenUploads returns the sorted URLs of the keys that [Activity.Uploads] counts.
+func (e *Endpoint) OpenUploads() (urls []string) {
+	e.activity.mu.Lock()
+	defer e.activity.mu.Unlock()
+	for key := range e.activity.uploads {
+		urls = append(urls, "s3://"+key)
+	}
+	slices.Sort(urls)
+	return urls
 }
 
 // BeginWrite notes a write request that is in progress until end is called.

@@ -39,6 +39,8 @@ type Endpoint struct {
 	stopper *owner.Stopper
 	s3      http.Handler
 	ready   atomic.Bool // writes are accepted
+
+	cutOffWrite atomic.Bool
 }
 
 // New returns an endpoint that does not listen yet. With probes it has /-/healthy, /-/ready and
@@ -205,10 +207,14 @@ func (e *Endpoint) Close(ctx context.Context, grace time.Duration) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), grace)
 	defer cancel()
 	if e.server.Shutdown(ctx) != nil {
+		e.cutOffWrite.Store(e.Activity().Busy())
 		_ = e.server.Close()
 	}
 	e.Stop(ctx, errors.New("the endpoint is closed"))
 }
+
+// CutOffWrite reports whether a write request was still in progress at the end of the grace period of [Endpoint.Close].
+func (e *Endpoint) CutOffWrite() bool { return e.cutOffWrite.Load() }
 
 // CutDownloads ends the downloads in progress when ctx ends. The program is done with its
 // endpoint by then, and a body that it has not read would hold up the end for the whole grace period.

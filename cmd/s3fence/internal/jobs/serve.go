@@ -37,6 +37,7 @@ type serveJSON struct {
 	// RefusedKeys also counts the keys that RefusedWrites has no room for.
 	RefusedKeys int `json:"refused_keys,omitempty"`
 	findingsJSON
+	unfinishedJSON
 }
 
 type serveFlags struct {
@@ -205,6 +206,7 @@ func runServe(ctx context.Context, h *Host, urls []string, f serveFlags) error {
 	err = cmp.Or(serveUntilDone(ctx, h, s), fencedOut)
 	if f.attached {
 		err = s.attachedError(err)
+		j.unfinishedJSON = s.unfinished()
 		h.phases.end(err == nil)
 		ctx, _ = CatchSignals(context.WithoutCancel(ctx)) // the old context ended with the program's work
 	}

@@ -42,6 +42,22 @@ func (s *server) attachedJSON(ctx context.Context, h *Host) (*AttachedJSON, erro
 	return &AttachedJSON{own.Token.String(), credentialsJSON{key.Access, key.Secret}, block.String()}, nil
 }
 
+// unfinishedJSON is what serve --attached reports of the writes that its program did not wait for. The program
+// decides whether to fail, since only it knows whether it has failed anyway.
+type unfinishedJSON struct {
+	WriteCutOff bool     `json:"write_cut_off,omitempty"`
+	OpenUploads []string `json:"open_uploads,omitempty"`
+}
+
+// unfinished returns what the end of the endpoint has left unfinished.
+func (s *server) unfinished() unfinishedJSON {
+	j := unfinishedJSON{WriteCutOff: s.CutOffWrite()}
+	if s.owns[0].Owner.Fresh { // otherwise the token's owner can still complete them
+		j.OpenUploads = s.OpenUploads()
+	}
+	return j
+}
+
 // errSignalled means that a signal ended an attached serve while its program was still running.
 var errSignalled = fmt.Errorf("a signal ended the endpoint while its program was still running (%w)", context.Canceled)
 
