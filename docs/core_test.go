@@ -80,6 +80,7 @@ var exceptions = []exception{
 	{"s3store/forward_buckets.go", "send", "a GET of the list of buckets"},
 	{"gateway/list_direct.go", "send", "a listing"},
 	{"gateway/list_resume.go", "send", "a listing"},
+	{"gateway/notifications.go", "send", "a GET of the bucket's notification rules"},
 	{"gateway/local.go", "object tryObject tags fail", "answers reads from a Store"},
 	{"internal/store/sdkcall/through.go", "PutObjectTagging DeleteObjectTagging PutObjectAcl", "collects the middleware's headers for a request that the core sends"},
 	{"internal/owner/inprocess/caller.go", "RoundTrip ListBuckets Through", "passes on what the gateway forwards, except for listings"},
