@@ -39,6 +39,7 @@ func TestAdoptionThatWouldDropAnACL(t *testing.T) {
 		"more than every write": {status: 200, body: public, defaultACL: "bucket-owner-full-control", refusal: "grants READ"},
 		"denied":                {status: 403, body: denied, warns: true},
 		"denied by MinIO":       {status: 403, body: denied, server: "MinIO"},
+		"version not found":     {status: 404, body: "<Error><Code>NoSuchKey</Code></Error>", server: "MinIO"},
 		"not implemented":       {status: 501, body: "<Error><Code>NotImplemented</Code></Error>"},
 		"moto has none":         {status: 500, body: "<html><p></html>", server: "Werkzeug/3.1.3 Python/3.11.7"},
 		"outage":                {status: 502, body: "<html><p></html>", fails: true},

@@ -20,8 +20,8 @@ func (c *call) checkACL(ctx context.Context, key, versionID string) error {
 			c.g.safetyLog().WarnContext(ctx, "ACLs are not kept, and whether the objects have any is unknown: that needs s3:GetObjectAcl",
 				"bucket", c.g.store.URL(""))
 			return nil
-		case classify(err) == moved:
-			return err
+		case classify(err) == moved: // MinIO finds no version under a delete marker; the copy notices an object that is gone
+			return nil
 		}
 		if err := c.pause(ctx, err); err != nil {
 			return notSentYet("read the ACL", err)
