@@ -113,17 +113,6 @@ type WriteHook struct {
 	Forgets func(remembered Record) bool
 }
 
-// beforeSend calls BeforeSend, and makes its error final.
-func (o PutOptions) beforeSend(ctx context.Context, inParts bool) error {
-	if o.BeforeSend == nil {
-		return nil
-	}
-	if err := o.BeforeSend(ctx, inParts); err != nil {
-		return noRetry(err)
-	}
-	return nil
-}
-
 func (o PutOptions) partSize() int64 {
 	if o.PartSize == 0 {
 		return DefaultPartSize
