@@ -166,11 +166,10 @@ func Documents(c Config, roles ...Role) (docs []Document, notes []string, err er
 	}
 	takesTokens := len(c.Writers) > 0 || slices.ContainsFunc(roles, func(r Role) bool { return r == Writer || r == Admin || r == Table })
 	if takesTokens && mayUseTable && len(c.ofURLs) > 0 && !c.URLsInTable {
-		notes = append(notes, "these policies give URL scopes no access to DynamoDB: if their counters are in a table, pass --issuer dynamodb://TABLE")
+		notes = append(notes, NoteNoIssuer)
 	}
 	if len(c.Writers) > 0 && c.Table != "" && !slices.ContainsFunc(docs, func(d Document) bool { return d.Name == string(Table) }) {
-		notes = append(notes, "a writer in another account gets no token without the table's own policy: "+
-			"print it with --role table and the table's ARN in --issuer, and attach it too")
+		notes = append(notes, NoteNoTokens)
 	}
 	if len(c.Exclusive) > 0 {
 		notes = append(notes, "under the prefixes of exclusive scopes, no policy can tell a guarded delete from another: "+

@@ -26,6 +26,14 @@ var (
 // NoteNoTable is the note of [Documents] for a Config without Region or Account.
 const NoteNoTable = "the table's own policy is left out: its ARN needs a region and an account"
 
+// Notes of [Documents] on missing access to the table. The caller adds the fix.
+const (
+	// NoteNoIssuer is for URL scopes without Config.URLsInTable.
+	NoteNoIssuer = "these policies give URL scopes no access to DynamoDB"
+	// NoteNoTokens is for Config.Writers without the table's document.
+	NoteNoTokens = "a writer in another account gets no token without the table's own policy"
+)
+
 // Lengths are checked separately: a counted repetition is slow to compile, and every
 // start of a program pays for that.
 var (

@@ -350,7 +350,7 @@ func TestTableAdmitsWritersOfOtherAccounts(t *testing.T) {
 }
 
 func TestNotesOnMissingAccessToTheTable(t *testing.T) {
-	const noIssuer, noTablePolicy = "pass --issuer dynamodb://TABLE", "gets no token without the table's own policy"
+	const noIssuer, noTablePolicy = "no access to DynamoDB", "gets no token without the table's own policy"
 	for _, c := range []struct {
 		config string
 		role   policy.Role

@@ -146,6 +146,12 @@ deletes and changes to settings.`,
 	return c
 }
 
+// fixesOfNotes complete the notes whose fix is a flag.
+var fixesOfNotes = map[string]string{
+	policy.NoteNoIssuer: ": if their counters are in a table, pass --issuer dynamodb://TABLE",
+	policy.NoteNoTokens: ": print it with --role table and the table's ARN in --issuer, and attach it too",
+}
+
 func runPolicy(op *Operator, url string, p policyFlags) error {
 	c, roles, err := policyConfig(op, url, p)
 	if err != nil {
@@ -160,6 +166,9 @@ func runPolicy(op *Operator, url string, p policyFlags) error {
 	docs, notes, err := policy.Documents(c, roles...)
 	if err != nil {
 		return usage.Mark(err)
+	}
+	for i, n := range notes {
+		notes[i] += fixesOfNotes[n]
 	}
 	j := policyJSON{Op: "policy", URL: url, Notes: notes}
 	if p.format == "terraform" {
