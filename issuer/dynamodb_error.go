@@ -113,6 +113,9 @@ func (d *DynamoDB) explain(ctx context.Context, scope string, l layout, before c
 	switch {
 	case errors.As(err, &missing):
 		d.expireIdentity()
+		if d.url != nil {
+			return d.gone("table")
+		}
 		if d.where.ByARN() {
 			return d.noTable(err)
 		}

@@ -153,6 +153,7 @@ func (l *Lease) Token() guard.Token { return l.token }
 // cause. The lease is lost if another owner's record is found, or if no heartbeat is accepted
 // for nine tenths of the TTL, counted from the start of the last accepted one. This way we stop
 // before others may take over. With [LeaseOptions].Guard it is also lost to a higher claim.
+// If a heartbeat finds the counter rolled back or gone, the cause also matches [guard.ErrIssuerRefuses].
 // Release also cancels the context, and so does the end of the context given to [Acquire].
 //
 // The clock is the machine's monotonic clock, which may stop while the machine sleeps.
@@ -206,7 +207,11 @@ func (l *Lease) lossError(standing LeaseRecord, detail string, err error) *Lease
 	switch {
 	case detail != "":
 	case standing.Version.IsZero():
-		detail = "its record is gone: the counter was recreated"
+		return l.rolledBack("its record is gone, so the counter was rolled back, deleted or recreated")
+	case standing.Token.Issuer() != l.token.Issuer():
+		return l.rolledBack("its record has another issuer id, so the counter was rolled back or recreated")
+	case standing.Token.Number() < l.token.Number():
+		return l.rolledBack(fmt.Sprintf("the counter was rolled back: its last lease now has token %d", standing.Token.Number()))
 	case standing.Token == l.token && standing.Released:
 		detail = "it was not renewed in time, and another process ended it"
 		replaced = true // a process does that in order to take a token
@@ -219,6 +224,14 @@ func (l *Lease) lossError(standing LeaseRecord, detail string, err error) *Lease
 	}
 	return &LeaseError{
 		Reason: ErrLeaseLost, Scope: l.scope, Token: l.token, Holder: standing, Detail: detail, Err: err, Cures: []guard.Cure{cure}, replaced: replaced,
+	}
+}
+
+// rolledBack returns the loss of a lease whose counter no longer knows that it has issued the lease's token.
+func (l *Lease) rolledBack(detail string) *LeaseError {
+	return &LeaseError{
+		Reason: ErrLeaseLost, Scope: l.scope, Token: l.token, Detail: detail, Cures: []guard.Cure{reconcileCure(l.scope)},
+		untrusted: true,
 	}
 }
 

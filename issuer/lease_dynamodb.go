@@ -121,6 +121,8 @@ func (d *DynamoDB) swapLease(ctx context.Context, scope string, over guard.Write
 	switch {
 	case err == nil:
 		item = d.normalizeItem(scope, out.Attributes)
+	case isMissingTable(err):
+		return LeaseRecord{}, d.explain(ctx, scope, l, before, claim, err)
 	case !errors.As(err, &failed):
 		return LeaseRecord{}, fmt.Errorf("write the lease of scope %s in table %s: %w", scope, d.table, err)
 	default:

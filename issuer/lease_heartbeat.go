@@ -2,6 +2,7 @@ package issuer
 
 import (
 	"context"
+	"errors"
 	"net/http/httptrace"
 	"sync/atomic"
 	"time"
@@ -85,6 +86,9 @@ func (l *Lease) heartbeat(ctx context.Context, history *heartbeats) (LeaseRecord
 		}
 		ctx, ended := l.opts.observe(ctx, engine.OpLeaseRenew, l.scope, l.token)
 		standing, err := store.SwapLease(ctx, l.scope, over, next, guard.Record{})
+		if refused, ok := errors.AsType[*Error](err); ok { // unlike an outage, this lasts until the counter is repaired
+			l.lose(&LeaseError{Reason: ErrLeaseLost, Scope: l.scope, Token: l.token, Cures: refused.Cures, Err: refused})
+		}
 		done := engine.Completion{Outcome: engine.Renewed, Err: err}
 		switch {
 		case err != nil:

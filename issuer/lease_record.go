@@ -124,7 +124,8 @@ type LeaseError struct {
 	// Err is the underlying error, if any.
 	Err error
 
-	replaced bool // the lease was lost to another owner
+	replaced  bool // the lease was lost to another owner
+	untrusted bool // the lease was lost with its counter
 }
 
 // Error names the scope, the holder and both tokens.
@@ -150,6 +151,9 @@ func (e *LeaseError) Unwrap() []error {
 	}
 	if e.replaced {
 		errs = append(errs, engine.ErrReplaced)
+	}
+	if e.untrusted {
+		errs = append(errs, guard.ErrIssuerRefuses)
 	}
 	return errs
 }

@@ -183,8 +183,8 @@ var explanations = []struct {
 	{ErrStoreUnsafe, "", true},
 	{ErrRepeatableETag, "", true},
 	{ErrLeaseHeld, "", true},
+	{ErrIssuerRefuses, "", true}, // also if it has ended a lease
 	{ErrLeaseLost, "", false},
-	{ErrIssuerRefuses, "", true},
 	{ErrExists, "", true},
 	{ErrInvalid, "", false},
 	{context.Canceled, "interrupted", false},

@@ -33,8 +33,8 @@ var ExitCodes = []struct {
 	{engine.ErrRepeatableETag, 15, ""},
 	{engine.ErrLeaseHeld, 17, ""},
 	{engine.ErrReplaced, 10, string(engine.ErrLeaseLost)},
+	{engine.ErrIssuerRefuses, 18, ""}, // also if it has ended a lease
 	{engine.ErrLeaseLost, 1, ""},
-	{engine.ErrIssuerRefuses, 18, ""},
 	{engine.ErrExists, 19, ""},
 	{engine.ErrInvalid, 2, ""},
 	{usage.Err, 2, "usage"},
