@@ -15,6 +15,7 @@ import (
 	"os"
 	"regexp"
 	"sync"
+	"sync/atomic"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
@@ -60,6 +61,8 @@ type Clients struct {
 	cfg *aws.Config
 
 	regions address.Regions
+
+	silentAttempts atomic.Int64 // since DynamoDB's last response
 }
 
 // Config reads the SDK's configuration once, since each copy would fetch credentials of its own.

@@ -19,9 +19,10 @@ import (
 	"github.com/s3fence/s3fence/issuer"
 )
 
+const describedTable = `{"Table": {"CreationDateTime": 1, "KeySchema": [{"AttributeName": "scope", "KeyType": "HASH"}, {"AttributeName": "item", "KeyType": "RANGE"}]}}`
+
 // The issuer ends a silent attempt within seconds, but the command goes on for minutes.
 func TestASilentDynamoDBIsOutlasted(t *testing.T) {
-	const table = `{"Table": {"CreationDateTime": 1, "KeySchema": [{"AttributeName": "scope", "KeyType": "HASH"}, {"AttributeName": "item", "KeyType": "RANGE"}]}}`
 	for _, tt := range []struct {
 		silence, retryBudget time.Duration
 		want                 error
@@ -41,7 +42,7 @@ func TestASilentDynamoDBIsOutlasted(t *testing.T) {
 					case <-r.Context().Done():
 						return nil, r.Context().Err()
 					case <-time.After(time.Until(back)):
-						return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(table))}, nil
+						return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(describedTable))}, nil
 					}
 				}),
 			}}
@@ -81,4 +82,38 @@ func TestThrottlingIsOutlasted(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestASilentDynamoDBIsReportedOncePerOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var logged strings.Builder
+		var back time.Time
+		c := &Clients{Log: slog.New(slog.NewTextHandler(&logged, nil)), cfg: &aws.Config{
+			Region: "us-east-1", BaseEndpoint: new("http://127.0.0.1:1"), Credentials: aws.AnonymousCredentials{},
+			HTTPClient: smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
+				if time.Now().Before(back) {
+					<-r.Context().Done()
+					return nil, r.Context().Err()
+				}
+				return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(describedTable))}, nil
+			}),
+		}}
+		client, err := c.DynamoDB(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, tt := range []struct {
+			silence  time.Duration
+			warnings int
+		}{{time.Second, 0}, {time.Second, 0}, {12 * time.Second, 1}, {5 * time.Minute, 1}} {
+			logged.Reset()
+			back = time.Now().Add(tt.silence)
+			if _, err := issuer.OpenDynamoDB(t.Context(), client, "fences"); err != nil {
+				t.Fatal(err)
+			}
+			if strings.Count(logged.String(), "DynamoDB does not respond") != tt.warnings {
+				t.Errorf("silent for %v: got %q, want %d warnings", tt.silence, logged.String(), tt.warnings)
+			}
+		}
+	})
 }
