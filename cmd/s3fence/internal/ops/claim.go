@@ -228,7 +228,7 @@ func showClaim(ctx context.Context, op *Operator, bucket string) error {
 	}
 	if by := g.OwnerOf(ctx, op.scopes.Site().Home, *r); by != nil {
 		j.Owner = report.NewOwner(by)
-		text = text + "\nowner " + console.Printable(by.String())
+		text = text + "\nowner " + console.Printable(report.OwnerRow(*by))
 	}
 	return op.out.Answer(j, text)
 }

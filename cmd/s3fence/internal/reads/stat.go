@@ -151,7 +151,7 @@ func (j statJSON) text(by *engine.Owner) string {
 	}
 	row("sequence", fmt.Sprint(j.Sequence))
 	if by != nil {
-		row("owner", by.String())
+		row("owner", report.OwnerRow(*by))
 	}
 	row("scope", j.Scope)
 	row("issuer", j.Issuer)

@@ -146,7 +146,7 @@ func (s Scope) Text(inFull bool) string {
 		case engine.IsLeft(&engine.Record{Number: o.Number}):
 			row("left by", o.String())
 		default:
-			row("owner", o.Issuer.Label(o.Number)+": "+o.String())
+			row("owner", o.Issuer.Label(o.Number)+": "+OwnerRow(o))
 		}
 	}
 	if s.Wait != nil {
@@ -159,6 +159,11 @@ func (s Scope) Text(inFull bool) string {
 		row("problem", p.Error)
 	}
 	return b.String()
+}
+
+// OwnerRow describes o in a row that is already called "owner". A numbered scope records no user and no host.
+func OwnerRow(o engine.Owner) string {
+	return strings.TrimPrefix(o.String(), engine.Owner{}.String()+" ")
 }
 
 // Holder says in what state a lease is, and who has or had it.
