@@ -48,6 +48,10 @@ var samples = []struct{ name, scripts string }{
 
 	{"notifications", "notifications"}, // p1 for an upload, a removal and an expiry
 	{"pointers", "pointers"},           // the pointers of URL scopes, and their items
+
+	{"928cae8b-notifications", "notifications"}, // the positions of S3 notifications, as released
+	{"928cae8b-pointers", "pointers"},           // pointers, their items and their issuer ids, as released
+	{"928cae8b-owners", "owners"},               // a list that has dropped its first owner, and an abandoned lease
 }
 
 // TestFormats opens what earlier builds have stored, and goes on writing.
