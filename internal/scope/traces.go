@@ -63,6 +63,7 @@ func (s *Scope) checkFirstUse(ctx context.Context, g *engine.Guard) error {
 	// The checks are independent, so they run concurrently. Their order decides which refusal is returned.
 	checks := []func(context.Context, *engine.Guard) error{
 		s.checkBucketName, s.checkTraces, s.checkCounter, s.checkTable, s.checkFolder, s.checkNothingBelow, s.checkEmptyBucket, s.checkRoot,
+		s.checkNotPublic,
 	}
 	errs := make([]error, len(checks))
 	var checking sync.WaitGroup
@@ -241,6 +242,14 @@ func (s *Scope) checkRoot(ctx context.Context, _ *engine.Guard) error {
 		return nil
 	}
 	return s.asked.checkExpiry(ctx, s.Home, s.Name)
+}
+
+// checkNotPublic refuses a scope with a counter, whose state would show its owners' names to everybody.
+func (s *Scope) checkNotPublic(ctx context.Context, _ *engine.Guard) error {
+	if s.asked.numbered || s.Site == nil {
+		return nil
+	}
+	return s.Site.CheckNotPublic(ctx, s.Home, s.Name)
 }
 
 // checkFolder refuses a URL that names an object, unless the scope is for that file.
