@@ -2,6 +2,7 @@ package s3fence_test
 
 import (
 	"errors"
+	"log/slog"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -111,9 +112,28 @@ func TestOwnWithATable(t *testing.T) {
 	t.Run("a counter in the bucket stays there", func(t *testing.T) {
 		before := transport.calls.Load()
 		own(t, "s3://tables/old/", nil)
-		tok := own(t, "s3://tables/old/", &s3fence.Options{Issuer: tables["jobs"]})
+		var logged strings.Builder
+		tok := own(t, "s3://tables/old/", &s3fence.Options{Issuer: tables["jobs"], Logger: slog.New(slog.NewTextHandler(&logged, nil))})
+		if !strings.Contains(logged.String(), "the given issuer is ignored") {
+			t.Errorf("it logged %q", logged.String())
+		}
 		if tok.Number() != 2 || inJobs(tok) != 0 || transport.calls.Load() != before {
 			t.Errorf("got token %d after %d calls, and the table is at %d", tok.Number(), transport.calls.Load()-before, inJobs(tok))
+		}
+	})
+	t.Run("a numbered scope takes no issuer", func(t *testing.T) {
+		refused(t, "s3://tables/site/", &s3fence.Options{Issuer: tables["jobs"], Number: guard.Number{Run: 1}}, "leave out the issuer")
+	})
+	t.Run("the mode of account endpoints is read", func(t *testing.T) {
+		const scope = "s3://tables/mode/"
+		own(t, scope, &s3fence.Options{Issuer: tables["jobs"]})
+		t.Setenv("AWS_ACCOUNT_ID_ENDPOINT_MODE", "disabled")
+		own(t, scope, nil)
+		t.Setenv("AWS_ACCOUNT_ID_ENDPOINT_MODE", "sometimes")
+		refused(t, scope, nil, "AWS_ACCOUNT_ID_ENDPOINT_MODE")
+		t.Setenv("AWS_ACCOUNT_ID_ENDPOINT_MODE", "required") // the test's credentials have no account
+		if _, err := s3fence.Own(ctx, client, scope, nil); err == nil || !strings.Contains(err.Error(), "accountID is required") {
+			t.Errorf("got %v", err)
 		}
 	})
 	t.Run("a named scope finds only the default table", func(t *testing.T) {

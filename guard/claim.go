@@ -12,6 +12,7 @@ import (
 // A wrapper should embed the concrete issuer, such as *issuer.DynamoDB, and so keep its other methods. If it overrides
 // Issue, it must override IssueAfter too, which a Guard calls once the scope has been claimed. It must never cache or
 // repeat a token. A lease that is taken through any wrapper of *issuer.S3 does not wait for its cancelled writes.
+// For a URL scope, s3fence.Own bypasses a wrapper, so wrap the table's client instead.
 type Issuer interface {
 	// Issue takes the next number of scope: higher than every number that the scope ever issued to
 	// anyone, whatever crashed in between. A lost response or a retry leaves a gap in the numbers, but

@@ -365,7 +365,6 @@ func TestIssuerWithAURLScope(t *testing.T) {
 	a.moveToTable(t, a.run(t, 0, ignored, reconcile...), url)
 	lacks(t, a.run(t, 0, "", initInTable...), ignored)
 	lacks(t, a.run(t, 0, "", reconcile...), ignored)
-	lacks(t, a.run(t, 0, "", "init", "--numbered", "--issuer", "dynamodb://s3fence", "--scope", a.url+"site/"), ignored)
 }
 
 // After the loss of .s3fence/, the URL no longer leads to the named scope.

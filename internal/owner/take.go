@@ -71,6 +71,9 @@ func (o *Owner) take(ctx context.Context) (err error) {
 	if !o.Token.IsZero() {
 		return nil
 	}
+	if err := s.Site.CheckNoIssuer(); err != nil && s.Numbered() {
+		return err
+	}
 	if err := s.CheckOuter(ctx); err != nil {
 		return err
 	}
@@ -210,6 +213,9 @@ func (s *Scope) counter(ctx context.Context) (issuer.ExclusiveIssuer, error) {
 	proven, err := s.Site.ProvenIssuer(ctx)
 	if r, ok := errors.AsType[*engine.Refusal](err); ok && provable(r) {
 		err = UntestedIssuerError{err, s}
+	}
+	if _, ofURL := scope.Bucket(s.Name); err == nil && ofURL && s.URL != "" {
+		scope.WarnOfUnusedIssuer(ctx, s.Site, s.URL)
 	}
 	return proven, err
 }

@@ -179,7 +179,6 @@ func (o *Owner) use(ctx context.Context) error {
 				counter = ", and its counter in " + p.URL()
 			}
 			s.Site.Notef("%s is now a scope; s3fence keeps its state under %s%s%s", s.URL, found.Home, engine.OwnPrefix, counter)
-			scope.WarnOfUnusedIssuer(ctx, s.prefix.configured.For(found.Name), s.URL)
 		}
 		s.seen = readings{at: time.Now()}
 		s.become(ctx, found, g)

@@ -27,6 +27,14 @@ var ErrNoTableEndpoint = usage.Errorf("the store is not AWS, and DynamoDB has no
 // ChoseTable reports whether [Site.Chosen] is a table.
 func (s Site) ChoseTable() bool { return strings.HasPrefix(s.Chosen, dynamo.Scheme) }
 
+// CheckNoIssuer refuses a [Site.Chosen] issuer, for a scope that is numbered.
+func (s Site) CheckNoIssuer() error {
+	if s.Chosen == "" {
+		return nil
+	}
+	return usage.Errorf("a numbered scope has no counter, so it can't get its tokens from %s: leave out the issuer", s.Chosen)
+}
+
 // OwnTable opens, for the site's URL scope, the table that [Site.Table] opens. That is the [Site.Chosen] table, if
 // there is one.
 func (s Site) OwnTable(ctx context.Context) (Table, error) {
