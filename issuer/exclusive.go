@@ -103,7 +103,7 @@ func initExclusive(ctx context.Context, g *engine.Guard, iss ExclusiveIssuer, sc
 	if err != nil {
 		return r, err
 	}
-	c, created, err := counterFor(ctx, iss, scope, g.Home())
+	c, created, err := o.counterFor(ctx, g, iss, scope)
 	if err != nil {
 		return r, err
 	}
@@ -134,10 +134,17 @@ func initExclusive(ctx context.Context, g *engine.Guard, iss ExclusiveIssuer, sc
 	if r.Fence, err = o.guardWithBuckets(g).MakeExclusive(ctx, scope, wanted); err != nil {
 		return r, err
 	}
-	if c.Home == "" {
-		if _, err := iss.Reconcile(ctx, scope, ReconcileOptions{Home: g.Home()}); err != nil {
-			return r, err
+	switch {
+	case c.Home == "":
+		_, err = iss.Reconcile(ctx, scope, ReconcileOptions{Home: g.Home()})
+	case fence == nil: // a concurrent call may have moved the counter while it had no fence
+		var home string
+		if home, err = iss.Home(ctx, scope); err == nil && home != g.Home() {
+			err = createdElsewhere(g, scope, home)
 		}
+	}
+	if err != nil {
+		return r, err
 	}
 	r.Created = r.Created || (fence == nil && c.Home != "" && c.Number == 0)
 	if c.Number > 0 {
@@ -241,23 +248,46 @@ func (o ExclusiveOptions) hasFence(ctx context.Context, g *engine.Guard, scope, 
 	return !errors.Is(err, guard.ErrNotFound) && !errors.Is(err, guard.ErrDenied)
 }
 
-// counterFor returns the scope's counter. If there is none, it creates one that has this home.
-func counterFor(ctx context.Context, iss ExclusiveIssuer, scope, home string) (c Counter, created bool, err error) {
+// counterFor returns the scope's counter. If there is none, it creates one whose home is g's root.
+func (o ExclusiveOptions) counterFor(ctx context.Context, g *engine.Guard, iss ExclusiveIssuer, scope string) (c Counter, created bool, err error) {
+	home := g.Home()
 	fresh, err := engine.NewIssuerID(rand.Reader)
 	if err == nil {
 		c, err = peek(ctx, iss, scope)
 	}
 	if err == nil && c.Home != home && (c == Counter{} || c.Home != "") {
-		if _, err = iss.Reconcile(ctx, scope, ReconcileOptions{Create: true, Issuer: fresh, Home: home}); err == nil {
+		if err = o.placeCounter(ctx, g, iss, scope, fresh); err == nil {
 			c, err = peek(ctx, iss, scope)
 		}
 	} else if err == nil {
 		_, _, err = iss.CreateScope(ctx, scope) // it refuses a counter that was restored or copied
 	}
 	if err == nil && c.Home != "" && c.Home != home {
-		err = fmt.Errorf("%w: scope %s was made under %s meanwhile", guard.ErrScopeMismatch, scope, c.Home)
+		err = createdElsewhere(g, scope, c.Home)
 	}
 	return c, c.Issuer == fresh, err
+}
+
+// placeCounter creates the counter with this id, or moves that of an unfinished attempt to g's root. If that attempt
+// turns out to have written its fence, the counter moves back. An attempt reads the counter's home after it has written
+// its fence, so of two concurrent ones, at least one notices the other.
+func (o ExclusiveOptions) placeCounter(ctx context.Context, g *engine.Guard, iss ExclusiveIssuer, scope string, id guard.IssuerID) error {
+	place := ReconcileOptions{Create: true, Issuer: id, Home: g.Home()}
+	r, err := iss.Reconcile(ctx, scope, place)
+	if err != nil || r.Before == nil || r.Before.Home == r.After.Home || !o.hasFence(ctx, g, scope, r.Before.Home) {
+		return err
+	}
+	place.Home = r.Before.Home
+	_, err = iss.Reconcile(ctx, scope, place)
+	return err
+}
+
+// createdElsewhere refuses a scope that a concurrent call has created under home.
+func createdElsewhere(g *engine.Guard, scope, home string) error {
+	return &guard.Refusal{
+		Reason: guard.ErrScopeMismatch, URL: g.Home(),
+		Detail: "scope " + scope + " was created concurrently under " + home + "; if this is another job or environment, give it its own name",
+	}
 }
 
 // checkWritersStopped returns nil if the writers of a shared scope have been stopped.

@@ -72,7 +72,7 @@ func (g *Guard) MakeExclusive(ctx context.Context, scope string, o ExclusiveOpti
 			if f.Issuer != o.Issuer {
 				return false, h.admit(f, Token{issuer: o.Issuer, scope: scope, number: o.Number})
 			}
-			if err := g.checkNewPrefixes(ctx, f, owns); err != nil {
+			if err := cmp.Or(g.checkOwned(f), g.checkNewPrefixes(ctx, f, owns)); err != nil {
 				return false, err
 			}
 			// Once the scope has had an owner, its existing prefixes conflict only with claimed scopes.
@@ -115,6 +115,14 @@ func (g *Guard) MakeExclusive(ctx context.Context, scope string, o ExclusiveOpti
 		return nil, errors.Join(err, h.disown(ctx, f, added))
 	}
 	return f.clone(), nil
+}
+
+// checkOwned applies Options.CheckOwned to f.
+func (g *Guard) checkOwned(f *ExclusiveScope) error {
+	if g.options.CheckOwned == nil {
+		return nil
+	}
+	return g.options.CheckOwned(f.Owns)
 }
 
 // awaitLostPermits makes the next owner of f wait until every permit of a lost fence has expired.
@@ -291,7 +299,7 @@ func (g *Guard) rebuildFence(ctx context.Context, tok Token, owns []string, dryR
 			}
 		}
 		if tok.number != leftNumber {
-			if err := cmp.Or(CheckLeft(f.Claim()), g.checkNeverLeft(ctx, tok), g.checkNewPrefixes(ctx, f, owns)); err != nil {
+			if err := cmp.Or(CheckLeft(f.Claim()), g.checkNeverLeft(ctx, tok), g.checkOwned(f), g.checkNewPrefixes(ctx, f, owns)); err != nil {
 				return false, err
 			}
 		}

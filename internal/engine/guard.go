@@ -51,6 +51,9 @@ type Options struct {
 	// [Guard.MakeExclusive]. It may be called concurrently. Default: the Guard reaches only the
 	// guarded bucket and that of Root.
 	OpenBucket func(ctx context.Context, url string) (Store, error)
+	// CheckOwned is called with the prefixes of a fence that [Guard.MakeExclusive] or [Guard.RebuildFence] has read,
+	// before each attempt to replace it. An error refuses the call. Default: none.
+	CheckOwned func(owns []string) error
 	// FenceIndex is shared by the overlap checks of several Guards. Default: none.
 	FenceIndex *FenceIndex
 	// FenceMaxAge is how long writes may rely on a cached read of the scope fence. Default:

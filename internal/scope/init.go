@@ -123,6 +123,7 @@ func initOnce(ctx context.Context, at site.Site, s Setup) (raced bool, err error
 	if s.TableIsDefault { // only an argument can contradict a pointer
 		m.at.Chosen = ""
 	}
+	m.at.Options.CheckOwned = m.checkAllListed
 	if err := m.checkBuckets(ctx); err != nil {
 		return false, err
 	}
@@ -131,6 +132,9 @@ func initOnce(ctx context.Context, at site.Site, s Setup) (raced bool, err error
 	case engine.IsLeft(before.Claim):
 		return false, engine.CheckLeft(before.Claim)
 	case m.Numbered || before.Issuer.Numbered() || (m.ofURL && m.hasNumber()):
+		if err := m.at.CheckNoIssuer(); err != nil && m.Name != "" {
+			return false, err
+		}
 		m.Numbered = true
 		err = OtherKind(m.numbered(ctx), m.found.URL, m.found.Fence, true)
 	case m.hasNumber():
@@ -272,6 +276,9 @@ func (m *maker) counted(ctx context.Context) error {
 		err = m.checkNewPrefixes(ctx)
 	}
 	if err == nil && exclusive {
+		err = m.checkNotPublic(ctx)
+	}
+	if err == nil && exclusive {
 		err = m.addStores(ctx, counters)
 	}
 	if err == nil && (exclusive || counters != "") { // creating the scope writes to the store
@@ -298,6 +305,18 @@ func (m *maker) counted(ctx context.Context) error {
 		}
 	}
 	return cmp.Or(m.testStore(ctx), err)
+}
+
+// checkNotPublic refuses a new exclusive scope whose fence or counter everybody could read.
+func (m *maker) checkNotPublic(ctx context.Context) error {
+	if m.existingFence(ctx).Exclusive != nil {
+		return nil
+	}
+	err := m.at.CheckNotPublic(ctx, cmp.Or(m.at.Root, m.at.Home), m.Name)
+	if err == nil && !m.ofURL && m.at.Counters != "" {
+		err = m.at.CheckNotPublic(ctx, m.at.Counters, m.Name)
+	}
+	return err
 }
 
 // counterHome asks the scope's counter for its home.

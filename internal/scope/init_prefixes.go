@@ -21,8 +21,7 @@ func (m *maker) checkNewPrefixes(ctx context.Context) error {
 	return m.checkBucketNames(ctx, gained)
 }
 
-// newPrefixes returns the given prefixes that the scope does not own yet. If there are any, it refuses a call that
-// omits one of the scope's other prefixes, as a set-up script does that runs for staging and for production.
+// newPrefixes returns the given prefixes that the scope does not own yet, unless [maker.checkAllListed] refuses them.
 func (m *maker) newPrefixes(ctx context.Context) ([]string, error) {
 	if len(m.Owns) == 0 {
 		return nil, nil
@@ -31,12 +30,19 @@ func (m *maker) newPrefixes(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+	return notCovered(m.Owns, has), m.checkAllListed(has)
+}
+
+// checkAllListed refuses a call that adds a prefix to those that the scope has, and omits one of them, as a set-up
+// script does that runs for staging and for production. The Guard repeats it for the fence that it is about to
+// replace, because such scripts may run concurrently.
+func (m *maker) checkAllListed(has []string) error {
 	gained := notCovered(m.Owns, has)
 	omitted := notCovered(has, m.Owns)
 	if len(gained) == 0 || len(omitted) == 0 {
-		return gained, nil
+		return nil
 	}
-	return nil, engine.WithCures(
+	return engine.WithCures(
 		&engine.Refusal{
 			Reason: engine.ErrScopeMismatch, URL: gained[0],
 			Detail: "scope " + m.Name + " already owns " + strings.Join(omitted, " and ") + ", which this command does not list",
