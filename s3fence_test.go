@@ -434,14 +434,13 @@ func TestFirstOwnersOfAFileTakeTurns(t *testing.T) {
 	})
 }
 
-func TestFirstUseSaysThatTheIssuerIsNotUsed(t *testing.T) {
+func TestEachUseSaysThatTheIssuerIsNotUsed(t *testing.T) {
 	for name, tt := range map[string]struct {
 		options s3fence.Options
 		want    int
 	}{
-		"an issuer": {s3fence.Options{Issuer: open(t)}, 1},
+		"an issuer": {s3fence.Options{Issuer: open(t)}, 2},
 		"no issuer": {},
-		"a number":  {s3fence.Options{Issuer: open(t), Number: engine.Number{Run: 1}}, 0},
 	} {
 		var logged strings.Builder
 		o := tt.options
@@ -451,7 +450,6 @@ func TestFirstUseSaysThatTheIssuerIsNotUsed(t *testing.T) {
 			if err := own(t, o).Close(); err != nil {
 				t.Fatal(err)
 			}
-			o.Number.Run *= 2
 		}
 		if got := strings.Count(logged.String(), "keeps its counter in the bucket"); got != tt.want {
 			t.Errorf("%s: said it %d times, want %d:\n%s", name, got, tt.want, &logged)

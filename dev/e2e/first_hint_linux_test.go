@@ -64,7 +64,7 @@ func mistakes() []mistake {
 	reports := task{scope: "PROD/reports/", key: "PROD/reports/k"}
 	byName := task{scope: "reports", key: reports.key}
 	nightly := task{scope: "PROD/nightly/", key: "PROD/nightly/k"}
-	site := task{scope: "PROD/site/", key: "PROD/site/k", numbered: true}
+	site := task{scope: "PROD/site/", key: "PROD/site/k", issuer: defaultTable, numbered: true}
 	return []mistake{{
 		name: "a mistyped name, in an upload", setUp: []string{initReports}, working: byName, only: []string{"put"},
 		wrong: task{scope: "reprots", key: reports.key},
@@ -80,7 +80,7 @@ func mistakes() []mistake {
 		want:    `if you meant scope uploads`,
 	}, {
 		name: "a mistyped name of a numbered scope", setUp: []string{"init --numbered --scope site --exclusive PROD/site/"}, working: site, only: []string{"put"},
-		wrong: task{scope: "stie", key: site.key, numbered: true},
+		wrong: task{scope: "stie", key: site.key, issuer: site.issuer, numbered: true},
 		want:  `belongs to scope site`, ruledOut: anyChange,
 	}, {
 		name: "a mistyped URL", working: nightly,
@@ -116,7 +116,7 @@ func mistakes() []mistake {
 		want:    `(?s)whose counter is in s3://.*check the URL; if you meant that scope`, ruledOut: anyChange,
 	}, {
 		name: "no number", working: site,
-		wrong: task{scope: site.scope, key: site.key},
+		wrong: task{scope: site.scope, key: site.key, issuer: site.issuer},
 		want:  `as build N.*(--number N|number=N|Options.Number)|its last build \(\d+\).*--number \d+\.2 `,
 	}, {
 		name: "a number for a counter", setUp: []string{initReports}, working: reports,
@@ -167,7 +167,7 @@ var (
 	anyCommand    = regexp.MustCompile(`: (s3fence (put|run|status|init|leave|token|adopt)\b[^;\n]*)`)
 	hintLine      = regexp.MustCompile(`(?m)^(?:s3fence: )?hint: .*`)
 	guardArgument = regexp.MustCompile(`: ((?:scope|number|options)=.*)$`)
-	// unusedIssuer is the warning at the first use of a URL, which is not refused.
+	// unusedIssuer is the warning for a URL whose counter is in its bucket, which is not refused.
 	unusedIssuer = regexp.MustCompile(`(?m)^.*the given issuer is ignored.*\n.*\n`)
 )
 
@@ -376,11 +376,14 @@ func (o *office) attempt(t *testing.T, audience string, k task, arguments string
 
 func (o *office) inGo(t *testing.T, k task) error {
 	tables := dynamodb.New(tablesAt(o.env["AWS_ENDPOINT_URL_DYNAMODB"]).Options(), func(o *dynamodb.Options) { o.Region = k.region })
-	table, err := issuer.OpenDynamoDB(t.Context(), tables, strings.TrimPrefix(k.issuer, "dynamodb://"))
-	if err != nil {
-		return err
+	options := new(s3fence.Options)
+	if !strings.HasSuffix(k.scope, "/") || k.issuer != defaultTable { // a URL needs no issuer
+		table, err := issuer.OpenDynamoDB(t.Context(), tables, strings.TrimPrefix(k.issuer, "dynamodb://"))
+		if err != nil {
+			return err
+		}
+		options.Issuer = table
 	}
-	options := &s3fence.Options{Issuer: table}
 	if k.numbered {
 		options.Number = engine.Number{Run: o.build}
 	}

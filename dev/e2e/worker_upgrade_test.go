@@ -107,7 +107,7 @@ func TestWorkersOfTwoReleases(t *testing.T) {
 
 	const tombstone = `{"s3fence_tombstone":1`
 	type turn struct{ event, answer, bodyStart string }
-	for source, ordered := range map[string]bool{"sqs": false, "s3": false, "upload": false, "kinesis": true, "fifo": true, "sequencer": true} {
+	for source, ordered := range map[string]bool{"sqs": false, "s3": false, "upload": true, "kinesis": true, "fifo": true, "sequencer": true} {
 		late := turn{"1 put", "replaced", "event 1."} // an early event whose first delivery comes last
 		if ordered {
 			late = turn{"1 put", "superseded", "event 9."}
@@ -138,16 +138,6 @@ func TestWorkersOfTwoReleases(t *testing.T) {
 					t.Errorf("turn %d, %q: %s answered %q and left %q, want %q and %q", n, line, names[who], answer, body, want.answer, want.bodyStart)
 				}
 			}
-		}
-	}
-
-	// The output of a notification has a position again as soon as this source has written it.
-	for n, tt := range []struct {
-		who           int
-		event, answer string
-	}{{1, "2 put", "created"}, {0, "3 put", "replaced"}, {1, "5 put", "replaced"}, {1, "4 delete", "superseded"}, {0, "6 put", "replaced"}} {
-		if answer := consumers[tt.who]("upload " + tt.event + " ordered"); answer != tt.answer {
-			t.Errorf("turn %d, %q: %s answered %q, want %q", n, tt.event, names[tt.who], answer, tt.answer)
 		}
 	}
 }

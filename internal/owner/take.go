@@ -71,7 +71,8 @@ func (o *Owner) take(ctx context.Context) (err error) {
 	if !o.Token.IsZero() {
 		return nil
 	}
-	if err := s.Site.CheckNoIssuer(); err != nil && s.Numbered() {
+	counted := s.seen.fence != nil && !s.seen.fence.Issuer.Numbered() // the number is then the mistake
+	if err := s.Site.CheckNoIssuer(); err != nil && s.Numbered() && !counted {
 		return err
 	}
 	if err := s.CheckOuter(ctx); err != nil {
