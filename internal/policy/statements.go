@@ -48,7 +48,7 @@ var (
 	// Replication into the bucket writes and deletes with no condition.
 	replicate = []string{"s3:ReplicateDelete", "s3:ReplicateObject"}
 	// The settings that doctor and the first use of a URL read for their warnings.
-	readAllSettings = []string{"s3:GetLifecycleConfiguration", "s3:GetReplicationConfiguration"}
+	readAllSettings = []string{"s3:GetBucketPolicy", "s3:GetLifecycleConfiguration", "s3:GetReplicationConfiguration"}
 	changeSettings  = []string{
 		"s3:DeleteBucket", "s3:DeleteBucketPolicy", "s3:PutBucketPolicy", "s3:PutBucketVersioning",
 		"s3:PutEncryptionConfiguration", "s3:PutLifecycleConfiguration", "s3:PutReplicationConfiguration",
