@@ -20,6 +20,8 @@ type phases struct {
 	overdueAt   time.Time   // when --max-runtime expires, or zero
 	// detached is closed when the program of an attached serve has closed its standard input.
 	detached chan struct{}
+	// signalled is set if a signal came before that.
+	signalled atomic.Bool
 }
 
 // hostFlags are the flags of run and serve that limit their phases.

@@ -212,7 +212,7 @@ func runServe(ctx context.Context, h *Host, urls []string, f serveFlags) error {
 	}
 	if s.bypass != nil && !errors.Is(err, engine.ErrCutOff) {
 		// The program reports what was found, and decides whether to fail.
-		j.BypassJSON = f.deadline.endBypassCheck(ctx, s.bypass, err != nil)
+		j.BypassJSON = f.deadline.endBypassCheck(ctx, s.bypass, err != nil || h.phases.signalled.Load())
 	}
 	refusals, more := s.gateway.Refused()
 	h.passOnRefusals(refusals)

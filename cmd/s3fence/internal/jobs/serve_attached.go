@@ -77,6 +77,7 @@ func attach(ctx context.Context, h *Host, f serveFlags, main *ownership) (contex
 	context.AfterFunc(ctx, func() { time.AfterFunc(f.grace, func() { end(errSignalled) }) })
 	go func() {
 		<-h.phases.detached
+		h.phases.signalled.Store(ctx.Err() != nil)
 		end(nil)
 		h.proc.Interrupt()
 	}()
