@@ -163,7 +163,6 @@ Resources:
                   - "s3:GetEncryptionConfiguration"
                   - "s3:ListBucketMultipartUploads"
                   - "s3:GetBucketNotification"
-                  - "s3:GetBucketPolicy"
                 Resource: [!Sub "arn:${AWS::Partition}:s3:::${Bucket}"]
               - Sid: DenyUnconditionalWrites
                 Effect: Deny
