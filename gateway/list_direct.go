@@ -67,7 +67,7 @@ func (g *Gateway) direct(req *request, p page, details map[listedWrite]xmlDetail
 		for i, e := range entries {
 			keys[i] = e.Key
 		}
-		if g.checkEnd(req, p, keys, false) != nil {
+		if omitted, err := g.omitted(req, p, keys, false); err != nil || len(omitted) > 0 {
 			return nil, false, false
 		}
 	}

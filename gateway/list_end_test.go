@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -108,5 +109,37 @@ func TestListingWhileMinIOIgnoresScans(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "ended this listing before its last key") {
 			t.Errorf("%s, versions: %v", where, err)
 		}
+	}
+}
+
+// An object is added before each request of a listing, so the confirmation of the last page always finds more.
+func TestVersionsWhileTheJobWrites(t *testing.T) {
+	t.Parallel()
+	m := serverstest.SharedMinIO(t)
+	w := minioFixture(t, m, openLocal(t), true)
+	w.plainAll(t, []string{"in/day/a", "in/day/b", "in/day/c"})
+	target, err := url.Parse(m.URL)
+	must(t, err)
+	proxy := httputil.NewSingleHostReverseProxy(target)
+	var added atomic.Int64
+	srv := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Has("versions") {
+			key := fmt.Sprintf("in/day/new-%03d", added.Add(1))
+			if _, err := serverstest.S3Client(m).PutObject(r.Context(), &s3.PutObjectInput{Bucket: &w.bucket, Key: &key}); err != nil {
+				t.Error(err)
+			}
+		}
+		proxy.ServeHTTP(rw, r)
+	}))
+	t.Cleanup(srv.Close)
+	client := serverstest.S3Client(serverstest.At(m, srv.URL))
+	w.store = front.Unseal(s3store.New(client, w.bucket, nil))
+	w.forward = s3store.NewForwarder(client, w.bucket, nil)
+	o := w.owner(t)
+	out, err := o.ListObjectVersions(t.Context(), &s3.ListObjectVersionsInput{Bucket: o.bucket, Prefix: new("in/"), KeyMarker: new("in/day/a")},
+		func(o *s3.Options) { o.Retryer = aws.NopRetryer{} })
+	must(t, err)
+	if len(out.Versions) < 3 || *out.Versions[0].Key != "in/day/b" {
+		t.Errorf("got %d versions", len(out.Versions))
 	}
 }

@@ -15,7 +15,6 @@ import (
 
 	"github.com/s3fence/s3fence/gateway/internal/calls"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/store/miniolist"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
@@ -60,7 +59,7 @@ func (g *Gateway) listVersions(w *writer, req *request) error {
 	}
 	marker := req.query.Get("key-marker")
 	p.startAt(marker)
-	got, err := g.pageAfter(req, r, p, "key-marker")
+	got, err := g.versionsPage(req, r, p)
 	if err != nil {
 		return err
 	}
@@ -75,7 +74,6 @@ func (g *Gateway) listVersions(w *writer, req *request) error {
 	if i := slices.IndexFunc(doc.Entries, func(e xmlEntry) bool { return e.XMLName.Local == "EncodingType" }); i >= 0 {
 		encoding = doc.Entries[i].Inner
 	}
-	var keys []string
 	checks, ctx := errgroup.WithContext(req.Context())
 	checks.SetLimit(concurrentChecks)
 	for i := range doc.Entries {
@@ -85,9 +83,6 @@ func (g *Gateway) listVersions(w *writer, req *request) error {
 			return errors.Join(s3Error(http.StatusBadGateway, "InternalError", "the store's list of versions can't be read"), checks.Wait())
 		}
 		v.Key = decoded(encoding, v.Key+v.Prefix)
-		if v.Key != "" {
-			keys = append(keys, v.Key)
-		}
 		switch {
 		case engine.IsOwn(v.Key), e.XMLName.Local == "EncodingType" && p.encoding == "":
 			*e = xmlEntry{}
@@ -102,11 +97,6 @@ func (g *Gateway) listVersions(w *writer, req *request) error {
 	}
 	if err := checks.Wait(); err != nil {
 		return err
-	}
-	if got.next == (miniolist.Marker{}) {
-		if err := g.checkEnd(req, p, keys, true); err != nil {
-			return err
-		}
 	}
 	var entries strings.Builder
 	for _, e := range doc.Entries {

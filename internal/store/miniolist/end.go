@@ -39,11 +39,11 @@ func ToEnd(list Lister, mayBeMinIO func() bool) Lister {
 	}
 }
 
-// Omits reports whether MinIO has omitted an entry from the last page of a listing. That page starts after
-// o.StartAfter, and has the sorted keys.
-func Omits(ctx context.Context, list Lister, o engine.ListOptions, keys []string) (bool, error) {
+// Omitted returns the first keys that the last page of a listing lacks, because MinIO has cut it or because they are
+// newer. That page starts after o.StartAfter, and has the sorted keys.
+func Omitted(ctx context.Context, list Lister, o engine.ListOptions, keys []string) (omitted []string, err error) {
 	if o.Delimiter != "" {
-		return false, nil
+		return nil, nil
 	}
 	previous := o.StartAfter
 	for _, key := range keys {
@@ -52,15 +52,16 @@ func Omits(ctx context.Context, list Lister, o engine.ListOptions, keys []string
 		}
 		previous = key
 	}
-	inPage := func(l engine.Listed, _ error) bool {
-		_, found := slices.BinarySearch(keys, l.Key)
-		return found
+	collect := func(l engine.Listed, _ error) bool {
+		if _, found := slices.BinarySearch(keys, l.Key); !found {
+			omitted = append(omitted, l.Key)
+		}
+		return len(omitted) < pageSize
 	}
-	err := continuation{list: list, yield: inPage, mayBeMinIO: func() bool { return true }}.rest(ctx, o)
-	if err == errStopped {
-		return true, nil
+	if err = (continuation{list: list, yield: collect, mayBeMinIO: func() bool { return true }}).rest(ctx, o); err == errStopped {
+		err = nil
 	}
-	return false, err
+	return omitted, err
 }
 
 // mayBeStray reports whether key is in a directory of less depth than the previous key's.

@@ -88,19 +88,19 @@ func TestToEnd(t *testing.T) {
 		if got := s.toEnd(t, o, true); !slices.Equal(got, want) {
 			t.Errorf("%+v: %d entries, want %d", o, len(got), len(want))
 		}
-		if omits, err := Omits(t.Context(), s.list, o, want); err != nil || omits {
+		if omitted, err := Omitted(t.Context(), s.list, o, want); err != nil || omitted != nil {
 			t.Errorf("%+v: a complete page omits something: %v", o, err)
 		}
-		if omits, err := Omits(t.Context(), s.list, o, nil); err != nil || omits != (len(want) > 0) {
-			t.Errorf("%+v: an empty page omits something: %t, %v", o, omits, err)
+		if omitted, err := Omitted(t.Context(), s.list, o, nil); err != nil || !slices.Equal(omitted, want[:min(len(want), pageSize)]) {
+			t.Errorf("%+v: an empty page omits %d keys: %v", o, len(omitted), err)
 		}
 	}
 }
 
 func TestOmitsBeforeAStray(t *testing.T) {
 	s := &cuttingStore{keys: strings.Fields("d/1 d/2 d/3 e")}
-	if omits, err := Omits(t.Context(), s.list, engine.ListOptions{StartAfter: "d/1"}, []string{"d/2", "e"}); err != nil || !omits {
-		t.Errorf("got %t, %v", omits, err)
+	if omitted, err := Omitted(t.Context(), s.list, engine.ListOptions{StartAfter: "d/1"}, []string{"d/2", "e"}); err != nil || len(omitted) != 1 {
+		t.Errorf("got %q, %v", omitted, err)
 	}
 }
 
