@@ -21,7 +21,8 @@ import (
 func (s *syncDown) findHidden(ctx context.Context, extras []extra, listed time.Time) error {
 	var suspects []*extra
 	for i, e := range extras {
-		if e.wasThere && engine.CheckKey(s.names.prefix+e.Name) == nil {
+		key := s.names.prefix + e.Name
+		if e.wasThere && engine.CheckKey(key) == nil && !engine.IsOwn(key) { // no listing shows s3fence's own objects
 			suspects = append(suspects, &extras[i])
 		}
 	}

@@ -181,6 +181,17 @@ func TestSyncDownOfListingThatEndsEarly(t *testing.T) {
 	}
 }
 
+// Another tool has made the mirror, and so has copied s3fence's own objects too.
+func TestSyncDownDeletesCopiesOfOwnObjects(t *testing.T) {
+	p := newPlace(t)
+	p.put("s", "m/a", "1")
+	if _, err := p.plain.Put(t.Context(), "m/.s3fence/profile.json", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil)}); err != nil {
+		t.Fatal(err)
+	}
+	dst := tree(t, map[string]string{"a": "1", ".s3fence/profile.json": "", "extra": "1"})
+	p.down(dst, SyncDownOptions{SyncOptions: SyncOptions{Delete: true, SizeOnly: true}}).want(t, nil, "a unchanged", ".s3fence/profile.json deleted", "extra deleted")
+}
+
 // A slowHeadStore is empty, takes a second for a HEAD, and fails the test at the second HEAD of a key.
 type slowHeadStore struct {
 	engine.Store
