@@ -38,8 +38,8 @@ func allowListDoubt(whole *gitTree, line string) *doubt {
 	}
 	d.explain = func(name string) string {
 		return fmt.Sprintf("the line %s ignores the whole local directory, including %q, but an exception takes back %q: "+
-			"to transfer only the exceptions, list them before --exclude-from, as in --include '%s'; "+
-			"to transfer what git ignores too, replace --exclude-from with --exclude flags",
+			"if nothing but the exceptions is to be transferred, list them before --exclude-from, as in --include '%s'; "+
+			"otherwise replace --exclude-from with --exclude '**/.git' and an --exclude for each file that must stay private",
 			line, name, d.evidence.found, exactly(d.evidence.found))
 	}
 	return d
