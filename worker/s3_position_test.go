@@ -142,6 +142,10 @@ func TestNotificationsThatOnlyTokensOrder(t *testing.T) {
 			r.EventTime = time.Unix(0, 0)
 			r.S3.Object.Sequencer = "0A1B2C3D4E5F678901"
 		},
+		"after a handmade removal": func(r, _ *events.S3EventRecord) {
+			r.EventName = removed
+			r.EventSource = ""
+		},
 		"after a backfill": func(r, _ *events.S3EventRecord) { r.S3.Object.ETag = "" },
 		"MinIO": func(first, late *events.S3EventRecord) {
 			first.EventSource = "minio:s3"
