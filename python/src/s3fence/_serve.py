@@ -18,8 +18,8 @@ from typing import IO, Any, cast
 
 from s3fence._arguments import deadline_flags, seconds_until, with_names, with_url
 from s3fence._binary import find_binary
+from s3fence._clients import WAIT_INSIDE, Writes
 from s3fence._errors import Error, error_for
-from s3fence._writes import WAIT_INSIDE, Writes
 
 log = logging.getLogger("s3fence")
 
