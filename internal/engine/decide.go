@@ -140,6 +140,8 @@ type verdict struct {
 	held   *Record // the object's record, if any
 	// permitted: the request gets its time limit from a permit, when it is sent.
 	permitted bool
+	// swap opens the request's attempt, in a scope for workers.
+	swap *itemSwap
 
 	// The other fields are zero in an exclusive scope.
 

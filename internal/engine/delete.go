@@ -45,7 +45,7 @@ func (g *Guard) Delete(ctx context.Context, tok Token, key string, opts *DeleteO
 		o = *opts
 	}
 	k := deleteSpec(o)
-	if tok.home != "" {
+	if tok.fenceHome() != "" {
 		k.bytes = nil
 		k.sender = &bodilessSender{do: sendDelete}
 	}

@@ -6,16 +6,6 @@ import (
 	"fmt"
 )
 
-// A WorkerTable is what workers need of an issuer's table besides tokens. Programs have no use for it, so an issuer
-// keeps it in a private field.
-type WorkerTable interface {
-	// LastIssued returns a number that the counter of held has issued, which is below held's only if the counter
-	// is. It reads the counter unless this process has seen it reach that number.
-	LastIssued(ctx context.Context, held Record) (int64, error)
-	// ForgetEvent makes the next delivery of an event take a new token, if tok is the recorded one.
-	ForgetEvent(ctx context.Context, tok Token, event string) error
-}
-
 // An eventRecorder is an issuer that can tell whether it has issued a token for any event of a scope.
 type eventRecorder interface {
 	HasEvents(ctx context.Context, scope string) (bool, error)

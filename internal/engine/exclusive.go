@@ -28,6 +28,8 @@ type ExclusiveOptions struct {
 	AfterLostFence bool
 	// DryRun runs the checks without writing.
 	DryRun bool
+
+	workers bool // set by [Guard.MakeWorkers]
 }
 
 // maxOwned is how many prefixes a scope may own.
@@ -68,6 +70,9 @@ func (g *Guard) MakeExclusive(ctx context.Context, scope string, o ExclusiveOpti
 		func(f *ExclusiveScope, _ int) (bool, error) {
 			if err := CheckLeft(f.Claim()); err != nil {
 				return false, err
+			}
+			if f.Workers != o.workers {
+				return false, otherKind(f)
 			}
 			if f.Issuer != o.Issuer {
 				return false, h.admit(f, Token{issuer: o.Issuer, scope: scope, number: o.Number})
@@ -125,6 +130,14 @@ func (g *Guard) checkOwned(f *ExclusiveScope) error {
 	return g.options.CheckOwned(f.Owns)
 }
 
+// otherKind refuses to create the scope of f for workers if it is a job's, and the reverse.
+func otherKind(f *ExclusiveScope) *Refusal {
+	if f.Workers {
+		return RefuseOwner(f.Owns[0])
+	}
+	return RefuseWorkers(strings.Join(f.Owns, ", "))
+}
+
 // awaitLostPermits makes the next owner of f wait until every permit of a lost fence has expired.
 func (h *holder) awaitLostPermits(f *ExclusiveScope) {
 	who := "a scope that has lost its fence"
@@ -180,7 +193,7 @@ func (h *holder) convertible(ctx context.Context, o ExclusiveOptions, owns []str
 	if err != nil {
 		return nil, err
 	}
-	f := &ExclusiveScope{Scope: h.scope, Issuer: o.Issuer, Number: o.Number, URL: h.url, Date: obj.Date, etag: obj.ETag}
+	f := &ExclusiveScope{Scope: h.scope, Issuer: o.Issuer, Number: o.Number, Workers: o.workers, URL: h.url, Date: obj.Date, etag: obj.ETag}
 	if obj.ETag != "" {
 		claim, err := ParseRecord(obj.Metadata[RecordKey])
 		if err != nil || claim.Scope != h.scope || IsExclusiveFence(obj.Metadata) {
@@ -260,25 +273,16 @@ func (g *Guard) rebuildFence(ctx context.Context, tok Token, owns []string, dryR
 		return nil, err
 	}
 	read := func(ctx context.Context) (*ExclusiveScope, error) {
-		obj, body, err := h.current(ctx)
-		if err != nil {
-			return nil, err
-		}
-		f, err := parseExclusive(h.scope, obj, body, h.bounds)
+		f, shared, err := h.readAnyway(ctx)
 		switch {
-		case errors.Is(err, errNewerFence):
-			return h.accept(nil, obj, body)
-		case f == nil:
-			if err := CheckLeft(sharedClaim(obj, body)); err != nil && tok.number != leftNumber {
-				return nil, err
-			}
-			f = &ExclusiveScope{Scope: h.scope, Date: obj.Date, etag: obj.ETag}
-		case err != nil: // the fence's dates can't be trusted
-			f.Quiet = time.Time{}
-			f.Permits = nil
-			f.SharedUntil = time.Time{}
+		case err != nil:
+			return nil, err
+		case f.Workers:
+			return nil, RefuseOwner(f.Owns[0])
+		case tok.number == leftNumber:
+			return f, nil
 		}
-		return f, nil
+		return f, CheckLeft(shared)
 	}
 	// contested returns the prefixes that must not overlap another scope.
 	contested := func(f *ExclusiveScope) []string {
@@ -329,6 +333,28 @@ func (g *Guard) rebuildFence(ctx context.Context, tok Token, owns []string, dryR
 		return nil, err
 	}
 	return f.clone(), nil
+}
+
+// readAnyway reads a fence that may be missing, damaged or restored, and returns what can be trusted of it. shared is
+// the claim of a shared scope's fence that is in its place.
+func (h *holder) readAnyway(ctx context.Context) (f *ExclusiveScope, shared *Record, err error) {
+	obj, body, err := h.current(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	f, err = parseExclusive(h.scope, obj, body, h.bounds)
+	switch {
+	case errors.Is(err, errNewerFence):
+		f, err = h.accept(nil, obj, body)
+		return f, nil, err
+	case f == nil:
+		return &ExclusiveScope{Scope: h.scope, Date: obj.Date, etag: obj.ETag}, sharedClaim(obj, body), nil
+	case err != nil: // the fence's dates can't be trusted
+		f.Quiet = time.Time{}
+		f.Permits = nil
+		f.SharedUntil = time.Time{}
+	}
+	return f, nil, nil
 }
 
 // sharedClaim returns the record of a shared scope's intact fence, or nil for any other object. The metadata alone

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -53,6 +54,9 @@ func (g *Guard) enterWith(ctx context.Context, tok Token, url string, o enterOpt
 		if f, err = h.read(ctx); err != nil {
 			return nil, false, nil, err
 		}
+	}
+	if f.Workers {
+		return nil, false, nil, cmp.Or(CheckLeft(f.Claim()), error(RefuseOwner(f.Owns[0])))
 	}
 	// A key outside the scope is refused before the claim, which would fence out the current owner.
 	if err := checkOwned(f, tok, url); err != nil {

@@ -144,7 +144,7 @@ func (h *holder) accept(before *ExclusiveScope, obj Object, body []byte) (*Exclu
 			r.sentinel = MisdatedFence{Fence: f}
 		}
 		return nil, r
-	case before != nil && before.Issuer == f.Issuer && before.Number > f.Number:
+	case before != nil && before.Issuer == f.Issuer && before.Number > f.Number && !f.inRepair():
 		return nil, h.broken(ErrFenceLost, fmt.Sprintf("went back from %s to %s: an older one was restored", f.Issuer.Label(before.Number), f.Issuer.Label(f.Number)))
 	}
 	f.URL = h.url

@@ -14,11 +14,11 @@ import (
 // would be refused, so a fence that can't be read is no error.
 func (g *Guard) checkOwner(ctx context.Context, tok Token, key string) error {
 	var claim *Record
-	if tok.home == "" {
+	if tok.fenceHome() == "" {
 		ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
 		defer cancel()
 		claim, _ = g.cachedScopeFence(ctx, &call{g: g}, tok.scope)
-	} else if h, err := g.holderOf(tok.home, tok.scope); err == nil {
+	} else if h, err := g.holderOf(tok.fenceHome(), tok.scope); err == nil {
 		h.refresh(ctx, g.scopeFences.maxAge)
 		if h.last() != nil {
 			claim = h.last().Claim()

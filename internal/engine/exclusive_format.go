@@ -21,6 +21,9 @@ type ExclusiveScope struct {
 	Issuer IssuerID
 	// Number is the owner's number: the highest that has claimed the scope, or 0 if none has.
 	Number int64
+	// Workers is set if workers share the scope, which then has no owner and no permits. Number is its floor: the
+	// lowest number that may write, or 0 if none may.
+	Workers bool
 	// URL is the location of the fence.
 	URL string
 	// Owns are the URLs of the prefixes that the scope's tokens may write. Each ends in a slash.
@@ -247,6 +250,9 @@ func IsExclusiveFence(metadata map[string]string) bool { return metadata[exclusi
 
 const (
 	exclusiveFormat = 2
+	// workersToken is the field "token" of a scope for workers, until it is left. Releases that don't know such scopes
+	// see an owner whom nobody can replace.
+	workersToken = leftNumber - 1
 	// maxFence is the maximum number of bytes read from a fence.
 	maxFence = 1 << 20
 	// farAhead is further beyond the store's date than any time that a writer records.
@@ -259,6 +265,7 @@ type exclusiveJSON struct {
 	Scope    string    `json:"scope"`
 	Issuer   string    `json:"issuer"`
 	Token    int64     `json:"token"`
+	Workers  *int64    `json:"workers,omitempty"`
 	Claimant string    `json:"claimant,omitempty"`
 	Owns     []string  `json:"owns"`
 	Quiet    time.Time `json:"quiet,omitzero"`
@@ -272,11 +279,16 @@ type exclusiveJSON struct {
 
 // request returns the request that stores s if it arrives within l.
 func (s *ExclusiveScope) request(l Limit, nonce WriteID) PutRequest {
-	b, err := json.Marshal(exclusiveJSON{
+	j := exclusiveJSON{
 		Format: exclusiveFormat, Scope: s.Scope, Issuer: s.Issuer.String(), Token: s.Number, Claimant: s.claimant, Owns: s.Owns,
 		Quiet: s.Quiet.UTC(), WaitsFor: s.WaitsFor, Permits: s.entries(), Shared: s.SharedUntil.UTC(),
 		Expires: l.end().UTC(), Nonce: nonce.String(),
-	})
+	}
+	if s.Workers {
+		j.Workers = &s.Number
+		j.Token = max(s.Number, workersToken)
+	}
+	b, err := json.Marshal(j)
 	if err != nil {
 		panic(err) // strings, numbers and the store's dates always marshal
 	}
@@ -307,12 +319,17 @@ func parseExclusive(scope string, obj Object, body []byte, t rules.TimeBounds) (
 		return nil, errors.New("is that of a shared scope: an older one was restored")
 	case err != nil || !intact || j.Format != exclusiveFormat:
 		return nil, errors.New("was edited or overwritten without s3fence")
+	case j.Workers != nil && len(j.Owns) != 1:
+		return nil, errors.New("is for workers, but does not own exactly one prefix")
 	case j.Scope != scope:
 		return nil, fmt.Errorf("was overwritten with that of scope %q", j.Scope)
 	}
 	s := &ExclusiveScope{
 		Scope: scope, Number: j.Token, Owns: j.Owns, Quiet: j.Quiet, WaitsFor: j.WaitsFor,
 		SharedUntil: j.Shared, Date: obj.Date, etag: obj.ETag, claimant: j.Claimant,
+	}
+	if s.Workers = j.Workers != nil; s.Workers && j.Token != leftNumber {
+		s.Number = *j.Workers
 	}
 	s.setEntries(j.Permits, t)
 	if s.Issuer, err = ParseIssuerID(j.Issuer); err != nil {
@@ -333,6 +350,9 @@ func parseExclusive(scope string, obj Object, body []byte, t rules.TimeBounds) (
 // beforeRebuild is the WaitsFor of a rebuilt fence. It also marks that fence for [holder.checkEntry],
 // until a claim after the wait clears it. Stored fences have these words, so they must not change.
 const beforeRebuild = "the owners before the fence was rebuilt"
+
+// inRepair reports whether s is that of a scope for workers whose repair has not finished. Its floor is then 0.
+func (s *ExclusiveScope) inRepair() bool { return s.Number == 0 && s.WaitsFor == beforeRebuild }
 
 // neverOwned reports whether the scope has had no owner. A fence that starts at an inherited number is
 // marked with beforeRebuild, but has no Quiet.

@@ -30,7 +30,13 @@ func (g *Guard) isOrphan(ctx context.Context, tok Token, key string, obj Object)
 	if foreign := err == nil && !r.sameCounter(tok.record()); !foreign {
 		return false, nil
 	}
+	if OfWorkers(tok) { // each event has its own token, but they share their lookups
+		tok = Token{issuer: tok.issuer, scope: tok.scope, home: tok.fenceHome()}
+	}
 	scope := otherScope{r.Scope, r.Issuer, tok}
+	if parent := ParentScope(r.Scope); parent != "" { // it has no fence, and ends with its parent
+		scope = otherScope{name: parent, by: tok}
+	}
 	cached := g.otherScopes.entry(scope)
 	unlock, err := cached.inProgress.lock(ctx)
 	if err != nil {
@@ -92,7 +98,11 @@ func (g *Guard) signedHomes(ctx context.Context, scope otherScope) (homes []stri
 	if err != nil {
 		return nil, err
 	}
-	for sign, err := range top.readSigns(ctx, h.last().Owns) { // the token has entered, so the fence was read
+	owns := []string{top.store.URL("")}
+	if f := h.last(); f != nil { // a scope that is being created has no fence
+		owns = f.Owns
+	}
+	for sign, err := range top.readSigns(ctx, owns) {
 		if err != nil {
 			return nil, err
 		}
@@ -111,7 +121,7 @@ func (g *Guard) readOther(ctx context.Context, scope otherScope, home string) (*
 		return nil, err
 	}
 	s, err := there.ScopeState(ctx, "", scope.name)
-	if err != nil || s.Issuer != scope.issuer {
+	if err != nil || !scope.mayHave(s) {
 		return nil, err
 	}
 	f := &otherFence{ambiguous: scope.ambiguous(), exclusive: s.Exclusive != nil}
@@ -134,6 +144,14 @@ func (g *Guard) readOther(ctx context.Context, scope otherScope, home string) (*
 		}
 	}
 	return f, nil
+}
+
+// mayHave reports whether fence, which is under the scope's name, may be the scope's own. A parent is a shared scope.
+func (s otherScope) mayHave(fence ScopeState) bool {
+	if s.issuer == (IssuerID{}) {
+		return fence.Claim != nil && fence.Exclusive == nil
+	}
+	return fence.Issuer == s.issuer
 }
 
 // prefixesHere returns the key prefixes that f, a fence under home, may own in the Guard's bucket. A

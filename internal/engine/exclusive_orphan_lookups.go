@@ -41,7 +41,8 @@ func (o *otherScopes) entry(scope otherScope) *cachedLookup {
 
 // An otherScope is the scope of a record, and the token that found the record.
 type otherScope struct {
-	name   string
+	name string
+	// issuer is zero for the parent of a derived scope, whose records don't show it.
 	issuer IssuerID
 	by     Token
 }

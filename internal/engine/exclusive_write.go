@@ -168,7 +168,7 @@ func (h *holder) send(ctx context.Context, a *attempt, c Condition, do committer
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	res, err := do(ctx, c)
-	answered := err == nil || classify(err) != unknown || errors.Is(err, ErrAnswered)
+	answered := hasFinalResponse(err)
 	h.noteDate(res.Date)
 	switch {
 	case errors.Is(err, ErrExpired), errors.Is(err, ErrNotYetValid):

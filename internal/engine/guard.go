@@ -108,6 +108,9 @@ type Guard struct {
 	// issuers has the Issuer from which each shared scope last got a token, for [Guard.checkClaim].
 	issuers sync.Map
 
+	// workerTables has the [WorkerTable] of each scope that [Guard.JoinWorkers] was called for.
+	workerTables sync.Map
+
 	owner       Owner
 	knownOwners knownOwners
 	otherScopes otherScopes

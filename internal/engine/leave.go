@@ -36,6 +36,12 @@ func (g *Guard) Leave(ctx context.Context, home, scope string, id IssuerID) (*Le
 	if s.Exclusive != nil {
 		last.home = home
 	}
+	if s.Exclusive != nil && s.Exclusive.Workers {
+		if err := g.leaveWorkers(ctx, s.Exclusive, last); err != nil {
+			return nil, err
+		}
+		return &LeftScope{g, last}, nil
+	}
 	if err := g.keepLastNumber(ctx, home, s.Claim); err != nil {
 		return nil, err
 	}

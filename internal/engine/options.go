@@ -98,7 +98,7 @@ type PutOptions struct {
 // metadata that it would replace. It can't allow a write that the stored fencing numbers refuse.
 // Package worker uses it to keep the order of a stream.
 type WriteHook struct {
-	// Name and Value are the metadata entry. If it does not fit, the write is refused with [ErrInvalid].
+	// Name and Value are the metadata entry, if there is one. If it does not fit, the write is refused with [ErrInvalid].
 	Name, Value string
 	// Allows is called with the object's metadata each time the write is decided. The metadata is
 	// empty if there is no object. Under a delete marker, it is that of a hidden version. If Allows

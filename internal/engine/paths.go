@@ -28,6 +28,19 @@ func (g *Guard) CheckPath(ctx context.Context, key string) error {
 	return g.ifPaths(ctx, invalid("this store reads %s as a path, so %s", g.store.URL(key), why))
 }
 
+// checkOneSpelling refuses a key that the store may read as another, because each spelling would get its own key item.
+// MinIO drops a slash at the beginning.
+func (g *Guard) checkOneSpelling(ctx context.Context, key string) error {
+	if strings.HasPrefix(key, "/") {
+		return invalid("the key %q begins with a slash, which some stores drop: leave it out", key)
+	}
+	clean := path.Clean(withSlashes(key))
+	if key == clean || key == clean+"/" {
+		return nil
+	}
+	return g.ifPaths(ctx, invalid("this store reads keys as paths, so %s is the same object as %s: use that key", g.store.URL(key), clean))
+}
+
 // checkDistinct refuses a move between two URLs that the store reads as one path. Its delete would
 // remove the copy.
 func (g *Guard) checkDistinct(ctx context.Context, url, source string) error {

@@ -53,6 +53,11 @@ func classify(err error) errorClass {
 	return unknown
 }
 
+// hasFinalResponse reports whether a request that has ended with err can no longer be applied.
+func hasFinalResponse(err error) bool {
+	return err == nil || classify(err) != unknown || errors.Is(err, ErrAnswered)
+}
+
 // isPutOff reports whether err says that the Store has deferred an abort: see [Store.Drain].
 func isPutOff(err error) bool {
 	_, ok := errors.AsType[*AbortPutOff](err)

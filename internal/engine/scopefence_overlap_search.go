@@ -187,7 +187,7 @@ func (h *holder) checkOverlaps(ctx context.Context, owns []string, counts overla
 		if err != nil {
 			return err
 		}
-		if other.gaveBack() || (other.Number == 0 && counts == claimedOverlap) {
+		if other.gaveBack() || (other.Number == 0 && !other.inRepair() && counts == claimedOverlap) {
 			continue
 		}
 		ours, theirs := overlap(owns, other.Owns)

@@ -109,10 +109,25 @@ func (g *Guard) lostFence(ctx context.Context, scope string) (*Trace, error) {
 	return t, nil
 }
 
-// records finds the fence records in a bounded sample of the objects under url, and on the object at
-// url without its slash.
+// records finds the fence records in the [Guard.sample] of url.
 func (g *Guard) records(url string) finder[*Trace] {
 	return func(ctx context.Context, yield func(*Trace, error) bool) {
+		for info, err := range g.sample(ctx, url) {
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			if info.Record != nil && !yield(&Trace{*info.Record, info.URL}, nil) {
+				return
+			}
+		}
+	}
+}
+
+// sample yields a bounded sample of the objects under url, with their metadata, and the object at url without
+// its slash. An error ends it.
+func (g *Guard) sample(ctx context.Context, url string) iter.Seq2[*Info, error] {
+	return func(yield func(*Info, error) bool) {
 		prefix, ok := strings.CutPrefix(url, g.store.URL(""))
 		if !ok {
 			yield(nil, invalid("%s is not in %s", redact.URL(url), g.store.URL("")))
@@ -127,7 +142,7 @@ func (g *Guard) records(url string) finder[*Trace] {
 				return
 			case info.Metadata == nil:
 				unread = append(unread, info)
-			case info.Record != nil && !yield(&Trace{*info.Record, info.URL}, nil):
+			case !yield(&info, nil):
 				return
 			}
 			listed++
@@ -147,10 +162,10 @@ func (g *Guard) records(url string) finder[*Trace] {
 				}
 			}
 		}
-		eachScope(keys, func(key string) (*Trace, error) {
+		eachScope(keys, func(key string) (*Info, error) {
 			switch info, err := g.Stat(ctx, key); {
-			case info.Record != nil:
-				return &Trace{*info.Record, info.URL}, nil
+			case err == nil:
+				return &info, nil
 			case errors.Is(err, ErrNotFound), ReasonOf(err) == ErrCorruptRecord:
 				return nil, nil
 			case key == namesake && errors.Is(err, ErrDenied): // a role limited to the prefix can't read that key

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/internal/base/redact"
+	"github.com/s3fence/s3fence/internal/base/scopename"
 )
 
 // Widths of the text forms. Fixed, so that texts of one scope sort by number.
@@ -274,4 +275,16 @@ func parseDigits(s string, width int) (int64, error) {
 		err = errors.New("zero is not a fencing number")
 	}
 	return n, err
+}
+
+// OfWorkers reports whether t is the token of a scope for workers. No other URL scope has tokens without a home.
+func OfWorkers(t Token) bool { return t.home == "" && t.fenceHome() != "" }
+
+// fenceHome returns the root that has the fence of t's scope, if that has the exclusive format. It is empty for a
+// named, shared scope.
+func (t Token) fenceHome() string {
+	if bucket, ofURL := scopename.Bucket(t.scope); ofURL && t.home == "" {
+		return "s3://" + bucket + "/"
+	}
+	return t.home
 }

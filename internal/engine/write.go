@@ -25,10 +25,13 @@ func (g *Guard) newWrite(tok Token, key string, spec writeSpec, body Body, opts 
 		mayBeRetry: !opts.WriteID.IsZero(), slot: sendSlot{sendLimiter: g.sendLimiter},
 		res: &Result{Key: key, URL: g.store.URL(key), Bytes: body.Size()},
 	}
-	if tok.home != "" && !spec.reserved {
-		w.protocol = &exclusiveWrite{write: w}
-	} else {
+	switch {
+	case spec.reserved || tok.fenceHome() == "":
 		w.protocol = &sharedWrite{write: w}
+	case OfWorkers(tok):
+		w.protocol = &itemWrite{write: w}
+	default:
+		w.protocol = &exclusiveWrite{write: w}
 	}
 	if w.sender == nil {
 		w.sender = &bodySender{}

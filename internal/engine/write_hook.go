@@ -16,7 +16,7 @@ func (w *write) attachHook() error {
 		return invalid("the hook has no function Allows: set it")
 	case w.tok.home != "":
 		return invalid("scope %s is exclusive, and only the writes of a shared scope take a hook: leave it out", w.tok.scope)
-	case hook.Allows == nil:
+	case hook.Name == "":
 		return nil
 	}
 	metadata := make(map[string]string)

@@ -73,7 +73,7 @@ type write struct {
 }
 
 // A protocol keeps the requests of older owners from being applied. It is all that the engine knows
-// about the kind of a scope: see [exclusiveWrite] and [sharedWrite].
+// about the kind of a scope: see [exclusiveWrite], [itemWrite] and [sharedWrite].
 type protocol interface {
 	// enter precedes the first observation. leave must follow, even after an error. enter sets the
 	// write's outcome if the token is stale but this same write was applied earlier.

@@ -1,0 +1,160 @@
+package engine
+
+// This file creates, repairs and ends a scope for workers. Its fence has the format of an exclusive scope's. Its
+// number is the floor: the lowest number that may write. Nobody claims it.
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// MakeWorkers is [Guard.MakeExclusive] for a scope for workers, which owns the one prefix in o.Owns. Workers never
+// claim, so the floor is 0, which admits nobody, until the check for overlaps after the fence was written has passed.
+func (g *Guard) MakeWorkers(ctx context.Context, scope string, o ExclusiveOptions) (*ExclusiveScope, error) {
+	o.workers = true
+	f, err := g.MakeExclusive(ctx, scope, o)
+	if err != nil || o.DryRun {
+		return f, err
+	}
+	h, err := g.holderOf(g.Home(), scope)
+	if err != nil {
+		return nil, err
+	}
+	return h.update(ctx, f, h.read, func(f *ExclusiveScope, _ int) (bool, error) {
+		switch {
+		case f.Number > 0:
+			return false, CheckLeft(f.Claim())
+		case f.inRepair(): // a floor of 1 would admit the tokens from before the repair
+			return false, f.Unfinished()
+		}
+		f.Number = 1
+		return true, nil
+	})
+}
+
+// RepairWorkers raises the floor of the scope for workers at url to the number of floor, and rebuilds its fence if that
+// is missing, damaged or restored. The counter must have reached that number. No worker can write until the fence's
+// Quiet, when the requests of earlier tokens can no longer be applied. If the repair is interrupted, no worker can write
+// until it is repeated.
+//
+// A scope that was left is refused with [ErrIssuerRefuses], and one that overlaps another with [ErrScopeMismatch]. A dry run
+// makes only those checks.
+func (g *Guard) RepairWorkers(ctx context.Context, floor Token, url string, dryRun bool) (*ExclusiveScope, error) {
+	h, owns, err := g.mayOwn(ctx, floor.fenceHome(), floor.scope, []string{url}, false)
+	if err != nil {
+		return nil, err
+	}
+	if err := g.checkNeverLeft(ctx, floor); err != nil {
+		return nil, err
+	}
+	if err := h.checkAlone(ctx, owns, claimedOverlap); err != nil {
+		return nil, err
+	}
+	f, err := h.update(ctx, nil, h.readToRebuild, func(f *ExclusiveScope, _ int) (bool, error) {
+		switch {
+		case IsLeft(f.Claim()):
+			return false, CheckLeft(f.Claim())
+		case f.Issuer == floor.issuer && f.Number > floor.number:
+			return false, &Refusal{Reason: ErrStale, Key: h.key, URL: h.url, Claim: f.Claim(), Offered: floor.record()}
+		}
+		h.stopWorkers(f, floor.issuer, owns, 0)
+		f.WaitsFor = beforeRebuild
+		return !dryRun, nil
+	})
+	if err != nil || dryRun {
+		return f, err
+	}
+	if err := h.checkAlone(ctx, owns, claimedOverlap); err != nil { // an overlapping scope may have been claimed meanwhile
+		return nil, err
+	}
+	return h.settleStop(ctx, f, floor.number)
+}
+
+// EndWorkers is the first step of [Guard.Leave] for a scope for workers, and also works if its fence is missing, damaged
+// or restored. It returns the fence, whose Quiet says when the workers' requests can no longer be applied.
+func (g *Guard) EndWorkers(ctx context.Context, scope string, id IssuerID, url string) (*ExclusiveScope, error) {
+	h, owns, err := g.mayOwn(ctx, Token{scope: scope}.fenceHome(), scope, []string{url}, true)
+	if err != nil {
+		return nil, err
+	}
+	swapped := false
+	f, err := h.update(ctx, nil, h.readToRebuild, func(f *ExclusiveScope, _ int) (bool, error) {
+		if IsLeft(f.Claim()) {
+			return false, nil
+		}
+		h.stopWorkers(f, id, owns, leftNumber)
+		swapped = true
+		return true, nil
+	})
+	if err != nil || !swapped {
+		return f, err
+	}
+	return h.settleStop(ctx, f, leftNumber)
+}
+
+// readToRebuild is [holder.readAnyway] for a scope for workers.
+func (h *holder) readToRebuild(ctx context.Context) (*ExclusiveScope, error) {
+	f, _, err := h.readAnyway(ctx)
+	if err == nil && !f.Workers && len(f.Owns) > 0 && !IsLeft(f.Claim()) {
+		return nil, RefuseWorkers(f.Owns[0])
+	}
+	return f, err
+}
+
+// stopWorkers makes f a fence that admits no worker, with the number 0 or leftNumber. Workers hold no permits, so the
+// wait for their requests counts from when the swap is applied. Quiet allows for the latest such time.
+func (h *holder) stopWorkers(f *ExclusiveScope, id IssuerID, owns []string, number int64) {
+	*f = ExclusiveScope{Scope: f.Scope, Issuer: id, Number: number, Workers: true, Owns: owns, Date: f.Date, etag: f.etag}
+	f.quietAfter(h.bounds.DeadAfter(h.newLimit().end()).Add(h.workersWait()), "its workers")
+}
+
+// workersWait is how long after a change of the fence a request can be applied whose writer has not seen that change.
+func (h *holder) workersWait() time.Duration {
+	return workersFenceAge + h.bounds.RequestLifetime() + h.g.lockWait()
+}
+
+// settleStop follows the swap of [holder.stopWorkers], which has resulted in stopped. The date of that response bounds
+// when the swap was applied, so it shortens the wait accordingly. It also gives the fence its number.
+func (h *holder) settleStop(ctx context.Context, stopped *ExclusiveScope, number int64) (*ExclusiveScope, error) {
+	return h.update(ctx, stopped, h.readToRebuild, func(f *ExclusiveScope, _ int) (bool, error) {
+		switch {
+		case f.Number == number && !f.Quiet.Equal(stopped.Quiet): // the response was lost, or another process has done the same
+			return false, nil
+		case f.Number != stopped.Number || !f.Quiet.Equal(stopped.Quiet):
+			return false, errors.New("the fence of scope " + h.scope + " has changed meanwhile: repeat this")
+		}
+		f.Number = number
+		f.Quiet = stopped.Date.Add(h.workersWait())
+		f.WaitsFor = "its workers"
+		return true, nil
+	})
+}
+
+// leaveWorkers is [Guard.Leave] for a scope for workers, whose fence is f.
+func (g *Guard) leaveWorkers(ctx context.Context, f *ExclusiveScope, last Token) error {
+	f, err := g.EndWorkers(ctx, f.Scope, f.Issuer, f.Owns[0])
+	if err != nil {
+		return err
+	}
+	g.recordOwner(ctx, last, g.readOwners)
+	h, err := g.holderOf(last.home, last.scope)
+	if err != nil {
+		return err
+	}
+	return h.awaitDate(ctx, f, f.Quiet)
+}
+
+// awaitDate waits until a read of the fence is dated after until. f is the last read.
+func (h *holder) awaitDate(ctx context.Context, f *ExclusiveScope, until time.Time) error {
+	waitAt := func(f *ExclusiveScope) *Waiting {
+		return h.quietWait(&ExclusiveScope{Date: f.Date, Quiet: until, WaitsFor: "its workers"})
+	}
+	return h.wait(ctx, waitAt(f), func() time.Duration { return pollInterval }, func() (*Waiting, error) {
+		f, err := h.read(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return waitAt(f), nil
+	})
+}

@@ -1,0 +1,271 @@
+package engine
+
+// The comment that opens workers_item.go introduces this file.
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	mathrand "math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/s3fence/s3fence/internal/base/pool"
+	"github.com/s3fence/s3fence/internal/base/rules"
+)
+
+// An itemWrite is the [protocol] of a scope for workers. Every committing request has a time limit, and is listed in
+// the key's item while it can be applied.
+type itemWrite struct {
+	*write
+	// holder reads the scope's fence. Workers hold no permits.
+	holder *holder
+	table  WorkerTable
+	view   itemView
+	// lostCopies counts the copies of the last attempt's request, as long as none of them has a final response.
+	lostCopies int
+	// waitedFor is the version of the item that has blocked the write since waitingSince.
+	waitedFor    string
+	waitingSince time.Time
+}
+
+const (
+	// maxCopies is how often one attempt is sent. Once a copy is lost, the attempt stays open, and could block a new one.
+	maxCopies = 3
+	// itemPatience is how long a write waits for an attempt of another writer, which may have stopped.
+	itemPatience = 5 * time.Second
+)
+
+// enter refuses what such a scope can't do. It claims nothing.
+func (w *itemWrite) enter(ctx context.Context) (leave func(), err error) {
+	leave = func() {}
+	if w.table, err = w.g.workerTable(w.tok); err != nil {
+		return leave, err
+	}
+	switch {
+	case w.spec.op != OpPut && w.spec.op != OpDelete:
+		return leave, invalid("scope %s is for workers, and takes only puts and deletes", w.tok.scope)
+	case w.opts.StrictETag:
+		return leave, invalid("scope %s is for workers, and does not rely on unique ETags: leave out the strict ETag rule", w.tok.scope)
+	}
+	if err := w.g.requireExclusiveProven(ctx); err != nil {
+		return leave, err
+	}
+	if err := w.g.checkOneSpelling(ctx, w.key); err != nil {
+		return leave, err
+	}
+	w.holder, err = w.g.holderOf(w.tok.fenceHome(), w.tok.scope)
+	return leave, err
+}
+
+// assume observes: an assumed state has no date, and may be older than the item.
+func (w *itemWrite) assume(ctx context.Context) (observation, error) { return w.observe(ctx) }
+
+// observe reads the item, and then the object. After a lost response it first repeats the last observation, so that
+// the same attempt is sent again.
+func (w *itemWrite) observe(ctx context.Context) (observation, error) {
+	if 0 < w.lostCopies && w.lostCopies < maxCopies {
+		return w.view.head, nil
+	}
+	w.lostCopies = 0
+	item, err := w.readItem(ctx)
+	if err != nil {
+		return observation{}, err
+	}
+	var fence sync.WaitGroup
+	fence.Go(func() { w.holder.refresh(ctx, DefaultFenceMaxAge) })
+	head, err := w.observeWithHead(ctx)
+	fence.Wait()
+	if err != nil {
+		return head, err
+	}
+	if head.date.IsZero() {
+		return head, w.refused(verdict{reason: ErrStoreUnsafe})
+	}
+	bounds := w.g.bounds
+	w.view = itemView{item: item, head: head, earlier: w.view.head.date, lifetime: bounds.T + w.g.lockWait() + bounds.B + bounds.S}
+	return head, nil
+}
+
+func (w *itemWrite) readItem(ctx context.Context) (keyItem, error) {
+	key := itemKeyOf(w.tok, w.key)
+	attributes, err := w.table.GetItem(ctx, key)
+	if err != nil {
+		return keyItem{}, err
+	}
+	item, err := parseKeyItem(attributes)
+	if err != nil {
+		return item, &Refusal{
+			Reason: ErrCorruptRecord, Key: w.key, URL: w.res.URL, Offered: w.res.Record,
+			Detail: fmt.Sprintf("its item %s was edited without s3fence, and %v; pause the workers for 15 minutes, and then delete that item", key.Name, err),
+		}
+	}
+	return item, nil
+}
+
+func (w *itemWrite) decide(ctx context.Context, seen observation) (verdict, error) {
+	proposed, err := w.propose(ctx, seen)
+	if err != nil {
+		return verdict{}, err
+	}
+	v := decideItem(proposed, w.view)
+	if v.action != alreadyApplied {
+		if err := w.checkFence(ctx, seen.date); err != nil {
+			return v, err
+		}
+	}
+	if !v.wouldWrite() && w.view.restsOnMark() {
+		// Since the item was read, the key may have been written and deleted again, or the delete may have failed.
+		if now, err := w.readItem(ctx); err != nil || now.version != w.view.item.version {
+			return verdict{action: wait}, err
+		}
+	}
+	if v.reason == ErrScopeMismatch || v.reason == ErrIssuerMismatch {
+		r := w.refused(v)
+		r.Cures = nil
+		r.Detail = "if nothing writes in that scope any more, leave it, or else delete the object with another client"
+		return v, r
+	}
+	v.timeLimit = seen.timeLimit(w.g.bounds)
+	return v, nil
+}
+
+func (w *itemWrite) propose(ctx context.Context, seen observation) (itemProposal, error) {
+	proposed := itemProposal{proposal: w.spec.wants, position: w.opts.Metadata[rules.PositionKey], allows: w.hookAllows}
+	proposed.record = w.res.Record
+	etags, err := w.sender.candidateETags(ctx, w.write, seen) // a larger body has none, since its parts have random sizes
+	if len(etags) > 0 {
+		proposed.etag = normalETag(etags[0])
+	}
+	return proposed, err
+}
+
+// checkFence refuses the write unless a recent read of the fence admits it. observed is the date of the write's HEAD.
+func (w *itemWrite) checkFence(ctx context.Context, observed time.Time) (err error) {
+	f := w.holder.last()
+	if f == nil || observed.Sub(f.Date) > workersFenceAge {
+		if f, err = w.holder.read(ctx); err != nil {
+			return err
+		}
+	}
+	if r := f.refuseWorker(w.res.Record, w.res.URL, observed); r != nil {
+		r.Key = w.key
+		return r
+	}
+	return nil
+}
+
+// wait pauses briefly, since an attempt is normally released within a few round trips.
+func (w *itemWrite) wait(ctx context.Context, v verdict, seen observation) (observation, error) {
+	if version := w.view.item.version; w.waitedFor != version || v.until.IsZero() {
+		w.waitedFor = version
+		w.waitingSince = time.Now()
+	}
+	waited := time.Since(w.waitingSince)
+	if waited > itemPatience {
+		r := tooEarly(w.res.URL, "an interrupted write of this key may still be in flight", v.until, seen.date)
+		r.Key = w.key
+		r.Offered = w.res.Record
+		return seen, r
+	}
+	if err := pool.Sleep(ctx, mathrand.N(40*time.Millisecond+waited/4)); err != nil {
+		return seen, fmt.Errorf("wait for another write of this key: %w", err)
+	}
+	return w.observe(ctx)
+}
+
+// errLostSwap means that another writer has opened an attempt first.
+var errLostSwap = fmt.Errorf("%w: the key's item has changed", ErrNotSent)
+
+// commit opens an attempt, unless it resends one, and releases it if every copy has a final response.
+func (w *itemWrite) commit(ctx context.Context, v verdict, long bool, do committer) (PutResult, error) {
+	timeout := w.g.bounds.SendTimeout()
+	swap := *v.swap
+	swap.attempt.id = rand.Text()
+	if long {
+		timeout += longCommit
+		swap.attempt.dead = swap.attempt.dead.Add(longCommit)
+	}
+	opens := w.lostCopies == 0
+	if opens {
+		if err := w.open(ctx, &swap); err != nil {
+			return PutResult{}, err
+		}
+	}
+	w.requests++
+	sending, cancel := withGrace(ctx, timeout)
+	defer cancel()
+	res, err := do(sending, v.condition().Within(v.timeLimit))
+	if err != nil && classify(err) == unknown {
+		w.unansweredDeadAt = swap.attempt.dead
+	}
+	if !hasFinalResponse(err) {
+		w.lostCopies++
+		return res, err
+	}
+	w.lostCopies = 0
+	if opens {
+		w.release(ctx, swap.attempt.id)
+	}
+	return res, err
+}
+
+// open returns nil if the swap is confirmed. Otherwise it may still have been applied, so the attempt is released.
+func (w *itemWrite) open(ctx context.Context, swap *itemSwap) error {
+	swapping, cancel := withGrace(ctx, w.g.bounds.T)
+	defer cancel()
+	swapped, err := w.table.SwapItem(swapping, itemKeyOf(w.tok, w.key), swap.change())
+	switch {
+	case err != nil:
+		err = unsent(err)
+	case !swapped:
+		err = errLostSwap
+	default:
+		err = unsent(ctx.Err())
+	}
+	if err != nil {
+		w.release(ctx, swap.attempt.id)
+	}
+	return err
+}
+
+// release closes an attempt. If that fails, the attempt only delays other writers until it is dead.
+func (w *itemWrite) release(ctx context.Context, id string) {
+	ctx, cancel := cleaningUp(ctx)
+	defer cancel()
+	if err := w.table.RemoveAttribute(ctx, itemKeyOf(w.tok, w.key), attrOpen+id); err != nil {
+		w.g.log.WarnContext(ctx, "a finished write could not be recorded, so other writes of its key may fail for some minutes", "url", w.res.URL, "error", err)
+	}
+}
+
+// withGrace returns the context for a request that would block other writers if it got no response. It has a timeout,
+// and ends a little later than ctx.
+func withGrace(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	if deadline, ok := ctx.Deadline(); ok {
+		timeout = min(timeout, time.Until(deadline)+overtime)
+	}
+	request, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
+	stop := context.AfterFunc(ctx, func() {
+		_ = pool.Sleep(request, cancelGrace) // it ends early only if the request has
+		cancel()
+	})
+	return request, func() {
+		stop()
+		cancel()
+	}
+}
+
+// checkFencedOut returns nil: a body that is abandoned would leave its attempt open.
+func (*itemWrite) checkFencedOut() error { return nil }
+
+// failed does not count a lost race as a failure, because the winner has made progress.
+func (*itemWrite) failed(_ context.Context, _ observation, cause error) (goOn bool) {
+	return errors.Is(cause, errLostSwap)
+}
+
+// disproves returns false: the attempt may have been applied, and its object deleted or replaced since.
+func (*itemWrite) disproves(Reason) bool { return false }
+
+// succeeded remembers nothing, since no write may rely on an earlier observation.
+func (*itemWrite) succeeded(context.Context, verdict, observation, PutResult, etagClass) {}
