@@ -40,7 +40,8 @@ func (d *DynamoDB) reconcile(ctx context.Context, scope string, o ReconcileOptio
 		}
 		r, err := d.plan(scope, item, o)
 		readOnly := o.Create && o.DryRun // it changes no counter, and must work with a writer's permissions
-		if err == nil && r.After.Home == "" && events == nil && !readOnly {
+		// In a scope for workers, the floor makes the recorded tokens obsolete.
+		if err == nil && r.After.Home == "" && d.url == nil && events == nil && !readOnly {
 			events, err = d.highestEvents(ctx, scope)
 		}
 		if n := events[r.After.Issuer]; err == nil && n > r.After.Number {

@@ -42,7 +42,7 @@ func (t workerTable) LastIssued(ctx context.Context, held guard.Record) (int64, 
 func (t workerTable) ForgetEvent(ctx context.Context, tok guard.Token, event string) error {
 	_, err := t.client.UpdateItem(ctx, &dynamodb.UpdateItemInput{
 		TableName:                 &t.table,
-		Key:                       eventKey(tok.Scope(), event),
+		Key:                       t.eventKey(tok.Scope(), event),
 		UpdateExpression:          aws.String("REMOVE #token"),
 		ConditionExpression:       aws.String("#token = :token"),
 		ExpressionAttributeNames:  map[string]string{"#token": attrToken},

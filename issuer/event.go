@@ -91,7 +91,7 @@ func (d *DynamoDB) record(ctx context.Context, scope, event string, keep time.Du
 	// returns the recorded token.
 	out, err := d.client.UpdateItem(ctx, &dynamodb.UpdateItemInput{
 		TableName:                &d.table,
-		Key:                      eventKey(scope, event),
+		Key:                      d.eventKey(scope, event),
 		UpdateExpression:         aws.String("SET #token = if_not_exists(#token, :token), #expires = :expires"),
 		ExpressionAttributeNames: map[string]string{"#token": attrToken, "#expires": attrExpires},
 		ExpressionAttributeValues: map[string]types.AttributeValue{
@@ -115,9 +115,14 @@ func (d *DynamoDB) record(ctx context.Context, scope, event string, keep time.Du
 	return tok, nil
 }
 
-func eventKey(scope, event string) map[string]types.AttributeValue {
+// eventKey returns the key of an event's item. That of a URL scope has the issuer id, as its counter's has.
+func (d *DynamoDB) eventKey(scope, event string) map[string]types.AttributeValue {
+	name := itemEvent
+	if d.url != nil {
+		name += d.url.id.String() + "#"
+	}
 	sum := sha256.Sum256([]byte(event))
-	return map[string]types.AttributeValue{attrScope: str(scope), attrItem: str(itemEvent + hex.EncodeToString(sum[:]))}
+	return itemKey(engine.ItemKey{Scope: scope, Name: name + hex.EncodeToString(sum[:])})
 }
 
 // HasEvents reports whether the token of any event of scope is recorded, with one Query.

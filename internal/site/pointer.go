@@ -89,11 +89,22 @@ func (s Site) Follow(ctx context.Context, p *pointer.Pointer) (issuer.ExclusiveI
 	if err := s.checkStoreOf(ctx, p); err != nil {
 		return nil, err
 	}
+	if p.Table == "" {
+		return s.embeddedIssuer(ctx)
+	}
 	table, err := s.tableAt(ctx, p.Table)
 	if err != nil {
 		return nil, fmt.Errorf("scope %s keeps its counter in %s: %w", s.urlScope, p.URL(), err)
 	}
 	return table.ForURLScope(s.urlScope, p.Issuer), nil
+}
+
+// embeddedIssuer returns the issuer of a pointer that names no table.
+func (s Site) embeddedIssuer(ctx context.Context) (issuer.ExclusiveIssuer, error) {
+	if !s.Embedded {
+		return nil, usage.Errorf("scope %s was created in the embedded store, and copied here: delete its objects under %s", s.urlScope, engine.OwnPrefix)
+	}
+	return s.Table(ctx)
 }
 
 // Peek reads the counter of a URL scope, and returns its issuer too. It caches nothing, and ignores [Site.Chosen], so
@@ -132,27 +143,57 @@ func (s Site) CreateInTable(ctx context.Context) (created bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	return s.Point(ctx, dynamo.Of(table).ARN, id, nil)
+	return s.Point(ctx, pointer.Pointer{Table: dynamo.Of(table).ARN, Issuer: id}, nil)
 }
 
-// Point makes the site's URL scope point to the counter with this id in the table with this ARN. over is the pointer
+// CreateForWorkers is [Site.CreateInTable] for a scope for workers, whose counter has the layout of a shared scope's.
+// It is in the site's own table, or in the embedded store. It returns the scope's pointer, which may be that of another
+// first use, or nil if that has put a counter into the bucket.
+func (s Site) CreateForWorkers(ctx context.Context) (*pointer.Pointer, error) {
+	p := pointer.Pointer{Issuer: pointer.NewID(), Workers: true}
+	var counter issuer.Reconciler
+	var err error
+	if s.Embedded {
+		counter, err = s.Table(ctx)
+	} else {
+		var table Table
+		if table, err = s.OwnTable(ctx); err == nil {
+			p.Table = dynamo.Of(table).ARN
+			counter = table.ForURLScope(s.urlScope, p.Issuer)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	created, err := counter.Reconcile(ctx, s.urlScope, issuer.ReconcileOptions{Create: true, Issuer: p.Issuer})
+	if err != nil {
+		return nil, err
+	}
+	p.Issuer = created.After.Issuer // the embedded store has one counter for each name
+	if _, err := s.Point(ctx, p, nil); err != nil {
+		return nil, err
+	}
+	return s.KnownPointer(), nil
+}
+
+// Point stores to as the pointer of the site's URL scope, with the fingerprint of this store. over is the pointer
 // that it replaces, if any. It reports false if the key has something else afterwards.
-func (s Site) Point(ctx context.Context, arn string, id engine.IssuerID, over *pointer.Pointer) (bool, error) {
+func (s Site) Point(ctx context.Context, to pointer.Pointer, over *pointer.Pointer) (bool, error) {
 	bucket, _, _ := s.CounterBucket() // that of a URL scope is valid
 	at, err := s.open(ctx, bucket)
 	if err != nil {
 		return false, err
 	}
-	p := &pointer.Pointer{Table: arn, Issuer: id, Store: pointer.Fingerprint(at.Endpoint)}
-	written, err := pointer.Write(ctx, engine.New(at.Store, &engine.Options{Logger: s.Options.Logger}), s.urlScope, *p, over)
+	to.Store = pointer.Fingerprint(at.Endpoint)
+	written, err := pointer.Write(ctx, engine.New(at.Store, &engine.Options{Logger: s.Options.Logger}), s.urlScope, to, over)
 	if err != nil {
 		return false, err
 	}
 	if written {
-		s.pointers.Store(s.urlScope, p)
+		s.pointers.Store(s.urlScope, &to)
 		return true, nil
 	}
 	s.pointers.Delete(s.urlScope)
 	found, err := s.ReadPointer(ctx)
-	return found != nil && found.Table == arn && found.Issuer == id, err
+	return found != nil && found.Table == to.Table && found.Issuer == to.Issuer, err
 }

@@ -17,15 +17,24 @@ import (
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
-// Format is the counter format of a pointer. Releases that know no pointers refuse it.
-const Format = 3
+// The counter formats of pointers. A release refuses those that it doesn't know.
+const (
+	Format        = 3
+	WorkersFormat = 4
+)
+
+// IsFormat reports whether a counter's object with this format is a pointer.
+func IsFormat(format int) bool { return format == Format || format == WorkersFormat }
 
 // A Pointer says where the counter of a URL scope is. A bucket's issuer refuses such a scope with an error that
 // wraps the Pointer.
 type Pointer struct {
-	// Table is an ARN. It is never an endpoint, so an object can't direct credentials to another host.
+	// Table is an ARN. It is never an endpoint, so an object can't direct credentials to another host. It is empty
+	// for the workers of the embedded store.
 	Table  string
 	Issuer engine.IssuerID
+	// Workers is set for a scope for workers.
+	Workers bool
 	// Store is the [Fingerprint] of the endpoint at which the pointer was written.
 	Store string
 	// ETag is that of the object from which the pointer was read.
@@ -70,20 +79,21 @@ type text struct {
 	Store  string `json:"store"`
 }
 
-// Parse reads the body of an object whose format is [Format].
+// Parse reads the body of an object for whose format [IsFormat] holds.
 func Parse(body []byte, etag string) (*Pointer, error) {
 	var t text
 	if err := json.Unmarshal(body, &t); err != nil {
 		return nil, err
 	}
-	if table, _ := dynamo.Parse(t.Table); !table.ByARN() {
+	workers := t.Format == WorkersFormat
+	if table, _ := dynamo.Parse(t.Table); !table.ByARN() && (t.Table != "" || !workers) {
 		return nil, errors.New("its pointer has no table's ARN")
 	}
 	id, err := engine.ParseIssuerID(t.Issuer)
 	if err != nil {
 		return nil, fmt.Errorf("the issuer id of its pointer: %w", err)
 	}
-	return &Pointer{Table: t.Table, Issuer: id, Store: t.Store, ETag: etag}, nil
+	return &Pointer{Table: t.Table, Issuer: id, Workers: workers, Store: t.Store, ETag: etag}, nil
 }
 
 // Write stores p as the pointer of scope, in place of over, or at a free key if over is nil. written is false if the
@@ -94,8 +104,12 @@ func Write(ctx context.Context, g *engine.Guard, scope string, p Pointer, over *
 	if err != nil {
 		return false, err
 	}
+	format := Format
+	if p.Workers {
+		format = WorkersFormat
+	}
 	body, err := json.Marshal(text{
-		Format: Format, Scope: scope, Issuer: p.Issuer.String(), URL: g.Store().URL(key), Nonce: nonce.String(), Table: p.Table, Store: p.Store,
+		Format: format, Scope: scope, Issuer: p.Issuer.String(), URL: g.Store().URL(key), Nonce: nonce.String(), Table: p.Table, Store: p.Store,
 	})
 	if err != nil {
 		return false, err
