@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"context"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -11,10 +12,11 @@ import (
 // A delivery is one call of a handler for one event. The handler's job shares it with the "fresh jobs"
 // that [Job.Fresh] returns.
 type delivery struct {
-	w          *Worker
+	w *Worker
+	// eventToken is zero if each delivery of the event takes a new token.
 	eventToken guard.Token
-	// recorded is set if eventToken is from the worker's counter, which has recorded it for the event.
-	recorded bool
+	// forget makes the event's next delivery take a new token. It is nil unless the worker's counter has recorded eventToken.
+	forget func(context.Context) error
 	// formerEvent is the id that earlier releases gave the event, if it was different.
 	formerEvent string
 	// sequence is the write sequence derived from the event's position in its source, or 0 if there is

@@ -90,6 +90,7 @@ func (w *writeWatch) forgetFailures() {
 
 // A watchedWrite is one call of a job's write method. Its watch is nil outside a handler, and for a dry run.
 type watchedWrite struct {
+	worker   *Worker
 	watch    *writeWatch
 	url      string
 	opts     engine.PutOptions
@@ -100,16 +101,17 @@ type watchedWrite struct {
 func (j *Job) startWrite(ctx context.Context, key string, o engine.PutOptions) *watchedWrite {
 	watch := cmp.Or(j.watch, writeWatchOf(ctx))
 	if watch == nil || o.DryRun {
-		return &watchedWrite{}
+		return &watchedWrite{worker: j.w}
 	}
 	watch.mu.Lock()
 	defer watch.mu.Unlock()
 	watch.inProgress++
-	return &watchedWrite{watch: watch, url: j.w.g.Store().URL(key), opts: o}
+	return &watchedWrite{worker: j.w, watch: watch, url: j.w.g.Store().URL(key), opts: o}
 }
 
 // end records the write's result, and returns the error for the handler.
 func (w *watchedWrite) end(err error) error {
+	err = w.worker.showURL(err)
 	if w.watch == nil || isFailedCondition(w.opts, err) {
 		w.abandon()
 		return err

@@ -17,7 +17,7 @@ import (
 // be written with an event's own token. Mixing the two within one call of a handler returns
 // [guard.ErrInvalid].
 //
-// Every delivery rewrites the output, so small outputs need SSE-KMS or the fresh job's own [Job.Stamp].
+// Every delivery rewrites the output, so in a named scope, small outputs need SSE-KMS or the fresh job's own [Job.Stamp].
 // Stream records keep their order, as described for [Worker.Kinesis]. The order of S3 notifications is
 // ignored, because the input that a fresh job reads may be newer than any of them.
 //
@@ -46,6 +46,9 @@ const resendCure = "if its work is still wanted, send it again as a new event, o
 // the event.
 func (j *Job) newToken(ctx context.Context, ifClaimed string) (guard.Token, error) {
 	w := j.w
+	if w.urlScope() != nil { // nobody claims it
+		return w.newTokenOfURL(ctx)
+	}
 	own := j.eventToken
 	if w.iss == nil || own.Scope() != w.scope || own.Home() != "" {
 		return guard.Token{}, j.notFromCounter()
@@ -69,6 +72,15 @@ func (j *Job) newToken(ctx context.Context, ifClaimed string) (guard.Token, erro
 		return guard.Token{}, &guard.Refusal{Reason: guard.ErrStale, URL: "event " + j.event, Offered: offered, Claim: claim, Detail: ifClaimed}
 	}
 	return tok, nil
+}
+
+// newTokenOfURL takes a token of a scope that is a URL.
+func (w *Worker) newTokenOfURL(ctx context.Context) (tok guard.Token, err error) {
+	tokens, err := w.urlScope().Open(ctx)
+	if err == nil {
+		tok, err = tokens.Issue(ctx)
+	}
+	return tok, w.showURL(err)
 }
 
 func (j *Job) notFromCounter() error {

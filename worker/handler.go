@@ -44,7 +44,7 @@ func (h BatchHandler[E, R]) Invoke(ctx context.Context, payload []byte) ([]byte,
 
 // decodeEvent decodes a payload that is from the trigger of event's type.
 func decodeEvent(payload []byte, event any) error {
-	switch event.(type) {
+	switch event := event.(type) {
 	case *events.S3Event:
 		return trigger.S3.Decode(payload, event)
 	case *events.SQSEvent:
@@ -57,6 +57,9 @@ func decodeEvent(payload []byte, event any) error {
 		return trigger.Kafka.Decode(payload, event)
 	case *events.EventBridgeEvent:
 		return trigger.EventBridge.Decode(payload, event)
+	case *json.RawMessage: // its handler finds out the trigger
+		*event = payload
+		return nil
 	}
 	return fmt.Errorf("package worker has no handler for a %T: pass an ordinary function to lambda.Start", event)
 }

@@ -27,7 +27,7 @@ func (j *Job) outcomeOf(key string, o engine.PutOptions, res engine.Result, err 
 		}
 		j.explainStale(key, o, r)
 	}
-	return res.Outcome, explain(key, err)
+	return res.Outcome, j.explain(key, err)
 }
 
 // outcomeOfRefusal returns [Kept] or [Superseded] if r shows that the write is not needed, and "" if r remains
@@ -114,12 +114,12 @@ func (j *Job) createdBefore(key string, held guard.WriteID) bool {
 	return (j.isFresh() || j.previous != nil) && j.isOwnWriteID(key, held) && j.lastSequence(key) == 0
 }
 
-// explain adds a worker-specific hint to err if it refuses a key that the worker cannot write at all.
+// explain adds a worker-specific hint to err if it refuses a key that a named worker cannot write at all.
 // It returns err.
-func explain(key string, err error) error {
+func (j *Job) explain(key string, err error) error {
 	r, ok := errors.AsType[*guard.Refusal](err)
 	switch {
-	case !ok || r.Key != key:
+	case !ok || r.Key != key || j.w.urlScope() != nil:
 	case r.Reason == guard.ErrUnfenced:
 		r.Err = fixes(cureSetAdopt)
 		r.Cures = nil // adopting the key would fence out pending events

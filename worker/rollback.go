@@ -17,12 +17,14 @@ import (
 // event's token is forgotten, and the next delivery takes a new one.
 func (j *Job) checkRollback(ctx context.Context, key string, res engine.Result, refusal error) error {
 	r, ok := ownRefusal(res, refusal)
-	table := front.Lookup[engine.WorkerTable](j.w.iss)
-	if !ok || table == nil || !j.fromCounter() || !byNumberOfKey(r) {
+	if !ok || !j.fromCounter() || !byNumberOfKey(r) {
 		return nil
 	}
 	held := *r.Held
-	last, err := table.LastIssued(ctx, held)
+	last, err := j.w.lastIssued(ctx, held)
+	if errors.Is(err, errOwnIssuer) {
+		return nil
+	}
 	if err != nil {
 		return fmt.Errorf("check whether a newer event has written %s: %w", res.URL, err)
 	}
@@ -37,14 +39,32 @@ func (j *Job) checkRollback(ctx context.Context, key string, res engine.Result, 
 	default:
 		return nil
 	}
-	if j.recorded && j.eventToken.Number() <= last { // a higher token is from before the rollback, and keeps its order
-		err = errors.Join(err, table.ForgetEvent(ctx, j.eventToken, j.event))
+	if j.forget != nil && j.eventToken.Number() <= last { // a higher token is from before the rollback, and keeps its order
+		err = errors.Join(err, j.forget(ctx))
 	}
 	return err
 }
 
+// lastIssued is [engine.WorkerTable.LastIssued] for the worker's counter.
+func (w *Worker) lastIssued(ctx context.Context, held guard.Record) (int64, error) {
+	if scope := w.urlScope(); scope != nil {
+		tokens, err := scope.Open(ctx)
+		if err != nil {
+			return 0, err
+		}
+		return tokens.LastIssued(ctx, held)
+	}
+	if table := front.Lookup[engine.WorkerTable](w.iss); table != nil {
+		return table.LastIssued(ctx, held)
+	}
+	return 0, errOwnIssuer
+}
+
+// errOwnIssuer means that the program has its own issuer, whose counter can't be read.
+var errOwnIssuer = errors.New("the issuer has no table")
+
 // fromCounter reports whether the job's token is known to be from the worker's counter.
-func (j *Job) fromCounter() bool { return j.recorded || j.isFresh() }
+func (j *Job) fromCounter() bool { return j.forget != nil || j.isFresh() }
 
 // byNumberOfKey reports whether r is due to a number of the write's counter that is not below the write's own.
 func byNumberOfKey(r *guard.Refusal) bool {

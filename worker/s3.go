@@ -47,8 +47,8 @@ func (w *Worker) S3(handle func(context.Context, *Job, events.S3EventRecord) err
 	}
 }
 
-// S3ViaSQS is like [Worker.S3], for notifications that arrive in an SQS queue, directly or through SNS. It treats
-// the batch as [Worker.SQS] does. A message fails if one of its records fails, or if it is not a notification.
+// S3ViaSQS is like [Worker.S3], for notifications that arrive in an SQS queue, directly or through SNS. It also accepts
+// S3's EventBridge events, and passes them as notification records, with the key encoded. It treats the batch as [Worker.SQS] does. A message fails if one of its records fails, or if it is not a notification.
 // The token belongs to the notification, even if S3 sends it in two messages.
 func (w *Worker) S3ViaSQS(handle func(context.Context, *Job, events.S3EventRecord) error) BatchHandler[events.SQSEvent, events.SQSEventResponse] {
 	return w.SQSEach(func(ctx context.Context, m events.SQSMessage) error {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/aws/aws-lambda-go/events"
+
+	"github.com/s3fence/s3fence/internal/base/trigger"
 )
 
 // awsSource is the only source whose sequencers give a position. MinIO takes a sequencer before it locks the key,
@@ -51,25 +53,10 @@ func decodedKey(r events.S3EventRecord) string {
 
 // eventBridgePosition is s3Position for the events that S3 sends to EventBridge. It returns nil for all others.
 func eventBridgePosition(e events.EventBridgeEvent) *streamPosition {
-	var detail struct {
-		Bucket struct{ Name string }
-		Object struct {
-			Key, ETag, Sequencer string
-			Version              string `json:"version-id"`
-		}
-		Reason   string
-		Deletion string `json:"deletion-type"`
-	}
-	name := map[string]string{"Object Created": "ObjectCreated", "Object Deleted": "ObjectRemoved"}[e.DetailType]
-	if e.Source != "aws.s3" || name == "" || json.Unmarshal(e.Detail, &detail) != nil {
+	var r events.S3EventRecord
+	record := trigger.BusEvent{Source: e.Source, DetailType: e.DetailType, Time: e.Time, Detail: e.Detail}.S3Record()
+	if json.Unmarshal(record, &r) != nil {
 		return nil
 	}
-	if detail.Reason == "Lifecycle Expiration" && detail.Deletion == "Permanently Deleted" {
-		name = awsExpiry
-	}
-	o := detail.Object
-	r := events.S3EventRecord{EventSource: awsSource, EventName: name, EventTime: e.Time}
-	r.S3.Bucket.Name = detail.Bucket.Name
-	r.S3.Object = events.S3Object{Key: url.QueryEscape(o.Key), ETag: o.ETag, Sequencer: o.Sequencer, VersionID: o.Version}
 	return s3Position(r)
 }

@@ -61,20 +61,34 @@ var s3Routes = map[string]func(context.Context, *worker.Worker, s3Handler, event
 		return err
 	},
 	"EventBridge": func(ctx context.Context, w *worker.Worker, h s3Handler, r events.S3EventRecord) error {
-		detail := map[string]any{
-			"bucket": map[string]string{"name": r.S3.Bucket.Name},
-			"object": map[string]string{"key": "a b", "etag": r.S3.Object.ETag, "sequencer": r.S3.Object.Sequencer},
-		}
-		e := events.EventBridgeEvent{ID: worker.S3ID(r), Source: "aws.s3", DetailType: "Object Deleted", Time: r.EventTime}
-		switch r.EventName {
-		case uploaded:
-			e.DetailType = "Object Created"
-		case expired:
-			maps.Copy(detail, map[string]any{"reason": "Lifecycle Expiration", "deletion-type": "Permanently Deleted"})
-		}
-		e.Detail = []byte(jsonOf(detail))
-		return w.EventBridge(func(ctx context.Context, j *worker.Job, _ events.EventBridgeEvent) error { return h(ctx, j, r) })(ctx, e)
+		return w.EventBridge(func(ctx context.Context, j *worker.Job, _ events.EventBridgeEvent) error { return h(ctx, j, r) })(ctx, onBus(r))
 	},
+	"EventBridge and SQS": func(ctx context.Context, w *worker.Worker, h s3Handler, r events.S3EventRecord) error {
+		_, err := w.S3ViaSQS(func(ctx context.Context, j *worker.Job, got events.S3EventRecord) error {
+			if got.S3.Object.Key != r.S3.Object.Key || got.S3.Object.URLDecodedKey != "a b" {
+				return fmt.Errorf("the record has the key %q", got.S3.Object.Key)
+			}
+			return h(ctx, j, got)
+		})(ctx, messagesOf(jsonOf(onBus(r))))
+		return err
+	},
+}
+
+// onBus returns the EventBridge event for a notification.
+func onBus(r events.S3EventRecord) events.EventBridgeEvent {
+	detail := map[string]any{
+		"bucket": map[string]string{"name": r.S3.Bucket.Name},
+		"object": map[string]string{"key": "a b", "etag": r.S3.Object.ETag, "sequencer": r.S3.Object.Sequencer},
+	}
+	e := events.EventBridgeEvent{ID: worker.S3ID(r), Source: "aws.s3", DetailType: "Object Deleted", Time: r.EventTime}
+	switch r.EventName {
+	case uploaded:
+		e.DetailType = "Object Created"
+	case expired:
+		maps.Copy(detail, map[string]any{"reason": "Lifecycle Expiration", "deletion-type": "Permanently Deleted"})
+	}
+	e.Detail = []byte(jsonOf(detail))
+	return e
 }
 
 func notify(ctx context.Context, w *worker.Worker, h s3Handler, r events.S3EventRecord) error {

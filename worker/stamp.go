@@ -2,7 +2,7 @@ package worker
 
 // Stamp returns a short random string that gives the output a unique ETag. Include it in the content,
 // for example as a JSON field, in a comment, or in the file format's own metadata. Each job has a new
-// stamp, and it is safe to publish.
+// stamp, and it is safe to publish. Only a named scope needs stamps.
 //
 // Without SSE-KMS, [Job.Put] fails for several minutes if a small object is repeatedly written with
 // identical content, even only every five minutes, or is replaced a few hundred times in 7.5 minutes.

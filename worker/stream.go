@@ -52,11 +52,12 @@ type streamWrite struct {
 	nth int64
 }
 
-// storedWrite returns the write that produced an object. It is nil if the object has no position.
-func storedWrite(metadata map[string]string) *streamWrite {
+// storedWrite returns the write that produced an object. It is nil if the object has no position, or is from
+// another counter: an orphan is older than every write.
+func (j *Job) storedWrite(metadata map[string]string) *streamWrite {
 	r, err := engine.ParseRecord(metadata[engine.RecordKey])
 	p := parsePosition(metadata[rules.PositionKey], r.WriteID)
-	if err != nil || p == nil {
+	if err != nil || p == nil || !j.sameCounter(r) {
 		return nil
 	}
 	return &streamWrite{p, r.Sequence}
@@ -87,7 +88,7 @@ func (j *Job) writeInOrder(key string, o engine.PutOptions, do writeFunc) (engin
 	try := func(tok guard.Token, replaces func(held *streamWrite) bool) (res engine.Result, overtaken bool, err error) {
 		last.Store(nil)
 		o.Hook = j.positionHook(key, j.position, func(metadata map[string]string) bool {
-			held := storedWrite(metadata)
+			held := j.storedWrite(metadata)
 			last.Store(held)
 			return replaces(held)
 		})
@@ -158,7 +159,7 @@ func (j *Job) handleAgain(ctx context.Context, handle func(context.Context, *Job
 		return fmt.Errorf("%v; but %w", *j.overtaken.Load(), err)
 	}
 	retry := j.w.BeginWith(j.tok, j.event)
-	retry.recorded = j.recorded
+	retry.forget = j.forget
 	retry.inStream = j.inStream
 	retry.unordered = j.unordered
 	retry.repeatable = true

@@ -25,8 +25,8 @@ const (
 // delay, until ctx ends. Each attempt takes a new token before it reads, so the outcome is never
 // [Superseded] or [Kept], and the change of a delayed stream record is also applied.
 //
-// old is nil if the object is missing or is a tombstone. stamp is new for each attempt: include it in
-// the content instead of [Job.Stamp], unless the bucket uses SSE-KMS. The result is written even if it
+// old is nil if the object is missing or is a tombstone. stamp is new for each attempt. In a named scope,
+// include it in the content instead of [Job.Stamp], unless the bucket uses SSE-KMS. The result is written even if it
 // equals old. A nil result is refused with [guard.ErrInvalid], so return []byte{} to empty the object. If
 // change returns an error, Update stops and returns that error unchanged.
 //
@@ -63,8 +63,11 @@ type update struct {
 	// our counter.
 	etag string
 	held int64
-	// stored is the write of a stream's record that the last read found, or nil.
+	// record is the text of the fence record that the last read found. stored is its write, if that has a position.
+	record string
 	stored *streamWrite
+	// deleted is the metadata of the delete that the last write found. No read shows a real delete.
+	deleted map[string]string
 	// declined is set if change has returned an error, which is the handler's own decision.
 	declined bool
 
@@ -119,7 +122,7 @@ func (u *update) attempt(ctx context.Context) (raced bool, err error) {
 	if _, err := j.useKey(u.key, true, u.opts.DryRun); err != nil {
 		return false, err
 	}
-	old, err := u.read(ctx, tok)
+	old, err := u.read(ctx)
 	switch {
 	case err != nil:
 		return isRace(err) || errors.Is(err, guard.ErrNotFound), err // replaced or deleted in mid-read
@@ -134,6 +137,9 @@ func (u *update) attempt(ctx context.Context) (raced bool, err error) {
 	o.Stamp = new(guard.Stamp)
 	o.Hook = &engine.WriteHook{Forgets: j.forgets(u.key)}
 	j.keepPosition(u.key, u.stored, &o)
+	if j.w.urlScope() != nil {
+		o.Hook.Allows = u.findsWhatItRead
+	}
 	if old == nil {
 		o.CreateOnly = true
 	} else {
@@ -157,24 +163,39 @@ func (u *update) attempt(ctx context.Context) (raced bool, err error) {
 		return j.w.g.Put(ctx, tok, u.key, guard.Bytes(body), o)
 	})
 	u.requests += u.res.Requests
-	if r, ok := errors.AsType[*guard.Refusal](err); ok && isOutranked(r) && r.Held != nil {
+	if r, ok := errors.AsType[*guard.Refusal](err); ok && isOutranked(r) && r.Held != nil && j.sameCounter(*r.Held) {
 		u.held = r.Held.Number // no read shows the number of an older version
 	}
 	if err == nil && !o.DryRun {
 		j.noteWrite(u.key, tok, 0)
 	}
-	return isRace(err), explain(u.key, err)
+	return isRace(err), j.explain(u.key, err)
+}
+
+// findsWhatItRead reports whether the write would replace the fence record that was read, and so keeps that record's
+// position. Where ETags repeat and deletes leave no object, the write's condition does not show that.
+func (u *update) findsWhatItRead(metadata map[string]string) bool {
+	u.deleted = nil
+	if r, err := engine.ParseRecord(metadata[engine.RecordKey]); err == nil && r.State == guard.Deleted {
+		u.deleted = metadata
+	}
+	return metadata[engine.RecordKey] == u.record
 }
 
 // read returns the bytes of the object, or nil if there is none, and notes its ETag and its number.
-func (u *update) read(ctx context.Context, tok guard.Token) ([]byte, error) {
-	info, body, err := u.job.w.g.Get(ctx, u.key, &engine.GetOptions{Resume: true, ToReplace: true})
+func (u *update) read(ctx context.Context) ([]byte, error) {
+	info, body, err := u.job.w.g.Get(ctx, u.key, &engine.GetOptions{Resume: true, ToReplace: u.job.w.urlScope() == nil})
 	u.opts.Read = &info
 	u.requests += info.Requests
 	u.etag = info.ETag
-	u.stored = storedWrite(info.Metadata)
+	metadata := info.Metadata
+	if errors.Is(err, guard.ErrNotFound) && info.Record == nil {
+		metadata = u.deleted
+	}
+	u.record = metadata[engine.RecordKey]
+	u.stored = u.job.storedWrite(metadata)
 	u.held = 0
-	if r := info.Record; r != nil && r.Issuer == tok.Issuer() && r.Scope == tok.Scope() {
+	if r, err := engine.ParseRecord(u.record); err == nil && u.job.sameCounter(r) {
 		u.held = r.Number
 	}
 	if errors.Is(err, guard.ErrNotFound) {

@@ -10,9 +10,11 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/advice"
 	"github.com/s3fence/s3fence/internal/base/borrow"
+	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/trigger"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
+	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
 // Options configure a Worker. The zero value of each field means its default.
@@ -93,19 +95,34 @@ type Worker struct {
 	// reportsItems is [Options.ReportBatchItemFailures].
 	reportsItems bool
 	// The worker gives each of these warnings once.
-	warnedOfWait, warnedOfIfETag, warnedOfMix, warnedOfMinIO atomic.Bool
+	warnedOfWait, warnedOfIfETag, warnedOfMix, warnedOfMinIO, warnedOfOtherKeys atomic.Bool
 
-	paced //nolint:unused // front.Field reaches it
+	hidden //nolint:unused // front.Field reaches it
 }
 
-// paced lets the Python binding replace [inHalfTheTime], which assumes that a handler stops when its context ends.
-type paced = front.Private[front.Pace] //nolint:unused // front.Field reaches it
+// hidden lets s3fence.NewWorker set the scope, and the Python binding also replace [inHalfTheTime], which assumes
+// that a handler stops when its context ends.
+type hidden = front.Private[front.WorkerFields] //nolint:unused // front.Field reaches it
 
-// New returns a Worker that writes through g with tokens of scope from iss. iss
-// may be nil if each event has its own token ([Worker.BeginWith], [OrderBySource]). opts may be nil.
+// urlScope returns the worker's scope if that is a URL, and nil if it is a name.
+func (w *Worker) urlScope() front.WorkerScope { return front.Field(w).Scope }
+
+// showURL replaces the internal name of the worker's scope in the text of err.
+func (w *Worker) showURL(err error) error {
+	if err == nil || w.urlScope() == nil {
+		return err
+	}
+	if text := scopename.Show(err.Error(), w.urlScope().Prefix()); text != err.Error() {
+		return sdkerr.Worded(text, err)
+	}
+	return err
+}
+
+// New returns a Worker for a named scope, which writes through g with tokens from iss. New programs should use
+// [github.com/s3fence/s3fence.NewWorker] instead. iss may be nil if each event has its own token ([Worker.BeginWith], [OrderBySource]). opts may be nil.
 func New(g *guard.Guard, iss guard.EventIssuer, scope string, opts *Options) *Worker {
 	w := &Worker{g: (*engine.Guard)(g), iss: iss, scope: scope}
-	*front.Field(w) = inHalfTheTime
+	front.Field(w).Pace = inHalfTheTime
 	if opts != nil {
 		w.log = opts.Logger
 		w.order = opts.Order
@@ -129,30 +146,43 @@ var errNoID = fmt.Errorf("%w: the event has no id, so it is probably not from th
 //
 // The handlers of this package call Begin for you. Call it directly for other event sources.
 func (w *Worker) Begin(ctx context.Context, event string) (*Job, error) {
-	tok, err := w.eventToken(ctx, event)
+	tok, forget, err := w.eventToken(ctx, event)
 	switch {
 	case err != nil && event == "":
 		return nil, errNoID
 	case err != nil:
-		return nil, err
+		return nil, w.showURL(err)
 	}
 	j := w.BeginWith(tok, event)
-	j.recorded = true
+	j.forget = forget
 	j.watch = writeWatchOf(ctx)
 	j.unordered = j.watch == nil || !j.watch.fifo
 	return j, nil
 }
 
-func (w *Worker) eventToken(ctx context.Context, event string) (guard.Token, error) {
+// eventToken returns the token of an event, and the [delivery.forget] for it.
+func (w *Worker) eventToken(ctx context.Context, event string) (guard.Token, func(context.Context) error, error) {
+	if scope := w.urlScope(); scope != nil {
+		tokens, err := scope.Open(ctx)
+		if err != nil {
+			return guard.Token{}, nil, err
+		}
+		return tokens.IssueFor(ctx, event)
+	}
 	if w.iss == nil {
-		return guard.Token{}, fmt.Errorf("%w: event %s needs a token, and the worker has no issuer: "+
+		return guard.Token{}, nil, fmt.Errorf("%w: event %s needs a token, and the worker has no issuer: "+
 			"pass one to New, or use Worker.SQSEach if the handler begins its own jobs", guard.ErrInvalid, event)
 	}
-	return w.g.IssueFor(ctx, w.iss, w.scope, event)
+	tok, err := w.g.IssueFor(ctx, w.iss, w.scope, event)
+	forget := func(ctx context.Context) error {
+		return front.Lookup[engine.WorkerTable](w.iss).ForgetEvent(ctx, tok, event)
+	}
+	return tok, forget, err
 }
 
 // BeginWith is like [Worker.Begin], but for an event whose token is already known, for example from its
-// position in a log (package position). The token must be the same in every delivery.
+// position in a log (package position). The token must be the same in every delivery. If the worker's scope is a URL,
+// the job's writes return [guard.ErrInvalid].
 func (w *Worker) BeginWith(tok guard.Token, event string) *Job {
 	d := &delivery{w: w, eventToken: tok, keys: make(map[string]keyUse)}
 	return d.newJob(tok, event)
@@ -206,7 +236,7 @@ func (w *Worker) run(ctx context.Context, event string, begin func() (*Job, erro
 func (w *Worker) try(ctx context.Context, event string, work func() error) error {
 	err := ctx.Err()
 	if err == nil {
-		err = work()
+		err = w.showURL(work())
 	}
 	if err != nil {
 		w.log.ErrorContext(ctx, "event failed", "event", event, "error", err)

@@ -33,7 +33,7 @@ func (j *Job) attempt(ctx context.Context, key string, o *engine.PutOptions, do 
 	if err := j.checkWrite(key, *o); err != nil {
 		return res, err
 	}
-	if o.IfETag != "" && j.unordered && !j.isFresh() {
+	if o.IfETag != "" && !j.isFresh() && (j.unordered || j.w.urlScope() != nil) {
 		return res, fmt.Errorf("%w: the write of %q has IfETag, but its change would be lost if an event with a higher token wrote first: "+
 			"use job.Update to read, modify and write an object", guard.ErrInvalid, key)
 	}
@@ -67,12 +67,15 @@ func userMetadata(metadata map[string]string) map[string]string {
 	return metadata
 }
 
-// checkWrite refuses an exclusive scope, a URL, and the options that the worker sets itself.
+// checkWrite refuses a token that the worker can't use, a URL as the key, and the options that the worker sets itself.
 func (j *Job) checkWrite(key string, o engine.PutOptions) error {
 	switch {
 	case j.tok.Home() != "":
 		return fmt.Errorf("%w: scope %s is exclusive, so it has one owner at a time, but events are handled concurrently: use a shared scope for them",
 			guard.ErrInvalid, j.tok.Scope())
+	case j.w.urlScope() != nil && !j.fromCounter():
+		return fmt.Errorf("%w: a worker whose scope is a URL takes its tokens from that scope's counter, not from BeginWith or a Kafka offset: "+
+			"to order messages by a version, keep the version in the object, and use job.Update", guard.ErrInvalid)
 	case strings.HasPrefix(strings.ToLower(key), "s3://"):
 		return fmt.Errorf("%w: the key %q is a URL: %w", guard.ErrInvalid, key, fixes(cureKeyNotURL))
 	case o.Stamp != nil:

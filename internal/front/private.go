@@ -19,7 +19,14 @@ func Lookup[T any](s any) (value T) {
 	return value
 }
 
-// A Pace is the private field of a worker.Worker. It divides an invocation's time among the messages of a standard
+// WorkerFields is the private field of a worker.Worker.
+type WorkerFields struct {
+	Pace Pace
+	// Scope is nil for a named scope.
+	Scope WorkerScope
+}
+
+// A Pace divides an invocation's time among the messages of a standard
 // SQS queue: it calls handle for one message, or fails the message without starting it. ctx has the deadline of the
 // whole batch, and last reports whether no other message follows.
 type Pace func(ctx context.Context, last bool, handle func(context.Context) error) error

@@ -85,6 +85,8 @@ func (o *Owner) take(ctx context.Context) (err error) {
 	}
 	fence := s.seen.fence
 	switch {
+	case fence != nil && fence.Workers:
+		return engine.RefuseOwner(fence.Owns[0])
 	case !o.Token.IsZero(): // prepare has made up a token for a dry run's first use
 		return nil
 	case !o.opts.Resume.IsZero():

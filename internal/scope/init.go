@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -28,6 +29,8 @@ type Setup struct {
 	// Numbered creates a scope without a counter. The scope refuses all numbers up to Number, unless that is zero.
 	Numbered bool
 	Number   engine.Number
+	// Workers creates a scope for workers, whose Name is its URL.
+	Workers bool
 	// FromZero means that Number was explicitly zero, so the scope inherits no number from previous scopes.
 	FromZero bool
 	// WasShared rebuilds a lost numbered scope as a shared scope, even if the bucket suggests that it was exclusive.
@@ -73,6 +76,10 @@ type Made struct {
 	Lost string
 	// Quiet is when the next owner can begin, if it has to wait.
 	Quiet time.Time
+	// Workers is set for a scope for workers. Unfenced, unless empty, is then the URL of an object under its prefix that
+	// was written without s3fence.
+	Workers  bool
+	Unfenced string
 }
 
 // A maker is one call of Init.
@@ -110,9 +117,12 @@ func initOnce(ctx context.Context, at site.Site, s Setup) (raced bool, err error
 		made.Lost = m.lost
 		s.Made(made)
 		m.warnOfUnownedPrefix(ctx, made)
-		if m.ofURL && m.found.URL != "" && !m.Numbered {
+		if m.ofURL && m.found.URL != "" && !m.Numbered && !m.Workers {
 			WarnOfUnusedIssuer(ctx, m.at, m.found.URL)
 		}
+	}
+	if err := s.checkWorkers(); err != nil {
+		return false, err
 	}
 	if m.Owns, err = Folders(s.Owns); err != nil {
 		return false, err
@@ -131,6 +141,10 @@ func initOnce(ctx context.Context, at site.Site, s Setup) (raced bool, err error
 	switch {
 	case engine.IsLeft(before.Claim):
 		return false, engine.CheckLeft(before.Claim)
+	case m.Workers:
+		err = m.workers(ctx, before.Exclusive)
+	case m.isForWorkers(ctx, before.Exclusive):
+		return false, fmt.Errorf("%w; to check or finish that scope, repeat this with --workers", engine.RefuseOwner(m.url()))
 	case m.Numbered || before.Issuer.Numbered() || (m.ofURL && m.hasNumber()):
 		if err := m.at.CheckNoIssuer(); err != nil && m.Name != "" {
 			return false, err

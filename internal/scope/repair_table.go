@@ -198,7 +198,7 @@ func (r *Repair) repoint(ctx context.Context) error {
 	if !r.Repoint {
 		return nil
 	}
-	written, err := r.site.URLs.For(r.Scope).Point(ctx, r.table, r.options.Issuer, r.pointer)
+	written, err := r.site.URLs.For(r.Scope).Point(ctx, pointer.Pointer{Table: r.table, Issuer: r.options.Issuer}, r.pointer)
 	if err == nil && !written {
 		err = fmt.Errorf("the pointer of scope %s has changed during the repair: repeat it", r.Scope)
 	}

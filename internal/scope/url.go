@@ -352,6 +352,8 @@ func (s *Scope) usable(err error) error {
 		return s.broken
 	case engine.IsLeft(s.Fence.Claim()):
 		return s.withLeftCure(s.left())
+	case s.Fence.Workers:
+		return engine.RefuseOwner(s.URL)
 	case s.overlap != nil:
 		return s.overlaps()
 	}

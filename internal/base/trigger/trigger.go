@@ -56,7 +56,7 @@ func checkNoWindow(payload []byte) error {
 }
 
 // DecodeNotification decodes the S3 notification in the body of an SQS message into event. SNS may have put the
-// notification into an envelope. The error is a [*Mismatch].
+// notification into an envelope, and it may be an EventBridge event. The error is a [*Mismatch].
 func DecodeNotification(body string, event any) error {
 	payload, err := notificationIn(body)
 	if err == nil {
@@ -77,6 +77,7 @@ func notificationIn(body string) ([]byte, error) {
 	if len(parse(payload)) == 0 { // a message is never a warm-up call
 		return payload, errors.New("it is empty, or not a JSON object")
 	}
+	payload = asNotification(payload)
 	return payload, S3.check(payload)
 }
 

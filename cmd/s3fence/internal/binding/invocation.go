@@ -37,7 +37,7 @@ func (s *Session) invoke(ctx context.Context, w *worker.Worker, r request) (resp
 		return nil, err
 	}
 	in := &invocation{Session: s, w: w, event: r.body}
-	*front.Field(w) = in.budget.pace // a session runs one invocation at a time
+	front.Field(w).Pace = in.budget.pace // a session runs one invocation at a time
 	switch r.Op {
 	case "s3":
 		return nil, in.s3(ctx)

@@ -31,6 +31,7 @@ type initFlags struct {
 	owns     []string
 	yes      bool
 	numbered bool
+	workers  bool
 }
 
 // InitCommand returns the init command.
@@ -118,6 +119,7 @@ identical result was saved using another issuer, init keeps it.`,
 	c.Flags().StringArrayVar(&f.owns, "exclusive", nil, "make the scope exclusive, and let it own the prefix at `URL`; may be repeated")
 	c.Flags().BoolVar(&f.yes, "yes", false, "do not ask for confirmation before converting a shared scope, rebuilding a scope as shared, or starting below an earlier scope's number")
 	c.Flags().BoolVar(&f.numbered, "numbered", false, "create a scope without a counter, whose owners pass --number")
+	c.Flags().BoolVar(&f.workers, "workers", false, "create the scope at a URL for workers, such as Lambda functions, which write concurrently")
 	leaveProbe(c.Command, &f.how)
 	return c
 }
@@ -135,7 +137,7 @@ func runInit(ctx context.Context, op *Operator, urls []string, f initFlags) (err
 		}
 	}
 	s := scope.Setup{
-		Owns: f.owns, Stores: urls, Numbered: f.numbered, Number: op.scopes.Choice.Number, FromZero: op.scopes.Choice.FromZero,
+		Owns: f.owns, Stores: urls, Workers: f.workers, Numbered: f.numbered, Number: op.scopes.Choice.Number, FromZero: op.scopes.Choice.FromZero,
 		Holder: owner.LeaseHolder(""), MayHaveIssuer: op.mayHaveIssuer, TableIsDefault: !op.settings.Given.Issuer.FromFlag, WasShared: f.yes,
 	}
 	if s.Name = op.scopes.Choice.Scope; s.Name != "" || len(f.owns) > 0 || op.scopes.Choice.BringsNumber("") || s.FromZero {

@@ -25,6 +25,7 @@ type Init struct {
 	IssuerID     string   `json:"issuer,omitempty"`
 	CreatedScope bool     `json:"created_scope"`
 	Numbered     bool     `json:"numbered,omitempty"`
+	Workers      bool     `json:"workers,omitempty"`
 	Home         string   `json:"home,omitempty"`
 	Owns         []string `json:"owns,omitempty"`
 	Converted    bool     `json:"converted,omitempty"`
@@ -133,6 +134,7 @@ func (in *Init) AddScope(m scope.Made, above engine.Number) {
 	in.IssuerID = m.Issuer.String()
 	in.CreatedScope = m.Created
 	in.Numbered = m.Issuer.Numbered()
+	in.Workers = m.Workers
 	in.Home = m.Home
 	in.Owns = m.Owns
 	in.Converted = m.Converted
@@ -150,6 +152,10 @@ func (in *Init) AddScope(m scope.Made, above engine.Number) {
 		}
 	} else {
 		in.Add("scope %s: %s, issuer id %s", name(m.Name, m.Owns), state, m.Issuer)
+	}
+	if m.Workers {
+		in.addWorkers(m)
+		return
 	}
 	if m.Home == "" {
 		in.Add("it is shared: many writers may work concurrently, and a delete leaves a tombstone; for a job that owns a prefix, see --exclusive")
@@ -181,6 +187,21 @@ func (in *Init) AddScope(m scope.Made, above engine.Number) {
 	}
 	if !m.Quiet.IsZero() {
 		in.Add("%s", nextOwnerWaits(m.Quiet))
+	}
+}
+
+// addWorkers describes a scope for workers.
+func (in *Init) addWorkers(m scope.Made) {
+	in.Add("it is for workers, which write and delete concurrently under %s", console.Printable(m.Owns[0]))
+	if m.Unfenced != "" {
+		in.Add("they will also replace and delete the objects that are there already, such as %s", console.Printable(m.Unfenced))
+	}
+	if !m.Quiet.IsZero() {
+		in.Add("their events fail until %s, when earlier writes can no longer be in flight", m.Quiet.Format(time.RFC3339))
+	}
+	if strings.HasPrefix(in.Issuer, dynamo.Scheme) {
+		in.Add("to print the policy for their role, run: s3fence policy --role writer --scope %s --issuer %s",
+			console.Printable(s3text.ShellWord(m.Owns[0])), console.Printable(s3text.ShellWord(in.Issuer)))
 	}
 }
 

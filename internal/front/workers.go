@@ -1,0 +1,25 @@
+package front
+
+import (
+	"context"
+
+	"github.com/s3fence/s3fence/internal/engine"
+)
+
+// A WorkerScope is the scope of a worker.Worker that was given a URL. It takes the place of the issuer and the scope's name.
+type WorkerScope interface {
+	// Prefix returns the scope's URL, with its final slash.
+	Prefix() string
+	// Open returns the source of the scope's tokens. Only its first call normally sends requests.
+	Open(ctx context.Context) (WorkerTokens, error)
+}
+
+// WorkerTokens are the tokens of a scope for workers.
+type WorkerTokens interface {
+	// Issue takes a new token.
+	Issue(ctx context.Context) (engine.Token, error)
+	// IssueFor returns the token of an event. After a call of forget, the event's next delivery takes a new one.
+	IssueFor(ctx context.Context, event string) (tok engine.Token, forget func(context.Context) error, err error)
+	// LastIssued is as in [engine.WorkerTable].
+	LastIssued(ctx context.Context, held engine.Record) (int64, error)
+}

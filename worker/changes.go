@@ -1,0 +1,129 @@
+package worker
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/aws/aws-lambda-go/events"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/trigger"
+	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/store/s3text"
+)
+
+// S3Changes returns a Lambda handler that keeps outputs up to date with the objects under the URL inputs, such as
+// s3://bucket/in/. It calls handle with the bucket and the decoded key of each object that was created or removed.
+// handle reads that object, and then puts its outputs, or deletes them if the object is missing.
+//
+// Each call gets a new token before it reads, so events may arrive late, twice or in any order. That works if handle
+// keeps these rules:
+//
+//   - It reads the current object, without a version id or a cache.
+//   - Each output belongs to one input, so its name keeps the input's whole name. Otherwise handle reads all inputs of
+//     that output.
+//   - Every call puts or deletes every output that the input can have, or else fails.
+//   - It never changes its input. If anything deletes or expires inputs whose outputs must stay, it never deletes.
+//
+// Subscribe the function to created, removed and expired objects. It needs s3:GetObject and s3:ListBucket for the
+// inputs, since a missing one is otherwise a 403.
+//
+// The handler accepts a notification directly or from SNS, or an EventBridge event, and each of these through SQS. It
+// treats a queue's batch as [Worker.SQS] does. Any other payload fails, and so does an event of another bucket. It skips
+// test events, reads, folder markers, s3fence's own objects, and keys that are not under inputs.
+//
+// The worker's scope must be a URL that does not overlap inputs. Otherwise every invocation returns [guard.ErrInvalid].
+func (w *Worker) S3Changes(
+	inputs string, handle func(ctx context.Context, job *Job, bucket, key string) error,
+) BatchHandler[json.RawMessage, events.SQSEventResponse] {
+	c, invalid := w.newChanges(inputs, handle)
+	queued := w.SQSEach(func(ctx context.Context, m events.SQSMessage) error {
+		changes, err := trigger.ChangesIn(m.Body)
+		if err != nil {
+			return fmt.Errorf("%w: %w", guard.ErrInvalid, err)
+		}
+		return c.handleAll(ctx, changes)
+	})
+	return func(ctx context.Context, payload json.RawMessage) (none events.SQSEventResponse, err error) {
+		if invalid != nil {
+			return none, invalid
+		}
+		if trigger.IsQueued(payload) {
+			var batch events.SQSEvent
+			if err := trigger.SQS.Decode(payload, &batch); err != nil {
+				return none, fmt.Errorf("%w: %w", guard.ErrInvalid, err)
+			}
+			return queued(ctx, batch)
+		}
+		changes, err := trigger.Changes(payload)
+		if err != nil {
+			return none, fmt.Errorf("%w: %w", guard.ErrInvalid, err)
+		}
+		ctx, cancel := withReserve(ctx)
+		defer cancel()
+		return none, c.handleAll(ctx, changes)
+	}
+}
+
+// A changeHandler handles the changes of the objects under one prefix.
+type changeHandler struct {
+	w              *Worker
+	bucket, prefix string
+	handle         func(context.Context, *Job, string, string) error
+}
+
+func (w *Worker) newChanges(inputs string, handle func(context.Context, *Job, string, string) error) (c changeHandler, err error) {
+	if w.urlScope() == nil {
+		return c, fmt.Errorf("%w: a handler of changes needs a worker whose scope is the URL of its outputs, not a name", guard.ErrInvalid)
+	}
+	bucket, prefix, err := s3text.ParseURL(inputs)
+	if err != nil {
+		return c, fmt.Errorf("%w: the inputs: %w", guard.ErrInvalid, err)
+	}
+	c = changeHandler{w: w, bucket: bucket, prefix: s3text.Folder(prefix), handle: handle}
+	if strings.Contains(prefix, "*") { // no key would match, so every event would be skipped
+		return c, fmt.Errorf("%w: the inputs %q are a prefix, which has no wildcards: choose among the keys in the handler", guard.ErrInvalid, inputs)
+	}
+	if outputs := w.urlScope().Prefix(); strings.HasPrefix(outputs, c.url()) || strings.HasPrefix(c.url(), outputs) {
+		return c, fmt.Errorf("%w: the inputs %s overlap the outputs %s, so the function would trigger itself: give each its own prefix",
+			guard.ErrInvalid, c.url(), outputs)
+	}
+	return c, nil
+}
+
+func (c changeHandler) url() string { return "s3://" + c.bucket + "/" + c.prefix }
+
+// handleAll tries every change.
+func (c changeHandler) handleAll(ctx context.Context, changes []trigger.Change) error {
+	var errs []error
+	for _, change := range changes {
+		errs = append(errs, c.handleOne(ctx, change))
+	}
+	return errors.Join(errs...)
+}
+
+func (c changeHandler) handleOne(ctx context.Context, change trigger.Change) error {
+	w := c.w
+	url := "s3://" + change.Bucket + "/" + change.Key
+	switch {
+	case change.Bucket != c.bucket:
+		return fmt.Errorf("%w: the event is about %s, but the handler's inputs are %s: correct that URL, or the trigger", guard.ErrInvalid, url, c.url())
+	case strings.HasSuffix(change.Key, "/"), engine.IsOwn(change.Key):
+		return nil
+	case !strings.HasPrefix(change.Key, c.prefix):
+		if w.warnedOfOtherKeys.CompareAndSwap(false, true) {
+			w.log.WarnContext(ctx, "events about keys outside the inputs are skipped: give the trigger a prefix filter", "url", url, "inputs", c.url())
+		}
+		return nil
+	}
+	begin := func() (*Job, error) {
+		tok, err := w.newTokenOfURL(ctx)
+		d := &delivery{w: w, keys: make(map[string]keyUse)}
+		return d.newJob(tok, rand.Text()), err
+	}
+	return w.run(ctx, url, begin, func(ctx context.Context, j *Job) error { return c.handle(ctx, j, change.Bucket, change.Key) })
+}

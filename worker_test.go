@@ -1,0 +1,293 @@
+package s3fence_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/aws/aws-lambda-go/events"
+
+	"github.com/s3fence/s3fence"
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
+	"github.com/s3fence/s3fence/localstack"
+	"github.com/s3fence/s3fence/worker"
+)
+
+const (
+	inputs  = "s3://bucket/in/"
+	outputs = "s3://bucket/out/"
+	missing = "(missing)"
+)
+
+// A workplace is an embedded store whose ETags repeat, as those of a default bucket do.
+type workplace struct {
+	*testing.T
+	local *localstack.Local
+	log   *strings.Builder
+}
+
+func newWorkplace(t *testing.T) workplace {
+	t.Parallel()
+	l, err := localstack.Open(t.TempDir(), &localstack.Options{MD5ETags: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = l.Close() })
+	return workplace{t, l, new(strings.Builder)}
+}
+
+func (p workplace) check(err error) {
+	p.Helper()
+	if err != nil {
+		p.Fatal(err)
+	}
+}
+
+func (p workplace) fails(err, want error, text string) {
+	p.Helper()
+	if !errors.Is(err, want) || !strings.Contains(err.Error(), text) || strings.Contains(err.Error(), "s3fence/url/") {
+		p.Errorf("got %v; want %v, with %q", err, want, text)
+	}
+}
+
+// process returns a worker that knows nothing yet.
+func (p workplace) process() *s3fence.Worker {
+	w, err := s3fence.NewWorker(nil, outputs, &s3fence.WorkerOptions{Embedded: p.local, Logger: slog.New(slog.NewTextHandler(p.log, nil))})
+	p.check(err)
+	return w
+}
+
+func (p workplace) begin(event string) *s3fence.Job {
+	p.Helper()
+	job, err := p.process().Begin(p.Context(), event)
+	p.check(err)
+	return job
+}
+
+// write deletes the key if text is missing.
+func (p workplace) write(job *s3fence.Job, key, text string, want guard.Outcome) {
+	p.Helper()
+	res, err := writeText(p.Context(), job, key, text)
+	if err != nil || res.Outcome != want {
+		p.Errorf("event %s writes %q: %q, %v; want %q", job.Event(), text, res.Outcome, err, want)
+	}
+}
+
+func writeText(ctx context.Context, job *s3fence.Job, key, text string) (guard.Result, error) {
+	if text == missing {
+		return job.Delete(ctx, key, nil)
+	}
+	return job.Put(ctx, key, s3fence.Bytes([]byte(text)), &s3fence.PutOptions{Headers: s3fence.Headers{ContentType: "text/plain"}})
+}
+
+// holds reads as a client without s3fence does.
+func (p workplace) holds(key, want string) {
+	p.Helper()
+	got := []byte(missing)
+	_, body, err := front.Unseal(p.local.Store("bucket")).Get(p.Context(), key, engine.ReadOptions{})
+	if !errors.Is(err, guard.ErrNotFound) {
+		p.check(err)
+		defer body.Close()
+		got, err = io.ReadAll(body)
+		p.check(err)
+	}
+	if string(got) != want {
+		p.Errorf("%s holds %q, want %q", key, got, want)
+	}
+}
+
+func TestWorkerRepeatsContentAndDeletes(t *testing.T) {
+	p := newWorkplace(t)
+	paused := p.begin("paused")
+	for n, step := range []struct {
+		text string
+		want guard.Outcome
+	}{
+		{missing, guard.Removed}, {"A", guard.Created}, {"A", guard.Replaced}, {"A", guard.Replaced}, {"B", guard.Replaced},
+		{"A", guard.Replaced}, {missing, guard.Removed}, {"A", guard.Created}, {missing, guard.Removed},
+	} {
+		p.write(p.begin(fmt.Sprint(n)), "out/k", step.text, step.want)
+		p.write(p.begin(fmt.Sprint(n)), "out/k", step.text, guard.AlreadyApplied)
+		p.write(p.begin("paused"), "out/k", "old", worker.Superseded)
+		p.holds("out/k", step.text)
+	}
+	p.write(paused, "out/k", "old", worker.Superseded)
+	p.holds("out/k", missing)
+}
+
+func TestWorkerReplacesPlainObjects(t *testing.T) {
+	p := newWorkplace(t)
+	for key, step := range map[string]struct {
+		text string
+		want guard.Outcome
+	}{"out/same": {"plain", guard.Replaced}, "out/other": {"new", guard.Replaced}, "out/deleted": {missing, guard.Removed}} {
+		_, err := front.Unseal(p.local.Store("bucket")).Put(t.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("plain"))})
+		p.check(err)
+		p.write(p.begin(key), key, step.text, step.want)
+		p.holds(key, step.text)
+	}
+}
+
+func TestConcurrentFirstUsesAndUpdates(t *testing.T) {
+	p := newWorkplace(t)
+	var running sync.WaitGroup
+	for n := range 6 {
+		w, err := s3fence.NewWorker(nil, outputs, &s3fence.WorkerOptions{Embedded: p.local})
+		p.check(err)
+		running.Go(func() {
+			job, err := w.Begin(t.Context(), fmt.Sprint(n))
+			if err == nil {
+				_, err = job.Update(t.Context(), "out/k", func(old []byte, _ string) ([]byte, error) { return append(old, 'x'), nil }, nil)
+			}
+			if err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	running.Wait()
+	p.holds("out/k", "xxxxxx")
+}
+
+// The update recreates a key that record 3 has deleted, so record 2 must stay superseded.
+func TestUpdateKeepsThePositionOfADelete(t *testing.T) {
+	p := newWorkplace(t)
+	deliver := func(n int, handle func(*s3fence.Job)) {
+		record := events.KinesisEventRecord{EventID: fmt.Sprint("shardId-0:", n), Kinesis: events.KinesisRecord{PartitionKey: "k", SequenceNumber: fmt.Sprint(n)}}
+		_, err := p.process().Kinesis(func(_ context.Context, job *s3fence.Job, _ events.KinesisEventRecord) error {
+			handle(job)
+			return nil
+		})(t.Context(), events.KinesisEvent{Records: []events.KinesisEventRecord{record}})
+		p.check(err)
+	}
+	deliver(3, func(job *s3fence.Job) { p.write(job, "out/k", missing, guard.Removed) })
+	deliver(1, func(job *s3fence.Job) {
+		_, err := job.Update(t.Context(), "out/k", func([]byte, string) ([]byte, error) { return []byte("updated"), nil }, nil)
+		p.check(err)
+	})
+	deliver(2, func(job *s3fence.Job) { p.write(job, "out/k", "late", worker.Superseded) })
+	p.holds("out/k", "updated")
+}
+
+func TestWorkerRefusals(t *testing.T) {
+	p := newWorkplace(t)
+	ctx := t.Context()
+	job := p.begin("event")
+	for _, key := range []string{"k", "out", "outer/k"} {
+		_, err := writeText(ctx, job, key, "text")
+		p.fails(err, guard.ErrScopeMismatch, "only the keys under "+outputs)
+	}
+	_, err := job.Put(ctx, "out/k", s3fence.Bytes(nil), &s3fence.PutOptions{IfETag: "etag"})
+	p.fails(err, guard.ErrInvalid, "job.Update")
+	_, err = job.Publish(ctx, "out/set", nil, nil)
+	p.fails(err, guard.ErrInvalid, "can't publish")
+	_, err = writeText(ctx, p.process().BeginWith(job.Token(), "event"), "out/k", "text")
+	p.fails(err, guard.ErrInvalid, "BeginWith")
+	_, err = guard.New(p.local.Store("bucket"), nil).Put(ctx, job.Token(), "out/k", s3fence.Bytes(nil), nil)
+	if !errors.Is(err, guard.ErrMalformedToken) {
+		t.Errorf("a Guard without the key items: %v", err)
+	}
+	for _, url := range []string{outputs, outputs + "part/", "s3://bucket/"} {
+		_, err = s3fence.Own(ctx, nil, url, &s3fence.Options{Embedded: p.local})
+		p.fails(err, guard.ErrScopeMismatch, outputs)
+	}
+	p.holds("out/k", missing)
+
+	p.check(own(t, s3fence.Options{Embedded: p.local}).Close())
+	w, err := s3fence.NewWorker(nil, reports, &s3fence.WorkerOptions{Embedded: p.local})
+	p.check(err)
+	_, err = w.Begin(ctx, "event")
+	p.fails(err, guard.ErrScopeMismatch, "a job's scope")
+	for _, url := range []string{"convert", "s3://bucket//out/", "s3://bucket/out/*"} {
+		_, err = s3fence.NewWorker(nil, url, &s3fence.WorkerOptions{Embedded: p.local})
+		p.fails(err, guard.ErrInvalid, "")
+	}
+}
+
+func asJSON(v any) string {
+	text, _ := json.Marshal(v)
+	return string(text)
+}
+
+func notification(source, name, bucket, key string) string {
+	return fmt.Sprintf(`{"Records": [{"eventSource": %q, "eventName": %q, "s3": {"bucket": {"name": %q}, "object": {"key": %q}}}]}`, source, name, bucket, key)
+}
+
+func viaQueue(body string) string {
+	return asJSON(events.SQSEvent{Records: []events.SQSMessage{{MessageId: "1", Body: body}}})
+}
+
+// changedKeys returns the keys for which a payload calls the handler.
+func (p workplace) changedKeys(payload string) (keys []string, err error) {
+	_, err = p.process().S3Changes(inputs, func(ctx context.Context, job *s3fence.Job, bucket, key string) error {
+		keys = append(keys, bucket+"/"+key)
+		_, err := writeText(ctx, job, "out/k", key)
+		return err
+	}).Invoke(p.Context(), []byte(payload))
+	return keys, err
+}
+
+func TestChangesOnEveryRoute(t *testing.T) {
+	p := newWorkplace(t)
+	const key = "in/a+b c%20%.txt"
+	for source, event := range map[string]string{
+		"AWS":   notification("aws:s3", "ObjectCreated:Put", "bucket", "in/a%2Bb+c%2520%25.txt"),
+		"MinIO": notification("minio:s3", "s3:ObjectRemoved:Delete", "bucket", "in%2Fa%2Bb+c%2520%25.txt"),
+		"Ceph":  notification("ceph:s3", "ObjectCreated:Put", "bucket", key),
+		"EventBridge": `{"id": "1", "source": "aws.s3", "detail-type": "Object Deleted", "time": "2030-01-01T00:00:00Z",
+			"detail": {"bucket": {"name": "bucket"}, "object": {"key": "` + key + `"}}}`,
+	} {
+		for route, payload := range map[string]string{
+			"directly":    event,
+			"SQS":         viaQueue(event),
+			"SNS":         `{"Records": [{"EventSource": "aws:sns", "Sns": {"Message": ` + asJSON(event) + `}}]}`,
+			"SNS and SQS": viaQueue(`{"Type": "Notification", "Message": ` + asJSON(event) + `}`),
+		} {
+			if keys, err := p.changedKeys(payload); err != nil || len(keys) != 1 || keys[0] != "bucket/"+key {
+				t.Errorf("%s, %s: %q, %v", source, route, keys, err)
+			}
+		}
+	}
+	p.holds("out/k", key)
+}
+
+func TestChangesThatAreSkippedOrRefused(t *testing.T) {
+	p := newWorkplace(t)
+	const test = `{"Service": "Amazon S3", "Event": "s3:TestEvent"}`
+	for _, payload := range []string{
+		"", "{}", "null", test, viaQueue(test),
+		notification("minio:s3", "s3:ObjectAccessed:Get", "bucket", "in/a"),
+		notification("aws:s3", "ObjectCreated:Put", "bucket", "in/a/"),
+		notification("aws:s3", "ObjectCreated:Put", "bucket", "in/.s3fence/a"),
+		notification("aws:s3", "ObjectCreated:Put", "bucket", "inner/a"),
+	} {
+		if keys, err := p.changedKeys(payload); err != nil || keys != nil {
+			t.Errorf("%s: %q, %v", payload, keys, err)
+		}
+	}
+	if warnings := strings.Count(p.log.String(), "level=WARN"); warnings != 1 {
+		t.Errorf("%d warnings:\n%s", warnings, p.log)
+	}
+	for payload, text := range map[string]string{
+		notification("aws:s3", "ObjectCreated:Put", "other", "in/a"):                                                          "s3://other/in/a",
+		notification("aws:s3", "ObjectCreated:Put", "bucket", "in/1%"):                                                        "invalid URL escape",
+		notification("aws:s3", "ObjectCreated:Put", "bucket", ""):                                                             "names no key",
+		`{"id": "1", "source": "aws.events", "detail-type": "Scheduled Event", "time": "2030-01-01T00:00:00Z", "detail": {}}`: "neither",
+		`{"Records": [{"eventSource": "aws:kinesis", "kinesis": {}}]}`:                                                        "neither",
+		`[]`: "neither", `"text"`: "neither", viaQueue("text"): "neither", viaQueue("{}"): "neither",
+	} {
+		_, err := p.changedKeys(payload)
+		p.fails(err, guard.ErrInvalid, text)
+	}
+	for url, text := range map[string]string{"s3://bucket": "overlap", "s3://bucket/out": "overlap", outputs + "in/": "overlap", inputs + "*.png": "wildcards", "in/": "inputs"} {
+		_, err := p.process().S3Changes(url, nil).Invoke(t.Context(), []byte("{}"))
+		p.fails(err, guard.ErrInvalid, text)
+	}
+}
