@@ -48,6 +48,9 @@ func (m *maker) workers(ctx context.Context, fence *engine.ExclusiveScope) error
 	if err := m.checkNewPrefixes(ctx); err != nil {
 		return err
 	}
+	if err := m.checkNotPublic(ctx); err != nil {
+		return err
+	}
 	p, err := m.at.ReadPointer(ctx)
 	if err != nil {
 		return err

@@ -28,7 +28,7 @@ func (s Site) CheckNotPublic(ctx context.Context, url, scope string) error {
 	}
 	return &engine.Refusal{
 		Reason: engine.ErrStoreUnsafe, URL: "s3://" + bucket + "/" + engine.RootKey(root, ""),
-		Detail: "the bucket's policy lets everybody read this prefix, where the scope would record user and host names; " +
+		Detail: "the bucket's policy lets everybody read this prefix, where the scope would record names of users, hosts or tables; " +
 			"hide the prefix first, as in docs/reference/policy.md#hiding-s3fence-from-the-public",
 	}
 }
