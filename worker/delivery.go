@@ -73,7 +73,7 @@ func (d *delivery) useKey(key string, fresh, dryRun bool) (keyUse, error) {
 	switch {
 	case used && use.fresh != fresh:
 		return use, fmt.Errorf("%w: the handler writes %q both with the event's own token and with a new one, which would supersede it: "+
-			"write this key only with job.Update and job.Fresh, or with neither", guard.ErrInvalid, key)
+			"write this key either only in updates and with fresh jobs, or never in those ways", guard.ErrInvalid, key)
 	case !used && !dryRun:
 		d.keys[key] = keyUse{fresh: fresh}
 	}

@@ -80,20 +80,20 @@ func TestOneKindOfTokenForAKey(t *testing.T) {
 	second := &guard.PutOptions{Sequence: 2}
 	job := begin(t, w, "A")
 	put(t, job, "own", "1", nil, engine.Created)
-	failsWith(t, putError(t, fresh(t, job), "own", second), engine.ErrInvalid, "or with neither")
+	failsWith(t, putError(t, fresh(t, job), "own", second), engine.ErrInvalid, "never in those ways")
 	_, err := job.Update(t.Context(), "own", appending("2"), nil)
-	failsWith(t, err, engine.ErrInvalid, "or with neither")
+	failsWith(t, err, engine.ErrInvalid, "never in those ways")
 
 	put(t, job, "fresh", "1", &guard.PutOptions{DryRun: true}, engine.Created)
 	put(t, fresh(t, fresh(t, job)), "fresh", "1", nil, engine.Created)
-	failsWith(t, putError(t, job, "fresh", second), engine.ErrInvalid, "or with neither")
+	failsWith(t, putError(t, job, "fresh", second), engine.ErrInvalid, "never in those ways")
 
 	early := fresh(t, job)
 	update(t, early, "updated", "1", nil)
-	failsWith(t, putError(t, job, "updated", second), engine.ErrInvalid, "or with neither")
-	failsWith(t, putError(t, early, "updated", second), engine.ErrInvalid, "job.Fresh again")
+	failsWith(t, putError(t, job, "updated", second), engine.ErrInvalid, "never in those ways")
+	failsWith(t, putError(t, early, "updated", second), engine.ErrInvalid, "fresh job again")
 	put(t, fresh(t, job), "fresh", "2", nil, engine.Replaced)
-	failsWith(t, putError(t, early, "fresh", nil), engine.ErrInvalid, "job.Fresh again")
+	failsWith(t, putError(t, early, "fresh", nil), engine.ErrInvalid, "fresh job again")
 	put(t, fresh(t, job), "updated", "2", nil, engine.Replaced)
 }
 

@@ -45,7 +45,7 @@ func (j *Job) attempt(ctx context.Context, key string, o *engine.PutOptions, do 
 		return res, err
 	}
 	if j.tok.Number() < use.number {
-		return res, fmt.Errorf("%w: the handler has already written %q with a newer token, so this write would be lost: call job.Fresh again", guard.ErrInvalid, key)
+		return res, fmt.Errorf("%w: the handler has already written %q with a newer token, so this write would be lost: get a fresh job again, and write with that", guard.ErrInvalid, key)
 	}
 	o.Metadata = userMetadata(o.Metadata)
 	o.WriteID = writeID(j.event, key)
