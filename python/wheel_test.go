@@ -32,7 +32,7 @@ var (
 
 // usualRole may get, put and delete objects, and list buckets. The tests also make their buckets with it.
 const usualRole = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Resource":["arn:aws:s3:::*"],
-	"Action":["s3:GetObject","s3:PutObject","s3:DeleteObject","s3:ListBucket","s3:CreateBucket"]}]}`
+	"Action":["s3:GetObject","s3:PutObject","s3:DeleteObject","s3:ListBucket","s3:CreateBucket","s3:PutBucketVersioning"]}]}`
 
 func TestMain(m *testing.M) { os.Exit(serverstest.Main(m)) }
 

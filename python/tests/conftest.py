@@ -82,6 +82,16 @@ def listing_worker() -> s3fence.Worker:
 
 
 @pytest.fixture
+def url_worker() -> s3fence.Worker:
+    return s3fence.Worker("s3://bucket/out/")
+
+
+@pytest.fixture(params=["worker", "url_worker"])
+def any_worker(request: pytest.FixtureRequest) -> s3fence.Worker:
+    return request.getfixturevalue(request.param)
+
+
+@pytest.fixture
 def site() -> Site:
     """An exclusive scope on the embedded store."""
     return Site(exclusive=True)

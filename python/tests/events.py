@@ -1,6 +1,7 @@
 """Events for the tests of Worker."""
 
 import json
+from urllib.parse import quote_plus
 
 from conftest import command
 
@@ -29,6 +30,35 @@ def queued(*notifications, queue="standard"):
 
 def through_sns(notification):
     return {"Type": "Notification", "MessageId": "1", "TopicArn": "topic", "Message": json.dumps(notification)}
+
+
+def on_bus(key, *, bucket="bucket", sequencer=1, **fields):
+    """Return S3's EventBridge event for an upload. Its key is not encoded."""
+    changed = {"key": key, "etag": "etag", "sequencer": f"{sequencer:016X}", **fields}
+    detail = {"bucket": {"name": bucket}, "object": changed, "reason": "PutObject"}
+    return {**scheduled(f"{key} {sequencer}"), "source": "aws.s3", "detail-type": "Object Created", "detail": detail}
+
+
+def notification(key, *, bucket="bucket", name="ObjectCreated:Put", source="aws:s3"):
+    """Return a notification whose key is encoded as its source does."""
+    encoded = key if source == "ceph:s3" else quote_plus(key, safe="/" if source == "aws:s3" else "")
+    s3 = {"bucket": {"name": bucket}, "object": {"key": encoded}}
+    return {"Records": [{"eventSource": source, "eventName": name, "s3": s3}]}
+
+
+def from_sns(event):
+    return {"Records": [{"EventSource": "aws:sns", "Sns": through_sns(event)}]}
+
+
+def by_every_route(key, bucket="bucket"):
+    """Return the events about a key that s3_changes accepts, by the names of their routes."""
+    routes = {source: notification(key, bucket=bucket, source=source) for source in ("aws:s3", "minio:s3", "ceph:s3")}
+    routes["EventBridge"] = on_bus(key, bucket=bucket)
+    for name, event in list(routes.items()):
+        routes[f"{name}, SNS"] = from_sns(event)
+        routes[f"{name}, SQS"] = queued(event)
+        routes[f"{name}, SNS, SQS"] = queued(through_sns(event))
+    return routes
 
 
 def scheduled(event_id="1"):

@@ -4,9 +4,10 @@ import json
 from decimal import Decimal
 from types import MappingProxyType, SimpleNamespace
 from unittest import mock
+from urllib.parse import unquote_plus
 
 import pytest
-from events import EVENTS, batch, failed, queued, read, scheduled, through_sns, uploads
+from events import EVENTS, batch, failed, on_bus, queued, read, scheduled, through_sns, uploads
 
 import s3fence
 
@@ -49,6 +50,22 @@ def test_notifications_out_of_order(worker, caplog, source):
     deliver(4, overtaken)
     assert (read("k"), overtaken.call_count) == ("4", 2)
     assert not [record for record in caplog.records if record.levelname == "ERROR"]
+
+
+def test_eventbridge_events_through_a_queue_keep_their_order(any_worker):
+    key = "in/a+b c%20%.txt"
+    seen = []
+
+    @any_worker.s3_via_sqs
+    def handler(job, record):
+        changed = record["s3"]["object"]
+        seen.append((record["eventName"], unquote_plus(changed["key"]), job.put("out/size", b"%d" % changed["size"])))
+
+    older, newer = (on_bus(key, sequencer=n, size=n) for n in (1, 2))
+    for event in (newer, older, through_sns(newer)):
+        assert not failed(handler(queued(event), None))
+    assert seen == [("ObjectCreated:Put", key, outcome) for outcome in ("created", "superseded", "already-applied")]
+    assert read("out/size") == "2"
 
 
 def test_other_messages_fail_alone(listing_worker, caplog):

@@ -184,11 +184,11 @@ def test_job_ends_with_its_handler(worker, caplog):
 
     @worker.s3
     def handler(job, _):
-        jobs.append((job, job._child))
+        jobs.append((job, job._delivery.child))
         for ended, child in jobs[:-1]:
             with pytest.raises(s3fence.Error, match="the job ended"):
                 ended.put("k", b"")
-            ended._child = child  # like a thread that entered put just before the handler returned
+            ended._delivery.child = child  # like a thread that entered put just before the handler returned
             with pytest.raises(s3fence.Error, match="the job ended"):
                 ended.put("k", b"")
 

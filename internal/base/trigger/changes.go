@@ -4,14 +4,24 @@ package trigger
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/url"
 	"strings"
+	"unicode/utf8"
 )
 
 // A Change names an object that may have changed. Its key is not encoded.
 type Change struct{ Bucket, Key string }
+
+// Notification returns a payload whose only change is c.
+func (c Change) Notification() []byte {
+	type fields = map[string]any
+	s3 := fields{"bucket": fields{"name": c.Bucket}, "object": fields{"key": url.QueryEscape(c.Key)}}
+	payload, _ := json.Marshal(fields{"Records": []fields{{"s3": s3}}}) // it has only strings
+	return payload
+}
 
 // IsQueued reports whether payload is a batch of SQS messages.
 func IsQueued(payload []byte) bool {
@@ -72,6 +82,8 @@ func ChangesIn(body string) (changes []Change, err error) {
 		switch {
 		case key == "":
 			return nil, notAChange(errors.New("a record names no key"))
+		case !utf8.ValidString(key): // no object has such a key, and JSON would turn it into another
+			return nil, &Mismatch{"a record's key is not UTF-8 once it is decoded", encodeKey}
 		case !strings.Contains(r.EventName, "ObjectAccessed"):
 			changes = append(changes, Change{r.S3.Bucket.Name, key})
 		}

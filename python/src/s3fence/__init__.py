@@ -5,7 +5,8 @@ with s3fence.guard("s3://bucket/reports/") as owner:
 """
 
 from s3fence._errors import Error, LeaseHeld, Stale
+from s3fence._job import Job
 from s3fence._owner import Owner, guard
-from s3fence._worker import Job, Worker
+from s3fence._worker import Worker
 
 __all__ = ["Error", "Job", "LeaseHeld", "Owner", "Stale", "Worker", "guard"]

@@ -18,7 +18,7 @@ import weakref
 from typing import IO, Any, NamedTuple, cast
 
 from s3fence._binary import check_version, find_binary
-from s3fence._errors import Error
+from s3fence._errors import Error, error_for
 from s3fence._serve import _inputs, _inputs_lock, _read, child_environment, log
 
 Reply = dict[str, Any]
@@ -72,9 +72,16 @@ class Child:
         return reply
 
     def kill(self) -> None:
-        """Kill the process. That is safe at any time, since a shared scope has nothing to release."""
+        """Kill the process. That is safe at any time, since a worker has nothing to release."""
         if self._parent == os.getpid():
             self._process.kill()
+
+
+def checked(reply: Reply) -> Reply:
+    """Raise the error in a reply, if it has one."""
+    if "error" in reply:
+        raise error_for(reply["reason"], reply["error"])
+    return reply
 
 
 def _settings(env: dict[str, str]) -> dict[str, str]:
@@ -193,6 +200,10 @@ def _exchange(request: _Request, stdin: IO[bytes], stdout: IO[bytes]) -> bool:
     except OSError:
         return False
     while reply := _read(stdout):
+        if "size" in reply:
+            reply["body"] = stdout.read(reply["size"])
+            if len(reply["body"]) < reply["size"]:
+                return False
         request.replies.put(reply)
         if "log" not in reply:
             return True

@@ -2,6 +2,7 @@
 
 import math
 import numbers
+import time
 from typing import Any
 
 
@@ -14,3 +15,8 @@ def seconds_left(context: Any) -> float | None:  # noqa: ANN401
         return None
     is_number = isinstance(millis, numbers.Number) and not isinstance(millis, bool)  # float(MagicMock()) is 1.0
     return seconds if is_number and not math.isnan(seconds) else None
+
+
+def millis_until(deadline: float) -> int:
+    """Return the time until a moment of the monotonic clock."""
+    return max(int((deadline - time.monotonic()) * 1000), 0)

@@ -18,7 +18,10 @@ class Stale(Error):
 
 
 class LeaseHeld(Error):
-    """Another owner holds the scope's lease, so the body of the `with` block did not run."""
+    """Another owner holds the scope's lease, so the body of the `with` block did not run.
+
+    In a Worker, it means that the key refuses writes for now. Let the event be retried.
+    """
 
     __module__ = "s3fence"
 

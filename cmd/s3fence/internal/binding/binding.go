@@ -1,11 +1,18 @@
 // Package binding runs package worker for a handler in another process: the Python package's Worker.
 //
-// Requests and replies are lines of JSON, and a request is followed by its body. Each request gets exactly one
-// reply, which log records may precede. The protocol is private, since a wheel holds both of its ends.
+// Requests and replies are lines of JSON, and one that has a size is followed by its body. Each request gets exactly
+// one reply, which log records may precede. The protocol is private, since a wheel holds both of its ends.
 //
-//	SOURCE  begins an invocation, whose event is the body. The reply is its first job, or its result.
-//	put     writes for the current job. The reply has the outcome or the error, and the put's index in its job.
-//	end     ends the current job. The reply is the next job, or the invocation's result.
+//	SOURCE   begins an invocation, whose event is the body. The reply is its first job, or its result.
+//	put      writes for the current job. The reply has the outcome or the error, and the write's index.
+//	delete   is like put.
+//	update   is like put, but its reply may instead be an attempt, whose body is the object that was read.
+//	change   continues an attempt with the new content. The reply is like that of update.
+//	abandon  ends an attempt, and its update, without a write.
+//	fresh    replaces the current job. The reply is the new one.
+//	end      ends the current job. The reply is the next job, or the invocation's result.
+//
+// Other requests may come between an attempt and its continuation, so the program's threads need no lock.
 //
 // SOURCE is the name of one of the Worker's decorators.
 package binding
@@ -31,17 +38,19 @@ type request struct {
 
 	Millis int64  // SOURCE: the time that the invocation has left
 	Trace  string // SOURCE: the invocation's trace id
+	Inputs string // s3_changes: the URL of the inputs
 
-	Job string          // put: the stamp of the job
-	Put json.RawMessage // put: the handler's [putArguments], which may have wrong types
+	Job       string          // the stamp of the job, or of the attempt, that the request is for
+	Arguments json.RawMessage // put, delete, update: the handler's [writeArguments], which may have wrong types
 
 	Error    string // end: the handler's exception
 	Budgeted bool   // end: the handler has asked how much time it has
-	Accepted []int  // end: the indexes of the failed puts that the handler has accepted
+	Accepted []int  // end: the indexes of the failed writes that the handler has accepted
 
 	body []byte
 }
 
+// A reply's entry "body" is sent after its line.
 type reply map[string]any
 
 // A Session serves one program, and one invocation at a time.
@@ -51,12 +60,12 @@ type Session struct {
 	ended    <-chan struct{}
 
 	mu  sync.Mutex
-	out *json.Encoder
+	out io.Writer
 }
 
 // New returns a session that writes to out. describe puts an error into Python's terms.
 func New(out io.Writer, describe func(error) (reason, message string)) *Session {
-	return &Session{describe: describe, requests: make(chan request), out: json.NewEncoder(out)}
+	return &Session{describe: describe, requests: make(chan request), out: out}
 }
 
 // Serve handles invocations until in or ctx ends. Either also cancels the write in progress.
@@ -66,7 +75,7 @@ func (s *Session) Serve(ctx context.Context, w *worker.Worker, in io.Reader) err
 	s.ended = ctx.Done()
 	go func() { end(s.read(bufio.NewReader(in))) }()
 	for {
-		r, ok := s.next("")
+		r, ok := s.next(func(string) bool { return false })
 		if !ok {
 			break
 		}
@@ -114,18 +123,18 @@ func (s *Session) read(in *bufio.Reader) error {
 var errEnded = errors.New("the session ended before the handler did")
 
 // next waits for a request, or for the end of the session. It ignores the invocation's deadline, which would put
-// requests and replies out of step. job is the stamp of the current job, if there is one. The put of any other job
-// is refused, since it would get the wrong token.
-func (s *Session) next(job string) (_ request, ok bool) {
+// requests and replies out of step. isCurrent recognises the stamps of the current job and its attempts. A request for any
+// other job is refused, since it would get the wrong token.
+func (s *Session) next(isCurrent func(stamp string) bool) (_ request, ok bool) {
 	for {
 		select {
 		case <-s.ended:
 			return request{}, false
 		case r := <-s.requests:
-			if r.Op != "put" || r.Job == job {
+			if r.Job == "" || isCurrent(r.Job) {
 				return r, true
 			}
-			s.respond(reply{}, unsentError{usage.Errorf("the job ended when its handler returned: wait for its writes in the handler")})
+			s.respond(reply{}, unsentError{usage.Errorf("the job ended when its handler returned or called fresh: wait for its writes before that")})
 		}
 	}
 }
@@ -146,7 +155,16 @@ func (s *Session) respond(result reply, err error) {
 }
 
 func (s *Session) send(line reply) {
+	body, hasBody := line["body"].([]byte)
+	if hasBody {
+		delete(line, "body")
+		line["size"] = len(body)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_ = s.out.Encode(line) // it fails only if the program is gone, which also ends the input
+	// A write fails only if the program is gone, which also ends the input.
+	_ = json.NewEncoder(s.out).Encode(line)
+	if len(body) > 0 {
+		_, _ = s.out.Write(body)
+	}
 }

@@ -70,9 +70,9 @@ type program struct {
 }
 
 type programReply struct {
-	Log, Stamp, Error   string
-	Record, Millis, Put int
-	Response            events.SQSEventResponse
+	Log, Stamp, Error     string
+	Record, Millis, Write int
+	Response              events.SQSEventResponse
 }
 
 func startProgram(t *testing.T) program {
@@ -137,7 +137,7 @@ func (p program) deliver(source, queue string, timeout time.Duration, messages [
 		d, err := time.ParseDuration(work)
 		check(p.t, err)
 		time.Sleep(d)
-		put := p.ask(request{Op: "put", Job: job.Stamp, Put: fmt.Appendf(nil, `{"key": "%x/%s"}`, job.Stamp, delay)})
+		put := p.ask(request{Op: "put", Job: job.Stamp, Arguments: fmt.Appendf(nil, `{"key": "%x/%s"}`, job.Stamp, delay)})
 		job = p.ask(request{Op: "end", Error: put.Error})
 	}
 	if took := time.Since(began); job.Error != "" || took > timeout {

@@ -26,7 +26,7 @@ func (p program) act(stamp, script string) (exception string) {
 		case "raise":
 			return "the handler raised ValueError"
 		case "put":
-			exception = p.ask(request{Op: "put", Job: stamp, Put: fmt.Appendf(nil, `{"key": "%x-%d/10ms"}`, stamp, n)}).Error
+			exception = p.ask(request{Op: "put", Job: stamp, Arguments: fmt.Appendf(nil, `{"key": "%x-%d/10ms"}`, stamp, n)}).Error
 		case "loop":
 			continue
 		case "catch":

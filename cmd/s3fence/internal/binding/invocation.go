@@ -26,6 +26,8 @@ type invocation struct {
 	w      *worker.Worker
 	event  []byte
 	budget budget
+	// queued is set for a batch of SQS messages.
+	queued bool
 }
 
 // invoke handles an event, and returns the function's response.
@@ -41,6 +43,8 @@ func (s *Session) invoke(ctx context.Context, w *worker.Worker, r request) (resp
 	switch r.Op {
 	case "s3":
 		return nil, in.s3(ctx)
+	case "s3_changes":
+		return in.changes(ctx, r.Inputs)
 	case "sqs":
 		return in.batch(ctx, w.SQS(in.message))
 	case "s3_via_sqs":
@@ -69,7 +73,7 @@ func badEvent(err error) error {
 	if m, ok := errors.AsType[*trigger.Mismatch](err); ok {
 		return usage.Errorf("%s; %s", m.Problem, advice.Of(m.Fix).Python)
 	}
-	return err
+	return usage.Mark(err)
 }
 
 // firstError returns the first of the errors of a notification's records. The worker has logged all of them.
@@ -88,6 +92,7 @@ func (in *invocation) batch(ctx context.Context, handler worker.BatchHandler[eve
 	for i := range e.Records {
 		e.Records[i].ReceiptHandle = strconv.Itoa(i) // the worker does not use this field
 	}
+	in.queued = true
 	response, err := handler(ctx, e)
 	if response.BatchItemFailures == nil {
 		response.BatchItemFailures = []events.SQSBatchItemFailure{}
@@ -107,18 +112,25 @@ func (in *invocation) notification(ctx context.Context, m events.SQSMessage) err
 	if err := cmp.Or(trigger.DecodeNotification(m.Body, &e), trigger.DecodeNotification(m.Body, &texts)); err != nil {
 		return badEvent(err)
 	}
+	return in.eachRecord(ctx, m, len(e.Records), func(ctx context.Context, i int) error {
+		return in.w.S3(func(_ context.Context, job *worker.Job, r events.S3EventRecord) error {
+			return in.runJob(ctx, job, reply{"record": json.Number(m.ReceiptHandle), "part": i, "text": string(texts.Records[i]), "etag": r.S3.Object.ETag})
+		})(reservedContext{ctx}, events.S3Event{Records: e.Records[i : i+1]})
+	})
+}
+
+// eachRecord calls handle for each of the records in a message, with its share of the time, and returns the first error.
+func (in *invocation) eachRecord(ctx context.Context, m events.SQSMessage, records int, handle func(context.Context, int) error) error {
 	in.budget.noteStart(m)
 	var first error
 	var previous time.Duration // the handler's time for the previous record
-	for i := range e.Records {
+	for i := range records {
 		if previous > timeLeft(cmp.Or(in.budget.batch, ctx)) {
 			return cmp.Or(first, fmt.Errorf("too little time is left for record %d of the message: raise the function's timeout", i+1))
 		}
 		before := in.budget.current
 		ctx, cancel := in.budget.step(ctx, 0) // the handler may have used up the previous record's step
-		err := in.w.S3(func(_ context.Context, job *worker.Job, r events.S3EventRecord) error {
-			return in.runJob(ctx, job, reply{"record": json.Number(m.ReceiptHandle), "text": string(texts.Records[i]), "etag": r.S3.Object.ETag})
-		})(reservedContext{ctx}, events.S3Event{Records: e.Records[i : i+1]})
+		err := handle(ctx, i)
 		cancel()
 		previous = in.budget.current - before
 		if first == nil {

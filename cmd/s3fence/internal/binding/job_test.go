@@ -12,8 +12,8 @@ func TestFailedPutFailsTheEventUnlessAccepted(t *testing.T) {
 		job := p.ask(request{Op: "eventbridge", Millis: 3_600_000, body: []byte(event)})
 		var failed []int
 		for _, arguments := range []string{`{"key": "good"}`, `{"key": ""}`, `{"key": ".s3fence/own"}`} {
-			if put := p.ask(request{Op: "put", Job: job.Stamp, Put: []byte(arguments)}); put.Error != "" {
-				failed = append(failed, put.Put)
+			if put := p.ask(request{Op: "put", Job: job.Stamp, Arguments: []byte(arguments)}); put.Error != "" {
+				failed = append(failed, put.Write)
 			}
 		}
 		result := p.ask(request{Op: "end", Accepted: failed[:accepted]})

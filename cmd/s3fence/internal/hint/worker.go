@@ -6,7 +6,9 @@ import (
 	"slices"
 
 	"github.com/s3fence/s3fence/internal/base/advice"
+	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -20,7 +22,7 @@ func (cmd Command) ForWorker(err error) (hints []string) {
 		cures = c.Cures
 	}
 	if sdkerr.IsDenial(err) || sdkerr.IsTableDenial(err) {
-		hints = cmd.afterDenial(err, engine.CurePolicy, []string{"--role", "writer", "--scope", cmd.ScopeName, cmd.target()})
+		hints = cmd.afterDenial(err, engine.CurePolicy, cmd.workerPolicy())
 	}
 	hints = withAdvice(hints, cmd.checkEndpoint(err))
 	var creations, repairs []string
@@ -42,6 +44,18 @@ func (cmd Command) ForWorker(err error) (hints []string) {
 		hints = append(hints, Words(raiseTimeout))
 	}
 	return slices.Concat(hints, creations, repairs)
+}
+
+// workerPolicy returns the arguments of policy for the Worker's role.
+func (cmd Command) workerPolicy() []string {
+	if _, ofURL := scopename.Bucket(cmd.ScopeName); !ofURL {
+		return []string{"--role", "writer", "--scope", cmd.ScopeName, cmd.target()}
+	}
+	args := cmd.urlPolicy(s3text.Folder(cmd.target()), "writer")
+	if !slices.Contains(args, "--issuer") && !cmd.IssuerGiven { // the role can't read the pointer either
+		args = append(args, "--issuer", "dynamodb://s3fence")
+	}
+	return args
 }
 
 // workerHint returns the text of a fix, or "" if a Worker cannot apply it.

@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -11,10 +12,12 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/owner"
+	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
@@ -39,12 +42,13 @@ func (h *Host) PythonWorkerCommand(version string) *cli.Command {
 
 // runPythonWorker prints a greeting, by which the package recognises its own version, and then serves it.
 func runPythonWorker(ctx context.Context, h *Host, url, version string, o worker.Options) error {
-	session := binding.New(h.out.Stdout, h.describeForWorker)
+	describe := func(err error) (reason, message string) { return h.describeForWorker(err, url) }
+	session := binding.New(h.out.Stdout, describe)
 	o.Logger = session.Logger()
 	greeting := map[string]string{"op": "python-worker", "version": version}
 	w, err := h.openWorker(ctx, url, &o)
 	if err != nil {
-		greeting["reason"], greeting["error"] = h.describeForWorker(err)
+		greeting["reason"], greeting["error"] = describe(err)
 	}
 	if err := h.out.Answer(greeting, ""); err != nil {
 		return err
@@ -55,48 +59,80 @@ func runPythonWorker(ctx context.Context, h *Host, url, version string, o worker
 	return session.Serve(ctx, w, h.out.Stdin)
 }
 
+// hasNamedWorker reports whether the Worker was given a scope's name. S3FENCE_SCOPE may be a surrounding run's.
+func (h *Host) hasNamedWorker() bool { return h.settings.Given.Scope.FromFlag }
+
 func (h *Host) openWorker(ctx context.Context, url string, o *worker.Options) (*worker.Worker, error) {
-	bucket, prefix, err := cli.ParseURL(url)
-	scope := h.scopes.Choice.Scope
-	switch {
-	case err != nil:
-		return nil, err
-	case prefix != "":
-		return nil, usage.Errorf("a Worker takes the URL of a bucket, not %s: use s3://%s, and give put the whole key", url, bucket)
-	case s3text.IsURL(scope):
-		return nil, usage.Errorf(`a Worker's scope is the name of a shared scope, such as "convert", not %q`, scope)
-	}
-	if err := engine.CheckScope(scope); err != nil {
-		return nil, err
-	}
 	at := h.stores.Site
 	at.Options.Logger = o.Logger
+	if h.hasNamedWorker() {
+		return h.openNamedWorker(ctx, at, url, o)
+	}
+	at.Options.Owner = engine.Owner{} // no worker is an owner, so a refusal need not look for one
+	workers, err := scope.NewWorkers(ctx, at, url)
+	if err != nil {
+		return nil, err
+	}
+	w := worker.New((*guard.Guard)(workers.Guard), nil, workers.URL, o)
+	front.Field(w).Scope = checkedScope{workers, h.checksOfTokens(ctx, at, scopename.Of(workers.URL), workers.Guard)}
+	return w, nil
+}
+
+func (h *Host) openNamedWorker(ctx context.Context, at site.Site, url string, o *worker.Options) (*worker.Worker, error) {
+	bucket, prefix, err := cli.ParseURL(url)
+	if err != nil {
+		return nil, err
+	}
+	if prefix != "" {
+		return nil, usage.Errorf("a named Worker takes the URL of a bucket, not %s: use s3://%s, and give put the whole key", url, bucket)
+	}
+	name := h.scopes.Choice.Scope
+	if err := engine.CheckScope(name); err != nil {
+		return nil, err
+	}
 	g, err := at.Guard(ctx, bucket)
 	if err != nil {
 		return nil, err
 	}
-	shared := owner.Scope{Name: scope, Site: at, Outer: h.scopes.OuterRuns(ctx, scope)}
+	return worker.New((*guard.Guard)(g), &lazyIssuer{site: at, checks: h.checksOfTokens(ctx, at, name, g)}, name, o), nil
+}
+
+// checksOfTokens returns the checks of a worker that writes through g in the scope with this name.
+func (h *Host) checksOfTokens(ctx context.Context, at site.Site, name string, g *engine.Guard) tokenChecks {
+	own := owner.Scope{Name: name, Site: at, Outer: h.scopes.OuterRuns(ctx, name)}
 	checkOuter := func(ctx context.Context) error {
-		err := shared.CheckOuter(ctx)
+		err := own.CheckOuter(ctx)
 		if err != nil {
 			h.reporter.NoteError(err)
 		}
 		return err
 	}
-	followKeys := func(tok engine.Token) { h.stores.FollowKeys(ctx, shared.Landmark(g, tok)) } // a token identifies the scope's counter
+	followKeys := func(tok engine.Token) { // a token identifies the scope's counter
+		s := owner.Scope{Name: cmp.Or(tok.Scope(), name)} // a URL's scope gets another name after it was left
+		s.Site = at.For(s.Name)
+		h.stores.FollowKeys(ctx, s.Landmark(g, tok))
+	}
 	followKeys(engine.Token{})
-	iss := &lazyIssuer{site: at, checkOuter: checkOuter, issued: followKeys}
-	return worker.New((*guard.Guard)(g), iss, scope, o), nil
+	return tokenChecks{checkOuter: checkOuter, issued: followKeys}
 }
 
-// describeForWorker returns the reason and the message of the Python exception for err.
-func (h *Host) describeForWorker(err error) (reason, message string) {
+// describeForWorker returns the reason and the message of the Python exception for err. url is the Worker's.
+func (h *Host) describeForWorker(err error, url string) (reason, message string) {
 	reason, _, _ = cli.OutcomeOf(err)
-	cause := sdkerr.Brief(err).Error()
-	if hints := binding.InPython(err); hints != nil {
-		return reason, strings.Join(append([]string{cause}, hints...), "\n"+hint.Prefix)
+	hints := binding.InPython(err)
+	if hints == nil {
+		hints = h.hintsForWorker(err, url)
 	}
+	message = strings.Join(append([]string{sdkerr.Brief(err).Error()}, hints...), "\n"+hint.Prefix)
+	return reason, scopename.Show(message, s3text.Folder(url))
+}
+
+func (h *Host) hintsForWorker(err error, url string) []string {
 	line := h.reporter.Invocation("")
+	if !h.hasNamedWorker() {
+		line.URLs = []string{s3text.Folder(url)}
+		line.ScopeName = scopename.Of(line.URLs[0])
+	}
 	// Whoever pastes a hint's command does not have the function's environment.
 	line.Args = []string{h.proc.Cmd.Name()}
 	for _, s := range []cli.Setting{h.settings.Given.Issuer, h.settings.Given.Root, {Flag: "region", Value: h.settings.Env.Region}} {
@@ -104,61 +140,5 @@ func (h *Host) describeForWorker(err error) (reason, message string) {
 			line.Args = append(line.Args, "--"+s.Flag, s.Value)
 		}
 	}
-	return reason, strings.Join(append([]string{cause}, line.ForWorker(err)...), "\n"+hint.Prefix)
-}
-
-// A lazyIssuer opens the site's issuer at its first use, and so within an invocation's deadline.
-type lazyIssuer struct {
-	front.Private[engine.WorkerTable] // that of the issuer, once it is open
-
-	site site.Site
-	// checkOuter refuses if a surrounding run or block has been replaced. [owner.Outer] says when to call it.
-	checkOuter func(context.Context) error
-	issued     func(engine.Token) // is called with each token
-}
-
-func (l *lazyIssuer) open(ctx context.Context) (engine.EventIssuer, error) {
-	iss, err := l.site.Issuer(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if iss, ok := iss.(engine.EventIssuer); ok {
-		*front.Field(l) = front.Lookup[engine.WorkerTable](iss) // a session runs one invocation at a time
-		return iss, nil
-	}
-	return nil, usage.Errorf("a Worker needs a counter in DynamoDB, but S3FENCE_ISSUER is %s: set it to dynamodb://TABLE", l.site.Counters)
-}
-
-// Issue implements [engine.Issuer].
-func (l *lazyIssuer) Issue(ctx context.Context, scope string) (engine.Token, error) {
-	return l.take(ctx, func(iss engine.EventIssuer) (engine.Token, error) { return iss.Issue(ctx, scope) })
-}
-
-// IssueAfter implements [engine.Issuer].
-func (l *lazyIssuer) IssueAfter(ctx context.Context, claim engine.Record) (engine.Token, error) {
-	return l.take(ctx, func(iss engine.EventIssuer) (engine.Token, error) { return iss.IssueAfter(ctx, claim) })
-}
-
-// IssueFor implements [engine.EventIssuer].
-func (l *lazyIssuer) IssueFor(ctx context.Context, scope, event string) (engine.Token, error) {
-	return l.take(ctx, func(iss engine.EventIssuer) (engine.Token, error) { return iss.IssueFor(ctx, scope, event) })
-}
-
-func (l *lazyIssuer) take(ctx context.Context, issue func(engine.EventIssuer) (engine.Token, error)) (engine.Token, error) {
-	if err := l.checkOuter(ctx); err != nil {
-		return engine.Token{}, err
-	}
-	iss, err := l.open(ctx)
-	if err != nil {
-		return engine.Token{}, err
-	}
-	tok, err := issue(iss)
-	if err != nil {
-		return engine.Token{}, err
-	}
-	l.issued(tok)
-	if err := l.checkOuter(ctx); err != nil {
-		return engine.Token{}, err
-	}
-	return tok, nil
+	return line.ForWorker(err)
 }
