@@ -13,10 +13,11 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
-// rotatingWorker handles one message for each line of its input.
+// rotatingWorker handles one message for each line of its input. Its arguments are a URL and a name, which may be empty.
 const rotatingWorker = `
 import s3fence, sys
-handler = s3fence.Worker(sys.argv[1], scope="convert").sqs(lambda job, _: print(job.put("k%d" % n, job.stamp.encode()), flush=True))
+worker = s3fence.Worker(sys.argv[1], scope=sys.argv[2] or None)
+handler = worker.sqs(lambda job, _: print(job.put("out/k%d" % n, job.stamp.encode()), flush=True))
 for n, _ in enumerate(sys.stdin):
     message = {"eventSource": "aws:sqs", "eventSourceARN": "queue", "messageId": str(n), "body": ""}
     if handler({"Records": [message]}, None)["batchItemFailures"]:
@@ -26,6 +27,11 @@ for n, _ in enumerate(sys.stdin):
 func TestPythonWorkerFollowsRotatedKeys(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
+	t.Run("named", func(t *testing.T) { testRotatingWorker(t, "convert") })
+	t.Run("URL", func(t *testing.T) { testRotatingWorker(t, "") })
+}
+
+func testRotatingWorker(t *testing.T, name string) {
 	python := installed.Boto3(t)
 	source, err := filepath.Abs("../../python/src")
 	if err != nil {
@@ -33,8 +39,14 @@ func TestPythonWorkerFollowsRotatedKeys(t *testing.T) {
 	}
 	a := aKeyAgent(t)
 	a.user = a.with("AWS_ENDPOINT_URL_DYNAMODB", serverstest.SharedDynalite(t).URL, "S3FENCE_ISSUER", "dynamodb://rotated-worker")
-	a.run(t, 0, "", "init", "--scope", "convert")
-	cmd := exec.CommandContext(t.Context(), python, "-B", "-c", rotatingWorker, a.url)
+	url := a.url
+	if name == "" {
+		url += "out/"
+		a.run(t, 0, "", "init", "--workers", "--scope", url)
+	} else {
+		a.run(t, 0, "", "init", "--scope", name)
+	}
+	cmd := exec.CommandContext(t.Context(), python, "-B", "-c", rotatingWorker, url, name)
 	cmd.Env = environment(t, a.with("PYTHONPATH", source).environ()...)
 	var said strings.Builder
 	cmd.Stderr = &said

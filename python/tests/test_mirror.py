@@ -1,6 +1,8 @@
 """A handler of s3_changes mirrors its inputs on MinIO and dynalite. A failed or waiting event would raise."""
 
+import http.server
 import io
+import shlex
 import threading
 import uuid
 from concurrent.futures import ThreadPoolExecutor
@@ -9,6 +11,7 @@ import boto3
 import pytest
 from conftest import MINIO, command
 from events import by_every_route, notification
+from test_worker_url import assert_python_terms
 
 import s3fence
 
@@ -159,12 +162,61 @@ def test_concurrent_updates(mirror):
     assert mirror.get("out/index").decode().split() == keys
 
 
-def test_scope_must_be_created(undeployed):
+def paste(error, *flags):
+    """Run the last command in an error's message, and return its output."""
+    assert_python_terms(line := str(error).splitlines()[-1])
+    return command(*shlex.split(line.partition("run: s3fence ")[2]), *flags)
+
+
+def test_hint_for_a_missing_scope(undeployed):
     url = f"s3://{undeployed.bucket}/out/"
     handler = s3fence.Worker(url).s3_changes(f"s3://{undeployed.bucket}/in/")(undeployed.handle)
     event = undeployed.change("a", b"data")
     with pytest.raises(s3fence.Error, match=f"run: s3fence init --workers --scope {url}") as raised:
         handler(event, None)
-    command(*str(raised.value).partition("run: s3fence ")[2].split())
+    paste(raised.value)
     handler(event, None)
     assert undeployed.get("out/a") == b"data"
+
+
+def test_hint_for_a_lost_fence(mirror):
+    mirror.follows("a", b"data")
+    [fence] = mirror.s3.list_objects_v2(Bucket=mirror.bucket, Prefix=".s3fence/scopes/")["Contents"]
+    mirror.s3.delete_object(Bucket=mirror.bucket, Key=fence["Key"])
+    handler = s3fence.Worker(f"s3://{mirror.bucket}/out/").s3_changes(f"s3://{mirror.bucket}/in/")(mirror.handle)
+    event = mirror.change("a", b"newer")
+    with pytest.raises(s3fence.Error, match="(?s)fence lost.*s3fence status.*s3fence token reconcile") as raised:
+        handler(event, None)
+    paste(raised.value, "--yes")
+    with pytest.raises(s3fence.LeaseHeld, match="just been repaired.* retry from") as raised:
+        handler(event, None)
+    assert_python_terms(str(raised.value))
+
+
+class Denial(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.respond(403, b"<Error><Code>AccessDenied</Code></Error>")
+
+    def do_POST(self):
+        self.rfile.read(int(self.headers["Content-Length"]))
+        self.respond(400, b'{"__type": "AccessDeniedException"}')
+
+    def respond(self, status, body):
+        self.send_response(status)
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+
+@pytest.mark.parametrize("service", ["S3", "DYNAMODB"])
+def test_hint_for_a_denial(mirror, monkeypatch, service):
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Denial) as server, monkeypatch.context() as denied:
+        threading.Thread(target=server.serve_forever).start()
+        denied.setenv(f"AWS_ENDPOINT_URL_{service}", f"http://127.0.0.1:{server.server_port}")
+        try:
+            with pytest.raises(s3fence.Error, match="run: s3fence policy") as raised:
+                mirror.follows("a", b"data")
+        finally:
+            server.shutdown()
+    policy = paste(raised.value)
+    assert all(text in policy for text in ("dynamodb:UpdateItem", "table/s3fence", f"{mirror.bucket}/out/"))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
+	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
@@ -61,6 +62,13 @@ func (s *slowIssuer) IssueFor(ctx context.Context, scope, event string) (engine.
 	return s.EventIssuer.IssueFor(ctx, scope, event)
 }
 
+// A slowStack is the embedded store, with the delays of [slowStore].
+type slowStack struct{ *localstack.Local }
+
+func (s slowStack) Store(bucket string) guard.Store {
+	return front.Seal(slowStore{front.Unseal(s.Local.Store(bucket))})
+}
+
 // A program stands for the Python package.
 type program struct {
 	t      *testing.T
@@ -70,12 +78,13 @@ type program struct {
 }
 
 type programReply struct {
-	Log, Stamp, Error     string
-	Record, Millis, Write int
-	Response              events.SQSEventResponse
+	Log, Stamp, Error, Attempt, Outcome string
+	Record, Millis, Write               int
+	Response                            events.SQSEventResponse
 }
 
-func startProgram(t *testing.T) program {
+// startProgram starts a worker for this source. Only that of s3_changes has a URL as its scope.
+func startProgram(t *testing.T, source string) program {
 	local, err := localstack.Open(t.TempDir(), nil)
 	check(t, err)
 	requests, in := io.Pipe()
@@ -83,6 +92,10 @@ func startProgram(t *testing.T) program {
 	s := New(replies, func(err error) (string, string) { return "failed", err.Error() })
 	iss := &slowIssuer{EventIssuer: local}
 	w := worker.New((*guard.Guard)(engine.New(slowStore{front.Unseal(local.Store("bucket"))}, nil)), iss, "scope", &worker.Options{Logger: s.Logger(), ReportBatchItemFailures: true})
+	if source == "s3_changes" {
+		w, err = s3fence.NewWorker(nil, "s3://bucket/", &s3fence.WorkerOptions{Embedded: slowStack{local}, Logger: s.Logger(), ReportBatchItemFailures: true})
+		check(t, err)
+	}
 	ended := make(chan error)
 	go func() { ended <- s.Serve(context.WithoutCancel(t.Context()), w, requests) }()
 	t.Cleanup(func() {
@@ -126,7 +139,7 @@ func (p program) deliver(source, queue string, timeout time.Duration, messages [
 	event, err := json.Marshal(batch)
 	check(p.t, err)
 	began := time.Now()
-	job := p.ask(request{Op: source, Millis: timeout.Milliseconds(), body: event})
+	job := p.ask(request{Op: source, Inputs: "s3://b", Millis: timeout.Milliseconds(), body: event})
 	for job.Stamp != "" {
 		work, delay, _ := strings.Cut(messages[job.Record], "/")
 		if work == "timeout" { // the handler uses its share as a timeout
@@ -172,7 +185,7 @@ func TestBatchTime(t *testing.T) {
 		for _, source := range []string{"sqs", "s3_via_sqs"} {
 			t.Run(source+"/"+tt.name, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					p := startProgram(t)
+					p := startProgram(t, source)
 					failed := p.deliver(source, tt.queue, tt.timeout, strings.Fields(tt.messages), 1)
 					if failed != tt.failed || p.issuer.requests != tt.tokens {
 						t.Errorf("messages %q have failed after %d token requests, want %q after %d", failed, p.issuer.requests, tt.failed, tt.tokens)
@@ -185,17 +198,21 @@ func TestBatchTime(t *testing.T) {
 
 // The last record still gets a token, although it begins after half of the time.
 func TestSlowRecordsOfOneMessage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		if failed := startProgram(t).deliver("s3_via_sqs", "q", 6*time.Second, []string{"1.2s/0", "1.2s/0"}, 4); failed != "1" {
-			t.Errorf("messages %q have failed, want only the second", failed)
-		}
-	})
+	for _, source := range []string{"s3_via_sqs", "s3_changes"} {
+		synctest.Test(t, func(t *testing.T) {
+			if failed := startProgram(t, source).deliver(source, "q", 6*time.Second, []string{"1.2s/0", "1.2s/0"}, 4); failed != "1" {
+				t.Errorf("%s: messages %q have failed, want only the second", source, failed)
+			}
+		})
+	}
 }
 
 func TestNoRecordStartsThatWouldOverrun(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		if failed := startProgram(t).deliver("s3_via_sqs", "q", 8500*time.Millisecond, []string{"0s/0", "3s/0"}, 3); failed != "1" {
-			t.Errorf("messages %q have failed, want only the second", failed)
-		}
-	})
+	for _, source := range []string{"s3_via_sqs", "s3_changes"} {
+		synctest.Test(t, func(t *testing.T) {
+			if failed := startProgram(t, source).deliver(source, "q", 8500*time.Millisecond, []string{"0s/0", "3s/0"}, 3); failed != "1" {
+				t.Errorf("%s: messages %q have failed, want only the second", source, failed)
+			}
+		})
+	}
 }

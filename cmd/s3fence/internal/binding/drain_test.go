@@ -63,7 +63,7 @@ func (p program) drain(source string, timeout time.Duration, scripts []string) s
 		event, err := json.Marshal(batch)
 		check(p.t, err)
 		began := time.Now()
-		job := p.ask(request{Op: source, Millis: timeout.Milliseconds(), body: event})
+		job := p.ask(request{Op: source, Inputs: "s3://b", Millis: timeout.Milliseconds(), body: event})
 		for job.Stamp != "" {
 			job = p.ask(request{Op: "end", Error: p.act(job.Stamp, scripts[pending[job.Record]])})
 		}
@@ -87,11 +87,11 @@ type drainCase struct {
 }
 
 func testDrain(t *testing.T, cases []drainCase) {
-	for _, source := range []string{"sqs", "s3_via_sqs"} {
+	for _, source := range []string{"sqs", "s3_via_sqs", "s3_changes"} {
 		for _, tt := range cases {
 			t.Run(source+"/"+tt.name, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					if got := startProgram(t).drain(source, tt.timeout, strings.Fields(tt.scripts)); got != tt.want {
+					if got := startProgram(t, source).drain(source, tt.timeout, strings.Fields(tt.scripts)); got != tt.want {
 						t.Errorf("the messages were removed in the deliveries %s, want %s", got, tt.want)
 					}
 				})

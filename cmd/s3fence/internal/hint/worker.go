@@ -8,6 +8,7 @@ import (
 	"github.com/s3fence/s3fence/internal/base/advice"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 	"github.com/s3fence/s3fence/s3store"
@@ -65,7 +66,7 @@ func (cmd Command) workerHint(c engine.Cure) string {
 		return cmd.render(wordsOf(c), cmd.makeShared(c))
 	case engine.CureProve:
 		return cmd.render(wordsOf(c), cmd.retestCommand(c))
-	case ProveHere, engine.CureOtherStore, engine.CureAudit, engine.CureMakeTable,
+	case ProveHere, engine.CureOtherStore, engine.CureAudit, engine.CureMakeTable, engine.CureRebuildFence, scope.CureRebuildURL,
 		engine.CureReconcile, engine.CureReconcileGone, engine.CureReconcileNew, engine.CureReconcileID, engine.CureReconcileDeleted:
 		return cmd.Hint(c)
 	}
