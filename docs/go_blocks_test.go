@@ -26,7 +26,7 @@ var goBlock = regexp.MustCompile("(?ms)^ *```go\n(.*?)^ *```")
 
 // excerptImports are the packages that a block without a package clause can use.
 const excerptImports = `import (
-	"bytes"; "context"; "crypto/sha256"; "errors"; "fmt"; "io"; "log"; "os"; "os/signal"; "strings"; "syscall"; "testing"; "time"
+	"bytes"; "context"; "crypto/sha256"; "encoding/json"; "errors"; "fmt"; "io"; "log"; "os"; "os/signal"; "strings"; "syscall"; "testing"; "time"
 
 	"github.com/aws/aws-lambda-go/events"
 	"github.com/aws/aws-lambda-go/lambda"
@@ -57,6 +57,7 @@ var readersCode = map[string]string{
 	"handler":     "func(*s3.Client) func(context.Context, *worker.Job, events.S3EventRecord) error",
 	"listRows":    "func(context.Context) (string, error)",
 	"readInput":   "func(context.Context, string) ([]byte, error)",
+	"readOrder":   "func(context.Context, string) ([]byte, error)",
 	"render":      "func(string) []byte",
 	"run":         "func(context.Context) error",
 	"work":        "func(context.Context) error",

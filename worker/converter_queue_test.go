@@ -186,7 +186,7 @@ func (q *converterQueue) redrive() {
 // letWritesWait makes the changes that the manual lists for that.
 func (q *converterQueue) letWritesWait() {
 	q.options.Wait = func(engine.Waiting) {}
-	q.timeout = time.Duration(numberIn(q.T, "docs/workers/waits.md", `timeout to (\d+) minutes`)) * time.Minute
+	q.timeout = time.Duration(numberIn(q.T, "docs/reference/named-workers.md", `timeout to (\d+) minutes`)) * time.Minute
 }
 
 func (q *converterQueue) want(output string, deadLetters int) {
@@ -210,7 +210,7 @@ const (
 // the invocation.
 func (q *converterQueue) wantQuotedError(want int) {
 	q.Helper()
-	page, err := os.ReadFile("../docs/workers/waits.md")
+	page, err := os.ReadFile("../docs/reference/named-workers.md")
 	check(q.T, err)
 	words := regexp.MustCompile("If the error says `(.*?)`").FindStringSubmatch(string(page))[1]
 	if strings.Contains(q.lastError.Error(), words) != (want == waitInside) {

@@ -10,7 +10,7 @@ import (
 	"github.com/s3fence/s3fence/worker"
 )
 
-// The handlers of this file follow the rules in docs/reference/events.md#new-tokens. TestHistories runs them.
+// The handlers of this file follow the rules in docs/reference/events.md#rules-for-fresh-and-update. TestHistories runs them.
 
 func writeStatus(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
 	status := func(text string) error {

@@ -19,16 +19,16 @@ import (
 	"github.com/s3fence/s3fence/worker"
 )
 
-// The handlers of this file are those that the manual prints. TestHistories runs them.
+// The handlers of this file are the named workers of the manual, and of an earlier one. TestHistories runs them.
 func TestManualPrintsTheseHandlers(t *testing.T) {
 	text := func(name string) string {
 		b, err := os.ReadFile(name)
 		check(t, err)
 		return strings.Join(strings.Fields(string(b)), " ")
 	}
-	var manual string
-	for _, page := range []string{"workers/go.md", "workers/versions.md", "workers/update.md", "reference/events.md"} {
-		manual += text("../docs/" + page)
+	manual := text("../docs/reference/named-workers.md")
+	for _, page := range []string{"go.md", "versions.md", "update.md", "events.md"} {
+		manual += text("../dev/testdata/0.17.0/" + page)
 	}
 	source, err := os.ReadFile("manual_test.go")
 	check(t, err)

@@ -22,8 +22,8 @@ import (
 )
 
 const (
-	lambdaPage   = "docs/workers/own-output.md"
-	variantsPage = "docs/workers/own-output-variants.md"
+	lambdaPage   = "dev/testdata/0.17.0/own-output.md"
+	variantsPage = "dev/testdata/0.17.0/own-output-variants.md"
 	// lambdaDay is a folder's name that a notification must encode.
 	lambdaDay = "day=1 May"
 	// rewritten is the result of a folder recipe that has succeeded.

@@ -208,7 +208,7 @@ func TestRefusals(t *testing.T) {
 }
 `
 
-// buildReadersTests compiles the Go tests of the page in a separate module, with the handler of the workers guide.
+// buildReadersTests compiles the Go tests of the page in a separate module, with the handler of a named worker.
 // The module has our requirements, so that nothing needs to be downloaded.
 func buildReadersTests(t *testing.T) string {
 	t.Helper()
@@ -222,7 +222,7 @@ func buildReadersTests(t *testing.T) string {
 		"go.mod": strings.Replace(readDocs(t, "go.mod"), module, "example.com/reader", 1) +
 			fmt.Sprintf("require %s v0.0.0\nreplace %[1]s => %q\n", module, repository),
 		"go.sum":           readDocs(t, "go.sum"),
-		"main.go":          blockOf(t, "docs/workers/go.md", "The converter", "go"),
+		"main.go":          blockOf(t, "dev/testdata/0.17.0/go.md", "The converter", "go"),
 		"main_test.go":     blockOf(t, testingPage, "Test Go code", "go"),
 		"refusals_test.go": refusalsTest,
 	} {

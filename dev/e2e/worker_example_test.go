@@ -17,7 +17,7 @@ import (
 func TestLambdaExampleCompiles(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	source := submatch(t, "(?s)## FIFO messages.*?```go\n(.*?)```", readDocs(t, "docs/workers/go.md"))
+	source := submatch(t, "(?s)## FIFO messages.*?```go\n(.*?)```", readDocs(t, "dev/testdata/0.17.0/go.md"))
 	if strings.Contains(source, "SSE") {
 		t.Error("it names an encryption")
 	}
@@ -77,7 +77,7 @@ func TestEqualMessages(t *testing.T) {
 func TestManualsHandlerTest(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	page := readDocs(t, "docs/workers/go.md")
+	page := readDocs(t, "dev/testdata/0.17.0/go.md")
 	stamped := submatch(t, `(?s)w\.SQS\((func.*?\n\t\})\)\)`, page)
 	unstamped := strings.Replace(stamped, " + job.Stamp()", "", 1)
 	source := fmt.Sprintf(handlerTest, stamped, unstamped)

@@ -37,19 +37,24 @@ func (a *account) shell(script string) string {
 	return string(out)
 }
 
-// setUpConvert follows the guide's steps for the function "convert". The table has its default name, so the
-// account gets a DynamoDB server of its own.
+// setUpConvert creates the scope of the named worker "convert".
 func (a *account) setUpConvert() *account {
+	a.t.Helper()
+	return a.setUp(example(a.t, namedPage, "init --scope convert"))
+}
+
+// setUp runs commands that create a scope. The table has its default name, so the account gets a DynamoDB server of its own.
+func (a *account) setUp(script string) *account {
 	a.t.Helper()
 	a.dynalite = serverstest.Dynalite(a.t, nil)
 	a.tables = faulty.Proxy(a.t, a.dynalite.URL)
-	a.shell(example(a.t, guidePage, "init --scope convert"))
+	a.shell(script)
 	a.s3.ClearRequests()
 	a.tables.ClearRequests()
 	return a
 }
 
-// eachConverter runs a test with the name of each of the guide's converters.
+// eachConverter runs a test with the name of each of the named converters.
 func eachConverter(t *testing.T, test func(t *testing.T, convert string)) {
 	t.Parallel()
 	for language, convert := range map[string]string{"Go": "convert", "Python": pythonConvert} {
@@ -107,8 +112,8 @@ const lastArgumentOfAWS = `aws() { for last; do :; done; printf %s "$last"; }` +
 func (a *account) wantAllowed() {
 	a.t.Helper()
 	a.wantAllowedBy("convert",
-		a.shell(lastArgumentOfAWS+example(a.t, guidePage, "--role writer --scope convert")+`echo "$policy"`),
-		strings.ReplaceAll(example(a.t, "docs/reference/events.md", `"s3:GetObject"`), ":::bucket", ":::"+a.bucket))
+		a.shell(lastArgumentOfAWS+example(a.t, namedGuidePage, "--role writer --scope convert")+`echo "$policy"`),
+		strings.ReplaceAll(example(a.t, eventsPage, `"s3:GetObject"`), ":::bucket", ":::"+a.bucket))
 }
 
 // wantAllowedBy is wantAllowed for a role with these policies.
@@ -340,7 +345,7 @@ func testConvertAgain(t *testing.T, convert string) {
 	a.wantIn("out/a", "SECOND")
 }
 
-// The writes that the guide lists fail, and leave the output unchanged.
+// The writes that namedPage lists fail, and leave the output unchanged.
 func TestConvertLimits(t *testing.T) { eachConverter(t, testConvertLimits) }
 
 func testConvertLimits(t *testing.T, convert string) {

@@ -19,14 +19,25 @@ import (
 
 // The pages whose examples several tests use.
 const (
-	guidePage    = "docs/workers.md"
-	goPage       = "docs/workers/go.md"
-	minioPage    = "docs/workers/minio.md"
-	ownPage      = "docs/workers/own-output.md"
-	patternsPage = "docs/workers/patterns.md"
-	updatePage   = "docs/workers/update.md"
-	variantsPage = "docs/workers/own-output-variants.md"
-	versionsPage = "docs/workers/versions.md"
+	guidePage      = "docs/workers.md"
+	goPage         = "docs/workers/go.md"
+	minioPage      = "docs/workers/minio.md"
+	eventsPage     = "docs/reference/events.md"
+	namedPage      = "docs/reference/named-workers.md"
+	fileScopesPage = "docs/reference/file-scopes.md"
+)
+
+// These files have the programs of an earlier manual: named workers, and functions that own their output.
+const (
+	earlier         = "dev/testdata/0.17.0/"
+	namedGuidePage  = earlier + "workers.md"
+	namedGoPage     = earlier + "go.md"
+	namedEventsPage = earlier + "events.md"
+	namedFrontPage  = earlier + "front-page.md"
+	ownPage         = earlier + "own-output.md"
+	updatePage      = earlier + "update.md"
+	variantsPage    = earlier + "own-output-variants.md"
+	versionsPage    = earlier + "versions.md"
 )
 
 // scratch holds the functions and the command.
@@ -70,7 +81,7 @@ func example(t *testing.T, page, words string) string {
 	return ""
 }
 
-// smallestOwner is the Python handler whose price ownPage states.
+// smallestOwner is the Python handler whose price fileScopesPage states.
 const smallestOwner = `def handler(event, context):
     with s3fence.guard("s3://bucket/out/cat.jpg", file=True, deadline=context) as owner:
         s3 = owner.client()
@@ -82,7 +93,7 @@ const smallestOwner = `def handler(event, context):
 func sources(t *testing.T) map[string]string {
 	files := map[string]string{
 		"owner.go":   strings.Replace(example(t, ownPage, "func main("), "func main(", "func ownerMain(", 1),
-		"worker.go":  strings.Replace(example(t, goPage, "w.SQS("), "func main(", "func workerMain(", 1),
+		"worker.go":  strings.Replace(example(t, namedGoPage, "w.SQS("), "func main(", "func workerMain(", 1),
 		"version.go": strings.Replace(example(t, versionsPage, "SQSEach"), "func main(", "func versionMain(", 1),
 		"update.go":  strings.Replace(example(t, updatePage, "job.Update"), "func main(", "func updateMain(", 1),
 		"convert.go": convertSource(t),
@@ -92,11 +103,12 @@ func sources(t *testing.T) map[string]string {
 		"printed_job.py": example(t, ownPage, "def rewrite("),
 	}
 	files["printed_owner.py"] = strings.Replace(files["parquet.py"], "from job import", "from printed_job import", 1)
+	maps.Copy(files, guideSources(t))
 	maps.Copy(files, pythonVariants(t, files["printed_owner.py"]))
 	// Heartbeats would make the price depend on the machine's speed.
 	files["priced.py"] = strings.Replace(files["block.py"], "file=True", "file=True, options=['--ttl=1h']", 1)
 	place := regexp.MustCompile(`// (\S+\.md) prints (.*)`)
-	for _, name := range []string{"main.go", "owners.go", "workers.go", "variants.go", "job.py"} {
+	for _, name := range []string{"main.go", "owners.go", "workers.go", "variants.go", "guide.go", "job.py"} {
 		files[name] = place.ReplaceAllStringFunc(read(t, "dev/handlers/testdata/"+name), func(comment string) string {
 			m := place.FindStringSubmatch(comment)
 			return example(t, m[1], m[2])
@@ -104,6 +116,7 @@ func sources(t *testing.T) map[string]string {
 	}
 	conversion := regexp.MustCompile(`(?s)var detail struct.*?w\.BeginS3\(ctx, record\)`).FindString(read(t, "worker/example_eventbridge_test.go"))
 	files["workers.go"] = strings.Replace(files["workers.go"], "// the conversion in ExampleWorker_BeginS3_eventBridge", conversion, 1)
+	files["guide.go"] = strings.ReplaceAll(files["guide.go"], `"s3://bucket`, `"s3://"+bucket+"`)
 	for _, name := range []string{"owner.go", "owners.go"} {
 		files[name] = strings.ReplaceAll(files[name], "s3fence.OwnForInvocation(", "own(")
 	}
@@ -114,10 +127,10 @@ func sources(t *testing.T) map[string]string {
 	return files
 }
 
-// convertSource returns the guide's function that converts uploads. It adds the handler of the twin, which
+// convertSource returns the named worker that converts uploads. It adds the handler of the twin, which
 // differs only in sending a plain PUT.
 func convertSource(t *testing.T) string {
-	program := strings.NewReplacer("func main(", "func convertMain(", "convert(", "upper(", "lambda.Start(", "startVariant(w, client)\nlambda.Start(").Replace(example(t, goPage, "w.S3ViaSQS("))
+	program := strings.NewReplacer("func main(", "func convertMain(", "convert(", "upper(", "lambda.Start(", "startVariant(w, client)\nlambda.Start(").Replace(example(t, namedGoPage, "w.S3ViaSQS("))
 	twin := regexp.MustCompile(`(?ms)^func handler\(.*?^}`).FindString(program)
 	twin = regexp.MustCompile(`_, err = job\.Put\(.*`).ReplaceAllString(twin, `err = put(ctx, client, "out/"+name, string(data))`)
 	return program + strings.Replace(twin, "func handler(", "func twinHandler(", 1)

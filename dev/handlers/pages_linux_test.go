@@ -20,9 +20,9 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
-// listItem returns the example of minioPage that has these words, without the indentation of its list.
-func listItem(t *testing.T, words string) string {
-	return regexp.MustCompile(`(?m)^   `).ReplaceAllString(example(t, minioPage, words), "")
+// listItem returns the example of a page that has these words, without the indentation of its list.
+func listItem(t *testing.T, page, words string) string {
+	return regexp.MustCompile(`(?m)^   `).ReplaceAllString(example(t, page, words), "")
 }
 
 // The page for MinIO is enough to run the converter on a new MinIO. MinIO repeats a notification whose conversion has failed.
@@ -44,7 +44,7 @@ func TestConvertOnMinIOWithAWebhook(t *testing.T) {
 	setUp := strings.NewReplacer(
 		"http://127.0.0.1:9000", minio.URL, "http://127.0.0.1:8000", serverstest.Dynalite(t, nil).URL,
 		"ID=minioadmin", "ID="+minio.AccessKey, "KEY=minioadmin", "KEY="+minio.SecretKey,
-	).Replace(listItem(t, "export BUCKET"))
+	).Replace(listItem(t, minioPage, "export BUCKET"))
 	exports, initialize, _ := strings.Cut(setUp, "s3fence init")
 	shell := func(script string, args ...string) *exec.Cmd {
 		cmd := exec.CommandContext(t.Context(), "sh", append([]string{"-ec", exports + script, "sh"}, args...)...)
@@ -64,7 +64,7 @@ func TestConvertOnMinIOWithAWebhook(t *testing.T) {
 
 	// The webhook listens on a free port, which it reports.
 	webhook := strings.NewReplacer("HTTPServer((", "server = HTTPServer((", "8080), Webhook).", "0), Webhook)\nprint(server.server_port, flush=True)\nserver.").
-		Replace(listItem(t, "class Webhook"))
+		Replace(listItem(t, minioPage, "class Webhook"))
 	check(t, os.WriteFile(filepath.Join(dir, "webhook.py"), []byte(webhook), 0o600))
 	check(t, os.WriteFile(filepath.Join(dir, "function.py"), []byte(example(t, guidePage, "s3fence.Worker(")), 0o600))
 	logName := filepath.Join(dir, "webhook.log")
@@ -81,9 +81,9 @@ func TestConvertOnMinIOWithAWebhook(t *testing.T) {
 	_, err = fmt.Fscanln(stdout, &port)
 	check(t, err)
 
-	run(strings.NewReplacer("127.0.0.1:8080", net.JoinHostPort("127.0.0.1", port), "/var/tmp", dir).Replace(listItem(t, "mc admin config")))
+	run(strings.NewReplacer("127.0.0.1:8080", net.JoinHostPort("127.0.0.1", port), "/var/tmp", dir).Replace(listItem(t, minioPage, "mc admin config")))
 	check(t, minio.Restart(t.Context()))
-	run(listItem(t, "mc event add"))
+	run(listItem(t, minioPage, "mc event add"))
 	converted := func(name, want string) {
 		serverstest.Until(t, "the output "+want, func() bool { return a.files("out/" + name)["out/"+name] == want })
 	}
@@ -94,6 +94,16 @@ func TestConvertOnMinIOWithAWebhook(t *testing.T) {
 	}
 	a.put("in/hello.txt", "again")
 	converted("hello.txt", "AGAIN")
+	a.remove("in/hello.txt")
+	serverstest.Until(t, "the delete of the output", func() bool { return len(a.files("out/hello.txt")) == 0 })
+
+	serverstest.KeepVersions(t, minio, a.bucket)
+	a.put("in/undone", "first")
+	converted("undone", "FIRST")
+	undo := a.uploadVersion("in/undone", "mistake")
+	converted("undone", "MISTAKE")
+	undo()
+	converted("undone", "FIRST")
 
 	a.put("in/bad", "\xff")
 	failures := func() int { return strings.Count(logged(), "UnicodeDecodeError") }
@@ -131,8 +141,7 @@ func TestVersionsPage(t *testing.T) {
 		f.succeeds(lambdaapi.Message(fmt.Sprint(n), body))
 	}
 	a.wantIn("orders/17", "shipped")
-	policy := regexp.MustCompile("s3fence policy [^`]*").FindString(read(t, versionsPage))
-	a.wantAllowedBy("order-states", a.shell(policy))
+	a.wantAllowedBy("order-states", a.shell(example(t, versionsPage, "s3fence policy")))
 	if sent := a.tables.Requests(); len(sent) > 0 {
 		t.Errorf("it has sent %d requests to DynamoDB", len(sent))
 	}

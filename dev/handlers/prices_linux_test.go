@@ -40,7 +40,7 @@ func kindOf(q faultproxy.Request) string {
 	return q.Method
 }
 
-// The guide's table has the round trips and prices of a warm process, within a fifth. With -v, the test prints them.
+// A warm process has these round trips and prices, or those in the reference's table, within a fifth. With -v, the test prints them.
 func TestPrices(t *testing.T) {
 	a := workersAccount(t)
 	slow := bubble.Client{Outside: bubble.Outside(t)}
@@ -103,27 +103,19 @@ func TestPrices(t *testing.T) {
 		t.Errorf("Python converts with %v requests for $%v, and Go with %v for $%v", pythonTrips, pythonDollars, convertTrips, convertDollars)
 	}
 	messageTrips, messageDollars := a.priceOfPut("worker_messages.handler", "latest/today.txt", message(1), message(2))
-	const row = `.* \| (\d+) \| \$(\d+) \|`
-	for _, tt := range []struct {
-		page, pattern string
-		counted       []float64
-	}{
-		{patternsPage, `unique name` + row, []float64{1, prices["PUT"]}},
-		{patternsPage, `The workers guide` + row, []float64{convertTrips, convertDollars}},
-		{patternsPage, `(\d+) for a file's first event, (\d+) .* \| \$(\d+) for first events, \$(\d+)`, []float64{trips[0], trips[1], dollars[0], dollars[1]}},
-		{patternsPage, `The workers guide` + row, []float64{trips[2], dollars[2]}},
-		{patternsPage, `The workers guide` + row, []float64{messageTrips, messageDollars}},
-		{ownPage, `one more round\s+trip, and costs \$(\d+) for a million new files and \$(\d+)`, pricesOfABlock(t)},
-		{patternsPage, `Store versioned messages` + row, priceOfAVersion(t)},
-		{patternsPage, `Update one object` + row, []float64{trips[3], dollars[3]}},
+	for name, tt := range map[string]struct{ counted, want []float64 }{
+		"the named converter": {[]float64{convertTrips, convertDollars}, []float64{4, 7}},
+		"a named put":         {[]float64{trips[2], dollars[2], messageTrips, messageDollars}, []float64{4, 7, 4, 7}},
+		"a named update":      {[]float64{trips[3], dollars[3]}, []float64{7, 8}},
+		"a versioned message": {priceOfAVersion(t), []float64{3, 6}},
+		"an owner in Go": {
+			[]float64{dollars[0], trips[0], dollars[1], trips[1]}, printedPrices(t, `Go \| \$(\d+), with (\d+) .* \| \$(\d+), with (\d+)`),
+		},
+		"an owner in Python": {pricesOfABlock(t), printedPrices(t, `Python \| \$(\d+) \| \$(\d+)`)},
 	} {
-		printed := regexp.MustCompile(tt.pattern).FindStringSubmatch(read(t, tt.page))
-		if printed == nil {
-			t.Fatalf("%s lacks %s", tt.page, tt.pattern)
-		}
 		for i, counted := range tt.counted {
-			if n, _ := strconv.ParseFloat(printed[i+1], 64); math.Abs(n-counted) > counted/5 {
-				t.Errorf("%s says %v in %q, and the test counts %.1f", tt.page, n, printed[0], counted)
+			if math.Abs(tt.want[i]-counted) > counted/5 {
+				t.Errorf("%s: the test counts %.1f, want %v", name, tt.counted, tt.want)
 			}
 		}
 	}
@@ -132,6 +124,20 @@ func TestPrices(t *testing.T) {
 	if kept := len(a.files(".s3fence/")) - before; kept != 3 {
 		t.Errorf("a file keeps %d objects, and the guide says three", kept)
 	}
+}
+
+// printedPrices returns the numbers that a pattern's groups match in fileScopesPage.
+func printedPrices(t *testing.T, pattern string) (numbers []float64) {
+	printed := regexp.MustCompile(pattern).FindStringSubmatch(read(t, fileScopesPage))
+	if printed == nil {
+		t.Fatalf("%s lacks %s", fileScopesPage, pattern)
+	}
+	for _, text := range printed[1:] {
+		n, err := strconv.ParseFloat(text, 64)
+		check(t, err)
+		numbers = append(numbers, n)
+	}
+	return numbers
 }
 
 // pricesOfABlock returns the prices of the guide's Python block, for a new file and for that file again.
@@ -198,7 +204,7 @@ func (a *account) priceOfPut(handler, key, first, second string) (trips, dollars
 	}
 	t.Logf("%s: $%.2f for a million times %v", handler, dollars, requests)
 	if n := requests["UpdateItem"]; n != 2 {
-		t.Errorf("an event makes %d writes to a partition that allows 1,000 a second, and the guide says 500 events", n)
+		t.Errorf("an event makes %d writes to a partition that allows 1,000 a second, and the reference says 500 events", n)
 	}
 	return trips, dollars
 }

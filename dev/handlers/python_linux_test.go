@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -35,19 +36,21 @@ func pythonWithLayer(t *testing.T) []string {
 	dir := filepath.Join(scratch, "task")
 	buildingLayer.Do(func() {
 		check(t, os.Mkdir(dir, 0o700))
-		for name, text := range map[string]string{
-			"printed_convert.py":   example(t, guidePage, "s3fence.Worker("),
+		modules := map[string]string{
+			"printed_convert.py":   example(t, namedGuidePage, "s3fence.Worker("),
 			"printed_bus.py":       busConverter(t),
 			"worker_powertools.py": read(t, "dev/handlers/testdata/worker_powertools.py"),
-			"printed_outputs.py":   example(t, "docs/reference/events.md", "outputs.items()"),
+			"printed_outputs.py":   example(t, namedEventsPage, "outputs.items()"),
 			"worker_convert.py":    read(t, "dev/handlers/testdata/worker_convert.py"),
 			"worker_benchmark.py":  read(t, "dev/handlers/testdata/worker_benchmark.py"),
 			"worker_readme.py": "import os, urllib.parse, boto3, s3fence\nconvert = bytes.upper\n" +
 				strings.NewReplacer(`"s3://bucket"`, `"s3://" + os.environ["BUCKET"]`, `"bucket", Key`, `os.environ["BUCKET"], Key`).
-					Replace(example(t, "README.md", "@worker.s3")),
+					Replace(example(t, namedFrontPage, "@worker.s3")),
 			"worker_messages.py": "import os\nname = os.environ['BUCKET']\nos.environ['S3FENCE_ISSUER'] = 'dynamodb://' + name\n" +
-				strings.ReplaceAll(example(t, guidePage, "@worker.sqs"), `"messages"`, "name"),
-		} {
+				strings.ReplaceAll(example(t, namedGuidePage, "@worker.sqs"), `"messages"`, "name"),
+		}
+		maps.Copy(modules, guideModules(t))
+		for name, text := range modules {
 			check(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 		}
 		source, err := filepath.Abs("../../python")
@@ -57,7 +60,7 @@ func pythonWithLayer(t *testing.T) []string {
 		if runtime.GOARCH == "arm64" {
 			script = strings.NewReplacer("amd64", "arm64", "x86_64", "aarch64").Replace(script)
 		}
-		cmd := exec.Command("sh", "-ec", script+`"$PYTHON" -m zipfile -e layer.zip layer; chmod +x layer/python/bin/s3fence`)
+		cmd := exec.Command("sh", "-ec", "umask 077\n"+script+`"$PYTHON" -m zipfile -e layer.zip layer; chmod +x layer/python/bin/s3fence`)
 		cmd.Dir = dir
 		cmd.Env = append(os.Environ(), "TMPDIR="+dir, "SOURCE="+source, "PYTHON="+installed.Client(t, "pytest"),
 			"PIP_NO_INDEX=1", "PIP_DISABLE_PIP_VERSION_CHECK=1", "PYTHONDONTWRITEBYTECODE=1")
@@ -113,7 +116,7 @@ func TestGoAndPythonShareAScope(t *testing.T) {
 	}
 }
 
-func TestREADMEConverter(t *testing.T) {
+func TestShortNamedConverter(t *testing.T) {
 	t.Parallel()
 	a := newAccount(t).setUpConvert()
 	f := a.instance("worker_readme.handler")

@@ -13,10 +13,10 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/lambdaapi"
 )
 
-// busConverter returns the guide's converter, with the changes that the reference lists for EventBridge.
+// busConverter returns the named converter, with the changes that namedEventsPage lists for EventBridge.
 func busConverter(t *testing.T) string {
-	_, section, _ := strings.Cut(read(t, "docs/reference/events.md"), "### S3 events through EventBridge")
-	source := example(t, guidePage, "s3fence.Worker(")
+	_, section, _ := strings.Cut(read(t, namedEventsPage), "### S3 events through EventBridge")
+	source := example(t, namedGuidePage, "s3fence.Worker(")
 	for _, row := range regexp.MustCompile("(?m)^\\| `(.*?)` \\| `(.*?)`").FindAllStringSubmatch(section, -1) {
 		source = strings.ReplaceAll(source, row[1], row[2])
 	}

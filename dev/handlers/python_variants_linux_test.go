@@ -12,18 +12,18 @@ import (
 
 // pythonVariants returns the Python modules of variantsPage, by their file names. owner is the function that it changes.
 func pythonVariants(t *testing.T, owner string) map[string]string {
-	inAccount := func(words string) string {
+	inAccount := func(page, words string) string {
 		return "import os\nBUCKET = os.environ['BUCKET']\n" +
-			strings.NewReplacer(`"bucket"`, "BUCKET", `"s3://bucket/`, `f"s3://{BUCKET}/`).Replace(example(t, variantsPage, words))
+			strings.NewReplacer(`"bucket"`, "BUCKET", `"s3://bucket/`, `f"s3://{BUCKET}/`).Replace(example(t, page, words))
 	}
 	call := regexp.MustCompile("`(consume\\(.*?)`").FindStringSubmatch(read(t, variantsPage))[1]
 	consumer := regexp.MustCompile(`(?s)with s3fence\.guard.*`).ReplaceAllLiteralString(owner, call+"\n")
 	return map[string]string{
 		"variant_queue.py":   owner + example(t, variantsPage, "def queue_handler("),
-		"variant_status.py":  inAccount("RUNNING") + "work = int\n", // fails unless the message is a number
-		"variant_index.py":   inAccount("index.txt"),
-		"variant_version.py": inAccount(`order["version"]`),
-		"variant_batch.py":   inAccount("kinesis"),
+		"variant_status.py":  inAccount(variantsPage, "RUNNING") + "work = int\n", // fails unless the message is a number
+		"variant_index.py":   inAccount(variantsPage, "index.txt"),
+		"variant_version.py": inAccount(variantsPage, `order["version"]`),
+		"variant_batch.py":   inAccount(fileScopesPage, "kinesis"),
 		"variant_consume.py": strings.Replace(consumer, "from printed_job import rewrite", "", 1) + example(t, variantsPage, "def consume("),
 	}
 }

@@ -1,4 +1,7 @@
 # Deploys a Python function of docs/workers.md. That guide has the commands. This template has not run on AWS.
+#
+# The converter's outputs mirror its inputs, so an input that is deleted or expires loses its output. To keep such outputs,
+# remove job.delete from the function. Keep the events of deletes, because deleting a version can make an older upload current.
 AWSTemplateFormatVersion: "2010-09-09"
 Transform: AWS::Serverless-2016-10-31
 Description: An s3fence worker in Python, with its queue
@@ -15,7 +18,7 @@ Parameters:
     Description: The address that is notified when messages reach the dead-letter queue.
   Events:
     Type: String
-    Description: Whether the function handles the bucket's uploads, or the messages of a FIFO queue. Never change this in a stack, because that replaces the queues and deletes their messages.
+    Description: Whether the function handles the changes under the bucket's prefix in/, or the messages of a FIFO queue. Never change this in a stack, because that replaces the queues and deletes their messages.
     AllowedValues: [uploads, messages]
     Default: uploads
 
@@ -33,7 +36,7 @@ Resources:
     Type: AWS::Serverless::Function
     Properties:
       CodeUri: src/
-      Handler: !If [Uploads, function.queue_handler, function.handler]
+      Handler: function.handler
       Runtime: python3.13
       Architectures: [x86_64]
       Layers: [!Ref Layer]
@@ -84,7 +87,7 @@ Resources:
             Action: ["s3:ListBucket"]
             Resource: [!Sub "arn:${AWS::Partition}:s3:::${Bucket}"]
 
-  # An event is retried for twelve minutes, which outlasts s3fence's wait for repeated output.
+  # An event is retried for twelve minutes, which outlasts s3fence's wait after a crash.
   Queue:
     Type: AWS::SQS::Queue
     Properties:
@@ -93,6 +96,21 @@ Resources:
       RedrivePolicy:
         deadLetterTargetArn: !GetAtt DeadLetters.Arn
         maxReceiveCount: 5
+
+  # A template can't configure an existing bucket, so turn on the bucket's EventBridge notifications yourself.
+  Changes:
+    Type: AWS::Events::Rule
+    Condition: Uploads
+    Properties:
+      EventPattern:
+        source: [aws.s3]
+        detail-type: [Object Created, Object Deleted] # an expiry is a delete
+        detail:
+          bucket: {name: [!Ref Bucket]}
+          object: {key: [{prefix: in/}]}
+      Targets:
+        - Id: queue
+          Arn: !GetAtt Queue.Arn
 
   Notifications:
     Type: AWS::SQS::QueuePolicy
@@ -103,6 +121,12 @@ Resources:
         Version: "2012-10-17"
         Statement:
           - Effect: Allow
+            Principal: {Service: events.amazonaws.com}
+            Action: sqs:SendMessage
+            Resource: !GetAtt Queue.Arn
+            Condition:
+              ArnEquals: {"aws:SourceArn": !GetAtt Changes.Arn}
+          - Effect: Allow # for the bucket's own notifications, if you use those instead of EventBridge
             Principal: {Service: s3.amazonaws.com}
             Action: sqs:SendMessage
             Resource: !GetAtt Queue.Arn

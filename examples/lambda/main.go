@@ -13,42 +13,36 @@ import (
 	"github.com/aws/aws-lambda-go/events"
 	"github.com/aws/aws-lambda-go/lambda"
 	"github.com/aws/aws-sdk-go-v2/config" //nolint:depguard // a program of its own
-	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/issuer"
-	"github.com/s3fence/s3fence/s3store"
-	"github.com/s3fence/s3fence/worker"
+	"github.com/s3fence/s3fence"
 )
 
 func main() {
-	ctx := context.Background()
-	cfg, err := config.LoadDefaultConfig(ctx)
-	if err != nil {
-		log.Fatal(err)
-	}
-	table, err := issuer.OpenDynamoDB(ctx, dynamodb.NewFromConfig(cfg), os.Getenv("TABLE"))
+	cfg, err := config.LoadDefaultConfig(context.Background())
 	if err != nil {
 		log.Fatal(err)
 	}
 	client := s3.NewFromConfig(cfg, func(o *s3.Options) { o.UsePathStyle = o.BaseEndpoint != nil })
-	g := s3store.New(client, os.Getenv("BUCKET"), nil).Guard(nil)
-	opts := &worker.Options{ReportBatchItemFailures: true} // the trigger in template.yaml has this setting
-	lambda.Start(worker.New(g, table, "reports", opts).SQS(handle))
+	opts := &s3fence.WorkerOptions{ReportBatchItemFailures: true} // the trigger in template.yaml has this setting
+	w, err := s3fence.NewWorker(client, "s3://"+os.Getenv("BUCKET")+"/reports/", opts)
+	if err != nil {
+		log.Fatal(err)
+	}
+	lambda.Start(w.SQS(handle))
 }
 
-func handle(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
+func handle(ctx context.Context, job *s3fence.Job, m events.SQSMessage) error {
 	// In a standard queue, a crash in mid-batch would let older messages overwrite newer output.
 	if m.Attributes["SequenceNumber"] == "" {
 		return errors.New("this handler requires a FIFO queue")
 	}
 	key := "reports/" + m.Attributes["MessageGroupId"] + ".json"
-	report, err := json.Marshal(map[string]string{"message": m.Body, "stamp": job.Stamp()})
+	report, err := json.Marshal(map[string]string{"message": m.Body})
 	if err != nil {
 		return err
 	}
-	res, err := job.Put(ctx, key, guard.Bytes(report), nil)
+	res, err := job.Put(ctx, key, s3fence.Bytes(report), nil)
 	if err != nil {
 		return err
 	}

@@ -34,7 +34,6 @@ Resources:
       Environment:
         Variables:
           BUCKET: !Ref Bucket
-          TABLE: !Ref Table
       Events:
         Messages:
           Type: SQS
@@ -133,6 +132,12 @@ Resources:
                   - !Sub "arn:${AWS::Partition}:s3:::${Bucket}/reports/*"
                   - !Sub "arn:${AWS::Partition}:s3:::${Bucket}/.s3fence/*"
                   - !Sub "arn:${AWS::Partition}:s3:::${Bucket}/reports"
+              - Sid: Exclusive
+                Effect: Allow
+                Action: ["s3:DeleteObject", "s3:DeleteObjectTagging"]
+                Resource:
+                  - !Sub "arn:${AWS::Partition}:s3:::${Bucket}/reports/*"
+                  - !Sub "arn:${AWS::Partition}:s3:::${Bucket}/reports"
               - Sid: Staged
                 Effect: Allow
                 Action: ["s3:DeleteObject"]
@@ -146,7 +151,8 @@ Resources:
                   - "s3:PutObjectTagging"
                 Resource:
                   - !Sub "arn:${AWS::Partition}:s3:::${Bucket}/reports/*"
-                  - !Sub "arn:${AWS::Partition}:s3:::${Bucket}/.s3fence/?????s/reports.json"
+                  - !Sub "arn:${AWS::Partition}:s3:::${Bucket}/.s3fence/?????s/s3fence/???/${Bucket}/reports/*"
+                  - !Sub "arn:${AWS::Partition}:s3:::${Bucket}/.s3fence/counters/s3fence/???/${Bucket}/reports/*"
                   - !Sub "arn:${AWS::Partition}:s3:::${Bucket}/.s3fence/staging/*"
               - Sid: List
                 Effect: Allow
@@ -163,6 +169,9 @@ Resources:
                   - "s3:GetEncryptionConfiguration"
                   - "s3:ListBucketMultipartUploads"
                   - "s3:GetBucketNotification"
+                  - "s3:GetBucketPolicy"
+                  - "s3:GetLifecycleConfiguration"
+                  - "s3:GetReplicationConfiguration"
                 Resource: [!Sub "arn:${AWS::Partition}:s3:::${Bucket}"]
               - Sid: DenyUnconditionalWrites
                 Effect: Deny
@@ -228,27 +237,20 @@ Resources:
                 Effect: Deny
                 Action: ["s3:DeleteObject"]
                 Resource:
-                  - !Sub "arn:${AWS::Partition}:s3:::${Bucket}/reports/*"
                   - !Sub "arn:${AWS::Partition}:s3:::${Bucket}/.s3fence/c*"
                   - !Sub "arn:${AWS::Partition}:s3:::${Bucket}/.s3fence/p*"
                   - !Sub "arn:${AWS::Partition}:s3:::${Bucket}/.s3fence/sc*"
-              - Sid: Tokens
+              - Sid: URLTokens
                 Effect: Allow
-                Action: ["dynamodb:GetItem", "dynamodb:Query", "dynamodb:UpdateItem"]
+                Action: ["dynamodb:GetItem", "dynamodb:UpdateItem"]
                 Resource: [!GetAtt Table.Arn]
                 Condition:
-                  "ForAllValues:StringEquals": {"dynamodb:LeadingKeys": ["reports"]}
+                  "ForAllValues:StringLike": {"dynamodb:LeadingKeys": [!Sub "s3fence/???/${Bucket}/reports/*"]}
                   "Null": {"dynamodb:LeadingKeys": "false"}
               - Sid: Table
                 Effect: Allow
                 Action: ["dynamodb:DescribeTable"]
                 Resource: [!GetAtt Table.Arn]
-              - Sid: DenyOtherScopes
-                Effect: Deny
-                Action: ["dynamodb:UpdateItem"]
-                Resource: [!GetAtt Table.Arn]
-                Condition:
-                  "ForAnyValue:StringNotEquals": {"dynamodb:LeadingKeys": ["reports"]}
               - Sid: DenyTable
                 Effect: Deny
                 Action:

@@ -52,7 +52,7 @@ func run(ctx context.Context) (err error) {
 	defer func() { err = errors.Join(err, local.Close()) }()
 
 	// On AWS these are s3store.New(client, "reports", nil).Guard(nil) and
-	// issuer.OpenDynamoDB, and the last line is lambda.Start(handler). See docs/workers/go.md.
+	// issuer.OpenDynamoDB, and the last line is lambda.Start(handler). See docs/reference/named-workers.md.
 	// With MD5ETags and this profile, the embedded store behaves like a bucket without KMS.
 	g := guard.New(local.Store("reports"), &guard.Options{Profile: s3store.AWSProfile("reports")})
 	w := worker.New(g, local, "reports", &worker.Options{Logger: slog.New(slog.DiscardHandler)})

@@ -61,7 +61,7 @@ function.handler(event, context)
 
 
 def prepare_lambda(folder: Path) -> tuple[list[str], dict[str, str]]:
-    (folder / "function.py").write_text(block("workers/own-output.md", "## In Python", "python"))
+    (folder / "function.py").write_text(block("../dev/testdata/0.17.0/own-output.md", "## In Python", "python"))
     (folder / "job.py").write_text(LAMBDA_JOB)
     return [sys.executable, "-c", INVOKE], {"HOME": os.devnull, "TMPDIR": os.devnull}  # nothing can be written there
 

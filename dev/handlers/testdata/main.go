@@ -5,6 +5,7 @@ package main
 import (
 	"context"
 	"os"
+	"strings"
 
 	"github.com/aws/aws-lambda-go/events"
 	"github.com/aws/aws-lambda-go/lambda"
@@ -32,6 +33,8 @@ func main() {
 		lambda.Start(convertUnguarded)
 	case name == "convert":
 		convertMain()
+	case strings.HasPrefix(name, "guide "):
+		startGuide(name)
 	case name == "version":
 		versionMain()
 	case owners[name] != nil:

@@ -31,7 +31,7 @@ var owners = map[string]any{
 	},
 }
 
-// docs/workers/own-output-variants.md prints func consume
+// dev/testdata/0.17.0/own-output-variants.md prints func consume
 
 // convert makes a thumbnail.
 func convert(r io.Reader) ([]byte, error) {

@@ -33,7 +33,7 @@ func startWorker(ctx context.Context, name string) {
 		lambda.Start(w.SQS(func(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
 			key := "latest/today.txt"
 			body := guard.Bytes([]byte("fixed " + m.Body + " " + job.Stamp()))
-			// docs/reference/events.md prints Sequence:
+			// dev/testdata/0.17.0/events.md prints Sequence:
 			return err
 		}))
 	case "eventbridge":
@@ -47,7 +47,7 @@ func startWorker(ctx context.Context, name string) {
 		})
 	case "by source":
 		handle := saveEvent[events.S3EventRecord]
-		// docs/reference/events.md prints OrderBySource
+		// docs/reference/named-workers.md prints Order: worker
 	case "position":
 		orders := issuer.NewPosition("cluster", "orders", "topic")
 		token := func(r events.KafkaRecord) (guard.Token, error) {
@@ -57,7 +57,7 @@ func startWorker(ctx context.Context, name string) {
 	case "stream":
 		lambda.Start(w.Kafka(nil, saveEvent))
 	case "replay":
-		// docs/reference/events.md prints Replay:
+		// dev/testdata/0.17.0/events.md prints Replay:
 		lambda.Start(w.Kafka(nil, saveEvent))
 	}
 }
