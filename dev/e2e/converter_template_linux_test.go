@@ -4,8 +4,10 @@ import (
 	"encoding/json"
 	"reflect"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 )
 
 // The template of the workers guide has the settings and the policy that the reference lists, with which other tests
@@ -37,20 +39,34 @@ func TestConverterTemplate(t *testing.T) {
 		t.Errorf("the policy for inputs is\n%v, but the reference has\n%v", got, want)
 	}
 
-	guide := readDocs(t, "docs/workers.md")
-	// The commands for FIFO messages run, and give sam only the template's parameters.
-	const stubs = `aws() { for last; do :; done; grep -q bucket/latest/ <<<"$last" && echo ARN; }; sam() { echo "sam $*"; }` + "\n"
-	deploy := submatch(t, "(?m)^sam (.*)", newRunner(t).shell(0, stubs+blockOf(t, "docs/reference/events.md", "Deploying the FIFO function", "sh")))
-	if !strings.Contains(deploy, " WriterPolicy=ARN ") {
-		t.Errorf("sam gets no policy: %s", deploy)
+	visibility, _ := strconv.Atoi(submatch(t, `VisibilityTimeout: (\d+)`, text))
+	receives, _ := strconv.Atoi(submatch(t, `maxReceiveCount: (\d+)`, text))
+	if retries := time.Duration(visibility*(receives-1)) * time.Second; retries != 12*time.Minute {
+		t.Errorf("the queue retries for %v, but the guide says twelve minutes", retries)
 	}
-	for _, m := range regexp.MustCompile(`(\w+)=`).FindAllStringSubmatch(deploy+submatch(t, `(?s)(sam deploy.*?)\x60`, guide), -1) {
+	pattern, err := json.Marshal(template.Resources["Changes"].Properties["EventPattern"])
+	const changes = `{"detail":{"bucket":{"name":["Bucket"]},"object":{"key":[{"prefix":"in/"}]}},` +
+		`"detail-type":["Object Created","Object Deleted"],"source":["aws.s3"]}`
+	if string(pattern) != changes {
+		t.Errorf("the function gets the events %s, %v", pattern, err)
+	}
+
+	// The guide's commands run, and give sam the Region, and only the template's parameters.
+	guide := readDocs(t, "docs/workers.md")
+	script := `aws() { for last; do :; done; grep -q bucket/out/ <<<"$last" && echo ARN; }; sam() { echo "sam $*"; }` + "\n"
+	for _, step := range regexp.MustCompile("(?s)\n   ```sh\n(.*?)```").FindAllStringSubmatch(guide, -1) {
+		script += step[1]
+	}
+	deploy := submatch(t, "(?m)^sam (.*)", newRunner(t).shell(0, script, "AWS_REGION=eu-west-1"))
+	if !strings.Contains(deploy, " WriterPolicy=ARN ") || !strings.Contains(deploy, " --region eu-west-1 ") {
+		t.Errorf("sam lacks the policy or the Region: %s", deploy)
+	}
+	for _, m := range regexp.MustCompile(`(\w+)=`).FindAllStringSubmatch(deploy+submatch(t, "add `(.*?)` to the", guide), -1) {
 		if template.Parameters[m[1]] == nil {
 			t.Errorf("the template has no parameter %s", m[1])
 		}
 	}
-	handlers := submatch(t, `Handler: !If \[Uploads, (.*)\]`, text)
-	if handlers != "function.queue_handler, function.handler" || !strings.Contains(guide, "\nqueue_handler = worker.s3_via_sqs(") || !strings.Contains(guide, "@worker.sqs\ndef handler(") {
-		t.Errorf("the guide's functions don't have the handlers %s", handlers)
+	if handler := template.Resources["Function"].Properties["Handler"]; handler != "function.handler" {
+		t.Errorf("the guide has no handler %s", handler)
 	}
 }

@@ -130,7 +130,7 @@ func TestLambdaDeployed(t *testing.T) {
 	for name, value := range stack.Function.Properties.Environment.Variables {
 		a.user = a.with(name, value)
 	}
-	a.shell(t, lambdaCommand(t, "init"))
+	a.shell(t, "TABLE="+*table.TableName+"\n"+lambdaCommand(t, "init"))
 	a.assume(t, string(stack.Role.Properties.Policies[0].PolicyDocument))
 
 	program := buildFromSources(t, readDocs(t, "examples/lambda/main.go"))
@@ -166,8 +166,8 @@ func TestLambdaDeployed(t *testing.T) {
 	expiring, err := tables.Scan(t.Context(), &dynamodb.ScanInput{
 		TableName: table.TableName, FilterExpression: new("attribute_exists(#ttl)"), ExpressionAttributeNames: map[string]string{"#ttl": *ttl.AttributeName},
 	})
-	if err != nil || !*ttl.Enabled || expiring.Count != 5 {
-		t.Errorf("the table's TTL should cover the records of five events: %+v, %v", expiring, err)
+	if err != nil || !*ttl.Enabled || expiring.Count != 6 {
+		t.Errorf("the table's TTL should cover the records of five events, and one key item: %+v, %v", expiring, err)
 	}
 
 	wantResult(t, one.Invoke(lambdaapi.FIFOMessage("other", 6, "separate"), processTimeout), lambdaapi.Done)

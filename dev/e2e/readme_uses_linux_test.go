@@ -41,7 +41,6 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/aws/aws-lambda-go/events"
 	"github.com/aws/aws-lambda-go/lambda"
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
@@ -52,7 +51,6 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/s3store"
-	"github.com/s3fence/s3fence/worker"
 )
 
 var cfg, _ = config.LoadDefaultConfig(context.Background())
@@ -78,8 +76,11 @@ func convert(r io.Reader) ([]byte, error) {
 
 func work() error {
 	%s
-	%s
-	lambda.Start(worker.New(g, table, "convert", nil).S3(handler(client)))
+	w, err := s3fence.NewWorker(client, "s3://bucket/out/", nil)
+	if err != nil {
+		return err
+	}
+	lambda.Start(w.S3Changes("s3://bucket/in/", converter{client.GetObject}.handle))
 	return nil
 }
 
@@ -126,6 +127,12 @@ func goSamples(t *testing.T) (client, table, exclusive string) {
 	return client, table, blockOf(t, "docs/reference/exclusive.md", "Named scopes", "go")
 }
 
+// goConverter returns the type and the method of the workers guide's converter.
+func goConverter(t *testing.T) string {
+	t.Helper()
+	return submatch(t, `(?ms)^(type converter .*?^func .*?^})`, readDocs(t, "docs/workers/go.md"))
+}
+
 // namedInit returns the reference's command that creates a scope for two prefixes.
 func namedInit(t *testing.T) string {
 	t.Helper()
@@ -137,9 +144,8 @@ func dynamoSource(t *testing.T, bucket string) string {
 	t.Helper()
 	report := blockOf(t, "README.md", "Guard a Go program", "go")
 	client, table, exclusive := goSamples(t)
-	handler := submatch(t, `(?ms)^(func handler\(.*?^})`, readDocs(t, "docs/workers/go.md"))
 	byName := strings.NewReplacer(`"s3://bucket/reports/"`, `"weekly"`, `"reports/total"`, `"totals/total"`).Replace(report)
-	source := fmt.Sprintf(dynamoProgram, handler, client, table, report, byName,
+	source := fmt.Sprintf(dynamoProgram, goConverter(t), client, report, byName,
 		client, tokenSample(t), client+table, exclusive)
 	source = strings.ReplaceAll(source, "s3://bucket", "s3://"+bucket)
 	name := filepath.Join(t.TempDir(), "main.go")
@@ -261,8 +267,8 @@ func TestUsesInOneBucket(t *testing.T) {
 		}
 	}
 	counters, err := client.ListObjectsV2(t.Context(), &s3.ListObjectsV2Input{Bucket: &bucket, Prefix: new(".s3fence/counters/")})
-	if err != nil || len(counters.Contents) != 2 {
-		t.Fatalf("want only the pointers of the job and the upload in the bucket: %+v, %v", counters, err)
+	if err != nil || len(counters.Contents) != 3 {
+		t.Fatalf("want only the pointers of the job, the upload and the workers in the bucket: %+v, %v", counters, err)
 	}
 	for _, counter := range counters.Contents {
 		pointer, err := client.GetObject(t.Context(), &s3.GetObjectInput{Bucket: &bucket, Key: counter.Key})

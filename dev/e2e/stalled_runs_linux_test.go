@@ -112,6 +112,14 @@ func sample(name string) error {
 	case "invocation":
 		return process(ctx, client, "bucket", "day")
 	case "worker":
+		w, err := s3fence.NewWorker(client, "s3://bucket/out/", nil)
+		if err != nil {
+			return err
+		}
+		event := fmt.Sprintf(` + "`" + `{"Records": [{"s3": {"bucket": {"name": %%q}, "object": {"key": "in/day"}}}]}` + "`" + `, "bucket")
+		_, err = w.S3Changes("s3://bucket/in/", converter{client.GetObject}.handle).Invoke(ctx, []byte(event))
+		return err
+	case "named":
 		var record events.S3EventRecord
 		record.EventSource, record.EventName, record.S3.Bucket.Name = "aws:s3", "ObjectCreated:Put", "bucket"
 		record.S3.Object = events.S3Object{Key: "in/day", URLDecodedKey: "in/day", Sequencer: "0" + os.Getenv("BUILD")}
@@ -128,9 +136,9 @@ func buildStalledPrograms(t *testing.T) string {
 	client, table, exclusive := goSamples(t)
 	functions := submatch(t, `(?ms)^(func Write\(.*?^})`, readDocs(t, "docs/go.md"))
 	for name, program := range map[string]string{
-		"fifo":     blockOf(t, "docs/workers/go.md", "FIFO messages", "go"),
-		"versions": readDocs(t, "docs/workers/versions.md"),
-		"update":   readDocs(t, "docs/workers/update.md"),
+		"fifo":     blockOf(t, "dev/testdata/0.17.0/go.md", "FIFO messages", "go"),
+		"versions": readDocs(t, "dev/testdata/0.17.0/versions.md"),
+		"update":   readDocs(t, "dev/testdata/0.17.0/update.md"),
 	} {
 		functions += "\n" + strings.NewReplacer(
 			"func main(", "func "+name+"(", "lambda.Start(", "deliver(",
@@ -138,8 +146,8 @@ func buildStalledPrograms(t *testing.T) string {
 		).Replace(submatch(t, `(?ms)^(func main\(.*?^})`, program))
 	}
 	source := fmt.Sprintf(stalledPrograms, functions,
-		submatch(t, `(?ms)^(func handler\(.*?^})`, readDocs(t, "docs/workers/go.md"))+"\n"+
-			submatch(t, `(?ms)^(func process\(.*?^func rewrite\(.*?^})`, readDocs(t, "docs/workers/own-output.md")),
+		submatch(t, `(?ms)^(func handler\(.*?^})`, readDocs(t, "dev/testdata/0.17.0/go.md"))+"\n"+goConverter(t)+"\n"+
+			submatch(t, `(?ms)^(func process\(.*?^func rewrite\(.*?^})`, readDocs(t, "dev/testdata/0.17.0/own-output.md")),
 		client+table,
 		strings.Replace(exclusive, `[]byte("7")`, "work()", 1))
 	return buildFromSources(t, strings.NewReplacer(`"s3://bucket`, `"s3://"+os.Getenv("BUCKET")+"`, `"bucket"`, `os.Getenv("BUCKET")`).Replace(source))
@@ -162,7 +170,7 @@ func waysToWrite(t *testing.T) map[string]wayToWrite {
 		workers         = "docs/workers.md"
 		stallsBefore    = "the last upload to start wins, however old its data is"
 		plainPut        = "a script that downloads, changes and uploads an object, because it can undo another run's update"
-		handlers        = "If two handlers read and change the same output, one update can be lost"
+		handlers        = "If two handlers read and change the same output with `put`, one update can be lost"
 		upload          = `echo $DAY | ` + clientVariable + `=1 "$CLIENT" upload s3://bucket/in/day` + "\n"
 	)
 	line := func(page, pattern string) string { return submatch(t, "(?m)^("+pattern+".*)$", readDocs(t, page)) }
@@ -238,6 +246,10 @@ func waysToWrite(t *testing.T) map[string]wayToWrite {
 			setUp: blockOf(t, "README.md", "Guard a Lambda function", "sh"), script: upload + `"$SAMPLES" worker`, key: "out/day",
 			page: workers, losesUpdates: handlers,
 		},
+		"a named worker": {
+			setUp: "s3fence init --scope convert s3://bucket", script: upload + `"$SAMPLES" named`, key: "out/day",
+			page: workers, losesUpdates: handlers,
+		},
 		"FIFO messages": {
 			setUp: "s3fence init --scope messages s3://bucket", script: `"$SAMPLES" fifo $DAY`, key: "latest/day.txt",
 			page: workers, losesUpdates: handlers,
@@ -256,7 +268,7 @@ func waysToWrite(t *testing.T) map[string]wayToWrite {
 		"a Python worker": {
 			setUp: blockOf(t, "README.md", "Guard a Lambda function", "sh"),
 			script: upload + inPython("def convert(data):\n    return work() + data\n"+blockOf(t, "README.md", "Guard a Lambda function", "python")+`
-s3_part = dict(bucket={"name": "bucket"}, object={"key": "in/day", "sequencer": "0" + os.environ["BUILD"]})
+s3_part = dict(bucket={"name": "bucket"}, object={"key": "in/day"})
 event = {"Records": [{"eventSource": "aws:s3", "eventName": "ObjectCreated:Put", "s3": s3_part}]}
 import json
 batch = {"Records": [{"eventSource": "aws:sqs", "messageId": os.environ["BUILD"], "body": json.dumps(event)}]}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
+	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
@@ -35,9 +36,9 @@ func storeWithShell(t *testing.T) (*localstack.Local, func(script string)) {
 	}
 }
 
-// reportsWorker returns a worker with the manual's bucket and scope.
-func reportsWorker(l *localstack.Local, replay string) *worker.Worker {
-	return worker.New((*guard.Guard)(engine.New(front.Unseal(l.Store("reports")), nil)), l, "reports", &worker.Options{Logger: slog.New(slog.DiscardHandler), Replay: replay})
+// reportsWorker returns a named worker.
+func reportsWorker(l *localstack.Local) *worker.Worker {
+	return worker.New((*guard.Guard)(engine.New(front.Unseal(l.Store("reports")), nil)), l, "reports", &worker.Options{Logger: slog.New(slog.DiscardHandler)})
 }
 
 // An event that is older than an adoption fails, until the key has been written with a newer token.
@@ -49,7 +50,7 @@ func TestWorkerCureAfterAnAdoption(t *testing.T) {
 	if _, err := store.Put(t.Context(), "today.txt", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("old"))}); err != nil {
 		t.Fatal(err)
 	}
-	w := reportsWorker(l, "")
+	w := reportsWorker(l)
 	deliver := func(want engine.Outcome, wantErr error) {
 		t.Helper()
 		job, err := w.Begin(t.Context(), "waiting")
@@ -80,10 +81,13 @@ func TestWorkerCureBeforeAReplay(t *testing.T) {
 	l, shell := storeWithShell(t)
 	deliver := func(replay string, offset int64, want engine.Outcome) {
 		t.Helper()
-		w := reportsWorker(l, replay)
+		w, err := s3fence.NewWorker(nil, "s3://bucket/out/", &s3fence.WorkerOptions{Embedded: l, Replay: replay})
+		if err != nil {
+			t.Fatal(err)
+		}
 		var res guard.Result
-		err := w.Kafka(nil, func(ctx context.Context, job *worker.Job, _ events.KafkaRecord) (err error) {
-			res, err = job.Put(ctx, "today.txt", engine.Bytes([]byte(job.Event())), nil)
+		err = w.Kafka(nil, func(ctx context.Context, job *worker.Job, _ events.KafkaRecord) (err error) {
+			res, err = job.Put(ctx, "out/today.txt", engine.Bytes([]byte(job.Event())), nil)
 			return err
 		})(t.Context(), events.KafkaEvent{Records: map[string][]events.KafkaRecord{"orders-0": {{Topic: "orders", Offset: offset}}}})
 		if err != nil || res.Outcome != want {
@@ -93,5 +97,5 @@ func TestWorkerCureBeforeAReplay(t *testing.T) {
 	deliver("", 2, engine.Created)
 	deliver("first", 1, worker.Superseded)
 	shell(submatch(t, "`(s3fence rm [^`]*)`", readDocs(t, "docs/reference/events.md")))
-	deliver("second", 1, engine.Replaced)
+	deliver("second", 1, engine.Created)
 }

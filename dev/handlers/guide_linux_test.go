@@ -187,6 +187,17 @@ func TestGuideConverterThatKeepsOutputs(t *testing.T) {
 	a.wantOutput("a delete", map[string]string{"out/a": "KEPT"})
 }
 
+// After the move, the named converter needs only its new constructor, and no longer waits.
+func TestMovedConverter(t *testing.T) {
+	t.Parallel()
+	a := newAccount(t).setUp(listItem(t, namedPage, "init --workers"))
+	f := a.instance("worker_moved.handler")
+	for range 4 {
+		f.succeeds(a.upload("in/a", "same"))
+	}
+	a.wantOutput("four uploads", map[string]string{"out/a": "SAME"})
+}
+
 func TestGuideFIFOMessages(t *testing.T) {
 	inEachLanguage(t, "fifo", func(a *account, f []instance) {
 		f[0].failsAt(a.s3, putOf("out/today"), message(1))

@@ -11,6 +11,8 @@ from pathlib import Path
 import pytest
 from conftest import command, until
 
+from s3fence._serve import find_binary
+
 DOCS = Path(__file__).parents[2] / "docs"
 AIRFLOW = os.environ.get("S3FENCE_TEST_AIRFLOW")
 
@@ -25,6 +27,15 @@ def test_guides_examples() -> None:
         subprocess.check_call([sys.executable, "-c", block("python.md", heading, "python")])
     listing = command("ls", "s3://bucket/reports/")
     assert re.findall(r"today\.\w+", listing) == ["today.csv", "today.parquet"]
+
+
+def test_workers_guides_local_trial(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "function.py").write_text(block("workers.md", "## Write the function", "python"))
+    (tmp_path / "trial.py").write_text(block("workers.md", "## Try it locally", "python"))
+    monkeypatch.setenv("PATH", str(Path(find_binary()).parent), prepend=os.pathsep)
+    for _ in range(2):
+        printed = subprocess.check_output([sys.executable, "trial.py"], cwd=tmp_path, text=True)
+        assert printed == block("workers.md", "## Try it locally", "text")
 
 
 # The user's own module. On Monday its machine freezes while it builds the report.
