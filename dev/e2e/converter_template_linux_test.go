@@ -61,7 +61,7 @@ func TestConverterTemplate(t *testing.T) {
 	if !strings.Contains(deploy, " WriterPolicy=ARN ") || !strings.Contains(deploy, " --region eu-west-1 ") {
 		t.Errorf("sam lacks the policy or the Region: %s", deploy)
 	}
-	for _, m := range regexp.MustCompile(`(\w+)=`).FindAllStringSubmatch(deploy+submatch(t, "add `(.*?)` to the", guide), -1) {
+	for _, m := range regexp.MustCompile(`(\w+)=`).FindAllStringSubmatch(deploy+" "+submatch(t, "add `(.*?)` to the", guide), -1) {
 		if template.Parameters[m[1]] == nil {
 			t.Errorf("the template has no parameter %s", m[1])
 		}

@@ -80,7 +80,7 @@ func work() error {
 	if err != nil {
 		return err
 	}
-	lambda.Start(w.S3Changes("s3://bucket/in/", converter{client.GetObject}.handle))
+	lambda.StartWithOptions(w.S3Changes("s3://bucket/in/", converter{client.GetObject}.handle), lambda.WithContext(ctx))
 	return nil
 }
 

@@ -322,7 +322,7 @@ func TestLocalTesting(t *testing.T) {
 	}
 }
 
-// The page's set-ups let a Python worker replace its output, and the hint names the step that was skipped.
+// The page's set-ups let a named Python worker replace its output, and the hint names the step that was skipped.
 func TestLocalWorkerTesting(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
@@ -331,7 +331,8 @@ func TestLocalWorkerTesting(t *testing.T) {
 		t.Fatal(err)
 	}
 	env := []string{"PYTHONDONTWRITEBYTECODE=1", "PYTHONPATH=.:" + repository + "/python/src", "AWS_DEFAULT_REGION=us-east-1"}
-	function := "cat >function.py <<'EOF'\n" + blockOf(t, "docs/workers.md", "Write the function", "python") + "EOF\n"
+	const namedWorker = "dev/testdata/0.17.0/workers.md"
+	function := "cat >function.py <<'EOF'\n" + blockOf(t, namedWorker, "Write the function", "python") + "EOF\n"
 	deliver := func(python, args string) string {
 		return fmt.Sprintf("'%s' '%s/dev/e2e/testdata/lambda/local_worker.py' %s\n", python, repository, args)
 	}
@@ -341,7 +342,7 @@ func TestLocalWorkerTesting(t *testing.T) {
 		python := installed.Client(t, "pytest")
 		untested := "S3FENCE_NO_PROOF=1 " + deliver(python, "a first second")
 		script := withOwnServers(t, blockOf(t, testingPage, "MinIO with dynalite", "sh"), "minio") + function +
-			strings.Replace(blockOf(t, testingPage, workerSection, "sh"), storeTest, untested+storeTest, 1) +
+			strings.Replace(blockOf(t, namedWorker, workerSection, "sh"), storeTest, untested+storeTest, 1) +
 			"S3FENCE_NO_PROOF=1 " + deliver(python, "b first second") + deliver(python, "b third") + deliver(python, "a third")
 		follow(t, script, slices.Clone(env), `output: FIRST\nerror: .*store test\nhint: .*s3fence doctor .*--save .*s3://worker.*\n\+`,
 			`(?s)output: SECOND.*output: THIRD.*hint: a retry will succeed`) // the output from before the test must wait once
