@@ -63,6 +63,11 @@ var readersCode = map[string]string{
 	"work":        "func(context.Context) error",
 }
 
+// converterType is what a page's test needs of the program before it.
+const converterType = `type converter struct{ getObject any }
+func (converter) handle(context.Context, *s3fence.Job, string, string) error { return nil }
+`
+
 // statementScope has the variables that the text around a block of statements introduces.
 const statementScope = `ctx context.Context, t *testing.T, cfg aws.Config, client, s3Client *s3.Client, dynamoClient *dynamodb.Client,
 	table, iss *issuer.DynamoDB, g *guard.Guard, job *worker.Job, m events.SQSMessage, key string, body guard.Body,
@@ -116,6 +121,9 @@ func (c blockChecker) check(page string, line int, block string) error {
 		if !strings.Contains("\n"+block, "\nfunc "+name+"(") {
 			around += "var " + name + " " + signature + "\n"
 		}
+	}
+	if strings.Contains(block, "converter{") && !strings.Contains(block, "type converter") {
+		around += converterType
 	}
 	readers, err := parser.ParseFile(c.files, "reader's code", around, parser.SkipObjectResolution)
 	if err != nil {

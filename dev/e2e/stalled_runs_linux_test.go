@@ -106,6 +106,10 @@ func main() {
 
 func sample(name string) error {
 	%[3]s
+	var record events.S3EventRecord
+	record.EventSource, record.EventName, record.S3.Bucket.Name = "aws:s3", "ObjectCreated:Put", "bucket"
+	record.S3.Object = events.S3Object{Key: "in/day", URLDecodedKey: "in/day", Sequencer: "0" + os.Getenv("BUILD")}
+	upload := events.S3Event{Records: []events.S3EventRecord{record}}
 	switch name {
 	case "own":
 		return Write(ctx, client, func(context.Context) ([]byte, error) { return work(), nil })
@@ -116,15 +120,12 @@ func sample(name string) error {
 		if err != nil {
 			return err
 		}
-		event := fmt.Sprintf(` + "`" + `{"Records": [{"s3": {"bucket": {"name": %%q}, "object": {"key": "in/day"}}}]}` + "`" + `, "bucket")
-		_, err = w.S3Changes("s3://bucket/in/", converter{client.GetObject}.handle).Invoke(ctx, []byte(event))
+		event, _ := json.Marshal(upload)
+		_, err = w.S3Changes("s3://bucket/in/", converter{client.GetObject}.handle).Invoke(ctx, event)
 		return err
 	case "named":
-		var record events.S3EventRecord
-		record.EventSource, record.EventName, record.S3.Bucket.Name = "aws:s3", "ObjectCreated:Put", "bucket"
-		record.S3.Object = events.S3Object{Key: "in/day", URLDecodedKey: "in/day", Sequencer: "0" + os.Getenv("BUILD")}
 		w := worker.New(g, table, "convert", nil)
-		return w.S3(handler(client))(ctx, events.S3Event{Records: []events.S3EventRecord{record}})
+		return w.S3(handler(client))(ctx, upload)
 	}
 	%[4]s
 }
