@@ -105,7 +105,7 @@ def test_frozen_child_is_killed_at_the_deadline(children):
     @worker.s3
     def freezes_in_a_write(job, record):
         stop(children[1], signal.SIGSTOP)
-        job._deadline = time.monotonic() + 0.2
+        job._delivery.deadline = time.monotonic() + 0.2
         write(job, record)
 
     with pytest.raises(s3fence.Error, match="ran out of time"):

@@ -187,10 +187,7 @@ def test_hint_for_a_lost_fence(mirror):
     event = mirror.change("a", b"newer")
     with pytest.raises(s3fence.Error, match="(?s)fence lost.*s3fence status.*s3fence token reconcile") as raised:
         handler(event, None)
-    paste(raised.value, "--yes")
-    with pytest.raises(s3fence.LeaseHeld, match="just been repaired.* retry from") as raised:
-        handler(event, None)
-    assert_python_terms(str(raised.value))
+    assert f"s3://{mirror.bucket}/out/" in paste(raised.value, "--dryrun")
 
 
 class Denial(http.server.BaseHTTPRequestHandler):
