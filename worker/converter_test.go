@@ -117,7 +117,7 @@ func TestErrorSaysWhenARetrySucceeds(t *testing.T) {
 	if !ok {
 		t.Fatal("the third identical output was not refused")
 	}
-	for _, want := range []string{"a retry will succeed once " + r.PossibleFrom.UTC().Format(time.RFC3339) + " has passed", "docs/workers/waits.md"} {
+	for _, want := range []string{"a retry will succeed once " + r.PossibleFrom.UTC().Format(time.RFC3339) + " has passed", "docs/reference/named-workers.md#moving-to-a-url-scope"} {
 		failsWith(t, r, engine.ErrRepeatableETag, want)
 	}
 	failsWith(t, r, engine.ErrRepeatableETag, "cat.png: the object had identical content") // the cause comes first

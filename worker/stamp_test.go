@@ -42,7 +42,7 @@ func fillLedger(t *testing.T, w *worker.Worker, key string) {
 
 func wantCures(t *testing.T, text string) {
 	t.Helper()
-	for _, cure := range []string{"job.Stamp()", "docs/workers/waits.md"} {
+	for _, cure := range []string{"job.Stamp()", "docs/reference/named-workers.md#moving-to-a-url-scope"} {
 		if !strings.Contains(text, cure) {
 			t.Errorf("%q is missing from %q", cure, text)
 		}

@@ -322,7 +322,7 @@ func TestLocalTesting(t *testing.T) {
 	}
 }
 
-// The page's set-ups let a named Python worker replace its output, and the hint names the step that was skipped.
+// The page's set-ups let the guide's Python worker and a named one replace their output, and the hint names the step that was skipped.
 func TestLocalWorkerTesting(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
@@ -346,6 +346,18 @@ func TestLocalWorkerTesting(t *testing.T) {
 			"S3FENCE_NO_PROOF=1 " + deliver(python, "b first second") + deliver(python, "b third") + deliver(python, "a third")
 		follow(t, script, slices.Clone(env), `output: FIRST\nerror: .*store test\nhint: .*s3fence doctor .*--save .*s3://worker.*\n\+`,
 			`(?s)output: SECOND.*output: THIRD.*hint: a retry will succeed`) // the output from before the test must wait once
+	})
+	guides := "cat >function.py <<'EOF'\n" + blockOf(t, "docs/workers.md", "Write the function", "python") + "EOF\n"
+	t.Run("the guide's on MinIO", func(t *testing.T) {
+		t.Parallel()
+		script := withOwnServers(t, blockOf(t, testingPage, "MinIO with dynalite", "sh"), "minio") + guides +
+			blockOf(t, testingPage, workerSection, "sh") + deliver(installed.Client(t, "pytest"), "a first second")
+		follow(t, script, slices.Clone(env), `(?s)output: FIRST.*output: SECOND`)
+	})
+	t.Run("the guide's under mock_aws", func(t *testing.T) {
+		t.Parallel()
+		serverstest.Require(t, "moto")
+		follow(t, guides+deliver(serverPath(t, "moto"), "mock_aws unchanged"), slices.Clone(env), `out/a created\noutput: FIRST\n`, `replaced\noutput: SECOND`)
 	})
 	t.Run("mock_aws", func(t *testing.T) {
 		t.Parallel()

@@ -364,7 +364,7 @@ func testConvertLimits(t *testing.T, convert string) {
 		}
 		if convert == pythonConvert {
 			wantPythonTerms(t, result+f.Log(), "job.stamp")
-			wantPythonTerms(t, result, "docs/workers/waits.md")
+			wantPythonTerms(t, result, "docs/reference/named-workers.md#moving-to-a-url-scope")
 			if restartsAtColdStart {
 				wantPythonTerms(t, result, "wait=True")
 			}

@@ -258,9 +258,9 @@ def test_command_of_another_version(worker, tmp_path, monkeypatch, greeting, wan
         put(worker, 1, "k", b"")
 
 
-def test_guides_local_trial(tmp_path, monkeypatch):
-    (tmp_path / "function.py").write_text(block("workers.md", "## Write the function", "python"))
-    (tmp_path / "trial.py").write_text(block("workers.md", "## Try it locally", "python"))
+def test_local_trial_of_a_named_worker(tmp_path, monkeypatch):
+    (tmp_path / "function.py").write_text(block("../dev/testdata/0.17.0/workers.md", "## Write the function", "python"))
+    (tmp_path / "trial.py").write_text(block("../dev/testdata/0.17.0/workers.md", "## Try it locally", "python"))
     monkeypatch.setenv("PATH", str(Path(find_binary()).parent), prepend=os.pathsep)
     printed = subprocess.check_output([sys.executable, "trial.py"], cwd=tmp_path, text=True)
     assert printed.split() == ["created", "already-applied", "replaced"]
@@ -318,7 +318,7 @@ def test_view_is_neither_copied_nor_kept(worker):
 
 
 def test_several_outputs_frees_its_data_without_the_collector(worker):
-    snippet = textwrap.indent(block("reference/events.md", "## Several outputs", "python"), "    ")
+    snippet = textwrap.indent(block("../dev/testdata/0.17.0/events.md", "## Several outputs", "python"), "    ")
     function = {"s3fence": s3fence}
     exec("def write(job, outputs):\n" + snippet, function)  # noqa: S102
     references = []

@@ -37,6 +37,9 @@ def with_motos_notifications() -> None:
         s3.put_object(Bucket="worker", Key="in/a", Body=text)
         [message] = queue.receive_messages(VisibilityTimeout=3600)
         event = json.loads(message.body)
+        if "unchanged" in sys.argv:
+            deliver(event, "a")
+            continue
         del event["Records"][0]["eventTime"]
         deliver(event, "a")
         event["Records"][0]["s3"]["object"]["sequencer"] = text.encode().hex()
