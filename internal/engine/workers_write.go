@@ -44,7 +44,7 @@ func (w *itemWrite) enter(ctx context.Context) (leave func(), err error) {
 		return leave, err
 	}
 	switch {
-	case w.spec.op != OpPut && w.spec.op != OpDelete:
+	case !isPutOrDelete(w.spec):
 		return leave, invalid("scope %s is for workers, and takes only puts and deletes", w.tok.scope)
 	case w.opts.StrictETag:
 		return leave, invalid("scope %s is for workers, and does not rely on unique ETags: leave out the strict ETag rule", w.tok.scope)
@@ -57,6 +57,16 @@ func (w *itemWrite) enter(ctx context.Context) (leave func(), err error) {
 	}
 	w.holder, err = w.g.holderOf(w.tok.fenceHome(), w.tok.scope)
 	return leave, err
+}
+
+// isPutOrDelete reports whether a write is a delete, or a put whose ETag is its body's MD5 or else unique. A copy, or
+// an upload whose caller chooses the parts, could give the object an ETag that an open attempt names.
+func isPutOrDelete(k writeSpec) bool {
+	switch k.sender.(type) {
+	case nil, *bodySender:
+		return k.op == OpPut
+	}
+	return k.op == OpDelete
 }
 
 // assume observes: an assumed state has no date, and may be older than the item.
