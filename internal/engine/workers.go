@@ -110,8 +110,9 @@ func (h *holder) stopWorkers(f *ExclusiveScope, id IssuerID, owns []string, numb
 }
 
 // workersWait is how long after a change of the fence a request can be applied whose writer has not seen that change.
+// It has another S, because a slow clock may date the change, and a fast one the end of the wait.
 func (h *holder) workersWait() time.Duration {
-	return workersFenceAge + h.bounds.RequestLifetime() + h.g.lockWait()
+	return workersFenceAge + h.bounds.RequestLifetime() + h.g.lockWait() + h.bounds.S
 }
 
 // settleStop follows the swap of [holder.stopWorkers], which has resulted in stopped. The date of that response bounds
