@@ -48,7 +48,8 @@ func (g *Guard) RepairWorkers(ctx context.Context, floor Token, url string, dryR
 	if err := g.checkNeverLeft(ctx, floor); err != nil {
 		return nil, err
 	}
-	if err := h.checkAlone(ctx, owns, claimedOverlap); err != nil {
+	// A scope without an owner counts too: its first claim may have passed its check while our fence was missing.
+	if err := h.checkAlone(ctx, owns, intactOverlap); err != nil {
 		return nil, err
 	}
 	f, err := h.update(ctx, nil, h.readToRebuild, func(f *ExclusiveScope, _ int) (bool, error) {
@@ -65,7 +66,7 @@ func (g *Guard) RepairWorkers(ctx context.Context, floor Token, url string, dryR
 	if err != nil || dryRun {
 		return f, err
 	}
-	if err := h.checkAlone(ctx, owns, claimedOverlap); err != nil { // an overlapping scope may have been claimed meanwhile
+	if err := h.checkAlone(ctx, owns, intactOverlap); err != nil { // an overlapping scope may have been created meanwhile
 		return nil, err
 	}
 	return h.settleStop(ctx, f, floor.number)
