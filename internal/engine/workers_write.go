@@ -93,9 +93,13 @@ func (w *itemWrite) observe(ctx context.Context) (observation, error) {
 	if head.date.IsZero() {
 		return head, w.refused(verdict{reason: ErrStoreUnsafe})
 	}
-	bounds := w.g.bounds
-	w.view = itemView{item: item, head: head, earlier: w.view.head.date, lifetime: bounds.T + w.g.lockWait() + bounds.B + bounds.S}
+	w.view = itemView{item: item, head: head, earlier: w.view.head.date, lifetime: w.g.attemptLifetime()}
 	return head, nil
+}
+
+// attemptLifetime returns [itemView.lifetime].
+func (g *Guard) attemptLifetime() time.Duration {
+	return g.bounds.T + g.lockWait() + g.bounds.B + g.bounds.S
 }
 
 func (w *itemWrite) readItem(ctx context.Context) (keyItem, error) {
