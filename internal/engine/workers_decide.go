@@ -27,6 +27,10 @@ const maxOpenAttempts = 16
 // restsOnMark reports whether the mark of a delete stands in for the missing object.
 func (view itemView) restsOnMark() bool { return !view.head.exists && view.item.deleted.record != "" }
 
+// mustConfirm reports whether v holds only if the item's version is unchanged afterwards. Since the item was read, a
+// missing object may have been deleted with another mark, or with its first. A verdict to write is confirmed by its swap.
+func (view itemView) mustConfirm(v verdict) bool { return !view.head.exists && !v.wouldWrite() }
+
 // metadata returns that of the object, or that which a tombstone would have.
 func (view itemView) metadata() map[string]string {
 	if view.restsOnMark() {
@@ -47,8 +51,7 @@ type itemProposal struct {
 }
 
 // decideItem is the write rule of a scope for workers. A verdict to write has the swap that opens its attempt, still
-// without an id, and the request may be sent only once that swap is confirmed. If the view [itemView.restsOnMark], a
-// verdict that neither writes nor waits holds only if the item's version is unchanged afterwards.
+// without an id, and the request may be sent only once that swap is confirmed. For other verdicts, see [itemView.mustConfirm].
 //
 // The rule keeps an ETag, or the object's absence, from recurring while an open attempt names it. So a request whose
 // condition holds finds the very object that its writer observed.

@@ -129,8 +129,7 @@ func (w *itemWrite) decide(ctx context.Context, seen observation) (verdict, erro
 			return v, err
 		}
 	}
-	if !v.wouldWrite() && w.view.restsOnMark() {
-		// Since the item was read, the key may have been written and deleted again, or the delete may have failed.
+	if w.view.mustConfirm(v) {
 		if now, err := w.readItem(ctx); err != nil || now.version != w.view.item.version {
 			return verdict{action: wait}, err
 		}
