@@ -1,6 +1,6 @@
 package engine
 
-// The three models explore every order of a few writers' steps. docs/internals/verification.md has their
+// The five models explore every order of a few writers' steps. docs/internals/verification.md has their
 // commands and results; this comment says how they work and what they leave out.
 //
 // # The write rule (model_test.go)
@@ -70,3 +70,37 @@ package engine
 // The guard's own code computes a claim, a release and the end of a wait, and decides which
 // attempts can undo a write. The renewal of a permit and the loop of a write are modelled. Long
 // completions, rebuilt fences and conversions are not.
+//
+// # Key items (model_items_test.go)
+//
+// Two or three workers write one key of a scope for workers. A tick is the lifetime of an attempt. A worker
+// reads the item, sends a HEAD that may be dated a tick later, swaps, sends its request and releases it. It
+// may pause at any step. A swap or a request may arrive at any time, also after its sender has given up.
+// A request may be resent, a release may be lost, and an item with a TTL may vanish.
+//
+// The writes are puts of three contents, deletes, uploads in parts and updates, alone or two under one
+// token. Workers have positions in one lane in every order, or none, and two may be deliveries of one event. An
+// overtaken worker takes a new token, and so does each round of an update. The promises are:
+//
+//  1. No write takes effect after one with a higher number or a later position.
+//  2. A put replaces only the write that its worker observed, and an update only the one that it read.
+//  3. A write that is reported as superseded or already applied is not newer than the key's last write.
+//
+// The engine's own code gives each verdict, says which must be confirmed, and builds and parses each change of
+// the item. The loop of a write and the hooks of package worker are modelled. Several lanes, orphans and the
+// limit of sixteen attempts are not. An item lasts two ticks instead of 30 days, and a worker has at most three
+// attempts that anybody still knows of.
+//
+// # The waits of workers (model_waits_test.go)
+//
+// T, B and S are one unit each, and every response may be dated by either of two clocks. One worker reads the
+// fence, sends a HEAD, opens an attempt and sends its request, while an administrator leaves or repairs the scope
+// with two swaps, and may stop after the first. The request must not be committed after:
+//
+//  1. leave has stopped waiting, or the repaired fence has admitted a new token;
+//  2. leave has removed the key's item; or
+//  3. another worker has ignored the attempt.
+//
+// The engine's own code decides whom the fence admits, how long each wait is, and when an attempt is dead. Only
+// the last two promises hold for a long completion, which the fence's wait does not cover. The creation of a
+// scope and overlapping scopes are not modelled.
