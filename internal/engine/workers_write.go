@@ -59,8 +59,8 @@ func (w *itemWrite) enter(ctx context.Context) (leave func(), err error) {
 	return leave, err
 }
 
-// isPutOrDelete reports whether a write is a delete, or a put whose ETag is its body's MD5 or else unique. A copy, or
-// an upload whose caller chooses the parts, could give the object an ETag that an open attempt names.
+// isPutOrDelete reports whether a write is a delete, or a put whose ETag is its body's MD5 or else unique. Another sender,
+// such as that of an upload whose caller chooses the parts, could give the object an ETag that an open attempt names.
 func isPutOrDelete(k writeSpec) bool {
 	switch k.sender.(type) {
 	case nil, *bodySender:

@@ -1,0 +1,136 @@
+package engine_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/s3fence/s3fence/internal/engine"
+)
+
+// derivedFromMany is a scope that the named worker "many" has derived from a source key.
+var derivedFromMany = "many/s3-" + strings.Repeat("0", 32)
+
+func (e *workersFixture) checkReplaceable() (unfenced string, err error) {
+	return e.worker(engine.Options{}).CheckReplaceable(e.Context(), workersScope, workersURL)
+}
+
+func TestWorkerReplacesUnfencedObjects(t *testing.T) {
+	withWorkers(t, func(e *workersFixture) {
+		for i, text := range []string{"A", "plain", noObject} {
+			e.store.Overwrite(outputKey, "plain", nil)
+			unfenced, err := e.checkReplaceable()
+			e.is(err, nil)
+			e.deeplyEqual(unfenced, outputURL)
+			e.is(e.write(int64(i+1), text), nil)
+			e.holds(outputKey, text)
+		}
+	})
+}
+
+// The objects and tombstones of a named worker become orphans when its scope is left, also those of derived scopes.
+func TestWorkerReplacesOrphans(t *testing.T) {
+	for _, scope := range []string{"many", derivedFromMany} {
+		for _, state := range []engine.State{engine.Live, engine.Deleted} {
+			withWorkers(t, func(e *workersFixture) {
+				held := e.plantRecord(outputKey, scope, 1000, state)
+				refused := func() {
+					e.Helper()
+					time.Sleep(5 * time.Second) // the lookup of the other scope expires
+					e.refusedWhole(e.write(1, "A"), engine.Refusal{
+						Reason: engine.ErrScopeMismatch, Key: outputKey, URL: outputURL, Offered: e.record(1, engine.Live), Held: held,
+						Detail: "leave it, or else delete the object with another client",
+					})
+					e.is(e.write(1, noObject), engine.ErrScopeMismatch)
+					e.refusedWhole(errorOf(e.checkReplaceable()), engine.Refusal{
+						Reason: engine.ErrScopeMismatch, URL: workersURL, Detail: outputURL + " was written in scope many, which may still write it",
+						Err: errors.New("stop its writers and leave that scope first, or choose another prefix"),
+					})
+				}
+				refused() // the scope has no fence
+				e.is(errorOf(e.guard(nil).Claim(e.Context(), e.sharedToken(1), nil)), nil)
+				refused()
+				e.is(errorOf(e.guard(&engine.Options{NoWait: true}).Leave(e.Context(), "", "many", jobIssuerID)), engine.ErrLeaseHeld)
+				refused()
+
+				e.leave("many")
+				unfenced, err := e.checkReplaceable()
+				e.is(err, nil)
+				e.deeplyEqual(unfenced, "")
+				e.writes(1, "A", engine.Replaced)
+			})
+		}
+	}
+}
+
+// Only a shared scope has derived ones, so an exclusive scope with the parent's name shows nothing.
+func TestParentOfADerivedScopeIsShared(t *testing.T) {
+	withWorkers(t, func(e *workersFixture) {
+		e.plantRecord(outputKey, derivedFromMany, 1000, engine.Live)
+		e.plantScope("many", 1, "elsewhere/")
+		e.is(e.write(1, "A"), engine.ErrScopeMismatch)
+	})
+}
+
+// Every event has its own token, and must not cost a read of the other scope's fence.
+func TestWorkersShareTheirLookups(t *testing.T) {
+	withWorkers(t, func(e *workersFixture) {
+		e.leave("many")
+		for n := range int64(3) {
+			e.plantRecord(outputKey, derivedFromMany, 1000, engine.Live)
+			lookups := e.sortedRequests(engine.ScopeFenceKey("", "many"), func() { e.writes(n+1, "A", engine.Replaced) })
+			e.deeplyEqual(len(lookups) > 0, n == 0)
+		}
+	})
+}
+
+func TestWorkerMeetsAnotherCounter(t *testing.T) {
+	withWorkers(t, func(e *workersFixture) {
+		held := e.record(1, engine.Live)
+		held.Issuer = engine.IssuerID{2}
+		e.store.Overwrite(outputKey, "", map[string]string{engine.RecordKey: held.String()})
+		e.refusedWhole(e.write(5, "A"), engine.Refusal{
+			Reason: engine.ErrIssuerMismatch, Key: outputKey, URL: outputURL, Offered: e.record(5, engine.Live), Held: &held,
+			Detail: "delete the object with another client",
+		})
+		e.store.Remove(outputKey)
+		e.writes(5, "A", engine.Created)
+	})
+}
+
+func TestCheckReplaceableSkips(t *testing.T) {
+	withoutWorkers(t, func(e *workersFixture) {
+		e.plantRecord("out/a", workersScope, 1, engine.Live)
+		e.plantRecord("out", "many", 1, engine.Live)
+		e.store.Overwrite("out/.s3fence/profile.json", "", nil)
+		unfenced, err := e.checkReplaceable()
+		e.is(err, nil)
+		e.deeplyEqual(unfenced, "")
+
+		// What is skipped does not end the check.
+		e.store.Overwrite("out/b", "", nil)
+		e.plantRecord("out/c", "many", 1, engine.Live)
+		e.is(errorOf(e.checkReplaceable()), engine.ErrScopeMismatch)
+	})
+}
+
+func TestCheckReplaceableFails(t *testing.T) {
+	withoutWorkers(t, func(e *workersFixture) {
+		e.plantRecord(outputKey, "many", 1, engine.Live)
+		ctx := e.within(time.Second)
+		e.store.SwapBefore(func(_, key string) error {
+			if key == engine.ScopeFenceKey("", "many") {
+				<-ctx.Done()
+			}
+			return nil
+		})
+		e.is(errorOf(e.g.CheckReplaceable(ctx, workersScope, workersURL)), context.DeadlineExceeded)
+
+		e.denyUnder("list", "out/")
+		err := errorOf(e.checkReplaceable())
+		e.is(err, engine.ErrDenied)
+		e.says(err, "look for other scopes under "+workersURL)
+	})
+}
