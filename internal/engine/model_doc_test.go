@@ -80,7 +80,8 @@ package engine
 //
 // The writes are puts of three contents, deletes, uploads in parts and updates, alone or two under one
 // token. Workers have positions in one lane in every order, or none, and two may be deliveries of one event. An
-// overtaken worker takes a new token, and so does each round of an update. The promises are:
+// overtaken worker takes a new token, and so does each round of an update. In some configurations, nobody can
+// predict an ETag. The promises are:
 //
 //  1. No write takes effect after one with a higher number or a later position.
 //  2. A put replaces only the write that its worker observed, and an update only the one that it read.

@@ -16,10 +16,13 @@ var itemModelTime = flag.Duration("model.items", time.Hour, "with -model.long, h
 // there is one, and counts the steps of each kind in taken.
 func (c imConfig) explore(taken map[string]int) (states int, path []string) {
 	type visit struct {
+		// state is dropped once its steps have been taken.
 		state  *imState
 		from   int
 		step   string
 		writer int
+		etag   imETag
+		last   imWrite
 	}
 	search := &imSearch{imConfig: c, verdicts: map[imQuestion]imVerdict{}}
 	start := search.start()
@@ -37,15 +40,16 @@ func (c imConfig) explore(taken map[string]int) (states int, path []string) {
 			return
 		}
 		known[next] = struct{}{}
-		visits = append(visits, visit{new(next), at, step, writer})
+		visits = append(visits, visit{new(next), at, step, writer, next.object.etag, next.last})
 	}
 	for ; at < len(visits) && broken == 0; at++ {
 		search.steps(visits[at].state)
+		visits[at].state = nil
 	}
 	for at = broken; at != 0; at = visits[at].from {
 		v := visits[at]
 		if v.writer >= 0 {
-			v.step += fmt.Sprintf(" (writer %d; the object is %v, the last write %v)", v.writer+1, v.state.object.etag, v.state.last)
+			v.step += fmt.Sprintf(" (writer %d; the object is %v, the last write %v)", v.writer+1, v.etag, v.last)
 		}
 		path = append(path, v.step)
 	}
@@ -71,6 +75,17 @@ func (c imConfig) at(positions ...int8) imConfig {
 func (c imConfig) with(faults, ticks int8) imConfig {
 	c.faults = faults
 	c.ticks = ticks
+	return c
+}
+
+// twice makes the first two writers deliveries of one event.
+func (c imConfig) twice() imConfig {
+	c.tokens[1] = c.tokens[0]
+	return c
+}
+
+func (c imConfig) unpredicted() imConfig {
+	c.unpredictable = true
 	return c
 }
 
@@ -120,11 +135,16 @@ func imConfigs() (configs []imConfig) {
 			configs = append(configs, c.with(faults, ticks))
 		}
 	}
+	for _, c := range imEvery(2, "A B - BA") {
+		add(0, 0, c.unpredicted())
+	}
 	if *modelLong {
 		add(2, 2, imEvery(2, "A B - L a b")...)
 		add(1, 1, imEvery(2, "A B - L b BA A- -A")...)
-		add(1, 0, imEvery(3, "A B C - L b")...)
-		add(0, 2, imEvery(3, "A B C - L b")...)
+		// Three writers with several updates would need too much memory.
+		three := slices.DeleteFunc(imEvery(3, "A B C - L b"), func(c imConfig) bool { return strings.Count(strings.Join(c.programs, ""), "b") > 1 })
+		add(1, 0, three...)
+		add(0, 2, three...)
 		add(1, 1, imEvery(3, "A B -")...)
 		// A run that ends early has a sample of every kind.
 		rand.New(rand.NewPCG(1, 1)).Shuffle(len(configs), func(i, j int) { configs[i], configs[j] = configs[j], configs[i] })
@@ -201,6 +221,7 @@ func TestModelOfItemsFindsPlantedBugs(t *testing.T) {
 		{"an update compares only the ETag", imOn('A', "A b").at(2, 1)},
 		{"an update forgets the key's position", imOn('A', "A b").at(2, 1)},
 		{"parts have fixed sizes", imOn('A', "LB L")},
+		{"an ETag is wrongly taken for the MD5", imOn('A', "B A").unpredicted()},
 		// The protocol assumes that these don't happen.
 		{"the table is restored", imOn('A', "B -")},
 		{"an object is deleted without s3fence", imOn('A', "B C")},
@@ -217,10 +238,4 @@ func TestModelOfItemsFindsPlantedBugs(t *testing.T) {
 			t.Log("\n" + strings.Join(path, "\n"))
 		})
 	}
-}
-
-// twice makes the first two writers deliveries of one event.
-func (c imConfig) twice() imConfig {
-	c.tokens[1] = c.tokens[0]
-	return c
 }

@@ -210,7 +210,9 @@ type imConfig struct {
 	// Writers with one token are deliveries of one event.
 	tokens, positions [3]int8
 	faults, ticks     int8
-	bug               string
+	// unpredictable says that ETags repeat, but that no writer can compute them.
+	unpredictable bool
+	bug           string
 }
 
 // The promises.
@@ -431,7 +433,7 @@ func (c *imSearch) decide(s *imState, i int) {
 	}
 	v, known := c.verdicts[q]
 	if !known {
-		v = q.ask(c.bug)
+		v = q.ask(c.unpredictable, c.bug)
 		c.verdicts[q] = v
 	}
 	w.earlier = w.date
@@ -636,15 +638,18 @@ type imVerdict struct {
 func imDate(tick int8) time.Time { return time.Unix(2*int64(tick), 0) }
 
 // ask calls the engine, with the hooks of package worker.
-func (q imQuestion) ask(bug string) (result imVerdict) {
+func (q imQuestion) ask(unpredictable bool, bug string) (result imVerdict) {
 	own := q.wants.by
 	p := itemProposal{proposal: proposal{record: own.record(), createOnly: imIsUpdate(q.op) && q.got.etag == imAbsent}, position: strconv.Itoa(int(own.position))}
-	switch q.op {
-	case imDelete:
+	switch {
+	case q.op == imDelete:
 		p.proposal = deleteSpec(DeleteOptions{Absent: true}).wants
 		p.record = own.record()
-	case imUpload:
-	default:
+	case bug == "an ETag is wrongly taken for the MD5":
+		p.etag = "md5"
+	case unpredictable:
+		p.etag = namesAny
+	case q.op != imUpload:
 		p.etag = q.wants.etag.String()
 	}
 	p.allows = func(metadata map[string]string) bool {

@@ -42,7 +42,8 @@ func (view itemView) metadata() map[string]string {
 // An itemProposal is a write in a scope for workers.
 type itemProposal struct {
 	proposal
-	// etag is the one that a put would give the object. It is empty if no other write can get that ETag.
+	// etag is the one that a put would give the object. It is empty if no other write can get that ETag, and namesAny
+	// if it can't be predicted.
 	etag string
 	// position is the write's own, which a delete stores in its mark.
 	position string
@@ -108,7 +109,7 @@ func (p itemProposal) names(head observation) string {
 		return namesAny
 	case !head.exists:
 		return namesAbsent
-	case observed == p.etag:
+	case observed == p.etag, p.etag == namesAny:
 		return namesAny
 	}
 	return observed
@@ -121,7 +122,7 @@ func (p itemProposal) blockedUntil(live []itemAttempt) (until time.Time) {
 		until = slices.MinFunc(live, func(a, b itemAttempt) int { return a.dead.Compare(b.dead) }).dead
 	}
 	for _, a := range live {
-		conflicts := p.intent == intentDelete || a.names == namesAny || a.names == p.etag
+		conflicts := p.intent == intentDelete || p.etag == namesAny || a.names == namesAny || a.names == p.etag
 		if conflicts && a.dead.After(until) {
 			until = a.dead
 		}

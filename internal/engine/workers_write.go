@@ -147,6 +147,11 @@ func (w *itemWrite) decide(ctx context.Context, seen observation) (verdict, erro
 func (w *itemWrite) propose(ctx context.Context, seen observation) (itemProposal, error) {
 	proposed := itemProposal{proposal: w.spec.wants, position: w.opts.Metadata[rules.PositionKey], allows: w.hookAllows}
 	proposed.record = w.res.Record
+	// A store that qualifies for this scope can have failed only one such property: its ETags repeat, but are not MD5s.
+	if p := w.g.profile.known.Load(); p != nil && len(p.TimeLimitedFailed) > 0 {
+		proposed.etag = namesAny
+		return proposed, nil
+	}
 	etags, err := w.sender.candidateETags(ctx, w.write, seen) // a larger body has none, since its parts have random sizes
 	if len(etags) > 0 {
 		proposed.etag = normalETag(etags[0])

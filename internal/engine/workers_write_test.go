@@ -59,6 +59,7 @@ func TestWorkerAttemptCoversTheLockWait(t *testing.T) {
 		e.next("release", losingRequest)
 		e.writes(1, "A", engine.Created)
 		e.open(attemptText(765, "absent"))
+		e.writes(2, "B", engine.Replaced)
 	})
 }
 
@@ -297,6 +298,20 @@ func TestWorkerWaitsForOpenAttempts(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Any put may then restore an ETag that an open attempt names, or keep the object's own.
+func TestWorkerOnAStoreWithOtherETags(t *testing.T) {
+	withWorkers(t, func(e *workersFixture) {
+		e.g = e.worker(engine.Options{Profile: func(context.Context) (engine.Profile, error) {
+			return engine.Profile{Pass: true, LimitedWrites: true, WritesPassReaders: true, TimeLimitedFailed: []string{"limit-etag-forms"}}, nil
+		}})
+		e.writes(1, "A", engine.Created)
+		e.next("send", precededBy(func() { e.open(attemptText(165, "*")) }))
+		e.writes(2, "B", engine.Replaced)
+		e.plantAttempts("a", attemptText(100, "another hash of A"))
+		e.is(e.write(3, "A"), engine.ErrLeaseHeld)
+	})
 }
 
 func TestAttemptIsLiveAtItsLastDate(t *testing.T) {
