@@ -55,7 +55,7 @@ func tooEarly(url, why string, until, now time.Time) *Refusal {
 	from := until.Add(time.Second) // dates have whole seconds
 	return &Refusal{
 		Reason: ErrLeaseHeld, URL: url, PossibleFrom: from, sentinel: TooEarlyError{By: from.Sub(now)},
-		Detail: why + "; retry from " + formatDate(from) + " on, which is in " + max(from.Sub(now), 0).Round(time.Second).String(),
+		Detail: why + "; retry from " + formatDate(from) + " on, which is in " + from.Sub(now).Round(time.Second).String(),
 	}
 }
 

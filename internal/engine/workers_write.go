@@ -181,7 +181,7 @@ func (w *itemWrite) wait(ctx context.Context, v verdict, seen observation) (obse
 		w.waitingSince = time.Now()
 	}
 	waited := time.Since(w.waitingSince)
-	if waited > itemPatience {
+	if waited > itemPatience && !v.until.Before(seen.date) { // otherwise the next observation ignores the attempt
 		r := tooEarly(w.res.URL, "an interrupted write of this key may still be in flight", v.until, seen.date)
 		r.Key = w.key
 		r.Offered = w.res.Record

@@ -344,6 +344,11 @@ func TestWorkerWaitsForFiveSeconds(t *testing.T) {
 
 		e.next("item", nil, arrivingAfter(5*time.Second-40*time.Millisecond), precededBy(func() { e.plantAttempts("a") }))
 		e.is(e.write(1, "A"), nil)
+
+		// By then, this attempt is dead.
+		e.plantAttempts("b", attemptText(20, "*"))
+		e.next("item", nil, arrivingAfter(20*time.Second))
+		e.is(e.write(2, "B"), nil)
 	})
 }
 
