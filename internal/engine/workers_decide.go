@@ -71,7 +71,7 @@ func decideItem(proposed itemProposal, view itemView) verdict {
 		}
 	}
 	if until := proposed.blockedUntil(live); !until.IsZero() {
-		return verdict{action: wait, held: v.held, until: until}
+		return verdict{action: wait, until: until}
 	}
 	swap.attempt = itemAttempt{names: proposed.names(view.head), dead: view.head.date.Add(view.lifetime)}
 	if proposed.intent == intentDelete {

@@ -12,13 +12,12 @@ import (
 // [ErrScopeMismatch] if one belongs to another scope that may still write it, because every event for that key would
 // fail. It returns the URL of an object that was written without s3fence, or "" if the sample has none.
 func (g *Guard) CheckReplaceable(ctx context.Context, scope, url string) (unfenced string, err error) {
-	top := g.store.URL("")
 	for info, err := range g.sample(ctx, url) {
 		if err != nil {
 			return "", fmt.Errorf("look for other scopes under %s: %w", url, err)
 		}
 		switch {
-		case !strings.HasPrefix(info.URL, url), IsOwn(info.Key):
+		case !strings.HasPrefix(info.URL, url):
 			continue
 		case info.Record == nil:
 			unfenced = info.URL
@@ -26,7 +25,7 @@ func (g *Guard) CheckReplaceable(ctx context.Context, scope, url string) (unfenc
 		case info.Record.Scope == scope: // the creation of the fence finds out whether it was lost
 			continue
 		}
-		orphan, err := g.isOrphan(ctx, Token{scope: scope, home: top}, info.Key, info.Object)
+		orphan, err := g.isOrphan(ctx, Token{scope: scope}, info.Key, info.Object)
 		if err != nil {
 			return "", err
 		}
