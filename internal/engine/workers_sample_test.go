@@ -65,6 +65,19 @@ func TestWorkerReplacesOrphans(t *testing.T) {
 	}
 }
 
+// The record of a numbered scope with a name does not say where its fence is, so the check looks under every root.
+func TestOrphanOfANumberedScope(t *testing.T) {
+	withoutWorkers(t, func(e *workersFixture) {
+		o := owningFolders("elsewhere/")
+		o.Issuer = engine.NumberedIssuer()
+		e.is(errorOf(e.guard(nil).MakeExclusive(e.Context(), "job", o)), nil)
+		e.claimAs("ann", e.scopeToken(o.Issuer, "job", 5, "s3://mem/"))
+		held := engine.Record{Issuer: o.Issuer, Scope: "job", Number: 5, Sequence: 1, State: engine.Live}
+		e.store.Overwrite(outputKey, "", map[string]string{engine.RecordKey: held.String()})
+		e.is(errorOf(e.checkReplaceable()), nil)
+	})
+}
+
 // Only a shared scope has derived ones, so an exclusive scope with the parent's name shows nothing.
 func TestParentOfADerivedScopeIsShared(t *testing.T) {
 	withWorkers(t, func(e *workersFixture) {

@@ -380,10 +380,16 @@ func TestRemoveItemsFails(t *testing.T) {
 		e.next("items", denied)
 		fails(e.Context(), engine.ErrDenied, "items")
 		fails(e.within(time.Second), context.DeadlineExceeded, "items")
+		e.denyUnder("get", workersFenceKey)
+		fails(e.Context(), engine.ErrDenied, "items")
+		e.store.SwapBefore(nil)
 		e.next("items", nil, denied)
 		fails(e.Context(), engine.ErrDenied, "items items")
 		e.next("remove", losingResponse)
 		fails(e.Context(), errNoAnswer, "items items remove")
+
+		left = e.leave("many") // a named scope has no items
+		fails(e.Context(), engine.ErrScopeMismatch, "items")
 	})
 }
 

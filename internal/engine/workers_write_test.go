@@ -37,7 +37,7 @@ func TestWorkerOpensAnAttempt(t *testing.T) {
 				e.next("send", precededBy(func() { e.open(attemptText(10+165, tt.names)) }))
 				res, err := e.writeWith(e.Context(), e.g, 2, tt.text, engine.PutOptions{ExpectAbsent: true})
 				e.is(err, nil)
-				e.deeplyEqual([]any{res.Outcome, res.Requests}, []any{tt.outcome, 2})
+				e.deeplyEqual([]any{res.Outcome, res.Requests, res.ETag}, []any{tt.outcome, 2, strings.Trim(e.store.Newest(outputKey).ETag, `"`)})
 				e.sent(oneAttempt)
 				e.holds(outputKey, tt.text)
 				e.open()
@@ -167,6 +167,10 @@ func TestAbsenceOfAMarkIsConfirmed(t *testing.T) {
 		e.is(errorOf(e.writeWith(e.Context(), e.g, 3, "B", engine.PutOptions{Hook: hook})), nil)
 		e.sent("item head item " + oneAttempt)
 	})
+	withWorkers(t, func(e *workersFixture) { // the key has no item yet
+		e.next("head", precededBy(func() { e.another(2, noObject) }))
+		e.takes(0, 40*time.Millisecond, func() { e.is(errorOf(e.g.Delete(e.Context(), e.token(1), outputKey, nil)), engine.ErrStale) })
+	})
 }
 
 func TestWorkerNeedsItsItem(t *testing.T) {
@@ -174,6 +178,9 @@ func TestWorkerNeedsItsItem(t *testing.T) {
 		e.next("item", losingResponse)
 		e.is(e.write(1, "A"), errNoAnswer)
 		e.sent("item")
+
+		e.next("item", nil, losingResponse)
+		e.is(errorOf(e.g.Delete(e.Context(), e.token(1), outputKey, nil)), errNoAnswer)
 
 		e.writes(2, noObject, engine.Removed)
 		e.next("item", nil, losingResponse)
@@ -416,8 +423,9 @@ func TestFailingSwap(t *testing.T) {
 		e.sent("item head swap release")
 
 		e.g = e.worker(engine.Options{MaxAttempts: 2})
+		e.store.Overwrite(outputKey, "plain", nil)
 		e.next("swap", losingResponse, losingResponse)
-		err := e.write(1, "A")
+		err := e.write(1, noObject)
 		e.is(err, errNoAnswer)
 		e.deeplyEqual(errors.Is(err, engine.ErrOutcomeUnknown), false)
 		e.sent("item head swap release item head swap release")
