@@ -75,6 +75,12 @@ func (a *auditor) dateUnfenced(ctx context.Context, t *Finding, written time.Tim
 			a.o.Logger.DebugContext(ctx, "the scope's first owner is unknown", "error", err)
 		}
 	}
+	start := "the first recorded owner of exclusive scope " + f.Scope
+	started := "exclusive scope " + f.Scope + " had its first owner"
+	if f.Workers {
+		start = "the workers' scope " + f.Scope
+		started = start + " was created"
+	}
 	known := !s.ownedSince.IsZero() && !written.IsZero()
 	switch {
 	case isMarker:
@@ -82,9 +88,9 @@ func (a *auditor) dateUnfenced(ctx context.Context, t *Finding, written time.Tim
 		t.Detail = "it is a folder marker that was written without s3fence"
 	case f.Claim() == nil || (known && !written.After(s.ownedSince)):
 		t.Severity = Warning
-		t.Detail = "it carries no fence record, and is older than the first recorded owner of exclusive scope " + f.Scope
+		t.Detail = "it carries no fence record, and is older than " + start
 	case known:
-		t.Detail = "it was written without s3fence at " + written.UTC().Format(time.RFC3339) + ", after exclusive scope " + f.Scope + " had its first owner"
+		t.Detail = "it was written without s3fence at " + written.UTC().Format(time.RFC3339) + ", after " + started
 	default:
 		t.Detail = "it carries no fence record, and nothing shows that it is older than exclusive scope " + f.Scope +
 			"; if it is, tell the audit since when s3fence is in use"
@@ -127,10 +133,13 @@ func (a *auditor) ownersOf(ctx context.Context) (owners []*guard.ExclusiveScope,
 }
 
 // wentBack reports an exclusive fence that is below a number in the objects. Every writer in an
-// exclusive scope claims it first, so an older fence was restored.
+// exclusive scope claims it first, so an older fence was restored. Workers claim nothing, and need only a floor.
 func (a *auditor) wentBack(ctx context.Context, name string, s *scopeState) error {
+	if f := s.exclusive; f.Workers && f.Number == 0 {
+		return a.found(Finding{Kind: FenceLost, Severity: Violation, URL: f.URL, Detail: "no worker can write under " + f.Owns[0] + ": " + f.Unfinished().Detail})
+	}
 	below := func(f *guard.ExclusiveScope) bool {
-		return f != nil && f.Issuer == s.highest.Issuer && f.Number < s.highest.Number
+		return f != nil && !f.Workers && f.Issuer == s.highest.Issuer && f.Number < s.highest.Number
 	}
 	if !below(s.exclusive) {
 		return nil

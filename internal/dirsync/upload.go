@@ -221,7 +221,7 @@ func (u *uploader) uploadFile(ctx context.Context, nth int, e Entry, known int64
 // ended records the result of a file.
 func (u *uploader) ended(err error) {
 	r, refused := errors.AsType[*engine.Refusal](err)
-	fenceLost := refused && r.Reason == engine.ErrFenceLost && u.tok.Home() != "" // this affects every key
+	fenceLost := refused && r.Reason == engine.ErrFenceLost && (u.tok.Home() != "" || engine.OfWorkers(u.tok)) // this affects every key
 	fencedOut := refused && r.Claim != nil
 	if fencedOut || fenceLost || (err != nil && u.o.FailFast) || errors.Is(err, state.ErrGivenUp) || errors.Is(err, fspath.ErrReplaced) {
 		u.over.Store(true)

@@ -8,11 +8,15 @@ import (
 
 // OwnedSince returns a time, by the store's clock, at which the scope of the fence f had already had an owner. It
 // is at most a second after the first claim that the scope's list of owners has recorded (see Options.Owner). It
-// is zero if the list has none, or if f is not in the store of the Guard's root.
+// is zero if the list has none, or if f is not in the store of the Guard's root. Workers have no such list, so for
+// their scope it is when the fence was created, or last repaired.
 func (g *Guard) OwnedSince(ctx context.Context, f *ExclusiveScope) (time.Time, error) {
 	fence, ok := strings.CutPrefix(f.URL, g.rootGuard.store.URL(""))
 	if !ok {
 		return time.Time{}, nil
+	}
+	if f.Workers {
+		return g.rootGuard.listedTime(ctx, fence)
 	}
 	key := ScopeKey(strings.TrimSuffix(fence, ScopeFenceKey("", f.Scope)), "claims", f.Scope)
 	list, err := g.loadOwners(ctx, key, f.Scope)
@@ -25,11 +29,20 @@ func (g *Guard) OwnedSince(ctx context.Context, f *ExclusiveScope) (time.Time, e
 	}
 	// The list has whole seconds. The time of its last write, which only a listing has exactly, may be earlier.
 	since := first.Add(time.Second)
-	for info, err := range g.rootGuard.Walk(ctx, key, &WalkOptions{Own: true, Listed: true, NoMetadata: true}) {
-		if err == nil && info.Key == key && !info.LastModified.Before(first) && info.LastModified.Before(since) {
-			since = info.LastModified
+	if written, err := g.rootGuard.listedTime(ctx, key); err == nil && !written.Before(first) && written.Before(since) {
+		since = written
+	}
+	return since, nil
+}
+
+// listedTime returns when one of s3fence's own objects was last written, as exactly as a listing has it. It is zero if
+// there is no such object.
+func (g *Guard) listedTime(ctx context.Context, key string) (time.Time, error) {
+	for info, err := range g.Walk(ctx, key, &WalkOptions{Own: true, Listed: true, NoMetadata: true}) {
+		if err != nil || info.Key == key {
+			return info.LastModified, err
 		}
 		break
 	}
-	return since, nil
+	return time.Time{}, nil
 }

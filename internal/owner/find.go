@@ -31,8 +31,9 @@ type Scope struct {
 	// Outer are the runs that surround the program.
 	Outer []*Outer
 
-	seen   readings
-	prefix prefix
+	seen    readings
+	prefix  prefix
+	workers *engine.ExclusiveScope // the fence, if [Scope.ForWorkers]
 }
 
 // readings caches what was read while finding the scope, so that taking a token need not read it again.

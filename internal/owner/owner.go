@@ -38,9 +38,10 @@ func (o *Owner) Context() context.Context { return o.ctx }
 func (o *Owner) FenceOut(why error) { o.end(why) }
 
 // Claim claims the scope, or joins the owner of an exclusive scope. In an exclusive scope it returns only
-// when no request of a previous owner can be applied any more, so read and list only afterwards.
+// when no request of a previous owner can be applied any more, so read and list only afterwards. Workers
+// claim nothing.
 func (o *Owner) Claim(ctx context.Context) error {
-	if o.Claimed.Outcome != "" {
+	if o.Claimed.Outcome != "" || o.scope.ForWorkers() {
 		return nil
 	}
 	return o.claiming(ctx, func(ctx context.Context) (err error) {

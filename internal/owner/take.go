@@ -33,6 +33,8 @@ type Options struct {
 	Resume engine.Token
 	// Claim holds the options of the claim. A dry run uses the number that would be next, and takes none.
 	Claim engine.ClaimOptions
+	// AsWorker says that the program only puts and deletes, so that it can take a token in a scope for workers.
+	AsWorker bool
 }
 
 // An OutsideError means that the scope does not own [Options.Writes], or that this is not known.
@@ -57,6 +59,9 @@ func (s *Scope) Take(ctx context.Context, g *engine.Guard, opts Options) (*Owner
 
 func (o *Owner) take(ctx context.Context) (err error) {
 	s := o.scope
+	if err := cmp.Or(refuseWorkersToken(o.Token), refuseWorkersToken(o.opts.Resume)); err != nil {
+		return err
+	}
 	if o.opts.Writes != "" {
 		if err := s.Owned(ctx, o.Guard, o.opts.Writes); err != nil {
 			if errors.Is(err, engine.ErrScopeMismatch) {
@@ -70,6 +75,11 @@ func (o *Owner) take(ctx context.Context) (err error) {
 	}
 	if !o.Token.IsZero() {
 		return nil
+	}
+	if !o.joinsWorkers() {
+		if err := s.CheckOwnable(ctx, o.Guard); err != nil {
+			return err
+		}
 	}
 	counted := s.seen.fence != nil && !s.seen.fence.Issuer.Numbered() // the number is then the mistake
 	if err := s.Site.CheckNoIssuer(); err != nil && s.Numbered() && !counted {
@@ -85,8 +95,8 @@ func (o *Owner) take(ctx context.Context) (err error) {
 	}
 	fence := s.seen.fence
 	switch {
-	case fence != nil && fence.Workers:
-		return engine.RefuseOwner(fence.Owns[0])
+	case o.joinsWorkers():
+		err = o.joinWorkers(ctx)
 	case !o.Token.IsZero(): // prepare has made up a token for a dry run's first use
 		return nil
 	case !o.opts.Resume.IsZero():

@@ -113,7 +113,8 @@ func (s *Scope) become(ctx context.Context, found scope.Scope, g *engine.Guard) 
 	_, ofURL := scopename.Bucket(found.Name)
 	s.seen.searched = !ofURL
 	s.prefix.missing = f == nil
-	s.prefix.unsettled = f == nil || f.Number == 0 || engine.IsLeft(f.Claim())
+	s.noteKind(f)
+	s.prefix.unsettled = !s.ForWorkers() && (f == nil || f.Number == 0 || engine.IsLeft(f.Claim()))
 	if f != nil && !f.Issuer.Numbered() {
 		s.Site = s.Site.WithCounterAtHome(ctx, found.Home, found.Name, f.Issuer)
 	}

@@ -57,7 +57,7 @@ var (
 	changeMinIO = []string{"s3:ForceDeleteBucket"}
 
 	useScope = []string{"dynamodb:GetItem", "dynamodb:Query", "dynamodb:UpdateItem"}
-	// A URL scope has no events to query, and UpdateItem also creates its counter.
+	// The writers of a URL scope query nothing, and UpdateItem also creates its counter.
 	useURLScope = []string{"dynamodb:GetItem", "dynamodb:UpdateItem"}
 	// None of these is needed to increment a counter, and each can roll one back.
 	changeItems = []string{
@@ -409,8 +409,8 @@ func (c *Config) adminOfTable() []statement {
 		actions = slices.Concat(actions, useScope, []string{"dynamodb:PutItem", "dynamodb:Scan"})
 	}
 	whole := statement{sid: "AdminTable", effect: allow, resources: []string{c.tableARN()}, actions: slices.Concat(actions, expireEvents)}
-	// DeleteItem removes the state of a deleted file.
-	return slices.Concat([]statement{whole}, c.allowItems("AdminURLs", slices.Concat([]string{"dynamodb:DeleteItem"}, useURLScope), c.items), limited)
+	// DeleteItem removes the state of a deleted file, and with Query the key items of a scope for workers that was left.
+	return slices.Concat([]statement{whole}, c.allowItems("AdminURLs", slices.Concat([]string{"dynamodb:DeleteItem"}, useScope), c.items), limited)
 }
 
 // allowItems allows actions on the items whose partition keys match one of keys, if there are any.

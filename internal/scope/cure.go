@@ -14,13 +14,13 @@ import (
 // When a job or an upload is refused, its command is more likely to be wrong than the bucket. So the first fix
 // corrects the command, and the procedures that end, convert or recreate a scope are left to the manual.
 
-// Cures returns the fixes that are attached to err. numbered says whether the job supplies a number, which the
-// function that has refused the job may not know.
-func Cures(err error, numbered bool) []engine.Cure {
+// Cures returns the fixes that are attached to err. alone says that the caller can't take turns in another scope,
+// because it supplies a number or creates a scope for workers. The function that has refused it may not know that.
+func Cures(err error, alone bool) []engine.Cure {
 	cures := slices.Clone(engine.AttachedCures(err))
 	for i, c := range cures {
 		changesURL := c.Kind == CureJoinScope || c.Kind == CureInnerURL || c.Kind == CureAddPrefix
-		if numbered && changesURL && c.URL != "" { // with the other URL, one site would be deployed over the other
+		if alone && changesURL && c.URL != "" { // with the other URL, one site would be deployed over the other
 			cures[i] = engine.Cure{Kind: CureDisjointPrefix, URL: c.URL}
 		}
 	}
@@ -76,6 +76,8 @@ func overlapCures(f *engine.ExclusiveScope, url, home string, made bool) []engin
 		first.URL = theirs
 	}
 	switch _, ofURL := Bucket(f.Scope); {
+	case f.Workers:
+		first = engine.Cure{Kind: CureAvoidWorkers, URL: theirs}
 	case theirs != url && f.Issuer.Numbered():
 		first.Kind = CureDisjointPrefix
 	case theirs != url && url == scopename.Top(url):

@@ -30,9 +30,10 @@ const (
 // The fixes for a prefix that another scope overlaps. Scope is that scope as a user passes it, and Root is set if it is
 // not the user's.
 const (
-	CureJoinScope       engine.CureKind = "join-scope"      // Scope, Root, and URL if its prefix is not the user's
-	CureInnerURL        engine.CureKind = "inner-url"       // URL
-	CureDisjointPrefix  engine.CureKind = "disjoint-prefix" // URL
+	CureJoinScope       engine.CureKind = "join-scope"              // Scope, Root, and URL if its prefix is not the user's
+	CureInnerURL        engine.CureKind = "inner-url"               // URL
+	CureDisjointPrefix  engine.CureKind = "disjoint-prefix"         // URL
+	CureAvoidWorkers    engine.CureKind = "disjoint-prefix/workers" // URL
 	CureSeeOverlap      engine.CureKind = "see-overlap"
 	CureSeeEnvironments engine.CureKind = "see-environments"
 	CureAwaitLeft       engine.CureKind = "await-left" // Scope, Root, URL

@@ -10,6 +10,7 @@ import (
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/site"
+	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // checkWorkers refuses the settings that a scope for workers can't have.
@@ -156,6 +157,22 @@ func checkUnused(ctx context.Context, at site.Site, g *engine.Guard, name, url s
 	}
 	lost := Scope{Name: name, URL: url, Home: g.Home()}
 	return lost.lost(engine.Record{Scope: name, Issuer: id, Number: last, Sequence: 1}, "its counter shows")
+}
+
+// unfinishedWorkers refuses the scope for workers at url, whose creation has not finished.
+func unfinishedWorkers(url string) error {
+	return &engine.Refusal{
+		Reason: engine.ErrIssuerRefuses, URL: url,
+		Detail: "its scope for workers is not complete; to finish creating it, run: s3fence init --workers --scope " + s3text.ShellWord(url),
+	}
+}
+
+// unfinished is [engine.ExclusiveScope.Unfinished] with the command that finishes the scope.
+func unfinished(f *engine.ExclusiveScope) error {
+	if r := f.Unfinished(); r.Reason == engine.ErrFenceLost { // it is a repair that has not finished
+		return r
+	}
+	return unfinishedWorkers(f.Owns[0])
 }
 
 // lostPointer refuses a scope for workers that has a fence, but nothing that says where its counter is.

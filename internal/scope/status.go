@@ -51,6 +51,15 @@ type ScopeStatus struct {
 	Foreign bool
 }
 
+// ForWorkers reports whether the scope's fence, or else its counter, shows that it is for workers.
+func (st *ScopeStatus) ForWorkers() bool {
+	if f := st.Fence.Exclusive; f != nil {
+		return f.Workers
+	}
+	_, ofURL := scopename.Bucket(st.Scope)
+	return ofURL && st.Counter != nil && st.Counter.Home == ""
+}
+
 // ErrUnlisted means that the fences or the counters could not be listed.
 var ErrUnlisted = errors.New("scopes may be missing")
 
@@ -436,11 +445,13 @@ func lost(last *engine.Trace, all traces, root string) error {
 
 // unfinished adjusts the problem reported for the missing fence of a scope that has never issued a
 // number. The scope's creation may have been interrupted, or have lost a race for its prefix. The next
-// use of a URL finishes creating a URL scope, so no problem is reported for one.
+// use of a URL finishes creating a URL scope, so no problem is reported for one, unless it is for workers.
 func (st *ScopeStatus) unfinished(ofURL bool) {
 	i := slices.IndexFunc(st.Problems, func(err error) bool { return errors.Is(err, engine.ErrFenceLost) })
 	switch {
 	case i < 0:
+	case st.ForWorkers():
+		st.Problems[i] = unfinishedWorkers(st.Scope)
 	case ofURL:
 		st.Problems = slices.Delete(st.Problems, i, i+1)
 	default:
@@ -486,6 +497,12 @@ func (in *inspection) readFence(ctx context.Context, st *ScopeStatus, home, url 
 
 // checkExclusive returns the error that the next owner would get, given an intact fence.
 func (in *inspection) checkExclusive(ctx context.Context, g *engine.Guard, f *engine.ExclusiveScope) error {
+	if f.Workers { // objects are above its floor, and nobody claims it
+		if f.Number == 0 {
+			return unfinished(f)
+		}
+		return nil
+	}
 	if t := in.traces[f.Scope].highest; t != nil && t.Issuer == f.Issuer && t.Number > f.Number && f.Covers(t.URL) {
 		r := &engine.Refusal{
 			Reason: engine.ErrFenceLost, URL: t.URL, Held: &t.Record,
@@ -523,6 +540,9 @@ func (s Admin) readCounter(ctx context.Context, st *ScopeStatus, used *engine.Re
 	c := plan.Before
 	fence := st.Fence
 	st.Counter = c
+	if st.ForWorkers() && used != nil && used.Number == 1 { // the first floor is set before any number is issued
+		used = nil
+	}
 	switch {
 	case c.Issuer == engine.IssuerID{}:
 		return false, s.refuse(st.Scope, "the counter's issuer id is damaged", engine.CureReconcileID)
@@ -532,7 +552,7 @@ func (s Admin) readCounter(ctx context.Context, st *ScopeStatus, used *engine.Re
 		st.note(issuer.Behind(s.IssuerName, c.Number, *used))
 	case plan.Moved:
 		st.note(s.refuse(st.Scope, "the counter was restored or copied from somewhere else, so it may have been rolled back", engine.CureReconcile))
-	case fence.Exclusive != nil && c.Home == "":
+	case fence.Exclusive != nil && !fence.Exclusive.Workers && c.Home == "":
 		st.note(s.refuse(st.Scope, "its fence is exclusive, but its counter is not: "+
 			"the conversion was interrupted, or the counter is from before it", engine.CureReconcile))
 	}

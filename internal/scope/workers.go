@@ -122,7 +122,7 @@ func JoinWorkers(ctx context.Context, at site.Site, g *engine.Guard, f *engine.E
 	case !f.Workers:
 		return nil, engine.RefuseWorkers(f.Owns[0])
 	case f.Number == 0:
-		return nil, f.Unfinished()
+		return nil, unfinished(f)
 	}
 	if p, err := at.ReadPointer(ctx); err != nil {
 		return nil, err
@@ -156,6 +156,20 @@ func (o *OpenWorkers) Issue(ctx context.Context) (engine.Token, error) {
 	})
 }
 
+// Next returns the token that [OpenWorkers.Issue] would take now, for a dry run.
+func (o *OpenWorkers) Next(ctx context.Context) (engine.Token, error) {
+	f := o.fence()
+	id, last, err := o.Counter.Peek(ctx, f.Scope)
+	if err != nil {
+		return engine.Token{}, err
+	}
+	tok, err := engine.NewToken(id, f.Scope, last+1)
+	if err != nil {
+		return engine.Token{}, err
+	}
+	return tok, checkIssued(f, tok)
+}
+
 // IssueFor returns the token of an event, and a function that makes the event's next delivery take a new one. An event
 // from before a repair counts as new, because the floor would refuse its token for ever.
 func (o *OpenWorkers) IssueFor(ctx context.Context, event string) (tok engine.Token, forget func(context.Context) error, err error) {
@@ -179,19 +193,27 @@ func (o *OpenWorkers) take(ctx context.Context, issue func(context.Context, *eng
 	f := o.fence()
 	ctx, ended := o.g.Observe(ctx, engine.Operation{Op: engine.OpIssue, Scope: f.Scope})
 	defer func() { ended(engine.Completion{Outcome: engine.Issued, Token: tok, Err: err}) }()
-	tok, err = issue(ctx, f)
+	if tok, err = issue(ctx, f); err != nil {
+		return tok, err
+	}
+	if err := checkIssued(f, tok); err != nil {
+		return engine.Token{}, err
+	}
+	return tok, nil
+}
+
+// checkIssued refuses a new token that the fence f would not admit.
+func checkIssued(f *engine.ExclusiveScope, tok engine.Token) error {
 	var problem string
 	switch {
-	case err != nil:
-		return tok, err
 	case !engine.OfWorkers(tok) || tok.Issuer() != f.Issuer:
 		problem = "its counter was replaced"
 	case tok.Number() < f.Number:
 		problem = fmt.Sprintf("its counter was rolled back: it issued %d, but had reached %d", tok.Number(), f.Number)
 	default:
-		return tok, nil
+		return nil
 	}
-	return engine.Token{}, &engine.Refusal{
+	return &engine.Refusal{
 		Reason: engine.ErrIssuerRefuses, URL: f.Owns[0], Detail: problem, Cures: []engine.Cure{{Kind: engine.CureReconcile, Scope: f.Scope}},
 	}
 }

@@ -93,6 +93,7 @@ var commands = map[engine.CureKind]builder{
 	scope.CureDropNumber: Command.inScope,
 	FileScope:            Command.inScope,
 	meantScope:           Command.inScope,
+	joinWorkers:          Command.asWorker,
 	meantNamesake:        Command.inScope,
 	earlierWriter:        Command.inScope,
 	nextOwner:            Command.inScope,

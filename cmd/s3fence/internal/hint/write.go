@@ -78,6 +78,9 @@ func (cmd Command) runAgain(c engine.Cure) []string {
 		as = append(as, "--sequence", strconv.FormatInt(c.Fence.Sequence, 10))
 	}
 	as = append(as, "--write-id", c.WriteID.String())
+	if engine.OfWorkers(tok) { // it can't be passed on, so the write is repeated with a new one
+		as = []string{"--scope", cmd.Found.URL}
+	}
 	moved := cmd.moves() && c.URL == cmd.Operands()[0] // only the deletion is left
 	if !cmd.many() && !moved {
 		return cmd.rerun(aboutToken, as...)

@@ -19,6 +19,8 @@ import (
 type mistake struct {
 	fact string
 	fix  engine.Cure
+	// workers is the other scope, if that is for workers. A put or a delete then has a better fix.
+	workers *engine.ExclusiveScope
 }
 
 // A refusedWriter is a job or an upload that was refused.
@@ -46,31 +48,33 @@ func (w refusedWriter) compare(ctx context.Context, configured site.Site, url st
 	switch {
 	case f == nil || !f.Covers(folder):
 		return nil
+	case f.Scope != w.scope && f.Workers:
+		return &mistake{fact: belongsTo(url, f), fix: engine.Cure{Kind: scope.CureAvoidWorkers, URL: f.Owns[0]}, workers: f}
 	case f.Scope != w.scope:
 		theirs := scope.Touching(f, folder)
 		if theirs == folder {
 			theirs = url // the scope of a file is given without a slash
 		}
-		return &mistake{belongsTo(url, f), w.inScope(ctx, g, f, theirs)}
+		return &mistake{fact: belongsTo(url, f), fix: w.inScope(ctx, g, f, theirs)}
 	case f.Issuer.Numbered() && !w.numbered && w.site.Home == "":
 		return needsNumber(f.Scope, scope.HomeOf(f))
 	}
 	namesake := engine.Cure{Kind: meantNamesake, Root: otherRoot(g, f), Table: issuerBeside(ctx, g, f)}
 	switch {
 	case namesake.Table != "" && namesake.Table != strings.TrimSuffix(w.site.Counters, "/"):
-		return &mistake{url + " belongs to a scope " + f.Scope + " whose counter is in " + namesake.Table, namesake}
+		return &mistake{fact: url + " belongs to a scope " + f.Scope + " whose counter is in " + namesake.Table, fix: namesake}
 	case w.site.Home == "" || w.site.Home == scope.HomeOf(f):
 		return nil
 	}
 	fact := url + " belongs to another scope that is also named " + f.Scope
 	if f.Issuer.Numbered() {
-		return &mistake{fact, engine.Cure{Kind: namesakePipeline, URL: scope.Touching(f, folder), Root: scope.HomeOf(f)}}
+		return &mistake{fact: fact, fix: engine.Cure{Kind: namesakePipeline, URL: scope.Touching(f, folder), Root: scope.HomeOf(f)}}
 	}
 	if table := w.site.OpenedTable().String(); table != "" {
 		fact += ", and not to the one in " + table
 	}
 	namesake.Table = "dynamodb://TABLE"
-	return &mistake{fact, namesake}
+	return &mistake{fact: fact, fix: namesake}
 }
 
 // otherRoot returns the root of the scope f, or "" if that is g's.
@@ -82,7 +86,7 @@ func otherRoot(g *engine.Guard, f *engine.ExclusiveScope) string {
 }
 
 func needsNumber(name, root string) *mistake {
-	return &mistake{"scope " + name + " is numbered, and needs no counter", engine.Cure{Kind: asPipeline, Scope: name, Root: root}}
+	return &mistake{fact: "scope " + name + " is numbered, and needs no counter", fix: engine.Cure{Kind: asPipeline, Scope: name, Root: root}}
 }
 
 // NeedsNumber explains err, the error of a writer that has looked for the counter of a numbered scope. The scope's

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -70,8 +71,8 @@ Audit reports objects whose fence record is missing or corrupt, and keys that we
 under several issuers or scopes. It reports token numbers that decrease from one version
 to the next, occur twice, or exceed the issuer's counter. It also reports abandoned
 multipart uploads, tombstones (the placeholders that deletes leave in a shared scope), and
-delete markers that hide versions with a fence record. In an exclusive scope, delete
-markers are normal.
+delete markers that hide versions with a fence record. In an exclusive scope and in a
+scope for workers, delete markers are normal.
 
 Audit makes one request per object, unless the store's listings include metadata, as only
 MinIO's do. Memory use does not depend on the number of objects. For many millions of
@@ -82,9 +83,10 @@ Violations and warnings are printed as they are found, one per line. --all also 
 informational notes, such as tombstones. An interrupted audit prints how to continue.
 
 An object without a fence record is a violation, unless it is in an exclusive scope and
-older than that scope's first owner. If the bucket was in use before you introduced
-s3fence, you can also pass --since. An object that never had a fence record is then a note
-if it was written before that time, and a violation otherwise.
+older than that scope's first owner, or in a scope for workers and older than that scope.
+If the bucket was in use before you introduced s3fence, you can also pass --since. An
+object that never had a fence record is then a note if it was written before that time,
+and a violation otherwise.
 
 S3 does not tell audit which program started a multipart upload. Every upload under URL
 that is older than --older-than therefore counts as abandoned, and --abort-uploads aborts
@@ -168,9 +170,17 @@ func runAudit(ctx context.Context, op *Operator, url string, o auditFlags) (err 
 
 	bar := op.out.Terminal.Progress("auditing", console.Unknown, console.Objects)
 	defer bar.End()
+	var forWorkers []string
+	readFence := func(ctx context.Context, name string) (*engine.ExclusiveScope, error) {
+		f, err := scopes.Exclusive(ctx, name)
+		if f != nil && f.Workers && !engine.IsLeft(f.Claim()) && !slices.Contains(forWorkers, f.Owns[0]) {
+			forWorkers = append(forWorkers, f.Owns[0])
+		}
+		return f, err
+	}
 	opts := &audit.Options{
 		Prefix: prefix, From: from, Since: o.since, StartAfter: o.startAfter, NewestOnly: o.newest, Concurrency: o.concurrency,
-		Counter: scopes.Counter, Exclusive: scopes.Exclusive, Fence: g.Claimed, ExclusiveScopes: g.ExclusiveScopes, OwnedSince: g.OwnedSince,
+		Counter: scopes.Counter, Exclusive: readFence, Fence: g.Claimed, ExclusiveScopes: g.ExclusiveScopes, OwnedSince: g.OwnedSince,
 		Owners: scopes.Owners, OlderThan: o.olderThan, AbortUploads: o.abort, Logger: op.out.Log,
 		Progress: func(n, _ int64) { bar.At(n) },
 	}
@@ -188,6 +198,7 @@ func runAudit(ctx context.Context, op *Operator, url string, o auditFlags) (err 
 	})
 	bar.End()
 	j := auditJSON{Op: "audit", URL: url, Audit: report.NewAudit(sum)}
+	j.WorkerScopes = forWorkers
 	if page != nil {
 		if perr := page.Save(sum); perr != nil {
 			err = errors.Join(err, perr)

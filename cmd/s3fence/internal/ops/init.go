@@ -51,9 +51,14 @@ commands need only the URL. After "s3fence leave", init creates a new scope for 
 with or without --numbered. Old tokens are still refused, but every job that uses the URL
 can become the owner again.
 
-Workers share a name. With a name as --scope, init creates a shared scope, with its
-counter at --issuer. Init creates a missing table, unless it is given by its ARN, and
-never resets a counter. With the embedded store (--local), init is optional.
+With --workers, init creates the scope at a URL for workers, such as Lambda functions,
+which write and delete there concurrently. They also replace the objects that are there
+already. The scope needs DynamoDB, and uses the table s3fence unless --issuer names
+another. Init prints the command for their role's policy. Repeat it if it is interrupted.
+
+With a name as --scope, init creates a shared scope, with its counter at --issuer. Init
+creates a missing table, unless it is given by its ARN, and never resets a counter. With
+the embedded store (--local), init is optional.
 
 To give one owner several prefixes, pass a name, and list the prefixes with --exclusive.
 The scope's fence (the object that records the highest claimed token) is stored under
@@ -107,11 +112,14 @@ identical result was saved using another issuer, init keeps it.`,
   # 3. create a named scope for a job that writes under two prefixes
   s3fence init --scope nightly/sales --exclusive s3://bucket/sales/ --exclusive s3://bucket/totals/
 
-  # 4. create a shared scope for workers, and test a MinIO server before the first write
+  # 4. create a shared scope, and test a MinIO server before the first write
   s3fence init --scope nightly/logs s3://bucket
 
   # 5. let a job get its tokens from DynamoDB
-  s3fence init --scope s3://bucket/reports/ --issuer dynamodb://s3fence`,
+  s3fence init --scope s3://bucket/reports/ --issuer dynamodb://s3fence
+
+  # 6. create a scope for Lambda workers
+  s3fence init --workers --scope s3://bucket/thumbnails/`,
 		Args: cli.AtMostOneURL,
 		RunE: func(c *cobra.Command, args []string) error { return runInit(c.Context(), op, args, f) },
 	})
@@ -144,6 +152,9 @@ func runInit(ctx context.Context, op *Operator, urls []string, f initFlags) (err
 		if _, err := op.scopes.Choice.NeedScopeOrURL(); err != nil {
 			return err
 		}
+	}
+	if f.how.Quick && f.workers {
+		return usage.Errorf("--quick and --workers are mutually exclusive: workers need the test of request expiry")
 	}
 	if f.how.Quick && (len(f.owns) > 0 || scope.IsURL(s.Name)) {
 		return usage.Errorf("--quick and --exclusive are mutually exclusive: an exclusive scope needs the test of request expiry")

@@ -70,6 +70,9 @@ func leaseBreak(ctx context.Context, op *Operator, yes bool) error {
 	if err != nil {
 		return err
 	}
+	if err := op.scopes.Current.CheckOwnable(ctx, nil); err != nil {
+		return err
+	}
 	held, err := op.scopes.Current.Holder(ctx)
 	switch {
 	case err != nil:

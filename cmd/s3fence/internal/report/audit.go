@@ -34,6 +34,8 @@ type Audit struct {
 	LastKey    string               `json:"last_key,omitempty"`
 	Note       string               `json:"note,omitempty"`
 	HTML       string               `json:"html,omitempty"`
+	// WorkerScopes are the URLs of the scopes for workers whose objects the audit has found.
+	WorkerScopes []string `json:"worker_scopes,omitempty"`
 }
 
 // NewAudit describes a summary.
@@ -65,6 +67,9 @@ func (a Audit) Text(url string, failed bool) string {
 		Count(a.Violations, "violation"), Count(a.Warnings, "warning"), Count(a.Infos, "note"), a.Seconds, a.Rate)
 	if failed {
 		b.WriteString(": not finished, so this says nothing about the rest")
+	}
+	for _, url := range a.WorkerScopes {
+		fmt.Fprintf(&b, "\n%s is a scope for workers", console.Printable(url))
 	}
 	if a.Note != "" {
 		fmt.Fprintf(&b, "\n%s", console.Printable(a.Note))

@@ -17,7 +17,7 @@ import (
 type Scope struct {
 	Op    string `json:"op"` // status-scope
 	Scope string `json:"scope"`
-	// Kind is shared or exclusive, and absent if neither counter nor fence can be read.
+	// Kind is shared, exclusive or workers, and absent if neither counter nor fence can be read.
 	Kind     string   `json:"kind,omitempty"`
 	Numbered bool     `json:"numbered,omitempty"`
 	Left     bool     `json:"left,omitempty"`
@@ -26,6 +26,8 @@ type Scope struct {
 	IssuerURL string `json:"issuer_url,omitempty"`
 	Fence     string `json:"fence,omitempty"`
 	Claim     *claim `json:"claim,omitempty"`
+	// Floor is the lowest number that may write in a scope for workers.
+	Floor int64 `json:"floor,omitempty"`
 	Exclusive
 	Lease    *lease    `json:"lease,omitempty"`
 	Owners   []claim   `json:"owners,omitempty"`
@@ -69,7 +71,8 @@ type Problem struct {
 func NewScope(st scope.ScopeStatus, explain func(error) Problem) Scope {
 	f := st.Fence
 	j := Scope{status: st, Foreign: st.Foreign, Op: "status-scope", Scope: st.Scope, Numbered: f.Issuer.Numbered(), Left: engine.IsLeft(f.Claim)}
-	if len(st.Problems) == 0 { // otherwise something does need doing
+	workers := st.ForWorkers()
+	if len(st.Problems) == 0 && !workers { // a problem does need action, and workers have no next owner
 		j.Wait = owner.WaitOf(f, st.Lease)
 		j.Outlook = owner.OutlookOf(f, st.Lease)
 	}
@@ -79,11 +82,13 @@ func NewScope(st scope.ScopeStatus, explain func(error) Problem) Scope {
 	if f.Issuer != (engine.IssuerID{}) {
 		j.Fence = f.URL
 	}
-	switch {
-	case f.Exclusive != nil:
-		j.Kind = "exclusive"
+	if f.Exclusive != nil {
 		j.Exclusive = NewExclusive(f.Exclusive)
-	case j.Counter != nil && j.Counter.Home != "":
+	}
+	switch {
+	case workers:
+		j.Kind = "workers"
+	case f.Exclusive != nil, j.Counter != nil && j.Counter.Home != "":
 		j.Kind = "exclusive"
 	case j.Counter != nil || j.Fence != "":
 		j.Kind = "shared"
@@ -92,7 +97,11 @@ func NewScope(st scope.ScopeStatus, explain func(error) Problem) Scope {
 		j.WaitsFor = "its writers"
 		j.Quiet = When(f.Waiting.Until)
 	}
-	if c := f.Claim; c != nil && !j.Left && c.Label() != "0" { // the fence of a new numbered scope holds 0
+	switch c := f.Claim; {
+	case c == nil, j.Left:
+	case workers:
+		j.Floor = c.Number
+	case c.Label() != "0": // the fence of a new numbered scope holds 0
 		j.Claim = &claim{Token: c.Number, Number: Number(c.Issuer, c.Number), Issuer: c.Issuer.String()}
 	}
 	if r := st.Lease; !r.Version.IsZero() {
@@ -121,6 +130,8 @@ func (s Scope) Text(inFull bool) string {
 		row("counter", fmt.Sprintf("%d (issuer %s) in %s", c.Token, c.Issuer, s.IssuerURL))
 	}
 	switch {
+	case s.Floor > 0:
+		row("floor", fmt.Sprint(s.Floor))
 	case s.Claim != nil:
 		row("claim", st.Fence.Claim.Label())
 	case st.Fence.URL != "" && !s.Left && len(s.Problems) == 0 && !s.Foreign:
@@ -197,8 +208,11 @@ func Heartbeat(r issuer.LeaseRecord) string {
 
 func (s Scope) kindText() string {
 	text := s.Kind
-	if text == "" {
+	switch text {
+	case "":
 		text = "of unknown kind"
+	case "workers":
+		text = "for workers"
 	}
 	if s.Numbered {
 		text += ", numbered"

@@ -16,6 +16,8 @@ type Command struct {
 	Scope       Scope
 	// IssuesToken is set if the command's result is a new token, so that it ignores an exported one.
 	IssuesToken bool
+	// AsWorker is set if the command only puts and deletes, so that it can write in a scope for workers.
+	AsWorker bool
 	// NeedsExistingStore keeps a mistyped --local from creating a store.
 	NeedsExistingStore bool
 }

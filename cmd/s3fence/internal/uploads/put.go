@@ -51,7 +51,7 @@ func (p *putFlags) destination(args []string) string {
 func (u *Uploader) PutCommand() *cli.Command {
 	var p putFlags
 	var metadata, tags pairsFlag
-	c := cli.Declare(traits.Command{Writes: true, Destination: p.destination, Scope: traits.TakesToken}, &cobra.Command{
+	c := cli.Declare(traits.Command{Writes: true, Destination: p.destination, Scope: traits.TakesToken, AsWorker: true}, &cobra.Command{
 		Use:   "put SRC DST",
 		Short: "Upload a file, a directory or a stream, using a fencing token",
 		Long: `Put uploads SRC (a file, or - for standard input) to DST (s3://BUCKET/KEY). The write is
@@ -75,6 +75,9 @@ the object was written. Use --from-command instead: it runs the command, and wri
 nothing if the command fails. Empty input replaces an existing object only with
 --allow-empty. Without that flag, it is also an error if standard input is absent (closed,
 or the null device).
+
+In a scope for workers, put takes a new token, and writes as a worker does. It fences nobody
+out, and accepts neither --token nor --number.
 
 In a shared scope, a small upload can wait 7.5 minutes if its key gets identical content
 three times within minutes. "s3fence sync" skips unchanged files, and so avoids that wait.

@@ -23,12 +23,13 @@ func (u *Uploader) RmCommand() *cli.Command {
 	var o engine.DeleteOptions
 	var m cli.ManyFlags
 	var wait cli.WaitFlags
-	c := cli.Declare(traits.Command{Deletes: true, Destination: traits.Argument(0), Scope: traits.TakesToken}, &cobra.Command{
+	c := cli.Declare(traits.Command{Deletes: true, Destination: traits.Argument(0), Scope: traits.TakesToken, AsWorker: true}, &cobra.Command{
 		Use:   "rm URL",
 		Short: "Delete objects, using a fencing token",
 		Long: `Rm deletes the object at URL, unless a newer owner has taken over. In an exclusive scope,
 such as one given as a URL, this is a real S3 delete, whether or not s3fence wrote the
-object. In a versioned bucket, older versions remain.
+object. In a versioned bucket, older versions remain. The same holds in a scope for workers,
+where rm takes a new token, so that no delayed worker can bring the object back.
 
 In a shared scope, a real delete would also remove the object's token, so an older owner
 could recreate the object. Instead, if your token is higher than the object's, rm replaces

@@ -109,6 +109,10 @@ func samePath(a, b string) bool { return fspath.Real(a) == fspath.Real(b) }
 func (u *Uploader) begin(
 	ctx context.Context, file *state.File, p putFlags, run state.Run, take func() (heldToken, error),
 ) (who heldToken, j *state.Journal, err error) {
+	if s := u.scopes.Current; file != nil && s != nil && s.ForWorkers() {
+		u.out.Log.WarnContext(ctx, "a scope for workers needs a new token for each run, so all files are written again", "file", p.resume)
+		file = nil
+	}
 	if file == nil {
 		who, err = take()
 		return who, nil, err

@@ -86,7 +86,7 @@ func (u *Uploader) sayWrite(j cli.WriteJSON, o heldToken, res engine.Result, err
 	if err == nil {
 		text = cli.DescribeWrite(res, j.DryRun)
 	}
-	if o.fresh {
+	if o.reusable() {
 		j.TokenText = o.tok.String()
 		text += "\ntoken " + j.TokenText
 	}
@@ -182,7 +182,7 @@ func (v verb) result(res engine.Result, err error) cli.Result {
 func beginTally(t *cli.Tally, o heldToken, err error) bool {
 	if err != nil {
 		t.Fail(0, err)
-	} else if o.fresh {
+	} else if o.reusable() {
 		t.Token = o.tok
 	}
 	return err == nil

@@ -30,6 +30,9 @@ type heldToken struct {
 	fresh bool // the command took it itself
 }
 
+// reusable reports whether the user needs the token's text, to pass it to another command.
+func (h heldToken) reusable() bool { return h.fresh && !engine.OfWorkers(h.tok) }
+
 // owner returns the token for a command that writes at an object, or under a prefix with its slash. In
 // an exclusive scope it also claims the scope and waits for the previous owner: read or list only
 // after owner returns. check is called with the scope's name before anything is taken.
@@ -53,7 +56,9 @@ func (u *Uploader) takeFor(ctx context.Context, g *engine.Guard, at cli.Location
 	if err := check(u.scopes.Current.Name); err != nil {
 		return &owner.Owner{}, callError{err}
 	}
-	o, err := u.scopes.Take(ctx, u.scopes.Current, g, owner.Options{Writes: g.Store().URL(at.Key), Claim: engine.ClaimOptions{DryRun: dryRun}})
+	o, err := u.scopes.Take(ctx, u.scopes.Current, g, owner.Options{
+		Writes: g.Store().URL(at.Key), Claim: engine.ClaimOptions{DryRun: dryRun}, AsWorker: u.proc.Cmd.Traits.AsWorker,
+	})
 	if errors.As(err, new(owner.OutsideError)) {
 		err = callError{u.pastOtherFile(ctx, g, err)}
 	}

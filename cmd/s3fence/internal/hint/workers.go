@@ -1,0 +1,47 @@
+package hint
+
+import (
+	"cmp"
+	"errors"
+
+	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/scope"
+	"github.com/s3fence/s3fence/internal/store/s3text"
+)
+
+// amongWorkers returns the fix for a command that was refused because of a scope for workers, or nil.
+func (cmd Command) amongWorkers(err error) []engine.Cure {
+	if !cmd.isJob() || cmd.downloads() {
+		return nil
+	}
+	var url string
+	for _, c := range engine.AttachedCures(err) {
+		if c.Kind == scope.CureAvoidWorkers {
+			url = c.URL
+		}
+	}
+	if r, ok := errors.AsType[*engine.Refusal](err); ok && url == "" && errors.Is(r, engine.ErrForWorkers) {
+		url = r.URL
+	}
+	if url == "" {
+		return nil
+	}
+	if f := cmd.scopeAt(s3text.Folder(cmp.Or(cmd.WrittenFile(), cmd.writtenFolder(), url))); f != nil && f.Workers {
+		return []engine.Cure{cmd.withWorkers(f)}
+	}
+	return nil
+}
+
+// withWorkers returns the fix for a command that writes in or around the scope for workers f.
+func (cmd Command) withWorkers(f *engine.ExclusiveScope) engine.Cure {
+	written := s3text.Folder(cmp.Or(cmd.WrittenFile(), cmd.writtenFolder()))
+	if cmd.Traits.AsWorker && !cmd.InRun && holds(f, written) {
+		return engine.Cure{Kind: joinWorkers, Scope: f.Owns[0]}
+	}
+	return engine.Cure{Kind: scope.CureAvoidWorkers, URL: f.Owns[0]}
+}
+
+// asWorker repeats the command with a new token of the scope for workers in c.
+func (cmd Command) asWorker(c engine.Cure) []string {
+	return cmd.rerun(append([]string{"root", "issuer"}, aboutToken...), "--scope", c.Scope)
+}
