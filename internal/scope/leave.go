@@ -39,6 +39,8 @@ type Departure struct {
 	Uploads int64
 	// Versioned reports whether the bucket is known to be versioned. Older versions are not deleted.
 	Versioned bool
+	// Items is zero unless the scope is for workers.
+	Items KeyItems
 }
 
 // Leave permanently ends scope with [engine.Guard.Leave], which takes minutes. It then removes the
@@ -50,9 +52,20 @@ type Departure struct {
 // ([engine.ErrIssuerRefuses], [engine.ErrIssuerMismatch]). It detects a running job by its permit in an
 // exclusive scope, or by its lease, which Leave watches for up to the lease's TTL.
 //
+// In a scope for workers, it removes the key items instead of tombstones, and can't detect running workers.
+//
 // The Guard must have the root that the scope's writers use, or their tokens stay valid.
 func (s Admin) Leave(ctx context.Context, scope, url string, o LeaveOptions) (Departure, error) {
 	l := leaving{Admin: s, scope: scope}
+	if err := engine.CheckScope(scope); err != nil {
+		return l.Departure, err
+	}
+	if f, err := s.workersFence(ctx, scope, url); err != nil {
+		return l.Departure, err
+	} else if f != nil {
+		err = l.leaveWorkers(ctx, url, f, o)
+		return l.Departure, err
+	}
 	if err := l.find(ctx, url); err != nil {
 		return l.Departure, err
 	}
@@ -106,9 +119,6 @@ func (l *leaving) unfinished(err error) error {
 
 // find reads the scope's fence and counter.
 func (l *leaving) find(ctx context.Context, url string) (err error) {
-	if err := engine.CheckScope(l.scope); err != nil {
-		return err
-	}
 	// A role that uses the table may be denied the counters in the bucket. Leaving creates no counter.
 	if l.Admin, err = l.of(ctx, l.scope, url, ""); unlessDenied(err) != nil {
 		return err
@@ -116,18 +126,12 @@ func (l *leaving) find(ctx context.Context, url string) (err error) {
 	l.home, err = l.follow(ctx, l.scope)
 	l.Departure.IssuerName = l.Admin.IssuerName
 	unreadable := err // a numbered scope needs no issuer
-	l.Folder = strings.TrimSuffix(url, "/") + "/"
-	if l.g, l.prefix, err = l.open(ctx, l.Folder, l.home); err != nil {
+	if err := l.openFolder(ctx, url); err != nil {
 		return err
-	}
-	if engine.IsOwn(l.prefix) || l.scope == engine.ProfileScope {
-		return fmt.Errorf("%w: s3fence's own objects are not a job's: name a scope that writes your data, and its prefix", engine.ErrInvalid)
 	}
 	if l.Fence, err = l.g.ScopeState(ctx, l.home, l.scope); err != nil {
 		return err
 	}
-	settings, _ := l.g.Store().Settings(ctx) // only for the report
-	l.Versioned = settings.Versioning == engine.VersioningOn
 	if l.id = l.Fence.Issuer; l.id.Numbered() {
 		return nil
 	}
@@ -149,6 +153,20 @@ func (l *leaving) find(ctx context.Context, url string) (err error) {
 		return l.otherCounter(l.scope, id, l.Fence.Issuer)
 	}
 	l.id = id
+	return nil
+}
+
+// openFolder opens the bucket of the prefix at url.
+func (l *leaving) openFolder(ctx context.Context, url string) (err error) {
+	l.Folder = strings.TrimSuffix(url, "/") + "/"
+	if l.g, l.prefix, err = l.open(ctx, l.Folder, l.home); err != nil {
+		return err
+	}
+	if engine.IsOwn(l.prefix) || l.scope == engine.ProfileScope {
+		return fmt.Errorf("%w: s3fence's own objects are not a job's: name a scope that writes your data, and its prefix", engine.ErrInvalid)
+	}
+	settings, _ := l.g.Store().Settings(ctx) // only for the report
+	l.Versioned = settings.Versioning == engine.VersioningOn
 	return nil
 }
 

@@ -36,10 +36,12 @@ type Departures struct {
 	Staying []*engine.ExclusiveScope
 	// Tombstones and Staged count the objects that were removed.
 	Tombstones, Staged int64
+	// Items has those of the scopes for workers.
+	Items KeyItems
 }
 
 // LeaveAll permanently ends every exclusive scope that owns nothing outside the prefix at url, and removes
-// their tombstones. It claims all scopes before it waits for any. It also ends a URL scope
+// their tombstones and key items. It claims all scopes before it waits for any. It also ends a URL scope
 // whose fence is lost, and any scope whose fence was restored. Repeating it finishes an interrupted call.
 //
 // If a job is using one of the scopes, LeaveAll changes nothing and returns [engine.ErrLeaseHeld].
@@ -198,7 +200,7 @@ func (l *leavingAll) checkIdle(ctx context.Context, m *member) error {
 
 func (m *member) checkLease(ctx context.Context) error {
 	f := m.fence
-	if f.Issuer.Numbered() {
+	if f.Issuer.Numbered() || f.Workers { // they have no lease
 		return nil
 	}
 	var leases issuer.ExclusiveIssuer
@@ -267,7 +269,7 @@ func (m *member) leave(ctx context.Context, g *engine.Guard) (err error) {
 	return err
 }
 
-// clear removes the members' tombstones and staged objects.
+// clear removes the members' tombstones, staged objects and key items.
 func (l *leavingAll) clear(ctx context.Context) error {
 	for home, r := range l.roots {
 		left := make(map[string]*engine.LeftScope)
@@ -286,6 +288,13 @@ func (l *leavingAll) clear(ctx context.Context) error {
 		}
 		if err := l.removeStaged(ctx, r.noWait, left); err != nil {
 			return err
+		}
+	}
+	for _, m := range l.members {
+		if m.left != nil && m.fence.Workers {
+			if err := l.Items.remove(ctx, l.at, m.fence, m.left); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

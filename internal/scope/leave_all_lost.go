@@ -67,6 +67,9 @@ func (l *leavingAll) findLost(ctx context.Context, fenced map[string]bool) (memb
 	}
 	for _, name := range slices.Sorted(maps.Keys(lost)) {
 		f := lost[name]
+		if err := findKind(ctx, l.at, g, f); err != nil {
+			return nil, err
+		}
 		if f.Issuer == (engine.IssuerID{}) { // any id will do: a fence also refuses another counter's tokens
 			if f.Issuer, err = engine.NewIssuerID(rand.Reader); err != nil {
 				return nil, err
@@ -79,6 +82,10 @@ func (l *leavingAll) findLost(ctx context.Context, fenced map[string]bool) (memb
 
 // rebuild replaces the member's fence with that of a scope that was left.
 func (m *member) rebuild(ctx context.Context) error {
+	if f := m.fence; f.Workers {
+		_, err := m.noWait.EndWorkers(ctx, f.Scope, f.Issuer, f.Owns[0])
+		return err
+	}
 	last, err := engine.NewToken(m.fence.Issuer, m.fence.Scope, math.MaxInt64)
 	if err == nil {
 		last, err = last.Exclusive(HomeOf(m.fence))

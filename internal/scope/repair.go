@@ -30,7 +30,7 @@ type RepairOptions struct {
 	FixedRoot bool
 	// Owns lists the prefixes of an exclusive scope whose fence no longer records them. If the counter is
 	// also lost, setting Owns declares that the scope was exclusive, and setting Shared declares that it
-	// was shared.
+	// was shared. For a URL scope, that means that it was for workers.
 	Owns   []string
 	Shared bool
 	// Progress is called with the number of objects read so far.
@@ -86,6 +86,8 @@ type Repair struct {
 	IssuerName string
 	// InTable is set for a URL scope whose counter is in a table, and Repoint if its pointer must be written.
 	InTable, Repoint bool
+	// Workers is set for a scope for workers. Apply then raises its floor to the counter's new number, and sets Quiet.
+	Workers bool
 	// Err is set by [Admin.PlanRepairs] for a scope that it can't plan.
 	Err error
 
@@ -240,8 +242,9 @@ func (s *survey) plan(ctx context.Context, r *Repair, scan []string) (err error)
 	}
 	r.site = s.Admin
 	r.options = issuer.ReconcileOptions{AtLeast: max(e.highest(id), r.written), Issuer: id, Home: home, DryRun: true}
-	if s.isInTable(r.Scope, at, id) {
-		return s.planInTable(ctx, r, at.pointer)
+	if id := cmp.Or(id, own.Issuer); s.isInTable(r.Scope, at, id) {
+		r.options.Issuer = id
+		return s.planInTable(ctx, r, at.pointer, fence)
 	}
 	r.Counter, err = s.Issuer.Reconcile(ctx, r.Scope, r.options)
 	return err
@@ -418,7 +421,7 @@ func (r *Repair) weigh(ctx context.Context, f *engine.ExclusiveScope, e *evidenc
 		r.Rebuild = fmt.Sprintf("the fence of exclusive scope %s is that of issuer %s, but its counter and its objects have %s", f.Scope, f.Issuer, counter)
 		return nil
 	}
-	if written := e.objects[f.Issuer].Number; written > f.Number && r.Rebuild == "" {
+	if written := e.objects[f.Issuer].Number; written > f.Number && r.Rebuild == "" && !f.Workers { // workers write above their floor
 		r.Rebuild = fmt.Sprintf("the fence of exclusive scope %s went back: it is at %s, but %s has written",
 			f.Scope, f.Issuer.Label(f.Number), f.Issuer.Label(written))
 	}
@@ -460,6 +463,9 @@ func (r *Repair) Apply(ctx context.Context) error {
 	if err := r.repoint(ctx); err != nil {
 		return err
 	}
+	if r.Workers {
+		return r.raiseFloor(ctx, false)
+	}
 	if r.InTable && r.Rebuild == "" {
 		return r.claimSkipped(ctx)
 	}
@@ -490,6 +496,9 @@ func (r *Repair) rehearse(ctx context.Context) error {
 		if _, err := r.site.URLs.For(r.Scope).InBucket().ProvenIssuer(ctx); err != nil {
 			return err
 		}
+	}
+	if r.Workers {
+		return r.raiseFloor(ctx, true)
 	}
 	if r.Rebuild == "" {
 		return nil

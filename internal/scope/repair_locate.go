@@ -95,6 +95,12 @@ func (s *survey) findCounter(ctx context.Context, r *Repair, at *location, urls 
 	at.counter = issuer.Counter{}
 	if at.counted = read.Before != nil; at.counted {
 		at.counter = *read.Before
+	} else if _, ofURL := scopename.Bucket(r.Scope); ofURL && s.URLs != nil && s.URLs.Embedded { // workers may have lost their pointer
+		it, err := embeddedItem(ctx, *s.URLs, r.Scope)
+		if at.counted = it.counter != nil; at.counted {
+			at.counter = *it.counter
+		}
+		return err
 	}
 	return nil
 }

@@ -3,7 +3,6 @@ package scope
 // This file repairs the counter of a URL scope that gets its tokens from a table.
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +11,7 @@ import (
 	"github.com/s3fence/s3fence/internal/base/dynamo"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/store/pointer"
 	"github.com/s3fence/s3fence/issuer"
 )
@@ -51,8 +51,8 @@ func (s *survey) pointedItem(ctx context.Context, name string, p pointer.Pointer
 }
 
 // ownItem reads the item with this id in the site's own table.
-func (s *survey) ownItem(ctx context.Context, name string, id engine.IssuerID) (it item, err error) {
-	table, err := s.URLs.For(name).OwnTable(ctx)
+func ownItem(ctx context.Context, at site.Site, name string, id engine.IssuerID) (it item, err error) {
+	table, err := at.For(name).OwnTable(ctx)
 	if err != nil {
 		return it, ofMissingTable(err)
 	}
@@ -93,9 +93,9 @@ func (s *survey) chooseItem(ctx context.Context, name string, p *pointer.Pointer
 	case s.URLs.ChoseTable() && p != nil && s.all:
 		return s.itemOfAll(ctx, name, *p, id)
 	case s.URLs.ChoseTable():
-		return s.ownItem(ctx, name, id)
+		return ownItem(ctx, *s.URLs, name, id)
 	case p == nil:
-		if it, err = s.ownItem(ctx, name, id); it.counter != nil || ctx.Err() != nil { // there may be no default table
+		if it, err = ownItem(ctx, *s.URLs, name, id); it.counter != nil || ctx.Err() != nil { // there may be no default table
 			return it, err
 		}
 		return it, s.unnamedTable(name, "its counter was in a DynamoDB table, and the pointer to that table is lost")
@@ -109,7 +109,7 @@ func (s *survey) chooseItem(ctx context.Context, name string, p *pointer.Pointer
 // itemOfAll is [survey.chooseItem] for a repair of all scopes, which may belong to several tables. A scope moves to the
 // named table only if that has a restored or newer copy of its item, or if its own item is gone.
 func (s *survey) itemOfAll(ctx context.Context, name string, p pointer.Pointer, id engine.IssuerID) (item, error) {
-	named, err := s.ownItem(ctx, name, id)
+	named, err := ownItem(ctx, *s.URLs, name, id)
 	if err != nil || named.moved {
 		return named, err
 	}
@@ -125,7 +125,8 @@ func (s *survey) unnamedTable(name, found string) error {
 		engine.Cure{Kind: CureNameTable})
 }
 
-// isInTable reports whether the counter of a scope belongs in a table. id is that of its fence or its objects.
+// isInTable reports whether the counter of a scope belongs in a table. id is that of its fence, its objects or
+// its counter.
 func (s *survey) isInTable(name string, at location, id engine.IssuerID) bool {
 	_, ofURL := scopename.Bucket(name)
 	inBucket := at.counted && at.homed && at.counter.Issuer == id // a random id can look like that of a table's counter
@@ -143,24 +144,38 @@ func (s *survey) checkFreeKey(ctx context.Context, r *Repair) error {
 		engine.Cure{Kind: CureRemoveObject, URL: url})
 }
 
-// planInTable completes the plan r, whose options are set. p is the scope's pointer, or nil if that is lost.
-func (s *survey) planInTable(ctx context.Context, r *Repair, p *pointer.Pointer) error {
-	if p != nil {
-		r.options.Issuer = cmp.Or(r.options.Issuer, p.Issuer)
-	} else if err := s.checkFreeKey(ctx, r); err != nil {
-		return err
+// planInTable completes the plan r, whose options are set. p and fence are the scope's, or nil if they are lost.
+func (s *survey) planInTable(ctx context.Context, r *Repair, p *pointer.Pointer, fence *engine.ExclusiveScope) (err error) {
+	if p == nil {
+		if err := s.checkFreeKey(ctx, r); err != nil {
+			return err
+		}
 	}
 	id := r.options.Issuer
-	it, err := s.chooseItem(ctx, r.Scope, p, id)
+	var it item
+	if workers, known := forWorkers(fence, p, nil); s.URLs.Embedded && (workers || !known) {
+		it, err = embeddedItem(ctx, *s.URLs, r.Scope)
+	} else {
+		it, err = s.chooseItem(ctx, r.Scope, p, id)
+	}
 	if err != nil {
 		return err
 	}
 	r.IssuerName = dynamo.Scheme + it.arn
+	if it.arn == "" {
+		r.IssuerName = "the embedded store"
+	}
 	r.site.Issuer = it.issuer
 	r.table = it.arn
 	r.pointer = p
 	r.InTable = true
 	r.Repoint = p == nil || p.Table != it.arn || p.Issuer != id
+	switch workers, known := forWorkers(fence, p, it.counter); {
+	case workers, !known && (s.URLs.Embedded || (s.Shared && !s.all)):
+		return s.planWorkers(ctx, r, fence)
+	case !known && !s.evidenceFor(r.Scope).hadFence: // only a job is listed as an owner
+		r.Assumes = "it was a job's; if workers shared it, repair it alone with --shared"
+	}
 	if r.Counter, err = it.issuer.Reconcile(ctx, r.Scope, r.options); err != nil {
 		return err
 	}
@@ -198,7 +213,7 @@ func (r *Repair) repoint(ctx context.Context) error {
 	if !r.Repoint {
 		return nil
 	}
-	written, err := r.site.URLs.For(r.Scope).Point(ctx, pointer.Pointer{Table: r.table, Issuer: r.options.Issuer}, r.pointer)
+	written, err := r.site.URLs.For(r.Scope).Point(ctx, pointer.Pointer{Table: r.table, Issuer: r.options.Issuer, Workers: r.Workers}, r.pointer)
 	if err == nil && !written {
 		err = fmt.Errorf("the pointer of scope %s has changed during the repair: repeat it", r.Scope)
 	}

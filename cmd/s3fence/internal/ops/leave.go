@@ -29,6 +29,7 @@ type leaveJSON struct {
 	Fence      string   `json:"fence,omitempty"`
 	Tombstones int64    `json:"tombstones_removed"`
 	Staged     int64    `json:"staged_removed"`
+	KeyItems   int64    `json:"key_items_removed,omitempty"`
 	Remains    []string `json:"remains,omitempty"`
 	// With -r, Scopes lists the scopes that leave ends, and Earlier counts those that had already been left.
 	Scopes  []string `json:"scopes,omitempty"`
@@ -69,13 +70,17 @@ Leave changes nothing if a job holds the lease or is writing in an exclusive sco
 code 17), or if nothing under the prefix belongs to the scope (exit code 14). If the lease
 is held, leave watches it for up to one TTL to see whether the holder is alive.
 
+Leaving a scope for workers takes five minutes, or 15 on MinIO, and then removes its key
+items from DynamoDB. Pause the workers' triggers first: leave can't see running workers,
+and their events fail from then on. It also works if the scope's fence or counter is lost.
+
 With -r, leave ends every exclusive scope that lies entirely under URL, such as one scope
 for each day. It asks once and waits once. It changes nothing while any of those scopes is
 in use. However, a job that uses --number holds no lease, so leave detects it only while
 it is writing.
 
 To use the prefix with s3fence again, for example as one combined scope or with a
-different kind of numbering, run "s3fence init --scope URL".`,
+different kind of numbering, run "s3fence init --scope URL", or add --workers.`,
 		Example: `  # 1. preview the changes
   s3fence leave --dryrun s3://bucket/reports/
 
@@ -159,7 +164,9 @@ func runLeave(ctx context.Context, op *Operator, url string, o leaveFlags, j *le
 	name := op.scopes.Choice.Scope
 	s, err := op.openAdmin(ctx, cmp.Or(name, url), traits.Inspects)
 	if err == nil && s.url != "" {
-		err = op.scopes.Current.Exists(ctx)
+		if err = op.scopes.Current.Exists(ctx); err != nil && s.IsForWorkers(ctx, s.name, s.url) { // leaving it needs no counter
+			err = nil
+		}
 	}
 	j.Scope = s.name
 	switch {
@@ -199,6 +206,7 @@ func runLeave(ctx context.Context, op *Operator, url string, o leaveFlags, j *le
 	}
 	j.Tombstones = d.Tombstones
 	j.Staged = d.Staged
+	j.KeyItems = d.Items.Removed
 	j.Remains = report.Remains(d)
 	return report.Departure(j.Scope, d, o.dryRun) + "\nwhat remains:\n  " + strings.Join(j.Remains, "\n  "), nil
 }

@@ -34,6 +34,7 @@ func runLeaveAll(ctx context.Context, op *Operator, url string, o leaveFlags, j 
 	}
 	j.Tombstones = d.Tombstones
 	j.Staged = d.Staged
+	j.KeyItems = d.Items.Removed
 	j.Earlier = d.Earlier
 	for _, f := range d.Ended {
 		j.Scopes = append(j.Scopes, f.Scope)

@@ -91,11 +91,16 @@ given as a URL needs neither flag, and its store is tested again if the saved te
 (the profile) is also lost. If its counter was in DynamoDB, and is neither in the table
 that the scope remembers nor in the default one, pass the table with --issuer.
 
+A scope for workers stays one. Nothing records its highest number, so reconcile always
+raises its counter far above all earlier tokens, and fences those out. Events then fail for
+five minutes, or 15 on MinIO, and earlier messages count as new if they are redelivered.
+If nothing is left of its state in the bucket and in the table, pass --shared.
+
 --all reconciles every scope that has a counter, a fence or a scanned object, and the
 internal scope that guards store profiles. It reads each object once and asks for
 confirmation once. It skips a scope if it finds no fence or object for it, or if the
 counter's issuer id would change, and then exits with code 1. Reconcile those scopes
-individually.`,
+individually. It changes a scope for workers only if it finds a fault.`,
 		Example: `  # 1. preview the repair after someone deleted .s3fence/
   s3fence token reconcile --dryrun --scope s3://bucket/reports/
 

@@ -37,6 +37,13 @@ func Departure(scope string, d scope.Departure, would bool) string {
 	default:
 		end += "\nits prefixes, no longer guarded: " + console.Printable(strings.Join(f.Owns, ", "))
 	}
+	if f := d.Fence.Exclusive; f != nil && f.Workers {
+		items := Count(d.Items.Removed, "key item")
+		if would {
+			items = "its key items"
+		}
+		return end + "\nits workers' events fail, until init --workers makes a new scope for it\n" + remove + " " + items
+	}
 	if ofURL && !wasLeft {
 		end += "\njobs that name this URL are refused, until init makes a new scope for it"
 	}
@@ -81,12 +88,21 @@ func Departures(d scope.Departures, would bool) string {
 	if d.Tombstones+d.Staged > 0 {
 		text += "\nremoved " + Count(d.Tombstones, "tombstone") + " and " + Count(d.Staged, "staged object")
 	}
+	if slices.ContainsFunc(d.Ended, func(f *engine.ExclusiveScope) bool { return f.Workers }) {
+		text += "\nworkers can't be seen running; their events fail, until init --workers makes a new scope for them"
+	}
+	if d.Items.Removed > 0 {
+		text += "\nremoved " + Count(d.Items.Removed, "key item")
+	}
 	text += "\nany shared scopes that write there remain: -r ends only exclusive scopes"
 	return strings.Join(append([]string{text}, Staying(d)...), "\n")
 }
 
-// Staying lists the scopes that leave -r does not end.
+// Staying lists the scopes that leave -r does not end, and the key items that it does not remove.
 func Staying(d scope.Departures) (all []string) {
+	for _, kept := range d.Items.Kept {
+		all = append(all, "not removed: "+console.Printable(kept))
+	}
 	for _, f := range d.Staying {
 		all = append(all, console.Printable("scope "+name(f.Scope, f.Owns)+" stays, since it owns more than this prefix: "+strings.Join(f.Owns, ", ")))
 	}
@@ -99,6 +115,12 @@ func Remains(d scope.Departure) (all []string) {
 	add("the fence %s, which refuses the scope's tokens, and the list of its owners", d.Fence.URL)
 	if d.Counter {
 		add("the counter in %s", d.IssuerName)
+	}
+	if f := d.Fence.Exclusive; f != nil && f.Workers {
+		add("its counter, and the records of its events until they expire")
+	}
+	for _, kept := range d.Items.Kept {
+		add("%s", kept)
 	}
 	add("the metadata %s and fence-recent on live objects, which other clients ignore", engine.RecordKey)
 	if d.Fence.Exclusive == nil {

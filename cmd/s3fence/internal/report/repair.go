@@ -30,6 +30,9 @@ type Repair struct {
 	Rebuilt *rebuilt `json:"rebuilt_fence,omitempty"`
 	// Raised has the fences of a shared scope that are raised to their last claims.
 	Raised []peak `json:"raised_fences,omitempty"`
+	// Floor is the new floor of a scope for workers, and Quiet is the time until which their events fail.
+	Floor int64     `json:"floor,omitempty"`
+	Quiet time.Time `json:"quiet,omitzero"`
 	// A scope that is numbered or was left has no counter to repair.
 	Numbered bool `json:"numbered,omitempty"`
 	Left     bool `json:"left,omitempty"`
@@ -85,6 +88,10 @@ func NewRepair(r *scope.Repair, dryRun bool) Repair {
 	j.ScopeFences = list(r.Fences)
 	j.Objects = list(r.Objects)
 	j.Raised = list(r.Raise)
+	if r.Workers && r.Needed() {
+		j.Floor = r.Counter.After.Number
+		j.Quiet = r.Quiet
+	}
 	if r.Rebuild != "" {
 		j.Rebuilt = &rebuilt{r.Rebuild, r.Owns, r.Quiet}
 	}
@@ -126,7 +133,9 @@ func (rep *Repair) Found() string {
 			}
 		}
 	}
-	list(rep.ScopeFences, "scope fence")
+	if !rep.plan.Workers { // their fence has the lowest token that may write
+		list(rep.ScopeFences, "scope fence")
+	}
 	list(rep.Objects, "object")
 	if rep.Rebuilt != nil {
 		b.WriteString("\n" + console.Printable(rep.Rebuilt.Problem))
@@ -149,6 +158,9 @@ func (rep *Repair) Warnings() string {
 		warn("the counter in %s takes over the issuer id %s: any other counter with that id %s", rep.IssuerURL, rep.After.Issuer, gone)
 	case rep.Moved:
 		warn("the counter in %s has the issuer id of its original, from which it was restored or copied and which %s", rep.IssuerURL, gone)
+	}
+	if rep.Floor > 0 {
+		warn("the workers of %s fail for up to 15 minutes, and earlier messages count as new if they are redelivered", name(rep.Scope, r.Owns))
 	}
 	if r.Assumes != "" {
 		warn("scope %s has neither a counter nor a fence; this assumes that %s", rep.Scope, console.Printable(r.Assumes))
@@ -190,14 +202,19 @@ func (rep *Repair) Did(would bool) string {
 	if rep.Repointed {
 		step("point", "pointed", "the scope to %s", rep.IssuerURL)
 	}
-	if rep.plan.InTable && rep.Rebuilt == nil && len(rep.ScopeFences) > 0 {
+	if rep.plan.InTable && !rep.plan.Workers && rep.Rebuilt == nil && len(rep.ScopeFences) > 0 {
 		step("raise", "raised", "the fence to token %d", rep.After.Token)
 	}
 	for _, f := range rep.Raised {
 		step("raise", "raised", "the fence %s to token %d", console.Printable(f.URL), f.Token)
 	}
 	next := rep.After.Token + 1
-	if rep.Rebuilt != nil {
+	switch {
+	case rep.plan.Workers && rep.Rebuilt != nil:
+		step("rebuild", "rebuilt", "the fence, which refuses the workers' earlier tokens")
+	case rep.plan.Workers:
+		step("fence out", "fenced out", "the workers' earlier tokens")
+	case rep.Rebuilt != nil:
 		step("rebuild", "rebuilt", "the fence with token %d, for %s", next, console.Printable(strings.Join(rep.Rebuilt.Owns, " and ")))
 		next++
 	}
@@ -205,6 +222,8 @@ func (rep *Repair) Did(would bool) string {
 	switch {
 	case would:
 		return "would " + text
+	case rep.plan.Workers:
+		return text + "\nits workers can write again after " + rep.Quiet.Format(time.RFC3339) + ", when no earlier request can be applied any more"
 	case rep.Rebuilt != nil:
 		return text + "\n" + nextOwnerWaits(rep.Rebuilt.Quiet)
 	}

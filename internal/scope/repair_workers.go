@@ -1,0 +1,92 @@
+package scope
+
+// This file repairs a scope for workers. Nothing records the highest number that its counter has issued, so a repair
+// raises the counter and the floor to a number that follows from the store's date.
+
+import (
+	"context"
+	"errors"
+
+	"github.com/s3fence/s3fence/internal/base/usage"
+	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/site"
+	"github.com/s3fence/s3fence/internal/store/pointer"
+	"github.com/s3fence/s3fence/issuer"
+)
+
+// forWorkers reports whether a URL scope is for workers, according to the first of these that is not nil: its fence, its
+// pointer, and its counter in a table. known is false if all are nil.
+func forWorkers(fence *engine.ExclusiveScope, p *pointer.Pointer, counter *issuer.Counter) (workers, known bool) {
+	switch {
+	case fence != nil:
+		return fence.Workers, true
+	case p != nil:
+		return p.Workers, true
+	case counter != nil:
+		return counter.Home == "", true
+	}
+	return false, false
+}
+
+// embeddedItem reads the counter that a URL scope has in the embedded store's issuer. Only workers have one there.
+func embeddedItem(ctx context.Context, at site.Site, name string) (it item, err error) {
+	if it.issuer, err = at.Table(ctx); err == nil {
+		err = it.read(ctx, name)
+	}
+	return it, err
+}
+
+// planWorkers completes the plan r, whose counter is chosen. fence is nil if nothing can be read from it.
+//
+// A rollback can leave no evidence, since deletes leave no object. So a scope that the user has named is always repaired.
+// A repair of all scopes needs evidence, because it makes the workers fail for some minutes.
+func (s *survey) planWorkers(ctx context.Context, r *Repair, fence *engine.ExclusiveScope) (err error) {
+	if len(r.Owns) != 1 {
+		return usage.Errorf("scope %s is for workers, and owns only its own prefix: name it by that URL, and by nothing else", r.Scope)
+	}
+	r.Workers = true
+	r.Repoint = r.Repoint || !r.pointer.Workers
+	r.options.Home = ""
+	if r.Counter, err = r.site.Issuer.Reconcile(ctx, r.Scope, r.options); err != nil {
+		return err
+	}
+	if r.Counter.After.Home != "" {
+		return s.refuse(r.Scope, "it is for workers, but its counter is now a job's, so nothing was changed: leave the scope, and create it again")
+	}
+	var floor int64
+	if fence != nil {
+		floor = fence.Number
+	}
+	if fence != nil && floor == 0 && r.Rebuild == "" {
+		r.Rebuild = needsRebuild(fence.Unfinished())
+	}
+	byDate, err := r.aboveEarlierSkips(ctx)
+	if err != nil {
+		return err
+	}
+	// No counter issues 10,000 numbers a second, so one that is further above its floor was raised by an interrupted repair.
+	interrupted := r.Counter.After.Number-floor >= max(skipped, (byDate-floor)/100)
+	if s.all && !r.Needed() && !interrupted {
+		return nil
+	}
+	r.options.AtLeast = max(byDate, r.Counter.After.Number+skipped)
+	r.Counter, err = r.site.Issuer.Reconcile(ctx, r.Scope, r.options)
+	return err
+}
+
+// raiseFloor raises the floor to the number of the repaired counter, and rebuilds the fence if necessary. The counter
+// must be raised first: an event that got a token below its floor would keep that token.
+func (r *Repair) raiseFloor(ctx context.Context, dryRun bool) error {
+	floor, err := engine.NewToken(r.Counter.After.Issuer, r.Scope, r.Counter.After.Number)
+	if err != nil {
+		return err
+	}
+	f, err := r.home.RepairWorkers(ctx, floor, r.Owns[0], dryRun)
+	if errors.Is(err, engine.ErrStale) { // a later repair has finished first
+		f, err = r.home.ExclusiveScope(ctx, r.home.Home(), r.Scope)
+	}
+	if err == nil && !dryRun {
+		r.Quiet = f.Quiet.UTC()
+	}
+	return err
+}
