@@ -52,6 +52,8 @@ var samples = []struct{ name, scripts string }{
 	{"928cae8b-notifications", "notifications"}, // the positions of S3 notifications, as released
 	{"928cae8b-pointers", "pointers"},           // pointers, their items and their issuer ids, as released
 	{"928cae8b-owners", "owners"},               // a list that has dropped its first owner, and an abandoned lease
+
+	{"workers", "workers"}, // a scope for workers: its pointer, its fence, its event records and its key items
 }
 
 // TestFormats opens what earlier builds have stored, and goes on writing.
@@ -89,6 +91,7 @@ func TestFormats(t *testing.T) {
 				p.Files = []string{"testdata/formats/" + s.scripts + "_" + script + ".txtar"}
 				p.Cmds["dump"], p.Cmds["restore"] = at.dump, at.restore
 				p.Cmds["consume"] = at.consume
+				p.Cmds["work"] = at.work
 				p.Cmds["deliver"] = at.deliver
 				p.Cmds["buffered"] = at.buffered
 				p.Cmds["resolving"] = at.resolving

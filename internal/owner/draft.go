@@ -19,6 +19,9 @@ func (o *Owner) pretend(ctx context.Context, found scope.Scope) (err error) {
 	if _, ok := s.Site.Options.RootStore.(*draft); !ok {
 		return &engine.Refusal{Reason: engine.ErrFenceLost, URL: s.URL, Detail: "its fence has just disappeared"}
 	}
+	if err := scope.CheckNoWorkers(ctx, s.Site, s.URL); err != nil {
+		return err
+	}
 	defer func() {
 		if err == nil {
 			s.Site.Notef("%s would become a scope", s.URL)

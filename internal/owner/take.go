@@ -126,6 +126,11 @@ func (s *Scope) Owned(ctx context.Context, g *engine.Guard, url string) error {
 		return err
 	}
 	// A first use skips the path check: it fences nobody out, and the store may not have been tested yet.
+	if s.ForWorkers() && !owned.Reaches(owns, url) {
+		return &engine.Refusal{
+			Reason: engine.ErrScopeMismatch, URL: url, Detail: "the workers' scope owns only " + owns[0], Cures: []engine.Cure{{Kind: CureCorrectKey}},
+		}
+	}
 	if err := owned.Check(s.Name, s.Site.Home, owns, url); err != nil || s.prefix.missing {
 		return err
 	}

@@ -57,7 +57,7 @@ func (m *maker) workers(ctx context.Context, fence *engine.ExclusiveScope) error
 		return err
 	}
 	withTable := m.at
-	if p == nil {
+	if p == nil || p.Table == "" {
 		withTable = m.configured
 	}
 	if err := m.MakeIssuer(ctx, withTable); err != nil {
@@ -157,6 +157,16 @@ func checkUnused(ctx context.Context, at site.Site, g *engine.Guard, name, url s
 	}
 	lost := Scope{Name: name, URL: url, Home: g.Home()}
 	return lost.lost(engine.Record{Scope: name, Issuer: id, Number: last, Sequence: 1}, "its counter shows")
+}
+
+// CheckNoWorkers refuses the first use of url if the creation of a scope for workers has begun there. at is that
+// scope's site.
+func CheckNoWorkers(ctx context.Context, at site.Site, url string) error {
+	p, err := at.ReadPointer(ctx)
+	if p != nil && p.Workers {
+		return unfinishedWorkers(url)
+	}
+	return err
 }
 
 // unfinishedWorkers refuses the scope for workers at url, whose creation has not finished.

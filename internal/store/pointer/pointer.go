@@ -42,7 +42,12 @@ type Pointer struct {
 }
 
 // URL returns the table as an issuer's URL.
-func (p *Pointer) URL() string { return dynamo.Scheme + p.Table }
+func (p *Pointer) URL() string {
+	if p.Table == "" {
+		return "the embedded store"
+	}
+	return dynamo.Scheme + p.Table
+}
 
 func (p *Pointer) Error() string { return p.URL() }
 

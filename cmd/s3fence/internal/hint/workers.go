@@ -14,6 +14,11 @@ func (cmd Command) amongWorkers(err error) []engine.Cure {
 	if !cmd.isJob() || cmd.downloads() {
 		return nil
 	}
+	if errors.Is(err, engine.ErrMissingToken) { // no token that the user has would help
+		if c := cmd.owners(); len(c) == 1 && (c[0].Kind == joinWorkers || c[0].Kind == scope.CureAvoidWorkers) {
+			return c
+		}
+	}
 	var url string
 	for _, c := range engine.AttachedCures(err) {
 		if c.Kind == scope.CureAvoidWorkers {

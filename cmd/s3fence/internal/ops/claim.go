@@ -208,7 +208,11 @@ func showClaim(ctx context.Context, op *Operator, bucket string) error {
 	case err == nil:
 		r, err = g.Claimed(ctx, scope)
 	}
-	if err == nil && r == nil {
+	switch {
+	case f != nil && f.Workers && !engine.IsLeft(r):
+		r = nil
+		err = fmt.Errorf("scope %s is for workers, so it has no claim: %w", scope, engine.ErrNotFound)
+	case err == nil && r == nil:
 		err = fmt.Errorf("scope %s was never claimed: %w: %s holds no claim", scope, engine.ErrNotFound, j.URL)
 	}
 	j.FenceJSON = cli.NewFenceJSON(r)
