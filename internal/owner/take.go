@@ -59,7 +59,7 @@ func (s *Scope) Take(ctx context.Context, g *engine.Guard, opts Options) (*Owner
 
 func (o *Owner) take(ctx context.Context) (err error) {
 	s := o.scope
-	if err := cmp.Or(refuseWorkersToken(o.Token), refuseWorkersToken(o.opts.Resume)); err != nil {
+	if err := cmp.Or(CheckPassed(o.Token), CheckPassed(o.opts.Resume)); err != nil {
 		return err
 	}
 	if o.opts.Writes != "" {

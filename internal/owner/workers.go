@@ -35,9 +35,9 @@ func (s *Scope) CheckOwnable(ctx context.Context, g *engine.Guard) error {
 	return engine.RefuseOwner(s.workers.Owns[0])
 }
 
-// refuseWorkersToken refuses a worker's token that was passed on. Only the process that took such a token knows what it
+// CheckPassed refuses a worker's token that was passed on. Only the process that took such a token knows what it
 // has read since.
-func refuseWorkersToken(tok engine.Token) error {
+func CheckPassed(tok engine.Token) error {
 	if !engine.OfWorkers(tok) {
 		return nil
 	}

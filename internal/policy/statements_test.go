@@ -158,7 +158,7 @@ func checkItems(t *testing.T, c policy.Config, urls map[string]bool, roles ...po
 		p := parse(t, docs[len(docs)-1].JSON())
 		for url, inside := range urls {
 			for _, name := range []string{scopename.Of(url), scopename.Nth(url, 2), scopename.Nth(url, 100)} {
-				for action, needed := range map[string]bool{"GetItem": true, "UpdateItem": true, "DeleteItem": role == policy.Admin, "PutItem": false, "Query": false} {
+				for action, needed := range map[string]bool{"GetItem": true, "UpdateItem": true, "DeleteItem": role == policy.Admin, "PutItem": false, "Query": role == policy.Admin} {
 					if got, _ := policytest.Decide(item("dynamodb:"+action, name), p); (got == yes) != (inside && needed) {
 						t.Errorf("%s, %s of %s (%s): %s", role, action, url, name, got)
 					}

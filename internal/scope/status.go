@@ -415,7 +415,7 @@ func (in *inspection) inspect(ctx context.Context, scope string, expected bool) 
 		detail := fmt.Sprintf("the counter was rolled back: it is at %d, but %s holds %s", st.Counter.Number, t.highest.URL, t.highest.Label())
 		st.note(s.refuse(scope, detail, engine.CureReconcile))
 	case last == nil && st.Counter != nil && st.Counter.Number == 0:
-		st.unfinished(ofURL)
+		st.unfinished(ofURL, in.folder)
 	}
 	in.excuseIfLeft(ctx, &st, cmp.Or(home, root))
 	in.checkSigns(ctx, &st)
@@ -446,12 +446,14 @@ func lost(last *engine.Trace, all traces, root string) error {
 // unfinished adjusts the problem reported for the missing fence of a scope that has never issued a
 // number. The scope's creation may have been interrupted, or have lost a race for its prefix. The next
 // use of a URL finishes creating a URL scope, so no problem is reported for one, unless it is for workers.
-func (st *ScopeStatus) unfinished(ofURL bool) {
+// near is the URL that was selected.
+func (st *ScopeStatus) unfinished(ofURL bool, near string) {
 	i := slices.IndexFunc(st.Problems, func(err error) bool { return errors.Is(err, engine.ErrFenceLost) })
 	switch {
 	case i < 0:
 	case st.ForWorkers():
-		st.Problems[i] = unfinishedWorkers(st.Scope)
+		url, _ := scopename.URL(st.Scope, near)
+		st.Problems[i] = unfinishedWorkers(cmp.Or(url, st.Scope))
 	case ofURL:
 		st.Problems = slices.Delete(st.Problems, i, i+1)
 	default:

@@ -2,6 +2,7 @@ package hint
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
@@ -186,6 +187,9 @@ func (cmd Command) firstTest(c engine.Cure) []string {
 	if cmd.changed("number") { // or init would look for an issuer, and give a new scope a counter
 		args = append(args, "--numbered")
 	}
+	if cmd.changed("workers") || (cmd.Found != nil && cmd.Found.ForWorkers()) {
+		args = append(args, "--workers")
+	}
 	return cmd.other("init", append(args, c.URL)...)
 }
 
@@ -200,7 +204,7 @@ func (cmd Command) retestCommand(c engine.Cure) []string {
 
 // initURL returns the command that creates the scope of a URL.
 func (cmd Command) initURL(c engine.Cure) []string {
-	return cmd.other("init", append(numberedFlag(c), "--scope", c.URL)...)
+	return cmd.other("init", slices.Concat(numberedFlag(c), cmd.given("workers"), []string{"--scope", c.URL})...)
 }
 
 // initNamed returns the command that gives a URL to a named scope.

@@ -79,7 +79,7 @@ func (cmd Command) runAgain(c engine.Cure) []string {
 	}
 	as = append(as, "--write-id", c.WriteID.String())
 	if engine.OfWorkers(tok) { // it can't be passed on, so the write is repeated with a new one
-		as = []string{"--scope", cmd.Found.URL}
+		as = []string{"--scope", cmd.scopeURL()}
 	}
 	moved := cmd.moves() && c.URL == cmd.Operands()[0] // only the deletion is left
 	if !cmd.many() && !moved {

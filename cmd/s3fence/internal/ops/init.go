@@ -220,7 +220,9 @@ func runInit(ctx context.Context, op *Operator, urls []string, f initFlags) (err
 		return err
 	}
 	op.noteRegions(ctx, &j, slices.Concat(j.Owns, urls))
-	op.noteVersions(ctx, &j)
+	if !j.Workers { // they rewrite neither the fence nor the pointer
+		op.noteVersions(ctx, &j)
+	}
 	return errors.Join(op.out.Say(j, j.Text()), err)
 }
 

@@ -58,7 +58,11 @@ func (c Choice) Token() (engine.Token, error) {
 	if !c.HasToken() {
 		return engine.Token{}, nil
 	}
-	return c.read()
+	tok, err := c.read()
+	if err == nil && c.in.Traits.Scope == traits.TakesToken {
+		err = owner.CheckPassed(tok)
+	}
+	return tok, err
 }
 
 // AwaitToken is [Choice.Token], but stops waiting for a pipe when ctx ends.
