@@ -256,6 +256,7 @@ var workersFaults = map[string][]workersFault{
 	"only the fence survives":         {losePointer, loseCounter, loseOutputs},
 	"only the pointer survives":       {loseFence, loseCounter, loseOutputs},
 	"only the counter survives":       {loseFence, losePointer, loseOutputs},
+	"only outputs survive":            {loseFence, losePointer, loseCounter},
 	"the counter and outputs survive": {loseFence, losePointer},
 }
 

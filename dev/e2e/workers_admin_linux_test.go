@@ -176,9 +176,11 @@ var workersOperations = map[string]func(p pointerUser){
 		p.remove(p.fenceKey())
 		p.remove(p.pointerKey())
 		o.removeCounter()
-		p.refuses(0, "if workers shared it, .* --shared", "token reconcile --dryrun", o.table, o.table)
-		p.do(0, "rebuilt", reconcileScope+" --shared", o.table)
-		o.worksIn(o.table)
+		p.refuses(0, "workers' earlier tokens", "token reconcile --dryrun", o.table, o.table) // its key items show its kind
+		empty := p.newTable()
+		p.refuses(0, "if workers shared it, .* --shared", "token reconcile --dryrun", empty, empty)
+		p.do(0, "rebuilt", reconcileScope+" --shared", empty)
+		o.worksIn(empty)
 	},
 	"repair interrupted before the fence": func(p pointerUser) {
 		o := aWorkersOperator(p, p.newTable())

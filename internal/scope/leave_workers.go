@@ -74,7 +74,8 @@ func findKind(ctx context.Context, at site.Site, g *engine.Guard, lost *engine.E
 			lost.Issuer = cmp.Or(lost.Issuer, it.counter.Issuer)
 		}
 	}
-	lost.Workers, _ = forWorkers(nil, p, it.counter)
+	workers, known := forWorkers(nil, p, it.counter)
+	lost.Workers = workers || (!known && at.Embedded && pointer.IsID(lost.Issuer)) // its jobs count in the bucket
 	return ctx.Err()
 }
 

@@ -171,7 +171,7 @@ func (s *survey) planInTable(ctx context.Context, r *Repair, p *pointer.Pointer,
 	r.InTable = true
 	r.Repoint = p == nil || p.Table != it.arn || p.Issuer != id
 	switch workers, known := forWorkers(fence, p, it.counter); {
-	case workers, !known && (s.URLs.Embedded || (s.Shared && !s.all)):
+	case workers, !known && (s.URLs.Embedded || (s.Shared && !s.all) || it.hasKeyItems(ctx, r.Scope, id)):
 		return s.planWorkers(ctx, r, fence)
 	case !known && !s.evidenceFor(r.Scope).hadFence: // only a job is listed as an owner
 		r.Assumes = "it was a job's; if workers shared it, repair it alone with --shared"

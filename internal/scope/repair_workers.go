@@ -9,6 +9,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/store/pointer"
 	"github.com/s3fence/s3fence/issuer"
@@ -34,6 +35,15 @@ func embeddedItem(ctx context.Context, at site.Site, name string) (it item, err 
 		err = it.read(ctx, name)
 	}
 	return it, err
+}
+
+// hasKeyItems reports whether the table of a missing counter is known to have key items with its issuer id. A role that
+// repairs only jobs need not be allowed to list them.
+func (it item) hasKeyItems(ctx context.Context, name string, id engine.IssuerID) bool {
+	for _, err := range front.Lookup[engine.WorkerTable](it.issuer).Items(ctx, engine.ItemKey{Scope: name, Name: "key#" + id.String() + "#"}) {
+		return err == nil
+	}
+	return false
 }
 
 // planWorkers completes the plan r, whose counter is chosen. fence is nil if nothing can be read from it.

@@ -67,6 +67,9 @@ func (s Site) KnownPointer() *pointer.Pointer {
 	return p
 }
 
+// ForgetPointers makes [Site.ReadPointer] read the store again, because a repair may have replaced a pointer.
+func (s Site) ForgetPointers() { s.pointers.Clear() }
+
 // pointedTo returns the issuer that p names, once. It refuses a [Site.Chosen] issuer that contradicts p.
 func (s Site) pointedTo(ctx context.Context, p *pointer.Pointer) (issuer.ExclusiveIssuer, error) {
 	table, _ := dynamo.Parse(p.Table) // a pointer has a valid ARN

@@ -117,7 +117,7 @@ individually. It changes a scope for workers only if it finds a fault.`,
 	f := c.Flags()
 	f.StringArrayVar(&o.scan, "scan", nil, "read the tokens of all objects whose keys begin with the prefix in `URL`; may be repeated")
 	f.StringArrayVar(&o.owns, "exclusive", nil, "`URL` of a prefix that the exclusive scope owns, for rebuilding its fence; may be repeated")
-	f.BoolVar(&o.shared, "shared", false, "treat a scope as shared if it has lost its counter and has no fence")
+	f.BoolVar(&o.shared, "shared", false, "treat a scope as shared, or a URL as for workers, if it has lost its counter and its fence")
 	f.BoolVar(&o.all, "all", false, "reconcile every scope, instead of --scope")
 	f.BoolVar(&o.yes, "yes", false, "do not ask for confirmation")
 	c.DryRunFlag(&o.dryRun)
