@@ -1,60 +1,61 @@
 package main
 
 import (
-	"bytes"
 	"context"
+	"crypto/rand"
+	"encoding/json"
 	"fmt"
-	"io"
-	"time"
 
 	"github.com/aws/aws-lambda-go/events"
-	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/s3store"
-	fenced "github.com/s3fence/s3fence/worker"
+	"github.com/s3fence/s3fence"
 )
 
 const batchSize = 10
 
-// compareBatches writes ten objects of 4 KiB again and again: by plain PUTs in turn, and as an SQS batch that
-// a worker handles side by side. It writes the median time of each, and their ratio.
-func (r *runner) compareBatches(ctx context.Context, table engine.EventIssuer, out io.Writer) error {
-	client := newClient(r.endpoint, r.server.AccessKey, r.server.SecretKey, batchSize)
-	w := fenced.New(s3store.New(client, r.base.bucket, nil).Guard(nil), table, "events", &fenced.Options{Concurrency: batchSize})
-	deliver := w.SQS(func(ctx context.Context, job *fenced.Job, m events.SQSMessage) error {
-		body := make([]byte, 4<<10)
-		copy(body, job.Stamp())
-		_, err := job.Put(ctx, "batches/guarded/"+m.Body, engine.Bytes(body), nil)
-		return err
-	})
-	var plain, guarded []time.Duration
-	for n := range r.runs * r.eventsPerRun() / batchSize {
-		var batch events.SQSEvent
-		for i := range batchSize {
-			batch.Records = append(batch.Records, events.SQSMessage{MessageId: fmt.Sprint(n, "-", i), Body: fmt.Sprint(i)})
+// batches replace ten small objects: by plain PUTs in turn, and as an SQS batch that a worker handles concurrently.
+// A message that fails makes its whole batch fail.
+func (b *eventBench) batches() ways {
+	var names []string
+	for i := range batchSize {
+		names = append(names, fmt.Sprint("batch/", i))
+	}
+	batch := func(body func(name string) string) (batch events.SQSEvent) {
+		for _, name := range names {
+			batch.Records = append(batch.Records, events.SQSMessage{MessageId: rand.Text(), EventSource: "aws:sqs", Body: body(name)})
 		}
-		began := time.Now()
-		for _, m := range batch.Records {
-			put := &s3.PutObjectInput{Bucket: &r.base.bucket, Key: new("batches/plain/" + m.Body), Body: bytes.NewReader(make([]byte, 4<<10))}
-			if _, err := client.PutObject(ctx, put); err != nil {
+		return batch
+	}
+	output := func(unique string) []byte {
+		body := make([]byte, smallOutput)
+		copy(body, unique)
+		return body
+	}
+	return ways{
+		func(ctx context.Context, _ int) error {
+			for _, name := range names {
+				if err := b.putPlain(ctx, name, output(rand.Text())); err != nil {
+					return err
+				}
+			}
+			return nil
+		},
+		func(ctx context.Context, _ int) error {
+			_, err := b.named.SQS(func(ctx context.Context, job *s3fence.Job, m events.SQSMessage) error {
+				_, err := job.Put(ctx, "named/"+m.Body, s3fence.Bytes(output(job.Stamp())), nil)
+				return err
+			})(ctx, batch(func(name string) string { return name }))
+			return err
+		},
+		func(ctx context.Context, _ int) error {
+			payload, err := json.Marshal(batch(func(name string) string { return string(b.notification(name)) }))
+			if err != nil {
 				return err
 			}
-		}
-		plain = append(plain, time.Since(began))
-
-		began = time.Now()
-		answer, err := deliver(ctx, batch)
-		if err != nil {
-			return err
-		}
-		if len(answer.BatchItemFailures) > 0 {
-			return fmt.Errorf("the messages %v have failed", answer.BatchItemFailures)
-		}
-		guarded = append(guarded, time.Since(began))
+			return b.deliver(ctx, payload, func(ctx context.Context, job *s3fence.Job, key string) error {
+				_, err := job.Put(ctx, key, s3fence.Bytes(output(rand.Text())), nil)
+				return err
+			})
+		},
 	}
-	fmt.Fprintf(out, "\n%d batches of %d messages, each with an object of 4 KiB, without KMS\n\n", len(guarded), batchSize)
-	fmt.Fprintf(out, "| write | plain PUTs in turn, ms | under the guard, ms | ratio |\n|---|---|---|---|\n")
-	fmt.Fprintf(out, "| a batch with Concurrency %d | %.0f | %.0f | %.2f |\n", batchSize, medianMillis(plain), medianMillis(guarded), medianMillis(guarded)/medianMillis(plain))
-	return nil
 }

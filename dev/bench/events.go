@@ -3,18 +3,25 @@ package main
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
+	"encoding/json"
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/feature/s3/transfermanager"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence"
+	"github.com/s3fence/s3fence/internal/testhelp/workerscope"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/s3store"
 	fenced "github.com/s3fence/s3fence/worker"
 )
+
+const smallOutput, largeOutput = 4 << 10, 100 << 20
 
 // eventsPerRun returns how many events each run has.
 func (r *runner) eventsPerRun() int {
@@ -24,46 +31,172 @@ func (r *runner) eventsPerRun() int {
 	return 100
 }
 
-// compareEvents replaces one object of 4 KiB again and again, by plain PUTs and by the stamped events of a
-// worker with a counter in dynalite. It writes the median time of each, and their ratio.
-func (r *runner) compareEvents(ctx context.Context, out io.Writer) error {
-	return r.withTable(ctx, "bench", func(table *issuer.DynamoDB) error { return r.compareWorker(ctx, table, out) })
+// An eventBench has a plain client, a named worker, and a worker whose scope is the prefix out/. No handler reads an input.
+type eventBench struct {
+	*runner
+	plain        *s3.Client
+	named, ofURL *fenced.Worker
 }
 
-func (r *runner) compareWorker(ctx context.Context, table *issuer.DynamoDB, out io.Writer) error {
-	if _, _, err := table.CreateScope(ctx, "events"); err != nil {
-		return err
-	}
-	client := newClient(r.endpoint, r.server.AccessKey, r.server.SecretKey, 1)
-	w := fenced.New(s3store.New(client, r.base.bucket, nil).Guard(nil), table, "events", nil)
-
-	var plain, events []time.Duration
-	for n := range r.runs * r.eventsPerRun() {
-		body := make([]byte, 4<<10)
-		began := time.Now()
-		if _, err := client.PutObject(ctx, &s3.PutObjectInput{Bucket: &r.base.bucket, Key: new("events/plain"), Body: bytes.NewReader(body)}); err != nil {
-			return err
-		}
-		plain = append(plain, time.Since(began))
-
-		began = time.Now()
-		job, err := w.Begin(ctx, fmt.Sprint(n))
+// compareEvents times the events of both kinds of worker, whose table is in dynalite, beside plain requests.
+func (r *runner) compareEvents(ctx context.Context, out io.Writer) error {
+	return r.withTable(ctx, "bench", func(table *issuer.DynamoDB) error {
+		b, err := r.newEventBench(ctx, table)
 		if err != nil {
 			return err
 		}
-		copy(body, job.Stamp())
-		if _, err := job.Put(ctx, "events/guarded", engine.Bytes(body), nil); err != nil {
-			return err
+		events := r.runs * r.eventsPerRun()
+		fmt.Fprintf(out, "\nMedian times without KMS, and their ratios to plain requests\n\n")
+		fmt.Fprintf(out, "| work | times | plain, ms | named worker, ms | ratio | S3Changes, ms | ratio |\n|---|---|---|---|---|---|---|\n")
+		for _, c := range []comparison{
+			{title: "create 4 KiB", times: events, ways: b.puts(smallOutput, func(n int) string { return fmt.Sprint("new/", n) })},
+			{title: "replace 4 KiB", times: events, ways: b.puts(smallOutput, func(int) string { return "small" })},
+			{title: "delete", times: events, ways: b.deletes(), before: b.puts(smallOutput, deletedName)},
+			{title: fmt.Sprintf("a batch of %d: plain PUTs in turn, or with that Concurrency", batchSize), times: events / batchSize, ways: b.batches()},
+			{title: "replace 100 MiB", times: r.runs, ways: b.puts(largeOutput, func(int) string { return "large" })},
+		} {
+			if err := c.run(ctx, out); err != nil {
+				return fmt.Errorf("%s: %w", c.title, err)
+			}
 		}
-		events = append(events, time.Since(began))
+		return r.compareUpdates(ctx, table, out)
+	})
+}
+
+func (r *runner) newEventBench(ctx context.Context, table *issuer.DynamoDB) (*eventBench, error) {
+	if _, _, err := table.CreateScope(ctx, "events"); err != nil {
+		return nil, err
 	}
-	fmt.Fprintf(out, "\nOne object of 4 KiB, replaced %d times in a row, without KMS\n\n", len(events))
-	fmt.Fprintf(out, "| write | a plain PUT, ms | under the guard, ms | ratio |\n|---|---|---|---|\n")
-	fmt.Fprintf(out, "| a worker's event | %.1f | %.1f | %.2f |\n", medianMillis(plain), medianMillis(events), medianMillis(events)/medianMillis(plain))
-	if err := r.compareBatches(ctx, table, out); err != nil {
+	client := newClient(r.endpoint, r.server.AccessKey, r.server.SecretKey, batchSize)
+	b := &eventBench{runner: r, plain: client}
+	b.named = fenced.New(s3store.New(client, r.base.bucket, nil).Guard(nil), table, "events", &fenced.Options{Concurrency: batchSize})
+	err := workerscope.Create(ctx, client, table, b.url("out/"))
+	if err == nil {
+		b.ofURL, err = s3fence.NewWorker(client, b.url("out/"), &s3fence.WorkerOptions{Issuer: table, Concurrency: batchSize})
+	}
+	return b, err
+}
+
+func (b *eventBench) url(key string) string { return "s3://" + b.base.bucket + "/" + key }
+
+// A way does a piece of work for the nth time.
+type way func(ctx context.Context, n int) error
+
+// ways do the same work with plain requests, with the named worker, and with S3Changes.
+type ways [3]way
+
+// A comparison is a row of the table.
+type comparison struct {
+	title string
+	times int
+	// before, if it is set, prepares each piece of work, and is not timed.
+	ways, before ways
+}
+
+// run takes the ways in turn. A first round is not timed, since it opens connections, and creates what is replaced.
+func (c comparison) run(ctx context.Context, out io.Writer) error {
+	var times [len(c.ways)][]time.Duration
+	for n := range c.times + 1 {
+		for i, do := range c.ways {
+			if prepare := c.before[i]; prepare != nil {
+				if err := prepare(ctx, n); err != nil {
+					return err
+				}
+			}
+			began := time.Now()
+			if err := do(ctx, n); err != nil {
+				return err
+			}
+			times[i] = append(times[i], time.Since(began))
+		}
+	}
+	plain := medianMillis(times[0][1:])
+	fmt.Fprintf(out, "| %s | %d | %.1f |", c.title, c.times, plain)
+	for _, all := range times[1:] {
+		median := medianMillis(all[1:])
+		fmt.Fprintf(out, " %.1f | %.2f |", median, median/plain)
+	}
+	fmt.Fprintln(out)
+	return nil
+}
+
+// puts write outputs whose content never repeats. The named worker needs its stamp for that.
+func (b *eventBench) puts(size int, name func(n int) string) ways {
+	body := make([]byte, size)
+	return ways{
+		func(ctx context.Context, n int) error {
+			copy(body, rand.Text())
+			return b.putPlain(ctx, name(n), body)
+		},
+		func(ctx context.Context, n int) error {
+			job, err := b.named.Begin(ctx, rand.Text())
+			if err == nil {
+				copy(body, job.Stamp())
+				_, err = job.Put(ctx, "named/"+name(n), s3fence.Bytes(body), nil)
+			}
+			return err
+		},
+		func(ctx context.Context, n int) error {
+			return b.deliver(ctx, b.notification(name(n)), func(ctx context.Context, job *s3fence.Job, output string) error {
+				copy(body, rand.Text())
+				_, err := job.Put(ctx, output, s3fence.Bytes(body), nil)
+				return err
+			})
+		},
+	}
+}
+
+// putPlain sends a large body in parts, as the workers do.
+func (b *eventBench) putPlain(ctx context.Context, name string, body []byte) (err error) {
+	key := "plain/" + name
+	if len(body) < partSize {
+		_, err = b.plain.PutObject(ctx, &s3.PutObjectInput{Bucket: &b.base.bucket, Key: &key, Body: bytes.NewReader(body)})
 		return err
 	}
-	return r.compareUpdates(ctx, table, out)
+	_, err = transfermanager.New(b.plain, func(o *transfermanager.Options) {
+		o.PartSizeBytes = partSize
+		o.Concurrency = partsAtOnce
+	}).UploadObject(ctx, &transfermanager.UploadObjectInput{Bucket: &b.base.bucket, Key: &key, Body: bytes.NewReader(body)})
+	return err
+}
+
+func deletedName(n int) string { return fmt.Sprint("deleted/", n) }
+
+// deletes remove outputs. The named worker leaves a tombstone.
+func (b *eventBench) deletes() ways {
+	return ways{
+		func(ctx context.Context, n int) error {
+			_, err := b.plain.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &b.base.bucket, Key: new("plain/" + deletedName(n))})
+			return err
+		},
+		func(ctx context.Context, n int) error {
+			job, err := b.named.Begin(ctx, rand.Text())
+			if err == nil {
+				_, err = job.Delete(ctx, "named/"+deletedName(n), nil)
+			}
+			return err
+		},
+		func(ctx context.Context, n int) error {
+			return b.deliver(ctx, b.notification(deletedName(n)), func(ctx context.Context, job *s3fence.Job, output string) error {
+				_, err := job.Delete(ctx, output, nil)
+				return err
+			})
+		},
+	}
+}
+
+// notification returns the event of a change of an input.
+func (b *eventBench) notification(name string) json.RawMessage {
+	const record = `{"eventSource": "aws:s3", "eventName": "ObjectCreated:Put", "s3": {"bucket": {"name": %q}, "object": {"key": %q}}}`
+	return fmt.Appendf(nil, `{"Records": [`+record+`]}`, b.base.bucket, "in/"+name)
+}
+
+// deliver invokes a handler of changes, which calls write with the key of each input's output.
+func (b *eventBench) deliver(ctx context.Context, payload json.RawMessage, write func(context.Context, *s3fence.Job, string) error) error {
+	_, err := b.ofURL.S3Changes(b.url("in/"), func(ctx context.Context, job *s3fence.Job, _, key string) error {
+		return write(ctx, job, "out/"+strings.TrimPrefix(key, "in/"))
+	})(ctx, payload)
+	return err
 }
 
 func medianMillis(all []time.Duration) float64 {

@@ -64,7 +64,7 @@ func benchMain(ctx context.Context, args []string) error {
 	f.BoolVar(&s.quick, "quick", false, "small sizes and 2 runs, to see that it works; the ratios mean little")
 	f.BoolVar(&s.takeover, "takeovers", false, "in place of the workloads, how long a newer owner of an exclusive scope takes to its first write; needs python3 and boto3")
 	f.BoolVar(&s.calls, "calls", false, "in place of the workloads, puts, copies, listings and deletes through the gateway, beside the same calls made directly")
-	f.BoolVar(&s.events, "events", false, "in place of the workloads, a worker's event beside a plain PUT, and its updates beside plain If-Match; needs Node.js")
+	f.BoolVar(&s.events, "events", false, "in place of the workloads, workers' events beside plain requests, and their updates beside plain If-Match; needs Node.js")
 	f.BoolVar(&s.single, "single", false, "in place of the workloads, one small upload that takes its own token, beside s5cmd and aws-cli; needs Node.js")
 	f.BoolVar(&s.release, "release", false, "in each workload, also run s3fence as it was in the last release, or in the commit $S3FENCE_RELEASE")
 	f.IntVar(&s.runs, "runs", 0, "how many times each contestant runs (default 5)")
