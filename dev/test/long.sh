@@ -31,6 +31,7 @@ long() {
 	handovers) t ./gateway -run '^TestHandOvers$' -lincheck.exclusive 2000 ;;
 	kills) t ./dev/e2e -run '^TestKill' -kill.rounds 110 -run.outwait ;;
 	storm) t ./dev/realservers/fight -run Storm -parallel 2 -lease.storm 1h ;;
+	workers) t ./dev/realservers/workerfight -parallel 3 -workers.fight 30m -workers.seed 0 ;;
 	outwait)
 		t ./dev/e2e -run '^(TestRunAfterKilledOwner|TestHandOverWithAHeldRequest|TestWriteBehindADownload|TestLambda(FolderStopsEarly|FolderAfterAKill|Deployed))$' -parallel 8 -run.outwait
 		t ./gateway -run '^TestHandOvers$' -parallel 2 -lincheck.exclusive 8 -lincheck.outwait

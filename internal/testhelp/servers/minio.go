@@ -41,7 +41,12 @@ type MinIOOptions struct {
 	NoScanner bool
 	// TLS makes MinIO serve HTTPS with a newly generated certificate. See [Server.Roots].
 	TLS bool
+	// Webhook is a URL to which MinIO posts the notifications of the buckets that subscribe [WebhookARN].
+	Webhook string
 }
+
+// WebhookARN names [MinIOOptions].Webhook in a bucket's notification configuration.
+const WebhookARN = "arn:minio:sqs::test:webhook"
 
 // StartMinIO starts MinIO, building it first if it is neither on PATH nor in the cache, which takes
 // minutes. ctx bounds the start only: the server runs until Stop. Credentials are random for each new
@@ -59,6 +64,7 @@ func StartMinIO(ctx context.Context, opts *MinIOOptions) (*Server, error) {
 	noCompat := opts.NoCompat
 	compress := opts.Compress
 	noScanner := opts.NoScanner
+	webhook := opts.Webhook
 	s, err := newServer(spec{
 		name:  "minio",
 		ports: 2,
@@ -85,6 +91,9 @@ func StartMinIO(ctx context.Context, opts *MinIOOptions) (*Server, error) {
 			}
 			if noScanner {
 				cmd.Env = append(cmd.Env, "_MINIO_SCANNER=off")
+			}
+			if webhook != "" {
+				cmd.Env = append(cmd.Env, "MINIO_NOTIFY_WEBHOOK_ENABLE_test=on", "MINIO_NOTIFY_WEBHOOK_ENDPOINT_test="+webhook)
 			}
 			return cmd
 		},
