@@ -45,8 +45,8 @@ func TestMain(m *testing.M) {
 
 const (
 	lanes           = 6
-	keysPerRound    = 3
-	changesPerRound = 60
+	keysPerRound    = 2
+	changesPerRound = 40
 )
 
 // In each round, a few inputs are uploaded and deleted, mostly with content that they have had before. Their events
@@ -71,12 +71,7 @@ func TestWorkerFight(t *testing.T) {
 			t.Logf("for at least %v, with -workers.seed %d", *fightFor, seed)
 			f := newFight(t, rand.New(rand.NewPCG(seed, uint64(n))), tt.versioned, tt.notified)
 			t.Cleanup(func() { t.Log(f.tally) })
-			for _, name := range f.run(*fightFor) {
-				f.checkMirrored(name) // again, since held requests may have arrived meanwhile
-				if tt.versioned {
-					f.checkHistory("out/" + name)
-				}
-			}
+			f.checkAgain(f.run(*fightFor))
 		})
 	}
 }
@@ -89,16 +84,20 @@ type fight struct {
 	// plain reaches MinIO without faults.
 	plain *s3.Client
 	// notified means that the events are MinIO's own.
-	notified bool
-	clock    *storeClock
-	queue    *queue
-	lanes    []*lane
-	tally    *tally
-	journal  *journal
+	notified  bool
+	versioned bool
+	clock     *storeClock
+	queue     *queue
+	lanes     []*lane
+	tally     *tally
+	journal   *journal
 }
 
 func newFight(t *testing.T, rng *rand.Rand, versioned, notified bool) *fight {
-	f := &fight{T: t, rng: rng, bucket: serverstest.Name(t), notified: notified, queue: newQueue(fork(rng)), tally: new(tally), journal: new(journal)}
+	f := &fight{
+		T: t, rng: rng, bucket: serverstest.Name(t), notified: notified, versioned: versioned,
+		queue: newQueue(fork(rng)), tally: new(tally), journal: new(journal),
+	}
 	dynalite := serverstest.SharedDynalite(t)
 	minio := serverstest.MinIO(t, &servers.MinIOOptions{NoKMS: true, NoScanner: true, Webhook: f.queue.webhook(t)})
 	f.plain = serverstest.S3Client(minio)
@@ -135,7 +134,8 @@ func oneOf[T any](rng *rand.Rand, values ...T) T { return values[rng.IntN(len(va
 
 func upTo(rng *rand.Rand, d time.Duration) time.Duration { return time.Duration(rng.Int64N(int64(d))) }
 
-// run plays rounds until d has passed, and everything in [required] has happened. It returns the names of the inputs.
+// run plays rounds until d has passed, each habit has had one, and everything in [required] has happened. It returns
+// the last round's inputs.
 func (f *fight) run(d time.Duration) (names []string) {
 	ctx, cancel := context.WithCancel(f.Context())
 	var running sync.WaitGroup
@@ -146,13 +146,30 @@ func (f *fight) run(d time.Duration) (names []string) {
 	}
 	const enough = 20 // rounds for everything to happen
 	end := time.Now().Add(d)
-	for n := 0; !f.Failed() && (time.Now().Before(end) || len(f.tally.lacks()) > 0); n++ {
+	for n := 0; !f.Failed() && (n < len(habits) || time.Now().Before(end) || len(f.tally.lacks()) > 0); n++ {
 		if lacks := f.tally.lacks(); n > enough && len(lacks) > 0 {
 			f.Fatalf("nothing was shown about %q", lacks)
 		}
-		names = append(names, f.round(n)...)
+		previous := names
+		names = f.round(n)
+		f.checkAgain(previous)
 	}
 	return names
+}
+
+// habits choose an input's next content from its last. An empty one is a missing input, which is never deleted, since
+// MinIO might not report that. Each round has one habit.
+var habits = []func(rng *rand.Rand, last string) string{
+	func(rng *rand.Rand, last string) string {
+		if last != "" && rng.IntN(3) == 0 {
+			return ""
+		}
+		return oneOf(rng, "A", "A", "A", "A", "A", "B", "B", "B", fmt.Sprint(rng.Uint64()), largeInput)
+	},
+	// An ETag recurs soon, and no delete waits for the puts in flight.
+	func(_ *rand.Rand, last string) string { return map[string]string{"": "A", "A": "B", "B": "A"}[last] },
+	// An object's absence recurs soon.
+	func(_ *rand.Rand, last string) string { return map[string]string{"": "A", "A": ""}[last] },
 }
 
 // round changes some new inputs, waits until all events are handled, and checks the outputs. The faults never pause.
@@ -160,13 +177,13 @@ func (f *fight) round(n int) (names []string) {
 	for k := range keysPerRound {
 		names = append(names, fmt.Sprintf("%d/a+b c%%20%d", n, k))
 	}
-	exists := make(map[string]bool)
+	contents := make(map[string]string)
 	for range changesPerRound {
 		serverstest.Until(f.T, "the workers catch up", func() bool { return f.queue.unhandled.Load() < 2*lanes || f.Failed() })
 		name := oneOf(f.rng, names...)
 		key := "in/" + name
-		deletes := f.rng.IntN(3) == 0 && exists[name] // MinIO might not report the delete of a missing key
-		content := oneOf(f.rng, "A", "A", "A", "A", "A", "A", "B", "B", "B", "B", "B", fmt.Sprint(f.rng.Uint64()), largeInput)
+		content := habits[n%len(habits)](f.rng, contents[name])
+		deletes := content == ""
 		f.queue.unhandled.Add(1)
 		var err error
 		if deletes {
@@ -175,7 +192,7 @@ func (f *fight) round(n int) (names []string) {
 			_, err = f.plain.PutObject(f.Context(), &s3.PutObjectInput{Bucket: &f.bucket, Key: &key, Body: strings.NewReader(content)})
 		}
 		f.check(err)
-		exists[name] = !deletes
+		contents[name] = content
 		f.tally.add("change")
 		if !f.notified {
 			f.queue.send(notification(f.bucket, key, deletes))
@@ -190,6 +207,18 @@ func (f *fight) round(n int) (names []string) {
 	return names
 }
 
+// checkAgain checks the outputs of an earlier round, whose held requests have arrived meanwhile.
+func (f *fight) checkAgain(names []string) {
+	for _, name := range names {
+		if !f.Failed() {
+			f.checkMirrored(name)
+		}
+		if f.versioned {
+			f.checkHistory("out/" + name)
+		}
+	}
+}
+
 // A tally counts what has happened in a fight.
 type tally struct {
 	mu     sync.Mutex
@@ -197,6 +226,7 @@ type tally struct {
 }
 
 const (
+	handledEvent    = "event handled"
 	killedInCommit  = "killed during a commit"
 	stoppedInCommit = "stopped during a commit"
 	strandedCommit  = "commit arrived after its delivery"
@@ -220,11 +250,15 @@ func (t *tally) add(what string) {
 	t.counts[what]++
 }
 
-// lacks returns what is required, and has not happened yet.
-func (t *tally) lacks() []string {
+func (t *tally) count(what string) int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(required), func(what string) bool { return t.counts[what] > 0 })
+	return t.counts[what]
+}
+
+// lacks returns what is required, and has not happened yet.
+func (t *tally) lacks() []string {
+	return slices.DeleteFunc(slices.Clone(required), func(what string) bool { return t.count(what) > 0 })
 }
 
 func (t *tally) String() string {

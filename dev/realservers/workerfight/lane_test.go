@@ -144,12 +144,11 @@ func onCommit(fault faultproxy.Fault) faultproxy.Rule {
 func (l *lane) strandCommit(ctx context.Context) ambush {
 	kept := l.s3.Add(onCommit(faultproxy.Fault{Kind: faultproxy.DuplicateLater}))
 	reset := l.s3.Add(onCommit(faultproxy.Fault{Kind: faultproxy.Reset}))
-	pause := upTo(l.rng, time.Second)
 	return ambush{release: func() {
 		kept.Remove()
 		reset.Remove()
 		if kept.Fired() > 0 {
-			time.Sleep(pause)
+			l.pause()
 			_, _ = l.s3.SendDuplicates(ctx) // one without a response is one more fault
 			l.tally.add(strandedCommit)
 		}
@@ -168,7 +167,6 @@ func (l *lane) deliver(ctx context.Context, event []byte) (err error) {
 	a := l.ambush(ctx)
 	defer a.release()
 	fate := oneOf(l.rng, "delayed", "stopped", "killed")
-	pause := upTo(l.rng, time.Second)
 	_, _ = fmt.Fprintf(p.events, "%s\n", event) // a worker that has exited is noticed below
 	for {
 		select {
@@ -188,18 +186,26 @@ func (l *lane) deliver(ctx context.Context, event []byte) (err error) {
 		case "killed": // the request that is held arrives after its sender's death
 			l.kill()
 			l.queue.settle(event, false)
-			time.Sleep(pause)
+			l.pause()
 			return nil
-		case "stopped": // it arrives at some time during the stop
+		case "stopped": // it arrives during the stop
 			p.signal(syscall.SIGSTOP)
-			time.Sleep(pause / 2)
+			l.pause()
 			a.release()
-			time.Sleep(pause / 2)
+			time.Sleep(upTo(l.rng, 100*time.Millisecond))
 			p.signal(syscall.SIGCONT)
 		default:
-			time.Sleep(pause)
+			l.pause()
 			a.release()
 		}
+	}
+}
+
+// pause lets the other lanes handle some events, unless they are idle or blocked for too long.
+func (l *lane) pause() {
+	enough := l.tally.count(handledEvent) + 1 + l.rng.IntN(12)
+	for end := time.Now().Add(2 * time.Second); l.tally.count(handledEvent) < enough && time.Now().Before(end); {
+		time.Sleep(10 * time.Millisecond)
 	}
 }
 
@@ -211,7 +217,7 @@ func (l *lane) settle(event []byte, end report) error {
 	reason := engine.Reason(end.Reason)
 	switch {
 	case end.Error == "":
-		l.tally.add("event handled")
+		l.tally.add(handledEvent)
 	case !slices.Contains(passingReasons, reason):
 		return fmt.Errorf("%s: %s", reason, end.Error)
 	default:
