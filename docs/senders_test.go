@@ -29,7 +29,7 @@ const (
 
 var (
 	// notStores are the interfaces of the engine that a Store does not implement.
-	notStores = strings.Fields("Issuer EventIssuer Memory Observer ReadWriterAt Hashed")
+	notStores = strings.Fields("Issuer EventIssuer WorkerTable Memory Observer ReadWriterAt Hashed")
 	// harmless are the methods of stores and clients that change no object: they read, send nothing, or
 	// concern an unfinished upload. Any other one counts as a change.
 	harmless = regexp.MustCompile(`^((Presign|Presigned)?(Get|Head|List|Stat)([A-Z]\w*)?|Tags|Uploads|Settings|URL|Outlasts|Drain|Annotated|Grants|Profile|OnAWS|Traits|BucketExists|Options|EndpointURL|IsOffline|` +
