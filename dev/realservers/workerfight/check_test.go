@@ -61,9 +61,11 @@ func (j *journal) deletes(entries []entry, id string) (steps []step) {
 			switch {
 			case e.worker != worker:
 			case e.What == deleting:
-				s.numbers = append(s.numbers, e.Number)
+				for n := e.Lowest; n <= e.Highest; n++ {
+					s.numbers = append(s.numbers, n)
+				}
 			case e.Version != "" && e.Version != id:
-				s.numbers = slices.DeleteFunc(s.numbers, func(n int64) bool { return n == e.Number })
+				s.numbers = slices.DeleteFunc(s.numbers, e.allows)
 			}
 		}
 		steps = append(steps, s)
@@ -109,7 +111,7 @@ func (f *fight) checkHistory(key string) {
 
 // made reports whether v is the result of the entry's write.
 func (e entry) made(v step) bool {
-	return slices.Contains(v.numbers, e.Number) && (e.Version == "" || e.Version == v.id)
+	return slices.ContainsFunc(v.numbers, e.allows) && (e.Version == "" || e.Version == v.id)
 }
 
 // history returns the writes of a key, the oldest first.

@@ -40,7 +40,14 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(0)
 	}
-	os.Exit(serverstest.Main(m))
+	var err error
+	if commandDir, err = os.MkdirTemp("", "workerfight"); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	status := serverstest.Main(m)
+	_ = os.RemoveAll(commandDir) // the tests have their result
+	os.Exit(status)
 }
 
 const (

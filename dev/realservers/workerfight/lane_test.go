@@ -36,7 +36,7 @@ func (f *fight) newLane(n int, minio, dynalite *servers.Server) *lane {
 	proven.At(f.T, minio, f.bucket, l.s3.URL())
 	l.env = []string{
 		"BUCKET=" + f.bucket, "AWS_ENDPOINT_URL_S3=" + l.s3.URL(), "AWS_ENDPOINT_URL_DYNAMODB=" + l.tables.URL(),
-		"AWS_DEFAULT_REGION=" + minio.Region, "AWS_SECRET_ACCESS_KEY=unchecked", "AWS_EC2_METADATA_DISABLED=true",
+		"PLAIN_DYNAMODB=" + dynalite.URL, "AWS_DEFAULT_REGION=" + minio.Region, "AWS_SECRET_ACCESS_KEY=unchecked", "AWS_EC2_METADATA_DISABLED=true",
 		"AWS_CONFIG_FILE=" + os.DevNull, "AWS_SHARED_CREDENTIALS_FILE=" + os.DevNull,
 	}
 	return l
@@ -210,7 +210,7 @@ func (l *lane) pause() {
 }
 
 // passingReasons are those of the failures that faults can cause. Any other says that something is damaged.
-var passingReasons = []engine.Reason{"", engine.ErrLeaseHeld, engine.ErrOutcomeUnknown}
+var passingReasons = []engine.Reason{engine.Unexplained, "not-sent", "timeout", engine.ErrLeaseHeld, engine.ErrOutcomeUnknown}
 
 // settle takes the result of a delivery.
 func (l *lane) settle(event []byte, end report) error {
@@ -221,8 +221,8 @@ func (l *lane) settle(event []byte, end report) error {
 	case !slices.Contains(passingReasons, reason):
 		return fmt.Errorf("%s: %s", reason, end.Error)
 	default:
-		l.tally.add("event failed: " + cmp.Or(end.Reason, "no refusal"))
-		if reason == "" {
+		l.tally.add("event failed: " + end.Reason)
+		if reason == engine.Unexplained {
 			l.Log(end.Error)
 		}
 	}

@@ -2,11 +2,12 @@
 
 package workerfight
 
-// This file has what a worker of the fight must do, in any language, and the worker in Go.
+// This file has what a worker of the fight must do, in any language, and the worker in Go. The one in Python is in testdata.
 //
 // A worker is a process that finds its servers and keys in the usual AWS variables, and its bucket in BUCKET. It reads
 // one event from each line of its standard input, handles it as a change under in/, and prints each [report] as a line
 // of JSON. It writes [convert] of the input to the same name under out/, or deletes that if the input is missing.
+// PLAIN_DYNAMODB is an endpoint without faults, from which it may read the counter.
 
 import (
 	"bufio"
@@ -14,9 +15,12 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -25,6 +29,7 @@ import (
 	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 )
@@ -33,21 +38,25 @@ import (
 type program struct{ argv, env []string }
 
 // programs are the kinds of worker. The lanes take them in turn.
-var programs = []func(*testing.T) program{goWorker}
+var programs = []func(*testing.T) program{goWorker, goWorker, pythonWorker}
 
 // A report is a line of a worker's output.
 type report struct {
 	What string `json:"what"`
-	// Key and Number are those of a write and its token.
-	Key    string `json:"key,omitempty"`
-	Number int64  `json:"number,omitempty"`
+	// Key is that of a write. The number of its token is at least Lowest, and at most Highest.
+	Key     string `json:"key,omitempty"`
+	Lowest  int64  `json:"lowest,omitempty"`
+	Highest int64  `json:"highest,omitempty"`
 	// Outcome and Version are the write's result. Version may be empty.
 	Outcome string `json:"outcome,omitempty"`
 	Version string `json:"version,omitempty"`
-	// Error is the text of an event's error, and Reason is set if that is a refusal.
+	// Error is the text of an event's error, and Reason is its word, as in the command's JSON.
 	Error  string `json:"error,omitempty"`
 	Reason string `json:"reason,omitempty"`
 }
+
+// allows reports whether the write's token may have the number n.
+func (r report) allows(n int64) bool { return r.Lowest <= n && n <= r.Highest }
 
 // The kinds of report.
 const (
@@ -78,6 +87,28 @@ func goWorker(t *testing.T) program {
 	return program{argv: []string{exe}, env: []string{workerVariable + "=1"}}
 }
 
+// pythonWorker returns the worker in Python. Its package finds the command on PATH.
+func pythonWorker(t *testing.T) program {
+	python := installed.Boto3(t)
+	bin, err := builtCommand()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return program{argv: []string{python, "-B", "testdata/worker.py"}, env: []string{"PATH=" + bin, "PYTHONPATH=../../../python/src"}}
+}
+
+// commandDir is a temporary directory for builtCommand.
+var commandDir string
+
+// builtCommand returns a directory with the command s3fence.
+var builtCommand = sync.OnceValues(func() (string, error) {
+	out, err := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", commandDir, "../../../cmd/s3fence").CombinedOutput()
+	if err != nil {
+		return "", fmt.Errorf("build the command: %w\n%s", err, out)
+	}
+	return commandDir, nil
+})
+
 // work is the worker in Go.
 func work() error {
 	client := serverstest.S3Client(&servers.Server{
@@ -100,7 +131,7 @@ func work() error {
 		var res guard.Result
 		switch {
 		case input == nil:
-			if err := out.Encode(report{What: deleting, Key: output, Number: number}); err != nil {
+			if err := out.Encode(report{What: deleting, Key: output, Lowest: number, Highest: number}); err != nil {
 				return err
 			}
 			res, err = job.Delete(ctx, output, nil)
@@ -112,14 +143,14 @@ func work() error {
 		if err != nil {
 			return err
 		}
-		return out.Encode(report{What: written, Key: output, Number: number, Outcome: string(res.Outcome), Version: res.VersionID})
+		return out.Encode(report{What: written, Key: output, Lowest: number, Highest: number, Outcome: string(res.Outcome), Version: res.VersionID})
 	})
 	events := bufio.NewScanner(os.Stdin)
 	for events.Scan() {
 		end := report{What: ended}
 		if _, err := handler.Invoke(context.Background(), events.Bytes()); err != nil {
 			end.Error = err.Error()
-			end.Reason = string(engine.ReasonOf(err))
+			end.Reason, _ = engine.Explain(err)
 		}
 		if err := out.Encode(end); err != nil {
 			return err
