@@ -59,7 +59,7 @@ const (
 // Fixes that repeat a write in another scope. [Command.scopeFlags] turns their facts into flags.
 const (
 	meantScope       engine.CureKind = "meant-scope"
-	joinWorkers      engine.CureKind = "meant-scope/workers"
+	joinWorkers      engine.CureKind = "next-owner/workers"
 	meantNamesake    engine.CureKind = "meant-namesake"
 	earlierWriter    engine.CureKind = "earlier-writer"
 	nextOwner        engine.CureKind = "next-owner"

@@ -27,6 +27,9 @@ func variable(value string) Setting { return Setting{Value: value, Variable: val
 
 func token(t *testing.T, scope string, number int64) engine.Token {
 	tok, err := engine.NewToken(engine.IssuerID{1}, scope, number)
+	if _, ofURL := scopename.Bucket(scope); err == nil && ofURL {
+		tok, err = tok.Exclusive("s3://bucket/")
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
