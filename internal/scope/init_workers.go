@@ -5,12 +5,14 @@ package scope
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/store/s3text"
+	"github.com/s3fence/s3fence/issuer"
 )
 
 // checkWorkers refuses the settings that a scope for workers can't have.
@@ -149,6 +151,9 @@ func checkUnused(ctx context.Context, at site.Site, g *engine.Guard, name, url s
 		return err
 	}
 	id, last, err := counter.Peek(ctx, name)
+	if e, refused := errors.AsType[*issuer.Error](err); refused && len(e.Cures) == 0 { // the embedded issuer doesn't know of the pointer
+		e.Cures = []engine.Cure{{Kind: engine.CureReconcileGone, Scope: name, URL: url}}
+	}
 	if err != nil || last == 0 {
 		return err
 	}

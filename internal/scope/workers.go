@@ -2,9 +2,11 @@ package scope
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"sync"
+	"sync/atomic"
 
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
@@ -15,7 +17,7 @@ import (
 )
 
 // Workers takes the tokens of a scope for workers. It finds the scope at its first use, and again once that scope
-// was left. It is safe for concurrent use.
+// was left or its counter has refused a token. It is safe for concurrent use.
 type Workers struct {
 	// URL is the scope's prefix, and Guard writes there with the tokens.
 	URL   string
@@ -50,9 +52,10 @@ func (w *Workers) Open(ctx context.Context) (front.WorkerTokens, error) {
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	if w.current != nil && !engine.IsLeft(w.current.fence().Claim()) {
+	if w.current != nil && !w.current.refused.Load() && !engine.IsLeft(w.current.fence().Claim()) {
 		return w.current, nil
 	}
+	w.at.ForgetPointers()
 	found, err := w.find(ctx)
 	if err != nil {
 		return nil, err
@@ -111,6 +114,8 @@ type OpenWorkers struct {
 	g      *engine.Guard
 	joined *engine.ExclusiveScope
 	events engine.EventIssuer
+	// refused is set once the counter has refused a token. The scope may have been left, or moved to another table.
+	refused atomic.Bool
 }
 
 // JoinWorkers lets g write in the scope for workers whose fence is f. at is that scope's site. It refuses any other
@@ -192,7 +197,12 @@ func (o *OpenWorkers) LastIssued(ctx context.Context, held engine.Record) (int64
 func (o *OpenWorkers) take(ctx context.Context, issue func(context.Context, *engine.ExclusiveScope) (engine.Token, error)) (tok engine.Token, err error) {
 	f := o.fence()
 	ctx, ended := o.g.Observe(ctx, engine.Operation{Op: engine.OpIssue, Scope: f.Scope})
-	defer func() { ended(engine.Completion{Outcome: engine.Issued, Token: tok, Err: err}) }()
+	defer func() {
+		ended(engine.Completion{Outcome: engine.Issued, Token: tok, Err: err})
+		if errors.Is(err, engine.ErrIssuerRefuses) {
+			o.refused.Store(true)
+		}
+	}()
 	if tok, err = issue(ctx, f); err != nil {
 		return tok, err
 	}
