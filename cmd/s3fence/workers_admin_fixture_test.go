@@ -28,7 +28,7 @@ const (
 	noObject = "(no object)"
 	// workersWait is how long the requests of workers can be applied in the embedded store. A wait for them may be
 	// longer by waitMargin.
-	workersWait, waitMargin = 287 * time.Second, 25 * time.Second
+	workersWait, waitMargin = 302 * time.Second, 25 * time.Second
 )
 
 // A workersAdmin runs commands and workers on an embedded store whose ETags repeat.

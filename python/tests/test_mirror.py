@@ -188,6 +188,9 @@ def test_hint_for_a_lost_fence(mirror):
     with pytest.raises(s3fence.Error, match="(?s)fence lost.*s3fence status.*s3fence token reconcile") as raised:
         handler(event, None)
     assert f"s3://{mirror.bucket}/out/" in paste(raised.value, "--dryrun")
+    paste(raised.value, "--yes")
+    with pytest.raises(s3fence.LeaseHeld, match="just been repaired.* retry from"):
+        handler(event, None)
 
 
 class Denial(http.server.BaseHTTPRequestHandler):
