@@ -65,6 +65,10 @@ func TestRequestsInExclusiveScope(t *testing.T) {
 		t.Errorf("the whole bucket: %+v, %v", all, err)
 	}
 	p.ClearRequests()
+	must(t, o.copy("out/a", "out/first"))
+	if made := methods(p); made != "GET GET GET PUT" {
+		t.Errorf("the first copy took %s, want one more request, for the notification rules", made)
+	}
 	must(t, o.copy("out/a", "out/copy"))
 	if made := methods(p); made != "GET GET PUT" {
 		t.Errorf("a small copy took %s, want the bytes, the tags and the write", made)

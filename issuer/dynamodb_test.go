@@ -463,7 +463,7 @@ func TestDynamoDBRefusalsAreMarkedAsOurs(t *testing.T) {
 // An invalid scope causes no request.
 func TestDynamoDBScopes(t *testing.T) {
 	d := open(t, newFakeTable())
-	d.client = nil
+	d.client.DynamoDBAPI = nil
 	ctx, scope := t.Context(), "night ly"
 	_, issue := d.Issue(ctx, scope)
 	_, _, peek := d.Peek(ctx, scope)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -263,10 +264,12 @@ func TestRequesterPays(t *testing.T) {
 					t.Errorf("%+v, %v", info, err)
 				}
 			}
-			for _, r := range proxy.Requests() {
+			requests := proxy.Requests()
+			for i, r := range requests {
 				settings := r.Key == "" && (strings.Contains(r.Query, "versioning") || strings.Contains(r.Query, "encryption") || strings.Contains(r.Query, "location"))
-				// minio-go can't set it on these requests.
-				unable := sdk == "minio-go" && (strings.Contains(r.Query, "tagging"))
+				// minio-go can't set it on these requests. It follows the read of an ACL with a HEAD.
+				forACL := r.Query == "acl=" || (i > 0 && requests[i-1].Query == "acl=" && r.Method == http.MethodHead)
+				unable := sdk == "minio-go" && (strings.Contains(r.Query, "tagging") || forACL)
 				if !settings && !unable && r.Header.Get("X-Amz-Request-Payer") != "requester" {
 					t.Errorf("%s %s?%s says nothing", r.Method, r.Path, r.Query)
 				}
