@@ -216,7 +216,7 @@ func (r Rule) gitRefusal(name string) error {
 	if rule, err := Exclude(exclusion); err != nil || !rule.covers(name) {
 		exclusion = exactly(name)
 	}
-	transfer := fmt.Sprintf("add --include '%s' after --exclude-from, which overrides every line for that path", exactly(matchedPart(line, name)))
+	transfer := fmt.Sprintf("add the include pattern '%s' after the .gitignore, which overrides every line for that path", exactly(matchedPart(line, name)))
 	if asPattern {
 		transfer = fmt.Sprintf("write the line as '/%s'", anywhere)
 	}

@@ -38,8 +38,8 @@ func allowListDoubt(whole *gitTree, line string) *doubt {
 	}
 	d.explain = func(name string) string {
 		return fmt.Sprintf("the line %s ignores the whole local directory, including %q, but an exception takes back %q: "+
-			"if nothing but the exceptions is to be transferred, list them before --exclude-from, as in --include '%s'; "+
-			"otherwise replace --exclude-from with --exclude '**/.git' and an --exclude for each file that must stay private",
+			"if nothing but the exceptions is to be transferred, list them before the .gitignore, as in the include pattern '%s'; "+
+			"otherwise replace the .gitignore with the exclude pattern '**/.git', and one for each file that must stay private",
 			line, name, d.evidence.found, exactly(d.evidence.found))
 	}
 	return d
@@ -70,7 +70,7 @@ func bracketDoubt(literal *gitTree) *doubt {
 		matches: func(name string) bool { return strings.Contains(literal.top+name, "[") && literal.ignores(name) },
 		explain: func(name string) string {
 			return fmt.Sprintf(`a line in %s would match %q if its brackets were part of the name, but git does not ignore that name: `+
-				`to exclude it, put \ before each bracket in the line; to transfer it, add --include '%s' after --exclude-from`,
+				`to exclude it, put \ before each bracket in the line; to transfer it, add the include pattern '%s' after the .gitignore`,
 				literal.given.path, name, exactly(name))
 		},
 	}
