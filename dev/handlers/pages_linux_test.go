@@ -95,7 +95,11 @@ func TestConvertOnMinIOWithAWebhook(t *testing.T) {
 	a.put("in/hello.txt", "again")
 	converted("hello.txt", "AGAIN")
 	a.remove("in/hello.txt")
-	serverstest.Until(t, "the delete of the output", func() bool { return len(a.files("out/hello.txt")) == 0 })
+	serverstest.Until(t, "the delete of the output", func() bool { // files would fail if the delete came between its requests
+		list, err := a.direct.ListObjectsV2(t.Context(), &s3.ListObjectsV2Input{Bucket: &a.bucket, Prefix: new("out/")})
+		check(t, err)
+		return len(list.Contents) == 0
+	})
 
 	serverstest.KeepVersions(t, minio, a.bucket)
 	a.put("in/undone", "first")
