@@ -33,28 +33,32 @@ func (g *Guard) isOrphan(ctx context.Context, tok Token, key string, obj Object)
 	if OfWorkers(tok) { // each event has its own token, but they share their lookups
 		tok = Token{issuer: tok.issuer, scope: tok.scope, home: tok.fenceHome()}
 	}
-	scope := otherScope{r.Scope, r.Issuer, tok}
-	if parent := ParentScope(r.Scope); parent != "" { // it has no fence, and ends with its parent
-		scope = otherScope{name: parent, by: tok}
+	shared := obj.Metadata[RecentKey] != "" || r.State == Deleted // no exclusive scope writes a ledger or a tombstone
+	orphans := func(l lookupResult) bool { return l.orphans(r, key, shared) }
+	lookup, err := g.lookUp(ctx, otherScope{r.Scope, r.Issuer, tok}, orphans)
+	if parent := ParentScope(r.Scope); err == nil && parent != "" && len(lookup.fences) == 0 { // a derived scope ends with its parent
+		lookup, err = g.lookUp(ctx, otherScope{name: parent, by: tok}, orphans)
 	}
+	return orphans(lookup), err
+}
+
+// lookUp returns the fences of a scope. It reuses an earlier result for longer if that has the object as an orphan.
+func (g *Guard) lookUp(ctx context.Context, scope otherScope, orphans func(lookupResult) bool) (lookupResult, error) {
 	cached := g.otherScopes.entry(scope)
 	unlock, err := cached.inProgress.lock(ctx)
 	if err != nil {
-		return false, err
+		return lookupResult{}, err
 	}
 	defer unlock()
-	shared := obj.Metadata[RecentKey] != "" || r.State == Deleted // no exclusive scope writes a ledger or a tombstone
-	lookup := cached.last
-	orphan := lookup.orphans(r, key, shared)
-	if age(lookup.at) < refusalMaxAge || (orphan && age(lookup.at) < orphanMaxAge) {
-		return orphan, nil
+	if last := cached.last; age(last.at) < refusalMaxAge || (orphans(last) && age(last.at) < orphanMaxAge) {
+		return last, nil
 	}
-	lookup = g.searchOtherScope(ctx, scope)
+	lookup := g.searchOtherScope(ctx, scope)
 	if err := ctx.Err(); err != nil {
-		return false, err
+		return lookupResult{}, err
 	}
 	cached.last = lookup
-	return lookup.orphans(r, key, shared), nil
+	return lookup, nil
 }
 
 // searchOtherScope searches for the fence of a scope: in the bucket that the scope's name contains, or else

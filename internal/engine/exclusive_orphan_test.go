@@ -70,6 +70,11 @@ func TestOrphans(t *testing.T) {
 		h.meets("unknown", otherID, 5, engine.ErrScopeMismatch)
 		h.meets("heir", otherID, 5, engine.ErrIssuerMismatch)
 	})
+	asHeir(t, "a scope whose name looks derived", func(h *heir) {
+		name := "tenant/group-" + strings.Repeat("a", 32)
+		h.other(h.as("cron"), name, otherID, memHome+"stage/")
+		h.meets(name, otherID, 5, nil)
+	})
 	asHeir(t, "it exists, like an unfenced object", func(h *heir) {
 		h.other(h.as("cron"), "stage", jobIssuerID, memHome+"stage/")
 		h.plantRecord("out/k", "stage", 5, engine.Live)
