@@ -286,7 +286,7 @@ func TestChangesThatAreSkippedOrRefused(t *testing.T) {
 		_, err := p.changedKeys(payload)
 		p.fails(err, guard.ErrInvalid, text)
 	}
-	for url, text := range map[string]string{"s3://bucket": "overlap", "s3://bucket/out": "overlap", outputs + "in/": "overlap", inputs + "*.png": "wildcards", "in/": "inputs"} {
+	for url, text := range map[string]string{"s3://bucket": "overlap", "s3://bucket/out": "overlap", outputs + "in/": "overlap", inputs + "*.png": "wildcards", inputs + "\r": "invisible", "in/": "inputs"} {
 		_, err := p.process().S3Changes(url, nil).Invoke(t.Context(), []byte("{}"))
 		p.fails(err, guard.ErrInvalid, text)
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"unicode"
 
 	"github.com/aws/aws-lambda-go/events"
 
@@ -87,6 +88,9 @@ func (w *Worker) newChanges(inputs string, handle func(context.Context, *Job, st
 	c = changeHandler{w: w, bucket: bucket, prefix: s3text.Folder(prefix), handle: handle}
 	if strings.Contains(prefix, "*") { // no key would match, so every event would be skipped
 		return c, fmt.Errorf("%w: the inputs %q are a prefix, which has no wildcards: choose among the keys in the handler", guard.ErrInvalid, inputs)
+	}
+	if strings.ContainsFunc(prefix, unicode.IsControl) { // such as a carriage return from a Windows file
+		return c, fmt.Errorf("%w: the inputs %+q have an invisible character: type them again", guard.ErrInvalid, inputs)
 	}
 	if outputs := w.urlScope().Prefix(); strings.HasPrefix(outputs, c.url()) || strings.HasPrefix(c.url(), outputs) {
 		return c, fmt.Errorf("%w: the inputs %s overlap the outputs %s, so the function would trigger itself: give each its own prefix",
