@@ -375,6 +375,17 @@ def test_autospec(instance):
             job.remove("k")
 
 
+def test_subclass_as_a_fake():
+    class Fake(s3fence.Job):
+        def __init__(self):
+            pass
+
+        def put(self, key, body, **options):
+            return key
+
+    assert Fake().put("k", b"") == "k"
+
+
 def test_patched_methods(url_worker):
     def handle(job):
         with mock.patch.object(job, "delete", autospec=True) as delete:

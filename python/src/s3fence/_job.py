@@ -76,6 +76,8 @@ class Job:
             found = super().__getattribute__(name)
             if name not in _FOLLOWED or not isinstance(found, types.MethodType):
                 return found
+            if "_delivery" not in vars(self):  # a test's own subclass
+                return found
             followed = functools.partial(_follow, self, self._delivery.writes.expect(name), found)
             return functools.update_wrapper(followed, found)
 
