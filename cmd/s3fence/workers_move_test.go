@@ -83,6 +83,20 @@ func TestMoveFromANamedWorker(t *testing.T) {
 	}
 }
 
+func TestMoveFromAnotherRoot(t *testing.T) {
+	t.Parallel()
+	withWorkersAdmin(t, "leave at both", func(a workersAdmin) {
+		const there = " --scope convert --root s3://demo/state/ "
+		a.run(0, "", "init"+there+"s3://demo")
+		a.run(0, "", "put"+there+"workers_move_test.go s3://demo/out/a")
+		a.run(0, "", "leave --yes"+there+workersURL)
+		a.run(14, "also at the top of the bucket", "init --workers --scope "+workersURL)
+		a.run(0, "", leaveNamed+workersURL)
+		a.run(0, "", "init --workers --scope "+workersURL)
+		a.handles(a.worker(), "1", "out/a", "new")
+	})
+}
+
 func TestMoveFromOwnedFiles(t *testing.T) {
 	t.Parallel()
 	withWorkersAdmin(t, "leave -r", func(a workersAdmin) {

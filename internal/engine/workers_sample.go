@@ -31,7 +31,8 @@ func (g *Guard) CheckReplaceable(ctx context.Context, scope, url string) (unfenc
 		}
 		if !orphan {
 			return "", &Refusal{
-				Reason: ErrScopeMismatch, URL: url, Err: errors.New("stop its writers and leave that scope first, or choose another prefix"),
+				Reason: ErrScopeMismatch, URL: url,
+				Err:    errors.New("stop its writers and leave that scope first (at its root, and also at the top of the bucket), or choose another prefix"),
 				Detail: info.URL + " was written in scope " + cmp.Or(ParentScope(info.Record.Scope), info.Record.Scope) + ", which may still write it",
 			}
 		}

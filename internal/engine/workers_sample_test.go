@@ -46,7 +46,7 @@ func TestWorkerReplacesOrphans(t *testing.T) {
 					e.is(e.write(1, noObject), engine.ErrScopeMismatch)
 					e.refusedWhole(errorOf(e.checkReplaceable()), engine.Refusal{
 						Reason: engine.ErrScopeMismatch, URL: workersURL, Detail: outputURL + " was written in scope many, which may still write it",
-						Err: errors.New("stop its writers and leave that scope first, or choose another prefix"),
+						Err: errors.New("stop its writers and leave that scope first (at its root, and also at the top of the bucket), or choose another prefix"),
 					})
 				}
 				refused() // the scope has no fence
