@@ -7,14 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"unicode"
 
 	"github.com/aws/aws-lambda-go/events"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/trigger"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // S3Changes returns a Lambda handler that keeps outputs up to date with the objects under the URL inputs, such as
@@ -81,22 +79,8 @@ func (w *Worker) newChanges(inputs string, handle func(context.Context, *Job, st
 	if w.urlScope() == nil {
 		return c, fmt.Errorf("%w: a handler of changes needs a worker whose scope is the URL of its outputs, not a name", guard.ErrInvalid)
 	}
-	bucket, prefix, err := s3text.ParseURL(inputs)
-	if err != nil {
-		return c, fmt.Errorf("%w: the inputs: %w", guard.ErrInvalid, err)
-	}
-	c = changeHandler{w: w, bucket: bucket, prefix: s3text.Folder(prefix), handle: handle}
-	if strings.Contains(prefix, "*") { // no key would match, so every event would be skipped
-		return c, fmt.Errorf("%w: the inputs %q are a prefix, which has no wildcards: choose among the keys in the handler", guard.ErrInvalid, inputs)
-	}
-	if strings.ContainsFunc(prefix, unicode.IsControl) { // such as a carriage return from a Windows file
-		return c, fmt.Errorf("%w: the inputs %+q have an invisible character: type them again", guard.ErrInvalid, inputs)
-	}
-	if outputs := w.urlScope().Prefix(); strings.HasPrefix(outputs, c.url()) || strings.HasPrefix(c.url(), outputs) {
-		return c, fmt.Errorf("%w: the inputs %s overlap the outputs %s, so the function would trigger itself: give each its own prefix",
-			guard.ErrInvalid, c.url(), outputs)
-	}
-	return c, nil
+	bucket, prefix, err := w.urlScope().ParseInputs(inputs)
+	return changeHandler{w: w, bucket: bucket, prefix: prefix, handle: handle}, err
 }
 
 func (c changeHandler) url() string { return "s3://" + c.bucket + "/" + c.prefix }

@@ -10,11 +10,9 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/advice"
 	"github.com/s3fence/s3fence/internal/base/borrow"
-	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/trigger"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
-	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
 // Options configure a Worker. The zero value of each field means its default.
@@ -112,10 +110,7 @@ func (w *Worker) showURL(err error) error {
 	if err == nil || w.urlScope() == nil {
 		return err
 	}
-	if text := scopename.Show(err.Error(), w.urlScope().Prefix()); text != err.Error() {
-		return sdkerr.Worded(text, err)
-	}
-	return err
+	return w.urlScope().ShowURL(err)
 }
 
 // New returns a Worker for a named scope, which writes through g with tokens from iss. New programs should use

@@ -31,7 +31,6 @@ type movingFunction struct {
 
 func aMovingFunction(t *testing.T) movingFunction {
 	tier.Second(t)
-	t.Parallel()
 	f := movingFunction{runner: newRunner(t)}
 	f.steps = submatch(t, `(?s)## Moving to a URL scope(.*?)\n## `, readDocs(t, "docs/reference/named-workers.md"))
 	f.env = append(f.env, "S3FENCE_LOCAL="+filepath.Join(f.dir, "store"))
@@ -77,6 +76,7 @@ func (f movingFunction) finishes() {
 }
 
 func TestStepsOfTheMoveFromANamedWorker(t *testing.T) {
+	t.Parallel()
 	f := aMovingFunction(t)
 	ctx := t.Context()
 	f.shell(0, blockOf(t, "docs/reference/named-workers.md", "Setting up a named worker", "sh"))
@@ -98,6 +98,7 @@ func TestStepsOfTheMoveFromANamedWorker(t *testing.T) {
 }
 
 func TestStepsOfTheMoveFromFileScopes(t *testing.T) {
+	t.Parallel()
 	f := aMovingFunction(t)
 	owner, err := s3fence.Own(t.Context(), nil, "s3://bucket/out/a", &s3fence.Options{Embedded: f.local, File: true})
 	f.check(err)

@@ -74,7 +74,7 @@ func readLines(src Source, name string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	defer f.Close()
+	defer func() { _ = f.Close() }() // it was only read
 	return ReadPatterns(f, src.path(name))
 }
 

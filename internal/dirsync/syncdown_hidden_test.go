@@ -185,7 +185,7 @@ func TestSyncDownOfListingThatEndsEarly(t *testing.T) {
 func TestSyncDownDeletesCopiesOfOwnObjects(t *testing.T) {
 	p := newPlace(t)
 	p.put("s", "m/a", "1")
-	if _, err := p.plain.Put(t.Context(), "m/.s3fence/profile.json", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil)}); err != nil {
+	if _, err := p.Put(t.Context(), "m/.s3fence/profile.json", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil)}); err != nil {
 		t.Fatal(err)
 	}
 	dst := tree(t, map[string]string{"a": "1", ".s3fence/profile.json": "", "extra": "1"})

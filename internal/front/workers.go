@@ -8,8 +8,10 @@ import (
 
 // A WorkerScope is the scope of a worker.Worker that was given a URL. It takes the place of the issuer and the scope's name.
 type WorkerScope interface {
-	// Prefix returns the scope's URL, with its final slash.
-	Prefix() string
+	// ParseInputs returns the bucket and the key prefix of the inputs at url, if the workers can follow their changes.
+	ParseInputs(url string) (bucket, prefix string, err error)
+	// ShowURL replaces the scope's internal name in the text of err.
+	ShowURL(err error) error
 	// Open returns the source of the scope's tokens. Only its first call normally sends requests.
 	Open(ctx context.Context) (WorkerTokens, error)
 }

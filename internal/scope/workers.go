@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/store/s3text"
+	"github.com/s3fence/s3fence/internal/store/sdkerr"
 	"github.com/s3fence/s3fence/issuer"
 )
 
@@ -41,8 +43,27 @@ func NewWorkers(ctx context.Context, at site.Site, url string) (*Workers, error)
 	return &Workers{URL: url, Guard: g, at: at, opening: make(chan struct{}, 1)}, err
 }
 
-// Prefix implements [front.WorkerScope].
-func (w *Workers) Prefix() string { return w.URL }
+// ParseInputs implements [front.WorkerScope]. It refuses a prefix that no key would match, since every event would be skipped.
+func (w *Workers) ParseInputs(url string) (bucket, prefix string, err error) {
+	if strings.Contains(url, "*") {
+		return "", "", invalid("the inputs %q are a prefix, which has no wildcards: choose among the keys in the handler", url)
+	}
+	if url, err = Folder(url); err != nil {
+		return "", "", fmt.Errorf("the inputs: %w", err)
+	}
+	if scopename.Overlap(url, w.URL) {
+		return "", "", invalid("the inputs %s overlap the outputs %s, so the function would trigger itself: give each its own prefix", url, w.URL)
+	}
+	return s3text.ParseURL(url)
+}
+
+// ShowURL implements [front.WorkerScope].
+func (w *Workers) ShowURL(err error) error {
+	if text := scopename.Show(err.Error(), w.URL); text != err.Error() {
+		return sdkerr.Worded(text, err)
+	}
+	return err
+}
 
 // Open implements [front.WorkerScope].
 func (w *Workers) Open(ctx context.Context) (front.WorkerTokens, error) {
