@@ -42,6 +42,8 @@ const responseTime = 250 * time.Millisecond
 // the cause of the cancellation. A timeout never matches [ErrStale] or [ErrLeaseLost], which mean that
 // another owner has taken over, or may have.
 //
+// As with [Owner.Finish], work also fails if it returns during a write, or after a refused write that it did not repeat.
+//
 // The work's context reports no deadline, because a rate limiter or a nested call would otherwise give up
 // while writes are still accepted. Use that context for everything inside work.
 //
@@ -179,16 +181,11 @@ func (inv invocation) run(o *Owner, work func(context.Context, *s3.Client) error
 		return stoppedError(o.scope, why, nil)
 	}
 	err := work(withoutDeadline{o.ctx}, o.Client())
-	if err = stoppedError(o.scope, o.gateway.Late(), err); err != nil {
-		o.report(err)
-		return err
+	if err = stoppedError(o.scope, o.gateway.Late(), err); err == nil {
+		err = inprocess.Show(o.gateway.Incomplete(), o.scope)
 	}
-	incomplete := o.gateway.Incomplete()
-	if incomplete != nil {
-		log.WarnContext(ctx, "the run is recorded as failed", "scope", o.scope, "error", inprocess.Show(incomplete, o.scope))
-	}
-	o.report(incomplete)
-	return nil
+	o.report(err)
+	return err
 }
 
 var errPanicked = errors.New("the work has panicked")

@@ -139,7 +139,13 @@ func TestResultOfAnInvocation(t *testing.T) {
 		"error":   {func(context.Context, func(), *s3.Client) error { return errors.New("no") }, true, "failed"},
 		"panic":   {func(context.Context, func(), *s3.Client) error { panic("no") }, true, "failed"},
 		"cut-off": {func(_ context.Context, cutOff func(), _ *s3.Client) error { cutOff(); return nil }, true, "failed"},
-		"refusal": {func(ctx context.Context, _ func(), c *s3.Client) error { refuse(ctx, c, "other/k"); return nil }, false, "failed"},
+		"its own condition": {func(ctx context.Context, _ func(), c *s3.Client) error {
+			for range 2 { // the second create fails, which the work expects
+				_, _ = c.PutObject(ctx, &s3.PutObjectInput{Bucket: new("bucket"), Key: new("reports/k"), Body: strings.NewReader("x"), IfNoneMatch: new("*")})
+			}
+			return nil
+		}, false, "succeeded"},
+		"refusal": {func(ctx context.Context, _ func(), c *s3.Client) error { refuse(ctx, c, "other/k"); return nil }, true, "failed"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
