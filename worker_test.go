@@ -286,6 +286,10 @@ func TestChangesThatAreSkippedOrRefused(t *testing.T) {
 		_, err := p.changedKeys(payload)
 		p.fails(err, guard.ErrInvalid, text)
 	}
+	for encoded, fix := range map[string]string{"day%3D1/": "s3://bucket/day=1/", "my+files/": "s3://bucket/my files/"} {
+		_, err := p.process().S3Changes("s3://bucket/"+encoded, nil).Invoke(t.Context(), []byte(notification("aws:s3", "ObjectCreated:Put", "bucket", encoded+"a")))
+		p.fails(err, guard.ErrInvalid, fix)
+	}
 	for url, text := range map[string]string{"s3://bucket": "overlap", "s3://bucket/out": "overlap", outputs + "in/": "overlap", inputs + "*.png": "wildcards", inputs + "\r": "invisible", "in/": "inputs"} {
 		_, err := p.process().S3Changes(url, nil).Invoke(t.Context(), []byte("{}"))
 		p.fails(err, guard.ErrInvalid, text)

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/url"
 	"strings"
 
 	"github.com/aws/aws-lambda-go/events"
@@ -33,7 +34,7 @@ import (
 //
 // The handler accepts a notification directly or from SNS, or an EventBridge event, and each of these through SQS. It
 // treats a queue's batch as [Worker.SQS] does. Any other payload fails, and so does an event of another bucket. It skips
-// test events, reads, folder markers, s3fence's own objects, and keys that are not under inputs.
+// test events, reads, folder markers, s3fence's own objects, and keys that are not under inputs. Don't URL-encode inputs.
 //
 // The worker's scope must be a URL that does not overlap inputs. Otherwise every invocation returns [guard.ErrInvalid].
 func (w *Worker) S3Changes(
@@ -96,22 +97,33 @@ func (c changeHandler) handleAll(ctx context.Context, changes []trigger.Change) 
 
 func (c changeHandler) handleOne(ctx context.Context, change trigger.Change) error {
 	w := c.w
-	url := "s3://" + change.Bucket + "/" + change.Key
+	keyURL := "s3://" + change.Bucket + "/" + change.Key
 	switch {
 	case change.Bucket != c.bucket:
-		return fmt.Errorf("%w: the event is about %s, but the handler's inputs are %s: correct that URL, or the trigger", guard.ErrInvalid, url, c.url())
+		return fmt.Errorf("%w: the event is about %s, but the handler's inputs are %s: correct that URL, or the trigger", guard.ErrInvalid, keyURL, c.url())
 	case strings.HasSuffix(change.Key, "/"), engine.IsOwn(change.Key):
 		return nil
 	case !strings.HasPrefix(change.Key, c.prefix):
-		if w.warnedOfOtherKeys.CompareAndSwap(false, true) {
-			w.log.WarnContext(ctx, "events about keys outside the inputs are skipped: give the trigger a prefix filter", "url", url, "inputs", c.url())
-		}
-		return nil
+		return c.skip(ctx, change.Key, keyURL)
 	}
 	begin := func() (*Job, error) {
 		tok, err := w.newTokenOfURL(ctx)
 		d := &delivery{w: w, keys: make(map[string]keyUse)}
 		return d.newJob(tok, rand.Text()), err
 	}
-	return w.run(ctx, url, begin, func(ctx context.Context, j *Job) error { return c.handle(ctx, j, change.Bucket, change.Key) })
+	return w.run(ctx, keyURL, begin, func(ctx context.Context, j *Job) error { return c.handle(ctx, j, change.Bucket, change.Key) })
+}
+
+// skip ends the event of a key outside the inputs. It fails if the inputs seem to be copied from a trigger's filter,
+// which is URL-encoded, because every event would then be lost.
+func (c changeHandler) skip(ctx context.Context, key, keyURL string) error {
+	if decoded, err := url.QueryUnescape(c.prefix); err == nil && strings.HasPrefix(key, decoded) {
+		return fmt.Errorf("%w: the event is about %s, but the handler's inputs %s are URL-encoded: write them as s3://%s/%s",
+			guard.ErrInvalid, keyURL, c.url(), c.bucket, decoded)
+	}
+	if c.w.warnedOfOtherKeys.CompareAndSwap(false, true) {
+		c.w.log.WarnContext(ctx, "events about keys outside the inputs are skipped: correct the URL of the inputs, or else give the trigger a prefix filter",
+			"url", keyURL, "inputs", c.url())
+	}
+	return nil
 }
