@@ -52,6 +52,8 @@ Resources:
           Properties:
             Queue: !GetAtt Queue.Arn
             BatchSize: 1
+            # DynamoDB throttles a scope above about 250 events a second. This limit suits events that take 0.1 seconds.
+            ScalingConfig: {MaximumConcurrency: 20}
 
   Layer:
     Type: AWS::Serverless::LayerVersion

@@ -39,6 +39,8 @@ Resources:
           Type: SQS
           Properties:
             Queue: !GetAtt Queue.Arn
+            # DynamoDB throttles a scope above about 250 events a second. This limit suits events that take 0.1 seconds.
+            ScalingConfig: {MaximumConcurrency: 20}
             # Without this, Lambda drops the messages that fail.
             FunctionResponseTypes: [ReportBatchItemFailures]
 

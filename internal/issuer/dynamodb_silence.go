@@ -7,11 +7,9 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"sync/atomic"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
-	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/internal/engine"
 )
@@ -84,32 +82,4 @@ type progressReader struct {
 func (r progressReader) Read(p []byte) (int, error) {
 	r.progress()
 	return r.reader.Read(p)
-}
-
-// A contact records whether the attempts of one call have reached DynamoDB. If the caller's deadline ends the
-// call, the SDK reports only that deadline.
-type contact struct{ tried, answered atomic.Bool }
-
-// watch is an option for the call.
-func (c *contact) watch(o *dynamodb.Options) {
-	next := o.HTTPClient
-	o.HTTPClient = smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
-		if r.Context().Err() == nil {
-			c.tried.Store(true)
-		}
-		resp, err := next.Do(r)
-		if err == nil {
-			c.answered.Store(true)
-		}
-		return resp, err
-	})
-}
-
-// explain adds the likely cause to err, if the call has timed out without any response.
-func (c *contact) explain(err error) error {
-	timedOut := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, engine.ErrSilent)
-	if !timedOut || !c.tried.Load() || c.answered.Load() {
-		return err
-	}
-	return fmt.Errorf("%w (DynamoDB did not respond, and may be unreachable: a private subnet needs a VPC endpoint for DynamoDB, or a NAT gateway)", err)
 }

@@ -115,6 +115,23 @@ func TestDynamoDBStaysSilent(t *testing.T) {
 	}
 }
 
+// If the deadline ends a call between two attempts, the SDK reports only the deadline.
+func TestDynamoDBThrottles(t *testing.T) {
+	for _, deadline := range []time.Duration{time.Nanosecond, time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), deadline)
+			defer cancel()
+			_, err := issuer.OpenDynamoDB(ctx, clientOf(t, func(w http.ResponseWriter, _ *http.Request) {
+				w.WriteHeader(http.StatusBadRequest)
+				io.WriteString(w, `{"__type": "com.amazon.coral.availability#ThrottlingException"}`)
+			}), "fences")
+			if _, advised := errors.AsType[engine.GoAdvice](err); !advised || !strings.Contains(err.Error(), "DynamoDB is throttling") {
+				t.Errorf("with a deadline of %v: %v", deadline, err)
+			}
+		})
+	}
+}
+
 func TestDynamoDBIsSlowButNotSilent(t *testing.T) {
 	for name, serve := range map[string]http.HandlerFunc{
 		"every answer is late": func(w http.ResponseWriter, _ *http.Request) {
