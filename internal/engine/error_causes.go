@@ -31,6 +31,8 @@ var (
 	ErrNotOwned = errors.New("the scope does not own the key")
 	// ErrNoCounter: the issuer has no counter for the scope, and nothing shows that it ever had one.
 	ErrNoCounter = errors.New("the scope has no counter")
+	// ErrRolledBack: the scope's counter is below a number that it has issued.
+	ErrRolledBack = errors.New("the counter was rolled back")
 	// ErrNotDynamoDB: the server at DynamoDB's endpoint is something else.
 	ErrNotDynamoDB = errors.New("the server is not DynamoDB")
 )

@@ -29,10 +29,13 @@ func (g *Guard) CheckPath(ctx context.Context, key string) error {
 }
 
 // checkOneSpelling refuses a key that the store may read as another, because each spelling would get its own key item.
-// MinIO drops a slash at the beginning.
+// MinIO drops a slash at the beginning, and stores one at the end as __XLDIR__.
 func (g *Guard) checkOneSpelling(ctx context.Context, key string) error {
 	if strings.HasPrefix(key, "/") {
 		return invalid("the key %q begins with a slash, which some stores drop: leave it out", key)
+	}
+	if strings.HasSuffix(key, "__XLDIR__") {
+		return invalid("the key %q ends with __XLDIR__, which some stores read as a slash: choose another key", key)
 	}
 	clean := path.Clean(withSlashes(key))
 	if key == clean || key == clean+"/" {

@@ -249,22 +249,6 @@ func (m *multipart) complete(ctx context.Context, w *write, v verdict) (PutResul
 // object was written or deleted since the upload began. A single conflict may be transient.
 func (m *multipart) stuck() bool { return m.up != nil && m.conflicts > 1 }
 
-const (
-	// abortTimeout bounds a clean-up.
-	abortTimeout = 10 * time.Second
-	// overtime is how long a clean-up may continue after the caller's deadline.
-	overtime = 250 * time.Millisecond
-)
-
-// cleaningUp returns the context for a clean-up, which is tried even if ctx has ended.
-func cleaningUp(ctx context.Context) (context.Context, context.CancelFunc) {
-	limit := abortTimeout
-	if deadline, ok := ctx.Deadline(); ok {
-		limit = min(limit, max(time.Until(deadline), 0)+overtime)
-	}
-	return context.WithTimeout(context.WithoutCancel(ctx), limit)
-}
-
 // close aborts the upload, even if the context is done.
 func (m *multipart) close(ctx context.Context, w *write) {
 	w.requests += int(m.partRequests.Swap(0))

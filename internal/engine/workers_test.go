@@ -63,7 +63,6 @@ func TestMakeWorkersIsInterrupted(t *testing.T) {
 		e.is(e.make(), engine.ErrDenied)
 		e.refusedWhole(e.write(1, "A"), engine.Refusal{Reason: engine.ErrIssuerRefuses, Key: outputKey, URL: workersURL, Detail: "repeat the command that created it"})
 		e.is(e.make(), nil)
-		time.Sleep(time.Second)
 		e.writes(1, "A", engine.Created)
 	})
 }

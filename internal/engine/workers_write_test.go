@@ -56,7 +56,7 @@ func TestWorkerOpensAnAttempt(t *testing.T) {
 func TestWorkerAttemptCoversTheLockWait(t *testing.T) {
 	withWorkers(t, func(e *workersFixture) {
 		e.g = e.worker(engine.Options{Profile: lockingStore})
-		e.next("release", losingRequest)
+		e.next("release", failing(engine.ErrRejected))
 		e.writes(1, "A", engine.Created)
 		e.open(attemptText(765, "absent"))
 		e.writes(2, "B", engine.Replaced)
@@ -554,6 +554,51 @@ func TestFailedReleaseIsAWarning(t *testing.T) {
 	})
 }
 
+func TestFailedReleaseIsRetried(t *testing.T) {
+	withWorkers(t, func(e *workersFixture) {
+		e.next("release", losingRequest, losingRequest)
+		e.is(e.write(1, noObject), nil)
+		e.sent(oneAttempt + " release release")
+		e.open()
+		e.deeplyEqual(e.warnings.String(), "")
+	})
+}
+
+// A swap that is rejected twice for one version has lost no race, so it counts as a failure.
+func TestWorkerReadsAnOutdatedItem(t *testing.T) {
+	withWorkers(t, func(e *workersFixture) {
+		e.writes(1, "A", engine.Created)
+		e.g = e.worker(engine.Options{MaxAttempts: 3})
+		e.next("item", slices.Repeat([]intercept{failing(nil)}, 10)...) // each returns a missing item
+		e.says(e.write(2, "B"), "outdated item", "remove any cache")
+		e.sentOf("swap", 4)
+		e.holds(outputKey, "A")
+	})
+}
+
+// The requests that could block the key get the invocation's time, even if the write's own time is up.
+func TestWorkerUsesTheTimeOfItsInvocation(t *testing.T) {
+	const ms = time.Millisecond
+	for _, tt := range []struct {
+		op    string
+		takes time.Duration
+		want  error
+	}{
+		{"send", 8249 * ms, nil}, {"send", 8251 * ms, engine.ErrOutcomeUnknown}, {"release", 8249 * ms, nil}, {"swap", 8249 * ms, context.DeadlineExceeded},
+	} {
+		withWorkers(t, func(e *workersFixture) {
+			ctx := engine.WithInvocationEnd(e.within(time.Second), time.Now().Add(8*time.Second))
+			ctx = engine.WithInvocationEnd(ctx, time.Now().Add(time.Second)) // as a nested handler does
+			e.next(tt.op, arrivingAfter(tt.takes))
+			took := min(tt.takes, 8250*ms)
+			e.takes(took, took, func() { e.is(errorOf(e.writeWith(ctx, e.g, 1, "A", engine.PutOptions{})), tt.want) })
+			if !errors.Is(tt.want, engine.ErrOutcomeUnknown) {
+				e.open()
+			}
+		})
+	}
+}
+
 // A cancelled write waits a little for its responses, because an attempt that stays open blocks other writers.
 func TestCancelledWorker(t *testing.T) {
 	const ms = time.Millisecond
@@ -655,7 +700,7 @@ func TestWorkerUploadsInParts(t *testing.T) {
 func TestWorkerStreamsIdenticalContent(t *testing.T) {
 	withWorkers(t, func(e *workersFixture) {
 		e.writes(1, "A", engine.Created)
-		e.next("release", losingRequest)
+		e.next("release", failing(engine.ErrRejected))
 		e.is(errorOf(e.g.PutStream(e.Context(), e.token(2), outputKey, strings.NewReader("A"), nil)), nil)
 		e.open(attemptText(165, "*"))
 	})
@@ -681,6 +726,7 @@ func TestWorkerRefusesBeforeAnyRequest(t *testing.T) {
 		e.is(err, engine.ErrForWorkers)
 		e.says(put(e.g, outputKey, &engine.PutOptions{StrictETag: true}), "leave out the strict ETag rule")
 		e.says(put(e.g, "/out/k", nil), "begins with a slash")
+		e.says(put(e.g, "out/k__XLDIR__", nil), "read as a slash")
 		e.is(put(e.worker(engine.Options{Root: "team"}), outputKey, nil), engine.ErrScopeMismatch)
 		unlimited := func(context.Context) (engine.Profile, error) { return engine.Profile{Pass: true}, nil }
 		e.is(put(e.worker(engine.Options{Profile: unlimited}), outputKey, nil), engine.ErrUnproven)
