@@ -30,7 +30,7 @@ func (j *Job) checkRollback(ctx context.Context, key string, res engine.Result, 
 	}
 	switch {
 	case held.Number > last:
-		err = counterWentBack(r.Offered.Scope, r.Offered.Number, res.URL, held.Number)
+		err = j.w.counterWentBack(ctx, r.Offered.Scope, r.Offered.Number, res.URL, held.Number)
 	case held.Number == r.Offered.Number && !j.isOwnWriteID(key, held.WriteID):
 		err = &guard.Refusal{
 			Reason: guard.ErrReplayed, Key: key, URL: res.URL, Offered: r.Offered, Held: r.Held,
@@ -73,12 +73,18 @@ func byNumberOfKey(r *guard.Refusal) bool {
 }
 
 // counterWentBack returns the error for a rolled-back counter: the number that it has issued is not above the one
-// that holder already had.
-func counterWentBack(scope string, issued int64, holder string, number int64) error {
-	return &guard.Refusal{
+// that holder already had. If the scope is a URL, the worker takes no more tokens until the scope is repaired.
+func (w *Worker) counterWentBack(ctx context.Context, scope string, issued int64, holder string, number int64) error {
+	refusal := &guard.Refusal{
 		Reason: guard.ErrIssuerRefuses, URL: "scope " + scope,
 		Detail: fmt.Sprintf("it issued %d, but %s already had %d: its counter was rolled back; stop the consumers, and reconcile the scope",
 			issued, holder, number),
 		Cures: []guard.Cure{{Kind: engine.CureReconcile, Scope: scope}},
 	}
+	if w.urlScope() != nil {
+		if tokens, err := w.urlScope().Open(ctx); err == nil {
+			tokens.NoteRollback(refusal)
+		}
+	}
+	return refusal
 }

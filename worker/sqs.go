@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync"
 
 	"github.com/aws/aws-lambda-go/events"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/issuer/position"
 )
 
@@ -17,20 +19,42 @@ import (
 //
 // In a standard queue, every message but the last gets half of the remaining time. A FIFO message gets
 // all of it, so if one runs out of time, the later messages of every group fail too. With
-// [Options.Concurrency], these rules apply to each part of the batch separately.
+// [Options.Concurrency], these rules apply to each part of the batch separately. A write that is in flight may
+// outlast its message's share, because abandoning it would block its key.
 //
 // Each message is an event, identified by its message id. A message therefore counts as a new event if
 // the producer sends it again, or if it is redriven from a dead-letter queue. With [OrderBySource], the
 // token of a FIFO message is derived from its sequence number.
 func (w *Worker) SQS(handle func(context.Context, *Job, events.SQSMessage) error) BatchHandler[events.SQSEvent, events.SQSEventResponse] {
-	return w.SQSEach(func(ctx context.Context, m events.SQSMessage) error {
-		job, err := w.beginSQS(ctx, m)
-		if err != nil {
-			return err
-		}
-		job.watch = writeWatchOf(ctx)
-		return handle(ctx, job, m)
-	})
+	return func(ctx context.Context, e events.SQSEvent) (events.SQSEventResponse, error) {
+		var order groupOrder
+		return w.SQSEach(func(ctx context.Context, m events.SQSMessage) error {
+			job, err := w.beginSQS(ctx, m, order.last(m))
+			if err != nil {
+				return err
+			}
+			order.note(m, job.tok)
+			job.watch = writeWatchOf(ctx)
+			return handle(ctx, job, m)
+		})(ctx, e)
+	}
+}
+
+// A groupOrder has the last token of each FIFO group in a batch. If a repair falls between two messages, their redelivery
+// would give only the earlier one a new token, which would supersede the later one.
+type groupOrder struct{ tokens sync.Map }
+
+// last returns the token of the message that precedes m in its group, or the zero Token.
+func (o *groupOrder) last(m events.SQSMessage) guard.Token {
+	stored, _ := o.tokens.Load(groupOf(m))
+	tok, _ := stored.(guard.Token)
+	return tok
+}
+
+func (o *groupOrder) note(m events.SQSMessage, tok guard.Token) {
+	if isFIFO(m) {
+		o.tokens.Store(groupOf(m), tok)
+	}
 }
 
 // SQSEach is like [Worker.SQS], but for a handler that begins its own jobs. It takes no token, so the
@@ -57,13 +81,13 @@ func (w *Worker) SQSEach(handle func(context.Context, events.SQSMessage) error) 
 	}
 }
 
-// beginSQS returns the job for a message.
-func (w *Worker) beginSQS(ctx context.Context, m events.SQSMessage) (*Job, error) {
+// beginSQS returns the job for a message. after is as for [Worker.beginAfter].
+func (w *Worker) beginSQS(ctx context.Context, m events.SQSMessage, after guard.Token) (*Job, error) {
 	group := m.Attributes["MessageGroupId"]
 	number := m.Attributes["SequenceNumber"]
 	// A message from a standard queue may have a group, but has no number.
 	if w.order != OrderBySource || number == "" || group == "" {
-		return w.Begin(ctx, sqsID(m))
+		return w.beginAfter(ctx, sqsID(m), after)
 	}
 	if sqsID(m) == "" {
 		return nil, errNoID

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -117,7 +118,7 @@ func (u *update) attempt(ctx context.Context) (raced bool, err error) {
 		return false, err
 	}
 	if tok.Number() <= u.held { // further attempts would advance a restored counter past the key's number
-		return false, counterWentBack(tok.Scope(), tok.Number(), u.res.URL, u.held)
+		return false, j.w.counterWentBack(ctx, tok.Scope(), tok.Number(), u.res.URL, u.held)
 	}
 	if _, err := j.useKey(u.key, true, u.opts.DryRun); err != nil {
 		return false, err
@@ -127,7 +128,7 @@ func (u *update) attempt(ctx context.Context) (raced bool, err error) {
 	case err != nil:
 		return isRace(err) || errors.Is(err, guard.ErrNotFound), err // replaced or deleted in mid-read
 	case u.held == tok.Number():
-		return false, counterWentBack(tok.Scope(), tok.Number(), u.res.URL, u.held)
+		return false, j.w.counterWentBack(ctx, tok.Scope(), tok.Number(), u.res.URL, u.held)
 	case u.held > tok.Number():
 		return true, guard.ErrStale
 	}
@@ -211,14 +212,14 @@ func (u *update) read(ctx context.Context) ([]byte, error) {
 	case info.Size > maxUpdate:
 		return nil, u.tooLarge()
 	}
-	old, err := io.ReadAll(io.LimitReader(body, maxUpdate+1)) // a store may not report the size
-	if err != nil {
+	old := bytes.NewBuffer(make([]byte, 0, max(info.Size, 0)+bytes.MinRead))
+	if _, err := old.ReadFrom(io.LimitReader(body, maxUpdate+1)); err != nil { // a store may not report the size
 		return nil, fmt.Errorf("read %s: %w", info.URL, err)
 	}
-	if len(old) > maxUpdate {
+	if old.Len() > maxUpdate {
 		return nil, u.tooLarge()
 	}
-	return old, nil
+	return old.Bytes(), nil
 }
 
 func (u *update) tooLarge() error {

@@ -141,7 +141,12 @@ var errNoID = fmt.Errorf("%w: the event has no id, so it is probably not from th
 //
 // The handlers of this package call Begin for you. Call it directly for other event sources.
 func (w *Worker) Begin(ctx context.Context, event string) (*Job, error) {
-	tok, forget, err := w.eventToken(ctx, event)
+	return w.beginAfter(ctx, event, guard.Token{})
+}
+
+// beginAfter is [Worker.Begin] for an event that follows the one with the token after.
+func (w *Worker) beginAfter(ctx context.Context, event string, after guard.Token) (*Job, error) {
+	tok, forget, err := w.eventToken(ctx, event, after)
 	switch {
 	case err != nil && event == "":
 		return nil, errNoID
@@ -156,13 +161,13 @@ func (w *Worker) Begin(ctx context.Context, event string) (*Job, error) {
 }
 
 // eventToken returns the token of an event, and the [delivery.forget] for it.
-func (w *Worker) eventToken(ctx context.Context, event string) (guard.Token, func(context.Context) error, error) {
+func (w *Worker) eventToken(ctx context.Context, event string, after guard.Token) (guard.Token, func(context.Context) error, error) {
 	if scope := w.urlScope(); scope != nil {
 		tokens, err := scope.Open(ctx)
 		if err != nil {
 			return guard.Token{}, nil, err
 		}
-		return tokens.IssueFor(ctx, event)
+		return tokens.IssueFor(ctx, event, after)
 	}
 	if w.iss == nil {
 		return guard.Token{}, nil, fmt.Errorf("%w: event %s needs a token, and the worker has no issuer: "+
@@ -204,7 +209,8 @@ func withReserve(ctx context.Context) (context.Context, context.CancelFunc) {
 	}
 	reserved := min(reserve, max(time.Until(deadline)/3, 0))
 	ctx = borrow.WithLimit(ctx, deadline.Add(-reserved/2))
-	return context.WithDeadline(ctx, deadline.Add(-reserved))
+	deadline = deadline.Add(-reserved)
+	return context.WithDeadline(engine.WithInvocationEnd(ctx, deadline), deadline)
 }
 
 // run begins the job of one event and handles it, unless the time is up.

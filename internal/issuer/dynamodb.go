@@ -272,7 +272,7 @@ func (d *DynamoDB) issueCondition(l layout, before counter, claim guard.Record, 
 func (d *DynamoDB) recordIssued(before counter, tok guard.Token) error {
 	n := tok.Number()
 	if n <= before.last {
-		return d.refuse(tok.Scope(), nil, fmt.Sprintf("the counter was rolled back: it issued %d after %d", n, before.last), reconcileCure(tok.Scope()))
+		return d.rolledBack(tok.Scope(), fmt.Sprintf("the counter was rolled back: it issued %d after %d", n, before.last))
 	}
 	d.noteCounter(tok.Scope(), counter{tok.Issuer(), n})
 	return nil

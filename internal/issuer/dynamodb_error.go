@@ -154,7 +154,7 @@ func (d *DynamoDB) whyConditionFails(scope string, item map[string]types.Attribu
 	case err != nil:
 		return d.refuse(scope, err, "the counter is not a number from 0 to 2^63-1", OtherScope)
 	case n < before.last:
-		return d.refuse(scope, nil, wentBack(n, before.last), reconcileCure(scope))
+		return d.rolledBack(scope, wentBack(n, before.last))
 	case text(item[attrIssuer]) == claim.Issuer.String() && n < claim.Number:
 		return Behind(d.source(), n, claim)
 	}
@@ -198,6 +198,10 @@ func (d *DynamoDB) checkCounter(scope string, item map[string]types.AttributeVal
 
 func (d *DynamoDB) refuse(scope string, err error, detail string, cures ...guard.Cure) error {
 	return &Error{Source: d.source(), Scope: scope, Detail: detail, Cures: cures, Err: err, own: true}
+}
+
+func (d *DynamoDB) rolledBack(scope, detail string) error {
+	return &Error{Source: d.source(), Scope: scope, Detail: detail, Cures: []guard.Cure{reconcileCure(scope)}, sentinel: engine.ErrRolledBack, own: true}
 }
 
 func orNone(s string) string {

@@ -75,7 +75,7 @@ func (s Site) Issuer(ctx context.Context) (iss issuer.ExclusiveIssuer, err error
 
 // OpenedTable returns the table that [Site.Issuer] has opened, or else the zero Table. It sends no request.
 func (s Site) OpenedTable() dynamo.Table {
-	if iss, ok := s.followed.Load(s.KnownPointer()); ok {
+	if iss, ok := s.followed.Load(s.followedKey(s.KnownPointer())); ok {
 		return dynamo.Of(iss)
 	}
 	s.opening.Lock()

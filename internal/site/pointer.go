@@ -75,15 +75,24 @@ func (s Site) pointedTo(ctx context.Context, p *pointer.Pointer) (issuer.Exclusi
 	if s.Chosen != "" && s.Chosen != p.URL() && s.Chosen != dynamo.Scheme+table.Name {
 		return nil, usage.Errorf("scope %s keeps its counter in %s, not in %s: leave out the issuer", s.urlScope, p.URL(), s.Chosen)
 	}
-	if known, ok := s.followed.Load(p); ok {
+	if known, ok := s.followed.Load(s.followedKey(p)); ok {
 		return known.(issuer.ExclusiveIssuer), nil
 	}
 	iss, err := s.Follow(ctx, p)
 	if err != nil {
 		return nil, err
 	}
-	known, _ := s.followed.LoadOrStore(p, iss)
+	known, _ := s.followed.LoadOrStore(s.followedKey(p), iss)
 	return known.(issuer.ExclusiveIssuer), nil
+}
+
+// followedKey identifies a pointer by its content, so that a process which reads it again keeps the issuer, and with
+// that the numbers that it has seen. p may be nil.
+func (s Site) followedKey(p *pointer.Pointer) any {
+	if p == nil {
+		return nil
+	}
+	return [2]any{s.urlScope, *p}
 }
 
 // Follow returns the issuer that p names for the site's URL scope. It sends no request to the table.

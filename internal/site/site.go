@@ -81,7 +81,7 @@ type opened struct {
 	releaseFailedAt time.Time
 
 	pointers sync.Map // by scope; nil if the counter is in the bucket
-	followed sync.Map // issuers, by pointer
+	followed sync.Map // issuers, by followedKey
 	tables   sync.Map // by ARN
 
 	opening sync.Mutex
