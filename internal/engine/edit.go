@@ -149,7 +149,7 @@ func (e *editSender) dryRun(ctx context.Context, w *write, _ verdict, seen obser
 	}
 	e.made = true
 	e.over = seen
-	e.undecided = !w.spec.reserved // s3fence's own edits take no time
+	e.undecided = true
 	w.res.Bytes = int64(len(b))
 	return nil
 }

@@ -2,14 +2,15 @@ package engine
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
 )
 
-// SaveProfile writes p to <root>/.s3fence/profile.json, a guarded object like any other, with a token
-// of [ProfileScope]. It needs no passing profile, and no settings for unique ETags: its bytes carry
-// its write id, so its ETag can't recur. Errors are those of [Guard.Put], and of reading the existing
-// profile. An expired profile is created again, even over a delete marker.
+// SaveProfile writes p to <root>/.s3fence/profile.json by compare-and-swap, with the fence record of a token of
+// [ProfileScope]. It needs no passing profile. The text has the write id, so its ETag can't recur. A missing profile is
+// created again, even over a delete marker. It is refused as a [Guard.Put] with that token would be.
 //
 // The replaced profile becomes p.Previous. If both have the same verdict, its Previous is kept
 // instead. Its endpoints are kept in p.AlsoEndpoints if p's findings also held there: a load
@@ -23,39 +24,66 @@ import (
 func (g *Guard) SaveProfile(ctx context.Context, tok Token, root string, p Profile) (Result, error) {
 	p.Limits = slices.Sorted(slices.Values(p.Limits))
 	p.ETagKinds = maps.Clone(p.ETagKinds)
-	return g.write(ctx, tok, RootKey(root, profileName), saveProfileSpec(p), Body{}, PutOptions{Headers: reservedHeaders})
-}
-
-// saveProfileSpec describes the write of p with its write id and the fields inherited from the
-// replaced profile.
-func saveProfileSpec(p Profile) writeSpec {
-	edit := func(ctx context.Context, e *Editing) ([]byte, error) {
-		q := p
-		q.WriteID = e.Record.WriteID
-		q.Previous = nil
-		if e.Replaces != nil {
-			text, err := replacedProfile(ctx, e)
-			if err != nil {
-				return nil, err
-			}
-			q = q.keeping(text)
+	key := RootKey(root, profileName)
+	res := Result{Key: key, URL: g.store.URL(key), Record: recordOf(tok)}
+	var err error
+	if p.WriteID, err = g.NewWriteID(); err != nil {
+		return res, err
+	}
+	p.Previous = nil
+	res.Record.WriteID = p.WriteID
+	c := &call{g: g}
+	for {
+		err := g.swapProfile(ctx, res, p)
+		if err == nil || refusalOf(err) != nil {
+			return res, err
 		}
-		return q.MarshalText()
+		if err := c.pause(ctx, err); err != nil {
+			return res, naming("save the store's profile at", res.URL, err)
+		}
 	}
-	return writeSpec{op: OpPut, verb: "save the store's profile at", sender: &editSender{edit: edit}, uniqueBytes: true, reserved: true, mayExpire: true}
 }
 
-// replacedProfile returns the text of the profile that is replaced.
-func replacedProfile(ctx context.Context, e *Editing) ([]byte, error) {
-	_, r, err := e.Open(ctx)
-	if err != nil {
-		return nil, err
+// swapProfile is one attempt of [Guard.SaveProfile], for the key and the record in res.
+func (g *Guard) swapProfile(ctx context.Context, res Result, p Profile) error {
+	var seen observation
+	obj, body, err := g.store.Get(ctx, res.Key, ReadOptions{})
+	if err == nil {
+		var old []byte
+		old, err = readProfileText(body)
+		p = p.keeping(old)
+		seen = observation{exists: true, etag: obj.ETag, record: obj.Metadata[RecordKey]}
 	}
-	text, err := readProfileText(r)
-	if err != nil {
-		return nil, notSentYet("read the existing profile", err)
+	if err != nil && !errors.Is(err, ErrNotFound) {
+		return fmt.Errorf("read the existing profile: %w", err)
 	}
-	return text, nil
+	r := &Refusal{Reason: ErrStoreUnsafe, Key: res.Key, URL: res.URL, Offered: res.Record}
+	v := decide(proposal{record: res.Record}, seen)
+	switch {
+	case v.action == alreadyApplied: // the response to an earlier attempt was lost
+		return nil
+	case v.action == refuse:
+		r.Reason = v.reason
+		r.Held = v.held
+		r.Cures = []Cure{undo}
+		return r
+	case seen.exists && seen.etag == "":
+		r.Detail = "its responses have no ETag"
+		return r
+	}
+	text, err := p.MarshalText()
+	if err != nil {
+		return noRetry(err)
+	}
+	headers := reservedHeaders
+	headers.Metadata = map[string]string{RecordKey: res.Record.String()}
+	_, err = g.store.Put(ctx, res.Key, PutRequest{Condition: v.condition(), Body: Bytes(text), Headers: headers})
+	if errors.Is(err, ErrUnsupported) {
+		r.Detail = "nothing was written, because it lacks conditional writes"
+		r.Err = err
+		return r
+	}
+	return err
 }
 
 // keeping returns p with the fields that it inherits from the replaced profile in text. It

@@ -1,6 +1,8 @@
 package engine_test
 
 import (
+	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -60,4 +62,40 @@ func TestProfileIsSavedOverADeleteMarker(t *testing.T) {
 			e.is(e.store.Delete(e.Context(), res.Key), nil)
 		}
 	})
+}
+
+// racing runs before at the first Put, and then loses that request's response.
+type racing struct {
+	*mems3.Store
+	before func()
+}
+
+func (s *racing) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
+	before := s.before
+	if s.before = nil; before == nil {
+		return s.Store.Put(ctx, key, req)
+	}
+	before()
+	_, _ = s.Store.Put(ctx, key, req)
+	return engine.PutResult{}, errLost
+}
+
+func TestSaveProfileRaces(t *testing.T) {
+	for name, tt := range map[string]struct {
+		other, kept int64
+		want        error
+	}{"nobody": {0, 5, nil}, "an older test": {4, 5, nil}, "a newer test": {6, 6, engine.ErrStale}} {
+		mem := mems3.New()
+		s := &racing{mem, func() {
+			if tt.other != 0 {
+				_, _ = newGuard(mem).SaveProfile(t.Context(), profileToken(t, tt.other), "", testProfile())
+			}
+		}}
+		g := engine.New(s, &engine.Options{Backoff: func(int) time.Duration { return 0 }})
+		res, err := g.SaveProfile(t.Context(), profileToken(t, 5), "", testProfile())
+		held, _ := engine.ParseRecord(mem.Newest(res.Key).Metadata[engine.RecordKey])
+		if !errors.Is(err, tt.want) || held.Number != tt.kept {
+			t.Errorf("against %s: %v, and the profile has number %d", name, err, held.Number)
+		}
+	}
 }

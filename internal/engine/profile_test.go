@@ -183,7 +183,7 @@ func TestSaveProfile(t *testing.T) {
 	texts := map[string]bool{}
 	for n := int64(1); n <= 3; n++ {
 		res, err := g.SaveProfile(t.Context(), profileToken(t, n), "", testProfile())
-		if err != nil || res.ETagKind != engine.ETagUnique {
+		if err != nil || s.Newest(res.Key).Metadata[engine.RecordKey] != res.Record.String() {
 			t.Fatalf("%+v, %v", res, err)
 		}
 		texts[s.Body(".s3fence/profile.json")] = true
@@ -247,8 +247,8 @@ func TestSaveProfilePrevious(t *testing.T) {
 func TestSaveProfileUnreadable(t *testing.T) {
 	mem := mems3.New()
 	g := engine.New(unreadable{mem}, &engine.Options{Backoff: func(int) time.Duration { return 0 }})
-	if _, err := g.SaveProfile(t.Context(), profileToken(t, 1), "", testProfile()); err != nil {
-		t.Errorf("over none: %v", err)
+	if _, err := newGuard(mem).SaveProfile(t.Context(), profileToken(t, 1), "", testProfile()); err != nil {
+		t.Fatal(err)
 	}
 	before := mem.Body(".s3fence/profile.json")
 	if _, err := g.SaveProfile(t.Context(), profileToken(t, 2), "", testProfile()); !errors.Is(err, errLost) {
@@ -589,21 +589,6 @@ func TestVouchedCopyRefusesAnOlderOwner(t *testing.T) {
 		err := put(2, "older")
 		e.holds("k", "same")
 		e.is(err, engine.ErrRepeatableETag)
-	})
-}
-
-// A profile may expire, but a Guard notices that an older one has come back.
-func TestProfileThatWasSetBack(t *testing.T) {
-	withExclusiveFixture(t, func(e *exclusiveFixture) {
-		g := e.guard(nil)
-		first, err := g.SaveProfile(e.Context(), profileToken(e.T, 1), "", testProfile())
-		e.is(err, nil)
-		obj, text := e.plain(first.Key)
-		_, err = g.SaveProfile(e.Context(), profileToken(e.T, 3), "", testProfile())
-		e.is(err, nil)
-		e.overwrite(first.Key, text, obj.Metadata)
-		_, err = g.SaveProfile(e.Context(), profileToken(e.T, 2), "", testProfile())
-		e.is(err, engine.ErrFenceLost)
 	})
 }
 

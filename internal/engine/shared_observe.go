@@ -82,7 +82,7 @@ func (w *sharedWrite) addPast(ctx context.Context, seen observation, before Reme
 	w.addLedger(&seen, before)
 	var h keyHistory
 	switch {
-	case !seen.exists && w.spec.mayExpire, marked && wants.adopts:
+	case marked && wants.adopts:
 	case marked:
 		h, err = w.underMarker(ctx)
 		seen.lostRecord = h.highest

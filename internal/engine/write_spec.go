@@ -38,8 +38,6 @@ type writeSpec struct {
 	// claimant's store needs a passing profile.
 	reserved bool
 	claimant *Guard
-	// mayExpire: no token relies on the object's number, so a delete marker counts as no object.
-	mayExpire bool
 }
 
 // A write is the state of one logical write in the engine.
