@@ -37,8 +37,8 @@ type Refusal struct {
 	// MayHaveApplied reports whether one of this call's requests may have reached the object before it
 	// was superseded: its response was lost.
 	MayHaveApplied bool
-	// PossibleFrom is when a write refused as ErrRepeatableETag becomes possible, by the
-	// store's clock. It is zero if waiting does not help.
+	// PossibleFrom is when a write that came too early becomes possible, by the store's clock, such as
+	// that of a key which an interrupted write blocks. It is zero if waiting does not help.
 	PossibleFrom time.Time
 	// NewProcessFrom is set if PossibleFrom holds only for this Guard, because it counts
 	// from this Guard's first observation of the object. It is the later date that holds for

@@ -18,6 +18,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -38,6 +39,7 @@ type statJSON struct {
 	Metadata  map[string]string `json:"metadata,omitempty"`
 	Recent    string            `json:"ledger,omitempty"`
 	Modified  *time.Time        `json:"last_modified,omitempty"`
+	Blocked   *time.Time        `json:"blocked_until,omitempty"`
 	Bytes     *int64            `json:"bytes,omitempty"`
 	Requests  int               `json:"requests,omitempty"`
 	report.Exclusive
@@ -56,7 +58,10 @@ owner's user, host, start time and --owner label. This history is stored under t
 Stat exits with code 13 if the fence record is missing or corrupt, and with code 1 if the
 object does not exist. A tombstone is shown as deleted. If URL is the fence object of an
 exclusive scope, stat also shows the scope's prefixes, its permits (records of when each
-writer's requests expire), and any wait for those requests.`,
+writer's requests expire), and any wait for those requests.
+
+In a scope for workers, stat also says until when an unfinished write may block the key,
+even if there is no object. For that it must be able to read the scope's table.`,
 		Example: `  # 1. show who last wrote the object
   s3fence stat s3://bucket/reports/today.csv
 
@@ -73,8 +78,15 @@ func runStat(ctx context.Context, rd *Reader, sc *cli.Scopes, url string) error 
 		return err
 	}
 	info, err := g.Stat(ctx, at.Key)
+	missing := errors.Is(err, engine.ErrNotFound) && !errors.Is(err, engine.ErrNoBucket)
+	blocked := make(chan time.Time, 1)
+	if err == nil || missing {
+		go func(info engine.Info) { blocked <- scope.BlockedUntil(ctx, rd.stores.Site, info) }(info)
+	} else {
+		close(blocked)
+	}
 	switch {
-	case errors.Is(err, engine.ErrNotFound) && !errors.Is(err, engine.ErrNoBucket):
+	case missing:
 		err = fmt.Errorf("stat %s: %w: there is no such object", info.URL, engine.ErrNotFound)
 	case err == nil && info.Record == nil:
 		err = &engine.Refusal{Reason: engine.ErrUnfenced, Key: at.Key, URL: info.URL, Detail: "it carries no fence record"}
@@ -92,10 +104,14 @@ func runStat(ctx context.Context, rd *Reader, sc *cli.Scopes, url string) error 
 		if errors.Is(err, engine.ErrUnfenced) {
 			err = fmt.Errorf("%w; the object exists and has %s, but it was written without s3fence", err, report.Count(info.Size, "byte"))
 		}
+		if j.Blocked = report.When(<-blocked); j.Blocked != nil {
+			err = fmt.Errorf("%w; %s", err, j.blockedText())
+		}
 		return rd.reporter.SayEnd(j, "", err)
 	}
 	by := sc.FindOwner(ctx, g, at.Bucket, *info.Record)
 	j.Owner = report.NewOwner(by)
+	j.Blocked = report.When(<-blocked)
 	return rd.out.Answer(j, j.text(by))
 }
 
@@ -132,6 +148,10 @@ func newStatJSON(url string, info engine.Info) statJSON {
 	j.Recent = j.Metadata[engine.RecentKey]
 	delete(j.Metadata, engine.RecentKey)
 	return j
+}
+
+func (j statJSON) blockedText() string {
+	return "an unfinished write may block this key until " + j.Blocked.Format(time.RFC3339)
 }
 
 func (j statJSON) text(by *engine.Owner) string {
@@ -175,6 +195,9 @@ func (j statJSON) text(by *engine.Owner) string {
 	}
 	if j.Modified != nil {
 		row("modified", j.Modified.Format(time.RFC3339))
+	}
+	if j.Blocked != nil {
+		row("blocked", j.blockedText())
 	}
 	j.Rows(row)
 	_ = w.Flush() // a strings.Builder never fails
