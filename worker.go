@@ -20,7 +20,7 @@ import (
 
 // These names let a worker's program import only this package.
 type (
-	// A Worker creates Lambda handlers, such as [worker.Worker.S3Changes].
+	// A Worker creates Lambda handlers, such as [worker.Worker.S3Changes], and runs other jobs with [worker.Worker.Do].
 	Worker = worker.Worker
 	// A Job writes the outputs of one event, with [worker.Job.Put], [worker.Job.Delete] and [worker.Job.Update].
 	Job = worker.Job

@@ -2,7 +2,6 @@ package worker
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -106,11 +105,7 @@ func (c changeHandler) handleOne(ctx context.Context, change trigger.Change) err
 	case !strings.HasPrefix(change.Key, c.prefix):
 		return c.skip(ctx, change.Key, keyURL)
 	}
-	begin := func() (*Job, error) {
-		tok, err := w.newTokenOfURL(ctx)
-		d := &delivery{w: w, keys: make(map[string]keyUse)}
-		return d.newJob(tok, rand.Text()), err
-	}
+	begin := func() (*Job, error) { return w.beginFresh(ctx) }
 	return w.run(ctx, keyURL, begin, func(ctx context.Context, j *Job) error { return c.handle(ctx, j, change.Bucket, change.Key) })
 }
 

@@ -48,8 +48,20 @@ type delivery struct {
 	// watch is nil unless the job is known to belong to a handler of this package.
 	watch *writeWatch
 
+	// writing has a *sync.Mutex for each key.
+	writing sync.Map
+
 	mu   sync.Mutex
 	keys map[string]keyUse
+}
+
+// lockKey waits for any other put or delete of key. Two concurrent ones would get the same sequence and write id, so one
+// would pass for a redelivery of the other.
+func (d *delivery) lockKey(key string) (unlock func()) {
+	stored, _ := d.writing.LoadOrStore(key, new(sync.Mutex))
+	mu := stored.(*sync.Mutex)
+	mu.Lock()
+	return mu.Unlock
 }
 
 // A keyUse is what the jobs of a delivery have done at one key.

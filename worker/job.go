@@ -12,8 +12,8 @@ import (
 	"github.com/s3fence/s3fence/internal/front"
 )
 
-// A Job writes the output of one delivery of an event. It is safe for concurrent use, except for
-// concurrent writes to one key. A handler must wait for its writes, and a write that fails also fails
+// A Job writes the output of one delivery of an event, or of one call of [Worker.Do]. It is safe for
+// concurrent use. A handler must wait for its writes, and a write that fails also fails
 // the event: see [Job.Accept].
 type Job struct {
 	*delivery

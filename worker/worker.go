@@ -139,7 +139,8 @@ var errNoID = fmt.Errorf("%w: the event has no id, so it is probably not from th
 // which must be the same in every delivery and unique within the scope. Begin returns
 // [guard.ErrInvalid] if the id is empty. Other errors come from the issuer.
 //
-// The handlers of this package call Begin for you. Call it directly for other event sources.
+// The handlers of this package call Begin for you. Call it directly for another source of events with ids. Never pass
+// the id of an entity, such as a customer: its later jobs would count as redeliveries, and write nothing. Use [Worker.Do].
 func (w *Worker) Begin(ctx context.Context, event string) (*Job, error) {
 	return w.beginAfter(ctx, event, guard.Token{})
 }
@@ -220,16 +221,21 @@ func (w *Worker) run(ctx context.Context, event string, begin func() (*Job, erro
 		if err != nil {
 			return err
 		}
-		return watchWrites(ctx, false, func(ctx context.Context) error {
-			job.watch = writeWatchOf(ctx)
-			job.repeatable = true
-			err := handle(ctx, job)
-			if job.overtaken.Load() != nil {
-				job.watch.forgetFailures()
-				return job.handleAgain(ctx, handle)
-			}
-			return err
-		})
+		return job.call(ctx, handle)
+	})
+}
+
+// call calls the job's handler, and returns an error if that has failed or left a write undone.
+func (j *Job) call(ctx context.Context, handle func(context.Context, *Job) error) error {
+	return watchWrites(ctx, false, func(ctx context.Context) error {
+		j.watch = writeWatchOf(ctx)
+		j.repeatable = true
+		err := handle(ctx, j)
+		if j.overtaken.Load() != nil {
+			j.watch.forgetFailures()
+			return j.handleAgain(ctx, handle)
+		}
+		return err
 	})
 }
 

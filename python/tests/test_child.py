@@ -166,7 +166,7 @@ def test_fork():
 
 
 DIES_IN_A_WRITE = """
-def send_half(request, stdin, stdout):
+def send_half(request, stdin):
     stdin.write(request.head + request.body[:2])
     os.kill(os.getpid(), 9)
 
@@ -175,7 +175,7 @@ def dies(job, _):
         os.close(2)
         os.read(0, 1)
         os._exit(0)
-    s3fence._child._exchange = send_half
+    s3fence._child._send = send_half
     job.put("half", b"data")
 
 deliver("a", dies)

@@ -191,8 +191,10 @@ def test_hint_for_a_lost_fence(mirror):
         handler(event, None)
     assert f"s3://{mirror.bucket}/out/" in paste(raised.value, "--dryrun")
     paste(raised.value, "--yes")
-    with pytest.raises(s3fence.LeaseHeld, match="just been repaired.* retry from"):
+    with pytest.raises(s3fence.Error, match="just been repaired.* retry from") as raised:
         handler(event, None)
+    assert type(raised.value) is s3fence.Error
+    assert raised.value.possible_from.strftime("%H:%M:%S") in str(raised.value)
 
 
 class Denial(http.server.BaseHTTPRequestHandler):

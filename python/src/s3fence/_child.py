@@ -1,13 +1,14 @@
 """The process behind a Worker: s3fence python-worker. The Go package binding describes its protocol.
 
 A signal handler can raise an exception between any two steps of the program. Locks that are managed in Python, as in
-threading.Thread, Timer and Popen, can then stay locked. So a bare thread owns the process and its pipes, and the
+threading.Thread, Timer and Popen, can then stay locked. So bare threads own the process and its pipes, and the
 program only uses SimpleQueues, whose operations are atomic.
 """
 
 import _thread
 import contextlib
 import io
+import itertools
 import json
 import logging
 import os
@@ -15,10 +16,11 @@ import queue
 import subprocess
 import time
 import weakref
+from datetime import UTC, datetime
 from typing import IO, Any, NamedTuple, cast
 
 from s3fence._binary import check_version, find_binary
-from s3fence._errors import Error, error_for
+from s3fence._errors import Error, LeaseHeld, error_for
 from s3fence._serve import _inputs, _inputs_lock, _read, child_environment, log
 
 Reply = dict[str, Any]
@@ -29,6 +31,7 @@ _LEVELS = {"INFO": logging.INFO, "WARN": logging.WARNING, "ERROR": logging.ERROR
 
 
 class _Request(NamedTuple):
+    id: int
     head: bytes
     body: bytes | memoryview
     replies: queue.SimpleQueue[Reply]  # gets any log records, and then the reply
@@ -39,32 +42,37 @@ class Child:
 
     def __init__(self, args: list[str]) -> None:
         self._parent = os.getpid()
+        self._ids = itertools.count()
         env = child_environment()
         self._settings = _settings(env)
         self._process = _Process(args, env, self)
         _thread.start_new_thread(self._process.run, ())
 
+    def is_ours(self) -> bool:
+        """Report whether the caller is the process's parent, and not a fork of it."""
+        return self._parent == os.getpid()
+
     def is_reusable(self) -> bool:
         """Report whether the process may be alive, belongs to this one, and has its credentials and settings."""
-        ours = not self._process.has_ended() and self._parent == os.getpid()
-        return ours and self._settings == _settings(child_environment())
+        return not self._process.has_ended() and self.is_ours() and self._settings == _settings(child_environment())
 
     def ask(self, request: dict[str, Any], deadline: float, body: bytes | memoryview = b"") -> Reply:
-        """Send a request, and return its reply. An exception or the deadline kills the process, and its write."""
-        head = json.dumps({**request, "size": len(body)}, ensure_ascii=False, allow_nan=False).encode() + b"\n"
-        if self._parent != os.getpid():
+        """Send a request, and return its reply. An exception or the deadline kills the process, and its writes."""
+        request = {**request, "id": next(self._ids), "size": len(body)}
+        head = json.dumps(request, ensure_ascii=False, allow_nan=False).encode() + b"\n"
+        if not self.is_ours():
             raise Error("a forked process cannot use the job: return its result to the handler", "usage")
         replies: queue.SimpleQueue[Reply] = queue.SimpleQueue()
         try:
-            self._process.submit(_Request(head, body, replies))
+            self._process.submit(_Request(request["id"], head, body, replies))
             while "log" in (reply := replies.get(timeout=max(deadline - time.monotonic(), 0))):
                 log.log(_LEVELS[reply["level"]], "%s", reply["log"])
         except queue.Empty:
             self.kill()
             return {
                 "reason": "out-of-time",
-                "error": "the invocation ran out of time, and a write in progress may still be applied: "
-                "let the event be retried, and if this recurs, raise the function's timeout",
+                "error": "the job ran out of time, and a write in progress may still be applied: "
+                "retry it, and if this recurs, raise the function's timeout, or that of the job",
             }
         except BaseException:
             self.kill()
@@ -73,15 +81,24 @@ class Child:
 
     def kill(self) -> None:
         """Kill the process. That is safe at any time, since a worker has nothing to release."""
-        if self._parent == os.getpid():
+        if self.is_ours():
             self._process.kill()
 
 
 def checked(reply: Reply) -> Reply:
     """Raise the error in a reply, if it has one."""
     if "error" in reply:
-        raise error_for(reply["reason"], reply["error"])
+        raise _error_in(reply)
     return reply
+
+
+def _error_in(reply: Reply) -> Error:
+    error = error_for(reply["reason"], reply["error"])
+    if isinstance(error, LeaseHeld):  # workers hold no lease
+        error = Error(reply["error"], reply["reason"])
+    if "possible_from" in reply:
+        error.possible_from = datetime.fromtimestamp(reply["possible_from"], UTC)
+    return error
 
 
 def _settings(env: dict[str, str]) -> dict[str, str]:
@@ -92,7 +109,10 @@ def _settings(env: dict[str, str]) -> dict[str, str]:
 
 
 class _Process:
-    """The process and its thread. Other threads call only `submit`, `kill` and `has_ended`."""
+    """The process, the thread that sends its requests, and the one that reads its replies.
+
+    Other threads call only `submit`, `kill` and `has_ended`.
+    """
 
     def __init__(self, args: list[str], env: dict[str, str], handle: Child) -> None:
         self._args = args
@@ -101,7 +121,7 @@ class _Process:
         self._handle = weakref.ref(handle, self._requests.put)  # unlike __del__, this cannot be interrupted
         self._pid = 0  # unless the process can be signalled
         self._killed = False
-        self._current: _Request | None = None
+        self._waiting: dict[int, queue.SimpleQueue[Reply]] = {}  # by the ids of the requests that were sent
         self._failure: Reply | None = None  # the reply to every request, once the process has ended
 
     def submit(self, request: _Request) -> None:
@@ -125,7 +145,8 @@ class _Process:
         except Exception as e:  # noqa: BLE001 (the program raises it)
             failure = {"reason": e.reason if isinstance(e, Error) else "failed", "error": str(e)}
         self._failure = failure
-        self._requests.put(self._current)
+        for replies in self._waiting.values():
+            replies.put(failure)
         while not self._requests.empty():
             if isinstance(request := self._requests.get(), _Request):
                 request.replies.put(failure)
@@ -139,14 +160,17 @@ class _Process:
             _inputs.add(stdin)
         self._pid = process.pid
         stdout = io.BufferedReader(cast(io.RawIOBase, process.stdout))
+        reading = _thread.allocate_lock()
         try:
             if not self._killed:
                 _check_greeting(binary, _read(stdout))
-                self._serve(stdin, stdout)
+                _thread.start_new_thread(self._pass_replies, (stdout, reading))
+                self._send_requests(stdin)
         finally:
             self._pid = 0
             process.kill()
             code = process.wait()
+            reading.acquire()
             stdout.close()
             with _inputs_lock:
                 _inputs.discard(stdin)
@@ -157,12 +181,30 @@ class _Process:
             "error": f"the s3fence process {how}, and a write in progress may still be applied: retry the event",
         }
 
-    def _serve(self, stdin: IO[bytes], stdout: IO[bytes]) -> None:
+    def _send_requests(self, stdin: IO[bytes]) -> None:
         while isinstance(request := self._requests.get(), _Request):
-            self._current = request
-            if not _exchange(request, stdin, stdout):
+            self._waiting[request.id] = request.replies
+            if not _send(request, stdin):
                 return
-            self._current = request = None  # frees the body
+            request = None  # frees the body
+
+    def _pass_replies(self, stdout: IO[bytes], reading: _thread.LockType) -> None:
+        """Give each reply to its request, and a log record to any request that waits, until the process ends."""
+        if not reading.acquire(blocking=False):  # it has already ended
+            return
+        held: list[Reply] = []
+        try:
+            while reply := _receive(stdout):
+                held.append(reply)
+                if "id" in reply:
+                    replies: queue.SimpleQueue[Reply] | None = self._waiting.pop(reply["id"])
+                else:
+                    replies = next(iter(self._waiting.copy().values()), None)
+                while replies and held:
+                    replies.put(held.pop(0))
+        finally:
+            self._requests.put(None)
+            reading.release()
 
 
 def _spawn(binary: str, args: list[str], env: dict[str, str]) -> subprocess.Popen[bytes]:
@@ -192,22 +234,24 @@ def _check_greeting(binary: str, greeting: object) -> None:
         raise Error(greeting["error"], greeting["reason"])
 
 
-def _exchange(request: _Request, stdin: IO[bytes], stdout: IO[bytes]) -> bool:
-    """Send a request and pass on its reply. Return False if the process has ended instead."""
+def _send(request: _Request, stdin: IO[bytes]) -> bool:
+    """Send a request. Return False if the process has ended instead."""
     try:
         _write(stdin, request.head)
         _write(stdin, request.body)
     except OSError:
         return False
-    while reply := _read(stdout):
-        if "size" in reply:
-            reply["body"] = stdout.read(reply["size"])
-            if len(reply["body"]) < reply["size"]:
-                return False
-        request.replies.put(reply)
-        if "log" not in reply:
-            return True
-    return False
+    return True
+
+
+def _receive(stdout: IO[bytes]) -> Reply:
+    """Return the next reply or log record, or an empty dict if the process has ended."""
+    reply = _read(stdout)
+    if "size" in reply:
+        reply["body"] = stdout.read(reply["size"])
+        if len(reply["body"]) < reply["size"]:
+            return {}
+    return reply
 
 
 def _write(stdin: IO[bytes], data: bytes | memoryview) -> None:

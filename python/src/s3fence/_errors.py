@@ -1,10 +1,17 @@
+from datetime import datetime
+
+
 class Error(Exception):
     """s3fence refused an operation, or the operation failed.
 
-    `reason` identifies the cause, such as "replayed", as in the JSON output of the s3fence command.
+    `reason` identifies the cause, such as "replayed", as in the JSON output of the s3fence command. If a
+    Worker's write came too early, as for a key that an interrupted write blocks, `possible_from` is the time from which
+    to retry, by the store's clock. Otherwise it is None.
     """
 
     __module__ = "s3fence"
+
+    possible_from: datetime | None = None
 
     def __init__(self, message: str, reason: str = "failed") -> None:
         super().__init__(message)
@@ -18,10 +25,7 @@ class Stale(Error):
 
 
 class LeaseHeld(Error):
-    """Another owner holds the scope's lease, so the body of the `with` block did not run.
-
-    In a Worker, it means that the key refuses writes for now. Let the event be retried.
-    """
+    """Another owner holds the scope's lease, so the body of the `with` block did not run."""
 
     __module__ = "s3fence"
 

@@ -44,13 +44,15 @@ class Delivery:
 
 
 class Job:
-    """Writes the outputs of one event, until its handler returns. Threads may share it, but processes may not.
+    """Writes the outputs of one event until its handler returns, or those of one `Worker.job` block.
+
+    Threads may share it, and their writes run concurrently. Processes may not share it.
 
     Any exception from `put`, `delete`, `update` or `fresh` fails the event, even if you catch it, unless you pass it to
     `accept`. After a failed put or delete, you can also write the key again. Wait for every write before the handler
     returns.
 
-    `context` is Lambda's context. `stamp` is a random string that gives an output a unique ETag, if you include it.
+    `context` is Lambda's context, or None. `stamp` is a random string that gives an output a unique ETag, if you include it.
     Only a named worker needs that.
     """
 

@@ -1,7 +1,7 @@
 // Package binding runs package worker for a handler in another process: the Python package's Worker.
 //
 // Requests and replies are lines of JSON, and one that has a size is followed by its body. Each request gets exactly
-// one reply, which log records may precede. The protocol is private, since a wheel holds both of its ends.
+// one reply, which has the request's id. Log records have none. The protocol is private, since a wheel holds both of its ends.
 //
 //	SOURCE   begins an invocation, whose event is the body. The reply is its first job, or its result.
 //	put      writes for the current job. The reply has the outcome or the error, and the write's index.
@@ -12,13 +12,15 @@
 //	fresh    replaces the current job. The reply is the new one.
 //	end      ends the current job. The reply is the next job, or the invocation's result.
 //
-// Other requests may come between an attempt and its continuation, so the program's threads need no lock.
+// A job's writes run concurrently, and reply in any order. Other requests may come between an attempt and its
+// continuation, so the program's threads need no lock.
 //
-// SOURCE is the name of one of the Worker's decorators.
+// SOURCE is the name of one of the Worker's decorators, or job for a job without an event.
 package binding
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -28,11 +30,13 @@ import (
 	"runtime/debug"
 	"sync"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/worker"
 )
 
 type request struct {
+	ID   int
 	Op   string
 	Size uint64 // of the body
 
@@ -58,14 +62,22 @@ type Session struct {
 	describe func(error) (reason, message string)
 	requests chan request
 	ended    <-chan struct{}
+	// asked is the id of the request that waits for the invocation's next job or its result.
+	asked int
 
 	mu  sync.Mutex
 	out io.Writer
 }
 
-// New returns a session that writes to out. describe puts an error into Python's terms.
+// New returns a session that writes to out. describe puts an error into Python's terms, and is not called concurrently.
 func New(out io.Writer, describe func(error) (reason, message string)) *Session {
-	return &Session{describe: describe, requests: make(chan request), out: out}
+	var describing sync.Mutex
+	inTurn := func(err error) (reason, message string) {
+		describing.Lock()
+		defer describing.Unlock()
+		return describe(err)
+	}
+	return &Session{describe: inTurn, requests: make(chan request), out: out}
 }
 
 // Serve handles invocations until in or ctx ends. Either also cancels the write in progress.
@@ -74,13 +86,18 @@ func (s *Session) Serve(ctx context.Context, w *worker.Worker, in io.Reader) err
 	defer end(nil)
 	s.ended = ctx.Done()
 	go func() { end(s.read(bufio.NewReader(in))) }()
-	for {
-		r, ok := s.next(func(string) bool { return false })
-		if !ok {
-			break
+	for ctx.Err() == nil {
+		select {
+		case <-s.ended:
+		case r := <-s.requests:
+			if r.Job != "" {
+				s.refuseEnded(r)
+				continue
+			}
+			s.asked = r.ID
+			response, err := s.invoke(ctx, w, r)
+			s.respond(s.asked, reply{"response": response}, err)
 		}
-		response, err := s.invoke(ctx, w, r)
-		s.respond(reply{"response": response}, err)
 	}
 	if err := context.Cause(ctx); err != io.EOF {
 		return err
@@ -122,26 +139,14 @@ func (s *Session) read(in *bufio.Reader) error {
 
 var errEnded = errors.New("the session ended before the handler did")
 
-// next waits for a request, or for the end of the session. It ignores the invocation's deadline, which would put
-// requests and replies out of step. isCurrent recognises the stamps of the current job and its attempts. A request for any
-// other job is refused, since it would get the wrong token.
-func (s *Session) next(isCurrent func(stamp string) bool) (_ request, ok bool) {
-	for {
-		select {
-		case <-s.ended:
-			return request{}, false
-		case r := <-s.requests:
-			if r.Job == "" || isCurrent(r.Job) {
-				return r, true
-			}
-			s.respond(reply{}, unsentError{usage.Errorf("the job ended when its handler returned or called fresh: wait for its writes before that")})
-		}
-	}
+// refuseEnded refuses a request for a job that is not the current one, since it would get the wrong token.
+func (s *Session) refuseEnded(r request) {
+	s.respond(r.ID, reply{}, unsentError{usage.Errorf("the job ended when its handler returned or called fresh: wait for its writes before that")})
 }
 
-// respond replies with result, to which it adds err. Once the session has ended, it sends nothing, because the program
-// would mistake the result of the abandoned invocation for the reply to its next request.
-func (s *Session) respond(result reply, err error) {
+// respond replies to a request with result, to which it adds err. Once the session has ended, it sends nothing, so that
+// the program reports the end of the process instead of a cancellation.
+func (s *Session) respond(id int, result reply, err error) {
 	select {
 	case <-s.ended:
 		return
@@ -151,6 +156,10 @@ func (s *Session) respond(result reply, err error) {
 		reason, message := s.describe(err)
 		maps.Copy(result, reply{"reason": reason, "error": message, "unsent": errors.As(err, new(unsentError))})
 	}
+	if r, ok := errors.AsType[*guard.Refusal](err); ok && !r.PossibleFrom.IsZero() {
+		result["possible_from"] = cmp.Or(r.NewProcessFrom, r.PossibleFrom).Unix()
+	}
+	result["id"] = id
 	s.send(result)
 }
 

@@ -50,6 +50,8 @@ func (s *Session) invoke(ctx context.Context, w *worker.Worker, r request) (resp
 		return in.batch(ctx, w.SQSEach(in.notification))
 	case "eventbridge":
 		return nil, in.eventBridge(ctx)
+	case "job":
+		return nil, w.Do(ctx, func(ctx context.Context, job *worker.Job) error { return in.runJob(ctx, job, reply{}) })
 	}
 	return nil, fmt.Errorf("unexpected request %q", r.Op)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/s3fence/s3fence/worker"
 )
 
-// A delivery is one call of the program's handler.
+// A delivery is one call of the program's handler. Only the session's goroutine uses its fields.
 type delivery struct {
 	*invocation
 	// job is the one that the handler got, or its last fresh one.
@@ -20,6 +20,10 @@ type delivery struct {
 	results []error
 	// attempts has the updates that wait for the program's function, by the stamps of their attempts.
 	attempts map[string]*pausedWrite
+	// running counts the writes that have yet to report to progress, and bodies is the size of their requests.
+	running  int
+	bodies   uint64
+	progress chan progress
 }
 
 // runJob tells the program to call its handler for a record, and makes the handler's writes until that returns.
@@ -27,28 +31,23 @@ func (in *invocation) runJob(ctx context.Context, job *worker.Job, record reply)
 	record["millis"] = timeLeft(ctx).Milliseconds()
 	record["stamp"] = job.Stamp()
 	record["queued"] = in.queued
-	in.respond(record, nil)
-	d := &delivery{invocation: in, job: job, attempts: make(map[string]*pausedWrite)}
-	defer func() {
-		for _, w := range d.attempts {
-			w.stop()
-		}
-	}()
+	in.respond(in.asked, record, nil)
+	d := &delivery{invocation: in, job: job, attempts: make(map[string]*pausedWrite), progress: make(chan progress)}
+	defer d.close()
 	for {
-		resumed := time.Now()
-		r, ok := in.next(d.isCurrent)
-		in.budget.current += time.Since(resumed)
+		r, ok := d.next()
 		if !ok {
 			return errEnded
 		}
 		switch r.Op {
 		case "put", "delete", "update":
-			d.advance(d.begin(ctx, r))
+			d.advance(r, d.begin(ctx, r))
 		case "change", "abandon":
 			d.resume(r)
 		case "fresh":
-			d.fresh(ctx)
+			d.fresh(ctx, r)
 		case "end":
+			in.asked = r.ID
 			return d.end(ctx, r)
 		default:
 			return fmt.Errorf("unexpected request %q", r.Op)
@@ -56,18 +55,46 @@ func (in *invocation) runJob(ctx context.Context, job *worker.Job, record reply)
 	}
 }
 
-func (d *delivery) isCurrent(stamp string) bool {
-	return stamp == d.job.Stamp() || d.attempts[stamp] != nil
+// next replies for the running writes until a request for this delivery arrives, or the session ends. It ignores the
+// invocation's deadline, because the program needs a reply to each request. The time without a running write is the handler's.
+func (d *delivery) next() (_ request, ok bool) {
+	for {
+		since := time.Now()
+		select {
+		case <-d.ended:
+			return request{}, false
+		case p := <-d.progress:
+			d.report(p)
+		case r := <-d.requests:
+			if d.running == 0 {
+				d.budget.current += time.Since(since)
+			}
+			if r.Job == "" || r.Job == d.job.Stamp() || d.attempts[r.Job] != nil {
+				return r, true
+			}
+			d.refuseEnded(r)
+		}
+	}
 }
 
-func (d *delivery) fresh(ctx context.Context) {
+// close waits for the running writes, since an interrupted one would block its key, and abandons the paused ones.
+func (d *delivery) close() {
+	for d.running > 0 {
+		d.report(<-d.progress)
+	}
+	for _, w := range d.attempts {
+		w.abandon()
+	}
+}
+
+func (d *delivery) fresh(ctx context.Context, r request) {
 	ctx, cancel := d.budget.step(ctx, 0)
 	defer cancel()
 	job, err := d.job.Fresh(ctx)
 	if err == nil {
 		d.job = job
 	}
-	d.respond(reply{"stamp": d.job.Stamp()}, err)
+	d.respond(r.ID, reply{"stamp": d.job.Stamp()}, err)
 }
 
 // end returns the error of the handler, whose last request is r.
@@ -84,16 +111,23 @@ func (d *delivery) end(ctx context.Context, r request) error {
 	return nil
 }
 
-// A pausedWrite is a write that runs as a coroutine. An update pauses whenever it needs the program's function, so that
-// the session can serve the program's other threads, and that function itself.
+// A pausedWrite is a write that runs as a coroutine. An update pauses whenever it needs the program's function.
 type pausedWrite struct {
 	index int
 	// run continues the write until it has an attempt for the program, or has ended. stop abandons it.
 	run  func() (attempt, bool)
 	stop func()
+	// end is that of [budget.limitPut].
+	end func(error) error
 	// content is what the program has made of the last attempt.
 	content []byte
 	outcome guard.Outcome
+	err     error
+}
+
+func (w *pausedWrite) abandon() {
+	w.stop()
+	_ = w.end(w.err) // the program has its own exception
 }
 
 // An attempt is one read of an update. old is nil if there is no object.
@@ -102,42 +136,70 @@ type attempt struct {
 	old   []byte
 }
 
+// A progress says that a write has paused with an attempt, or has ended.
+type progress struct {
+	// id and size are those of the request that has let the write run.
+	id      int
+	size    uint64
+	write   *pausedWrite
+	attempt attempt
+	paused  bool
+}
+
 var errAbandoned = errors.New("the function of the update has given no content")
 
 // begin returns the write that r asks for, which has not run yet.
 func (d *delivery) begin(ctx context.Context, r request) *pausedWrite {
 	w := &pausedWrite{index: len(d.results)}
 	d.results = append(d.results, nil)
+	ctx, w.end = d.budget.limitPut(ctx, w.index)
+	job := d.job
 	w.run, w.stop = iter.Pull(func(yield func(attempt) bool) {
-		change := func(old []byte, stamp string) ([]byte, error) {
+		res, err := d.write(ctx, job, r, func(old []byte, stamp string) ([]byte, error) {
 			if !yield(attempt{stamp, old}) {
 				return nil, errAbandoned
 			}
 			return w.content, nil
-		}
-		err := d.budget.limitPut(ctx, w.index, func(ctx context.Context) error {
-			res, err := d.write(ctx, d.job, r, change)
-			w.outcome = res.Outcome
-			return err
 		})
-		d.results[w.index] = err // other writes may have moved the slice
+		w.outcome = res.Outcome
+		w.err = err
 	})
 	return w
 }
 
-// advance runs w, and replies with its next attempt or its result.
-func (d *delivery) advance(w *pausedWrite) {
-	a, paused := w.run()
-	if !paused {
-		d.respond(reply{"outcome": w.outcome, "write": w.index}, d.results[w.index])
+// maxBodies limits the memory of concurrent writes, which counts against the function's limit.
+const maxBodies = 2 * largeBody
+
+// advance lets w run for the request r, and returns when there is room for another request's body.
+func (d *delivery) advance(r request, w *pausedWrite) {
+	d.running++
+	d.bodies += r.Size
+	p := progress{id: r.ID, size: r.Size, write: w}
+	go func() {
+		p.attempt, p.paused = w.run()
+		d.progress <- p
+	}()
+	for d.bodies > maxBodies {
+		d.report(<-d.progress)
+	}
+}
+
+// report replies with a write's next attempt or its result.
+func (d *delivery) report(p progress) {
+	d.running--
+	d.bodies -= p.size
+	w := p.write
+	if !p.paused {
+		d.results[w.index] = w.end(w.err)
+		d.respond(p.id, reply{"outcome": w.outcome, "write": w.index}, d.results[w.index])
 		return
 	}
-	d.attempts[a.stamp] = w
-	line := reply{"attempt": a.stamp}
-	if a.old != nil {
-		line["body"] = a.old
+	d.attempts[p.attempt.stamp] = w
+	line := reply{"attempt": p.attempt.stamp}
+	if p.attempt.old != nil {
+		line["body"] = p.attempt.old
 	}
-	d.respond(line, nil)
+	d.respond(p.id, line, nil)
 }
 
 // resume continues or abandons the attempt that r is for.
@@ -145,10 +207,10 @@ func (d *delivery) resume(r request) {
 	w := d.attempts[r.Job]
 	delete(d.attempts, r.Job)
 	if r.Op == "abandon" {
-		w.stop()
-		d.respond(reply{"write": w.index}, nil)
+		w.abandon()
+		d.respond(r.ID, reply{"write": w.index}, nil)
 		return
 	}
 	w.content = r.body
-	d.advance(w)
+	d.advance(r, w)
 }

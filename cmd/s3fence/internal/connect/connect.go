@@ -56,6 +56,8 @@ type Clients struct {
 	HTTP aws.HTTPClient
 	// RetryBudget, unless nil, is the command's.
 	RetryBudget *site.RetryBudget
+	// Impatient gives a call to which DynamoDB does not respond only the SDK's retries. Set it before the first call.
+	Impatient bool
 
 	mu  sync.Mutex
 	cfg *aws.Config

@@ -28,7 +28,7 @@ func (cmd Command) ForWorker(err error) (hints []string) {
 		}
 	}
 	if hints == nil && errors.Is(err, context.DeadlineExceeded) {
-		return []string{"if this recurs, raise the function's timeout"}
+		return []string{"if this recurs, raise the function's timeout, or that of the job"}
 	}
 	return hints
 }

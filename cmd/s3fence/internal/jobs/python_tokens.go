@@ -4,6 +4,7 @@ package jobs
 
 import (
 	"context"
+	"sync"
 
 	"github.com/s3fence/s3fence/internal/base/private"
 	"github.com/s3fence/s3fence/internal/base/usage"
@@ -72,6 +73,7 @@ func (t checkedTokens) IssueFor(ctx context.Context, event string, after engine.
 type lazyIssuer struct {
 	private.Value[engine.WorkerTable] // that of the issuer, once it is open
 
+	opened sync.Once
 	site   site.Site
 	checks tokenChecks
 }
@@ -82,7 +84,7 @@ func (l *lazyIssuer) open(ctx context.Context) (engine.EventIssuer, error) {
 		return nil, err
 	}
 	if iss, ok := iss.(engine.EventIssuer); ok {
-		*private.Field(l) = private.Lookup[engine.WorkerTable](iss) // a session runs one invocation at a time
+		l.opened.Do(func() { *private.Field(l) = private.Lookup[engine.WorkerTable](iss) })
 		return iss, nil
 	}
 	return nil, usage.Errorf("a Worker needs a counter in DynamoDB, but S3FENCE_ISSUER is %s: set it to dynamodb://TABLE", l.site.Counters)

@@ -63,6 +63,7 @@ func runPythonWorker(ctx context.Context, h *Host, url, version string, o worker
 func (h *Host) hasNamedWorker() bool { return h.settings.Given.Scope.FromFlag }
 
 func (h *Host) openWorker(ctx context.Context, url string, o *worker.Options) (*worker.Worker, error) {
+	h.stores.Clients.Impatient = true
 	at := h.stores.Site
 	at.Options.Logger = o.Logger
 	if h.hasNamedWorker() {
