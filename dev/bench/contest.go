@@ -50,8 +50,6 @@ type contestant struct {
 	exclusive, gateway bool
 	// released: it runs the programs of the last release.
 	released bool
-	// recent: the last release can't do this, so it gets a twin only from the commit $S3FENCE_RELEASE.
-	recent bool
 }
 
 // inBothScopes returns c in a shared scope, and in an exclusive one.

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 )
@@ -22,7 +21,7 @@ func besideRelease(w workload) workload {
 	var all []contestant
 	for _, c := range w.contestants {
 		all = append(all, c)
-		if !strings.HasPrefix(c.name, ours) || (c.recent && os.Getenv("S3FENCE_RELEASE") == "") {
+		if !strings.HasPrefix(c.name, ours) {
 			continue
 		}
 		twin := c

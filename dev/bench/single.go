@@ -28,13 +28,11 @@ func singleUpload(u upload) workload {
 		}}
 	}
 	urlOf := func(prefix string) string { return "s3://" + u.bucket + "/" + prefix + "/" }
-	inTable := put("URL scope in DynamoDB", urlOf(urlInTable), urlInTable)
-	inTable.recent = true
 	return workload{
 		name: "single", title: "the commands, one file of 4 KiB, a new key, with the time to take a token", floor: "s5cmd",
 		contestants: slices.Concat([]contestant{
 			put("URL scope", urlOf("url"), "url"),
-			inTable,
+			put("URL scope in DynamoDB", urlOf(urlInTable), urlInTable),
 			put("DynamoDB, shared", sharedInTable, sharedInTable),
 			put("DynamoDB, by name", exclusiveInTable, exclusiveInTable),
 			put("DynamoDB, by URL", urlOf(exclusiveInTable), exclusiveInTable),

@@ -80,8 +80,8 @@ func TestPointerRaces(t *testing.T) {
 	}
 }
 
-// The last release knows no pointers. It must refuse them, and its counter must count if that comes first.
-func TestPointerRacesWithTheLastRelease(t *testing.T) {
+// 0.16.0 knows no pointers. It must refuse them, and its counter must count if that comes first.
+func TestPointerRacesWithRelease016(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	release := filepath.Join(installed.Release(t, "f1893f36"), "s3fence")

@@ -18,7 +18,7 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
-var printedToken = regexp.MustCompile(`x1:\S+`)
+var printedToken = regexp.MustCompile(`x1:[^"]+`)
 
 // The last release and this build take turns in the successive scopes of one URL.
 func TestOwnedAgainBesideTheLastRelease(t *testing.T) {
@@ -41,7 +41,7 @@ func TestOwnedAgainBesideTheLastRelease(t *testing.T) {
 	makeBuckets(t, u.minio, "again") // a short name, since a session policy has little room
 	url := "s3://again/site/"
 	put := func(flags ...string) []string { return append([]string{"put", "-", url + "k"}, flags...) }
-	first := printedToken.FindString(old(0, put("--scope", url, "--number", "9")...))
+	first := printedToken.FindString(old(0, put("--json", "--scope", url, "--number", "9")...))
 	old(0, "leave", "--yes", url)
 	u.run(t, 0, "only numbers above 9,", "init", "--numbered", "--scope", url)
 	old(10, put("--scope", url, "--number", "8")...)
