@@ -75,16 +75,22 @@ func (at sampleServers) consume(ts *testscript.TestScript, _ bool, args []string
 	ts.Check(err)
 }
 
-// deliver FILE runs testdata/consumer. Each line of FILE is a delivery, " => " and the response that it must get.
+// deliver FILE [URL] runs testdata/consumer, in the scope for workers at URL or else in the sample's named scope. Each
+// line of FILE is a delivery, " => " and the response that it must get.
 func (at sampleServers) deliver(ts *testscript.TestScript, _ bool, args []string) {
-	var env []string
-	for name, value := range serverEnv(at.s3, at.dynamo) {
-		env = append(env, name+"="+value)
+	env := []string{"S3FENCE_LOCAL=" + ts.MkAbs("store")}
+	if at.s3 != nil {
+		env = serverVariables(at.s3, at.dynamo)
 	}
-	send := startConsumer(at.t, at.source, at.name, env)
+	scope := at.name
+	if len(args) > 1 {
+		scope = args[1]
+	}
+	c := startConsumer(at.t, at.source, scope, env)
+	defer c.stop()
 	for line := range strings.Lines(ts.ReadFile(args[0])) {
 		delivery, want, _ := strings.Cut(strings.TrimSpace(line), " => ")
-		if got := send(delivery); got != want {
+		if got := c.send(delivery); got != want {
 			ts.Fatalf("%s: got %q, want %q", delivery, got, want)
 		}
 	}

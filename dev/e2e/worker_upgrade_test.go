@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -12,9 +13,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
@@ -24,21 +27,47 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
-// startConsumer builds testdata/consumer against the module in the folder source, and starts it. The
-// returned function gives it a line, and returns its answer.
-func startConsumer(t *testing.T, source, name string, env []string) func(line string) string {
-	t.Helper()
-	program := filepath.Join(t.TempDir(), "consumer")
-	if err := os.WriteFile(program+".go", []byte(readDocs(t, "dev/e2e/testdata/consumer/main.go")), 0o600); err != nil {
-		t.Fatal(err)
+// consumerBuilds has a function for each source, which builds its consumer once.
+var consumerBuilds sync.Map
+
+// buildConsumer builds testdata/consumer against the module in the directory source.
+func buildConsumer(source, text string) (string, error) {
+	dir, err := os.MkdirTemp(scratch, "consumer")
+	if err != nil {
+		return "", err
 	}
-	compile := exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", program, program+".go")
+	program := filepath.Join(dir, "consumer")
+	if err := os.WriteFile(program+".go", []byte(text), 0o600); err != nil {
+		return "", err
+	}
+	compile := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", program, program+".go")
 	compile.Dir = source
 	compile.Env = append(compile.Environ(), "CGO_ENABLED=0", "GOWORK=off")
 	if out, err := compile.CombinedOutput(); err != nil {
-		t.Fatalf("build against %s: %v\n%s", source, err, out)
+		return "", fmt.Errorf("build against %s: %w\n%s", source, err, out)
 	}
-	cmd := exec.CommandContext(t.Context(), program, name)
+	return program, nil
+}
+
+// A runningConsumer is a process of testdata/consumer.
+type runningConsumer struct {
+	// send gives it a line, and returns its response.
+	send func(line string) string
+	// stop ends its input, and waits for it.
+	stop func()
+}
+
+// startConsumer starts the consumer of the module in the directory source.
+func startConsumer(t *testing.T, source, scope string, env []string) runningConsumer {
+	t.Helper()
+	watchSources()
+	text := readDocs(t, "dev/e2e/testdata/consumer/main.go")
+	once, _ := consumerBuilds.LoadOrStore(source, sync.OnceValues(func() (string, error) { return buildConsumer(source, text) }))
+	program, err := once.(func() (string, error))()
+	if err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.CommandContext(t.Context(), program, scope)
 	cmd.Env = environment(t, env...)
 	cmd.Stderr = t.Output()
 	in, err := cmd.StdinPipe()
@@ -52,94 +81,187 @@ func startConsumer(t *testing.T, source, name string, env []string) func(line st
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = cmd.Wait() })
+	stop := func() {
+		_ = in.Close()
+		_ = cmd.Wait() // send reports an early end
+	}
+	t.Cleanup(stop)
 	answers := bufio.NewScanner(out)
-	return func(line string) string {
+	return runningConsumer{stop: stop, send: func(line string) string {
 		fmt.Fprintln(in, line)
 		if !answers.Scan() {
 			t.Fatalf("the consumer of %s ended at %q", source, line)
 		}
 		return answers.Text()
-	}
+	}}
 }
 
-// startTwoReleases sets up a bucket with the last release, and starts that release's consumer and this source's.
-func startTwoReleases(t *testing.T, bucket string, m, dynamo *servers.Server) []func(string) string {
-	release := installed.Release(t)
+// serverVariables returns serverEnv in the form of os.Environ.
+func serverVariables(m, dynamo *servers.Server) (env []string) {
+	for name, value := range serverEnv(m, dynamo) {
+		env = append(env, name+"="+value)
+	}
+	return env
+}
+
+// releaseNames describe the consumers of a twoReleases, in order.
+var releaseNames = []string{"the last release", "this source"}
+
+// twoReleases is a bucket that the last release has set up, with a named scope and a scope for workers at out/.
+type twoReleases struct {
+	bucket, release string
+	m               *servers.Server
+	env             []string
+}
+
+func setUpTwoReleases(t *testing.T, bucket string, m, dynamo *servers.Server) twoReleases {
+	t.Helper()
+	r := twoReleases{bucket: bucket, release: installed.Release(t), m: m}
+	r.env = append(serverVariables(m, dynamo), "S3FENCE_ISSUER=dynamodb://"+bucket, "AWS_EC2_METADATA_DISABLED=true")
 	makeBuckets(t, m, bucket)
-	env := []string{"S3FENCE_ISSUER=dynamodb://" + bucket, "AWS_EC2_METADATA_DISABLED=true"}
-	for k, v := range serverEnv(m, dynamo) {
-		env = append(env, k+"="+v)
+	for _, args := range [][]string{{"init", "--scope", bucket, "s3://" + bucket}, {"init", "--workers", "--scope", r.url()}} {
+		cmd := exec.CommandContext(t.Context(), filepath.Join(r.release, "s3fence"), args...)
+		cmd.Env = environment(t, r.env...)
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Fatalf("%q: %v\n%s", args, err, out)
+		}
 	}
-	setUp := exec.CommandContext(t.Context(), filepath.Join(release, "s3fence"), "init", "--scope", bucket, "s3://"+bucket)
-	setUp.Env = environment(t, env...)
-	if out, err := setUp.CombinedOutput(); err != nil {
-		t.Fatalf("init: %v\n%s", err, out)
-	}
-	watchSources()
-	return []func(string) string{startConsumer(t, release, bucket, env), startConsumer(t, "../..", bucket, env)}
+	return r
 }
 
-// During an upgrade or a rollback, the workers of two releases share the events and the keys. Here they
-// take turns in a bucket without KMS, so each meets the other's event records, fence records, ledgers,
-// tombstones and positions.
-func TestWorkersOfTwoReleases(t *testing.T) {
-	tier.Second(t)
-	t.Parallel()
-	const bucket = "two-releases"
-	m := serverstest.SharedMinIONoKMS(t)
-	names := []string{"the last release", "this source"}
-	consumers := startTwoReleases(t, bucket, m, serverstest.SharedDynalite(t))
+// url returns the scope for workers.
+func (r twoReleases) url() string { return "s3://" + r.bucket + "/out/" }
 
-	client := serverstest.S3Client(m)
-	read := func(key string) string {
-		object, err := client.GetObject(t.Context(), &s3.GetObjectInput{Bucket: new(bucket), Key: &key})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer object.Body.Close()
-		body, err := io.ReadAll(object.Body)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(body)
+// start starts a consumer of each release.
+func (r twoReleases) start(t *testing.T, scope string) []runningConsumer {
+	t.Helper()
+	return []runningConsumer{startConsumer(t, r.release, scope, r.env), startConsumer(t, "../..", scope, r.env)}
+}
+
+// noObject stands for the body of a missing object.
+const noObject = "no object"
+
+func (r twoReleases) read(t *testing.T, key string) string {
+	t.Helper()
+	object, err := serverstest.S3Client(r.m).GetObject(t.Context(), &s3.GetObjectInput{Bucket: &r.bucket, Key: &key})
+	if _, missing := errors.AsType[*types.NoSuchKey](err); missing {
+		return noObject
 	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer object.Body.Close()
+	body, err := io.ReadAll(object.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(body)
+}
 
-	const tombstone = `{"s3fence_tombstone":1`
-	type turn struct{ event, answer, bodyStart string }
-	for source, ordered := range map[string]bool{"sqs": false, "s3": false, "upload": true, "kinesis": true, "fifo": true, "sequencer": true} {
-		late := turn{"1 put", "replaced", "event 1."} // an early event whose first delivery comes last
-		if ordered {
-			late = turn{"1 put", "superseded", "event 9."}
-		}
-		turns := []turn{
-			{"2 put", "created", "event 2."},
-			{"2 put", "already-applied", "event 2."},
-			{"3 same", "replaced", "same bytes"},
-			{"4 same", "replaced", "same bytes"},
-			{"5 same", string(engine.ErrRepeatableETag), "same bytes"},
-			{"6 stamp", "replaced", "event 6."},
-			{"6 stamp", "kept", "event 6."},
-			{"7 delete", "deleted", tombstone},
-			{"6 stamp", "superseded", tombstone},
-			{"2 put", "superseded", tombstone},
-			{"8 stamp", "replaced", "event 8."},
-			{"7 delete", "superseded", "event 8."},
-			{"9 stamp", "replaced", "event 9."},
-			late,
-		}
-		for first := range consumers {
-			key := fmt.Sprint(source, first)
-			for n, want := range turns {
-				who := (first + n) % len(consumers)
-				line := source + " " + want.event + " " + key
-				answer := consumers[who](line)
-				if body := read(key); answer != want.answer || !strings.HasPrefix(body, want.bodyStart) {
-					t.Errorf("turn %d, %q: %s answered %q and left %q, want %q and %q", n, line, names[who], answer, body, want.answer, want.bodyStart)
-				}
+// A releaseTurn is an event, the response that it must get, and how its object must begin afterwards.
+type releaseTurn struct{ event, answer, bodyStart string }
+
+// takeTurns gives the events to the two consumers alternately. Each consumer begins once, on its own key.
+func (r twoReleases) takeTurns(t *testing.T, consumers []runningConsumer, source, keyPrefix string, turns []releaseTurn) {
+	t.Helper()
+	for first := range consumers {
+		key := fmt.Sprint(keyPrefix, source, first)
+		for n, want := range turns {
+			who := (first + n) % len(consumers)
+			line := source + " " + want.event + " " + key
+			answer := consumers[who].send(line)
+			if body := r.read(t, key); answer != want.answer || !strings.HasPrefix(body, want.bodyStart) {
+				t.Errorf("turn %d, %q: %s answered %q and left %q, want %q and %q", n, line, releaseNames[who], answer, body, want.answer, want.bodyStart)
 			}
 		}
 	}
+}
+
+// During an upgrade or a rollback, the workers of two releases share the events and the keys. Here they take turns in
+// a bucket without KMS, so each meets what the other has stored.
+func TestWorkersOfTwoReleases(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	r := setUpTwoReleases(t, "two-releases", serverstest.SharedMinIONoKMS(t), serverstest.SharedDynalite(t))
+
+	// They meet event records, fence records, delete marks and positions.
+	t.Run("URL scope", func(t *testing.T) {
+		t.Parallel()
+		consumers := r.start(t, r.url())
+		for source, ordered := range map[string]bool{"sqs": false, "fifo": false, "s3": false, "upload": true, "kinesis": true} {
+			turns := []releaseTurn{
+				{"3 put", "created", "event 3."},
+				{"3 put", "already-applied", "event 3."},
+				{"4 same", "replaced", "same bytes"},
+				{"5 same", "replaced", "same bytes"},
+				{"6 same", "replaced", "same bytes"},
+				{"7 delete", "deleted", noObject},
+				{"3 put", "superseded", noObject},
+				{"6 same", "superseded", noObject},
+				{"8 put", "created", "event 8."},
+				{"7 delete", "superseded", "event 8."},
+				{"9 put", "replaced", "event 9."},
+			}
+			if ordered { // early events whose first deliveries come last
+				turns = append(turns, []releaseTurn{
+					{"2 put", "superseded", "event 9."},
+					{"10 delete", "deleted", noObject},
+					{"1 put", "superseded", noObject},
+				}...)
+			}
+			r.takeTurns(t, consumers, source, "out/", turns)
+		}
+	})
+
+	for crashing, name := range releaseNames {
+		t.Run("open attempt of "+name, func(t *testing.T) {
+			t.Parallel()
+			consumers := r.start(t, r.url())
+			key := fmt.Sprint("out/crashed", crashing)
+			for _, step := range []struct {
+				who           int
+				event, answer string
+			}{
+				{crashing, "1 same", "created"},
+				{crashing, "2 crash", "crashed"},
+				{1 - crashing, "3 put", "replaced"},
+				{1 - crashing, "4 same", string(engine.ErrLeaseHeld)}, // the open attempt names that ETag
+			} {
+				if answer := consumers[step.who].send("sqs " + step.event + " " + key); answer != step.answer {
+					t.Fatalf("%q: %s answered %q, want %q", step.event, releaseNames[step.who], answer, step.answer)
+				}
+			}
+		})
+	}
+
+	// They meet event records, fence records, ledgers, tombstones and positions.
+	t.Run("named scope", func(t *testing.T) {
+		t.Parallel()
+		consumers := r.start(t, r.bucket)
+		const tombstone = `{"s3fence_tombstone":1`
+		for source, ordered := range map[string]bool{"sqs": false, "s3": false, "upload": true, "kinesis": true, "fifo": true, "sequencer": true} {
+			late := releaseTurn{"1 put", "replaced", "event 1."} // an early event whose first delivery comes last
+			if ordered {
+				late = releaseTurn{"1 put", "superseded", "event 9."}
+			}
+			r.takeTurns(t, consumers, source, "", []releaseTurn{
+				{"2 put", "created", "event 2."},
+				{"2 put", "already-applied", "event 2."},
+				{"3 same", "replaced", "same bytes"},
+				{"4 same", "replaced", "same bytes"},
+				{"5 same", string(engine.ErrRepeatableETag), "same bytes"},
+				{"6 stamp", "replaced", "event 6."},
+				{"6 stamp", "kept", "event 6."},
+				{"7 delete", "deleted", tombstone},
+				{"6 stamp", "superseded", tombstone},
+				{"2 put", "superseded", tombstone},
+				{"8 stamp", "replaced", "event 8."},
+				{"7 delete", "superseded", "event 8."},
+				{"9 stamp", "replaced", "event 9."},
+				late,
+			})
+		}
+	})
 }
 
 // A process repeats some reads on a timer, so the test compares the cheapest of several events. It counts every
@@ -157,12 +279,12 @@ func TestRequestsOfTwoReleases(t *testing.T) {
 		proxies = append(proxies, p)
 		return serverstest.At(s, p.URL())
 	}
-	consumers := startTwoReleases(t, "two-releases-counted", proxied(serverstest.SharedMinIO(t)), proxied(serverstest.SharedDynalite(t)))
-	count := func(who int, line string) (requests int) {
+	r := setUpTwoReleases(t, "two-releases-counted", proxied(serverstest.SharedMinIO(t)), proxied(serverstest.SharedDynalite(t)))
+	count := func(c runningConsumer, line string) (requests int) {
 		for _, p := range proxies {
 			p.ClearRequests()
 		}
-		if answer := consumers[who](line); !slices.Contains([]string{"created", "replaced", "deleted"}, answer) {
+		if answer := c.send(line); !slices.Contains([]string{"created", "replaced", "deleted"}, answer) {
 			t.Fatalf("%q: %s", line, answer)
 		}
 		for _, p := range proxies {
@@ -170,22 +292,32 @@ func TestRequestsOfTwoReleases(t *testing.T) {
 		}
 		return requests
 	}
-	for _, source := range []string{"upload", "sqs", "fifo", "kinesis"} {
-		for _, action := range []string{"put", "adopt", "kms", "delete"} {
-			for _, keys := range []string{"one", "new"} {
-				fewest := []int{math.MaxInt, math.MaxInt}
-				for who := range consumers {
-					key := fmt.Sprint(source, "-", action, "-", keys, who)
-					for n := range 6 {
-						if keys == "new" {
-							key += "x"
+	for _, in := range []struct {
+		scope, keyPrefix string
+		actions          []string
+	}{
+		{r.bucket, "", []string{"put", "adopt", "kms", "delete"}},
+		{r.url(), "out/", []string{"put", "delete"}},
+	} {
+		consumers := r.start(t, in.scope)
+		for _, source := range []string{"upload", "sqs", "fifo", "kinesis"} {
+			for _, action := range in.actions {
+				for _, keys := range []string{"one", "new"} {
+					fewest := []int{math.MaxInt, math.MaxInt}
+					for who, c := range consumers {
+						key := fmt.Sprint(in.keyPrefix, source, "-", action, "-", keys, who)
+						for n := range 6 {
+							if keys == "new" {
+								key += "x"
+							}
+							fewest[who] = min(fewest[who], count(c, fmt.Sprintf("%s %d %s %s", source, n+1, action, key)))
 						}
-						fewest[who] = min(fewest[who], count(who, fmt.Sprintf("%s %d %s %s", source, n+1, action, key)))
 					}
-				}
-				t.Logf("%s, %s, %s key: %v requests", source, action, keys, fewest)
-				if fewest[1] > fewest[0] {
-					t.Errorf("%s, %s, %s key: an event takes %d requests, and %d with the last release", source, action, keys, fewest[1], fewest[0])
+					name := fmt.Sprintf("%s, %s, %s, %s key", in.scope, source, action, keys)
+					t.Logf("%s: %v requests", name, fewest)
+					if fewest[1] > fewest[0] {
+						t.Errorf("%s: an event takes %d requests, and %d with the last release", name, fewest[1], fewest[0])
+					}
 				}
 			}
 		}

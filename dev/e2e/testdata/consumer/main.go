@@ -1,5 +1,6 @@
 // Consumer is a worker that TestWorkersOfTwoReleases and TestFormats build from this source and
-// from a release's. Its argument names the bucket, the table and the scope. Each line of its input is a delivery,
+// from a release's. Its argument is the URL of a scope for workers, or else the name of a bucket, its table and
+// its scope. Each line of its input is a delivery,
 //
 //	SOURCE NUMBER ACTION KEY
 //
@@ -12,54 +13,89 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"log/slog"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/aws/aws-lambda-go/events"
+	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/issuer"
+	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/s3store"
 	"github.com/s3fence/s3fence/worker"
 )
 
 func main() {
 	ctx := context.Background()
-	name := os.Args[1]
-	cfg, err := config.LoadDefaultConfig(ctx)
-	if err != nil {
-		log.Fatal(err)
-	}
-	iss, err := issuer.OpenDynamoDB(ctx, dynamodb.NewFromConfig(cfg), name)
-	if err != nil {
-		log.Fatal(err)
-	}
+	cfg := must(config.LoadDefaultConfig(ctx))
 	client := s3.NewFromConfig(cfg, func(o *s3.Options) { o.UsePathStyle = true })
-	g := s3store.New(client, name, nil).Guard(nil)
-	byIssuer := worker.New(g, iss, name, nil)
-	bySource := worker.New(g, iss, name, &worker.Options{Order: worker.OrderBySource})
-	replay := worker.New(g, iss, name, &worker.Options{Replay: "again"})
+	var workerFor func(source string) *worker.Worker
+	if scope := os.Args[1]; strings.HasPrefix(scope, "s3://") {
+		opts := s3fence.WorkerOptions{Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: &logLevel, ReplaceAttr: crashAfterPut}))}
+		if dir := os.Getenv("S3FENCE_LOCAL"); dir != "" {
+			embedded := must(localstack.Open(dir, nil))
+			defer embedded.Close()
+			opts.Embedded = embedded
+			client = nil
+		}
+		w := must(s3fence.NewWorker(client, scope, &opts))
+		workerFor = func(string) *worker.Worker { return w }
+	} else {
+		workerFor = namedWorkers(ctx, cfg, client, scope)
+	}
 
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		var d delivery
-		if _, err := fmt.Sscan(lines.Text(), &d.source, &d.number, &d.action, &d.key); err != nil {
-			log.Fatal(err)
-		}
-		w := byIssuer
-		switch d.source {
-		case "fifo", "sequencer":
-			w = bySource
-		case "replay":
-			w = replay
-		}
-		if err := d.deliver(ctx, w); err != nil {
+		must(fmt.Sscan(lines.Text(), &d.source, &d.number, &d.action, &d.key))
+		if err := d.deliver(ctx, workerFor(d.source)); err != nil {
 			log.Print(err)
 		}
 		fmt.Println(d.answer)
 	}
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		log.Fatal(err)
+	}
+	return value
+}
+
+// namedWorkers returns a function that chooses the worker for a source, in a named scope.
+func namedWorkers(ctx context.Context, cfg aws.Config, client *s3.Client, name string) func(source string) *worker.Worker {
+	iss := must(issuer.OpenDynamoDB(ctx, dynamodb.NewFromConfig(cfg), name))
+	g := s3store.New(client, name, nil).Guard(nil)
+	byIssuer := worker.New(g, iss, name, nil)
+	bySource := worker.New(g, iss, name, &worker.Options{Order: worker.OrderBySource})
+	replay := worker.New(g, iss, name, &worker.Options{Replay: "again"})
+	return func(source string) *worker.Worker {
+		switch source {
+		case "fifo", "sequencer":
+			return bySource
+		case "replay":
+			return replay
+		}
+		return byIssuer
+	}
+}
+
+// logLevel is lowered by the action "crash", so that the next PUT is logged.
+var logLevel slog.LevelVar
+
+// crashAfterPut ends the process at the debug record of a PUT, which follows its response and precedes the release of its attempt.
+func crashAfterPut(_ []string, a slog.Attr) slog.Attr {
+	if logLevel.Level() == slog.LevelDebug && a.Key == slog.MessageKey && a.Value.String() == "put" {
+		fmt.Println("crashed")
+		os.Exit(0)
+	}
+	return a
 }
 
 // A delivery is a line of the input. The key and the number identify its event.
@@ -127,6 +163,8 @@ func (d *delivery) act(ctx context.Context, job *worker.Job) (guard.Result, erro
 		body += job.Stamp()
 	case "same":
 		body = "same bytes"
+	case "crash":
+		logLevel.Set(slog.LevelDebug)
 	case "adopt":
 		opts.Adopt = true
 	case "kms":
