@@ -1,9 +1,12 @@
 package e2e
 
 import (
+	"database/sql"
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
+	"regexp"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -47,4 +50,24 @@ func (c losingClient) Do(r *http.Request) (*http.Response, error) {
 		return nil, errors.New("no response")
 	}
 	return c.HTTPClient.Do(r)
+}
+
+// unexpire makes a sample's open attempts and event records last until 2100, so that a script does not depend on the
+// sample's age. It must precede restore. The event records on dynalite never expire.
+func (at sampleServers) unexpire(ts *testscript.TestScript, _ bool, _ []string) {
+	const year2100 = "4102444800"
+	if at.s3 != nil {
+		dump := regexp.MustCompile(`("open_\w+": \{\s*"S": ")\d+`).ReplaceAllString(ts.ReadFile("servers.json"), "${1}"+year2100)
+		ts.Check(os.WriteFile(ts.MkAbs("servers.json"), []byte(dump), 0o600))
+		return
+	}
+	db, err := sql.Open("sqlite", ts.MkAbs("store/s3fence.db"))
+	ts.Check(err)
+	defer db.Close()
+	_, err = db.ExecContext(at.t.Context(), `
+		UPDATE events SET expires = `+year2100+`;
+		UPDATE items SET attributes = (
+			SELECT json_group_object(key, iif(key GLOB 'open_*', `+year2100+` || substr(value, instr(value, ' ')), value)) FROM json_each(attributes)
+		)`)
+	ts.Check(err)
 }

@@ -55,6 +55,11 @@ var samples = []struct{ name, scripts string }{
 
 	{"workers", "workers"}, // a scope for workers: its pointer, its fence, its event records and its key items
 	{"results", "results"}, // the results of runs in a list of owners
+
+	{"504142f0-items", "items"},         // pointer 4, the fence of workers, event records, and key items with delete marks, positions and an open attempt
+	{"504142f0-repaired", "repaired"},   // a raised floor with event records from before and after it, and a left scope for workers
+	{"504142f0-results", "results"},     // the results of runs, as released
+	{"504142f0-resumable", "resumable"}, // the mark of a resumable run
 }
 
 // TestFormats opens what earlier builds have stored, and goes on writing.
@@ -94,6 +99,7 @@ func TestFormats(t *testing.T) {
 				p.Cmds["consume"] = at.consume
 				p.Cmds["work"] = at.work
 				p.Cmds["deliver"] = at.deliver
+				p.Cmds["unexpire"] = at.unexpire
 				p.Cmds["buffered"] = at.buffered
 				p.Cmds["resolving"] = at.resolving
 				p.Cmds["passes-readers"] = at.passesReaders
