@@ -59,7 +59,8 @@ type SyncUpOptions struct {
 // such as an unreadable file, a link that is not followed, or a file that the rules exclude.
 //
 // The errors of files are those of reading them and of [guard.Guard.Put]. A file also fails if it changes or
-// grows during its upload.
+// grows during its upload. A file that has [Vanished] stops neither the other uploads nor the deletions, and keeps its
+// object, but the sequence then ends with an error. Exclude temporary files to avoid that.
 func SyncUp(ctx context.Context, g *guard.Guard, tok guard.Token, src Source, prefix string, opts *SyncUpOptions) iter.Seq2[Result, error] {
 	if opts == nil {
 		opts = new(SyncUpOptions)

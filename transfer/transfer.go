@@ -70,7 +70,8 @@ const (
 	Fetched guard.Outcome = dirsync.Fetched
 	// NotFound means that the object was deleted after it was listed.
 	NotFound guard.Outcome = dirsync.NotFound
-	// Vanished means that the file or directory was removed before it could be read.
+	// Vanished means that the file or directory was removed or renamed before it could be read. [SyncUp] then
+	// does the rest of its work, and ends with an error.
 	Vanished guard.Outcome = dirsync.Vanished
 	// Kept means that a file or object is missing from the source, but was not deleted. [Result.Why]
 	// gives the reason. With [guard.ErrUnfenced] or [guard.ErrScopeMismatch], the mirror then fails. It is

@@ -26,7 +26,7 @@ const (
 	Fetched engine.Outcome = "fetched"
 	// NotFound means that the object was deleted after it was listed.
 	NotFound engine.Outcome = "not-found"
-	// Vanished means that the file or directory was removed before it could be read.
+	// Vanished means that the file or directory was removed before it could be read. See [ErrVanished].
 	Vanished engine.Outcome = "vanished"
 )
 

@@ -58,13 +58,7 @@ func (f *gitFile) inside(folder string) *gitFile {
 }
 
 func (s Source) isRegular(name string) bool {
-	var info fs.FileInfo
-	var err error
-	if s.dir != "" {
-		info, err = os.Lstat(s.path(name))
-	} else {
-		info, err = fs.Lstat(s.fsys, name)
-	}
+	info, err := s.lstat(name)
 	return err == nil && info.Mode().IsRegular()
 }
 

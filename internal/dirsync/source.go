@@ -43,6 +43,14 @@ func (s Source) path(name string) string {
 	return filepath.Join(s.dir, filepath.FromSlash(name))
 }
 
+// lstat describes a name of the tree without following a link.
+func (s Source) lstat(name string) (fs.FileInfo, error) {
+	if s.dir != "" {
+		return os.Lstat(s.path(name))
+	}
+	return fs.Lstat(s.fsys, name)
+}
+
 // check returns an error if the source is not a readable directory.
 func (s Source) check() error {
 	if s.fsys == nil {

@@ -50,6 +50,7 @@ type SyncUpOptions struct {
 // Anything that exists in the source but is not uploaded counts as present, so its object is not
 // deleted. This covers unreadable files, files that vanish during the run, links that are not followed
 // and anything behind them, sockets, and files that the rules exclude. The objects of skipped links and sockets are Kept.
+// A file that vanishes does not stop the other deletions. Unless there was another error, [ErrVanished] follows them.
 //
 // On a store that may be MinIO, a new file fails with [miniolist.ErrHides] if objects would remain under its key.
 //
@@ -104,7 +105,7 @@ func SyncUp(ctx context.Context, g *engine.Guard, tok engine.Token, src Source, 
 			over = over || !more || err != nil
 			return more
 		})
-		if err := stayed.err(); err != nil && !over {
+		if err := cmp.Or(stayed.err(), s.vanished.err()); err != nil && !over {
 			yield(Result{}, err)
 		}
 	}

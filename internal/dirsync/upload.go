@@ -53,8 +53,8 @@ type UploadOptions struct {
 //
 // An error with a Result concerns that file and does not stop the others. It comes from
 // [engine.Guard.Put], or is [ErrUnreadable] or [ErrChanged]. A file or directory that was removed before
-// it could be read has the outcome [Vanished], which is not an error. An error with the zero Result
-// ends the sequence. It comes from [UploadOptions.Check], the root of the tree or the context. If the directory
+// it could be read has the outcome [Vanished], and [ErrVanished] follows after all other files. An error with the zero Result
+// ends the sequence. It is that one, or comes from [UploadOptions.Check], the root of the tree or the context. If the directory
 // src is moved or replaced, Upload stops with [ErrChanged], and writes no file of the new directory. No more
 // files are started once a write has been refused because of a newer owner's claim, or the Journal
 // can't be written any more ([state.ErrGivenUp]). If eight files in a row use up their attempts, the store
@@ -95,7 +95,10 @@ func Upload(ctx context.Context, g *engine.Guard, tok engine.Token, src Source, 
 				return
 			}
 		}
-		if u.writeHeld(ctx, yield) && end != nil {
+		if !u.writeHeld(ctx, yield) {
+			return
+		}
+		if end = cmp.Or(end, u.vanished.err()); end != nil {
 			yield(Result{}, end)
 		}
 	}
@@ -134,8 +137,9 @@ type uploader struct {
 	exclusive *engine.ExclusiveScope
 	// created is set if the latest write created its key, so that the next key may be new too. A
 	// new key then takes one request, and an existing one two; a wrong guess takes one more.
-	created atomic.Bool
-	over    atomic.Bool // no more files
+	created  atomic.Bool
+	over     atomic.Bool // no more files
+	vanished vanishedFiles
 	// watch is that of the source's directory. It is zero in a mirror, which has its own.
 	watch fspath.Watch
 	// afterWrite is set by a mirror. It is called after each file that was written, with the write's error, and
@@ -209,10 +213,13 @@ func (u *uploader) uploadFile(ctx context.Context, nth int, e Entry, known int64
 			d.held = true
 			return d
 		}
-		if errors.Is(d.err, fs.ErrNotExist) && errors.Is(d.err, ErrUnreadable) {
+		if errors.Is(d.err, fs.ErrNotExist) && errors.Is(d.err, ErrUnreadable) && !errors.Is(d.err, engine.ErrOutcomeUnknown) {
 			d.Outcome = Vanished
 			d.err = nil
 		}
+	}
+	if d.Outcome == Vanished {
+		u.vanished.add(d.Result)
 	}
 	u.ended(d.err)
 	return d

@@ -184,21 +184,6 @@ func (v vanishing) Open(name string) (fs.File, error) {
 	return v.dirFS.Open(name)
 }
 
-// A file that is gone when its turn comes is not a failure.
-func TestUploadVanished(t *testing.T) {
-	l := local(t)
-	g := engine.New(front.Unseal(l.Store("bucket")), nil)
-	dir := tree(t, map[string]string{"a": "one", "b": "two", "c": "three"})
-	var lines []string
-	for r, err := range Upload(t.Context(), g, issue(t, l, "s"), FS(vanishing{dirFS(dir), "b"}), "in", nil) {
-		lines = append(lines, fmt.Sprint(r.Name, " ", r.Outcome, " ", err))
-	}
-	slices.Sort(lines)
-	if want := []string{"a created <nil>", "b vanished <nil>", "c created <nil>"}; !slices.Equal(lines, want) {
-		t.Error(lines)
-	}
-}
-
 // An interrupted run resumes, and an overtaken run starts over.
 func TestUploadJournal(t *testing.T) {
 	l := local(t)

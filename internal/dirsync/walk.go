@@ -42,7 +42,7 @@ type Entry struct {
 	Err error
 	// skipped is set if this name exists but is not sent, and neither is anything below it.
 	skipped bool
-	// vanished is set if this directory is skipped because it was removed after it was listed.
+	// vanished is set if this name is skipped because it was removed or replaced after it was listed.
 	vanished bool
 	info     fs.FileInfo
 	// expected is what a listing said about its object.
@@ -144,14 +144,15 @@ type walk struct {
 
 // A child is an entry of a directory.
 type child struct {
-	name    string
-	mode    fs.FileMode // of the target, for a link
-	entry   fs.DirEntry
-	info    fs.FileInfo // of the target, for a link
-	link    bool
-	folder  bool
-	skipped bool
-	err     error // why it can't be read
+	name     string
+	mode     fs.FileMode // of the target, for a link
+	entry    fs.DirEntry
+	info     fs.FileInfo // of the target, for a link
+	link     bool
+	folder   bool
+	skipped  bool
+	vanished bool
+	err      error // why it can't be read
 }
 
 // order is the sort key of the entries in one directory, which matches the order of all names in them.
@@ -259,6 +260,10 @@ func (w *walk) examine(e fs.DirEntry, in string) (t child, ok bool) {
 		return t, takes
 	}
 	// Even if its own name is not included, the link may stand for a directory of included files.
+	if w.isGone(t.name) {
+		t.vanished = true
+		return t, true
+	}
 	t.err = fmt.Errorf("%w %s: %w", ErrBadLink, w.path(t.name), cmp.Or(errors.Unwrap(err), err)) // without a PathError's path
 	return t, true
 }
@@ -266,6 +271,9 @@ func (w *walk) examine(e fs.DirEntry, in string) (t child, ok bool) {
 // file yields a file.
 func (w *walk) file(t child) {
 	switch {
+	case t.vanished:
+		w.vanish(t)
+		return
 	case t.err != nil:
 		w.fail(t, t.err)
 		return
@@ -289,7 +297,9 @@ func (w *walk) file(t child) {
 	switch {
 	case w.isLeft(path, info):
 		w.leaveOut(t)
-	case !info.Mode().IsRegular(): // or a link that replaced the file
+	case info.Mode()&(fs.ModeDir|fs.ModeSymlink) != 0: // it has replaced the listed file
+		w.vanish(t)
+	case !info.Mode().IsRegular():
 		if w.LeftOut != nil {
 			w.LeftOut(path, info.Mode())
 		}
@@ -327,11 +337,21 @@ func absolute(paths []string) (all []string) {
 
 func (w *walk) leaveOut(t child) { w.found(Entry{Name: t.name, Path: w.path(t.name), skipped: true}) }
 
-// failFolder yields a directory that can't be opened or read. One that was removed after it was listed
-// is not an error.
+func (w *walk) vanish(t child) {
+	w.found(Entry{Name: t.name, Path: w.path(t.name), Size: -1, skipped: true, vanished: true})
+}
+
+// isGone reports whether a name no longer exists, not even as a broken link.
+func (w *walk) isGone(name string) bool {
+	_, err := w.lstat(name)
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+// failFolder yields a directory that can't be opened or read. One that was removed after it was listed has
+// vanished, but a link that has lost its target is an error, since its disk may have been unmounted.
 func (w *walk) failFolder(t child, err error) {
-	if errors.Is(err, fs.ErrNotExist) && t.name != "" && !t.link {
-		w.found(Entry{Name: t.name, Path: w.path(t.name), Size: -1, skipped: true, vanished: true})
+	if errors.Is(err, fs.ErrNotExist) && t.name != "" && (!t.link || w.isGone(t.name)) {
+		w.vanish(t)
 		return
 	}
 	w.fail(t, err)

@@ -42,12 +42,12 @@ func TestVanishedFolder(t *testing.T) {
 			p.put("s", "m/b/old", "1")
 			p.put("s", "m/gone", "1")
 			collect(Upload(t.Context(), p.g, issue(t, p.l, "s"), FS(fsys), "in", nil)).
-				want(t, nil, "b.txt created", "b vanished", "c created")
+				want(t, ErrUnreadable, "b.txt created", "b vanished", "c created")
 			for _, dryRun := range []bool{true, false} {
 				o := deleteUp()
 				o.Put.DryRun = dryRun
 				collect(SyncUp(t.Context(), p.g, p.owner(), FS(fsys), "m", o)).
-					want(t, nil, "b.txt created", "b vanished", "c created", "gone deleted")
+					want(t, ErrUnreadable, "b.txt created", "b vanished", "c created", "gone deleted")
 			}
 		})
 	}

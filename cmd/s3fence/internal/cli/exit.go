@@ -64,7 +64,7 @@ const ExitCodesHelp = `Exit codes:
      17  the work did not start, because of another owner
      18  the issuer refuses to issue a token
      19  the object exists, and --if-absent was given
-     20  some source files could not be read; the others were uploaded, but sync deleted nothing
+     20  some source files could not be read, or vanished; the others were uploaded
      21  the command bypassed s3fence, or made no guarded write despite --require-guarded
      22  s3fence refused some of the command's writes, although the command succeeded
     124  the command ran for longer than --max-runtime

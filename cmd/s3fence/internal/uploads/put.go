@@ -92,7 +92,8 @@ and one --sequence. Hidden files are included, except what a killed download has
 skipped. Symbolic links are followed, and a link to a directory that contains the link is
 an error. If one file is refused or fails, put continues with the others. Unreadable files
 are listed at the end, and the exit code is then 20 unless there was a more serious error.
-A file that vanishes is not an error. If SRC itself is moved or replaced, put stops and fails.
+A file that vanishes has the same exit code, since it may have been renamed, so exclude
+temporary files. If SRC itself is moved or replaced, put stops and fails.
 
 --include and --exclude match the path relative to SRC. In a pattern, * matches any text,
 including slashes. **/ matches zero or more directories in --exclude, but one or more in

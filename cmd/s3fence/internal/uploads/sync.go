@@ -79,8 +79,9 @@ with leave or owns different prefixes, as is the case for copied objects.
 
 --include and --exclude work as in put -r. Uploads follow symbolic links, but downloads
 never write through one. If a file can't be read, sync continues with the others and lists
-it at the end. The exit code is then 20 unless there was a more serious error. To continue
-an interrupted sync, run it again.`,
+it at the end. The exit code is then 20 unless there was a more serious error. A file that
+vanishes during an upload has the same exit code. It keeps its object, but does not stop
+the other deletes. To continue an interrupted sync, run it again.`,
 		Example: `  # 1. deploy unless a later build has already deployed; each run needs a higher number
   s3fence sync --delete --number 1 out s3://www/
 
