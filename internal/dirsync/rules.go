@@ -30,7 +30,7 @@ import (
 //   - A pattern matches nothing, but would without the bucket, the prefix or the local directory that it begins with.
 //   - An Exclude would match if its brackets or braces were part of the name, as in app/[id]/*.
 //   - An Exclude that is not from a file matches nothing, but a piece between its commas would.
-//   - A .gitignore may be meant to exclude more than it does; see [Rules.FromFile].
+//   - A .gitignore ignores the whole source, except for some files; see [Rules.FromFile].
 //
 // A name that a later rule matches is no near miss. If a pattern can have one, the check takes an extra walk of the local
 // directory and, for a download or a mirror that deletes, an extra listing.
@@ -233,14 +233,10 @@ func (r Rules) decide(name string) (take bool, by int) {
 
 // match reports whether the rule applies to the named file.
 func (r Rule) match(name string) bool {
-	if r.git == nil {
-		return r.covers(name)
+	if r.git != nil {
+		return r.git.ignores(name)
 	}
-	if r.git.ignores(name) {
-		return true
-	}
-	line, _ := r.git.widerLine(name)
-	return line != ""
+	return r.covers(name)
 }
 
 // covers reports whether the rule has a pattern that matches name, or that covers one of its directories.

@@ -53,7 +53,7 @@ func TestBackslashAsEscape(t *testing.T) {
 func TestBackslashInGitignore(t *testing.T) {
 	line, _ := Exclude(`data/*\.json`)
 	rs := Rules{line}.FromFile(".gitignore")
-	for name, want := range map[string]bool{"data/a.json": false, "data/deep/a.json": false, "data/a.txt": true} {
+	for name, want := range map[string]bool{"data/a.json": false, "data/deep/a.json": true, "data/a.txt": true} {
 		if got := rs.Take(name); got != want {
 			t.Errorf("Take(%s) = %t", name, got)
 		}

@@ -70,7 +70,7 @@ func (s *syncDown) checkRules(ctx context.Context) error {
 type survey struct {
 	rules  Rules
 	doubts []*doubt
-	strict bool // there may be near misses, so every name must be seen
+	strict bool // every name must be seen, to find near misses or to read each .gitignore
 	warns  bool
 }
 
@@ -154,7 +154,7 @@ func (s *survey) Take(name string) bool {
 	s.noteMatches(name)
 	s.noteEvidence(name)
 	take, by := s.rules.decide(name)
-	return s.rules.beyondGit(name, by) || slices.ContainsFunc(s.doubts, func(d *doubt) bool { return s.misses(d, name, take, by) })
+	return slices.ContainsFunc(s.doubts, func(d *doubt) bool { return s.misses(d, name, take, by) })
 }
 
 // Enter also selects the directories in which only another interpretation includes something, or that may hold evidence.
@@ -190,9 +190,6 @@ func (s *survey) misses(d *doubt, name string, take bool, by int) bool {
 // judge records the near misses of an existing file or object, and returns the error for one that no other name can settle.
 func (s *survey) judge(name string) error {
 	take, by := s.rules.decide(name)
-	if s.rules.beyondGit(name, by) {
-		return s.rules[by].gitRefusal(name)
-	}
 	for _, d := range s.doubts {
 		if !s.misses(d, name, take, by) {
 			continue

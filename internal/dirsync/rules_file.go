@@ -41,9 +41,8 @@ func ReadPatterns(r io.Reader, name string) (string, error) {
 // transfer holds the name of each directory that it visits. Git accepts every line, so keep the Rule that [Exclude]
 // returns even if it also returns an error.
 //
-// A name that git does not ignore is a near miss if a line matches it from the root of the tree, by git's rules or as
-// a pattern of Exclude: data/*.json matches data/menu/en.json only as a pattern. So is a name that a line such as
-// dist/* ignores, if an exception takes back a file of the tree other than a .gitignore, .gitkeep or .keep.
+// A name that a line such as dist/* ignores is a near miss if an exception takes back a file of the tree other than a
+// .gitignore, .gitkeep or .keep.
 //
 // A mirror never deletes a local file from which it reads rules.
 func (r Rules) FromFile(name string) Rules {

@@ -3,9 +3,7 @@ package dirsync
 import (
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/gobwas/glob"
 )
@@ -15,9 +13,6 @@ func (f *ignoreFile) doubts() (all []*doubt) {
 	for _, t := range f.trees {
 		if whole, line := t.withEveryLine(); whole != nil {
 			all = append(all, allowListDoubt(whole, line))
-		}
-		if literal := literalBrackets(t.given); literal.lines != "" {
-			all = append(all, bracketDoubt(&gitTree{ignorePlace: t.ignorePlace, given: literal}))
 		}
 	}
 	return all
@@ -43,37 +38,6 @@ func allowListDoubt(whole *gitTree, line string) *doubt {
 			line, name, d.evidence.found, exactly(d.evidence.found))
 	}
 	return d
-}
-
-// hasClass matches a line with an unescaped pair of brackets.
-var hasClass = regexp.MustCompile(`^(\\.|[^\\])*\[.*\]`)
-
-// literalBrackets returns the lines that have brackets, with those escaped, and the exceptions after them.
-func literalBrackets(text gitText) gitText {
-	var lines strings.Builder
-	for line := range strings.Lines(text.lines) {
-		switch isException := strings.HasPrefix(line, "!"); {
-		case isException && lines.Len() > 0:
-			lines.WriteString(line)
-		case !isException && hasClass.MatchString(line):
-			lines.WriteString(escapeAny(line, "[]"))
-		}
-	}
-	text.lines = lines.String()
-	return text
-}
-
-// bracketDoubt is the doubt about the lines of a .gitignore whose brackets may be part of a name. literal has those
-// lines with escapes.
-func bracketDoubt(literal *gitTree) *doubt {
-	return &doubt{
-		matches: func(name string) bool { return strings.Contains(literal.top+name, "[") && literal.ignores(name) },
-		explain: func(name string) string {
-			return fmt.Sprintf(`a line in %s would match %q if its brackets were part of the name, but git does not ignore that name: `+
-				`to exclude it, put \ before each bracket in the line; to transfer it, add the include pattern '%s' after the .gitignore`,
-				literal.given.path, name, exactly(name))
-		},
-	}
 }
 
 // exactly returns the pattern for one file or directory.

@@ -92,12 +92,10 @@ func TestInfoExclude(t *testing.T) {
 
 func TestBracketsInAGitignore(t *testing.T) {
 	t.Parallel()
-	for lines, refused := range map[string]bool{
-		"dist/[id]/key": true, "[id]": true, `\[id\]`: false, "[id] key": false, `[id] !\[id\]`: false, "[Bb]in/ *.py[cod]": false,
-	} {
+	for lines, want := range map[string]string{"dist/[id]/key": "[id]/key", "[id]": "[id]/key", `\[id\]`: "", "[id] key": ""} {
 		dir := sourceOf(t, "[id]/key")
-		if _, err := selection(t, dir, ignoring(filepath.Dir(dir), lines)); errors.Is(err, engine.ErrInvalid) != refused {
-			t.Errorf("%s: %v", lines, err)
+		if names, err := selection(t, dir, ignoring(filepath.Dir(dir), lines)); err != nil || strings.Join(names, " ") != want {
+			t.Errorf("%s: %q, %v", lines, names, err)
 		}
 	}
 }

@@ -25,14 +25,14 @@ var foreign = []struct {
 
 // ReadExcludes returns the rules for a file's lines, except empty ones and those that begin with #. name is the file's.
 func ReadExcludes(r io.Reader, name string) (rules dirsync.Rules, err error) {
+	ofGit := fspath.IsGitignore(name)
 	text, err := dirsync.ReadPatterns(r, name)
 	switch {
 	case err != nil:
 		return nil, err
-	case usage.Trim(text) == "":
+	case usage.Trim(text) == "" && !ofGit:
 		return nil, fmt.Errorf("%s is empty: check what writes it, or add a # comment if it is meant to have no patterns", name)
 	}
-	ofGit := fspath.IsGitignore(name)
 	lines := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)
 	for i, line := range strings.Split(lines, "\n") {
 		pattern := usage.Pattern(line)

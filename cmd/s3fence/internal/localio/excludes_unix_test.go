@@ -10,13 +10,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
 
 	"github.com/s3fence/s3fence/internal/dirsync"
-	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 )
 
@@ -32,7 +30,7 @@ func randomGitignore(seed uint64) (lines []string, tree fstest.MapFS) {
 			line += pick("a", "b", "data", "*", "**", "d*", "?", "[ab]") + "/"
 		}
 		line += pick("a", "b", "data", ".env", "*", "**", "*.json", "x.*", "d*", "?", "??", "a?", "d**n", "[a-c0-9]", "[!a]", "[^a]",
-			"[[:digit:]]", "[", "[]a]", "{a,b}", `\#c`, `\!c`, `c\ `, `c\`, "c #d", `"c"`, "ß", "Icon\r\r", "Icon[\r]")
+			"[[:digit:]]", "[", "[]a]", "{a,b}", `\#c`, `\!c`, `c\ `, `c\`, "c #d", `"c"`, "ß", "Icon\r\r", "Icon[\r]", `c\  `, "d*.json", "[id]", `\[id\]`)
 		lines = append(lines, line+pick("", "", "", "", "/", "/", " ", "\t", "\r"))
 	}
 	tree = fstest.MapFS{}
@@ -41,9 +39,20 @@ func randomGitignore(seed uint64) (lines []string, tree fstest.MapFS) {
 		for range random.IntN(4) {
 			name += pick("a/", "b/", "data/", "d.json/")
 		}
-		tree[name+pick(".env", "x.json", "x.log", "c", "7", "#c", "!c", "c ", "c #d", `"c"`, "{a,b}", "[", "ß", "Icon\r")] = new(fstest.MapFile)
+		tree[name+pick(".env", "x.json", "x.log", "c", "7", "#c", "!c", "c ", "c #d", `"c"`, "{a,b}", "[", "ß", "Icon\r", "[id]")] = new(fstest.MapFile)
 	}
 	return lines, tree
+}
+
+// savedAs returns the text of a .gitignore as one of several editors saves it.
+func savedAs(seed uint64, lines []string) string {
+	start := []string{"", "", "\ufeff"}[seed%3]
+	newline := []string{"\n", "\r\n"}[seed%2]
+	end := []string{newline, ""}[seed/2%2]
+	if len(lines) == 1 { // without any line feed, carriage returns would end the lines
+		end = newline
+	}
+	return start + strings.Join(lines, newline) + end
 }
 
 // ignoredByGit returns the names that git ignores in the trees of all seeds, each in a folder named after its seed.
@@ -55,7 +64,7 @@ func ignoredByGit(t *testing.T) map[string]bool {
 	for seed := range *gitSeeds {
 		lines, tree := randomGitignore(seed)
 		dir := filepath.Join(repository, fmt.Sprint(seed))
-		err := errors.Join(os.Mkdir(dir, 0o700), os.WriteFile(dir+"/.gitignore", []byte(strings.Join(lines, "\n")+"\n"), 0o600))
+		err := errors.Join(os.Mkdir(dir, 0o700), os.WriteFile(dir+"/.gitignore", []byte(savedAs(seed, lines)), 0o600))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -84,28 +93,25 @@ func askGit(t *testing.T, repository, command, input string) map[string]bool {
 	return names
 }
 
-// walk returns the names that rules select in src, or else reports that they are refused.
-func walk(t *testing.T, src dirsync.Source, rules dirsync.Rules) (sent map[string]bool, refused bool) {
+// walk returns the names that rules select in src.
+func walk(t *testing.T, src dirsync.Source, rules dirsync.Rules) map[string]bool {
 	t.Helper()
-	sent = map[string]bool{}
+	sent := map[string]bool{}
 	for file, err := range src.Files(t.Context(), dirsync.Walk{Rules: rules}) {
-		if errors.Is(err, engine.ErrInvalid) && len(sent) == 0 {
-			return nil, true
-		}
 		if err != nil {
 			t.Fatal(err)
 		}
 		sent[file.Name] = true
 	}
-	return sent, false
+	return sent
 }
 
-// A .gitignore excludes what git ignores. It is refused exactly if its lines match more than that.
+// A .gitignore excludes exactly the files and the objects that git ignores.
 func TestGitignoreAgreesWithGit(t *testing.T) {
 	ignored := ignoredByGit(t)
 	for seed := range *gitSeeds {
 		lines, tree := randomGitignore(seed)
-		text := strings.Join(lines, "\n") + "\n# end\n"
+		text := savedAs(seed, lines)
 		rules, err := ReadExcludes(strings.NewReader(text), ".gitignore")
 		if err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
@@ -118,22 +124,12 @@ func TestGitignoreAgreesWithGit(t *testing.T) {
 		if err := os.CopyFS(dir, tree); err != nil {
 			t.Fatal(err)
 		}
-		sent, refused := walk(t, dirsync.Dir(dir), rules)
-		anchored := slices.ContainsFunc(lines, func(line string) bool { return strings.HasPrefix(strings.TrimSpace(line), "/") })
-		wider := false
+		sent := walk(t, dirsync.Dir(dir), rules)
 		for name := range tree {
 			byGit := ignored[fmt.Sprintf("%d/%s", seed, name)]
-			take := rules.Take(name)
-			wider = wider || (!take && !byGit)
-			switch {
-			case !refused && take != sent[name]:
-				t.Errorf("seed %d: %q treats the file %q and its object differently", seed, lines, name)
-			case take && (byGit || (!anchored && !plain.Take(name))):
-				t.Errorf("seed %d: %q sends %q; git ignores it: %v", seed, lines, name, byGit)
+			if sent[name] == byGit || rules.Take(name) == byGit {
+				t.Errorf("seed %d: %q differs from git for %q; git ignores it: %t", seed, text, name, byGit)
 			}
-		}
-		if refused != wider {
-			t.Errorf("seed %d: %q is refused: %t", seed, lines, refused)
 		}
 	}
 }
@@ -154,7 +150,7 @@ func TestGitignoreTakesBack(t *testing.T) {
 	}
 }
 
-// In a tree with several files named .gitignore, a walk selects exactly what git would add, or is refused.
+// In a tree with several files named .gitignore, a walk selects exactly what git would add.
 func TestNestedGitignoresAgreeWithGit(t *testing.T) {
 	t.Parallel()
 	installed.OnPath(t, "git")
@@ -169,7 +165,7 @@ func TestNestedGitignoresAgreeWithGit(t *testing.T) {
 		}
 		for i, home := range homes {
 			lines, _ := randomGitignore(uint64(seed*len(homes) + i))
-			trees[seed][home+".gitignore"] = strings.Join(lines, "\n") + "\n# end\n"
+			trees[seed][home+".gitignore"] = savedAs(uint64(seed+i), lines)
 		}
 		for name, text := range trees[seed] {
 			path := filepath.Join(repository, fmt.Sprint(seed), name)
@@ -179,7 +175,6 @@ func TestNestedGitignoresAgreeWithGit(t *testing.T) {
 		}
 	}
 	added := askGit(t, repository, "ls-files -z --others --exclude-standard", "")
-	accepted := 0
 	for seed, tree := range trees {
 		dir := filepath.Join(repository, fmt.Sprint(seed))
 		var rules dirsync.Rules
@@ -190,23 +185,11 @@ func TestNestedGitignoresAgreeWithGit(t *testing.T) {
 			}
 			rules = append(rules, more...)
 		}
-		sent, refused := walk(t, dirsync.Dir(dir), rules)
-		wider := false
+		sent := walk(t, dirsync.Dir(dir), rules)
 		for name := range tree {
-			byGit := added[fmt.Sprintf("%d/%s", seed, name)]
-			wider = wider || (byGit && !rules.Take(name))
-			if !refused && sent[name] != byGit {
+			if sent[name] != added[fmt.Sprintf("%d/%s", seed, name)] {
 				t.Errorf("seed %d: it sends %q: %t", seed, name, sent[name])
 			}
 		}
-		if refused != wider {
-			t.Errorf("seed %d: it is refused: %t", seed, refused)
-		}
-		if !refused {
-			accepted++
-		}
-	}
-	if accepted < len(trees)/4 {
-		t.Errorf("only %d trees were compared", accepted)
 	}
 }
