@@ -325,7 +325,7 @@ func TestInheritedSettingsKeepTheirMeaning(t *testing.T) {
 
 // The hint for a command that was written for a shell works.
 func TestProcessThatNeedsAShell(t *testing.T) {
-	for command, want := range map[string]string{`~/my\ keys`: "write it as sh -c 'COMMAND'", `sh -c '~/my\ keys'`: meaning} {
+	for command, want := range map[string]string{`~/my\ keys`: "write it as bash -o pipefail -c 'COMMAND'", `bash -o pipefail -c '~/my\ keys'`: meaning} {
 		setup{config: "[default]\ncredential_process = " + command + "\n" + somePlace}.apply(t)
 		cfg, err := Load(t.Context(), noNetwork)
 		if got := meaningOf(t, cfg, err); !strings.HasSuffix(got, want) {

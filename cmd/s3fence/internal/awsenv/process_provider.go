@@ -54,7 +54,7 @@ func (p process) run(ctx context.Context) ([]byte, error) {
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	if err != nil && runtime.GOOS != "windows" && strings.ContainsAny(p.command, "$~|&;<>`") {
-		err = fmt.Errorf("%w; if the command needs a shell, write it as sh -c 'COMMAND'", err)
+		err = fmt.Errorf("%w; if the command needs a shell, write it as bash -o pipefail -c 'COMMAND'", err)
 	}
 	return out, err
 }

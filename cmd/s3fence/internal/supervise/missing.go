@@ -37,7 +37,7 @@ func cannotRun(program string, cause error) error {
 	switch {
 	case errors.Is(cause, fs.ErrPermission): // the file exists
 	case strings.ContainsAny(program, " \t\n|;&<>"):
-		return engine.WithCures(err, engine.Fix("to run a quoted command line, put sh -c before it"))
+		return engine.WithCures(err, engine.Fix("to run a quoted command line, put bash -o pipefail -c before it"))
 	case strings.Contains(program, "="):
 		return engine.WithCures(err, engine.Fix("to set a variable for the command, put env before it"))
 	}
