@@ -79,7 +79,7 @@ func TestUploadOfGrowingFile(t *testing.T) {
 	said := u.run(t, 1, failure+"\n.*hint: wait until .*\n.*hint: .*put --from-command URL -- cat FILE", "put", file, object)
 	hasHint(t, `wait until the program that writes the file has finished, and then`, said)
 	hasHint(t, `if the file is a log, and its content so far is enough`, said)
-	u.run(t, 1, failure+"(?s:.*)hint: wait until .*\n.*hint: .*--exclude", "sync", dir, u.url+"in/")
+	u.run(t, 1, failure+"(?s:.*)hint: wait until .*\n.*hint: .*exclude its name, .*put --from-command URL -- cat FILE", "sync", dir, u.url+"in/")
 	u.run(t, 0, "^complete dump$", "cat", object)
 
 	u.run(t, 0, "unchanged 1,", "sync", "--exclude", "log", dir, u.url+"in/")
