@@ -153,7 +153,7 @@ func TestUploadOfReplacedSource(t *testing.T) {
 		"moved":                 {"a", move, ErrChanged},
 		"removed and recreated": {"a", func(dir string) error { return errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700)) }, ErrChanged},
 		"moved after the last":  {"c", move, nil},
-		"only a file removed":   {"a", func(dir string) error { return os.Remove(filepath.Join(dir, "c")) }, nil},
+		"only a file removed":   {"a", func(dir string) error { return os.Remove(filepath.Join(dir, "c")) }, ErrVanished},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := newPlace(t)
