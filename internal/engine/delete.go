@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"math"
 	"strings"
 )
@@ -37,6 +38,9 @@ type DeleteOptions struct {
 // In an exclusive scope, Delete removes the object and leaves no tombstone. There, Absent makes
 // deleting a missing object succeed, and removes a tombstone written before the scope was converted.
 //
+// In a scope for workers, Delete records tok even if a lower token has already deleted the object, unless IfETag is
+// set. A worker with a token between the two then can't create the object again.
+//
 // Errors are those of [Guard.Put], and ErrNotFound if there is nothing to delete. In a shared
 // scope, an object that is not fenced is refused as [ErrUnfenced]: adopt it first.
 func (g *Guard) Delete(ctx context.Context, tok Token, key string, opts *DeleteOptions) (Result, error) {
@@ -44,6 +48,20 @@ func (g *Guard) Delete(ctx context.Context, tok Token, key string, opts *DeleteO
 	if opts != nil {
 		o = *opts
 	}
+	res, err := g.delete(ctx, tok, key, o)
+	if OfWorkers(tok) && errors.Is(err, errAlreadyDeleted) && o.IfETag == "" {
+		o.Absent = true
+		if marked, err := g.delete(ctx, tok, key, o); err != nil {
+			return marked, err
+		}
+	}
+	return res, err
+}
+
+// errAlreadyDeleted is part of the ErrNotFound for a key that holds the token of a delete.
+var errAlreadyDeleted = errors.New("already deleted")
+
+func (g *Guard) delete(ctx context.Context, tok Token, key string, o DeleteOptions) (Result, error) {
 	k := deleteSpec(o)
 	if fenceHomeOf(tok) != "" {
 		k.bytes = nil

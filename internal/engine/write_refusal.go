@@ -24,7 +24,7 @@ func (w *write) refused(v verdict) *Refusal {
 // missing returns the error for a write that has no object to act on.
 func (w *write) missing(v verdict) error {
 	if v.held != nil {
-		return fmt.Errorf("%w: already deleted with token %s (scope %s)", ErrNotFound, v.held.Label(), v.held.Scope)
+		return fmt.Errorf("%w: %w with token %s (scope %s)", ErrNotFound, errAlreadyDeleted, v.held.Label(), v.held.Scope)
 	}
 	return ErrNotFound
 }

@@ -98,6 +98,8 @@ URL is not a pattern. If it contains * or ? and names no object, -r and --absent
 				return u.checkHidesNothing(ctx, g, at) // a tombstone or a delete marker hides a prefix too
 			},
 			write: func(ctx context.Context, g *engine.Guard, tok engine.Token, key string) (engine.Result, error) {
+				o := o
+				o.Absent = o.Absent || (m.Recursive && engine.OfWorkers(tok)) // a listed key gets the token even if it is gone by now
 				return g.Delete(ctx, tok, key, &o)
 			},
 			keys: func(ctx context.Context, g *engine.Guard, key string) iter.Seq2[string, error] {
