@@ -66,18 +66,22 @@ type Result struct {
 	Nth int
 }
 
+// ErrUnwritten is part of the error from [Settle] for a write that was interrupted before it changed its object. Its
+// text is wrong for a command that has changed other objects.
+var ErrUnwritten = errors.New("interrupted, nothing was written")
+
 // Settle determines the outcome of a write that was interrupted by the end of ctx. If err is
 // [engine.ErrOutcomeUnknown], it waits up to three seconds for the response to a request that is still
 // in flight (see [engine.Store.Drain]), and observes the object once more, for at most five seconds. res
 // must be the write's result; its outcome becomes [engine.AlreadyApplied] if the object holds this
-// write. Any other error, or any error while ctx has not ended, is returned unchanged.
+// write. The error of ctx becomes [ErrUnwritten]. Any other error, or any error while ctx has not ended, is returned unchanged.
 func Settle(ctx context.Context, g *engine.Guard, res *engine.Result, err error) error {
 	switch {
 	case err == nil || ctx.Err() == nil || errors.As(err, new(*engine.WaitError)):
 		return err
 	case !errors.Is(err, engine.ErrOutcomeUnknown):
 		if errors.Is(err, ctx.Err()) {
-			err = fmt.Errorf("interrupted, nothing was written: %w", err)
+			err = fmt.Errorf("%w: %w", ErrUnwritten, err)
 		}
 		return err
 	}

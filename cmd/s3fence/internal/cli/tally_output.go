@@ -13,7 +13,9 @@ import (
 	humanize "github.com/dustin/go-humanize"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
+	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
 // show prints a result, except for its error.
@@ -44,6 +46,15 @@ func (t *Tally) reportInterruption() {
 	}
 }
 
+// ofCommand returns the error of one object as that of the whole command, which may have changed other objects.
+func (t *Tally) ofCommand(err error) error {
+	mayHaveChanged := (t.Wrote() && !t.DryRun) || t.refusals[engine.ErrOutcomeUnknown]
+	if !mayHaveChanged || !errors.Is(err, dirsync.ErrUnwritten) {
+		return err
+	}
+	return sdkerr.Worded(fmt.Sprintf("interrupted before all of %s was done; changes that were already made remain", t.url), err)
+}
+
 // hint prints the hints for the worst error, which decides the exit code. The next attempt shows those of any other.
 func (t *Tally) hint(worst error) {
 	if t.Cures != nil {
@@ -60,6 +71,8 @@ func (t *Tally) hint(worst error) {
 func (t *Tally) Finish() error {
 	t.bar.End()
 	t.bar = nil
+	t.worst = t.ofCommand(t.worst)
+	t.interruption = t.ofCommand(t.interruption)
 	took := time.Since(t.begun)
 	j := SummaryJSON{Op: t.op + "-summary", URL: t.url, DryRun: t.DryRun, Counts: t.counts, Millis: took.Milliseconds()}
 	j.Outcome = "done"

@@ -49,7 +49,10 @@ func runMove(ctx context.Context, u *Uploader, j cli.WriteJSON, who heldToken, f
 	if err := u.sayWrite(j, who, copied, nil); err != nil {
 		return err
 	}
-	if err = u.scopes.SettleInterrupted(ctx, from.Bucket, from.Key, &deleted, err); err != nil {
+	if errors.Is(err, engine.ErrOutcomeUnknown) { // any other interruption would say that nothing was written
+		err = u.scopes.SettleInterrupted(ctx, from.Bucket, from.Key, &deleted, err)
+	}
+	if err != nil {
 		err = fmt.Errorf("the copy was made, but deleting %s failed: %w", from.URL, err)
 	}
 	return u.sayWrite(cli.WriteJSON{Op: "rm", URL: from.URL, DryRun: o.DryRun}, heldToken{}, deleted, err)
