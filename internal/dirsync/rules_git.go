@@ -39,7 +39,7 @@ func (f *ignoreFile) treeAt(path string, at ignorePlace, root Source) *gitTree {
 // gitMatcher reads text as the .gitignore of the root of the tree.
 func gitMatcher(text string) *gitignore.Matcher {
 	m := gitignore.New("") // without a root, it reads no file and no settings
-	m.AddPatterns([]byte(text), "")
+	m.AddPatterns([]byte(withPlainSlashes(text)), "")
 	return m
 }
 

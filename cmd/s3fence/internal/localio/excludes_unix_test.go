@@ -27,10 +27,10 @@ func randomGitignore(seed uint64) (lines []string, tree fstest.MapFS) {
 	for range 1 + random.IntN(6) {
 		line := pick("", "", "", "", "", "", "!", "!", "!", " ", "#") + pick("", "", "/")
 		for range random.IntN(5) / 2 {
-			line += pick("a", "b", "data", "*", "**", "d*", "?", "[ab]") + "/"
+			line += pick("a", "b", "data", "*", "**", "d*", "?", "[ab]", "[^/]*", `a\/b`) + "/"
 		}
 		line += pick("a", "b", "data", ".env", "*", "**", "*.json", "x.*", "d*", "?", "??", "a?", "d**n", "[a-c0-9]", "[!a]", "[^a]",
-			"[[:digit:]]", "[", "[]a]", "{a,b}", `\#c`, `\!c`, `c\ `, `c\`, "c #d", `"c"`, "ß", "Icon\r\r", "Icon[\r]", `c\  `, "d*.json", "[id]", `\[id\]`)
+			"[[:digit:]]", "[", "[]a]", "{a,b}", `\#c`, `\!c`, `c\ `, `c\`, "c #d", `"c"`, "ß", "Icon\r\r", "Icon[\r]", `c\  `, "d*.json", "[!/]*.log", "[/c]", `data\/c`, "[id]", `\[id\]`)
 		lines = append(lines, line+pick("", "", "", "", "/", "/", " ", "\t", "\r"))
 	}
 	tree = fstest.MapFS{}
