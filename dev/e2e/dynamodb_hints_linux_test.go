@@ -503,11 +503,12 @@ func TestStatusOfAPrefixAmongNamedScopes(t *testing.T) {
 	a.run(t, 0, "", "init", "--no-proof", "--scope", "rooted", "--exclusive", a.url+"rooted/", "--root", root, "--issuer", "dynamodb://third")
 	a.run(t, 0, `(?s)rooted: .*\n1 scope `, "status", "--no-proof", "--root", root, "--issuer", "dynamodb://third", root)
 
-	// Without its fence, nothing shows what a scope owns.
+	// Without its fence, a scope may own any prefix that has no other owner.
 	if _, err := serverstest.S3Client(a.minio).DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &a.bucket, Key: new(engine.ScopeFenceKey("", "sibling"))}); err != nil {
 		t.Fatal(err)
 	}
-	a.run(t, 1, "scope sibling", "status", url)
+	a.run(t, 1, "scope sibling", "status", a.url+"reports-old/")
+	a.run(t, 0, `\n1 scope `, "status", url)
 }
 
 func TestIssuerAtTheFirstUse(t *testing.T) {

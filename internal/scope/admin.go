@@ -146,6 +146,20 @@ func (s *Admin) follow(ctx context.Context, scope string) (string, error) {
 // the roots. A scope may be yielded twice.
 func (s Admin) counters(ctx context.Context, roots ...*engine.Guard) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
+		for scope, err := range urlCounters(ctx, roots) {
+			if !yield(scope, err) {
+				return
+			}
+		}
+		if s.Issuer != nil {
+			s.Issuer.Scopes(ctx)(yield)
+		}
+	}
+}
+
+// urlCounters yields the URL scopes that have a counter or a pointer under the roots.
+func urlCounters(ctx context.Context, roots []*engine.Guard) iter.Seq2[string, error] {
+	return func(yield func(string, error) bool) {
 		for _, g := range roots {
 			for _, folder := range []string{scopename.Later, scopename.Reserved} {
 				for scope, err := range g.Scopes(ctx, "counters/"+strings.TrimSuffix(folder, "/")) {
@@ -156,9 +170,6 @@ func (s Admin) counters(ctx context.Context, roots ...*engine.Guard) iter.Seq2[s
 					}
 				}
 			}
-		}
-		if s.Issuer != nil {
-			s.Issuer.Scopes(ctx)(yield)
 		}
 	}
 }

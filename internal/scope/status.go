@@ -22,15 +22,16 @@ type StatusOptions struct {
 	// URL is a location in the bucket whose root holds the fences. Status compares the
 	// [engine.Guard.Traces] under URL with the fences. If URL is a prefix other than the root, Status omits
 	// the exclusive scopes that are known to own nothing that overlaps it. It then also omits the intact shared
-	// scopes that have no trace there. It always omits the exclusive scopes of other buckets.
+	// scopes that have no trace there. It always omits the exclusive scopes of other buckets. It may omit
+	// a scope of which only a table has a record, if another scope was found under URL.
 	// Default: only the fences of exclusive scopes are read, from the roots that their counters record or their URLs name.
 	URL string
 	// Scope selects one scope, which needs no permission to list. Default: all scopes that have a fence
 	// or a counter.
 	Scope string
-	// AllRoots also selects the exclusive scopes that own a part of URL, but have neither their fence under the root nor
-	// their counter at the issuer. It is an error if one can't be read.
-	AllRoots bool
+	// ForAlert says that the scopes go to an [Alert]. It also selects the exclusive scopes that own a part of URL, but have
+	// neither their fence under the root nor their counter at the issuer. It is an error if one can't be read.
+	ForAlert bool
 }
 
 // A ScopeStatus is the state of one scope.
@@ -106,6 +107,7 @@ type inspection struct {
 	traces   map[string]traces
 	sampled  bool            // the traces were read without an error
 	copied   map[string]bool // the scopes whose traces are copies
+	covered  coverage
 	newest   generations
 	index    *engine.FenceIndex
 
@@ -232,6 +234,7 @@ func (in *inspection) all(ctx context.Context, yield func(ScopeStatus, error) bo
 			if err == nil && in.unrelated(st) {
 				continue
 			}
+			in.covered.note(st, in.folder)
 			if (err != nil || st.Scope != "") && !yield(st, err) {
 				return false
 			}
@@ -250,7 +253,7 @@ func (in *inspection) all(ctx context.Context, yield func(ScopeStatus, error) bo
 	}
 	fencesListed := listed
 	fenced := len(seen) > 0
-	if !each(in.counters(ctx, roots...), func(scope string) ScopeStatus {
+	byCounter := func(scope string) ScopeStatus {
 		st, _ := in.inspect(ctx, scope, false)
 		if scope == engine.ProfileScope && len(st.Problems) == 0 {
 			return ScopeStatus{}
@@ -261,7 +264,8 @@ func (in *inspection) all(ctx context.Context, yield func(ScopeStatus, error) bo
 			st.Foreign = true
 		}
 		return st
-	}) {
+	}
+	if !each(urlCounters(ctx, roots), byCounter) || !each(in.namedCounters(ctx, seen), byCounter) || !each(in.listedCounters(ctx), byCounter) {
 		return
 	}
 	if in.root == nil {
@@ -287,7 +291,7 @@ func (in *inspection) all(ctx context.Context, yield func(ScopeStatus, error) bo
 		}
 		return ScopeStatus{}
 	})
-	if more && in.AllRoots {
+	if more && in.ForAlert {
 		in.underOtherRoots(ctx, shown, yield)
 	}
 }
@@ -316,6 +320,11 @@ func (in *inspection) wanted(scope string) bool {
 		in.folder == in.root.Store().URL("")
 }
 
+// selectsAll reports whether the selected URL is that of the whole bucket or of the root.
+func (in *inspection) selectsAll() bool {
+	return in.folder == in.root.Store().URL("") || in.folder == in.root.Home()
+}
+
 // elsewhere reports whether the fence f, which may be nil, shows that its scope has nothing to do with the selected
 // URL. The URL of the whole bucket or of the root selects all scopes that have their fence or a prefix in the bucket.
 func (in *inspection) elsewhere(f *engine.ExclusiveScope) bool {
@@ -323,7 +332,8 @@ func (in *inspection) elsewhere(f *engine.ExclusiveScope) bool {
 		return false
 	}
 	selected := in.folder
-	if top := in.root.Store().URL(""); selected == top || selected == in.root.Home() {
+	if in.selectsAll() {
+		top := in.root.Store().URL("")
 		if strings.HasPrefix(f.URL, top) || strings.HasPrefix(f.URL, in.root.Home()) {
 			return false
 		}

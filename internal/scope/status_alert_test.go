@@ -28,7 +28,7 @@ func (f *fixture) run(name string, outcome engine.RunOutcome) {
 func (f *fixture) alarms(url string) string {
 	var all []string
 	alert := scope.Alert{MaxAge: 26 * time.Hour}
-	for st, err := range f.Status(f.Context(), scope.StatusOptions{URL: url, AllRoots: true}) {
+	for st, err := range f.Status(f.Context(), scope.StatusOptions{URL: url, ForAlert: true}) {
 		if err != nil || len(st.Problems) > 0 {
 			all = append(all, "problem")
 		}

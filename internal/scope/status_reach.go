@@ -19,7 +19,7 @@ func (in *inspection) unrelated(st ScopeStatus) bool {
 	if _, ofURL := scopename.Bucket(st.Scope); ofURL || st.Fence.Exclusive != nil || !in.sampled {
 		return false
 	}
-	if in.folder == in.root.Store().URL("") || in.folder == in.root.Home() || in.traces[st.Scope].highest != nil {
+	if in.selectsAll() || in.traces[st.Scope].highest != nil {
 		return false
 	}
 	return len(st.Problems) == 0 || (st.Fence.Issuer != engine.IssuerID{} && onlyDenials(st.Problems))

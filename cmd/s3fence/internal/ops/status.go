@@ -81,7 +81,8 @@ the top level of the bucket in URL. Without URL or --root, the only fences that 
 are those of exclusive scopes with a counter at the issuer, and it fails if it finds no
 scope. If it can read only the counters or only the fences, it shows those and says so.
 With --scope, it needs no list permission, prints all known owners instead of the last
-three, and always prints the fence's key.
+three, and always prints the fence's key. Listing a DynamoDB table reads all of its items,
+so for the URL of a job, status asks the table only for the scopes that the bucket names.
 
 Status omits each exclusive scope that has neither its fence nor a prefix in the bucket of
 URL. If URL is a prefix other than the root, it also omits those that own nothing above or
@@ -129,7 +130,7 @@ func runStatus(ctx context.Context, op *Operator, args []string, alert *scope.Al
 		return err
 	}
 	o, root, err := statusOptions(s, args)
-	o.AllRoots = alert != nil
+	o.ForAlert = alert != nil
 	if err == nil && root == "" && name == "" && alert != nil {
 		return usage.Errorf("--max-age needs the URL of the job's prefix, or --scope")
 	}
