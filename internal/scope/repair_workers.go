@@ -57,6 +57,9 @@ func (s *survey) planWorkers(ctx context.Context, r *Repair, fence *engine.Exclu
 	r.Workers = true
 	r.Repoint = r.Repoint || !r.pointer.Workers
 	r.options.Home = ""
+	if fence != nil && fence.Number == 1 { // the first floor is set before any number is issued
+		r.options.AtLeast = r.written
+	}
 	if r.Counter, err = r.site.Issuer.Reconcile(ctx, r.Scope, r.options); err != nil {
 		return err
 	}

@@ -61,17 +61,28 @@ type Alert struct {
 
 	recent      bool
 	lastSuccess time.Time
+	// hasJob is set if a scope under URL records runs. workers is the prefix of a scope for workers there, if any.
+	hasJob  bool
+	workers string
 }
 
 // Check notes a scope's last success. It returns [ErrRunFailed] if the scope's newest run is overdue, or if its last
 // known result is not a success.
 func (a *Alert) Check(st ScopeStatus) error {
-	if !st.HasRuns() {
+	f := st.Fence.Exclusive
+	if f == nil || engine.IsLeft(f.Claim()) {
 		return nil
 	}
-	f := st.Fence.Exclusive
+	selected := a.URL == "" || slices.ContainsFunc(f.Owns, func(owned string) bool { return scopename.Overlap(owned, a.URL) })
+	if f.Workers {
+		if selected {
+			a.workers = f.Owns[0]
+		}
+		return nil
+	}
 	cutOff := f.Date.Add(-a.MaxAge)
-	if a.URL == "" || slices.ContainsFunc(f.Owns, func(owned string) bool { return scopename.Overlap(owned, a.URL) }) {
+	if selected {
+		a.hasJob = true
 		if st.LastSuccess.After(a.lastSuccess) {
 			a.lastSuccess = st.LastSuccess
 		}
@@ -96,8 +107,11 @@ func (a *Alert) End(where string) error {
 	}
 	last := "no success is recorded; check the URL, and that the job starts and records its result " +
 		"(see docs/reference/operations.md#results-of-runs)"
-	if !a.lastSuccess.IsZero() {
+	switch {
+	case !a.lastSuccess.IsZero():
 		last = "the last success was at " + a.lastSuccess.UTC().Format(time.RFC3339) + "; check that the job starts"
+	case a.workers != "" && !a.hasJob:
+		last = a.workers + " is a scope for workers, which record no runs; check its status without a maximum age, and alert on the workers' failed events"
 	}
 	return sdkerr.Worded(fmt.Sprintf("no run %s has succeeded in the last %v: %s", where, a.MaxAge, last), ErrNoSuccess)
 }
