@@ -32,7 +32,7 @@ const (
 	// WentDown is a version that has a lower number than an older one.
 	WentDown Kind = "number-went-down"
 	// SameNumber means that two versions from different writes have the same number and sequence. If both
-	// are the same write, the object was copied, and it is a warning.
+	// are the same write, the object was copied, and it is a warning. It is info if a repeated request explains it.
 	SameNumber Kind = "same-number"
 	// MixedIssuer means that versions of one key have numbers from different issuers, or that the newest
 	// version is not from its scope's current counter. An adoption can cause this, so it is a warning
@@ -239,8 +239,8 @@ func (s Summary) Rate() float64 {
 // Run stops after too many consecutive store errors, when the context is done, or when visit
 // returns an error. The Summary then shows how far it got. An object that is deleted during
 // the audit is skipped. An object that is written during the audit is seen in either its old
-// or its new state. If Options.From is an inventory and none of its objects is found, the
-// error is [guard.ErrNotFound].
+// or its new state. If Options.From has no rows, or is an inventory and none of its objects is
+// found, the error is [guard.ErrNotFound].
 func Run(ctx context.Context, store engine.Store, opts *Options, visit func(Finding) error) (Summary, error) {
 	a := newAuditor(store, opts, visit)
 	err := a.run(ctx)

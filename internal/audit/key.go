@@ -44,6 +44,20 @@ type fenced struct {
 	version   string
 	above     bool // already reported as above its counter
 	exclusive bool // its scope is exclusive, and owns the key
+
+	position int64 // among the key's versions and delete markers, newest first
+	etag     string
+	written  time.Time
+}
+
+// maxInFlight is the longest time for which a request can be applied, which it reaches on MinIO.
+const maxInFlight = 15 * time.Minute
+
+// resends reports whether f may come from the same request as older. A write that keeps the ETag still meets its
+// condition afterwards, so both copies of a request that was sent again can be applied.
+func (f *fenced) resends(older *fenced) bool {
+	identical := f.record == older.record && f.etag != "" && f.etag == older.etag
+	return f.exclusive && identical && f.position+1 == older.position && f.written.Sub(older.written) <= maxInFlight
 }
 
 // A run is a series of similar versions.
@@ -135,7 +149,7 @@ func (a *auditor) version(ctx context.Context, e entry) error {
 		return a.found(a.about(e.ID, CorruptRecord, Violation, "%v", err))
 	}
 	k.shown.record(r)
-	f := &fenced{record: r, version: e.ID}
+	f := &fenced{record: r, version: e.ID, position: k.versions, etag: e.ETag, written: e.LastModified}
 	if f.exclusive, err = a.inExclusive(ctx, r.Scope); err != nil {
 		return err
 	}
@@ -226,6 +240,8 @@ func (a *auditor) order(newer, older *fenced) error {
 		return nil // gateways don't order by sequence, and a delete without a tombstone loses the sequence
 	case order < 0:
 		t = a.about(newer.version, WentDown, Violation, "the number went down: %s was written after %s (scope %s)", n.Label(), o.Label(), n.Scope)
+	case newer.resends(older):
+		t = a.about(newer.version, SameNumber, Info, "the write with token %s (scope %s) appears twice with identical content, as after a lost response", n.Label(), n.Scope)
 	case n == o:
 		t = a.about(newer.version, SameNumber, Warning, "the write with token %s (scope %s) appears twice: it was copied without s3fence", n.Label(), n.Scope)
 	default:

@@ -83,7 +83,7 @@ func TestInventoryWithoutAMatch(t *testing.T) {
 		{table: "key,version_id,is_delete_marker\ngone,,true\nin/a+b,,false\n", want: engine.ErrNotFound},
 		{table: "key\nin/a b\nin/deleted\n"},
 		{table: "key\nin/a b\n", after: "in/z"},
-		{table: "key\n"},
+		{table: "key\n", want: engine.ErrNotFound},
 		{table: "key,fence_token\nother/suspect,\n", prefix: "in/"},
 	} {
 		from, err := audit.NewTable(strings.NewReader(tt.table), "inventory.csv", "mem")

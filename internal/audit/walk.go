@@ -94,15 +94,18 @@ func (a *auditor) take(ctx context.Context, e entry) error {
 	return a.version(ctx, e)
 }
 
-// checkRows fails if no object of a Table was found, and warns if only some were. A table with fence records may
-// be a query's selection of suspects, which need not have a row under the prefix.
+// checkRows fails if a Table is empty or none of its objects was found, and warns if only some were. A table with fence
+// records may be a query's selection of suspects, which need not have a row under the prefix.
 func (a *auditor) checkRows(ctx context.Context) error {
 	t := a.o.From
 	if t == nil {
 		return nil
 	}
+	if t.last == "" {
+		return fmt.Errorf("%w: %s has no rows, so nothing was checked; check the query, and that the inventory has been filled", guard.ErrNotFound, t.name)
+	}
 	allMissing := a.missing > 0 && a.missing == a.sum.Heads
-	allElsewhere := t.last != "" && !t.has("fence_token") && a.sum.LastKey == ""
+	allElsewhere := !t.has("fence_token") && a.sum.LastKey == ""
 	if allMissing || allElsewhere {
 		a.sum.LastKey = a.o.StartAfter // no key was checked
 		return fmt.Errorf("%w: no row of %s names an object under %s; check the bucket and the prefix, and decode any URL-encoded keys",

@@ -2,6 +2,7 @@ package audit_test
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"strings"
 	"testing"
@@ -20,6 +21,20 @@ func TestTableWithMissingKeys(t *testing.T) {
 		_, fs := run(t, m, audit.Options{From: table(t, text), Logger: logger})
 		if got := log.String(); len(fs) != 0 || !strings.Contains(got, want) || strings.Count(got, "\n") != min(len(want), 1) {
 			t.Errorf("%q: found %v, and logged %q", text, fs, got)
+		}
+	}
+}
+
+// A query of the wrong table, or of one that is still being filled, returns only the column names.
+func TestTableWithoutRows(t *testing.T) {
+	m := bucket(engine.VersioningOff)
+	m.Overwrite("k", "unfenced", nil)
+	for _, text := range []string{"key\n", "key,fence_token", "key,fence_token\n\n,\n"} {
+		for _, after := range []string{"", "a"} {
+			sum, err := audit.Run(t.Context(), m, &audit.Options{From: table(t, text), StartAfter: after}, func(audit.Finding) error { return nil })
+			if !errors.Is(err, engine.ErrNotFound) || !strings.Contains(err.Error(), "versions.csv has no rows") || sum.Complete {
+				t.Errorf("%q after %q: %+v, %v", text, after, sum, err)
+			}
 		}
 	}
 }
