@@ -26,7 +26,8 @@ type AdoptOptions struct {
 //
 // An adoption is an ordinary guarded write, which copies the object onto itself and changes its ETag. Tags that are set
 // during the adoption are lost. Legal holds and retention are set as for a new object. An object with annotations, or
-// whose ACL gives access to others than its owner, is refused with [ErrInvalid].
+// whose ACL gives access to others than its owner, is refused with [ErrInvalid]. If the caller may not read these, the
+// error is [ErrDenied].
 //
 // Errors are those of [Guard.Put], and [ErrNotFound].
 func (g *Guard) Adopt(ctx context.Context, tok Token, key string, opts *AdoptOptions) (Result, error) {

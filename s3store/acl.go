@@ -12,6 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -21,6 +22,9 @@ var opACL = op{"read the ACL of", "s3:GetObjectAcl is not allowed"}
 func (s *awsAdapter) Grants(ctx context.Context, key, versionID string) ([]engine.Grant, error) {
 	if err := s.checkKey(ctx, opACL, key); err != nil {
 		return nil, err
+	}
+	if rules.IsDirectoryBucket(s.name) {
+		return nil, engine.ErrUnsupported
 	}
 	c := s.newCall(ctx)
 	out, err := s.client.GetObjectAcl(ctx, &s3.GetObjectAclInput{
@@ -47,9 +51,6 @@ func (s *minioAdapter) Grants(ctx context.Context, key, versionID string) ([]eng
 	if err := s.checkKey(ctx, opACL, key); err != nil {
 		return nil, err
 	}
-	if versionID != "" {
-		return nil, s.reject(opACL, key, errors.New("minio-go can't read the ACL of a version, but aws-sdk-go-v2 can"))
-	}
 	c, err := s.ready(ctx, opACL, key)
 	if err != nil {
 		return nil, err
@@ -59,7 +60,14 @@ func (s *minioAdapter) Grants(ctx context.Context, key, versionID string) ([]eng
 		return nil, engine.ErrUnsupported
 	}
 	if err != nil {
-		return nil, aclError(s.fail(opACL, key, err, c, ""))
+		a, err := s.fail(opACL, key, err, c, "")
+		// A version's key has a delete marker, so the response only shows whether the store may have ACLs.
+		if versionID == "" || a.server == "MinIO" || !errors.Is(err, engine.ErrNotFound) {
+			return nil, aclError(a, err)
+		}
+	}
+	if versionID != "" {
+		return nil, s.reject(opACL, key, errors.New("minio-go can't read the ACL of a version, but aws-sdk-go-v2 can"))
 	}
 	var grants []engine.Grant
 	for _, g := range info.Grant {
@@ -81,6 +89,7 @@ func aclError(a answer, err error) error {
 	otherDocument := errors.As(err, new(xml.UnmarshalError)) || errors.As(err, new(*xml.SyntaxError))
 	switch {
 	case otherDocument && a.status < http.StatusMultipleChoices: // a store that does not know the request sends the content
+	case a.code == "AccessControlListNotSupported":
 	case a.server == "MinIO" && errors.Is(err, engine.ErrDenied): // it has no ACLs, but denies most users the request
 	case strings.HasPrefix(a.server, "Werkzeug/") && a.status == http.StatusInternalServerError: // moto, for a multipart object without one
 	default:

@@ -2,9 +2,11 @@ package s3store_test
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -30,19 +32,21 @@ func TestAdoptionThatWouldDropAnACL(t *testing.T) {
 		status                   int
 		body, server, defaultACL string
 		refusal                  string
-		warns, fails             bool
+		fails                    string
 	}{
 		"private":               {status: 200, body: acl("")},
 		"public":                {status: 200, body: public, refusal: "grants READ to http://acs.amazonaws.com/groups/global/AllUsers"},
 		"another account":       {status: 200, body: shared, refusal: "grants FULL_CONTROL to you"},
 		"as for every write":    {status: 200, body: shared, defaultACL: "bucket-owner-full-control"},
 		"more than every write": {status: 200, body: public, defaultACL: "bucket-owner-full-control", refusal: "grants READ"},
-		"denied":                {status: 403, body: denied, warns: true},
+		"denied":                {status: 403, body: denied, fails: "s3:GetObjectAcl"},
+		"rejected":              {status: 400, body: "<Error><Code>InvalidRequest</Code></Error>", fails: "read the ACL"},
+		"ACLs are disabled":     {status: 400, body: "<Error><Code>AccessControlListNotSupported</Code></Error>"},
 		"denied by MinIO":       {status: 403, body: denied, server: "MinIO"},
 		"version not found":     {status: 404, body: "<Error><Code>NoSuchKey</Code></Error>", server: "MinIO"},
 		"not implemented":       {status: 501, body: "<Error><Code>NotImplemented</Code></Error>"},
 		"moto has none":         {status: 500, body: "<html><p></html>", server: "Werkzeug/3.1.3 Python/3.11.7"},
-		"outage":                {status: 502, body: "<html><p></html>", fails: true},
+		"outage":                {status: 502, body: "<html><p></html>", fails: "read the ACL"},
 		"the content instead":   {status: 200, body: "a,b\n1,2\n"},
 		"other XML instead":     {status: 200, body: "<html><p></html>"},
 	} {
@@ -73,16 +77,21 @@ func TestAdoptionThatWouldDropAnACL(t *testing.T) {
 				}
 				var log strings.Builder
 				g := vouched.Guard(open(t), &engine.Options{MaxAttempts: 1, Logger: slog.New(slog.NewTextHandler(&log, nil))})
-				_, err := g.Adopt(t.Context(), testToken(t), "old", &engine.AdoptOptions{DryRun: c.refusal == ""})
+				_, err := g.Adopt(t.Context(), testToken(t), "old", &engine.AdoptOptions{DryRun: c.refusal+c.fails == ""})
 				switch {
-				case c.fails:
-					contains(t, err, "read the ACL")
+				case c.fails != "":
+					contains(t, err, c.fails)
 				case c.refusal == "" && err != nil, c.refusal != "" && !errors.Is(err, engine.ErrInvalid):
 					t.Fatalf("the error is %v", err)
 				case c.refusal != "":
-					contains(t, err, c.refusal, "bucket policy")
+					contains(t, err, c.refusal)
+					// The ACL private would lock the bucket's owner out of another account's object.
+					fixes := fmt.Sprint(engine.AttachedCures(err))
+					if !regexp.MustCompile(`^\[if the bucket's owner owns .* private if another account .* disable`).MatchString(fixes) {
+						t.Errorf("the fixes are %s", fixes)
+					}
 				}
-				if warned := strings.Contains(log.String(), "s3:GetObjectAcl"); warned != c.warns {
+				if strings.Contains(log.String(), "ACL") {
 					t.Errorf("the log is %q", &log)
 				}
 				for _, r := range server.requests() {
@@ -91,6 +100,19 @@ func TestAdoptionThatWouldDropAnACL(t *testing.T) {
 					}
 				}
 			})
+		}
+	}
+}
+
+// minio-go can't read the ACL of a version under a delete marker. That does not matter on MinIO, which has no ACLs.
+func TestACLOfAVersionWithMinioGo(t *testing.T) {
+	for name, want := range map[string]error{"MinIO": engine.ErrNotFound, "AmazonS3": engine.ErrRejected} {
+		server := serve(t, func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Server", name)
+			xmlError(w, r, 404, "NoSuchKey", "")
+		})
+		if _, err := (client{url: server.URL}).minio(t).Grants(t.Context(), "deleted", "v1"); !errors.Is(err, want) {
+			t.Errorf("%s: got %v, want %v", name, err, want)
 		}
 	}
 }

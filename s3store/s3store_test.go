@@ -773,11 +773,12 @@ func TestAnnotatedObjectsStay(t *testing.T) {
 	for name, c := range map[string]struct {
 		status  int
 		listing string
-		refused bool
+		refusal string
 	}{
-		"annotated":   {200, "<Annotations><AnnotationEntry><AnnotationName>a</AnnotationName></AnnotationEntry></Annotations>", true},
-		"plain":       {200, "<Annotations/>", false},
-		"not allowed": {403, "", false},
+		"annotated":   {200, "<Annotations><AnnotationEntry><AnnotationName>a</AnnotationName></AnnotationEntry></Annotations>", "has annotations"},
+		"plain":       {200, "<Annotations/>", ""},
+		"not allowed": {403, "", "may have annotations"},
+		"unsupported": {501, "", ""},
 	} {
 		var writes int
 		g := vouched.Guard(onAWS("bucket", func(w http.ResponseWriter, r *http.Request) {
@@ -785,6 +786,8 @@ func TestAnnotatedObjectsStay(t *testing.T) {
 			case r.Method == http.MethodPut || r.Method == http.MethodPost:
 				writes++
 				xmlError(w, r, 403, "AccessDenied", "this is far enough")
+			case q.Has("acl"):
+				_, _ = io.WriteString(w, "<AccessControlPolicy/>")
 			case q.Has("annotation"):
 				w.WriteHeader(c.status)
 				_, _ = io.WriteString(w, "<ListObjectAnnotationsOutput>"+c.listing+"</ListObjectAnnotationsOutput>")
@@ -809,7 +812,7 @@ func TestAnnotatedObjectsStay(t *testing.T) {
 		} {
 			writes = 0
 			err := do()
-			if refused := errors.Is(err, engine.ErrInvalid) && strings.Contains(err.Error(), "has annotations"); refused != c.refused || (writes == 0) != c.refused {
+			if err == nil || !strings.Contains(err.Error(), c.refusal) || (writes == 0) != (c.refusal != "") {
 				t.Errorf("%s, %s: %d writes, %v", name, op, writes, err)
 			}
 		}

@@ -3,10 +3,11 @@ package engine
 import (
 	"context"
 	"errors"
+	"fmt"
 )
 
-// checkACL refuses to adopt an object whose ACL has a grant that the adopted object would lack. A caller who may
-// not read the ACL is warned, since most buckets have ACLs disabled.
+// checkACL refuses to adopt an object whose ACL has a grant that the adopted object would lack, or whose ACL
+// can't be read.
 func (c *call) checkACL(ctx context.Context, key, versionID string) error {
 	for {
 		grants, err := c.g.store.Grants(ctx, key, versionID)
@@ -14,12 +15,13 @@ func (c *call) checkACL(ctx context.Context, key, versionID string) error {
 		case err == nil && c.g.keepsGrants(grants), errors.Is(err, ErrUnsupported):
 			return nil
 		case err == nil:
-			return invalid("the ACL of %s grants %s to %s, which an adoption would drop: grant that access in the bucket policy instead, "+
-				"then set the object's ACL to private", c.g.store.URL(key), grants[0].Permission, grants[0].Grantee)
-		case errors.Is(err, ErrDenied), errors.Is(err, ErrRejected):
-			c.g.safetyLog().WarnContext(ctx, "ACLs are not kept, and whether the objects have any is unknown: that needs s3:GetObjectAcl",
-				"bucket", c.g.store.URL(""))
-			return nil
+			// Only the bucket's ACL, which few roles may read, would show who owns the bucket.
+			return WithCures(invalid("the ACL of %s grants %s to %s, which an adoption would drop", c.g.store.URL(key), grants[0].Permission, grants[0].Grantee),
+				Fix("if the bucket's owner owns the object, grant that access in the bucket policy, and then set the object's ACL to private"),
+				Fix("if another account owns the object, move the grants of all ACLs into the bucket policy, "+
+					"and then disable the bucket's ACLs (Object Ownership: BucketOwnerEnforced)"))
+		case errors.Is(err, ErrDenied):
+			err = fmt.Errorf("an adoption would drop the object's ACL, so it needs s3:GetObjectAcl to read the ACL first: %w", err)
 		case classify(err) == moved: // MinIO finds no version under a delete marker; the copy notices an object that is gone
 			return nil
 		}

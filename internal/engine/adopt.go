@@ -38,7 +38,8 @@ type AdoptOptions struct {
 // observed ETag. The ETag changes, so a writer that saw the object earlier can't mistake it
 // for unchanged. The condition does not cover tags: tags set during the adoption are lost.
 // Legal holds and retention are set as for a new object. An object with annotations, or whose
-// ACL gives access to others than its owner, is refused with [ErrInvalid].
+// ACL gives access to others than its owner, is refused with [ErrInvalid]. If the caller may not read
+// these, the error is [ErrDenied].
 //
 // Errors are those of [Guard.Put], and ErrNotFound.
 func (g *Guard) Adopt(ctx context.Context, tok Token, key string, opts *AdoptOptions) (Result, error) {
