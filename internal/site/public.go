@@ -54,12 +54,17 @@ type policyStatement struct {
 	Effect                                   string
 	Principal                                principals
 	Action, NotAction, Resource, NotResource oneOrMore[string]
-	Condition                                map[string]map[string]json.RawMessage // by operator and key
+	Condition                                map[string]map[string]oneOrMore[conditionValue] // by operator and key
 }
 
-// isPublic reports whether anonymous readers certainly get the object at path, which is BUCKET/KEY. Conditions are not
-// evaluated. One on the reader is assumed to keep strangers out, and one on the connection is assumed not to.
+// isPublic reports whether anonymous readers certainly get the object at path, which is BUCKET/KEY.
 func (p bucketPolicy) isPublic(path string) bool {
+	return slices.ContainsFunc(strangers, func(reader stranger) bool { return p.allows(reader, path) })
+}
+
+// allows reports whether reader certainly gets the object at path. A condition that can't be evaluated is assumed to keep
+// strangers out.
+func (p bucketPolicy) allows(reader stranger, path string) bool {
 	allowed := false
 	for _, s := range p.Statement {
 		if !s.coversReading(path) {
@@ -67,11 +72,11 @@ func (p bucketPolicy) isPublic(path string) bool {
 		}
 		everybody := slices.Contains(s.Principal.AWS, "*")
 		if s.Effect == "Allow" {
-			allowed = allowed || (everybody && !s.dependsOnReader())
+			allowed = allowed || (everybody && reader.meets(s) == yes)
 			continue
 		}
 		// A statement without a Principal has a NotPrincipal.
-		if (everybody || !s.Principal.given) && (len(s.Condition) == 0 || s.dependsOnReader()) {
+		if (everybody || !s.Principal.given) && reader.meets(s) != no {
 			return false
 		}
 	}
@@ -96,18 +101,6 @@ func selects(listed, except []string, matches func(string) bool) bool {
 		return !slices.ContainsFunc(except, matches)
 	}
 	return slices.ContainsFunc(listed, matches)
-}
-
-// dependsOnReader reports whether the statement has a condition on anything but the use of TLS.
-func (s policyStatement) dependsOnReader() bool {
-	for _, keys := range s.Condition {
-		for key := range keys {
-			if !strings.EqualFold(key, "aws:SecureTransport") && !strings.EqualFold(key, "s3:TlsVersion") {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // matchesWildcards matches text against a policy's pattern, in which * and ? also match a slash.
