@@ -120,7 +120,8 @@ type Config struct {
 // A Document is one policy, and what it is to be attached to.
 type Document struct {
 	// Name is the role's name, with the suffix -root for the root's bucket, -issuer for
-	// the counters' bucket, and -table for the part of a role that MinIO can't hold.
+	// the counters' bucket, -table for the part of a role that MinIO can't hold, and
+	// -denials for the part that does not fit into one managed policy.
 	Name string
 	// On is the bucket's name or the table's ARN for a resource policy, and empty for a
 	// role's policy.
@@ -128,13 +129,6 @@ type Document struct {
 	// statements of the policy.
 	statements []statement
 }
-
-// AWS's size limits: for a managed policy, excluding white space, and for a bucket or
-// table policy, including it.
-const (
-	maxManaged  = 6144
-	maxResource = 20 << 10
-)
 
 // Documents returns the documents for roles, and human-readable notes on what they leave
 // out. The error lists every problem with c. A document that is larger than AWS accepts
@@ -220,7 +214,7 @@ func (c *Config) role(r Role) (docs []Document, notes []string) {
 			notes = append(notes, "the -table policies are for the roles in AWS that use DynamoDB: MinIO does not accept dynamodb actions")
 		}
 	default:
-		add(name, "", slices.Concat(c.s3Statements(r), c.tableStatements(r)))
+		return Document{Name: name, statements: slices.Concat(c.s3Statements(r), c.tableStatements(r))}.fit()
 	}
 	return docs, notes
 }
@@ -282,23 +276,6 @@ func (c *Config) folders(bucket string, prefixes []string) []string {
 
 // counters is the key prefix of all counters.
 func (c *Config) counters() string { return engine.RootKey(c.IssuerPrefix, "counters/") }
-
-func (d Document) checkSize() error {
-	long := len(d.JSON())
-	limit := maxResource
-	what := "a bucket or table policy"
-	if d.On == "" {
-		// White space in a key counts, though AWS does not say so.
-		long = len(d.compact())
-		limit = maxManaged
-		what = "a managed policy"
-	}
-	if long > limit {
-		return fmt.Errorf("the %s policy has %d characters, but %s allows at most %d: "+
-			"name fewer scopes and ARNs, or the scopes' common prefix with an asterisk", d.Name, long, what, limit)
-	}
-	return nil
-}
 
 // objects is the ARN of all keys that begin with prefix.
 func (c *Config) objects(bucket, prefix string) string {

@@ -492,16 +492,13 @@ func TestSizes(t *testing.T) {
 		c.Scopes = long(n)
 		docs, _, err := policy.Documents(c, policy.Writer)
 		if err != nil {
-			if !strings.Contains(err.Error(), "the writer policy has ") || !strings.Contains(err.Error(), "at most 6144") || !strings.Contains(err.Error(), "asterisk") {
+			if !strings.Contains(err.Error(), "the writer-denials policy has ") || !strings.Contains(err.Error(), "at most 6144") || !strings.Contains(err.Error(), "asterisk") {
 				t.Error(err)
 			}
 			break
 		}
 		most = n
-		var b bytes.Buffer
-		if err := json.Compact(&b, docs[0].JSON()); err != nil || b.Len() > 6144 {
-			t.Fatalf("%d scopes: %d characters, %v", n, b.Len(), err)
-		}
+		statementsOf(t, docs) // it checks their sizes
 	}
 	if most < 5 {
 		t.Errorf("only %d of the longest scopes fit", most)

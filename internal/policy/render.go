@@ -50,7 +50,11 @@ func marshal(v any) ([]byte, error) {
 }
 
 func (s statement) object() object {
-	o := object{{"Sid", s.sid}, {"Effect", s.effect}}
+	var o object
+	if s.sid != "" {
+		o = append(o, field{"Sid", s.sid})
+	}
+	o = append(o, field{"Effect", s.effect})
 	switch {
 	case len(s.principals) == 1 && s.principals[0] == "*":
 		o = append(o, field{"Principal", "*"})
