@@ -34,7 +34,7 @@ func (g *Guard) SaveProfile(ctx context.Context, tok Token, root string, p Profi
 	res.Record.WriteID = p.WriteID
 	c := &call{g: g}
 	for {
-		err := g.swapProfile(ctx, res, p)
+		err := g.swapProfile(ctx, &res, p)
 		if err == nil || refusalOf(err) != nil {
 			return res, err
 		}
@@ -45,8 +45,9 @@ func (g *Guard) SaveProfile(ctx context.Context, tok Token, root string, p Profi
 }
 
 // swapProfile is one attempt of [Guard.SaveProfile], for the key and the record in res.
-func (g *Guard) swapProfile(ctx context.Context, res Result, p Profile) error {
+func (g *Guard) swapProfile(ctx context.Context, res *Result, p Profile) error {
 	var seen observation
+	res.Requests++
 	obj, body, err := g.store.Get(ctx, res.Key, ReadOptions{})
 	if err == nil {
 		var old []byte
@@ -61,6 +62,7 @@ func (g *Guard) swapProfile(ctx context.Context, res Result, p Profile) error {
 	v := decide(proposal{record: res.Record}, seen)
 	switch {
 	case v.action == alreadyApplied: // the response to an earlier attempt was lost
+		res.Outcome = AlreadyApplied
 		return nil
 	case v.action == refuse:
 		r.Reason = v.reason
@@ -78,6 +80,10 @@ func (g *Guard) swapProfile(ctx context.Context, res Result, p Profile) error {
 	headers := reservedHeaders
 	headers.Metadata = map[string]string{RecordKey: res.Record.String()}
 	_, err = g.store.Put(ctx, res.Key, PutRequest{Condition: v.condition(), Body: Bytes(text), Headers: headers})
+	res.Requests++
+	if err == nil {
+		res.Outcome = v.outcome("")
+	}
 	if errors.Is(err, ErrUnsupported) {
 		r.Detail = "nothing was written, because it lacks conditional writes"
 		r.Err = err

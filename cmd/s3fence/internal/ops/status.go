@@ -44,6 +44,7 @@ type statusJSON struct {
 	waits  int64    // lease holders that are waiting for a previous owner
 	// stopped counts the owners whose heartbeats have stopped, and unleased those with a permit but no lease.
 	stopped, unleased int64
+	hasWorkers        bool
 	// failed counts the scopes whose last run failed or was replaced, and unfinished those whose last run has no end.
 	failed, unfinished int64
 
@@ -300,6 +301,7 @@ func (j *statusJSON) problem(op *Operator, err error) {
 
 // countOwner counts the scope's owner, if it has not succeeded, is waiting or may have crashed.
 func (j *statusJSON) countOwner(s report.Scope) {
+	j.hasWorkers = j.hasWorkers || s.Kind == "workers"
 	switch {
 	case s.Failed():
 		j.failed++
@@ -332,6 +334,9 @@ func (j *statusJSON) owners() string {
 		says = append(says, report.Count(j.waits, "run")+" waiting, and nothing needs doing")
 	case j.unfinished > 0:
 		says = append(says, "the last run of "+report.Count(j.unfinished, "scope")+" has not ended")
+	}
+	if j.hasWorkers && len(says) == 0 {
+		return "nothing is wrong with any scope, but the workers' keys were not checked for interrupted writes"
 	}
 	return cmp.Or(strings.Join(says, "; "), "nothing is wrong")
 }
