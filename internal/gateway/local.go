@@ -28,11 +28,12 @@ type storeTransport struct{ s engine.Store }
 func (t storeTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	key := strings.TrimPrefix(r.URL.Path, "/")
 	query := r.URL.Query()
-	read := r.Method == http.MethodGet || r.Method == http.MethodHead
 	switch {
-	case key != "" && read && query.Has("tagging"):
+	case r.Method != http.MethodGet && r.Method != http.MethodHead:
+		return failed(r, http.StatusNotImplemented, "NotImplemented", "the embedded store does not support this change"), nil
+	case key != "" && query.Has("tagging"):
 		return t.tags(r, key)
-	case key != "" && read && !slices.ContainsFunc([]string{"attributes", "acl", "legal-hold", "retention", "uploadId", "annotation"}, query.Has):
+	case key != "" && !slices.ContainsFunc([]string{"attributes", "acl", "legal-hold", "retention", "uploadId", "annotation"}, query.Has):
 		return t.object(r, key)
 	case key == "" && r.Method == http.MethodHead:
 		return reply(r, http.StatusOK, nil), nil

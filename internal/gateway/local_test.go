@@ -55,3 +55,25 @@ func TestReadOfAnObjectThatIsBeingReplaced(t *testing.T) {
 		}
 	}
 }
+
+// The embedded store has no settings, so it must accept no change of one.
+func TestEmbeddedStoreAcceptsNoChangeOfASetting(t *testing.T) {
+	w := localFixture(t)
+	o := w.owner(t, func(o *gateway.Options) { o.AllowBucketChanges = true })
+	must(t, o.writes("k"))
+	var requests []string
+	for setting := range strings.FieldsSeq(`versioning policy acl lifecycle encryption object-lock cors tagging website logging notification
+		replication requestPayment accelerate ownershipControls publicAccessBlock location`) {
+		requests = append(requests, "PUT ?"+setting, "DELETE ?"+setting)
+	}
+	requests = append(requests, "DELETE /", "PUT /k?tagging", "DELETE /k?tagging", "PUT /k?acl", "PUT /k?legal-hold", "PUT /k?retention", "POST /k?restore")
+	for _, request := range requests {
+		method, path, _ := strings.Cut(request, " ")
+		if status, body := o.ask(t, method, path, ""); status != http.StatusNotImplemented {
+			t.Errorf("%s: %d %s", request, status, body)
+		}
+	}
+	if status, body := o.ask(t, http.MethodGet, "?versioning", ""); status != http.StatusOK {
+		t.Errorf("the read of the versioning: %d %s", status, body)
+	}
+}
