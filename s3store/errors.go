@@ -42,6 +42,9 @@ func (b bucket) fail(o op, key string, err error, notSent bool, a answer, featur
 	if a.server == gatewayServer && engine.IsOwn(key) {
 		return fmt.Errorf("%s: %w: %s", at, engine.ErrRejected, behindGateway)
 	}
+	if a.status != 0 {
+		err = &sdkerr.Response{Status: a.status, Code: a.code, Message: a.message, Err: err}
+	}
 	if q := a.quirk(o); q != 0 {
 		b.learn(q)
 		err = quirkError{err, q}

@@ -149,7 +149,9 @@ func (w *write) afterFailure(ctx context.Context, before observation, cause erro
 	switch goOn := w.protocol.failed(ctx, before, cause); {
 	case goOn:
 	case errors.Is(cause, ErrUnsupported) && !fromCaller:
-		return before, w.refusal(ErrStoreUnsafe, nil, cause)
+		r := w.refusal(ErrStoreUnsafe, nil, cause)
+		r.Cause = ErrLacksFeature
+		return before, r
 	case class == final:
 		return before, cause
 	case class != moved:

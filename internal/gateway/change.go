@@ -24,6 +24,12 @@ var ofChanges = strings.Fields(`
 	X-Amz-Object-Ownership X-Amz-Bucket-Namespace X-Amz-Confirm-Remove-Self-Bucket-Access
 	X-Amz-Skip-Destination-Validation X-Amz-Transition-Default-Minimum-Object-Size`)
 
+// rejectionsOfChanges are passed on to the program without a retry. The Guard adds no condition to a change, so it has
+// caused none of them. A denial is not among them, because the gateway adds a hint to it.
+var rejectionsOfChanges = []error{engine.ErrRejected, guard.ErrUnsupported, guard.ErrNotFound, guard.ErrPreconditionFailed, engine.ErrConflict}
+
+var errChangeRejected = fmt.Errorf("the change was %w", engine.ErrRejected)
+
 // change forwards a request that changes a bucket, or an object without writing it. Such a
 // request stores no fence record, so only the permit of an exclusive scope can fence it.
 func (g *Gateway) change(w *writer, req *request) error {
@@ -73,11 +79,13 @@ func (g *Gateway) change(w *writer, req *request) error {
 			if err == nil {
 				answer, err = req.backend.limited.Within(r, l) //nolint:bodyclose // its body is in memory
 			}
+			if slices.ContainsFunc(rejectionsOfChanges, func(e error) bool { return errors.Is(err, e) }) && answer != nil {
+				return fmt.Errorf("%w: %s", errChangeRejected, err.Error()) // without the sentinel, on which the Guard would act
+			}
 			return err
 		}, &engine.ChangeOptions{Overtake: true})
 	}})
-	// If the store rejected the request, pass on its response, which has the specific error code.
-	if rejected := answer != nil && errors.Is(err, engine.ErrRejected) && engine.ReasonOf(err) == ""; err != nil && !rejected {
+	if rejected := errors.Is(err, errChangeRejected) && engine.ReasonOf(err) == ""; err != nil && !rejected {
 		return err
 	}
 	return w.answer(answer, false)

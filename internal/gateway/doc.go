@@ -18,7 +18,8 @@
 // A refusal caused by a newer owner or a lost lease is 412 PreconditionFailed, which no SDK
 // retries; that request has changed nothing. An object that is unfenced, or belongs to another
 // counter or scope, gives 409. Transient errors give 503. An x-amz-* header or parameter that the
-// gateway would have to drop gives 501. An error of the store keeps its error code.
+// gateway would have to drop gives 501. If the store rejects a request for a reason of its own, the program gets
+// its status and error code.
 //
 // A write that may have been applied gives 500, or 507 if the store is full. SDKs retry a 500, and
 // the gateway recognises a retry by its amz-sdk-invocation-id, its attempt number, its headers and

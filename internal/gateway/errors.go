@@ -178,7 +178,7 @@ func (g *Gateway) toS3Error(err error) *refusal {
 		// A status below 500 would tell the program that its write failed. SDKs retry this one, and
 		// the retry is recognised as the same write.
 		r := &refusal{status: http.StatusInternalServerError, code: "InternalError", message: err.Error()}
-		r.nameStoreError(err)
+		r.takeFromStore(err)
 		return r
 	case errors.Is(err, calls.ErrContended):
 		return &refusal{status: http.StatusServiceUnavailable, code: "SlowDown", message: calls.ErrContended.Error()}
@@ -194,6 +194,7 @@ func (g *Gateway) toS3Error(err error) *refusal {
 	if errors.As(err, &signed) {
 		return &refusal{status: signed.Status, code: signed.Code, message: signed.Message, guarded: !signed.AnyStoreRefuses()}
 	}
+	err = withoutLackOfFeature(err)
 	r := &refusal{status: http.StatusInternalServerError, code: "InternalError", message: strings.ReplaceAll(err.Error(), "; "+engine.AllowAdoption, "")}
 	for _, a := range answers {
 		if errors.Is(err, a.err) {
@@ -205,7 +206,7 @@ func (g *Gateway) toS3Error(err error) *refusal {
 	_, r.guarded = engine.Explain(err)
 	r.guarded = (r.guarded && !errors.Is(err, guard.ErrExists)) || errors.Is(err, errStopped) || errors.Is(err, guard.ErrLeaseLost) ||
 		errors.Is(err, guard.ErrInvalid) // such as metadata that leaves no room for the fence record
-	r.nameStoreError(err)
+	r.takeFromStore(err)
 	var why *guard.Refusal
 	if errors.As(err, &why) {
 		if cure := g.cure(why); cure != "" {

@@ -171,7 +171,8 @@ func (g *Gateway) sendPart(ctx context.Context, req *request, p *engine.Parts, n
 	defer release()
 	if f == nil && size > smallBody {
 		part, err := p.SendPart(ctx, n, r, size)
-		if size <= wholeBody || !errors.Is(err, guard.ErrUnsupported) {
+		unread := errors.Is(err, guard.ErrUnsupported) && storeResponse(err).Status == 0
+		if size <= wholeBody || !unread {
 			return part, err
 		}
 		var remove func()

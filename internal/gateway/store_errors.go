@@ -1,59 +1,79 @@
 package gateway
 
+// If the store rejects a request for a reason of its own, the program gets the store's status and error code, as it
+// would without s3fence. The request does not count as refused.
+
 import (
 	"errors"
 	"net/http"
+	"regexp"
 	"slices"
-
-	"github.com/minio/minio-go/v7"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/gateway/internal/calls"
+	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
-// storeAnswer returns the status and the error code that the store returned, as far as
-// err has them.
-func storeAnswer(err error) (status int, code string) {
-	if said, ok := errors.AsType[minio.ErrorResponse](err); ok {
-		return said.StatusCode, said.Code
+// storeResponse returns the store's response in err, or the zero value if there is none.
+func storeResponse(err error) sdkerr.Response {
+	if resp, ok := errors.AsType[*sdkerr.Response](err); ok {
+		return *resp
 	}
-	var named interface{ ErrorCode() string }
-	if errors.As(err, &named) {
-		code = named.ErrorCode()
-	}
-	var response interface{ HTTPStatusCode() int }
-	if errors.As(err, &response) {
-		status = response.HTTPStatusCode()
-	}
-	return status, code
+	return sdkerr.Response{}
 }
 
-// vagueCodes name no cause. The gateway's own code says more, namely whether the write
+// isRejection reports whether a status blames the request, as opposed to a failure of the store.
+func isRejection(status int) bool { return status/100 == 4 || status == http.StatusNotImplemented }
+
+// namesCondition matches the message of a store that lacks conditional writes.
+var namesCondition = regexp.MustCompile(`(?i)if-(none-)?match|conditional`)
+
+// withoutLackOfFeature returns the store's own error if the Guard has refused a write only because the store lacks a
+// feature, such as an encryption. The refusal stays if that feature is the Guard's condition.
+func withoutLackOfFeature(err error) error {
+	why, _ := errors.AsType[*guard.Refusal](err)
+	resp := storeResponse(err)
+	if why == nil || !errors.Is(why.Cause, engine.ErrLacksFeature) || resp.Status == 0 || namesCondition.MatchString(resp.Message) {
+		return err
+	}
+	return why.Err
+}
+
+// conditionConflicts are the codes of a 409 that the Guard's condition may have caused.
+var conditionConflicts = []string{"", "Conflict", "ConditionalRequestConflict", "ConcurrentModification"}
+
+// causedByGuard reports whether the store has rejected a write because of the Guard's own condition or time limit.
+func causedByGuard(err error) bool {
+	conflict := errors.Is(err, engine.ErrConflict) && slices.Contains(conditionConflicts, storeResponse(err).Code)
+	return conflict || errors.Is(err, engine.ErrExpired) || errors.Is(err, engine.ErrNotYetValid)
+}
+
+// vagueCodes name no cause. The gateway's own code says more, such as whether the write
 // may have been applied.
 var vagueCodes = []string{
-	"", "UnknownError", "Forbidden", "InternalError", "InternalServerError", "BadGateway", "ServiceUnavailable", "SlowDown", "GatewayTimeout",
+	"", "UnknownError", "Forbidden", "NotFound", "InternalError", "InternalServerError", "BadGateway", "ServiceUnavailable", "SlowDown", "GatewayTimeout",
 }
 
-// nameStoreError gives r the code of the store's own error in err, such as InvalidPart or
-// XMinioStorageFull. Programs and people act on that name.
-func (r *refusal) nameStoreError(err error) {
-	status, code := storeAnswer(err)
-	if r.guarded || lateness(err) != "" || slices.Contains(vagueCodes, code) {
+// takeFromStore gives r the status and the code of the store's own error in err, such as InvalidPart or
+// XMinioStorageFull. Programs and people act on those.
+func (r *refusal) takeFromStore(err error) {
+	resp := storeResponse(err)
+	switch {
+	case r.guarded || lateness(err) != "" || causedByGuard(err):
+		return
+	case isRejection(resp.Status) && !calls.InDoubt(err):
+		r.status = resp.Status
+	case resp.Status == http.StatusInsufficientStorage: // SDKs would retry our status, and send the body in vain
+		r.status = resp.Status
+	case resp.Status >= http.StatusInternalServerError && r.status >= http.StatusInternalServerError:
+		// Our status says whether the write may have been applied.
+	case resp.Status/100 == 3 && errors.Is(err, engine.ErrRejected):
+		// A client that followed the redirect would bypass the gateway.
+	default:
 		return
 	}
-	switch {
-	case r.status < http.StatusInternalServerError:
-		if !errors.Is(err, engine.ErrRejected) && !errors.Is(err, guard.ErrDenied) {
-			return
-		}
-		r.code = code
-		if status == http.StatusForbidden { // as for Ceph's QuotaExceeded
-			r.status = status
-		}
-	case status == http.StatusInsufficientStorage: // SDKs would retry our status, and send the body in vain
-		r.status = status
-		r.code = code
-	case status >= http.StatusInternalServerError:
-		r.code = code
+	if !slices.Contains(vagueCodes, resp.Code) {
+		r.code = resp.Code
 	}
 }

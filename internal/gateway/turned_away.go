@@ -32,16 +32,12 @@ type needlessRequest struct{ error }
 
 func (n needlessRequest) Unwrap() error { return n.error }
 
-// ownCauses make a write fail only because it is guarded: the Guard's own condition or time limit
-// has not held, however often it tried, or this process can open no more connections.
-var ownCauses = []error{calls.ErrContended, engine.ErrConflict, engine.ErrExpired, engine.ErrNotYetValid, syscall.EMFILE}
-
 // failedHere reports whether a request has failed in the gateway, and not in the program or in the store.
 func failedHere(err error) bool {
 	if r, ok := errors.AsType[*refusal](err); ok && r.guarded { // even if the write's outcome is in doubt
 		return true
 	}
-	return errors.As(err, new(ownFailure)) || slices.ContainsFunc(ownCauses, func(cause error) bool { return errors.Is(err, cause) })
+	return errors.As(err, new(ownFailure)) || causedByGuard(err) || errors.Is(err, calls.ErrContended) || errors.Is(err, syscall.EMFILE)
 }
 
 // Identify returns an Event with the Operation, Bucket and Key of a request. Write is set if the
