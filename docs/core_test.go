@@ -80,7 +80,6 @@ var exceptions = []exception{
 	{"s3store/forward_buckets.go", "send", "a GET of the list of buckets"},
 	{"internal/gateway/list_direct.go", "send", "a listing"},
 	{"internal/gateway/list_resume.go", "send", "a listing"},
-	{"internal/gateway/notifications.go", "send", "a GET of the bucket's notification rules"},
 	{"internal/gateway/local.go", "object tryObject tags fail", "answers reads from a Store"},
 	{"internal/store/sdkcall/through.go", "PutObjectTagging DeleteObjectTagging PutObjectAcl", "collects the middleware's headers for a request that the core sends"},
 	{"internal/owner/inprocess/caller.go", "RoundTrip ListBuckets Through", "passes on what the gateway forwards, except for listings"},

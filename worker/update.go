@@ -135,6 +135,7 @@ func (u *update) attempt(ctx context.Context) (raced bool, err error) {
 	o.Metadata = userMetadata(o.Metadata)
 	o.WriteID = writeID(j.event, u.key)
 	o.Stamp = new(guard.Stamp)
+	o.Event = engine.EventPut
 	o.Hook = &engine.WriteHook{Forgets: j.forgets(u.key)}
 	j.keepPosition(u.key, u.stored, &o)
 	if j.w.urlScope() != nil {

@@ -50,6 +50,7 @@ func (j *Job) attempt(ctx context.Context, key string, o *engine.PutOptions, do 
 	o.Metadata = userMetadata(o.Metadata)
 	o.WriteID = writeID(j.event, key)
 	o.Stamp = &j.stamp
+	o.Event = engine.EventPut
 	o.Hook = &engine.WriteHook{Forgets: j.forgets(key)}
 	res, err = j.writeInOrder(key, *o, j.respectingOldCephPlaces(ctx, key, do))
 	if err := j.checkRollback(ctx, key, res, err); err != nil {

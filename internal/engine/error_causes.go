@@ -24,6 +24,8 @@ var (
 	ErrKMSRepeatsETags = errors.New("the store repeats ETags under SSE-KMS")
 	// ErrLacksFeature: a request of the write has failed with [ErrUnsupported], which is the refusal's Err.
 	ErrLacksFeature = errors.New("the store lacks a feature of the write")
+	// ErrMissedEvent: one of the bucket's notification rules would miss the write: see [PutOptions.Event].
+	ErrMissedEvent = errors.New("a notification rule would miss the write")
 	// ErrBrokenFence: an exclusive scope's fence is missing, damaged or restored, and only a rebuild repairs it.
 	ErrBrokenFence = errors.New("the exclusive scope's fence is broken")
 	// ErrChangedFence: a scope's fence was deleted, overwritten or edited without s3fence, and nothing shows that

@@ -130,6 +130,8 @@ type Guard struct {
 	bounds   rules.TimeBounds
 	settings fact[Settings]
 	profile  fact[Profile]
+
+	notifications fact[[]NotificationRule]
 }
 
 const defaultAttempts = 10
@@ -166,6 +168,8 @@ func New(store Store, opts *Options) *Guard {
 		holderName:  fmt.Sprintf("%.100s", o.Holder),
 		owner:       o.Owner.bounded(),
 		scopeFences: newScopeFenceCache(o.FenceMaxAge),
+
+		notifications: newFact[[]NotificationRule](),
 	}
 	g.rootGuard = g
 	if o.RootStore != nil {

@@ -1,8 +1,6 @@
 package engine
 
 import (
-	"context"
-
 	"github.com/s3fence/s3fence/internal/base/pool"
 )
 
@@ -88,9 +86,9 @@ type PutOptions struct {
 	// Hook, if set, can add metadata to the write and veto it. It is refused with [ErrInvalid] in an
 	// exclusive scope, and for [Guard.NewParts].
 	Hook *WriteHook
-	// BeforeSend, if set, is called before each PUT of the content, and before each multipart upload begins. Its
-	// error ends the write.
-	BeforeSend func(ctx context.Context, inParts bool) error
+	// Event is the event that the caller expects the bucket to send. If the write would cause another one, and a notification
+	// rule would therefore miss it, the write is refused with [ErrMissedEvent]. Default: the caller expects none in particular.
+	Event CreationEvent
 }
 
 // A WriteHook adds an entry to the metadata of a write, and may refuse that write because of the

@@ -300,7 +300,7 @@ func (p *Parts) unstage(ctx context.Context) error {
 
 // Complete commits the parts in numerical order, unless the write is stale by then. Otherwise it
 // behaves like [Guard.Put]. Repeating it after success gives [AlreadyApplied]. opts may be nil. Only
-// Wait, Overtake, CreateOnly and IfETag are used; the last two apply in addition to those given to
+// Event, Wait, Overtake, CreateOnly and IfETag are used; the last two apply in addition to those given to
 // NewParts. A staged write also takes a Sequence and a WriteID, in place of those that it began with.
 // Repeating it with other parts fails with [ErrNoUpload], if the ETag shows that or the WriteID
 // differs. DryRun is refused with [ErrInvalid].
@@ -323,6 +323,7 @@ func (p *Parts) Complete(ctx context.Context, parts []Part, opts *PutOptions) (R
 		if opts.DryRun {
 			return Result{}, p.naming("complete", errDryUpload)
 		}
+		o.Event = opts.Event
 		o.Wait = opts.Wait
 		o.Overtake = opts.Overtake
 		o.CreateOnly = o.CreateOnly || opts.CreateOnly

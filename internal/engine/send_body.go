@@ -85,8 +85,10 @@ func (s *bodySender) dryRun(ctx context.Context, w *write, v verdict, _ observat
 	if s.stream != nil {
 		return nil
 	}
-	_, err := s.inParts(ctx, w, v)
-	return err
+	if inParts, err := s.inParts(ctx, w, v); !inParts || err != nil {
+		return err
+	}
+	return w.checkEvent(ctx, EventParts)
 }
 
 func (s *bodySender) prepare(ctx context.Context, w *write, v verdict, seen observation, recheck func(context.Context) error) (prepared, error) {

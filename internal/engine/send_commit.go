@@ -33,17 +33,6 @@ func (w *write) withFenceRecord(h Headers, l *ledger) (Headers, error) {
 	return h, nil
 }
 
-// beforeSend calls [PutOptions.BeforeSend], and makes its error final.
-func (w *write) beforeSend(ctx context.Context, inParts bool) error {
-	if w.opts.BeforeSend == nil {
-		return nil
-	}
-	if err := w.opts.BeforeSend(ctx, inParts); err != nil {
-		return noRetry(err)
-	}
-	return nil
-}
-
 // extractKey is the metadata that makes MinIO unpack the body of a PUT over other keys, without a condition.
 const extractKey = "snowball-auto-extract"
 
@@ -55,7 +44,7 @@ func (w *write) putOnce(ctx context.Context, v verdict, req PutRequest) (PutResu
 	if v.permitted && req.Body.Size() >= rules.MinRandomPartsSize {
 		return PutResult{}, invalid("a PUT of %d bytes could outlive its permit inside the store: send it in parts", req.Body.Size())
 	}
-	if err := w.beforeSend(ctx, false); err != nil {
+	if err := w.checkEvent(ctx, EventPut); err != nil {
 		return PutResult{}, err
 	}
 	source := &watchedBody{r: req.Body.Reader(), size: req.Body.Size(), sha256: req.Body.SHA256(), breakOff: w.protocol.checkFencedOut}

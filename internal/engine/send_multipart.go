@@ -47,7 +47,7 @@ type multipart struct {
 // begin starts the upload that req describes, without a checksum if the store rejects one. If the
 // response is lost, the upload is left to the bucket's lifecycle rules and the audit.
 func (m *multipart) begin(ctx context.Context, w *write, req UploadRequest) (err error) {
-	if err := w.beforeSend(ctx, true); err != nil {
+	if err := w.checkEvent(ctx, EventParts); err != nil {
 		return err
 	}
 	refused := error(nil) // with a checksum

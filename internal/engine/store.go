@@ -111,6 +111,10 @@ type Store interface {
 	// it only if a decision depends on it, and caches the result for a minute.
 	Settings(ctx context.Context) (Settings, error)
 
+	// NotificationRules reads the bucket's rules for queues, topics and functions. It returns none if the caller may not
+	// read them, or the store has no notifications.
+	NotificationRules(ctx context.Context) ([]NotificationRule, error)
+
 	// Profile returns the default of Options.Profile for a Guard with the options RootStore, Root and Logger. It is
 	// nil if the store needs no store test.
 	Profile(rootStore Store, root string, log *slog.Logger) ProfileSource

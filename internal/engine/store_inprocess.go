@@ -21,6 +21,9 @@ func (InProcess) Annotated(context.Context, string, string) (bool, error) { retu
 // Grants returns none.
 func (InProcess) Grants(context.Context, string, string) ([]Grant, error) { return nil, nil }
 
+// NotificationRules returns none.
+func (InProcess) NotificationRules(context.Context) ([]NotificationRule, error) { return nil, nil }
+
 // DeleteVersion returns [ErrUnsupported].
 func (InProcess) DeleteVersion(context.Context, string, string) error { return ErrUnsupported }
 

@@ -41,7 +41,7 @@ func (g *Gateway) copyObject(w *writer, req *request) error {
 	if err != nil {
 		return err
 	}
-	o.BeforeSend = g.checkEvent(req, copyEvent)
+	o.Event = engine.EventCopy
 	var c engine.CopyOptions
 	if c.ReplaceHeaders, err = req.directive("X-Amz-Metadata-Directive"); err != nil {
 		return err

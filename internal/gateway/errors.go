@@ -74,6 +74,7 @@ var answers = []struct {
 	{guard.ErrReplayed, http.StatusPreconditionFailed, "PreconditionFailed"},
 	{guard.ErrExists, http.StatusPreconditionFailed, "PreconditionFailed"},
 	// The token may not write this object.
+	{engine.ErrMissedEvent, http.StatusForbidden, "AccessDenied"},
 	{guard.ErrUnfenced, http.StatusConflict, "ObjectNotFenced"},
 	{guard.ErrCorruptRecord, http.StatusConflict, "ObjectFenceCorrupt"},
 	{guard.ErrFenceLost, http.StatusConflict, "ObjectFenceLost"},

@@ -190,9 +190,6 @@ type Gateway struct {
 	// A tombstone that another process writes later goes unreported, but no write is lost.
 	folders      memo[bool]
 	folderChecks singleflight.Group
-	// notifications holds each bucket's notification rules as first read.
-	notifications     memo[[]notificationRule]
-	notificationReads singleflight.Group
 
 	testKeepAlive time.Duration
 	testIdle      time.Duration

@@ -169,7 +169,7 @@ func (g *Gateway) completeUpload(w *writer, req *request) error {
 					return engine.Result{}, unverified
 				}
 				a.id = id
-				res, err := p.Complete(ctx, parts, a.putOptions(engine.PutOptions{}))
+				res, err := p.Complete(ctx, parts, a.putOptions(engine.PutOptions{Event: engine.EventParts}))
 				if late, ok := g.abandoned.get(digest(p.ID())); ok && errors.Is(err, engine.ErrNoUpload) {
 					err = late
 				}

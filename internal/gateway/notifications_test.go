@@ -1,26 +1,60 @@
 package gateway_test
 
 import (
+	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
-	"github.com/s3fence/s3fence/internal/gateway"
+	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
+	"github.com/s3fence/s3fence/internal/testhelp/servers"
+	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
+	"github.com/s3fence/s3fence/s3store"
 )
 
-// notifying returns a gateway's option that serves the bucket's notification rules with status, and counts the reads.
-func notifying(t *testing.T, reads *atomic.Int64, status int, rules string) func(*gateway.Options) {
-	return answering(t, func(w http.ResponseWriter, r *http.Request) {
-		if !r.URL.Query().Has("notification") {
-			t.Errorf("unexpected request %s", r.URL)
-		}
-		reads.Add(1)
-		w.WriteHeader(status)
-		_, _ = io.WriteString(w, `<NotificationConfiguration xmlns="http://s3.amazonaws.com/doc/2006-03-01/">`+rules+`</NotificationConfiguration>`)
-	})
+// A notifyingStore reads its notification rules from a server, which responds with status and rules.
+type notifyingStore struct {
+	engine.Store
+	server        engine.Store
+	status, reads atomic.Int64
+	rules         atomic.Pointer[string]
+	// stages makes the gateway stage a program's uploads, as on AWS.
+	stages atomic.Bool
+}
+
+func (s *notifyingStore) NotificationRules(ctx context.Context) ([]engine.NotificationRule, error) {
+	return s.server.NotificationRules(ctx)
+}
+
+func (s *notifyingStore) Settings(ctx context.Context) (engine.Settings, error) {
+	settings, err := s.Store.Settings(ctx)
+	settings.CompletesAfterChange = !s.stages.Load()
+	return settings, err
+}
+
+// notifying gives the fixture's bucket notification rules.
+func (w *gatewayFixture) notifying(t *testing.T, rules string) *notifyingStore {
+	s := &notifyingStore{Store: w.store}
+	s.status.Store(http.StatusOK)
+	s.rules.Store(&rules)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		s.reads.Add(1)
+		w.WriteHeader(int(s.status.Load()))
+		_, _ = io.WriteString(w, "<NotificationConfiguration>"+*s.rules.Load()+"</NotificationConfiguration>")
+	}))
+	t.Cleanup(server.Close)
+	client := serverstest.S3Client(&servers.Server{URL: server.URL, AccessKey: "a", SecretKey: "b", Region: "us-east-1"})
+	s.server = front.Unseal(s3store.New(client, w.bucket, nil))
+	w.store = s
+	w.guard.Backoff = func(int) time.Duration { return 0 }
+	return s
 }
 
 // notificationRule returns a rule for a destination of some kind, such as Queue. events are the names after s3:ObjectCreated:.
@@ -48,6 +82,15 @@ func TestWriteThatANotificationRuleWouldMiss(t *testing.T) {
 		return func(w *gatewayFixture, o *owner) error {
 			w.plain(o.t, "source", body)
 			return o.copy("source", key)
+		}
+	}
+	upload := func(body string) func(*gatewayFixture, *owner) error {
+		return func(_ *gatewayFixture, o *owner) error { return o.inOnePart(key, body) }
+	}
+	staged := func(body string) func(*gatewayFixture, *owner) error {
+		return func(w *gatewayFixture, o *owner) error {
+			w.store.(*notifyingStore).stages.Store(true)
+			return o.inOnePart(key, body)
 		}
 	}
 	queue := func(events string, filters ...string) string {
@@ -79,12 +122,19 @@ func TestWriteThatANotificationRuleWouldMiss(t *testing.T) {
 		"PUT, rule for copies":     {queue("Copy"), put(large), ""},
 		"copy, rule for PUTs":      {queue("Put"), copyOf(large), ""},
 		"small copy, both events":  {queue("Put Copy"), copyOf("x"), ""},
-		"program's own upload":     {queue("Put"), func(_ *gatewayFixture, o *owner) error { return o.inOnePart(key, "x") }, ""},
+		"program's own upload":     {queue("Put"), upload("x"), ""},
+		"small upload":             {queue("CompleteMultipartUpload"), upload("x"), ""},
+		"small staged upload":      {queue("CompleteMultipartUpload"), staged("x"), "s3:ObjectCreated:Put"},
+		"empty staged upload":      {queue("CompleteMultipartUpload"), staged(""), "s3:ObjectCreated:Put"},
+		"large staged upload":      {queue("CompleteMultipartUpload"), staged(large), ""},
+		"staged, both events":      {queue("Put CompleteMultipartUpload"), staged("x"), ""},
+		"staged, rule for PUTs":    {queue("Put"), staged(large), ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w := localFixture(t).exclusive(t, "")
-			o := w.owner(t, notifying(t, new(atomic.Int64), http.StatusOK, c.rules))
+			store := w.notifying(t, c.rules)
+			o := w.owner(t)
 			err := c.write(w, o)
 			if c.add == "" {
 				must(t, err)
@@ -97,27 +147,36 @@ func TestWriteThatANotificationRuleWouldMiss(t *testing.T) {
 			if writes, _ := o.gateway.Refused(); len(writes) != 1 {
 				t.Errorf("the refusals are %v", writes)
 			}
+			for left := range store.List(t.Context(), engine.ListOptions{Prefix: ".s3fence/staging/"}) {
+				t.Errorf("%s was left behind", left.Key)
+			}
+			store.rules.Store(new(strings.ReplaceAll(c.rules, "</Id>", "</Id><Event>"+c.add+"</Event>")))
+			must(t, w.store.Delete(t.Context(), "source"))
+			must(t, c.write(w, o))
 		})
 	}
 }
 
-func TestNotificationRulesAreReadOnce(t *testing.T) {
+func TestReadsOfNotificationRules(t *testing.T) {
 	t.Parallel()
-	// Only a transient error leads to another read. No error refuses a write.
-	for status, want := range map[int]int64{http.StatusOK: 1, http.StatusForbidden: 1, http.StatusNotImplemented: 1, http.StatusServiceUnavailable: 2} {
-		var reads atomic.Int64
-		o := localFixture(t).exclusive(t, "").owner(t, notifying(t, &reads, status, notificationRule("Queue", "q", "Put")))
+	// Only a transient error leads to more reads, and to a warning. No error refuses a write.
+	for status, want := range map[int64]int64{http.StatusOK: 1, http.StatusForbidden: 1, http.StatusNotImplemented: 1, http.StatusServiceUnavailable: 6} {
+		w := localFixture(t).exclusive(t, "")
+		store := w.notifying(t, notificationRule("Queue", "q", "*"))
+		store.status.Store(status)
+		var log strings.Builder
+		w.guard.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		o := w.owner(t)
 		must(t, o.writes("small"))
-		if reads.Load() != 0 {
-			t.Errorf("status %d: a small PUT has read the rules", status)
+		must(t, o.inOnePart("upload", "x"))
+		if store.reads.Load() != 0 {
+			t.Errorf("status %d: a write that keeps its event has read the rules", status)
 		}
 		for _, key := range []string{"first", "second"} {
-			if _, err := o.put(key, strings.Repeat("x", 6<<20)); (err != nil) != (status == http.StatusOK) {
-				t.Errorf("status %d, %s PUT: %v", status, key, err)
-			}
+			must(t, ok(o.put(key, strings.Repeat("x", 6<<20))))
 		}
-		if reads.Load() != want {
-			t.Errorf("status %d: %d reads, want %d", status, reads.Load(), want)
+		if store.reads.Load() != want || (strings.Count(log.String(), "notification rules can't be read") == 1) != (want > 1) {
+			t.Errorf("status %d: %d reads, want %d\n%s", status, store.reads.Load(), want, &log)
 		}
 	}
 }
@@ -125,7 +184,9 @@ func TestNotificationRulesAreReadOnce(t *testing.T) {
 // A shared scope creates an object of 6 MiB with one PUT, so the size alone must not decide.
 func TestNotificationRulesInASharedScope(t *testing.T) {
 	t.Parallel()
-	o := localFixture(t).owner(t, notifying(t, new(atomic.Int64), http.StatusOK, notificationRule("Queue", "q", "Put")))
+	w := localFixture(t)
+	w.notifying(t, notificationRule("Queue", "q", "Put"))
+	o := w.owner(t)
 	must(t, ok(o.put("k", strings.Repeat("a", 6<<20))))
 	refused(t, ok(o.put("k", strings.Repeat("b", 12<<20))), "AccessDenied", "add s3:ObjectCreated:CompleteMultipartUpload")
 }

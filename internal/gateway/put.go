@@ -128,7 +128,7 @@ func (g *Gateway) put(w *writer, req *request) error {
 	if err != nil {
 		return err
 	}
-	o.BeforeSend = g.checkEvent(req, putEvent)
+	o.Event = engine.EventPut
 	o.KnownMD5 = req.Header.Get("Content-Md5") // body holds its last bytes back unless they match
 	crc := crc64nvme.New()
 	sum := md5.New()

@@ -116,6 +116,7 @@ func initOnce(ctx context.Context, at site.Site, s Setup) (raced bool, err error
 		made.Lost = m.lost
 		s.Made(made)
 		m.warnOfUnownedPrefix(ctx, made)
+		m.warnOfMissedEvents(ctx, made.Owns)
 		if m.ofURL && m.found.URL != "" && !m.Numbered && !m.Workers {
 			WarnOfUnusedIssuer(ctx, m.at, m.found.URL)
 		}
@@ -155,6 +156,9 @@ func initOnce(ctx context.Context, at site.Site, s Setup) (raced bool, err error
 			engine.Fix("to create a scope whose owners supply their numbers, pass --numbered"))
 	default:
 		err = m.counted(ctx)
+	}
+	if m.Name == "" && err == nil {
+		m.warnOfMissedEvents(ctx, m.given)
 	}
 	if m.unsafe != nil || engine.ReasonOf(err) == "" {
 		return false, cmp.Or(m.unsafe, err) // an unsafe store explains any later error
