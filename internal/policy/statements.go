@@ -33,7 +33,7 @@ var (
 	listBucket = []string{"s3:ListBucket", "s3:ListBucketVersions"}
 	// What the Guard reads before it writes.
 	readSettings = []string{"s3:GetBucketLocation", "s3:GetBucketObjectLockConfiguration", "s3:GetBucketVersioning", "s3:GetEncryptionConfiguration"}
-	// The gateway reads the notification rules before a write that causes another event than the program's request.
+	// The gateway and workers read the notification rules before a write that causes another event than the program expects.
 	readNotifications = []string{"s3:GetBucketNotification"}
 
 	writeObjects = []string{"s3:AbortMultipartUpload", "s3:ListMultipartUploadParts", "s3:PutObject", "s3:PutObjectTagging"}
