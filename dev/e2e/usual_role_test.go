@@ -25,6 +25,7 @@ import (
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
+	"github.com/s3fence/s3fence/internal/testhelp/likeaws"
 	"github.com/s3fence/s3fence/internal/testhelp/policytest"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
@@ -58,6 +59,7 @@ func anUnprovenAccount(t *testing.T, region string) account {
 		t.Fatal(err)
 	}
 	through := httputil.NewSingleHostReverseProxy(to)
+	through.ModifyResponse = likeaws.BackdateError
 	through.ErrorHandler = func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) } // a cancelled request
 	a.front = serverstest.At(a.minio, listenWith(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		refuse := func(status int, code, message string) {

@@ -327,7 +327,7 @@ var (
 // withExclusiveFixture runs f in fake time.
 func withExclusiveFixture(t *testing.T, f func(e *exclusiveFixture)) {
 	synctest.Test(t, func(t *testing.T) {
-		e := &exclusiveFixture{T: t, store: mems3.New()}
+		e := &exclusiveFixture{T: t, store: punctualStore()}
 		_, err := e.guard(nil).MakeExclusive(e.Context(), "job", engine.ExclusiveOptions{Issuer: jobIssuerID, Owns: []string{"s3://mem/out"}})
 		e.is(err, nil)
 		e.store.Before = func(_, key string) error {

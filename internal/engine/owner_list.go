@@ -315,11 +315,22 @@ func (g *Guard) addOwner(ctx context.Context, key string, tok Token, me ownerJSO
 			return err
 		}
 		me.Start = v.date.UTC()
+		if claimed := g.fenceDate(tok); claimed.After(me.Start) { // the date of a missing list is that of an error
+			me.Start = claimed.UTC()
+		}
 		v.list.insert(tok, me)
 		v, err = g.swapOwners(ctx, key, v)
 		return err
 	})
 	return v, err
+}
+
+// fenceDate returns the date of the last response for the fence of tok's exclusive scope, or zero.
+func (g *Guard) fenceDate(tok Token) time.Time {
+	if h, err := g.holderOf(tok.Home(), tok.Scope()); err == nil && h.last() != nil {
+		return h.last().Date
+	}
+	return time.Time{}
 }
 
 // maxKnownOwners bounds the lists that are kept.

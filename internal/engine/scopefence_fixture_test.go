@@ -133,7 +133,7 @@ const allFences = ".s3fence/scopes/"
 // withoutScopes runs f as a subtest in fake time, on an empty bucket.
 func withoutScopes(t *testing.T, name string, f func(e *exclusiveFixture)) {
 	t.Run(name, func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) { f(&exclusiveFixture{T: t, store: mems3.New()}) })
+		synctest.Test(t, func(t *testing.T) { f(&exclusiveFixture{T: t, store: punctualStore()}) })
 	})
 }
 

@@ -40,7 +40,8 @@ type Object struct {
 	VersionID    string
 	LastModified time.Time
 	// Date is the store's own clock when it responded, in whole seconds: the Date header, even with
-	// ErrNotFound. Zero if the response had none.
+	// ErrNotFound. Zero if the response had none. AWS dates an error up to two seconds before an earlier success, so
+	// only the Date of a success shows that an object was written before the request.
 	Date time.Time
 	// DeleteMarker comes with ErrNotFound: the newest version is a delete marker.
 	DeleteMarker bool

@@ -60,7 +60,7 @@ type intercept func(ctx context.Context, apply func()) error
 // withoutWorkers runs f in fake time, before the scope is created.
 func withoutWorkers(t *testing.T, f func(e *workersFixture)) {
 	synctest.Test(t, func(t *testing.T) {
-		e := &workersFixture{exclusiveFixture: &exclusiveFixture{T: t, store: mems3.New()}, table: engine.NewMemTable(), faults: map[string][]intercept{}}
+		e := &workersFixture{exclusiveFixture: &exclusiveFixture{T: t, store: punctualStore()}, table: engine.NewMemTable(), faults: map[string][]intercept{}}
 		e.table.Around = e.around
 		e.g = e.worker(engine.Options{Logger: slog.New(slog.NewTextHandler(&e.warnings, &slog.HandlerOptions{Level: slog.LevelWarn}))})
 		f(e)

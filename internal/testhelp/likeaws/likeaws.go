@@ -1,4 +1,4 @@
-// Package likeaws is a proxy that makes MinIO respond to the completions of multipart uploads as
+// Package likeaws is a proxy that makes MinIO respond to the completions of multipart uploads, and date its errors, as
 // other projects have recorded it for AWS. MinIO itself returns 204 for the abort of an ended upload.
 package likeaws
 
@@ -27,6 +27,7 @@ func Proxy(t *testing.T, target string) string {
 	transport := &http.Transport{DisableCompression: true, MaxIdleConnsPerHost: 64}
 	p := &proxy{store: httputil.NewSingleHostReverseProxy(to)}
 	p.store.Transport = transport
+	p.store.ModifyResponse = BackdateError
 	p.store.ErrorHandler = func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) }
 	server := httptest.NewUnstartedServer(http.HandlerFunc(p.serve))
 	server.Config.ReadTimeout = time.Minute // the store test requires that a stalled body is dropped
@@ -35,6 +36,14 @@ func Proxy(t *testing.T, target string) string {
 	t.Cleanup(transport.CloseIdleConnections)
 	t.Cleanup(server.Close)
 	return server.URL
+}
+
+// BackdateError dates an error response two seconds early. It is for [httputil.ReverseProxy.ModifyResponse].
+func BackdateError(r *http.Response) error {
+	if date, err := http.ParseTime(r.Header.Get("Date")); err == nil && r.StatusCode >= http.StatusBadRequest {
+		r.Header.Set("Date", date.Add(-2*time.Second).Format(http.TimeFormat))
+	}
+	return nil
 }
 
 type proxy struct {

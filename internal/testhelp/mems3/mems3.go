@@ -51,6 +51,8 @@ type Store struct {
 
 	// Now is the store's clock, for dates and limits. Default: time.Now.
 	Now func() time.Time
+	// ErrorLag is how much too early the response for a missing object is dated. Default: two seconds, as on AWS.
+	ErrorLag time.Duration
 	// IgnoresLimits accepts requests past their limit, like stores that check no signatures.
 	IgnoresLimits bool
 
@@ -92,10 +94,11 @@ type version struct {
 // New returns an empty bucket that keeps no versions.
 func New() *Store {
 	return &Store{
-		Bucket:  engine.Settings{Versioning: engine.VersioningOff},
-		objects: make(map[string][]version),
-		written: make(map[string][]Written),
-		ended:   make(map[[2]string]*upload),
+		Bucket:   engine.Settings{Versioning: engine.VersioningOff},
+		ErrorLag: 2 * time.Second,
+		objects:  make(map[string][]version),
+		written:  make(map[string][]Written),
+		ended:    make(map[[2]string]*upload),
 	}
 }
 
@@ -198,7 +201,7 @@ func (s *Store) find(key, id string) (version, error) {
 		}
 	}
 	if v == nil || v.marker {
-		absent := version{Written: Written{Object: engine.Object{DeleteMarker: v != nil, Date: s.date()}}}
+		absent := version{Written: Written{Object: engine.Object{DeleteMarker: v != nil, Date: s.date().Add(-s.ErrorLag)}}}
 		return absent, fmt.Errorf("%s: %w", key, engine.ErrNotFound)
 	}
 	return *v, nil

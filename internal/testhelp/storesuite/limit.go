@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -39,7 +40,9 @@ func (h Harness) dates(t *testing.T) {
 	if obj, err = s.Head(t.Context(), "absent", engine.HeadOptions{}); !errors.Is(err, engine.ErrNotFound) {
 		t.Fatal(err)
 	}
+	last = last.Add(-rules.StandardBounds().S) // AWS dates an error before an earlier success
 	check("head of what is not there", obj.Date)
+	last = w.res.Date
 	if obj, _, err = get(t.Context(), s, "k"); err != nil {
 		t.Fatal(err)
 	}
