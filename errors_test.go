@@ -39,13 +39,13 @@ func withKilledOwner(t *testing.T) *localstack.Local {
 	return l
 }
 
-// ownWithin calls Own with a deadline, and returns how long that took and what it logged.
+// ownWithin calls Own with a deadline, and without the delay of the bypass check. It returns how long that took and what it logged.
 func ownWithin(t *testing.T, l *localstack.Local, limit time.Duration) (took time.Duration, said string, err error) {
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	var logged bytes.Buffer
 	begun := time.Now()
-	o, err := s3fence.Own(ctx, nil, reports, &s3fence.Options{Embedded: l, Logger: slog.New(slog.NewTextHandler(&logged, nil))})
+	o, err := s3fence.Own(ctx, nil, reports, &s3fence.Options{Embedded: l, SkipBypassCheck: true, Logger: slog.New(slog.NewTextHandler(&logged, nil))})
 	if err == nil {
 		err = o.Close()
 	}
@@ -93,7 +93,7 @@ func (s *mortal) Put(ctx context.Context, key string, r engine.PutRequest) (engi
 
 // killWriter leaves the permit in the fence of reports, as an owner does that is killed while it writes.
 func killWriter(t *testing.T, l *localstack.Local, number engine.Number) {
-	first := own(t, s3fence.Options{Embedded: l, Number: number})
+	first := own(t, s3fence.Options{Embedded: l, Number: number, SkipBypassCheck: true})
 	store := &mortal{Store: front.Unseal(l.Store("bucket"))}
 	g := engine.New(store, &engine.Options{Holder: "the killed one"})
 	_, err := g.Put(t.Context(), first.Session().Token(), "reports/a", engine.Bytes(nil), nil)

@@ -45,14 +45,14 @@ func Example() {
 	_, err = owner.Client().PutObject(owner.Context(), &s3.PutObjectInput{
 		Bucket: aws.String("bucket"), Key: aws.String("reports/today.csv"), Body: strings.NewReader("1,2,3\n"),
 	})
-	fmt.Println(errors.Join(err, owner.Close()))
+	fmt.Println(owner.Finish(err))
 	// Output: <nil>
 }
 
 // A job on AWS, with the usual credentials and region. For a store such as MinIO, also set
 // BaseEndpoint and UsePathStyle in the client's [s3.Options].
 func ExampleOwn() {
-	run := func(ctx context.Context) (err error) {
+	run := func(ctx context.Context) error {
 		cfg, err := config.LoadDefaultConfig(ctx)
 		if err != nil {
 			return err
@@ -61,11 +61,11 @@ func ExampleOwn() {
 		if err != nil {
 			return err
 		}
-		defer func() { err = errors.Join(err, owner.Close()) }()
+		defer owner.Close() // in case of a panic
 		_, err = owner.Client().PutObject(owner.Context(), &s3.PutObjectInput{
 			Bucket: aws.String("bucket"), Key: aws.String("reports/today.csv"), Body: strings.NewReader("1,2,3\n"),
 		})
-		return err
+		return owner.Finish(err)
 	}
 
 	// An unhandled signal, or log.Fatal inside run, would skip Close and make the next owner wait.
@@ -136,7 +136,7 @@ func ExampleOwn_named() {
 	owner, err := s3fence.Own(ctx, nil, "nightly", &s3fence.Options{Embedded: store, Issuer: counters})
 	must(err)
 	res, err := owner.Session().Put(ctx, "totals/today.csv", guard.Bytes([]byte("6\n")), nil)
-	must(errors.Join(err, owner.Close()))
+	must(owner.Finish(err))
 	fmt.Println(res.Outcome, res.URL, "with token", res.Record.Number)
 	// Output: created s3://bucket/totals/today.csv with token 1
 }

@@ -35,14 +35,14 @@ const responseTime = 250 * time.Millisecond
 // applied, in full. The function's timeout must cover the work plus the reserve, and with a second or
 // less remaining, work is not called.
 //
-// The result of work is recorded as by [Owner.Finish], except that a refused write which work has ignored is logged,
-// and not returned.
+// The result of work is checked and recorded as by [Owner.Finish]. So work that returns nil still fails if it has left
+// a write unfinished, ignored a refused write, or written without s3fence. With a deadline, the check for such a bypass
+// does not delay the start, so on Amazon S3 it can miss a write in the first second. It stops with a warning halfway
+// through the reserve, and is skipped after a cut-off.
 //
 // Work that was cut off fails even if it returns nil. The error matches [context.DeadlineExceeded], or
 // the cause of the cancellation. A timeout never matches [ErrStale] or [ErrLeaseLost], which mean that
 // another owner has taken over, or may have.
-//
-// As with [Owner.Finish], work also fails if it returns during a write, or after a refused write that it did not repeat.
 //
 // The work's context reports no deadline, because a rate limiter or a nested call would otherwise give up
 // while writes are still accepted. Use that context for everything inside work.
@@ -69,6 +69,7 @@ func OwnForInvocation(ctx context.Context, client *s3.Client, url string, opts *
 	inv := invocation{caller: ctx, limited: ctx}
 	if deadline, ok := ctx.Deadline(); ok {
 		budget := owner.Budget{Start: time.Now(), Deadline: deadline}
+		inv.budget = &budget
 		inv.timeout = &timeoutError{budget.Err(), deadline.Add(-responseTime)}
 		var cancel context.CancelFunc
 		inv.limited, cancel = context.WithDeadlineCause(ctx, budget.CutOff(), inv.timeout)
@@ -93,6 +94,18 @@ type invocation struct {
 	caller, limited context.Context
 	// timeout is a [*timeoutError], or nil without a deadline.
 	timeout error
+	budget  *owner.Budget // nil without a deadline
+}
+
+// earliestBudget returns whichever has the first cut-off: b, or the budget of an invocation around ctx. It is nil if
+// there is no deadline.
+func earliestBudget(ctx context.Context, b *owner.Budget) *owner.Budget {
+	for _, outer := range ownersOf(ctx) {
+		if outer.budget != nil && (b == nil || outer.budget.CutOff().Before(b.CutOff())) {
+			b = outer.budget
+		}
+	}
+	return b
 }
 
 // A timeoutError is the cause of a cut-off at a deadline. It also tells nested invocations, which see no
@@ -118,13 +131,14 @@ func (inv invocation) start(client *s3.Client, url string, opts *Options) (*Owne
 				cmp.Or(opts.Logger, slog.Default()).ErrorContext(inv.caller, "Own panicked", "panic", panicked, "stack", string(debug.Stack()))
 			}
 		}()
-		o, err = Own(inv.limited, client, url, opts)
+		o, err = opts.own(inv.limited, client, url, inv.budget)
 	}()
 	if !inv.await(done) {
 		go func() {
 			<-done
 			if o != nil {
-				_ = o.Finish(engine.ErrCutOff) // an error means only that the next owner has to wait
+				o.report(engine.ErrCutOff)
+				_ = o.Close() // an error means only that the next owner has to wait
 			}
 		}()
 		return nil, fmt.Errorf("own %s: a request to take ownership got no response in time", redact.URL(url))
@@ -153,13 +167,13 @@ func (inv invocation) cutOff() error {
 	}
 }
 
-// run calls work. The scope is released as soon as work returns, is cut off, or loses its ownership.
+// run calls work. The scope is released as soon as work is cut off or loses its ownership, or else after its review.
 func (inv invocation) run(o *Owner, work func(context.Context, *s3.Client) error) error {
 	o.gateway.CutOff = inv.cutOff
 	ctx := context.WithoutCancel(o.ctx)
 	log := o.site.Options.Logger
 	released := make(chan struct{})
-	context.AfterFunc(o.ctx, func() {
+	release := func() {
 		defer close(released)
 		why := o.gateway.Late()
 		if errors.Is(why, inv.timeout) { // work that ignores its context is killed before it gets the error
@@ -168,11 +182,16 @@ func (inv invocation) run(o *Owner, work func(context.Context, *s3.Client) error
 		if err := o.gateway.StopAndRelease(ctx, why); err != nil {
 			log.WarnContext(ctx, "the release failed", "scope", o.scope, "error", inprocess.Show(err, o.scope))
 		}
-	})
+	}
+	postpone := context.AfterFunc(o.ctx, release)
+	var postponed bool
 	defer func() {
 		o.report(errPanicked) // only the first report counts
 		o.closed.Store(true)
 		o.gateway.Disconnect()
+		if postponed {
+			context.AfterFunc(o.ctx, release)
+		}
 		if !inv.await(released) {
 			log.WarnContext(ctx, "the release has not finished, so the next owner may have to wait", "scope", o.scope)
 		}
@@ -181,9 +200,10 @@ func (inv invocation) run(o *Owner, work func(context.Context, *s3.Client) error
 		return stoppedError(o.scope, why, nil)
 	}
 	err := work(withoutDeadline{o.ctx}, o.Client())
-	if err = stoppedError(o.scope, o.gateway.Late(), err); err == nil {
-		err = inprocess.Show(o.gateway.Incomplete(), o.scope)
-	}
+	postponed = postpone() // the review may use a part of the reserve
+	_ = o.gateway.Late()   // it notes a cut-off whose timer has not fired yet
+	err = o.review(inv.caller, err)
+	err = stoppedError(o.scope, o.gateway.Lost(), err)
 	o.report(err)
 	return err
 }

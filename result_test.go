@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/internal/base/scopename"
@@ -100,6 +101,32 @@ func TestFinishDuringAWrite(t *testing.T) {
 	wantRuns(t, l, reports, "failed")
 }
 
+func beginUpload(ctx context.Context, c *s3.Client) (*s3.CreateMultipartUploadOutput, error) {
+	return c.CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{Bucket: new("bucket"), Key: new("reports/k")})
+}
+
+func TestFinishWithAnOpenUpload(t *testing.T) {
+	t.Parallel()
+	l := open(t)
+	for _, then := range []string{"nothing", "abort", "put"} {
+		o := own(t, s3fence.Options{Embedded: l})
+		up, err := beginUpload(t.Context(), o.Client())
+		if err != nil {
+			t.Fatal(err)
+		}
+		switch then {
+		case "abort":
+			_, err = o.Client().AbortMultipartUpload(t.Context(), &s3.AbortMultipartUploadInput{Bucket: up.Bucket, Key: up.Key, UploadId: up.UploadId})
+		case "put":
+			put(t.Context(), o, "bucket", "reports/k", "whole")
+		}
+		if err = o.Finish(err); (err != nil) != (then == "nothing") || (err != nil && !strings.Contains(err.Error(), "s3://bucket/reports/k")) {
+			t.Errorf("after %s: %v", then, err)
+		}
+	}
+	wantRuns(t, l, reports, "succeeded succeeded failed")
+}
+
 func TestFinishOfAReplacedOwner(t *testing.T) {
 	t.Parallel()
 	l := open(t)
@@ -145,6 +172,24 @@ func TestResultOfAnInvocation(t *testing.T) {
 			}
 			return nil
 		}, false, "succeeded"},
+		"open upload": {func(ctx context.Context, _ func(), c *s3.Client) error {
+			_, err := beginUpload(ctx, c)
+			return err
+		}, true, "failed"},
+		"during a write": {func(ctx context.Context, _ func(), c *s3.Client) error {
+			body, feed := io.Pipe()
+			context.AfterFunc(ctx, func() { feed.Close() })
+			go func() {
+				_, _ = c.PutObject(ctx, &s3.PutObjectInput{Bucket: new("bucket"), Key: new("reports/k"), Body: body, ContentLength: new(int64(2))})
+			}()
+			_, err := feed.Write([]byte("x"))
+			return err
+		}, true, "failed"},
+		"a refusal in a batch": {func(ctx context.Context, _ func(), c *s3.Client) error {
+			keys := []types.ObjectIdentifier{{Key: new("reports/k")}, {Key: new(".s3fence/k")}}
+			_, err := c.DeleteObjects(ctx, &s3.DeleteObjectsInput{Bucket: new("bucket"), Delete: &types.Delete{Objects: keys}})
+			return err
+		}, true, "failed"},
 		"refusal": {func(ctx context.Context, _ func(), c *s3.Client) error { refuse(ctx, c, "other/k"); return nil }, true, "failed"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -217,7 +217,7 @@ func (m *meter) handle(key string, work time.Duration) {
 	o, err := s3fence.Own(m.Context(), m.client(nil), "s3://events/"+key, opts)
 	if err == nil {
 		time.Sleep(work)
-		err = errors.Join(putEvent(o.Context(), o.Client(), key), o.Close())
+		err = o.Finish(putEvent(o.Context(), o.Client(), key))
 	}
 	if err != nil {
 		m.Error(err)
@@ -269,7 +269,7 @@ func TestCostsOfFileScopes(t *testing.T) {
 	}
 	metered("a new file", func(m *meter) {
 		requests, took := m.measure("", func() { m.handle("new/a.jpg", 0) })
-		m.atMost("requests", requests, 70)
+		m.atMost("requests", requests, 75)
 		m.atMost("round trips", int(took/meteredLatency), 26)
 	})
 	metered("two handlers on one file", func(m *meter) {
@@ -365,8 +365,8 @@ func TestRoundTripsOfOwning(t *testing.T) {
 		// mayWait means that the job waits for a second if its claim happens to be dated at a whole one.
 		mayWait bool
 	}{
-		{"Own, first use", putAsOwner, "go/", 25, false},
-		{"Own, later use", putAsOwner, "go/", 10, false},
+		{"Own, first use", putAsOwner, "go/", 26, true},
+		{"Own, later use", putAsOwner, "go/", 11, true},
 		{"block, first use", putInLambda, "python/", 26, false},
 		{"block, later use", putInLambda, "python/", 11, false},
 		{"block without a deadline", func(t *testing.T, store *s3.Client, folder string) { putInBlock(t, store, folder) }, "python/", 12, true},

@@ -68,7 +68,7 @@ func (a *app) input() resolve.Input {
 	return resolve.Input{
 		Traits: c.Traits, Args: c.Flags().Args(), ScopeArgument: c.ScopeArgument, Leases: lease || c.Traits.Hosts == traits.Child, File: *c.File,
 		Scope: a.settings.Given.Scope.ForResolve(), Token: a.settings.Given.Token.ForResolve(), Number: a.settings.Given.Number.ForResolve(), TokenIsSet: tokenIsSet,
-		Runs: a.settings.Env.Runs, Sequence: a.settings.Env.Sequence, URLs: a.out.URLs,
+		Runs: a.settings.Env.Runs, Sequence: a.settings.Env.Sequence, URLs: a.out.URLs, Lists: c.Host != nil && c.Host.ChecksBypass(),
 	}
 }
 

@@ -4,14 +4,18 @@ package e2e
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"net/http"
 	"net/url"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/testhelp/likeaws"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
@@ -54,12 +58,6 @@ func TestRunNamesBypassedObjects(t *testing.T) {
 	byName.run(t, 0, "^$", append([]string{"run", "-q"}, shared...)...)
 	byName.run(t, 21, named, append([]string{"run", "--check-bypass"}, shared...)...)
 
-	blind := u.behind(t, func(r *http.Request) bool { return r.URL.Query().Has("list-type") })
-	run(blind, 0, "warning: the check for writes that bypassed s3fence is incomplete: .*denied", "true")
-	run(blind, 0, `"bypass_check_incomplete":"`, "true", "--json")
-	run(blind, 0, "^s3fence: the check for writes that bypassed s3fence is incomplete: .*denied.*\n$", "true", "-q")
-	run(blind, 1, "incomplete", "true", "--check-bypass")
-
 	// The complete check also follows a signal that the job has handled.
 	const warmEnd = `trap 'told=1' TERM; kill -TERM $PPID; until [ "$told" ]; do sleep 0.05; done; `
 	run(u, 0, "^$", warmEnd, "-q", "--check-bypass", "--single-child")
@@ -94,6 +92,78 @@ func TestBypassInTheFirstSecond(t *testing.T) {
 		u.run(t, 21, "written without s3fence: "+u.url+"out/k", slices.Concat([]string{"run", u.url + "out/", "--"}, bypass, []string{content})...)
 		u.run(t, 0, "^$", "run", "-q", u.url+"out/", "--", "true")
 	}
+}
+
+// AWS dates an error before the successes that precede it. A run is not blamed for the objects of the owner before it.
+func TestErrorsWithEarlyDates(t *testing.T) {
+	t.Parallel()
+	u := aNewUser(t).with("S3FENCE_NO_PROOF", "1")
+	u = u.with("AWS_ENDPOINT_URL", likeaws.Proxy(t, u.minio.URL))
+	put := []string{"put", "-q", "--scope", u.url + "out/", "../../LICENSE", u.url + "out/k"}
+	u.run(t, 0, "^$", put...)
+	u.run(t, 0, "^$", "run", "-q", u.url+"out/", "--", "true")
+	u.run(t, 0, "^$", put...)
+	token := strings.TrimSpace(u.run(t, 0, "", "token", "issue", "-q", "--scope", u.url+"out/"))
+	u.run(t, 0, "^$", "run", "-q", "--token", token, "--", "true")
+}
+
+// A role that may not list the prefix is refused, unless the check is off. Another error of the check is a warning.
+func TestBypassCheckWithoutListings(t *testing.T) {
+	t.Parallel()
+	u := aNewUser(t).with("S3FENCE_NO_PROOF", "1")
+	out := u.url + "out/"
+	lists := func(r *http.Request) bool { return r.URL.Query().Get("prefix") == "out/" }
+	u.run(t, 0, "", "run", out, "--", "true")
+
+	blind := u.behind(t, lists)
+	const refusal = "the role must be allowed to list s3://.*/out/, unless the check"
+	blind.run(t, 1, "^s3fence: "+refusal+".*\n.*hint: .*s3fence policy.*\n$", "run", out, "--take-over", "--", "echo", "begun")
+	block := []string{"serve", "--attached", "--json", "--lease", "--listen=127.0.0.1:0", "--scope", out}
+	if said := begin(t, nil, blind.environ(), block...).end(1); !regexp.MustCompile(refusal).MatchString(said) {
+		t.Errorf("a Python block gets %s", said)
+	}
+	blind.run(t, 0, `"token":2`, "run", out, "--json", "--check-bypass=false", "--", "true")
+	blind.run(t, 0, `"token":3`, "run", out, "--json", "--guard-s3=false", "--", "true")
+
+	// A run that joins an owner is refused too, and so is one in a named scope.
+	token := strings.TrimSpace(u.run(t, 0, "", "token", "issue", "-q", "--scope", out))
+	blind.run(t, 1, refusal, "run", "--token", token, "--", "true")
+	byName := u.with("S3FENCE_ISSUER", "s3://"+u.bucket)
+	byName.run(t, 0, "", "init", "--scope", "two", "--exclusive", u.url+"a/", "--exclusive", u.url+"b/")
+	byName.behind(t, func(r *http.Request) bool { return r.URL.Query().Get("prefix") == "b/" }).
+		run(t, 1, "must be allowed to list "+u.url+"b/", "run", "--scope", "two", "--", "true")
+
+	// The role loses the permission while the job runs.
+	begun := filepath.Join(t.TempDir(), "begun")
+	demoted := u.behind(t, func(r *http.Request) bool {
+		_, err := os.Stat(begun)
+		return err == nil && lists(r)
+	})
+	demoted.run(t, 1, "the check for writes that bypassed s3fence is incomplete: .*denied", "run", out, "--", "touch", begun)
+	if err := os.Remove(begun); err != nil {
+		t.Fatal(err)
+	}
+	r := begin(t, nil, demoted.environ(), block...)
+	r.line(`{"op":"serve","outcome":"ready"`)
+	if err := errors.Join(os.WriteFile(begun, nil, 0o600), r.in.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if said := r.end(1); !strings.Contains(said, `"error":"the check for writes that bypassed s3fence is incomplete`) {
+		t.Errorf("a Python block ends with %s", said)
+	}
+
+	proxy := proxyTo(t, u.minio.URL)
+	failing := u.with("AWS_ENDPOINT_URL", listenWith(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if lists(r) {
+			http.Error(w, "<Error><Code>InvalidRequest</Code></Error>", http.StatusBadRequest)
+			return
+		}
+		proxy.ServeHTTP(w, r)
+	})))
+	failing.run(t, 0, "warning: the check for writes that bypassed s3fence is incomplete: ", "run", out, "--", "true")
+	failing.run(t, 0, `"bypass_check_incomplete":"`, "run", out, "--json", "--", "true")
+	failing.run(t, 0, "^s3fence: the check for writes that bypassed s3fence is incomplete: .*\n$", "run", out, "-q", "--", "true")
+	failing.run(t, 1, "incomplete", "run", out, "--check-bypass", "--", "true")
 }
 
 // A step reads the fence of its run at the run's endpoint, and fails if it may not.

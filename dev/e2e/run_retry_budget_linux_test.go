@@ -87,9 +87,9 @@ func TestOutageOutsideTheJob(t *testing.T) {
 			r.end(130)
 		},
 		"replaced-before-the-job": func(t *testing.T, s *nightlyScope) {
-			end := cutOff(s.proxy, faultproxy.Rule{Key: "out/s3fence-clock"})
+			end := cutOff(s.proxy, faultproxy.Rule{Method: http.MethodHead, Prefix: ".s3fence/scopes/"}) // for the store's clock
 			r := s.run("echo begun", "--check-bypass", "--ttl", briefTTL, "-v")
-			r.says("s3fence-clock")
+			r.says("head " + s.direct.URL(".s3fence/scopes/"))
 			s.run("true", "--take-over", "--check-bypass=false").end(0) // a check would wait for the clock too
 			r.says("lease-lost")
 			end()

@@ -1,7 +1,6 @@
 package handlers
 
 import (
-	"errors"
 	"log/slog"
 	"math"
 	"regexp"
@@ -60,7 +59,7 @@ func TestPrices(t *testing.T) {
 			o, err := s3fence.Own(ctx, client, "s3://"+a.bucket+"/out/"+name, &s3fence.Options{File: true, Logger: slog.New(slog.DiscardHandler)})
 			check(t, err)
 			_, err = o.Client().PutObject(ctx, &s3.PutObjectInput{Bucket: &a.bucket, Key: new("out/" + name), Body: strings.NewReader("data")})
-			check(t, errors.Join(err, o.Close()))
+			check(t, o.Finish(err))
 		}
 		put := func(event string) {
 			job, err := w.Begin(ctx, "put "+event)

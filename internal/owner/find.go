@@ -79,6 +79,8 @@ type Query struct {
 	// Leases reports whether that token will be taken with the lease. The lease then need not be prefetched
 	// for [Scope.NoteLease].
 	Leases bool
+	// Lists reports whether the program will call [Scope.CheckListable]. For a URL, Find then tries the listing concurrently.
+	Lists bool
 	// HasToken reports whether the program was given a token. That may be of this scope, so Find calls no table.
 	HasToken bool
 	// DryRun is the DryRun field of [Options.Claim].

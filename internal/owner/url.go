@@ -26,6 +26,9 @@ type prefix struct {
 	unsettled, missing bool
 	likeFile           bool // the URL was given without a slash, and ends in a known extension
 	file               bool // copied from Query.File
+	// tried is the place whose listing Find has tried, if any, and listingErr is the result.
+	tried      Place
+	listingErr error
 }
 
 // findURL finds the scope that owns a prefix, or the one that its first use would create.
@@ -52,6 +55,11 @@ func findURL(ctx context.Context, at site.Site, q Query) (_ *Scope, err error) {
 	defer stop()
 	guessing, wrong := context.WithCancel(reading)
 	defer wrong()
+	if q.Lists {
+		_, key, _ := s3text.ParseURL(s.URL)
+		s.prefix.tried = Place{bucket, key}
+		ahead.Go(func() { s.prefix.listingErr = tryListing(reading, g.Store(), key) })
+	}
 	likely := scopename.Of(s.URL)
 	var leaseInTable *issuer.LeaseRecord
 	if iss, err := at.For(likely).InBucket().Issuer(ctx); err == nil && q.Writes {

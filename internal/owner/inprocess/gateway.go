@@ -32,6 +32,8 @@ type Gateway struct {
 	// CutOff, unless nil, returns why an invocation may no longer write, or nil if it may. Set it before
 	// the client is used.
 	CutOff func() error
+	// Bypass is nil if there is no check.
+	Bypass *owner.BypassCheck
 
 	gateway *gateway.Gateway
 	stopper *owner.Stopper
@@ -40,6 +42,7 @@ type Gateway struct {
 	scope   string // as passed to Own
 	closed  atomic.Bool
 	writing atomic.Int64 // how many of the client's writes have not returned
+	uploads owner.OpenUploads
 }
 
 // errClosed is the error of a write after [Gateway.Close]. Another owner may have started since.
@@ -47,18 +50,23 @@ var errClosed = fmt.Errorf("%w: %w", engine.ErrLeaseLost, owner.ErrClosed)
 
 // Late returns the reason why the owner may no longer write, or nil.
 func (gw *Gateway) Late() error {
+	if gw.closed.Load() {
+		return cmp.Or(gw.Lost(), errClosed)
+	}
 	if gw.CutOff != nil {
 		if why := gw.CutOff(); why != nil {
 			gw.held.FenceOut(why)
 		}
 	}
+	return gw.Lost()
+}
+
+// Lost returns why the owner is known to have lost its scope or to be cut off, or nil.
+func (gw *Gateway) Lost() error {
 	// The cause of a cut-off can be that an outer owner was closed.
 	cause := context.Cause(gw.held.Context())
 	if errors.Is(cause, engine.ErrCutOff) || (cause != nil && !errors.Is(cause, owner.ErrClosed)) {
 		return Cause(cause, gw.scope)
-	}
-	if gw.closed.Load() {
-		return errClosed
 	}
 	return nil
 }
@@ -86,8 +94,11 @@ func (gw *Gateway) sequence() func(context.Context) (int64, error) {
 	}
 }
 
-// Open claims the scope, and returns a Gateway for its prefixes and the session for its first prefix.
-func Open(ctx context.Context, like *s3.Client, s *owner.Scope, held *owner.Owner, scope string) (*Gateway, *engine.Session, error) {
+// Open claims the scope, and returns a Gateway for its prefixes and the session for its first prefix. Unless check is
+// nil, it begins the check for writes that bypass the Gateway.
+func Open(
+	ctx context.Context, like *s3.Client, s *owner.Scope, held *owner.Owner, scope string, check *owner.BypassOptions,
+) (*Gateway, *engine.Session, error) {
 	gw := &Gateway{held: held, scope: scope}
 	c := &calls{gateway: gw, buckets: make(map[string]url.URL)}
 	key := gateway.NewKey()
@@ -101,6 +112,8 @@ func Open(ctx context.Context, like *s3.Client, s *owner.Scope, held *owner.Owne
 	a.Options = gateway.Options{
 		Keys: []gateway.Key{key}, Logger: OnlyWarnings(s.Site.Options.Logger),
 		Observe: func(e gateway.Event) {
+			gw.uploads.Observe(e)
+			gw.Bypass.Observe(e)
 			if why := s.Loss(e); why != nil {
 				held.FenceOut(why)
 			}
@@ -135,6 +148,9 @@ func Open(ctx context.Context, like *s3.Client, s *owner.Scope, held *owner.Owne
 		return nil, nil, err
 	}
 	g, err := a.Build()
+	if err == nil && check != nil {
+		gw.Bypass, err = owner.NewBypassCheck(ctx, a.Options, *check)
+	}
 	if err != nil {
 		return nil, nil, err
 	}
@@ -173,8 +189,8 @@ func locate(ctx context.Context, s *owner.Scope, name string) (url.URL, error) {
 	return address.Bucket(ctx, b.Client, name)
 }
 
-// Incomplete returns an error if a write of the client is still in progress, which closing the Gateway would abort, or if
-// one was refused and its key has not been written since.
+// Incomplete returns an error if a write of the client is still in progress, which closing the Gateway would abort, if
+// one was refused and its key has not been written since, or if a multipart upload is still open.
 func (gw *Gateway) Incomplete() error {
 	if gw.writing.Load() > 0 {
 		return errors.New("the work has ended during a write, so it may be incomplete: wait for all goroutines that write")
@@ -187,6 +203,10 @@ func (gw *Gateway) Incomplete() error {
 	case more > 0:
 		return errors.New(text)
 	}
+	if open := gw.uploads.URLs(); len(open) > 0 {
+		return fmt.Errorf("multipart uploads are still open (keys: %d), so the work is incomplete; the first is of %s: "+
+			"complete or abort each upload before the work ends", len(open), open[0])
+	}
 	return nil
 }
 
@@ -195,8 +215,16 @@ func (gw *Gateway) Refuse(ctx context.Context, why error) {
 	_ = gw.stopper.Stop(ctx, why) // closing the owner waits for the remaining requests
 }
 
+// EndWrites refuses all further writes, and cancels those in progress without waiting for them. The work can no longer
+// be cut off afterwards.
+func (gw *Gateway) EndWrites(ctx context.Context) {
+	gw.closed.Store(true)
+	gw.stopper.Refuse(ctx, owner.ErrClosed)
+}
+
 // Close refuses all further writes, and closes the client's connections.
 func (gw *Gateway) Close(ctx context.Context) {
+	gw.Bypass.Cancel()
 	gw.closed.Store(true)
 	gw.Refuse(ctx, owner.ErrClosed)
 	_ = gw.server.Close() // closing pipes can't fail
@@ -210,6 +238,7 @@ func (gw *Gateway) StopAndRelease(ctx context.Context, why error) error {
 // Disconnect is [Gateway.Close] for a caller that does not wait. It ends the owner's context, and leaves the
 // rest to whoever watches that context.
 func (gw *Gateway) Disconnect() {
+	gw.Bypass.Cancel()
 	gw.closed.Store(true)
 	gw.held.FenceOut(owner.ErrClosed)
 	_ = gw.server.Close() // closing pipes can't fail

@@ -40,6 +40,8 @@ type Host interface {
 	QueueOutput()
 	// Begin starts the command's clocks, before any request is sent.
 	Begin()
+	// ChecksBypass reports whether the command ends with a check for writes that bypassed s3fence.
+	ChecksBypass() bool
 	// StartError adds what the host knows to an error that keeps it from starting.
 	StartError(error) error
 	// FenceRead notes that the store has returned the scope's fence.

@@ -162,8 +162,7 @@ func (st *Stores) memoryOf(endpoint, bucket string) (engine.Memory, error) {
 
 // StoreMayHide reports false if the bucket's store is known to list every object.
 func (st *Stores) StoreMayHide(ctx context.Context, bucket string) bool {
-	b, err := st.Site.Bucket(ctx, bucket)
-	return err != nil || (b.Endpoint != site.AWS && b.Endpoint != site.Local)
+	return st.Site.MayHide(ctx, bucket)
 }
 
 // overtime is how long after its --timeout a command still waits for its requests in flight. Without their responses,

@@ -3,10 +3,10 @@ package endpoint
 import (
 	"net"
 	"net/http"
-	"slices"
 	"sync"
 
 	"github.com/s3fence/s3fence/internal/gateway"
+	"github.com/s3fence/s3fence/internal/owner"
 )
 
 // Activity shows whether an endpoint's clients are still at work.
@@ -28,7 +28,7 @@ func (a Activity) Uploading() bool { return a.Uploads > 0 }
 type activity struct {
 	mu      sync.Mutex
 	now     Activity
-	uploads map[string]bool // by BUCKET/KEY
+	uploads owner.OpenUploads
 
 	announcements []*announcement
 }
@@ -40,9 +40,6 @@ type announcement struct {
 	end   func() // nil unless it has begun
 }
 
-// maxUploads is how many open uploads are remembered.
-const maxUploads = 10_000
-
 // Activity returns the activity so far.
 func (e *Endpoint) Activity() Activity {
 	e.activity.mu.Lock()
@@ -51,15 +48,7 @@ func (e *Endpoint) Activity() Activity {
 }
 
 // OpenUploads returns the sorted URLs of the keys that [Activity.Uploads] counts.
-func (e *Endpoint) OpenUploads() (urls []string) {
-	e.activity.mu.Lock()
-	defer e.activity.mu.Unlock()
-	for key := range e.activity.uploads {
-		urls = append(urls, "s3://"+key)
-	}
-	slices.Sort(urls)
-	return urls
-}
+func (e *Endpoint) OpenUploads() []string { return e.activity.uploads.URLs() }
 
 // BeginWrite notes a write request that is in progress until end is called.
 func (e *Endpoint) BeginWrite() (end func()) {
@@ -97,19 +86,10 @@ func (a *activity) announce() {
 	}
 }
 
-// observe tracks uploads by key, so that a retry replaces an abandoned first attempt.
 func (a *activity) observe(e gateway.Event) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	key := e.Bucket + "/" + e.Key
-	succeeded := e.Status < http.StatusBadRequest
-	switch {
-	case e.Operation == "AbortMultipartUpload", e.Operation == "CompleteMultipartUpload", succeeded && e.Outcome != "":
-		delete(a.uploads, key)
-	case e.Operation == "CreateMultipartUpload" && succeeded && len(a.uploads) < maxUploads:
-		a.uploads[key] = true
-	}
-	a.now.Uploads = len(a.uploads)
+	a.now.Uploads = a.uploads.Observe(e)
 	a.announce()
 }
 

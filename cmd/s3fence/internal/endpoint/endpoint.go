@@ -33,7 +33,7 @@ type Endpoint struct {
 	activity activity
 	metrics  *metrics // nil without probes
 	stale    atomic.Pointer[error]
-	check    atomic.Pointer[BypassCheck] // set by [BypassCheck.Follow]
+	check    atomic.Pointer[owner.BypassCheck]
 
 	opened  chan struct{}
 	stopper *owner.Stopper
@@ -47,7 +47,6 @@ type Endpoint struct {
 // /-/metrics.
 func New(log *slog.Logger, probes bool) *Endpoint {
 	e := &Endpoint{log: log, failed: make(chan error, 1), opened: make(chan struct{})}
-	e.activity.uploads = make(map[string]bool)
 	if probes {
 		e.metrics = newMetrics()
 	}
@@ -143,13 +142,17 @@ func (e *Endpoint) Open(g *gateway.Gateway, h http.Handler, refusal error) {
 	close(e.opened)
 }
 
+// HiddenPrefixHelp is [owner.HiddenPrefixHelp].
+const HiddenPrefixHelp = owner.HiddenPrefixHelp
+
+// Inform passes the gateway's events on to check, which may be nil.
+func (e *Endpoint) Inform(check *owner.BypassCheck) { e.check.Store(check) }
+
 // Observe must get each event of the gateway.
 func (e *Endpoint) Observe(event gateway.Event) {
 	e.counts.observe(event)
 	e.activity.observe(event)
-	if check := e.check.Load(); check != nil {
-		check.observe(event)
-	}
+	e.check.Load().Observe(event)
 	if e.metrics != nil {
 		e.metrics.observe(event)
 	}

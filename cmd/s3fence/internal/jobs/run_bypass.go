@@ -7,7 +7,6 @@ import (
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/endpoint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/internal/gateway"
 	"github.com/s3fence/s3fence/internal/owner"
@@ -21,26 +20,26 @@ type BypassJSON struct {
 	Incomplete string `json:"bypass_check_incomplete,omitempty"`
 }
 
-// beginBypassCheck begins the check. complete is the value of --check-bypass. Without that flag only exclusive
-// scopes are checked, since other programs may write beside a shared one. The result is nil if there is no check.
-func beginBypassCheck(ctx context.Context, h *Host, o gateway.Options, complete bool) (*endpoint.BypassCheck, error) {
-	if !complete {
-		o.Scopes = slices.DeleteFunc(slices.Clone(o.Scopes), func(s gateway.Scope) bool { return s.Session.Token().Home() == "" })
-	}
-	turnedOff := !complete && h.proc.Cmd.Flags().Changed("check-bypass")
-	if turnedOff || len(o.Scopes) == 0 {
+// ChecksBypass implements [cli.Host].
+func (h *Host) ChecksBypass() bool {
+	f := h.proc.Cmd.Flags()
+	complete, _ := f.GetBool("check-bypass")
+	guards, _ := f.GetBool("guard-s3") // only run has the flag
+	return (guards || h.limits().attached) && (complete || !f.Changed("check-bypass"))
+}
+
+// beginBypassCheck begins the check. complete is the value of --check-bypass, and commands may be nil. The result is nil
+// if there is no check.
+func beginBypassCheck(ctx context.Context, h *Host, o gateway.Options, complete bool, commands owner.WriteWatcher) (*owner.BypassCheck, error) {
+	if !h.ChecksBypass() {
 		return nil, nil
 	}
 	joins := h.scopes.Choice.HasToken() || slices.ContainsFunc(o.Scopes, func(s gateway.Scope) bool { return h.scopes.Choice.InRunOf(s.Session.Token().Scope()) })
-	check, err := endpoint.NewBypassCheck(ctx, o, endpoint.BypassOptions{
-		Complete: complete, Claimed: !joins, Progress: h.sayChecking,
-		Prompt: h.limits().deadline.budget != nil || h.limits().file, // a second is long for such a job
+	return owner.NewBypassCheck(ctx, o, owner.BypassOptions{
+		Complete: complete, File: h.limits().file, Budget: h.limits().deadline.budget, Claimed: !joins, Progress: h.sayChecking,
+		MayBeHidden: func(scope, url string) bool { return h.mayBeHidden(ctx, scope, url) }, MayBeFile: h.scopes.Choice.MayBeFile,
+		Log: h.out.Log, Commands: commands,
 	})
-	if err != nil {
-		return nil, err
-	}
-	check.SuspectHidden(h.out.Log, func(scope, url string) bool { return h.mayBeHidden(ctx, scope, url) }, h.scopes.Choice.MayBeFile)
-	return check, nil
 }
 
 // sayChecking explains why the run has not ended with its job.
@@ -50,21 +49,12 @@ func (h *Host) sayChecking(listed int64) {
 	}
 }
 
-// endBypassCheck looks for objects that were written without s3fence. Its error says why the check is
-// incomplete. A job that was stopped may have bypassed s3fence too, but its default check gets a time
-// limit, because someone is waiting for the run to end.
-func endBypassCheck(ctx context.Context, check *endpoint.BypassCheck, stopped bool) (j BypassJSON, err error) {
-	if !check.Complete && (stopped || ctx.Err() != nil) {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), owner.StopTimeout)
-		defer cancel()
+func newBypassJSON(b owner.Bypasses) BypassJSON {
+	j := BypassJSON{Bypassed: b.Count, BypassedURLs: b.URLs}
+	if b.Cause != nil {
+		j.Incomplete = cli.NewFailure(b.Cause).Error
 	}
-	j.Bypassed, j.BypassedURLs, err = check.Find(ctx, maxFindings)
-	if err != nil {
-		j.Incomplete = cli.NewFailure(err).Error
-		err = fmt.Errorf("the check for writes that bypassed s3fence is incomplete: %w", err)
-	}
-	return j, err
+	return j
 }
 
 // sayBypassed names the objects even under -q, since nothing else shows that they are not protected.

@@ -84,8 +84,8 @@ type runEndpoint struct {
 	*endpoint.Endpoint
 	gateway *gateway.Gateway
 	view    *awsenv.View
-	bypass  *endpoint.BypassCheck // nil if there is no check
-	stopped chan struct{}         // closed once a run that was fenced out refuses all writes
+	bypass  *owner.BypassCheck // nil if there is no check
+	stopped chan struct{}      // closed once a run that was fenced out refuses all writes
 }
 
 // countingWrites counts the write requests to next as the activity of e. The surrounding runs with this token
@@ -233,13 +233,11 @@ func openEndpoint(ctx context.Context, h *Host, own *runOwner, env *awsenv.Env, 
 	if err := e.ListenWhenFree(ctx, f.listen, flags.grace+owner.StopTimeout); err != nil {
 		return nil, fmt.Errorf("open the S3 endpoint: %w", err)
 	}
-	if e.bypass, err = beginBypassCheck(ctx, h, parts.Options, f.checking); err == nil {
-		err = e.bypass.Follow(e.Endpoint, nested.Run(own.dir.Notes))
-	}
-	if err != nil {
+	if e.bypass, err = beginBypassCheck(ctx, h, parts.Options, f.checking, nested.Run(own.dir.Notes)); err != nil {
 		e.Close(ctx, 0)
 		return nil, err
 	}
+	e.Inform(e.bypass)
 	key := gateway.NewKey()
 	view, err := pointAt(ctx, h, env, awsenv.Options{URL: f.listen.LocalURL(e.URL), Key: key, Only: f.only, Dir: own.dir.Credentials, Observe: e.Observe})
 	if err == nil {

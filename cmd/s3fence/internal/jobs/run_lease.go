@@ -120,6 +120,9 @@ func planOwner(ctx context.Context, h *Host, o *runOwner, f runFlags) (opts owne
 	} else {
 		err = h.scopes.Follow(owner.Of(h.stores.Site, o.token), nil)
 	}
+	if err == nil && h.ChecksBypass() {
+		err = h.scopes.Current.CheckListable(ctx)
+	}
 	if err == nil {
 		opts, err = planHold(ctx, h, o, f)
 	}

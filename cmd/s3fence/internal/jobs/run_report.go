@@ -67,6 +67,8 @@ type findings struct {
 	noAttempt bool
 	// Each of these errors is nil unless its condition was found.
 	bypassed, incomplete, idle error
+	// mustComplete means that an incomplete check fails the run.
+	mustComplete bool
 }
 
 // reportGuarded reports at the end of a run what went through the gateway, and what did not. It
@@ -91,7 +93,10 @@ func reportGuarded(ctx context.Context, h *Host, own *runOwner, e *runEndpoint, 
 			ctx, cancel = supervise.Interruptible(context.WithoutCancel(ctx))
 			defer cancel()
 		}
-		j.BypassJSON, found.incomplete = endBypassCheck(ctx, e.bypass, stopped != nil)
+		bypasses := e.bypass.End(ctx, stopped != nil, maxFindings)
+		j.BypassJSON = newBypassJSON(bypasses)
+		found.incomplete = bypasses.Incomplete()
+		found.mustComplete = f.checking || bypasses.Denied()
 		found.bypassed = j.err()
 		sayBypassed(h, j.BypassJSON)
 	}
@@ -99,7 +104,7 @@ func reportGuarded(ctx context.Context, h *Host, own *runOwner, e *runEndpoint, 
 	if found.bypassed != nil && !succeeded {
 		h.out.Log.WarnContext(ctx, found.bypassed.Error())
 	}
-	if found.incomplete != nil && (!f.checking || !succeeded) {
+	if found.incomplete != nil && (!found.mustComplete || !succeeded) {
 		h.out.Log.WarnContext(ctx, found.incomplete.Error())
 	}
 	usedCommands := notes.Synced() || notes.Attempted() // they may have had nothing to write
@@ -183,7 +188,7 @@ func (found findings) verdict(f guardFlags) error {
 		return found.bypassed
 	case found.refused > 0 && f.failRefused:
 		return refusedWritesError(found.refused, found.refusals)
-	case found.incomplete != nil && f.checking:
+	case found.incomplete != nil && found.mustComplete:
 		return found.incomplete
 	case found.idle != nil && f.require:
 		return cli.WithExitCode(found.idle, exitUnguarded)

@@ -154,7 +154,7 @@ type server struct {
 
 	// These are set with --attached.
 	attached context.Context
-	bypass   *endpoint.BypassCheck
+	bypass   *owner.BypassCheck
 	// releasing tracks the release that a cut-off has started.
 	releasing sync.WaitGroup
 }
@@ -215,7 +215,11 @@ func runServe(ctx context.Context, h *Host, urls []string, f serveFlags) error {
 	}
 	if s.bypass != nil && !errors.Is(err, engine.ErrCutOff) {
 		// The program reports what was found, and decides whether to fail.
-		j.BypassJSON = f.deadline.endBypassCheck(ctx, s.bypass, err != nil || h.phases.signalled.Load())
+		found := s.bypass.End(ctx, err != nil || h.phases.signalled.Load(), maxFindings)
+		j.BypassJSON = newBypassJSON(found)
+		if found.Denied() && h.phases.programsResult().Outcome != engine.RunFailed {
+			err = cmp.Or(err, found.Incomplete())
+		}
 	}
 	refusals, more := s.gateway.Refused()
 	h.passOnRefusals(refusals)
@@ -355,6 +359,9 @@ func startServer(ctx context.Context, h *Host, s *server) (err error) {
 			return err
 		}
 	}
+	if err := s.checkListable(ctx, h); err != nil {
+		return err
+	}
 	for _, own := range s.owns {
 		if s.fencedOut() != nil && own.NeedsFreshToken() { // it would displace a newer owner, and write nothing
 			continue
@@ -387,9 +394,23 @@ func startServer(ctx context.Context, h *Host, s *server) (err error) {
 		return usage.Mark(err)
 	}
 	if s.flags.attached {
-		s.bypass, err = beginBypassCheck(ctx, h, s.parts.Options, s.flags.checking)
+		s.bypass, err = beginBypassCheck(ctx, h, s.parts.Options, s.flags.checking, nil)
+		s.Inform(s.bypass)
 	}
-	return cmp.Or(err, s.bypass.Follow(s.Endpoint, ""), h.phases.startWork(0))
+	return cmp.Or(err, h.phases.startWork(0))
+}
+
+// checkListable refuses a role that could not run the check for writes that bypass s3fence.
+func (s *server) checkListable(ctx context.Context, h *Host) error {
+	if !h.ChecksBypass() {
+		return nil
+	}
+	for _, own := range s.owns {
+		if err := own.Found.CheckListable(ctx, own.Places...); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // fencedOut returns why a restarted serve refuses every write, or nil.

@@ -8,11 +8,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/endpoint"
 	"github.com/s3fence/s3fence/internal/owner"
 )
-
-const checkOutOfTime = "it ran out of time; raise the function's timeout"
 
 // A deadlineFlag is serve's --deadline, which says when the attached program is killed. Without the
 // flag, its methods impose no limit.
@@ -54,26 +51,6 @@ func (d *deadlineFlag) err() error {
 		return nil
 	}
 	return d.budget.Err()
-}
-
-// endBypassCheck runs the final check for bypassing writes, and leaves half of the reserve for the release.
-func (d *deadlineFlag) endBypassCheck(ctx context.Context, check *endpoint.BypassCheck, stopped bool) (j BypassJSON) {
-	if d.budget == nil {
-		j, _ = endBypassCheck(ctx, check, stopped) // j includes the error
-		return j
-	}
-	limit := time.Until(d.budget.Deadline) - d.budget.Reserve()/2
-	if limit <= 0 {
-		return BypassJSON{Incomplete: checkOutOfTime}
-	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	// The check of a stopped job replaces the limit of ctx with StopTimeout.
-	j, err := endBypassCheck(ctx, check, stopped && limit > owner.StopTimeout)
-	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		j.Incomplete = checkOutOfTime
-	}
-	return j
 }
 
 // defaultWait derives --wait from --deadline, unless --wait was given.

@@ -134,7 +134,7 @@ func (c Choice) Query(url string) owner.Query {
 	if file {
 		url = strings.TrimSuffix(url, "/")
 	}
-	return owner.Query{Name: url, File: file, Writes: c.in.Traits.Scope == traits.TakesToken, HasToken: c.in.Token.Value != ""}
+	return owner.Query{Name: url, File: file, Writes: c.in.Traits.Scope == traits.TakesToken, HasToken: c.in.Token.Value != "", Lists: c.in.Lists}
 }
 
 // Runs returns the runs around the command, also in a container that was given only the token and the sequence file

@@ -39,6 +39,7 @@ type Input struct {
 	ScopeArgument func(args []string) string
 	Leases        bool // the command takes the scope's lease, which comes with a new token
 	File          bool // --scope is the URL of one file, followed by a slash
+	Lists         bool // as in [owner.Query]
 
 	Scope, Token, Number Setting
 	TokenIsSet           bool       // S3FENCE_TOKEN is set, even if it is empty

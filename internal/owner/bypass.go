@@ -1,4 +1,4 @@
-package endpoint
+package owner
 
 import (
 	"cmp"
@@ -14,7 +14,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/nested"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/gateway"
 )
@@ -32,21 +31,27 @@ type BypassCheck struct {
 	// listed counts the objects so far, and last is the URL of the latest.
 	listed atomic.Int64
 	last   string
-	// run has the notes of the job's s3fence commands.
-	run nested.Run
-	log *slog.Logger
 }
 
 // BypassOptions are the options of [NewBypassCheck].
 type BypassOptions struct {
-	// Complete delays the start by a second on any store, and makes it fail if a clock can't be read.
+	// Complete also checks shared scopes, beside which other programs may write. It delays the start by a second on any
+	// store, and makes it fail if a clock can't be read.
 	Complete bool
-	// Prompt means that only a complete check may delay the start. The check may then miss the job's first second.
-	Prompt bool
+	// File means that the scope is that of one file, and Budget, unless nil, that the program is killed at a deadline. A
+	// second is long for such a job, so only a complete check delays it. The check may then miss the job's first second.
+	File   bool
+	Budget *Budget
 	// Claimed means that this process has claimed the scopes with new tokens, so that a claim is part of the run.
 	Claimed bool
-	// Progress is called every so often during a long [BypassCheck.Find], with the number of objects so far.
+	// Progress is called every so often during a long [BypassCheck.End], with the number of objects so far.
 	Progress func(listed int64)
+	// MayBeHidden, unless nil, reports whether the store may hide the objects under a scope's prefix. If MayBeFile then
+	// reports that the prefix may stand for a file, the check only warns, in Log.
+	MayBeHidden, MayBeFile func(scope, url string) bool
+	Log                    *slog.Logger
+	// Commands, unless nil, knows where the job has made guarded writes without the gateway.
+	Commands WriteWatcher
 }
 
 const progressEvery = 15 * time.Second
@@ -63,7 +68,7 @@ type guardedPrefix struct {
 	// coarse means that listings may have whole seconds, or that a claim was followed by a wait, so that since
 	// comes from the store's clock.
 	coarse bool
-	// mayBeHidden is set by [BypassCheck.SuspectHidden]. listed means that the listing has shown more than a folder marker.
+	// mayBeHidden comes from [BypassOptions]. listed means that the listing has shown more than a folder marker.
 	mayBeHidden, listed bool
 	// mayBeFile means that the prefix comes from a fence, which adds a slash to a file's URL too.
 	mayBeFile bool
@@ -71,8 +76,12 @@ type guardedPrefix struct {
 	wroteKey, wroteUnder atomic.Bool
 }
 
-func prefixesOf(o gateway.Options) (prefixes []*guardedPrefix) {
+// prefixesOf returns the prefixes to check. Those of shared scopes count only if all is set.
+func prefixesOf(o gateway.Options, all bool) (prefixes []*guardedPrefix) {
 	for _, s := range slices.SortedFunc(slices.Values(o.Scopes), func(a, b gateway.Scope) int { return len(a.Prefix) - len(b.Prefix) }) {
+		if !all && s.Session.Token().Home() == "" {
+			continue
+		}
 		g := o.Buckets[s.Bucket].Guard
 		if !slices.ContainsFunc(prefixes, func(p *guardedPrefix) bool { return p.guard == g && strings.HasPrefix(s.Prefix, p.prefix) }) {
 			prefixes = append(prefixes, &guardedPrefix{guard: g, prefix: s.Prefix, token: s.Session.Token()})
@@ -83,19 +92,32 @@ func prefixesOf(o gateway.Options) (prefixes []*guardedPrefix) {
 
 // NewBypassCheck begins the check of the scopes of a gateway, and returns when the job may start. An object that is
 // dated in whole seconds may be older than a run that starts in the same second, so the job may have to wait for the next.
+//
+// The result is nil if no scope is to be checked. The methods of a nil check do nothing.
 func NewBypassCheck(ctx context.Context, o gateway.Options, opts BypassOptions) (*BypassCheck, error) {
-	c := &BypassCheck{BypassOptions: opts, prefixes: prefixesOf(o), start: time.Now(), begun: make(chan struct{})}
+	prefixes := prefixesOf(o, opts.Complete)
+	if len(prefixes) == 0 {
+		return nil, nil
+	}
+	return checkPrefixes(ctx, prefixes, opts)
+}
+
+func checkPrefixes(ctx context.Context, prefixes []*guardedPrefix, opts BypassOptions) (*BypassCheck, error) {
+	c := &BypassCheck{BypassOptions: opts, prefixes: prefixes, start: time.Now(), begun: make(chan struct{})}
+	if err := c.suspectHidden(); err != nil {
+		return nil, err
+	}
 	var background context.Context
 	background, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	var all sync.WaitGroup
 	for _, p := range c.prefixes {
-		all.Go(func() { c.begin(background, o, p) })
+		all.Go(func() { c.begin(background, p) })
 	}
 	go func() {
 		all.Wait()
 		close(c.begun)
 	}()
-	if c.Prompt && !c.Complete {
+	if (c.File || c.Budget != nil) && !c.Complete {
 		return c, nil
 	}
 	if err := c.delayJob(ctx); err != nil {
@@ -103,6 +125,13 @@ func NewBypassCheck(ctx context.Context, o gateway.Options, opts BypassOptions) 
 		return nil, err
 	}
 	return c, nil
+}
+
+// Cancel ends the check's requests in the background. Call it if [BypassCheck.End] may not have been called.
+func (c *BypassCheck) Cancel() {
+	if c != nil {
+		c.cancel()
+	}
 }
 
 // maxBeginTime is how long a job waits for the first requests of a check that is not complete.
@@ -123,7 +152,7 @@ func (c *BypassCheck) delayJob(ctx context.Context) error {
 	}
 	waits := c.Complete
 	for _, p := range c.prefixes {
-		if p.err != nil && c.Complete { // otherwise Find tries again
+		if p.err != nil && c.Complete { // otherwise End tries again
 			return fmt.Errorf("check for writes that bypassed s3fence: %w", p.err)
 		}
 		waits = waits || p.coarse
@@ -143,10 +172,10 @@ func (c *BypassCheck) delayJob(ctx context.Context) error {
 const maxClaimAge = 2 * time.Second
 
 // begin finds the start of the run for a prefix.
-func (c *BypassCheck) begin(ctx context.Context, o gateway.Options, p *guardedPrefix) {
+func (c *BypassCheck) begin(ctx context.Context, p *guardedPrefix) {
 	var changed time.Time
 	var listing sync.WaitGroup
-	listing.Go(func() { changed = fenceTime(ctx, o, p.token) })
+	listing.Go(func() { changed = p.fenceTime(ctx) })
 	date := p.readClock(ctx, c.start)
 	listing.Wait()
 	p.coarse = changed.Nanosecond() == 0
@@ -162,16 +191,11 @@ func (c *BypassCheck) begin(ctx context.Context, o gateway.Options, p *guardedPr
 // readClock sets the times of p to the latest that the store's clock may have shown at start. It returns the
 // store's time, rounded down to a second.
 func (p *guardedPrefix) readClock(ctx context.Context, start time.Time) (date time.Time) {
-	key := p.prefix + "s3fence-clock"
-	key = key[:min(len(key), engine.MaxKey)] // the prefix of a file may leave no room
 	var asked time.Duration
 	p.err = p.guard.Retry(ctx, func(ctx context.Context) error {
 		asked = time.Since(start)
-		obj, err := p.guard.Store().Head(ctx, key, engine.HeadOptions{})
+		obj, err := p.headClock(ctx)
 		date = cmp.Or(obj.Date, time.Now()).Truncate(time.Second)
-		if errors.Is(err, engine.ErrNotFound) {
-			return nil
-		}
 		return err
 	})
 	if p.err != nil {
@@ -183,21 +207,38 @@ func (p *guardedPrefix) readClock(ctx context.Context, start time.Time) (date ti
 	return date
 }
 
+// headClock sends a request for the sake of its Date. In an exclusive scope it is one for the fence, which exists,
+// because AWS may date an error before the objects that the previous owner has just written.
+func (p *guardedPrefix) headClock(ctx context.Context) (engine.Object, error) {
+	if p.token.Home() != "" {
+		store, key, err := p.guard.FenceLocation(p.token)
+		if err != nil {
+			return engine.Object{}, err
+		}
+		return store.Head(ctx, key, engine.HeadOptions{})
+	}
+	key := p.prefix + "s3fence-clock"
+	obj, err := p.guard.Store().Head(ctx, key[:min(len(key), engine.MaxKey)], engine.HeadOptions{})
+	if errors.Is(err, engine.ErrNotFound) {
+		return obj, nil
+	}
+	return obj, err
+}
+
 // fenceTime returns when the fence of an exclusive scope was last changed, or zero if that is not known.
 // The list of owners would not do, because a claim writes it in the background.
-func fenceTime(ctx context.Context, o gateway.Options, tok engine.Token) time.Time {
-	for _, b := range o.Buckets {
-		if root, ok := strings.CutPrefix(tok.Home(), b.Guard.Store().URL("")); ok {
-			return listedTime(ctx, b.Guard, engine.ScopeFenceKey(root, tok.Scope()))
-		}
+func (p *guardedPrefix) fenceTime(ctx context.Context) time.Time {
+	store, key, err := p.guard.FenceLocation(p.token)
+	if err != nil {
+		return time.Time{}
 	}
-	return time.Time{}
+	return listedTime(ctx, store, key)
 }
 
 // listedTime returns the time of an object, or zero if it can't be listed. Unlike a HEAD response, a
 // listing may have fractions of a second.
-func listedTime(ctx context.Context, g *engine.Guard, key string) time.Time {
-	for l, err := range g.Store().List(ctx, engine.ListOptions{Prefix: key, Delimiter: "/"}) {
+func listedTime(ctx context.Context, store engine.Store, key string) time.Time {
+	for l, err := range store.List(ctx, engine.ListOptions{Prefix: key, Delimiter: "/"}) {
 		if err == nil && l.Key == key {
 			return l.LastModified
 		}
@@ -206,9 +247,9 @@ func listedTime(ctx context.Context, g *engine.Guard, key string) time.Time {
 	return time.Time{}
 }
 
-// Find counts the objects that were written bypassing the gateway, and names up to limit. An error
+// findAll counts the objects that were written bypassing the gateway, and names up to limit. An error
 // says why there may be more.
-func (c *BypassCheck) Find(ctx context.Context, limit int) (n int64, urls []string, err error) {
+func (c *BypassCheck) findAll(ctx context.Context, limit int) (n int64, urls []string, err error) {
 	defer c.showProgress()()
 	defer context.AfterFunc(ctx, c.cancel)()
 	<-c.begun
@@ -297,7 +338,7 @@ func (c *BypassCheck) findFolderName(ctx context.Context, p *guardedPrefix, foun
 	if !exists || !c.bypassed(p, key, info.Record, latest) {
 		return err
 	}
-	if c.bypassed(p, key, info.Record, cmp.Or(listedTime(ctx, p.guard, key), info.LastModified)) {
+	if c.bypassed(p, key, info.Record, cmp.Or(listedTime(ctx, p.guard.Store(), key), info.LastModified)) {
 		found(info.URL)
 	}
 	return err

@@ -1,13 +1,11 @@
-package endpoint
+package owner
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"strings"
 
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/nested"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/gateway"
 )
@@ -16,27 +14,21 @@ import (
 // empty listing then proves nothing, unless the scope stands for that one file. Both cases look the same
 // in the store, so the check goes by how the user named the scope, and by what the job wrote.
 
-// SuspectHidden selects the prefixes that the store may hide. If such a prefix may stand for a file, the
-// check only logs a warning.
-func (c *BypassCheck) SuspectHidden(log *slog.Logger, mayBeHidden, mayBeFile func(scope, url string) bool) {
-	c.log = log
-	for _, p := range c.prefixes {
-		p.mayBeHidden = strings.HasSuffix(p.prefix, "/") && mayBeHidden(p.token.Scope(), p.url())
-		p.mayBeFile = p.token.Home() != "" && mayBeFile(p.token.Scope(), p.url())
-	}
+// A WriteWatcher notes the guarded writes of other processes. A URL is that of an object, or of a prefix with its slash.
+type WriteWatcher interface {
+	// Watch begins to note the writes at url.
+	Watch(url string) error
+	// WroteAt reports whether there was one.
+	WroteAt(url string) bool
 }
 
-// Follow makes the check note where the job writes, through e and through the s3fence commands of run, which
-// may be "". Call it after [BypassCheck.SuspectHidden] and before the job starts. c may be nil.
-func (c *BypassCheck) Follow(e *Endpoint, run nested.Run) (err error) {
-	if c == nil {
-		return nil
-	}
-	c.run = run
-	e.check.Store(c)
+// suspectHidden selects the prefixes that the store may hide, and watches the job's writes there.
+func (c *BypassCheck) suspectHidden() (err error) {
 	for _, p := range c.prefixes {
-		if p.mayBeHidden && run != "" {
-			err = errors.Join(err, run.Watch(p.url()), run.Watch(strings.TrimSuffix(p.url(), "/")))
+		p.mayBeHidden = c.MayBeHidden != nil && strings.HasSuffix(p.prefix, "/") && c.MayBeHidden(p.token.Scope(), p.url())
+		p.mayBeFile = p.mayBeHidden && p.token.Home() != "" && c.MayBeFile(p.token.Scope(), p.url())
+		if p.mayBeHidden && c.Commands != nil {
+			err = errors.Join(err, c.Commands.Watch(p.url()), c.Commands.Watch(strings.TrimSuffix(p.url(), "/")))
 		}
 	}
 	return err
@@ -44,7 +36,11 @@ func (c *BypassCheck) Follow(e *Endpoint, run nested.Run) (err error) {
 
 func (p *guardedPrefix) url() string { return p.guard.Store().URL(p.prefix) }
 
-func (c *BypassCheck) observe(e gateway.Event) {
+// Observe must get each event of the gateway.
+func (c *BypassCheck) Observe(e gateway.Event) {
+	if c == nil {
+		return
+	}
 	c.changes.observe(e)
 	if e.Outcome == "" {
 		return
@@ -82,7 +78,7 @@ func (c *BypassCheck) checkHidden(ctx context.Context, p *guardedPrefix) error {
 	}
 	err = fmt.Errorf("the listing of %s is empty, but the %s %s may hide what is there, as it does on MinIO; %s", p.url(), what, info.URL, HiddenPrefixHelp)
 	if p.mayBeFile && !c.wroteUnder(p) {
-		c.log.WarnContext(ctx, "ignore this if the scope is meant to own a single file there: "+err.Error())
+		c.Log.WarnContext(ctx, "ignore this if the scope is meant to own a single file there: "+err.Error())
 		return nil
 	}
 	return err
@@ -94,7 +90,7 @@ const HiddenPrefixHelp = `see "A hidden prefix" in docs/reference/stores.md`
 
 // wroteUnder reports whether the job has made a guarded write under p.
 func (c *BypassCheck) wroteUnder(p *guardedPrefix) bool {
-	return p.wroteUnder.Load() || c.run.WroteAt(p.url())
+	return p.wroteUnder.Load() || c.commandWroteAt(p.url())
 }
 
 // wroteOnly reports whether the job has made a guarded write to the key that equals p, and none under p.
@@ -105,5 +101,9 @@ func (c *BypassCheck) wroteOnly(p *guardedPrefix, key engine.Info) bool {
 	if r := key.Record; r != nil { // it also shows the write of a process that was given only the token
 		return r.Issuer == p.token.Issuer() && r.Scope == p.token.Scope() && r.Number == p.token.Number()
 	}
-	return p.wroteKey.Load() || c.run.WroteAt(key.URL)
+	return p.wroteKey.Load() || c.commandWroteAt(key.URL)
+}
+
+func (c *BypassCheck) commandWroteAt(url string) bool {
+	return c.Commands != nil && c.Commands.WroteAt(url)
 }

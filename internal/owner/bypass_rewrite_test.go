@@ -1,4 +1,4 @@
-package endpoint
+package owner
 
 import (
 	"context"
@@ -79,8 +79,8 @@ func TestBypassCheckFindsARewriteWithOldMetadata(t *testing.T) {
 					if tt.otherScope {
 						store.record.Scope = "other"
 					}
-					o := jobOptions(t, store)
-					check, err := NewBypassCheck(t.Context(), o, BypassOptions{Complete: !tt.limited})
+					o := jobPrefixes(t, store)
+					check, err := checkPrefixes(t.Context(), o, BypassOptions{Complete: !tt.limited})
 					if err != nil {
 						t.Fatal(err)
 					}
@@ -93,8 +93,8 @@ func TestBypassCheckFindsARewriteWithOldMetadata(t *testing.T) {
 					}
 					tt.event.Bucket = "b"
 					tt.event.Key = store.key
-					check.observe(tt.event)
-					if found, _, err := check.Find(t.Context(), 1); found != tt.found || err != nil {
+					check.Observe(tt.event)
+					if found, _, err := check.findAll(t.Context(), 1); found != tt.found || err != nil {
 						t.Errorf("%s, listed with metadata %t: found %d, %v", store.key, store.listsMetadata, found, err)
 					}
 				})
@@ -103,8 +103,8 @@ func TestBypassCheckFindsARewriteWithOldMetadata(t *testing.T) {
 	}
 }
 
-// jobOptions returns the gateway of a job that writes under out/ with token 5.
-func jobOptions(t *testing.T, store engine.Store) gateway.Options {
+// jobPrefixes returns the prefixes of a job that writes under out/ with token 5.
+func jobPrefixes(t *testing.T, store engine.Store) []*guardedPrefix {
 	g := engine.New(store, nil)
 	tok, err := engine.NewToken(engine.IssuerID{1}, "job", 5)
 	if err != nil {
@@ -114,5 +114,6 @@ func jobOptions(t *testing.T, store engine.Store) gateway.Options {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return gateway.Options{Buckets: map[string]gateway.Bucket{"b": {Guard: g}}, Scopes: []gateway.Scope{{Bucket: "b", Prefix: "out/", Session: session}}}
+	o := gateway.Options{Buckets: map[string]gateway.Bucket{"b": {Guard: g}}, Scopes: []gateway.Scope{{Bucket: "b", Prefix: "out/", Session: session}}}
+	return prefixesOf(o, true)
 }

@@ -1,4 +1,4 @@
-package endpoint
+package owner
 
 import (
 	"hash/maphash"

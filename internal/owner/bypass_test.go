@@ -1,4 +1,4 @@
-package endpoint
+package owner
 
 import (
 	"cmp"
@@ -66,7 +66,7 @@ func TestBypassCheck(t *testing.T) {
 		suffix                string
 		gatewayETag           string // of a write of the first object
 		complete              bool
-		limit                 time.Duration // of Find
+		limit                 time.Duration // of findAll
 		found                 int64
 		incomplete            string
 	}{
@@ -90,15 +90,15 @@ func TestBypassCheck(t *testing.T) {
 				store := &crowdedStore{objects: tt.objects, delay: tt.delay, perPage: tt.perPage, suffix: tt.suffix, modified: storeTime().Add(tt.after)}
 				start := time.Now()
 				var progress []int64
-				opts := BypassOptions{Complete: tt.complete, Prompt: true, Progress: func(n int64) { progress = append(progress, n) }}
-				check, err := NewBypassCheck(t.Context(), jobOptions(t, store), opts)
+				opts := BypassOptions{Complete: tt.complete, File: true, Progress: func(n int64) { progress = append(progress, n) }}
+				check, err := checkPrefixes(t.Context(), jobPrefixes(t, store), opts)
 				if err != nil || time.Now().After(start) != tt.complete {
 					t.Fatalf("the start took %v: %v", time.Since(start), err)
 				}
-				check.observe(gateway.Event{Bucket: "b", Key: "out/00000", ETag: tt.gatewayETag})
+				check.Observe(gateway.Event{Bucket: "b", Key: "out/00000", ETag: tt.gatewayETag})
 				ctx, cancel := context.WithTimeout(t.Context(), cmp.Or(tt.limit, time.Hour))
 				defer cancel()
-				found, urls, err := check.Find(ctx, 3)
+				found, urls, err := check.findAll(ctx, 3)
 				if (len(progress) > 0) != (tt.perPage > 0) || (tt.perPage > 0 && progress[0] != 999) {
 					t.Errorf("the progress was %v", progress)
 				}
@@ -117,10 +117,10 @@ func TestBypassCheck(t *testing.T) {
 func TestJobStartsWithoutTheClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
-		check, err := NewBypassCheck(t.Context(), jobOptions(t, &crowdedStore{delay: time.Hour}), BypassOptions{})
+		check, err := checkPrefixes(t.Context(), jobPrefixes(t, &crowdedStore{delay: time.Hour}), BypassOptions{})
 		if err != nil || time.Since(start) != maxBeginTime {
 			t.Fatalf("after %v: %v", time.Since(start), err)
 		}
-		check.cancel()
+		check.Cancel()
 	})
 }
