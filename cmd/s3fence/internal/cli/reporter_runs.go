@@ -39,6 +39,9 @@ func (rep *Reporter) NoteError(err error) {
 	run.NoteRefusal(rep.stores.NotedStore(), note)
 }
 
+// NoteLook tells the surrounding runs that the command reads a listing or metadata.
+func (rep *Reporter) NoteLook() { rep.settings.Env.Run.NoteLook() }
+
 // NoteEnd tells the surrounding runs how the command has ended.
 func (rep *Reporter) NoteEnd(err error) {
 	url := rep.proc.destination()

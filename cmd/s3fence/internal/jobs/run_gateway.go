@@ -16,6 +16,7 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/hint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/nested"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/rundir"
+	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/gateway"
@@ -37,7 +38,7 @@ func (g *guardFlags) add(all *pflag.FlagSet) {
 	all.BoolVar(&g.on, "guard-s3", true, "send CMD's S3 requests through a local gateway that guards every write; "+
 		"pass --guard-s3=false for a Go program that uses s3fence as a library")
 	f := pflag.NewFlagSet("", pflag.ContinueOnError)
-	f.StringArrayVar(&g.buckets, "guard-bucket", nil, "location that CMD may write to, as s3://`BUCKET/PREFIX`; may be repeated")
+	f.StringArrayVar(&g.buckets, "guard-bucket", nil, "in a shared scope: location that CMD may write to, as s3://`BUCKET/PREFIX`; may be repeated")
 	f.BoolVar(&g.only, "only-s3", false, "replace CMD's credentials with ones that only the gateway accepts")
 	f.BoolVar(&g.require, "require-guarded", false, "exit with code 21 if CMD succeeds without making a guarded write")
 	f.BoolVar(&g.checking, "check-bypass", false, "also check shared scopes for writes that bypassed s3fence, "+
@@ -255,14 +256,22 @@ func openEndpoint(ctx context.Context, h *Host, own *runOwner, env *awsenv.Env, 
 	return e, nil
 }
 
-// checkNotNarrowing refuses a --guard-bucket that seems to keep the job out of a part of its exclusive scope.
-func (g *guardFlags) checkNotNarrowing(ctx context.Context, s *owner.Scope, root *engine.Guard) error {
+// checkBuckets refuses a --guard-bucket that can't do what it says: any in a URL scope, and one that seems to keep the
+// job out of a part of a named, exclusive scope. Others may remain from before such a scope was made exclusive.
+func (g *guardFlags) checkBuckets(ctx context.Context, s *owner.Scope, root *engine.Guard) error {
 	if len(g.buckets) == 0 {
 		return nil
 	}
 	owns, err := s.Owns(ctx, root)
-	if err == nil && g.narrows(owns) {
-		err = usage.Errorf("--guard-bucket can't narrow an exclusive scope, whose job may write to all of %s: leave it out", strings.Join(owns, " and "))
+	_, ofURL := scopename.Bucket(s.Name)
+	switch {
+	case err != nil:
+		return err
+	case g.narrows(owns):
+		return usage.Errorf("--guard-bucket can't narrow an exclusive scope, whose job may write to all of %s: leave it out", strings.Join(owns, " and "))
+	case ofURL:
+		return usage.Errorf("--guard-bucket has no effect in a URL scope, whose job may write only to %s: "+
+			"leave it out, or replace it with --read-bucket if the job reads there", strings.Join(owns, " and "))
 	}
-	return err
+	return nil
 }

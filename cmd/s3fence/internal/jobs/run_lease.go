@@ -79,7 +79,7 @@ func becomeOwner(ctx context.Context, h *Host, o *runOwner, f runFlags) (err err
 	if o.guard, err = h.scopes.Current.RootGuard(ctx); err != nil {
 		return err
 	}
-	if err := f.guard.checkNotNarrowing(ctx, h.scopes.Current, o.guard); err != nil {
+	if err := f.guard.checkBuckets(ctx, h.scopes.Current, o.guard); err != nil {
 		return err
 	}
 	if opts.Lease != nil && supervise.CanSuspend {

@@ -123,7 +123,9 @@ func reportGuarded(ctx context.Context, h *Host, own *runOwner, e *runEndpoint, 
 	if found.idle != nil && (succeeded || exclusive) && !terminated && !usedCommands && !answered {
 		h.out.Log.WarnContext(ctx, found.idle.Error())
 	}
-	if mayBeOutside { // no check can find the writes of such commands, because they may come after the run has ended
+	// A job that has read only listings or metadata has found nothing to do, and has fetched nothing to pass on.
+	onlyLooked := (notes.Looked() || j.Guarded.Reads > 0) && !e.Downloaded()
+	if mayBeOutside && !onlyLooked { // no check can find the writes of such commands, because they may come after the run has ended
 		h.stores.Site.Notef("%s", wholeLine)
 	}
 	return nil

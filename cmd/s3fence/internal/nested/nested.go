@@ -28,7 +28,8 @@ const (
 	wrote  = "wrote"
 	synced = "wrote-sync"
 	tried  = "claimed" // the name that the commands of earlier builds write
-	inner  = "inner"   // another run has started inside this one
+	looked = "looked"
+	inner  = "inner" // another run has started inside this one
 	// lost is appended to the name from [late] for a write that found the scope's fence missing or behind an object.
 	lost = "-lost"
 	// changed is appended to that name for a write to a store that has changed since its store test.
@@ -64,7 +65,7 @@ func (r Run) Open(other Run, tok engine.Token) error {
 		os.WriteFile(r.file(outer), text, 0o600), rundir.MakeReadable(r.file(outer)),
 		os.Mkdir(r.file(refusalsFolder), 0o700), rundir.Share(r.file(refusalsFolder)),
 	}
-	for _, note := range []string{wrote, synced, tried, late(tok), late(tok) + lost, late(tok) + changed} {
+	for _, note := range []string{wrote, synced, tried, looked, late(tok), late(tok) + lost, late(tok) + changed} {
 		errs = append(errs, os.WriteFile(r.file(note), notYet, 0o600), rundir.Share(r.file(note)))
 	}
 	counters := []string{allRefusals, unnamed, notesMade, notesSettled, writesEnded, writesInterrupted}
@@ -157,6 +158,12 @@ func (r Run) NoteAttempt() { r.note(tried) }
 
 // Attempted reports whether a command in the run has called [Run.NoteAttempt].
 func (r Run) Attempted() bool { return r.noted(tried) }
+
+// NoteLook tells the run of a command that has read a listing or metadata.
+func (r Run) NoteLook() { r.note(looked) }
+
+// Looked reports whether a command in the run has called [Run.NoteLook].
+func (r Run) Looked() bool { return r.noted(looked) }
 
 // Late returns [engine.ErrStale] if a newer owner has made a command's write under tok fail,
 // [engine.ErrStoreUnsafe] if a change of the store has, and [engine.ErrFenceLost] if the fence of its

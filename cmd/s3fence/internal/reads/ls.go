@@ -58,6 +58,7 @@ object.`,
 }
 
 func runLs(ctx context.Context, rd *Reader, url string, recursive, all bool) error {
+	rd.reporter.NoteLook()
 	bucket, prefix, err := cli.ParseURL(url)
 	if err != nil {
 		return err

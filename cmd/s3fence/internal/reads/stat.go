@@ -68,6 +68,7 @@ writer's requests expire), and any wait for those requests.`,
 }
 
 func runStat(ctx context.Context, rd *Reader, sc *cli.Scopes, url string) error {
+	rd.reporter.NoteLook()
 	g, at, err := rd.openObject(ctx, url)
 	if err != nil {
 		return err
