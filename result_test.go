@@ -186,6 +186,10 @@ func TestResultOfAnInvocation(t *testing.T) {
 			return err
 		}, true, "failed"},
 		"a refusal in a batch": {func(ctx context.Context, _ func(), c *s3.Client) error {
+			// The batch deletes this object, so it succeeds and only lists its other key as an error.
+			if _, err := c.PutObject(ctx, &s3.PutObjectInput{Bucket: new("bucket"), Key: new("reports/k"), Body: strings.NewReader("x")}); err != nil {
+				panic(err)
+			}
 			keys := []types.ObjectIdentifier{{Key: new("reports/k")}, {Key: new(".s3fence/k")}}
 			_, err := c.DeleteObjects(ctx, &s3.DeleteObjectsInput{Bucket: new("bucket"), Delete: &types.Delete{Objects: keys}})
 			return err
