@@ -79,7 +79,7 @@ func becomeOwner(ctx context.Context, h *Host, o *runOwner, f runFlags) (err err
 	if o.guard, err = h.scopes.Current.RootGuard(ctx); err != nil {
 		return err
 	}
-	if err := f.guard.checkNotNarrowing(ctx, h.scopes.Current, o.guard); err != nil {
+	if err := f.guard.checkBuckets(ctx, h.scopes.Current, o.guard); err != nil {
 		return err
 	}
 	if opts.Lease != nil && supervise.CanSuspend {
@@ -119,6 +119,9 @@ func planOwner(ctx context.Context, h *Host, o *runOwner, f runFlags) (opts owne
 		err = h.scopes.FollowName(ctx, o.scope)
 	} else {
 		err = h.scopes.Follow(owner.Of(h.stores.Site, o.token), nil)
+	}
+	if err == nil && h.ChecksBypass() {
+		err = h.scopes.Current.CheckListable(ctx)
 	}
 	if err == nil {
 		opts, err = planHold(ctx, h, o, f)

@@ -67,6 +67,8 @@ type findings struct {
 	noAttempt bool
 	// Each of these errors is nil unless its condition was found.
 	bypassed, incomplete, idle error
+	// mustComplete means that an incomplete check fails the run.
+	mustComplete bool
 }
 
 // reportGuarded reports at the end of a run what went through the gateway, and what did not. It
@@ -91,7 +93,10 @@ func reportGuarded(ctx context.Context, h *Host, own *runOwner, e *runEndpoint, 
 			ctx, cancel = supervise.Interruptible(context.WithoutCancel(ctx))
 			defer cancel()
 		}
-		j.BypassJSON, found.incomplete = endBypassCheck(ctx, e.bypass, stopped != nil)
+		bypasses := e.bypass.End(ctx, stopped != nil, maxFindings)
+		j.BypassJSON = newBypassJSON(bypasses)
+		found.incomplete = bypasses.Incomplete()
+		found.mustComplete = f.checking || bypasses.Denied()
 		found.bypassed = j.err()
 		sayBypassed(h, j.BypassJSON)
 	}
@@ -99,7 +104,7 @@ func reportGuarded(ctx context.Context, h *Host, own *runOwner, e *runEndpoint, 
 	if found.bypassed != nil && !succeeded {
 		h.out.Log.WarnContext(ctx, found.bypassed.Error())
 	}
-	if found.incomplete != nil && (!f.checking || !succeeded) {
+	if found.incomplete != nil && (!found.mustComplete || !succeeded) {
 		h.out.Log.WarnContext(ctx, found.incomplete.Error())
 	}
 	usedCommands := notes.Synced() || notes.Attempted() // they may have had nothing to write
@@ -118,7 +123,9 @@ func reportGuarded(ctx context.Context, h *Host, own *runOwner, e *runEndpoint, 
 	if found.idle != nil && (succeeded || exclusive) && !terminated && !usedCommands && !answered {
 		h.out.Log.WarnContext(ctx, found.idle.Error())
 	}
-	if mayBeOutside { // no check can find the writes of such commands, because they may come after the run has ended
+	// A job that has read only listings or metadata has found nothing to do, and has fetched nothing to pass on.
+	onlyLooked := (notes.Looked() || j.Guarded.Reads > 0) && !e.Downloaded()
+	if mayBeOutside && !onlyLooked { // no check can find the writes of such commands, because they may come after the run has ended
 		h.stores.Site.Notef("%s", wholeLine)
 	}
 	return nil
@@ -183,7 +190,7 @@ func (found findings) verdict(f guardFlags) error {
 		return found.bypassed
 	case found.refused > 0 && f.failRefused:
 		return refusedWritesError(found.refused, found.refusals)
-	case found.incomplete != nil && f.checking:
+	case found.incomplete != nil && found.mustComplete:
 		return found.incomplete
 	case found.idle != nil && f.require:
 		return cli.WithExitCode(found.idle, exitUnguarded)

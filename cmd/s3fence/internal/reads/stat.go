@@ -73,6 +73,7 @@ even if there is no object. For that it must be able to read the scope's table.`
 }
 
 func runStat(ctx context.Context, rd *Reader, sc *cli.Scopes, url string) error {
+	rd.reporter.NoteLook()
 	g, at, err := rd.openObject(ctx, url)
 	if err != nil {
 		return err
