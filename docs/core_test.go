@@ -66,6 +66,7 @@ type exception struct{ where, names, why string }
 
 var exceptions = []exception{
 	{"internal/engine/owner_list.go", "Put", "the list of owners under .s3fence/, which no token protects"},
+	{"internal/engine/profile_save.go", "Put", "the profile under .s3fence/, which is replaced by compare-and-swap"},
 	{"guard/publish/garbage.go", "Delete", "a file that no manifest can name any more, at a key that nobody writes twice"},
 	{"internal/issuer/lease_s3.go", "DeleteVersion", "replaced versions of a counter, under .s3fence/"},
 	{"internal/issuer/exclusive.go", "Put", "the signpost under .s3fence/, which only makes writers refuse"},
@@ -89,6 +90,7 @@ var exceptions = []exception{
 	{"internal/site/silence.go", "Do Send", "passes on the requests of an SDK's client unchanged, and times them"},
 	{"internal/store/silence/silence.go", "Do Send", "the same, for the library"},
 	{"cmd/s3fence/internal/connect/dynamodb.go", "Do", "DynamoDB's client"},
+	{"internal/issuer/dynamodb_contact.go", "Do", "DynamoDB's client"},
 	{"internal/issuer/dynamodb_silence.go", "Do", "DynamoDB's client"},
 	{"cmd/s3fence/internal/endpoint/listen.go", "DialTimeout", "asks whether a Unix socket is in use, and sends nothing"},
 

@@ -244,8 +244,10 @@ func TestARoleWithOneMorePermission(t *testing.T) {
 		t.Fatal(err)
 	}
 	adopt := []string{"adopt", "--scope", a.url + "out/", a.url + "out/old"}
+	a.run(t, 1, "s3:GetObjectAcl", adopt...)
+	a.assume(t, a.usualRole(whole, "s3:GetObjectAcl"))
 	a.run(t, 1, "s3:GetObjectTagging", adopt...)
-	a.assume(t, a.usualRole(whole, "s3:GetObjectTagging", "s3:PutObjectTagging"))
+	a.assume(t, a.usualRole(whole, "s3:GetObjectAcl", "s3:GetObjectTagging", "s3:PutObjectTagging"))
 	a.run(t, 0, "^adopted", adopt...)
 	a.run(t, 0, "", "mv", "--scope", a.url+"out/", a.url+"out/tagged", a.url+"out/moved")
 	if tags("out/old")["team"] != "c" || tags("out/moved")["team"] != "a+b" {

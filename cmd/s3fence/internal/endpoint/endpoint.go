@@ -142,9 +142,6 @@ func (e *Endpoint) Open(g *gateway.Gateway, h http.Handler, refusal error) {
 	close(e.opened)
 }
 
-// HiddenPrefixHelp is [owner.HiddenPrefixHelp].
-const HiddenPrefixHelp = owner.HiddenPrefixHelp
-
 // Inform passes the gateway's events on to check, which may be nil.
 func (e *Endpoint) Inform(check *owner.BypassCheck) { e.check.Store(check) }
 

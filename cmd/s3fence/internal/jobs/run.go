@@ -71,7 +71,7 @@ s3fence, and with 22 if a write was refused. See docs/run.md and docs/reference/
   s3fence run s3://bucket/nightly/ --take-over --max-runtime 6h -- python nightly.py
 
   # 3. try it locally, without a server or an account
-  s3fence run --local ./demo s3://demo/nightly/ -- sh -c 'echo done | s3fence put - s3://demo/nightly/status'`,
+  s3fence run --local ./demo s3://demo/nightly/ -- s3fence put --from-command s3://demo/nightly/status -- echo done`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return usage.Errorf("which command? s3fence run s3://BUCKET/PREFIX/ -- CMD ARG...")

@@ -9,11 +9,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/endpoint"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/dirsync"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/owner"
 	"github.com/s3fence/s3fence/internal/store/miniolist"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
@@ -144,7 +144,7 @@ func checkNothingRemains(ctx context.Context, u *Uploader, r *miniolist.Removal,
 	}
 	if at.IsFolder() && r.StillHidden(ctx) { // without the slash, the key is what the user has asked to delete
 		return fmt.Errorf("nothing is listed under %s, but the same key without the slash may hide objects there, as it does on MinIO; %s",
-			prefix, endpoint.HiddenPrefixHelp)
+			prefix, owner.HiddenPrefixHelp)
 	}
 	return nil
 }
