@@ -8,7 +8,6 @@ import (
 
 	"github.com/aws/aws-lambda-go/events"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/issuer/position"
 )
 
@@ -27,33 +26,19 @@ import (
 // token of a FIFO message is derived from its sequence number.
 func (w *Worker) SQS(handle func(context.Context, *Job, events.SQSMessage) error) BatchHandler[events.SQSEvent, events.SQSEventResponse] {
 	return func(ctx context.Context, e events.SQSEvent) (events.SQSEventResponse, error) {
-		var order groupOrder
+		var firsts sync.Map // the number of each group's first token
 		return w.SQSEach(func(ctx context.Context, m events.SQSMessage) error {
-			job, err := w.beginSQS(ctx, m, order.last(m))
+			job, err := w.beginSQS(ctx, m)
 			if err != nil {
 				return err
 			}
-			order.note(m, job.tok)
+			first, _ := firsts.LoadOrStore(groupOf(m), job.tok.Number())
+			if err := job.forgetAcrossRepair(ctx, first.(int64)); err != nil {
+				return err
+			}
 			job.watch = writeWatchOf(ctx)
 			return handle(ctx, job, m)
 		})(ctx, e)
-	}
-}
-
-// A groupOrder has the last token of each FIFO group in a batch. If a repair falls between two messages, their redelivery
-// would give only the earlier one a new token, which would supersede the later one.
-type groupOrder struct{ tokens sync.Map }
-
-// last returns the token of the message that precedes m in its group, or the zero Token.
-func (o *groupOrder) last(m events.SQSMessage) guard.Token {
-	stored, _ := o.tokens.Load(groupOf(m))
-	tok, _ := stored.(guard.Token)
-	return tok
-}
-
-func (o *groupOrder) note(m events.SQSMessage, tok guard.Token) {
-	if isFIFO(m) {
-		o.tokens.Store(groupOf(m), tok)
 	}
 }
 
@@ -81,13 +66,13 @@ func (w *Worker) SQSEach(handle func(context.Context, events.SQSMessage) error) 
 	}
 }
 
-// beginSQS returns the job for a message. after is as for [Worker.beginAfter].
-func (w *Worker) beginSQS(ctx context.Context, m events.SQSMessage, after guard.Token) (*Job, error) {
+// beginSQS returns the job for a message.
+func (w *Worker) beginSQS(ctx context.Context, m events.SQSMessage) (*Job, error) {
 	group := m.Attributes["MessageGroupId"]
 	number := m.Attributes["SequenceNumber"]
 	// A message from a standard queue may have a group, but has no number.
 	if w.order != OrderBySource || number == "" || group == "" {
-		return w.beginAfter(ctx, sqsID(m), after)
+		return w.Begin(ctx, sqsID(m))
 	}
 	if sqsID(m) == "" {
 		return nil, errNoID

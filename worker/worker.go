@@ -142,12 +142,7 @@ var errNoID = fmt.Errorf("%w: the event has no id, so it is probably not from th
 // The handlers of this package call Begin for you. Call it directly for another source of events with ids. Never pass
 // the id of an entity, such as a customer: its later jobs would count as redeliveries, and write nothing. Use [Worker.Do].
 func (w *Worker) Begin(ctx context.Context, event string) (*Job, error) {
-	return w.beginAfter(ctx, event, guard.Token{})
-}
-
-// beginAfter is [Worker.Begin] for an event that follows the one with the token after.
-func (w *Worker) beginAfter(ctx context.Context, event string, after guard.Token) (*Job, error) {
-	tok, forget, err := w.eventToken(ctx, event, after)
+	tok, forget, err := w.eventToken(ctx, event)
 	switch {
 	case err != nil && event == "":
 		return nil, errNoID
@@ -162,13 +157,13 @@ func (w *Worker) beginAfter(ctx context.Context, event string, after guard.Token
 }
 
 // eventToken returns the token of an event, and the [delivery.forget] for it.
-func (w *Worker) eventToken(ctx context.Context, event string, after guard.Token) (guard.Token, func(context.Context) error, error) {
+func (w *Worker) eventToken(ctx context.Context, event string) (guard.Token, func(context.Context) error, error) {
 	if scope := w.urlScope(); scope != nil {
 		tokens, err := scope.Open(ctx)
 		if err != nil {
 			return guard.Token{}, nil, err
 		}
-		return tokens.IssueFor(ctx, event, after)
+		return tokens.IssueFor(ctx, event)
 	}
 	if w.iss == nil {
 		return guard.Token{}, nil, fmt.Errorf("%w: event %s needs a token, and the worker has no issuer: "+

@@ -50,31 +50,38 @@ func TestFIFOOrderSurvivesARepair(t *testing.T) {
 			a.holds("out/group", "v2")
 		}
 	})
-	withWorkersAdmin(t, "a warm worker gets a message that was applied", func(a workersAdmin) {
-		warm, _ := a.used()
-		a.check(a.fifo(warm, nothing, "v1"))
-		a.repairs()
-		if a.fifo(warm, nothing, "v1", "v2") != nil {
-			a.check(a.fifo(warm, nothing, "v1", "v2"))
-		}
-		a.check(a.fifo(a.worker(), nothing, "v1"))
-		a.holds("out/group", "v2")
-	})
-	withWorkersAdmin(t, "the repair falls between two messages", func(a workersAdmin) {
-		warm, _ := a.used()
-		err := a.fifo(warm, func(id string) {
-			if id == "v1" {
-				a.run(0, "", reconcileWorkers)
-				time.Sleep(time.Minute)
+	for name, redelivered := range map[string][][]string{"one batch": {{"v1", "v2", "v3"}}, "three batches": {{"v1"}, {"v2"}, {"v3"}}} {
+		redeliver := func(a workersAdmin) {
+			for _, batch := range redelivered {
+				a.check(a.fifo(a.worker(), nothing, batch...))
 			}
-		}, "v1", "v2")
-		if !errors.Is(err, guard.ErrLeaseHeld) {
-			a.Fatalf("a message during the wait: %v", err)
+			a.holds("out/group", "v3")
 		}
-		time.Sleep(workersWait + waitMargin)
-		a.check(a.fifo(a.worker(), nothing, "v1", "v2"))
-		a.holds("out/group", "v2")
-	})
+		withWorkersAdmin(t, "a warm worker gets a message that was applied/"+name, func(a workersAdmin) {
+			warm, _ := a.used()
+			a.check(a.fifo(warm, nothing, "v1"))
+			a.repairs()
+			a.check(a.fifo(warm, nothing, "v1", "v2", "v3"))
+			redeliver(a)
+		})
+		// In the first second, the worker still relies on its read of the fence, so its writes succeed.
+		for pause, want := range map[time.Duration]error{0: nil, time.Minute: guard.ErrLeaseHeld} {
+			withWorkersAdmin(t, fmt.Sprint("the repair falls between two messages/", name, "/", pause), func(a workersAdmin) {
+				warm, _ := a.used()
+				err := a.fifo(warm, func(id string) {
+					if id == "v1" {
+						a.run(0, "", reconcileWorkers)
+						time.Sleep(pause)
+					}
+				}, "v1", "v2", "v3")
+				if !errors.Is(err, want) {
+					a.Fatalf("the batch during the repair: %v, want %v", err, want)
+				}
+				time.Sleep(workersWait + waitMargin)
+				redeliver(a)
+			})
+		}
+	}
 }
 
 func TestWorkerRemembersARollback(t *testing.T) {

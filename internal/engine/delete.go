@@ -58,9 +58,6 @@ func (g *Guard) Delete(ctx context.Context, tok Token, key string, opts *DeleteO
 	return res, err
 }
 
-// errAlreadyDeleted is part of the ErrNotFound for a key that holds the token of a delete.
-var errAlreadyDeleted = errors.New("already deleted")
-
 func (g *Guard) delete(ctx context.Context, tok Token, key string, o DeleteOptions) (Result, error) {
 	k := deleteSpec(o)
 	if fenceHomeOf(tok) != "" {

@@ -79,8 +79,8 @@ func TestWorkerRefusesABrokenFence(t *testing.T) {
 				damage(e)
 				e.is(e.write(2, "B"), engine.ErrBrokenFence)
 				e.is(e.write(2, noObject), engine.ErrBrokenFence)
-				e.is(e.write(1, "A"), engine.ErrBrokenFence)
 				e.sentOf("swap", 0)
+				e.writes(1, "A", engine.AlreadyApplied)
 
 				e.is(e.repair(100), nil)
 				time.Sleep((workersWait + 1) * time.Second)
@@ -110,20 +110,6 @@ func TestWorkerAfterARepair(t *testing.T) {
 
 		// The old token is not merely superseded: its event must be handled with a new one.
 		e.deeplyEqual(wantRefusal(e.T, e.write(99, "B"), engine.ErrStale).Claim, floorRecord(jobIssuerID, 100))
-	})
-}
-
-// A redelivery is refused like any other write, but a write that finds its own request applied has succeeded.
-func TestAppliedWriteAfterARepair(t *testing.T) {
-	withWorkers(t, func(e *workersFixture) {
-		e.next("send", func(_ context.Context, apply func()) error {
-			apply()
-			e.is(e.repair(100), nil)
-			time.Sleep(3 * time.Second)
-			return errNoAnswer
-		})
-		e.writes(1, "A", engine.AlreadyApplied)
-		e.deeplyEqual(wantRefusal(e.T, e.write(1, "A"), engine.ErrStale).Claim, floorRecord(jobIssuerID, 100))
 	})
 }
 

@@ -21,6 +21,9 @@ func (w *write) refused(v verdict) *Refusal {
 	return r
 }
 
+// errAlreadyDeleted is part of the ErrNotFound for a key that holds the token of a delete.
+var errAlreadyDeleted = errors.New("already deleted")
+
 // missing returns the error for a write that has no object to act on.
 func (w *write) missing(v verdict) error {
 	if v.held != nil {

@@ -20,9 +20,8 @@ type WorkerScope interface {
 type WorkerTokens interface {
 	// Issue takes a new token.
 	Issue(ctx context.Context) (engine.Token, error)
-	// IssueFor returns the token of an event. It replaces a recorded token that is not above after, which may be zero.
-	// After a call of forget, the event's next delivery takes a new one.
-	IssueFor(ctx context.Context, event string, after engine.Token) (tok engine.Token, forget func(context.Context) error, err error)
+	// IssueFor returns the token of an event. After a call of forget, the event's next delivery takes a new one.
+	IssueFor(ctx context.Context, event string) (tok engine.Token, forget func(context.Context) error, err error)
 	// LastIssued is as in [engine.WorkerTable].
 	LastIssued(ctx context.Context, held engine.Record) (int64, error)
 	// NoteRollback makes every request for a token fail with refusal, until the scope is repaired.

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/s3fence/s3fence/internal/base/dynamo"
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/issuer"
@@ -18,7 +19,7 @@ import (
 
 // skipped is how many numbers a repair of such a counter leaves out. A number that was issued but never claimed is
 // recorded nowhere else, and its token would outrank those of later owners.
-const skipped = 1_000_000
+const skipped = rules.RepairGap
 
 // An item is the counter of a URL scope in one table.
 type item struct {

@@ -89,7 +89,7 @@ func (o *OpenWorkers) fence() *engine.ExclusiveScope {
 
 // Issue takes a new token.
 func (o *OpenWorkers) Issue(ctx context.Context) (engine.Token, error) {
-	return o.take(ctx, engine.Token{}, func(ctx context.Context, _ int64) (engine.Token, error) {
+	return o.take(ctx, func(ctx context.Context, _ int64) (engine.Token, error) {
 		return o.events.Issue(ctx, o.joined.Scope)
 	})
 }
@@ -105,7 +105,7 @@ func (o *OpenWorkers) Next(ctx context.Context) (engine.Token, error) {
 	if err != nil {
 		return engine.Token{}, err
 	}
-	return tok, checkIssued(f, f.Number, tok)
+	return tok, checkIssued(f, tok)
 }
 
 // eventPrefix begins the id under which an event's token is recorded. It is part of the stored format.
@@ -113,15 +113,15 @@ const eventPrefix = "1 "
 
 // IssueFor implements [front.WorkerTokens]. An event from before a repair counts as new, because the floor would refuse
 // its token for ever.
-func (o *OpenWorkers) IssueFor(ctx context.Context, event string, after engine.Token) (tok engine.Token, forget func(context.Context) error, err error) {
+func (o *OpenWorkers) IssueFor(ctx context.Context, event string) (tok engine.Token, forget func(context.Context) error, err error) {
 	scope := o.joined.Scope
 	recorded := eventPrefix + event
-	tok, err = o.take(ctx, after, func(ctx context.Context, lowest int64) (engine.Token, error) {
+	tok, err = o.take(ctx, func(ctx context.Context, floor int64) (engine.Token, error) {
 		if err := issuer.CheckEvent(scope, event); err != nil {
 			return engine.Token{}, err
 		}
 		tok, err := o.events.IssueFor(ctx, scope, recorded)
-		if err != nil || tok.Number() >= lowest {
+		if err != nil || tok.Number() >= floor {
 			return tok, err
 		}
 		if err := o.Table.ForgetEvent(ctx, tok, recorded); err != nil {
@@ -138,8 +138,8 @@ func (o *OpenWorkers) LastIssued(ctx context.Context, held engine.Record) (int64
 }
 
 // take reports a token to the Guard's observer, and checks it against a fence that was read before it was issued. issue
-// gets the lowest number that is acceptable, which is above that of after.
-func (o *OpenWorkers) take(ctx context.Context, after engine.Token, issue func(context.Context, int64) (engine.Token, error)) (tok engine.Token, err error) {
+// gets that fence's floor.
+func (o *OpenWorkers) take(ctx context.Context, issue func(context.Context, int64) (engine.Token, error)) (tok engine.Token, err error) {
 	f := o.fence()
 	ctx, ended := o.g.Observe(ctx, engine.Operation{Op: engine.OpIssue, Scope: f.Scope})
 	defer func() {
@@ -154,30 +154,27 @@ func (o *OpenWorkers) take(ctx context.Context, after engine.Token, issue func(c
 	if r := o.rollback.Load(); r != nil {
 		return engine.Token{}, r.refusal
 	}
-	lowest := f.Number
-	if after.Issuer() == f.Issuer {
-		lowest = max(lowest, after.Number()+1)
-	}
-	if tok, err = issue(ctx, lowest); err != nil {
+	if tok, err = issue(ctx, f.Number); err != nil {
 		return tok, err
 	}
-	if err := checkIssued(f, lowest, tok); err != nil {
+	if err := checkIssued(f, tok); err != nil {
 		return engine.Token{}, err
 	}
 	return tok, nil
 }
 
-// checkIssued refuses a new token that is not from the counter of the fence f, or is below lowest.
-func checkIssued(f *engine.ExclusiveScope, lowest int64, tok engine.Token) error {
-	r := &engine.Refusal{Reason: engine.ErrIssuerRefuses, URL: f.Owns[0], Cures: []engine.Cure{{Kind: engine.CureReconcile, Scope: f.Scope}}}
+// checkIssued refuses a new token that the fence f would not admit.
+func checkIssued(f *engine.ExclusiveScope, tok engine.Token) error {
+	var problem string
 	switch {
 	case !engine.OfWorkers(tok) || tok.Issuer() != f.Issuer:
-		r.Detail = "its counter was replaced"
-	case tok.Number() < lowest:
-		r.Detail = fmt.Sprintf("its counter was rolled back: it issued %d, but had reached %d", tok.Number(), max(f.Number, lowest-1))
-		r.Cause = engine.ErrRolledBack
+		problem = "its counter was replaced"
+	case tok.Number() < f.Number:
+		problem = fmt.Sprintf("its counter was rolled back: it issued %d, but had reached %d", tok.Number(), f.Number)
 	default:
 		return nil
 	}
-	return r
+	return &engine.Refusal{
+		Reason: engine.ErrIssuerRefuses, URL: f.Owns[0], Detail: problem, Cures: []engine.Cure{{Kind: engine.CureReconcile, Scope: f.Scope}},
+	}
 }

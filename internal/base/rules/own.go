@@ -16,3 +16,6 @@ func IsOwn(key string) bool {
 
 // LeftNumber is the claim of a scope that was left. No token is above it.
 const LeftNumber = math.MaxInt64
+
+// RepairGap is the least by which a repair raises a counter whose highest number is recorded nowhere.
+const RepairGap = 1_000_000

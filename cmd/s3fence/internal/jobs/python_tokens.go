@@ -61,9 +61,9 @@ func (t checkedTokens) Issue(ctx context.Context) (engine.Token, error) {
 }
 
 // IssueFor implements [front.WorkerTokens].
-func (t checkedTokens) IssueFor(ctx context.Context, event string, after engine.Token) (tok engine.Token, forget func(context.Context) error, err error) {
+func (t checkedTokens) IssueFor(ctx context.Context, event string) (tok engine.Token, forget func(context.Context) error, err error) {
 	tok, err = t.checks.take(ctx, func() (tok engine.Token, err error) {
-		tok, forget, err = t.WorkerTokens.IssueFor(ctx, event, after)
+		tok, forget, err = t.WorkerTokens.IssueFor(ctx, event)
 		return tok, err
 	})
 	return tok, forget, err
