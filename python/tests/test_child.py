@@ -68,21 +68,31 @@ def stop(process, how):
         process.wait()
 
 
-@pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGTERM])
-def test_idle_child_is_reused_until_it_dies(children, how):
+def test_term_to_every_process(children):
+    """As when systemd stops the unit: the program can still finish its jobs."""
+
+    def terminated(job, _):
+        children[0].terminate()
+        for n in range(20):
+            job.put(str(n), LARGE)
+
+    new_worker().s3(terminated)(uploads("a"), None)
+    assert len(stored()) == 20
+
+
+def test_idle_child_is_reused_until_it_dies(children):
     handler = new_worker().s3(write)
     handler(uploads("a"), None)
     handler(uploads("b"), None)
-    stop(children[0], how)
+    stop(children[0], signal.SIGKILL)
     handler(uploads("c"), None)
     assert len(children) == 2
     assert stored() == {"a", "b", "c"}
 
 
-@pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGTERM])
-def test_killed_child_fails_even_a_handler_that_ignores_it(children, how):
+def test_killed_child_fails_even_a_handler_that_ignores_it(children):
     def careless(job, _):
-        stop(children[-1], how)
+        stop(children[-1], signal.SIGKILL)
         for key in "ab":
             with pytest.raises(s3fence.Error):
                 job.put(key, LARGE)

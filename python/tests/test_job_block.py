@@ -97,7 +97,6 @@ def test_mistakes(worker, url_worker):
 def test_silent_table(mirror, monkeypatch, timeout, want):  # noqa: F811
     with socket.create_server(("127.0.0.1", 0)) as silent:
         monkeypatch.setenv("AWS_ENDPOINT_URL_DYNAMODB", f"http://127.0.0.1:{silent.getsockname()[1]}")
-        monkeypatch.setenv("AWS_MAX_ATTEMPTS", "2")
         with (
             pytest.raises(s3fence.Error, match=want),
             s3fence.Worker(f"s3://{mirror.bucket}/out/").job(timeout=timeout),

@@ -30,6 +30,8 @@ import (
 	"runtime/debug"
 	"sync"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/worker"
@@ -64,6 +66,7 @@ type Session struct {
 	ended    <-chan struct{}
 	// asked is the id of the request that waits for the invocation's next job or its result.
 	asked int
+	room  room
 
 	mu  sync.Mutex
 	out io.Writer
@@ -77,7 +80,7 @@ func New(out io.Writer, describe func(error) (reason, message string)) *Session 
 		defer describing.Unlock()
 		return describe(err)
 	}
-	return &Session{describe: inTurn, requests: make(chan request), out: out}
+	return &Session{describe: inTurn, requests: make(chan request), room: room{free: semaphore.NewWeighted(maxBytes)}, out: out}
 }
 
 // Serve handles invocations until in or ctx ends. Either also cancels the write in progress.
@@ -85,7 +88,7 @@ func (s *Session) Serve(ctx context.Context, w *worker.Worker, in io.Reader) err
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	s.ended = ctx.Done()
-	go func() { end(s.read(bufio.NewReader(in))) }()
+	go func() { end(s.read(ctx, bufio.NewReader(in))) }()
 	for ctx.Err() == nil {
 		select {
 		case <-s.ended:
@@ -110,7 +113,7 @@ func (s *Session) Serve(ctx context.Context, w *worker.Worker, in io.Reader) err
 const largeBody = 4 << 20
 
 // read passes on only complete requests, so a program that dies cannot store a part of a body.
-func (s *Session) read(in *bufio.Reader) error {
+func (s *Session) read(ctx context.Context, in *bufio.Reader) error {
 	var previousSize uint64
 	for {
 		line, err := in.ReadBytes('\n')
@@ -120,6 +123,9 @@ func (s *Session) read(in *bufio.Reader) error {
 		var r request
 		if err := json.Unmarshal(line, &r); err != nil {
 			return fmt.Errorf("read a request of the Python package: %w", err)
+		}
+		if err := s.room.enter(ctx, r); err != nil {
+			return err
 		}
 		if previousSize > largeBody {
 			debug.FreeOSMemory()
@@ -160,6 +166,7 @@ func (s *Session) respond(id int, result reply, err error) {
 		result["possible_from"] = cmp.Or(r.NewProcessFrom, r.PossibleFrom).Unix()
 	}
 	result["id"] = id
+	s.room.leave(id)
 	s.send(result)
 }
 

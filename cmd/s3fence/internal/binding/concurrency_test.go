@@ -10,19 +10,13 @@ import (
 	"time"
 )
 
-// putAll sends a put of each key without waiting, as threads do. It returns the ids of the replies in their order, and
-// how long they took.
-func (p program) putAll(size int, keys ...string) (ids []int, took time.Duration) {
-	// Each put uploads this file in place of its body, so that the engine's own limit on bytes has no effect.
-	empty := filepath.Join(p.t.TempDir(), "empty")
-	check(p.t, os.WriteFile(empty, nil, 0o600))
+// putAll sends a put of the file at path for each key, without waiting, as threads do. It returns the ids of the replies in their order.
+func (p program) putAll(path string, keys ...string) (ids []int) {
 	job := p.ask(request{Op: "job", Millis: 3_600_000})
-	began := time.Now()
 	go func() {
 		for id, key := range keys {
-			r := request{ID: id, Op: "put", Job: job.Stamp, Size: uint64(size), Arguments: fmt.Appendf(nil, `{"key": %q, "path": %q}`, key, empty)}
-			head, _ := json.Marshal(r)
-			fmt.Fprintf(p.in, "%s\n%s", head, make([]byte, size))
+			head, _ := json.Marshal(request{ID: id, Op: "put", Job: job.Stamp, Arguments: fmt.Appendf(nil, `{"key": %q, "path": %q}`, key, path)})
+			fmt.Fprintf(p.in, "%s\n", head)
 		}
 	}()
 	for range keys {
@@ -36,11 +30,10 @@ func (p program) putAll(size int, keys ...string) (ids []int, took time.Duration
 		}
 		ids = append(ids, got.ID)
 	}
-	took = time.Since(began)
 	if result := p.ask(request{Op: "end"}); result.Error != "" {
 		p.t.Error(result.Error)
 	}
-	return ids, took
+	return ids
 }
 
 func TestWritesRunConcurrently(t *testing.T) {
@@ -50,12 +43,15 @@ func TestWritesRunConcurrently(t *testing.T) {
 		took time.Duration
 	}{
 		{1, "[2 1 0]", 5 * time.Second},
-		{maxBodies/2 + 1, "[1 2 0]", 5 * time.Second}, // the third begins when the second has ended
+		{maxBytes/2 + 1, "[0 1 2]", 8 * time.Second},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			ids, took := startProgram(t, "s3_changes").putAll(tt.size, "a/5s", "b/2s", "c/1s")
-			if fmt.Sprint(ids) != tt.ids || took != tt.took {
-				t.Errorf("bodies of %d bytes: the replies %v after %s, want %s after %s", tt.size, ids, took, tt.ids, tt.took)
+			path := filepath.Join(t.TempDir(), "file")
+			check(t, os.WriteFile(path, make([]byte, tt.size), 0o600))
+			began := time.Now()
+			ids := startProgram(t, "s3_changes").putAll(path, "a/5s", "b/2s", "c/1s")
+			if took := time.Since(began); fmt.Sprint(ids) != tt.ids || took != tt.took {
+				t.Errorf("files of %d bytes: the replies %v after %s, want %s after %s", tt.size, ids, took, tt.ids, tt.took)
 			}
 		})
 	}

@@ -20,9 +20,8 @@ type delivery struct {
 	results []error
 	// attempts has the updates that wait for the program's function, by the stamps of their attempts.
 	attempts map[string]*pausedWrite
-	// running counts the writes that have yet to report to progress, and bodies is the size of their requests.
+	// running counts the writes that have yet to report to progress.
 	running  int
-	bodies   uint64
 	progress chan progress
 }
 
@@ -138,9 +137,8 @@ type attempt struct {
 
 // A progress says that a write has paused with an attempt, or has ended.
 type progress struct {
-	// id and size are those of the request that has let the write run.
+	// id is that of the request that has let the write run.
 	id      int
-	size    uint64
 	write   *pausedWrite
 	attempt attempt
 	paused  bool
@@ -167,27 +165,19 @@ func (d *delivery) begin(ctx context.Context, r request) *pausedWrite {
 	return w
 }
 
-// maxBodies limits the memory of concurrent writes, which counts against the function's limit.
-const maxBodies = 2 * largeBody
-
-// advance lets w run for the request r, and returns when there is room for another request's body.
+// advance lets w run for the request r.
 func (d *delivery) advance(r request, w *pausedWrite) {
 	d.running++
-	d.bodies += r.Size
-	p := progress{id: r.ID, size: r.Size, write: w}
+	p := progress{id: r.ID, write: w}
 	go func() {
 		p.attempt, p.paused = w.run()
 		d.progress <- p
 	}()
-	for d.bodies > maxBodies {
-		d.report(<-d.progress)
-	}
 }
 
 // report replies with a write's next attempt or its result.
 func (d *delivery) report(p progress) {
 	d.running--
-	d.bodies -= p.size
 	w := p.write
 	if !p.paused {
 		d.results[w.index] = w.end(w.err)

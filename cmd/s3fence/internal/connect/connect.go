@@ -16,6 +16,7 @@ import (
 	"regexp"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
@@ -56,8 +57,8 @@ type Clients struct {
 	HTTP aws.HTTPClient
 	// RetryBudget, unless nil, is the command's.
 	RetryBudget *site.RetryBudget
-	// Impatient gives a call to which DynamoDB does not respond only the SDK's retries. Set it before the first call.
-	Impatient bool
+	// DynamoDBTimeout, unless zero, limits a call to DynamoDB with the SDK's retries. Set it before the first call.
+	DynamoDBTimeout time.Duration
 
 	mu  sync.Mutex
 	cfg *aws.Config

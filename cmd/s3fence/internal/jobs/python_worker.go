@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -56,14 +57,18 @@ func runPythonWorker(ctx context.Context, h *Host, url, version string, o worker
 	if err != nil {
 		return cli.Reported(err)
 	}
-	return session.Serve(ctx, w, h.out.Stdin)
+	// A platform may send SIGTERM to every process, and the program must still be able to finish its jobs.
+	return session.Serve(context.WithoutCancel(ctx), w, h.out.Stdin)
 }
 
 // hasNamedWorker reports whether the Worker was given a scope's name. S3FENCE_SCOPE may be a surrounding run's.
 func (h *Host) hasNamedWorker() bool { return h.settings.Given.Scope.FromFlag }
 
+// workerTableTimeout ends a worker's wait for a silent table. A command waits longer, but a worker's job is retried.
+const workerTableTimeout = 30 * time.Second
+
 func (h *Host) openWorker(ctx context.Context, url string, o *worker.Options) (*worker.Worker, error) {
-	h.stores.Clients.Impatient = true
+	h.stores.Clients.DynamoDBTimeout = workerTableTimeout
 	at := h.stores.Site
 	at.Options.Logger = o.Logger
 	if h.hasNamedWorker() {
