@@ -91,8 +91,12 @@ func (s lostPuts) Put(ctx context.Context, key string, req engine.PutRequest) (e
 
 func TestBlockedKeyCanBeSeen(t *testing.T) {
 	t.Parallel()
-	for key, code := range map[string]int{"out/k": 0, "out/new": 1} {
+	for key, code := range map[string]int{"out/k": 0, "out/a/new": 1, "out/after-leave": 1} {
 		withWorkersAdmin(t, key, func(a workersAdmin) {
+			if key == "out/after-leave" { // the URL's next scope has another name
+				a.run(0, "", "init --workers --scope "+workersURL)
+				a.run(0, "", leaveWorkers)
+			}
 			warm, _ := a.used()
 			stat := "stat s3://demo/" + key
 			unblocked := a.run(code, "", stat)
