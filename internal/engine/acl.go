@@ -21,7 +21,7 @@ func (c *call) checkACL(ctx context.Context, key, versionID string) error {
 				Fix("if another account owns the object, move the grants of all ACLs into the bucket policy, "+
 					"and then disable the bucket's ACLs (Object Ownership: BucketOwnerEnforced)"))
 		case errors.Is(err, ErrDenied):
-			err = fmt.Errorf("an adoption would drop the object's ACL, so it needs s3:GetObjectAcl to read the ACL first: %w", err)
+			err = fmt.Errorf("an adoption would drop the object's ACL, so it needs s3:GetObjectAcl (on MinIO, s3:GetBucketPolicy) to read the ACL first: %w", err)
 		case classify(err) == moved: // MinIO finds no version under a delete marker; the copy notices an object that is gone
 			return nil
 		}

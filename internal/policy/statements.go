@@ -224,6 +224,8 @@ func (c *Config) use(bucket string, r Role) []statement {
 	}
 	if write && len(c.ofURLs) > 0 && bucket == c.Bucket {
 		settings = slices.Concat(settings, readAllSettings)
+	} else if write && c.Dialect == MinIO && bucket == c.Bucket { // MinIO requires it to read an object's ACL
+		settings = slices.Concat(settings, []string{"s3:GetBucketPolicy"})
 	}
 	all := []statement{{sid: "Read", effect: allow, actions: objects, resources: c.folders(bucket, c.guardedPrefixes(bucket))}}
 	if write {
