@@ -10,10 +10,10 @@ import (
 
 // CheckListable refuses a role that may not list one of these places of an exclusive scope, because no [BypassCheck]
 // could find anything there. Without places, it tries all of the scope's prefixes. Call it before [Scope.Plan], so that
-// such a job displaces no owner.
+// such a job displaces no owner. off is the setting with which the caller's user turns the check off.
 //
 // It ignores every error except a denial: the later steps report those, or wait for an outage to end.
-func (s *Scope) CheckListable(ctx context.Context, places ...Place) error {
+func (s *Scope) CheckListable(ctx context.Context, off string, places ...Place) error {
 	if !s.Exclusive() {
 		return nil
 	}
@@ -22,7 +22,7 @@ func (s *Scope) CheckListable(ctx context.Context, places ...Place) error {
 	}
 	for _, p := range places {
 		if err := s.listingError(ctx, p); sdkerr.IsDenial(err) {
-			return fmt.Errorf("the role must be allowed to list %s, unless the check for writes that bypass s3fence is turned off: %w", p.URL(), err)
+			return fmt.Errorf("the role must be allowed to list %s, unless the check for writes that bypass s3fence is turned off with %s: %w", p.URL(), off, err)
 		}
 	}
 	return nil

@@ -121,7 +121,7 @@ func planOwner(ctx context.Context, h *Host, o *runOwner, f runFlags) (opts owne
 		err = h.scopes.Follow(owner.Of(h.stores.Site, o.token), nil)
 	}
 	if err == nil && h.ChecksBypass() {
-		err = h.scopes.Current.CheckListable(ctx)
+		err = h.scopes.Current.CheckListable(ctx, "--check-bypass=false")
 	}
 	if err == nil {
 		opts, err = planHold(ctx, h, o, f)

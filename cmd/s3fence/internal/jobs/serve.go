@@ -406,7 +406,7 @@ func (s *server) checkListable(ctx context.Context, h *Host) error {
 		return nil
 	}
 	for _, own := range s.owns {
-		if err := own.Found.CheckListable(ctx, own.Places...); err != nil {
+		if err := own.Found.CheckListable(ctx, "--check-bypass=false (in Python, check_bypass=False)", own.Places...); err != nil {
 			return err
 		}
 	}
