@@ -74,7 +74,7 @@ func (s *nightlyScope) wantObjects(want string) {
 }
 
 // Clean runs follow each other with no wait, which --no-wait would refuse, and with four requests
-// on the fence.
+// on the fence, beside the HEAD with which the bypass check reads the store's clock.
 func TestRunsBackToBack(t *testing.T) {
 	t.Parallel()
 	s := newNightlyScope(t, "run-nightly")
@@ -88,7 +88,7 @@ func TestRunsBackToBack(t *testing.T) {
 		}
 		var fence []string
 		for _, q := range s.proxy.Requests() {
-			if q.Key == engine.ScopeFenceKey("", "nightly") {
+			if q.Key == engine.ScopeFenceKey("", "nightly") && q.Method != http.MethodHead {
 				fence = append(fence, q.Method)
 			}
 		}
