@@ -33,19 +33,26 @@ func (g *Guard) SaveProfile(ctx context.Context, tok Token, root string, p Profi
 	p.Previous = nil
 	res.Record.WriteID = p.WriteID
 	c := &call{g: g}
+	unanswered := false
 	for {
-		err := g.swapProfile(ctx, &res, p)
+		sent, err := g.swapProfile(ctx, &res, p)
 		if err == nil || refusalOf(err) != nil {
 			return res, err
 		}
-		if err := c.pause(ctx, err); err != nil {
+		unanswered = unanswered || (sent && classify(err) == unknown)
+		switch err := c.pause(ctx, err); {
+		case err != nil && unanswered:
+			again := Cure{Kind: CureRunAgain, URL: res.URL, Issuer: tok.Issuer(), Scope: tok.Scope(), Fence: res.Record.Fence(), WriteID: p.WriteID}
+			return res, &Refusal{Reason: ErrOutcomeUnknown, Key: key, URL: res.URL, Offered: res.Record, Err: err, Cures: []Cure{again}}
+		case err != nil:
 			return res, naming("save the store's profile at", res.URL, err)
 		}
 	}
 }
 
-// swapProfile is one attempt of [Guard.SaveProfile], for the key and the record in res.
-func (g *Guard) swapProfile(ctx context.Context, res *Result, p Profile) error {
+// swapProfile is one attempt of [Guard.SaveProfile], for the key and the record in res. sent reports whether it got as
+// far as its PUT.
+func (g *Guard) swapProfile(ctx context.Context, res *Result, p Profile) (sent bool, err error) {
 	var seen observation
 	res.Requests++
 	obj, body, err := g.store.Get(ctx, res.Key, ReadOptions{})
@@ -56,26 +63,26 @@ func (g *Guard) swapProfile(ctx context.Context, res *Result, p Profile) error {
 		seen = observation{exists: true, etag: obj.ETag, record: obj.Metadata[RecordKey]}
 	}
 	if err != nil && !errors.Is(err, ErrNotFound) {
-		return fmt.Errorf("read the existing profile: %w", err)
+		return false, fmt.Errorf("read the existing profile: %w", err)
 	}
 	r := &Refusal{Reason: ErrStoreUnsafe, Key: res.Key, URL: res.URL, Offered: res.Record}
 	v := decide(proposal{record: res.Record}, seen)
 	switch {
 	case v.action == alreadyApplied: // the response to an earlier attempt was lost
 		res.Outcome = AlreadyApplied
-		return nil
+		return false, nil
 	case v.action == refuse:
 		r.Reason = v.reason
 		r.Held = v.held
 		r.Cures = []Cure{undo}
-		return r
+		return false, r
 	case seen.exists && seen.etag == "":
 		r.Detail = "its responses have no ETag"
-		return r
+		return false, r
 	}
 	text, err := p.MarshalText()
 	if err != nil {
-		return noRetry(err)
+		return false, noRetry(err)
 	}
 	headers := reservedHeaders
 	headers.Metadata = map[string]string{RecordKey: res.Record.String()}
@@ -87,9 +94,9 @@ func (g *Guard) swapProfile(ctx context.Context, res *Result, p Profile) error {
 	if errors.Is(err, ErrUnsupported) {
 		r.Detail = "nothing was written, because it lacks conditional writes"
 		r.Err = err
-		return r
+		return true, r
 	}
-	return err
+	return true, err
 }
 
 // keeping returns p with the fields that it inherits from the replaced profile in text. It

@@ -99,3 +99,9 @@ func TestSaveProfileRaces(t *testing.T) {
 		}
 	}
 }
+
+func TestSaveProfileWithoutAResponse(t *testing.T) {
+	g := engine.New(&racing{mems3.New(), func() {}}, &engine.Options{MaxAttempts: 1})
+	_, err := g.SaveProfile(t.Context(), profileToken(t, 5), "", testProfile())
+	wantRefusal(t, err, engine.ErrOutcomeUnknown)
+}
