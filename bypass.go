@@ -62,7 +62,7 @@ func (o *Owner) checkBypass(ctx context.Context, failed bool) error {
 	}
 	if failed || lost != nil {
 		warn(err)
-		return nil
+		return nil //nolint:nilerr // the caller already has an error for the work
 	}
 	return inprocess.Show(err, o.scope)
 }
