@@ -35,6 +35,7 @@ class _Request(NamedTuple):
     head: bytes
     body: bytes | memoryview
     replies: queue.SimpleQueue[Reply]  # gets any log records, and then the reply
+    sent: queue.SimpleQueue[None]  # gets an entry once the body is no longer in use
 
 
 class Child:
@@ -63,10 +64,13 @@ class Child:
         if not self.is_ours():
             raise Error("a forked process cannot use the job: return its result to the handler", "usage")
         replies: queue.SimpleQueue[Reply] = queue.SimpleQueue()
+        sent: queue.SimpleQueue[None] = queue.SimpleQueue()
         try:
-            self._process.submit(_Request(request["id"], head, body, replies))
+            self._process.submit(_Request(request["id"], head, body, replies, sent))
             while "log" in (reply := replies.get(timeout=max(deadline - time.monotonic(), 0))):
                 log.log(_LEVELS[reply["level"]], "%s", reply["log"])
+            if "id" in reply:  # it can overtake the sending thread, which may still have a view of the body
+                sent.get()
         except queue.Empty:
             self.kill()
             return {
@@ -241,6 +245,8 @@ def _send(request: _Request, stdin: IO[bytes]) -> bool:
         _write(stdin, request.body)
     except OSError:
         return False
+    finally:
+        request.sent.put(None)
     return True
 
 
