@@ -134,7 +134,7 @@ briefly() {
 const exampleFolder = `
 mkdir -p bin .local/bin out/day=2026-12-02
 echo a,b >report.csv
-echo key,fence_token >versions.csv
+printf 'key\nreports/today.csv\n' >versions.csv
 echo 1 >out/one
 echo 2 >out/day=2026-12-02/two
 printf '#!/bin/sh\necho dump\n' >bin/pg_dump
