@@ -10,7 +10,8 @@ import (
 // A wrapper should embed the concrete issuer, such as *issuer.DynamoDB, and so keep its other methods. If it overrides
 // Issue, it must override IssueAfter too, which a Guard calls once the scope has been claimed. It must never cache or
 // repeat a token. A lease that is taken through any wrapper of *issuer.S3 does not wait for its cancelled writes.
-// For a URL scope, s3fence.Own bypasses a wrapper, so wrap the table's client instead.
+// A URL scope in a table bypasses a wrapper, so wrap the table's client instead. A shared scope keeps an item for
+// each key beside its counter, so it needs one of s3fence's issuers, or such a wrapper.
 type Issuer interface {
 	// Issue takes the next number of scope: higher than every number that the scope ever issued to
 	// anyone, whatever crashed in between. A lost response or a retry leaves a gap in the numbers, but
@@ -36,10 +37,12 @@ type EventIssuer interface {
 	IssueFor(ctx context.Context, scope, event string) (Token, error)
 }
 
-// Issue takes a token for scope from iss and checks it against the scope fence, which holds a number that the
-// counter issued earlier. The error is [ErrIssuerRefuses] if the token is at or below that number,
-// [ErrIssuerMismatch] if it is from another counter, and [ErrMissingToken] if the scope is numbered. Other errors
-// come from the issuer or from reading the scope fence.
+// Issue takes a token from iss for a scope, which is a name or the URL of a prefix, such as s3://bucket/out/. Create the scope
+// once with s3fence init. In a shared scope, take a new token before you read each input: on each key the highest token wins.
+//
+// The error is [ErrIssuerRefuses] if the scope does not exist or its counter was rolled back, [ErrIssuerMismatch] if iss has
+// another counter than the scope's, and [ErrMissingToken] if the scope is numbered. Other errors come from the issuer or from
+// reading the scope fence.
 //
 // In an exclusive scope, Issue also claims the scope, with the wait and the errors of [Guard.Claim]. So no previous
 // owner can change an object that the program reads afterwards. Call [Guard.Release] after the last write, or the
@@ -50,26 +53,16 @@ func (g *Guard) Issue(ctx context.Context, iss Issuer, scope string) (Token, err
 
 // ClaimOptions configure a Claim.
 type ClaimOptions struct {
-	// WriteID is the claim's idempotency key, as in [PutOptions]. Default: random.
-	WriteID WriteID
 	// DryRun reports what would happen, without writing.
 	DryRun bool
 }
 
-// Claim raises the scope fence to tok's number: from then on a guarded write with a lower number of the scope is
-// refused as [ErrStale], even at keys that the new owner never touched. A claim that is not higher than the last one is
-// refused, with the errors of [Guard.Put]. So is a claim on a store that failed the store test. opts may be nil.
+// Claim makes tok the owner of its exclusive scope: from then on a guarded write with a lower number is refused as
+// [ErrStale], even at keys that the new owner never touched. A claim with a lower number than the owner's is refused, with the
+// errors of [Guard.Put]. So is a claim on a store that failed the store test. A shared scope has no owner, so the claim of its
+// token is refused with [ErrScopeMismatch]. opts may be nil.
 //
-// In a shared scope, a claim has a limitation. A write reads the scope fence and then sends its request, and S3
-// can't make the two atomic. The read is also cached for up to a second. So a writer that is paused after the
-// read can still write a key that the new owner has not touched. It can never overwrite a key that the new owner has
-// written.
-//
-// Workers that share a scope concurrently must not claim it, because the newest would fence out all the others.
-// If the token is from this Guard's Issue, Claim therefore refuses a scope in which the issuer has recorded a worker's
-// event, with [ErrScopeMismatch].
-//
-// An exclusive scope has no such limitation. There Claim returns only when no request of a previous owner can be
+// Claim returns only when no request of a previous owner can be
 // applied any more (see [Options.Waiting]). [Guard.Issue] makes that claim itself. With a token from anywhere else,
 // call Claim before reading or listing. A previous owner that is still running hands over in about a second. A
 // claim with the current owner's number joins that owner, with the outcome [AlreadyApplied].

@@ -43,7 +43,7 @@ func (l *Local) IssueFor(ctx context.Context, scope, event string) (guard.Token,
 		switch {
 		case err != nil:
 			return err
-		case c.Home != "":
+		case c.Home != "" && !c.Shared:
 			return issuer.NoEvents("local:"+l.dir, scope)
 		}
 		token, err = recordedToken(ctx, tx, scope, event, c, c.Issuer == fresh)
@@ -64,18 +64,6 @@ func (l *Local) IssueFor(ctx context.Context, scope, event string) (guard.Token,
 		return guard.Token{}, fmt.Errorf("issue a token of scope %q for event %q: %w", scope, event, err)
 	}
 	return token, nil
-}
-
-// HasEvents reports whether the token of any event of scope is recorded.
-func (l *Local) HasEvents(ctx context.Context, scope string) (has bool, err error) {
-	if err := l.enter(); err != nil {
-		return false, err
-	}
-	defer l.calls.Done()
-	if err := l.r.QueryRowContext(ctx, "SELECT EXISTS (SELECT 1 FROM events WHERE scope = ?)", scope).Scan(&has); err != nil {
-		return false, fmt.Errorf("look for events of scope %q: %w", scope, err)
-	}
-	return has, nil
 }
 
 // recordedToken returns the token of an event, or the zero token if none is recorded.
@@ -105,23 +93,4 @@ func recordedToken(ctx context.Context, tx *sql.Conn, scope, event string, c iss
 		return unusable(err, guard.Cure{Kind: engine.CureReconcileGone})
 	}
 	return token, nil
-}
-
-// highestEvent returns the highest number of a counter that is recorded for an event, 0 for none.
-func highestEvent(ctx context.Context, tx *sql.Conn, scope string, id guard.IssuerID) (highest int64, err error) {
-	rows, err := tx.QueryContext(ctx, "SELECT token FROM events WHERE scope = ?", scope)
-	if err != nil {
-		return 0, err
-	}
-	defer rows.Close()
-	for rows.Next() {
-		var recorded string
-		if err := rows.Scan(&recorded); err != nil {
-			return 0, err
-		}
-		if token, err := guard.ParseToken(recorded); err == nil && token.Issuer() == id {
-			highest = max(highest, token.Number())
-		}
-	}
-	return highest, rows.Err()
 }

@@ -16,7 +16,7 @@ var (
 )
 
 // Issue implements [guard.Issuer]: it takes the next number of scope, durably.
-// A scope that has no counter gets one, with a fresh issuer id.
+// A scope that has no counter gets that of a shared scope, with a fresh issuer id.
 //
 // It returns [guard.ErrIssuerRefuses] if the counter has reached 2^63-1 or was tampered with, and
 // [guard.ErrInvalid] for an invalid scope. After any other error, including a cancelled context, the
@@ -37,7 +37,7 @@ func (l *Local) issue(ctx context.Context, scope string, claim guard.Record) (to
 			if err != nil {
 				return err
 			}
-			if c.Home != "" {
+			if c.Home != "" && !c.Shared {
 				if r, err := readLease(ctx, tx, scope); err != nil || !r.Free() {
 					return err
 				}
@@ -65,7 +65,7 @@ func (l *Local) counting(ctx context.Context, tx *sql.Conn, scope string, fresh 
 	case err != nil:
 		return issuer.Counter{}, err
 	case c == nil:
-		return issuer.Counter{Issuer: fresh}, nil
+		return issuer.Counter{Issuer: fresh, Shared: true}, nil
 	case c.Issuer == claim.Issuer && c.Number < claim.Number:
 		return *c, issuer.Behind("local:"+l.dir, c.Number, claim)
 	}
@@ -151,19 +151,8 @@ func (l *Local) Reconcile(ctx context.Context, scope string, o issuer.ReconcileO
 		if err != nil {
 			return err
 		}
-		if r, err = issuer.PlanReconcile(o, before, false); err == nil {
-			var recorded int64
-			if recorded, err = highestEvent(ctx, tx, scope, r.After.Issuer); err != nil {
-				return err
-			}
-			o.AtLeast = max(o.AtLeast, recorded)
-			r, err = issuer.PlanReconcile(o, before, false)
-		}
-		if err != nil {
-			if r.After.Issuer != (guard.IssuerID{}) { // so it has another home
-				return refuse(scope, nil, err.Error(), guard.Cure{Kind: engine.CureScopeRoot, Root: r.After.Home})
-			}
-			return refuse(scope, nil, err.Error(), issuer.UnknownIDCures(scope, before != nil)...)
+		if r, err = issuer.PlanReconcile(o, before, false); err != nil {
+			return refuse(scope, nil, err.Error(), issuer.ReconcileCures(o, scope, before, before != nil)...)
 		}
 		if !r.Changed || o.DryRun {
 			return nil

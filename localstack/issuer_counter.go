@@ -13,11 +13,14 @@ import (
 	"github.com/s3fence/s3fence/internal/issuer"
 )
 
-// homeMark separates the issuer id from the home in the row of an exclusive scope. Such a row also
-// holds the complement of its number, which is negative. Releases that predate permits consider both
+// One of these marks separates the issuer id from the home in the row of a scope that has a kind. Such a row also
+// holds the complement of its number, which is negative. Releases that don't know the mark consider both
 // values damaged, so they can neither use nor repair the counter, but can still use the directory's
-// shared scopes.
-const homeMark = " exclusive "
+// other scopes.
+const (
+	exclusiveMark = " exclusive "
+	sharedMark    = " shared "
+)
 
 type rowQuerier interface {
 	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
@@ -34,7 +37,13 @@ func readCounter(ctx context.Context, q rowQuerier, scope string) (*issuer.Count
 	case err != nil:
 		return nil, err
 	}
-	if text, c.Home, _ = strings.Cut(text, homeMark); c.Home != "" {
+	text, kind, _ := strings.Cut(text, " ")
+	home, exclusive := strings.CutPrefix(" "+kind, exclusiveMark)
+	if !exclusive {
+		home, c.Shared = strings.CutPrefix(" "+kind, sharedMark)
+	}
+	if c.Shared || (exclusive && home != "") {
+		c.Home = home
 		c.Number = ^c.Number
 	}
 	if c.Number < 0 {
@@ -58,8 +67,12 @@ func wholeCounter(ctx context.Context, q rowQuerier, scope string) (*issuer.Coun
 func writeCounter(ctx context.Context, tx *sql.Conn, scope string, c issuer.Counter) error {
 	text := c.Issuer.String()
 	number := c.Number
-	if c.Home != "" {
-		text = text + homeMark + c.Home
+	switch {
+	case c.Shared:
+		text += sharedMark + c.Home
+		number = ^number
+	case c.Home != "":
+		text += exclusiveMark + c.Home
 		number = ^number
 	}
 	_, err := tx.ExecContext(ctx, "INSERT OR REPLACE INTO scopes (scope, issuer, number) VALUES (?, ?, ?)", scope, text, number)
@@ -72,10 +85,7 @@ func takeNumber(ctx context.Context, tx *sql.Conn, scope string, c issuer.Counte
 		return guard.Token{}, refuse(scope, nil, fmt.Sprintf("the counter has reached %d, the last number", c.Number), issuer.OtherScope)
 	}
 	c.Number++
-	token, err := guard.NewToken(c.Issuer, scope, c.Number)
-	if err == nil {
-		token, err = token.Exclusive(c.Home)
-	}
+	token, err := c.Token(scope, c.Number)
 	if err != nil {
 		return guard.Token{}, err
 	}

@@ -104,8 +104,11 @@ func (s *store) Settings(ctx context.Context) (engine.Settings, error) {
 		return engine.Settings{}, s.fail(ctx, "settings of", "", err)
 	}
 	s.l.calls.Done()
-	return engine.Settings{Versioning: engine.VersioningOff, UniqueETags: !s.l.opts.MD5ETags, CompletesAfterChange: !s.l.opts.ConflictAsAWS}, nil
+	return engine.Settings{Versioning: engine.VersioningOff, CompletesAfterChange: !s.l.opts.ConflictAsAWS}, nil
 }
+
+// Traits implements [engine.Store].
+func (s *store) Traits() engine.Traits { return engine.Traits{UniqueETags: !s.l.opts.MD5ETags} }
 
 // URL implements [engine.Store].
 func (s *store) URL(key string) string { return "s3://" + s.bucket + "/" + key }

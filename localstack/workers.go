@@ -7,11 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"maps"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/private"
+	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/issuer"
 )
 
 // forWorkers keeps the embedded field unexported.
@@ -19,6 +20,36 @@ type forWorkers = private.Value[engine.WorkerTable] //nolint:unused // private.F
 
 // A workerTable is the [engine.WorkerTable] of the embedded issuer.
 type workerTable struct{ *Local }
+
+// ReadCounter implements [engine.WorkerTable].
+func (t workerTable) ReadCounter(ctx context.Context, scope string) (issuer.Counter, error) {
+	c, err := t.peek(ctx, scope, wholeCounter)
+	switch {
+	case err != nil:
+		return issuer.Counter{}, fmt.Errorf("read the counter of scope %q: %w", scope, err)
+	case c == nil:
+		return issuer.Counter{}, issuer.NoCounter("local", scope)
+	}
+	return *c, nil
+}
+
+// ForURLScope implements [engine.WorkerTable]. It follows the scope's counter into the bucket, where that of a job is.
+func (t workerTable) ForURLScope(ctx context.Context, bucket engine.Store, scope string) (guard.Issuer, error) {
+	p, _, err := issuer.ReadPointer(ctx, bucket, scope)
+	if err != nil || p != nil {
+		return nil, err
+	}
+	return issuer.NewS3(bucket, ""), nil
+}
+
+// CreateAtFirstUse implements [engine.ScopeCreator].
+func (t workerTable) CreateAtFirstUse(ctx context.Context, g *engine.Guard, scope, url string) error {
+	_, err := issuer.InitShared(ctx, g, t.Local, scope, issuer.SharedOptions{Owns: []string{url}, FirstUse: true})
+	if _, ofURL := scopename.Bucket(scope); !ofURL && engine.ReasonOf(err) != "" {
+		err = fmt.Errorf("%w; an unknown name would own the whole bucket, so give it its prefixes with: s3fence init --workers --scope %s PREFIX...", err, scope)
+	}
+	return err
+}
 
 // LastIssued implements [engine.WorkerTable].
 func (t workerTable) LastIssued(ctx context.Context, held guard.Record) (int64, error) {
@@ -34,7 +65,7 @@ func (t workerTable) ForgetEvent(ctx context.Context, tok guard.Token, event str
 	})
 }
 
-// itemSchema is applied at the first use of a key item, not by [Open], so that a directory without scopes for workers
+// itemSchema is applied at the first use of a key item, not by [Open], so that a directory without shared scopes
 // keeps its format. Items never expire here.
 const itemSchema = `
 CREATE TABLE IF NOT EXISTS items (
@@ -91,12 +122,8 @@ func (t workerTable) GetItem(ctx context.Context, key engine.ItemKey) (attribute
 func (t workerTable) SwapItem(ctx context.Context, key engine.ItemKey, change engine.ItemChange) (swapped bool, err error) {
 	err = t.withItems(ctx, key, func(ctx context.Context, tx *sql.Conn) error {
 		attributes, err := readItem(ctx, tx, key)
-		if swapped = err == nil && attributes[engine.ItemVersion] == change.IfVersion; !swapped {
+		if swapped = err == nil && change.Apply(attributes); !swapped {
 			return err
-		}
-		maps.Copy(attributes, change.Set)
-		for _, name := range change.Remove {
-			delete(attributes, name)
 		}
 		return writeItem(ctx, tx, key, attributes)
 	})

@@ -68,23 +68,24 @@ func (s *minioAdapter) Profile(rootStore engine.Store, root string, log *slog.Lo
 // whether the store has changed. Without o.Logger, the warning goes where the Guard's own warnings about
 // safety go. A Profile in o takes precedence.
 func (s *awsAdapter) ProfileFor(o engine.Options) engine.ProfileSource {
-	return s.profile(s, o, s.endpoint)
+	return s.profile(s, o, s.Endpoint)
 }
 
 // ProfileFor is [awsAdapter.ProfileFor] for a minio-go client.
 func (s *minioAdapter) ProfileFor(o engine.Options) engine.ProfileSource {
-	return s.profile(s, o, s.endpoint)
+	return s.profile(s, o, s.Endpoint)
 }
 
 // OnAWS implements [engine.Store].
-func (s *awsAdapter) OnAWS(ctx context.Context) bool { return isAWS(s.endpoint(ctx)) }
+func (s *awsAdapter) OnAWS(ctx context.Context) bool { return isAWS(s.Endpoint(ctx)) }
 
 // OnAWS implements [engine.Store].
-func (s *minioAdapter) OnAWS(ctx context.Context) bool { return isAWS(s.endpoint(ctx)) }
+func (s *minioAdapter) OnAWS(ctx context.Context) bool { return isAWS(s.Endpoint(ctx)) }
 
 func isAWS(endpoint string, err error) bool { return err == nil && endpoint == rules.AWSEndpoint }
 
-func (s *minioAdapter) endpoint(context.Context) (string, error) {
+// Endpoint implements [engine.Store].
+func (s *minioAdapter) Endpoint(context.Context) (string, error) {
 	return EndpointName(s.client.EndpointURL().String())
 }
 
@@ -132,9 +133,9 @@ func (b bucket) checkedProfile(s engine.Store, o engine.Options, endpoint func(c
 	}
 }
 
-// endpoint returns the name of the client's endpoint. To find it, it builds a request
+// Endpoint implements [engine.Store]. To find it, it builds a request
 // without sending it.
-func (s *awsAdapter) endpoint(ctx context.Context) (string, error) {
+func (s *awsAdapter) Endpoint(ctx context.Context) (string, error) {
 	base, err := address.Endpoint(ctx, s.client, s.name)
 	switch {
 	case err != nil && ctx.Err() != nil:

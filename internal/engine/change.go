@@ -15,7 +15,7 @@ type ChangeOptions struct {
 // calls send again after a retryable error. Cancelling ctx does not cancel send's context, so that the request
 // can get a final response, and Change waits for send to return. Errors are those of [Guard.Delete]. opts may be nil.
 func (g *Guard) Change(ctx context.Context, tok Token, key string, send func(context.Context, Limit) error, opts *ChangeOptions) error {
-	if !tok.IsZero() && tok.Home() == "" {
+	if OfWorkers(tok) {
 		return invalid("scope %s is shared, so nothing fences a change of %s that stores no record", tok.Scope(), g.store.URL(key))
 	}
 	k := writeSpec{op: OpChange, verb: "change", wants: proposal{intent: intentChange}, unordered: true}

@@ -99,9 +99,7 @@ func (g *Guard) copyFrom(ctx context.Context, tok Token, key string, src copyOri
 		}
 	}
 	if o.KnownMD5 == "" && src.object.Size >= rules.MinRandomPartsSize && !staged {
-		if err := src.guard(g).CarryMD5(ctx, src.object, &o.PutOptions); err != nil {
-			return fail(err)
-		}
+		src.guard(g).CarryMD5(src.object, &o.PutOptions)
 		// Only the destination's profile is available, but the source is usually on the same store.
 		if o.KnownMD5 != "" && o.KnownMD5 != src.object.Metadata[MD5Key] && rules.LooksRandom(src.object.ETag) {
 			_ = g.CheckStore(ctx, false) // reads the profile; the write reports one that is unusable

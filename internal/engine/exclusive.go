@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -29,7 +28,9 @@ type ExclusiveOptions struct {
 	// DryRun runs the checks without writing.
 	DryRun bool
 
-	workers bool // set by [Guard.MakeWorkers]
+	// These are set by [Guard.MakeWorkers].
+	workers bool
+	carried int64
 }
 
 // maxOwned is how many prefixes a scope may own.
@@ -41,7 +42,7 @@ const maxOwned = 100
 // has lost its fence, and the error is [ErrFenceLost]: see [Guard.RebuildFence]. The error is the same if
 // the traces of a new prefix include an object of another scope that lost its fence before it was left.
 //
-// A shared scope that has issued tokens is converted to an exclusive one. Its writers must have been
+// An unconverted scope that has issued tokens is converted to an exclusive one. Its writers must have been
 // stopped, because their creates have no time limit. Its first owner waits 285 seconds for their other
 // requests, and ten minutes more on a store that may keep writes waiting behind readers, as MinIO does.
 //
@@ -62,7 +63,7 @@ func (g *Guard) MakeExclusive(ctx context.Context, scope string, o ExclusiveOpti
 		return nil, err
 	}
 	if len(owns) == 0 {
-		return nil, invalid("an exclusive scope needs a prefix to own")
+		return nil, invalid("a scope needs a prefix to own")
 	}
 	var made *ExclusiveScope
 	var contested, added []string
@@ -108,7 +109,11 @@ func (g *Guard) MakeExclusive(ctx context.Context, scope string, o ExclusiveOpti
 			made = f
 			contested = append(contested, more...)
 			added = append(added, fresh...)
-			return len(fresh) > 0 && !o.DryRun, err
+			carries := o.carried > max(f.Number, f.carried)
+			if carries {
+				f.carried = o.carried
+			}
+			return (len(fresh) > 0 || carries) && !o.DryRun, err
 		})
 	switch {
 	case err != nil:
@@ -133,7 +138,7 @@ func (g *Guard) checkOwned(f *ExclusiveScope) error {
 // otherKind refuses to create the scope of f for workers if it is a job's, and the reverse.
 func otherKind(f *ExclusiveScope) *Refusal {
 	if f.Workers {
-		return RefuseOwner(f.Owns[0])
+		return RefuseOwner(f.title())
 	}
 	return RefuseWorkers(strings.Join(f.Owns, ", "))
 }
@@ -177,12 +182,12 @@ func (h *holder) disown(ctx context.Context, f *ExclusiveScope, added []string) 
 	return err
 }
 
-// convertible reads the fence for MakeExclusive. If the fence is missing or shared, it returns the
-// exclusive fence that will replace it, without prefixes.
+// convertible reads the fence for MakeExclusive. If the fence is missing or that of an unconverted scope, it returns the
+// fence that will replace it, without prefixes.
 func (h *holder) convertible(ctx context.Context, o ExclusiveOptions, owns []string) (*ExclusiveScope, error) {
 	obj, body, err := h.current(ctx)
 	// A numbered scope always has a fence, so without one there is nothing to convert.
-	unused := o.Number == 0 || o.Issuer.Numbered()
+	unused := (o.Number == 0 && o.carried == 0) || o.Issuer.Numbered()
 	if err == nil && obj.ETag == "" && unused {
 		if traced := h.g.checkNew(ctx, h.scope, owns); traced != nil {
 			if obj, body, err = h.current(ctx); err == nil && obj.ETag == "" { // unless another process has just created it
@@ -203,7 +208,10 @@ func (h *holder) convertible(ctx context.Context, o ExclusiveOptions, owns []str
 		f.Number = max(claim.Number, o.Number)
 	}
 	switch {
-	case f.Number == 0:
+	case f.Number == 0, f.Number == leftNumber:
+	case o.workers: // it admits nobody until its floor is set
+		f.carried = f.Number
+		f.Number = 0
 	case obj.ETag == "" && unused:
 		f.WaitsFor = beforeRebuild // so that the first claim checks for overlaps, as for a fence at 0
 	default:
@@ -273,16 +281,16 @@ func (g *Guard) rebuildFence(ctx context.Context, tok Token, owns []string, dryR
 		return nil, err
 	}
 	read := func(ctx context.Context) (*ExclusiveScope, error) {
-		f, shared, err := h.readAnyway(ctx)
+		f, old, err := h.readAnyway(ctx)
 		switch {
 		case err != nil:
 			return nil, err
 		case f.Workers:
-			return nil, RefuseOwner(f.Owns[0])
+			return nil, RefuseOwner(f.title())
 		case tok.Number() == leftNumber:
 			return f, nil
 		}
-		return f, CheckLeft(shared)
+		return f, CheckLeft(old)
 	}
 	// contested returns the prefixes that must not overlap another scope.
 	contested := func(f *ExclusiveScope) []string {
@@ -335,9 +343,9 @@ func (g *Guard) rebuildFence(ctx context.Context, tok Token, owns []string, dryR
 	return f.clone(), nil
 }
 
-// readAnyway reads a fence that may be missing, damaged or restored, and returns what can be trusted of it. shared is
-// the claim of a shared scope's fence that is in its place.
-func (h *holder) readAnyway(ctx context.Context) (f *ExclusiveScope, shared *Record, err error) {
+// readAnyway reads a fence that may be missing, damaged or restored, and returns what can be trusted of it. old is
+// the claim of an unconverted scope's fence that is in its place.
+func (h *holder) readAnyway(ctx context.Context) (f *ExclusiveScope, old *Record, err error) {
 	obj, body, err := h.current(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -348,23 +356,13 @@ func (h *holder) readAnyway(ctx context.Context) (f *ExclusiveScope, shared *Rec
 		f, err = h.accept(nil, obj, body)
 		return f, nil, err
 	case f == nil:
-		return &ExclusiveScope{Scope: h.scope, Date: obj.Date, etag: obj.ETag}, sharedClaim(obj, body), nil
+		return &ExclusiveScope{Scope: h.scope, Date: obj.Date, etag: obj.ETag}, unconvertedClaim(obj, body), nil
 	case err != nil: // the fence's dates can't be trusted
 		f.Quiet = time.Time{}
 		f.Permits = nil
 		f.SharedUntil = time.Time{}
 	}
 	return f, nil, nil
-}
-
-// sharedClaim returns the record of a shared scope's intact fence, or nil for any other object. The metadata alone
-// would not do, because that of an exclusive fence has the number of a scope that was left.
-func sharedClaim(obj Object, body []byte) *Record {
-	r, err := ParseRecord(obj.Metadata[RecordKey])
-	if err != nil || !bytes.Equal(body, reservedBytes("s3fence_scope", r)) {
-		return nil
-	}
-	return &r
 }
 
 // checkNeverLeft refuses tok if its scope's list of owners shows that the scope was left. A rebuild needs no
@@ -410,9 +408,9 @@ func (g *Guard) mayOwn(ctx context.Context, home, scope string, urls []string, l
 	return h, owns, err
 }
 
-// ExclusiveScope reads the fence of the exclusive scope whose tokens have this home. A fence that is
+// ExclusiveScope reads the fence of the scope that has this home. A fence that is
 // missing or damaged is refused. With an empty home it looks under the Guard's root, and returns nil
-// if the scope is not exclusive there. A claim that follows can reuse this read.
+// if the scope has no fence there, or is unconverted. A claim that follows can reuse this read.
 func (g *Guard) ExclusiveScope(ctx context.Context, home, scope string) (*ExclusiveScope, error) {
 	if err := CheckScope(scope); err != nil {
 		return nil, err

@@ -100,6 +100,9 @@ func (h *holder) read(ctx context.Context) (*ExclusiveScope, error) {
 	return h.accept(before, obj, body)
 }
 
+// fenceMaxAge is how often a writer reads the fence.
+const fenceMaxAge = time.Second
+
 // refreshTimeout bounds a read of the fence on which safety does not depend.
 const refreshTimeout = 5 * time.Second
 
@@ -157,7 +160,7 @@ func (h *holder) accept(before *ExclusiveScope, obj Object, body []byte) (*Exclu
 func (h *holder) broken(reason Reason, how string) *Refusal {
 	h.stopSigning()
 	return &Refusal{
-		Reason: reason, Key: h.key, URL: h.url, Detail: "the fence of exclusive scope " + h.scope + " " + how,
+		Reason: reason, Key: h.key, URL: h.url, Detail: "the fence of scope " + h.scope + " " + how,
 		Cures: []Cure{{Kind: CureRebuildFence, Scope: h.scope, URL: h.url}}, Cause: ErrBrokenFence,
 	}
 }
@@ -295,10 +298,12 @@ func (g *Guard) readExclusive(ctx context.Context, home, scope string) (*Exclusi
 	return h.accept(nil, obj, body)
 }
 
-// knownExclusive reports whether the Guard has seen an exclusive fence of scope under its root.
-func (g *Guard) knownExclusive(scope string) bool {
-	h, ok := g.holders.Load(ScopeFenceKey(g.options.Root, scope))
-	return ok && h.(*holder).last() != nil
+// knownFence returns the fence of scope under the Guard's root as it was last read, or nil.
+func (g *Guard) knownFence(scope string) *ExclusiveScope {
+	if h, ok := g.holders.Load(ScopeFenceKey(g.options.Root, scope)); ok {
+		return h.(*holder).last()
+	}
+	return nil
 }
 
 // errExclusive marks the refusal of a shared scope's token at an exclusive fence.

@@ -3,6 +3,7 @@ package engine
 // The comment that opens exclusive_permit.go introduces this file and its neighbours.
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,9 +14,10 @@ import (
 
 	"github.com/s3fence/s3fence/internal/base/codec"
 	"github.com/s3fence/s3fence/internal/base/rules"
+	"github.com/s3fence/s3fence/internal/base/scopename"
 )
 
-// An ExclusiveScope is a snapshot of the fence of a scope that has one owner at a time. All times are
+// An ExclusiveScope is a snapshot of the fence of a scope, which has one owner at a time unless Workers is set. All times are
 // by the store's clock. docs/internals/protocol.md describes the protocol.
 type ExclusiveScope struct {
 	Scope  string
@@ -54,6 +56,9 @@ type ExclusiveScope struct {
 	// claimant is the holder that claimed Number, in a numbered scope. Two processes may bring
 	// the same number there. If a swap is not confirmed, this shows which of them has won.
 	claimant string
+	// carried is set in a shared scope that was converted, until its first repair. It is the highest claim from before the conversion, or
+	// else 1. The conversion ends by making that the floor.
+	carried int64
 }
 
 // A Permit records when the requests of one process expire. On a store that may keep writes waiting
@@ -69,6 +74,25 @@ type Permit struct {
 // slash, because programs delete that key when they replace everything under the prefix.
 func (s *ExclusiveScope) Covers(url string) bool {
 	return slices.ContainsFunc(s.Owns, func(prefix string) bool { return strings.HasPrefix(url+"/", prefix) })
+}
+
+// Home returns the URL of the root that has the fence.
+func (s *ExclusiveScope) Home() string { return strings.TrimSuffix(s.URL, ScopeFenceKey("", s.Scope)) }
+
+// Kind returns "exclusive" or "shared".
+func (s *ExclusiveScope) Kind() string {
+	if s.Workers {
+		return "shared"
+	}
+	return "exclusive"
+}
+
+// title names the scope in a message.
+func (s *ExclusiveScope) title() string {
+	if _, ofURL := scopename.Bucket(s.Scope); ofURL && len(s.Owns) > 0 {
+		return s.Owns[0]
+	}
+	return "scope " + s.Scope
 }
 
 // Claim returns the owner's number as [Guard.Claimed] does, nil if the scope was never claimed.
@@ -251,7 +275,7 @@ func IsExclusiveFence(metadata map[string]string) bool { return metadata[exclusi
 
 const (
 	exclusiveFormat = 2
-	// workersToken is the field "token" of a scope for workers, until it is left. Releases that don't know such scopes
+	// workersToken is the field "token" of a shared scope, until it is left. Releases that don't know such scopes
 	// see an owner whom nobody can replace.
 	workersToken = leftNumber - 1
 	// maxFence is the maximum number of bytes read from a fence.
@@ -262,11 +286,15 @@ const (
 
 // exclusiveJSON is the body of an exclusive fence.
 type exclusiveJSON struct {
-	Format   int       `json:"s3fence_scope"`
-	Scope    string    `json:"scope"`
-	Issuer   string    `json:"issuer"`
-	Token    int64     `json:"token"`
+	Format int    `json:"s3fence_scope"`
+	Scope  string `json:"scope"`
+	Issuer string `json:"issuer"`
+	Token  int64  `json:"token"`
+	// The floor of a shared scope is in Workers if the scope is a URL's, and otherwise in Floor. Release 0.18.0 would take a
+	// fence with Workers and several prefixes for damaged, and then refuse to create any scope near it.
 	Workers  *int64    `json:"workers,omitempty"`
+	Floor    *int64    `json:"floor,omitempty"`
+	Carried  int64     `json:"carried,omitempty"`
 	Claimant string    `json:"claimant,omitempty"`
 	Owns     []string  `json:"owns"`
 	Quiet    time.Time `json:"quiet,omitzero"`
@@ -286,7 +314,11 @@ func (s *ExclusiveScope) request(l Limit, nonce WriteID) PutRequest {
 		Expires: l.end().UTC(), Nonce: nonce.String(),
 	}
 	if s.Workers {
-		j.Workers = &s.Number
+		j.Floor = &s.Number
+		if _, ofURL := scopename.Bucket(s.Scope); ofURL {
+			j.Workers, j.Floor = j.Floor, nil
+		}
+		j.Carried = s.carried
 		j.Token = max(s.Number, workersToken)
 	}
 	b, err := json.Marshal(j)
@@ -312,25 +344,26 @@ var errNewerFence = errors.New("was written by a newer version of s3fence")
 func parseExclusive(scope string, obj Object, body []byte, t rules.TimeBounds) (*ExclusiveScope, error) {
 	var j exclusiveJSON
 	err := json.Unmarshal(body, &j)
+	floor := cmp.Or(j.Workers, j.Floor)
 	intact := obj.Metadata[exclusiveKey] == codec.CheckDigits(string(body))
 	switch {
 	case intact && j.Format > exclusiveFormat:
 		return nil, errNewerFence
 	case err == nil && j.Format == 1:
-		return nil, errors.New("is that of a shared scope: an older one was restored")
+		return nil, errors.New("is from before the scope's conversion: an older one was restored")
 	case err != nil || !intact || j.Format != exclusiveFormat:
 		return nil, errors.New("was edited or overwritten without s3fence")
-	case j.Workers != nil && len(j.Owns) != 1:
-		return nil, errors.New("is for workers, but does not own exactly one prefix")
+	case floor != nil && len(j.Owns) == 0:
+		return nil, errors.New("is that of a shared scope, but lists no prefix")
 	case j.Scope != scope:
 		return nil, fmt.Errorf("was overwritten with that of scope %q", j.Scope)
 	}
 	s := &ExclusiveScope{
 		Scope: scope, Number: j.Token, Owns: j.Owns, Quiet: j.Quiet, WaitsFor: j.WaitsFor,
-		SharedUntil: j.Shared, Date: obj.Date, etag: obj.ETag, claimant: j.Claimant,
+		SharedUntil: j.Shared, Date: obj.Date, etag: obj.ETag, claimant: j.Claimant, carried: j.Carried,
 	}
-	if s.Workers = j.Workers != nil; s.Workers && j.Token != leftNumber {
-		s.Number = *j.Workers
+	if s.Workers = floor != nil; s.Workers && j.Token != leftNumber {
+		s.Number = *floor
 	}
 	s.setEntries(j.Permits, t)
 	if s.Issuer, err = ParseIssuerID(j.Issuer); err != nil {
@@ -352,8 +385,13 @@ func parseExclusive(scope string, obj Object, body []byte, t rules.TimeBounds) (
 // until a claim after the wait clears it. Stored fences have these words, so they must not change.
 const beforeRebuild = "the owners before the fence was rebuilt"
 
-// inRepair reports whether s is that of a scope for workers whose repair has not finished. Its floor is then 0.
+// inRepair reports whether s is that of a shared scope whose repair has not finished. Its floor is then 0.
 func (s *ExclusiveScope) inRepair() bool { return s.Number == 0 && s.WaitsFor == beforeRebuild }
+
+// isBeingCreated reports whether s is that of a new shared scope which has no floor yet.
+func (s *ExclusiveScope) isBeingCreated() bool {
+	return s.Workers && s.Number == 0 && s.carried == 0 && !s.inRepair()
+}
 
 // neverOwned reports whether the scope has had no owner. A fence that starts at an inherited number is
 // marked with beforeRebuild, but has no Quiet.

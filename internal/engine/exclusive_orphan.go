@@ -7,14 +7,28 @@ import (
 	"strings"
 	"time"
 
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 )
 
 // An orphan is an object whose fence record belongs to a scope that can't write its key. Either that scope
 // was left and its wait is over, or it is exclusive and owns other prefixes, as after a copy. No owner's
-// work is at stake, so the owner of an exclusive scope treats an orphan like an unfenced object.
+// work is at stake, so a write treats an orphan like an unfenced object.
 //
-// A record does not say where its scope's fence is. In any doubt, the object is not an orphan.
+// A record does not say where its scope's fence is. In any doubt, the object is not an orphan. A shared scope can't adopt an
+// object, so it has one exception: an object of a named scope that has no fence is an orphan too. An unconverted
+// scope need not have a fence, but init has asked whether its writers have ended.
+
+// A writer is the scope that has found another scope's object. tok has the home of its fence.
+type writer struct {
+	tok    Token
+	shared bool
+}
+
+// sharedWriter returns the writer of a shared scope. It has no number, so that all tokens share their lookups.
+func sharedWriter(id IssuerID, scope, home string) writer {
+	return writer{tok: partialToken(id, scope, 0, home), shared: true}
+}
 
 // How long the lookup of another scope is cached for that scope's other objects. A result that causes
 // a refusal expires sooner, because somebody may be leaving that scope. Lookups are cached per token,
@@ -24,22 +38,30 @@ const (
 	refusalMaxAge = 5 * time.Second
 )
 
-// isOrphan reports whether obj, the object at key, is an orphan for tok. It fails only if ctx ends.
-func (g *Guard) isOrphan(ctx context.Context, tok Token, key string, obj Object) (bool, error) {
+// isOrphan reports whether obj, the object at key, is an orphan for a writer. It fails only if ctx ends.
+func (g *Guard) isOrphan(ctx context.Context, by writer, key string, obj Object) (bool, error) {
 	r, err := ParseRecord(obj.Metadata[RecordKey])
-	if foreign := err == nil && !sameCounter(r, recordOf(tok)); !foreign {
+	if foreign := err == nil && !sameCounter(r, recordOf(by.tok)); !foreign {
 		return false, nil
 	}
-	if OfWorkers(tok) { // each event has its own token, but they share their lookups
-		tok = partialToken(tok.Issuer(), tok.Scope(), 0, fenceHomeOf(tok))
+	other := otherScope{r.Scope, r.Issuer, by.tok}
+	if parent := ParentScope(r.Scope); parent != "" { // a derived scope ends with its parent
+		other = otherScope{name: parent, by: by.tok}
 	}
-	shared := obj.Metadata[RecentKey] != "" || r.State == Deleted // no exclusive scope writes a ledger or a tombstone
-	orphans := func(l lookupResult) bool { return l.orphans(r, key, shared) }
-	lookup, err := g.lookUp(ctx, otherScope{r.Scope, r.Issuer, tok}, orphans)
-	if parent := ParentScope(r.Scope); err == nil && parent != "" && len(lookup.fences) == 0 { // a derived scope ends with its parent
-		lookup, err = g.lookUp(ctx, otherScope{name: parent, by: tok}, orphans)
+	if by.shared && other.name == by.tok.Scope() { // the writer's own fence admits no other counter
+		return true, nil
 	}
-	return orphans(lookup), err
+
+	_, ofURL := scopename.Bucket(other.name)
+	unconverted := obj.Metadata[rules.RecentKey] != "" || r.State == Deleted // only such a scope has written ledgers and tombstones
+	orphans := func(l lookupResult) bool {
+		if by.shared && !ofURL {
+			return !l.unread && !l.mayWrite(key)
+		}
+		return l.orphans(r, key, unconverted)
+	}
+	lookup, err := g.lookUp(ctx, other, orphans)
+	return err == nil && orphans(lookup), err
 }
 
 // lookUp returns the fences of a scope. It reuses an earlier result for longer if that has the object as an orphan.
@@ -89,7 +111,7 @@ func (g *Guard) searchOtherScope(ctx context.Context, scope otherScope) lookupRe
 			fences = nil
 		}
 	}
-	return lookupResult{time.Now(), fences}
+	return lookupResult{at: time.Now(), fences: fences, unread: unread != nil}
 }
 
 // signedHomes returns the roots of the scopes with this name that have a sign for a part of the token's prefixes.
@@ -125,12 +147,15 @@ func (g *Guard) readOther(ctx context.Context, scope otherScope, home string) (*
 		return nil, err
 	}
 	s, err := there.ScopeState(ctx, "", scope.name)
+	if errors.Is(err, errSignpost) { // it admits nobody
+		return nil, nil
+	}
 	if err != nil || !scope.mayHave(s) {
 		return nil, err
 	}
 	f := &otherFence{ambiguous: scope.ambiguous(), exclusive: s.Exclusive != nil}
 	ended := IsLeft(s.Claim) && s.Waiting == nil
-	// A shared scope without a root has a fence in each bucket, which stops its writes to that bucket only.
+	// An unconverted scope without a root has a fence in each bucket, which stops its writes to that bucket only.
 	ofOtherBucket := home == scopename.Top(home) && home != g.store.URL("")
 	switch {
 	case s.Exclusive == nil && (!ended || ofOtherBucket):
@@ -150,10 +175,10 @@ func (g *Guard) readOther(ctx context.Context, scope otherScope, home string) (*
 	return f, nil
 }
 
-// mayHave reports whether fence, which is under the scope's name, may be the scope's own. A parent is a shared scope.
+// mayHave reports whether fence, which is under the scope's name, may be the scope's own. A parent is not exclusive.
 func (s otherScope) mayHave(fence ScopeState) bool {
 	if s.issuer == (IssuerID{}) {
-		return fence.Claim != nil && fence.Exclusive == nil
+		return fence.Claim != nil && (fence.Exclusive == nil || fence.Exclusive.Workers)
 	}
 	return fence.Issuer == s.issuer
 }

@@ -58,6 +58,8 @@ func (s otherScope) ambiguous() bool {
 type lookupResult struct {
 	at     time.Time
 	fences []otherFence
+	// unread is set if a place that may have such a fence could not be read.
+	unread bool
 }
 
 // An otherFence is a fence with the name and the issuer id of a record's scope.
@@ -70,18 +72,17 @@ type otherFence struct {
 	owners               []int64
 }
 
+// mayWrite reports whether the scope of any of the fences may be able to write key.
+func (l lookupResult) mayWrite(key string) bool {
+	return slices.ContainsFunc(l.fences, func(f otherFence) bool { return (&ExclusiveScope{Owns: f.prefixes}).Covers(key) })
+}
+
 // orphans reports whether the object at key with the record r is an orphan: at least one fence matches
-// the record, and no fence's scope can write the key. shared says that the object certainly belongs to
-// a shared scope.
-func (l lookupResult) orphans(r Record, key string, shared bool) (orphan bool) {
-	for _, f := range l.fences {
-		if (&ExclusiveScope{Owns: f.prefixes}).Covers(key) {
-			return false
-		}
-		otherKind := shared && f.exclusive
-		if !f.ambiguous || (slices.Contains(f.owners, r.Number) && !otherKind) {
-			orphan = true
-		}
-	}
-	return orphan
+// the record, and no fence's scope can write the key. unconverted says that the object was certainly written in
+// an unconverted scope.
+func (l lookupResult) orphans(r Record, key string, unconverted bool) bool {
+	return !l.mayWrite(key) && slices.ContainsFunc(l.fences, func(f otherFence) bool {
+		otherKind := unconverted && f.exclusive
+		return !f.ambiguous || (slices.Contains(f.owners, r.Number) && !otherKind)
+	})
 }

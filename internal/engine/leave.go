@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"strings"
-	"time"
 
 	"github.com/s3fence/s3fence/internal/base/private"
 	"github.com/s3fence/s3fence/internal/base/rules"
@@ -17,8 +16,8 @@ import (
 // id of its tokens, and home is as for [Guard.ScopeState]. Leave is idempotent: a repeated call waits only
 // for the remaining time. Package admin has the whole procedure, which first checks for running jobs.
 //
-// In an exclusive scope, Leave waits as any new owner does. In a shared scope it waits 287 seconds,
-// and has the limitation of [Guard.Claim]: a writer that was paused after it read the fence can still
+// In an exclusive scope, Leave waits as any new owner does. In a shared scope it waits as a repair does. In an
+// unconverted scope it waits 287 seconds, but an old writer that was paused after it read the fence can still
 // send one request that has no time limit, such as a create. Errors are those of Claim.
 //
 // With Options.Owner, the scope's list of owners records the claim. That keeps a repair from reviving
@@ -33,45 +32,44 @@ func (g *Guard) Leave(ctx context.Context, home, scope string, id IssuerID) (*Le
 	if err != nil {
 		return nil, err
 	}
-	home = cmp.Or(home, g.Home())
-	if s.Exclusive != nil {
-		private.Field(&last).Home = home
-	}
-	if s.Exclusive != nil && s.Exclusive.Workers {
-		if err := g.leaveWorkers(ctx, s.Exclusive, last); err != nil {
-			return nil, err
-		}
-		return &LeftScope{g, last}, nil
-	}
-	if err := g.keepLastNumber(ctx, home, s.Claim); err != nil {
+	h, err := g.holderOf(cmp.Or(home, g.Home()), scope)
+	if err != nil {
 		return nil, err
 	}
+	if err := g.keepLastNumber(ctx, h.home(), s.Claim); err != nil {
+		return nil, err
+	}
+
+	if s.Exclusive != nil {
+		private.Field(&last).Home = h.home()
+	}
+	switch {
+	case s.Exclusive == nil:
+		err = h.leaveUnconverted(ctx, last)
+	case s.Exclusive.Workers:
+		err = g.leaveWorkers(ctx, s.Exclusive, last)
+	default:
+		err = g.leaveExclusive(ctx, last)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if s.Exclusive != nil && !id.Numbered() { // a numbered scope keeps its signs, so that a successor finds its last number
+		h.removeSigns(ctx, s.Exclusive.Owns)
+	}
+	return &LeftScope{g, last}, nil
+}
+
+// leaveExclusive is [Guard.Leave] for an exclusive scope. last has the highest number.
+func (g *Guard) leaveExclusive(ctx context.Context, last Token) error {
 	res, err := g.Claim(ctx, last, nil)
 	if err != nil && !errors.Is(err, ErrReplayed) {
-		return nil, err
+		return err
 	}
 	if res.Outcome != Claimed { // a rebuild may have ended the scope, and that records no owner
 		g.recordOwner(ctx, last, g.readOwners)
 	}
-	h, err := g.holderOf(home, scope)
-	if err != nil {
-		return nil, err
-	}
-	if s.Exclusive != nil {
-		if !id.Numbered() { // a numbered scope keeps its signs, so that a successor finds its last number
-			h.removeSigns(ctx, s.Exclusive.Owns)
-		}
-		return &LeftScope{g, last}, nil
-	}
-	poll := func() (*Waiting, error) { return h.sharedWait(ctx) }
-	w, err := poll()
-	if err == nil {
-		err = h.wait(ctx, w, func() time.Duration { return pollInterval }, poll)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return &LeftScope{g, last}, nil
+	return nil
 }
 
 // removeSigns tries to delete the signs of a scope that was left. A leftover sign blocks only callers
@@ -131,8 +129,7 @@ func (l *LeftScope) leftover(key string, obj Object) bool {
 	if IsOwn(key) {
 		return strings.Contains(key, OwnPrefix+rules.StagingPrefix)
 	}
-	// A client that keeps the metadata may have overwritten the tombstone with real content.
-	return r.State == Deleted && obj.Size == int64(len(reservedBytes("s3fence_tombstone", r)))
+	return isTombstone(r, obj)
 }
 
 // deleteObserved deletes obj under as many conditions as the store accepts.

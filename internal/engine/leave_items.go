@@ -12,7 +12,7 @@ import (
 // itemDeletes is how many items are deleted concurrently.
 const itemDeletes = 16
 
-// RemoveItems deletes the key items of a scope for workers from table, and returns how many there were. It first waits
+// RemoveItems deletes the key items of a shared scope from table, and returns how many there were. It first waits
 // until none of their attempts can be applied.
 func (l *LeftScope) RemoveItems(ctx context.Context, table WorkerTable) (removed int64, err error) {
 	prefix := itemPrefix(l.last.Scope(), l.last.Issuer())

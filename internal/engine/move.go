@@ -10,7 +10,7 @@ import (
 
 // MoveOptions configure a Move. The zero value of each field means its default.
 type MoveOptions struct {
-	// CopyOptions are those of the copy. Sequence, DryRun and the encryption apply to the delete too.
+	// CopyOptions are those of the copy. Sequence and DryRun apply to the delete too.
 	CopyOptions
 	// From guards the bucket of the source. Default: the source is in the Guard's own bucket.
 	From *Guard
@@ -40,7 +40,7 @@ func (g *Guard) Move(ctx context.Context, tok Token, key, source string, opts *M
 	if err := (&call{g: from}).unannotated(ctx, source, ""); err != nil {
 		return copied, deleted, err
 	}
-	remove := DeleteOptions{Sequence: o.Sequence, IfETag: info.ETag, SSE: o.SSE, SSEKMSKeyID: o.SSEKMSKeyID, DryRun: true}
+	remove := DeleteOptions{Sequence: o.Sequence, IfETag: info.ETag, DryRun: true}
 	if _, err := from.Delete(ctx, tok, source, &remove); ReasonOf(err) != "" {
 		g.noteRepeat(ctx, tok, key, o.PutOptions, err)
 		return copied, deleted, err

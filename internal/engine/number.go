@@ -8,6 +8,5 @@ import (
 // owners supply their own numbers. See [Guard.ClaimNumber].
 func NumberedIssuer() IssuerID { return IssuerID([]byte(codec.Numbered)) }
 
-// unclaimed is the number in the fence of a new shared scope that is numbered. A record can't
-// hold 0, and this is below every [Number].
+// unclaimed is the number in the fence of an unconverted, numbered scope that has had no owner.
 const unclaimed = 1

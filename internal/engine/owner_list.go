@@ -370,7 +370,7 @@ func (g *Guard) OwnerOf(ctx context.Context, home string, r Record) *Owner {
 // nameOwner adds the newer owner to err, if that refuses tok as stale.
 func (g *Guard) nameOwner(ctx context.Context, tok Token, err error) {
 	r, ok := errors.AsType[*Refusal](err)
-	if !ok || r.Reason != ErrStale || g.owner == (Owner{}) {
+	if !ok || r.Reason != ErrStale || OfWorkers(tok) || g.owner == (Owner{}) {
 		return
 	}
 	newer := r.Claim

@@ -16,7 +16,7 @@ func (g *Guard) recordOwner(ctx context.Context, tok Token, read ownersReader) {
 	ctx, cancel := context.WithTimeout(ctx, ownersTimeout)
 	defer cancel()
 	key, err := g.ownersKey(tok.Home(), tok.Scope())
-	if run, ok := g.runs.Load(tok.Scope()); err == nil && ok && tok.Home() != "" {
+	if run, ok := g.runs.Load(tok.Scope()); err == nil && ok {
 		err = run.(*RunRecorder).begin(ctx, g, key, tok, read)
 	} else if err == nil {
 		_, err = g.addOwner(ctx, key, tok, newOwnerJSON(tok, g.owner), read)

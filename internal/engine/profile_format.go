@@ -70,3 +70,14 @@ type Profile struct {
 // tested, it returns a [*Refusal] with [ErrStoreUnsafe]. Other errors may be transient and are retried
 // like request errors.
 type ProfileSource func(context.Context) (Profile, error)
+
+// An ETagKind is what the store test has found out about the ETags of writes with one kind of encryption.
+type ETagKind string
+
+// The kinds.
+const (
+	// ETagUnique: every write gets a different ETag.
+	ETagUnique ETagKind = "unique"
+	// ETagRepeatable: identical content gets the same ETag.
+	ETagRepeatable ETagKind = "repeatable"
+)

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"encoding/json"
 	"strings"
 
 	"github.com/s3fence/s3fence/internal/base/rules"
@@ -41,28 +40,5 @@ func ScopeKey(root, folder, scope string) string {
 	return RootKey(root, folder+"/"+strings.Join(parts, "/")+".json")
 }
 
-// reservedJSON is what all of s3fence's own objects hold. The write id makes their bytes unique to one
-// write, so that their ETag can't recur on any store.
-type reservedJSON struct {
-	Scope    string `json:"scope"`
-	Issuer   string `json:"issuer"`
-	Token    int64  `json:"token"`
-	Sequence int64  `json:"sequence"`
-	WriteID  string `json:"write_id"`
-}
-
-func newReservedJSON(r Record) reservedJSON {
-	return reservedJSON{r.Scope, r.Issuer.String(), r.Number, r.Sequence, r.WriteID.String()}
-}
-
 // reservedHeaders are the headers of all s3fence's own objects.
 var reservedHeaders = Headers{ContentType: "application/json"}
-
-// reservedBytes are the bytes of one of s3fence's own objects.
-func reservedBytes(kind string, r Record) []byte {
-	b, err := json.Marshal(newReservedJSON(r))
-	if err != nil {
-		panic(err) // strings and numbers always marshal
-	}
-	return append([]byte(`{"`+kind+`":1,`), append(b[1:], '\n')...)
-}

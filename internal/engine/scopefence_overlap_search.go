@@ -197,9 +197,9 @@ func (h *holder) checkOverlaps(ctx context.Context, owns []string, counts overla
 			continue
 		}
 		ours, theirs := overlap(owns, other.Owns)
-		detail := "it overlaps " + theirs + ", which exclusive scope " + other.Scope + " owns"
+		detail := "it overlaps " + theirs + ", which " + other.Kind() + " scope " + other.Scope + " owns"
 		_, ofURL := scopename.Bucket(other.Scope)
-		switch home := strings.TrimSuffix(other.URL, ScopeFenceKey("", other.Scope)); {
+		switch home := other.Home(); {
 		case ofURL && ours == theirs:
 			detail = "it is a scope of its own"
 		case ofURL:

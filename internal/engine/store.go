@@ -119,6 +119,9 @@ type Store interface {
 	// nil if the store needs no store test.
 	Profile(rootStore Store, root string, log *slog.Logger) ProfileSource
 
+	// Endpoint returns the name of the store's endpoint, as a [Profile] has it. It sends no request.
+	Endpoint(ctx context.Context) (string, error)
+
 	// OnAWS reports whether the bucket is known to be on AWS. It sends no request.
 	OnAWS(ctx context.Context) bool
 
@@ -145,6 +148,9 @@ type Traits struct {
 	Remote bool
 	// StreamsParts is set if StreamPart is supported.
 	StreamsParts bool
+	// UniqueETags is set if no ETag is the MD5 of its object, although it may look like one. A profile can show that too.
+	UniqueETags bool
+
 	// DefaultACL is the canned ACL that the store adds to a write that has none.
 	DefaultACL string
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"io"
 	"log/slog"
+
+	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 // InProcess is embedded by a [Store] that has no server, such as the embedded store. It implements the methods
@@ -35,6 +37,9 @@ func (InProcess) Outlasts(context.Context, error) bool { return false }
 
 // Profile returns nil.
 func (InProcess) Profile(Store, string, *slog.Logger) ProfileSource { return nil }
+
+// Endpoint returns the name of the embedded store's endpoint.
+func (InProcess) Endpoint(context.Context) (string, error) { return rules.LocalEndpoint, nil }
 
 // OnAWS returns false.
 func (InProcess) OnAWS(context.Context) bool { return false }

@@ -1,19 +1,41 @@
 package engine
 
-// This file creates, repairs and ends a scope for workers. Its fence has the format of an exclusive scope's. Its
-// number is the floor: the lowest number that may write. Nobody claims it.
-
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
 )
 
-// MakeWorkers is [Guard.MakeExclusive] for a scope for workers, which owns the one prefix in o.Owns. Workers never
-// claim, so the floor is 0, which admits nobody, until the check for overlaps after the fence was written has passed.
-func (g *Guard) MakeWorkers(ctx context.Context, scope string, o ExclusiveOptions) (*ExclusiveScope, error) {
-	o.workers = true
-	f, err := g.MakeExclusive(ctx, scope, o)
+// This file creates, converts, repairs and ends a shared scope. Its fence has the format of an exclusive scope's. Its
+// number is the floor: the lowest number that may write. Nobody claims it.
+
+// WorkersOptions describe the scope that [Guard.MakeWorkers] creates.
+type WorkersOptions struct {
+	// Issuer, Owns, AfterLostFence and DryRun are as in [ExclusiveOptions].
+	Issuer         IssuerID
+	Owns           []string
+	AfterLostFence bool
+	DryRun         bool
+
+	// Carried converts a scope that was in use. It is the highest claim in the scope's old fences, or else 1.
+	Carried int64
+	// BeforeFloor, unless nil, is called once the fence exists, and before it admits anybody who it did not admit before.
+	BeforeFloor func(context.Context) error
+}
+
+// MakeWorkers is [Guard.MakeExclusive] for a shared scope. Workers never claim, so the floor is 0, which admits nobody,
+// until the check for overlaps after the fence was written has passed. It is then 1, or the claim that a conversion carries.
+// After a conversion, no worker can write until the fence's Quiet, when the old writers' requests can no longer be applied.
+func (g *Guard) MakeWorkers(ctx context.Context, scope string, o WorkersOptions) (*ExclusiveScope, error) {
+	if o.Carried > 0 { // the old fence may be lost
+		if err := g.checkNeverLeft(ctx, partialToken(o.Issuer, scope, 0, "")); err != nil {
+			return nil, err
+		}
+	}
+	f, err := g.MakeExclusive(ctx, scope, ExclusiveOptions{
+		Issuer: o.Issuer, Owns: o.Owns, AfterLostFence: o.AfterLostFence, DryRun: o.DryRun, workers: true, carried: o.Carried,
+	})
 	if err != nil || o.DryRun {
 		return f, err
 	}
@@ -21,37 +43,43 @@ func (g *Guard) MakeWorkers(ctx context.Context, scope string, o ExclusiveOption
 	if err != nil {
 		return nil, err
 	}
-	return h.update(ctx, f, h.read, func(f *ExclusiveScope, _ int) (bool, error) {
-		switch {
-		case f.Number > 0:
-			return false, CheckLeft(f.Claim())
-		case f.inRepair(): // a floor of 1 would admit the tokens from before the repair
-			return false, f.Unfinished()
+	if o.BeforeFloor != nil {
+		if err := o.BeforeFloor(ctx); err != nil {
+			return nil, err
 		}
-		f.Number = 1
+		f = nil // the wait counts from a date after that
+	}
+	return h.update(ctx, f, h.read, func(f *ExclusiveScope, _ int) (bool, error) {
+		floor := max(f.carried, 1)
+		switch {
+		case f.Number >= floor:
+			return false, CheckLeft(f.Claim())
+		case f.inRepair(): // this floor would admit the tokens from before the repair
+			return false, f.Unfinished()
+		case f.carried > 0:
+			f.quietAfter(f.Date.Add(h.workersWait()), "its writers from before the conversion")
+		}
+		f.Number = floor
 		return true, nil
 	})
 }
 
-// RepairWorkers raises the floor of the scope for workers at url to the number of floor, and rebuilds its fence if that
-// is missing, damaged or restored. The counter must have reached that number. No worker can write until the fence's
-// Quiet, when the requests of earlier tokens can no longer be applied. If the repair is interrupted, no worker can write
-// until it is repeated.
+// RepairWorkers raises the floor of a shared scope to the number of floor, and rebuilds its fence if that is missing,
+// damaged or restored. The fence is under the Guard's root, and the counter must have reached that number. No worker can write
+// until the fence's Quiet, when the requests of earlier tokens can no longer be applied. If the repair is interrupted, no worker
+// can write until it is repeated. owns are as for [Guard.RebuildFence].
 //
 // A scope that was left is refused with [ErrIssuerRefuses], and one that overlaps another with [ErrScopeMismatch]. A dry run
 // makes only those checks.
-func (g *Guard) RepairWorkers(ctx context.Context, floor Token, url string, dryRun bool) (*ExclusiveScope, error) {
-	h, owns, err := g.mayOwn(ctx, fenceHomeOf(floor), floor.Scope(), []string{url}, false)
+func (g *Guard) RepairWorkers(ctx context.Context, floor Token, owns []string, dryRun bool) (*ExclusiveScope, error) {
+	h, owns, err := g.mayOwn(ctx, g.Home(), floor.Scope(), owns, false)
 	if err != nil {
 		return nil, err
 	}
 	if err := g.checkNeverLeft(ctx, floor); err != nil {
 		return nil, err
 	}
-	// A scope without an owner counts too: its first claim may have passed its check while our fence was missing.
-	if err := h.checkAlone(ctx, owns, intactOverlap); err != nil {
-		return nil, err
-	}
+
 	f, err := h.update(ctx, nil, h.readToRebuild, func(f *ExclusiveScope, _ int) (bool, error) {
 		switch {
 		case IsLeft(f.Claim()):
@@ -59,23 +87,30 @@ func (g *Guard) RepairWorkers(ctx context.Context, floor Token, url string, dryR
 		case f.Issuer == floor.Issuer() && f.Number > floor.Number():
 			return false, &Refusal{Reason: ErrStale, Key: h.key, URL: h.url, Claim: f.Claim(), Offered: recordOf(floor)}
 		}
-		h.stopWorkers(f, floor.Issuer(), owns, 0)
+		if err := h.stopWorkers(f, floor.Issuer(), owns, 0); err != nil {
+			return false, err
+		}
 		f.WaitsFor = beforeRebuild
-		return !dryRun, nil
+		// A scope without an owner counts too: its first claim may have passed its check while our fence was missing.
+		if err := h.checkAlone(ctx, f.Owns, intactOverlap); err != nil || dryRun {
+			return false, err
+		}
+		return true, h.putSigns(ctx, f.Owns)
 	})
 	if err != nil || dryRun {
 		return f, err
 	}
-	if err := h.checkAlone(ctx, owns, intactOverlap); err != nil { // an overlapping scope may have been created meanwhile
+	if err := h.checkAlone(ctx, f.Owns, intactOverlap); err != nil { // an overlapping scope may have been created meanwhile
 		return nil, err
 	}
 	return h.settleStop(ctx, f, floor.Number())
 }
 
-// EndWorkers is the first step of [Guard.Leave] for a scope for workers, and also works if its fence is missing, damaged
-// or restored. It returns the fence, whose Quiet says when the workers' requests can no longer be applied.
-func (g *Guard) EndWorkers(ctx context.Context, scope string, id IssuerID, url string) (*ExclusiveScope, error) {
-	h, owns, err := g.mayOwn(ctx, fenceHomeOf(partialToken(IssuerID{}, scope, 0, "")), scope, []string{url}, true)
+// EndWorkers is the first step of [Guard.Leave] for a shared scope whose fence is under home. It also works if that fence is
+// missing, damaged or restored, and then needs owns. It returns the fence, whose Quiet says when the workers' requests can no
+// longer be applied.
+func (g *Guard) EndWorkers(ctx context.Context, home, scope string, id IssuerID, owns []string) (*ExclusiveScope, error) {
+	h, owns, err := g.mayOwn(ctx, home, scope, owns, true)
 	if err != nil {
 		return nil, err
 	}
@@ -84,9 +119,8 @@ func (g *Guard) EndWorkers(ctx context.Context, scope string, id IssuerID, url s
 		if IsLeft(f.Claim()) {
 			return false, nil
 		}
-		h.stopWorkers(f, id, owns, leftNumber)
 		swapped = true
-		return true, nil
+		return true, h.stopWorkers(f, id, owns, leftNumber)
 	})
 	if err != nil || !swapped {
 		return f, err
@@ -94,20 +128,25 @@ func (g *Guard) EndWorkers(ctx context.Context, scope string, id IssuerID, url s
 	return h.settleStop(ctx, f, leftNumber)
 }
 
-// readToRebuild is [holder.readAnyway] for a scope for workers.
+// readToRebuild is [holder.readAnyway] for a shared scope.
 func (h *holder) readToRebuild(ctx context.Context) (*ExclusiveScope, error) {
-	f, _, err := h.readAnyway(ctx)
+	f, old, err := h.readAnyway(ctx)
 	if err == nil && !f.Workers && len(f.Owns) > 0 && !IsLeft(f.Claim()) {
 		return nil, RefuseWorkers(f.Owns[0])
 	}
-	return f, err
+	return f, cmp.Or(err, CheckLeft(old))
 }
 
-// stopWorkers makes f a fence that admits no worker, with the number 0 or leftNumber. Workers hold no permits, so the
+// stopWorkers makes f a fence that admits no worker, with the number 0 or leftNumber, and adds owns to its prefixes. Workers hold no permits, so the
 // wait for their requests counts from when the swap is applied. Quiet allows for the latest such time.
-func (h *holder) stopWorkers(f *ExclusiveScope, id IssuerID, owns []string, number int64) {
-	*f = ExclusiveScope{Scope: f.Scope, Issuer: id, Number: number, Workers: true, Owns: owns, Date: f.Date, etag: f.etag}
+func (h *holder) stopWorkers(f *ExclusiveScope, id IssuerID, owns []string, number int64) error {
+	*f = ExclusiveScope{Scope: f.Scope, Issuer: id, Number: number, Workers: true, Owns: f.Owns, Date: f.Date, etag: f.etag}
 	f.quietAfter(h.bounds.DeadAfter(h.newLimit().end()).Add(h.workersWait()), "its workers")
+	_, err := f.own(owns)
+	if len(f.Owns) == 0 {
+		return invalid("the fence of scope %s no longer says which prefixes the scope owns: name them", f.Scope)
+	}
+	return err
 }
 
 // workersWait is how long after a change of the fence a request can be applied whose writer has not seen that change.
@@ -133,9 +172,9 @@ func (h *holder) settleStop(ctx context.Context, stopped *ExclusiveScope, number
 	})
 }
 
-// leaveWorkers is [Guard.Leave] for a scope for workers, whose fence is f.
+// leaveWorkers is [Guard.Leave] for a shared scope, whose fence is f.
 func (g *Guard) leaveWorkers(ctx context.Context, f *ExclusiveScope, last Token) error {
-	f, err := g.EndWorkers(ctx, f.Scope, f.Issuer, f.Owns[0])
+	f, err := g.EndWorkers(ctx, last.Home(), f.Scope, f.Issuer, nil)
 	if err != nil {
 		return err
 	}

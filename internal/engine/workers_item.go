@@ -1,6 +1,6 @@
 package engine
 
-// In a scope for workers, each key has an item in the issuer's table. The item lists the requests that can still change
+// In a shared scope, each key has an item beside the scope's counter. The item lists the requests that can still change
 // the key, so that writers can ensure that a request is applied only to the state that its writer observed. ETags may
 // then repeat, and deletes can be real. docs/internals/protocol.md describes the protocol.
 //
@@ -15,6 +15,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/s3fence/s3fence/internal/base/scopename"
 )
 
 // A keyItem is the item of one key. It is zero if the key has none.
@@ -22,8 +24,10 @@ type keyItem struct {
 	// version is the id of the last attempt that was opened.
 	version string
 	open    []itemAttempt
-	// deleted is the last delete that was opened. It stands in for a tombstone while the object is missing.
+	// deleted is the last delete that was opened. It stands in for the object while that is missing.
 	deleted deleteMark
+	// deletedAt is the store's date of that delete, or zero if it is unknown.
+	deletedAt time.Time
 }
 
 // An itemAttempt is one request that changes the object, including its resent copies.
@@ -58,8 +62,9 @@ type itemSwap struct {
 }
 
 const (
-	attrDeleted = "deleted"
-	attrOpen    = "open_" // then the attempt's id
+	attrDeleted   = "deleted"
+	attrDeletedAt = "deleted_at" // in seconds since 1970
+	attrOpen      = "open_"      // then the attempt's id
 	// itemLifetime is how long an item without a delete mark outlasts its last observation.
 	itemLifetime = 30 * 24 * time.Hour
 )
@@ -69,9 +74,13 @@ func itemPrefix(scope string, id IssuerID) ItemKey {
 	return ItemKey{Scope: scope, Name: "key#" + id.String() + "#"}
 }
 
-// itemKeyOf hashes key, which may be longer than a sort key can be.
-func itemKeyOf(tok Token, key string) ItemKey {
-	k := itemPrefix(tok.Scope(), tok.Issuer())
+// itemKeyOf returns the item of the object at key in store. It hashes the key, which may be longer than a sort key can be.
+// A named scope may have several buckets, so its items' hashes include the bucket.
+func itemKeyOf(scope string, id IssuerID, store Store, key string) ItemKey {
+	if _, ofURL := scopename.Bucket(scope); !ofURL {
+		key = store.URL(key)
+	}
+	k := itemPrefix(scope, id)
 	k.Name += fmt.Sprintf("%x", sha256.Sum256([]byte(key)))
 	return k
 }
@@ -87,6 +96,9 @@ func (s *itemSwap) change() ItemChange {
 		c.Expires = s.observed.Add(itemLifetime)
 	} else {
 		c.Set[attrDeleted] = strings.TrimSpace(s.deleted.record + " " + s.deleted.position)
+	}
+	if s.deleted != s.from.deleted {
+		c.Set[attrDeletedAt] = strconv.FormatInt(s.observed.Unix(), 10)
 	}
 	return c
 }
@@ -114,6 +126,9 @@ func parseKeyItem(attributes ItemAttributes) (it keyItem, err error) {
 		if r, err := ParseRecord(it.deleted.record); err != nil || r.State != Deleted {
 			return it, fmt.Errorf("its attribute %q is not the fence record of a delete", attrDeleted)
 		}
+	}
+	if seconds, err := strconv.ParseInt(attributes[attrDeletedAt], 10, 64); err == nil {
+		it.deletedAt = time.Unix(seconds, 0).UTC()
 	}
 	return it, nil
 }

@@ -21,7 +21,7 @@ func (w *write) check() error {
 	if err := CheckKey(w.key); err != nil {
 		return err
 	}
-	if !w.spec.reserved && IsOwn(w.key) {
+	if IsOwn(w.key) {
 		return invalid("the key %q is under %s, which is reserved for s3fence: choose another", w.key, OwnPrefix)
 	}
 	if s := w.opts.Sequence; s < 1 || s > MaxSequence {

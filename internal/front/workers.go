@@ -13,19 +13,7 @@ type WorkerScope interface {
 	// ShowURL replaces the scope's internal name in the text of err.
 	ShowURL(err error) error
 	// Open returns the source of the scope's tokens. Only its first call normally sends requests.
-	Open(ctx context.Context) (WorkerTokens, error)
-}
-
-// WorkerTokens are the tokens of a scope for workers.
-type WorkerTokens interface {
-	// Issue takes a new token.
-	Issue(ctx context.Context) (engine.Token, error)
-	// IssueFor returns the token of an event. After a call of forget, the event's next delivery takes a new one.
-	IssueFor(ctx context.Context, event string) (tok engine.Token, forget func(context.Context) error, err error)
-	// LastIssued is as in [engine.WorkerTable].
-	LastIssued(ctx context.Context, held engine.Record) (int64, error)
-	// NoteRollback makes every request for a token fail with refusal, until the scope is repaired.
-	NoteRollback(refusal error)
+	Open(ctx context.Context) (*engine.SharedScope, error)
 }
 
 // WorkerFields is the private field of a worker.Worker.

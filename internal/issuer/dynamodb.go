@@ -84,7 +84,7 @@ type DynamoDB struct {
 
 	url *urlCounter // nil unless the issuer is for one URL scope
 
-	exclusive sync.Map // the scopes that were exclusive when last seen
+	layouts sync.Map // by scope
 
 }
 
@@ -130,6 +130,7 @@ func (d *DynamoDB) CreateScope(ctx context.Context, scope string) (id guard.Issu
 		ExpressionAttributeNames: map[string]string{"#scope": attrScope},
 	})
 	if err == nil {
+		d.layouts.Store(scope, plainLayout)
 		return id, true, nil
 	}
 	var failed *types.ConditionalCheckFailedException
@@ -304,6 +305,11 @@ func (d *DynamoDB) Peek(ctx context.Context, scope string) (guard.IssuerID, int6
 	if len(item) == 0 {
 		return guard.IssuerID{}, 0, d.checkCounter(scope, item, counter{})
 	}
+	return d.idAndNumber(scope, item)
+}
+
+// idAndNumber parses a counter's item.
+func (d *DynamoDB) idAndNumber(scope string, item map[string]types.AttributeValue) (guard.IssuerID, int64, error) {
 	id, err := engine.ParseIssuerID(text(item[attrIssuer]))
 	if err != nil {
 		return guard.IssuerID{}, 0, d.refuse(scope, err, "the counter's issuer id is damaged", reconcileCure(scope))

@@ -129,7 +129,7 @@ func (d *DynamoDB) explain(ctx context.Context, scope string, l layout, before c
 		return err
 	}
 	switch {
-	case layoutFor(text(old[attrHome])) != l:
+	case layoutOf(old) != l:
 		return fmt.Errorf("take a number of scope %s from table %s: %w", scope, d.table, errOtherLayout)
 	case l == exclusiveLayout:
 		return errLeased
@@ -175,7 +175,7 @@ func (d *DynamoDB) checkCounter(scope string, item map[string]types.AttributeVal
 	case len(item) == 0 && d.url != nil:
 		return d.gone("counter")
 	case len(item) == 0:
-		missing := noCounter(d.source(), scope)
+		missing := NoCounter(d.source(), scope)
 		missing.Detail += d.where.InRegion()
 		return missing
 	case table.replica && id != table.id:

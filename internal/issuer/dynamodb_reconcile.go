@@ -9,14 +9,11 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
 // Reconcile implements [Reconciler] with one UpdateItem, which also binds the counter to the table
-// that currently has this name. The counter of a shared scope is also raised above the recorded
-// tokens of its events, if the client has Query, as *dynamodb.Client does. Otherwise the
-// issuer logs one warning to [log/slog.Default], and o.AtLeast must cover those tokens.
+// that currently has this name.
 //
 // It refuses, with an [*Error], a counter whose number is damaged. If o names no id, it
 // also refuses a counter that is missing or whose issuer id is damaged.
@@ -32,23 +29,12 @@ func (d *DynamoDB) Reconcile(ctx context.Context, scope string, o ReconcileOptio
 
 func (d *DynamoDB) reconcile(ctx context.Context, scope string, o ReconcileOptions) (Reconciled, error) {
 	var first *Reconciled // the plan before the first rejected update
-	var events map[guard.IssuerID]int64
 	for range maxFailures {
 		item, err := d.read(ctx, scope)
 		if err != nil {
 			return Reconciled{}, err
 		}
 		r, err := d.plan(scope, item, o)
-		readOnly := o.Create && o.DryRun // it changes no counter, and must work with a writer's permissions
-		// In a scope for workers, the floor makes the recorded tokens obsolete.
-		if err == nil && r.After.Home == "" && d.url == nil && events == nil && !readOnly {
-			events, err = d.highestEvents(ctx, scope)
-		}
-		if n := events[r.After.Issuer]; err == nil && n > r.After.Number {
-			raised := o
-			raised.AtLeast = n
-			r, err = d.plan(scope, item, raised)
-		}
 		if err != nil || o.DryRun {
 			return r, err
 		}
@@ -73,6 +59,7 @@ func (d *DynamoDB) reconcile(ctx context.Context, scope string, o ReconcileOptio
 			d.known[scope] = counter{r.After.Issuer, r.After.Number}
 		}
 		d.mu.Unlock()
+		d.layouts.Store(scope, layoutFor(r.After))
 		return r, nil
 	}
 	return Reconciled{}, fmt.Errorf("reconcile the counter of scope %s in table %s: it changed during every attempt: try again", scope, d.table)
@@ -89,7 +76,8 @@ func (d *DynamoDB) plan(scope string, item map[string]types.AttributeValue, o Re
 		if err != nil || n < 0 {
 			return Reconciled{}, d.refuse(scope, err, "the counter is not a number from 0 to 2^63-1", OtherScope)
 		}
-		before = &Counter{Number: n, Home: text(item[attrHome])}
+		before = new(kindOf(item))
+		before.Number = n
 		if id, err := engine.ParseIssuerID(text(item[attrIssuer])); err == nil {
 			before.Issuer = id
 		}
@@ -98,7 +86,7 @@ func (d *DynamoDB) plan(scope string, item map[string]types.AttributeValue, o Re
 	moved := before != nil && (text(item[attrTableID]) != table.id || digits(item[attrTableCreated]) != table.created)
 	r, err := o.plan(before, moved, d.knownCounter(scope))
 	if err != nil {
-		return r, d.refuse(scope, nil, err.Error(), o.cures(scope, before, before != nil)...)
+		return r, d.refuse(scope, nil, err.Error(), ReconcileCures(o, scope, before, before != nil)...)
 	}
 	return r, nil
 }
@@ -107,34 +95,46 @@ func (d *DynamoDB) plan(scope string, item map[string]types.AttributeValue, o Re
 // to no more than r.After.
 func (d *DynamoDB) raise(ctx context.Context, scope string, item map[string]types.AttributeValue, r Reconciled) error {
 	table, _ := d.identity()
-	from := layoutFor(text(item[attrHome]))
-	to := layoutFor(r.After.Home)
-	names := map[string]string{"#number": from.number, "#issuer": from.issuer, "#tid": attrTableID, "#created": attrTableCreated}
+	from := layoutOf(item)
+	to := layoutFor(r.After)
+	names := map[string]string{"#number": from.number, "#newnumber": to.number, "#newissuer": to.issuer, "#tid": attrTableID, "#created": attrTableCreated}
 	values := map[string]types.AttributeValue{
 		":number": num(strconv.FormatInt(r.After.Number, 10)), ":id": str(r.After.Issuer.String()),
 		":tid": str(table.id), ":created": num(table.created),
 	}
-	cond := "attribute_not_exists(#issuer) AND #number <= :number"
-	switch was := item[attrIssuer]; {
-	case r.Before == nil:
-		cond = "attribute_not_exists(#number)"
-	case was != nil:
+
+	cond := "attribute_not_exists(#number)"
+	if r.Before != nil {
+		names["#issuer"] = from.issuer
+		cond = "attribute_not_exists(#issuer) AND #number <= :number"
+	}
+	if was := item[attrIssuer]; was != nil {
 		cond = "#issuer = :was AND #number <= :number"
 		values[":was"] = was
 	}
-	set := "SET #number = :number, #issuer = :id, #tid = :tid, #created = :created"
-	if from != to {
-		set = "SET #xnumber = :number, #xissuer = :id, #tid = :tid, #created = :created, #home = :home, #number = :notice REMOVE #issuer"
-		names["#xnumber"] = to.number
-		names["#xissuer"] = to.issuer
-		names["#home"] = attrHome
-		values[":home"] = str(r.After.Home)
-		values[":notice"] = str(exclusiveNotice)
-	} else if r.Before != nil && r.Before.Home != r.After.Home {
-		set += ", #home = :home"
-		names["#home"] = attrHome
-		values[":home"] = str(r.After.Home)
+	if from == sharedLayout && r.Before.Home == "" { // only one root may become its home
+		names["#oldhome"] = from.home
+		cond += " AND attribute_not_exists(#oldhome)"
 	}
+
+	set := "SET #newnumber = :number, #newissuer = :id, #tid = :tid, #created = :created"
+	if r.After.Home != "" && (r.Before == nil || r.Before.Home != r.After.Home) {
+		names["#home"] = to.home
+		values[":home"] = str(r.After.Home)
+		set += ", #home = :home"
+	}
+	if from != to && to != plainLayout {
+		names["#notice"] = attrNumber
+		values[":notice"] = str(to.notice)
+		set += ", #notice = :notice"
+	}
+	if from != to && r.Before != nil {
+		set += " REMOVE #issuer"
+		if from != plainLayout {
+			set += ", #number"
+		}
+	}
+
 	_, err := d.client.UpdateItem(ctx, &dynamodb.UpdateItemInput{
 		TableName:                 &d.table,
 		Key:                       d.key(scope),

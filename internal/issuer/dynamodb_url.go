@@ -14,6 +14,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/store/pointer"
 )
 
 // AttachDynamoDB is [OpenDynamoDB] for a table's ARN, but sends no request. The table is checked at its first use.
@@ -56,7 +58,35 @@ func (d *DynamoDB) ForURLScope(scope string, id guard.IssuerID) *DynamoDB {
 		url: &urlCounter{table: d.describer(), scope: scope, id: id},
 	}
 	one.serveWorkers()
-	one.exclusive.Store(scope, true) // saves the request that would find that out
+	one.layouts.Store(scope, exclusiveLayout) // saves the request that would find that out
+	return one
+}
+
+// follow returns the issuer of a URL scope in bucket whose pointer is p. It refuses a pointer that names another table, and one
+// that may have been copied from another store. An issuer that is for one scope has passed these checks.
+func (d *DynamoDB) follow(ctx context.Context, bucket engine.Store, scope string, p *pointer.Pointer) (*DynamoDB, error) {
+	if d.url != nil && d.url.id == p.Issuer {
+		return d, nil
+	}
+	if p.Table != d.where.ARN {
+		return nil, d.refuse(scope, p, "its counter is in another table")
+	}
+	endpoint, err := bucket.Endpoint(ctx)
+	if err == nil {
+		err = p.CheckEndpoint(ctx, bucket, endpoint, scope)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return d.ForPointer(scope, p), nil
+}
+
+// ForPointer is [DynamoDB.ForURLScope] for the counter that p names.
+func (d *DynamoDB) ForPointer(scope string, p *pointer.Pointer) *DynamoDB {
+	one := d.ForURLScope(scope, p.Issuer)
+	if p.Workers {
+		one.layouts.Store(scope, plainLayout)
+	}
 	return one
 }
 

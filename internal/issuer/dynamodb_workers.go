@@ -1,6 +1,7 @@
 package issuer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/private"
+	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -21,6 +23,45 @@ type forWorkers = private.Value[engine.WorkerTable] //nolint:unused // private.F
 type workerTable struct{ *DynamoDB }
 
 func (d *DynamoDB) serveWorkers() { *private.Field(d) = workerTable{d} }
+
+// ReadCounter implements [engine.WorkerTable].
+func (t workerTable) ReadCounter(ctx context.Context, scope string) (Counter, error) {
+	return withFreshIdentity(ctx, t.DynamoDB, func() (c Counter, err error) {
+		before := t.knownCounter(scope)
+		item, err := t.read(ctx, scope)
+		if err != nil {
+			return c, err
+		}
+		if err := t.whyConditionFails(scope, item, before, guard.Record{}); err != nil {
+			return c, err
+		}
+		c = kindOf(item)
+		c.Issuer, c.Number, err = t.idAndNumber(scope, item)
+		return c, err
+	})
+}
+
+// ForURLScope implements [engine.WorkerTable].
+func (t workerTable) ForURLScope(ctx context.Context, bucket engine.Store, scope string) (guard.Issuer, error) {
+	if t.url != nil && t.url.scope == scope {
+		return nil, nil
+	}
+	p, inBucket, err := ReadPointer(ctx, bucket, scope)
+	switch {
+	case err != nil:
+		return nil, err
+	case inBucket:
+		return nil, notInTable(bucket, scope)
+	case p == nil:
+		url, _ := scopename.URL(scope, "")
+		return nil, LostPointer(scope, cmp.Or(url, scope))
+	}
+	located, err := t.follow(ctx, bucket, scope, p)
+	if err != nil {
+		return nil, err
+	}
+	return located, nil
+}
 
 // LastIssued implements [engine.WorkerTable].
 func (t workerTable) LastIssued(ctx context.Context, held guard.Record) (int64, error) {

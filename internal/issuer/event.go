@@ -77,7 +77,17 @@ func (d *DynamoDB) issueFor(ctx context.Context, scope, event string, keep time.
 func (d *DynamoDB) record(ctx context.Context, scope, event string, keep time.Duration) (guard.Token, error) {
 	// Take the number first: otherwise other callers would have to wait for it. A number from a restored
 	// table must not be recorded: the record would outlast the repair.
-	fresh, err := withFreshIdentity(ctx, d, func() (guard.Token, error) { return d.take(ctx, scope, guard.Record{}, sharedLayout) })
+	take := func() (guard.Token, error) {
+		l := d.layout(scope)
+		if l == exclusiveLayout { // that may be a guess, and such a counter must not be advanced
+			l = plainLayout
+		}
+		return d.take(ctx, scope, guard.Record{}, l)
+	}
+	fresh, err := withFreshIdentity(ctx, d, take)
+	if errors.Is(err, errOtherLayout) && d.layout(scope) != exclusiveLayout {
+		fresh, err = take()
+	}
 	if errors.Is(err, errOtherLayout) {
 		err = NoEvents(d.source(), scope)
 	}
@@ -123,49 +133,6 @@ func (d *DynamoDB) eventKey(scope, event string) map[string]types.AttributeValue
 	}
 	sum := sha256.Sum256([]byte(event))
 	return itemKey(engine.ItemKey{Scope: scope, Name: name + hex.EncodeToString(sum[:])})
-}
-
-// HasEvents reports whether the token of any event of scope is recorded, with one Query.
-func (d *DynamoDB) HasEvents(ctx context.Context, scope string) (bool, error) {
-	out, err := d.client.Query(ctx, &dynamodb.QueryInput{
-		TableName:                 &d.table,
-		Limit:                     aws.Int32(1),
-		KeyConditionExpression:    aws.String("#scope = :scope AND begins_with(#item, :event)"),
-		ExpressionAttributeNames:  map[string]string{"#scope": attrScope, "#item": attrItem},
-		ExpressionAttributeValues: map[string]types.AttributeValue{":scope": str(scope), ":event": str(itemEvent)},
-	})
-	if err != nil {
-		return false, fmt.Errorf("look for events of scope %s in table %s: %w", scope, d.table, err)
-	}
-	return len(out.Items) > 0, nil
-}
-
-// highestEvents returns, by issuer id, the highest number that is recorded for an event of scope.
-func (d *DynamoDB) highestEvents(ctx context.Context, scope string) (map[guard.IssuerID]int64, error) {
-	highest := make(map[guard.IssuerID]int64)
-	var from map[string]types.AttributeValue
-	for {
-		out, err := d.client.Query(ctx, &dynamodb.QueryInput{
-			TableName:                 &d.table,
-			ConsistentRead:            aws.Bool(true),
-			ExclusiveStartKey:         from,
-			KeyConditionExpression:    aws.String("#scope = :scope"),
-			ExpressionAttributeNames:  map[string]string{"#scope": attrScope},
-			ExpressionAttributeValues: map[string]types.AttributeValue{":scope": str(scope)},
-		})
-		if err != nil {
-			return nil, fmt.Errorf("read the events of scope %s in table %s: %w", scope, d.table, err)
-		}
-		for _, item := range out.Items {
-			// Skip damaged records: IssueFor never returns their tokens.
-			if tok, err := guard.ParseToken(text(item[attrToken])); err == nil && tok.Scope() == scope {
-				highest[tok.Issuer()] = max(highest[tok.Issuer()], tok.Number())
-			}
-		}
-		if from = out.LastEvaluatedKey; len(from) == 0 {
-			return highest, nil
-		}
-	}
 }
 
 // CheckEvent refuses an invalid event. It is for implementations of [guard.EventIssuer].

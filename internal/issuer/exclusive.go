@@ -4,19 +4,17 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
+	"math"
 	"slices"
 	"strings"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/dynamo"
 	"github.com/s3fence/s3fence/internal/base/redact"
-	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // An ExclusiveIssuer can keep the counters of exclusive scopes. Such a counter records the home
@@ -33,7 +31,7 @@ type ExclusiveIssuer interface {
 	// CreateScope and Peek are as for [DynamoDB].
 	CreateScope(ctx context.Context, scope string) (id guard.IssuerID, created bool, err error)
 	Peek(ctx context.Context, scope string) (guard.IssuerID, int64, error)
-	// Home returns the home of an exclusive scope, and "" for a scope that is shared or has no
+	// Home returns the root that has a scope's fence, as in [Counter], and "" for a scope that has no
 	// counter. It takes no number.
 	Home(ctx context.Context, scope string) (string, error)
 	// Scopes yields each scope that has a counter, even a damaged one, in no particular order. An error ends it.
@@ -52,7 +50,7 @@ type ExclusiveOptions struct {
 	// AfterLostFence says that a scope which has lost its fence may have owned one of the new prefixes. That
 	// fence may have held permits, so the next owner goes through the request-expiry wait.
 	AfterLostFence bool
-	// Confirm is called before a shared scope that has issued tokens is converted. It returns nil
+	// Confirm is called before an unconverted scope that has issued tokens is converted. It returns nil
 	// if all writers of the scope have been stopped permanently: their creates have no time
 	// limit, so nothing can fence them out. They must also have used the Guard's root, or their
 	// tokens stay valid. Default: such a scope is refused as [guard.ErrInvalid].
@@ -68,8 +66,8 @@ type ExclusiveOptions struct {
 type Initialized struct {
 	// Fence is the scope's fence, before any tombstone was removed.
 	Fence *engine.ExclusiveScope
-	// Created reports whether the scope is new, and Converted whether it had issued tokens as
-	// a shared scope.
+	// Created reports whether the scope is new, and Converted whether it had issued tokens
+	// before it had prefixes.
 	Created, Converted bool
 	// Tombstones is the number of tombstones that were removed.
 	Tombstones int64
@@ -79,7 +77,7 @@ type Initialized struct {
 // Repeating the call adds prefixes, finishes an interrupted call, and otherwise changes
 // nothing.
 //
-// It converts a shared scope, unless its lease is held ([ErrLeaseHeld]). The first owner then
+// It converts an unconverted scope, unless its lease is held ([ErrLeaseHeld]). The first owner then
 // waits for the requests of the previous writers: 285 seconds, and on MinIO ten minutes more. If
 // the scope has left tombstones under its prefixes, InitExclusive becomes that first owner, and
 // removes them.
@@ -120,7 +118,7 @@ func initExclusive(ctx context.Context, g *engine.Guard, iss ExclusiveIssuer, sc
 		// A prefix that is added later needs a signpost only if the scope was once shared. That
 		// is not recorded, so try to write one, and ignore a denial.
 		if added := fence != nil && !slices.Contains(fence.Owns, p.g.Store().URL(p.prefix)); err == nil && (r.Converted || (added && c.Number > 0)) {
-			if err = p.signpost(ctx, g.Home(), scope, c.Issuer); !r.Converted && errors.Is(err, guard.ErrDenied) {
+			if err = p.signpost(ctx, g.Home(), scope, c.Issuer, math.MaxInt64); !r.Converted && errors.Is(err, guard.ErrDenied) {
 				err = nil
 			}
 		}
@@ -208,10 +206,7 @@ func (o ExclusiveOptions) plan(ctx context.Context, g *engine.Guard, iss Exclusi
 	case err != nil:
 		return nil, err
 	case c.Home != "" && c.Home != g.Home() && (c.Number > 0 || o.hasFence(ctx, g, scope, c.Home)):
-		return nil, &guard.Refusal{
-			Reason: guard.ErrScopeMismatch, URL: g.Home(), Cures: []guard.Cure{{Kind: engine.CureScopeRoot, Scope: scope, Root: c.Home}},
-			Detail: "that is not the root of scope " + scope + ", which keeps its fence under " + c.Home,
-		}
+		return nil, otherRoot(g, scope, c.Home)
 	case c.Home != "" && c.Number > 0: // this refuses a lost fence, which MakeExclusive would mistake for a conversion
 		if _, err := g.ExclusiveScope(ctx, c.Home, scope); err != nil {
 			return nil, err
@@ -282,6 +277,14 @@ func (o ExclusiveOptions) placeCounter(ctx context.Context, g *engine.Guard, iss
 	return err
 }
 
+// otherRoot refuses g's root for a scope whose counter records home.
+func otherRoot(g *engine.Guard, scope, home string) error {
+	return &guard.Refusal{
+		Reason: guard.ErrScopeMismatch, URL: g.Home(), Cures: []guard.Cure{{Kind: engine.CureScopeRoot, Scope: scope, Root: home}},
+		Detail: "that is not the root of scope " + scope + ", which keeps its fence under " + home,
+	}
+}
+
 // createdElsewhere refuses a scope that a concurrent call has created under home.
 func createdElsewhere(g *engine.Guard, scope, home string) error {
 	return &guard.Refusal{
@@ -296,7 +299,7 @@ func (o ExclusiveOptions) checkWritersStopped(ctx context.Context, iss LeaseStor
 		return err
 	}
 	if o.Confirm == nil {
-		return fmt.Errorf("%w: scope %s is shared and has issued tokens: stop its writers, and confirm that in ExclusiveOptions", guard.ErrInvalid, scope)
+		return fmt.Errorf("%w: scope %s has issued tokens, so it must be converted with the command s3fence init --exclusive", guard.ErrInvalid, scope)
 	}
 	if err := o.Confirm(ctx); err != nil {
 		return err
@@ -308,41 +311,6 @@ func (o ExclusiveOptions) checkWritersStopped(ctx context.Context, iss LeaseStor
 type place struct {
 	g      *engine.Guard
 	prefix string
-}
-
-// signpost writes a fence that invalidates the scope's shared tokens in the place's bucket. Writers
-// without a root read the fence at the top level of each bucket, and would not see the one under
-// home.
-func (p place) signpost(ctx context.Context, home, scope string, id guard.IssuerID) error {
-	store := p.g.Store()
-	key := engine.ScopeFenceKey("", scope)
-	if _, root, _ := s3text.ParseURL(home); root != "" || home == store.URL("") {
-		return nil
-	}
-	nonce, err := p.g.NewWriteID()
-	if err != nil {
-		return err
-	}
-	r := guard.Record{Issuer: guard.IssuerID([]byte(scopename.Signpost)), Scope: scope, Number: 1, Sequence: 1, WriteID: nonce, State: guard.Live}
-	body, _ := json.Marshal(map[string]any{"s3fence_scope": 1, "scope": scope, "home": home, "write_id": nonce.String()}) // these values always marshal
-	req := engine.PutRequest{Condition: engine.IfAbsent(), Body: guard.Bytes(append(body, '\n'))}
-	req.Headers = guard.Headers{ContentType: "application/json", Metadata: map[string]string{engine.RecordKey: r.String()}}
-	err = p.g.Retry(ctx, func(ctx context.Context) error {
-		info, err := p.g.Stat(ctx, key)
-		switch {
-		case errors.Is(err, guard.ErrNotFound):
-		case err != nil || info.Record == nil || info.Record.Issuer != id || engine.IsLeft(info.Record):
-			return err // if err is nil, the existing fence already refuses these tokens
-		default:
-			req.Condition = engine.IfMatch(info.ETag)
-		}
-		_, err = store.Put(ctx, key, req)
-		return err
-	})
-	if err != nil {
-		return fmt.Errorf("stop the shared tokens of scope %s at %s: %w", scope, store.URL(key), err)
-	}
-	return nil
 }
 
 func (o ExclusiveOptions) places(ctx context.Context, g *engine.Guard) (places []place, err error) {

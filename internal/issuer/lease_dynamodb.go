@@ -129,7 +129,7 @@ func (d *DynamoDB) swapLease(ctx context.Context, scope string, over guard.Write
 		if item, err = d.itemOfFailure(ctx, scope, failed); err == nil && take {
 			err = d.whyConditionFails(scope, item, before, claim)
 		}
-		if err == nil && layoutFor(text(item[attrHome])) != l {
+		if err == nil && layoutOf(item) != l {
 			err = fmt.Errorf("write the lease of scope %s in table %s: %w", scope, d.table, errOtherLayout)
 		}
 		if err != nil {

@@ -144,7 +144,7 @@ func (s *S3) SwapLease(ctx context.Context, scope string, over guard.WriteID, ne
 
 // checkLeaseFree returns errLeased if st is the counter of an exclusive scope whose lease is not free.
 func (s *S3) checkLeaseFree(st counterState) error {
-	if st.home() == "" {
+	if st.Format != exclusiveFormat {
 		return nil
 	}
 	r, err := s.lease(st)

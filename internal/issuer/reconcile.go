@@ -37,23 +37,21 @@ type ReconcileOptions struct {
 	Issuer guard.IssuerID
 	// DryRun only returns what would be done.
 	DryRun bool
-	// Home makes the counter that of an exclusive scope: see [InitExclusive]. A counter that has
-	// another home is refused. Default: the counter keeps its kind and its home.
+	// Home makes the counter that of a scope whose fence is under this root: an exclusive scope, unless Shared is set. A counter
+	// that has another home, or a home and the other kind, is refused. Default: the counter keeps its home.
 	Home string
+	// Shared makes the counter that of a shared scope. Default: without Home, the counter keeps its kind.
+	Shared bool
 	// Create only creates a missing counter. One that exists stays as it is, except that an
 	// exclusive one which has issued no number moves to Home.
 	Create bool
+
+	// unshare undoes Shared for a counter that has no home.
+	unshare bool
 }
 
 // A Counter is the state of a scope's counter.
-type Counter struct {
-	// Issuer is zero if the id is damaged.
-	Issuer guard.IssuerID
-	// Number is the last number issued, 0 for none.
-	Number int64
-	// Home is where an exclusive scope has its fence, "" for a shared scope.
-	Home string
-}
+type Counter = engine.Counter
 
 // Reconciled describes a counter before and after Reconcile.
 type Reconciled struct {
@@ -84,6 +82,8 @@ func checkHome(home string) error {
 	return err
 }
 
+var errOtherKind = errors.New("a scope can't change from exclusive to shared, or from shared to exclusive")
+
 // PlanReconcile returns the change to make to a counter. before is nil if the counter does not exist.
 func PlanReconcile(o ReconcileOptions, before *Counter, moved bool) (Reconciled, error) {
 	r := Reconciled{Before: before, Moved: moved}
@@ -91,7 +91,7 @@ func PlanReconcile(o ReconcileOptions, before *Counter, moved bool) (Reconciled,
 		r.After = *before
 	}
 	if o.Create && before != nil {
-		if before.Number == 0 && before.Home != "" && !moved {
+		if before.Number == 0 && before.Home != "" && !before.Shared && !moved {
 			r.After.Home = cmp.Or(o.Home, before.Home)
 		}
 		r.Changed = r.After != *before
@@ -101,7 +101,13 @@ func PlanReconcile(o ReconcileOptions, before *Counter, moved bool) (Reconciled,
 		r.After.Issuer = o.Issuer
 	}
 	if o.otherHome(before) {
-		return r, fmt.Errorf("it is exclusive, and has its fence under %s, not under %s", before.Home, o.Home)
+		return r, fmt.Errorf("it has its fence under %s, not under %s", before.Home, o.Home)
+	}
+	switch setsKind := o.Shared || o.Home != ""; {
+	case r.After.Home == "" && (setsKind || o.unshare):
+		r.After.Shared = o.Shared
+	case setsKind && r.After.Shared != o.Shared:
+		return r, errOtherKind
 	}
 	r.After.Home = cmp.Or(r.After.Home, o.Home)
 	r.After.Number = max(r.After.Number, o.AtLeast)
@@ -129,19 +135,15 @@ func (o ReconcileOptions) otherHome(c *Counter) bool {
 	return c != nil && c.Home != "" && o.Home != "" && c.Home != o.Home
 }
 
-// cures returns the fixes for a counter that Plan refuses. remains reports whether part of the
+// ReconcileCures returns the fixes for a counter that [PlanReconcile] refuses. remains reports whether part of the
 // counter still exists.
-func (o ReconcileOptions) cures(scope string, before *Counter, remains bool) []guard.Cure {
-	if o.otherHome(before) {
+func ReconcileCures(o ReconcileOptions, scope string, before *Counter, remains bool) []guard.Cure {
+	switch {
+	case o.otherHome(before):
 		return []guard.Cure{{Kind: engine.CureScopeRoot, Scope: scope, Root: before.Home}}
-	}
-	return UnknownIDCures(scope, remains)
-}
-
-// UnknownIDCures returns the fixes for a counter whose issuer id no scanned object has shown. remains reports whether
-// part of the counter still exists.
-func UnknownIDCures(scope string, remains bool) []guard.Cure {
-	if remains {
+	case before != nil && before.Issuer != (guard.IssuerID{}): // so it has the other kind
+		return []guard.Cure{OtherScope}
+	case remains: // no scanned object has shown its issuer id
 		return []guard.Cure{
 			reconcileCure(scope),
 			engine.Fix("if scope " + scope + " has never written anything, delete its counter and any delete markers, and create a new counter"),
@@ -181,9 +183,9 @@ func makeScopeCure(scope string) guard.Cure {
 	return guard.Cure{Kind: engine.CureMakeScope, Scope: scope}
 }
 
-// noCounter returns the refusal for a missing counter. Creating one is the last fix, since it does
+// NoCounter returns the refusal for a missing counter. Creating one is the last fix, since it does
 // harm if the scope is in use.
-func noCounter(source, scope string) *Error {
+func NoCounter(source, scope string) *Error {
 	return &Error{
 		Source: source, Scope: scope, Detail: "it has no counter", sentinel: engine.ErrNoCounter, own: true,
 		Cures: []guard.Cure{makeScopeCure(scope), {Kind: engine.CureOtherIssuer}},

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/private"
 	"github.com/s3fence/s3fence/internal/base/storefault"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/pointer"
@@ -31,13 +32,16 @@ import (
 // s3fence doctor does.
 type S3 struct {
 	tidier
-	store   engine.Store
-	prefix  string
-	rand    io.Reader
-	backoff func(n int) time.Duration
+	forWorkers //nolint:unused // private.Field reaches it
+	store      engine.Store
+	prefix     string
+	rand       io.Reader
+	backoff    func(n int) time.Duration
 
 	mu     sync.Mutex
 	scopes map[string]*s3Scope
+
+	items itemCache
 
 	keeps atomic.Bool // the store rejected the deletion of a version
 }
@@ -47,6 +51,7 @@ type S3 struct {
 func NewS3(store engine.Store, prefix string) *S3 {
 	s := &S3{store: store, prefix: prefix, rand: rand.Reader, backoff: jitter, scopes: make(map[string]*s3Scope)}
 	s.tidier = tidier{s}
+	*private.Field(s) = bucketTable{s}
 	return s
 }
 
@@ -332,18 +337,17 @@ func (s *S3) Reconcile(ctx context.Context, scope string, o ReconcileOptions) (R
 			}
 			st = at.state
 			moved = at.state.URL != s.store.URL(s.key(scope))
-			before = &Counter{Number: st.Number, Home: st.home()}
-			before.Issuer, _ = engine.ParseIssuerID(st.Issuer) // checkIntact has checked it
+			before = new(st.counter())
 		}
 		if r, err = o.plan(before, moved, c.known); err != nil {
-			return st, s.refuse(scope, nil, err.Error(), o.cures(scope, before, at.marker)...)
+			return st, s.refuse(scope, nil, err.Error(), ReconcileCures(o, scope, before, at.marker)...)
 		}
 		if !r.Changed || o.DryRun {
 			return st, errUnchanged
 		}
 		next := s.state(scope, r.After.Issuer, r.After.Number)
 		next.rest = st.rest
-		next.setHome(r.After.Home)
+		next.setKind(r.After)
 		return next, nil
 	})
 	if err != nil {

@@ -26,17 +26,19 @@ type counterState struct {
 }
 
 // The format number increases when a reader of the old format would misread the new one. Package pointer has
-// the next format.
+// the formats 3 and 4.
 const (
 	counterFormat = 1
 	// exclusiveFormat adds homeField. Versions of s3fence that predate exclusive scopes refuse it.
 	exclusiveFormat = 2
-	homeField       = "home"
+	// sharedFormat is that of a shared scope. It has homeField too, once the scope has its fence.
+	sharedFormat = 5
+	homeField    = "home"
 )
 
-// home returns the home of an exclusive scope, "" for a shared one or if it is damaged.
+// home returns the root that has the scope's fence, "" if the counter has none or it is damaged.
 func (c counterState) home() (home string) {
-	if c.Format == exclusiveFormat {
+	if c.Format == exclusiveFormat || c.Format == sharedFormat {
 		_ = json.Unmarshal(c.rest[homeField], &home)
 	}
 	if checkHome(home) != nil {
@@ -45,13 +47,22 @@ func (c counterState) home() (home string) {
 	return home
 }
 
-// setHome makes c the counter of an exclusive scope, unless home is empty.
-func (c *counterState) setHome(home string) {
-	if home != "" {
-		text, _ := json.Marshal(home) // a string always marshals
+// setKind gives c the kind and the home of to.
+func (c *counterState) setKind(to Counter) {
+	if to.Home != "" {
+		text, _ := json.Marshal(to.Home) // a string always marshals
 		c.Format = exclusiveFormat
 		c.set(homeField, text)
 	}
+	if to.Shared {
+		c.Format = sharedFormat
+	}
+}
+
+// counter returns the state of a counter that [S3.checkIntact] has accepted.
+func (c counterState) counter() Counter {
+	id, _ := engine.ParseIssuerID(c.Issuer)
+	return Counter{Issuer: id, Number: c.Number, Home: c.home(), Shared: c.Format == sharedFormat}
 }
 
 // set sets one of the other fields.
@@ -64,15 +75,7 @@ func (c *counterState) set(field string, value json.RawMessage) {
 
 // token returns the counter's token with this number.
 func (c counterState) token(number int64) (guard.Token, error) {
-	id, err := engine.ParseIssuerID(c.Issuer)
-	if err != nil {
-		return guard.Token{}, err
-	}
-	tok, err := guard.NewToken(id, c.Scope, number)
-	if err != nil {
-		return guard.Token{}, err
-	}
-	return tok.Exclusive(c.home())
+	return c.counter().Token(c.Scope, number)
 }
 
 // maxCounterSize limits how many bytes are read from a counter's object.

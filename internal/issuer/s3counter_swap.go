@@ -219,14 +219,14 @@ func (s *S3) checkIntact(scope string, at counterReading) error {
 		return s.refuse(scope, nil, "its counter was deleted without s3fence",
 			engine.Fix("to restore the counter, remove the delete marker of "+url), recreateCure(scope))
 	case !at.exists:
-		return noCounter(s.source(), scope)
+		return NoCounter(s.source(), scope)
 	case at.err != nil:
 		return damaged(at.err, "the counter is damaged")
-	case st.Format < counterFormat || st.Format > pointer.WorkersFormat:
-		return s.refuse(scope, nil, fmt.Sprintf("the counter has format %d, but this s3fence supports up to %d", st.Format, pointer.WorkersFormat),
+	case st.Format < counterFormat || st.Format > sharedFormat:
+		return s.refuse(scope, nil, fmt.Sprintf("the counter has format %d, but this s3fence supports up to %d", st.Format, sharedFormat),
 			engine.NewerVersion)
-	case st.Format == exclusiveFormat && st.home() == "":
-		return damaged(nil, "the counter of an exclusive scope has no valid home")
+	case st.home() == "" && (st.Format == exclusiveFormat || (st.Format == sharedFormat && st.rest[homeField] != nil)):
+		return damaged(nil, "the counter has no valid home")
 	case st.Scope != scope:
 		return damaged(nil, "it is the counter of scope "+st.Scope)
 	case at.pointer != nil:

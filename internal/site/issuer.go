@@ -1,6 +1,7 @@
 package site
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -99,4 +100,13 @@ func (s Site) ProvenIssuer(ctx context.Context) (issuer.ExclusiveIssuer, error) 
 		return nil, fmt.Errorf("issuer s3://%s: %w", bucket, err)
 	}
 	return iss, nil
+}
+
+// issuerOf is [engine.Options.Issuer] for the site's Guards.
+func (s Site) issuerOf(ctx context.Context, scope string) (engine.Issuer, error) {
+	at := s.For(scope)
+	if home := cmp.Or(s.Root, s.Home); home != "" {
+		at = at.WithCounterAtHome(ctx, home, scope, engine.IssuerID{})
+	}
+	return at.ProvenIssuer(ctx)
 }

@@ -107,7 +107,7 @@ func (s Site) Follow(ctx context.Context, p *pointer.Pointer) (issuer.ExclusiveI
 	if err != nil {
 		return nil, fmt.Errorf("scope %s keeps its counter in %s: %w", s.urlScope, p.URL(), err)
 	}
-	return table.ForURLScope(s.urlScope, p.Issuer), nil
+	return table.ForPointer(s.urlScope, p), nil
 }
 
 // embeddedIssuer returns the issuer of a pointer that names no table.
@@ -155,36 +155,6 @@ func (s Site) CreateInTable(ctx context.Context) (created bool, err error) {
 		return false, err
 	}
 	return s.Point(ctx, pointer.Pointer{Table: dynamo.Of(table).ARN, Issuer: id}, nil)
-}
-
-// CreateForWorkers is [Site.CreateInTable] for a scope for workers, whose counter has the layout of a shared scope's.
-// It is in the site's own table, or in the embedded store. It returns the scope's pointer, which may be that of another
-// first use, or nil if that has put a counter into the bucket.
-func (s Site) CreateForWorkers(ctx context.Context) (*pointer.Pointer, error) {
-	p := pointer.Pointer{Issuer: pointer.NewID(), Workers: true}
-	var counter issuer.Reconciler
-	var err error
-	if s.Embedded {
-		counter, err = s.Table(ctx)
-	} else {
-		var table Table
-		if table, err = s.OwnTable(ctx); err == nil {
-			p.Table = dynamo.Of(table).ARN
-			counter = table.ForURLScope(s.urlScope, p.Issuer)
-		}
-	}
-	if err != nil {
-		return nil, err
-	}
-	created, err := counter.Reconcile(ctx, s.urlScope, issuer.ReconcileOptions{Create: true, Issuer: p.Issuer})
-	if err != nil {
-		return nil, err
-	}
-	p.Issuer = created.After.Issuer // the embedded store has one counter for each name
-	if _, err := s.Point(ctx, p, nil); err != nil {
-		return nil, err
-	}
-	return s.KnownPointer(), nil
 }
 
 // Point stores to as the pointer of the site's URL scope, with the fingerprint of this store. over is the pointer

@@ -10,7 +10,6 @@ import (
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/issuer"
 	"github.com/s3fence/s3fence/internal/store/pointer"
-	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
 // searchedCounters limits the search for a pointer, because each file of a bucket may have a scope.
@@ -36,7 +35,7 @@ func (s Site) CheckBucketNotCopied(ctx context.Context, bucket string) error {
 	if err != nil || s.SkipStoreTest || !at.NeedsStoreTest() || at.rootBucket != bucket || at.root != "" {
 		return err
 	}
-	if !errors.Is(s.listsEndpoint(ctx, at), engine.ErrUnproven) {
+	if !errors.Is(pointer.ListsEndpoint(ctx, at.Store, at.Endpoint), engine.ErrUnproven) {
 		return nil
 	}
 	counters := issuer.NewS3(at.Store, "")
@@ -56,31 +55,12 @@ func (s Site) CheckBucketNotCopied(ctx context.Context, bucket string) error {
 	return nil
 }
 
-// checkStoreOf accepts a pointer at the endpoint where it was written, and at those that the bucket's saved profile
-// lists. Elsewhere the bucket may be a copy, whose jobs would take the original's lease. The writers' own check of the
-// profile is not enough, because it reads none on AWS, and a missing one is saved at the first use.
+// checkStoreOf is [pointer.Pointer.CheckEndpoint] for the site's URL scope.
 func (s Site) checkStoreOf(ctx context.Context, p *pointer.Pointer) error {
 	bucket, _, _ := s.CounterBucket() // that of a URL scope is valid
 	at, err := s.open(ctx, bucket)
-	if err != nil || s.SkipStoreTest || p.Store == pointer.Fingerprint(at.Endpoint) || (at.NeedsStoreTest() && s.hasPassed(at)) {
+	if err != nil || s.SkipStoreTest || (at.NeedsStoreTest() && s.hasPassed(at)) {
 		return err
 	}
-	err = s.listsEndpoint(ctx, at)
-	if !errors.Is(err, engine.ErrUnproven) || errors.Is(err, engine.ErrOtherEndpoint) {
-		return err
-	}
-	url := "s3://" + bucket
-	return &engine.Refusal{
-		Reason: engine.ErrStoreUnsafe, URL: url, Cures: []engine.Cure{{Kind: engine.CureProve, URL: url}},
-		Detail: "scope " + s.urlScope + " was created at another endpoint",
-		Err:    sdkerr.Worded("this bucket may be a copy, which would share that scope's counter and lease", engine.ErrOtherEndpoint),
-	}
-}
-
-// listsEndpoint returns nil if the profile at the top level of a bucket admits the bucket's endpoint.
-func (s Site) listsEndpoint(ctx context.Context, at place) error {
-	return engine.New(at.Store, &engine.Options{Logger: s.Options.Logger}).Retry(ctx, func(ctx context.Context) error {
-		_, err := engine.GlanceProfile(at.Store, "", at.Endpoint, at.name)(ctx)
-		return err
-	})
+	return p.CheckEndpoint(ctx, at.Store, at.Endpoint, s.urlScope)
 }

@@ -13,11 +13,13 @@ import (
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/issuer"
+	"github.com/s3fence/s3fence/internal/store/pointer"
 )
 
 // A Table is an issuer in DynamoDB.
 type Table interface {
 	ForURLScope(scope string, id engine.IssuerID) *issuer.DynamoDB
+	ForPointer(scope string, p *pointer.Pointer) *issuer.DynamoDB
 }
 
 // ErrNoTableEndpoint keeps the credentials of another store from being sent to AWS, unless the user asks for that.

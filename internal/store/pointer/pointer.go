@@ -15,6 +15,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/base/dynamo"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
 // The counter formats of pointers. A release refuses those that it doesn't know.
@@ -55,6 +56,34 @@ func (p *Pointer) Error() string { return p.URL() }
 func Fingerprint(endpoint string) string {
 	sum := sha256.Sum256([]byte(strings.ToLower(endpoint)))
 	return hex.EncodeToString(sum[:8])
+}
+
+// CheckEndpoint accepts the pointer of scope in bucket at the endpoint where it was written, and at those that the bucket's saved
+// profile lists. Elsewhere the bucket may be a copy, which would use the original's counter, lease and key items. The writers' own
+// check of the profile is not enough, because it reads none on AWS, and a missing one is saved at the first use.
+func (p *Pointer) CheckEndpoint(ctx context.Context, bucket engine.Store, endpoint, scope string) error {
+	if p.Store == Fingerprint(endpoint) {
+		return nil
+	}
+	err := ListsEndpoint(ctx, bucket, endpoint)
+	if !errors.Is(err, engine.ErrUnproven) || errors.Is(err, engine.ErrOtherEndpoint) {
+		return err
+	}
+	url := strings.TrimSuffix(bucket.URL(""), "/")
+	return &engine.Refusal{
+		Reason: engine.ErrStoreUnsafe, URL: url, Cures: []engine.Cure{{Kind: engine.CureProve, URL: url}},
+		Detail: "scope " + scope + " was created at another endpoint",
+		Err:    sdkerr.Worded("this bucket may be a copy, which would share that scope's counter and lease", engine.ErrOtherEndpoint),
+	}
+}
+
+// ListsEndpoint returns nil if the profile at the top level of a bucket admits the bucket's endpoint.
+func ListsEndpoint(ctx context.Context, bucket engine.Store, endpoint string) error {
+	name := strings.TrimSuffix(strings.TrimPrefix(bucket.URL(""), "s3://"), "/")
+	return engine.New(bucket, nil).Retry(ctx, func(ctx context.Context) error {
+		_, err := engine.GlanceProfile(bucket, "", endpoint, name)(ctx)
+		return err
+	})
 }
 
 // idPrefix begins the issuer id of each counter that has a pointer. Fences and objects record that id, so they show

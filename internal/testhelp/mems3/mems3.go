@@ -30,6 +30,8 @@ type Store struct {
 	// Bucket is returned by Settings and controls the bucket's behaviour.
 	Bucket engine.Settings
 
+	// UniqueETags gives every write its own ETag.
+	UniqueETags bool
 	// SmallParts allows any part to be smaller than S3's 5 MiB. Otherwise such parts are rejected on
 	// completion.
 	SmallParts bool
@@ -323,7 +325,7 @@ func (s *Store) sum(sse string, b []byte) (string, [md5.Size]byte) {
 		sse = s.Bucket.DefaultSSE
 	}
 	var sum [md5.Size]byte
-	if s.Bucket.UniqueETags || (!s.MD5UnderKMS && (sse == "aws:kms" || sse == "aws:kms:dsse")) {
+	if s.UniqueETags || (!s.MD5UnderKMS && (sse == "aws:kms" || sse == "aws:kms:dsse")) {
 		rand.Read(sum[:]) // never fails
 	} else {
 		sum = md5.Sum(b)
@@ -441,3 +443,6 @@ func (s *Store) remove(key string) (marker string) {
 	s.changed(key)
 	return marker
 }
+
+// Traits implements [engine.Store].
+func (s *Store) Traits() engine.Traits { return engine.Traits{UniqueETags: s.UniqueETags} }

@@ -10,7 +10,7 @@ import (
 	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
-// A sweep removes the tombstones that a scope left while it was shared.
+// A sweep removes the tombstones that an exclusive scope has from before its conversion.
 type sweep struct {
 	iss    LeaseStore
 	scope  string

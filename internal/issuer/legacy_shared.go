@@ -1,0 +1,133 @@
+package issuer
+
+// This file has the parts of [InitShared] that only an unconverted scope needs.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/store/tombstone"
+)
+
+// readOldClaims sets s.carried if the scope is being converted, or gains a bucket in which it has an old fence. root is the state
+// of its fence. It refuses a scope that was left in one of its buckets, and a counter that is behind a claim.
+func (s *sharedInit) readOldClaims(ctx context.Context, root engine.ScopeState) error {
+	c := s.counter
+	if _, ofURL := scopename.Bucket(s.scope); ofURL || s.FirstUse || c == (Counter{}) {
+		return nil
+	}
+	if c.Home == "" && c.Number > 0 {
+		s.carried = 1
+	}
+
+	var claims []*guard.Record
+	if root.Exclusive == nil {
+		claims = append(claims, root.Claim)
+	}
+	for _, p := range s.places {
+		if !p.hasOwnFence(s.g.Home()) {
+			continue
+		}
+		info, err := p.g.Stat(ctx, engine.ScopeFenceKey("", s.scope))
+		if err != nil && !errors.Is(err, guard.ErrNotFound) {
+			return fmt.Errorf("look for an old fence of scope %s: %w", s.scope, err)
+		}
+		if !engine.IsExclusiveFence(info.Metadata) { // that would be another scope's, and the check for overlaps reads it
+			claims = append(claims, info.Record)
+		}
+	}
+
+	for _, claim := range claims {
+		if claim == nil || claim.Issuer != c.Issuer {
+			continue
+		}
+		if claim.Number > c.Number { // that includes a scope that was left
+			return Behind("scope "+s.scope, c.Number, *claim)
+		}
+		s.carried = max(s.carried, claim.Number)
+	}
+	return nil
+}
+
+// putSignposts stops the old tokens in the buckets that have no current fence.
+func (s *sharedInit) putSignposts(ctx context.Context) error {
+	for _, p := range s.places {
+		if s.carried == 0 {
+			break
+		}
+		if err := p.signpost(ctx, s.g.Home(), s.scope, s.counter.Issuer, s.carried); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// restoreCounter returns cause, the error of a call that has found the counter in the state before. If the call has changed the
+// counter's layout, and has certainly written no fence, it changes the layout back, so that the old release can go on.
+func (s *sharedInit) restoreCounter(ctx context.Context, before Counter, cause error) error {
+	changed := before != (Counter{}) && !before.Shared && s.counter.Shared
+	certain := engine.ReasonOf(cause) != "" || errors.Is(cause, guard.ErrDenied) || errors.Is(cause, errCounterChanged)
+	if !changed || !certain {
+		return cause
+	}
+	fence, err := s.g.ExclusiveScope(ctx, "", s.scope)
+	if err == nil && fence == nil {
+		_, err = s.iss.Reconcile(ctx, s.scope, ReconcileOptions{unshare: true})
+	}
+	if err != nil {
+		return fmt.Errorf("%w; the counter has been converted already, so repeat this to finish", cause)
+	}
+	return cause
+}
+
+// mayHaveTombstones reports whether the prefixes are searched for tombstones. No other scope takes over from an unconverted one.
+func (s *sharedInit) mayHaveTombstones() bool {
+	_, ofURL := scopename.Bucket(s.scope)
+	return !ofURL && !s.FirstUse
+}
+
+func anyRecord(guard.Record) bool { return true }
+
+// countTombstones counts the tombstones under the prefixes, for a dry run.
+func (s *sharedInit) countTombstones(ctx context.Context) error {
+	if !s.mayHaveTombstones() {
+		return nil
+	}
+	for _, p := range s.places {
+		for _, err := range tombstone.Keys(ctx, p.g, p.prefix, anyRecord) {
+			if err != nil {
+				return err
+			}
+			s.result.Tombstones++
+		}
+	}
+	return nil
+}
+
+// removeTombstones removes the tombstones under the prefixes. The first removal waits for the old writers' requests.
+func (s *sharedInit) removeTombstones(ctx context.Context) error {
+	if !s.mayHaveTombstones() {
+		return nil
+	}
+	for _, p := range s.places {
+		o := p.g.Options()
+		o.AwaitKeys = true
+		joined, err := engine.New(p.g.Store(), &o).JoinWorkers(s.iss, s.result.Fence)
+		if err != nil {
+			return err
+		}
+		n, err := tombstone.Sweep(ctx, p.g, p.prefix, anyRecord, joined.RemoveTombstone)
+		s.result.Tombstones += n
+		if w, ok := errors.AsType[*guard.WaitError](err); ok {
+			err = w.Err // a WaitError's message would wrongly say that nothing was written
+		}
+		if err != nil {
+			return fmt.Errorf("scope %s is shared now, but tombstones may remain, which other readers see as data; repeat this to remove them: %w", s.scope, err)
+		}
+	}
+	return nil
+}
