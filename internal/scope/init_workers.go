@@ -5,8 +5,6 @@ package scope
 
 import (
 	"context"
-	"errors"
-	"fmt"
 
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
@@ -74,94 +72,26 @@ func (m *maker) workers(ctx context.Context, fence *engine.ExclusiveScope) error
 	if err := m.findLostScope(ctx); err != nil {
 		return err
 	}
-	made, err := createWorkers(ctx, m.at, m.Name, url, m.lost != "")
+	g, err := m.at.Guard(ctx, bucketOf(url))
 	if err != nil {
 		return err
 	}
+	at, err := counterSite(ctx, m.configured, m.Name)
+	if err != nil {
+		return err
+	}
+	iss, err := at.Issuer(ctx)
+	if err != nil {
+		return err
+	}
+	r, err := issuer.InitShared(ctx, g, iss, m.Name, issuer.SharedOptions{Owns: m.Owns, AfterLostFence: m.lost != ""})
+	if err != nil {
+		return err
+	}
+	made := Made{Name: m.Name, Home: g.Home(), Owns: m.Owns, Workers: true, Issuer: r.Fence.Issuer, Created: r.Created, Unfenced: r.Unfenced}
 	made.Follows = made.Created && m.found.follows
 	m.Made(made)
 	return nil
-}
-
-// createWorkers creates the scope name for workers at url, or finishes or checks it. at is the scope's site.
-func createWorkers(ctx context.Context, at site.Site, name, url string, afterLostFence bool) (made Made, err error) {
-	g, err := at.Guard(ctx, bucketOf(url))
-	if err != nil {
-		return made, err
-	}
-	made = Made{Name: name, Home: g.Home(), Owns: []string{url}, Workers: true}
-	p, err := at.ReadPointer(ctx)
-	if err != nil {
-		return made, err
-	}
-	fence, err := g.ExclusiveScope(ctx, "", name)
-	if err != nil {
-		return made, err
-	}
-	o := engine.ExclusiveOptions{Issuer: engine.IssuerID{1}, Owns: made.Owns, AfterLostFence: afterLostFence}
-	if made.Created = fence == nil || fence.Number == 0; fence == nil {
-		if made.Unfenced, err = checkBeforeWorkers(ctx, g, name, o); err != nil {
-			return made, err
-		}
-	}
-	switch {
-	case p != nil:
-	case fence == nil:
-		p, err = at.CreateForWorkers(ctx)
-	default: // another process may have written both since the pointer was read
-		if p, err = at.ReadPointer(ctx); err == nil && p == nil {
-			err = lostPointer(name, url)
-		}
-	}
-	if err != nil {
-		return made, err
-	}
-	if p == nil || !p.Workers {
-		return made, engine.RefuseWorkers(url)
-	}
-	if err := checkUnused(ctx, at, g, name, url); err != nil {
-		return made, err
-	}
-	o.Issuer = p.Issuer
-	if fence, err = g.MakeWorkers(ctx, name, o); err != nil {
-		return made, err
-	}
-	made.Issuer = fence.Issuer
-	if fence.Quiet.After(fence.Date) {
-		made.Quiet = fence.Quiet.UTC()
-	}
-	return made, nil
-}
-
-// checkBeforeWorkers returns the error with which the creation of the fence would fail, so that no counter is left
-// behind. It also refuses objects that the workers could not replace, and returns the URL of an unfenced one, if any.
-func checkBeforeWorkers(ctx context.Context, g *engine.Guard, name string, o engine.ExclusiveOptions) (unfenced string, err error) {
-	o.DryRun = true
-	if _, err := g.MakeWorkers(ctx, name, o); err != nil && engine.ReasonOf(err) != engine.ErrIssuerMismatch { // another process has created it
-		return "", err
-	}
-	return g.CheckReplaceable(ctx, name, o.Owns[0])
-}
-
-// checkUnused checks the scope's counter, and refuses one that has issued numbers if the scope has no fence. A new
-// fence would admit tokens that the lost one refused.
-func checkUnused(ctx context.Context, at site.Site, g *engine.Guard, name, url string) error {
-	counter, err := at.Issuer(ctx)
-	if err != nil {
-		return err
-	}
-	id, last, err := counter.Peek(ctx, name)
-	if e, refused := errors.AsType[*issuer.Error](err); refused && len(e.Cures) == 0 { // the embedded issuer doesn't know of the pointer
-		e.Cures = []engine.Cure{{Kind: engine.CureReconcileGone, Scope: name, URL: url}}
-	}
-	if err != nil || last == 0 {
-		return err
-	}
-	if fence, err := g.ExclusiveScope(ctx, "", name); err != nil || fence != nil {
-		return err
-	}
-	lost := Scope{Name: name, URL: url, Home: g.Home()}
-	return lost.lost(engine.Record{Scope: name, Issuer: id, Number: last, Sequence: 1}, "its counter shows")
 }
 
 // CheckNoWorkers refuses the first use of url if the creation of a scope for workers has begun there. at is that
@@ -190,10 +120,12 @@ func unfinished(f *engine.ExclusiveScope) error {
 	return unfinishedWorkers(f.Owns[0])
 }
 
-// lostPointer refuses a scope for workers that has a fence, but nothing that says where its counter is.
-func lostPointer(name, url string) error {
-	return &engine.Refusal{
-		Reason: engine.ErrIssuerRefuses, URL: url, Cures: []engine.Cure{{Kind: engine.CureReconcileGone, Scope: name, URL: url}},
-		Detail: fmt.Sprintf("its pointer to the table, %s, is missing or damaged", engine.ScopeKey("", "counters", name)),
+// counterSite returns the site whose issuer has the counter of a shared URL scope, or is to get it. That is the configured
+// table, unless the scope's bucket has a pointer or a counter, or the configured issuer is a bucket.
+func counterSite(ctx context.Context, configured site.Site, name string) (site.Site, error) {
+	at := configured.For(name)
+	if p, err := at.ReadPointer(ctx); err != nil || p != nil || at.CountsInBucket() || configured.Counters != "" {
+		return at, err
 	}
+	return configured, nil
 }

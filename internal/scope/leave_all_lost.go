@@ -83,7 +83,7 @@ func (l *leavingAll) findLost(ctx context.Context, fenced map[string]bool) (memb
 // rebuild replaces the member's fence with that of a scope that was left.
 func (m *member) rebuild(ctx context.Context) error {
 	if f := m.fence; f.Workers {
-		_, err := m.noWait.EndWorkers(ctx, f.Scope, f.Issuer, f.Owns[0])
+		_, err := m.noWait.EndWorkers(ctx, m.fence.Home(), f.Scope, f.Issuer, f.Owns)
 		return err
 	}
 	last, err := engine.NewToken(m.fence.Issuer, m.fence.Scope, math.MaxInt64)

@@ -132,7 +132,7 @@ func (l *leaving) leaveWorkers(ctx context.Context, url string, f *engine.Exclus
 			return err
 		}
 	}
-	if _, err := l.g.EndWorkers(ctx, l.scope, l.id, f.Owns[0]); err != nil {
+	if _, err := l.g.EndWorkers(ctx, l.home, l.scope, l.id, f.Owns); err != nil {
 		return fmt.Errorf("scope %s may have been left; repeat this to finish: %w", l.scope, err)
 	}
 	left, err := l.g.Leave(ctx, l.home, l.scope, l.id)

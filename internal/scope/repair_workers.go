@@ -94,7 +94,7 @@ func (r *Repair) raiseFloor(ctx context.Context, dryRun bool) error {
 	if err != nil {
 		return err
 	}
-	f, err := r.home.RepairWorkers(ctx, floor, r.Owns[0], dryRun)
+	f, err := r.home.RepairWorkers(ctx, floor, r.Owns, dryRun)
 	if errors.Is(err, engine.ErrStale) { // a later repair has finished first
 		f, err = r.home.ExclusiveScope(ctx, r.home.Home(), r.Scope)
 	}

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
@@ -61,7 +62,7 @@ func (in *inspection) seemsExclusive(ctx context.Context, t *engine.Trace, fence
 	}
 	info, _ := in.root.Stat(ctx, strings.TrimPrefix(t.URL, in.root.Store().URL(""))) // after an error, the zero Info gives no evidence
 	switch {
-	case info.Metadata[engine.RecentKey] != "", tombstone.Is(info.Record):
+	case info.Metadata[rules.RecentKey] != "", tombstone.Is(info.Record):
 		return false
 	case plainETag.MatchString(info.ETag): // a shared scope gives such an object a ledger
 		return true

@@ -8,13 +8,14 @@ import (
 
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/front"
+	"github.com/s3fence/s3fence/internal/issuer"
 	"github.com/s3fence/s3fence/internal/site"
+	"github.com/s3fence/s3fence/internal/store/pointer"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
-// Workers takes the tokens of a scope for workers. It finds the scope at its first use, and again once that scope
+// Workers opens the shared scope that owns a prefix. It finds the scope at its first use, and again once that scope
 // was left or its counter has refused a token. It is safe for concurrent use.
 type Workers struct {
 	// URL is the scope's prefix, and Guard writes there with the tokens.
@@ -23,7 +24,7 @@ type Workers struct {
 
 	at      site.Site
 	opening chan struct{} // a lock whose wait can be cancelled
-	current *OpenWorkers
+	current *engine.SharedScope
 }
 
 // NewWorkers returns the Workers of the prefix at url. It sends no request.
@@ -62,14 +63,14 @@ func (w *Workers) ShowURL(err error) error {
 }
 
 // Open implements [front.WorkerScope].
-func (w *Workers) Open(ctx context.Context) (front.WorkerTokens, error) {
+func (w *Workers) Open(ctx context.Context) (*engine.SharedScope, error) {
 	select {
 	case w.opening <- struct{}{}:
 		defer func() { <-w.opening }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	if w.current != nil && !w.current.refused.Load() && !engine.IsLeft(w.current.fence().Claim()) {
+	if w.current != nil && !w.current.Outdated() {
 		return w.current, nil
 	}
 	w.at.ForgetPointers()
@@ -80,9 +81,6 @@ func (w *Workers) Open(ctx context.Context) (front.WorkerTokens, error) {
 	opened, err := JoinWorkers(ctx, w.at.For(found.Name), w.Guard, found.Fence)
 	if err != nil {
 		return nil, err
-	}
-	if w.current != nil {
-		opened.inherit(w.current)
 	}
 	w.current = opened
 	return opened, nil
@@ -102,8 +100,8 @@ func (w *Workers) find(ctx context.Context) (Scope, error) {
 		return s, err
 	case s.broken != nil:
 		return s, s.broken
-	case unfinished && w.at.Embedded:
-		if _, err := createWorkers(ctx, w.at.For(s.Name), s.Name, s.URL, false); err != nil {
+	case unfinished && w.at.Embedded && s.Name == scopename.Nth(s.URL, max(s.generation, 1)):
+		if err := w.create(ctx, s); err != nil {
 			return s, err
 		}
 		return Find(ctx, w.Guard, w.URL)
@@ -111,6 +109,19 @@ func (w *Workers) find(ctx context.Context) (Scope, error) {
 		return s, w.noScope(ctx, s)
 	}
 	return s, nil
+}
+
+// create creates a URL scope at its first use, or finishes that.
+func (w *Workers) create(ctx context.Context, s Scope) error {
+	at, err := counterSite(ctx, w.at, s.Name)
+	if err != nil {
+		return err
+	}
+	iss, err := at.Issuer(ctx)
+	if err == nil {
+		_, err = issuer.InitShared(ctx, w.Guard, iss, s.Name, issuer.SharedOptions{Owns: []string{s.URL}})
+	}
+	return err
 }
 
 // noScope refuses a URL that has no fence.
@@ -121,5 +132,51 @@ func (w *Workers) noScope(ctx context.Context, s Scope) error {
 	return &engine.Refusal{
 		Reason: engine.ErrIssuerRefuses, URL: w.URL,
 		Detail: "it is not a scope yet; to create it, run: s3fence init --workers --scope " + s3text.ShellWord(w.URL),
+	}
+}
+
+// JoinWorkers lets g write in the shared scope whose fence is f. at is that scope's site, and g must have the fence's
+// root. It refuses any other kind of scope, and one that is unfinished or was left.
+func JoinWorkers(ctx context.Context, at site.Site, g *engine.Guard, f *engine.ExclusiveScope) (*engine.SharedScope, error) {
+	switch {
+	case engine.IsLeft(f.Claim()):
+		return nil, engine.CheckLeft(f.Claim())
+	case !f.Workers:
+		return nil, engine.RefuseWorkers(f.Owns[0])
+	case f.Number == 0:
+		return nil, unfinished(f)
+	}
+	at, err := joinedSite(ctx, at, f)
+	if err != nil {
+		return nil, err
+	}
+
+	open := at.ProvenIssuer
+	if at.KnownPointer() != nil { // its bucket has no counter
+		open = at.Issuer
+	}
+	counter, err := open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return g.JoinWorkers(counter, f)
+}
+
+// joinedSite returns the site whose issuer has the counter of the shared scope with the fence f. at is that scope's site.
+func joinedSite(ctx context.Context, at site.Site, f *engine.ExclusiveScope) (site.Site, error) {
+	if _, ofURL := Bucket(f.Scope); !ofURL {
+		return at.WithCounterAtHome(ctx, f.Home(), f.Scope, f.Issuer), nil
+	}
+	switch p, err := at.ReadPointer(ctx); {
+	case err != nil:
+		return at, err
+	case p != nil && p.Workers && p.Issuer == f.Issuer, at.CountsInBucket():
+		return at, nil
+	case p != nil || pointer.IsID(f.Issuer):
+		return at, issuer.LostPointer(f.Scope, f.Owns[0])
+	}
+	return at, &engine.Refusal{
+		Reason: engine.ErrIssuerRefuses, URL: f.Owns[0], Cures: []engine.Cure{{Kind: engine.CureReconcileGone, Scope: f.Scope, URL: f.Owns[0]}},
+		Detail: "its counter, " + engine.ScopeKey("", "counters", f.Scope) + ", is missing or damaged",
 	}
 }

@@ -8,7 +8,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/s3fence/s3fence/internal/base/private"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/site"
@@ -71,14 +70,19 @@ func workersOver(ctx context.Context, at site.Site, info engine.Info) string {
 	return cmp.Or(names...)
 }
 
+// blockedUntil reads the item of a key in the scope with this name. at is that scope's site.
 func blockedUntil(ctx context.Context, at site.Site, name string, info engine.Info) (time.Time, error) {
-	p, err := at.ReadPointer(ctx)
-	if err != nil || p == nil || !p.Workers {
-		return time.Time{}, err
-	}
-	counter, err := at.Follow(ctx, p)
+	g, err := at.ReadingGuard(ctx, bucketOf(info.URL))
 	if err != nil {
 		return time.Time{}, err
 	}
-	return engine.BlockedUntil(ctx, private.Lookup[engine.WorkerTable](counter), name, p.Issuer, info.Key, info.Date)
+	f, err := g.ExclusiveScope(ctx, "", name)
+	if err != nil || f == nil || !f.Workers || !active(f) || !f.Covers(info.URL) {
+		return time.Time{}, err
+	}
+	shared, err := JoinWorkers(ctx, at, g, f)
+	if err != nil {
+		return time.Time{}, err
+	}
+	return shared.BlockedUntil(ctx, info.Key, info.Date)
 }

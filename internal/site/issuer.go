@@ -1,7 +1,6 @@
 package site
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -102,11 +101,12 @@ func (s Site) ProvenIssuer(ctx context.Context) (issuer.ExclusiveIssuer, error) 
 	return iss, nil
 }
 
-// issuerOf is [engine.Options.Issuer] for the site's Guards.
-func (s Site) issuerOf(ctx context.Context, scope string) (engine.Issuer, error) {
-	at := s.For(scope)
-	if home := cmp.Or(s.Root, s.Home); home != "" {
-		at = at.WithCounterAtHome(ctx, home, scope, engine.IssuerID{})
+// issuerOf returns [engine.Options.Issuer] for a Guard whose root is home.
+func (s Site) issuerOf(home string) func(context.Context, string) (engine.Issuer, error) {
+	if s.configured != nil {
+		s = *s.configured
 	}
-	return at.ProvenIssuer(ctx)
+	return func(ctx context.Context, scope string) (engine.Issuer, error) {
+		return s.For(scope).WithCounterAtHome(ctx, home, scope, engine.IssuerID{}).ProvenIssuer(ctx)
+	}
 }

@@ -66,6 +66,12 @@ func (s Site) KnownPointer() *pointer.Pointer {
 	return p
 }
 
+// CountsInBucket reports whether [Site.ReadPointer] has found the counter of a complete scope in place of a pointer. It sends no request.
+func (s Site) CountsInBucket() bool {
+	known, ok := s.pointers.Load(s.urlScope)
+	return ok && known.(*pointer.Pointer) == nil
+}
+
 // ForgetPointers makes [Site.ReadPointer] read the store again, because a repair may have replaced a pointer.
 func (s Site) ForgetPointers() { s.pointers.Clear() }
 
