@@ -12,8 +12,6 @@ func WithoutCure(err error) error {
 	fixes, ok := errors.AsType[engine.GoAdvice](err)
 	switch {
 	case ok:
-	case errors.Is(err, engine.ErrUnfenced):
-		fixes = engine.GoAdvice{engine.Fix(engine.AllowAdoption)}
 	case errors.Is(err, engine.ErrNoCounter):
 		fixes = engine.GoAdvice{engine.Fix(engine.CreateCounter)}
 	default:

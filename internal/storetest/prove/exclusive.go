@@ -10,6 +10,8 @@ import (
 )
 
 var exclusiveClaims = []Claim{
+	{"new-keys", "In an exclusive scope a claim fences an older owner out of every key, including keys that the newer owner never wrote.",
+		"the newer owner claims the scope, then the older one writes to a new key", newKeys},
 	{"real-delete", "In an exclusive scope a delete leaves nothing behind, and still an older owner can't bring the object back.",
 		"the older owner writes and finishes, the newer one deletes without a wait, then the older one writes", realDelete},
 	{"takeover", "In an exclusive scope a newer owner waits until the store rejects every request of an older one that is still in flight.",
@@ -18,15 +20,6 @@ var exclusiveClaims = []Claim{
 		"the newer owner claims while the older one keeps writing", handOver},
 	{"owned-keys", "The tokens of an exclusive scope write only under its prefixes.",
 		"an owner writes beside the scope's prefix", ownedKeys},
-}
-
-// allowsExclusive reports whether the target can have exclusive scopes.
-func (t Target) allowsExclusive(ctx context.Context) bool {
-	if t.Profile == nil || t.Plain {
-		return true
-	}
-	p, err := t.Profile(ctx)
-	return err == nil && p.LimitedWrites
 }
 
 // A withholding store can keep requests from arriving, and send them later.
@@ -86,8 +79,7 @@ func inExclusive(ctx context.Context, s *stage, prefix string, scenario func(old
 	}
 	o := engine.Options{Profile: s.profile, Root: s.folder, Logger: s.log, NoWait: true}
 	old.guard = engine.New(w, &o)
-	newer.guard = engine.New(s.store.Store, &o)
-	// The older owner also makes the first claim, so only its store is asked about other scopes.
+	newer.guard = engine.New(scratch{s.store.Store}, &o)
 	_, err = old.guard.MakeExclusive(ctx, s.scope, engine.ExclusiveOptions{Issuer: s.issuer, Owns: []string{s.store.URL(s.folder + prefix)}})
 	for _, o := range []*owner{old, newer} {
 		if err == nil {
@@ -100,16 +92,17 @@ func inExclusive(ctx context.Context, s *stage, prefix string, scenario func(old
 	return errors.Join(err, old.guard.Release(ctx), newer.guard.Release(ctx))
 }
 
-// gone checks that a reader without s3fence finds nothing at key.
-func (s *stage) gone(ctx context.Context, key string) error {
-	_, err := s.store.Head(ctx, key, engine.HeadOptions{})
-	if err == nil {
-		return broken("there is an object at %s", s.store.URL(key))
-	}
-	if errors.Is(err, engine.ErrNotFound) {
-		return nil
-	}
-	return err
+func newKeys(ctx context.Context, s *stage) error {
+	return inExclusive(ctx, s, "", func(old, newer *owner, _ *withholding) error {
+		err := newer.claim(ctx)
+		if err == nil {
+			err = refused(old.put(ctx, "late", 1), engine.ErrStale)
+		}
+		if err == nil {
+			err = s.gone(ctx, old.key())
+		}
+		return err
+	})
 }
 
 func realDelete(ctx context.Context, s *stage) error {

@@ -1,5 +1,5 @@
 // Package prove tests s3fence's guarantees on your own store. Each guarantee, called a claim here, is
-// tested by a short scenario with two owners that uses real requests to try to break it.
+// tested by a short scenario with two writers that uses real requests to try to break it.
 package prove
 
 import (
@@ -55,9 +55,6 @@ type Target struct {
 	// Plain runs the scenarios without s3fence, so writes overwrite whatever is there. The failures that
 	// s3fence prevents then occur, and the claims break.
 	Plain bool
-	// Exclusive adds [ExclusiveClaims] to a run of all claims. If the store can't have exclusive
-	// scopes, they are left out with a warning.
-	Exclusive bool
 	// Done, if set, is called after each claim.
 	Done func(Result)
 }
@@ -71,13 +68,6 @@ func Run(ctx context.Context, t Target, names ...string) (results []Result, err 
 	}
 	if t.Logger == nil {
 		t.Logger = slog.New(slog.DiscardHandler)
-	}
-	switch {
-	case len(names) > 0 || !t.Exclusive:
-	case t.allowsExclusive(ctx):
-		chosen = slices.Concat(chosen, exclusiveClaims)
-	default:
-		t.Logger.WarnContext(ctx, "the claims of exclusive scopes are not checked: the store is not proven to reject expired creates and deletes")
 	}
 	var random [8]byte
 	if _, err := rand.Read(random[:]); err != nil {
@@ -108,11 +98,11 @@ func Run(ctx context.Context, t Target, names ...string) (results []Result, err 
 }
 
 func choose(names []string) ([]Claim, error) {
+	all := slices.Concat(claims, exclusiveClaims)
 	if len(names) == 0 {
-		return claims, nil
+		return all, nil
 	}
 	var chosen []Claim
-	all := slices.Concat(claims, exclusiveClaims)
 	for _, name := range names {
 		i := slices.IndexFunc(all, func(c Claim) bool { return c.Name == name })
 		if i < 0 {

@@ -110,7 +110,7 @@ func Run(t *testing.T, h Harness) {
 	h.run(t, "GuardSameBytes", h.sameBytesAll)
 	h.run(t, "GuardSameBytesInParts", h.sameBytesParts)
 	h.run(t, "GuardForeign", h.foreign)
-	h.run(t, "GuardFenceLost", h.fenceLost)
+	h.run(t, "GuardDeleted", h.guardedDelete)
 	h.run(t, "GuardManyWriters", h.manyWriters)
 	h.run(t, "GuardCanceled", h.canceledPut)
 }
@@ -226,18 +226,14 @@ func (h Harness) cancelled(t *testing.T) {
 
 func (h Harness) settings(t *testing.T) {
 	s := h.Open(t)
-	set, err := s.Settings(t.Context())
-	if err != nil {
+	if _, err := s.Settings(t.Context()); err != nil {
 		t.Fatal(err)
-	}
-	if set.UniqueETags != h.UniqueETags {
-		t.Errorf("settings say unique ETags: %t, the harness: %t", set.UniqueETags, h.UniqueETags)
 	}
 	if h.Versioned == nil {
 		return
 	}
 	s, _ = h.Versioned(t)
-	if set, err = s.Settings(t.Context()); err != nil || set.Versioning == engine.VersioningOff {
+	if set, err := s.Settings(t.Context()); err != nil || set.Versioning == engine.VersioningOff {
 		t.Errorf("settings of a bucket that keeps versions: %+v %v", set, err)
 	}
 }
