@@ -27,7 +27,7 @@ type Walk struct {
 type UploadOptions struct {
 	Walk
 	// Put says how to write each file. If its ContentType is empty, the file extension decides. WriteID must be
-	// zero, since there are many writes. Tombstones get its encryption and its Sequence. With its DryRun, nothing is
+	// zero, since there are many writes. Deletions get its Sequence. With its DryRun, nothing is
 	// written, and the outcomes are those of a real run.
 	Put guard.PutOptions
 	// Concurrency is how many files to upload concurrently, at most 4,096. Default: it adapts to the store.
@@ -50,10 +50,9 @@ type SyncUpOptions struct {
 // If neither identifies the content, the file is uploaded. If Put sets CacheControl or a header whose name begins
 // with Content, a file is also uploaded if its object has another value there.
 //
-// In a shared scope, tok must hold the scope's claim ([guard.Guard.Claim]), because an unchanged object keeps its old
-// number. Otherwise SyncUp writes nothing, and yields [guard.ErrInvalid] or [guard.ErrStale]. Only objects of tok's scope
-// are deleted, and others are [Kept]. In an exclusive scope, SyncUp claims the scope before it lists, and also deletes
-// unfenced objects. Call [guard.Guard.Release] afterwards.
+// tok must belong to an exclusive scope, because an unchanged object keeps its old number. Otherwise SyncUp writes
+// nothing, and yields [guard.ErrInvalid]. It claims the scope before it lists; call [guard.Guard.Release] afterwards.
+// Deletions include unfenced objects. Objects outside the scope's prefixes are [Kept].
 //
 // Folder markers are never deleted. Neither is the object of anything that exists in the source but is not uploaded,
 // such as an unreadable file, a link that is not followed, or a file that the rules exclude.

@@ -22,7 +22,7 @@ type SyncOptions struct {
 	// SizeOnly compares only the sizes. Default: the content is compared too.
 	SizeOnly bool
 	// Delete removes from the destination whatever the source does not have, once everything has been
-	// transferred without error. In a shared scope, objects are replaced with tombstones. Other deletions
+	// transferred without error. Deletions
 	// are permanent. Files that the rules exclude are kept. Default: nothing is deleted.
 	Delete bool
 	// MaxDelete is how many deletions are allowed. If there would be more, nothing is deleted. Default: any number.
@@ -74,7 +74,7 @@ const (
 	// does the rest of its work, and ends with an error.
 	Vanished guard.Outcome = dirsync.Vanished
 	// Kept means that a file or object is missing from the source, but was not deleted. [Result.Why]
-	// gives the reason. With [guard.ErrUnfenced] or [guard.ErrScopeMismatch], the mirror then fails. It is
+	// gives the reason. With [guard.ErrScopeMismatch], the mirror then fails. It is
 	// [guard.ErrPreconditionFailed] for a change after the listing, and another error for a folder marker, an object
 	// behind a skipped link, or another download's temporary file.
 	Kept guard.Outcome = dirsync.Kept

@@ -3,7 +3,6 @@ package dirsync
 import (
 	"io"
 	"sync"
-	"sync/atomic"
 )
 
 // Counted returns a reader that calls add with the number of bytes read from r, which has size bytes.
@@ -49,24 +48,4 @@ func (c *counted) mark(from, to int64) (more int64) {
 		}
 	}
 	return more
-}
-
-// beyond calls add for the bytes read beyond those already reported.
-type beyond struct {
-	add   func(int64)
-	known int64
-	n     atomic.Int64 // total bytes read
-}
-
-// count returns a function that counts bytes, or nil if add is nil.
-func (b *beyond) count() func(int64) {
-	if b.add == nil {
-		return nil
-	}
-	return func(n int64) {
-		now := b.n.Add(n)
-		if more := min(n, now-b.known); more > 0 {
-			b.add(more)
-		}
-	}
 }

@@ -8,9 +8,7 @@
 // the iterator, and stops when the caller exits the loop. Memory use does not grow with the tree,
 // except where the documentation says so.
 //
-// With a journal, a run can continue after a crash: see [Begin]. With the [engine.Memory]
-// of package internal/state in the Guard's options, writing the same keys again takes one
-// request each.
+// With a journal, a run can continue after a crash: see [Begin].
 //
 // The package reads no environment and no configuration, and depends on no SDK.
 //

@@ -106,7 +106,7 @@ const walkers = 64
 func (d *downloader) objects(ctx context.Context, key string) iter.Seq2[object, error] {
 	return func(yield func(object, error) bool) {
 		none := true
-		for l, err := range sizedKeys(ctx, d.g, key, engine.WalkOptions{Concurrency: cmp.Or(d.o.Concurrency, walkers)}, false) {
+		for l, err := range sizedKeys(ctx, d.g, key, engine.WalkOptions{Concurrency: cmp.Or(d.o.Concurrency, walkers)}) {
 			switch {
 			case err != nil || d.dir != nil:
 			case !d.o.DryRun:

@@ -26,17 +26,14 @@ func Owned(ctx context.Context, g *engine.Guard, home, scope, url string) (*engi
 
 // enter claims an exclusive scope and waits for its previous owner, which could otherwise still create
 // objects that a listing has missed. It checks the prefix first, so that a wrong prefix does not fence
-// out the current owner.
-func (u *uploader) enter(ctx context.Context) (err error) {
-	if u.tok.Home() == "" {
-		return nil
-	}
+// out the current owner. It returns the fence as it was before the claim.
+func (u *uploader) enter(ctx context.Context) (*engine.ExclusiveScope, error) {
 	if err := u.g.CheckStore(ctx, true); err != nil { // first, since the read below must be fresh
-		return err
+		return nil, err
 	}
-	u.exclusive, err = Owned(ctx, u.g, u.tok.Home(), u.tok.Scope(), u.g.Store().URL(u.prefix))
-	if err == nil && !owned.Claimed(u.exclusive, u.tok) {
+	fence, err := Owned(ctx, u.g, u.tok.Home(), u.tok.Scope(), u.g.Store().URL(u.prefix))
+	if err == nil && !owned.Claimed(fence, u.tok) {
 		_, err = u.g.Claim(ctx, u.tok, &engine.ClaimOptions{DryRun: u.o.Put.DryRun})
 	}
-	return err
+	return fence, err
 }

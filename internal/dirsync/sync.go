@@ -80,7 +80,7 @@ type SyncOptions struct {
 	// read. It must belong to this directory and bucket. Default: none.
 	Mirror *state.Mirror
 	// Delete removes from the destination whatever the source does not have, once everything has been
-	// transferred without error. In a shared scope, objects are replaced with tombstones. Other deletions
+	// transferred without error. Deletions
 	// are permanent. Files that Rules exclude are kept; see also [Rules.FromFile]. Default: nothing is
 	// deleted.
 	Delete bool

@@ -91,7 +91,7 @@ func (s Source) files(ctx context.Context, w Walk) iter.Seq2[Entry, error] {
 }
 
 // entriesAtOnce limits how many entries of a directory are held, and so how many are sorted by name.
-// Sorting helps because a state.Memory prefetches keys in that order.
+// Sorting keeps neighbouring keys together, in the store and in the journal.
 const entriesAtOnce = 1 << 14
 
 // sorted, when passed as atOnce, reads each directory completely.

@@ -37,7 +37,7 @@ func (g *Gateway) copyObject(w *writer, req *request) error {
 	if err != nil {
 		return err
 	}
-	o, err := req.options(g)
+	o, err := req.options()
 	if err != nil {
 		return err
 	}

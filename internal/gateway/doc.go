@@ -1,11 +1,11 @@
 // Package gateway guards the writes of unmodified programs. A [Gateway] is an HTTP
 // handler that implements the S3 API. It performs a program's writes under a fencing
-// token, and refuses stale writes from a previous owner's program.
+// token of an exclusive scope, and refuses stale writes from a previous owner's program.
 //
 // Every write (PutObject, CopyObject, multipart uploads, DeleteObject and DeleteObjects) becomes a
 // guarded write. Reads go to the store unchanged, and come back without s3fence's metadata. A read
-// whose response has no metadata costs an extra HEAD. A delete is real in an exclusive scope; in a
-// shared one it leaves a tombstone, which appears as a missing object. Any other request is
+// whose response has no metadata costs an extra HEAD. A tombstone, which an earlier release may have
+// left, appears as a missing object. Any other request is
 // refused or forwarded, as docs/reference/gateway.md describes.
 //
 // Several Gateways may share a token. Requests through them are ordered as on S3.
@@ -16,7 +16,7 @@
 // # What a program sees
 //
 // A refusal caused by a newer owner or a lost lease is 412 PreconditionFailed, which no SDK
-// retries; that request has changed nothing. An object that is unfenced, or belongs to another
+// retries; that request has changed nothing. An object that belongs to another
 // counter or scope, gives 409. Transient errors give 503. An x-amz-* header or parameter that the
 // gateway would have to drop gives 501. If the store rejects a request for a reason of its own, the program gets
 // its status and error code.

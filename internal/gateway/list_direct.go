@@ -19,7 +19,7 @@ import (
 const maxListing = 64 << 20
 
 // direct asks the store for just the page that the program wants. The page can be used as it is if
-// it has nothing to hide, as is usual outside shared scopes. Otherwise, and after any failure, ok
+// it has nothing to hide, as is usual. Otherwise, and after any failure, ok
 // is false. In either case it adds to details the other fields that the store returned for the
 // objects.
 func (g *Gateway) direct(req *request, p page, details map[listedWrite]xmlDetails) (entries []engine.Info, more, ok bool) {

@@ -57,7 +57,7 @@ func init() {
 		{name: "CopyObject", level: ofObject, method: put, header: copySource, serve: (*Gateway).copyObject, write: true, does: "guarded write"},
 		{
 			name: "DeleteObject", level: ofObject, method: del, serve: (*Gateway).deleteObject, write: true,
-			does: "guarded delete, which leaves a tombstone in a shared scope; 204 if there is no object",
+			does: "guarded delete; 204 if there is no object",
 		},
 		{
 			name: "DeleteObject (versionId)", level: ofObject, method: del, sub: []string{"versionId"},
@@ -144,7 +144,7 @@ func init() {
 	} {
 		operations = append(operations, operation{
 			name: s.name, level: ofObject, method: s.method, sub: []string{s.sub}, with: []string{"versionId"}, serve: (*Gateway).change, routine: true,
-			does: "passed on under the permit of an exclusive scope; otherwise refused, 403, unless bucket changes are allowed",
+			does: "passed on under a scope's permit; otherwise refused, 403, unless bucket changes are allowed",
 		})
 	}
 	operations = append(operations, operation{

@@ -280,7 +280,7 @@ func (j *Journal) writeID(key string, r fileRow) engine.WriteID {
 func (j *Journal) noted(key string) (r fileRow, inFile bool, err error) {
 	f := j.f
 	f.mu.Lock()
-	r, ok := pending(f, func(b *batch) map[string]fileRow { return b.files }, key)
+	r, ok := f.pending(key)
 	f.mu.Unlock()
 	if ok && r.sum == j.sum(key, r) { // otherwise j is closed, and the entry is a later run's
 		return r, false, nil

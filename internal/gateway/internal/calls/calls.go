@@ -9,7 +9,7 @@
 //   - While an earlier request of the call may have been applied, no failure says that
 //     nothing changed.
 //
-// In an exclusive scope, a request to the store that got no final response may still be applied
+// A request to the store that got no final response may still be applied
 // after later calls, if its condition then holds. S3 would apply such a request too, so no rule
 // here forbids that.
 package calls
