@@ -119,7 +119,7 @@ func (o Options) site(store guard.Store) site.Site {
 // Athena and DuckDB write it, in UTF-8 or UTF-16.
 //
 // The columns are named as in those tables: key, and optionally version_id, is_delete_marker, size,
-// last_modified_date, e_tag and bucket. fence_token and fence_recent hold the user metadata with these names. Case and
+// last_modified_date, e_tag and bucket. fence_token holds the user metadata with that name. Case and
 // punctuation don't matter; other columns are ignored. The delimiter may also be a semicolon, a tab or a bar. The rows
 // are in the byte order of the keys, and the versions of a key newest first.
 //

@@ -16,7 +16,7 @@ import (
 var columnNames = map[string]string{
 	"bucket": "bucket", "key": "key", "versionid": "version_id", "isdeletemarker": "is_delete_marker", "size": "size",
 	"lastmodifieddate": "last_modified_date", "lastmodified": "last_modified_date", "etag": "e_tag",
-	"fencetoken": "fence_token", "fencerecent": "fence_recent",
+	"fencetoken": "fence_token",
 }
 
 // letters returns the letters and digits of s in lower case.

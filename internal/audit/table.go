@@ -20,8 +20,8 @@ import (
 // header row, as Athena and DuckDB write it, in UTF-8 or UTF-16.
 //
 // The columns are named as in those tables: key, and optionally version_id, is_delete_marker,
-// size, last_modified_date, e_tag and bucket. fence_token and fence_recent hold the user
-// metadata with these names. Case and punctuation don't matter; other columns are
+// size, last_modified_date, e_tag and bucket. fence_token holds the user
+// metadata with that name. Case and punctuation don't matter; other columns are
 // ignored. The delimiter may also be a semicolon, a tab or a bar. The rows are in the byte order of the keys,
 // and the versions of a key newest first.
 //
@@ -122,7 +122,7 @@ func (t *Table) next(first bool) (l engine.Listed, err error) {
 		return l, t.bad(fmt.Errorf("last_modified_date: %w", err))
 	}
 	if t.has("fence_token") && !l.DeleteMarker {
-		l.Metadata = map[string]string{engine.RecordKey: t.cell("fence_token"), engine.RecentKey: t.cell("fence_recent")}
+		l.Metadata = map[string]string{engine.RecordKey: t.cell("fence_token")}
 	}
 	return l, nil
 }
