@@ -99,15 +99,12 @@ func (g *Gateway) copyObject(w *writer, req *request) error {
 	}
 	small := obj.Size < rules.MinRandomPartsSize
 	if !small && src.name != req.bucket { // otherwise Guard.Copy does it
-		err := src.bucket.Guard.CarryMD5(req.Context(), obj, &o)
+		src.bucket.Guard.CarryMD5(obj, &o)
 		// Only the destination's profile is available, but the source is usually on the same store.
 		if o.KnownMD5 != "" && o.KnownMD5 != obj.Metadata[engine.MD5Key] && rules.LooksRandom(obj.ETag) {
 			o.KnownMD5 = ""
 			_ = req.backend.Guard.CheckStore(req.Context(), false) // reads the profile; the write reports one that is unusable
-			err = req.backend.Guard.CarryMD5(req.Context(), obj, &o)
-		}
-		if err != nil {
-			return err
+			req.backend.Guard.CarryMD5(obj, &o)
 		}
 	}
 	source := digest(obj.ETag, obj.VersionID, obj.Metadata[engine.RecordKey], o.Headers, o.Tags)
