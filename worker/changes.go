@@ -7,10 +7,13 @@ import (
 	"fmt"
 	"net/url"
 	"strings"
+	"unicode"
 
 	"github.com/aws/aws-lambda-go/events"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/redact"
+	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/base/trigger"
 	"github.com/s3fence/s3fence/internal/engine"
 )
@@ -35,7 +38,7 @@ import (
 // treats a queue's batch as [Worker.SQS] does. Any other payload fails, and so does an event of another bucket. It skips
 // test events, reads, folder markers, s3fence's own objects, and keys that are not under inputs. Don't URL-encode inputs.
 //
-// The worker's scope must be a URL that does not overlap inputs. Otherwise every invocation returns [guard.ErrInvalid].
+// inputs must not overlap any prefix of the worker's scope. Otherwise every event fails with [guard.ErrInvalid].
 func (w *Worker) S3Changes(
 	inputs string, handle func(ctx context.Context, job *Job, bucket, key string) error,
 ) BatchHandler[json.RawMessage, events.SQSEventResponse] {
@@ -75,12 +78,53 @@ type changeHandler struct {
 	handle         func(context.Context, *Job, string, string) error
 }
 
-func (w *Worker) newChanges(inputs string, handle func(context.Context, *Job, string, string) error) (c changeHandler, err error) {
-	if w.urlScope() == nil {
-		return c, fmt.Errorf("%w: a handler of changes needs a worker whose scope is the URL of its outputs, not a name", guard.ErrInvalid)
+// newChanges refuses a prefix that no key would match, since every event would be skipped.
+func (w *Worker) newChanges(inputs string, handle func(context.Context, *Job, string, string) error) (changeHandler, error) {
+	rest, isURL := strings.CutPrefix(withSlash(inputs), "s3://")
+	c := changeHandler{w: w, handle: handle}
+	c.bucket, c.prefix, _ = strings.Cut(rest, "/")
+
+	var problem string
+	switch {
+	case !isURL || c.bucket == "" || strings.ContainsAny(c.bucket, " :@"):
+		problem = "are not s3://BUCKET/PREFIX/, with the name of a bucket"
+	case strings.Contains(inputs, "*"):
+		problem = "are a prefix, which has no wildcards: choose among the keys in the handler"
+	case strings.ContainsFunc(inputs, unicode.IsControl):
+		problem = "have an invisible character: type them again"
+	case len(c.prefix) > engine.MaxKey:
+		problem = fmt.Sprintf("have a prefix of %d bytes, and S3 allows %d: shorten it", len(c.prefix), engine.MaxKey)
+	case w.hasURL():
+		return c, c.checkApart(w.scope)
+	default:
+		return c, nil
 	}
-	bucket, prefix, err := w.urlScope().ParseInputs(inputs)
-	return changeHandler{w: w, bucket: bucket, prefix: prefix, handle: handle}, err
+	return c, fmt.Errorf("%w: the inputs %q %s", guard.ErrInvalid, redact.URL(inputs), problem)
+}
+
+// checkApart refuses inputs that overlap one of the prefixes of the outputs.
+func (c changeHandler) checkApart(outputs ...string) error {
+	for _, prefix := range outputs {
+		if scopename.Overlap(c.url(), prefix) {
+			return fmt.Errorf("%w: the inputs %s overlap the outputs %s, so the function would trigger itself: give each its own prefix",
+				guard.ErrInvalid, c.url(), prefix)
+		}
+	}
+	return nil
+}
+
+// begin returns the job for one change. Only the fence says which prefixes a named scope has.
+func (c changeHandler) begin(ctx context.Context) (*Job, error) {
+	tok, err := c.w.takeToken(ctx, func(s *engine.SharedScope) (guard.Token, error) {
+		if err := c.checkApart(s.Fence().Owns...); err != nil {
+			return guard.Token{}, err
+		}
+		return s.Issue(ctx)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return c.w.jobWithoutEvent(tok), nil
 }
 
 func (c changeHandler) url() string { return "s3://" + c.bucket + "/" + c.prefix }
@@ -105,7 +149,7 @@ func (c changeHandler) handleOne(ctx context.Context, change trigger.Change) err
 	case !strings.HasPrefix(change.Key, c.prefix):
 		return c.skip(ctx, change.Key, keyURL)
 	}
-	begin := func() (*Job, error) { return w.beginFresh(ctx) }
+	begin := func() (*Job, error) { return c.begin(ctx) }
 	return w.run(ctx, keyURL, begin, func(ctx context.Context, j *Job) error { return c.handle(ctx, j, change.Bucket, change.Key) })
 }
 

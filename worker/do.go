@@ -3,7 +3,6 @@ package worker
 import (
 	"context"
 	"crypto/rand"
-	"fmt"
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
@@ -21,31 +20,21 @@ import (
 //
 // Wait for Do to return before the process exits, because an interrupted write blocks its key for some minutes. For
 // the same reason, cancelling ctx does not end a request that is in flight, which normally takes at most a minute.
-//
-// The worker's scope must be a URL, or Do returns [guard.ErrInvalid].
 func (w *Worker) Do(ctx context.Context, work func(context.Context, *Job) error) error {
-	if w.urlScope() == nil {
-		return fmt.Errorf("%w: a job without an event needs a worker whose scope is the URL of its outputs, not a name", guard.ErrInvalid)
-	}
 	ctx, cancel := withReserve(ctx)
 	ctx = engine.WithInvocationEnd(ctx, time.Now().Add(noDeadline))
 	defer cancel()
-	job, err := w.beginFresh(ctx)
+	tok, err := w.issue(ctx)
 	if err != nil {
 		return err
 	}
-	return job.call(ctx, work)
+	return w.jobWithoutEvent(tok).call(ctx, work)
 }
 
 // noDeadline stands in for the deadline of a call that has none, so that a cancellation abandons no request in flight.
 const noDeadline = 100 * 365 * 24 * time.Hour
 
-// beginFresh returns a job with a new token, which belongs to no event.
-func (w *Worker) beginFresh(ctx context.Context) (*Job, error) {
-	tok, err := w.newTokenOfURL(ctx)
-	if err != nil {
-		return nil, err
-	}
-	d := &delivery{w: w, keys: make(map[string]keyUse)}
-	return d.newJob(tok, rand.Text()), nil
+// jobWithoutEvent returns the job for a new token, which belongs to no event.
+func (w *Worker) jobWithoutEvent(tok guard.Token) *Job {
+	return w.newDelivery().newJob(tok, rand.Text())
 }

@@ -18,13 +18,13 @@
 //   - For a database or an API, call [Job.Fresh], read, and then write with the job that Fresh has returned.
 //   - For the output's previous content, or a message with a version, call [Job.Update].
 //
-// [New] creates a worker whose scope has a name instead. Only such a worker can use [Job.Publish], or work without
-// DynamoDB. Its deletes leave tombstones, and its small outputs may need [Job.Stamp]: see
-// docs/reference/named-workers.md.
+// [New] creates a worker from a Guard and an issuer, and also takes the name of a shared scope, which can have several
+// prefixes. A scope whose counter is in a bucket needs no DynamoDB. It records no events, so it serves only
+// [Worker.S3Changes] and [Worker.Do].
 //
 // # The token of an event
 //
-// Except with [Worker.S3Changes], every event gets one fencing token from a [guard.EventIssuer], and every write
+// Except with [Worker.S3Changes], every event gets one fencing token, which the issuer records, and every write
 // gets an ID derived from the event and the key. A repeated write is therefore recognised as already applied, and a write is
 // refused if a newer event has written the key. A redelivery that produces a different result, such as an
 // empty one, does not replace the first result. Each of these cases is a [guard.Outcome] rather than an

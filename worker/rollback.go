@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/base/private"
 	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/engine"
 )
@@ -18,14 +17,11 @@ import (
 // event's token is forgotten, and the next delivery takes a new one.
 func (j *Job) checkRollback(ctx context.Context, key string, res engine.Result, refusal error) error {
 	r, ok := ownRefusal(res, refusal)
-	if !ok || !j.fromCounter() || !byNumberOfKey(r) {
+	if !ok || !byNumberOfKey(r) {
 		return nil
 	}
 	held := *r.Held
 	last, err := j.w.lastIssued(ctx, held)
-	if errors.Is(err, errOwnIssuer) {
-		return nil
-	}
 	if err != nil {
 		return fmt.Errorf("check whether a newer event has written %s: %w", res.URL, err)
 	}
@@ -50,7 +46,7 @@ func (j *Job) checkRollback(ctx context.Context, key string, res engine.Result, 
 // message's group got the number first in this batch. A redelivery gives the earlier messages new tokens, which would
 // supersede this one's. The process may not have read the new floor yet, but a repair also leaves a gap in the numbers.
 func (j *Job) forgetAcrossRepair(ctx context.Context, first int64) error {
-	if j.w.urlScope() == nil || j.tok.Number()-first < rules.RepairGap {
+	if j.tok.Number()-first < rules.RepairGap {
 		return nil
 	}
 	return j.forget(ctx)
@@ -58,24 +54,12 @@ func (j *Job) forgetAcrossRepair(ctx context.Context, first int64) error {
 
 // lastIssued is [engine.WorkerTable.LastIssued] for the worker's counter.
 func (w *Worker) lastIssued(ctx context.Context, held guard.Record) (int64, error) {
-	if scope := w.urlScope(); scope != nil {
-		tokens, err := scope.Open(ctx)
-		if err != nil {
-			return 0, err
-		}
-		return tokens.LastIssued(ctx, held)
+	s, err := w.open(ctx)
+	if err != nil {
+		return 0, err
 	}
-	if table := private.Lookup[engine.WorkerTable](w.iss); table != nil {
-		return table.LastIssued(ctx, held)
-	}
-	return 0, errOwnIssuer
+	return s.LastIssued(ctx, held)
 }
-
-// errOwnIssuer means that the program has its own issuer, whose counter can't be read.
-var errOwnIssuer = errors.New("the issuer has no table")
-
-// fromCounter reports whether the job's token is known to be from the worker's counter.
-func (j *Job) fromCounter() bool { return j.forget != nil || j.isFresh() }
 
 // byNumberOfKey reports whether r is due to a number of the write's counter that is not below the write's own.
 func byNumberOfKey(r *guard.Refusal) bool {
@@ -84,7 +68,7 @@ func byNumberOfKey(r *guard.Refusal) bool {
 }
 
 // counterWentBack returns the error for a rolled-back counter: the number that it has issued is not above the one
-// that holder already had. If the scope is a URL, the worker takes no more tokens until the scope is repaired.
+// that holder already had. The worker then takes no more tokens until the scope is repaired.
 func (w *Worker) counterWentBack(ctx context.Context, scope string, issued int64, holder string, number int64) error {
 	refusal := &guard.Refusal{
 		Reason: guard.ErrIssuerRefuses, URL: "scope " + scope,
@@ -92,10 +76,8 @@ func (w *Worker) counterWentBack(ctx context.Context, scope string, issued int64
 			issued, holder, number),
 		Cures: []guard.Cure{{Kind: engine.CureReconcile, Scope: scope}},
 	}
-	if w.urlScope() != nil {
-		if tokens, err := w.urlScope().Open(ctx); err == nil {
-			tokens.NoteRollback(refusal)
-		}
+	if s, err := w.open(ctx); err == nil {
+		s.NoteRollback(refusal)
 	}
 	return refusal
 }

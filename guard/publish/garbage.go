@@ -46,12 +46,15 @@ type Garbage struct {
 //
 // A file may be removed when both it and the manifest are older than Keep, so readers that
 // resolved the previous manifest had that long to read. Keep must therefore be shorter than
-// the time between two publishes, or nothing is ever removed. If a dataset was deleted, its
-// tombstone counts as the manifest; if there is neither, the error is ErrNotFound. An error
-// from [Publisher.Resolve] or the listing ends the sequence.
+// the time between two publishes, or nothing is ever removed. An error from [Publisher.Resolve] or the
+// listing ends the sequence.
 //
-// A different counter can take over the dataset with lower numbers, either through an adoption, or as
-// the new owner of a copy or of the data of a scope that was left. A file from another counter is
+// To delete a dataset in a shared scope, delete its manifest with a new token, even if the manifest is missing. That delete
+// then counts as the manifest, while any file is left. The scope's issuer records the delete, so the Guard must have taken a
+// token of the scope, or have [guard.Options.Issuer]. For any other missing manifest, the error is ErrNotFound.
+//
+// A different counter can take over the dataset with lower numbers, as the new scope of a copy or of the
+// data of a scope that was left. A file from another counter is
 // therefore never garbage, unless the manifest belongs to the exclusive scope that owns the dataset.
 func (p *Publisher) Garbage(ctx context.Context, dataset string, opts *GarbageOptions) iter.Seq2[Garbage, error] {
 	keep := DefaultKeep
@@ -66,8 +69,8 @@ func (p *Publisher) Garbage(ctx context.Context, dataset string, opts *GarbageOp
 }
 
 func (p *Publisher) garbage(ctx context.Context, dataset string, keep time.Duration, yield func(Garbage, error) bool) error {
-	m, err := p.resolve(ctx, dataset, guard.Floor{})
-	if err != nil && (m.Record == nil || m.Record.State != guard.Deleted) {
+	m, err := p.manifestOrDelete(ctx, dataset)
+	if err != nil {
 		return err
 	}
 	owner, err := p.owner(ctx, m.Record.Scope, m.Record.Issuer, m.URL)
@@ -140,13 +143,14 @@ func sameCounter(file *guard.Record, manifest guard.Record) bool {
 }
 
 // owner returns the token that owns the object at url, if scope is an exclusive one under the
-// Guard's root, with this issuer id, and was not left. Otherwise it returns the zero Token.
+// Guard's root, with this issuer id, and was not left. Otherwise it returns the zero Token. A shared scope
+// has no owner: the number in its fence is a floor.
 func (p *Publisher) owner(ctx context.Context, scope string, issuer guard.IssuerID, url string) (guard.Token, error) {
 	s, err := p.g.ExclusiveScope(ctx, "", scope)
 	if errors.Is(err, guard.ErrDenied) { // a shared scope's clean-up needs no access to its fence
 		return guard.Token{}, nil
 	}
-	if err != nil || s == nil || s.Number == 0 || s.Issuer != issuer || engine.IsLeft(s.Claim()) || !s.Covers(url) {
+	if err != nil || s == nil || s.Workers || s.Number == 0 || s.Issuer != issuer || engine.IsLeft(s.Claim()) || !s.Covers(url) {
 		return guard.Token{}, err
 	}
 	tok, err := guard.NewToken(s.Issuer, scope, s.Number)
@@ -183,9 +187,9 @@ func (p *Publisher) checkGarbageHere(ctx context.Context, dataset string, f Garb
 	if err != nil {
 		return false, file.Requests, err
 	}
-	m, err := p.resolve(ctx, dataset, guard.Floor{})
+	m, err := p.manifestOrDelete(ctx, dataset)
 	requests = file.Requests + m.Requests
-	if err != nil && !errors.Is(err, guard.ErrNotFound) { // a deleted dataset has the record of its tombstone
+	if err != nil && !errors.Is(err, guard.ErrNotFound) {
 		return true, requests, naming("resolve", p.url(dataset), err)
 	}
 	older := m.Record != nil && f.Number < m.Record.Number && sameCounter(file.Record, *m.Record)
@@ -199,7 +203,7 @@ func (p *Publisher) checkGarbageHere(ctx context.Context, dataset string, f Garb
 // returns how many requests it took. If the file's URL is in another bucket, Discard first reads this bucket's
 // manifest, and returns [guard.ErrInvalid] unless the file is garbage here too.
 //
-// Discard sends a plain delete, and needs no token. No tombstone is needed: the key contains the number
+// Discard sends a plain delete, and needs no token. Nothing records the delete: the key contains the number
 // and the write id of its only publish, so no other publish writes it. If a stale owner writes it
 // again, no manifest accepts its number any more, and the file is garbage again. So removed files leave
 // nothing behind. If the bucket keeps versions, the bytes stay under a delete marker until a lifecycle

@@ -51,7 +51,7 @@ func (p *Publisher) resolve(ctx context.Context, dataset string, floor guard.Flo
 		m.Info, body, ended = front.Guard(p.g).Get(ctx, key, &guard.GetOptions{Floor: floor})
 		requests += m.Requests
 		if ended != nil {
-			if bare := errors.Unwrap(ended); m.Record != nil && bare != nil {
+			if bare := errors.Unwrap(ended); m.Record != nil && bare != nil { // a tombstone
 				ended = bare // report the dataset as deleted, not the manifest's key
 			}
 			return nil
@@ -73,7 +73,7 @@ func (m *Manifest) read(b []byte) (err error) {
 	if m.Record == nil {
 		return &guard.Refusal{
 			Reason: guard.ErrUnfenced, Key: m.Key, URL: m.URL, Detail: "the manifest was written without s3fence",
-			Cures: []guard.Cure{{Kind: engine.CureAdopt, URL: m.URL}},
+			Cures: []guard.Cure{engine.Fix("publish the set again")},
 		}
 	}
 	if m.Files, err = parseManifest(m.Dataset, b); err != nil {

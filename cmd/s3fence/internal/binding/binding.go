@@ -20,7 +20,6 @@ package binding
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -46,7 +45,7 @@ type request struct {
 	Trace  string // SOURCE: the invocation's trace id
 	Inputs string // s3_changes: the URL of the inputs
 
-	Job       string          // the stamp of the job, or of the attempt, that the request is for
+	Job       string          // the id of the job, or of the attempt, that the request is for
 	Arguments json.RawMessage // put, delete, update: the handler's [writeArguments], which may have wrong types
 
 	Error    string // end: the handler's exception
@@ -163,7 +162,7 @@ func (s *Session) respond(id int, result reply, err error) {
 		maps.Copy(result, reply{"reason": reason, "error": message, "unsent": errors.As(err, new(unsentError))})
 	}
 	if r, ok := errors.AsType[*guard.Refusal](err); ok && !r.PossibleFrom.IsZero() {
-		result["possible_from"] = cmp.Or(r.NewProcessFrom, r.PossibleFrom).Unix()
+		result["possible_from"] = r.PossibleFrom.Unix()
 	}
 	result["id"] = id
 	s.room.leave(id)

@@ -71,10 +71,12 @@ func (h *Host) openWorker(ctx context.Context, url string, o *worker.Options) (*
 	h.stores.Clients.DynamoDBTimeout = workerTableTimeout
 	at := h.stores.Site
 	at.Options.Logger = o.Logger
+	at.Options.Owner = engine.Owner{} // no worker is an owner, so a refusal need not look for one
+	at.Options.AwaitKeys = false      // the event is retried instead
 	if h.hasNamedWorker() {
 		return h.openNamedWorker(ctx, at, url, o)
 	}
-	at.Options.Owner = engine.Owner{} // no worker is an owner, so a refusal need not look for one
+
 	workers, err := scope.NewWorkers(ctx, at, url)
 	if err != nil {
 		return nil, err
@@ -96,11 +98,13 @@ func (h *Host) openNamedWorker(ctx context.Context, at site.Site, url string, o 
 	if err := engine.CheckScope(name); err != nil {
 		return nil, err
 	}
-	g, err := at.Guard(ctx, bucket)
+	g, err := at.ReadingGuard(ctx, bucket) // workers have no permits to release
 	if err != nil {
 		return nil, err
 	}
-	return worker.New(front.Guard(g), &lazyIssuer{site: at, checks: h.checksOfTokens(ctx, at, name, g)}, name, o), nil
+	w := worker.New(front.Guard(g), nil, name, o)
+	private.Field(w).Scope = checkedScope{namedScope{name: name, site: at, guard: g}, h.checksOfTokens(ctx, at, name, g)}
+	return w, nil
 }
 
 // checksOfTokens returns the checks of a worker that writes through g in the scope with this name.

@@ -5,6 +5,8 @@ import (
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
+// This file reads what adoptions have left in a named scope before its conversion.
+//
 // In release 0.4.0, an event that was pending when its key was adopted could write as a "stand-in": it
 // used the adoption's number, with a sequence that encodes the event's own number and sequence. Such
 // fence records are still read, but no longer written.
