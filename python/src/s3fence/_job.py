@@ -52,19 +52,17 @@ class Job:
     `accept`. After a failed put or delete, you can also write the key again. Wait for every write before the handler
     returns.
 
-    `context` is Lambda's context, or None. `stamp` is a random string that gives an output a unique ETag, if you include it.
-    Only a named worker needs that.
+    `context` is Lambda's context, or None.
     """
 
     __module__ = "s3fence"
 
-    # The class has these attributes so that a mock of it has them too.
-    stamp: str = ""
+    # The class has this attribute so that a mock of it has it too.
     context: Any = None
 
-    def __init__(self, delivery: Delivery, stamp: str) -> None:
-        self.stamp = stamp
+    def __init__(self, delivery: Delivery, job_id: str) -> None:
         self.context = delivery.context
+        self._id = job_id
         self._delivery = delivery
         self._replaced = False  # by `fresh`
 
@@ -93,8 +91,6 @@ class Job:
         key: str,
         body: bytes | bytearray | memoryview | os.PathLike[str],
         *,
-        adopt: bool = False,
-        wait: bool = False,
         content_type: str | None = None,
         content_encoding: str | None = None,
         content_disposition: str | None = None,
@@ -113,17 +109,11 @@ class Job:
         `tags` needs the permission s3:PutObjectTagging, and `acl`, a canned ACL, needs s3:PutObjectAcl. Close a file
         before you pass its path, or the data that is still in its buffer will be missing. A memoryview is not copied,
         so its content must not change until `put` returns.
-
-        Only a named worker needs the other two options. `adopt` allows replacing an object that was written without
-        s3fence. `wait` lets a write that could repeat a recent ETag, such as a key's third identical output within
-        minutes, wait about 7.5 minutes instead of failing.
         """
         arguments = _arguments(
             key,
             metadata,
             tags,
-            adopt=adopt,
-            wait=wait,
             content_type=content_type,
             content_encoding=content_encoding,
             content_disposition=content_disposition,
@@ -146,7 +136,7 @@ class Job:
         """Delete the object at `key`, with the job's token. An older event can't create the key afterwards.
 
         Return "deleted", even if there was no object. If another delivery of the event or a newer event has written
-        the key, return what `put` does. A named worker can't delete.
+        the key, return what `put` does.
         """
         return self._outcome("delete", key, self._ask("delete", _arguments(key)))
 
@@ -155,8 +145,6 @@ class Job:
         key: str,
         change: Callable[[bytes | None], bytes | bytearray | memoryview],
         *,
-        adopt: bool = False,
-        wait: bool = False,
         content_type: str | None = None,
         content_encoding: str | None = None,
         content_disposition: str | None = None,
@@ -181,8 +169,6 @@ class Job:
             key,
             metadata,
             tags,
-            adopt=adopt,
-            wait=wait,
             content_type=content_type,
             content_encoding=content_encoding,
             content_disposition=content_disposition,
@@ -217,7 +203,7 @@ class Job:
         replaces what a failed delivery wrote. Never use it to write the content of the event itself, because a delayed
         event would replace newer output. Don't also write its keys with an event's own token.
         """
-        job = Job(self._delivery, checked(self._ask("fresh"))["stamp"])
+        job = Job(self._delivery, checked(self._ask("fresh"))["job"])
         self._replaced = True
         return job
 
@@ -241,7 +227,7 @@ class Job:
     def _ask(self, method: str, arguments: dict[str, Any] | None = None, body: _Bytes = b"") -> Reply:
         if self._replaced:
             raise Error("the job ended when fresh was called: use the new one, as in job = job.fresh()", "usage")
-        return self._delivery.ask({"op": method, "job": self.stamp, "arguments": arguments}, body)
+        return self._delivery.ask({"op": method, "job": self._id, "arguments": arguments}, body)
 
     def _abandon(self, attempt: str) -> None:
         """End an update whose function has given no content."""
