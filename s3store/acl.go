@@ -12,7 +12,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -22,9 +21,6 @@ var opACL = op{"read the ACL of", "s3:GetObjectAcl is not allowed"}
 func (s *awsAdapter) Grants(ctx context.Context, key, versionID string) ([]engine.Grant, error) {
 	if err := s.checkKey(ctx, opACL, key); err != nil {
 		return nil, err
-	}
-	if rules.IsDirectoryBucket(s.name) {
-		return nil, engine.ErrUnsupported
 	}
 	c := s.newCall(ctx)
 	out, err := s.client.GetObjectAcl(ctx, &s3.GetObjectAclInput{

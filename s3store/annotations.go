@@ -9,7 +9,6 @@ import (
 	"github.com/aws/smithy-go"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/base/rules"
 )
 
 var opAnnotations = op{"list the annotations of", "s3:ListObjectAnnotations is not allowed"}
@@ -18,7 +17,7 @@ var opAnnotations = op{"list the annotations of", "s3:ListObjectAnnotations is n
 // adopting or moving it. It queries only AWS, because other stores would return the object's
 // content.
 func (s *awsAdapter) Annotated(ctx context.Context, key, versionID string) (bool, error) {
-	if !s.OnAWS(ctx) || rules.IsDirectoryBucket(s.name) {
+	if !s.OnAWS(ctx) {
 		return false, ctx.Err()
 	}
 	c := s.newCall(ctx)

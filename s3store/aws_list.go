@@ -17,7 +17,6 @@ import (
 	"github.com/aws/smithy-go/middleware"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/miniolist"
 )
@@ -25,8 +24,7 @@ import (
 // List yields what the store lists, as specified by [engine.Store]. A bucket that never
 // kept versions lists each object as its only version, with the id "null". The versions and
 // delete markers of a key keep the store's order. If the store lists the two kinds separately,
-// they are merged by time. An S3 directory bucket's listing is sorted in memory. Any other
-// store that does not list its keys in order is an error.
+// they are merged by time. A store that does not list its keys in order is an error.
 //
 // Metadata is a MinIO extension, for objects and versions. Other stores leave it nil, and
 // so does MinIO if the caller may not read it.
@@ -36,7 +34,7 @@ func (s *awsAdapter) List(ctx context.Context, opts engine.ListOptions) iter.Seq
 		list := func(ctx context.Context, opts engine.ListOptions) iter.Seq2[engine.Listed, error] {
 			return s.list(ctx, opts, &untagged)
 		}
-		s.ordered(ctx, opts, miniolist.ToEnd(list, func() bool { return !untagged && !s.OnAWS(ctx) }))(yield)
+		miniolist.ToEnd(list, func() bool { return !untagged && !s.OnAWS(ctx) })(ctx, opts)(yield)
 	}
 }
 
@@ -69,7 +67,7 @@ func (s *awsAdapter) list(ctx context.Context, opts engine.ListOptions, untagged
 					continue
 				}
 				err := s.checkContext(ctx, o, opts.Prefix)
-				if l.Key < last && !rules.IsDirectoryBucket(s.name) {
+				if l.Key < last {
 					err = s.outOfOrder(o, opts.Prefix, l.Key, last)
 				}
 				if err != nil {

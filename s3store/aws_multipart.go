@@ -18,7 +18,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/internal/store/sdkcall"
@@ -52,7 +51,7 @@ func (s *awsAdapter) createUpload(ctx context.Context, key string, req engine.Up
 		ContentLanguage:         optional(h.ContentLanguage),
 		CacheControl:            optional(h.CacheControl),
 		WebsiteRedirectLocation: optional(h.WebsiteRedirect),
-		StorageClass:            types.StorageClass(s.storageClass(h)),
+		StorageClass:            types.StorageClass(h.StorageClass),
 		ACL:                     types.ObjectCannedACL(h.ACL),
 		Metadata:                s.inputMetadata(ctx, h),
 		ServerSideEncryption:    types.ServerSideEncryption(req.SSE),
@@ -262,7 +261,7 @@ func (s *awsAdapter) StreamPart(ctx context.Context, up engine.Upload, number in
 	hash := unsignedPayload
 	if known := engine.HashOf(r); known != nil {
 		hash = hex.EncodeToString(known)
-	} else if !rules.IsDirectoryBucket(s.name) && !s.opts.UniqueETags { // otherwise the ETag is not an MD5
+	} else if !s.opts.UniqueETags { // otherwise the ETag is not an MD5
 		body.sum = md5.New()
 	}
 	c := s.newCall(ctx)

@@ -14,16 +14,13 @@ import (
 // ETag each encryption mode gives, that a request is rejected after its signature expires, and
 // that a download does not block writes. AWSProfile does not check that the store is AWS: use
 // [Store.Guard], which does.
-//
-// Directory buckets do not support time-limited requests. Their ETags are unique.
 func AWSProfile(bucket string) guard.ProfileSource { return front.Profile(awsProfile(bucket)) }
 
 func awsProfile(bucket string) engine.ProfileSource {
 	return func(context.Context) (engine.Profile, error) {
-		directory := rules.IsDirectoryBucket(bucket)
 		p := engine.Profile{
 			Endpoint: rules.AWSEndpoint, Bucket: bucket, Pass: true,
-			UniqueETags: directory, TimeLimited: !directory, LimitedWrites: !directory, ConditionalDelete: true, WritesPassReaders: true,
+			TimeLimited: true, LimitedWrites: true, ConditionalDelete: true, WritesPassReaders: true,
 			ETagKinds: map[string]engine.ETagKind{
 				"none": engine.ETagRepeatable, "AES256": engine.ETagRepeatable, "aws:kms": engine.ETagUnique,
 			},

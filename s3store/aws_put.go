@@ -50,7 +50,7 @@ func (s *awsAdapter) putObject(ctx context.Context, key string, req engine.PutRe
 		ContentLanguage:         optional(h.ContentLanguage),
 		CacheControl:            optional(h.CacheControl),
 		WebsiteRedirectLocation: optional(h.WebsiteRedirect),
-		StorageClass:            types.StorageClass(s.storageClass(h)),
+		StorageClass:            types.StorageClass(h.StorageClass),
 		ACL:                     types.ObjectCannedACL(h.ACL),
 		Metadata:                s.inputMetadata(ctx, h),
 		ServerSideEncryption:    types.ServerSideEncryption(req.SSE),

@@ -18,7 +18,20 @@ func (b bucket) checkKey(ctx context.Context, o op, key string) error {
 	return b.checkContext(ctx, o, key)
 }
 
+// checkKind refuses a directory bucket, which does not support the time-limited requests that every scope needs.
+func (b bucket) checkKind() error {
+	if rules.IsDirectoryBucket(b.name) {
+		return fmt.Errorf("%w: %s is a directory bucket (S3 Express One Zone), which can't reject expired requests; use a general purpose bucket",
+			engine.ErrUnsupported, b.name)
+	}
+	return nil
+}
+
+// checkContext refuses an ended context, and any request to a directory bucket.
 func (b bucket) checkContext(ctx context.Context, o op, key string) error {
+	if err := b.checkKind(); err != nil {
+		return b.reject(o, key, err)
+	}
 	if err := ctx.Err(); err != nil {
 		return b.notSent(o, key, err)
 	}
@@ -52,8 +65,8 @@ func (b bucket) checkCondition(o op, key string, c engine.Condition) error {
 	if err := c.Check(); err != nil {
 		return b.reject(o, key, err)
 	}
-	if !c.Limit().IsZero() && (rules.IsDirectoryBucket(b.name) || strings.HasSuffix(b.name, ".mrap")) {
-		return b.notSent(o, key, cannotSignLimit("directory buckets and multi-region access points use their own signature schemes"))
+	if !c.Limit().IsZero() && strings.HasSuffix(b.name, ".mrap") {
+		return b.notSent(o, key, cannotSignLimit("multi-region access points use their own signature scheme"))
 	}
 	return b.checkETag(o, key, c.ETag())
 }

@@ -25,7 +25,6 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/storefault"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/address"
@@ -215,9 +214,8 @@ func readBody(r *http.Request) ([]byte, error) {
 
 // toStore returns r as a request to the store.
 func (f *Forwarder) toStore(r *http.Request, o s3.Options) (*http.Request, error) {
-	if rules.IsDirectoryBucket(f.name) {
-		return nil, fmt.Errorf("%w: requests to the directory bucket %s need a session, so they can't be forwarded; use a general purpose bucket",
-			guard.ErrUnsupported, f.name)
+	if err := f.checkKind(); err != nil {
+		return nil, err
 	}
 	ctx := r.Context()
 	body, err := readBody(r)

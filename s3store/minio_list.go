@@ -11,7 +11,6 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
-	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/miniolist"
 	"github.com/s3fence/s3fence/internal/store/s3text"
@@ -29,7 +28,7 @@ import (
 // so does MinIO if the caller may not read it. If a page is unreadable because of
 // metadata, the listing continues without it.
 func (s *minioAdapter) List(ctx context.Context, opts engine.ListOptions) iter.Seq2[engine.Listed, error] {
-	return s.ordered(ctx, opts, miniolist.ToEnd(s.list, func() bool { return !s.OnAWS(ctx) }))
+	return miniolist.ToEnd(s.list, func() bool { return !s.OnAWS(ctx) })(ctx, opts)
 }
 
 func (s *minioAdapter) list(ctx context.Context, opts engine.ListOptions) iter.Seq2[engine.Listed, error] {
@@ -61,7 +60,7 @@ func (s *minioAdapter) list(ctx context.Context, opts engine.ListOptions) iter.S
 				if err == nil {
 					err = s.checkContext(ctx, o, opts.Prefix)
 				}
-				if err == nil && ((l.Key < last && !rules.IsDirectoryBucket(s.name)) || known) {
+				if err == nil && (l.Key < last || known) {
 					err = s.outOfOrder(o, opts.Prefix, l.Key, last)
 				}
 				if err != nil {

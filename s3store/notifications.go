@@ -13,7 +13,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/minio/minio-go/v7/pkg/notification"
 
-	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -21,7 +20,7 @@ var opNotifications = op{"read the notification rules of", "s3:GetBucketNotifica
 
 // NotificationRules reads the bucket's rules, as specified by [engine.Store].
 func (s *awsAdapter) NotificationRules(ctx context.Context) (all []engine.NotificationRule, err error) {
-	if err := s.checkContext(ctx, opNotifications, ""); err != nil || rules.IsDirectoryBucket(s.name) {
+	if err := s.checkContext(ctx, opNotifications, ""); err != nil {
 		return nil, err
 	}
 	c := s.newCall(ctx)
@@ -52,7 +51,7 @@ func (s *awsAdapter) NotificationRules(ctx context.Context) (all []engine.Notifi
 
 // NotificationRules reads the bucket's rules, as specified by [engine.Store].
 func (s *minioAdapter) NotificationRules(ctx context.Context) (all []engine.NotificationRule, err error) {
-	if err := s.checkContext(ctx, opNotifications, ""); err != nil || rules.IsDirectoryBucket(s.name) {
+	if err := s.checkContext(ctx, opNotifications, ""); err != nil {
 		return nil, err
 	}
 	c, err := s.ready(ctx, opNotifications, "")

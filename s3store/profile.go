@@ -118,6 +118,9 @@ func (b bucket) checkedProfile(s engine.Store, o engine.Options, endpoint func(c
 	}
 	checker := storecheck.New(s, stagingRoot, o.Logger)
 	return func(ctx context.Context) (engine.Profile, error) {
+		if err := b.checkKind(); err != nil {
+			return engine.Profile{}, unsendable{err}
+		}
 		at, err := endpoint(ctx)
 		switch {
 		case err != nil:

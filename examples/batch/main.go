@@ -69,6 +69,10 @@ func run(ctx context.Context, dir string, log *slog.Logger) (err error) {
 	// On AWS these are s3store.New and issuer.OpenDynamoDB, and the store's method Guard takes
 	// the place of guard.New: only the embedded store needs no store test.
 	store := local.Store("reports")
+	// This is s3fence init --exclusive, and changes nothing if the scope exists.
+	if _, err := issuer.InitExclusive(ctx, guard.New(store, nil), local, scope, issuer.ExclusiveOptions{Owns: []string{"s3://reports/"}}); err != nil {
+		return err
+	}
 	on := func(machine string, leases issuer.LeaseStore) job {
 		return job{machine: machine, store: store, leases: leases, log: log.With("machine", machine), pause: func() {}}
 	}

@@ -87,6 +87,9 @@ func work(ctx context.Context, out io.Writer, observer guard.Observer) (err erro
 	// Use the same observer for the Guard and for leases.
 	g := guard.New(local.Store("reports"), &guard.Options{Observer: observer})
 	const scope, key = "nightly/report", "today.csv"
+	if _, err := issuer.InitExclusive(ctx, guard.New(local.Store("reports"), nil), local, scope, issuer.ExclusiveOptions{Owns: []string{"s3://reports/"}}); err != nil {
+		return err
+	}
 	job := func(owner string) (*guard.Session, error) {
 		lease, err := issuer.Acquire(ctx, local, scope, issuer.LeaseOptions{Owner: owner, Observer: observer})
 		if err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
+	"github.com/s3fence/s3fence/internal/testhelp/sharedscope"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -28,7 +29,7 @@ func TestVectors(t *testing.T) {
 	}
 }
 
-// It reads an object with a ledger and a tombstone on MinIO.
+// It reads the record of an object on MinIO.
 func TestReadOnMinIO(t *testing.T) {
 	m := serverstest.SharedMinIONoKMS(t)
 	python := installed.Boto3(t)
@@ -38,20 +39,14 @@ func TestReadOnMinIO(t *testing.T) {
 		t.Fatal(err)
 	}
 	store := front.Unseal(s3store.New(c, bucket, nil))
-	g := engine.New(store, &engine.Options{Profile: front.EngineProfile(s3store.AWSProfile(bucket))})
-	put := func(n int64, body string) {
-		tok, err := engine.NewToken(engine.IssuerID{1}, "read/it", n)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if body == "" {
-			_, err = g.Delete(t.Context(), tok, "k", nil)
-		} else {
-			_, err = g.Put(t.Context(), tok, "k", engine.Bytes([]byte(body)), nil)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
+	id := engine.IssuerID{1}
+	g := engine.New(store, &engine.Options{Profile: front.EngineProfile(s3store.AWSProfile(bucket)), Issuer: sharedscope.New(t, store, id, "read/it").Of})
+	tok, err := engine.NewToken(id, "read/it", 8)
+	if err == nil {
+		_, err = g.Put(t.Context(), tok, "k", engine.Bytes([]byte("a")), nil)
+	}
+	if err != nil {
+		t.Fatal(err)
 	}
 	run := func() (string, error) {
 		cmd := exec.CommandContext(t.Context(), python, "readfence.py", bucket, "k")
@@ -65,24 +60,18 @@ func TestReadOnMinIO(t *testing.T) {
 			t.Errorf("%v: %s, want %s", err, out, want)
 		}
 	}
-	put(7, "a")
-	put(8, "b")
 	read(`"scope": "read/it", "token": 8, "sequence": 1, `)
-	read(`"state": "live", "ledger": {"entries": 1, "any_up_to": null}}`)
-	put(9, "")
-	read(`"state": "deleted", "ledger": {"entries": 2,`)
+	read(`"state": "live"}`)
 	// An edited object.
-	got, err := c.HeadObject(t.Context(), &s3.HeadObjectInput{Bucket: &bucket, Key: ptr("k")})
+	got, err := c.HeadObject(t.Context(), &s3.HeadObjectInput{Bucket: &bucket, Key: new("k")})
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := strings.Replace(got.Metadata[engine.RecordKey], ":d:", ":l:", 1)
-	if _, err := c.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: ptr("k"), Body: strings.NewReader("x"), Metadata: map[string]string{engine.RecordKey: text}}); err != nil {
+	text := strings.Replace(got.Metadata[engine.RecordKey], ":l:", ":d:", 1)
+	if _, err := c.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: new("k"), Body: strings.NewReader("x"), Metadata: map[string]string{engine.RecordKey: text}}); err != nil {
 		t.Fatal(err)
 	}
 	if out, err := run(); err == nil || !strings.Contains(out, "truncated or edited") {
 		t.Errorf("%v: %s", err, out)
 	}
 }
-
-func ptr(s string) *string { return &s }

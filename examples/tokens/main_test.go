@@ -22,21 +22,19 @@ func TestRun(t *testing.T) {
 
 	bucket := fencetest.Bucket(t, s3Client)
 	table := fencetest.Table(t, dynamoClient)
-	if _, _, err := table.CreateScope(t.Context(), "example"); err != nil {
-		t.Fatal(err)
-	}
+	fencetest.SharedScope(t, s3Client, table, "example", "s3://"+bucket+"/s3fence-example/")
 	for _, newer := range []int{2, 4, 6} { // the program can be run repeatedly
 		g := s3store.New(s3Client, bucket, nil).Guard(nil)
 		var out strings.Builder
 		if err := run(t.Context(), g, table, &out); err != nil {
 			t.Fatal(err)
 		}
-		written := fmt.Sprintf("written with the newer token, number %d\n", newer)
-		want := "^" + written + "refused: stale token .*\nrefused: replayed token .*\nrefused: no fencing token .*\n$"
+		written := fmt.Sprintf("written with token %d\n", newer)
+		want := fmt.Sprintf("^written with token %d\n", newer-1) + written + "refused: stale token .*\nrefused: replayed token .*\nrefused: no fencing token .*\n$"
 		if !regexp.MustCompile(want).MatchString(out.String()) {
 			t.Errorf("it printed\n%s\nwant\n%s", &out, want)
 		}
-		_, body, err := g.Get(t.Context(), "s3fence-example.txt", nil)
+		_, body, err := g.Get(t.Context(), key, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

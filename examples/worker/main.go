@@ -6,7 +6,7 @@
 // A queue delivers each message at least once. The example delivers one message three
 // times concurrently, an older one again after a newer one, and one whose work produces
 // nothing on redelivery. It shows the outcome of each delivery and what the object holds
-// afterwards. Then it delivers 300 identical messages, which requires the stamp in a bucket without SSE-KMS.
+// afterwards. Then it delivers 300 identical messages, which all write the same content.
 package main
 
 import (
@@ -17,7 +17,6 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
-	"strings"
 	"sync"
 	"syscall"
 
@@ -52,7 +51,7 @@ func run(ctx context.Context) (err error) {
 	defer func() { err = errors.Join(err, local.Close()) }()
 
 	// On AWS these are s3store.New(client, "reports", nil).Guard(nil) and
-	// issuer.OpenDynamoDB, and the last line is lambda.Start(handler). See docs/reference/named-workers.md.
+	// issuer.OpenDynamoDB, and the last line is lambda.Start(handler). See docs/workers/go.md.
 	// With MD5ETags and this profile, the embedded store behaves like a bucket without KMS.
 	g := guard.New(local.Store("reports"), &guard.Options{Profile: s3store.AWSProfile("reports")})
 	w := worker.New(g, local, "reports", &worker.Options{Logger: slog.New(slog.DiscardHandler)})
@@ -60,14 +59,13 @@ func run(ctx context.Context) (err error) {
 	const key = group + ".txt"
 
 	// The handler is the only code specific to a function. This one turns the message
-	// into its group's report. The last line is the stamp, so that no two reports are identical.
+	// into its group's report.
 	out := io.Writer(os.Stdout)
 	handler := w.SQS(func(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
 		if m.Attributes["SequenceNumber"] == "" {
 			return errors.New("this handler requires a FIFO queue")
 		}
-		report := m.Body + "\n# " + job.Stamp()
-		res, err := job.Put(ctx, m.Attributes["MessageGroupId"]+".txt", guard.Bytes([]byte(report)), nil)
+		res, err := job.Put(ctx, m.Attributes["MessageGroupId"]+".txt", guard.Bytes([]byte(m.Body)), nil)
 		if err == nil {
 			fmt.Fprintf(out, "  message %s, token %d: %s\n", m.MessageId, job.Token().Number(), res.Outcome)
 		}
@@ -101,8 +99,7 @@ func run(ctx context.Context) (err error) {
 		}
 		defer r.Close()
 		holds, err := io.ReadAll(r)
-		report, _, _ := strings.Cut(string(holds), "\n")
-		fmt.Fprintf(out, "  %s holds %q\n\n", key, report)
+		fmt.Fprintf(out, "  %s holds %q\n\n", key, holds)
 		return err
 	}
 	for _, step := range []struct {

@@ -1,6 +1,6 @@
 package issuer
 
-// This file stores the key items of a scope for workers. Package engine says what they mean.
+// This file stores the key items of a shared scope. Package engine says what they mean.
 
 import (
 	"context"

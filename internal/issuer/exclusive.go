@@ -293,7 +293,7 @@ func createdElsewhere(g *engine.Guard, scope, home string) error {
 	}
 }
 
-// checkWritersStopped returns nil if the writers of a shared scope have been stopped.
+// checkWritersStopped returns nil if the writers of an unconverted scope have been stopped.
 func (o ExclusiveOptions) checkWritersStopped(ctx context.Context, iss LeaseStore, scope string) error {
 	if err := ExpireLease(ctx, iss, scope); err != nil {
 		return err

@@ -34,7 +34,7 @@ type Pointer struct {
 	// for the workers of the embedded store.
 	Table  string
 	Issuer engine.IssuerID
-	// Workers is set for a scope for workers.
+	// Workers is set for a shared scope.
 	Workers bool
 	// Store is the [Fingerprint] of the endpoint at which the pointer was written.
 	Store string

@@ -158,8 +158,8 @@ var defects = map[defect]struct {
 	presignedIgnores:           {limitSigned, lacksTimeLimits(limitSigned)},
 	presignedUnverified:        {limitExpired, lacksTimeLimits(limitExpired)},
 	lateAccepted:               {limitDate, lacksTimeLimits(limitDate)},
-	lateCreates:                {limitCreate, hasLimit(LimitExclusive)},
-	lateDeletes:                {limitDelete, hasLimit(LimitExclusive)},
+	lateCreates:                {limitCreate, hasLimit(LimitScopes)},
+	lateDeletes:                {limitDelete, hasLimit(LimitScopes)},
 	createsNotAtomic:           {"create-race", never},
 	replacesNotAtomic:          {"replace-race", never},
 	decidesBeforeBody:          {"overlapped-uploads", never},
@@ -171,7 +171,7 @@ var defects = map[defect]struct {
 	completionIfMatchCreates:   {"multipart-if-match", hasLimit(LimitMultipartIfMatch)},
 	completionIgnoresETag:      {"multipart-if-match", hasLimit(LimitMultipartIfMatch)},
 	presignedCompletionIgnores: {limitSigned, lacksTimeLimits(limitSigned)},
-	refusedCreates:             {limitCreate, hasLimit(LimitExclusive)},
+	refusedCreates:             {limitCreate, hasLimit(LimitScopes)},
 	completionReplaces:         {"multipart-if-match", hasLimit(LimitMultipartIfMatch)},
 	completionNotAtomic:        {"multipart-put-race", hasLimit(LimitMultipartRace)},
 	completionLosesRecord:      {"multipart-metadata", hasLimit(LimitMultipartMetadata)},
@@ -308,7 +308,7 @@ func TestFaultsThatHideADefect(t *testing.T) {
 		"500s to the controls as well": {kmsRepeats, where(matching(1, 20, "PUT"), faults["500"])},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if got := simulate(t, tt.defect, tt.fault, defects[tt.defect].check); wrong(tt.defect, got, got) || hasLimit(LimitMultipart)(got.profile) {
+			if got := simulate(t, tt.defect, tt.fault, defects[tt.defect].check); wrong(tt.defect, got, got) || hasLimit("multipart")(got.profile) {
 				t.Error(got)
 			}
 		})

@@ -14,8 +14,7 @@ import (
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
-// LimitTimeLimited is the capability to replace an object whose ETag may recur, using
-// requests with an [engine.Limit], which the store rejects once they expire.
+// LimitTimeLimited is the capability to reject a request with an [engine.Limit] once it has expired.
 const LimitTimeLimited = "time-limited"
 
 // The properties that LimitTimeLimited requires. All must hold.
@@ -50,7 +49,7 @@ func (p *probe) limitProperties() []property {
 			wanted: "refused as expired, by PUT and Complete, even with its date altered", check: p.limitExpired},
 		{name: limitSigned, why: "the fence is in headers, and the signature in the query",
 			wanted: "conditions and metadata hold; a request changed in transit is refused", check: p.limitSigned},
-		{name: limitETagForm, why: "the ETags of a replacement are computed before it is sent",
+		{name: limitETagForm, why: "a worker computes the ETag of its write before it sends it",
 			wanted: "MD5; for one part, the MD5 of the MD5 with -1", check: p.limitETagForms},
 	}
 }
@@ -65,9 +64,8 @@ func (p *probe) lateLimitProperties() []property {
 	}
 }
 
-// timeLimited records whether the store has all the properties that time-limited replacement
-// and exclusive scopes need, and which ones failed. The check of a stalled body applies only
-// to a store that is reached over S3.
+// timeLimited records whether the store has all the properties that time limits need, and which
+// ones failed. The check of a stalled body applies only to a store that is reached over S3.
 func (r *Report) timeLimited(overS3 bool) {
 	both := []string{limitExpired, limitSigned, limitDate}
 	if overS3 {
@@ -186,7 +184,8 @@ func (p *probe) signedWay(ctx context.Context, way limitedWay, clock string) (fi
 	return finding{}, nil
 }
 
-// limitETagForms checks that both ETags of a body can be computed in advance.
+// limitETagForms checks that the ETag of a body can be computed in advance. The profile's time_limited also vouches
+// for the ETag of an upload with one part, on which 0.18.0 relies.
 func (p *probe) limitETagForms(ctx context.Context) (finding, error) {
 	sum := md5.Sum(p.content("forms").body)
 	ofOne := md5.Sum(sum[:])
@@ -212,7 +211,7 @@ func (p *probe) limitETagForms(ctx context.Context) (finding, error) {
 			return finding{}, err
 		}
 		if !s3text.SameETag(twin, etag) {
-			return found(Info, "unique with the current bucket settings: no limit is needed"), nil
+			return found(Info, "unique with the current bucket settings, so it need not be predicted"), nil
 		}
 		return noTimeLimits("%s: %s, which repeats and is not %s", way.name, etag, want[way.name]), nil
 	}

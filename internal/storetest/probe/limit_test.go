@@ -55,7 +55,7 @@ func TestTimeLimitedLiars(t *testing.T) {
 			if r.TimeLimited || !slices.Equal(r.TimeLimitedFailed, tt.fails) {
 				t.Errorf("time-limited %t, failed are %v, not %v", r.TimeLimited, r.TimeLimitedFailed, tt.fails)
 			}
-			if r.Verdict != probe.Pass || r.LimitedWrites == (len(r.LimitedWritesFailed) > 0) || !slices.Equal(slices.DeleteFunc(r.Limits, func(l string) bool { return l == probe.LimitExclusive }), []string{probe.LimitTimeLimited}) {
+			if r.Verdict != probe.Pass || r.LimitedWrites == (len(r.LimitedWritesFailed) > 0) || !slices.Equal(slices.DeleteFunc(r.Limits, func(l string) bool { return l == probe.LimitScopes }), []string{probe.LimitTimeLimited}) {
 				t.Errorf("%s with the limits %v", r.Verdict, r.Limits)
 			}
 			if !slices.ContainsFunc(r.Checks, func(c probe.Check) bool {
@@ -97,8 +97,8 @@ func TestExclusiveLiars(t *testing.T) {
 		fails, limits []string
 	}{
 		"honest":             {},
-		"takes late creates": {lies{lateCreates: true}, []string{"limit-create"}, []string{probe.LimitExclusive}},
-		"takes late deletes": {lies{lateDeletes: true}, []string{"limit-delete"}, []string{probe.LimitExclusive}},
+		"takes late creates": {lies{lateCreates: true}, []string{"limit-create"}, []string{probe.LimitScopes}},
+		"takes late deletes": {lies{lateDeletes: true}, []string{"limit-delete"}, []string{probe.LimitScopes}},
 	} {
 		bubble(t, name, func(t *testing.T) {
 			l := newLiar(tt.lies)

@@ -148,10 +148,6 @@ const (
 	LimitFenceLost            = "fence-lost-detection"
 )
 
-// LimitMultipart is found only in the profiles of earlier releases, where it means that a check of
-// multipart uploads could not be set up. It blocks nothing.
-const LimitMultipart = "multipart"
-
 // A Check is one property and its result.
 type Check struct {
 	Property string
@@ -181,13 +177,13 @@ type Report struct {
 	// CompletesAfterChange reports whether an upload can be completed over an object that
 	// was written after the upload began, using that object's ETag.
 	CompletesAfterChange bool
-	// TimeLimited reports whether every property that time-limited replacement requires
-	// holds. TimeLimitedFailed lists those that failed. An untested property counts as
+	// TimeLimited reports whether the store rejects expired replacements, and has predictable ETags.
+	// TimeLimitedFailed lists the properties that failed. An untested property counts as
 	// neither passed nor failed.
 	TimeLimited       bool
 	TimeLimitedFailed []string
-	// LimitedWrites and LimitedWritesFailed are the same for exclusive scopes, which also need
-	// expired creates and deletes to be rejected.
+	// LimitedWrites and LimitedWritesFailed are the same for what every scope needs: that expired
+	// replacements, creates and deletes are rejected.
 	LimitedWrites       bool
 	LimitedWritesFailed []string
 	// ConditionalDelete reports whether the store honours If-Match on a delete.

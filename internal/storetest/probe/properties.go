@@ -11,7 +11,7 @@ const (
 // decisive come first, except that Object Lock leads: nothing may be written under
 // retention.
 func (p *probe) properties() []property {
-	return slices.Concat(p.bucketProperties(), p.limitProperties(), p.exclusiveProperties(), p.writeProperties(), p.lateLimitProperties())
+	return slices.Concat(p.bucketProperties(), p.limitProperties(), p.scopeProperties(), p.writeProperties(), p.lateLimitProperties())
 }
 
 func (p *probe) bucketProperties() []property {
@@ -88,11 +88,12 @@ func (p *probe) writeProperties() []property {
 		{name: "suspended-versioning", why: "the null version comes and goes beside the others",
 			wanted: "as delete-marker", s3: true, assumed: true, check: p.suspendedVersioning},
 
-		{name: "etag-kind-none", why: "an ETag that comes back lets a paused writer in (the ETag rule)",
+		{name: "etag-kind-none", why: "an ETag that repeats is an MD5, with which a write is verified",
 			wanted: "known: unique or repeatable", check: p.etagKind("")},
 		{name: "etag-kind-aes256", why: "the same, under SSE-S3",
 			wanted: "known: unique or repeatable", assumed: true, check: p.etagKind("AES256")},
-		{name: "etag-kind-aws-kms", why: "the same, under SSE-KMS, which is what makes ETags unique",
+		// Without this finding, 0.18.0 would assume of a shared profile that SSE-KMS makes ETags unique.
+		{name: "etag-kind-aws-kms", why: "the same, under SSE-KMS",
 			wanted: "unique", assumed: true, check: p.etagKind("aws:kms")},
 		{name: "etag-quotes", why: "clients that add or drop the quotes",
 			wanted: "known: quoted, unquoted or both", s3: true, check: p.etagQuotes},
@@ -100,7 +101,7 @@ func (p *probe) writeProperties() []property {
 			wanted: "a wrong CRC refused", s3: true, check: p.checksumRefused},
 		{name: "checksum-kept", why: "tells one write's bytes from another's without reading them",
 			wanted: "kept with the object", check: p.checksumKept},
-		{name: "conditional-delete", why: "a second defence against stale deletes in an exclusive scope",
+		{name: "conditional-delete", why: "a second defence against stale deletes",
 			wanted: "known", s3: true, check: p.optional(p.conditionalDelete)},
 		{name: "conditional-copy", why: "nothing relies on it",
 			wanted: "known", s3: true, check: p.optional(p.conditionalCopy)},

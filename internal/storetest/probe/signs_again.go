@@ -15,7 +15,7 @@ import (
 // unlessSignedAgain returns f, the finding of prop, unless that blames the store for a time limit which the
 // client's transport has spoiled. A profile applies to every client, so the property then stays untested.
 func (p *probe) unlessSignedAgain(ctx context.Context, prop property, f finding) finding {
-	needsLimit := prop.name != limitETagForm && (f.limit == LimitTimeLimited || f.limit == LimitExclusive)
+	needsLimit := prop.name != limitETagForm && (f.limit == LimitTimeLimited || f.limit == LimitScopes)
 	if needsLimit && p.signsAgain(ctx) {
 		return found(Skipped, "%s", storefault.SignsAgain)
 	}

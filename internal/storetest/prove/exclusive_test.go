@@ -1,6 +1,7 @@
 package prove_test
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"testing"
@@ -40,13 +41,18 @@ func TestExclusiveClaims(t *testing.T) {
 	}
 }
 
-// A store that can't have exclusive scopes passes without their claims, unless they are named.
-func TestExclusiveClaimsOfAnUnprovenStore(t *testing.T) {
-	target := prove.Target{Store: mems3.New(), Profile: limited, Exclusive: true}
-	if results, err := prove.Run(t.Context(), target); err != nil || len(results) != len(prove.Claims()) {
+// A store that is not known to reject expired requests can have no scope, so no claim can be checked.
+func TestClaimsOfAnUnprovenStore(t *testing.T) {
+	unproven := func(context.Context) (engine.Profile, error) {
+		return engine.Profile{Pass: true, TimeLimited: true}, nil
+	}
+	results, err := prove.Run(t.Context(), prove.Target{Store: mems3.New(), Profile: unproven})
+	if err != nil || len(results) != allClaims {
 		t.Errorf("%d results, %v", len(results), err)
 	}
-	if results, err := prove.Run(t.Context(), target, "takeover"); err != nil || !errors.Is(results[0].Err, engine.ErrStoreUnsafe) {
-		t.Errorf("%+v, %v", results, err)
+	for _, r := range results {
+		if !errors.Is(r.Err, engine.ErrStoreUnsafe) {
+			t.Errorf("%s: %v", r.Claim.Name, r.Err)
+		}
 	}
 }

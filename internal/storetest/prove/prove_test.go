@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"regexp"
 	"slices"
@@ -25,34 +26,36 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
+	"github.com/s3fence/s3fence/internal/testhelp/sharedscope"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/s3store"
 )
 
 func limited(context.Context) (engine.Profile, error) {
-	return engine.Profile{Pass: true, TimeLimited: true}, nil
+	return engine.Profile{Pass: true, TimeLimited: true, LimitedWrites: true}, nil
 }
+
+// allClaims is the number of claims of both kinds.
+var allClaims = len(prove.Claims()) + len(prove.ExclusiveClaims())
 
 // Every claim holds on a store that does what S3 does, and nothing is left behind.
 func TestClaimsHold(t *testing.T) {
-	for name, profile := range map[string]engine.ProfileSource{"limited": limited, "no time limits": nil} {
-		t.Run(name, func(t *testing.T) {
+	for name, unique := range map[string]bool{"ETags repeat": false, "unique ETags": true} {
+		synctest.Test(t, func(t *testing.T) {
 			m := mems3.New()
-			if profile == nil {
-				m.Bucket.UniqueETags = true
-			}
-			results, err := prove.Run(t.Context(), prove.Target{Store: m, Profile: profile, Prefix: "p"})
-			if err != nil || len(results) != len(prove.Claims()) {
-				t.Errorf("%d results, %v", len(results), err)
+			m.UniqueETags = unique
+			results, err := prove.Run(t.Context(), prove.Target{Store: m, Profile: limited, Prefix: "p"})
+			if err != nil || len(results) != allClaims {
+				t.Errorf("%s: %d results, %v", name, len(results), err)
 			}
 			for _, r := range results {
 				if r.Err != nil {
-					t.Errorf("%s: %v", r.Claim.Name, r.Err)
+					t.Errorf("%s: %s: %v", name, r.Claim.Name, r.Err)
 				}
 			}
 			for l, err := range m.List(t.Context(), engine.ListOptions{}) {
-				t.Errorf("left behind: %s, %v", l.Key, err)
+				t.Errorf("%s: left behind: %s, %v", name, l.Key, err)
 			}
 		})
 	}
@@ -84,7 +87,7 @@ func (c careless) condition(ctx context.Context, key string, cond engine.Conditi
 
 func (c careless) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
 	req.Condition = c.condition(ctx, key, req.Condition)
-	if c.metadata {
+	if c.metadata && !engine.IsOwn(key) {
 		req.Headers.Metadata = nil
 	}
 	return c.Store.Put(ctx, key, req)
@@ -97,7 +100,7 @@ func (c careless) CompleteUpload(ctx context.Context, up engine.Upload, req engi
 
 func (c careless) Get(ctx context.Context, key string, opts engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	o, r, err := c.Store.Get(ctx, key, opts)
-	if old, ok := c.before.Load(key); ok && c.torn && err == nil && old.(map[string]string) != nil {
+	if old, ok := c.before.Load(key); ok && c.torn && !engine.IsOwn(key) && err == nil && old.(map[string]string) != nil {
 		o.Metadata = old.(map[string]string)
 	}
 	return o, r, err
@@ -105,6 +108,10 @@ func (c careless) Get(ctx context.Context, key string, opts engine.ReadOptions) 
 
 // Each claim is broken without the guard, or on a store that lacks what the claim rests on.
 func TestClaimsBroken(t *testing.T) {
+	var names []string
+	for _, c := range prove.Claims() {
+		names = append(names, c.Name)
+	}
 	broken := map[string]bool{}
 	for name, tt := range map[string]struct {
 		store careless
@@ -112,8 +119,8 @@ func TestClaimsBroken(t *testing.T) {
 		wants []string
 	}{
 		"without the guard": {careless{}, true, []string{
-			"older", "equal", "missing", "paused", "same-bytes", "large", "deleted", "new-keys",
-			"other-scope", "twice", "repeated", "lost-answer", "other-counter", "unfenced",
+			"older", "equal", "missing", "paused", "same-bytes", "large", "deleted",
+			"other-scope", "twice", "repeated", "lost-answer", "other-counter",
 		}},
 		"conditions are ignored": {careless{conditions: true}, false, []string{"paused", "same-bytes", "large", "twice"}},
 		"metadata is lost":       {careless{metadata: true}, false, []string{"together"}},
@@ -121,8 +128,8 @@ func TestClaimsBroken(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			tt.store.Store, tt.store.before = mems3.New(), &sync.Map{}
-			tt.store.Bucket.UniqueETags = true
-			results, err := prove.Run(t.Context(), prove.Target{Store: tt.store, Plain: tt.plain})
+			tt.store.UniqueETags = true
+			results, err := prove.Run(t.Context(), prove.Target{Store: tt.store, Plain: tt.plain}, names...)
 			if err != nil || len(results) != len(prove.Claims()) {
 				t.Errorf("%d results, %v", len(results), err)
 			}
@@ -153,7 +160,7 @@ func TestClaimsInterrupted(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		m := mems3.New()
-		m.Bucket.UniqueETags = true
+		m.UniqueETags = true
 		var mu sync.Mutex
 		m.Before = func(op, key string) error {
 			mu.Lock()
@@ -190,7 +197,8 @@ func TestClaimsInterrupted(t *testing.T) {
 		}
 		return requests
 	}
-	all := run(t, 0)
+	var all int
+	synctest.Test(t, func(t *testing.T) { all = run(t, 0) })
 	if all < 100 {
 		t.Fatalf("%d requests", all)
 	}
@@ -221,6 +229,7 @@ func TestMain(m *testing.M) { os.Exit(serverstest.Main(m)) }
 func TestClaimsOnMinIO(t *testing.T) {
 	for name, server := range map[string]func(testing.TB) *servers.Server{"kms": serverstest.SharedMinIO, "no kms": serverstest.SharedMinIONoKMS} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			m := server(t)
 			bucket := serverstest.Name(t)
 			c := serverstest.S3Client(m)
@@ -231,11 +240,9 @@ func TestClaimsOnMinIO(t *testing.T) {
 				"aws":      {Store: front.Unseal(s3store.New(c, bucket, nil))},
 				"minio-go": {Store: front.Unseal(s3store.NewMinIO(serverstest.MinIOClient(t, m), bucket, nil))},
 			} {
-				target.Exclusive, target.Profile = true, func(context.Context) (engine.Profile, error) {
-					return engine.Profile{Pass: true, TimeLimited: true, LimitedWrites: true}, nil
-				}
+				target.Profile = limited
 				results, err := prove.Run(t.Context(), target)
-				if err != nil || len(results) != len(prove.Claims())+len(prove.ExclusiveClaims()) {
+				if err != nil || len(results) != allClaims {
 					t.Error(len(results), err)
 				}
 				for _, r := range results {
@@ -384,17 +391,11 @@ func (s *stopping) CompleteUpload(ctx context.Context, up engine.Upload, req eng
 
 // A matrixCell is one combination: the object's store, and who acts.
 type matrixCell struct {
-	store   engine.Store
-	folder  string
-	profile engine.ProfileSource
-	// wait makes the others wait until bytes may be rewritten, on stores where ETags can come
-	// back. That takes some minutes on a simulated clock.
-	wait func(engine.Waiting)
-	body string // the writer's
+	store  engine.Store
+	scope  *sharedscope.Issuer
+	folder string
+	body   string // the writer's
 }
-
-// errTooLong: the others would have to wait, and can't here.
-var errTooLong = errors.New("it takes minutes")
 
 const (
 	wasBefore = "what was there before"
@@ -403,16 +404,24 @@ const (
 
 var large = strings.Repeat("w", tooLarge)
 
+var matrixID = engine.IssuerID{7}
+
+// cellIn returns a cell in a new shared scope, which owns the bucket.
+func cellIn(t *testing.T, store engine.Store) *matrixCell {
+	return &matrixCell{store: store, scope: sharedscope.New(t, store, matrixID, "matrix")}
+}
+
 func (s *matrixCell) key() string { return s.folder + "object" }
 
 func (s *matrixCell) guard(store engine.Store) *engine.Guard {
 	return vouched.Guard(store, &engine.Options{
-		Profile: s.profile, Root: s.folder, FenceMaxAge: engine.EveryWrite, Backoff: func(int) time.Duration { return 0 },
+		Profile: limited, Issuer: s.scope.Of, AwaitKeys: true, Logger: slog.New(slog.DiscardHandler),
+		Backoff: func(int) time.Duration { return 0 },
 	})
 }
 
 func (s *matrixCell) token(number int64) engine.Token {
-	tok, err := engine.NewToken(engine.IssuerID{7}, "matrix", number)
+	tok, err := engine.NewToken(matrixID, "matrix", number)
 	if err != nil {
 		panic(err)
 	}
@@ -423,10 +432,7 @@ func (s *matrixCell) token(number int64) engine.Token {
 const former, writer, newer = 1, 2, 3
 
 func (s *matrixCell) put(ctx context.Context, number, sequence int64, body string) error {
-	_, err := s.guard(s.store).Put(ctx, s.token(number), s.key(), engine.Bytes([]byte(body)), &engine.PutOptions{Sequence: sequence, Wait: s.wait})
-	if errors.Is(err, engine.ErrRepeatableETag) && s.wait == nil {
-		return errTooLong
-	}
+	_, err := s.guard(s.store).Put(ctx, s.token(number), s.key(), engine.Bytes([]byte(body)), &engine.PutOptions{Sequence: sequence})
 	return err
 }
 
@@ -440,46 +446,37 @@ func (s *matrixCell) around(ctx context.Context) error {
 	return err
 }
 
-// meanwhile is what others do while the writer is stopped. Where guarded is set, it leaves the
-// newer owner's number at the key.
+const newerWrite = "the newer worker's"
+
+// meanwhile is what others do while the writer is stopped. If leaves is set, the key must hold that in the end.
 var meanwhile = []struct {
-	name    string
-	guarded bool
-	do      func(context.Context, *matrixCell) error
+	name   string
+	leaves string
+	do     func(context.Context, *matrixCell) error
 }{
-	{"nothing", false, func(context.Context, *matrixCell) error { return nil }},
-	{"a newer owner wrote", true, func(ctx context.Context, s *matrixCell) error { return s.put(ctx, newer, 1, "newer") }},
-	{"a newer owner wrote the writer's bytes", true, func(ctx context.Context, s *matrixCell) error { return s.put(ctx, newer, 1, s.body) }},
-	{"a newer owner wrote, and then restored the earlier bytes", true, func(ctx context.Context, s *matrixCell) error {
+	{"nothing", "", func(context.Context, *matrixCell) error { return nil }},
+	{"a newer worker wrote", newerWrite, func(ctx context.Context, s *matrixCell) error { return s.put(ctx, newer, 1, "newer") }},
+	{"a newer worker wrote the writer's bytes", newerWrite, func(ctx context.Context, s *matrixCell) error { return s.put(ctx, newer, 1, s.body) }},
+	{"a newer worker wrote, and then restored the earlier bytes", newerWrite, func(ctx context.Context, s *matrixCell) error {
 		if err := s.put(ctx, newer, 1, "newer"); err != nil {
 			return err
 		}
 		return s.put(ctx, newer, 2, wasBefore)
 	}},
-	{"a newer owner deleted", true, func(ctx context.Context, s *matrixCell) error {
+	{"a newer worker deleted", "nothing", func(ctx context.Context, s *matrixCell) error {
 		_, err := s.guard(s.store).Delete(ctx, s.token(newer), s.key(), nil)
-		if errors.Is(err, engine.ErrNotFound) { // a new key: create the object first
-			if err = s.put(ctx, newer, 1, "newer"); err == nil {
-				_, err = s.guard(s.store).Delete(ctx, s.token(newer), s.key(), &engine.DeleteOptions{Sequence: 2})
-			}
-		}
 		return err
 	}},
-	{"a newer owner claimed the scope", false, func(ctx context.Context, s *matrixCell) error {
-		_, err := s.guard(s.store).Claim(ctx, s.token(newer), nil)
-		return err
-	}},
-	{"the same owner wrote, with a higher sequence", false, func(ctx context.Context, s *matrixCell) error {
+	{"the same worker wrote, with a higher sequence", "", func(ctx context.Context, s *matrixCell) error {
 		return s.put(ctx, writer, 2, "later")
 	}},
-	{"the object was overwritten without s3fence", false, func(ctx context.Context, s *matrixCell) error { return s.around(ctx) }},
-	{"the object was deleted without s3fence", false, func(ctx context.Context, s *matrixCell) error {
+	{"the object was overwritten without s3fence", "", func(ctx context.Context, s *matrixCell) error { return s.around(ctx) }},
+	{"the object was deleted without s3fence", "", func(ctx context.Context, s *matrixCell) error {
 		return s.store.Delete(ctx, s.key())
 	}},
 }
 
-// play runs one cell, checks the invariants and returns the result, or nothing if the cell
-// would take too long.
+// play runs one cell, checks the invariants and returns the result.
 func (s *matrixCell) play(t *testing.T, at place, with int, exists bool) string {
 	t.Helper()
 	ctx := t.Context()
@@ -495,10 +492,9 @@ func (s *matrixCell) play(t *testing.T, at place, with int, exists bool) string 
 	living, die := context.WithCancel(ctx)
 	defer die()
 	st := &stopping{Store: s.store, key: s.key(), at: at, death: die}
-	tooLong := false
+	begun := time.Now()
 	st.do = func() {
-		err := meanwhile[with].do(ctx, s)
-		if tooLong = errors.Is(err, errTooLong); err != nil && !tooLong {
+		if err := meanwhile[with].do(ctx, s); err != nil {
 			t.Errorf("%s, %s: the others: %v", at, meanwhile[with].name, err)
 		}
 	}
@@ -515,9 +511,6 @@ func (s *matrixCell) play(t *testing.T, at place, with int, exists bool) string 
 	if !st.stopped {
 		t.Errorf("%s: it did not stop there", at)
 	}
-	if tooLong {
-		return ""
-	}
 	told := string(res.Outcome)
 	reason := engine.ReasonOf(err)
 	if err != nil {
@@ -527,9 +520,9 @@ func (s *matrixCell) play(t *testing.T, at place, with int, exists bool) string 
 	}
 	var refusal *engine.Refusal
 	unknown := reason == engine.ErrOutcomeUnknown || errors.As(err, &refusal) && refusal.MayHaveApplied
-	holds, number := s.holds(t, ctx)
+	holds := s.holds(t, ctx)
 	switch {
-	case meanwhile[with].guarded && number != newer:
+	case meanwhile[with].leaves != "" && holds != meanwhile[with].leaves:
 		t.Errorf("%s, %s: the newer write is gone: %s", at, meanwhile[with].name, holds)
 	case err == nil && !st.applied && !before:
 		t.Errorf("%s, %s: told %s, and it never was", at, meanwhile[with].name, told)
@@ -539,59 +532,34 @@ func (s *matrixCell) play(t *testing.T, at place, with int, exists bool) string 
 	if unknown && reason != engine.ErrOutcomeUnknown {
 		told += ", may have been applied"
 	}
+	if time.Since(begun) > time.Minute {
+		holds += afterAWait
+	}
 	return told + ": " + holds
 }
 
-// holds describes the final object and whose number it holds.
-func (s *matrixCell) holds(t *testing.T, ctx context.Context) (string, int64) {
+// afterAWait ends the result of a cell in which a write has waited for the stopped one to expire.
+const afterAWait = ", after a wait"
+
+// holds describes the final object.
+func (s *matrixCell) holds(t *testing.T, ctx context.Context) string {
 	t.Helper()
-	info, err := s.guard(s.store).Stat(ctx, s.key())
-	var number int64
-	if info.Record != nil {
-		number = info.Record.Number
-	}
-	switch {
-	case errors.Is(err, engine.ErrNotFound) && info.Record == nil:
-		return "nothing", 0
-	case err != nil && info.Record == nil && engine.ReasonOf(err) == "":
+	switch info, err := s.guard(s.store).Stat(ctx, s.key()); {
+	case errors.Is(err, engine.ErrNotFound):
+		return "nothing"
+	case err != nil:
 		t.Errorf("stat: %v", err)
-		return err.Error(), 0
+		return err.Error()
 	case info.Record == nil:
-		return "unfenced", 0
-	case info.Record.State == engine.Deleted:
-		return "a tombstone", number
-	case number == newer:
-		return "the newer owner's", number
-	case number == former:
-		return "as before", number
+		return "unfenced"
+	case info.Record.Number == newer:
+		return newerWrite
+	case info.Record.Number == former:
+		return "as before"
 	case info.Record.Sequence > 1:
-		return "the writer's later write", number
+		return "the writer's later write"
 	}
-	return "the writer's", number
-}
-
-// memory is the store for the matrix. Either each write gets a new ETag, or ETags can come
-// back and requests are time-limited.
-func memory(unique bool) (engine.Store, engine.ProfileSource) {
-	m := mems3.New()
-	if m.Bucket.UniqueETags = unique; unique {
-		return m, nil
-	}
-	return m, limited
-}
-
-// matrix plays all cells on a store, and returns them by place and what others did.
-func matrix(t *testing.T, exists bool, cell func(t *testing.T, play func(t *testing.T, s *matrixCell))) map[place][]string {
-	all := map[place][]string{}
-	for _, at := range places {
-		for with := range meanwhile {
-			cell(t, func(t *testing.T, s *matrixCell) {
-				s.folder = fmt.Sprintf("%v-%d-%d/", exists, slices.Index(places, at), with)
-				all[at] = append(all[at], s.play(t, at, with, exists))
-			})
-		}
-	}
-	return all
+	return "the writer's"
 }
 
 // failures formats the matrix for testdata/failures.md: a row for each result, with the places
@@ -629,14 +597,19 @@ func failures(unique, repeatable map[place][]string) string {
 
 var variants = map[string]bool{"failures over an object": true, "failures of a new key": false}
 
-// inMemory computes the matrix in memory, on a simulated clock.
+// inMemory plays all cells on a simulated clock, and returns them by place and what others did. With unique, each write gets a new ETag.
 func inMemory(t *testing.T, exists, unique bool) map[place][]string {
-	return matrix(t, exists, func(t *testing.T, play func(*testing.T, *matrixCell)) {
-		synctest.Test(t, func(t *testing.T) {
-			store, profile := memory(unique)
-			play(t, &matrixCell{store: store, profile: profile, wait: func(engine.Waiting) {}})
-		})
-	})
+	all := map[place][]string{}
+	for _, at := range places {
+		for with := range meanwhile {
+			synctest.Test(t, func(t *testing.T) {
+				m := mems3.New()
+				m.UniqueETags = unique
+				all[at] = append(all[at], cellIn(t, m).play(t, at, with, exists))
+			})
+		}
+	}
+	return all
 }
 
 // The matrix of failures: wherever a writer stops, and whatever others do meanwhile, the newer
@@ -655,42 +628,32 @@ func TestFailures(t *testing.T) {
 	}
 }
 
-// The results on MinIO are the same.
+// The results on MinIO are the same, in the cells that take no minutes.
 func TestFailuresOnMinIO(t *testing.T) {
 	tier.Second(t)
 	for name, unique := range map[string]bool{"unique": true, "repeatable": false} {
 		t.Run(name, func(t *testing.T) {
 			m := serverstest.SharedMinIONoKMS
-			profile := engine.ProfileSource(limited)
 			if unique {
-				m, profile = serverstest.SharedMinIONoCompat, nil
+				m = serverstest.SharedMinIONoCompat
 			}
 			c := serverstest.S3Client(m(t))
 			bucket := serverstest.Name(t)
 			if _, err := c.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket}); err != nil {
 				t.Fatal(err)
 			}
-			store := front.Unseal(s3store.New(c, bucket, &s3store.Options{UniqueETags: unique}))
+			cell := cellIn(t, front.Unseal(s3store.New(c, bucket, &s3store.Options{UniqueETags: unique})))
 			for variant, exists := range variants {
-				want := inMemory(t, exists, unique)
-				have := matrix(t, exists, func(t *testing.T, play func(*testing.T, *matrixCell)) {
-					play(t, &matrixCell{store: store, profile: profile})
-				})
-				tooLong := 0
-				for _, at := range places {
-					for with, m := range meanwhile {
-						switch have[at][with] {
-						case "":
-							tooLong++
-						case want[at][with]:
-						default:
-							t.Errorf("%s: %s, %s: %s, want %s", variant, at, m.name, have[at][with], want[at][with])
+				for at, results := range inMemory(t, exists, unique) {
+					for with, want := range results {
+						if strings.HasSuffix(want, afterAWait) {
+							continue
+						}
+						cell.folder = fmt.Sprintf("%v-%d-%d/", exists, slices.Index(places, at), with)
+						if have := cell.play(t, at, with, exists); have != want {
+							t.Errorf("%s: %s, %s: %s, want %s", variant, at, meanwhile[with].name, have, want)
 						}
 					}
-				}
-				t.Logf("%s: %d of %d cells would take minutes", variant, tooLong, len(places)*len(meanwhile))
-				if unique && tooLong > 0 {
-					t.Error("nothing waits where each write has another ETag")
 				}
 			}
 		})

@@ -88,7 +88,7 @@ type TimeLimits struct {
 	TimeLimited       bool      `json:"time_limited,omitempty"`
 	TimeLimitedFailed []string  `json:"time_limited_failed,omitempty"`
 	TimeLimitedProven time.Time `json:"time_limited_proven,omitzero"`
-	// The same for the creates and deletes of exclusive scopes.
+	// The same for the creates and deletes, which every scope needs.
 	LimitedWrites       bool     `json:"limited_writes,omitempty"`
 	LimitedWritesFailed []string `json:"limited_writes_failed,omitempty"`
 }
@@ -196,11 +196,7 @@ func (r *Result) summary(checks []probe.Check) string {
 		}
 	}
 	if r.Verdict == string(probe.Pass) {
-		s += "\n"
-		for line := range strings.Lines(r.replacing()) {
-			s += wrap("", line, 2)
-		}
-		s += strings.TrimRight(wrap("", r.exclusive(), 2), "\n")
+		s += "\n" + strings.TrimRight(wrap("", r.scopes(), 2), "\n")
 	}
 	return s
 }
@@ -238,8 +234,8 @@ func (r *Result) Text() string {
 		s += "; limits: " + strings.Join(r.Limits, ", ")
 	}
 	s += fmt.Sprintf(" (%.1f s)", float64(r.Millis)/1000)
-	if len(r.TimeLimitedFailed) > 0 {
-		s += "; it fails " + strings.Join(r.TimeLimitedFailed, ", ") + ", so time-limited replacement is off"
+	if len(r.LimitedWritesFailed) > 0 {
+		s += "; it fails " + strings.Join(r.LimitedWritesFailed, ", ") + ", so it can have no scope"
 	}
 	if r.overAssumed {
 		s += "; it replaces an assumed profile"
@@ -250,17 +246,21 @@ func (r *Result) Text() string {
 	return s
 }
 
-// exclusive says whether a bucket that passes can hold exclusive scopes.
-func (r *Result) exclusive() string {
+// scopes says whether a bucket that passes can hold scopes.
+func (r *Result) scopes() string {
+	earlier := ""
+	if t := r.TimeLimitedProven; !t.IsZero() {
+		earlier = " (tested " + t.Format(time.RFC3339) + ")"
+	}
 	switch {
 	case r.LimitedWrites:
-		return "exclusive scopes are possible, because the store rejects expired creates and deletes"
+		return "scopes are possible, because the store rejects expired creates and deletes" + earlier
 	case len(r.LimitedWritesFailed) > 0:
-		text := "exclusive scopes are not possible, because the store fails " + strings.Join(r.LimitedWritesFailed, ", ")
+		text := "scopes are not possible, because the store fails " + strings.Join(r.LimitedWritesFailed, ", ") + earlier
 		for _, fault := range storefault.ForFailed(r.LimitedWritesFailed) {
 			text += ": " + fault
 		}
 		return text
 	}
-	return "exclusive scopes need a run without --quick, with permission to delete"
+	return "scopes need a run without --quick, with permission to delete"
 }

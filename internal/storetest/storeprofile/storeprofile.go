@@ -62,12 +62,12 @@ type Issuer interface {
 }
 
 // Ensure tests the store and saves its profile, unless the saved profile already has the required results.
-// url is what will be guarded. how.Quick leaves out the time limits, which exclusive scopes need. If the
-// Result has a Verdict, it is valid even together with an error.
+// url is what will be guarded. how.Quick leaves out the time limits, which every scope needs. forScope says that
+// one is about to be created. If the Result has a Verdict, it is valid even together with an error.
 //
 // Ensure refuses an endpoint that the saved profile does not list. It may be that of a replica, which would pass
 // the test and then give every scope a second owner. Only [Store.RunStoreTest] adds an endpoint.
-func (s Store) Ensure(ctx context.Context, url string, how probe.Options, exclusive bool) (Result, error) {
+func (s Store) Ensure(ctx context.Context, url string, how probe.Options, forScope bool) (Result, error) {
 	how.TimeLimited = !how.Quick
 	how.Quick = true
 	// An error counts as no profile, because the store test will hit the same error.
@@ -75,11 +75,8 @@ func (s Store) Ensure(ctx context.Context, url string, how probe.Options, exclus
 	if errors.Is(err, engine.ErrOtherEndpoint) && s.Client != nil && s.Endpoint != rules.AWSEndpoint { // AWS needs no profile
 		return Result{}, err
 	}
-	// With SSE-KMS no ETag repeats, so the replacement of small objects can't be tested.
-	kms := p.ETagKinds["none"] == engine.ETagUnique || (s.Options != nil && rules.IsAnyKMS(s.Options.SSE))
-	limitedWritesTested := p.LimitedWrites || len(p.LimitedWritesFailed) > 0
-	replacementSettled := !how.TimeLimited || p.UniqueETags || p.TimeLimited || len(p.TimeLimitedFailed) > 0 || (kms && limitedWritesTested)
-	if err == nil && p.Probe == probe.Version && replacementSettled && (!exclusive || limitedWritesTested) {
+	limitsTested := p.LimitedWrites || len(p.LimitedWritesFailed) > 0
+	if err == nil && p.Probe == probe.Version && (limitsTested || (!forScope && !how.TimeLimited)) {
 		if err := s.checkAsWriter(ctx); err != nil {
 			return Result{}, err
 		}
@@ -88,14 +85,14 @@ func (s Store) Ensure(ctx context.Context, url string, how probe.Options, exclus
 		return r, nil
 	}
 	r, err := s.RunStoreTest(ctx, url, how, true)
-	if exclusive && len(r.Failed) == 0 && len(r.LimitedWritesFailed) > 0 { // the profile stores only the names of the failed properties
-		s.log().WarnContext(ctx, "exclusive scopes are not possible here", "fails", r.seen(r.LimitedWritesFailed))
+	if forScope && len(r.Failed) == 0 && len(r.LimitedWritesFailed) > 0 { // the profile stores only the names of the failed properties
+		s.log().WarnContext(ctx, "scopes are not possible here", "fails", r.seen(r.LimitedWritesFailed))
 	}
 	signedAgain := slices.ContainsFunc(r.checks, func(c probe.Check) bool { return c.Got == storefault.SignsAgain })
-	if exclusive && err == nil && signedAgain && !r.LimitedWrites {
+	if forScope && err == nil && signedAgain && !r.LimitedWrites {
 		return r, &engine.Refusal{
 			Reason: engine.ErrStoreUnsafe, URL: url,
-			Detail: "an exclusive scope needs time limits, which were " + storefault.SignsAgain,
+			Detail: "a scope needs time limits, which were " + storefault.SignsAgain,
 		}
 	}
 	if len(r.Failed) > 0 || engine.ReasonOf(err) != engine.ErrIssuerMismatch {
@@ -105,8 +102,8 @@ func (s Store) Ensure(ctx context.Context, url string, how probe.Options, exclus
 	switch p, perr := s.read(ctx, engine.StoredProfile); {
 	case perr != nil && engine.ReasonOf(perr) != engine.ErrStoreUnsafe:
 		return Result{}, errors.Join(perr, err)
-	case exclusive && r.LimitedWrites && !p.LimitedWrites:
-		err = engine.WithCures(fmt.Errorf("the saved profile allows no exclusive scope: %w", err),
+	case forScope && r.LimitedWrites && !p.LimitedWrites:
+		err = engine.WithCures(fmt.Errorf("the saved profile allows no scope: %w", err),
 			engine.Fix("to replace that profile, run doctor --save with the issuer that saved it"))
 	case perr == nil && p.UniqueETags == r.UniqueETags && maps.Equal(p.ETagKinds, r.ETagKinds):
 		r.keptOthers = true
@@ -226,9 +223,9 @@ func (s Store) save(ctx context.Context, p engine.Profile, r *Result) (err error
 		s.passed(p)
 	}
 	r.overAssumed = before.Pass && before.Proven.IsZero()
-	if before.Pass && before.TimeLimited && !r.overAssumed && r.failure("") == nil && !r.TimeLimited {
-		s.log().WarnContext(ctx, "this result replaces one that proved time-limited replacement, which is now off at every endpoint; "+
-			"to test it again, run doctor --save without --quick at each")
+	if before.Pass && before.LimitedWrites && !r.overAssumed && r.failure("") == nil && !r.LimitedWrites {
+		s.log().WarnContext(ctx, "this result replaces one that proved the time limits, so no scope can write at any endpoint; "+
+			"to test them again, run doctor --save without --quick at each")
 	}
 	was := p.Previous
 	if was == nil {

@@ -16,7 +16,7 @@ func TestConformance(t *testing.T) {
 		t.Run(fmt.Sprintf("UniqueETags=%t", unique), func(t *testing.T) {
 			open := func() *mems3.Store {
 				s := mems3.New()
-				s.Bucket.UniqueETags = unique
+				s.UniqueETags = unique
 				s.ListsMetadata = unique
 				s.ForgetRefused = unique
 				s.IdempotentUploads = !unique

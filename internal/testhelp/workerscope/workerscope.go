@@ -1,4 +1,4 @@
-// Package workerscope creates scopes for workers on real servers, for tests and benchmarks.
+// Package workerscope creates shared URL scopes on real servers, for tests and benchmarks.
 package workerscope
 
 import (

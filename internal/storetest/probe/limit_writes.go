@@ -7,31 +7,30 @@ import (
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
-// LimitExclusive is the capability to hold exclusive scopes, whose creates and deletes have a
-// [engine.Limit] too.
-const LimitExclusive = "exclusive-scopes"
+// LimitScopes is the capability to hold scopes of either kind, whose creates and deletes have a
+// [engine.Limit] too. Its value is stored in profiles.
+const LimitScopes = "exclusive-scopes"
 
 const (
 	limitCreate = "limit-create"
 	limitDelete = "limit-delete"
 )
 
-// exclusiveProperties are the properties that exclusive scopes need beyond time-limited
-// replacement.
-func (p *probe) exclusiveProperties() []property {
+// scopeProperties are the properties that scopes need besides the rejection of expired replacements.
+func (p *probe) scopeProperties() []property {
 	return []property{
-		{name: limitCreate, why: "in an exclusive scope, a previous owner's delayed create must not be applied",
-			wanted: "refused as expired, by PUT and Complete", check: p.exclusive(p.limitCreate)},
-		{name: limitDelete, why: "in an exclusive scope, a previous owner's delayed delete must not be applied",
-			wanted: "refused as expired, even with its date altered; accepted in time", check: p.exclusive(p.limitDelete)},
-		{name: writesPassReaders, why: "a previous owner's write that waits for a reader can be applied long after its expiry",
+		{name: limitCreate, why: "an older writer's delayed create must not be applied",
+			wanted: "refused as expired, by PUT and Complete", check: p.withLimits(p.limitCreate)},
+		{name: limitDelete, why: "an older writer's delayed delete must not be applied",
+			wanted: "refused as expired, even with its date altered; accepted in time", check: p.withLimits(p.limitDelete)},
+		{name: writesPassReaders, why: "an older writer's request that waits for a reader can be applied long after its expiry",
 			wanted: "a write is applied while its key is being downloaded", s3: true, check: p.writeDuringDownload},
 	}
 }
 
-// exclusive runs check, with a new object, if the store rejects
+// withLimits runs check, with a new object, if the store rejects
 // expired requests at all.
-func (p *probe) exclusive(check func(ctx context.Context, key string) (finding, error)) func(context.Context) (finding, error) {
+func (p *probe) withLimits(check func(ctx context.Context, key string) (finding, error)) func(context.Context) (finding, error) {
 	return func(ctx context.Context) (finding, error) {
 		if _, failed := p.report.hold(limitExpired, limitSigned); len(failed) > 0 {
 			return found(Skipped, "not tried, since it requires %s", failed[0]), nil
@@ -42,7 +41,7 @@ func (p *probe) exclusive(check func(ctx context.Context, key string) (finding, 
 		}
 		f, err := check(ctx, key)
 		if f.verdict == Limit {
-			f.limit = LimitExclusive
+			f.limit = LimitScopes
 		}
 		return f, err
 	}
