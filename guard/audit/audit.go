@@ -19,7 +19,6 @@ import (
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
-	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/issuer"
 )
@@ -33,9 +32,11 @@ type Options struct {
 	// From supplies the list of versions. Default: the store lists them.
 	From *Table
 	// Since is when all writers began to use s3fence. An object that was never fenced is info if it was last modified
-	// before that time. Default: it is a violation, or a warning if it is older than its exclusive scope's first owner.
+	// before that time. Default: it is a violation, or a warning if it is older than its shared scope, or than its
+	// exclusive scope's first owner.
 	Since time.Time
-	// Root and RootStore say where named scopes keep their fences, as in [guard.Options].
+	// Root and RootStore say where named scopes keep their fences, as in [guard.Options]. Set RootStore if
+	// a scope has its fence in another of its buckets.
 	Root      string
 	RootStore guard.Store
 	// Issuer has the counters of named scopes, and is the table of the URL scopes that have one. Default: numbers are
@@ -77,16 +78,12 @@ func Run(ctx context.Context, store guard.Store, opts *Options, visit func(Findi
 	o := *cmp.Or(opts, &Options{})
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	g := engine.New(front.Unseal(store), &engine.Options{Root: o.Root, RootStore: front.Unseal(o.RootStore), Logger: o.Logger})
-	scopes, err := scope.NewLookup(ctx, o.site(store), g, false)
-	if err != nil {
+	all := &audit.Options{Prefix: o.Prefix, StartAfter: o.StartAfter, From: (*audit.Table)(o.From), Since: o.Since, Logger: o.Logger}
+	if err := all.UseSite(ctx, o.site(store), g, false); err != nil {
 		return Summary{}, err
 	}
-	all := &audit.Options{
-		Prefix: o.Prefix, StartAfter: o.StartAfter, From: (*audit.Table)(o.From), Since: o.Since, Logger: o.Logger,
-		Exclusive: scopes.Exclusive, Owners: scopes.Owners, Fence: g.Claimed, ExclusiveScopes: g.ExclusiveScopes, OwnedSince: g.OwnedSince,
-	}
-	if o.Issuer != nil {
-		all.Counter = scopes.Counter
+	if o.Issuer == nil {
+		all.Counter = nil
 	}
 	sum, err := audit.Run(ctx, g.Store(), all, func(f audit.Finding) error {
 		return visit(Finding{

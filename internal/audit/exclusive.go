@@ -13,14 +13,14 @@ import (
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
-// isExclusiveFence reports whether r is the record of the fence of an exclusive scope, or of a scope
-// that was left. No counter issued its number. The number identifies it, because a Table has no other
+// isExclusiveFence reports whether r is the record of the fence of any scope but an
+// unconverted one that was never left. No counter issued its number. The number identifies it, because a Table has no other
 // metadata.
 func (k *keyState) isExclusiveFence(r guard.Record) bool {
 	return r.Number == math.MaxInt64 && strings.HasPrefix(k.own, "scopes/")
 }
 
-// exclusive returns the fence of a scope, nil if the scope is shared. A fence that is missing or
+// exclusive returns the fence of a scope, nil if it is unconverted or unknown. A fence that is missing or
 // damaged is reported once, and also yields nil.
 func (a *auditor) exclusive(ctx context.Context, name string) (*engine.ExclusiveScope, error) {
 	s := a.scope(name)
@@ -42,17 +42,17 @@ func (a *auditor) exclusive(ctx context.Context, name string) (*engine.Exclusive
 	return f, err
 }
 
-// inExclusive reports whether the current key is owned by an exclusive scope of this name. A
+// inExclusive reports whether the current key is owned by the scope of this name. A
 // scope whose fence is broken may own any key.
 func (a *auditor) inExclusive(ctx context.Context, name string) (bool, error) {
 	f, err := a.exclusive(ctx, name)
 	return a.key.own == "" && ((f != nil && f.Covers(a.key.url)) || a.scope(name).broken), err
 }
 
-// copiedIn reports whether the current key is or was owned by an exclusive scope, and r is the record of another
-// exclusive scope. The key's owner may delete such a copy.
+// copiedIn reports whether the current key is or was owned by a scope, and r is the record of another
+// scope that has prefixes. The key's owner may delete such a copy.
 func (a *auditor) copiedIn(ctx context.Context, r guard.Record) (bool, error) {
-	_, ofURL := scopename.Bucket(r.Scope) // it is exclusive, but its fence may be in another bucket
+	_, ofURL := scopename.Bucket(r.Scope) // it has a prefix, but its fence may be in another bucket
 	if !ofURL && a.scope(r.Scope).exclusive == nil {
 		return false, nil
 	}
@@ -61,7 +61,7 @@ func (a *auditor) copiedIn(ctx context.Context, r guard.Record) (bool, error) {
 }
 
 // dateUnfenced revises the finding t, about a current object that has no fence record and was written at the given
-// time, if an exclusive scope owns the key. It stays a violation unless the object precedes the scope's first owner,
+// time, if a scope owns the key. It stays a violation unless the object precedes the scope's first owner,
 // or is a folder marker, which has no data.
 func (a *auditor) dateUnfenced(ctx context.Context, t *Finding, written time.Time, isMarker bool) error {
 	f, err := a.ownerOf(ctx)
@@ -78,7 +78,7 @@ func (a *auditor) dateUnfenced(ctx context.Context, t *Finding, written time.Tim
 	start := "the first recorded owner of exclusive scope " + f.Scope
 	started := "exclusive scope " + f.Scope + " had its first owner"
 	if f.Workers {
-		start = "the workers' scope " + f.Scope
+		start = "shared scope " + f.Scope
 		started = start + " was created"
 	}
 	known := !s.ownedSince.IsZero() && !written.IsZero()
@@ -92,13 +92,13 @@ func (a *auditor) dateUnfenced(ctx context.Context, t *Finding, written time.Tim
 	case known:
 		t.Detail = "it was written without s3fence at " + written.UTC().Format(time.RFC3339) + ", after " + started
 	default:
-		t.Detail = "it carries no fence record, and nothing shows that it is older than exclusive scope " + f.Scope +
+		t.Detail = "it carries no fence record, and nothing shows that it is older than " + f.Kind() + " scope " + f.Scope +
 			"; if it is, tell the audit since when s3fence is in use"
 	}
 	return ctx.Err()
 }
 
-// ownerOf returns the fence of the exclusive scope that owns the current key, nil if none is known to.
+// ownerOf returns the fence of the scope that owns the current key, nil if none is known to.
 func (a *auditor) ownerOf(ctx context.Context) (*engine.ExclusiveScope, error) {
 	owners, err := a.ownersOf(ctx)
 	for _, f := range owners {
@@ -109,7 +109,7 @@ func (a *auditor) ownerOf(ctx context.Context) (*engine.ExclusiveScope, error) {
 	return nil, err
 }
 
-// ownersOf returns the exclusive scopes whose prefixes contain the current key, including those that were left.
+// ownersOf returns the scopes whose prefixes contain the current key, including those that were left.
 func (a *auditor) ownersOf(ctx context.Context) (owners []*engine.ExclusiveScope, err error) {
 	if a.o.ExclusiveScopes == nil || a.key.own != "" {
 		return nil, nil
@@ -121,7 +121,7 @@ func (a *auditor) ownersOf(ctx context.Context) (owners []*engine.ExclusiveScope
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		} else if err != nil {
-			a.o.Logger.DebugContext(ctx, "the exclusive scopes can't be listed", "error", err)
+			a.o.Logger.DebugContext(ctx, "the scopes can't be listed", "error", err)
 		}
 	}
 	for _, f := range a.owners {
@@ -136,7 +136,7 @@ func (a *auditor) ownersOf(ctx context.Context) (owners []*engine.ExclusiveScope
 // exclusive scope claims it first, so an older fence was restored. Workers claim nothing, and need only a floor.
 func (a *auditor) wentBack(ctx context.Context, name string, s *scopeState) error {
 	if f := s.exclusive; f.Workers && f.Number == 0 {
-		return a.found(Finding{Kind: FenceLost, Severity: Violation, URL: f.URL, Detail: "no worker can write under " + f.Owns[0] + ": " + f.Unfinished().Detail})
+		return a.found(Finding{Kind: FenceLost, Severity: Violation, URL: f.URL, Detail: "nothing can be written under " + strings.Join(f.Owns, " and ") + ": " + f.Unfinished().Detail})
 	}
 	below := func(f *engine.ExclusiveScope) bool {
 		return f != nil && !f.Workers && f.Issuer == s.highest.Issuer && f.Number < s.highest.Number
@@ -156,8 +156,8 @@ func (a *auditor) wentBack(ctx context.Context, name string, s *scopeState) erro
 	})
 }
 
-// stray reports a current object that does not belong under the prefix of an exclusive scope, and
-// a tombstone of a scope that was left.
+// stray reports a current object that does not belong under the prefix of a scope, and
+// a tombstone that a conversion or leaving should have removed.
 func (a *auditor) stray(ctx context.Context, f *fenced) (reported bool, err error) {
 	var t Finding
 	switch r := f.record; {
@@ -166,15 +166,18 @@ func (a *auditor) stray(ctx context.Context, f *fenced) (reported bool, err erro
 	case f.exclusive && r.State == guard.Deleted:
 		t = a.about(f.version, Tombstone, Warning,
 			"it is from before scope %s was converted, and other readers see it as data; repeat the conversion to remove it", r.Scope)
-	case f.exclusive:
+	case f.inherited && r.State == guard.Deleted:
+		t = a.about(f.version, Tombstone, Warning,
+			"it is from scope %s, and other readers see it as data; to remove it, repeat init for the shared scope that owns the key", r.Scope)
+	case f.exclusive || f.inherited:
 		return false, nil
 	default:
 		owner, err := a.ownerOf(ctx)
 		if err != nil || owner == nil || owner.Scope == r.Scope {
 			return false, err
 		}
-		t = a.about(f.version, MixedScope, Warning, "it belongs to scope %s, so exclusive scope %s, which owns the key, "+
-			"can replace or delete it only if the other scope can't write that key", r.Scope, owner.Scope)
+		t = a.about(f.version, MixedScope, Warning, "it belongs to scope %s, so %s scope %s, which owns the key, "+
+			"can replace or delete it only if the other scope can't write that key", r.Scope, owner.Kind(), owner.Scope)
 	}
 	t.Record = &f.record
 	return true, a.found(t)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
@@ -18,7 +17,7 @@ func (a *auditor) ownerLists(ctx context.Context) error {
 		return nil
 	}
 	for _, name := range slices.Sorted(maps.Keys(a.scopes)) {
-		if s := a.scopes[name]; s.broken || a.restored[name] || engine.ParentScope(name) != "" {
+		if s := a.scopes[name]; s.exclusive == nil || s.broken || a.restored[name] {
 			continue
 		}
 		if err := a.ownerList(ctx, name); err != nil {
@@ -31,11 +30,7 @@ func (a *auditor) ownerLists(ctx context.Context) error {
 // ownerList reports a fence or a counter that is below the last owner of a scope. Either is read again after the
 // list, because an owner may have begun in between.
 func (a *auditor) ownerList(ctx context.Context, name string) error {
-	s := a.scopes[name]
-	var home string
-	if s.exclusive != nil {
-		home = strings.TrimSuffix(s.exclusive.URL, engine.ScopeFenceKey("", name))
-	}
+	home := a.scopes[name].exclusive.Home()
 	owners, err := a.o.Owners(ctx, home, name)
 	if err != nil || len(owners) == 0 {
 		return err
@@ -51,9 +46,7 @@ func (a *auditor) ownerList(ctx context.Context, name string) error {
 		return err
 	}
 	t := Finding{Severity: Violation, Key: engine.ScopeKey("", "claims", name), Record: &last}
-	if home != "" {
-		t.URL = home + t.Key
-	}
+	t.URL = home + t.Key
 	switch {
 	case below && a.restored.add(name):
 		t.Kind = AboveFence
@@ -70,13 +63,6 @@ func (a *auditor) ownerList(ctx context.Context, name string) error {
 // fenceBelow reports whether the scope of claim has a fence with claim's issuer id and a lower number.
 func (a *auditor) fenceBelow(ctx context.Context, claim guard.Record) (bool, error) {
 	s := a.scopes[claim.Scope]
-	if s.exclusive == nil {
-		fence, err := a.o.Fence(ctx, claim.Scope)
-		if engine.ReasonOf(err) != "" {
-			return false, nil //nolint:nilerr // a bad fence has its own finding
-		}
-		return fence != nil && fence.Issuer == claim.Issuer && fence.Number < claim.Number, err
-	}
 	if s.exclusive.Issuer != claim.Issuer || s.exclusive.Number >= claim.Number {
 		return false, nil
 	}

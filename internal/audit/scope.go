@@ -6,11 +6,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -25,10 +23,10 @@ type scopeState struct {
 	number int64
 
 	asked     bool                   // Options.Exclusive has been called
-	exclusive *engine.ExclusiveScope // nil for a shared scope
-	broken    bool                   // the scope is exclusive, and its bad fence has been reported
+	exclusive *engine.ExclusiveScope // nil if the scope has no such fence
+	broken    bool                   // its bad fence has been reported
 
-	askedLeft, left bool
+	old *oldFence // nil until it is read
 
 	askedSince bool
 	ownedSince time.Time // zero if it is unknown
@@ -77,22 +75,16 @@ func (a *auditor) wasLeft(ctx context.Context, name string) bool {
 	if parent := engine.ParentScope(name); parent != "" && a.wasLeft(ctx, parent) {
 		return true
 	}
-	s := a.scope(name)
-	switch {
-	case s.exclusive != nil:
-		return engine.IsLeft(s.exclusive.Claim())
-	case !s.askedLeft && !s.broken && a.o.Fence != nil:
-		claim, _ := a.o.Fence(ctx, name)
-		s.askedLeft = true
-		s.left = engine.IsLeft(claim)
+	if f := a.scope(name).exclusive; f != nil {
+		return engine.IsLeft(f.Claim())
 	}
-	return s.left
+	return engine.IsLeft(a.oldFenceOf(ctx, name).claim)
 }
 
 // count compares a number with the scope's counter.
 func (a *auditor) count(ctx context.Context, f *fenced, newest bool) error {
 	r := f.record
-	if engine.ParentScope(r.Scope) != "" || string(r.Issuer[:]) == scopename.Signpost { // no counter has issued its number
+	if engine.ParentScope(r.Scope) != "" || isSignpost(r) { // no counter has issued its number
 		return nil
 	}
 	if _, err := a.exclusive(ctx, r.Scope); err != nil || a.key.isExclusiveFence(r) {
@@ -139,39 +131,17 @@ func (a *auditor) count(ctx context.Context, f *fenced, newest bool) error {
 	return a.found(t)
 }
 
-// fences compares the highest number of each scope with its fence.
+// fences checks the fence of each scope that has objects, and the lists of owners.
 func (a *auditor) fences(ctx context.Context) error {
-	if a.o.Fence == nil {
-		return nil
-	}
 	for _, name := range slices.Sorted(maps.Keys(a.scopes)) {
-		s := a.scopes[name]
-		if s.key == "" || s.broken {
-			continue
+		var err error
+		switch s := a.scopes[name]; {
+		case s.key == "" || s.broken:
+		case s.exclusive != nil:
+			err = a.wentBack(ctx, name, s)
+		default:
+			err = a.checkOldFence(ctx, name)
 		}
-		if s.exclusive != nil {
-			if err := a.wentBack(ctx, name, s); err != nil {
-				return err
-			}
-			continue
-		}
-		claim, err := a.o.Fence(ctx, name)
-		var refusal *guard.Refusal
-		switch {
-		case errors.As(err, &refusal):
-			if err := a.badFence(name, refusal); err != nil {
-				return err
-			}
-			continue
-		case err != nil:
-			return err
-		case claim == nil || claim.Issuer != s.highest.Issuer || claim.Number >= s.highest.Number:
-			continue
-		}
-		err = a.found(Finding{
-			Kind: AboveFence, Severity: Info, Key: s.key, VersionID: s.highestVer, Record: &s.highest, Other: claim,
-			Detail: fmt.Sprintf("token %s was written without a claim: scope %s is claimed with %s", s.highest.Label(), name, claim.Label()),
-		})
 		if err != nil {
 			return err
 		}
@@ -181,20 +151,3 @@ func (a *auditor) fences(ctx context.Context) error {
 
 // fenceFaults are the findings for the refusals of a bad fence.
 var fenceFaults = map[guard.Reason]Kind{guard.ErrFenceLost: FenceLost, guard.ErrUnfenced: Unfenced, guard.ErrCorruptRecord: CorruptRecord}
-
-// badFence reports a bad scope fence, unless it has been reported already.
-func (a *auditor) badFence(scope string, r *guard.Refusal) error {
-	kind, ok := fenceFaults[r.Reason]
-	switch {
-	case !ok && a.o.StartAfter == "" && strings.HasPrefix(r.URL, a.store.URL(a.o.Prefix)):
-		return nil
-	case !ok:
-		return r
-	case !a.badFences.add(r.URL):
-		return nil
-	}
-	return a.found(Finding{
-		Kind: kind, Severity: Violation, Key: r.Key, URL: r.URL,
-		Detail: fmt.Sprintf("the fence of scope %s: %s", scope, r.Detail),
-	})
-}

@@ -40,13 +40,14 @@ type NoncurrentExpiration struct {
 const stagedDays = 7
 
 // Lifecycles returns, by bucket, rules that remove the old versions of s3fence's own
-// objects. In a versioned bucket, each token from an S3 counter and each claim leaves
-// an old version, and so does each heartbeat of a lease whose holder may not delete
+// objects. In a versioned bucket, each token from an S3 counter, each change of a key item
+// beside it and each claim leaves an old version, and so does each heartbeat of a lease whose holder may not delete
 // versions. The rules never touch a current version. They always keep two noncurrent
 // versions of each object, so its record can still be found after a plain delete has
 // put a delete marker over it.
 func Lifecycles(c Config) map[string]Lifecycle {
 	c.settleRoot()
+	_ = c.settleAreas() // no rule depends on the prefixes
 	all := make(map[string]Lifecycle)
 	add := func(bucket, prefix string) {
 		l := all[bucket]
@@ -72,14 +73,18 @@ func Lifecycles(c Config) map[string]Lifecycle {
 		all[bucket] = l
 	}
 	// Staged data left behind by a killed process, or by a writer that may not delete.
-	all[c.Bucket] = Lifecycle{Rules: []LifecycleRule{{
-		ID: "s3fence-staged", Status: "Enabled", Filter: LifecycleFilter{c.staging()},
-		Expiration: &Expiration{stagedDays}, AbortIncompleteMultipartUpload: &AbortIncomplete{stagedDays},
-		NoncurrentVersionExpiration: NoncurrentExpiration{NoncurrentDays: 1},
-	}}}
+	for _, a := range c.areas {
+		all[a.bucket] = Lifecycle{Rules: []LifecycleRule{{
+			ID: "s3fence-staged", Status: "Enabled", Filter: LifecycleFilter{c.staging(a.bucket)},
+			Expiration: &Expiration{stagedDays}, AbortIncompleteMultipartUpload: &AbortIncomplete{stagedDays},
+			NoncurrentVersionExpiration: NoncurrentExpiration{NoncurrentDays: 1},
+		}}}
+	}
 	add(c.RootBucket, engine.RootKey(c.Root, ""))
-	in, root := c.profileRoot(c.Bucket)
-	add(in, engine.RootKey(root, ""))
+	for _, a := range c.areas {
+		in, root := c.profileRoot(a.bucket)
+		add(in, engine.RootKey(root, ""))
+	}
 	if c.IssuerBucket != "" {
 		add(c.IssuerBucket, engine.RootKey(c.IssuerPrefix, ""))
 	}

@@ -15,11 +15,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/store/owned"
 )
 
 // A Role identifies who or what a document is for.
@@ -27,7 +27,7 @@ type Role string
 
 // The roles.
 const (
-	// Bucket is the bucket's own policy. If the root or the counters are in another
+	// Bucket is the bucket's own policy. If prefixes, the root or the counters are in another
 	// bucket, each bucket gets a policy.
 	Bucket Role = "bucket"
 	// Table is the DynamoDB table's own policy.
@@ -64,20 +64,20 @@ const (
 
 // A Config says what to guard, and from whom.
 type Config struct {
-	// Bucket and Prefix are what is guarded: every key that begins with Prefix. Bucket is
-	// required; an empty Prefix means the whole bucket.
+	// Bucket and Prefix name a prefix that the scopes own: its keys are guarded, and writers may delete
+	// them. Bucket is required; an empty Prefix means the whole bucket.
 	Bucket, Prefix string
-	// Exclusive are the prefixes in Bucket that exclusive scopes own. They are guarded too,
-	// and writers may delete under them, except s3fence's own objects. None may lie inside
-	// a Prefix other than the whole bucket.
-	Exclusive []string
-	// RootBucket and Root are where s3fence's own objects are: <Root>/.s3fence/, and in a
-	// bucket other than Bucket also <Root>/<Bucket>/.s3fence/. RootBucket defaults to Bucket,
+	// Owned are the URLs of more such prefixes, in any bucket. If some are in Bucket and Prefix is empty,
+	// all keys of that bucket are guarded, but writers may delete only under those prefixes. None may
+	// lie inside any other Prefix.
+	Owned []string
+	// RootBucket and Root are where s3fence's own objects are: <Root>/.s3fence/, and for each
+	// other bucket also <Root>/<that bucket>/.s3fence/. RootBucket defaults to Bucket,
 	// and Root to the top level.
 	RootBucket, Root string
 	// IssuerBucket and IssuerPrefix are where an S3 issuer keeps its counters:
-	// <IssuerPrefix>/.s3fence/counters/. If IssuerBucket is empty, the tokens come from
-	// Table, or from elsewhere.
+	// <IssuerPrefix>/.s3fence/counters/, with the key items of shared scopes in items/ beside it. If IssuerBucket
+	// is empty, the tokens come from Table, or from elsewhere.
 	IssuerBucket, IssuerPrefix string
 	// Partition is an AWS partition, such as aws, aws-cn, aws-us-gov or aws-eusc. Default: derived from Region, otherwise
 	// from the first ARN given, otherwise aws.
@@ -89,7 +89,7 @@ type Config struct {
 	Table string
 	// Scopes are the scopes whose tokens a writer may take. A trailing asterisk matches all
 	// scopes with that prefix. The URL of a prefix in Bucket stands for the scopes of that
-	// prefix and of everything under it, and adds the prefix to Exclusive. Required for a
+	// prefix and of everything under it, and adds the prefix to Owned. Required for a
 	// writer.
 	Scopes []string
 	// URLsInTable says that the URL scopes among Scopes keep their counters in Table, and not in their bucket.
@@ -111,7 +111,8 @@ type Config struct {
 	// Dialect is the policy language. Default: AWS.
 	Dialect Dialect
 
-	noRoot bool     // no root was set: each bucket has its profile at its top level
+	areas  []area   // the buckets with guarded keys, Bucket first
+	noRoot bool     // no root was set: the bucket of the counters has its profile at its top level
 	ofURLs []string // the URL scopes, which are not in Scopes
 	items  []string // the patterns for the partition keys of the URL scopes in Table
 	deep   []string // the URLs whose patterns in items leave out the scopes below them
@@ -119,7 +120,8 @@ type Config struct {
 
 // A Document is one policy, and what it is to be attached to.
 type Document struct {
-	// Name is the role's name, with the suffix -root for the root's bucket, -issuer for
+	// Name is the role's name, with the suffix -2, -3 and so on for the further buckets with
+	// prefixes, -root for the root's bucket, -issuer for
 	// the counters' bucket, -table for the part of a role that MinIO can't hold, and
 	// -denials for the part that does not fit into one managed policy.
 	Name string
@@ -156,12 +158,12 @@ func Documents(c Config, roles ...Role) (docs []Document, notes []string, err er
 		}
 	} else if slices.Contains(roles, Writer) && c.covers(c.RootBucket, engine.RootKey(c.Root, "")) {
 		notes = append(notes, fmt.Sprintf(
-			"%s holds s3fence's own objects as well: a writer can raise the fences of other scopes; guard a prefix to prevent that", c.url()))
+			"%s holds s3fence's own objects as well: a writer can raise the fences of other scopes; guard a prefix to prevent that", c.url(c.RootBucket)))
 	}
 	if slices.Contains(roles, Writer) && c.covers(c.IssuerBucket, c.counters()) {
 		notes = append(notes, fmt.Sprintf(
 			"%s holds the counters as well: a writer can roll back the counters of other scopes; "+
-				"guard a prefix, or keep the counters in another bucket, to prevent that", c.url()))
+				"guard a prefix, or keep the counters in another bucket, to prevent that", c.url(c.IssuerBucket)))
 	}
 	usesCounters := len(c.Writers) > 0 || slices.ContainsFunc(roles, func(r Role) bool { return r == Writer || r == Monitor || r == Admin || r == Table })
 	if usesCounters && mayUseTable && len(c.ofURLs) > 0 && !c.URLsInTable {
@@ -170,10 +172,8 @@ func Documents(c Config, roles ...Role) (docs []Document, notes []string, err er
 	if len(c.Writers) > 0 && c.Table != "" && !slices.ContainsFunc(docs, func(d Document) bool { return d.Name == string(Table) }) {
 		notes = append(notes, NoteNoTokens)
 	}
-	if len(c.Exclusive) > 0 {
-		notes = append(notes, "under the prefixes of exclusive scopes, no policy can tell a guarded delete from another: "+
-			"allow s3:DeleteObject there to their writers only")
-	}
+	notes = append(notes, "under the prefixes of a scope, no policy can tell a guarded delete from another: "+
+		"allow s3:DeleteObject there to its writers only")
 	for _, url := range c.deep {
 		notes = append(notes, fmt.Sprintf("%s is so deep that no pattern matches only the scopes below it, so the table is allowed only for its own scope: "+
 			"for scopes below it, such as those of files, name a shorter prefix", url))
@@ -198,6 +198,9 @@ func (c *Config) role(r Role) (docs []Document, notes []string) {
 	case r == Bucket:
 		for _, b := range c.buckets() {
 			add(strings.TrimSuffix(name+"-"+b.what, "-"), b.name, append(c.bucketPolicy(b.name), c.hideFromVisitors(b.name)...))
+			if b.name != c.Bucket && c.hasData(b.name) {
+				notes = append(notes, name+"-"+b.what+" is the policy of the bucket "+b.name)
+			}
 		}
 		notes = append(notes, "a bucket has one policy: put-bucket-policy replaces what is there; add its statements to these first")
 	case r == Table && (c.Table == "" || len(c.Admins) == 0):
@@ -219,13 +222,14 @@ func (c *Config) role(r Role) (docs []Document, notes []string) {
 	return docs, notes
 }
 
-func (c *Config) url() string { return "s3://" + c.Bucket + "/" + c.Prefix }
+// url returns the URL of the first guarded prefix in bucket.
+func (c *Config) url(bucket string) string { return "s3://" + bucket + "/" + c.area(bucket).data()[0] }
 
 func (c *Config) knowsTable() bool { return c.Region != "*" && c.Account != "*" }
 
 // covers reports whether a writer may write the keys in bucket that start with begin.
 func (c *Config) covers(bucket, begin string) bool {
-	return bucket == c.Bucket && (strings.HasPrefix(begin, c.Prefix) || under(begin, c.Exclusive))
+	return under(begin, c.area(bucket).data())
 }
 
 // under reports whether key begins with one of prefixes.
@@ -242,9 +246,6 @@ func outermost(prefixes []string) (all []string) {
 	}
 	return all
 }
-
-// data returns the prefixes of the guarded keys in Bucket, without s3fence's own.
-func (c *Config) data() []string { return outermost(append([]string{c.Prefix}, c.Exclusive...)) }
 
 // each returns the ARNs of all keys in bucket that begin with one of prefixes.
 func (c *Config) each(bucket string, prefixes []string) (arns []string) {
@@ -277,6 +278,9 @@ func (c *Config) folders(bucket string, prefixes []string) []string {
 // counters is the key prefix of all counters.
 func (c *Config) counters() string { return engine.RootKey(c.IssuerPrefix, "counters/") }
 
+// bucketItems is the key prefix of the key items beside those counters.
+func (c *Config) bucketItems() string { return engine.RootKey(c.IssuerPrefix, "items/") }
+
 // objects is the ARN of all keys that begin with prefix.
 func (c *Config) objects(bucket, prefix string) string {
 	return c.object(bucket, prefix) + "*"
@@ -303,10 +307,7 @@ func (c *Config) tableARN() string {
 // guardedPrefixes returns the prefixes of all guarded keys in bucket: the configured ones and
 // the locations of s3fence's own objects.
 func (c *Config) guardedPrefixes(bucket string) []string {
-	if bucket != c.Bucket {
-		return c.own(bucket)
-	}
-	return outermost(slices.Concat(c.data(), c.own(bucket)))
+	return outermost(slices.Concat(c.area(bucket).data(), c.own(bucket)))
 }
 
 // own returns the prefixes of s3fence's own objects in bucket.
@@ -325,25 +326,29 @@ func (c *Config) own(bucket string) []string {
 	}
 	if c.IssuerBucket != "" {
 		add(c.IssuerBucket, c.counters())
+		add(c.IssuerBucket, c.bucketItems())
 	}
-	if len(c.Exclusive) > 0 { // whatever its root, an exclusive scope checks for overlaps and writes its signs at the bucket's top level
-		add(c.Bucket, engine.RootKey("", "scopes/"))
-		add(c.Bucket, engine.RootKey("", scopename.SignFolder))
+	for _, a := range c.areas { // whatever its root, a scope checks for overlaps and writes its signs at the bucket's top level
+		add(a.bucket, engine.RootKey("", "scopes/"))
+		add(a.bucket, engine.RootKey("", scopename.SignFolder))
 	}
 	return outermost(all)
 }
 
 // proven returns the buckets that are written to. Each has a profile unless it is on AWS.
-func (c *Config) proven() []string {
-	if c.IssuerBucket == "" || c.IssuerBucket == c.Bucket {
-		return []string{c.Bucket}
+func (c *Config) proven() (buckets []string) {
+	for _, a := range c.areas {
+		buckets = append(buckets, a.bucket)
 	}
-	return []string{c.Bucket, c.IssuerBucket}
+	if c.IssuerBucket != "" && !c.hasData(c.IssuerBucket) {
+		buckets = append(buckets, c.IssuerBucket)
+	}
+	return buckets
 }
 
 // profileRoot is the root of the profile of bucket, and the bucket that it is in.
 func (c *Config) profileRoot(bucket string) (in, root string) {
-	if c.noRoot {
+	if c.noRoot && !c.hasData(bucket) { // the root of a scope's fence has the profiles of all its buckets
 		return bucket, ""
 	}
 	return c.RootBucket, engine.ProfileRoot(bucket, c.RootBucket, c.Root)
@@ -360,56 +365,27 @@ func (c *Config) probeRoot(bucket string) string {
 // guarded returns the ARNs of all guarded objects in bucket.
 func (c *Config) guarded(bucket string) []string { return c.each(bucket, c.guardedPrefixes(bucket)) }
 
-// staging is the prefix in Bucket where a writer stages data before copying it into
+// staging is the prefix in bucket where a writer stages data before copying it into
 // place. The writer removes these objects itself.
-func (c *Config) staging() string {
-	if c.RootBucket == c.Bucket {
-		return engine.RootKey(c.Root, "staging/")
-	}
-	return engine.RootKey("", "staging/")
+func (c *Config) staging(bucket string) string {
+	return engine.RootKey(c.probeRoot(bucket), "staging/")
 }
 
-// removesStaged reports whether a writer may delete what it staged. A policy can't
-// exclude part of a prefix, so the prefix must not contain s3fence's own objects. An AWS
-// bucket policy can exclude part of a whole bucket, though.
-func (c *Config) removesStaged() bool {
-	if c.hasExclusive(c.Bucket, c.Prefix) {
-		return true
-	}
-	if c.Prefix == "" {
-		return c.Dialect == AWS
-	}
-	return !strings.HasPrefix(c.staging(), c.Prefix)
-}
-
-// hasExclusive reports whether an exclusive scope owns keys in bucket that start with begin.
-func (c *Config) hasExclusive(bucket, begin string) bool {
-	return bucket == c.Bucket && owned.Within(c.Exclusive, begin)
-}
-
-// ownNames are the name prefixes of s3fence's own objects other than staging/: claims/,
-// counters/, prefixes/, probe-, profile.json and scopes/. They are as short as possible, since MinIO
+// ownNames are the name prefixes of s3fence's own objects other than staging/: claims/, counters/, items/,
+// prefixes/, probe-, profile.json and scopes/. They are as short as possible, since MinIO
 // limits a session policy to 2,048 characters.
-var ownNames = []string{"c", "p", "sc"}
+var ownNames = []string{"c", "i", "p", "sc"}
 
-// undeletable returns the ARNs of the objects in bucket that no writer may delete, as far as a
-// role's policy can name them.
-func (c *Config) undeletable(bucket string) []string {
-	var begins, arns []string
-	for _, b := range c.guardedPrefixes(bucket) {
-		if c.hasExclusive(bucket, b) {
-			begins = append(begins, slices.DeleteFunc(c.own(bucket), func(own string) bool { return !strings.HasPrefix(own, b) })...)
-		} else {
-			begins = append(begins, b)
-		}
-	}
-	for _, b := range begins {
-		if bucket != c.Bucket || !strings.HasPrefix(c.staging(), b) || !c.removesStaged() {
-			arns = append(arns, c.objects(bucket, b))
+// undeletable returns the ARNs of s3fence's own objects in bucket that no writer may delete. A
+// policy can't exclude part of a prefix, so it names the neighbours of the staged objects.
+func (c *Config) undeletable(bucket string) (arns []string) {
+	for _, own := range c.own(bucket) {
+		if !c.hasData(bucket) || !strings.HasPrefix(c.staging(bucket), own) {
+			arns = append(arns, c.objects(bucket, own))
 			continue
 		}
 		for _, name := range ownNames {
-			arns = append(arns, c.objects(bucket, strings.TrimSuffix(c.staging(), "staging/")+name))
+			arns = append(arns, c.objects(bucket, own+name))
 		}
 	}
 	return arns
@@ -426,11 +402,27 @@ func (c *Config) allGuarded() []string {
 // A usedBucket is a bucket that a config names.
 type usedBucket struct {
 	name string
-	what string // its purpose: "" (guarded objects), root or issuer
+	what string // its purpose: "" for Bucket, a number for another bucket with guarded objects, root or issuer
+}
+
+// sid returns what the Sids of a role's statements for the bucket begin with.
+func (b usedBucket) sid() string {
+	switch b.what {
+	case "":
+		return ""
+	case "root":
+		return "Root"
+	case "issuer":
+		return "Issuer"
+	}
+	return "Bucket" + b.what
 }
 
 func (c *Config) buckets() []usedBucket {
 	all := []usedBucket{{c.Bucket, ""}}
+	for i, a := range c.areas[1:] {
+		all = append(all, usedBucket{a.bucket, strconv.Itoa(i + 2)})
+	}
 	for _, b := range []usedBucket{{c.RootBucket, "root"}, {c.IssuerBucket, "issuer"}} {
 		if b.name != "" && !slices.ContainsFunc(all, func(a usedBucket) bool { return a.name == b.name }) {
 			all = append(all, b)
@@ -442,7 +434,7 @@ func (c *Config) buckets() []usedBucket {
 // onlyCounters reports whether bucket holds only counters, so that only roles that take
 // tokens need it.
 func (c *Config) onlyCounters(bucket string) bool {
-	return bucket != c.Bucket && bucket != c.RootBucket
+	return !c.hasData(bucket) && bucket != c.RootBucket
 }
 
 func (c *Config) bucketARNs() []string {
@@ -471,4 +463,16 @@ func (c *Config) ofScopes(scopes []string, bucket, root, folder string) []string
 		arns = append(arns, c.object(bucket, engine.RootKey(root, ""))+name)
 	}
 	return arns
+}
+
+// itemsOf returns the ARNs of the scopes' key items under <root>/.s3fence/items/.
+func (c *Config) itemsOf(scopes []string, bucket, root string) []string {
+	var patterns []string
+	for _, s := range scopes {
+		if !strings.HasSuffix(s, "*") {
+			s += "/key/*"
+		}
+		patterns = append(patterns, s)
+	}
+	return c.ofScopes(patterns, bucket, root, "items")
 }

@@ -58,28 +58,20 @@ func (c *Config) settle(roles []Role) error {
 		c.Dialect = AWS
 	}
 	c.settleRoot()
-	for i, b := range []string{c.Bucket, c.RootBucket, c.IssuerBucket} {
-		switch {
-		case i == 1 && b == c.Bucket, i == 2 && b == "":
+	errs = append(errs, c.settleURLs(), c.settleAreas())
+	for _, used := range c.buckets() {
+		switch b := used.name; {
 		case len(b) > 63, !bucketName.MatchString(b):
 			bad("bucket %q is not a valid bucket name", b)
 		case rules.IsDirectoryBucket(b):
 			bad("bucket %q is a directory bucket: it uses session-based access, and no policy can require conditional writes", b)
 		}
 	}
-	errs = append(errs, c.settleURLs())
-	c.Exclusive = outermost(slices.Sorted(slices.Values(c.Exclusive)))
-	for _, owned := range c.Exclusive {
-		switch {
-		case owned != "" && !strings.HasSuffix(owned, "/"):
-			bad("exclusive prefix %q does not end with a slash", owned)
-		case strings.HasPrefix(c.Prefix, owned):
-			c.Prefix = owned
-		case c.Prefix != "" && strings.HasPrefix(owned, c.Prefix):
-			bad("exclusive prefix %q is inside %q, and a policy can't exempt part of a prefix: guard the whole bucket, or only prefixes beside it", owned, c.Prefix)
-		}
+	keys := []string{c.Root, c.IssuerPrefix}
+	for _, a := range c.areas {
+		keys = append(keys, a.owned...)
 	}
-	for _, key := range append([]string{c.Prefix, c.Root, c.IssuerPrefix}, c.Exclusive...) {
+	for _, key := range keys {
 		if i := strings.IndexFunc(key, func(r rune) bool { return r < ' ' || r > 0xff || r == 0x7f }); i >= 0 {
 			bad("prefix %q: a policy can't contain control characters or characters beyond U+00FF: name the part before %q", key, key[i:])
 		}
@@ -155,8 +147,8 @@ func (c *Config) settleURLs() error {
 			if strings.Contains(prefix, "*") {
 				return fmt.Errorf("scope %q: a URL has no wildcards, and covers the scopes below it anyway", s)
 			}
-			c.Exclusive = append(slices.Clip(c.Exclusive), s3text.Folder(prefix))
 			url = "s3://" + bucket + "/" + s3text.Folder(prefix)
+			c.Owned = append(slices.Clip(c.Owned), url)
 			s = scopename.Head(url) + "*"
 		}
 		switch bucket, ofURL := scopename.Bucket(s); {

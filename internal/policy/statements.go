@@ -41,7 +41,7 @@ var (
 
 	deleteObject  = []string{"s3:DeleteObject"}
 	deleteObjects = []string{"s3:DeleteObject", "s3:DeleteObjectVersion"}
-	// What an exclusive scope adds to writeObjects.
+	// What a writer may do under the prefixes of its scopes, besides writeObjects.
 	changeOwned = []string{"s3:DeleteObject", "s3:DeleteObjectTagging"}
 	// This action switches an object to SSE-KMS, but keeps its ETag, which can recur.
 	changeEncryption = []string{"s3:UpdateObjectEncryption"}
@@ -157,17 +157,11 @@ func (c *Config) bucketPolicy(bucket string) []statement {
 	objects := c.guarded(bucket)
 	arn := []string{c.bucketARN(bucket)}
 	all := conditional(objects)
-	// A delete would remove a scope's fence, or an object's fence record.
+	// A delete would remove a scope's fence, a counter or a key item.
 	deletes := []statement{{sid: "DenyDeletes", effect: deny, actions: deleteObject, resources: c.undeletable(bucket)}}
-	if bucket == c.Bucket && c.Prefix == "" {
-		others := statement{sid: "DenyDeletes", effect: deny, actions: deleteObject, allBut: c.folders(bucket, append([]string{c.staging()}, c.Exclusive...))}
-		switch {
-		case len(c.Exclusive) == 0:
-			deletes[0] = others
-		case c.Exclusive[0] != "":
-			others.sid = "DenyOtherDeletes"
-			deletes = append(deletes, others)
-		}
+	if a := c.area(bucket); a.whole && a.owned[0] != "" {
+		deletable := c.folders(bucket, append([]string{c.staging(bucket)}, a.owned...))
+		deletes = append(deletes, statement{sid: "DenyOtherDeletes", effect: deny, actions: deleteObject, allBut: deletable})
 	}
 	for _, s := range append(c.denyBypasses(objects, arn), deletes...) {
 		s.condition = append(slices.Clone(s.condition), everybodyBut(c.Admins))
@@ -204,12 +198,13 @@ func (c *Config) use(bucket string, r Role) []statement {
 	objects := readObjects
 	settings := readSettings
 	write := r == Writer
+	hasData := c.hasData(bucket)
 	if c.Dialect == AWS {
 		objects = slices.Concat(objects, readVersionTags)
-		if bucket == c.Bucket {
+		if hasData {
 			objects = slices.Concat(objects, readAnnotations)
 		}
-		if bucket == c.Bucket && !r.onlyReads() {
+		if hasData && !r.onlyReads() {
 			objects = slices.Concat(objects, readACLs)
 		}
 	}
@@ -219,45 +214,17 @@ func (c *Config) use(bucket string, r Role) []statement {
 	if r == Monitor {
 		settings = slices.Concat(settings, listUploads, readAllSettings)
 	}
-	if !r.onlyReads() && bucket == c.Bucket {
+	if !r.onlyReads() && hasData {
 		settings = slices.Concat(settings, readNotifications)
 	}
 	if write && len(c.ofURLs) > 0 && bucket == c.Bucket {
 		settings = slices.Concat(settings, readAllSettings)
-	} else if write && c.Dialect == MinIO && bucket == c.Bucket { // MinIO requires it to read an object's ACL
+	} else if write && c.Dialect == MinIO && hasData { // MinIO requires it to read an object's ACL
 		settings = slices.Concat(settings, []string{"s3:GetBucketPolicy"})
 	}
 	all := []statement{{sid: "Read", effect: allow, actions: objects, resources: c.folders(bucket, c.guardedPrefixes(bucket))}}
 	if write {
-		var where []string
-		if bucket == c.Bucket {
-			where = c.each(bucket, c.data())
-			if len(c.Exclusive) > 0 {
-				all = append(all, statement{sid: "Exclusive", effect: allow, actions: changeOwned, resources: c.folders(bucket, c.Exclusive)})
-			}
-		}
-		if bucket == c.RootBucket && !c.covers(bucket, engine.RootKey(c.Root, "")) {
-			where = append(where, c.ofScopes(slices.Concat(c.Scopes, c.ofURLs), bucket, c.Root, scopesOrClaims)...)
-			where = append(where, c.ofScopes(c.ofURLs, bucket, "", "counters")...)
-		}
-		if bucket == c.IssuerBucket && !c.covers(bucket, c.counters()) {
-			where = append(where, c.ofScopes(c.Scopes, bucket, c.IssuerPrefix, "counters")...)
-		}
-		if bucket == c.IssuerBucket && bucket != c.Bucket {
-			where = append(where, c.checked(bucket))
-		}
-		if bucket == c.Bucket {
-			staged := c.objects(bucket, c.staging())
-			if !c.covers(bucket, c.staging()) {
-				where = append(where, staged)
-			}
-			if c.removesStaged() {
-				all = append(all, statement{sid: "Staged", effect: allow, actions: deleteObject, resources: []string{staged}})
-			}
-		}
-		if len(where) > 0 {
-			all = append(all, statement{sid: "Write", effect: allow, actions: writeObjects, resources: where})
-		}
+		all = append(all, c.write(bucket)...)
 	}
 	arn := []string{c.bucketARN(bucket)}
 	if c.Dialect == MinIO { // one statement less, so that a writer's policy fits a session policy
@@ -266,6 +233,44 @@ func (c *Config) use(bucket string, r Role) []statement {
 	return append(append(all, c.acl(bucket, r)...),
 		statement{sid: "List", effect: allow, actions: listBucket, resources: arn, condition: c.listed(bucket)},
 		statement{sid: "Settings", effect: allow, actions: settings, resources: arn})
+}
+
+// write lets a writer change the guarded objects in bucket, and the state of its scopes there.
+func (c *Config) write(bucket string) (all []statement) {
+	a := c.area(bucket)
+	where := c.each(bucket, a.data())
+	if bucket == c.RootBucket && !c.covers(bucket, engine.RootKey(c.Root, "")) {
+		where = append(where, c.ofScopes(slices.Concat(c.Scopes, c.ofURLs), bucket, c.Root, scopesOrClaims)...)
+		where = append(where, c.ofScopes(c.ofURLs, bucket, "", "counters")...)
+		if len(c.items) == 0 { // otherwise the URL scopes have their key items in the table
+			where = append(where, c.itemsOf(c.ofURLs, bucket, "")...)
+		}
+	}
+	if bucket == c.IssuerBucket && !c.covers(bucket, c.counters()) {
+		where = append(where, c.countersAndItems()...)
+	}
+	switch {
+	case c.hasData(bucket):
+		staged := c.objects(bucket, c.staging(bucket))
+		if !c.covers(bucket, c.staging(bucket)) {
+			where = append(where, staged)
+		}
+		all = []statement{
+			{sid: "Owned", effect: allow, actions: changeOwned, resources: c.folders(bucket, a.owned)},
+			{sid: "Staged", effect: allow, actions: deleteObject, resources: []string{staged}},
+		}
+	case bucket == c.IssuerBucket:
+		where = append(where, c.checked(bucket))
+	}
+	if len(where) > 0 {
+		all = append(all, statement{sid: "Write", effect: allow, actions: writeObjects, resources: where})
+	}
+	return all
+}
+
+// countersAndItems returns the ARNs of what the named scopes have in the issuer's bucket.
+func (c *Config) countersAndItems() []string {
+	return slices.Concat(c.ofScopes(c.Scopes, c.IssuerBucket, c.IssuerPrefix, "counters"), c.itemsOf(c.Scopes, c.IssuerBucket, c.IssuerPrefix))
 }
 
 // acl lets a role's writes carry the ACL. MinIO needs no permission for that.
@@ -279,10 +284,10 @@ func (c *Config) acl(bucket string, r Role) []statement {
 	}}
 }
 
-// count lets a writer take numbers from counters in a separate bucket.
+// count lets a writer take numbers from counters in a separate bucket, and use the key items there.
 func (c *Config) count() []statement {
 	b := c.IssuerBucket
-	written := append(c.ofScopes(c.Scopes, b, c.IssuerPrefix, "counters"), c.checked(b))
+	written := append(c.countersAndItems(), c.checked(b))
 	all := []statement{{sid: "Counters", effect: allow, actions: []string{"s3:GetObject", "s3:PutObject"}, resources: written}}
 	if in, root := c.profileRoot(b); in == b {
 		all = append(all, statement{
@@ -301,8 +306,7 @@ func (c *Config) checked(bucket string) string {
 // listed limits listing to the guarded prefixes. It uses IfExists because the permission
 // check for a HEAD of a missing key has no prefix. MinIO has no IfExists.
 func (c *Config) listed(bucket string) object {
-	whole := bucket == c.Bucket && c.Prefix == ""
-	if whole || c.Dialect == MinIO {
+	if c.area(bucket).whole || c.Dialect == MinIO {
 		return nil
 	}
 	var prefixes []string
@@ -322,7 +326,7 @@ func (c *Config) s3Statements(r Role) []statement {
 	var all []statement
 	for _, b := range c.buckets() {
 		for _, s := range c.use(b.name, r) {
-			s.sid = map[string]string{"": "", "root": "Root", "issuer": "Issuer"}[b.what] + s.sid
+			s.sid = b.sid() + s.sid
 			all = append(all, s)
 		}
 	}
@@ -407,10 +411,10 @@ func (c *Config) adminOfTable() []statement {
 		limited = c.allowItems("AdminProfile", slices.Concat(useScope, []string{"dynamodb:PutItem"}), []string{engine.ProfileScope})
 		limited = append(limited, c.scanKeys("AdminKeys"))
 	} else {
-		actions = slices.Concat(actions, useScope, []string{"dynamodb:PutItem", "dynamodb:Scan"})
+		actions = slices.Concat(actions, useScope, []string{"dynamodb:DeleteItem", "dynamodb:PutItem", "dynamodb:Scan"})
 	}
 	whole := statement{sid: "AdminTable", effect: allow, resources: []string{c.tableARN()}, actions: slices.Concat(actions, expireEvents)}
-	// DeleteItem removes the state of a deleted file, and with Query the key items of a scope for workers that was left.
+	// DeleteItem removes the state of a deleted file, and with Query the key items of a shared scope that was left.
 	return slices.Concat([]statement{whole}, c.allowItems("AdminURLs", slices.Concat([]string{"dynamodb:DeleteItem"}, useScope), c.items), limited)
 }
 

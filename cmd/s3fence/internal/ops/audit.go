@@ -18,7 +18,6 @@ import (
 	"github.com/s3fence/s3fence/internal/audit"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
@@ -95,9 +94,9 @@ code 1 if it finds a violation, and changes nothing unless you pass --abort-uplo
 Audit reports objects whose fence record is missing or corrupt, and keys that were written
 under several issuers or scopes. It reports token numbers that decrease from one version
 to the next, occur twice, or exceed the issuer's counter. It also reports abandoned
-multipart uploads, tombstones (the placeholders that deletes leave in a shared scope), and
-delete markers that hide versions with a fence record. In an exclusive scope and in a
-scope for workers, delete markers are normal.
+multipart uploads, named scopes that are not converted yet, their tombstones (the
+placeholders that their deletes have left), and delete markers that hide versions with a
+fence record. Under the prefixes of a scope, delete markers are normal.
 
 Audit makes one request per object, unless the store's listings include metadata, as only
 MinIO's do. Memory use does not depend on the number of objects. For many millions of
@@ -108,7 +107,7 @@ Violations and warnings are printed as they are found, one per line. --all also 
 informational notes, such as tombstones. An interrupted audit prints how to continue.
 
 An object without a fence record is a violation, unless it is in an exclusive scope and
-older than that scope's first owner, or in a scope for workers and older than that scope.
+older than that scope's first owner, or in a shared scope and older than that scope.
 If the bucket was in use before you introduced s3fence, you can also pass --since. An
 object that never had a fence record is then a note if it was written before that time,
 and a violation otherwise. A duration, such as 26h, counts back from the store's time.
@@ -147,7 +146,7 @@ it.`,
 	f.DurationVar(&o.olderThan, "older-than", audit.DefaultOlderThan, "minimum age at which a multipart upload counts as abandoned; 0 includes all uploads")
 	f.IntVar(&o.concurrency, "concurrency", 32, "number of objects to check concurrently")
 	f.BoolVar(&o.newest, "no-versions", false, "check only the current version of each object")
-	f.BoolVar(&o.all, "all", false, "also print informational notes: tombstones, older versions without a fence record, and writes without a claim")
+	f.BoolVar(&o.all, "all", false, "also print informational notes, such as older versions without a fence record")
 	c.RunE = func(c *cobra.Command, args []string) error { return runAudit(c.Context(), op, args[0], o) }
 	return c
 }
@@ -181,12 +180,14 @@ func runAudit(ctx context.Context, op *Operator, url string, o auditFlags) (err 
 	if err != nil {
 		return err
 	}
-	scopes, err := scope.NewLookup(ctx, op.scopes.Site(), g, op.settings.Given.Issuer.Value != "")
-	if err != nil {
+	opts := &audit.Options{
+		Prefix: prefix, From: from, StartAfter: o.startAfter, NewestOnly: o.newest, Concurrency: o.concurrency,
+		OlderThan: o.olderThan, AbortUploads: o.abort, Logger: op.out.Log,
+	}
+	if err := opts.UseSite(ctx, op.scopes.Site(), g, op.settings.Given.Issuer.Value != ""); err != nil {
 		return err
 	}
-	since, err := o.since.on(ctx, g, prefix)
-	if err != nil {
+	if opts.Since, err = o.since.on(ctx, g, prefix); err != nil {
 		return err
 	}
 	var page *report.Page
@@ -199,19 +200,15 @@ func runAudit(ctx context.Context, op *Operator, url string, o auditFlags) (err 
 
 	bar := op.out.Terminal.Progress("auditing", console.Unknown, console.Objects)
 	defer bar.End()
-	var forWorkers []string
-	readFence := func(ctx context.Context, name string) (*engine.ExclusiveScope, error) {
-		f, err := scopes.Exclusive(ctx, name)
-		if f != nil && f.Workers && !engine.IsLeft(f.Claim()) && !slices.Contains(forWorkers, f.Owns[0]) {
-			forWorkers = append(forWorkers, f.Owns[0])
+	opts.Progress = func(n, _ int64) { bar.At(n) }
+	var sharedPrefixes []string
+	readFence := opts.Exclusive
+	opts.Exclusive = func(ctx context.Context, name string) (*engine.ExclusiveScope, error) {
+		f, err := readFence(ctx, name)
+		if f != nil && f.Workers && !engine.IsLeft(f.Claim()) && !slices.Contains(sharedPrefixes, f.Owns[0]) {
+			sharedPrefixes = append(sharedPrefixes, f.Owns...)
 		}
 		return f, err
-	}
-	opts := &audit.Options{
-		Prefix: prefix, From: from, Since: since, StartAfter: o.startAfter, NewestOnly: o.newest, Concurrency: o.concurrency,
-		Counter: scopes.Counter, Exclusive: readFence, Fence: g.Claimed, ExclusiveScopes: g.ExclusiveScopes, OwnedSince: g.OwnedSince,
-		Owners: scopes.Owners, OlderThan: o.olderThan, AbortUploads: o.abort, Logger: op.out.Log,
-		Progress: func(n, _ int64) { bar.At(n) },
 	}
 	if page != nil {
 		opts.History = page.Add
@@ -227,7 +224,7 @@ func runAudit(ctx context.Context, op *Operator, url string, o auditFlags) (err 
 	})
 	bar.End()
 	j := auditJSON{Op: "audit", URL: url, Audit: report.NewAudit(sum)}
-	j.WorkerScopes = forWorkers
+	j.WorkerScopes = sharedPrefixes
 	if page != nil {
 		if perr := page.Save(sum); perr != nil {
 			err = errors.Join(err, perr)

@@ -40,28 +40,30 @@ type policyFlags struct {
 func (op *Operator) PolicyCommand() *cli.Command {
 	var p policyFlags
 	c := cli.Declare(traits.Command{}, &cobra.Command{
-		Use:   "policy URL",
+		Use:   "policy URL...",
 		Short: "Print IAM and bucket policies that keep writers from bypassing s3fence",
-		Long: `Policy prints access policies for the keys that begin with the prefix in URL, and for
+		Long: `Policy prints access policies for the keys under the prefix in each URL, and for
 s3fence's own objects. It sends no requests and changes nothing.
 
 Select the policies with --role:
 
     bucket   bucket policy: denies unconditional writes, and lets only --admin-arn
-             delete, copy, replicate into the bucket or change its settings
+             delete s3fence's own objects or versions, copy, replicate into the
+             bucket or change its settings
     table    policy for the DynamoDB table; needs its ARN in --issuer, or --region
              and --account
-    writer   allows guarded writes, and getting tokens for --scope from --issuer
+    writer   allows guarded writes and deletes, and getting tokens for --scope
     reader   allows reads
     monitor  allows status, audit and lease show, and no writes
-    admin    allows init, adopt, prove, audit and deletes
+    admin    allows init, leave, repairs, adopt, prove, audit and deletes
 
-For a job that owns a prefix, pass the prefix's URL as --scope. This also covers the
-scopes under that prefix. If they get their tokens from DynamoDB, add --issuer or set
-S3FENCE_ISSUER; the policies then allow only the items of those scopes. For a named
-exclusive scope, pass each of its prefixes with --exclusive, as for init. In both cases
-you can omit the URL argument, and writers may delete objects under the prefixes, but
-never s3fence's own objects.
+For a URL's scope, pass that URL as --scope, and omit the URL argument. This also covers
+the scopes under that prefix. If they get their tokens from DynamoDB, add --issuer or set
+S3FENCE_ISSUER; the policies then allow only the items of those scopes. For a named scope,
+pass its prefixes as for init, in the same order: as arguments, or with --exclusive. They
+may be in several buckets. Writers may delete objects under the prefixes, but never
+s3fence's own objects. If the first URL is a whole bucket and other prefixes lie in it,
+all its keys are guarded, but writers may delete only under those prefixes.
 
 The objects under .s3fence/ contain user and host names, so the bucket policy hides them
 from anonymous readers and from CloudFront. A bucket that serves a website needs at least
@@ -70,13 +72,14 @@ the statement in a note.
 
 With --lifecycle, policy instead prints lifecycle rules that expire noncurrent versions of
 s3fence's own objects in a versioned bucket. If the counter is in S3, each token leaves
-such a version, and so does each lease heartbeat if the holder may not delete versions. S3
+such a version. So does each write in a shared scope, for its key's item, and each lease
+heartbeat if the holder may not delete versions. Never expire the current versions. S3
 replaces a bucket's lifecycle configuration as a whole, so merge these rules with your
 existing ones.
 
-If --root or --issuer s3://BUCKET/PREFIX is in another bucket, that bucket gets a separate
-policy. A single policy is printed as it is. Several policies are printed as one JSON
-object, keyed by name. Notes about what the policies don't enforce go to standard error.
+If a prefix, --root or --issuer s3://BUCKET/PREFIX is in another bucket, that bucket gets a
+separate policy. A single policy is printed as it is. Several policies are printed as one
+JSON object, keyed by name. Notes about what the policies don't enforce go to standard error.
 MinIO (--for minio) has no policy condition for If-Match, so its policies can deny only
 deletes and changes to settings.`,
 		Example: `  # 1. print the policy for a job that owns this prefix, or prefixes under it
@@ -91,7 +94,7 @@ deletes and changes to settings.`,
   s3fence policy -q --scope s3://www/ --role bucket --admin-arn arn:aws:iam::111122223333:role/admin |
     jq '[.Statement[] | select(.Sid | startswith("Hide"))]'
 
-  # 4. expire the noncurrent versions of scope fences and counters
+  # 4. expire the noncurrent versions of scope fences, counters and key items
   s3fence policy s3://bucket/reports/ --lifecycle > lifecycle.json
   # the next command ERASES the bucket's existing rules, so first add them to lifecycle.json
   aws s3api put-bucket-lifecycle-configuration --bucket bucket --lifecycle-configuration file://lifecycle.json
@@ -99,14 +102,14 @@ deletes and changes to settings.`,
   # 5. print the policy for a job that gets its tokens from DynamoDB
   s3fence policy --scope s3://bucket/reports/ --issuer dynamodb://s3fence --role writer > writer.json
 
-  # 6. print all policies for a shared scope, as Terraform resources
-  s3fence policy s3://bucket/reports/ --scope nightly --region eu-central-1 --account 111122223333 \
+  # 6. print all policies for a named scope in two buckets, as Terraform resources
+  s3fence policy --scope uploads s3://bucket/in/ s3://other/in/ --region eu-central-1 --account 111122223333 \
     --admin-arn arn:aws:iam::111122223333:role/admin --format terraform > s3fence.tf
 
   # 7. create a job's policy on a MinIO server that also stores the counters
   s3fence policy s3://bucket/reports/ --role writer --scope nightly --issuer s3://bucket/team --for minio > writer.json
   mc admin policy create minio nightly writer.json`,
-		Args: cli.AtMostOneURL,
+		Args: cobra.ArbitraryArgs,
 	})
 	f := c.Flags()
 	f.StringSliceVar(&p.roles, "role", []string{"all"}, "policies to print: bucket, table, writer, reader, monitor, admin, all, or a comma-separated list")
@@ -117,7 +120,7 @@ deletes and changes to settings.`,
 	// This replaces the persistent flag, which names the one scope to take a token for.
 	f.StringArrayVar(&p.scopes, "scope", nil,
 		"let writers get tokens for this `SCOPE`, a name or URL; SCOPE* matches all scopes that begin with SCOPE; may be repeated [S3FENCE_SCOPE]")
-	f.StringArrayVar(&p.exclusive, "exclusive", nil, "`URL` of a prefix that an exclusive scope owns, where writers may delete objects; may be repeated")
+	f.StringArrayVar(&p.exclusive, "exclusive", nil, "`URL` of a prefix that a named exclusive scope owns, as for init; may be repeated")
 	f.StringArrayVar(&p.admins, "admin-arn", nil, "`ARN` of a role or user who may delete and change settings; may be repeated")
 	f.StringArrayVar(&p.writers, "writer-arn", nil, "`ARN` of a writer in another account to allow in the policies of the bucket and the table; may be repeated")
 	f.StringArrayVar(&p.readers, "reader-arn", nil, "`ARN` of a reader in another account to allow in the bucket's policy; may be repeated")
@@ -137,10 +140,11 @@ deletes and changes to settings.`,
 				p.exclusive = append(p.exclusive, scope)
 			}
 		}
-		if args = append(args, p.exclusive...); len(args) == 0 {
+		urls := slices.Concat(args, p.exclusive)
+		if len(urls) == 0 {
 			return cli.NamedArgs("URL")(c, args)
 		}
-		return runPolicy(op, args[0], p)
+		return runPolicy(op, urls, p)
 	}
 	c.EverydayFlags("admin-arn", "exclusive", "for", "format", "role", "scope")
 	return c
@@ -152,8 +156,9 @@ var fixesOfNotes = map[string]string{
 	policy.NoteNoTokens: ": print it with --role table and the table's ARN in --issuer, and attach it too",
 }
 
-func runPolicy(op *Operator, url string, p policyFlags) error {
-	c, roles, err := policyConfig(op, url, p)
+func runPolicy(op *Operator, urls []string, p policyFlags) error {
+	url := urls[0]
+	c, roles, err := policyConfig(op, urls, p)
 	if err != nil {
 		return err
 	}
@@ -181,11 +186,8 @@ func runPolicy(op *Operator, url string, p policyFlags) error {
 		j.Documents[d.Name] = d
 	}
 	if !op.out.Quiet && !op.out.JSON {
-		if len(p.exclusive) == 0 {
-			notes = append(notes, "these policies allow no deletes, which an exclusive scope needs: pass its prefixes with --exclusive")
-		}
-		if i := slices.IndexFunc(p.exclusive, func(url string) bool { return s3text.MediaType(url) != "" }); i >= 0 {
-			notes = append(notes, "these policies take "+p.exclusive[i]+" for a prefix, and neither allow nor guard an upload to a file of that name: "+
+		if i := slices.IndexFunc(urls, func(url string) bool { return s3text.MediaType(url) != "" }); i >= 0 {
+			notes = append(notes, "these policies take "+urls[i]+" for a prefix, and neither allow nor guard an upload to a file of that name: "+
 				"for a file's scope, name the prefix that contains it")
 		}
 		for _, n := range notes {
@@ -215,26 +217,17 @@ func printLifecycle(op *Operator, url string, c policy.Config) error {
 }
 
 // policyConfig reads the flags and the environment.
-func policyConfig(op *Operator, url string, p policyFlags) (c policy.Config, roles []policy.Role, err error) {
+func policyConfig(op *Operator, urls []string, p policyFlags) (c policy.Config, roles []policy.Role, err error) {
 	if op.settings.Given.Local.FromFlag {
 		return c, nil, usage.Errorf("--local has no policies: whoever can write to its directory can bypass s3fence")
 	}
-	if c.Bucket, c.Prefix, err = cli.ParseURL(url); err != nil {
-		return c, nil, err
+	for _, url := range urls {
+		if _, _, err := cli.ParseURL(url); err != nil {
+			return c, nil, err
+		}
 	}
-	for _, owned := range p.exclusive {
-		bucket, prefix, err := cli.ParseURL(owned)
-		if err != nil {
-			return c, nil, fmt.Errorf("--exclusive: %w", err)
-		}
-		if bucket != c.Bucket {
-			return c, nil, usage.Errorf("%s is not in the bucket %s: print the policies of each bucket on its own", owned, c.Bucket)
-		}
-		if prefix = s3text.Folder(prefix); prefix == s3text.Folder(c.Prefix) {
-			c.Prefix = prefix
-		}
-		c.Exclusive = append(c.Exclusive, prefix)
-	}
+	c.Bucket, c.Prefix, _ = cli.ParseURL(urls[0])
+	c.Owned = urls[1:]
 	if c.RootBucket, c.Root, err = op.scopes.Site().RootOf(""); err != nil {
 		return c, nil, err
 	}
