@@ -134,7 +134,7 @@ Resources:
                   - !Sub "arn:${AWS::Partition}:s3:::${Bucket}/reports/*"
                   - !Sub "arn:${AWS::Partition}:s3:::${Bucket}/.s3fence/*"
                   - !Sub "arn:${AWS::Partition}:s3:::${Bucket}/reports"
-              - Sid: Exclusive
+              - Sid: Owned
                 Effect: Allow
                 Action: ["s3:DeleteObject", "s3:DeleteObjectTagging"]
                 Resource:
@@ -240,6 +240,7 @@ Resources:
                 Action: ["s3:DeleteObject"]
                 Resource:
                   - !Sub "arn:${AWS::Partition}:s3:::${Bucket}/.s3fence/c*"
+                  - !Sub "arn:${AWS::Partition}:s3:::${Bucket}/.s3fence/i*"
                   - !Sub "arn:${AWS::Partition}:s3:::${Bucket}/.s3fence/p*"
                   - !Sub "arn:${AWS::Partition}:s3:::${Bucket}/.s3fence/sc*"
               - Sid: URLTokens
