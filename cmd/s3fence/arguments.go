@@ -132,7 +132,7 @@ func (a *app) parseRunURL() error {
 		return err
 	}
 	if named || a.settings.Given.Scope.Value != url {
-		return usage.Errorf("the URL %s is the scope: leave out --scope or, to write there in a shared scope, put --guard-bucket before the URL", url)
+		return usage.Errorf("the URL %s is the scope: leave out --scope", url)
 	}
 	if flags.ArgsLenAtDash() != 0 && cli.URLScheme.MatchString(flags.Arg(0)) && slices.Contains(flags.Args(), "--") {
 		return usage.Errorf("a run has one URL, but was given two; to own several prefixes, create a named scope, as in docs/troubleshooting.md#owns-only")

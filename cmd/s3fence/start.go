@@ -112,7 +112,7 @@ func (a *app) adaptSite(s *site.Site) {
 		if a.proc.Cmd.Host != nil {
 			a.proc.Cmd.Host.FenceRead()
 		}
-		a.out.AnnounceOwnerWait(w)
+		a.out.AnnounceWait(w)
 	}
 	s.Hint = func(c engine.Cure) string { return a.reporter.Invocation("").Hint(c) }
 	if a.adapt != nil {

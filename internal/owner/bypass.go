@@ -35,8 +35,7 @@ type BypassCheck struct {
 
 // BypassOptions are the options of [NewBypassCheck].
 type BypassOptions struct {
-	// Complete also checks shared scopes, beside which other programs may write. It delays the start by a second on any
-	// store, and makes it fail if a clock can't be read.
+	// Complete delays the start by a second on any store, and makes it fail if a clock can't be read.
 	Complete bool
 	// File means that the scope is that of one file, and Budget, unless nil, that the program is killed at a deadline. A
 	// second is long for such a job, so only a complete check delays it. The check may then miss the job's first second.
@@ -76,12 +75,9 @@ type guardedPrefix struct {
 	wroteKey, wroteUnder atomic.Bool
 }
 
-// prefixesOf returns the prefixes to check. Those of shared scopes count only if all is set.
-func prefixesOf(o gateway.Options, all bool) (prefixes []*guardedPrefix) {
+// prefixesOf returns the prefixes to check.
+func prefixesOf(o gateway.Options) (prefixes []*guardedPrefix) {
 	for _, s := range slices.SortedFunc(slices.Values(o.Scopes), func(a, b gateway.Scope) int { return len(a.Prefix) - len(b.Prefix) }) {
-		if !all && s.Session.Token().Home() == "" {
-			continue
-		}
 		g := o.Buckets[s.Bucket].Guard
 		if !slices.ContainsFunc(prefixes, func(p *guardedPrefix) bool { return p.guard == g && strings.HasPrefix(s.Prefix, p.prefix) }) {
 			prefixes = append(prefixes, &guardedPrefix{guard: g, prefix: s.Prefix, token: s.Session.Token()})
@@ -95,7 +91,7 @@ func prefixesOf(o gateway.Options, all bool) (prefixes []*guardedPrefix) {
 //
 // The result is nil if no scope is to be checked. The methods of a nil check do nothing.
 func NewBypassCheck(ctx context.Context, o gateway.Options, opts BypassOptions) (*BypassCheck, error) {
-	prefixes := prefixesOf(o, opts.Complete)
+	prefixes := prefixesOf(o)
 	if len(prefixes) == 0 {
 		return nil, nil
 	}
@@ -207,22 +203,14 @@ func (p *guardedPrefix) readClock(ctx context.Context, start time.Time) (date ti
 	return date
 }
 
-// headClock sends a request for the sake of its Date. In an exclusive scope it is one for the fence, which exists,
-// because AWS may date an error before the objects that the previous owner has just written.
+// headClock sends a request for the sake of its Date. It is one for the fence, which exists, because AWS may date
+// an error before the objects that the previous owner has just written.
 func (p *guardedPrefix) headClock(ctx context.Context) (engine.Object, error) {
-	if p.token.Home() != "" {
-		store, key, err := p.guard.FenceLocation(p.token)
-		if err != nil {
-			return engine.Object{}, err
-		}
-		return store.Head(ctx, key, engine.HeadOptions{})
+	store, key, err := p.guard.FenceLocation(p.token)
+	if err != nil {
+		return engine.Object{}, err
 	}
-	key := p.prefix + "s3fence-clock"
-	obj, err := p.guard.Store().Head(ctx, key[:min(len(key), engine.MaxKey)], engine.HeadOptions{})
-	if errors.Is(err, engine.ErrNotFound) {
-		return obj, nil
-	}
-	return obj, err
+	return store.Head(ctx, key, engine.HeadOptions{})
 }
 
 // fenceTime returns when the fence of an exclusive scope was last changed, or zero if that is not known.
@@ -305,29 +293,24 @@ func (c *BypassCheck) showProgress() (stop func()) {
 }
 
 // bypassed reports whether the object at key, with this record, which may be nil, and this time was written without
-// s3fence since the start. In an exclusive scope, no previous owner can write after the start. An object with such an
+// s3fence since the start. No previous owner can write after the start. An object with such an
 // owner's record was therefore rewritten by a client that keeps metadata, as s3fs-fuse does. One with another
 // scope's record was copied there with its metadata.
 func (c *BypassCheck) bypassed(p *guardedPrefix, key string, r *engine.Record, modified time.Time) bool {
 	if modified.Before(p.since) || c.changes.retagged(p.guard.Store().URL(key)) {
 		return false
 	}
-	switch {
-	case r == nil:
-		return true
-	case p.token.Home() == "":
-		return false
-	case r.Issuer != p.token.Issuer() || r.Scope != p.token.Scope():
+	if r == nil || r.Issuer != p.token.Issuer() || r.Scope != p.token.Scope() {
 		return true
 	}
 	return r.Number < p.token.Number() && !modified.Before(p.begunBy)
 }
 
-// findFolderName checks the key that equals the prefix without its slash, such as "out" for "out/". An
-// exclusive scope owns that key too.
+// findFolderName checks the key that equals the prefix without its slash, such as "out" for "out/". The
+// scope owns that key too.
 func (c *BypassCheck) findFolderName(ctx context.Context, p *guardedPrefix, found func(url string)) error {
 	key, isFolder := strings.CutSuffix(p.prefix, "/")
-	if !isFolder || p.token.Home() == "" {
+	if !isFolder {
 		return nil
 	}
 	info, exists, err := p.stat(ctx, key)

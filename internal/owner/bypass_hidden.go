@@ -26,7 +26,7 @@ type WriteWatcher interface {
 func (c *BypassCheck) suspectHidden() (err error) {
 	for _, p := range c.prefixes {
 		p.mayBeHidden = c.MayBeHidden != nil && strings.HasSuffix(p.prefix, "/") && c.MayBeHidden(p.token.Scope(), p.url())
-		p.mayBeFile = p.mayBeHidden && p.token.Home() != "" && c.MayBeFile(p.token.Scope(), p.url())
+		p.mayBeFile = p.mayBeHidden && c.MayBeFile(p.token.Scope(), p.url())
 		if p.mayBeHidden && c.Commands != nil {
 			err = errors.Join(err, c.Commands.Watch(p.url()), c.Commands.Watch(strings.TrimSuffix(p.url(), "/")))
 		}

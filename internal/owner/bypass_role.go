@@ -8,7 +8,7 @@ import (
 	"github.com/s3fence/s3fence/internal/store/sdkerr"
 )
 
-// CheckListable refuses a role that may not list one of these places of an exclusive scope, because no [BypassCheck]
+// CheckListable refuses a role that may not list one of these places of the scope, because no [BypassCheck]
 // could find anything there. Without places, it tries all of the scope's prefixes. Call it before [Scope.Plan], so that
 // such a job displaces no owner. off is the setting with which the caller's user turns the check off.
 //
@@ -28,12 +28,15 @@ func (s *Scope) CheckListable(ctx context.Context, off string, places ...Place) 
 	return nil
 }
 
-// peekPlaces returns the prefixes of an exclusive scope, or nil if its fence can't be read. The later steps reuse that read.
+// peekPlaces returns the scope's prefixes, or nil if its fence can't be read, or is a shared scope's. The later steps reuse that read.
 func (s *Scope) peekPlaces(ctx context.Context) []Place {
 	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
 	defer cancel()
 	g, err := s.RootGuard(ctx)
 	if err != nil {
+		return nil
+	}
+	if s.CheckOwnable(ctx, g) != nil {
 		return nil
 	}
 	owns, _ := s.Owns(ctx, g)

@@ -31,7 +31,8 @@ func (s *Scope) CureOutside(owns []string, outside string) engine.Cure {
 			return engine.Fix("if the bucket's name is missing, the URL should be " + whole + " (an S3 client must use path-style addressing)")
 		}
 	}
-	parent := outside[:strings.LastIndex(outside, "/")+1]
+	parent, _, _ := strings.CutLast(outside, "/")
+	parent += "/"
 	if parent != scopename.Top(outside) && scope.Ownable(parent) != nil {
 		return scope.Unownable
 	}

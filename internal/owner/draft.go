@@ -2,10 +2,12 @@ package owner
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"io"
 	"log/slog"
+	"strings"
 	"sync"
 	"time"
 
@@ -31,13 +33,47 @@ func (o *Owner) pretend(ctx context.Context, found scope.Scope) (err error) {
 		_, err = found.CreateNumbered(ctx, o.Guard)
 		return err
 	}
-	id := engine.IssuerID{1}
-	if _, err = o.Guard.MakeExclusive(ctx, s.Name, engine.ExclusiveOptions{Issuer: id, Owns: []string{s.URL}}); err != nil {
+	return o.pretendToOwn(ctx, s.URL)
+}
+
+// pretendFirstUse is [Owner.pretend] for an unused name on the embedded store. The draft's scope is exclusive, since it has no counter that
+// could keep key items. A first write has the same result in both kinds.
+func (o *Owner) pretendFirstUse(ctx context.Context) error {
+	s := o.scope
+	bucket := o.Guard.Store().URL("")
+	if _, ok := s.Site.Options.RootStore.(*draft); !ok || !strings.HasPrefix(o.Guard.Home(), bucket) { // no draft covers another bucket
+		return s.unused
+	}
+	if err := o.pretendToOwn(ctx, bucket); err != nil {
 		return err
 	}
-	if o.Token, err = engine.NewToken(id, s.Name, 1); err == nil {
-		o.Token, err = o.Token.Exclusive(s.Site.Home)
+	s.Site.Notef("%s would become a shared scope that owns %s", s.Name, bucket)
+	return nil
+}
+
+// pretendToOwn gives the draft an exclusive scope for url, and makes up a token of it.
+func (o *Owner) pretendToOwn(ctx context.Context, url string) (err error) {
+	s := o.scope
+	id := cmp.Or(o.Token.Issuer(), engine.IssuerID{1})
+	if _, err = o.Guard.MakeExclusive(ctx, s.Name, engine.ExclusiveOptions{Issuer: id, Owns: []string{url}}); err != nil {
+		return err
 	}
+	if o.Token, err = engine.NewToken(id, s.Name, max(o.Token.Number(), 1)); err == nil {
+		o.Token, err = o.Token.Exclusive(o.Guard.Home())
+	}
+	return err
+}
+
+// useDraft keeps whatever the scope's Guards write under their root in memory. bucket has that root, unless the site has one.
+func (s *Scope) useDraft(ctx context.Context, bucket string) error {
+	bucket, _, err := s.Site.RootOf(bucket)
+	if err != nil {
+		return err
+	}
+	b, err := s.Site.Bucket(ctx, bucket)
+	s.Site.Options.RootStore = &draft{Store: b.Store}
+	s.Site.SkipStoreTest = true
+	s.seen.guard = nil
 	return err
 }
 

@@ -1,6 +1,7 @@
 // Package owner makes a program the owner of a scope. [Find] locates the scope. [Scope.Take] gets a token:
 // from the counter alone, together with the lease, or from a supplied number. [Owner.Claim] fences out the
-// previous owner and waits for its requests, and [Owner.Close] releases the permits and the lease.
+// previous owner and waits for its requests, and [Owner.Close] releases the permits and the lease. In a shared
+// scope, [Scope.Take] gets a worker's token instead, and nothing is claimed.
 package owner
 
 import (
@@ -22,7 +23,7 @@ type Scope struct {
 	Name string
 	// URL is the prefix with a trailing slash, if the scope was given as a URL. The scope need not exist yet.
 	URL string
-	// Site has the scope's counter, and its Home if the scope is exclusive.
+	// Site has the scope's counter, and its Home unless that is not known.
 	Site site.Site
 	// Number, unless it is zero, is the number that the program supplies for a numbered scope.
 	Number engine.Number
@@ -34,6 +35,8 @@ type Scope struct {
 	seen    readings
 	prefix  prefix
 	workers *engine.ExclusiveScope // the fence, if [Scope.ForWorkers]
+	// unused is set for a name that the embedded store turns into a shared scope at its first write. It is the refusal of an owner.
+	unused error
 }
 
 // readings caches what was read while finding the scope, so that taking a token need not read it again.
@@ -87,13 +90,22 @@ type Query struct {
 	DryRun bool
 }
 
-// Of returns the scope of tok, for a program that joins its owner. It sends no request.
-func Of(at site.Site, tok engine.Token) *Scope {
-	return &Scope{Name: tok.Scope(), Site: at.For(tok.Scope()).At(tok.Home()), Token: tok, prefix: prefix{configured: at}}
+// Of returns the scope of tok, for a program that was given that token. near is as in [Query]. Only the token of a named,
+// shared scope takes requests, because its counter has the scope's home.
+func Of(ctx context.Context, at site.Site, tok engine.Token, near string) (*Scope, error) {
+	s := &Scope{Name: tok.Scope(), Site: at.For(tok.Scope()), Token: tok, prefix: prefix{configured: at}}
+	if s.Site.Home = cmp.Or(tok.Home(), s.Site.Home); s.Site.Home != "" {
+		return s, nil
+	}
+	if at.Root != "" || near != "" {
+		s.Site = s.Site.WithCounterAtHome(ctx, cmp.Or(at.Root, "s3://"+near), s.Name, tok.Issuer())
+	}
+	s.seen.at = time.Now()
+	return s, s.findCounted(ctx, Query{Near: near, Writes: near != ""})
 }
 
-// Find determines whether a scope is exclusive, and where its fence is. It changes nothing. If the counter is
-// unusable, the scope is treated as shared, and taking a number reports the problem later.
+// Find determines where a scope's fence is. It changes nothing. If the counter is unusable, the scope has no home,
+// and [Scope.Take] reports the problem.
 func Find(ctx context.Context, at site.Site, q Query) (*Scope, error) {
 	if q.File || scope.IsURL(q.Name) {
 		s, err := findURL(ctx, at, q)
@@ -118,9 +130,6 @@ func Find(ctx context.Context, at site.Site, q Query) (*Scope, error) {
 // Numbered reports whether the program supplies its own number instead of using a counter.
 func (s *Scope) Numbered() bool { return s.Number != engine.Number{} }
 
-// Exclusive reports whether the scope is known to be exclusive.
-func (s *Scope) Exclusive() bool { return s.Site.Home != "" }
-
 // findCounted reads the scope's home from its counter. For a writer, it concurrently prefetches the fence,
 // the profile and the lease from their most likely locations.
 func (s *Scope) findCounted(ctx context.Context, q Query) error {
@@ -141,7 +150,7 @@ func (s *Scope) findCounted(ctx context.Context, q Query) error {
 	if err != nil {
 		return err
 	}
-	if q.Writes {
+	if q.Writes && s.Token.IsZero() {
 		ahead.Go(func() { seen.lease = peekLease(ctx, iss, s.Name) })
 	}
 	home, err := iss.Home(ctx, s.Name)
@@ -158,6 +167,10 @@ func (s *Scope) findCounted(ctx context.Context, q Query) error {
 	s.seen.lease = seen.lease
 	if right && home != "" {
 		s.seen = seen
+		s.noteKind(seen.fence)
+	}
+	if home == "" && q.Writes && s.Site.Embedded && s.Site.DryRun {
+		return s.useDraft(ctx, q.Near)
 	}
 	return nil
 }
@@ -177,7 +190,6 @@ func (s *Scope) findNumbered(ctx context.Context, near string) error {
 	damaged := errors.Is(err, engine.ErrBrokenFence) || errors.Is(err, engine.ErrChangedFence)
 	if r, ok := errors.AsType[*engine.Refusal](err); ok && damaged {
 		r.Cures = nil // the refusal's fixes need a counter
-		r.Detail += "; if the scope is shared, undo that or remove the fence"
 		err = engine.WithCures(err, makeNumbered)
 	}
 	switch {
@@ -188,6 +200,7 @@ func (s *Scope) findNumbered(ctx context.Context, near string) error {
 	case state.Exclusive != nil:
 		s.Site.Home = g.Home()
 		s.seen.fence = state.Exclusive
+		s.noteKind(state.Exclusive)
 		s.seen.guard = g
 		s.seen.bucket, _, err = s.Site.RootOf(near)
 	}
@@ -227,7 +240,7 @@ func (s *Scope) Guard(ctx context.Context, bucket string) (*engine.Guard, error)
 	return s.Site.Guard(ctx, bucket)
 }
 
-// RootGuard returns a Guard for the bucket of the scope's fence. It is nil for a shared scope without a root.
+// RootGuard returns a Guard for the bucket of the scope's fence. It is nil if the scope has neither a home nor a root.
 func (s *Scope) RootGuard(ctx context.Context) (*engine.Guard, error) {
 	bucket, _, err := s.Site.RootOf("")
 	if err != nil || bucket == "" {
@@ -236,10 +249,10 @@ func (s *Scope) RootGuard(ctx context.Context) (*engine.Guard, error) {
 	return s.Guard(ctx, bucket)
 }
 
-// Fence returns an exclusive scope's fence, as recently read through g, and nil for a shared scope. A fence
+// Fence returns the scope's fence, as recently read through g, or nil if the scope has no home. A fence
 // that is lost or damaged, or that g would look for under another root, is refused.
 func (s *Scope) Fence(ctx context.Context, g *engine.Guard) (*engine.ExclusiveScope, error) {
-	if !s.Exclusive() {
+	if s.Site.Home == "" {
 		return nil, nil
 	}
 	if seen := s.recent(); seen.fence != nil && seen.guard == g {
@@ -259,7 +272,7 @@ func (s *Scope) Fence(ctx context.Context, g *engine.Guard) (*engine.ExclusiveSc
 	return fence, err
 }
 
-// Owns returns the prefixes of an exclusive scope, from [Scope.Fence], and nil for a shared scope.
+// Owns returns the scope's prefixes, from [Scope.Fence].
 func (s *Scope) Owns(ctx context.Context, g *engine.Guard) ([]string, error) {
 	if s.prefix.missing {
 		return []string{s.URL}, nil

@@ -25,8 +25,7 @@ type Hold struct {
 // Plan returns the options of [Scope.Take] for a program that holds the scope: it takes the lease, or watches
 // the fence of a numbered scope. A program that joins an owner does neither.
 //
-// Plan writes nothing, so an invalid TTL creates no scope and uses no number. A takeover may change the
-// scope's root: see [Scope.Holder].
+// Plan writes nothing, so an invalid TTL creates no scope and uses no number.
 func (s *Scope) Plan(ctx context.Context, h Hold) (opts Options, err error) {
 	ttl := cmp.Or(h.TTL, issuer.DefaultLeaseTTL)
 	switch {

@@ -54,7 +54,7 @@ func (o *Owner) ownsFile() bool {
 // ResumeRun returns the Result of a process that continues a run with its token. It replaces the result of the earlier
 // process, if that was a run with [Options.Resumable].
 func (s *Scope) ResumeRun(g *engine.Guard, tok engine.Token) (*Result, error) {
-	if tok.Home() == "" {
+	if engine.OfWorkers(tok) {
 		return nil, nil
 	}
 	recorder, err := g.ResumedRun(tok)

@@ -22,7 +22,7 @@ import (
 // come from [Scope.Plan].
 type Options struct {
 	// Writes is the URL of the object, or of the prefix with a trailing slash, that the program is about to
-	// write. If an exclusive scope does not own it, no number is taken and nobody is fenced out. The refusal
+	// write. If the scope does not own it, no number is taken and nobody is fenced out. The refusal
 	// of a stale claim names this URL.
 	Writes string
 	// Lease, unless nil, takes the token together with the scope's lease. A numbered scope has no lease.
@@ -33,9 +33,9 @@ type Options struct {
 	Resume engine.Token
 	// Claim holds the options of the claim. A dry run uses the number that would be next, and takes none.
 	Claim engine.ClaimOptions
-	// AsWorker says that the program only puts and deletes, so that it can take a token in a scope for workers.
+	// AsWorker says that the program needs no claim, lease or session, so that it can write in a shared scope.
 	AsWorker bool
-	// Run says that the program does a job. If it takes its own token in an exclusive scope, its claim then marks it as a
+	// Run says that the program does a job. If it takes its own token as an owner, its claim then marks it as a
 	// run in the list of owners, and it gets an [Owner.Result].
 	Run bool
 	// Resumable says that [Scope.ResumeRun] can continue the run.
@@ -47,8 +47,8 @@ type OutsideError struct{ error }
 
 func (e OutsideError) Unwrap() error { return e.error }
 
-// Take gets the token. g is the Guard that will claim the scope; it may be nil for a shared scope
-// that is not claimed. A supplied number is claimed immediately, as by [Owner.Claim]. The first use
+// Take gets the token. g is the Guard that will claim the scope; it may be nil if the scope has no
+// home. A supplied number is claimed immediately, as by [Owner.Claim]. The first use
 // of a URL creates its scope.
 //
 // The Owner is never nil, and must be closed even after an error. It then has a Token if a number was consumed.
@@ -56,7 +56,7 @@ func (s *Scope) Take(ctx context.Context, g *engine.Guard, opts Options) (*Owner
 	o := &Owner{Token: s.Token, Guard: g, scope: s, opts: opts}
 	o.ctx, o.end = context.WithCancelCause(context.WithoutCancel(ctx))
 	err := o.take(ctx)
-	if err == nil && o.lease == nil && opts.Watch > 0 && g != nil {
+	if err == nil && o.lease == nil && opts.Watch > 0 {
 		go func() { o.end(g.WatchClaim(o.ctx, o.Token, opts.Watch)) }()
 	}
 	return o, o.naming(err)
@@ -64,27 +64,15 @@ func (s *Scope) Take(ctx context.Context, g *engine.Guard, opts Options) (*Owner
 
 func (o *Owner) take(ctx context.Context) (err error) {
 	s := o.scope
-	if err := cmp.Or(CheckPassed(o.Token), CheckPassed(o.opts.Resume)); err != nil {
+	if err := o.check(ctx); err != nil {
 		return err
 	}
-	if o.opts.Writes != "" {
-		if err := s.Owned(ctx, o.Guard, o.opts.Writes); err != nil {
-			if errors.Is(err, engine.ErrScopeMismatch) {
-				owns, _ := s.Owns(ctx, o.Guard)                                               // Owned has just read them
-				if c := s.CureOutside(owns, o.opts.Writes); c.Kind != engine.CureCorrectKey { // the refusal has that fix already
-					err = engine.WithCures(err, c)
-				}
-			}
-			return OutsideError{err}
-		}
-	}
-	if !o.Token.IsZero() {
+	switch {
+	case o.Token.IsZero():
+	case o.joinsWorkers():
+		return o.joinWorkers(ctx)
+	default:
 		return nil
-	}
-	if !o.joinsWorkers() {
-		if err := s.CheckOwnable(ctx, o.Guard); err != nil {
-			return err
-		}
 	}
 	counted := s.seen.fence != nil && !s.seen.fence.Issuer.Numbered() // the number is then the mistake
 	if err := s.Site.CheckNoIssuer(); err != nil && s.Numbered() && !counted {
@@ -124,19 +112,46 @@ func (o *Owner) take(ctx context.Context) (err error) {
 	return scope.OtherKind(err, s.URL, fence, s.Numbered())
 }
 
-// Owned refuses the URL of an object or a prefix that is outside an exclusive scope, or that the store may
+// check refuses a scope of the wrong kind, and one that does not own [Options.Writes].
+func (o *Owner) check(ctx context.Context) error {
+	s := o.scope
+	err := s.findKind(ctx, o.Guard)
+	if err == nil && !o.joinsWorkers() {
+		err = s.CheckOwnable(ctx, o.Guard)
+	}
+	if o.opts.Writes == "" {
+		return err
+	}
+	if err != nil {
+		return OutsideError{err}
+	}
+	err = s.Owned(ctx, o.Guard, o.opts.Writes)
+	if errors.Is(err, engine.ErrScopeMismatch) {
+		owns, _ := s.Owns(ctx, o.Guard)                                               // Owned has just read them
+		if c := s.CureOutside(owns, o.opts.Writes); c.Kind != engine.CureCorrectKey { // the refusal has that fix already
+			err = engine.WithCures(err, c)
+		}
+	}
+	if err != nil {
+		return OutsideError{err}
+	}
+	return nil
+}
+
+// Owned refuses the URL of an object or a prefix that is outside the scope, or that the store may
 // interpret as a key outside it.
 func (s *Scope) Owned(ctx context.Context, g *engine.Guard, url string) error {
 	owns, err := s.Owns(ctx, g)
 	if owns == nil {
 		return err
 	}
-	// A first use skips the path check: it fences nobody out, and the store may not have been tested yet.
-	if s.ForWorkers() && !owned.Reaches(owns, url) {
+	if s.ForWorkers() && !owned.Reaches(owns, url) { // unlike an owner, workers can't write the key that is a prefix without its slash
 		return &engine.Refusal{
-			Reason: engine.ErrScopeMismatch, URL: url, Detail: "the workers' scope owns only " + owns[0], Cures: []engine.Cure{{Kind: engine.CureCorrectKey}},
+			Reason: engine.ErrScopeMismatch, URL: url, Detail: "the workers' scope owns only " + strings.Join(owns, " and "),
+			Cures: []engine.Cure{{Kind: engine.CureCorrectKey}},
 		}
 	}
+	// A first use skips the path check: it fences nobody out, and the store may not have been tested yet.
 	if err := owned.Check(s.Name, owns, url); err != nil || s.prefix.missing {
 		return err
 	}
@@ -158,7 +173,7 @@ func (o *Owner) claimNumber(ctx context.Context) (err error) {
 // issue takes the counter's next number, and compares it with the fence.
 func (o *Owner) issue(ctx context.Context) (err error) {
 	s := o.scope
-	fence, err := s.Fence(ctx, o.Guard) // Issue would mistake a damaged fence for a shared scope's
+	fence, err := s.Fence(ctx, o.Guard)
 	if err != nil {
 		return err
 	}
@@ -177,19 +192,14 @@ func (o *Owner) issue(ctx context.Context) (err error) {
 		o.Token, err = o.takeToken(ctx, func(ctx context.Context) (engine.Token, error) { return s.next(ctx, counter) })
 	case claimedByCounter(fence):
 		o.Token, err = o.issueAbove(ctx, counter, fence)
-	case o.Guard == nil:
-		o.Token, err = counter.Issue(ctx, s.Name)
 	default:
 		o.Token, err = o.Guard.IssueUnclaimed(ctx, counter, s.Name)
 	}
 	return err
 }
 
-// takeToken calls take. The Guard, if there is one, reads the fence before that, and checks the token against it.
+// takeToken calls take. The Guard reads the fence before that, and checks the token against it.
 func (o *Owner) takeToken(ctx context.Context, take func(context.Context) (engine.Token, error)) (engine.Token, error) {
-	if o.Guard == nil {
-		return take(ctx)
-	}
 	return o.Guard.TakeToken(ctx, o.scope.Name, func(ctx context.Context, _ *engine.Record) (engine.Token, error) { return take(ctx) })
 }
 
@@ -244,11 +254,6 @@ func claimedByCounter(f *engine.ExclusiveScope) bool {
 
 // next returns the token that the counter would issue next, and takes none.
 func (s *Scope) next(ctx context.Context, counter issuer.ExclusiveIssuer) (engine.Token, error) {
-	if s.Site.Embedded && s.Site.Counters == "" { // it creates a counter when its scope is first used
-		if _, _, err := counter.CreateScope(ctx, s.Name); err != nil {
-			return engine.Token{}, err
-		}
-	}
 	id, last, err := counter.Peek(ctx, s.Name)
 	if err != nil {
 		return engine.Token{}, err

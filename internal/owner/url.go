@@ -88,9 +88,7 @@ func findURL(ctx context.Context, at site.Site, q Query) (_ *Scope, err error) {
 		s.seen.absent = &found
 	}
 	if s.prefix.missing && q.DryRun {
-		s.Site.Options.RootStore = &draft{Store: g.Store()}
-		s.Site.SkipStoreTest = true
-		s.seen.guard = nil
+		return s, s.useDraft(ctx, bucket)
 	}
 	return s, nil
 }
@@ -199,7 +197,8 @@ func (o *Owner) use(ctx context.Context) error {
 // prefix from becoming a scope.
 func (s *Scope) notFolder() error {
 	given := strings.TrimSuffix(s.URL, "/")
-	above := given[:strings.LastIndex(given, "/")+1]
+	above, _, _ := strings.CutLast(given, "/")
+	above += "/"
 	if above == "s3://"+s.prefix.bucket+"/" { // a whole bucket would be refused too
 		above = "a prefix"
 	}

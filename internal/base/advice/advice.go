@@ -48,9 +48,3 @@ func Fill(text string, facts map[string]string) string {
 	})
 	return fact.ReplaceAllStringFunc(text, func(name string) string { return facts[name] })
 }
-
-// Adopt is the fix that adopts an unfenced object.
-const Adopt Kind = "adopt"
-
-// AllowAdoption is the sentence for a Go program whose write was refused because the object is unfenced.
-const AllowAdoption = "to replace it anyway, set the option Adopt, or adopt the object first"

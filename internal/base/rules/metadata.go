@@ -8,8 +8,8 @@ import (
 // The names of s3fence's entries in the user metadata of a program's objects. They are stored, so they never change.
 const (
 	RecordKey   = "fence-token"    // the fence record
-	RecentKey   = "fence-recent"   // the ledger of recent ETags
-	AdoptedKey  = "fence-adopted"  // marks an adoption whose write id the caller chose
+	RecentKey   = "fence-recent"   // only in an unconverted scope's objects, and ignored
+	AdoptedKey  = "fence-adopted"  // only in such objects: marks an adoption whose write id the caller chose
 	PositionKey = "fence-position" // the position of the event that wrote a worker's output
 
 	// MetadataPrefix begins each of those names.

@@ -50,10 +50,20 @@ func (sc *Scopes) Find(ctx context.Context, scope, writes string) (s *owner.Scop
 		sc.resolved[i].Number = q.Number
 		return sc.resolved[i], nil
 	}
+	q.Near = sc.near(writes)
+	return owner.Find(ctx, sc.stores.Site, q)
+}
+
+// Of finds the scope of a token that the command was given. writes is the bucket that the command is about to write, if any.
+func (sc *Scopes) Of(ctx context.Context, tok engine.Token, writes string) (*owner.Scope, error) {
+	return owner.Of(ctx, sc.stores.Site, tok, sc.near(writes))
+}
+
+// near returns writes, or else the bucket of the command's last URL, or "".
+func (sc *Scopes) near(writes string) string {
 	buckets := BucketsOf(sc.proc.Operands())
 	slices.Reverse(buckets)
-	q.Near = cmp.Or(writes, cmp.Or(buckets...))
-	return owner.Find(ctx, sc.stores.Site, q)
+	return cmp.Or(writes, cmp.Or(buckets...))
 }
 
 // Follow makes s the command's scope, so that Guards and the issuer are opened for it.
@@ -82,10 +92,10 @@ func (sc *Scopes) FollowName(ctx context.Context, scope string) error {
 func (sc *Scopes) FollowChoice(ctx context.Context, writes string) error {
 	switch c := sc.Choice; {
 	case !c.Joined.IsZero():
-		return sc.Follow(owner.Of(sc.stores.Site, c.Joined), nil)
+		return sc.Follow(sc.Of(ctx, c.Joined, writes))
 	case c.HasToken():
 		if tok, err := c.Token(); err == nil {
-			return sc.Follow(owner.Of(sc.stores.Site, tok), nil)
+			return sc.Follow(sc.Of(ctx, tok, writes))
 		}
 	case engine.CheckScope(c.Scope) == nil:
 		sc.proc.Cmd.StartEarly(ctx)
@@ -94,11 +104,11 @@ func (sc *Scopes) FollowChoice(ctx context.Context, writes string) error {
 	return nil
 }
 
-// NeedStoreOfToken is [Settings.NeedLocalStore] if the command was given the token of an exclusive scope. In a
-// new store, its fence would seem lost.
+// NeedStoreOfToken is [Settings.NeedLocalStore] if the command was given a token. In a new store, its scope
+// would seem lost.
 func (sc *Scopes) NeedStoreOfToken() error {
 	if missing := sc.settings.NeedLocalStore(); missing != nil {
-		if tok, err := sc.Choice.Token(); err == nil && tok.Home() != "" {
+		if tok, err := sc.Choice.Token(); err == nil && !tok.IsZero() {
 			return missing
 		}
 	}
@@ -157,6 +167,7 @@ func (sc *Scopes) FindURL(ctx context.Context, q owner.Query) (*owner.Scope, err
 func (sc *Scopes) Take(ctx context.Context, s *owner.Scope, g *engine.Guard, opts owner.Options) (*owner.Owner, error) {
 	sc.stores.FollowKeys(ctx, s.Landmark(g, s.Token)) // the wait for a lease can be long
 	opts.Run = sc.proc.Cmd.Traits.Runs
+	opts.AsWorker = sc.proc.Cmd.Traits.AsWorker
 	opts.Resumable = sc.Journals
 	o, err := s.Take(ctx, g, opts)
 	sc.Result = o.Result
@@ -213,7 +224,7 @@ func (sc *Scopes) MeantAsPrefix(scope, url string) bool {
 const peekTimeout = 5 * time.Second
 
 // FindOwner returns the owner of a record that g has read in bucket, or nil. The list of owners is
-// under g's root, unless the scope is exclusive and has its home elsewhere. Since a reader may have no
+// under g's root, unless the scope has its home elsewhere. Since a reader may have no
 // issuer, the issuer is asked for the home only if the user has named one.
 func (sc *Scopes) FindOwner(ctx context.Context, g *engine.Guard, bucket string, r engine.Record) *engine.Owner {
 	if o := g.OwnerOf(ctx, "", r); o != nil {

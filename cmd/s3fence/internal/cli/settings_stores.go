@@ -98,8 +98,8 @@ func (set *Settings) ownerOf(bucket string) string {
 	return cmp.Or(set.Given.BucketOwner.Value, owners.Get(bucket))
 }
 
-// MemoryEndpoint is the name of an endpoint in the --state file.
-func (set *Settings) MemoryEndpoint(endpoint string) (string, error) {
+// StateEndpoint is the name of an endpoint in the --state file.
+func (set *Settings) StateEndpoint(endpoint string) (string, error) {
 	if endpoint != site.Local {
 		return endpoint, nil
 	}

@@ -24,7 +24,7 @@ func (cmd Command) inScope(c engine.Cure) []string {
 		return nil
 	}
 	drop := []string{"take-over"} // the user has not chosen to displace the owner of another scope
-	if cmd.writer() == noToken || c.Kind == syncNewScope {
+	if cmd.writer() == noToken {
 		drop = append(drop, aboutToken...)
 	}
 	var add []string

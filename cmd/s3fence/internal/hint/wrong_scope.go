@@ -16,7 +16,7 @@ import (
 type mistake struct {
 	fact string
 	fix  engine.Cure
-	// workers is the other scope, if that is for workers. A put or a delete then has a better fix.
+	// workers is the other scope, if that is shared. A command that can write there then has a better fix.
 	workers *engine.ExclusiveScope
 }
 
@@ -32,7 +32,7 @@ func writerIn(s *owner.Scope) refusedWriter {
 	return refusedWriter{scope: s.Name, byURL: s.URL != "", numbered: s.Numbered(), site: s.Site}
 }
 
-// compare compares the writer's scope with the exclusive scope that owns the object or the whole prefix at url.
+// compare compares the writer's scope with the scope that owns the object or the whole prefix at url.
 // It returns nil if it finds no such scope, or no difference.
 func (w refusedWriter) compare(ctx context.Context, configured site.Site, url string) *mistake {
 	bucket, _, _ := s3text.ParseURL(url)
@@ -120,7 +120,7 @@ const maxHintDepth = 16
 // is empty, or begins a sentence.
 func (l *Lookups) outside(s *owner.Scope, owns []string, url string) (c engine.Cure, fact string) {
 	c = s.CureOutside(owns, url)
-	parent := url[:strings.LastIndex(url, "/")+1]
+	parent := parentOf(url)
 	if s == nil || c.Kind != engine.CureCorrectKey || strings.Count(parent, "/") > maxHintDepth {
 		return c, ""
 	}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/issuer"
-	"github.com/s3fence/s3fence/internal/owner"
 	"github.com/s3fence/s3fence/internal/site"
 )
 
@@ -88,14 +87,6 @@ func (p *phases) noteResult(line []byte) {
 // programsResult returns the result that the program of an attached serve has reported.
 func (p *phases) programsResult() engine.RunResult {
 	return *cmp.Or(p.reported.Load(), &engine.RunResult{Outcome: engine.RunUnknown})
-}
-
-// tokenTaken notes that the command has its token. A command that joins the owner of a shared scope has sent
-// no request yet.
-func (p *phases) tokenTaken(o *owner.Owner) {
-	if o.Fresh || o.Token.Home() != "" {
-		p.fenceRead()
-	}
 }
 
 // FenceRead implements [cli.Host].

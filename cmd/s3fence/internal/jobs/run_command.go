@@ -24,7 +24,7 @@ func runCommand(ctx context.Context, h *Host, own *runOwner, cmd *exec.Cmd, f ru
 	if err != nil {
 		return 0, err
 	}
-	h.passBucketOwners(&env, slices.Concat(own.owns, f.guard.buckets, []string{"s3://" + own.bucket, h.scopes.Site().Counters}))
+	h.passBucketOwners(&env, slices.Concat(own.owns, []string{"s3://" + own.bucket, h.scopes.Site().Counters}))
 	owning, fenceOut := context.WithCancelCause(own.held)
 	defer fenceOut(nil)
 	notes := nested.Run(own.dir.Notes)

@@ -133,7 +133,7 @@ func (o observer) Begin(ctx context.Context, op engine.Operation) (context.Conte
 			}
 		case errors.Is(c.Err, engine.ErrStale) && c.Held != nil && c.Held.Number > op.Token.Number():
 			o.run.NoteLate(op.Token)
-		case errors.Is(c.Err, engine.ErrFenceLost) && op.Token.Home() != "":
+		case errors.Is(c.Err, engine.ErrFenceLost) && !engine.OfWorkers(op.Token):
 			o.run.note(late(op.Token) + lost)
 		case storecheck.IsFault(c.Err):
 			o.run.note(late(op.Token) + changed)

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -37,34 +38,25 @@ func (op *Operator) ClaimCommand() *cli.Command {
 		Short: "Claim a scope, so that writes with older tokens are refused for every key",
 		Long: `Claim writes the token's number to the scope's fence, the object that records the highest
 claimed token. Writers check the fence, so writes with a lower number are refused from
-then on, even for keys that the new owner never wrote. Workers that write concurrently in
-a shared scope must not claim it, because the newest would fence out the others.
+then on, even for keys that the new owner never wrote. A shared scope has no owner, so claim
+refuses it.
 
-To select an exclusive scope, pass the URL of its prefix, --scope or --token. In such a
-scope, claim returns only when no request from a previous owner can still be applied. It
-returns immediately if that owner exited cleanly, in about a second if that owner is still
-running, and otherwise within 3 minutes (13 on MinIO).
-
-The fence of a shared scope is stored under --root, which defaults to the top level of the
-bucket in URL. All writers of a scope must use the same root. A writer may cache the fence
-for --fence-max-age.
+To select the scope, pass the URL of its prefix, --scope or --token. Claim returns only when
+no request from a previous owner can still be applied. It returns immediately if that owner
+exited cleanly, in about a second if that owner is still running, and otherwise within 3
+minutes (13 on MinIO).
 
 With --show, claim prints the current owner of --scope and changes nothing.`,
 		Example: `  # 1. claim the scope with a new token, which fences out every running job
   s3fence claim --scope s3://bucket/reports/
 
   # 2. show the current owner
-  s3fence claim --show --scope s3://bucket/reports/
-
-  # 3. claim a shared scope with a token that was issued earlier
-  TOKEN=$(s3fence token issue --scope nightly/logs) &&
-    s3fence claim --token "$TOKEN" --root s3://bucket/team`,
+  s3fence claim --show --scope s3://bucket/reports/`,
 		Args:              cli.AtMostOneURL,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	})
 	f := c.Flags()
 	f.BoolVar(&show, "show", false, "print the current owner of --scope, and change nothing")
-	c.WriteIDFlag(&o.WriteID)
 	c.DryRunFlag(&o.DryRun)
 	wait.Add(c)
 	c.CheckFirst = func(args []string) error {
@@ -87,7 +79,7 @@ With --show, claim prints the current owner of --scope and changes nothing.`,
 		if err := claimHome(c.Context(), op, show, len(args) > 0); err != nil {
 			return err
 		}
-		bucket, err := claimBucket(op, args)
+		bucket, err := claimBucket(c.Context(), op, show, args)
 		if err != nil {
 			return err
 		}
@@ -99,7 +91,7 @@ With --show, claim prints the current owner of --scope and changes nothing.`,
 	return c
 }
 
-// claimHome finds the root of an exclusive scope.
+// claimHome finds the root of the scope.
 func claimHome(ctx context.Context, op *Operator, show, hasURL bool) error {
 	if !show {
 		return op.scopes.FollowChoice(ctx, "")
@@ -116,16 +108,19 @@ func claimHome(ctx context.Context, op *Operator, show, hasURL bool) error {
 }
 
 // claimBucket returns the bucket whose root to use.
-func claimBucket(op *Operator, urls []string) (string, error) {
+func claimBucket(ctx context.Context, op *Operator, show bool, urls []string) (string, error) {
 	for _, u := range urls {
 		bucket, _, err := cli.ParseURL(u)
 		return bucket, err
 	}
 	bucket, _, err := op.scopes.Site().RootOf("")
-	if err == nil && bucket == "" {
-		err = usage.Errorf("which bucket? pass a URL or --root, or set S3FENCE_ROOT")
+	if err != nil || bucket != "" {
+		return bucket, err
 	}
-	return bucket, err
+	if s := op.scopes.Current; s != nil && !show { // a name without a home can't be claimed in any bucket
+		err = s.CheckOwnable(ctx, nil)
+	}
+	return "", cmp.Or(err, usage.Errorf("which bucket? pass a URL or --root, or set S3FENCE_ROOT"))
 }
 
 func runClaim(ctx context.Context, op *Operator, bucket string, o *engine.ClaimOptions) error {
@@ -139,11 +134,6 @@ func runClaim(ctx context.Context, op *Operator, bucket string, o *engine.ClaimO
 	}
 	if err := op.scopes.Choice.NeedToken(); err != nil {
 		return err
-	}
-	if tok := op.scopes.Current.Token; !tok.IsZero() && tok == op.scopes.Choice.Joined && o.WriteID.IsZero() { // reuse the write id, so that claiming again is not a replay
-		if r, err := g.Claimed(ctx, tok.Scope()); err == nil && r != nil && r.Number == tok.Number() {
-			o.WriteID = r.WriteID
-		}
 	}
 	held, err := op.scopes.Take(ctx, op.scopes.Current, g, owner.Options{Claim: *o})
 	if err == nil {
@@ -211,7 +201,7 @@ func showClaim(ctx context.Context, op *Operator, bucket string) error {
 	switch {
 	case f != nil && f.Workers && !engine.IsLeft(r):
 		r = nil
-		err = fmt.Errorf("scope %s is for workers, so it has no claim: %w", scope, engine.ErrNotFound)
+		err = fmt.Errorf("scope %s is shared, so it has no claim: %w", scope, engine.ErrNotFound)
 	case err == nil && r == nil:
 		err = fmt.Errorf("scope %s was never claimed: %w: %s holds no claim", scope, engine.ErrNotFound, j.URL)
 	}

@@ -2,6 +2,7 @@ package ops
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -55,6 +56,17 @@ func needExisting(ctx context.Context, op *Operator) (scope string, err error) {
 	return scope, err
 }
 
+// needLeasable is [needExisting], and refuses a shared scope. The lease of any other can be read, even if its fence is lost.
+func needLeasable(ctx context.Context, op *Operator) (scope string, err error) {
+	if scope, err = needExisting(ctx, op); err != nil {
+		return "", err
+	}
+	if err := op.scopes.Current.CheckOwnable(ctx, nil); errors.Is(err, engine.ErrForWorkers) {
+		return "", err
+	}
+	return scope, nil
+}
+
 func neverLeased(scope string) error {
 	return fmt.Errorf("scope %s was never leased: %w", scope, engine.ErrNotFound)
 }
@@ -103,7 +115,7 @@ it.`,
 }
 
 func leaseShow(ctx context.Context, op *Operator, watch bool) error {
-	scope, err := needExisting(ctx, op)
+	scope, err := needLeasable(ctx, op)
 	if err != nil {
 		return err
 	}

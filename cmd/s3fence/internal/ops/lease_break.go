@@ -11,7 +11,6 @@ import (
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/console"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/report"
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/traits"
-	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/issuer"
 	"github.com/s3fence/s3fence/internal/owner"
 )
@@ -36,11 +35,7 @@ the holder's writes are refused, and releases the lease. The holder notices at i
 heartbeat and stops its command. If another owner has acquired the lease in the meantime,
 break changes nothing and exits with code 17.
 
-The lease records the root (the location of .s3fence/) under which the holder claimed the
-scope. If the holder of a shared scope runs without --root, break refuses until you pass
---root s3://BUCKET with the bucket that the holder writes to.
-
-In an exclusive scope, break waits until no request from the holder can still be applied.
+Break waits until no request from the holder can still be applied.
 That takes about a second if the holder is alive, and otherwise 3 minutes (13 on MinIO).
 With --no-wait, the next owner waits instead.
 
@@ -52,7 +47,7 @@ A numbered scope has no lease. To replace its owner, run a command with a higher
   s3fence lease break s3://bucket/reports/ --yes --owner 'incident 4711'
 
   # 3. break the lease of a named scope
-  s3fence lease break --scope nightly/logs`,
+  s3fence lease break --scope nightly/totals`,
 		Args: cli.AtMostOneURL,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return leaseBreak(c.Context(), op, yes)
@@ -60,16 +55,13 @@ A numbered scope has no lease. To replace its owner, run a command with a higher
 	})
 	c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	wait.Add(c)
-	c.Flags().Lookup("no-wait").Usage = "in an exclusive scope: do not wait until the holder's requests have expired"
+	c.Flags().Lookup("no-wait").Usage = "do not wait until the holder's requests have expired"
 	return c
 }
 
 func leaseBreak(ctx context.Context, op *Operator, yes bool) error {
-	scope, err := needExisting(ctx, op)
+	scope, err := needLeasable(ctx, op)
 	if err != nil {
-		return err
-	}
-	if err := op.scopes.Current.CheckOwnable(ctx, nil); err != nil {
 		return err
 	}
 	held, err := op.scopes.Current.Holder(ctx)
@@ -108,9 +100,8 @@ func breakHeld(ctx context.Context, op *Operator, held issuer.LeaseRecord, yes b
 		return b, err
 	}
 	opts := issuer.LeaseOptions{Owner: owner.LeaseHolder(" (lease break)"), Logger: op.out.Log, Guard: g}
-	if opts.Guard == nil {
-		return b, usage.Errorf("nothing was changed: the holder of scope %s runs without --root, so break can't find the fence that would stop its writes; "+
-			"pass --root s3://BUCKET with the bucket that it writes to", held.Token.Scope())
+	if err := op.scopes.Current.CheckOwnable(ctx, g); err != nil {
+		return b, err
 	}
 	leases, err := op.scopes.Current.Site.ProvenIssuer(ctx)
 	if err != nil {

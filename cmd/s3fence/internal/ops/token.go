@@ -47,11 +47,11 @@ writes of jobs that started earlier.`,
 		Args: cli.OnlySubcommands,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	})
-	c.Add("", cli.Declare(traits.Command{Scope: traits.TakesToken, IssuesToken: true}, &cobra.Command{
+	c.Add("", cli.Declare(traits.Command{Scope: traits.TakesToken, IssuesToken: true, AsWorker: true}, &cobra.Command{
 		Use:   "issue",
 		Short: "Issue a new token for --scope and print it",
 		Long: `Issue prints a token with the next number from the counter of --scope. If the scope is
-exclusive, as every URL is, issue also claims it, and prints the token once the previous
+exclusive, issue also claims it, and prints the token only once the previous
 owner can no longer write. In a numbered scope, issue claims the scope with --number; a
 named numbered scope also needs --root.
 
@@ -59,9 +59,8 @@ An exclusive scope's counter records the scope's root, and issues no token while
 is held. Inside "s3fence run", asking for the run's own scope returns the run's token
 instead of a new one.
 
-In a shared scope, a token from the counter fences out nobody. With --root or S3FENCE_ROOT,
-issue compares the new number with the highest token claimed under that root, and fails if
-the counter was rolled back.`,
+In a shared scope, a token fences out nobody. The commands that get it with --token need
+the scope's issuer too, because that keeps an item for each key.`,
 		Example: `  # 1. keep the token in a variable; in a shared file, an older run could read a newer run's token
   TOKEN=$(s3fence token issue --scope s3://bucket/reports/)
 
@@ -106,12 +105,12 @@ func tokenIssue(ctx context.Context, op *Operator) error {
 	if err := op.scopes.FollowName(ctx, scope); err != nil {
 		return err
 	}
-	g, err := op.scopes.Current.RootGuard(ctx) // there may be a fence to compare the number with
+	g, err := op.scopes.Current.RootGuard(ctx)
 	if err != nil {
 		return err
 	}
 	o, err := op.scopes.Take(ctx, op.scopes.Current, g, owner.Options{})
-	if err == nil && op.scopes.Current.Exclusive() {
+	if err == nil {
 		err = o.Claim(ctx)
 	}
 	if err != nil {

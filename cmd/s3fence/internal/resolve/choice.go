@@ -58,11 +58,7 @@ func (c Choice) Token() (engine.Token, error) {
 	if !c.HasToken() {
 		return engine.Token{}, nil
 	}
-	tok, err := c.read()
-	if err == nil && c.in.Traits.Scope == traits.TakesToken {
-		err = owner.CheckPassed(tok)
-	}
-	return tok, err
+	return c.read()
 }
 
 // AwaitToken is [Choice.Token], but stops waiting for a pipe when ctx ends.

@@ -16,7 +16,7 @@ type Command struct {
 	Scope       Scope
 	// IssuesToken is set if the command's result is a new token, so that it ignores an exported one.
 	IssuesToken bool
-	// AsWorker is set if the command only puts and deletes, so that it can write in a scope for workers.
+	// AsWorker is set if the command needs no claim, lease or session, so that it works in a shared scope.
 	AsWorker bool
 	// Runs is set if the command does a job, whose result is recorded if the command takes its own token.
 	Runs bool

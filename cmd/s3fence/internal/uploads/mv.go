@@ -17,8 +17,7 @@ func (u *Uploader) MvCommand() *cli.Command {
 		Use:   "mv SRC DST",
 		Short: "Move an object to another key, using a fencing token",
 		Long: `Mv copies SRC to DST as cp does, and then deletes SRC with the same token. SRC is deleted
-only if it has not changed since it was copied. In a shared scope, it is replaced with a
-tombstone (see "s3fence help rm").
+only if it has not changed since it was copied.
 
 If the token is not allowed to delete SRC, nothing is copied. If the delete fails after
 the copy, both objects remain and mv reports the error.`,

@@ -34,7 +34,7 @@ type publishFlags struct {
 // PublishCommand returns the publish command.
 func (u *Uploader) PublishCommand() *cli.Command {
 	var p publishFlags
-	c := cli.Declare(traits.Command{Writes: true, Destination: traits.Argument(1), Shape: traits.Dataset, Scope: traits.TakesToken}, &cobra.Command{
+	c := cli.Declare(traits.Command{Writes: true, Destination: traits.Argument(1), Shape: traits.Dataset, Scope: traits.TakesToken, AsWorker: true}, &cobra.Command{
 		Use:   "publish DIR DATASET",
 		Short: "Publish a directory as a set of files in one atomic commit",
 		Long: `Publish atomically replaces the set of files in DATASET (s3://BUCKET/PREFIX) with the
@@ -113,7 +113,7 @@ func runPublish(ctx context.Context, u *Uploader, dir, url string, p publishFlag
 	if err != nil {
 		return err
 	}
-	if p.Walk, err = u.walk(ctx, dir, p.Walk, stateFlags{}, "s3fence put uploads one file"); err != nil {
+	if p.Walk, err = u.walk(ctx, dir, p.Walk, "", "s3fence put uploads one file"); err != nil {
 		return err
 	}
 	if p.Rules, err = p.CheckRules(ctx, dirsync.Dir(dir), at.URL, nil); err != nil {

@@ -62,8 +62,7 @@ file and the current set are older than --keep. --keep must therefore be shorter
 interval between publishes, or nothing is ever removed. If you publish daily, run gc just
 before publishing.
 
-Gc leaves no tombstones, because no key is used twice. It needs s3:DeleteObject, which
-"s3fence policy" grants only to the administrator unless the scope is exclusive. In a
+In a shared scope, gc sends plain deletes, because no file's key is used twice. In a
 versioned bucket, the data remains until a lifecycle rule expires the noncurrent versions.`,
 		Example: `  # 1. preview what would be removed
   s3fence publish gc --dryrun s3://bucket/reports

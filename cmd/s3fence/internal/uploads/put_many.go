@@ -39,10 +39,10 @@ func putMany(ctx context.Context, u *Uploader, dir, dst string, p putFlags) erro
 	if dir == "-" {
 		return usage.Errorf("-r needs a directory, not standard input")
 	}
-	if p.Walk, err = u.walk(ctx, dir, p.Walk, p.stateFlags, "omit -r to upload one file"); err != nil {
+	if p.Walk, err = u.walk(ctx, dir, p.Walk, p.resume, "omit -r to upload one file"); err != nil {
 		return err
 	}
-	journal, err := u.openState(p.stateFlags, p.DryRun)
+	journal, err := u.openJournal(p.resume, p.DryRun)
 	if err != nil {
 		return err
 	}
@@ -106,9 +106,9 @@ func putMany(ctx context.Context, u *Uploader, dir, dst string, p putFlags) erro
 	return t.Finish()
 }
 
-// walk checks that dir is a directory to upload, and completes the walk that the flags describe. orElse
-// says what to do with a file.
-func (u *Uploader) walk(ctx context.Context, dir string, w dirsync.Walk, own stateFlags, orElse string) (_ dirsync.Walk, err error) {
+// walk checks that dir is a directory to upload, and completes the walk that the flags describe. stateFile, unless
+// empty, is left out. orElse says what to do with a file.
+func (u *Uploader) walk(ctx context.Context, dir string, w dirsync.Walk, stateFile, orElse string) (_ dirsync.Walk, err error) {
 	switch fi, err := os.Stat(dir); {
 	case err != nil:
 		return w, fmt.Errorf("read the source: %w", err)
@@ -118,7 +118,7 @@ func (u *Uploader) walk(ctx context.Context, dir string, w dirsync.Walk, own sta
 	w.LeftOut = func(path string, mode fs.FileMode) {
 		u.out.Log.WarnContext(ctx, "skipped, since it is neither a file nor a directory", "file", path, "mode", mode.String())
 	}
-	w.Leave, err = u.ownPaths(own)
+	w.Leave, err = u.ownPaths(stateFile)
 	return w, err
 }
 
@@ -153,8 +153,8 @@ func uploadResult(u *Uploader, bucket string, res dirsync.Result, err error, dry
 	return e
 }
 
-// run identifies a run by what is written where. How it is written (encryption, parts, concurrency,
-// what is accepted) may change when the run is resumed, and so may the sequence, which increases
+// run identifies a run by what is written where. How it is written (encryption, parts,
+// concurrency) may change when the run is resumed, and so may the sequence, which increases
 // within s3fence run.
 func (p putFlags) run(dir, dst string) (state.Run, error) {
 	root, err := filepath.Abs(fspath.Resolve(dir))

@@ -26,16 +26,14 @@ func (u *Uploader) RmCommand() *cli.Command {
 	c := cli.Declare(traits.Command{Deletes: true, Destination: traits.Argument(0), Scope: traits.TakesToken, AsWorker: true}, &cobra.Command{
 		Use:   "rm URL",
 		Short: "Delete objects, using a fencing token",
-		Long: `Rm deletes the object at URL, unless a newer owner has taken over. In an exclusive scope,
-such as one given as a URL, this is a real S3 delete, whether or not s3fence wrote the
-object. In a versioned bucket, older versions remain. The same holds in a scope for workers,
-where rm takes a new token, so that no delayed worker can bring the object back.
+		Long: `Rm deletes the object at URL, unless a newer owner has taken over. This is a real S3
+delete, whether or not s3fence wrote the object. In a versioned bucket, older versions
+remain.
 
-In a shared scope, a real delete would also remove the object's token, so an older owner
-could recreate the object. Instead, if your token is higher than the object's, rm replaces
-the object with a tombstone: a small placeholder that holds the token. Readers that use
-s3fence treat a tombstone as not found. In a shared scope, rm refuses an object that has
-no token metadata, so run "s3fence adopt" on it first.
+In a shared scope, rm is refused if the key was written with a higher token. It records its
+token beside the scope's counter, so that no delayed worker can bring the object back. If an
+interrupted write blocks the key, rm waits until that write has expired, unless you pass
+--no-wait.
 
 With -r, rm deletes the object at URL and all objects under URL/. For example, s3://b/dir
 covers dir and dir/x, but not dir2. A URL that ends in a slash covers only the objects
@@ -60,9 +58,8 @@ URL is not a pattern. If it contains * or ? and names no object, -r and --absent
 	f := c.Flags()
 	m.Add(f)
 	wait.Add(c)
-	f.BoolVar(&o.Absent, "absent", false, "succeed even if there is no object; in a shared scope, leave a tombstone")
+	f.BoolVar(&o.Absent, "absent", false, "succeed even if there is no object; in a shared scope, older tokens then can't create it")
 	f.StringVar(&o.IfETag, "if-match", "", "delete only if the object still has this `ETAG`")
-	c.SSEFlags(&o.SSE, &o.SSEKMSKeyID)
 	c.WriteIDFlag(&o.WriteID)
 	sequenceFlag(f, &o.Sequence)
 	c.DryRunFlag(&o.DryRun)
@@ -87,7 +84,7 @@ URL is not a pattern. If it contains * or ? and names no object, -r and --absent
 		}
 		var removal miniolist.Removal
 		return runVerb(c.Context(), u, verb{
-			op: "rm", doing: "deleting", dryRun: o.DryRun, opts: engine.PutOptions{SSE: o.SSE, SSEKMSKeyID: o.SSEKMSKeyID},
+			op: "rm", doing: "deleting", dryRun: o.DryRun,
 			check: func(ctx context.Context, g *engine.Guard, at cli.Location) error {
 				if !m.Recursive && !o.Absent { // a missing object is an error anyway
 					return nil
@@ -95,7 +92,7 @@ URL is not a pattern. If it contains * or ? and names no object, -r and --absent
 				if err := checkNoPattern(ctx, g, at); err != nil || m.Recursive || at.IsFolder() {
 					return err
 				}
-				return u.checkHidesNothing(ctx, g, at) // a tombstone or a delete marker hides a prefix too
+				return u.checkHidesNothing(ctx, g, at) // a delete marker hides a prefix too
 			},
 			write: func(ctx context.Context, g *engine.Guard, tok engine.Token, key string) (engine.Result, error) {
 				o := o
@@ -104,7 +101,7 @@ URL is not a pattern. If it contains * or ? and names no object, -r and --absent
 			},
 			keys: func(ctx context.Context, g *engine.Guard, key string) iter.Seq2[string, error] {
 				removal = miniolist.Removal{Guard: g, Prefix: s3text.Folder(key)}
-				return removal.Keys(dirsync.Keys(ctx, g, key, engine.WalkOptions{Concurrency: m.Parallel}, false))
+				return removal.Keys(dirsync.Keys(ctx, g, key, engine.WalkOptions{Concurrency: m.Parallel}))
 			},
 			after: func(ctx context.Context, at cli.Location) error {
 				return checkNothingRemains(ctx, u, &removal, at, o.DryRun)
@@ -121,7 +118,7 @@ func checkNoPattern(ctx context.Context, g *engine.Guard, at cli.Location) error
 	if !strings.ContainsAny(at.Key, "*?") {
 		return nil
 	}
-	for _, err := range dirsync.Keys(ctx, g, at.Key, engine.WalkOptions{Listed: true, Tombstones: true}, false) {
+	for _, err := range dirsync.Keys(ctx, g, at.Key, engine.WalkOptions{Listed: true, Tombstones: true}) {
 		return err
 	}
 	return usage.Errorf("%s names no object, and rm does not expand wildcards: pass the URL of an object, or that of a prefix with -r", at.URL)
@@ -133,7 +130,7 @@ func checkNothingRemains(ctx context.Context, u *Uploader, r *miniolist.Removal,
 		return nil
 	}
 	prefix := at.Folder().URL
-	if !dryRun && u.scopes.Current.Exclusive() { // a shared scope's tombstones reveal nothing
+	if !dryRun && !u.scopes.Current.ForWorkers() { // other workers may write there meanwhile
 		switch url, err := r.Revealed(ctx); {
 		case err != nil:
 			return fmt.Errorf("check that nothing remains under %s: %w", prefix, err)

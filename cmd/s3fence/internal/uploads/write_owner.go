@@ -14,7 +14,7 @@ func (u *Uploader) openWriter(ctx context.Context, bucket string) (*engine.Guard
 	if err := u.scopes.FollowChoice(ctx, bucket); err != nil {
 		return nil, err
 	}
-	if u.scopes.Current == nil || (u.scopes.Current.URL != "" && u.stores.Remembered != nil) { // a URL scope is resolved before --state is opened
+	if u.scopes.Current == nil {
 		return u.scopes.Guard(ctx, bucket)
 	}
 	return u.scopes.Current.Guard(ctx, bucket)
@@ -26,15 +26,12 @@ type heldToken struct {
 	fresh bool // the command took it itself
 }
 
-// reusable reports whether the user needs the token's text, to pass it to another command.
-func (h heldToken) reusable() bool { return h.fresh && !engine.OfWorkers(h.tok) }
-
 // owner returns the token for a command that writes at an object, or under a prefix with its slash. In
 // an exclusive scope it also claims the scope and waits for the previous owner: read or list only
 // after owner returns. check is called with the scope's name before anything is taken.
 func (u *Uploader) owner(ctx context.Context, g *engine.Guard, at cli.Location, dryRun bool, check func(scope string) error) (heldToken, error) {
 	o, err := u.takeFor(ctx, g, at, dryRun, check)
-	if err == nil && o.Token.Home() != "" {
+	if err == nil {
 		// A retried write finds out itself whether it was applied before the newer owner took over. A delete can't.
 		repeated := !o.Fresh && !u.proc.Cmd.WriteID.IsZero() && (u.proc.Cmd.Traits.Writes || !u.proc.Cmd.Traits.Deletes)
 		if err = o.Claim(ctx); errors.Is(err, engine.ErrStale) && repeated {
@@ -52,9 +49,7 @@ func (u *Uploader) takeFor(ctx context.Context, g *engine.Guard, at cli.Location
 	if err := check(u.scopes.Current.Name); err != nil {
 		return &owner.Owner{}, callError{err}
 	}
-	o, err := u.scopes.Take(ctx, u.scopes.Current, g, owner.Options{
-		Writes: g.Store().URL(at.Key), Claim: engine.ClaimOptions{DryRun: dryRun}, AsWorker: u.proc.Cmd.Traits.AsWorker,
-	})
+	o, err := u.scopes.Take(ctx, u.scopes.Current, g, owner.Options{Writes: g.Store().URL(at.Key), Claim: engine.ClaimOptions{DryRun: dryRun}})
 	if errors.As(err, new(owner.OutsideError)) {
 		err = callError{err}
 	}
