@@ -114,7 +114,7 @@ func Open(
 		Observe: func(e gateway.Event) {
 			gw.uploads.Observe(e)
 			gw.Bypass.Observe(e)
-			if why := s.Loss(e); why != nil {
+			if why := owner.Loss(e); why != nil {
 				held.FenceOut(why)
 			}
 		},

@@ -23,9 +23,10 @@ makes the same writes with plain PUTs, where the last write wins. By default it 
 embedded store in a temporary directory, so it needs no server or account.
 
 If you pass DST (s3://BUCKET/PREFIX), demo runs on AWS or on the server at --endpoint-url.
-It needs only permission to read and write objects under DST. It creates two small objects
+It needs only permission to read and write objects under DST. It creates three small objects
 under a new prefix there and deletes them at the end, even after Ctrl-C. In a versioned
-bucket, their versions remain. The tokens come from a counter in a temporary directory.`,
+bucket, their versions remain. The scope's counter and key items are in a temporary
+directory.`,
 		Example: `  # 1. run locally, without a server or an account
   s3fence demo
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
+	"github.com/s3fence/s3fence/internal/issuer"
 	"github.com/s3fence/s3fence/internal/storetest/prove"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -30,10 +32,12 @@ type demoOptions struct {
 	Log  *slog.Logger
 }
 
-// A heldStore is the demo's own prefix in a store. Its writes can be held.
+// A heldStore is the demo's own prefix in a store. Its writes can be held. It keeps s3fence's own objects under that prefix
+// too, because the user may not be allowed to access the top level of the bucket.
 type heldStore struct {
 	engine.Store
-	written *sync.Map // keys
+	folder  string
+	written *sync.Map // keys in Store
 	// reached is closed when a write is held. The write continues when release is closed.
 	// By default no write is held.
 	reached, release chan struct{}
@@ -42,6 +46,14 @@ type heldStore struct {
 
 // Profile implements engine.Store. The demo also runs on an untested store.
 func (*heldStore) Profile(engine.Store, string, *slog.Logger) engine.ProfileSource { return nil }
+
+// stored returns the key in the underlying store.
+func (s *heldStore) stored(key string) string { return s.folder + strings.TrimPrefix(key, s.folder) }
+
+// List implements engine.Store. The prefix is new, so it has no objects or scopes to find.
+func (*heldStore) List(context.Context, engine.ListOptions) iter.Seq2[engine.Listed, error] {
+	return func(func(engine.Listed, error) bool) {}
+}
 
 // Put implements engine.Store. A write is held when the writer has observed the object and
 // decided, and is about to send its request.
@@ -54,22 +66,33 @@ func (s *heldStore) Put(ctx context.Context, key string, req engine.PutRequest) 
 			return engine.PutResult{}, errors.Join(engine.ErrNotSent, ctx.Err())
 		}
 	}
-	s.written.Store(key, true)
-	return s.Store.Put(ctx, key, req)
+	s.written.Store(s.stored(key), true)
+	return s.Store.Put(ctx, s.stored(key), req)
 }
 
-// Head implements engine.Store. S3 returns 403 instead of 404 to callers without list permission. A new
-// prefix contains only what the demo wrote.
+// Head implements engine.Store.
 func (s *heldStore) Head(ctx context.Context, key string, opts engine.HeadOptions) (engine.Object, error) {
-	obj, err := s.Store.Head(ctx, key, opts)
-	if _, ours := s.written.Load(key); !ours && errors.Is(err, engine.ErrDenied) {
-		return obj, engine.ErrNotFound
+	obj, err := s.Store.Head(ctx, s.stored(key), opts)
+	return obj, s.unlessMissing(key, err)
+}
+
+// Get implements engine.Store.
+func (s *heldStore) Get(ctx context.Context, key string, opts engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
+	obj, body, err := s.Store.Get(ctx, s.stored(key), opts)
+	return obj, body, s.unlessMissing(key, err)
+}
+
+// unlessMissing returns the error of a read of key. S3 returns 403 instead of 404 to callers without list permission. A new
+// prefix contains only what the demo wrote.
+func (s *heldStore) unlessMissing(key string, err error) error {
+	if _, ours := s.written.Load(s.stored(key)); !ours && errors.Is(err, engine.ErrDenied) {
+		return engine.ErrNotFound
 	}
-	return obj, err
+	return err
 }
 
 // removeDemo removes the demo's objects.
-func removeDemo(ctx context.Context, s *heldStore, folder string, left func(url string)) error {
+func removeDemo(ctx context.Context, s *heldStore, left func(url string)) error {
 	err := prove.CleanUp(ctx, func(ctx context.Context) error {
 		var errs []error
 		for key := range s.written.Range {
@@ -79,9 +102,9 @@ func removeDemo(ctx context.Context, s *heldStore, folder string, left func(url 
 	})
 	switch {
 	case errors.Is(err, engine.ErrDenied):
-		left(s.URL(folder))
+		left(s.URL(s.folder))
 	case err != nil:
-		return fmt.Errorf("small objects may be left under %s: %w", s.URL(folder), err)
+		return fmt.Errorf("small objects may be left under %s: %w", s.URL(s.folder), err)
 	}
 	return nil
 }
@@ -107,15 +130,24 @@ func playDemo(ctx context.Context, o demoOptions) (err error) {
 	}
 	key := folder + "report.csv"
 	plainKey := folder + "plain.csv"
-	now := &heldStore{Store: store, written: new(sync.Map)}
-	paused := &heldStore{Store: store, written: now.written, reached: make(chan struct{}), release: make(chan struct{})}
-	// By default, the scope's fence would be at the top level of the bucket, which the user may not be allowed to access.
-	opts := &engine.Options{Root: strings.TrimSuffix(folder, "/"), Logger: o.Log}
-
+	now := &heldStore{Store: store, folder: folder, written: new(sync.Map)}
+	paused := &heldStore{Store: store, folder: folder, written: now.written, reached: make(chan struct{}), release: make(chan struct{})}
+	opts := &engine.Options{Logger: o.Log}
+	g := engine.New(now, opts)
+	slow := engine.New(paused, opts)
 	const scope = "nightly/report"
 	const oldData, newData = "totals of the OLD owner", "totals of the NEW owner"
 
-	first, err := l.Issue(ctx, scope)
+	defer func() {
+		if ctx.Err() != nil { // a write's outcome does not matter: the object is removed
+			err = ctx.Err()
+		}
+		err = errors.Join(err, removeDemo(ctx, now, o.Left))
+	}()
+	if _, err := issuer.InitShared(ctx, g, l, scope, issuer.SharedOptions{Owns: []string{store.URL(folder)}}); err != nil {
+		return err
+	}
+	first, err := slow.Issue(ctx, l, scope)
 	if err != nil {
 		return err
 	}
@@ -123,17 +155,11 @@ func playDemo(ctx context.Context, o demoOptions) (err error) {
 		fmt.Sprintf("it took token %d before it started", first.Number()), "it has no number"); err != nil {
 		return err
 	}
-	defer func() {
-		if ctx.Err() != nil { // a write's outcome does not matter: the object is removed
-			err = ctx.Err()
-		}
-		err = errors.Join(err, removeDemo(ctx, now, folder, o.Left))
-	}()
 	writing, stop := context.WithCancel(ctx)
 	late := make(chan error, 1)
 	go func() {
 		defer close(late)
-		_, err := engine.New(paused, opts).Put(writing, first, key, engine.Bytes([]byte(oldData)), nil)
+		_, err := slow.Put(writing, first, key, engine.Bytes([]byte(oldData)), nil)
 		late <- err
 	}()
 	defer func() { // before anything is removed
@@ -152,11 +178,10 @@ func playDemo(ctx context.Context, o demoOptions) (err error) {
 		return err
 	}
 
-	second, err := l.Issue(ctx, scope)
+	second, err := g.Issue(ctx, l, scope)
 	if err != nil {
 		return err
 	}
-	g := engine.New(now, opts)
 	if _, err := g.Put(ctx, second, key, engine.Bytes([]byte(newData)), nil); err != nil {
 		return err
 	}

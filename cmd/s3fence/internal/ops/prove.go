@@ -44,8 +44,7 @@ calls each guarantee a claim. This is not the store test, which doctor and init 
 Prove writes under a new, randomly named prefix below URL, and deletes its objects at the
 end, even after Ctrl-C. A versioned bucket keeps their old versions. Prove takes no number
 from a counter and touches no other object. It sends about 200 requests, two of which
-carry 16 MiB. On a store other than AWS, run "s3fence init" first. If the store does not
-support exclusive scopes, their scenarios are skipped with a warning. A claim is "not
+carry 16 MiB. On a store other than AWS, run "s3fence init" first. A claim is "not
 checked" if s3fence refuses a write that its scenario needs.
 
 If the bucket has a default Object Lock retention, prove requests a 20-second retention
@@ -103,14 +102,14 @@ func proveClaims(ctx context.Context, op *Operator, url string, names []string, 
 		return err
 	}
 	if !plain {
-		if err := engine.New(s.Store, &engine.Options{Profile: source}).CheckStore(ctx, false); err != nil {
+		if err := engine.New(s.Store, &engine.Options{Profile: source}).CheckStore(ctx, true); err != nil {
 			return err
 		}
 		op.scopes.Site().WarnOfSuspension(ctx, bucket)
 	}
 	var saying error
 	results, err := prove.Run(ctx, prove.Target{
-		Store: s.Store, Profile: source, Prefix: prefix, Logger: op.out.Log, Plain: plain, Exclusive: true,
+		Store: s.Store, Profile: source, Prefix: prefix, Logger: op.out.Log, Plain: plain,
 		Done: func(r prove.Result) {
 			if r.Err != nil && ctx.Err() != nil {
 				return // interrupted: it says nothing about the claim

@@ -60,8 +60,8 @@ func (rd *Reader) GetCommand() *cli.Command {
 output if DST is -. The file appears only after it is complete and its checksum, if the
 store has one, is verified. Large objects are downloaded in concurrent parts.
 
-A tombstone (the placeholder that a delete leaves in a shared scope) is reported as not
-found. An object without a fence record (s3fence's token metadata) is downloaded with a
+A tombstone (the placeholder that a delete has left in an unconverted scope) is reported as
+not found. An object without a fence record (s3fence's token metadata) is downloaded with a
 warning.
 
 Use --min-token to avoid reading older data than you have already seen. That can happen if

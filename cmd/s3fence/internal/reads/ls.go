@@ -24,8 +24,8 @@ func (rd *Reader) LsCommand() *cli.Command {
 		Short: "List objects with their tokens",
 		Long: `Ls lists the objects whose keys begin with the prefix in URL, one level deep, like aws s3
 ls. Each common prefix is shown once, as PRE. A prefix is shown even if it contains only
-tombstones (the placeholders for deleted objects), because checking would take another
-listing. With -r, ls lists the objects at all levels and shows no prefixes.
+tombstones (an unconverted scope's placeholders for deleted objects), because checking would
+take another listing. With -r, ls lists the objects at all levels and shows no prefixes.
 
 The columns are the modification time (UTC), size in bytes, token, scope, state and key. A
 token of 48.3 means the third write with token 48. In a numbered scope, the dot separates
@@ -52,7 +52,7 @@ object.`,
 	})
 	f := c.Flags()
 	f.BoolVarP(&recursive, "recursive", "r", false, "list all levels")
-	f.BoolVar(&all, "all", false, "include tombstones, the placeholders for deleted objects")
+	f.BoolVar(&all, "all", false, "include tombstones, an unconverted scope's placeholders for deleted objects")
 	c.RunE = func(c *cobra.Command, args []string) error { return runLs(c.Context(), rd, args[0], recursive, all) }
 	return c
 }

@@ -40,8 +40,8 @@ signing credentials expire, whichever is sooner. It does not create URLs for wri
 because those writes would bypass s3fence.
 
 Presign checks the object first, and reports a tombstone (the placeholder that a delete
-leaves in a shared scope) as not found. The URL returns whatever the key holds when the
-URL is used, which may be a newer version or a tombstone.`,
+has left in an unconverted scope) as not found. The URL returns whatever the key holds when
+the URL is used, which may be a newer version.`,
 		Example: `  # 1. print a URL that is valid for an hour
   s3fence presign --endpoint-url https://s3.example.com s3://bucket/reports/today.csv`,
 		Args:              cli.NamedArgs("URL"),
