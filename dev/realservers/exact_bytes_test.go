@@ -14,7 +14,6 @@ import (
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
-	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 )
 
 // An editedFile has other content once its last byte has been read.
@@ -39,8 +38,9 @@ func TestPublishOfAnEditedFile(t *testing.T) {
 	tier.Second(t)
 	m := serverstest.SharedMinIO(t)
 	for sdk, open := range sdks {
-		store, tok := open(t, m, newBucket(t, m)), take(t, local(t), "edited", 1)[0]
-		p := publish.New(front.Guard(vouched.Guard(store, &engine.Options{Backoff: func(int) time.Duration {
+		store := open(t, m, newBucket(t, m))
+		tok := share(t, store).take(t, 1)[0]
+		p := publish.New(front.Guard(guardOn(store, &engine.Options{Backoff: func(int) time.Duration {
 			t.Errorf("%s: a request was retried", sdk)
 			return 0
 		}})))
@@ -70,8 +70,8 @@ func TestRepeatedCopiesAndParts(t *testing.T) {
 	for sdk, open := range sdks {
 		for _, sse := range []string{"", "AES256", "aws:kms"} {
 			t.Run(sdk+","+sse, func(t *testing.T) {
-				ctx, tok := t.Context(), take(t, local(t), "repeats", 1)[0]
-				g := vouched.Guard(open(t, m, newBucket(t, m)), nil)
+				g := guardOn(open(t, m, newBucket(t, m)), nil)
+				ctx, tok := t.Context(), own(t, g.Store(), 1)[0]
 				o := engine.PutOptions{WriteID: engine.WriteID{1}, SSE: sse}
 				must := func(_ any, err error) {
 					t.Helper()

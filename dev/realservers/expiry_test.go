@@ -27,7 +27,6 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
-	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -148,7 +147,7 @@ func TestCredentialsExpire(t *testing.T) {
 		},
 		"minio-go": func(t *testing.T, s *shortLived, bucket string) engine.Store {
 			c, err := minio.New(strings.TrimPrefix(s.before(t, m), "http://"), &minio.Options{
-				Creds: credentials.New(&minioProvider{shortLived: s}), Region: m.Region, MaxRetries: 1,
+				Creds: credentials.New(&minioProvider{shortLived: s}), Region: m.Region, MaxRetries: 1, Transport: s3store.LimitTransport(nil),
 			})
 			if err != nil {
 				t.Fatal(err)
@@ -172,9 +171,10 @@ func TestCredentialsExpire(t *testing.T) {
 						s.next = s.first
 					}
 					bucket := newBucket(t, m)
+					direct := sdks[sdk](t, m, bucket)
 					var logged bytes.Buffer
-					g := vouched.Guard(open(t, s, bucket), &engine.Options{Backoff: shortBackoff.Backoff, Logger: slog.New(slog.NewTextHandler(&logged, nil))})
-					tok := take(t, local(t), "expire", 1)[0]
+					g := guardOn(open(t, s, bucket), &engine.Options{Backoff: shortBackoff.Backoff, Logger: slog.New(slog.NewTextHandler(&logged, nil))})
+					tok := share(t, direct).take(t, 1)[0]
 					o := &engine.PutOptions{PartSize: engine.MinPart, Concurrency: 3}
 					body := newPattern(27).body(testsize.Pick[int64](22<<20, 40<<20))
 					var res engine.Result
@@ -184,7 +184,6 @@ func TestCredentialsExpire(t *testing.T) {
 					} else {
 						res, err = g.PutStream(t.Context(), tok, "k", body.Reader(), o)
 					}
-					direct := sdks[sdk](t, m, bucket)
 					var left []engine.Upload
 					for up, uerr := range direct.Uploads(t.Context(), "") {
 						if uerr != nil {

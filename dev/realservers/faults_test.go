@@ -17,7 +17,6 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/storesuite"
-	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 )
 
 // behind returns s as it is reached through a proxy with these faults. The test fails if one of
@@ -45,11 +44,11 @@ func behind(t *testing.T, s *servers.Server, faults string) (*servers.Server, *f
 // shortBackoff does not wait between attempts.
 var shortBackoff = &engine.Options{Backoff: func(int) time.Duration { return time.Millisecond }}
 
-// count returns how many requests of a method there were, and how many of
+// count returns how many requests of a method there were for a key, and how many of
 // them the server applied.
-func count(p *faultproxy.Proxy, method string) (sent, applied int) {
+func count(p *faultproxy.Proxy, method, key string) (sent, applied int) {
 	for _, r := range p.Requests() {
-		if r.Method == method {
+		if r.Method == method && r.Key == key {
 			sent++
 			if r.Upstream == http.StatusOK {
 				applied++
@@ -70,7 +69,7 @@ func about(p *faultproxy.Proxy, key string) (n int) {
 }
 
 // Faults between an SDK and MinIO, and their expected outcomes. Each runs with both SDKs, on a
-// new key and on an existing one.
+// new key and on an existing one, in an exclusive scope.
 func TestFaults(t *testing.T) {
 	for _, tt := range []struct {
 		name, faults  string
@@ -99,17 +98,20 @@ func TestFaults(t *testing.T) {
 					t.Parallel()
 					m := serverstest.SharedMinIO(t)
 					bucket := newBucket(t, m)
-					direct := vouched.Guard(sdks["aws"](t, m, bucket), nil)
-					toks := take(t, local(t), "faults", 2)
+					direct := guardOn(sdks["aws"](t, m, bucket), nil)
+					toks := own(t, direct.Store(), 2)
 					want, before := engine.Created, "(absent)"
 					if there {
 						if _, err := direct.Put(t.Context(), toks[0], "k", engine.Bytes([]byte("old")), kms); err != nil {
 							t.Fatal(err)
 						}
+						if err := direct.Release(t.Context()); err != nil {
+							t.Fatal(err)
+						}
 						want, before = engine.Replaced, "old"
 					}
 					through, proxy := behind(t, m, tt.faults)
-					res, err := vouched.Guard(open(t, through, bucket), shortBackoff).Put(t.Context(), toks[1], "k", engine.Bytes([]byte("new")), kms)
+					res, err := guardOn(open(t, through, bucket), shortBackoff).Put(t.Context(), toks[1], "k", engine.Bytes([]byte("new")), kms)
 					switch {
 					case tt.outcome == "" && (err == nil || tt.err != nil && !errors.Is(err, tt.err)):
 						t.Errorf("got %+v, %v; want %v", res, err, tt.err)
@@ -118,14 +120,10 @@ func TestFaults(t *testing.T) {
 					case tt.outcome == engine.AlreadyApplied && (err != nil || res.Outcome != engine.AlreadyApplied):
 						t.Errorf("got %q, %v", res.Outcome, err)
 					}
-					puts := tt.puts
-					if there && errors.Is(err, engine.ErrUnsupported) {
-						puts++ // once more without its time limit, which the store may lack, but with its condition
+					if sent, applied := count(proxy, http.MethodPut, "k"); sent != tt.puts || applied != tt.applied {
+						t.Errorf("%d PUTs sent and %d applied, want %d and %d", sent, applied, tt.puts, tt.applied)
 					}
-					if sent, applied := count(proxy, http.MethodPut); sent != puts || applied != tt.applied {
-						t.Errorf("%d PUTs sent and %d applied, want %d and %d", sent, applied, puts, tt.applied)
-					}
-					asked, _ := count(proxy, http.MethodGet) // why the HEAD was refused
+					asked, _ := count(proxy, http.MethodGet, "k") // why the HEAD was refused
 					if got := about(proxy, "k"); got-asked != res.Requests || asked > 1 {
 						t.Errorf("%d requests on the wire, of which %d asked for a cause; the result says %d", got, asked, res.Requests)
 					}
@@ -158,10 +156,10 @@ func TestConditionsOnTheWire(t *testing.T) {
 		t.Run(sdk, func(t *testing.T) {
 			bucket := newBucket(t, m)
 			through, proxy := behind(t, m, "")
-			toks := take(t, local(t), "wire", 2)
+			toks := share(t, open(t, m, bucket)).take(t, 2)
 			var etag string
 			for i, tok := range toks {
-				res, err := vouched.Guard(open(t, through, bucket), nil).Put(t.Context(), tok, "k", engine.Bytes([]byte("x")), kms)
+				res, err := guardOn(open(t, through, bucket), nil).Put(t.Context(), tok, "k", engine.Bytes([]byte("x")), kms)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -196,8 +194,8 @@ func TestStrippedMetadata(t *testing.T) {
 		t.Run(sdk, func(t *testing.T) {
 			bucket := newBucket(t, m)
 			through, _ := behind(t, m, "PUT key=k strip-headers=x-amz-meta-*\nPUT key=k drop-answer")
-			toks := take(t, local(t), "strip", 1)
-			_, err := vouched.Guard(open(t, through, bucket), shortBackoff).Put(t.Context(), toks[0], "k", engine.Bytes([]byte("x")), nil)
+			toks := own(t, open(t, m, bucket), 1)
+			_, err := guardOn(open(t, through, bucket), shortBackoff).Put(t.Context(), toks[0], "k", engine.Bytes([]byte("x")), nil)
 			if engine.ReasonOf(err) != engine.ErrOutcomeUnknown || !errors.Is(err, engine.ErrUnfenced) {
 				t.Errorf("got %v", err)
 			}
@@ -210,8 +208,8 @@ func TestStrippedMetadata(t *testing.T) {
 func TestLateArrival(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	bucket := newBucket(t, m)
-	toks := take(t, local(t), "late", 3)
-	direct := vouched.Guard(sdks["aws"](t, m, bucket), nil)
+	direct := guardOn(sdks["aws"](t, m, bucket), nil)
+	toks := share(t, direct.Store()).take(t, 3)
 	if _, err := direct.Put(t.Context(), toks[0], "k", engine.Bytes([]byte("first")), kms); err != nil {
 		t.Fatal(err)
 	}
@@ -219,7 +217,7 @@ func TestLateArrival(t *testing.T) {
 	held := proxy.Hold(faultproxy.Rule{Method: http.MethodPut, Key: "k", Fault: faultproxy.Fault{Kind: faultproxy.Hold}})
 	end := make(chan error, 1)
 	go func() {
-		_, err := vouched.Guard(sdks["aws"](t, through, bucket), nil).Put(t.Context(), toks[1], "k", engine.Bytes([]byte("late")), kms)
+		_, err := guardOn(sdks["aws"](t, through, bucket), nil).Put(t.Context(), toks[1], "k", engine.Bytes([]byte("late")), kms)
 		end <- err
 	}()
 	<-held.Reached()
@@ -242,9 +240,9 @@ func TestDeletedBetweenLookAndPut(t *testing.T) {
 	for sdk, open := range sdks {
 		t.Run(sdk, func(t *testing.T) {
 			bucket := newBucket(t, m)
-			toks := take(t, local(t), "deleted", 2)
 			store := open(t, m, bucket)
-			if _, err := vouched.Guard(store, nil).Put(t.Context(), toks[0], "k", engine.Bytes([]byte("old")), kms); err != nil {
+			toks := share(t, store).take(t, 2)
+			if _, err := guardOn(store, nil).Put(t.Context(), toks[0], "k", engine.Bytes([]byte("old")), kms); err != nil {
 				t.Fatal(err)
 			}
 			paused := storesuite.Pause(store)
@@ -254,7 +252,7 @@ func TestDeletedBetweenLookAndPut(t *testing.T) {
 			}
 			ended := make(chan end, 1)
 			go func() {
-				res, err := vouched.Guard(paused, nil).Put(t.Context(), toks[1], "k", engine.Bytes([]byte("new")), kms)
+				res, err := guardOn(paused, nil).Put(t.Context(), toks[1], "k", engine.Bytes([]byte("new")), kms)
 				ended <- end{res, err}
 			}()
 			<-paused.Reached()
@@ -293,8 +291,8 @@ func TestFirstConnectionRefused(t *testing.T) {
 				}
 				return 0
 			}, RootStore: sdks["aws"](t, m, bucket)}
-			g := vouched.Guard(open(t, serverstest.At(m, "http://"+address), bucket), opts)
-			res, err := g.Put(t.Context(), take(t, local(t), "refused", 1)[0], "k", engine.Bytes([]byte("x")), nil)
+			g := guardOn(open(t, serverstest.At(m, "http://"+address), bucket), opts)
+			res, err := g.Put(t.Context(), share(t, opts.RootStore).take(t, 1)[0], "k", engine.Bytes([]byte("x")), nil)
 			if err != nil || res.Outcome != engine.Created || waits != 2 {
 				t.Errorf("%+v, %v after %d waits", res, err, waits)
 			}

@@ -10,29 +10,11 @@ import (
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
-	"github.com/s3fence/s3fence/internal/testhelp/issuersuite"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/storesuite"
-	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 )
 
 var kms = &engine.PutOptions{SSE: "aws:kms"}
-
-// take takes n tokens of a scope from a real issuer.
-func take(t *testing.T, iss issuersuite.Issuer, scope string, n int) []engine.Token {
-	t.Helper()
-	if _, _, err := iss.CreateScope(t.Context(), scope); err != nil {
-		t.Fatal(err)
-	}
-	toks := make([]engine.Token, n)
-	for i := range toks {
-		var err error
-		if toks[i], err = iss.Issue(t.Context(), scope); err != nil {
-			t.Fatal(err)
-		}
-	}
-	return toks
-}
 
 // The paused-writer story with tokens from dynalite and objects on MinIO.
 func TestPausedWriter(t *testing.T) {
@@ -41,15 +23,15 @@ func TestPausedWriter(t *testing.T) {
 	for sdk, open := range sdks {
 		t.Run(sdk, func(t *testing.T) {
 			store := open(t, m, newBucket(t, m))
-			toks := take(t, iss, "story/"+sdk, 2)
+			toks := shareIn(t, store, iss).take(t, 2)
 			paused := storesuite.Pause(store)
 			end := make(chan error, 1)
 			go func() {
-				_, err := vouched.Guard(paused, nil).Put(t.Context(), toks[0], "report.csv", engine.Bytes([]byte("old")), kms)
+				_, err := guardOn(paused, nil).Put(t.Context(), toks[0], "report.csv", engine.Bytes([]byte("old")), kms)
 				end <- err
 			}()
 			<-paused.Reached()
-			g := vouched.Guard(store, nil)
+			g := guardOn(store, nil)
 			if res, err := g.Put(t.Context(), toks[1], "report.csv", engine.Bytes([]byte("new")), kms); err != nil || res.Outcome != engine.Created {
 				t.Fatalf("%+v, %v", res, err)
 			}
@@ -79,28 +61,25 @@ func read(t *testing.T, g *engine.Guard, key string) []byte {
 	return b.Bytes()
 }
 
-// Without KMS: creating works, replacing a small object is refused with its
-// cures, and asking for KMS says what the server lacks.
+// Without KMS, a small object is created and replaced, and a request for KMS fails with a known outcome.
 func TestMinIOWithoutKMS(t *testing.T) {
 	m := serverstest.SharedMinIONoKMS(t)
 	for sdk, open := range sdks {
 		t.Run(sdk, func(t *testing.T) {
 			store := open(t, m, newBucket(t, m))
-			toks := take(t, local(t), "nokms", 2)
-			if res, err := vouched.Guard(store, nil).Put(t.Context(), toks[0], "k", engine.Bytes([]byte("one")), nil); err != nil || res.Outcome != engine.Created {
+			toks := share(t, store).take(t, 3)
+			if res, err := guardOn(store, nil).Put(t.Context(), toks[0], "k", engine.Bytes([]byte("one")), nil); err != nil || res.Outcome != engine.Created {
 				t.Fatalf("%+v, %v", res, err)
 			}
-			_, err := vouched.Guard(store, nil).Put(t.Context(), toks[1], "k", engine.Bytes([]byte("two")), nil)
-			var r *engine.Refusal
-			if !errors.As(err, &r) || r.Reason != engine.ErrRepeatableETag || len(r.Cures) != 2 {
-				t.Errorf("replace: %v", err)
+			if res, err := guardOn(store, nil).Put(t.Context(), toks[1], "k", engine.Bytes([]byte("two")), nil); err != nil || res.Outcome != engine.Replaced {
+				t.Fatalf("%+v, %v", res, err)
 			}
-			_, err = vouched.Guard(store, nil).Put(t.Context(), toks[1], "k", engine.Bytes([]byte("two")), kms)
+			_, err := guardOn(store, nil).Put(t.Context(), toks[2], "k", engine.Bytes([]byte("three")), kms)
 			if err == nil || errors.Is(err, engine.ErrOutcomeUnknown) {
 				t.Errorf("replace under KMS: %v", err)
 			}
 			t.Logf("KMS asked for where there is none: %v", err)
-			if got := read(t, vouched.Guard(store, nil), "k"); string(got) != "one" {
+			if got := read(t, guardOn(store, nil), "k"); string(got) != "two" {
 				t.Errorf("the object holds %q", got)
 			}
 		})
@@ -116,8 +95,8 @@ func TestBoto3ReadsIt(t *testing.T) {
 	if _, err := rand.Read(body); err != nil {
 		t.Fatal(err)
 	}
-	toks := take(t, local(t), "boto3", 1)
-	g := vouched.Guard(sdks["aws"](t, m, bucket), nil)
+	g := guardOn(sdks["aws"](t, m, bucket), nil)
+	toks := share(t, g.Store()).take(t, 1)
 	res, err := g.Put(t.Context(), toks[0], "päth/to +%2F.bin", engine.Bytes(body), &engine.PutOptions{
 		SSE:     "aws:kms",
 		Headers: engine.Headers{ContentType: "application/x-test", Metadata: map[string]string{"who": "me"}},

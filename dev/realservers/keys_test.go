@@ -12,7 +12,6 @@ import (
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
-	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 )
 
 // oddKeys are keys that a store, an SDK or a proxy might mistake for others.
@@ -50,8 +49,8 @@ func TestKeys(t *testing.T) {
 			for form, size := range map[string]int{"one part": 5, "parts": 6<<20 + 5} {
 				t.Run(name+"/"+what+"/"+form, func(t *testing.T) {
 					t.Parallel()
-					g := vouched.Guard(open(t), nil)
-					toks := take(t, local(t), "keys", 2)
+					g := guardOn(open(t), nil)
+					toks := share(t, g.Store()).take(t, 2)
 					var want bytes.Buffer
 					if _, err := want.ReadFrom(newPattern(24).body(int64(size)).Reader()); err != nil {
 						t.Fatal(err)

@@ -1,7 +1,6 @@
 package realservers
 
 import (
-	"context"
 	"errors"
 	"io"
 	"net/http/httptest"
@@ -16,21 +15,11 @@ import (
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
-	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 )
 
-// limitedOptions returns the options for a Guard over a store that is proven to refuse late
-// requests, as MinIO is (internal/storetest/probe).
-func limitedOptions() *engine.Options {
-	return &engine.Options{Profile: func(context.Context) (engine.Profile, error) {
-		return engine.Profile{Pass: true, TimeLimited: true}, nil
-	}}
-}
-
-// TestLimitedHeldPut: a small object in an ordinary bucket is replaced by one owner after the
-// other, with contents that repeat. A request of an older owner that was held in transit until
-// its limit had passed is refused by MinIO itself, and its writer then sees that it is stale.
-// One that is released in time finds a different ETag.
+// TestLimitedHeldPut: while an older token's request is held in transit, a newer one replaces the object, but can't
+// restore the content that the request's condition names. MinIO rejects the request because of its condition, or
+// because its time limit has passed. Its writer then sees that it is stale.
 func TestLimitedHeldPut(t *testing.T) {
 	t.Parallel()
 	m := serverstest.SharedMinIONoKMS(t)
@@ -45,13 +34,12 @@ func TestLimitedHeldPut(t *testing.T) {
 				}
 				defer p.Close()
 				v := credentials.Value{AccessKeyID: m.AccessKey, SecretAccessKey: m.SecretKey}
-				toks := take(t, local(t), "limited", 4)
+				toks := share(t, open(t, m.URL, m.Region, bucket, v)).take(t, 4)
 				put := func(url string, n int, body string) (engine.Result, error) {
-					g := vouched.Guard(open(t, url, m.Region, bucket, v), limitedOptions())
+					g := guardOn(open(t, url, m.Region, bucket, v), nil)
 					return g.Put(t.Context(), toks[n], "k", engine.Bytes([]byte(body)), nil)
 				}
-				first, err := put(m.URL, 0, "A")
-				if err != nil {
+				if _, err := put(m.URL, 0, "A"); err != nil {
 					t.Fatal(err)
 				}
 				held := p.Hold(faultproxy.Rule{Method: "PUT", Key: "k"})
@@ -61,14 +49,12 @@ func TestLimitedHeldPut(t *testing.T) {
 					done <- err
 				}()
 				<-held.Reached()
-				var newest engine.Result
-				for i, body := range []string{"B", "A"} {
-					if newest, err = put(m.URL, 2+i, body); err != nil || newest.ETagKind != engine.ETagLimited || newest.Outcome != engine.Replaced {
-						t.Fatalf("%+v, %v", newest, err)
-					}
+				newest, err := put(m.URL, 2, "B")
+				if err != nil || newest.Outcome != engine.Replaced {
+					t.Fatalf("%+v, %v", newest, err)
 				}
-				if newest.ETag == first.ETag {
-					t.Errorf("the ETag %s came back at once", first.ETag)
+				if _, err := put(m.URL, 3, "A"); engine.ReasonOf(err) != engine.ErrLeaseHeld {
+					t.Errorf("the first content again: %v", err)
 				}
 				time.Sleep(after) // wait for MinIO's own clock
 				held.Release()
@@ -111,14 +97,12 @@ func TestLimitedQueryDropped(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bucket := newBucket(t, m)
 			v := credentials.Value{AccessKeyID: m.AccessKey, SecretAccessKey: m.SecretKey}
-			toks := take(t, local(t), "limited", 2)
-			direct := vouched.Guard(open(t, m.URL, m.Region, bucket, v), limitedOptions())
+			toks := share(t, open(t, m.URL, m.Region, bucket, v)).take(t, 2)
+			direct := guardOn(open(t, m.URL, m.Region, bucket, v), nil)
 			if _, err := direct.Put(t.Context(), toks[0], "k", engine.Bytes([]byte("first")), nil); err != nil {
 				t.Fatal(err)
 			}
-			o := limitedOptions()
-			o.Backoff = shortBackoff.Backoff
-			_, err := vouched.Guard(open(t, proxy.URL, m.Region, bucket, v), o).Put(t.Context(), toks[1], "k", engine.Bytes([]byte("second")), nil)
+			_, err := guardOn(open(t, proxy.URL, m.Region, bucket, v), shortBackoff).Put(t.Context(), toks[1], "k", engine.Bytes([]byte("second")), nil)
 			if !errors.Is(err, engine.ErrDenied) || !strings.Contains(err.Error(), "a proxy changes or drops the query") {
 				t.Error(err)
 			}

@@ -1,7 +1,6 @@
 package realservers
 
 import (
-	"context"
 	"flag"
 	"fmt"
 	"io"
@@ -18,7 +17,6 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
-	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -29,43 +27,41 @@ var (
 )
 
 // Writers on both SDKs, with tokens from dynalite, write one key on MinIO while their requests
-// are lost, delayed and duplicated. Their results are checked against a fenced register. A seed
+// are lost and delayed. Their results are checked against a fenced register. A seed
 // gives each client the same operations, and each request the same fault, but not the same
 // timing.
 func TestLinearizable(t *testing.T) {
-	linearizable(t, serverstest.SharedMinIO(t), shortBackoff, nil)
+	linearizable(t, serverstest.SharedMinIO(t), func(_ *rand.Rand, o *engine.PutOptions) { o.SSE = "aws:kms" })
 }
 
 // TestLinearizableLimited is the same on an ordinary bucket without KMS: small objects whose
-// ETags can repeat, replaced under time limits.
+// ETags can repeat.
 func TestLinearizableLimited(t *testing.T) {
-	o := limitedOptions()
-	o.Backoff = shortBackoff.Backoff
-	linearizable(t, serverstest.SharedMinIONoKMS(t), o, func(_ *rand.Rand, o *engine.PutOptions) { o.SSE = "" })
+	linearizable(t, serverstest.SharedMinIONoKMS(t), func(_ *rand.Rand, o *engine.PutOptions) { o.SSE = "" })
 }
 
-func linearizable(t *testing.T, m *servers.Server, opts *engine.Options, change func(*rand.Rand, *engine.PutOptions)) {
+func linearizable(t *testing.T, m *servers.Server, change func(*rand.Rand, *engine.PutOptions)) {
 	t.Helper()
 	d := serverstest.SharedDynalite(t)
 	iss := openIssuer(t, d, newTable(t, d))
 	buckets := [2]string{newBucket(t, m), newBucket(t, m)}
 	serverstest.KeepVersions(t, m, buckets[0])
 	direct := serverstest.S3Client(m)
+	var scopes [2]sharedScope
+	for i, bucket := range buckets {
+		scopes[i] = shareIn(t, sdks["aws"](t, m, bucket), iss)
+	}
 	var histories, outcomes, calls atomic.Int64
 	name := t.Name()
 	serverstest.Seeds(t, *seedsFlag, *seedFlag, func(t *testing.T, seed uint64) {
-		scope := fmt.Sprintf("seed/%d", seed)
-		if _, _, err := iss.CreateScope(t.Context(), scope); err != nil {
-			t.Fatal(err)
-		}
 		w := &lincheck.Workload{
 			Key: fmt.Sprintf("lin/%d/key", seed), Readers: 2, Ops: 2, Options: change,
-			Issue:  func(ctx context.Context) (engine.Token, error) { return iss.Issue(ctx, scope) },
+			Issue:  scopes[seed%2].issue,
 			Reader: engine.New(front.Unseal(s3store.New(direct, buckets[seed%2], nil)), nil),
 			// Pauses are real, as the server has no fake clock. A one-second pause takes 50 ms.
 			Sleep: func(d time.Duration) { time.Sleep(d / 20) },
 		}
-		h, log := linRun(t, m, buckets[seed%2], seed, w, opts)
+		h, log := linRun(t, m, buckets[seed%2], seed, w)
 		var written []lincheck.Written
 		if seed%2 == 0 {
 			written = linVersions(t, w.Reader.Store(), w.Key)
@@ -91,17 +87,20 @@ func linearizable(t *testing.T, m *servers.Server, opts *engine.Options, change 
 }
 
 // linRun runs one seed of the workload, with writers behind a bad network.
-func linRun(t *testing.T, m *servers.Server, bucket string, seed uint64, w *lincheck.Workload, opts *engine.Options) (h *lincheck.History, log string) {
+func linRun(t *testing.T, m *servers.Server, bucket string, seed uint64, w *lincheck.Workload) (h *lincheck.History, log string) {
 	t.Helper()
 	through, proxy := behind(t, m, "")
-	faults := faultproxy.BadNetwork(seed)
+	faults, err := faultproxy.Random(seed, lossyNetwork...)
+	if err != nil {
+		t.Fatal(err)
+	}
 	proxy.Randomly(faults)
 	for i := range 4 {
 		sdk := "aws"
 		if i%2 == 1 {
 			sdk = "minio-go"
 		}
-		w.Writers = append(w.Writers, vouched.Guard(sdks[sdk](t, through, bucket), opts))
+		w.Writers = append(w.Writers, guardOn(sdks[sdk](t, through, bucket), shortBackoff))
 	}
 
 	h = &lincheck.History{}
@@ -110,16 +109,11 @@ func linRun(t *testing.T, m *servers.Server, bucket string, seed uint64, w *linc
 		if err := w.Run(t.Context(), h); err != nil {
 			t.Fatal(err)
 		}
-		// Duplicates arrive after their originals. TestHiddenRetry covers a duplicate that
-		// overtakes.
-		if _, err := proxy.SendDuplicates(t.Context()); err != nil {
-			t.Fatal(err)
-		}
 	}
 	w.Read(t.Context(), h, len(w.Writers)+w.Readers, 0, false)
 	log = "faults: " + faults.String() + "\nrequests through the proxy:\n"
 	for _, r := range proxy.Requests() {
-		log += fmt.Sprintf("  %-4s server %d, client %d, duplicate %v, faults %v, if %s%s, %s\n", r.Method, r.Upstream, r.Status, r.Duplicate,
+		log += fmt.Sprintf("  %-4s server %d, client %d, faults %v, if %s%s, %s\n", r.Method, r.Upstream, r.Status,
 			r.Faults, r.Header.Get("If-Match"), r.Header.Get("If-None-Match"), r.Header.Get("X-Amz-Meta-Fence-Token"))
 	}
 	return h, log

@@ -17,7 +17,7 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 )
 
-// startMiniStack starts MiniStack with the settings of dev/testdata/0.17.0/scripts.md and these variables, until the test ends.
+// startMiniStack starts MiniStack with these further variables, until the test ends.
 func startMiniStack(t *testing.T, env ...string) *servers.Server {
 	t.Helper()
 	serverstest.Require(t, "ministack")

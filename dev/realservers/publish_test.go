@@ -22,7 +22,6 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
-	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 )
 
 type bodies = map[string]string
@@ -40,7 +39,7 @@ func toPublish(files bodies) []publish.File {
 
 func mustPublish(t *testing.T, s engine.Store, tok engine.Token, files bodies, opts *publish.Options) publish.Published {
 	t.Helper()
-	set, err := publish.New(front.Guard(vouched.Guard(s, nil))).Publish(t.Context(), tok, "ds", toPublish(files), opts)
+	set, err := publish.New(front.Guard(guardOn(s, nil))).Publish(t.Context(), tok, "ds", toPublish(files), opts)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +49,7 @@ func mustPublish(t *testing.T, s engine.Store, tok engine.Token, files bodies, o
 // wantSet downloads the set, which must consist of these files, intact.
 func wantSet(t *testing.T, s engine.Store, want bodies) publish.Manifest {
 	t.Helper()
-	g := vouched.Guard(s, nil)
+	g := guardOn(s, nil)
 	m, err := publish.New(front.Guard(g)).Resolve(t.Context(), "ds", nil)
 	if err != nil {
 		t.Fatal(err)
@@ -120,7 +119,10 @@ func mustCollect(t *testing.T, g *engine.Guard) []string {
 
 const (
 	manifest = "ds/manifest.json"
-	blind    = "\nHEAD key=" + manifest + " nth=3 times=all status=500" // both reads before the PUT are answered
+	// lost keeps every copy of a request from the store.
+	lost = "times=all reset"
+	// blind fails the reads that follow the manifest's PUT. Both reads before it get a response.
+	blind = "\nHEAD key=" + manifest + " nth=3 times=all status=500"
 )
 
 // Case 4: the answer to the manifest's PUT is lost. No clean-up removes a file of that publish
@@ -139,125 +141,111 @@ func TestPublishLostAnswer(t *testing.T) {
 		{"seen to have landed", "drop-answer", false, nil, true, false},
 		{"looks fail", "drop-answer" + blind, false, engine.ErrOutcomeUnknown, true, false},
 		{"context ends", "hold-answer", true, engine.ErrOutcomeUnknown, true, false},
-		{"request lost", "reset" + blind, false, engine.ErrOutcomeUnknown, false, false},
-		{"request late", "reset" + blind, false, engine.ErrOutcomeUnknown, false, true},
+		{"request lost", lost + blind, false, engine.ErrOutcomeUnknown, false, false},
+		{"request late", lost + blind, false, engine.ErrOutcomeUnknown, false, true},
 	} {
 		for sdk, open := range sdks {
-			for _, claimed := range []bool{false, true} {
-				t.Run(fmt.Sprintf("%s/%s/claimed=%v", tt.name, sdk, claimed), func(t *testing.T) {
-					t.Parallel()
-					bucket := newBucket(t, m)
-					store := open(t, m, bucket)
-					toks := take(t, local(t), "publish", 3)
-					older := vouched.Guard(store, nil)
-					old, err := publish.New(front.Guard(older)).Publish(t.Context(), toks[0], "ds", toPublish(bodies{"a": "1", "gone": "1"}), nil)
-					if err != nil {
-						t.Fatal(err)
-					}
+			t.Run(tt.name+"/"+sdk, func(t *testing.T) {
+				t.Parallel()
+				bucket := newBucket(t, m)
+				store := open(t, m, bucket)
+				toks := share(t, store).take(t, 3)
+				older := guardOn(store, nil)
+				old, err := publish.New(front.Guard(older)).Publish(t.Context(), toks[0], "ds", toPublish(bodies{"a": "1", "gone": "1"}), nil)
+				if err != nil {
+					t.Fatal(err)
+				}
 
-					through, proxy := behind(t, m, "PUT key="+manifest+" duplicate-later")
-					rules, err := proxy.AddText("PUT key=" + manifest + " " + tt.faults)
-					if err != nil {
-						t.Fatal(err)
-					}
-					ctx, cancel := context.WithCancel(t.Context())
-					defer cancel()
-					if tt.ends {
-						go func() {
-							<-rules[0].Reached()
-							cancel()
-						}()
-					}
-					files := bodies{"a": "2", "d/b": "2"}
-					writer := vouched.Guard(faulty.Unlimited(open(t, through, bucket)), shortBackoff)
-					set, err := publish.New(front.Guard(writer)).Publish(ctx, toks[1], "ds", toPublish(files), nil)
-					if !errors.Is(err, tt.err) || err == nil && set.Outcome != engine.AlreadyApplied {
-						t.Fatalf("told %q, %v; want %v", set.Outcome, err, tt.err)
-					}
+				through, proxy := behind(t, m, "PUT key="+manifest+" duplicate-later")
+				rules, err := proxy.AddText("PUT key=" + manifest + " " + tt.faults)
+				if err != nil {
+					t.Fatal(err)
+				}
+				ctx, cancel := context.WithCancel(t.Context())
+				defer cancel()
+				if tt.ends {
+					go func() {
+						<-rules[0].Reached()
+						cancel()
+					}()
+				}
+				files := bodies{"a": "2", "d/b": "2"}
+				writer := guardOn(faulty.Unlimited(open(t, through, bucket)), shortBackoff)
+				set, err := publish.New(front.Guard(writer)).Publish(ctx, toks[1], "ds", toPublish(files), nil)
+				if !errors.Is(err, tt.err) || err == nil && set.Outcome != engine.AlreadyApplied {
+					t.Fatalf("told %q, %v; want %v", set.Outcome, err, tt.err)
+				}
 
-					newer := vouched.Guard(store, nil)
-					if claimed {
-						if _, err := newer.Claim(t.Context(), toks[2], nil); err != nil {
-							t.Fatal(err)
-						}
-					}
-					var removed, want []string
-					for _, g := range []*engine.Guard{older, vouched.Guard(store, nil), newer} {
-						removed = append(removed, mustCollect(t, g)...)
-					}
-					if tt.landed {
-						want = setKeys(old.Files)
-						wantSet(t, store, files)
-					} else {
-						wantSet(t, store, bodies{"a": "1", "gone": "1"})
-					}
-					if !slices.Equal(removed, want) {
-						t.Errorf("removed %q, want %q", removed, want)
-					}
-					if tt.late {
-						if got, err := proxy.SendDuplicates(t.Context()); err != nil || !slices.Equal(got, []int{http.StatusOK}) {
-							t.Errorf("the late request: %d, %v", got, err)
-						}
-						wantSet(t, store, files)
-					}
-
-					// A second run sends at most the manifest.
-					through, wire := behind(t, m, "")
-					again, err := publish.New(front.Guard(vouched.Guard(open(t, through, bucket), nil))).Publish(t.Context(), toks[1], "ds", toPublish(files),
-						&publish.Options{WriteID: set.Record.WriteID})
-					puts, wantPuts := 0, 0
-					for _, r := range wire.Requests() {
-						if r.Method == http.MethodPut {
-							puts++
-							if r.Key != manifest {
-								t.Errorf("%s was sent again", r.Key)
-							}
-						}
-					}
-					now := files
-					switch {
-					case tt.landed || tt.late:
-						if err != nil || again.Outcome != engine.AlreadyApplied {
-							t.Errorf("again: %q, %v", again.Outcome, err)
-						}
-					case claimed:
-						now = bodies{"a": "1", "gone": "1"}
-						var r *engine.Refusal
-						if !errors.As(err, &r) || r.Reason != engine.ErrStale || r.Claim == nil {
-							t.Errorf("again, when the scope is claimed: %q, %v", again.Outcome, err)
-						}
-					default:
-						wantPuts = 1
-						if err != nil || again.Outcome != engine.Replaced {
-							t.Errorf("again: %q, %v", again.Outcome, err)
-						}
-					}
-					if puts != wantPuts {
-						t.Errorf("%d PUTs, want %d", puts, wantPuts)
-					}
-					wantSet(t, store, now)
-
-					// The newer owner keeps one of its files, in a set of its own.
-					set, err = publish.New(front.Guard(newer)).Publish(t.Context(), toks[2], "ds", toPublish(bodies{"d/b": "3"}), &publish.Options{Append: true})
-					if err != nil {
-						t.Fatal(err)
-					}
-					mustCollect(t, newer)
-					if got, want := dataKeys(t, store), setKeys(set.Files); !slices.Equal(got, want) {
-						t.Errorf("left are %q, want %q", got, want)
-					}
-					now = maps.Clone(now)
-					now["d/b"] = "3"
-					wantSet(t, store, now)
-					if tt.late {
-						return
-					}
-					if got, err := proxy.SendDuplicates(t.Context()); err != nil || !slices.Equal(got, []int{http.StatusPreconditionFailed}) {
+				newer := guardOn(store, nil)
+				var removed, want []string
+				for _, g := range []*engine.Guard{older, guardOn(store, nil), newer} {
+					removed = append(removed, mustCollect(t, g)...)
+				}
+				if tt.landed {
+					want = setKeys(old.Files)
+					wantSet(t, store, files)
+				} else {
+					wantSet(t, store, bodies{"a": "1", "gone": "1"})
+				}
+				if !slices.Equal(removed, want) {
+					t.Errorf("removed %q, want %q", removed, want)
+				}
+				if tt.late {
+					if got, err := proxy.SendDuplicates(t.Context()); err != nil || !slices.Equal(got, []int{http.StatusOK}) {
 						t.Errorf("the late request: %d, %v", got, err)
 					}
-					wantSet(t, store, now)
-				})
-			}
+					wantSet(t, store, files)
+				}
+
+				// A second run sends at most the manifest.
+				through, wire := behind(t, m, "")
+				again, err := publish.New(front.Guard(guardOn(open(t, through, bucket), nil))).Publish(t.Context(), toks[1], "ds", toPublish(files),
+					&publish.Options{WriteID: set.Record.WriteID})
+				puts, wantPuts := 0, 0
+				for _, r := range wire.Requests() {
+					if r.Method == http.MethodPut {
+						puts++
+						if r.Key != manifest {
+							t.Errorf("%s was sent again", r.Key)
+						}
+					}
+				}
+				switch {
+				case tt.landed || tt.late:
+					if err != nil || again.Outcome != engine.AlreadyApplied {
+						t.Errorf("again: %q, %v", again.Outcome, err)
+					}
+				default:
+					wantPuts = 1
+					if err != nil || again.Outcome != engine.Replaced {
+						t.Errorf("again: %q, %v", again.Outcome, err)
+					}
+				}
+				if puts != wantPuts {
+					t.Errorf("%d PUTs, want %d", puts, wantPuts)
+				}
+				wantSet(t, store, files)
+
+				// The newer owner keeps one of its files, in a set of its own.
+				set, err = publish.New(front.Guard(newer)).Publish(t.Context(), toks[2], "ds", toPublish(bodies{"d/b": "3"}), &publish.Options{Append: true})
+				if err != nil {
+					t.Fatal(err)
+				}
+				mustCollect(t, newer)
+				if got, want := dataKeys(t, store), setKeys(set.Files); !slices.Equal(got, want) {
+					t.Errorf("left are %q, want %q", got, want)
+				}
+				now := maps.Clone(files)
+				now["d/b"] = "3"
+				wantSet(t, store, now)
+				if tt.late {
+					return
+				}
+				if got, err := proxy.SendDuplicates(t.Context()); err != nil || !slices.Equal(got, []int{http.StatusPreconditionFailed}) {
+					t.Errorf("the late request: %d, %v", got, err)
+				}
+				wantSet(t, store, now)
+			})
 		}
 	}
 }
@@ -270,19 +258,19 @@ func TestPublishPausedOwner(t *testing.T) {
 		t.Run(sdk, func(t *testing.T) {
 			bucket := newBucket(t, m)
 			store := open(t, m, bucket)
-			toks := take(t, local(t), "publish", 3)
+			toks := share(t, store).take(t, 3)
 			mustPublish(t, store, toks[0], bodies{"a": "1"}, nil)
 
 			through, proxy := behind(t, m, "")
 			held := proxy.Hold(faultproxy.Rule{Method: http.MethodPut, Key: manifest})
 			end := make(chan error, 1)
 			go func() {
-				_, err := publish.New(front.Guard(vouched.Guard(open(t, through, bucket), nil))).Publish(t.Context(), toks[1], "ds", toPublish(bodies{"a": "2", "b": "2"}), nil)
+				_, err := publish.New(front.Guard(guardOn(open(t, through, bucket), nil))).Publish(t.Context(), toks[1], "ds", toPublish(bodies{"a": "2", "b": "2"}), nil)
 				end <- err
 			}()
 			<-held.Reached()
 			set := mustPublish(t, store, toks[2], bodies{"a": "3", "c": "3"}, nil)
-			if removed := mustCollect(t, vouched.Guard(store, nil)); len(removed) != 3 {
+			if removed := mustCollect(t, guardOn(store, nil)); len(removed) != 3 {
 				t.Errorf("removed %q, want the one file of the first and the two of the held one", removed)
 			}
 			held.Release()
@@ -310,8 +298,8 @@ func TestPublishAppends(t *testing.T) {
 			t.Run(fmt.Sprintf("%s/sequences=%v", sdk, sequences), func(t *testing.T) {
 				bucket := newBucket(t, m)
 				store := open(t, m, bucket)
-				iss := local(t)
-				toks := take(t, iss, "publish", 1)
+				scope := share(t, store)
+				toks := scope.take(t, 1)
 				mustPublish(t, store, toks[0], bodies{"first": "0"}, nil)
 				var sequence atomic.Int64
 				sequence.Store(1)
@@ -319,7 +307,7 @@ func TestPublishAppends(t *testing.T) {
 					if sequences {
 						return toks[0], sequence.Add(1), nil
 					}
-					tok, err := iss.Issue(t.Context(), "publish")
+					tok, err := scope.issue(t.Context())
 					return tok, 1, err
 				}
 
@@ -329,7 +317,7 @@ func TestPublishAppends(t *testing.T) {
 				var writers, cleaner sync.WaitGroup
 				for process, s := range []engine.Store{open(t, lossy, bucket), open(t, m, bucket)} {
 					writers.Go(func() {
-						g := vouched.Guard(s, shortBackoff)
+						g := guardOn(s, shortBackoff)
 						for n := 0; n < each; {
 							tok, seq, err := next()
 							if err != nil {
@@ -358,7 +346,7 @@ func TestPublishAppends(t *testing.T) {
 				}
 				done := make(chan struct{})
 				cleaner.Go(func() {
-					g := vouched.Guard(open(t, m, bucket), nil)
+					g := guardOn(open(t, m, bucket), nil)
 					for {
 						if _, err := collect(t.Context(), g); err != nil {
 							t.Error(err)
@@ -374,7 +362,7 @@ func TestPublishAppends(t *testing.T) {
 				writers.Wait()
 				close(done)
 				cleaner.Wait()
-				mustCollect(t, vouched.Guard(store, nil))
+				mustCollect(t, guardOn(store, nil))
 
 				set := wantSet(t, store, want)
 				if *set.Record != last {

@@ -75,7 +75,7 @@ func TestS3CounterFaults(t *testing.T) {
 				if tok.Number() != tt.first || (err == nil) != (tt.first > 0) || tt.err != nil && !errors.Is(err, tt.err) {
 					t.Errorf("got %s, %v; want %d, %v", tok, err, tt.first, tt.err)
 				}
-				if sent, applied := count(proxy, http.MethodPut); sent != tt.puts || applied != tt.applied {
+				if sent, applied := count(proxy, http.MethodPut, key); sent != tt.puts || applied != tt.applied {
 					t.Errorf("%d PUTs sent and %d applied, want %d and %d", sent, applied, tt.puts, tt.applied)
 				}
 				if tok, err := iss.Issue(t.Context(), "s"); tok.Number() != tt.second || (err == nil) != (tt.second > 0) {

@@ -22,58 +22,33 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
-	"github.com/s3fence/s3fence/internal/testhelp/vouched"
+	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/s3store"
 )
 
 var large = flag.Bool("large", false, "adopt an object of 5.1 GiB too: takes 12 GB of disk and some minutes")
 
-// Case 17: a versioned bucket, a plain delete without the guard, twice; and the recovery.
-func TestFenceLostAndRecovered(t *testing.T) {
+// Case 17: in a versioned bucket, an object is deleted without s3fence, twice. The next writes create it again.
+func TestDeleteMarkerOfAnotherClient(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	for sdk, open := range sdks {
 		t.Run(sdk, func(t *testing.T) {
-			bucket, client := newBucket(t, m), serverstest.S3Client(m)
-			_, err := client.PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{
-				Bucket: &bucket, VersioningConfiguration: &s3types.VersioningConfiguration{Status: s3types.BucketVersioningStatusEnabled},
-			})
-			if err != nil {
-				t.Fatal(err)
-			}
-			store := open(t, m, bucket)
-			toks := take(t, local(t), "lost", 6)
-			put := func(i int, body string) error {
-				_, err := vouched.Guard(store, nil).Put(t.Context(), toks[i], "k", engine.Bytes([]byte(body)), kms)
-				return err
-			}
-			if err := errors.Join(put(0, "one"), put(1, "two")); err != nil {
-				t.Fatal(err)
-			}
-			for range 2 {
-				if _, err := client.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &bucket, Key: aws.String("k")}); err != nil {
-					t.Fatal(err)
+			bucket := newBucket(t, m)
+			serverstest.KeepVersions(t, m, bucket)
+			g := guardOn(open(t, m, bucket), nil)
+			toks := share(t, g.Store()).take(t, 3)
+			for i, tok := range toks {
+				if i > 0 {
+					if _, err := serverstest.S3Client(m).DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &bucket, Key: new("k")}); err != nil {
+						t.Fatal(err)
+					}
 				}
-				if err := put(2, "three"); engine.ReasonOf(err) != engine.ErrFenceLost {
-					t.Errorf("over a delete marker: %v", err)
+				if res, err := g.Put(t.Context(), tok, "k", engine.Bytes([]byte("same")), nil); err != nil || res.Outcome != engine.Created {
+					t.Fatalf("write %d: %+v, %v", i, res, err)
 				}
 			}
-			back := &engine.AdoptOptions{Recover: true}
-			g := vouched.Guard(store, nil)
-			if _, err := g.Adopt(t.Context(), toks[1], "k", back); engine.ReasonOf(err) != engine.ErrReplayed {
-				t.Errorf("with the number that was there: %v", err)
-			}
-			res, err := g.Adopt(t.Context(), toks[3], "k", back)
-			if err != nil || res.Outcome != engine.Adopted || res.Previous.Number != 2 {
-				t.Fatalf("%+v, %v", res, err)
-			}
-			if got := string(read(t, g, "k")); got != "two" {
-				t.Errorf("it came back as %q", got)
-			}
-			if err := put(2, "three"); engine.ReasonOf(err) != engine.ErrStale {
-				t.Errorf("an older owner afterwards: %v", err)
-			}
-			if err := put(4, "five"); err != nil {
-				t.Error(err)
+			if _, err := g.Put(t.Context(), toks[1], "k", engine.Bytes([]byte("older")), nil); engine.ReasonOf(err) != engine.ErrStale {
+				t.Errorf("an older token afterwards: %v", err)
 			}
 		})
 	}
@@ -84,9 +59,9 @@ func TestFenceLostAndRecovered(t *testing.T) {
 func TestCounterSetBack(t *testing.T) {
 	m, d := serverstest.SharedMinIO(t), serverstest.SharedDynalite(t)
 	table, client := newTable(t, d), serverstest.DynamoDBClient(d)
-	g := vouched.Guard(sdks["aws"](t, m, newBucket(t, m)), nil)
+	g := guardOn(sdks["aws"](t, m, newBucket(t, m)), nil)
 	iss := openIssuer(t, d, table)
-	if _, _, err := iss.CreateScope(t.Context(), "back"); err != nil {
+	if _, err := issuer.InitExclusive(t.Context(), g, iss, "back", issuer.ExclusiveOptions{Owns: []string{g.Home()}}); err != nil {
 		t.Fatal(err)
 	}
 	var old engine.Token
@@ -116,7 +91,7 @@ func TestCounterSetBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	recreated := openIssuer(t, d, table)
-	if _, _, err := recreated.CreateScope(t.Context(), "back"); err != nil {
+	if _, err := recreated.Reconcile(t.Context(), "back", issuer.ReconcileOptions{Create: true, Issuer: engine.IssuerID{2}, Home: g.Home()}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := g.OpenSession(t.Context(), recreated, "back", nil); engine.ReasonOf(err) != engine.ErrIssuerMismatch {
@@ -143,21 +118,21 @@ func TestScopeFence(t *testing.T) {
 			store, iss := open(t, m, newBucket(t, m)), local(t)
 			root := &engine.Options{Root: "team/fences"}
 			scope := "nightly/" + sdk
-			older, err := vouched.Guard(store, root).OpenSession(t.Context(), iss, scope, nil)
-			if err != nil {
+			g := guardOn(store, root)
+			if _, err := issuer.InitExclusive(t.Context(), g, iss, scope, issuer.ExclusiveOptions{Owns: []string{store.URL("")}}); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := vouched.Guard(store, root).OpenSession(t.Context(), iss, scope, nil); err != nil {
+			older, err := g.OpenSession(t.Context(), iss, scope, nil)
+			if err := errors.Join(err, g.Release(t.Context())); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := guardOn(store, root).OpenSession(t.Context(), iss, scope, nil); err != nil {
 				t.Fatal(err)
 			}
 			// A process of its own, which has read nothing yet.
-			late, err := vouched.Guard(store, root).ResumeSession(t.Context(), older.Token(), &engine.SessionOptions{NoClaim: true})
-			if err != nil {
-				t.Fatal(err)
-			}
-			_, err = late.Put(t.Context(), "untouched", engine.Bytes([]byte("late")), nil)
+			_, err = guardOn(store, root).Put(t.Context(), older.Token(), "untouched", engine.Bytes([]byte("late")), nil)
 			want := fmt.Sprintf("stale token 1 for %s: scope %s is claimed with 2", store.URL("untouched"), scope)
-			if engine.ReasonOf(err) != engine.ErrStale || err.Error() != want {
+			if engine.ReasonOf(err) != engine.ErrStale || !strings.HasPrefix(err.Error(), want) {
 				t.Errorf("got  %v\nwant %s", err, want)
 			}
 			if _, err := store.Head(t.Context(), "untouched", engine.HeadOptions{}); !errors.Is(err, engine.ErrNotFound) {
@@ -171,63 +146,71 @@ func TestScopeFence(t *testing.T) {
 func TestObjectLock(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	for sdk, open := range sdks {
-		t.Run(sdk, func(t *testing.T) {
-			client := serverstest.S3Client(m)
-			bucket := fmt.Sprintf("lock-%d", names.Add(1))
-			if _, err := client.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket, ObjectLockEnabledForBucket: aws.Bool(true)}); err != nil {
-				t.Fatal(err)
-			}
-			_, err := client.PutObjectLockConfiguration(t.Context(), &s3.PutObjectLockConfigurationInput{
-				Bucket: &bucket,
-				ObjectLockConfiguration: &s3types.ObjectLockConfiguration{
-					ObjectLockEnabled: s3types.ObjectLockEnabledEnabled,
-					Rule: &s3types.ObjectLockRule{DefaultRetention: &s3types.DefaultRetention{
-						Mode: s3types.ObjectLockRetentionModeGovernance, Days: aws.Int32(1),
-					}},
-				},
-			})
-			if err != nil {
-				t.Fatal(err)
-			}
-			g := vouched.Guard(open(t, m, bucket), nil)
-			toks := take(t, local(t), "lock", 6)
-			for i, body := range []string{"one", "two"} {
-				if _, err := g.Put(t.Context(), toks[i], "k", engine.Bytes([]byte(body)), kms); err != nil {
-					t.Fatalf("put %d: %v", i, err)
+		for kind, tokens := range scopeKinds {
+			t.Run(sdk+"/"+kind, func(t *testing.T) {
+				client := serverstest.S3Client(m)
+				bucket := fmt.Sprintf("lock-%d", names.Add(1))
+				if _, err := client.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket, ObjectLockEnabledForBucket: aws.Bool(true)}); err != nil {
+					t.Fatal(err)
 				}
-			}
-			// In parts as well.
-			if _, err := g.PutStream(t.Context(), toks[0], "large", bytes.NewReader(make([]byte, 17<<20)), nil); err != nil {
-				t.Errorf("in parts: %v", err)
-			}
-			if res, err := g.Delete(t.Context(), toks[2], "k", nil); err != nil || res.Outcome != engine.Removed {
-				t.Errorf("delete: %+v, %v", res, err)
-			}
-			if _, _, err := g.Get(t.Context(), "k", nil); !errors.Is(err, engine.ErrNotFound) {
-				t.Errorf("a tombstone: %v", err)
-			}
-			// The old version stays under its retention. Only a bypass can remove it.
-			var kept int
-			for v, err := range engine.Versions(t.Context(), open(t, m, bucket), "k") {
+				_, err := client.PutObjectLockConfiguration(t.Context(), &s3.PutObjectLockConfigurationInput{
+					Bucket: &bucket,
+					ObjectLockConfiguration: &s3types.ObjectLockConfiguration{
+						ObjectLockEnabled: s3types.ObjectLockEnabledEnabled,
+						Rule: &s3types.ObjectLockRule{DefaultRetention: &s3types.DefaultRetention{
+							Mode: s3types.ObjectLockRetentionModeGovernance, Days: aws.Int32(1),
+						}},
+					},
+				})
 				if err != nil {
 					t.Fatal(err)
 				}
-				kept++
-				_, err = client.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &bucket, Key: aws.String("k"), VersionId: &v.ID})
-				if err == nil {
-					t.Errorf("version %s under retention was deleted", v.ID)
+				g := guardOn(open(t, m, bucket), nil)
+				toks := tokens(t, g.Store(), 4)
+				for i, body := range []string{"one", "two"} {
+					if _, err := g.Put(t.Context(), toks[i], "k", engine.Bytes([]byte(body)), kms); err != nil {
+						t.Fatalf("put %d: %v", i, err)
+					}
 				}
-			}
-			if kept != 3 {
-				t.Errorf("%d versions, want two and the tombstone", kept)
-			}
-			if _, err := client.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: aws.String("theirs"), Body: strings.NewReader("theirs")}); err != nil {
-				t.Fatal(err)
-			}
-			if _, err := g.Adopt(t.Context(), toks[3], "theirs", nil); err != nil {
-				t.Errorf("adopt: %v", err)
-			}
-		})
+				// In parts as well.
+				if _, err := g.PutStream(t.Context(), toks[1], "large", bytes.NewReader(make([]byte, 17<<20)), nil); err != nil {
+					t.Errorf("in parts: %v", err)
+				}
+				if res, err := g.Delete(t.Context(), toks[2], "k", nil); err != nil || res.Outcome != engine.Removed {
+					t.Errorf("delete: %+v, %v", res, err)
+				}
+				if _, _, err := g.Get(t.Context(), "k", nil); !errors.Is(err, engine.ErrNotFound) {
+					t.Errorf("after the delete: %v", err)
+				}
+				// The old version stays under its retention. Only a bypass can remove it.
+				var kept int
+				for v, err := range engine.Versions(t.Context(), open(t, m, bucket), "k") {
+					if err != nil {
+						t.Fatal(err)
+					}
+					if v.DeleteMarker {
+						continue
+					}
+					kept++
+					_, err = client.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &bucket, Key: aws.String("k"), VersionId: &v.ID})
+					if err == nil {
+						t.Errorf("version %s under retention was deleted", v.ID)
+					}
+				}
+				if kept != 2 {
+					t.Errorf("%d versions, want two", kept)
+				}
+				if kind == "shared" {
+					return // it has no adoption
+				}
+				if _, err := client.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: aws.String("theirs"), Body: strings.NewReader("theirs")}); err != nil {
+					t.Fatal(err)
+				}
+				if _, err := g.Adopt(t.Context(), toks[3], "theirs", nil); err != nil {
+					t.Errorf("adopt: %v", err)
+				}
+			})
+		}
 	}
 }
 
@@ -245,8 +228,8 @@ func TestRequesterPays(t *testing.T) {
 		t.Run(sdk, func(t *testing.T) {
 			bucket := newBucket(t, m)
 			through, proxy := behind(t, m, "")
-			g := vouched.Guard(open(through, bucket), nil)
-			toks := take(t, local(t), "payer", 9)
+			g := guardOn(open(through, bucket), nil)
+			toks := own(t, g.Store(), 4)
 			if _, err := serverstest.S3Client(m).PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: aws.String("theirs"), Body: strings.NewReader("x")}); err != nil {
 				t.Fatal(err)
 			}
@@ -339,11 +322,8 @@ func TestAdoptSizes(t *testing.T) {
 					t.Fatal(err)
 				}
 				sumBefore := contentSum(t, store, key)
-				g := vouched.Guard(store, nil)
-				tok := take(t, local(t), "adopt", 1)[0]
-				if _, err := g.Put(t.Context(), tok, key, engine.Bytes(nil), kms); engine.ReasonOf(err) != engine.ErrUnfenced {
-					t.Errorf("before: %v", err)
-				}
+				g := guardOn(store, nil)
+				tok := own(t, store, 1)[0]
 				res, err := g.Adopt(t.Context(), tok, key, nil)
 				if err != nil || res.Outcome != engine.Adopted || res.Bytes != size {
 					t.Fatalf("%+v, %v", res, err)
@@ -391,8 +371,8 @@ func TestAdoptEncrypted(t *testing.T) {
 			if err != nil || before.SSE != "aws:kms" || before.SSEKMSKeyID == "" {
 				t.Fatalf("%+v, %v", before, err)
 			}
-			g := vouched.Guard(store, nil)
-			if _, err := g.Adopt(t.Context(), take(t, local(t), "kms", 1)[0], "k", nil); err != nil {
+			g := guardOn(store, nil)
+			if _, err := g.Adopt(t.Context(), own(t, store, 1)[0], "k", nil); err != nil {
 				t.Fatal(err)
 			}
 			info, err := g.Stat(t.Context(), "k")
@@ -422,12 +402,12 @@ func contentSum(t *testing.T, s engine.Store, key string) string {
 }
 
 // Case 31: a copy that replaces the metadata, as other tools make them, drops
-// the fence record.
+// the fence record. The next write replaces that object, which is fenced from then on.
 func TestRecordDroppedByACopy(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	bucket, client := newBucket(t, m), serverstest.S3Client(m)
-	g := vouched.Guard(sdks["aws"](t, m, bucket), nil)
-	toks := take(t, local(t), "copy", 3)
+	g := guardOn(sdks["aws"](t, m, bucket), nil)
+	toks := share(t, g.Store()).take(t, 3)
 	if _, err := g.Put(t.Context(), toks[0], "a", engine.Bytes([]byte("bytes")), nil); err != nil {
 		t.Fatal(err)
 	}
@@ -436,16 +416,14 @@ func TestRecordDroppedByACopy(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	_, err := g.Put(t.Context(), toks[1], "b", engine.Bytes(nil), kms)
-	var r *engine.Refusal
-	if !errors.As(err, &r) || r.Reason != engine.ErrUnfenced || r.Cures[0].Kind != engine.CureAdopt {
-		t.Errorf("%v", err)
+	if info, err := g.Stat(t.Context(), "b"); err != nil || info.Record != nil {
+		t.Errorf("the copy: %+v, %v", info, err)
 	}
-	if _, err := g.Adopt(t.Context(), toks[1], "b", nil); err != nil {
-		t.Error(err)
+	if res, err := g.Put(t.Context(), toks[2], "b", engine.Bytes([]byte("new")), nil); err != nil || res.Outcome != engine.Replaced {
+		t.Errorf("%+v, %v", res, err)
 	}
-	if _, err := g.Put(t.Context(), toks[2], "b", engine.Bytes([]byte("new")), kms); err != nil {
-		t.Error(err)
+	if _, err := g.Put(t.Context(), toks[1], "b", engine.Bytes(nil), nil); engine.ReasonOf(err) != engine.ErrStale {
+		t.Errorf("an older token afterwards: %v", err)
 	}
 }
 
@@ -483,13 +461,13 @@ func TestUploadFaults(t *testing.T) {
 				bucket := newBucket(t, m)
 				through, _ := behind(t, m, tt.faults)
 				b := bytes.Repeat([]byte("0123456789abcdef"), 17<<16)
-				tok := take(t, local(t), "faults", 1)[0]
-				res, err := vouched.Guard(open(t, through, bucket), shortBackoff).Put(t.Context(), tok, "k", engine.Bytes(b), nil)
+				tok := own(t, open(t, m, bucket), 1)[0]
+				res, err := guardOn(open(t, through, bucket), shortBackoff).Put(t.Context(), tok, "k", engine.Bytes(b), nil)
 				if !tt.want(res, err) {
 					t.Errorf("%+v, %v", res, err)
 				}
 				direct := open(t, m, bucket)
-				if err == nil && !bytes.Equal(read(t, vouched.Guard(direct, nil), "k"), b) {
+				if err == nil && !bytes.Equal(read(t, guardOn(direct, nil), "k"), b) {
 					t.Error("it holds something else")
 				}
 				for up, err := range direct.Uploads(t.Context(), "") {

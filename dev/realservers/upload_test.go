@@ -23,7 +23,6 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
-	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 )
 
 var (
@@ -57,8 +56,8 @@ func sumOf(t *testing.T, r io.Reader) string {
 	return fmt.Sprintf("%x", h.Sum(nil))
 }
 
-// uploadFaults are the faults that apply to every request of an upload.
-var uploadFaults = []faultproxy.Weight{
+// lossyNetwork are the faults of a network that loses and delays requests, but repeats none.
+var lossyNetwork = []faultproxy.Weight{
 	{Weight: 80},
 	{Weight: 6, Fault: faultproxy.Fault{Kind: faultproxy.DropAnswer}},
 	{Weight: 2, Fault: faultproxy.Fault{Kind: faultproxy.TruncateAnswer}},
@@ -108,14 +107,15 @@ func uploadRace(t *testing.T, m *servers.Server, seed uint64, writers int, size 
 		}
 	}
 	through, proxy := behind(t, m, "")
-	faults, err := faultproxy.Random(seed, uploadFaults...)
+	faults, err := faultproxy.Random(seed, lossyNetwork...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	proxy.Randomly(faults)
 	t.Log("faults: " + faults.String())
 
-	toks := take(t, local(t), "race", writers)
+	direct := sdks["aws"](t, m, bucket)
+	toks := share(t, direct).take(t, writers)
 	type end struct {
 		res engine.Result
 		err error
@@ -129,14 +129,13 @@ func uploadRace(t *testing.T, m *servers.Server, seed uint64, writers int, size 
 		later := time.Duration(rng.IntN(200*writers)) * time.Millisecond / 2
 		wg.Go(func() {
 			time.Sleep(later) // real time, since the servers and faults are real
-			g := vouched.Guard(sdks[sdk](t, through, bucket), shortBackoff)
+			g := guardOn(sdks[sdk](t, through, bucket), shortBackoff)
 			res, err := g.Put(t.Context(), tok, key, newPattern(seed<<32|uint64(i)).body(size), &engine.PutOptions{PartSize: engine.MinPart, Concurrency: 4})
 			ends[i] = end{res, err}
 		})
 	}
 	wg.Wait()
 
-	direct := sdks["aws"](t, m, bucket)
 	ids := []string{""}
 	if versions {
 		ids = nil

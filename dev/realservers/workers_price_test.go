@@ -73,7 +73,7 @@ func TestPriceOfAChange(t *testing.T) {
 			{"a delete", "DELETE", nil},
 			{"a deleted key", "PUT", contentB},
 		} {
-			time.Sleep(2 * engine.DefaultFenceMaxAge)
+			time.Sleep(5 * time.Second) // so that the fence is read again
 			m.s3.ClearRequests()
 			m.tables.ClearRequests()
 			begun := time.Now()

@@ -75,15 +75,16 @@ func readLogs(t *testing.T, dir string, done map[string][]event) (all []process)
 	return all
 }
 
-// check inspects all versions: the audit finds nothing, and every reported write exists.
-func check(t *testing.T, a *fighterConfig, made []report) {
+// checkAudit checks that an audit finds no violation.
+func checkAudit(t *testing.T, a *fighterConfig) {
 	t.Helper()
-	store, iss, err := a.open(t.Context())
+	store := a.store()
+	iss, err := a.table(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	sum, err := audit.Run(t.Context(), store, &audit.Options{
-		Counter: iss.Peek, Fence: engine.New(store, nil).Claimed,
+		Counter: iss.Peek, Fence: engine.New(a.hurried(), nil).Claimed,
 	}, func(f audit.Finding) error {
 		if f.Severity == audit.Violation {
 			t.Error(f)
@@ -93,48 +94,9 @@ func check(t *testing.T, a *fighterConfig, made []report) {
 	if err != nil {
 		t.Fatalf("audit: %+v, %v", sum, err)
 	}
-	set, err := store.Settings(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if set.Versioning == engine.VersioningOff {
-		checkLast(t, store, made)
-		return
-	}
-	there := make(map[report]string) // the id of its version
-	owners := make(map[int64]bool)
-	for l, err := range store.List(t.Context(), engine.ListOptions{Prefix: "k", Versions: true}) {
-		if err != nil {
-			t.Fatal(err)
-		}
-		obj, err := store.Head(t.Context(), l.Key, engine.HeadOptions{VersionID: l.ID})
-		if err != nil {
-			t.Fatal(err)
-		}
-		rec, err := engine.ParseRecord(obj.Metadata[engine.RecordKey])
-		if err != nil {
-			t.Errorf("%s, version %s: %v", l.Key, l.ID, err)
-			continue
-		}
-		there[report{Key: l.Key, Number: rec.Number, Sequence: rec.Sequence, WriteID: rec.WriteID.String()}] = l.ID
-		owners[rec.Number] = true
-	}
-	lost := slices.DeleteFunc(slices.Clone(made), func(r report) bool {
-		// A write that was found applied after a lost answer does not know its version.
-		version := r.VersionID
-		r.Over, r.VersionID = "", ""
-		return there[r] != "" && (there[r] == version || version == "")
-	})
-	for _, r := range lost {
-		t.Errorf("lost: %+v", r)
-	}
-	t.Logf("%d versions by %d owners, %d writes lost", len(there), len(owners), len(lost))
-	if len(made) == 0 || len(owners) < 2 {
-		t.Error("nobody took over from anybody: nothing was shown")
-	}
 }
 
-// checkLast is check for a bucket that keeps no versions. The replaced writes that the writers
+// checkLast is checkVersions for a bucket that keeps no versions. The replaced writes that the writers
 // reported show the same: a number only follows lower ones, no write was replaced twice, and
 // the last ones are there.
 func checkLast(t *testing.T, store engine.Store, made []report) {

@@ -17,7 +17,7 @@ import (
 const (
 	took     = "took"     // the lease, and a token with it
 	released = "released" // the lease
-	entered  = "entered"  // an exclusive scope, after the wait
+	entered  = "entered"  // the scope, after the wait
 	looked   = "looked"   // at an object
 	sent     = "sent"     // a write
 	answered = "answered" // the store's response

@@ -11,27 +11,10 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/issuer"
-	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
-	"github.com/s3fence/s3fence/internal/testhelp/tier"
-	"github.com/s3fence/s3fence/s3store"
 )
 
-// The fight in an exclusive scope, where a third of the writes are real deletes, whose conditions
-// MinIO would ignore. Nothing that an owner sends is applied after a newer one has stopped waiting.
-func TestLeaseFightExclusive(t *testing.T) {
-	tier.Second(t)
-	m, d := serverstest.SharedMinIONoKMS(t), serverstest.SharedDynalite(t)
-	a := fighterConfig{
-		S3: m, DynamoDB: d, Bucket: serverstest.Name(t), Table: serverstest.Name(t),
-		Limited: true, Exclusive: time.Now(),
-	}
-	makeBucket(t, &a)
-	leaseFight(t, &a, *fightFor, nil)
-}
-
-// pace is how much faster time passes for the guard in an exclusive fight. A permit then lasts two
+// pace is how much faster time passes for the guard. A permit then lasts two
 // seconds, and the wait after an unclean takeover eleven.
 const pace = 15
 
@@ -43,7 +26,7 @@ type hurried struct {
 }
 
 func (a *fighterConfig) hurried() hurried {
-	return hurried{front.Unseal(s3store.New(serverstest.S3Client(a.S3), a.Bucket, nil)), a.Exclusive}
+	return hurried{a.store(), a.Begun}
 }
 
 func (h hurried) date(t time.Time) time.Time {
@@ -88,8 +71,8 @@ func (h hurried) DeleteWithin(ctx context.Context, key string, req engine.Delete
 }
 
 // seize takes the lease from a holder that is alive, which must then hand the scope over.
-func (a *fighterConfig) seize(ctx context.Context, leases issuer.LeaseStore, rng *rand.Rand) (holder engine.Token) {
-	if !a.Exclusive.IsZero() && rng.IntN(2) == 0 {
+func seize(ctx context.Context, leases issuer.LeaseStore, rng *rand.Rand) (holder engine.Token) {
+	if rng.IntN(2) == 0 {
 		time.Sleep(time.Duration(rng.Int64N(int64(8 * ttl))))
 		if r, err := leases.Lease(ctx, scope); err == nil && !r.Free() {
 			return r.Token
@@ -100,10 +83,6 @@ func (a *fighterConfig) seize(ctx context.Context, leases issuer.LeaseStore, rng
 
 // enter claims the scope, and asks again and again, since the guard's own wait has the normal pace.
 func (a *fighterConfig) enter(ctx context.Context, g *engine.Guard, tok engine.Token, log *diary) (*engine.Session, error) {
-	tok, err := tok.Exclusive(g.Home())
-	if err != nil {
-		return nil, err
-	}
 	var announced time.Time
 	for ; ; time.Sleep(200 * time.Millisecond) {
 		s, err := g.ResumeSession(ctx, tok, nil)
@@ -139,9 +118,9 @@ func (h history) handOvers() (n int) {
 	return n
 }
 
-// checkExclusive dates every version and delete marker: none is younger than the entry of a newer
+// checkVersions dates every version and delete marker: none is younger than the entry of a newer
 // owner than its own, and every reported write exists.
-func checkExclusive(t *testing.T, a *fighterConfig, h history, made []report) {
+func checkVersions(t *testing.T, a *fighterConfig, h history, made []report) {
 	t.Helper()
 	reported := make(map[string]report)
 	for _, r := range made {
@@ -149,16 +128,16 @@ func checkExclusive(t *testing.T, a *fighterConfig, h history, made []report) {
 			reported[r.VersionID] = r
 		}
 	}
-	store, owners := a.hurried().Store, make(map[int64]bool)
+	store, owners := a.store(), make(map[int64]bool)
 	versions, markers := 0, 0
-	for l, err := range front.Unseal(front.Seal(store)).List(t.Context(), engine.ListOptions{Prefix: "k", Versions: true}) {
+	for l, err := range store.List(t.Context(), engine.ListOptions{Prefix: "k", Versions: true}) {
 		if err != nil {
 			t.Fatal(err)
 		}
 		number := reported[l.ID].Number
 		delete(reported, l.ID)
 		if !l.DeleteMarker {
-			obj, err := front.Unseal(front.Seal(store)).Head(t.Context(), l.Key, engine.HeadOptions{VersionID: l.ID})
+			obj, err := store.Head(t.Context(), l.Key, engine.HeadOptions{VersionID: l.ID})
 			rec, perr := engine.ParseRecord(obj.Metadata[engine.RecordKey])
 			if err = errors.Join(err, perr); err != nil || rec.State != engine.Live {
 				t.Fatalf("%s, version %s: %v, %v", l.Key, l.ID, rec, err)

@@ -24,13 +24,11 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/issuer"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
-	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 )
 
 var (
@@ -61,22 +59,19 @@ const (
 
 // Eight processes fight over one lease, and write the same few keys while they hold it, or
 // believe that they do. They are stopped for longer than the lease lasts, even in the middle of
-// a write, then resumed and killed. In all versions of the keys no number goes down, and every
-// write that was reported as applied exists.
+// a write, then resumed and killed. Nothing that an owner sends is applied after a newer one has stopped waiting, and
+// every write that was reported as applied exists. With versions, a third of the writes are deletes, whose conditions
+// MinIO would ignore.
 func TestLeaseFight(t *testing.T) {
 	tier.Second(t)
+	m, d := serverstest.SharedMinIONoKMS(t), serverstest.SharedDynalite(t)
 	var fights []history
-	for _, f := range []struct {
-		name    string
-		server  func(testing.TB) *servers.Server
-		limited bool
-	}{
-		{"unique", serverstest.SharedMinIO, false},
-		{"limited", serverstest.SharedMinIONoKMS, true},
-	} {
-		t.Run(f.name, func(t *testing.T) {
-			m, d := f.server(t), serverstest.SharedDynalite(t)
-			a := fighterConfig{S3: m, DynamoDB: d, Bucket: serverstest.Name(t), Table: serverstest.Name(t), Limited: f.limited}
+	for _, name := range []string{"versioned", "default"} {
+		t.Run(name, func(t *testing.T) {
+			a := fighterConfig{S3: m, DynamoDB: d, Bucket: serverstest.Name(t), Table: serverstest.Name(t), Versioned: name == "versioned"}
+			if !a.Versioned {
+				a.Prefix = "fight/" // as in an account
+			}
 			makeBucket(t, &a)
 			fights = append(fights, leaseFight(t, &a, *fightFor, nil))
 			if t.Failed() {
@@ -101,7 +96,7 @@ func proxy(t *testing.T, s *servers.Server) *faultproxy.Proxy {
 // The same on an account's own bucket and table; see ./test aws.
 func TestLeaseFightAccount(t *testing.T) {
 	g := serverstest.Account(t)
-	a := fighterConfig{S3: g.S3, DynamoDB: g.DynamoDB, Bucket: g.Bucket, Prefix: g.Prefix + "fight/", Table: g.Table, Limited: true}
+	a := fighterConfig{S3: g.S3, DynamoDB: g.DynamoDB, Bucket: g.Bucket, Prefix: g.Prefix + "fight/", Table: g.Table}
 	draw(t, []history{leaseFight(t, &a, *fightFor, nil)})
 }
 
@@ -112,13 +107,13 @@ func leaseFight(t *testing.T, a *fighterConfig, d time.Duration, s *storm) histo
 		seed = rand.Uint64()
 	}
 	t.Logf("for %v, with -lease.seed %d", d, seed)
-	a.Usual = seed
+	a.Begun = time.Now()
 	makeScope(t, a)
 	dir := t.TempDir()
 	ctx, cancel := context.WithCancel(t.Context())
 	h := history{Name: t.Name(), Seed: seed}
 	var all tally
-	all.spared.Store(!a.Exclusive.IsZero())
+	all.spared.Store(true)
 	var wg sync.WaitGroup
 	end := func() {
 		cancel()
@@ -158,10 +153,11 @@ func leaseFight(t *testing.T, a *fighterConfig, d time.Duration, s *storm) histo
 	made := slices.DeleteFunc(slices.Clone(reports), func(r report) bool { return r.Stale })
 	t.Logf("%d writes made and %d refused as stale, by %d processes; stopped %d times, killed %d times",
 		len(made), len(reports)-len(made), all.count(begun), all.count(stopped), all.count(killed))
-	if a.Exclusive.IsZero() {
-		check(t, a, made)
+	checkAudit(t, a)
+	if a.Versioned {
+		checkVersions(t, a, h, made)
 	} else {
-		checkExclusive(t, a, h, made)
+		checkLast(t, a.store(), made)
 	}
 	return h
 }
@@ -177,29 +173,27 @@ func tookOver(reports []report) bool {
 	return len(owners) > 1
 }
 
-// makeBucket creates a bucket that keeps versions.
+// makeBucket creates the bucket.
 func makeBucket(t *testing.T, a *fighterConfig) {
 	t.Helper()
 	c := serverstest.S3Client(a.S3)
 	if _, err := c.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &a.Bucket}); err != nil {
 		t.Fatal(err)
 	}
-	serverstest.KeepVersions(t, a.S3, a.Bucket)
+	if a.Versioned {
+		serverstest.KeepVersions(t, a.S3, a.Bucket)
+	}
 }
 
-// makeScope creates the scope's counter, and the table if it is absent.
+// makeScope creates the exclusive scope, and the table if it is absent.
 func makeScope(t *testing.T, a *fighterConfig) {
 	t.Helper()
 	iss, _, err := issuer.InitDynamoDB(t.Context(), serverstest.DynamoDBClient(a.DynamoDB), a.Table)
 	if err != nil {
 		t.Fatal(err)
 	}
-	counter, _, err := iss.CreateScope(t.Context(), scope)
-	if err == nil && !a.Exclusive.IsZero() {
-		g := vouched.Guard(a.hurried(), a.options())
-		_, err = g.MakeExclusive(t.Context(), scope, engine.ExclusiveOptions{Issuer: counter, Owns: []string{g.Home()}})
-	}
-	if err != nil {
+	g := a.guard(a.hurried())
+	if _, err := issuer.InitExclusive(t.Context(), g, iss, scope, issuer.ExclusiveOptions{Owns: []string{g.Home()}}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -208,7 +202,7 @@ func makeScope(t *testing.T, a *fighterConfig) {
 type tally struct {
 	mu   sync.Mutex
 	done map[string][]event
-	// spared: nobody is killed yet. In an exclusive scope a kill can cost the rest of a short fight,
+	// spared: nobody is killed yet. A kill can cost the rest of a short fight,
 	// so they begin after the first hand-over, once a second owner has written.
 	spared atomic.Bool
 }

@@ -30,80 +30,36 @@ type fighterConfig struct {
 	Bucket, Prefix, Table string
 	Name, Log             string // its own
 	Seed                  uint64
-	// Limited: small objects on an ordinary bucket, replaced under time limits, with bytes that
-	// repeat now and then. Otherwise every ETag is unique.
-	Limited bool
-	// Storm: any request may fail permanently, and half of the writes go to keys with unique
-	// ETags.
+	// Versioned means that the bucket keeps versions. Only those show the order of deletes, so other fights have none.
+	Versioned bool
+	// Storm means that any request may fail permanently.
 	Storm bool
-	// Usual is the seed of the options that most large writes have.
-	Usual uint64
-	// Exclusive is when the fight began, if the scope is exclusive.
-	Exclusive time.Time
+	// Begun is when the fight began.
+	Begun time.Time
 }
 
-// options returns the options for the fighters' Guards.
-func (a *fighterConfig) options() *engine.Options {
-	if !a.Limited {
-		return nil
-	}
-	return &engine.Options{NoWait: true, Profile: func(context.Context) (engine.Profile, error) {
-		return engine.Profile{Pass: true, TimeLimited: true, LimitedWrites: true}, nil
-	}}
+// guard returns a fighter's Guard.
+func (a *fighterConfig) guard(store engine.Store) *engine.Guard {
+	return vouched.Guard(store, &engine.Options{NoWait: true})
 }
 
-// write is what a fighter writes next.
-func (a *fighterConfig) write(tok engine.Token, rng *rand.Rand) (key, body string, _ *engine.PutOptions) {
-	key = "k" + strconv.Itoa(rng.IntN(keys))
-	switch {
-	case a.Storm && rng.IntN(2) == 0:
-		// MinIO rewrites the list of a key's versions at each write, so the keys change over
-		// time.
-		key += fmt.Sprint("-", tok.Number()/100)
-	case a.Limited:
-		return key, strconv.Itoa(rng.IntN(500)), nil
-	}
-	return key, tok.String(), &engine.PutOptions{SSE: "aws:kms"}
-}
-
-// largeKey takes bodies of several MiB, whose bytes are always the same.
-const largeKey = "k-large"
-
-// large makes a large write with random options. Most are the same in one fight, as in one job.
-func (a *fighterConfig) large(ctx context.Context, s *engine.Session, rng *rand.Rand) (engine.Result, error) {
-	if rng.IntN(8) > 0 {
-		rng = rand.New(rand.NewPCG(a.Usual, 0))
-	}
-	body := make([]byte, oneOf(rng, 6<<20, 6<<20+1, 8<<20+1, 10<<20))
-	o := &engine.PutOptions{
-		PartSize: oneOf[int64](rng, 0, engine.MinPart, engine.MinPart, 6<<20), Concurrency: rng.IntN(3),
-		StrictETag: rng.IntN(2) == 0, Stage: rng.IntN(6) == 0,
-	}
-	if !a.Limited {
-		o.SSE = oneOf(rng, "", "", "aws:kms")
-	}
-	return s.Put(ctx, largeKey, engine.Bytes(body), o)
-}
-
-func oneOf[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values))] }
-
-// next makes a fighter's next write.
+// next makes a fighter's next write. Its content repeats now and then.
 func (a *fighterConfig) next(ctx context.Context, s *engine.Session, rng *rand.Rand) (engine.Result, error) {
-	key, body, opts := a.write(s.Token(), rng)
-	switch {
-	case !a.Exclusive.IsZero() && rng.IntN(3) == 0:
-		return s.Delete(ctx, key, nil)
-	case a.Exclusive.IsZero() && !a.Storm && rng.IntN(12) == 0:
-		return a.large(ctx, s, rng)
+	key := "k" + strconv.Itoa(rng.IntN(keys))
+	if a.Storm { // MinIO rewrites the list of a key's versions at each write, so the keys change over time
+		key += fmt.Sprint("-", s.Token().Number()/100)
 	}
-	return s.Put(ctx, key, engine.Bytes([]byte(body)), opts)
+	if a.Versioned && rng.IntN(3) == 0 {
+		return s.Delete(ctx, key, nil)
+	}
+	return s.Put(ctx, key, engine.Bytes([]byte(strconv.Itoa(rng.IntN(500)))), nil)
 }
 
 // survives reports whether a fighter continues after err. No storm excuses a refusal that says
 // that a fence record or the counter is damaged.
 func (a *fighterConfig) survives(err error) bool {
-	if !a.Exclusive.IsZero() && (errors.Is(err, engine.ErrExpired) || errors.Is(err, context.DeadlineExceeded)) {
-		return true // a permit lasts two seconds there
+	if errors.Is(err, engine.ErrExpired) || errors.Is(err, context.DeadlineExceeded) {
+		return true // a permit lasts two seconds
 	}
 	switch engine.ReasonOf(err) {
 	case engine.ErrStale:
@@ -114,13 +70,12 @@ func (a *fighterConfig) survives(err error) bool {
 	return false
 }
 
-// open opens what the fighters share.
-func (a *fighterConfig) open(ctx context.Context) (engine.Store, *issuer.DynamoDB, error) {
-	d, err := issuer.OpenDynamoDB(ctx, serverstest.DynamoDBClient(a.DynamoDB), a.Table)
-	if !a.Exclusive.IsZero() {
-		return a.hurried(), d, err
-	}
-	return storesuite.Below(front.Unseal(s3store.New(serverstest.S3Client(a.S3), a.Bucket, nil)), a.Prefix), d, err
+func (a *fighterConfig) store() engine.Store {
+	return storesuite.Below(front.Unseal(s3store.New(serverstest.S3Client(a.S3), a.Bucket, nil)), a.Prefix)
+}
+
+func (a *fighterConfig) table(ctx context.Context) (*issuer.DynamoDB, error) {
+	return issuer.OpenDynamoDB(ctx, serverstest.DynamoDBClient(a.DynamoDB), a.Table)
 }
 
 // A report is a write that a fighter saw applied, or refused as stale.
@@ -165,29 +120,22 @@ func (s stumbler) Head(ctx context.Context, key string, opts engine.HeadOptions)
 
 // Put implements engine.Store.
 func (s stumbler) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
-	return s.send(20, event{Key: key, Text: request(req), ETag: req.Condition.ETag()}, func() (engine.PutResult, error) {
+	return s.send(event{Key: key, Text: request(req), ETag: req.Condition.ETag()}, func() (engine.PutResult, error) {
 		return s.Store.Put(ctx, key, req)
-	})
-}
-
-// CompleteUpload implements engine.Store.
-func (s stumbler) CompleteUpload(ctx context.Context, up engine.Upload, req engine.CompleteRequest) (engine.PutResult, error) {
-	return s.send(3, event{Key: up.Key, Text: "the completion of an upload", ETag: req.Condition.ETag()}, func() (engine.PutResult, error) {
-		return s.Store.CompleteUpload(ctx, up, req)
 	})
 }
 
 // DeleteWithin implements engine.Store.
 func (s stumbler) DeleteWithin(ctx context.Context, key string, req engine.DeleteRequest) (engine.PutResult, error) {
-	return s.send(20, event{Key: key, Text: "a delete"}, func() (engine.PutResult, error) {
+	return s.send(event{Key: key, Text: "a delete"}, func() (engine.PutResult, error) {
 		return s.Store.DeleteWithin(ctx, key, req)
 	})
 }
 
-// send logs a request and its answer. It stumbles before one in n.
-func (s stumbler) send(n int, e event, do func() (engine.PutResult, error)) (engine.PutResult, error) {
+// send logs a request and its answer. It stumbles before one in 20.
+func (s stumbler) send(e event, do func() (engine.PutResult, error)) (engine.PutResult, error) {
 	s.mu.Lock()
-	stumbles := s.rng.IntN(n) == 0
+	stumbles := s.rng.IntN(20) == 0
 	s.mu.Unlock()
 	if stumbles {
 		fmt.Println(stopping)
@@ -222,17 +170,17 @@ func fight(text string) error {
 	}
 	log := &diary{file: f}
 	ctx := context.Background()
-	store, leases, err := a.open(ctx)
+	leases, err := a.table(ctx)
 	for err != nil && a.survives(err) {
-		store, leases, err = a.open(ctx)
+		leases, err = a.table(ctx)
 	}
 	if err != nil {
 		return err
 	}
 	rng := rand.New(rand.NewPCG(a.Seed, 0))
-	g := vouched.Guard(stumbler{store, rand.New(rand.NewPCG(a.Seed, 1)), log, new(sync.Mutex)}, a.options())
+	g := a.guard(stumbler{a.hurried(), rand.New(rand.NewPCG(a.Seed, 1)), log, new(sync.Mutex)})
 	for {
-		o := issuer.LeaseOptions{Owner: a.Name, TTL: ttl, Wait: time.Hour, Claimed: g.Claimed, TakeOver: a.seize(ctx, leases, rng)}
+		o := issuer.LeaseOptions{Owner: a.Name, TTL: ttl, Wait: time.Hour, Claimed: g.Claimed, TakeOver: seize(ctx, leases, rng)}
 		lease, err := issuer.Acquire(ctx, leases, scope, o)
 		if !o.TakeOver.IsZero() && errors.Is(err, issuer.ErrLeaseHeld) {
 			continue // another was quicker
@@ -262,20 +210,10 @@ func fight(text string) error {
 	}
 }
 
-// session begins an owner's writes.
-func (a *fighterConfig) session(ctx context.Context, g *engine.Guard, tok engine.Token, rng *rand.Rand, log *diary) (*engine.Session, error) {
-	if !a.Exclusive.IsZero() {
-		return a.enter(ctx, g, tok, log)
-	}
-	// Most don't claim the scope: its fence refuses older owners as well, and would
-	// hide an object that lets them through.
-	return g.ResumeSession(ctx, tok, &engine.SessionOptions{NoClaim: rng.IntN(4) > 0})
-}
-
 // hold writes for a while and reports each write that was made before it does
 // anything else.
 func hold(ctx context.Context, g *engine.Guard, a *fighterConfig, lease *issuer.Lease, rng *rand.Rand, log *diary) error {
-	session, err := a.session(ctx, g, lease.Token(), rng, log)
+	session, err := a.enter(ctx, g, lease.Token(), log)
 	if err != nil {
 		return err
 	}
@@ -285,10 +223,7 @@ func hold(ctx context.Context, g *engine.Guard, a *fighterConfig, lease *issuer.
 		if errors.Is(err, engine.ErrOutcomeUnknown) {
 			return nil // it may have been applied, but was never reported
 		}
-		if errors.Is(err, engine.ErrRepeatableETag) {
-			continue // these bytes were there a short while ago
-		}
-		if !a.Exclusive.IsZero() && (errors.Is(err, engine.ErrNotFound) || errors.Is(err, engine.ErrLeaseHeld)) {
+		if errors.Is(err, engine.ErrNotFound) || errors.Is(err, engine.ErrLeaseHeld) {
 			continue // nothing to delete, or an unanswered attempt could undo this write
 		}
 		stale := errors.Is(err, engine.ErrStale)

@@ -21,21 +21,15 @@ var stormFor = flag.Duration("lease.storm", 20*time.Second, "how long TestLeaseS
 
 // TestLeaseStorm is the fight with every fault at once. Besides the pauses and kills of the
 // processes, MinIO is killed and restarted, and requests to both servers are lost, delayed,
-// failed, and sent again much later. Some keys have unique ETags, some rely on time limits.
-// In the exclusive scope the storm begins after the first hand-over.
+// failed, and sent again much later. The storm begins after the first hand-over.
 func TestLeaseStorm(t *testing.T) {
 	tier.Second(t)
-	for name, since := range map[string]time.Time{"shared": {}, "exclusive": time.Now()} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			m, d := serverstest.MinIO(t, nil), serverstest.SharedDynalite(t)
-			a := fighterConfig{S3: m, DynamoDB: d, Bucket: serverstest.Name(t), Table: serverstest.Name(t), Limited: true, Storm: true, Exclusive: since}
-			makeBucket(t, &a)
-			h := leaseFight(t, &a, *stormFor, &storm{minio: m, s3: proxy(t, m), dynamo: proxy(t, d), exclusive: !since.IsZero()})
-			if !since.IsZero() && *stormFor >= 10*time.Minute && h.handOvers() < 2 {
-				t.Error("nobody handed over during the storm")
-			}
-		})
+	m, d := serverstest.MinIO(t, nil), serverstest.SharedDynalite(t)
+	a := fighterConfig{S3: m, DynamoDB: d, Bucket: serverstest.Name(t), Table: serverstest.Name(t), Versioned: true, Storm: true}
+	makeBucket(t, &a)
+	h := leaseFight(t, &a, *stormFor, &storm{minio: m, s3: proxy(t, m), dynamo: proxy(t, d)})
+	if *stormFor >= 10*time.Minute && h.handOvers() < 2 {
+		t.Error("nobody handed over during the storm")
 	}
 }
 
@@ -43,7 +37,6 @@ func TestLeaseStorm(t *testing.T) {
 type storm struct {
 	minio      *servers.Server
 	s3, dynamo *faultproxy.Proxy
-	exclusive  bool
 }
 
 // over returns the configuration as the fighters reach it.
@@ -52,13 +45,10 @@ func (s *storm) over(a fighterConfig) fighterConfig {
 	return a
 }
 
-// network returns the faults of the requests to MinIO. In an exclusive scope few of them lose an
-// answer, since an owner that misses one can't hand over. None repeats an answered request there,
+// network returns the faults of the requests to MinIO. Few of them lose an
+// answer, since an owner that misses one can't hand over. None repeats an answered request,
 // which the protocol rules out.
 func (s *storm) network(seed uint64) (*faultproxy.Chooser, error) {
-	if !s.exclusive {
-		return faultproxy.BadNetwork(seed), nil
-	}
 	weights := []faultproxy.Weight{{Weight: 150}, {Weight: 45, Fault: faultproxy.Fault{Kind: faultproxy.Delay, Delay: 60 * time.Millisecond}}}
 	for _, f := range []faultproxy.Fault{
 		{Kind: faultproxy.DropAnswer}, {Kind: faultproxy.Reset}, {Kind: faultproxy.Delay, Delay: 3 * time.Second}, // longer than a permit
@@ -75,9 +65,7 @@ func (s *storm) rage(ctx context.Context, t *testing.T, seed uint64, d time.Dura
 	for spared.Load() && ctx.Err() == nil {
 		time.Sleep(100 * time.Millisecond)
 	}
-	if s.exclusive {
-		d = d * 2 / 3 // a part of it has passed
-	}
+	d = d * 2 / 3 // a part of it has passed
 	network, err := s.network(seed)
 	if err != nil {
 		t.Error(err)
