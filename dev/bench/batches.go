@@ -41,8 +41,8 @@ func (b *eventBench) batches() ways {
 			return nil
 		},
 		func(ctx context.Context, _ int) error {
-			_, err := b.named.SQS(func(ctx context.Context, job *s3fence.Job, m events.SQSMessage) error {
-				_, err := job.Put(ctx, "named/"+m.Body, s3fence.Bytes(output(job.Stamp())), nil)
+			_, err := b.worker.SQS(func(ctx context.Context, job *s3fence.Job, m events.SQSMessage) error {
+				_, err := job.Put(ctx, "out/recorded/"+m.Body, s3fence.Bytes(output(rand.Text())), nil)
 				return err
 			})(ctx, batch(func(name string) string { return name }))
 			return err

@@ -20,14 +20,13 @@ const (
 
 	remembering = mirror + " --state"
 	serverTimes = "rclone, server's times"
-	exclusively = ", exclusive"
 	byURL       = ", URL scope"
 )
 
 // A workload is uploaded by each of its contestants in turn.
 type workload struct {
 	name, title string
-	mode        string // new, existing, limited, replace, own, state, get or list; synced or changed for a mirror
+	mode        string // new, existing, limited, replace, get or list; synced or changed for a mirror
 	tree        string // the name of the tree to upload
 	objects     int
 	pipe        bool
@@ -46,18 +45,10 @@ type contestant struct {
 	peer bool
 	// urlScope: it writes in the URL scope, and takes its own token.
 	urlScope bool
-	// exclusive: it writes in an exclusive scope. gateway: it goes through s3fence serve.
-	exclusive, gateway bool
+	// gateway: it goes through s3fence serve.
+	gateway bool
 	// released: it runs the programs of the last release.
 	released bool
-}
-
-// inBothScopes returns c in a shared scope, and in an exclusive one.
-func inBothScopes(c contestant) []contestant {
-	e := c
-	e.name = c.name + exclusively
-	e.exclusive = true
-	return []contestant{c, e}
 }
 
 // inURLScope returns c in the URL scope.
@@ -73,7 +64,7 @@ type upload struct {
 	source, bucket, key, token  string
 	to                          string // the file to download to
 	mode, sse, state            string
-	exclusive, urlScope         bool
+	urlScope                    bool
 	concurrency                 int
 	cpuProfile, heapProfile     string
 	cli, mc, rclone, s5cmd, aws string
@@ -97,9 +88,6 @@ func library(how string) func(upload) []string {
 	return func(u upload) []string {
 		argv := []string{u.bench, "worker", "-how", how, "-mode", u.mode, "-source", u.source, "-bucket", u.bucket, "-key", u.key,
 			"-sse", u.sse, "-token", u.token, "-to", u.to, "-concurrency", strconv.Itoa(cmp.Or(u.concurrency, loopConcurrency))}
-		if u.state != "" {
-			argv = append(argv, "-etags", u.state)
-		}
 		if u.cpuProfile != "" {
 			argv = append(argv, "-cpuprofile", u.cpuProfile, "-memprofile", u.heapProfile)
 		}
@@ -123,9 +111,6 @@ func commandLine(u upload) []string {
 	}
 	if u.sse != "" {
 		argv = append(argv, "--sse", u.sse)
-	}
-	if u.state != "" {
-		argv = append(argv, "--state", u.state)
 	}
 	if u.folder {
 		return append(append(argv, u.atOnce("--concurrency")...), "-r", u.source, u.url("s3://")+"/")
@@ -223,7 +208,7 @@ func mirrors(u upload) []contestant {
 				u.atOnce("--transfers", "--checkers"), more, []string{"sync", u.source, u.url("bench:")})
 		}
 	}
-	all := append(inBothScopes(contestant{name: mirror, argv: syncCommand}), contestant{name: remembering, argv: syncCommand})
+	all := []contestant{{name: mirror, argv: syncCommand}, {name: remembering, argv: syncCommand}}
 	for _, c := range []struct {
 		path string
 		contestant
@@ -279,8 +264,4 @@ func others(u upload) []contestant {
 		}
 	}
 	return all
-}
-
-func named(all []contestant, name string) []contestant {
-	return slices.DeleteFunc(all, func(c contestant) bool { return c.name != name })
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/internal/issuer"
 	"github.com/s3fence/s3fence/internal/testhelp/workerscope"
-	"github.com/s3fence/s3fence/s3store"
 	fenced "github.com/s3fence/s3fence/worker"
 )
 
@@ -31,14 +30,14 @@ func (r *runner) eventsPerRun() int {
 	return 100
 }
 
-// An eventBench has a plain client, a named worker, and a worker whose scope is the prefix out/. No handler reads an input.
+// An eventBench has a plain client, and a worker whose scope is the prefix out/. No handler reads an input.
 type eventBench struct {
 	*runner
-	plain        *s3.Client
-	named, ofURL *fenced.Worker
+	plain  *s3.Client
+	worker *fenced.Worker
 }
 
-// compareEvents times the events of both kinds of worker, whose table is in dynalite, beside plain requests.
+// compareEvents times a worker's events, whose table is in dynalite, beside plain requests.
 func (r *runner) compareEvents(ctx context.Context, out io.Writer) error {
 	return r.withTable(ctx, "bench", func(table *issuer.DynamoDB) error {
 		b, err := r.newEventBench(ctx, table)
@@ -47,7 +46,7 @@ func (r *runner) compareEvents(ctx context.Context, out io.Writer) error {
 		}
 		events := r.runs * r.eventsPerRun()
 		fmt.Fprintf(out, "\nMedian times without KMS, and their ratios to plain requests\n\n")
-		fmt.Fprintf(out, "| work | times | plain, ms | named worker, ms | ratio | S3Changes, ms | ratio |\n|---|---|---|---|---|---|---|\n")
+		fmt.Fprintf(out, "| work | times | plain, ms | with an event record, ms | ratio | S3Changes, ms | ratio |\n|---|---|---|---|---|---|---|\n")
 		for _, c := range []comparison{
 			{title: "create 4 KiB", times: events, ways: b.puts(smallOutput, func(n int) string { return fmt.Sprint("new/", n) })},
 			{title: "replace 4 KiB", times: events, ways: b.puts(smallOutput, func(int) string { return "small" })},
@@ -64,15 +63,11 @@ func (r *runner) compareEvents(ctx context.Context, out io.Writer) error {
 }
 
 func (r *runner) newEventBench(ctx context.Context, table *issuer.DynamoDB) (*eventBench, error) {
-	if _, _, err := table.CreateScope(ctx, "events"); err != nil {
-		return nil, err
-	}
 	client := newClient(r.endpoint, r.server.AccessKey, r.server.SecretKey, batchSize)
 	b := &eventBench{runner: r, plain: client}
-	b.named = fenced.New(s3store.New(client, r.base.bucket, nil).Guard(nil), table, "events", &fenced.Options{Concurrency: batchSize})
 	err := workerscope.Create(ctx, client, table, b.url("out/"))
 	if err == nil {
-		b.ofURL, err = s3fence.NewWorker(client, b.url("out/"), &s3fence.WorkerOptions{Issuer: table, Concurrency: batchSize})
+		b.worker, err = s3fence.NewWorker(client, b.url("out/"), &s3fence.WorkerOptions{Issuer: table, Concurrency: batchSize})
 	}
 	return b, err
 }
@@ -82,7 +77,7 @@ func (b *eventBench) url(key string) string { return "s3://" + b.base.bucket + "
 // A way does a piece of work for the nth time.
 type way func(ctx context.Context, n int) error
 
-// ways do the same work with plain requests, with the named worker, and with S3Changes.
+// ways do the same work with plain requests, with the recorded token of an event, and with S3Changes.
 type ways [3]way
 
 // A comparison is a row of the table.
@@ -120,7 +115,7 @@ func (c comparison) run(ctx context.Context, out io.Writer) error {
 	return nil
 }
 
-// puts write outputs whose content never repeats. The named worker needs its stamp for that.
+// puts write outputs whose content never repeats.
 func (b *eventBench) puts(size int, name func(n int) string) ways {
 	body := make([]byte, size)
 	return ways{
@@ -129,10 +124,10 @@ func (b *eventBench) puts(size int, name func(n int) string) ways {
 			return b.putPlain(ctx, name(n), body)
 		},
 		func(ctx context.Context, n int) error {
-			job, err := b.named.Begin(ctx, rand.Text())
+			job, err := b.worker.Begin(ctx, rand.Text())
 			if err == nil {
-				copy(body, job.Stamp())
-				_, err = job.Put(ctx, "named/"+name(n), s3fence.Bytes(body), nil)
+				copy(body, rand.Text())
+				_, err = job.Put(ctx, "out/recorded/"+name(n), s3fence.Bytes(body), nil)
 			}
 			return err
 		},
@@ -162,7 +157,7 @@ func (b *eventBench) putPlain(ctx context.Context, name string, body []byte) (er
 
 func deletedName(n int) string { return fmt.Sprint("deleted/", n) }
 
-// deletes remove outputs. The named worker leaves a tombstone.
+// deletes remove outputs.
 func (b *eventBench) deletes() ways {
 	return ways{
 		func(ctx context.Context, n int) error {
@@ -170,9 +165,9 @@ func (b *eventBench) deletes() ways {
 			return err
 		},
 		func(ctx context.Context, n int) error {
-			job, err := b.named.Begin(ctx, rand.Text())
+			job, err := b.worker.Begin(ctx, rand.Text())
 			if err == nil {
-				_, err = job.Delete(ctx, "named/"+deletedName(n), nil)
+				_, err = job.Delete(ctx, "out/recorded/"+deletedName(n), nil)
 			}
 			return err
 		},
@@ -193,7 +188,7 @@ func (b *eventBench) notification(name string) json.RawMessage {
 
 // deliver invokes a handler of changes, which calls write with the key of each input's output.
 func (b *eventBench) deliver(ctx context.Context, payload json.RawMessage, write func(context.Context, *s3fence.Job, string) error) error {
-	_, err := b.ofURL.S3Changes(b.url("in/"), func(ctx context.Context, job *s3fence.Job, _, key string) error {
+	_, err := b.worker.S3Changes(b.url("in/"), func(ctx context.Context, job *s3fence.Job, _, key string) error {
 		return write(ctx, job, "out/"+strings.TrimPrefix(key, "in/"))
 	})(ctx, payload)
 	return err

@@ -15,7 +15,7 @@ import (
 func (r *runner) throughGateway(ctx context.Context, u upload, argv []string, endpoint string) (*measurement, error) {
 	var client *measurement
 	m, err := r.serving(ctx, u, "", endpoint, func(gateway string) (err error) {
-		client, err = r.process(ctx, argv, gateway, nil, false, nil)
+		client, err = r.process(ctx, argv, gateway, nil)
 		return err
 	})
 	if err == nil {

@@ -126,7 +126,6 @@ func (r *runner) compareCalls(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	u := r.base
-	u.exclusive = true
 	if err := r.newToken(&u); err != nil {
 		return err
 	}

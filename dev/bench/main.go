@@ -53,6 +53,7 @@ type settings struct {
 	tls, uncounted           bool
 	quick, takeover, calls   bool
 	events, release, single  bool
+	tokens                   bool
 	delay                    time.Duration
 	keys                     [2]int // of the two listings
 	out, dir, profile, label string
@@ -66,6 +67,7 @@ func benchMain(ctx context.Context, args []string) error {
 	f.BoolVar(&s.calls, "calls", false, "in place of the workloads, puts, copies, listings and deletes through the gateway, beside the same calls made directly")
 	f.BoolVar(&s.events, "events", false, "in place of the workloads, workers' events beside plain requests, and their updates beside plain If-Match; needs Node.js")
 	f.BoolVar(&s.single, "single", false, "in place of the workloads, one small upload that takes its own token, beside the other tools; needs Node.js")
+	f.BoolVar(&s.tokens, "tokens", false, "in place of the workloads, a token and a put, and put -r, in each kind of shared scope, beside plain PUTs and release 0.18.0; needs Node.js")
 	f.BoolVar(&s.release, "release", false, "in each workload, also run s3fence as it was in the last release, or in the commit $S3FENCE_RELEASE")
 	f.IntVar(&s.runs, "runs", 0, "how many times each contestant runs (default 5)")
 	f.IntVar(&s.concurrency, "concurrency", 0, "how many files are sent at once (default: each program's own choice; the libraries send 16)")
@@ -124,7 +126,7 @@ func bench(ctx context.Context, s settings) (err error) {
 	}
 	r := &runner{settings: s, dir: dir, progress: os.Stderr, populated: map[string]bool{}}
 	r.base = upload{bench: self, bucket: "bench", concurrency: s.concurrency}
-	if s.takeover || s.calls || s.events { // they need no other program
+	if s.takeover || s.calls || s.events || s.tokens { // they need no other program
 		s.without = "mc,rclone,s5cmd,aws"
 	}
 	if r.tools, err = findTools(ctx, &r.base, self, split(s.without), os.Stderr); err != nil {
@@ -177,6 +179,9 @@ func bench(ctx context.Context, s settings) (err error) {
 	}
 	if s.events {
 		return r.compareEvents(ctx, out)
+	}
+	if s.tokens {
+		return r.compareTokens(ctx, out)
 	}
 	if s.single {
 		return r.compareSingle(ctx, out)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"encoding/json"
@@ -30,8 +29,9 @@ type runner struct {
 	base      upload
 	tools     []*tool
 	server    *servers.Server
-	endpoint  string // the server, behind the delay
-	tables    string // the DynamoDB emulator, behind the delay, if it runs
+	endpoint  string          // the server, behind the delay
+	counters  *servers.Server // the DynamoDB emulator, if it runs
+	tables    string          // the DynamoDB emulator, behind the delay, if it runs
 	client    *s3.Client
 	issuer    engine.IssuerID
 	number    int64
@@ -146,7 +146,7 @@ func (r *runner) round(ctx context.Context, res *results, round int) error {
 		var err error
 		if w.mode == "list" {
 			m, err = r.overListing(ctx, w, c)
-		} else if m, err = r.once(ctx, w, c, place, r.endpoint, nil, nil); err == nil {
+		} else if m, err = r.once(ctx, w, c, place, r.endpoint, nil); err == nil {
 			err = r.stored(ctx, w, r.upload(w, c, place), w.objects, round > 0)
 		}
 		if err := res.note(ctx, c, m, err, r.progress); err != nil {
@@ -180,7 +180,7 @@ func (r *runner) count(ctx context.Context, res *results) error {
 			return err
 		}
 		if err = r.prove(ctx, proxy.URL()); err == nil {
-			_, err = r.once(ctx, &w, c, "count", proxy.URL(), proxy.ClearRequests, func(*upload) { proxy.ClearRequests() })
+			_, err = r.once(ctx, &w, c, "count", proxy.URL(), func(*upload) { proxy.ClearRequests() })
 		}
 		seen := proxy.Requests()
 		if err = errors.Join(err, proxy.Close()); err == nil {
@@ -210,7 +210,7 @@ func (r *runner) profiles(ctx context.Context, res *results) error {
 			continue
 		}
 		name := filepath.Join(r.profile, w.name+"-"+strings.NewReplacer(" ", "-", ",", "").Replace(c.name))
-		_, err := r.once(ctx, w, c, "profile", r.endpoint, nil, func(u *upload) {
+		_, err := r.once(ctx, w, c, "profile", r.endpoint, func(u *upload) {
 			u.cpuProfile = name + ".cpu.prof"
 			u.heapProfile = name + ".allocs.prof"
 		})
@@ -238,7 +238,6 @@ func (r *runner) upload(w *workload, c contestant, place string) upload {
 	u.pipe = w.pipe
 	u.folder = !strings.HasSuffix(w.tree, "big")
 	u.source = filepath.Join(r.dir, w.tree)
-	u.exclusive = c.exclusive
 	u.urlScope = c.urlScope
 	if u.urlScope {
 		u.bucket = urlBucket
@@ -264,13 +263,6 @@ func (r *runner) upload(w *workload, c contestant, place string) upload {
 		u.to = filepath.Join(r.dir, "got.bin")
 	case w.mode == "limited", w.mode == "replace", w.mode == "new" && u.folder && w.name != "new-4k": // existing-4k replaces the objects of new-4k
 		u.key += "-" + w.name
-	case w.mode == "own":
-		u.key += "-own"
-	case w.mode == "state":
-		u.key += "-state"
-		if c.is(command) || c.is(rawIf) {
-			u.state = filepath.Join(r.dir, strings.ReplaceAll(u.key, "/", "-")+".db")
-		}
 	case w.pipe:
 		u.source = "-"
 		u.key += "-pipe.bin"
@@ -281,13 +273,10 @@ func (r *runner) upload(w *workload, c contestant, place string) upload {
 	return u
 }
 
-// once runs one contestant and returns its measurement. again is called before the measured
-// part of a run, if that is not the whole run.
-func (r *runner) once(
-	ctx context.Context, w *workload, c contestant, place, endpoint string, again func(), change func(*upload),
-) (*measurement, error) {
+// once runs one contestant and returns its measurement. change, unless nil, is called just before the measured run.
+func (r *runner) once(ctx context.Context, w *workload, c contestant, place, endpoint string, change func(*upload)) (*measurement, error) {
 	u := r.upload(w, c, place)
-	if slices.Contains([]string{"existing", "limited", "replace", "state", "get"}, w.mode) {
+	if slices.Contains([]string{"existing", "limited", "replace", "get"}, w.mode) {
 		if err := r.populate(ctx, w, c, u, endpoint); err != nil {
 			return nil, err
 		}
@@ -303,7 +292,7 @@ func (r *runner) once(
 	if change != nil {
 		change(&u)
 	}
-	if err := r.newTokenFor(ctx, w, &u); err != nil {
+	if err := r.newToken(&u); err != nil {
 		return nil, err
 	}
 	syscall.Sync() // don't charge this run for the previous one's pending writes
@@ -319,7 +308,7 @@ func (r *runner) once(
 		defer source.Close()
 		stdin = source
 	}
-	return r.process(ctx, c.argv(u), endpoint, stdin, w.mode == "own", again)
+	return r.process(ctx, c.argv(u), endpoint, stdin)
 }
 
 // measured returns a command that runs argv, and writes its measurement to numbers.
@@ -334,15 +323,13 @@ func (r *runner) measured(ctx context.Context, argv []string, endpoint string, n
 }
 
 // process runs argv under measure. A source goes to it through a pipe.
-func (r *runner) process(ctx context.Context, argv []string, endpoint string, source io.Reader, twice bool, again func()) (*measurement, error) {
+func (r *runner) process(ctx context.Context, argv []string, endpoint string, source io.Reader) (*measurement, error) {
 	numbers, numbersEnd, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
 	defer numbers.Close()
 	cmd, stderr := r.measured(ctx, argv, endpoint, numbersEnd)
-	var in io.WriteCloser
-	var out io.Reader = strings.NewReader("")
 	if source != nil {
 		producer := exec.CommandContext(ctx, "cat")
 		producer.Stdin = source
@@ -357,22 +344,10 @@ func (r *runner) process(ctx context.Context, argv []string, endpoint string, so
 		defer func() { _ = producer.Wait() }() // ignore the error from an unread pipe
 		defer pipe.Close()
 	}
-	if twice {
-		if in, err = cmd.StdinPipe(); err == nil {
-			out, err = cmd.StdoutPipe()
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
 	err = cmd.Start()
 	_ = numbersEnd.Close()
 	if err != nil {
 		return nil, err
-	}
-	var second *measurement
-	if twice {
-		second, err = talk(in, out, again)
 	}
 	var m measurement
 	wrong := json.NewDecoder(numbers).Decode(&m)
@@ -383,27 +358,5 @@ func (r *runner) process(ctx context.Context, argv []string, endpoint string, so
 	if err = errors.Join(err, wrong); err != nil {
 		return nil, err
 	}
-	if second != nil {
-		second.Peak = m.Peak
-		m = *second
-	}
 	return &m, nil
-}
-
-// talk tells a worker when to upload its files for the second time.
-func talk(in io.WriteCloser, out io.Reader, again func()) (*measurement, error) {
-	defer in.Close()
-	lines := bufio.NewReader(out)
-	if _, err := lines.ReadString('\n'); err != nil {
-		return nil, err
-	}
-	if again != nil {
-		again()
-	}
-	if _, err := fmt.Fprintln(in, "go"); err != nil {
-		return nil, err
-	}
-	var m measurement
-	err := json.NewDecoder(lines).Decode(&m)
-	return &m, err
 }

@@ -116,7 +116,7 @@ func (l *listing) page(to http.ResponseWriter, prefix, after string, metadata bo
 
 // overListing measures a contestant on a listing of its own, and checks that it has read all of it.
 func (r *runner) overListing(ctx context.Context, w *workload, c contestant) (*measurement, error) {
-	record := engine.Record{Issuer: r.issuer, Scope: sharedScope, Number: 1, Sequence: 1, WriteID: engine.WriteID{1}, State: engine.Live}
+	record := engine.Record{Issuer: r.issuer, Scope: exclusiveScope, Number: 1, Sequence: 1, WriteID: engine.WriteID{1}, State: engine.Live}
 	store, err := url.Parse(r.server.URL)
 	if err != nil {
 		return nil, err
@@ -136,7 +136,7 @@ func (r *runner) overListing(ctx context.Context, w *workload, c contestant) (*m
 	if err := r.prove(ctx, endpoint); err != nil {
 		return nil, err
 	}
-	m, err := r.once(ctx, w, c, "", endpoint, nil, nil)
+	m, err := r.once(ctx, w, c, "", endpoint, nil)
 	if n := l.sent.Load(); err == nil && n < int64(l.keys) {
 		err = fmt.Errorf("it listed only %d keys", n)
 	}

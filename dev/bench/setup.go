@@ -21,15 +21,13 @@ import (
 )
 
 // populate creates the objects to be replaced, unless the new-keys workload has done so in this
-// round. Keys are remembered per endpoint, so it uses the same endpoint as the later run.
+// round.
 func (r *runner) populate(ctx context.Context, w *workload, c contestant, u upload, endpoint string) error {
 	if r.populated[u.key] {
 		return nil
 	}
 	u.mode = "new"
-	if w.mode != "state" {
-		u.sse = ""
-	}
+	u.sse = ""
 	if err := r.newToken(&u); err != nil {
 		return err
 	}
@@ -42,8 +40,6 @@ func (r *runner) populate(ctx context.Context, w *workload, c contestant, u uplo
 		} else {
 			endpoint = r.server.URL
 		}
-	case u.state != "":
-		how = c.argv
 	case c.is(ours) || c.is(command) || w.mode == "get":
 		how = library("s3fence")
 	}
@@ -51,7 +47,7 @@ func (r *runner) populate(ctx context.Context, w *workload, c contestant, u uplo
 	if c.gateway {
 		_, err = r.throughGateway(ctx, u, how(u), endpoint)
 	} else {
-		_, err = r.process(ctx, how(u), endpoint, nil, false, nil)
+		_, err = r.process(ctx, how(u), endpoint, nil)
 	}
 	r.populated[u.key] = err == nil
 	return err
@@ -65,19 +61,19 @@ func (r *runner) fill(ctx context.Context, w *workload, c contestant, u upload, 
 		endpoint = r.server.URL
 	}
 	if !r.populated[u.key] {
-		if err := r.newTokenFor(ctx, w, &u); err != nil {
+		if err := r.newToken(&u); err != nil {
 			return err
 		}
-		if _, err := r.process(ctx, c.argv(u), endpoint, nil, false, nil); err != nil {
+		if _, err := r.process(ctx, c.argv(u), endpoint, nil); err != nil {
 			return err
 		}
 		r.populated[u.key] = true
 	}
 	if w.mode == "synced" { // send the changes made for the previous run
-		if err := r.newTokenFor(ctx, w, &u); err != nil {
+		if err := r.newToken(&u); err != nil {
 			return err
 		}
-		_, err := r.process(ctx, c.argv(u), endpoint, nil, false, nil)
+		_, err := r.process(ctx, c.argv(u), endpoint, nil)
 		return err
 	}
 	every := w.objects / changed
@@ -97,29 +93,15 @@ func (r *runner) fill(ctx context.Context, w *workload, c contestant, u upload, 
 
 func (r *runner) newToken(u *upload) error {
 	r.number++
-	tok, err := engine.NewToken(r.issuer, sharedScope, r.number)
-	if u.exclusive {
-		if tok, err = engine.NewToken(r.issuer, exclusiveScope, r.number); err == nil {
-			tok, err = tok.Exclusive(r.home)
-		}
+	tok, err := engine.NewToken(r.issuer, exclusiveScope, r.number)
+	if err == nil {
+		tok, err = tok.Exclusive(r.home)
 	}
 	u.token = tok.String()
 	return err
 }
 
-// newTokenFor is newToken for a workload. If that may run sync, the token also claims the shared scope.
-func (r *runner) newTokenFor(ctx context.Context, w *workload, u *upload) error {
-	if err := r.newToken(u); err != nil || (!w.isMirror() && w.mode != "list") || u.exclusive {
-		return err
-	}
-	tok, err := engine.ParseToken(u.token)
-	if err == nil {
-		_, err = setupGuard(r.client, u.bucket).Claim(ctx, tok, nil)
-	}
-	return err
-}
-
-const sharedScope, exclusiveScope = "bench", "bench-exclusive"
+const exclusiveScope = "bench"
 
 // The URL scope has a bucket of its own, since the exclusive scope owns all of the other one.
 const (
@@ -138,7 +120,7 @@ func (r *runner) makeURLScope(ctx context.Context) error {
 		return err
 	}
 	put := []string{r.base.cli, "put", "-q", "--scope", urlScope, "-", urlScope + "first"}
-	_, err := r.process(ctx, put, r.endpoint, strings.NewReader("first"), false, nil)
+	_, err := r.process(ctx, put, r.endpoint, strings.NewReader("first"))
 	return err
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// The scopes of a single upload whose counters are in DynamoDB. The exclusive one owns the prefix of its name.
+// The scopes of a single upload whose counters are in DynamoDB. Each owns the prefix of its name.
 const exclusiveInTable, sharedInTable = "exclusive", "shared"
 
 // urlInTable is the prefix of the URL scope whose counter is in DynamoDB.
@@ -58,7 +58,7 @@ func (r *runner) compareSingle(ctx context.Context, out io.Writer) error {
 				if res.failed[c.name] != nil {
 					continue
 				}
-				m, err := r.process(ctx, c.argv(r.singleFile(c, round)), r.endpoint, nil, false, nil)
+				m, err := r.process(ctx, c.argv(r.singleFile(c, round)), r.endpoint, nil)
 				if round == 0 {
 					m = nil
 				}
@@ -78,17 +78,17 @@ func (r *runner) compareSingle(ctx context.Context, out io.Writer) error {
 
 // prepareSingle creates the file, and the scopes in DynamoDB.
 func (r *runner) prepareSingle(ctx context.Context, table *issuer.DynamoDB) error {
-	if _, _, err := table.CreateScope(ctx, sharedInTable); err != nil {
-		return err
-	}
 	store := front.Unseal(s3store.New(r.client, r.base.bucket, nil))
 	owns := []string{store.URL(exclusiveInTable + "/")}
 	if _, err := issuer.InitExclusive(ctx, setupGuard(r.client, r.base.bucket), table, exclusiveInTable, issuer.ExclusiveOptions{Owns: owns}); err != nil {
 		return err
 	}
+	if err := r.share(ctx, table, sharedInTable); err != nil {
+		return err
+	}
 	// A first use creates the scope, because init would test the store again.
 	create := []string{r.base.cli, "token", "issue", "--scope", store.URL(urlInTable + "/"), "--issuer", "dynamodb://s3fence"}
-	if _, err := r.process(ctx, create, r.endpoint, nil, false, nil); err != nil {
+	if _, err := r.process(ctx, create, r.endpoint, nil); err != nil {
 		return err
 	}
 	return makeTree(filepath.Join(r.dir, "single"), 1, 4<<10, 1)

@@ -15,7 +15,7 @@ import (
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/issuer"
 	"github.com/s3fence/s3fence/s3store"
 	fenced "github.com/s3fence/s3fence/worker"
 )
@@ -27,15 +27,18 @@ type adder func(ctx context.Context, key, entry string) error
 
 // compareUpdates lets many workers add to one set, with plain If-Match and with Job.Update. It writes
 // the median time of each, and their ratio.
-func (r *runner) compareUpdates(ctx context.Context, table engine.EventIssuer, out io.Writer) error {
+func (r *runner) compareUpdates(ctx context.Context, table *issuer.DynamoDB, out io.Writer) error {
 	updaters := 30
 	if r.quick {
 		updaters = 3
 	}
+	if err := r.share(ctx, table, "sets"); err != nil {
+		return err
+	}
 	adders := make(map[string][]adder)
 	for range updaters {
 		client := newClient(r.endpoint, r.server.AccessKey, r.server.SecretKey, 2)
-		w := fenced.New(s3store.New(client, r.base.bucket, nil).Guard(nil), table, "events", nil)
+		w := fenced.New(s3store.New(client, r.base.bucket, nil).Guard(nil), table, "sets", nil)
 		adders["plain"] = append(adders["plain"], r.plainAdder(client))
 		adders["guarded"] = append(adders["guarded"], guardedAdder(w))
 	}
@@ -84,7 +87,7 @@ func guardedAdder(w *fenced.Worker) adder {
 		if err != nil {
 			return err
 		}
-		_, err = job.Update(ctx, key, func(old []byte, stamp string) ([]byte, error) { return withEntry(old, entry, stamp) }, nil)
+		_, err = job.Update(ctx, key, func(old []byte) ([]byte, error) { return withEntry(old, entry) }, nil)
 		return err
 	}
 }
@@ -97,7 +100,7 @@ func (r *runner) plainAdder(client *s3.Client) adder {
 			if err != nil {
 				return err
 			}
-			body, err := withEntry(old, entry, "")
+			body, err := withEntry(old, entry)
 			if err != nil {
 				return err
 			}
@@ -132,7 +135,7 @@ func hasStatus(err error, status int) bool {
 	return ok && answer.HTTPStatusCode() == status
 }
 
-func withEntry(old []byte, entry, stamp string) ([]byte, error) {
+func withEntry(old []byte, entry string) ([]byte, error) {
 	set := make(map[string]string)
 	if old != nil {
 		if err := json.Unmarshal(old, &set); err != nil {
@@ -140,6 +143,5 @@ func withEntry(old []byte, entry, stamp string) ([]byte, error) {
 		}
 	}
 	set[entry] = ""
-	set["stamp"] = stamp
 	return json.Marshal(set)
 }

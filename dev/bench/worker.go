@@ -1,10 +1,8 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -18,8 +16,6 @@ import (
 	"runtime/pprof"
 	"strings"
 	"sync"
-	"syscall"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
@@ -46,13 +42,12 @@ const maxChunk = 16 << 20
 // A worker uploads with one library, in a process of its own.
 type worker struct {
 	how         string // raw, conditional, presigned, transfermanager or s3fence
-	mode        string // new, existing, limited, own, state, get or list
+	mode        string // new, existing, limited, get or list
 	source      string // a folder, a file, or - for standard input
 	to          string // the file to download to
 	bucket, key string // key is a prefix if the source is a folder
 	sse         string
 	token       string
-	etagFile    string
 	concurrency int
 	cpuProfile  string
 	heapProfile string
@@ -61,23 +56,19 @@ type worker struct {
 	manager *transfermanager.Client
 	session *engine.Session
 	guard   *engine.Guard
-
-	mu    sync.Mutex
-	etags map[string]string // ETags of a conditional loop's own objects, by key
 }
 
 func workerMain(args []string) error {
 	var w worker
 	f := flag.NewFlagSet("bench worker", flag.ContinueOnError)
 	f.StringVar(&w.how, "how", "raw", "raw, conditional, presigned, transfermanager or s3fence")
-	f.StringVar(&w.mode, "mode", "new", "new, existing, limited, own, state, get or list")
+	f.StringVar(&w.mode, "mode", "new", "new, existing, limited, get or list")
 	f.StringVar(&w.source, "source", "", "a folder, a file, or - for standard input")
 	f.StringVar(&w.to, "to", "", "the file to download to")
 	f.StringVar(&w.bucket, "bucket", "", "the bucket")
 	f.StringVar(&w.key, "key", "", "the key, or the prefix of a folder's keys")
 	f.StringVar(&w.sse, "sse", "", "encryption to ask for")
 	f.StringVar(&w.token, "token", "", "the token's text")
-	f.StringVar(&w.etagFile, "etags", "", "where a conditional loop keeps the ETags of its objects from run to run")
 	f.IntVar(&w.concurrency, "concurrency", 32, "how many files at once")
 	f.StringVar(&w.cpuProfile, "cpuprofile", "", "where to write a CPU profile")
 	f.StringVar(&w.heapProfile, "memprofile", "", "where to write a profile of all allocations")
@@ -139,54 +130,11 @@ func (w *worker) run(ctx context.Context) (failed error) {
 	case w.source == "-":
 		return w.stream(ctx)
 	}
-	if err := w.loadETags(); err != nil {
-		return err
-	}
 	files, err := list(w.source)
 	if err != nil {
 		return err
 	}
-	if err := w.all(ctx, files, w.mode); err != nil {
-		return err
-	}
-	if w.mode != "own" {
-		return w.saveETags()
-	}
-	// Only the second pass is measured. The parent signals the start and receives the
-	// measurement.
-	fmt.Println("ready")
-	if _, err := bufio.NewReader(os.Stdin).ReadString('\n'); err != nil {
-		return fmt.Errorf("wait for the parent: %w", err)
-	}
-	begun := time.Now()
-	used := cpu()
-	if err := w.all(ctx, files, w.mode); err != nil {
-		return err
-	}
-	return json.NewEncoder(os.Stdout).Encode(measurement{Wall: time.Since(begun).Seconds(), CPU: cpu() - used})
-}
-
-func (w *worker) loadETags() error {
-	w.etags = make(map[string]string)
-	if w.etagFile == "" || w.mode != "state" {
-		return nil
-	}
-	b, err := os.ReadFile(w.etagFile)
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(b, &w.etags)
-}
-
-func (w *worker) saveETags() error {
-	if w.etagFile == "" {
-		return nil
-	}
-	b, err := json.Marshal(w.etags)
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(w.etagFile, b, 0o600)
+	return w.all(ctx, files)
 }
 
 // newClient returns the client that every worker uses. The SDK's default keeps 10 idle
@@ -200,14 +148,6 @@ func newClient(endpoint, access, secret string, concurrency int) *s3.Client {
 			t.MaxIdleConnsPerHost = max(concurrency, 2*partsAtOnce)
 		}),
 	})
-}
-
-func cpu() float64 {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		return 0
-	}
-	return seconds(&u)
 }
 
 type file struct {
@@ -235,7 +175,7 @@ func list(root string) (files []file, err error) {
 	return files, err
 }
 
-func (w *worker) all(ctx context.Context, files []file, mode string) error {
+func (w *worker) all(ctx context.Context, files []file) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	next := make(chan file)
@@ -243,7 +183,7 @@ func (w *worker) all(ctx context.Context, files []file, mode string) error {
 	for range min(w.concurrency, len(files)) {
 		wg.Go(func() {
 			for f := range next {
-				if err := w.put(ctx, f, mode); err != nil {
+				if err := w.put(ctx, f); err != nil {
 					cancel(fmt.Errorf("%s: %w", f.name, err))
 				}
 			}
@@ -260,19 +200,19 @@ func (w *worker) all(ctx context.Context, files []file, mode string) error {
 	return context.Cause(ctx)
 }
 
-func (w *worker) put(ctx context.Context, f file, mode string) error {
+func (w *worker) put(ctx context.Context, f file) error {
 	source, err := os.Open(f.path)
 	if err != nil {
 		return err
 	}
 	defer source.Close()
 	key := path.Join(w.key, f.name)
-	existing := mode == "existing" || mode == "limited" || (mode == "replace" && w.how == "presigned")
+	existing := w.mode == "existing" || w.mode == "limited" || (w.mode == "replace" && w.how == "presigned")
 	var body interface {
 		io.ReadSeeker
 		io.ReaderAt
 	} = source
-	if mode == "limited" { // use bytes that differ from the stored ones
+	if w.mode == "limited" { // use bytes that differ from the stored ones
 		b, err := io.ReadAll(source)
 		if err != nil {
 			return err
@@ -305,30 +245,16 @@ func (w *worker) put(ctx context.Context, f file, mode string) error {
 		if w.how != "raw" {
 			in.IfMatch = seen.ETag
 		}
-	case w.how == "presigned":
+	case w.how != "raw":
 		in.IfNoneMatch = aws.String("*")
-	case w.how == "conditional":
-		w.mu.Lock()
-		etag := w.etags[key]
-		w.mu.Unlock()
-		if etag != "" {
-			in.IfMatch = &etag
-		} else {
-			in.IfNoneMatch = aws.String("*")
-		}
 	}
-	out, err := w.client.PutObject(ctx, in, func(o *s3.Options) {
+	_, err = w.client.PutObject(ctx, in, func(o *s3.Options) {
 		// The SDK would send the body as one chunk with a trailer, and MinIO rejects chunks
 		// that large.
 		if f.size > maxChunk && strings.HasPrefix(*o.BaseEndpoint, "https:") {
 			o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
 		}
 	})
-	if err == nil && w.how == "conditional" {
-		w.mu.Lock()
-		w.etags[key] = aws.ToString(out.ETag)
-		w.mu.Unlock()
-	}
 	return err
 }
 

@@ -59,8 +59,7 @@ const changed = 50
 // largeFiles is how many files the big one is divided into, for a folder of large files.
 const largeFiles = 32
 
-// workloads returns all workloads. Where objects are replaced with the same bytes, every contestant
-// asks for SSE-KMS: the guard needs ETags that can't repeat, and the others must not have less to do.
+// workloads returns all workloads. Ours write in an exclusive scope: tokens.go measures shared ones.
 func workloads(u upload, s settings) []workload {
 	small := s.small
 	medium := s.medium
@@ -76,10 +75,10 @@ func workloads(u upload, s settings) []workload {
 	ownToken := inURLScope(others(u)[0])
 	large := append([]contestant{raw, tm, fence, ownToken}, others(u)...)
 	piped := append([]contestant{tm, fence}, others(u)...)
-	commands := slices.Concat(inBothScopes(others(u)[0]), others(u)[1:])
+	commands := others(u)
 	smallCommands := append(slices.Clone(commands), ownToken, sameRequests(pool.Most))
 	smallGoals := func(toS5cmd float64) (goals []goal) {
-		for _, who := range []string{command, command + exclusively, ownToken.name} {
+		for _, who := range []string{command, ownToken.name} {
 			goals = append(goals, wallRatio(who, same, nearSame), wallRatio(who, "s5cmd", toS5cmd), wallRatio(who, awsCLI, 1))
 		}
 		return append(goals, peakBelow(command, 150))
@@ -95,32 +94,31 @@ func workloads(u upload, s settings) []workload {
 		},
 		{
 			name: "put-large", title: fmt.Sprintf("the commands, %d x %d MiB, new keys", largeFiles, big/largeFiles>>20), mode: "new", tree: "large", objects: largeFiles,
-			floor: "s5cmd", contestants: commands, goals: []goal{peakBelow(command, 150), peakBelow(command+exclusively, 150)},
+			floor: "s5cmd", contestants: commands, goals: []goal{peakBelow(command, 150)},
 		},
 		{
 			name: "gateway", title: fmt.Sprintf("%d x 4 KiB from the SDK, new keys; CPU and peak of serve are its own", small),
 			mode: "new", tree: "4k", objects: small, floor: rawLoop,
-			contestants: append(inBothScopes(contestant{name: served, argv: library("raw"), gateway: true}), raw, sameRequests(loopConcurrency)),
+			contestants: []contestant{{name: served, argv: library("raw"), gateway: true}, raw, sameRequests(loopConcurrency)},
 			goals: []goal{
-				wallRatio(served, rawLoop, 1.35), wallRatio(served+exclusively, rawLoop, 1.35),
-				wallRatio(served, same, nearSame), wallRatio(served+exclusively, same, nearSame),
+				wallRatio(served, rawLoop, 1.35), wallRatio(served, same, nearSame),
 			},
 		},
 		{
 			name: "gateway-existing", title: fmt.Sprintf("%d x 4 KiB from the SDK, existing keys; CPU and peak of serve are its own", small),
 			mode: "replace", tree: "4k", objects: small, floor: rawLoop,
-			contestants: append(inBothScopes(contestant{name: served, argv: raw.argv, gateway: true}), raw, sameRequests(loopConcurrency)),
-			goals:       []goal{wallRatio(served, same, nearSame), wallRatio(served+exclusively, same, nearSame)},
+			contestants: []contestant{{name: served, argv: raw.argv, gateway: true}, raw, sameRequests(loopConcurrency)},
+			goals:       []goal{wallRatio(served, same, nearSame)},
 		},
 		{
 			name: "gateway-parts", title: fmt.Sprintf("%d MiB from the SDK in parts; CPU and peak of serve are its own", big>>20),
 			mode: "new", tree: "big", objects: 1, floor: manager,
-			contestants: append(inBothScopes(contestant{name: served, argv: tm.argv, gateway: true}), tm),
+			contestants: []contestant{{name: served, argv: tm.argv, gateway: true}, tm},
 		},
 		{
 			name: "gateway-put", title: fmt.Sprintf("%d MiB from the SDK in one PUT; CPU and peak of serve are its own", big>>20),
 			mode: "new", tree: "big", objects: 1, floor: rawLoop,
-			contestants: append(inBothScopes(contestant{name: served, argv: raw.argv, gateway: true}), raw),
+			contestants: []contestant{{name: served, argv: raw.argv, gateway: true}, raw},
 		},
 		{
 			name: "new-4k", title: fmt.Sprintf("%d x 4 KiB, new keys", small), mode: "new", tree: "4k", objects: small,
@@ -137,26 +135,9 @@ func workloads(u upload, s settings) []workload {
 		},
 		{
 			name: "limited-4k", title: fmt.Sprintf("%d x 4 KiB with other bytes, existing keys, no encryption (raw: HEAD + PUT)", small),
-			mode: "limited", tree: "4k", objects: small, floor: rawLoop,
-			contestants: []contestant{raw, presigned, fence},
-			goals:       []goal{wallRatio(ours, rawLoop, 1.05), cpuAtMost(ours, rawLoop, 1.05), requestsAtMost(ours, 2)},
-		},
-		{
-			name: "exclusive-4k", title: fmt.Sprintf("%d x 4 KiB with other bytes, existing keys, in an exclusive scope", small),
 			mode: "limited", tree: "4k", objects: small, floor: presigned.name,
-			contestants: []contestant{raw, presigned, {name: ours, argv: fence.argv, exclusive: true}},
+			contestants: []contestant{raw, presigned, fence},
 			goals:       []goal{wallRatio(ours, presigned.name, 1.05), cpuAtMost(ours, presigned.name, 1.05), requestsAtMost(ours, 2)},
-		},
-		{
-			name: "own-4k", title: fmt.Sprintf("%d x 4 KiB, own keys again, in the same process", small),
-			mode: "own", tree: "4k", objects: small, sse: "aws:kms", floor: rawLoop, contestants: []contestant{raw, conditional, fence},
-			goals: []goal{wallRatio(ours, rawLoop, 1.05), cpuRatio(ours, rawLoop), requestsAtMost(ours, 1)},
-		},
-		{
-			name: "state-4k", title: fmt.Sprintf("%d x 4 KiB, own keys again, in a later process, with --state", small),
-			mode: "state", tree: "4k", objects: small, sse: "aws:kms", floor: rawLoop,
-			contestants: append([]contestant{raw, conditional}, named(others(u), command)...),
-			goals:       []goal{wallRatio(command, rawLoop, 1.05), cpuRatio(command, rawLoop), requestsAtMost(command, 1)},
 		},
 		{
 			name: "new-256k", title: fmt.Sprintf("%d x 256 KiB, new keys", medium), mode: "new", tree: "256k", objects: medium,
@@ -187,7 +168,7 @@ func workloads(u upload, s settings) []workload {
 		{
 			name: "sync-same", title: fmt.Sprintf("a mirror of %d x 4 KiB, unchanged", mirrored), mode: "synced", tree: "sync", objects: mirrored,
 			floor: serverTimes, contestants: mirrors(u),
-			goals: []goal{wallRatio(mirror, serverTimes, 1.1), wallRatio(mirror+exclusively, serverTimes, 1.2), requestsAtMost(mirror, 0)},
+			goals: []goal{wallRatio(mirror, serverTimes, 1.1), requestsAtMost(mirror, 0)},
 		},
 		{
 			name: "sync-50", title: fmt.Sprintf("a mirror of %d x 4 KiB, %d of them changed", mirrored, changed), mode: "changed", tree: "sync", objects: mirrored,

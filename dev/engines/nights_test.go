@@ -81,7 +81,7 @@ func TestNights(t *testing.T) {
 			for i, n := range nights {
 				rows, before := s.input(n), s.objects(guarded)
 				// A wait would end the run with 17, or fail the job's write.
-				said := s.run("s3fence run --scope "+scope+" --guard-s3 --no-wait --max-wait 0 --fail-on-refused --require-guarded -- "+e.job, out(guarded))
+				said := s.run("s3fence run --scope "+scope+" --guard-s3 --no-wait --fail-on-refused --require-guarded -- "+e.job, out(guarded))
 				t.Logf("night %d: %s", i+1, ours(said))
 				s.wantRows(guarded, e.tables, rows)
 				s.wantGuarded(guarded, before)

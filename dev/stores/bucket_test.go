@@ -36,6 +36,12 @@ func (b bucket) through(node int) bucket {
 
 func (b bucket) url(key string) string { return "s3://" + b.name + "/" + key }
 
+// share creates the shared scope named "shared" for a prefix. Its counter and its key items are in the bucket.
+func (b bucket) share(t *testing.T, prefix string) {
+	t.Helper()
+	b.run(t, 0, "init", "--workers", "--issuer", b.url(""), "--scope", "shared", b.url(prefix))
+}
+
 func (b bucket) setVersioning(t *testing.T, status types.BucketVersioningStatus) {
 	_, err := b.s3.PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{
 		Bucket: &b.name, VersioningConfiguration: &types.VersioningConfiguration{Status: status},

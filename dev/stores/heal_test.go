@@ -82,7 +82,7 @@ func (m *minio) testHealSharedObject(t *testing.T) {
 	put := func(code int, file string) string {
 		return b.run(t, code, "put", "--issuer", b.url(""), "--scope", "shared", file, b.url(key))
 	}
-	b.run(t, 0, "init", "--issuer", b.url(""), "--scope", "shared")
+	b.share(t, "out/")
 	put(0, "doc.go")
 	m.split(t, b, key, func() { put(0, "main_test.go") })
 	m.runHint(t, healHint(t, b, "out/it", put(15, "heal_test.go")))

@@ -52,7 +52,7 @@ func TestMinIOInterrupted(t *testing.T) {
 		newBucket := func(t *testing.T, node int) bucket {
 			b := m.newBucket(t).through(node) // the reader asks another node than the writer
 			if kind == "shared" {
-				b.runUntil(t, stuck, []string{"init", "--issuer", b.url(""), "--scope", "shared", b.url("")}, 0)
+				b.runUntil(t, stuck, []string{"init", "--issuer", b.url(""), "--workers", "--scope", "shared", b.url("shared/")}, 0)
 			}
 			return b
 		}

@@ -36,7 +36,7 @@ func TestCephNotifications(t *testing.T) {
 	outputs, err := localstack.Open(t.TempDir(), nil)
 	check(t, err)
 	defer outputs.Close()
-	w := worker.New(front.Guard(engine.New(front.Unseal(outputs.Store("outputs")), nil)), nil, "scope", &worker.Options{Order: worker.OrderBySource, Logger: slog.New(slog.DiscardHandler)})
+	w := worker.New(front.Guard(engine.New(front.Unseal(outputs.Store("outputs")), nil)), outputs, "scope", &worker.Options{Logger: slog.New(slog.DiscardHandler)})
 	deliver := func(e events.S3Event, want engine.Outcome) {
 		handler := w.S3(func(ctx context.Context, job *worker.Job, r events.S3EventRecord) error {
 			res, err := job.Put(ctx, "out", engine.Bytes([]byte(r.S3.Object.Sequencer)), nil)
@@ -48,8 +48,8 @@ func TestCephNotifications(t *testing.T) {
 		check(t, handler(t.Context(), e))
 	}
 
-	var previous events.S3Event
-	for i := range 24 {
+	// Each earlier event is first delivered after the later one, so its token is higher.
+	change := func(i int) events.S3Event {
 		client := b.through(i).s3
 		if i%6 == 5 {
 			_, err = client.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &b.name, Key: new("in")})
@@ -57,14 +57,14 @@ func TestCephNotifications(t *testing.T) {
 			_, err = client.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &b.name, Key: new("in"), Body: strings.NewReader(fmt.Sprint(i))})
 		}
 		check(t, err)
-		e := next()
-		if i == 0 {
-			deliver(e, engine.Created)
-		} else {
-			deliver(e, engine.Replaced)
-			deliver(previous, worker.Superseded)
-		}
-		previous = e
+		return next()
+	}
+	want := engine.Created
+	for i := 0; i < 48; i += 2 {
+		earlier, later := change(i), change(i+1)
+		deliver(later, want)
+		deliver(earlier, worker.Superseded)
+		want = engine.Replaced
 	}
 }
 

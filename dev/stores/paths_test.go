@@ -18,10 +18,12 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
+	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -37,7 +39,7 @@ func TestSeaweedFSPaths(t *testing.T) {
 	other := s.newBucket(t)
 	b.plainPut(t, "victim/old")
 	other.plainPut(t, "victim/old")
-	b.run(t, 0, "init", "--issuer", b.url(""), "--scope", "shared")
+	b.share(t, "shared/")
 
 	build := 0
 	for kind, flags := range map[string]func() []string{
@@ -53,7 +55,9 @@ func TestSeaweedFSPaths(t *testing.T) {
 		o.command(t, 0, "put", "doc.go", b.url(o.folder+"own"))
 		t.Run(kind+"/command", o.testCommand)
 		t.Run(kind+"/library", o.testLibrary)
-		t.Run(kind+"/gateway", o.testGateway)
+		if !o.isShared() {
+			t.Run(kind+"/gateway", o.testGateway)
+		}
 		if got, _ := b.get(t, o.folder+"own"); got != readFile(t, "doc.go") {
 			t.Errorf("%sown holds %q", o.folder, got)
 		}
@@ -92,15 +96,21 @@ type escaper struct {
 	exits []string
 }
 
+// isShared reports whether the scope is shared, and so takes no sync, adoption or gateway.
+func (o escaper) isShared() bool { return o.folder == "shared/" }
+
 // command runs one of s3fence's commands under a new token.
 func (o escaper) command(t *testing.T, code int, name string, args ...string) string {
 	t.Helper()
 	return o.run(t, code, slices.Concat([]string{name}, o.flags(), args)...)
 }
 
-// claimedToken returns a new token that has claimed the scope.
+// claimedToken returns a new token, which has claimed the scope unless that is shared.
 func (o escaper) claimedToken(t *testing.T) string {
 	t.Helper()
+	if o.isShared() {
+		return find(t, `(f1:\S+)`, o.run(t, 0, append([]string{"token", "issue"}, o.flags()...)...))
+	}
 	return find(t, `token=(\S+)`, o.command(t, 0, "run", "--", "sh", "-c", "echo token=$S3FENCE_TOKEN"))
 }
 
@@ -114,11 +124,10 @@ func folderWith(t *testing.T, name string) string {
 func (o escaper) testCommand(t *testing.T) {
 	refused := func(name string, args ...string) {
 		t.Helper()
-		flags := o.flags()
-		if name == "sync" && o.folder == "shared/" { // sync refuses any other token of a shared scope
-			flags = []string{"--token", o.claimedToken(t)}
+		if o.isShared() && (name == "sync" || name == "adopt") {
+			return
 		}
-		code, said := o.start(t, slices.Concat([]string{name}, flags, args)...).wait(t)
+		code, said := o.start(t, slices.Concat([]string{name}, o.flags(), args)...).wait(t)
 		if code == 0 || !strings.Contains(said, asPath) {
 			t.Errorf("%s %q: exit code %d\n%s", name, args, code, said)
 		}
@@ -155,9 +164,11 @@ func (o escaper) testLibrary(t *testing.T) {
 	small := engine.Bytes([]byte("new"))
 	large := make([]byte, 2*engine.DefaultPartSize)
 	files := []publish.File{{Name: "new", Open: func() (engine.Body, func() error, error) { return small, nil, nil }}}
+	counters := issuer.NewS3(s3store.New(o.s3, o.name, nil), "")
+	options := &guard.Options{Issuer: counters}
 	for sdk, g := range map[string]*engine.Guard{
-		"aws":      front.Engine(s3store.New(o.s3, o.name, nil).Guard(nil)),
-		"minio-go": front.Engine(s3store.NewMinIO(serverstest.MinIOClient(t, o.store.node(0)), o.name, nil).Guard(nil)),
+		"aws":      front.Engine(s3store.New(o.s3, o.name, nil).Guard(options)),
+		"minio-go": front.Engine(s3store.NewMinIO(serverstest.MinIOClient(t, o.store.node(0)), o.name, nil).Guard(options)),
 	} {
 		refused := func(_ any, err error) {
 			t.Helper()
@@ -169,10 +180,12 @@ func (o escaper) testLibrary(t *testing.T) {
 			refused(g.Put(ctx, tok, exit+"new", small, nil))
 			refused(g.Put(ctx, tok, exit+"new", engine.Bytes(large), nil))
 			refused(g.PutStream(ctx, tok, exit+"new", bytes.NewReader(large), nil))
-			refused(g.NewParts(ctx, tok, exit+"new", nil))
 			refused(g.Copy(ctx, tok, exit+"new", engine.CopyFrom{Key: o.folder + "own"}, nil))
-			refused(g.Delete(ctx, tok, exit+"old", &engine.DeleteOptions{Adopt: true}))
-			refused(g.Adopt(ctx, tok, exit+"old", nil))
+			refused(g.Delete(ctx, tok, exit+"old", nil))
+			if !o.isShared() {
+				refused(g.NewParts(ctx, tok, exit+"new", nil))
+				refused(g.Adopt(ctx, tok, exit+"old", nil))
+			}
 			refused(publish.New(front.Guard(g)).Publish(ctx, tok, exit+"set", files, nil))
 			copied, _, err := g.Move(ctx, tok, exit+"new", o.folder+"own", nil)
 			refused(copied, err)
@@ -184,10 +197,7 @@ func (o escaper) testLibrary(t *testing.T) {
 
 func (o escaper) testGateway(t *testing.T) {
 	ctx := t.Context()
-	args := []string{"run", "--guard-s3", "--fail-on-refused", "--adopt"}
-	if o.folder == "shared/" { // its gateway has no prefix otherwise, and refuses all tags
-		args = append(args, "--guard-bucket", o.url(o.folder), "--allow-bucket-changes")
-	}
+	args := []string{"run", "--guard-s3", "--fail-on-refused"}
 	job := o.start(t, slices.Concat(args, o.flags(), []string{"--", "sh", "-c", `echo "gateway=$AWS_ENDPOINT_URL_S3."; cat`})...)
 	serverstest.Until(t, "the job has started", func() bool { return !job.Alive() || strings.Contains(readFile(t, job.log), "gateway=") })
 	url := find(t, `gateway=(\S+)\.\n`, readFile(t, job.log))

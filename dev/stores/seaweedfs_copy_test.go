@@ -47,7 +47,12 @@ func TestSeaweedFSPartCopy(t *testing.T) {
 	s := startSeaweedFS(t, shortIdle)
 	b := s.newBucket(t)
 	content := noise.Bytes(1, chunkedPart+1<<20)
-	tok, err := engine.NewToken(engine.IssuerID{1}, "shared", 1)
+	creator := vouched.Guard(sdks["aws"](t, b), nil)
+	_, err := creator.MakeExclusive(t.Context(), "job", engine.ExclusiveOptions{Issuer: engine.IssuerID{1}, Owns: []string{b.url("")}})
+	check(t, err)
+	tok, err := engine.NewToken(engine.IssuerID{1}, "job", 1)
+	check(t, err)
+	tok, err = tok.Exclusive(creator.Home())
 	check(t, err)
 	holds := func(t *testing.T, key string, err error) {
 		t.Helper()

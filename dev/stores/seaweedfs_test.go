@@ -27,10 +27,12 @@ func TestSeaweedFS(t *testing.T) {
 func TestSeaweedFSDefault(t *testing.T) {
 	t.Parallel()
 	s := startSeaweedFS(t)
-	defer s.report(t, "only shared scopes", "")
+	defer s.report(t, "refused", "")
 	b := s.newBucket(t)
 	b.refusesJobs(t, shortIdle)
-	b.run(t, 0, "prove", b.url("prove"), "older") // it can't replace small objects
+	if said := b.run(t, 15, "init", "--workers", "--issuer", b.url(""), "--scope", b.url("shared/")); !b.names(said, shortIdle) {
+		t.Errorf("the refusal of a shared scope does not name %s:\n%s", shortIdle, said)
+	}
 }
 
 const (

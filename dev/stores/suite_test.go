@@ -164,6 +164,8 @@ func (b bucket) testWorker(t *testing.T) {
 	tokens, err := localstack.Open(t.TempDir(), nil)
 	check(t, err)
 	defer tokens.Close()
+	_, err = issuer.InitShared(t.Context(), engine.New(sdks["aws"](t, b), nil), tokens, "events", issuer.SharedOptions{Owns: []string{b.url("events/")}})
+	check(t, err)
 	deliver := func(node int, id string) {
 		g := s3store.New(b.through(node).s3, b.name, nil).Guard(nil)
 		w := worker.New(g, tokens, "events", &worker.Options{Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))})
