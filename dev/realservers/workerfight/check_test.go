@@ -43,11 +43,11 @@ func (j *journal) addDelete(version, worker string) {
 	j.senders[version] = append(j.senders[version], worker)
 }
 
-// about returns the entries of a key.
-func (j *journal) about(key string) []entry {
+// about returns the entries of an output.
+func (j *journal) about(o output) []entry {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(j.entries), func(e entry) bool { return e.Key != key })
+	return slices.DeleteFunc(slices.Clone(j.entries), func(e entry) bool { return e.output != o })
 }
 
 // deletes returns a step for each DELETE that has returned the marker id. entries are those of its key. A marker has no
@@ -75,12 +75,13 @@ func (j *journal) deletes(entries []entry, id string) (steps []step) {
 
 // checkMirrored compares an output with its input.
 func (f *fight) checkMirrored(name string) {
-	input, err := read(f.Context(), f.plain, f.bucket, "in/"+name)
+	input, _, err := read(f.Context(), f.plain, f.Bucket, "in/"+name)
 	f.check(err)
-	output, err := read(f.Context(), f.plain, f.bucket, "out/"+name)
+	o := f.outputOf(name)
+	got, _, err := read(f.Context(), f.plain, o.Bucket, o.Key)
 	f.check(err)
-	if !bytes.Equal(output, convert(input)) { // no input is empty
-		f.Errorf("all events are handled, but the input %q holds %q, and its output holds %.20q", name, input, output)
+	if !bytes.Equal(got, convert(input)) { // no input is empty
+		f.Errorf("all events are handled, but the input %q holds %q, and its output holds %.20q", name, input, got)
 	}
 }
 
@@ -93,18 +94,18 @@ type step struct {
 }
 
 // checkHistory checks that a key's number has never decreased, and that each write that was reported as applied exists.
-func (f *fight) checkHistory(key string) {
-	entries := f.journal.about(key)
-	history := f.history(key, entries)
+func (f *fight) checkHistory(o output) {
+	entries := f.journal.about(o)
+	history := f.history(o, entries)
 	if at := firstStale(history); at >= 0 {
-		f.Errorf("%s: an older write has followed a newer one: %s", key, describe(history[:at+1]))
+		f.Errorf("%s: an older write has followed a newer one: %s", o, describe(history[:at+1]))
 	}
 	for _, e := range entries {
 		outcome := engine.Outcome(e.Outcome)
 		// MinIO adds no marker to a key that has never existed.
 		applied := outcome == engine.Created || outcome == engine.Replaced || (outcome == engine.Removed && e.Version != "")
 		if applied && !slices.ContainsFunc(history, e.made) {
-			f.Errorf("%s: %s has reported %+v, which is not in %s", key, e.worker, e.report, describe(history))
+			f.Errorf("%s: %s has reported %+v, which is not in %s", o, e.worker, e.report, describe(history))
 		}
 	}
 }
@@ -115,16 +116,16 @@ func (e entry) made(v step) bool {
 }
 
 // history returns the writes of a key, the oldest first.
-func (f *fight) history(key string, entries []entry) (history []step) {
-	store := front.Unseal(s3store.New(f.plain, f.bucket, nil))
-	for l, err := range store.List(f.Context(), engine.ListOptions{Prefix: key, Versions: true}) {
+func (f *fight) history(o output, entries []entry) (history []step) {
+	store := front.Unseal(s3store.New(f.plain, o.Bucket, nil))
+	for l, err := range store.List(f.Context(), engine.ListOptions{Prefix: o.Key, Versions: true}) {
 		f.check(err)
 		f.tally.add("version checked")
 		if l.DeleteMarker {
 			history = append(f.journal.deletes(entries, l.ID), history...)
 			continue
 		}
-		object, err := store.Head(f.Context(), key, engine.HeadOptions{VersionID: l.ID})
+		object, err := store.Head(f.Context(), o.Key, engine.HeadOptions{VersionID: l.ID})
 		f.check(err)
 		record, err := engine.ParseRecord(object.Metadata[engine.RecordKey])
 		f.check(err)

@@ -19,12 +19,16 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/s3fence/s3fence/dev/realservers/storeclock"
+	"github.com/s3fence/s3fence/internal/base/scopename"
+	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/issuer"
 	_ "github.com/s3fence/s3fence/internal/testhelp/keepalive"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
-	"github.com/s3fence/s3fence/internal/testhelp/workerscope"
+	"github.com/s3fence/s3fence/s3store"
 )
 
 var (
@@ -65,65 +69,93 @@ func TestWorkerFight(t *testing.T) {
 	if seed == 0 {
 		seed = rand.Uint64()
 	}
-	for n, tt := range []struct {
-		name                string
-		versioned, notified bool
-	}{
-		{"versioned", true, false},
-		{"versioned with notifications", true, true},
-		{"default with notifications", false, true},
+	for n, tt := range []variant{
+		{name: "versioned", versioned: true},
+		{name: "versioned with notifications", versioned: true, notified: true},
+		{name: "default with notifications", notified: true},
+		{name: "named over two buckets", versioned: true, named: true},
+		{name: "items in the bucket", versioned: true, inBucket: true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			t.Logf("for at least %v, with -workers.seed %d", *fightFor, seed)
-			f := newFight(t, rand.New(rand.NewPCG(seed, uint64(n))), tt.versioned, tt.notified)
+			f := newFight(t, rand.New(rand.NewPCG(seed, uint64(n))), tt)
 			t.Cleanup(func() { t.Log(f.tally) })
 			f.checkAgain(f.run(*fightFor))
 		})
 	}
 }
 
-// A fight is one bucket, with its queue and its workers.
-type fight struct {
-	*testing.T
-	rng    *rand.Rand
-	bucket string
-	// plain reaches MinIO without faults.
-	plain *s3.Client
-	// notified means that the events are MinIO's own.
-	notified  bool
+// A variant describes a fight's buckets and its scope.
+type variant struct {
+	name      string
 	versioned bool
-	clock     *storeClock
-	queue     *queue
-	lanes     []*lane
-	tally     *tally
-	journal   *journal
+	// notified means that the events are MinIO's own.
+	notified bool
+	// named means that the scope has a name, and also owns out/ in a second bucket.
+	named bool
+	// inBucket means that the counter and the key items are in the bucket.
+	inBucket bool
 }
 
-func newFight(t *testing.T, rng *rand.Rand, versioned, notified bool) *fight {
-	f := &fight{
-		T: t, rng: rng, bucket: serverstest.Name(t), notified: notified, versioned: versioned,
-		queue: newQueue(fork(rng)), tally: new(tally), journal: new(journal),
+// A fight is one scope, with its queue and its workers.
+type fight struct {
+	*testing.T
+	variant
+	layout
+	rng *rand.Rand
+	// plain reaches MinIO without faults.
+	plain   *s3.Client
+	clock   *storeclock.Clock
+	queue   *queue
+	lanes   []*lane
+	tally   *tally
+	journal *journal
+}
+
+func newFight(t *testing.T, rng *rand.Rand, v variant) *fight {
+	f := &fight{T: t, variant: v, rng: rng, queue: newQueue(fork(rng)), tally: new(tally), journal: new(journal)}
+	f.layout = layout{Bucket: serverstest.Name(t), InBucket: v.inBucket}
+	if v.named {
+		f.Second = serverstest.Name(t)
 	}
 	dynalite := serverstest.SharedDynalite(t)
 	minio := serverstest.MinIO(t, &servers.MinIOOptions{NoKMS: true, NoScanner: true, Webhook: f.queue.webhook(t)})
 	f.plain = serverstest.S3Client(minio)
-	_, err := f.plain.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &f.bucket})
-	f.check(err)
-	if versioned {
-		serverstest.KeepVersions(t, minio, f.bucket)
+	var owns []string
+	for _, bucket := range f.buckets() {
+		_, err := f.plain.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket})
+		f.check(err)
+		if v.versioned {
+			serverstest.KeepVersions(t, minio, bucket)
+		}
+		owns = append(owns, "s3://"+bucket+"/out/")
 	}
-	if notified {
+	if v.notified {
 		f.subscribe()
 	}
-	f.clock = f.newStoreClock(minio)
+	f.startClock(minio)
 	for n := range lanes {
 		f.lanes = append(f.lanes, f.newLane(n, minio, dynalite))
 	}
-	table, _, err := issuer.InitDynamoDB(t.Context(), serverstest.DynamoDBClient(dynalite), f.bucket)
-	f.check(err)
+
 	client := serverstest.S3Client(serverstest.At(minio, f.lanes[0].s3.URL()))
-	f.check(workerscope.Create(t.Context(), client, table, "s3://"+f.bucket+"/out/"))
+	guardOf := func(_ context.Context, url string) (*engine.Guard, error) {
+		bucket, _, _ := strings.Cut(strings.TrimPrefix(url, "s3://"), "/")
+		return front.Engine(f.guard(client, bucket, nil)), nil
+	}
+	var iss issuer.ExclusiveIssuer = issuer.NewS3(front.Unseal(s3store.New(client, f.Bucket, nil)), "")
+	var err error
+	if !v.inBucket {
+		iss, _, err = issuer.InitDynamoDB(t.Context(), serverstest.DynamoDBClient(dynalite), f.Bucket)
+		f.check(err)
+	}
+	name := scopename.Of(owns[0])
+	if v.named {
+		name = f.scope()
+	}
+	_, err = issuer.InitShared(t.Context(), front.Engine(f.guard(client, f.Bucket, nil)), iss, name, issuer.SharedOptions{Owns: owns, Guard: guardOf})
+	f.check(err)
 	return f
 }
 
@@ -141,7 +173,7 @@ func oneOf[T any](rng *rand.Rand, values ...T) T { return values[rng.IntN(len(va
 
 func upTo(rng *rand.Rand, d time.Duration) time.Duration { return time.Duration(rng.Int64N(int64(d))) }
 
-// run plays rounds until d has passed, each habit has had one, and everything in [required] has happened. It returns
+// run plays rounds until d has passed, each habit has had one, and nothing is lacking. It returns
 // the last round's inputs.
 func (f *fight) run(d time.Duration) (names []string) {
 	ctx, cancel := context.WithCancel(f.Context())
@@ -153,8 +185,8 @@ func (f *fight) run(d time.Duration) (names []string) {
 	}
 	const enough = 20 // rounds for everything to happen
 	end := time.Now().Add(d)
-	for n := 0; !f.Failed() && (n < len(habits) || time.Now().Before(end) || len(f.tally.lacks()) > 0); n++ {
-		if lacks := f.tally.lacks(); n > enough && len(lacks) > 0 {
+	for n := 0; !f.Failed() && (n < len(habits) || time.Now().Before(end) || len(f.lacks()) > 0); n++ {
+		if lacks := f.lacks(); n > enough && len(lacks) > 0 {
 			f.Fatalf("nothing was shown about %q", lacks)
 		}
 		previous := names
@@ -194,15 +226,15 @@ func (f *fight) round(n int) (names []string) {
 		f.queue.unhandled.Add(1)
 		var err error
 		if deletes {
-			_, err = f.plain.DeleteObject(f.Context(), &s3.DeleteObjectInput{Bucket: &f.bucket, Key: &key})
+			_, err = f.plain.DeleteObject(f.Context(), &s3.DeleteObjectInput{Bucket: &f.Bucket, Key: &key})
 		} else {
-			_, err = f.plain.PutObject(f.Context(), &s3.PutObjectInput{Bucket: &f.bucket, Key: &key, Body: strings.NewReader(content)})
+			_, err = f.plain.PutObject(f.Context(), &s3.PutObjectInput{Bucket: &f.Bucket, Key: &key, Body: strings.NewReader(content)})
 		}
 		f.check(err)
 		contents[name] = content
 		f.tally.add("change")
 		if !f.notified {
-			f.queue.send(notification(f.bucket, key, deletes))
+			f.queue.send(notification(f.Bucket, key, deletes))
 		}
 	}
 	serverstest.Until(f.T, "all events are handled", func() bool { return f.queue.unhandled.Load() == 0 || f.Failed() })
@@ -221,7 +253,7 @@ func (f *fight) checkAgain(names []string) {
 			f.checkMirrored(name)
 		}
 		if f.versioned {
-			f.checkHistory("out/" + name)
+			f.checkHistory(f.outputOf(name))
 		}
 	}
 }
@@ -239,13 +271,25 @@ const (
 	strandedCommit  = "commit arrived after its delivery"
 	s3Fault         = "S3 request failed or lost"
 	tableFault      = "DynamoDB request failed or lost"
+	itemFault       = "request for an item in the bucket failed or lost"
 	expiredRequest  = "request rejected as expired"
 )
 
-// required is what a fight must have had to show anything.
-var required = []string{
-	killedInCommit, stoppedInCommit, strandedCommit, s3Fault, tableFault, expiredRequest,
-	"write created", "write replaced", "write deleted", "write superseded",
+// lacks returns what a fight must have had to show anything, and has not happened yet.
+func (f *fight) lacks() []string {
+	required := []string{
+		killedInCommit, stoppedInCommit, strandedCommit, s3Fault, expiredRequest,
+		"write created", "write replaced", "write deleted", "write superseded",
+	}
+	for _, w := range ways {
+		required = append(required, "written "+w)
+	}
+	if f.inBucket {
+		required = append(required, itemFault)
+	} else {
+		required = append(required, tableFault)
+	}
+	return slices.DeleteFunc(required, func(what string) bool { return f.tally.count(what) > 0 })
 }
 
 func (t *tally) add(what string) {
@@ -261,11 +305,6 @@ func (t *tally) count(what string) int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.counts[what]
-}
-
-// lacks returns what is required, and has not happened yet.
-func (t *tally) lacks() []string {
-	return slices.DeleteFunc(slices.Clone(required), func(what string) bool { return t.count(what) > 0 })
 }
 
 func (t *tally) String() string {

@@ -7,8 +7,10 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -32,10 +34,16 @@ type lane struct {
 }
 
 func (f *fight) newLane(n int, minio, dynalite *servers.Server) *lane {
-	l := &lane{fight: f, number: n, rng: fork(f.rng), s3: f.proxy(f.clock.url), tables: f.proxy(dynalite.URL), program: programs[n%len(programs)](f.T)}
-	proven.At(f.T, minio, f.bucket, l.s3.URL())
+	l := &lane{fight: f, number: n, rng: fork(f.rng), s3: f.proxy(f.clock.URL), tables: f.proxy(dynalite.URL)}
+	l.program = goWorker(f.T, f.layout)
+	if n%3 == 2 && !f.named && !f.inBucket { // it reads the counter of a URL scope from its table
+		l.program = pythonWorker(f.T)
+	}
+	for _, bucket := range f.buckets() {
+		proven.At(f.T, minio, bucket, l.s3.URL())
+	}
 	l.env = []string{
-		"BUCKET=" + f.bucket, "AWS_ENDPOINT_URL_S3=" + l.s3.URL(), "AWS_ENDPOINT_URL_DYNAMODB=" + l.tables.URL(),
+		"BUCKET=" + f.Bucket, "AWS_ENDPOINT_URL_S3=" + l.s3.URL(), "AWS_ENDPOINT_URL_DYNAMODB=" + l.tables.URL(),
 		"PLAIN_DYNAMODB=" + dynalite.URL, "AWS_DEFAULT_REGION=" + minio.Region, "AWS_SECRET_ACCESS_KEY=unchecked", "AWS_EC2_METADATA_DISABLED=true",
 		"AWS_CONFIG_FILE=" + os.DevNull, "AWS_SHARED_CREDENTIALS_FILE=" + os.DevNull,
 	}
@@ -84,10 +92,16 @@ func (l *lane) run(ctx context.Context) {
 	l.Errorf("lane %d: %v", l.number, err)
 }
 
+// itemsPrefix has the key items of a scope whose counter is in the bucket.
+const itemsPrefix = ".s3fence/items/"
+
 func (l *lane) countFaults(p *faultproxy.Proxy, what string) {
 	for _, q := range p.Requests() {
 		if len(q.Faults) > 0 && (q.Status == 0 || q.Status >= 500) {
 			l.tally.add(what)
+			if strings.HasPrefix(q.Key, itemsPrefix) {
+				l.tally.add(itemFault)
+			}
 		}
 	}
 	p.ClearRequests()
@@ -122,8 +136,16 @@ func (l *lane) ambush(ctx context.Context) ambush {
 	case 5, 6:
 		return hold("a read", l.s3, faultproxy.Rule{Prefix: oneOf(l.rng, "in/", "out/"), Fault: oneOf(l.rng, request, response, response)})
 	case 7:
+		if l.inBucket {
+			return hold("a read of the item", l.s3, faultproxy.Rule{Method: http.MethodHead, Prefix: itemsPrefix, Fault: response})
+		}
 		return hold("a read of the item", l.tables, faultproxy.Rule{Op: "GetItem", Fault: response})
 	case 8, 9: // the updates take the token, open the attempt, and release it
+		if l.inBucket {
+			return hold("an update of the counter or an item", l.s3, faultproxy.Rule{
+				Method: http.MethodPut, Prefix: engine.OwnPrefix, Nth: 1 + l.rng.IntN(3), Fault: oneOf(l.rng, request, response),
+			})
+		}
 		return hold("an update of the table", l.tables, faultproxy.Rule{Op: "UpdateItem", Nth: 1 + l.rng.IntN(3), Fault: oneOf(l.rng, request, response)})
 	case 10:
 		reached := make(chan struct{})
@@ -227,7 +249,7 @@ func (l *lane) settle(event []byte, end report) error {
 		}
 	}
 	if reason == engine.ErrLeaseHeld {
-		l.clock.skip(pastEveryAttempt) // as a queue waits before it delivers again
+		l.clock.Skip(pastEveryAttempt) // as a queue waits before it delivers again
 	}
 	l.queue.settle(event, end.Error == "")
 	return nil

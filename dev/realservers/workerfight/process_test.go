@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"github.com/s3fence/s3fence/worker"
 )
 
 // A process is a running worker, with any children that it has.
@@ -23,10 +25,10 @@ type process struct {
 }
 
 // start starts a worker, and records its writes.
-func (f *fight) start(name string, worker program, env []string) (*process, error) {
-	p := &process{cmd: exec.Command(worker.argv[0], worker.argv[1:]...), ends: make(chan report, 1)}
+func (f *fight) start(name string, of program, env []string) (*process, error) {
+	p := &process{cmd: exec.Command(of.argv[0], of.argv[1:]...), ends: make(chan report, 1)}
 	inherited := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "AWS_") })
-	p.cmd.Env = slices.Concat(inherited, env, worker.env, []string{"AWS_ACCESS_KEY_ID=" + name})
+	p.cmd.Env = slices.Concat(inherited, env, of.env, []string{"AWS_ACCESS_KEY_ID=" + name})
 	p.cmd.Stderr = &p.stderr
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	var err error
@@ -52,6 +54,9 @@ func (f *fight) start(name string, worker program, env []string) (*process, erro
 				p.ends <- r
 			case written:
 				f.tally.add("write " + r.Outcome)
+				if r.Way != "" && r.Outcome != string(worker.Superseded) {
+					f.tally.add("written " + r.Way)
+				}
 				f.journal.add(name, r)
 			default:
 				f.journal.add(name, r)

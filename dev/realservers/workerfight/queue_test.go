@@ -70,7 +70,7 @@ func (q *queue) webhook(t *testing.T) string {
 // subscribe has MinIO post the changes of the inputs to the webhook.
 func (f *fight) subscribe() {
 	_, err := f.plain.PutBucketNotificationConfiguration(f.Context(), &s3.PutBucketNotificationConfigurationInput{
-		Bucket: &f.bucket,
+		Bucket: &f.Bucket,
 		NotificationConfiguration: &types.NotificationConfiguration{QueueConfigurations: []types.QueueConfiguration{{
 			QueueArn: new(servers.WebhookARN),
 			Events:   []types.Event{"s3:ObjectCreated:*", "s3:ObjectRemoved:*"},

@@ -2,15 +2,14 @@
 
 package workerfight
 
-// This file has what a worker of the fight must do, in any language, and the worker in Go. The one in Python is in testdata.
+// This file has what a worker of the fight must do, in any language. The one in Go is in goworker_test.go, and the one in Python in testdata.
 //
 // A worker is a process that finds its servers and keys in the usual AWS variables, and its bucket in BUCKET. It reads
 // one event from each line of its standard input, handles it as a change under in/, and prints each [report] as a line
-// of JSON. It writes [convert] of the input to the same name under out/, or deletes that if the input is missing.
+// of JSON. It writes [convert] of the input to [layout.outputOf] its name, or deletes that if the input is missing.
 // PLAIN_DYNAMODB is an endpoint without faults, from which it may read the counter.
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"encoding/json"
@@ -26,30 +25,73 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
-	"github.com/s3fence/s3fence/internal/testhelp/servers"
-	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
+	"github.com/s3fence/s3fence/s3store"
 )
 
 // A program is the command line of a worker, and the variables that it needs besides the common ones.
 type program struct{ argv, env []string }
 
-// programs are the kinds of worker. The lanes take them in turn.
-var programs = []func(*testing.T) program{goWorker, goWorker, pythonWorker}
+// A layout says where a fight's scope is.
+type layout struct {
+	// Bucket has the inputs and the fence. The scope's table has the same name, unless InBucket is set.
+	Bucket   string
+	InBucket bool
+	// Second is the further bucket of a named scope. Without one, the scope is a URL's.
+	Second string
+}
+
+func (l layout) buckets() []string {
+	if l.Second == "" {
+		return []string{l.Bucket}
+	}
+	return []string{l.Bucket, l.Second}
+}
+
+// scope returns the scope's name or URL.
+func (l layout) scope() string {
+	if l.Second == "" {
+		return "s3://" + l.Bucket + "/out/"
+	}
+	return "mirror"
+}
+
+// guard returns a Guard for one of the buckets. iss may be nil.
+func (l layout) guard(client *s3.Client, bucket string, iss guard.Issuer) *guard.Guard {
+	o := guard.Options{Issuer: iss}
+	if bucket != l.Bucket {
+		o.RootStore = s3store.New(client, l.Bucket, nil)
+	}
+	return s3store.New(client, bucket, nil).Guard(&o)
+}
+
+// An output is an object that the workers write.
+type output struct {
+	Bucket string `json:"bucket,omitempty"`
+	Key    string `json:"key,omitempty"`
+}
+
+// outputOf returns the output of an input. With two buckets, a round's two inputs have the same key in different buckets.
+func (l layout) outputOf(name string) output {
+	if stem, isSecond := strings.CutSuffix(name, "1"); isSecond && l.Second != "" {
+		return output{l.Second, "out/" + stem + "0"}
+	}
+	return output{l.Bucket, "out/" + name}
+}
 
 // A report is a line of a worker's output.
 type report struct {
 	What string `json:"what"`
-	// Key is that of a write. The number of its token is at least Lowest, and at most Highest.
-	Key     string `json:"key,omitempty"`
-	Lowest  int64  `json:"lowest,omitempty"`
-	Highest int64  `json:"highest,omitempty"`
+	// The number of the token of a write is at least Lowest, and at most Highest.
+	output
+	Lowest  int64 `json:"lowest,omitempty"`
+	Highest int64 `json:"highest,omitempty"`
 	// Outcome and Version are the write's result. Version may be empty.
 	Outcome string `json:"outcome,omitempty"`
 	Version string `json:"version,omitempty"`
+	// Way is one of [ways], or empty.
+	Way string `json:"way,omitempty"`
 	// Error is the text of an event's error, and Reason is its word, as in the command's JSON.
 	Error  string `json:"error,omitempty"`
 	Reason string `json:"reason,omitempty"`
@@ -76,15 +118,16 @@ func convert(input []byte) []byte {
 	return input
 }
 
-// workerVariable makes the test binary a worker.
+// workerVariable makes the test binary a worker. It has the [layout] as JSON.
 const workerVariable = "S3FENCE_TEST_WORKER"
 
-func goWorker(t *testing.T) program {
-	exe, err := os.Executable()
-	if err != nil {
+func goWorker(t *testing.T, l layout) program {
+	exe, unknown := os.Executable()
+	text, err := json.Marshal(l)
+	if err := errors.Join(unknown, err); err != nil {
 		t.Fatal(err)
 	}
-	return program{argv: []string{exe}, env: []string{workerVariable + "=1"}}
+	return program{argv: []string{exe}, env: []string{workerVariable + "=" + string(text)}}
 }
 
 // pythonWorker returns the worker in Python. Its package finds the command on PATH.
@@ -109,65 +152,16 @@ var builtCommand = sync.OnceValues(func() (string, error) {
 	return commandDir, nil
 })
 
-// work is the worker in Go.
-func work() error {
-	client := serverstest.S3Client(&servers.Server{
-		URL: os.Getenv("AWS_ENDPOINT_URL_S3"), Region: os.Getenv("AWS_DEFAULT_REGION"),
-		AccessKey: os.Getenv("AWS_ACCESS_KEY_ID"), SecretKey: os.Getenv("AWS_SECRET_ACCESS_KEY"),
-	})
-	root := "s3://" + os.Getenv("BUCKET")
-	w, err := s3fence.NewWorker(client, root+"/out/", nil)
-	if err != nil {
-		return err
-	}
-	out := json.NewEncoder(os.Stdout)
-	handler := w.S3Changes(root+"/in/", func(ctx context.Context, job *s3fence.Job, bucket, key string) error {
-		input, err := read(ctx, client, bucket, key)
-		if err != nil {
-			return err
-		}
-		output := "out/" + strings.TrimPrefix(key, "in/")
-		number := job.Token().Number()
-		var res guard.Result
-		switch {
-		case input == nil:
-			if err := out.Encode(report{What: deleting, Key: output, Lowest: number, Highest: number}); err != nil {
-				return err
-			}
-			res, err = job.Delete(ctx, output, nil)
-		case number%4 == 0:
-			res, err = job.PutStream(ctx, output, bytes.NewBuffer(convert(input)), nil)
-		default:
-			res, err = job.Put(ctx, output, s3fence.Bytes(convert(input)), nil)
-		}
-		if err != nil {
-			return err
-		}
-		return out.Encode(report{What: written, Key: output, Lowest: number, Highest: number, Outcome: string(res.Outcome), Version: res.VersionID})
-	})
-	events := bufio.NewScanner(os.Stdin)
-	for events.Scan() {
-		end := report{What: ended}
-		if _, err := handler.Invoke(context.Background(), events.Bytes()); err != nil {
-			end.Error = err.Error()
-			end.Reason, _ = engine.Explain(err)
-		}
-		if err := out.Encode(end); err != nil {
-			return err
-		}
-	}
-	return events.Err()
-}
-
-// read makes a plain GET. It returns nil for a 404.
-func read(ctx context.Context, client *s3.Client, bucket, key string) ([]byte, error) {
+// read makes a plain GET. It returns nil for a 404, and otherwise also the ETag.
+func read(ctx context.Context, client *s3.Client, bucket, key string) (body []byte, etag string, err error) {
 	out, err := client.GetObject(ctx, &s3.GetObjectInput{Bucket: &bucket, Key: &key})
 	if errors.As(err, new(*types.NoSuchKey)) {
-		return nil, nil
+		return nil, "", nil
 	}
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	defer out.Body.Close()
-	return io.ReadAll(out.Body)
+	body, err = io.ReadAll(out.Body)
+	return body, *out.ETag, err
 }

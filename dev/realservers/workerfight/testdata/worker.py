@@ -40,7 +40,7 @@ def report(what: str, **fields: object) -> None:
 @worker.s3_changes(root + "/in/")
 def handler(job: s3fence.Job, bucket: str, key: str) -> None:
     output = "out/" + key.removeprefix("in/")
-    write = {"key": output, "lowest": before_event + 1, "highest": issued()}
+    write = {"bucket": bucket, "key": output, "lowest": before_event + 1, "highest": issued()}
     try:
         data = s3.get_object(Bucket=bucket, Key=key)["Body"].read()
     except s3.exceptions.NoSuchKey:
