@@ -18,7 +18,7 @@ import (
 	"github.com/s3fence/s3fence/localstack"
 )
 
-// work EVENT KEY puts a key in the scope for workers at out/, with the token of an event. It prints the token's number
+// work EVENT KEY puts a key in the shared scope at out/, with the token of an event. It prints the token's number
 // and the outcome. A server never responds to the put of out/lost, so that attempt stays open.
 func (at sampleServers) work(ts *testscript.TestScript, _ bool, args []string) {
 	ctx := at.t.Context()
@@ -57,7 +57,7 @@ func (c losingClient) Do(r *http.Request) (*http.Response, error) {
 func (at sampleServers) unexpire(ts *testscript.TestScript, _ bool, _ []string) {
 	const year2100 = "4102444800"
 	if at.s3 != nil {
-		dump := regexp.MustCompile(`("open_\w+": \{\s*"S": ")\d+`).ReplaceAllString(ts.ReadFile("servers.json"), "${1}"+year2100)
+		dump := regexp.MustCompile(`("open_\w+": \{\s*"S": "|\\"open_\w+\\":\\")\d+`).ReplaceAllString(ts.ReadFile("servers.json"), "${1}"+year2100)
 		ts.Check(os.WriteFile(ts.MkAbs("servers.json"), []byte(dump), 0o600))
 		return
 	}

@@ -27,7 +27,8 @@ import (
 var makeSample = flag.String("formats.make", "", "write the samples of this `NAME` with the build of the commit that begins the name, or else with this one")
 
 // samples are what earlier builds have stored, each with the script that made it and the one that
-// opens it. They never change: a release with a new format adds its own.
+// opens it. They never change: a release with a new format adds its own. Only releases up to 0.18.0 can run a script that
+// makes an unconverted scope.
 var samples = []struct{ name, scripts string }{
 	{"5aa2b2c", "shared"},      // f1, r1, tombstone, manifest, fence, counters, profile 1, state 1 with the first journal, sequence, folder 4
 	{"fc5c639", "shared"},      // l1, profile 2, the second journal
@@ -60,6 +61,9 @@ var samples = []struct{ name, scripts string }{
 	{"504142f0-repaired", "repaired"},   // a raised floor with event records from before and after it, and a left scope for workers
 	{"504142f0-results", "results"},     // the results of runs, as released
 	{"504142f0-resumable", "resumable"}, // the mark of a resumable run
+
+	{"named", "named"},         // the fence and the counter of a named shared scope, with event records, and key items in a table or in the bucket
+	{"converted", "converted"}, // a fence that carries a claim, the items of swept tombstones, and a URL's shared scope with its counter in the bucket
 }
 
 // TestFormats opens what earlier builds have stored, and goes on writing.
@@ -84,7 +88,7 @@ func TestFormats(t *testing.T) {
 					_, err := serverstest.S3Client(at.s3).CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &at.name})
 					at.check(err)
 				}
-				env["B"], env["ARCHIVE"] = "s3://"+at.name, archive
+				env["NAME"], env["B"], env["ARCHIVE"] = at.name, "s3://"+at.name, archive
 				script := "open"
 				if *makeSample == s.name {
 					script = "make"
@@ -99,6 +103,9 @@ func TestFormats(t *testing.T) {
 				p.Cmds["consume"] = at.consume
 				p.Cmds["work"] = at.work
 				p.Cmds["deliver"] = at.deliver
+				p.Cmds["convert"] = at.convert
+				p.Cmds["age-fence"] = at.ageFence
+				p.Cmds["released"] = at.released
 				p.Cmds["unexpire"] = at.unexpire
 				p.Cmds["buffered"] = at.buffered
 				p.Cmds["resolving"] = at.resolving

@@ -13,45 +13,20 @@ import (
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
-	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
+	"github.com/s3fence/s3fence/internal/issuer"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
-	"github.com/s3fence/s3fence/localstack"
-	"github.com/s3fence/s3fence/s3store"
 	"github.com/s3fence/s3fence/worker"
 )
 
-// oneToken is an issuer that gives every event the same token.
-type oneToken struct{ engine.Token }
-
-func (o oneToken) Issue(context.Context, string) (engine.Token, error) { return o.Token, nil }
-
-func (o oneToken) IssueAfter(ctx context.Context, claim engine.Record) (engine.Token, error) {
-	return o.Issue(ctx, claim.Scope)
-}
-
-func (o oneToken) IssueFor(context.Context, string, string) (engine.Token, error) {
-	return o.Token, nil
-}
-
-// consume N gives a worker record N of a Kinesis stream and of a DynamoDB stream, with the token that
-// the last command has printed. The first is put to the key "kinesis", and the second deletes the key
-// "dynamodb". It prints the two outcomes.
+// consume N gives a worker in the scope "events" record N of a Kinesis stream and of a DynamoDB stream. The first is put to the
+// key "kinesis", and the second deletes the key "dynamodb". It prints the two outcomes.
 func (at sampleServers) consume(ts *testscript.TestScript, _ bool, args []string) {
-	tok, err := engine.ParseToken(strings.TrimSpace(ts.ReadFile("stdout")))
-	ts.Check(err)
-	var store engine.Store
-	if at.s3 != nil {
-		store = front.Unseal(s3store.New(serverstest.S3Client(at.s3), at.name, nil))
-	} else {
-		l, err := localstack.Open(ts.MkAbs("store"), nil)
-		ts.Check(err)
-		defer func() { ts.Check(l.Close()) }()
-		store = front.Unseal(l.Store(at.name))
-	}
+	store, counters, done := at.open(ts)
+	defer done()
 	n, err := strconv.ParseInt(args[0], 10, 64)
 	ts.Check(err)
 	created := events.SecondsEpochTime{Time: time.Unix(1_780_000_000+n, 0)}
-	w := worker.New(front.Guard(vouched.Guard(store, nil)), oneToken{tok}, tok.Scope(), nil)
+	w := worker.New(front.Guard(vouched.Guard(store, nil)), unrecorded{counters}, "events", nil)
 	report := func(res guard.Result, err error) error {
 		fmt.Fprintln(ts.Stdout(), res.Key, res.Outcome, err)
 		return err
@@ -75,7 +50,14 @@ func (at sampleServers) consume(ts *testscript.TestScript, _ bool, args []string
 	ts.Check(err)
 }
 
-// deliver FILE [URL] runs testdata/consumer, in the scope for workers at URL or else in the sample's named scope. Each
+// unrecorded gives each delivery a new token, so that it needs no table.
+type unrecorded struct{ issuer.ExclusiveIssuer }
+
+func (u unrecorded) IssueFor(ctx context.Context, scope, _ string) (engine.Token, error) {
+	return u.Issue(ctx, scope)
+}
+
+// deliver FILE [URL] runs testdata/consumer, in the shared scope at URL or else in the sample's named scope. Each
 // line of FILE is a delivery, " => " and the response that it must get.
 func (at sampleServers) deliver(ts *testscript.TestScript, _ bool, args []string) {
 	env := []string{"S3FENCE_LOCAL=" + ts.MkAbs("store")}

@@ -130,7 +130,7 @@ func (h *history) publish(r release, name string, flags ...string) {
 
 func writeHistory(s *site) *history {
 	h := &history{site: s, objects: make(map[string]string)}
-	h.run(old, "", "token", "reconcile", "--yes", "--create", "--scope", scope)
+	h.run(old, "", "init", "--scope", scope)
 
 	fencedOut := h.token(old)
 	for _, bucket := range h.buckets {
@@ -266,7 +266,7 @@ func (h *history) checkOldRefused() {
 		for _, args := range [][]string{
 			{"put", "--scope", scope, "-", url},
 			{"put", "--token", h.oldToken, "-", url},
-			{"token", "reconcile", "--yes", "--scope", scope, "s3://" + bucket + "/out/"},
+			{"token", "reconcile", "--yes", "--scope", scope, "--scan", "s3://" + bucket + "/out/"},
 		} {
 			if code, _ := h.try(old, "old", args...); code < exitStale {
 				h.Errorf("0.18.0, %q: exit code %d", args, code)
