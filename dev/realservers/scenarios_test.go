@@ -19,10 +19,10 @@ import (
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
+	"github.com/s3fence/s3fence/internal/issuer"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
-	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/s3store"
 )
 

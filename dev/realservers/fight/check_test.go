@@ -84,7 +84,7 @@ func checkAudit(t *testing.T, a *fighterConfig) {
 		t.Fatal(err)
 	}
 	sum, err := audit.Run(t.Context(), store, &audit.Options{
-		Counter: iss.Peek, Fence: engine.New(a.hurried(), nil).Claimed,
+		Prefix: a.Prefix, Counter: iss.Peek, Fence: a.guard(a.hurried()).Claimed,
 	}, func(f audit.Finding) error {
 		if f.Severity == audit.Violation {
 			t.Error(f)

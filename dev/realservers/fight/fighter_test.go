@@ -19,7 +19,6 @@ import (
 	"github.com/s3fence/s3fence/internal/issuer"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
-	"github.com/s3fence/s3fence/internal/testhelp/storesuite"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/s3store"
 )
@@ -40,12 +39,12 @@ type fighterConfig struct {
 
 // guard returns a fighter's Guard.
 func (a *fighterConfig) guard(store engine.Store) *engine.Guard {
-	return vouched.Guard(store, &engine.Options{NoWait: true})
+	return vouched.Guard(store, &engine.Options{NoWait: true, Root: a.Prefix})
 }
 
 // next makes a fighter's next write. Its content repeats now and then.
 func (a *fighterConfig) next(ctx context.Context, s *engine.Session, rng *rand.Rand) (engine.Result, error) {
-	key := "k" + strconv.Itoa(rng.IntN(keys))
+	key := a.Prefix + "k" + strconv.Itoa(rng.IntN(keys))
 	if a.Storm { // MinIO rewrites the list of a key's versions at each write, so the keys change over time
 		key += fmt.Sprint("-", s.Token().Number()/100)
 	}
@@ -71,7 +70,7 @@ func (a *fighterConfig) survives(err error) bool {
 }
 
 func (a *fighterConfig) store() engine.Store {
-	return storesuite.Below(front.Unseal(s3store.New(serverstest.S3Client(a.S3), a.Bucket, nil)), a.Prefix)
+	return front.Unseal(s3store.New(serverstest.S3Client(a.S3), a.Bucket, nil))
 }
 
 func (a *fighterConfig) table(ctx context.Context) (*issuer.DynamoDB, error) {

@@ -75,7 +75,7 @@ func newStory(h history, i, j int, start time.Time) story {
 		if x.What == refused && x.At != e.At || x.What == made && x.Key != e.Key {
 			continue
 		}
-		if x.Key != "" && x.Key != e.Key && !strings.HasPrefix(x.Key, ".s3fence/") {
+		if x.Key != "" && x.Key != e.Key && !strings.Contains(x.Key, ".s3fence/") {
 			continue
 		}
 		late = late || x.What == answered && strings.HasPrefix(x.Text, "412")
