@@ -50,7 +50,7 @@ func TestWorkerWriteThatANotificationRuleWouldMiss(t *testing.T) {
 	m := newMirror(t, false)
 	m.deploy(putBytes)
 	update := func(ctx context.Context, job *s3fence.Job, key string, data []byte) (guard.Result, error) {
-		return job.Update(ctx, key, func([]byte, string) ([]byte, error) { return data, nil }, nil)
+		return job.Update(ctx, key, func([]byte) ([]byte, error) { return data, nil }, nil)
 	}
 	large := make([]byte, 9<<20)
 	for name, put := range map[string]putter{"put": putBytes, "stream": putStream, "update": update} {

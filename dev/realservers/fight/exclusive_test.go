@@ -56,7 +56,9 @@ func (h hurried) Get(ctx context.Context, key string, opts engine.ReadOptions) (
 
 // Put implements engine.Store.
 func (h hurried) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
-	req.Condition = req.Condition.Within(h.limit(req.Condition.Limit()))
+	if l := req.Condition.Limit(); l != (engine.Limit{}) {
+		req.Condition = req.Condition.Within(h.limit(l))
+	}
 	res, err := h.Store.Put(ctx, key, req)
 	res.Date = h.date(time.Now())
 	return res, err
