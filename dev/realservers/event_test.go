@@ -11,6 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws/retry"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 
+	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/issuer"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/issuersuite"
@@ -47,15 +48,22 @@ func updates(p *faultproxy.Proxy) (n int) {
 	return n
 }
 
+// createSharedCounter creates the counter of the shared scope "s".
+func createSharedCounter(t *testing.T, d *issuer.DynamoDB) {
+	t.Helper()
+	o := issuer.ReconcileOptions{Create: true, Issuer: engine.IssuerID{1}, Shared: true, Home: "s3://bucket/"}
+	if _, err := d.Reconcile(t.Context(), "s", o); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // An event takes two requests, whether it is new or redelivered.
 func TestEventRequests(t *testing.T) {
 	for name, start := range dynamoServers {
 		t.Run(name, func(t *testing.T) {
 			s := start(t)
 			table := newTable(t, s)
-			if _, _, err := openIssuer(t, s, table).CreateScope(t.Context(), "s"); err != nil {
-				t.Fatal(err)
-			}
+			createSharedCounter(t, openIssuer(t, s, table))
 			through, p := behind(t, s, "")
 			d := openIssuer(t, through, table)
 			opened := len(p.Requests())
@@ -112,9 +120,7 @@ func TestEventLostAnswer(t *testing.T) {
 				s := start(t)
 				table := newTable(t, s)
 				direct := openIssuer(t, s, table)
-				if _, _, err := direct.CreateScope(t.Context(), "s"); err != nil {
-					t.Fatal(err)
-				}
+				createSharedCounter(t, direct)
 				through, _ := behind(t, s, fmt.Sprintf("POST op=UpdateItem nth=%d drop-answer", nth))
 				client := dynamodb.New(serverstest.DynamoDBClient(through).Options(), func(o *dynamodb.Options) { o.Retryer = aws.NopRetryer{} })
 				d, err := issuer.OpenDynamoDB(t.Context(), client, table)

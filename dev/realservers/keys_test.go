@@ -39,10 +39,11 @@ func TestKeys(t *testing.T) {
 	for sdk, open := range sdks {
 		stores[sdk] = func(t *testing.T) engine.Store { return open(t, m, newBucket(t, m)) }
 	}
-	// MinIO stores keys as file names.
+	// MinIO stores keys as file names. It also drops a leading slash, which would give one object two key items.
 	everywhere, onMinIO := []string{"embedded", "aws", "minio-go"}, []string{"aws", "minio-go"}
 	refused := map[string][]string{
-		"too long": everywhere, "not UTF-8": everywhere, "double": onMinIO, "dot dot": onMinIO, "long name": onMinIO,
+		"too long": everywhere, "not UTF-8": everywhere, "lead": everywhere, "lead two": everywhere,
+		"double": onMinIO, "dot dot": onMinIO, "long name": onMinIO,
 	}
 	for name, open := range stores {
 		for what, key := range oddKeys {
@@ -66,11 +67,7 @@ func TestKeys(t *testing.T) {
 					if err != nil {
 						t.Fatal(err)
 					}
-					as := key
-					if name != "embedded" {
-						as = strings.TrimLeft(key, "/") // MinIO treats /lead as lead
-					}
-					if !slices.Equal(listed, []string{as}) {
+					if !slices.Equal(listed, []string{key}) {
 						t.Errorf("listed %q", listed)
 					}
 					if info, err := g.Stat(t.Context(), key); err != nil || info.Record == nil || info.Size != int64(size) {

@@ -77,7 +77,7 @@ func TestCounterSetBack(t *testing.T) {
 	}
 	_, err := client.UpdateItem(t.Context(), &dynamodb.UpdateItemInput{
 		TableName: &table, Key: key, UpdateExpression: aws.String("SET #n = :n"),
-		ExpressionAttributeNames:  map[string]string{"#n": "number"},
+		ExpressionAttributeNames:  map[string]string{"#n": "exclusive_number"},
 		ExpressionAttributeValues: map[string]types.AttributeValue{":n": &types.AttributeValueMemberN{Value: "2"}},
 	})
 	if err != nil {

@@ -160,7 +160,7 @@ func buildTokenProgram(t *testing.T, endpoint string) string {
 	lines := map[string][]string{
 		"bucket":   {pageIssuer, `table, err := issuer.NewS3(s3store.New(client, "bucket", nil), ""), error(nil)`},
 		"minio-go": {pageGuard, minioLines},
-		"embedded": {pageIssuer, "table, err := embedded, error(nil)", pageGuard, `g := embedded.Guard("bucket", nil)`},
+		"embedded": {pageIssuer, "table, err := embedded, error(nil)", pageGuard, `g := guard.New(embedded.Store("bucket"), nil)`},
 	}
 	literals := strings.NewReplacer(`"bucket"`, "bucket", `"s3fence"`, "bucket", `"uploads"`, "scope", `"7"`, "content")
 

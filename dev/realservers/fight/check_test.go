@@ -5,6 +5,7 @@ package fight
 import (
 	"bufio"
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"io"
@@ -84,7 +85,10 @@ func checkAudit(t *testing.T, a *fighterConfig) {
 		t.Fatal(err)
 	}
 	sum, err := audit.Run(t.Context(), store, &audit.Options{
-		Prefix: a.Prefix, Counter: iss.Peek, Fence: a.guard(a.hurried()).Claimed,
+		Prefix: a.Prefix, Counter: iss.Peek,
+		Exclusive: func(ctx context.Context, scope string) (*engine.ExclusiveScope, error) {
+			return a.guard(a.hurried()).ExclusiveScope(ctx, "", scope)
+		},
 	}, func(f audit.Finding) error {
 		if f.Severity == audit.Violation {
 			t.Error(f)

@@ -57,7 +57,7 @@ func must[T any](value T, err error) T {
 func open(ctx context.Context, bucket string) (*guard.Guard, guard.Issuer) {
 	if dir := os.Getenv("S3FENCE_LOCAL"); dir != "" {
 		embedded := must(localstack.Open(dir, nil))
-		return embedded.Guard(bucket, nil), embedded
+		return guard.New(embedded.Store(bucket), nil), embedded
 	}
 	cfg := must(config.LoadDefaultConfig(ctx))
 	client := s3.NewFromConfig(cfg, func(o *s3.Options) { o.UsePathStyle = true })
