@@ -79,8 +79,9 @@ func TestRepeatedCopiesAndParts(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				must(g.Put(ctx, tok, "source", engine.Bytes(large), &o))
-				must(g.Put(ctx, tok, "other", engine.Bytes(append(large[1:], 'b')), &o))
+				for key, content := range map[string][]byte{"source": large, "other": append(large[1:], 'b')} { // one PUT, whose ETag is an MD5
+					must(g.Store().Put(ctx, key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(content), SSE: sse}))
+				}
 				for key, store := range map[string]engine.Store{"inside": nil, "across": g.Store()} {
 					copyOf := func(source string) (engine.Result, error) {
 						return g.Copy(ctx, tok, key, engine.CopyFrom{Key: source, Store: store}, &engine.CopyOptions{PutOptions: o})

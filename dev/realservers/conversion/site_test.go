@@ -29,7 +29,7 @@ import (
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/issuer"
-	"github.com/s3fence/s3fence/internal/storetest/probe"
+	"github.com/s3fence/s3fence/internal/testhelp/proven"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/s3store"
@@ -131,30 +131,28 @@ func (s *site) startServers() {
 		if s.versioned {
 			serverstest.KeepVersions(s.T, minio, bucket)
 		}
+		proven.At(s.T, minio, bucket, s.clock.URL)
 		return bucket
 	}
 	for _, bucket := range s.buckets {
-		s.saveProfile(create(bucket), bucket, "")
+		create(bucket)
 	}
+	root, prefix := s.buckets[0], ""
 	if s.otherRoot {
-		root := create(serverstest.Name(s.T))
-		s.env = append(s.env, "S3FENCE_ROOT=s3://"+root+"/team/")
-		for _, bucket := range append([]string{root}, s.buckets...) {
-			s.saveProfile(bucket, root, "team/")
+		root, prefix = create(serverstest.Name(s.T)), "team/"
+		s.env = append(s.env, "S3FENCE_ROOT=s3://"+root+"/"+prefix)
+	}
+	// The root has a profile for its own bucket, and one for each other.
+	for _, bucket := range append([]string{root}, s.buckets...) {
+		from, to := engine.RootKey("", "profile.json"), engine.RootKey(prefix+bucket, "profile.json")
+		if bucket == root {
+			to = engine.RootKey(prefix, "profile.json")
+		}
+		if to != from {
+			_, err := client.CopyObject(s.Context(), &s3.CopyObjectInput{Bucket: &root, Key: &to, CopySource: new(bucket + "/" + from)})
+			s.check(err)
 		}
 	}
-}
-
-// saveProfile spares a bucket its store test, for programs whose root is at this prefix of another bucket or the same.
-func (s *site) saveProfile(bucket, rootBucket, root string) {
-	g := engine.New(s.store(rootBucket), nil)
-	tok, _, err := g.ProfileToken(s.Context(), root)
-	s.check(err)
-	_, err = g.SaveProfile(s.Context(), tok, root, engine.Profile{
-		Endpoint: strings.TrimPrefix(s.clock.URL, "http://"), Bucket: bucket, Probe: probe.Version, Pass: true, TimeLimited: true, LimitedWrites: true,
-		Proven: time.Date(2026, 12, 2, 3, 4, 5, 0, time.UTC),
-	})
-	s.check(err)
 }
 
 func (s *site) changed(request string) {

@@ -138,6 +138,12 @@ func newFight(t *testing.T, rng *rand.Rand, v variant) *fight {
 	for n := range lanes {
 		f.lanes = append(f.lanes, f.newLane(n, minio, dynalite))
 	}
+	if v.named { // the second bucket's profile belongs under the scope's root
+		_, err := f.plain.CopyObject(t.Context(), &s3.CopyObjectInput{
+			Bucket: &f.Bucket, Key: new(engine.RootKey(f.Second, "profile.json")), CopySource: new(f.Second + "/" + engine.RootKey("", "profile.json")),
+		})
+		f.check(err)
+	}
 
 	client := serverstest.S3Client(serverstest.At(minio, f.lanes[0].s3.URL()))
 	guardOf := func(_ context.Context, url string) (*engine.Guard, error) {

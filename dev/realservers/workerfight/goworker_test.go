@@ -189,7 +189,7 @@ func (c change) apply(ctx context.Context, w writer) error {
 		if err := c.reports.Encode(r); err != nil {
 			return err
 		}
-		res, err = w.Delete(ctx, c.output.Key, nil)
+		res, err = w.Delete(ctx, c.output.Key, &guard.DeleteOptions{Absent: true})
 	case c.way == byCopy && string(input) != largeInput:
 		r.Way = byCopy
 		res, err = c.copy(ctx, w.Token(), etag)
