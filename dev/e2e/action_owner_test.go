@@ -38,9 +38,9 @@ func TestActionFailsUnlessALaterRunOwns(t *testing.T) {
 		init, flags string
 		with        map[string]string
 	}{
-		"sync":           {"true", "--scope s3://www/", nil},
-		"a script":       {"true", "--scope s3://www/", map[string]string{"args": "", "run": script}},
-		"a shared scope": {"s3fence init --scope site --numbered s3://www", "--scope site", map[string]string{"scope": "site"}},
+		"sync":          {"true", "--scope s3://www/", nil},
+		"a script":      {"true", "--scope s3://www/", map[string]string{"args": "", "run": script}},
+		"a named scope": {"s3fence init --scope site --numbered --exclusive s3://www/", "--scope site", map[string]string{"scope": "site"}},
 		"a store in args": {
 			"s3fence init --local other --scope site --numbered --root s3://www/team --exclusive s3://www/site/", "--local other --scope site --root s3://www/team",
 			map[string]string{"scope": "site", "destination": "s3://www/site/", "args": "--local other --delete\n--root=s3://www/team"},

@@ -33,7 +33,6 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
-	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -64,8 +63,8 @@ type audited struct {
 	store       engine.Store
 }
 
-// fillForAudit creates n objects in the guard's format, with one request each. It writes
-// one more through the guard and then overwrites it without the guard.
+// fillForAudit creates n objects in the guard's format, with one request each. One more
+// gets two versions in order, and then one with a lower number.
 func fillForAudit(t *testing.T, m *servers.Server, tokens []engine.Token, n int) audited {
 	t.Helper()
 	ctx := t.Context()
@@ -104,18 +103,14 @@ func fillForAudit(t *testing.T, m *servers.Server, tokens []engine.Token, n int)
 	}
 	close(keys)
 	wg.Wait()
-	g := vouched.Guard(a.store, nil)
 	last := tokens[len(tokens)-3:]
-	for _, tok := range []engine.Token{last[0], last[2]} {
-		if _, err := g.Put(ctx, tok, a.key, engine.Bytes([]byte("owner "+tok.String())), &engine.PutOptions{SSE: "aws:kms"}); err != nil {
+	for _, tok := range []engine.Token{last[0], last[2], last[1]} {
+		r := engine.Record{Issuer: tok.Issuer(), Scope: auditScope, Number: tok.Number(), Sequence: 1, WriteID: engine.WriteID{9, byte(tok.Number())}, State: engine.Live}
+		if _, err := client.PutObject(ctx, &s3.PutObjectInput{
+			Bucket: &a.bucket, Key: &a.key, Body: strings.NewReader("owner " + tok.String()), Metadata: map[string]string{engine.RecordKey: r.String()},
+		}); err != nil {
 			t.Fatal(err)
 		}
-	}
-	late := engine.Record{Issuer: last[1].Issuer(), Scope: auditScope, Number: last[1].Number(), Sequence: 1, WriteID: engine.WriteID{9}, State: engine.Live}
-	if _, err := client.PutObject(ctx, &s3.PutObjectInput{
-		Bucket: &a.bucket, Key: &a.key, Body: strings.NewReader("late"), Metadata: map[string]string{engine.RecordKey: late.String()},
-	}); err != nil {
-		t.Fatal(err)
 	}
 	for _, key := range []string{"data/big", "data/big", "left/behind"} {
 		if _, err := client.CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{Bucket: &a.bucket, Key: &key}); err != nil {

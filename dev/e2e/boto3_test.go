@@ -54,6 +54,7 @@ func TestBoto3TwoOwners(t *testing.T) {
 		t.Fatal(err)
 	}
 	env := []string{"S3FENCE_LOCAL=" + filepath.Join(dir, "store"), "S3FENCE_ROOT=s3://demo", "AWS_MAX_ATTEMPTS=1"}
+	s3fenceSays(t, env, "init", "--scope", "nightly", "--exclusive", "s3://demo/")
 	job := func(who string, more ...string) *running {
 		args := []string{"run", "--scope", "nightly", "--ttl", "1h", "--wait", "10m", "--grace", "10m", "--guard-s3", "--only-s3", "--", python, script, who}
 		r := begin(t, nil, env, append(args, more...)...)

@@ -106,7 +106,7 @@ func TestEveryCommandNoticesASecondPool(t *testing.T) {
 	c.run(t, 15, says, "run", c.url+"new/", "--", "true")
 	c.run(t, 15, says, "sync", "--number", "1", filepath.Dir(c.file), c.url+"www/")
 	c.run(t, 15, says, "token", "issue", "--scope", c.url+"out/")
-	c.run(t, 15, says, "init", "--scope", "named", "--issuer", c.url, c.url)
+	c.run(t, 15, says, "init", "--workers", "--scope", "named", "--issuer", c.url, c.url+"in/")
 	c.run(t, 15, says, "prove", "--all", c.url)
 	c.run(t, 1, says, "status", "--scope", c.url+"out/")
 	c.run(t, 0, "data", "get", c.url+"out/k", "-")

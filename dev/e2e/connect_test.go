@@ -214,7 +214,7 @@ func TestInitInVersionedBucket(t *testing.T) {
 		t.Fatal(err)
 	}
 	init := func() string {
-		code, _, stderr := runIn(t, env, "init", "--no-proof", "--scope", "s", "--issuer", "s3://"+bucket+"/team", "--endpoint-url", m.URL)
+		code, _, stderr := runIn(t, env, "init", "--no-proof", "--scope", "s", "--exclusive", "s3://"+bucket+"/out/", "--issuer", "s3://"+bucket+"/team", "--endpoint-url", m.URL)
 		if code != 0 {
 			t.Fatalf("exit code %d: %s", code, stderr)
 		}
@@ -251,13 +251,11 @@ func TestTwoNamesOfAStore(t *testing.T) {
 			t.Fatalf("%s: exit code %d: %s", url, code, stderr)
 		}
 	}
-	at(names[0], 0, "init", "--scope", "s")
-	at(names[1], 15, "init", "--scope", "s") // it may be a replica
+	at(names[0], 0, "init")
+	at(names[1], 15, "init") // it may be a replica
 	at(names[1], 0, "doctor", "--save")
-	at(names[1], 0, "init", "--scope", "s")
+	at(names[1], 0, "init")
 	for _, url := range names {
-		if code, _, stderr := runIn(t, env, "put", "--if-absent", "--scope", "s", "--issuer", "s3://"+bucket+"/team", "--endpoint-url", url, "-", "s3://"+bucket+"/"+strings.TrimPrefix(url, "http://")); code != 0 {
-			t.Errorf("%s: exit code %d: %s", url, code, stderr)
-		}
+		at(url, 0, "init")
 	}
 }

@@ -51,15 +51,9 @@ func counterIn(ts *testscript.TestScript) func(ctx context.Context, scope, name,
 			return err
 		}
 	}
-	at := func(url string) *servers.Server {
-		return &servers.Server{
-			URL: ts.Getenv(url), Region: ts.Getenv("AWS_REGION"),
-			AccessKey: ts.Getenv("AWS_ACCESS_KEY_ID"), SecretKey: ts.Getenv("AWS_SECRET_ACCESS_KEY"),
-		}
-	}
 	url := ts.Getenv("S3FENCE_ISSUER")
 	if bucket, prefix, err := parseURL(url); err == nil {
-		c := serverstest.S3Client(at("AWS_ENDPOINT_URL_S3"))
+		c := serverstest.S3Client(scriptServer(ts, "AWS_ENDPOINT_URL_S3"))
 		return func(ctx context.Context, scope, name, value string) error {
 			key := engine.ScopeKey(prefix, "counters", scope)
 			if name == "" {
@@ -90,7 +84,7 @@ func counterIn(ts *testscript.TestScript) func(ctx context.Context, scope, name,
 		}
 	}
 	table := strings.TrimPrefix(url, "dynamodb://")
-	c := serverstest.DynamoDBClient(at("AWS_ENDPOINT_URL_DYNAMODB"))
+	c := serverstest.DynamoDBClient(scriptServer(ts, "AWS_ENDPOINT_URL_DYNAMODB"))
 	return func(ctx context.Context, scope, name, value string) error {
 		key := map[string]types.AttributeValue{
 			"scope": &types.AttributeValueMemberS{Value: scope}, "item": &types.AttributeValueMemberS{Value: "counter"},
@@ -109,5 +103,13 @@ func counterIn(ts *testscript.TestScript) func(ctx context.Context, scope, name,
 			ExpressionAttributeNames: map[string]string{"#n": name}, ExpressionAttributeValues: map[string]types.AttributeValue{":v": v},
 		})
 		return err
+	}
+}
+
+// scriptServer returns the server at the endpoint in this variable, with the script's keys.
+func scriptServer(ts *testscript.TestScript, variable string) *servers.Server {
+	return &servers.Server{
+		URL: ts.Getenv(variable), Region: ts.Getenv("AWS_REGION"),
+		AccessKey: ts.Getenv("AWS_ACCESS_KEY_ID"), SecretKey: ts.Getenv("AWS_SECRET_ACCESS_KEY"),
 	}
 }

@@ -94,7 +94,7 @@ func TestDenialsInACompany(t *testing.T) {
 		_, err := a.table(t, "s3fence").IssueFor(t.Context(), "events", "e")
 		return err
 	}
-	const named, shared = "--scope reports --exclusive URL", "--scope events"
+	const named, shared = "--scope reports --exclusive URL", "--workers --scope events URL"
 	for name, c := range map[string]struct {
 		scope, prefix string
 		try           func(*testing.T, account) error
@@ -127,7 +127,7 @@ func TestDenialsInACompany(t *testing.T) {
 			// A Go program gets no command, so its user takes that from the manual.
 			policy := func(said error) string {
 				if key := regexp.MustCompile(`for the KMS key (\S+), ` + seePolicy).FindStringSubmatch(fmt.Sprint(said)); key != nil {
-					flags := map[string]string{"": "--scope URL", named: named, shared: shared + " URL"}[c.scope]
+					flags := map[string]string{"": "--scope URL", named: named, shared: "--scope events URL"}[c.scope]
 					return "s3fence policy --role writer " + flags + " --kms-key " + key[1]
 				}
 				return offered(t, said, 1)[0]

@@ -39,7 +39,7 @@ func TestFailingStoreWithCounter(t *testing.T) {
 	}))
 	defer s.Close()
 	store := &servers.Server{URL: s.URL, AccessKey: "k", SecretKey: "s", Region: "us-east-1"}
-	for _, args := range [][]string{{"doctor", "-q", "--quick", "--save", "s3://bucket"}, {"init", "--quick", "--scope", "s", "s3://bucket"}} {
+	for _, args := range [][]string{{"doctor", "-q", "--quick", "--save", "s3://bucket"}, {"init", "--quick", "s3://bucket"}} {
 		var stderr strings.Builder
 		cmd := program(t, store, append(args, "--no-proof=false", "--issuer", "s3://bucket/counters")...)
 		cmd.Stderr = &stderr
@@ -110,9 +110,9 @@ func TestSaveAfterFailure(t *testing.T) {
 		_, out, _ := run("cat", u+"/.s3fence/profile.json")
 		return out
 	}
-	put := []string{"put", "--scope", "s", "--sse", "aws:kms", "-", u + "/k"}
+	put := []string{"put", "--scope", "s", "--sse", "aws:kms", "-", u + "/out/k"}
 
-	wants(0, "", "init", "--scope", "s")
+	wants(0, "", "init", "--workers", "--scope", "s", u+"/out/")
 	wants(0, `: pass `, "doctor", "--quick", "--save", u)
 	wants(0, `^created`, put...)
 
@@ -134,7 +134,7 @@ func TestSaveAfterFailure(t *testing.T) {
 		t.Errorf("a lost connection changed the profile: %s", p)
 	}
 
-	wants(0, `(?s)^[^\n]*: pass .*the previous one is kept there: fail, `, "doctor", "--quick", "--save", u)
+	wants(0, `(?s)^[^\n]*: pass .*the previous one is kept there: fail, `, "doctor", "--save", u)
 	wants(0, `^replaced`, put...)
 	before = profile()
 	mode.Store("cut")

@@ -217,7 +217,7 @@ func TestDynamoDBDenies(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	a, url := withReports(t)
-	a.run(t, 0, "", "init", "--issuer", "dynamodb://other", "--scope", "uploads")
+	a.run(t, 0, "", "init", "--issuer", "dynamodb://other", "--workers", "--scope", "uploads", a.url+"in/")
 	table := a.table(t, "s3fence")
 	onlyS3 := a.usualRole([]string{""})
 	for _, args := range append(writersOf(t, url),
@@ -434,29 +434,6 @@ func TestRunByNameGuardsTheJob(t *testing.T) {
 	for name, url := range map[string]string{"reports": url, "team": a.url + "team/"} {
 		a.run(t, 0, "1 write through the gateway", "run", "--no-proof", "--scope", name, "--ttl", "1h", "--", testClient(t), "put", url+"k", "x")
 		a.run(t, 0, `"scope":"`+name+`"`, "stat", "--json", url+"k")
-	}
-}
-
-func TestSharedScopeOffersAnExclusiveOne(t *testing.T) {
-	tier.Second(t)
-	t.Parallel()
-	a := aTableAccount(t)
-	a.run(t, 0, "", "init", "--scope", "uploads")
-	url := a.url + "old/"
-	if _, err := serverstest.S3Client(a.minio).PutObject(t.Context(), &s3.PutObjectInput{Bucket: &a.bucket, Key: new("old/k"), Body: strings.NewReader("x")}); err != nil {
-		t.Fatal(err)
-	}
-	a.run(t, 13, "can wait 7.5 minutes", upload("uploads", url+"k")...)
-	a.paste(t, "s3fence init --scope NAME --exclusive "+url)
-	a.inTable(t, url, "NAME")
-
-	// TestConversionHint in cmd/s3fence goes on after the first owner's wait.
-	again := upload("uploads", a.url+"in/k")
-	a.run(t, 0, "", again...)
-	a.run(t, 0, "", again...)
-	a.run(t, 15, "hint: to let the write wait", again...)
-	if said := a.paste(t, "s3fence init --yes --scope uploads --exclusive "+a.url+"in/ --root "+a.url); !strings.Contains(said, "scope uploads: converted") {
-		t.Error(said)
 	}
 }
 

@@ -85,7 +85,7 @@ func TestRefusalsNameTheTablesRegion(t *testing.T) {
 	a, url, _ := twoRegions(t)
 	const want = `dynamodb://fences.* in Region eu-west-1`
 	a.run(t, 0, "", upload(url, url+"k", "--region", "us-east-1")...)
-	a.run(t, 0, "", "init", "--scope", "logs", "--region", "us-east-1")
+	a.run(t, 0, "", "init", "--scope", "logs", "--exclusive", a.url+"logs/", "--region", "us-east-1")
 	a.run(t, 0, "", "claim", "--scope", "logs", "--root", a.url, "--region", "us-east-1")
 
 	t.Log("no table")
@@ -97,13 +97,13 @@ func TestRefusalsNameTheTablesRegion(t *testing.T) {
 	a.run(t, 18, want, upload(url, url+"k")...)
 	a.run(t, 18, want, "run", url, "--", "true")
 	a.run(t, 18, want, "init", "--scope", "reports", "--exclusive", url)
-	a.run(t, 18, want, "init", "--scope", "reports", a.url)
+	a.run(t, 18, want, "init", "--workers", "--scope", "reports", url)
 	a.run(t, 1, "but no counter in Region eu-west-1", "status", a.url)
 
 	t.Log("another counter")
-	a.run(t, 0, "", "init", "--scope", "logs")
-	a.run(t, 14, want, upload("logs", a.url+"logs/k")...)
-	a.run(t, 14, want, "run", "--scope", "logs", "--root", a.url, "--", "true")
+	a.run(t, 0, "", "init", "--no-proof", "--scope", "logs", "--root", a.url+"west/", "--exclusive", a.url+"west/")
+	a.run(t, 14, want, upload(a.url+"logs/", a.url+"logs/k")...)
+	a.run(t, 14, want, "run", a.url+"logs/", "--", "true")
 	a.run(t, 1, "its counter in "+want, "status", "--scope", "logs", a.url)
 }
 

@@ -16,12 +16,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
-	"github.com/s3fence/s3fence/internal/testhelp/vouched"
-	"github.com/s3fence/s3fence/s3store"
 )
 
 // BenchmarkExclusive measures serve in an exclusive scope, against the same client going directly.
@@ -45,7 +41,8 @@ func BenchmarkExclusive(tb *testing.B) {
 			if err := b.makeFolder(); err != nil {
 				b.Fatal(err)
 			}
-			ways := []*servers.Server{b.store, b.serveExclusive()}
+			gateway, _ := b.serve()
+			ways := []*servers.Server{b.store, gateway}
 			var ratios []float64
 			for i := 0; b.Loop(); i++ {
 				var took [2]time.Duration
@@ -68,30 +65,6 @@ func BenchmarkExclusive(tb *testing.B) {
 			b.Logf("ratios %.2f", ratios)
 		})
 	}
-}
-
-// serveExclusive starts s3fence serve for an exclusive scope that owns the bucket.
-func (b *bench) serveExclusive() *servers.Server {
-	saveProfileOn(b, b.store, benchBucket, 2, engine.Profile{Pass: true, TimeLimited: true, CompletesAfterChange: true, LimitedWrites: true})
-	g, tok := vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(b.store), benchBucket, nil)), nil), nthToken(b, 1)
-	_, err := g.MakeExclusive(b.Context(), tok.Scope(), engine.ExclusiveOptions{Issuer: tok.Issuer(), Owns: []string{"s3://" + benchBucket}})
-	if err == nil {
-		tok, err = tok.Exclusive(g.Home())
-	}
-	if err != nil {
-		b.Fatal(err)
-	}
-	cmd := program(b, b.store, "serve", "--no-proof=false", "--listen", "127.0.0.1:0", "--token", tok.String(), "s3://"+benchBucket)
-	out, err := cmd.StdoutPipe()
-	if err := errors.Join(err, cmd.Start()); err != nil {
-		b.Fatal(err)
-	}
-	b.Cleanup(func() { _ = cmd.Wait() }) // cancelling the context killed it
-	s := &servers.Server{AccessKey: b.store.AccessKey, SecretKey: b.store.SecretKey, Region: b.store.Region}
-	if _, err := fmt.Fscanf(out, "serving %s", &s.URL); err != nil {
-		b.Fatal(err)
-	}
-	return s
 }
 
 // eachSmall calls do for the keys of smallPuts, 16 at once.

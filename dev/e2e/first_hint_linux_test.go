@@ -74,7 +74,7 @@ func mistakes() []mistake {
 		wrong: task{scope: "reprots", key: reports.key},
 		want:  `(?s)dynamodb://fences.* in Region us-east-1.*(if scope reprots is new|correct the name)`, ruledOut: `reconcile`,
 	}, {
-		name: "a mistyped name of a shared scope", setUp: []string{"init --issuer " + teamTable + " --scope uploads"}, only: []string{"put"},
+		name: "a mistyped name of a shared scope", setUp: []string{"init --issuer " + teamTable + " --workers --scope uploads PROD/in/"}, only: []string{"put"},
 		working: task{scope: "uploads", key: "PROD/in/k"},
 		wrong:   task{scope: "uplaods", key: "PROD/in/k"}, //nolint:misspell // the mistake
 		want:    `if you meant scope uploads`,
@@ -141,17 +141,9 @@ func mistakes() []mistake {
 		wrong: task{scope: "PROD/old/", key: "PROD/old/k"},
 		want:  `(?s)was left.*#its-scope-was-left`, ruledOut: anyChange,
 	}, {
-		name: "a shared scope has written the owner's key", working: reports,
-		setUp: []string{
-			initReports, "init --issuer " + teamTable + " --scope uploads",
-			"put --issuer " + teamTable + " --scope uploads --from-command PROD/reports/taken -- echo x",
-		},
-		wrong: task{scope: reports.scope, key: "PROD/reports/taken", sameKey: true},
-		want:  `the object holds 1 from scope uploads`, ruledOut: `its own scope|--scope uploads`, repair: `s3fence adopt .*`,
-	}, {
-		name: "init without --exclusive", setUp: []string{"init --issuer " + teamTable + " --scope reports"}, working: nightly, only: []string{"run", "Go", "Python"},
+		name: "init with --workers", setUp: []string{"init --issuer " + teamTable + " --workers --scope reports PROD/reports/"}, working: nightly, only: []string{"run", "Go", "Python"},
 		wrong: byName,
-		want:  `#is-not-exclusive|there is no exclusive scope reports`,
+		want:  `workers share its scope`,
 	}, {
 		name: "the name of a numbered scope, and no number", setUp: []string{"init --numbered --scope site --exclusive PROD/site/"}, working: site, only: []string{"run", "Python"},
 		wrong: task{scope: "site", key: site.key},
@@ -230,19 +222,19 @@ func TestLeftoverRoot(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	o := anOffice(t)
-	o.run(t, 0, "", "init", "--scope", "uploads")
-	o.with("S3FENCE_ROOT", o.url+"old").run(t, 15, `\A.*\n.*hint: check S3FENCE_ROOT first`, upload("uploads", o.url+"k")...)
-	o.run(t, 0, "created", upload("uploads", o.url+"k")...)
+	o.run(t, 0, "", "init", "--workers", "--scope", "uploads", o.url+"in/")
+	o.with("S3FENCE_ROOT", o.url+"old").run(t, 15, `\A.*\n.*hint: check S3FENCE_ROOT first`, upload("uploads", o.url+"in/k")...)
+	o.run(t, 0, "created", upload("uploads", o.url+"in/k")...)
 }
 
 func TestObjectOfAnotherTable(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	o := anOffice(t)
-	o.run(t, 0, "", "init", "--scope", "uploads")
-	o.run(t, 0, "", "init", "--scope", "uploads", "--issuer", teamTable)
-	o.run(t, 0, "created", upload("uploads", o.url+"k", "--issuer", teamTable)...)
-	o.run(t, 14, `the token is from dynamodb://s3fence in Region us-east-1\n.*hint: if the counter is in another table`, upload("uploads", o.url+"k")...)
+	o.run(t, 0, "", "init", "--no-proof", "--workers", "--scope", "uploads", "--root", o.url+"other/", o.url+"other/")
+	o.run(t, 0, "", "init", "--workers", "--scope", "uploads", "--issuer", teamTable, o.url+"in/")
+	o.run(t, 0, "created", upload("uploads", o.url+"in/k", "--issuer", teamTable)...)
+	o.run(t, 14, `the token is from dynamodb://s3fence in Region us-east-1\n.*hint: if the counter is in another table`, upload("uploads", o.url+"in/k")...)
 }
 
 func (o *office) followFirstHint(t *testing.T, audience string, m mistake) {

@@ -36,8 +36,4 @@ func TestFirstUseWithATransportThatSignsAgain(t *testing.T) {
 	if p, err := source(ctx); err != nil || len(p.Limits)+len(p.TimeLimitedFailed)+len(p.LimitedWritesFailed) > 0 || p.TimeLimited || p.LimitedWrites {
 		t.Errorf("the profile: %+v, %v", p, err)
 	}
-	tok, _ := engine.NewToken(engine.IssuerID{1}, "s", 1)
-	if _, err := engine.New(store, &engine.Options{Profile: source}).Put(ctx, tok, "shared/k", engine.Bytes([]byte("x")), nil); err != nil {
-		t.Errorf("in a shared scope: %v", err)
-	}
 }

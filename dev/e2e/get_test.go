@@ -14,12 +14,9 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
-	"github.com/s3fence/s3fence/internal/testhelp/vouched"
-	"github.com/s3fence/s3fence/s3store"
 )
 
 // hashes returns the entries of a folder, excluding one subtree, with a hash for each file.
@@ -52,14 +49,12 @@ func hashes(t *testing.T, root, without string) map[string]string {
 	return found
 }
 
-const tokenOf48 = "f1:8c1d0f2ab64e97d3:nightly/report:00000000000000000048:422d5fde"
-
 // A tree with one large file and many small ones survives a round trip.
 func TestGetManyOnMinIO(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
-	makeBuckets(t, m, "get-many")
+	shareBucket(t, m, "get-many")
 	run := minioApp(t, m.URL, serverEnv(m, m))
 	src, dst := t.TempDir(), filepath.Join(t.TempDir(), "dst")
 	noise := rand.NewChaCha8([32]byte{1})
@@ -108,14 +103,13 @@ func TestGetReplacedMeanwhile(t *testing.T) {
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "get-replaced"
-	makeBuckets(t, m, bucket)
-	g := vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil)), nil)
+	g := shareBucket(t, m, bucket)
 	for _, many := range []bool{false, true} {
 		t.Run(fmt.Sprint(many), func(t *testing.T) {
 			key := fmt.Sprintf("%t/k", many)
 			put := func(n int64, size int) []byte {
 				b := bytes.Repeat([]byte{byte('0' + n)}, size)
-				if _, err := g.Put(t.Context(), nthToken(t, n), key, engine.Bytes(b), &engine.PutOptions{AcceptRepeatableETag: true}); err != nil {
+				if _, err := g.Put(t.Context(), nthToken(t, n), key, engine.Bytes(b), nil); err != nil {
 					t.Fatal(err)
 				}
 				return b
@@ -161,8 +155,7 @@ func TestGetInterrupted(t *testing.T) {
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "get-interrupted"
-	makeBuckets(t, m, bucket)
-	g := vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil)), nil)
+	g := shareBucket(t, m, bucket)
 	tok, err := engine.ParseToken(tokenOf48)
 	if err != nil {
 		t.Fatal(err)
@@ -212,10 +205,9 @@ func TestCatCutShort(t *testing.T) {
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "cat-cut-short"
-	makeBuckets(t, m, bucket)
+	g := shareBucket(t, m, bucket)
 	body := make([]byte, 3<<20)
 	_, _ = rand.NewChaCha8([32]byte{3}).Read(body)
-	g := vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil)), nil)
 	if _, err := g.Put(t.Context(), nthToken(t, 1), "k", engine.Bytes(body), nil); err != nil {
 		t.Fatal(err)
 	}

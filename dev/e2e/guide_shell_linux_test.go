@@ -43,7 +43,7 @@ func TestRemovingTheTable(t *testing.T) {
 	moto := serverstest.Moto(t, nil)
 	env := []string{"AWS_ENDPOINT_URL=" + moto.URL, "AWS_REGION=us-east-1", "AWS_ACCESS_KEY_ID=test", "AWS_SECRET_ACCESS_KEY=test"}
 	script := strings.Join([]string{
-		"s3fence init --scope events",
+		"s3fence init",
 		"aws dynamodb delete-table --table-name s3fence && exit 1",
 		submatch(t, "(?s)```sh\n(aws dynamodb update-table.*?)```", readDocs(t, "docs/reference/operations.md")),
 		`test "$(aws dynamodb list-tables --query 'length(TableNames)')" = 0`,

@@ -67,14 +67,12 @@ var interruptions = []interruption{
 	{"shared", "race", 1, putsSmall},
 	{"shared", "race's delete", 1, putsSmall},
 	{"shared", "object", 1, putsSmall},
-	{"shared", "object", 1, "rm $OUT/old"}, // a tombstone
-	{"shared", "object", 1, "run --root s3://$BUCKET --guard-s3 -- $JOB put $OUT/old new"},
+	{"shared", "delete", 1, "rm $OUT/old"},
+	{"exclusive", "object", 1, "run -- $JOB put $OUT/old new"},
 	{"shared", "completion", 1, "put large $OUT/old"},
 	{"shared", "completion", 1, "cp $OUT/source $OUT/old"},
 	{"shared", "staged completion", 1, "put --stage large $OUT/old"},
 	{"shared", "staged delete", 1, "put --stage large $OUT/old"},
-	{"shared", "fence", 1, "run --root s3://$BUCKET -- true"},
-	{"shared", "owners", 1, "run --root s3://$BUCKET -- true"},
 
 	{"exclusive", "counter", 1, runsTrue}, // takes the lease
 	{"exclusive", "counter", 2, runsTrue}, // releases it
@@ -128,7 +126,7 @@ func TestNoHangUpOnAWrite(t *testing.T) {
 		// Without the profile there is no check, which is thus left to the command that is interrupted.
 		const unchecked = "S3FENCE_NO_PROOF=1"
 		if i.scope == "shared" {
-			start("init s3://$BUCKET", unchecked).end(0)
+			start("init --workers $OUT/", unchecked).end(0)
 		} else {
 			start("init --exclusive $OUT/", unchecked).end(0)
 		}

@@ -113,12 +113,6 @@ func TestHiddenPrefix(t *testing.T) {
 			{"rm --scope $OUT/ $OUT/d/e/x", "", 0, ""},
 			{"sync --delete $OUT/ $DIR", "", 0, "deleted 1,"},
 		}},
-		"a shared scope": {steps: []step{
-			{"init --scope job", "", 0, ""},
-			{"put --scope job --from-command $OUT -- echo x", "", 0, ""},
-			{"rm --scope job $OUT", "", 0, ""},
-			{"run --scope job --guard-s3 --guard-bucket $OUT/ --check-bypass", bypass, 1, incomplete},
-		}},
 		"a delete marker": {versioned: true, steps: []step{
 			{asFile, "", 0, ""},
 			{checked, "s3fence rm $OUT", 0, ""},

@@ -20,21 +20,15 @@ func TestHungJob(t *testing.T) {
 		var cases sync.WaitGroup
 		defer cases.Wait()
 		for _, tt := range []struct {
-			scope string // and the kind
+			scope string
 			cure  []string
 		}{
-			{"shared-break", []string{"lease", "break", "--yes"}},
-			{"shared-take-over", []string{"run", "--take-over"}},
-			{"shared-claim", []string{"claim", "--root", bucket + "/root"}},
-			{"exclusive-break", []string{"lease", "break", "--yes"}},
-			{"exclusive-take-over", []string{"run", "--take-over"}},
+			{"claim", []string{"claim"}},
+			{"break", []string{"lease", "break", "--yes"}},
+			{"take-over", []string{"run", "--take-over"}},
 		} {
 			scope, key, root := tt.scope, bucket+"/"+tt.scope+"/k", bucket+"/root"
-			setUp := []string{"init", "--scope", scope, "--root", root}
-			if strings.HasPrefix(scope, "exclusive") {
-				setUp = append(setUp, "--exclusive", bucket+"/"+scope+"/")
-			}
-			s3fenceSays(t, env, setUp...)
+			s3fenceSays(t, env, "init", "--scope", scope, "--root", root, "--exclusive", bucket+"/"+scope+"/")
 			test := func(t *testing.T) {
 				// The job's last words are a write, when it is told to stop.
 				job := begin(t, nil, env, "run", "--scope", scope, "--root", root, "--ttl", liveTTL, "--grace", "1m", "--owner", "monday", "--", "sh", "-c", `
@@ -67,14 +61,13 @@ func TestHungBuild(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	env := append(embedded(t), "S3FENCE_ROOT=s3://www")
-	for scope, kind := range map[string]string{"shared": "s3://www/", "exclusive": "--exclusive=s3://www/site/"} {
-		s3fenceSays(t, env, "init", "--numbered", "--scope", scope, kind)
-		job := begin(t, nil, env, "run", "--scope", scope, "--number", "41", "--ttl", "1s", "--", "sh", "-c", "echo hangs; sleep 1000")
-		job.line("hangs")
-		s3fenceSays(t, env, "run", "--scope", scope, "--number", "42.2", "--owner", "build 42", "--", "true")
-		if job.end(10); !strings.Contains(job.stderr(), "claimed with 42.2 by ") || !strings.Contains(job.stderr(), "(build 42)") {
-			t.Errorf("%s: %s", scope, job.stderr())
-		}
+	const scope = "site"
+	s3fenceSays(t, env, "init", "--numbered", "--scope", scope, "--exclusive", "s3://www/site/")
+	job := begin(t, nil, env, "run", "--scope", scope, "--number", "41", "--ttl", "1s", "--", "sh", "-c", "echo hangs; sleep 1000")
+	job.line("hangs")
+	s3fenceSays(t, env, "run", "--scope", scope, "--number", "42.2", "--owner", "build 42", "--", "true")
+	if job.end(10); !strings.Contains(job.stderr(), "claimed with 42.2 by ") || !strings.Contains(job.stderr(), "(build 42)") {
+		t.Error(job.stderr())
 	}
 }
 
@@ -82,7 +75,7 @@ func TestHungBuild(t *testing.T) {
 func TestIdleServeIsDisplaced(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	env := append(embedded(t), "S3FENCE_SCOPE=s")
+	env := append(jobEnv(t), "S3FENCE_SCOPE=s")
 	for _, cure := range [][]string{{"lease", "break", "--yes"}, {"claim", "s3://demo"}} {
 		s := newSidecar(t, env, "--lease", "--ttl", liveTTL, "s3://demo")
 		s3fenceSays(t, env, cure...)

@@ -19,7 +19,6 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
-	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -31,7 +30,7 @@ func TestKillMany(t *testing.T) {
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket, token = "kill-many", "f1:8c1d0f2ab64e97d3:nightly/report:00000000000000000048:422d5fde"
-	makeBuckets(t, m, bucket)
+	g := shareBucket(t, m, bucket)
 	client := serverstest.S3Client(m)
 	if _, err := client.PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{
 		Bucket: aws.String(bucket), VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled},
@@ -39,7 +38,6 @@ func TestKillMany(t *testing.T) {
 		t.Fatal(err)
 	}
 	store := front.Unseal(s3store.New(client, bucket, nil))
-	g := vouched.Guard(store, nil)
 
 	rng := rand.New(rand.NewPCG(*killSeed, 1))
 	random := rand.NewChaCha8([32]byte{2})

@@ -22,9 +22,7 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
-	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack"
-	"github.com/s3fence/s3fence/s3store"
 )
 
 // published returns the files of a set by name, as a reader downloads them, or nil if there
@@ -65,19 +63,6 @@ func mustPublish(t *testing.T, g *engine.Guard, n int64, dataset string, files m
 	}
 }
 
-func nthToken(t testing.TB, n int64) engine.Token {
-	t.Helper()
-	id, err := engine.ParseIssuerID("8c1d0f2ab64e97d3")
-	if err != nil {
-		t.Fatal(err)
-	}
-	tok, err := engine.NewToken(id, "nightly/report", n)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return tok
-}
-
 // folderOf writes files to a new folder.
 func folderOf(t *testing.T, files map[string][]byte) string {
 	t.Helper()
@@ -105,7 +90,7 @@ func keysUnder(t *testing.T, s engine.Store, prefix string) (keys []string) {
 
 // A publishKiller adapts a store for TestKillPublish.
 type publishKiller struct {
-	store engine.Store
+	g *engine.Guard
 	// program is s3fence against the store.
 	program func(args ...string) *exec.Cmd
 	// kill runs s3fence and kills it at some point. Requests in flight arrive when arrive
@@ -126,7 +111,7 @@ func TestKillPublish(t *testing.T) {
 }
 
 func killPublish(t *testing.T, k publishKiller) {
-	g := vouched.Guard(k.store, nil)
+	g := k.g
 	rng := rand.New(rand.NewPCG(*killSeed, 2))
 	random := rand.NewChaCha8([32]byte{3})
 	files, old, newest := map[string][]byte{}, map[string][]byte{"d0/f00": []byte("old"), "gone": nil}, map[string][]byte{"d0/f00": []byte("newest")}
@@ -150,7 +135,7 @@ func killPublish(t *testing.T, k publishKiller) {
 			before = old
 			mustPublish(t, g, 47, dataset, old)
 		}
-		was := len(keysUnder(t, k.store, dataset+"/data/"))
+		was := len(keysUnder(t, k.g.Store(), dataset+"/data/"))
 		// is checks that the set is one of two.
 		is := func(when string, a, b map[string][]byte) (isB bool) {
 			t.Helper()
@@ -166,7 +151,7 @@ func killPublish(t *testing.T, k publishKiller) {
 			"--concurrency", "4", dir, url,
 		}
 		arrive := k.kill(rng, dataset, len(files), args)
-		if !is("killed,", before, files) && len(keysUnder(t, k.store, dataset+"/data/")) > was {
+		if !is("killed,", before, files) && len(keysUnder(t, k.g.Store(), dataset+"/data/")) > was {
 			inTheMiddle++
 		}
 		arrives := []string{"soon", "late", "never"}[rng.IntN(3)]
@@ -202,7 +187,7 @@ func killPublish(t *testing.T, k publishKiller) {
 			t.Errorf("round %d: gc: %v: %s", round, err, out)
 		}
 		is("cleaned up,", newest, newest)
-		if keys := keysUnder(t, k.store, dataset+"/"); len(keys) != 1+len(newest) {
+		if keys := keysUnder(t, k.g.Store(), dataset+"/"); len(keys) != 1+len(newest) {
 			t.Errorf("round %d: left behind: %q", round, keys)
 		}
 	}
@@ -213,16 +198,15 @@ func killPublish(t *testing.T, k publishKiller) {
 	if out, err := k.program("audit", "--abort-uploads", "--older-than", "0", "s3://kill-publish/r").CombinedOutput(); err != nil {
 		t.Errorf("audit: %v: %s", err, out)
 	}
-	for up, err := range k.store.Uploads(t.Context(), "") {
+	for up, err := range k.g.Store().Uploads(t.Context(), "") {
 		t.Errorf("left behind: %+v, %v", up, err)
 	}
 }
 
 func killOnMinIO(t *testing.T) publishKiller {
 	m := serverstest.SharedMinIO(t)
-	makeBuckets(t, m, "kill-publish")
 	return publishKiller{
-		store:   front.Unseal(s3store.New(serverstest.S3Client(m), "kill-publish", nil)),
+		g:       shareBucket(t, m, "kill-publish"),
 		program: func(args ...string) *exec.Cmd { return program(t, m, args...) },
 		kill: func(rng *rand.Rand, dataset string, files int, args []string) func() {
 			t.Helper()
@@ -269,7 +253,7 @@ func killOnLocal(t *testing.T) publishKiller {
 		return cmd
 	}
 	return publishKiller{
-		store:   front.Unseal(local.Store("kill-publish")),
+		g:       shareStore(t, front.Unseal(local.Store("kill-publish")), local),
 		program: run,
 		kill: func(rng *rand.Rand, _ string, files int, args []string) func() {
 			t.Helper()

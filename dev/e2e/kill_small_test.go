@@ -53,27 +53,30 @@ type fencedBody struct {
 	body   string
 }
 
-// kill -9 in the middle of a small put, and of the adoption of a small or a large object.
-// Number and bytes are both old or both new at any time, and the same command completes the
-// write. A request that arrives after a newer owner has written changes nothing, even if
-// that owner wrote the old bytes again.
+// kill -9 in the middle of a small put in a shared scope, and of the adoption of a small or a large object in an exclusive one.
+// Number and bytes are both old or both new at any time, and the same command completes the write. A request that
+// arrives after a later write changes nothing.
 func TestKillOneObject(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
-	const bucket = "kill-one"
-	makeBuckets(t, m, bucket)
-	store := front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil))
-	g := vouched.Guard(store, nil)
+	const shared, owned = "kill-one", "kill-adopt"
+	makeBuckets(t, m, owned)
+	guards := map[string]*engine.Guard{shared: shareBucket(t, m, shared), owned: vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(m), owned, nil)), nil)}
+	owner := ownerToken(t, m, owned, 48)
+	var bucket string // of the round
 	rng := rand.New(rand.NewPCG(*killSeed, 3))
 	file := filepath.Join(folderOf(t, map[string][]byte{"file": []byte("new")}), "file")
 	write := func(key string, o fencedBody) {
 		t.Helper()
 		var err error
-		if body := engine.Bytes([]byte(o.body)); o.number == 0 {
-			_, err = store.Put(t.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: body})
-		} else {
-			_, err = g.Put(t.Context(), nthToken(t, o.number), key, body, &engine.PutOptions{SSE: "aws:kms", Adopt: true})
+		switch g, body := guards[bucket], engine.Bytes([]byte(o.body)); {
+		case o.number == 0:
+			_, err = g.Store().Put(t.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: body})
+		case bucket == owned:
+			_, err = g.Put(t.Context(), owner, key, body, &engine.PutOptions{Sequence: 2})
+		default:
+			_, err = g.Put(t.Context(), nthToken(t, o.number), key, body, nil)
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -81,7 +84,7 @@ func TestKillOneObject(t *testing.T) {
 	}
 	is := func(key string, allowed ...fencedBody) fencedBody {
 		t.Helper()
-		info, r, err := g.Get(t.Context(), key, nil)
+		info, r, err := guards[bucket].Get(t.Context(), key, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -100,16 +103,20 @@ func TestKillOneObject(t *testing.T) {
 	landed := map[string]int{}
 	for round := range 2 * *killRounds {
 		key := fmt.Sprint("k", round)
-		args := []string{"put", "--sse", "aws:kms", file}
+		bucket = shared
+		args := []string{"put", "--token", tokenOf48, file}
+		newest := fencedBody{49, "newest"}
 		before, after := fencedBody{47, "old"}, fencedBody{48, "new"}
 		requests := []faultproxy.Rule{{Method: "HEAD", Key: key}, {Method: "PUT"}, {Method: "PUT"}}
 		if round%2 == 1 {
 			body := strings.Repeat("x", []int{10, 7 << 20}[rng.IntN(2)])
-			args, before, after = []string{"adopt"}, fencedBody{0, body}, fencedBody{48, body}
+			bucket = owned
+			newest.number = 48 // a newer owner would have to wait
+			args, before, after = []string{"adopt", "--token", owner.String()}, fencedBody{0, body}, fencedBody{48, body}
 			complete := faultproxy.Rule{Method: "POST", Query: "uploadId"}
 			requests = append(requests, faultproxy.Rule{Method: "POST", Query: "uploads"}, complete, complete)
 		}
-		args = append(args, "s3://"+bucket+"/"+key, "--token", nthToken(t, 48).String(), "--write-id", fmt.Sprintf("%032x", round+1))
+		args = append(args, "s3://"+bucket+"/"+key, "--write-id", fmt.Sprintf("%032x", round+1))
 		write(key, before)
 		arrive := killAtOneOf(t, m, rng, requests, args)
 		if is(key, before, after) == after {
@@ -123,14 +130,13 @@ func TestKillOneObject(t *testing.T) {
 			succeeds(t, m, args...)
 			is(key, after)
 		}
-		newest := fencedBody{49, before.body}
 		write(key, newest)
 		arrive()
 		is(key, newest)
 	}
 	t.Logf("seed %d: %d puts and as many adoptions killed; applied by then: %v", *killSeed, *killRounds, landed)
-	succeeds(t, m, "audit", "--abort-uploads", "--older-than", "0", "s3://"+bucket+"/k")
-	nothingLeft(t, m, bucket)
+	succeeds(t, m, "audit", "--abort-uploads", "--older-than", "0", "--issuer", "s3://"+owned, "s3://"+owned+"/k")
+	nothingLeft(t, m, owned)
 }
 
 // kill -9 while a token is taken. A number may go unused, but none is issued twice and the
@@ -139,19 +145,21 @@ func TestKillIssue(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	m, d := serverstest.SharedMinIO(t), serverstest.SharedDynalite(t)
+	d = serverstest.At(m, d.URL) // with the store's keys
 	makeBuckets(t, m, "kill-issue")
 	for name, tt := range map[string]struct {
 		server   *servers.Server
 		flags    []string
 		requests []faultproxy.Rule
 	}{
-		"dynamodb": {d, []string{"--issuer", "dynamodb://kill-issue"}, []faultproxy.Rule{{Nth: 1}, {Op: "UpdateItem"}, {Op: "UpdateItem"}}},
+		"dynamodb": {d, []string{"--issuer", "dynamodb://kill-issue", "--endpoint-url", m.URL}, []faultproxy.Rule{{Nth: 1}, {Op: "UpdateItem"}, {Op: "UpdateItem"}}},
 		"s3":       {m, []string{"--issuer", "s3://kill-issue"}, []faultproxy.Rule{{Nth: 1}, {Method: "PUT"}, {Method: "PUT"}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(*killSeed, 4))
-			succeeds(t, tt.server, append([]string{"init", "--quick", "--scope", "s"}, tt.flags...)...)
-			args := append([]string{"token", "issue", "--scope", "s"}, tt.flags...)
+			flags := append([]string{"--scope", name, "--region", m.Region}, tt.flags...)
+			succeeds(t, tt.server, append([]string{"init", "--workers", "s3://kill-issue/" + name + "/"}, flags...)...)
+			args := append([]string{"token", "issue"}, flags...)
 			var last, issued int64
 			issue := func() {
 				t.Helper()

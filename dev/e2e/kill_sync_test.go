@@ -11,7 +11,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -132,13 +131,7 @@ func TestKillSync(t *testing.T) {
 		}
 		return f
 	}
-	token := func(n int64) string {
-		tok, err := engine.NewToken(engine.IssuerID{7}, "mirror", n)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return claimedToken(t, m, bucket, tok)
-	}
+	token := ownerToken(t, m, bucket, 1).String() // a newer owner would have to wait for the one that was killed
 	must := func(args ...string) { succeeds(t, m, args...) }
 	killed := func(args []string, requests int) {
 		killAtOneOf(t, m, rng, []faultproxy.Rule{{Nth: 1 + rng.IntN(requests)}}, args)()
@@ -151,7 +144,7 @@ func TestKillSync(t *testing.T) {
 		sync := func(n int64, from, to string) []string {
 			args := []string{"sync", "-q", "--delete", "--sse", "aws:kms", "--concurrency", "4", from, to}
 			if n > 0 {
-				return append(args, "--token", token(3*int64(round)+n))
+				return append(args, "--token", token, "--sequence", fmt.Sprint(n))
 			}
 			return append(args[:3:3], args[5:]...) // nothing is encrypted locally
 		}

@@ -31,7 +31,6 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
-	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -70,7 +69,7 @@ func program(t testing.TB, s *servers.Server, args ...string) *exec.Cmd {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), exe(), args...)
 	cmd.Env = append(os.Environ(), "S3FENCE_LOCAL=", "S3FENCE_NO_PROOF=1")
-	for k, v := range serverEnv(s, s) {
+	for k, v := range withTableOf(t, serverEnv(s, s)) {
 		cmd.Env = append(cmd.Env, k+"="+v)
 	}
 	return cmd
@@ -152,9 +151,8 @@ func TestKill(t *testing.T) {
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket, size, token = "kill", 64 << 20, "f1:8c1d0f2ab64e97d3:nightly/report:00000000000000000048:422d5fde"
-	makeBuckets(t, m, bucket)
+	g := shareBucket(t, m, bucket)
 	store := front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil))
-	g := vouched.Guard(store, nil)
 	tok, err := engine.ParseToken(token)
 	if err != nil {
 		t.Fatal(err)
@@ -207,7 +205,7 @@ func TestKill(t *testing.T) {
 	rng := rand.New(rand.NewPCG(*killSeed, 0))
 	outcomes := map[string]int{}
 	for round := range roundsUntil(func() bool { return uploads() > 0 }) {
-		// The requests read the object, read the scope fence, create the upload, send eight
+		// The requests read the scope fence, read the object, create the upload, send eight
 		// or nine parts, read again and complete the upload.
 		at := faultproxy.Rule{Nth: 1 + rng.IntN(13), Fault: faultproxy.Fault{Kind: faultproxy.Hold}}
 		if rng.IntN(2) == 0 {

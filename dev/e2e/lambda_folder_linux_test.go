@@ -22,8 +22,8 @@ import (
 )
 
 const (
-	lambdaPage   = "dev/testdata/0.17.0/own-output.md"
-	variantsPage = "dev/testdata/0.17.0/own-output-variants.md"
+	// ownerFunction owns the output file of each input.
+	ownerFunction = "dev/e2e/testdata/lambda/owner/main.go"
 	// lambdaDay is a folder's name that a notification must encode.
 	lambdaDay = "day=1 May"
 	// rewritten is the result of a folder recipe that has succeeded.
@@ -34,7 +34,7 @@ const (
 	copyingConvert = `package main; import "io"; var convert = io.ReadAll`
 )
 
-// A folderRecipe is a function of the manual that owns a folder, with the job in testdata/lambda and the page's role.
+// A folderRecipe is a function that owns a prefix, with the job in testdata/lambda and the printed role.
 type folderRecipe struct {
 	lambdaAccount
 	command []string
@@ -52,22 +52,22 @@ func eachFolderRecipe(t *testing.T, test func(*testing.T, folderRecipe)) {
 	}
 }
 
-// assumeRecipesRole assumes the role of lambdaPage, which may also perform these actions on the input.
+// assumeRecipesRole assumes the printed role of a writer, which may also perform these actions on the input.
 func (a lambdaAccount) assumeRecipesRole(t *testing.T, more ...string) {
 	actions := strings.Join(append(more, "s3:GetObject"), `", "`)
 	readInput := fmt.Sprintf(`[{"Effect": "Allow", "Action": ["%[2]s"], "Resource": ["arn:aws:s3:::%[1]s/in/*"]},
 		{"Effect": "Allow", "Action": ["s3:ListBucket"], "Resource": ["arn:aws:s3:::%[1]s"], "Condition": {"StringLike": {"s3:prefix": "in/*"}}},`, a.bucket, actions)
-	printed := a.shell(t, blockOf(t, lambdaPage, "Set it up", "sh"))
+	printed := a.shell(t, "s3fence policy --scope s3://bucket/out/ --role writer")
 	a.assume(t, strings.Replace(printed, "[", readInput, 1))
 }
 
-// The page's role also lets the guide's function own files, in a versioned bucket. dev/handlers tests the rest.
+// The printed role also lets the function own files, in a versioned bucket. dev/handlers tests the rest.
 func TestLambdaFileWithTheRole(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	r := folderRecipe{lambdaAccount: aLambdaAccount(t)}
 	r.assumeRecipesRole(t)
-	f := r.instance(t, buildFromSources(t, blockOf(t, lambdaPage, "In Go", "go"), copyingConvert))
+	f := r.instance(t, buildFromSources(t, readDocs(t, ownerFunction), copyingConvert))
 	first := r.addInput(t, "a.json", "a")
 	wantResult(t, f.Invoke(first, processTimeout), rewritten)
 	wantResult(t, f.Invoke(r.addInput(t, "b.json", "b"), processTimeout), rewritten)
@@ -79,21 +79,19 @@ func TestLambdaFileWithTheRole(t *testing.T) {
 	r.run(t, 14, "overlaps", "run", r.url+"out/", "--", "true")
 }
 
-// The variant that deletes its input compiles in place of the recipe's two functions, and needs the one
-// additional permission that the page names.
+// The variant that deletes its input needs one more permission.
 func TestLambdaConsumeWithTheRole(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	r := folderRecipe{lambdaAccount: aLambdaAccount(t)}
-	source, _, _ := strings.Cut(blockOf(t, lambdaPage, "In Go", "go"), "func process(")
-	source = strings.Replace(source, "process(", "consume(", 1) + blockOf(t, variantsPage, "Deleting the input", "go")
-	f := r.instance(t, buildFromSources(t, source, copyingConvert))
+	source := strings.Replace(readDocs(t, ownerFunction), ":= process(", ":= consume(", 1)
+	f := r.instance(t, buildFromSources(t, source, readDocs(t, "dev/e2e/testdata/lambda/owner/consume.go"), copyingConvert))
 	event := r.addInput(t, "a.json", "a")
 	r.assumeRecipesRole(t)
 	wantResult(t, f.Invoke(event, processTimeout), "error .*not authorized to perform: s3:DeleteObject.*")
 	r.wantRows(t, "in/", "a")
 
-	r.assumeRecipesRole(t, submatch(t, "role also needs\\s+`(s3:\\w+)`", readDocs(t, variantsPage)))
+	r.assumeRecipesRole(t, "s3:DeleteObject")
 	wantResult(t, f.Invoke(event, processTimeout), rewritten)
 	if left := keysUnder(t, front.Unseal(s3store.New(r.direct, r.bucket, nil)), "in/"); len(left) > 0 {
 		t.Errorf("the inputs %q are left", left)
@@ -102,15 +100,14 @@ func TestLambdaConsumeWithTheRole(t *testing.T) {
 	r.wantRows(t, "out/", "a")
 }
 
-// forAFolder changes a function that owns a file as variantsPage says.
+// forAFolder changes a function that owns a file into one that owns a prefix.
 func forAFolder(t *testing.T, source string) string {
 	t.Helper()
-	pattern := submatch(t, "pattern to\\s+`(.*?)`", readDocs(t, variantsPage))
-	return strings.NewReplacer("File: true", "", "file=True,", "", "(?s)^in/(.*[^/])$", pattern).Replace(source)
+	return strings.NewReplacer("File: true", "", "file=True,", "", "(?s)^in/(.*[^/])$", "(?s)^in/([^/]+/).*[^/]$").Replace(source)
 }
 
 func goFolderRecipe(t *testing.T) []string {
-	source := forAFolder(t, blockOf(t, lambdaPage, "In Go", "go"))
+	source := forAFolder(t, readDocs(t, ownerFunction))
 	source = strings.Replace(source, "func rewrite(", "var convert func(any) ([]byte, error)\n\nfunc _(", 1) // the job has its own
 	return []string{buildFromSources(t, source, readDocs(t, "dev/e2e/testdata/lambda/job.go"))}
 }
@@ -118,7 +115,7 @@ func goFolderRecipe(t *testing.T) []string {
 // pythonFolderRecipe runs under the runtime client that Lambda itself uses.
 func pythonFolderRecipe(t *testing.T) []string {
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "function.py"), []byte(forAFolder(t, blockOf(t, lambdaPage, "In Python", "python"))), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "function.py"), []byte(forAFolder(t, readDocs(t, "dev/e2e/testdata/lambda/owner.py"))), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	return []string{"env", "PYTHONDONTWRITEBYTECODE=1", "PYTHONPATH=../../python/src:testdata/lambda:" + dir,

@@ -12,7 +12,7 @@ func TestLambdaCleansUpABusyDataset(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	u := user{env: map[string]string{"S3FENCE_LOCAL": t.TempDir()}}
-	u.run(t, 0, "", "init", "--scope", "reports", "s3://reports")
+	u.run(t, 0, "", "init", "--workers", "--scope", "reports", "s3://reports/")
 	dir := folderOf(t, map[string][]byte{"data.csv": {1}})
 	for range 3 {
 		u.run(t, 0, "", "publish", "--scope", "reports", dir, "s3://reports/export")

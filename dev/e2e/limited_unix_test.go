@@ -25,10 +25,9 @@ import (
 	"github.com/s3fence/s3fence/s3store"
 )
 
-// A writer is stopped between reading the object and sending its request, while two owners
-// write other bytes and then the original bytes. The writer is refused when it resumes:
-// immediately because the same bytes got another ETag, and later because MinIO refuses its
-// request.
+// A writer is stopped after it has opened its attempt, while a newer one writes. The original content must wait, because its
+// ETag would let the delayed request through. That request is refused when it arrives: at first because the ETag has changed,
+// and later because it has expired.
 func TestStoppedBeforePut(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
@@ -37,14 +36,14 @@ func TestStoppedBeforePut(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			bucket := serverstest.Name(t)
-			makeBuckets(t, m, bucket)
+			shareBucket(t, m, bucket)
 			store := front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil))
 			p, err := faultproxy.New(m.URL)
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer p.Close()
-			profile := engine.Profile{Endpoint: strings.TrimPrefix(m.URL, "http://"), Bucket: bucket, Pass: true, TimeLimited: true, Probe: 2, Quick: true}
+			profile := engine.Profile{Endpoint: strings.TrimPrefix(m.URL, "http://"), Bucket: bucket, Pass: true, TimeLimited: true, LimitedWrites: true, Probe: 2, Quick: true}
 			profile.AlsoEndpoints = []string{strings.TrimPrefix(p.URL(), "http://")}
 			tok, err := engine.NewToken(engine.IssuerID{1}, engine.ProfileScope, 1)
 			if err != nil {
@@ -54,37 +53,32 @@ func TestStoppedBeforePut(t *testing.T) {
 				t.Fatal(err) // as doctor --save does; nokms.txtar proves this server
 			}
 			env := func(s *servers.Server) (env []string) {
-				for k, v := range serverEnv(s, s) {
+				for k, v := range withTableOf(t, serverEnv(s, s)) {
 					env = append(env, k+"="+v)
 				}
 				return env
 			}
 			dir := t.TempDir()
 			put := func(s *servers.Server, number int64, body string, more ...string) *running {
-				tok, err := engine.NewToken(engine.IssuerID{1}, "s", number)
-				if err != nil {
-					t.Fatal(err)
-				}
 				file := filepath.Join(dir, body)
 				if err := os.WriteFile(file, []byte(body), 0o600); err != nil {
 					t.Fatal(err)
 				}
-				return begin(t, nil, env(s), append([]string{"put", "--token", tok.String(), file, "s3://" + bucket + "/k"}, more...)...)
+				return begin(t, nil, env(s), append([]string{"put", "--token", nthToken(t, number).String(), file, "s3://" + bucket + "/k"}, more...)...)
 			}
 			put(m, 1, "A").end(0)
-			// The scope's fence is read after the object, before the PUT.
-			held := p.Hold(faultproxy.Rule{Method: "HEAD", Key: ".s3fence/scopes/s.json"})
-			late := put(serverstest.At(m, p.URL()), 2, "late", "--fence-max-age", "0")
+			held := p.Hold(faultproxy.Rule{Method: http.MethodPut, Key: "k"})
+			late := put(serverstest.At(m, p.URL()), 2, "late")
 			<-held.Reached()
 			late.send(syscall.SIGSTOP)
 			put(m, 3, "B").end(0)
-			put(m, 4, "A").end(0)
+			put(m, 4, "A", "--no-wait").end(17)
 			before, err := store.Head(t.Context(), "k", engine.HeadOptions{})
 			if err != nil {
 				t.Fatal(err)
 			}
-			held.Release()
 			time.Sleep(stopped) // as long as MinIO's own clock takes
+			letArrive(t, p, held)
 			late.send(syscall.SIGCONT)
 			late.end(10)
 			if s := late.stderr(); !strings.Contains(s, "refused: stale token 2") {
@@ -139,10 +133,10 @@ func TestHintToWait(t *testing.T) {
 	})
 	defer proxy.Close()
 	s, bucket := serverstest.At(m, proxy.URL), serverstest.Name(t)
-	makeBuckets(t, m, bucket)
-	saveProfileOn(t, s, bucket, 1, engine.Profile{Pass: true, TimeLimited: true})
+	shareBucket(t, m, bucket)
+	saveProfileOn(t, s, bucket, 1, engine.Profile{Pass: true, TimeLimited: true, LimitedWrites: true})
 	env := []string{"S3FENCE_LOCAL="}
-	for k, v := range serverEnv(s, s) {
+	for k, v := range withTableOf(t, serverEnv(s, s)) {
 		env = append(env, k+"="+v)
 	}
 	put := func(n int64, exit int) string {
@@ -151,8 +145,8 @@ func TestHintToWait(t *testing.T) {
 		return r.stderr()
 	}
 	put(1, 0)
-	put(2, 0)
-	said := put(3, 15)
+	blockKey(t, m, "s3://"+bucket+"/k", 2)
+	said := put(3, 17)
 	from, err := time.Parse(time.RFC3339, regexp.MustCompile(`\d{4}-[\d-]+T[\d:]+Z`).FindString(said))
 	if err != nil {
 		t.Fatal(err, said)

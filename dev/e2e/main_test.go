@@ -12,6 +12,7 @@
 //	advice KIND                checks that the previous command gave this advice
 //	around put|rm URL ...      writes or deletes an object, bypassing s3fence
 //	counter set|rm SCOPE ...   changes or deletes a counter, bypassing the issuer
+//	unconverted ACTION SCOPE   stores what release 0.18.0 would for a named scope without prefixes
 package e2e
 
 import (
@@ -171,7 +172,7 @@ func runIn(t *testing.T, env map[string]string, args ...string) (code int, stdou
 
 // minioApp is runIn for a server that needs no store test, at url: its own, or a proxy's.
 func minioApp(t *testing.T, url string, server map[string]string) func(args ...string) (exitCode int, stdout, stderr string) {
-	env := maps.Clone(server)
+	env := withTableOf(t, maps.Clone(server))
 	maps.Copy(env, map[string]string{
 		"AWS_ENDPOINT_URL_S3": url, "AWS_CONFIG_FILE": "nofile", "AWS_SHARED_CREDENTIALS_FILE": "nofile", "S3FENCE_NO_PROOF": "1",
 	})

@@ -34,7 +34,6 @@ func TestNumberedScopeNeedsStateThatDoesNotExpire(t *testing.T) {
 		{"put", "--scope", u.url + "a/", "--number", "1", "-", u.url + "a/k"},
 		{"init", "--numbered", "--scope", u.url + "b/"},
 		{"init", "--numbered", "--scope", "named", "--exclusive", u.url + "c/"},
-		{"init", "--numbered", "--scope", "shared", "--root", u.url},
 	}
 	expire("")
 	for _, args := range creations {

@@ -42,31 +42,26 @@ func TestNumberedWithoutDynamoDB(t *testing.T) {
 func TestSameNumberAtOnce(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	for kind, flags := range map[string][]string{"shared": nil, "exclusive": {"--exclusive=s3://www/"}} {
-		t.Run(kind, func(t *testing.T) {
-			t.Parallel()
-			env := map[string]string{"S3FENCE_LOCAL": t.TempDir(), "S3FENCE_SCOPE": "site", "S3FENCE_ROOT": "s3://www"}
-			if code, _, _ := runIn(t, env, append([]string{"init", "--numbered"}, flags...)...); code != 0 {
-				t.Fatalf("init exits with %d", code)
-			}
-			for number := 1; number <= 3; number++ {
-				var wg sync.WaitGroup
-				var won atomic.Int64
-				for range 4 {
-					wg.Go(func() {
-						switch code, _, _ := runIn(t, env, "token", "issue", "--number", strconv.Itoa(number)); code {
-						case 0:
-							won.Add(1)
-						case 11:
-						default:
-							t.Errorf("exit code %d", code)
-						}
-					})
+	env := map[string]string{"S3FENCE_LOCAL": t.TempDir(), "S3FENCE_SCOPE": "site", "S3FENCE_ROOT": "s3://www"}
+	if code, _, _ := runIn(t, env, "init", "--numbered", "--exclusive=s3://www/"); code != 0 {
+		t.Fatalf("init exits with %d", code)
+	}
+	for number := 1; number <= 3; number++ {
+		var wg sync.WaitGroup
+		var won atomic.Int64
+		for range 4 {
+			wg.Go(func() {
+				switch code, _, _ := runIn(t, env, "token", "issue", "--number", strconv.Itoa(number)); code {
+				case 0:
+					won.Add(1)
+				case 11:
+				default:
+					t.Errorf("exit code %d", code)
 				}
-				if wg.Wait(); won.Load() != 1 {
-					t.Errorf("%d processes got number %d", won.Load(), number)
-				}
-			}
-		})
+			})
+		}
+		if wg.Wait(); won.Load() != 1 {
+			t.Errorf("%d processes got number %d", won.Load(), number)
+		}
 	}
 }

@@ -195,7 +195,7 @@ func TestWaitingRunSaysWhenTheJobStarts(t *testing.T) {
 func TestOverdueLeaseShowsItsAge(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	dir := t.TempDir()
+	dir := jobStore(t)
 	env := []string{"S3FENCE_LOCAL=" + dir, "S3FENCE_SCOPE=s"}
 	killed := begin(t, nil, env, "run", "--guard-s3=false", "--ttl", "1h", "--", "sh", "-c", "echo begun; "+whileRunLives)
 	killed.line("begun")

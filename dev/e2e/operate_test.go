@@ -217,8 +217,8 @@ func TestStatusWithoutPermissionToList(t *testing.T) {
 		}
 		return env
 	}
-	for _, command := range []string{"init", "claim"} {
-		if code, _, stderr := runIn(t, with(nil), command, "--scope", "job"); code != 0 {
+	for _, command := range [][]string{{"init", "--exclusive", bucket + "/out/"}, {"claim"}} {
+		if code, _, stderr := runIn(t, with(nil), append(command, "--scope", "job")...); code != 0 {
 			t.Fatal(stderr)
 		}
 	}
@@ -237,7 +237,7 @@ func TestStatusWithoutPermissionToList(t *testing.T) {
 		"list the counters": {"AWS_ENDPOINT_URL_DYNAMODB": noScan},
 	} {
 		code, stdout, stderr := runIn(t, with(env), "status")
-		if code != 1 || strings.Count(stdout, "job: shared\n") != 1 || !strings.Contains(stdout, "claim      1\n") || !strings.Contains(stdout, "there may be more scopes") ||
+		if code != 1 || strings.Count(stdout, "job: exclusive\n") != 1 || !strings.Contains(stdout, "claim      1\n") || !strings.Contains(stdout, "there may be more scopes") ||
 			!strings.Contains(stderr, "scopes may be missing: "+what) || !strings.Contains(stderr, "without those permissions, pass --scope") {
 			t.Errorf("may not %s: exit code %d\n%s%s", what, code, stdout, stderr)
 		}

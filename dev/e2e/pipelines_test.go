@@ -123,8 +123,8 @@ func TestGitLabRecipe(t *testing.T) {
 	r.serves(1)
 }
 
-// earlierScripts has scripts that only an earlier manual shows.
-const earlierScripts = "dev/testdata/0.17.0/scripts.md"
+// kubernetesLease takes its number from a Kubernetes Lease.
+const kubernetesLease = "dev/e2e/testdata/recipes/kubernetes_lease.sh"
 
 func TestKubernetesLeaseRecipe(t *testing.T) {
 	tier.Second(t)
@@ -141,7 +141,7 @@ END
 chmod +x kubectl python`)
 	lead := func(want int, pod, holder, transitions, leader string) {
 		t.Helper()
-		r.shell(want, blockOf(t, earlierScripts, "A Kubernetes Lease", "sh"), "IDENTITY="+pod, "HOLDER="+holder, "TRANSITIONS="+transitions, "CLIENT="+testClient(t))
+		r.shell(want, readDocs(t, kubernetesLease), "IDENTITY="+pod, "HOLDER="+holder, "TRANSITIONS="+transitions, "CLIENT="+testClient(t))
 		if got := r.shell(0, "s3fence cat s3://bucket/reports/leader"); got != leader {
 			t.Fatalf("%s wrote last, want %s", got, leader)
 		}

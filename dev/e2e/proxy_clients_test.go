@@ -27,6 +27,7 @@ import (
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
+	"github.com/s3fence/s3fence/internal/testhelp/sharedscope"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -222,7 +223,9 @@ func TestSharedScopeWithMiddleware(t *testing.T) {
 	client := s3.New(serverstest.S3Client(m).Options(), s3.WithAPIOptions(assignMetadata))
 	bucket := serverstest.Name(t)
 	makeBuckets(t, m, bucket)
-	g := engine.New(front.Unseal(s3store.New(client, bucket, nil)), &engine.Options{Profile: front.EngineProfile(s3store.AWSProfile(bucket))})
+	store := front.Unseal(s3store.New(client, bucket, nil))
+	iss := sharedscope.New(t, store, engine.IssuerID{1}, "s")
+	g := engine.New(store, &engine.Options{Profile: front.EngineProfile(s3store.AWSProfile(bucket)), Issuer: iss.Of})
 	for _, number := range []int64{2, 3, 4, 1} {
 		tok, _ := engine.NewToken(engine.IssuerID{1}, "s", number)
 		_, err := g.Put(t.Context(), tok, "k", engine.Bytes([]byte{byte(number)}), nil)

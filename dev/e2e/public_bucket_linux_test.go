@@ -37,7 +37,7 @@ func TestPublicBucket(t *testing.T) {
 	existing.do(0, "", "init", "")
 	existing.do(0, "", "put", "")
 	p.in("site/").do(0, "", "put --number 1", "")
-	p.run(t, 0, "", "init", "--issuer", "dynamodb://"+p.bucket, "--scope", "thumbnails")
+	p.run(t, 0, "", "init", "--issuer", "dynamodb://"+p.bucket, "--workers", "--scope", "thumbnails", p.url+"thumbnails/")
 
 	// The manual's fix.
 	note := p.run(t, 0, "", "policy", p.url, "--role", "reader", "--for", "minio")

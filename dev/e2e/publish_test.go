@@ -13,13 +13,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/policy"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
-	"github.com/s3fence/s3fence/internal/testhelp/vouched"
-	"github.com/s3fence/s3fence/s3store"
 )
 
 // After Ctrl-C, publish reports whether the set was committed, and the hinted command
@@ -29,8 +26,7 @@ func TestInterruptPublish(t *testing.T) {
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "interrupt-publish"
-	makeBuckets(t, m, bucket)
-	g := vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil)), nil)
+	g := shareBucket(t, m, bucket)
 	old := map[string][]byte{"a": []byte("old")}
 	files := map[string][]byte{"a": []byte("new"), "b": []byte("b"), "c/d": nil}
 	dir := folderOf(t, files)
@@ -116,8 +112,7 @@ func TestPublishFileChanges(t *testing.T) {
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "publish-changes"
-	makeBuckets(t, m, bucket)
-	g := vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil)), nil)
+	g := shareBucket(t, m, bucket)
 	old := map[string][]byte{"a": []byte("old")}
 	for _, tt := range []struct {
 		name   string
@@ -194,8 +189,7 @@ func TestPublishGCDenied(t *testing.T) {
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "publish-denied"
-	makeBuckets(t, m, bucket)
-	g := vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil)), nil)
+	g := shareBucket(t, m, bucket)
 	docs, _, err := policy.Documents(policy.Config{
 		Bucket: bucket, Table: "s3fence", Scopes: []string{"nightly/report"}, Admins: []string{"arn:aws:iam::111122223333:role/admin"}, Dialect: policy.MinIO,
 	}, policy.Writer)

@@ -52,7 +52,7 @@ func TestPutChanging(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	const bucket = "put-changing"
-	makeBuckets(t, serverstest.SharedMinIO(t), bucket)
+	shareBucket(t, serverstest.SharedMinIO(t), bucket)
 	for _, tt := range []struct {
 		name   string
 		size   int
@@ -93,7 +93,7 @@ func TestResumeChanging(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	const bucket = "resume-changing"
-	makeBuckets(t, serverstest.SharedMinIO(t), bucket)
+	shareBucket(t, serverstest.SharedMinIO(t), bucket)
 	src, state := t.TempDir(), filepath.Join(t.TempDir(), "state")
 	for i := range 3 {
 		if err := os.WriteFile(filepath.Join(src, fmt.Sprint(i)), []byte("x"), 0o600); err != nil {
@@ -105,7 +105,7 @@ func TestResumeChanging(t *testing.T) {
 	if err := os.Symlink("nowhere", broken); err != nil {
 		t.Fatal(err)
 	}
-	args := []string{"put", "-r", "--json", "--concurrency", "1", "--accept-repeatable-etag", "--token", tokenOf48, "--resume", state, src, "s3://" + bucket}
+	args := []string{"put", "-r", "--json", "--concurrency", "1", "--token", tokenOf48, "--resume", state, src, "s3://" + bucket}
 	exit, stdout, _ := whileSent(t, 2, func() error { return appendTo(filepath.Join(src, "1")) }, args...)
 	if exit != 1 || !strings.Contains(stdout, `"counts":{"created":3,"failed":1}`) {
 		t.Errorf("exit code %d, %s", exit, stdout)

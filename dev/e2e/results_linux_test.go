@@ -343,7 +343,7 @@ func TestStatusWithoutAURL(t *testing.T) {
 	remove("counters")
 	remove("claims")
 	u.run(t, 1, "the issuer has no scope", "status")
-	u.run(t, 0, "", "init", "--scope", "named")
+	u.run(t, 0, "", "init", "--scope", "named", "--exclusive", u.url+"named/")
 	u.run(t, 0, `\n1 scope `, "status")
 }
 

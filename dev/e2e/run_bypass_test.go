@@ -49,14 +49,10 @@ func TestRunNamesBypassedObjects(t *testing.T) {
 	token := strings.TrimSpace(run(u, 0, "", "echo $S3FENCE_TOKEN; $AROUND put $OUT/earlier x", "-q", "--check-bypass=false"))
 	run(u, 0, "^$", "true", "-q", "--token", token)
 
-	// An exclusive scope is checked under its name too, and a shared one only on request.
+	// An exclusive scope is checked under its name too.
 	byName := u.with("S3FENCE_ISSUER", "s3://"+u.bucket)
 	byName.run(t, 0, "", "init", "--scope", "own", "--exclusive", u.url+"own/")
 	byName.run(t, 21, named, "run", "--scope", "own", "--", "sh", "-c", "$AROUND put "+u.url+"own/k x")
-	byName.run(t, 0, "", "init", "--scope", "shared")
-	shared := []string{"--scope", "shared", "--guard-bucket", u.url + "in/", "--", "sh", "-c", "$AROUND put " + u.url + "in/k x"}
-	byName.run(t, 0, "^$", append([]string{"run", "-q"}, shared...)...)
-	byName.run(t, 21, named, append([]string{"run", "--check-bypass"}, shared...)...)
 
 	// The complete check also follows a signal that the job has handled.
 	const warmEnd = `trap 'told=1' TERM; kill -TERM $PPID; until [ "$told" ]; do sleep 0.05; done; `

@@ -115,7 +115,7 @@ c.put_object(Bucket="run-roles", Key=sys.argv[1], Body=b"two"); print("two")' ${
 				env := strings.Fields(fill("HOME=$HOME CLIENT=$CLIENT AWS_EC2_METADATA_DISABLED=true AWS_EC2_METADATA_SERVICE_ENDPOINT=$STUB " +
 					"AWS_ENDPOINT_URL_STS=$STUB AWS_ENDPOINT_URL_SSO=$STUB HTTPS_PROXY=$STUB https_proxy=$STUB AWS_REGION=us-east-1 S3FENCE_NO_PROOF=1 " +
 					"S3FENCE_ISSUER=s3://run-roles S3FENCE_ROOT=s3://run-roles S3FENCE_SCOPE=" + scope + " AWS_ENDPOINT_URL_S3=" + m.URL + " " + tt.env))
-				begin(t, nil, env, append([]string{"init"}, strings.Fields(tt.flag)...)...).end(0)
+				begin(t, nil, env, append([]string{"init", "--exclusive", "s3://run-roles/" + scope + "/"}, strings.Fields(tt.flag)...)...).end(0)
 				issued.Store(0)
 				// s3fence cat goes to the store itself, as a request to another service would.
 				r := begin(t, nil, env, "run", cmp.Or(tt.flag, "--quiet=false"), "--guard-s3", "--require-guarded", "--",
@@ -139,7 +139,7 @@ func TestLentCredentialsServeDynamoDB(t *testing.T) {
 	stub, _ := credentialSource(t, m)
 	env := strings.Fields("HOME=" + t.TempDir() + " AWS_EC2_METADATA_SERVICE_ENDPOINT=" + stub + " HTTPS_PROXY=" + stub + " https_proxy=" + stub +
 		" AWS_REGION=us-east-1 AWS_DEFAULT_REGION=us-east-1 S3FENCE_NO_PROOF=1 S3FENCE_ISSUER=s3://run-dynamodb S3FENCE_SCOPE=s AWS_ENDPOINT_URL_S3=" + m.URL)
-	begin(t, nil, env, "init").end(0)
+	begin(t, nil, env, "init", "--exclusive", "s3://run-dynamodb/out/").end(0)
 	r := begin(t, nil, env, "run", "--guard-s3", "--root", "s3://run-dynamodb", "--", python, "-c", `
 import boto3, sys
 def stop(request, **_):

@@ -33,7 +33,7 @@ func TestRunAsFirstProcess(t *testing.T) {
 	if err := try.Run(); errors.Is(err, syscall.EPERM) {
 		t.Skip("left out: this machine gives no PID namespace")
 	}
-	dir := t.TempDir()
+	dir := jobStore(t)
 	env := []string{"S3FENCE_LOCAL=" + dir}
 	run := func(script string) *running {
 		return begin(t, ns, env, "run", "--guard-s3=false", "--scope", "s", "--", "sh", "-c", script)
@@ -187,7 +187,7 @@ func TestRunJobControl(t *testing.T) {
 		return s.number("job")
 	}
 	t.Run("stopped in the background", func(t *testing.T) {
-		s := openShell(t, "S3FENCE_LOCAL="+t.TempDir())
+		s := openShell(t, "S3FENCE_LOCAL="+jobStore(t))
 		run := start(s, "exec cat")
 		// The shell continues a job only if it knows of the stop, which takes all of run's threads.
 		const fg = `until [ -n "$(jobs -s)" ]; do sleep 0.05; done; fg`
@@ -208,7 +208,7 @@ func TestRunJobControl(t *testing.T) {
 		}
 	})
 	t.Run("in the foreground before it reads", func(t *testing.T) {
-		dir := t.TempDir()
+		dir := jobStore(t)
 		s := openShell(t, "S3FENCE_LOCAL="+dir)
 		start(s, "while ! [ -e "+filepath.Join(dir, "go")+" ]; do sleep 0.05; done; exec cat")
 		s.enter("fg")
@@ -227,7 +227,7 @@ func TestRunJobControl(t *testing.T) {
 	})
 	// The shell owns the terminal again, and the exiting process must not take it back.
 	t.Run("ends in the background", func(t *testing.T) {
-		dir := t.TempDir()
+		dir := jobStore(t)
 		end := filepath.Join(dir, "end")
 		if err := syscall.Mkfifo(end, 0o600); err != nil {
 			t.Fatal(err)

@@ -241,7 +241,7 @@ func TestSuspensionWithTerminal(t *testing.T) {
 func TestNestedSuspensionWithTerminal(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	s, dir := scripted(t, `s3fence run --ttl 1h --grace 10m -- sh -c 'echo outer $PPID; exec s3fence run --scope inner --ttl `+briefTTL+` -- sh -c "$JOB"'; echo code $?`,
+	s, dir := scripted(t, `s3fence run --ttl 1h --grace 10m -- sh -c 'echo outer $PPID; S3FENCE_ROOT= exec s3fence run s3://inner/job/ --ttl `+briefTTL+` -- sh -c "$JOB"'; echo code $?`,
 		`JOB=trap 'echo woken' TERM; echo job $$; read word`)
 	outer := s.number("outer")
 	job := s.number("job")
@@ -260,7 +260,7 @@ func TestNestedSuspensionWithTerminal(t *testing.T) {
 func TestSuspendedJobIsOverdue(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	dir := t.TempDir()
+	dir := jobStore(t)
 	r := begin(t, nil, []string{"S3FENCE_LOCAL=" + dir}, "run", "--guard-s3=false", "--scope", "s", "--ttl", "1s", "--max-runtime", "4s", "--grace", "10m", "--",
 		"sh", "-c", "touch $S3FENCE_LOCAL/begun; exec sleep 600")
 	overdue := func() bool {

@@ -99,7 +99,7 @@ func TestTermForEveryProcess(t *testing.T) {
 	}
 	t.Run("without a terminal", func(t *testing.T) {
 		t.Parallel()
-		dir := t.TempDir()
+		dir := jobStore(t)
 		r := begin(t, nil, []string{"S3FENCE_LOCAL=" + dir, "NAMER=" + signalNamer}, "run", "--guard-s3=false", "--scope", "s", "--ttl", "1h", "--grace", "10m", "--", "sh", "-c", script)
 		r.line("job ready")
 		story(t, dir, r.Process.Pid, func(want string) { r.line(want) })
@@ -124,7 +124,7 @@ func TestTermForEveryProcess(t *testing.T) {
 func TestTermBehindOtherSignals(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	dir := t.TempDir()
+	dir := jobStore(t)
 	r := begin(t, nil, []string{"S3FENCE_LOCAL=" + dir}, "run", "--guard-s3=false", "--scope", "s", "--ttl", "1h", "--single-child", "--",
 		"sh", "-c", `trap : HUP INT QUIT USR2; `+signalNamer, "job")
 	r.line("job ready")
@@ -157,7 +157,7 @@ func TestSingleChild(t *testing.T) {
 	t.Parallel()
 	const script = `sh -c "$NAMER" worker & exec sh -c "$NAMER" main`
 	start := func(t *testing.T) (r *running, dir string, main int) {
-		dir = t.TempDir()
+		dir = jobStore(t)
 		r = begin(t, nil, []string{"S3FENCE_LOCAL=" + dir, "NAMER=" + signalNamer},
 			"run", "--guard-s3=false", "--scope", "s", "--ttl", liveTTL, "--grace", "10m", "--single-child", "--", "sh", "-c", script)
 		for range 2 {

@@ -230,7 +230,7 @@ func TestRunWithoutAGatewayWarnsOfASecondStore(t *testing.T) {
 		"AWS_CONFIG_FILE=" + config, "AWS_ACCESS_KEY_ID=" + main.AccessKey, "AWS_SECRET_ACCESS_KEY=" + main.SecretKey,
 		"AWS_EC2_METADATA_DISABLED=true", "AWS_REGION=us-east-1", "S3FENCE_NO_PROOF=1", "S3FENCE_ISSUER=s3://no-gateway",
 	}
-	begin(t, nil, env, "init", "--endpoint-url", main.URL, "--scope", "job").end(0)
+	begin(t, nil, env, "init", "--endpoint-url", main.URL, "--scope", "job", "--exclusive", "s3://no-gateway/out/").end(0)
 	r := begin(t, nil, env, "run", "--guard-s3=false", "--endpoint-url", main.URL, "--scope", "job", "--", "true")
 	r.end(0)
 	if said := r.stderr(); !strings.Contains(said, `profile "replica" names another store`) || strings.Contains(said, `"same"`) {

@@ -27,7 +27,7 @@ func TestRunRelaysOtherServices(t *testing.T) {
 		w.WriteHeader(http.StatusTeapot)
 	}))
 	defer services.Close()
-	r := begin(t, nil, []string{"S3FENCE_LOCAL=" + t.TempDir(), "AWS_ENDPOINT_URL=" + services.URL, "AWS_EC2_METADATA_DISABLED=true", clientVariable + "=1"},
+	r := begin(t, nil, []string{"S3FENCE_LOCAL=" + jobStore(t), "AWS_ENDPOINT_URL=" + services.URL, "AWS_EC2_METADATA_DISABLED=true", clientVariable + "=1"},
 		"run", "--scope", "s", "--root", "s3://demo", "--guard-s3", "--require-guarded", "--", "sh", "-ec",
 		`env -u AWS_ENDPOINT_URL_S3 "$0" put s3://demo/k x; echo sts $AWS_ENDPOINT_URL_STS; echo all $AWS_ENDPOINT_URL; cat`, testClient(t))
 	if sts := r.line("sts"); sts != services.URL {
@@ -56,7 +56,7 @@ func TestRunRelaysUnsignedCalls(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	services := listenWith(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTeapot) }))
-	r := begin(t, nil, []string{"S3FENCE_LOCAL=" + t.TempDir(), "AWS_ENDPOINT_URL=" + services, "AWS_EC2_METADATA_DISABLED=true"},
+	r := begin(t, nil, []string{"S3FENCE_LOCAL=" + jobStore(t), "AWS_ENDPOINT_URL=" + services, "AWS_EC2_METADATA_DISABLED=true"},
 		"run", "--scope", "s", "--root", "s3://demo", "--fail-on-refused=false", "--", "sh", "-ec", `echo all $AWS_ENDPOINT_URL; cat`)
 	url := r.line("all")
 	earlier := s3.New(s3.Options{

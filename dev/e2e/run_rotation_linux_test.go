@@ -92,10 +92,9 @@ func TestRunFollowsRotatedKeys(t *testing.T) {
 	for name, flags := range map[string]string{
 		"url":      "URLout/ --check-bypass",
 		"numbered": "URLout/ --number 1",
-		"shared":   "--scope s --issuer URL --root URL --guard-s3",
-		"table":    "--scope s --issuer dynamodb://rotated --root URL --guard-s3",
-		"no root":  "--scope s --issuer URL --guard-s3 --guard-bucket URL",
-		"joined":   "--token " + nthToken(t, 1).String() + " --guard-s3 --guard-bucket URL",
+		"named":    "--scope s --issuer URL",
+		"table":    "--scope s --issuer dynamodb://rotated",
+		"joined":   "--token",
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -105,7 +104,10 @@ func TestRunFollowsRotatedKeys(t *testing.T) {
 			}
 			args := strings.Fields(strings.ReplaceAll(flags, "URL", a.url))
 			if args[0] == "--scope" {
-				a.run(t, 0, "", append([]string{"init"}, args[:4]...)...)
+				a.run(t, 0, "", append([]string{"init", "--exclusive", a.url + "out/"}, args...)...)
+			}
+			if name == "joined" {
+				args = append(args, strings.TrimSpace(a.run(t, 0, "", "token", "issue", "-q", "--scope", a.url+"out/")))
 			}
 			r := a.start(t, args...)
 			r.line("ready")

@@ -256,7 +256,7 @@ func TestJobOutlivesItsRun(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	for _, groupToo := range []bool{false, true} {
-		r := begin(t, nil, embedded(t), "run", "--guard-s3=false", "--scope", "s", "--ttl", "1h", "--", "sh", "-c", "trap 'echo supervised; go=1' WINCH; echo ready; until [ $go ]; do sleep 0.05; done; read go; sleep 1.5; echo alive; read go")
+		r := begin(t, nil, jobEnv(t), "run", "--guard-s3=false", "--scope", "s", "--ttl", "1h", "--", "sh", "-c", "trap 'echo supervised; go=1' WINCH; echo ready; until [ $go ]; do sleep 0.05; done; read go; sleep 1.5; echo alive; read go")
 		r.line("ready")
 		r.send(syscall.SIGWINCH)
 		r.line("supervised")

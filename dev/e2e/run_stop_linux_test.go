@@ -28,12 +28,12 @@ func TestRunStopsStrays(t *testing.T) {
 	t.Parallel()
 	t.Run("max-runtime", func(t *testing.T) {
 		t.Parallel()
-		overdueWhenReady(t, append(embedded(t), "S3FENCE_SCOPE=s"), 2, "--guard-s3=false", "--grace", "100ms", "--", "sh", "-c", deafStrays)
+		overdueWhenReady(t, append(jobEnv(t), "S3FENCE_SCOPE=s"), 2, "--guard-s3=false", "--grace", "100ms", "--", "sh", "-c", deafStrays)
 	})
 	for name, exit := range map[string]int{"lease": 10, "TERM": 143, "INT": 130} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			env, flag := append(embedded(t), "S3FENCE_SCOPE=s"), "--ttl=1h"
+			env, flag := append(jobEnv(t), "S3FENCE_SCOPE=s"), "--ttl=1h"
 			if name == "lease" {
 				flag = "--ttl=" + liveTTL
 			}
@@ -64,7 +64,7 @@ func TestRunStopsStrays(t *testing.T) {
 func TestNestedRunGetsTermOnce(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	r := begin(t, nil, embedded(t), "run", "--guard-s3=false", "--scope", "outer", "--", "s3fence", "run", "--guard-s3=false", "--scope", "inner", "--", "sh", "-c",
+	r := begin(t, nil, jobEnv(t, "outer", "inner"), "run", "--guard-s3=false", "--scope", "outer", "--", "s3fence", "run", "--guard-s3=false", "--scope", "inner", "--", "sh", "-c",
 		`trap 'echo TERM' TERM; trap 'exit 7' USR1; echo ready $PPID; while :; do sleep 0.05; done`)
 	inner := number(t, r.line("ready"))
 	kill(t, inner, syscall.SIGSTOP) // so that two signals can't merge
@@ -82,7 +82,7 @@ func TestIgnoredInterrupt(t *testing.T) {
 	t.Parallel()
 	const job = "kill -INT $PPID $$; sleep 0.2; echo survived"
 	for _, args := range [][]string{{"run", "--guard-s3=false", "--"}, {"put", "--from-command", "s3://demo/k", "--"}} {
-		r := begin(t, nil, append(embedded(t), "S3FENCE_SCOPE=s"), slices.Concat(
+		r := begin(t, nil, append(jobEnv(t, "outer"), "S3FENCE_SCOPE=s"), slices.Concat(
 			[]string{"run", "--guard-s3=false", "--scope", "outer", "--", "sh", "-c", `trap '' INT; exec s3fence "$@"`, "sh"}, args, []string{"sh", "-c", job + " >&2; echo data"})...)
 		if r.end(0); !strings.Contains(r.stderr(), "survived") {
 			t.Errorf("%v: %s", args, r.stderr())

@@ -14,7 +14,7 @@ import (
 // scripted opens a shell, and starts a bash script in it.
 func scripted(t *testing.T, script string, env ...string) (s *shell, dir string) {
 	t.Helper()
-	dir = t.TempDir()
+	dir = jobStore(t)
 	name := filepath.Join(dir, "script")
 	if err := os.WriteFile(name, []byte(script), 0o600); err != nil {
 		t.Fatal(err)

@@ -24,7 +24,7 @@ func TestRunPassesOnItsConnection(t *testing.T) {
 	}))
 	defer s.Close()
 	roots := filepath.Join(folderOf(t, map[string][]byte{"roots": pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})}), "roots")
-	env := append(embedded(t), "AWS_ACCESS_KEY_ID=key", "AWS_SECRET_ACCESS_KEY=secret", "AWS_EC2_METADATA_DISABLED=true")
+	env := append(jobEnv(t), "AWS_ACCESS_KEY_ID=key", "AWS_SECRET_ACCESS_KEY=secret", "AWS_EC2_METADATA_DISABLED=true")
 	for flag, want := range map[string]string{
 		"--ca-bundle=" + roots: "reached", "--no-verify-ssl": "reached", "--addressing=path": "certificate", "--addressing=wrong": `"wrong" is not one of`,
 	} {

@@ -137,7 +137,7 @@ func sweep(cmd *exec.Cmd) {
 func TestSweep(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	r := begin(t, nil, embedded(t), "run", "--guard-s3=false", "--scope", "s", "--", "sh", "-c", `trap '' TERM HUP; (env -i sleep 600 &); echo ready; kill -STOP $$`)
+	r := begin(t, nil, jobEnv(t), "run", "--guard-s3=false", "--scope", "s", "--", "sh", "-c", `trap '' TERM HUP; (env -i sleep 600 &); echo ready; kill -STOP $$`)
 	r.line("ready")
 	sweep(r.Cmd)
 	if _, err := io.ReadAll(r.out); err != nil { // it ends when all of them have
@@ -256,7 +256,7 @@ func wantReleased(t *testing.T, dir string) {
 func TestRunStopped(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	dir := t.TempDir()
+	dir := jobStore(t)
 	env := []string{"S3FENCE_LOCAL=" + dir, "S3FENCE_ROOT=s3://demo"}
 	one := begin(t, nil, env, "run", "--scope", "s", "--ttl", liveTTL, "--grace", "100ms", "--", "sh", "-c", `
 		trap '' TERM
@@ -334,7 +334,7 @@ func TestRunLosesLease(t *testing.T) {
 		"goes on for a while": {`trap 'echo TERM; sleep 0.2; echo done; exit 0' TERM; echo ready; while :; do sleep 0.05; done`, "done\n"},
 	} {
 		test := func(t *testing.T) {
-			dir := t.TempDir()
+			dir := jobStore(t)
 			grace := "10m"
 			if strings.Contains(name, "does not") { // only KILL ends these
 				grace = liveTTL
@@ -368,7 +368,7 @@ func TestRunLosesLease(t *testing.T) {
 func TestRunSignals(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	dir := t.TempDir()
+	dir := jobStore(t)
 	env := []string{"S3FENCE_LOCAL=" + dir}
 	t.Run("caught", func(t *testing.T) {
 		script := `for s in INT TERM HUP USR1 USR2 WINCH; do trap "echo $s" $s; done; trap 'exit 42' QUIT; echo ready; while :; do sleep 0.05; done`
@@ -437,7 +437,7 @@ func TestRunNohup(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), processTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "nohup", exe(), "run", "--guard-s3=false", "-q", "--scope", "s", "--", "sh", "-c", "kill -HUP $PPID $$; sleep 0.2; echo survived")
-	cmd.Env = environment(t, "S3FENCE_LOCAL="+t.TempDir())
+	cmd.Env = environment(t, "S3FENCE_LOCAL="+jobStore(t))
 	if out, err := cmd.CombinedOutput(); err != nil || string(out) != "survived\n" {
 		t.Errorf("%v: %s", err, out)
 	}
@@ -465,7 +465,7 @@ func TestRunWaitsForTheGroup(t *testing.T) {
 	t.Parallel()
 	wrapped := func(t *testing.T, grace, job string) (*running, string) {
 		t.Helper()
-		dir := t.TempDir()
+		dir := jobStore(t)
 		r := begin(t, nil, []string{"S3FENCE_LOCAL=" + dir, "JOB=" + job, "CLIENT=" + testClient(t), "AWS_EC2_METADATA_DISABLED=true"},
 			"run", "--scope", "s", "--root", "s3://demo", "--guard-s3", "--grace", grace, "--", "sh", "-c", `sh -c "$JOB"; echo not reached`)
 		r.line("ready")
@@ -490,7 +490,7 @@ func TestRunWaitsForTheGroup(t *testing.T) {
 func TestRunKilled(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	dir := t.TempDir()
+	dir := jobStore(t)
 	env := []string{"S3FENCE_LOCAL=" + dir}
 	one := begin(t, nil, env, "run", "--guard-s3=false", "--scope", "s", "--ttl", "1h", "--", "sh", "-c", "echo ready; read go")
 	one.line("ready")
@@ -506,8 +506,8 @@ func TestRunKilled(t *testing.T) {
 	one.end(-1)
 	expireLocalLease(t, dir, "s")
 	three := begin(t, nil, env, "run", "--guard-s3=false", "--scope", "s", "--", "sh", "-c", "echo $S3FENCE_TOKEN")
-	if got := three.line("f1:"); !strings.Contains(got, ":s:00000000000000000002:") {
-		t.Errorf("token f1:%s", got)
+	if got := three.line("x1:"); !strings.Contains(got, ":s:00000000000000000002:") {
+		t.Errorf("token x1:%s", got)
 	}
 	three.end(0)
 }
@@ -518,8 +518,10 @@ func TestRunRenewalFails(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	d := serverstest.SharedDynalite(t)
-	dynamoEnv := func(s *servers.Server) (env []string) {
-		for k, v := range serverEnv(s, s) {
+	m := serverstest.SharedMinIO(t)
+	dynamoEnv := func(s *servers.Server) []string {
+		env := []string{"S3FENCE_NO_PROOF=1"}
+		for k, v := range serverEnv(m, s) {
 			env = append(env, k+"="+v)
 		}
 		return env
@@ -527,8 +529,10 @@ func TestRunRenewalFails(t *testing.T) {
 	for name, kind := range map[string]faultproxy.Kind{"resets": faultproxy.Reset, "hangs": faultproxy.Hold} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			table := "dynamodb://" + serverstest.Name(t)
-			begin(t, nil, dynamoEnv(d), "init", "--issuer", table, "--scope", "s").end(0)
+			bucket := serverstest.Name(t)
+			makeBuckets(t, m, bucket)
+			table := "dynamodb://" + bucket
+			begin(t, nil, dynamoEnv(d), "init", "--issuer", table, "--scope", "s", "--exclusive", "s3://"+bucket+"/out/").end(0)
 			p, err := faultproxy.New(d.URL)
 			if err != nil {
 				t.Fatal(err)

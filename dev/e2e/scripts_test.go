@@ -18,7 +18,6 @@ import (
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
-	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/testsize"
 	"github.com/s3fence/s3fence/localstack"
@@ -54,6 +53,7 @@ func runScripts(t *testing.T, dir string, env map[string]string) {
 func scriptParams(env map[string]string) testscript.Params {
 	watchSources()
 	return testscript.Params{
+		ContinueOnError:     os.Getenv("E2E_ALL") != "",
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,
 		Setup: func(e *testscript.Env) error {
@@ -80,15 +80,16 @@ func scriptParams(env map[string]string) testscript.Params {
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
-			"exits":   exits,
-			"keep":    keep,
-			"silent":  silent,
-			"around":  around,
-			"counter": counter,
-			"hint":    hint,
-			"hints":   hints,
-			"first":   firstHint,
-			"advice":  adviceGiven,
+			"exits":       exits,
+			"keep":        keep,
+			"silent":      silent,
+			"around":      around,
+			"counter":     counter,
+			"unconverted": unconverted,
+			"hint":        hint,
+			"hints":       hints,
+			"first":       firstHint,
+			"advice":      adviceGiven,
 		},
 	}
 }
@@ -214,10 +215,7 @@ func around(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Check(err)
 		return
 	}
-	c := serverstest.S3Client(&servers.Server{
-		URL: ts.Getenv("AWS_ENDPOINT_URL_S3"), Region: ts.Getenv("AWS_REGION"),
-		AccessKey: ts.Getenv("AWS_ACCESS_KEY_ID"), SecretKey: ts.Getenv("AWS_SECRET_ACCESS_KEY"),
-	})
+	c := serverstest.S3Client(scriptServer(ts, "AWS_ENDPOINT_URL_S3"))
 	if args[0] == "rm" {
 		_, err = c.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &bucket, Key: &key})
 	} else {

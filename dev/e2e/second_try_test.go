@@ -15,7 +15,9 @@ import (
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/storetest/probe"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
+	"github.com/s3fence/s3fence/internal/testhelp/faulty"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -25,7 +27,7 @@ import (
 func answering(t *testing.T, bucket string, status int, at faultproxy.Rule) *servers.Server {
 	t.Helper()
 	m := serverstest.SharedMinIO(t)
-	makeBuckets(t, m, bucket)
+	shareBucket(t, m, bucket)
 	p, err := faultproxy.New(m.URL)
 	if err != nil {
 		t.Fatal(err)
@@ -45,8 +47,8 @@ func TestIssuerProfileIsRetried(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	s := answering(t, "slow-profile", http.StatusServiceUnavailable, faultproxy.Rule{Key: ".s3fence/profile.json"})
-	saveProfile(t, "slow-profile", 1, engine.Profile{Pass: true, AlsoEndpoints: []string{strings.TrimPrefix(s.URL, "http://")}})
-	succeeds(t, serverstest.SharedMinIO(t), "init", "--quick", "--issuer", "s3://slow-profile", "--scope", "s")
+	saveProfile(t, "slow-profile", 1, engine.Profile{Pass: true, TimeLimited: true, LimitedWrites: true, Probe: probe.Version, AlsoEndpoints: []string{strings.TrimPrefix(s.URL, "http://")}})
+	succeeds(t, serverstest.SharedMinIO(t), "init", "--workers", "--issuer", "s3://slow-profile", "--scope", "s", "s3://slow-profile/out/")
 	succeeds(t, s, "token", "issue", "--no-proof=false", "--issuer", "s3://slow-profile", "--scope", "s")
 }
 
@@ -101,7 +103,7 @@ func TestUploadOvertakenAsOnAWS(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
-	makeBuckets(t, m, "as-aws")
+	shareBucket(t, m, "as-aws")
 	p, err := faultproxy.New(m.URL)
 	if err != nil {
 		t.Fatal(err)
@@ -130,7 +132,7 @@ func TestUnprovenThenWaiting(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
-	makeBuckets(t, m, "waiting")
+	shareBucket(t, m, "waiting")
 	ends := func(exit int, says string, args ...string) {
 		t.Helper()
 		cmd := program(t, m, append(args, "--no-proof=false")...)
@@ -139,10 +141,10 @@ func TestUnprovenThenWaiting(t *testing.T) {
 		}
 	}
 	ends(15, "s3fence init", "prove", "--all", "s3://waiting")
-	saveProfile(t, "waiting", 1, engine.Profile{Pass: true, TimeLimited: true})
+	saveProfile(t, "waiting", 1, engine.Profile{Pass: true, TimeLimited: true, LimitedWrites: true})
 	file := filepath.Join(folderOf(t, map[string][]byte{"f": {1}}), "f")
 	ends(0, "created", "put", "--token", nthToken(t, 1).String(), file, "s3://waiting/k")
-	ends(0, "replaced", "put", "--token", nthToken(t, 2).String(), file, "s3://waiting/k")
+	blockKey(t, m, "s3://waiting/k", 2)
 	ends(130, "--timeout has expired", "put", "--timeout", "2s", "--token", nthToken(t, 3).String(), file, "s3://waiting/k")
 
 	// What it says of the write depends on how far that has come, so this one is stopped in its wait.
@@ -162,4 +164,12 @@ func TestUnprovenThenWaiting(t *testing.T) {
 	if cmd.Wait(); cmd.ProcessState.ExitCode() != 130 || strings.Count(said, "nothing was written") != 1 {
 		t.Errorf("exit code %d: %s", cmd.ProcessState.ExitCode(), said)
 	}
+}
+
+// blockKey interrupts a delete in the scope of [shareBucket] before the store gets it, so that later writes of the key must wait.
+func blockKey(t *testing.T, m *servers.Server, url string, number int64) {
+	t.Helper()
+	p := faulty.Proxy(t, m.URL)
+	held := p.Hold(faultproxy.Rule{Method: http.MethodDelete, Fault: faultproxy.Fault{Kind: faultproxy.Hold}})
+	cutShort(t, held, program(t, serverstest.At(m, p.URL())).Env, "", "rm", "--token", nthToken(t, number).String(), url)
 }

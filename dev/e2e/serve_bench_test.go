@@ -40,7 +40,7 @@ const benchBucket = "bench"
 func newBench(b *testing.B) *bench {
 	m := serverstest.MinIO(b, &servers.MinIOOptions{Compress: true})
 	makeBuckets(b, m, benchBucket)
-	saveProfileOn(b, m, benchBucket, 1, engine.Profile{Pass: true, TimeLimited: true, CompletesAfterChange: true})
+	saveProfileOn(b, m, benchBucket, 1, engine.Profile{Pass: true, TimeLimited: true, CompletesAfterChange: true, LimitedWrites: true})
 	file := filepath.Join(b.TempDir(), "file")
 	if err := errors.Join(os.WriteFile(file, nil, 0o600), os.Truncate(file, 1<<30)); err != nil {
 		b.Fatal(err)
@@ -51,7 +51,7 @@ func newBench(b *testing.B) *bench {
 // serve starts s3fence serve in front of the store.
 func (b *bench) serve() (*servers.Server, *os.Process) {
 	cmd := program(b, b.store, "serve", "--no-proof=false", "--listen", "127.0.0.1:0",
-		"--token", nthToken(b, 1).String(), "--sequence-file", b.file+".sequence", "s3://"+benchBucket)
+		"--token", ownerToken(b, b.store, benchBucket, 1).String(), "--sequence-file", b.file+".sequence", "s3://"+benchBucket)
 	out, err := cmd.StdoutPipe()
 	if err := errors.Join(err, cmd.Start()); err != nil {
 		b.Fatal(err)

@@ -17,7 +17,7 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
-// Owners follow each other with no wait, need no URL, and leave no tombstone.
+// Owners follow each other with no wait, and need no URL.
 func TestServeExclusive(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
@@ -63,42 +63,39 @@ func TestServeExclusivePlaces(t *testing.T) {
 		t.Errorf("a wrong URL took a number: %s", out)
 	}
 
-	s = newSidecar(t, env, "--no-wait", "--scope", "s", "s3://demo/a/x/", "s3://second/c/", "--also", "shared=s3://demo/d/")
+	s = newSidecar(t, env, "--no-wait", "--scope", "s", "s3://demo/a/x/", "s3://second/c/", "--also", "s3://demo/d/")
 	s.does("2\n", "put", "s3://demo/a/x/k", "1", "put", "s3://demo/d/k", "1", "get", "s3://second/b/k")
 	s.refuses("pass that URL to s3fence serve", "put", "s3://demo/a/k", "x")
 	s.refuses("AccessDenied", "put", "s3://second/c/k", "x")
 	s.stop(syscall.SIGTERM, 0)
-	s3fenceSays(t, env, "claim", "--show", "--scope", "shared", "s3://demo") // not under the other's home
+	s3fenceSays(t, env, "claim", "--show", "--scope", "s3://demo/d/") // not under the other's home
 }
 
 // Gateways join an owner with its token alone, and are fenced out with it.
 func TestServeJoins(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	for _, kind := range [][]string{{"--exclusive", "s3://demo/"}, nil} {
-		env := embedded(t)
-		s3fenceSays(t, env, append([]string{"init", "--scope", "s"}, kind...)...)
-		driver := begin(t, nil, env, "run", "--scope", "s", "--root", "s3://demo", "--", "sh", "-c", "echo token $S3FENCE_TOKEN; read end")
-		tok := driver.line("token")
-		one, two := newSidecar(t, env, "--token", tok, "s3://demo"), newSidecar(t, env, "--token", tok, "s3://demo")
-		one.does("", "put", "s3://demo/k", "1", "put", "s3://demo/k", "2")
-		two.does("retried\n", "put", "s3://demo/k", "retried", "get", "s3://demo/k", "rm", "s3://demo/k")
-		one.stop(syscall.SIGTERM, 0)
-		two.stop(syscall.SIGTERM, 0)
-		two.restart()
-		fmt.Fprintln(driver.in)
-		driver.end(0)
+	env := jobEnv(t)
+	driver := begin(t, nil, env, "run", "--scope", "s", "--root", "s3://demo", "--", "sh", "-c", "echo token $S3FENCE_TOKEN; read end")
+	tok := driver.line("token")
+	one, two := newSidecar(t, env, "--token", tok, "s3://demo"), newSidecar(t, env, "--token", tok, "s3://demo")
+	one.does("", "put", "s3://demo/k", "1", "put", "s3://demo/k", "2")
+	two.does("retried\n", "put", "s3://demo/k", "retried", "get", "s3://demo/k", "rm", "s3://demo/k")
+	one.stop(syscall.SIGTERM, 0)
+	two.stop(syscall.SIGTERM, 0)
+	two.restart()
+	fmt.Fprintln(driver.in)
+	driver.end(0)
 
-		s3fenceSays(t, env, "run", "--scope", "s", "--root", "s3://demo", "--no-wait", "true")
-		two.refuses("PreconditionFailed", "put", "s3://demo/late", "x")
-		if status, _ := admin(t, two.url+"/-/ready"); status != http.StatusServiceUnavailable {
-			t.Errorf("%v: ready: %d", kind, status)
-		}
-		two.stop(syscall.SIGTERM, 0)
-		r := begin(t, nil, env, append([]string{"serve", "--listen", "127.0.0.1:0"}, two.args...)...)
-		if r.end(10); strings.Contains(r.logged(), "fresh token") {
-			t.Errorf("%v: %s", kind, r.logged())
-		}
+	s3fenceSays(t, env, "run", "--scope", "s", "--root", "s3://demo", "--no-wait", "true")
+	two.refuses("PreconditionFailed", "put", "s3://demo/late", "x")
+	if status, _ := admin(t, two.url+"/-/ready"); status != http.StatusServiceUnavailable {
+		t.Errorf("ready: %d", status)
+	}
+	two.stop(syscall.SIGTERM, 0)
+	r := begin(t, nil, env, append([]string{"serve", "--listen", "127.0.0.1:0"}, two.args...)...)
+	if r.end(10); strings.Contains(r.logged(), "fresh token") {
+		t.Error(r.logged())
 	}
 }
 
@@ -165,17 +162,4 @@ func statusAt(t *testing.T, socket, path string) int {
 	}
 	defer resp.Body.Close()
 	return resp.StatusCode
-}
-
-func TestServeSuggestsExclusive(t *testing.T) {
-	tier.Second(t)
-	t.Parallel()
-	s := newSidecar(t, embedded(t), "--scope", "s", "s3://demo")
-	warnings := func() int { return strings.Count(s.logged(), "#is-not-exclusive") }
-	s.does("", "put", "s3://demo/a", "1", "put", "s3://demo/b", "1")
-	before := warnings()
-	s.does("", "rm", "s3://demo/a", "rm", "s3://demo/b")
-	if s.stop(syscall.SIGTERM, 0); before != 0 || warnings() != 1 {
-		t.Errorf("%s", s.logged())
-	}
 }

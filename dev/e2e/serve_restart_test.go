@@ -27,7 +27,7 @@ type sidecar struct {
 func newSidecar(t *testing.T, env []string, args ...string) *sidecar {
 	t.Helper()
 	s := &sidecar{env: env, credentials: filepath.Join(t.TempDir(), "credentials")}
-	s.args = slices.Concat([]string{"--fence-max-age", "0", "--credentials-file", s.credentials}, args)
+	s.args = slices.Concat([]string{"--credentials-file", s.credentials}, args)
 	s.running, s.url = serving(t, s.env, s.args...)
 	return s
 }
@@ -110,9 +110,9 @@ func TestServeRestarts(t *testing.T) {
 			flags     []string
 			fencedOut int
 		}{"plain": {nil, 10}, "leased": {[]string{"--lease", "--ttl", "1h"}, 10}} {
-			s3fenceSays(t, env, "init", "--scope", scope)
-			args := append(tt.flags, "--accept-repeatable-etag", "--scope", scope, bucket) // the store is not proven
-			key := bucket + "/" + scope
+			s3fenceSays(t, env, "init", "--scope", scope, "--exclusive", bucket+"/"+scope+"/")
+			args := append(tt.flags, "--scope", scope)
+			key := bucket + "/" + scope + "/k"
 			old := newSidecar(t, env, args...)
 			old.does("", "put", key, "first")
 			second := begin(t, nil, env, append([]string{"serve", "--listen", "127.0.0.1:0"}, old.args...)...)
@@ -158,11 +158,11 @@ func TestServeRestarts(t *testing.T) {
 	})
 }
 
-// An owner that took the lease has fenced out a serve, even if it has not claimed the scope.
+// An owner that took the lease has fenced out a serve.
 func TestServeRestartsAfterLease(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	env := embedded(t)
+	env := jobEnv(t)
 	s := newSidecar(t, env, "--scope", "s", "--lease", "s3://demo")
 	s.stop(syscall.SIGTERM, 0)
 	s3fenceSays(t, env, "run", "--guard-s3=false", "--scope", "s", "true")
@@ -176,8 +176,8 @@ func TestServeRestartsAfterLease(t *testing.T) {
 func TestServeBinding(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	env := embedded(t)
-	s := newSidecar(t, env, "--scope", "s", "--also", "t=s3://demo/t/", "s3://demo")
+	env := jobEnv(t, "second")
+	s := newSidecar(t, env, "--scope", "s", "--also", "second=s3://second/t/", "s3://demo")
 	s.stop(syscall.SIGTERM, 0)
 	fails := func(env []string, code int, why string, args ...string) {
 		t.Helper()
@@ -189,18 +189,18 @@ func TestServeBinding(t *testing.T) {
 	}
 	tok := s3fenceSays(t, env, "token", "issue", "--scope", "s")
 	fails(env, 2, "must not write with token 2", "--token", tok, "--sequence-file", s.credentials+".seq", "--credentials-file", s.credentials, "s3://demo")
-	fails(embedded(t), 2, "was not claimed with it", s.args...)
+	fails(jobEnv(t, "second"), 2, "was not claimed with it", s.args...)
 
-	s3fenceSays(t, env, "claim", "--scope", "t", "s3://demo")
+	s3fenceSays(t, env, "claim", "--scope", "second")
 	s.restart()
-	s.refuses("belongs to token 1 of scope t", "put", "s3://demo/t/k", "late")
+	s.refuses("belongs to token 1 of scope second", "put", "s3://second/t/k", "late")
 	s.stop(syscall.SIGTERM, 10)
 
 	if err := os.Remove(s.credentials); err != nil {
 		t.Fatal(err)
 	}
 	s.restart()
-	s.does("", "put", "s3://demo/t/k", "anew")
+	s.does("", "put", "s3://second/t/k", "anew")
 	s.stop(syscall.SIGTERM, 0)
 
 	if err := os.Truncate(filepath.Join(s.credentials+".tokens", fmt.Sprintf("%.8x", sha256.Sum256([]byte("s")))), 9); err != nil {
@@ -209,7 +209,7 @@ func TestServeBinding(t *testing.T) {
 	fails(env, 1, "is damaged", s.args...)
 }
 
-// Owners meet in each bucket that they share, whatever their order and with or without --lease.
+// Owners of several buckets fence each other out, whatever their order and with or without --lease.
 func TestServeSeveralBuckets(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
@@ -219,6 +219,7 @@ func TestServeSeveralBuckets(t *testing.T) {
 		{"s3://two", "--lease s3://one s3://two"},
 	} {
 		env := append(embedded(t), "S3FENCE_SCOPE=s")
+		s3fenceSays(t, env, "init", "--exclusive", "s3://one/", "--exclusive", "s3://two/")
 		old := newSidecar(t, env, strings.Fields(tt[0])...)
 		newer := newSidecar(t, env, strings.Fields(tt[1])...)
 		old.refuses("PreconditionFailed", "put", "s3://two/k", "late")
@@ -234,7 +235,7 @@ func TestServeInsideRun(t *testing.T) {
 	t.Parallel()
 	for _, flags := range []string{"", "--scope s", "--scope s --lease"} {
 		args := fmt.Sprintf("run --scope s --root s3://demo -- s3fence serve --listen 127.0.0.1:0 --credentials-file %s %s s3://demo", filepath.Join(t.TempDir(), "keys"), flags)
-		r := begin(t, nil, embedded(t), strings.Fields(args)...)
+		r := begin(t, nil, jobEnv(t), strings.Fields(args)...)
 		if line := r.line("serving"); !strings.Contains(line, "with token 1 ") {
 			t.Errorf("%s: %s", flags, line)
 		}
@@ -248,12 +249,12 @@ func TestServeInsideRun(t *testing.T) {
 func TestServeReadBucket(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
-	env := embedded(t)
-	input := newSidecar(t, env, "--scope", "in", "s3://input")
+	env := jobEnv(t, "input", "output")
+	input := newSidecar(t, env, "--scope", "input", "s3://input")
 	input.does("", "put", "s3://input/k", "data")
 	input.refuses("--read-bucket", "get", "s3://output/k")
 	input.stop(syscall.SIGTERM, 0)
-	s := newSidecar(t, env, "--scope", "s", "--read-bucket", "s3://input", "--read-bucket", "s3://output/", "s3://output")
+	s := newSidecar(t, env, "--scope", "output", "--read-bucket", "s3://input", "--read-bucket", "s3://output/", "s3://output")
 	s.does("data\nk 4\n", "get", "s3://input/k", "ls", "s3://input", "put", "s3://output/k", "result")
 	s.refuses("AccessDenied", "put", "s3://input/k", "x")
 	s.refuses("AccessDenied", "rm", "s3://input/k")

@@ -88,6 +88,8 @@ func TestServe(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	env := []string{"S3FENCE_LOCAL=" + filepath.Join(dir, "store")}
+	s3fenceSays(t, env, "init", "--scope", "s", "--exclusive", "s3://demo/mine/")
+	s3fenceSays(t, env, "init", "--scope", "other", "--exclusive", "s3://demo/other/")
 	credentials := filepath.Join(dir, "credentials")
 	r, url := serving(t, env, "--scope", "s", "--credentials-file", credentials, "s3://demo/mine", "--also", "other=s3://demo/other")
 	if fi, err := os.Stat(credentials); err != nil || fi.Mode().Perm() != 0o600 {
@@ -144,6 +146,7 @@ func TestServeAgain(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	env := []string{"S3FENCE_LOCAL=" + filepath.Join(dir, "store")}
+	s3fenceSays(t, env, "init", "--scope", "s", "--exclusive", "s3://demo/")
 	tok, err := exec.Command(exe(), "token", "issue", "--local", filepath.Join(dir, "store"), "--scope", "s").Output()
 	if err != nil {
 		t.Fatal(err)
@@ -168,6 +171,7 @@ func TestServeLeaseLost(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	env := []string{"S3FENCE_LOCAL=" + filepath.Join(dir, "store")}
+	s3fenceSays(t, env, "init", "--scope", "s", "--exclusive", "s3://demo/")
 	credentials := filepath.Join(dir, "credentials")
 	old, url := serving(t, env, "--scope", "s", "--lease", "--ttl", liveTTL, "--credentials-file", credentials, "s3://demo")
 	if out, err := throughServe(t, url, credentials, "put", "s3://demo/k", "old"); err != nil {

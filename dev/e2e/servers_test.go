@@ -21,7 +21,6 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
-	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -128,8 +127,7 @@ func interrupted(t *testing.T, m *servers.Server, fault faultproxy.Rule, stdin s
 	}
 	defer p.Close()
 	held := p.Hold(fault)
-	cmd := program(t, m, append(args, "--json",
-		"--token", "f1:8c1d0f2ab64e97d3:nightly/report:00000000000000000048:422d5fde")...)
+	cmd := program(t, m, append(args, "--json", "--token", tokenOf48)...)
 	cmd.Env = append(cmd.Env, "AWS_ENDPOINT_URL_S3="+p.URL())
 	cmd.Stdin = strings.NewReader(stdin)
 	var out, errs bytes.Buffer
@@ -260,7 +258,7 @@ func TestInterrupt(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
-	makeBuckets(t, m, "interrupt")
+	shareBucket(t, m, "interrupt")
 	for _, tt := range []struct {
 		name string
 		verb string
@@ -291,16 +289,8 @@ func TestInterruptMany(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
-	makeBuckets(t, m, "interrupt-many")
-	g := vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(m), "interrupt-many", nil)), nil)
-	id, err := engine.ParseIssuerID("8c1d0f2ab64e97d3")
-	if err != nil {
-		t.Fatal(err)
-	}
-	old, err := engine.NewToken(id, "nightly/report", 47)
-	if err != nil {
-		t.Fatal(err)
-	}
+	g := shareBucket(t, m, "interrupt-many")
+	old := nthToken(t, 47)
 	for _, tt := range []struct {
 		name string
 		kind faultproxy.Kind
@@ -317,7 +307,7 @@ func TestInterruptMany(t *testing.T) {
 				}
 			}
 			exit, stdout, stderr := interrupted(t, m,
-				faultproxy.Rule{Method: http.MethodPut, Nth: 2, Fault: faultproxy.Fault{Kind: tt.kind}},
+				faultproxy.Rule{Method: http.MethodDelete, Nth: 2, Fault: faultproxy.Fault{Kind: tt.kind}},
 				"", "rm", "-r", "--concurrency", "1", "s3://interrupt-many/"+tt.name+"/")
 			if exit != tt.exit || !strings.Contains(stderr, tt.says) {
 				t.Errorf("exit code %d, said %q, want %d, %q", exit, stderr, tt.exit, tt.says)
@@ -325,10 +315,9 @@ func TestInterruptMany(t *testing.T) {
 			if !strings.Contains(stdout, `"op":"rm-summary"`) || !strings.Contains(stdout, `"deleted":1`) {
 				t.Errorf("the summary: %s", stdout)
 			}
-			for name, want := range map[string]engine.State{"0": engine.Deleted, "3": engine.Live} {
-				info, err := g.Stat(t.Context(), tt.name+"/"+name)
-				if err != nil || info.Record == nil || info.Record.State != want {
-					t.Errorf("%s: %+v, %v, want %v", name, info.Record, err, want)
+			for name, want := range map[string]error{"0": engine.ErrNotFound, "3": nil} {
+				if _, err := g.Stat(t.Context(), tt.name+"/"+name); !errors.Is(err, want) {
+					t.Errorf("%s: %v, want %v", name, err, want)
 				}
 			}
 		})

@@ -2,10 +2,12 @@ package e2e
 
 import (
 	"bytes"
+	"errors"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -26,33 +28,19 @@ func TestSettleUnknownOutcome(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
-	const bucket = "settle"
-	makeBuckets(t, m, bucket)
+	const shared, owned = "settle", "settle-owned"
+	shareBucket(t, m, shared)
+	makeBuckets(t, m, owned)
+	tokens := map[string]string{shared: tokenOf48, owned: ownerToken(t, m, owned, 48).String()}
 	client := serverstest.S3Client(m)
-	g := vouched.Guard(front.Unseal(s3store.New(client, bucket, nil)), nil)
 	file := filepath.Join(t.TempDir(), "it's a file")
 	if err := os.WriteFile(file, []byte("bytes"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	dir := folderOf(t, map[string][]byte{"a": []byte("1"), "b c": []byte("2")})
-	fenced := func(t *testing.T, key string) {
-		t.Helper()
-		if _, err := g.Put(t.Context(), nthToken(t, 47), key, engine.Bytes([]byte("old")), nil); err != nil {
-			t.Fatal(err)
-		}
-	}
 	plain := func(t *testing.T, key string) {
 		t.Helper()
-		b := bucket
-		if _, err := client.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &b, Key: &key, Body: strings.NewReader("plain")}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	fence := engine.ScopeFenceKey("", "nightly/report")
-	unclaim := func(t *testing.T) {
-		t.Helper()
-		b := bucket
-		if _, err := client.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: &b, Key: &fence}); err != nil {
+		if _, err := client.PutObject(t.Context(), &s3.PutObjectInput{Bucket: new(owned), Key: &key, Body: strings.NewReader("plain")}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -61,9 +49,9 @@ func TestSettleUnknownOutcome(t *testing.T) {
 		args  func(at string) []string // at is the URL of a prefix of its own
 		key   string                   // of the request that is held, below the prefix
 		stdin string
-		begin func(t *testing.T, key string)
-		done  string // the outcome if the request did not arrive
-		body  string // "" for a deleted object
+		begin func(t *testing.T, key string) // if set, the scope is exclusive: an interrupted delete would block a shared scope's key
+		done  string                         // the outcome if the request did not arrive
+		body  string                         // "" for a deleted object
 	}{
 		{name: "put", args: func(at string) []string {
 			return []string{"put", "--metadata", "who=it's me", "--sequence", "3", file, at + "k"}
@@ -77,27 +65,28 @@ func TestSettleUnknownOutcome(t *testing.T) {
 		{name: "put -r", args: func(at string) []string {
 			return []string{"put", "-r", "--cache-control", "no-store", "--exclude", "a", dir, at}
 		}, key: "b c", done: "created", body: "2"},
-		{name: "rm", args: func(at string) []string { return []string{"rm", at + "k"} }, key: "k", begin: fenced, done: "deleted"},
-		{name: "rm -r", args: func(at string) []string { return []string{"rm", "-r", "--sse", "aws:kms", at} }, key: "x/y", begin: fenced, done: "deleted"},
+		{name: "rm", args: func(at string) []string { return []string{"rm", at + "k"} }, key: "k", begin: plain, done: "deleted"},
+		{name: "rm -r", args: func(at string) []string { return []string{"rm", "-r", at} }, key: "x/y", begin: plain, done: "deleted"},
 		{name: "adopt", args: func(at string) []string { return []string{"adopt", "--sse", "aws:kms", at + "k"} }, key: "k", begin: plain, done: "adopted", body: "plain"},
 		{name: "adopt -r", args: func(at string) []string { return []string{"adopt", "-r", "--sse", "aws:kms", at} }, key: "x/y", begin: plain, done: "adopted", body: "plain"},
 		{name: "publish", args: func(at string) []string { return []string{"publish", dir, strings.TrimSuffix(at, "/")} }, key: "manifest.json", done: "created", body: "{"},
-		{name: "claim", args: func(string) []string { return []string{"claim", "s3://" + bucket} }, key: fence, done: "claimed", body: "{"},
 	} {
 		for _, arrives := range []string{"before", "after"} {
 			t.Run(tt.name+"/"+arrives, func(t *testing.T) {
 				prefix := tt.name + " " + arrives + "/"
 				key := prefix + tt.key
-				if tt.key == fence {
-					key = fence
-					unclaim(t)
-				}
+				bucket := shared
 				if tt.begin != nil {
+					bucket = owned
 					tt.begin(t, key)
 				}
+				g := vouched.Guard(front.Unseal(s3store.New(client, bucket, nil)), nil)
 				method, nth := http.MethodPut, 1
-				if strings.HasPrefix(tt.name, "adopt") { // it copies in parts: Create, then Complete
+				switch command, _, _ := strings.Cut(tt.name, " "); command {
+				case "adopt": // it copies in parts: Create, then Complete
 					method, nth = http.MethodPost, 2
+				case "rm":
+					method = http.MethodDelete
 				}
 				p, err := faultproxy.New(m.URL)
 				if err != nil {
@@ -106,9 +95,12 @@ func TestSettleUnknownOutcome(t *testing.T) {
 				defer p.Close()
 				held := p.Hold(faultproxy.Rule{Method: method, Key: key, Nth: nth, Fault: faultproxy.Fault{Kind: faultproxy.Hold}})
 				args := tt.args("s3://" + bucket + "/" + prefix)
-				args = append([]string{args[0], "--json", "--endpoint-url", p.URL(), "--token", tokenOf48}, args[1:]...)
+				args = append([]string{args[0], "--json", "--endpoint-url", p.URL(), "--token", tokens[bucket]}, args[1:]...)
 				env := []string{"S3FENCE_LOCAL=", "S3FENCE_NO_PROOF=1", "AWS_ENDPOINT_URL_S3=http://127.0.0.1:1",
 					"AWS_ACCESS_KEY_ID=" + m.AccessKey, "AWS_SECRET_ACCESS_KEY=" + m.SecretKey, "AWS_REGION=" + m.Region}
+				for name, value := range withTableOf(t, map[string]string{}) {
+					env = append(env, name+"="+value)
+				}
 				stderr := cutShort(t, held, env, tt.stdin, args...)
 				if arrives == "before" {
 					letArrive(t, p, held)
@@ -118,6 +110,9 @@ func TestSettleUnknownOutcome(t *testing.T) {
 				if arrives == "before" && !strings.HasPrefix(tt.name, "adopt") { // whose parts were thrown away
 					want = "already-applied"
 				}
+				if arrives == "before" && tt.name == "rm -r" { // nothing is left to list
+					want = "done"
+				}
 				if exit != 0 || !strings.Contains(stdout, `"outcome":"`+want+`"`) {
 					t.Errorf("exit code %d, %s%swant %s", exit, stdout, said, want)
 				}
@@ -125,11 +120,14 @@ func TestSettleUnknownOutcome(t *testing.T) {
 					letArrive(t, p, held)
 				}
 				info, err := g.Stat(t.Context(), key)
+				if tt.body == "" {
+					if !errors.Is(err, engine.ErrNotFound) {
+						t.Errorf("it was not deleted: %v", err)
+					}
+					return
+				}
 				if err != nil || info.Record == nil || info.Record.Number != 48 || !strings.Contains(stdout, info.Record.WriteID.String()) {
 					t.Fatalf("%+v, %v, and it said %s", info.Record, err, stdout)
-				}
-				if deleted := info.Record.State == engine.Deleted; deleted != (tt.body == "") {
-					t.Errorf("deleted: %v", deleted)
 				}
 				if tt.name == "put" && (info.Metadata["who"] != "it's me" || info.Record.Sequence != 3) {
 					t.Errorf("%+v, %v", info.Record, info.Metadata)
@@ -137,8 +135,7 @@ func TestSettleUnknownOutcome(t *testing.T) {
 				if tt.name == "put -r" && info.CacheControl != "no-store" {
 					t.Errorf("cache control %q", info.CacheControl)
 				}
-				b := bucket
-				out, err := client.GetObject(t.Context(), &s3.GetObjectInput{Bucket: &b, Key: &key})
+				out, err := client.GetObject(t.Context(), &s3.GetObjectInput{Bucket: &bucket, Key: &key})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -162,7 +159,7 @@ func TestSettleByAnotherNumber(t *testing.T) {
 	makeBuckets(t, m, bucket)
 	env := []string{"S3FENCE_LOCAL=", "S3FENCE_NO_PROOF=1", "S3FENCE_ISSUER=s3://" + bucket + "/counters", "AWS_ENDPOINT_URL_S3=" + m.URL,
 		"AWS_ACCESS_KEY_ID=" + m.AccessKey, "AWS_SECRET_ACCESS_KEY=" + m.SecretKey, "AWS_REGION=" + m.Region}
-	cmd := exec.CommandContext(t.Context(), exe(), "init", "--scope", "s")
+	cmd := exec.CommandContext(t.Context(), exe(), "init", "--scope", "s", "--exclusive", "s3://"+bucket+"/out/")
 	cmd.Env = append(os.Environ(), env...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
@@ -199,9 +196,6 @@ func TestSettleUnderTakenToken(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
-	const bucket = "settle-taken"
-	makeBuckets(t, m, bucket)
-	g := vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil)), nil)
 	dir := folderOf(t, map[string][]byte{"a": []byte("1")})
 	file := filepath.Join(dir, "a")
 	for _, tt := range []struct {
@@ -212,7 +206,7 @@ func TestSettleUnderTakenToken(t *testing.T) {
 	}{
 		{"put", "k", func(url string) []string { return []string{"put", "--scope", "s", file, url + "k"} }, "already applied"},
 		{"put -r", "a", func(url string) []string { return []string{"put", "-r", "--scope=s", dir, url} }, "already applied"},
-		{"rm", "k", func(url string) []string { return []string{"rm", "--absent", "--scope", "s", url + "k"} }, "already applied"},
+		{"rm", "old", func(url string) []string { return []string{"rm", "--scope", "s", url + "old"} }, "already applied"},
 		{"publish", "manifest.json", func(url string) []string {
 			return []string{"publish", "--scope", "s", dir, strings.TrimSuffix(url, "/")}
 		}, "already published"},
@@ -222,6 +216,9 @@ func TestSettleUnderTakenToken(t *testing.T) {
 		}, "already applied"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
+			bucket := serverstest.Name(t) // in which no earlier case makes this one wait
+			makeBuckets(t, m, bucket)
+			g := vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil)), nil)
 			p, err := faultproxy.New(m.URL)
 			if err != nil {
 				t.Fatal(err)
@@ -230,28 +227,27 @@ func TestSettleUnderTakenToken(t *testing.T) {
 			env := []string{"S3FENCE_LOCAL=", "S3FENCE_NO_PROOF=1", "S3FENCE_ISSUER=s3://" + bucket + "/counters", "AWS_ENDPOINT_URL_S3=" + p.URL(),
 				"AWS_ACCESS_KEY_ID=" + m.AccessKey, "AWS_SECRET_ACCESS_KEY=" + m.SecretKey, "AWS_REGION=" + m.Region}
 			key := tt.name + "/" + tt.key
-			for _, args := range [][]string{{"init"}, {"put", file, "s3://" + bucket + "/" + tt.name + "/old"}} {
+			for _, args := range [][]string{{"init", "--exclusive", "s3://" + bucket + "/"}, {"put", file, "s3://" + bucket + "/" + tt.name + "/old"}} {
 				cmd := exec.CommandContext(t.Context(), exe(), append(args, "--scope", "s")...)
 				cmd.Env = append(os.Environ(), env...)
 				if out, err := cmd.CombinedOutput(); err != nil {
 					t.Fatalf("%v: %s", err, out)
 				}
 			}
-			held := p.Hold(faultproxy.Rule{Method: http.MethodPut, Key: key, Nth: 1, Fault: faultproxy.Fault{Kind: faultproxy.Hold}})
+			deletes := tt.key == "old"
+			method := map[bool]string{false: http.MethodPut, true: http.MethodDelete}[deletes]
+			held := p.Hold(faultproxy.Rule{Method: method, Key: key, Nth: 1, Fault: faultproxy.Fault{Kind: faultproxy.Hold}})
 			stderr := cutShort(t, held, env, "", tt.args("s3://"+bucket+"/"+tt.name+"/")...)
-			if tt.key == "old" && !strings.Contains(stderr, " --if-match ") {
+			if tt.name == "mv" && !strings.Contains(stderr, " --if-match ") {
 				t.Errorf("the hint could delete a later write:\n%s", stderr)
 			}
 			letArrive(t, p, held)
-			before, err := g.Stat(t.Context(), key)
-			if err != nil {
-				t.Fatal(err)
-			}
+			before, missing := g.Stat(t.Context(), key)
 			if exit, stdout, said := runHint(t, "run-again", stderr, "", env...); exit != 0 || !strings.Contains(stdout, tt.says) {
 				t.Errorf("exit code %d, %s%swant %s", exit, stdout, said, tt.says)
 			}
 			after, err := g.Stat(t.Context(), key)
-			if err != nil || after.Record == nil || *after.Record != *before.Record {
+			if errors.Is(err, engine.ErrNotFound) != deletes || (err == nil) != (missing == nil) || !reflect.DeepEqual(after.Record, before.Record) {
 				t.Errorf("%+v, %v, want %+v", after.Record, err, before.Record)
 			}
 		})
@@ -269,58 +265,52 @@ func TestSettleInterruptedSync(t *testing.T) {
 	g := vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil)), nil)
 	earlier := folderOf(t, map[string][]byte{"old": []byte("1")})
 	source := folderOf(t, map[string][]byte{"new": []byte("2")})
-	for _, token := range []string{"own", "given"} {
-		for _, key := range []string{"new", "old"} {
-			for _, arrives := range []string{"before", "after"} {
-				name := token + "-" + key + "-" + arrives
-				t.Run(name, func(t *testing.T) {
-					p, err := faultproxy.New(m.URL)
+	for _, key := range []string{"new", "old"} {
+		for _, arrives := range []string{"before", "after"} {
+			name := key + "-" + arrives
+			t.Run(name, func(t *testing.T) {
+				p, err := faultproxy.New(m.URL)
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer p.Close()
+				url := "s3://" + bucket + "/" + name + "/"
+				env := []string{"S3FENCE_LOCAL=", "S3FENCE_NO_PROOF=1", "S3FENCE_ISSUER=s3://" + bucket + "/counters", "AWS_ENDPOINT_URL_S3=" + p.URL(),
+					"AWS_ACCESS_KEY_ID=" + m.AccessKey, "AWS_SECRET_ACCESS_KEY=" + m.SecretKey, "AWS_REGION=" + m.Region}
+				run := func(args ...string) string {
+					t.Helper()
+					cmd := exec.CommandContext(t.Context(), exe(), args...)
+					cmd.Env = append(os.Environ(), env...)
+					cmd.Stderr = t.Output()
+					out, err := cmd.Output()
 					if err != nil {
-						t.Fatal(err)
+						t.Fatalf("%q: %v: %s", args, err, out)
 					}
-					defer p.Close()
-					url := "s3://" + bucket + "/" + name + "/"
-					env := []string{"S3FENCE_LOCAL=", "S3FENCE_NO_PROOF=1", "S3FENCE_ISSUER=s3://" + bucket + "/counters", "AWS_ENDPOINT_URL_S3=" + p.URL(),
-						"AWS_ACCESS_KEY_ID=" + m.AccessKey, "AWS_SECRET_ACCESS_KEY=" + m.SecretKey, "AWS_REGION=" + m.Region}
-					run := func(args ...string) string {
-						t.Helper()
-						cmd := exec.CommandContext(t.Context(), exe(), args...)
-						cmd.Env = append(os.Environ(), env...)
-						cmd.Stderr = t.Output()
-						out, err := cmd.Output()
-						if err != nil {
-							t.Fatalf("%q: %v: %s", args, err, out)
-						}
-						return strings.TrimSpace(string(out))
+					return strings.TrimSpace(string(out))
+				}
+				run("init", "--scope", name, "--exclusive", url)
+				run("put", "-r", "--scope", name, earlier, url)
+				// A newer owner would have to wait for the interrupted one.
+				sync := []string{"sync", "--delete", "--token", run("token", "issue", "--scope", name), source, url}
+				method := map[string]string{"new": http.MethodPut, "old": http.MethodDelete}[key]
+				held := p.Hold(faultproxy.Rule{Method: method, Key: name + "/" + key, Nth: 1, Fault: faultproxy.Fault{Kind: faultproxy.Hold}})
+				if said := cutShort(t, held, env, "", sync...); !strings.Contains(said, "run the sync again") {
+					t.Fatal(said)
+				}
+				if arrives == "before" {
+					letArrive(t, p, held)
+				}
+				run(sync...)
+				if arrives == "after" {
+					letArrive(t, p, held)
+				}
+				for key, deleted := range map[string]bool{"new": false, "old": true} {
+					info, err := g.Stat(t.Context(), name+"/"+key)
+					if errors.Is(err, engine.ErrNotFound) != deleted || (err == nil) == deleted {
+						t.Errorf("%s: %+v, %v, want deleted: %t", key, info.Record, err, deleted)
 					}
-					run("init", "--scope", name)
-					run("put", "-r", "--scope", name, earlier, url)
-					sync := []string{"run", "--scope", name, "--root", "s3://" + bucket, "--", exe(), "sync", "--delete", source, url}
-					if token == "given" {
-						given := run("token", "issue", "--scope", name)
-						run("claim", "--token", given, url)
-						sync = []string{"sync", "--delete", "--token", given, source, url}
-					}
-
-					held := p.Hold(faultproxy.Rule{Method: http.MethodPut, Key: name + "/" + key, Nth: 1, Fault: faultproxy.Fault{Kind: faultproxy.Hold}})
-					if said := cutShort(t, held, env, "", sync...); !strings.Contains(said, "run the sync again") {
-						t.Fatal(said)
-					}
-					if arrives == "before" {
-						letArrive(t, p, held)
-					}
-					run(sync...)
-					if arrives == "after" {
-						letArrive(t, p, held)
-					}
-					for key, deleted := range map[string]bool{"new": false, "old": true} {
-						info, err := g.Stat(t.Context(), name+"/"+key)
-						if err != nil || info.Record == nil || (info.Record.State == engine.Deleted) != deleted {
-							t.Errorf("%s: %+v, %v, want deleted: %t", key, info.Record, err, deleted)
-						}
-					}
-				})
-			}
+				}
+			})
 		}
 	}
 }

@@ -28,7 +28,7 @@ func TestHangup(t *testing.T) {
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "hangup"
-	makeBuckets(t, m, bucket)
+	shareBucket(t, m, bucket)
 	file := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(file, make([]byte, 17<<20), 0o600); err != nil {
 		t.Fatal(err)
@@ -162,7 +162,7 @@ func TestOutputClosed(t *testing.T) {
 		}
 	}
 	// Child processes must not inherit any of this.
-	cmd := s3fence("run", "--guard-s3=false", "--scope", "r", "--", "sh", "-c", "kill -PIPE $$; echo it goes on")
+	cmd := s3fence("run", "--guard-s3=false", "s3://jobs/r/", "--", "sh", "-c", "kill -PIPE $$; echo it goes on")
 	if out, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != 128+int(syscall.SIGPIPE) || strings.Contains(string(out), "goes on") {
 		t.Errorf("%v: %s", cmd.ProcessState, out)
 	}

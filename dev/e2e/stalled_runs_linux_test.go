@@ -81,7 +81,6 @@ func convert(r io.Reader) ([]byte, error) {
 	return io.ReadAll(io.MultiReader(bytes.NewReader(work()), r))
 }
 
-func afterWork(stamp string) string { return string(work()) + stamp }
 
 // deliver stands in for lambda.Start.
 func deliver(handler func(context.Context, events.SQSEvent) (events.SQSEventResponse, error)) {
@@ -97,7 +96,7 @@ func deliver(handler func(context.Context, events.SQSEvent) (events.SQSEventResp
 %[2]s
 
 func main() {
-	if page := map[string]func(){"fifo": fifo, "versions": versions, "update": update}[os.Args[1]]; page != nil {
+	if page := map[string]func(){"fifo": fifo, "update": update}[os.Args[1]]; page != nil {
 		page()
 	} else if err := sample(os.Args[1]); err != nil {
 		log.Fatal(err)
@@ -136,19 +135,15 @@ func buildStalledPrograms(t *testing.T) string {
 	t.Helper()
 	client, table, exclusive := goSamples(t)
 	functions := submatch(t, `(?ms)^(func Write\(.*?^})`, readDocs(t, "docs/go.md"))
-	for name, program := range map[string]string{
-		"fifo":     blockOf(t, "dev/testdata/0.17.0/go.md", "FIFO messages", "go"),
-		"versions": readDocs(t, "dev/testdata/0.17.0/versions.md"),
-		"update":   readDocs(t, "dev/testdata/0.17.0/update.md"),
-	} {
+	for _, name := range []string{"fifo", "update"} {
 		functions += "\n" + strings.NewReplacer(
 			"func main(", "func "+name+"(", "lambda.Start(", "deliver(",
-			"job.Stamp()", "afterWork(job.Stamp())", "= stamp", "= afterWork(stamp)",
-		).Replace(submatch(t, `(?ms)^(func main\(.*?^})`, program))
+			`+ m.Body)`, `+ m.Body + string(work()))`, "set.Seen[m.Body] = true", "set.Seen[m.Body] = work() != nil",
+		).Replace(submatch(t, `(?ms)^(func main\(.*?^})`, readDocs(t, "dev/e2e/testdata/lambda/"+name+"/main.go")))
 	}
 	source := fmt.Sprintf(stalledPrograms, functions,
-		submatch(t, `(?ms)^(func handler\(.*?^})`, readDocs(t, "dev/testdata/0.17.0/go.md"))+"\n"+goConverter(t)+"\n"+
-			submatch(t, `(?ms)^(func process\(.*?^func rewrite\(.*?^})`, readDocs(t, "dev/testdata/0.17.0/own-output.md")),
+		submatch(t, `(?ms)^(func handler\(.*?^})`, readDocs(t, namedConverter))+"\n"+goConverter(t)+"\n"+
+			submatch(t, `(?ms)^(func process\(.*?^func rewrite\(.*?^})`, readDocs(t, ownerFunction)),
 		client+table,
 		strings.Replace(exclusive, `[]byte("7")`, "work()", 1))
 	return buildFromSources(t, strings.NewReplacer(`"s3://bucket`, `"s3://"+os.Getenv("BUCKET")+"`, `"bucket"`, `os.Getenv("BUCKET")`).Replace(source))
@@ -192,7 +187,7 @@ func waysToWrite(t *testing.T) map[string]wayToWrite {
 			script: strings.Replace(fromCommand, reports+" ", reports+"report.csv ", 1), key: report,
 		},
 		"put --from-command in a shared scope": {
-			setUp: line(concurrent, "s3fence init --scope uploads"), script: strings.Replace(fromCommand, reports+" ", "uploads ", 1), key: report,
+			setUp: "s3fence init --workers --scope uploads " + reports, script: strings.Replace(fromCommand, reports+" ", "uploads ", 1), key: report,
 			page: concurrent, losesUpdates: "If two runs read and change the same object, both can succeed, and one update is lost",
 		},
 		"put --token": {
@@ -227,7 +222,7 @@ func waysToWrite(t *testing.T) map[string]wayToWrite {
 			key: report, lease: reports,
 		},
 		"replicas with one token": {script: strings.ReplaceAll(deploy+replica, "/state/", "/reports/"), key: report},
-		"a Kubernetes Lease":      {script: blockOf(t, earlierScripts, "A Kubernetes Lease", "sh"), key: report},
+		"a Kubernetes Lease":      {script: readDocs(t, kubernetesLease), key: report},
 		"a deploy": {
 			script: "mkdir dist; work >dist/index.html\n" +
 				strings.NewReplacer("s3://www/", "s3://bucket/www/").Replace(line("docs/pipelines.md", "s3fence sync")),
@@ -248,18 +243,14 @@ func waysToWrite(t *testing.T) map[string]wayToWrite {
 			page: workers, losesUpdates: handlers,
 		},
 		"a named worker": {
-			setUp: "s3fence init --scope convert s3://bucket", script: upload + `"$SAMPLES" named`, key: "out/day",
+			setUp: "s3fence init --workers --scope convert s3://bucket/", script: upload + `"$SAMPLES" named`, key: "out/day",
 			page: workers, losesUpdates: handlers,
 		},
 		"FIFO messages": {
-			setUp: "s3fence init --scope messages s3://bucket", script: `"$SAMPLES" fifo $DAY`, key: "latest/day.txt",
+			setUp: "s3fence init --workers --scope messages s3://bucket/", script: `"$SAMPLES" fifo $DAY`, key: "latest/day.txt",
 			page: workers, losesUpdates: handlers,
 		},
-		"versioned messages": {
-			script: `"$SAMPLES" versions '{"ID": "17", "State": "'$DAY'", "Version": '$BUILD'}'`, key: "orders/17",
-			page: workers, losesUpdates: handlers,
-		},
-		"updates of one object":           {setUp: "s3fence init --scope updates s3://bucket", script: `"$SAMPLES" update $DAY`, key: "seen.json"},
+		"updates of one object":           {setUp: "s3fence init --workers --scope updates s3://bucket/", script: `"$SAMPLES" update $DAY`, key: "seen.json"},
 		"a function that owns its output": {script: upload + `"$SAMPLES" invocation`, key: "out/day", lease: "s3://bucket/out/day"},
 		"a Python block": {
 			script: inPython(line("docs/python.md", "with s3fence.guard") + "\n" +
@@ -329,7 +320,7 @@ func TestStalledRuns(t *testing.T) {
 	var tablesOfCase [2]string // the cases of a row use the same name for their scopes
 	for i := range tablesOfCase {
 		tablesOfCase[i] = serverstest.Dynalite(t, nil).URL
-		aUser(t).with("AWS_ENDPOINT_URL_DYNAMODB", tablesOfCase[i]).run(t, 0, "", "init", "--scope", "convert")
+		aUser(t).with("AWS_ENDPOINT_URL_DYNAMODB", tablesOfCase[i]).run(t, 0, "", "init")
 	}
 	for name, way := range waysToWrite(t) {
 		for i, c := range []struct{ name, script, warning, safe, unsafe string }{

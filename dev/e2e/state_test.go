@@ -15,14 +15,13 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 )
 
-// The file becomes unwritable during a run. --state is abandoned with a warning, and a run
-// that --resume could not continue ends immediately.
+// The file becomes unwritable during a run. A run that --resume could not continue ends immediately.
 func TestLastingGivesUp(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket, files = "lasting-gives-up", 40
-	makeBuckets(t, m, bucket)
+	shareBucket(t, m, bucket)
 	src := t.TempDir()
 	for i := range files {
 		if err := os.WriteFile(filepath.Join(src, fmt.Sprintf("%02d", i)), []byte("x"), 0o600); err != nil {
@@ -30,17 +29,14 @@ func TestLastingGivesUp(t *testing.T) {
 		}
 	}
 	for _, tt := range []struct {
-		name, flag, include string
-		nth                 int    // PUT, after which it can't be written
-		counts              string // a pattern
-		says                string
-		exit                int
+		name, include string
+		nth           int    // PUT, after which it can't be written
+		counts        string // a pattern
+		says          string
+		exit          int
 	}{
-		// If the run outlasts the lock wait, a later write gives the warning. Otherwise, closing the file does.
-		{"state", "--state", "*", 4, `"outcome":"done","counts":{"created":40}`, "another process has been writing to it", 0},
-		{"state at the end", "--state", "00", 1, `"outcome":"done","counts":{"created":1}`, "the next run takes more requests", 0},
-		{"resume", "--resume", "*", 4, `"counts":{"created":[1-9],"failed":[1-4]}`, "no more files are started, since the run could not be continued", 1},
-		{"at the end", "--resume", "00", 1, `"outcome":"failed","reason":"failed",.*"counts":{"created":1}`, "write to state file ", 1},
+		{"resume", "*", 4, `"counts":{"created":[1-9],"failed":[1-4]}`, "no more files are started, since the run could not be continued", 1},
+		{"at the end", "00", 1, `"outcome":"failed","reason":"failed",.*"counts":{"created":1}`, "write to state file ", 1},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			p, err := faultproxy.New(m.URL)
@@ -64,7 +60,7 @@ func TestLastingGivesUp(t *testing.T) {
 				held.Release()
 			}()
 			run := minioApp(t, p.URL(), serverEnv(m, m))
-			exit, stdout, stderr := run("put", "-r", "--json", "--concurrency", "4", "--token", tokenOf48, tt.flag, file, "--include", tt.include, src, "s3://"+bucket+"/"+tt.name)
+			exit, stdout, stderr := run("put", "-r", "--json", "--concurrency", "4", "--token", tokenOf48, "--resume", file, "--include", tt.include, src, "s3://"+bucket+"/"+tt.name)
 			if err := <-locked; err != nil {
 				t.Fatal(err)
 			}

@@ -47,7 +47,7 @@ func TestCommandsForOneJobScanNoTable(t *testing.T) {
 		{0, "\n1 scope ", []string{"status", p.url + "reports/"}},
 		{0, "\n1 scope ", []string{"status", p.url + "reports/daily/"}},
 		{0, "\n1 scope ", []string{"status", p.url + "sales/"}},
-		{0, "for workers", []string{"status", p.scope}},
+		{0, ": shared", []string{"status", p.scope}},
 		{0, "succeeded", []string{"status", "--max-age", "26h", p.url + "reports/"}},
 		{0, "succeeded", []string{"status", "--max-age", "26h", p.url + "sales/"}},
 		{0, "succeeded", []string{"status", "--max-age", "26h", p.url + "named/"}},

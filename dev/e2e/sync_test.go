@@ -14,10 +14,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
-	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
@@ -53,14 +53,14 @@ func TestSyncOnMinIO(t *testing.T) {
 		}
 	}
 	for i := range 120 {
-		write(fmt.Sprintf("d%d/f%03d", i%7, i), 100+2*i) // some have the size of a tombstone
+		write(fmt.Sprintf("d%d/f%03d", i%7, i), 100+2*i)
 	}
 	write("large", 17<<20)
 	n := int64(0)
 	sync := func(want string, args ...string) {
 		t.Helper()
 		n++
-		args = append([]string{"sync", "--json", "--sse", "aws:kms", "--token", claimedToken(t, m, bucket, nthToken(t, n))}, args...)
+		args = append([]string{"sync", "--json", "--sse", "aws:kms", "--token", ownerToken(t, m, bucket, n).String()}, args...)
 		exit, stdout, _ := run(append(args, src, "s3://"+bucket+"/site")...)
 		if exit != 0 || !strings.Contains(stdout, `"counts":`+want) {
 			t.Errorf("%v: exit code %d, want %s: %s", args, exit, want, stdout[max(0, len(stdout)-400):])
@@ -91,10 +91,13 @@ func TestSyncOnMinIO(t *testing.T) {
 		}
 	}
 
-	// A deleted file becomes a folder, which MinIO does not list. Another key sorts between them.
+	// A file becomes a directory, which MinIO does not list below the file's object. Another key sorts between them.
+	if _, err := serverstest.S3Client(m).PutObject(t.Context(), &s3.PutObjectInput{Bucket: new(bucket), Key: new("site/d1/f001"), Body: strings.NewReader("x")}); err != nil {
+		t.Fatal(err)
+	}
 	write("d1/f001.txt", 1)
 	write("d1/f001/part", 1)
-	exit, _, stderr := run("sync", "--token", claimedToken(t, m, bucket, nthToken(t, n+1)), src, "s3://"+bucket+"/site")
+	exit, _, stderr := run("sync", "--token", ownerToken(t, m, bucket, n+1).String(), src, "s3://"+bucket+"/site")
 	if exit != 1 || !strings.Contains(stderr, "no listing shows the prefix s3://sync/site/d1/f001/,") {
 		t.Errorf("exit code %d: %s", exit, stderr)
 	}
@@ -113,11 +116,7 @@ func TestSyncListingFails(t *testing.T) {
 	const bucket = "sync-listing-fails"
 	makeBuckets(t, m, bucket)
 	g := vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil)), nil)
-	for i := range 3 {
-		if _, err := g.Put(t.Context(), nthToken(t, 1), fmt.Sprintf("m/%d", i), engine.Bytes(nil), nil); err != nil {
-			t.Fatal(err)
-		}
-	}
+	succeeds(t, m, "put", "-r", "--token", ownerToken(t, m, bucket, 1).String(), folderOf(t, map[string][]byte{"0": nil, "1": nil, "2": nil}), "s3://"+bucket+"/m")
 	p, err := faultproxy.New(m.URL)
 	if err != nil {
 		t.Fatal(err)
@@ -129,7 +128,7 @@ func TestSyncListingFails(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(src, "1"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if exit, stdout, _ := run("sync", "--json", "--delete", "--token", claimedToken(t, m, bucket, nthToken(t, 2)), src, "s3://"+bucket+"/m"); exit != 1 || strings.Contains(stdout, `"deleted"`) {
+	if exit, stdout, _ := run("sync", "--json", "--delete", "--token", ownerToken(t, m, bucket, 2).String(), src, "s3://"+bucket+"/m"); exit != 1 || strings.Contains(stdout, `"deleted"`) {
 		t.Errorf("up: exit code %d: %s", exit, stdout)
 	}
 	if exit, stdout, _ := run("sync", "--json", "--delete", "s3://"+bucket+"/m", src); exit != 1 || strings.Contains(stdout, `"deleted"`) {
@@ -167,7 +166,7 @@ func TestSyncOutdated(t *testing.T) {
 	}
 	write("old", 2*time.Hour)
 	var said strings.Builder
-	cmd := program(t, serverstest.At(m, p.URL()), "sync", "--sse", "aws:kms", "--token", claimedToken(t, m, bucket, nthToken(t, 48)), filepath.Dir(file), "s3://"+bucket+"/m")
+	cmd := program(t, serverstest.At(m, p.URL()), "sync", "--sse", "aws:kms", "--token", ownerToken(t, m, bucket, 48).String(), filepath.Dir(file), "s3://"+bucket+"/m")
 	cmd.Stderr = &said
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -184,14 +183,4 @@ func TestSyncOutdated(t *testing.T) {
 	if out, err := again.Output(); err != nil || !strings.HasPrefix(string(out), "replaced ") {
 		t.Errorf("%v: %s", err, out)
 	}
-}
-
-// claimedToken claims a shared scope in a bucket, as a sync requires, and returns the token's text.
-func claimedToken(t *testing.T, m *servers.Server, bucket string, tok engine.Token) string {
-	t.Helper()
-	g := vouched.Guard(front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil)), nil)
-	if _, err := g.Claim(t.Context(), tok, nil); err != nil && !errors.Is(err, engine.ErrReplayed) {
-		t.Fatal(err)
-	}
-	return tok.String()
 }

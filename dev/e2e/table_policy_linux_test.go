@@ -29,7 +29,7 @@ func TestRolesOfAURLInATable(t *testing.T) {
 	a.assume(t, admin)
 	a.run(t, 0, "created", "init", "--scope", url+"first/", "--issuer", fences)
 	a.assume(t, anyRequest)
-	a.run(t, 0, "", "init", "--scope", "workers", "--issuer", fences)
+	a.run(t, 0, "", "init", "--workers", "--scope", "workers", a.url+"workers/", "--issuer", fences)
 
 	a.assume(t, writer)
 	a.run(t, 0, "its counter in dynamodb:", upload(day, day+"k", "--issuer", fences)...)

@@ -29,10 +29,11 @@ func TestLargeRequestsOverTLS(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+	succeeds(t, m, "init", "--ca-bundle", m.Roots, "--scope", "s3://tls/")
 	body := strings.Repeat("0123456", 5<<20)
 	file := filepath.Join(folderOf(t, map[string][]byte{"file": []byte(body)}), "file")
 	for key, partSize := range map[string]string{"in-parts": "17MiB", "in-one": "32MiB"} {
-		succeeds(t, m, "put", "--ca-bundle", m.Roots, "--token", nthToken(t, 1).String(), "--part-size", partSize, file, "s3://tls/"+key)
+		succeeds(t, m, "put", "--ca-bundle", m.Roots, "--scope", "s3://tls/", "--part-size", partSize, file, "s3://tls/"+key)
 		if got := succeeds(t, m, "cat", "--ca-bundle", m.Roots, "s3://tls/"+key); got != body {
 			t.Errorf("%s: %d other bytes", key, len(got))
 		}

@@ -138,8 +138,10 @@ func TestGettingStarted(t *testing.T) {
 }
 
 const (
-	testingPage   = "docs/test-your-code.md"
-	workerSection = "Test a Python worker"
+	testingPage = "docs/test-your-code.md"
+	// namedConverter is a Go worker in a named scope.
+	namedConverter = "dev/e2e/testdata/lambda/converter/main.go"
+	workerSection  = "Test a Python worker"
 )
 
 // refusalsTest has a reader's own tests of the three refusals and of the converter, beside the test of the page.
@@ -222,7 +224,7 @@ func buildReadersTests(t *testing.T) string {
 		"go.mod": strings.Replace(readDocs(t, "go.mod"), module, "example.com/reader", 1) +
 			fmt.Sprintf("require %s v0.0.0\nreplace %[1]s => %q\n", module, repository),
 		"go.sum":           readDocs(t, "go.sum"),
-		"main.go":          blockOf(t, "dev/testdata/0.17.0/go.md", "The converter", "go"),
+		"main.go":          readDocs(t, namedConverter),
 		"main_test.go":     blockOf(t, testingPage, "Test Go code", "go"),
 		"refusals_test.go": refusalsTest,
 	} {
@@ -312,8 +314,8 @@ func TestLocalTesting(t *testing.T) {
 				t.Skip("left out: the page starts its own LocalStack; run ./test localstack without LOCALSTACK_ENDPOINT")
 			}
 			var start string
-			if section == miniStack { // with the installed version
-				start = strings.Replace(blockOf(t, earlierScripts, section, "sh"), "ministack==1.5.33", "ministack", 1)
+			if section == miniStack {
+				start = readDocs(t, "dev/e2e/testdata/recipes/ministack.sh")
 			} else {
 				start = blockOf(t, testingPage, section, "sh")
 			}
@@ -337,21 +339,17 @@ func TestLocalWorkerTesting(t *testing.T) {
 		t.Fatal(err)
 	}
 	env := []string{"PYTHONDONTWRITEBYTECODE=1", "PYTHONPATH=.:" + repository + "/python/src", "AWS_DEFAULT_REGION=us-east-1"}
-	const namedWorker = "dev/testdata/0.17.0/workers.md"
-	function := "cat >function.py <<'EOF'\n" + blockOf(t, namedWorker, "Write the function", "python") + "EOF\n"
+	function := "cat >function.py <<'EOF'\n" + readDocs(t, "dev/e2e/testdata/lambda/converter.py") + "EOF\n"
 	deliver := func(python, args string) string {
 		return fmt.Sprintf("'%s' '%s/dev/e2e/testdata/lambda/local_worker.py' %s\n", python, repository, args)
 	}
 	t.Run("MinIO", func(t *testing.T) {
 		t.Parallel()
-		const storeTest = "s3fence doctor --save s3://worker"
 		python := installed.Client(t, "pytest")
-		untested := "S3FENCE_NO_PROOF=1 " + deliver(python, "a first second")
 		script := withOwnServers(t, blockOf(t, testingPage, "MinIO with dynalite", "sh"), "minio") + function +
-			strings.Replace(blockOf(t, namedWorker, workerSection, "sh"), storeTest, untested+storeTest, 1) +
-			"S3FENCE_NO_PROOF=1 " + deliver(python, "b first second") + deliver(python, "b third") + deliver(python, "a third")
-		follow(t, script, slices.Clone(env), `output: FIRST\nerror: .*store test\nhint: .*s3fence doctor .*--save .*s3://worker.*\n\+`,
-			`(?s)output: SECOND.*output: THIRD.*hint: a retry will succeed`) // the output from before the test must wait once
+			"aws s3 mb s3://worker\ns3fence init --workers --no-proof --scope convert s3://worker/out/\n" +
+			deliver(python, "a first") + "s3fence doctor --save s3://worker\n" + deliver(python, "a first second")
+		follow(t, script, slices.Clone(env), `(?s)error: .*hint: .*s3fence (doctor|init) .*s3://worker.*output: FIRST.*output: SECOND`)
 	})
 	guides := "cat >function.py <<'EOF'\n" + blockOf(t, "docs/workers.md", "Write the function", "python") + "EOF\n"
 	t.Run("the guide's on MinIO", func(t *testing.T) {

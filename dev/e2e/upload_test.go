@@ -10,36 +10,26 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
-	"github.com/s3fence/s3fence/internal/testhelp/vouched"
-	"github.com/s3fence/s3fence/s3store"
 )
 
 // TestUploadScripts runs scripts with only AWS_ENDPOINT_URL and the credentials set: no
-// region and no other endpoint. $T1, $T2 and $T3 are tokens of one scope.
+// region and no other endpoint. $KEYS1 to $KEYS3 are tokens for the bucket keys, and likewise for the bucket endpoint.
 func TestUploadScripts(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	makeBuckets(t, m, "endpoint", "keys")
-	id, err := engine.ParseIssuerID("8c1d0f2ab64e97d3")
-	if err != nil {
-		t.Fatal(err)
-	}
 	env := map[string]string{
 		"AWS_ENDPOINT_URL":  strings.Replace(m.URL, "127.0.0.1", "localhost", 1),
 		"AWS_ACCESS_KEY_ID": m.AccessKey, "AWS_SECRET_ACCESS_KEY": m.SecretKey,
 	}
-	for n := range int64(3) {
-		tok, err := engine.NewToken(id, "uploads", n+1)
-		if err != nil {
-			t.Fatal(err)
+	for _, bucket := range []string{"endpoint", "keys"} {
+		for n := range int64(3) {
+			env[fmt.Sprint(strings.ToUpper(bucket), n+1)] = ownerToken(t, m, bucket, n+1).String()
 		}
-		env[fmt.Sprint("T", n+1)] = tok.String()
 	}
 	runScripts(t, "testdata/uploads", env)
 }
@@ -51,8 +41,7 @@ func TestRequestChecksums(t *testing.T) {
 	t.Parallel()
 	m := serverstest.SharedMinIO(t)
 	const bucket = "request-checksums"
-	makeBuckets(t, m, bucket)
-	store := front.Unseal(s3store.New(serverstest.S3Client(m), bucket, nil))
+	g := shareBucket(t, m, bucket)
 	for _, calculation := range []string{"", "when_supported", "when_required"} {
 		for _, size := range []int{0, 5, 17 << 20} {
 			for _, src := range []string{"file", "-"} {
@@ -70,14 +59,13 @@ func TestRequestChecksums(t *testing.T) {
 							t.Fatal(err)
 						}
 					}
-					cmd := program(t, serverstest.At(m, p.URL()), "put", "--token", "f1:8c1d0f2ab64e97d3:nightly/report:00000000000000000048:422d5fde",
+					cmd := program(t, serverstest.At(m, p.URL()), "put", "--token", tokenOf48,
 						name, "s3://"+bucket+"/"+key)
 					cmd.Env = append(cmd.Env, "AWS_REQUEST_CHECKSUM_CALCULATION="+calculation)
 					cmd.Stdin = bytes.NewReader(body) // through a pipe
 					if out, err := cmd.CombinedOutput(); err != nil {
 						t.Fatalf("%v: %s", err, out)
 					}
-					g := vouched.Guard(store, nil)
 					_, r, err := g.Get(t.Context(), key, nil)
 					if err != nil {
 						t.Fatal(err)

@@ -10,9 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
@@ -55,10 +52,10 @@ func TestUploadsGuide(t *testing.T) {
 		"s3fence rm --scope s3://bucket/up/b.csv s3://bucket/up/b.csv",
 		`test "$(aws s3 ls --recursive s3://bucket/.s3fence/ | grep -c /up/b.csv/)" = 3`,
 
-		// Equal bytes wait in the shared scope, and not in a file's.
+		// Identical content waits in no scope.
 		"s3fence put --scope uploads a.csv s3://bucket/in/a.csv",
-		"s3fence put --no-wait --scope uploads a.csv s3://bucket/in/a.csv && exit 1 || test $? = 15",
-		"s3fence put --no-wait --adopt --scope uploads a.csv s3://bucket/in/old.csv && exit 1 || test $? = 15",
+		"s3fence put --no-wait --scope uploads a.csv s3://bucket/in/a.csv",
+		"s3fence put --no-wait --scope uploads a.csv s3://bucket/in/old.csv",
 		"for n in 1 2 3; do s3fence put --no-wait --scope s3://bucket/up/a.csv a.csv s3://bucket/up/a.csv; done",
 
 		"s3fence init --scope s3://bucket/up/c.csv",
@@ -67,7 +64,7 @@ func TestUploadsGuide(t *testing.T) {
 		"s3fence leave --yes -r s3://bucket/up/",
 		"s3fence init --scope s3://bucket/up/",
 		"s3fence put --scope s3://bucket/up/ a.csv s3://bucket/up/a.csv",
-	}, `to let the write wait`)
+	}, `replaced \S+/in/old.csv`)
 }
 
 // Two scripts upload different files into one folder at the same time, from their first use on.
@@ -158,42 +155,20 @@ func TestInitHintsForAnUpload(t *testing.T) {
 	followAs(t, anUploader(t), script, `scope with-table: created.*\nit is shared`, `scope many: created.*\nit is exclusive`)
 }
 
-// Writers go by the encryption that the bucket has now.
-func TestSharedScopeUnderKMS(t *testing.T) {
-	tier.Second(t)
-	t.Parallel()
-	m := serverstest.SharedMinIO(t)
-	u := user{minio: m, bucket: serverstest.Name(t), env: serverEnv(m, serverstest.SharedDynalite(t))}
-	makeBuckets(t, m, u.bucket)
-	args := []string{"init", "--quick", "--issuer", "dynamodb://" + u.bucket, "--scope", "uploads", "s3://" + u.bucket}
-	lacks(t, u.run(t, 0, ": pass", args...), "KMS")
-	kms := &types.ServerSideEncryptionByDefault{SSEAlgorithm: types.ServerSideEncryptionAwsKms, KMSMasterKeyID: new("s3fence-key")}
-	_, err := serverstest.S3Client(m).PutBucketEncryption(t.Context(), &s3.PutBucketEncryptionInput{
-		Bucket:                            &u.bucket,
-		ServerSideEncryptionConfiguration: &types.ServerSideEncryptionConfiguration{Rules: []types.ServerSideEncryptionRule{{ApplyServerSideEncryptionByDefault: kms}}},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for range 4 {
-		u.run(t, 0, "token", "put", "--no-wait", "--issuer", "dynamodb://"+u.bucket, "--scope", "uploads", "main_test.go", "s3://"+u.bucket+"/k")
-	}
-}
-
-// init gets past one 500. If they don't end, it says that the scope was made all the same.
+// init gets past one 500. If they don't end, it fails.
 func TestInitWith500s(t *testing.T) {
 	tier.Second(t)
 	t.Parallel()
 	u := aNewUser(t).asAdmin()
 	proxy := faulty.Proxy(t, u.minio.URL)
 	u = u.with("AWS_ENDPOINT_URL", proxy.URL(), "AWS_ENDPOINT_URL_DYNAMODB", serverstest.SharedDynalite(t).URL)
-	args := []string{"init", "--quick", "--issuer", "dynamodb://" + u.bucket, "--scope", "uploads", u.url}
+	args := []string{"init", "--quick", "--issuer", "dynamodb://" + u.bucket, u.url}
 	rule := faultproxy.Rule{
 		Method: http.MethodPut, Prefix: ".s3fence/probe-", Times: faultproxy.Forever,
 		Fault: faultproxy.Fault{Kind: faultproxy.Status, Status: http.StatusInternalServerError},
 	}
 	lasting := proxy.Add(rule)
-	u.run(t, 1, "scope uploads was created before the store test", args...)
+	u.run(t, 1, "status 500", args...)
 	lasting.Remove()
 	rule.Times = 1
 	once := proxy.Add(rule)

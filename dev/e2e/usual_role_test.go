@@ -262,9 +262,10 @@ func TestStagedVersionsNameTheLifecycleRules(t *testing.T) {
 	a := anAccount(t, "us-east-1")
 	a.assume(t, a.usualRole([]string{""}))
 	file := filepath.Join(folderOf(t, map[string][]byte{"large": make([]byte, 17<<20)}), "large")
+	a.run(t, 0, "", "init", "--scope", "team", "--issuer", a.url, "--root", a.url+"team", "--no-proof", "--exclusive", a.url+"team/")
 	for key, flags := range map[string][]string{
 		"out/k":  {"--scope", a.url + "out/"},
-		"team/k": {"--token", nthToken(t, 1).String(), "--root", a.url + "team", "--no-proof"},
+		"team/k": {"--scope", "team", "--issuer", a.url, "--root", a.url + "team", "--no-proof"},
 	} {
 		said := a.run(t, 0, "stays stored a second time", append([]string{"put", "--stage", file, a.url + key}, flags...)...)
 		if strings.Contains(said, "DeleteObjectVersion") {

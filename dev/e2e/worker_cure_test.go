@@ -4,8 +4,6 @@ package e2e
 
 import (
 	"context"
-	"errors"
-	"log/slog"
 	"path/filepath"
 	"testing"
 
@@ -14,7 +12,6 @@ import (
 	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/worker"
@@ -36,44 +33,6 @@ func storeWithShell(t *testing.T) (*localstack.Local, func(script string)) {
 	}
 }
 
-// reportsWorker returns a named worker.
-func reportsWorker(l *localstack.Local) *worker.Worker {
-	return worker.New(front.Guard(engine.New(front.Unseal(l.Store("reports")), nil)), l, "reports", &worker.Options{Logger: slog.New(slog.DiscardHandler)})
-}
-
-// An event that is older than an adoption fails, until the key has been written with a newer token.
-func TestWorkerCureAfterAnAdoption(t *testing.T) {
-	tier.Second(t)
-	t.Parallel()
-	l, shell := storeWithShell(t)
-	store := front.Unseal(l.Store("reports"))
-	if _, err := store.Put(t.Context(), "today.txt", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("old"))}); err != nil {
-		t.Fatal(err)
-	}
-	w := reportsWorker(l)
-	deliver := func(want engine.Outcome, wantErr error) {
-		t.Helper()
-		job, err := w.Begin(t.Context(), "waiting")
-		if err != nil {
-			t.Fatal(err)
-		}
-		if res, err := job.Put(t.Context(), "today.txt", engine.Bytes([]byte("of the event")), nil); res.Outcome != want || !errors.Is(err, wantErr) {
-			t.Fatalf("%q, %v; want %q, %v", res.Outcome, err, want, wantErr)
-		}
-	}
-	deliver("", engine.ErrUnfenced)
-	tok, err := l.Issue(t.Context(), "reports")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := engine.New(store, nil).Adopt(t.Context(), tok, "today.txt", nil); err != nil {
-		t.Fatal(err)
-	}
-	deliver("", engine.ErrStale)
-	shell("echo right >today.txt\ns3fence put --scope reports today.txt s3://reports/today.txt")
-	deliver(worker.Superseded, nil)
-}
-
 // Record 2 should never have written the key. A replay leaves its output, until the manual's command has run.
 func TestWorkerCureBeforeAReplay(t *testing.T) {
 	tier.Second(t)
@@ -86,7 +45,7 @@ func TestWorkerCureBeforeAReplay(t *testing.T) {
 			t.Fatal(err)
 		}
 		var res guard.Result
-		err = w.Kafka(nil, func(ctx context.Context, job *worker.Job, _ events.KafkaRecord) (err error) {
+		err = w.Kafka(func(ctx context.Context, job *worker.Job, _ events.KafkaRecord) (err error) {
 			res, err = job.Put(ctx, "out/today.txt", engine.Bytes([]byte(job.Event())), nil)
 			return err
 		})(t.Context(), events.KafkaEvent{Records: map[string][]events.KafkaRecord{"orders-0": {{Topic: "orders", Offset: offset}}}})

@@ -17,7 +17,7 @@ import (
 const rotatingWorker = `
 import s3fence, sys
 worker = s3fence.Worker(sys.argv[1], scope=sys.argv[2] or None)
-handler = worker.sqs(lambda job, _: print(job.put("out/k%d" % n, job.stamp.encode()), flush=True))
+handler = worker.sqs(lambda job, _: print(job.put("out/k%d" % n, b"data"), flush=True))
 for n, _ in enumerate(sys.stdin):
     message = {"eventSource": "aws:sqs", "eventSourceARN": "queue", "messageId": str(n), "body": ""}
     if handler({"Records": [message]}, None)["batchItemFailures"]:
@@ -44,7 +44,7 @@ func testRotatingWorker(t *testing.T, name string) {
 		url += "out/"
 		a.run(t, 0, "", "init", "--workers", "--scope", url)
 	} else {
-		a.run(t, 0, "", "init", "--scope", name)
+		a.run(t, 0, "", "init", "--workers", "--scope", name, url+"out/")
 	}
 	cmd := exec.CommandContext(t.Context(), python, "-B", "-c", rotatingWorker, url, name)
 	cmd.Env = environment(t, a.with("PYTHONPATH", source).environ()...)

@@ -30,17 +30,14 @@ import (
 // consumerBuilds has a function for each source, which builds its consumer once.
 var consumerBuilds sync.Map
 
-// buildConsumer builds testdata/consumer against the module in the directory source.
-func buildConsumer(source, text string) (string, error) {
+// buildConsumer builds testdata/consumer of the module in the directory source.
+func buildConsumer(source string) (string, error) {
 	dir, err := os.MkdirTemp(scratch, "consumer")
 	if err != nil {
 		return "", err
 	}
 	program := filepath.Join(dir, "consumer")
-	if err := os.WriteFile(program+".go", []byte(text), 0o600); err != nil {
-		return "", err
-	}
-	compile := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", program, program+".go")
+	compile := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", program, "./dev/e2e/testdata/consumer")
 	compile.Dir = source
 	compile.Env = append(compile.Environ(), "CGO_ENABLED=0", "GOWORK=off")
 	if out, err := compile.CombinedOutput(); err != nil {
@@ -61,8 +58,7 @@ type runningConsumer struct {
 func startConsumer(t *testing.T, source, scope string, env []string) runningConsumer {
 	t.Helper()
 	watchSources()
-	text := readDocs(t, "dev/e2e/testdata/consumer/main.go")
-	once, _ := consumerBuilds.LoadOrStore(source, sync.OnceValues(func() (string, error) { return buildConsumer(source, text) }))
+	once, _ := consumerBuilds.LoadOrStore(source, sync.OnceValues(func() (string, error) { return buildConsumer(source) }))
 	program, err := once.(func() (string, error))()
 	if err != nil {
 		t.Fatal(err)
@@ -107,7 +103,7 @@ func serverVariables(m, dynamo *servers.Server) (env []string) {
 // releaseNames describe the consumers of a twoReleases, in order.
 var releaseNames = []string{"the last release", "this source"}
 
-// twoReleases is a bucket that the last release has set up, with a named scope and a scope for workers at out/.
+// twoReleases is a bucket that the last release has set up, with a shared scope at out/.
 type twoReleases struct {
 	bucket, release string
 	m               *servers.Server
@@ -119,17 +115,15 @@ func setUpTwoReleases(t *testing.T, bucket string, m, dynamo *servers.Server) tw
 	r := twoReleases{bucket: bucket, release: installed.Release(t), m: m}
 	r.env = append(serverVariables(m, dynamo), "S3FENCE_ISSUER=dynamodb://"+bucket, "AWS_EC2_METADATA_DISABLED=true")
 	makeBuckets(t, m, bucket)
-	for _, args := range [][]string{{"init", "--scope", bucket, "s3://" + bucket}, {"init", "--workers", "--scope", r.url()}} {
-		cmd := exec.CommandContext(t.Context(), filepath.Join(r.release, "s3fence"), args...)
-		cmd.Env = environment(t, r.env...)
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%q: %v\n%s", args, err, out)
-		}
+	cmd := exec.CommandContext(t.Context(), filepath.Join(r.release, "s3fence"), "init", "--workers", "--scope", r.url())
+	cmd.Env = environment(t, r.env...)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
 	}
 	return r
 }
 
-// url returns the scope for workers.
+// url returns the shared scope.
 func (r twoReleases) url() string { return "s3://" + r.bucket + "/out/" }
 
 // start starts a consumer of each release.
@@ -233,35 +227,6 @@ func TestWorkersOfTwoReleases(t *testing.T) {
 			}
 		})
 	}
-
-	// They meet event records, fence records, ledgers, tombstones and positions.
-	t.Run("named scope", func(t *testing.T) {
-		t.Parallel()
-		consumers := r.start(t, r.bucket)
-		const tombstone = `{"s3fence_tombstone":1`
-		for source, ordered := range map[string]bool{"sqs": false, "s3": false, "upload": true, "kinesis": true, "fifo": true, "sequencer": true} {
-			late := releaseTurn{"1 put", "replaced", "event 1."} // an early event whose first delivery comes last
-			if ordered {
-				late = releaseTurn{"1 put", "superseded", "event 9."}
-			}
-			r.takeTurns(t, consumers, source, "", []releaseTurn{
-				{"2 put", "created", "event 2."},
-				{"2 put", "already-applied", "event 2."},
-				{"3 same", "replaced", "same bytes"},
-				{"4 same", "replaced", "same bytes"},
-				{"5 same", string(engine.ErrRepeatableETag), "same bytes"},
-				{"6 stamp", "replaced", "event 6."},
-				{"6 stamp", "kept", "event 6."},
-				{"7 delete", "deleted", tombstone},
-				{"6 stamp", "superseded", tombstone},
-				{"2 put", "superseded", tombstone},
-				{"8 stamp", "replaced", "event 8."},
-				{"7 delete", "superseded", "event 8."},
-				{"9 stamp", "replaced", "event 9."},
-				late,
-			})
-		}
-	})
 }
 
 // A process repeats some reads on a timer, so the test compares the cheapest of several events. It counts every

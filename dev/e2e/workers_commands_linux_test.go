@@ -233,7 +233,7 @@ func TestRolesOfWorkers(t *testing.T) {
 			return job.Delete(ctx, "out/k", nil)
 		},
 		func(ctx context.Context, job *s3fence.Job) (guard.Result, error) {
-			return job.Update(ctx, "out/k", func(old []byte, _ string) ([]byte, error) { return append(old, 'u'), nil }, nil)
+			return job.Update(ctx, "out/k", func(old []byte) ([]byte, error) { return append(old, 'u'), nil }, nil)
 		},
 		func(ctx context.Context, job *s3fence.Job) (guard.Result, error) {
 			fresh, err := job.Fresh(ctx)

@@ -1,5 +1,5 @@
-// Consumer is a worker that TestWorkersOfTwoReleases and TestFormats build from this source and
-// from a release's. Its argument is the URL of a scope for workers, or else the name of a bucket, its table and
+// Consumer is a worker that TestWorkersOfTwoReleases and TestFormats build. They also build the one
+// in a release's source. Its argument is the URL of a shared scope, or else the name of a bucket, its table and
 // its scope. Each line of its input is a delivery,
 //
 //	SOURCE NUMBER ACTION KEY
@@ -73,13 +73,9 @@ func namedWorkers(ctx context.Context, cfg aws.Config, client *s3.Client, name s
 	iss := must(issuer.OpenDynamoDB(ctx, dynamodb.NewFromConfig(cfg), name))
 	g := s3store.New(client, name, nil).Guard(nil)
 	byIssuer := worker.New(g, iss, name, nil)
-	bySource := worker.New(g, iss, name, &worker.Options{Order: worker.OrderBySource})
 	replay := worker.New(g, iss, name, &worker.Options{Replay: "again"})
 	return func(source string) *worker.Worker {
-		switch source {
-		case "fifo", "sequencer":
-			return bySource
-		case "replay":
+		if source == "replay" {
 			return replay
 		}
 		return byIssuer
@@ -159,14 +155,10 @@ func (d *delivery) act(ctx context.Context, job *worker.Job) (guard.Result, erro
 	switch d.action {
 	case "delete":
 		return job.Delete(ctx, d.key, nil)
-	case "stamp":
-		body += job.Stamp()
 	case "same":
 		body = "same bytes"
 	case "crash":
 		logLevel.Set(slog.LevelDebug)
-	case "adopt":
-		opts.Adopt = true
 	case "kms":
 		opts.SSE = "aws:kms"
 	}

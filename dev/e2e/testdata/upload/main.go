@@ -12,6 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/s3store"
@@ -49,7 +50,6 @@ func upload(ctx context.Context, file, key string) error {
 	if err != nil {
 		return err
 	}
-	wait := func(w guard.Waiting) { log.Print("waiting until ", w.Until) }
-	_, err = g.Put(ctx, token, key, guard.Bytes(data), &guard.PutOptions{Wait: wait})
+	_, err = g.Put(ctx, token, key, guard.Bytes(data), nil)
 	return err
 }
