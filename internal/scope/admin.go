@@ -29,7 +29,7 @@ type Admin struct {
 	// URLs opens the tables that have the counters of URL scopes. If it is nil, such scopes are refused.
 	URLs *site.Site
 	// Guard returns a Guard for the bucket of url, with the root that the writers use. home, unless it is
-	// empty, is the root of the exclusive scope that the Guard is for. The Guard needs the option OpenBucket.
+	// empty, is the root of the scope that the Guard is for. The Guard needs the option OpenBucket.
 	// The function is never called concurrently.
 	Guard func(ctx context.Context, url, home string) (*engine.Guard, error)
 }

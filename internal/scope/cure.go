@@ -16,7 +16,7 @@ import (
 // corrects the command, and the procedures that end, convert or recreate a scope are left to the manual.
 
 // Cures returns the fixes that are attached to err. alone says that the caller can't take turns in another scope,
-// because it supplies a number or creates a scope for workers. The function that has refused it may not know that.
+// because it supplies a number or creates a shared scope. The function that has refused it may not know that.
 func Cures(err error, alone bool) []engine.Cure {
 	cures := slices.Clone(engine.AttachedCures(err))
 	for i, c := range cures {
@@ -45,8 +45,8 @@ func (s *Scope) creating(kind engine.CureKind) engine.Cure {
 // ending returns a fix that leaves f, which owns the prefix theirs, for a user whose root is home.
 func ending(kind engine.CureKind, f *engine.ExclusiveScope, theirs, home string) engine.Cure {
 	c := engine.Cure{Kind: kind, Scope: ShownName(f), URL: theirs}
-	if HomeOf(f) != home {
-		c.Root = HomeOf(f)
+	if f.Home() != home {
+		c.Root = f.Home()
 	}
 	return c
 }
@@ -85,8 +85,8 @@ func overlapCures(f *engine.ExclusiveScope, url, home string, made bool) []engin
 		first.URL = theirs
 	}
 	_, ofURL := Bucket(f.Scope)
-	if HomeOf(f) != home {
-		first.Root = HomeOf(f)
+	if f.Home() != home {
+		first.Root = f.Home()
 	}
 	switch below, inside := strings.CutPrefix(url, theirs); {
 	case f.Workers:
@@ -103,7 +103,7 @@ func overlapCures(f *engine.ExclusiveScope, url, home string, made bool) []engin
 	case ofURL && !made && partitionPrefix.MatchString(below):
 		second = first
 		first = ending(CureSplitScope, f, theirs, home)
-	case !ofURL && HomeOf(f) != home:
+	case !ofURL && f.Home() != home:
 		first.Scope = f.Scope
 		second = engine.Fix("if these are separate environments, such as staging and production, see docs/troubleshooting.md#already-owns")
 	}
@@ -166,7 +166,7 @@ func PastLostSign(err error, f *engine.ExclusiveScope) error {
 	if !ok || !errors.Is(r, engine.ErrNoSign) {
 		return err
 	}
-	return engine.WithCures(err, engine.Cure{Kind: CureRestoreSign, URL: r.URL, Root: HomeOf(f)})
+	return engine.WithCures(err, engine.Cure{Kind: CureRestoreSign, URL: r.URL, Root: f.Home()})
 }
 
 // warn logs a warning, and then its fix.

@@ -132,13 +132,13 @@ func (p *past) formerNumbered(ctx context.Context, g *engine.Guard, name, url st
 		case engine.IsLeft(f.Claim()):
 			p.left = true
 			if f.Issuer.Numbered() {
-				former[formerScope{f.Scope, HomeOf(f)}] = true
+				former[formerScope{f.Scope, f.Home()}] = true
 			}
 		case f.Issuer.Numbered() && f.Number > 0 && f.Scope != name: // this scope blocks the new one, unless it is being left right now
 			p.last = higher(p.last, &engine.Trace{Record: *f.Claim(), URL: f.URL})
 		}
 	}
-	// A shared scope lists no prefixes, so it can be found only through its objects.
+	// An unconverted scope lists no prefixes, so it can be found only through its objects.
 	seen := map[string]bool{name: true}
 	for t, err := range g.Traces(ctx, url) {
 		if err != nil {

@@ -75,7 +75,7 @@ func (m *maker) lostScope(ctx context.Context, roots []*engine.Guard, url string
 	return "", nil
 }
 
-// mayBeOwner reports whether t is a data object that an exclusive scope may have written there. url's own earlier
+// mayBeOwner reports whether t is a data object that a scope with a fence may have written there. url's own earlier
 // generations don't count, because [Scope.FindLost] has shown that they were left.
 func mayBeOwner(t *engine.Trace, url string) bool {
 	return !engine.IsOwn(t.URL) && engine.ParentScope(t.Scope) == "" && !IsCopy(t) && scopename.Generation(t.Scope, url) == 0
@@ -91,7 +91,7 @@ func IsCopy(t *engine.Trace) bool {
 }
 
 // isKnown reports whether the scope that wrote the object of t is known to have its fence, to have been left, or to
-// be shared. A failed read shows none of that.
+// be unconverted. A failed read shows none of that.
 func (m *maker) isKnown(ctx context.Context, roots []*engine.Guard, t *engine.Trace) bool {
 	if slices.ContainsFunc(roots, func(g *engine.Guard) bool {
 		if state, _ := g.ScopeState(ctx, "", t.Scope); state.Issuer == t.Issuer {

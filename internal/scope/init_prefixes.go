@@ -9,7 +9,6 @@ import (
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/owned"
-	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
 // checkNewPrefixes refuses the prefixes that the scope must not gain. It runs before the store test, which writes.
@@ -23,7 +22,7 @@ func (m *maker) checkNewPrefixes(ctx context.Context) error {
 
 // newPrefixes returns the given prefixes that the scope does not own yet, unless [maker.checkAllListed] refuses them.
 func (m *maker) newPrefixes(ctx context.Context) ([]string, error) {
-	if len(m.Owns) == 0 {
+	if len(m.Owns) == 0 { // an existing numbered scope
 		return nil, nil
 	}
 	has, err := m.ownedPrefixes(ctx)
@@ -42,13 +41,17 @@ func (m *maker) checkAllListed(has []string) error {
 	if len(gained) == 0 || len(omitted) == 0 {
 		return nil
 	}
+	all := "an --exclusive for each prefix"
+	if m.Workers {
+		all = "all prefixes"
+	}
 	return engine.WithCures(
 		&engine.Refusal{
 			Reason: engine.ErrScopeMismatch, URL: gained[0],
 			Detail: "scope " + m.Name + " already owns " + strings.Join(omitted, " and ") + ", which this command does not list",
 		},
 		engine.Fix("if this is another job or environment, give it its own name with --scope"),
-		engine.Fix("to add the prefix to that scope permanently, repeat the command with an --exclusive for each prefix that the scope owns"))
+		engine.Fix("to add the prefix to that scope permanently, repeat the command with "+all+" that the scope owns"))
 }
 
 // ownedPrefixes returns the prefixes that the scope's fence lists, if it has one.
@@ -73,21 +76,4 @@ func (m *maker) ownedPrefixes(ctx context.Context) ([]string, error) {
 // notCovered returns the URLs that are under none of the prefixes.
 func notCovered(urls, prefixes []string) []string {
 	return slices.DeleteFunc(slices.Clone(urls), func(url string) bool { return owned.Covers(prefixes, url) })
-}
-
-// warnOfUnownedPrefix warns if a shared scope was given the URL of a prefix, which only selects a store to test.
-func (m *maker) warnOfUnownedPrefix(ctx context.Context, made Made) {
-	if made.Home != "" || len(m.given) == 0 {
-		return
-	}
-	bucket, prefix, _ := s3text.ParseURL(m.given[0])
-	if prefix == "" {
-		return
-	}
-	url := "s3://" + bucket + "/" + s3text.Folder(prefix)
-	fix := engine.Fix("to write in this scope, pass --scope " + made.Name)
-	if made.Created && !made.Issuer.Numbered() { // any other scope may be in use, or can't be converted
-		fix = engine.Fix("if one job at a time writes there, repeat this command with --exclusive " + s3text.ShellWord(url))
-	}
-	warn(ctx, m.configured, "scope "+made.Name+" is shared and owns no prefix, so a job whose scope is "+url+" won't use it or its token issuer", fix)
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/store/owned"
-	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
 // LeaveOptions configure [Admin.Leave].
@@ -39,7 +38,7 @@ type Departure struct {
 	Uploads int64
 	// Versioned reports whether the bucket is known to be versioned. Older versions are not deleted.
 	Versioned bool
-	// Items is zero unless the scope is for workers.
+	// Items is zero unless the scope is shared.
 	Items KeyItems
 }
 
@@ -52,18 +51,12 @@ type Departure struct {
 // ([engine.ErrIssuerRefuses], [engine.ErrIssuerMismatch]). It detects a running job by its permit in an
 // exclusive scope, or by its lease, which Leave watches for up to the lease's TTL.
 //
-// In a scope for workers, it removes the key items instead of tombstones, and can't detect running workers.
+// In a shared scope, it also removes the key items, and can't detect running workers.
 //
-// The Guard must have the root that the scope's writers use, or their tokens stay valid.
+// For an unconverted scope, the Guard must have the root that its writers use, or their tokens stay valid.
 func (s Admin) Leave(ctx context.Context, scope, url string, o LeaveOptions) (Departure, error) {
 	l := leaving{Admin: s, scope: scope}
 	if err := engine.CheckScope(scope); err != nil {
-		return l.Departure, err
-	}
-	if f, err := s.workersFence(ctx, scope, url); err != nil {
-		return l.Departure, err
-	} else if f != nil {
-		err = l.leaveWorkers(ctx, url, f, o)
 		return l.Departure, err
 	}
 	if err := l.find(ctx, url); err != nil {
@@ -83,11 +76,13 @@ func (s Admin) Leave(ctx context.Context, scope, url string, o LeaveOptions) (De
 			return l.Departure, err
 		}
 	}
-	left, err := l.g.Leave(ctx, l.home, scope, l.id)
-	if w, ok := errors.AsType[*engine.WaitError](err); ok {
-		return l.Departure, l.unfinished(w.Err) // the WaitError's message would say that nothing was written
+	if l.isShared() { // this also replaces a fence that is lost
+		if _, err := l.g.EndWorkers(ctx, l.home, scope, l.id, l.Fence.Exclusive.Owns); err != nil {
+			return l.Departure, fmt.Errorf("scope %s may have been left; repeat this to finish: %w", scope, err)
+		}
 	}
-	if errors.Is(err, engine.ErrLeaseHeld) { // the Guard is not allowed to wait
+	left, err := l.g.Leave(ctx, l.home, scope, l.id)
+	if errors.As(err, new(*engine.WaitError)) || errors.Is(err, engine.ErrLeaseHeld) { // the wait was interrupted, or is not allowed
 		return l.Departure, l.unfinished(err)
 	}
 	if err == nil {
@@ -104,21 +99,34 @@ type leaving struct {
 	scope, home, prefix string
 	id                  engine.IssuerID
 	lease               LeaseWatch
+	// guessed is set if the fence of a named shared scope is lost, so that only the caller says what the scope owns.
+	guessed bool
 }
 
+// unfinished returns the error for a failure after the scope has ended.
 func (l *leaving) unfinished(err error) error {
+	if w, ok := errors.AsType[*engine.WaitError](err); ok {
+		err = w.Err // a WaitError would wrongly say that nothing was written
+	}
+	remains := "tombstones"
+	if l.isShared() {
+		remains = "key items"
+	}
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, engine.ErrDenied):
-		return fmt.Errorf("scope %s was left, but its tombstones may remain; "+
-			"repeat this in a role that may delete, and that the bucket's policy exempts: %w", l.scope, err)
+		return fmt.Errorf("scope %s was left, but its %s may remain; "+
+			"repeat this in a role that may delete, and that the bucket's policy exempts: %w", l.scope, remains, err)
 	}
-	return fmt.Errorf("scope %s was left, but its tombstones may remain; repeat this to remove them: %w", l.scope, err)
+	return fmt.Errorf("scope %s was left, but its %s may remain; repeat this to remove them: %w", l.scope, remains, err)
 }
 
 // find reads the scope's fence and counter.
 func (l *leaving) find(ctx context.Context, url string) (err error) {
+	if err := l.findShared(ctx, url); err != nil || l.isShared() {
+		return err
+	}
 	// A role that uses the table may be denied the counters in the bucket. Leaving creates no counter.
 	if l.Admin, err = l.of(ctx, l.scope, url, ""); unlessDenied(err) != nil {
 		return err
@@ -172,11 +180,8 @@ func (l *leaving) openFolder(ctx context.Context, url string) (err error) {
 
 // rehearse counts what would be removed, and returns an error if the scope must not be ended.
 func (l *leaving) rehearse(ctx context.Context, already bool) error {
-	for _, err := range tombstone.Keys(ctx, l.g, l.prefix, l.ours) {
-		if err != nil {
-			return err
-		}
-		l.Tombstones++
+	if err := l.countTombstones(ctx); err != nil {
+		return err
 	}
 	err := l.eachStaged(ctx, func(string) error {
 		l.Staged++
@@ -203,11 +208,11 @@ func (l *leaving) checkFolder(ctx context.Context) error {
 	}
 	refusal := &engine.Refusal{Reason: engine.ErrScopeMismatch, URL: l.Folder}
 	switch f := l.Fence.Exclusive; {
-	case f == nil:
+	case f == nil, l.guessed:
 	case owned.Within(f.Owns, l.Folder):
 		return nil
 	case !f.Covers(l.Folder):
-		refusal.Detail = "exclusive scope " + l.scope + " owns only " + strings.Join(f.Owns, ", ") + ", so nothing was changed"
+		refusal.Detail = f.Kind() + " scope " + l.scope + " owns only " + strings.Join(f.Owns, ", ") + ", so nothing was changed"
 		return refusal
 	}
 	if l.prefix == "" && l.Fence.Claim != nil { // the scope may have no object at all
@@ -228,6 +233,9 @@ func (l *leaving) wrote(info engine.Info) bool {
 
 // checkIdle refuses a scope whose lease is being renewed, or whose owner holds a valid permit.
 func (l *leaving) checkIdle(ctx context.Context) error {
+	if l.isShared() {
+		return nil
+	}
 	if l.Counter {
 		if err := l.lease.Check(ctx, l.Issuer, l.scope); err != nil {
 			return err
@@ -240,13 +248,18 @@ func (l *leaving) checkIdle(ctx context.Context) error {
 	return CheckPermits(now.Exclusive)
 }
 
-// clear removes the tombstones and staged objects.
-func (l *leaving) clear(ctx context.Context, left *engine.LeftScope) (err error) {
-	l.Staged = 0
-	if l.Tombstones, err = tombstone.Sweep(ctx, l.g, l.prefix, l.ours, left.Remove); err != nil {
+// clear removes the tombstones, the key items and the staged objects.
+func (l *leaving) clear(ctx context.Context, left *engine.LeftScope) error {
+	if err := l.removeTombstones(ctx, left); err != nil {
 		return err
 	}
+	if l.isShared() {
+		if err := l.removeItems(ctx, left); err != nil {
+			return err
+		}
+	}
 	l.countUploads(ctx)
+	l.Staged = 0
 	return l.eachStaged(ctx, func(key string) error {
 		removed, err := left.Remove(ctx, key)
 		if removed {

@@ -13,7 +13,6 @@ import (
 	"github.com/s3fence/s3fence/internal/issuer"
 	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/store/pointer"
-	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
 // LeaveAllOptions configure [LeaveAll].
@@ -36,11 +35,11 @@ type Departures struct {
 	Staying []*engine.ExclusiveScope
 	// Tombstones and Staged count the objects that were removed.
 	Tombstones, Staged int64
-	// Items has those of the scopes for workers.
+	// Items has those of the shared scopes.
 	Items KeyItems
 }
 
-// LeaveAll permanently ends every exclusive scope that owns nothing outside the prefix at url, and removes
+// LeaveAll permanently ends every scope that owns nothing outside the prefix at url, and removes
 // their tombstones and key items. It claims all scopes before it waits for any. It also ends a URL scope
 // whose fence is lost, and any scope whose fence was restored. Repeating it finishes an interrupted call.
 //
@@ -133,7 +132,7 @@ func (l *leavingAll) find(ctx context.Context) error {
 		return l.nothing(g.Home())
 	}
 	for _, m := range l.members {
-		if m.root, err = l.root(ctx, HomeOf(m.fence)); err != nil {
+		if m.root, err = l.root(ctx, m.fence.Home()); err != nil {
 			return err
 		}
 		if m.wasLeft() {
@@ -148,8 +147,8 @@ func (l *leavingAll) find(ctx context.Context) error {
 // nothing returns the error for a prefix without members. home is the user's root.
 func (l *leavingAll) nothing(home string) error {
 	if len(l.Staying) == 0 {
-		return engine.WithCures(fmt.Errorf("%w: no exclusive scope owns a part of %s", engine.ErrNotFound, l.Folder),
-			engine.Fix("to leave a shared scope, pass --scope instead of -r"))
+		return engine.WithCures(fmt.Errorf("%w: no scope owns a part of %s", engine.ErrNotFound, l.Folder),
+			engine.Fix("to leave an unconverted scope, which owns no prefix, pass --scope instead of -r"))
 	}
 	f := l.Staying[0]
 	refusal := &engine.Refusal{Reason: engine.ErrScopeMismatch, URL: l.Folder, Detail: "no scope lies wholly inside it, so nothing was changed"}
@@ -183,7 +182,7 @@ func (l *leavingAll) checkIdle(ctx context.Context, m *member) error {
 	if err := m.checkLease(ctx); err != nil || m.broken {
 		return err
 	}
-	f, err := m.noWait.ExclusiveScope(ctx, HomeOf(m.fence), m.fence.Scope)
+	f, err := m.noWait.ExclusiveScope(ctx, m.fence.Home(), m.fence.Scope)
 	switch {
 	case errors.Is(err, engine.ErrBrokenFence):
 		m.broken = true
@@ -210,7 +209,7 @@ func (m *member) checkLease(ctx context.Context) error {
 	_, ofURL := Bucket(f.Scope)
 	if ofURL {
 		leases, id, _, err = m.site.Peek(ctx, f.Scope)
-	} else if leases, err = m.site.For(f.Scope).WithCounterAtHome(ctx, HomeOf(f), f.Scope, f.Issuer).Issuer(ctx); err == nil {
+	} else if leases, err = m.site.For(f.Scope).WithCounterAtHome(ctx, f.Home(), f.Scope, f.Issuer).Issuer(ctx); err == nil {
 		id, _, err = leases.Peek(ctx, f.Scope)
 	}
 	switch {
@@ -266,7 +265,7 @@ func (m *member) claim(ctx context.Context) error {
 }
 
 func (m *member) leave(ctx context.Context, g *engine.Guard) (err error) {
-	m.left, err = g.Leave(ctx, HomeOf(m.fence), m.fence.Scope, m.fence.Issuer)
+	m.left, err = g.Leave(ctx, m.fence.Home(), m.fence.Scope, m.fence.Issuer)
 	return err
 }
 
@@ -276,13 +275,13 @@ func (l *leavingAll) clear(ctx context.Context) error {
 		left := make(map[string]*engine.LeftScope)
 		named := false
 		for _, m := range l.members {
-			if m.left != nil && HomeOf(m.fence) == home {
+			if m.left != nil && m.fence.Home() == home {
 				_, ofURL := Bucket(m.fence.Scope)
 				named = named || !ofURL
 				left[m.fence.Scope] = m.left
 			}
 		}
-		if named { // only a named scope can have been shared
+		if named { // only a named scope can have been unconverted
 			if err := l.removeTombstones(ctx, r.noWait, left); err != nil {
 				return err
 			}
@@ -293,7 +292,7 @@ func (l *leavingAll) clear(ctx context.Context) error {
 	}
 	for _, m := range l.members {
 		if m.left != nil && m.fence.Workers {
-			if err := l.Items.remove(ctx, l.at, m.fence, m.left); err != nil {
+			if err := l.Items.removeAt(ctx, m.site, m.fence, m.left); err != nil {
 				return err
 			}
 		}
@@ -307,22 +306,6 @@ func writer(left map[string]*engine.LeftScope, r *engine.Record) *engine.LeftSco
 		return nil
 	}
 	return cmp.Or(left[r.Scope], left[engine.ParentScope(r.Scope)])
-}
-
-func (l *leavingAll) removeTombstones(ctx context.Context, g *engine.Guard, left map[string]*engine.LeftScope) error {
-	ours := func(r engine.Record) bool { return writer(left, &r) != nil }
-	n, err := tombstone.Sweep(ctx, g, strings.TrimPrefix(l.Folder, g.Store().URL("")), ours, func(ctx context.Context, key string) (bool, error) {
-		info, err := g.Stat(ctx, key)
-		if scope := writer(left, info.Record); scope != nil {
-			return scope.Remove(ctx, key)
-		}
-		if errors.Is(err, engine.ErrNotFound) {
-			return false, nil
-		}
-		return false, err
-	})
-	l.Tombstones += n
-	return err
 }
 
 func (l *leavingAll) removeStaged(ctx context.Context, g *engine.Guard, left map[string]*engine.LeftScope) error {

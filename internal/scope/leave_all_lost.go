@@ -83,12 +83,12 @@ func (l *leavingAll) findLost(ctx context.Context, fenced map[string]bool) (memb
 // rebuild replaces the member's fence with that of a scope that was left.
 func (m *member) rebuild(ctx context.Context) error {
 	if f := m.fence; f.Workers {
-		_, err := m.noWait.EndWorkers(ctx, m.fence.Home(), f.Scope, f.Issuer, f.Owns)
+		_, err := m.noWait.EndWorkers(ctx, f.Home(), f.Scope, f.Issuer, f.Owns)
 		return err
 	}
 	last, err := engine.NewToken(m.fence.Issuer, m.fence.Scope, math.MaxInt64)
 	if err == nil {
-		last, err = last.Exclusive(HomeOf(m.fence))
+		last, err = last.Exclusive(m.fence.Home())
 	}
 	if err == nil {
 		_, err = m.noWait.RebuildFence(ctx, last, m.fence.Owns)

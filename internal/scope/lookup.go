@@ -61,7 +61,7 @@ func (l Lookup) Counter(ctx context.Context, name string) (engine.IssuerID, int6
 	return id, last, err
 }
 
-// Exclusive reads the fence of a scope if it is exclusive. It looks in the home that the scope's name or
+// Exclusive reads the fence of a scope, unless the scope is unconverted. It looks in the home that the scope's name or
 // counter gives, or else under the root.
 func (l Lookup) Exclusive(ctx context.Context, name string) (*engine.ExclusiveScope, error) {
 	// A Guard keeps every fence that it reads, so each scope gets its own.

@@ -70,7 +70,7 @@ func (m *maker) withRepair(err error) error {
 	if lost, ok := errors.AsType[engine.LostWriter](err); ok {
 		cures := []engine.Cure{repairCure(lost, m.configured.Root)}
 		if _, ofURL := scopename.Bucket(lost.Scope); !ofURL {
-			cures = append(cures, engine.Fix("if that scope is shared, claim it again instead"))
+			cures = append(cures, engine.Fix("if that scope has never had prefixes, convert or leave it instead; see docs/convert.md"))
 		}
 		return engine.WithCures(err, cures...)
 	}

@@ -9,7 +9,7 @@ import (
 
 // The command uses these lookups to choose a hint, so they treat anything that they can't read as absent.
 
-// OwnerOf returns an exclusive scope that is known to own a prefix or a part of it, or nil.
+// OwnerOf returns a scope that is known to own a prefix or a part of it, or nil.
 func OwnerOf(ctx context.Context, at site.Site, folder string) *engine.ExclusiveScope {
 	g, err := at.ReadingGuard(ctx, bucketOf(folder))
 	if err != nil {
@@ -37,8 +37,8 @@ func WasLeft(ctx context.Context, at site.Site, folder string) bool {
 	return false
 }
 
-// SharedAt returns a named scope that has written under a prefix which no exclusive scope owns, or "" if it
-// finds none. It looks only at the prefix's [engine.Guard.Traces].
+// SharedAt returns a named scope that has written under a prefix which no scope owns, as an unconverted one
+// can, or "" if it finds none. It looks only at the prefix's [engine.Guard.Traces].
 func SharedAt(ctx context.Context, at site.Site, folder string) string {
 	g, err := at.ReadingGuard(ctx, bucketOf(folder))
 	if err != nil {

@@ -46,8 +46,8 @@ type evidence struct {
 	fences, objects peaks
 	// left is set if a fence under the scope's root shows that it was left.
 	left bool
-	// homes has the issuer id of each exclusive fence that a scan found, by root. ended has the ids of the shared
-	// fences that it found of a scope that was left. Each may be a copy, or of another scope with this name.
+	// homes has the issuer id of each fence that a scan found, by root. ended has the ids of the
+	// fences that it found of an unconverted scope that was left. Each may be a copy, or of another scope with this name.
 	homes map[string]engine.IssuerID
 	ended []engine.IssuerID
 	// missing is set if the scope has no fence, and hadFence if its list of owners shows that it had one.

@@ -132,7 +132,7 @@ func (s *survey) candidatesAt(ctx context.Context, name string, roots []*engine.
 	return found, nil
 }
 
-// chooseHome returns the root of the scope's exclusive fence if only the scan has found it, and otherwise "". It
+// chooseHome returns the root of the scope's fence if only the scan has found it, and otherwise "". It
 // refuses a scope that has several candidate fences.
 func (s *survey) chooseHome(ctx context.Context, name string, at location) (string, error) {
 	atRoots, err := s.candidatesAt(ctx, name, at.roots)

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/s3fence/s3fence/internal/base/dynamo"
 	"github.com/s3fence/s3fence/internal/base/rules"
@@ -17,7 +16,7 @@ import (
 	"github.com/s3fence/s3fence/internal/store/pointer"
 )
 
-// skipped is how many numbers a repair of such a counter leaves out. A number that was issued but never claimed is
+// skipped is how many numbers a repair of a counter leaves out. A number that was issued but never claimed is
 // recorded nowhere else, and its token would outrank those of later owners.
 const skipped = rules.RepairGap
 
@@ -31,8 +30,7 @@ type item struct {
 }
 
 func (it *item) read(ctx context.Context, name string) error {
-	// Given an id to restore, Reconcile returns a plan instead of an error for a missing counter.
-	plan, err := it.issuer.Reconcile(ctx, name, issuer.ReconcileOptions{Issuer: engine.IssuerID{1}, Create: true, DryRun: true})
+	plan, err := peekCounter(ctx, it.issuer, name)
 	it.counter = plan.Before
 	it.moved = plan.Moved
 	if errors.Is(err, engine.ErrIssuerRefuses) {
@@ -66,7 +64,7 @@ func ownItem(ctx context.Context, at site.Site, name string, id engine.IssuerID)
 // table for an existing scope, and refers back to the repair.
 func ofMissingTable(err error) error {
 	e, ok := errors.AsType[*issuer.Error](err)
-	if !ok || !slices.ContainsFunc(e.Cures, func(c engine.Cure) bool { return c.Kind == engine.CureMakeTable }) {
+	if !ok || !isMissingTable(e) {
 		return err
 	}
 	return engine.WithCures(&issuer.Error{Source: e.Source, Detail: e.Detail, Err: e.Err},
@@ -173,10 +171,10 @@ func (s *survey) planInTable(ctx context.Context, r *Repair, p *pointer.Pointer,
 	r.InTable = true
 	r.Repoint = p == nil || p.Table != it.arn || p.Issuer != id
 	switch workers, known := forWorkers(fence, p, it.counter); {
-	case workers, !known && (s.URLs.Embedded || (s.Shared && !s.all) || it.hasKeyItems(ctx, r.Scope, id)):
+	case workers, !known && (s.URLs.Embedded || (s.Shared && !s.all) || hasKeyItems(ctx, it.issuer, r.Scope, id)):
 		return s.planWorkers(ctx, r, fence)
-	case !known && !s.evidenceFor(r.Scope).hadFence: // only a job is listed as an owner
-		r.Assumes = "it was a job's; if workers shared it, repair it alone with --shared"
+	case !known:
+		s.assumeExclusive(r)
 	}
 	if r.Counter, err = it.issuer.Reconcile(ctx, r.Scope, r.options); err != nil {
 		return err
@@ -200,7 +198,11 @@ func (s *survey) planInTable(ctx context.Context, r *Repair, p *pointer.Pointer,
 // aboveEarlierSkips returns a number above those that earlier repairs have skipped to, for a scope whose fence no
 // longer records them. It counts one skip for each second of the store's clock.
 func (r *Repair) aboveEarlierSkips(ctx context.Context) (int64, error) {
-	fence, err := r.home.Store().Head(ctx, engine.ScopeFenceKey("", r.Scope), engine.HeadOptions{})
+	g, root, err := r.site.open(ctx, r.home.Home(), r.home.Home())
+	if err != nil {
+		return 0, err
+	}
+	fence, err := g.Store().Head(ctx, engine.ScopeFenceKey(root, r.Scope), engine.HeadOptions{})
 	if err != nil && !errors.Is(err, engine.ErrNotFound) {
 		return 0, err
 	}

@@ -1,13 +1,13 @@
 package scope
 
-// This file repairs a scope for workers. Nothing records the highest number that its counter has issued, so a repair
+// This file repairs a shared scope. Nothing records the highest number that its counter has issued, so a repair
 // raises the counter and the floor to a number that follows from the store's date.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
-	"github.com/s3fence/s3fence/internal/base/private"
 	"github.com/s3fence/s3fence/internal/base/usage"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/issuer"
@@ -15,7 +15,7 @@ import (
 	"github.com/s3fence/s3fence/internal/store/pointer"
 )
 
-// forWorkers reports whether a URL scope is for workers, according to the first of these that is not nil: its fence, its
+// forWorkers reports whether a URL scope is shared, according to the first of these that is not nil: its fence, its
 // pointer, and its counter in a table. known is false if all are nil.
 func forWorkers(fence *engine.ExclusiveScope, p *pointer.Pointer, counter *issuer.Counter) (workers, known bool) {
 	switch {
@@ -37,13 +37,26 @@ func embeddedItem(ctx context.Context, at site.Site, name string) (it item, err 
 	return it, err
 }
 
-// hasKeyItems reports whether the table of a missing counter is known to have key items with its issuer id. A role that
-// repairs only jobs need not be allowed to list them.
-func (it item) hasKeyItems(ctx context.Context, name string, id engine.IssuerID) bool {
-	for _, err := range private.Lookup[engine.WorkerTable](it.issuer).Items(ctx, engine.ItemKey{Scope: name, Name: "key#" + id.String() + "#"}) {
-		return err == nil
+// isShared reports whether a scope with prefixes and without a pointer is shared. fence is nil if nothing can be read from
+// it, and id is the scope's issuer id. If nothing shows the kind, it notes that in r.
+func (s *survey) isShared(ctx context.Context, r *Repair, at location, fence *engine.ExclusiveScope, id engine.IssuerID) bool {
+	switch {
+	case fence != nil:
+		return fence.Workers
+	case at.homed, at.counter.Shared:
+		return at.counter.Shared
+	case s.Shared && !s.all, hasKeyItems(ctx, s.Issuer, r.Scope, id):
+		return true
 	}
+	s.assumeExclusive(r)
 	return false
+}
+
+// assumeExclusive notes that only the default makes the scope exclusive.
+func (s *survey) assumeExclusive(r *Repair) {
+	if r.Assumes == "" && !s.evidenceFor(r.Scope).hadFence { // only a job is listed as an owner
+		r.Assumes = "it was a job's; if workers shared it, repair it alone with --shared"
+	}
 }
 
 // planWorkers completes the plan r, whose counter is chosen. fence is nil if nothing can be read from it.
@@ -51,27 +64,39 @@ func (it item) hasKeyItems(ctx context.Context, name string, id engine.IssuerID)
 // A rollback can leave no evidence, since deletes leave no object. So a scope that the user has named is always repaired.
 // A repair of all scopes needs evidence, because it makes the workers fail for some minutes.
 func (s *survey) planWorkers(ctx context.Context, r *Repair, fence *engine.ExclusiveScope) (err error) {
-	if len(r.Owns) != 1 {
-		return usage.Errorf("scope %s is for workers, and owns only its own prefix: name it by that URL, and by nothing else", r.Scope)
+	_, ofURL := Bucket(r.Scope)
+	if ofURL && len(r.Owns) != 1 {
+		return usage.Errorf("scope %s is shared, and owns only its own prefix: name it by that URL, and by nothing else", r.Scope)
+	}
+	if fence != nil && r.Rebuild == "" { // only init adds prefixes to an intact fence, since it checks their objects
+		r.Owns = fence.Owns
 	}
 	r.Workers = true
-	r.Repoint = r.Repoint || !r.pointer.Workers
-	r.options.Home = ""
+	if r.InTable {
+		r.Repoint = r.Repoint || !r.pointer.Workers
+		r.options.Home = ""
+	} else {
+		r.options.Shared = true
+	}
 	if fence != nil && fence.Number == 1 { // the first floor is set before any number is issued
 		r.options.AtLeast = r.written
 	}
 	if r.Counter, err = r.site.Issuer.Reconcile(ctx, r.Scope, r.options); err != nil {
 		return err
 	}
-	if r.Counter.After.Home != "" {
-		return s.refuse(r.Scope, "it is for workers, but its counter is now a job's, so nothing was changed: leave the scope, and create it again")
+	if r.InTable && r.Counter.After.Home != "" {
+		return s.refuse(r.Scope, "it is shared, but its counter is now a job's, so nothing was changed: leave the scope, and create it again")
 	}
 	var floor int64
 	if fence != nil {
 		floor = fence.Number
 	}
-	if fence != nil && floor == 0 && r.Rebuild == "" {
-		r.Rebuild = needsRebuild(fence.Unfinished())
+	if fence != nil && floor == 0 {
+		inRepair := needsRebuild(fence.Unfinished())
+		if c := r.Counter.Before; !ofURL && inRepair == "" && c != nil && c.Shared && c.Issuer == fence.Issuer && !r.Counter.Moved {
+			return unfinished(fence) // a floor would skip the rest of a conversion
+		}
+		r.Rebuild = cmp.Or(r.Rebuild, inRepair)
 	}
 	byDate, err := r.aboveEarlierSkips(ctx)
 	if err != nil {

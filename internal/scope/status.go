@@ -21,15 +21,15 @@ import (
 type StatusOptions struct {
 	// URL is a location in the bucket whose root holds the fences. Status compares the
 	// [engine.Guard.Traces] under URL with the fences. If URL is a prefix other than the root, Status omits
-	// the exclusive scopes that are known to own nothing that overlaps it. It then also omits the intact shared
-	// scopes that have no trace there. It always omits the exclusive scopes of other buckets. It may omit
+	// the scopes that are known to own nothing that overlaps it. It then also omits the intact unconverted
+	// scopes that have no trace there. It always omits the scopes of other buckets. It may omit
 	// a scope of which only a table has a record, if another scope was found under URL.
-	// Default: only the fences of exclusive scopes are read, from the roots that their counters record or their URLs name.
+	// Default: the fences are read from the roots that the scopes' counters record or their URLs name.
 	URL string
 	// Scope selects one scope, which needs no permission to list. Default: all scopes that have a fence
 	// or a counter.
 	Scope string
-	// ForAlert says that the scopes go to an [Alert]. It also selects the exclusive scopes that own a part of URL, but have
+	// ForAlert says that the scopes go to an [Alert]. It also selects the scopes that own a part of URL, but have
 	// neither their fence under the root nor their counter at the issuer. It is an error if one can't be read.
 	ForAlert bool
 }
@@ -56,13 +56,13 @@ type ScopeStatus struct {
 	Foreign bool
 }
 
-// ForWorkers reports whether the scope's fence, or else its counter, shows that it is for workers.
+// ForWorkers reports whether the scope's fence, or else its counter, shows that it is shared.
 func (st *ScopeStatus) ForWorkers() bool {
 	if f := st.Fence.Exclusive; f != nil {
 		return f.Workers
 	}
 	_, ofURL := scopename.Bucket(st.Scope)
-	return ofURL && st.Counter != nil && st.Counter.Home == ""
+	return st.Counter != nil && (st.Counter.Shared || (ofURL && st.Counter.Home == ""))
 }
 
 // ErrUnlisted means that the fences or the counters could not be listed.
@@ -123,7 +123,7 @@ type traces struct{ owners, highest *engine.Trace }
 type home struct {
 	store    engine.Store
 	prefix   string
-	unproven error // why the store is not accepted for exclusive scopes
+	unproven error // why the store is not accepted for scopes
 }
 
 // reader returns a Guard for one scope, since a Guard remembers every fence that it has read. Its
@@ -286,7 +286,7 @@ func (in *inspection) all(ctx context.Context, yield func(ScopeStatus, error) bo
 			}
 		}
 	}, func(scope string) ScopeStatus {
-		if st, _ := in.inspect(ctx, scope, wiped || in.seemsExclusive(ctx, in.traces[scope].highest, fenced)); len(st.Problems) > 0 {
+		if st, _ := in.inspect(ctx, scope, wiped || in.seemsConverted(ctx, in.traces[scope].highest, fenced)); len(st.Problems) > 0 {
 			return st
 		}
 		return ScopeStatus{}
@@ -296,13 +296,14 @@ func (in *inspection) all(ctx context.Context, yield func(ScopeStatus, error) bo
 	}
 }
 
-// fencedElsewhere reports whether the traces are those of an exclusive scope under another root.
+// fencedElsewhere reports whether the traces are those of a scope under another root.
 func (in *inspection) fencedElsewhere(ctx context.Context, of traces) bool {
 	t := of.highest
 	if of.owners != nil || t == nil {
 		return false
 	}
-	for f, err := range in.root.Overlapping(ctx, t.URL[:strings.LastIndex(t.URL, "/")+1]) {
+	parent, _, _ := strings.CutLast(t.URL, "/")
+	for f, err := range in.root.Overlapping(ctx, parent+"/") {
 		if err == nil && f.Scope == t.Scope && f.Issuer == t.Issuer {
 			return true
 		}
@@ -316,7 +317,8 @@ func (in *inspection) wanted(scope string) bool {
 		return true
 	}
 	scope = strings.Replace(scope, scopename.Later, scopename.Reserved, 1)
-	return strings.HasPrefix(scope, scopename.Head(in.folder)) || strings.HasPrefix(scopename.Head(in.folder), scope[:strings.LastIndex(scope, "/")+1]) ||
+	parent, _, _ := strings.CutLast(scope, "/")
+	return strings.HasPrefix(scope, scopename.Head(in.folder)) || strings.HasPrefix(scopename.Head(in.folder), parent+"/") ||
 		in.folder == in.root.Store().URL("")
 }
 
@@ -445,9 +447,12 @@ func (in *inspection) inspect(ctx context.Context, scope string, expected bool) 
 	case len(st.Problems) == 0 && st.Counter != nil && t.highest != nil && behind(st.Counter.Issuer, st.Counter.Number, &t.highest.Record):
 		detail := fmt.Sprintf("the counter was rolled back: it is at %d, but %s holds %s", st.Counter.Number, t.highest.URL, t.highest.Label())
 		st.note(s.refuse(scope, detail, engine.CureReconcile))
+	case len(st.Problems) == 0 && st.Counter != nil && st.Counter.Shared && st.Counter.Home == "" && st.Fence.Exclusive == nil:
+		st.note(st.unfinishedShared(in.folder))
 	case last == nil && st.Counter != nil && st.Counter.Number == 0:
 		st.unfinished(ofURL, in.folder)
 	}
+	in.noteUnconverted(&st)
 	in.excuseIfLeft(ctx, &st, cmp.Or(home, root))
 	in.checkSigns(ctx, &st)
 	in.checkSplit(ctx, &st, s.IssuerName)
@@ -476,15 +481,14 @@ func lost(last *engine.Trace, all traces, root string) error {
 
 // unfinished adjusts the problem reported for the missing fence of a scope that has never issued a
 // number. The scope's creation may have been interrupted, or have lost a race for its prefix. The next
-// use of a URL finishes creating a URL scope, so no problem is reported for one, unless it is for workers.
+// use of a URL finishes creating a URL scope, so no problem is reported for one, unless it is shared.
 // near is the URL that was selected.
 func (st *ScopeStatus) unfinished(ofURL bool, near string) {
 	i := slices.IndexFunc(st.Problems, func(err error) bool { return errors.Is(err, engine.ErrFenceLost) })
 	switch {
-	case i < 0:
+	case i < 0, st.Counter.Shared && st.Counter.Home != "": // such a counter gets its home after the fence is written
 	case st.ForWorkers():
-		url, _ := scopename.URL(st.Scope, near)
-		st.Problems[i] = unfinishedWorkers(cmp.Or(url, st.Scope))
+		st.Problems[i] = st.unfinishedShared(near)
 	case ofURL:
 		st.Problems = slices.Delete(st.Problems, i, i+1)
 	default:
@@ -494,6 +498,15 @@ func (st *ScopeStatus) unfinished(ofURL bool, near string) {
 				"if another scope now owns its prefix, finish creating it with another prefix",
 		}
 	}
+}
+
+// unfinishedShared returns the problem of a shared scope whose init has not written its fence.
+func (st *ScopeStatus) unfinishedShared(near string) error {
+	if _, ofURL := scopename.Bucket(st.Scope); !ofURL {
+		return unfinishedNamed(st.Scope, "PREFIX...")
+	}
+	url, _ := scopename.URL(st.Scope, near)
+	return unfinishedWorkers(cmp.Or(url, st.Scope))
 }
 
 func (st *ScopeStatus) note(err error) {
@@ -565,8 +578,7 @@ func (in *inspection) checkExclusive(ctx context.Context, g *engine.Guard, f *en
 
 // readCounter reads the counter and the lease, and compares them with the fence.
 func (s Admin) readCounter(ctx context.Context, st *ScopeStatus, used *engine.Record) (missing bool, err error) {
-	// Given an id to restore, Reconcile returns a plan instead of an error for a missing counter.
-	plan, err := s.Issuer.Reconcile(ctx, st.Scope, issuer.ReconcileOptions{Issuer: engine.IssuerID{1}, Create: true, DryRun: true})
+	plan, err := peekCounter(ctx, s.Issuer, st.Scope)
 	if err != nil || plan.Before == nil {
 		return err == nil, err
 	}
@@ -576,7 +588,8 @@ func (s Admin) readCounter(ctx context.Context, st *ScopeStatus, used *engine.Re
 	if st.ForWorkers() && used != nil && used.Number == 1 { // the first floor is set before any number is issued
 		used = nil
 	}
-	switch {
+	_, ofURL := scopename.Bucket(st.Scope)
+	switch f := fence.Exclusive; {
 	case c.Issuer == engine.IssuerID{}:
 		return false, s.refuse(st.Scope, "the counter's issuer id is damaged", engine.CureReconcile)
 	case fence.Issuer != engine.IssuerID{} && fence.Issuer != c.Issuer:
@@ -585,7 +598,11 @@ func (s Admin) readCounter(ctx context.Context, st *ScopeStatus, used *engine.Re
 		st.note(issuer.Behind(s.IssuerName, c.Number, *used))
 	case plan.Moved:
 		st.note(s.refuse(st.Scope, "the counter was restored or copied from somewhere else, so it may have been rolled back", engine.CureReconcile))
-	case fence.Exclusive != nil && !fence.Exclusive.Workers && c.Home == "":
+	case f != nil && f.Workers && f.Number > 0 && !ofURL && c.Home == "":
+		st.note(s.refuse(st.Scope, "its fence is complete, but its counter is from before the scope was created or converted", engine.CureReconcile))
+	case f != nil && c.Home != "" && f.Workers != c.Shared:
+		st.note(s.refuse(st.Scope, "its fence is "+f.Kind()+", but its counter is of the other kind: leave the scope, and create a new one"))
+	case f != nil && !f.Workers && c.Home == "":
 		st.note(s.refuse(st.Scope, "its fence is exclusive, but its counter is not: "+
 			"the conversion was interrupted, or the counter is from before it", engine.CureReconcile))
 	}

@@ -61,7 +61,7 @@ type Alert struct {
 
 	recent      bool
 	lastSuccess time.Time
-	// hasJob is set if a scope under URL records runs. workers is the prefix of a scope for workers there, if any.
+	// hasJob is set if a scope under URL records runs. workers is the prefix of a shared scope there, if any.
 	hasJob  bool
 	workers string
 }
@@ -111,7 +111,7 @@ func (a *Alert) End(where string) error {
 	case !a.lastSuccess.IsZero():
 		last = "the last success was at " + a.lastSuccess.UTC().Format(time.RFC3339) + "; check that the job starts"
 	case a.workers != "" && !a.hasJob:
-		last = a.workers + " is a scope for workers, which record no runs; check its status without a maximum age, and alert on the workers' failed events"
+		last = a.workers + " has a shared scope, whose workers record no runs; check its status without a maximum age, and alert on the workers' failed events"
 	}
 	return sdkerr.Worded(fmt.Sprintf("no run %s has succeeded in the last %v: %s", where, a.MaxAge, last), ErrNoSuccess)
 }

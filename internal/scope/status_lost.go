@@ -2,17 +2,13 @@ package scope
 
 import (
 	"context"
-	"regexp"
-	"strings"
 
-	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
 // A fence record of a scope that has neither a fence nor a counter here may show that both were lost.
-// But the object may also be a copy, or be from a shared scope that never needed a fence.
+// But the object may also be a copy, or be from an unconverted scope that never needed a fence.
 
 // excuseIfLeft drops the problems of a scope without an intact fence, if its list of owners under the root at url
 // shows that it was left. Such a scope needs no repair.
@@ -45,29 +41,6 @@ func (in *inspection) noteCopies(f *engine.ExclusiveScope) {
 			in.copied[scope] = true
 		}
 	}
-}
-
-var (
-	// partition matches the scope of a log's partition, such as orders/3. Its numbers may be offsets, and
-	// it then never has a fence or a counter.
-	partition = regexp.MustCompile(`/[0-9]+$`)
-	plainETag = regexp.MustCompile(`^"?[0-9a-f]{32}"?$`)
-)
-
-// seemsExclusive reports whether the object of t, which may be nil, seems to be from an exclusive scope.
-// fenced says whether the root has any fence.
-func (in *inspection) seemsExclusive(ctx context.Context, t *engine.Trace, fenced bool) bool {
-	if t == nil {
-		return false
-	}
-	info, _ := in.root.Stat(ctx, strings.TrimPrefix(t.URL, in.root.Store().URL(""))) // after an error, the zero Info gives no evidence
-	switch {
-	case info.Metadata[rules.RecentKey] != "", tombstone.Is(info.Record):
-		return false
-	case plainETag.MatchString(info.ETag): // a shared scope gives such an object a ledger
-		return true
-	}
-	return fenced && !partition.MatchString(t.Scope)
 }
 
 // generations has the newest known generation of each URL's scope, by [scopename.Lineage].

@@ -31,7 +31,8 @@ func (in *inspection) readOwners(ctx context.Context, st *ScopeStatus, h home, s
 	if last == nil || (claim != nil && claim.Number >= last.Number) {
 		return claim
 	}
-	if st.Fence.Issuer == (engine.IssuerID{}) || len(st.Problems) > 0 {
+	// Nobody can write in an unconverted scope, so its fence matters only if the scope was left.
+	if st.Fence.Issuer == (engine.IssuerID{}) || len(st.Problems) > 0 || (st.Fence.Exclusive == nil && !engine.IsLeft(last)) {
 		return last
 	}
 	// That owner may have claimed the scope since the fence was read.
@@ -67,15 +68,10 @@ func restoredFence(fence engine.ScopeState, last *engine.Record, root string) er
 		Reason: engine.ErrFenceLost, URL: fence.URL,
 		Detail: "its list of owners shows that token " + last.Issuer.Label(last.Number) + " has claimed the scope" + restored,
 	}
-	switch {
-	case engine.IsLeft(last):
+	if engine.IsLeft(last) {
 		r.Detail = "its list of owners shows that the scope was left" + restored + "; leave the scope again"
-	case fence.Exclusive != nil:
+	} else {
 		r.Cures = []engine.Cure{{Kind: engine.CureRebuildFence, Scope: last.Scope, Root: root, Issuer: last.Issuer, Fence: last.Fence()}}
-	case last.Issuer.Numbered():
-		r.Cures = []engine.Cure{engine.Fix("to raise the fence, repeat the scope's init with --number " + last.Issuer.Label(last.Number))}
-	default:
-		r.Cures = []engine.Cure{{Kind: engine.CureReconcile, Scope: last.Scope}}
 	}
 	return r
 }

@@ -7,14 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
-// unrelated reports whether a prefix was selected, and st is a shared or a foreign scope that has no object in the sample of
-// that prefix. A shared scope may write anywhere, so one that is known to be broken is never unrelated.
+// unrelated reports whether a prefix was selected, and st is an unconverted or a foreign scope that has no object in the sample of
+// that prefix. An unconverted scope may have written anywhere, so one that is known to be broken is never unrelated.
 func (in *inspection) unrelated(st ScopeStatus) bool {
 	if _, ofURL := scopename.Bucket(st.Scope); ofURL || st.Fence.Exclusive != nil || !in.sampled {
 		return false
@@ -22,7 +21,7 @@ func (in *inspection) unrelated(st ScopeStatus) bool {
 	if in.selectsAll() || in.traces[st.Scope].highest != nil {
 		return false
 	}
-	return len(st.Problems) == 0 || (st.Fence.Issuer != engine.IssuerID{} && onlyDenials(st.Problems))
+	return len(st.Problems) == 0 || st.onlyUnconverted() || (st.Fence.Issuer != engine.IssuerID{} && onlyDenials(st.Problems))
 }
 
 // inspectItem reads a URL scope that has an item in the table. The status is zero if this store has no such scope. The
@@ -54,8 +53,7 @@ func (in *inspection) underOtherRoots(ctx context.Context, shown map[string]bool
 		}
 		shown[f.URL] = true
 		st := ScopeStatus{Scope: f.Scope}
-		home := strings.TrimSuffix(f.URL, engine.ScopeFenceKey("", f.Scope))
-		in.readFence(ctx, &st, home, home)
+		in.readFence(ctx, &st, f.Home(), f.Home())
 		if !yield(st, nil) {
 			return
 		}

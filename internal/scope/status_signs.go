@@ -3,20 +3,19 @@ package scope
 import (
 	"context"
 	"errors"
-	"strings"
 
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
-// checkSigns notes each prefix of an exclusive scope that the scopes of other roots would consider
+// checkSigns notes each prefix of a scope that the scopes of other roots would consider
 // unowned, because its sign is missing.
 func (in *inspection) checkSigns(ctx context.Context, st *ScopeStatus) {
 	f := st.Fence.Exclusive
 	if f == nil || engine.IsLeft(f.Claim()) {
 		return
 	}
-	home := strings.TrimSuffix(f.URL, engine.ScopeFenceKey("", f.Scope))
+	home := f.Home()
 	for _, prefix := range f.Owns {
 		if scopename.Top(prefix) != home {
 			st.note(in.checkSign(ctx, prefix, home, f.Scope))

@@ -180,12 +180,12 @@ func (s *Scope) search(ctx context.Context, g *engine.Guard) error {
 			return err
 		}
 		var generation int
-		if HomeOf(f) == s.Home {
+		if f.Home() == s.Home {
 			generation = scopename.Generation(f.Scope, s.URL)
 		}
 		left := engine.IsLeft(f.Claim())
 		// A scope that was left after it had lost its fence may list a parent of its real prefix.
-		exact := (slices.Contains(f.Owns, s.URL) && HomeOf(f) == s.Home) || (left && generation > 0)
+		exact := (slices.Contains(f.Owns, s.URL) && f.Home() == s.Home) || (left && generation > 0)
 		newest := generation > 0 && generation >= s.generation
 		s.generation = max(s.generation, generation)
 		s.follows = s.follows || left
@@ -228,9 +228,9 @@ func (s *Scope) overlaps() error {
 	case ofURL:
 		detail = "it overlaps " + theirs + ", which is a scope of its own"
 	default:
-		detail = "it overlaps " + theirs + ", which exclusive scope " + s.overlap.Scope + " owns"
+		detail = "it overlaps " + theirs + ", which " + s.overlap.Kind() + " scope " + s.overlap.Scope + " owns"
 	}
-	if home := HomeOf(s.overlap); home != s.Home {
+	if home := s.overlap.Home(); home != s.Home {
 		detail += ", with its state under " + home
 	}
 	switch {
@@ -243,9 +243,7 @@ func (s *Scope) overlaps() error {
 }
 
 // HomeOf returns the root that has the fence f.
-func HomeOf(f *engine.ExclusiveScope) string {
-	return strings.TrimSuffix(f.URL, engine.ScopeFenceKey("", f.Scope))
-}
+func HomeOf(f *engine.ExclusiveScope) string { return f.Home() }
 
 // UseOptions configure [Use].
 type UseOptions struct {

@@ -95,12 +95,13 @@ func (w *Workers) find(ctx context.Context) (Scope, error) {
 	s, err := Find(ctx, w.Guard, w.URL)
 	ahead.Wait()
 	s.Site = &w.at
+	_, ofURL := Bucket(s.Name)
 	switch unfinished := s.Fence == nil || (s.Fence.Workers && s.Fence.Number == 0); {
 	case err != nil:
 		return s, err
 	case s.broken != nil:
 		return s, s.broken
-	case unfinished && w.at.Embedded && s.Name == scopename.Nth(s.URL, max(s.generation, 1)):
+	case unfinished && w.at.Embedded && ofURL:
 		if err := w.create(ctx, s); err != nil {
 			return s, err
 		}
@@ -113,7 +114,7 @@ func (w *Workers) find(ctx context.Context) (Scope, error) {
 
 // create creates a URL scope at its first use, or finishes that.
 func (w *Workers) create(ctx context.Context, s Scope) error {
-	at, err := counterSite(ctx, w.at, s.Name)
+	at, err := counterSite(ctx, w.at, s.Name, s.Fence)
 	if err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/s3fence/s3fence/internal/store/s3text"
 )
 
-// WarnOfExpiry logs a warning for each lifecycle rule that expires the fences or the counters under the
+// WarnOfExpiry logs a warning for each lifecycle rule that expires the fences, the counters or the key items under the
 // root at url. It says nothing if the rules can't be read.
 func (s Site) WarnOfExpiry(ctx context.Context, url string) {
 	bucket, root, _ := s3text.ParseURL(url) // Bucket refuses an empty name
@@ -32,14 +32,35 @@ func (s Site) WarnOfExpiry(ctx context.Context, url string) {
 // root at url. Once both are gone, the scope may start over and accept an old build. The permission to read the
 // rules is optional, so rules that can't be read refuse nothing.
 func (s Site) CheckExpiry(ctx context.Context, url, scope string) error {
+	return s.checkKept(ctx, url, "a numbered scope would forget its last number and accept an old build", func(root, prefix string) bool {
+		return strings.HasPrefix(engine.ScopeFenceKey(root, scope), prefix) || strings.HasPrefix(engine.ScopeKey(root, "claims", scope), prefix)
+	})
+}
+
+// CheckSharedExpiry is [Site.CheckExpiry] for a new shared scope with its fence under home. counters, unless empty, is
+// the URL of the issuer that gets its counter and its key items. Only an item shows which token has deleted a key.
+func (s Site) CheckSharedExpiry(ctx context.Context, home, counters, scope string) error {
+	_, ofURL := scopename.Bucket(scope)
+	err := s.checkKept(ctx, home, "the scope's workers would stop until it is repaired", func(root, prefix string) bool {
+		return strings.HasPrefix(engine.ScopeFenceKey(root, scope), prefix) || (ofURL && strings.HasPrefix(engine.ScopeKey(root, "counters", scope), prefix))
+	})
+	if err != nil || counters == "" {
+		return err
+	}
+	return s.checkKept(ctx, counters, "the scope would lose its counter or its key items, and a stale write could bring back a deleted key", func(root, prefix string) bool {
+		items := strings.TrimSuffix(engine.ScopeKey(root, "items", scope+"/key/"), ".json")
+		return scopename.Overlap(items, prefix) || strings.HasPrefix(engine.ScopeKey(root, "counters", scope), prefix)
+	})
+}
+
+// checkKept refuses a lifecycle rule whose prefix covers objects that are needed under the root at url.
+func (s Site) checkKept(ctx context.Context, url, consequence string, needed func(root, prefix string) bool) error {
 	bucket, root, _ := s3text.ParseURL(url) // Bucket refuses an empty name
 	for _, rule := range s.lifecycleRules(ctx, bucket) {
-		prefix, expires := expiredPrefix(rule)
-		if expires && (strings.HasPrefix(engine.ScopeFenceKey(root, scope), prefix) || strings.HasPrefix(engine.ScopeKey(root, "claims", scope), prefix)) {
+		if prefix, expires := expiredPrefix(rule); expires && needed(root, prefix) {
 			return &engine.Refusal{
 				Reason: engine.ErrStoreUnsafe, URL: "s3://" + bucket + "/" + engine.RootKey(root, ""),
-				Detail: fmt.Sprintf("the lifecycle rule %q expires the objects there, so a numbered scope would forget its last number "+
-					"and accept an old build; limit the rule to the prefixes of your data", aws.ToString(rule.ID)),
+				Detail: fmt.Sprintf("the lifecycle rule %q expires the objects there, so %s; limit the rule to the prefixes of your data", aws.ToString(rule.ID), consequence),
 			}
 		}
 	}
@@ -67,7 +88,7 @@ const smallState = 1024
 // expiresState reports whether rule deletes the current version of an object that scopes under root need.
 func expiresState(rule types.LifecycleRule, root string) bool {
 	prefix, expires := expiredPrefix(rule)
-	return expires && slices.ContainsFunc([]string{"scopes/", "counters/", "claims/", "profile.json"}, func(name string) bool {
+	return expires && slices.ContainsFunc([]string{"scopes/", "counters/", "claims/", "items/", "profile.json"}, func(name string) bool {
 		return scopename.Overlap(engine.RootKey(root, name), prefix)
 	})
 }

@@ -28,11 +28,10 @@ requests as s3fence requires. It creates small objects under ROOT/.s3fence/probe
 sends many concurrent writes to them, and deletes them. It changes no bucket settings.
 
 One test stalls a request midway, and the store can take up to two minutes to time it out.
---quick skips that test, so it can't verify the features that depend on request expiry:
-exclusive scopes and time-limited replacement (overwriting small objects safely without
-SSE-KMS). With --save, a quick run keeps an earlier result of that test if the result came
-from the same endpoint. On a slow store, each repeating test stops starting new rounds
-after 15 seconds.
+--quick skips that test, so it can't verify request expiry, on which every scope depends.
+With --save, a quick run keeps an earlier result of that test if the result came from the
+same endpoint. On a slow store, each repeating test stops starting new rounds after 15
+seconds.
 
 If the bucket has a default Object Lock retention, doctor requests a 20-second retention
 for its test objects and waits for it to end. If that request is not allowed, pass
@@ -53,8 +52,8 @@ other than AWS, commands write only if the profile says that the store passed.`,
 		Example: `  # 1. test a store
   s3fence doctor s3://bucket
 
-  # 2. run a quick test, and save the result for writers to use
-  s3fence doctor --quick --save s3://bucket
+  # 2. test it, and save the result for writers to use
+  s3fence doctor --save s3://bucket
 
   # 3. list the properties that failed
   s3fence doctor --json s3://bucket | jq -r 'select(.verdict == "fail").property'`,
@@ -97,7 +96,7 @@ type doctorJSON struct {
 }
 
 func runDoctor(ctx context.Context, op *Operator, target string, how probe.Options, save, wide bool) error {
-	if save { // save the profile where the writers of an exclusive --scope look for it
+	if save { // save the profile where the writers of --scope look for it
 		_ = op.scopes.FollowChoice(ctx, "") // an issuer that fails here is reported when the number is taken
 	}
 	var checks []probe.Check

@@ -46,34 +46,33 @@ func (op *Operator) LeaveCommand() *cli.Command {
 	var o leaveFlags
 	c := cli.Declare(traits.Command{EndsScope: true, Scope: traits.Inspects, NeedsExistingStore: true}, &cobra.Command{
 		Use:   "leave URL",
-		Short: "End a scope permanently, and remove its tombstones",
+		Short: "End a scope permanently, so that its prefixes need no s3fence",
 		Long: `Leave ends the scope that owns URL, or the scope given by --scope, so that the prefix at
 URL can be used without s3fence. This can't be undone, so leave asks for confirmation
 unless you pass --yes.
 
 Leave makes all of the scope's tokens permanently stale, and waits until its owners'
-requests have expired. It then removes the scope's tombstones (the placeholders for
-deleted objects) under the prefix. It never changes a live object or aborts a multipart
-upload, and it prints what remains. Staged objects (temporary copies of uploads) don't
-show their scope, so expire those with the rules of "s3fence policy --lifecycle".
+requests have expired. It never changes a live object or aborts a multipart upload, and it
+prints what remains. Staged objects (temporary copies of uploads) don't show their scope,
+so expire those with the rules of "s3fence policy --lifecycle".
 
-First stop the scope's jobs and their schedules. Stop paused processes too: in a shared
-scope, a pending request to create an object never expires. Pass the --root that the jobs
-use. Start other writers only after leave has finished.
-
-Leaving a shared scope takes five minutes. Repeat the command if it was interrupted, and
-for each additional prefix that the scope wrote to. A repeated command waits only for the
-rest of the five minutes.
+First stop the scope's jobs and their schedules. Start other writers only after leave has
+finished. Repeat the command if it was interrupted.
 
 Leave changes nothing if a job holds the lease or is writing in an exclusive scope (exit
 code 17), or if nothing under the prefix belongs to the scope (exit code 14). If the lease
 is held, leave watches it for up to one TTL to see whether the holder is alive.
 
-Leaving a scope for workers takes five minutes, or 15 on MinIO, and then removes its key
-items from DynamoDB. Pause the workers' triggers first: leave can't see running workers,
-and their events fail from then on. It also works if the scope's fence or counter is lost.
+Leaving a shared scope takes five minutes, or 15 on MinIO, and then removes its key items
+from the issuer. Pause the workers' triggers first: leave can't see running workers, and
+their events fail from then on. It also works if the scope's fence or counter is lost.
 
-With -r, leave ends every exclusive scope that lies entirely under URL, such as one scope
+Leaving an unconverted scope, which owns no prefix, takes five minutes, and then removes
+its tombstones (the placeholders for deleted objects) under URL. Repeat the command for
+each prefix that the scope wrote to, with the --root that its writers use. First end even
+their paused processes, whose requests to create an object never expire.
+
+With -r, leave ends every scope whose prefixes lie entirely under URL, such as one scope
 for each day. It asks once and waits once. It changes nothing while any of those scopes is
 in use. However, a job that uses --number holds no lease, so leave detects it only while
 it is writing.
@@ -90,8 +89,8 @@ different kind of numbering, run "s3fence init --scope URL", or add --workers.`,
   s3fence run s3://bucket/days/monday/ -- true
   s3fence leave -r --dryrun s3://bucket/days/
 
-  # 4. end a shared scope
-  s3fence leave --yes --scope nightly/logs --root s3://bucket s3://bucket/logs/`,
+  # 4. end a named scope
+  s3fence leave --yes --scope nightly/logs s3://bucket/logs/`,
 		Args:              cli.AtMostOneURL,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	})
@@ -163,7 +162,7 @@ func runLeave(ctx context.Context, op *Operator, url string, o leaveFlags, j *le
 	name := op.scopes.Choice.Scope
 	s, err := op.openAdmin(ctx, cmp.Or(name, url), traits.Inspects)
 	if err == nil && s.url != "" {
-		if err = op.scopes.Current.Exists(ctx); err != nil && s.IsForWorkers(ctx, s.name, s.url) { // leaving it needs no counter
+		if err = op.scopes.Current.Exists(ctx); err != nil && s.IsShared(ctx, s.name, s.url) { // leaving it needs no counter
 			err = nil
 		}
 	}
@@ -172,7 +171,7 @@ func runLeave(ctx context.Context, op *Operator, url string, o leaveFlags, j *le
 	case name == "" && errors.Is(err, engine.ErrNotFound):
 		err = usage.Errorf("which scope? none owns exactly %s: pass --scope or set S3FENCE_SCOPE", url)
 		if shared := scope.SharedAt(ctx, op.stores.Site, at.Folder().URL); shared != "" {
-			err = engine.WithCures(err, engine.Fix("a shared scope has written there; "+
+			err = engine.WithCures(err, engine.Fix("an unconverted scope has written there; "+
 				"to end that whole scope permanently, pass --scope "+shared+" and the --root of its writers, at first with --dryrun"))
 		}
 		return "", err
@@ -200,7 +199,7 @@ func runLeave(ctx context.Context, op *Operator, url string, o leaveFlags, j *le
 			err = s.noIssuer
 		}
 		if engine.ReasonOf(err) == engine.ErrScopeMismatch && d.Counter && d.Fence.Exclusive == nil {
-			err = engine.WithCures(err, engine.Fix("a shared scope that has written nothing blocks no prefix, so you don't need to end it"), scope.SeeConversion)
+			err = engine.WithCures(err, engine.Fix("an unconverted scope that has written nothing blocks no prefix, so you don't need to end it"), scope.SeeConversion)
 		}
 		return "", err
 	}
@@ -211,7 +210,7 @@ func runLeave(ctx context.Context, op *Operator, url string, o leaveFlags, j *le
 	return report.Departure(j.Scope, d, o.dryRun) + "\nwhat remains:\n  " + strings.Join(j.Remains, "\n  "), nil
 }
 
-// warnOfLastNumber prints the last number of a shared numbered scope, before leaving erases it from the fence.
+// warnOfLastNumber prints the last number of an unconverted numbered scope, before leaving erases it from the fence.
 // A later scope can find that number only through this scope's objects, and there may be none.
 func warnOfLastNumber(ctx context.Context, op *Operator, fence engine.ScopeState) {
 	if fence.Exclusive != nil || !fence.Issuer.Numbered() || fence.Claim == nil || fence.Claim.Number == 0 {

@@ -24,6 +24,7 @@ import (
 
 // reconcileFlags are the flags of token reconcile.
 type reconcileFlags struct {
+	prefixes                 []string // the arguments
 	scan, owns               []string
 	yes, dryRun, all, shared bool
 }
@@ -49,7 +50,7 @@ func newReconcileJSON(r *scope.Repair, dryRun bool, err error) reconcileJSON {
 func (op *Operator) reconcileCommand() *cli.Command {
 	var o reconcileFlags
 	c := cli.Declare(traits.Command{Scope: traits.Repairs, NeedsExistingStore: true}, &cobra.Command{
-		Use:   "reconcile",
+		Use:   "reconcile [PREFIX...]",
 		Short: "Repair a lost or rolled-back counter, so that new tokens exceed all those in use",
 		Long: `Reconcile repairs a counter that has stopped issuing tokens. That happens when its
 DynamoDB table was restored from a backup or recreated, when its S3 object was copied or
@@ -73,33 +74,32 @@ or the scope's item removed from the table. Otherwise, two counters with the sam
 issue identical tokens. Reconcile can't check whether the original still exists. If it
 does, point --issuer at it instead of reconciling.
 
-A shared scope needs a --scan for every location that it writes to, because a number that
-was issued but never claimed is recorded only in objects. A number that has not been used
-yet can't be found at all, so stop every job that holds one of the scope's tokens. Objects
-with another issuer id are reported but not counted. A shared scope's fence that is below
-its list of owners is raised to the last claim.
-
 An exclusive scope stays exclusive, and the prefixes that it owns are always scanned. If
 its fence was lost, edited or restored, or has wrong timestamps, reconcile rebuilds the
 fence with a new token. The next owner then waits for up to 13 minutes. If the fence no
 longer lists the scope's prefixes, pass them with --exclusive.
 
-If both the counter and the fence are lost, the objects may not show whether the scope was
-exclusive or shared. In that case, pass --exclusive for each prefix, or --shared. A scope
-given as a URL needs neither flag, and its store is tested again if the saved test result
-(the profile) is also lost. If its counter was in DynamoDB, and is neither in the table
-that the scope remembers nor in the default one, pass the table with --issuer.
-
-A scope for workers stays one. Nothing records its highest number, so reconcile always
-raises its counter far above all earlier tokens, and fences those out. Events then fail for
+A shared scope stays shared. Nothing records its highest number, so reconcile always
+raises its counter far above all earlier tokens, and fences those out. Writes then fail for
 five minutes, or 15 on MinIO, and earlier messages count as new if they are redelivered.
-If nothing is left of its state in the bucket and in the table, pass --shared.
+If a named one has lost its fence, pass all its prefixes as arguments.
+
+If both the counter and the fence are lost, nothing may show whether the scope was
+exclusive or shared. A named scope then gets the kind for which you pass its prefixes. A
+scope given as a URL becomes exclusive unless you pass --shared, and its store is tested
+again if the saved test result (the profile) is also lost. If its counter was in DynamoDB,
+and is neither in the table that the scope remembers nor in the default one, pass the
+table with --issuer.
+
+Of an unconverted scope, which owns no prefix, reconcile restores only the counter, so
+that init can then convert it. That needs a --scan for every location that it wrote to.
+Objects with another issuer id are reported but not counted.
 
 --all reconciles every scope that has a counter, a fence or a scanned object, and the
 internal scope that guards store profiles. It reads each object once and asks for
 confirmation once. It skips a scope if it finds no fence or object for it, or if the
 counter's issuer id would change, and then exits with code 1. Reconcile those scopes
-individually. It changes a scope for workers only if it finds a fault.`,
+individually. It changes a shared scope only if it finds a fault.`,
 		Example: `  # 1. preview the repair after someone deleted .s3fence/
   s3fence token reconcile --dryrun --scope s3://bucket/reports/
 
@@ -111,18 +111,23 @@ individually. It changes a scope for workers only if it finds a fault.`,
 
   # 4. repair every scope in a restored table
   s3fence token reconcile --all --scan s3://bucket --scan s3://other-bucket`,
-		Args: cobra.NoArgs,
+		Args: cobra.ArbitraryArgs,
 	})
 	f := c.Flags()
 	f.StringArrayVar(&o.scan, "scan", nil, "read the tokens of all objects whose keys begin with the prefix in `URL`; may be repeated")
 	f.StringArrayVar(&o.owns, "exclusive", nil, "`URL` of a prefix that the exclusive scope owns, for rebuilding its fence; may be repeated")
-	f.BoolVar(&o.shared, "shared", false, "treat a scope as shared, or a URL as for workers, if it has lost its counter and its fence")
+	f.BoolVar(&o.shared, "shared", false, "treat the scope as shared, if it has lost its counter and its fence")
 	f.BoolVar(&o.all, "all", false, "reconcile every scope, instead of --scope")
 	f.BoolVar(&o.yes, "yes", false, "do not ask for confirmation")
 	c.DryRunFlag(&o.dryRun)
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		if o.shared && len(o.owns) > 0 {
-			return usage.Errorf("--shared and --exclusive are mutually exclusive")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		o.prefixes = args
+		switch {
+		case o.shared && len(o.owns) > 0:
+			return usage.Errorf("--shared and --exclusive are mutually exclusive: pass the prefixes of a shared scope as arguments")
+		case len(args) > 0 && (len(o.owns) > 0 || o.all || op.scopes.Choice.Scope == "" || scope.IsURL(op.scopes.Choice.Scope)):
+			return usage.Errorf("the arguments are the prefixes of a named shared scope, so they need --scope NAME, and exclude --exclusive and --all; " +
+				"to repair the scope of a URL, pass only --scope URL")
 		}
 		if o.all {
 			return runReconcileAll(c.Context(), op, o)
@@ -146,7 +151,7 @@ func reconcileScope(ctx context.Context, op *Operator, o reconcileFlags) (r *sco
 	}
 	switch {
 	case err != nil:
-		return r, "", repairError(err)
+		return r, "", repairError(r, err)
 	case r.Numbered:
 		return r, "", numberedError(r)
 	}
@@ -228,9 +233,9 @@ func retestStore(ctx context.Context, op *Operator, s adminSite) error {
 
 // options checks the URLs, and adds the root and the scope's own URL, if it has one.
 func (f reconcileFlags) options(op *Operator, at site.Site, own string) (opts scope.RepairOptions, err error) {
-	opts.Shared = f.shared
+	opts.Shared = f.shared || len(f.prefixes) > 0
 	opts.FixedRoot = op.stores.Site.Root != ""
-	if opts.Owns, err = scope.Folders(f.owns); err != nil {
+	if opts.Owns, err = scope.Folders(slices.Concat(f.owns, f.prefixes)); err != nil {
 		return opts, err
 	}
 	if own != "" {
@@ -254,7 +259,7 @@ func (f reconcileFlags) options(op *Operator, at site.Site, own string) (opts sc
 }
 
 func applyRepair(ctx context.Context, s adminSite, r *scope.Repair) error {
-	if r.Needed() && r.Rebuild != "" && r.IssuerName == s.IssuerName { // rebuilding the fence takes a token
+	if r.Needed() && r.Rebuild != "" && !r.Workers && r.IssuerName == s.IssuerName { // rebuilding the fence takes a token
 		exclusive := owner.Scope{Name: r.Scope, Site: s.at.At(r.Rebuild)}
 		if err := exclusive.NoteLease(ctx, s.Issuer); err != nil {
 			return err
@@ -280,18 +285,27 @@ func numberedError(r *scope.Repair) error {
 }
 
 // repairError adds the flags that help with err.
-func repairError(err error) error {
+func repairError(r *scope.Repair, err error) error {
 	counter, _ := errors.AsType[*issuer.Error](err)
 	switch {
-	case errors.Is(err, scope.ErrNoPrefixes):
-		return usage.Errorf("%v: pass --exclusive URL for each, as for init", err)
-	case errors.Is(err, scope.ErrNotExclusive):
-		return usage.Errorf("%v: reconcile it with --scan instead of --exclusive, then run init --exclusive", err)
-	case errors.Is(err, scope.ErrUnknownKind):
-		return usage.Errorf("%v, since it has neither its counter nor a fence here: "+
-			"add --exclusive URL for each prefix that it owned, or --shared; if its fence is elsewhere, add that --root", err)
+	case errors.Is(err, scope.ErrNoPrefixes), errors.Is(err, scope.ErrUnknownKind):
+		return usage.Errorf("%v: pass %s; if its fence is under another root, pass that --root instead", err, prefixArguments(r))
+	case errors.Is(err, scope.ErrOwnsNothing):
+		return usage.Errorf("%v: reconcile it with --scan instead, and then give it prefixes with init", err)
 	case errors.Is(err, scope.ErrNoEvidence):
 		counter.Cures = []engine.Cure{engine.Fix("to scan the scope's objects, pass --scan s3://BUCKET/PREFIX for each place that the scope writes to")}
 	}
 	return err
+}
+
+// prefixArguments says how to pass the prefixes of a scope that has lost its fence.
+func prefixArguments(r *scope.Repair) string {
+	const exclusive, shared = "--exclusive URL for each prefix", "all its prefixes as arguments"
+	switch {
+	case r.Workers:
+		return shared
+	case r.Exclusive:
+		return exclusive
+	}
+	return exclusive + " if it was exclusive, or " + shared + " if it was shared"
 }

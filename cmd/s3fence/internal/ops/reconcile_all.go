@@ -30,8 +30,8 @@ type reconcileAllJSON struct {
 
 func runReconcileAll(ctx context.Context, op *Operator, o reconcileFlags) error {
 	switch {
-	case op.scopes.Choice.RulesOut("") || len(o.owns) > 0:
-		return usage.Errorf("--all takes neither --scope nor --exclusive: those are for one scope")
+	case op.scopes.Choice.RulesOut("") || len(o.owns) > 0 || o.shared:
+		return usage.Errorf("--all takes neither --scope nor --exclusive nor --shared: those are for one scope")
 	case !op.scopes.Choice.Joined.IsZero():
 		return usage.Errorf("this is a run of scope %s, whose writers must be stopped first: reconcile outside the run", op.scopes.Choice.Joined.Scope())
 	}
@@ -68,7 +68,7 @@ func runReconcileAll(ctx context.Context, op *Operator, o reconcileFlags) error 
 		if r.Needed() && !o.dryRun {
 			err = applyRepair(ctx, s, r)
 		}
-		err = skipError(r.Scope, err)
+		err = skipError(r, err)
 		j := newReconcileJSON(r, o.dryRun, err)
 		text := ""
 		switch {
@@ -120,14 +120,12 @@ func plansText(repairs []*scope.Repair) string {
 }
 
 // skipError adds instructions to the error of a scope that --all skips.
-func skipError(name string, err error) error {
+func skipError(r *scope.Repair, err error) error {
 	switch {
-	case errors.Is(err, scope.ErrNoPrefixes):
-		return fmt.Errorf("%w: reconcile it with --scope %s, and --exclusive URL for each prefix", err, name)
-	case errors.Is(err, scope.ErrUnknownKind):
-		return fmt.Errorf("%w: reconcile it with --scope %s, and --exclusive URL for each prefix; if all such scopes were shared, add --shared", err, name)
+	case errors.Is(err, scope.ErrNoPrefixes), errors.Is(err, scope.ErrUnknownKind):
+		return fmt.Errorf("%w: reconcile it with --scope %s, and %s", err, r.Scope, prefixArguments(r))
 	case errors.Is(err, scope.ErrNoEvidence):
-		return fmt.Errorf("%w: add a --scan for its bucket; if it never wrote, reconcile it with --scope %s", err, name)
+		return fmt.Errorf("%w: add a --scan for its bucket; if it never wrote, reconcile it with --scope %s", err, r.Scope)
 	}
 	return err
 }

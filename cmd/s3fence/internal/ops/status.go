@@ -45,6 +45,7 @@ type statusJSON struct {
 	// stopped counts the owners whose heartbeats have stopped, and unleased those with a permit but no lease.
 	stopped, unleased int64
 	hasWorkers        bool
+	unconverted       int64 // scopes without a problem
 	// failed counts the scopes whose last run failed or was replaced, and unfinished those whose last run has no end.
 	failed, unfinished int64
 
@@ -70,8 +71,9 @@ ended. While a run is in progress, the one before it counts. Unknown results and
 that were left don't count. All times are the store's.
 
 Problems include a damaged fence (the object that records the highest claimed
-token), a counter that is missing, restored or behind the fence, and a store that has not
-passed the store test. Status also compares the tokens of up to 1,000 objects under URL
+token), a counter that is missing, restored or behind the fence, a scope that must be
+converted (see docs/convert.md), and a store that has not passed the store test.
+Status also compares the tokens of up to 1,000 objects under URL
 with the scopes, to detect a scope that has lost both its fence and its counter. To check
 every object, use "s3fence audit". Like a writer, status checks whether the store has
 changed since it was tested. The tiny objects for that check are all that it writes,
@@ -79,15 +81,15 @@ and it skips the check if your role may not write them.
 
 Status lists the token issuer's counters and the fences under --root, which defaults to
 the top level of the bucket in URL. Without URL or --root, the only fences that it reads
-are those of exclusive scopes with a counter at the issuer, and it fails if it finds no
+are those of the scopes with a counter at the issuer, and it fails if it finds no
 scope. If it can read only the counters or only the fences, it shows those and says so.
 With --scope, it needs no list permission, prints all known owners instead of the last
 three, and always prints the fence's key. Listing a DynamoDB table reads all of its items,
 so for the URL of a job, status asks the table only for the scopes that the bucket names.
 
-Status omits each exclusive scope that has neither its fence nor a prefix in the bucket of
+Status omits each scope that has neither its fence nor a prefix in the bucket of
 URL. If URL is a prefix other than the root, it also omits those that own nothing above or
-under it, and intact shared scopes that wrote none of the objects it compares. If a scope
+under it, and unconverted scopes that wrote none of the objects it compares. If a scope
 has no fence under this root and your role may not read it, status assumes that it belongs
 to another team. Idle scopes and scopes that were ended with leave come last. If there are
 more than 20 of either kind, status prints only their count unless you pass --json.`,
@@ -149,7 +151,7 @@ func runStatus(ctx context.Context, op *Operator, args []string, alert *scope.Al
 	j.causes = report.Causes{}
 	j.table = dynamo.Of(s.Issuer)
 	if root == "" {
-		j.Note = "the fences of shared and numbered scopes, and of scopes with a counter in their bucket, were not read: pass a URL or --root"
+		j.Note = "the fences of numbered and unconverted scopes, and of scopes with a counter in their bucket, were not read: pass a URL or --root"
 	}
 	if counters, _, _ := s.at.CounterBucket(); s.Issuer != nil && counters != cli.BucketsOf([]string{o.URL})[0] {
 		_, err := s.at.ProvenIssuer(ctx) // a counter's bucket must have passed the store test too
@@ -157,6 +159,9 @@ func runStatus(ctx context.Context, op *Operator, args []string, alert *scope.Al
 	}
 	if root != "" {
 		s.at.WarnOfExpiry(ctx, root)
+		if counters := s.at.Counters; counters != "" && strings.TrimRight(counters, "/")+"/" != root {
+			s.at.WarnOfExpiry(ctx, counters)
+		}
 		s.at.WarnOfSuspension(ctx, cli.BucketsOf([]string{o.URL})[0])
 	}
 	if alert != nil && o.Scope == "" {
@@ -301,7 +306,10 @@ func (j *statusJSON) problem(op *Operator, err error) {
 
 // countOwner counts the scope's owner, if it has not succeeded, is waiting or may have crashed.
 func (j *statusJSON) countOwner(s report.Scope) {
-	j.hasWorkers = j.hasWorkers || s.Kind == "workers"
+	j.hasWorkers = j.hasWorkers || s.Kind == "shared"
+	if s.Kind == "unconverted" && !s.Left {
+		j.unconverted++
+	}
 	switch {
 	case s.Failed():
 		j.failed++
@@ -334,6 +342,9 @@ func (j *statusJSON) owners() string {
 		says = append(says, report.Count(j.waits, "run")+" waiting, and nothing needs doing")
 	case j.unfinished > 0:
 		says = append(says, "the last run of "+report.Count(j.unfinished, "scope")+" has not ended")
+	}
+	if j.unconverted > 0 {
+		says = append(says, report.Count(j.unconverted, "unconverted scope")+" not checked, for lack of a fence or an object here: see docs/convert.md")
 	}
 	if j.hasWorkers && len(says) == 0 {
 		return "nothing is wrong with any scope, but the workers' keys were not checked for interrupted writes"

@@ -74,7 +74,7 @@ func (op *Operator) openAdmin(ctx context.Context, name string, use traits.Scope
 }
 
 // isUnrelated reports whether the URL argument of status is unrelated to the one scope that is selected. f is that
-// scope's fence, if it is exclusive.
+// scope's fence, or nil.
 func (op *Operator) isUnrelated(ctx context.Context, s adminSite, url string, f *engine.ExclusiveScope) bool {
 	folder := strings.TrimSuffix(url, "/") + "/"
 	switch {
@@ -82,7 +82,7 @@ func (op *Operator) isUnrelated(ctx context.Context, s adminSite, url string, f 
 		return !strings.HasPrefix(f.URL, folder) && !slices.ContainsFunc(f.Owns, func(owned string) bool { return scopename.Overlap(owned, folder) })
 	case s.url != "":
 		return !scopename.Overlap(s.url, folder)
-	case folder != scopename.Top(folder): // a shared scope may write under any prefix that has no owner
+	case folder != scopename.Top(folder): // an unconverted scope may have written under any prefix that has no owner
 		other := scope.OwnerOf(ctx, op.stores.Site, folder)
 		return other != nil && other.Scope != s.name
 	}

@@ -34,7 +34,7 @@ type Audit struct {
 	LastKey    string               `json:"last_key,omitempty"`
 	Note       string               `json:"note,omitempty"`
 	HTML       string               `json:"html,omitempty"`
-	// WorkerScopes are the URLs of the scopes for workers whose objects the audit has found.
+	// WorkerScopes are the prefixes of the shared scopes whose objects the audit has found.
 	WorkerScopes []string `json:"worker_scopes,omitempty"`
 }
 
@@ -69,7 +69,7 @@ func (a Audit) Text(url string, failed bool) string {
 		b.WriteString(": not finished, so this says nothing about the rest")
 	}
 	for _, url := range a.WorkerScopes {
-		fmt.Fprintf(&b, "\n%s is a scope for workers", console.Printable(url))
+		fmt.Fprintf(&b, "\n%s is in a shared scope", console.Printable(url))
 	}
 	if a.Note != "" {
 		fmt.Fprintf(&b, "\n%s", console.Printable(a.Note))

@@ -18,6 +18,7 @@ import (
 // Init collects the steps of creating a scope.
 type Init struct {
 	Op           string   `json:"op"`
+	DryRun       bool     `json:"dryrun,omitempty"`
 	Issuer       string   `json:"issuer_url"`
 	CreatedTable bool     `json:"created_table"`
 	TableRegion  string   `json:"table_region,omitempty"`
@@ -30,6 +31,8 @@ type Init struct {
 	Owns         []string `json:"owns,omitempty"`
 	Converted    bool     `json:"converted,omitempty"`
 	Tombstones   int64    `json:"tombstones_removed,omitempty"`
+	// Others are the scopes without a fence whose objects a shared scope's workers will replace.
+	Others []string `json:"others,omitempty"`
 	// Quiet is when the next owner can begin, if it has to wait.
 	Quiet time.Time `json:"quiet,omitzero"`
 	// URL and the fields below are set if a store was tested.
@@ -146,32 +149,29 @@ func (in *Init) AddScope(m scope.Made, above engine.Number) {
 	if m.Converted {
 		state = "converted"
 	}
-	if in.Numbered {
-		in.Add("scope %s: %s, with its fence under %s", name(m.Name, m.Owns), state, console.Printable(m.Root))
+	if in.DryRun && (m.Created || m.Converted) {
+		state = "would be " + state
+	}
+	switch {
+	case in.DryRun && m.Created: // it has no id yet
+		in.IssuerID = ""
+		in.Add("scope %s: %s", name(m.Name, m.Owns), state)
+	case in.Numbered:
+		in.Add("scope %s: %s, with its fence under %s", name(m.Name, m.Owns), state, console.Printable(m.Home))
 		in.Add("it is numbered: it has no counter, and each owner gives its own --number")
 		if above != (engine.Number{}) {
 			in.lines[len(in.lines)-1] += ", above " + above.String()
 		}
-	} else {
+	default:
 		in.Add("scope %s: %s, issuer id %s", name(m.Name, m.Owns), state, m.Issuer)
 	}
 	if m.Workers {
 		in.addWorkers(m)
 		return
 	}
-	if m.Home == "" {
-		in.Add("it is shared: many writers may work concurrently, and a delete leaves a tombstone; for a job that owns a prefix, see --exclusive")
-		return
-	}
 	in.Add("it is exclusive: it has one owner at a time, its deletes are real, and it writes only under its own prefixes")
-	owns := slices.Clone(m.Owns)
-	for i, url := range owns {
-		if _, prefix, _ := s3text.ParseURL(url); prefix == "" { // it may be the result of an unset variable
-			owns[i] += " (the whole bucket)"
-		}
-	}
-	if len(owns) > 0 {
-		in.Add("it owns %s", console.Printable(strings.Join(owns, ", ")))
+	if len(m.Owns) > 0 {
+		in.Add("it owns %s", prefixes(m.Owns))
 	}
 	if m.Follows {
 		in.Add("it follows a scope that was left, whose tokens stay refused; every job that names %s becomes an owner again, even a forgotten one",
@@ -192,25 +192,86 @@ func (in *Init) AddScope(m scope.Made, above engine.Number) {
 	}
 }
 
-// addWorkers describes a scope for workers.
+// prefixes lists the prefixes of a scope.
+func prefixes(owns []string) string {
+	owns = slices.Clone(owns)
+	for i, url := range owns {
+		if _, prefix, _ := s3text.ParseURL(url); prefix == "" { // it may be the result of an unset variable
+			owns[i] += " (the whole bucket)"
+		}
+	}
+	return console.Printable(strings.Join(owns, ", "))
+}
+
+// addWorkers describes a shared scope.
 func (in *Init) addWorkers(m scope.Made) {
-	in.Add("it is for workers, which write and delete concurrently under %s", console.Printable(m.Owns[0]))
+	in.Issuer = cmp.Or(strings.TrimRight(m.Counters, "/"), in.Issuer)
+	in.Add("it is shared: workers write and delete concurrently under %s", cmp.Or(prefixes(m.Owns), "its prefixes"))
+	_, ofURL := scope.Bucket(m.Name)
+	if !ofURL {
+		in.Add("the root of its fence is %s", console.Printable(m.Home))
+	}
 	if m.Unfenced != "" {
 		in.Add("they will also replace and delete the objects that are there already, such as %s", console.Printable(m.Unfenced))
+	}
+	for _, other := range m.Others {
+		in.Others = append(in.Others, other.Scope)
+		in.Add("%s", otherScope(other))
+	}
+	switch {
+	case m.Tombstones > 0 && in.DryRun:
+		in.Add("would wait for the old writers' requests to expire, and remove %s", Count(m.Tombstones, "tombstone"))
+	case m.Tombstones > 0:
+		in.Add("removed %s", Count(m.Tombstones, "tombstone"))
+	}
+	if m.Lost != "" {
+		in.Add("scope %s has no fence here, and may have owned a part of these prefixes", name(m.Lost, nil))
 	}
 	if !m.Quiet.IsZero() {
 		in.Add("their events fail until %s, when earlier writes can no longer be in flight", m.Quiet.Format(time.RFC3339))
 	}
-	if strings.HasPrefix(in.Issuer, dynamo.Scheme) {
-		in.Add("to print the policy for their role, run: s3fence policy --role writer --scope %s --issuer %s",
-			console.Printable(s3text.ShellWord(m.Owns[0])), console.Printable(s3text.ShellWord(in.Issuer)))
+	if in.DryRun || len(m.Owns) == 0 || (m.Counters == "" && !strings.HasPrefix(in.Issuer, dynamo.Scheme)) {
+		return
 	}
+	args := []string{"--scope", m.Owns[0]}
+	if !ofURL {
+		args = slices.Concat([]string{"--scope", m.Name, "--root", m.Home}, m.Owns)
+	}
+	args = append(args, "--issuer", in.Issuer)
+	for i, arg := range args {
+		args[i] = s3text.ShellWord(arg)
+	}
+	in.Add("to print the policy for their role, run: s3fence policy --role writer %s", console.Printable(strings.Join(args, " ")))
+}
+
+func otherScope(t engine.Trace) string {
+	return "scope " + name(t.Scope, nil) + " has no fence here, so the workers will replace its objects, such as " + console.Printable(t.URL)
+}
+
+// InitQuestion returns what the user must confirm before init carries out plan, and what to say if there is no terminal.
+func InitQuestion(plan scope.Made) (question, otherwise string) {
+	var facts []string
+	if plan.Converted {
+		facts = append(facts, fmt.Sprintf("scope %s is in use, and would be converted to own %s, with its fence under %s, which must be the --root of its writers",
+			plan.Name, prefixes(plan.Owns), console.Printable(plan.Home)))
+	}
+	for _, other := range plan.Others {
+		facts = append(facts, otherScope(other))
+	}
+	if plan.Converted && plan.Workers {
+		facts = append(facts, "run, serve and sync can't write in a shared scope: for them, pass --exclusive PREFIX instead of --workers")
+	}
+	const risk = "can't be undone, and is safe only if all old writers there have ended for good"
+	return strings.Join(facts, ".\n") + ".\nThis " + risk + ".\n", strings.Join(facts, "; ") + "; this " + risk + "; if they have, repeat it with --yes"
 }
 
 // NoteVersions notes that a bucket keeps every replaced version of s3fence's own objects.
 func (in *Init) NoteVersions(bucket string, hasCounters bool) {
 	what := "each claim of a scope"
-	if hasCounters {
+	switch {
+	case in.Workers:
+		what = "each token, and each change of a key item,"
+	case hasCounters:
 		what = "each token, and each heartbeat of a lease whose holder may not delete versions,"
 	}
 	in.Notes = append(in.Notes, fmt.Sprintf("s3://%s keeps versions: %s leaves one; "+

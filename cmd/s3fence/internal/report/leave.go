@@ -42,6 +42,9 @@ func Departure(scope string, d scope.Departure, would bool) string {
 		if would {
 			items = "its key items"
 		}
+		if d.Tombstones > 0 {
+			items += " and " + Count(d.Tombstones, "tombstone")
+		}
 		return end + "\nits workers' events fail, until init --workers makes a new scope for it\n" + remove + " " + items
 	}
 	if ofURL && !wasLeft {
@@ -94,7 +97,7 @@ func Departures(d scope.Departures, would bool) string {
 	if d.Items.Removed > 0 {
 		text += "\nremoved " + Count(d.Items.Removed, "key item")
 	}
-	text += "\nany shared scopes that write there remain: -r ends only exclusive scopes"
+	text += "\nany unconverted scopes that wrote there remain: -r ends only scopes that own prefixes"
 	return strings.Join(append([]string{text}, Staying(d)...), "\n")
 }
 

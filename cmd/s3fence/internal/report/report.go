@@ -60,7 +60,7 @@ func NewOwner(o *engine.Owner) *Owner {
 	return &Owner{User: o.User, Host: o.Host, Start: When(o.Start), Label: o.Label}
 }
 
-// Exclusive describes the fence of an exclusive scope.
+// Exclusive describes the fence of a scope.
 type Exclusive struct {
 	Owns []string `json:"owns,omitempty"`
 	// Writers are the owner's processes that hold a permit.

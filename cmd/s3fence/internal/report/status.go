@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -17,7 +18,7 @@ import (
 type Scope struct {
 	Op    string `json:"op"` // status-scope
 	Scope string `json:"scope"`
-	// Kind is shared, exclusive or workers, and absent if neither counter nor fence can be read.
+	// Kind is exclusive, shared or unconverted, and absent if neither counter nor fence can be read.
 	Kind     string   `json:"kind,omitempty"`
 	Numbered bool     `json:"numbered,omitempty"`
 	Left     bool     `json:"left,omitempty"`
@@ -26,7 +27,7 @@ type Scope struct {
 	IssuerURL string `json:"issuer_url,omitempty"`
 	Fence     string `json:"fence,omitempty"`
 	Claim     *claim `json:"claim,omitempty"`
-	// Floor is the lowest number that may write in a scope for workers.
+	// Floor is the lowest number that may write in a shared scope.
 	Floor int64 `json:"floor,omitempty"`
 	Exclusive
 	Runs
@@ -74,7 +75,7 @@ func NewScope(st scope.ScopeStatus, explain func(error) Problem) Scope {
 	j := Scope{status: st, Foreign: st.Foreign, Op: "status-scope", Scope: st.Scope, Numbered: f.Issuer.Numbered(), Left: engine.IsLeft(f.Claim)}
 	j.Runs = newRuns(st)
 	workers := st.ForWorkers()
-	if len(st.Problems) == 0 && !workers { // a problem does need action, and workers have no next owner
+	if len(st.Problems) == 0 && j.hasOwners() { // a problem does need action
 		j.Wait = owner.WaitOf(f, st.Lease)
 		j.Outlook = owner.OutlookOf(f, st.Lease)
 	}
@@ -89,11 +90,11 @@ func NewScope(st scope.ScopeStatus, explain func(error) Problem) Scope {
 	}
 	switch {
 	case workers:
-		j.Kind = "workers"
+		j.Kind = "shared"
 	case f.Exclusive != nil, j.Counter != nil && j.Counter.Home != "":
 		j.Kind = "exclusive"
-	case j.Counter != nil || j.Fence != "":
-		j.Kind = "shared"
+	case st.Unconverted():
+		j.Kind = "unconverted"
 	}
 	if f.Waiting != nil && f.Exclusive == nil {
 		j.WaitsFor = "its writers"
@@ -117,6 +118,9 @@ func NewScope(st scope.ScopeStatus, explain func(error) Problem) Scope {
 	}
 	return j
 }
+
+// hasOwners reports false for a scope that can have no next owner.
+func (s Scope) hasOwners() bool { return !s.status.ForWorkers() && (!s.status.Unconverted() || s.Left) }
 
 // lastOwners is how many owners the text shows for each of several scopes.
 const lastOwners = 3
@@ -210,13 +214,7 @@ func Heartbeat(r issuer.LeaseRecord) string {
 }
 
 func (s Scope) kindText() string {
-	text := s.Kind
-	switch text {
-	case "":
-		text = "of unknown kind"
-	case "workers":
-		text = "for workers"
-	}
+	text := cmp.Or(s.Kind, "of unknown kind")
 	if s.Numbered {
 		text += ", numbered"
 	}
