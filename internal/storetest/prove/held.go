@@ -85,7 +85,7 @@ func (h *held) copied(ctx context.Context, key string, req engine.PutRequest) er
 	req.Body = engine.Bytes(b)
 	h.keep = false
 	h.deliverCopy = func() error {
-		_, err := h.Store.Put(ctx, key, req)
+		_, err := h.Store.Put(context.WithoutCancel(ctx), key, req) // ctx ends with the original request
 		return err
 	}
 	return nil

@@ -465,6 +465,11 @@ var meanwhile = []struct {
 	}},
 	{"a newer worker deleted", "nothing", func(ctx context.Context, s *matrixCell) error {
 		_, err := s.guard(s.store).Delete(ctx, s.token(newer), s.key(), nil)
+		if errors.Is(err, engine.ErrNotFound) { // a new key: create the object first
+			if err = s.put(ctx, newer, 1, "newer"); err == nil {
+				_, err = s.guard(s.store).Delete(ctx, s.token(newer), s.key(), &engine.DeleteOptions{Sequence: 2})
+			}
+		}
 		return err
 	}},
 	{"the same worker wrote, with a higher sequence", "", func(ctx context.Context, s *matrixCell) error {

@@ -15,6 +15,14 @@ type scratch struct{ engine.Store }
 
 func hidden(key string) bool { return strings.HasPrefix(key, engine.OwnPrefix) }
 
+// Head implements [engine.Store].
+func (s scratch) Head(ctx context.Context, key string, opts engine.HeadOptions) (engine.Object, error) {
+	if hidden(key) {
+		return engine.Object{}, engine.ErrNotFound
+	}
+	return s.Store.Head(ctx, key, opts)
+}
+
 // Get implements [engine.Store].
 func (s scratch) Get(ctx context.Context, key string, opts engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	if hidden(key) {
