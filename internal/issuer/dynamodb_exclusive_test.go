@@ -21,8 +21,8 @@ type exclusiveTable struct{ *fakeTable }
 
 func newExclusiveTable(t *testing.T) (exclusiveTable, *DynamoDB) {
 	f := exclusiveTable{newFakeTable()}
-	f.item[exclusiveLayout.issuer], f.item[exclusiveLayout.number], f.item[attrHome] = f.item[attrIssuer], f.item[attrNumber], str(testHome)
-	f.item[attrNumber] = str(exclusiveNotice)
+	f.item[exclusiveLayout.issuer], f.item[exclusiveLayout.number], f.item[exclusiveLayout.home] = f.item[attrIssuer], f.item[attrNumber], str(testHome)
+	f.item[attrNumber] = str(exclusiveLayout.notice)
 	delete(f.item, attrIssuer)
 	d, err := OpenDynamoDB(t.Context(), f, "fences")
 	if err != nil {
@@ -68,7 +68,7 @@ func TestDynamoDBExclusiveIssue(t *testing.T) {
 	if tok, err := d.take(t.Context(), "nightly", guard.Record{}, exclusiveLayout); err != nil || tok.Number() != 50 {
 		t.Errorf("after the lease was released: %v, %v", tok, err)
 	}
-	f.item[attrHome] = str("nowhere")
+	f.item[exclusiveLayout.home] = str("nowhere")
 	_, err := d.Issue(t.Context(), "nightly")
 	wantRefused(t, err, "home is damaged")
 	_, err = d.Lease(t.Context(), "nightly")

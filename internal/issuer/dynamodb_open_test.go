@@ -15,6 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 
+	"github.com/s3fence/s3fence/internal/base/private"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/issuer"
 )
@@ -97,6 +98,9 @@ func TestEveryRequestGoesToTheRegionOfTheARN(t *testing.T) {
 		_, reconcileErr := d.Reconcile(ctx, "nightly", issuer.ReconcileOptions{AtLeast: 5})
 		if err := errors.Join(createErr, issueErr, reconcileErr); err != nil || created || d.Name() != arn {
 			t.Errorf("%s: opened %s, created %t, %v", arn, d.Name(), created, err)
+		}
+		for _, err := range private.Lookup[engine.WorkerTable](d).Items(ctx, engine.ItemKey{Scope: "nightly", Name: "key#"}) {
+			t.Error(err)
 		}
 		for _, err := range d.Scopes(ctx) {
 			t.Error(err)

@@ -17,6 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/private"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/issuer"
 	"github.com/s3fence/s3fence/internal/testhelp/bubble"
@@ -84,6 +85,9 @@ func TestDynamoDBRetriesASilentAttempt(t *testing.T) {
 					t.Error(err)
 				}
 				if _, err := d.Reconcile(ctx, "nightly", issuer.ReconcileOptions{AtLeast: 5}); err != nil {
+					t.Error(err)
+				}
+				for _, err := range private.Lookup[engine.WorkerTable](d).Items(ctx, engine.ItemKey{Scope: "nightly", Name: "key#"}) {
 					t.Error(err)
 				}
 				for _, err := range d.Scopes(ctx) {

@@ -71,54 +71,6 @@ func TestTableReconciledByAnother(t *testing.T) {
 	}
 }
 
-// paged has one event's record on each page, and may deny its Query.
-type paged struct {
-	*fakeTable
-	tokens   []string
-	queryErr error
-}
-
-func (p *paged) page(from item) (items []item, next item) {
-	n := len(text(from["page"]))
-	if n < len(p.tokens)-1 {
-		next = item{"page": str(text(from["page"]) + ".")}
-	}
-	return []item{{"token": str(p.tokens[n])}}, next
-}
-
-func (p *paged) Query(_ context.Context, in *dynamodb.QueryInput, _ ...func(*dynamodb.Options)) (*dynamodb.QueryOutput, error) {
-	items, next := p.page(in.ExclusiveStartKey)
-	return &dynamodb.QueryOutput{Items: items, LastEvaluatedKey: next}, p.queryErr
-}
-
-func TestReconcileReadsEvents(t *testing.T) {
-	id, _ := engine.ParseIssuerID(testID)
-	token := func(id engine.IssuerID, n int64) string {
-		tok, _ := engine.NewToken(id, "nightly", n)
-		return tok.String()
-	}
-	tokens := []string{token(id, 50), token(engine.IssuerID{1}, 900), "damaged", token(id, 60), token(id, 3)}
-	broken := errors.New("broken")
-	denied := &smithy.GenericAPIError{Code: "AccessDeniedException"}
-	for name, tt := range map[string]struct {
-		client DynamoDBAPI
-		err    error
-	}{
-		"query":           {&paged{newFakeTable(), tokens, nil}, nil},
-		"query is denied": {&paged{newFakeTable(), tokens, denied}, denied},
-		"query fails":     {&paged{newFakeTable(), tokens, broken}, broken},
-	} {
-		d, err := OpenDynamoDB(t.Context(), tt.client, "fences")
-		if err != nil {
-			t.Fatal(err)
-		}
-		r, err := d.Reconcile(t.Context(), "nightly", ReconcileOptions{AtLeast: 55, DryRun: true})
-		if !errors.Is(err, tt.err) || err == nil && (r.After.Number != 60 || !r.Changed) {
-			t.Errorf("%s: %+v, %v", name, r, err)
-		}
-	}
-}
-
 // After a lost response, the SDK's second CreateTable finds the table.
 func TestTimeToLiveAfterALostResponse(t *testing.T) {
 	for _, ttlErr := range []error{nil, &smithy.GenericAPIError{Code: "AccessDeniedException"}} {

@@ -615,6 +615,7 @@ func TestDynamoDBRequests(t *testing.T) {
 		if tt.known {
 			d.known["nightly"] = counter{issuer, 48}
 		}
+		d.layouts.Store("nightly", plainLayout)
 		f.item["number"] = num("48")
 		_ = tt.ask(d) // refused by the table
 		want := slices.Concat([]string{"fences", key}, tt.want, []string{returns})

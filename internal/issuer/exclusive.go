@@ -13,7 +13,9 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/base/dynamo"
+	"github.com/s3fence/s3fence/internal/base/private"
 	"github.com/s3fence/s3fence/internal/base/redact"
+	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
@@ -205,6 +207,8 @@ func (o ExclusiveOptions) plan(ctx context.Context, g *engine.Guard, iss Exclusi
 	switch {
 	case err != nil:
 		return nil, err
+	case c.Home != "" && isShared(ctx, iss, scope):
+		return nil, engine.RefuseOwner("scope " + scope)
 	case c.Home != "" && c.Home != g.Home() && (c.Number > 0 || o.hasFence(ctx, g, scope, c.Home)):
 		return nil, otherRoot(g, scope, c.Home)
 	case c.Home != "" && c.Number > 0: // this refuses a lost fence, which MakeExclusive would mistake for a conversion
@@ -230,6 +234,17 @@ func (o ExclusiveOptions) plan(ctx context.Context, g *engine.Guard, iss Exclusi
 		Reason: guard.ErrIssuerRefuses, URL: r.URL, Detail: "scope " + scope + " has a fence, but no counter at " + cmp.Or(dynamo.Of(iss).String(), "this issuer"),
 		Cures: []guard.Cure{{Kind: engine.CureOtherIssuer}, {Kind: engine.CureReconcileGone, Scope: scope, URL: o.Owns[0]}},
 	}
+}
+
+// isShared reports whether the counter of a named scope is known to be that of a shared one. Only the counter shows that once
+// the fence is lost. The callers' own requests report an error.
+func isShared(ctx context.Context, iss ExclusiveIssuer, scope string) bool {
+	table := private.Lookup[engine.WorkerTable](iss)
+	if _, ofURL := scopename.Bucket(scope); ofURL || table == nil {
+		return false
+	}
+	c, _ := table.ReadCounter(ctx, scope)
+	return c.Shared
 }
 
 // hasFence reports whether an earlier attempt may have left a fence under home that this caller

@@ -32,10 +32,12 @@ func TestExclusiveConformance(t *testing.T) {
 	}
 }
 
-// usedScope returns a shared scope that has left objects and tombstones in two buckets.
+// usedScope returns an unconverted scope that has left objects and tombstones in two buckets.
 func usedScope(t *testing.T) (*localstack.Local, issuer.ExclusiveOptions) {
 	t.Helper()
 	l := openLocal(t, nil)
+	oldTokens(t, l, "job", 0)
+	oldTokens(t, l, "other", 0)
 	for _, o := range []struct {
 		scope, bucket, key string
 		deleted            bool
@@ -43,17 +45,14 @@ func usedScope(t *testing.T) (*localstack.Local, issuer.ExclusiveOptions) {
 		{"job", "one", "out/live", false}, {"job", "one", "out/gone", true}, {"job", "one", "outside/gone", true},
 		{"other", "one", "out/foreign", true}, {"job", "two", "gone", true}, {"job", "one", "out", true},
 	} {
-		g := engine.New(front.Unseal(l.Store(o.bucket+"-bucket")), nil)
 		tok, err := l.Issue(t.Context(), o.scope)
-		switch {
-		case err != nil:
-		case o.deleted:
-			_, err = g.Delete(t.Context(), tok, o.key, &engine.DeleteOptions{Absent: true})
-		default:
-			_, err = g.Put(t.Context(), tok, o.key, engine.Bytes(make([]byte, 200)), nil) // a tombstone's size
-		}
 		if err != nil {
 			t.Fatal(err)
+		}
+		if store := front.Unseal(l.Store(o.bucket + "-bucket")); o.deleted {
+			putTombstone(t, store, o.key, tok)
+		} else {
+			putOldObject(t, store, o.key, tok)
 		}
 	}
 	return l, issuer.ExclusiveOptions{
@@ -139,7 +138,8 @@ func TestInitExclusiveResumes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := engine.New(front.Unseal(l.Store("one-bucket")), nil).Put(t.Context(), tok, "out/new", engine.Bytes(nil), nil); !errors.Is(err, engine.ErrMalformedToken) {
+		g := engine.New(front.Unseal(l.Store("one-bucket")), &engine.Options{Issuer: func(context.Context, string) (engine.Issuer, error) { return l, nil }})
+		if _, err := g.Put(t.Context(), tok, "out/new", engine.Bytes(nil), nil); !errors.Is(err, engine.ErrMalformedToken) {
 			t.Errorf("a write in between: %v", err)
 		}
 		o.Confirm = func(context.Context) error { return fmt.Errorf("asked again: %w", errDown) }
@@ -163,9 +163,7 @@ func TestInitExclusiveRefusesACounterThatWentBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	tok, _ := engine.NewToken(id, "job", last+1)
-	if _, err := engine.New(front.Unseal(l.Store("one-bucket")), nil).Claim(t.Context(), tok, nil); err != nil {
-		t.Fatal(err)
-	}
+	putOldClaim(t, front.Unseal(l.Store("one-bucket")), tok)
 	if _, err := initExclusive(t.Context(), l, l, o); !errors.Is(err, engine.ErrIssuerRefuses) {
 		t.Error(err)
 	}
@@ -247,16 +245,14 @@ func TestUnfinishedCreationIssuesNothing(t *testing.T) {
 	}
 }
 
-// Without a root, the writers of a shared scope read a fence in each bucket.
+// Without a root, the writers of an unconverted scope read a fence in each bucket.
 func TestConversionStopsOldTokensInEveryBucket(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, o := usedScope(t)
 		ctx := t.Context()
 		old, err := l.Issue(ctx, "job")
 		if err == nil {
-			_, err = engine.New(front.Unseal(l.Store("two-bucket")), nil).Claim(ctx, old, nil)
-		}
-		if err == nil {
+			putOldClaim(t, front.Unseal(l.Store("two-bucket")), old)
 			_, err = initExclusive(ctx, l, l, o)
 		}
 		later := func(_ context.Context, url string) (*engine.Guard, error) {
@@ -270,7 +266,10 @@ func TestConversionStopsOldTokensInEveryBucket(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, bucket := range []string{"one-bucket", "two-bucket", "three-bucket"} {
-			g := engine.New(front.Unseal(l.Store(bucket)), nil)
+			g := engine.New(front.Unseal(l.Store(bucket)), &engine.Options{Issuer: func(context.Context, string) (engine.Issuer, error) { return l, nil }})
+			if fence, err := g.Stat(ctx, engine.ScopeFenceKey("", "job")); err != nil || (fence.Record.Issuer == old.Issuer() && !engine.IsExclusiveFence(fence.Metadata)) {
+				t.Errorf("the fence in %s admits old tokens: %+v, %v", bucket, fence.Record, err)
+			}
 			if _, err := g.Put(ctx, old, "out/new", engine.Bytes(nil), nil); !errors.Is(err, engine.ErrMalformedToken) {
 				t.Errorf("a create in %s: %v", bucket, err)
 			}

@@ -26,7 +26,7 @@ type hungJob struct {
 }
 
 func withHungJob(t *testing.T, f func(j *hungJob)) {
-	for _, name := range []string{"shared", "exclusive", "shared in S3", "exclusive in S3"} {
+	for _, name := range []string{"embedded", "S3"} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				local, err := localstack.Open(t.TempDir(), nil)
@@ -37,11 +37,7 @@ func withHungJob(t *testing.T, f func(j *hungJob)) {
 					j.leases = issuer.NewS3(front.Unseal(local.Store("counters")), "")
 				}
 				j.guard = j.newGuard("ann")
-				if strings.HasPrefix(name, "exclusive") {
-					_, err = issuer.InitExclusive(t.Context(), j.guard, j.leases, "job", issuer.ExclusiveOptions{Owns: []string{"s3://bucket/out/"}})
-				} else {
-					_, _, err = j.leases.CreateScope(t.Context(), "job")
-				}
+				_, err = issuer.InitExclusive(t.Context(), j.guard, j.leases, "job", issuer.ExclusiveOptions{Owns: []string{"s3://bucket/out/"}})
 				j.is(err, nil)
 				j.lease = j.acquire(issuer.LeaseOptions{Owner: "ann", Guard: j.guard})
 				defer func() { j.is(errors.Join(j.guard.Release(t.Context()), j.lease.Release(t.Context())), nil) }()
@@ -129,7 +125,7 @@ func TestBreakLeaseOfAWriter(t *testing.T) {
 		_, err := j.guard.Put(j.Context(), j.lease.Token(), "out/k", engine.Bytes(nil), nil)
 		j.is(err, nil)
 		b, err := issuer.BreakLease(j.Context(), j.leases, j.lease.Token(), issuer.LeaseOptions{Owner: "bob", Guard: j.newGuard("bob")})
-		if j.is(err, nil); b.Quiet.IsZero() != (b.Token.Home() == "") || !j.record().Free() {
+		if j.is(err, nil); b.Quiet.IsZero() || !j.record().Free() {
 			j.Fatalf("%+v, and the lease is %+v", b, j.record())
 		}
 	})
@@ -172,9 +168,7 @@ func TestLeavingEndsTheLease(t *testing.T) {
 	withHungJob(t, func(j *hungJob) {
 		tok := j.lease.Token()
 		_, err := j.newGuard("bob").Leave(j.Context(), tok.Home(), "job", tok.Issuer())
-		if !errors.Is(err, engine.ErrLeaseHeld) { // a shared scope is left, and then has to wait
-			j.is(err, nil)
-		}
+		j.is(err, nil)
 		j.notices("the scope was left")
 		j.is(j.lease.Release(j.Context()), nil)
 	})
@@ -191,6 +185,9 @@ func ExampleBreakLease() {
 	defer local.Close()
 	ctx := context.Background()
 	g := engine.New(front.Unseal(local.Store("bucket")), nil)
+	if _, err := issuer.InitExclusive(ctx, g, local, "nightly", issuer.ExclusiveOptions{Owns: []string{"s3://bucket/"}}); err != nil {
+		panic(err)
+	}
 
 	hung, _ := issuer.Acquire(ctx, local, "nightly", issuer.LeaseOptions{Owner: "web1", Guard: g})
 	defer hung.Release(ctx)
@@ -203,20 +200,4 @@ func ExampleBreakLease() {
 	// Output:
 	// <nil>
 	// stale token 1 for s3://bucket/late: scope nightly is claimed with 2
-}
-
-// The break's claim would fence out the event.
-func TestBreakLeaseInAWorkersScope(t *testing.T) {
-	withHungJob(t, func(j *hungJob) {
-		if j.leases != issuer.ExclusiveIssuer(j.local) || j.lease.Token().Home() != "" {
-			return // such a scope has no events
-		}
-		_, err := j.local.IssueFor(j.Context(), "job", "event")
-		j.is(err, nil)
-		_, err = issuer.BreakLease(j.Context(), j.leases, j.lease.Token(), issuer.LeaseOptions{Guard: j.newGuard("bob")})
-		j.is(err, engine.ErrScopeMismatch)
-		if j.record().Token != j.lease.Token() {
-			j.Error("the lease has changed hands")
-		}
-	})
 }

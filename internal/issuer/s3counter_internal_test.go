@@ -139,7 +139,7 @@ func TestS3Refusals(t *testing.T) {
 		"below 0":             {edit(`"number":7`, `"number":-7`), "not a number from 0 to 2^63-1", true},
 		"at 2^63-1":           {edit(`"number":7`, `"number":9223372036854775807`), "the last number is 9223372036854775807", true},
 		"a damaged issuer id": {edit(`"issuer":"`, `"issuer":"x`), "issuer id is damaged", true},
-		"a newer format":      {edit(`"s3fence_counter":1`, `"s3fence_counter":5`), "has format 5", true},
+		"a newer format":      {edit(`"s3fence_counter":1`, `"s3fence_counter":6`), "has format 6", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFakeStore(t)
@@ -360,8 +360,8 @@ func TestS3RefusalsInFull(t *testing.T) {
 		"damaged": {change: edit(`}`, ``), fresh: refusal{"the counter is damaged: unexpected end of JSON input", restore}},
 		"null": {change: func(f *fakeStore) { f.body = []byte("null") },
 			fresh: refusal{`the counter is damaged: it has no "s3fence_counter"`, restore}},
-		"a newer format": {change: edit(`counter":1`, `counter":5`),
-			fresh: refusal{"the counter has format 5, but this s3fence supports up to 4", []engine.Cure{engine.NewerVersion}}},
+		"a newer format": {change: edit(`counter":1`, `counter":6`),
+			fresh: refusal{"the counter has format 6, but this s3fence supports up to 5", []engine.Cure{engine.NewerVersion}}},
 		"another scope's": {change: edit(`"nightly"`, `"daily"`), fresh: refusal{"it is the counter of scope daily", restore}},
 		"below 0": {change: edit(`:8`, `:-1`),
 			fresh: refusal{"the counter holds -1, which is not a number from 0 to 2^63-1", restore}},

@@ -31,10 +31,10 @@ func TestS3ExclusiveCounter(t *testing.T) {
 func TestS3StateKeepsItsFields(t *testing.T) {
 	var c counterState
 	c.set("colour", json.RawMessage("1"))
-	if c.setHome(testHome); c.home() != testHome || string(c.rest["colour"]) != "1" {
+	if c.setKind(Counter{Home: testHome}); c.home() != testHome || string(c.rest["colour"]) != "1" {
 		t.Errorf("%+v", c)
 	}
-	for named, bad := range map[string]counterState{"hex digits": {Issuer: "damaged", Scope: "nightly"}, "scope": {Issuer: "00000000deadbeef", Scope: "no spaces"}} {
+	for named, bad := range map[string]counterState{"issuer id": {Issuer: "damaged", Scope: "nightly"}, "scope": {Issuer: "00000000deadbeef", Scope: "no spaces"}} {
 		if tok, err := bad.token(1); err == nil || !strings.Contains(err.Error(), named) {
 			t.Errorf("%+v: %v, %v", bad, tok, err)
 		}

@@ -198,7 +198,8 @@ func (t bucketTable) Items(ctx context.Context, prefix engine.ItemKey) iter.Seq2
 		err error
 	}
 	read := func(ctx context.Context, _ int, info engine.Info) result {
-		key := engine.ItemKey{Scope: prefix.Scope, Name: prefix.Name + strings.TrimSuffix(strings.TrimPrefix(info.Key, folder), ".json")}
+		rest := strings.TrimSuffix(strings.TrimPrefix(info.Key, folder), ".json")
+		key := engine.ItemKey{Scope: prefix.Scope, Name: prefix.Name + strings.ReplaceAll(rest, "/", "#")}
 		attributes, err := t.GetItem(ctx, key)
 		if engine.ReasonOf(err) == guard.ErrCorruptRecord {
 			err = nil

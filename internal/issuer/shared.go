@@ -64,6 +64,9 @@ type SharedScope struct {
 //
 // Errors are those of [InitExclusive].
 func InitShared(ctx context.Context, g *engine.Guard, iss ExclusiveIssuer, scope string, o SharedOptions) (SharedScope, error) {
+	if len(o.Owns) == 0 {
+		return SharedScope{}, fmt.Errorf("%w: shared scope %s needs the URL of at least one prefix", guard.ErrInvalid, scope)
+	}
 	shape := ExclusiveOptions{Owns: o.Owns, Guard: o.Guard}
 	places, err := shape.places(ctx, g)
 	if err != nil {

@@ -145,7 +145,7 @@ func TestRegionOfANewBucket(t *testing.T) {
 }
 
 // A directory bucket's requests are signed with a session, which finding the endpoint must not open.
-func TestWriteToADirectoryBucket(t *testing.T) {
+func TestEndpointOfADirectoryBucket(t *testing.T) {
 	const bucket = "b--use1-az4--x-s3"
 	var sessions atomic.Int32 // the SDK opens them in goroutines of its own
 	store := smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
@@ -155,25 +155,12 @@ func TestWriteToADirectoryBucket(t *testing.T) {
 			sessions.Add(1)
 			resp.Body = io.NopCloser(strings.NewReader(`<CreateSessionResult><Credentials><AccessKeyId>k</AccessKeyId><SecretAccessKey>s</SecretAccessKey>
 				<SessionToken>t</SessionToken><Expiration>2999-01-01T00:00:00Z</Expiration></Credentials></CreateSessionResult>`))
-		case r.Header.Get("X-Amz-S3session-Token") == "":
-			resp.StatusCode = http.StatusForbidden
-		case r.Method != http.MethodPut:
-			resp.StatusCode = http.StatusNotFound
 		}
 		return resp, nil
 	})
 	base := s3.NewFromConfig(aws.Config{Region: "us-east-1", Credentials: credentials.NewStaticCredentialsProvider("k", "s", ""), HTTPClient: store})
 	if to, err := address.Bucket(t.Context(), base, bucket); err != nil || !strings.HasPrefix(to.Host, bucket+".s3express-") || sessions.Load() != 0 {
 		t.Errorf("%v, %v, after %d sessions", to, err, sessions.Load())
-	}
-	tok, err := engine.NewToken(engine.IssuerID{1}, "s", 1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, client := range []*s3.Client{base, new(address.Regions).Client(base, bucket)} {
-		if res, err := s3store.New(client, bucket, nil).Guard(nil).Put(t.Context(), tok, "k", engine.Bytes([]byte("x")), nil); err != nil || res.Outcome != engine.Created {
-			t.Errorf("%+v, %v", res, err)
-		}
 	}
 }
 

@@ -18,28 +18,33 @@ import (
 
 // RunWorkers runs the suite for an [engine.WorkerTable]. The harness opens EventIssuers that have one.
 func RunWorkers(t *testing.T, h Harness) {
+	RunItems(t, h)
+	t.Run("large list", h.itemLargeList)
+	t.Run("forget an event", h.forgetEvent)
+}
+
+// RunItems is [RunWorkers] for a table that records no events, and keeps only small items.
+func RunItems(t *testing.T, h Harness) {
 	t.Run("swap", h.itemSwap)
 	t.Run("one swap wins", h.itemRace)
 	t.Run("remove an attribute", h.itemRemoveAttribute)
 	t.Run("expired", h.itemExpired)
 	t.Run("list and delete", h.itemListAndDelete)
-	t.Run("large list", h.itemLargeList)
 	t.Run("canceled", h.itemCanceled)
 	t.Run("last issued", h.lastIssued)
-	t.Run("forget an event", h.forgetEvent)
 }
 
 // An itemTest is a client, and the key of an item in a new scope.
 type itemTest struct {
 	*testing.T
 	engine.WorkerTable
-	iss EventIssuer
+	iss Issuer
 	key engine.ItemKey
 }
 
 func (h Harness) items(t *testing.T) itemTest {
 	t.Helper()
-	iss := h.events(t)
+	iss := h.Open(t)
 	table := private.Lookup[engine.WorkerTable](iss)
 	if table == nil {
 		t.Fatal("the issuer has no table for workers")
@@ -160,7 +165,9 @@ func (h Harness) itemExpired(t *testing.T) {
 
 func (h Harness) itemListAndDelete(t *testing.T) {
 	a := h.items(t)
-	issueFor(t, a.iss, a.key.Scope, "event")
+	if events, ok := a.iss.(EventIssuer); ok {
+		issueFor(t, events, a.key.Scope, "event")
+	}
 	for _, name := range []string{"key#1#a", "key#1#b", "key#10#a", "key#2#key#1#"} {
 		a.key.Name = name
 		a.swaps(firstVersion(name), true)
@@ -235,12 +242,13 @@ func (h Harness) lastIssued(t *testing.T) {
 // forgetEvent: only the recorded token is forgotten, so a late call does not remove its successor.
 func (h Harness) forgetEvent(t *testing.T) {
 	a := h.items(t)
-	first := issueFor(t, a.iss, a.key.Scope, "A")
+	events := h.events(t)
+	first := issueFor(t, events, a.key.Scope, "A")
 	a.must(a.ForgetEvent(t.Context(), first, "never delivered"))
 	a.must(a.ForgetEvent(t.Context(), first, "A"))
-	second := issueFor(t, a.iss, a.key.Scope, "A")
+	second := issueFor(t, events, a.key.Scope, "A")
 	a.must(a.ForgetEvent(t.Context(), first, "A"))
-	if third := issueFor(t, a.iss, a.key.Scope, "A"); second.Number() <= first.Number() || third != second {
+	if third := issueFor(t, events, a.key.Scope, "A"); second.Number() <= first.Number() || third != second {
 		t.Errorf("the event got %d, %d and %d", first.Number(), second.Number(), third.Number())
 	}
 }
