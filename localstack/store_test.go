@@ -19,9 +19,10 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"pgregory.net/rapid"
+
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
-	"pgregory.net/rapid"
 )
 
 func TestConditions(t *testing.T) {
@@ -182,7 +183,7 @@ func TestETags(t *testing.T) {
 		s    engine.Store
 		want engine.Settings
 	}{
-		{s, engine.Settings{Versioning: engine.VersioningOff, UniqueETags: true, CompletesAfterChange: true}},
+		{s, engine.Settings{Versioning: engine.VersioningOff, CompletesAfterChange: true}},
 		{m, engine.Settings{Versioning: engine.VersioningOff, CompletesAfterChange: true}},
 	} {
 		if got, err := c.s.Settings(t.Context()); err != nil || got != c.want {

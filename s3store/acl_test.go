@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -76,8 +75,8 @@ func TestAdoptionThatWouldDropAnACL(t *testing.T) {
 					open = at.minio
 				}
 				var log strings.Builder
-				g := vouched.Guard(open(t), &engine.Options{MaxAttempts: 1, Logger: slog.New(slog.NewTextHandler(&log, nil))})
-				_, err := g.Adopt(t.Context(), testToken(t), "old", &engine.AdoptOptions{DryRun: c.refusal+c.fails == ""})
+				g, tok := owningGuard(t, open(t), engine.Options{MaxAttempts: 1, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+				_, err := g.Adopt(t.Context(), tok, "old", &engine.AdoptOptions{DryRun: c.refusal+c.fails == ""})
 				switch {
 				case c.fails != "":
 					contains(t, err, c.fails)

@@ -86,10 +86,10 @@ func everyWrite(t *testing.T, s *s3store.AWSAdapter, check func(name string, wan
 		}
 		check(name, want)
 	}
-	metadata := map[string]string{engine.RecordKey: "record", engine.RecentKey: "ledger", "fence-position": "7", "theirs": "x"}
+	metadata := map[string]string{engine.RecordKey: "record", "fence-position": "7", "theirs": "x"}
 	h := engine.Headers{Metadata: metadata}
 	ours := func(more ...string) map[string]string {
-		want := map[string]string{"X-Amz-Meta-Fence-Token": "record", "X-Amz-Meta-Fence-Recent": "ledger", "X-Amz-Meta-Fence-Position": "7"}
+		want := map[string]string{"X-Amz-Meta-Fence-Token": "record", "X-Amz-Meta-Fence-Position": "7"}
 		for pair := range slices.Chunk(more, 2) {
 			want[pair[0]] = pair[1]
 		}

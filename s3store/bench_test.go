@@ -17,7 +17,6 @@ import (
 	miniocreds "github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -27,7 +26,7 @@ type nothing struct{}
 func (nothing) RoundTrip(req *http.Request) (*http.Response, error) {
 	res := &http.Response{
 		StatusCode: http.StatusOK, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
-		Header: http.Header{}, Body: http.NoBody, Request: req,
+		Header: http.Header{"Date": {time.Now().UTC().Format(http.TimeFormat)}}, Body: http.NoBody, Request: req,
 	}
 	switch {
 	case req.Method == http.MethodPut:
@@ -63,10 +62,6 @@ func BenchmarkSmallPut(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	tok, err := engine.NewToken(id, "bench", 1)
-	if err != nil {
-		b.Fatal(err)
-	}
 	record := map[string]string{engine.RecordKey: engine.Record{Issuer: id, Scope: "bench", Number: 1, Sequence: 1, State: engine.Live}.String()}
 	run := func(name string, put func(key string) error) {
 		b.Run(name, func(b *testing.B) {
@@ -99,7 +94,8 @@ func BenchmarkSmallPut(b *testing.B) {
 			})
 			return err
 		})
-		s, err := vouched.Guard(store, nil).ResumeSession(b.Context(), tok, &engine.SessionOptions{NoClaim: true})
+		g, owner := owningGuard(b, store, engine.Options{})
+		s, err := g.ResumeSession(b.Context(), owner, nil)
 		if err != nil {
 			b.Fatal(err)
 		}

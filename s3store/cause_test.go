@@ -214,7 +214,7 @@ func TestNoRegion(t *testing.T) {
 	} {
 		store := s3store.NewAWSAdapter(s3.New(s3.Options{Region: region, Credentials: credentials.NewStaticCredentialsProvider("k", "s", "")}), "bucket", nil)
 		_, head := store.Head(t.Context(), "k", engine.HeadOptions{})
-		_, stat := engine.New(store, &engine.Options{FenceMaxAge: engine.EveryWrite}).Stat(t.Context(), "k")
+		_, stat := engine.New(store, nil).Stat(t.Context(), "k")
 		for _, err := range []error{head, stat} {
 			if !errors.Is(err, engine.ErrNotSent) || !strings.Contains(err.Error(), says) {
 				t.Errorf("%q: %v", region, err)

@@ -196,7 +196,7 @@ func TestSourcePasses(t *testing.T) {
 				store := accepting(t)
 				s := src.store(t, store.URL)
 				if !src.itself {
-					_, err := quick(s, 2).Put(t.Context(), testToken(t), "k", engine.Bytes(nil), nil)
+					_, err := scopedGuard(t, s, quick(s, 2).Options()).Put(t.Context(), testToken(t), "k", engine.Bytes(nil), nil)
 					only(t, "put", err, engine.ErrNotSent)
 					contains(t, err, "could not be fetched from their source, "+src.says)
 					if n := len(store.requests()); n != 0 {
@@ -204,7 +204,7 @@ func TestSourcePasses(t *testing.T) {
 					}
 				}
 				// The source recovers during the write.
-				g := vouched.Guard(s, &engine.Options{MaxAttempts: 3, Backoff: func(int) time.Duration {
+				g := scopedGuard(t, s, engine.Options{MaxAttempts: 3, Backoff: func(int) time.Duration {
 					down.Store(false)
 					return time.Millisecond
 				}})
@@ -224,7 +224,7 @@ func TestSourceFileIsRewritten(t *testing.T) {
 		file := ssoFile(t, sso.set(t, server.URL))
 		write(t, file, half)
 		store := accepting(t)
-		g := vouched.Guard(sso.store(t, store.URL), &engine.Options{MaxAttempts: 3, Backoff: func(int) time.Duration {
+		g := scopedGuard(t, sso.store(t, store.URL), engine.Options{MaxAttempts: 3, Backoff: func(int) time.Duration {
 			write(t, file, ssoToken)
 			return time.Millisecond
 		}})
@@ -317,7 +317,7 @@ func TestMinIOSource(t *testing.T) {
 				t.Fatal(err)
 			}
 			var waits atomic.Int32
-			g := vouched.Guard(s3store.NewMinIOAdapter(m, "bucket", nil), &engine.Options{MaxAttempts: 3, Backoff: func(int) time.Duration {
+			g := scopedGuard(t, s3store.NewMinIOAdapter(m, "bucket", nil), engine.Options{MaxAttempts: 3, Backoff: func(int) time.Duration {
 				waits.Add(1)
 				down.Store(false)
 				return time.Millisecond

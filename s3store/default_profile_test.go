@@ -17,14 +17,18 @@ func TestNewGuardRefusesAnUntestedStore(t *testing.T) {
 		xmlError(w, r, http.StatusNotFound, "NoSuchKey", "")
 	}
 	withServer(t, untested, func(t *testing.T, to client) {
-		for name, g := range map[string]*engine.Guard{
-			"aws":          engine.New(to.aws(t), nil),
-			"minio-go":     engine.New(to.minio(t), nil),
-			"with options": engine.New(to.aws(t), &engine.Options{Root: "team", RootStore: to.minio(t)}),
-			"a wrapper":    engine.New(struct{ *s3store.AWSAdapter }{to.aws(t).(*s3store.AWSAdapter)}, nil),
+		for name, c := range map[string]struct {
+			engine.Store
+			engine.Options
+		}{
+			"aws":          {Store: to.aws(t)},
+			"minio-go":     {Store: to.minio(t)},
+			"with options": {to.aws(t), engine.Options{Root: "team", RootStore: to.minio(t)}},
+			"a wrapper":    {Store: struct{ *s3store.AWSAdapter }{to.aws(t).(*s3store.AWSAdapter)}},
 		} {
+			g := engine.New(c.Store, inScope(t, c.Store, c.Options))
 			_, put := g.Put(t.Context(), testToken(t), "k", engine.Bytes(nil), nil)
-			_, claim := g.Claim(t.Context(), testToken(t), nil)
+			_, claim := g.Claim(t.Context(), jobToken(t, g), nil)
 			if !errors.Is(put, engine.ErrStoreUnsafe) || !errors.Is(claim, engine.ErrStoreUnsafe) {
 				t.Errorf("%s: Put: %v; Claim: %v", name, put, claim)
 			}

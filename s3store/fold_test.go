@@ -1,7 +1,6 @@
 package s3store_test
 
 import (
-	"context"
 	"mime"
 	"strings"
 	"testing"
@@ -29,25 +28,15 @@ func TestHeadersAreKept(t *testing.T) {
 		t.Fatal(err)
 	}
 	store := s3store.NewAWSAdapter(aws, bucket, nil)
-	g := engine.New(store, &engine.Options{Profile: func(context.Context) (engine.Profile, error) {
-		return engine.Profile{Pass: true, TimeLimited: true}, nil
-	}})
+	g, tok := owningGuard(t, store, engine.Options{})
 	for key, value := range map[string]string{
 		"latin": `attachment; filename="résumé.pdf"`, "encoded": "=?utf-8?q?caf=C3=A9?=", "tab": "a\tb \t c", "wide": "a\u3000b\u00a0c",
 	} {
 		t.Run(key, func(t *testing.T) {
-			ctx, n := t.Context(), int64(0)
-			next := func() engine.Token {
-				n++
-				tok, err := engine.NewToken(engine.IssuerID{1}, "s", n)
-				if err != nil {
-					t.Fatal(err)
-				}
-				return tok
-			}
+			ctx, n := t.Context(), 0
 			kept := func(res engine.Result, err error) {
 				t.Helper()
-				if err != nil {
+				if n++; err != nil {
 					t.Errorf("write %d: %v", n, err)
 				} else if o, err := store.Head(ctx, res.Key, engine.HeadOptions{}); err != nil || o.ContentDisposition != value || decoded(o.Metadata["k"]) != decoded(value) {
 					t.Errorf("write %d: %q and %q, %v", n, o.ContentDisposition, o.Metadata["k"], err)
@@ -57,10 +46,10 @@ func TestHeadersAreKept(t *testing.T) {
 			if _, err := other.PutObject(ctx, bucket, key, strings.NewReader("x"), 1, minio.PutObjectOptions{ContentDisposition: value, UserMetadata: h.Metadata}); err != nil {
 				t.Fatal(err)
 			}
-			kept(g.Adopt(ctx, next(), key, nil))
-			kept(g.Copy(ctx, next(), key+"-copy", engine.CopyFrom{Key: key}, nil))
-			kept(g.Put(ctx, next(), key+"-put", engine.Bytes([]byte("one")), &engine.PutOptions{Headers: h}))
-			kept(g.Put(ctx, next(), key+"-put", engine.Bytes([]byte("two")), &engine.PutOptions{Headers: h}))
+			kept(g.Adopt(ctx, tok, key, nil))
+			kept(g.Copy(ctx, tok, key+"-copy", engine.CopyFrom{Key: key}, nil))
+			kept(g.Put(ctx, tok, key+"-put", engine.Bytes([]byte("one")), &engine.PutOptions{Headers: h}))
+			kept(g.Put(ctx, tok, key+"-put", engine.Bytes([]byte("two")), &engine.PutOptions{Headers: h}))
 		})
 	}
 }

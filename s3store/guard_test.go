@@ -26,7 +26,7 @@ func profileOf(t *testing.T, endpoint string, pass bool) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text, err := engine.Profile{Endpoint: endpoint, Bucket: "bucket", Pass: pass, Probe: 1, WriteID: id}.MarshalText()
+	text, err := engine.Profile{Endpoint: endpoint, Bucket: "bucket", Pass: pass, LimitedWrites: pass, Probe: 1, WriteID: id}.MarshalText()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,7 +54,10 @@ func TestGuardGoesByTheProof(t *testing.T) {
 						objectAnswer(profileOf(t, r.Host, saved == "passed"), nil)(w, r)
 					}
 				})
-				g := s3store.Guarded(front.Seal(sdk.open(client{url: server.URL, retries: 1}, t)), &guard.Options{Root: "team"})
+				s := sdk.open(client{url: server.URL, retries: 1}, t)
+				o := inScope(t, s, engine.Options{})
+				iss, _ := o.Issuer(t.Context(), "s")
+				g := s3store.Guarded(front.Seal(s), &guard.Options{Root: "team", RootStore: front.Seal(o.RootStore), Issuer: iss})
 				_, err := g.Put(t.Context(), testToken(t), "k", engine.Bytes(nil), nil)
 				wrote := false
 				for _, r := range server.requests() {

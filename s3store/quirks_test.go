@@ -3,10 +3,8 @@ package s3store_test
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -21,7 +19,6 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
 	"github.com/s3fence/s3fence/internal/testhelp/noise"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
-	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -54,7 +51,7 @@ func TestRulesOfR2(t *testing.T) {
 	big := noise.Bytes(1, 13<<20)
 	withEachSDK(t, func(t *testing.T, p *faultproxy.Proxy, s engine.Store) {
 		p.AsR2(300 * time.Millisecond)
-		g := engine.New(s, &engine.Options{Profile: front.EngineProfile(s3store.AWSProfile(""))})
+		g := engine.New(s, inScope(t, s, engine.Options{Profile: front.EngineProfile(s3store.AWSProfile(""))}))
 		for n, body := range [][]byte{[]byte("one"), []byte("two"), big} {
 			tok, _ := engine.NewToken(engine.IssuerID{1}, "s", int64(n+1))
 			if _, err := g.Put(t.Context(), tok, "k", engine.Bytes(body), &engine.PutOptions{PartSize: engine.MinPart}); err != nil {
@@ -114,7 +111,7 @@ func TestObjectLockNeedsMD5(t *testing.T) {
 // A write outlasts throttling that goes on for more attempts than other failures get.
 func TestThrottling(t *testing.T) {
 	withEachSDK(t, func(t *testing.T, p *faultproxy.Proxy, s engine.Store) {
-		g := vouched.Guard(s, &engine.Options{Backoff: func(int) time.Duration { return 0 }})
+		g := scopedGuard(t, s, engine.Options{Backoff: func(int) time.Duration { return 0 }})
 		for _, c := range []struct {
 			key, rule string
 			kms       int
@@ -178,38 +175,38 @@ func answering(endpoint *string, answer func(*http.Request) (int, string)) *s3.C
 	})
 }
 
-// A directory bucket is listed in order and takes streamed parts; nothing is forwarded to it.
-func TestDirectoryBucket(t *testing.T) {
+// A directory bucket can have no scope, so nothing is sent to it.
+func TestDirectoryBucketIsRefused(t *testing.T) {
 	const bucket = "b--use1-az4--x-s3"
-	c := answering(nil, func(r *http.Request) (int, string) {
-		if q := r.URL.Query(); r.Method == http.MethodGet && (q.Get("prefix") != "d/" || q.Has("start-after")) {
-			return http.StatusBadRequest, "<Error><Code>InvalidRequest</Code></Error>"
-		} else if r.Method == http.MethodPut {
-			io.Copy(io.Discard, r.Body)
-			return http.StatusOK, ""
+	server := serve(t, func(_ http.ResponseWriter, r *http.Request) { t.Errorf("%s %s was sent", r.Method, r.URL) })
+	refused := func(what string, err error) {
+		t.Helper()
+		if !errors.Is(err, engine.ErrUnsupported) {
+			t.Errorf("%s: %v", what, err)
 		}
-		list := "<ListBucketResult><Name>" + bucket + "</Name><IsTruncated>false</IsTruncated>"
-		for _, key := range []string{"d/p3", "d/other", "d/p1", "d/p2"} {
-			list += fmt.Sprintf(`<Contents><Key>%s</Key><ETag>"e"</ETag><Size>1</Size></Contents>`, key)
-		}
-		return http.StatusOK, list + "</ListBucketResult>"
-	})
-	s := s3store.NewAWSAdapter(c, bucket, nil)
-	var keys []string
-	for l, err := range s.List(t.Context(), engine.ListOptions{Prefix: "d/p", StartAfter: "d/p1"}) {
-		if keys = append(keys, l.Key); err != nil {
-			t.Fatal(err)
-		}
+		contains(t, err, bucket+" is a directory bucket", "use a general purpose bucket")
 	}
-	if !slices.Equal(keys, []string{"d/p2", "d/p3"}) {
-		t.Errorf("listed %v", keys)
-	}
-	if _, err := s.StreamPart(t.Context(), engine.Upload{Key: "k", ID: "u"}, 1, strings.NewReader("x"), 1); err != nil {
-		t.Error(err)
+	for _, sdk := range sdks {
+		s := sdk.open(client{url: server.URL, bucket: bucket}, t)
+		g := engine.New(s, nil)
+		_, err := g.Stat(t.Context(), "k")
+		refused("stat", err)
+		_, _, err = g.Get(t.Context(), "k", nil)
+		refused("get", err)
+		_, err = s.Settings(t.Context())
+		refused("settings", err)
+		refused("the store check", g.CheckStore(t.Context(), true))
+		_, err = g.MakeWorkers(t.Context(), "s", engine.WorkersOptions{Issuer: testID, Owns: []string{s.URL("")}})
+		refused("a new scope", err)
+		_, err = s.Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent()})
+		refused("put", err)
+		for _, err = range g.Walk(t.Context(), "", nil) {
+		}
+		refused("list", err)
 	}
 	r, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "/k", nil)
-	_, err := s3store.NewForwarder(c, bucket, nil).RoundTrip(r)
-	only(t, "forward", err, engine.ErrUnsupported)
+	_, err := s3store.NewForwarder(sdkClient(server.URL), bucket, nil).RoundTrip(r)
+	refused("forward", err)
 }
 
 // Nobody is sent to prove Google Cloud Storage.
@@ -217,7 +214,8 @@ func TestGoogleCloudStorage(t *testing.T) {
 	c := answering(aws.String("https://storage.googleapis.com"), func(*http.Request) (int, string) {
 		return http.StatusNotFound, "<Error><Code>NoSuchKey</Code></Error>"
 	})
-	_, err := s3store.New(c, "bucket", nil).Guard(nil).Put(t.Context(), testToken(t), "k", engine.Bytes(nil), nil)
+	s := s3store.NewAWSAdapter(c, "bucket", nil)
+	_, err := engine.New(s, inScope(t, s, engine.Options{})).Put(t.Context(), testToken(t), "k", engine.Bytes(nil), nil)
 	if r, ok := errors.AsType[*engine.Refusal](err); !ok || r.Reason != engine.ErrStoreUnsafe || r.Cures[0].Kind != engine.CureOtherStore {
 		t.Fatal(err)
 	}

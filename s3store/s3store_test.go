@@ -620,7 +620,6 @@ func TestSettings(t *testing.T) {
 	none := failed(404, "ServerSideEncryptionConfigurationNotFoundError")
 	for _, c := range []struct {
 		name       string
-		unique     bool
 		versioning answer
 		encryption answer
 		want       engine.Settings
@@ -634,8 +633,6 @@ func TestSettings(t *testing.T) {
 			want: engine.Settings{Versioning: engine.VersioningOn, Requests: 2}},
 		{name: "denied", versioning: failed(403, "AccessDenied"), encryption: failed(403, "AccessDenied"), want: engine.Settings{Requests: 2}},
 		{name: "unsupported", versioning: failed(501, "NotImplemented"), encryption: failed(405, "MethodNotAllowed"), want: engine.Settings{Requests: 2}},
-		{name: "unique", unique: true, versioning: vers(""), encryption: failed(500, "InternalError"),
-			want: engine.Settings{Versioning: engine.VersioningOff, UniqueETags: true, Requests: 1}},
 		{name: "no bucket", versioning: failed(404, "NoSuchBucket"), want: engine.Settings{Requests: 1}, err: engine.ErrNoBucket, fails: true},
 		{name: "out of order", versioning: failed(500, "InternalError"), want: engine.Settings{Requests: 1}, fails: true},
 		{name: "out of order later", versioning: vers(""), encryption: failed(503, "SlowDown"),
@@ -651,7 +648,7 @@ func TestSettings(t *testing.T) {
 					w.WriteHeader(a.status)
 					_, _ = io.WriteString(w, a.body)
 				})
-				got, err := sdk.open(client{url: r.URL, opts: &s3store.Options{UniqueETags: c.unique}}, t).Settings(t.Context())
+				got, err := sdk.open(client{url: r.URL}, t).Settings(t.Context())
 				if got != c.want || (err != nil) != c.fails || c.err != nil && !errors.Is(err, c.err) {
 					t.Errorf("got %+v %v, want %+v %v", got, err, c.want, c.err)
 				}
@@ -705,8 +702,8 @@ func TestSettingsReportTheEncryptionOfWrites(t *testing.T) {
 		_, _ = io.WriteString(w, answer)
 	})
 	for _, sdk := range sdks {
-		for o, want := range map[s3store.Options]string{{}: "aws:kms ", {SSE: "AES256"}: "AES256 ", {SSE: "aws:kms", SSEKMSKeyID: "ours"}: "aws:kms ours"} {
-			if set, err := sdk.open(client{url: r.URL, opts: &o}, t).Settings(t.Context()); err != nil || set.DefaultSSE+" "+set.DefaultKMSKeyID != want {
+		for o, want := range map[s3store.Options]string{{}: "aws:kms", {SSE: "AES256"}: "AES256"} {
+			if set, err := sdk.open(client{url: r.URL, opts: &o}, t).Settings(t.Context()); err != nil || set.DefaultSSE != want {
 				t.Errorf("%s with %+v: %+v, %v", sdk.name, o, set, err)
 			}
 		}

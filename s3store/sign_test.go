@@ -249,13 +249,11 @@ func TestLimitRefused(t *testing.T) {
 		says string
 	}{
 		"aws anonymous": {func() engine.Store { return client{url: r.URL, anonymous: true}.aws(t) }, "not signed"},
-		"aws directory": {func() engine.Store { return client{url: r.URL, bucket: "b--use1-az4--x-s3"}.aws(t) }, "directory buckets"},
 		"aws several": {func() engine.Store {
 			return client{url: r.URL, bucket: "arn:aws:s3::123456789012:accesspoint/m.mrap"}.aws(t)
 		}, "multi-region"},
 		"minio-go anonymous": {func() engine.Store { return client{url: r.URL, anonymous: true}.minio(t) }, "not signed"},
 		"minio-go version 2": {func() engine.Store { return client{url: r.URL, v2: true}.minio(t) }, "Version 4"},
-		"minio-go directory": {func() engine.Store { return client{url: r.URL, bucket: "b--use1-az4--x-s3"}.minio(t) }, "directory buckets"},
 		"minio-go bare":      {func() engine.Store { return client{url: r.URL, bare: true}.minio(t) }, "s3store.LimitTransport"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -27,8 +27,6 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/noise"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
-	"github.com/s3fence/s3fence/internal/testhelp/vouched"
-	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -121,24 +119,6 @@ func (f *flipper) open(t *testing.T, s *servers.Server, bucket string) map[strin
 	}
 }
 
-// newToken returns a token from a new counter.
-func newToken(t *testing.T) engine.Token {
-	t.Helper()
-	l, err := localstack.Open(t.TempDir(), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = l.Close() })
-	if _, _, err := l.CreateScope(t.Context(), "s"); err != nil {
-		t.Fatal(err)
-	}
-	tok, err := l.Issue(t.Context(), "s")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return tok
-}
-
 func randomBytes(n int) []byte { return noise.Bytes(7, n) }
 
 // crc32cOf is independent of the code under test.
@@ -158,12 +138,12 @@ func TestChecksumKept(t *testing.T) {
 	admin := serverstest.S3Client(s)
 	f := newFlipper(t, s)
 	bucket := newBucket(t, admin, false)
-	tok := newToken(t)
+	tok := testToken(t)
 	for sdk, store := range f.open(t, s, bucket) {
 		for name, body := range bodies() {
 			t.Run(sdk+"/"+name, func(t *testing.T) {
 				f.flip(func(*http.Request) bool { return false })
-				g, key := vouched.Guard(store, &engine.Options{MaxAttempts: 2}), sdk+name
+				g, key := scopedGuard(t, store, engine.Options{MaxAttempts: 2}), sdk+name
 				if _, err := g.Put(t.Context(), tok, key, engine.Bytes(body), nil); err != nil {
 					t.Fatal(err)
 				}
@@ -208,11 +188,11 @@ func TestDamagedOnTheWay(t *testing.T) {
 	admin := serverstest.S3Client(s)
 	f := newFlipper(t, s)
 	bucket := newBucket(t, admin, false)
-	tok := newToken(t)
+	tok := testToken(t)
 	for sdk, store := range f.open(t, s, bucket) {
 		for name, body := range bodies() {
 			t.Run(sdk+"/"+name, func(t *testing.T) {
-				g, key := vouched.Guard(store, nil), sdk+name
+				g, key := scopedGuard(t, store, engine.Options{}), sdk+name
 				f.flip(func(r *http.Request) bool {
 					return r.Method == http.MethodPut && (name == "small" || r.URL.Query().Get("partNumber") == "2")
 				})
