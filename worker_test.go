@@ -15,8 +15,10 @@ import (
 
 	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
+	"github.com/s3fence/s3fence/internal/issuer"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/worker"
 )
@@ -145,7 +147,7 @@ func TestConcurrentFirstUsesAndUpdates(t *testing.T) {
 		running.Go(func() {
 			job, err := w.Begin(t.Context(), fmt.Sprint(n))
 			if err == nil {
-				_, err = job.Update(t.Context(), "out/k", func(old []byte, _ string) ([]byte, error) { return append(old, 'x'), nil }, nil)
+				_, err = job.Update(t.Context(), "out/k", func(old []byte) ([]byte, error) { return append(old, 'x'), nil }, nil)
 			}
 			if err != nil {
 				t.Error(err)
@@ -169,7 +171,7 @@ func TestUpdateKeepsThePositionOfADelete(t *testing.T) {
 	}
 	deliver(3, func(job *s3fence.Job) { p.write(job, "out/k", missing, guard.Removed) })
 	deliver(1, func(job *s3fence.Job) {
-		_, err := job.Update(t.Context(), "out/k", func([]byte, string) ([]byte, error) { return []byte("updated"), nil }, nil)
+		_, err := job.Update(t.Context(), "out/k", func([]byte) ([]byte, error) { return []byte("updated"), nil }, nil)
 		p.check(err)
 	})
 	deliver(2, func(job *s3fence.Job) { p.write(job, "out/k", "late", worker.Superseded) })
@@ -186,12 +188,8 @@ func TestWorkerRefusals(t *testing.T) {
 	}
 	_, err := job.Put(ctx, "out/k", s3fence.Bytes(nil), &s3fence.PutOptions{IfETag: "etag"})
 	p.fails(err, guard.ErrInvalid, "job.Update")
-	_, err = job.Publish(ctx, "out/set", nil, nil)
-	p.fails(err, guard.ErrInvalid, "can't publish")
-	_, err = writeText(ctx, p.process().BeginWith(job.Token(), "event"), "out/k", "text")
-	p.fails(err, guard.ErrInvalid, "BeginWith")
 	_, err = guard.New(p.local.Store("bucket"), nil).Put(ctx, job.Token(), "out/k", s3fence.Bytes(nil), nil)
-	if !errors.Is(err, guard.ErrMalformedToken) {
+	if !errors.Is(err, guard.ErrInvalid) || !strings.Contains(err.Error(), "set Options.Issuer") {
 		t.Errorf("a Guard without the key items: %v", err)
 	}
 	for _, url := range []string{outputs, outputs + "part/", "s3://bucket/"} {
@@ -294,4 +292,28 @@ func TestChangesThatAreSkippedOrRefused(t *testing.T) {
 		_, err := p.process().S3Changes(url, nil).Invoke(t.Context(), []byte("{}"))
 		p.fails(err, guard.ErrInvalid, text)
 	}
+}
+
+// NewWorker finds the counter in the bucket, although it is given no issuer.
+func TestWorkerWithItemsInTheBucket(t *testing.T) {
+	p := newWorkplace(t)
+	store := front.Unseal(p.local.Store("bucket"))
+	_, err := issuer.InitShared(t.Context(), engine.New(store, nil), issuer.NewS3(store, ""), scopename.Of(outputs), issuer.SharedOptions{Owns: []string{outputs}})
+	p.check(err)
+
+	_, err = p.changedKeys(notification("minio:s3", "s3:ObjectCreated:Put", "bucket", "in/a"))
+	p.check(err)
+	p.holds("out/k", "in/a")
+	p.check(p.process().Do(t.Context(), func(ctx context.Context, older *s3fence.Job) error {
+		p.check(p.process().Do(ctx, func(_ context.Context, newer *s3fence.Job) error {
+			p.write(newer, "out/k", missing, guard.Removed)
+			return nil
+		}))
+		p.write(older, "out/k", "older", worker.Superseded)
+		return nil
+	}))
+	p.holds("out/k", missing)
+
+	_, err = p.process().Begin(t.Context(), "event")
+	p.fails(err, guard.ErrUnsupported, "keeps its counter in a bucket")
 }

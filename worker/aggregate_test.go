@@ -62,7 +62,7 @@ func TestAggregateDeletesAndPublishes(t *testing.T) {
 			}
 			return c.put(ctx, j, name)
 		}, unpacked(1, "a", "delete", "b"))
-		c.holds("out", "b", engine.Created, engine.Removed, engine.Replaced)
+		c.holds("out", "b", engine.Created, engine.Removed, engine.Created)
 		set, err := publish.New(front.Guard(c.g)).Resolve(c.Context(), "ds", nil)
 		check(c.T, err)
 		c.holds(set.Files[0].Key("ds"), "b")

@@ -8,7 +8,6 @@ import (
 	"github.com/aws/aws-lambda-go/events"
 
 	"github.com/s3fence/s3fence/guard"
-	"github.com/s3fence/s3fence/issuer/position"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/worker"
 )
@@ -56,14 +55,13 @@ func ExampleWorker_SQS_failures() {
 	// Output: [{without a key}] <nil>
 }
 
-// With OrderBySource, the notification of an older upload cannot overwrite newer output, even if it
-// arrives last.
+// On AWS, the notification of an older upload cannot overwrite newer output, even if it arrives last.
 func ExampleWorker_S3() {
 	local, remove := embedded()
 	defer remove()
 	ctx := context.Background()
 	g := guard.New(local.Store("bucket"), nil)
-	w := worker.New(g, nil, "thumbnails", &worker.Options{Order: worker.OrderBySource})
+	w := worker.New(g, local, "s3://bucket/small/", nil)
 	handler := w.S3(func(ctx context.Context, job *worker.Job, r events.S3EventRecord) error {
 		res, err := job.Put(ctx, "small/"+r.S3.Object.Key, guard.Bytes([]byte(r.S3.Object.Sequencer)), nil)
 		fmt.Println(res.Outcome)
@@ -72,8 +70,8 @@ func ExampleWorker_S3() {
 
 	var event events.S3Event
 	for _, sequencer := range []string{"0055AED6DCD90281E6", "0055AED6DCD90281E5"} {
-		event.Records = append(event.Records, events.S3EventRecord{EventName: "ObjectCreated:Put", S3: events.S3Entity{
-			Bucket: events.S3Bucket{Name: "uploads"}, Object: events.S3Object{Key: "cat.jpg", Sequencer: sequencer},
+		event.Records = append(event.Records, events.S3EventRecord{EventSource: "aws:s3", EventName: "ObjectCreated:Put", S3: events.S3Entity{
+			Bucket: events.S3Bucket{Name: "uploads"}, Object: events.S3Object{Key: "cat.jpg", ETag: "e", Sequencer: sequencer},
 		}})
 	}
 	fmt.Println(handler(ctx, event))
@@ -83,19 +81,14 @@ func ExampleWorker_S3() {
 	// <nil>
 }
 
-// Tokens come from the offsets, so there is no counter.
 func ExampleWorker_Kafka() {
 	local, remove := embedded()
 	defer remove()
 	ctx := context.Background()
 	g := guard.New(local.Store("bucket"), nil)
-	orders := position.New("cluster-1", "orders", "")
-	token := func(r events.KafkaRecord) (guard.Token, error) {
-		return orders.Token(fmt.Sprint("orders/", r.Partition), r.Offset)
-	}
-	handler := worker.New(g, nil, "orders", nil).Kafka(token, func(ctx context.Context, job *worker.Job, r events.KafkaRecord) error {
+	handler := worker.New(g, local, "orders", nil).Kafka(func(ctx context.Context, job *worker.Job, r events.KafkaRecord) error {
 		res, err := job.Put(ctx, r.Key, guard.Bytes([]byte(r.Value)), nil)
-		fmt.Println(res.Outcome, "with", job.Token().Number())
+		fmt.Println(res.Outcome, res.Key)
 		return err
 	})
 
@@ -103,7 +96,7 @@ func ExampleWorker_Kafka() {
 		"orders-3": {{Topic: "orders", Partition: 3, Offset: 41, Key: "customer-7", Value: "paid"}},
 	}}))
 	// Output:
-	// created with 42
+	// created customer-7
 	// <nil>
 }
 

@@ -26,7 +26,7 @@ func ExampleJob_Fresh() {
 		if err != nil {
 			panic(err)
 		}
-		res, err := job.Put(ctx, "status/monday", guard.Bytes([]byte(status+"\n# "+job.Stamp())), nil)
+		res, err := job.Put(ctx, "status/monday", guard.Bytes([]byte(status)), nil)
 		fmt.Println(status, res.Outcome, err)
 	}
 	// Output:
@@ -34,31 +34,31 @@ func ExampleJob_Fresh() {
 	// DONE replaced <nil>
 }
 
-// With OrderBySource, S3 notifications that arrive through an SQS queue need no DynamoDB table.
+// A message that names its event keeps its token, even if the producer sends it twice.
 func ExampleWorker_SQSEach() {
 	local, remove := embedded()
 	defer remove()
-	w := worker.New(guard.New(local.Store("bucket"), nil), nil, "thumbnails", &worker.Options{Order: worker.OrderBySource})
-	convert := w.S3(func(ctx context.Context, job *worker.Job, r events.S3EventRecord) error {
-		res, err := job.Put(ctx, "small/"+r.S3.Object.URLDecodedKey, guard.Bytes([]byte("a picture")), nil)
+	w := worker.New(guard.New(local.Store("bucket"), nil), local, "s3://bucket/receipts/", nil)
+	handler := w.SQSEach(func(ctx context.Context, m events.SQSMessage) error {
+		var payment struct{ ID string }
+		if err := json.Unmarshal([]byte(m.Body), &payment); err != nil {
+			return err
+		}
+		job, err := w.Begin(ctx, payment.ID)
+		if err != nil {
+			return err
+		}
+		res, err := job.Put(ctx, "receipts/"+payment.ID, guard.Bytes([]byte("paid")), nil)
 		fmt.Println(res.Outcome, res.Key)
 		return err
 	})
-	handler := w.SQSEach(func(ctx context.Context, m events.SQSMessage) error {
-		var notification events.S3Event
-		if err := json.Unmarshal([]byte(m.Body), &notification); err != nil {
-			return err
-		}
-		return convert(ctx, notification)
-	})
 
-	body := `{"Records": [{"eventSource": "aws:s3", "s3": {"bucket": {"name": "uploads"}, "object": {"key": "cat.jpg", "sequencer": "0055AED6DCD90281E5"}}}]}`
 	fmt.Println(handler(context.Background(), events.SQSEvent{Records: []events.SQSMessage{
-		{MessageId: "first", Body: body},
-		{MessageId: "sent twice", Body: body},
+		{MessageId: "first", Body: `{"id": "7"}`},
+		{MessageId: "sent twice", Body: `{"id": "7"}`},
 	}}))
 	// Output:
-	// created small/cat.jpg
-	// already-applied small/cat.jpg
+	// created receipts/7
+	// already-applied receipts/7
 	// {[]} <nil>
 }

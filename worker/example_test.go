@@ -37,7 +37,7 @@ func ExampleWorker_SQS() {
 			return errors.New("this handler requires a FIFO queue")
 		}
 		key := "latest/" + m.Attributes["MessageGroupId"] + ".txt"
-		report := []byte("made from " + m.Body + "\n# " + job.Stamp())
+		report := []byte("made from " + m.Body)
 		_, err := job.Put(ctx, key, guard.Bytes(report), nil)
 		return err
 	}))

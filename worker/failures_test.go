@@ -3,6 +3,7 @@ package worker_test
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -74,8 +75,9 @@ func TestIgnoredFailureFailsTheEvent(t *testing.T) {
 		"Publish":   {want: "append", handle: func(ctx context.Context, j *worker.Job) { j.Publish(ctx, "out", nil, &publish.Options{Append: true}) }},
 		"Update":    {want: "condition", handle: func(ctx context.Context, j *worker.Job) { j.Update(ctx, "out", nil, &guard.PutOptions{IfETag: "e"}) }},
 		"a retry": {handle: func(ctx context.Context, j *worker.Job) {
-			j.Put(ctx, "retried/"+j.Stamp(), bad, nil)
-			j.Put(ctx, "retried/"+j.Stamp(), good, nil)
+			key := "retried/" + rand.Text()
+			j.Put(ctx, key, bad, nil)
+			j.Put(ctx, key, good, nil)
 		}},
 		"CreateOnly": {handle: func(ctx context.Context, j *worker.Job) {
 			j.Put(ctx, "old", good, &guard.PutOptions{CreateOnly: true})
@@ -111,7 +113,7 @@ func TestIgnoredFailureFailsTheEvent(t *testing.T) {
 			j.Put(ctx, "out", bad, &guard.PutOptions{DryRun: true, Sequence: -1})
 		}},
 		"a declined update": {handle: func(ctx context.Context, j *worker.Job) {
-			j.Update(ctx, "out", func([]byte, string) ([]byte, error) { return nil, broken }, nil)
+			j.Update(ctx, "out", func([]byte) ([]byte, error) { return nil, broken }, nil)
 		}},
 	}
 	for name, c := range cases {
@@ -124,7 +126,6 @@ func TestIgnoredFailureFailsTheEvent(t *testing.T) {
 				check(t, err)
 				c.handle(t.Context(), own)
 			},
-			"BeginWith's job": func(ctx context.Context, j *worker.Job) { c.handle(ctx, w.BeginWith(j.Token(), j.Event())) },
 		} {
 			for source, handler := range lambdaHandlers(w, func(ctx context.Context, j *worker.Job, _ string) error {
 				handle(ctx, j)

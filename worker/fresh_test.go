@@ -7,7 +7,6 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/issuer/position"
 	"github.com/s3fence/s3fence/worker"
 )
 
@@ -42,37 +41,25 @@ func TestFreshConditions(t *testing.T) {
 	}
 }
 
-func TestNewTokensAreRefused(t *testing.T) {
-	w, g, l := open(t)
-	refused := func(j *worker.Job, want error, cure string) {
-		t.Helper()
-		_, err := j.Fresh(t.Context())
-		failsWith(t, err, want, cure)
-		_, err = j.Update(t.Context(), "k", appending("x"), nil)
-		failsWith(t, err, want, cure)
+func TestNewTokenOfARestoredCounterIsRefused(t *testing.T) {
+	for _, take := range takesOfNewTokens {
+		w, g, l := open(t)
+		old := begin(t, w, "old")
+		repeating := hooked(l, func(string) (engine.Token, error) { return old.Token(), nil })
+		failsWith(t, take(t.Context(), begin(t, newWorker(g, repeating, "scope", quiet), "old")), engine.ErrIssuerRefuses, "reconcile")
 	}
-	for _, scope := range []string{"scope", worker.GroupScope("scope", "7")} {
-		version, err := position.New("shop", "orders", "").Token(scope, 0)
-		check(t, err)
-		refused(w.BeginWith(version, "7@0"), engine.ErrInvalid, "Worker.Begin")
-		refused(newWorker(g, nil, "scope", quiet).BeginWith(version, "7@0"), engine.ErrInvalid, "issuer")
-	}
+}
 
-	old := begin(t, w, "old")
-	repeating := issuerFunc(func(string) (engine.Token, error) { return old.Token(), nil })
-	refused(begin(t, newWorker(g, repeating, "scope", quiet), "old"), engine.ErrIssuerRefuses, "reconcile")
-
-	owner, err := l.Issue(t.Context(), "scope")
-	check(t, err)
-	aboveTheClaim := fresh(t, old)
-	claimsMeanwhile := issuerFunc(func(string) (engine.Token, error) {
-		_, err := engine.New(g.Store(), nil).Claim(t.Context(), owner, &engine.ClaimOptions{WriteID: engine.WriteID{1}})
-		check(t, err)
-		return l.Issue(t.Context(), "scope")
-	})
-	refused(newWorker(g, claimsMeanwhile, "scope", quiet).BeginWith(old.Token(), "old"), engine.ErrStale, "as a new event")
-	refused(aboveTheClaim, engine.ErrStale, "is claimed")
-	put(t, fresh(t, begin(t, w, "sent again")), "k", "new", nil, engine.Created)
+// takesOfNewTokens are the ways in which a job takes another token.
+var takesOfNewTokens = map[string]func(context.Context, *worker.Job) error{
+	"Fresh": func(ctx context.Context, j *worker.Job) error {
+		_, err := j.Fresh(ctx)
+		return err
+	},
+	"Update": func(ctx context.Context, j *worker.Job) error {
+		_, err := j.Update(ctx, "k", appending("x"), nil)
+		return err
+	},
 }
 
 func TestOneKindOfTokenForAKey(t *testing.T) {
@@ -158,7 +145,12 @@ func TestFreshKeepsAnAggregatesOrder(t *testing.T) {
 
 func TestWarningsNameFreshAndUpdate(t *testing.T) {
 	w, warnings := withoutKMS(t)
-	old := w.BeginWith(begin(t, w, "old").Token(), "old")
+	var old *worker.Job // only a source that orders its events allows IfETag
+	viaKafka(t.Context(), w, numbered(1)[0], func(_ context.Context, j *worker.Job, _ string) error {
+		old = j
+		return nil
+	})
+	begin(t, w, "old")
 	for _, key := range []string{"a", "b"} {
 		put(t, begin(t, w, "new"), key, "1", nil, engine.Created)
 		put(t, begin(t, w, "new"), key, "2", nil, worker.Kept)

@@ -54,7 +54,7 @@ func lambdaHandlers(w *worker.Worker, handle recordHandler) map[string]lambda.Ha
 		"DynamoDB": lambda.NewHandler(w.DynamoDB(func(ctx context.Context, j *worker.Job, r events.DynamoDBEventRecord) error {
 			return handle(ctx, j, r.EventID)
 		})),
-		"Kafka": lambda.NewHandler(w.Kafka(nil, func(ctx context.Context, j *worker.Job, r events.KafkaRecord) error {
+		"Kafka": lambda.NewHandler(w.Kafka(func(ctx context.Context, j *worker.Job, r events.KafkaRecord) error {
 			return handle(ctx, j, r.Value)
 		})),
 		"EventBridge": lambda.NewHandler(w.EventBridge(func(ctx context.Context, j *worker.Job, e events.EventBridgeEvent) error {
@@ -165,7 +165,7 @@ func TestDirectCallWithoutRecords(t *testing.T) {
 	_, sqs := w.SQS(nil)(ctx, events.SQSEvent{})
 	_, kinesis := w.Kinesis(nil)(ctx, events.KinesisEvent{})
 	_, dynamoDB := w.DynamoDB(nil)(ctx, events.DynamoDBEvent{})
-	check(t, errors.Join(sqs, kinesis, dynamoDB, w.S3(nil)(ctx, events.S3Event{}), w.Kafka(nil, nil)(ctx, events.KafkaEvent{})))
+	check(t, errors.Join(sqs, kinesis, dynamoDB, w.S3(nil)(ctx, events.S3Event{}), w.Kafka(nil)(ctx, events.KafkaEvent{})))
 }
 
 func TestS3ViaSQS(t *testing.T) {

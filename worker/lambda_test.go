@@ -17,12 +17,9 @@ import (
 	"github.com/aws/aws-lambda-go/events"
 	"github.com/aws/aws-lambda-go/lambda"
 
-	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/lambdaapi"
-	"github.com/s3fence/s3fence/internal/testhelp/mems3"
-	"github.com/s3fence/s3fence/issuer/position"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/worker"
 )
@@ -136,9 +133,9 @@ func TestSQSOutcomesAreDone(t *testing.T) {
 // only the first of a batch.
 func TestSQSFailuresAreLogged(t *testing.T) {
 	var log bytes.Buffer
-	_, g, _ := open(t)
+	_, g, l := open(t)
 	down := errors.New("the counter is down")
-	w := newWorker(g, issuerFunc(func(string) (engine.Token, error) { return engine.Token{}, down }), "scope",
+	w := newWorker(g, hooked(l, func(string) (engine.Token, error) { return engine.Token{}, down }), "scope",
 		&worker.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	h := w.SQS(func(context.Context, *worker.Job, events.SQSMessage) error {
 		t.Error("the handler was run")
@@ -200,47 +197,23 @@ func kafkaBatch(offsets map[int64][]int64) events.KafkaEvent {
 }
 
 func TestKafka(t *testing.T) {
-	pos := position.New("cluster", "orders", "")
-	for name, token := range map[string]func(events.KafkaRecord) (engine.Token, error){
-		"from the issuer": nil,
-		"positions": func(r events.KafkaRecord) (engine.Token, error) {
-			return pos.Token(fmt.Sprintf("%s/%d", r.Topic, r.Partition), r.Offset)
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			w, g, _ := open(t)
-			if token != nil {
-				w = newWorker(g, nil, "", quiet)
-			}
-			r := &recorder{fail: map[string]bool{"0.6": true}}
-			h := w.Kafka(token, func(ctx context.Context, j *worker.Job, rec events.KafkaRecord) error {
-				return r.handle(ctx, j, rec.Value)
-			})
-			batch := kafkaBatch(map[int64][]int64{0: {5, 6, 7}, 1: {5, 9}})
-			err := h(t.Context(), batch)
-			if !errors.Is(err, errHandler) || !strings.Contains(err.Error(), "record 6 of orders-0") || !slices.Equal(r.began, []string{"0.5", "0.6", "1.5", "1.9"}) {
-				t.Errorf("began %q, %v", r.began, err)
-			}
-			clear(r.fail)
-			r.outcomes = nil
-			if err := h(t.Context(), batch); err != nil {
-				t.Errorf("again: %v", err)
-			}
-			if !slices.Equal(r.outcomes, []engine.Outcome{engine.AlreadyApplied, engine.Created, engine.Created, engine.AlreadyApplied, engine.AlreadyApplied}) {
-				t.Errorf("again: %q", r.outcomes)
-			}
-			if token == nil {
-				return
-			}
-			info, err := g.Stat(t.Context(), "out/1.9")
-			if err != nil || info.Record.Number != 10 || info.Record.Scope != "orders/1" || info.Record.Issuer != pos.Issuer {
-				t.Errorf("the object's record is %v, %v", info.Record, err)
-			}
-			r.began = nil
-			if err := h(t.Context(), kafkaBatch(map[int64][]int64{0: {-1}})); !errors.Is(err, engine.ErrInvalid) || len(r.began) > 0 {
-				t.Errorf("a record with no place: began %q, %v", r.began, err)
-			}
-		})
+	w, _, _ := open(t)
+	r := &recorder{fail: map[string]bool{"0.6": true}}
+	h := w.Kafka(func(ctx context.Context, j *worker.Job, rec events.KafkaRecord) error {
+		return r.handle(ctx, j, rec.Value)
+	})
+	batch := kafkaBatch(map[int64][]int64{0: {5, 6, 7}, 1: {5, 9}})
+	err := h(t.Context(), batch)
+	if !errors.Is(err, errHandler) || !strings.Contains(err.Error(), "record 6 of orders-0") || !slices.Equal(r.began, []string{"0.5", "0.6", "1.5", "1.9"}) {
+		t.Errorf("began %q, %v", r.began, err)
+	}
+	clear(r.fail)
+	r.outcomes = nil
+	if err := h(t.Context(), batch); err != nil {
+		t.Errorf("again: %v", err)
+	}
+	if !slices.Equal(r.outcomes, []engine.Outcome{engine.AlreadyApplied, engine.Created, engine.Created, engine.AlreadyApplied, engine.AlreadyApplied}) {
+		t.Errorf("again: %q", r.outcomes)
 	}
 }
 
@@ -285,7 +258,7 @@ func s3Record(change func(*events.S3EventRecord)) events.S3EventRecord {
 // ids records the events that a handler asked tokens for.
 func ids(t *testing.T, deliver func(w *worker.Worker)) (asked []string) {
 	_, g, l := open(t)
-	w := newWorker(g, issuerFunc(func(event string) (engine.Token, error) {
+	w := newWorker(g, hooked(l, func(event string) (engine.Token, error) {
 		asked = append(asked, event)
 		return l.IssueFor(t.Context(), "scope", event)
 	}), "scope", quiet)
@@ -316,7 +289,7 @@ func TestEventIDs(t *testing.T) {
 	kafka := func(arn, servers string, r events.KafkaRecord) func(*worker.Worker) {
 		return func(w *worker.Worker) {
 			e := events.KafkaEvent{EventSourceARN: arn, BootstrapServers: servers, Records: map[string][]events.KafkaRecord{"p": {r}}}
-			_ = w.Kafka(nil, func(context.Context, *worker.Job, events.KafkaRecord) error { return nil })(t.Context(), e)
+			_ = w.Kafka(func(context.Context, *worker.Job, events.KafkaRecord) error { return nil })(t.Context(), e)
 		}
 	}
 	at := events.MilliSecondsEpochTime{Time: time.UnixMilli(1_780_000_000_000)}
@@ -345,7 +318,7 @@ func TestEventIDs(t *testing.T) {
 		{s3(func(r *record) { r.S3.Object.Sequencer, r.ResponseElements = "", nil }), ""},
 	} {
 		got := ids(t, tt.deliver)
-		if len(got) != 1 || got[0] != tt.want || tt.want != "" && seen[tt.want] {
+		if strings.Join(got, ", ") != tt.want || tt.want != "" && seen[tt.want] { // no token is taken without an id
 			t.Errorf("asked for %q, want %q", got, tt.want)
 		}
 		seen[tt.want] = true
@@ -364,139 +337,6 @@ func permutations(n int) [][]int {
 		}
 	}
 	return all
-}
-
-// Whatever the order in which the events of one key are delivered and redelivered, the output
-// of the newest stays.
-func TestOrderBySource(t *testing.T) {
-	sequencers := []string{"0055AED6DCD90281E5", "0055AED6DCD90281E6", "055AED6DCD9028200", "55AED6DCD9038000"}
-	numbers := []string{"18849496460467696128", "18849496460467696129", "18849496469057630720", "18849496999999999999"}
-	s3Event := func(i int) events.S3EventRecord {
-		var r events.S3EventRecord
-		r.S3.Bucket.Name, r.S3.Object.Key, r.S3.Object.Sequencer = "uploads", "in/a b+c.csv", sequencers[i]
-		return r
-	}
-	fifo := func(i int) events.SQSMessage {
-		return events.SQSMessage{
-			MessageId: fmt.Sprint("id-", i), EventSourceARN: "arn:aws:sqs:eu-central-1:111122223333:jobs.fifo",
-			Attributes: map[string]string{"MessageGroupId": "customer #7!", "SequenceNumber": numbers[i]},
-		}
-	}
-	for name, deliver := range map[string]func(*worker.Worker, func(context.Context, *worker.Job) error, int) error{
-		"S3": func(w *worker.Worker, handle func(context.Context, *worker.Job) error, i int) error {
-			return w.S3(func(ctx context.Context, j *worker.Job, _ events.S3EventRecord) error { return handle(ctx, j) })(
-				t.Context(), events.S3Event{Records: []events.S3EventRecord{s3Event(i)}})
-		},
-		"SQS": func(w *worker.Worker, handle func(context.Context, *worker.Job) error, i int) error {
-			resp, err := w.SQS(func(ctx context.Context, j *worker.Job, _ events.SQSMessage) error { return handle(ctx, j) })(
-				t.Context(), events.SQSEvent{Records: []events.SQSMessage{fifo(i)}})
-			if len(resp.BatchItemFailures) > 0 {
-				return errHandler
-			}
-			return err
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			_, g, _ := open(t)
-			// No issuer is needed.
-			w := newWorker(g, nil, "scope", &worker.Options{Logger: slog.New(slog.DiscardHandler), Order: worker.OrderBySource})
-			for n, order := range permutations(len(sequencers)) {
-				key := fmt.Sprint("out/", n)
-				newest := -1
-				for _, i := range append(order, order...) { // each is redelivered
-					var got engine.Outcome
-					err := deliver(w, func(ctx context.Context, j *worker.Job) error {
-						res, err := j.Put(ctx, key, engine.Bytes([]byte(sequencers[i])), nil)
-						got = res.Outcome
-						return err
-					}, i)
-					want := worker.Superseded
-					switch {
-					case i > newest && newest < 0:
-						want = engine.Created
-					case i > newest:
-						want = engine.Replaced
-					case i == newest:
-						want = engine.AlreadyApplied
-					}
-					if err != nil || got != want {
-						t.Fatalf("order %v, event %d after %d: %s, %v, want %s", order, i, newest, got, err, want)
-					}
-					newest = max(newest, i)
-				}
-				if body := read(t, g, key); body != sequencers[len(sequencers)-1] {
-					t.Fatalf("order %v: the key holds %q", order, body)
-				}
-			}
-		})
-	}
-}
-
-// Events of two sources have no common order, so the second is refused at a key that both would
-// write. The source determines the sequence.
-func TestOrderBySourceRefused(t *testing.T) {
-	_, g, _ := open(t)
-	w := newWorker(g, nil, "scope", &worker.Options{Logger: slog.New(slog.DiscardHandler), Order: worker.OrderBySource})
-	begin := func(key, sequencer string) (*worker.Job, error) {
-		var r events.S3EventRecord
-		r.S3.Bucket.Name, r.S3.Object.Key, r.S3.Object.Sequencer = "uploads", key, sequencer
-		return w.BeginS3(t.Context(), r)
-	}
-	a, err := begin("a", "0055AED6DCD90281E5")
-	if err != nil {
-		t.Fatal(err)
-	}
-	b, err := begin("b", "0055AED6DCD90281E6")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := a.Put(t.Context(), "out", engine.Bytes(nil), &guard.PutOptions{Sequence: 2}); !errors.Is(err, engine.ErrInvalid) {
-		t.Errorf("a sequence of its own: %v", err)
-	}
-	if _, err := a.Put(t.Context(), "out", engine.Bytes(nil), nil); err != nil {
-		t.Error(err)
-	}
-	if _, err := b.Put(t.Context(), "out", engine.Bytes(nil), nil); !errors.Is(err, engine.ErrScopeMismatch) {
-		t.Errorf("another key's event: %v", err)
-	}
-	if _, err := a.Put(t.Context(), "out", engine.Bytes(nil), nil); !errors.Is(err, engine.ErrInvalid) {
-		t.Errorf("a second write of one job: %v", err)
-	}
-	for _, bad := range []string{"x", "00", strings.Repeat("f", 25)} {
-		if _, err := begin("a", bad); !errors.Is(err, engine.ErrInvalid) {
-			t.Errorf("sequencer %q: %v", bad, err)
-		}
-	}
-}
-
-// An event with no order of its own gets its number from the issuer, as before.
-func TestOrderBySourceWithout(t *testing.T) {
-	_, g, iss := open(t)
-	w := newWorker(g, iss, "scope", &worker.Options{Logger: slog.New(slog.DiscardHandler), Order: worker.OrderBySource})
-	var tags events.S3EventRecord
-	tags.S3.Bucket.Name, tags.S3.Object.Key, tags.EventName = "uploads", "a", "ObjectTagging:Put"
-	tags.ResponseElements = map[string]string{"x-amz-request-id": "1"}
-	j, err := w.BeginS3(t.Context(), tags)
-	if err != nil || j.Token().Scope() != "scope" || j.Token().Number() != 1 {
-		t.Errorf("tags: %v, %v", j, err)
-	}
-	none := newWorker(g, nil, "scope", &worker.Options{Logger: slog.New(slog.DiscardHandler), Order: worker.OrderBySource})
-	if _, err := none.BeginS3(t.Context(), tags); !errors.Is(err, engine.ErrInvalid) || !strings.Contains(err.Error(), "no issuer") {
-		t.Errorf("tags, and no issuer: %v", err)
-	}
-	h := w.SQS(func(_ context.Context, j *worker.Job, _ events.SQSMessage) error {
-		if j.Token().Scope() != "scope" || j.Token().Number() != 2 {
-			return errHandler
-		}
-		return nil
-	})
-	// A standard queue may have groups, for fairness, and has no sequence numbers.
-	resp, err := h(t.Context(), events.SQSEvent{Records: []events.SQSMessage{{
-		MessageId: "1", Attributes: map[string]string{"MessageGroupId": "g"},
-	}}})
-	if err != nil || len(resp.BatchItemFailures) > 0 {
-		t.Errorf("a standard queue: %+v, %v", resp, err)
-	}
 }
 
 // childEnv makes the test binary a Lambda function over the folder it names.
@@ -583,12 +423,10 @@ func TestLambdaRuntime(t *testing.T) {
 
 // Offsets 7 and 8 are handled, and each is redelivered with another list of brokers.
 func TestKafkaBrokers(t *testing.T) {
-	pos := position.New("cluster", "orders", "")
-	at := func(r events.KafkaRecord) (engine.Token, error) { return pos.Token("orders/0", r.Offset) }
-	for again, token := range map[string]func(events.KafkaRecord) (engine.Token, error){"b2:9092,b1:9092": nil, "b1:9092,b3:9092": nil, "b3:9092": at} {
+	for _, again := range []string{"b2:9092,b1:9092", "b1:9092,b3:9092", "b3:9092"} {
 		w, g, _ := open(t)
 		var outcomes []engine.Outcome
-		h := w.Kafka(token, func(ctx context.Context, j *worker.Job, r events.KafkaRecord) error {
+		h := w.Kafka(func(ctx context.Context, j *worker.Job, r events.KafkaRecord) error {
 			res, err := j.Put(ctx, "key", engine.Bytes([]byte(r.Value)), nil)
 			outcomes = append(outcomes, res.Outcome)
 			return err
@@ -611,31 +449,13 @@ func TestKafkaClusters(t *testing.T) {
 	w, g, _ := open(t)
 	for _, value := range []string{"first", "second"} {
 		e := events.KafkaEvent{Records: map[string][]events.KafkaRecord{"orders-0": {{Topic: "orders", Value: value}}}}
-		check(t, w.Kafka(nil, func(ctx context.Context, j *worker.Job, r events.KafkaRecord) error {
+		check(t, w.Kafka(func(ctx context.Context, j *worker.Job, r events.KafkaRecord) error {
 			_, err := j.Put(ctx, "key", engine.Bytes([]byte(r.Value)), nil)
 			return err
 		})(t.Context(), e))
 		if got := read(t, g, "key"); got != value {
 			t.Errorf("%s, want %s", got, value)
 		}
-	}
-}
-
-// Release 7b2c1da wrote a record's output, with the brokers in its write id.
-func TestKafkaOutputOfAnEarlierRelease(t *testing.T) {
-	w, _, _ := open(t)
-	tok, err := position.New("cluster", "orders", "").Token("orders/0", 7)
-	if err != nil {
-		t.Fatal(err)
-	}
-	e := kafkaBatch(map[int64][]int64{0: {7}})
-	e.EventSourceARN, e.BootstrapServers = "", "b2,b1"
-	put(t, w.BeginWith(tok, fmt.Sprintf(`kafka "orders" "b2,b1" "0" "7" "%d"`, time.Time{}.UnixMilli())), "key", "x", nil, engine.Created)
-	if err := w.Kafka(func(events.KafkaRecord) (engine.Token, error) { return tok, nil }, func(_ context.Context, j *worker.Job, _ events.KafkaRecord) error {
-		put(t, j, "key", "x", nil, worker.Kept)
-		return nil
-	})(t.Context(), e); err != nil {
-		t.Error(err)
 	}
 }
 
@@ -669,7 +489,7 @@ func TestDynamoDBStream(t *testing.T) {
 // The second event of each batch takes all the time that it gets, and then the guard's overtime.
 func TestAnswerBeforeTheDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorker(engine.New(mems3.Stub{}, nil), issuerFunc(func(string) (engine.Token, error) { return engine.NewToken(engine.IssuerID{1}, "scope", 1) }), "scope", quiet)
+		w, _, _ := open(t)
 		began := 0
 		handle := func(ctx context.Context) error {
 			if began++; began == 1 {
@@ -696,7 +516,7 @@ func TestAnswerBeforeTheDeadline(t *testing.T) {
 				return resp
 			}, "{[{seq-b}]}"},
 			"Kafka": {func(ctx context.Context) any {
-				return w.Kafka(nil, func(ctx context.Context, _ *worker.Job, _ events.KafkaRecord) error { return handle(ctx) })(ctx, kafkaBatch(map[int64][]int64{0: {1, 2, 3}}))
+				return w.Kafka(func(ctx context.Context, _ *worker.Job, _ events.KafkaRecord) error { return handle(ctx) })(ctx, kafkaBatch(map[int64][]int64{0: {1, 2, 3}}))
 			}, "record 2 of orders-0: context deadline exceeded"},
 		} {
 			for _, timeout := range []time.Duration{time.Second, 15 * time.Minute} {

@@ -2,6 +2,7 @@ package worker_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 
 	"github.com/aws/aws-lambda-go/events"
@@ -20,7 +21,7 @@ func writeStatus(ctx context.Context, job *worker.Job, m events.SQSMessage) erro
 			if err != nil {
 				return err
 			}
-			res, err := job.Put(ctx, "status/"+m.MessageId, guard.Bytes([]byte(text+"\n# "+job.Stamp())), nil)
+			res, err := job.Put(ctx, "status/"+m.MessageId, guard.Bytes([]byte(text)), nil)
 			if text != "DONE" || res.Outcome != worker.Kept {
 				return err
 			}
@@ -45,4 +46,46 @@ func consumeInput(ctx context.Context, job *worker.Job, m events.SQSMessage) err
 		return err
 	}
 	return deleteInput(ctx, m.Body)
+}
+
+func writeReport(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
+	if m.Attributes["SequenceNumber"] == "" {
+		return errors.New("this handler requires a FIFO queue")
+	}
+	key := "latest/" + m.Attributes["MessageGroupId"] + ".txt"
+	report := []byte("made from " + m.Body)
+	_, err := job.Put(ctx, key, guard.Bytes(report), nil)
+	return err
+}
+
+func writeIndex(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
+	if _, err := job.Put(ctx, "rows/"+m.MessageId, guard.Bytes([]byte(m.Body)), nil); err != nil {
+		return err
+	}
+	job, err := job.Fresh(ctx)
+	if err != nil {
+		return err
+	}
+	rows, err := listRows(ctx) // your code
+	if err != nil {
+		return err
+	}
+	_, err = job.Put(ctx, "index.txt", guard.Bytes([]byte(rows)), nil)
+	return err
+}
+
+func addToSet(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
+	_, err := job.Update(ctx, "seen.json", func(old []byte) ([]byte, error) {
+		set := struct {
+			Seen map[string]bool
+		}{Seen: map[string]bool{}}
+		if old != nil {
+			if err := json.Unmarshal(old, &set); err != nil {
+				return nil, err
+			}
+		}
+		set.Seen[m.Body] = true
+		return json.Marshal(set)
+	}, nil)
+	return err
 }

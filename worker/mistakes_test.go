@@ -51,7 +51,7 @@ func TestURLAsAKeyIsRefused(t *testing.T) {
 func TestUpdateThatReturnsNilIsRefused(t *testing.T) {
 	w, g, _ := open(t)
 	returning := func(key string, body []byte) error {
-		_, err := begin(t, w, "second").Update(t.Context(), key, func([]byte, string) ([]byte, error) { return body, nil }, nil)
+		_, err := begin(t, w, "second").Update(t.Context(), key, func([]byte) ([]byte, error) { return body, nil }, nil)
 		return err
 	}
 	update(t, begin(t, w, "first"), "k", " and more", nil)
@@ -97,7 +97,6 @@ func TestIfETagNeedsAnOrderedSource(t *testing.T) {
 	j := begin(t, w, "A")
 	want(t.Context(), "Begin", j, false)
 	want(t.Context(), "Fresh", fresh(t, j), true)
-	want(t.Context(), "BeginWith", w.BeginWith(j.Token(), "A"), true)
 }
 
 func TestOvertakenWriteSaysToReturnItsError(t *testing.T) {

@@ -7,16 +7,20 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"testing"
 	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
+	"github.com/s3fence/s3fence/internal/testhelp/sharedscope"
+	"github.com/s3fence/s3fence/worker"
 )
 
 // A memoryBucket is a bucket without KMS or versions, and a counter. It is quick enough for thousands of
@@ -26,7 +30,8 @@ type memoryBucket struct {
 
 	mu      sync.Mutex
 	objects map[string]memoryObject
-	counter int64
+	// counter has the key items too.
+	counter *sharedscope.Issuer
 	tokens  map[string]engine.Token
 	// begun lists the events in the order in which their handlers first began, with or without a token.
 	begun []string
@@ -37,25 +42,30 @@ type memoryObject struct {
 	body []byte
 }
 
-func newMemoryBucket() *memoryBucket {
-	return &memoryBucket{objects: make(map[string]memoryObject), tokens: make(map[string]engine.Token)}
+func newMemoryBucket(t *testing.T) *memoryBucket {
+	b := &memoryBucket{objects: make(map[string]memoryObject), tokens: make(map[string]engine.Token)}
+	b.counter = sharedscope.New(t, b, engine.IssuerID{1}, "scope")
+	return b
 }
 
-func (b *memoryBucket) Issue(_ context.Context, scope string) (engine.Token, error) {
-	return engine.NewToken(engine.IssuerID{1}, scope, atomic.AddInt64(&b.counter, 1))
+// process returns a worker that knows nothing yet.
+func (b *memoryBucket) process(opts *worker.Options) *worker.Worker {
+	return newWorker(ordinaryGuard(b), hooked(b.counter, b.tokenOf), "scope", opts)
 }
 
-func (b *memoryBucket) IssueAfter(ctx context.Context, claim engine.Record) (engine.Token, error) {
-	return b.Issue(ctx, claim.Scope)
-}
-
-func (b *memoryBucket) IssueFor(ctx context.Context, scope, event string) (_ engine.Token, err error) {
+// tokenOf returns the token of an event, or a new one if event is empty.
+func (b *memoryBucket) tokenOf(event string) (_ engine.Token, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.tokens[event].IsZero() {
-		b.tokens[event], err = b.Issue(ctx, scope)
+	if event == "" || b.tokens[event].IsZero() {
+		b.tokens[event], err = b.counter.Issue(context.Background(), "scope")
 	}
 	return b.tokens[event], err
+}
+
+// List finds no other scope.
+func (b *memoryBucket) List(context.Context, engine.ListOptions) iter.Seq2[engine.Listed, error] {
+	return func(func(engine.Listed, error) bool) {}
 }
 
 func (b *memoryBucket) noteBegin(event string) {
@@ -78,10 +88,7 @@ func (b *memoryBucket) object(key string) memoryObject {
 	return b.objects[key]
 }
 
-// text returns an object's bytes without their stamp.
-func (b *memoryBucket) text(key string) string {
-	return stampLine.ReplaceAllString(string(b.object(key).body), "")
-}
+func (b *memoryBucket) text(key string) string { return string(b.object(key).body) }
 
 func (b *memoryBucket) Head(ctx context.Context, key string, _ engine.HeadOptions) (engine.Object, error) {
 	obj, _, err := b.Get(ctx, key, engine.ReadOptions{})
@@ -104,7 +111,7 @@ func (b *memoryBucket) Put(ctx context.Context, key string, req engine.PutReques
 		return engine.PutResult{}, err
 	}
 	etag := fmt.Sprintf(`"%x"`, md5.Sum(body))
-	return engine.PutResult{ETag: etag}, invocationOf(ctx).send(func() error {
+	apply := func() error {
 		c := req.Condition
 		if err := c.Limit().Check(time.Now()); err != nil {
 			return err
@@ -114,7 +121,12 @@ func (b *memoryBucket) Put(ctx context.Context, key string, req engine.PutReques
 		}
 		b.objects[key] = memoryObject{engine.Object{ETag: etag, Size: int64(len(body)), LastModified: time.Now(), Headers: req.Headers}, body}
 		return nil
-	})
+	}
+	res := engine.PutResult{ETag: etag, Date: time.Now().Truncate(time.Second)}
+	if engine.IsOwn(key) { // the scope is created before the history begins
+		return res, apply()
+	}
+	return res, invocationOf(ctx).send(apply)
 }
 
 // The faults of an invocation. The last three strike one of its writes.

@@ -86,10 +86,10 @@ var allTwins = []twins{
 				return err
 			}
 			data := render(m.Body)
-			if _, err := job.Put(ctx, "data.csv", engine.Bytes(fmt.Appendf(nil, "%s\n# %s", data, job.Stamp())), nil); err != nil {
+			if _, err := job.Put(ctx, "data.csv", engine.Bytes(data), nil); err != nil {
 				return err
 			}
-			_, err = job.Put(ctx, "data.sha256", engine.Bytes(fmt.Appendf(nil, "%x\n# %s", sha256.Sum256(data), job.Stamp())), nil)
+			_, err = job.Put(ctx, "data.sha256", engine.Bytes(fmt.Appendf(nil, "%x", sha256.Sum256(data))), nil)
 			return err
 		},
 		plain: plainExport, right: checksumAgrees,
@@ -170,14 +170,14 @@ func queueOf(seed uint64) (queue []queuedMessage) {
 
 // endsRight delivers each message of a history again and again, until it is acknowledged.
 func (h twins) endsRight(t *testing.T, seed uint64, guarded bool, s schedule) bool {
-	b := newMemoryBucket()
+	b := newMemoryBucket(t)
 	for _, event := range historyEvents {
 		b.objects["inbox/"+event] = memoryObject{body: []byte(event)}
 	}
 	handle := h.plain
 	if guarded {
 		handle = func(ctx context.Context, event string) error {
-			w := newWorker(ordinaryGuard(b), b, "scope", quiet)
+			w := b.process(quiet)
 			job, err := w.Begin(ctx, event)
 			if err != nil {
 				return err
@@ -192,6 +192,10 @@ func (h twins) endsRight(t *testing.T, seed uint64, guarded bool, s schedule) bo
 		}
 		b.noteBegin(event)
 		err := handle(in.ctx, event)
+		if r, ok := errors.AsType[*engine.Refusal](err); ok && r.Reason == engine.ErrLeaseHeld { // an interrupted write blocks the key
+			time.Sleep(time.Until(r.PossibleFrom))
+			return false
+		}
 		if err != nil && in.fault == kindsOfFaults {
 			t.Errorf("seed %d: event %s has failed without a fault: %v", seed, event, err)
 			return true
@@ -224,7 +228,7 @@ func (h twins) endsRight(t *testing.T, seed uint64, guarded bool, s schedule) bo
 func ordinaryGuard(s engine.Store) *engine.Guard {
 	return engine.New(s, &engine.Options{
 		Profile: func(context.Context) (engine.Profile, error) {
-			return engine.Profile{Pass: true, TimeLimited: true}, nil
+			return engine.Profile{Pass: true, TimeLimited: true, LimitedWrites: true}, nil
 		},
 		Backoff: func(int) time.Duration { return time.Millisecond },
 	})
@@ -314,7 +318,7 @@ func (q *fifoQueue) empty() bool {
 
 // fifoEndsRight drains a queue with two groups, and reports whether each group's key holds its last message.
 func fifoEndsRight(t *testing.T, seed uint64, guarded bool) bool {
-	b := newMemoryBucket()
+	b := newMemoryBucket(t)
 	reportsItems := seed%2 == 0 // the setting of both the trigger and the worker
 	q := fifoQueue{hiddenUntil: make(map[string]time.Time)}
 	for _, event := range historyEvents {
@@ -329,7 +333,7 @@ func fifoEndsRight(t *testing.T, seed uint64, guarded bool) bool {
 		if in.fault == diesBeforeTheMessage {
 			return
 		}
-		w := newWorker(ordinaryGuard(b), b, "scope", &worker.Options{Logger: quiet.Logger, ReportBatchItemFailures: reportsItems})
+		w := b.process(&worker.Options{Logger: quiet.Logger, ReportBatchItemFailures: reportsItems})
 		handler := w.SQSEach(plainReport)
 		if guarded {
 			handler = w.SQS(writeReport)

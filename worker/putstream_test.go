@@ -25,23 +25,13 @@ func TestPutStream(t *testing.T) {
 			job := begin(t, w, step.event)
 			_, err := job.PutStream(t.Context(), "k", iotest.ErrReader(io.ErrClosedPipe), nil)
 			failsWith(t, err, io.ErrClosedPipe, "")
-			body := strings.NewReader(strings.Repeat("x", size) + job.Stamp())
+			body := strings.NewReader(strings.Repeat("x", size))
 			res, err := job.PutStream(t.Context(), "k", io.MultiReader(body), nil)
 			if err != nil || res.Outcome != step.want || body.Len() > 0 || warnings.Len() > 0 {
 				t.Errorf("event %s: %q, %v, with %d bytes unread; want %q\n%s", step.event, res.Outcome, err, body.Len(), step.want, warnings)
 			}
 		}
 	}
-}
-
-func TestPutStreamFindsTheStamp(t *testing.T) {
-	w, _ := withoutKMS(t)
-	fillLedger(t, w, "k")
-	job := begin(t, w, "A")
-	_, err := job.PutStream(t.Context(), "k", strings.NewReader("no stamp"), nil)
-	failsWith(t, err, engine.ErrRepeatableETag, "job.Stamp()")
-	_, err = job.PutStream(t.Context(), "k", strings.NewReader(job.Stamp()), nil)
-	check(t, err)
 }
 
 // atEnd is an empty reader that calls a function.

@@ -23,15 +23,6 @@ func change(name, n, version string) events.S3EventRecord {
 	})
 }
 
-func inBothOrders(t *testing.T, test func(*testing.T, *worker.Worker)) {
-	for name, options := range map[string]*worker.Options{"by counter": quiet, "by source": bySource} {
-		t.Run(name, func(t *testing.T) {
-			_, g, l := open(t)
-			test(t, newWorker(g, l, "scope", options))
-		})
-	}
-}
-
 func deleteOutput(t *testing.T, j *worker.Job, want guard.Outcome) {
 	t.Helper()
 	if res, err := j.Delete(t.Context(), "out", nil); err != nil || res.Outcome != want {
@@ -42,33 +33,24 @@ func deleteOutput(t *testing.T, j *worker.Job, want guard.Outcome) {
 func TestExpiryIsNoRedeliveryOfItsUpload(t *testing.T) {
 	// The expiry repeats the upload's sequencer, or has one of its own.
 	for _, n := range []string{"1", "2"} {
-		inBothOrders(t, func(t *testing.T, w *worker.Worker) {
-			upload := change(uploaded, "1", "")
-			expiry := change(expired, n, "")
-			put(t, beginS3(t, w, upload), "out", "first", nil, guard.Created)
-			deleteOutput(t, beginS3(t, w, expiry), guard.Removed)
-			deleteOutput(t, beginS3(t, w, expiry), guard.AlreadyApplied)
-			put(t, beginS3(t, w, upload), "out", "first", nil, worker.Superseded)
-			put(t, beginS3(t, w, change(uploaded, "3", "")), "out", "next", nil, guard.Replaced)
-			deleteOutput(t, beginS3(t, w, expiry), worker.Superseded)
-		})
+		w, _, _ := open(t)
+		upload := change(uploaded, "1", "")
+		expiry := change(expired, n, "")
+		put(t, beginS3(t, w, upload), "out", "first", nil, guard.Created)
+		deleteOutput(t, beginS3(t, w, expiry), guard.Removed)
+		deleteOutput(t, beginS3(t, w, expiry), guard.AlreadyApplied)
+		put(t, beginS3(t, w, upload), "out", "first", nil, worker.Superseded)
+		put(t, beginS3(t, w, change(uploaded, "3", "")), "out", "next", nil, guard.Created)
+		deleteOutput(t, beginS3(t, w, expiry), worker.Superseded)
 	}
-}
-
-func TestDelayedExpiryInTheOrderOfTheSource(t *testing.T) {
-	_, g, _ := open(t)
-	w := newWorker(g, nil, "scope", bySource)
-	put(t, beginS3(t, w, change(uploaded, "2", "")), "out", "next", nil, guard.Created)
-	deleteOutput(t, beginS3(t, w, change(expired, "1", "")), worker.Superseded)
 }
 
 func TestExpiryOfAnOldVersionLeavesTheOutput(t *testing.T) {
 	for _, old := range []string{"v1", "null"} {
-		inBothOrders(t, func(t *testing.T, w *worker.Worker) {
-			put(t, beginS3(t, w, change(uploaded, "1", old)), "out", "old", nil, guard.Created)
-			put(t, beginS3(t, w, change(uploaded, "2", "v2")), "out", "current", nil, guard.Replaced)
-			deleteOutput(t, beginS3(t, w, change(expired, "1", old)), worker.Superseded)
-		})
+		w, _, _ := open(t)
+		put(t, beginS3(t, w, change(uploaded, "1", old)), "out", "old", nil, guard.Created)
+		put(t, beginS3(t, w, change(uploaded, "2", "v2")), "out", "current", nil, guard.Replaced)
+		deleteOutput(t, beginS3(t, w, change(expired, "1", old)), worker.Superseded)
 	}
 }
 
@@ -82,12 +64,11 @@ func TestOtherExpiriesKeepTheirIDs(t *testing.T) {
 
 // Release 0.13.0 gave an expiry the id and the place of an upload with its sequencer.
 func TestUpgradeWithAnExpiryPending(t *testing.T) {
-	inBothOrders(t, func(t *testing.T, w *worker.Worker) {
-		deleteOutput(t, beginS3(t, w, change(uploaded, "1", "")), guard.Removed)
-		_, err := beginS3(t, w, change(expired, "1", "")).Delete(t.Context(), "out", nil)
-		check(t, err)
-		put(t, beginS3(t, w, change(uploaded, "2", "")), "out", "next", nil, guard.Replaced)
-	})
+	w, _, _ := open(t)
+	deleteOutput(t, beginS3(t, w, change(uploaded, "1", "")), guard.Removed)
+	_, err := beginS3(t, w, change(expired, "1", "")).Delete(t.Context(), "out", nil)
+	check(t, err)
+	put(t, beginS3(t, w, change(uploaded, "2", "")), "out", "next", nil, guard.Created)
 }
 
 // An expiry has a token of its own. With its upload's token, any write in the days between would keep the output.

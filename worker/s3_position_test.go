@@ -2,6 +2,7 @@ package worker_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/aws/aws-lambda-go/events"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/worker"
 )
 
@@ -43,7 +45,7 @@ func failing(context.Context, *worker.Job, events.S3EventRecord) error { return 
 func wantMirrored(t *testing.T, g *engine.Guard, want string) {
 	t.Helper()
 	got := "deleted"
-	if info, err := g.Stat(t.Context(), "out"); err != nil || info.Record.State != engine.Deleted {
+	if _, err := g.Stat(t.Context(), "out"); !errors.Is(err, engine.ErrNotFound) {
 		got = read(t, g, "out")
 	}
 	if got != want {
@@ -197,8 +199,8 @@ func TestBeginS3KeepsTheOrderWithoutFailing(t *testing.T) {
 	wantMirrored(t, g, "2")
 }
 
-// A process remembers its own last write of the key, which another process has replaced.
-func TestRememberedPositionIsNeverFinal(t *testing.T) {
+// A process has written the key, and another process has replaced that output.
+func TestPositionOfAnotherProcess(t *testing.T) {
 	w, g, l := open(t)
 	other := newWorker(engine.New(g.Store(), nil), l, "scope", quiet)
 	check(t, notify(t.Context(), w, mirror, onAWS(uploaded, 1)))
@@ -211,7 +213,7 @@ func TestRememberedPositionIsNeverFinal(t *testing.T) {
 	check(t, notify(t.Context(), w, mirror, onAWS(uploaded, 4)))
 	wantMirrored(t, g, "etag4")
 
-	// A copy without an ETag finds the output already applied, and must remember the stored position.
+	// A copy without an ETag finds the output already applied, and must keep the stored position.
 	check(t, notify(t.Context(), other, mirror, onAWS(uploaded, 7)))
 	copied := onAWS(uploaded, 7)
 	copied.S3.Object.ETag = ""
@@ -222,13 +224,13 @@ func TestRememberedPositionIsNeverFinal(t *testing.T) {
 
 // A countingIssuer counts the tokens that it is asked for.
 type countingIssuer struct {
-	engine.EventIssuer
+	*localstack.Local
 	asked atomic.Int64
 }
 
 func (c *countingIssuer) Issue(ctx context.Context, scope string) (engine.Token, error) {
 	c.asked.Add(1)
-	return c.EventIssuer.Issue(ctx, scope)
+	return c.Local.Issue(ctx, scope)
 }
 
 func (c *countingIssuer) IssueAfter(ctx context.Context, claim engine.Record) (engine.Token, error) {
@@ -237,15 +239,15 @@ func (c *countingIssuer) IssueAfter(ctx context.Context, claim engine.Record) (e
 
 func (c *countingIssuer) IssueFor(ctx context.Context, scope, event string) (engine.Token, error) {
 	c.asked.Add(1)
-	return c.EventIssuer.IssueFor(ctx, scope, event)
+	return c.Local.IssueFor(ctx, scope, event)
 }
 
-// MinIO's notifications have no position. With unique ETags, as here, a Guard replaces its own output without a HEAD.
+// MinIO's notifications have no position.
 func TestPositionsCostNoRequests(t *testing.T) {
 	for name, write := range jobWrites {
 		count := func(source string) (requests []int) {
 			_, g, l := open(t)
-			iss := &countingIssuer{EventIssuer: l}
+			iss := &countingIssuer{Local: l}
 			w := newWorker(g, iss, "scope", quiet)
 			put(t, begin(t, w, "first"), "warm-up", "text", nil, engine.Created)
 			for _, n := range []int{1, 2, 2, 3} {

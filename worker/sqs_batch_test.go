@@ -17,7 +17,6 @@ import (
 	"github.com/aws/aws-lambda-go/events"
 
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 	"github.com/s3fence/s3fence/worker"
 )
 
@@ -125,10 +124,10 @@ func writeSideBySide(t *testing.T, g *engine.Guard, iss engine.EventIssuer) {
 			allBegun.Done()
 			allBegun.Wait()
 		}
-		if _, err := j.Put(ctx, m.Body[:1], engine.Bytes([]byte(m.Body+j.Stamp())), nil); err != nil {
+		if _, err := j.Put(ctx, m.Body[:1], engine.Bytes([]byte(m.Body)), nil); err != nil {
 			return err
 		}
-		_, err := j.Update(ctx, "all", func(old []byte, stamp string) ([]byte, error) { return fmt.Appendln(old, m.Body, stamp), nil }, nil)
+		_, err := j.Update(ctx, "all", func(old []byte) ([]byte, error) { return fmt.Appendln(old, m.Body), nil }, nil)
 		return err
 	})
 	for delivery := 1; delivery <= 2; delivery++ {
@@ -156,7 +155,7 @@ func TestServersConcurrency(t *testing.T) {
 // One of five messages is throttled for good. A batch of slow messages may still use all of its time.
 func TestOneMessageLeavesTimeForTheOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorker(engine.New(mems3.Stub{}, nil), issuerFunc(func(string) (engine.Token, error) { return engine.NewToken(engine.IssuerID{1}, "scope", 1) }), "scope", quiet)
+		w, _, _ := open(t)
 		for _, tt := range []struct {
 			arn, want string
 			takes     []string

@@ -17,7 +17,6 @@ import (
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
-	"github.com/s3fence/s3fence/issuer/position"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/s3store"
 	"github.com/s3fence/s3fence/worker"
@@ -31,7 +30,7 @@ func TestServersRewind(t *testing.T) {
 		for name, history := range map[string]func(*consumer){"put": (*consumer).rewind, "delete": (*consumer).rewindDeletes, "unmarked": (*consumer).rewindUnmarked} {
 			t.Run(sdk+" "+name, func(t *testing.T) {
 				_, stores := onMinIO(t)
-				iss, _, _ := onDynalite(t)
+				iss, _, _ := onDynalite(t, stores[sdk])
 				history(&consumer{T: t, g: vouched.Guard(stores[sdk], nil), iss: iss, source: viaKinesis})
 			})
 		}
@@ -229,9 +228,7 @@ func TestRewriteIsPerKey(t *testing.T) {
 		}
 		c.deliver(c.putUnmarked, numbered(4)...)
 		c.deliver(h, numbered(1)...)
-		tok, err := c.Issue(c.Context(), "scope")
-		check(c.T, err)
-		_, err = c.g.Put(c.Context(), tok, "theirs", engine.Bytes([]byte("by hand")), &engine.PutOptions{SSE: "aws:kms"})
+		_, err := c.g.Put(c.Context(), c.token(), "theirs", engine.Bytes([]byte("by hand")), &engine.PutOptions{SSE: "aws:kms"})
 		check(c.T, err)
 		fails = true
 		if c.try(numbered(4)[0], h) {
@@ -245,25 +242,6 @@ func TestRewriteIsPerKey(t *testing.T) {
 	}, "dynamodb")
 }
 
-func TestRewriteDoesNotPassAClaim(t *testing.T) {
-	consumers(t, func(c *consumer) {
-		c.deliver(c.putUnmarked, numbered(4)...)
-		c.deliver(c.put, numbered(1)...)
-		_, err := c.g.OpenSession(c.Context(), c, "scope", nil)
-		check(c.T, err)
-		if c.try(numbered(4)[0], c.put) {
-			c.Error("it was acknowledged")
-		}
-		c.holds("out", "1")
-		tok, err := c.Issue(c.Context(), "scope")
-		check(c.T, err)
-		_, err = c.g.Put(c.Context(), tok, "out", engine.Bytes([]byte("as advised")), &engine.PutOptions{SSE: "aws:kms"})
-		check(c.T, err)
-		c.deliver(c.put, numbered(4)...)
-		c.holds("out", "as advised", superseded)
-	}, "kinesis")
-}
-
 // A position counts only in the write that stored it, and only whole.
 func TestPositionCopiedOrDamaged(t *testing.T) {
 	consumers(t, func(c *consumer) {
@@ -272,13 +250,11 @@ func TestPositionCopiedOrDamaged(t *testing.T) {
 		check(c.T, err)
 		text := info.Metadata["fence-position"]
 		for i, stored := range []string{text, text[:len(text)/2], "p2:"} {
-			tok, err := c.Issue(c.Context(), "scope")
-			check(c.T, err)
 			o := engine.PutOptions{SSE: "aws:kms", Headers: engine.Headers{Metadata: map[string]string{"fence-position": stored}}}
 			if i > 0 {
 				o.WriteID = info.Record.WriteID
 			}
-			_, err = c.g.Put(c.Context(), tok, "out", engine.Bytes(nil), &o)
+			_, err := c.g.Put(c.Context(), c.token(), "out", engine.Bytes(nil), &o)
 			check(c.T, err)
 			c.deliver(c.put, numbered(int64(i+1))...)
 			c.holds("out", strconv.Itoa(i+1), engine.Replaced)
@@ -403,7 +379,7 @@ func TestReplayAfterAFix(t *testing.T) { consumers(t, (*consumer).replayAfterAFi
 func TestServersReplay(t *testing.T) {
 	serverstest.Require(t, "minio", "dynalite")
 	_, stores := onMinIO(t)
-	iss, _, _ := onDynalite(t)
+	iss, _, _ := onDynalite(t, stores["aws"])
 	c := &consumer{T: t, g: vouched.Guard(stores["aws"], nil), iss: iss, source: viaKinesis}
 	c.replayAfterAFix()
 	for _, c.replay = range []string{"", "fixed "} {
@@ -453,18 +429,13 @@ func TestReplayLeavesOtherIDsAlone(t *testing.T) {
 		sqs(ctx, events.SQSEvent{Records: []events.SQSMessage{{MessageId: "m"}}})
 		bus := w.EventBridge(func(_ context.Context, j *worker.Job, _ events.EventBridgeEvent) error { return note(j) })
 		bus(ctx, events.EventBridgeEvent{ID: "e"})
-		byOffset := func(r events.KafkaRecord) (engine.Token, error) {
-			return position.New("cluster", r.Topic, "id").Token("scope", r.Offset)
-		}
-		kafka := w.Kafka(byOffset, func(_ context.Context, j *worker.Job, _ events.KafkaRecord) error { return note(j) })
-		kafka(ctx, events.KafkaEvent{Records: map[string][]events.KafkaRecord{"p": {{Topic: "topic"}}}})
 		if viaDynamoDB(ctx, w, record{}, func(context.Context, *worker.Job, string) error { return nil }) {
 			t.Errorf("replay %q: a record without an id was acknowledged", replay)
 		}
 		return ids
 	}
 	want := idsWith("")
-	if got := idsWith("fix"); len(got) != 4 || !slices.Equal(got, want) {
+	if got := idsWith("fix"); len(got) != 3 || !slices.Equal(got, want) {
 		t.Errorf("ids %q, want %q", got, want)
 	}
 }
@@ -491,7 +462,8 @@ var released = map[string]struct{ event, writeID, position string }{
 // storeReleased leaves the event record and the output that release 0.5.0 does.
 func (c *consumer) storeReleased(source string) {
 	stored := released[source]
-	tok, err := c.IssueFor(c.Context(), "scope", stored.event)
+	c.token() // creates the scope
+	tok, err := c.iss.IssueFor(c.Context(), "scope", stored.event)
 	check(c.T, err)
 	id, err := engine.ParseWriteID(stored.writeID)
 	check(c.T, err)
@@ -503,9 +475,7 @@ func (c *consumer) storeReleased(source string) {
 
 // putByHand writes "out" with a fresh token and no position.
 func (c *consumer) putByHand(text string) {
-	tok, err := c.Issue(c.Context(), "scope")
-	check(c.T, err)
-	_, err = c.g.Put(c.Context(), tok, "out", engine.Bytes([]byte(text)), &engine.PutOptions{SSE: "aws:kms"})
+	_, err := c.g.Put(c.Context(), c.token(), "out", engine.Bytes([]byte(text)), &engine.PutOptions{SSE: "aws:kms"})
 	check(c.T, err)
 }
 

@@ -30,13 +30,10 @@ func TestUpdateReadsWhatIsThere(t *testing.T) {
 	put(t, other, "empty", "", nil, engine.Created)
 	_, err := other.Delete(t.Context(), "deleted", nil)
 	check(t, err)
-	_, err = g.Store().Put(t.Context(), "unfenced", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("plain"))})
-	check(t, err)
-	_, err = job.Update(t.Context(), "unfenced", appending("+"), nil)
-	failsWith(t, err, engine.ErrUnfenced, "PutOptions.Adopt")
+	putPlain(t, g.Store(), "unfenced", "plain", nil)
 	for key, want := range map[string]string{"missing": "nil+", "deleted": "nil+", "empty": "+", "unfenced": "plain+"} {
-		update(t, job, key, "dry", &guard.PutOptions{Adopt: true, DryRun: true})
-		update(t, job, key, "+", &guard.PutOptions{Adopt: true})
+		update(t, job, key, "dry", &guard.PutOptions{DryRun: true})
+		update(t, job, key, "+", nil)
 		if got := read(t, g, key); got != want {
 			t.Errorf("%s holds %q, want %q", key, got, want)
 		}
@@ -45,7 +42,7 @@ func TestUpdateReadsWhatIsThere(t *testing.T) {
 
 func TestUpdateStartsAgain(t *testing.T) {
 	w, g, _ := open(t)
-	stamps := make(map[string]bool)
+	calls := 0
 	lower := fresh(t, begin(t, w, "lower"))
 	otherWriters := []func(){
 		func() { put(t, lower, "k", "1", nil, engine.Created) },
@@ -53,9 +50,9 @@ func TestUpdateStartsAgain(t *testing.T) {
 		func() { update(t, begin(t, w, "higher"), "k", "3", nil) },
 		func() {},
 	}
-	res, err := begin(t, w, "A").Update(t.Context(), "k", func(old []byte, stamp string) ([]byte, error) {
-		otherWriters[len(stamps)]()
-		stamps[stamp] = true
+	res, err := begin(t, w, "A").Update(t.Context(), "k", func(old []byte) ([]byte, error) {
+		otherWriters[calls]()
+		calls++
 		return append(old, 'A'), nil
 	}, nil)
 	if got := read(t, g, "k"); err != nil || res.Outcome != engine.Replaced || got != "23A" {
@@ -73,11 +70,12 @@ func TestUpdateWritesUnchangedBytes(t *testing.T) {
 
 func TestUpdateStopsAtARestoredCounter(t *testing.T) {
 	for ahead := int64(1); ahead <= 3; ahead++ {
-		w, _, _ := open(t)
+		w, g, _ := open(t)
 		job := begin(t, w, "A")
 		lost, err := engine.NewToken(job.Token().Issuer(), "scope", job.Token().Number()+ahead)
 		check(t, err)
-		put(t, w.BeginWith(lost, "before the restore"), "k", "good", nil, engine.Created)
+		_, err = g.Put(t.Context(), lost, "k", engine.Bytes([]byte("before the restore")), nil)
+		check(t, err)
 		_, err = job.Update(t.Context(), "k", appending("+"), nil)
 		failsWith(t, err, engine.ErrIssuerRefuses, "reconcile")
 	}
@@ -86,20 +84,16 @@ func TestUpdateStopsAtARestoredCounter(t *testing.T) {
 func TestUpdateRefuses(t *testing.T) {
 	w, _ := withoutKMS(t)
 	job := begin(t, w, "A")
-	for _, o := range []guard.PutOptions{{IfETag: "x"}, {CreateOnly: true}, {Stamp: new(engine.Stamp)}, {WriteID: engine.WriteID{1}}} {
+	for _, o := range []guard.PutOptions{{IfETag: "x"}, {CreateOnly: true}, {WriteID: engine.WriteID{1}}} {
 		_, err := job.Update(t.Context(), "k", appending(""), &o)
 		failsWith(t, err, engine.ErrInvalid, "do not set")
 	}
-	_, err := job.Update(t.Context(), "k", func([]byte, string) ([]byte, error) { return make([]byte, 64<<20+1), nil }, nil)
+	_, err := job.Update(t.Context(), "k", func([]byte) ([]byte, error) { return make([]byte, 64<<20+1), nil }, nil)
 	failsWith(t, err, engine.ErrInvalid, "64 MiB")
-	_, err = job.Update(t.Context(), "k", func([]byte, string) ([]byte, error) { return nil, engine.ErrPreconditionFailed }, nil)
+	_, err = job.Update(t.Context(), "k", func([]byte) ([]byte, error) { return nil, engine.ErrPreconditionFailed }, nil)
 	if err != engine.ErrPreconditionFailed {
 		t.Errorf("the change's own error became %v", err)
 	}
-	update(t, job, "k", "", nil)
-	update(t, job, "k", "", nil)
-	_, err = job.Update(t.Context(), "k", appending(""), nil)
-	failsWith(t, err, engine.ErrRepeatableETag, "the stamp that Update passes")
 }
 
 // A misreadStore changes what its GETs say about an object.
@@ -110,7 +104,9 @@ type misreadStore struct {
 
 func (s misreadStore) Get(ctx context.Context, key string, o engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
 	obj, body, err := s.Store.Get(ctx, key, o)
-	s.change(&obj)
+	if !engine.IsOwn(key) {
+		s.change(&obj)
+	}
 	return obj, body, err
 }
 
@@ -152,10 +148,11 @@ func TestServersUpdate(t *testing.T) {
 	bucket := serverstest.Name(t)
 	_, err := client.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket})
 	check(t, err)
-	iss, _, _ := onDynalite(t)
+	store := front.Unseal(s3store.New(client, bucket, nil))
+	iss, _, _ := onDynalite(t, store)
 	var workers sync.WaitGroup
 	for i := range 30 {
-		handler := newWorker(ordinaryGuard(front.Unseal(s3store.New(client, bucket, nil))), iss, "scope", nil).SQS(addToSet)
+		handler := newWorker(ordinaryGuard(store), iss, "scope", nil).SQS(addToSet)
 		workers.Go(func() {
 			for n := range 10 {
 				id := fmt.Sprint(i, "-", n)
@@ -206,15 +203,15 @@ func (s distantStore) Put(ctx context.Context, key string, req engine.PutRequest
 	return s.Store.Put(ctx, key, req)
 }
 
-// An update is open to a competitor for no longer than a plain GET and PUT are.
-func TestUpdateTakesTwoRoundTripsToItsKey(t *testing.T) {
+// An update is open to a competitor during its GET, and the HEAD and the PUT of its write.
+func TestUpdateTakesThreeRoundTripsToItsKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, g, l := open(t)
 		update(t, begin(t, w, "A"), "k", "A", nil)
 		job := begin(t, newWorker(engine.New(distantStore{g.Store()}, nil), l, "scope", quiet), "B")
 		began := time.Now()
 		update(t, job, "k", "B", nil)
-		if took := time.Since(began); took != 2*time.Second {
+		if took := time.Since(began); took != 3*time.Second {
 			t.Errorf("it took %s by the test's clock", took)
 		}
 	})
@@ -280,7 +277,7 @@ func TestUpdateOfAnObjectThatVanishes(t *testing.T) {
 	l, remove := embedded()
 	defer remove()
 	w := newWorker(engine.New(&vanishing{Store: front.Unseal(l.Store("bucket"))}, nil), l, "s", nil)
-	res, err := begin(t, w, "A").Update(t.Context(), "k", func(old []byte, _ string) ([]byte, error) { return append(old, 'x'), nil }, nil)
+	res, err := begin(t, w, "A").Update(t.Context(), "k", func(old []byte) ([]byte, error) { return append(old, 'x'), nil }, nil)
 	if err != nil || res.Outcome != engine.Created || res.Bytes != 1 {
 		t.Errorf("%+v, %v", res, err)
 	}

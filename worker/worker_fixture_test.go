@@ -20,6 +20,7 @@ import (
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
+	"github.com/s3fence/s3fence/internal/base/private"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/issuer"
@@ -85,7 +86,7 @@ func viaDynamoDB(ctx context.Context, w *worker.Worker, r record, h recordHandle
 }
 
 func viaKafka(ctx context.Context, w *worker.Worker, r record, h recordHandler) bool {
-	return w.Kafka(nil, func(ctx context.Context, j *worker.Job, _ events.KafkaRecord) error {
+	return w.Kafka(func(ctx context.Context, j *worker.Job, _ events.KafkaRecord) error {
 		return h(ctx, j, r.name)
 	})(ctx, events.KafkaEvent{EventSourceARN: "arn:cluster", Records: map[string][]events.KafkaRecord{"p": {{
 		Topic: "topic" + r.stream, Partition: r.shard, Offset: r.sequence, Timestamp: events.MilliSecondsEpochTime{Time: r.time()},
@@ -104,16 +105,11 @@ type consumer struct {
 	outcomes []engine.Outcome // of the last call of deliver
 }
 
-func (c *consumer) Issue(ctx context.Context, scope string) (engine.Token, error) {
-	return c.iss.Issue(ctx, scope)
-}
-
-func (c *consumer) IssueAfter(ctx context.Context, claim engine.Record) (engine.Token, error) {
-	return c.Issue(ctx, claim.Scope)
-}
-
-func (c *consumer) IssueFor(ctx context.Context, scope, event string) (engine.Token, error) {
-	return c.iss.IssueFor(ctx, scope, c.era+event)
+// token takes a token without an event.
+func (c *consumer) token() engine.Token {
+	tok, err := c.g.Issue(c.Context(), c.iss, "scope")
+	check(c.T, err)
+	return tok
 }
 
 var sources = map[string]source{"kinesis": viaKinesis, "dynamodb": viaDynamoDB, "kafka": viaKafka}
@@ -132,7 +128,13 @@ func consumers(t *testing.T, test func(*consumer), names ...string) {
 }
 
 func (c *consumer) worker() *worker.Worker {
-	return newWorker(c.g, c, "scope", &worker.Options{Logger: quiet.Logger, Replay: c.replay})
+	inEra := hooked(c.iss, func(event string) (engine.Token, error) {
+		if event == "" {
+			return c.iss.Issue(c.Context(), "scope")
+		}
+		return c.iss.IssueFor(c.Context(), "scope", c.era+event)
+	})
+	return newWorker(c.g, inEra, "scope", &worker.Options{Logger: quiet.Logger, Replay: c.replay})
 }
 
 func (c *consumer) try(r record, h recordHandler) bool {
@@ -172,7 +174,7 @@ func (c *consumer) put(ctx context.Context, j *worker.Job, name string) error {
 
 // putUnmarked writes "out" as release 0.4.0 does.
 func (c *consumer) putUnmarked(ctx context.Context, j *worker.Job, name string) error {
-	return c.put(ctx, newWorker(c.g, nil, "", quiet).BeginWith(j.Token(), j.Event()), name)
+	return c.put(ctx, begin(c, c.worker(), j.Event()), name)
 }
 
 func (c *consumer) holds(key, want string, outcomes ...engine.Outcome) {
@@ -208,7 +210,7 @@ func (c *consumer) rewindDeletes() {
 	}
 	c.deliver(h, numbered(3, 4, 1, 2, 3, 4, 1)...)
 	c.holds("odd", "4")
-	if info, err := c.g.Stat(c.Context(), "even"); err != nil || info.Record.State != engine.Deleted {
+	if info, err := c.g.Stat(c.Context(), "even"); !errors.Is(err, engine.ErrNotFound) {
 		c.Errorf("the deleted key: %v, %v", info.Record, err)
 	}
 }
@@ -263,15 +265,14 @@ func putError(t *testing.T, j *worker.Job, key string, opts *guard.PutOptions) e
 var errHandler = errors.New("the handler failed")
 
 // withoutKMS returns a worker over an embedded store that behaves like an ordinary bucket, and the
-// worker's warnings. The store's clock stands still, so no ETag is ever forgotten.
+// worker's warnings.
 func withoutKMS(t *testing.T) (*worker.Worker, *bytes.Buffer) {
 	t.Helper()
-	now := time.Now()
-	l, err := localstack.Open(t.TempDir(), &localstack.Options{MD5ETags: true, Now: func() time.Time { return now }})
+	l, err := localstack.Open(t.TempDir(), &localstack.Options{MD5ETags: true})
 	check(t, err)
 	t.Cleanup(func() { check(t, l.Close()) })
 	profile := func(context.Context) (engine.Profile, error) {
-		return engine.Profile{Pass: true, TimeLimited: true}, nil
+		return engine.Profile{Pass: true, TimeLimited: true, LimitedWrites: true}, nil
 	}
 	var warnings bytes.Buffer
 	log := slog.New(slog.NewTextHandler(&warnings, &slog.HandlerOptions{Level: slog.LevelWarn}))
@@ -279,8 +280,8 @@ func withoutKMS(t *testing.T) (*worker.Worker, *bytes.Buffer) {
 }
 
 // appending returns a change that adds text. It writes "nil" for an old that is nil.
-func appending(text string) func([]byte, string) ([]byte, error) {
-	return func(old []byte, _ string) ([]byte, error) {
+func appending(text string) func([]byte) ([]byte, error) {
+	return func(old []byte) ([]byte, error) {
 		if old == nil {
 			old = []byte("nil")
 		}
@@ -344,16 +345,24 @@ func read(t testing.TB, g *engine.Guard, key string) string {
 	return string(b)
 }
 
-// issuerFunc adapts a function to an event issuer.
-type issuerFunc func(event string) (engine.Token, error)
-
-func (f issuerFunc) Issue(context.Context, string) (engine.Token, error) { return f("") }
-
-func (f issuerFunc) IssueAfter(ctx context.Context, claim engine.Record) (engine.Token, error) {
-	return f.Issue(ctx, claim.Scope)
+// A hookedIssuer has the counter and the key items of another issuer, but takes its tokens from a function. The event is
+// empty for a token without one.
+type hookedIssuer struct {
+	engine.Issuer
+	private.Value[engine.WorkerTable]
+	issue func(event string) (engine.Token, error)
 }
-func (f issuerFunc) IssueFor(_ context.Context, _, event string) (engine.Token, error) {
-	return f(event)
+
+func hooked(iss engine.Issuer, issue func(event string) (engine.Token, error)) *hookedIssuer {
+	h := &hookedIssuer{Issuer: iss, issue: issue}
+	*private.Field(h) = private.Lookup[engine.WorkerTable](iss)
+	return h
+}
+
+func (h *hookedIssuer) Issue(context.Context, string) (engine.Token, error) { return h.issue("") }
+
+func (h *hookedIssuer) IssueFor(_ context.Context, _, event string) (engine.Token, error) {
+	return h.issue(event)
 }
 
 // A versionedBucket is on MinIO without KMS, and has its counter in dynalite.
@@ -370,8 +379,9 @@ func newVersionedBucket(t *testing.T) versionedBucket {
 	_, err := client.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &name})
 	check(t, err)
 	serverstest.KeepVersions(t, minio, name)
-	iss, _, _ := onDynalite(t)
-	return versionedBucket{front.Unseal(s3store.New(client, name, nil)), iss}
+	store := front.Unseal(s3store.New(client, name, nil))
+	iss, _, _ := onDynalite(t, store)
+	return versionedBucket{store, iss}
 }
 
 // process returns a worker that remembers nothing.
@@ -397,14 +407,28 @@ func onMinIO(t *testing.T) (bucket string, stores map[string]engine.Store) {
 	return bucket, map[string]engine.Store{"aws": front.Unseal(s3store.New(client, bucket, nil)), "minio": front.Unseal(s3store.NewMinIO(other, bucket, nil))}
 }
 
-// onDynalite returns an issuer on a new table that has a counter of "scope".
-func onDynalite(t *testing.T) (iss *issuer.DynamoDB, client *dynamodb.Client, table string) {
+// onDynalite returns an issuer on a new table that has the counter of "scope", a shared scope that owns the store.
+func onDynalite(t *testing.T, store engine.Store) (iss *issuer.DynamoDB, client *dynamodb.Client, table string) {
 	client, table = serverstest.DynamoDBClient(serverstest.SharedDynalite(t)), serverstest.Name(t)
 	iss, _, err := issuer.InitDynamoDB(t.Context(), client, table)
 	check(t, err)
-	_, _, err = iss.CreateScope(t.Context(), "scope")
-	check(t, err)
+	createScope(t, store, iss, "scope", store.URL(""))
 	return iss, client, table
+}
+
+func createScope(t *testing.T, store engine.Store, iss issuer.ExclusiveIssuer, name string, owns ...string) {
+	t.Helper()
+	_, err := issuer.InitShared(t.Context(), ordinaryGuard(store), iss, name, issuer.SharedOptions{Owns: owns})
+	check(t, err)
+}
+
+// putPlain creates an object without s3fence.
+func putPlain(t *testing.T, store engine.Store, key, text string, metadata map[string]string) {
+	t.Helper()
+	_, err := store.Put(t.Context(), key, engine.PutRequest{
+		Condition: engine.IfAbsent(), Headers: engine.Headers{Metadata: metadata}, Body: engine.Bytes([]byte(text)),
+	})
+	check(t, err)
 }
 
 // delayed calls before ahead of its first Put.
@@ -421,6 +445,6 @@ func (d *delayed) Put(ctx context.Context, key string, req engine.PutRequest) (e
 }
 
 // newWorker is [worker.New] for a Guard over one of the tests' stores.
-func newWorker(g *engine.Guard, iss guard.EventIssuer, scope string, opts *worker.Options) *worker.Worker {
+func newWorker(g *engine.Guard, iss guard.Issuer, scope string, opts *worker.Options) *worker.Worker {
 	return worker.New(front.Guard(g), iss, scope, opts)
 }

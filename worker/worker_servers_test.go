@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"maps"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -90,10 +89,7 @@ func ignoring[E any](handle func(context.Context, *worker.Job) error) func(conte
 	return func(ctx context.Context, job *worker.Job, _ E) error { return handle(ctx, job) }
 }
 
-var stampLine = regexp.MustCompile("\n# [0-9a-f]{32}$")
-
-// contents returns the objects of a bucket as a reader without s3fence sees them, but without stamps,
-// tombstones and s3fence's own objects.
+// contents returns the objects of a bucket as a reader without s3fence sees them, but without s3fence's own.
 func contents(t *testing.T, client *s3.Client, bucket string) map[string]string {
 	t.Helper()
 	list, err := client.ListObjectsV2(t.Context(), &s3.ListObjectsV2Input{Bucket: &bucket})
@@ -105,8 +101,8 @@ func contents(t *testing.T, client *s3.Client, bucket string) map[string]string 
 		body, err := io.ReadAll(obj.Body)
 		check(t, err)
 		check(t, obj.Body.Close())
-		if !engine.IsOwn(*listed.Key) && !bytes.HasPrefix(body, []byte(`{"s3fence_tombstone"`)) {
-			all[*listed.Key] = stampLine.ReplaceAllString(string(body), "")
+		if !engine.IsOwn(*listed.Key) {
+			all[*listed.Key] = string(body)
 		}
 	}
 	return all
@@ -123,8 +119,8 @@ func eventRequests(p *faultproxy.Proxy) (n int) {
 	return n
 }
 
-// Each worker runs with stamps in a bucket without KMS, beside a plain one in another. Two processes take
-// turns. No event fails or takes more than four requests, and the two buckets have the same contents.
+// Each worker runs in a bucket without KMS, beside a plain one in another. Two processes take
+// turns. No event fails or takes more than seven requests, and the two buckets have the same contents.
 func TestServersWithoutKMS(t *testing.T) {
 	serverstest.Require(t, "minio", "dynalite")
 	for name, ordinary := range ordinaryWorkers {
@@ -141,10 +137,9 @@ func TestServersWithoutKMS(t *testing.T) {
 			counters, countersProxy := counted(t, serverstest.SharedDynalite(t))
 			iss, _, err := issuer.InitDynamoDB(t.Context(), serverstest.DynamoDBClient(counters), table)
 			check(t, err)
-			_, _, err = iss.CreateScope(t.Context(), "scope")
-			check(t, err)
+			createScope(t, front.Unseal(s3store.New(client, guarded, nil)), iss, "scope", "s3://"+guarded+"/")
 			profile := func(context.Context) (engine.Profile, error) {
-				return engine.Profile{Pass: true, TimeLimited: true}, nil
+				return engine.Profile{Pass: true, TimeLimited: true, LimitedWrites: true}, nil
 			}
 			var warnings bytes.Buffer
 			log := slog.New(slog.NewTextHandler(&warnings, &slog.HandlerOptions{Level: slog.LevelWarn}))
@@ -162,7 +157,7 @@ func TestServersWithoutKMS(t *testing.T) {
 					if body == "" {
 						res, err = job.Delete(ctx, key, nil)
 					} else {
-						res, err = job.Put(ctx, key, engine.Bytes([]byte(body+"\n# "+job.Stamp())), nil)
+						res, err = job.Put(ctx, key, engine.Bytes([]byte(body)), nil)
 					}
 					return err
 				})
@@ -191,8 +186,8 @@ func TestServersWithoutKMS(t *testing.T) {
 			}
 			ofBucket := eventRequests(objectsProxy)
 			t.Logf("%d events took %d requests to the bucket and %d to the table", *eventsFlag, ofBucket, ofTable)
-			if ofBucket+ofTable > 4**eventsFlag {
-				t.Error("that is more than four for each")
+			if ofBucket+ofTable > 7**eventsFlag {
+				t.Error("that is more than seven for each")
 			}
 		})
 	}
@@ -228,9 +223,7 @@ func TestServers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := made.CreateScope(t.Context(), "scope"); err != nil {
-		t.Fatal(err)
-	}
+	createScope(t, front.Unseal(s3store.New(serverstest.S3Client(objects), bucket, nil)), made, "scope", "s3://"+bucket+"/")
 	requests := func(p *faultproxy.Proxy) (ops []string) {
 		for _, r := range p.Requests() {
 			op := r.Op
@@ -291,7 +284,7 @@ func TestServers(t *testing.T) {
 		t.Errorf("before the first event: %q and %q", o, c)
 	}
 	deliver(h, "first", "first")
-	if o, c := fresh(); !slices.Equal(c, []string{"UpdateItem", "UpdateItem"}) || len(o) != 3 || !slices.Contains(o, "PUT") || !slices.Contains(o, "HEAD") {
+	if o, c := fresh(); !slices.Equal(c, []string{"UpdateItem", "UpdateItem", "GetItem", "UpdateItem", "UpdateItem"}) || len(o) != 3 || !slices.Contains(o, "PUT") || !slices.Contains(o, "HEAD") {
 		t.Errorf("the first event: %q and %q", o, c)
 	}
 	outcomes()
@@ -326,89 +319,21 @@ func TestServers(t *testing.T) {
 	}
 }
 
-// A plain delete leaves the marker that a lifecycle rule would.
+// A plain delete leaves the marker that a lifecycle rule would. The next event writes the key again.
 func TestServersExpiredOutput(t *testing.T) {
 	t.Parallel()
-	ctx := t.Context()
 	b := newVersionedBucket(t)
-	for key, c := range map[string]struct {
-		write func(job *worker.Job, key string, adopt bool) (guard.Result, error)
-		want  engine.Outcome
-		holds string
-	}{
-		"put": {func(job *worker.Job, key string, adopt bool) (guard.Result, error) {
-			return job.Put(ctx, key, engine.Bytes([]byte(job.Event()+job.Stamp())), &guard.PutOptions{Adopt: adopt})
-		}, engine.Created, "newer"},
-		"create-only": {func(job *worker.Job, key string, adopt bool) (guard.Result, error) {
-			return job.Put(ctx, key, engine.Bytes([]byte(job.Event()+job.Stamp())), &guard.PutOptions{Adopt: adopt, CreateOnly: true})
-		}, engine.Created, "newer"},
-		"large": {func(job *worker.Job, key string, adopt bool) (guard.Result, error) {
-			return job.Put(ctx, key, engine.Bytes([]byte(strings.Repeat("same", 7<<18))), &guard.PutOptions{Adopt: adopt})
-		}, engine.Created, "same"},
-		"delete": {func(job *worker.Job, key string, adopt bool) (guard.Result, error) {
-			return job.Delete(ctx, key, &guard.DeleteOptions{Adopt: adopt})
-		}, engine.Removed, "s3fence_tombstone"},
-	} {
-		t.Run(key, func(t *testing.T) {
-			deliver := func(w *worker.Worker, event string, adopt bool, want engine.Outcome, wantErr error) guard.Result {
-				t.Helper()
-				job, err := w.Begin(ctx, event)
-				check(t, err)
-				res, err := c.write(job, key, adopt)
-				if res.Outcome != want || !errors.Is(err, wantErr) {
-					t.Fatalf("event %s: %q, %v; want %q, %v", event, res.Outcome, err, want, wantErr)
-				}
-				if err != nil && !strings.Contains(err.Error(), "set PutOptions.Adopt") {
-					t.Errorf("no cure in %v", err)
-				}
-				return res
+	warm := b.process()
+	for key, write := range contentWrites {
+		for n, body := range []string{"same", "same", strings.Repeat("same", 7<<18), strings.Repeat("same", 7<<18)} {
+			res, err := write(t.Context(), begin(t, warm, fmt.Sprint(key, n)), key, body, nil)
+			if err != nil || res.Outcome != engine.Created || read(t, ordinaryGuard(b.Store), key) != body {
+				t.Errorf("%s %d: %q, %v", key, n, res.Outcome, err)
 			}
-			warm := b.process()
-			_, err := warm.Begin(ctx, "older")
-			check(t, err)
-			first := deliver(warm, "first", false, c.want, nil)
-			check(t, b.Delete(ctx, key))
-			for _, w := range []*worker.Worker{warm, b.process()} {
-				deliver(w, "older", true, worker.Superseded, nil)
-				deliver(w, "first", true, worker.Kept, nil)
-				deliver(w, "newer", false, "", engine.ErrFenceLost)
-			}
-			if again := deliver(b.process(), "newer", true, c.want, nil); again.ETag == first.ETag {
-				t.Errorf("the ETag %s has come back", again.ETag)
-			}
-			deliver(warm, "first", true, worker.Superseded, nil)
-			check(t, b.Delete(ctx, key))
-			deliver(warm, "newer still", true, c.want, nil)
-
-			_, body, err := b.Get(ctx, key, engine.ReadOptions{})
-			check(t, err)
-			defer body.Close()
-			if got, err := io.ReadAll(body); err != nil || !strings.Contains(string(got), c.holds) {
-				t.Errorf("a plain reader gets %.200q, %v", got, err)
-			}
-		})
-	}
-}
-
-// The expired output still shows which records of its stream come too late, although their tokens are higher.
-func TestServersExpiredOutputOfAStream(t *testing.T) {
-	t.Parallel()
-	b := newVersionedBucket(t)
-	deliver := func(offset int64, want engine.Outcome) {
-		t.Helper()
-		var res guard.Result
-		err := b.process().Kafka(nil, func(ctx context.Context, job *worker.Job, _ events.KafkaRecord) (err error) {
-			res, err = job.Put(ctx, "key", engine.Bytes([]byte(job.Stamp())), &guard.PutOptions{Adopt: true})
-			return err
-		})(t.Context(), events.KafkaEvent{Records: map[string][]events.KafkaRecord{"orders-0": {{Topic: "orders", Offset: offset}}}})
-		if err != nil || res.Outcome != want {
-			t.Fatalf("offset %d: %q, %v; want %q", offset, res.Outcome, err, want)
+			check(t, b.Delete(t.Context(), key))
 		}
 	}
-	deliver(2, engine.Created)
-	check(t, b.Delete(t.Context(), "key"))
-	deliver(1, worker.Superseded)
-	deliver(3, engine.Created)
+	put(t, begin(t, warm, "newer"), "Put", "text", &guard.PutOptions{CreateOnly: true}, engine.Created)
 }
 
 func TestServersExpiredOutputIsUpdated(t *testing.T) {
@@ -416,14 +341,12 @@ func TestServersExpiredOutputIsUpdated(t *testing.T) {
 	ctx := t.Context()
 	b := newVersionedBucket(t)
 	update := func() error {
-		job, err := b.process().Begin(ctx, "event")
-		check(t, err)
-		_, err = job.Update(ctx, "key", func(old []byte, stamp string) ([]byte, error) {
+		_, err := begin(t, b.process(), "event").Update(ctx, "key", func(old []byte) ([]byte, error) {
 			if old != nil {
 				t.Errorf("the deleted bytes are back: %q", old)
 			}
-			return []byte(stamp), nil
-		}, &guard.PutOptions{Adopt: true})
+			return []byte("text"), nil
+		}, nil)
 		return err
 	}
 	for range 2 {
@@ -431,14 +354,14 @@ func TestServersExpiredOutputIsUpdated(t *testing.T) {
 		check(t, b.Delete(ctx, "key"))
 	}
 
-	// The counter is behind a number that only a hidden version has.
-	id, n, err := b.issuer.Peek(ctx, "scope")
+	// The counter is behind a number that only the key's item has.
+	g := ordinaryGuard(b.Store)
+	last, err := g.Issue(ctx, b.issuer, "scope")
 	check(t, err)
-	ahead, err := engine.NewToken(id, "scope", n+20)
+	ahead, err := engine.NewToken(last.Issuer(), "scope", last.Number()+20)
 	check(t, err)
-	_, err = vouched.Guard(b.Store, nil).Delete(ctx, ahead, "key", &engine.DeleteOptions{Adopt: true, Absent: true})
+	_, err = g.Delete(ctx, ahead, "key", &engine.DeleteOptions{Absent: true})
 	check(t, err)
-	check(t, b.Delete(ctx, "key"))
 	if err := update(); !errors.Is(err, engine.ErrIssuerRefuses) {
 		t.Errorf("with a restored counter: %v", err)
 	}
@@ -452,20 +375,16 @@ func TestServersExpiredManifest(t *testing.T) {
 	check(t, err)
 	check(t, b.Delete(ctx, publish.ManifestKey("set")))
 	job := begin(t, b.process(), "B")
-	_, err = job.Publish(ctx, "set", oneFile("B"), nil)
-	failsWith(t, err, engine.ErrFenceLost, "publish.Options")
-
-	adopt := &publish.Options{Adopt: true}
 	unreadable := []publish.File{{Name: "a", Open: func() (engine.Body, func() error, error) { return engine.Body{}, nil, errHandler }}}
-	_, err = job.Publish(ctx, "set", unreadable, adopt)
+	_, err = job.Publish(ctx, "set", unreadable, nil)
 	failsWith(t, err, errHandler, "")
 	// The retry is delivered twice, and one delivery overtakes the other.
 	slow := newWorker(ordinaryGuard(&delayed{b.Store, func() {
-		if set, err := begin(t, b.process(), "B").Publish(ctx, "set", oneFile("B"), adopt); err != nil || set.Outcome != engine.Created {
+		if set, err := begin(t, b.process(), "B").Publish(ctx, "set", oneFile("B"), nil); err != nil || set.Outcome != engine.Created {
 			t.Errorf("the retry: %q, %v", set.Outcome, err)
 		}
 	}}), b.issuer, "scope", quiet)
-	if set, err := begin(t, slow, "B").Publish(ctx, "set", oneFile("late"), adopt); err != nil || set.Outcome != worker.Kept {
+	if set, err := begin(t, slow, "B").Publish(ctx, "set", oneFile("late"), nil); err != nil || set.Outcome != worker.Kept {
 		t.Errorf("the slower delivery: %q, %v", set.Outcome, err)
 	}
 	g := ordinaryGuard(b.Store)
@@ -481,10 +400,7 @@ func TestServersDefaultEncryptionEnds(t *testing.T) {
 	for _, sdk := range []string{"aws", "minio"} {
 		t.Run(sdk, func(t *testing.T) {
 			bucket, stores := onMinIO(t)
-			iss, _, _ := onDynalite(t)
-			if s, err := stores[sdk].Settings(t.Context()); err != nil || !strings.HasSuffix(s.DefaultKMSKeyID, "s3fence-key") {
-				t.Errorf("%+v, %v", s, err)
-			}
+			iss, _, _ := onDynalite(t, stores[sdk])
 			g := vouched.Guard(stores[sdk], nil)
 			warm := newWorker(g, iss, "scope", quiet)
 			put(t, begin(t, warm, "1"), "key", "", nil, engine.Created)
@@ -527,12 +443,11 @@ func backUp(t *testing.T, client *dynamodb.Client, table string) (restore func()
 func TestServersTableRestored(t *testing.T) {
 	serverstest.Require(t, "minio", "dynalite")
 	_, stores := onMinIO(t)
-	operator, client, table := onDynalite(t)
-	g := vouched.Guard(stores["aws"], nil)
+	operator, client, table := onDynalite(t, stores["aws"])
 	start := func() *worker.Worker {
 		iss, err := issuer.OpenDynamoDB(t.Context(), client, table)
 		check(t, err)
-		return newWorker(g, iss, "scope", quiet)
+		return newWorker(vouched.Guard(stores["aws"], nil), iss, "scope", quiet)
 	}
 	warm := start()
 	put(t, begin(t, warm, "A"), "key", "of A", nil, engine.Created)
@@ -557,7 +472,8 @@ func TestServersTableRestored(t *testing.T) {
 // A process that was idle since the backup knows no higher number than the restored counter's.
 func TestServersIdleDuringARestore(t *testing.T) {
 	serverstest.Require(t, "dynalite")
-	_, outside, table := onDynalite(t)
+	_, g, _ := open(t)
+	_, outside, table := onDynalite(t, g.Store())
 	synctest.Test(t, func(t *testing.T) {
 		client := dynamodb.New(outside.Options(), func(o *dynamodb.Options) {
 			o.HTTPClient = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}} // an open connection stops the clock
@@ -596,7 +512,8 @@ func (asWriter) Scan(context.Context, *dynamodb.ScanInput, ...func(*dynamodb.Opt
 // The status of a scope needs no events' records, but a repair does.
 func TestServersStatusAsAWriter(t *testing.T) {
 	serverstest.Require(t, "dynalite")
-	_, client, table := onDynalite(t)
+	_, g, _ := open(t)
+	_, client, table := onDynalite(t, g.Store())
 	iss, err := issuer.OpenDynamoDB(t.Context(), asWriter{client}, table)
 	check(t, err)
 	for st, err := range (scope.Admin{Issuer: iss}).Status(t.Context(), scope.StatusOptions{Scope: "scope"}) {
@@ -623,16 +540,15 @@ func TestServersOtherOutputWithoutChecksums(t *testing.T) {
 	put(t, begin(t, w, "A"), "key", "good", nil, engine.AlreadyApplied)
 }
 
-// Identical content is sent in turn as one PUT and as an upload of one part.
-func TestDefaultContentTypeIsTheSameInBothForms(t *testing.T) {
+func TestServersDefaultContentType(t *testing.T) {
 	b := newVersionedBucket(t)
 	w := b.process()
-	for _, event := range []string{"1", "2"} {
-		_, err := begin(t, w, event).Put(t.Context(), "out", engine.Bytes([]byte("same")), nil)
+	for _, size := range []int{1, 9 << 20} {
+		_, err := begin(t, w, fmt.Sprint(size)).Put(t.Context(), "out", engine.Bytes(make([]byte, size)), nil)
 		check(t, err)
 		obj, err := b.Head(t.Context(), "out", engine.HeadOptions{})
-		if inParts := strings.Contains(obj.ETag, "-"); err != nil || obj.ContentType != "application/octet-stream" || inParts != (event == "2") {
-			t.Errorf("event %s stores %q with the ETag %s: %v", event, obj.ContentType, obj.ETag, err)
+		if inParts := strings.Contains(obj.ETag, "-"); err != nil || obj.ContentType != "application/octet-stream" || inParts != (size > 1) {
+			t.Errorf("%d bytes are stored as %q with the ETag %s: %v", size, obj.ContentType, obj.ETag, err)
 		}
 	}
 }

@@ -4,13 +4,11 @@ import (
 	"errors"
 	"os"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/issuer"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/worker"
@@ -136,7 +134,7 @@ func TestDelete(t *testing.T) {
 		}
 	}
 	put(t, begin(t, w, "A"), "key", "of A", nil, worker.Superseded)
-	put(t, begin(t, w, "C"), "key", "of C", nil, engine.Replaced)
+	put(t, begin(t, w, "C"), "key", "of C", nil, engine.Created)
 	if _, err := begin(t, w, "D").Delete(t.Context(), "key", &guard.DeleteOptions{WriteID: engine.WriteID{1}}); !errors.Is(err, engine.ErrInvalid) {
 		t.Errorf("a write id was given: %v", err)
 	}
@@ -145,28 +143,17 @@ func TestDelete(t *testing.T) {
 // A refusal is an error, not an outcome, if the event itself can't have caused it or nothing
 // was written.
 func TestErrors(t *testing.T) {
-	w, g, l := open(t)
+	w, g, _ := open(t)
 	for name, tt := range map[string]struct {
 		before func(j *worker.Job) error
 		opts   *guard.PutOptions
 		want   error
 	}{
 		"write id given": {nil, &guard.PutOptions{WriteID: engine.WriteID{1}}, engine.ErrInvalid},
-		"unfenced": {func(*worker.Job) error {
-			_, err := front.Unseal(l.Store("bucket")).Put(t.Context(), "unfenced", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil)})
-			return err
-		}, nil, engine.ErrUnfenced},
 		"another write with the event's token": {func(j *worker.Job) error {
 			_, err := g.Put(t.Context(), j.Token(), "another write with the event's token", engine.Bytes(nil), nil)
 			return err
 		}, nil, engine.ErrReplayed},
-		"another scope's": {func(j *worker.Job) error {
-			tok, err := l.Issue(t.Context(), "other")
-			if err == nil {
-				_, err = g.Put(t.Context(), tok, "another scope's", engine.Bytes(nil), nil)
-			}
-			return err
-		}, nil, engine.ErrScopeMismatch},
 	} {
 		t.Run(name, func(t *testing.T) {
 			j := begin(t, w, name)
@@ -185,26 +172,6 @@ func TestErrors(t *testing.T) {
 	if _, err := w.Begin(t.Context(), ""); !errors.Is(err, engine.ErrInvalid) {
 		t.Errorf("no event: %v", err)
 	}
-}
-
-// The output of an event that a claim fenced out was not written: its message must not be
-// treated as done.
-func TestClaimedScope(t *testing.T) {
-	w, g, l := open(t)
-	put(t, begin(t, w, "Z"), "older", "of Z", nil, engine.Created)
-	j := begin(t, w, "A")
-	put(t, begin(t, w, "B"), "theirs", "of B", nil, engine.Created)
-	tok, err := l.Issue(t.Context(), "scope") // the Guard refuses the claim if it knows the issuer
-	check(t, err)
-	_, err = g.Claim(t.Context(), tok, nil)
-	check(t, err)
-	for _, key := range []string{"new", "older"} {
-		if res, err := j.Put(t.Context(), key, engine.Bytes([]byte("x")), nil); !errors.Is(err, engine.ErrStale) {
-			t.Errorf("%s: %q, %v", key, res.Outcome, err)
-		}
-	}
-	// This one is superseded by what is in the object, claimed or not.
-	put(t, j, "theirs", "of A", nil, worker.Superseded)
 }
 
 func TestDryRun(t *testing.T) {
@@ -245,17 +212,9 @@ func TestExclusiveScopeIsRefused(t *testing.T) {
 	if _, err := issuer.InitExclusive(t.Context(), g, l, "scope", issuer.ExclusiveOptions{Owns: []string{"s3://bucket/out/"}}); err != nil {
 		t.Fatal(err)
 	}
-	const cure = "use a shared scope"
-	if _, err := w.Begin(t.Context(), "A"); !errors.Is(err, engine.ErrIssuerRefuses) || !strings.Contains(err.Error(), cure) {
-		t.Errorf("begin: %v", err)
-	}
-	tok, err := l.Issue(t.Context(), "scope")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := w.BeginWith(tok, "A").Put(t.Context(), "out/a", engine.Bytes(nil), nil); !errors.Is(err, engine.ErrInvalid) || !strings.Contains(err.Error(), cure) {
-		t.Errorf("put: %v", err)
-	}
+	_, err := w.Begin(t.Context(), "A")
+	failsWith(t, err, engine.ErrScopeMismatch, "give the workers another prefix")
+	failsWith(t, w.Do(t.Context(), nil), engine.ErrScopeMismatch, "give the workers another prefix")
 	if claim, err := g.Claimed(t.Context(), "scope"); claim != nil || err != nil {
 		t.Errorf("the scope is claimed: %v, %v", claim, err)
 	}

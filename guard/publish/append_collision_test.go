@@ -13,7 +13,7 @@ import (
 // An append that a later one of the same token has overtaken is missing from the set, so it is told to retry.
 func TestOvertakenAppendMustRetry(t *testing.T) {
 	m := mems3.New()
-	g := newGuard(m)
+	g := newGuard(t, m)
 	mustPublish(t, g, 1, bodies{"winner": "1"}, &publish.Options{Append: true, Sequence: 2})
 	open := func() (guard.Body, func() error, error) { return guard.Bytes([]byte("1")), nil, nil }
 	_, err := newPublisher(g).Publish(t.Context(), token(t, 1), "ds", []publish.File{{Name: "loser", Open: open}}, &publish.Options{Append: true, Sequence: 1})

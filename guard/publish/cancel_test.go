@@ -20,7 +20,7 @@ func TestCancelledPublishOmitsTheCause(t *testing.T) {
 		}
 		return nil
 	}
-	_, err := newPublisher(newGuard(m)).Publish(ctx, token(t, 1), "ds", toPublish(bodies{"a": "a", "b": "b"}), nil)
+	_, err := newPublisher(newGuard(t, m)).Publish(ctx, token(t, 1), "ds", toPublish(bodies{"a": "a", "b": "b"}), nil)
 	if !errors.Is(err, context.Canceled) || errors.Is(err, guard.ErrExists) {
 		t.Error(err)
 	}

@@ -57,7 +57,7 @@ func noStage(t *testing.T, dir string, want ...string) {
 
 func TestDownloadSet(t *testing.T) {
 	m := mems3.New()
-	g := newGuard(m)
+	g := newGuard(t, m)
 	large := strings.Repeat("0123456789abcdef", 1<<18)
 	mustPublish(t, g, 1, bodies{"a": "1", "d/e/f": large, "d/g": ""}, nil)
 	set := wantSet(t, m, bodies{"a": "1", "d/e/f": large, "d/g": ""})
@@ -126,7 +126,7 @@ func TestDownloadSet(t *testing.T) {
 // kept.
 func TestDownloadSetInside(t *testing.T) {
 	m := mems3.New()
-	g := newGuard(m)
+	g := newGuard(t, m)
 	mustPublish(t, g, 1, bodies{"ok": "new", "sub/x": "x"}, nil)
 	good := wantSet(t, m, bodies{"ok": "new", "sub/x": "x"})
 	for _, name := range []string{"../x", "/x", "a/../../x", "", ".", "..", "a\x00"} {
@@ -176,7 +176,7 @@ func TestDownloadSetInside(t *testing.T) {
 // A download that fails leaves no folder, which would be in the way of a later set's file.
 func TestFailedDownloadLeavesNoFolder(t *testing.T) {
 	m := mems3.New()
-	g := newGuard(m)
+	g := newGuard(t, m)
 	dir := t.TempDir()
 	if err := os.Mkdir(filepath.Join(dir, "mine"), 0o700); err != nil {
 		t.Fatal(err)

@@ -14,7 +14,7 @@ import (
 func TestUnwritableDirectoryKeepsTheOldSet(t *testing.T) {
 	disk.Unprivileged(t)
 	m := mems3.New()
-	g := newGuard(m)
+	g := newGuard(t, m)
 	dir := t.TempDir()
 	download := func(number int64, files bodies) error {
 		mustPublish(t, g, number, files, nil)

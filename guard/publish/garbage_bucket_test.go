@@ -18,10 +18,10 @@ func (replica) URL(key string) string { return "s3://replica/" + key }
 func TestDiscardRefusesAnotherBucketsGarbage(t *testing.T) {
 	m, other := mems3.New(), mems3.New()
 	o := &publish.Options{WriteID: testWriteID}
-	mustPublish(t, newGuard(other), 1, bodies{"a": "one"}, o)
-	mustPublish(t, newGuard(m), 1, bodies{"a": "one"}, o)
-	mustPublish(t, newGuard(m), 2, bodies{"a": "two"}, nil)
-	p := newPublisher(newGuard(m))
+	mustPublish(t, newGuard(t, other), 1, bodies{"a": "one"}, o)
+	mustPublish(t, newGuard(t, m), 1, bodies{"a": "one"}, o)
+	mustPublish(t, newGuard(t, m), 2, bodies{"a": "two"}, nil)
+	p := newPublisher(newGuard(t, m))
 	var f publish.Garbage
 	var err error
 	for f, err = range p.Garbage(t.Context(), "ds", nil) {
@@ -29,7 +29,7 @@ func TestDiscardRefusesAnotherBucketsGarbage(t *testing.T) {
 	if err != nil || f.Key == "" {
 		t.Fatalf("%+v, %v", f, err)
 	}
-	if _, err := newPublisher(newGuard(replica{other})).Discard(t.Context(), f); !errors.Is(err, guard.ErrInvalid) {
+	if _, err := newPublisher(newGuard(t, replica{other})).Discard(t.Context(), f); !errors.Is(err, guard.ErrInvalid) {
 		t.Errorf("in another bucket: %v", err)
 	}
 	wantSet(t, other, bodies{"a": "one"})

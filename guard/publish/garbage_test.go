@@ -12,6 +12,7 @@ import (
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
+	"github.com/s3fence/s3fence/internal/testhelp/sharedscope"
 )
 
 func oneFile(body engine.Body) []publish.File {
@@ -22,7 +23,7 @@ func oneFile(body engine.Body) []publish.File {
 
 // Each dataset collects its own garbage, and never the files of one below it.
 func TestGarbageOfNestedDatasets(t *testing.T) {
-	p := newPublisher(newGuard(mems3.New()))
+	p := newPublisher(newGuard(t, mems3.New()))
 	datasets := []string{"site/data/sales", "site/data", "site/data/data", "site"}
 	replaced := map[string]string{}
 	for i, dataset := range datasets {
@@ -62,7 +63,7 @@ type unreadable struct{}
 func (unreadable) ReadAt([]byte, int64) (int, error) { return 0, errors.New("it was read") }
 
 func TestTooLargeAFileIsNotRead(t *testing.T) {
-	_, err := newPublisher(newGuard(mems3.New())).Publish(t.Context(), token(t, 1), "d", oneFile(engine.ReaderAt(unreadable{}, 6<<40)), nil)
+	_, err := newPublisher(newGuard(t, mems3.New())).Publish(t.Context(), token(t, 1), "d", oneFile(engine.ReaderAt(unreadable{}, 6<<40)), nil)
 	if !errors.Is(err, engine.ErrInvalid) {
 		t.Error(err)
 	}
@@ -102,7 +103,8 @@ func TestGarbageSparesTheNextOwner(t *testing.T) {
 					must(err)
 					return tok
 				}
-				writer := engine.New(m, &engine.Options{RootStore: mems3.New()}) // it stands for a copy from elsewhere
+				elsewhere := mems3.New() // the files stand for a copy from there
+				writer := engine.New(m, &engine.Options{RootStore: elsewhere, Issuer: sharedscope.New(t, elsewhere, former.issuer, former.scope).Of})
 				if former.owned {
 					writer = g
 					own(former.scope, former.issuer)

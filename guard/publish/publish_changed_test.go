@@ -76,9 +76,9 @@ func TestFileChangesAfterItsChecksum(t *testing.T) {
 		for i, at := range []int{0, size - 1} {
 			for _, previews := range []bool{false, true} {
 				m := mems3.New()
-				p := newPublisher(newGuard(m))
+				p := newPublisher(newGuard(t, m))
 				if previews {
-					p = newPublisher(newGuard(previewingStore{m}))
+					p = newPublisher(newGuard(t, previewingStore{m}))
 				}
 				f := &changingFile{content: make([]byte, size)}
 				f.change = func() { f.content[at]++ }
@@ -101,7 +101,7 @@ func TestFileChangesAfterItsChecksum(t *testing.T) {
 // A resumed publish compares the file with its object, which says nothing about an earlier checksum.
 func TestFileChangesBackDuringAResumedPublish(t *testing.T) {
 	m := mems3.New()
-	p := newPublisher(newGuard(m))
+	p := newPublisher(newGuard(t, m))
 	o := &publish.Options{WriteID: testWriteID}
 	m.Before = func(op, key string) error {
 		if op == "put" && key == publish.ManifestKey("ds") {
@@ -117,7 +117,7 @@ func TestFileChangesBackDuringAResumedPublish(t *testing.T) {
 	f.change = func() { copy(f.content, "one") }
 	_, err := p.Publish(t.Context(), token(t, 1), "ds", f.files(), o)
 	wantChanged(t, m, err)
-	mustPublish(t, newGuard(m), 1, bodies{"a": "one"}, o)
+	mustPublish(t, newGuard(t, m), 1, bodies{"a": "one"}, o)
 	wantSet(t, m, bodies{"a": "one"})
 }
 
@@ -137,7 +137,7 @@ func TestFileChangesAfterItsUpload(t *testing.T) {
 			return engine.Bytes(buffer), nil, nil
 		}
 	}
-	if _, err := newPublisher(newGuard(m)).Publish(t.Context(), token(t, 1), "ds", files, &publish.Options{Concurrency: 1, SSE: "aws:kms"}); err != nil {
+	if _, err := newPublisher(newGuard(t, m)).Publish(t.Context(), token(t, 1), "ds", files, &publish.Options{Concurrency: 1, SSE: "aws:kms"}); err != nil {
 		t.Fatal(err)
 	}
 	wantSet(t, m, want)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
+	"github.com/s3fence/s3fence/internal/testhelp/sharedscope"
 )
 
 const testScope = "nightly/report"
@@ -22,18 +24,30 @@ var (
 	errLost = errors.New("connection reset by peer")
 )
 
-// newGuard returns a Guard that does not wait between attempts.
-func newGuard(s engine.Store) *engine.Guard {
-	return engine.New(s, &engine.Options{
-		Backoff:   func(int) time.Duration { return 0 },
-		RootStore: mems3.New(), // not counted, and free of faults
-	})
+// A rootStore has the fence of the shared scope that owns another store. Its requests are not counted, and are free of faults.
+type rootStore struct {
+	*mems3.Store
+	owned engine.Store
 }
 
-// claiming returns a Guard whose scope fences are in m too.
-func claiming(m engine.Store, age time.Duration) *engine.Guard {
-	return engine.New(m, &engine.Options{Backoff: func(int) time.Duration { return 0 }, FenceMaxAge: age})
+func (r rootStore) URL(key string) string { return r.owned.URL(key) }
+
+// optionsOfStores has the options of each store's Guards, which share one scope.
+var optionsOfStores sync.Map
+
+// sharedOptions returns the options of a Guard that writes in the shared scope of s, and does not wait between attempts.
+func sharedOptions(t testing.TB, s engine.Store) *engine.Options {
+	create, _ := optionsOfStores.LoadOrStore(s, sync.OnceValue(func() engine.Options {
+		t.Cleanup(func() { optionsOfStores.Delete(s) })
+		root := rootStore{mems3.New(), s}
+		return engine.Options{
+			Backoff: func(int) time.Duration { return 0 }, RootStore: root, Issuer: sharedscope.New(t, root, testIssuer, testScope).Of,
+		}
+	}))
+	return new(create.(func() engine.Options)())
 }
+
+func newGuard(t testing.TB, s engine.Store) *engine.Guard { return engine.New(s, sharedOptions(t, s)) }
 
 func token(t testing.TB, n int64) engine.Token {
 	t.Helper()
@@ -44,16 +58,9 @@ func token(t testing.TB, n int64) engine.Token {
 	return tok
 }
 
-func mustClaim(t *testing.T, g *engine.Guard, n int64) {
-	t.Helper()
-	if _, err := g.Claim(t.Context(), token(t, n), nil); err != nil {
-		t.Fatalf("claim %d: %v", n, err)
-	}
-}
-
 func mustDelete(t *testing.T, g *engine.Guard, n int64, key string) {
 	t.Helper()
-	if _, err := g.Delete(t.Context(), token(t, n), key, nil); err != nil {
+	if _, err := g.Delete(t.Context(), token(t, n), key, &engine.DeleteOptions{Absent: true}); err != nil {
 		t.Fatalf("delete %d: %v", n, err)
 	}
 }
@@ -101,7 +108,7 @@ func mustPublish(t *testing.T, g *engine.Guard, n int64, files bodies, opts *pub
 // wantSet resolves the set, which must be these files, each whole.
 func wantSet(t *testing.T, m *mems3.Store, want bodies) publish.Manifest {
 	t.Helper()
-	set, err := newPublisher(newGuard(m)).Resolve(t.Context(), "ds", nil)
+	set, err := newPublisher(newGuard(t, m)).Resolve(t.Context(), "ds", nil)
 	if err != nil {
 		t.Fatal(err)
 	}

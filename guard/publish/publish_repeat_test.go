@@ -32,7 +32,7 @@ func TestRepeatWithoutChecksums(t *testing.T) {
 	m := mems3.New()
 	m.Bucket.DefaultSSE = "aws:kms" // so the ETag is no MD5 either
 	repeat := func(body string) error {
-		_, err := newPublisher(newGuard(unsummed{m})).Publish(t.Context(), token(t, 1), "ds", toPublish(bodies{"a": body}), &publish.Options{WriteID: testWriteID})
+		_, err := newPublisher(newGuard(t, unsummed{m})).Publish(t.Context(), token(t, 1), "ds", toPublish(bodies{"a": body}), &publish.Options{WriteID: testWriteID})
 		return err
 	}
 	m.Before = denyManifest
@@ -59,10 +59,10 @@ func TestOverlappingPublishes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := mems3.New()
-			set, err := newPublisher(newGuard(m)).Publish(t.Context(), token(t, 1), "ds", toPublish(bodies{"a": "1"}), &publish.Options{
+			set, err := newPublisher(newGuard(t, m)).Publish(t.Context(), token(t, 1), "ds", toPublish(bodies{"a": "1"}), &publish.Options{
 				WriteID: testWriteID,
 				Sent: func(publish.SetFile, guard.Result, error) {
-					mustPublish(t, newGuard(m), 1, tt.faster, &publish.Options{WriteID: testWriteID})
+					mustPublish(t, newGuard(t, m), 1, tt.faster, &publish.Options{WriteID: testWriteID})
 				},
 			})
 			if applied := set.Outcome == engine.AlreadyApplied && len(set.Files) == 1; !errors.Is(err, tt.want) || applied != (err == nil) {
@@ -75,7 +75,7 @@ func TestOverlappingPublishes(t *testing.T) {
 
 func TestLaterSequenceResumesAPublish(t *testing.T) {
 	m := mems3.New()
-	g := newGuard(m)
+	g := newGuard(t, m)
 	var sequence int64
 	repeat := func(files bodies) (publish.Published, error) {
 		sequence++
@@ -100,7 +100,7 @@ func TestLaterSequenceResumesAPublish(t *testing.T) {
 
 func TestFileWithoutFunctions(t *testing.T) {
 	m := mems3.New()
-	p, files := newPublisher(newGuard(m)), []publish.File{{Name: "a"}}
+	p, files := newPublisher(newGuard(t, m)), []publish.File{{Name: "a"}}
 	if _, err := p.Publish(t.Context(), token(t, 1), "ds", files, nil); !errors.Is(err, engine.ErrInvalid) || !strings.Contains(err.Error(), `"a" has no Open`) {
 		t.Errorf("without Open: %v", err)
 	}
@@ -110,37 +110,23 @@ func TestFileWithoutFunctions(t *testing.T) {
 	}
 }
 
-func TestAdopt(t *testing.T) {
+// A manifest that was removed or overwritten without s3fence has lost its token.
+func TestLostManifestIsReplaced(t *testing.T) {
 	manifest := publish.ManifestKey("ds")
-	for without, lose := range map[engine.Reason]func(*mems3.Store){
-		engine.ErrFenceLost: func(m *mems3.Store) { m.Remove(manifest) },
-		engine.ErrUnfenced:  func(m *mems3.Store) { m.Overwrite(manifest, "another program's", nil) },
+	for _, lose := range []func(*mems3.Store){
+		func(m *mems3.Store) { m.Remove(manifest) },
+		func(m *mems3.Store) { m.Overwrite(manifest, "another program's", nil) },
 	} {
 		m := mems3.New()
 		m.Bucket.Versioning = engine.VersioningOn
-		mustPublish(t, newGuard(m), 5, bodies{"a": "5"}, nil)
-		lose(m)
-		refused := func(n int64, o publish.Options, want error) {
-			t.Helper()
-			m.Puts = 0
-			_, err := newPublisher(newGuard(m)).Publish(t.Context(), token(t, n), "ds", toPublish(bodies{"b": "refused"}), &o)
-			if !errors.Is(err, want) || m.Puts != 0 {
-				t.Errorf("%v after %d PUTs, want %v", err, m.Puts, want)
-			}
-		}
-		refused(6, publish.Options{}, without)
-		refused(4, publish.Options{Adopt: true}, engine.ErrStale)
-		refused(6, publish.Options{Adopt: true, Append: true}, engine.ErrInvalid)
-		repeatable := publish.Options{Adopt: true, WriteID: testWriteID}
+		mustPublish(t, newGuard(t, m), 5, bodies{"a": "5"}, nil)
+		repeatable := publish.Options{WriteID: testWriteID}
 		for range 2 {
-			mustPublish(t, newGuard(m), 6, bodies{"b": "6"}, &repeatable)
-			wantSet(t, m, bodies{"b": "6"})
-		}
-		// A repeated publish reports no success for a set that is gone.
-		lose(m)
-		repeatable.Sequence = 2
-		if set, err := newPublisher(newGuard(m)).Publish(t.Context(), token(t, 6), "ds", toPublish(bodies{"b": "6"}), &repeatable); err == nil {
-			t.Errorf("a repeat after %s is %q", without, set.Outcome)
+			lose(m)
+			for range 2 {
+				mustPublish(t, newGuard(t, m), 6, bodies{"b": "6"}, &repeatable)
+				wantSet(t, m, bodies{"b": "6"})
+			}
 		}
 	}
 }

@@ -65,7 +65,7 @@ func TestPublish(t *testing.T) { synctest.Test(t, testPublish) }
 
 func testPublish(t *testing.T) {
 	m := mems3.New()
-	set := mustPublish(t, newGuard(m), 48, bodies{"b/c.txt": "cc", "a": ""}, &publish.Options{WriteID: testWriteID})
+	set := mustPublish(t, newGuard(t, m), 48, bodies{"b/c.txt": "cc", "a": ""}, &publish.Options{WriteID: testWriteID})
 	const folder = "ds/data/00000000000000000048-00000000000000000000000000000007/"
 	if set.Outcome != engine.Created || set.URL != "s3://mem/ds/manifest.json" || set.Record.Number != 48 || set.Record.WriteID != testWriteID || len(set.Files) != 2 {
 		t.Errorf("%+v", set)
@@ -82,7 +82,7 @@ func testPublish(t *testing.T) {
 		t.Errorf("the manifest is\n%s\nwant\n%s", got, want)
 	}
 	for _, key := range []string{"ds/manifest.json", folder + "a", folder + "b/c.txt"} {
-		info, err := newGuard(m).Stat(t.Context(), key)
+		info, err := newGuard(t, m).Stat(t.Context(), key)
 		if err != nil || info.Record == nil || *info.Record != set.Record {
 			t.Errorf("%s: %+v, %v", key, info, err)
 		}
@@ -92,7 +92,7 @@ func testPublish(t *testing.T) {
 	}
 
 	// A second one takes one request for each file, and three for the manifest.
-	set = mustPublish(t, newGuard(m), 49, bodies{"a": "new", "d": "d", "e": "e"}, nil)
+	set = mustPublish(t, newGuard(t, m), 49, bodies{"a": "new", "d": "d", "e": "e"}, nil)
 	if set.Outcome != engine.Replaced || set.Previous.Number != 48 || set.Requests != 3+3 {
 		t.Errorf("%+v", set)
 	}
@@ -101,7 +101,7 @@ func testPublish(t *testing.T) {
 		t.Errorf("%+v", now)
 	}
 	// So does an empty one.
-	mustPublish(t, newGuard(m), 50, nil, nil)
+	mustPublish(t, newGuard(t, m), 50, nil, nil)
 	wantSet(t, m, bodies{})
 }
 
@@ -109,7 +109,7 @@ func testPublish(t *testing.T) {
 func TestPublishLarge(t *testing.T) {
 	m := mems3.New()
 	large := strings.Repeat("0123456789abcdef", 1<<20)
-	mustPublish(t, newGuard(m), 1, bodies{"large": large, "small": "s"}, &publish.Options{PartSize: 5 << 20})
+	mustPublish(t, newGuard(t, m), 1, bodies{"large": large, "small": "s"}, &publish.Options{PartSize: 5 << 20})
 	set := wantSet(t, m, bodies{"large": large, "small": "s"})
 	if etag := m.Written(set.Files[0].Key("ds"))[0].ETag; !strings.Contains(etag, "-") {
 		t.Errorf("ETag %s is not one of parts", etag)
@@ -121,7 +121,9 @@ func TestPublishLarge(t *testing.T) {
 
 func TestPublishObserved(t *testing.T) {
 	m, o := mems3.New(), &observed.Observer{}
-	g := engine.New(m, &engine.Options{Observer: o, RootStore: mems3.New()})
+	options := sharedOptions(t, m)
+	options.Observer = o
+	g := engine.New(m, options)
 	mustPublish(t, g, 2, bodies{"a": "a"}, &publish.Options{WriteID: testWriteID})
 	o.Want(t,
 		"put nightly/report s3://mem/ds/data/00000000000000000002-00000000000000000000000000000007/a: created, token 2, 2 requests",
@@ -145,17 +147,17 @@ func TestPublishObserved(t *testing.T) {
 
 func TestPublishDryRun(t *testing.T) {
 	m := mems3.New()
-	mustPublish(t, newGuard(m), 2, bodies{"a": "old"}, nil)
+	mustPublish(t, newGuard(t, m), 2, bodies{"a": "old"}, nil)
 	puts := m.Puts
 	var sent atomic.Int64
-	set := mustPublish(t, newGuard(m), 3, bodies{"a": "new", "b": "b"}, &publish.Options{
+	set := mustPublish(t, newGuard(t, m), 3, bodies{"a": "new", "b": "b"}, &publish.Options{
 		DryRun: true, Append: true, Sent: func(publish.SetFile, guard.Result, error) { sent.Add(1) },
 	})
 	if set.Outcome != engine.Replaced || set.Files != nil || sent.Load() != 2 || m.Puts != puts {
 		t.Errorf("%+v, %d files, %d PUTs", set, sent.Load(), m.Puts-puts)
 	}
 	wantSet(t, m, bodies{"a": "old"})
-	_, err := newPublisher(newGuard(m)).Publish(t.Context(), token(t, 1), "ds", nil, &publish.Options{DryRun: true})
+	_, err := newPublisher(newGuard(t, m)).Publish(t.Context(), token(t, 1), "ds", nil, &publish.Options{DryRun: true})
 	wantRefusal(t, err, engine.ErrStale)
 }
 
@@ -163,11 +165,11 @@ func TestPublishDryRun(t *testing.T) {
 // it sent are never referenced and become garbage.
 func TestPublishLateOwner(t *testing.T) {
 	m := mems3.New()
-	mustPublish(t, newGuard(m), 1, bodies{"a": "1"}, nil)
-	g := newGuard(m)
+	mustPublish(t, newGuard(t, m), 1, bodies{"a": "1"}, nil)
+	g := newGuard(t, m)
 	m.Before = manifestOnly("put", func() error {
 		m.Before = nil
-		mustPublish(t, newGuard(m), 3, bodies{"a": "3", "b": "3"}, nil)
+		mustPublish(t, newGuard(t, m), 3, bodies{"a": "3", "b": "3"}, nil)
 		return nil
 	})
 	_, err := newPublisher(g).Publish(t.Context(), token(t, 2), "ds", toPublish(bodies{"a": "2", "c": "2"}), nil)
@@ -177,20 +179,12 @@ func TestPublishLateOwner(t *testing.T) {
 	wantSet(t, m, bodies{"a": "3", "b": "3"})
 
 	puts := m.Puts
-	_, err = newPublisher(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(bodies{"a": "late"}), nil)
+	_, err = newPublisher(newGuard(t, m)).Publish(t.Context(), token(t, 2), "ds", toPublish(bodies{"a": "late"}), nil)
 	if wantRefusal(t, err, engine.ErrStale); m.Puts != puts {
 		t.Error("what was sure to be refused was sent")
 	}
 
-	// In a claimed scope, even the files are refused.
-	c := claiming(m, engine.EveryWrite)
-	mustClaim(t, claiming(m, 0), 5)
-	_, err = newPublisher(c).Publish(t.Context(), token(t, 4), "ds", toPublish(bodies{"a": "late"}), nil)
-	if r := wantRefusal(t, err, engine.ErrStale); r.Claim == nil || m.Puts != puts+1 {
-		t.Errorf("%+v, %d PUTs", r, m.Puts-puts)
-	}
-
-	removed := collect(t, newGuard(m), now)
+	removed := collect(t, newGuard(t, m), now)
 	if len(removed) != 3 || len(dataKeys(t, m)) != 2 {
 		t.Errorf("removed %q, left %q", removed, dataKeys(t, m))
 	}
@@ -200,31 +194,31 @@ func TestPublishLateOwner(t *testing.T) {
 func TestPublishAppend(t *testing.T) {
 	m := mems3.New()
 	add := &publish.Options{Append: true}
-	if set := mustPublish(t, newGuard(m), 1, bodies{"a": "1", "b": "1"}, add); set.Outcome != engine.Created {
+	if set := mustPublish(t, newGuard(t, m), 1, bodies{"a": "1", "b": "1"}, add); set.Outcome != engine.Created {
 		t.Errorf("%+v", set)
 	}
-	mustPublish(t, newGuard(m), 2, bodies{"b": "2", "c": "2"}, add)
+	mustPublish(t, newGuard(t, m), 2, bodies{"b": "2", "c": "2"}, add)
 	set := wantSet(t, m, bodies{"a": "1", "b": "2", "c": "2"})
 	if !strings.HasPrefix(set.Files[0].Folder, "00000000000000000001-") || !strings.HasPrefix(set.Files[1].Folder, "00000000000000000002-") {
 		t.Errorf("%+v", set.Files)
 	}
-	if removed := collect(t, newGuard(m), now); len(removed) != 1 || !strings.HasSuffix(removed[0], "/b") {
+	if removed := collect(t, newGuard(t, m), now); len(removed) != 1 || !strings.HasSuffix(removed[0], "/b") {
 		t.Errorf("removed %q", removed)
 	}
 	wantSet(t, m, bodies{"a": "1", "b": "2", "c": "2"})
 
 	// A name can't be both a file and a folder, even across two publishes.
 	puts := m.Puts
-	_, err := newPublisher(newGuard(m)).Publish(t.Context(), token(t, 3), "ds", toPublish(bodies{"a/x": "3"}), add)
+	_, err := newPublisher(newGuard(t, m)).Publish(t.Context(), token(t, 3), "ds", toPublish(bodies{"a/x": "3"}), add)
 	if !errors.Is(err, engine.ErrInvalid) || !strings.Contains(err.Error(), `"a" can't be a file and the directory of "a/x"`) || m.Puts != puts {
 		t.Errorf("%v, %d PUTs", err, m.Puts-puts)
 	}
-	mustPublish(t, newGuard(m), 4, bodies{"a/x": "4"}, nil)
+	mustPublish(t, newGuard(t, m), 4, bodies{"a/x": "4"}, nil)
 	wantSet(t, m, bodies{"a/x": "4"})
 
-	// After a tombstone, the set starts empty.
-	mustDelete(t, newGuard(m), 5, "ds/manifest.json")
-	mustPublish(t, newGuard(m), 6, bodies{"z": "6"}, add)
+	// After a delete, the set starts empty.
+	mustDelete(t, newGuard(t, m), 5, "ds/manifest.json")
+	mustPublish(t, newGuard(t, m), 6, bodies{"z": "6"}, add)
 	wantSet(t, m, bodies{"z": "6"})
 }
 
@@ -235,7 +229,7 @@ func TestPublishAppendRace(t *testing.T) {
 		for _, other := range []int64{2, 4} {
 			t.Run(fmt.Sprintf("%s/%d", op, other), func(t *testing.T) {
 				m := mems3.New()
-				mustPublish(t, newGuard(m), 1, bodies{"a": "1"}, nil)
+				mustPublish(t, newGuard(t, m), 1, bodies{"a": "1"}, nil)
 				add := &publish.Options{Append: true}
 				nth, at := 0, 2 // in the second round, after the files
 				if op == "put" {
@@ -243,11 +237,11 @@ func TestPublishAppendRace(t *testing.T) {
 				}
 				m.Before = manifestOnly(op, func() error {
 					if nth++; nth == at {
-						mustPublish(t, newGuard(m), other, bodies{"other": "o"}, add)
+						mustPublish(t, newGuard(t, m), other, bodies{"other": "o"}, add)
 					}
 					return nil
 				})
-				_, err := newPublisher(newGuard(m)).Publish(t.Context(), token(t, 3), "ds", toPublish(bodies{"mine": "3"}), add)
+				_, err := newPublisher(newGuard(t, m)).Publish(t.Context(), token(t, 3), "ds", toPublish(bodies{"mine": "3"}), add)
 				m.Before = nil
 				want := bodies{"a": "1", "other": "o", "mine": "3"}
 				if other > 3 {
@@ -271,7 +265,7 @@ func TestPublishAppendMany(t *testing.T) {
 	for n := range int64(12) {
 		wg.Go(func() {
 			name := fmt.Sprint(n)
-			_, err := newPublisher(newGuard(m)).Publish(t.Context(), token(t, n+1), "ds", toPublish(bodies{name: "x"}), &publish.Options{Append: true})
+			_, err := newPublisher(newGuard(t, m)).Publish(t.Context(), token(t, n+1), "ds", toPublish(bodies{name: "x"}), &publish.Options{Append: true})
 			switch {
 			case err == nil:
 				mu.Lock()
@@ -287,7 +281,7 @@ func TestPublishAppendMany(t *testing.T) {
 		t.Error("the newest was refused")
 	}
 	wantSet(t, m, want)
-	collect(t, newGuard(m), now)
+	collect(t, newGuard(t, m), now)
 	wantSet(t, m, want)
 }
 
@@ -332,11 +326,11 @@ func TestPublishFails(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			m := mems3.New()
-			mustPublish(t, newGuard(m), 1, bodies{"old": "1"}, nil)
+			mustPublish(t, newGuard(t, m), 1, bodies{"old": "1"}, nil)
 			files := toPublish(bodies{"a": "a", "b": "b", "c": "c"})
 			tt.fail(m, &files[1])
 			var told []string
-			set, err := newPublisher(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", files, &publish.Options{
+			set, err := newPublisher(newGuard(t, m)).Publish(t.Context(), token(t, 2), "ds", files, &publish.Options{
 				Concurrency: 1, Sent: func(f publish.SetFile, res guard.Result, err error) {
 					told = append(told, fmt.Sprint(f.Name, res.Outcome, err != nil))
 				},
@@ -372,15 +366,15 @@ func TestPublishAgain(t *testing.T) {
 		}
 		return nil
 	}
-	if _, err := newPublisher(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(files), opts); !errors.Is(err, engine.ErrDenied) {
+	if _, err := newPublisher(newGuard(t, m)).Publish(t.Context(), token(t, 2), "ds", toPublish(files), opts); !errors.Is(err, engine.ErrDenied) {
 		t.Fatal(err)
 	}
-	_, err := newPublisher(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(bodies{"a": "other"}), opts)
+	_, err := newPublisher(newGuard(t, m)).Publish(t.Context(), token(t, 2), "ds", toPublish(bodies{"a": "other"}), opts)
 	if r := wantRefusal(t, err, engine.ErrReplayed); !strings.Contains(r.Error(), "other bytes") || r.Cures[0] != (engine.Cure{Kind: engine.CureSequence, Fence: engine.Fence{Sequence: 1}}) {
 		t.Errorf("%v, %q", r, r.Cures)
 	}
 	puts = 100
-	if set := mustPublish(t, newGuard(m), 2, files, opts); set.Outcome != engine.Created || puts != 100+2 {
+	if set := mustPublish(t, newGuard(t, m), 2, files, opts); set.Outcome != engine.Created || puts != 100+2 {
 		t.Errorf("%+v, %d PUTs", set, puts-100)
 	}
 	wantSet(t, m, files)
@@ -394,27 +388,27 @@ func TestPublishAgain(t *testing.T) {
 			}
 		}
 		puts = 0
-		set := mustPublish(t, newGuard(m), 2, files, &again)
+		set := mustPublish(t, newGuard(t, m), 2, files, &again)
 		if set.Outcome != engine.AlreadyApplied || len(set.Files) != 3 || told.Load() != 3 || puts != 0 {
 			t.Errorf("%+v, %d files, %d PUTs", set, told.Load(), puts)
 		}
 		for _, other := range []bodies{{"a": "a", "b": "b"}, {"a": "a", "b": "b", "c": "d"}, {"a": "a", "b": "b", "d": "c"}} {
-			set, err := newPublisher(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(other), o)
+			set, err := newPublisher(newGuard(t, m)).Publish(t.Context(), token(t, 2), "ds", toPublish(other), o)
 			if wantRefusal(t, err, engine.ErrReplayed); set.Outcome != "" || set.Files != nil {
 				t.Errorf("refused, and %+v", set)
 			}
 		}
 	}
 	// Another write id, or another sequence.
-	_, err = newPublisher(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(files), nil)
+	_, err = newPublisher(newGuard(t, m)).Publish(t.Context(), token(t, 2), "ds", toPublish(files), nil)
 	wantRefusal(t, err, engine.ErrReplayed)
 	wantSet(t, m, files)
-	mustPublish(t, newGuard(m), 2, bodies{"a": "2.2"}, &publish.Options{Sequence: 2})
-	_, err = newPublisher(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(files), opts)
+	mustPublish(t, newGuard(t, m), 2, bodies{"a": "2.2"}, &publish.Options{Sequence: 2})
+	_, err = newPublisher(newGuard(t, m)).Publish(t.Context(), token(t, 2), "ds", toPublish(files), opts)
 	wantRefusal(t, err, engine.ErrStale)
 	wantSet(t, m, bodies{"a": "2.2"})
 	// All files with the same number stay.
-	if removed := collect(t, newGuard(m), now); removed != nil || len(dataKeys(t, m)) != 4 {
+	if removed := collect(t, newGuard(t, m), now); removed != nil || len(dataKeys(t, m)) != 4 {
 		t.Errorf("removed %q", removed)
 	}
 }
@@ -423,13 +417,13 @@ func TestPublishAgain(t *testing.T) {
 func TestPublishAgainReplaced(t *testing.T) {
 	m := mems3.New()
 	opts := &publish.Options{WriteID: testWriteID}
-	mustPublish(t, newGuard(m), 2, bodies{"a": "2"}, opts)
+	mustPublish(t, newGuard(t, m), 2, bodies{"a": "2"}, opts)
 	m.Before = manifestOnly("get", func() error {
 		m.Before = nil
-		mustPublish(t, newGuard(m), 3, bodies{"a": "3"}, nil)
+		mustPublish(t, newGuard(t, m), 3, bodies{"a": "3"}, nil)
 		return nil
 	})
-	_, err := newPublisher(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(bodies{"a": "2"}), opts)
+	_, err := newPublisher(newGuard(t, m)).Publish(t.Context(), token(t, 2), "ds", toPublish(bodies{"a": "2"}), opts)
 	wantRefusal(t, err, engine.ErrStale)
 	wantSet(t, m, bodies{"a": "3"})
 }
@@ -441,7 +435,7 @@ func TestPublishLostAnswer(t *testing.T) {
 	for _, landed := range []bool{true, false} {
 		t.Run(fmt.Sprint("landed=", landed), func(t *testing.T) {
 			m := mems3.New()
-			mustPublish(t, newGuard(m), 1, bodies{"old": "1"}, nil)
+			mustPublish(t, newGuard(t, m), 1, bodies{"old": "1"}, nil)
 			sent := false
 			lost := manifestOnly("put", func() error {
 				sent = true
@@ -459,11 +453,11 @@ func TestPublishLostAnswer(t *testing.T) {
 			if landed {
 				m.After = lost
 			}
-			set, err := newPublisher(newGuard(m)).Publish(t.Context(), token(t, 2), "ds", toPublish(bodies{"a": "2", "b": "2"}), nil)
+			set, err := newPublisher(newGuard(t, m)).Publish(t.Context(), token(t, 2), "ds", toPublish(bodies{"a": "2", "b": "2"}), nil)
 			wantRefusal(t, err, engine.ErrOutcomeUnknown)
 			m.Before, m.After = nil, nil
 
-			removed := collect(t, newGuard(m), now)
+			removed := collect(t, newGuard(t, m), now)
 			if landed {
 				wantSet(t, m, bodies{"a": "2", "b": "2"})
 			} else {
@@ -473,14 +467,14 @@ func TestPublishLostAnswer(t *testing.T) {
 				t.Errorf("removed %q", removed)
 			}
 			// It may land yet, and the files are there.
-			again := mustPublish(t, newGuard(m), 2, bodies{"a": "2", "b": "2"}, &publish.Options{WriteID: set.Record.WriteID})
+			again := mustPublish(t, newGuard(t, m), 2, bodies{"a": "2", "b": "2"}, &publish.Options{WriteID: set.Record.WriteID})
 			if want := map[bool]engine.Outcome{true: engine.AlreadyApplied, false: engine.Replaced}[landed]; again.Outcome != want {
 				t.Errorf("again: %+v", again)
 			}
 			wantSet(t, m, bodies{"a": "2", "b": "2"})
 			// A newer owner keeps some of it.
-			mustPublish(t, newGuard(m), 3, bodies{"b": "3"}, &publish.Options{Append: true})
-			collect(t, newGuard(m), now)
+			mustPublish(t, newGuard(t, m), 3, bodies{"b": "3"}, &publish.Options{Append: true})
+			collect(t, newGuard(t, m), now)
 			wantSet(t, m, bodies{"a": "2", "b": "3"})
 		})
 	}
@@ -489,13 +483,13 @@ func TestPublishLostAnswer(t *testing.T) {
 func TestGarbageKeep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := mems3.New()
-		mustPublish(t, newGuard(m), 1, bodies{"a": "1", "b": "1"}, nil)
+		mustPublish(t, newGuard(t, m), 1, bodies{"a": "1", "b": "1"}, nil)
 		time.Sleep(48 * time.Hour)
-		mustPublish(t, newGuard(m), 2, bodies{"a": "2"}, nil)
+		mustPublish(t, newGuard(t, m), 2, bodies{"a": "2"}, nil)
 		time.Sleep(time.Hour)
 		// Old as the files are, a reader may have resolved them an hour ago.
 		n := 0
-		for f, err := range newPublisher(newGuard(m)).Garbage(t.Context(), "ds", nil) {
+		for f, err := range newPublisher(newGuard(t, m)).Garbage(t.Context(), "ds", nil) {
 			n++
 			if err != nil || f.Kept != publish.DefaultKeep-time.Hour || f.Number != 1 || f.Size != 1 || f.URL != "s3://mem/"+f.Key {
 				t.Errorf("%+v, %v", f, err)
@@ -504,20 +498,20 @@ func TestGarbageKeep(t *testing.T) {
 		if n != 2 {
 			t.Errorf("%d files are garbage", n)
 		}
-		if removed := collect(t, newGuard(m), 61*time.Minute); removed != nil {
+		if removed := collect(t, newGuard(t, m), 61*time.Minute); removed != nil {
 			t.Errorf("removed %q", removed)
 		}
-		if removed := collect(t, newGuard(m), time.Hour); len(removed) != 2 {
+		if removed := collect(t, newGuard(t, m), time.Hour); len(removed) != 2 {
 			t.Errorf("removed %q", removed)
 		}
 		// A file that arrives late is judged by its own age.
 		time.Sleep(24 * time.Hour)
 		m.Overwrite("ds/data/00000000000000000001-00000000000000000000000000000007/late", "x", nil)
-		if removed := collect(t, newGuard(m), 0); removed != nil {
+		if removed := collect(t, newGuard(t, m), 0); removed != nil {
 			t.Errorf("removed %q", removed)
 		}
 		time.Sleep(publish.DefaultKeep)
-		if removed := collect(t, newGuard(m), 0); len(removed) != 1 {
+		if removed := collect(t, newGuard(t, m), 0); len(removed) != 1 {
 			t.Errorf("removed %q", removed)
 		}
 		wantSet(t, m, bodies{"a": "2"})
@@ -526,7 +520,7 @@ func TestGarbageKeep(t *testing.T) {
 
 func TestGarbage(t *testing.T) {
 	m := mems3.New()
-	g := newGuard(m)
+	g := newGuard(t, m)
 	const old = "ds/data/00000000000000000001-00000000000000000000000000000007/"
 	m.Overwrite(old+"x", "x", nil)
 	for _, err := range newPublisher(g).Garbage(t.Context(), "ds", &publish.GarbageOptions{Keep: now}) {
@@ -582,18 +576,18 @@ func TestGarbage(t *testing.T) {
 	}
 }
 
-// A dataset deleted through the guard leaves garbage up to the tombstone's number. Its bytes
+// A dataset deleted through the guard leaves garbage up to the delete's number. Its bytes
 // stay where versions are kept.
 func TestGarbageOfDeleted(t *testing.T) {
 	m := mems3.New()
 	m.Bucket.Versioning = engine.VersioningOn
-	mustPublish(t, newGuard(m), 1, bodies{"a": "1"}, nil)
+	mustPublish(t, newGuard(t, m), 1, bodies{"a": "1"}, nil)
 	key := dataKeys(t, m)[0]
-	mustDelete(t, newGuard(m), 2, "ds/manifest.json")
-	if _, err := newPublisher(newGuard(m)).Resolve(t.Context(), "ds", nil); !errors.Is(err, engine.ErrNotFound) {
+	mustDelete(t, newGuard(t, m), 2, "ds/manifest.json")
+	if _, err := newPublisher(newGuard(t, m)).Resolve(t.Context(), "ds", nil); !errors.Is(err, engine.ErrNotFound) {
 		t.Errorf("%v", err)
 	}
-	if removed := collect(t, newGuard(m), now); !slices.Equal(removed, []string{key}) {
+	if removed := collect(t, newGuard(t, m), now); !slices.Equal(removed, []string{key}) {
 		t.Errorf("removed %q", removed)
 	}
 	var ids []string
@@ -606,17 +600,17 @@ func TestGarbageOfDeleted(t *testing.T) {
 	if !slices.Equal(ids, []string{"true", "false"}) {
 		t.Errorf("delete markers: %q", ids)
 	}
-	mustPublish(t, newGuard(m), 3, bodies{"a": "3"}, nil)
+	mustPublish(t, newGuard(t, m), 3, bodies{"a": "3"}, nil)
 	wantSet(t, m, bodies{"a": "3"})
 }
 
 func TestPublishRefuses(t *testing.T) {
 	m := mems3.New()
 	for _, dataset := range []string{"", "/", "/ds", "ds/", ".s3fence/ds", "a/.s3fence", strings.Repeat("d", 1020), "\xff"} {
-		if _, err := newPublisher(newGuard(m)).Publish(t.Context(), token(t, 1), dataset, toPublish(bodies{"a": ""}), nil); !errors.Is(err, engine.ErrInvalid) {
+		if _, err := newPublisher(newGuard(t, m)).Publish(t.Context(), token(t, 1), dataset, toPublish(bodies{"a": ""}), nil); !errors.Is(err, engine.ErrInvalid) {
 			t.Errorf("dataset %q: %v", dataset, err)
 		}
-		if _, err := newPublisher(newGuard(m)).Resolve(t.Context(), dataset, nil); !errors.Is(err, engine.ErrInvalid) {
+		if _, err := newPublisher(newGuard(t, m)).Resolve(t.Context(), dataset, nil); !errors.Is(err, engine.ErrInvalid) {
 			t.Errorf("resolve %q: %v", dataset, err)
 		}
 	}
@@ -633,19 +627,12 @@ func TestPublishRefuses(t *testing.T) {
 		"twice": {{Name: "a"}, {Name: "b"}, {Name: "a"}}, "folder": {{Name: "a"}, {Name: "a-b"}, {Name: "a/b"}},
 		"too many": many(publish.MaxFiles+1, ""), "too large": many(80_000, strings.Repeat("n", 300)),
 	} {
-		if _, err := newPublisher(newGuard(m)).Publish(t.Context(), token(t, 1), "ds", files, nil); !errors.Is(err, engine.ErrInvalid) {
+		if _, err := newPublisher(newGuard(t, m)).Publish(t.Context(), token(t, 1), "ds", files, nil); !errors.Is(err, engine.ErrInvalid) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	_, err := newPublisher(newGuard(m)).Publish(t.Context(), engine.Token{}, "ds", nil, nil)
+	_, err := newPublisher(newGuard(t, m)).Publish(t.Context(), engine.Token{}, "ds", nil, nil)
 	wantRefusal(t, err, engine.ErrMissingToken)
-	if m.Puts != 0 {
-		t.Errorf("%d PUTs", m.Puts)
-	}
-
-	m.Overwrite("ds/manifest.json", "theirs", nil)
-	_, err = newPublisher(newGuard(m)).Publish(t.Context(), token(t, 1), "ds", toPublish(bodies{"a": ""}), nil)
-	wantRefusal(t, err, engine.ErrUnfenced)
 	if m.Puts != 0 {
 		t.Errorf("%d PUTs", m.Puts)
 	}
@@ -653,7 +640,7 @@ func TestPublishRefuses(t *testing.T) {
 
 func TestResolveRefuses(t *testing.T) {
 	m := mems3.New()
-	g := newGuard(m)
+	g := newGuard(t, m)
 	if _, err := newPublisher(g).Resolve(t.Context(), "ds", nil); !errors.Is(err, engine.ErrNotFound) {
 		t.Errorf("never published: %v", err)
 	}
@@ -682,11 +669,7 @@ func TestResolveRefuses(t *testing.T) {
 	_, err = newPublisher(g).Resolve(t.Context(), "ds", nil)
 	wantRefusal(t, err, engine.ErrUnfenced)
 
-	// After adoption it is valid again and can be appended to.
-	if _, err := g.Adopt(t.Context(), token(t, 3), "ds/manifest.json", nil); err != nil {
-		t.Fatal(err)
-	}
-	wantSet(t, m, bodies{"a": "2"})
+	// It is valid again after an append.
 	mustPublish(t, g, 4, bodies{"b": "4"}, &publish.Options{Append: true})
 	wantSet(t, m, bodies{"a": "2", "b": "4"})
 }

@@ -2,37 +2,30 @@ package worker_test
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"strings"
+	"sync"
 	"testing"
-
-	"github.com/aws/aws-lambda-go/events"
 
 	"github.com/s3fence/s3fence/guard"
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/issuer/position"
 	"github.com/s3fence/s3fence/worker"
 )
 
 // everyWrite has each way in which a job can write the manifest's key of a dataset.
 var everyWrite = map[string]func(ctx context.Context, j *worker.Job, dataset string) (guard.Result, error){
 	"put": func(ctx context.Context, j *worker.Job, dataset string) (guard.Result, error) {
-		return j.Put(ctx, publish.ManifestKey(dataset), engine.Bytes([]byte(j.Stamp())), nil)
+		return j.Put(ctx, publish.ManifestKey(dataset), engine.Bytes([]byte("text")), nil)
 	},
 	"stream": func(ctx context.Context, j *worker.Job, dataset string) (guard.Result, error) {
-		return j.PutStream(ctx, publish.ManifestKey(dataset), strings.NewReader(j.Stamp()), nil)
-	},
-	"delete": func(ctx context.Context, j *worker.Job, dataset string) (guard.Result, error) {
-		return j.Delete(ctx, publish.ManifestKey(dataset), nil)
+		return j.PutStream(ctx, publish.ManifestKey(dataset), strings.NewReader("text"), nil)
 	},
 	"publish": func(ctx context.Context, j *worker.Job, dataset string) (guard.Result, error) {
 		set, err := j.Publish(ctx, dataset, oneFile("a"), nil)
 		return set.Result, err
 	},
 	"update": func(ctx context.Context, j *worker.Job, dataset string) (guard.Result, error) {
-		return j.Update(ctx, publish.ManifestKey(dataset), func(_ []byte, stamp string) ([]byte, error) { return []byte(stamp), nil }, nil)
+		return j.Update(ctx, publish.ManifestKey(dataset), func([]byte) ([]byte, error) { return []byte("text"), nil }, nil)
 	},
 }
 
@@ -61,10 +54,6 @@ func TestRedeliveryWritesATakenOutputAgain(t *testing.T) {
 		put(t, job, "status", "done", &guard.PutOptions{Sequence: 2}, engine.Replaced)
 		check(t, g.Store().Delete(t.Context(), "status"))
 	}
-	_, err := g.Put(t.Context(), begin(t, w, "A").Token(), "status", engine.Bytes(nil), nil)
-	if !errors.Is(err, engine.ErrFenceLost) {
-		t.Errorf("the worker's Guard, used directly: %v", err)
-	}
 }
 
 func TestStreamGoesOnAfterItsOutputWasTaken(t *testing.T) {
@@ -74,7 +63,7 @@ func TestStreamGoesOnAfterItsOutputWasTaken(t *testing.T) {
 		c.deliver(c.put, numbered(2, 3, 4, 2)...)
 		c.holds("out", "4", engine.Created, engine.Replaced, engine.Replaced, superseded)
 
-		// After a rewind, the remembered token is an earlier record's, and must not drop a later one.
+		// After a rewind, the highest token is an earlier record's, and must not drop a later one.
 		check(c.T, c.g.Store().Delete(c.Context(), "out"))
 		c.deliver(c.put, numbered(1)...)
 		check(c.T, c.g.Store().Delete(c.Context(), "out"))
@@ -100,25 +89,6 @@ func TestOvertakenRecordWritesATakenOutput(t *testing.T) {
 	}, "kinesis")
 }
 
-func TestPartitionWithItsOwnTokensGoesOnAfterItsOutputWasTaken(t *testing.T) {
-	t.Parallel()
-	w, g, _ := open(t)
-	handler := w.Kafka(func(r events.KafkaRecord) (engine.Token, error) {
-		return position.New("shop", r.Topic, "").Token("orders/0", r.Offset)
-	}, func(ctx context.Context, j *worker.Job, r events.KafkaRecord) error {
-		_, err := j.Put(ctx, "out", engine.Bytes(fmt.Append(nil, r.Offset)), nil)
-		return err
-	})
-	batch := events.KafkaEvent{Records: map[string][]events.KafkaRecord{"orders-0": {{Topic: "orders", Offset: 1}, {Topic: "orders", Offset: 2}}}}
-	for range 2 {
-		check(t, handler(t.Context(), batch))
-		if got := read(t, g, "out"); got != "2" {
-			t.Errorf("it holds %q", got)
-		}
-		check(t, g.Store().Delete(t.Context(), "out"))
-	}
-}
-
 // A paused create lands above the delete marker of a newer output.
 func TestServersNewEventAfterALateCreate(t *testing.T) {
 	t.Parallel()
@@ -127,31 +97,28 @@ func TestServersNewEventAfterALateCreate(t *testing.T) {
 	for kind := range everyWrite {
 		key := publish.ManifestKey(kind)
 		paused := newWorker(ordinaryGuard(&delayed{b.Store, func() {
-			begin(t, warm, kind+" between")
 			put(t, begin(t, warm, kind+" taken"), key, "taken", nil, engine.Created)
 			check(t, b.Delete(t.Context(), key))
 		}}), b.issuer, "scope", quiet)
 		put(t, begin(t, paused, kind+" late"), key, "late", nil, engine.Created)
-		failsWith(t, putError(t, begin(t, warm, kind+" between"), key, nil), engine.ErrFenceLost, "restart this process")
 		writesDataset(t, b.Store, begin(t, warm, kind+" new"), kind)
 	}
 }
 
 // As with Options.Concurrency, another job of the process overtakes an update. A consumer takes that output.
-func TestUpdateStartsAgainAfterARivalsOutputWasTaken(t *testing.T) {
+func TestUpdateAfterARivalsOutputWasTaken(t *testing.T) {
 	t.Parallel()
 	w, g, _ := open(t)
-	calls := 0
-	_, err := begin(t, w, "A").Update(t.Context(), "k", func([]byte, string) ([]byte, error) {
-		calls++
-		if calls == 1 {
-			update(t, begin(t, w, "B"), "k", "B", nil)
-			check(t, g.Store().Delete(t.Context(), "k"))
-		}
+	rival := sync.OnceFunc(func() {
+		update(t, begin(t, w, "B"), "k", "B", nil)
+		check(t, g.Store().Delete(t.Context(), "k"))
+	})
+	_, err := begin(t, w, "A").Update(t.Context(), "k", func([]byte) ([]byte, error) {
+		rival()
 		return []byte("A"), nil
 	}, nil)
 	check(t, err)
-	if got := read(t, g, "k"); got != "A" || calls != 2 {
-		t.Errorf("it holds %q after %d calls", got, calls)
+	if got := read(t, g, "k"); got != "A" {
+		t.Errorf("it holds %q", got)
 	}
 }
