@@ -81,7 +81,6 @@ func TestStoredStandIn(t *testing.T) {
 		{firstOfB, "B", 2, 2, ""},
 		{firstOfB, "another with B's number", 2, 1, ""},
 		{firstOfB, "C", 3, 1, ""},
-		{firstOfB, "one with the adoption's number", 4, 1, ""},
 		{hundredthOfB, "B", 2, 99, worker.Superseded},
 		{hundredthOfB, "B", 2, 100, worker.Kept},
 		{hundredthOfB, "C", 3, 1, ""},
@@ -93,6 +92,7 @@ func TestStoredStandIn(t *testing.T) {
 			t.Errorf("%+v: %q, %v", tt, res.Outcome, err)
 		}
 	}
+	failsWith(t, putError(t, job("one with the adoption's number", 4), "key", nil), engine.ErrReplayed, "rolled back")
 	put(t, job("the cure", 5), "key", "as advised", &guard.PutOptions{SSE: "aws:kms"}, engine.Replaced)
 	put(t, job("C", 3), "key", "of C", nil, worker.Superseded)
 }

@@ -395,10 +395,13 @@ func TestServersExpiredManifest(t *testing.T) {
 	}
 }
 
+// ETags repeat from then on, so a paused write must keep its object's content from coming back.
 func TestServersDefaultEncryptionEnds(t *testing.T) {
+	t.Parallel()
 	serverstest.Require(t, "minio", "dynalite")
 	for _, sdk := range []string{"aws", "minio"} {
 		t.Run(sdk, func(t *testing.T) {
+			t.Parallel()
 			bucket, stores := onMinIO(t)
 			iss, _, _ := onDynalite(t, stores[sdk])
 			g := vouched.Guard(stores[sdk], nil)
@@ -408,9 +411,11 @@ func TestServersDefaultEncryptionEnds(t *testing.T) {
 			check(t, serverstest.MinIOClient(t, serverstest.SharedMinIO(t)).RemoveBucketEncryption(t.Context(), bucket))
 			put(t, begin(t, warm, "3"), "key", "ok", nil, engine.Replaced)
 			slow := newWorker(vouched.Guard(&delayed{stores[sdk], func() {
-				put(t, begin(t, warm, "5"), "key", "ok", nil, engine.Replaced)
+				_, err := begin(t, warm, "5").Put(t.Context(), "key", engine.Bytes([]byte("ok")), nil)
+				failsWith(t, err, engine.ErrLeaseHeld, "retry from")
 			}}, nil), iss, "scope", quiet)
-			put(t, begin(t, slow, "4"), "key", "late", &guard.PutOptions{SSE: "aws:kms"}, worker.Superseded)
+			put(t, begin(t, slow, "4"), "key", "late", &guard.PutOptions{SSE: "aws:kms"}, engine.Replaced)
+			put(t, begin(t, warm, "5"), "key", "ok", nil, engine.Replaced)
 			if got := read(t, g, "key"); got != "ok" {
 				t.Errorf("it holds %q", got)
 			}
@@ -509,20 +514,18 @@ func (asWriter) Scan(context.Context, *dynamodb.ScanInput, ...func(*dynamodb.Opt
 	return nil, errDenied
 }
 
-// The status of a scope needs no events' records, but a repair does.
+// The status of a scope needs no events' records.
 func TestServersStatusAsAWriter(t *testing.T) {
 	serverstest.Require(t, "dynalite")
 	_, g, _ := open(t)
 	_, client, table := onDynalite(t, g.Store())
 	iss, err := issuer.OpenDynamoDB(t.Context(), asWriter{client}, table)
 	check(t, err)
-	for st, err := range (scope.Admin{Issuer: iss}).Status(t.Context(), scope.StatusOptions{Scope: "scope"}) {
+	guardOf := func(context.Context, string, string) (*engine.Guard, error) { return g, nil }
+	for st, err := range (scope.Admin{Issuer: iss, Guard: guardOf}).Status(t.Context(), scope.StatusOptions{Scope: "scope"}) {
 		if err != nil || st.Counter == nil || len(st.Problems) > 0 {
 			t.Errorf("%v, %v", st.Problems, err)
 		}
-	}
-	if _, err := iss.Reconcile(t.Context(), "scope", issuer.ReconcileOptions{AtLeast: 5}); !errors.Is(err, errDenied) {
-		t.Errorf("a repair: %v", err)
 	}
 }
 

@@ -2,7 +2,6 @@ package handlers
 
 import (
 	"fmt"
-	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -40,7 +39,7 @@ func (a *account) shell(script string) string {
 // setUpConvert creates the scope of the named worker "convert".
 func (a *account) setUpConvert() *account {
 	a.t.Helper()
-	return a.setUp(example(a.t, namedPage, "init --scope convert"))
+	return a.setUp("s3fence init --workers --scope convert s3://bucket/out/")
 }
 
 // setUp runs commands that create a scope. The table has its default name, so the account gets a DynamoDB server of its own.
@@ -108,11 +107,11 @@ func (a *account) writesOf(key string) (n int) {
 // lastArgumentOfAWS replaces aws iam create-policy with a function that prints the policy's document.
 const lastArgumentOfAWS = `aws() { for last; do :; done; printf %s "$last"; }` + "\n"
 
-// wantAllowed checks that the guide's role for "convert" allows every request that functions have sent.
+// wantAllowed checks that the writer's role for "convert" allows every request that functions have sent.
 func (a *account) wantAllowed() {
 	a.t.Helper()
 	a.wantAllowedBy("convert",
-		a.shell(lastArgumentOfAWS+example(a.t, namedGuidePage, "--role writer --scope convert")+`echo "$policy"`),
+		a.shell("s3fence policy --role writer --scope convert"),
 		strings.ReplaceAll(example(a.t, eventsPage, `"s3:GetObject"`), ":::bucket", ":::"+a.bucket))
 }
 
@@ -308,7 +307,6 @@ func testConvertWithAnUnfilteredTrigger(t *testing.T, convert string) {
 	}
 }
 
-// With SSE-KMS as the bucket's default, no write must wait.
 func TestConvertWithKMS(t *testing.T) { eachConverter(t, testConvertWithKMS) }
 
 func testConvertWithKMS(t *testing.T, convert string) {
@@ -345,57 +343,27 @@ func testConvertAgain(t *testing.T, convert string) {
 	a.wantIn("out/a", "SECOND")
 }
 
-// The writes that namedPage lists fail, and leave the output unchanged.
-func TestConvertLimits(t *testing.T) { eachConverter(t, testConvertLimits) }
+// No output must wait, whatever its key has held before.
+func TestConvertOverAnyOutput(t *testing.T) { eachConverter(t, testConvertOverAnyOutput) }
 
-func testConvertLimits(t *testing.T, convert string) {
+func testConvertOverAnyOutput(t *testing.T, convert string) {
 	a := newAccount(t).setUpConvert()
 	serverstest.KeepVersions(t, a.minio, a.bucket)
 	f := a.instance(convert)
-	mustWait := func(name, body string, restartsAtColdStart bool) {
-		t.Helper()
-		before := a.files("out/" + name)
-		result := f.fails(a.upload("in/"+name, body))
-		if !strings.Contains(result, engine.ErrRepeatableETag.Error()) || strings.Contains(result, "for a write that waits") != restartsAtColdStart {
-			t.Errorf("%s: %s", name, result)
-		}
-		if strings.Contains(result, "a retry will succeed") == strings.Contains(result, "only for a write that waits") {
-			t.Errorf("%s: the error is wrong about a retry: %s", name, result)
-		}
-		if convert == pythonConvert {
-			wantPythonTerms(t, result+f.Log(), "job.stamp")
-			wantPythonTerms(t, result, "docs/reference/named-workers.md#moving-to-a-url-scope")
-			if restartsAtColdStart {
-				wantPythonTerms(t, result, "wait=True")
-			}
-		}
-		if !maps.Equal(a.files("out/"+name), before) {
-			t.Errorf("%s: the output has changed", name)
-		}
-	}
-
-	for _, body := range []string{"same", "same", "other"} {
+	for _, body := range []string{"same", "same", "other", "same"} {
 		f.succeeds(a.upload("in/identical", body))
 	}
-	mustWait("identical", "same", false)
-
+	f.succeeds(a.upload("in/deleted", "old"), a.upload("in/overwritten", "old"), a.upload("in/large", strings.Repeat("x", 6<<20)))
 	a.put("out/unguarded", "old")
-	mustWait("unguarded", "new", false)
-
-	f.succeeds(a.upload("in/deleted", "old"))
 	a.remove("out/deleted")
-	mustWait("deleted", "new", false)
-
-	f.succeeds(a.upload("in/overwritten", "old"))
 	a.put("out/overwritten", "plain")
-	mustWait("overwritten", "new", true)
 
-	// A large output never waits. It replaces an object in parts, so a small one from another process does.
-	large := strings.Repeat("x", 6<<20)
+	want := map[string]string{"out/identical": "SAME"}
 	other := a.instance(convert)
-	other.succeeds(a.upload("in/unguarded", large))
-	other.succeeds(a.upload("in/large", "small"))
-	other.succeeds(a.upload("in/large", large))
-	mustWait("large", "small again", true)
+	for _, name := range []string{"unguarded", "deleted", "overwritten", "large"} {
+		other.succeeds(a.upload("in/"+name, "new"))
+		want["out/"+name] = "NEW"
+	}
+	a.wantOutput("new uploads", want)
 	a.wantAllowed()
 }

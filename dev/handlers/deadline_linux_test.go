@@ -42,8 +42,8 @@ func recipeCommand(t *testing.T, language string) []string {
 	buildingRecipe.Do(func() {
 		check(t, os.Mkdir(dir, 0o700))
 		for name, text := range map[string]string{
-			"recipe.go": strings.Replace(example(t, ownPage, "func main("), "func rewrite(", "func printedRewrite(", 1),
-			"recipe.py": example(t, ownPage, "from job import"),
+			"recipe.go": strings.Replace(program(t, "owned/owner.go"), "func rewrite(", "func printedRewrite(", 1),
+			"recipe.py": program(t, "owned/owner.py"),
 			"job.go":    read(t, "dev/handlers/testdata/deadline/job.go"),
 			"job.py":    read(t, "dev/handlers/testdata/deadline/job.py"),
 		} {

@@ -45,11 +45,10 @@ def read_order(name):
             raise
 `
 
-// guideModules returns the Python programs of the README and the guide, and the named converter after its move.
+// guideModules returns the Python programs of the README and the guide, and the named converter with a URL as its scope.
 func guideModules(t *testing.T) map[string]string {
 	converter := example(t, guidePage, "s3fence.Worker(")
 	inAccount := strings.NewReplacer(`"s3://bucket`, `"s3://" + os.environ["BUCKET"] + "`).Replace
-	moved := regexp.MustCompile("with `(s3fence.Worker.*?)`").FindStringSubmatch(read(t, namedPage))[1]
 	return map[string]string{
 		"worker_converter.py": converter,
 		"worker_keeper.py":    regexp.MustCompile(`print\(output, job\.delete.*`).ReplaceAllString(converter, "return"),
@@ -57,7 +56,7 @@ func guideModules(t *testing.T) map[string]string {
 		"worker_fresh.py":     converter + readOrderInPython + example(t, guidePage, "job.fresh()"),
 		"worker_update.py":    converter + example(t, guidePage, "job.update("),
 		"worker_front.py":     "import os, boto3, s3fence\nconvert = bytes.upper\n" + inAccount(example(t, "README.md", "@worker.")),
-		"worker_moved.py":     regexp.MustCompile(`s3fence\.Worker.*`).ReplaceAllLiteralString(example(t, namedGuidePage, "s3fence.Worker("), inAccount(moved)),
+		"worker_moved.py":     regexp.MustCompile(`s3fence\.Worker.*`).ReplaceAllLiteralString(program(t, "named/convert.py"), inAccount(`s3fence.Worker("s3://bucket/out/")`)),
 	}
 }
 
@@ -187,10 +186,10 @@ func TestGuideConverterThatKeepsOutputs(t *testing.T) {
 	a.wantOutput("a delete", map[string]string{"out/a": "KEPT"})
 }
 
-// After the move, the named converter needs only its new constructor, and no longer waits.
+// With a URL as its scope, the named converter needs only another constructor.
 func TestMovedConverter(t *testing.T) {
 	t.Parallel()
-	a := newAccount(t).setUp(listItem(t, namedPage, "init --workers"))
+	a := guideAccount(t)
 	f := a.instance("worker_moved.handler")
 	for range 4 {
 		f.succeeds(a.upload("in/a", "same"))

@@ -23,21 +23,7 @@ const (
 	goPage         = "docs/workers/go.md"
 	minioPage      = "docs/workers/minio.md"
 	eventsPage     = "docs/reference/events.md"
-	namedPage      = "docs/reference/named-workers.md"
 	fileScopesPage = "docs/reference/file-scopes.md"
-)
-
-// These files have the programs of an earlier manual: named workers, and functions that own their output.
-const (
-	earlier         = "dev/testdata/0.17.0/"
-	namedGuidePage  = earlier + "workers.md"
-	namedGoPage     = earlier + "go.md"
-	namedEventsPage = earlier + "events.md"
-	namedFrontPage  = earlier + "front-page.md"
-	ownPage         = earlier + "own-output.md"
-	updatePage      = earlier + "update.md"
-	variantsPage    = earlier + "own-output-variants.md"
-	versionsPage    = earlier + "versions.md"
 )
 
 // scratch holds the functions and the command.
@@ -69,6 +55,13 @@ func read(t *testing.T, name string) string {
 	return string(text)
 }
 
+// program returns a file of testdata. Those under named/ are workers of a named scope, and those under owned/ are
+// functions that own their output.
+func program(t *testing.T, name string) string {
+	t.Helper()
+	return read(t, "dev/handlers/testdata/"+name)
+}
+
 // example returns the first code block of a page that has these words.
 func example(t *testing.T, page, words string) string {
 	t.Helper()
@@ -92,15 +85,14 @@ const smallestOwner = `def handler(event, context):
 // sources returns the files of the functions, by their names.
 func sources(t *testing.T) map[string]string {
 	files := map[string]string{
-		"owner.go":   strings.Replace(example(t, ownPage, "func main("), "func main(", "func ownerMain(", 1),
-		"worker.go":  strings.Replace(example(t, namedGoPage, "w.SQS("), "func main(", "func workerMain(", 1),
-		"version.go": strings.Replace(example(t, versionsPage, "SQSEach"), "func main(", "func versionMain(", 1),
-		"update.go":  strings.Replace(example(t, updatePage, "job.Update"), "func main(", "func updateMain(", 1),
+		"owner.go":   strings.Replace(program(t, "owned/owner.go"), "func main(", "func ownerMain(", 1),
+		"worker.go":  strings.Replace(program(t, "named/messages.go"), "func main(", "func workerMain(", 1),
+		"update.go":  strings.Replace(program(t, "named/update.go"), "func main(", "func updateMain(", 1),
 		"convert.go": convertSource(t),
-		"parquet.py": example(t, ownPage, "from job import"),
+		"parquet.py": program(t, "owned/owner.py"),
 		"block.py": fmt.Sprintf("import os, s3fence\nfrom job import convert\nexec(%q.replace('bucket', os.environ['BUCKET']))",
 			smallestOwner),
-		"printed_job.py": example(t, ownPage, "def rewrite("),
+		"printed_job.py": program(t, "owned/job.py"),
 	}
 	files["printed_owner.py"] = strings.Replace(files["parquet.py"], "from job import", "from printed_job import", 1)
 	maps.Copy(files, guideSources(t))
@@ -109,7 +101,7 @@ func sources(t *testing.T) map[string]string {
 	files["priced.py"] = strings.Replace(files["block.py"], "file=True", "file=True, options=['--ttl=1h']", 1)
 	place := regexp.MustCompile(`// (\S+\.md) prints (.*)`)
 	for _, name := range []string{"main.go", "owners.go", "workers.go", "variants.go", "guide.go", "job.py"} {
-		files[name] = place.ReplaceAllStringFunc(read(t, "dev/handlers/testdata/"+name), func(comment string) string {
+		files[name] = place.ReplaceAllStringFunc(program(t, name), func(comment string) string {
 			m := place.FindStringSubmatch(comment)
 			return example(t, m[1], m[2])
 		})
@@ -121,7 +113,7 @@ func sources(t *testing.T) map[string]string {
 		files[name] = strings.ReplaceAll(files[name], "s3fence.OwnForInvocation(", "own(")
 	}
 	names := regexp.MustCompile(`"(reports|messages|updates|s3fence)"`) // of buckets, scopes and tables
-	for _, name := range []string{"worker.go", "version.go", "update.go", "workers.go"} {
+	for _, name := range []string{"worker.go", "update.go", "workers.go"} {
 		files[name] = names.ReplaceAllString(files[name], "bucket")
 	}
 	return files
@@ -130,10 +122,10 @@ func sources(t *testing.T) map[string]string {
 // convertSource returns the named worker that converts uploads. It adds the handler of the twin, which
 // differs only in sending a plain PUT.
 func convertSource(t *testing.T) string {
-	program := strings.NewReplacer("func main(", "func convertMain(", "convert(", "upper(", "lambda.Start(", "startVariant(w, client)\nlambda.Start(").Replace(example(t, namedGoPage, "w.S3ViaSQS("))
-	twin := regexp.MustCompile(`(?ms)^func handler\(.*?^}`).FindString(program)
+	source := strings.NewReplacer("func main(", "func convertMain(", "convert(", "upper(", "lambda.Start(", "startVariant(w, client)\nlambda.Start(").Replace(program(t, "named/convert.go"))
+	twin := regexp.MustCompile(`(?ms)^func handler\(.*?^}`).FindString(source)
 	twin = regexp.MustCompile(`_, err = job\.Put\(.*`).ReplaceAllString(twin, `err = put(ctx, client, "out/"+name, string(data))`)
-	return program + strings.Replace(twin, "func handler(", "func twinHandler(", 1)
+	return source + strings.Replace(twin, "func handler(", "func twinHandler(", 1)
 }
 
 var building sync.Once

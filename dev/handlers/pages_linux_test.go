@@ -42,7 +42,7 @@ func TestConvertOnMinIOWithAWebhook(t *testing.T) {
 		"AWS_EC2_METADATA_DISABLED=true", "MC_HOST_minio=" + alias.String(), "MC_UPDATE=off",
 	}
 	setUp := strings.NewReplacer(
-		"http://127.0.0.1:9000", minio.URL, "http://127.0.0.1:8000", serverstest.Dynalite(t, nil).URL,
+		"http://127.0.0.1:9000", minio.URL,
 		"ID=minioadmin", "ID="+minio.AccessKey, "KEY=minioadmin", "KEY="+minio.SecretKey,
 	).Replace(listItem(t, minioPage, "export BUCKET"))
 	exports, initialize, _ := strings.Cut(setUp, "s3fence init")
@@ -122,7 +122,7 @@ func TestConvertOnMinIOWithAWebhook(t *testing.T) {
 	converted("later name", "LATER")
 }
 
-// The Python function that owns its output passes its page's test with the page's own job.
+// The Python function that owns its output converts an upload, and follows a delete.
 func TestOwnerWithThePrintedJob(t *testing.T) {
 	t.Parallel()
 	a := newAccount(t)
@@ -136,29 +136,10 @@ func TestOwnerWithThePrintedJob(t *testing.T) {
 	a.wantOutput("a delete", map[string]string{})
 }
 
-// The function for versioned messages passes its page's test with the page's role, and without a table.
-func TestVersionsPage(t *testing.T) {
+// The function that updates one object needs only the writer's role.
+func TestUpdateWithTheWritersRole(t *testing.T) {
 	t.Parallel()
-	a := newAccount(t)
-	f := a.instance("version")
-	for n, body := range strings.Split(strings.TrimSpace(example(t, versionsPage, `"shipped"`)), "\n") {
-		f.succeeds(lambdaapi.Message(fmt.Sprint(n), body))
-	}
-	a.wantIn("orders/17", "shipped")
-	a.wantAllowedBy("order-states", a.shell(example(t, versionsPage, "s3fence policy")))
-	if sent := a.tables.Requests(); len(sent) > 0 {
-		t.Errorf("it has sent %d requests to DynamoDB", len(sent))
-	}
-}
-
-// The function that updates one object passes its page's test with the page's commands.
-func TestUpdatePage(t *testing.T) {
-	t.Parallel()
-	a := newAccount(t)
-	command := func(words string) string {
-		return strings.ReplaceAll(example(t, updatePage, words), "updates", a.bucket)
-	}
-	a.shell("S3FENCE_ISSUER=dynamodb://" + a.bucket + " " + command("s3fence init"))
+	a := workersAccount(t)
 	a.s3.ClearRequests()
 	a.tables.ClearRequests()
 	f := a.instance("update")
@@ -166,5 +147,5 @@ func TestUpdatePage(t *testing.T) {
 		f.succeeds(lambdaapi.Message(fmt.Sprint(n), body))
 	}
 	a.wantIn("seen.json", `"Seen":{"a":true,"b":true}`)
-	a.wantAllowedBy(a.bucket, a.shell(command("s3fence policy")))
+	a.wantAllowedBy(a.bucket, strings.ReplaceAll(a.shell("s3fence policy --role writer "+a.namedScope()), "table/"+a.bucket, "table/s3fence"))
 }

@@ -64,13 +64,13 @@ func TestPrices(t *testing.T) {
 		put := func(event string) {
 			job, err := w.Begin(ctx, "put "+event)
 			check(t, err)
-			_, err = job.Put(ctx, "today.txt", engine.Bytes([]byte(job.Stamp())), nil)
+			_, err = job.Put(ctx, "today.txt", engine.Bytes([]byte(event)), nil)
 			check(t, err)
 		}
 		update := func(event string) {
 			job, err := w.Begin(ctx, "update "+event)
 			check(t, err)
-			_, err = job.Update(ctx, "seen.json", func(_ []byte, stamp string) ([]byte, error) { return []byte(stamp), nil }, nil)
+			_, err = job.Update(ctx, "seen.json", func([]byte) ([]byte, error) { return []byte(event), nil }, nil)
 			check(t, err)
 		}
 		for _, way := range []struct {
@@ -103,10 +103,9 @@ func TestPrices(t *testing.T) {
 	}
 	messageTrips, messageDollars := a.priceOfPut("worker_messages.handler", "latest/today.txt", message(1), message(2))
 	for name, tt := range map[string]struct{ counted, want []float64 }{
-		"the named converter": {[]float64{convertTrips, convertDollars}, []float64{4, 7}},
-		"a named put":         {[]float64{trips[2], dollars[2], messageTrips, messageDollars}, []float64{4, 7, 4, 7}},
-		"a named update":      {[]float64{trips[3], dollars[3]}, []float64{7, 8}},
-		"a versioned message": {priceOfAVersion(t), []float64{3, 6}},
+		"the named converter": {[]float64{convertTrips, convertDollars}, []float64{7, 8}},
+		"a named put":         {[]float64{trips[2], dollars[2], messageTrips, messageDollars}, []float64{7, 8, 7, 8}},
+		"a named update":      {[]float64{trips[3], dollars[3]}, []float64{9, 9}},
 		"an owner in Go": {
 			[]float64{dollars[0], trips[0], dollars[1], trips[1]}, printedPrices(t, `Go \| \$(\d+), with (\d+) .* \| \$(\d+), with (\d+)`),
 		},
@@ -160,24 +159,6 @@ func pricesOfABlock(t *testing.T) (dollars []float64) {
 	return dollars
 }
 
-// priceOfAVersion returns the round trips and the price of a message about an order that the process has not seen.
-func priceOfAVersion(t *testing.T) []float64 {
-	a := newAccount(t)
-	f := a.instance("version")
-	f.succeeds(strings.Replace(order(1), `\"7\"`, `\"cold\"`, 1))
-	a.s3.ClearRequests()
-	f.succeeds(order(1))
-	var trips, dollars float64
-	for _, q := range a.s3.Requests() {
-		if q.Key == "orders/7" || strings.Contains(q.Key, "/group-") {
-			trips++
-			dollars += prices[kindOf(q)]
-		}
-	}
-	t.Logf("a versioned message: %v round trips, $%.2f for a million times", trips, dollars)
-	return []float64{trips, dollars}
-}
-
 func priceOfConvert(t *testing.T, convert string) (trips, dollars float64) {
 	a := newAccount(t).setUpConvert()
 	return a.priceOfPut(convert, "out/counted", a.upload("in/cold", "data"), a.upload("in/counted", "data"))
@@ -195,15 +176,15 @@ func (a *account) priceOfPut(handler, key, first, second string) (trips, dollars
 	requests := make(map[string]int)
 	for _, q := range append(a.s3.Requests(), a.tables.Requests()...) {
 		kind := kindOf(q)
-		if q.Key == key || kind == "PUT" || kind == "UpdateItem" {
+		if q.Key == key || kind == "PUT" || kind == "UpdateItem" || kind == "GetItem" {
 			requests[kind]++
 			trips++
 			dollars += prices[kind]
 		}
 	}
 	t.Logf("%s: $%.2f for a million times %v", handler, dollars, requests)
-	if n := requests["UpdateItem"]; n != 2 {
-		t.Errorf("an event makes %d writes to a partition that allows 1,000 a second, and the reference says 500 events", n)
+	if n := requests["UpdateItem"]; n != 4 {
+		t.Errorf("an event makes %d writes to a partition that allows 1,000 a second, and the reference says 250 events", n)
 	}
 	return trips, dollars
 }

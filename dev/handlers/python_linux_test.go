@@ -13,7 +13,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
 	"github.com/s3fence/s3fence/internal/testhelp/installed"
@@ -21,10 +20,7 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 )
 
-var (
-	benchmark = flag.Bool("handlers.bench", false, "measure the CPU time, memory and cold start of the Python converter")
-	fullWait  = flag.Bool("handlers.wait", false, "let TestPythonWaits wait for the whole 7.5 minutes")
-)
+var benchmark = flag.Bool("handlers.bench", false, "measure the CPU time, memory and cold start of the Python converter")
 
 const pythonConvert = "worker_convert.handler"
 
@@ -37,17 +33,17 @@ func pythonWithLayer(t *testing.T) []string {
 	buildingLayer.Do(func() {
 		check(t, os.Mkdir(dir, 0o700))
 		modules := map[string]string{
-			"printed_convert.py":   example(t, namedGuidePage, "s3fence.Worker("),
+			"printed_convert.py":   program(t, "named/convert.py"),
 			"printed_bus.py":       busConverter(t),
-			"worker_powertools.py": read(t, "dev/handlers/testdata/worker_powertools.py"),
-			"printed_outputs.py":   example(t, namedEventsPage, "outputs.items()"),
-			"worker_convert.py":    read(t, "dev/handlers/testdata/worker_convert.py"),
-			"worker_benchmark.py":  read(t, "dev/handlers/testdata/worker_benchmark.py"),
+			"worker_powertools.py": program(t, "worker_powertools.py"),
+			"printed_outputs.py":   program(t, "named/outputs.py"),
+			"worker_convert.py":    program(t, "worker_convert.py"),
+			"worker_benchmark.py":  program(t, "worker_benchmark.py"),
 			"worker_readme.py": "import os, urllib.parse, boto3, s3fence\nconvert = bytes.upper\n" +
 				strings.NewReplacer(`"s3://bucket"`, `"s3://" + os.environ["BUCKET"]`, `"bucket", Key`, `os.environ["BUCKET"], Key`).
-					Replace(example(t, namedFrontPage, "@worker.s3")),
+					Replace(program(t, "named/short.py")),
 			"worker_messages.py": "import os\nname = os.environ['BUCKET']\nos.environ['S3FENCE_ISSUER'] = 'dynamodb://' + name\n" +
-				strings.ReplaceAll(example(t, namedGuidePage, "@worker.sqs"), `"messages"`, "name"),
+				strings.ReplaceAll(program(t, "named/messages.py"), `"messages"`, "name"),
 		}
 		maps.Copy(modules, guideModules(t))
 		for name, text := range modules {
@@ -144,7 +140,7 @@ func TestPythonHints(t *testing.T) {
 	paste := func(message, command string) string {
 		return a.shell(regexp.MustCompile(command).FindString(message))
 	}
-	f := a.instance(pythonConvert, "S3FENCE_ISSUER=dynamodb://tokens", "OPTIONS=")
+	f := a.instance(pythonConvert, "S3FENCE_ISSUER=dynamodb://tokens")
 	e := a.upload("in/a", "one")
 	f.raises(e, "S3FENCE_ISSUER")
 	a.shell("s3fence init --issuer dynamodb://tokens") // creates only the table
@@ -152,7 +148,7 @@ func TestPythonHints(t *testing.T) {
 	if !regexp.MustCompile(`\A.*\n.*s3fence init.*\n.*S3FENCE_ISSUER`).MatchString(noCounter) {
 		t.Error("the first hint must create the scope")
 	}
-	paste(noCounter, `s3fence init .*`)
+	paste(strings.Replace(noCounter, "PREFIX...", "s3://bucket/out/", 1), `s3fence init .*`)
 	f.succeeds(e)
 
 	for _, rule := range []string{"HEAD prefix=out/ times=all status=403", "PUT prefix=out/ times=all status=403"} {
@@ -163,14 +159,9 @@ func TestPythonHints(t *testing.T) {
 		}
 		denied[0].Remove()
 	}
-	a.put("out/plain", "old")
-	f.raises(a.upload("in/plain", "new"), "hint: pass adopt=True")
-	a.remove("out/a")
-	f.raises(a.upload("in/a", "three"), "hint: pass adopt=True")
 	wantPythonTerms(t, f.Log())
 
 	for setting, want := range map[string]string{
-		"S3FENCE_ISSUER=s3://" + a.bucket:              "dynamodb://TABLE",
 		"AWS_ENDPOINT_URL_DYNAMODB=" + a.s3.URL():      "AWS_ENDPOINT_URL_DYNAMODB",
 		"AWS_ENDPOINT_URL_DYNAMODB=http://127.0.0.1:1": "AWS_ENDPOINT_URL_DYNAMODB",
 		"AWS_ENDPOINT_URL=" + a.minio.URL:              "s3fence doctor",
@@ -178,28 +169,6 @@ func TestPythonHints(t *testing.T) {
 		t.Log(setting)
 		a.instance(pythonConvert, "S3FENCE_ISSUER=dynamodb://tokens", setting).raises(a.upload("in/b", "data"), want)
 	}
-}
-
-// With wait=True, a third identical output waits. It ends early if a newer upload is converted.
-func TestPythonWaits(t *testing.T) {
-	t.Parallel()
-	a := newAccount(t).setUpConvert()
-	f := a.instance(pythonConvert, "OPTIONS=wait=True")
-	for _, body := range []string{"same", "same", "other"} {
-		f.succeeds(a.upload("in/a", body))
-	}
-	e := a.upload("in/a", "same")
-	result := make(chan string, 1)
-	go func() { result <- f.Invoke(e, 15*time.Minute) }()
-	serverstest.Until(t, "the wait", func() bool { return len(result) > 0 || strings.Contains(f.Log(), "waiting, because") })
-	want := "SAME"
-	if !*fullWait {
-		a.instance("convert").succeeds(a.upload("in/a", "newer"))
-		want = "NEWER"
-	}
-	a.wantSuccess(<-result)
-	a.wantIn("out/a", want)
-	wantPythonTerms(t, f.Log())
 }
 
 func TestPythonBenchmark(t *testing.T) {

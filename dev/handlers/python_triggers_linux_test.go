@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -13,14 +12,13 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/lambdaapi"
 )
 
-// busConverter returns the named converter, with the changes that namedEventsPage lists for EventBridge.
+// busConverter returns the named converter for the events of EventBridge, whose keys are not URL-encoded.
 func busConverter(t *testing.T) string {
-	_, section, _ := strings.Cut(read(t, namedEventsPage), "### S3 events through EventBridge")
-	source := example(t, namedGuidePage, "s3fence.Worker(")
-	for _, row := range regexp.MustCompile("(?m)^\\| `(.*?)` \\| `(.*?)`").FindAllStringSubmatch(section, -1) {
-		source = strings.ReplaceAll(source, row[1], row[2])
-	}
-	return source
+	return strings.NewReplacer(
+		"worker.s3(process)", "worker.eventbridge(process)",
+		`unquote_plus(record["s3"]["object"]["key"])`, `record["detail"]["object"]["key"]`,
+		`record["s3"]`, `record["detail"]`, "eTag", "etag",
+	).Replace(program(t, "named/convert.py"))
 }
 
 // routed returns a notification in the form in which it reaches a variant of the converter.

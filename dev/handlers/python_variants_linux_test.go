@@ -10,21 +10,19 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/lambdaapi"
 )
 
-// pythonVariants returns the Python modules of variantsPage, by their file names. owner is the function that it changes.
+// pythonVariants returns the variants of the Python function owner, by their file names.
 func pythonVariants(t *testing.T, owner string) map[string]string {
-	inAccount := func(page, words string) string {
-		return "import os\nBUCKET = os.environ['BUCKET']\n" +
-			strings.NewReplacer(`"bucket"`, "BUCKET", `"s3://bucket/`, `f"s3://{BUCKET}/`).Replace(example(t, page, words))
+	inAccount := func(source string) string {
+		return "import os\nBUCKET = os.environ['BUCKET']\n" + strings.NewReplacer(`"bucket"`, "BUCKET", `"s3://bucket/`, `f"s3://{BUCKET}/`).Replace(source)
 	}
-	call := regexp.MustCompile("`(consume\\(.*?)`").FindStringSubmatch(read(t, variantsPage))[1]
-	consumer := regexp.MustCompile(`(?s)with s3fence\.guard.*`).ReplaceAllLiteralString(owner, call+"\n")
+	consumer := regexp.MustCompile(`(?s)with s3fence\.guard.*`).ReplaceAllLiteralString(owner, "consume(bucket, match[1], context)\n")
 	return map[string]string{
-		"variant_queue.py":   owner + example(t, variantsPage, "def queue_handler("),
-		"variant_status.py":  inAccount(variantsPage, "RUNNING") + "work = int\n", // fails unless the message is a number
-		"variant_index.py":   inAccount(variantsPage, "index.txt"),
-		"variant_version.py": inAccount(variantsPage, `order["version"]`),
-		"variant_batch.py":   inAccount(fileScopesPage, "kinesis"),
-		"variant_consume.py": strings.Replace(consumer, "from printed_job import rewrite", "", 1) + example(t, variantsPage, "def consume("),
+		"variant_queue.py":   owner + program(t, "owned/queue.py"),
+		"variant_status.py":  inAccount(program(t, "owned/status.py")) + "work = int\n", // fails unless the message is a number
+		"variant_index.py":   inAccount(program(t, "owned/index.py")),
+		"variant_version.py": inAccount(program(t, "owned/version.py")),
+		"variant_batch.py":   inAccount(example(t, fileScopesPage, "kinesis")),
+		"variant_consume.py": strings.Replace(consumer, "from printed_job import rewrite", "", 1) + program(t, "owned/consume.py"),
 	}
 }
 

@@ -107,7 +107,7 @@ func testConvertBehindAQueue(t *testing.T, convert string) {
 	f := []instance{a.instance(convert, "VARIANT=queue"), a.instance(convert, "VARIANT=queue")}
 	e := a.upload("in/a", "first")
 	f[0].failsAt(a.s3, putOf("out/a"), lambdaapi.Message("0", e))
-	for range 2 { // with a token for each message, the third would fail
+	for range 2 {
 		atOnce(f, func(int) string { return lambdaapi.Message(fmt.Sprint(lastSequencer.Add(1)), e) })
 	}
 	a.wantIn("out/a", "FIRST")
@@ -122,7 +122,7 @@ func testConvertBehindAQueue(t *testing.T, convert string) {
 	a.wantAllowed()
 }
 
-// A folder marker can always be rewritten, and a repeated thumbnail does not keep another output out of date.
+// A folder marker and an identical thumbnail can always be rewritten.
 func TestSeveralOutputs(t *testing.T) { eachConverter(t, testSeveralOutputs) }
 
 func testSeveralOutputs(t *testing.T, convert string) {
@@ -132,9 +132,7 @@ func testSeveralOutputs(t *testing.T, convert string) {
 	f[0].failsAt(a.s3, putOf("out/name"), e)
 	atOnce(f, func(int) string { return e })
 	f[0].succeeds(a.created("second", ""))
-	if result := f[1].fails(a.created("third", "")); !strings.Contains(result, "out/thumbnail") {
-		t.Error(result)
-	}
+	f[1].succeeds(a.created("third", ""))
 	a.wantOutput("the third event", map[string]string{"out/thumbnail": "same", "out/folder/": "", "out/name": "third"})
 	if n := a.writesOf("out/folder/"); n != 3 {
 		t.Errorf("three events have written the marker %d times", n)

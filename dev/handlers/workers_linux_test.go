@@ -5,19 +5,19 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/s3fence/s3fence/internal/issuer"
 	"github.com/s3fence/s3fence/internal/testhelp/lambdaapi"
-	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 )
 
 // workersAccount returns an account with a table and a scope, both named after its bucket.
 func workersAccount(t *testing.T) *account {
 	a := newAccount(t)
-	table, _, err := issuer.InitDynamoDB(t.Context(), serverstest.DynamoDBClient(a.dynalite), a.bucket)
-	check(t, err)
-	_, _, err = table.CreateScope(t.Context(), a.bucket)
-	check(t, err)
+	a.shell("s3fence init --workers " + a.namedScope() + " s3://bucket/")
 	return a
+}
+
+// namedScope returns the flags for the scope of a workersAccount.
+func (a *account) namedScope() string {
+	return "--issuer dynamodb://" + a.bucket + " --scope " + a.bucket
 }
 
 func message(n int) string { return lambdaapi.FIFOMessage("today", n, fmt.Sprint("event-", n)) }
@@ -27,7 +27,7 @@ func kafkaRecord(n int) string {
 }
 
 func objectChange(n int) string {
-	return fmt.Sprintf(`{"bucket": {"name": "photos"}, "object": {"key": "cat.jpg", "sequencer": "A000%d"}}`, n)
+	return fmt.Sprintf(`{"bucket": {"name": "photos"}, "object": {"key": "cat.jpg", "etag": "e", "sequencer": "A000%d"}}`, n)
 }
 
 // Each example survives a failed write, two deliveries at once, and a write that arrives after a newer one.
@@ -41,12 +41,10 @@ func TestWorkerExamples(t *testing.T) {
 	}{
 		{"put", "latest/today.txt", message, "made from event-3"},
 		{"worker_messages.handler", "latest/today.txt", message, "made from event-3"},
-		{"version", "orders/7", order, "event-3"},
 		{"update", "seen.json", message, `{"event-1":true,"event-2":true,"event-3":true}`},
 		{"sequence", "latest/today.txt", message, "fixed event-3"},
 		{"eventbridge", "today.txt", func(n int) string { return `{"detail": ` + objectChange(n) + `}` }, "Sequencer:A0003"},
-		{"by source", "today.txt", func(n int) string { return `{"Records": [{"s3": ` + objectChange(n) + `}]}` }, "Sequencer:A0003"},
-		{"position", "today.txt", kafkaRecord, "Offset:3"},
+		{"s3", "today.txt", func(n int) string { return `{"Records": [{"s3": ` + objectChange(n) + `}]}` }, "Sequencer:A0003"},
 		{"replay", "today.txt", kafkaRecord, "Offset:3"},
 	} {
 		t.Run(tt.handler, func(t *testing.T) {

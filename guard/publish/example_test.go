@@ -34,8 +34,8 @@ func ExamplePublisher_Publish() {
 
 	ctx := context.Background()
 	g := guard.New(local.Store("bucket"), nil)
-	paused, _ := local.Issue(ctx, "nightly/report")
-	newer, _ := local.Issue(ctx, "nightly/report")
+	paused, _ := g.Issue(ctx, local, "nightly/report")
+	newer, _ := g.Issue(ctx, local, "nightly/report")
 
 	set, err := publish.New(g).Publish(ctx, newer, "reports", []publish.File{
 		memoryFile("eu/sales.csv", "berlin,3\n"),
@@ -85,7 +85,7 @@ func ExamplePublisher_Garbage() {
 	ctx := context.Background()
 	g := guard.New(local.Store("bucket"), nil)
 	for _, text := range []string{"berlin,3\n", "berlin,4\n"} {
-		tok, _ := local.Issue(ctx, "nightly/report")
+		tok, _ := g.Issue(ctx, local, "nightly/report")
 		if _, err := publish.New(g).Publish(ctx, tok, "reports", []publish.File{memoryFile("sales.csv", text)}, nil); err != nil {
 			panic(err)
 		}

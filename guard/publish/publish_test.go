@@ -127,7 +127,7 @@ func TestPublishObserved(t *testing.T) {
 	mustPublish(t, g, 2, bodies{"a": "a"}, &publish.Options{WriteID: testWriteID})
 	o.Want(t,
 		"put nightly/report s3://mem/ds/data/00000000000000000002-00000000000000000000000000000007/a: created, token 2, 2 requests",
-		"publish nightly/report s3://mem/ds/manifest.json: created, token 2, 3 requests")
+		"publish nightly/report s3://mem/ds/manifest.json: created, token 2, 2 requests")
 	mustPublish(t, g, 3, bodies{"a": "a"}, &publish.Options{DryRun: true})
 	o.Want(t)
 

@@ -30,18 +30,17 @@ def until(done: Callable[[], bool]) -> None:
 
 
 class Site:
-    """A scope, and the prefix of a bucket that it writes."""
+    """An exclusive scope, and the prefix of a bucket that it owns."""
 
     bucket = "bucket"
 
-    def __init__(self, exclusive: bool) -> None:
+    def __init__(self) -> None:
         self.scope = uuid.uuid4().hex
         self.url = f"s3://{self.bucket}/{self.scope}/"
-        self.urls = [] if exclusive else [self.url]
-        command("init", "--scope", self.scope, *(["--exclusive", self.url] if exclusive else []))
+        command("init", "--scope", self.scope, "--exclusive", self.url)
 
     def guard(self, **options: Any) -> AbstractContextManager[s3fence.Owner]:  # noqa: ANN401
-        return s3fence.guard(self.scope, *self.urls, **options)
+        return s3fence.guard(self.scope, **options)
 
     def at(self, name: str) -> dict[str, str]:
         return {"Bucket": self.bucket, "Key": f"{self.scope}/{name}"}
@@ -94,17 +93,17 @@ def any_worker(request: pytest.FixtureRequest) -> s3fence.Worker:
 @pytest.fixture
 def site() -> Site:
     """An exclusive scope on the embedded store."""
-    return Site(exclusive=True)
+    return Site()
 
 
-@pytest.fixture(params=["exclusive", "shared", *(["minio-exclusive", "minio-shared"] if MINIO else [])])
+@pytest.fixture(params=["embedded", *(["minio-table", "minio-bucket"] if MINIO else [])])
 def any_site(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Site:
     if MINIO and request.param.startswith("minio"):
         monkeypatch.delenv("S3FENCE_LOCAL")
         monkeypatch.setenv("AWS_ENDPOINT_URL_S3", MINIO)
-        if request.param.endswith("shared"):  # the other keeps its counter in DynamoDB
+        if request.param.endswith("bucket"):  # the other keeps its counter in DynamoDB
             monkeypatch.setenv("S3FENCE_ISSUER", "s3://bucket")
-    return Site(exclusive=request.param.endswith("exclusive"))
+    return Site()
 
 
 @pytest.fixture(params=["embedded", *(["minio"] if MINIO else [])])

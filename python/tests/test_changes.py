@@ -142,18 +142,33 @@ def test_neighbours_do_not_overlap(outputs, inputs, key):
     handle.assert_called_once()
 
 
-def test_mistakes_on_import(worker, url_worker):
+def test_mistakes_on_import(url_worker):
     for forgotten in (lambda job, bucket, key: None, "in/", SimpleNamespace()):
         with pytest.raises(s3fence.Error, match=r'as in @worker.s3_changes\("s3://bucket/in/"\)'):
             url_worker.s3_changes(forgotten)
-    with pytest.raises(s3fence.Error, match="scope is the URL of its outputs"):
-        worker.s3_changes(IN)
     with pytest.raises(TypeError, match="@worker.s3 decorates a function"):
         url_worker.s3(IN)
 
 
-@pytest.mark.parametrize(("inputs", "want"), [(IN + "*.png", "no wildcards"), ("s3:///in/", "names no bucket")])
+@pytest.mark.parametrize(("inputs", "want"), [(IN + "*.png", "no wildcards"), ("s3:///in/", "the name of a bucket")])
 def test_invalid_inputs_fail_every_invocation(url_worker, inputs, want):
     for event in [None, notification("in/a.png"), queued(S3_TEST)]:
         with pytest.raises(s3fence.Error, match=want):
             url_worker.s3_changes(inputs)(print)(event, None)
+
+
+@pytest.mark.parametrize("issuer", [[], ["--issuer", "s3://bucket"]])
+def test_named_scope_with_two_prefixes(issuer, monkeypatch):
+    command("init", "--workers", "--scope", "convert", *issuer, "s3://bucket/out/", "s3://bucket/more/")
+    if issuer:
+        monkeypatch.setenv("S3FENCE_ISSUER", issuer[1])
+    worker = s3fence.Worker("s3://bucket", scope="convert")
+
+    def handle(job, _, key):
+        job.put("out/k", key.encode())
+        job.delete("more/k")
+
+    worker.s3_changes(IN)(handle)(notification("in/a"), None)
+    with pytest.raises(s3fence.Error, match="overlap the outputs s3://bucket/more/"):
+        worker.s3_changes("s3://bucket/more/in/")(handle)(notification("more/in/a"), None)
+    assert read("out/k") == "in/a"

@@ -107,7 +107,7 @@ def test_other_errors_pass(options: dict[str, Any]) -> None:
 
 
 def test_stale_before_the_cut_off() -> None:
-    site = Site(exclusive=False)
+    site = Site()
     with pytest.raises(s3fence.Stale), site.guard(deadline=Context(900)) as owner:
         site.take_over()
         owner.client().put_object(**site.at("k"), Body=b"stale")

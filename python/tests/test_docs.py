@@ -22,6 +22,10 @@ def block(page: str, heading: str, language: str) -> str:
     return re.findall(f"(?s)```{language}\n(.*?)```", section)[0]
 
 
+def handlers_program(name: str) -> str:
+    return (DOCS.parent / "dev/handlers/testdata" / name).read_text()
+
+
 def test_guides_examples() -> None:
     for heading in ("## Guard a block", "## Use other libraries"):
         subprocess.check_call([sys.executable, "-c", block("python.md", heading, "python")])
@@ -72,7 +76,7 @@ function.handler(event, context)
 
 
 def prepare_lambda(folder: Path) -> tuple[list[str], dict[str, str]]:
-    (folder / "function.py").write_text(block("../dev/testdata/0.17.0/own-output.md", "## In Python", "python"))
+    (folder / "function.py").write_text(handlers_program("owned/owner.py"))
     (folder / "job.py").write_text(LAMBDA_JOB)
     return [sys.executable, "-c", INVOKE], {"HOME": os.devnull, "TMPDIR": os.devnull}  # nothing can be written there
 

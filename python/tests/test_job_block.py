@@ -81,9 +81,29 @@ def test_threads_write_one_key(url_worker):
     assert read("out/set") == str(list(range(8)))
 
 
-def test_mistakes(worker, url_worker):
-    with pytest.raises(s3fence.Error, match="URL of its outputs"), worker.job():
-        pass
+def test_named_worker(worker):
+    with worker.job() as older:
+        with worker.job() as newer:
+            assert newer.delete("k") == "deleted"
+        assert older.put("k", b"older") == "superseded"
+
+
+def test_items_in_the_bucket(bucket, monkeypatch):
+    url = f"s3://{bucket}/out/"
+    command("init", "--workers", "--scope", url, "--issuer", f"s3://{bucket}")
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))  # it refuses connections
+        monkeypatch.setenv("AWS_ENDPOINT_URL_DYNAMODB", f"http://127.0.0.1:{closed.getsockname()[1]}")
+        worker = s3fence.Worker(url)
+        with worker.job() as older:
+            with worker.job() as newer:
+                assert newer.delete("out/k") == "deleted"
+            assert older.put("out/k", b"older") == "superseded"
+        with pytest.raises(s3fence.Error, match="keeps its counter in a bucket"):
+            worker.s3(print)(uploads("in/a"), None)
+
+
+def test_mistakes(url_worker):
     for timeout in (0, -1, float("nan")):
         with pytest.raises(ValueError, match="positive"), url_worker.job(timeout=timeout):
             pass

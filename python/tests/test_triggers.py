@@ -24,7 +24,7 @@ def test_notification_has_one_token_by_every_route(worker):
     seen = []
 
     def handle(job, record):
-        seen.append((record, job.put("k", job.stamp.encode())))
+        seen.append((record, job.put("k", str(len(seen)).encode())))
 
     worker.s3(handle)(event, None)
     assert not failed(worker.s3_via_sqs(handle)(queued(json.dumps(event, indent=1), through_sns(event)), None))

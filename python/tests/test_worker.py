@@ -18,7 +18,7 @@ from unittest import mock
 import pytest
 from conftest import command
 from events import EVENTS, batch, read, uploads
-from test_docs import block
+from test_docs import handlers_program
 
 import s3fence
 from s3fence._binary import find_binary
@@ -96,7 +96,7 @@ def test_sqs_lists_failed_messages(listing_worker, caplog, queue, want):
         assert 0 < job.get_remaining_time_in_millis() < 899_000
         if message["body"] == "bad":
             raise ValueError("a bad message")
-        job.put(message["body"], job.stamp.encode())
+        job.put(message["body"], b"text")
 
     response = handler(batch("first", "bad", "last", queue=queue), context)
     assert response == {"batchItemFailures": [{"itemIdentifier": name} for name in want]}
@@ -142,8 +142,8 @@ async def coroutine(job):
         (lambda job: job.put("k", Path("missing")), "missing: no such file"),
         (lambda job: job.put("k", Path(os.devnull)), "not a regular file"),
         (lambda job: job.put("k", b"", metadata={"width": 7}), "metadata.* wrong type"),
-        (lambda job: job.put("k", b"", wait=600), "wait .* wrong type"),
-        (lambda job: [job.put("job.Stamp()", b"") for _ in range(2)], r'"job.Stamp\(\)"\nhint: put each key only once'),
+        (lambda job: job.put("k", b"", acl=600), "acl .* wrong type"),
+        (lambda job: [job.put("job.Event()", b"") for _ in range(2)], r'"job.Event\(\)"\nhint: put each key only once'),
         (lambda job: job.put("k", b"", tags="team=sales"), "tags must be a dict"),
         (lambda job: job.put("k", b"", tags=[{"Key": "team", "Value": "sales"}]), "tags must be a dict"),
         (coroutine, "without async"),
@@ -156,16 +156,17 @@ def test_mistakes_in_a_handler(worker, mistake, want):
     assert put(worker, 2, "k", b"") == "created"
 
 
-def test_mistakes_in_the_set_up(worker, caplog):
-    put(worker, 1, "k", b"")
+def test_mistakes_in_the_set_up(caplog):
+    command("init", "--workers", "--scope", "convert", "s3://bucket/out/")
     command("init", "--scope", "owned", "--exclusive", "s3://bucket/owned/")
     for url, scope, want in [
         ("bucket", "convert", "s3://"),
         ("s3://bucket/out/", "convert", "use s3://bucket,"),
         ("s3://bucket", "s3://bucket/out/", "the name of a shared scope"),
         ("s3://bucket", "", "needs a URL and a name"),
-        ("s3://bucket", "owned", "use a shared scope"),
-        ("s3://bucket", "renamed", "restore the previous one"),
+        ("s3://bucket", "owned", "a job's scope"),
+        ("s3://bucket", "convert", "only the keys under s3://bucket/out/"),
+        ("s3://bucket", "renamed", "init --workers --scope renamed"),
     ]:
         with pytest.raises(s3fence.Error, match=want) as raised:
             put(s3fence.Worker(url, scope=scope), 2, "k", b"")
@@ -258,9 +259,24 @@ def test_command_of_another_version(worker, tmp_path, monkeypatch, greeting, wan
         put(worker, 1, "k", b"")
 
 
+NAMED_TRIAL = """
+import io
+import os
+from unittest import mock
+
+os.environ.update(BUCKET="test", S3FENCE_LOCAL="demo-store")
+import function
+
+function.s3.get_object = lambda **_: {"Body": io.BytesIO(b"hello"), "ETag": '"1"'}
+for sequencer in ("01", "01", "02"):
+    record = {"s3": {"bucket": {"name": "test"}, "object": {"key": "in/a", "sequencer": sequencer}}}
+    function.handler({"Records": [record]}, mock.Mock())
+"""
+
+
 def test_local_trial_of_a_named_worker(tmp_path, monkeypatch):
-    (tmp_path / "function.py").write_text(block("../dev/testdata/0.17.0/workers.md", "## Write the function", "python"))
-    (tmp_path / "trial.py").write_text(block("../dev/testdata/0.17.0/workers.md", "## Try it locally", "python"))
+    (tmp_path / "function.py").write_text(handlers_program("named/convert.py"))
+    (tmp_path / "trial.py").write_text(NAMED_TRIAL)
     monkeypatch.setenv("PATH", str(Path(find_binary()).parent), prepend=os.pathsep)
     printed = subprocess.check_output([sys.executable, "trial.py"], cwd=tmp_path, text=True)
     assert printed.split() == ["created", "already-applied", "replaced"]
@@ -318,7 +334,7 @@ def test_view_is_neither_copied_nor_kept(worker):
 
 
 def test_several_outputs_frees_its_data_without_the_collector(worker):
-    snippet = textwrap.indent(block("../dev/testdata/0.17.0/events.md", "## Several outputs", "python"), "    ")
+    snippet = textwrap.indent(handlers_program("named/outputs.py"), "    ")
     function = {"s3fence": s3fence}
     exec("def write(job, outputs):\n" + snippet, function)  # noqa: S102
     references = []

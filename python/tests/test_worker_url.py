@@ -52,26 +52,14 @@ def test_every_decorator(url_worker, source):
     assert listed() == ["out/k"]
 
 
-def test_older_event_cannot_undo_a_delete(url_worker):
-    assert call(url_worker, lambda job: job.put("out/k", b"one"), "1") == "created"
-    assert call(url_worker, lambda job: job.delete("out/k"), "2") == "deleted"
-    assert call(url_worker, lambda job: job.put("out/k", b"one"), "1") == "superseded"
+def test_older_event_cannot_undo_a_delete(any_worker):
+    assert call(any_worker, lambda job: job.put("out/k", b"one"), "1") == "created"
+    assert call(any_worker, lambda job: job.delete("out/k"), "2") == "deleted"
+    assert call(any_worker, lambda job: job.put("out/k", b"one"), "1") == "superseded"
     assert listed() == []
-    assert call(url_worker, lambda job: job.put("out/k", b"one"), "3") == "created"
-    assert call(url_worker, lambda job: job.delete("out/k"), "2") == "superseded"
+    assert call(any_worker, lambda job: job.put("out/k", b"one"), "3") == "created"
+    assert call(any_worker, lambda job: job.delete("out/k"), "2") == "superseded"
     assert read("out/k") == "one"
-
-
-def test_named_worker_refuses_delete(worker):
-    call(worker, lambda job: job.put("out/k", b"kept"))
-
-    def handle(job):
-        with pytest.raises(s3fence.Error, match=r'tombstone.*Worker\("s3://bucket/out/"\)'):
-            job.delete("out/k")
-
-    with pytest.raises(s3fence.Error, match="the delete of 'out/k' was not sent"):
-        call(worker, handle, "2")
-    assert read("out/k") == "kept"
 
 
 def test_variable_does_not_name_the_scope(url_worker, monkeypatch):
@@ -321,7 +309,6 @@ def test_fresh_job_belongs_to_its_handler(url_worker):
     def handler(job, _):
         jobs.append(job.fresh())
         assert jobs[-1].context is context
-        assert jobs[-1].stamp != job.stamp
         assert (jobs[-1].get_remaining_time_in_millis() < 40_000_000) == (len(jobs) == 1)
 
     handler(batch("a", "b"), context)
@@ -357,7 +344,6 @@ def test_autospec(instance):
         job.fresh()
         job.accept(None)
         job.get_remaining_time_in_millis()
-        job.stamp.encode()
         assert job.context.aws_request_id
         job.put.assert_called_once_with("k", body=b"", content_type="text/plain")
         for method, arguments in [

@@ -21,10 +21,9 @@ import s3fence
 
 def test_two_nights(any_site: Site) -> None:
     site, environ = any_site, dict(os.environ)
-    options = ["--no-wait", "--accept-repeatable-etag"]  # proving MinIO would take a minute
     for night in (1, 2):
         frame = pd.DataFrame({"night": [night]})
-        with site.guard(wait=-1, options=options) as owner:
+        with site.guard(wait=-1, options=["--no-wait"]) as owner:
             assert (owner.scope, owner.number) == (site.scope, str(night))
             owner.client().put_object(**site.at("k"), Body=f"night {night}".encode())
             frame.to_parquet(site.url + "t.parquet", storage_options=owner.storage_options)
@@ -69,16 +68,6 @@ def test_swallowed_refusal(site: Site, then_exit: bool) -> None:
     assert site.read("k") == "newer"
 
 
-def test_newer_write_without_a_claim(tmp_path: Path) -> None:
-    site = Site(exclusive=False)
-    (tmp_path / "f").write_text("newer")
-    with pytest.raises(s3fence.Stale, match="already written with 2"), site.guard() as owner:
-        command("put", "--scope", site.scope, str(tmp_path / "f"), site.url + "k")
-        with contextlib.suppress(s3fence.Stale):
-            owner.client().put_object(**site.at("k"), Body=b"late")
-    assert site.read("k") == "newer"
-
-
 def test_other_errors_stay_as_they_are(site: Site) -> None:
     with site.guard() as owner:
         client = owner.client()
@@ -107,7 +96,7 @@ def test_refusal_in_a_thread_pool(site: Site, then_exit: bool) -> None:
 def test_handled_refusals(site: Site) -> None:
     with site.guard(options=["--fail-on-refused=false"]) as owner, pytest.raises(ClientError, match="AccessDenied"):
         owner.client().put_object(Bucket=site.bucket, Key="outside", Body=b"")
-    with Site(exclusive=False).guard() as owner:  # a later write of the key makes up for a refusal
+    with Site().guard() as owner:  # a later write of the key makes up for a refusal
         at = {"Bucket": site.bucket, "Key": f"{owner.scope}/k"}
         with pytest.raises(ClientError, match="NotImplemented"):
             owner.client().put_object(**at, Body=b"", ACL="public-read")
@@ -119,7 +108,7 @@ def test_blocks_side_by_side(any_site: Site) -> None:
         with site.guard() as owner:
             owner.client().put_object(**site.at("k"), Body=site.scope.encode())
 
-    sites = [Site(exclusive=True), Site(exclusive=False)]
+    sites = [Site(), Site()]
     with any_site.guard() as outer, ThreadPoolExecutor() as pool:
         list(pool.map(job, sites))
         outer.client().put_object(**any_site.at("k"), Body=any_site.scope.encode())
@@ -146,10 +135,9 @@ def test_joining(site: Site) -> None:
         pytest.fail("a stale token was accepted")
 
 
-@pytest.mark.parametrize("exclusive", [True, False])
-def test_numbers(exclusive: bool) -> None:
+def test_numbers() -> None:
     url = "s3://bucket/site/"
-    command("init", "--scope", "site", "--numbered", *(["--exclusive", url] if exclusive else ["--root=s3://bucket"]))
+    command("init", "--scope", "site", "--numbered", "--exclusive", url)
     for number in (41, "100.9", "100.10"):
         with s3fence.guard("site", url, number=number) as owner:
             assert owner.number == str(number)
@@ -184,7 +172,7 @@ def test_arguments(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setenv("HOME", str(tmp_path / "home"))
     monkeypatch.chdir(tmp_path)
     for wait in (timedelta(minutes=10), timedelta.max, float("inf")):
-        with s3fence.guard("s", "s3://bucket/", local="~/x", wait=wait) as owner:
+        with s3fence.guard("s3://bucket/", local="~/x", wait=wait) as owner:
             assert "--wait=600.000000s" in owner._serve._process.args or wait != timedelta(minutes=10)
     assert os.listdir(tmp_path) == ["home"]
     assert os.listdir(tmp_path / "home") == ["x"]
@@ -192,7 +180,7 @@ def test_arguments(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
 
 def test_input_in_another_bucket(site: Site, tmp_path: Path) -> None:
     (tmp_path / "f").write_text("rows")
-    command("put", "--scope", "other", str(tmp_path / "f"), "s3://input/day/a.csv")
+    command("put", "--scope", "s3://input/day/", str(tmp_path / "f"), "s3://input/day/a.csv")
     with pytest.raises(s3fence.Error, match="refused .*input/day/b.csv"), site.guard() as owner:
         files = s3fs.S3FileSystem(**owner.storage_options)
         assert files.glob("input/day/*.csv") == ["input/day/a.csv"]
@@ -219,7 +207,7 @@ def test_credentials_stay_private(site: Site, caplog: pytest.LogCaptureFixture) 
         ("s", [], {"token": "nonsense"}, s3fence.Error, "malformed"),
         ("s", [], {"token": ""}, s3fence.Error, "token"),
         ("s", [], {"options": ["--nonsense"]}, s3fence.Error, "unknown flag"),
-        ("s", [], {"options": "--adopt"}, TypeError, "pass a list"),
+        ("s", [], {"options": "--no-wait"}, TypeError, "pass a list"),
         ("s", [], {"number": 41.10}, TypeError, "float"),
         ("s", [], {"number": True}, TypeError, "number must be"),
         (None, [], {}, TypeError, "scope must be"),

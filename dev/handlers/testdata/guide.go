@@ -36,13 +36,13 @@ func startGuide(name string) {
 			return err
 		}))
 	case "guide stream":
-		lambda.Start(w.Kafka(nil, saveRecord))
+		lambda.Start(w.Kafka(saveRecord))
 	case "guide replay":
 		// docs/reference/events.md prints Replay:
 		if err != nil {
 			log.Fatal(err)
 		}
-		lambda.Start(w.Kafka(nil, saveRecord))
+		lambda.Start(w.Kafka(saveRecord))
 	}
 }
 

@@ -35,8 +35,6 @@ func main() {
 		convertMain()
 	case strings.HasPrefix(name, "guide "):
 		startGuide(name)
-	case name == "version":
-		versionMain()
 	case owners[name] != nil:
 		lambda.Start(owners[name])
 	default:

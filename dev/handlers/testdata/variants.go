@@ -31,7 +31,12 @@ func startVariant(w *worker.Worker, client *s3.Client) {
 	case "outputs":
 		lambda.Start(w.S3(func(ctx context.Context, job *worker.Job, r events.S3EventRecord) error {
 			outputs := map[string][]byte{"out/thumbnail": []byte("same"), "out/folder/": nil, "out/name": []byte(r.S3.Object.URLDecodedKey)}
-			// dev/testdata/0.17.0/events.md prints range outputs
+			var errs []error
+			for key, data := range outputs {
+				_, err := job.Put(ctx, key, guard.Bytes(data), nil)
+				errs = append(errs, err)
+			}
+			return errors.Join(errs...)
 		}))
 	}
 }

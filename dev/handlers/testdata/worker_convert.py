@@ -1,4 +1,4 @@
-"""The guide's converter, its unguarded twin, or the variant that VARIANT names. The tests add the manual's examples."""
+"""The named converter, its unguarded twin, or the variant that VARIANT names. The tests add the manual's examples."""
 
 import json
 import os
@@ -15,7 +15,7 @@ def printed(name):
     return Path(__file__).with_name(f"printed_{name}.py").read_text()
 
 
-def plain_put(key, data, adopt=False, **options):
+def plain_put(key, data, **options):
     names = {"content_disposition": "ContentDisposition", "tags": "Tagging", "acl": "ACL", "storage_class": "StorageClass"}
     headers = {names[name]: urlencode(value) if name == "tags" else value for name, value in options.items()}
     function["s3"].put_object(Bucket=os.environ["BUCKET"], Key=key, Body=data, **headers)
@@ -43,7 +43,7 @@ def write_outputs(job, record):
 if "UNGUARDED" in os.environ:
     plain_worker = SimpleNamespace(s3=plain_handler, s3_via_sqs=plain_handler, eventbridge=plain_handler)
     sys.modules["s3fence"] = SimpleNamespace(Worker=lambda url, scope: plain_worker)
-source = printed("bus" if variant == "bus" else "convert").replace("adopt=True", os.environ.get("OPTIONS", "adopt=True"))
+source = printed("bus" if variant == "bus" else "convert").replace(", data))", f", data, {os.environ.get('OPTIONS', '')}))")
 exec(source, function)  # noqa: S102
 handler = function["queue_handler" if variant == "queue" else "handler"]
 if variant == "outputs":

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"log"
 
@@ -32,12 +31,11 @@ func startWorker(ctx context.Context, name string) {
 	case "sequence":
 		lambda.Start(w.SQS(func(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
 			key := "latest/today.txt"
-			body := guard.Bytes([]byte("fixed " + m.Body + " " + job.Stamp()))
-			// dev/testdata/0.17.0/events.md prints Sequence:
+			body := guard.Bytes([]byte("fixed " + m.Body))
+			// docs/reference/events.md prints Sequence:
 			return err
 		}))
 	case "eventbridge":
-		w := worker.New(g, nil, bucket, &worker.Options{Order: worker.OrderBySource})
 		lambda.Start(func(ctx context.Context, e events.EventBridgeEvent) error {
 			// the conversion in ExampleWorker_BeginS3_eventBridge
 			if err != nil {
@@ -45,24 +43,17 @@ func startWorker(ctx context.Context, name string) {
 			}
 			return saveEvent(ctx, job, record)
 		})
-	case "by source":
-		handle := saveEvent[events.S3EventRecord]
-		// docs/reference/named-workers.md prints Order: worker
-	case "position":
-		orders := issuer.NewPosition("cluster", "orders", "topic")
-		token := func(r events.KafkaRecord) (guard.Token, error) {
-			return orders.Token(fmt.Sprint("orders/", r.Partition), r.Offset)
-		}
-		lambda.Start(worker.New(g, nil, "", nil).Kafka(token, saveEvent))
+	case "s3":
+		lambda.Start(w.S3(saveEvent))
 	case "stream":
-		lambda.Start(w.Kafka(nil, saveEvent))
+		lambda.Start(w.Kafka(saveEvent))
 	case "replay":
-		// dev/testdata/0.17.0/events.md prints Replay:
-		lambda.Start(w.Kafka(nil, saveEvent))
+		w := worker.New(g, iss, bucket, &worker.Options{Replay: "rounding-fix"})
+		lambda.Start(w.Kafka(saveEvent))
 	}
 }
 
 func saveEvent[E any](ctx context.Context, job *worker.Job, event E) error {
-	_, err := job.Put(ctx, "today.txt", guard.Bytes(fmt.Appendf(nil, "%+v fixed:%t %s", event, fixed, job.Stamp())), nil)
+	_, err := job.Put(ctx, "today.txt", guard.Bytes(fmt.Appendf(nil, "%+v fixed:%t", event, fixed)), nil)
 	return err
 }

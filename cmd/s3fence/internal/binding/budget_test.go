@@ -50,7 +50,7 @@ func (s slowStore) Put(ctx context.Context, key string, req engine.PutRequest) (
 
 // A slowIssuer counts its requests, and never responds for an event whose id has "hang".
 type slowIssuer struct {
-	engine.EventIssuer
+	*localstack.Local
 	requests int
 }
 
@@ -59,7 +59,7 @@ func (s *slowIssuer) IssueFor(ctx context.Context, scope, event string) (engine.
 	if strings.Contains(event, "hang") {
 		return engine.Token{}, pause(ctx, time.Hour)
 	}
-	return s.EventIssuer.IssueFor(ctx, scope, event)
+	return s.Local.IssueFor(ctx, scope, event)
 }
 
 // A slowStack is the embedded store, with the delays of [slowStore].
@@ -78,9 +78,9 @@ type program struct {
 }
 
 type programReply struct {
-	Log, Stamp, Error, Attempt, Outcome string
-	Record, Millis, Write               int
-	Response                            events.SQSEventResponse
+	Log, Job, Error, Attempt, Outcome string
+	Record, Millis, Write             int
+	Response                          events.SQSEventResponse
 }
 
 // startProgram starts a worker for this source. Only that of s3_changes has a URL as its scope.
@@ -90,7 +90,7 @@ func startProgram(t *testing.T, source string) program {
 	requests, in := io.Pipe()
 	out, replies := io.Pipe()
 	s := New(replies, func(err error) (string, string) { return "failed", err.Error() })
-	iss := &slowIssuer{EventIssuer: local}
+	iss := &slowIssuer{Local: local}
 	w := worker.New(front.Guard(engine.New(slowStore{front.Unseal(local.Store("bucket"))}, nil)), iss, "scope", &worker.Options{Logger: s.Logger(), ReportBatchItemFailures: true})
 	if source == "s3_changes" {
 		w, err = s3fence.NewWorker(nil, "s3://bucket/", &s3fence.WorkerOptions{Embedded: slowStack{local}, Logger: s.Logger(), ReportBatchItemFailures: true})
@@ -140,7 +140,7 @@ func (p program) deliver(source, queue string, timeout time.Duration, messages [
 	check(p.t, err)
 	began := time.Now()
 	job := p.ask(request{Op: source, Inputs: "s3://b", Millis: timeout.Milliseconds(), body: event})
-	for job.Stamp != "" {
+	for job.Job != "" {
 		work, delay, _ := strings.Cut(messages[job.Record], "/")
 		if work == "timeout" { // the handler uses its share as a timeout
 			time.Sleep(time.Duration(job.Millis+20) * time.Millisecond)
@@ -150,7 +150,7 @@ func (p program) deliver(source, queue string, timeout time.Duration, messages [
 		d, err := time.ParseDuration(work)
 		check(p.t, err)
 		time.Sleep(d)
-		put := p.ask(request{Op: "put", Job: job.Stamp, Arguments: fmt.Appendf(nil, `{"key": "%x/%s"}`, job.Stamp, delay)})
+		put := p.ask(request{Op: "put", Job: job.Job, Arguments: fmt.Appendf(nil, `{"key": "%x/%s"}`, job.Job, delay)})
 		job = p.ask(request{Op: "end", Error: put.Error})
 	}
 	if took := time.Since(began); job.Error != "" || took > timeout {

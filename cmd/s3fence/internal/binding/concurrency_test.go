@@ -15,7 +15,7 @@ func (p program) putAll(path string, keys ...string) (ids []int) {
 	job := p.ask(request{Op: "job", Millis: 3_600_000})
 	go func() {
 		for id, key := range keys {
-			head, _ := json.Marshal(request{ID: id, Op: "put", Job: job.Stamp, Arguments: fmt.Appendf(nil, `{"key": %q, "path": %q}`, key, path)})
+			head, _ := json.Marshal(request{ID: id, Op: "put", Job: job.Job, Arguments: fmt.Appendf(nil, `{"key": %q, "path": %q}`, key, path)})
 			fmt.Fprintf(p.in, "%s\n", head)
 		}
 	}()

@@ -19,14 +19,14 @@ import (
 //	loop   starts the script again
 //	raise  raises an exception
 //	catch  makes the handler return normally after a failed put
-func (p program) act(stamp, script string) (exception string) {
+func (p program) act(job, script string) (exception string) {
 	steps := strings.Split(script, ",")
 	for n := 0; ; n++ {
 		switch step := steps[n%len(steps)]; step {
 		case "raise":
 			return "the handler raised ValueError"
 		case "put":
-			exception = p.ask(request{Op: "put", Job: stamp, Arguments: fmt.Appendf(nil, `{"key": "%x-%d/10ms"}`, stamp, n)}).Error
+			exception = p.ask(request{Op: "put", Job: job, Arguments: fmt.Appendf(nil, `{"key": "%x-%d/10ms"}`, job, n)}).Error
 		case "loop":
 			continue
 		case "catch":
@@ -64,8 +64,8 @@ func (p program) drain(source string, timeout time.Duration, scripts []string) s
 		check(p.t, err)
 		began := time.Now()
 		job := p.ask(request{Op: source, Inputs: "s3://b", Millis: timeout.Milliseconds(), body: event})
-		for job.Stamp != "" {
-			job = p.ask(request{Op: "end", Error: p.act(job.Stamp, scripts[pending[job.Record]])})
+		for job.Job != "" {
+			job = p.ask(request{Op: "end", Error: p.act(job.Job, scripts[pending[job.Record]])})
 		}
 		if job.Error != "" && len(job.Response.BatchItemFailures) < len(pending) {
 			p.t.Fatal(job.Error)

@@ -13,7 +13,7 @@ func TestFailedPutFailsTheEventUnlessAccepted(t *testing.T) {
 		job := p.ask(request{Op: "eventbridge", Millis: 3_600_000, body: []byte(event)})
 		var failed []int
 		for _, arguments := range []string{`{"key": "good"}`, `{"key": ""}`, `{"key": ".s3fence/own"}`} {
-			if put := p.ask(request{Op: "put", Job: job.Stamp, Arguments: []byte(arguments)}); put.Error != "" {
+			if put := p.ask(request{Op: "put", Job: job.Job, Arguments: []byte(arguments)}); put.Error != "" {
 				failed = append(failed, put.Write)
 			}
 		}
@@ -36,15 +36,15 @@ func TestRequestsOfEndedJobsAreRefused(t *testing.T) {
 		}
 	}
 	old := p.ask(begin)
-	fresh := p.ask(request{Op: "fresh", Job: old.Stamp})
+	fresh := p.ask(request{Op: "fresh", Job: old.Job})
 	for _, op := range []string{"put", "delete", "update", "fresh"} {
-		wantRefused(request{Op: op, Job: old.Stamp, Arguments: arguments})
+		wantRefused(request{Op: op, Job: old.Job, Arguments: arguments})
 	}
-	unfinished := p.ask(request{Op: "update", Job: fresh.Stamp, Arguments: arguments})
+	unfinished := p.ask(request{Op: "update", Job: fresh.Job, Arguments: arguments})
 	p.ask(request{Op: "end", Error: "an update was still running"})
 	next := p.ask(begin)
 	wantRefused(request{Op: "change", Job: unfinished.Attempt, body: []byte("late")})
-	if got := p.ask(request{Op: "put", Job: next.Stamp, Arguments: arguments}); got.Outcome != "created" {
+	if got := p.ask(request{Op: "put", Job: next.Job, Arguments: arguments}); got.Outcome != "created" {
 		t.Errorf("the next job's put has got %+v", got)
 	}
 }
