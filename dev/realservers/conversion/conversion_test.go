@@ -105,7 +105,7 @@ func (h *history) put(r release, url, content string) {
 
 func (h *history) remove(r release, url string) {
 	h.Helper()
-	h.run(r, "", "rm", "--no-wait", "--scope", scope, url)
+	h.run(r, "", "rm", "--absent", "--no-wait", "--scope", scope, url)
 	h.objects[url] = ""
 }
 

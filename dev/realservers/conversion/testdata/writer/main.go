@@ -4,13 +4,12 @@
 //	SOURCE NUMBER put|delete|begin KEY
 //
 // The source "event" has a recorded token for each number, "record" is a stream, and "token" takes a new token. The
-// action "begin" only takes the token. It prints the outcome, or "refused: " and the reason.
+// action "begin" only takes the token. It prints the outcome, or "refused: " and the error.
 package main
 
 import (
 	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"log"
 	"os"
@@ -37,13 +36,11 @@ func main() {
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		var d delivery
 		must(fmt.Sscan(lines.Text(), &d.source, &d.number, &d.action, &d.key))
-		err := d.deliver(ctx, g, iss)
-		if refusal, ok := errors.AsType[*guard.Refusal](err); ok {
-			log.Print(err)
-			fmt.Println("refused:", string(refusal.Reason))
-			continue
+		if err := d.deliver(ctx, g, iss); err != nil {
+			fmt.Printf("refused: %q\n", err)
+		} else {
+			fmt.Println(d.outcome)
 		}
-		fmt.Println(must(d.outcome, err))
 	}
 }
 
