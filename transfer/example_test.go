@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/transfer"
 )
@@ -28,6 +29,8 @@ func Example() {
 	ctx := context.Background()
 	g := guard.New(local.Store("bucket"), nil) // on S3: s3store.New(client, "bucket", nil).Guard(nil)
 	defer g.Release(ctx)
+	_, err = issuer.InitExclusive(ctx, g, local, "site", issuer.ExclusiveOptions{Owns: []string{"s3://bucket/www/"}}) // once
+	check(err)
 	session, err := g.OpenSession(ctx, local, "site", nil) // takes a token, and claims the scope
 	check(err)
 

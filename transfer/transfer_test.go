@@ -11,6 +11,7 @@ import (
 	"testing/fstest"
 
 	"github.com/s3fence/s3fence/guard"
+	"github.com/s3fence/s3fence/issuer"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/transfer"
 )
@@ -64,6 +65,17 @@ func TestOptions(t *testing.T) {
 	}
 }
 
+func TestSyncUpRefusesASharedScope(t *testing.T) {
+	b := newBucket(t)
+	g := guard.New(b.local.Store("other"), nil)
+	tok, err := g.Issue(t.Context(), b.local, "shared")
+	check(err)
+	err = errorOf(transfer.SyncUp(t.Context(), g, tok, transfer.Dir(dirWith(t, fstest.MapFS{"a": {}})), "", nil))
+	if !errors.Is(err, guard.ErrInvalid) || !strings.Contains(err.Error(), "needs an exclusive scope") {
+		t.Error(err)
+	}
+}
+
 type bucket struct {
 	t     *testing.T
 	local *localstack.Local
@@ -74,13 +86,17 @@ func newBucket(t *testing.T) bucket {
 	local, err := localstack.Open(t.TempDir(), nil)
 	check(err)
 	t.Cleanup(func() { local.Close() })
-	return bucket{t, local, guard.New(local.Store("bucket"), nil)}
+	g := guard.New(local.Store("bucket"), nil)
+	_, err = issuer.InitExclusive(t.Context(), g, local, "scope", issuer.ExclusiveOptions{Owns: []string{"s3://bucket/"}})
+	check(err)
+	return bucket{t, local, g}
 }
 
 // syncUp mirrors files to the bucket with a new token.
 func (b bucket) syncUp(files fs.FS, opts *transfer.SyncUpOptions) error {
 	session, err := b.g.OpenSession(b.t.Context(), b.local, "scope", nil)
 	check(err)
+	defer func() { check(b.g.Release(b.t.Context())) }()
 	return errorOf(transfer.SyncUp(b.t.Context(), b.g, session.Token(), transfer.Dir(dirWith(b.t, files)), "", opts))
 }
 

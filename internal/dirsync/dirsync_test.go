@@ -18,6 +18,9 @@ type lateStore struct {
 }
 
 func (s *lateStore) Put(ctx context.Context, key string, req engine.PutRequest) (engine.PutResult, error) {
+	if engine.IsOwn(key) {
+		return s.Store.Put(ctx, key, req)
+	}
 	s.land = func(ctx context.Context) { _, _ = s.Store.Put(ctx, key, req) }
 	s.interrupt()
 	return engine.PutResult{}, ctx.Err()
@@ -31,13 +34,13 @@ func TestSettleWaitsForTheAnswer(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer local.Close()
-	tok, err := local.Issue(t.Context(), "nightly")
-	if err != nil {
-		t.Fatal(err)
-	}
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	g := engine.New(&lateStore{Store: front.Unseal(local.Store("late")), interrupt: interrupt}, nil)
+	tok, err := g.Issue(ctx, local, "nightly")
+	if err != nil {
+		t.Fatal(err)
+	}
 	res, err := g.Put(ctx, tok, "key", engine.Bytes(nil), nil)
 	err = dirsync.Settle(ctx, g, &res, err)
 	if res.Outcome != engine.AlreadyApplied {

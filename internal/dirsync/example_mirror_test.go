@@ -39,8 +39,7 @@ func directory(parent string, files fstest.MapFS) dirsync.Source {
 	return dirsync.Dir(dir)
 }
 
-// A site is mirrored on two nights, in an exclusive scope, where deletes remove objects instead of
-// writing tombstones.
+// A site is mirrored on two nights, in an exclusive scope.
 func ExampleSyncUp() {
 	dir, local, remove := embedded()
 	defer remove()
@@ -78,7 +77,7 @@ func ExampleSyncDown() {
 	defer remove()
 	ctx := context.Background()
 	g := engine.New(front.Unseal(local.Store("bucket")), nil)
-	token, err := local.Issue(ctx, "site")
+	token, err := g.Issue(ctx, local, "site")
 	check(err)
 	_, err = g.Put(ctx, token, "site/index.html", engine.Bytes([]byte("hello")), nil)
 	check(err)
@@ -109,7 +108,7 @@ func ExampleBegin() {
 		token, journal, _, err := dirsync.Begin(ctx, dirsync.BeginOptions{
 			File: file, Run: state.Run{Op: "upload", Source: "out", Target: "s3://bucket/reports/"}, Scope: "reports",
 			Counter: func(context.Context) (dirsync.Counter, error) { return local, nil },
-			Take:    func(ctx context.Context) (engine.Token, error) { return local.Issue(ctx, "reports") },
+			Take:    func(ctx context.Context) (engine.Token, error) { return g.Issue(ctx, local, "reports") },
 		})
 		check(err)
 		for res, err := range dirsync.Upload(ctx, g, token, out, "reports", &dirsync.UploadOptions{Journal: journal, Concurrency: 1}) {

@@ -40,8 +40,8 @@ func Example() {
 
 	ctx := context.Background()
 	g := engine.New(front.Unseal(local.Store("bucket")), nil)
-	defer g.Release(ctx)                             // in an exclusive scope, the next run would otherwise wait for minutes
-	token, err := local.Issue(ctx, "nightly/report") // before the work begins
+	defer g.Release(ctx)                                // in an exclusive scope, the next run would otherwise wait for minutes
+	token, err := g.Issue(ctx, local, "nightly/report") // before the work begins
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -71,7 +71,8 @@ func TestFixedTimesHideNoChange(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer file.Close()
-			tok := issue(t, p.l, "r")
+			l, g := shared(t)
+			tok := issue(t, l, "s")
 			for _, step := range [][3]string{{"1.js", "created", "created"}, {"2.js", "replaced", "replaced"}, {"2.js", "unchanged", "already-applied"}} {
 				src := build(step[0])
 				with(func(o SyncOptions) summary {
@@ -82,7 +83,7 @@ func TestFixedTimesHideNoChange(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				up := collect(Upload(t.Context(), p.g, tok, src, "r", &UploadOptions{Journal: j}))
+				up := collect(Upload(t.Context(), g, tok, src, "r", &UploadOptions{Journal: j}))
 				up.want(t, j.Close(), "index.html "+step[2])
 			}
 		})

@@ -4,8 +4,6 @@ import (
 	"context"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
@@ -64,34 +62,30 @@ func TestSyncUpForgetsGuesses(t *testing.T) {
 	mirror := func(o SyncOptions) summary { return p.mirror(dir, SyncUpOptions{SyncOptions: o}) }
 	with(mirror).want(t, nil, "a replaced")
 	p.heads.Store(0)
-	if with(mirror).want(t, nil, "a unchanged"); p.heads.Load() != 2 {
-		t.Errorf("%d requests for a remembered file, want only two reads of the fence", p.heads.Load())
+	if with(mirror).want(t, nil, "a unchanged"); p.heads.Load() != 0 {
+		t.Errorf("%d HEADs for a remembered file", p.heads.Load())
 	}
 }
 
-// Rebuilt files with the same bytes take no request and no wait, with either form of the ETag.
+// Rebuilt files with the same bytes take no request, also with the ETag of one part, which earlier releases gave to every other write.
 func TestSyncUpEqualBytes(t *testing.T) {
-	dir := tree(t, map[string]string{"a": "equal", "b": "equal"}) // newer than the bubble's clock
-	synctest.Test(t, func(t *testing.T) {
-		l, g := limited(t)
-		for _, key := range []string{"m/a", "m/b", "m/b"} {
-			if _, err := g.Put(t.Context(), issue(t, l, "s"), key, engine.Bytes([]byte("equal")), nil); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if b, err := g.Stat(t.Context(), "m/b"); err != nil || !strings.HasSuffix(s3text.Unquote(b.ETag), "-1") {
-			t.Fatalf("the second form is %s, %v", b.ETag, err)
-		}
-		counted := &plain{Store: g.Store()}
-		for range 3 {
-			time.Sleep(time.Second)
-			collect(SyncUp(t.Context(), engine.New(counted, nil), claim(t, engine.New(front.Unseal(l.Store("bucket")), nil), issue(t, l, "s")), Dir(dir), "m", nil)).want(t, nil, "a unchanged", "b unchanged")
-		}
-		if n := counted.heads.Load() + counted.gets.Load(); n != 3*2 {
-			t.Errorf("%d requests besides the listings, want only two reads of the fence in each run", n)
-		}
-		if err := l.Close(); err != nil {
-			t.Error(err)
-		}
-	})
+	p := placeIn(t, withMD5s(t))
+	p.put("s", "m/a", "equal")
+	parts, err := p.g.NewParts(t.Context(), p.owner(), "m/b", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	part, err := parts.SendPart(t.Context(), 1, strings.NewReader("equal"), 5)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if b, err := parts.Complete(t.Context(), []engine.Part{part}, nil); err != nil || !strings.HasSuffix(b.ETag, "-1") {
+		t.Fatalf("the ETag of one part is %s, %v", b.ETag, err)
+	}
+	p.heads.Store(0)
+	p.gets.Store(0)
+	p.mirror(tree(t, map[string]string{"a": "equal", "b": "equal"}), SyncUpOptions{}).want(t, nil, "a unchanged", "b unchanged")
+	if n := p.heads.Load() + p.gets.Load(); n != 0 {
+		t.Errorf("%d requests for objects", n)
+	}
 }

@@ -10,7 +10,6 @@ import (
 	"testing/fstest"
 
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/front"
 )
 
 // An unset variable must not mirror the working directory.
@@ -45,8 +44,7 @@ type streamOnly struct{ fs.File }
 
 func TestSecondPutOfAStream(t *testing.T) {
 	for content, want := range map[string]error{"text": engine.ErrInvalid, "": nil} {
-		l := local(t)
-		g := engine.New(front.Unseal(l.Store("bucket")), nil)
+		l, g := shared(t)
 		tok := issue(t, l, "s")
 		opened, _ := fstest.MapFS{"f": {Data: []byte(content)}}.Open("f")
 		f, err := newFile(streamOnly{opened}, "f", "f")

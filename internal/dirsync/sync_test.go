@@ -16,7 +16,6 @@ import (
 
 	"github.com/s3fence/s3fence/internal/base/fspath"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/internal/testhelp/disk"
 )
@@ -25,7 +24,7 @@ import (
 // real time, because file times come from the system's last tick.
 func aTick() { time.Sleep(25 * time.Millisecond) }
 
-// Only what changed is sent, and what is gone is deleted with a tombstone.
+// Only what changed is sent, and what is gone is deleted.
 func TestSyncUp(t *testing.T) {
 	p := newPlace(t)
 	dir := tree(t, map[string]string{"a": "1", "b": "2", "sub/c": "3", "sub/d": "4"})
@@ -53,6 +52,7 @@ func TestSyncUp(t *testing.T) {
 		t.Errorf("%v, want %v", got, want)
 	}
 	// A tombstone is not an object: it is not deleted again, and a file can replace it.
+	p.bury("m/sub/d")
 	p.mirror(dir, SyncUpOptions{SyncOptions: SyncOptions{Delete: true, MaxDelete: NoDeletions}}).
 		want(t, nil, "a unchanged", "b unchanged", "sub/c unchanged", "sub/older unchanged")
 	write(t, filepath.Join(dir, "sub/d"), "4")
@@ -71,17 +71,14 @@ func TestSyncUpOverTombstoneOfItsSize(t *testing.T) {
 			p.g = engine.New(p.Store, nil)
 		}
 		p.put("s", "m/a", "1")
-		res, err := p.g.Delete(t.Context(), issue(t, p.l, "s"), "m/a", nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		dir := tree(t, map[string]string{"a": strings.Repeat("x", int(res.Bytes))})
+		size := p.bury("m/a")
+		dir := tree(t, map[string]string{"a": strings.Repeat("x", size)})
 		age(t, filepath.Join(dir, "a"), time.Hour)
 		p.mirror(dir, SyncUpOptions{SyncOptions: SyncOptions{SizeOnly: true}}).want(t, nil, "a replaced")
 	}
 }
 
-// Nothing of another scope is deleted, nothing that is not fenced, nothing that was
+// Nothing of another scope is deleted, nothing that was
 // written after it was listed, and nothing outside the prefix.
 func TestSyncUpDeletesOnlyItsOwn(t *testing.T) {
 	for _, lists := range []bool{false, true} {
@@ -106,8 +103,8 @@ func TestSyncUpDeletesOnlyItsOwn(t *testing.T) {
 				up.err = err
 				continue
 			}
-			if r.Name == "b" { // the listing may have ended; no tombstone is written yet
-				if _, err := engine.New(p.Store, nil).Put(t.Context(), tok, "m/rewritten", engine.Bytes([]byte("1")), nil); err != nil {
+			if r.Name == "b" { // the listing may have ended; nothing is deleted yet
+				if _, err := p.g.Put(t.Context(), tok, "m/rewritten", engine.Bytes([]byte("1")), nil); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -122,9 +119,9 @@ func TestSyncUpDeletesOnlyItsOwn(t *testing.T) {
 			kept = "rewritten deleted <nil>"
 		}
 		up.want(t, engine.ErrScopeMismatch, "a created <nil>", "b created <nil>", "gone deleted <nil>", kept,
-			"others kept scope mismatch", "unfenced kept object is not fenced", "folder/ kept it is a folder marker")
+			"others kept scope mismatch", "unfenced deleted <nil>", "folder/ kept it is a folder marker")
 		live := p.live("")
-		for _, key := range []string{"mirror", "m", "m/others", "m/unfenced", "m/folder/"} {
+		for _, key := range []string{"mirror", "m", "m/others", "m/folder/"} {
 			if _, ok := live[key]; !ok {
 				t.Errorf("%s is gone", key)
 			}
@@ -132,7 +129,7 @@ func TestSyncUpDeletesOnlyItsOwn(t *testing.T) {
 	}
 }
 
-// What is written between the listing and the tombstones stays.
+// What is written between the listing and the deletions stays.
 func TestSyncUpKeepsWhatCameLater(t *testing.T) {
 	p := newPlace(t)
 	p.put("s", "m/rewritten", "1")
@@ -140,7 +137,7 @@ func TestSyncUpKeepsWhatCameLater(t *testing.T) {
 	tok := p.owner()
 	p.afterList = func() {
 		for _, key := range []string{"m/rewritten", "m/new"} {
-			if _, err := engine.New(p.Store, nil).Put(t.Context(), tok, key, engine.Bytes([]byte("1")), nil); err != nil {
+			if _, err := p.g.Put(t.Context(), tok, key, engine.Bytes([]byte("1")), nil); err != nil {
 				t.Error(err)
 			}
 		}
@@ -320,10 +317,7 @@ func TestSyncUpRemembers(t *testing.T) {
 
 // Where the ETags are MD5s, an unchanged tree needs no per-object request.
 func TestSyncUpRequests(t *testing.T) {
-	l, _ := limited(t)
-	defer l.Close()
-	store := &plain{Store: front.Unseal(l.Store("bucket"))}
-	p := &place{t, l, store, engine.New(store, nil)}
+	p := placeIn(t, withMD5s(t))
 	files := map[string]string{}
 	for i := range 300 {
 		files[fmt.Sprintf("d%d/%03d", i%3, i)] = strings.Repeat("x", i%80)
@@ -331,7 +325,7 @@ func TestSyncUpRequests(t *testing.T) {
 	dir := tree(t, files)
 	p.mirror(dir, SyncUpOptions{})
 	p.heads.Store(0)
-	if up := p.mirror(dir, SyncUpOptions{SyncOptions: SyncOptions{Delete: true}}); up.count("unchanged") != 300 || p.heads.Load() != 2 { // of the fence
+	if up := p.mirror(dir, SyncUpOptions{SyncOptions: SyncOptions{Delete: true}}); up.count("unchanged") != 300 || p.heads.Load() != 0 {
 		t.Errorf("%d unchanged, %d looks", up.count("unchanged"), p.heads.Load())
 	}
 	p.gets.Store(0)

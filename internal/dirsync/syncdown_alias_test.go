@@ -54,9 +54,7 @@ func TestTombstoneOfAnotherSpellingKeepsNoFile(t *testing.T) {
 	p := newPlace(t)
 	p.put("s", "m/a", "1")
 	p.put("s", "m/Docs/f", "1")
-	if _, err := p.g.Delete(t.Context(), issue(t, p.l, "s"), "m/Docs/f", nil); err != nil {
-		t.Fatal(err)
-	}
+	p.bury("m/Docs/f")
 	dst := tree(t, map[string]string{"docs/f": "1"})
 	p.down(dst, SyncDownOptions{SyncOptions: SyncOptions{Delete: true}}).want(t, nil, "a fetched", "docs/f deleted")
 }

@@ -109,9 +109,7 @@ func TestSyncDownBelowDeleteMarker(t *testing.T) {
 			p.put("s", "m/d", "1")
 		}},
 		"a tombstone": {store: markedStore{hides: true}, setUp: func(p *place) {
-			if _, err := p.g.Delete(p.t.Context(), issue(p.t, p.l, "s"), key, &engine.DeleteOptions{Absent: true}); err != nil {
-				p.t.Fatal(err)
-			}
+			p.bury(key)
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {

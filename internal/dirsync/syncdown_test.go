@@ -41,9 +41,7 @@ func TestSyncDown(t *testing.T) {
 	write(t, filepath.Join(dst, "a"), "longer") // the size
 	age(t, filepath.Join(dst, "b"), time.Hour)  // the time
 	write(t, filepath.Join(dst, "extra/x"), "5")
-	if _, err := p.g.Delete(t.Context(), issue(t, p.l, "s"), "m/sub/d", nil); err != nil {
-		t.Fatal(err)
-	}
+	p.bury("m/sub/d")
 	o := SyncDownOptions{SyncOptions: SyncOptions{Delete: true}}
 	dry := o
 	dry.DryRun = true
@@ -81,9 +79,7 @@ func TestSyncDownRefuses(t *testing.T) {
 	p.down(dst, del(SyncOptions{})).want(t, ErrEmptySource)
 	p.down(dst, SyncDownOptions{}).want(t, engine.ErrNotFound)
 	p.put("s", "m/a", "1")
-	if _, err := p.g.Delete(t.Context(), issue(t, p.l, "s"), "m/a", nil); err != nil {
-		t.Fatal(err)
-	}
+	p.bury("m/a")
 	p.down(dst, del(SyncOptions{})).want(t, ErrEmptySource) // a tombstone does not count
 	unharmed()
 	p.put("s", "m/a", "1")
@@ -100,14 +96,10 @@ func TestSyncDownRefuses(t *testing.T) {
 		t.Errorf("%v, %v", down.lines, down.err)
 	}
 	unharmed()
-	if _, err := p.g.Delete(t.Context(), issue(t, p.l, "s"), "m/../evil", nil); err != nil {
-		t.Fatal(err)
-	}
+	p.bury("m/../evil")
 	p.down(dst, del(SyncOptions{MaxDelete: 2})).want(t, nil, "a unchanged", "b deleted", "c deleted")
 	empty := SyncDownOptions{SyncOptions: SyncOptions{Delete: true, AllowEmptySource: true}}
-	if _, err := p.g.Delete(t.Context(), issue(t, p.l, "s"), "m/a", nil); err != nil {
-		t.Fatal(err)
-	}
+	p.bury("m/a")
 	p.down(dst, empty).want(t, nil, "a deleted")
 }
 
@@ -258,9 +250,7 @@ func TestSyncDownPastTombstones(t *testing.T) {
 	p := newPlace(t)
 	for _, name := range []string{"a", "../x", "b//c"} {
 		p.put("s", "m/"+name, "1")
-		if _, err := p.g.Delete(t.Context(), issue(t, p.l, "s"), "m/"+name, nil); err != nil {
-			t.Fatal(err)
-		}
+		p.bury("m/" + name)
 	}
 	p.put("s", "m/a/b", "1")
 	p.put("s", "m/a/b/c", "1")
@@ -291,11 +281,8 @@ func TestSyncDownOfTombstoneOfItsSize(t *testing.T) {
 	p := newPlace(t)
 	p.put("s", "m/a", "1")
 	p.put("s", "m/b", "1")
-	res, err := p.g.Delete(t.Context(), issue(t, p.l, "s"), "m/a", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir := tree(t, map[string]string{"a": strings.Repeat("x", int(res.Bytes))})
+	size := p.bury("m/a")
+	dir := tree(t, map[string]string{"a": strings.Repeat("x", size)})
 	p.down(dir, SyncDownOptions{SyncOptions: SyncOptions{SizeOnly: true, Delete: true}}).want(t, nil, "a deleted", "b fetched")
 }
 

@@ -9,23 +9,34 @@ import (
 )
 
 // An older token can't overwrite a file that a newer mirror has found unchanged.
-func TestSyncUpNeedsTheClaim(t *testing.T) {
+func TestSyncUpClaims(t *testing.T) {
 	t.Parallel()
 	p := newPlace(t)
 	p.put("s", "m/a", "1")
-	dir := tree(t, map[string]string{"a": "1", "b": "1"})
+	dir := tree(t, map[string]string{"a": "1"})
 	older, newer := issue(t, p.l, "s"), issue(t, p.l, "s")
-	sync := func(tok engine.Token, o *SyncUpOptions) summary {
-		return collect(SyncUp(t.Context(), p.g, tok, Dir(dir), "m", o))
-	}
-	sync(newer, nil).want(t, ErrNotClaimed)
-	sync(newer, &SyncUpOptions{UploadOptions: UploadOptions{Put: engine.PutOptions{DryRun: true}}}).want(t, ErrNotClaimed)
-	claim(t, p.g, older)
-	sync(newer, nil).want(t, ErrNotClaimed)
-	sync(claim(t, p.g, newer), nil).want(t, nil, "a unchanged", "b created")
-	sync(older, nil).want(t, engine.ErrStale)
+	collect(SyncUp(t.Context(), p.g, newer, Dir(dir), "m", nil)).want(t, nil, "a unchanged")
+	collect(SyncUp(t.Context(), p.g, older, Dir(dir), "m", nil)).want(t, engine.ErrStale)
 	if _, err := p.g.Put(t.Context(), older, "m/a", engine.Bytes([]byte("old")), nil); !errors.Is(err, engine.ErrStale) {
 		t.Errorf("the older token's write ended with %v", err)
+	}
+}
+
+// A shared scope has no claim that could protect an unchanged file, so only Upload works there.
+func TestSyncUpRefusesASharedScope(t *testing.T) {
+	t.Parallel()
+	l, g := shared(t)
+	dir := Dir(tree(t, map[string]string{"a": "1"}))
+	for _, dryRun := range []bool{false, true} {
+		o := &SyncUpOptions{UploadOptions: UploadOptions{Put: engine.PutOptions{DryRun: dryRun}}}
+		collect(SyncUp(t.Context(), g, issue(t, l, "s"), dir, "m", o)).want(t, ErrSharedScope)
+	}
+	older := issue(t, l, "s")
+	for _, outcome := range []string{"a created", "a replaced", "a replaced", "a replaced"} { // identical content never waits
+		collect(Upload(t.Context(), g, issue(t, l, "s"), dir, "m", nil)).want(t, nil, outcome)
+	}
+	if up := collect(Upload(t.Context(), g, older, dir, "m", nil)); up.count("stale token") != 1 {
+		t.Errorf("%q, %v", up.lines, up.err)
 	}
 }
 
@@ -72,8 +83,8 @@ func TestSyncUpComparesGivenHeaders(t *testing.T) {
 				mirror(h).want(t, nil, "a.css replaced")
 				p.heads.Store(0)
 				mirror(h).want(t, nil, "a.css unchanged")
-				if n := p.heads.Load(); n != 3 {
-					t.Errorf("%d HEADs, want one for the object and two for the fence", n)
+				if n := p.heads.Load(); n != 1 {
+					t.Errorf("%d HEADs, want one for the object", n)
 				}
 				mirror(engine.Headers{Metadata: map[string]string{"build": "7"}}).want(t, nil, "a.css unchanged")
 			}
@@ -93,7 +104,5 @@ func TestSyncUpFailsIfItKeepsObjects(t *testing.T) {
 		t.Fatal(err)
 	}
 	o.Rules = parseRules(t, "-theirs")
-	p.mirror(dir, *o).want(t, engine.ErrUnfenced, "a unchanged", "unfenced kept")
-	o.Rules = parseRules(t, "-theirs -unfenced")
-	p.mirror(dir, *o).want(t, nil, "a unchanged")
+	p.mirror(dir, *o).want(t, nil, "a unchanged", "unfenced deleted")
 }

@@ -19,34 +19,30 @@ import (
 	"github.com/s3fence/s3fence/internal/issuer"
 	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/internal/testhelp/disk"
+	"github.com/s3fence/s3fence/internal/testhelp/unconverted"
 )
 
-// A mirror deletes nothing once it has seen a write of a newer owner, even if that has not claimed the scope.
+// A mirror deletes nothing once it has seen a write of a newer owner, even if its own read of the fence is older.
 func TestOvertakenSyncUpDeletesNothing(t *testing.T) {
 	for _, tt := range []struct {
-		name, key        string
-		tombstone, lists bool
+		name, key string
+		tombstone bool
 	}{
 		{name: "an object without a file", key: "m/z"},
 		{name: "a tombstone", key: "m/z", tombstone: true},
-		{name: "an unchanged file, in a listing with metadata", key: "m/a", lists: true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			p := newPlace(t)
-			if tt.lists {
-				p.g = engine.New(p.Store, nil)
-			}
 			dir := tree(t, map[string]string{"a": "1"})
 			p.put("s", "m/wanted", "1")
 			old := p.owner()
-			p.put("s", tt.key, "1")
 			if tt.tombstone {
-				if _, err := p.g.Delete(t.Context(), issue(t, p.l, "s"), tt.key, nil); err != nil {
-					t.Fatal(err)
-				}
+				p.bury(tt.key)
+			} else { // as after the fence was restored
+				unconverted.Put(t, p.Store, tt.key, "1", unconverted.Record(old.Issuer(), "s", issue(t, p.l, "s").Number()))
 			}
 			up := collect(SyncUp(t.Context(), p.g, old, Dir(dir), "m", deleteUp()))
-			if up.count("stale token") != 1 || !errors.Is(up.err, ErrNotDeleted) || p.live("m/")["wanted"] != "1" {
+			if up.count("m/z") != 1 || !errors.Is(up.err, ErrNotDeleted) || p.live("m/")["wanted"] != "1" {
 				t.Errorf("%q, %v; left: %v", up.lines, up.err, p.live("m/"))
 			}
 		})
@@ -162,9 +158,7 @@ func TestOvertakenSyncUpFails(t *testing.T) {
 	old := p.owner()
 	p.put("s", "m/a", "2")
 	up := collect(SyncUp(t.Context(), engine.New(p.Store, nil), old, Dir(tree(t, map[string]string{"a": "1"})), "m", deleteUp()))
-	if up.count("stale token") != 1 {
-		t.Errorf("%q, %v", up.lines, up.err)
-	}
+	up.want(t, engine.ErrStale)
 	collect(SyncUp(t.Context(), p.g, engine.Token{}, Dir(tree(t, map[string]string{"a": "1"})), "m", nil)).want(t, engine.ErrMissingToken)
 }
 
@@ -221,7 +215,8 @@ func TestStreamsAreRemembered(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer file.Close()
-	resumed := issue(t, p.l, "r")
+	l, g := shared(t)
+	resumed := issue(t, l, "s")
 	for _, step := range []struct {
 		src          Source
 		sync, upload string
@@ -238,7 +233,7 @@ func TestStreamsAreRemembered(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		collect(Upload(t.Context(), p.g, resumed, step.src, "r", &UploadOptions{Journal: j})).want(t, nil, step.upload)
+		collect(Upload(t.Context(), g, resumed, step.src, "r", &UploadOptions{Journal: j})).want(t, nil, step.upload)
 		if err := j.Close(); err != nil {
 			t.Fatal(err)
 		}

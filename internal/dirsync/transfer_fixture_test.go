@@ -18,7 +18,9 @@ import (
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
+	"github.com/s3fence/s3fence/internal/issuer"
 	"github.com/s3fence/s3fence/internal/state"
+	"github.com/s3fence/s3fence/internal/testhelp/unconverted"
 	"github.com/s3fence/s3fence/localstack"
 )
 
@@ -46,7 +48,7 @@ func issue(t *testing.T, l *localstack.Local, scope string) engine.Token {
 	return tok
 }
 
-// claim claims the shared scope of tok, as SyncUp requires.
+// claim claims the scope of tok.
 func claim(t *testing.T, g *engine.Guard, tok engine.Token) engine.Token {
 	t.Helper()
 	if _, err := g.Claim(t.Context(), tok, nil); err != nil {
@@ -55,10 +57,22 @@ func claim(t *testing.T, g *engine.Guard, tok engine.Token) engine.Token {
 	return tok
 }
 
-// owner returns a new token of the shared scope s, which has claimed it.
+// owner returns a new token of the exclusive scope s, which has claimed it.
 func (p *place) owner() engine.Token {
 	p.t.Helper()
+	p.release()
 	return claim(p.t, engine.New(p.Store, nil), issue(p.t, p.l, "s"))
+}
+
+// shared returns a Guard for the shared scope s, which owns the bucket of a new embedded store.
+func shared(t *testing.T) (*localstack.Local, *engine.Guard) {
+	t.Helper()
+	l := local(t)
+	g := engine.New(front.Unseal(l.Store("bucket")), nil)
+	if _, err := g.OpenShared(t.Context(), l, "s"); err != nil {
+		t.Fatal(err)
+	}
+	return l, g
 }
 
 // tree creates a folder with files of the given texts, an hour old.
@@ -116,14 +130,14 @@ func (s summary) count(text string) (n int) {
 	return n
 }
 
-// limited is a store whose ETags can come back, and which refuses late requests.
-func limited(t *testing.T) (*localstack.Local, *engine.Guard) {
+// withMD5s is a store whose ETags are MD5s.
+func withMD5s(t *testing.T) *localstack.Local {
 	l, err := localstack.Open(filepath.Join(t.TempDir(), "store"), &localstack.Options{MD5ETags: true})
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := engine.Profile{Endpoint: "local", Bucket: "bucket", Pass: true, TimeLimited: true, Probe: 2}
-	return l, engine.New(front.Unseal(l.Store("bucket")), &engine.Options{Profile: func(context.Context) (engine.Profile, error) { return p, nil }})
+	t.Cleanup(func() { l.Close() })
+	return l
 }
 
 // hashes returns the contents of a folder, except for one part, with the hash of each file.
@@ -175,7 +189,7 @@ func parseRules(t interface{ Fatal(...any) }, text string) (rs Rules) {
 	return rs
 }
 
-// A plain store lists no metadata, as most do, and counts its lookups.
+// A plain store lists no metadata, as most do, and counts its lookups of keys other than s3fence's own.
 type plain struct {
 	engine.Store
 	heads, gets atomic.Int64
@@ -198,12 +212,16 @@ func (p *plain) List(ctx context.Context, o engine.ListOptions) iter.Seq2[engine
 }
 
 func (p *plain) Head(ctx context.Context, key string, o engine.HeadOptions) (engine.Object, error) {
-	p.heads.Add(1)
+	if !engine.IsOwn(key) {
+		p.heads.Add(1)
+	}
 	return p.Store.Head(ctx, key, o)
 }
 
 func (p *plain) Get(ctx context.Context, key string, o engine.ReadOptions) (engine.Object, io.ReadCloser, error) {
-	p.gets.Add(1)
+	if !engine.IsOwn(key) {
+		p.gets.Add(1)
+	}
 	return p.Store.Get(ctx, key, o)
 }
 
@@ -215,10 +233,25 @@ type place struct {
 	g *engine.Guard
 }
 
-func newPlace(t *testing.T) *place {
-	l := local(t)
-	p := &plain{Store: front.Unseal(l.Store("bucket"))}
-	return &place{t, l, p, engine.New(p, nil)}
+func newPlace(t *testing.T) *place { return placeIn(t, local(t)) }
+
+// placeIn gives the bucket to the exclusive scope s.
+func placeIn(t *testing.T, l *localstack.Local) *place {
+	p := &place{t: t, l: l, plain: &plain{Store: front.Unseal(l.Store("bucket"))}}
+	p.g = engine.New(p.plain, nil)
+	if _, err := issuer.InitExclusive(t.Context(), engine.New(p.Store, nil), l, "s", issuer.ExclusiveOptions{Owns: []string{"s3://bucket/"}}); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(p.release)
+	return p
+}
+
+// release ends the permits of the place's Guard, so that the next owner need not wait.
+func (p *place) release() {
+	p.t.Helper()
+	if err := p.g.Release(context.WithoutCancel(p.t.Context())); err != nil {
+		p.t.Error(err)
+	}
 }
 
 // mirror is SyncUp of a folder with a fresh token.
@@ -258,12 +291,26 @@ func readAll(t *testing.T, r io.ReadCloser) string {
 	return string(b)
 }
 
-// put writes an object in some scope; remove deletes one.
+// put writes an object with a new token of the scope s. Any other scope is an unconverted one.
 func (p *place) put(scope, key, text string) {
 	p.t.Helper()
-	if _, err := p.g.Put(p.t.Context(), issue(p.t, p.l, scope), key, engine.Bytes([]byte(text)), nil); err != nil {
+	if scope != "s" {
+		unconverted.Put(p.t, p.Store, key, text, unconverted.Record(engine.IssuerID{9}, scope, 1))
+		return
+	}
+	p.release()
+	g := engine.New(p.Store, nil)
+	_, err := g.Put(p.t.Context(), issue(p.t, p.l, scope), key, engine.Bytes([]byte(text)), nil)
+	if err := errors.Join(err, g.Release(p.t.Context())); err != nil {
 		p.t.Fatal(err)
 	}
+}
+
+// bury leaves a tombstone of the scope s at key, as an interrupted conversion does, and returns its size.
+func (p *place) bury(key string) int {
+	p.t.Helper()
+	tok := issue(p.t, p.l, "s")
+	return unconverted.Tombstone(p.t, p.Store, key, unconverted.Record(tok.Issuer(), "s", tok.Number()))
 }
 
 // age sets the time of a file back.

@@ -30,14 +30,15 @@ import (
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/internal/testhelp/disk"
+	"github.com/s3fence/s3fence/internal/testhelp/sharedscope"
+	"github.com/s3fence/s3fence/internal/testhelp/unconverted"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/s3store"
 )
 
 // A tree is uploaded under one token and downloads unchanged.
 func TestUploadDownload(t *testing.T) {
-	l := local(t)
-	g := engine.New(front.Unseal(l.Store("bucket")), nil)
+	l, g := shared(t)
 	files := map[string]string{}
 	for i := range 60 {
 		files[fmt.Sprintf("d%d/f%02d.csv", i%7, i)] = strings.Repeat("x", i)
@@ -78,8 +79,7 @@ func TestUploadDownload(t *testing.T) {
 
 // Any fs.FS works, including one whose files can only be streamed.
 func TestUploadFS(t *testing.T) {
-	l := local(t)
-	g := engine.New(front.Unseal(l.Store("bucket")), nil)
+	l, g := shared(t)
 	fsys := fstest.MapFS{"a": {Data: []byte("one")}, "sub/b": {Data: []byte("two")}, "sub/empty": {}}
 	for name, fsys := range map[string]fs.FS{"at": fsys, "stream": streamsOnly{fsys}} {
 		up := collect(Upload(t.Context(), g, issue(t, l, "s"), FS(fsys), name, nil))
@@ -118,8 +118,7 @@ func (s streamsOnly) Open(name string) (fs.File, error) {
 // Unreadable files are reported and stop nothing else. Excluded files are not examined.
 func TestUploadUnreadable(t *testing.T) {
 	disk.NeedSymlinks(t)
-	l := local(t)
-	g := engine.New(front.Unseal(l.Store("bucket")), nil)
+	l, g := shared(t)
 	dir := tree(t, map[string]string{"a": "1", "locked/x": "2", "shut": "3", "skip/y": "4", "sub/z": "5"})
 	for _, link := range [][2]string{{"nowhere", "broken"}, {".", "loop"}, {"..", "sub/up"}, {"nowhere", "skip/broken"}, {".", "skip/loop"}} {
 		if err := os.Symlink(link[0], filepath.Join(dir, link[1])); err != nil {
@@ -186,8 +185,7 @@ func (v vanishing) Open(name string) (fs.File, error) {
 
 // An interrupted run resumes, and an overtaken run starts over.
 func TestUploadJournal(t *testing.T) {
-	l := local(t)
-	g := engine.New(front.Unseal(l.Store("bucket")), nil)
+	l, g := shared(t)
 	src := tree(t, map[string]string{"a": "1", "b": "2", "c": "3"})
 	file, err := state.Open(filepath.Join(t.TempDir(), "state"))
 	if err != nil {
@@ -244,8 +242,7 @@ func TestUploadJournal(t *testing.T) {
 
 // A dry run reports each file's outcome independently of the others.
 func TestUploadDryRun(t *testing.T) {
-	l := local(t)
-	g := engine.New(front.Unseal(l.Store("bucket")), nil)
+	l, g := shared(t)
 	src := tree(t, map[string]string{"a": "1", "b": "2", "c": "3"})
 	if _, err := g.Put(t.Context(), issue(t, l, "s"), "in/b", engine.Bytes(nil), nil); err != nil {
 		t.Fatal(err)
@@ -258,12 +255,10 @@ func TestUploadDryRun(t *testing.T) {
 
 // FailFast starts no more files. Without it, one file's error does not affect the others.
 func TestUploadFailFast(t *testing.T) {
-	l := local(t)
-	g := engine.New(front.Unseal(l.Store("bucket")), nil)
-	other := issue(t, l, "other")
-	if _, err := g.Put(t.Context(), other, "in/a", engine.Bytes(nil), nil); err != nil {
-		t.Fatal(err)
-	}
+	l, g := shared(t)
+	other := unconverted.Record(engine.IssuerID{9}, "other", 1)
+	unconverted.Claim(t, g.Store(), other)
+	unconverted.Put(t, g.Store(), "in/a", "", other)
 	src := tree(t, map[string]string{"a": "1", "b": "2", "c": "3"})
 	for fast, want := range map[bool]int{true: 1, false: 3} {
 		up := collect(Upload(t.Context(), g, issue(t, l, "s"), Dir(src), "in", &UploadOptions{FailFast: fast, Concurrency: 1}))
@@ -273,12 +268,12 @@ func TestUploadFailFast(t *testing.T) {
 	}
 	var id engine.WriteID
 	id[0] = 1
-	if up := collect(Upload(t.Context(), g, other, Dir(src), "in", &UploadOptions{Put: engine.PutOptions{WriteID: id}})); !errors.Is(up.err, engine.ErrInvalid) {
+	if up := collect(Upload(t.Context(), g, issue(t, l, "s"), Dir(src), "in", &UploadOptions{Put: engine.PutOptions{WriteID: id}})); !errors.Is(up.err, engine.ErrInvalid) {
 		t.Errorf("one write id for many: %v", up.err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if up := collect(Upload(ctx, g, other, Dir(src), "in", nil)); !errors.Is(up.err, context.Canceled) || len(up.lines) != 0 {
+	if up := collect(Upload(ctx, g, issue(t, l, "s"), Dir(src), "in", nil)); !errors.Is(up.err, context.Canceled) || len(up.lines) != 0 {
 		t.Errorf("after the end: %v, %v", up.lines, up.err)
 	}
 }
@@ -406,11 +401,41 @@ func TestDeposedUploadStops(t *testing.T) {
 	p := newPlace(t)
 	dir := tree(t, map[string]string{"a": "1", "b": "1", "c": "1"})
 	old := issue(t, p.l, "s")
-	if _, err := p.g.Claim(t.Context(), issue(t, p.l, "s"), nil); err != nil {
+	p.owner()
+	o := UploadOptions{Concurrency: 1}
+	collect(Upload(t.Context(), p.g, old, Dir(dir), "m", &o)).want(t, engine.ErrStale)
+	o.Claimed = true
+	if up := collect(Upload(t.Context(), p.g, old, Dir(dir), "m", &o)); len(up.lines) != 1 || up.count("stale token") != 1 {
+		t.Errorf("%q, %v", up.lines, up.err)
+	}
+}
+
+// An unconverted scope refuses every file, so it gets only the first.
+func TestUploadInUnconvertedScopeStops(t *testing.T) {
+	l := local(t)
+	tok := issue(t, l, "s")
+	g := engine.New(front.Unseal(l.Store("bucket")), &engine.Options{Issuer: func(context.Context, string) (engine.Issuer, error) { return l, nil }})
+	unconverted.Claim(t, g.Store(), unconverted.Record(tok.Issuer(), "s", 1))
+	dir := tree(t, map[string]string{"a": "1", "b": "1", "c": "1"})
+	if up := collect(Upload(t.Context(), g, tok, Dir(dir), "m", &UploadOptions{Concurrency: 1})); len(up.lines) != 1 || up.count("init --workers --scope s") != 1 {
+		t.Errorf("%q, %v", up.lines, up.err)
+	}
+}
+
+// A shared scope takes the files under its prefixes, replaces unfenced objects there, and refuses the other files.
+func TestUploadInSharedScopeWithPrefixes(t *testing.T) {
+	store := front.Unseal(local(t).Store("bucket"))
+	iss := sharedscope.New(t, store, engine.IssuerID{1}, "s in/")
+	g := engine.New(store, &engine.Options{Issuer: iss.Of})
+	if _, err := store.Put(t.Context(), "in/a", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil)}); err != nil {
 		t.Fatal(err)
 	}
-	o := UploadOptions{Concurrency: 1}
-	if up := collect(Upload(t.Context(), p.g, old, Dir(dir), "m", &o)); len(up.lines) != 1 || up.count("stale token") != 1 {
+	tok, err := iss.Issue(t.Context(), "s")
+	if err != nil {
+		t.Fatal(err)
+	}
+	up := collect(Upload(t.Context(), g, tok, Dir(tree(t, map[string]string{"a": "1", "in/a": "1", "in/b": "1"})), "", &UploadOptions{Concurrency: 1}))
+	if up.count("scope mismatch") != 1 || up.count("in/a replaced") != 1 || up.count("in/b created") != 1 {
 		t.Errorf("%q, %v", up.lines, up.err)
 	}
 }

@@ -45,23 +45,6 @@ func benchRounds(b *testing.B, f *File, round func(n int, key string)) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(n*benchKeys), "ns/key")
 }
 
-func BenchmarkMemory(b *testing.B) {
-	f := open(b, filepath.Join(b.TempDir(), "state"))
-	m := memoryOf(b, f, "bucket")
-	benchRounds(b, f, func(n int, key string) {
-		r, err := m.Recall(key)
-		if err == nil && r.Record.Number != int64(n-1) {
-			b.Fatalf("%s: %v, in round %d", key, r, n)
-		}
-		if err == nil {
-			err = m.Remember(key, engine.Remembered{Record: record(int64(n), 1), ETag: `"9b2cf535f27731c974343645a3985328"`})
-		}
-		if err != nil {
-			b.Fatal(err)
-		}
-	})
-}
-
 func BenchmarkJournal(b *testing.B) {
 	for _, ahead := range []bool{true, false} {
 		b.Run(fmt.Sprintf("ahead=%v", ahead), func(b *testing.B) {

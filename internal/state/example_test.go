@@ -2,7 +2,6 @@ package state_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,31 +12,6 @@ import (
 	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/localstack"
 )
-
-// With a state file, the next run replaces a key with one request instead of two, if its ETag can't
-// recur.
-func ExampleFile_Memory() {
-	local, remove := embedded()
-	defer remove()
-	ctx := context.Background()
-	dir, _ := os.MkdirTemp("", "s3fence-example-*")
-	defer os.RemoveAll(dir)
-
-	for _, day := range []string{"monday", "tuesday"} {
-		file, err := state.Open(filepath.Join(dir, "state"))
-		if err != nil {
-			panic(err)
-		}
-		memory, _ := file.Memory("local", "bucket")
-		g := engine.New(front.Unseal(local.Store("bucket")), &engine.Options{Memory: memory})
-		tok, _ := g.Issue(ctx, local, "report")
-		res, err := g.Put(ctx, tok, "today.csv", engine.Bytes([]byte(day)), &engine.PutOptions{SSE: "aws:kms"})
-		fmt.Println(day, res.Outcome, res.Requests, errors.Join(err, file.Close()))
-	}
-	// Output:
-	// monday created 2 <nil>
-	// tuesday replaced 1 <nil>
-}
 
 // A run is interrupted after its first file, and continues with the second. Package dirsync does this
 // for directories.

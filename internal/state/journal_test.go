@@ -242,12 +242,12 @@ func TestOneJournalAtATime(t *testing.T) {
 			}
 		}
 	}
-	remember(t, memoryOf(t, g, "bucket"), "k", engine.Remembered{Record: record(1, 1)}) // which is shared
+	must(t, remember(g, "k")) // mirrors are shared
 	closeAll(t, j)
 	closeAll(t, resume(t, g, put))
 }
 
-// Journals and memories of one file don't know of each other's keys, and any
+// Journals and mirrors of one file don't know of each other's keys, and any
 // key, size and time comes back as it was.
 func TestStoredForm(t *testing.T) {
 	path := path(t)
@@ -259,17 +259,7 @@ func TestStoredForm(t *testing.T) {
 		key := rapid.OneOf(rapid.String(), rapid.Map(rapid.SliceOf(rapid.Byte()), func(b []byte) string { return string(b) })).Draw(rt, "key")
 		run := Run{rapid.String().Draw(rt, "op"), rapid.String().Draw(rt, "source"), "s3://b/", rapid.MapOf(rapid.String(), rapid.String()).Draw(rt, "options")}
 		size, at := rapid.Int64Min(0).Draw(rt, "size"), time.Unix(0, rapid.Int64().Draw(rt, "mtime"))
-		r := engine.Remembered{
-			Record: engine.Record{
-				Issuer: testIssuer, Scope: rapid.StringMatching(`[A-Za-z0-9._/-]{1,128}`).Draw(rt, "scope"),
-				Number: rapid.Int64Min(1).Draw(rt, "number"), Sequence: rapid.Int64Range(1, engine.MaxSequence).Draw(rt, "sequence"),
-				WriteID: engine.WriteID(rapid.SliceOfN(rapid.Byte(), 16, 16).Draw(rt, "write id")),
-				State:   rapid.SampledFrom([]engine.State{engine.Live, engine.Deleted}).Draw(rt, "state"),
-			},
-			ETag: rapid.String().Draw(rt, "etag"),
-		}
-		bucket := fmt.Sprint(rapid.String().Draw(rt, "bucket"), n) // unique, as an older record does not replace a newer one
-		remember(t, memoryOf(t, f, bucket), key, r)
+		must(t, remember(f, key))
 		j := begin(t, f, run)
 		s := plan(t, j, key, size, at)
 		if err := s.Done(engine.Created); err != nil {
@@ -280,8 +270,8 @@ func TestStoredForm(t *testing.T) {
 			closeAll(t, f)
 			f = open(t, path)
 		}
-		if got := recall(t, memoryOf(t, f, bucket), key); got != r {
-			rt.Fatalf("got %+v, want %+v", got, r)
+		if !recalls(t, f, key) {
+			rt.Fatal("the mirror has lost its entry")
 		}
 		j = resume(t, f, run)
 		if again := plan(t, j, key, size, at); again.Outcome != engine.Created || again.Sequence != 1 || again.WriteID != s.WriteID {
@@ -299,7 +289,7 @@ const workers = 8
 
 // writeUntilKilled resumes the run in the file, or begins one. It prints what has reached the
 // file to standard output: "begun KEY SEQUENCE WRITE-ID" for each step, and "flushed KEY" for
-// each key that is done and remembered.
+// each key that is done.
 func writeUntilKilled(path string) error {
 	f, err := Open(path)
 	if err != nil {
@@ -312,10 +302,6 @@ func writeUntilKilled(path string) error {
 			j, err = f.Begin(put, tok)
 		}
 	}
-	if err != nil {
-		return err
-	}
-	m, err := f.Memory("e", "b")
 	if err != nil {
 		return err
 	}
@@ -342,9 +328,6 @@ func writeUntilKilled(path string) error {
 						return err
 					}
 					say("begun %s %d %s", key, s.Sequence, s.WriteID)
-					if err := m.Remember(key, engine.Remembered{Record: record(48, int64(i+1)), ETag: key}); err != nil {
-						return err
-					}
 					if err := s.Done(engine.Created); err != nil {
 						return err
 					}
@@ -407,10 +390,6 @@ func TestKill(t *testing.T) {
 		}
 
 		f := open(t, path)
-		m, err := f.Memory("e", "b")
-		if err != nil {
-			t.Fatal(err)
-		}
 		j := resume(t, f, put)
 		for key := range begun {
 			var w, i int
@@ -427,8 +406,8 @@ func TestKill(t *testing.T) {
 			if !flushed[key] {
 				continue
 			}
-			if want := (engine.Remembered{Record: record(48, int64(i+1)), ETag: key}); s.Outcome != engine.Created || recall(t, m, key) != want {
-				t.Errorf("%s was flushed: %+v, %+v", key, s, recall(t, m, key))
+			if s.Outcome != engine.Created {
+				t.Errorf("%s was flushed: %+v", key, s)
 			}
 		}
 		closeAll(t, j, f)

@@ -34,13 +34,6 @@ func token(t testing.TB, n int64) engine.Token {
 	return tok
 }
 
-func record(n, sequence int64) engine.Record {
-	return engine.Record{
-		Issuer: testIssuer, Scope: "nightly", Number: n, Sequence: sequence,
-		WriteID: engine.WriteID{byte(n), byte(sequence), 1}, State: engine.Live,
-	}
-}
-
 func path(t testing.TB) string { return filepath.Join(t.TempDir(), "state") }
 
 func open(t testing.TB, path string) *File {
@@ -57,15 +50,6 @@ func open(t testing.TB, path string) *File {
 	return f
 }
 
-func memoryOf(t testing.TB, f *File, bucket string) engine.Memory {
-	t.Helper()
-	m, err := f.Memory("http://127.0.0.1:9000", bucket)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return m
-}
-
 func begin(t testing.TB, f *File, run Run) *Journal {
 	t.Helper()
 	j, err := f.Begin(run, token(t, 48))
@@ -75,18 +59,28 @@ func begin(t testing.TB, f *File, run Run) *Journal {
 	return j
 }
 
-func recall(t testing.TB, m engine.Memory, key string) engine.Remembered {
-	t.Helper()
-	r, err := m.Recall(key)
+// remember saves an entry for key in the file's mirror, and recalls reports whether that has one.
+func remember(f *File, key string) error {
+	m, err := f.Mirror("http://127.0.0.1:9000", "bucket", "/dir")
 	if err != nil {
-		t.Fatal(err)
+		return err
 	}
-	return r
+	m.Remember(key, Mirrored{1, mtime, "etag of " + key})
+	return m.Close()
 }
 
-func remember(t testing.TB, m engine.Memory, key string, r engine.Remembered) {
+func recalls(t testing.TB, f *File, key string) bool {
 	t.Helper()
-	if err := m.Remember(key, r); err != nil {
+	m, err := f.Mirror("http://127.0.0.1:9000", "bucket", "/dir")
+	must(t, err)
+	got, ok := m.Recall(key)
+	must(t, m.Close())
+	return ok && got.ETag == "etag of "+key
+}
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
 		t.Fatal(err)
 	}
 }

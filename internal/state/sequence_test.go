@@ -13,6 +13,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
+	"github.com/s3fence/s3fence/internal/issuer"
 	"github.com/s3fence/s3fence/internal/state"
 	"github.com/s3fence/s3fence/localstack"
 )
@@ -31,6 +32,8 @@ func Example() {
 	check(err)
 	defer local.Close()
 	ctx := context.Background()
+	_, err = issuer.InitExclusive(ctx, engine.New(front.Unseal(local.Store("bucket")), nil), local, "nightly", issuer.ExclusiveOptions{Owns: []string{"s3://bucket/"}})
+	check(err)
 	tok, err := local.Issue(ctx, "nightly")
 	check(err)
 
@@ -38,11 +41,12 @@ func Example() {
 	check(state.CreateSequence(name))
 	for _, status := range []string{"started", "done"} {
 		g := engine.New(front.Unseal(local.Store("bucket")), nil)
-		s, err := g.ResumeSession(ctx, tok, &engine.SessionOptions{NoClaim: true, Next: state.SequenceInFile(name)})
+		s, err := g.ResumeSession(ctx, tok, &engine.SessionOptions{Next: state.SequenceInFile(name)})
 		check(err)
 		res, err := s.Put(ctx, "status", engine.Bytes([]byte(status)), nil)
 		check(err)
 		fmt.Println(res.Outcome, "with sequence", res.Record.Sequence)
+		check(g.Release(ctx))
 	}
 	// Output:
 	// created with sequence 1

@@ -10,7 +10,6 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/disk"
 )
 
@@ -53,7 +52,7 @@ func TestOpenRefuses(t *testing.T) {
 		}, "it has format 2, but this s3fence supports format 1: use a newer s3fence, or remove the file, which is only a cache"},
 		{"damaged", func(t *testing.T, path string) {
 			f := open(t, path)
-			remember(t, memoryOf(t, f, "bucket"), "k", engine.Remembered{Record: record(1, 1)})
+			must(t, remember(f, "k"))
 			if err := f.Close(); err != nil {
 				t.Fatal(err)
 			}
@@ -105,7 +104,7 @@ func TestMode(t *testing.T) {
 	disk.NeedModes(t)
 	path := path(t)
 	f := open(t, path)
-	remember(t, memoryOf(t, f, "bucket"), "k", engine.Remembered{Record: record(1, 1)})
+	must(t, remember(f, "k"))
 	j := begin(t, f, Run{})
 	defer j.Close()
 	for _, suffix := range []string{"", "-wal", "-shm", ".lock"} {
@@ -125,17 +124,17 @@ func TestNames(t *testing.T) {
 	for _, name := range []string{"a b", "50%25", disk.LegalName("what?mode=memory"), "#1", "ü"} {
 		path := filepath.Join(dir, name)
 		f := open(t, path)
-		remember(t, memoryOf(t, f, "bucket"), "k", engine.Remembered{Record: record(1, 1)})
+		must(t, remember(f, "k"))
 		if err := f.Close(); err != nil {
 			t.Error(err)
 		}
-		if r := recall(t, memoryOf(t, open(t, path), "bucket"), "k"); r.Record != record(1, 1) {
-			t.Errorf("%s: %v", name, r)
+		if !recalls(t, open(t, path), "k") {
+			t.Errorf("%s has lost its entry", name)
 		}
 	}
 }
 
-// Many callers open the same new file and share its memory.
+// Many callers open the same new file and share its entries.
 func TestOpenAtOnce(t *testing.T) {
 	for range 10 {
 		path := path(t)
@@ -149,14 +148,7 @@ func TestOpenAtOnce(t *testing.T) {
 					return
 				}
 				files[i] = f
-				m, err := f.Memory("e", "b")
-				if err == nil {
-					err = m.Remember(string(rune('a'+i)), engine.Remembered{Record: record(int64(i+1), 1)})
-				}
-				if err == nil {
-					err = f.Flush()
-				}
-				if err != nil {
+				if err := remember(f, string(rune('a'+i))); err != nil {
 					t.Error(err)
 				}
 			})
@@ -166,13 +158,9 @@ func TestOpenAtOnce(t *testing.T) {
 			if f == nil {
 				continue
 			}
-			m, err := f.Memory("e", "b")
-			if err != nil {
-				t.Fatal(err)
-			}
 			for i := range files {
-				if r := recall(t, m, string(rune('a'+i))); r.Record != record(int64(i+1), 1) {
-					t.Errorf("%d: %v", i, r)
+				if !recalls(t, f, string(rune('a'+i))) {
+					t.Errorf("the entry of caller %d is missing", i)
 				}
 			}
 		}
@@ -184,8 +172,7 @@ func TestOpenAtOnce(t *testing.T) {
 	}
 }
 
-// A full disk or a file that stays locked gives one error, and nothing is remembered from then
-// on. Flush and Close keep returning the error.
+// A full disk or a file that stays locked ends the journal. Flush and Close keep returning the error.
 func TestGivesUp(t *testing.T) {
 	for _, tt := range []struct {
 		name string
@@ -208,38 +195,19 @@ func TestGivesUp(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer f.Close()
-			m := memoryOf(t, f, "bucket")
 			j := begin(t, f, Run{})
 			defer j.Close()
 			tt.do(t, f)
-			big := engine.Remembered{Record: record(1, 1), ETag: strings.Repeat("x", 1<<20)}
-			if err := m.Remember("k", big); err != nil {
-				t.Fatal(err)
-			}
+			plan(t, j, strings.Repeat("x", 1<<20), 1, mtime)
 			for range 2 {
 				if err := f.Flush(); err == nil || !strings.Contains(err.Error(), tt.want) || !strings.Contains(err.Error(), f.path) {
 					t.Errorf("flush: %v", err)
 				}
 			}
-			if f.Reported() {
-				t.Error("told before anybody asked")
-			}
-			if _, err := m.Recall("k"); err == nil || !strings.Contains(err.Error(), tt.want) {
-				t.Errorf("recall: %v", err)
-			}
-			if !f.Reported() {
-				t.Error("not told")
-			}
-			for range 2 * batchEntries { // it does not wait either
-				if err := m.Remember("k", engine.Remembered{Record: record(2, 1)}); err != nil {
-					t.Errorf("told twice: %v", err)
+			for range 2 * batchEntries { // it does not wait for room
+				if _, err := j.Plan("k", 1, mtime); !errors.Is(err, ErrGivenUp) || !strings.Contains(err.Error(), tt.want) {
+					t.Fatalf("plan: %v", err)
 				}
-			}
-			if r := recall(t, m, "k"); r != (engine.Remembered{}) {
-				t.Errorf("recalled %v", r)
-			}
-			if _, err := j.Plan("k", 1, mtime); !errors.Is(err, ErrGivenUp) || !strings.Contains(err.Error(), tt.want) {
-				t.Errorf("plan: %v", err)
 			}
 			if err := f.Close(); err == nil || !strings.Contains(err.Error(), tt.want) {
 				t.Errorf("close: %v", err)
@@ -250,22 +218,34 @@ func TestGivesUp(t *testing.T) {
 
 func TestClosed(t *testing.T) {
 	f := open(t, path(t))
-	m := memoryOf(t, f, "bucket")
 	for range 2 {
 		if err := f.Close(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := m.Remember("k", engine.Remembered{Record: record(1, 1)}); err == nil || !strings.Contains(err.Error(), "it is closed") {
+	if err := remember(f, "k"); err == nil || !strings.Contains(err.Error(), "closed") {
 		t.Errorf("remember: %v", err)
-	}
-	if _, err := m.Recall("k"); err == nil {
-		t.Error("recalled")
-	}
-	if _, err := f.Memory("e", "b"); err == nil {
-		t.Error("gave a memory")
 	}
 	if _, err := f.Begin(Run{}, token(t, 1)); err == nil {
 		t.Error("began a journal")
+	}
+}
+
+// Earlier releases prepare statements for the table of their remembered ETags, and may have filled it.
+func TestFileOfEarlierReleases(t *testing.T) {
+	for name, f := range map[string]*File{"new": open(t, path(t)), "old": firstFile(t, "finished")} {
+		change(t, f, "INSERT OR REPLACE INTO memory VALUES (1, x'6b', 'record', 'etag', x'00')")
+		must(t, f.Close())
+		f = open(t, f.path)
+		must(t, remember(f, "k"))
+		if !recalls(t, f, "k") {
+			t.Errorf("the %s file has lost its entry", name)
+		}
+	}
+}
+
+func TestMirrorOfNoBucket(t *testing.T) {
+	if _, err := open(t, path(t)).Mirror("endpoint", "", "/dir"); err == nil || !strings.Contains(err.Error(), "the name of its bucket") {
+		t.Error(err)
 	}
 }
