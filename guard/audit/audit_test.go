@@ -16,7 +16,7 @@ import (
 )
 
 // A bucket has a URL scope, and a named scope whose fence is in another bucket. Both have deleted an object, which
-// would be a violation in a shared scope.
+// would be a violation outside their prefixes.
 func TestRunKnowsExclusiveScopes(t *testing.T) {
 	local, remove := embedded()
 	defer remove()

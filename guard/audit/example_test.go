@@ -11,7 +11,7 @@ import (
 	"github.com/s3fence/s3fence/localstack"
 )
 
-// An audit finds the tombstone of a deleted object, and no violation.
+// An audit finds no fault in writes and deletes through s3fence.
 func ExampleRun() {
 	local, remove := embedded()
 	defer remove()
@@ -28,7 +28,6 @@ func ExampleRun() {
 	})
 	fmt.Println(sum.Objects, "objects,", sum.Violations, "violations,", err)
 	// Output:
-	// tombstone old.csv
 	// 2 objects, 0 violations, <nil>
 }
 

@@ -1,6 +1,7 @@
 package audit_test
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -12,7 +13,6 @@ import (
 var (
 	issuer = engine.IssuerID{0x8c, 0x1d, 0x0f, 0x2a, 0xb6, 0x4e, 0x97, 0xd3}
 	second = engine.IssuerID{0x22}
-	kms    = &engine.PutOptions{SSE: "aws:kms"}
 )
 
 const scope = "nightly/report"
@@ -50,4 +50,11 @@ func run(t testing.TB, s engine.Store, o audit.Options) (audit.Summary, []audit.
 		t.Error("not complete")
 	}
 	return sum, fs
+}
+
+// fencesOf is Options.Exclusive for the scopes that have their fences in m.
+func fencesOf(m *mems3.Store) func(context.Context, string) (*engine.ExclusiveScope, error) {
+	return func(ctx context.Context, name string) (*engine.ExclusiveScope, error) {
+		return engine.New(m, nil).ExclusiveScope(ctx, "", name)
+	}
 }

@@ -16,9 +16,12 @@ import (
 
 	"github.com/s3fence/s3fence/guard/publish"
 	"github.com/s3fence/s3fence/internal/audit"
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
+	"github.com/s3fence/s3fence/internal/testhelp/sharedscope"
+	"github.com/s3fence/s3fence/internal/testhelp/unconverted"
 )
 
 func newGuard(m *mems3.Store) *engine.Guard { return engine.New(m, nil) }
@@ -32,11 +35,10 @@ func token(t testing.TB, id engine.IssuerID, scope string, n int64) engine.Token
 	return tok
 }
 
+// mustPut writes as a scope did that owns no prefix, so that the key's versions are all that the bucket has.
 func mustPut(t testing.TB, m *mems3.Store, key string, n int64) {
 	t.Helper()
-	if _, err := newGuard(m).Put(t.Context(), token(t, issuer, scope, n), key, engine.Bytes([]byte("guarded")), kms); err != nil {
-		t.Fatal(err)
-	}
+	unconverted.Put(t, m, key, "guarded", unconverted.Record(issuer, scope, n))
 }
 
 func kinds(fs []audit.Finding) string {
@@ -82,10 +84,8 @@ func TestKinds(t *testing.T) {
 		},
 		"ledger edited": {
 			plant: func(m *mems3.Store) {
-				m.Overwrite("k", "x", map[string]string{engine.RecordKey: record(60).String(), engine.RecentKey: "l1:00000000::::00000000"})
+				m.Overwrite("k", "x", map[string]string{engine.RecordKey: record(60).String(), rules.RecentKey: "l1:00000000::::00000000"})
 			},
-			want:   "warning corrupt-ledger",
-			detail: `ledger check "00000000" does not match: truncated or edited`,
 		},
 		"went down": {
 			plant:  func(m *mems3.Store) { plant(m, "k", record(47)) },
@@ -245,31 +245,25 @@ func TestFinding(t *testing.T) {
 	}
 }
 
-func adopt(t testing.TB, m *mems3.Store, tok engine.Token, key string, o *engine.AdoptOptions) {
-	t.Helper()
-	if _, err := newGuard(m).Adopt(t.Context(), tok, key, o); err != nil {
-		t.Fatal(err)
-	}
-}
-
 func TestAdopted(t *testing.T) {
 	m := bucket(engine.VersioningOn)
 	m.Overwrite("k", "theirs", nil)
-	adopt(t, m, token(t, issuer, scope, 5), "k", nil)
-	if _, fs := run(t, m, audit.Options{}); kinds(fs) != "info unfenced" || fs[0].Detail != "it is from before the key was adopted" {
+	g := newGuard(m)
+	if _, err := g.MakeExclusive(t.Context(), scope, engine.ExclusiveOptions{Issuer: issuer, Owns: []string{m.URL("")}}); err != nil {
+		t.Fatal(err)
+	}
+	tok, _ := token(t, issuer, scope, 5).Exclusive(g.Home())
+	_, err := g.Adopt(t.Context(), tok, "k", nil)
+	if err := errors.Join(err, g.Release(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	o := audit.Options{Prefix: "k"}
+	if _, fs := run(t, m, o); kinds(fs) != "info unfenced" || fs[0].Detail != "it is from before the key was adopted" {
 		t.Errorf("adopted: %v", fs)
 	}
-	adopt(t, m, token(t, second, scope, 2), "k", &engine.AdoptOptions{From: issuer, SSE: "aws:kms"})
-	if _, fs := run(t, m, audit.Options{}); kinds(fs) != "warning mixed-issuer, info unfenced" {
+	unconverted.Put(t, m, "k", "theirs", unconverted.Record(second, scope, 2))
+	if _, fs := run(t, m, o); kinds(fs) != "warning mixed-issuer, info unfenced" {
 		t.Errorf("adopted from another issuer: %v", fs)
-	}
-	m.Remove("k")
-	if _, fs := run(t, m, audit.Options{}); !strings.HasPrefix(kinds(fs), "violation fence-lost") {
-		t.Errorf("removed: %v", fs)
-	}
-	adopt(t, m, token(t, second, scope, 3), "k", &engine.AdoptOptions{Recover: true})
-	if sum, fs := run(t, m, audit.Options{}); sum.Violations != 0 || fs[0].Kind != audit.FenceLost {
-		t.Errorf("recovered: %v", fs)
 	}
 }
 
@@ -362,16 +356,10 @@ func TestScopeFence(t *testing.T) {
 	if _, fs := run(t, m, o); len(fs) != 0 {
 		t.Errorf("no claim: %v", fs)
 	}
-	if _, err := g.Claim(t.Context(), token(t, issuer, scope, 48), nil); err != nil {
-		t.Fatal(err)
-	}
+	unconverted.Claim(t, m, record(48))
+	mustPut(t, m, "data/l", 52) // such a scope needed no claim
 	if _, fs := run(t, m, o); len(fs) != 0 {
 		t.Errorf("claimed: %v", fs)
-	}
-	mustPut(t, m, "data/k", 49)
-	mustPut(t, m, "data/l", 52)
-	if _, fs := run(t, m, o); kinds(fs) != "info above-scope-fence" || fs[0].Key != "data/l" || fs[0].Other.Number != 48 {
-		t.Errorf("above: %v", fs)
 	}
 	m.Overwrite(engine.ScopeFenceKey("", scope), "x", nil)
 	if _, fs := run(t, m, o); kinds(fs) != "violation unfenced" || fs[0].Key != engine.ScopeFenceKey("", scope) {
@@ -385,9 +373,7 @@ func TestScopeFence(t *testing.T) {
 func TestTombstone(t *testing.T) {
 	m := bucket(engine.VersioningOn)
 	mustPut(t, m, "k", 48)
-	if _, err := newGuard(m).Delete(t.Context(), token(t, issuer, scope, 49), "k", nil); err != nil {
-		t.Fatal(err)
-	}
+	unconverted.Tombstone(t, m, "k", record(49))
 	if _, fs := run(t, m, audit.Options{}); kinds(fs) != "info tombstone" {
 		t.Errorf("found %v", fs)
 	}
@@ -776,9 +762,7 @@ func TestLeftScope(t *testing.T) {
 		g := newGuard(m)
 		mustPut(t, m, "deleted", 1)
 		mustPut(t, m, "overwritten", 1)
-		if _, err := g.Delete(t.Context(), token(t, issuer, scope, 1), "tombstone", &engine.DeleteOptions{Absent: true}); err != nil {
-			t.Fatal(err)
-		}
+		unconverted.Tombstone(t, m, "tombstone", record(1))
 		m.Remove("deleted")
 		m.Overwrite("overwritten", "x", nil)
 		o := audit.Options{Fence: g.Claimed, Counter: func(context.Context, string) (engine.IssuerID, int64, error) {
@@ -823,11 +807,12 @@ func TestPublished(t *testing.T) {
 	} {
 		t.Run(fmt.Sprint("versioning=", versioning), func(t *testing.T) {
 			m := bucket(versioning)
+			g := engine.New(m, &engine.Options{Issuer: sharedscope.New(t, m, issuer, scope).Of})
 			for n := range int64(3) {
 				files := []publish.File{{Name: "a", Open: func() (engine.Body, func() error, error) {
 					return engine.Bytes(nil), func() error { return nil }, nil
 				}}}
-				if _, err := publish.New(front.Guard(newGuard(m))).Publish(t.Context(), token(t, issuer, scope, n+1), "ds", files, nil); err != nil {
+				if _, err := publish.New(front.Guard(g)).Publish(t.Context(), token(t, issuer, scope, n+1), "ds", files, nil); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -835,9 +820,9 @@ func TestPublished(t *testing.T) {
 			if kinds(fs) != "" {
 				t.Errorf("found %s: %v", kinds(fs), fs)
 			}
-			for f, err := range publish.New(front.Guard(newGuard(m))).Garbage(t.Context(), "ds", &publish.GarbageOptions{Keep: -1}) {
+			for f, err := range publish.New(front.Guard(g)).Garbage(t.Context(), "ds", &publish.GarbageOptions{Keep: -1}) {
 				if err == nil {
-					_, err = publish.New(front.Guard(newGuard(m))).Discard(t.Context(), f)
+					_, err = publish.New(front.Guard(g)).Discard(t.Context(), f)
 				}
 				if err != nil {
 					t.Fatal(err)
@@ -851,6 +836,9 @@ func TestPublished(t *testing.T) {
 				if !strings.HasPrefix(f.Detail, "a file of a published set was removed, as publish gc does: token ") {
 					t.Errorf("%s", f)
 				}
+			}
+			if _, fs = run(t, m, audit.Options{Exclusive: fencesOf(m)}); len(fs) > 0 {
+				t.Errorf("with the scope's fence: %v", fs)
 			}
 			if versioning == engine.VersioningOff {
 				return

@@ -10,6 +10,7 @@ import (
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/storetest/prove"
+	"github.com/s3fence/s3fence/internal/testhelp/unconverted"
 )
 
 // Every restored fence is reported once, however many scopes there are.
@@ -39,9 +40,7 @@ func TestRestoredFencesAmongManyScopes(t *testing.T) {
 // A deleted fence is reported once, whether or not the listing shows its delete marker.
 func TestDeletedFence(t *testing.T) {
 	m := bucket(engine.VersioningOn)
-	if _, err := newGuard(m).Claim(t.Context(), token(t, issuer, scope, 1), nil); err != nil {
-		t.Fatal(err)
-	}
+	unconverted.Claim(t, m, record(1))
 	mustPut(t, m, "k", 1)
 	m.Remove(engine.ScopeFenceKey("", scope))
 	for name, o := range map[string]audit.Options{

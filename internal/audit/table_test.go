@@ -17,6 +17,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/s3fence/s3fence/internal/audit"
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/testhelp/mems3"
 )
@@ -35,7 +36,7 @@ func export(m *mems3.Store) (string, error) {
 		}
 		rows = append(rows, []string{
 			"mem", l.Key, l.ID, strconv.FormatBool(l.DeleteMarker), strconv.FormatInt(l.Size, 10),
-			l.LastModified.UTC().Format("2006-01-02 15:04:05.000000"), l.ETag, l.Metadata[engine.RecordKey], l.Metadata[engine.RecentKey],
+			l.LastModified.UTC().Format("2006-01-02 15:04:05.000000"), l.ETag, l.Metadata[engine.RecordKey], l.Metadata[rules.RecentKey],
 		})
 	}
 	err := w.WriteAll(rows)
@@ -54,9 +55,9 @@ func table(t testing.TB, text string) *audit.Table {
 // A tampered bucket gives the same findings, word for word, from its table and from its listing.
 func TestTableAsListing(t *testing.T) {
 	found := 0
+	outer := t
 	rapid.Check(t, func(t *rapid.T) {
-		w := &bucketFixture{m: bucket(engine.VersioningOn), issuer: issuer}
-		w.issue(t)
+		w := newBucketFixture(outer, t, engine.VersioningOn)
 		for range rapid.IntRange(1, 20).Draw(t, "steps") {
 			w.step(t, context.Background())
 		}
@@ -86,7 +87,7 @@ func TestTableAsListing(t *testing.T) {
 			t.Fatal(err)
 		}
 		var got []audit.Finding
-		read, err := audit.Run(context.Background(), noListing{w.m}, &audit.Options{From: from, Counter: w.counter, Fence: engine.New(w.m, nil).Claimed}, func(f audit.Finding) error {
+		read, err := audit.Run(context.Background(), noListing{w.m}, &audit.Options{From: from, Counter: w.counter, Fence: engine.New(w.m, nil).Claimed, Exclusive: fencesOf(w.m)}, func(f audit.Finding) error {
 			got = append(got, f)
 			return nil
 		})

@@ -23,7 +23,7 @@ func (s *lateStore) Put(ctx context.Context, key string, req engine.PutRequest) 
 	}
 	s.land = func(ctx context.Context) { _, _ = s.Store.Put(ctx, key, req) }
 	s.interrupt()
-	return engine.PutResult{}, ctx.Err()
+	return engine.PutResult{}, context.Canceled
 }
 
 func (s *lateStore) Drain(ctx context.Context) { s.land(ctx) }

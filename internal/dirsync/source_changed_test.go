@@ -102,6 +102,7 @@ func TestUploadOfFileThatGrowsDuringTheCommit(t *testing.T) {
 	p := newPlace(t)
 	dir := tree(t, map[string]string{"a": "1"})
 	g := engine.New(afterPut{p.plain, func() { write(t, filepath.Join(dir, "a"), "12") }}, nil)
+	defer g.Release(t.Context())
 	if up := collect(Upload(t.Context(), g, issue(t, p.l, "s"), Dir(dir), "m", nil)); up.count(ErrOutdated.Error()) != 1 {
 		t.Errorf("%q, %v", up.lines, up.err)
 	}

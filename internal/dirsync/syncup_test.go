@@ -177,14 +177,16 @@ func TestSyncUpWritesNoMix(t *testing.T) {
 	p.mirror(dir, SyncUpOptions{}).want(t, nil, "a created")
 }
 
-// afterPut is a store that calls a function after each PUT.
+// afterPut is a store that calls a function after each PUT of a key other than s3fence's own.
 type afterPut struct {
 	engine.Store
 	do func()
 }
 
 func (s afterPut) Put(ctx context.Context, key string, r engine.PutRequest) (engine.PutResult, error) {
-	defer s.do()
+	if !engine.IsOwn(key) {
+		defer s.do()
+	}
 	return s.Store.Put(ctx, key, r)
 }
 

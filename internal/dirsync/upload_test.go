@@ -376,7 +376,7 @@ func TestUploadReusesConnections(t *testing.T) {
 		"the SDK's default":   aws(nil),
 		"the caller's, of 16": aws(&http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 16}}),
 		"minio-go's default": func(url string) engine.Store {
-			client, err := minio.New(strings.TrimPrefix(url, "http://"), &minio.Options{Region: "us-east-1", Creds: miniocredentials.NewStaticV4("a", "s", "")})
+			client, err := minio.New(strings.TrimPrefix(url, "http://"), &minio.Options{Transport: s3store.LimitTransport(nil), Region: "us-east-1", Creds: miniocredentials.NewStaticV4("a", "s", "")})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -385,7 +385,16 @@ func TestUploadReusesConnections(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			url, connections := burstServer(t)
-			up := collect(Upload(t.Context(), vouched.Guard(open(url), nil), issue(t, local(t), "s"), FS(files), "m", nil))
+			l := local(t)
+			root := front.Unseal(l.Store("root"))
+			iss := sharedscope.New(t, root, engine.IssuerID{1})
+			maker := engine.New(front.Unseal(l.Store("bucket")), &engine.Options{RootStore: root})
+			if _, err := maker.MakeWorkers(t.Context(), "s", engine.WorkersOptions{Issuer: engine.IssuerID{1}, Owns: []string{"s3://bucket/m/"}}); err != nil {
+				t.Fatal(err)
+			}
+			tok, _ := iss.Issue(t.Context(), "s")
+			g := vouched.Guard(open(url), &engine.Options{RootStore: root, Issuer: iss.Of})
+			up := collect(Upload(t.Context(), g, tok, FS(files), "m", nil))
 			if up.count(" created") != len(files) {
 				t.Fatalf("%v, %.1000q", up.err, strings.Join(slices.DeleteFunc(up.lines, func(l string) bool { return strings.HasSuffix(l, " created") }), "; "))
 			}

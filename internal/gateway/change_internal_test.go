@@ -65,14 +65,13 @@ func TestWhichChangesAreForwarded(t *testing.T) {
 		for _, c := range []changeCase{
 			{path: "/own/old?tagging", answer: passed, sent: "/own/old doc, limited: true", write: true},
 			{path: "/own/old?retention", answer: denied},
-			{path: "/shared/old?tagging", answer: denied},
 			{path: "/other?tagging", answer: denied, write: true},
 			{path: "?policy", answer: denied},
 			{path: "", answer: "409 BucketAlreadyOwnedByYou"},
 			{path: "/own/old?tagging", headers: []string{"Content-Md5", "1B2M2Y8AsgTpgAmY7PhCfg=="}, answer: "400 BadDigest", write: true},
-			{path: "/other", headers: []string{"X-Amz-Acl", "public-read"}, answer: unknown, write: true},
+			{path: "/other", headers: []string{"X-Amz-Acl", "public-read"}, answer: denied, write: true},
 			{allowed: true, path: "/own/old?retention", answer: passed, sent: "/own/old doc, limited: true", write: true},
-			{allowed: true, path: "/shared/old?tagging", answer: passed, sent: "/shared/old doc, limited: false"},
+			{allowed: true, path: "/second/old?tagging", answer: passed, sent: "/second/old doc, limited: true", write: true},
 			{allowed: true, path: "/other?tagging", answer: denied, write: true},
 			{allowed: true, path: "", answer: passed, sent: "/ doc, limited: false"},
 			{allowed: true, path: "/own/old?retention", headers: []string{"X-Amz-Copy-Source", "data/k"}, answer: unknown},
@@ -84,7 +83,7 @@ func TestWhichChangesAreForwarded(t *testing.T) {
 		if own, other := g.put("/own/old?acl"), g.put("/other?acl"); own != unknown || other != denied {
 			g.t.Errorf("with a forwarder that sets no limits: %s, and outside the scopes %s", own, other)
 		}
-		g.o.Scopes = slices.DeleteFunc(g.o.Scopes, Scope.exclusive)
+		g.o.Scopes = nil
 		check(g, changeCase{allowed: true, path: "/other?tagging", answer: passed, sent: "/other doc, limited: false"})
 	})
 }
@@ -109,7 +108,7 @@ func TestChangeOfAKeyThatLeadsElsewhereIsNotForwarded(t *testing.T) {
 		store := &changedStore{}
 		g.o.Buckets["data"] = Bucket{Guard: engine.New(g.o.Buckets["data"].Guard.Store(), &engine.Options{Profile: readsPaths}), Forward: store}
 		g.o.AllowBucketChanges = true
-		if answer := g.put("/shared/../own/old?tagging"); !strings.HasPrefix(answer, "400 ") || len(store.sent) > 0 {
+		if answer := g.put("/second/../own/old?tagging"); !strings.HasPrefix(answer, "400 ") || len(store.sent) > 0 {
 			g.t.Errorf("%s after sending %q", answer, store.sent)
 		}
 	})
@@ -146,7 +145,7 @@ func TestRetryAfterAChangeWritesAgain(t *testing.T) {
 	withHandlerFixture(t, func(g *handlerFixture) {
 		g.forwardTo(&changedStore{})
 		g.o.AllowBucketChanges = true
-		for _, path := range []string{"/own/k", "/shared/k"} {
+		for _, path := range []string{"/own/k", "/second/k"} {
 			g.put(path, ofCall("put", 1)...)
 			g.put(path + "?tagging")
 			if answer := g.put(path, ofCall("put", 2)...); g.event.Outcome != engine.Replaced {

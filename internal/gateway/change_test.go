@@ -102,7 +102,7 @@ func (h headerTap) RoundTrip(r *http.Request) (*http.Response, error) {
 func TestChangesCarryOnlyListedHeaders(t *testing.T) {
 	w, tap := localFixture(t), headerTap{make(chan []string, 2)}
 	w.forward = tap
-	o := w.owner(t, allowChanges)
+	o := w.owner(t, allowChanges, func(o *gateway.Options) { o.Scopes = nil }) // the tap sets no time limits
 	status, said := o.ask(t, "PUT", "/k?acl=%0A", "", "X-Amz-Acl", "private", "X-Amz-Grant-Read", "id=1",
 		"X-Minio-Source-Mtime", "1", "X-Http-Method-Override", "DELETE", "X_amz_copy_source", "bucket/other")
 	if status != 200 {

@@ -13,43 +13,23 @@ import (
 
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/gateway"
+	"github.com/s3fence/s3fence/internal/testhelp/unconverted"
 )
-
-// TestDeleteOfDeleted: the older owner's write is on its way when the newer one deletes the key.
-func TestDeleteOfDeleted(t *testing.T) {
-	w := localFixture(t)
-	m := w.meddle()
-	old := w.owner(t)
-	must(t, old.writes("k", "-k"))
-	m.around(func(_ context.Context, put func() error) error {
-		if err := w.owner(t).writes("-k", "-never"); err != nil {
-			t.Error(err)
-		}
-		return put()
-	})
-	refused(t, old.writes("k"), "PreconditionFailed", "already written with 2")
-	_, err := old.get("k")
-	refused(t, err, "NoSuchKey", "")
-	if _, err := old.guard.Stat(t.Context(), "never"); err == nil {
-		t.Error("a key that never had an object has a tombstone")
-	}
-}
 
 // TestRefusedDeletes: s3fs deletes a folder's name along with its files, and ignores the errors of
 // single keys.
 func TestRefusedDeletes(t *testing.T) {
 	w := localFixture(t)
-	w.plain(t, "out/a", "a")
-	w.plain(t, "out/b", "b")
+	w.exclusive(t, "")
+	for _, key := range []string{"out/a", "out/b"} {
+		unconverted.Put(t, w.store, key, "theirs", unconverted.Record(engine.IssuerID{9}, "other", 1))
+	}
 	var log strings.Builder
 	o := w.owner(t, func(o *gateway.Options) {
 		o.Scopes[0].Prefix, o.Logger = "out/", slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	})
 	_, err := o.deleteAll("out", "out/", "out/a", "out/b")
-	refused(t, err, "ObjectNotFenced", "out/a")
-	if strings.Contains(err.Error(), "option Adopt") {
-		t.Errorf("an S3 client got the fix for Go programs: %v", err)
-	}
+	refused(t, err, "ObjectOfOtherScope", "out/a")
 	must(t, o.writes("out/c"))
 	out, err := o.deleteAll("out/a", "out/c")
 	if err != nil || len(out.Deleted) != 1 || len(out.Errors) != 1 {
@@ -66,18 +46,15 @@ func TestRefusedDeletes(t *testing.T) {
 	for _, w := range writes {
 		named = append(named, w.Operation+" "+w.Key+" "+w.Code)
 	}
-	if want := []string{"DeleteObjects out/a ObjectNotFenced", "DeleteObjects out/b ObjectNotFenced", "PutObject elsewhere AccessDenied"}; !slices.Equal(named, want) || more != 0 {
+	if want := []string{"DeleteObjects out/a ObjectOfOtherScope", "DeleteObjects out/b ObjectOfOtherScope", "PutObject elsewhere AccessDenied"}; !slices.Equal(named, want) || more != 0 {
 		t.Errorf("%q and %d more, want %q", named, more, want)
 	}
-	counted, tombstones := 0, 0
+	counted := 0
 	for _, e := range o.events {
 		counted += e.Refused
-		if e.Tombstone {
-			tombstones++
-		}
 	}
-	if logged := strings.Count(log.String(), "msg=refused"); counted != 4 || logged != 4 || tombstones != 1 {
-		t.Errorf("%d refusals counted and %d logged, want 4; %d requests left tombstones, want 1", counted, logged, tombstones)
+	if logged := strings.Count(log.String(), "msg=refused"); counted != 4 || logged != 4 {
+		t.Errorf("%d refusals counted and %d logged, want 4", counted, logged)
 	}
 }
 

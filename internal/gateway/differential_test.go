@@ -22,7 +22,6 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/gateway"
 	"github.com/s3fence/s3fence/internal/testhelp/lincheck"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
@@ -45,13 +44,9 @@ func TestDifferential(t *testing.T) {
 		store := serverstest.S3Client(m)
 		direct := &randomProgram{t: t, bucket: minioFixture(t, m, nil, true).bucket, seed: seed}
 		var w *gatewayFixture
-		switch seed % 3 {
-		case 0: // a shared scope is transparent only to readers behind a gateway, and waits without KMS
-			w = kmsFixture(t, m)
-			direct.bucket, direct.shared = kmsFixture(t, m).bucket, true
-		case 1:
+		if seed%2 == 1 {
 			w = minioFixture(t, m, openLocal(t), true).exclusive(t, "out/")
-		case 2:
+		} else {
 			w = minioFixture(t, m, openLocal(t), false)
 			w.proxied(t).ConflictAsAWS()
 			w.exclusive(t, "out/")
@@ -70,22 +65,15 @@ func TestDifferential(t *testing.T) {
 		}
 		same("without the guard", direct.run(0, store), guarded.run(0, store))
 		guarded.guarded = true
-		adopt := func(o *gateway.Options) { o.Adopt = direct.shared }
 		for run := 1; run <= 4; run++ {
-			a := w.owner(t, adopt)
-			b := w.join(t, a, adopt)
+			a := w.owner(t)
+			b := w.join(t, a)
 			same(fmt.Sprint("run ", run), direct.run(run, store, store), guarded.run(run, a.Client, b.Client))
 			must(t, errors.Join(a.guard.Release(t.Context()), b.guard.Release(t.Context())))
-			reader := store
-			if direct.shared {
-				reader = a.Client
-			}
-			same(fmt.Sprint("after run ", run), direct.contents(store), guarded.contents(reader))
+			same(fmt.Sprint("after run ", run), direct.contents(store), guarded.contents(store))
 		}
-		if !direct.shared {
-			for l, err := range w.store.List(t.Context(), engine.ListOptions{Prefix: engine.OwnPrefix + "staging/"}) {
-				t.Errorf("left behind: %+v, %v", l, err)
-			}
+		for l, err := range w.store.List(t.Context(), engine.ListOptions{Prefix: engine.OwnPrefix + "staging/"}) {
+			t.Errorf("left behind: %+v, %v", l, err)
 		}
 	})
 }
@@ -95,8 +83,8 @@ type randomProgram struct {
 	t      *testing.T
 	bucket string
 	seed   uint64
-	// shared and staged say which differences apply.
-	shared, staged bool
+	// staged says that the differences of staged uploads apply.
+	staged bool
 	// guarded means that its clients speak to gateways.
 	guarded bool
 
@@ -162,7 +150,7 @@ func failure(err error) string {
 }
 
 func (p *randomProgram) etag(key string, etag *string) string {
-	if p.shared || p.loose[key] {
+	if p.loose[key] {
 		return "any ETag"
 	}
 	return aws.ToString(etag)
@@ -179,10 +167,8 @@ func (p *randomProgram) conditions(key string) (text string, match, none *string
 		return "if absent", nil, new("*")
 	case n == 1 && err == nil:
 		return "if same", head.ETag, nil
-	case err == nil || !p.shared:
-		return "if other", new(`"0123456789abcdef0123456789abcdef"`), nil
 	}
-	return "", nil, nil
+	return "if other", new(`"0123456789abcdef0123456789abcdef"`), nil
 }
 
 func (p *randomProgram) put(key string) string {
@@ -239,7 +225,7 @@ func (p *randomProgram) deleteMany(key string) string {
 func (p *randomProgram) copy(key string) string {
 	from := pick(p.r, programKeys...)
 	in := &s3.CopyObjectInput{Bucket: &p.bucket, Key: &key, CopySource: new(p.bucket + "/" + httpbinding.EscapePath(from, false))}
-	if p.r.IntN(2) == 0 || p.shared && from == key { // with KMS, MinIO takes a copy onto itself for a change of encryption
+	if p.r.IntN(2) == 0 {
 		in.MetadataDirective, in.Metadata, in.ContentType = types.MetadataDirectiveReplace, map[string]string{"copied": "yes"}, new("text/plain")
 	}
 	if p.r.IntN(3) == 0 {
@@ -306,11 +292,9 @@ func (p *randomProgram) complete(key string) string {
 
 func (p *randomProgram) tag(key string) string {
 	var err error
-	switch {
-	case p.shared:
-	case p.r.IntN(2) == 0:
+	if p.r.IntN(2) == 0 {
 		_, err = p.DeleteObjectTagging(p.t.Context(), &s3.DeleteObjectTaggingInput{Bucket: &p.bucket, Key: &key})
-	default:
+	} else {
 		_, err = p.PutObjectTagging(p.t.Context(), &s3.PutObjectTaggingInput{
 			Bucket: &p.bucket, Key: &key, Tagging: &types.Tagging{TagSet: []types.Tag{{Key: new("later"), Value: new(pick(p.r, "1", "2"))}}},
 		})

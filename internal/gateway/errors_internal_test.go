@@ -16,7 +16,7 @@ func TestEveryReasonHasItsAnswer(t *testing.T) {
 		t.Fatal(err)
 	}
 	reasons := regexp.MustCompile(`Reason = "(.+)"`).FindAllSubmatch(source, -1)
-	if len(reasons) < 17 {
+	if len(reasons) < 16 {
 		t.Fatalf("only %d reasons were found", len(reasons))
 	}
 	for _, m := range reasons {

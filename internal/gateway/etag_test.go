@@ -92,15 +92,9 @@ func TestPutThatIsReadFirstKeepsItsMD5(t *testing.T) {
 }
 
 func TestUniqueETagIsNoMD5(t *testing.T) {
-	md5s, err := localstack.Open(t.TempDir(), &localstack.Options{MD5ETags: true})
-	must(t, err)
-	defer md5s.Close()
-	for _, store := range []engine.Store{localFixture(t).store, front.Unseal(md5s.Store("fast--use1-az4--x-s3"))} {
-		g := engine.New(store, nil)
-		var o engine.PutOptions
-		if err := g.CarryMD5(t.Context(), engine.Object{ETag: strings.Repeat("a", 32)}, &o); o.KnownMD5 != "" || err != nil {
-			t.Errorf("%s: %q, %v", store.URL(""), o.KnownMD5, err)
-		}
+	var o engine.PutOptions
+	if engine.New(localFixture(t).store, nil).CarryMD5(engine.Object{ETag: strings.Repeat("a", 32)}, &o); o.KnownMD5 != "" {
+		t.Error(o.KnownMD5)
 	}
 }
 
@@ -116,11 +110,11 @@ func TestRandomETagInAnotherBucketIsNoMD5(t *testing.T) {
 		t.Error("the source's profile was requested, which may write to its bucket")
 		return engine.Profile{Pass: true}, nil
 	}})
-	for kind, want := range map[engine.ETagKind]string{engine.ETagUnique: "", engine.ETagRepeatable: md5Of(body)} {
-		store := front.Unseal(l.Store(string(kind)))
-		w := &gatewayFixture{store: store, bucket: string(kind), forward: gateway.FromStore(store), issuer: openLocal(t)}
+	for kind, want := range map[string]string{"unique": "", "repeatable": md5Of(body)} {
+		store := front.Unseal(l.Store(kind))
+		w := &gatewayFixture{store: store, bucket: kind, forward: gateway.FromStore(store), issuer: openLocal(t)}
 		w.profile = func(context.Context) (engine.Profile, error) {
-			return engine.Profile{Pass: true, TimeLimited: true, UniqueETags: kind == engine.ETagUnique}, nil
+			return engine.Profile{Pass: true, TimeLimited: true, UniqueETags: kind == "unique"}, nil
 		}
 		o := w.owner(t, func(o *gateway.Options) {
 			unused := engine.New(store, &engine.Options{Profile: w.profile}) // it has not read the profile yet
@@ -136,8 +130,8 @@ func TestRandomETagInAnotherBucketIsNoMD5(t *testing.T) {
 func TestMD5CarriedOverToNewBytes(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	for name, w := range map[string]*gatewayFixture{
-		"exclusive": minioFixture(t, m, nil, true).exclusive(t, ""),
-		"shared":    minioFixture(t, m, openLocal(t), false),
+		"direct": minioFixture(t, m, nil, true),
+		"staged": minioFixture(t, m, nil, false),
 	} {
 		t.Run(name, func(t *testing.T) {
 			ctx := t.Context()
@@ -149,6 +143,7 @@ func TestMD5CarriedOverToNewBytes(t *testing.T) {
 				body := strings.Repeat("B", size)
 				source := fmt.Sprint("source ", size)
 				must(t, o.inOnePart(source, body))
+				var edited string
 				for way, write := range map[string]func(key string) error{
 					"PUT":                  func(key string) error { return ok(o.put(key, body, carry)) },
 					"PUT with Content-MD5": func(key string) error { return ok(o.put(key, body, carry, withMD5Of(body))) },
@@ -160,7 +155,10 @@ func TestMD5CarriedOverToNewBytes(t *testing.T) {
 						return ok(o.guard.Put(ctx, o.token, key, engine.Bytes([]byte(body)), &options))
 					},
 					"Guard.Edit": func(key string) error {
-						edit := func(context.Context, *engine.Editing) ([]byte, error) { return []byte(body), nil }
+						edit := func(_ context.Context, e *engine.Editing) ([]byte, error) {
+							edited = body + e.Record.WriteID.String()
+							return []byte(edited), nil
+						}
 						return ok(o.guard.Edit(ctx, o.token, key, edit, &engine.EditOptions{PutOptions: options}))
 					},
 					"Guard.Copy": func(key string) error {
@@ -171,8 +169,11 @@ func TestMD5CarriedOverToNewBytes(t *testing.T) {
 					key := fmt.Sprint(way, " of ", size)
 					must(t, write(key))
 					want := md5Of(body)
-					// In the shared scope an upload is staged, and a small copy goes through the guard.
-					inStore := size > 1 || (way == "upload" && name == "exclusive")
+					if way == "Guard.Edit" {
+						want = md5Of(edited)
+					}
+					// The copy of a small staged upload, like any small copy, goes through the guard.
+					inStore := size > 1 || (way == "upload" && name == "direct")
 					if inStore && (way == "copy" || way == "upload") {
 						want = carried["md5chksum"] // only a download could tell
 					}

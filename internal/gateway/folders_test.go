@@ -1,20 +1,20 @@
 package gateway_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/s3fence/s3fence/internal/gateway"
 )
 
-// TestFileBecomesFolder: the folder is listed, or the program gets an error. So does the next job.
+// TestFileBecomesFolder: the folder is listed, since the file's delete leaves nothing that could hide it.
 func TestFileBecomesFolder(t *testing.T) {
 	onEachStore(t, func(t *testing.T, w *gatewayFixture) {
-		for _, keys := range [][]string{{"d/a", "-d/a", "d/a/b/c"}, {"d/a/b/c"}, {"e", "e/f", "-e"}} {
-			switch err := w.owner(t).writes(keys...); {
-			case w.profile != nil: // MinIO
-				refused(t, err, "FolderNotListed", "another name")
-			case err != nil:
-				t.Errorf("%q: %v", keys, err)
+		o := w.owner(t)
+		must(t, o.writes("d/a", "-d/a", "d/a/b/c", "e", "e/f", "-e"))
+		for prefix, want := range map[string]string{"d/a/": "d/a/b/", "e/": "e/f"} {
+			if got := o.folders(t, prefix); !slices.Equal(got, []string{want}) {
+				t.Errorf("%s has %q", prefix, got)
 			}
 		}
 	})

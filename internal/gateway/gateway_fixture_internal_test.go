@@ -21,8 +21,8 @@ import (
 	"github.com/s3fence/s3fence/localstack"
 )
 
-// A handlerFixture is a Gateway to the embedded bucket "data", with a shared scope for shared/ and an exclusive
-// one for own/. Each has an object "old".
+// A handlerFixture is a Gateway to the embedded bucket "data", with a scope for own/ and another
+// for second/. Each has an object "old".
 type handlerFixture struct {
 	*Gateway
 	t *testing.T
@@ -40,13 +40,11 @@ func withHandlerFixture(t *testing.T, test func(g *handlerFixture)) {
 		defer synctest.Wait() // Release does not wait for a reading of the fence, which a closed store would keep retrying
 		gd := engine.New(front.Unseal(l.Store("data")), nil)
 		defer gd.Release(t.Context())
-		_, err = gd.MakeExclusive(t.Context(), "own", engine.ExclusiveOptions{Issuer: engine.IssuerID{1}, Owns: []string{"s3://data/own/"}})
-		g.is(err, nil)
 		o := Options{Buckets: map[string]Bucket{"data": {Guard: gd}}, Keys: []Key{NewKey()}, Observe: func(e Event) { g.event = e }}
-		for name, home := range map[string]string{"own": gd.Home(), "shared": ""} {
-			tok, _ := engine.NewToken(engine.IssuerID{1}, name, 1)
-			tok, _ = tok.Exclusive(home)
-			s, err := gd.ResumeSession(t.Context(), tok, &engine.SessionOptions{NoClaim: true})
+		for _, name := range []string{"own", "second"} {
+			_, err = gd.MakeExclusive(t.Context(), name, engine.ExclusiveOptions{Issuer: engine.IssuerID{1}, Owns: []string{"s3://data/" + name + "/"}})
+			g.is(err, nil)
+			s, err := gd.ResumeSession(t.Context(), tokenOf(name, 1), nil)
 			g.is(err, nil)
 			_, err = s.Put(t.Context(), name+"/old", engine.Bytes(nil), nil)
 			g.is(err, nil)
@@ -56,6 +54,13 @@ func withHandlerFixture(t *testing.T, test func(g *handlerFixture)) {
 		g.is(err, nil)
 		test(g)
 	})
+}
+
+// tokenOf returns a token of one of the fixture's scopes.
+func tokenOf(scope string, number int64) engine.Token {
+	tok, _ := engine.NewToken(engine.IssuerID{1}, scope, number)
+	tok, _ = tok.Exclusive("s3://data/")
+	return tok
 }
 
 func (g *handlerFixture) is(err, want error) {

@@ -36,6 +36,7 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
+	"github.com/s3fence/s3fence/internal/testhelp/unconverted"
 	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/localstack"
 	"github.com/s3fence/s3fence/s3store"
@@ -107,8 +108,10 @@ type gatewayFixture struct {
 	guard   engine.Options
 	session engine.SessionOptions
 	token   engine.Token
-	// issue, if set, takes the place of the issuer.
-	issue func() (engine.Token, error)
+	// issue takes the tokens. Without it, the first owner creates a scope for the whole bucket, in which
+	// each owner starts by releasing the permits of the Guards in former.
+	issue  func() (engine.Token, error)
+	former *[]*engine.Guard
 }
 
 var buckets atomic.Int64
@@ -205,6 +208,20 @@ func (w *gatewayFixture) owner(t testing.TB, change ...func(*gateway.Options)) *
 	return o
 }
 
+// reader starts a gateway without a scope.
+func (w *gatewayFixture) reader(t testing.TB) *owner {
+	t.Helper()
+	o := &owner{t: t, key: gateway.NewKey(), bucket: &w.bucket, guard: vouched.Guard(w.store, nil)}
+	var err error
+	o.gateway, err = gateway.New(gateway.Options{Buckets: map[string]gateway.Bucket{w.bucket: {Guard: o.guard, Forward: w.forward}}, Keys: []gateway.Key{o.key}})
+	must(t, err)
+	o.server = httptest.NewServer(o.gateway)
+	t.Cleanup(o.server.Close)
+	o.url = o.server.URL
+	o.Client = o.client(o.key)
+	return o
+}
+
 // inBubble is like owner, for a test on the fake clock.
 func (w *gatewayFixture) inBubble(t *testing.T) *owner {
 	t.Helper()
@@ -219,18 +236,22 @@ func (w *gatewayFixture) inBubble(t *testing.T) *owner {
 func (w *gatewayFixture) unserved(t testing.TB, change ...func(*gateway.Options)) *owner {
 	t.Helper()
 	o := &owner{t: t, key: gateway.NewKey(), bucket: &w.bucket, token: w.token}
+	if w.issue == nil {
+		w.exclusive(t, "").former = new([]*engine.Guard)
+	}
 	options := w.guard
 	options.Profile = w.profile
 	o.guard = vouched.Guard(w.store, &options)
-	var err error
-	switch {
-	case !o.token.IsZero():
-	case w.issue != nil:
+	if o.token.IsZero() {
+		w.releaseFormer(t)
+		var err error
 		o.token, err = w.issue()
-	default:
-		o.token, err = o.guard.Issue(t.Context(), w.issuer, "scope")
+		must(t, err)
 	}
-	must(t, err)
+	if w.former != nil {
+		*w.former = append(*w.former, o.guard)
+		t.Cleanup(func() { _ = o.guard.Release(t.Context()) }) // or it would go on trying after the store is closed
+	}
 	s, err := o.guard.ResumeSession(t.Context(), o.token, &w.session)
 	if err != nil {
 		t.Fatal(err)
@@ -252,6 +273,23 @@ func (w *gatewayFixture) unserved(t testing.TB, change ...func(*gateway.Options)
 		t.Fatal(err)
 	}
 	return o
+}
+
+func (w *gatewayFixture) releaseFormer(t testing.TB) {
+	t.Helper()
+	if w.former != nil {
+		for _, g := range *w.former {
+			must(t, g.Release(t.Context()))
+		}
+	}
+}
+
+// bury leaves a tombstone at each key, as an unconverted scope did.
+func (w *gatewayFixture) bury(t testing.TB, keys ...string) {
+	t.Helper()
+	for _, key := range keys {
+		unconverted.Tombstone(t, w.store, key, unconverted.Record(engine.IssuerID{9}, "old", 1))
+	}
 }
 
 func (o *owner) client(key gateway.Key) *s3.Client {
@@ -636,7 +674,7 @@ func must(t testing.TB, err error) {
 func (w *gatewayFixture) join(t testing.TB, o *owner, change ...func(*gateway.Options)) *owner {
 	t.Helper()
 	joined := *w
-	joined.token, joined.session.NoClaim = o.token, true
+	joined.token = o.token
 	return joined.owner(t, change...)
 }
 
@@ -707,9 +745,9 @@ func (w *gatewayFixture) plain(t testing.TB, key, body string) {
 // exclusive makes the fixture's scope an exclusive one that owns prefix. No owner waits in it.
 func (w *gatewayFixture) exclusive(t testing.TB, prefix string) *gatewayFixture {
 	t.Helper()
-	if shared := w.profile; shared != nil {
+	if given := w.profile; given != nil {
 		w.profile = func(ctx context.Context) (engine.Profile, error) {
-			p, err := shared(ctx)
+			p, err := given(ctx)
 			p.LimitedWrites = true
 			return p, err
 		}

@@ -107,8 +107,7 @@ func TestObjects(t *testing.T) {
 			if _, err := o.get(key); !errors.As(err, new(*types.NoSuchKey)) {
 				t.Error(err)
 			}
-			info, err := o.guard.Stat(ctx, key)
-			if err != nil || info.Record.State != engine.Deleted {
+			if info, err := o.guard.Stat(ctx, key); !errors.Is(err, engine.ErrNotFound) {
 				t.Errorf("%+v, %v", info.Record, err)
 			}
 		}
@@ -182,15 +181,9 @@ func (c inProcess) Do(r *http.Request) (*http.Response, error) {
 // TestDay serves for a day on a simulated clock. A program writes two new keys each second,
 // and also reads, lists, deletes, uploads in parts, abandons uploads and is refused. All that
 // the gateway remembers has reached its bound by noon, except the parts of abandoned uploads
-// (about 1 MiB a day, up to 65,536 parts). From then on its memory must be flat. In an exclusive
-// scope the day begins and ends with a hand-over. Without -day it lasts for half a minute.
+// (about 1 MiB a day, up to 65,536 parts). From then on its memory must be flat. The
+// day begins and ends with a hand-over. Without -day it lasts for half a minute.
 func TestDay(t *testing.T) {
-	for _, kind := range []string{"shared", "exclusive"} {
-		t.Run(kind, func(t *testing.T) { day(t, kind == "exclusive") })
-	}
-}
-
-func day(t *testing.T, exclusive bool) {
 	hours, keys := 1, 60
 	if *dayFlag {
 		hours, keys = 24, 7200
@@ -211,12 +204,9 @@ func day(t *testing.T, exclusive bool) {
 			refused(t, former.writes("late"), "PreconditionFailed", "stale")
 			handOvers++
 		}
-		if exclusive {
-			w.exclusive(t, "").holding()
-		}
-		if o = start(); exclusive {
-			relieve("dawn")
-		}
+		w.exclusive(t, "").holding()
+		o = start()
+		relieve("dawn")
 		var morning, most uint64
 		goroutines := 0
 		for hour := 1; hour <= hours; hour++ {
@@ -238,9 +228,7 @@ func day(t *testing.T, exclusive bool) {
 				t.Errorf("hour %d: more than in the morning, which had up to %d bytes and %d goroutines", hour, morning, goroutines)
 			}
 		}
-		if exclusive {
-			relieve("midnight")
-		}
+		relieve("midnight")
 		t.Logf("%d requests, %d hand-overs, at most %.1f MiB of heap", requests, handOvers, float64(most)/(1<<20))
 	})
 }
@@ -299,16 +287,10 @@ func TestExclusive(t *testing.T) {
 			refused(t, o.writes(key), "AccessDenied", "owns only")
 		}
 		o.holds("input", "unfenced")
-		o.server.Close() // waits for the events
-		for _, e := range o.events {
-			if e.Tombstone || e.Waited {
-				t.Errorf("%+v", e)
-			}
-		}
 	})
 }
 
-// TestExclusiveGateways: the cases of a shared scope, without staging where the store allows it.
+// TestExclusiveGateways: the order of requests counts, and not how many each gateway has seen.
 func TestExclusiveGateways(t *testing.T) {
 	onEachStore(t, func(t *testing.T, w *gatewayFixture) {
 		w.exclusive(t, "")
@@ -333,7 +315,6 @@ func sixteenGateways(t *testing.T) {
 	w := localFixture(t).exclusive(t, "")
 	owners := []*owner{w.inBubble(t)}
 	w.token = owners[0].token
-	w.session.NoClaim = true
 	for range 15 {
 		owners = append(owners, w.inBubble(t))
 	}
@@ -420,19 +401,6 @@ func TestLookupKey(t *testing.T) {
 	refused(t, o.writes("k"), "SignatureDoesNotMatch", "")
 	o.Client = o.client(gateway.NewKey())
 	refused(t, o.writes("k"), "InvalidAccessKeyId", "")
-}
-
-// TestAcceptRepeatableETag: on a store with neither unique ETags nor time limits.
-func TestAcceptRepeatableETag(t *testing.T) {
-	w := minioFixture(t, serverstest.SharedMinIO(t), openLocal(t), true)
-	w.profile = func(context.Context) (engine.Profile, error) { return engine.Profile{Pass: true}, nil }
-	refused(t, w.owner(t).writes("k", "k"), "ETagCanComeBack", "Hint: test the store")
-	o := w.owner(t, func(o *gateway.Options) { o.AcceptRepeatableETag = true })
-	must(t, o.writes("k"))
-	must(t, o.inOnePart("k", "uploaded"))
-	_, err := o.CopyObject(t.Context(), &s3.CopyObjectInput{Bucket: o.bucket, Key: new("k"), CopySource: new(w.bucket + "/k"), MetadataDirective: "REPLACE"})
-	must(t, err)
-	o.holds("k", "uploaded")
 }
 
 // TestSmallAfterLargeDeleted: the gateway knows all that the key has held, so nothing waits.

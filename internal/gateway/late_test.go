@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -31,31 +30,28 @@ func (k *bodyKeeper) Do(r *http.Request) (*http.Response, error) {
 
 // A program and an observer can tell a late write from one whose own condition did not hold.
 func TestLateness(t *testing.T) {
-	for _, noClaim := range []bool{false, true} {
-		w := localFixture(t)
-		w.guard.FenceMaxAge, w.session.NoClaim = engine.EveryWrite, noClaim
-		o := w.owner(t)
-		fails := func(in s3.PutObjectInput, reason engine.Reason) {
-			t.Helper()
-			var last bodyKeeper
-			in.Bucket, in.Key, in.Body = o.bucket, new("k"), strings.NewReader("again")
-			_, err := o.PutObject(t.Context(), &in, func(o *s3.Options) { o.HTTPClient = &last })
-			refused(t, err, "PreconditionFailed", "")
-			_, got, _ := strings.Cut(string(last.body), "<Reason>")
-			got, _, _ = strings.Cut(got, "</Reason>")
-			o.mu.Lock()
-			defer o.mu.Unlock()
-			if stale := o.events[len(o.events)-1].Stale; got != string(reason) || errors.Is(stale, engine.ErrStale) != (reason == engine.ErrStale) {
-				t.Errorf("want the reason %q: Stale is %v, and the response %s", reason, stale, last.body)
-			}
+	w := localFixture(t)
+	o := w.owner(t)
+	fails := func(in s3.PutObjectInput, reason engine.Reason) {
+		t.Helper()
+		var last bodyKeeper
+		in.Bucket, in.Key, in.Body = o.bucket, new("k"), strings.NewReader("again")
+		_, err := o.PutObject(t.Context(), &in, func(o *s3.Options) { o.HTTPClient = &last })
+		refused(t, err, "PreconditionFailed", "")
+		_, got, _ := strings.Cut(string(last.body), "<Reason>")
+		got, _, _ = strings.Cut(got, "</Reason>")
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		if stale := o.events[len(o.events)-1].Stale; got != string(reason) || errors.Is(stale, engine.ErrStale) != (reason == engine.ErrStale) {
+			t.Errorf("want the reason %q: Stale is %v, and the response %s", reason, stale, last.body)
 		}
-		must(t, o.send("", "first", s3.PutObjectInput{}))
-		fails(s3.PutObjectInput{IfNoneMatch: new("*")}, "")
-		must(t, w.owner(t).send("", "newer", s3.PutObjectInput{}))
-		fails(s3.PutObjectInput{}, engine.ErrStale)
-		must(t, o.gateway.Stop(t.Context(), engine.ErrLeaseLost))
-		fails(s3.PutObjectInput{}, engine.ErrLeaseLost)
 	}
+	must(t, o.send("", "first", s3.PutObjectInput{}))
+	fails(s3.PutObjectInput{IfNoneMatch: new("*")}, "")
+	must(t, w.owner(t).send("", "newer", s3.PutObjectInput{}))
+	fails(s3.PutObjectInput{}, engine.ErrStale)
+	must(t, o.gateway.Stop(t.Context(), engine.ErrLeaseLost))
+	fails(s3.PutObjectInput{}, engine.ErrLeaseLost)
 }
 
 // TestStaleProgram: a program of an older owner can't write any more, in any way.
@@ -89,17 +85,16 @@ func TestStaleProgram(t *testing.T) {
 // TestLateUpload: an upload that an older owner's program began in time, and completes late.
 func TestLateUpload(t *testing.T) {
 	onEachStore(t, func(t *testing.T, w *gatewayFixture) {
-		w.guard.FenceMaxAge = time.Hour // so that the object refuses it, however slow the machine is
 		old := w.owner(t)
 		up := old.begin("k")
 		part := up.part(1, strings.Repeat("a", 5<<20))
+		last := up.part(2, "z")
 		newer := w.owner(t)
 		if _, err := newer.put("k", "newer"); err != nil {
 			t.Fatal(err)
 		}
-		last := up.part(2, "z")
 		_, err := up.complete(part, last)
-		refused(t, err, "PreconditionFailed", "already written with 2")
+		refused(t, err, "PreconditionFailed", "with 2")
 		newer.holds("k", "newer")
 		if err := up.abort(); err != nil {
 			refused(t, err, "NoSuchUpload", "")
@@ -109,39 +104,37 @@ func TestLateUpload(t *testing.T) {
 
 // TestEveryLateWriteIsTold: the program finds the reason in its response, and the caller in its Event.
 func TestEveryLateWriteIsTold(t *testing.T) {
-	bothKinds(t, func(t *testing.T, w *gatewayFixture) {
-		w.guard.FenceMaxAge = engine.EveryWrite
-		o := w.owner(t)
-		must(t, o.writes("k"))
-		up := o.begin("up")
-		part := up.part(1, "part")
-		must(t, o.guard.Release(t.Context()))
-		w.owner(t)
-		var last bodyKeeper
-		o.Client = s3.New(o.Options(), func(c *s3.Options) { c.HTTPClient = &last })
-		for name, write := range map[string]func() error{
-			"put":     func() error { return o.writes("new") },
-			"stream":  func() error { return ok(o.put("new", strings.Repeat("x", 9<<20))) },
-			"copy":    func() error { return o.copy("k", "new") },
-			"delete":  func() error { return o.writes("-k") },
-			"deletes": func() error { return ok(o.deleteAll("k")) },
-			"begin":   func() error { return o.inOnePart("new", "part") },
-			"part": func() error {
-				return ok(o.UploadPart(t.Context(), &s3.UploadPartInput{Bucket: o.bucket, Key: &up.key, UploadId: &up.id, PartNumber: part.PartNumber}))
-			},
-			"complete": func() error { return ok(up.complete(part)) },
-		} {
-			refused(t, write(), "PreconditionFailed", "stale")
-			o.mu.Lock()
-			if e := o.events[len(o.events)-1]; !errors.Is(e.Stale, engine.ErrStale) || e.Status != http.StatusPreconditionFailed || !strings.Contains(string(last.body), "<Reason>stale<") {
-				t.Errorf("%s: %+v, with the response %s", name, e, last.body)
-			}
-			o.mu.Unlock()
+	w := localFixture(t)
+	o := w.owner(t)
+	must(t, o.writes("k"))
+	up := o.begin("up")
+	part := up.part(1, "part")
+	must(t, o.guard.Release(t.Context()))
+	w.owner(t)
+	var last bodyKeeper
+	o.Client = s3.New(o.Options(), func(c *s3.Options) { c.HTTPClient = &last })
+	for name, write := range map[string]func() error{
+		"put":     func() error { return o.writes("new") },
+		"stream":  func() error { return ok(o.put("new", strings.Repeat("x", 9<<20))) },
+		"copy":    func() error { return o.copy("k", "new") },
+		"delete":  func() error { return o.writes("-k") },
+		"deletes": func() error { return ok(o.deleteAll("k")) },
+		"begin":   func() error { return o.inOnePart("new", "part") },
+		"part": func() error {
+			return ok(o.UploadPart(t.Context(), &s3.UploadPartInput{Bucket: o.bucket, Key: &up.key, UploadId: &up.id, PartNumber: part.PartNumber}))
+		},
+		"complete": func() error { return ok(up.complete(part)) },
+	} {
+		refused(t, write(), "PreconditionFailed", "stale")
+		o.mu.Lock()
+		if e := o.events[len(o.events)-1]; !errors.Is(e.Stale, engine.ErrStale) || e.Status != http.StatusPreconditionFailed || !strings.Contains(string(last.body), "<Reason>stale<") {
+			t.Errorf("%s: %+v, with the response %s", name, e, last.body)
 		}
-		if n := w.uploads(t); n > 0 {
-			t.Errorf("%d uploads are left", n)
-		}
-	})
+		o.mu.Unlock()
+	}
+	if n := w.uploads(t); n > 0 {
+		t.Errorf("%d uploads are left", n)
+	}
 }
 
 // uploads counts the unfinished uploads in the store.
@@ -171,16 +164,14 @@ func TestLateUploadsAreAborted(t *testing.T) {
 		"ended":      {func(_ *gatewayFixture, o *owner) error { return o.gateway.Stop(t.Context(), errors.New("done")) }, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bothKinds(t, func(t *testing.T, w *gatewayFixture) {
-				w.guard.FenceMaxAge = engine.EveryWrite
-				o := w.owner(t)
-				o.begin("a").part(1, "part")
-				o.begin("b")
-				must(t, tt.end(w, o))
-				if n := w.uploads(t); n != tt.left {
-					t.Errorf("%d uploads are left, want %d", n, tt.left)
-				}
-			})
+			w := localFixture(t)
+			o := w.owner(t)
+			o.begin("a").part(1, "part")
+			o.begin("b")
+			must(t, tt.end(w, o))
+			if n := w.uploads(t); n != tt.left {
+				t.Errorf("%d uploads are left, want %d", n, tt.left)
+			}
 		})
 	}
 }

@@ -82,16 +82,8 @@ type tenure struct {
 func (s *succession) run() {
 	t, r := s.t, lincheck.Rand(s.seed)
 	w := minioFixture(t, s.minio, nil, s.completesAfterChange).exclusive(t, "")
-	direct := *w
-	direct.guard.Root, direct.session.NoClaim = "unclaimed", true
-	var err error
-	direct.token, err = engine.NewToken(engine.IssuerID{1}, "reader", 1)
-	must(t, err)
-	reader := direct.owner(t)
+	reader := w.reader(t)
 	w.guard = engine.Options{Backoff: func(int) time.Duration { return time.Millisecond }}
-	if s.forgets {
-		w.guard.Memory = noMemory{}
-	}
 	former := s.begin(*w, 1)
 	for n := 2; n <= 3; n++ {
 		outwaited := *outwaitFlag && n == 2

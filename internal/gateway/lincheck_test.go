@@ -1,7 +1,6 @@
 package gateway_test
 
 import (
-	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -11,7 +10,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/anishathalye/porcupine"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -19,16 +17,10 @@ import (
 	"github.com/aws/smithy-go"
 
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/gateway"
-	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/lincheck"
-	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 )
 
-var (
-	seedsFlag = flag.Int("lincheck.seeds", 8, "how many seeds TestLinearizable runs, from 1 up")
-	seedFlag  = flag.Uint64("lincheck.seed", 0, "the one seed that TestLinearizable runs")
-)
+var seedFlag = flag.Uint64("lincheck.seed", 0, "the one seed that TestHandOvers runs")
 
 // A call is what a program knows of one call of its SDK. It sees no fence records, so this
 // model is coarser than that of package lincheck.
@@ -102,72 +94,6 @@ func TestRegister(t *testing.T) {
 	}
 }
 
-// TestLinearizable: the programs of three owners put, upload, delete and read one key, each
-// through its own gateways, with options that the seed draws. Requests to the store are lost, delayed and replayed; answers to
-// the programs are lost, and their SDKs retry. No owner claims the scope, so the object alone
-// refuses late writers.
-func TestLinearizable(t *testing.T) {
-	t.Parallel()
-	m := serverstest.SharedMinIO(t)
-	direct := minioFixture(t, m, openLocal(t), true)
-	reader := direct.owner(t)
-	var mu sync.Mutex
-	seeds, effects := 0, make(map[string]int)
-	serverstest.Seeds(t, *seedsFlag, *seedFlag, func(t *testing.T, seed uint64) {
-		network := proxyTo(t, m.URL, faultproxy.BadNetwork(seed))
-		w := *direct
-		w.reach(t, m, network)
-		w.guard = engine.Options{Root: "unclaimed", MaxAttempts: 2 + int(seed%3), Backoff: func(int) time.Duration { return time.Millisecond }}
-		w.session.NoClaim = true
-		h := &history{key: fmt.Sprint("lin/", seed), drawn: draw(seed)}
-		w.profile = func(context.Context) (engine.Profile, error) {
-			return engine.Profile{Pass: true, TimeLimited: true, CompletesAfterChange: h.completesAfterChange}, nil
-		}
-		if h.forgets {
-			w.guard.Memory = noMemory{}
-		}
-		var programs sync.WaitGroup
-		for n := 1; n <= 3; n++ {
-			tok, err := engine.NewToken(engine.IssuerID{1}, "lin", int64(n))
-			if err != nil {
-				t.Fatal(err)
-			}
-			w.token = tok
-			for i := range h.gateways {
-				o := w.owner(t, func(o *gateway.Options) { o.Adopt = h.adopt })
-				o.loseAnswers(t, seed+uint64(n+3*i)<<32)
-				programs.Go(func() {
-					r := lincheck.Rand(seed, n+3*i)
-					for range 4 {
-						time.Sleep(time.Duration(n) * lincheck.Pause(r) / 20) // the seed's own pause; no event to wait for
-						h.play(o, n, r)
-					}
-				})
-			}
-		}
-		programs.Wait()
-		if _, err := network.SendDuplicates(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		if err := h.read(reader, 0); err != nil {
-			t.Fatal(err)
-		}
-		if !porcupine.CheckOperations(fenced, h.ops) {
-			t.Errorf("no order of these calls fits a fenced register; run it again with -lincheck.seed %d\n%s", seed, h)
-		}
-		mu.Lock()
-		defer mu.Unlock()
-		seeds++
-		for _, op := range h.ops {
-			effects[op.Input.(call).effect]++
-		}
-	})
-	t.Logf("%d seeds: %v", seeds, effects)
-	if *seedFlag == 0 && (effects[wrote] == 0 || effects[overtaken] == 0) {
-		t.Error("nobody wrote, or nobody was late: nothing was shown")
-	}
-}
-
 // drawn are the options of one history.
 type drawn struct {
 	// gateways is how many share each token.
@@ -175,24 +101,18 @@ type drawn struct {
 	// kms is the chance that a write asks for KMS, in halves.
 	kms int
 	// size is that of the content "D". Each size but 1 is next to one at which the write changes its form.
-	size                                 int
-	completesAfterChange, forgets, adopt bool
+	size                 int
+	completesAfterChange bool
 }
 
 func draw(seed uint64) drawn {
 	r := lincheck.Rand(seed, 0)
-	d := drawn{gateways: 1 + r.IntN(2), kms: r.IntN(3), size: 1, completesAfterChange: r.IntN(2) == 0, forgets: r.IntN(2) == 0, adopt: r.IntN(2) == 0}
+	d := drawn{gateways: 1 + r.IntN(2), kms: r.IntN(3), size: 1, completesAfterChange: r.IntN(2) == 0}
 	if r.IntN(2) == 0 {
 		d.size = []int{256 << 10, 6<<20 - 1, 8 << 20}[r.IntN(3)] + r.IntN(2)
 	}
 	return d
 }
-
-type noMemory struct{}
-
-func (noMemory) Recall(string) (engine.Remembered, error) { return engine.Remembered{}, nil }
-
-func (noMemory) Remember(string, engine.Remembered) error { return nil }
 
 // A history is the calls of all programs on one key.
 type history struct {

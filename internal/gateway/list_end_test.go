@@ -91,7 +91,7 @@ func TestListingWhileMinIOIgnoresScans(t *testing.T) {
 		}
 	}
 
-	for where, o := range map[string]*owner{"shared scope": w.owner(t), "outside the scope": w.owner(t, onlyPrefix("out/"))} {
+	for where, o := range map[string]*owner{"inside the scope": w.owner(t), "outside the scope": w.owner(t, onlyPrefix("out/"))} {
 		for version, page := range map[string]pager{"V1": pageV1, "V2": pageV2} {
 			var got []string
 			var next *string

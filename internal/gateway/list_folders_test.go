@@ -56,18 +56,14 @@ func (o *owner) folders(t *testing.T, prefix string) []string {
 func TestListingOfFoldersReadsFewKeysOfEach(t *testing.T) {
 	const size, few = 25, 10
 	w := minioFixture(t, serverstest.SharedMinIO(t), openLocal(t), true)
-	w.guard.Root = "shared"
-	shared := w.owner(t)
 	for i := range size {
 		w.plain(t, fmt.Sprintf("in/large/%02d", i), tombstoneSized+tombstoneSized+tombstoneSized)
 		w.plain(t, fmt.Sprintf("in/small/%02d", i), tombstoneSized)
 		for _, folder := range []string{"dead", "nearly"} {
-			key := fmt.Sprintf("old/%s/%02d", folder, i)
-			must(t, shared.writes(key, "-"+key))
+			w.bury(t, fmt.Sprintf("old/%s/%02d", folder, i))
 		}
 	}
-	must(t, shared.writes("old/nearly/last"))
-	w.guard.Root = ""
+	w.plain(t, "old/nearly/last", "data")
 	counts := w.countListings(t)
 	o := w.exclusive(t, "out/").owner(t, onlyPrefix("out/"))
 

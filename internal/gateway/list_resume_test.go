@@ -89,9 +89,7 @@ func TestListingBesideAnEarlierSibling(t *testing.T) {
 	}
 	w.plainAll(t, want)
 	p := w.proxied(t)
-	w.guard.Root = "shared"
-	owners := map[string]*owner{"shared scope": w.owner(t)}
-	w.guard.Root = ""
+	owners := make(map[string]*owner)
 	owners["exclusive scope"] = w.exclusive(t, "in/").owner(t)
 	owners["outside the scope"] = w.owner(t, onlyPrefix("out/"))
 	for where, o := range owners {

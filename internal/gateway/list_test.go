@@ -12,8 +12,10 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/store/s3text"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
+	"github.com/s3fence/s3fence/internal/testhelp/unconverted"
 )
 
 var tombstoneSized = strings.Repeat("x", 200)
@@ -33,9 +35,7 @@ func methods(p *faultproxy.Proxy) string {
 // TestRequestsInExclusiveScope: it has no tombstones to look for, although the keys beside it may.
 func TestRequestsInExclusiveScope(t *testing.T) {
 	w := minioFixture(t, serverstest.SharedMinIO(t), openLocal(t), true)
-	w.guard.Root = "shared"
-	must(t, w.owner(t).writes("beside/gone", "-beside/gone"))
-	w.guard.Root = ""
+	w.bury(t, "beside/gone")
 	p := w.proxied(t)
 	o := w.exclusive(t, "out/").owner(t)
 	want := []string{"out/a", "out/b +ü", "out/c/", "out/d"}
@@ -90,9 +90,11 @@ func TestBareListingOfExclusiveScope(t *testing.T) {
 
 // TestControlCharacterInKey: XML can't carry one, so a client that wants the key asks for URL encoding.
 func TestControlCharacterInKey(t *testing.T) {
-	o := minioFixture(t, serverstest.SharedMinIO(t), openLocal(t), true).owner(t)
-	must(t, ok(o.put("a\x01 +b", tombstoneSized)))
-	must(t, o.writes("gone\x02", "-gone\x02", "z &ü"))
+	w := minioFixture(t, serverstest.SharedMinIO(t), openLocal(t), true)
+	o := w.exclusive(t, "out/").owner(t)
+	w.plain(t, "a\x01 +b", tombstoneSized)
+	w.plain(t, "z &ü", "z")
+	w.bury(t, "gone\x02")
 	for encoding, want := range map[types.EncodingType][]string{"url": {"a\x01 +b", "z &ü"}, "": {"a\uFFFD +b", "z &ü"}} {
 		versions, err := o.ListObjectVersions(t.Context(), &s3.ListObjectVersionsInput{Bucket: o.bucket, EncodingType: encoding})
 		must(t, err)
@@ -133,19 +135,15 @@ func TestLastPage(t *testing.T) {
 // repeats a key, whatever its size.
 func TestLists(t *testing.T) {
 	onEachStore(t, func(t *testing.T, w *gatewayFixture) {
-		o := w.owner(t)
+		o := w.exclusive(t, "out/").owner(t)
 		var want, rolled []string
 		for i := range 12 {
 			for _, key := range []string{fmt.Sprintf("a%02d", i), fmt.Sprintf("d%d/x", i%4), fmt.Sprintf("d%d/y%d", i%4, i), fmt.Sprintf("z ü+%02d", i)} {
-				if _, err := o.put(key, fmt.Sprint(key, i)); err != nil {
-					t.Fatal(err)
-				}
 				if strings.HasPrefix(key, "a") && i%3 == 0 || strings.HasPrefix(key, "z") && i%2 == 0 {
-					if _, err := o.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: o.bucket, Key: &key}); err != nil {
-						t.Fatal(err)
-					}
+					w.bury(t, key)
 					continue
 				}
+				unconverted.Put(t, w.store, key, fmt.Sprint(key, i), unconverted.Record(engine.IssuerID{9}, "old", 1))
 				want = append(want, key)
 				if dir, _, ok := strings.Cut(key, "/"); ok {
 					key = dir + "/"
@@ -196,9 +194,11 @@ func TestLists(t *testing.T) {
 // TestFolderOfTombstones: Spark takes any folder under _temporary for a task's output.
 func TestFolderOfTombstones(t *testing.T) {
 	test := func(t *testing.T, w *gatewayFixture) {
-		o := w.owner(t)
-		must(t, o.writes("t/a/0/task/p", "t/a/1", "t/b/1", "t/b/2", "t/c/1", "t/d/", "t/e/1", "t/f", "t/g/1"))
-		must(t, o.writes("-t/a/0/task/p", "-t/a/1", "-t/b/1", "-t/c/1", "-t/e/1", "-t/g/1"))
+		o := w.exclusive(t, "out/").owner(t)
+		for _, key := range []string{"t/b/2", "t/d/", "t/f"} {
+			w.plain(t, key, "")
+		}
+		w.bury(t, "t/a/0/task/p", "t/a/1", "t/b/1", "t/c/1", "t/e/1", "t/g/1")
 		for _, size := range []int32{1, 2, 1000} {
 			var got []string
 			pages := s3.NewListObjectsV2Paginator(o.Client, &s3.ListObjectsV2Input{Bucket: o.bucket, Prefix: new("t/"), Delimiter: new("/"), MaxKeys: &size})
@@ -233,13 +233,14 @@ func TestWrittenWhileListed(t *testing.T) {
 	w := localFixture(t)
 	s := &bareListing{Store: w.store}
 	w.store = s
-	o := w.owner(t)
-	must(t, o.writes("k", "-k"))
+	o := w.exclusive(t, "out/").owner(t)
+	w.bury(t, "k")
 	etag := make(chan string, 1)
 	s.listed = func() {
-		out, err := o.put("k", "again")
+		unconverted.Put(t, w.store, "k", "again", unconverted.Record(engine.IssuerID{9}, "old", 2))
+		obj, err := w.store.Head(t.Context(), "k", engine.HeadOptions{})
 		must(t, err)
-		etag <- *out.ETag
+		etag <- s3text.Quote(obj.ETag)
 	}
 	out, err := o.ListObjectsV2(t.Context(), &s3.ListObjectsV2Input{Bucket: o.bucket})
 	must(t, err)

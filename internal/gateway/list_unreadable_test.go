@@ -21,12 +21,12 @@ func TestListingShowsUnreadableObjects(t *testing.T) {
 		fmt.Fprintf(w, "<ListVersionsResult><Version><Key>secret</Key><Size>%d</Size></Version></ListVersionsResult>", len(tombstoneSized))
 	})
 	for _, cause := range []error{engine.ErrDenied, engine.ErrRejected} {
-		w := localFixture(t)
+		w := localFixture(t).exclusive(t, "out/")
+		w.bury(t, "gone")
 		w.plain(t, "secret", tombstoneSized)
 		w.plain(t, "secrets/k", tombstoneSized)
 		w.store = unreadableStore{Store: &bareListing{Store: w.store}, prefix: "secret", err: cause}
 		o := w.owner(t, versions)
-		must(t, o.writes("gone", "-gone"))
 		if got := o.folders(t, ""); !slices.Equal(got, []string{"secret", "secrets/"}) {
 			t.Errorf("%v: it lists %q", cause, got)
 		}

@@ -66,8 +66,8 @@ func TestInterleavedBodies(t *testing.T) {
 			t.Errorf("left behind: %v, %v", left, err)
 		}
 	}
-	t.Run("shared", func(t *testing.T) { test(t, localFixture(t)) })
-	t.Run("exclusive, minio", func(t *testing.T) {
+	t.Run("embedded", func(t *testing.T) { test(t, localFixture(t)) })
+	t.Run("minio", func(t *testing.T) {
 		test(t, minioFixture(t, serverstest.SharedMinIO(t), nil, true).exclusive(t, ""))
 	})
 }

@@ -24,7 +24,8 @@ func TestMetadataNamesThatHTTPAllows(t *testing.T) {
 			}
 		}
 		// The gateway still finds tombstones, although MinIO's listing with metadata is now malformed XML.
-		must(t, o.writes("gone", "-gone"))
+		w.bury(t, "gone")
+		o = w.reader(t)
 		if status, body := o.ask(t, http.MethodGet, "?list-type=2", ""); status != http.StatusOK || strings.Count(body, "<Key>") != 3 {
 			t.Errorf("the listing: %d %s", status, body)
 		}

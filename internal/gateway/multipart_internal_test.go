@@ -14,22 +14,21 @@ import (
 	"github.com/s3fence/s3fence/internal/engine"
 )
 
-// writeAs gives the scope of shared/ the token with this number.
-func (g *handlerFixture) writeAs(number int64, o *engine.SessionOptions) {
-	tok, err := engine.NewToken(engine.IssuerID{1}, "shared", number)
+// claim returns the session of a new owner of second/.
+func (g *handlerFixture) claim(number int64) *engine.Session {
+	session, err := g.o.Buckets["data"].Guard.ResumeSession(g.t.Context(), tokenOf("second", number), nil)
 	g.is(err, nil)
-	s := &g.o.Scopes[slices.IndexFunc(g.o.Scopes, func(s Scope) bool { return !s.exclusive() })]
-	session, err := g.o.Buckets["data"].Guard.ResumeSession(g.t.Context(), tok, o)
-	g.is(err, nil)
-	s.Session = session
+	return session
 }
 
 func TestUploadIsContinuedOnlyUnderItsToken(t *testing.T) {
 	const late, unknown = "412 PreconditionFailed", "404 NoSuchUpload"
 	withHandlerFixture(t, func(g *handlerFixture) {
 		g.storeAnswers(http.StatusOK, "<ListPartsResult/>")
-		g.writeAs(2, &engine.SessionOptions{NoClaim: true})
-		upload, list := g.onePartUpload("shared/k")
+		scope := &g.o.Scopes[slices.IndexFunc(g.o.Scopes, func(s Scope) bool { return s.Prefix == "second/" })]
+		first := scope.Session
+		scope.Session = g.claim(2)
+		upload, list := g.onePartUpload("second/k")
 		try := func(write, abort string) {
 			g.t.Helper()
 			g.expect(write, "PUT "+upload+"&partNumber=1", "other")
@@ -38,12 +37,12 @@ func TestUploadIsContinuedOnlyUnderItsToken(t *testing.T) {
 			g.expect("200", "GET "+upload, "")
 			g.expect(abort, "DELETE "+upload, "")
 		}
-		g.writeAs(1, &engine.SessionOptions{NoClaim: true})
+		scope.Session = first
 		try(late, late)
 		if g.uploads.list("data", "") == nil {
 			g.t.Error("the older owner has aborted it")
 		}
-		g.writeAs(3, &engine.SessionOptions{NoClaim: true})
+		scope.Session = g.claim(3)
 		try(unknown, "204")
 		if left := g.uploads.list("data", ""); left != nil {
 			g.t.Errorf("still listed: %v", left)
@@ -52,23 +51,12 @@ func TestUploadIsContinuedOnlyUnderItsToken(t *testing.T) {
 		g.expect("204", "DELETE "+direct, "")
 		g.expect(unknown, "DELETE "+direct, "")
 		for _, method := range []string{"GET", "POST", "DELETE"} {
-			g.expect(unknown, method+" /data/shared/k?uploadId=damaged", list)
+			g.expect(unknown, method+" /data/second/k?uploadId=damaged", list)
 		}
-		outside := strings.Replace(upload, "shared/", "other/", 1)
+		outside := strings.Replace(upload, "second/", "other/", 1)
 		g.expect("403 AccessDenied", "POST "+outside, list)
 		g.expect("403 AccessDenied", "DELETE "+outside, list)
 		g.expect("200", "GET "+outside, "") // the store answers
-	})
-}
-
-func TestUploadAllowsNoMoreThanTheGateway(t *testing.T) {
-	withHandlerFixture(t, func(g *handlerFixture) {
-		for _, option := range []*bool{&g.o.Adopt, &g.o.AcceptRepeatableETag} {
-			*option = true
-			upload, _ := g.onePartUpload("shared/k")
-			*option = false
-			g.expect("404 NoSuchUpload", "PUT "+upload+"&partNumber=1", "part")
-		}
 	})
 }
 
@@ -100,7 +88,7 @@ func TestBeginningOfAnUpload(t *testing.T) {
 func TestCompletionOfAnUpload(t *testing.T) {
 	const sse = "X-Amz-Server-Side-Encryption"
 	withHandlerFixture(t, func(g *handlerFixture) {
-		for _, key := range []string{"own/k", "shared/k"} {
+		for _, key := range []string{"own/k", "second/k"} {
 			upload, list := g.onePartUpload(key, sse, "AES256")
 			g.expect("200", "PUT /data/"+key, "meanwhile")
 			g.expect("400 InvalidRequest", "POST "+upload, list, "X-Amz-Mp-Object-Size", "5")
@@ -159,10 +147,8 @@ func TestUploadHasAtMostTenThousandParts(t *testing.T) {
 // The gateway aborts the upload of a late program. Its retry must still learn that it is late.
 func TestLateUploadIsAbortedAndStaysLate(t *testing.T) {
 	withHandlerFixture(t, func(g *handlerFixture) {
-		upload, list := g.onePartUpload("shared/k")
-		newer, err := engine.NewToken(engine.IssuerID{1}, "shared", 2)
-		g.is(err, nil)
-		_, err = g.o.Buckets["data"].Guard.Put(g.t.Context(), newer, "shared/k", engine.Bytes([]byte("newer")), nil)
+		upload, list := g.onePartUpload("second/k")
+		_, err := g.claim(2).Put(g.t.Context(), "second/k", engine.Bytes([]byte("newer")), nil)
 		g.is(err, nil)
 		for range 2 {
 			g.expect("412 PreconditionFailed", "POST "+upload, list)
@@ -176,12 +162,12 @@ func TestLateUploadIsAbortedAndStaysLate(t *testing.T) {
 func TestPartsAreListedUnderTheProgramsNames(t *testing.T) {
 	const listed = `<ListPartsResult xmlns="s3"><Key>%s</Key><UploadId>%s</UploadId><Part><Size>4</Size></Part></ListPartsResult>`
 	withHandlerFixture(t, func(g *handlerFixture) {
-		id := g.beginUpload("shared/a&b")
-		p, err := g.o.Buckets["data"].Guard.OpenParts("shared/a&b", id)
+		id := g.beginUpload("second/a&b")
+		p, err := g.o.Buckets["data"].Guard.OpenParts("second/a&b", id)
 		g.is(err, nil)
-		up, line := p.StoreUpload(), "GET /data/shared/a%26b?max-parts=1&uploadId="+id
-		store := g.storeAnswers(http.StatusOK, fmt.Sprintf(listed, up.Key, up.ID))
-		if got := g.expect("200", line, "").Body.String(); got != xml.Header+fmt.Sprintf(listed, "shared/a&amp;b", id) || g.event.Key != "shared/a&b" || store.open != 0 {
+		up, line := p.StoreUpload(), "GET /data/second/a%26b?max-parts=1&uploadId="+id
+		store := g.storeAnswers(http.StatusOK, fmt.Sprintf(listed, escaped(up.Key), up.ID))
+		if got := g.expect("200", line, "").Body.String(); got != xml.Header+fmt.Sprintf(listed, "second/a&amp;b", id) || g.event.Key != "second/a&b" || store.open != 0 {
 			g.t.Errorf("%s, %+v; %d answers are open", got, g.event, store.open)
 		}
 		if asked := store.got[0].URL; asked.Path != "/"+up.Key || asked.Query().Get("uploadId") != up.ID || asked.Query().Get("max-parts") != "1" {
@@ -204,7 +190,7 @@ func TestPartsAreListedUnderTheProgramsNames(t *testing.T) {
 func TestEmbeddedStoreListsNoParts(t *testing.T) {
 	withHandlerFixture(t, func(g *handlerFixture) {
 		g.forwardTo(FromStore(g.o.Buckets["data"].Guard.Store()))
-		for _, key := range []string{"own/old", "shared/k"} {
+		for _, key := range []string{"own/old", "second/k"} {
 			g.expect("501 store", "GET /data/"+key+"?uploadId="+g.beginUpload(key), "")
 		}
 	})

@@ -19,7 +19,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/gateway"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
@@ -49,17 +48,13 @@ func TestLarge(t *testing.T) {
 		minio = func(t testing.TB) *servers.Server { return serverstest.MinIO(t, &servers.MinIOOptions{Compress: true}) }
 	}
 	for name, tt := range shapes {
-		for _, kind := range []string{"shared", "exclusive"} {
-			t.Run(name+"/"+kind, func(t *testing.T) { tt.upload(t, minioFixture(t, minio(t), openLocal(t), true), kind == "exclusive") })
-		}
+		t.Run(name, func(t *testing.T) { tt.upload(t, minioFixture(t, minio(t), openLocal(t), true)) })
 	}
 }
 
-func (tt shape) upload(t *testing.T, w *gatewayFixture, exclusive bool) {
+func (tt shape) upload(t *testing.T, w *gatewayFixture) {
 	t.Helper()
-	if exclusive {
-		w.exclusive(t, "").holding()
-	}
+	w.exclusive(t, "").holding()
 	o := w.owner(t)
 	source, key := "source.zeros", "large.zeros"
 	if _, err := o.put(source, string(make([]byte, engine.MinPart))); err != nil {
@@ -98,14 +93,8 @@ func (tt shape) upload(t *testing.T, w *gatewayFixture, exclusive bool) {
 		_, err := up.complete(parts...)
 		return err
 	}
-	handOvers := 0
-	if exclusive {
-		w.handOver(t, key, complete, func() { o = w.owner(t) })
-		refused(t, up.o.writes("-"+key), "PreconditionFailed", "stale")
-		handOvers++
-	} else {
-		must(t, complete())
-	}
+	w.handOver(t, key, complete, func() { o = w.owner(t) })
+	refused(t, up.o.writes("-"+key), "PreconditionFailed", "stale")
 	size := int64(tt.parts) * tt.size
 	head, err := o.HeadObject(t.Context(), &s3.HeadObjectInput{Bucket: o.bucket, Key: &key})
 	if err != nil || *head.ContentLength != size {
@@ -119,7 +108,7 @@ func (tt shape) upload(t *testing.T, w *gatewayFixture, exclusive bool) {
 	if b, err := io.ReadAll(got.Body); err != nil || !slices.Equal(b, make([]byte, 3)) {
 		t.Errorf("its end is %q, %v", b, err)
 	}
-	t.Logf("%.2f GiB in %d parts, %d hand-overs", float64(size)/(1<<30), tt.parts, handOvers)
+	t.Logf("%.2f GiB in %d parts", float64(size)/(1<<30), tt.parts)
 }
 
 // TestUpload: a program's multipart upload, with all its operations.
@@ -203,15 +192,15 @@ func TestUnstagedWithKMS(t *testing.T) {
 	if _, err := o.put("k", "small"); err != nil {
 		t.Error(err)
 	}
-	for sse, staged := range map[string]bool{"": false, "aws:kms": false, "AES256": true} {
-		if p, err := o.guard.NewParts(t.Context(), o.token, "other", &engine.PutOptions{SSE: sse}); err != nil || p.Staged() != staged {
+	for _, sse := range []string{"", "aws:kms", "AES256"} {
+		if p, err := o.guard.NewParts(t.Context(), o.token, "other", &engine.PutOptions{SSE: sse}); err != nil || p.Staged() {
 			t.Errorf("encryption %q: %+v, %v", sse, p, err)
 		}
 	}
 }
 
 // A program gives up on a completion, and aborts. It must not be told that this has worked, since the object
-// still comes. In a shared scope, the request that is out is the copy of the staged upload.
+// still comes. The request that is out is the copy of the staged upload.
 func TestAbortOfAnUploadThatStillLands(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -224,7 +213,7 @@ func TestAbortOfAnUploadThatStillLands(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			m := serverstest.SharedMinIO(t)
-			w := minioFixture(t, m, openLocal(t), true)
+			w := minioFixture(t, m, openLocal(t), false)
 			network := faulty.Proxy(t, m.URL)
 			w.reach(t, m, network)
 			w.store = faulty.Unlimited(w.store)
@@ -317,22 +306,20 @@ func TestUploadAroundOtherWrites(t *testing.T) {
 }
 
 // TestUploadOfAnother: a successor can abort its predecessor's upload, but not complete it. A
-// predecessor can't touch its successor's. No id makes a gateway adopt.
+// predecessor can't touch its successor's.
 func TestUploadOfAnother(t *testing.T) {
 	w := localFixture(t)
-	adopting := w.owner(t, func(o *gateway.Options) { o.Adopt = true })
-	up := adopting.begin("k")
+	first := w.owner(t)
+	up := first.begin("k")
 	part := up.part(1, "old")
-	joined, successor := w.join(t, adopting), w.owner(t, func(o *gateway.Options) { o.Adopt = true })
-	for _, up.o = range []*owner{joined, successor} {
-		_, err := up.complete(part)
-		refused(t, err, "NoSuchUpload", "another token")
-	}
+	successor := w.owner(t)
+	up.o = successor
+	refused(t, ok(up.complete(part)), "NoSuchUpload", "another token")
 	must(t, up.abort())
 
 	up = successor.begin("k")
 	part = up.part(1, "newer")
-	up.o = adopting
+	up.o = first
 	_, late := up.o.UploadPart(t.Context(), &s3.UploadPartInput{Bucket: up.o.bucket, Key: &up.key, UploadId: &up.id, PartNumber: part.PartNumber})
 	_, completed := up.complete(part)
 	for _, err := range []error{late, completed, up.abort()} {

@@ -180,13 +180,3 @@ func TestReadsOfNotificationRules(t *testing.T) {
 		}
 	}
 }
-
-// A shared scope creates an object of 6 MiB with one PUT, so the size alone must not decide.
-func TestNotificationRulesInASharedScope(t *testing.T) {
-	t.Parallel()
-	w := localFixture(t)
-	w.notifying(t, notificationRule("Queue", "q", "Put"))
-	o := w.owner(t)
-	must(t, ok(o.put("k", strings.Repeat("a", 6<<20))))
-	refused(t, ok(o.put("k", strings.Repeat("b", 12<<20))), "AccessDenied", "add s3:ObjectCreated:CompleteMultipartUpload")
-}

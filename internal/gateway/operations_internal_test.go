@@ -23,13 +23,14 @@ func (olderVersionStore) Head(_ context.Context, _ string, o engine.HeadOptions)
 func TestSubresourcesOfAVersion(t *testing.T) {
 	withHandlerFixture(t, func(g *handlerFixture) {
 		g.o.AllowBucketChanges = true
+		g.o.Scopes = nil // a scope's changes need a forwarder that sets time limits
 		g.o.Buckets["data"] = Bucket{Guard: engine.New(olderVersionStore{g.o.Buckets["data"].Guard.Store()}, nil)}
 		g.storeAnswers(http.StatusOK, "")
 		for _, sub := range []string{"attributes", "tagging", "acl", "legal-hold", "retention", "annotation", "annotation&annotationName=a"} {
-			g.expect("404 NoSuchKey", "GET /data/shared/k?"+sub, "")
-			g.expect("200", "GET /data/shared/k?versionId=v&"+sub, "")
+			g.expect("404 NoSuchKey", "GET /data/second/k?"+sub, "")
+			g.expect("200", "GET /data/second/k?versionId=v&"+sub, "")
 			if sub != "attributes" && !strings.HasPrefix(sub, "annotation") {
-				g.expect("200", "PUT /data/shared/k?versionId=v&"+sub, "")
+				g.expect("200", "PUT /data/second/k?versionId=v&"+sub, "")
 			}
 		}
 	})
@@ -39,7 +40,7 @@ func TestDeletesAndListingsAreNotJustPassedOn(t *testing.T) {
 	withHandlerFixture(t, func(g *handlerFixture) {
 		g.storeAnswers(http.StatusOK, "<ListVersionsResult><Version><Key>"+engine.ScopeFenceKey("", "own")+"</Key></Version></ListVersionsResult>")
 		g.expect("403 AccessDenied", "DELETE /data/own/old?versionId=v", "")
-		g.expect("200", "POST /data?delete", "<Delete><Object><Key>shared/old</Key></Object></Delete>")
+		g.expect("200", "POST /data?delete", "<Delete><Object><Key>second/old</Key></Object></Delete>")
 		for query, keys := range map[string]int{"max-keys=9": 1, "max-keys=9&list-type=2": 1, "max-keys=9&versions": 0} {
 			if got := g.expect("200", "GET /data?"+query, "").Body.String(); strings.Count(got, "<Key>") != keys || strings.Count(got, "<Key>own/old<") != keys {
 				g.t.Errorf("%s: %s", query, got)

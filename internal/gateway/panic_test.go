@@ -83,7 +83,8 @@ func TestPanicIsRecovered(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := localFixture(t)
-			must(t, w.owner(t).writes("good", "bad", "-bad")) // listings check a tombstone with a HEAD
+			must(t, w.owner(t).writes("good"))
+			w.bury(t, "bad") // listings check a tombstone with a HEAD
 			tombstone, err := w.store.Head(t.Context(), "bad", engine.HeadOptions{})
 			must(t, err)
 			versions := answering(t, func(w http.ResponseWriter, r *http.Request) {
@@ -96,7 +97,12 @@ func TestPanicIsRecovered(t *testing.T) {
 			store := &panickingStore{Store: w.store}
 			w.store = store
 			var log strings.Builder
-			o := w.owner(t, versions, func(o *gateway.Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+			o := w.owner(t, versions, func(o *gateway.Options) {
+				o.Logger = slog.New(slog.NewTextHandler(&log, nil))
+				if name == "list" || name == "versions" { // only outside its scopes
+					o.Scopes = nil
+				}
+			})
 			store.armed.Store(true)
 			request(t, o)
 			o.server.Close() // it waits for the handlers, which write the log

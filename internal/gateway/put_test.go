@@ -3,13 +3,11 @@ package gateway_test
 import (
 	"encoding/base64"
 	"encoding/hex"
-	"errors"
 	"mime"
 	"net/http"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
@@ -115,20 +113,6 @@ func TestHeaderValues(t *testing.T) {
 				}
 			}
 		}
-	}
-}
-
-// TestSmallAfterLargePut: a PutObject says its size, so the next job is not put off for 20 hours.
-func TestSmallAfterLargePut(t *testing.T) {
-	w := minioFixture(t, serverstest.SharedMinIO(t), openLocal(t), true)
-	_, err := w.owner(t).put("k", strings.Repeat("x", 9<<20))
-	must(t, err)
-	next := w.owner(t)
-	info, err := next.guard.Stat(t.Context(), "k")
-	must(t, err)
-	_, err = next.guard.Put(t.Context(), next.token, "k", engine.Bytes(nil), nil)
-	if r, ok := errors.AsType[*engine.Refusal](err); !ok || r.NewProcessFrom.IsZero() || r.NewProcessFrom.Sub(info.Date) > time.Hour+8*time.Minute {
-		t.Errorf("%v, want it possible an hour and 7.5 minutes after the upload began", err)
 	}
 }
 

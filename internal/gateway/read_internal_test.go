@@ -11,7 +11,9 @@ import (
 	"testing"
 	"testing/iotest"
 
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/testhelp/unconverted"
 )
 
 func TestWhatTheStoreIsAsked(t *testing.T) {
@@ -22,6 +24,7 @@ func TestWhatTheStoreIsAsked(t *testing.T) {
 	ofRead := http.Header{"Range": {"bytes=1-"}, "Content-Type": {"text/plain"}, "X-Amz-Checksum-Mode": {"ENABLED"}}
 	withHandlerFixture(t, func(g *handlerFixture) {
 		g.o.AllowBucketChanges = true
+		g.o.Scopes = nil // a scope's changes need a forwarder that sets time limits
 		for _, c := range []struct {
 			line, body, want string
 			sent             []string
@@ -33,7 +36,7 @@ func TestWhatTheStoreIsAsked(t *testing.T) {
 			{"GET /data/own/old?acl=%0A", "", "GET /own/old?acl= ", sent, ofRead},
 			{"GET /data?location=%0A", "ignored", "GET /?location= ", sent, ofRead},
 			{"DELETE /data?policy=%0A", "ignored", "DELETE /?policy= ", sent, http.Header{"Content-Type": {"text/plain"}}},
-			{"POST /data/shared/old?restore", "doc", "POST /shared/old?restore= doc", nil, http.Header{}},
+			{"POST /data/second/old?restore", "doc", "POST /second/old?restore= doc", nil, http.Header{}},
 			{"PUT /data?policy", "doc", "PUT /?policy= doc", nil, http.Header{"Content-Md5": {"mgm039qC4+Zl4xCS0cPsjQ=="}}},
 		} {
 			store, wantBody := g.storeAnswers(http.StatusOK, "answer"), "answer"
@@ -57,7 +60,7 @@ func TestWhatTheStoreIsAsked(t *testing.T) {
 func TestWhatTheProgramIsAnswered(t *testing.T) {
 	withHandlerFixture(t, func(g *handlerFixture) {
 		store := g.storeAnswers(http.StatusPartialContent, "body", "Etag", "e", "Server", "store", "X-Amz-Meta-Name", "Value",
-			metadataHeader+engine.RecordKey, "record", metadataHeader+engine.RecentKey, "recent", engine.RecordKey, "no metadata", "X-Amz-Data-"+engine.RecordKey, "nor this")
+			metadataHeader+engine.RecordKey, "record", metadataHeader+rules.RecentKey, "recent", engine.RecordKey, "no metadata", "X-Amz-Data-"+engine.RecordKey, "nor this")
 		shown := putRequest("Etag", "e", "Server", "s3fence", engine.RecordKey, "no metadata", "X-Amz-Data-"+engine.RecordKey, "nor this").Header
 		shown["x-amz-meta-name"] = []string{"Value"}
 		got := g.expect("206", "GET /data/own/old", "").Header()
@@ -121,13 +124,11 @@ func TestTombstonesAndOwnObjectsAreMissing(t *testing.T) {
 	withHandlerFixture(t, func(g *handlerFixture) {
 		bucket := g.o.Buckets["data"].Guard.Store()
 		g.forwardTo(FromStore(bucket))
-		g.expect("204", "DELETE /data/shared/old", "")
-		_, err := bucket.Head(g.t.Context(), "shared/old", engine.HeadOptions{})
-		g.is(err, nil)
+		unconverted.Tombstone(g.t, bucket, "second/old", unconverted.Record(engine.IssuerID{1}, "second", 1))
 		fence := engine.ScopeFenceKey("", "own")
-		_, err = bucket.Head(g.t.Context(), fence, engine.HeadOptions{})
+		_, err := bucket.Head(g.t.Context(), fence, engine.HeadOptions{})
 		g.is(err, nil)
-		for key, want := range map[string]string{"own/old": "200", "shared/old": missing, fence: missing} {
+		for key, want := range map[string]string{"own/old": "200", "second/old": missing, fence: missing} {
 			g.expect(want, "GET /data/"+key, "")
 			g.expect(want, "HEAD /data/"+key, "")
 			g.expect(want, "GET /data/"+key+"?tagging", "")
@@ -143,7 +144,7 @@ func TestTombstonesAndOwnObjectsAreMissing(t *testing.T) {
 			{412, `"e"`, missing, "412 store"}, {416, `"e"`, missing, "416 store"}, {403, "", "403 store", "403 store"},
 		} {
 			g.storeAnswers(c.status, "")
-			g.expect(c.of, "GET /data/shared/old", "", "If-None-Match", c.noneMatch)
+			g.expect(c.of, "GET /data/second/old", "", "If-None-Match", c.noneMatch)
 			g.expect(c.live, "GET /data/own/old", "", "If-None-Match", c.noneMatch)
 		}
 	})

@@ -201,7 +201,7 @@ func delayedOwner(t *testing.T, keys ...string) (*owner, *delayedStore) {
 	w := localFixture(t)
 	store := &delayedStore{Store: w.store}
 	w.store = store
-	o := w.exclusive(t, "").unserved(t) // a shared scope would stage uploads under other keys
+	o := w.exclusive(t, "").unserved(t)
 	o.url = bubble.URL
 	o.Client = s3.New(o.client(o.key).Options(), func(c *s3.Options) { c.HTTPClient = inProcess{o.gateway} })
 	must(t, o.writes(append(keys, "source")...))

@@ -76,28 +76,11 @@ func TestWriteWithoutASequenceCountsAsRefused(t *testing.T) {
 	withHandlerFixture(t, func(g *handlerFixture) {
 		own, _ := g.covering("data", "own/k")
 		full := func(context.Context) (int64, error) { return 0, syscall.ENOSPC }
-		session, err := g.o.Buckets["data"].Guard.ResumeSession(g.t.Context(), own.Session.Token(), &engine.SessionOptions{NoClaim: true, Next: full})
+		session, err := g.o.Buckets["data"].Guard.ResumeSession(g.t.Context(), own.Session.Token(), &engine.SessionOptions{Next: full})
 		g.is(err, nil)
 		g.o.Scopes = []Scope{{"data", "own/", session}}
 		_, err = g.write(g.request(), ending("own/k", engine.Created, nil))
 		g.counts("no sequence", err, true)
-	})
-}
-
-func TestWriteThatWasKeptWaitingCountsAsRefused(t *testing.T) {
-	withHandlerFixture(t, func(g *handlerFixture) {
-		ctx, cancel := context.WithTimeout(g.t.Context(), time.Second)
-		defer cancel()
-		req := g.request()
-		req.Request = req.WithContext(ctx)
-		_, err := g.write(req, write{key: "shared/k", do: func(ctx context.Context, a attempt) (engine.Result, error) {
-			if a.wait == nil {
-				return engine.Result{}, &engine.Refusal{Reason: engine.ErrRepeatableETag, PossibleFrom: time.Now().Add(10 * time.Second)}
-			}
-			<-ctx.Done()
-			return engine.Result{}, ctx.Err()
-		}})
-		g.counts("the program gives up", err, true)
 	})
 }
 

@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -94,9 +93,9 @@ func TestEndedWriteLeavesNothingBehind(t *testing.T) {
 
 func TestAttemptCarriesItsCondition(t *testing.T) {
 	for p, want := range map[precondition]engine.PutOptions{{match: "e"}: {IfETag: "e"}, {none: "*"}: {CreateOnly: true}} {
-		want.Adopt, want.Sequence, want.WriteID = true, 3, engine.WriteID{1}
+		want.Stage, want.Sequence, want.WriteID = true, 3, engine.WriteID{1}
 		want.Overtake = true
-		if got := (attempt{sequence: 3, id: engine.WriteID{1}, precondition: p}).putOptions(engine.PutOptions{Adopt: true}); !reflect.DeepEqual(got, &want) {
+		if got := (attempt{sequence: 3, id: engine.WriteID{1}, precondition: p}).putOptions(engine.PutOptions{Stage: true}); !reflect.DeepEqual(got, &want) {
 			t.Errorf("%+v, want %+v", got, want)
 		}
 	}
@@ -129,8 +128,7 @@ func TestRetryOfAWrite(t *testing.T) {
 			"conditional":            {with(replaced, create), with(replaced, create), engine.AlreadyApplied, nil},
 			"other parts":            {with(replaced, once), with(replaced, func(w *write) { w.once, w.content = true, "other" }), "", calls.ErrOtherParts},
 			"another stream":         {with(replaced, streams("a")), with(replaced, streams("b")), "", calls.ErrContended},
-			"lost, shared":           {lost("shared/k"), exists("shared/k"), "", engine.ErrExists},
-			"lost, exclusive":        {lost("own/k"), exists("own/k"), "", engine.ErrOutcomeUnknown},
+			"lost":                   {lost("own/k"), exists("own/k"), "", engine.ErrOutcomeUnknown},
 		} {
 			g.write(g.request(ofCall(name, 1)...), c.first)
 			res, err := g.write(g.request(ofCall(name, 2)...), c.second)
@@ -144,26 +142,22 @@ func TestRetryOfAWrite(t *testing.T) {
 	})
 }
 
-// Only a write that has changed the object ends the key's refusal and its alias. Only in a shared
-// scope can it leave a tombstone, or have one hide its folder.
+// Only a write that has changed the object ends the key's refusal and its alias.
 func TestWhatAWriteLeaves(t *testing.T) {
 	withHandlerFixture(t, func(g *handlerFixture) {
 		type left struct {
-			event              Event
-			refused, alias     bool
-			folderWasLookedFor bool
+			event          Event
+			refused, alias bool
 		}
 		for folder, c := range map[string]struct {
 			outcome engine.Outcome
 			err     error
 			want    left
 		}{
-			"own/created":    {engine.Created, nil, left{event: Event{Outcome: engine.Created}}},
-			"own/removed":    {engine.Removed, nil, left{event: Event{Outcome: engine.Removed}}},
-			"own/tagged":     {"", nil, left{refused: true, alias: true}},
-			"shared/created": {engine.Created, nil, left{event: Event{Outcome: engine.Created}, folderWasLookedFor: true}},
-			"shared/removed": {engine.Removed, nil, left{event: Event{Outcome: engine.Removed, Tombstone: true}, folderWasLookedFor: true}},
-			"shared/failed":  {engine.Created, io.EOF, left{refused: true, alias: true}},
+			"own/created":   {engine.Created, nil, left{event: Event{Outcome: engine.Created}}},
+			"own/removed":   {engine.Removed, nil, left{event: Event{Outcome: engine.Removed}}},
+			"own/tagged":    {"", nil, left{refused: true, alias: true}},
+			"second/failed": {engine.Created, io.EOF, left{refused: true, alias: true}},
 		} {
 			key, req := folder+"/k", g.request()
 			g.refusals.add(RefusedWrite{Bucket: "data", Key: key})
@@ -172,14 +166,9 @@ func TestWhatAWriteLeaves(t *testing.T) {
 			g.is(err, c.err)
 			got := left{event: req.event, refused: g.refusals.index("data", key) >= 0}
 			_, got.alias = g.aliases.get(digest("data", key))
-			if _, got.folderWasLookedFor = g.folders.get("data/" + folder); got != c.want {
+			if got != c.want {
 				g.t.Errorf("%s: %+v, want %+v", folder, got, c.want)
 			}
-		}
-		batch := g.request()
-		g.write(batch, ending("shared/a", engine.Removed, nil))
-		if g.write(batch, ending("shared/missing", engine.AlreadyApplied, nil)); !batch.event.Tombstone {
-			g.t.Error("a batch has forgotten its tombstone")
 		}
 	})
 }
@@ -198,7 +187,6 @@ func TestFailedConditionIsAnsweredAsByS3(t *testing.T) {
 			{"own/missing", "If-None-Match", "*", unmet, unmet},
 			{"own/missing", "If-Match", "e", engine.ErrStale, engine.ErrStale},
 			{"own/missing", "If-Match", "e", perhaps, perhaps},
-			{"shared/missing", "If-Match", "e", unmet, unmet},
 			{"own/missing", "If-Match", "*", nil, engine.ErrNotFound},
 			// The object has changed since it met a condition that the guard can't take, and may meet it still.
 			{"own/old", "If-Match", "*", unmet, calls.ErrContended},
@@ -210,65 +198,6 @@ func TestFailedConditionIsAnsweredAsByS3(t *testing.T) {
 			w.precondition = req.precondition()
 			if _, err := g.write(req, w); !errors.Is(err, c.want) {
 				g.t.Errorf("%+v: %v", c, err)
-			}
-		}
-	})
-}
-
-func TestWriteWaitsOnlyBrieflyForItsETag(t *testing.T) {
-	withHandlerFixture(t, func(g *handlerFixture) {
-		soon := time.Now().Add(DefaultMaxWait - 1)
-		for name, c := range map[string]struct {
-			refusal engine.Refusal
-			mayWait string // for each attempt
-			putOff  bool
-		}{
-			"soon":           {engine.Refusal{PossibleFrom: soon}, "[false true]", true},
-			"too late":       {engine.Refusal{PossibleFrom: soon.Add(1)}, "[false]", true},
-			"never":          {engine.Refusal{}, "[false]", false},
-			"another reason": {engine.Refusal{Reason: engine.ErrLeaseHeld, PossibleFrom: soon}, "[false]", false},
-		} {
-			var mayWait []bool
-			req := g.request()
-			c.refusal.Reason = cmp.Or(c.refusal.Reason, engine.ErrRepeatableETag)
-			_, err := g.write(req, write{key: "shared/k", do: func(_ context.Context, a attempt) (engine.Result, error) {
-				mayWait = append(mayWait, a.putOptions(engine.PutOptions{}).Wait != nil)
-				return engine.Result{}, &c.refusal
-			}})
-			if !errors.Is(err, &c.refusal) || fmt.Sprint(mayWait) != c.mayWait || req.event.Waited != c.putOff {
-				g.t.Errorf("%s: %v after %v, %+v", name, err, mayWait, req.event)
-			}
-		}
-	})
-}
-
-// The store would not have kept the program waiting for an ETag.
-func TestGatewayIsBlamedIfTheProgramGivesUpWaitingForAnETag(t *testing.T) {
-	withHandlerFixture(t, func(g *handlerFixture) {
-		for name, c := range map[string]struct {
-			givesUp bool
-			err     error
-			blamed  bool
-		}{
-			"it gives up":                    {true, context.Canceled, true},
-			"it gives up as the write lands": {true, nil, false},
-			"the store denies the write":     {false, engine.ErrDenied, false},
-		} {
-			ctx, cancel := context.WithCancel(g.t.Context())
-			req := g.request(invocation, name)
-			req.Request = req.WithContext(ctx)
-			_, err := g.write(req, write{key: "shared/k", do: func(_ context.Context, a attempt) (engine.Result, error) {
-				if a.wait == nil {
-					return engine.Result{}, &engine.Refusal{Reason: engine.ErrRepeatableETag, PossibleFrom: time.Now()}
-				}
-				if c.givesUp {
-					cancel()
-				}
-				return engine.Result{}, c.err
-			}})
-			cancel()
-			if !errors.Is(err, c.err) || failedHere(err) != c.blamed {
-				g.t.Errorf("%s: %v; the gateway is blamed: %v", name, err, failedHere(err))
 			}
 		}
 	})
@@ -333,7 +262,7 @@ func TestNumberOfARequest(t *testing.T) {
 func TestRetryKeepsTheIDOfItsWrite(t *testing.T) {
 	withHandlerFixture(t, func(g *handlerFixture) {
 		var ids []engine.WriteID
-		w := write{key: "shared/k", do: func(_ context.Context, a attempt) (engine.Result, error) {
+		w := write{key: "second/k", do: func(_ context.Context, a attempt) (engine.Result, error) {
 			ids = append(ids, a.id)
 			return engine.Result{}, engine.ErrOutcomeUnknown
 		}}

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -18,13 +17,10 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/front"
-	"github.com/s3fence/s3fence/internal/gateway"
 	"github.com/s3fence/s3fence/internal/testhelp/faultproxy"
 	"github.com/s3fence/s3fence/internal/testhelp/faulty"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
 	"github.com/s3fence/s3fence/internal/testhelp/tier"
-	"github.com/s3fence/s3fence/localstack"
 )
 
 // as returns the owner with a client whose every request is the n-th attempt of the same call.
@@ -34,37 +30,30 @@ func (o *owner) as(n int) *owner {
 
 func ifAbsent(in *s3.PutObjectInput) { in.IfNoneMatch = new("*") }
 
-// bothKinds runs a test in a shared and in an exclusive scope of the embedded store.
-func bothKinds(t *testing.T, test func(t *testing.T, w *gatewayFixture)) {
-	t.Run("shared", func(t *testing.T) { test(t, localFixture(t)) })
-	t.Run("exclusive", func(t *testing.T) { test(t, localFixture(t).exclusive(t, "")) })
-}
-
 // TestRepeatedIDs: forked processes send equal ids. Each writes a file and renames it.
 func TestRepeatedIDs(t *testing.T) {
 	for name, attempts := range map[string][]int{"first attempts": {1, 1, 1}, "unnumbered": {0, 0, 0}, "like retries": {1, 2, 3}} {
 		t.Run(name, func(t *testing.T) {
-			bothKinds(t, func(t *testing.T, w *gatewayFixture) {
-				o := w.owner(t)
-				for i, n := range attempts {
-					task, child := fmt.Sprint("task ", i), o.as(n)
-					must(t, ok(child.put("out.tmp", task)))
-					must(t, child.copy("out.tmp", "out"))
-					must(t, child.writes("-out.tmp"))
-					o.holds("out", task)
-					o.lacks(t, "out.tmp")
+			w := localFixture(t)
+			o := w.owner(t)
+			for i, n := range attempts {
+				task, child := fmt.Sprint("task ", i), o.as(n)
+				must(t, ok(child.put("out.tmp", task)))
+				must(t, child.copy("out.tmp", "out"))
+				must(t, child.writes("-out.tmp"))
+				o.holds("out", task)
+				o.lacks(t, "out.tmp")
 
-					must(t, ok(child.put("same", "bytes")))
-					o.holds("same", "bytes")
-					must(t, ok(child.deleteAll("same")))
-					o.lacks(t, "same")
+				must(t, ok(child.put("same", "bytes")))
+				o.holds("same", "bytes")
+				must(t, ok(child.deleteAll("same")))
+				o.lacks(t, "same")
 
-					must(t, ok(child.put("meta", "bytes", func(in *s3.PutObjectInput) { in.Metadata = map[string]string{"by": task} })))
-					if info, err := o.guard.Stat(t.Context(), "meta"); err != nil || info.Metadata["by"] != task {
-						t.Errorf("%v, %v, want the metadata of %s", info.Metadata, err, task)
-					}
+				must(t, ok(child.put("meta", "bytes", func(in *s3.PutObjectInput) { in.Metadata = map[string]string{"by": task} })))
+				if info, err := o.guard.Stat(t.Context(), "meta"); err != nil || info.Metadata["by"] != task {
+					t.Errorf("%v, %v, want the metadata of %s", info.Metadata, err, task)
 				}
-			})
+			}
 		})
 	}
 }
@@ -115,9 +104,13 @@ func TestRetryAfterChange(t *testing.T) {
 		must(t, other.writes("a", "b", "k"))
 		return io.ErrUnexpectedEOF
 	})
-	refused(t, ok(o.as(1).put("k", "mine")), "InternalError", "may have been applied")
+	refused(t, ok(o.as(1).put("k", "mine")), "InternalError", "outcome unknown")
 	must(t, ok(o.as(2).put("k", "mine")))
 	o.holds("k", "mine")
+
+	w = localFixture(t) // in which no lost request delays the next owner
+	o = w.owner(t)
+	must(t, ok(o.as(2).put("k", "mine")))
 	must(t, ok(w.owner(t).put("k", "newer")))
 	refused(t, ok(o.as(3).put("k", "mine")), "InternalError", "may have been applied")
 	o.holds("k", "newer")
@@ -150,17 +143,16 @@ func TestSecondComplete(t *testing.T) {
 		}
 		o.holds("k", "one")
 	}
-	onEachStore(t, func(t *testing.T, w *gatewayFixture) { test(t, w, 1) })
-	t.Run("exclusive", func(t *testing.T) { test(t, localFixture(t).exclusive(t, ""), 0) })
-	t.Run("exclusive, KMS", func(t *testing.T) { test(t, kmsFixture(t, serverstest.SharedMinIO(t)).exclusive(t, ""), 0) })
-	t.Run("exclusive, minio", func(t *testing.T) {
-		test(t, minioFixture(t, serverstest.SharedMinIO(t), nil, true).exclusive(t, ""), 1)
-	})
+	t.Run("embedded", func(t *testing.T) { test(t, localFixture(t), 0) })
+	t.Run("KMS", func(t *testing.T) { test(t, kmsFixture(t, serverstest.SharedMinIO(t)), 0) })
+	for name, direct := range map[string]bool{"minio": true, "minio, staged": false} {
+		t.Run(name, func(t *testing.T) { test(t, minioFixture(t, serverstest.SharedMinIO(t), nil, direct), 1) })
+	}
 }
 
 // TestSecondCompleteOfStaged: the first one put its parts together, and then had to wait.
 func TestSecondCompleteOfStaged(t *testing.T) {
-	w := minioFixture(t, serverstest.SharedMinIO(t), openLocal(t), true)
+	w := minioFixture(t, serverstest.SharedMinIO(t), openLocal(t), false)
 	w.guard.MaxAttempts = 1
 	m := w.meddle()
 	o := w.owner(t)
@@ -243,7 +235,6 @@ func TestLeaseLostInFlight(t *testing.T) {
 // TestRetryAfterTakeover: the retry of a create that was applied succeeds, whoever owns the scope.
 func TestRetryAfterTakeover(t *testing.T) {
 	w := localFixture(t)
-	w.guard.FenceMaxAge = engine.EveryWrite
 	o := w.owner(t)
 	create := s3.PutObjectInput{IfNoneMatch: new("*")}
 	must(t, o.send("commit", "old", create))
@@ -257,35 +248,28 @@ func TestRetryAfterTakeover(t *testing.T) {
 
 // TestSwapLostAndSuperseded: nobody can tell whether the swap was applied, at any attempt.
 func TestSwapLostAndSuperseded(t *testing.T) {
-	for name, sameToken := range map[string]bool{"by a newer owner": false, "by another gateway": true} {
-		t.Run(name, func(t *testing.T) {
-			w := localFixture(t)
-			w.guard.Backoff, w.session.NoClaim = func(int) time.Duration { return 0 }, true
-			m := w.meddle()
-			o := w.owner(t)
-			if sameToken {
-				w.token = o.token
-			}
-			other := w.owner(t)
-			first, err := o.put("k", "first")
-			must(t, err)
-			m.around(func(_ context.Context, put func() error) error {
-				if err := put(); err != nil {
-					return err
-				}
-				if _, err := other.put("k", "superseded"); err != nil {
-					t.Error(err)
-				}
-				return io.ErrUnexpectedEOF
-			})
-			for range 2 {
-				refused(t, o.send("swap", "swapped", s3.PutObjectInput{IfMatch: first.ETag}), "InternalError", "may have been applied")
-			}
-			o.holds("k", "superseded")
-			if writes, _ := o.gateway.Refused(); len(writes) > 0 {
-				t.Errorf("counted as refused: %v", writes)
-			}
-		})
+	w := localFixture(t)
+	w.guard.Backoff = func(int) time.Duration { return 0 }
+	m := w.meddle()
+	o := w.owner(t)
+	other := w.join(t, o)
+	first, err := o.put("k", "first")
+	must(t, err)
+	m.around(func(_ context.Context, put func() error) error {
+		if err := put(); err != nil {
+			return err
+		}
+		if _, err := other.put("k", "superseded"); err != nil {
+			t.Error(err)
+		}
+		return io.ErrUnexpectedEOF
+	})
+	for range 2 {
+		refused(t, o.send("swap", "swapped", s3.PutObjectInput{IfMatch: first.ETag}), "InternalError", "outcome unknown")
+	}
+	o.holds("k", "superseded")
+	if writes, _ := o.gateway.Refused(); len(writes) > 0 {
+		t.Errorf("counted as refused: %v", writes)
 	}
 }
 
@@ -394,19 +378,23 @@ func wantError(t *testing.T, who string, got, want error) {
 	}
 }
 
-// A counting store counts the requests that look at an object, and those that write one.
+// A counting store counts the requests that look at an object, and those that write one, apart from s3fence's own.
 type counting struct {
 	engine.Store
 	heads, puts atomic.Int64
 }
 
 func (c *counting) Head(ctx context.Context, key string, o engine.HeadOptions) (engine.Object, error) {
-	c.heads.Add(1)
+	if !engine.IsOwn(key) {
+		c.heads.Add(1)
+	}
 	return c.Store.Head(ctx, key, o)
 }
 
 func (c *counting) Put(ctx context.Context, key string, r engine.PutRequest) (engine.PutResult, error) {
-	c.puts.Add(1)
+	if !engine.IsOwn(key) {
+		c.puts.Add(1)
+	}
 	return c.Store.Put(ctx, key, r)
 }
 
@@ -415,7 +403,7 @@ func (c *counting) Put(ctx context.Context, key string, r engine.PutRequest) (en
 func TestRequestsOfSmallPuts(t *testing.T) {
 	onEachStore(t, func(t *testing.T, w *gatewayFixture) {
 		c := &counting{Store: w.store}
-		w.store, w.guard.FenceMaxAge = c, time.Hour // or a slow machine would add readings of the fence
+		w.store = c
 		if _, err := w.owner(t).put("old", "0"); err != nil {
 			t.Fatal(err)
 		}
@@ -441,9 +429,6 @@ func TestRequestsOfSmallPuts(t *testing.T) {
 		}
 	})
 }
-
-// TestGatewaysShareToken: the order of requests counts, and not how many each gateway has seen.
-func TestGatewaysShareToken(t *testing.T) { onEachStore(t, sharesToken) }
 
 // TestStreamOvertaken: a body that was passed on can't be sent again, so the program must retry.
 func TestStreamOvertaken(t *testing.T) {
@@ -471,31 +456,4 @@ type beforeParts struct {
 func (s beforeParts) CreateUpload(ctx context.Context, key string, r engine.UploadRequest) (engine.Upload, error) {
 	s.do()
 	return s.Store.CreateUpload(ctx, key, r)
-}
-
-// The wait for a repeated ETag does not depend on the difference between the store's clock and ours.
-func TestWaitWithClockSkew(t *testing.T) {
-	for _, skew := range []time.Duration{0, -10 * time.Minute, 10 * time.Minute} {
-		t.Run(skew.String(), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				l, err := localstack.Open(t.TempDir(), &localstack.Options{MD5ETags: true, Now: func() time.Time { return time.Now().Add(skew) }})
-				must(t, err)
-				defer l.Close()
-				w := &gatewayFixture{store: front.Unseal(l.Store("bucket")), bucket: "bucket", issuer: l}
-				w.profile = func(context.Context) (engine.Profile, error) {
-					return engine.Profile{Pass: true, TimeLimited: true}, nil
-				}
-				o := w.inBubble(t)
-				must(t, o.writes("k", "k"))
-				same := o.token.String()
-				resp := o.raw(t, http.MethodPut, "/bucket/k", strings.NewReader(same), int64(len(same)))
-				after, _ := time.ParseDuration(resp.Header.Get("Retry-After") + "s")
-				if resp.StatusCode != http.StatusServiceUnavailable || after < 7*time.Minute || after > 9*time.Minute {
-					t.Fatalf("got status %d and Retry-After %v, want 503 and about 8 minutes", resp.StatusCode, after)
-				}
-				time.Sleep(after - gateway.DefaultMaxWait/2)
-				must(t, o.writes("k"))
-			})
-		})
-	}
 }

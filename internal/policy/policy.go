@@ -209,7 +209,7 @@ func (c *Config) role(r Role) (docs []Document, notes []string) {
 	case r == Table:
 		add(name, c.tableARN(), c.tablePolicy())
 	case c.Dialect == MinIO:
-		add(name, "", c.s3Statements(r))
+		docs = append(docs, Document{Name: name, statements: c.s3Statements(r)}.fitSession())
 		if table := c.tableStatements(r); len(table) > 0 {
 			add(name+"-table", "", slices.Concat(table, c.keys(r)))
 		}

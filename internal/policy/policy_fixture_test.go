@@ -42,17 +42,20 @@ func configs() map[string]policy.Config {
 	minioCounters := minio
 	minioCounters.Table, minioCounters.IssuerBucket = "", "counters"
 	exclusive := whole
-	exclusive.Exclusive = []string{"reports/", "logs/"}
+	exclusive.Owned = []string{"s3://bucket/reports/", "s3://bucket/logs/"}
 	url := plain
 	url.Scopes, url.ACL = []string{"s3://bucket/reports"}, "bucket-owner-full-control"
 	inTable := plain
 	inTable.Scopes = []string{"s3://bucket/reports/"}
 	inTable.URLsInTable = true
+	several := counters
+	several.Owned, several.Scopes, several.IssuerPrefix = []string{"s3://other/in"}, []string{"uploads"}, ""
 	return map[string]policy.Config{
-		"url-table": inTable,
-		"url":       url,
-		"exclusive": exclusive,
-		"plain":     plain, "whole-bucket": whole, "other-root": other, "minio": minio,
+		"two-buckets": several,
+		"url-table":   inTable,
+		"url":         url,
+		"exclusive":   exclusive,
+		"plain":       plain, "whole-bucket": whole, "other-root": other, "minio": minio,
 		"counters": counters, "counters-apart": apart, "counters-minio": minioCounters,
 	}
 }

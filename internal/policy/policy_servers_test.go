@@ -172,9 +172,13 @@ func TestMinIO(t *testing.T) {
 		{"delete", func(c *s3.Client) error {
 			_, err := c.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &bucket, Key: &key})
 			return err
+		}, "taken", "AccessDenied", "taken"},
+		{"delete the fence", func(c *s3.Client) error {
+			_, err := c.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &bucket, Key: &fence})
+			return err
 		}, "AccessDenied", "AccessDenied", "taken"},
 		{"delete many", func(c *s3.Client) error {
-			out, err := c.DeleteObjects(ctx, &s3.DeleteObjectsInput{Bucket: &bucket, Delete: &types.Delete{Objects: []types.ObjectIdentifier{{Key: &key}}}})
+			out, err := c.DeleteObjects(ctx, &s3.DeleteObjectsInput{Bucket: &bucket, Delete: &types.Delete{Objects: []types.ObjectIdentifier{{Key: &fence}}}})
 			if err == nil && len(out.Errors) > 0 {
 				return errors.New(aws.ToString(out.Errors[0].Code))
 			}
@@ -237,7 +241,7 @@ func TestMinIORefusesConditions(t *testing.T) {
 func TestEnforced(t *testing.T) {
 	m := serverstest.SharedMinIO(t)
 	_, bucket := minioBucket(t, m)
-	docs, _ := documents(t, policy.Config{Bucket: bucket, Admins: []string{admin}}, policy.Bucket)
+	docs, _ := documents(t, policy.Config{Bucket: bucket, Owned: []string{"s3://" + bucket + "/owned/"}, Admins: []string{admin}}, policy.Bucket)
 	p := policytest.NewProxy(t, m.URL, map[string]string{m.AccessKey: admin}, docs[0].JSON())
 	at := serverstest.At(m, p.URL)
 	all, err := as(t, m, []byte(`{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": ["s3:*"], "Resource": ["arn:aws:s3:::*"]}]}`))

@@ -76,7 +76,7 @@ func TestGrammar(t *testing.T) {
 				sids := map[string]bool{}
 				for _, s := range statements {
 					checkStatement(t, s, d.On != "", c.Dialect, actions)
-					if sid := string(s["Sid"]); sids[sid] {
+					if sid := string(s["Sid"]); sids[sid] && sid != "" {
 						t.Errorf("two statements are called %s", sid)
 					} else {
 						sids[sid] = true
@@ -106,7 +106,10 @@ func checkStatement(t *testing.T, s map[string]json.RawMessage, resourcePolicy b
 	t.Helper()
 	var sid, effect string
 	var acts, resources []string
-	decode(t, s["Sid"], &sid)
+	sid = "Omitted" // as in a policy that would be too large
+	if s["Sid"] != nil {
+		decode(t, s["Sid"], &sid)
+	}
 	decode(t, s["Effect"], &effect)
 	decode(t, s["Action"], &acts)
 	on := "Resource"
@@ -263,9 +266,9 @@ var attempts = []struct {
 	{"CopyObject with a condition", put("reports/a", ifMatch, etag, copySource, "bucket/reports/b"), no, no, yes, no},
 
 	// Deletes and their equivalents.
-	{"DeleteObject", on("s3:DeleteObject", "reports/a"), no, no, yes, no},
+	{"DeleteObject", on("s3:DeleteObject", "reports/a"), yes, no, yes, yes},
 	{"DeleteObject with If-Match", policytest.Request{Action: "s3:DeleteObject", Resource: "arn:aws:s3:::bucket/reports/a",
-		Context: map[string][]string{ifMatch: {etag}}}, no, no, yes, no},
+		Context: map[string][]string{ifMatch: {etag}}}, yes, no, yes, yes},
 	{"delete a version, and bring an older one back", on("s3:DeleteObjectVersion", "reports/a"), no, no, yes, no},
 	{"delete a fence", on("s3:DeleteObject", ".s3fence/scopes/nightly.json"), no, no, yes, no},
 	{"delete a version of what is staged", on("s3:DeleteObjectVersion", ".s3fence/staging/0123"), no, no, yes, no},
@@ -287,7 +290,7 @@ var attempts = []struct {
 	{"an UpdateItem that names no key", item("dynamodb:UpdateItem"), none, none, yes, yes},
 	{"the profile's scope", item("dynamodb:UpdateItem", "s3fence/profile"), no, none, yes, yes},
 	{"PutItem", item("dynamodb:PutItem", "nightly"), no, no, yes, no},
-	{"DeleteItem", item("dynamodb:DeleteItem", "nightly"), no, no, none, no},
+	{"DeleteItem", item("dynamodb:DeleteItem", "nightly"), no, no, yes, no},
 	{"BatchWriteItem", item("dynamodb:BatchWriteItem", "nightly"), no, no, none, no},
 	{"a bulk load from S3", item("dynamodb:BulkPutItems"), no, no, none, no},
 	{"PartiQL", item("dynamodb:PartiQLUpdate", "nightly"), no, no, none, no},
@@ -332,12 +335,14 @@ func TestAttempts(t *testing.T) {
 	}
 }
 
-// Even if the whole bucket is guarded, a writer can remove what it staged, and nothing else.
+// Even if the whole bucket is guarded, a writer can remove what it staged and what its scope owns, and nothing else.
 func TestStagedInWholeBucket(t *testing.T) {
-	docs, _ := documents(t, policy.Config{Bucket: "bucket", Scopes: []string{"nightly"}, Admins: []string{admin}}, policy.Bucket, policy.Writer)
+	docs, _ := documents(t, policy.Config{
+		Bucket: "bucket", Owned: []string{"s3://bucket/out/"}, Scopes: []string{"nightly"}, Admins: []string{admin},
+	}, policy.Bucket, policy.Writer)
 	own, of := parse(t, docs[0].JSON()), parse(t, docs[1].JSON())
 	for key, want := range map[string]policytest.Decision{
-		".s3fence/staging/0123": yes, ".s3fence/scopes/nightly.json": no, "reports/a": no, ".s3fence/staging": no,
+		".s3fence/staging/0123": yes, "out/a": yes, ".s3fence/scopes/nightly.json": no, "reports/a": no, ".s3fence/staging": no,
 	} {
 		r := on("s3:DeleteObject", key)
 		r.Principal = writer
@@ -353,7 +358,7 @@ func TestAdministrators(t *testing.T) {
 	c := configs()["other-root"]
 	docs, _ := documents(t, c, policy.Bucket)
 	own := parse(t, docs[0].JSON())
-	r := on("s3:DeleteObject", c.Prefix+"a")
+	r := on("s3:DeleteObjectVersion", c.Prefix+"a")
 	for who, want := range map[string]policytest.Decision{
 		"": no, admin: none, "arn:aws:iam::444455556666:role/admin": no, "arn:aws:iam::111122223333:root": no,
 		"arn:aws:iam::111122223333:role/aws-reserved/sso.amazonaws.com/eu-central-1/AWSReservedSSO_Admin_0123456789abcdef": none,
@@ -361,7 +366,7 @@ func TestAdministrators(t *testing.T) {
 	} {
 		r.Principal = who
 		if got, _ := policytest.Decide(r, own); got != want {
-			t.Errorf("DeleteObject by %q: %s, want %s", who, got, want)
+			t.Errorf("DeleteObjectVersion by %q: %s, want %s", who, got, want)
 		}
 	}
 	// The prefix's $, * and ? are literal.
@@ -458,9 +463,9 @@ func TestCounters(t *testing.T) {
 		}
 	}
 	c := configs()["counters"]
-	c.Prefix = "te"
+	c.Prefix = "team"
 	if _, notes := documents(t, c, policy.Writer); !slices.ContainsFunc(notes, func(n string) bool {
-		return strings.Contains(n, "s3://bucket/te holds the counters as well: a writer can roll back the counters of other scopes")
+		return strings.Contains(n, "s3://bucket/team/ holds the counters as well: a writer can roll back the counters of other scopes")
 	}) {
 		t.Errorf("notes of a prefix that holds the counters: %q", notes)
 	}
@@ -523,7 +528,7 @@ func TestBadConfigs(t *testing.T) {
 		{"its access point", policy.Config{Bucket: "p--euc1-az1--xa-s3"}, policy.Reader, []string{"directory bucket"}},
 		{"directory bucket", policy.Config{Bucket: "b--euc1-az1--x-s3"}, policy.Reader, []string{"directory bucket"}},
 		{"wildcard in the bucket", policy.Config{Bucket: "b*"}, policy.Reader, []string{"is not a valid bucket name"}},
-		{"prefix", policy.Config{Bucket: "bucket", Prefix: "a/日本"}, policy.Reader, []string{`name the part before "日本"`}},
+		{"prefix", policy.Config{Bucket: "bucket", Prefix: "a/日本"}, policy.Reader, []string{`name the part before "日本/"`}},
 		{"session", policy.Config{Bucket: "bucket", Admins: []string{"arn:aws:sts::111122223333:assumed-role/admin/ann"}}, policy.Bucket, []string{"is a session: name its role"}},
 		{"everybody", policy.Config{Bucket: "bucket", Admins: []string{"arn:aws:iam::111122223333:role/*"}}, policy.Bucket, []string{"not the ARN of a role or user"}},
 		{"a name", policy.Config{Bucket: "bucket", Admins: []string{"admin"}}, policy.Bucket, []string{`"admin" is not the ARN of a role or user, such as arn:aws:iam::123456789012:role/admin`}},

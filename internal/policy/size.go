@@ -12,16 +12,33 @@ const (
 	maxResource = 20 << 10
 )
 
-// fit returns a role's policy in a form that AWS accepts as managed policies. One that is too large loses its Sids, which
-// are only labels. If that is not enough, its denials become a second policy.
+// maxSession is MinIO's limit for a session policy. Its other policies may be larger.
+const maxSession = 2048
+
+// bare returns d without its Sids, which are only labels.
+func (d Document) bare() Document {
+	d.statements = slices.Clone(d.statements)
+	for i := range d.statements {
+		d.statements[i].sid = ""
+	}
+	return d
+}
+
+// fitSession returns d without its Sids if it fits a session policy only then.
+func (d Document) fitSession() Document {
+	if len(d.compact()) > maxSession && len(d.bare().compact()) <= maxSession {
+		return d.bare()
+	}
+	return d
+}
+
+// fit returns a role's policy in a form that AWS accepts as managed policies. One that is too large loses its Sids.
+// If that is not enough, its denials become a second policy.
 func (d Document) fit() (docs []Document, notes []string) {
 	if d.checkSize() == nil {
 		return []Document{d}, nil
 	}
-	bare := Document{Name: d.Name, statements: slices.Clone(d.statements)}
-	for i := range bare.statements {
-		bare.statements[i].sid = ""
-	}
+	bare := d.bare()
 	allowed := Document{Name: d.Name}
 	denied := Document{Name: d.Name + "-denials"}
 	for _, s := range d.statements {

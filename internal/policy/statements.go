@@ -255,9 +255,11 @@ func (c *Config) write(bucket string) (all []statement) {
 		if !c.covers(bucket, c.staging(bucket)) {
 			where = append(where, staged)
 		}
-		all = []statement{
-			{sid: "Owned", effect: allow, actions: changeOwned, resources: c.folders(bucket, a.owned)},
-			{sid: "Staged", effect: allow, actions: deleteObject, resources: []string{staged}},
+		all = []statement{{sid: "Owned", effect: allow, actions: changeOwned, resources: c.folders(bucket, a.owned)}}
+		if c.Dialect == MinIO { // one statement less, so that the policy fits a session policy
+			all[0].resources = append(all[0].resources, staged)
+		} else {
+			all = append(all, statement{sid: "Staged", effect: allow, actions: deleteObject, resources: []string{staged}})
 		}
 	case bucket == c.IssuerBucket:
 		where = append(where, c.checked(bucket))

@@ -30,9 +30,16 @@ func decide(t *testing.T, c policy.Config, action, key string, roles ...policy.R
 	return d
 }
 
-// A writer may delete what its exclusive scope owns. It may never delete a version, another
+func urls(prefixes []string) (all []string) {
+	for _, p := range prefixes {
+		all = append(all, "s3://bucket/"+p)
+	}
+	return all
+}
+
+// A writer may delete what its scope owns. It may never delete a version, another
 // guarded key, or s3fence's own objects, wherever those are.
-func TestExclusivePrefixes(t *testing.T) {
+func TestOwnedPrefixes(t *testing.T) {
 	for _, dialect := range []policy.Dialect{policy.AWS, policy.MinIO} {
 		for _, tt := range []struct {
 			prefix, root string
@@ -42,14 +49,14 @@ func TestExclusivePrefixes(t *testing.T) {
 			{"reports/", "", []string{"reports/", "logs/"}, nil},
 			{"reports/", "reports/own", []string{"reports/"}, nil},
 			{"reports/2026/", "", []string{"reports/"}, nil},
-			{"shared/", "", []string{"reports/"}, []string{"shared/a"}},
+			{"shared/", "", []string{"reports/"}, nil},
 			{"", "", []string{"reports/"}, []string{"shared/a", "reports2"}},
 			{"", "reports/own", []string{"reports/"}, []string{"shared/a"}},
 			{"", "", []string{""}, nil},
 		} {
 			t.Run(fmt.Sprint(dialect, tt), func(t *testing.T) {
 				c := policy.Config{
-					Bucket: "bucket", Prefix: tt.prefix, Exclusive: tt.owned, RootBucket: "bucket", Root: tt.root, IssuerBucket: "bucket", IssuerPrefix: tt.root,
+					Bucket: "bucket", Prefix: tt.prefix, Owned: urls(tt.owned), RootBucket: "bucket", Root: tt.root, IssuerBucket: "bucket", IssuerPrefix: tt.root,
 					Scopes: []string{"nightly"}, Admins: []string{admin}, Dialect: dialect,
 				}
 				own := strings.TrimLeft(tt.root+"/.s3fence/", "/")
@@ -69,7 +76,7 @@ func TestExclusivePrefixes(t *testing.T) {
 						t.Errorf("%s can be deleted", key)
 					}
 				}
-				for _, name := range []string{"scopes/nightly.json", "counters/nightly.json", "profile.json"} {
+				for _, name := range []string{"scopes/nightly.json", "counters/nightly.json", "items/nightly/key/1/2.json", "profile.json"} {
 					for _, role := range both {
 						if (role == policy.Writer || dialect == policy.AWS) && decide(t, c, "s3:DeleteObject", own+name, role) != policytest.Denied {
 							t.Errorf("the %s policy lets %s be deleted", role, own+name)
@@ -79,8 +86,8 @@ func TestExclusivePrefixes(t *testing.T) {
 			})
 		}
 	}
-	for owned, says := range map[string]string{"reports/daily/": "can't exempt part of a prefix", "logs": "does not end with a slash"} {
-		_, _, err := policy.Documents(policy.Config{Bucket: "bucket", Prefix: "reports/", Exclusive: []string{owned}}, policy.Writer)
+	for owned, says := range map[string]string{"reports/daily/": "can't exempt part of a prefix", "\x01": "control characters"} {
+		_, _, err := policy.Documents(policy.Config{Bucket: "bucket", Prefix: "reports/", Owned: []string{"s3://bucket/" + owned}}, policy.Writer)
 		if err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%s: %v", owned, err)
 		}
@@ -284,7 +291,7 @@ func TestLookAndSign(t *testing.T) {
 	sign := signs + scopename.Sign("s3://bucket/reports/", "s3://meta/", "nightly")
 	for _, dialect := range []policy.Dialect{policy.AWS, policy.MinIO} {
 		for _, root := range []string{"", "bucket/", "bucket/team", "meta/", "meta/team"} {
-			c := policy.Config{Bucket: "bucket", Prefix: "reports/", Exclusive: []string{"reports/"}, Scopes: []string{"nightly"}, Admins: []string{admin}, Dialect: dialect}
+			c := policy.Config{Bucket: "bucket", Prefix: "reports/", Scopes: []string{"nightly"}, Admins: []string{admin}, Dialect: dialect}
 			c.RootBucket, c.Root, _ = strings.Cut(root, "/")
 			allows := func(role policy.Role, action, resource string, context map[string][]string) bool {
 				docs, _ := documents(t, c, role)

@@ -1,4 +1,5 @@
 # a bucket has one policy: put-bucket-policy replaces what is there; add its statements to these first
+# under the prefixes of a scope, no policy can tell a guarded delete from another: allow s3:DeleteObject there to its writers only
 
 resource "aws_s3_bucket_policy" "s3fence_bucket" {
   bucket = "bucket"
@@ -133,8 +134,8 @@ resource "aws_s3_bucket_policy" "s3fence_bucket" {
         Principal = "*"
         Action    = ["s3:DeleteObject"]
         Resource = [
-          "arn:aws:s3:::bucket/odd $${$}$${*}$${?} \\\"%%{x}$${$}{y}/*",
           "arn:aws:s3:::bucket/.s3fence/c*",
+          "arn:aws:s3:::bucket/.s3fence/i*",
           "arn:aws:s3:::bucket/.s3fence/p*",
           "arn:aws:s3:::bucket/.s3fence/sc*",
         ]
@@ -168,6 +169,21 @@ resource "aws_s3_bucket_policy" "s3fence_bucket" {
         Resource = [
           "arn:aws:s3:::bucket/odd $${$}$${*}$${?} \\\"%%{x}$${$}{y}/*",
           "arn:aws:s3:::bucket/.s3fence/*",
+          "arn:aws:s3:::bucket/odd $${$}$${*}$${?} \\\"%%{x}$${$}{y}",
+        ]
+      },
+      {
+        Sid    = "WritersOwned"
+        Effect = "Allow"
+        Principal = {
+          AWS = ["arn:aws:iam::444455556666:role/job"]
+        }
+        Action = [
+          "s3:DeleteObject",
+          "s3:DeleteObjectTagging",
+        ]
+        Resource = [
+          "arn:aws:s3:::bucket/odd $${$}$${*}$${?} \\\"%%{x}$${$}{y}/*",
           "arn:aws:s3:::bucket/odd $${$}$${*}$${?} \\\"%%{x}$${$}{y}",
         ]
       },
@@ -783,7 +799,6 @@ resource "aws_iam_policy" "s3fence_writer" {
     Version = "2012-10-17"
     Statement = [
       {
-        Sid    = "Read"
         Effect = "Allow"
         Action = [
           "s3:GetObject",
@@ -804,13 +819,22 @@ resource "aws_iam_policy" "s3fence_writer" {
         ]
       },
       {
-        Sid      = "Staged"
+        Effect = "Allow"
+        Action = [
+          "s3:DeleteObject",
+          "s3:DeleteObjectTagging",
+        ]
+        Resource = [
+          "arn:aws:s3:::bucket/odd $${$}$${*}$${?} \\\"%%{x}$${$}{y}/*",
+          "arn:aws:s3:::bucket/odd $${$}$${*}$${?} \\\"%%{x}$${$}{y}",
+        ]
+      },
+      {
         Effect   = "Allow"
         Action   = ["s3:DeleteObject"]
         Resource = ["arn:aws:s3:::bucket/.s3fence/staging/*"]
       },
       {
-        Sid    = "Write"
         Effect = "Allow"
         Action = [
           "s3:AbortMultipartUpload",
@@ -824,7 +848,6 @@ resource "aws_iam_policy" "s3fence_writer" {
         ]
       },
       {
-        Sid    = "List"
         Effect = "Allow"
         Action = [
           "s3:ListBucket",
@@ -842,7 +865,6 @@ resource "aws_iam_policy" "s3fence_writer" {
         }
       },
       {
-        Sid    = "Settings"
         Effect = "Allow"
         Action = [
           "s3:GetBucketLocation",
@@ -855,7 +877,6 @@ resource "aws_iam_policy" "s3fence_writer" {
         Resource = ["arn:aws:s3:::bucket"]
       },
       {
-        Sid    = "RootRead"
         Effect = "Allow"
         Action = [
           "s3:GetObject",
@@ -869,7 +890,6 @@ resource "aws_iam_policy" "s3fence_writer" {
         ]
       },
       {
-        Sid    = "RootWrite"
         Effect = "Allow"
         Action = [
           "s3:AbortMultipartUpload",
@@ -883,7 +903,6 @@ resource "aws_iam_policy" "s3fence_writer" {
         ]
       },
       {
-        Sid    = "RootList"
         Effect = "Allow"
         Action = [
           "s3:ListBucket",
@@ -900,7 +919,6 @@ resource "aws_iam_policy" "s3fence_writer" {
         }
       },
       {
-        Sid    = "RootSettings"
         Effect = "Allow"
         Action = [
           "s3:GetBucketLocation",
@@ -912,7 +930,6 @@ resource "aws_iam_policy" "s3fence_writer" {
         Resource = ["arn:aws:s3:::roots"]
       },
       {
-        Sid    = "DenyUnconditionalWrites"
         Effect = "Deny"
         Action = ["s3:PutObject"]
         Resource = [
@@ -932,7 +949,6 @@ resource "aws_iam_policy" "s3fence_writer" {
         }
       },
       {
-        Sid    = "DenyIfMatchAny"
         Effect = "Deny"
         Action = ["s3:PutObject"]
         Resource = [
@@ -948,7 +964,6 @@ resource "aws_iam_policy" "s3fence_writer" {
         }
       },
       {
-        Sid    = "DenyIfNoneMatchOne"
         Effect = "Deny"
         Action = ["s3:PutObject"]
         Resource = [
@@ -967,7 +982,6 @@ resource "aws_iam_policy" "s3fence_writer" {
         }
       },
       {
-        Sid    = "DenyCopies"
         Effect = "Deny"
         Action = ["s3:PutObject"]
         Resource = [
@@ -986,7 +1000,6 @@ resource "aws_iam_policy" "s3fence_writer" {
         }
       },
       {
-        Sid    = "DenyVersions"
         Effect = "Deny"
         Action = [
           "s3:DeleteObjectVersion",
@@ -1002,7 +1015,6 @@ resource "aws_iam_policy" "s3fence_writer" {
         ]
       },
       {
-        Sid    = "DenySettings"
         Effect = "Deny"
         Action = [
           "s3:DeleteBucket",
@@ -1019,18 +1031,16 @@ resource "aws_iam_policy" "s3fence_writer" {
         ]
       },
       {
-        Sid      = "DenyProfile"
         Effect   = "Deny"
         Action   = ["s3:PutObject"]
         Resource = ["arn:aws:s3:::roots/s3fence/bucket/.s3fence/profile.json"]
       },
       {
-        Sid    = "DenyDeletes"
         Effect = "Deny"
         Action = ["s3:DeleteObject"]
         Resource = [
-          "arn:aws:s3:::bucket/odd $${$}$${*}$${?} \\\"%%{x}$${$}{y}/*",
           "arn:aws:s3:::bucket/.s3fence/c*",
+          "arn:aws:s3:::bucket/.s3fence/i*",
           "arn:aws:s3:::bucket/.s3fence/p*",
           "arn:aws:s3:::bucket/.s3fence/sc*",
           "arn:aws:s3:::roots/s3fence/.s3fence/*",
@@ -1038,7 +1048,6 @@ resource "aws_iam_policy" "s3fence_writer" {
         ]
       },
       {
-        Sid    = "Tokens"
         Effect = "Allow"
         Action = [
           "dynamodb:GetItem",
@@ -1059,13 +1068,11 @@ resource "aws_iam_policy" "s3fence_writer" {
         }
       },
       {
-        Sid      = "Table"
         Effect   = "Allow"
         Action   = ["dynamodb:DescribeTable"]
         Resource = ["arn:aws:dynamodb:eu-central-1:111122223333:table/s3fence"]
       },
       {
-        Sid      = "DenyOtherScopes"
         Effect   = "Deny"
         Action   = ["dynamodb:UpdateItem"]
         Resource = ["arn:aws:dynamodb:eu-central-1:111122223333:table/s3fence"]
@@ -1079,7 +1086,6 @@ resource "aws_iam_policy" "s3fence_writer" {
         }
       },
       {
-        Sid    = "DenyTable"
         Effect = "Deny"
         Action = [
           "dynamodb:BatchWriteItem",
@@ -1568,6 +1574,7 @@ resource "aws_iam_policy" "s3fence_admin" {
           "dynamodb:GetItem",
           "dynamodb:Query",
           "dynamodb:UpdateItem",
+          "dynamodb:DeleteItem",
           "dynamodb:PutItem",
           "dynamodb:Scan",
           "dynamodb:DescribeTimeToLive",

@@ -114,7 +114,6 @@ func TestWrite(t *testing.T) {
 	put := func(n int) Request { return Request{Number: n, Content: "a"} }
 	other := func(n int) Request { return Request{Number: n, Content: "b"} }
 	swap := func(n int) Request { return Request{Number: n, Content: "a", Conditional: true} }
-	owned := func(n int) Request { return Request{Number: n, Content: "a", Conditional: true, Exclusive: true} }
 	complete := func(parts string) Request { return Request{Content: parts, Once: true} }
 	streamed := func(n int, content string, err error) Request { return Request{Number: n, Rest: stream(content, err)} }
 	writes := func(r Request, sent ...string) step { return step{r: r, sent: sent, outcome: created} }
@@ -158,10 +157,9 @@ func TestWrite(t *testing.T) {
 		"a deposed owner is not told that nothing changed": {writes(put(1), "1/1"), after(overwritten, unsure(put(2), answer{err: errFencedOut}, "2/2"))},
 		"doubt outlasts a call without an id":              {unsure(swap(0), lost, "1/1"), unsure(swap(0), answer{err: errExists}, "2/2")},
 		"success ends the doubt":                           {unsure(put(0), lost, "1/1"), writes(put(0), "2/2"), fails(put(0), errFencedOut, "3/3")},
-		"an earlier object ends the doubt of a create":     {unsure(swap(1), lost, "1/1"), fails(swap(2), errExists, "1/1"), fails(swap(3), errFencedOut, "3/2")},
-		"but not where objects can be deleted":             {unsure(owned(1), lost, "1/1"), unsure(owned(2), answer{err: errExists}, "1/1")},
+		"an object does not end the doubt of a create":     {unsure(swap(1), lost, "1/1"), unsure(swap(2), answer{err: errExists}, "1/1")},
 		"a repetition in doubt has no result": {
-			writes(put(1), "1/1"), after(overwritten, unsure(put(2), lost, "2/2")), fails(put(3), errExists, "2/2"), fails(put(4), errFencedOut, "4/3"),
+			writes(put(1), "1/1"), after(overwritten, unsure(put(2), lost, "2/2")), unsure(put(3), answer{err: errExists}, "2/2"), writes(put(4), "2/2"),
 		},
 
 		"an overtaken write goes on": {{r: swap(1), answers: []answer{{err: behind(5)}, {err: behind(9)}}, sent: []string{"1/1", "6/1", "10/1"}, outcome: created}},

@@ -21,7 +21,7 @@ func TestLostWriteWithoutAResultKeepsItsID(t *testing.T) {
 	}
 }
 
-// Another write's object ends the doubt about a lost request, but can't undo one that has succeeded.
+// Another write's object can't undo a request that has succeeded.
 func TestExistingObjectDoesNotDisproveASuccess(t *testing.T) {
 	var w keyFixture
 	if _, err := w.table.Write(t.Context(), &w, w.request(Request{Number: 1})); err != nil {
