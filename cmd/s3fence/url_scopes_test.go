@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"io"
 	"log/slog"
@@ -10,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/aws/aws-lambda-go/events"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/s3fence/s3fence"
@@ -19,7 +17,6 @@ import (
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
-	"github.com/s3fence/s3fence/worker"
 )
 
 // ownAt owns a folder if url ends in a slash, and otherwise a file.
@@ -37,27 +34,16 @@ func (l *scopeSimulation) ownAndPut(url, key string) error {
 	return errors.Join(err, o.Close())
 }
 
-// work lets a worker of the scope events write keys of the bucket data.
+// work stores what a worker of the unconverted scope events has written to keys of the bucket data.
 func (l *scopeSimulation) work(bySource bool, keys ...string) {
 	l.counters = "" // the embedded issuer stands for DynamoDB
-	l.exits(0, "init --scope events s3://data")
-	var o worker.Options
-	if bySource {
-		o.Order = worker.OrderBySource
-	}
-	w := worker.New(front.Guard(engine.New(front.Unseal(l.local.Store("data")), nil)), l.local, "events", &o)
-	handle := w.SQS(func(ctx context.Context, job *worker.Job, m events.SQSMessage) error {
-		_, err := job.Put(ctx, m.Body, engine.Bytes([]byte("the worker's")), nil)
-		return err
-	})
+	old := newOldScope(l.T, l.local, front.Unseal(l.local.Store("data")), "events")
 	for _, key := range keys {
-		res, err := handle(l.Context(), events.SQSEvent{Records: []events.SQSMessage{{
-			MessageId: key, Body: key, EventSource: "aws:sqs", EventSourceARN: "arn:aws:sqs:us-east-1:123456789012:events.fifo",
-			Attributes: map[string]string{"MessageGroupId": key, "SequenceNumber": "18849496460467696128", "ApproximateReceiveCount": "1"},
-		}}})
-		if err != nil || len(res.BatchItemFailures) > 0 {
-			l.Fatal(res, err)
+		r := old.next()
+		if bySource {
+			r = old.byPosition()
 		}
+		old.write(r, key, "the worker's")
 	}
 }
 

@@ -87,7 +87,7 @@ func TestLeaveWorkers(t *testing.T) {
 	}
 	withWorkersAdmin(t, "interrupted between the swaps", func(a workersAdmin) {
 		warm, paused := a.used()
-		if _, err := engine.New(&oneWrite{Store: a.store()}, nil).EndWorkers(a.Context(), workersName, paused.Token().Issuer(), workersURL); !errors.Is(err, engine.ErrDenied) {
+		if _, err := engine.New(&oneWrite{Store: a.store()}, nil).EndWorkers(a.Context(), "s3://demo/", workersName, paused.Token().Issuer(), []string{workersURL}); !errors.Is(err, engine.ErrDenied) {
 			a.Fatal(err)
 		}
 		a.run(0, "removed 2 key items", leaveWorkers)

@@ -92,7 +92,7 @@ func TestWorkerRemembersARollback(t *testing.T) {
 			return err
 		},
 		"update": func(a workersAdmin, job *s3fence.Job) error {
-			_, err := job.Update(a.Context(), "out/k", func(old []byte, _ string) ([]byte, error) { return old, nil }, nil)
+			_, err := job.Update(a.Context(), "out/k", func(old []byte) ([]byte, error) { return old, nil }, nil)
 			return err
 		},
 	} {

@@ -2,6 +2,7 @@ package owner
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"testing"
 	"testing/synctest"
@@ -106,14 +107,19 @@ func TestBypassCheckFindsARewriteWithOldMetadata(t *testing.T) {
 // jobPrefixes returns the prefixes of a job that writes under out/ with token 5.
 func jobPrefixes(t *testing.T, store engine.Store) []*guardedPrefix {
 	g := engine.New(store, nil)
-	tok, err := engine.NewToken(engine.IssuerID{1}, "job", 5)
-	if err != nil {
+	id := engine.IssuerID{1}
+	_, made := g.MakeExclusive(t.Context(), "job", engine.ExclusiveOptions{Issuer: id, Owns: []string{store.URL("out/")}})
+	tok, err := engine.NewToken(id, "job", 5)
+	if err := errors.Join(made, err); err != nil {
 		t.Fatal(err)
 	}
-	session, err := g.ResumeSession(t.Context(), tok, &engine.SessionOptions{NoClaim: true})
+	if tok, err = tok.Exclusive(g.Home()); err != nil {
+		t.Fatal(err)
+	}
+	session, err := g.ResumeSession(t.Context(), tok, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	o := gateway.Options{Buckets: map[string]gateway.Bucket{"b": {Guard: g}}, Scopes: []gateway.Scope{{Bucket: "b", Prefix: "out/", Session: session}}}
-	return prefixesOf(o, true)
+	return prefixesOf(o)
 }

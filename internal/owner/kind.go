@@ -40,8 +40,8 @@ func (s *Scope) CheckOwnable(ctx context.Context, g *engine.Guard) error {
 	return nil
 }
 
-// findKind reads the fence, unless the scope's kind is known. Afterwards the scope is exclusive, unless it is
-// [Scope.ForWorkers] or unused.
+// findKind reads the fence, unless the scope's kind is known. Afterwards the scope has a home, unless it is
+// unused, or is a numbered one that does not exist.
 func (s *Scope) findKind(ctx context.Context, g *engine.Guard) (err error) {
 	if s.Token.Home() != "" || s.URL != "" || s.ForWorkers() || s.unused != nil || (s.Numbered() && s.Site.Home == "") {
 		return nil
@@ -69,6 +69,7 @@ func (s *Scope) findHomeless(ctx context.Context, g *engine.Guard) error {
 		case err != nil:
 			return err
 		case state.Exclusive != nil: // taking a number reports what is wrong with the counter
+			s.Site.Home = g.Home()
 			s.noteKind(state.Exclusive)
 			return nil
 		case state.Claim != nil:

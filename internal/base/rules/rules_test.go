@@ -9,10 +9,10 @@ import (
 func TestStandardBounds(t *testing.T) {
 	b := StandardBounds()
 	var until time.Time
-	got := [...]time.Duration{b.T, b.SendTimeout(), b.DeadAfter(until).Sub(until), b.RequestLifetime(), b.Quarantine()}
-	want := [...]time.Duration{30 * time.Second, time.Minute, 135 * time.Second, 285 * time.Second, 450 * time.Second}
+	got := [...]time.Duration{b.T, b.SendTimeout(), b.DeadAfter(until).Sub(until), b.RequestLifetime()}
+	want := [...]time.Duration{30 * time.Second, time.Minute, 135 * time.Second, 285 * time.Second}
 	if got != want {
-		t.Errorf("T, B/2, B + S, Q and H are %v, want %v", got, want)
+		t.Errorf("T, B/2, B + S and Q are %v, want %v", got, want)
 	}
 }
 

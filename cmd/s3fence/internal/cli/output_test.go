@@ -14,10 +14,25 @@ import (
 func TestWaitingLine(t *testing.T) {
 	var plain strings.Builder
 	con := &Output{Stderr: &plain}
-	con.AnnounceWait(engine.Waiting{URL: "s3://b/k", For: 451 * time.Second, Why: "the object had identical content a few minutes ago"})
-	const want = "s3fence: s3://b/k: the object had identical content a few minutes ago: waiting up to 7m31s, until every older request has expired (--no-wait refuses instead)\n"
+	con.AnnounceWait(engine.Waiting{URL: "s3://b/k", For: 451 * time.Second, Why: "an earlier write is unfinished"})
+	const want = "s3fence: s3://b/k: an earlier write is unfinished: waiting up to 7m31s, until every older request has expired (--no-wait refuses instead)\n"
 	if plain.String() != want {
 		t.Errorf("%q, want %q", plain.String(), want)
+	}
+}
+
+func TestConcurrentWaitsGetOneLine(t *testing.T) {
+	var plain strings.Builder
+	con := &Output{Stderr: &plain}
+	for round := 1; round <= 2; round++ {
+		over := make(chan struct{})
+		for range 5 {
+			con.AnnounceWait(engine.Waiting{For: time.Minute, Over: over})
+		}
+		close(over)
+		if got := strings.Count(plain.String(), "waiting up to"); got != round {
+			t.Errorf("%d rounds of waits printed %d lines", round, got)
+		}
 	}
 }
 
@@ -28,7 +43,7 @@ func TestWaitUnderQuiet(t *testing.T) {
 			var out strings.Builder
 			con := &Output{Stderr: &out, Quiet: true}
 			over := make(chan struct{})
-			con.AnnounceOwnerWait(engine.Waiting{For: 13 * time.Minute, Over: over})
+			con.AnnounceWait(engine.Waiting{For: 13 * time.Minute, Over: over})
 			time.Sleep(lasts)
 			close(over)
 			time.Sleep(time.Hour)

@@ -32,8 +32,6 @@ func TestHintList(t *testing.T) {
 	}
 	add("(before)", insideRun)
 	add("(after)", sameBytes)
-	add("(waits)", adoptionWaits)
-	add(renumber, wordsOf(engine.Cure{Kind: renumber})+ifShared)
 	add("(preview)", previewWords)
 	for _, kind := range advice.Kinds() {
 		c := engine.Cure{Kind: kind, URL: anything, Root: anything, Scope: anything, Table: anything, Region: anything, TTL: time.Nanosecond}
