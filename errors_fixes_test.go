@@ -51,39 +51,16 @@ func TestMissingCounterNamesItsFix(t *testing.T) {
 	counters := issuer.NewS3(store, "")
 	g := engine.New(store, nil)
 	_, err := g.Issue(t.Context(), counters, "uploads")
-	if !errors.As(err, new(*issuer.Error)) || !strings.Contains(err.Error(), "CreateScope") || !strings.Contains(err.Error(), "Reconcile") {
+	if !errors.As(err, new(*issuer.Error)) || !strings.Contains(err.Error(), "s3fence init") || !strings.Contains(err.Error(), "Reconcile") {
 		t.Fatal(err)
 	}
 	if brief := sdkerr.Brief(err); !strings.HasSuffix(brief.Error(), "it has no counter") {
 		t.Errorf("the command prints %v", brief)
 	}
-	if _, _, err := counters.CreateScope(t.Context(), "uploads"); err != nil {
+	if _, err := issuer.InitShared(t.Context(), g, counters, "uploads", issuer.SharedOptions{Owns: []string{store.URL("in/")}}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := g.Issue(t.Context(), counters, "uploads"); err != nil {
-		t.Error(err)
-	}
-}
-
-func TestUnfencedObjectNamesItsFix(t *testing.T) {
-	l := open(t)
-	g := engine.New(front.Unseal(l.Store("bucket")), nil)
-	_, putErr := g.Store().Put(t.Context(), "k", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("old"))})
-	tok, err := g.Issue(t.Context(), l, "uploads")
-	if err := errors.Join(putErr, err); err != nil {
-		t.Fatal(err)
-	}
-	_, putErr = g.Put(t.Context(), tok, "k", engine.Bytes([]byte("new")), nil)
-	_, deleteErr := g.Delete(t.Context(), tok, "k", nil)
-	for _, err := range []error{putErr, deleteErr} {
-		if engine.ReasonOf(err) != engine.ErrUnfenced || !strings.Contains(err.Error(), "set the option Adopt") {
-			t.Fatal(err)
-		}
-		if brief := sdkerr.Brief(err); !strings.HasSuffix(brief.Error(), "written without s3fence") {
-			t.Errorf("the command prints %v", brief)
-		}
-	}
-	if _, err := g.Put(t.Context(), tok, "k", engine.Bytes([]byte("new")), &engine.PutOptions{Adopt: true}); err != nil {
 		t.Error(err)
 	}
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -39,6 +38,7 @@ func TestRequestPayer(t *testing.T) {
 	var without, all []string
 	ctx, enough := context.WithCancel(t.Context())
 	atMost := -1 // the number of requests, unless negative
+	store := new(memoryS3).clone()
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -50,30 +50,18 @@ func TestRequestPayer(t *testing.T) {
 		if r.Header.Get("X-Amz-Request-Payer") != "requester" || r.Header.Get("X-Amz-Expected-Bucket-Owner") != "123456789012" {
 			without = append(without, what)
 		}
-		if _, err := io.Copy(io.Discard, r.Body); err != nil && ctx.Err() == nil {
+		body, err := io.ReadAll(r.Body)
+		if err != nil && ctx.Err() == nil {
 			t.Error(err)
 		}
-		for query, answer := range map[string]string{
-			"list-type":  "<ListBucketResult><Name>bucket</Name><IsTruncated>false</IsTruncated></ListBucketResult>",
-			"versions":   "<ListVersionsResult><Name>bucket</Name><IsTruncated>false</IsTruncated></ListVersionsResult>",
-			"versioning": "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>",
-		} {
-			if r.URL.Query().Has(query) {
-				fmt.Fprint(w, answer)
-				return
-			}
-		}
-		if r.Method == http.MethodPut {
-			w.Header().Set("Etag", `"1"`)
-			return
-		}
-		w.WriteHeader(http.StatusNotFound)
+		store.serve(w, r, body)
 	}))
 	defer s.Close()
 	env := map[string]string{"S3FENCE_NO_PROOF": "1"}
 	for k, v := range map[string]string{
 		"AWS_ACCESS_KEY_ID": "k", "AWS_SECRET_ACCESS_KEY": "s", "AWS_REGION": "us-east-1",
 		"AWS_CONFIG_FILE": "nofile", "AWS_SHARED_CREDENTIALS_FILE": "nofile", "AWS_EC2_METADATA_DISABLED": "true",
+		"AWS_ENDPOINT_URL": s.URL,
 	} {
 		t.Setenv(k, v)
 	}
@@ -84,18 +72,17 @@ func TestRequestPayer(t *testing.T) {
 		t.Logf("%v: %d %s", args, code, &stderr)
 		return code
 	}
-	const tok = "f1:8c1d0f2ab64e97d3:nightly/report:00000000000000000048:422d5fde"
-	run("stat", "s3://bucket/k")
-	run("cat", "s3://bucket/k")
-	run("ls", "s3://bucket/k")
-	run("rm", "-r", "--token", tok, "s3://bucket/k")
-	run("adopt", "-r", "--recover", "--token", tok, "s3://bucket/k")
-	if code := run("put", "--token", tok, "-", "s3://bucket/k"); code != 0 {
-		t.Errorf("put: exit code %d", code)
+	for _, line := range []string{
+		"put --scope s3://bucket/out/ - s3://bucket/out/k", "stat s3://bucket/out/k", "cat s3://bucket/out/k", "ls s3://bucket/out/k",
+		"adopt -r --scope s3://bucket/out/ s3://bucket/out/k", "rm -r --scope s3://bucket/out/ s3://bucket/out/k",
+	} {
+		if code := run(strings.Fields(line)...); code != 0 {
+			t.Errorf("%s: exit code %d", line, code)
+		}
 	}
 	mu.Lock()
 	before := len(all)
-	atMost = before + 40 // doctor would run for a long time: nothing works here
+	atMost = before + 40 // doctor would run for a long time
 	mu.Unlock()
 	run("doctor", "--quick", "s3://bucket") // it also sends requests that bypass our store
 	mu.Lock()

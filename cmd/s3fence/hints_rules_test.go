@@ -8,23 +8,22 @@ import (
 func TestLostCounterIsSoughtWhereTheCommandWrites(t *testing.T) {
 	for _, command := range []string{"cp", "mv"} {
 		inHistory(t, command, func(l *scopeSimulation) {
-			l.exits(0, "init --scope uploads")
-			l.exits(0, "put --scope uploads - s3://more/source")
+			l.exits(0, "init --workers --scope uploads s3://data/in/ s3://more/in/")
+			l.exits(0, "put --scope uploads - s3://more/in/source")
 			l.exits(0, "put --scope uploads - s3://data/in/k")
-			l.exits(0, "claim --scope uploads s3://data")
 			l.wipe("table", "")
-			said := l.exits(18, command+" --scope uploads s3://more/source s3://data/in/copy", "--scan s3://data")
+			said := l.exits(18, command+" --scope uploads s3://more/in/source s3://data/in/copy", "--scan s3://data")
 			if strings.Contains(said, "s3://more") {
 				l.Error(said)
 			}
-			l.exits(18, command+" --dryrun --scope uploads s3://more/source s3://data/in/copy", "s3fence token reconcile --dryrun ")
+			l.exits(18, command+" --dryrun --scope uploads s3://more/in/source s3://data/in/copy", "s3fence token reconcile --dryrun ")
 		})
 	}
 }
 
 func TestURLOfAJobIsNoDestination(t *testing.T) {
 	inHistory(t, "of a new scope", func(l *scopeSimulation) {
-		said := l.exits(18, "put --scope fresh --from-command s3://data/in/k -- go s3://more/secret", "s3fence init --scope fresh s3://data")
+		said := l.exits(18, "put --scope fresh --from-command s3://data/in/k -- go s3://more/secret", "s3fence init --workers --scope fresh s3://data/in/")
 		if strings.Contains(said, "s3://more") {
 			l.Error(said)
 		}

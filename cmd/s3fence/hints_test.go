@@ -138,9 +138,14 @@ func TestNumberedScopeFollows(t *testing.T) {
 			l.exits(0, create+" --number 5")
 			l.exits(0, deploy(siteURL, 6))
 		})
-		inHistory(t, name+" follows a shared scope", func(l *scopeSimulation) {
-			l.exits(0, "init --numbered --scope old s3://data")
-			l.exits(0, "put --scope old --number 9 - "+siteURL+"index")
+		inHistory(t, name+" follows an unconverted scope", func(l *scopeSimulation) {
+			tok, err := engine.Number{Run: 9}.Token("old", "")
+			l.must(err)
+			old := oldScope{T: l.T, name: "old", store: front.Unseal(l.local.Store("data"))}
+			r := engine.Record{Issuer: tok.Issuer(), Scope: "old", Number: tok.Number(), Sequence: 1, WriteID: engine.WriteID{1}, State: engine.Live}
+			old.claim(r, "")
+			old.write(r, "site/index", "old")
+			l.exits(18, "put --scope old --number 10 - "+siteURL+"index", "s3fence leave --scope old")
 			l.exits(0, "leave --yes --scope old --root s3://data "+siteURL)
 			l.exits(0, create)
 			l.exits(10, deploy(siteURL, 8))
@@ -597,7 +602,7 @@ func TestNoSecondOwner(t *testing.T) {
 }
 
 func TestStatusFindsALostScopeBesideAnother(t *testing.T) {
-	for name, flags := range map[string]string{"exclusive": "--exclusive s3://data/out", "shared": "s3://data"} {
+	for name, flags := range map[string]string{"exclusive": "--exclusive s3://data/out", "shared": "--workers s3://data/out/"} {
 		inHistory(t, name, func(l *scopeSimulation) {
 			l.counters = "s3://data"
 			l.exits(0, "init --scope job "+flags)
@@ -717,13 +722,13 @@ func TestInitAtZeroLowersNoFence(t *testing.T) {
 		l.exits(12, deploy(siteURL, 0))
 		l.exits(0, deploy(siteURL, 1))
 	})
-	inHistory(t, "of a shared scope", func(l *scopeSimulation) {
-		const shared = "init --number 0 --scope many s3://data"
-		l.exits(2, shared, "takes no numbers", "pass --numbered")
-		l.exits(0, shared+" --numbered")
-		l.exits(0, shared+" --numbered")
-		l.exits(0, "put --scope many --number 1 - s3://data/k")
-		l.exits(10, shared)
+	inHistory(t, "of a named scope", func(l *scopeSimulation) {
+		const named = "init --number 0 --scope many --exclusive s3://data/out/"
+		l.exits(2, named, "takes no numbers", "pass --numbered")
+		l.exits(0, named+" --numbered")
+		l.exits(0, named+" --numbered")
+		l.exits(0, "put --scope many --number 1 - s3://data/out/k")
+		l.exits(10, named)
 	})
 }
 
@@ -813,36 +818,24 @@ func TestForgottenNumber(t *testing.T) {
 }
 
 func TestConversionHint(t *testing.T) {
-	inHistory(t, "in place of an adoption", func(l *scopeSimulation) {
-		l.exits(0, "init --scope uploads")
-		l.exits(0, "put --scope uploads - s3://data/in/new")
-		_, err := front.Unseal(l.local.Store("data")).Put(l.Context(), "in/old", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("x"))})
-		l.must(err)
+	inHistory(t, "to an exclusive scope", func(l *scopeSimulation) {
+		old := l.unconverted("uploads")
+		old.write(old.next(), "in/new", "old")
+		l.plain("in/old")
 		const put = "put --scope uploads - s3://data/in/old"
-		l.exits(13, put, "can wait 7.5 minutes")
+		l.exits(18, put, "pass --exclusive PREFIX")
 		l.exits(0, "init --yes --scope uploads --exclusive s3://data/in/ --root s3://data/", "converted")
 		l.exits(0, put, "replaced")
 		l.exits(0, "put --no-wait --scope s3://data/in/ - s3://data/in/new", "(scope uploads)")
 	})
 }
 
-// The waits take minutes, so this mistake is not in the table of TestFirstHint in dev/e2e.
-func TestAdoptionHintNamesEveryWait(t *testing.T) {
-	inHistory(t, "identical uploads", func(l *scopeSimulation) {
-		l.exits(0, "init --scope uploads")
-		_, err := front.Unseal(l.local.Store("data")).Put(l.Context(), "in/old", engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes([]byte("x"))})
-		l.must(err)
-		const put = "put --scope uploads - s3://data/in/old"
-		l.obey(l.exits(13, "rm --scope uploads s3://data/in/old", "so do later writes of identical content"))
-		for range 4 {
-			l.exits(0, put, "replaced")
-		}
-	})
-}
-
 func TestNoHintTakesThePrefixOfAnotherScope(t *testing.T) {
 	inHistory(t, "by a conversion or an addition", func(l *scopeSimulation) {
-		for _, line := range []string{"init --scope up", "init --scope other", "put --scope up - s3://data/in/k", "init --scope job --exclusive s3://data/job/", "claim --scope " + docsURL} {
+		for _, line := range []string{
+			"init --workers --scope up s3://data/in/", "init --workers --scope other s3://data/other/", "put --scope up - s3://data/in/k",
+			"init --scope job --exclusive s3://data/job/", "claim --scope " + docsURL,
+		} {
 			l.exits(0, line)
 		}
 		for _, line := range []string{"put --scope other - s3://data/in/k", "put --scope job - " + siteURL + "index"} {
@@ -895,6 +888,12 @@ func TestLibraryNamesNoCommand(t *testing.T) {
 		"internal/engine/send_multipart.go":  "the same",
 		"internal/storetest/probe/silent.go": "the same",
 		"s3store/errors.go":                  "only the flag of run helps a program that run has put behind its gateway",
+		"internal/engine/cure.go":            "only the command creates or converts a scope",
+		"internal/engine/legacy_fence.go":    "the same",
+		"internal/engine/workers_open.go":    "the same",
+		"internal/issuer/exclusive.go":       "the same",
+		"internal/issuer/shared.go":          "the same",
+		"localstack/workers.go":              "the same",
 		"internal/policy/principal.go":       "the flags of the AWS CLI",
 	}
 	for _, room := range []string{

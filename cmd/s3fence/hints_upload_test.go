@@ -1,13 +1,11 @@
 package main
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
 	"github.com/s3fence/s3fence/internal/engine"
@@ -44,69 +42,13 @@ func firstHint(said string) string {
 	return "s3fence: hint: " + hint + "\n"
 }
 
-func TestPutIsOfferedAdopt(t *testing.T) {
-	dir := uploadDir(t)
-	for name, args := range map[string]string{"a file": dir + "/k s3://data/in/k", "a directory": "-r " + dir + " s3://data/in/"} {
-		for _, ownToken := range []bool{false, true} {
-			inHistory(t, fmt.Sprint(name, ", with its own token: ", ownToken), func(l *scopeSimulation) {
-				l.exits(0, "init --scope uploads")
-				l.plain("in/k")
-				time.Sleep(time.Hour)
-				writer := "--scope uploads"
-				if ownToken {
-					writer = "--token " + l.exits(0, "token issue -q --scope uploads")
-				}
-				said := l.exits(13, "put --no-wait "+writer+" "+args, "can wait 7.5 minutes")
-				if !strings.Contains(firstHint(said), "s3fence put --adopt ") || strings.Count(said, "--adopt") != 1 {
-					l.Fatal(said)
-				}
-				l.obey(firstHint(said))
-				l.exits(0, "cat s3://data/in/k", "uploaded")
-			})
-		}
-	}
-}
-
-func TestAdoptIsNotOffered(t *testing.T) {
-	dir := uploadDir(t)
-	inHistory(t, "to other commands, or in another scope's prefix", func(l *scopeSimulation) {
-		l.exits(0, "init --scope uploads")
-		l.exits(0, "init --scope job --exclusive s3://data/up/sub/")
-		l.plain("in/k", "in/source", "up/sub/k")
-		for _, line := range []string{
-			"rm s3://data/in/k",
-			"cp s3://data/in/source s3://data/in/k",
-			"put " + dir + "/k s3://data/up/sub/k",
-			"put -r " + dir + " s3://data/up/",
-		} {
-			if said := l.exits(13, line+" --scope uploads"); strings.Contains(said, "--adopt") {
-				l.Error(said)
-			}
-		}
-		token := l.exits(0, "token issue -q --scope uploads")
-		l.exits(0, "claim --root s3://data --token "+token)
-		if said := l.exits(13, "sync "+dir+" s3://data/in/ --token "+token); strings.Contains(said, "--adopt") {
-			l.Error(said)
-		}
-	})
-	inHistory(t, "for an object of another scope", func(l *scopeSimulation) {
-		l.exits(0, "init --scope uploads")
-		l.exits(0, "init --scope other")
-		l.exits(0, "put --scope other - s3://data/in/k")
-		if said := l.exits(14, "put --scope uploads - s3://data/in/k"); strings.Contains(said, "--adopt") {
-			l.Error(said)
-		}
-		l.exits(14, "put --adopt --scope uploads - s3://data/in/k")
-	})
-}
-
-func TestPutWithAdoptKeepsTheOtherRules(t *testing.T) {
+func TestPutOverAnUnfencedObjectKeepsTheOtherRules(t *testing.T) {
 	dir := uploadDir(t)
 	inHistory(t, "in a shared scope", func(l *scopeSimulation) {
-		l.exits(0, "init --scope uploads")
+		l.exits(0, "init --workers --scope uploads s3://data/in/")
 		l.plain("in/k")
 		older := l.exits(0, "token issue -q --scope uploads")
-		put := "put --adopt " + dir + "/k s3://data/in/k "
+		put := "put " + dir + "/k s3://data/in/k "
 		l.exits(19, put+"--scope uploads --if-absent")
 		l.exits(0, put+"--scope uploads --dryrun", "replace")
 		l.exits(0, "cat s3://data/in/k", "plain")
@@ -115,7 +57,7 @@ func TestPutWithAdoptKeepsTheOtherRules(t *testing.T) {
 	})
 	inHistory(t, "in an exclusive scope", func(l *scopeSimulation) {
 		l.plain("in/k")
-		l.exits(0, "put --adopt --no-wait --scope s3://data/in/ -r "+dir+" s3://data/in/", "created 1, replaced 1")
+		l.exits(0, "put --no-wait --scope s3://data/in/ -r "+dir+" s3://data/in/", "created 1, replaced 1")
 	})
 }
 

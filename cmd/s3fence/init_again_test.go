@@ -6,46 +6,28 @@ import (
 	"testing"
 )
 
-func TestInitOfAClaimedScopeWithoutItsCounter(t *testing.T) {
-	for _, where := range []string{"s3://data", "--root s3://data", "-q s3://data"} {
-		inHistory(t, where, func(l *scopeSimulation) {
-			l.exits(0, "init --scope job s3://data")
-			l.exits(0, "claim --root s3://data --scope job")
+func TestInitOfAScopeWithoutItsCounter(t *testing.T) {
+	const create = "init --workers --scope job s3://data/out/ "
+	for _, flags := range []string{"", "--root s3://data", "-q"} {
+		inHistory(t, flags, func(l *scopeSimulation) {
+			l.exits(0, create)
+			l.exits(0, "put --scope job - s3://data/out/a")
 			l.wipe("table", "")
-			l.exits(18, "init --scope job "+where, "it is not new", "token reconcile", "--scope job --scan s3://data")
+			l.exits(18, create+flags, "no counter", "token reconcile", "--scope job")
 			if made := l.own("table", ""); made != nil {
 				l.Errorf("the refused init has made %v", made)
 			}
-			l.exits(0, "init --scope job") // nothing says where the fence is
-			l.exits(14, "init --scope job "+where, "belongs to another counter", "token reconcile", "--scope job --scan s3://data")
 			l.exits(0, "token reconcile --yes --scope job --scan s3://data/")
-			l.omits(l.exits(0, "init --scope job s3://data", "already exists"), "warning")
-			l.exits(0, "put --scope job - s3://data/a")
+			l.omits(l.exits(0, create, "already exists"), "warning")
+			l.exits(0, "put --scope job - s3://data/out/a")
 		})
 	}
 }
 
-func TestInitWarnsThatASharedScopeOwnsNoPrefix(t *testing.T) {
-	const warning = "a job whose scope is s3://data/out/ won't use it"
-	inHistory(t, "with a counter", func(l *scopeSimulation) {
-		const fix = "init --scope job --exclusive s3://data/out/"
-		l.exits(0, "init --scope job s3://data/out/", warning, "with --exclusive s3://data/out/")
-		l.omits(l.exits(0, "init --scope job s3://data/out", warning, "pass --scope job"), "with --exclusive") // it may be in use by now
-		l.omits(l.exits(0, "init --scope job s3://data"), "won't use")
-		l.omits(l.exits(0, fix+" s3://data/out/"), "won't use")
-		l.exits(0, "put --scope s3://data/out/ - s3://data/out/a")
-		l.exits(0, "status s3://data", "1 scope ", "job: exclusive")
-	})
-	inHistory(t, "numbered", func(l *scopeSimulation) { // it can't be converted
-		l.omits(l.exits(0, "init --numbered --scope job s3://data/out/", warning), "with --exclusive")
-	})
-}
-
 func TestRepeatedInitAtANumberThatBuildsHavePassed(t *testing.T) {
 	for name, tt := range map[string]struct{ scope, flags string }{
-		"URL":    {"s3://data/out/", ""},
-		"named":  {"site", " --exclusive s3://data/out/"},
-		"shared": {"site", " s3://data"},
+		"URL":   {"s3://data/out/", ""},
+		"named": {"site", " --exclusive s3://data/out/"},
 	} {
 		inHistory(t, name, func(l *scopeSimulation) {
 			line := "init --numbered --number 5 --scope " + tt.scope + tt.flags
@@ -98,8 +80,7 @@ func TestInitKeepsNoProfileThatBlocksItsScope(t *testing.T) {
 		quick.body = bytes.Replace(quick.body, []byte(`"limited_writes": true,`), nil, 1)
 		l.around("data", ".s3fence/profile.json", quick)
 		l.counters = "s3://other"
-		l.exits(0, "init --quick --scope shared s3://data")
-		l.exits(14, exclusive, "allows no exclusive scope", "doctor --save")
+		l.exits(14, exclusive, "allows no scope", "doctor --save")
 		l.omits(l.exits(0, "status s3://data"), "job")
 
 		l.counters = "s3://table"

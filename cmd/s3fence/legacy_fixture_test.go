@@ -7,6 +7,7 @@ import (
 
 	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/issuer"
 )
 
@@ -68,4 +69,13 @@ func (s oldScope) claim(r engine.Record, root string) {
 
 func oldJSON(kind string, r engine.Record) string {
 	return fmt.Sprintf(`{%q:1,"scope":%q,"issuer":"%s","token":%d,"sequence":%d,"write_id":"%s"}`+"\n", kind, r.Scope, r.Issuer, r.Number, r.Sequence, r.WriteID)
+}
+
+// unconverted creates the counter of an unconverted scope, which writes to the bucket data.
+func (l *scopeSimulation) unconverted(name string) oldScope {
+	var counter issuer.ExclusiveIssuer = l.local
+	if bucket, inBucket := strings.CutPrefix(l.counters, "s3://"); inBucket {
+		counter = issuer.NewS3(front.Unseal(l.local.Store(bucket)), "")
+	}
+	return newOldScope(l.T, counter, front.Unseal(l.local.Store("data")), name)
 }

@@ -275,7 +275,7 @@ func (l *prefixSimulation) expire() {
 // Other scopes try to own a part of its prefixes, from the same root or another, and no key may get two owners.
 //
 // The documented limits are left out: a fence that is restored within 165 seconds or to before its
-// conversion, a loss that leaves no trace at all, and what shared tokens do at new keys.
+// conversion, and a loss that leaves no trace at all.
 func TestLifeOfAScope(t *testing.T) {
 	tier.Second(t)
 	for seed := range *lives {

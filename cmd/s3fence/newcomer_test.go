@@ -8,8 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/s3fence/s3fence/cmd/s3fence/internal/cli"
-	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/issuer"
 )
@@ -85,20 +83,19 @@ func TestStatusAfterACrash(t *testing.T) {
 }
 
 func TestOwnerGetsAKeyBack(t *testing.T) {
-	for name, intrusion := range map[string]string{"an object": "put -", "a tombstone": "rm --absent"} {
+	for name, intrusion := range map[string]string{"an object": "theirs", "a tombstone": noObject} {
 		inHistory(t, name, func(l *scopeSimulation) {
 			files := l.TempDir()
 			l.must(os.WriteFile(filepath.Join(files, "index"), nil, 0o600))
 			l.exits(0, "init --scope "+siteURL)
-			l.exits(0, "init --scope uploads s3://data")
-			l.exits(0, intrusion+" --scope uploads "+siteURL+"index")
+			old := l.unconverted("uploads")
+			old.claim(old.next(), "")
+			old.write(old.next(), "site/index", intrusion)
 			sync := "sync --scope " + siteURL + " " + files + " " + siteURL
 			said := l.exits(14, sync, "to move the object to your scope")
 			l.omits(said, "--scope uploads")
 			l.obey(said)
 			l.exits(0, sync)
-			l.exits(0, "put --scope uploads - s3://data/elsewhere")
-			l.exits(cli.ExitCode(engine.ErrScopeMismatch), "put --scope uploads - "+siteURL+"index")
 		})
 	}
 }
@@ -112,13 +109,13 @@ func TestForgottenExclusive(t *testing.T) {
 		l.exits(0, "init --yes --scope job --exclusive "+siteURL+" --root s3://data/")
 		l.exits(0, upload, "(scope job)")
 	}
-	inHistory(t, "leave", func(l *scopeSimulation) {
-		l.exits(0, "init --scope job "+siteURL)
-		convert(l, l.exits(14, "leave --yes --scope job "+siteURL))
+	inHistory(t, "init", func(l *scopeSimulation) {
+		l.exits(2, "init --scope job "+siteURL, "--exclusive", "--workers")
+		l.exits(18, "put --scope job - "+siteURL+"index", "it has no counter")
 	})
-	inHistory(t, "the URL, after a write", func(l *scopeSimulation) {
-		l.exits(0, "init --scope job "+siteURL)
-		l.exits(0, "put --scope job - "+siteURL+"index")
+	inHistory(t, "the URL, after a write of an unconverted scope", func(l *scopeSimulation) {
+		old := l.unconverted("job")
+		old.write(old.next(), "site/index", "old")
 		convert(l, l.exits(14, upload))
 	})
 }

@@ -189,7 +189,7 @@ func busyStore(t *testing.T) *memoryS3 {
 		s.store(path, []byte(path), nil, fmt.Sprintf(`"%x"`, md5.Sum([]byte(path))))
 	}
 	for _, line := range []string{
-		"init " + sharedLogs + " s3://data",
+		"init --workers " + sharedLogs + " s3://data/logs/",
 		"put -r " + sharedLogs + " files s3://data/logs/",
 		"put -r " + exclusiveOut + " files s3://data/out/",
 		"publish --scope s3://data/sets/ files s3://data/sets",
@@ -233,7 +233,7 @@ func ordinaryCommands() []string {
 		"lease show s3://data/out/",
 		"leave --yes s3://data/out/",
 		"sync --delete files s3://data/out/sub/ " + exclusiveOut,
-		"adopt " + sharedLogs + " s3://data/logs/plain",
+		"adopt " + exclusiveOut + " s3://data/out/plain",
 	}
 	for scope, prefix := range map[string]string{exclusiveOut: "s3://data/out/", sharedLogs: "s3://data/logs/"} {
 		for _, line := range []string{

@@ -71,13 +71,13 @@ func TestReconcileBindsNoScopeToABackup(t *testing.T) {
 func TestReconcileIgnoresANamesakeThatWasLeft(t *testing.T) {
 	for _, which := range []string{"--all", "--scope job", "--scope job --root s3://data"} {
 		inHistory(t, which, func(l *scopeSimulation) {
-			l.exits(0, "init --scope job")
-			l.exits(0, "put --scope job --root s3://data/old - s3://data/old/a")
+			old := l.unconverted("job")
+			old.write(old.next(), "old/a", "old")
 			l.exits(0, "leave --yes --scope job --root s3://data/old s3://data/old/")
 			l.wipe("table", "")
 			l.exits(0, "token reconcile --yes --scope job --scan s3://data", "was left")
 
-			l.exits(0, "init --scope job")
+			l.exits(0, "init --scope job --exclusive s3://data/logs/")
 			l.exits(0, "claim --scope job s3://data")
 			l.exits(0, "put --scope job - s3://data/logs/a")
 			l.wipe("table", "")
@@ -89,50 +89,48 @@ func TestReconcileIgnoresANamesakeThatWasLeft(t *testing.T) {
 
 // Token 2 writes, and token 3 only claims. Then the fence is restored too soon for a writer to notice.
 func TestListOfOwnersShowsARestoredFence(t *testing.T) {
-	for kind, init := range map[string]string{"exclusive": "--exclusive s3://data/out/", "shared": "s3://data"} {
-		for name, counterToo := range map[string]bool{"the fence": false, "the fence and the counter": true} {
-			inHistory(t, kind+", "+name, func(l *scopeSimulation) {
-				l.exits(0, "init --scope job "+init)
-				l.exits(0, "claim --scope job s3://data")
-				old := l.issueJobToken()
-				l.exits(0, "put --token "+old+" - s3://data/out/a")
-				fence := l.backUp("data", jobFence)
-				counter := l.backUp("table", jobCounter)
-				l.exits(0, "claim --scope job s3://data", "token 3")
-				l.exits(0, "status s3://data")
-				l.exits(0, "audit s3://data/out/")
-				l.around("data", jobFence, fence)
-				if counterToo {
-					l.around("table", jobCounter, counter)
-				}
-
-				l.exits(1, "audit s3://data/out/", "violation: above-scope-fence", "token 3 has claimed")
-				said := l.exits(1, "status s3://data", "an older fence was restored")
-				repair := hintedCommand.FindStringSubmatch(said)[2]
-				l.exits(0, repair+" --yes")
-				l.exits(0, repair+" --yes", "nothing to do")
-				l.exits(0, "status s3://data")
-				l.exits(0, "audit s3://data/out/")
-				l.exits(10, "put --token "+old+" - s3://data/out/b")
-				if tok, err := engine.ParseToken(l.issueJobToken()); err != nil || tok.Number() <= 3 {
-					l.Errorf("the next token is %v, %v", tok, err)
-				}
-			})
-		}
-		inHistory(t, kind+", from before it was left", func(l *scopeSimulation) {
-			l.exits(0, "init --scope job "+init)
+	for name, counterToo := range map[string]bool{"the fence": false, "the fence and the counter": true} {
+		inHistory(t, name, func(l *scopeSimulation) {
+			l.exits(0, "init --scope job --exclusive s3://data/out/")
 			l.exits(0, "claim --scope job s3://data")
-			l.exits(0, "put --scope job - s3://data/out/a")
+			old := l.issueJobToken()
+			l.exits(0, "put --token "+old+" - s3://data/out/a")
 			fence := l.backUp("data", jobFence)
-			const leave = "leave --yes --scope job --root s3://data s3://data/out/"
-			l.try(mishap{}, leave+" --no-wait")
-			l.around("data", jobFence, fence)
-			l.exits(1, "status s3://data", "leave the scope again")
-			l.exits(13, "token reconcile --yes --scope job --scan s3://data", "leave the scope again")
-			l.exits(0, leave)
+			counter := l.backUp("table", jobCounter)
+			l.exits(0, "claim --scope job s3://data", "token 3")
 			l.exits(0, "status s3://data")
+			l.exits(0, "audit s3://data/out/")
+			l.around("data", jobFence, fence)
+			if counterToo {
+				l.around("table", jobCounter, counter)
+			}
+
+			l.exits(1, "audit s3://data/out/", "violation: above-scope-fence", "token 3 has claimed")
+			said := l.exits(1, "status s3://data", "an older fence was restored")
+			repair := hintedCommand.FindStringSubmatch(said)[2]
+			l.exits(0, repair+" --yes")
+			l.exits(0, repair+" --yes", "nothing to do")
+			l.exits(0, "status s3://data")
+			l.exits(0, "audit s3://data/out/")
+			l.exits(10, "put --token "+old+" - s3://data/out/b")
+			if tok, err := engine.ParseToken(l.issueJobToken()); err != nil || tok.Number() <= 3 {
+				l.Errorf("the next token is %v, %v", tok, err)
+			}
 		})
 	}
+	inHistory(t, "from before it was left", func(l *scopeSimulation) {
+		l.exits(0, "init --scope job --exclusive s3://data/out/")
+		l.exits(0, "claim --scope job s3://data")
+		l.exits(0, "put --scope job - s3://data/out/a")
+		fence := l.backUp("data", jobFence)
+		const leave = "leave --yes --scope job --root s3://data s3://data/out/"
+		l.try(mishap{}, leave+" --no-wait")
+		l.around("data", jobFence, fence)
+		l.exits(1, "status s3://data", "leave the scope again")
+		l.exits(13, "token reconcile --yes --scope job --scan s3://data", "leave the scope again")
+		l.exits(0, leave)
+		l.exits(0, "status s3://data")
+	})
 	inHistory(t, "numbered", func(l *scopeSimulation) {
 		const init = "init --numbered --scope job --exclusive s3://data/out/"
 		l.exits(0, init)
@@ -145,17 +143,6 @@ func TestListOfOwnersShowsARestoredFence(t *testing.T) {
 		l.exits(0, init+" --number 7.1")
 		l.exits(10, "put --scope job --number 6 - s3://data/out/b")
 	})
-	inHistory(t, "a shared scope has lost its fence", func(l *scopeSimulation) {
-		l.exits(0, "init --scope job s3://data")
-		l.exits(0, "put --scope job - s3://data/out/a")
-		counter := l.backUp("table", jobCounter)
-		l.exits(0, "claim --scope job s3://data")
-		l.wipe("data", "scopes/")
-		l.around("table", jobCounter, counter)
-		l.exits(1, "status s3://data", "rolled back")
-		l.exits(1, "audit s3://data/out/", "violation: above-counter")
-		l.exits(0, "token reconcile --yes --shared --scope job --scan s3://data", "the next token is 3")
-	})
 	inHistory(t, "a damaged list blocks no repair", func(l *scopeSimulation) {
 		l.startJob()
 		l.around("data", jobOwners, saved{body: []byte("{")})
@@ -165,17 +152,17 @@ func TestListOfOwnersShowsARestoredFence(t *testing.T) {
 	})
 }
 
-func TestReconcileOfASharedScopeNeedsAScan(t *testing.T) {
+func TestReconcileOfAnUnconvertedScopeNeedsAScan(t *testing.T) {
 	inHistory(t, "", func(l *scopeSimulation) {
-		l.exits(0, "init --scope job s3://data")
-		l.exits(0, "claim --scope job s3://data")
-		l.exits(0, "put --scope job - s3://data/out/a")
+		old := l.unconverted("job")
+		old.claim(old.next(), "")
+		old.write(old.next(), "out/a", "old")
 		l.wipe("table", "")
 		const repair = "token reconcile --yes --root s3://data "
 		l.exits(1, repair+"--all", "--scan")
 		l.exits(1, repair+"--scope job --scan s3://data/typo/", "no key begins with this prefix")
 		l.exits(18, repair+"--scope job --dryrun", "--scan")
 		l.exits(18, repair+"--scope job", "pass --scan")
-		l.exits(0, repair+"--scope job --scan s3://data", "the next token is 3")
+		l.exits(0, repair+"--scope job --scan s3://data", "recreated the counter")
 	})
 }

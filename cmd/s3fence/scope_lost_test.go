@@ -148,9 +148,9 @@ func TestNewScopeOverALostFenceWaits(t *testing.T) {
 
 func TestNewScopeOverAKnownScopeDoesNotWait(t *testing.T) {
 	for name, before := range map[string]func(l *scopeSimulation){
-		"a shared scope": func(l *scopeSimulation) {
-			l.exits(0, "init --scope job")
-			l.exits(0, "put --scope job - s3://data/out/a")
+		"an unconverted scope": func(l *scopeSimulation) {
+			old := l.unconverted("job")
+			old.write(old.next(), "out/a", "old")
 		},
 		"a scope that was left under another root": func(l *scopeSimulation) {
 			l.exits(0, "init --scope job --exclusive s3://data/out/ --root s3://more")
@@ -179,6 +179,7 @@ func TestScopeThatWasLeftIsNotRevived(t *testing.T) {
 		for kind, tt := range map[string]struct{ name, init, scope, number, repair string }{
 			"URL":      {scopename.Of(url), "--scope " + url, url, "", ""},
 			"named":    {"job", "--scope job --exclusive " + url, "job", "", " --exclusive " + url},
+			"shared":   {"job", "--scope job --workers " + url, "job", "", " " + url},
 			"numbered": {"job", "--scope job --numbered --exclusive " + url, "job", " --number 5", " --exclusive " + url},
 		} {
 			inHistory(t, kind+" "+how, func(l *scopeSimulation) {
@@ -207,13 +208,13 @@ func TestScopeThatWasLeftIsNotRevived(t *testing.T) {
 		l.wipe("data", "scopes/")
 		l.exits(0, "token reconcile --yes --scope "+url, "was left")
 	})
-	inHistory(t, "a shared scope has lost its counter too", func(l *scopeSimulation) {
-		l.exits(0, "init --scope job")
-		l.exits(0, "put --scope job - "+url+"a")
+	inHistory(t, "an unconverted scope has lost its counter too", func(l *scopeSimulation) {
+		old := l.unconverted("job")
+		old.write(old.next(), "out/a", "old")
 		l.exits(0, "leave --yes --root s3://data --scope job "+url)
 		l.wipe("data", "scopes/")
 		l.wipe("table", "")
-		l.exits(0, "token reconcile --yes --shared --scan s3://data --scope job", "was left")
+		l.exits(0, "token reconcile --yes --scan s3://data --scope job", "was left")
 		l.omits(l.exits(0, "status s3://data"), "reconcile")
 	})
 }

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"maps"
 	"math/rand/v2"
 	"regexp"
 	"slices"
@@ -100,10 +99,12 @@ func (l *scopeSimulation) must(err error) {
 func (l *scopeSimulation) live() {
 	steps := []func(){
 		l.initSomehow, l.initSomehow, l.newOwnerSomehow, l.newOwnerSomehow, l.newOwnerSomehow, l.oldOwner, l.oldOwner, l.oldOwner,
-		l.holdDelete, l.breakLease, l.reconcileSomehow, l.convert, l.lose, l.lose, l.save, l.restore, l.copyFromStaging, l.check, l.check,
+		l.holdDelete, l.breakLease, l.reconcileSomehow, l.lose, l.lose, l.save, l.restore, l.copyFromStaging, l.check, l.check,
 		l.intrude,
 	}
-	if l.exclusive {
+	if l.scope != simulatedPrefix && !l.numbered && l.IntN(3) == 0 {
+		l.beginUnconverted()
+	} else {
 		l.contest()
 	}
 	if l.scope != simulatedPrefix {
@@ -138,7 +139,7 @@ func (l *scopeSimulation) landed(owner int, url string) {
 		l.wrote(owner, url)
 	}
 	_, key, _ := cli.ParseURL(url)
-	protected := l.exclusive && !l.converting || strings.HasSuffix(latest, key)
+	protected := l.exclusive || strings.HasSuffix(latest, key)
 	if protected && !engine.IsOwn(key) && 0 < owner && owner < l.started {
 		l.Errorf("owner %d has written %s after owner %d had started", owner, key, l.started)
 	}
@@ -157,12 +158,12 @@ func (l *scopeSimulation) initLine() []string {
 	if l.numbered {
 		args = append(args, "--numbered")
 	}
+	if l.converting {
+		args = append(args, "--yes", "--root", "s3://data")
+	}
 	switch {
 	case !l.exclusive:
-		args = append(args, "s3://data")
-	case l.converting:
-		args = append(args, "--yes", "--root", "s3://data")
-		fallthrough
+		args = append(append(args, "--workers"), l.owns...)
 	case l.scope != simulatedPrefix:
 		args = append(args, l.exclusiveFlags()...)
 	}
@@ -182,12 +183,13 @@ func (l *scopeSimulation) init(m mishap) (code int, stderr string) {
 	return code, stderr
 }
 
-func (l *scopeSimulation) convert() {
-	if !l.exclusive && l.started > 0 && l.IntN(2) == 0 {
-		l.check()
-		l.exclusive, l.converting, l.backup = true, true, nil
-		l.initSomehow()
-	}
+// beginUnconverted gives the scope a past in release 0.18.0.
+func (l *scopeSimulation) beginUnconverted() {
+	old := l.unconverted(l.scope)
+	old.claim(old.next(), "")
+	old.write(old.next(), "out/latest", "old")
+	old.write(old.next(), "out/deleted", noObject)
+	l.converting = true
 }
 
 // as returns the flags of an owner that takes its token. Builds are numbered by their rank.
@@ -215,7 +217,7 @@ func (l *scopeSimulation) newOwner(m mishap) (code int, stderr string) {
 	l.must(json.Unmarshal([]byte(stdout), &result))
 	tok, err := engine.ParseToken(result.TokenText)
 	l.must(err)
-	if exclusive := tok.Home() != ""; exclusive != l.exclusive && !l.converting {
+	if exclusive := tok.Home() != ""; exclusive != l.exclusive {
 		l.Errorf("the scope has changed its kind: exclusive is %t", exclusive)
 	}
 	l.started, l.tokens[p.owner], l.made = p.owner, result.TokenText, true
@@ -267,7 +269,7 @@ func (l *scopeSimulation) name() string {
 
 // breakLease lets a job hang with the lease, and breaks that.
 func (l *scopeSimulation) breakLease() {
-	if l.numbered || l.started == 0 {
+	if l.numbered || !l.exclusive || l.started == 0 {
 		return
 	}
 	l.check()
@@ -317,9 +319,6 @@ func (l *scopeSimulation) lose() {
 		return
 	}
 	bucket, prefix := l.some()
-	if l.exclusive { // only the fence stops the tokens from before a conversion
-		maps.DeleteFunc(l.tokens, func(_ int, text string) bool { return strings.HasPrefix(text, "f1:") })
-	}
 	l.Logf("lose s3://%s/.s3fence/%s", bucket, prefix)
 	for _, key := range l.own(bucket, prefix) {
 		l.must(l.local.Remove(l.Context(), key[0], key[1]))
@@ -408,8 +407,8 @@ func (l *scopeSimulation) follow(failed []string, stderr string, depth int) {
 		l.must(l.local.Remove(l.Context(), "data", "out/latest"))
 	case says("pass --scan"):
 		next = append(failed, "--scan", "s3://data", "--scan", "s3://more")
-	case says("or --shared") && !l.exclusive:
-		next = append(failed, "--shared")
+	case says("PREFIX") && !l.exclusive && failed != nil && failed[0] == "token":
+		next = append(failed, l.owns...)
 	case says("--exclusive URL") && failed != nil && failed[0] == "token" && !l.numbered:
 		next = append(failed, l.exclusiveFlags()...)
 	case says("init --numbered with a --number"), says("is numbered, and has no counter"):
@@ -696,7 +695,7 @@ func (l *scopeSimulation) contest() {
 
 // intrude starts an overlapping scope inside the working scope.
 func (l *scopeSimulation) intrude() {
-	if !l.exclusive || l.started == 0 {
+	if l.started == 0 {
 		return
 	}
 	l.check()

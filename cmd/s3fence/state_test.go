@@ -13,10 +13,10 @@ func TestDryRunCreatesNoStateFile(t *testing.T) {
 	if err := reproducibleBuild("out", "1"); err != nil {
 		t.Fatal(err)
 	}
+	runLocal(t, 0, "init --workers --scope s s3://demo/in/", nil)
 	runLocal(t, 0, "put -r --scope s out s3://demo/in", nil)
 	for _, line := range []string{
-		"put --dryrun --state up.db --scope s out/a s3://demo/in/a",
-		"put -r --dryrun --state up.db --resume up.journal --scope s out s3://demo/in",
+		"put -r --dryrun --resume up.journal --scope s out s3://demo/in",
 		"sync --dryrun --state up.db --scope s3://demo/site/ out s3://demo/site",
 		"sync --dryrun --state up.db s3://demo/in copy",
 	} {
@@ -41,7 +41,7 @@ func TestResumeReadsTokenOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer r.Close()
-	runLocal(t, 0, "init --scope s", nil)
+	runLocal(t, 0, "init --workers --scope s s3://demo/in/", nil)
 	fmt.Fprint(w, runLocal(t, 0, "token issue -q --scope s", nil))
 	w.Close()
 	runLocal(t, 0, fmt.Sprintf("put -r --resume up.db --token @/dev/fd/%d out s3://demo/in", r.Fd()), nil)

@@ -13,7 +13,6 @@ import (
 
 	"github.com/s3fence/s3fence"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/testhelp/proven"
 	"github.com/s3fence/s3fence/internal/testhelp/servers"
 	"github.com/s3fence/s3fence/internal/testhelp/servers/serverstest"
@@ -37,7 +36,7 @@ func (l *scopeSimulation) ownAndPut(url, key string) error {
 // work stores what a worker of the unconverted scope events has written to keys of the bucket data.
 func (l *scopeSimulation) work(bySource bool, keys ...string) {
 	l.counters = "" // the embedded issuer stands for DynamoDB
-	old := newOldScope(l.T, l.local, front.Unseal(l.local.Store("data")), "events")
+	old := l.unconverted("events")
 	for _, key := range keys {
 		r := old.next()
 		if bySource {

@@ -56,8 +56,8 @@ func TestDo(t *testing.T) {
 				a.Errorf("a failed write, accepted %t: %v", accepts, err)
 			}
 		}
-		named := worker.New(a.local.Store("demo").Guard(nil), a.local, "named", nil)
-		if err := named.Do(a.Context(), putText("k", "")); !errors.Is(err, guard.ErrInvalid) {
+		named := worker.New(a.local.Store("other").Guard(nil), a.local, "named", nil)
+		if err := named.Do(a.Context(), putText("k", "")); err != nil {
 			a.Errorf("a named worker: %v", err)
 		}
 	})

@@ -2,7 +2,6 @@ package owner
 
 import (
 	"context"
-	"errors"
 	"iter"
 	"testing"
 	"testing/synctest"
@@ -26,6 +25,9 @@ func (s *oneObjectStore) URL(key string) string { return "s3://b/" + key }
 
 func (s *oneObjectStore) Head(_ context.Context, key string, _ engine.HeadOptions) (engine.Object, error) {
 	obj := engine.Object{Date: storeTime().Truncate(time.Second)}
+	if engine.IsOwn(key) { // the fence
+		return obj, nil
+	}
 	if key != s.key {
 		return obj, engine.ErrNotFound
 	}
@@ -50,26 +52,24 @@ func (s *oneObjectStore) List(_ context.Context, o engine.ListOptions) iter.Seq2
 // The job has token 5. The check begins in the middle of a second.
 func TestBypassCheckFindsARewriteWithOldMetadata(t *testing.T) {
 	for name, tt := range map[string]struct {
-		number          int64
-		after           time.Duration // since the check began
-		limited, shared bool
-		otherScope      bool
-		event           gateway.Event
-		found           int64
+		number     int64
+		after      time.Duration // since the check began
+		limited    bool
+		otherScope bool
+		event      gateway.Event
+		found      int64
 	}{
-		"an older token":                    {number: 4, after: time.Second, found: 1},
-		"in the default check":              {number: 4, after: time.Second, limited: true, found: 1},
-		"just before the job":               {number: 4, after: -time.Millisecond},
-		"just before the default check":     {number: 4, after: -time.Millisecond, limited: true},
-		"the job's token":                   {number: 5, after: time.Second},
-		"a newer owner":                     {number: 6, after: time.Second},
-		"a shared scope":                    {number: 4, after: time.Second, shared: true},
-		"another scope":                     {number: 4, after: time.Second, otherScope: true, found: 1},
-		"another scope's higher token":      {number: 6, after: time.Second, otherScope: true, limited: true, found: 1},
-		"another scope, before the job":     {number: 4, after: -time.Millisecond, otherScope: true},
-		"another scope beside a shared one": {number: 4, after: time.Second, otherScope: true, shared: true},
-		"the job has changed tags":          {number: 4, after: time.Second, event: gateway.Event{Operation: "PutObjectTagging", Write: true}},
-		"the job has only read tags":        {number: 4, after: time.Second, event: gateway.Event{Operation: "GetObjectTagging"}, found: 1},
+		"an older token":                {number: 4, after: time.Second, found: 1},
+		"in the default check":          {number: 4, after: time.Second, limited: true, found: 1},
+		"just before the job":           {number: 4, after: -time.Millisecond},
+		"just before the default check": {number: 4, after: -time.Millisecond, limited: true},
+		"the job's token":               {number: 5, after: time.Second},
+		"a newer owner":                 {number: 6, after: time.Second},
+		"another scope":                 {number: 4, after: time.Second, otherScope: true, found: 1},
+		"another scope's higher token":  {number: 6, after: time.Second, otherScope: true, limited: true, found: 1},
+		"another scope, before the job": {number: 4, after: -time.Millisecond, otherScope: true},
+		"the job has changed tags":      {number: 4, after: time.Second, event: gateway.Event{Operation: "PutObjectTagging", Write: true}},
+		"the job has only read tags":    {number: 4, after: time.Second, event: gateway.Event{Operation: "GetObjectTagging"}, found: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, store := range []*oneObjectStore{{key: "out/k"}, {key: "out/k", listsMetadata: true}, {key: "out"}} {
@@ -86,12 +86,6 @@ func TestBypassCheckFindsARewriteWithOldMetadata(t *testing.T) {
 						t.Fatal(err)
 					}
 					time.Sleep(time.Minute)
-					if p := check.prefixes[0]; !tt.shared { // the store is too simple for an exclusive session
-						<-check.begun
-						if p.token, err = p.token.Exclusive("s3://b/"); err != nil {
-							t.Fatal(err)
-						}
-					}
 					tt.event.Bucket = "b"
 					tt.event.Key = store.key
 					check.Observe(tt.event)
@@ -107,19 +101,12 @@ func TestBypassCheckFindsARewriteWithOldMetadata(t *testing.T) {
 // jobPrefixes returns the prefixes of a job that writes under out/ with token 5.
 func jobPrefixes(t *testing.T, store engine.Store) []*guardedPrefix {
 	g := engine.New(store, nil)
-	id := engine.IssuerID{1}
-	_, made := g.MakeExclusive(t.Context(), "job", engine.ExclusiveOptions{Issuer: id, Owns: []string{store.URL("out/")}})
-	tok, err := engine.NewToken(id, "job", 5)
-	if err := errors.Join(made, err); err != nil {
-		t.Fatal(err)
+	tok, err := engine.NewToken(engine.IssuerID{1}, "job", 5)
+	if err == nil {
+		tok, err = tok.Exclusive(g.Home())
 	}
-	if tok, err = tok.Exclusive(g.Home()); err != nil {
-		t.Fatal(err)
-	}
-	session, err := g.ResumeSession(t.Context(), tok, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := gateway.Options{Buckets: map[string]gateway.Bucket{"b": {Guard: g}}, Scopes: []gateway.Scope{{Bucket: "b", Prefix: "out/", Session: session}}}
-	return prefixesOf(o)
+	return []*guardedPrefix{{guard: g, prefix: "out/", token: tok}}
 }

@@ -156,3 +156,10 @@ func (w *ownerFixture) isEmpty() bool {
 	}
 	return true
 }
+
+// shared makes "job" the shared scope of reports.
+func (w *ownerFixture) shared() {
+	w.Helper()
+	_, err := issuer.InitShared(w.Context(), engine.New(w.bucket, nil), w.local, "job", issuer.SharedOptions{Owns: []string{reports}})
+	w.is(err, nil)
+}

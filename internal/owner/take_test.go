@@ -28,17 +28,21 @@ import (
 
 var dryRun = owner.Options{Claim: engine.ClaimOptions{DryRun: true}}
 
+var asWorker = owner.Options{AsWorker: true}
+
 func TestTakeGetsTheNextNumber(t *testing.T) {
 	for kind, home := range map[string]string{"shared": "", "exclusive": top} {
 		withOwnerFixture(t, kind, func(w *ownerFixture) {
 			if home != "" {
 				w.exclusive()
+			} else {
+				w.shared()
 			}
 			for number := int64(1); number <= 2; number++ {
-				dry, err := w.take(w.find("job"), dryRun)
+				dry, err := w.take(w.find("job"), owner.Options{Claim: dryRun.Claim, AsWorker: true})
 				w.is(err, nil)
 				w.bucket.reads.Store(0)
-				o, err := w.take(w.find("job"), owner.Options{})
+				o, err := w.take(w.find("job"), asWorker)
 				w.is(err, nil)
 				if want := w.token(dry.Token.Issuer(), number, home); o.Token != want || dry.Token != want || !o.Fresh || dry.Fresh || o.Counter != w.counter {
 					w.Fatalf("%+v after the dry run %+v, want %v", o, dry, want)
@@ -59,8 +63,8 @@ func TestTakeGetsTheNextNumber(t *testing.T) {
 		}
 	})
 	withOwnerFixture(t, "without a Guard", func(w *ownerFixture) {
-		o, err := w.find("job").Take(w.Context(), nil, owner.Options{Watch: time.Second})
-		if synctest.Wait(); err != nil || o.Token.Number() != 1 || o.Context().Err() != nil {
+		o, err := w.find("job").Take(w.Context(), nil, asWorker)
+		if err != nil || o.Token.Number() != 1 || o.Context().Err() != nil {
 			w.Errorf("%+v, %v", o, err)
 		}
 	})
@@ -87,10 +91,10 @@ func TestTakeRefusesAWrongToken(t *testing.T) {
 		}
 	})
 	withOwnerFixture(t, "shared", func(w *ownerFixture) {
-		claimed := w.own("job")
-		w.counter.instead = func() (engine.Token, error) { return claimed, nil }
-		_, err := w.take(w.find("job"), owner.Options{})
-		w.is(err, engine.ErrIssuerRefuses)
+		w.shared()
+		w.counter.instead = func() (engine.Token, error) { return w.token(engine.IssuerID{1}, 2, ""), nil }
+		_, err := w.take(w.find("job"), asWorker)
+		w.is(err, engine.ErrIssuerMismatch)
 	})
 }
 
@@ -120,15 +124,8 @@ func TestTakeUsesNoNumberInVain(t *testing.T) {
 	}
 }
 
-// A worn counter stands at the last number, and may refuse to be created.
-type worn struct {
-	issuer.ExclusiveIssuer
-	create error
-}
-
-func (c worn) CreateScope(context.Context, string) (engine.IssuerID, bool, error) {
-	return engine.IssuerID{}, false, c.create
-}
+// A worn counter stands at the last number.
+type worn struct{ issuer.ExclusiveIssuer }
 
 func (worn) Peek(context.Context, string) (engine.IssuerID, int64, error) {
 	return engine.IssuerID{1}, math.MaxInt64, nil
@@ -143,17 +140,35 @@ func TestDryRunFailsWhereTheRunWould(t *testing.T) {
 		}{
 			{func(s *site.Site) { s.Embedded = false }, engine.ErrIssuerRefuses},
 			{func(s *site.Site) { s.Counters = top }, engine.ErrIssuerRefuses},
-			{issuerIs(worn{w.local, io.EOF}, nil), io.EOF},
-			{issuerIs(worn{w.local, nil}, nil), engine.ErrInvalid},
 		} {
 			w.configure = c.configure
-			_, err := w.take(w.find("job"), dryRun)
+			_, err := w.take(w.find("job"), owner.Options{Claim: dryRun.Claim, AsWorker: true})
 			w.is(err, c.want)
-			if errors.Is(c.want, engine.ErrInvalid) && !strings.Contains(err.Error(), "a token's number") {
-				w.Errorf("the error does not blame the counter's number: %v", err)
-			}
 		}
 	})
+	withOwnerFixture(t, "exclusive", func(w *ownerFixture) {
+		w.exclusive()
+		w.configure = issuerIs(worn{w.local}, nil)
+		_, err := w.take(w.find("job"), dryRun)
+		if w.is(err, engine.ErrInvalid); !strings.Contains(err.Error(), "a token's number") {
+			w.Errorf("the error does not blame the counter's number: %v", err)
+		}
+	})
+}
+
+func TestNoOwnerInASharedScope(t *testing.T) {
+	for name, opts := range map[string]owner.Options{"a token": {}, "a lease": {Lease: &owner.Lease{}}} {
+		for _, given := range []string{"job", reports} {
+			withOwnerFixture(t, name+" "+given, func(w *ownerFixture) {
+				w.shared()
+				_, err := w.take(w.find(given), opts)
+				w.is(err, engine.ErrForWorkers)
+				if _, last, err := w.local.Peek(w.Context(), "job"); last != 0 || err != nil {
+					w.Errorf("the counter is at %d: %v", last, err)
+				}
+			})
+		}
+	}
 }
 
 // A bare store responds to every request with its status.
@@ -172,13 +187,15 @@ func TestUnusableIssuerHasTheRightCure(t *testing.T) {
 			}
 		}
 	}
-	withOwnerFixture(t, "shared", func(w *ownerFixture) {
+	withOwnerFixture(t, "exclusive", func(w *ownerFixture) {
+		w.exclusive()
+		g := engine.New(w.bucket, nil)
 		for cure, configure := range map[engine.CureKind]func(*site.Site){
 			engine.CureProve:      unproven(http.StatusNotFound),
 			engine.CureOtherStore: issuerIs(nil, &engine.Refusal{Reason: engine.ErrStoreUnsafe, Cures: []engine.Cure{{Kind: engine.CureOtherStore}}}),
 		} {
 			w.configure = configure
-			_, err := (&owner.Scope{Name: "job", Site: w.site()}).Take(w.Context(), nil, owner.Options{})
+			_, err := (&owner.Scope{Name: "job", Site: w.site().At(top)}).Take(w.Context(), g, owner.Options{})
 			w.is(err, engine.ErrStoreUnsafe)
 			if r, _ := errors.AsType[*engine.Refusal](err); !slices.ContainsFunc(r.Cures, func(c engine.Cure) bool { return c.Kind == cure }) {
 				w.Errorf("%v has the cures %v, want %s", err, r.Cures, cure)
@@ -206,8 +223,6 @@ func TestWriteOutsideTheScopeDeposesNobody(t *testing.T) {
 				w.Errorf("%s: %+v, %v", url, o, err)
 			}
 		}
-		_, err := w.take(w.find("shared"), owner.Options{Writes: top + "anything"})
-		w.is(err, nil)
 	})
 }
 
@@ -281,6 +296,7 @@ func TestWatchEndsTheContextOfADeposedOwner(t *testing.T) {
 		"a lease, which looks once per heartbeat": {opts: owner.Options{Watch: time.Second, Lease: &owner.Lease{TTL: time.Hour}}},
 	} {
 		withOwnerFixture(t, name, func(w *ownerFixture) {
+			w.exclusive()
 			o, err := w.take(w.find("job"), c.opts)
 			w.is(err, c.err)
 			synctest.Wait()
@@ -318,19 +334,25 @@ func TestTakeClaimsANumber(t *testing.T) {
 		}
 	})
 	withOwnerFixture(t, "only a missing scope is told to be made", func(w *ownerFixture) {
-		w.own("counted")
 		g := engine.New(w.bucket, nil)
-		_, err := g.MakeNumbered(w.Context(), "left", reports)
+		_, err := issuer.InitExclusive(w.Context(), g, w.local, "counted", issuer.ExclusiveOptions{Owns: []string{top + "counted/"}})
+		w.is(err, nil)
+		w.own("counted")
+		_, err = g.MakeNumbered(w.Context(), "left", reports)
 		w.is(err, nil)
 		_, err = g.Leave(w.Context(), top, "left", engine.NumberedIssuer())
 		w.is(err, nil)
 		w.number = engine.Number{Run: 7}
 		for name, want := range map[string]error{"missing": engine.ErrIssuerRefuses, "left": engine.ErrIssuerRefuses, "counted": engine.ErrIssuerMismatch} {
-			_, err := w.take(w.find(name), owner.Options{Writes: reports + "out"})
+			url := reports + "out"
+			if name == "counted" {
+				url = top + "counted/out"
+			}
+			_, err := w.take(w.find(name), owner.Options{Writes: url})
 			if w.is(err, want); strings.Contains(fmt.Sprint(err, scope.Cures(err, true)), "to create the scope") != (name == "missing") {
 				w.Errorf("%s: %v", name, err)
 			}
-			if strings.Contains(err.Error(), reports+"out") {
+			if strings.Contains(err.Error(), url) {
 				w.Errorf("%s: the object is not at fault: %v", name, err)
 			}
 		}
@@ -366,9 +388,10 @@ func TestResumeTakesOnlyTheFencesOwnToken(t *testing.T) {
 		resume(tok, lease, fencedOut, engine.ErrLeaseLost)
 	})
 	withOwnerFixture(t, "an issuer that is away deposes nobody", func(w *ownerFixture) {
+		w.exclusive()
 		tok := w.own("job")
 		w.configure = issuerIs(nil, io.EOF)
-		_, err := w.take(&owner.Scope{Name: "job", Site: w.site()}, owner.Options{Resume: tok, Lease: &owner.Lease{}})
+		_, err := w.take(&owner.Scope{Name: "job", Site: w.site().At(top)}, owner.Options{Resume: tok, Lease: &owner.Lease{}})
 		if w.is(err, io.EOF); errors.As(err, new(owner.FencedOutError)) {
 			w.Errorf("%#v", err)
 		}

@@ -56,14 +56,14 @@ func (w refusedWriter) compare(ctx context.Context, configured site.Site, url st
 	case f.Issuer.Numbered() && !w.numbered && w.site.Home == "":
 		return &mistake{
 			fact: "scope " + f.Scope + " is numbered, and needs no counter",
-			fix:  engine.Cure{Kind: scope.CureAsPipeline, Scope: f.Scope, Root: scope.HomeOf(f)},
+			fix:  engine.Cure{Kind: scope.CureAsPipeline, Scope: f.Scope, Root: f.Home()},
 		}
-	case w.site.Home == "" || w.site.Home == scope.HomeOf(f):
+	case w.site.Home == "" || w.site.Home == f.Home():
 		return nil
 	}
 	fact := url + " belongs to another scope that is also named " + f.Scope
 	if f.Issuer.Numbered() {
-		return &mistake{fact: fact, fix: engine.Cure{Kind: scope.CureAsPipeline, Scope: scope.Touching(f, folder), Root: scope.HomeOf(f)}}
+		return &mistake{fact: fact, fix: engine.Cure{Kind: scope.CureAsPipeline, Scope: scope.Touching(f, folder), Root: f.Home()}}
 	}
 	if table := w.site.OpenedTable().String(); table != "" {
 		fact += ", and not to the one in " + table
@@ -73,7 +73,7 @@ func (w refusedWriter) compare(ctx context.Context, configured site.Site, url st
 
 // otherRoot returns the root of the scope f, or "" if that is g's.
 func otherRoot(g *engine.Guard, f *engine.ExclusiveScope) string {
-	if home := scope.HomeOf(f); home != g.Home() {
+	if home := f.Home(); home != g.Home() {
 		return home
 	}
 	return ""
