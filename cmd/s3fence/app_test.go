@@ -42,6 +42,10 @@ func TestRequestPayer(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mu.Lock()
 		defer mu.Unlock()
+		if strings.HasPrefix(r.URL.Path, "/minio/") { // a health check is no request to S3
+			w.WriteHeader(http.StatusNotFound)
+			return
+		}
 		what := r.Method + " " + r.URL.String()
 		all = append(all, what)
 		if atMost >= 0 && len(all) >= atMost {

@@ -215,7 +215,7 @@ func ordinaryCommands() []string {
 		"Own",
 		"init --scope s3://data/new/",
 		"init --scope named --issuer s3://data --exclusive s3://data/new/",
-		"init --scope more --issuer s3://data s3://data",
+		"init --workers --scope more --issuer s3://data s3://data/more/",
 		"put --scope s3://data/new/ files/a s3://data/new/a",
 		"put --scope s3://data/www/ --number 1 files/a s3://data/www/a",
 		"publish --append --scope s3://data/sets/ files s3://data/sets",

@@ -181,3 +181,14 @@ func TestWriteWithoutATokenIsToldItsSharedScope(t *testing.T) {
 		}
 	})
 }
+
+func TestSharedTokenOwnsNoExclusiveScope(t *testing.T) {
+	inHistory(t, "of the same name", func(l *scopeSimulation) {
+		l.exits(0, "init --scope job --exclusive "+sharedURL)
+		tok, err := engine.NewToken(engine.IssuerID{1}, "job", 1)
+		l.must(err)
+		for _, line := range []string{"claim", "claim s3://data", "put - " + sharedURL + "a", "serve --attached --json"} {
+			l.exits(12, line+" --token "+tok.String(), "is exclusive")
+		}
+	})
+}

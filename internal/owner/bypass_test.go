@@ -33,13 +33,16 @@ func storeTime() time.Time { return time.Now().Add(-time.Hour) }
 func (s *crowdedStore) URL(key string) string { return "s3://b/" + key }
 
 func (s *crowdedStore) Head(ctx context.Context, key string, _ engine.HeadOptions) (engine.Object, error) {
-	if !strings.HasSuffix(key, "s3fence-clock") {
+	if key == "out" { // the prefix without its slash
+		return engine.Object{}, engine.ErrNotFound
+	}
+	if !engine.IsOwn(key) { // the fence is read for its date
 		s.heads.Add(1)
 		return engine.Object{LastModified: s.modified}, nil
 	}
 	select {
 	case <-time.After(s.delay):
-		return engine.Object{Date: storeTime().Truncate(time.Second)}, engine.ErrNotFound
+		return engine.Object{Date: storeTime().Truncate(time.Second)}, nil
 	case <-ctx.Done():
 		return engine.Object{}, ctx.Err()
 	}

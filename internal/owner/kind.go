@@ -52,13 +52,17 @@ func (s *Scope) findKind(ctx context.Context, g *engine.Guard) (err error) {
 		}
 	}
 	f := s.seen.fence // a scope never changes its kind
-	switch {
-	case s.Site.Home == "":
-		return s.findHomeless(ctx, g)
-	case f == nil:
+	if f == nil {
 		f, err = s.Fence(ctx, g)
 	}
 	s.noteKind(f)
+	if s.Site.Home == "" {
+		err = s.findHomeless(ctx, g)
+	}
+	if err == nil && engine.OfWorkers(s.Token) && s.Exclusive() { // the token is from before a conversion, or from another store
+		_, err = g.SharedScope(ctx, s.Name)
+		return cmp.Or(err, error(engine.RefuseOwner("scope "+s.Name)))
+	}
 	return err
 }
 

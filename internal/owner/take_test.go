@@ -300,7 +300,10 @@ func TestWatchEndsTheContextOfADeposedOwner(t *testing.T) {
 			o, err := w.take(w.find("job"), c.opts)
 			w.is(err, c.err)
 			synctest.Wait()
-			w.own("job")
+			fence, err := o.Guard.ExclusiveScope(w.Context(), top, "job")
+			w.is(err, nil)
+			_, err = engine.New(w.bucket, nil).Claim(w.Context(), w.token(fence.Issuer, 9, top), nil) // whoever has the lease
+			w.is(err, nil)
 			time.Sleep(10 * time.Second)
 			w.is(context.Cause(o.Context()), c.want)
 		})

@@ -88,9 +88,9 @@ func TestWayOutOfAnOverlap(t *testing.T) {
 		_, err := w.take(w.find("job"), inside)
 		w.cureHas(err, engine.ErrScopeMismatch, "to take turns with the jobs of scope "+top)
 	})
-	withOwnerFixture(t, "none for a shared scope", func(w *ownerFixture) {
+	withOwnerFixture(t, "none for a name without a fence", func(w *ownerFixture) {
 		w.counter.instead = overlap
-		_, err := w.take(w.find("job"), inside)
+		_, err := w.find("job").Take(w.Context(), nil, asWorker)
 		w.cureHas(err, engine.ErrScopeMismatch, "")
 	})
 }
