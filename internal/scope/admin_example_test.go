@@ -62,7 +62,7 @@ func ExampleAdmin_PlanRepair() {
 	fmt.Println(repair.Rebuild)
 	fmt.Println(repair.Apply(ctx))
 	// Output:
-	// the fence of exclusive scope nightly is missing
+	// the fence of scope nightly is missing
 	// <nil>
 }
 

@@ -157,17 +157,10 @@ func (m moved) Reconcile(ctx context.Context, scope string, o issuer.ReconcileOp
 	return r, err
 }
 
-// newCounter makes a counter of scope, with a fresh id.
-func (f *fixture) newCounter(scope string) {
-	_, _, err := f.Issuer.CreateScope(f.Context(), scope)
-	f.is(err, nil)
-}
-
 func (f *fixture) saveProfile() {
 	f.Helper()
-	tok, err := f.Issuer.Issue(f.Context(), engine.ProfileScope)
-	f.is(err, nil)
-	_, err = f.guard().SaveProfile(f.Context(), tok, "", engine.Profile{Endpoint: "local", Bucket: "data", Pass: true, Probe: 1})
+	tok := f.oldToken(engine.ProfileScope)
+	_, err := f.guard().SaveProfile(f.Context(), tok, "", engine.Profile{Endpoint: "local", Bucket: "data", Pass: true, Probe: 1})
 	f.is(err, nil)
 }
 
@@ -200,6 +193,9 @@ func (f *fixture) shows(o scope.StatusOptions, want ...string) (all []scope.Scop
 		line := []string{st.Scope}
 		for _, err := range st.Problems {
 			word, _ := engine.Explain(err)
+			if errors.Is(err, engine.ErrUnconverted) {
+				word = "unconverted"
+			}
 			line = append(line, word)
 		}
 		if word, _ := engine.Explain(err); errors.Is(err, scope.ErrUnlisted) {

@@ -139,7 +139,7 @@ func (u unlistedCounters) List(ctx context.Context, o engine.ListOptions) iter.S
 
 func TestPlanRepairsReportsAFailedListing(t *testing.T) {
 	inFixture(t, func(f *fixture) {
-		f.write("job", "out/a")
+		f.writeOld("job", "out/a")
 		f.wrap = func(s engine.Store) engine.Store { return unlistedCounters{s} }
 		f.repairs(scanData, engine.ErrRejected, "job stays")
 	})

@@ -24,6 +24,7 @@ func isMissingTable(err error) bool {
 	return ok && slices.ContainsFunc(e.Cures, func(c engine.Cure) bool { return c.Kind == engine.CureMakeTable })
 }
 
+// tableOf returns the key items of an issuer, or nil if the issuer is a wrapper that hides them.
 func tableOf(iss issuer.ExclusiveIssuer) engine.WorkerTable {
 	return private.Lookup[engine.WorkerTable](iss)
 }
@@ -31,7 +32,11 @@ func tableOf(iss issuer.ExclusiveIssuer) engine.WorkerTable {
 // hasKeyItems reports whether iss is known to have key items of the scope with this issuer id. A role that
 // repairs only jobs need not be allowed to list them.
 func hasKeyItems(ctx context.Context, iss issuer.ExclusiveIssuer, name string, id engine.IssuerID) bool {
-	for _, err := range tableOf(iss).Items(ctx, engine.ItemKey{Scope: name, Name: "key#" + id.String() + "#"}) {
+	table := tableOf(iss)
+	if table == nil {
+		return false
+	}
+	for _, err := range table.Items(ctx, engine.ItemKey{Scope: name, Name: "key#" + id.String() + "#"}) {
 		return err == nil
 	}
 	return false

@@ -39,8 +39,6 @@ const (
 var (
 	// Unownable is the fix for a prefix that no scope can own.
 	Unownable = engine.Fix("no scope can own that prefix, so check it for an extra slash, or a path segment that is empty, . or ..")
-	// SeeConversion is the fix for an unconverted scope that should be exclusive.
-	SeeConversion = engine.Fix("to use an exclusive scope instead, see docs/troubleshooting.md#it-owns-no-prefix")
 
 	seeOverlap = engine.Fix("to merge, split or backfill scopes, see docs/troubleshooting.md#it-overlaps")
 	seeIssuer  = engine.Fix("to keep the counter at that issuer, see docs/troubleshooting.md#the-given-issuer-is-ignored")

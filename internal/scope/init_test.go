@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -24,35 +25,36 @@ const (
 	folderAbove = "s3://data/up/"
 )
 
-// A scopeKind is shared if it has no url, and is named after its url unless it is named.
+// A scopeKind is unconverted if it has no url, and is named after its url unless it is named.
 type scopeKind struct {
-	what            string
-	url             string
-	named, numbered bool
+	what                    string
+	url                     string
+	named, numbered, shared bool
 }
 
 func scopeKinds() (kinds []scopeKind) {
 	for _, k := range []scopeKind{
-		{what: "shared", named: true},
+		{what: "unconverted", named: true},
 		{what: "named", named: true, url: itsFolder},
 		{what: "file", url: itsURL},
 		{what: "folder", url: itsFolder},
 		{what: "parent", url: folderAbove},
 	} {
-		kinds = append(kinds, k, scopeKind{"numbered " + k.what, k.url, k.named, true})
+		kinds = append(kinds, k, scopeKind{what: "numbered " + k.what, url: k.url, named: k.named, numbered: true})
 	}
-	return kinds
+	return append(kinds, scopeKind{what: "shared", url: itsFolder, named: true, shared: true})
+}
+
+// newKinds returns the kinds that init can create.
+func newKinds() []scopeKind {
+	return slices.DeleteFunc(scopeKinds(), func(k scopeKind) bool { return k.url == "" })
 }
 
 // makeKind makes a scope as init does, and returns its name.
 func (w *scopeFixture) makeKind(k scopeKind, name string) string {
 	w.Helper()
-	setup := scope.Setup{Name: k.url, Numbered: k.numbered, MayHaveIssuer: func(context.Context) bool { return false }}
-	switch {
-	case k.url == "":
-		setup.Name = name
-		setup.Stores = []string{"s3://data/"}
-	case k.named:
+	setup := scope.Setup{Name: k.url, Numbered: k.numbered, Workers: k.shared}
+	if k.named {
 		setup.Name = name
 		setup.Owns = []string{k.url}
 	}
@@ -83,7 +85,7 @@ func (w *scopeFixture) writeHeirloom(k scopeKind, name string, run int64) (tok e
 // Build 50 writes an object, and its scope is left. Then builds 3 and 51 come in a new scope.
 func TestEveryKindOfScopeAfterEveryOther(t *testing.T) {
 	for _, ended := range scopeKinds() {
-		for _, next := range testsize.OrQuick(scopeKinds(), scopeKinds()[:1]) {
+		for _, next := range testsize.OrQuick(newKinds(), newKinds()[:1]) {
 			name := fmt.Sprintf("%s, then %s", ended.what, next.what)
 			withScopeFixture(t, name, func(w *scopeFixture) { w.succession(ended, next) })
 			if ended.numbered && next.numbered && !ended.named { // without its list, a named scope leaves no orphans
@@ -93,11 +95,28 @@ func TestEveryKindOfScopeAfterEveryOther(t *testing.T) {
 	}
 }
 
+// writeFirst makes the scope "old", in which build 50 or the first token writes.
+func (w *scopeFixture) writeFirst(k scopeKind) engine.Token {
+	if k.url != "" {
+		tok, err := w.writeHeirloom(k, w.makeKind(k, "old"), 50)
+		w.is(err, nil)
+		return tok
+	}
+	f := &fixture{T: w.TB.(*testing.T), Admin: scope.Admin{Issuer: w.local}, local: w.local}
+	if !k.numbered {
+		return f.writeOld("old", heirloom)
+	}
+	tok, err := engine.Number{Run: 50}.Token("old", "")
+	w.is(err, nil)
+	f.fenceOld(tok)
+	f.storeOld(tok, heirloom)
+	return tok
+}
+
 func (w *scopeFixture) succession(ended, next scopeKind, lost ...string) {
 	ctx := w.Context()
-	old, err := w.writeHeirloom(ended, w.makeKind(ended, "old"), 50)
-	w.is(err, nil)
-	_, err = w.process(nil).Leave(ctx, old.Home(), old.Scope(), old.Issuer())
+	old := w.writeFirst(ended)
+	_, err := w.process(nil).Leave(ctx, old.Home(), old.Scope(), old.Issuer())
 	w.is(err, nil)
 	w.lose(lost...)
 
@@ -109,19 +128,16 @@ func (w *scopeFixture) succession(ended, next scopeKind, lost ...string) {
 	}
 	name := w.makeKind(next, "new")
 
-	var older, newer error
-	switch {
-	case next.url == "": // a shared scope takes the object of another only by adopt
-		older = engine.ErrScopeMismatch
-		newer = engine.ErrScopeMismatch
-	case ended.numbered && next.numbered:
+	var older error
+	if ended.numbered && next.numbered {
 		older = engine.ErrStale
 	}
 	_, err = w.writeHeirloom(next, name, 3)
 	w.is(err, older)
 	_, err = w.writeHeirloom(next, name, 51)
-	w.is(err, newer)
-	_, err = w.process(nil).Put(ctx, old, heirloom, engine.Bytes(nil), &engine.PutOptions{Sequence: 2})
+	w.is(err, nil)
+	stale := engine.New(w.process(nil).Store(), &engine.Options{Issuer: func(context.Context, string) (engine.Issuer, error) { return w.local, nil }})
+	_, err = stale.Put(ctx, old, heirloom, engine.Bytes(nil), &engine.PutOptions{Sequence: 2})
 	if engine.ReasonOf(err) == "" {
 		w.Errorf("the ended scope's token is not refused: %v", err)
 	}

@@ -30,10 +30,10 @@ func (f *fixture) stage(key, name string) {
 	f.is(err, nil)
 }
 
-func TestLeaveASharedScope(t *testing.T) {
+func TestLeaveAnUnconvertedScope(t *testing.T) {
 	inFixture(t, func(f *fixture) {
-		old := f.write("job", "out/live", "-out/gone", "-out/deep/gone", "-out", "-out-old/gone")
-		f.write("other", "out/theirs", "-out/their-tombstone")
+		old := f.writeOld("job", "out/live", "-out/gone", "-out/deep/gone", "-out", "-out-old/gone")
+		f.writeOld("other", "out/theirs", "-out/their-tombstone")
 		f.stage("out/live", "ours")
 		f.stage("out/theirs", "theirs")
 		_, err := front.Unseal(f.local.Store("data")).CreateUpload(f.Context(), "out/big", engine.UploadRequest{})
@@ -53,8 +53,9 @@ func TestLeaveASharedScope(t *testing.T) {
 		if after, _ := f.guard().Stat(f.Context(), "out/live"); after.ETag != before.ETag {
 			t.Error("the live object was rewritten")
 		}
-		_, err = f.guard().Put(f.Context(), old, "out/gone", engine.Bytes(nil), nil)
-		f.is(err, engine.ErrStale)
+		if fence, err := f.guard().ScopeState(f.Context(), "", "job"); err != nil || fence.Issuer != old.Issuer() || !engine.IsLeft(fence.Claim) {
+			t.Errorf("the fence is %+v, %v", fence, err)
+		}
 		_, err = issuer.Acquire(f.Context(), f.Issuer, "job", issuer.LeaseOptions{Owner: "cron", Claimed: f.guard().Claimed})
 		if f.is(err, engine.ErrIssuerRefuses); !strings.Contains(err.Error(), "was left") {
 			t.Error(err)
@@ -69,25 +70,18 @@ func TestLeaveASharedScope(t *testing.T) {
 	})
 }
 
-// A delete that was on its way when the scope was left leaves a tombstone during the wait.
+// A delete that was in flight when the scope was left leaves a tombstone during the wait.
 func TestLeaveResumesAndSweepsAfterTheWait(t *testing.T) {
 	inFixture(t, func(f *fixture) {
-		tok := f.write("job", "out/live")
-		late := engine.New(front.Unseal(f.local.Store("data")), &engine.Options{FenceMaxAge: time.Hour})
-		_, err := late.Claimed(f.Context(), "job")
-		f.is(err, nil)
+		tok := f.writeOld("job", "out/live")
 		ctx, cancel := context.WithTimeout(f.Context(), time.Minute)
 		defer cancel()
 		begun := time.Now()
-		_, err = f.Leave(ctx, "job", "s3://data/out/", scope.LeaveOptions{})
+		_, err := f.Leave(ctx, "job", "s3://data/out/", scope.LeaveOptions{})
 		if f.is(err, context.DeadlineExceeded); !strings.Contains(err.Error(), "was left, but its tombstones may remain") {
 			t.Error(err)
 		}
-		time.AfterFunc(time.Minute, func() {
-			if _, err := late.Delete(f.Context(), tok, "out/late", &engine.DeleteOptions{Absent: true}); err != nil {
-				t.Error(err)
-			}
-		})
+		time.AfterFunc(time.Minute, func() { f.storeOld(tok, "-out/late") })
 		d, err := f.Leave(f.Context(), "job", "s3://data/out/", scope.LeaveOptions{})
 		if err != nil || d.Tombstones != 1 || time.Since(begun) > 5*time.Minute {
 			t.Errorf("%+v, %v after %v", d, err, time.Since(begun))
@@ -107,7 +101,7 @@ func (noDelete) DeleteWithin(context.Context, string, engine.DeleteRequest) (eng
 
 func TestLeaveWithoutPermissionToDelete(t *testing.T) {
 	inFixture(t, func(f *fixture) {
-		f.write("job", "-out/gone")
+		f.writeOld("job", "-out/gone")
 		f.wrap = func(s engine.Store) engine.Store { return noDelete{s} }
 		_, err := f.Leave(f.Context(), "job", "s3://data/out/", scope.LeaveOptions{})
 		if f.is(err, engine.ErrDenied); !strings.Contains(err.Error(), "repeat this in a role that may delete") {
@@ -122,9 +116,9 @@ func TestLeaveWithoutPermissionToDelete(t *testing.T) {
 
 func TestLeaveRefusesMistakes(t *testing.T) {
 	inFixture(t, func(f *fixture) {
-		f.write("job", "out/live", "-out/gone")
-		f.write("other", "theirs/live", "-theirs/gone")
-		f.claim("job")
+		f.writeOld("job", "out/live", "-out/gone")
+		f.writeOld("other", "theirs/live", "-theirs/gone")
+		f.claimOld("job")
 		f.exclusive("alone", "s3://data/")
 		leave := func(name, url string, confirm func(context.Context, scope.Departure) error) error {
 			_, err := f.Leave(f.Context(), name, url, scope.LeaveOptions{Confirm: confirm})
@@ -185,13 +179,10 @@ func TestLeaveAnExclusiveScopeOnceItsWriterHasStopped(t *testing.T) {
 func TestLeaveANumberedScopeWithoutAnIssuer(t *testing.T) {
 	inFixture(t, func(f *fixture) {
 		f.Issuer = nil
-		g := f.guard()
-		_, err := g.MakeNumbered(f.Context(), "site")
+		tok, err := engine.Number{Run: 41}.Token("site", "")
 		f.is(err, nil)
-		tok, _, err := g.ClaimNumber(f.Context(), "site", engine.Number{Run: 41}, nil)
-		f.is(err, nil)
-		_, err = g.Delete(f.Context(), tok, "www/gone", &engine.DeleteOptions{Absent: true})
-		f.is(err, nil)
+		f.fenceOld(tok)
+		f.storeOld(tok, "-www/gone")
 		_, err = f.Leave(f.Context(), "site", "s3://data/www/", scope.LeaveOptions{})
 		f.is(err, nil)
 		f.lists()

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/s3fence/s3fence/internal/engine"
+	"github.com/s3fence/s3fence/internal/site"
 	"github.com/s3fence/s3fence/internal/store/tombstone"
 )
 
@@ -76,4 +77,22 @@ func (l *leavingAll) removeTombstones(ctx context.Context, g *engine.Guard, left
 	})
 	l.Tombstones += n
 	return err
+}
+
+// UnconvertedAt returns a named scope that has written under a prefix which no scope owns, as an unconverted one
+// can, or "" if it finds none. It looks only at the prefix's [engine.Guard.Traces].
+func UnconvertedAt(ctx context.Context, at site.Site, folder string) string {
+	g, err := at.ReadingGuard(ctx, bucketOf(folder))
+	if err != nil {
+		return ""
+	}
+	for t, err := range g.Traces(ctx, folder) {
+		if err != nil {
+			return ""
+		}
+		if _, ofURL := Bucket(t.Scope); !ofURL && !engine.IsOwn(t.URL) {
+			return t.Scope
+		}
+	}
+	return ""
 }

@@ -1,36 +1,22 @@
 package scope_test
 
 import (
+	"fmt"
 	"testing"
-
-	"github.com/aws/aws-lambda-go/events"
 
 	"github.com/s3fence/s3fence/internal/audit"
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/scope"
-	"github.com/s3fence/s3fence/worker"
 )
 
-// bySource returns a warm worker of scope that has written out/kept and deleted out/gone, as a
-// function that writes a further key.
-func (f *fixture) bySource(scope string) (put func(key string) error) {
-	w := worker.New(front.Guard(f.guard()), nil, scope, &worker.Options{Order: worker.OrderBySource})
-	job := func(key string) *worker.Job {
-		var r events.S3EventRecord
-		r.S3.Bucket.Name, r.S3.Object.Key, r.S3.Object.Sequencer = "in-"+key, key, "0055AED6DCD90281E5"
-		j, err := w.BeginS3(f.Context(), r)
+// bySource stores what a worker of scope has left that has ordered its writes by their sources: out/kept, and the
+// tombstone of out/gone.
+func (f *fixture) bySource(scope string) {
+	for i, key := range []string{"out/kept", "-out/gone"} {
+		tok, err := engine.NewToken(engine.IssuerID{byte(i + 1)}, fmt.Sprintf("%s/s3-%032x", scope, i), 7)
 		f.is(err, nil)
-		return j
+		f.storeOld(tok, key)
 	}
-	put = func(key string) error {
-		_, err := job(key).Put(f.Context(), key, engine.Bytes(nil), nil)
-		return err
-	}
-	f.is(put("out/kept"), nil)
-	_, err := job("out/gone").Delete(f.Context(), "out/gone", nil)
-	f.is(err, nil)
-	return put
 }
 
 // findings audits the bucket, and returns what is more than information.
@@ -49,9 +35,9 @@ func (f *fixture) findings() (found []audit.Finding) {
 func TestLeaveEndsDerivedScopes(t *testing.T) {
 	for _, counted := range []bool{false, true} {
 		inFixture(t, func(f *fixture) {
-			put := f.bySource("reports")
+			f.bySource("reports")
 			if counted {
-				f.write("reports")
+				f.writeOld("reports")
 			}
 			_, err := f.Leave(f.Context(), "report", "s3://data/out", scope.LeaveOptions{})
 			f.is(err, engine.ErrIssuerRefuses)
@@ -59,7 +45,9 @@ func TestLeaveEndsDerivedScopes(t *testing.T) {
 			if f.is(err, nil); d.Tombstones != 1 {
 				t.Errorf("%+v", d)
 			}
-			f.is(put("out/late"), engine.ErrStale)
+			if fence, err := f.guard().ScopeState(f.Context(), "", "reports"); err != nil || !engine.IsLeft(fence.Claim) {
+				t.Errorf("the fence is %+v, %v", fence, err)
+			}
 			f.lists("out/kept")
 			if found := f.findings(); len(found) > 0 {
 				t.Errorf("%+v", found)
@@ -72,7 +60,7 @@ func TestLeaveEndsDerivedScopes(t *testing.T) {
 func TestLeaveDerivedScopesWithAnotherIssuer(t *testing.T) {
 	inFixture(t, func(f *fixture) {
 		f.bySource("reports")
-		f.write("reports", "out/z")
+		f.writeOld("reports", "out/z")
 		f.Issuer = f.folder()
 		_, err := f.Leave(f.Context(), "reports", "s3://data/out", scope.LeaveOptions{})
 		f.is(err, engine.ErrIssuerRefuses)

@@ -37,24 +37,6 @@ func WasLeft(ctx context.Context, at site.Site, folder string) bool {
 	return false
 }
 
-// SharedAt returns a named scope that has written under a prefix which no scope owns, as an unconverted one
-// can, or "" if it finds none. It looks only at the prefix's [engine.Guard.Traces].
-func SharedAt(ctx context.Context, at site.Site, folder string) string {
-	g, err := at.ReadingGuard(ctx, bucketOf(folder))
-	if err != nil {
-		return ""
-	}
-	for t, err := range g.Traces(ctx, folder) {
-		if err != nil {
-			return ""
-		}
-		if _, ofURL := Bucket(t.Scope); !ofURL && !engine.IsOwn(t.URL) {
-			return t.Scope
-		}
-	}
-	return ""
-}
-
 // StateOf returns what the fence of a named scope shows. Without a root or a home, it looks at the top level of
 // the bucket near. known is false if there is no place to look, or if the fence can't be read.
 func StateOf(ctx context.Context, at site.Site, near, name string) (state engine.ScopeState, known bool) {

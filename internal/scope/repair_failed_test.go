@@ -5,6 +5,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/issuer"
 	"github.com/s3fence/s3fence/internal/scope"
 	"github.com/s3fence/s3fence/localstack"
@@ -14,7 +15,7 @@ import (
 func TestApplyRefusesAPlanThatFailed(t *testing.T) {
 	inFixture(t, func(f *fixture) {
 		for range 5 {
-			f.write("unclaimed", "out/a")
+			f.writeOld("unclaimed", "out/a")
 		}
 		f.restore("unclaimed")
 		repairs := &countedRepairs{moved: moved{f.Issuer.(*localstack.Local)}}
@@ -31,7 +32,7 @@ func TestApplyRefusesAPlanThatFailed(t *testing.T) {
 
 		r, err := f.PlanRepair(f.Context(), "unclaimed", scope.RepairOptions{Scan: []string{"s3://data/out/"}})
 		f.is(errors.Join(err, r.Apply(f.Context())), nil)
-		if tok := f.write("unclaimed", "out/a"); tok.Number() != 6 {
+		if tok := f.writeOld("unclaimed", "out/a"); tok.Number() != 6+rules.RepairGap {
 			t.Errorf("after a scan, the next token is %v", tok)
 		}
 	})

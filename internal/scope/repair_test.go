@@ -2,11 +2,13 @@ package scope_test
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/issuer"
@@ -14,29 +16,32 @@ import (
 	"github.com/s3fence/s3fence/localstack"
 )
 
+// restoredTo describes the repair of an unconverted scope whose highest known number is n.
+func restoredTo(n int64) string { return fmt.Sprint(" to ", n+rules.RepairGap) }
+
 func TestPlanRepairs(t *testing.T) {
 	inFixture(t, func(f *fixture) {
-		f.claim("claimed")
-		f.write("claimed", "out/a")
-		f.write("younger", "-out/b")
+		f.claimOld("claimed")
+		f.writeOld("claimed", "out/a")
+		f.writeOld("younger", "-out/b")
 		f.exclusive("alone", "s3://data/")
 		f.write("alone", "alone/a")
 		f.exclusive("hidden", "s3://data/out/")
 		f.write("hidden", "hidden/a")
-		f.write("left", "out/c")
+		f.writeOld("left", "out/c")
 		_, err := f.Leave(f.Context(), "left", "s3://data/out", scope.LeaveOptions{})
 		f.is(err, nil)
-		_, err = f.guard().MakeNumbered(f.Context(), "site")
+		_, err = f.guard().MakeNumbered(f.Context(), "site", "s3://data/site/")
 		f.is(err, nil)
-		f.claim("renewed")
+		f.claimOld("renewed")
 		f.saveProfile()
 		f.restore("claimed", "alone", engine.ProfileScope)
 		f.newCounter("renewed")
 
 		o := scope.RepairOptions{Scan: []string{"s3://data/out/"}}
-		f.repairs(o, nil, "alone to 1", "claimed to 2", "hidden to 1", "left stays", "renewed issuer-mismatch", "s3fence/profile to 1", "site stays", "younger to 1")
+		f.repairs(o, nil, "alone to 1", "claimed"+restoredTo(2), "hidden to 1", "left stays", "renewed issuer-mismatch", "s3fence/profile to 1", "site stays", "younger"+restoredTo(1))
 		f.repairs(o, nil, "alone stays", "claimed stays", "hidden stays", "left stays", "renewed issuer-mismatch", "s3fence/profile stays", "site stays", "younger stays")
-		for scope, key := range map[string]string{"alone": "alone/a", "claimed": "out/a", "hidden": "hidden/a", "younger": "out/b"} {
+		for scope, key := range map[string]string{"alone": "alone/a", "hidden": "hidden/a"} {
 			f.write(scope, key)
 		}
 		f.saveProfile()
@@ -50,12 +55,12 @@ func TestPlanRepairs(t *testing.T) {
 // Its objects may be in a bucket that was not scanned, and its numbers would be issued again.
 func TestPlanRepairsSkipsAScopeThatItCannotSee(t *testing.T) {
 	inFixture(t, func(f *fixture) {
-		f.write("unseen", "elsewhere/a")
-		f.write("seen", "out/a")
+		f.writeOld("unseen", "elsewhere/a")
+		f.writeOld("seen", "out/a")
 		f.restore("seen", "unseen")
 		f.Issuer = moved{f.Issuer.(*localstack.Local)}
 		o := scope.RepairOptions{Scan: []string{"s3://data/out/"}}
-		f.repairs(o, nil, "seen to 1", "unseen issuer-refuses")
+		f.repairs(o, nil, "seen"+restoredTo(1), "unseen issuer-refuses")
 		if r, err := f.PlanRepair(f.Context(), "unseen", o); err != nil || !r.Needed() {
 			t.Errorf("by its name: %+v, %v", r, err)
 		}
@@ -63,7 +68,7 @@ func TestPlanRepairsSkipsAScopeThatItCannotSee(t *testing.T) {
 		f.is(err, scope.ErrNoEvidence)
 
 		f.Issuer = noLister{f.Issuer}
-		f.repairs(o, engine.ErrUnsupported, "seen to 1")
+		f.repairs(o, engine.ErrUnsupported, "seen"+restoredTo(1+rules.RepairGap)) // it still seems to be moved
 	})
 }
 
@@ -85,7 +90,7 @@ func TestRepairRebuildsALostFence(t *testing.T) {
 		f.is(err, scope.ErrNoPrefixes)
 		o := scope.RepairOptions{Owns: []string{"s3://data/job/"}}
 		_, err = f.PlanRepair(f.Context(), "other", o)
-		f.is(err, scope.ErrNotExclusive)
+		f.is(err, scope.ErrOwnsNothing)
 		r, err := f.PlanRepair(f.Context(), "job", o)
 		f.is(err, nil)
 		f.is(r.Apply(f.Context()), nil)
@@ -104,8 +109,8 @@ func TestRepairKeepsTheKindAfterAWipe(t *testing.T) {
 		for _, scope := range []string{"deleter", "plain"} {
 			f.newCounter(scope)
 		}
-		f.write("plain", "plain/a")
-		f.write("deleter", "-deleter/a")
+		f.writeOld("plain", "plain/a")
+		f.writeOld("deleter", "-deleter/a")
 		f.wipe("")
 		counters()
 
@@ -121,10 +126,14 @@ func TestRepairKeepsTheKindAfterAWipe(t *testing.T) {
 		_, err := f.PlanRepair(f.Context(), "site", scanData)
 		f.is(err, scope.ErrUnknownKind)
 		_, err = f.PlanRepair(f.Context(), "deleter", scope.RepairOptions{Owns: []string{"s3://data/deleter/"}})
-		f.is(err, scope.ErrNotExclusive)
+		f.is(err, scope.ErrOwnsNothing)
 
-		f.repair("plain", scope.RepairOptions{Scan: scanData.Scan, Shared: true})
-		if r := f.repair("deleter", scanData); !strings.Contains(r.Assumes, "still shared") {
+		_, err = f.PlanRepair(f.Context(), "plain", scope.RepairOptions{Scan: scanData.Scan, Shared: true})
+		f.is(err, scope.ErrNoPrefixes)
+		if r := f.repair("plain", scope.RepairOptions{Owns: []string{"s3://data/plain/"}, Shared: true}); !r.Workers {
+			t.Errorf("%+v", r)
+		}
+		if r := f.repair("deleter", scanData); !strings.Contains(r.Assumes, "still unconverted") {
 			t.Errorf("%+v", r)
 		}
 		r := f.repair("site", scope.RepairOptions{Owns: []string{"s3://data/site/"}})
@@ -133,7 +142,7 @@ func TestRepairKeepsTheKindAfterAWipe(t *testing.T) {
 			t.Errorf("token %v after %+v", tok, r)
 		}
 		f.lists("deleter/a", "plain/a")
-		f.shows(inData, "newer", "site", "deleter", "plain")
+		f.shows(inData, "newer", "plain", "site", "deleter unconverted")
 	})
 }
 

@@ -232,6 +232,7 @@ func (w *scopeFixture) initAt(at site.Site, url string, numbered bool) (scope.Ma
 func (w *scopeFixture) initWith(at site.Site, setup scope.Setup) (made scope.Made, err error) {
 	setup.Made = func(m scope.Made) { made = m }
 	setup.MakeIssuer = func(context.Context, site.Site) error { return nil }
+	setup.MayHaveIssuer = func(context.Context) bool { return true }
 	setup.RunStoreTest = func(context.Context, storeprofile.Store, string, bool) (bool, error) { return true, nil }
 	err = scope.Init(w.Context(), at, setup)
 	return made, err

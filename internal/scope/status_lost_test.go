@@ -5,6 +5,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/s3fence/s3fence/internal/base/rules"
 	"github.com/s3fence/s3fence/internal/base/scopename"
 	"github.com/s3fence/s3fence/internal/engine"
 	"github.com/s3fence/s3fence/internal/front"
@@ -31,7 +32,7 @@ func (f *fixture) plant(key, scope, ledger string) {
 	r := engine.Record{Issuer: engine.IssuerID{9}, Scope: scope, Number: 3, Sequence: 1, WriteID: engine.WriteID{1}, State: engine.Live}
 	headers := engine.Headers{Metadata: map[string]string{engine.RecordKey: r.String()}}
 	if ledger != "" {
-		headers.Metadata[engine.RecentKey] = ledger
+		headers.Metadata[rules.RecentKey] = ledger
 	}
 	_, err := front.Unseal(f.local.Store("data")).Put(f.Context(), key, engine.PutRequest{Condition: engine.IfAbsent(), Body: engine.Bytes(nil), Headers: headers})
 	f.is(err, nil)
@@ -50,9 +51,9 @@ func (s md5ETags) Head(ctx context.Context, key string, o engine.HeadOptions) (e
 
 func TestStatusTellsALossFromOtherRecords(t *testing.T) {
 	inFixture(t, func(f *fixture) {
-		f.write("ours", "ours/a")
+		f.writeOld("ours", "ours/a")
 		f.plant("theirs/a", "theirs", "")
-		f.shows(inData, "ours")
+		f.shows(inData, "ours unconverted")
 	})
 	inFixture(t, func(f *fixture) {
 		f.exclusive("site", "s3://data/")

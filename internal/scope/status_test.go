@@ -14,18 +14,19 @@ import (
 
 func TestStatusListsBothSides(t *testing.T) {
 	inFixture(t, func(f *fixture) {
-		f.claim("claimed")
-		f.write("a-worker", "key")
+		f.exclusive("claimed", "s3://data/")
+		f.write("claimed", "claimed/a")
+		f.writeOld("a-worker", "key")
 		f.exclusive("far", "s3://other/root/")
 		f.exclusive("near", "s3://data/")
 		f.newCounter(engine.ProfileScope)
-		_, err := f.guard().MakeNumbered(f.Context(), "site")
+		_, err := f.guard().MakeNumbered(f.Context(), "site", "s3://data/site/")
 		f.is(err, nil)
 		lease, err := issuer.Acquire(f.Context(), f.Issuer, "claimed", issuer.LeaseOptions{Owner: "cron"})
 		f.is(err, nil)
 		defer lease.Release(f.Context())
 
-		all := f.shows(inData, "claimed", "near", "site", "a-worker") // far is in another bucket
+		all := f.shows(inData, "claimed", "near", "site", "a-worker unconverted") // far is in another bucket
 		if st := all[0]; st.Counter.Number != 2 || st.Fence.Claim.Number != 1 || st.Lease.Owner != "cron" || st.Owners[0].User != "cron" {
 			t.Errorf("%+v", st)
 		}
@@ -40,7 +41,7 @@ func TestStatusListsBothSides(t *testing.T) {
 		f.Issuer = noLister{f.Issuer}
 		f.shows(scope.StatusOptions{URL: "s3://data", Scope: "claimed"}, "claimed")
 		f.wrap = nil
-		f.shows(inData, "claimed", "near", "site", "unlisted: unsupported")
+		f.shows(inData, "claimed", "near", "site", "unlisted: unsupported", "a-worker unconverted")
 		f.Issuer = nil
 		f.shows(inData, "claimed", "near", "site")
 	})
@@ -49,7 +50,7 @@ func TestStatusListsBothSides(t *testing.T) {
 func TestStatusFindsProblems(t *testing.T) {
 	inFixture(t, func(f *fixture) {
 		for _, scope := range []string{"behind", "gone", "left", "renewed"} {
-			f.claim(scope)
+			f.claimOld(scope)
 		}
 		f.exclusive("lost", "s3://data/")
 		f.newCounter("unused")
@@ -74,8 +75,8 @@ func TestStatusOfManyScopes(t *testing.T) {
 		var claimed, others []string
 		for i := range 40 {
 			if scope := fmt.Sprintf("job%02d", i); i%2 == 0 {
-				f.claim(scope)
-				claimed = append(claimed, scope)
+				f.claimOld(scope)
+				claimed = append(claimed, scope+" unconverted")
 			} else {
 				f.newCounter(scope)
 				others = append(others, scope)
@@ -130,7 +131,7 @@ func TestStatusFindsAnObjectAboveItsFence(t *testing.T) {
 // The scope was never claimed, so only its objects show that.
 func TestStatusFindsACounterBelowAnObject(t *testing.T) {
 	inFixture(t, func(f *fixture) {
-		f.write("workers", "out/a")
+		f.writeOld("workers", "out/a")
 		f.restore("workers")
 		f.shows(inData, "workers issuer-refuses")
 	})

@@ -17,6 +17,7 @@ func TestRulesThatExpireState(t *testing.T) {
 		{prefix(""), "team/", true},
 		{prefix(".s3"), "", true},
 		{prefix(".s3fence/counters/x"), "", true},
+		{prefix(".s3fence/items/"), "", true},
 		{prefix("team/"), "team/", true},
 		{prefix("team/"), "", false},
 		{prefix(".s3fence/staging/"), "", false},

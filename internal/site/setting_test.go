@@ -2,6 +2,7 @@ package site_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -45,6 +46,36 @@ func TestWarningsOutlastAThrottledRequest(t *testing.T) {
 			if (log.Len() > 0) != retried {
 				t.Errorf("%.25s after %d: %q", c.document, status, &log)
 			}
+		}
+	}
+}
+
+func TestRulesThatRefuseANewSharedScope(t *testing.T) {
+	for _, c := range []struct {
+		prefix, counters string
+		refused          bool
+	}{
+		{"", "", true},
+		{".s3fence/scopes/", "", true},
+		{".s3fence/items/", "", false},
+		{".s3fence/items/", "s3://bucket", true},
+		{".s3fence/items/uploads/key/0", "s3://bucket", true},
+		{".s3fence/items/other/", "s3://bucket", false},
+		{"team/", "s3://bucket/team", true},
+		{"team/.s3fence/counters/", "s3://bucket/team", true},
+		{".s3fence/staging/", "s3://bucket", false},
+		{"in/", "s3://bucket", false},
+	} {
+		store := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintf(w, "<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter><Prefix>%s</Prefix></Filter>"+
+				"<Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>", c.prefix)
+		}))
+		t.Cleanup(store.Close)
+		err := site.New(site.Site{Bucket: func(_ context.Context, name string) (site.Bucket, error) {
+			return site.Remote(s3.New(s3.Options{Region: "r", BaseEndpoint: &store.URL, UsePathStyle: true}), name, nil)
+		}}).CheckSharedExpiry(t.Context(), "s3://bucket/", c.counters, "uploads")
+		if errors.Is(err, engine.ErrStoreUnsafe) != c.refused {
+			t.Errorf("%+v: %v", c, err)
 		}
 	}
 }

@@ -170,9 +170,9 @@ func runLeave(ctx context.Context, op *Operator, url string, o leaveFlags, j *le
 	switch {
 	case name == "" && errors.Is(err, engine.ErrNotFound):
 		err = usage.Errorf("which scope? none owns exactly %s: pass --scope or set S3FENCE_SCOPE", url)
-		if shared := scope.SharedAt(ctx, op.stores.Site, at.Folder().URL); shared != "" {
+		if old := scope.UnconvertedAt(ctx, op.stores.Site, at.Folder().URL); old != "" {
 			err = engine.WithCures(err, engine.Fix("an unconverted scope has written there; "+
-				"to end that whole scope permanently, pass --scope "+shared+" and the --root of its writers, at first with --dryrun"))
+				"to end that whole scope permanently, pass --scope "+old+" and the --root of its writers, at first with --dryrun"))
 		}
 		return "", err
 	case err != nil:
@@ -199,7 +199,8 @@ func runLeave(ctx context.Context, op *Operator, url string, o leaveFlags, j *le
 			err = s.noIssuer
 		}
 		if engine.ReasonOf(err) == engine.ErrScopeMismatch && d.Counter && d.Fence.Exclusive == nil {
-			err = engine.WithCures(err, engine.Fix("an unconverted scope that has written nothing blocks no prefix, so you don't need to end it"), scope.SeeConversion)
+			err = engine.WithCures(err, engine.Fix("an unconverted scope that has written nothing blocks no prefix, so you don't need to end it"),
+				engine.Fix("to give it prefixes instead, see docs/convert.md"))
 		}
 		return "", err
 	}

@@ -117,10 +117,7 @@ func (in *Init) AddStoreTest(url string, r storeprofile.Result) {
 // DespiteStoreTest returns notes on what remains true although the store test of url did not pass.
 func (in *Init) DespiteStoreTest(url string, onAWS bool) (notes []string) {
 	made := in.IssuerID != ""
-	switch {
-	case in.CreatedScope:
-		notes = append(notes, "scope "+name(in.Scope, in.Owns)+" was created before the store test, and remains")
-	case made:
+	if made { // a new scope is created only after the store test
 		notes = append(notes, "scope "+name(in.Scope, in.Owns)+" exists already, and stays")
 	}
 	if !onAWS {
