@@ -76,8 +76,6 @@ func TestExamplesRun(t *testing.T) {
 				if !strings.Contains(script, "--quick") { // a full run takes 10 s
 					script = strings.ReplaceAll(script, "s3fence doctor ", "s3fence doctor --quick ")
 				}
-				// In a shared scope it would wait for five minutes.
-				script = regexp.MustCompile(`s3fence leave --yes --scope .*`).ReplaceAllString(script, "$0 --no-wait && false || test $$? = 17")
 				// It serves until it is signalled.
 				script = strings.ReplaceAll(script, "s3fence serve ", "briefly ")
 				if strings.Contains(script, "TOKEN") {
@@ -147,9 +145,10 @@ chmod +x bin/* report.sh
 for key in reports/2024/old.csv reports/today.csv site/index.html; do
 	s3fence put -q --scope s3://bucket/${key%%/*}/ report.csv s3://bucket/$key
 done
+s3fence init -q --workers --scope nightly/logs s3://bucket/logs/
 s3fence put -q --scope nightly/logs report.csv s3://bucket/logs/today.log
 s3fence init -q --scope nightly/sales --exclusive s3://bucket/sales/
 s3fence publish -q --scope s3://bucket/reports/ out s3://bucket/reports
 s3fence run -q s3://bucket/reports/ -- true
-s3fence run --scope nightly/logs --root s3://bucket -- true
+s3fence run --scope nightly/sales -- true
 `

@@ -17,7 +17,7 @@ func TestLambdaCleansUpABusyDataset(t *testing.T) {
 	for range 3 {
 		u.run(t, 0, "", "publish", "--scope", "reports", dir, "s3://reports/export")
 	}
-	command := submatch(t, "`s3fence (publish gc [^`]*)`", readDocs(t, "docs/reference/named-workers.md"))
+	command := submatch(t, "`s3fence (publish gc [^`]*)`", readDocs(t, "docs/reference/events.md"))
 	u.run(t, 0, "removed 2, kept 0,", strings.Fields(command)...)
 	u.run(t, 0, "", "publish", "get", "s3://reports/export", t.TempDir())
 }

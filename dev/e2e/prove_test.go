@@ -76,7 +76,7 @@ func TestProveSaysNotChecked(t *testing.T) {
 	tok, _, err := g.ProfileToken(t.Context(), "")
 	if err == nil {
 		_, err = g.SaveProfile(t.Context(), tok, "", engine.Profile{
-			Endpoint: strings.TrimPrefix(u.minio.URL, "http://"), Bucket: u.bucket, Probe: probe.Version, Pass: true, TimeLimited: true,
+			Endpoint: strings.TrimPrefix(u.minio.URL, "http://"), Bucket: u.bucket, Probe: probe.Version, Pass: true, TimeLimited: true, LimitedWrites: true,
 			Limits: []string{probe.LimitMultipartIfMatch}, Proven: time.Now(),
 		})
 	}

@@ -138,7 +138,7 @@ func dynamoSource(t *testing.T, bucket string) string {
 	client, table, exclusive := goSamples(t)
 	byName := strings.NewReplacer(`"s3://bucket/reports/"`, `"weekly"`, `"reports/total"`, `"totals/total"`).Replace(report)
 	source := fmt.Sprintf(dynamoProgram, goConverter(t), client, report, byName,
-		client, tokenSample(t), client+table, exclusive)
+		client, strings.Replace(tokenSample(t), "out/count", "shared/count", 1), client+table, exclusive)
 	source = strings.ReplaceAll(source, "s3://bucket", "s3://"+bucket)
 	name := filepath.Join(t.TempDir(), "main.go")
 	if err := os.WriteFile(name, []byte(strings.ReplaceAll(source, `"bucket"`, `"`+bucket+`"`)), 0o600); err != nil {
@@ -235,7 +235,7 @@ func TestUsesInOneBucket(t *testing.T) {
 
 		blockOf(t, "README.md", "Guard a Lambda function", "sh"),
 		`AWS_LAMBDA_RUNTIME_API=$RUNTIME "$PROGRAM" work || true`,
-		submatch(t, "(?m)^(s3fence init --scope uploads .*)", readDocs(t, "docs/reference/uploads.md")),
+		"s3fence init --workers --scope uploads s3://bucket/shared/",
 		`"$PROGRAM" shared`,
 
 		`"$PROGRAM" by-name`,
@@ -246,7 +246,7 @@ func TestUsesInOneBucket(t *testing.T) {
 		`interrupting report`, `interrupting tokens`, `status code: 410`, `(?m)^token +6\b`)
 
 	for key, want := range map[string]string{
-		"exports/report.csv": "second\n", "reports/total": "42", "totals/count": "7", "out/count": "7", "out/day": "TUESDAY",
+		"exports/report.csv": "second\n", "reports/total": "42", "totals/count": "7", "shared/count": "7", "out/day": "TUESDAY",
 	} {
 		obj, err := client.GetObject(t.Context(), &s3.GetObjectInput{Bucket: &bucket, Key: &key})
 		if err != nil {
