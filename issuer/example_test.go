@@ -39,6 +39,9 @@ func ExampleAcquire() {
 	defer remove()
 	ctx := context.Background()
 	g := guard.New(local.Store("bucket"), nil)
+	if _, err := issuer.InitExclusive(ctx, g, local, "report", issuer.ExclusiveOptions{Owns: []string{"s3://bucket/"}}); err != nil {
+		panic(err)
+	}
 	lease, err := issuer.Acquire(ctx, local, "report", issuer.LeaseOptions{Owner: "web1", Guard: g})
 	if err != nil {
 		panic(err)

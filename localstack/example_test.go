@@ -2,7 +2,6 @@ package localstack_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -25,13 +24,13 @@ func Example() {
 	defer local.Close()
 
 	ctx := context.Background()
-	token, err := local.Issue(ctx, "nightly/report")
+	g := guard.New(local.Store("reports"), nil)
+	token, err := g.Issue(ctx, local, "nightly/report") // this creates a shared scope that owns the bucket
 	if err != nil {
 		log.Fatal(err)
 	}
 	fmt.Println("token", token.Number(), "of", token.Scope())
 
-	g := guard.New(local.Store("reports"), nil)
 	if _, err := g.Put(ctx, token, "today", guard.Bytes([]byte("all is well")), nil); err != nil {
 		log.Fatal(err)
 	}
@@ -47,8 +46,7 @@ func Example() {
 	// all is well <nil>
 }
 
-// With MD5 ETags, as on S3, a test is subject to the restrictions that shared scopes place on ETags
-// that can recur.
+// With MD5 ETags, identical content gets the same ETag again, as on S3.
 func ExampleOptions() {
 	dir, _ := os.MkdirTemp("", "s3fence-example-*")
 	defer os.RemoveAll(dir)
@@ -61,13 +59,13 @@ func ExampleOptions() {
 	ctx := context.Background()
 	g := guard.New(local.Store("bucket"), nil)
 	for range 2 {
-		tok, _ := local.Issue(ctx, "report")
-		_, err := g.Put(ctx, tok, "_SUCCESS", guard.Bytes(nil), nil)
-		fmt.Println("refused:", errors.Is(err, guard.ErrRepeatableETag))
+		tok, _ := g.Issue(ctx, local, "report")
+		res, err := g.Put(ctx, tok, "_SUCCESS", guard.Bytes(nil), nil)
+		fmt.Println(res.Outcome, res.ETag, err)
 	}
 	// Output:
-	// refused: false
-	// refused: true
+	// created "d41d8cd98f00b204e9800998ecf8427e" <nil>
+	// replaced "d41d8cd98f00b204e9800998ecf8427e" <nil>
 }
 
 // Each delivery of an event gets the same token.

@@ -67,7 +67,7 @@ Tuesday: web1 is cut off from the issuer halfway, and web2 takes over.
   web2: status.json replaced, token 3.7: tuesday, done
   (web1 resumes)
   web1: stops: lease lost: scope nightly/report, token 2: no heartbeat was accepted for 2.7s: not sent: the connection is down
-  web1: refused: stale token 2.3 for s3://reports/status.json: scope nightly/report is claimed with 3
+  web1: refused: stale token 2.3 for s3://reports/status.json: already written with 3.7 (scope nightly/report)
 
 status.json holds {"by":"web2","says":"tuesday, done"}
 results/tuesday-north.csv has token 3.2

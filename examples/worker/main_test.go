@@ -20,9 +20,9 @@ func TestRun(t *testing.T) {
 		slices.Sort(lines[1:4]) // the three concurrent deliveries finish in any order
 	}
 	const want = `Message A is delivered three times at once: one write.
+  message A, token 1: already-applied
+  message A, token 1: already-applied
   message A, token 1: created
-  message A, token 1: kept
-  message A, token 1: kept
   today.txt holds "report for Monday"
 
 Message A again, and its work produces nothing: the good report stays.

@@ -22,9 +22,7 @@ func Example() {
 	client := s3.NewFromConfig(cfg, func(o *s3.Options) { o.UsePathStyle = true })
 	bucket := fencetest.Bucket(t, client)
 	table := fencetest.Table(t, dynamodb.NewFromConfig(cfg))
-	if _, _, err := table.CreateScope(t.Context(), "reports"); err != nil {
-		t.Fatal(err)
-	}
+	fencetest.SharedScope(t, client, table, "reports", "s3://"+bucket)
 
 	g := s3store.New(client, bucket, nil).Guard(nil)
 	token, err := g.Issue(t.Context(), table, "reports")

@@ -93,7 +93,7 @@ func wantNoBucket(t *testing.T, client *s3.Client, bucket string) {
 	}
 }
 
-// Replacing a small object needs a profile with time limits, and an exclusive scope needs limited writes.
+// A scope needs a profile with time limits.
 func TestBucket(t *testing.T) {
 	onEachStore(t, func(t *testing.T, server *servers.Server) {
 		for _, region := range []string{"us-east-1", "eu-west-1"} {
@@ -106,8 +106,10 @@ func TestBucket(t *testing.T) {
 				bucket = fencetest.Bucket(u, client)
 				g := s3store.New(client, bucket, nil).Guard(nil)
 				check(u, front.Engine(g).CheckStore(t.Context(), true))
-				for n := range int64(2) {
-					token, err := guard.NewToken(guard.IssuerID{1}, "reports", n+1)
+				counters := issuer.NewS3(s3store.New(client, bucket, nil), "")
+				fencetest.SharedScope(u, client, counters, "reports", "s3://"+bucket)
+				for n := range 2 {
+					token, err := g.Issue(t.Context(), counters, "reports")
 					check(u, err)
 					_, err = g.Put(t.Context(), token, "report", guard.Bytes(fmt.Append(nil, n)), nil)
 					check(u, err)

@@ -10,28 +10,26 @@ import (
 	"github.com/s3fence/s3fence/internal/front"
 	"github.com/s3fence/s3fence/internal/storetest/probe"
 	"github.com/s3fence/s3fence/localstack"
-	"github.com/s3fence/s3fence/s3store"
 )
 
-// A store test under KMS can't test small objects. Repeating it would take a minute and find no more.
-func TestEnsureUnderKMS(t *testing.T) {
+// The store test is repeated only if the saved profile says nothing about the time limits that a scope needs.
+func TestEnsureReusesTestedLimits(t *testing.T) {
 	for _, c := range []struct {
-		sse    string
-		none   engine.ETagKind
+		passed bool
+		failed []string
 		reused bool
-	}{{"aws:kms", "", true}, {"", engine.ETagUnique, true}, {"", engine.ETagRepeatable, false}} {
+	}{{true, nil, true}, {false, []string{"limit-delete"}, true}, {false, nil, false}} {
 		l, err := localstack.Open(t.TempDir(), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer l.Close()
 		s := Store{
-			Bucket: "bucket", Endpoint: "host", Store: front.Unseal(l.Store("bucket")), Options: &s3store.Options{SSE: c.sse},
+			Bucket: "bucket", Endpoint: "host", Store: front.Unseal(l.Store("bucket")),
 			Issuer: func(context.Context) (Issuer, error) { return l, nil },
 		}
 		if _, err := s.write(t.Context(), engine.Profile{
-			Endpoint: s.Endpoint, Bucket: s.Bucket, Pass: true, Probe: probe.Version, LimitedWrites: true,
-			ETagKinds: map[string]engine.ETagKind{"none": c.none, "aws:kms": engine.ETagUnique},
+			Endpoint: s.Endpoint, Bucket: s.Bucket, Pass: true, Probe: probe.Version, LimitedWrites: c.passed, LimitedWritesFailed: c.failed,
 		}); err != nil {
 			t.Fatal(err)
 		}

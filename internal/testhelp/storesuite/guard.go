@@ -201,12 +201,16 @@ func (c scope) tryPut(n int64, key, body string, opts *engine.PutOptions) error 
 
 // sameBytes tests the gap that the key items close: between the stale writer's read and its request
 // the object changes, and then returns to its earlier content. It returns how the guarantee was
-// broken, or nil if it held.
-func (h Harness) sameBytes(t *testing.T, bodies []string, opts *engine.PutOptions) error {
+// broken, or nil if it held. With apart, the stale writer has key items of its own.
+func (h Harness) sameBytes(t *testing.T, bodies []string, opts *engine.PutOptions, apart bool) error {
 	t.Helper()
 	c := h.share(t, h.Open(t))
 	c.mustPut(5, "k", bodies[0], opts)
-	late := c.pausedPut(6, "k", bodies[len(bodies)-1], opts)
+	stale := c
+	if apart {
+		stale.items = sharedscope.New(t, c.store, c.id, "suite")
+	}
+	late := stale.pausedPut(6, "k", bodies[len(bodies)-1], opts)
 	highest := int64(6)
 	for i, body := range bodies[1:] {
 		n := int64(7 + i)
@@ -235,7 +239,7 @@ func (h Harness) sameBytesAll(t *testing.T) {
 		"one byte": {"A", "A"}, "empty": {"", ""}, "A B A": {"A", "B", "A"}, "1 MiB": {big, big},
 	} {
 		for _, sse := range slices.Compact([]string{"", h.SSE}) {
-			if err := h.sameBytes(t, bodies, &engine.PutOptions{SSE: sse}); err != nil {
+			if err := h.sameBytes(t, bodies, &engine.PutOptions{SSE: sse}, false); err != nil {
 				t.Errorf("%s, encryption %q: %v", name, sse, err)
 			}
 		}
@@ -243,9 +247,9 @@ func (h Harness) sameBytesAll(t *testing.T) {
 	if h.UniqueETags {
 		return
 	}
-	// Show that the test can fail: on this store, without key items, the stale write is applied.
-	if h.sameBytes(t, []string{"A", "A"}, &engine.PutOptions{UniqueKey: true}) == nil {
-		t.Error("without key items, the stale write was not caught")
+	// Show that the test can fail: on this store, without common key items, the stale write is applied.
+	if h.sameBytes(t, []string{"A", "A"}, nil, true) == nil {
+		t.Error("without common key items, the stale write was not caught")
 	}
 }
 
@@ -254,7 +258,7 @@ func (h Harness) sameBytesAll(t *testing.T) {
 func (h Harness) sameBytesParts(t *testing.T) {
 	big := strings.Repeat("0123456789abcde\n", 7<<16)
 	for _, bodies := range [][]string{{big, big}, {big, "", big}} {
-		if err := h.sameBytes(t, bodies, nil); err != nil {
+		if err := h.sameBytes(t, bodies, nil, false); err != nil {
 			t.Errorf("%d bodies: %v", len(bodies), err)
 		}
 	}
