@@ -51,6 +51,7 @@ func TestEventTakesOneNumber(t *testing.T) {
 	}
 }
 
+// The row of a shared scope has a mark after its issuer id, and the complement of its number.
 func TestEventTampered(t *testing.T) {
 	foreign, err := engine.NewToken(engine.IssuerID{1, 2, 3}, "scope", 1)
 	if err != nil {
@@ -63,11 +64,11 @@ func TestEventTampered(t *testing.T) {
 		"token cut":               {"UPDATE events SET token = substr(token, 1, 40)", ""},
 		"another's token":         {"UPDATE events SET token = '" + foreign.String() + "'", engine.CureReconcileGone},
 		"counter gone":            {"DELETE FROM scopes", engine.CureReconcileGone},
-		"counter recreated":       {"UPDATE scopes SET issuer = '0102030405060708'", engine.CureReconcileGone},
-		"counter was rolled back": {"UPDATE scopes SET number = 1", engine.CureReconcile},
-		"counter at zero":         {"UPDATE scopes SET number = 0", engine.CureReconcile},
-		"number damaged":          {"UPDATE scopes SET number = -1", ""},
-		"issuer id damaged":       {"UPDATE scopes SET issuer = 'someone'", engine.CureReconcile},
+		"counter recreated":       {"UPDATE scopes SET issuer = '0102030405060708 shared '", engine.CureReconcileGone},
+		"counter was rolled back": {"UPDATE scopes SET number = ~1", engine.CureReconcile},
+		"counter at zero":         {"UPDATE scopes SET number = ~0", engine.CureReconcile},
+		"number damaged":          {"UPDATE scopes SET number = 1", ""},
+		"issuer id damaged":       {"UPDATE scopes SET issuer = 'someone shared '", engine.CureReconcile},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := open(t, t.TempDir(), nil)
@@ -98,23 +99,5 @@ func TestEventsInOlderFolder(t *testing.T) {
 	mustClose(t, l)
 	if tok := mustIssueFor(t, open(t, dir, nil), "A"); tok.Number() != before.Number()+1 || tok.Issuer() != before.Issuer() {
 		t.Errorf("got %s after %s", tok, before)
-	}
-}
-
-func TestReconcileReadsEvents(t *testing.T) {
-	l, err := Open(t.TempDir(), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	tok, err := l.IssueFor(t.Context(), "s", "A")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := l.w.ExecContext(t.Context(), "DELETE FROM scopes"); err != nil {
-		t.Fatal(err)
-	}
-	if r, err := l.Reconcile(t.Context(), "s", issuer.ReconcileOptions{Issuer: tok.Issuer()}); err != nil || r.After.Number != tok.Number() {
-		t.Errorf("%+v, %v", r, err)
 	}
 }

@@ -64,8 +64,8 @@ func ExampleOptions() {
 		fmt.Println(res.Outcome, res.ETag, err)
 	}
 	// Output:
-	// created "d41d8cd98f00b204e9800998ecf8427e" <nil>
-	// replaced "d41d8cd98f00b204e9800998ecf8427e" <nil>
+	// created d41d8cd98f00b204e9800998ecf8427e <nil>
+	// replaced d41d8cd98f00b204e9800998ecf8427e <nil>
 }
 
 // Each delivery of an event gets the same token.

@@ -75,14 +75,14 @@ func TestIssuerRefuses(t *testing.T) {
 	}
 
 	mustIssue(t, l, "last")
-	exec(t, l, "UPDATE scopes SET number = ? WHERE scope = 'last'", int64(math.MaxInt64-1))
+	exec(t, l, "UPDATE scopes SET number = ? WHERE scope = 'last'", ^int64(math.MaxInt64-1)) // a shared scope has the complement
 	if token := mustIssue(t, l, "last"); token.Number() != math.MaxInt64 {
 		t.Errorf("got %s, want the last number", token)
 	}
 	mustIssue(t, l, "negative")
-	exec(t, l, "UPDATE scopes SET number = -9 WHERE scope = 'negative'")
+	exec(t, l, "UPDATE scopes SET number = 9 WHERE scope = 'negative'")
 	mustIssue(t, l, "id")
-	exec(t, l, "UPDATE scopes SET issuer = 'someone' WHERE scope = 'id'")
+	exec(t, l, "UPDATE scopes SET issuer = 'someone shared ' WHERE scope = 'id'")
 	for _, scope := range []string{"last", "negative", "id"} {
 		for range 2 {
 			if token, err := l.Issue(t.Context(), scope); !errors.Is(err, engine.ErrIssuerRefuses) || !token.IsZero() {

@@ -143,6 +143,16 @@ func open(t *testing.T) *localstack.Local {
 	return l
 }
 
+// openExclusive is open with an exclusive scope that owns the bucket.
+func openExclusive(t *testing.T) *localstack.Local {
+	t.Helper()
+	l := open(t)
+	if _, err := issuer.InitExclusive(t.Context(), guard.New(l.Store("bucket"), nil), l, scope, issuer.ExclusiveOptions{Owns: []string{"s3://bucket/"}}); err != nil {
+		t.Fatal(err)
+	}
+	return l
+}
+
 var errDown = errors.New("the network is down")
 
 // down is a store that can't be reached.
@@ -152,11 +162,14 @@ func (down) Head(context.Context, string, engine.HeadOptions) (engine.Object, er
 	return engine.Object{}, errDown
 }
 
-func TestOperations(t *testing.T) {
-	l, tel := open(t), listen(t, otels3fence.Options{})
+func TestOperations(t *testing.T) { synctest.Test(t, testOperations) }
+
+func testOperations(t *testing.T) {
+	l, tel := openExclusive(t), listen(t, otels3fence.Options{})
 	store := l.Store("bucket")
 	opts := guard.Options{Observer: tel, MaxAttempts: 1, RootStore: store}
 	g, unreachable := guard.New(store, &opts), guard.New(front.Seal(down{front.Unseal(store)}), &opts)
+	defer func() { _ = errors.Join(g.Release(t.Context()), unreachable.Release(t.Context())) }()
 	late, err := g.OpenSession(t.Context(), l, scope, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -306,10 +319,11 @@ func TestSpansNest(t *testing.T) {
 		t.Fatal(err)
 	}
 	g := guard.New(front.Seal(traced{front.Unseal(l.Store("bucket")), tracer}), &guard.Options{Observer: observer, RootStore: l.Store("bucket")})
-	tok, err := l.Issue(t.Context(), scope)
+	tok, err := g.Issue(t.Context(), l, scope)
 	if err != nil {
 		t.Fatal(err)
 	}
+	spans.Reset()
 	ctx, caller := tracer.Start(t.Context(), "job")
 	_, err = g.Put(ctx, tok, "k", guard.Bytes(nil), nil)
 	caller.End()
@@ -330,8 +344,10 @@ func TestSpansNest(t *testing.T) {
 }
 
 func TestConcurrent(t *testing.T) {
-	l, tel := open(t), listen(t, otels3fence.Options{})
-	s, err := guard.New(l.Store("bucket"), &guard.Options{Observer: tel}).OpenSession(t.Context(), l, scope, nil)
+	l, tel := openExclusive(t), listen(t, otels3fence.Options{})
+	g := guard.New(l.Store("bucket"), &guard.Options{Observer: tel})
+	defer func() { _ = g.Release(t.Context()) }()
+	s, err := g.OpenSession(t.Context(), l, scope, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

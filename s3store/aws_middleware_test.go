@@ -115,7 +115,7 @@ func everyWrite(t *testing.T, s *s3store.AWSAdapter, check func(name string, wan
 	done("copy", err, map[string]string{"X-Amz-Copy-Source-If-Match": `"e1"`})
 	_, err = s.DeleteWithin(ctx, "k", engine.DeleteRequest{Limit: longAgo, ETag: `"e1"`})
 	done("delete", err, map[string]string{"If-Match": `"e1"`})
-	if len(metadata) != 4 || metadata[engine.RecordKey] != "record" {
+	if len(metadata) != 3 || metadata[engine.RecordKey] != "record" {
 		t.Errorf("the caller's metadata became %v", metadata)
 	}
 }

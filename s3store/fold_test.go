@@ -49,7 +49,7 @@ func TestHeadersAreKept(t *testing.T) {
 			kept(g.Adopt(ctx, tok, key, nil))
 			kept(g.Copy(ctx, tok, key+"-copy", engine.CopyFrom{Key: key}, nil))
 			kept(g.Put(ctx, tok, key+"-put", engine.Bytes([]byte("one")), &engine.PutOptions{Headers: h}))
-			kept(g.Put(ctx, tok, key+"-put", engine.Bytes([]byte("two")), &engine.PutOptions{Headers: h}))
+			kept(g.Put(ctx, tok, key+"-put", engine.Bytes([]byte("two")), &engine.PutOptions{Headers: h, Sequence: 2}))
 		})
 	}
 }

@@ -102,7 +102,7 @@ var changingMethods = map[string]func(ctx context.Context, s engine.Store, l eng
 }
 
 func TestEveryMethodIsKnownToChangeObjectsOrNot(t *testing.T) {
-	harmless := strings.Fields("Head Get List Tags Annotated Grants Uploads Settings NotificationRules Profile OnAWS Traits URL Drain Outlasts " +
+	harmless := strings.Fields("Head Get List Tags Annotated Grants Uploads Settings NotificationRules Profile Endpoint OnAWS Traits URL Drain Outlasts " +
 		"CreateUpload UploadPart StreamPart CopyPart AbortUpload")
 	for m := range reflect.TypeFor[engine.Store]().Methods() {
 		if changingMethods[m.Name] == nil && !slices.Contains(harmless, m.Name) {

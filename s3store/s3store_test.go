@@ -24,7 +24,6 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/s3fence/s3fence/internal/engine"
-	"github.com/s3fence/s3fence/internal/testhelp/vouched"
 	"github.com/s3fence/s3fence/s3store"
 )
 
@@ -763,10 +762,6 @@ func TestCopyThroughAnAccessPoint(t *testing.T) {
 
 // An adoption or a move would drop an object's annotations, so neither begins.
 func TestAnnotatedObjectsStay(t *testing.T) {
-	tok, err := engine.ParseToken("f1:8c1d0f2ab64e97d3:nightly/report:00000000000000000048:422d5fde")
-	if err != nil {
-		t.Fatal(err)
-	}
 	for name, c := range map[string]struct {
 		status  int
 		listing string
@@ -778,7 +773,8 @@ func TestAnnotatedObjectsStay(t *testing.T) {
 		"unsupported": {501, "", ""},
 	} {
 		var writes int
-		g := vouched.Guard(onAWS("bucket", func(w http.ResponseWriter, r *http.Request) {
+		g, tok := owningGuard(t, onAWS("bucket", func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Date", time.Now().UTC().Format(http.TimeFormat))
 			switch q := r.URL.Query(); {
 			case r.Method == http.MethodPut || r.Method == http.MethodPost:
 				writes++
@@ -792,7 +788,7 @@ func TestAnnotatedObjectsStay(t *testing.T) {
 				_, _ = io.WriteString(w, "<Tagging><TagSet/></Tagging>")
 			case r.URL.Path == "/old" || r.URL.Path == "/fenced":
 				if r.URL.Path == "/fenced" {
-					record := engine.Record{Issuer: tok.Issuer(), Scope: tok.Scope(), Number: 1, Sequence: 1, WriteID: engine.WriteID{1}, State: engine.Live}
+					record := engine.Record{Issuer: testID, Scope: "s", Number: 1, Sequence: 1, WriteID: engine.WriteID{1}, State: engine.Live}
 					w.Header().Set("X-Amz-Meta-"+engine.RecordKey, record.String())
 				}
 				w.Header().Set("ETag", `"e"`)
@@ -802,7 +798,7 @@ func TestAnnotatedObjectsStay(t *testing.T) {
 			default:
 				xmlError(w, r, 404, "NoSuchKey", "")
 			}
-		}), nil)
+		}), engine.Options{})
 		for op, do := range map[string]func() error{
 			"adopt": func() error { _, err := g.Adopt(t.Context(), tok, "old", nil); return err },
 			"move":  func() error { _, _, err := g.Move(t.Context(), tok, "new", "fenced", nil); return err },

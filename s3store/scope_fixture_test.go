@@ -78,7 +78,7 @@ func owningGuard(t testing.TB, s engine.Store, o engine.Options) (*engine.Guard,
 	if _, err := maker.MakeExclusive(t.Context(), "s", engine.ExclusiveOptions{Issuer: testID, Owns: []string{s.URL("")}}); err != nil {
 		t.Fatal(err)
 	}
-	tok, err := engine.NewToken(testID, "s", 1)
+	tok, err := engine.NewToken(testID, "s", 48)
 	if err == nil {
 		tok, err = tok.Exclusive(maker.Home())
 	}

@@ -106,7 +106,7 @@ func (f *flipper) open(t *testing.T, s *servers.Server, bucket string) map[strin
 	}
 	m, err := minio.New(u.Host, &minio.Options{
 		Creds: miniocreds.NewStaticV4(s.AccessKey, s.SecretKey, ""), Secure: true, Region: s.Region,
-		Transport: f.Client().Transport, MaxRetries: 1,
+		Transport: s3store.LimitTransport(f.Client().Transport), MaxRetries: 1,
 	})
 	if err != nil {
 		t.Fatal(err)

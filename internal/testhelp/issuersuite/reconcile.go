@@ -36,11 +36,12 @@ func (h Harness) reconcile(t *testing.T) {
 	iss := h.Open(t)
 	scope := h.scope(t, iss)
 	id := issue(t, iss, scope).Issuer()
+	shared := h.MadeOnUse // such an issuer creates the counter of a shared scope
 
 	for _, dry := range []bool{true, false} {
 		got := reconcile(t, r, scope, issuer.ReconcileOptions{AtLeast: 100, DryRun: dry})
 		if !got.Changed || got.Moved || got.Before == nil ||
-			*got.Before != (issuer.Counter{Issuer: id, Number: 1}) || got.After != (issuer.Counter{Issuer: id, Number: 100}) {
+			*got.Before != (issuer.Counter{Issuer: id, Number: 1, Shared: shared}) || got.After != (issuer.Counter{Issuer: id, Number: 100, Shared: shared}) {
 			t.Errorf("dry run %v, from 1 to 100: before %v, %+v", dry, got.Before, got)
 		}
 	}
@@ -56,7 +57,7 @@ func (h Harness) reconcile(t *testing.T) {
 	// New clients see a changed id. Changing the id never lowers the number.
 	other := engine.IssuerID{1, 2, 3}
 	got := reconcile(t, r, scope, issuer.ReconcileOptions{AtLeast: 50, Issuer: other})
-	if !got.Changed || got.Before.Issuer != id || got.After != (issuer.Counter{Issuer: other, Number: 101}) {
+	if !got.Changed || got.Before.Issuer != id || got.After != (issuer.Counter{Issuer: other, Number: 101, Shared: shared}) {
 		t.Errorf("to another issuer id: %+v", got)
 	}
 	if tok := issue(t, h.Open(t), scope); tok.Number() != 102 || tok.Issuer() != other {

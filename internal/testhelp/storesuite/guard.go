@@ -28,6 +28,12 @@ type scope struct {
 	items *sharedscope.Issuer
 }
 
+// A wholeBucket has the URLs of a bucket, even if its store is only a prefix of one.
+type wholeBucket struct{ engine.Store }
+
+// URL implements [engine.Store].
+func (wholeBucket) URL(key string) string { return "s3://suite/" + key }
+
 // share creates a shared scope in s.
 func (h Harness) share(t *testing.T, s engine.Store) scope {
 	t.Helper()
@@ -38,6 +44,7 @@ func (h Harness) share(t *testing.T, s engine.Store) scope {
 	if err != nil {
 		t.Fatal(err)
 	}
+	s = wholeBucket{s}
 	return scope{t, s, id, sharedscope.New(t, s, id, "suite")}
 }
 
